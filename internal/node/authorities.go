@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"crypto/x509"
+	"log/slog"
 	"net"
 	"net/http"
 	"time"
@@ -39,13 +40,13 @@ func (id *identity) trusts(chain []*x509.Certificate) bool {
 }
 
 // endUntrusted closes connections whose certificate is not trusted any more.
-func (n *Node) endUntrusted(ctx context.Context) {
-	for _, s := range n.http {
+func (servers httpServers) endUntrusted(ctx context.Context, g *gateway.Gateway, log *slog.Logger) {
+	for _, s := range servers {
 		if s.tls == nil || s.tls.current.Load().config.ClientCAs == nil {
 			continue
 		}
-		if closed := n.gateway.EndUntrusted(ctx, s.listener, s.tls.current.Load().trusts); closed > 0 {
-			n.log.Info("connections closed whose certificate is not signed by tls_client_ca any more", "of", s.tls.name, "connections", closed)
+		if closed := g.EndUntrusted(ctx, s.listener, s.tls.current.Load().trusts); closed > 0 {
+			log.Info("connections closed whose certificate is not signed by tls_client_ca any more", "of", s.tls.name, "connections", closed)
 		}
 	}
 }

@@ -9,36 +9,19 @@ import (
 	"gopush/internal/web"
 )
 
-// Errors for stores that do not support backups.
-const (
-	noMemoryBackup = web.NoBackup("this node keeps messages in memory only (store = memory), so there is nothing to back up; to keep them on disk, set store = pebble")
-	noRedisBackup  = web.NoBackup("this node keeps messages in Redis (store = redis); back up Redis instead, for example with: redis-cli --rdb FILE")
-)
-
 var errStopping = errors.New("the node is stopping; make a backup when it runs again")
 
 // serveBackups sets the backup handler in cfg. The returned function cancels the backups in
 // progress, so that shutdown does not wait for them.
-func (n *Node) serveBackups(cfg *web.Config) (stop func()) {
+func (s *storage) serveBackups(cfg *web.Config) (stop func()) {
 	serving, stop := context.WithCancel(context.Background())
 	cfg.Backup = web.Backup(*cfg, func(ctx context.Context, w io.Writer) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		defer context.AfterFunc(serving, func() { cancel(errStopping) })()
-		return n.backUp(ctx, w)
+		return s.writeBackup(ctx, w)
 	})
 	return stop
-}
-
-// backUp writes a backup of the node's store.
-func (n *Node) backUp(ctx context.Context, w io.Writer) error {
-	if s, ok := n.store.(*pebble.Store); ok {
-		return s.Backup(ctx, w)
-	}
-	if n.cfg.Load().Store == "redis" {
-		return noRedisBackup
-	}
-	return noMemoryBackup
 }
 
 // CopyBackup copies a backup to w. It returns nil only if the backup is complete and undamaged. It

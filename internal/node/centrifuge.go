@@ -13,14 +13,14 @@ import (
 // openCentrifuge creates n.centrifuge, the protocol that serves the Centrifuge SDKs.
 func (n *Node) openCentrifuge() {
 	cfg := centrifuge.Config{
-		Keys: n.keys, JWT: n.jwt, Rules: n.rules, Expire: func() time.Duration { return n.settings.Load().DefaultExpire }, Node: nodeName(n.cfg.Load()),
+		Keys: n.keys, JWT: n.jwt.verifier, Rules: n.settings.rules, Expire: func() time.Duration { return n.settings.web.Load().DefaultExpire }, Node: n.name,
 		Quota: n.quota, Log: log(n.log, "centrifuge"),
 	}
-	if n.cfg.Load().Store == "redis" {
-		cfg.Backlog = n.readBacklog
+	if n.storage.traits.Shared {
+		cfg.Backlog = backlogReader{n.hub}.read
 	}
-	if n.cluster != nil {
-		cfg.Keys, cfg.Forward = storedKeys{n.cluster, n.hub}, n.cluster.FeedClient
+	if n.member != nil {
+		cfg.Keys, cfg.Forward = storedKeys{n.member.cluster, n.hub}, n.member.cluster.FeedClient
 	}
 	n.centrifuge = centrifuge.New(cfg)
 }
@@ -36,16 +36,14 @@ func (k storedKeys) Info(ctx context.Context, key string) (message.KeyInfo, erro
 	return k.hub.Info(ctx, key)
 }
 
-// readBacklog implements centrifuge.Backlog.
-func (n *Node) readBacklog(ctx context.Context, key string, after int64) (messages []message.Message, last int64, isShort bool, err error) {
-	b, err := n.hub.Backlog(ctx, key, after)
+// backlogReader reads short backlogs for the Centrifuge protocol.
+type backlogReader struct{ hub *channel.Hub }
+
+// read implements centrifuge.Backlog.
+func (r backlogReader) read(ctx context.Context, key string, after int64) (messages []message.Message, last int64, isShort bool, err error) {
+	b, err := r.hub.Backlog(ctx, key, after)
 	if errors.Is(err, channel.ErrNotShort) {
 		return nil, 0, false, nil
 	}
 	return b.Messages, b.Last, true, err
-}
-
-// feedClient passes commands that arrived at another node to the client's connection on this node.
-func (n *Node) feedClient(ctx context.Context, session, commands []byte) bool {
-	return centrifuge.Feed(ctx, n.gateway, session, commands)
 }

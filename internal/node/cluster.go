@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -14,46 +15,56 @@ import (
 	"gopush/internal/cluster"
 	"gopush/internal/cluster/link"
 	"gopush/internal/config"
-	"gopush/internal/web"
+	"gopush/internal/protocol/centrifuge"
 )
 
 // maxPeerMessage is the highest message size limit that any node can be configured with. Links use
 // it because a peer may allow larger messages than this node.
 const maxPeerMessage = 64 << 20
 
-// newCluster creates the cluster that cfg describes.
-func (n *Node) newCluster(cfg *config.Config) (*cluster.Cluster, error) {
-	self := n.self(cfg)
-	reg, err := n.newRegistry(cfg, self)
+// openCluster creates the cluster that cfg describes, and sets n.member.
+func (n *Node) openCluster(cfg *config.Config) error {
+	self := describeSelf(cfg, &n.sockets)
+	m := &membership{self: self, servesRPC: cfg.LegacyRPC == "on", log: n.log}
+	reg, err := m.openRegistry(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("cluster.registry: %w", err)
+		return fmt.Errorf("cluster.registry: %w", err)
 	}
-	secured, err := n.linkTLS(cfg)
+	secured, err := linkTLS(cfg, n.certs)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	roots, err := n.linkRoots(cfg)
+	roots, err := linkRoots(cfg)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	hello := link.Hello{Name: self.Name, Instance: rand.Text(), Weight: self.Weight, Admin: self.Admin, TCP: self.TCP, WS: self.WS}
-	return cluster.New(cluster.Config{
-		Registry: reg, Self: func() link.Hello { return n.hello(hello) },
+	// The callbacks use parts that Open creates later. They are not called before Run.
+	m.cluster = cluster.New(cluster.Config{
+		Registry: reg, Self: func() link.Hello { return completeHello(hello, n.settings.config(), n.storage.store) },
 		Links:  link.Config{Secret: []byte(cfg.ClusterSecret), Old: []byte(cfg.ClusterOldSecret), TLS: secured, Roots: roots, MaxMessageBytes: maxPeerMessage},
-		Refuse: cfg.Relay == "off", StoreTimeout: time.Duration(cfg.StoreTimeout),
-		Revoked: n.revokedElsewhere, Outside: n.outside, Stats: func() link.NodeStats { return admin.NodeStats(n.hub, n.gateway) }, FeedClient: n.feedClient, Now: n.faults.now(), Log: log(n.log, "cluster"),
-	}), nil
+		Refuse: cfg.Relay == "off", StoreTimeout: time.Duration(cfg.StoreTimeout), Now: n.faults.now(), Log: log(n.log, "cluster"),
+		Revoked: n.revokedElsewhere,
+		Outside: func(ctx context.Context, why error) { n.drain.outside(ctx, why) },
+		Stats:   func() link.NodeStats { return admin.NodeStats(n.hub, n.gateway) },
+		FeedClient: func(ctx context.Context, session, commands []byte) bool {
+			return centrifuge.Feed(ctx, n.gateway, session, commands)
+		},
+	})
+	m.links = m.cluster.Serve(n.hub)
+	n.member, n.keys = m, m.cluster
+	return nil
 }
 
-// self returns the description of this node for other nodes.
-func (n *Node) self(cfg *config.Config) cluster.Node {
+// describeSelf returns the description of this node for other nodes.
+func describeSelf(cfg *config.Config, bound *sockets) cluster.Node {
 	self := cluster.Node{Name: nodeName(cfg), Weight: cfg.ClusterWeight, Admin: cfg.AdvertiseAdmin, Self: true}
 	if len(self.Admin) == 0 {
-		self.Admin = texts(n.addrs.Admin)
+		self.Admin = texts(bound.addrs.Admin)
 	}
 	host, _, _ := net.SplitHostPort(self.Admin[0])
-	self.TCP = reachable(n.clientAddresses(cfg.AdvertiseTCP), host)
-	self.WS = reachable(n.clientAddresses(cfg.AdvertiseWS), host)
+	self.TCP = reachable(bound.clientAddresses(cfg.AdvertiseTCP), host)
+	self.WS = reachable(bound.clientAddresses(cfg.AdvertiseWS), host)
 	return self
 }
 
@@ -71,7 +82,7 @@ func reachable(addrs []string, host string) []string {
 }
 
 // linkTLS returns the TLS configuration for dialing other nodes, or nil if links use no TLS.
-func (n *Node) linkTLS(cfg *config.Config) (*tls.Config, error) {
+func linkTLS(cfg *config.Config, certs *certificates) (*tls.Config, error) {
 	if !cfg.ClusterTLS {
 		return nil, nil
 	}
@@ -80,7 +91,7 @@ func (n *Node) linkTLS(cfg *config.Config) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.addCertificate(shown); shown != nil {
+	if certs.add(shown); shown != nil {
 		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &shown.current.Load().pair, nil }
 	}
 	return t, nil
@@ -89,7 +100,7 @@ func (n *Node) linkTLS(cfg *config.Config) (*tls.Config, error) {
 // linkRoots returns a function that returns the CAs for verifying other nodes, or nil to use the
 // system's CAs. The function rereads the file for each connection, so the file can be replaced at
 // run time. While the file is invalid, the previous CAs stay in use.
-func (n *Node) linkRoots(cfg *config.Config) (func() *x509.CertPool, error) {
+func linkRoots(cfg *config.Config) (func() *x509.CertPool, error) {
 	if !cfg.ClusterTLS || cfg.ClusterTLSCA == "" {
 		return nil, nil
 	}
@@ -107,19 +118,29 @@ func (n *Node) linkRoots(cfg *config.Config) (func() *x509.CertPool, error) {
 	}, nil
 }
 
-// revokedElsewhere forgets tokens that another node has revoked.
-func (n *Node) revokedElsewhere(key string, tags []uint64) {
-	if n.tokens != nil {
-		n.tokens.Forget(key, tags...)
+// completeHello returns the first message that this node sends on a link. It adds the settings that
+// all nodes of a cluster must share to self.
+func completeHello(self link.Hello, cfg *config.Config, s fullStore) link.Hello {
+	self.Auth, self.Limits = cfg.Auth, limitsToCompare(cfg)
+	if server, ok := s.(sharedServer); ok {
+		self.Prefix, self.Store = cfg.RedisPrefix, server.Identity()
 	}
+	return self
 }
 
-// ownersAddresses returns the addresses at which clients of protocol p reach the owner of key. The
-// result is empty if the key has no owner.
-func (n *Node) ownersAddresses(key string, p web.Protocol) []string {
-	owner, _ := n.cluster.Owner(key)
-	if p == web.WebSocket {
-		return owner.WS
+// limitsToCompare returns the settings that should be equal on all nodes, but may differ during a
+// rolling change.
+func limitsToCompare(cfg *config.Config) map[string]string {
+	return map[string]string{
+		"max_message_bytes":       fmt.Sprint(cfg.MaxMessageBytes),
+		"max_key_bytes":           fmt.Sprint(cfg.MaxKeyBytes),
+		"max_stored_per_key":      fmt.Sprint(cfg.MaxStoredPerKey),
+		"max_devices_per_key":     fmt.Sprint(cfg.MaxDevicesPerKey),
+		"max_subscribers_per_key": fmt.Sprint(cfg.MaxSubscribersPerKey),
+		"default_expire":          fmt.Sprint(cfg.DefaultExpire),
+		"idempotency_window":      fmt.Sprint(cfg.IdempotencyWindow),
+		"store_timeout":           fmt.Sprint(cfg.StoreTimeout),
+		"cluster.session_timeout": fmt.Sprint(cfg.ClusterSessionTimeout),
+		"relay":                   cfg.Relay,
 	}
-	return owner.TCP
 }

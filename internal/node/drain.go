@@ -2,13 +2,16 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/admin"
+	"gopush/internal/cluster"
 	"gopush/internal/gateway"
 )
 
@@ -25,7 +28,11 @@ import (
 // drain is the drain state of a node. A drained node stays drained until it stops or Cancel is
 // called.
 type drain struct {
-	n *Node
+	name     string // of this node
+	gateway  *gateway.Gateway
+	member   *membership // nil on a single node
+	settings *settings
+	log      *slog.Logger
 
 	one sync.Mutex // held while a drain begins or ends
 
@@ -85,8 +92,8 @@ func (d *drain) begin() {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	d.cancel, d.ended = cancel, ended
-	d.phase, d.began, d.told = waiting, time.Now(), d.n.gateway.Stats.Told.Load()
-	d.left, d.rate = 0, d.n.cfg.Load().DrainRate
+	d.phase, d.began, d.told = waiting, time.Now(), d.gateway.Stats.Told.Load()
+	d.left, d.rate = 0, d.settings.config().DrainRate
 	go func() { // runs until it is done or cancelled; stop and Cancel wait for it
 		defer close(ended)
 		d.run(ctx)
@@ -104,9 +111,9 @@ func (d *drain) Cancel() bool {
 	if !d.end() {
 		return true
 	}
-	d.n.gateway.TurnAway(nil)
+	d.gateway.TurnAway(nil)
 	d.become(serving)
-	d.n.log.Info("the drain was taken back")
+	d.log.Info("the drain was taken back")
 	d.rejoin()
 	return true
 }
@@ -123,8 +130,8 @@ func (d *drain) join() {
 // rejoin starts joining the cluster in the background, so that the node owns keys. The caller holds
 // d.one.
 func (d *drain) rejoin() {
-	if d.n.cluster != nil {
-		d.n.joining.begin(d.n.join)
+	if d.member != nil {
+		d.member.startJoining()
 	}
 }
 
@@ -170,16 +177,18 @@ func (d *drain) become(p drainPhase) {
 
 // run goes through the phases.
 func (d *drain) run(ctx context.Context) {
-	n, cfg := d.n, d.n.cfg.Load()
-	n.log.Info("draining", "connections", n.gateway.Connections(), "rate", cfg.DrainRate, "delay", cfg.DrainDelay, "timeout", cfg.DrainTimeout)
+	cfg := d.settings.config()
+	d.log.Info("draining", "connections", d.gateway.Connections(), "rate", cfg.DrainRate, "delay", cfg.DrainDelay, "timeout", cfg.DrainTimeout)
 	if pause(ctx, time.Duration(cfg.DrainDelay)) != nil {
 		return
 	}
 	d.become(leaving)
 	timeout := time.Duration(cfg.DrainTimeout)
 	comeBack := d.comeBack(cfg.DrainRate, timeout)
-	n.gateway.TurnAway(d.away(comeBack))
-	n.leave(ctx, time.Duration(cfg.ShutdownTimeout)/4)
+	d.gateway.TurnAway(d.away(comeBack))
+	if d.member != nil {
+		d.member.leave(ctx, time.Duration(cfg.ShutdownTimeout)/4)
+	}
 	if ctx.Err() != nil {
 		return
 	}
@@ -190,7 +199,7 @@ func (d *drain) run(ctx context.Context) {
 	}
 	d.become(drained)
 	v := d.Status()
-	n.log.Info("drained", "told", v.Told, "seconds", v.Seconds)
+	d.log.Info("drained", "told", v.Told, "seconds", v.Seconds)
 }
 
 // comeBack returns how long a subscriber should wait after its disconnect notice. In a cluster it
@@ -198,10 +207,10 @@ func (d *drain) run(ctx context.Context) {
 // node must first finish its drain and restart. All subscribers wait equally long, so they return
 // at the rate at which they left.
 func (d *drain) comeBack(rate int, timeout time.Duration) time.Duration {
-	if d.n.hasOthers() {
+	if d.member != nil && d.member.hasOthers() {
 		return 0
 	}
-	takes := time.Duration(d.n.gateway.Connections()) * time.Second / time.Duration(rate)
+	takes := time.Duration(d.gateway.Connections()) * time.Second / time.Duration(rate)
 	return min(takes, timeout) + restartTime
 }
 
@@ -225,15 +234,15 @@ func (d *drain) tell(ctx context.Context, plan gateway.DrainPlan) {
 		d.mu.Unlock()
 		switch {
 		case now > raised+raised/10:
-			d.n.log.Warn("drain_rate is too low for drain_timeout: connections are told to go faster", "left", left,
+			d.log.Warn("drain_rate is too low for drain_timeout: connections are told to go faster", "left", left,
 				"seconds", time.Until(plan.Deadline).Round(time.Millisecond).Seconds(), "drain_rate", plan.Rate, "rate", now)
 			raised, logged = now, time.Now()
 		case time.Since(logged) >= progressEvery:
-			d.n.log.Info("draining", "left", left, "rate", now)
+			d.log.Info("draining", "left", left, "rate", now)
 			logged = time.Now()
 		}
 	}
-	d.n.gateway.Drain(ctx, plan)
+	d.gateway.Drain(ctx, plan)
 }
 
 // pause waits until d has passed or ctx ends, and returns ctx's error.
@@ -251,9 +260,9 @@ func pause(ctx context.Context, d time.Duration) error {
 func (d *drain) Status() admin.DrainView {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	v := admin.DrainView{Phase: d.phase.String(), Connections: d.n.gateway.Connections(), Node: nodeName(d.n.cfg.Load())}
+	v := admin.DrainView{Phase: d.phase.String(), Connections: d.gateway.Connections(), Node: d.name}
 	if d.phase != serving {
-		v.Told, v.Left, v.Rate = d.n.gateway.Stats.Told.Load()-d.told, d.left, d.rate
+		v.Told, v.Left, v.Rate = d.gateway.Stats.Told.Load()-d.told, d.left, d.rate
 		v.Seconds = time.Since(d.began).Round(time.Millisecond).Seconds()
 	}
 	return v
@@ -280,12 +289,9 @@ func (d *drain) check() error {
 
 // register registers the metrics of the drain.
 func (d *drain) register(reg prometheus.Registerer) {
-	gauge := func(name, help string, value func() float64) {
-		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
-	}
-	gauge("gopush_draining", "1 while the node is draining, else 0.", func() float64 { return float64(d.active()) })
-	gauge("gopush_drain_left", "Subscribers that the draining node has not disconnected yet.", func() float64 { return float64(d.Status().Left) })
-	gauge("gopush_drain_rate", "Subscribers that the draining node disconnects per second.", func() float64 { return float64(d.Status().Rate) })
+	registerGauge(reg, "gopush_draining", "1 while the node is draining, else 0.", func() float64 { return float64(d.active()) })
+	registerGauge(reg, "gopush_drain_left", "Subscribers that the draining node has not disconnected yet.", func() float64 { return float64(d.Status().Left) })
+	registerGauge(reg, "gopush_drain_rate", "Subscribers that the draining node disconnects per second.", func() float64 { return float64(d.Status().Rate) })
 }
 
 // active returns 1 while the node is draining or drained, and otherwise 0.
@@ -296,4 +302,20 @@ func (d *drain) active() int64 {
 		return 0
 	}
 	return 1
+}
+
+// outside is called with the reason when the other nodes refuse this node, and with nil when they
+// accept it again. While it is refused, the node sends its subscribers to other nodes. They would
+// otherwise miss the messages pushed there, and might read from a different store. A node that the
+// others merely cannot reach keeps its subscribers and relays messages to them.
+func (d *drain) outside(ctx context.Context, why error) {
+	switch {
+	case d.active() != 0: // the drain is already sending subscribers away
+	case why == nil || errors.Is(why, cluster.ErrNotReached):
+		d.gateway.TurnAway(nil)
+	default:
+		d.gateway.TurnAway(&gateway.Away{Spread: elsewhere})
+		cfg := d.settings.config()
+		d.gateway.Drain(ctx, gateway.DrainPlan{Rate: cfg.DrainRate, Deadline: time.Now().Add(time.Duration(cfg.DrainTimeout))})
+	}
 }

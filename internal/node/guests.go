@@ -6,7 +6,6 @@ import (
 
 	"gopush/internal/auditlog"
 	"gopush/internal/cluster/legacyrpc"
-	"gopush/internal/cluster/registry"
 	"gopush/internal/config"
 	"gopush/internal/web"
 )
@@ -17,25 +16,20 @@ func (n *Node) openRPC(cfg *config.Config) {
 		return
 	}
 	rc := legacyrpc.Config{
-		Keys: recordedKeys{n.keys, n.record, log(n.log, "legacy_rpc")}, Excerpts: n.batches(), Settings: n.rpcSettings,
-		Metrics: legacyrpc.NewMetrics(n.metrics), Log: log(n.log, "legacy_rpc"), Comets: n.allowsComets(),
+		Keys: recordedKeys{n.keys, n.audit.record, log(n.log, "legacy_rpc")}, Excerpts: n.storage.batcher(), Settings: n.settings.rpcSettings,
+		Metrics: legacyrpc.NewMetrics(n.metrics), Log: log(n.log, "legacy_rpc"),
 	}
-	if n.cluster != nil {
-		rc.Elsewhere = n.cluster.AtLegacy
-	}
-	if beside, ok := n.messages.(interface{ MessageProcesses() []string }); ok {
-		rc.MessageProcesses = beside.MessageProcesses
+	if m := n.member; m != nil {
+		rc.Elsewhere = m.cluster.AtLegacy
+		// Comet processes of gopush-cluster find this node only in ZooKeeper.
+		if m.messages != nil {
+			rc.Comets, rc.MessageProcesses = true, m.messages.MessageProcesses
+		}
 	}
 	if n.tokens != nil {
 		rc.Tokens = n.tokens
 	}
 	n.rpc = legacyrpc.New(rc)
-}
-
-// allowsComets reports whether comet processes of gopush-cluster can store messages through this
-// node. They find it only in ZooKeeper, and call it over net/rpc.
-func (n *Node) allowsComets() bool {
-	return n.registry == registry.ZooKeeper && n.cfg.Load().LegacyRPC == "on"
 }
 
 // recordedKeys writes deletions by processes of gopush-cluster to the log and the audit log. These
@@ -65,11 +59,4 @@ func (n *Node) beside() web.Beside {
 		return nil
 	}
 	return n.rpc
-}
-
-func (n *Node) rpcSettings() legacyrpc.Settings {
-	cfg := n.cfg.Load()
-	return legacyrpc.Settings{
-		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes), TrustedNetworks: cfg.TrustedNetworks,
-	}
 }

@@ -15,7 +15,7 @@ func TestProblemsAreFoundInTheMetricsOfAlerts(t *testing.T) {
 	t.Parallel()
 	read := map[string]bool{"gopush_time_seconds": true, "gopush_resume_gaps_total": true}
 	for _, n := range nodesOfAllKinds(t) {
-		watched := n.watched(t.Context())
+		watched := n.monitor.Metrics(t.Context())
 		for series, value := range valuesOf(t, n.metrics) {
 			got := watched.Value(series)
 			if math.IsNaN(got) {

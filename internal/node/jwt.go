@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,10 +15,13 @@ import (
 	"gopush/internal/config"
 )
 
-// jwtFiles is what the node knows about the files with keys for JWTs. Like certificates, they are
-// read again when they change. If the new content cannot be used, the previous keys stay in use.
-type jwtFiles struct {
-	state atomic.Pointer[jwtState]
+// jwtKeys owns the verifier of JWTs and keeps its keys up to date. Like certificates, the files
+// with keys are read again when they change. If the new content cannot be used, the previous keys
+// stay in use.
+type jwtKeys struct {
+	verifier *auth.JWT
+	log      *slog.Logger
+	state    atomic.Pointer[jwtState]
 
 	mu   sync.Mutex     // held while the keys are replaced; it guards the following fields
 	cfg  *config.Config // has the names of the files
@@ -33,53 +37,34 @@ type jwtState struct {
 	failure  error           // why the current files cannot be used
 }
 
-// openJWT creates n.jwt, and the tasks that keep its keys up to date.
-func (n *Node) openJWT(ctx context.Context, cfg *config.Config) (err error) {
-	n.jwt, err = auth.NewJWT(auth.JWTConfig{Now: n.faults.now(), Log: log(n.log, "jwt"), OnWithdraw: n.endRevokedSoon})
-	if err != nil {
-		return err
-	}
-	n.tasks = append(n.tasks, n.jwt.Run, n.watchJWTFiles)
-	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "gopush_jwt_keys_failing", Help: "1 if the keys for verifying JWTs cannot be updated, otherwise 0. Either jwt.jwks_url is unreachable or has no usable key, or a changed key file is invalid.",
-	}, func() float64 {
-		if n.jwtProblem() != nil {
-			return 1
-		}
-		return 0
-	}))
-	return n.reloadJWT(ctx, cfg)
+// reload switches to the keys of cfg. After an error, nothing has changed.
+func (k *jwtKeys) reload(ctx context.Context, cfg *config.Config) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.reloadLocked(ctx, cfg)
 }
 
-// reloadJWT makes the node use the keys of cfg. After an error, nothing has changed.
-func (n *Node) reloadJWT(ctx context.Context, cfg *config.Config) error {
-	n.jwtFiles.mu.Lock()
-	defer n.jwtFiles.mu.Unlock()
-	return n.replaceJWTKeys(ctx, cfg)
-}
-
-// replaceJWTKeys is reloadJWT for a caller that holds n.jwtFiles.mu.
-func (n *Node) replaceJWTKeys(ctx context.Context, cfg *config.Config) error {
+// reloadLocked is reload for a caller that holds k.mu.
+func (k *jwtKeys) reloadLocked(ctx context.Context, cfg *config.Config) error {
 	stamps := stampsOf(cfg.JWTFiles())
 	keys, err := cfg.ReadJWTKeys()
 	if err != nil {
 		return err
 	}
-	err = n.jwt.Replace(ctx, auth.JWTConfig{
+	err = k.verifier.Replace(ctx, auth.JWTConfig{
 		HMACSecret: keys.Secret, OldHMACSecret: keys.OldSecret, PublicKey: keys.PublicKey,
 		JWKSURL: cfg.JWKSURL, JWKSMaxAge: time.Duration(cfg.JWKSMaxAge), Audience: cfg.JWTAudience, Issuer: cfg.JWTIssuer,
 	})
 	if err != nil {
 		return err
 	}
-	f := &n.jwtFiles
-	f.cfg, f.seen, f.read = cfg, stamps, stamps
-	f.state.Store(&jwtState{since: time.Now(), warnings: cfg.AccessWarnings()})
+	k.cfg, k.seen, k.read = cfg, stamps, stamps
+	k.state.Store(&jwtState{since: time.Now(), warnings: cfg.AccessWarnings()})
 	return nil
 }
 
-// watchJWTFiles checks the files for changes until ctx ends.
-func (n *Node) watchJWTFiles(ctx context.Context) {
+// watchFiles checks the files for changes until ctx ends.
+func (k *jwtKeys) watchFiles(ctx context.Context) {
 	ticker := time.NewTicker(certificateLooks)
 	defer ticker.Stop()
 	for {
@@ -87,47 +72,46 @@ func (n *Node) watchJWTFiles(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			n.checkJWTFiles(ctx)
+			k.checkFiles(ctx)
 		}
 	}
 }
 
-// checkJWTFiles reads the files again if they have changed. It waits until they are the same at two
+// checkFiles reads the files again if they have changed. It waits until they are the same at two
 // checks in a row, because a file that is half written may lack a key that is still valid.
-func (n *Node) checkJWTFiles(ctx context.Context) {
-	f := &n.jwtFiles
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	now := stampsOf(f.cfg.JWTFiles())
-	settled := sameStamps(now, f.seen)
-	if f.seen = now; !settled || sameStamps(now, f.read) {
+func (k *jwtKeys) checkFiles(ctx context.Context) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	now := stampsOf(k.cfg.JWTFiles())
+	settled := sameStamps(now, k.seen)
+	if k.seen = now; !settled || sameStamps(now, k.read) {
 		return
 	}
-	f.read = now
-	if err := n.replaceJWTKeys(ctx, f.cfg); err != nil {
-		failed := *f.state.Load()
+	k.read = now
+	if err := k.reloadLocked(ctx, k.cfg); err != nil {
+		failed := *k.state.Load()
 		failed.failure = err
-		f.state.Store(&failed)
-		n.log.Error("a file with keys for JWTs has changed and cannot be used; the previous keys stay in use", "err", err)
+		k.state.Store(&failed)
+		k.log.Error("a file with keys for JWTs has changed and cannot be used; the previous keys stay in use", "err", err)
 		return
 	}
-	n.log.Info("keys for JWTs read again")
-	for _, warning := range f.state.Load().warnings {
-		n.log.Warn(warning.Text, "setting", warning.Setting)
+	k.log.Info("keys for JWTs read again")
+	for _, warning := range k.state.Load().warnings {
+		k.log.Warn(warning.Text, "setting", warning.Setting)
 	}
 }
 
-// jwtProblem returns why a source of keys for JWTs cannot be used, or nil.
-func (n *Node) jwtProblem() error {
-	if err := n.jwtFiles.state.Load().failure; err != nil {
+// err returns why a source of keys for JWTs cannot be used, or nil.
+func (k *jwtKeys) err() error {
+	if err := k.state.Load().failure; err != nil {
 		return err
 	}
-	return n.jwt.KeySetProblem()
+	return k.verifier.KeySetProblem()
 }
 
-// accessRisks returns the warnings about JWTs as problems for the status.
-func (n *Node) accessRisks() (problems []health.Problem) {
-	state := n.jwtFiles.state.Load()
+// risks returns the warnings about JWTs as problems for the status.
+func (k *jwtKeys) risks() (problems []health.Problem) {
+	state := k.state.Load()
 	add := func(setting, warning string) {
 		at := strings.LastIndex(warning, "; ")
 		risk, advice := warning[:at], warning[at+len("; "):]
@@ -136,8 +120,15 @@ func (n *Node) accessRisks() (problems []health.Problem) {
 	for _, warning := range state.warnings {
 		add(warning.Setting, warning.Text)
 	}
-	for _, warning := range n.jwt.KeySetRisks() {
+	for _, warning := range k.verifier.KeySetRisks() {
 		add("jwt.jwks_url", warning)
 	}
 	return problems
+}
+
+// register registers the metric for failing keys.
+func (k *jwtKeys) register(reg prometheus.Registerer) {
+	registerFlag(reg, "gopush_jwt_keys_failing",
+		"1 if the keys for verifying JWTs cannot be updated, otherwise 0. Either jwt.jwks_url is unreachable or has no usable key, or a changed key file is invalid.",
+		func() bool { return k.err() != nil })
 }

@@ -2,9 +2,12 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"runtime"
 	"runtime/debug"
 	"time"
+
+	"gopush/internal/gateway"
 )
 
 // After a burst of new or closed connections, the node returns unused memory to the operating
@@ -17,12 +20,12 @@ const (
 
 // keepMemory returns memory to the operating system after bursts, until ctx ends. It also logs when
 // the connection limit is reached.
-func (n *Node) keepMemory(ctx context.Context) {
+func keepMemory(ctx context.Context, g *gateway.Gateway, s *settings, log *slog.Logger) {
 	ticker := time.NewTicker(memoryLook)
 	defer ticker.Stop()
-	last := n.moved()
+	last := moved(g)
 	given := last
-	connections := n.watchConnections()
+	connections := watchConnections(g, s, log)
 	for {
 		select {
 		case <-ctx.Done():
@@ -30,7 +33,7 @@ func (n *Node) keepMemory(ctx context.Context) {
 		case <-ticker.C:
 		}
 		connections.look()
-		now := n.moved()
+		now := moved(g)
 		if now-given >= memoryBurst && now-last <= memoryCalm {
 			runtime.GC() // a sync.Pool is emptied only by the second collection
 			debug.FreeOSMemory()
@@ -41,6 +44,6 @@ func (n *Node) keepMemory(ctx context.Context) {
 }
 
 // moved returns the total number of opened connections plus the total number of closed ones.
-func (n *Node) moved() int64 {
-	return 2*n.gateway.Stats.Accepted.Load() - int64(n.gateway.Connections())
+func moved(g *gateway.Gateway) int64 {
+	return 2*g.Stats.Accepted.Load() - int64(g.Connections())
 }

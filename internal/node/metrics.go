@@ -4,31 +4,70 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+
+	"gopush/internal/web"
 )
 
-// registerFacts registers the metrics that belong to no single component: the version, the clock,
-// and limits derived from the settings and the system.
-func (n *Node) registerFacts() {
-	gauge := func(name, help string, value func() float64) {
-		n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
+// registerMetrics registers the metrics of the components that do not register their own.
+func (n *Node) registerMetrics() {
+	reg := n.metrics
+	reg.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	n.hub.Stats.Register(reg)
+	n.gateway.Register(reg)
+	n.redis.Register(reg)
+	n.commands.Register(reg)
+	if s, ok := n.storage.store.(metricsOwner); ok {
+		s.RegisterMetrics(reg)
 	}
-	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	n.jwt.register(reg)
+	n.drain.register(reg)
+	n.monitor.register(reg, n.faults.now())
+	if n.member != nil {
+		n.member.cluster.Register(reg)
+		n.member.links.Stats.Register(reg)
+	}
+	if n.tokens != nil {
+		n.tokens.RegisterMetrics(reg)
+	}
+}
+
+// register registers the metrics that belong to no single component: the version, the clock,
+// readiness, and limits derived from the settings and the system.
+func (m *monitor) register(reg prometheus.Registerer, now func() time.Time) {
+	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "gopush_build_info", Help: "Always 1. The version label contains the version of gopush.",
 		ConstLabels: prometheus.Labels{"version": Version},
 	}, func() float64 { return 1 }))
-	gauge("gopush_connections_max", "Maximum number of open connections: max_connections, or less if the file descriptor limit is too low for that setting.",
-		func() float64 { return float64(n.maxConnections()) })
-	gauge("gopush_config_loaded_timestamp_seconds", "Unix time at which the current configuration was loaded, at startup or by the last successful reload.",
-		func() float64 { return float64(max(n.started.UnixMilli(), n.loaded.Load())) / 1000 })
-	now := n.faults.now()
-	gauge("gopush_time_seconds", "Current Unix time on the node's clock. The clocks of all nodes in a cluster must agree within one second.",
+	registerGauge(reg, "gopush_connections_max", "Maximum number of open connections: max_connections, or less if the file descriptor limit is too low for that setting.",
+		func() float64 { return float64(m.settings.maxConnections()) })
+	registerGauge(reg, "gopush_config_loaded_timestamp_seconds", "Unix time at which the current configuration was loaded, at startup or by the last successful reload.",
+		func() float64 { return float64(max(m.started.UnixMilli(), m.settings.reloadedAt.Load())) / 1000 })
+	registerGauge(reg, "gopush_time_seconds", "Current Unix time on the node's clock. The clocks of all nodes in a cluster must agree within one second.",
 		func() float64 { return float64(now().UnixNano()) / float64(time.Second) })
-	if n.cluster != nil {
-		gauge("gopush_cluster_links_healthy", "1 if this node has all required links to other nodes, otherwise 0. /readyz names the missing link.", func() float64 {
-			if n.linked() != nil {
-				return 0
-			}
+	checks := m.conditions()
+	registerReadiness(reg, func() bool { return !web.AnyFails(checks) }, func() bool { return m.upToDate() != nil }, func() bool { return m.storage.checkHealth() == nil })
+	if m.member != nil {
+		registerFlag(reg, "gopush_cluster_links_healthy", "1 if this node has all required links to other nodes, otherwise 0. /readyz names the missing link.",
+			func() bool { return m.member.linked() == nil })
+	}
+}
+
+func registerGauge(reg prometheus.Registerer, name, help string, value func() float64) {
+	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
+}
+
+// registerFlag registers a gauge that is 1 while isSet returns true, and otherwise 0.
+func registerFlag(reg prometheus.Registerer, name, help string, isSet func() bool) {
+	registerGauge(reg, name, help, flagValue(isSet))
+}
+
+// flagValue converts a condition to the value of a gauge.
+func flagValue(isSet func() bool) func() float64 {
+	return func() float64 {
+		if isSet() {
 			return 1
-		})
+		}
+		return 0
 	}
 }

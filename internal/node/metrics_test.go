@@ -47,7 +47,7 @@ func nodesOfAllKinds(t *testing.T) []*Node {
 		"--cluster.registry=static:n1=127.0.0.1:6970", "--cluster.secret=0123456789abcdef")
 	c := &certificate{name: "public"}
 	c.current.Store(&identity{expires: time.Now().Add(365 * 24 * time.Hour)})
-	member.addCertificate(c)
+	member.certs.add(c)
 	return []*Node{member, openNode(t, "--data="+t.TempDir())}
 }
 

@@ -31,13 +31,14 @@ var ErrIncompatible = redis.ErrIncompatible
 // user may not exist yet.
 type opening struct {
 	cfg    *config.Config
-	faults faults
+	driver storeDriver
+	now    func() time.Time
 	owns   func(key string) bool // nil without a cluster; called only after the hub has started
 	log    *slog.Logger
 
 	process redis.Process // describes this node to other nodes that use the same Redis
 
-	store store        // valid after run has returned nil
+	store fullStore    // valid after run has returned nil
 	hub   *channel.Hub // valid after run has returned nil
 
 	failure atomic.Pointer[error] // error of the last failed attempt, or nil
@@ -56,7 +57,7 @@ func (o *opening) run(ctx context.Context) error {
 				o.log.Info("redis can be used")
 			}
 			return nil
-		case o.cfg.Store == "redis" && !errors.Is(err, ErrIncompatible) && ctx.Err() == nil:
+		case o.driver.isServer && !errors.Is(err, ErrIncompatible) && ctx.Err() == nil:
 			o.note(explain(ctx, err, o.cfg.RedisAddress))
 			if pause(ctx, wait) == nil {
 				continue
@@ -72,11 +73,11 @@ func (o *opening) run(ctx context.Context) error {
 // try makes one attempt. It reuses the store if an earlier attempt has opened it.
 func (o *opening) try(ctx context.Context) (err error) {
 	if o.store == nil {
-		if o.store, err = openStore(o.cfg, o.faults, log(o.log, "store")); err != nil {
+		if o.store, err = o.driver.open(); err != nil {
 			return err
 		}
 	}
-	if s, ok := o.store.(*redis.Store); ok { // a node that cannot write to Redis cannot own keys
+	if s, ok := o.store.(sharedServer); ok { // a node that cannot write to the store cannot own keys
 		if err := s.CheckWrites(ctx); err != nil {
 			return err
 		}
@@ -84,7 +85,7 @@ func (o *opening) try(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	hc := hubConfig(o.cfg, o.store, o.faults.now(), log(o.log, "channel"))
+	hc := hubConfig(o.cfg, o.store, o.now, log(o.log, "channel"))
 	hc.Owns = o.owns
 	if o.hub, err = channel.Open(ctx, hc); err != nil {
 		return fmt.Errorf("read mid limits: %w", err)
@@ -113,4 +114,12 @@ func (o *opening) reason() error {
 		return *err
 	}
 	return fmt.Errorf("connecting to redis at %s", strings.Join(o.cfg.RedisAddress, ", "))
+}
+
+func hubConfig(cfg *config.Config, s fullStore, now func() time.Time, log *slog.Logger) channel.Config {
+	return channel.Config{
+		Store: s, Instant: s.Traits().Instant, Node: nodeName(cfg), Now: now, Log: log,
+		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
+		MaxSubscribersPerKey: cfg.MaxSubscribersPerKey, MaxPatterns: cfg.MaxPatterns, StoreTimeout: time.Duration(cfg.StoreTimeout),
+	}
 }

@@ -42,7 +42,7 @@ func (n *Node) serveProtocols(ln *gateway.Listener, kind gateway.Kind) {
 func (n *Node) servePushes(ln *gateway.Listener, admin *web.AdminHandler) {
 	pushes := &httppush.Protocol{
 		Pushers: admin.Pushes, Requests: &n.gateway.Stats.PushRequests,
-		Idle: time.Duration(n.cfg.Load().HTTPIdleTimeout),
+		Idle: time.Duration(n.settings.config().HTTPIdleTimeout),
 	}
 	ln.Serve(gateway.Service{Protocol: pushes, Match: pushes.Match, Requests: true})
 }
@@ -50,12 +50,12 @@ func (n *Node) servePushes(ln *gateway.Listener, admin *web.AdminHandler) {
 // serveNodes registers the protocols for other nodes and for processes of gopush-cluster. Both
 // hijack the connection from the event loop.
 func (n *Node) serveNodes(ln *gateway.Listener) {
-	if n.links != nil {
+	if n.member != nil {
 		ln.Serve(gateway.Service{
 			Match: gateway.MatchCommand(link.Command), Count: &n.gateway.Stats.HandedToLinks,
 			Hijack: func(conn net.Conn, unread []byte, _ trust.Caller) {
 				// The peer authenticates with the cluster secret, so its address does not matter.
-				n.links.Accept(conn, unread)
+				n.member.links.Accept(conn, unread)
 			},
 		})
 	}

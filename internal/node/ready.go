@@ -1,10 +1,11 @@
 package node
 
 import (
+	"errors"
+	"strings"
+
 	"github.com/prometheus/client_golang/prometheus"
 
-	"gopush/internal/channel"
-	"gopush/internal/cluster/link"
 	"gopush/internal/web"
 )
 
@@ -17,80 +18,50 @@ import (
 // subscribers, and unstored messages still reach them.
 
 // conditions returns the checks that must pass for this node to be ready.
-func (n *Node) conditions() []web.Check {
-	checks := []web.Check{{Name: "node", Err: n.drain.check}}
-	if n.cluster != nil {
-		checks = append(checks, web.Check{Name: "cluster", Err: n.joined}, web.Check{Name: "links", Err: n.accepted})
+func (m *monitor) conditions() []web.Check {
+	checks := []web.Check{{Name: "node", Err: m.drain.check}}
+	if m.member != nil {
+		checks = append(checks, web.Check{Name: "cluster", Err: m.member.joined}, web.Check{Name: "links", Err: m.member.accepted})
 	}
-	if !n.sharesStore() {
-		checks = append(checks, web.Check{Name: "store", Err: n.storeHealthy})
+	if !m.storage.traits.Shared {
+		checks = append(checks, web.Check{Name: "store", Err: m.storage.checkHealth})
 	}
 	return checks
 }
 
 // sharedConditions returns the checks that are reported to operators but do not affect readiness:
 // those of shared services, and a failed reload.
-func (n *Node) sharedConditions() (checks []web.Check) {
-	checks = append(checks, web.Check{Name: "configuration", Err: n.upToDate})
-	if n.sharesStore() {
-		checks = append(checks, web.Check{Name: "store", Err: n.storeHealthy}, web.Check{Name: "store", Err: n.storeConflict})
+func (m *monitor) sharedConditions() (checks []web.Check) {
+	checks = append(checks, web.Check{Name: "configuration", Err: m.upToDate})
+	if m.storage.traits.Shared {
+		checks = append(checks, web.Check{Name: "store", Err: m.storage.checkHealth}, web.Check{Name: "store", Err: m.storage.checkConflict})
 	}
-	if n.cluster != nil {
-		checks = append(checks, web.Check{Name: "registry", Err: n.cluster.Healthy}, web.Check{Name: "links", Err: n.linked})
+	if m.member != nil {
+		checks = append(checks, web.Check{Name: "registry", Err: m.member.cluster.Healthy}, web.Check{Name: "links", Err: m.member.linked})
 	}
 	return checks
 }
 
-// accepted returns an error if this node and the other nodes refuse each other, and the fix must be
-// made on this node.
-func (n *Node) accepted() error {
-	if err := n.cluster.Trusted(); !link.HasExpired(err) {
-		return err
+// upToDate returns an error if the last reload failed, or if changed certificate files cannot be
+// used.
+func (m *monitor) upToDate() error {
+	err := m.certs.err()
+	if failed := m.settings.reloadErr.Load(); failed != nil {
+		err = *failed
 	}
-	return nil
+	if err == nil {
+		return nil
+	}
+	return errors.New("not reloaded; the old one stays: " + inOneLine.Replace(err.Error()))
 }
 
-// linked returns an error if this node lacks a required link to another node. It also reports
-// expired certificates, which usually expire on all nodes at once.
-func (n *Node) linked() error {
-	if err := n.cluster.Trusted(); link.HasExpired(err) {
-		return err
-	}
-	return n.links.Missing()
-}
-
-// sharesStore reports whether the store is a server that other nodes can use, as opposed to this
-// node's own disk or memory.
-func (n *Node) sharesStore() bool { return n.cfg.Load().Store == "redis" }
-
-// storeHealthy returns an error if the store currently refuses messages.
-func (n *Node) storeHealthy() error {
-	if s, ok := n.store.(channel.Health); ok {
-		return s.Healthy()
-	}
-	return nil
-}
-
-// storeConflict returns an error if nodes outside this node's cluster use the same Redis.
-func (n *Node) storeConflict() error {
-	if s, ok := n.store.(interface{ Conflict() error }); ok {
-		return s.Conflict()
-	}
-	return nil
-}
+// inOneLine joins a multi-line list of configuration errors, because operators see one line per
+// problem.
+var inOneLine = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ")
 
 // registerReadiness registers the metrics that mirror /readyz.
 func registerReadiness(reg prometheus.Registerer, isReady, isOutdated, isStoreHealthy func() bool) {
-	gauge := func(name, help string, holds func() bool) {
-		value := func() float64 {
-			if holds() {
-				return 1
-			}
-			return 0
-		}
-		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
-	}
-	gauge("gopush_ready", "1 while the node is ready for clients (/readyz answers 200), else 0.", isReady)
-	gauge("gopush_config_reload_failed", "1 if the last reload failed and the node still uses the previous configuration, otherwise 0.", isOutdated)
-	gauge("gopush_store_healthy", "1 if the store accepts messages, otherwise 0. While the value is 0, pushes of stored messages fail, but unstored messages are still delivered.", isStoreHealthy)
+	registerFlag(reg, "gopush_ready", "1 while the node is ready for clients (/readyz answers 200), else 0.", isReady)
+	registerFlag(reg, "gopush_config_reload_failed", "1 if the last reload failed and the node still uses the previous configuration, otherwise 0.", isOutdated)
+	registerFlag(reg, "gopush_store_healthy", "1 if the store accepts messages, otherwise 0. While the value is 0, pushes of stored messages fail, but unstored messages are still delivered.", isStoreHealthy)
 }

@@ -23,18 +23,18 @@ func (n *Node) openRecords(cfg *config.Config) {
 		Keep: time.Duration(cfg.RecordsKeep), MaxBytes: int64(cfg.RecordsMaxBytes), MinFreeBytes: int64(cfg.MinFreeBytes),
 		Detail: refusalDetail, FS: n.faults.disk(), Log: log(n.log, "records"),
 	}
-	if cfg.Store != "memory" {
+	if n.storage.traits.Durable {
 		rc.Dir = filepath.Join(cfg.Data, "records")
 	}
-	n.recorded = records.Open(rc)
-	n.tasks = append(n.tasks, n.recorded.Run)
+	n.records = records.Open(rc)
+	n.tasks = append(n.tasks, n.records.Run)
 	counter := func(name, help string, value func() int64) {
 		n.metrics.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{Name: name, Help: help}, func() float64 { return float64(value()) }))
 	}
-	counter("gopush_connection_records_total", "Connection records written for gopush why. Most connections produce two records.", n.recorded.Stats.Written.Load)
+	counter("gopush_connection_records_total", "Connection records written for gopush why. Most connections produce two records.", n.records.Stats.Written.Load)
 	counter("gopush_connection_records_dropped_total",
 		"Connection records that were not written, because more than 5,000 arrived per second or the disk was nearly full. gopush why may not know about these connections.",
-		n.recorded.Stats.Dropped.Load)
+		n.records.Stats.Dropped.Load)
 }
 
 // refusalDetail returns the specific reason for a refusal caused by err, or "" if there is none.

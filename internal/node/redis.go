@@ -1,10 +1,17 @@
 package node
 
 import (
-	"crypto/sha256"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
 
+	"gopush/internal/auth"
 	"gopush/internal/channel"
+	"gopush/internal/gateway"
+	"gopush/internal/message"
 	commands "gopush/internal/protocol/redis"
+	"gopush/internal/records"
 	"gopush/internal/redis"
 )
 
@@ -14,64 +21,64 @@ var (
 	_ redis.Clients = (*commands.Protocol)(nil)
 )
 
-// adminReplies is the size limit for Redis replies on an admin connection, as a multiple of the
-// limit on a public one.
-const adminReplies = 16
-
 func (n *Node) redisConfig() redis.Config {
 	rc := redis.Config{
-		Keys: n.keys, Groups: n.store, Batches: n.batches(), APIKey: n.isAPIKey, APIKeyHash: n.isAPIKeyHash, APIKeys: func() any { return n.settings.Load() },
-		Rights: n.apiKey, Log: log(n.log, "redis"), Record: n.record, Limits: n.redisLimits, Facts: n.facts, Now: n.faults.now(),
+		Keys: n.keys, Groups: n.storage.store, Batches: n.storage.batcher(), APIKey: n.settings.isAPIKey, APIKeyHash: n.settings.isAPIKeyHash, APIKeys: func() any { return n.settings.web.Load() },
+		Rights: n.settings.apiKey, Log: log(n.log, "redis"), Record: n.audit.record, Limits: n.settings.redisLimits, Facts: n.facts, Now: n.faults.now(),
 		AdmitGroupWrite: n.quota.AdmitGroupWrite,
 	}
-	if n.cluster != nil {
-		rc.Far = n.cluster
+	if n.member != nil {
+		rc.Far = n.member.cluster
 	}
 	if n.tokens != nil {
-		rc.Authorize, rc.Revocations = n.admitRedis, n.tokens.Revocations
+		rc.Authorize, rc.Revocations = redisTokens{n.tokens, n.records, n.log}.admit, n.tokens.Revocations
 	}
 	return rc
 }
 
-// batches returns the store if it reads messages in batches, and otherwise nil.
-func (n *Node) batches() channel.BatchReader {
-	b, _ := n.store.(channel.BatchReader)
-	return b
-}
-
-// isAPIKey reports whether secret belongs to the API key with the given name. If name is empty or
-// "default", any API key matches.
-func (n *Node) isAPIKey(name, secret string) bool {
-	return n.isAPIKeyHash(name, sha256.Sum256([]byte(secret)))
-}
-
-// isAPIKeyHash is isAPIKey for the SHA-256 of the secret.
-func (n *Node) isAPIKeyHash(name string, hash [sha256.Size]byte) bool {
-	found, ok := n.settings.Load().APIKeys.CheckHash(hash)
-	return ok && (name == "" || name == "default" || name == found)
-}
-
-func (n *Node) redisLimits() redis.Limits {
-	cfg := n.cfg.Load()
-	most := int(cfg.MaxPendingBytes)
-	return redis.Limits{
-		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
-		MaxReplyBytes: [...]int{most, adminReplies * most},
-	}
-}
-
 // facts returns the node's data for the INFO command.
 func (n *Node) facts() redis.Facts {
-	cfg := n.cfg.Load()
 	g, h := &n.gateway.Stats, &n.hub.Stats
 	f := redis.Facts{
-		Version: Version, Node: nodeName(cfg), Started: n.started,
+		Version: Version, Node: n.name, Started: n.started,
 		Connections: n.gateway.Connections(), Blocked: g.Blocked.Load(), Subscribers: h.Subscribed.Load() - h.Unsubscribed.Load(),
 		Accepted: g.Accepted.Load(), Pushed: h.Pushed.Load(), Stored: h.Stored.Load(),
-		Commands: n.redis.Stats.Commands.Load(), Durable: cfg.Store != "memory",
+		Commands: n.redis.Stats.Commands.Load(), Durable: n.storage.traits.Durable,
 	}
-	if len(n.addrs.Admin) > 0 {
-		f.Addr = n.addrs.Admin[0].String()
+	if len(n.sockets.addrs.Admin) > 0 {
+		f.Addr = n.sockets.addrs.Admin[0].String()
 	}
 	return f
+}
+
+// redisTokens checks the tokens of Redis clients.
+type redisTokens struct {
+	tokens  *auth.Tokens
+	records *records.Store // nil if records_keep = 0
+	log     *slog.Logger
+}
+
+// admit checks the token of a Redis client. The gateway does not see these checks, so
+// admit logs and records their failures. It does not know the address of the client.
+func (t redisTokens) admit(ctx context.Context, key, token string) (message.Pass, error) {
+	pass, err := t.tokens.Admit(ctx, key, token)
+	if err == nil {
+		return pass, nil
+	}
+	why := gateway.AuthFailed
+	switch {
+	case errors.Is(err, message.ErrUnknownKey):
+		why = gateway.KeyUnknown
+	case errors.Is(err, message.ErrToken):
+		why = gateway.TokenRefused
+	}
+	t.log.Debug("token refused", "part", "redis", "reason", why.String(), "key", key, "err", err)
+	if t.records != nil {
+		t.records.Refuse(&records.Refusal{Key: key, Speaks: "redis", Token: token, Reason: why.String(), Err: err})
+	}
+	if errors.Is(err, auth.ErrKeySet) {
+		// The client must not see the provider's address.
+		err = fmt.Errorf("%w, try again later", auth.ErrKeySet)
+	}
+	return pass, err
 }

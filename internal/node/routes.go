@@ -35,7 +35,7 @@ func (n *Node) publicStreams(ln *gateway.Listener) []web.Route {
 
 func (n *Node) sseConfig(ln *gateway.Listener) sse.Config {
 	return sse.Config{
-		Listener: ln, Now: n.keys.Position, MaxKeyBytes: func() int { return int(n.cfg.Load().MaxKeyBytes) },
-		MaxSubscriptions: func() int { return n.cfg.Load().MaxSubscriptionsPerConnection },
+		Listener: ln, Now: n.keys.Position, MaxKeyBytes: func() int { return int(n.settings.config().MaxKeyBytes) },
+		MaxSubscriptions: func() int { return n.settings.config().MaxSubscriptionsPerConnection },
 	}
 }

@@ -6,36 +6,63 @@ import (
 	"slices"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/cluster/registry"
 	"gopush/internal/config"
 	"gopush/internal/store/memory"
 	"gopush/internal/store/pebble"
 	"gopush/internal/store/redis"
+	"gopush/internal/web"
 )
 
-// store is the interface that a node needs from a store.
-type store interface {
-	channel.Store
-	channel.Groups
-	channel.Tokens
-	channel.Limits
-	Space() (free, capacity int64) // as in quota.Config
-	SetMaxStoredPerKey(n int)
-	SetMaxDevicesPerKey(n int)
-	SetIdempotencyWindow(d time.Duration)
+// storeDriver describes how to open the configured store.
+type storeDriver struct {
+	open func() (fullStore, error)
+
+	// isServer means that the store is another process, for which a starting node waits.
+	isServer bool
+
+	// noBackup tells the operator what to do instead, if the store cannot write backups.
+	noBackup web.NoBackup
 }
 
-func openStore(cfg *config.Config, f faults, log *slog.Logger) (store, error) {
+// newStoreDriver is the only function that looks at the name of the store. To add a store, add a
+// case here and its name to config.Config.Store. The rest of the node uses the store's traits, and
+// the optional interfaces in storage.go.
+func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver {
 	switch cfg.Store {
 	case "memory":
-		return memory.New(memory.Config{
-			MaxStoredPerKey: cfg.MaxStoredPerKey, MaxDevicesPerKey: cfg.MaxDevicesPerKey, IdempotencyWindow: time.Duration(cfg.IdempotencyWindow),
-			MaxBytes: maxMemory(cfg), Now: f.now(),
-		}), nil
+		return storeDriver{
+			open:     func() (fullStore, error) { return openMemory(cfg, f.now()), nil },
+			noBackup: "this node keeps messages in memory only (store = memory), so there is nothing to back up; to keep them on disk, set store = pebble",
+		}
 	case "redis":
-		return openRedis(cfg, f.now(), log)
+		return storeDriver{
+			open:     func() (fullStore, error) { return openRedis(cfg, f.now(), log) },
+			isServer: true,
+			noBackup: "this node keeps messages in Redis (store = redis); back up Redis instead, for example with: redis-cli --rdb FILE",
+		}
 	}
+	return storeDriver{open: func() (fullStore, error) { return openPebble(cfg, f, log) }}
+}
+
+// The stores implement these optional interfaces.
+var (
+	_ backupWriter = (*pebble.Store)(nil)
+	_ diskUser     = (*pebble.Store)(nil)
+	_ metricsOwner = (*pebble.Store)(nil)
+	_ sharedServer = (*redis.Store)(nil)
+	_ evicter      = (*redis.Store)(nil)
+	_ metricsOwner = (*redis.Store)(nil)
+)
+
+func openMemory(cfg *config.Config, now func() time.Time) fullStore {
+	return memory.New(memory.Config{
+		MaxStoredPerKey: cfg.MaxStoredPerKey, MaxDevicesPerKey: cfg.MaxDevicesPerKey, IdempotencyWindow: time.Duration(cfg.IdempotencyWindow),
+		MaxBytes: maxMemory(cfg), Now: now,
+	})
+}
+
+func openPebble(cfg *config.Config, f faults, log *slog.Logger) (fullStore, error) {
 	s, err := pebble.Open(pebble.Config{
 		Dir: cfg.Data, MaxStoredPerKey: cfg.MaxStoredPerKey, MaxDevicesPerKey: cfg.MaxDevicesPerKey,
 		IdempotencyWindow: time.Duration(cfg.IdempotencyWindow), MinFreeBytes: int64(cfg.MinFreeBytes), CacheBytes: int64(cfg.CacheBytes),
@@ -47,9 +74,9 @@ func openStore(cfg *config.Config, f faults, log *slog.Logger) (store, error) {
 	return s, nil
 }
 
-// process describes this node to other nodes that use the same Redis.
-func (n *Node) process(cfg *config.Config) redis.Process {
-	addrs := slices.Concat(cfg.AdvertiseAdmin, texts(n.addrs.Admin), texts(n.addrs.Public), texts(n.addrs.Ops), []string{"?"})
+// describeProcess describes this node to other nodes that use the same Redis.
+func describeProcess(cfg *config.Config, bound Addrs) redis.Process {
+	addrs := slices.Concat(cfg.AdvertiseAdmin, texts(bound.Admin), texts(bound.Public), texts(bound.Ops), []string{"?"})
 	p := redis.Process{Name: nodeName(cfg), Address: addrs[0], InCluster: cfg.ClusterRegistry != ""}
 	if setting, err := registry.Parse(cfg.ClusterRegistry); err == nil {
 		for _, listed := range setting.Nodes {
@@ -59,7 +86,7 @@ func (n *Node) process(cfg *config.Config) redis.Process {
 	return p
 }
 
-func openRedis(cfg *config.Config, now func() time.Time, log *slog.Logger) (store, error) {
+func openRedis(cfg *config.Config, now func() time.Time, log *slog.Logger) (fullStore, error) {
 	rc := redis.Config{
 		Addresses: cfg.RedisAddress, SentinelMaster: cfg.RedisSentinelMaster,
 		Username: cfg.RedisUsername, Password: string(cfg.RedisPassword),

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
 	"log/slog"
@@ -9,8 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/config"
 )
@@ -192,40 +189,5 @@ func (c *certificate) look(log *slog.Logger) bool {
 func (id *identity) warn(name string, log *slog.Logger) {
 	if left := time.Until(id.expires); left < certificateSoon {
 		log.Warn("a certificate expires soon or has expired", "of", name, "expires", id.expires)
-	}
-}
-
-// addCertificate adds c to the watched certificates and registers a metric for its expiry. It does
-// nothing if c is nil.
-func (n *Node) addCertificate(c *certificate) {
-	if c == nil {
-		return
-	}
-	n.certificates = append(n.certificates, c)
-	c.current.Load().warn(c.name, n.log)
-	n.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "gopush_certificate_expiry_seconds", Help: "Seconds until a certificate expires. The value is negative if the certificate has expired.",
-		ConstLabels: prometheus.Labels{"of": c.name},
-	}, func() float64 { return time.Until(c.current.Load().expires).Seconds() }))
-}
-
-// watchCertificates polls the files of all certificates until ctx ends.
-func (n *Node) watchCertificates(ctx context.Context) {
-	if len(n.certificates) == 0 {
-		return
-	}
-	tick := time.NewTicker(certificateLooks)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		for _, c := range n.certificates {
-			if c.look(n.log) {
-				n.endRevokedSoon()
-			}
-		}
 	}
 }

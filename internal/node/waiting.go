@@ -35,7 +35,7 @@ const usualStart = time.Second
 
 // openHub opens the store and the hub. It waits for Redis until ctx ends.
 func (n *Node) openHub(ctx context.Context, o *opening) error {
-	if o.cfg.Store != "redis" {
+	if !o.driver.isServer {
 		return o.run(ctx)
 	}
 	opened := make(chan error, 1)
@@ -50,7 +50,7 @@ func (n *Node) openHub(ctx context.Context, o *opening) error {
 		return ctx.Err()
 	case <-usual.C:
 	}
-	n.closeClientSockets()
+	n.sockets.closeClientSockets()
 	stop, err := n.serveWaiting(o)
 	defer stop()
 	if err != nil {
@@ -64,7 +64,7 @@ func (n *Node) openHub(ctx context.Context, o *opening) error {
 	if err != nil {
 		return err
 	}
-	return n.bindClientSockets(ctx)
+	return n.sockets.bindClientSockets(ctx)
 }
 
 // serveWaiting serves the ops addresses until stop is called. Their sockets stay open afterwards.
@@ -81,18 +81,18 @@ func (n *Node) serveWaiting(o *opening) (stop func(), err error) {
 			cancel()
 		}
 		serving.Wait()
-		for _, s := range n.sockets {
+		for _, s := range n.sockets.all {
 			if s.kind == gateway.Ops {
 				_ = s.Listener.(*net.TCPListener).SetDeadline(time.Time{})
 			}
 		}
 	}
 	cfg := n.waitingConfig(o)
-	for _, s := range n.sockets {
+	for _, s := range n.sockets.all {
 		if s.kind != gateway.Ops {
 			continue
 		}
-		cert, err := loadCertificate(fmt.Sprintf("%v %v", s.kind, s.Addr()), s.addr, n.cfg.Load().TLSMinVersion)
+		cert, err := loadCertificate(fmt.Sprintf("%v %v", s.kind, s.Addr()), s.addr, n.settings.config().TLSMinVersion)
 		if err != nil {
 			return stop, err
 		}
@@ -100,9 +100,9 @@ func (n *Node) serveWaiting(o *opening) (stop func(), err error) {
 		if cert != nil {
 			ln = tls.NewListener(ln, cert.config())
 		}
-		server := n.newHTTPServer(web.Ops(cfg))
+		server := newHTTPServer(web.Ops(cfg), n.settings.config(), n.log)
 		if s.addr.Loopback() {
-			server.ConnContext = n.trust.ConnContext
+			server.ConnContext = n.settings.trust.ConnContext
 		}
 		server.SetKeepAlivesEnabled(false) // the next request should reach the fully started node
 		servers = append(servers, server)
@@ -124,7 +124,7 @@ func (n *Node) waitingConfig(o *opening) web.Config {
 	never := func() bool { return false }
 	registerReadiness(metrics, never, never, never)
 	return web.Config{
-		Keys: noKeys{o: o}, Settings: n.settings.Load, Started: n.started, Level: n.level, Log: log(n.log, "web"),
+		Keys: noKeys{o: o}, Settings: n.settings.web.Load, Started: n.started, Level: n.level, Log: log(n.log, "web"),
 		Ready: []web.Check{{Name: "store", Err: o.reason}}, Exposition: promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}),
 	}
 }

@@ -1,13 +1,53 @@
 package node
 
 import (
+	"runtime"
 	"slices"
 	"time"
 
 	"gopush/internal/auth"
+	"gopush/internal/cluster"
 	"gopush/internal/config"
 	"gopush/internal/gateway"
 )
+
+func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
+	gc := gateway.Config{
+		Keys: n.deviceKeys(), Limits: limitsOf(cfg), Loops: cfg.Loops, Engine: engineOf(cfg.Engine),
+		Origins: n.settings.allowsOrigin, StoreTimeout: time.Duration(cfg.StoreTimeout), ReadTimeout: httpReadTimeout, IdleTimeout: httpIdleTimeout,
+		Records: n.records, Log: log(n.log, "comet"),
+	}
+	if n.storage.traits.Shared {
+		gc.Backlogs = n.hub
+	} else {
+		gc.Readers = 2 * runtime.GOMAXPROCS(0)
+	}
+	gc.AuthorizeToken, gc.Extend, gc.Revocations = n.jwt.verifier.Admit, n.jwt.verifier.Extend, n.jwt.verifier.Withdrawals
+	if n.tokens != nil {
+		gc.Authorize, gc.Extend, gc.Revocations = n.tokens.Admit, n.tokens.Extend, n.tokens.Revocations
+	}
+	return gc
+}
+
+// deviceKeys returns the interface through which client connections access keys.
+func (n *Node) deviceKeys() gateway.Keys {
+	if n.member != nil {
+		return cluster.Gateway{Cluster: n.member.cluster}
+	}
+	return n.hub
+}
+
+func engineOf(name string) gateway.Engine {
+	switch name {
+	case "io_uring":
+		return gateway.EngineRing
+	case "epoll":
+		return gateway.EngineEpoll
+	case "net":
+		return gateway.EngineNet
+	}
+	return gateway.EngineAuto
+}
 
 // aroundMessage is the default size limit, in bytes, for a command without its message. On a public
 // listener it limits the whole command. On an admin listener, where a command can carry a message,

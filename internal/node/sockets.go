@@ -11,6 +11,12 @@ import (
 	"gopush/internal/gateway"
 )
 
+// sockets owns the node's listening sockets. It does not change after Open.
+type sockets struct {
+	all   []socket // public, admin and ops sockets, in this order
+	addrs Addrs
+}
+
 // socket is a bound listening socket. Connections queue up until the node starts serving it.
 type socket struct {
 	net.Listener
@@ -20,7 +26,7 @@ type socket struct {
 
 // bind listens on all configured addresses. It runs first, so that a port in use aborts the start
 // early and the node knows its actual addresses.
-func (n *Node) bind(ctx context.Context, cfg *config.Config) error {
+func (ss *sockets) bind(ctx context.Context, cfg *config.Config) error {
 	for _, part := range []struct {
 		kind  gateway.Kind
 		addrs []config.Address
@@ -30,10 +36,10 @@ func (n *Node) bind(ctx context.Context, cfg *config.Config) error {
 			if err := s.listen(ctx); err != nil {
 				return err
 			}
-			n.sockets = append(n.sockets, s)
+			ss.all = append(ss.all, s)
 		}
 	}
-	n.addrs = addrsOf(n.sockets)
+	ss.addrs = addrsOf(ss.all)
 	return nil
 }
 
@@ -60,8 +66,8 @@ func (s *socket) advice(err error) string {
 }
 
 // closeClientSockets closes the public and admin sockets, so that connections to them are refused.
-func (n *Node) closeClientSockets() {
-	for _, s := range n.sockets {
+func (ss *sockets) closeClientSockets() {
+	for _, s := range ss.all {
 		if s.kind != gateway.Ops {
 			s.Close()
 		}
@@ -69,22 +75,39 @@ func (n *Node) closeClientSockets() {
 }
 
 // bindClientSockets reopens the sockets that closeClientSockets has closed.
-func (n *Node) bindClientSockets(ctx context.Context) error {
-	for i := range n.sockets {
-		if s := &n.sockets[i]; s.kind != gateway.Ops {
+func (ss *sockets) bindClientSockets(ctx context.Context) error {
+	for i := range ss.all {
+		if s := &ss.all[i]; s.kind != gateway.Ops {
 			if err := s.listen(ctx); err != nil {
 				return err
 			}
 		}
 	}
-	n.addrs = addrsOf(n.sockets)
+	ss.addrs = addrsOf(ss.all)
 	return nil
 }
 
-func addrsOf(sockets []socket) (a Addrs) {
-	for _, s := range sockets {
+func addrsOf(all []socket) (a Addrs) {
+	for _, s := range all {
 		kind := map[gateway.Kind]*[]net.Addr{gateway.Public: &a.Public, gateway.Admin: &a.Admin, gateway.Ops: &a.Ops}[s.kind]
 		*kind = append(*kind, s.Addr())
 	}
 	return a
+}
+
+// clientAddresses returns the advertised addresses or, if there are none, those of the public
+// listeners.
+func (ss *sockets) clientAddresses(advertised []string) []string {
+	if len(advertised) > 0 {
+		return advertised
+	}
+	return texts(ss.addrs.Public)
+}
+
+func texts(addrs []net.Addr) []string {
+	all := make([]string, len(addrs))
+	for i, a := range addrs {
+		all[i] = a.String()
+	}
+	return all
 }

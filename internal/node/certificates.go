@@ -1,0 +1,63 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// certificates owns the TLS certificates of the listeners and the links, and rereads their files.
+// Only Open adds certificates.
+type certificates struct {
+	all      []*certificate
+	onChange func() // called after a certificate was replaced
+	metrics  prometheus.Registerer
+	log      *slog.Logger
+}
+
+// add adds c to the watched certificates and registers a metric for its expiry. It does
+// nothing if c is nil.
+func (cs *certificates) add(c *certificate) {
+	if c == nil {
+		return
+	}
+	cs.all = append(cs.all, c)
+	c.current.Load().warn(c.name, cs.log)
+	cs.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "gopush_certificate_expiry_seconds", Help: "Seconds until a certificate expires. The value is negative if the certificate has expired.",
+		ConstLabels: prometheus.Labels{"of": c.name},
+	}, func() float64 { return time.Until(c.current.Load().expires).Seconds() }))
+}
+
+// watch polls the files of all certificates until ctx ends.
+func (cs *certificates) watch(ctx context.Context) {
+	if len(cs.all) == 0 {
+		return
+	}
+	tick := time.NewTicker(certificateLooks)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		for _, c := range cs.all {
+			if c.look(cs.log) {
+				cs.onChange()
+			}
+		}
+	}
+}
+
+// err returns why the changed files of a certificate cannot be used, or nil.
+func (cs *certificates) err() error {
+	for _, c := range cs.all {
+		if err := c.refused.Load(); err != nil {
+			return *err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,176 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"gopush/internal/cluster"
+	"gopush/internal/cluster/link"
+	"gopush/internal/cluster/registry"
+	"gopush/internal/web"
+)
+
+// membership owns the node's place in a cluster: it joins the cluster, leaves it, and reports
+// problems with the links. A single node has no membership.
+type membership struct {
+	cluster  *cluster.Cluster
+	links    *link.Links
+	self     cluster.Node
+	registry registry.Kind
+	log      *slog.Logger
+
+	// messages is nil unless the registry is ZooKeeper.
+	messages messages
+	// servesRPC means that the node registers with messages after it has joined.
+	servesRPC bool
+
+	mu     sync.Mutex         // guards the following fields
+	cancel context.CancelFunc // stops the goroutine that runs join; nil if there is none
+	done   chan struct{}      // closed when that goroutine has exited
+}
+
+// startJoining runs join in the background, until leave is called.
+func (m *membership) startJoining() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	m.cancel, m.done = cancel, done
+	go func() {
+		defer close(done)
+		m.join(ctx)
+	}()
+}
+
+// stopJoining stops the goroutine of startJoining, if there is one, and waits for it.
+func (m *membership) stopJoining() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.cancel != nil {
+		m.cancel()
+		<-m.done
+		m.cancel = nil
+	}
+}
+
+// leave removes the node from the registry. Other nodes take over its keys, and it relays their
+// messages to its remaining subscribers.
+func (m *membership) leave(ctx context.Context, timeout time.Duration) {
+	m.stopJoining()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	if err := m.cluster.Leave(ctx); err != nil {
+		m.log.Warn("not taken out of the registry: others see that this node has gone when its session ends", "err", err)
+	}
+}
+
+// announce logs that the node has joined, and registers it for processes of gopush-cluster.
+func (m *membership) announce(ctx context.Context) {
+	m.log.Info("joined the cluster", "node", m.self.Name)
+	if m.messages == nil || !m.servesRPC {
+		return
+	}
+	if err := m.messages.RegisterMessage(ctx, m.self.Admin, m.self.Weight); err != nil {
+		m.notJoined(ctx, "not registered for processes of gopush-cluster to read stored messages", err)
+	}
+}
+
+// hasOthers reports whether another node can take the subscribers of this one.
+func (m *membership) hasOthers() bool {
+	return slices.ContainsFunc(m.cluster.Nodes(), func(o cluster.Node) bool { return !o.Self })
+}
+
+// share returns the fraction of all keys that this node owns, rounded to three decimal places.
+func (m *membership) share() float64 {
+	owners := m.cluster.Ring()
+	if owners == nil {
+		return 0
+	}
+	return math.Round(1000*owners.Shares()[m.self.Name]) / 1000
+}
+
+// errNotJoined is the readiness error of a node that owns no keys.
+var errNotJoined = errors.New("this node owns no keys: it has not joined the cluster, or another process serves under its name")
+
+// joined returns an error if the node owns no keys.
+func (m *membership) joined() error {
+	if why := m.cluster.Outside(); why != nil {
+		return fmt.Errorf("the cluster does not admit this node, which owns no keys: %w", why)
+	}
+	if !m.cluster.Joined() {
+		return errNotJoined
+	}
+	return nil
+}
+
+// join keeps the node in the cluster until ctx ends. The node owns keys whenever the registry is
+// reachable and the other nodes admit it.
+func (m *membership) join(ctx context.Context) {
+	for ctx.Err() == nil {
+		if err := m.cluster.Join(ctx); err != nil {
+			m.notJoined(ctx, "this node owns no keys", err)
+			return
+		}
+		m.announce(ctx)
+		if m.cluster.Stay(ctx) == nil {
+			return
+		}
+	}
+}
+
+// readyWithin is how long a starting node waits to own keys. A longer wait means that the registry
+// is unreachable, or that another process uses the node's name.
+const readyWithin = 5 * time.Second
+
+// awaitOwning waits up to readyWithin until the node owns keys. Until then pushes fail, because the
+// owners of keys are unknown.
+func (m *membership) awaitOwning(ctx context.Context) {
+	select {
+	case <-m.cluster.Owning():
+	case <-time.After(readyWithin):
+		m.log.Warn("this node is not ready yet", "err", cmp.Or(m.cluster.Healthy(), m.joined()))
+	case <-ctx.Done():
+	}
+}
+
+// notJoined logs an error, unless the node is stopping.
+func (m *membership) notJoined(ctx context.Context, what string, err error) {
+	if ctx.Err() == nil {
+		m.log.Error(what, "err", err)
+	}
+}
+
+// accepted returns an error if this node and the other nodes refuse each other, and the fix must be
+// made on this node.
+func (m *membership) accepted() error {
+	if err := m.cluster.Trusted(); !link.HasExpired(err) {
+		return err
+	}
+	return nil
+}
+
+// linked returns an error if this node lacks a required link to another node. It also reports
+// expired certificates, which usually expire on all nodes at once.
+func (m *membership) linked() error {
+	if err := m.cluster.Trusted(); link.HasExpired(err) {
+		return err
+	}
+	return m.links.Missing()
+}
+
+// ownersAddresses returns the addresses at which clients of protocol p reach the owner of key. The
+// result is empty if the key has no owner.
+func (m *membership) ownersAddresses(key string, p web.Protocol) []string {
+	owner, _ := m.cluster.Owner(key)
+	if p == web.WebSocket {
+		return owner.WS
+	}
+	return owner.TCP
+}

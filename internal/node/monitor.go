@@ -1,0 +1,124 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"gopush/internal/admin"
+	"gopush/internal/admin/health"
+	"gopush/internal/channel"
+	"gopush/internal/gateway"
+	"gopush/internal/web"
+)
+
+// monitor reads the state of the other parts for /readyz and for the health checks of package
+// admin. It has no state of its own.
+type monitor struct {
+	started  time.Time
+	settings *settings
+	sockets  *sockets
+	certs    *certificates
+	storage  *storage
+	hub      *channel.Hub
+	member   *membership // nil on a single node
+	jwt      *jwtKeys
+	gateway  *gateway.Gateway
+	drain    *drain
+}
+
+// Status implements admin.Monitor.
+func (m *monitor) Status() admin.NodeStatus {
+	s := admin.NodeStatus{State: "serving", Version: Version, Started: m.started.UTC().Truncate(time.Second), Share: 1}
+	if addrs := slices.Concat(m.settings.config().AdvertiseAdmin, texts(m.sockets.addrs.Admin)); len(addrs) > 0 {
+		s.Address = addrs[0]
+	}
+	if m.member != nil {
+		s.Share = m.member.share()
+	}
+	switch phase := m.drain.Status().Phase; {
+	case phase == drained.String():
+		s.State = "drained"
+	case phase != serving.String():
+		s.State = "draining"
+	case web.AnyFails(m.conditions()):
+		s.State = "not_ready"
+	}
+	return s
+}
+
+// Needs implements admin.Monitor.
+func (m *monitor) Needs() (all []admin.Need) {
+	if m.storage.traits.Durable {
+		all = append(all, m.storage.dependency())
+	}
+	if m.member != nil && registryNames[m.member.registry] != "" {
+		all = append(all, newDependency(registryNames[m.member.registry], "", m.member.cluster.Healthy()))
+	}
+	return all
+}
+
+// newDependency returns a dependency that works and has the given text, or that fails with err.
+func newDependency(name, text string, err error) admin.Need {
+	if err != nil {
+		return admin.Need{Name: name, State: "failing", Text: err.Error()}
+	}
+	return admin.Need{Name: name, State: "working", Text: text}
+}
+
+// Risks implements admin.Monitor.
+func (m *monitor) Risks() []health.Problem { return m.jwt.risks() }
+
+// slowClientsTimeout limits the time for counting slow clients. It is half the interval of the
+// health check.
+const slowClientsTimeout = 500 * time.Millisecond
+
+// Metrics implements admin.Monitor.
+func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
+	metrics := new(health.Metrics)
+	integer := func(name string, value func() int64) { metrics.Add(name, func() float64 { return float64(value()) }) }
+	conditions := m.conditions()
+	metrics.AddCheck("gopush_ready", func() error {
+		for _, c := range conditions {
+			if err := c.Err(); err != nil {
+				return fmt.Errorf("%s: %w", c.Name, err)
+			}
+		}
+		return nil
+	})
+	integer("gopush_draining", m.drain.active)
+	metrics.AddFailure("gopush_config_reload_failed", m.upToDate)
+	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.err)
+
+	s := &m.hub.Stats
+	for outcome, count := range map[string]func() int64{
+		"accepted": s.Pushed.Load, "duplicate": s.Duplicates.Load, "refused": s.Refused.Load,
+		"failed": s.Failed.Load, "unknown": s.Unknown.Load, "skipped": s.Skipped.Load,
+	} {
+		integer(fmt.Sprintf("gopush_pushes_total{outcome=%q}", outcome), count)
+	}
+	g := m.gateway
+	integer("gopush_connections", func() int64 { return int64(g.Connections()) })
+	integer("gopush_connections_max", func() int64 { return int64(m.settings.maxConnections()) })
+	integer("gopush_accept_failures_total", g.Stats.AcceptFailed.Load)
+	integer("gopush_memory_bytes", g.Held)
+	integer("gopush_memory_max_bytes", g.MaxMemory)
+	for _, reason := range []gateway.Reason{gateway.Slow, gateway.Memory} {
+		integer(fmt.Sprintf("gopush_connections_closed_total{reason=%q}", reason), g.Stats.Closed[reason].Load)
+	}
+	metrics.Add(health.SlowClients, func() float64 {
+		ctx, cancel := context.WithTimeout(ctx, slowClientsTimeout)
+		defer cancel()
+		return float64(g.Waiting(ctx))
+	})
+	for _, c := range m.certs.all {
+		metrics.Add(fmt.Sprintf("gopush_certificate_expiry_seconds{of=%q}", c.name), func() float64 { return time.Until(c.current.Load().expires).Seconds() })
+	}
+	m.storage.addHealthMetrics(metrics, m.settings.config)
+	if m.member != nil {
+		metrics.AddCheck("gopush_cluster_links_healthy", m.member.linked)
+		metrics.AddCheck("gopush_cluster_registry_healthy", m.member.cluster.Healthy)
+	}
+	return metrics
+}

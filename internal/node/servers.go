@@ -1,0 +1,75 @@
+package node
+
+import (
+	"errors"
+	"log/slog"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"gopush/internal/config"
+	"gopush/internal/gateway"
+)
+
+// httpServers holds the server of each socket, in the order of sockets.all.
+type httpServers []httpServer
+
+// httpServer serves the HTTP requests on one address that the event loops do not handle.
+type httpServer struct {
+	*http.Server
+	listener *gateway.Listener
+	tls      *certificate // nil without TLS
+}
+
+// Timeouts for HTTP peers. The headers of the first request are also subject to
+// first_packet_timeout.
+const (
+	httpHeadTimeout  = 10 * time.Second
+	httpReadTimeout  = 60 * time.Second  // for reading the headers and the body
+	httpWriteTimeout = 5 * time.Minute   // from the end of the headers to the end of the response
+	httpIdleTimeout  = 120 * time.Second // for the peer to read a response sent by an event loop
+)
+
+func newHTTPServer(h http.Handler, cfg *config.Config, logger *slog.Logger) *http.Server {
+	return &http.Server{
+		Handler:           h,
+		ReadHeaderTimeout: httpHeadTimeout,
+		ReadTimeout:       httpReadTimeout,
+		WriteTimeout:      httpWriteTimeout,
+		IdleTimeout:       time.Duration(cfg.HTTPIdleTimeout),
+		// The gateway enforces max_head_bytes, which a reload may change.
+		MaxHeaderBytes: math.MaxInt32,
+		ErrorLog:       slog.NewLogLogger(log(logger, "http").Handler(), slog.LevelDebug),
+	}
+}
+
+// serve serves requests until the server is shut down.
+func (s httpServer) serve(log *slog.Logger) {
+	if err := s.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
+		log.Error("HTTP ended", "addr", s.listener.Addr(), "err", err)
+	}
+}
+
+// readCertificates reads the certificates of all addresses again, for useCertificates.
+func (servers httpServers) readCertificates(cfg *config.Config) (all []*identity, err error) {
+	for i, addr := range slices.Concat(cfg.Public, cfg.Admin, cfg.Ops) {
+		var id *identity // nil without TLS
+		if c := servers[i].tls; c != nil {
+			if id, err = c.identityOf(filesOf(addr)); err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, id)
+	}
+	return all, nil
+}
+
+// useCertificates replaces the certificates by those that readCertificates has returned.
+func (servers httpServers) useCertificates(all []*identity) {
+	for i, s := range servers {
+		if s.tls != nil {
+			s.tls.use(all[i])
+		}
+	}
+}

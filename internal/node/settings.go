@@ -1,0 +1,176 @@
+package node
+
+import (
+	"crypto/sha256"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"gopush/internal/admin"
+	"gopush/internal/auth"
+	"gopush/internal/cluster/legacyrpc"
+	"gopush/internal/config"
+	"gopush/internal/quota"
+	"gopush/internal/redis"
+	"gopush/internal/trust"
+	"gopush/internal/web"
+)
+
+// settings owns the current configuration and the values derived from it. Other parts read the
+// configuration through it for each request, so that a reload takes effect at once. It is safe for
+// concurrent use.
+type settings struct {
+	log   *slog.Logger
+	trust trust.Rule // which callers need an API key
+
+	cfg         atomic.Pointer[config.Config]
+	web         atomic.Pointer[web.Settings] // derived from cfg
+	clientRules atomic.Pointer[auth.Rules]   // derived from cfg
+
+	reloadErr  atomic.Pointer[error] // why the last reload failed; nil if it did not
+	reloadedAt atomic.Int64          // Unix ms of the last successful reload, or 0
+
+	logRefusedOrigin sync.Once // logs only the first refused origin
+}
+
+// config returns the current configuration. The caller must not change it.
+func (s *settings) config() *config.Config { return s.cfg.Load() }
+
+// use makes cfg the configuration for all future requests.
+func (s *settings) use(cfg *config.Config) {
+	next := settingsOf(cfg)
+	if before := s.web.Load(); before != nil {
+		next.HadAPIKeys = next.HadAPIKeys || before.HadAPIKeys
+	}
+	s.trust.AskLocal(cfg.APIKeysOnLoopback)
+	s.web.Store(next)
+	s.clientRules.Store(rulesOf(cfg))
+	s.cfg.Store(cfg)
+}
+
+// rules returns the current access rules for clients of the Centrifuge protocol.
+func (s *settings) rules() auth.Rules { return *s.clientRules.Load() }
+
+// apiKey returns the API key whose secret has the given SHA-256 hash, or nil if there is none.
+func (s *settings) apiKey(hash [sha256.Size]byte) redis.APIKey {
+	if key := s.web.Load().APIKeys.FindHash(hash); key != nil {
+		return key
+	}
+	return nil // a nil *auth.APIKey would be a non-nil interface value
+}
+
+// isAPIKey reports whether secret belongs to the API key with the given name. If name is empty or
+// "default", any API key matches.
+func (s *settings) isAPIKey(name, secret string) bool {
+	return s.isAPIKeyHash(name, sha256.Sum256([]byte(secret)))
+}
+
+// isAPIKeyHash is isAPIKey for the SHA-256 of the secret.
+func (s *settings) isAPIKeyHash(name string, hash [sha256.Size]byte) bool {
+	found, ok := s.web.Load().APIKeys.CheckHash(hash)
+	return ok && (name == "" || name == "default" || name == found)
+}
+
+// adminReplies is the size limit for Redis replies on an admin connection, as a multiple of the
+// limit on a public one.
+const adminReplies = 16
+
+func (s *settings) redisLimits() redis.Limits {
+	cfg := s.config()
+	most := int(cfg.MaxPendingBytes)
+	return redis.Limits{
+		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
+		MaxReplyBytes: [...]int{most, adminReplies * most},
+	}
+}
+
+func (s *settings) rpcSettings() legacyrpc.Settings {
+	cfg := s.config()
+	return legacyrpc.Settings{
+		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes), TrustedNetworks: cfg.TrustedNetworks,
+	}
+}
+
+func (s *settings) quotaLimits() quota.Limits {
+	cfg := s.config()
+	return quota.Limits{
+		Rate: cfg.ClientPublishRate, Bytes: int(cfg.ClientPublishBytes), Reserve: cfg.BackendReserve,
+		MaxMessageBytes: int(cfg.MaxMessageBytes),
+	}
+}
+
+func (s *settings) adminSettings() admin.Settings {
+	cfg := s.config()
+	return admin.Settings{MaxKeyBytes: int(cfg.MaxKeyBytes), MaxStoredPerKey: cfg.MaxStoredPerKey, Relay: cfg.Relay == "on"}
+}
+
+// allowsOrigin reports whether a web page from origin may subscribe.
+func (s *settings) allowsOrigin(origin string, from trust.Caller) bool {
+	pages := s.web.Load().Pages
+	if pages.Allow(origin, from) {
+		return true
+	}
+	if len(pages.Allowed) == 0 {
+		s.logRefusedOrigin.Do(func() {
+			log(s.log, "web").Warn("a page of a web site may not read this loopback node, where auth = none; if it is yours, add it to allowed_origins", "origin", origin)
+		})
+	}
+	return false
+}
+
+// maxConnections returns the effective connection limit: max_connections, or less if the file
+// descriptor limit is too low.
+func (s *settings) maxConnections() int {
+	cfg := *s.config()
+	wanted := cfg.MaxConnections
+	cfg.MaxConnections = 0 // makes limitsOf derive the limit from the file descriptors
+	possible := limitsOf(&cfg).MaxConnections
+	if wanted == 0 {
+		return possible
+	}
+	return min(wanted, possible)
+}
+
+// settingsOf returns the parts of cfg that the HTTP handlers need.
+func settingsOf(cfg *config.Config) *web.Settings {
+	return &web.Settings{
+		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
+		DefaultExpire: time.Duration(cfg.DefaultExpire), OpenHistory: cfg.LegacyHistory == "open",
+		APIKeys: apiKeysOf(cfg), HadAPIKeys: cfg.HasAPIKeys() || cfg.APIKeysFile+cfg.APIKeysReadFile+cfg.APIKeysPushFile != "",
+		Pages:           trust.Pages{Allowed: cfg.AllowedOrigins, Guarded: cfg.Auth == "none" && !cfg.PublicWithoutAuth},
+		TrustedNetworks: cfg.TrustedNetworks, TrustedProxies: cfg.TrustedProxies,
+		AllowedHosts: cfg.AllowedHosts, AdminOrigins: cfg.AdminOrigins,
+	}
+}
+
+// apiKeysOf returns the API keys of cfg with their rights.
+func apiKeysOf(cfg *config.Config) *auth.APIKeys {
+	return auth.NewAPIKeys(secretsOf(cfg.APIKeys)).With(secretsOf(cfg.APIKeysRead), auth.Read).With(secretsOf(cfg.APIKeysPush), auth.Push)
+}
+
+func secretsOf(keys []config.APIKey) map[string]string {
+	secrets := make(map[string]string, len(keys))
+	for _, k := range keys {
+		secrets[k.Name] = k.Secret
+	}
+	return secrets
+}
+
+// rulesOf returns the rules of cfg, and the defaults for all other keys.
+func rulesOf(cfg *config.Config) *auth.Rules {
+	holders := map[string]auth.Who{"nobody": auth.Nobody, "token": auth.Invited, "users": auth.Users, "everybody": auth.Everybody}
+	var rules auth.Rules
+	for _, r := range cfg.Rules {
+		rules = append(rules, auth.Rule{Prefix: r.Prefix, Subscribe: holders[r.Subscribe], Publish: holders[r.Publish], History: holders[r.History]})
+	}
+	defaults := auth.DefaultRules(cfg.Auth)
+	for i := range defaults {
+		defaults[i].IgnoreMarkers = !cfg.HasJWT() // without users, no client could read "room#1"
+	}
+	rules = rules.Else(defaults)
+	for i := range rules {
+		rules[i].IgnoreMarkers = rules[i].IgnoreMarkers || cfg.RulesIgnoreMarkers
+	}
+	return &rules
+}

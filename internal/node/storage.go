@@ -1,0 +1,134 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"gopush/internal/admin"
+	"gopush/internal/admin/health"
+	"gopush/internal/config"
+	"gopush/internal/store"
+	"gopush/internal/store/redis"
+	"gopush/internal/web"
+)
+
+// fullStore is the interface that every store of a node implements.
+type fullStore interface {
+	store.Store
+	store.Groups
+	store.Tokens
+	store.IDLimits
+	Traits() store.Traits
+	Space() (free, capacity int64) // as in quota.Config
+	SetMaxStoredPerKey(n int)
+	SetMaxDevicesPerKey(n int)
+	SetIdempotencyWindow(d time.Duration)
+}
+
+// A store may also implement these interfaces, and store.Health and store.MessageBatcher.
+type (
+	// backupWriter serves GET /v1/backup.
+	backupWriter interface {
+		Backup(ctx context.Context, w io.Writer) error
+	}
+
+	// diskUser keeps its data on the node's disk.
+	diskUser interface{ FreeBytes() float64 }
+
+	// metricsOwner has metrics of its own.
+	metricsOwner interface{ RegisterMetrics(prometheus.Registerer) }
+
+	// evicter uses a server that may be configured to delete data when it is short of memory.
+	evicter interface{ MayEvict() bool }
+
+	// sharedServer uses a server that other nodes can use, too. The nodes register there, so that
+	// nodes which are not in one cluster detect each other.
+	sharedServer interface {
+		CheckWrites(ctx context.Context) error
+		Enter(ctx context.Context, p redis.Process) error
+		Identity() string // is equal on the nodes that use the same data
+		Conflict() error  // is not nil if ForeignNodes is not 0
+		ForeignNodes() int
+	}
+)
+
+// storage owns the open store, and hides which of the optional interfaces the store implements.
+type storage struct {
+	store    fullStore
+	traits   store.Traits
+	noBackup web.NoBackup // see storeDriver
+}
+
+// setLimits applies the settings that a reload can change.
+func (s *storage) setLimits(cfg *config.Config) {
+	s.store.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
+	s.store.SetMaxDevicesPerKey(cfg.MaxDevicesPerKey)
+	s.store.SetIdempotencyWindow(time.Duration(cfg.IdempotencyWindow))
+}
+
+// batcher returns the store if it reads messages in batches, and otherwise nil.
+func (s *storage) batcher() store.MessageBatcher {
+	b, _ := s.store.(store.MessageBatcher)
+	return b
+}
+
+// writeBackup writes a backup of the store to w.
+func (s *storage) writeBackup(ctx context.Context, w io.Writer) error {
+	if b, ok := s.store.(backupWriter); ok {
+		return b.Backup(ctx, w)
+	}
+	return s.noBackup
+}
+
+// checkHealth returns an error if the store currently refuses messages.
+func (s *storage) checkHealth() error {
+	if h, ok := s.store.(store.Health); ok {
+		return h.Healthy()
+	}
+	return nil
+}
+
+// checkConflict returns an error if nodes outside this node's cluster use the same store.
+func (s *storage) checkConflict() error {
+	if server, ok := s.store.(sharedServer); ok {
+		return server.Conflict()
+	}
+	return nil
+}
+
+// dependency returns the state of the disk or the server that a durable store needs.
+func (s *storage) dependency() admin.Need {
+	text := ""
+	if disk, ok := s.store.(diskUser); ok {
+		text = health.Bytes(disk.FreeBytes()) + " free"
+	}
+	return newDependency(s.traits.Label, text, s.checkHealth())
+}
+
+// addHealthMetrics adds the metrics of the store to m.
+func (s *storage) addHealthMetrics(m *health.Metrics, current func() *config.Config) {
+	m.AddCheck("gopush_store_healthy", func() error {
+		err := s.checkHealth()
+		if s.traits.Shared && err != nil {
+			// The error may contain only an address, so name the service.
+			err = fmt.Errorf("a failure of %s: %w", s.traits.Label, err)
+		}
+		return err
+	})
+	if disk, ok := s.store.(diskUser); ok {
+		m.Add("gopush_store_free_bytes", disk.FreeBytes)
+		m.Add("gopush_store_min_free_bytes", func() float64 { return float64(current().MinFreeBytes) })
+	}
+	if e, ok := s.store.(evicter); ok {
+		m.Add("gopush_redis_may_evict", flagValue(e.MayEvict))
+	}
+	if server, ok := s.store.(sharedServer); ok {
+		// AddFailure supplies the error text. The Add below replaces the value.
+		m.AddFailure("gopush_redis_foreign_nodes", server.Conflict)
+		m.Add("gopush_redis_foreign_nodes", func() float64 { return float64(server.ForeignNodes()) })
+	}
+}
