@@ -74,10 +74,10 @@ type feature interface{ routes() []web.Route }
 
 // New creates the features, and registers their questions. Call it before the cluster runs.
 func New(cfg Config) *Admin {
-	audit, health, records := newAudit(&cfg), newHealthService(&cfg), newConnectionRecords(&cfg)
+	audit, health, records := newAuditReader(&cfg), newHealthService(&cfg), newConnectionRecords(&cfg)
 	return &Admin{health: health, records: records, features: []feature{
 		newConnections(&cfg),
-		newDirectory(&cfg),
+		newKeyDirectory(&cfg),
 		health,
 		&explainer{&cfg, records, audit},
 		audit,

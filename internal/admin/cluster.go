@@ -111,8 +111,8 @@ type ClusterLink struct {
 	LagSeconds float64 `json:"lag_seconds"`
 }
 
-// lists replaces nil by empty lists, which JSON writes as [].
-func (m *ClusterMember) lists() {
+// replaceNilLists replaces nil by empty lists, which JSON writes as [].
+func (m *ClusterMember) replaceNilLists() {
 	for _, l := range []*[]string{&m.Admin, &m.TCP, &m.WS} {
 		if *l == nil {
 			*l = []string{}
@@ -132,13 +132,13 @@ func (c *clusterInfo) serveCluster(r *http.Request) (any, error) {
 	view := c.source.View(ctx)
 	view.Nodes = orEmpty(view.Nodes)
 	for i := range view.Nodes {
-		view.Nodes[i].lists()
+		view.Nodes[i].replaceNilLists()
 	}
 	return view, nil
 }
 
-// ownership is the response to GET /v1/cluster/owner.
-type ownership struct {
+// ownerResponse is the response to GET /v1/cluster/owner.
+type ownerResponse struct {
 	Key  string `json:"key"`
 	Node string `json:"node"`
 	ClusterMember
@@ -160,8 +160,8 @@ func (c *clusterInfo) serveOwner(r *http.Request) (any, error) {
 	if !ok {
 		return nil, errNoOwner
 	}
-	member.lists()
-	return ownership{key, name, member}, nil
+	member.replaceNilLists()
+	return ownerResponse{key, name, member}, nil
 }
 
 // liveCluster is the clusterSource of a running node.
@@ -170,10 +170,10 @@ type liveCluster struct{ *Config }
 // Owner implements clusterSource.
 func (m liveCluster) Owner(key string) (name string, at ClusterMember, ok bool) {
 	owner, ok := m.Cluster.Owner(key)
-	return owner.Name, member(owner), ok
+	return owner.Name, newClusterMember(owner), ok
 }
 
-func member(n cluster.Node) ClusterMember {
+func newClusterMember(n cluster.Node) ClusterMember {
 	return ClusterMember{Self: n.Self, Admin: n.Admin, TCP: n.TCP, WS: n.WS}
 }
 
@@ -192,21 +192,22 @@ func (m liveCluster) View(ctx context.Context) ClusterView {
 	}
 	nodes, follows := m.Cluster.Nodes(), m.Cluster.Follows()
 	v.Nodes = make([]ClusterNode, len(nodes))
-	var asking sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, node := range nodes {
-		asking.Go(func() { v.Nodes[i] = m.node(ctx, node, shares[node.Name], follows[node.Name]) })
+		wg.Go(func() { v.Nodes[i] = m.describeNode(ctx, node, shares[node.Name], follows[node.Name]) })
 	}
-	asking.Wait()
+	wg.Wait()
 	return v
 }
 
-// node describes a member of the cluster. It fetches the counters of a remote node over the link.
-func (m liveCluster) node(ctx context.Context, node cluster.Node, share float64, follows int64) ClusterNode {
-	v := ClusterNode{Name: node.Name, Weight: node.Weight, Share: share, ClusterMember: member(node)}
+// describeNode describes a member of the cluster. It fetches the counters of a remote node over the
+// link.
+func (m liveCluster) describeNode(ctx context.Context, node cluster.Node, share float64, follows int64) ClusterNode {
+	v := ClusterNode{Name: node.Name, Weight: node.Weight, Share: share, ClusterMember: newClusterMember(node)}
 	if node.Self {
 		s := NodeStats(m.Hub, m.Gateway)
 		s.Relays = m.Cluster.Stats.Relays.Load()
-		v.ClusterCounts = counts(s)
+		v.ClusterCounts = newClusterCounts(s)
 		return v
 	}
 	l := m.Links.To(node.Name)
@@ -218,12 +219,12 @@ func (m liveCluster) node(ctx context.Context, node cluster.Node, share float64,
 		v.Link.Error = err.Error()
 	}
 	if s, err := l.Stats(ctx); err == nil {
-		v.ClusterCounts = counts(s)
+		v.ClusterCounts = newClusterCounts(s)
 	}
 	return v
 }
 
-func counts(s link.NodeStats) *ClusterCounts {
+func newClusterCounts(s link.NodeStats) *ClusterCounts {
 	return &ClusterCounts{Connections: s.Connections, Subscriptions: s.Subscriptions, Keys: s.Keys, Relays: s.Relays}
 }
 

@@ -19,13 +19,13 @@ import (
 // fakeCluster is a fake cluster of n1, the answering node, and n2. n1 owns k1, n2 owns k2, and
 // other keys have no owner.
 type fakeCluster struct {
-	view ClusterView
-	ends bool // the last View had a deadline within two seconds
+	view        ClusterView
+	hadDeadline bool // the last View had a deadline within two seconds
 }
 
 func (c *fakeCluster) View(ctx context.Context) ClusterView {
 	end, ok := ctx.Deadline()
-	c.ends = ok && time.Until(end) <= 2*time.Second
+	c.hadDeadline = ok && time.Until(end) <= 2*time.Second
 	return c.view
 }
 
@@ -50,14 +50,14 @@ func TestCluster(t *testing.T) {
 		},
 	}}
 	cfg := clusterRoutes(c)
-	w := send(fromLoopback(cfg), "GET", "/v1/cluster")
-	wantAnswer(t, w, "GET /v1/cluster", http.StatusOK, `{"self":"n1","relay":true,"ring_changes":3,`+
+	w := doRequest(fromLoopback(cfg), "GET", "/v1/cluster")
+	wantResponse(t, w, "GET /v1/cluster", http.StatusOK, `{"self":"n1","relay":true,"ring_changes":3,`+
 		`"registry":{"kind":"zookeeper","healthy":false,"error":"not since 12:00:00: connection refused"},"nodes":[`+
 		`{"name":"n1","weight":1,"share":0.5,"self":true,"admin":["10.0.0.1:6970"],"tcp":[],"ws":[],"connections":4,"subscriptions":3,"keys":2,"relays":0},`+
 		`{"name":"n2","weight":2,"share":0.25,"self":false,"admin":[],"tcp":[],"ws":[],"connections":0,"subscriptions":0,"keys":0,"relays":1,`+
 		`"link":{"up":true,"follows":2,"lag_seconds":0.0012}},`+
 		`{"name":"n3","weight":1,"share":0.25,"self":false,"admin":[],"tcp":[],"ws":[],"link":{"up":false,"error":"dial: refused","follows":0,"lag_seconds":0}}]}`)
-	if !c.ends {
+	if !c.hadDeadline {
 		t.Error("GET /v1/cluster gave the other nodes more than two seconds")
 	}
 	if c.view.Nodes[1].Admin != nil {
@@ -68,8 +68,8 @@ func TestCluster(t *testing.T) {
 func TestClusterWithoutNodes(t *testing.T) {
 	t.Parallel()
 	cfg := clusterRoutes(&fakeCluster{view: ClusterView{Self: "n1", Registry: ClusterRegistry{Kind: "etcd", Healthy: true}}})
-	w := send(fromLoopback(cfg), "GET", "/v1/cluster")
-	wantAnswer(t, w, "GET /v1/cluster", http.StatusOK, `{"self":"n1","relay":false,"ring_changes":0,"registry":{"kind":"etcd","healthy":true},"nodes":[]}`)
+	w := doRequest(fromLoopback(cfg), "GET", "/v1/cluster")
+	wantResponse(t, w, "GET /v1/cluster", http.StatusOK, `{"self":"n1","relay":false,"ring_changes":0,"registry":{"kind":"etcd","healthy":true},"nodes":[]}`)
 }
 
 func TestOwner(t *testing.T) {
@@ -80,7 +80,7 @@ func TestOwner(t *testing.T) {
 		"/v1/cluster/owner?key=k1": `{"key":"k1","node":"n1","self":true,"admin":["10.0.0.1:6970"],"tcp":[],"ws":[]}`,
 		"/v1/cluster/owner?key=k2": `{"key":"k2","node":"n2","self":false,"admin":["10.0.0.2:6970"],"tcp":["10.0.0.2:6969"],"ws":["push:80","10.0.0.2:6969"]}`,
 	} {
-		wantAnswer(t, send(h, "GET", target), "GET "+target, http.StatusOK, want)
+		wantResponse(t, doRequest(h, "GET", target), "GET "+target, http.StatusOK, want)
 	}
 	for target, code := range map[string]string{
 		"/v1/cluster/owner": "bad_key",
@@ -89,17 +89,17 @@ func TestOwner(t *testing.T) {
 		"/v1/cluster/owner?key=k1&key=k2":                 "bad_parameter",
 		"/v1/cluster?x=1":                                 "bad_parameter",
 	} {
-		wantProblem(t, send(h, "GET", target), "GET "+target, http.StatusBadRequest, code)
+		wantError(t, doRequest(h, "GET", target), "GET "+target, http.StatusBadRequest, code)
 	}
-	w := send(h, "GET", "/v1/cluster/owner?key=k3")
-	wantProblem(t, w, "GET of a key without an owner", http.StatusServiceUnavailable, "no_node", "none has joined")
+	w := doRequest(h, "GET", "/v1/cluster/owner?key=k3")
+	wantError(t, w, "GET of a key without an owner", http.StatusServiceUnavailable, "no_node", "none has joined")
 }
 
-func TestNodeInNoClusterSaysWhatIsMissing(t *testing.T) {
+func TestSingleNodeReportsNoCluster(t *testing.T) {
 	t.Parallel()
 	h := fromLoopback(clusterRoutes(nil))
 	for _, target := range []string{"/v1/cluster", "/v1/cluster/owner?key=k1"} {
-		wantProblem(t, send(h, "GET", target), "GET "+target, http.StatusNotFound, "no_cluster", "cluster.registry")
+		wantError(t, doRequest(h, "GET", target), "GET "+target, http.StatusNotFound, "no_cluster", "cluster.registry")
 	}
 }
 
@@ -107,9 +107,9 @@ func TestClusterNeedsAnAPIKeyAndIsNotPublic(t *testing.T) {
 	t.Parallel()
 	cfg := clusterRoutes(&fakeCluster{})
 	for _, target := range []string{"/v1/cluster", "/v1/cluster/owner?key=k1"} {
-		wantProblem(t, send(web.Admin(cfg), "GET", target), "GET "+target+" without a key", http.StatusUnauthorized, "api_key_missing")
-		wantProblem(t, send(web.Public(cfg), "GET", target), "GET "+target+" on a public listener", http.StatusNotFound, "not_found")
-		wantProblem(t, send(fromLoopback(cfg), "POST", target), "POST "+target, http.StatusMethodNotAllowed, "method")
+		wantError(t, doRequest(web.Admin(cfg), "GET", target), "GET "+target+" without a key", http.StatusUnauthorized, "api_key_missing")
+		wantError(t, doRequest(web.Public(cfg), "GET", target), "GET "+target+" on a public listener", http.StatusNotFound, "not_found")
+		wantError(t, doRequest(fromLoopback(cfg), "POST", target), "POST "+target, http.StatusMethodNotAllowed, "method")
 	}
 }
 
@@ -129,7 +129,7 @@ func fromLoopback(cfg web.Config) http.Handler {
 	})
 }
 
-func send(h http.Handler, method, target string) *httptest.ResponseRecorder {
+func doRequest(h http.Handler, method, target string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, target, nil)
 	r.Host, r.RemoteAddr = "127.0.0.1:6970", "127.0.0.1:5"
 	w := httptest.NewRecorder()
@@ -137,8 +137,8 @@ func send(h http.Handler, method, target string) *httptest.ResponseRecorder {
 	return w
 }
 
-// wantAnswer checks status, body and length.
-func wantAnswer(t *testing.T, w *httptest.ResponseRecorder, what string, status int, body string) {
+// wantResponse checks status, body and length.
+func wantResponse(t *testing.T, w *httptest.ResponseRecorder, what string, status int, body string) {
 	t.Helper()
 	if w.Code != status || w.Body.String() != body {
 		t.Errorf("%s = %d %s\nwant %d %s", what, w.Code, w.Body, status, body)
@@ -148,9 +148,9 @@ func wantAnswer(t *testing.T, w *httptest.ResponseRecorder, what string, status 
 	}
 }
 
-// wantProblem checks the status and the code of a v1 error response, and that its message contains
+// wantError checks the status and the code of a v1 error response, and that its message contains
 // words.
-func wantProblem(t *testing.T, w *httptest.ResponseRecorder, what string, status int, code string, words ...string) {
+func wantError(t *testing.T, w *httptest.ResponseRecorder, what string, status int, code string, words ...string) {
 	t.Helper()
 	body := w.Body.String()
 	if w.Code != status || !strings.HasPrefix(body, `{"error":{"code":"`+code+`","message":"`) {

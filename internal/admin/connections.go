@@ -18,17 +18,17 @@ import (
 
 // connections lists and closes client connections on all nodes.
 type connections struct {
-	self    string // name of this node
-	gateway *gateway.Gateway
-	list    cluster.Question[ConnectionQuery, listed]
-	// close takes a gateway.Place.Number and returns the result of Disconnect.
-	close cluster.Question[uint64, []string]
+	self         string // name of this node
+	gateway      *gateway.Gateway
+	listQuestion cluster.Question[connectionQuery, rankedConnection]
+	// closeQuestion takes a gateway.Place.Number and returns the result of Disconnect.
+	closeQuestion cluster.Question[uint64, []string]
 }
 
 func newConnections(cfg *Config) *connections {
 	c := &connections{self: cfg.Name, gateway: cfg.Gateway}
-	c.list = cluster.NewQuestion(cfg.Cluster, cfg.Name, "connections", c.own)
-	c.close = cluster.NewQuestion(cfg.Cluster, cfg.Name, "disconnect", c.closeOwn)
+	c.listQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Name, "connections", c.listLocal)
+	c.closeQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Name, "disconnect", c.closeLocal)
 	return c
 }
 
@@ -40,16 +40,16 @@ func (c *connections) routes() []web.Route {
 }
 
 func (c *connections) serveList(r *http.Request) (any, error) {
-	q, err := connectionQuery(r)
+	q, err := parseConnectionQuery(r)
 	if err != nil {
 		return nil, err
 	}
-	found, missing, err := c.list.Ask(r.Context(), q.Node, q)
+	found, missing, err := c.listQuestion.Ask(r.Context(), q.Node, q)
 	if err != nil {
 		return nil, err
 	}
-	slices.SortFunc(found, func(a, b listed) int { return a.place().compare(b.place()) })
-	page := pageOf(found, q.Limit)
+	slices.SortFunc(found, func(a, b rankedConnection) int { return a.cursor().compare(b.cursor()) })
+	page := newConnectionPage(found, q.Limit)
 	page.Connections, page.Missing = orEmpty(page.Connections), orEmpty(missing)
 	return page, nil
 }
@@ -68,17 +68,17 @@ func (c *connections) serveClose(r *http.Request) (any, error) {
 	return web.Audited{Response: map[string]int{"closed": closed}, Keys: keys, Result: map[string]any{"closed": closed, "id": id}}, err
 }
 
-// ConnectionQuery says which connections to find. Nodes send it to each other as JSON.
-type ConnectionQuery struct {
-	Key     string       `json:"key,omitempty"` // a subscribed key; "" matches all
-	Network netip.Prefix `json:"network"`       // client network; the zero value matches all
-	Port    uint16       `json:"port,omitempty"`
-	Node    string       `json:"node,omitempty"`
-	Speaks  string       `json:"speaks,omitempty"`
-	Slow    bool         `json:"slow,omitempty"`   // only connections with queued output
-	Newest  bool         `json:"newest,omitempty"` // sort by newest first instead of longest queue
-	After   string       `json:"after,omitempty"`  // ConnectionPage.Next of the previous page
-	Limit   int          `json:"limit"`
+// connectionQuery says which connections to find. Nodes send it to each other as JSON.
+type connectionQuery struct {
+	Key      string       `json:"key,omitempty"` // a subscribed key; "" matches all
+	Network  netip.Prefix `json:"network"`       // client network; the zero value matches all
+	Port     uint16       `json:"port,omitempty"`
+	Node     string       `json:"node,omitempty"`
+	Protocol string       `json:"speaks,omitempty"`
+	Slow     bool         `json:"slow,omitempty"`   // only connections with queued output
+	Newest   bool         `json:"newest,omitempty"` // sort by newest first instead of longest queue
+	After    string       `json:"after,omitempty"`  // ConnectionPage.Next of the previous page
+	Limit    int          `json:"limit"`
 }
 
 // ConnectionPage is the response to GET /v1/connections.
@@ -93,7 +93,7 @@ type Connection struct {
 	ID             string    `json:"id"` // not reused for a long time
 	Node           string    `json:"node"`
 	Address        string    `json:"address"`          // IP:PORT
-	Speaks         string    `json:"speaks,omitempty"` // one of Speech; absent until detected
+	Protocol       string    `json:"speaks,omitempty"` // one of Speech; absent until detected
 	TLS            bool      `json:"tls"`
 	Connected      time.Time `json:"connected"`
 	Keys           []string  `json:"keys"`          // the first few keys and patterns
@@ -103,37 +103,39 @@ type Connection struct {
 	SentUpTo       string    `json:"sent_up_to,omitempty"` // ID of the newest message sent
 }
 
-// Speech returns the names of the protocols that a connection can use.
-func Speech() []string { return []string{"tcp", "websocket", "redis", "centrifuge", "stream", "http"} }
+// ProtocolNames returns the names of the protocols that a connection can use.
+func ProtocolNames() []string {
+	return []string{"tcp", "websocket", "redis", "centrifuge", "stream", "http"}
+}
 
-func connectionQuery(r *http.Request) (q ConnectionQuery, err error) {
+func parseConnectionQuery(r *http.Request) (q connectionQuery, err error) {
 	v, err := web.ParseQuery(r, "key", "address", "node", "speaks", "show", "sort", "limit", "after")
 	if err != nil {
 		return q, err
 	}
-	q = ConnectionQuery{Key: v.Get("key"), Node: v.Get("node"), Speaks: v.Get("speaks"), After: v.Get("after")}
-	if q.Speaks != "" && !slices.Contains(Speech(), q.Speaks) {
-		return q, web.BadParameter("speaks is one of %s", strings.Join(Speech(), ", "))
+	q = connectionQuery{Key: v.Get("key"), Node: v.Get("node"), Protocol: v.Get("speaks"), After: v.Get("after")}
+	if q.Protocol != "" && !slices.Contains(ProtocolNames(), q.Protocol) {
+		return q, web.BadParameter("speaks is one of %s", strings.Join(ProtocolNames(), ", "))
 	}
-	if q.Slow, err = isChosen(v.Get("show"), "show", "slow", "all"); err != nil {
+	if q.Slow, err = parseChoice(v.Get("show"), "show", "slow", "all"); err != nil {
 		return q, err
 	}
-	if q.Newest, err = isChosen(v.Get("sort"), "sort", "connected", "pending"); err != nil {
+	if q.Newest, err = parseChoice(v.Get("sort"), "sort", "connected", "pending"); err != nil {
 		return q, err
 	}
-	if q.Limit, err = pageLimit(v.Get("limit")); err != nil {
+	if q.Limit, err = parsePageLimit(v.Get("limit")); err != nil {
 		return q, err
 	}
 	if address := v.Get("address"); address != "" {
-		if q.Network, q.Port, err = parseClients(address); err != nil {
+		if q.Network, q.Port, err = parseClientAddress(address); err != nil {
 			return q, web.BadParameter("address is an IP address, IP:PORT or a network such as 192.0.2.0/24")
 		}
 	}
 	return q, nil
 }
 
-// parseClients reads IP, IP:PORT or IP/BITS.
-func parseClients(s string) (network netip.Prefix, port uint16, err error) {
+// parseClientAddress reads IP, IP:PORT or IP/BITS.
+func parseClientAddress(s string) (network netip.Prefix, port uint16, err error) {
 	if network, err = netip.ParsePrefix(s); err == nil {
 		return network.Masked(), 0, nil
 	}
@@ -149,11 +151,11 @@ func parseClients(s string) (network netip.Prefix, port uint16, err error) {
 // closeByID asks the node that has the connection to close it. It returns the first few keys that
 // the connection subscribed to, or nil if there was no such connection.
 func (c *connections) closeByID(ctx context.Context, id string) (keys []string, err error) {
-	at, ok := parseID(id)
+	at, ok := parseConnectionID(id)
 	if !ok {
 		return nil, nil
 	}
-	closed, missing, err := c.close.Ask(ctx, at.node, at.Number)
+	closed, missing, err := c.closeQuestion.Ask(ctx, at.node, at.Number)
 	if err == nil && len(missing) > 0 {
 		err = fmt.Errorf("%w: node %s does not answer", message.ErrUnavailable, at.node)
 	}
@@ -163,30 +165,30 @@ func (c *connections) closeByID(ctx context.Context, id string) (keys []string, 
 	return keys, err
 }
 
-// closeOwn closes a connection of this node.
-func (c *connections) closeOwn(ctx context.Context, number uint64) ([][]string, error) {
+// closeLocal closes a connection of this node.
+func (c *connections) closeLocal(ctx context.Context, number uint64) ([][]string, error) {
 	keys, err := c.gateway.Disconnect(ctx, number)
 	return [][]string{keys}, err
 }
 
-// listed is a connection and its place in the list.
-type listed struct {
+// rankedConnection is a connection and its place in the list.
+type rankedConnection struct {
 	gateway.Place
 	Connection
 }
 
-func (l *listed) place() place { return place{l.Place, l.Node} }
+func (l *rankedConnection) cursor() connectionCursor { return connectionCursor{l.Place, l.Node} }
 
-// own returns the matching connections of this node. It returns up to q.Limit+1, so that the caller
-// can tell whether there are more.
-func (c *connections) own(ctx context.Context, q ConnectionQuery) (all []listed, err error) {
-	s := gateway.Search{Key: q.Key, Network: q.Network, Port: q.Port, Speaks: q.Speaks, Slow: q.Slow, Newest: q.Newest, Limit: q.Limit + 1}
+// listLocal returns the matching connections of this node. It returns up to q.Limit+1, so that the
+// caller can tell whether there are more.
+func (c *connections) listLocal(ctx context.Context, q connectionQuery) (all []rankedConnection, err error) {
+	s := gateway.Search{Key: q.Key, Network: q.Network, Port: q.Port, Speaks: q.Protocol, Slow: q.Slow, Newest: q.Newest, Limit: q.Limit + 1}
 	if q.After != "" {
-		after, ok := parsePlace(q.After)
+		after, ok := parseCursor(q.After)
 		if !ok {
-			return nil, ErrAfter
+			return nil, errBadCursor
 		}
-		s.After = after.on(c.self)
+		s.After = after.startOn(c.self)
 	}
 	found, err := c.gateway.Find(ctx, s)
 	if err != nil {
@@ -198,23 +200,23 @@ func (c *connections) own(ctx context.Context, q ConnectionQuery) (all []listed,
 	return all, nil
 }
 
-func (c *connections) describe(f *gateway.Connection) listed {
-	at := place{f.Place, c.self}
+func (c *connections) describe(f *gateway.Connection) rankedConnection {
+	at := connectionCursor{f.Place, c.self}
 	row := Connection{
-		ID: at.id(), Node: c.self, Address: f.Address, Speaks: f.Speaks, TLS: f.TLS, Connected: f.Connected.UTC().Truncate(1e9),
+		ID: at.id(), Node: c.self, Address: f.Address, Protocol: f.Speaks, TLS: f.TLS, Connected: f.Connected.UTC().Truncate(1e9),
 		Keys: append([]string{}, f.Keys...), Subscriptions: f.Subscriptions, QueuedBytes: f.Bytes, QueuedMessages: f.Messages,
 	}
 	if f.Sent != 0 {
 		row.SentUpTo = message.FormatID(f.Sent)
 	}
-	return listed{f.Place, row}
+	return rankedConnection{f.Place, row}
 }
 
-// pageOf returns a page with the first limit connections of the sorted slice all.
-func pageOf(all []listed, limit int) (page ConnectionPage) {
+// newConnectionPage returns a page with the first limit connections of the sorted slice all.
+func newConnectionPage(all []rankedConnection, limit int) (page ConnectionPage) {
 	if len(all) > limit {
 		all = all[:limit]
-		page.Next = all[limit-1].place().String()
+		page.Next = all[limit-1].cursor().String()
 	}
 	for i := range all {
 		page.Connections = append(page.Connections, all[i].Connection)

@@ -8,20 +8,20 @@ import (
 	"gopush/internal/gateway"
 )
 
-// place is the position of a connection in a cluster-wide listing. Connections are ordered by
-// descending rank, then by node, then by number.
-type place struct {
+// connectionCursor is the position of a connection in a cluster-wide listing. Connections are
+// ordered by descending rank, then by node, then by number.
+type connectionCursor struct {
 	gateway.Place
 	node string
 }
 
 // String formats p as a pagination cursor: RANK:NODE-NUMBER.
-func (p place) String() string { return strconv.FormatInt(p.Rank, 10) + ":" + p.id() }
+func (p connectionCursor) String() string { return strconv.FormatInt(p.Rank, 10) + ":" + p.id() }
 
 // id returns the connection's ID: NODE-NUMBER.
-func (p place) id() string { return p.node + "-" + strconv.FormatUint(p.Number, 36) }
+func (p connectionCursor) id() string { return p.node + "-" + strconv.FormatUint(p.Number, 36) }
 
-func parseID(id string) (p place, ok bool) {
+func parseConnectionID(id string) (p connectionCursor, ok bool) {
 	at := strings.LastIndexByte(id, '-')
 	if at < 0 {
 		return p, false
@@ -31,9 +31,9 @@ func parseID(id string) (p place, ok bool) {
 	return p, err == nil
 }
 
-func parsePlace(s string) (p place, ok bool) {
+func parseCursor(s string) (p connectionCursor, ok bool) {
 	rank, id, _ := strings.Cut(s, ":")
-	if p, ok = parseID(id); !ok {
+	if p, ok = parseConnectionID(id); !ok {
 		return p, false
 	}
 	var err error
@@ -42,12 +42,12 @@ func parsePlace(s string) (p place, ok bool) {
 }
 
 // compare returns a negative number if p comes before q.
-func (p place) compare(q place) int {
+func (p connectionCursor) compare(q connectionCursor) int {
 	return cmp.Or(cmp.Compare(q.Rank, p.Rank), cmp.Compare(p.node, q.node), cmp.Compare(p.Number, q.Number))
 }
 
-// on returns the position after which the given node continues a listing that has reached p.
-func (p place) on(node string) gateway.Place {
+// startOn returns the position after which the given node continues a listing that has reached p.
+func (p connectionCursor) startOn(node string) gateway.Place {
 	switch cmp.Compare(node, p.node) {
 	case 0:
 		return p.Place

@@ -22,7 +22,7 @@ type Drain interface {
 	Cancel() bool
 
 	// Status returns the progress of the drain.
-	Status() DrainView
+	Status() DrainStatus
 }
 
 // drainControl lets an operator control the drain of any node through any other node.
@@ -57,7 +57,7 @@ const (
 
 // drainAnswer is the state of the drain after a drainCommand.
 type drainAnswer struct {
-	DrainView
+	DrainStatus
 	Stopping bool `json:"stopping,omitempty"` // cancelDrain failed because the node is stopping
 }
 
@@ -75,13 +75,13 @@ func (d *drainControl) handler(command drainCommand) func(*http.Request) (any, e
 		case err != nil:
 			return nil, err
 		case len(missing) > 0:
-			return nil, ErrSilentNode(node)
+			return nil, noAnswerError(node)
 		case len(answers) == 0:
-			return nil, ErrUnknownNode
+			return nil, errUnknownNode
 		case answers[0].Stopping:
-			return nil, ErrStopping
+			return nil, errStopping
 		}
-		return answers[0].DrainView, nil
+		return answers[0].DrainStatus, nil
 	}
 }
 
@@ -97,22 +97,22 @@ func (d *drainControl) applyLocal(_ context.Context, command drainCommand) ([]dr
 	return []drainAnswer{{d.local.Status(), stopping}}, nil
 }
 
-// ErrStopping means that a drain cannot be undone because the process is stopping.
-var ErrStopping error = &web.Error{Status: http.StatusConflict, Code: "stopping", Message: "the process is stopping, its drain cannot be taken back"}
+// errStopping means that a drain cannot be undone because the process is stopping.
+var errStopping error = &web.Error{Status: http.StatusConflict, Code: "stopping", Message: "the process is stopping, its drain cannot be taken back"}
 
-// ErrUnknownNode means that no node has the requested name.
-var ErrUnknownNode error = &web.Error{Status: http.StatusNotFound, Code: "unknown_node", Message: "no node has this name; GET /v1/cluster lists the nodes"}
+// errUnknownNode means that no node has the requested name.
+var errUnknownNode error = &web.Error{Status: http.StatusNotFound, Code: "unknown_node", Message: "no node has this name; GET /v1/cluster lists the nodes"}
 
-// ErrSilentNode returns the error for a node that did not answer. It advises the operator to ask
+// noAnswerError returns the error for a node that did not answer. It advises the operator to ask
 // that node directly.
-func ErrSilentNode(name string) error {
+func noAnswerError(name string) error {
 	return &web.Error{
 		Status: http.StatusBadGateway, Code: "silent_node",
 		Message: fmt.Sprintf("node %s has not answered in time, or has an older version of gopush; ask its own admin listener", name),
 	}
 }
 
-// DrainView is the state of a drain. Phase is one of:
+// DrainStatus is the state of a drain. Phase is one of:
 //
 //   - serving: the node is not being drained.
 //   - waiting: for drain_delay, the only change is that /readyz fails, so that load balancers stop
@@ -122,12 +122,12 @@ func ErrSilentNode(name string) error {
 //   - telling: subscribers are disconnected, at most drain_rate per second, or faster if
 //     drain_timeout would not suffice.
 //   - drained: no subscriber is left. Pushes and reads are served until the process ends.
-type DrainView struct {
-	Phase       string  `json:"phase"`
-	Told        int64   `json:"told"`        // subscribers that were disconnected
-	Left        int     `json:"left"`        // known subscribers still to be disconnected
-	Rate        int     `json:"rate"`        // subscribers per second
-	Seconds     float64 `json:"seconds"`     // since the drain began
-	Connections int     `json:"connections"` // all open connections, including backends
-	Node        string  `json:"node"`
+type DrainStatus struct {
+	Phase        string  `json:"phase"`
+	Disconnected int64   `json:"told"`        // subscribers that were disconnected
+	Remaining    int     `json:"left"`        // known subscribers still to be disconnected
+	Rate         int     `json:"rate"`        // subscribers per second
+	Seconds      float64 `json:"seconds"`     // since the drain began
+	Connections  int     `json:"connections"` // all open connections, including backends
+	Node         string  `json:"node"`
 }

@@ -19,44 +19,44 @@ import (
 // Requests within one second share the same answer, so the other nodes are queried once per second
 // however many console pages are open.
 
-// lookEvery is the interval of a node's health check. The reports of all nodes are cached for about
-// as long.
-const lookEvery = time.Second
+// checkInterval is the interval of a node's health check. The reports of all nodes are cached for
+// about as long.
+const checkInterval = time.Second
 
 // healthService owns this node's health report and history, and caches the reports of all nodes.
 type healthService struct {
-	cfg     *Config
-	reports cluster.Question[struct{}, report]
-	charts  cluster.Question[chartQuery, Charts]
-	history *health.History
+	cfg            *Config
+	reportQuestion cluster.Question[struct{}, nodeReport]
+	chartQuestion  cluster.Question[chartQuery, Charts]
+	history        *health.History
 
-	serving    context.Context // cancelled at shutdown, to end the streaming responses
+	streamsCtx context.Context // cancelled at shutdown, to end the streaming responses
 	endStreams context.CancelFunc
 
-	mu     sync.Mutex // guards all below
-	last   report     // this node's latest report
-	absent absent
-	list   listWatch
+	mu          sync.Mutex // guards all below
+	lastReport  nodeReport // this node's latest report
+	unreachable unreachableNodes
+	staticList  listTracker
 
-	asking chan struct{} // a lock that guards asked; held while the nodes are queried
-	asked  answers
+	cacheLock chan struct{} // a lock that guards asked; held while the nodes are queried
+	cached    clusterReports
 }
 
 func newHealthService(cfg *Config) *healthService {
-	c := &healthService{cfg: cfg, history: health.NewHistory(gateway.LatencyBounds()), asking: make(chan struct{}, 1)}
-	c.absent.since = map[string]time.Time{}
-	c.serving, c.endStreams = context.WithCancel(context.Background())
-	c.reports = cluster.NewQuestion(cfg.Cluster, cfg.Name, "health", c.own)
-	c.charts = cluster.NewQuestion(cfg.Cluster, cfg.Name, "charts", c.ownCharts)
+	c := &healthService{cfg: cfg, history: health.NewHistory(gateway.LatencyBounds()), cacheLock: make(chan struct{}, 1)}
+	c.unreachable.since = map[string]time.Time{}
+	c.streamsCtx, c.endStreams = context.WithCancel(context.Background())
+	c.reportQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Name, "health", c.localReport)
+	c.chartQuestion = cluster.NewQuestion(cfg.Cluster, cfg.Name, "charts", c.localCharts)
 	return c
 }
 
-// answers are the reports of all nodes.
-type answers struct {
-	when    time.Time
-	reports []report
-	missing []string         // nodes that did not answer
-	clocks  map[string]clock // wrong clocks, by node name
+// clusterReports are the reports of all nodes.
+type clusterReports struct {
+	fetchedAt   time.Time
+	reports     []nodeReport
+	missing     []string             // nodes that did not answer
+	wrongClocks map[string]clockSkew // wrong clocks, by node name
 }
 
 // run checks the node's health every second until ctx ends.
@@ -67,11 +67,11 @@ func (c *healthService) run(ctx context.Context) {
 		wg.Go(func() { c.compareClocks(ctx) })
 	}
 	defer c.endStreams()
-	o := newObserver(ctx, c.cfg)
-	ticker := time.NewTicker(lookEvery)
+	o := newReporter(ctx, c.cfg)
+	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	for {
-		c.look(o, time.Now())
+		c.check(o, time.Now())
 		select {
 		case <-ctx.Done():
 			return
@@ -80,49 +80,49 @@ func (c *healthService) run(ctx context.Context) {
 	}
 }
 
-// look updates the history and this node's report.
-func (c *healthService) look(o *observer, now time.Time) {
-	totals := o.totals()
+// check updates the history and this node's report.
+func (c *healthService) check(o *reporter, now time.Time) {
+	totals := o.readTotals()
 	c.history.Add(now, totals)
 	found := o.report(now, totals)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cfg.Cluster != nil {
-		c.absent.look(now, c.cfg.Links.All(), c.cfg.Name)
-		found.Refused = refusals(c.cfg.Links.All())
-		found.List = c.list.look(now, c.cfg)
+		c.unreachable.update(now, c.cfg.Links.All(), c.cfg.Name)
+		found.Refused = linkRefusals(c.cfg.Links.All())
+		found.List = c.staticList.update(now, c.cfg)
 	}
-	found.Absent = c.absent.copy()
-	c.last = found
+	found.Unreachable = c.unreachable.snapshot()
+	c.lastReport = found
 }
 
-// own returns the report of this node.
-func (c *healthService) own(context.Context, struct{}) ([]report, error) {
+// localReport returns the report of this node.
+func (c *healthService) localReport(context.Context, struct{}) ([]nodeReport, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.last.Node.Name == "" {
+	if c.lastReport.Node.Name == "" {
 		return nil, nil // the node has just started and has no report yet
 	}
-	own := c.last
+	own := c.lastReport
 	own.Clock = c.cfg.Now()
-	return []report{own}, nil
+	return []nodeReport{own}, nil
 }
 
-// ask returns the reports of all nodes, at most a second old.
-func (c *healthService) ask(ctx context.Context) answers {
+// fetchReports returns the reports of all nodes, at most a second old.
+func (c *healthService) fetchReports(ctx context.Context) clusterReports {
 	select {
-	case c.asking <- struct{}{}:
-		defer func() { <-c.asking }()
+	case c.cacheLock <- struct{}{}:
+		defer func() { <-c.cacheLock }()
 	case <-ctx.Done():
-		return answers{when: time.Now()}
+		return clusterReports{fetchedAt: time.Now()}
 	}
-	if time.Since(c.asked.when) < lookEvery*9/10 {
-		return c.asked
+	if time.Since(c.cached.fetchedAt) < checkInterval*9/10 {
+		return c.cached
 	}
 	clock := c.cfg.Now
-	began := clock()
+	start := clock()
 	// Other callers share the result, so ignore cancellation. Ask limits the wait.
-	reports, missing, _ := c.reports.Ask(context.WithoutCancel(ctx), "", struct{}{})
-	c.asked = answers{time.Now(), reports, missing, wrongClocks(reports, c.cfg.Name, began, clock(), c.asked.clocks)}
-	return c.asked
+	reports, missing, _ := c.reportQuestion.Ask(context.WithoutCancel(ctx), "", struct{}{})
+	c.cached = clusterReports{time.Now(), reports, missing, findWrongClocks(reports, c.cfg.Name, start, clock(), c.cached.wrongClocks)}
+	return c.cached
 }

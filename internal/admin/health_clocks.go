@@ -12,16 +12,16 @@ import (
 // request, so that it knows when a problem began.
 
 const (
-	clocksEvery = time.Minute
-	clocksMay   = time.Second // tolerated difference between clocks
+	clockCheckInterval = time.Minute
+	maxClockSkew       = time.Second // tolerated difference between clocks
 )
 
 // compareClocks fetches the reports of all nodes periodically until ctx ends.
 func (c *healthService) compareClocks(ctx context.Context) {
-	ticker := time.NewTicker(clocksEvery)
+	ticker := time.NewTicker(clockCheckInterval)
 	defer ticker.Stop()
 	for ctx.Err() == nil {
-		c.ask(ctx)
+		c.fetchReports(ctx)
 		select {
 		case <-ctx.Done():
 		case <-ticker.C:
@@ -29,42 +29,42 @@ func (c *healthService) compareClocks(ctx context.Context) {
 	}
 }
 
-// clock describes a wrong clock: since when it is wrong, and by how much.
-type clock struct {
-	since time.Time
-	by    time.Duration
+// clockSkew describes a wrong clock: since when it is wrong, and by how much.
+type clockSkew struct {
+	since  time.Time
+	offset time.Duration
 }
 
-// wrongClocks returns the nodes whose clocks are wrong. The reports were fetched between began and
-// ended, measured on the clock of the node self. The previous result, before, supplies the time at
-// which a known problem began.
-func wrongClocks(reports []report, self string, began, ended time.Time, before map[string]clock) map[string]clock {
-	wrong := map[string]clock{}
+// findWrongClocks returns the nodes whose clocks are wrong. The reports were fetched between began
+// and ended, measured on the clock of the node self. The previous result, before, supplies the time
+// at which a known problem began.
+func findWrongClocks(reports []nodeReport, self string, start, end time.Time, before map[string]clockSkew) map[string]clockSkew {
+	wrong := map[string]clockSkew{}
 	for i := range reports {
-		by := max(began.Sub(reports[i].Clock), reports[i].Clock.Sub(ended))
+		offset := max(start.Sub(reports[i].Clock), reports[i].Clock.Sub(end))
 		// Older versions do not report their clock.
-		if by > clocksMay && !reports[i].Clock.IsZero() {
-			wrong[reports[i].Node.Name] = clock{ended, by}
+		if offset > maxClockSkew && !reports[i].Clock.IsZero() {
+			wrong[reports[i].Node.Name] = clockSkew{end, offset}
 		}
 	}
 	if 2*len(wrong) > len(reports) { // if the majority differs, this node's own clock is wrong
 		for _, other := range wrong {
-			wrong = map[string]clock{self: other}
+			wrong = map[string]clockSkew{self: other}
 			break
 		}
 	}
 	for name, now := range wrong {
-		if was, known := before[name]; known {
-			wrong[name] = clock{was.since, now.by}
+		if previous, known := before[name]; known {
+			wrong[name] = clockSkew{previous.since, now.offset}
 		}
 	}
 	return wrong
 }
 
 // clockProblems returns a problem for each clock that is wrong.
-func clockProblems(wrong map[string]clock) (all []located) {
+func clockProblems(wrong map[string]clockSkew) (all []nodeProblem) {
 	for name, c := range wrong {
-		all = append(all, located{health.ClockWrong(c.since, c.by), name})
+		all = append(all, nodeProblem{health.ClockWrong(c.since, c.offset), name})
 	}
 	return all
 }

@@ -12,25 +12,25 @@ import (
 	"gopush/internal/admin/health"
 )
 
-// ringSettles is the time after a change of the ring by which all nodes are expected to have the
+// ringSettleTime is the time after a change of the ring by which all nodes are expected to have the
 // same ring.
-const ringSettles = 5 * time.Second
+const ringSettleTime = 5 * time.Second
 
 // listReport is what a node with a static registry tells other nodes about its list.
 type listReport struct {
 	Entries  string    `json:"entries"`            // as cluster.Cluster.List returns them
 	Unlisted []string  `json:"unlisted,omitempty"` // running nodes that the node refuses
 	Changed  time.Time `json:"changed"`            // when the node's ring or Unlisted last changed
-	Settled  bool      `json:"settled"`            // Changed is at least ringSettles ago
+	Settled  bool      `json:"settled"`            // Changed is at least ringSettleTime ago
 }
 
-// listWatch makes the listReports of a node.
-type listWatch struct {
+// listTracker makes the listReports of a node.
+type listTracker struct {
 	ringChanges int64
 	last        listReport
 }
 
-func (w *listWatch) look(now time.Time, cfg *Config) listReport {
+func (w *listTracker) update(now time.Time, cfg *Config) listReport {
 	r := listReport{Entries: cfg.Cluster.List(), Changed: w.last.Changed}
 	if r.Entries == "" {
 		return listReport{}
@@ -40,24 +40,24 @@ func (w *listWatch) look(now time.Time, cfg *Config) listReport {
 	if r.Changed.IsZero() || changes != w.ringChanges || !slices.Equal(r.Unlisted, w.last.Unlisted) {
 		r.Changed = now
 	}
-	r.Settled = now.Sub(r.Changed) >= ringSettles
+	r.Settled = now.Sub(r.Changed) >= ringSettleTime
 	w.ringChanges, w.last = changes, r
 	return r
 }
 
 // listProblems returns the problems that come from different static lists.
-func listProblems(a answers) (all []located) {
-	reports := slices.DeleteFunc(slices.Clone(a.reports), func(r report) bool { return r.List.Entries == "" })
+func listProblems(a clusterReports) (all []nodeProblem) {
+	reports := slices.DeleteFunc(slices.Clone(a.reports), func(r nodeReport) bool { return r.List.Entries == "" })
 	if len(reports) == 0 {
 		return nil
 	}
-	slices.SortFunc(reports, func(a, b report) int { return cmp.Compare(a.Node.Name, b.Node.Name) })
-	add := func(code, level string, r *report, text string) {
-		const do = "Set the same cluster.registry on all nodes, and restart them one by one."
-		all = append(all, located{health.Problem{Code: code, Level: level, Since: r.List.Changed, Text: text, Do: do}, r.Node.Name})
+	slices.SortFunc(reports, func(a, b nodeReport) int { return cmp.Compare(a.Node.Name, b.Node.Name) })
+	add := func(code, level string, r *nodeReport, text string) {
+		const advice = "Set the same cluster.registry on all nodes, and restart them one by one."
+		all = append(all, nodeProblem{health.Problem{Code: code, Level: level, Since: r.List.Changed, Text: text, Do: advice}, r.Node.Name})
 	}
 	first := &reports[0]
-	if ringsDiffer(a) {
+	if haveDifferentRings(a) {
 		add("rings_differ", health.Critical, first, "{node} and other nodes disagree about the owners of keys, probably because cluster.registry differs. "+
 			"Unstored messages can be lost, and stored ones can arrive late.")
 	}
@@ -68,16 +68,17 @@ func listProblems(a answers) (all []located) {
 		}
 		if r.List.Entries != first.List.Entries {
 			add("lists_differ", health.Note, r, fmt.Sprintf("The cluster.registry of {node} differs from that of %s. Only the former has %s. Only the latter has %s.",
-				first.Node.Name, onlyIn(r.List.Entries, first.List.Entries), onlyIn(first.List.Entries, r.List.Entries)))
+				first.Node.Name, listDifference(r.List.Entries, first.List.Entries), listDifference(first.List.Entries, r.List.Entries)))
 		}
 	}
 	return all
 }
 
-// ringsDiffer reports whether the nodes have different rings. It detects this when the shares of
-// keys that the nodes claim do not add up to all keys. The checks for joining nodes prevent
-// different rings, unless the cluster has nodes of earlier versions, which do not send their lists.
-func ringsDiffer(a answers) bool {
+// haveDifferentRings reports whether the nodes have different rings. It detects this when the
+// shares of keys that the nodes claim do not add up to all keys. The checks for joining nodes
+// prevent different rings, unless the cluster has nodes of earlier versions, which do not send
+// their lists.
+func haveDifferentRings(a clusterReports) bool {
 	sum := 0.0
 	for i := range a.reports {
 		r := &a.reports[i]
@@ -87,15 +88,15 @@ func ringsDiffer(a answers) bool {
 		sum += r.Node.Share
 	}
 	rounding := 0.001 * float64(len(a.reports))
-	if len(a.missing) > 0 || slices.ContainsFunc(a.reports, func(r report) bool { return r.Node.State != "serving" }) {
+	if len(a.missing) > 0 || slices.ContainsFunc(a.reports, func(r nodeReport) bool { return r.Node.State != "serving" }) {
 		return sum > 1+rounding // other nodes may own the rest
 	}
 	return math.Abs(sum-1) > rounding
 }
 
-// onlyIn returns the entries of list that other does not have.
-func onlyIn(list, other string) string {
-	theirs := strings.Split(other, ",")
-	entries := slices.DeleteFunc(strings.Split(list, ","), func(e string) bool { return slices.Contains(theirs, e) })
+// listDifference returns the entries of list that other does not have.
+func listDifference(list, other string) string {
+	others := strings.Split(other, ",")
+	entries := slices.DeleteFunc(strings.Split(list, ","), func(e string) bool { return slices.Contains(others, e) })
 	return cmp.Or(strings.Join(entries, ", "), "nothing")
 }

@@ -14,10 +14,10 @@ import (
 func TestMergedProblems(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1e9, 0)
-	of := func(name, absent string, codes ...string) report {
-		r := report{Node: NodeStatus{Name: name}, Absent: map[string]time.Time{}}
-		for missed := range strings.FieldsSeq(absent) {
-			r.Absent[missed] = now
+	newReport := func(name, unreachable string, codes ...string) nodeReport {
+		r := nodeReport{Node: NodeStatus{Name: name}, Unreachable: map[string]time.Time{}}
+		for missed := range strings.FieldsSeq(unreachable) {
+			r.Unreachable[missed] = now
 		}
 		for _, code := range codes {
 			level := "critical"
@@ -28,61 +28,61 @@ func TestMergedProblems(t *testing.T) {
 		}
 		return r
 	}
-	owns := func(r report, share float64) report {
+	withShare := func(r nodeReport, share float64) nodeReport {
 		r.Node.Share = share
 		return r
 	}
 	for _, tt := range []struct {
 		what    string
-		reports []report
+		reports []nodeReport
 		missing []string
 		want    string
 	}{
-		{"all is well", []report{of("n1", ""), of("n2", "")}, nil, "working"},
-		{"a node is down", []report{of("n1", "n3", "link_down"), of("n2", "n3", "link_down")}, []string{"n3"}, "failing: down n3"},
+		{"no problems", []nodeReport{newReport("n1", ""), newReport("n2", "")}, nil, "working"},
+		{"a node is down", []nodeReport{newReport("n1", "n3", "link_down"), newReport("n2", "n3", "link_down")}, []string{"n3"}, "failing: down n3"},
 		{
 			"a node is down, and the others have taken over its keys",
-			[]report{owns(of("n1", "n3", "link_down"), 0.487), owns(of("n2", "n3", "link_down"), 0.513)},
+			[]nodeReport{withShare(newReport("n1", "n3", "link_down"), 0.487), withShare(newReport("n2", "n3", "link_down"), 0.513)},
 			[]string{"n3"},
 			"working: down n3",
 		},
 		{
 			"a node is down, and one that has taken over its keys accepts no clients",
-			[]report{owns(of("n1", "n3", "not_ready"), 0.487), owns(of("n2", "n3"), 0.513)},
+			[]nodeReport{withShare(newReport("n1", "n3", "not_ready"), 0.487), withShare(newReport("n2", "n3"), 0.513)},
 			[]string{"n3"},
 			"failing: down n3, not_ready n1",
 		},
 		{
 			"a node is down, and there was no answer in time before its link broke",
-			[]report{of("n1", ""), of("n2", "")},
+			[]nodeReport{newReport("n1", ""), newReport("n2", "")},
 			[]string{"n3"},
 			"working: down n3",
 		},
 		{
 			"a link is down",
-			[]report{of("n1", "n2", "link_down"), of("n3", "")},
+			[]nodeReport{newReport("n1", "n2", "link_down"), newReport("n3", "")},
 			[]string{"n2"},
 			"failing: link_down n1",
 		},
 		{
 			"a link is down, and a node that has both is asked",
-			[]report{of("n1", "n2", "link_down"), of("n2", "n1", "link_down"), of("n3", "")},
+			[]nodeReport{newReport("n1", "n2", "link_down"), newReport("n2", "n1", "link_down"), newReport("n3", "")},
 			nil, "failing: link_down n1, link_down n2",
 		},
 		{
 			"Redis fails for all, and one has another problem",
-			[]report{of("n1", "", "store_unhealthy"), of("n2", "", "memory_near_limit", "store_unhealthy")},
+			[]nodeReport{newReport("n1", "", "store_unhealthy"), newReport("n2", "", "memory_near_limit", "store_unhealthy")},
 			nil, "failing: store_unhealthy , memory_near_limit n2",
 		},
 		{
 			"a node is down, and Redis fails for the others",
-			[]report{of("n1", "n3", "store_unhealthy"), of("n2", "n3", "store_unhealthy")},
+			[]nodeReport{newReport("n1", "n3", "store_unhealthy"), newReport("n2", "n3", "store_unhealthy")},
 			[]string{"n3"},
 			"failing: store_unhealthy , down n3",
 		},
-		{"a node is alone", []report{of("n1", "", "redis_evicts")}, nil, "working: redis_evicts n1"},
+		{"a single node", []nodeReport{newReport("n1", "", "redis_evicts")}, nil, "working: redis_evicts n1"},
 	} {
-		s := merge(answers{when: now, reports: tt.reports, missing: tt.missing})
+		s := mergeReports(clusterReports{fetchedAt: now, reports: tt.reports, missing: tt.missing})
 		var problems []string
 		for _, p := range s.Problems {
 			problems = append(problems, fmt.Sprintf("%s %s", p.Code, p.Node))
@@ -98,17 +98,17 @@ func TestMergedProblems(t *testing.T) {
 }
 
 // The text of a problem that all nodes share is a grammatical sentence.
-func TestTextOfSharedProblems(t *testing.T) {
+func TestSharedProblemText(t *testing.T) {
 	t.Parallel()
 	for code, tt := range map[string]struct{ text, want string }{
 		"store_unhealthy": {"Messages cannot be stored at {node}.", "Messages cannot be stored at any node."},
 		"redis_evicts":    {"The Redis of {node} deletes messages.", "The Redis of all nodes deletes messages."},
 	} {
-		var reports []report
+		var reports []nodeReport
 		for _, name := range []string{"n1", "n2"} {
-			reports = append(reports, report{Node: NodeStatus{Name: name}, Problems: []health.Problem{{Code: code, Text: tt.text}}})
+			reports = append(reports, nodeReport{Node: NodeStatus{Name: name}, Problems: []health.Problem{{Code: code, Text: tt.text}}})
 		}
-		if got := problemsOf(answers{reports: reports}); len(got) != 1 || got[0].Text != tt.want {
+		if got := collectProblems(clusterReports{reports: reports}); len(got) != 1 || got[0].Text != tt.want {
 			t.Errorf("two nodes with %s have the problems %+v, want one: %s", code, got, tt.want)
 		}
 	}
@@ -119,27 +119,27 @@ func TestTextOfSharedProblems(t *testing.T) {
 func TestWrongClocks(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1e9, 0)
-	of := func(seconds ...int) (all []report) {
+	newReport := func(seconds ...int) (all []nodeReport) {
 		for i, s := range seconds {
-			all = append(all, report{Node: NodeStatus{Name: fmt.Sprint("n", i+1)}, Clock: now.Add(time.Duration(s) * time.Second)})
+			all = append(all, nodeReport{Node: NodeStatus{Name: fmt.Sprint("n", i+1)}, Clock: now.Add(time.Duration(s) * time.Second)})
 		}
 		return all
 	}
 	for _, tt := range []struct {
-		clocks []report
+		clocks []nodeReport
 		want   string
 	}{
-		{of(0), ""},
-		{of(0, 1, -1), ""},
-		{of(0, 3, 0), "n2 3s"},
-		{of(0, -3), "n2 3s"},
-		{of(0, -4, -4), "n1 4s"},
+		{newReport(0), ""},
+		{newReport(0, 1, -1), ""},
+		{newReport(0, 3, 0), "n2 3s"},
+		{newReport(0, -3), "n2 3s"},
+		{newReport(0, -4, -4), "n1 4s"},
 		// an older version that reports no clock
-		{append(of(0, 0), report{Node: NodeStatus{Name: "n3"}}), ""},
+		{append(newReport(0, 0), nodeReport{Node: NodeStatus{Name: "n3"}}), ""},
 	} {
 		got := ""
-		for name, c := range wrongClocks(tt.clocks, "n1", now, now, map[string]clock{"n2": {since: now.Add(-time.Hour)}}) {
-			got += fmt.Sprint(name, " ", c.by)
+		for name, c := range findWrongClocks(tt.clocks, "n1", now, now, map[string]clockSkew{"n2": {since: now.Add(-time.Hour)}}) {
+			got += fmt.Sprint(name, " ", c.offset)
 			if name == "n2" && !c.since.Equal(now.Add(-time.Hour)) {
 				t.Errorf("the clock of n2 is wrong since %v, want an hour ago", c.since)
 			}

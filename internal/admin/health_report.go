@@ -15,8 +15,8 @@ type Monitor interface {
 	// Status returns the node's address, state, version, start time and share of the keys.
 	Status() NodeStatus
 
-	// Needs returns the state of the disk or the servers that the node depends on.
-	Needs() []Need
+	// Dependencies returns the state of the disk or the servers that the node depends on.
+	Dependencies() []Dependency
 
 	// Metrics returns the metrics in which package health detects problems. They are read until ctx
 	// ends.
@@ -26,46 +26,46 @@ type Monitor interface {
 	Risks() []health.Problem
 }
 
-// report is the health report that a node sends to other nodes.
-type report struct {
-	Node     NodeStatus           `json:"node"`
-	Problems []health.Problem     `json:"problems"`
-	Needs    []Need               `json:"needs"`
-	Absent   map[string]time.Time `json:"absent"` // nodes that it cannot reach, and since when
+// nodeReport is the health report that a node sends to other nodes.
+type nodeReport struct {
+	Node         NodeStatus           `json:"node"`
+	Problems     []health.Problem     `json:"problems"`
+	Dependencies []Dependency         `json:"needs"`
+	Unreachable  map[string]time.Time `json:"absent"` // nodes that it cannot reach, and since when
 	// Refused gives the reason for each absent node that is running but incompatible.
 	Refused map[string]string `json:"refused"`
 	Clock   time.Time         `json:"clock"` // the node's clock when it answered
 	List    listReport        `json:"list,omitzero"`
 }
 
-// observer creates the reports of a node. It is not safe for concurrent use.
-type observer struct {
-	cfg    *Config
-	watch  *health.Watch
-	bounds []time.Duration
+// reporter creates the reports of a node. It is not safe for concurrent use.
+type reporter struct {
+	cfg      *Config
+	detector *health.Watch
+	bounds   []time.Duration
 
-	when   time.Time     // time of the last report
-	before health.Totals // totals at the last report
-	cpu    time.Duration // CPU time at the last report
+	lastTime   time.Time     // time of the last report
+	lastTotals health.Totals // totals at the last report
+	lastCPU    time.Duration // CPU time at the last report
 
-	window [2]moment // the last two snapshots; percentiles count from the older one
+	window [2]latencySnapshot // the last two snapshots; percentiles count from the older one
 }
 
-// moment is a snapshot of the latency histogram.
-type moment struct {
-	when      time.Time
+// latencySnapshot is a snapshot of the latency histogram.
+type latencySnapshot struct {
+	takenAt   time.Time
 	latencies []int64
 }
 
 // latencyWindow is the minimum period that the latencies of a report cover.
 const latencyWindow = 5 * time.Second
 
-func newObserver(ctx context.Context, cfg *Config) *observer {
-	return &observer{cfg: cfg, watch: health.NewWatch(cfg.Monitor.Metrics(ctx)), bounds: gateway.LatencyBounds()}
+func newReporter(ctx context.Context, cfg *Config) *reporter {
+	return &reporter{cfg: cfg, detector: health.NewWatch(cfg.Monitor.Metrics(ctx)), bounds: gateway.LatencyBounds()}
 }
 
-// totals returns the node's cumulative counters.
-func (o *observer) totals() *health.Totals {
+// readTotals returns the node's cumulative counters.
+func (o *reporter) readTotals() *health.Totals {
 	h, g := &o.cfg.Hub.Stats, &o.cfg.Gateway.Stats
 	t := &health.Totals{
 		Pushes: h.Pushed.Load() + h.Duplicates.Load(), Deliveries: g.Delivered.Load() + g.Resent.Load(), Connections: o.cfg.Gateway.Clients(),
@@ -78,38 +78,38 @@ func (o *observer) totals() *health.Totals {
 }
 
 // report returns the node's current health report.
-func (o *observer) report(now time.Time, t *health.Totals) report {
-	cpu := processTime()
-	seconds := now.Sub(o.when).Seconds()
-	if o.when.IsZero() {
-		seconds, o.before, o.cpu = 1, *t, cpu
+func (o *reporter) report(now time.Time, t *health.Totals) nodeReport {
+	cpu := processCPUTime()
+	seconds := now.Sub(o.lastTime).Seconds()
+	if o.lastTime.IsZero() {
+		seconds, o.lastTotals, o.lastCPU = 1, *t, cpu
 	}
 	s := o.cfg.Monitor.Status()
 	s.Name, s.MemoryBytes = o.cfg.Name, processMemory()
 	s.QueuedBytes, s.QueuedMaxBytes = o.cfg.Gateway.Held(), o.cfg.Gateway.MaxMemory()
 	s.Connections = t.Connections
-	s.Pushes, s.Deliveries = rounded(float64(t.Pushes-o.before.Pushes)/seconds), rounded(float64(t.Deliveries-o.before.Deliveries)/seconds)
-	s.CPU = math.Round(100*(cpu-o.cpu).Seconds()/seconds) / 100
+	s.Pushes, s.Deliveries = roundToTenth(float64(t.Pushes-o.lastTotals.Pushes)/seconds), roundToTenth(float64(t.Deliveries-o.lastTotals.Deliveries)/seconds)
+	s.CPU = math.Round(100*(cpu-o.lastCPU).Seconds()/seconds) / 100
 	s.P50, s.P99 = o.percentiles(now, t.Latencies)
-	o.when, o.before, o.cpu = now, *t, cpu
-	return report{Node: s, Needs: o.cfg.Monitor.Needs(), Problems: append(o.watch.Look(now), o.cfg.Monitor.Risks()...)}
+	o.lastTime, o.lastTotals, o.lastCPU = now, *t, cpu
+	return nodeReport{Node: s, Dependencies: o.cfg.Monitor.Dependencies(), Problems: append(o.detector.Look(now), o.cfg.Monitor.Risks()...)}
 }
 
-// rounded rounds v to one decimal place, to keep JSON responses short.
-func rounded(v float64) float64 { return math.Round(10*v) / 10 }
+// roundToTenth rounds v to one decimal place, to keep JSON responses short.
+func roundToTenth(v float64) float64 { return math.Round(10*v) / 10 }
 
 // percentiles returns the median and the 99th percentile of the delivery latency during the last 5
 // to 10 seconds, in milliseconds. Both are nil if there were no deliveries.
-func (o *observer) percentiles(now time.Time, latencies []int64) (p50, p99 *float64) {
-	if now.Sub(o.window[1].when) >= latencyWindow {
-		o.window = [2]moment{o.window[1], {now, slices.Clone(latencies)}}
+func (o *reporter) percentiles(now time.Time, latencies []int64) (p50, p99 *float64) {
+	if now.Sub(o.window[1].takenAt) >= latencyWindow {
+		o.window = [2]latencySnapshot{o.window[1], {now, slices.Clone(latencies)}}
 	}
-	recent := health.Growth(latencies, o.window[0].latencies)
-	return milliseconds(health.Percentile(o.bounds, recent, 0.5)), milliseconds(health.Percentile(o.bounds, recent, 0.99))
+	recent := health.Increase(latencies, o.window[0].latencies)
+	return toMilliseconds(health.Percentile(o.bounds, recent, 0.5)), toMilliseconds(health.Percentile(o.bounds, recent, 0.99))
 }
 
-// milliseconds converts seconds to milliseconds with two decimal places. It returns nil for NaN.
-func milliseconds(seconds float64) *float64 {
+// toMilliseconds converts seconds to milliseconds with two decimal places. It returns nil for NaN.
+func toMilliseconds(seconds float64) *float64 {
 	if math.IsNaN(seconds) {
 		return nil
 	}

@@ -8,17 +8,18 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// absentFor is how long an unreachable node is still reported as down if it is no longer in the
-// registry. A node that shut down cleanly is not reported, because its link was up when it left.
-const absentFor = time.Hour
+// unreachableRetention is how long an unreachable node is still reported as down if it is no longer
+// in the registry. A node that shut down cleanly is not reported, because its link was up when it
+// left.
+const unreachableRetention = time.Hour
 
-// absent remembers which nodes cannot be reached.
-type absent struct {
+// unreachableNodes remembers which nodes cannot be reached.
+type unreachableNodes struct {
 	since map[string]time.Time // when each node became unreachable, by name
 }
 
-// look notes which of the links to other nodes are down.
-func (a *absent) look(now time.Time, links []*link.Link, self string) {
+// update notes which of the links to other nodes are down.
+func (a *unreachableNodes) update(now time.Time, links []*link.Link, self string) {
 	for _, l := range links {
 		_, known := a.since[l.Name()]
 		switch {
@@ -36,32 +37,32 @@ func (a *absent) look(now time.Time, links []*link.Link, self string) {
 		}
 		return false
 	}
-	maps.DeleteFunc(a.since, func(name string, since time.Time) bool { return now.Sub(since) > absentFor && !listed(name) })
+	maps.DeleteFunc(a.since, func(name string, since time.Time) bool { return now.Sub(since) > unreachableRetention && !listed(name) })
 }
 
-func (a *absent) copy() map[string]time.Time { return maps.Clone(a.since) }
+func (a *unreachableNodes) snapshot() map[string]time.Time { return maps.Clone(a.since) }
 
-// refusals returns, by node name, the reasons why reachable nodes cannot form a cluster with this
-// node.
-func refusals(links []*link.Link) map[string]string {
+// linkRefusals returns, by node name, the reasons why reachable nodes cannot form a cluster with
+// this node.
+func linkRefusals(links []*link.Link) map[string]string {
 	all := map[string]string{}
 	for _, l := range links {
-		if why, _ := l.Refused(); why != nil && !l.Up() {
-			all[l.Name()] = why.Error()
+		if reason, _ := l.Refused(); reason != nil && !l.Up() {
+			all[l.Name()] = reason.Error()
 		}
 	}
 	return all
 }
 
 // downProblem returns the problem for the named node, which none of the reporting nodes can reach.
-func downProblem(name string, since time.Time, reports []report) health.Problem {
+func downProblem(name string, since time.Time, reports []nodeReport) health.Problem {
 	problem := health.Down(since)
-	if haveAllKeys(reports) {
-		problem.Text = health.DownAndReplaced
+	if ownAllKeys(reports) {
+		problem.Text = health.DownAndReplacedText
 	}
 	for i := range reports {
-		if why, refused := reports[i].Refused[name]; refused {
-			problem.Text = "{node} runs, but cannot be in one cluster with the nodes that answer: " + why + "."
+		if reason, refused := reports[i].Refused[name]; refused {
+			problem.Text = "{node} runs, but cannot be in one cluster with the nodes that answer: " + reason + "."
 			problem.Do = "Correct the setting that differs. The nodes then connect to each other by themselves."
 			return problem
 		}

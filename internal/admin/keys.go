@@ -15,30 +15,30 @@ import (
 	"gopush/internal/web"
 )
 
-// directory is the operators' view of keys. The store, which all nodes of a
+// keyDirectory is the operators' view of keys. The store, which all nodes of a
 // cluster share, lists the keys with stored data. Each node adds the keys that its clients
 // subscribe to, and the push rates of the busiest keys that it owns.
-type directory struct {
-	store store.Groups
-	hub   *channel.Hub
-	list  cluster.Question[keyQuery, seenKey]
+type keyDirectory struct {
+	store    store.Groups
+	hub      *channel.Hub
+	question cluster.Question[nodeKeyQuery, keyActivity]
 }
 
-func newDirectory(cfg *Config) *directory {
-	d := &directory{store: cfg.Groups, hub: cfg.Hub}
-	d.list = cluster.NewQuestion(cfg.Cluster, cfg.Name, "keys", d.own)
+func newKeyDirectory(cfg *Config) *keyDirectory {
+	d := &keyDirectory{store: cfg.Groups, hub: cfg.Hub}
+	d.question = cluster.NewQuestion(cfg.Cluster, cfg.Name, "keys", d.answerLocal)
 	return d
 }
 
-func (d *directory) routes() []web.Route {
+func (d *keyDirectory) routes() []web.Route {
 	return []web.Route{
 		{Pattern: "GET /v1/keys", Right: auth.Read, JSON: d.serveKeys},
 		{Pattern: "GET /v1/keys/{key}/groups", Right: auth.Read, JSON: d.serveGroups},
 	}
 }
 
-// KeyQuery says which keys to list.
-type KeyQuery struct {
+// keyListQuery says which keys to list.
+type keyListQuery struct {
 	Prefix string
 	// Busiest sorts by push rate, highest first, and considers about 2,000 recently used keys per
 	// node. Otherwise all keys are listed by name.
@@ -64,19 +64,19 @@ type KeyRow struct {
 	Last        string  `json:"last,omitempty"`
 }
 
-func (d *directory) serveKeys(r *http.Request) (any, error) {
+func (d *keyDirectory) serveKeys(r *http.Request) (any, error) {
 	q, err := web.ParseQuery(r, "prefix", "sort", "idle", "limit", "after")
 	if err != nil {
 		return nil, err
 	}
-	k := KeyQuery{Prefix: q.Get("prefix"), After: q.Get("after")}
-	if k.Busiest, err = isChosen(q.Get("sort"), "sort", "rate", "name"); err != nil {
+	k := keyListQuery{Prefix: q.Get("prefix"), After: q.Get("after")}
+	if k.Busiest, err = parseChoice(q.Get("sort"), "sort", "rate", "name"); err != nil {
 		return nil, err
 	}
-	if k.Idle, err = isChosen(q.Get("idle"), "idle", "1", "0"); err != nil {
+	if k.Idle, err = parseChoice(q.Get("idle"), "idle", "1", "0"); err != nil {
 		return nil, err
 	}
-	if k.Limit, err = pageLimit(q.Get("limit")); err != nil {
+	if k.Limit, err = parsePageLimit(q.Get("limit")); err != nil {
 		return nil, err
 	}
 	page, err := d.find(r.Context(), k)
@@ -84,10 +84,10 @@ func (d *directory) serveKeys(r *http.Request) (any, error) {
 	return page, err
 }
 
-// keyQuery asks a node about keys. If Keys is not empty, it asks for the subscribers and push rates
-// of those keys. Otherwise it asks for the busiest keys if Busiest is set, or else for the
+// nodeKeyQuery asks a node about keys. If Keys is not empty, it asks for the subscribers and push
+// rates of those keys. Otherwise it asks for the busiest keys if Busiest is set, or else for the
 // subscribed keys in name order.
-type keyQuery struct {
+type nodeKeyQuery struct {
 	Keys    []string `json:"keys,omitempty"`
 	Busiest bool     `json:"busiest,omitempty"`
 	Prefix  string   `json:"prefix,omitempty"`
@@ -95,15 +95,15 @@ type keyQuery struct {
 	Limit   int      `json:"limit,omitempty"`
 }
 
-// seenKey is what a node knows of a key.
-type seenKey struct {
+// keyActivity is what a node knows of a key.
+type keyActivity struct {
 	Key         string  `json:"key"`
 	Subscribers int     `json:"subscribers,omitempty"` // subscribers connected to that node
 	Pushes      float64 `json:"pushes,omitempty"`      // per second
 }
 
-// own answers a keyQuery for this node.
-func (d *directory) own(_ context.Context, q keyQuery) (seen []seenKey, err error) {
+// answerLocal answers a nodeKeyQuery for this node.
+func (d *keyDirectory) answerLocal(_ context.Context, q nodeKeyQuery) (activity []keyActivity, err error) {
 	busiest := d.hub.Busiest(math.MaxInt)
 	switch {
 	case len(q.Keys) > 0:
@@ -112,26 +112,26 @@ func (d *directory) own(_ context.Context, q keyQuery) (seen []seenKey, err erro
 			rates[k.Key] = k.Rate
 		}
 		for _, key := range q.Keys {
-			seen = append(seen, seenKey{Key: key, Subscribers: d.hub.OwnSubscribers(key), Pushes: rates[key]})
+			activity = append(activity, keyActivity{Key: key, Subscribers: d.hub.OwnSubscribers(key), Pushes: rates[key]})
 		}
 	case q.Busiest:
 		for _, k := range busiest {
 			if strings.HasPrefix(k.Key, q.Prefix) {
-				seen = append(seen, seenKey{Key: k.Key, Pushes: k.Rate})
+				activity = append(activity, keyActivity{Key: k.Key, Pushes: k.Rate})
 			}
 		}
 	default:
 		for _, key := range d.hub.SubscribedAfter(q.Prefix, q.After, q.Limit) {
-			seen = append(seen, seenKey{Key: key})
+			activity = append(activity, keyActivity{Key: key})
 		}
 	}
-	return seen, nil
+	return activity, nil
 }
 
-// sumKeys adds up the answers of all nodes for each key, and sorts the result by key.
-func sumKeys(seen []seenKey) (all []seenKey) {
-	slices.SortFunc(seen, func(a, b seenKey) int { return cmp.Compare(a.Key, b.Key) })
-	for _, k := range seen {
+// sumByKey adds up the answers of all nodes for each key, and sorts the result by key.
+func sumByKey(activity []keyActivity) (all []keyActivity) {
+	slices.SortFunc(activity, func(a, b keyActivity) int { return cmp.Compare(a.Key, b.Key) })
+	for _, k := range activity {
 		if last := len(all) - 1; last >= 0 && all[last].Key == k.Key {
 			all[last].Subscribers += k.Subscribers
 			all[last].Pushes += k.Pushes

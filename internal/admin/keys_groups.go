@@ -28,16 +28,16 @@ type ConsumerGroup struct {
 	Seen      time.Time `json:"seen,omitzero"` // last read by a consumer; absent if none
 }
 
-func (d *directory) serveGroups(r *http.Request) (any, error) {
+func (d *keyDirectory) serveGroups(r *http.Request) (any, error) {
 	q, err := web.ParseQuery(r, "limit", "after")
 	if err != nil {
 		return nil, err
 	}
-	limit, err := pageLimit(q.Get("limit"))
+	limit, err := parsePageLimit(q.Get("limit"))
 	if err != nil {
 		return nil, err
 	}
-	groups, err := d.groups(r.Context(), r.PathValue("key"))
+	groups, err := d.listGroups(r.Context(), r.PathValue("key"))
 	if err != nil {
 		return nil, err
 	}
@@ -50,8 +50,8 @@ func (d *directory) serveGroups(r *http.Request) (any, error) {
 	return page, nil
 }
 
-// groups returns all consumer groups of a key, sorted by name.
-func (d *directory) groups(ctx context.Context, key string) ([]ConsumerGroup, error) {
+// listGroups returns all consumer groups of a key, sorted by name.
+func (d *keyDirectory) listGroups(ctx context.Context, key string) ([]ConsumerGroup, error) {
 	groups, err := d.store.GroupsOf(ctx, key)
 	if errors.Is(err, message.ErrNoKey) {
 		return nil, nil
@@ -59,10 +59,10 @@ func (d *directory) groups(ctx context.Context, key string) ([]ConsumerGroup, er
 	if err != nil {
 		return nil, err
 	}
-	return askStore(groups, func(g message.Group) (ConsumerGroup, error) { return d.group(ctx, key, &g) })
+	return readConcurrently(groups, func(g message.Group) (ConsumerGroup, error) { return d.describeGroup(ctx, key, &g) })
 }
 
-func (d *directory) group(ctx context.Context, key string, g *message.Group) (row ConsumerGroup, err error) {
+func (d *keyDirectory) describeGroup(ctx context.Context, key string, g *message.Group) (row ConsumerGroup, err error) {
 	row = ConsumerGroup{Name: g.Name, Waiting: int(g.Lag), Pending: g.Pending, Consumers: g.Consumers}
 	if g.Last != 0 {
 		row.ReadUpTo = message.FormatID(g.Last)
@@ -76,15 +76,15 @@ func (d *directory) group(ctx context.Context, key string, g *message.Group) (ro
 	return row, err
 }
 
-// askedAtOnce is the maximum number of concurrent calls in askStore.
-const askedAtOnce = 64
+// maxConcurrentReads is the maximum number of concurrent calls in readConcurrently.
+const maxConcurrentReads = 64
 
-// askStore calls ask concurrently for the elements of all, and returns the results in order. After
-// an error it starts no further calls.
-func askStore[Q, A any](all []Q, ask func(Q) (A, error)) ([]A, error) {
+// readConcurrently calls ask concurrently for the elements of all, and returns the results in
+// order. After an error it starts no further calls.
+func readConcurrently[Q, A any](all []Q, read func(Q) (A, error)) ([]A, error) {
 	answers := make([]A, len(all))
-	err := parallel.Each(len(all), askedAtOnce, func(i int) (err error) {
-		answers[i], err = ask(all[i])
+	err := parallel.Each(len(all), maxConcurrentReads, func(i int) (err error) {
+		answers[i], err = read(all[i])
 		return err
 	})
 	if err != nil {

@@ -13,12 +13,12 @@ import (
 )
 
 // find returns the page of keys that q asks for.
-func (d *directory) find(ctx context.Context, q KeyQuery) (page KeyPage, err error) {
-	f := finding{directory: d, KeyQuery: q, until: time.Now().Add(findTime)}
+func (d *keyDirectory) find(ctx context.Context, q keyListQuery) (page KeyPage, err error) {
+	f := keySearch{keyDirectory: d, keyListQuery: q, deadline: time.Now().Add(keySearchTimeout)}
 	if q.Busiest {
-		err = f.busiest(ctx)
+		err = f.findBusiest(ctx)
 	} else {
-		err = f.byName(ctx)
+		err = f.findByName(ctx)
 	}
 	if err != nil {
 		return page, err
@@ -28,76 +28,76 @@ func (d *directory) find(ctx context.Context, q KeyQuery) (page KeyPage, err err
 	return KeyPage{Keys: rows, Next: f.next, Missing: slices.Compact(f.missing)}, err
 }
 
-// findTime limits the search for one page of keys. After that time, the page contains the keys
-// found so far, possibly none, and the next page continues from there. Only a Redis with hundreds
-// of thousands of keys takes that long: its keys are unordered, so a prefix search must scan all of
-// them.
-const findTime = 5 * time.Second
+// keySearchTimeout limits the search for one page of keys. After that time, the page contains the
+// keys found so far, possibly none, and the next page continues from there. Only a Redis with
+// hundreds of thousands of keys takes that long: its keys are unordered, so a prefix search must
+// scan all of them.
+const keySearchTimeout = 5 * time.Second
 
-// finding is the state of the search for one page of keys.
-type finding struct {
-	*directory
-	KeyQuery
-	until time.Time
+// keySearch is the state of the search for one page of keys.
+type keySearch struct {
+	*keyDirectory
+	keyListQuery
+	deadline time.Time
 
 	found   []string
 	next    string // cursor for the next page
 	missing []string
 }
 
-func (f *finding) ask(ctx context.Context, q keyQuery) ([]seenKey, error) {
-	seen, missing, err := f.list.Ask(ctx, "", q)
+func (f *keySearch) askNodes(ctx context.Context, q nodeKeyQuery) ([]keyActivity, error) {
+	activity, missing, err := f.question.Ask(ctx, "", q)
 	f.missing = append(f.missing, missing...)
-	return seen, err
+	return activity, err
 }
 
-// busiest finds the keys with the highest push rates. Its cursor is an offset, because the rates
-// change constantly.
-func (f *finding) busiest(ctx context.Context) (err error) {
+// findBusiest finds the keys with the highest push rates. Its cursor is an offset, because the
+// rates change constantly.
+func (f *keySearch) findBusiest(ctx context.Context) (err error) {
 	before := 0
-	idleAfter, isIdle := strings.CutPrefix(f.After, idlePart)
+	idleAfter, isIdle := strings.CutPrefix(f.After, idleCursorPrefix)
 	if f.After != "" && (!isIdle || !f.Idle) {
 		if before, err = strconv.Atoi(f.After); err != nil || before < 0 {
-			return ErrAfter
+			return errBadCursor
 		}
 	}
-	seen, err := f.ask(ctx, keyQuery{Busiest: true, Prefix: f.Prefix})
+	activity, err := f.askNodes(ctx, nodeKeyQuery{Busiest: true, Prefix: f.Prefix})
 	if err != nil {
 		return err
 	}
-	seen = sumKeys(seen)
-	busy := make(map[string]bool, len(seen))
-	for _, k := range seen {
+	activity = sumByKey(activity)
+	busy := make(map[string]bool, len(activity))
+	for _, k := range activity {
 		busy[k.Key] = true
 	}
 	if isIdle {
-		return f.idle(ctx, idleAfter, busy)
+		return f.findIdle(ctx, idleAfter, busy)
 	}
-	slices.SortStableFunc(seen, func(a, b seenKey) int { return cmp.Compare(b.Pushes, a.Pushes) })
-	seen = seen[min(before, len(seen)):]
-	if len(seen) > f.Limit {
-		seen = seen[:f.Limit]
+	slices.SortStableFunc(activity, func(a, b keyActivity) int { return cmp.Compare(b.Pushes, a.Pushes) })
+	activity = activity[min(before, len(activity)):]
+	if len(activity) > f.Limit {
+		activity = activity[:f.Limit]
 		f.next = strconv.Itoa(before + f.Limit)
 	}
-	for _, k := range seen {
+	for _, k := range activity {
 		f.found = append(f.found, k.Key)
 	}
 	if f.Idle && f.next == "" {
-		return f.idle(ctx, "", busy)
+		return f.findIdle(ctx, "", busy)
 	}
 	return nil
 }
 
-// idlePart is the prefix of a KeyQuery.After value that continues with the idle keys. The rest of
-// the value is the After value for listing keys by name.
-const idlePart = "idle:"
+// idleCursorPrefix is the prefix of a keyListQuery.After value that continues with the idle keys.
+// The rest of the value is the After value for listing keys by name.
+const idleCursorPrefix = "idle:"
 
-// idle fills the page with keys that are not busy, by name.
-func (f *finding) idle(ctx context.Context, after string, busy map[string]bool) error {
+// findIdle fills the page with keys that are not busy, by name.
+func (f *keySearch) findIdle(ctx context.Context, after string, busy map[string]bool) error {
 	for !f.isFull() {
-		named := finding{directory: f.directory, until: f.until}
-		named.KeyQuery = KeyQuery{Prefix: f.Prefix, Limit: f.Limit - len(f.found), After: after}
-		if err := named.byName(ctx); err != nil {
+		named := keySearch{keyDirectory: f.keyDirectory, deadline: f.deadline}
+		named.keyListQuery = keyListQuery{Prefix: f.Prefix, Limit: f.Limit - len(f.found), After: after}
+		if err := named.findByName(ctx); err != nil {
 			return err
 		}
 		f.missing = append(f.missing, named.missing...)
@@ -106,7 +106,7 @@ func (f *finding) idle(ctx context.Context, after string, busy map[string]bool) 
 			return nil
 		}
 	}
-	f.next = idlePart + after
+	f.next = idleCursorPrefix + after
 	return nil
 }
 
@@ -114,30 +114,30 @@ func (f *finding) idle(ctx context.Context, after string, busy map[string]bool) 
 // second contains the keys that have subscribers but no stored data. A cursor starts with the
 // prefix of its part.
 const (
-	storedPart     = "stored:"
-	subscribedPart = "subscribed:"
+	storedCursorPrefix     = "stored:"
+	subscribedCursorPrefix = "subscribed:"
 )
 
-// byName finds keys with a prefix.
-func (f *finding) byName(ctx context.Context) error {
-	after, isSubscribed := strings.CutPrefix(f.After, subscribedPart)
+// findByName finds keys with a prefix.
+func (f *keySearch) findByName(ctx context.Context) error {
+	after, isSubscribed := strings.CutPrefix(f.After, subscribedCursorPrefix)
 	if !isSubscribed {
 		var isStored bool
-		if after, isStored = strings.CutPrefix(f.After, storedPart); !isStored && f.After != "" {
-			return ErrAfter
+		if after, isStored = strings.CutPrefix(f.After, storedCursorPrefix); !isStored && f.After != "" {
+			return errBadCursor
 		}
-		if more, err := f.stored(ctx, after); more || err != nil {
+		if more, err := f.findStored(ctx, after); more || err != nil {
 			return err
 		}
 		after = ""
 	}
-	err := f.subscribed(ctx, after)
+	err := f.findSubscribed(ctx, after)
 	slices.Sort(f.found)
 	return err
 }
 
-// stored adds keys from the store to the page, and reports whether the store has more.
-func (f *finding) stored(ctx context.Context, after string) (more bool, err error) {
+// findStored adds keys from the store to the page, and reports whether the store has more.
+func (f *keySearch) findStored(ctx context.Context, after string) (more bool, err error) {
 	for {
 		keys, next, err := f.hub.Keys(ctx, f.Prefix, after, f.Limit-len(f.found))
 		if err != nil {
@@ -150,27 +150,27 @@ func (f *finding) stored(ctx context.Context, after string) (more bool, err erro
 			return false, nil
 		}
 		if f.isFull() {
-			f.next = storedPart + after
+			f.next = storedCursorPrefix + after
 			return true, nil
 		}
 	}
 }
 
-func (f *finding) isFull() bool { return len(f.found) >= f.Limit || time.Now().After(f.until) }
+func (f *keySearch) isFull() bool { return len(f.found) >= f.Limit || time.Now().After(f.deadline) }
 
-// subscribed adds keys that clients subscribe to and that the store does not have.
-func (f *finding) subscribed(ctx context.Context, after string) error {
+// findSubscribed adds keys that clients subscribe to and that the store does not have.
+func (f *keySearch) findSubscribed(ctx context.Context, after string) error {
 	for !f.isFull() {
-		seen, err := f.ask(ctx, keyQuery{Prefix: f.Prefix, After: after, Limit: f.Limit})
+		activity, err := f.askNodes(ctx, nodeKeyQuery{Prefix: f.Prefix, After: after, Limit: f.Limit})
 		if err != nil {
 			return err
 		}
-		seen = sumKeys(seen)
-		isLast := len(seen) < f.Limit
-		seen = seen[:min(len(seen), f.Limit)]
-		names := make([]string, len(seen))
-		for i := range seen {
-			names[i] = seen[i].Key
+		activity = sumByKey(activity)
+		isLast := len(activity) < f.Limit
+		activity = activity[:min(len(activity), f.Limit)]
+		names := make([]string, len(activity))
+		for i := range activity {
+			names[i] = activity[i].Key
 		}
 		infos, err := f.hub.Infos(ctx, names)
 		if err != nil {
@@ -189,12 +189,12 @@ func (f *finding) subscribed(ctx context.Context, after string) error {
 			return nil
 		}
 	}
-	f.next = subscribedPart + after
+	f.next = subscribedCursorPrefix + after
 	return nil
 }
 
 // describe returns a row for each key that was found.
-func (f *finding) describe(ctx context.Context) ([]KeyRow, error) {
+func (f *keySearch) describe(ctx context.Context) ([]KeyRow, error) {
 	if len(f.found) == 0 {
 		return nil, nil
 	}
@@ -202,12 +202,12 @@ func (f *finding) describe(ctx context.Context) ([]KeyRow, error) {
 	if err != nil {
 		return nil, err
 	}
-	seen, err := f.ask(ctx, keyQuery{Keys: f.found})
+	activity, err := f.askNodes(ctx, nodeKeyQuery{Keys: f.found})
 	if err != nil {
 		return nil, err
 	}
-	known := make(map[string]seenKey, len(f.found))
-	for _, k := range sumKeys(seen) {
+	known := make(map[string]keyActivity, len(f.found))
+	for _, k := range sumByKey(activity) {
 		known[k.Key] = k
 	}
 	rows := make([]KeyRow, len(f.found))

@@ -7,34 +7,34 @@ import (
 	"gopush/internal/web"
 )
 
-// ErrAfter is the error for an invalid parameter after.
-var ErrAfter error = web.BadParameter("after is the next of the page before")
+// errBadCursor is the error for an invalid parameter after.
+var errBadCursor error = web.BadParameter("after is the next of the page before")
 
-// isChosen parses a parameter that has two allowed values, and reports whether its value is chosen.
-// An empty value means usual.
-func isChosen(value, name, chosen, usual string) (bool, error) {
+// parseChoice parses a parameter that has two allowed values, and reports whether its value is
+// chosen. An empty value means usual.
+func parseChoice(value, name, trueValue, falseValue string) (bool, error) {
 	switch value {
-	case chosen:
+	case trueValue:
 		return true, nil
-	case usual, "":
+	case falseValue, "":
 		return false, nil
 	}
-	return false, web.BadParameter("%s is %s or %s", name, chosen, usual)
+	return false, web.BadParameter("%s is %s or %s", name, trueValue, falseValue)
 }
 
 const (
-	usualPage = 100
-	maxPage   = 1000
+	defaultPageSize = 100
+	maxPageSize     = 1000
 )
 
-// pageLimit parses the parameter limit, the maximum number of rows in a page.
-func pageLimit(s string) (int, error) {
+// parsePageLimit parses the parameter limit, the maximum number of rows in a page.
+func parsePageLimit(s string) (int, error) {
 	if s == "" {
-		return usualPage, nil
+		return defaultPageSize, nil
 	}
 	n, err := strconv.Atoi(s)
-	if err != nil || n < 1 || n > maxPage {
-		return 0, web.BadParameter("limit is a number from 1 to %d", maxPage)
+	if err != nil || n < 1 || n > maxPageSize {
+		return 0, web.BadParameter("limit is a number from 1 to %d", maxPageSize)
 	}
 	return n, nil
 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// processTime returns the CPU time that the process has used.
-func processTime() time.Duration {
+// processCPUTime returns the CPU time that the process has used.
+func processCPUTime() time.Duration {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
 		return 0

@@ -20,17 +20,17 @@ func (c *healthService) serveStatus(r *http.Request) (any, error) {
 	if _, err := web.ParseQuery(r); err != nil {
 		return nil, err
 	}
-	return merge(c.ask(r.Context())), nil
+	return mergeReports(c.fetchReports(r.Context())), nil
 }
 
 // Status is the response to GET /v1/status.
 type Status struct {
-	Time     time.Time    `json:"time"`
-	State    string       `json:"state"`    // "failing" if a problem is critical, else "working"
-	Problems []Problem    `json:"problems"` // the most important first
-	Nodes    []NodeStatus `json:"nodes"`    // sorted by name
-	Needs    []Need       `json:"needs"`    // the nodes' dependencies
-	Missing  []string     `json:"missing"`  // nodes that did not answer
+	Time         time.Time    `json:"time"`
+	State        string       `json:"state"`    // "failing" if a problem is critical, else "working"
+	Problems     []Problem    `json:"problems"` // the most important first
+	Nodes        []NodeStatus `json:"nodes"`    // sorted by name
+	Dependencies []Dependency `json:"needs"`    // the nodes' dependencies
+	Missing      []string     `json:"missing"`  // nodes that did not answer
 }
 
 // Problem is a condition that needs an operator's attention. It has the same code, metric and
@@ -38,12 +38,12 @@ type Status struct {
 type Problem struct {
 	// Code is the alert's name in snake case without the prefix, such as disk_nearly_full for
 	// GopushDiskNearlyFull.
-	Code  string    `json:"code"`
-	Level string    `json:"level"` // the alert's severity (critical, warning), or note
-	Node  string    `json:"node"`  // "" if all nodes are affected
-	Since time.Time `json:"since"`
-	Text  string    `json:"text"` // the problem and its consequences
-	Do    string    `json:"do"`   // what to do
+	Code   string    `json:"code"`
+	Level  string    `json:"level"` // the alert's severity (critical, warning), or note
+	Node   string    `json:"node"`  // "" if all nodes are affected
+	Since  time.Time `json:"since"`
+	Text   string    `json:"text"` // the problem and its consequences
+	Advice string    `json:"do"`   // what to do
 }
 
 // NodeStatus is the state of one node.
@@ -67,8 +67,8 @@ type NodeStatus struct {
 	Share          float64  `json:"share"`        // fraction of all keys, from 0 to 1
 }
 
-// Need is the state of a server or a disk that the nodes depend on.
-type Need struct {
+// Dependency is the state of a server or a disk that the nodes depend on.
+type Dependency struct {
 	Name  string `json:"name"`  // disk, Redis, ZooKeeper, etcd
 	State string `json:"state"` // working, failing
 	Text  string `json:"text"`

@@ -51,34 +51,34 @@ type chartQuery struct {
 	Count int       `json:"count"`
 }
 
-// chartsOf returns the query for the given number of minutes before now. It omits an interval that
-// ended less than two seconds ago, because some nodes may not have recorded it yet.
-func chartsOf(now time.Time, minutes int) chartQuery {
-	q := chartQuery{Step: health.StepFor(minutes)}
+// newChartQuery returns the query for the given number of minutes before now. It omits an interval
+// that ended less than two seconds ago, because some nodes may not have recorded it yet.
+func newChartQuery(now time.Time, minutes int) chartQuery {
+	q := chartQuery{Step: health.StepSeconds(minutes)}
 	step := time.Duration(q.Step) * time.Second
 	q.Count = int(time.Duration(minutes) * time.Minute / step)
-	end := now.Add(-2*lookEvery).Unix() / int64(q.Step) * int64(q.Step)
+	end := now.Add(-2*checkInterval).Unix() / int64(q.Step) * int64(q.Step)
 	q.From = time.Unix(end, 0).Add(-time.Duration(q.Count) * step).UTC()
 	return q
 }
 
 // sumCharts returns the activity of all nodes during the given number of past minutes.
 func (c *healthService) sumCharts(ctx context.Context, minutes int) Charts {
-	q := chartsOf(time.Now(), minutes)
-	all, missing, _ := c.charts.Ask(ctx, "", q)
+	q := newChartQuery(time.Now(), minutes)
+	all, missing, _ := c.chartQuestion.Ask(ctx, "", q)
 	sum := emptyCharts(q)
 	sum.Missing = append(sum.Missing, missing...)
 	for i := range all {
-		add := func(to, from []*float64, how func(a, b *float64) *float64) {
+		add := func(to, from []*float64, combine func(a, b *float64) *float64) {
 			for at := range min(len(to), len(from)) {
-				to[at] = how(to[at], from[at])
+				to[at] = combine(to[at], from[at])
 			}
 		}
-		add(sum.Pushes, all[i].Pushes, plus)
-		add(sum.Deliveries, all[i].Deliveries, plus)
-		add(sum.Connections, all[i].Connections, plus)
-		add(sum.P50, all[i].P50, slower)
-		add(sum.P99, all[i].P99, slower)
+		add(sum.Pushes, all[i].Pushes, addOptional)
+		add(sum.Deliveries, all[i].Deliveries, addOptional)
+		add(sum.Connections, all[i].Connections, addOptional)
+		add(sum.P50, all[i].P50, maxOptional)
+		add(sum.P99, all[i].P99, maxOptional)
 		for reason, n := range all[i].Closed {
 			sum.Closed[reason] += n
 		}
@@ -86,12 +86,12 @@ func (c *healthService) sumCharts(ctx context.Context, minutes int) Charts {
 	return sum
 }
 
-// plus returns the sum of a and b, ignoring a nil operand. It returns nil if both are nil.
-func plus(a, b *float64) *float64 {
+// addOptional returns the sum of a and b, ignoring a nil operand. It returns nil if both are nil.
+func addOptional(a, b *float64) *float64 {
 	if a == nil || b == nil {
-		return slower(a, b)
+		return maxOptional(a, b)
 	}
-	sum := rounded(*a + *b)
+	sum := roundToTenth(*a + *b)
 	return &sum
 }
 
@@ -103,13 +103,13 @@ func emptyCharts(q chartQuery) Charts {
 	}
 }
 
-// ownCharts returns the chart data of this node.
-func (c *healthService) ownCharts(_ context.Context, q chartQuery) ([]Charts, error) {
+// localCharts returns the chart data of this node.
+func (c *healthService) localCharts(_ context.Context, q chartQuery) ([]Charts, error) {
 	q.Count = min(q.Count, 24*60)
 	charts := emptyCharts(q)
 	for i, s := range c.history.Steps(q.From, q.Step, q.Count) {
-		charts.Pushes[i], charts.Deliveries[i], charts.Connections[i] = known(s.Pushes), known(s.Deliveries), known(s.Connections)
-		charts.P50[i], charts.P99[i] = milliseconds(s.P50), milliseconds(s.P99)
+		charts.Pushes[i], charts.Deliveries[i], charts.Connections[i] = roundOptional(s.Pushes), roundOptional(s.Deliveries), roundOptional(s.Connections)
+		charts.P50[i], charts.P99[i] = toMilliseconds(s.P50), toMilliseconds(s.P99)
 	}
 	reasons := gateway.Reasons()
 	for i, n := range c.history.Closed(time.Now(), q.From) {
@@ -120,11 +120,11 @@ func (c *healthService) ownCharts(_ context.Context, q chartQuery) ([]Charts, er
 	return []Charts{charts}, nil
 }
 
-// known returns v rounded for JSON, or nil if v is NaN.
-func known(v float64) *float64 {
+// roundOptional returns v rounded for JSON, or nil if v is NaN.
+func roundOptional(v float64) *float64 {
 	if math.IsNaN(v) {
 		return nil
 	}
-	v = rounded(v)
+	v = roundToTenth(v)
 	return &v
 }

@@ -11,8 +11,8 @@ import (
 	"gopush/internal/web"
 )
 
-// Latest is an event of GET /v1/stats/live.
-type Latest struct {
+// Activity is an event of GET /v1/stats/live.
+type Activity struct {
 	Time        time.Time `json:"time"`
 	Pushes      float64   `json:"pushes"`
 	Deliveries  float64   `json:"deliveries"`
@@ -23,18 +23,18 @@ type Latest struct {
 }
 
 const (
-	maxLive      = 100              // maximum readers of /v1/stats/live per listener
-	livePatience = 10 * time.Second // write timeout for one event
+	maxLiveReaders   = 100              // maximum readers of /v1/stats/live per listener
+	liveWriteTimeout = 10 * time.Second // write timeout for one event
 )
 
-var errLive = &web.Error{
+var errTooManyReaders = &web.Error{
 	Status: http.StatusServiceUnavailable, Code: "busy", Message: "too many callers read this already: close a page, or ask for /v1/stats",
 	Header: map[string]string{"Retry-After": "10"},
 }
 
 // liveHandler returns the handler of GET /v1/stats/live for one listener.
 func (c *healthService) liveHandler() func(http.ResponseWriter, *http.Request) error {
-	slots := make(chan struct{}, maxLive)
+	slots := make(chan struct{}, maxLiveReaders)
 	return func(w http.ResponseWriter, r *http.Request) error {
 		if _, err := web.ParseQuery(r); err != nil {
 			return err
@@ -43,15 +43,15 @@ func (c *healthService) liveHandler() func(http.ResponseWriter, *http.Request) e
 		case slots <- struct{}{}:
 			defer func() { <-slots }()
 		default:
-			return errLive
+			return errTooManyReaders
 		}
-		return c.live(w, r)
+		return c.streamActivity(w, r)
 	}
 }
 
-// live streams the activity of all nodes as Server-Sent Events. It stops when the caller
+// streamActivity streams the activity of all nodes as Server-Sent Events. It stops when the caller
 // disconnects, the node stops, or the caller's API key is removed.
-func (c *healthService) live(w http.ResponseWriter, r *http.Request) error {
+func (c *healthService) streamActivity(w http.ResponseWriter, r *http.Request) error {
 	control := http.NewResponseController(w)
 	// Clear the request's read deadline, which would end the response.
 	if err := control.SetReadDeadline(time.Time{}); err != nil {
@@ -63,11 +63,11 @@ func (c *healthService) live(w http.ResponseWriter, r *http.Request) error {
 	h.Set("X-Content-Type-Options", "nosniff")
 	h.Set("X-Accel-Buffering", "no") // Tell nginx not to buffer the events.
 	hasAccess := web.AccessCheck(r)
-	err := c.watch(r.Context(), func(latest Latest) error {
+	err := c.watch(r.Context(), func(latest Activity) error {
 		if !hasAccess() {
 			return errors.New("the caller has lost access")
 		}
-		if err := control.SetWriteDeadline(time.Now().Add(livePatience)); err != nil {
+		if err := control.SetWriteDeadline(time.Now().Add(liveWriteTimeout)); err != nil {
 			return err
 		}
 		text, err := json.Marshal(latest)
@@ -87,14 +87,14 @@ func (c *healthService) live(w http.ResponseWriter, r *http.Request) error {
 
 // watch calls send with the current activity of all nodes, immediately and then every second. It
 // returns when ctx ends, when the node stops, or when send fails.
-func (c *healthService) watch(ctx context.Context, send func(Latest) error) error {
+func (c *healthService) watch(ctx context.Context, send func(Activity) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer context.AfterFunc(c.serving, cancel)()
-	ticker := time.NewTicker(lookEvery)
+	defer context.AfterFunc(c.streamsCtx, cancel)()
+	ticker := time.NewTicker(checkInterval)
 	defer ticker.Stop()
 	for {
-		if err := send(latest(merge(c.ask(ctx)))); err != nil {
+		if err := send(sumActivity(mergeReports(c.fetchReports(ctx)))); err != nil {
 			return err
 		}
 		select {
@@ -105,15 +105,15 @@ func (c *healthService) watch(ctx context.Context, send func(Latest) error) erro
 	}
 }
 
-// latest returns the cluster-wide totals of s.
-func latest(s Status) Latest {
-	l := Latest{Time: s.Time, Problems: len(s.Problems)}
+// sumActivity returns the cluster-wide totals of s.
+func sumActivity(s Status) Activity {
+	l := Activity{Time: s.Time, Problems: len(s.Problems)}
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		l.Pushes += n.Pushes
 		l.Deliveries += n.Deliveries
 		l.Connections += n.Connections
-		l.P50, l.P99 = slower(l.P50, n.P50), slower(l.P99, n.P99)
+		l.P50, l.P99 = maxOptional(l.P50, n.P50), maxOptional(l.P99, n.P99)
 	}
 	return l
 }

@@ -18,7 +18,7 @@ import (
 type explainer struct {
 	cfg     *Config
 	records *connectionRecords
-	audit   *audit
+	audit   *auditReader
 }
 
 func (e *explainer) routes() []web.Route {
@@ -36,7 +36,7 @@ type Explanation struct {
 	// unknown.
 	Outcome string   `json:"outcome"`
 	Text    string   `json:"text"` // the answer in a sentence or two
-	Do      string   `json:"do,omitempty"`
+	Advice  string   `json:"do,omitempty"`
 	Events  []Event  `json:"events"`            // the oldest first
 	Similar []string `json:"similar,omitempty"` // keys that the caller may have meant
 	Missing []string `json:"missing"`           // nodes that did not answer
@@ -74,12 +74,12 @@ func (e *explainer) serveWhy(r *http.Request) (any, error) {
 	if err := e.cfg.checkKey(key); err != nil {
 		return nil, err
 	}
-	limit, err := pageLimit(q.Get("limit"))
+	limit, err := parsePageLimit(q.Get("limit"))
 	if err != nil {
 		return nil, err
 	}
 	if !q.Has("id") {
-		return e.outcomes(r.Context(), key, limit)
+		return e.listOutcomes(r.Context(), key, limit)
 	}
 	id, err := message.ParseID(q.Get("id"))
 	if err != nil {
@@ -90,66 +90,66 @@ func (e *explainer) serveWhy(r *http.Request) (any, error) {
 
 // explain explains the outcome of one message.
 func (e *explainer) explain(ctx context.Context, key string, id int64) (answer Explanation, err error) {
-	f, err := e.facts(ctx, key)
+	f, err := e.collectFacts(ctx, key)
 	if err != nil {
 		return answer, err
 	}
-	if f.Kept, err = e.around(ctx, key, id, f.Records); err != nil {
+	if f.Stored, err = e.readAround(ctx, key, id, f.Records); err != nil {
 		return answer, err
 	}
-	if f.Groups, err = e.groups(ctx, key, id, id); err != nil {
+	if f.Groups, err = e.readGroups(ctx, key, id, id); err != nil {
 		return answer, err
 	}
 	found := f.Explain(id)
-	if found.Outcome != why.Delivered && found.Outcome != why.Late && !isKept(f.Kept, id) {
-		if err := e.lookElsewhere(ctx, f, id); err != nil {
+	if found.Outcome != why.Delivered && found.Outcome != why.Late && !containsMessage(f.Stored, id) {
+		if err := e.addAbsenceFacts(ctx, f, id); err != nil {
 			return answer, err
 		}
 		found = f.Explain(id)
 	}
 	answer = Explanation{
-		Key: key, ID: message.FormatID(id), Outcome: string(found.Outcome), Text: found.Text, Do: found.Do,
-		Events: eventsOf(found.Events), Similar: f.Others, Missing: append([]string{}, f.Missing...),
+		Key: key, ID: message.FormatID(id), Outcome: string(found.Outcome), Text: found.Text, Advice: found.Advice,
+		Events: convertEvents(found.Events), Similar: f.SimilarKeys, Missing: append([]string{}, f.Missing...),
 	}
 	return answer, nil
 }
 
-func eventsOf(steps []why.Event) []Event {
-	events := make([]Event, len(steps))
-	for i, step := range steps {
+func convertEvents(source []why.Event) []Event {
+	events := make([]Event, len(source))
+	for i, step := range source {
 		events[i] = Event{Time: step.Time.UTC(), Node: step.Node, Text: step.Text}
 	}
 	return events
 }
 
-func isKept(kept []why.Message, id int64) bool {
-	return slices.ContainsFunc(kept, func(m why.Message) bool { return m.ID == id })
+func containsMessage(stored []why.Message, id int64) bool {
+	return slices.ContainsFunc(stored, func(m why.Message) bool { return m.ID == id })
 }
 
-// outcomes returns the outcome of each stored message of key, newest first.
-func (e *explainer) outcomes(ctx context.Context, key string, limit int) (list Outcomes, err error) {
-	f, err := e.facts(ctx, key)
+// listOutcomes returns the outcome of each stored message of key, newest first.
+func (e *explainer) listOutcomes(ctx context.Context, key string, limit int) (list Outcomes, err error) {
+	f, err := e.collectFacts(ctx, key)
 	if err != nil {
 		return list, err
 	}
-	if f.Kept, err = e.newest(ctx, key, limit, f.Records); err != nil {
+	if f.Stored, err = e.readNewest(ctx, key, limit, f.Records); err != nil {
 		return list, err
 	}
-	if len(f.Kept) > 0 {
-		if f.Groups, err = e.groups(ctx, key, f.Kept[0].ID, f.Last); err != nil {
+	if len(f.Stored) > 0 {
+		if f.Groups, err = e.readGroups(ctx, key, f.Stored[0].ID, f.Last); err != nil {
 			return list, err
 		}
 	}
 	list = Outcomes{Key: key, Messages: []Outcome{}, Missing: append([]string{}, f.Missing...)}
 	for i, found := range f.ExplainAll() {
-		list.Messages = append(list.Messages, Outcome{ID: message.FormatID(f.Kept[i].ID), Outcome: string(found.Outcome), Text: found.Text})
+		list.Messages = append(list.Messages, Outcome{ID: message.FormatID(f.Stored[i].ID), Outcome: string(found.Outcome), Text: found.Text})
 	}
 	slices.Reverse(list.Messages)
-	if len(f.Kept) == 0 {
-		list.Refusals = eventsOf(f.Refusals())
+	if len(f.Stored) == 0 {
+		list.Refusals = convertEvents(f.Refusals())
 		return list, nil
 	}
-	older, err := e.cfg.Hub.Range(ctx, key, 0, f.Kept[0].ID-1, true, 1, 1)
+	older, err := e.cfg.Hub.Range(ctx, key, 0, f.Stored[0].ID-1, true, 1, 1)
 	list.More = len(older) > 0
 	return list, err
 }

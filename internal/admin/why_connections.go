@@ -23,7 +23,7 @@ type PastConnections struct {
 type PastConnection struct {
 	Node             string     `json:"node"`
 	Address          string     `json:"address"`
-	Speaks           string     `json:"speaks"`
+	Protocol         string     `json:"speaks"`
 	Connected        time.Time  `json:"connected"`
 	Ended            *time.Time `json:"ended"`             // null while the connection is open
 	Reason           string     `json:"reason,omitempty"`  // why it ended, or was refused
@@ -40,16 +40,16 @@ func (e *explainer) servePastConnections(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	limit, err := pageLimit(q.Get("limit"))
+	limit, err := parsePageLimit(q.Get("limit"))
 	if err != nil {
 		return nil, err
 	}
-	return e.pastConnections(r.Context(), r.PathValue("key"), limit)
+	return e.listPastConnections(r.Context(), r.PathValue("key"), limit)
 }
 
-// pastConnections returns the current and past subscribers of key and the refused attempts, newest
-// first.
-func (e *explainer) pastConnections(ctx context.Context, key string, limit int) (list PastConnections, err error) {
+// listPastConnections returns the current and past subscribers of key and the refused attempts,
+// newest first.
+func (e *explainer) listPastConnections(ctx context.Context, key string, limit int) (list PastConnections, err error) {
 	found, since, missing, err := e.records.find(ctx, key, limit+1)
 	if err != nil {
 		return list, err
@@ -57,7 +57,7 @@ func (e *explainer) pastConnections(ctx context.Context, key string, limit int) 
 	more := len(found) > limit
 	found = found[:min(len(found), limit)]
 	f := why.Facts{Records: found}
-	if f.Kept, err = e.newest(ctx, key, maxSized, found); err != nil {
+	if f.Stored, err = e.readNewest(ctx, key, maxMessages, found); err != nil {
 		return list, err
 	}
 	list = PastConnections{Connections: []PastConnection{}, More: more, Since: since.UTC(), Missing: append([]string{}, missing...)}
@@ -72,23 +72,23 @@ func (e *explainer) pastConnections(ctx context.Context, key string, limit int) 
 
 func describeRecord(r *records.Record, acknowledged int64) PastConnection {
 	c := PastConnection{
-		Node: r.Node, Speaks: r.Speaks, Connected: r.Began.UTC(), Reason: r.Reason, Refused: r.Refused,
-		ResumedAfter: orNoID(r.After), SentUpTo: orNoID(r.Sent), AcknowledgedUpTo: orNoID(acknowledged), ConfirmedUpTo: orNoID(r.Confirmed),
+		Node: r.Node, Protocol: r.Speaks, Connected: r.Began.UTC(), Reason: r.Reason, Refused: r.Refused,
+		ResumedAfter: formatOptionalID(r.After), SentUpTo: formatOptionalID(r.Sent), AcknowledgedUpTo: formatOptionalID(acknowledged), ConfirmedUpTo: formatOptionalID(r.Confirmed),
 	}
 	if r.Address.IsValid() {
 		c.Address = r.Address.String()
 	}
 	if !r.Open {
-		ended := r.Ended.UTC()
-		if c.Ended = &ended; r.Ended.IsZero() { // the node was killed, at the latest at GoneBy
-			ended, c.Reason = r.GoneBy.UTC(), "killed"
+		end := r.Ended.UTC()
+		if c.Ended = &end; r.Ended.IsZero() { // the node was killed, at the latest at GoneBy
+			end, c.Reason = r.GoneBy.UTC(), "killed"
 		}
 	}
 	return c
 }
 
-// orNoID formats a message ID, or returns "" if id is not positive.
-func orNoID(id int64) string {
+// formatOptionalID formats a message ID, or returns "" if id is not positive.
+func formatOptionalID(id int64) string {
 	if id <= 0 {
 		return ""
 	}

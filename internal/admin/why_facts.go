@@ -13,12 +13,12 @@ import (
 
 const (
 	maxRecords  = 10_000  // newest connection records of a key used for one answer
-	maxSized    = 1000    // messages of a key read for one answer
+	maxMessages = 1000    // messages of a key read for one answer
 	maxReadSize = 4 << 20 // approximate limit, in bytes, for the payloads of one read
 )
 
-// facts collects the facts about a key, except for its messages.
-func (e *explainer) facts(ctx context.Context, key string) (*why.Facts, error) {
+// collectFacts collects the facts about a key, except for its messages.
+func (e *explainer) collectFacts(ctx context.Context, key string) (*why.Facts, error) {
 	f := &why.Facts{Key: key, Now: e.cfg.Now()}
 	info, err := e.cfg.Hub.Info(ctx, key)
 	if err != nil {
@@ -28,7 +28,7 @@ func (e *explainer) facts(ctx context.Context, key string) (*why.Facts, error) {
 	if f.Records, f.Since, f.Missing, err = e.records.find(ctx, key, maxRecords); err != nil {
 		return nil, err
 	}
-	if err := e.addClosings(ctx, key, f.Records); err != nil {
+	if err := e.addDisconnectCauses(ctx, key, f.Records); err != nil {
 		return nil, err
 	}
 	if len(f.Records) == maxRecords {
@@ -37,27 +37,27 @@ func (e *explainer) facts(ctx context.Context, key string) (*why.Facts, error) {
 	return f, nil
 }
 
-// lookElsewhere adds the facts that explain why a message is not stored.
-func (e *explainer) lookElsewhere(ctx context.Context, f *why.Facts, id int64) (err error) {
-	if f.Deletions, err = e.deletionsOf(ctx, f.Key); err != nil {
+// addAbsenceFacts adds the facts that explain why a message is not stored.
+func (e *explainer) addAbsenceFacts(ctx context.Context, f *why.Facts, id int64) (err error) {
+	if f.Deletions, err = e.readDeletions(ctx, f.Key); err != nil {
 		return err
 	}
-	f.Others, f.Elsewhere, err = e.similar(ctx, f.Key, id)
+	f.SimilarKeys, f.InSimilarKey, err = e.findSimilarKeys(ctx, f.Key, id)
 	return err
 }
 
-// closingTime is the maximum time between the end of a connection and the matching entry in the
-// audit log. The times differ because nodes close connections one by one, and their clocks are not
-// exactly in sync.
-const closingTime = 5 * time.Second
+// disconnectTolerance is the maximum time between the end of a connection and the matching entry in
+// the audit log. The times differ because nodes close connections one by one, and their clocks are
+// not exactly in sync.
+const disconnectTolerance = 5 * time.Second
 
-// addClosings sets Closing in the records of kicked connections, from the audit log. It ignores
-// nodes that do not answer, because the query for records already reports them.
-func (e *explainer) addClosings(ctx context.Context, key string, all []records.Record) error {
+// addDisconnectCauses sets Closing in the records of kicked connections, from the audit log. It
+// ignores nodes that do not answer, because the query for records already reports them.
+func (e *explainer) addDisconnectCauses(ctx context.Context, key string, all []records.Record) error {
 	if !slices.ContainsFunc(all, isKicked) {
 		return nil
 	}
-	done, _, err := e.audit.find(ctx, auditQuery{Key: key, Limit: deletionsKept})
+	entries, _, err := e.audit.find(ctx, auditQuery{Key: key, Limit: maxAuditEntries})
 	if err != nil {
 		return err
 	}
@@ -65,12 +65,12 @@ func (e *explainer) addClosings(ctx context.Context, key string, all []records.R
 		if !isKicked(all[i]) {
 			continue
 		}
-		nearest := closingTime
-		for _, entry := range done {
+		nearest := disconnectTolerance
+		for _, entry := range entries {
 			isRevoked := entry.Action == "revoke tokens"
-			apart := entry.Time.Sub(all[i].Ended).Abs()
-			if (isRevoked || entry.Action == "disconnect clients" || entry.Action == "disconnect a client") && apart < nearest {
-				nearest = apart
+			distance := entry.Time.Sub(all[i].Ended).Abs()
+			if (isRevoked || entry.Action == "disconnect clients" || entry.Action == "disconnect a client") && distance < nearest {
+				nearest = distance
 				all[i].Closing = &records.Closing{By: entry.By, Reason: entry.Reason, IsRevoked: isRevoked}
 			}
 		}
@@ -80,10 +80,10 @@ func (e *explainer) addClosings(ctx context.Context, key string, all []records.R
 
 func isKicked(r records.Record) bool { return r.Reason == "kicked" }
 
-// deletionsOf returns the deletions of a key's messages, newest first. It ignores nodes that do not
-// answer, because the query for records already reports them.
-func (e *explainer) deletionsOf(ctx context.Context, key string) (all []why.Deletion, err error) {
-	found, _, err := e.audit.deletions(ctx, key)
+// readDeletions returns the deletions of a key's messages, newest first. It ignores nodes that do
+// not answer, because the query for records already reports them.
+func (e *explainer) readDeletions(ctx context.Context, key string) (all []why.Deletion, err error) {
+	found, _, err := e.audit.findDeletions(ctx, key)
 	for i := range found {
 		entry := &found[i]
 		if result := string(entry.Result); result == "0" || result == `{"deleted":0}` {
@@ -105,9 +105,9 @@ const (
 	maxPending = 10_000 // pending messages read per group
 )
 
-// groups returns the consumer groups of a key, each with its pending messages in the given range of
-// IDs.
-func (e *explainer) groups(ctx context.Context, key string, from, to int64) ([]why.Group, error) {
+// readGroups returns the consumer groups of a key, each with its pending messages in the given
+// range of IDs.
+func (e *explainer) readGroups(ctx context.Context, key string, from, to int64) ([]why.Group, error) {
 	found, err := e.cfg.Groups.GroupsOf(ctx, key)
 	if errors.Is(err, message.ErrNoKey) {
 		return nil, nil
@@ -115,7 +115,7 @@ func (e *explainer) groups(ctx context.Context, key string, from, to int64) ([]w
 	if err != nil {
 		return nil, err
 	}
-	return askStore(found[:min(len(found), maxGroups)], func(g message.Group) (why.Group, error) {
+	return readConcurrently(found[:min(len(found), maxGroups)], func(g message.Group) (why.Group, error) {
 		group := why.Group{Name: g.Name, Last: g.Last, HasRead: g.Read >= 0}
 		if g.Pending == 0 {
 			return group, nil
@@ -132,9 +132,9 @@ func (e *explainer) groups(ctx context.Context, key string, from, to int64) ([]w
 // maxSimilar is how many similar keys an answer names.
 const maxSimilar = 5
 
-// similar returns existing keys that the caller may have meant instead of key. It also reports
-// whether the first of them has the message id.
-func (e *explainer) similar(ctx context.Context, key string, id int64) (found []string, hasMessage bool, err error) {
+// findSimilarKeys returns existing keys that the caller may have meant instead of key. It also
+// reports whether the first of them has the message id.
+func (e *explainer) findSimilarKeys(ctx context.Context, key string, id int64) (found []string, hasMessage bool, err error) {
 	variants := why.Variants(key)
 	infos, err := e.cfg.Hub.Infos(ctx, variants)
 	if err != nil {

@@ -4,10 +4,10 @@ import "gopush/internal/admin"
 
 // openAdmin creates the features for operators. Call it before the gateway and the cluster run.
 func (n *Node) openAdmin() {
-	n.gateway.NameProtocols(speech)
+	n.gateway.NameProtocols(protocolName)
 	cfg := admin.Config{
 		Name: n.name, Hub: n.hub, Gateway: n.gateway, Groups: n.storage.store, Records: n.records, Journal: &n.audit.journal,
-		Drain: n.drain, Monitor: n.monitor, Settings: n.settings.adminSettings, Now: n.faults.now(), Log: log(n.log, "web"),
+		Drain: n.drain, Monitor: n.monitor, Settings: n.settings.adminSettings, Now: n.faults.now(), Log: partLogger(n.log, "web"),
 	}
 	if m := n.member; m != nil {
 		cfg.Cluster, cfg.Links, cfg.Registry = m.cluster, m.links, string(m.registry)

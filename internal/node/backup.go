@@ -15,7 +15,7 @@ var errStopping = errors.New("the node is stopping; make a backup when it runs a
 // progress, so that shutdown does not wait for them.
 func (s *storage) serveBackups(cfg *web.Config) (stop func()) {
 	serving, stop := context.WithCancel(context.Background())
-	cfg.Backup = web.Backup(*cfg, func(ctx context.Context, w io.Writer) error {
+	cfg.Backup = web.BackupHandler(*cfg, func(ctx context.Context, w io.Writer) error {
 		ctx, cancel := context.WithCancelCause(ctx)
 		defer cancel(nil)
 		defer context.AfterFunc(serving, func() { cancel(errStopping) })()

@@ -13,8 +13,8 @@ const memoryShare = 4
 // HTTP request bodies have an additional budget of 1/bodiesShare of the memory for connections.
 const bodiesShare = 4
 
-// unknownMemory is the memory size that is assumed if the actual size cannot be determined.
-const unknownMemory = 4 << 30
+// assumedMemory is the memory size that is assumed if the actual size cannot be determined.
+const assumedMemory = 4 << 30
 
 // maxMemory returns the memory budget for all connections, in bytes. Unless cfg sets it, the budget
 // is a share of the lowest of the machine's memory, the cgroup limit and GOMEMLIMIT.
@@ -22,12 +22,12 @@ func maxMemory(cfg *config.Config) int64 {
 	if cfg.MaxMemoryBytes > 0 {
 		return int64(cfg.MaxMemoryBytes)
 	}
-	there := machineMemory()
-	if there <= 0 {
-		there = unknownMemory
+	available := machineMemory()
+	if available <= 0 {
+		available = assumedMemory
 	}
-	return max(min(there, debug.SetMemoryLimit(-1))/memoryShare, leastMemory)
+	return max(min(available, debug.SetMemoryLimit(-1))/memoryShare, minMemoryBudget)
 }
 
-// leastMemory is the lower bound of the default memory budget.
-const leastMemory = 16 << 20
+// minMemoryBudget is the lower bound of the default memory budget.
+const minMemoryBudget = 16 << 20

@@ -13,46 +13,46 @@ import (
 // machineMemory returns the memory available to the process, in bytes: the machine's RAM, or the
 // cgroup limit if that is lower.
 func machineMemory() int64 {
-	there := int64(math.MaxInt64)
+	available := int64(math.MaxInt64)
 	var info unix.Sysinfo_t
 	if unix.Sysinfo(&info) == nil {
-		there = int64(info.Totalram) * int64(info.Unit)
+		available = int64(info.Totalram) * int64(info.Unit)
 	}
 	groups, _ := os.ReadFile("/proc/self/cgroup")
-	return min(there, groupMemory("/sys/fs/cgroup", string(groups)))
+	return min(available, cgroupMemoryLimit("/sys/fs/cgroup", string(groups)))
 }
 
-// groupMemory returns the lowest memory limit of the cgroups listed in text and of their ancestors.
-// The text has the format of /proc/self/cgroup, and root is the cgroup mount point. Both cgroup v1
-// and v2 are supported.
-func groupMemory(root, text string) int64 {
-	least := int64(math.MaxInt64)
+// cgroupMemoryLimit returns the lowest memory limit of the cgroups listed in text and of their
+// ancestors. The text has the format of /proc/self/cgroup, and root is the cgroup mount point. Both
+// cgroup v1 and v2 are supported.
+func cgroupMemoryLimit(root, text string) int64 {
+	lowest := int64(math.MaxInt64)
 	for line := range strings.SplitSeq(text, "\n") {
 		_, rest, _ := strings.Cut(line, ":")
 		controllers, group, found := strings.Cut(rest, ":")
 		switch {
 		case !found:
 		case controllers == "":
-			least = min(least, leastLimit(root, group, "memory.max"))
+			lowest = min(lowest, lowestLimit(root, group, "memory.max"))
 		case strings.Contains(","+controllers+",", ",memory,"):
-			least = min(least, leastLimit(path.Join(root, "memory"), group, "memory.limit_in_bytes"))
+			lowest = min(lowest, lowestLimit(path.Join(root, "memory"), group, "memory.limit_in_bytes"))
 		}
 	}
-	return least
+	return lowest
 }
 
-// leastLimit returns the lowest number in the file called name in the directories of group and its
+// lowestLimit returns the lowest number in the file called name in the directories of group and its
 // ancestors. Inside a container, group may be a host path that does not exist there; the limit at
 // the root then applies.
-func leastLimit(root, group, name string) int64 {
-	least := int64(math.MaxInt64)
+func lowestLimit(root, group, name string) int64 {
+	lowest := int64(math.MaxInt64)
 	for group = path.Clean("/" + group); ; group = path.Dir(group) {
 		text, _ := os.ReadFile(path.Join(root, group, name))
 		if n, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil && n > 0 {
-			least = min(least, n)
+			lowest = min(lowest, n)
 		}
 		if group == "/" {
-			return least
+			return lowest
 		}
 	}
 }

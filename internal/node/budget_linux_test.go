@@ -8,7 +8,7 @@ import (
 )
 
 // The lowest limit of a cgroup and its ancestors applies, with both cgroup v1 and v2.
-func TestTheMemoryOfAControlGroup(t *testing.T) {
+func TestCgroupMemoryLimit(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	for name, text := range map[string]string{
@@ -32,7 +32,7 @@ func TestTheMemoryOfAControlGroup(t *testing.T) {
 		"2:cpu:/x\n1:name=systemd:/\n": math.MaxInt64,
 		"nonsense\n":                   math.MaxInt64,
 	} {
-		if got := groupMemory(root, text); got != want {
+		if got := cgroupMemoryLimit(root, text); got != want {
 			t.Errorf("groupMemory of %q = %d, want %d", text, got, want)
 		}
 	}

@@ -14,25 +14,25 @@ import (
 func (n *Node) openCentrifuge() {
 	cfg := centrifuge.Config{
 		Keys: n.keys, JWT: n.jwt.verifier, Rules: n.settings.rules, Expire: func() time.Duration { return n.settings.web.Load().DefaultExpire }, Node: n.name,
-		Quota: n.quota, Log: log(n.log, "centrifuge"),
+		Quota: n.quota, Log: partLogger(n.log, "centrifuge"),
 	}
 	if n.storage.traits.Shared {
 		cfg.Backlog = backlogReader{n.hub}.read
 	}
 	if n.member != nil {
-		cfg.Keys, cfg.Forward = storedKeys{n.member.cluster, n.hub}, n.member.cluster.FeedClient
+		cfg.Keys, cfg.Forward = localInfoKeys{n.member.cluster, n.hub}, n.member.cluster.FeedClient
 	}
 	n.centrifuge = centrifuge.New(cfg)
 }
 
-// storedKeys reads the keys of a cluster without asking other nodes for their subscribers.
-type storedKeys struct {
+// localInfoKeys reads the keys of a cluster without asking other nodes for their subscribers.
+type localInfoKeys struct {
 	centrifuge.Keys
 	hub *channel.Hub
 }
 
 // Info implements centrifuge.Keys.
-func (k storedKeys) Info(ctx context.Context, key string) (message.KeyInfo, error) {
+func (k localInfoKeys) Info(ctx context.Context, key string) (message.KeyInfo, error) {
 	return k.hub.Info(ctx, key)
 }
 

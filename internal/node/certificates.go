@@ -24,7 +24,7 @@ func (cs *certificates) add(c *certificate) {
 		return
 	}
 	cs.all = append(cs.all, c)
-	c.current.Load().warn(c.name, cs.log)
+	c.current.Load().warnIfExpiring(c.name, cs.log)
 	cs.metrics.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "gopush_certificate_expiry_seconds", Help: "Seconds until a certificate expires. The value is negative if the certificate has expired.",
 		ConstLabels: prometheus.Labels{"of": c.name},
@@ -36,7 +36,7 @@ func (cs *certificates) watch(ctx context.Context) {
 	if len(cs.all) == 0 {
 		return
 	}
-	tick := time.NewTicker(certificateLooks)
+	tick := time.NewTicker(filePollInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -45,7 +45,7 @@ func (cs *certificates) watch(ctx context.Context) {
 		case <-tick.C:
 		}
 		for _, c := range cs.all {
-			if c.look(cs.log) {
+			if c.reloadIfChanged(cs.log) {
 				cs.onChange()
 			}
 		}
@@ -55,7 +55,7 @@ func (cs *certificates) watch(ctx context.Context) {
 // err returns why the changed files of a certificate cannot be used, or nil.
 func (cs *certificates) err() error {
 	for _, c := range cs.all {
-		if err := c.refused.Load(); err != nil {
+		if err := c.reloadErr.Load(); err != nil {
 			return *err
 		}
 	}

@@ -30,7 +30,7 @@ func (n *Node) openCluster(cfg *config.Config) error {
 	if err != nil {
 		return fmt.Errorf("cluster.registry: %w", err)
 	}
-	secured, err := linkTLS(cfg, n.certs)
+	tlsConfig, err := linkTLS(cfg, n.certs)
 	if err != nil {
 		return err
 	}
@@ -42,10 +42,10 @@ func (n *Node) openCluster(cfg *config.Config) error {
 	// The callbacks use parts that Open creates later. They are not called before Run.
 	m.cluster = cluster.New(cluster.Config{
 		Registry: reg, Self: func() link.Hello { return completeHello(hello, n.settings.config(), n.storage.store) },
-		Links:  link.Config{Secret: []byte(cfg.ClusterSecret), Old: []byte(cfg.ClusterOldSecret), TLS: secured, Roots: roots, MaxMessageBytes: maxPeerMessage},
-		Refuse: cfg.Relay == "off", StoreTimeout: time.Duration(cfg.StoreTimeout), Now: n.faults.now(), Log: log(n.log, "cluster"),
-		Revoked: n.revokedElsewhere,
-		Outside: func(ctx context.Context, why error) { n.drain.outside(ctx, why) },
+		Links:  link.Config{Secret: []byte(cfg.ClusterSecret), Old: []byte(cfg.ClusterOldSecret), TLS: tlsConfig, Roots: roots, MaxMessageBytes: maxPeerMessage},
+		Refuse: cfg.Relay == "off", StoreTimeout: time.Duration(cfg.StoreTimeout), Now: n.faults.now(), Log: partLogger(n.log, "cluster"),
+		Revoked: n.forgetRevokedTokens,
+		Outside: func(ctx context.Context, reason error) { n.drain.onAdmissionChange(ctx, reason) },
 		Stats:   func() link.NodeStats { return admin.NodeStats(n.hub, n.gateway) },
 		FeedClient: func(ctx context.Context, session, commands []byte) bool {
 			return centrifuge.Feed(ctx, n.gateway, session, commands)
@@ -60,16 +60,16 @@ func (n *Node) openCluster(cfg *config.Config) error {
 func describeSelf(cfg *config.Config, bound *sockets) cluster.Node {
 	self := cluster.Node{Name: nodeName(cfg), Weight: cfg.ClusterWeight, Admin: cfg.AdvertiseAdmin, Self: true}
 	if len(self.Admin) == 0 {
-		self.Admin = texts(bound.addrs.Admin)
+		self.Admin = addrStrings(bound.addrs.Admin)
 	}
 	host, _, _ := net.SplitHostPort(self.Admin[0])
-	self.TCP = reachable(bound.clientAddresses(cfg.AdvertiseTCP), host)
-	self.WS = reachable(bound.clientAddresses(cfg.AdvertiseWS), host)
+	self.TCP = replaceWildcards(bound.clientAddresses(cfg.AdvertiseTCP), host)
+	self.WS = replaceWildcards(bound.clientAddresses(cfg.AdvertiseWS), host)
 	return self
 }
 
-// reachable returns addrs with each wildcard address, such as 0.0.0.0, replaced by host.
-func reachable(addrs []string, host string) []string {
+// replaceWildcards returns addrs with each wildcard address, such as 0.0.0.0, replaced by host.
+func replaceWildcards(addrs []string, host string) []string {
 	all := make([]string, len(addrs))
 	for i, addr := range addrs {
 		all[i] = addr
@@ -87,12 +87,12 @@ func linkTLS(cfg *config.Config, certs *certificates) (*tls.Config, error) {
 		return nil, nil
 	}
 	t := &tls.Config{MinVersion: tls.VersionTLS12}
-	shown, err := loadCertificate("cluster.tls_cert", config.Address{TLSCert: cfg.ClusterTLSCert, TLSKey: cfg.ClusterTLSKey}, "1.2")
+	cert, err := loadCertificate("cluster.tls_cert", config.Address{TLSCert: cfg.ClusterTLSCert, TLSKey: cfg.ClusterTLSKey}, "1.2")
 	if err != nil {
 		return nil, err
 	}
-	if certs.add(shown); shown != nil {
-		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &shown.current.Load().pair, nil }
+	if certs.add(cert); cert != nil {
+		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &cert.current.Load().pair, nil }
 	}
 	return t, nil
 }
@@ -121,16 +121,16 @@ func linkRoots(cfg *config.Config) (func() *x509.CertPool, error) {
 // completeHello returns the first message that this node sends on a link. It adds the settings that
 // all nodes of a cluster must share to self.
 func completeHello(self link.Hello, cfg *config.Config, s fullStore) link.Hello {
-	self.Auth, self.Limits = cfg.Auth, limitsToCompare(cfg)
+	self.Auth, self.Limits = cfg.Auth, sharedLimits(cfg)
 	if server, ok := s.(sharedServer); ok {
 		self.Prefix, self.Store = cfg.RedisPrefix, server.Identity()
 	}
 	return self
 }
 
-// limitsToCompare returns the settings that should be equal on all nodes, but may differ during a
+// sharedLimits returns the settings that should be equal on all nodes, but may differ during a
 // rolling change.
-func limitsToCompare(cfg *config.Config) map[string]string {
+func sharedLimits(cfg *config.Config) map[string]string {
 	return map[string]string{
 		"max_message_bytes":       fmt.Sprint(cfg.MaxMessageBytes),
 		"max_key_bytes":           fmt.Sprint(cfg.MaxKeyBytes),

@@ -34,27 +34,27 @@ type drain struct {
 	settings *settings
 	log      *slog.Logger
 
-	one sync.Mutex // held while a drain begins or ends
+	transition sync.Mutex // held while a drain begins or ends
 
-	mu     sync.Mutex // guards all below
-	phase  drainPhase
-	began  time.Time
-	told   int64 // the gateway's count of disconnect notices when the drain began
-	left   int
-	rate   int
-	final  bool               // the process is stopping
-	cancel context.CancelFunc // stops the drain goroutine; nil if there is none
-	ended  chan struct{}      // closed when the drain goroutine has exited
+	mu             sync.Mutex // guards all below
+	phase          drainPhase
+	startedAt      time.Time
+	noticesAtStart int64 // the gateway's count of disconnect notices when the drain began
+	remaining      int
+	rate           int
+	stopping       bool               // the process is stopping
+	cancel         context.CancelFunc // stops the drain goroutine; nil if there is none
+	done           chan struct{}      // closed when the drain goroutine has exited
 }
 
 type drainPhase uint8
 
 const (
-	serving drainPhase = iota
-	waiting
-	leaving
-	telling
-	drained
+	phaseServing drainPhase = iota
+	phaseWaiting
+	phaseLeaving
+	phaseDisconnecting
+	phaseDrained
 )
 
 func (p drainPhase) String() string {
@@ -68,34 +68,34 @@ const (
 	restartSpread = time.Second
 )
 
-// elsewhere is the longest retry time for subscribers that a draining cluster node rejects. It is
-// short because other nodes accept them.
-const elsewhere = 500 * time.Millisecond
+// clusterRetrySpread is the longest retry time for subscribers that a draining cluster node
+// rejects. It is short because other nodes accept them.
+const clusterRetrySpread = 500 * time.Millisecond
 
 // Start starts a drain at an operator's request, unless the node is stopping.
 func (d *drain) Start() {
-	if d.isFinal() {
+	if d.isStopping() {
 		return
 	}
-	d.one.Lock()
-	defer d.one.Unlock()
-	d.begin()
+	d.transition.Lock()
+	defer d.transition.Unlock()
+	d.startLocked()
 }
 
-// begin starts the drain unless it has already started. The caller holds d.one.
-func (d *drain) begin() {
+// startLocked starts the drain unless it has already started. The caller holds d.transition.
+func (d *drain) startLocked() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.cancel != nil {
 		return
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan struct{})
-	d.cancel, d.ended = cancel, ended
-	d.phase, d.began, d.told = waiting, time.Now(), d.gateway.Stats.Told.Load()
-	d.left, d.rate = 0, d.settings.config().DrainRate
+	done := make(chan struct{})
+	d.cancel, d.done = cancel, done
+	d.phase, d.startedAt, d.noticesAtStart = phaseWaiting, time.Now(), d.gateway.Stats.Told.Load()
+	d.remaining, d.rate = 0, d.settings.config().DrainRate
 	go func() { // runs until it is done or cancelled; stop and Cancel wait for it
-		defer close(ended)
+		defer close(done)
 		d.run(ctx)
 	}()
 }
@@ -103,73 +103,74 @@ func (d *drain) begin() {
 // Cancel cancels the drain, so that the node accepts subscribers and owns keys again. It returns
 // false if the node is stopping.
 func (d *drain) Cancel() bool {
-	if d.isFinal() {
+	if d.isStopping() {
 		return false
 	}
-	d.one.Lock()
-	defer d.one.Unlock()
-	if !d.end() {
+	d.transition.Lock()
+	defer d.transition.Unlock()
+	if !d.stopGoroutine() {
 		return true
 	}
 	d.gateway.TurnAway(nil)
-	d.become(serving)
+	d.setPhase(phaseServing)
 	d.log.Info("the drain was taken back")
-	d.rejoin()
+	d.startJoining()
 	return true
 }
 
-// join joins the cluster at startup, unless a drain has already begun.
-func (d *drain) join() {
-	d.one.Lock()
-	defer d.one.Unlock()
-	if d.active() == 0 {
-		d.rejoin()
+// joinUnlessDraining joins the cluster at startup, unless a drain has already begun.
+func (d *drain) joinUnlessDraining() {
+	d.transition.Lock()
+	defer d.transition.Unlock()
+	if d.activeFlag() == 0 {
+		d.startJoining()
 	}
 }
 
-// rejoin starts joining the cluster in the background, so that the node owns keys. The caller holds
-// d.one.
-func (d *drain) rejoin() {
+// startJoining starts joining the cluster in the background, so that the node owns keys. The caller
+// holds d.transition.
+func (d *drain) startJoining() {
 	if d.member != nil {
 		d.member.startJoining()
 	}
 }
 
-// end stops the drain goroutine and reports whether there was one.
-func (d *drain) end() bool {
+// stopGoroutine stops the drain goroutine and reports whether there was one.
+func (d *drain) stopGoroutine() bool {
 	d.mu.Lock()
-	cancel, ended := d.cancel, d.ended
+	cancel, done := d.cancel, d.done
 	d.mu.Unlock()
 	if cancel == nil {
 		return false
 	}
 	cancel()
-	<-ended
+	<-done
 	d.mu.Lock()
 	d.cancel = nil
 	d.mu.Unlock()
 	return true
 }
 
-// stop drains the node for shutdown, which cannot be undone. It returns when the drain is complete.
-func (d *drain) stop() {
+// drainForShutdown drains the node for shutdown, which cannot be undone. It returns when the drain
+// is complete.
+func (d *drain) drainForShutdown() {
 	d.mu.Lock()
-	d.final = true
+	d.stopping = true
 	d.mu.Unlock()
-	d.one.Lock()
-	defer d.one.Unlock()
-	d.begin()
-	<-d.ended
-	d.end()
+	d.transition.Lock()
+	defer d.transition.Unlock()
+	d.startLocked()
+	<-d.done
+	d.stopGoroutine()
 }
 
-func (d *drain) isFinal() bool {
+func (d *drain) isStopping() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.final
+	return d.stopping
 }
 
-func (d *drain) become(p drainPhase) {
+func (d *drain) setPhase(p drainPhase) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.phase = p
@@ -179,65 +180,65 @@ func (d *drain) become(p drainPhase) {
 func (d *drain) run(ctx context.Context) {
 	cfg := d.settings.config()
 	d.log.Info("draining", "connections", d.gateway.Connections(), "rate", cfg.DrainRate, "delay", cfg.DrainDelay, "timeout", cfg.DrainTimeout)
-	if pause(ctx, time.Duration(cfg.DrainDelay)) != nil {
+	if sleep(ctx, time.Duration(cfg.DrainDelay)) != nil {
 		return
 	}
-	d.become(leaving)
+	d.setPhase(phaseLeaving)
 	timeout := time.Duration(cfg.DrainTimeout)
-	comeBack := d.comeBack(cfg.DrainRate, timeout)
-	d.gateway.TurnAway(d.away(comeBack))
+	delay := d.reconnectDelay(cfg.DrainRate, timeout)
+	d.gateway.TurnAway(d.retryPolicy(delay))
 	if d.member != nil {
 		d.member.leave(ctx, time.Duration(cfg.ShutdownTimeout)/4)
 	}
 	if ctx.Err() != nil {
 		return
 	}
-	d.become(telling)
-	d.tell(ctx, gateway.DrainPlan{Rate: cfg.DrainRate, Deadline: time.Now().Add(timeout), Hint: comeBack})
+	d.setPhase(phaseDisconnecting)
+	d.disconnectAll(ctx, gateway.DrainPlan{Rate: cfg.DrainRate, Deadline: time.Now().Add(timeout), Hint: delay})
 	if ctx.Err() != nil {
 		return
 	}
-	d.become(drained)
+	d.setPhase(phaseDrained)
 	v := d.Status()
-	d.log.Info("drained", "told", v.Told, "seconds", v.Seconds)
+	d.log.Info("drained", "told", v.Disconnected, "seconds", v.Seconds)
 }
 
-// comeBack returns how long a subscriber should wait after its disconnect notice. In a cluster it
-// need not wait, because the notices are sent at a rate that the other nodes can handle. A single
-// node must first finish its drain and restart. All subscribers wait equally long, so they return
-// at the rate at which they left.
-func (d *drain) comeBack(rate int, timeout time.Duration) time.Duration {
-	if d.member != nil && d.member.hasOthers() {
+// reconnectDelay returns how long a subscriber should wait after its disconnect notice. In a
+// cluster it need not wait, because the notices are sent at a rate that the other nodes can handle.
+// A single node must first finish its drain and restart. All subscribers wait equally long, so they
+// return at the rate at which they left.
+func (d *drain) reconnectDelay(rate int, timeout time.Duration) time.Duration {
+	if d.member != nil && d.member.hasOtherNodes() {
 		return 0
 	}
-	takes := time.Duration(d.gateway.Connections()) * time.Second / time.Duration(rate)
-	return min(takes, timeout) + restartTime
+	duration := time.Duration(d.gateway.Connections()) * time.Second / time.Duration(rate)
+	return min(duration, timeout) + restartTime
 }
 
-// away returns the retry times for new subscribers.
-func (d *drain) away(comeBack time.Duration) *gateway.Away {
-	if comeBack == 0 {
-		return &gateway.Away{Spread: elsewhere}
+// retryPolicy returns the retry times for new subscribers.
+func (d *drain) retryPolicy(delay time.Duration) *gateway.Away {
+	if delay == 0 {
+		return &gateway.Away{Spread: clusterRetrySpread}
 	}
-	return &gateway.Away{Until: time.Now().Add(comeBack), Spread: restartSpread}
+	return &gateway.Away{Until: time.Now().Add(delay), Spread: restartSpread}
 }
 
-// progressEvery is how often the progress of a drain is logged.
-const progressEvery = 5 * time.Second
+// progressLogInterval is how often the progress of a drain is logged.
+const progressLogInterval = 5 * time.Second
 
-// tell sends a disconnect notice to all subscribers, and logs the progress.
-func (d *drain) tell(ctx context.Context, plan gateway.DrainPlan) {
-	logged, raised := time.Now(), plan.Rate
+// disconnectAll sends a disconnect notice to all subscribers, and logs the progress.
+func (d *drain) disconnectAll(ctx context.Context, plan gateway.DrainPlan) {
+	logged, loggedRate := time.Now(), plan.Rate
 	plan.Progress = func(left, now int) {
 		d.mu.Lock()
-		d.left, d.rate = left, now
+		d.remaining, d.rate = left, now
 		d.mu.Unlock()
 		switch {
-		case now > raised+raised/10:
+		case now > loggedRate+loggedRate/10:
 			d.log.Warn("drain_rate is too low for drain_timeout: connections are told to go faster", "left", left,
 				"seconds", time.Until(plan.Deadline).Round(time.Millisecond).Seconds(), "drain_rate", plan.Rate, "rate", now)
-			raised, logged = now, time.Now()
-		case time.Since(logged) >= progressEvery:
+			loggedRate, logged = now, time.Now()
+		case time.Since(logged) >= progressLogInterval:
 			d.log.Info("draining", "left", left, "rate", now)
 			logged = time.Now()
 		}
@@ -245,8 +246,8 @@ func (d *drain) tell(ctx context.Context, plan gateway.DrainPlan) {
 	d.gateway.Drain(ctx, plan)
 }
 
-// pause waits until d has passed or ctx ends, and returns ctx's error.
-func pause(ctx context.Context, d time.Duration) error {
+// sleep waits until d has passed or ctx ends, and returns ctx's error.
+func sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -257,64 +258,64 @@ func pause(ctx context.Context, d time.Duration) error {
 }
 
 // Status returns the state for operators.
-func (d *drain) Status() admin.DrainView {
+func (d *drain) Status() admin.DrainStatus {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	v := admin.DrainView{Phase: d.phase.String(), Connections: d.gateway.Connections(), Node: d.name}
-	if d.phase != serving {
-		v.Told, v.Left, v.Rate = d.gateway.Stats.Told.Load()-d.told, d.left, d.rate
-		v.Seconds = time.Since(d.began).Round(time.Millisecond).Seconds()
+	v := admin.DrainStatus{Phase: d.phase.String(), Connections: d.gateway.Connections(), Node: d.name}
+	if d.phase != phaseServing {
+		v.Disconnected, v.Remaining, v.Rate = d.gateway.Stats.Told.Load()-d.noticesAtStart, d.remaining, d.rate
+		v.Seconds = time.Since(d.startedAt).Round(time.Millisecond).Seconds()
 	}
 	return v
 }
 
-// check is a readiness check that fails while the node is draining or drained.
-func (d *drain) check() error {
+// checkServing is a readiness check that fails while the node is draining or drained.
+func (d *drain) checkServing() error {
 	v := d.Status()
 	d.mu.Lock()
-	phase, final := d.phase, d.final
+	phase, stopping := d.phase, d.stopping
 	d.mu.Unlock()
 	what := "draining"
-	if final {
+	if stopping {
 		what = "stopping"
 	}
 	switch phase {
-	case serving:
+	case phaseServing:
 		return nil
-	case telling:
-		return fmt.Errorf("%s: %d connections told to go, %d left, %d a second", what, v.Told, v.Left, v.Rate)
+	case phaseDisconnecting:
+		return fmt.Errorf("%s: %d connections told to go, %d left, %d a second", what, v.Disconnected, v.Remaining, v.Rate)
 	}
 	return fmt.Errorf("%s: %v", what, phase)
 }
 
 // register registers the metrics of the drain.
 func (d *drain) register(reg prometheus.Registerer) {
-	registerGauge(reg, "gopush_draining", "1 while the node is draining, else 0.", func() float64 { return float64(d.active()) })
-	registerGauge(reg, "gopush_drain_left", "Subscribers that the draining node has not disconnected yet.", func() float64 { return float64(d.Status().Left) })
+	registerGauge(reg, "gopush_draining", "1 while the node is draining, else 0.", func() float64 { return float64(d.activeFlag()) })
+	registerGauge(reg, "gopush_drain_left", "Subscribers that the draining node has not disconnected yet.", func() float64 { return float64(d.Status().Remaining) })
 	registerGauge(reg, "gopush_drain_rate", "Subscribers that the draining node disconnects per second.", func() float64 { return float64(d.Status().Rate) })
 }
 
-// active returns 1 while the node is draining or drained, and otherwise 0.
-func (d *drain) active() int64 {
+// activeFlag returns 1 while the node is draining or drained, and otherwise 0.
+func (d *drain) activeFlag() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.phase == serving {
+	if d.phase == phaseServing {
 		return 0
 	}
 	return 1
 }
 
-// outside is called with the reason when the other nodes refuse this node, and with nil when they
-// accept it again. While it is refused, the node sends its subscribers to other nodes. They would
-// otherwise miss the messages pushed there, and might read from a different store. A node that the
-// others merely cannot reach keeps its subscribers and relays messages to them.
-func (d *drain) outside(ctx context.Context, why error) {
+// onAdmissionChange is called with the reason when the other nodes refuse this node, and with nil
+// when they accept it again. While it is refused, the node sends its subscribers to other nodes.
+// They would otherwise miss the messages pushed there, and might read from a different store. A
+// node that the others merely cannot reach keeps its subscribers and relays messages to them.
+func (d *drain) onAdmissionChange(ctx context.Context, reason error) {
 	switch {
-	case d.active() != 0: // the drain is already sending subscribers away
-	case why == nil || errors.Is(why, cluster.ErrNotReached):
+	case d.activeFlag() != 0: // the drain is already sending subscribers away
+	case reason == nil || errors.Is(reason, cluster.ErrNotReached):
 		d.gateway.TurnAway(nil)
 	default:
-		d.gateway.TurnAway(&gateway.Away{Spread: elsewhere})
+		d.gateway.TurnAway(&gateway.Away{Spread: clusterRetrySpread})
 		cfg := d.settings.config()
 		d.gateway.Drain(ctx, gateway.DrainPlan{Rate: cfg.DrainRate, Deadline: time.Now().Add(time.Duration(cfg.DrainTimeout))})
 	}

@@ -13,9 +13,9 @@ import (
 
 func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
 	gc := gateway.Config{
-		Keys: n.deviceKeys(), Limits: limitsOf(cfg), Loops: cfg.Loops, Engine: engineOf(cfg.Engine),
+		Keys: n.clientKeys(), Limits: newGatewayLimits(cfg), Loops: cfg.Loops, Engine: parseEngine(cfg.Engine),
 		Origins: n.settings.allowsOrigin, StoreTimeout: time.Duration(cfg.StoreTimeout), ReadTimeout: httpReadTimeout, IdleTimeout: httpIdleTimeout,
-		Records: n.records, Log: log(n.log, "comet"),
+		Records: n.records, Log: partLogger(n.log, "comet"),
 	}
 	if n.storage.traits.Shared {
 		gc.Backlogs = n.hub
@@ -29,15 +29,15 @@ func (n *Node) gatewayConfig(cfg *config.Config) gateway.Config {
 	return gc
 }
 
-// deviceKeys returns the interface through which client connections access keys.
-func (n *Node) deviceKeys() gateway.Keys {
+// clientKeys returns the interface through which client connections access keys.
+func (n *Node) clientKeys() gateway.Keys {
 	if n.member != nil {
 		return cluster.Gateway{Cluster: n.member.cluster}
 	}
 	return n.hub
 }
 
-func engineOf(name string) gateway.Engine {
+func parseEngine(name string) gateway.Engine {
 	switch name {
 	case "io_uring":
 		return gateway.EngineRing
@@ -49,18 +49,18 @@ func engineOf(name string) gateway.Engine {
 	return gateway.EngineAuto
 }
 
-// aroundMessage is the default size limit, in bytes, for a command without its message. On a public
-// listener it limits the whole command. On an admin listener, where a command can carry a message,
-// the default limit is aroundMessage plus max_message_bytes.
-const aroundMessage = 64 << 10
+// commandOverhead is the default size limit, in bytes, for a command without its message. On a
+// public listener it limits the whole command. On an admin listener, where a command can carry a
+// message, the default limit is commandOverhead plus max_message_bytes.
+const commandOverhead = 64 << 10
 
-// aroundPublish is the number of bytes by which a client's frame may exceed max_message_bytes. A
-// publish that exceeds max_message_bytes by less than aroundPublish gets an error, and its client
+// publishOverhead is the number of bytes by which a client's frame may exceed max_message_bytes. A
+// publish that exceeds max_message_bytes by less than publishOverhead gets an error, and its client
 // stays connected.
-const aroundPublish = 1 << 20
+const publishOverhead = 1 << 20
 
-// limitsOf returns the gateway's limits for connections, as cfg sets them.
-func limitsOf(cfg *config.Config) gateway.Limits {
+// newGatewayLimits returns the gateway's limits for connections, as cfg sets them.
+func newGatewayLimits(cfg *config.Config) gateway.Limits {
 	l := gateway.Limits{
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxHeadBytes: int(cfg.MaxHeadBytes),
 		MaxPendingBytes: int(cfg.MaxPendingBytes), MaxPendingMessages: cfg.MaxPendingMessages,
@@ -68,19 +68,19 @@ func limitsOf(cfg *config.Config) gateway.Limits {
 		MaxJoining: cfg.MaxJoining, JoiningWait: time.Duration(cfg.JoiningWait),
 		MaxConnections: cfg.MaxConnections, MaxMemory: maxMemory(cfg),
 		MaxPerAddress: cfg.MaxConnectionsPerAddress, MaxHandshakesPerAddress: cfg.MaxHandshakesPerAddress,
-		SlowConsumers:  slowConsumers(cfg),
+		SlowConsumers:  slowConsumerPolicies(cfg),
 		TrustedProxies: cfg.TrustedProxies, RequireProxyHeader: cfg.ProxyProtocol == "required",
 		FirstPacketTimeout: time.Duration(cfg.FirstPacketTimeout), MinHeartbeat: time.Duration(cfg.MinHeartbeat),
 	}
-	l.MaxCommandBytes[gateway.Public] = aroundMessage
-	l.MaxCommandBytes[gateway.Admin] = aroundMessage + int(cfg.MaxMessageBytes)
+	l.MaxCommandBytes[gateway.Public] = commandOverhead
+	l.MaxCommandBytes[gateway.Admin] = commandOverhead + int(cfg.MaxMessageBytes)
 	if cfg.MaxCommandBytes > 0 {
 		l.MaxCommandBytes[gateway.Public] = int(cfg.MaxCommandBytes)
 		l.MaxCommandBytes[gateway.Admin] = int(cfg.MaxCommandBytes)
 	}
 	l.MaxMessageBytes = int(cfg.MaxMessageBytes)
-	if slices.ContainsFunc(*rulesOf(cfg), func(r auth.Rule) bool { return r.Publish != auth.Nobody }) {
-		l.MaxPublishFrame = l.MaxMessageBytes + aroundPublish
+	if slices.ContainsFunc(*newRules(cfg), func(r auth.Rule) bool { return r.Publish != auth.Nobody }) {
+		l.MaxPublishFrame = l.MaxMessageBytes + publishOverhead
 	}
 	if limit := descriptorLimit(); l.MaxConnections == 0 {
 		l.MaxConnections = max(limit-reservedDescriptors, limit/2)
@@ -88,9 +88,9 @@ func limitsOf(cfg *config.Config) gateway.Limits {
 	return l
 }
 
-// slowConsumers returns the configured policies, by key prefix, for subscribers that do not read
-// their messages fast enough.
-func slowConsumers(cfg *config.Config) (all []gateway.SlowConsumers) {
+// slowConsumerPolicies returns the configured policies, by key prefix, for subscribers that do not
+// read their messages fast enough.
+func slowConsumerPolicies(cfg *config.Config) (all []gateway.SlowConsumers) {
 	policies := map[string]gateway.SlowPolicy{"close": gateway.SlowClose, "drop": gateway.SlowDrop, "latest": gateway.SlowLatest}
 	for _, s := range cfg.SlowConsumers {
 		all = append(all, gateway.SlowConsumers{Prefix: s.Prefix, Policy: policies[s.Policy]})

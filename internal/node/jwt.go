@@ -23,10 +23,10 @@ type jwtKeys struct {
 	log      *slog.Logger
 	state    atomic.Pointer[jwtState]
 
-	mu   sync.Mutex     // held while the keys are replaced; it guards the following fields
-	cfg  *config.Config // has the names of the files
-	seen [3]stamp       // the files at the last check
-	read [3]stamp       // the files when they were last read, with or without success
+	mu       sync.Mutex     // held while the keys are replaced; it guards the following fields
+	cfg      *config.Config // has the names of the files
+	lastSeen [3]fileStamp   // the files at the last check
+	lastRead [3]fileStamp   // the files when they were last read, with or without success
 }
 
 // jwtState holds what the node's status reports about the keys for JWTs. A jwtState value is never
@@ -34,7 +34,7 @@ type jwtKeys struct {
 type jwtState struct {
 	since    time.Time       // when the keys were last replaced
 	warnings config.Mistakes // about the keys in use
-	failure  error           // why the current files cannot be used
+	err      error           // why the current files cannot be used
 }
 
 // reload switches to the keys of cfg. After an error, nothing has changed.
@@ -46,7 +46,7 @@ func (k *jwtKeys) reload(ctx context.Context, cfg *config.Config) error {
 
 // reloadLocked is reload for a caller that holds k.mu.
 func (k *jwtKeys) reloadLocked(ctx context.Context, cfg *config.Config) error {
-	stamps := stampsOf(cfg.JWTFiles())
+	stamps := statFiles(cfg.JWTFiles())
 	keys, err := cfg.ReadJWTKeys()
 	if err != nil {
 		return err
@@ -58,14 +58,14 @@ func (k *jwtKeys) reloadLocked(ctx context.Context, cfg *config.Config) error {
 	if err != nil {
 		return err
 	}
-	k.cfg, k.seen, k.read = cfg, stamps, stamps
+	k.cfg, k.lastSeen, k.lastRead = cfg, stamps, stamps
 	k.state.Store(&jwtState{since: time.Now(), warnings: cfg.AccessWarnings()})
 	return nil
 }
 
 // watchFiles checks the files for changes until ctx ends.
 func (k *jwtKeys) watchFiles(ctx context.Context) {
-	ticker := time.NewTicker(certificateLooks)
+	ticker := time.NewTicker(filePollInterval)
 	defer ticker.Stop()
 	for {
 		select {
@@ -82,15 +82,15 @@ func (k *jwtKeys) watchFiles(ctx context.Context) {
 func (k *jwtKeys) checkFiles(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	now := stampsOf(k.cfg.JWTFiles())
-	settled := sameStamps(now, k.seen)
-	if k.seen = now; !settled || sameStamps(now, k.read) {
+	now := statFiles(k.cfg.JWTFiles())
+	stable := equalStamps(now, k.lastSeen)
+	if k.lastSeen = now; !stable || equalStamps(now, k.lastRead) {
 		return
 	}
-	k.read = now
+	k.lastRead = now
 	if err := k.reloadLocked(ctx, k.cfg); err != nil {
 		failed := *k.state.Load()
-		failed.failure = err
+		failed.err = err
 		k.state.Store(&failed)
 		k.log.Error("a file with keys for JWTs has changed and cannot be used; the previous keys stay in use", "err", err)
 		return
@@ -103,7 +103,7 @@ func (k *jwtKeys) checkFiles(ctx context.Context) {
 
 // err returns why a source of keys for JWTs cannot be used, or nil.
 func (k *jwtKeys) err() error {
-	if err := k.state.Load().failure; err != nil {
+	if err := k.state.Load().err; err != nil {
 		return err
 	}
 	return k.verifier.KeySetProblem()

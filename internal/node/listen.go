@@ -32,7 +32,7 @@ func (n *Node) listenOn(s socket, shared web.Config) error {
 		return err
 	}
 	n.certs.add(cert)
-	ln, err := n.gateway.ListenOn(s.kind, s.Listener, cert.config())
+	ln, err := n.gateway.ListenOn(s.kind, s.Listener, cert.serverConfig())
 	if err != nil {
 		return fmt.Errorf("serve %s (%v): %w", s.addr.HostPort, s.kind, err)
 	}
@@ -41,22 +41,22 @@ func (n *Node) listenOn(s socket, shared web.Config) error {
 	}
 	n.serveProtocols(ln, s.kind)
 	shared.Subscribe = ln.WebSocket(subscriberPath)
-	shared.OriginRefused = n.gateway.LogRefusedOrigin
-	server := newHTTPServer(cert.requireTrusted(n.handler(ln, s.kind, shared)), n.settings.config(), n.log)
-	shared.Metrics.CountHeads(server)
-	cert.remember(server)
+	shared.OnOriginRefused = n.gateway.LogRefusedOrigin
+	server := newHTTPServer(cert.requireTrusted(n.newHandler(ln, s.kind, shared)), n.settings.config(), n.log)
+	shared.Metrics.CountMalformedRequests(server)
+	cert.addChainToContext(server)
 	n.http = append(n.http, httpServer{listener: ln, tls: cert, Server: server})
 	return nil
 }
 
-func (n *Node) handler(ln *gateway.Listener, kind gateway.Kind, cfg web.Config) http.Handler {
+func (n *Node) newHandler(ln *gateway.Listener, kind gateway.Kind, cfg web.Config) http.Handler {
 	switch kind {
 	case gateway.Admin:
 		cfg.Routes = n.adminRoutes(ln)
 		admin := web.Admin(cfg)
 		n.servePushes(ln, admin)
 		if c := n.settings.config(); c.Console == "on" {
-			admin.ServeConsole(web.ConsoleSettings{Clients: n.clientsURL, NeedsToken: c.Auth == "token"})
+			admin.ServeConsole(web.ConsoleSettings{ClientURL: n.clientURL, NeedsToken: c.Auth == "token"})
 		}
 		return admin
 	case gateway.Ops:
@@ -68,17 +68,18 @@ func (n *Node) handler(ln *gateway.Listener, kind gateway.Kind, cfg web.Config) 
 
 func (n *Node) webConfig() web.Config {
 	return web.Config{
-		Keys: n.keys, Excerpts: n.storage.batcher(), Settings: n.settings.web.Load, Tokens: n.tokens, Addresses: n.addresses, Record: n.audit.record, Beside: n.beside(),
-		Ready: n.monitor.conditions(), Shared: n.monitor.sharedConditions(), Stats: stats{n.hub, n.settings}, Started: n.started, Now: n.faults.now(), Level: n.level,
-		Exposition: promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{}),
-		Bodies:     web.NewBodies(maxMemory(n.settings.config()) / bodiesShare), Metrics: web.NewMetrics(n.metrics), Log: log(n.log, "web"),
+		Keys: n.keys, Excerpts: n.storage.batcher(), Settings: n.settings.web.Load, Tokens: n.tokens, Addresses: n.subscriberAddresses, RecordAction: n.audit.record, LegacyMessages: n.legacyMessages(),
+		ReadyChecks: n.monitor.readyChecks(), SharedChecks: n.monitor.sharedChecks(), Stats: legacyStats{n.hub, n.settings}, Started: n.started, Now: n.faults.now(), Level: n.level,
+		MetricsHandler: promhttp.HandlerFor(n.metrics, promhttp.HandlerOpts{}),
+		BodyBudget:     web.NewBodyBudget(maxMemory(n.settings.config()) / bodiesShare), Metrics: web.NewMetrics(n.metrics), Log: partLogger(n.log, "web"),
 	}
 }
 
-// addresses returns the addresses that /1/server/get gives to clients of protocol p for key.
-func (n *Node) addresses(key string, p web.Protocol) []string {
+// subscriberAddresses returns the addresses that /1/server/get gives to clients of protocol p for
+// key.
+func (n *Node) subscriberAddresses(key string, p web.Protocol) []string {
 	if n.member != nil {
-		return n.member.ownersAddresses(key, p)
+		return n.member.ownerAddresses(key, p)
 	}
 	cfg := n.settings.config()
 	if p == web.WebSocket {
@@ -87,8 +88,8 @@ func (n *Node) addresses(key string, p web.Protocol) []string {
 	return n.sockets.clientAddresses(cfg.AdvertiseTCP)
 }
 
-// clientsURL returns the base URL for clients, which the console needs.
-func (n *Node) clientsURL() string {
+// clientURL returns the base URL for clients, which the console needs.
+func (n *Node) clientURL() string {
 	cfg := n.settings.config()
 	addrs := n.sockets.clientAddresses(cfg.AdvertiseWS)
 	if len(addrs) == 0 {

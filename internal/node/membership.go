@@ -26,8 +26,8 @@ type membership struct {
 	registry registry.Kind
 	log      *slog.Logger
 
-	// messages is nil unless the registry is ZooKeeper.
-	messages messages
+	// messageRegistry is nil unless the registry is ZooKeeper.
+	messageRegistry messageRegistry
 	// servesRPC means that the node registers with messages after it has joined.
 	servesRPC bool
 
@@ -74,21 +74,21 @@ func (m *membership) leave(ctx context.Context, timeout time.Duration) {
 // announce logs that the node has joined, and registers it for processes of gopush-cluster.
 func (m *membership) announce(ctx context.Context) {
 	m.log.Info("joined the cluster", "node", m.self.Name)
-	if m.messages == nil || !m.servesRPC {
+	if m.messageRegistry == nil || !m.servesRPC {
 		return
 	}
-	if err := m.messages.RegisterMessage(ctx, m.self.Admin, m.self.Weight); err != nil {
-		m.notJoined(ctx, "not registered for processes of gopush-cluster to read stored messages", err)
+	if err := m.messageRegistry.RegisterMessage(ctx, m.self.Admin, m.self.Weight); err != nil {
+		m.logJoinError(ctx, "not registered for processes of gopush-cluster to read stored messages", err)
 	}
 }
 
-// hasOthers reports whether another node can take the subscribers of this one.
-func (m *membership) hasOthers() bool {
+// hasOtherNodes reports whether another node can take the subscribers of this one.
+func (m *membership) hasOtherNodes() bool {
 	return slices.ContainsFunc(m.cluster.Nodes(), func(o cluster.Node) bool { return !o.Self })
 }
 
-// share returns the fraction of all keys that this node owns, rounded to three decimal places.
-func (m *membership) share() float64 {
+// keyShare returns the fraction of all keys that this node owns, rounded to three decimal places.
+func (m *membership) keyShare() float64 {
 	owners := m.cluster.Ring()
 	if owners == nil {
 		return 0
@@ -99,10 +99,10 @@ func (m *membership) share() float64 {
 // errNotJoined is the readiness error of a node that owns no keys.
 var errNotJoined = errors.New("this node owns no keys: it has not joined the cluster, or another process serves under its name")
 
-// joined returns an error if the node owns no keys.
-func (m *membership) joined() error {
-	if why := m.cluster.Outside(); why != nil {
-		return fmt.Errorf("the cluster does not admit this node, which owns no keys: %w", why)
+// checkJoined returns an error if the node owns no keys.
+func (m *membership) checkJoined() error {
+	if reason := m.cluster.Outside(); reason != nil {
+		return fmt.Errorf("the cluster does not admit this node, which owns no keys: %w", reason)
 	}
 	if !m.cluster.Joined() {
 		return errNotJoined
@@ -115,7 +115,7 @@ func (m *membership) joined() error {
 func (m *membership) join(ctx context.Context) {
 	for ctx.Err() == nil {
 		if err := m.cluster.Join(ctx); err != nil {
-			m.notJoined(ctx, "this node owns no keys", err)
+			m.logJoinError(ctx, "this node owns no keys", err)
 			return
 		}
 		m.announce(ctx)
@@ -125,49 +125,49 @@ func (m *membership) join(ctx context.Context) {
 	}
 }
 
-// readyWithin is how long a starting node waits to own keys. A longer wait means that the registry
-// is unreachable, or that another process uses the node's name.
-const readyWithin = 5 * time.Second
+// ownershipTimeout is how long a starting node waits to own keys. A longer wait means that the
+// registry is unreachable, or that another process uses the node's name.
+const ownershipTimeout = 5 * time.Second
 
-// awaitOwning waits up to readyWithin until the node owns keys. Until then pushes fail, because the
-// owners of keys are unknown.
-func (m *membership) awaitOwning(ctx context.Context) {
+// waitUntilOwner waits up to ownershipTimeout until the node owns keys. Until then pushes fail,
+// because the owners of keys are unknown.
+func (m *membership) waitUntilOwner(ctx context.Context) {
 	select {
 	case <-m.cluster.Owning():
-	case <-time.After(readyWithin):
-		m.log.Warn("this node is not ready yet", "err", cmp.Or(m.cluster.Healthy(), m.joined()))
+	case <-time.After(ownershipTimeout):
+		m.log.Warn("this node is not ready yet", "err", cmp.Or(m.cluster.Healthy(), m.checkJoined()))
 	case <-ctx.Done():
 	}
 }
 
-// notJoined logs an error, unless the node is stopping.
-func (m *membership) notJoined(ctx context.Context, what string, err error) {
+// logJoinError logs an error, unless the node is stopping.
+func (m *membership) logJoinError(ctx context.Context, what string, err error) {
 	if ctx.Err() == nil {
 		m.log.Error(what, "err", err)
 	}
 }
 
-// accepted returns an error if this node and the other nodes refuse each other, and the fix must be
-// made on this node.
-func (m *membership) accepted() error {
+// checkAccepted returns an error if this node and the other nodes refuse each other, and the fix
+// must be made on this node.
+func (m *membership) checkAccepted() error {
 	if err := m.cluster.Trusted(); !link.HasExpired(err) {
 		return err
 	}
 	return nil
 }
 
-// linked returns an error if this node lacks a required link to another node. It also reports
+// checkLinks returns an error if this node lacks a required link to another node. It also reports
 // expired certificates, which usually expire on all nodes at once.
-func (m *membership) linked() error {
+func (m *membership) checkLinks() error {
 	if err := m.cluster.Trusted(); link.HasExpired(err) {
 		return err
 	}
 	return m.links.Missing()
 }
 
-// ownersAddresses returns the addresses at which clients of protocol p reach the owner of key. The
+// ownerAddresses returns the addresses at which clients of protocol p reach the owner of key. The
 // result is empty if the key has no owner.
-func (m *membership) ownersAddresses(key string, p web.Protocol) []string {
+func (m *membership) ownerAddresses(key string, p web.Protocol) []string {
 	owner, _ := m.cluster.Owner(key)
 	if p == web.WebSocket {
 		return owner.WS

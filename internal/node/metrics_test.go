@@ -22,9 +22,9 @@ var update = flag.Bool("update", false, "rewrite the page of metrics")
 
 const metricsPage = "../../docs/reference/metrics.md"
 
-func TestThePageOfMetricsIsUpToDate(t *testing.T) {
+func TestMetricsReferenceIsUpToDate(t *testing.T) {
 	t.Parallel()
-	want := metricsReference(t, nodesOfAllKinds(t))
+	want := metricsReference(t, openNodesOfAllKinds(t))
 	if *update {
 		if err := os.WriteFile(metricsPage, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
@@ -39,14 +39,14 @@ func TestThePageOfMetricsIsUpToDate(t *testing.T) {
 	}
 }
 
-// nodesOfAllKinds returns nodes that together contain every component that registers metrics. The
-// nodes are not running.
-func nodesOfAllKinds(t *testing.T) []*Node {
+// openNodesOfAllKinds returns nodes that together contain every component that registers metrics.
+// The nodes are not running.
+func openNodesOfAllKinds(t *testing.T) []*Node {
 	t.Helper()
 	member := openNode(t, "--data="+t.TempDir(), "--auth=token", "--legacy-rpc=on", "--node=n1", "--store=redis", "--redis.address="+redisserver.Start(t).Addr,
 		"--cluster.registry=static:n1=127.0.0.1:6970", "--cluster.secret=0123456789abcdef")
 	c := &certificate{name: "public"}
-	c.current.Store(&identity{expires: time.Now().Add(365 * 24 * time.Hour)})
+	c.current.Store(&tlsFiles{expires: time.Now().Add(365 * 24 * time.Hour)})
 	member.certs.add(c)
 	return []*Node{member, openNode(t, "--data="+t.TempDir())}
 }
@@ -61,7 +61,7 @@ func openNode(t *testing.T, flags ...string) *Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(n.abandon)
+	t.Cleanup(n.closeAfterFailedOpen)
 	return n
 }
 
@@ -84,19 +84,19 @@ Some exist only on nodes that use the feature: a cluster, Redis, the embedded st
 | Metric | Type | Labels | Description |
 | --- | --- | --- | --- |
 `)
-	for _, m := range metricsOfAll(t, nodes) {
-		fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", m.name, m.kind, m.printedLabels(), m.help)
+	for _, m := range describeAllMetrics(t, nodes) {
+		fmt.Fprintf(&page, "| `%s` | %s | %s | %s |\n", m.name, m.kind, m.formatLabels(), m.help)
 	}
 	return page.String()
 }
 
-// printedLabels lists the labels, with their values if there are only a few.
-func (m *metric) printedLabels() string {
-	const most = 12
+// formatLabels lists the labels, with their values if there are only a few.
+func (m *metric) formatLabels() string {
+	const limit = 12
 	var labels []string
 	for name, values := range m.labels {
 		text := "`" + name + "`"
-		if len(values) > 1 && len(values) <= most {
+		if len(values) > 1 && len(values) <= limit {
 			text += ": " + strings.Join(values, ", ")
 		}
 		labels = append(labels, text)
@@ -105,26 +105,26 @@ func (m *metric) printedLabels() string {
 	return strings.Join(labels, "; ")
 }
 
-// description parses the string form of a prometheus.Desc, which has no accessors for its name,
+// descPattern parses the string form of a prometheus.Desc, which has no accessors for its name,
 // help and labels.
-var description = regexp.MustCompile(`^Desc\{fqName: "(gopush_\w+)", help: "(.*?)", (?:unit: ".*", )?constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
+var descPattern = regexp.MustCompile(`^Desc\{fqName: "(gopush_\w+)", help: "(.*?)", (?:unit: ".*", )?constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
 
-// metricsOfAll returns the metrics of all nodes, by name, each once.
-func metricsOfAll(t *testing.T, nodes []*Node) (all []*metric) {
+// describeAllMetrics returns the metrics of all nodes, by name, each once.
+func describeAllMetrics(t *testing.T, nodes []*Node) (all []*metric) {
 	t.Helper()
 	for _, n := range nodes {
-		all = append(all, metricsOf(t, n.metrics)...)
+		all = append(all, describeMetrics(t, n.metrics)...)
 	}
 	byName := func(a, b *metric) int { return strings.Compare(a.name, b.name) }
 	slices.SortStableFunc(all, byName)
 	return slices.CompactFunc(all, func(a, b *metric) bool { return a.name == b.name })
 }
 
-// metricsOf returns gopush's own metrics. A metric with labels may have no series yet, in which
-// case Gather does not report its type.
-func metricsOf(t *testing.T, reg *prometheus.Registry) []*metric {
+// describeMetrics returns gopush's own metrics. A metric with labels may have no series yet, in
+// which case Gather does not report its type.
+func describeMetrics(t *testing.T, reg *prometheus.Registry) []*metric {
 	t.Helper()
-	kinds := kindsOf(t, reg)
+	kinds := metricTypes(t, reg)
 	byName := map[string]*metric{}
 	descriptions := make(chan *prometheus.Desc)
 	go func() {
@@ -132,7 +132,7 @@ func metricsOf(t *testing.T, reg *prometheus.Registry) []*metric {
 		close(descriptions)
 	}()
 	for d := range descriptions {
-		parts := description.FindStringSubmatch(d.String())
+		parts := descPattern.FindStringSubmatch(d.String())
 		if parts == nil {
 			continue
 		}
@@ -169,7 +169,7 @@ func (m *metric) addLabels(constant, variable string) {
 	}
 }
 
-func kindsOf(t *testing.T, reg *prometheus.Registry) map[string]string {
+func metricTypes(t *testing.T, reg *prometheus.Registry) map[string]string {
 	t.Helper()
 	families, err := reg.Gather()
 	if err != nil {

@@ -31,25 +31,25 @@ type monitor struct {
 // Status implements admin.Monitor.
 func (m *monitor) Status() admin.NodeStatus {
 	s := admin.NodeStatus{State: "serving", Version: Version, Started: m.started.UTC().Truncate(time.Second), Share: 1}
-	if addrs := slices.Concat(m.settings.config().AdvertiseAdmin, texts(m.sockets.addrs.Admin)); len(addrs) > 0 {
+	if addrs := slices.Concat(m.settings.config().AdvertiseAdmin, addrStrings(m.sockets.addrs.Admin)); len(addrs) > 0 {
 		s.Address = addrs[0]
 	}
 	if m.member != nil {
-		s.Share = m.member.share()
+		s.Share = m.member.keyShare()
 	}
 	switch phase := m.drain.Status().Phase; {
-	case phase == drained.String():
+	case phase == phaseDrained.String():
 		s.State = "drained"
-	case phase != serving.String():
+	case phase != phaseServing.String():
 		s.State = "draining"
-	case web.AnyFails(m.conditions()):
+	case web.AnyFails(m.readyChecks()):
 		s.State = "not_ready"
 	}
 	return s
 }
 
-// Needs implements admin.Monitor.
-func (m *monitor) Needs() (all []admin.Need) {
+// Dependencies implements admin.Monitor.
+func (m *monitor) Dependencies() (all []admin.Dependency) {
 	if m.storage.traits.Durable {
 		all = append(all, m.storage.dependency())
 	}
@@ -60,11 +60,11 @@ func (m *monitor) Needs() (all []admin.Need) {
 }
 
 // newDependency returns a dependency that works and has the given text, or that fails with err.
-func newDependency(name, text string, err error) admin.Need {
+func newDependency(name, text string, err error) admin.Dependency {
 	if err != nil {
-		return admin.Need{Name: name, State: "failing", Text: err.Error()}
+		return admin.Dependency{Name: name, State: "failing", Text: err.Error()}
 	}
-	return admin.Need{Name: name, State: "working", Text: text}
+	return admin.Dependency{Name: name, State: "working", Text: text}
 }
 
 // Risks implements admin.Monitor.
@@ -78,7 +78,7 @@ const slowClientsTimeout = 500 * time.Millisecond
 func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics := new(health.Metrics)
 	integer := func(name string, value func() int64) { metrics.Add(name, func() float64 { return float64(value()) }) }
-	conditions := m.conditions()
+	conditions := m.readyChecks()
 	metrics.AddCheck("gopush_ready", func() error {
 		for _, c := range conditions {
 			if err := c.Err(); err != nil {
@@ -87,8 +87,8 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 		}
 		return nil
 	})
-	integer("gopush_draining", m.drain.active)
-	metrics.AddFailure("gopush_config_reload_failed", m.upToDate)
+	integer("gopush_draining", m.drain.activeFlag)
+	metrics.AddFailure("gopush_config_reload_failed", m.checkReloaded)
 	metrics.AddFailure("gopush_jwt_keys_failing", m.jwt.err)
 
 	s := &m.hub.Stats
@@ -117,7 +117,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	}
 	m.storage.addHealthMetrics(metrics, m.settings.config)
 	if m.member != nil {
-		metrics.AddCheck("gopush_cluster_links_healthy", m.member.linked)
+		metrics.AddCheck("gopush_cluster_links_healthy", m.member.checkLinks)
 		metrics.AddCheck("gopush_cluster_registry_healthy", m.member.cluster.Healthy)
 	}
 	return metrics

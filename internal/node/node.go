@@ -65,29 +65,29 @@ type Node struct {
 	monitor  *monitor
 
 	// The components from other packages.
-	hub        *channel.Hub
-	keys       keys // the cluster if there is one, otherwise hub
-	gateway    *gateway.Gateway
-	tokens     *auth.Tokens   // nil if auth = none
-	records    *records.Store // nil if records_keep = 0
-	quota      *quota.Limiter // limits what clients write to the store
-	redis      *redis.Server
-	commands   *commands.Protocol // connects redis to the gateway
-	centrifuge *centrifuge.Protocol
-	rpc        *legacyrpc.Server // nil if legacy_rpc = off
-	admin      *admin.Admin
+	hub           *channel.Hub
+	keys          keyService // the cluster if there is one, otherwise hub
+	gateway       *gateway.Gateway
+	tokens        *auth.Tokens   // nil if auth = none
+	records       *records.Store // nil if records_keep = 0
+	quota         *quota.Limiter // limits what clients write to the store
+	redis         *redis.Server
+	redisProtocol *commands.Protocol // connects redis to the gateway
+	centrifuge    *centrifuge.Protocol
+	rpc           *legacyrpc.Server // nil if legacy_rpc = off
+	admin         *admin.Admin
 
-	tasks    []task
-	ready    chan struct{} // closed by Run
-	reloaded chan struct{} // capacity 1; wakes endRevoked
+	tasks   []task
+	ready   chan struct{} // closed by Run
+	recheck chan struct{} // capacity 1; wakes recheckConnections
 }
 
 // task is a background job that runs as long as the node does. It must return when ctx ends.
 type task func(ctx context.Context)
 
-// keys is the interface through which backends access keys. The hub implements it for one node, and
-// the cluster for all nodes.
-type keys interface {
+// keyService is the interface through which backends access keys. The hub implements it for one
+// node, and the cluster for all nodes.
+type keyService interface {
 	redis.Keys
 	web.Keys
 }
@@ -98,13 +98,13 @@ type Addrs struct{ Public, Admin, Ops []net.Addr }
 // Open creates a node and binds its addresses. Call Run to start serving. The caller must have
 // checked cfg with Validate.
 func Open(ctx context.Context, cfg config.Config, log *slog.Logger, level *slog.LevelVar) (*Node, error) {
-	n := &Node{name: nodeName(&cfg), log: log, level: level, started: time.Now(), metrics: prometheus.NewRegistry(), reloaded: make(chan struct{}, 1), ready: make(chan struct{})}
+	n := &Node{name: nodeName(&cfg), log: log, level: level, started: time.Now(), metrics: prometheus.NewRegistry(), recheck: make(chan struct{}, 1), ready: make(chan struct{})}
 	n.settings = &settings{log: log}
 	n.settings.use(&cfg)
-	n.certs = &certificates{onChange: n.endRevokedSoon, metrics: n.metrics, log: log}
+	n.certs = &certificates{onChange: n.requestRecheck, metrics: n.metrics, log: log}
 	err := n.open(ctx, &cfg)
 	if err != nil {
-		n.abandon()
+		n.closeAfterFailedOpen()
 		return nil, err
 	}
 	return n, nil
@@ -114,7 +114,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	if err = n.sockets.bind(ctx, cfg); err != nil {
 		return err
 	}
-	if n.faults, err = openFaults(log(n.log, "faults")); err != nil {
+	if n.faults, err = openFaults(partLogger(n.log, "faults")); err != nil {
 		return err
 	}
 	if err = n.openKeys(ctx, cfg); err != nil {
@@ -139,8 +139,8 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	n.audit = openAuditLog(auditDir, n.name, n.log)
 	n.quota = n.openQuota()
 	n.redis = redis.New(n.redisConfig())
-	n.commands = commands.New(n.gateway, n.redis)
-	n.redis.SetClients(n.commands)
+	n.redisProtocol = commands.New(n.gateway, n.redis)
+	n.redis.SetClients(n.redisProtocol)
 	n.openRPC(cfg)
 	n.openCentrifuge()
 	n.registerMetrics()
@@ -150,8 +150,8 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 
 // openKeys opens the store and the hub, and creates the cluster if one is configured.
 func (n *Node) openKeys(ctx context.Context, cfg *config.Config) error {
-	o := &opening{
-		cfg: cfg, driver: newStoreDriver(cfg, n.faults, log(n.log, "store")), now: n.faults.now(), log: n.log,
+	o := &storeOpener{
+		cfg: cfg, driver: newStoreDriver(cfg, n.faults, partLogger(n.log, "store")), now: n.faults.now(), log: n.log,
 		process: describeProcess(cfg, n.sockets.addrs),
 	}
 	if cfg.ClusterRegistry != "" {
@@ -168,10 +168,10 @@ func (n *Node) openKeys(ctx context.Context, cfg *config.Config) error {
 	return n.openCluster(cfg)
 }
 
-func log(log *slog.Logger, part string) *slog.Logger { return log.With("part", part) }
+func partLogger(log *slog.Logger, part string) *slog.Logger { return log.With("part", part) }
 
-// abandon releases the resources of a failed Open.
-func (n *Node) abandon() {
+// closeAfterFailedOpen releases the resources of a failed Open.
+func (n *Node) closeAfterFailedOpen() {
 	if n.gateway != nil {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()

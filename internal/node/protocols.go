@@ -29,10 +29,10 @@ func (n *Node) serveProtocols(ln *gateway.Listener, kind gateway.Kind) {
 	ln.ServeWebSocket(centrifugePath, n.centrifuge)
 	switch kind {
 	case gateway.Public:
-		ln.Serve(gateway.Service{Protocol: n.commands, Match: n.commands.Match})
+		ln.Serve(gateway.Service{Protocol: n.redisProtocol, Match: n.redisProtocol.Match})
 	case gateway.Admin:
-		n.serveNodes(ln)
-		ln.Serve(gateway.Service{Protocol: n.commands, Match: n.commands.MatchAny})
+		n.servePeers(ln)
+		ln.Serve(gateway.Service{Protocol: n.redisProtocol, Match: n.redisProtocol.MatchAny})
 	}
 	ln.Serve(gateway.Service{Protocol: subscribers, Match: subscribers.Match})
 }
@@ -47,9 +47,9 @@ func (n *Node) servePushes(ln *gateway.Listener, admin *web.AdminHandler) {
 	ln.Serve(gateway.Service{Protocol: pushes, Match: pushes.Match, Requests: true})
 }
 
-// serveNodes registers the protocols for other nodes and for processes of gopush-cluster. Both
+// servePeers registers the protocols for other nodes and for processes of gopush-cluster. Both
 // hijack the connection from the event loop.
-func (n *Node) serveNodes(ln *gateway.Listener) {
+func (n *Node) servePeers(ln *gateway.Listener) {
 	if n.member != nil {
 		ln.Serve(gateway.Service{
 			Match: gateway.MatchCommand(link.Command), Count: &n.gateway.Stats.HandedToLinks,
@@ -79,8 +79,8 @@ func matchRPC(first []byte) gateway.Match {
 	return gateway.No
 }
 
-// speech returns the name of a protocol, which is one of admin.Speech.
-func speech(p gateway.Protocol, webSocket bool) string {
+// protocolName returns the name of a protocol, which is one of admin.ProtocolNames.
+func protocolName(p gateway.Protocol, webSocket bool) string {
 	switch p.(type) {
 	case gopushcluster.Protocol:
 		if webSocket {

@@ -17,11 +17,11 @@ import (
 // A single node with a Redis store stays ready for the same reason: no other node could take its
 // subscribers, and unstored messages still reach them.
 
-// conditions returns the checks that must pass for this node to be ready.
-func (m *monitor) conditions() []web.Check {
-	checks := []web.Check{{Name: "node", Err: m.drain.check}}
+// readyChecks returns the checks that must pass for this node to be ready.
+func (m *monitor) readyChecks() []web.Check {
+	checks := []web.Check{{Name: "node", Err: m.drain.checkServing}}
 	if m.member != nil {
-		checks = append(checks, web.Check{Name: "cluster", Err: m.member.joined}, web.Check{Name: "links", Err: m.member.accepted})
+		checks = append(checks, web.Check{Name: "cluster", Err: m.member.checkJoined}, web.Check{Name: "links", Err: m.member.checkAccepted})
 	}
 	if !m.storage.traits.Shared {
 		checks = append(checks, web.Check{Name: "store", Err: m.storage.checkHealth})
@@ -29,22 +29,22 @@ func (m *monitor) conditions() []web.Check {
 	return checks
 }
 
-// sharedConditions returns the checks that are reported to operators but do not affect readiness:
+// sharedChecks returns the checks that are reported to operators but do not affect readiness:
 // those of shared services, and a failed reload.
-func (m *monitor) sharedConditions() (checks []web.Check) {
-	checks = append(checks, web.Check{Name: "configuration", Err: m.upToDate})
+func (m *monitor) sharedChecks() (checks []web.Check) {
+	checks = append(checks, web.Check{Name: "configuration", Err: m.checkReloaded})
 	if m.storage.traits.Shared {
 		checks = append(checks, web.Check{Name: "store", Err: m.storage.checkHealth}, web.Check{Name: "store", Err: m.storage.checkConflict})
 	}
 	if m.member != nil {
-		checks = append(checks, web.Check{Name: "registry", Err: m.member.cluster.Healthy}, web.Check{Name: "links", Err: m.member.linked})
+		checks = append(checks, web.Check{Name: "registry", Err: m.member.cluster.Healthy}, web.Check{Name: "links", Err: m.member.checkLinks})
 	}
 	return checks
 }
 
-// upToDate returns an error if the last reload failed, or if changed certificate files cannot be
-// used.
-func (m *monitor) upToDate() error {
+// checkReloaded returns an error if the last reload failed, or if changed certificate files cannot
+// be used.
+func (m *monitor) checkReloaded() error {
 	err := m.certs.err()
 	if failed := m.settings.reloadErr.Load(); failed != nil {
 		err = *failed
@@ -52,12 +52,12 @@ func (m *monitor) upToDate() error {
 	if err == nil {
 		return nil
 	}
-	return errors.New("not reloaded; the old one stays: " + inOneLine.Replace(err.Error()))
+	return errors.New("not reloaded; the old one stays: " + lineJoiner.Replace(err.Error()))
 }
 
-// inOneLine joins a multi-line list of configuration errors, because operators see one line per
+// lineJoiner joins a multi-line list of configuration errors, because operators see one line per
 // problem.
-var inOneLine = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ")
+var lineJoiner = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ")
 
 // registerReadiness registers the metrics that mirror /readyz.
 func registerReadiness(reg prometheus.Registerer, isReady, isOutdated, isStoreHealthy func() bool) {

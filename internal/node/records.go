@@ -21,7 +21,7 @@ func (n *Node) openRecords(cfg *config.Config) {
 	}
 	rc := records.Config{
 		Keep: time.Duration(cfg.RecordsKeep), MaxBytes: int64(cfg.RecordsMaxBytes), MinFreeBytes: int64(cfg.MinFreeBytes),
-		Detail: refusalDetail, FS: n.faults.disk(), Log: log(n.log, "records"),
+		Detail: refusalDetail, FS: n.faults.disk(), Log: partLogger(n.log, "records"),
 	}
 	if n.storage.traits.Durable {
 		rc.Dir = filepath.Join(cfg.Data, "records")

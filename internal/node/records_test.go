@@ -31,8 +31,8 @@ func runNode(t *testing.T, flags ...string) (n *Node, stop func()) {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	go func() { ended <- n.Run(ctx) }()
+	done := make(chan error, 1)
+	go func() { done <- n.Run(ctx) }()
 	stopped := false
 	stop = func() {
 		if stopped {
@@ -40,7 +40,7 @@ func runNode(t *testing.T, flags ...string) (n *Node, stop func()) {
 		}
 		stopped = true
 		cancel()
-		if err := <-ended; err != nil {
+		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	}
@@ -49,28 +49,28 @@ func runNode(t *testing.T, flags ...string) (n *Node, stop func()) {
 	return n, stop
 }
 
-// device is a client of gopush-cluster's protocol over TCP.
-type device struct {
+// testClient is a client of gopush-cluster's protocol over TCP.
+type testClient struct {
 	net.Conn
 	t *testing.T
 	*bufio.Reader
 }
 
 // subscribe connects a client that subscribes to key and resumes after the given message ID.
-func (n *Node) subscribe(t *testing.T, key, after string) *device {
+func (n *Node) subscribe(t *testing.T, key, after string) *testClient {
 	t.Helper()
 	conn, err := net.Dial("tcp", n.Addrs().Public[0].String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	d := &device{conn, t, bufio.NewReader(conn)}
+	d := &testClient{conn, t, bufio.NewReader(conn)}
 	d.send("sub", key, "60", "", "1", after)
 	d.expect("+h")
 	return d
 }
 
-func (d *device) send(words ...string) {
+func (d *testClient) send(words ...string) {
 	d.t.Helper()
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(words))
@@ -82,13 +82,13 @@ func (d *device) send(words ...string) {
 	}
 }
 
-func (d *device) expect(part string) {
+func (d *testClient) expect(part string) {
 	d.t.Helper()
 	d.SetReadDeadline(time.Now().Add(time.Minute))
 	for {
 		line, err := d.ReadString('\n')
 		if err != nil {
-			d.t.Fatalf("a device waits for %q: %v", part, err)
+			d.t.Fatalf("a client waits for %q: %v", part, err)
 		}
 		if strings.Contains(line, part) {
 			return
@@ -106,8 +106,8 @@ func (n *Node) push(t *testing.T, key, payload string) int64 {
 	return receipt.Mid
 }
 
-// eventually polls the records of key until ok returns true, and returns them.
-func (n *Node) eventually(t *testing.T, key, what string, ok func([]records.Record) bool) []records.Record {
+// waitForRecords polls the records of key until ok returns true, and returns them.
+func (n *Node) waitForRecords(t *testing.T, key, what string, ok func([]records.Record) bool) []records.Record {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
 		found, missing, err := n.admin.Records(t.Context(), key, 100)
@@ -125,7 +125,7 @@ func (n *Node) eventually(t *testing.T, key, what string, ok func([]records.Reco
 
 // The record of a client is correct while it is connected, after it has left, and after the node
 // was killed.
-func TestAConnectionIsRemembered(t *testing.T) {
+func TestConnectionIsRecorded(t *testing.T) {
 	t.Parallel()
 	data := t.TempDir()
 	n, stop := runNode(t, "--data="+data)
@@ -135,7 +135,7 @@ func TestAConnectionIsRemembered(t *testing.T) {
 	second := n.push(t, "a", "two")
 	d.expect("two")
 	address := d.LocalAddr().String()
-	now := n.eventually(t, "a", "two messages were acknowledged", func(all []records.Record) bool {
+	now := n.waitForRecords(t, "a", "two messages were acknowledged", func(all []records.Record) bool {
 		return len(all) == 1 && all[0].Open && all[0].Sent == second && all[0].Unacknowledged == 0
 	})[0]
 	if now.Address.String() != address || now.Speaks != "tcp" || now.After != first-1 || !now.Ended.IsZero() {
@@ -147,24 +147,24 @@ func TestAConnectionIsRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	d.Close()
-	left := n.eventually(t, "a", "a client has left", func(all []records.Record) bool { return len(all) == 1 && !all[0].Open })[0]
+	left := n.waitForRecords(t, "a", "a client has left", func(all []records.Record) bool { return len(all) == 1 && !all[0].Open })[0]
 	if left.Ended.IsZero() || left.Reason != "peer_closed" || left.Sent != second || left.After != first-1 || left.Address != now.Address || !left.Began.Equal(now.Began) {
 		t.Errorf("a connection that has ended is %+v, and was %+v", left, now)
 	}
 	stop()
 	n, _ = runNode(t, "--data="+data)
-	if got := n.eventually(t, "a", "the node has started again", func(all []records.Record) bool { return len(all) == 1 })[0]; fmt.Sprint(got) != fmt.Sprint(left) {
+	if got := n.waitForRecords(t, "a", "the node has started again", func(all []records.Record) bool { return len(all) == 1 })[0]; fmt.Sprint(got) != fmt.Sprint(left) {
 		t.Errorf("after a restart a record is\n%+v, and was\n%+v", got, left)
 	}
 	n, _ = runNode(t, "--data="+killed)
-	got := n.eventually(t, "a", "the node was killed", func(all []records.Record) bool { return len(all) == 1 })[0]
+	got := n.waitForRecords(t, "a", "the node was killed", func(all []records.Record) bool { return len(all) == 1 })[0]
 	if got.Open || !got.Ended.IsZero() || got.GoneBy.IsZero() || got.Address != now.Address || got.After != first-1 {
 		t.Errorf("a connection of a node that was killed is %+v", got)
 	}
 }
 
 // Clients of every protocol are recorded, each with all of its keys.
-func TestEveryProtocolIsRemembered(t *testing.T) {
+func TestEveryProtocolIsRecorded(t *testing.T) {
 	t.Parallel()
 	n, _ := runNode(t, "--data="+t.TempDir())
 	public := n.Addrs().Public[0].String()
@@ -184,7 +184,7 @@ func TestEveryProtocolIsRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	redis := &device{conn, t, bufio.NewReader(conn)}
+	redis := &testClient{conn, t, bufio.NewReader(conn)}
 	redis.send("SUBSCRIBE", "a", "b")
 	redis.expect(":2")
 	redis.send("PSUBSCRIBE", "c*")
@@ -193,7 +193,7 @@ func TestEveryProtocolIsRemembered(t *testing.T) {
 	redis.expect(":2")
 
 	// sorted, because the records may begin in the same millisecond
-	speaks := func(all []records.Record) string {
+	describe := func(all []records.Record) string {
 		var each []string
 		for _, r := range all {
 			each = append(each, fmt.Sprint(r.Speaks, " ", r.Open, " ", r.Reason, " ", r.Perhaps, ", "))
@@ -202,19 +202,19 @@ func TestEveryProtocolIsRemembered(t *testing.T) {
 		return strings.Join(each, "")
 	}
 	has := func(want string) func([]records.Record) bool {
-		return func(all []records.Record) bool { return speaks(all) == want }
+		return func(all []records.Record) bool { return describe(all) == want }
 	}
-	n.eventually(t, "a", "two clients are connected", has("redis true  false, stream true  false, "))
-	n.eventually(t, "b", "a client has unsubscribed", has("redis false unsubscribed false, redis true  true, "))
+	n.waitForRecords(t, "a", "two clients are connected", has("redis true  false, stream true  false, "))
+	n.waitForRecords(t, "b", "a client has unsubscribed", has("redis false unsubscribed false, redis true  true, "))
 	cancel()
 	conn.Close()
-	n.eventually(t, "a", "both have left", func(all []records.Record) bool {
+	n.waitForRecords(t, "a", "both have left", func(all []records.Record) bool {
 		return len(all) == 2 && all[0].Reason != "" && all[1].Reason != "" && !all[0].Open && !all[1].Open
 	})
 }
 
 // Repeated refusals of one client produce a single record.
-func TestARefusalIsRemembered(t *testing.T) {
+func TestRepeatedRefusalsShareOneRecord(t *testing.T) {
 	t.Parallel()
 	n, _ := runNode(t, "--data="+t.TempDir(), "--auth=token")
 	for range 3 {
@@ -222,12 +222,12 @@ func TestARefusalIsRemembered(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d := &device{conn, t, bufio.NewReader(conn)}
+		d := &testClient{conn, t, bufio.NewReader(conn)}
 		d.send("sub", "a", "60", "bad")
 		_, _ = io.Copy(io.Discard, conn)
 		conn.Close()
 	}
-	got := n.eventually(t, "a", "a client was refused", func(all []records.Record) bool { return len(all) > 0 })
+	got := n.waitForRecords(t, "a", "a client was refused", func(all []records.Record) bool { return len(all) > 0 })
 	if len(got) != 1 || got[0].Refused != 3 || got[0].Reason != "key_unknown" || got[0].Token == 0 {
 		t.Errorf("three refusals are %+v", got)
 	}

@@ -24,7 +24,7 @@ var (
 func (n *Node) redisConfig() redis.Config {
 	rc := redis.Config{
 		Keys: n.keys, Groups: n.storage.store, Batches: n.storage.batcher(), APIKey: n.settings.isAPIKey, APIKeyHash: n.settings.isAPIKeyHash, APIKeys: func() any { return n.settings.web.Load() },
-		Rights: n.settings.apiKey, Log: log(n.log, "redis"), Record: n.audit.record, Limits: n.settings.redisLimits, Facts: n.facts, Now: n.faults.now(),
+		Rights: n.settings.apiKey, Log: partLogger(n.log, "redis"), Record: n.audit.record, Limits: n.settings.redisLimits, Facts: n.redisInfo, Now: n.faults.now(),
 		AdmitGroupWrite: n.quota.AdmitGroupWrite,
 	}
 	if n.member != nil {
@@ -36,8 +36,8 @@ func (n *Node) redisConfig() redis.Config {
 	return rc
 }
 
-// facts returns the node's data for the INFO command.
-func (n *Node) facts() redis.Facts {
+// redisInfo returns the node's data for the INFO command.
+func (n *Node) redisInfo() redis.Facts {
 	g, h := &n.gateway.Stats, &n.hub.Stats
 	f := redis.Facts{
 		Version: Version, Node: n.name, Started: n.started,
@@ -65,16 +65,16 @@ func (t redisTokens) admit(ctx context.Context, key, token string) (message.Pass
 	if err == nil {
 		return pass, nil
 	}
-	why := gateway.AuthFailed
+	reason := gateway.AuthFailed
 	switch {
 	case errors.Is(err, message.ErrUnknownKey):
-		why = gateway.KeyUnknown
+		reason = gateway.KeyUnknown
 	case errors.Is(err, message.ErrToken):
-		why = gateway.TokenRefused
+		reason = gateway.TokenRefused
 	}
-	t.log.Debug("token refused", "part", "redis", "reason", why.String(), "key", key, "err", err)
+	t.log.Debug("token refused", "part", "redis", "reason", reason.String(), "key", key, "err", err)
 	if t.records != nil {
-		t.records.Refuse(&records.Refusal{Key: key, Speaks: "redis", Token: token, Reason: why.String(), Err: err})
+		t.records.Refuse(&records.Refusal{Key: key, Speaks: "redis", Token: token, Reason: reason.String(), Err: err})
 	}
 	if errors.Is(err, auth.ErrKeySet) {
 		// The client must not see the provider's address.

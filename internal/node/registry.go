@@ -13,7 +13,7 @@ import (
 	"gopush/internal/config"
 )
 
-// openRegistry returns the registry that cfg names, and sets m.registry and m.messages.
+// openRegistry returns the registry that cfg names, and sets m.registry and m.messageRegistry.
 func (m *membership) openRegistry(cfg *config.Config) (cluster.Registry, error) {
 	setting, err := registry.Parse(cfg.ClusterRegistry)
 	if err != nil {
@@ -24,7 +24,7 @@ func (m *membership) openRegistry(cfg *config.Config) (cluster.Registry, error) 
 	if err != nil {
 		return nil, err
 	}
-	timeout, log := time.Duration(cfg.ClusterSessionTimeout), log(m.log, "registry")
+	timeout, log := time.Duration(cfg.ClusterSessionTimeout), partLogger(m.log, "registry")
 	switch setting.Kind {
 	case registry.Static:
 		return static.New(m.self, setting.Nodes)
@@ -33,7 +33,7 @@ func (m *membership) openRegistry(cfg *config.Config) (cluster.Registry, error) 
 		if err != nil {
 			return nil, err
 		}
-		m.messages = zk
+		m.messageRegistry = zk
 		return zk, nil
 	case registry.Etcd:
 		return etcd.New(etcd.Config{Servers: setting.Servers, Prefix: setting.Prefix, Timeout: timeout, Access: access, Node: m.self, Log: log})
@@ -48,15 +48,15 @@ func registryAccess(cfg *config.Config) (registry.Access, error) {
 		return a, nil
 	}
 	var err error
-	if a.TLS, err = (clientFiles{cfg.RegistryTLSCA, cfg.RegistryTLSCert, cfg.RegistryTLSKey}).config(); err != nil {
+	if a.TLS, err = (clientTLSFiles{cfg.RegistryTLSCA, cfg.RegistryTLSCert, cfg.RegistryTLSKey}).config(); err != nil {
 		return a, fmt.Errorf("cluster.registry_tls_ca: %w", err)
 	}
 	return a, nil
 }
 
-// messages is implemented by a registry in which processes of gopush-cluster look up the servers
-// for MessageRPC.
-type messages interface {
+// messageRegistry is implemented by a registry in which processes of gopush-cluster look up the
+// servers for MessageRPC.
+type messageRegistry interface {
 	RegisterMessage(ctx context.Context, rpc []string, weight int) error
 	MessageProcesses() []string
 }

@@ -39,7 +39,7 @@ func TestPathsToForwardMatchTheRoutes(t *testing.T) {
 // Every path that a listener serves is in the reference.
 func TestEveryRouteIsInTheManual(t *testing.T) {
 	t.Parallel()
-	manual := reference(t)
+	manual := readReference(t)
 	for kind, paths := range servedPaths(t) {
 		if len(paths) < 5 {
 			t.Errorf("found %d routes of %s listeners: the test is broken", len(paths), kind)
@@ -78,8 +78,8 @@ func servedPaths(t *testing.T) map[string][]string {
 	return map[string][]string{"public": paths(web.Public(cfg)), "admin": paths(web.Admin(cfg)), "ops": paths(web.Ops(cfg))}
 }
 
-// reference returns all pages of the reference.
-func reference(t *testing.T) string {
+// readReference returns all pages of the reference.
+func readReference(t *testing.T) string {
 	t.Helper()
 	pages, err := filepath.Glob("../../docs/reference/*.md")
 	if err != nil || len(pages) == 0 {

@@ -19,7 +19,7 @@ func (n *Node) Run(ctx context.Context) error {
 	gatewayCtx, stopGateway := context.WithCancel(context.WithoutCancel(ctx))
 	var hub, cluster, gateway, servers, revoked sync.WaitGroup
 	hub.Go(func() { n.hub.Run(hubCtx) })
-	hub.Go(func() { keepMemory(hubCtx, n.gateway, n.settings, n.log) })
+	hub.Go(func() { watchMemory(hubCtx, n.gateway, n.settings, n.log) })
 	hub.Go(func() { n.certs.watch(hubCtx) })
 	for _, t := range n.tasks {
 		hub.Go(func() { t(hubCtx) })
@@ -28,23 +28,23 @@ func (n *Node) Run(ctx context.Context) error {
 	for _, s := range n.http {
 		servers.Go(func() { s.serve(n.log) })
 	}
-	revoked.Go(func() { n.endRevoked(ctx) })
+	revoked.Go(func() { n.recheckConnections(ctx) })
 	if n.member != nil {
 		cluster.Go(func() { n.member.cluster.Run(clusterCtx) })
-		n.drain.join() // the node is already serving when it joins
-		n.member.awaitOwning(ctx)
+		n.drain.joinUnlessDraining() // the node is already serving when it joins
+		n.member.waitUntilOwner(ctx)
 	}
 	close(n.ready)
 
 	revoked.Wait() // returns when ctx ends
-	n.drain.stop()
+	n.drain.drainForShutdown()
 	n.log.Info("stopping", "connections", n.gateway.Connections())
 	timeout := time.Duration(n.settings.config().ShutdownTimeout)
 	deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	n.gateway.StopAccepting()
 	// Leave time for the remaining clients even if a request hangs.
-	n.endRequests(deadline, timeout/2)
+	n.finishRequests(deadline, timeout/2)
 	n.gateway.Dismiss(deadline)
 	stopGateway()
 	gateway.Wait()
@@ -56,36 +56,36 @@ func (n *Node) Run(ctx context.Context) error {
 	return errors.Join(n.storage.store.Close(), n.faults.close())
 }
 
-// endRequests waits for the requests in progress, both in the event loops and in net/http. After
+// finishRequests waits for the requests in progress, both in the event loops and in net/http. After
 // timeout, it closes the connections of unfinished requests.
-func (n *Node) endRequests(ctx context.Context, timeout time.Duration) {
+func (n *Node) finishRequests(ctx context.Context, timeout time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var closing sync.WaitGroup
-	closing.Go(func() { n.gateway.EndPushes(ctx) })
+	var wg sync.WaitGroup
+	wg.Go(func() { n.gateway.EndPushes(ctx) })
 	for _, s := range n.http {
-		closing.Go(func() {
+		wg.Go(func() {
 			if s.Shutdown(ctx) != nil {
 				s.Close()
 			}
 		})
 	}
 	if n.rpc != nil {
-		closing.Go(func() { endRPC(ctx, n.rpc) })
+		wg.Go(func() { closeRPC(ctx, n.rpc) })
 	}
-	closing.Wait()
+	wg.Wait()
 }
 
-// endRPC closes the net/rpc connections. It stops waiting when ctx ends; the remaining calls finish
-// on their own.
-func endRPC(ctx context.Context, server *legacyrpc.Server) {
-	ended := make(chan struct{})
+// closeRPC closes the net/rpc connections. It stops waiting when ctx ends; the remaining calls
+// finish on their own.
+func closeRPC(ctx context.Context, server *legacyrpc.Server) {
+	done := make(chan struct{})
 	go func() {
 		server.Close()
-		close(ended)
+		close(done)
 	}()
 	select {
-	case <-ended:
+	case <-done:
 	case <-ctx.Done():
 	}
 }

@@ -40,7 +40,7 @@ func newHTTPServer(h http.Handler, cfg *config.Config, logger *slog.Logger) *htt
 		IdleTimeout:       time.Duration(cfg.HTTPIdleTimeout),
 		// The gateway enforces max_head_bytes, which a reload may change.
 		MaxHeaderBytes: math.MaxInt32,
-		ErrorLog:       slog.NewLogLogger(log(logger, "http").Handler(), slog.LevelDebug),
+		ErrorLog:       slog.NewLogLogger(partLogger(logger, "http").Handler(), slog.LevelDebug),
 	}
 }
 
@@ -52,11 +52,11 @@ func (s httpServer) serve(log *slog.Logger) {
 }
 
 // readCertificates reads the certificates of all addresses again, for useCertificates.
-func (servers httpServers) readCertificates(cfg *config.Config) (all []*identity, err error) {
+func (servers httpServers) readCertificates(cfg *config.Config) (all []*tlsFiles, err error) {
 	for i, addr := range slices.Concat(cfg.Public, cfg.Admin, cfg.Ops) {
-		var id *identity // nil without TLS
+		var id *tlsFiles // nil without TLS
 		if c := servers[i].tls; c != nil {
-			if id, err = c.identityOf(filesOf(addr)); err != nil {
+			if id, err = c.readFiles(certificatePaths(addr)); err != nil {
 				return nil, err
 			}
 		}
@@ -66,7 +66,7 @@ func (servers httpServers) readCertificates(cfg *config.Config) (all []*identity
 }
 
 // useCertificates replaces the certificates by those that readCertificates has returned.
-func (servers httpServers) useCertificates(all []*identity) {
+func (servers httpServers) useCertificates(all []*tlsFiles) {
 	for i, s := range servers {
 		if s.tls != nil {
 			s.tls.use(all[i])

@@ -39,13 +39,13 @@ func (s *settings) config() *config.Config { return s.cfg.Load() }
 
 // use makes cfg the configuration for all future requests.
 func (s *settings) use(cfg *config.Config) {
-	next := settingsOf(cfg)
+	next := newWebSettings(cfg)
 	if before := s.web.Load(); before != nil {
 		next.HadAPIKeys = next.HadAPIKeys || before.HadAPIKeys
 	}
 	s.trust.AskLocal(cfg.APIKeysOnLoopback)
 	s.web.Store(next)
-	s.clientRules.Store(rulesOf(cfg))
+	s.clientRules.Store(newRules(cfg))
 	s.cfg.Store(cfg)
 }
 
@@ -72,16 +72,16 @@ func (s *settings) isAPIKeyHash(name string, hash [sha256.Size]byte) bool {
 	return ok && (name == "" || name == "default" || name == found)
 }
 
-// adminReplies is the size limit for Redis replies on an admin connection, as a multiple of the
+// adminReplyFactor is the size limit for Redis replies on an admin connection, as a multiple of the
 // limit on a public one.
-const adminReplies = 16
+const adminReplyFactor = 16
 
 func (s *settings) redisLimits() redis.Limits {
 	cfg := s.config()
-	most := int(cfg.MaxPendingBytes)
+	limit := int(cfg.MaxPendingBytes)
 	return redis.Limits{
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
-		MaxReplyBytes: [...]int{most, adminReplies * most},
+		MaxReplyBytes: [...]int{limit, adminReplyFactor * limit},
 	}
 }
 
@@ -113,7 +113,7 @@ func (s *settings) allowsOrigin(origin string, from trust.Caller) bool {
 	}
 	if len(pages.Allowed) == 0 {
 		s.logRefusedOrigin.Do(func() {
-			log(s.log, "web").Warn("a page of a web site may not read this loopback node, where auth = none; if it is yours, add it to allowed_origins", "origin", origin)
+			partLogger(s.log, "web").Warn("a page of a web site may not read this loopback node, where auth = none; if it is yours, add it to allowed_origins", "origin", origin)
 		})
 	}
 	return false
@@ -124,32 +124,32 @@ func (s *settings) allowsOrigin(origin string, from trust.Caller) bool {
 func (s *settings) maxConnections() int {
 	cfg := *s.config()
 	wanted := cfg.MaxConnections
-	cfg.MaxConnections = 0 // makes limitsOf derive the limit from the file descriptors
-	possible := limitsOf(&cfg).MaxConnections
+	cfg.MaxConnections = 0 // makes newGatewayLimits derive the limit from the file descriptors
+	possible := newGatewayLimits(&cfg).MaxConnections
 	if wanted == 0 {
 		return possible
 	}
 	return min(wanted, possible)
 }
 
-// settingsOf returns the parts of cfg that the HTTP handlers need.
-func settingsOf(cfg *config.Config) *web.Settings {
+// newWebSettings returns the parts of cfg that the HTTP handlers need.
+func newWebSettings(cfg *config.Config) *web.Settings {
 	return &web.Settings{
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
 		DefaultExpire: time.Duration(cfg.DefaultExpire), OpenHistory: cfg.LegacyHistory == "open",
-		APIKeys: apiKeysOf(cfg), HadAPIKeys: cfg.HasAPIKeys() || cfg.APIKeysFile+cfg.APIKeysReadFile+cfg.APIKeysPushFile != "",
+		APIKeys: newAPIKeys(cfg), HadAPIKeys: cfg.HasAPIKeys() || cfg.APIKeysFile+cfg.APIKeysReadFile+cfg.APIKeysPushFile != "",
 		Pages:           trust.Pages{Allowed: cfg.AllowedOrigins, Guarded: cfg.Auth == "none" && !cfg.PublicWithoutAuth},
 		TrustedNetworks: cfg.TrustedNetworks, TrustedProxies: cfg.TrustedProxies,
 		AllowedHosts: cfg.AllowedHosts, AdminOrigins: cfg.AdminOrigins,
 	}
 }
 
-// apiKeysOf returns the API keys of cfg with their rights.
-func apiKeysOf(cfg *config.Config) *auth.APIKeys {
-	return auth.NewAPIKeys(secretsOf(cfg.APIKeys)).With(secretsOf(cfg.APIKeysRead), auth.Read).With(secretsOf(cfg.APIKeysPush), auth.Push)
+// newAPIKeys returns the API keys of cfg with their rights.
+func newAPIKeys(cfg *config.Config) *auth.APIKeys {
+	return auth.NewAPIKeys(secretsByName(cfg.APIKeys)).With(secretsByName(cfg.APIKeysRead), auth.Read).With(secretsByName(cfg.APIKeysPush), auth.Push)
 }
 
-func secretsOf(keys []config.APIKey) map[string]string {
+func secretsByName(keys []config.APIKey) map[string]string {
 	secrets := make(map[string]string, len(keys))
 	for _, k := range keys {
 		secrets[k.Name] = k.Secret
@@ -157,12 +157,12 @@ func secretsOf(keys []config.APIKey) map[string]string {
 	return secrets
 }
 
-// rulesOf returns the rules of cfg, and the defaults for all other keys.
-func rulesOf(cfg *config.Config) *auth.Rules {
-	holders := map[string]auth.Who{"nobody": auth.Nobody, "token": auth.Invited, "users": auth.Users, "everybody": auth.Everybody}
+// newRules returns the rules of cfg, and the defaults for all other keys.
+func newRules(cfg *config.Config) *auth.Rules {
+	audiences := map[string]auth.Who{"nobody": auth.Nobody, "token": auth.Invited, "users": auth.Users, "everybody": auth.Everybody}
 	var rules auth.Rules
 	for _, r := range cfg.Rules {
-		rules = append(rules, auth.Rule{Prefix: r.Prefix, Subscribe: holders[r.Subscribe], Publish: holders[r.Publish], History: holders[r.History]})
+		rules = append(rules, auth.Rule{Prefix: r.Prefix, Subscribe: audiences[r.Subscribe], Publish: audiences[r.Publish], History: audiences[r.History]})
 	}
 	defaults := auth.DefaultRules(cfg.Auth)
 	for i := range defaults {

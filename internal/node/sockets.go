@@ -39,21 +39,21 @@ func (ss *sockets) bind(ctx context.Context, cfg *config.Config) error {
 			ss.all = append(ss.all, s)
 		}
 	}
-	ss.addrs = addrsOf(ss.all)
+	ss.addrs = groupAddrs(ss.all)
 	return nil
 }
 
 func (s *socket) listen(ctx context.Context) error {
 	ln, err := gateway.ListenConfig(s.kind).Listen(ctx, "tcp", s.addr.HostPort)
 	if err != nil {
-		return fmt.Errorf("listen on %s (%v): %w%s", s.addr.HostPort, s.kind, err, s.advice(err))
+		return fmt.Errorf("listen on %s (%v): %w%s", s.addr.HostPort, s.kind, err, s.listenErrorHint(err))
 	}
 	s.Listener = ln
 	return nil
 }
 
-// advice returns a hint to append to the listen error err, or "".
-func (s *socket) advice(err error) string {
+// listenErrorHint returns a hint to append to the listen error err, or "".
+func (s *socket) listenErrorHint(err error) string {
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return fmt.Sprintf("; another program has this port, perhaps a node that still runs: stop it, or choose another address with --%v", s.kind)
@@ -83,11 +83,11 @@ func (ss *sockets) bindClientSockets(ctx context.Context) error {
 			}
 		}
 	}
-	ss.addrs = addrsOf(ss.all)
+	ss.addrs = groupAddrs(ss.all)
 	return nil
 }
 
-func addrsOf(all []socket) (a Addrs) {
+func groupAddrs(all []socket) (a Addrs) {
 	for _, s := range all {
 		kind := map[gateway.Kind]*[]net.Addr{gateway.Public: &a.Public, gateway.Admin: &a.Admin, gateway.Ops: &a.Ops}[s.kind]
 		*kind = append(*kind, s.Addr())
@@ -101,10 +101,10 @@ func (ss *sockets) clientAddresses(advertised []string) []string {
 	if len(advertised) > 0 {
 		return advertised
 	}
-	return texts(ss.addrs.Public)
+	return addrStrings(ss.addrs.Public)
 }
 
-func texts(addrs []net.Addr) []string {
+func addrStrings(addrs []net.Addr) []string {
 	all := make([]string, len(addrs))
 	for i, a := range addrs {
 		all[i] = a.String()

@@ -5,27 +5,27 @@ import (
 	"gopush/internal/web"
 )
 
-// stats provides the counters for the gopush-cluster-compatible /stat route.
-type stats struct {
+// legacyStats provides the counters for the gopush-cluster-compatible /stat route.
+type legacyStats struct {
 	hub      *channel.Hub
 	settings *settings
 }
 
-func (s stats) Channels() web.ChannelStats {
+func (s legacyStats) Channels() web.ChannelStats {
 	c := &s.hub.Stats
 	created, deleted := c.Created.Load(), c.Deleted.Load()
 	return web.ChannelStats{Access: c.Subscribed.Load(), Create: created, Delete: deleted, Current: created - deleted}
 }
 
-func (s stats) Messages() web.MessageStats {
+func (s legacyStats) Messages() web.MessageStats {
 	c := &s.hub.Stats
 	failed := c.Failed.Load() + c.Unknown.Load() + c.Skipped.Load() + c.Refused.Load()
 	return web.MessageStats{Succeed: c.Pushed.Load(), Failed: failed}
 }
 
-func (s stats) Connections() web.ConnectionStats {
+func (s legacyStats) Connections() web.ConnectionStats {
 	c := &s.hub.Stats
 	return web.ConnectionStats{Add: c.Subscribed.Load(), Remove: c.Unsubscribed.Load()}
 }
 
-func (s stats) Config() map[string]any { return s.settings.config().Map() }
+func (s legacyStats) Config() map[string]any { return s.settings.config().Map() }

@@ -60,7 +60,7 @@ type (
 type storage struct {
 	store    fullStore
 	traits   store.Traits
-	noBackup web.NoBackup // see storeDriver
+	noBackup web.NoBackupError // see storeDriver
 }
 
 // setLimits applies the settings that a reload can change.
@@ -101,10 +101,10 @@ func (s *storage) checkConflict() error {
 }
 
 // dependency returns the state of the disk or the server that a durable store needs.
-func (s *storage) dependency() admin.Need {
+func (s *storage) dependency() admin.Dependency {
 	text := ""
 	if disk, ok := s.store.(diskUser); ok {
-		text = health.Bytes(disk.FreeBytes()) + " free"
+		text = health.FormatBytes(disk.FreeBytes()) + " free"
 	}
 	return newDependency(s.traits.Label, text, s.checkHealth())
 }

@@ -22,12 +22,12 @@ type storeDriver struct {
 	isServer bool
 
 	// noBackup tells the operator what to do instead, if the store cannot write backups.
-	noBackup web.NoBackup
+	noBackup web.NoBackupError
 }
 
 // newStoreDriver is the only function that looks at the name of the store. To add a store, add a
-// case here and its name to config.Config.Store. The rest of the node uses the store's traits, and
-// the optional interfaces in storage.go.
+// case here and its name to serverConfig.Config.Store. The rest of the node uses the store's
+// traits, and the optional interfaces in storage.go.
 func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver {
 	switch cfg.Store {
 	case "memory":
@@ -76,7 +76,7 @@ func openPebble(cfg *config.Config, f faults, log *slog.Logger) (fullStore, erro
 
 // describeProcess describes this node to other nodes that use the same Redis.
 func describeProcess(cfg *config.Config, bound Addrs) redis.Process {
-	addrs := slices.Concat(cfg.AdvertiseAdmin, texts(bound.Admin), texts(bound.Public), texts(bound.Ops), []string{"?"})
+	addrs := slices.Concat(cfg.AdvertiseAdmin, addrStrings(bound.Admin), addrStrings(bound.Public), addrStrings(bound.Ops), []string{"?"})
 	p := redis.Process{Name: nodeName(cfg), Address: addrs[0], InCluster: cfg.ClusterRegistry != ""}
 	if setting, err := registry.Parse(cfg.ClusterRegistry); err == nil {
 		for _, listed := range setting.Nodes {
@@ -97,7 +97,7 @@ func openRedis(cfg *config.Config, now func() time.Time, log *slog.Logger) (full
 	}
 	if cfg.RedisTLS {
 		var err error
-		if rc.TLS, err = (clientFiles{cfg.RedisTLSCA, cfg.RedisTLSCert, cfg.RedisTLSKey}).config(); err != nil {
+		if rc.TLS, err = (clientTLSFiles{cfg.RedisTLSCA, cfg.RedisTLSCert, cfg.RedisTLSKey}).config(); err != nil {
 			return nil, fmt.Errorf("redis.tls_ca: %w", err)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // openTokens creates the verifier of JWTs and, with auth = token, the registry of tokens.
 func (n *Node) openTokens(ctx context.Context, cfg *config.Config) error {
 	now := n.faults.now()
-	verifier, err := auth.NewJWT(auth.JWTConfig{Now: now, Log: log(n.log, "jwt"), OnWithdraw: n.endRevokedSoon})
+	verifier, err := auth.NewJWT(auth.JWTConfig{Now: now, Log: partLogger(n.log, "jwt"), OnWithdraw: n.requestRecheck})
 	if err != nil {
 		return err
 	}
@@ -30,12 +30,12 @@ func (n *Node) openTokens(ctx context.Context, cfg *config.Config) error {
 		n.tokens = auth.NewTokens(n.storage.store, now)
 	}
 	n.tokens.AcceptJWTs(verifier)
-	n.tokens.LogChecks(log(n.log, "tokens"))
+	n.tokens.LogChecks(partLogger(n.log, "tokens"))
 	return nil
 }
 
-// revokedElsewhere forgets tokens that another node has revoked.
-func (n *Node) revokedElsewhere(key string, tags []uint64) {
+// forgetRevokedTokens forgets tokens that another node has revoked.
+func (n *Node) forgetRevokedTokens(key string, tags []uint64) {
 	if n.tokens != nil {
 		n.tokens.Forget(key, tags...)
 	}

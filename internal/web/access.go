@@ -15,13 +15,13 @@ import (
 	"gopush/internal/wire/proxy"
 )
 
-// guard is the credential that a route needs.
-type guard int
+// accessLevel is the credential that a route needs.
+type accessLevel int
 
 const (
-	open    guard = iota // no credential
-	keyed                // an API key with the required right, or a local program on loopback
-	trusted              // like keyed, or a trusted network; for gopush-cluster's admin paths
+	openAccess           accessLevel = iota // no credential
+	apiKeyAccess                            // an API key with the required right, or a local program on loopback
+	trustedNetworkAccess                    // like keyed, or a trusted network; for gopush-cluster's admin paths
 )
 
 const (
@@ -31,7 +31,7 @@ const (
 
 // rightFor returns the right that an API key needs to use a method of rt, even if rt does not have
 // that method. The default is auth.Admin, also if rt is nil.
-func (rt *route) rightFor(method string) string {
+func (rt *pathEntry) rightFor(method string) string {
 	if rt == nil {
 		return auth.Admin
 	}
@@ -41,38 +41,38 @@ func (rt *route) rightFor(method string) string {
 	return cmp.Or(rt.rights[method], rt.rights[allMethods], auth.Admin)
 }
 
-// admit returns nil if the guard g accepts a request, or the reason to refuse it. If the request
-// has an API key, only that API key counts. Otherwise the caller must be a local program or in a
-// trusted network. Even then, requests from foreign web pages are refused, because a browser sends
-// whatever any page asks for. See docs/reference/http.md, "Access".
-func (l *listener) admit(c caller, g guard) error {
-	if g == open {
+// checkAccess returns nil if the guard g accepts a request, or the reason to refuse it. If the
+// request has an API key, only that API key counts. Otherwise the caller must be a local program or
+// in a trusted network. Even then, requests from foreign web pages are refused, because a browser
+// sends whatever any page asks for. See docs/reference/http.md, "Access".
+func (l *listener) checkAccess(c caller, g accessLevel) error {
+	if g == openAccess {
 		return nil
 	}
 	s := l.cfg.Settings()
 	if c.err != nil {
 		return c.err
 	}
-	if key, sent := s.apiKey(&c); sent {
-		return c.mayUse(key)
+	if key, sent := s.findAPIKey(&c); sent {
+		return c.checkRight(key)
 	}
 	needsKey := c.from.NeedsKey()
 	switch {
-	case !needsKey && !s.local(c.host):
-		return errHost
+	case !needsKey && !s.isAllowedHost(c.host):
+		return errHostNotAllowed
 	case needsKey && c.proxied:
-		return errProxied
-	case needsKey && (g != trusted || !s.trusts(c.peer)):
-		return errNoKey
+		return errUntrustedProxy
+	case needsKey && (g != trustedNetworkAccess || !s.isTrustedNetwork(c.peer)):
+		return errNoAPIKey
 	case !s.allowsOrigin(c, needsKey):
-		return errOrigin
+		return errAdminOrigin
 	}
 	return nil
 }
 
-// apiKey returns the API key that c has sent, or nil if it has sent only wrong ones. Both headers
-// are tried, because a single sign-on proxy may put a token of its own into Authorization.
-func (s *Settings) apiKey(c *caller) (key *auth.APIKey, sent bool) {
+// findAPIKey returns the API key that c has sent, or nil if it has sent only wrong ones. Both
+// headers are tried, because a single sign-on proxy may put a token of its own into Authorization.
+func (s *Settings) findAPIKey(c *caller) (key *auth.APIKey, sent bool) {
 	if !s.HadAPIKeys {
 		return nil, false
 	}
@@ -84,10 +84,10 @@ func (s *Settings) apiKey(c *caller) (key *auth.APIKey, sent bool) {
 	return key, sent
 }
 
-// mayUse returns nil if key is not nil and has the right that the request needs.
-func (c *caller) mayUse(key *auth.APIKey) error {
+// checkRight returns nil if key is not nil and has the right that the request needs.
+func (c *caller) checkRight(key *auth.APIKey) error {
 	if key == nil {
-		return errWrongKey
+		return errWrongAPIKey
 	}
 	if c.right == noRight {
 		return nil
@@ -109,30 +109,30 @@ type caller struct {
 	authorization string
 	apiKey        string // X-API-Key
 	origin        string
-	site          string // Sec-Fetch-Site
+	fetchSite     string // Sec-Fetch-Site
 }
 
-func (l *listener) callerOf(r *http.Request) caller {
+func (l *listener) identifyCaller(r *http.Request) caller {
 	c := caller{
 		right: l.byPattern[r.Pattern].rightFor(r.Method),
 		host:  r.Host, from: trust.FromContext(r.Context()).Behind(r.Header), peer: r.RemoteAddr,
 		authorization: r.Header.Get("Authorization"), apiKey: r.Header.Get("X-API-Key"),
-		origin: r.Header.Get("Origin"), site: r.Header.Get("Sec-Fetch-Site"),
+		origin: r.Header.Get("Origin"), fetchSite: r.Header.Get("Sec-Fetch-Site"),
 	}
-	l.cfg.Settings().lookBehindProxies(&c, r.Header)
+	l.cfg.Settings().resolveForwardedClient(&c, r.Header)
 	return c
 }
 
-// lookBehindProxies finds the client for which trusted proxies forwarded the request.
-func (s *Settings) lookBehindProxies(c *caller, h http.Header) {
+// resolveForwardedClient finds the client for which trusted proxies forwarded the request.
+func (s *Settings) resolveForwardedClient(c *caller, h http.Header) {
 	from, _ := netip.ParseAddrPort(c.peer)
 	peer := from.Addr().Unmap().WithZone("")
-	client, forwarded, err := proxy.Client(peer, h, s.trustsProxy)
+	client, forwarded, err := proxy.Client(peer, h, s.isTrustedProxy)
 	switch {
 	case err != nil:
-		c.err = errDisagree
+		c.err = errForwardedConflict
 	case !forwarded:
-	case !s.trustsProxy(peer):
+	case !s.isTrustedProxy(peer):
 		c.proxied = true
 	case !client.IsValid():
 		c.peer = "unknown"
@@ -141,16 +141,16 @@ func (s *Settings) lookBehindProxies(c *caller, h http.Header) {
 	}
 }
 
-func (s *Settings) trustsProxy(a netip.Addr) bool {
+func (s *Settings) isTrustedProxy(a netip.Addr) bool {
 	return slices.ContainsFunc(s.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
 // address returns the address under which c is accounted for in shared limits.
 func (c caller) address() fair.Address { return fair.AddressOfPeer(c.peer) }
 
-// local reports whether the Host header host names this machine or an allowed host. This defeats
-// DNS rebinding, because the requests of such a page still carry the page's own host name.
-func (s *Settings) local(host string) bool {
+// isAllowedHost reports whether the Host header host names this machine or an allowed host. This
+// defeats DNS rebinding, because the requests of such a page still carry the page's own host name.
+func (s *Settings) isAllowedHost(host string) bool {
 	name := hostname(host)
 	if name == "" || trust.IsLoopbackName(name) {
 		return true // Only HTTP/1.0 can omit Host, and browsers never do.
@@ -166,8 +166,8 @@ func hostname(host string) string {
 	return strings.ToLower(strings.TrimSuffix(u.Hostname(), "."))
 }
 
-// trusts reports whether the peer at addr, "IP:PORT", is in a trusted network.
-func (s *Settings) trusts(addr string) bool {
+// isTrustedNetwork reports whether the peer at addr, "IP:PORT", is in a trusted network.
+func (s *Settings) isTrustedNetwork(addr string) bool {
 	peer, err := netip.ParseAddrPort(addr)
 	if err != nil {
 		return false
@@ -185,14 +185,14 @@ func (s *Settings) allowsOrigin(c caller, needsKey bool) bool {
 		// Behind a proxy that rewrites Host, only the browser knows that the page comes from this
 		// node, and it reports that in Sec-Fetch-Site. Browsers send this header only for https and
 		// localhost, which DNS rebinding cannot imitate.
-		ownPage := sameOrigin(c.origin, c.host) || c.site == "same-origin"
+		ownPage := isSameOrigin(c.origin, c.host) || c.fetchSite == "same-origin"
 		return trust.HasOrigin(s.AdminOrigins, c.origin) || !needsKey && ownPage
 	}
-	return c.site != "cross-site" && c.site != "same-site"
+	return c.fetchSite != "cross-site" && c.fetchSite != "same-site"
 }
 
-// sameOrigin reports whether a page of origin was served under host.
-func sameOrigin(origin, host string) bool {
+// isSameOrigin reports whether a page of origin was served under host.
+func isSameOrigin(origin, host string) bool {
 	u, err := url.Parse(origin)
 	return err == nil && u.Host != "" && strings.EqualFold(u.Host, host)
 }

@@ -9,24 +9,24 @@ import (
 
 // Admin returns the handler for an admin listener, which serves backends.
 func Admin(cfg Config) *AdminHandler {
-	l := newListener(cfg, forBackends)
+	l := newListener(cfg, adminHint)
 	h := &AdminHandler{listener: l}
 	h.handleLegacy()
-	batch := &pushPath{pattern: "/v1/push", guard: keyed, read: l.readBatch, plain: l.plainBatch, answer: l.answerBatch, fail: l.refusal}
-	h.handlePush(batch, l.publishing(batch))
-	one := &pushPath{pattern: "/v1/push/{key}", guard: keyed, read: l.readOne, plain: l.plainOne, answer: l.answerOne, fail: l.refusal}
-	h.handlePush(one, l.publishing(one))
-	l.addRoute(Route{Pattern: "GET /v1/keys/{key}", Right: auth.Read, JSON: l.info})
-	l.addRoute(Route{Pattern: "GET /v1/keys/{key}/messages", JSON: l.list})
-	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/messages", Audit: "delete messages", JSON: l.remove})
-	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/connections", Audit: "disconnect clients", JSON: l.kick})
-	l.handle("/v1/keys/{key}/tokens", keyed, methods{
-		http.MethodPost:   l.v1(l.register),
-		http.MethodDelete: l.v1(l.recorded("revoke tokens", l.revoke)),
+	batch := &pushRoute{pattern: "/v1/push", access: apiKeyAccess, read: l.readBatch, parseInLoop: l.parseBatchInLoop, appendResponse: l.appendBatchResponse, appendError: l.appendError}
+	h.handlePush(batch, l.pushHandler(batch))
+	one := &pushRoute{pattern: "/v1/push/{key}", access: apiKeyAccess, read: l.readPush, parseInLoop: l.parsePushInLoop, appendResponse: l.appendPushResponse, appendError: l.appendError}
+	h.handlePush(one, l.pushHandler(one))
+	l.addRoute(Route{Pattern: "GET /v1/keys/{key}", Right: auth.Read, JSON: l.serveKeyInfo})
+	l.addRoute(Route{Pattern: "GET /v1/keys/{key}/messages", JSON: l.serveMessages})
+	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/messages", Audit: "delete messages", JSON: l.serveDeleteMessages})
+	l.addRoute(Route{Pattern: "DELETE /v1/keys/{key}/connections", Audit: "disconnect clients", JSON: l.serveDisconnect})
+	l.handle("/v1/keys/{key}/tokens", apiKeyAccess, methodHandlers{
+		http.MethodPost:   l.jsonHandler(l.serveRegisterToken),
+		http.MethodDelete: l.jsonHandler(l.withAudit("revoke tokens", l.serveRevokeTokens)),
 	})
-	l.handle("/v1/me", keyed, methods{http.MethodGet: l.v1(l.me)}).rights[allMethods] = noRight
+	l.handle("/v1/me", apiKeyAccess, methodHandlers{http.MethodGet: l.jsonHandler(l.serveMe)}).rights[allMethods] = noRight
 	if cfg.Backup != nil {
-		l.handle("/v1/backup", keyed, methods{http.MethodGet: cfg.Backup})
+		l.handle("/v1/backup", apiKeyAccess, methodHandlers{http.MethodGet: cfg.Backup})
 	}
 	for _, rt := range cfg.Routes {
 		l.addRoute(rt)
@@ -34,21 +34,21 @@ func Admin(cfg Config) *AdminHandler {
 	return h
 }
 
-// v1 returns a handler that sends the result or the error of do as JSON. It validates the key in
-// the path before it calls do.
-func (l *listener) v1(do func(w http.ResponseWriter, r *http.Request) (any, error)) http.Handler {
+// jsonHandler returns a handler that sends the result or the error of do as JSON. It validates the
+// key in the path before it calls do.
+func (l *listener) jsonHandler(handle func(w http.ResponseWriter, r *http.Request) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r, cancel := bounded(r)
+		r, cancel := withWorkTimeout(r)
 		defer cancel()
 		if key := r.PathValue("key"); key != "" {
-			if _, err := l.keyOf(key); err != nil {
-				l.refuse(w, r, err)
+			if _, err := l.checkKey(key); err != nil {
+				l.sendError(w, r, err)
 				return
 			}
 		}
-		found, err := do(w, r)
+		found, err := handle(w, r)
 		if err != nil {
-			l.refuse(w, r, err)
+			l.sendError(w, r, err)
 			return
 		}
 		sendJSON(w, http.StatusOK, found)
@@ -63,7 +63,7 @@ type keyInfo struct {
 	Stored      int    `json:"stored"`
 }
 
-func (l *listener) info(r *http.Request) (any, error) {
+func (l *listener) serveKeyInfo(r *http.Request) (any, error) {
 	if _, err := ParseQuery(r); err != nil {
 		return nil, err
 	}
@@ -79,8 +79,9 @@ func (l *listener) info(r *http.Request) (any, error) {
 	return info, nil
 }
 
-// kick closes the connections of a key. It does not prevent the clients from reconnecting.
-func (l *listener) kick(r *http.Request) (any, error) {
+// serveDisconnect closes the connections of a key. It does not prevent the clients from
+// reconnecting.
+func (l *listener) serveDisconnect(r *http.Request) (any, error) {
 	if _, err := ParseQuery(r); err != nil {
 		return nil, err
 	}

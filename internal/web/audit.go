@@ -16,15 +16,15 @@ type Audited struct {
 	Result   any      // is written to the audit log in place of Response
 }
 
-// recorded wraps do so that the caller, the action and the key are written to the log and the audit
-// log. The wrapper consumes the query parameter reason, so do does not see it.
-func (l *listener) recorded(what string, do func(http.ResponseWriter, *http.Request) (any, error)) func(http.ResponseWriter, *http.Request) (any, error) {
+// withAudit wraps do so that the caller, the action and the key are written to the log and the
+// audit log. The wrapper consumes the query parameter reason, so do does not see it.
+func (l *listener) withAudit(action string, handle func(http.ResponseWriter, *http.Request) (any, error)) func(http.ResponseWriter, *http.Request) (any, error) {
 	return func(w http.ResponseWriter, r *http.Request) (any, error) {
 		rest, err := withoutReason(r)
 		if err != nil {
 			return nil, err
 		}
-		found, err := do(w, rest)
+		found, err := handle(w, rest)
 		var keys []string
 		if key := r.PathValue("key"); key != "" {
 			keys = []string{key}
@@ -33,7 +33,7 @@ func (l *listener) recorded(what string, do func(http.ResponseWriter, *http.Requ
 		if a, ok := found.(Audited); ok {
 			found, keys, result = a.Response, a.Keys, a.Result
 		}
-		l.record(r, what, keys, result, err)
+		l.writeAudit(r, action, keys, result, err)
 		return found, err
 	}
 }
@@ -54,28 +54,29 @@ func withoutReason(r *http.Request) (*http.Request, error) {
 	return rest, nil
 }
 
-// record writes a destructive request to the log and the audit log. It skips requests that were
+// writeAudit writes a destructive request to the log and the audit log. It skips requests that were
 // refused with a client error, because they had no effect.
-func (l *listener) record(r *http.Request, what string, keys []string, result any, err error) {
+func (l *listener) writeAudit(r *http.Request, action string, keys []string, result any, err error) {
 	if err != nil {
-		if problemOf(err).Status < http.StatusInternalServerError {
+		if toError(err).Status < http.StatusInternalServerError {
 			return
 		}
 		result = err.Error()
 	}
-	by, address := l.administrator(r)
+	by, address := l.identifyAdministrator(r)
 	q := r.URL.Query()
-	action := auditlog.Action{By: by, Address: address, What: what, Keys: keys, Messages: q["id"], Reason: q.Get("reason"), Result: result}
-	action.Log(l.cfg.Log)
-	if l.cfg.Record != nil {
-		l.cfg.Record(action)
+	entry := auditlog.Action{By: by, Address: address, What: action, Keys: keys, Messages: q["id"], Reason: q.Get("reason"), Result: result}
+	entry.Log(l.cfg.Log)
+	if l.cfg.RecordAction != nil {
+		l.cfg.RecordAction(entry)
 	}
 }
 
-// administrator returns the name and the address under which the sender of r appears in the log.
-func (l *listener) administrator(r *http.Request) (name, address string) {
-	c := l.callerOf(r)
-	if key, _ := l.cfg.Settings().apiKey(&c); key != nil {
+// identifyAdministrator returns the name and the address under which the sender of r appears in the
+// log.
+func (l *listener) identifyAdministrator(r *http.Request) (name, address string) {
+	c := l.identifyCaller(r)
+	if key, _ := l.cfg.Settings().findAPIKey(&c); key != nil {
 		name = key.Name
 	}
 	return trust.Administrator(name, c.from), c.peer

@@ -10,40 +10,40 @@ import (
 	"gopush/internal/message"
 )
 
-// backupPatience is the write timeout for each chunk of the response to GET /v1/backup.
-const backupPatience = time.Minute
+// backupWriteTimeout is the write timeout for each chunk of the response to GET /v1/backup.
+const backupWriteTimeout = time.Minute
 
-var errBackupRuns = &Error{
+var errBackupInProgress = &Error{
 	Status: http.StatusServiceUnavailable, Code: "busy", Message: "another backup is being made: try again when it has ended",
 	Header: map[string]string{"Retry-After": "60"},
 }
 
-// NoBackup is an error that explains to the operator why a store cannot be backed up, and what to
-// do instead.
-type NoBackup string
+// NoBackupError is an error that explains to the operator why a store cannot be backed up, and what
+// to do instead.
+type NoBackupError string
 
-func (e NoBackup) Error() string { return string(e) }
+func (e NoBackupError) Error() string { return string(e) }
 
 // Refused implements Refusal.
-func (NoBackup) Refused() (status int, code string, retryAfter time.Duration) {
+func (NoBackupError) Refused() (status int, code string, retryAfter time.Duration) {
 	return http.StatusNotFound, "no_backup", 0
 }
 
-// Backup returns the handler for Config.Backup. The handler calls write to produce the backup, and
-// allows only one backup at a time.
-func Backup(cfg Config, write func(context.Context, io.Writer) error) http.Handler {
+// BackupHandler returns the handler for Config.BackupHandler. The handler calls write to produce
+// the backup, and allows only one backup at a time.
+func BackupHandler(cfg Config, write func(context.Context, io.Writer) error) http.Handler {
 	cfg.setDefaults()
 	l := &listener{cfg: cfg}
-	turn := make(chan struct{}, 1)
-	return l.orRefuse(func(w http.ResponseWriter, r *http.Request) error {
+	slot := make(chan struct{}, 1)
+	return l.withErrorResponse(func(w http.ResponseWriter, r *http.Request) error {
 		if _, err := ParseQuery(r); err != nil {
 			return err
 		}
 		select {
-		case turn <- struct{}{}:
-			defer func() { <-turn }()
+		case slot <- struct{}{}:
+			defer func() { <-slot }()
 		default:
-			return errBackupRuns
+			return errBackupInProgress
 		}
 		return l.sendBackup(w, r, write)
 	})
@@ -53,13 +53,13 @@ func Backup(cfg Config, write func(context.Context, io.Writer) error) http.Handl
 // the connection, so the caller can tell that the backup is incomplete.
 func (l *listener) sendBackup(w http.ResponseWriter, r *http.Request, write func(context.Context, io.Writer) error) error {
 	out := &backupWriter{w: w, control: http.NewResponseController(w)}
-	by, address := l.administrator(r) // A backup has all messages, so log the caller.
+	by, address := l.identifyAdministrator(r) // A backup has all messages, so log the caller.
 	log := l.cfg.Log.With("by", by, "addr", address)
-	began := time.Now()
+	startedAt := time.Now()
 	err := write(r.Context(), out)
 	switch {
 	case err == nil:
-		log.Info("backup made", "bytes", out.size, "seconds", time.Since(began).Seconds())
+		log.Info("backup made", "bytes", out.size, "seconds", time.Since(startedAt).Seconds())
 		return nil
 	case out.size > 0:
 		log.Warn("backup failed", "bytes", out.size, "err", err)
@@ -85,7 +85,7 @@ func (b *backupWriter) Write(p []byte) (int, error) {
 		h.Set("Cache-Control", "no-store")
 		h.Set("X-Content-Type-Options", "nosniff")
 	}
-	if err := b.control.SetWriteDeadline(time.Now().Add(backupPatience)); err != nil {
+	if err := b.control.SetWriteDeadline(time.Now().Add(backupWriteTimeout)); err != nil {
 		return 0, err
 	}
 	n, err := b.w.Write(p)

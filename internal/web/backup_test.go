@@ -17,7 +17,7 @@ import (
 // backupServer starts a server for GET /v1/backup that calls write to produce the backup.
 func backupServer(t *testing.T, write func(context.Context, io.Writer) error) *httptest.Server {
 	t.Helper()
-	s := httptest.NewServer(web.Backup(newNode().Config, write))
+	s := httptest.NewServer(web.BackupHandler(newFakeNode().Config, write))
 	t.Cleanup(s.Close)
 	return s
 }
@@ -33,7 +33,7 @@ func TestBackup(t *testing.T) {
 	}{
 		"whole":       {func(_ context.Context, w io.Writer) error { _, err := io.WriteString(w, "all"); return err }, 200, true, "all"},
 		"cut off":     {func(_ context.Context, w io.Writer) error { io.WriteString(w, "part"); return errors.New("no more") }, 200, false, "part"},
-		"no store":    {func(context.Context, io.Writer) error { return web.NoBackup("use something else") }, 404, true, `{"error":{"code":"no_backup","message":"use something else"}}`},
+		"no store":    {func(context.Context, io.Writer) error { return web.NoBackupError("use something else") }, 404, true, `{"error":{"code":"no_backup","message":"use something else"}}`},
 		"unavailable": {func(context.Context, io.Writer) error { return message.ErrUnavailable }, 503, true, `{"error":{"code":"unavailable","message":"store unavailable"}}`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -52,12 +52,12 @@ func TestBackup(t *testing.T) {
 }
 
 // A node makes only one backup at a time, to limit the extra load.
-func TestBackupsOneAfterTheOther(t *testing.T) {
+func TestConcurrentBackupIsRefused(t *testing.T) {
 	t.Parallel()
-	began, end := make(chan struct{}, 2), make(chan struct{})
+	startedAt, end := make(chan struct{}, 2), make(chan struct{})
 	s := backupServer(t, func(_ context.Context, w io.Writer) error {
 		_, err := io.WriteString(w, "x")
-		began <- struct{}{}
+		startedAt <- struct{}{}
 		<-end
 		return err
 	})
@@ -70,7 +70,7 @@ func TestBackupsOneAfterTheOther(t *testing.T) {
 		}
 		first <- err
 	}()
-	<-began
+	<-startedAt
 	resp, err := http.Get(s.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -86,9 +86,9 @@ func TestBackupsOneAfterTheOther(t *testing.T) {
 }
 
 // A backup is not cut off by the write timeout of other responses.
-func TestBackupsMayTakeLong(t *testing.T) {
+func TestBackupExtendsWriteDeadline(t *testing.T) {
 	t.Parallel()
-	backup := web.Backup(newNode().Config, func(_ context.Context, w io.Writer) error {
+	backup := web.BackupHandler(newFakeNode().Config, func(_ context.Context, w io.Writer) error {
 		_, err := io.WriteString(w, "all")
 		return err
 	})

@@ -32,58 +32,58 @@ type batchItem struct {
 
 // readBatch returns one push for each message and key, in order. It refuses the whole request,
 // before anything is pushed, if the request itself is invalid or if none of its items is valid.
-func (l *listener) readBatch(w http.ResponseWriter, r *http.Request) ([]message.Push, badItems, error) {
+func (l *listener) readBatch(w http.ResponseWriter, r *http.Request) ([]message.Push, itemErrors, error) {
 	if _, err := ParseQuery(r); err != nil {
 		return nil, nil, err
 	}
-	if err := plain(r); err != nil {
+	if err := checkNoEncoding(r); err != nil {
 		return nil, nil, err
 	}
-	idemKey, err := idemKeyOf(r)
+	idempotencyKey, err := readIdempotencyKey(r)
 	if err != nil {
 		return nil, nil, err
 	}
 	s := l.cfg.Settings()
-	body, err := readText(w, r, "the most of one call", s.batchBytes())
+	body, err := readText(w, r, "the most of one call", s.maxBatchBytes())
 	if err != nil {
 		return nil, nil, err
 	}
-	return parseBatch(body, s.DefaultExpire, idemKey)
+	return parseBatch(body, s.DefaultExpire, idempotencyKey)
 }
 
-func (l *listener) plainBatch(_ []byte, r *http1.Request) []message.Push {
-	idemKey, ok := plainIdemKey(r)
+func (l *listener) parseBatchInLoop(_ []byte, r *http1.Request) []message.Push {
+	idempotencyKey, ok := readIdempotencyKeyInLoop(r)
 	if len(r.Query) > 0 || !ok || !isPlainText(r) {
 		return nil
 	}
-	pushes, bad, err := parseBatch(r.Body, l.cfg.Settings().DefaultExpire, idemKey)
+	pushes, bad, err := parseBatch(r.Body, l.cfg.Settings().DefaultExpire, idempotencyKey)
 	if err != nil || len(bad) > 0 {
 		return nil // readBatch parses the request again and reports the error.
 	}
 	return pushes
 }
 
-// parseBatch parses body, which must be UTF-8, and does not retain it. idemKey is the request's
-// idempotency key, or nil.
-func parseBatch(body []byte, defaultExpire time.Duration, idemKey []byte) ([]message.Push, badItems, error) {
+// parseBatch parses body, which must be UTF-8, and does not retain it. idempotencyKey is the
+// request's idempotency key, or nil.
+func parseBatch(body []byte, defaultExpire time.Duration, idempotencyKey []byte) ([]message.Push, itemErrors, error) {
 	var b batch
 	if parseJSON(body, &b) != nil {
 		var err error
-		if b, err = parseEach(body); err != nil {
+		if b, err = parseBatchItems(body); err != nil {
 			return nil, nil, err
 		}
 	}
-	return b.pushes(defaultExpire, idemKey)
+	return b.toPushes(defaultExpire, idempotencyKey)
 }
 
-// parseEach parses the messages of a batch one by one, so that an invalid message affects only its
-// own item.
-func parseEach(body []byte) (b batch, err error) {
+// parseBatchItems parses the messages of a batch one by one, so that an invalid message affects
+// only its own item.
+func parseBatchItems(body []byte) (b batch, err error) {
 	var raw struct {
 		Messages []json.RawMessage `json:"messages"`
 	}
 	if err := parseJSON(body, &raw); err != nil {
-		return b, errBody(`%v; a batch is {"messages":[{"key":"a","payload":1}]}`, err)
+		return b, badBody(`%v; a batch is {"messages":[{"key":"a","payload":1}]}`, err)
 	}
 	b.Messages = make([]batchItem, len(raw.Messages))
 	for i := range raw.Messages {
@@ -92,8 +92,8 @@ func parseEach(body []byte) (b batch, err error) {
 	return b, nil
 }
 
-// answerBatch appends one result for each push, in order: {"results":[{"key":K,…},…]}.
-func (l *listener) answerBatch(dst []byte, route string, pushes []message.Push, receipts []message.Receipt) ([]byte, reply) {
+// appendBatchResponse appends one result for each push, in order: {"results":[{"key":K,…},…]}.
+func (l *listener) appendBatchResponse(dst []byte, route string, pushes []message.Push, receipts []message.Receipt) ([]byte, responseHeader) {
 	dst = append(dst, `{"results":[`...)
 	for i := range receipts {
 		if i > 0 {
@@ -101,27 +101,27 @@ func (l *listener) answerBatch(dst []byte, route string, pushes []message.Push, 
 		}
 		dst = l.appendResult(dst, route, pushes[i].Key, &receipts[i])
 	}
-	return append(dst, "]}"...), reply{status: http.StatusOK, contentType: jsonV1}
+	return append(dst, "]}"...), responseHeader{status: http.StatusOK, contentType: v1ContentType}
 }
 
 // appendResult appends the result or the error of one push.
 func (l *listener) appendResult(dst []byte, route, key string, r *message.Receipt) []byte {
 	dst = append(dst, `{"key":`...)
-	dst = append(appendText(dst, key), ',')
+	dst = append(appendJSONString(dst, key), ',')
 	if r.Err == nil {
-		dst = appendPushed(dst, r)
+		dst = appendReceipt(dst, r)
 	} else {
 		dst = append(dst, `"error":`...)
-		dst = append(dst, encode(l.note(route, r.Err), "")...)
+		dst = append(dst, encodeJSON(l.reportError(route, r.Err), "")...)
 	}
 	return append(dst, '}')
 }
 
-// appendText appends s as a JSON string, as encode does.
-func appendText(dst []byte, s string) []byte {
+// appendJSONString appends s as a JSON string, as encode does.
+func appendJSONString(dst []byte, s string) []byte {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
-			return append(dst, encode(s, "")...)
+			return append(dst, encodeJSON(s, "")...)
 		}
 	}
 	dst = append(dst, '"')
@@ -129,19 +129,19 @@ func appendText(dst []byte, s string) []byte {
 	return append(dst, '"')
 }
 
-// pushes returns a push for each message and key, in order.
-func (b *batch) pushes(defaultExpire time.Duration, idemKey []byte) (pushes []message.Push, bad badItems, err error) {
+// toPushes returns a push for each message and key, in order.
+func (b *batch) toPushes(defaultExpire time.Duration, idempotencyKey []byte) (pushes []message.Push, bad itemErrors, err error) {
 	for i := range b.Messages {
 		item := &b.Messages[i]
-		p, keys, itemErr := item.push(defaultExpire, idemKey, i)
+		p, keys, itemErr := item.toPush(defaultExpire, idempotencyKey, i)
 		if len(pushes)+len(keys) > MaxBatchItems {
-			return nil, nil, errBody("more than %d messages times keys; send several calls", MaxBatchItems)
+			return nil, nil, badBody("more than %d messages times keys; send several calls", MaxBatchItems)
 		}
 		for _, key := range keys {
 			p.Key = key
-			if keyErr := cmp.Or(itemErr, checkSent(key)); keyErr != nil {
+			if keyErr := cmp.Or(itemErr, checkBatchKey(key)); keyErr != nil {
 				if bad == nil {
-					bad = badItems{}
+					bad = itemErrors{}
 				}
 				bad[len(pushes)] = itemError(i, keyErr)
 			}
@@ -150,7 +150,7 @@ func (b *batch) pushes(defaultExpire time.Duration, idemKey []byte) (pushes []me
 	}
 	switch {
 	case pushes == nil:
-		return nil, nil, errBody("messages is empty or missing")
+		return nil, nil, badBody("messages is empty or missing")
 	case len(bad) == len(pushes):
 		return nil, nil, bad[0]
 	}
@@ -168,48 +168,48 @@ func itemError(n int, err error) error {
 	return &numbered
 }
 
-// push returns the push for m and the keys to send it to. n is the index of m in the request. Even
-// with an error, keys has at least one element, so that the response has a result for m.
-func (m *batchItem) push(defaultExpire time.Duration, idemKey []byte, n int) (p message.Push, keys []string, err error) {
-	keys, keyErr := m.keys()
-	payload, payloadErr := m.payload()
-	own, idemErr := m.idemKey(idemKey, n)
-	p = message.Push{Payload: payload, Text: m.Base64 == nil, Expire: m.expire(defaultExpire), IdemKey: own}
+// toPush returns the push for m and the keys to send it to. n is the index of m in the request.
+// Even with an error, keys has at least one element, so that the response has a result for m.
+func (m *batchItem) toPush(defaultExpire time.Duration, idempotencyKey []byte, n int) (p message.Push, keys []string, err error) {
+	keys, keyErr := m.targetKeys()
+	payload, payloadErr := m.decodePayload()
+	itemKey, idemErr := m.idempotencyKey(idempotencyKey, n)
+	p = message.Push{Payload: payload, Text: m.Base64 == nil, Expire: m.expireOr(defaultExpire), IdemKey: itemKey}
 	return p, keys, cmp.Or(m.err, payloadErr, keyErr, idemErr)
 }
 
-var errNoKeyGiven = fmt.Errorf("%w: it is empty", message.ErrKey)
+var errEmptyKey = fmt.Errorf("%w: it is empty", message.ErrKey)
 
-// checkSent refuses keys that must be a mistake: empty ones, and ones that begin with a byte-order
-// mark.
-func checkSent(key string) error {
+// checkBatchKey refuses keys that must be a mistake: empty ones, and ones that begin with a
+// byte-order mark.
+func checkBatchKey(key string) error {
 	if key == "" {
-		return errNoKeyGiven
+		return errEmptyKey
 	}
-	return checkMark(key)
+	return checkNoBOM(key)
 }
 
-// payload returns the item's payload: the JSON value as it was sent, the text, or the decoded
+// decodePayload returns the item's payload: the JSON value as it was sent, the text, or the decoded
 // base64.
-func (m *batchItem) payload() ([]byte, error) {
+func (m *batchItem) decodePayload() ([]byte, error) {
 	switch {
 	case m.Payload != nil && m.Text == nil && m.Base64 == nil:
 		return m.Payload, nil
 	case m.Text != nil && m.Payload == nil && m.Base64 == nil:
 		return []byte(*m.Text), nil
 	case m.Base64 == nil || m.Payload != nil || m.Text != nil:
-		return nil, errBody("give exactly one of payload, text and base64")
+		return nil, badBody("give exactly one of payload, text and base64")
 	}
 	payload, err := base64.StdEncoding.Strict().DecodeString(*m.Base64)
 	if err != nil {
-		return nil, errBody("base64 is not standard base64 with padding")
+		return nil, badBody("base64 is not standard base64 with padding")
 	}
 	return payload, nil
 }
 
-// keys returns the keys of m. With an error, it returns a single element: the value of the field
-// key, or "".
-func (m *batchItem) keys() ([]string, error) {
+// targetKeys returns the keys of m. With an error, it returns a single element: the value of the
+// field key, or "".
+func (m *batchItem) targetKeys() ([]string, error) {
 	key := ""
 	if m.Key != nil {
 		key = *m.Key
@@ -218,23 +218,23 @@ func (m *batchItem) keys() ([]string, error) {
 	case len(m.Keys) == 0 && m.Key != nil:
 		return []string{key}, nil
 	case len(m.Keys) == 0, key != "":
-		return []string{key}, errBody("give exactly one of key and keys")
+		return []string{key}, badBody("give exactly one of key and keys")
 	}
 	return m.Keys, nil
 }
 
-// idemKey returns the item's idempotency key, or nil. An item without its own derives one from
-// call, the request's idempotency key, and from its index n.
-func (m *batchItem) idemKey(call []byte, n int) ([]byte, error) {
+// idempotencyKey returns the item's idempotency key, or nil. An item without its own derives one
+// from call, the request's idempotency key, and from its index n.
+func (m *batchItem) idempotencyKey(requestKey []byte, n int) ([]byte, error) {
 	if m.IdemKey == nil {
-		return idemKeyAt(call, n)
+		return deriveIdempotencyKey(requestKey, n)
 	}
-	return checkIdemKey(*m.IdemKey)
+	return checkIdempotencyKey(*m.IdemKey)
 }
 
-func (m *batchItem) expire(absent time.Duration) time.Duration {
+func (m *batchItem) expireOr(fallback time.Duration) time.Duration {
 	if m.Expire == nil {
-		return absent
+		return fallback
 	}
 	return time.Duration(*m.Expire) * time.Second
 }

@@ -13,9 +13,9 @@ import (
 	"gopush/internal/web"
 )
 
-// begin starts a push to h with the Content-Length size, where -1 means unknown. The test sends the
-// body through the returned writer.
-func begin(t *testing.T, h http.Handler, path string, size int64) (w *httptest.ResponseRecorder, body *io.PipeWriter, served chan struct{}) {
+// startPush starts a push to h with the Content-Length size, where -1 means unknown. The test sends
+// the body through the returned writer.
+func startPush(t *testing.T, h http.Handler, path string, size int64) (w *httptest.ResponseRecorder, body *io.PipeWriter, served chan struct{}) {
 	t.Helper()
 	read, write := io.Pipe()
 	r := httptest.NewRequestWithContext(context.Background(), "POST", path, read)
@@ -30,34 +30,34 @@ func begin(t *testing.T, h http.Handler, path string, size int64) (w *httptest.R
 
 // A body that exceeds the free memory waits for other requests to finish, and is refused after a
 // timeout. Small bodies are not delayed meanwhile.
-func TestBodiesWaitForRoom(t *testing.T) {
+func TestBodiesWaitForMemoryBudget(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		n := newNode()
-		n.Bodies = web.NewBodies(1000)
+		n := newFakeNode()
+		n.BodyBudget = web.NewBodyBudget(1000)
 		h := loopback.admin(n.Config)
-		_, slow, slowDone := begin(t, h, "/v1/push/slow?expire=0", 450)
+		_, slow, slowDone := startPush(t, h, "/v1/push/slow?expire=0", 450)
 		synctest.Wait()
 		for _, size := range []int64{51, 800, -1} {
-			began := time.Now()
-			w, _, done := begin(t, h, "/v1/push/crowded?expire=0", size)
+			startedAt := time.Now()
+			w, _, done := startPush(t, h, "/v1/push/crowded?expire=0", size)
 			<-done
-			if took := time.Since(began); took != 10*time.Second {
-				t.Errorf("a body of %d bytes waited for %v, want 10s", size, took)
+			if elapsed := time.Since(startedAt); elapsed != 10*time.Second {
+				t.Errorf("a body of %d bytes waited for %v, want 10s", size, elapsed)
 			}
-			wantProblem(t, w, "a body without room", 503, "busy", "nothing was done")
+			wantError(t, w, "a body that exceeds the budget", 503, "busy", "nothing was done")
 			if w.Header().Get("Retry-After") != "1" {
 				t.Errorf("headers %v, want Retry-After", w.Header())
 			}
 		}
 		for range 2 {
-			if w := ask(h, "POST", "/v1/push/small?expire=0", "x"); w.Code != 200 {
-				t.Errorf("a small body beside it = %d %s", w.Code, w.Body)
+			if w := doRequest(h, "POST", "/v1/push/small?expire=0", "x"); w.Code != 200 {
+				t.Errorf("a concurrent small body = %d %s", w.Code, w.Body)
 			}
 		}
-		wantProblem(t, ask(h, "POST", "/v1/push/large", string(make([]byte, 9<<20))), "a body that nobody reads", 413, "too_large")
+		wantError(t, doRequest(h, "POST", "/v1/push/large", string(make([]byte, 9<<20))), "an oversized body", 413, "too_large")
 
-		next, body, nextDone := begin(t, h, "/v1/push/next?expire=0", 100)
+		next, body, nextDone := startPush(t, h, "/v1/push/next?expire=0", 100)
 		synctest.Wait()
 		slow.CloseWithError(errors.New("gone"))
 		<-slowDone
@@ -65,7 +65,7 @@ func TestBodiesWaitForRoom(t *testing.T) {
 		body.Close()
 		<-nextDone
 		if next.Code != 200 {
-			t.Errorf("when there is room = %d %s", next.Code, next.Body)
+			t.Errorf("with free memory = %d %s", next.Code, next.Body)
 		}
 	})
 }

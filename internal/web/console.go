@@ -25,24 +25,24 @@ import (
 var consoleFiles embed.FS
 
 // consolePolicy returns a Content-Security-Policy that forbids everything the console does not
-// need: other origins, inline styles, inline scripts other than addSlash, frames, and strings that
-// are parsed as HTML.
+// need: other origins, inline styles, inline scripts other than addSlashScript, frames, and strings
+// that are parsed as HTML.
 func consolePolicy() string {
-	sum := sha256.Sum256([]byte(addSlash))
+	sum := sha256.Sum256([]byte(addSlashScript))
 	return "default-src 'none'; script-src 'self' 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'; " +
 		"style-src 'self'; img-src 'self'; connect-src 'self'; frame-ancestors 'none'; " +
 		"base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 }
 
-// addSlash is the only script inside the HTML. The console uses relative URLs, so that a proxy can
-// serve it below a prefix such as /gopush/. They need the final slash, and the node cannot see
-// whether the browser's URL has one.
-const addSlash = `if (!location.pathname.endsWith("/")) location.pathname += "/";`
+// addSlashScript is the only script inside the HTML. The console uses relative URLs, so that a
+// proxy can serve it below a prefix such as /gopush/. They need the final slash, and the node
+// cannot see whether the browser's URL has one.
+const addSlashScript = `if (!location.pathname.endsWith("/")) location.pathname += "/";`
 
 // ConsoleSettings holds the settings that the console needs but cannot query with a read-only API
 // key. They are not secret, because clients know them too.
 type ConsoleSettings struct {
-	Clients    func() string // URL of a public listener
+	ClientURL  func() string // URL of a public listener
 	NeedsToken bool          // auth = token
 }
 
@@ -53,34 +53,34 @@ func (h *AdminHandler) ServeConsole(s ConsoleSettings) {
 	names, _ := fs.Glob(consoleFiles, "console/*")
 	for _, name := range names {
 		content, _ := fs.ReadFile(consoleFiles, name) // Reading an embedded file cannot fail.
-		files[path.Base(name)] = consoleFile(name, content)
+		files[path.Base(name)] = consoleFileHandler(name, content)
 	}
 	frame, _ := fs.ReadFile(consoleFiles, "console/index.html")
-	h.handle("/", open, reading(consoleFrame(string(frame), s)))
-	h.handle("/console/{file}", open, reading(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	h.handle("/", openAccess, getAndHead(consoleIndexHandler(string(frame), s)))
+	h.handle("/console/{file}", openAccess, getAndHead(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		file := files[r.PathValue("file")]
 		if file == nil {
-			file = h.none
+			file = h.notFound
 		}
 		file.ServeHTTP(w, r)
 	})))
 }
 
-// consoleFrame serves index.html with the settings.
-func consoleFrame(text string, s ConsoleSettings) http.Handler {
+// consoleIndexHandler serves index.html with the settings.
+func consoleIndexHandler(text string, s ConsoleSettings) http.Handler {
 	auth := "none"
 	if s.NeedsToken {
 		auth = "token"
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		filled := strings.NewReplacer("{clients}", html.EscapeString(s.Clients()), "{auth}", auth, "{addSlash}", addSlash).Replace(text)
-		consoleFile("index.html", []byte(filled)).ServeHTTP(w, r)
+		filled := strings.NewReplacer("{clients}", html.EscapeString(s.ClientURL()), "{auth}", auth, "{addSlash}", addSlashScript).Replace(text)
+		consoleFileHandler("index.html", []byte(filled)).ServeHTTP(w, r)
 	})
 }
 
-// consoleFile returns a handler for one file. Browsers may cache the file, but must revalidate it
-// with its ETag.
-func consoleFile(name string, content []byte) http.Handler {
+// consoleFileHandler returns a handler for one file. Browsers may cache the file, but must
+// revalidate it with its ETag.
+func consoleFileHandler(name string, content []byte) http.Handler {
 	sum := sha256.Sum256(content)
 	tag := `"` + hex.EncodeToString(sum[:8]) + `"`
 	kind := map[string]string{".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8", ".svg": "image/svg+xml"}[path.Ext(name)]

@@ -12,21 +12,21 @@ import (
 )
 
 // withConsole returns an admin listener with the console.
-func (n *node) withConsole(d door, s web.ConsoleSettings) http.Handler {
+func (n *fakeNode) withConsole(d listenerAddress, s web.ConsoleSettings) http.Handler {
 	h := d.admin(n.Config)
-	h.pushes.ServeConsole(s)
+	h.handler.ServeConsole(s)
 	return h
 }
 
 // Anyone may load the console, because it contains no data. Its API requests need an API key.
 func TestConsoleLoadsWithoutAPIKey(t *testing.T) {
 	t.Parallel()
-	h := newNode().withKeys().withConsole(beyond, web.ConsoleSettings{Clients: func() string { return `http://a"b<c:1` }, NeedsToken: true})
-	page := ask(h, "GET", "/", "", "From: 192.0.2.1:5")
+	h := newFakeNode().withAPIKey().withConsole(nonLoopback, web.ConsoleSettings{ClientURL: func() string { return `http://a"b<c:1` }, NeedsToken: true})
+	page := doRequest(h, "GET", "/", "", "From: 192.0.2.1:5")
 	if page.Code != 200 || !strings.Contains(page.Body.String(), `data-clients="http://a&#34;b&lt;c:1" data-auth="token"`) {
 		t.Errorf("GET / = %d %s, want the page with the addresses of clients", page.Code, page.Body)
 	}
-	if w := ask(h, "GET", "/v1/me", "", "From: 192.0.2.1:5"); w.Code != 401 {
+	if w := doRequest(h, "GET", "/v1/me", "", "From: 192.0.2.1:5"); w.Code != 401 {
 		t.Errorf("GET /v1/me without an API key = %d, want 401", w.Code)
 	}
 	for _, target := range regexp.MustCompile(`(?:src|href)="([^"#]+)"`).FindAllStringSubmatch(page.Body.String(), -1) {
@@ -34,23 +34,23 @@ func TestConsoleLoadsWithoutAPIKey(t *testing.T) {
 			t.Errorf("%s is not relative, so it does not load below a path prefix", target[1])
 		}
 		target[1] = "/" + target[1]
-		w := ask(h, "GET", target[1], "", "From: 192.0.2.1:5")
+		w := doRequest(h, "GET", target[1], "", "From: 192.0.2.1:5")
 		if w.Code != 200 || w.Header().Get("X-Content-Type-Options") != "nosniff" || w.Header().Get("Content-Type") == "" {
 			t.Errorf("GET %s = %d with %v", target[1], w.Code, w.Header())
 		}
-		if again := ask(h, "GET", target[1], "", "If-None-Match: "+w.Header().Get("ETag")); again.Code != 304 {
+		if again := doRequest(h, "GET", target[1], "", "If-None-Match: "+w.Header().Get("ETag")); again.Code != 304 {
 			t.Errorf("GET %s again = %d, want 304: it has not changed", target[1], again.Code)
 		}
 	}
-	wantProblem(t, ask(h, "GET", "/console/none.js", ""), "GET /console/none.js", 404, "not_found")
-	wantProblem(t, ask(loopback.admin(newNode().Config), "GET", "/", ""), "GET / without the console", 404, "not_found")
+	wantError(t, doRequest(h, "GET", "/console/none.js", ""), "GET /console/none.js", 404, "not_found")
+	wantError(t, doRequest(loopback.admin(newFakeNode().Config), "GET", "/", ""), "GET / without the console", 404, "not_found")
 }
 
 // The Content-Security-Policy forbids everything that the console does not need.
 func TestConsolePolicy(t *testing.T) {
 	t.Parallel()
-	h := newNode().withConsole(loopback, web.ConsoleSettings{Clients: func() string { return "" }})
-	policy := ask(h, "GET", "/", "").Header().Get("Content-Security-Policy")
+	h := newFakeNode().withConsole(loopback, web.ConsoleSettings{ClientURL: func() string { return "" }})
+	policy := doRequest(h, "GET", "/", "").Header().Get("Content-Security-Policy")
 	for _, rule := range []string{"default-src 'none'", "script-src 'self'", "connect-src 'self'", "frame-ancestors 'none'", "form-action 'none'", "base-uri 'none'", "require-trusted-types-for 'script'", "trusted-types 'none'"} {
 		if !strings.Contains(policy, rule) {
 			t.Errorf("the policy lacks %s: %s", rule, policy)
@@ -75,7 +75,7 @@ func TestConsoleIsSmall(t *testing.T) {
 		size += info.Size()
 		return err
 	})
-	if most := int64(150_000); err != nil || size > most {
-		t.Errorf("the files of the console have %d bytes (%v), at most %d are allowed", size, err, most)
+	if maxBytes := int64(150_000); err != nil || size > maxBytes {
+		t.Errorf("the files of the console have %d bytes (%v), at most %d are allowed", size, err, maxBytes)
 	}
 }

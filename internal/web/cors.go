@@ -17,27 +17,27 @@ import (
 //	admin, ops  pages of admin_origins
 
 // exposedHeaders are the response headers that scripts may read besides the standard ones.
-const exposedHeaders = "Retry-After, Gopush-Position, " + replayed
+const exposedHeaders = "Retry-After, Gopush-Position, " + replayedHeader
 
-// answerPage sets the CORS headers, and answers preflight requests and pages that are not allowed.
+// handleCORS sets the CORS headers, and answers preflight requests and pages that are not allowed.
 // It reports whether it has answered the request.
-func (l *listener) answerPage(rt *route, w http.ResponseWriter, r *http.Request) (done bool) {
+func (l *listener) handleCORS(rt *pathEntry, w http.ResponseWriter, r *http.Request) (done bool) {
 	origin := r.Header.Get("Origin")
-	allowed := origin == "" || l.allowsPage(origin, r)
+	allowed := origin == "" || l.allowsCORSOrigin(origin, r)
 	if !allowed && !l.public {
 		return false // admit refuses the request unless it has an API key.
 	}
 	h := w.Header()
-	l.shareResponse(h, origin)
+	l.setCORSHeaders(h, origin)
 	preflight := r.Method == http.MethodOptions && (origin != "" || rt.methods[http.MethodOptions] != nil)
 	switch {
-	case !allowed && rt.streams && !preflight:
+	case !allowed && rt.isStream && !preflight:
 		return false // The gateway refuses it and records the refusal for the requested keys.
 	case !allowed:
-		if l.cfg.OriginRefused != nil {
-			l.cfg.OriginRefused(r)
+		if l.cfg.OnOriginRefused != nil {
+			l.cfg.OnOriginRefused(r)
 		}
-		l.refuse(w, r, errPage)
+		l.sendError(w, r, errPublicOrigin)
 	case preflight:
 		h.Set("Access-Control-Allow-Methods", strings.Join(slices.Sorted(maps.Keys(rt.methods)), ", "))
 		h.Set("Access-Control-Allow-Headers", r.Header.Get("Access-Control-Request-Headers"))
@@ -49,9 +49,9 @@ func (l *listener) answerPage(rt *route, w http.ResponseWriter, r *http.Request)
 	return true
 }
 
-// shareResponse sets the CORS headers in h that let a web page of the given origin read the
+// setCORSHeaders sets the CORS headers in h that let a web page of the given origin read the
 // response. An empty origin means that the request comes from a program and not from a web page.
-func (l *listener) shareResponse(h http.Header, origin string) {
+func (l *listener) setCORSHeaders(h http.Header, origin string) {
 	if origin != "" || l.public {
 		h.Set("Vary", "Origin")
 	}
@@ -66,8 +66,8 @@ func (l *listener) shareResponse(h http.Header, origin string) {
 	}
 }
 
-// allowsPage reports whether a page from origin may read the response to r.
-func (l *listener) allowsPage(origin string, r *http.Request) bool {
+// allowsCORSOrigin reports whether a page from origin may read the response to r.
+func (l *listener) allowsCORSOrigin(origin string, r *http.Request) bool {
 	s := l.cfg.Settings()
 	if l.public {
 		return s.Pages.Allow(origin, trust.FromContext(r.Context()).Behind(r.Header))

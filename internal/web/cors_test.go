@@ -9,13 +9,13 @@ import (
 )
 
 // A browser lets a page read a response only if the response names the page's origin.
-func TestPagesGetAnswers(t *testing.T) {
+func TestCORS(t *testing.T) {
 	t.Parallel()
 	const shop, office = "https://shop.example", "https://office.example"
-	n := newNode()
+	n := newFakeNode()
 	n.settings.Pages = trust.Pages{Allowed: []string{shop}}
 	n.settings.AdminOrigins = []string{"HTTPS://Office.example:443/"}
-	public, admin, ops := loopback.told(web.Public(n.Config)), loopback.admin(n.Config), loopback.ops(n.Config)
+	public, admin, ops := loopback.withCaller(web.Public(n.Config)), loopback.admin(n.Config), loopback.ops(n.Config)
 	for _, tt := range []struct {
 		name            string
 		h               http.Handler
@@ -23,8 +23,8 @@ func TestPagesGetAnswers(t *testing.T) {
 		origin, allowed string
 		status          int
 	}{
-		{"what was missed", public, "GET", "/1/msg/get?k=k1&m=0", shop, shop, 200},
-		{"where to connect", public, "GET", "/1/server/get?k=k1&p=1", shop, shop, 200},
+		{"history", public, "GET", "/1/msg/get?k=k1&m=0", shop, shop, 200},
+		{"server address", public, "GET", "/1/server/get?k=k1&p=1", shop, shop, 200},
 		{"a preflight, for a token in the headers", public, "OPTIONS", "/1/msg/get?k=k1&m=0", shop, shop, 204},
 		// The page can read why it is refused.
 		{"a page that may not read", public, "GET", "/1/msg/get?k=k1&m=0", office, office, 403},
@@ -45,7 +45,7 @@ func TestPagesGetAnswers(t *testing.T) {
 			if tt.origin != "" {
 				headers = append(headers, "Origin: "+tt.origin)
 			}
-			w := ask(tt.h, tt.method, tt.target, "1", headers...)
+			w := doRequest(tt.h, tt.method, tt.target, "1", headers...)
 			if got := w.Header().Get("Access-Control-Allow-Origin"); w.Code != tt.status || got != tt.allowed {
 				t.Errorf("%s %s of %q = %d %s for the origin %q, want %d for %q", tt.method, tt.target, tt.origin, w.Code, w.Body, got, tt.status, tt.allowed)
 			}

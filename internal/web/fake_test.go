@@ -26,36 +26,36 @@ import (
 // now is the fixed time of all tests. It corresponds to the message ID 17672256000000000.
 var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-const firstMid = 17672256000000000
+const firstID = 17672256000000000
 
-// keys implements web.Keys in memory. Message IDs start at firstMid and increase by 4.
-type keys struct {
-	mu       sync.Mutex
-	last     int64
-	stored   map[string][]message.Message
-	pushed   []message.Push   // the pushes that were not refused
-	fail     map[string]error // the error for pushes to each key
-	broken   error            // the error for all other methods
-	firsts   map[string]int64 // first message ID for each "KEY IDEMPOTENCY-KEY"
-	kicked   []string         // "KEY [TAGS]"
-	maxBytes int              // maximum payload size
-	read     func(reads int)  // called before each Range
-	atOnce   int              // maximum messages per Range; 0 means no limit
-	reads    int
-	subs     int
-	ctxErr   error // the context's error in the last Publish
+// fakeKeys implements web.Keys in memory. Message IDs start at firstID and increase by 4.
+type fakeKeys struct {
+	mu          sync.Mutex
+	last        int64
+	stored      map[string][]message.Message
+	pushed      []message.Push   // the pushes that were not refused
+	pushErrs    map[string]error // the error for pushes to each key
+	err         error            // the error for all other methods
+	firstIDs    map[string]int64 // first message ID for each "KEY IDEMPOTENCY-KEY"
+	kicked      []string         // "KEY [TAGS]"
+	maxBytes    int              // maximum payload size
+	beforeRange func(reads int)  // called before each Range
+	maxPerRange int              // maximum messages per Range; 0 means no limit
+	reads       int
+	subscribers int
+	ctxErr      error // the context's error in the last Publish
 }
 
-func newKeys() *keys {
-	return &keys{last: firstMid - 4, stored: map[string][]message.Message{}, fail: map[string]error{}, firsts: map[string]int64{"known once": firstMid - 400}, maxBytes: 1 << 20, subs: 3}
+func newFakeKeys() *fakeKeys {
+	return &fakeKeys{last: firstID - 4, stored: map[string][]message.Message{}, pushErrs: map[string]error{}, firstIDs: map[string]int64{"known once": firstID - 400}, maxBytes: 1 << 20, subscribers: 3}
 }
 
-func (k *keys) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+func (k *fakeKeys) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.ctxErr = ctx.Err()
 	if _, ends := ctx.Deadline(); !ends {
-		k.ctxErr = errors.New("work without an end")
+		k.ctxErr = errors.New("the context has no deadline")
 	}
 	receipts := make([]message.Receipt, len(pushes))
 	failed := map[string]bool{}
@@ -67,7 +67,7 @@ func (k *keys) Publish(ctx context.Context, pushes []message.Push) []message.Rec
 	return receipts
 }
 
-func (k *keys) publish(p message.Push, skip bool) message.Receipt {
+func (k *fakeKeys) publish(p message.Push, skip bool) message.Receipt {
 	err := message.CheckKey(p.Key, 255)
 	switch {
 	case skip:
@@ -78,17 +78,17 @@ func (k *keys) publish(p message.Push, skip bool) message.Receipt {
 	case p.Expire == 0 && p.IdemKey != nil:
 		err = fmt.Errorf("%w: it is live only", message.ErrIdemKey)
 	default:
-		err = k.fail[p.Key]
+		err = k.pushErrs[p.Key]
 	}
 	if err != nil {
 		return message.Receipt{Err: err}
 	}
-	if first, found := k.firsts[p.Key+" "+string(p.IdemKey)]; found {
+	if first, found := k.firstIDs[p.Key+" "+string(p.IdemKey)]; found {
 		return message.Receipt{Mid: first, Stored: true, Duplicate: true}
 	}
 	k.last += 4
 	if p.IdemKey != nil {
-		k.firsts[p.Key+" "+string(p.IdemKey)] = k.last
+		k.firstIDs[p.Key+" "+string(p.IdemKey)] = k.last
 	}
 	k.pushed = append(k.pushed, p)
 	m := message.Message{Mid: k.last, GID: p.GID, Payload: p.Payload}
@@ -96,16 +96,16 @@ func (k *keys) publish(p message.Push, skip bool) message.Receipt {
 		m.Expires = now.Add(p.Expire)
 		k.stored[p.Key] = append(k.stored[p.Key], m)
 	}
-	return message.Receipt{Mid: m.Mid, Stored: m.Stored(), Subscribers: k.subs}
+	return message.Receipt{Mid: m.Mid, Stored: m.Stored(), Subscribers: k.subscribers}
 }
 
-func (k *keys) Range(_ context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+func (k *fakeKeys) Range(_ context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	k.mu.Lock()
 	k.reads++
 	reads := k.reads
 	k.mu.Unlock()
-	if k.read != nil {
-		k.read(reads)
+	if k.beforeRange != nil {
+		k.beforeRange(reads)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -121,46 +121,46 @@ func (k *keys) Range(_ context.Context, key string, from, to int64, reverse bool
 			size -= len(m.Payload)
 			continue
 		}
-		if limit > 0 && len(found) == limit || k.atOnce > 0 && len(found) == k.atOnce || maxBytes > 0 && size > maxBytes && len(found) > 0 {
+		if limit > 0 && len(found) == limit || k.maxPerRange > 0 && len(found) == k.maxPerRange || maxBytes > 0 && size > maxBytes && len(found) > 0 {
 			break
 		}
 		found = append(found, m)
 	}
-	return found, k.broken
+	return found, k.err
 }
 
-func (k *keys) Info(_ context.Context, key string) (message.KeyInfo, error) {
+func (k *fakeKeys) Info(_ context.Context, key string) (message.KeyInfo, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	info := message.KeyInfo{Subscribers: k.subs, Stored: len(k.stored[key])}
+	info := message.KeyInfo{Subscribers: k.subscribers, Stored: len(k.stored[key])}
 	if n := len(k.stored[key]); n > 0 {
 		info.Last = k.stored[key][n-1].Mid
 	}
-	return info, k.broken
+	return info, k.err
 }
 
-func (k *keys) Delete(_ context.Context, key string, mids ...int64) (int, error) {
+func (k *fakeKeys) Delete(_ context.Context, key string, ids ...int64) (int, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	before := len(k.stored[key])
 	k.stored[key] = slices.DeleteFunc(k.stored[key], func(m message.Message) bool {
-		return len(mids) == 0 || slices.Contains(mids, m.Mid)
+		return len(ids) == 0 || slices.Contains(ids, m.Mid)
 	})
-	return before - len(k.stored[key]), k.broken
+	return before - len(k.stored[key]), k.err
 }
 
 // Position returns the position at the fixed time now.
-func (k *keys) Position() int64 { return 17672255999999996 }
+func (k *fakeKeys) Position() int64 { return 17672255999999996 }
 
-func (k *keys) Kick(_ context.Context, key string, tags ...uint64) (int, error) {
+func (k *fakeKeys) Kick(_ context.Context, key string, tags ...uint64) (int, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.kicked = append(k.kicked, fmt.Sprint(key, " ", len(tags)))
-	return k.subs, k.broken
+	return k.subscribers, k.err
 }
 
 // put stores payloads for key.
-func (k *keys) put(t *testing.T, key string, payloads ...string) {
+func (k *fakeKeys) put(t *testing.T, key string, payloads ...string) {
 	t.Helper()
 	for _, p := range payloads {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -173,7 +173,7 @@ func (k *keys) put(t *testing.T, key string, payloads ...string) {
 }
 
 // payloads returns what was pushed, as "KEY EXPIRE PAYLOAD".
-func (k *keys) payloads() []string {
+func (k *fakeKeys) payloads() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	got := []string{}
@@ -183,34 +183,34 @@ func (k *keys) payloads() []string {
 	return got
 }
 
-// node is a Config with direct access to its fakes.
-type node struct {
+// fakeNode is a Config with direct access to its fakes.
+type fakeNode struct {
 	web.Config
-	keys     *keys
+	keys     *fakeKeys
 	settings *web.Settings
-	log      *logBook
+	log      *logBuffer
 }
 
-// logBook collects the log output of all levels.
-type logBook struct {
+// logBuffer collects the log output of all levels.
+type logBuffer struct {
 	mu   sync.Mutex
 	text strings.Builder
 }
 
-func (l *logBook) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(b)
 }
 
-func (l *logBook) String() string {
+func (l *logBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()
 }
 
-func newNode() *node {
-	n := &node{keys: newKeys(), log: new(logBook), settings: &web.Settings{
+func newFakeNode() *fakeNode {
+	n := &fakeNode{keys: newFakeKeys(), log: new(logBuffer), settings: &web.Settings{
 		MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, DefaultExpire: 7 * 24 * time.Hour,
 	}}
 	n.Config = web.Config{
@@ -229,7 +229,7 @@ func newNode() *node {
 }
 
 // withTokens makes n require tokens from subscribers. The key k1 has the token "t1".
-func (n *node) withTokens(t *testing.T) *node {
+func (n *fakeNode) withTokens(t *testing.T) *fakeNode {
 	t.Helper()
 	n.Tokens = auth.NewTokens(memory.New(memory.Config{Now: n.Now}), n.Now)
 	if _, _, err := n.Tokens.Register(t.Context(), "k1", "t1", 0); err != nil {
@@ -238,8 +238,8 @@ func (n *node) withTokens(t *testing.T) *node {
 	return n
 }
 
-// withKeys gives n the API key "s3cret".
-func (n *node) withKeys() *node {
+// withAPIKey gives n the API key "s3cret".
+func (n *fakeNode) withAPIKey() *fakeNode {
 	n.settings.HadAPIKeys = true
 	n.settings.APIKeys = auth.NewAPIKeys(map[string]string{"shop": "s3cret"})
 	n.settings.TrustedNetworks = []netip.Prefix{netip.MustParsePrefix("10.1.0.0/16"), netip.MustParsePrefix("fd00::/8")}
@@ -249,13 +249,13 @@ func (n *node) withKeys() *node {
 	return n
 }
 
-// door says whether a listener is on loopback.
-type door bool
+// listenerAddress says whether a listener is on loopback.
+type listenerAddress bool
 
-const loopback, beyond = door(true), door(false)
+const loopback, nonLoopback = listenerAddress(true), listenerAddress(false)
 
-// judge returns the caller of a connection from peer, "IP:PORT", as listeners do.
-func (d door) judge(peer string) trust.Caller {
+// classifyCaller returns the caller of a connection from peer, "IP:PORT", as listeners do.
+func (d listenerAddress) classifyCaller(peer string) trust.Caller {
 	from, _ := netip.ParseAddrPort(peer)
 	at := netip.IPv4Unspecified()
 	if d {
@@ -264,39 +264,39 @@ func (d door) judge(peer string) trust.Caller {
 	return new(trust.Rule).Judge(trust.Connection{Listener: at, Peer: from.Addr()})
 }
 
-// told wraps h so that each request's context holds its trust.Caller.
-func (d door) told(h http.Handler) http.Handler {
+// withCaller wraps h so that each request's context holds its trust.Caller.
+func (d listenerAddress) withCaller(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		h.ServeHTTP(w, r.WithContext(trust.NewContext(r.Context(), d.judge(r.RemoteAddr))))
+		h.ServeHTTP(w, r.WithContext(trust.NewContext(r.Context(), d.classifyCaller(r.RemoteAddr))))
 	})
 }
 
-func (d door) ops(cfg web.Config) http.Handler { return d.told(web.Ops(cfg)) }
+func (d listenerAddress) ops(cfg web.Config) http.Handler { return d.withCaller(web.Ops(cfg)) }
 
-func (d door) admin(cfg web.Config) admin {
+func (d listenerAddress) admin(cfg web.Config) adminListener {
 	h := web.Admin(cfg)
-	return admin{d.told(h), h, d}
+	return adminListener{d.withCaller(h), h, d}
 }
 
-// admin is the handler of an admin listener, together with the path that bypasses net/http.
-type admin struct {
+// adminListener is the handler of an admin listener, together with the path that bypasses net/http.
+type adminListener struct {
 	http.Handler
-	pushes *web.AdminHandler
-	door   door
+	handler *web.AdminHandler
+	address listenerAddress
 }
 
 // Pushes handles a request from peer as an event loop would.
-func (a admin) Pushes(peer string, r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
-	return a.pusher(peer)(r)
+func (a adminListener) Pushes(peer string, r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
+	return a.connectionHandler(peer)(r)
 }
 
-// pusher returns the function that handles the requests of one connection.
-func (a admin) pusher(peer string) func(*http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
-	return a.pushes.Pushes(a.door.judge(peer), peer)
+// connectionHandler returns the function that handles the requests of one connection.
+func (a adminListener) connectionHandler(peer string) func(*http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
+	return a.handler.Pushes(a.address.classifyCaller(peer), peer)
 }
 
-// ask sends a request as it would come over a connection, with headers "NAME: VALUE".
-func ask(h http.Handler, method, target, body string, headers ...string) *httptest.ResponseRecorder {
+// doRequest sends a request as it would come over a connection, with headers "NAME: VALUE".
+func doRequest(h http.Handler, method, target, body string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, target, strings.NewReader(body))
 	r.Host, r.RemoteAddr = "127.0.0.1:6970", "127.0.0.1:5"
 	for _, header := range headers {
@@ -315,8 +315,8 @@ func ask(h http.Handler, method, target, body string, headers ...string) *httpte
 	return w
 }
 
-// wantAnswer checks status, body and length.
-func wantAnswer(t *testing.T, w *httptest.ResponseRecorder, what string, status int, body string) {
+// wantResponse checks status, body and length.
+func wantResponse(t *testing.T, w *httptest.ResponseRecorder, what string, status int, body string) {
 	t.Helper()
 	if w.Code != status || w.Body.String() != body {
 		t.Errorf("%s = %d %s\nwant %d %s", what, w.Code, w.Body, status, body)
@@ -326,9 +326,9 @@ func wantAnswer(t *testing.T, w *httptest.ResponseRecorder, what string, status 
 	}
 }
 
-// wantProblem checks the status and the code of a v1 error response, and that its message contains
+// wantError checks the status and the code of a v1 error response, and that its message contains
 // words.
-func wantProblem(t *testing.T, w *httptest.ResponseRecorder, what string, status int, code string, words ...string) {
+func wantError(t *testing.T, w *httptest.ResponseRecorder, what string, status int, code string, words ...string) {
 	t.Helper()
 	body := w.Body.String()
 	if w.Code != status || !strings.HasPrefix(body, `{"error":{"code":"`+code+`","message":"`) {

@@ -19,9 +19,9 @@ func FuzzCallback(f *testing.F) {
 	for _, name := range []string{"", "f", "a.b[0]", "$_", "alert(1)//", "a\n", "é", strings.Repeat("x", 129), "a[", "a]b", "\xff"} {
 		f.Add(name)
 	}
-	h := web.Public(newNode().Config)
+	h := web.Public(newFakeNode().Config)
 	f.Fuzz(func(t *testing.T, name string) {
-		body := ask(h, "GET", "/1/server/get?cb="+url.QueryEscape(name), "").Body.String()
+		body := doRequest(h, "GET", "/1/server/get?cb="+url.QueryEscape(name), "").Body.String()
 		if body == `{"ret":65534}` {
 			return
 		}
@@ -42,14 +42,14 @@ func FuzzLegacyPush(f *testing.F) {
 		f.Add([]byte(body))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		n := newNode()
-		w := ask(loopback.admin(n.Config), "POST", "/1/admin/push/private?key=k&expire=1", string(body))
+		n := newFakeNode()
+		w := doRequest(loopback.admin(n.Config), "POST", "/1/admin/push/private?key=k&expire=1", string(body))
 		want, pushes := `{"ret":65534}`, 0
 		text, err := charset.Decode(body)
 		if err == nil && json.Valid(text) {
 			want, pushes = `{"ret":0}`, 1
 		}
-		wantAnswer(t, w, "POST", 200, want)
+		wantResponse(t, w, "POST", 200, want)
 		if len(n.keys.pushed) != pushes || pushes == 1 && !bytes.Equal(n.keys.pushed[0].Payload, text) {
 			t.Fatalf("POST of %q pushed %q", body, n.keys.payloads())
 		}
@@ -62,8 +62,8 @@ func FuzzLegacyPushMany(f *testing.F) {
 		f.Add([]byte(body))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		n := newNode()
-		w := ask(loopback.admin(n.Config), "POST", "/1/admin/push/mprivate?expire=1", string(body))
+		n := newFakeNode()
+		w := doRequest(loopback.admin(n.Config), "POST", "/1/admin/push/mprivate?expire=1", string(body))
 		var got struct {
 			Ret  int
 			Data struct{ Fk []string }
@@ -93,8 +93,8 @@ func FuzzBatch(f *testing.F) {
 		f.Add([]byte(body))
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
-		n := newNode()
-		w := ask(loopback.admin(n.Config), "POST", "/v1/push", string(body))
+		n := newFakeNode()
+		w := doRequest(loopback.admin(n.Config), "POST", "/v1/push", string(body))
 		var got struct {
 			Results []struct {
 				Key, ID string
@@ -129,7 +129,7 @@ func FuzzPath(f *testing.F) {
 		f.Add(key)
 	}
 	f.Fuzz(func(t *testing.T, key string) {
-		n := newNode()
+		n := newFakeNode()
 		r := httptest.NewRequest("POST", "/v1/push/"+url.PathEscape(key)+"?expire=0", nil)
 		r.RemoteAddr = "127.0.0.1:5"
 		r.Host = ""

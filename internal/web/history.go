@@ -24,98 +24,98 @@ import (
 // A history holds at most one page in memory, and all histories of one address hold at most
 // maxPages. A caller that does not read a page within pageTimeout is dropped to free the memory.
 type history struct {
-	keys   Keys
-	beside []message.Message // messages from gopush-cluster's message processes, sorted by ID
-	held   *fair.Room        // the listener's budget for pages in memory
-	from   fair.Address      // the caller's address
-	key    string
-	old    bool // old format: messages are strings, and an empty pmsgs list is added
+	keys           Keys
+	legacyMessages []message.Message // messages from gopush-cluster's message processes, sorted by ID
+	pageBudget     *fair.Room        // the listener's budget for pages in memory
+	callerAddress  fair.Address      // the caller's address
+	key            string
+	oldFormat      bool // old format: messages are strings, and an empty pmsgs list is added
 
-	first, to int64  // first and last message ID
-	length    int64  // size of the encoded messages, including commas
-	only      []byte // the encoded messages, if they form a single small page
+	firstID, lastID int64  // first and last message ID
+	length          int64  // size of the encoded messages, including commas
+	singlePage      []byte // the encoded messages, if they form a single small page
 }
 
 const (
 	// maxPages is the number of pages that one address may hold in memory. Further reads wait. All
 	// addresses together may hold a quarter more.
 	maxPages = 64
-	// smallPage is the number of bytes that a history may hold outside that budget.
-	smallPage   = 64 << 10
-	pageTimeout = 20 * time.Second // pageTimeout is the write timeout for one page.
+	// smallPageBytes is the number of bytes that a history may hold outside that budget.
+	smallPageBytes = 64 << 10
+	pageTimeout    = 20 * time.Second // pageTimeout is the write timeout for one page.
 )
 
 // readHistory returns the history of key after the ID mid, or nil if there are no such messages.
-func readHistory(ctx context.Context, l *listener, from fair.Address, key string, mid int64, old bool) (*history, error) {
-	if mid == math.MaxInt64 {
+func readHistory(ctx context.Context, l *listener, from fair.Address, key string, id int64, old bool) (*history, error) {
+	if id == math.MaxInt64 {
 		return nil, nil
 	}
-	h := &history{keys: l.cfg.Keys, held: l.pages, from: from, key: key, old: old, first: mid + 1, to: math.MaxInt64}
-	if l.cfg.Beside != nil {
+	h := &history{keys: l.cfg.Keys, pageBudget: l.pageBudget, callerAddress: from, key: key, oldFormat: old, firstID: id + 1, lastID: math.MaxInt64}
+	if l.cfg.LegacyMessages != nil {
 		var err error
-		if h.beside, err = l.cfg.Beside.StoredBeside(ctx, key, mid); err != nil {
+		if h.legacyMessages, err = l.cfg.LegacyMessages.StoredBeside(ctx, key, id); err != nil {
 			return nil, err
 		}
 	}
-	e, err := l.excerpt(ctx, message.RangeQuery{Key: key, From: h.first, To: h.to, Limit: excerptMessages})
+	e, err := l.readExcerpt(ctx, message.RangeQuery{Key: key, From: h.firstID, To: h.lastID, Limit: maxExcerptMessages})
 	if err != nil {
 		return nil, err
 	}
-	if e.Complete && len(h.beside) == 0 {
+	if e.Complete && len(h.legacyMessages) == 0 {
 		if len(e.Messages) == 0 {
 			return nil, nil
 		}
-		if page := h.encode(e.Messages, true); len(page) <= smallPage {
-			h.only, h.length = page, int64(len(page))
+		if page := h.encode(e.Messages, true); len(page) <= smallPageBytes {
+			h.singlePage, h.length = page, int64(len(page))
 			return h, nil
 		}
 	}
 	pages, last := 0, int64(0)
-	err = h.pages(ctx, func(page []byte, mid int64) error {
+	err = h.forEachPage(ctx, func(page []byte, id int64) error {
 		h.length += int64(len(page))
-		if pages++; pages == 1 && len(page) <= smallPage {
-			h.only = page
+		if pages++; pages == 1 && len(page) <= smallPageBytes {
+			h.singlePage = page
 		} else {
-			h.only = nil
+			h.singlePage = nil
 		}
-		last = mid
+		last = id
 		return nil
 	})
 	if pages == 0 || err != nil {
 		return nil, err
 	}
-	h.to = last
+	h.lastID = last
 	return h, nil
 }
 
-// pages reads the history page by page. It calls do with each encoded page and the ID of the page's
-// last message.
-func (h *history) pages(ctx context.Context, do func(page []byte, last int64) error) error {
-	for from := h.first; ; {
-		last, err := h.page(ctx, from, do)
-		if err != nil || last == 0 || last >= h.to {
+// forEachPage reads the history page by page. It calls do with each encoded page and the ID of the
+// page's last message.
+func (h *history) forEachPage(ctx context.Context, handle func(page []byte, last int64) error) error {
+	for from := h.firstID; ; {
+		last, err := h.readPage(ctx, from, handle)
+		if err != nil || last == 0 || last >= h.lastID {
 			return err
 		}
 		from = last + 1
 	}
 }
 
-// page waits for memory, reads the page that starts at the ID from, and passes it to do. It returns
-// the page's last ID, or 0 if there are no more messages.
-func (h *history) page(ctx context.Context, from int64, do func(page []byte, last int64) error) (last int64, err error) {
-	if err := h.held.Take(ctx, h.from, 1); err != nil {
-		return 0, fmt.Errorf("%w: %w", errGone, err)
+// readPage waits for memory, reads the page that starts at the ID from, and passes it to do. It
+// returns the page's last ID, or 0 if there are no more messages.
+func (h *history) readPage(ctx context.Context, from int64, handle func(page []byte, last int64) error) (last int64, err error) {
+	if err := h.pageBudget.Take(ctx, h.callerAddress, 1); err != nil {
+		return 0, fmt.Errorf("%w: %w", errCallerDisconnected, err)
 	}
-	defer h.held.Give(h.from, 1)
-	found, err := h.keys.Range(ctx, h.key, from, h.to, false, 0, pageBytes)
+	defer h.pageBudget.Give(h.callerAddress, 1)
+	found, err := h.keys.Range(ctx, h.key, from, h.lastID, false, 0, maxPageBytes)
 	if err != nil {
 		return 0, err
 	}
-	if found = withBeside(found, h.beside, from, h.to); len(found) == 0 {
+	if found = mergeLegacyMessages(found, h.legacyMessages, from, h.lastID); len(found) == 0 {
 		return 0, nil
 	}
 	last = found[len(found)-1].Mid
-	return last, do(h.encode(found, from == h.first), last)
+	return last, handle(h.encode(found, from == h.firstID), last)
 }
 
 // encode returns messages as comma-separated JSON. Unless first is set, the result also begins with
@@ -126,70 +126,70 @@ func (h *history) encode(messages []message.Message, first bool) []byte {
 		if !first || i > 0 {
 			b = append(b, ',')
 		}
-		if h.old {
-			b = append(b, encode(string(messages[i].AppendJSON(nil, true, false)), "")...)
+		if h.oldFormat {
+			b = append(b, encodeJSON(string(messages[i].AppendJSON(nil, true, false)), "")...)
 		} else {
 			b = messages[i].AppendJSON(b, false, false)
 		}
 	}
-	return forScript(b)
+	return escapeForScript(b)
 }
 
-// forScript escapes U+2028 and U+2029, so that the JSON is also valid in a script. These characters
-// occur only inside strings, but JavaScript before 2019 treats them as line endings.
-func forScript(json []byte) []byte {
+// escapeForScript escapes U+2028 and U+2029, so that the JSON is also valid in a script. These
+// characters occur only inside strings, but JavaScript before 2019 treats them as line endings.
+func escapeForScript(json []byte) []byte {
 	json = bytes.ReplaceAll(json, []byte("\u2028"), []byte(`\u2028`))
 	return bytes.ReplaceAll(json, []byte("\u2029"), []byte(`\u2029`))
 }
 
 func (h *history) size() int64 {
-	head, tail := h.frame()
+	head, tail := h.envelope()
 	return int64(len(head)) + h.length + int64(len(tail))
 }
 
-func (h *history) frame() (head, tail string) {
-	if h.old {
+func (h *history) envelope() (head, tail string) {
+	if h.oldFormat {
 		return `{"msgs":[`, `],"pmsgs":[]}`
 	}
 	return `{"msgs":[`, `]}`
 }
 
 func (h *history) writeTo(ctx context.Context, w io.Writer) error {
-	head, tail := h.frame()
+	head, tail := h.envelope()
 	io.WriteString(w, head)
 	if err := h.writeMessages(ctx, w); err != nil {
 		return err
 	}
-	return toCaller(w, []byte(tail))
+	return writeToCaller(w, []byte(tail))
 }
 
-// toCaller writes a part of a response. A write error is attributed to the caller and wrapped in
-// errGone.
-func toCaller(w io.Writer, part []byte) error {
+// writeToCaller writes a part of a response. A write error is attributed to the caller and wrapped
+// in errCallerDisconnected.
+func writeToCaller(w io.Writer, part []byte) error {
 	if _, err := w.Write(part); err != nil {
-		return fmt.Errorf("%w: %w", errGone, err)
+		return fmt.Errorf("%w: %w", errCallerDisconnected, err)
 	}
 	return nil
 }
 
-// spaces is the padding that replaces messages that expired between the two reads.
-const spaces = "                                                                "
+// padding is the padding that replaces messages that expired between the two reads.
+const padding = "                                                                "
 
 func (h *history) writeMessages(ctx context.Context, w io.Writer) error {
-	if h.only != nil {
-		return toCaller(w, h.only)
+	if h.singlePage != nil {
+		return writeToCaller(w, h.singlePage)
 	}
 	left := h.length
-	err := h.pages(ctx, func(page []byte, _ int64) error {
+	err := h.forEachPage(ctx, func(page []byte, _ int64) error {
 		left -= int64(len(page))
 		if rw, ok := w.(http.ResponseWriter); ok {
 			// net/http resets the deadline for the next request.
 			http.NewResponseController(rw).SetWriteDeadline(time.Now().Add(pageTimeout))
 		}
-		return toCaller(w, page)
+		return writeToCaller(w, page)
 	})
-	for ; left > 0 && err == nil; left -= int64(len(spaces)) {
-		err = toCaller(w, []byte(spaces[:min(left, int64(len(spaces)))]))
+	for ; left > 0 && err == nil; left -= int64(len(padding)) {
+		err = writeToCaller(w, []byte(padding[:min(left, int64(len(padding)))]))
 	}
 	return err
 }

@@ -8,10 +8,10 @@ import (
 	"testing"
 )
 
-func TestARepeatedPushIsAnsweredAsTheFirst(t *testing.T) {
+func TestRepeatedPushGetsFirstResponse(t *testing.T) {
 	t.Parallel()
 	const first, again = `{"id":"1767225600000-0","stored":true,"subscribers":3}`, `{"id":"1767225600000-0","stored":true,"subscribers":0,"duplicate":true}`
-	n := newNode()
+	n := newFakeNode()
 	h := loopback.admin(n.Config)
 	for i, row := range []struct{ target, header, want, replayed string }{
 		{"/v1/push/k", "Idempotency-Key: a b", first, ""},
@@ -21,19 +21,19 @@ func TestARepeatedPushIsAnsweredAsTheFirst(t *testing.T) {
 		{"/1/admin/push/private?key=k&expire=1", "Idempotency-Key: a b", `{"ret":0}`, "true"},
 		{"/admin/push?key=k&expire=1", "Idempotency-Key: a c", `{"ret":0}`, ""},
 	} {
-		w := ask(h, "POST", row.target, "1", row.header)
+		w := doRequest(h, "POST", row.target, "1", row.header)
 		what := fmt.Sprintf("request %d: POST %s with %s", i, row.target, row.header)
-		wantAnswer(t, w, what, http.StatusOK, row.want)
+		wantResponse(t, w, what, http.StatusOK, row.want)
 		if got := w.Header().Get("Idempotent-Replayed"); got != row.replayed {
 			t.Errorf("%s: Idempotent-Replayed %q, want %q", what, got, row.replayed)
 		}
 	}
 	if got := len(n.keys.pushed); got != 2 {
-		t.Errorf("%d pushes were carried out, want 2", got)
+		t.Errorf("%d pushes were applied, want 2", got)
 	}
 }
 
-func TestIdempotencyKeysThatAreRefused(t *testing.T) {
+func TestInvalidIdempotencyKeysAreRefused(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("x", 256)
 	const batch = `{"messages":[{"key":"k","payload":1,"idempotency_key":%s}]}`
@@ -42,42 +42,42 @@ func TestIdempotencyKeysThatAreRefused(t *testing.T) {
 		{"/v1/push/k", `Idempotency-Key: ""`, "x", "it is empty"},
 		{"/v1/push/k", "Idempotency-Key: " + long, "x", "it has 256 bytes"},
 		{"/v1/push/k", "Idempotency-Key: \xff", "x", "it is UTF-8"},
-		{"/v1/push/k?expire=0", "Idempotency-Key: a", "x", "live only"},
+		{"/v1/push/k?expire=0", "Idempotency-Key: a", "x", "unstored"},
 		{"/v1/push", "Idempotency-Key: ", `{"messages":[{"key":"k","payload":1}]}`, "it is empty"},
 		{"/v1/push", "Idempotency-Key: " + long[1:], `{"messages":[{"key":"k","payload":1}]}`, "messages[0]: bad idempotency key: it has 257 bytes"},
 		{"/v1/push", "Accept: x", fmt.Sprintf(batch, `""`), "messages[0]: bad idempotency key: it is empty"},
 		{"/v1/push", "Accept: x", fmt.Sprintf(batch, `"\u0000"`), "messages[0]: bad idempotency key: it is UTF-8"},
 		{"/v1/push", "Accept: x", fmt.Sprintf(batch, `"`+long+`"`), "messages[0]: bad idempotency key: it has 256 bytes"},
 	} {
-		n := newNode()
-		w := ask(loopback.admin(n.Config), "POST", row.target, row.body, row.header)
-		wantProblem(t, w, row.target+" with "+row.header, http.StatusBadRequest, "bad_idempotency_key", row.want)
+		n := newFakeNode()
+		w := doRequest(loopback.admin(n.Config), "POST", row.target, row.body, row.header)
+		wantError(t, w, row.target+" with "+row.header, http.StatusBadRequest, "bad_idempotency_key", row.want)
 		if len(n.keys.pushed) > 0 {
 			t.Errorf("%s with %s: pushed %v", row.target, row.header, n.keys.payloads())
 		}
 	}
 	for _, target := range []string{"/1/admin/push/private?key=k&expire=0", "/1/admin/push/mprivate?expire=x"} {
-		n := newNode()
-		w := ask(loopback.admin(n.Config), "POST", target, "1", "Idempotency-Key: a")
-		wantAnswer(t, w, target, http.StatusOK, `{"ret":65534}`)
+		n := newFakeNode()
+		w := doRequest(loopback.admin(n.Config), "POST", target, "1", "Idempotency-Key: a")
+		wantResponse(t, w, target, http.StatusOK, `{"ret":65534}`)
 	}
-	n := newNode()
+	n := newFakeNode()
 	r := httptest.NewRequest("POST", "/v1/push/k", strings.NewReader("x"))
 	r.Host, r.RemoteAddr, r.Header["Idempotency-Key"] = "127.0.0.1:6970", "127.0.0.1:5", []string{"a", "a"}
 	w := httptest.NewRecorder()
 	loopback.admin(n.Config).ServeHTTP(w, r)
-	wantProblem(t, w, "two of them", http.StatusBadRequest, "bad_idempotency_key", "given 2 times")
+	wantError(t, w, "two of them", http.StatusBadRequest, "bad_idempotency_key", "given 2 times")
 }
 
 // A request's idempotency key applies to each message, combined with the message's index, and to
 // each key of that message.
 func TestIdempotencyKeysOfBatches(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	h := loopback.admin(n.Config)
 	const body = `{"messages":[{"keys":["a","b"],"payload":1},{"key":"a","payload":2},{"key":"a","payload":3,"idempotency_key":"own"},{"key":"a","payload":4,"expire":0}]}`
-	ask(h, "POST", "/v1/push", body, "Idempotency-Key: call")
-	w := ask(h, "POST", "/v1/push", body, "Idempotency-Key: call")
+	doRequest(h, "POST", "/v1/push", body, "Idempotency-Key: call")
+	w := doRequest(h, "POST", "/v1/push", body, "Idempotency-Key: call")
 	var keys []string
 	for _, p := range n.keys.pushed {
 		keys = append(keys, p.Key+" "+string(p.IdemKey))
@@ -95,19 +95,19 @@ func TestIdempotencyKeysOfBatches(t *testing.T) {
 
 // A program without an idempotency key may send a word such as "undefined". Its messages must not
 // count as duplicates.
-func TestWordsForNoIdempotencyKey(t *testing.T) {
+func TestPlaceholderIdempotencyKeysAreIgnored(t *testing.T) {
 	t.Parallel()
 	for _, word := range []string{"undefined", "null", "None"} {
-		n := newNode()
+		n := newFakeNode()
 		h := loopback.admin(n.Config)
 		for _, payload := range []string{"1", "2"} {
-			ask(h, "POST", "/v1/push/k", payload, "Idempotency-Key: "+word)
-			ask(h, "POST", "/v1/push", `{"messages":[{"key":"k","payload":`+payload+`,"idempotency_key":"`+word+`"}]}`)
-			ask(h, "POST", "/v1/push", `{"messages":[{"key":"k","payload":`+payload+`}]}`, "Idempotency-Key: "+word)
+			doRequest(h, "POST", "/v1/push/k", payload, "Idempotency-Key: "+word)
+			doRequest(h, "POST", "/v1/push", `{"messages":[{"key":"k","payload":`+payload+`,"idempotency_key":"`+word+`"}]}`)
+			doRequest(h, "POST", "/v1/push", `{"messages":[{"key":"k","payload":`+payload+`}]}`, "Idempotency-Key: "+word)
 		}
 		if got := len(n.keys.pushed); got != 6 {
 			t.Errorf("of 6 pushes with the idempotency key %s, %d count", word, got)
 		}
-		compareWays(t, loopback, func(*plainNode) {}, post("/v1/push/k", "1", "Idempotency-Key: "+word))
+		compareLoopWithHTTP(t, loopback, func(*meteredNode) {}, postRequest("/v1/push/k", "1", "Idempotency-Key: "+word))
 	}
 }

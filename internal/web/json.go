@@ -19,31 +19,31 @@ func parseJSON(body []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	err := d.Decode(v)
-	if shape := (*json.UnmarshalTypeError)(nil); errors.As(err, &shape) {
+	if typeErr := (*json.UnmarshalTypeError)(nil); errors.As(err, &typeErr) {
 		hint := ""
-		switch kind := shape.Type.Kind(); {
-		case kind == reflect.String && strings.HasPrefix(shape.Value, "number"):
+		switch kind := typeErr.Type.Kind(); {
+		case kind == reflect.String && strings.HasPrefix(typeErr.Value, "number"):
 			hint = "; write it in quotation marks"
 		case kind == reflect.Uint32: // All numeric fields are uint32 seconds.
 			hint = "; write a whole number of seconds, without quotation marks"
 		}
-		return errBody("%s cannot be %s%s", cmp.Or(shape.Field, "the body"), shape.Value, hint)
+		return badBody("%s cannot be %s%s", cmp.Or(typeErr.Field, "the body"), typeErr.Value, hint)
 	}
 	if err == io.EOF {
 		return errNoText
 	}
 	if err != nil {
-		return errBody("the body is not the JSON of this path: %s", cmp.Or(mistakeOfJSON(body), strings.TrimPrefix(err.Error(), "json: ")))
+		return badBody("the body is not the JSON of this path: %s", cmp.Or(describeSyntaxError(body), strings.TrimPrefix(err.Error(), "json: ")))
 	}
 	if _, err := d.Token(); err != io.EOF {
-		return errBody("the body has more than one JSON value; send one")
+		return badBody("the body has more than one JSON value; send one")
 	}
 	return nil
 }
 
-// mistakeOfJSON describes the position and the cause of the syntax error in the first JSON value of
-// body. It returns "" if there is none.
-func mistakeOfJSON(body []byte) string {
+// describeSyntaxError describes the position and the cause of the syntax error in the first JSON
+// value of body. It returns "" if there is none.
+func describeSyntaxError(body []byte) string {
 	var first json.RawMessage
 	if json.NewDecoder(bytes.NewReader(body)).Decode(&first) == nil {
 		return ""
@@ -53,15 +53,15 @@ func mistakeOfJSON(body []byte) string {
 		return ""
 	}
 	at := min(int(syntax.Offset), len(body))
-	why := syntax.Error()
+	reason := syntax.Error()
 	// The offset points just past the first byte of the invalid character.
-	if !strings.HasPrefix(why, "unexpected end") {
+	if !strings.HasPrefix(reason, "unexpected end") {
 		at--
 		r, size := utf8.DecodeRune(body[at:])
 		if size > 1 {
-			why = cmp.Or(charset.Mistyped(string(r)), fmt.Sprintf("invalid character %q", r))
+			reason = cmp.Or(charset.Mistyped(string(r)), fmt.Sprintf("invalid character %q", r))
 		}
 	}
 	line, column := charset.Place(body[:at])
-	return fmt.Sprintf("line %d, column %d: %s", line, column, why)
+	return fmt.Sprintf("line %d, column %d: %s", line, column, reason)
 }

@@ -19,10 +19,10 @@ const (
 )
 
 const (
-	jsonType       = "application/json;charset=utf-8"
-	javascriptType = "application/javascript;charset=utf-8"
+	legacyContentType = "application/json;charset=utf-8"
+	scriptContentType = "application/javascript;charset=utf-8"
 
-	maxCallback = 128 // maximum length of a JSONP callback name
+	maxCallbackLength = 128 // maximum length of a JSONP callback name
 )
 
 // callbackName matches a JavaScript identifier path, such as a.b[0]. A JSONP response runs as a
@@ -31,100 +31,101 @@ var callbackName = regexp.MustCompile(`^[A-Za-z_$][\w$]*(\.[A-Za-z_$][\w$]*|\[[\
 
 var errNoNode = &Error{Status: http.StatusServiceUnavailable, Code: "no_node", Message: "no node owns the key now, or it advertises no address for this protocol"}
 
-// edition describes one version of gopush-cluster's HTTP API: the names of its parameters and the
-// format of its responses.
-type edition struct {
-	key, proto, mid string
-	callback        string // "" if JSONP is not supported
-	old             bool   // responses include "msg":"ok", and messages are strings
+// legacyVersion describes one version of gopush-cluster's HTTP API: the names of its parameters and
+// the format of its responses.
+type legacyVersion struct {
+	keyParam, protocolParam, idParam string
+	callbackParam                    string // "" if JSONP is not supported
+	oldFormat                        bool   // responses include "msg":"ok", and messages are strings
 }
 
-// data is the data field of a response. It is JSON whose size is known before it is written.
-type data interface {
+// legacyData is the data field of a response. It is JSON whose size is known before it is written.
+type legacyData interface {
 	size() int64
 	writeTo(ctx context.Context, w io.Writer) error
 }
 
-// literal is data that is already in memory.
-type literal []byte
+// literalData is data that is already in memory.
+type literalData []byte
 
-func (b literal) size() int64 { return int64(len(b)) }
+func (b literalData) size() int64 { return int64(len(b)) }
 
-func (b literal) writeTo(_ context.Context, w io.Writer) error {
-	return toCaller(w, b)
+func (b literalData) writeTo(_ context.Context, w io.Writer) error {
+	return writeToCaller(w, b)
 }
 
-// legacy serves the gopush-cluster-compatible paths of one edition on one listener.
-type legacy struct {
+// legacyAPI serves the gopush-cluster-compatible paths of one edition on one listener.
+type legacyAPI struct {
 	*listener
-	edition
+	legacyVersion
 }
 
-// action handles a request and returns the data field of the response. The data is nil if there is
-// none, and with an error.
-type action func(w http.ResponseWriter, r *http.Request) (data, error)
+// legacyAction handles a request and returns the data field of the response. The data is nil if
+// there is none, and with an error.
+type legacyAction func(w http.ResponseWriter, r *http.Request) (legacyData, error)
 
-func (l *legacy) get(do action) methods {
-	return reading(l.handler(do))
+func (l *legacyAPI) get(handle legacyAction) methodHandlers {
+	return getAndHead(l.handler(handle))
 }
 
-func (l *legacy) post(do action) methods {
-	return methods{http.MethodPost: l.handler(do)}
+func (l *legacyAPI) post(handle legacyAction) methodHandlers {
+	return methodHandlers{http.MethodPost: l.handler(handle)}
 }
 
 // handler returns a handler that sends the result of do in the format of gopush-cluster.
-func (l *legacy) handler(do action) http.Handler {
+func (l *legacyAPI) handler(handle legacyAction) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r, cancel := bounded(r)
+		r, cancel := withWorkTimeout(r)
 		defer cancel()
-		var found data
-		callback, err := l.callbackOf(r)
+		var found legacyData
+		callback, err := l.parseCallback(r)
 		if err == nil {
-			found, err = do(w, r)
+			found, err = handle(w, r)
 		}
-		a := answer{data: found, old: l.old, callback: callback, status: http.StatusOK}
+		a := legacyResponse{data: found, oldFormat: l.oldFormat, callback: callback, status: http.StatusOK}
 		if err != nil {
-			a.fail(err, l.note(r.Pattern, err))
+			a.setError(err, l.reportError(r.Pattern, err))
 		}
 		if err := a.send(r.Context(), w); err != nil {
-			l.note(r.Pattern, err)
+			l.reportError(r.Pattern, err)
 			panic(http.ErrAbortHandler) // Content-Length lets the client detect the truncation.
 		}
 	})
 }
 
-// callbackOf returns the JSONP callback that r requests, or "". JSONP lets the requesting page read
-// the response, so callbackOf refuses pages that are not allowed.
-func (l *legacy) callbackOf(r *http.Request) (string, error) {
-	if l.callback == "" {
+// parseCallback returns the JSONP callback that r requests, or "". JSONP lets the requesting page
+// read the response, so parseCallback refuses pages that are not allowed.
+func (l *legacyAPI) parseCallback(r *http.Request) (string, error) {
+	if l.callbackParam == "" {
 		return "", nil
 	}
-	name := r.URL.Query().Get(l.callback)
+	name := r.URL.Query().Get(l.callbackParam)
 	switch {
 	case name == "":
-	case len(name) > maxCallback || !callbackName.MatchString(name):
-		return "", BadParameter("%s is the name of a function, of at most %d characters", l.callback, maxCallback)
-	case !l.mayRead(r):
-		return "", errPage
+	case len(name) > maxCallbackLength || !callbackName.MatchString(name):
+		return "", BadParameter("%s is the name of a function, of at most %d characters", l.callbackParam, maxCallbackLength)
+	case !l.mayReadResponse(r):
+		return "", errPublicOrigin
 	}
 	return name, nil
 }
 
-// answer is a response of the form {"data":…,"msg":"ok","ret":N}, with the members in this order.
-// data and msg are optional. Clients of gopush-cluster depend on details: an iOS client refuses a
-// response without Content-Length, and Java clients split a server address at its first colon.
-type answer struct {
-	data     data // nil to omit data
-	old      bool // include msg
-	ret      int
-	callback string // JSONP callback; "" for plain JSON
-	status   int
-	header   map[string]string // extra headers of an error; may be nil
+// legacyResponse is a response of the form {"data":…,"msg":"ok","ret":N}, with the members in this
+// order. data and msg are optional. Clients of gopush-cluster depend on details: an iOS client
+// refuses a response without Content-Length, and Java clients split a server address at its first
+// colon.
+type legacyResponse struct {
+	data      legacyData // nil to omit data
+	oldFormat bool       // include msg
+	ret       int
+	callback  string // JSONP callback; "" for plain JSON
+	status    int
+	header    map[string]string // extra headers of an error; may be nil
 }
 
-// fail turns a into the error response for err, whose problem is p. The HTTP status is 200 for
+// setError turns a into the error response for err, whose problem is p. The HTTP status is 200 for
 // every ret, except that an oversized body gets 413.
-func (a *answer) fail(err error, p *Error) {
+func (a *legacyResponse) setError(err error, p *Error) {
 	switch {
 	case errors.Is(err, errNoNode):
 		a.ret = retNoNode
@@ -149,10 +150,10 @@ func (a *answer) fail(err error, p *Error) {
 // reason.
 const reasonHeader = "Gopush-Reason"
 
-// around returns the text before and after the data of a.
-func (a *answer) around() (head, tail string) {
+// envelope returns the text before and after the data of a.
+func (a *legacyResponse) envelope() (head, tail string) {
 	head, tail = "{", `"ret":`+strconv.Itoa(a.ret)+"}"
-	if a.old {
+	if a.oldFormat {
 		tail = `"msg":"ok",` + tail
 	}
 	if a.data != nil {
@@ -164,29 +165,29 @@ func (a *answer) around() (head, tail string) {
 	return head, tail
 }
 
-// append appends the body of a. Its data must be nil or a literal.
-func (a *answer) append(dst []byte) []byte {
-	head, tail := a.around()
+// appendTo appends the body of a. Its data must be nil or a literal.
+func (a *legacyResponse) appendTo(dst []byte) []byte {
+	head, tail := a.envelope()
 	dst = append(dst, head...)
-	if text, ok := a.data.(literal); ok {
+	if text, ok := a.data.(literalData); ok {
 		dst = append(dst, text...)
 	}
 	return append(dst, tail...)
 }
 
-func (a *answer) send(ctx context.Context, w http.ResponseWriter) error {
-	head, tail := a.around()
-	size, contentType := len(head)+len(tail), jsonType
+func (a *legacyResponse) send(ctx context.Context, w http.ResponseWriter) error {
+	head, tail := a.envelope()
+	size, contentType := len(head)+len(tail), legacyContentType
 	if a.data != nil {
 		size += int(a.data.size())
 	}
 	if a.callback != "" {
-		contentType = javascriptType
+		contentType = scriptContentType
 	}
 	for name, value := range a.header {
 		w.Header().Set(name, value)
 	}
-	setHead(w, contentType, int64(size))
+	setStandardHeaders(w, contentType, int64(size))
 	w.WriteHeader(a.status)
 	io.WriteString(w, head)
 	if a.data != nil {
@@ -194,5 +195,5 @@ func (a *answer) send(ctx context.Context, w http.ResponseWriter) error {
 			return err
 		}
 	}
-	return toCaller(w, []byte(tail))
+	return writeToCaller(w, []byte(tail))
 }

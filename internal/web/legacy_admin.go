@@ -16,20 +16,20 @@ import (
 
 // handleLegacy adds the gopush-cluster-compatible paths for backends.
 func (h *AdminHandler) handleLegacy() {
-	b := legacy{h.listener, edition{key: "key"}}
+	b := legacyAPI{h.listener, legacyVersion{keyParam: "key"}}
 	for _, pattern := range []string{"/1/admin/push/private", "/admin/push"} {
-		one := &pushPath{pattern: pattern, guard: trusted, read: b.readOne, plain: b.plainOne, answer: b.answerOne, fail: b.failPush}
-		h.handlePush(one, h.publishing(one))
+		one := &pushRoute{pattern: pattern, access: trustedNetworkAccess, read: b.readPush, parseInLoop: b.parsePushInLoop, appendResponse: b.appendPushResponse, appendError: b.appendPushError}
+		h.handlePush(one, h.pushHandler(one))
 	}
-	many := &pushPath{pattern: "/1/admin/push/mprivate", guard: trusted, plain: b.plainMany, answer: b.answerMany}
+	many := &pushRoute{pattern: "/1/admin/push/mprivate", access: trustedNetworkAccess, parseInLoop: b.parseManyInLoop, appendResponse: b.appendManyResponse}
 	h.handlePush(many, b.handler(b.pushMany))
-	h.handle("/1/admin/msg/del", trusted, b.post(b.clean))
-	h.handle("/admin/msg/clean", trusted, b.post(b.clean))
+	h.handle("/1/admin/msg/del", trustedNetworkAccess, b.post(b.deleteMessages))
+	h.handle("/admin/msg/clean", trustedNetworkAccess, b.post(b.deleteMessages))
 }
 
-// readOne returns the push of the request body, which must be one JSON value, to one key.
-func (l *legacy) readOne(w http.ResponseWriter, r *http.Request) ([]message.Push, badItems, error) {
-	key, err := l.keyOf(r.URL.Query().Get(l.key))
+// readPush returns the push of the request body, which must be one JSON value, to one key.
+func (l *legacyAPI) readPush(w http.ResponseWriter, r *http.Request) ([]message.Push, itemErrors, error) {
+	key, err := l.checkKey(r.URL.Query().Get(l.keyParam))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -37,7 +37,7 @@ func (l *legacy) readOne(w http.ResponseWriter, r *http.Request) ([]message.Push
 	if err != nil {
 		return nil, nil, err
 	}
-	idemKey, err := idemKeyOf(r)
+	idempotencyKey, err := readIdempotencyKey(r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -46,55 +46,55 @@ func (l *legacy) readOne(w http.ResponseWriter, r *http.Request) ([]message.Push
 		return nil, nil, err
 	}
 	if !json.Valid(body) {
-		return nil, nil, errBody("the body is not exactly one JSON value")
+		return nil, nil, badBody("the body is not exactly one JSON value")
 	}
-	return []message.Push{{Key: key, Payload: body, Text: true, Expire: expire, IdemKey: idemKey}}, nil, nil
+	return []message.Push{{Key: key, Payload: body, Text: true, Expire: expire, IdemKey: idempotencyKey}}, nil, nil
 }
 
-// plainOne is the event loop's version of readOne. It accepts only the parameters key and expire,
-// each once.
-func (l *legacy) plainOne(_ []byte, r *http1.Request) []message.Push {
-	q, ok := plainQuery(r.Query, l.key, "expire")
+// parsePushInLoop is the event loop's version of readPush. It accepts only the parameters key and
+// expire, each once.
+func (l *legacyAPI) parsePushInLoop(_ []byte, r *http1.Request) []message.Push {
+	q, ok := parseQueryInLoop(r.Query, l.keyParam, "expire")
 	if !ok || len(r.Body) > l.cfg.Settings().MaxMessageBytes || !isPlainText(r) || !json.Valid(r.Body) {
 		return nil
 	}
-	key, keyErr := l.keyOf(q[0])
+	key, keyErr := l.checkKey(q[0])
 	expire, err := parseExpire(q[1])
-	idemKey, ok := plainIdemKey(r)
+	idempotencyKey, ok := readIdempotencyKeyInLoop(r)
 	if keyErr != nil || err != nil || !ok {
 		return nil
 	}
-	return []message.Push{{Key: key, Payload: bytes.Clone(r.Body), Text: true, Expire: expire, IdemKey: idemKey}}
+	return []message.Push{{Key: key, Payload: bytes.Clone(r.Body), Text: true, Expire: expire, IdemKey: idempotencyKey}}
 }
 
-func (l *legacy) answerOne(dst []byte, route string, _ []message.Push, receipts []message.Receipt) ([]byte, reply) {
+func (l *legacyAPI) appendPushResponse(dst []byte, route string, _ []message.Push, receipts []message.Receipt) ([]byte, responseHeader) {
 	if err := receipts[0].Err; err != nil {
-		return l.failPush(dst, route, err)
+		return l.appendPushError(dst, route, err)
 	}
-	a := answer{status: http.StatusOK}
-	head := reply{status: a.status, contentType: jsonType}
-	head.replay(&receipts[0])
-	return a.append(dst), head
+	a := legacyResponse{status: http.StatusOK}
+	head := responseHeader{status: a.status, contentType: legacyContentType}
+	head.markIfDuplicate(&receipts[0])
+	return a.appendTo(dst), head
 }
 
-func (l *legacy) failPush(dst []byte, route string, err error) ([]byte, reply) {
-	a := answer{status: http.StatusOK}
-	a.fail(err, l.note(route, err))
-	return a.append(dst), reply{status: a.status, contentType: jsonType, header: a.header}
+func (l *legacyAPI) appendPushError(dst []byte, route string, err error) ([]byte, responseHeader) {
+	a := legacyResponse{status: http.StatusOK}
+	a.setError(err, l.reportError(route, err))
+	return a.appendTo(dst), responseHeader{status: a.status, contentType: legacyContentType, extra: a.header}
 }
 
 // pushMany pushes one message to many keys, in chunks of MaxBatchItems, and returns the keys that
 // failed.
-func (l *legacy) pushMany(w http.ResponseWriter, r *http.Request) (data, error) {
+func (l *legacyAPI) pushMany(w http.ResponseWriter, r *http.Request) (legacyData, error) {
 	expire, err := parseExpire(r.URL.Query().Get("expire"))
 	if err != nil {
 		return nil, err
 	}
-	idemKey, err := idemKeyOf(r)
+	idempotencyKey, err := readIdempotencyKey(r)
 	if err != nil {
 		return nil, err
 	}
-	body, err := readText(w, r, "the most of one call", l.cfg.Settings().batchBytes())
+	body, err := readText(w, r, "the most of one call", l.cfg.Settings().maxBatchBytes())
 	if err != nil {
 		return nil, err
 	}
@@ -103,55 +103,55 @@ func (l *legacy) pushMany(w http.ResponseWriter, r *http.Request) (data, error) 
 		return nil, err
 	}
 	var failed []string
-	for some := range slices.Chunk(keys, MaxBatchItems) {
-		pushes := pushesTo(some, message.Push{Payload: payload, Text: true, Expire: expire, IdemKey: idemKey})
-		failed = append(failed, l.failedOf(r.Pattern, pushes, l.cfg.Keys.Publish(r.Context(), pushes))...)
+	for chunk := range slices.Chunk(keys, MaxBatchItems) {
+		pushes := copyPushForKeys(chunk, message.Push{Payload: payload, Text: true, Expire: expire, IdemKey: idempotencyKey})
+		failed = append(failed, l.collectFailedKeys(r.Pattern, pushes, l.cfg.Keys.Publish(r.Context(), pushes))...)
 	}
-	return failedKeys(failed), nil
+	return encodeFailedKeys(failed), nil
 }
 
-// plainMany is the event loop's version of pushMany. It accepts only the parameter expire, and at
-// most MaxBatchItems keys.
-func (l *legacy) plainMany(_ []byte, r *http1.Request) []message.Push {
-	q, ok := plainQuery(r.Query, "expire")
+// parseManyInLoop is the event loop's version of pushMany. It accepts only the parameter expire,
+// and at most MaxBatchItems keys.
+func (l *legacyAPI) parseManyInLoop(_ []byte, r *http1.Request) []message.Push {
+	q, ok := parseQueryInLoop(r.Query, "expire")
 	expire, err := parseExpire(q[0])
 	if !ok || err != nil || !isPlainText(r) {
 		return nil
 	}
 	payload, keys, err := l.parseMany(r.Body)
-	idemKey, ok := plainIdemKey(r)
+	idempotencyKey, ok := readIdempotencyKeyInLoop(r)
 	if err != nil || !ok || len(keys) > MaxBatchItems {
 		return nil
 	}
-	return pushesTo(keys, message.Push{Payload: payload, Text: true, Expire: expire, IdemKey: idemKey})
+	return copyPushForKeys(keys, message.Push{Payload: payload, Text: true, Expire: expire, IdemKey: idempotencyKey})
 }
 
-func (l *legacy) answerMany(dst []byte, route string, pushes []message.Push, receipts []message.Receipt) ([]byte, reply) {
-	a := answer{status: http.StatusOK, data: failedKeys(l.failedOf(route, pushes, receipts))}
-	return a.append(dst), reply{status: a.status, contentType: jsonType}
+func (l *legacyAPI) appendManyResponse(dst []byte, route string, pushes []message.Push, receipts []message.Receipt) ([]byte, responseHeader) {
+	a := legacyResponse{status: http.StatusOK, data: encodeFailedKeys(l.collectFailedKeys(route, pushes, receipts))}
+	return a.appendTo(dst), responseHeader{status: a.status, contentType: legacyContentType}
 }
 
-// failedOf returns the keys of those pushes that failed.
-func (l *legacy) failedOf(route string, pushes []message.Push, receipts []message.Receipt) (failed []string) {
+// collectFailedKeys returns the keys of those pushes that failed.
+func (l *legacyAPI) collectFailedKeys(route string, pushes []message.Push, receipts []message.Receipt) (failed []string) {
 	for i := range receipts {
 		if err := receipts[i].Err; err != nil {
-			l.note(route, err)
+			l.reportError(route, err)
 			failed = append(failed, pushes[i].Key)
 		}
 	}
 	return failed
 }
 
-// failedKeys returns the response data that lists the failed keys, or nil if there are none.
-func failedKeys(failed []string) data {
+// encodeFailedKeys returns the response data that lists the failed keys, or nil if there are none.
+func encodeFailedKeys(failed []string) legacyData {
 	if failed == nil {
 		return nil
 	}
-	return literal(encode(map[string][]string{"fk": failed}, ""))
+	return literalData(encodeJSON(map[string][]string{"fk": failed}, ""))
 }
 
-// pushesTo returns a copy of p for each key.
-func pushesTo(keys []string, p message.Push) []message.Push {
+// copyPushForKeys returns a copy of p for each key.
+func copyPushForKeys(keys []string, p message.Push) []message.Push {
 	pushes := make([]message.Push, len(keys))
 	for i, key := range keys {
 		pushes[i] = p
@@ -162,13 +162,13 @@ func pushesTo(keys []string, p message.Push) []message.Push {
 
 // parseMany parses {"m":"JSON text","k":"k1,k2,…"} and does not retain body. It removes duplicate
 // keys.
-func (l *legacy) parseMany(body []byte) (payload []byte, keys []string, err error) {
+func (l *legacyAPI) parseMany(body []byte) (payload []byte, keys []string, err error) {
 	var members map[string]string
 	if json.Unmarshal(body, &members) != nil {
-		return nil, nil, errBody("the body is not an object of strings")
+		return nil, nil, badBody("the body is not an object of strings")
 	}
 	if payload = []byte(members["m"]); !json.Valid(payload) {
-		return nil, nil, errBody("m is not exactly one JSON value, as text")
+		return nil, nil, badBody("m is not exactly one JSON value, as text")
 	}
 	seen := make(map[string]bool)
 	for key := range strings.SplitSeq(members["k"], ",") {
@@ -178,32 +178,32 @@ func (l *legacy) parseMany(body []byte) (payload []byte, keys []string, err erro
 		}
 	}
 	if keys == nil {
-		return nil, nil, errBody("k names no key")
+		return nil, nil, badBody("k names no key")
 	}
-	if most := l.cfg.Settings().MaxMessageBytes; len(payload) > most {
-		return nil, nil, fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(payload), most)
+	if maxBytes := l.cfg.Settings().MaxMessageBytes; len(payload) > maxBytes {
+		return nil, nil, fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(payload), maxBytes)
 	}
 	return payload, keys, nil
 }
 
-// clean deletes the stored messages of one key. The key's connections stay open.
-func (l *legacy) clean(w http.ResponseWriter, r *http.Request) (data, error) {
+// deleteMessages deletes the stored messages of one key. The key's connections stay open.
+func (l *legacyAPI) deleteMessages(w http.ResponseWriter, r *http.Request) (legacyData, error) {
 	body, err := readText(w, r, "max_message_bytes", l.cfg.Settings().MaxMessageBytes)
 	if err != nil {
 		return nil, err
 	}
 	form, err := url.ParseQuery(strings.TrimRight(string(body), "\r\n"))
 	if err != nil {
-		return nil, errBody("the body is not a form")
+		return nil, badBody("the body is not a form")
 	}
-	key, err := l.keyOf(form.Get(l.key))
+	key, err := l.checkKey(form.Get(l.keyParam))
 	if err != nil {
 		return nil, err
 	}
 	_, err = l.cfg.Keys.Delete(r.Context(), key)
-	if l.cfg.Beside != nil {
-		err = errors.Join(err, l.cfg.Beside.RemoveBeside(r.Context(), key))
+	if l.cfg.LegacyMessages != nil {
+		err = errors.Join(err, l.cfg.LegacyMessages.RemoveBeside(r.Context(), key))
 	}
-	l.record(r, "delete messages", []string{key}, "ok", err)
+	l.writeAudit(r, "delete messages", []string{key}, "ok", err)
 	return nil, err
 }

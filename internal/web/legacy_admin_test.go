@@ -18,7 +18,7 @@ func TestLegacyPush(t *testing.T) {
 		{"JSON is kept as it was sent", private, ` {"a" : 1}` + "\n", `{"ret":0}`, "k1 1m0s  {\"a\" : 1}\n"},
 		{"a number", private, `1`, `{"ret":0}`, "k1 1m0s 1"},
 		{"an old path", "/admin/push?key=k1&expire=60", `null`, `{"ret":0}`, "k1 1m0s null"},
-		{"live only", "/1/admin/push/private?key=k1&expire=0", `[]`, `{"ret":0}`, "k1 0s []"},
+		{"unstored", "/1/admin/push/private?key=k1&expire=0", `[]`, `{"ret":0}`, "k1 0s []"},
 		{"the longest expire", "/1/admin/push/private?key=k1&expire=4294967295", `[]`, `{"ret":0}`, "k1 1193046h28m15s []"},
 		{"a key with anything in it", "/1/admin/push/private?key=a%2Fb+%E4%BD%A0&expire=60", `{}`, `{"ret":0}`, "a/b 你 1m0s {}"},
 		{"no key", "/1/admin/push/private?expire=60", `{}`, `{"ret":65534}`, ""},
@@ -35,7 +35,7 @@ func TestLegacyPush(t *testing.T) {
 		{"plain text", private, `hello`, `{"ret":65534}`, ""},
 		{"half a value", private, `{"a":`, `{"ret":65534}`, ""},
 		{"two values", private, `{} {}`, `{"ret":65534}`, ""},
-		{"nested past what is taken", private, strings.Repeat("[", 20000) + strings.Repeat("]", 20000), `{"ret":65534}`, ""},
+		{"nested too deeply", private, strings.Repeat("[", 20000) + strings.Repeat("]", 20000), `{"ret":65534}`, ""},
 		{"key in the body", "/1/admin/push/private?expire=60", `{"key":"k1"}`, `{"ret":65534}`, ""},
 		{"no JSONP", private + "&cb=f&callback=f", `1`, `{"ret":0}`, "k1 1m0s 1"},
 
@@ -59,12 +59,12 @@ func TestLegacyPush(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := newNode()
-			n.keys.fail["full"] = message.ErrUnavailable
-			w := ask(loopback.admin(n.Config), "POST", tt.target, tt.body)
-			wantAnswer(t, w, "POST "+tt.target, http.StatusOK, tt.want)
-			if got := w.Header().Get("Content-Type"); got != jsonType {
-				t.Errorf("POST %s: Content-Type %q, want %q", tt.target, got, jsonType)
+			n := newFakeNode()
+			n.keys.pushErrs["full"] = message.ErrUnavailable
+			w := doRequest(loopback.admin(n.Config), "POST", tt.target, tt.body)
+			wantResponse(t, w, "POST "+tt.target, http.StatusOK, tt.want)
+			if got := w.Header().Get("Content-Type"); got != legacyContentType {
+				t.Errorf("POST %s: Content-Type %q, want %q", tt.target, got, legacyContentType)
 			}
 			if got := strings.Join(n.keys.payloads(), "|"); got != tt.pushed {
 				t.Errorf("POST %s pushed %q, want %q", tt.target, got, tt.pushed)
@@ -73,22 +73,22 @@ func TestLegacyPush(t *testing.T) {
 	}
 }
 
-func TestLegacyPushThatFails(t *testing.T) {
+func TestLegacyPushFailure(t *testing.T) {
 	t.Parallel()
 	for err, after := range map[error]string{message.ErrUnavailable: "1", message.ErrUnknown: ""} {
-		n := newNode()
-		n.keys.fail["k1"] = err
-		w := ask(loopback.admin(n.Config), "POST", "/1/admin/push/private?key=k1&expire=60", "1")
-		wantAnswer(t, w, "POST with "+err.Error(), http.StatusOK, `{"ret":65535}`)
+		n := newFakeNode()
+		n.keys.pushErrs["k1"] = err
+		w := doRequest(loopback.admin(n.Config), "POST", "/1/admin/push/private?key=k1&expire=60", "1")
+		wantResponse(t, w, "POST with "+err.Error(), http.StatusOK, `{"ret":65535}`)
 		if got := w.Header().Get("Retry-After"); got != after {
 			t.Errorf("POST with %v: Retry-After %q, want %q", err, got, after)
 		}
 	}
 }
 
-func TestLegacyPushPastTheLimit(t *testing.T) {
+func TestLegacyPushAboveSizeLimit(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	n.settings.MaxMessageBytes, n.keys.maxBytes = 10, 10
 	h := loopback.admin(n.Config)
 	many := func(m string) string {
@@ -100,15 +100,15 @@ func TestLegacyPushPastTheLimit(t *testing.T) {
 		status             int
 		want               string
 	}{
-		{"as long as may be", "/admin/push?key=k1&expire=0", `"12345678"`, 200, `{"ret":0}`},
+		{"maximum size", "/admin/push?key=k1&expire=0", `"12345678"`, 200, `{"ret":0}`},
 		{"a byte more", "/admin/push?key=k1&expire=0", `"123456789"`, 413, `{"ret":65534}`},
-		{"many, as long as may be", "/1/admin/push/mprivate?expire=0", many(`"12345678"`), 200, `{"ret":0}`},
+		{"many, maximum size", "/1/admin/push/mprivate?expire=0", many(`"12345678"`), 200, `{"ret":0}`},
 		{"many, a byte more", "/1/admin/push/mprivate?expire=0", many(`"123456789"`), 413, `{"ret":65534}`},
 		{"many, body past its own limit", "/1/admin/push/mprivate?expire=0", strings.Repeat(" ", web.MaxBatchBytes+1), 413, `{"ret":65534}`},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			wantAnswer(t, ask(h, "POST", tt.target, tt.body), "POST "+tt.target, tt.status, tt.want)
+			wantResponse(t, doRequest(h, "POST", tt.target, tt.body), "POST "+tt.target, tt.status, tt.want)
 		})
 	}
 	want := []string{`k1 0s "12345678"`, `k1 0s "12345678"`}
@@ -129,14 +129,14 @@ func TestLegacyDelete(t *testing.T) {
 		{"without a key", "/1/admin/msg/del", "", `{"ret":65534}`, 2},
 		{"with an empty key", "/1/admin/msg/del", "key=", `{"ret":65534}`, 2},
 		{"with the key in the query", "/1/admin/msg/del?key=k%2F1", "", `{"ret":65534}`, 2},
-		{"with a form that is none", "/1/admin/msg/del", "key=%zz", `{"ret":65534}`, 2},
+		{"with an invalid form", "/1/admin/msg/del", "key=%zz", `{"ret":65534}`, 2},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := newNode()
+			n := newFakeNode()
 			n.keys.put(t, "k/1", "1", "2")
-			wantAnswer(t, ask(loopback.admin(n.Config), "POST", tt.target, tt.body), "POST "+tt.target, http.StatusOK, tt.want)
+			wantResponse(t, doRequest(loopback.admin(n.Config), "POST", tt.target, tt.body), "POST "+tt.target, http.StatusOK, tt.want)
 			if got := len(n.keys.stored["k/1"]); got != tt.left {
 				t.Errorf("POST %s %q left %d messages, want %d", tt.target, tt.body, got, tt.left)
 			}

@@ -20,64 +20,66 @@ const maxSegments = 8 + message.MaxKeyBytes/2
 type listener struct {
 	cfg       Config
 	public    bool // serves clients and the web pages that may subscribe
-	routes    []*route
-	byPattern map[string]*route
-	none      http.Handler // handles paths without a route
+	routes    []*pathEntry
+	byPattern map[string]*pathEntry
+	notFound  http.Handler // handles paths without a route
 
-	pages *fair.Room // budget for the history pages in memory
+	pageBudget *fair.Room // budget for the history pages in memory
 }
 
-// purpose returns a text that explains what a kind of listener is for, and which listener to use
-// instead. The text is part of the response for unknown paths.
-type purpose func(cfg *Config) string
+// listenerHint returns a text that explains what a kind of listener is for, and which listener to
+// use instead. The text is part of the response for unknown paths.
+type listenerHint func(cfg *Config) string
 
-func forClients(*Config) string {
+func publicHint(*Config) string {
 	return "this is a public listener, for clients, which subscribe at /sub. Backends push at an admin listener (by default 127.0.0.1:6970)"
 }
 
-func forBackends(cfg *Config) string {
-	return "this is an admin listener, for backends, which push to /v1/push/KEY (in a key, write / as %2F). Clients subscribe at " + publicListener(cfg)
+func adminHint(cfg *Config) string {
+	return "this is an admin listener, for backends, which push to /v1/push/KEY (in a key, write / as %2F). Clients subscribe at " + describePublicListener(cfg)
 }
 
-func forOperators(cfg *Config) string {
-	return "this is an ops listener, for /readyz, /metrics and so on. Backends push at an admin listener (by default 127.0.0.1:6970), clients subscribe at " + publicListener(cfg)
+func opsHint(cfg *Config) string {
+	return "this is an ops listener, for /readyz, /metrics and so on. Backends push at an admin listener (by default 127.0.0.1:6970), clients subscribe at " + describePublicListener(cfg)
 }
 
-// publicListener describes a public listener for an error message. Its address is not secret,
-// unlike that of an admin listener.
-func publicListener(cfg *Config) string {
+// describePublicListener describes a public listener for an error message. Its address is not
+// secret, unlike that of an admin listener.
+func describePublicListener(cfg *Config) string {
 	if addrs := cfg.Addresses("", TCP); len(addrs) > 0 {
 		return "a public listener: " + addrs[0]
 	}
 	return "a public listener (by default 127.0.0.1:6969)"
 }
 
-// route is a path, with the credential that it needs and a handler for each method.
-type route struct {
-	pattern string   // such as "/v1/keys/{key}/messages"; also the label in metrics
-	parts   []string // the segments of pattern
-	name    int      // index of the "{…}" wildcard, which must not be empty, or -1
-	guard   guard
-	methods methods
-	rights  map[string]string // by method; see rightFor
-	streams bool              // a subscription; the gateway takes over the connection
-	handler http.Handler      // listener.serve, wrapped with metrics
+// pathEntry is a path, with the credential that it needs and a handler for each method.
+type pathEntry struct {
+	pattern  string   // such as "/v1/keys/{key}/messages"; also the label in metrics
+	segments []string // the segments of pattern
+	wildcard int      // index of the "{…}" wildcard, which must not be empty, or -1
+	access   accessLevel
+	methods  methodHandlers
+	rights   map[string]string // by method; see rightFor
+	isStream bool              // a subscription; the gateway takes over the connection
+	handler  http.Handler      // listener.serve, wrapped with metrics
 }
 
-type methods map[string]http.Handler
+type methodHandlers map[string]http.Handler
 
-// reading returns the methods GET and HEAD for a read-only path. Uptime monitors use HEAD, for
+// getAndHead returns the methods GET and HEAD for a read-only path. Uptime monitors use HEAD, for
 // which net/http omits the body.
-func reading(h http.Handler) methods { return methods{http.MethodGet: h, http.MethodHead: h} }
+func getAndHead(h http.Handler) methodHandlers {
+	return methodHandlers{http.MethodGet: h, http.MethodHead: h}
+}
 
-func newListener(cfg Config, purpose purpose) *listener {
+func newListener(cfg Config, hint listenerHint) *listener {
 	cfg.setDefaults()
-	l := &listener{cfg: cfg, byPattern: map[string]*route{}, pages: fair.NewRoom(maxPages)}
-	l.none = cfg.Metrics.measure("none", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	l := &listener{cfg: cfg, byPattern: map[string]*pathEntry{}, pageBudget: fair.NewRoom(maxPages)}
+	l.notFound = cfg.Metrics.instrument("none", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if l.public {
-			l.shareResponse(w.Header(), r.Header.Get("Origin"))
+			l.setCORSHeaders(w.Header(), r.Header.Get("Origin"))
 		}
-		l.refuse(w, r, &Error{Status: http.StatusNotFound, Code: "not_found", Message: "no such path: " + l.mistakeIn(r.URL.EscapedPath()) + purpose(&l.cfg)})
+		l.sendError(w, r, &Error{Status: http.StatusNotFound, Code: "not_found", Message: "no such path: " + l.pathHint(r.URL.EscapedPath()) + hint(&l.cfg)})
 	}))
 	return l
 }
@@ -85,15 +87,15 @@ func newListener(cfg Config, purpose purpose) *listener {
 // handle adds the methods m to the route for pattern, which it creates if necessary, and returns
 // that route. If several routes match a path, the one with the most segments wins, and among those
 // the one added first.
-func (l *listener) handle(pattern string, g guard, m methods) *route {
+func (l *listener) handle(pattern string, g accessLevel, m methodHandlers) *pathEntry {
 	if rt := l.byPattern[pattern]; rt != nil {
 		maps.Copy(rt.methods, m)
 		return rt
 	}
 	parts := strings.Split(pattern[1:], "/")
 	name := slices.IndexFunc(parts, func(part string) bool { return strings.HasPrefix(part, "{") })
-	rt := &route{pattern: pattern, parts: parts, name: name, guard: g, methods: m, rights: map[string]string{}}
-	rt.handler = l.cfg.Metrics.measure(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	rt := &pathEntry{pattern: pattern, segments: parts, wildcard: name, access: g, methods: m, rights: map[string]string{}}
+	rt.handler = l.cfg.Metrics.instrument(pattern, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		l.serve(rt, w, r)
 	}))
 	l.routes, l.byPattern[pattern] = append(l.routes, rt), rt
@@ -110,8 +112,8 @@ func (l *listener) Paths() []string {
 }
 
 // handleStream adds a route by which clients subscribe.
-func (l *listener) handleStream(pattern string, m methods) {
-	l.handle(pattern, open, m).streams = true
+func (l *listener) handleStream(pattern string, m methodHandlers) {
+	l.handle(pattern, openAccess, m).isStream = true
 }
 
 // ServeHTTP routes on the path exactly as it was sent. It neither cleans the path nor redirects, so
@@ -123,33 +125,33 @@ func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// request. RFC 9112 section 6.1.
 		w.Header().Set("Connection", "close")
 	}
-	rt, value := l.find(split(r.URL.EscapedPath()))
+	rt, value := l.findPath(splitPath(r.URL.EscapedPath()))
 	if rt == nil {
-		hearOut(l.none, w, r)
+		serveAndDiscardBody(l.notFound, w, r)
 		return
 	}
-	if rt.name >= 0 {
-		r.SetPathValue(strings.Trim(rt.parts[rt.name], "{}"), value)
+	if rt.wildcard >= 0 {
+		r.SetPathValue(strings.Trim(rt.segments[rt.wildcard], "{}"), value)
 	}
-	if r.Pattern = rt.pattern; rt.streams {
+	if r.Pattern = rt.pattern; rt.isStream {
 		rt.handler.ServeHTTP(w, r)
 		return
 	}
-	hearOut(rt.handler, w, r)
+	serveAndDiscardBody(rt.handler, w, r)
 }
 
-// find returns the route for a path, or nil, and the value of the route's wildcard.
-func (l *listener) find(segments []string) (found *route, value string) {
+// findPath returns the route for a path, or nil, and the value of the route's wildcard.
+func (l *listener) findPath(segments []string) (found *pathEntry, value string) {
 	for _, rt := range l.routes {
-		if v, ok := rt.match(segments); ok && (found == nil || len(rt.parts) > len(found.parts)) {
+		if v, ok := rt.match(segments); ok && (found == nil || len(rt.segments) > len(found.segments)) {
 			found, value = rt, v
 		}
 	}
 	return found, value
 }
 
-// split returns the decoded segments of path, or nil if the path is invalid.
-func split(path string) []string {
+// splitPath returns the decoded segments of path, or nil if the path is invalid.
+func splitPath(path string) []string {
 	rest, ok := strings.CutPrefix(path, "/")
 	if !ok {
 		return nil
@@ -167,57 +169,58 @@ func split(path string) []string {
 
 // match reports whether rt matches segments, and returns the value of its wildcard. The wildcard
 // {key} may span several segments, because many proxies decode %2F to a slash.
-func (rt *route) match(segments []string) (value string, ok bool) {
-	more := len(segments) - len(rt.parts)
-	if rt.name < 0 {
-		return "", slices.Equal(segments, rt.parts)
+func (rt *pathEntry) match(segments []string) (value string, ok bool) {
+	extra := len(segments) - len(rt.segments)
+	if rt.wildcard < 0 {
+		return "", slices.Equal(segments, rt.segments)
 	}
-	if more < 0 || more > 0 && rt.parts[rt.name] != "{key}" {
+	if extra < 0 || extra > 0 && rt.segments[rt.wildcard] != "{key}" {
 		return "", false
 	}
-	behind := rt.name + 1 + more
-	if !slices.Equal(segments[:rt.name], rt.parts[:rt.name]) || !slices.Equal(segments[behind:], rt.parts[rt.name+1:]) {
+	suffixStart := rt.wildcard + 1 + extra
+	if !slices.Equal(segments[:rt.wildcard], rt.segments[:rt.wildcard]) || !slices.Equal(segments[suffixStart:], rt.segments[rt.wildcard+1:]) {
 		return "", false
 	}
-	values := segments[rt.name:behind]
-	if more > 0 && slices.ContainsFunc(values, isStep) {
+	values := segments[rt.wildcard:suffixStart]
+	if extra > 0 && slices.ContainsFunc(values, isDotOrEmpty) {
 		return "", false
 	}
 	value = strings.Join(values, "/")
 	return value, value != ""
 }
 
-// isStep reports whether segment is one that path normalization removes or resolves. Between
+// isDotOrEmpty reports whether segment is one that path normalization removes or resolves. Between
 // unescaped slashes, such a segment is not accepted as part of a key, because the sender meant a
 // different path.
-func isStep(segment string) bool { return segment == "" || segment == "." || segment == ".." }
+func isDotOrEmpty(segment string) bool { return segment == "" || segment == "." || segment == ".." }
 
 // serve checks the route's guard and passes r to the handler for its method.
-func (l *listener) serve(rt *route, w http.ResponseWriter, r *http.Request) {
-	if l.answerPage(rt, w, r) {
+func (l *listener) serve(rt *pathEntry, w http.ResponseWriter, r *http.Request) {
+	if l.handleCORS(rt, w, r) {
 		return
 	}
-	c := l.callerOf(r)
-	if err := l.admit(c, rt.guard); err != nil {
-		l.refuse(w, r, err)
+	c := l.identifyCaller(r)
+	if err := l.checkAccess(c, rt.access); err != nil {
+		l.sendError(w, r, err)
 		return
 	}
-	if rt.guard != open {
-		prove(r)
+	if rt.access != openAccess {
+		markAuthenticated(r)
 	}
 	if h, ok := rt.methods[r.Method]; !ok {
-		l.refuse(w, r, errMethod(rt.methods))
-	} else if release, err := l.cfg.Bodies.admit(r, c.address(), l.cfg.Settings().batchBytes()); err != nil {
-		l.refuse(w, r, err)
+		l.sendError(w, r, methodNotAllowed(rt.methods))
+	} else if release, err := l.cfg.BodyBudget.reserve(r, c.address(), l.cfg.Settings().maxBatchBytes()); err != nil {
+		l.sendError(w, r, err)
 	} else {
 		defer release()
 		h.ServeHTTP(w, r)
 	}
 }
 
-// bounded returns r with the timeout workTimeout. Except for GET, the request is not canceled when
-// the caller disconnects, because a backend may close the connection right after sending.
-func bounded(r *http.Request) (*http.Request, context.CancelFunc) {
+// withWorkTimeout returns r with the timeout workTimeout. Except for GET, the request is not
+// canceled when the caller disconnects, because a backend may close the connection right after
+// sending.
+func withWorkTimeout(r *http.Request) (*http.Request, context.CancelFunc) {
 	ctx := r.Context()
 	if r.Method != http.MethodGet {
 		ctx = context.WithoutCancel(ctx)
@@ -226,7 +229,7 @@ func bounded(r *http.Request) (*http.Request, context.CancelFunc) {
 	return r.WithContext(ctx), cancel
 }
 
-func errMethod(m methods) *Error {
+func methodNotAllowed(m methodHandlers) *Error {
 	allow := strings.Join(slices.Sorted(maps.Keys(m)), ", ")
 	return &Error{
 		Status: http.StatusMethodNotAllowed, Code: "method", Message: "this path takes " + allow,

@@ -13,14 +13,15 @@ import (
 	"gopush/internal/message"
 )
 
-// listed is a stored message in a list. Type says which field holds the message as it was pushed:
+// listedMessage is a stored message in a list. Type says which field holds the message as it was
+// pushed:
 //
 //	json   payload, which is any JSON value; stream fields become an object
 //	text   text
 //	bytes  base64
 //
 // A text is also included as base64, because the first release offered only that form.
-type listed struct {
+type listedMessage struct {
 	ID      string          `json:"id"`
 	Type    string          `json:"type"`
 	Payload json.RawMessage `json:"payload,omitempty"`
@@ -29,8 +30,8 @@ type listed struct {
 	Expires *time.Time      `json:"expires,omitempty"` // absent if the message never expires
 }
 
-func newListed(m *message.Message) listed {
-	v := listed{ID: message.FormatID(m.Mid)}
+func newListedMessage(m *message.Message) listedMessage {
+	v := listedMessage{ID: message.FormatID(m.Mid)}
 	payload := m.Payload
 	if m.Form == message.Fields {
 		payload = m.AppendPayload(nil)
@@ -55,22 +56,22 @@ func newListed(m *message.Message) listed {
 	return v
 }
 
-// page is one page of a list of messages. If there are more messages, Next is the value for the
-// parameter after in the next request, or for before if the list is reversed.
-type page struct {
-	Messages []listed `json:"messages"`
-	Next     string   `json:"next,omitempty"`
+// messagePage is one page of a list of messages. If there are more messages, Next is the value for
+// the parameter after in the next request, or for before if the list is reversed.
+type messagePage struct {
+	Messages []listedMessage `json:"messages"`
+	Next     string          `json:"next,omitempty"`
 }
 
-// span holds the parameters of a request for a list of messages.
-type span struct {
+// listQuery holds the parameters of a request for a list of messages.
+type listQuery struct {
 	from, to int64
 	reverse  bool
 	limit    int
 }
 
-func parseSpan(q url.Values) (span, error) {
-	s := span{to: math.MaxInt64, limit: 100}
+func parseListQuery(q url.Values) (listQuery, error) {
+	s := listQuery{to: math.MaxInt64, limit: 100}
 	if q.Has("after") {
 		after, err := parseID("after", q.Get("after"))
 		if err != nil {
@@ -102,31 +103,31 @@ func parseSpan(q url.Values) (span, error) {
 // parseID parses the message ID s in the named parameter. It refuses the maximum ID, so that the
 // caller can add 1.
 func parseID(name, s string) (int64, error) {
-	mid, err := message.ParseID(s)
-	if err != nil || mid == math.MaxInt64 {
+	id, err := message.ParseID(s)
+	if err != nil || id == math.MaxInt64 {
 		return 0, BadParameter("%s is the id of a message, such as 1797964219429-7236, not %q", name, s)
 	}
-	return mid, nil
+	return id, nil
 }
 
-// list returns a page of the stored messages of a key.
-func (l *listener) list(r *http.Request) (any, error) {
+// serveMessages returns a page of the stored messages of a key.
+func (l *listener) serveMessages(r *http.Request) (any, error) {
 	q, err := ParseQuery(r, "after", "before", "limit", "reverse")
 	if err != nil {
 		return nil, err
 	}
-	s, err := parseSpan(q)
+	s, err := parseListQuery(q)
 	if err != nil {
 		return nil, err
 	}
 	key := r.PathValue("key")
-	found, more, err := l.readSpan(r.Context(), key, s)
+	found, more, err := l.readMessagePage(r.Context(), key, s)
 	if err != nil {
 		return nil, err
 	}
-	p := page{Messages: make([]listed, len(found))}
+	p := messagePage{Messages: make([]listedMessage, len(found))}
 	for i := range found {
-		p.Messages[i] = newListed(&found[i])
+		p.Messages[i] = newListedMessage(&found[i])
 	}
 	if more {
 		p.Next = message.FormatID(found[len(found)-1].Mid)
@@ -134,12 +135,12 @@ func (l *listener) list(r *http.Request) (any, error) {
 	return p, nil
 }
 
-// readSpan returns the first page of s, and reports whether s has more messages.
-func (l *listener) readSpan(ctx context.Context, key string, s span) (found []message.Message, more bool, err error) {
-	q := message.RangeQuery{Key: key, From: s.from, To: s.to, Reverse: s.reverse, Limit: min(s.limit+1, excerptMessages)}
-	e, err := l.excerpt(ctx, q)
+// readMessagePage returns the first page of s, and reports whether s has more messages.
+func (l *listener) readMessagePage(ctx context.Context, key string, s listQuery) (found []message.Message, more bool, err error) {
+	q := message.RangeQuery{Key: key, From: s.from, To: s.to, Reverse: s.reverse, Limit: min(s.limit+1, maxExcerptMessages)}
+	e, err := l.readExcerpt(ctx, q)
 	if found = e.Messages; err == nil && !e.Complete && len(found) <= s.limit {
-		found, err = l.cfg.Keys.Range(ctx, key, s.from, s.to, s.reverse, s.limit+1, pageBytes)
+		found, err = l.cfg.Keys.Range(ctx, key, s.from, s.to, s.reverse, s.limit+1, maxPageBytes)
 	}
 	switch {
 	case err != nil:
@@ -159,16 +160,16 @@ func (l *listener) readSpan(ctx context.Context, key string, s span) (found []me
 	return found, len(next) > 0, err
 }
 
-// excerptMessages is the most messages that are read as an excerpt.
-const excerptMessages = 128
+// maxExcerptMessages is the most messages that are read as an excerpt.
+const maxExcerptMessages = 128
 
-// excerpt reads at most smallPage bytes of a range, which is all that most requests need. If the
-// store is in the process, the excerpt is empty and incomplete.
-func (l *listener) excerpt(ctx context.Context, q message.RangeQuery) (message.Excerpt, error) {
+// readExcerpt reads at most smallPageBytes bytes of a range, which is all that most requests need.
+// If the store is in the process, the excerpt is empty and incomplete.
+func (l *listener) readExcerpt(ctx context.Context, q message.RangeQuery) (message.Excerpt, error) {
 	if l.cfg.Excerpts == nil {
 		return message.Excerpt{}, nil
 	}
-	q.MaxBytes = smallPage
+	q.MaxBytes = smallPageBytes
 	found, err := l.cfg.Excerpts.RangeBatch(ctx, []message.RangeQuery{q})
 	if err != nil {
 		return message.Excerpt{}, err
@@ -176,20 +177,21 @@ func (l *listener) excerpt(ctx context.Context, q message.RangeQuery) (message.E
 	return found[0], nil
 }
 
-// remove deletes the stored messages with the given IDs, or all messages if no ID is given.
-func (l *listener) remove(r *http.Request) (any, error) {
+// serveDeleteMessages deletes the stored messages with the given IDs, or all messages if no ID is
+// given.
+func (l *listener) serveDeleteMessages(r *http.Request) (any, error) {
 	q, err := ParseQuery(r, "id*")
 	if err != nil {
 		return nil, err
 	}
-	var mids []int64
+	var ids []int64
 	for _, id := range q["id"] {
-		mid, err := parseID("id", id)
+		id, err := parseID("id", id)
 		if err != nil {
 			return nil, err
 		}
-		mids = append(mids, mid)
+		ids = append(ids, id)
 	}
-	n, err := l.cfg.Keys.Delete(r.Context(), r.PathValue("key"), mids...)
+	n, err := l.cfg.Keys.Delete(r.Context(), r.PathValue("key"), ids...)
 	return map[string]int{"deleted": n}, err
 }

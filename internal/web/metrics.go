@@ -34,32 +34,32 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	}
 }
 
-// measure wraps h so that its requests are counted and timed under the label route.
-func (m *Metrics) measure(route string, h http.Handler) http.Handler {
-	as := prometheus.Labels{"route": route}
-	h = promhttp.InstrumentHandlerCounter(m.requests.MustCurryWith(as), h)
-	return promhttp.InstrumentHandlerDuration(m.seconds.MustCurryWith(as), h)
+// instrument wraps h so that its requests are counted and timed under the label route.
+func (m *Metrics) instrument(route string, h http.Handler) http.Handler {
+	labels := prometheus.Labels{"route": route}
+	h = promhttp.InstrumentHandlerCounter(m.requests.MustCurryWith(labels), h)
+	return promhttp.InstrumentHandlerDuration(m.seconds.MustCurryWith(labels), h)
 }
 
-// direct holds the metrics for the requests of one route that bypass net/http. The common label
-// values are looked up only once.
-type direct struct {
+// loopMetrics holds the metrics for the requests of one route that bypass net/http. The common
+// label values are looked up only once.
+type loopMetrics struct {
 	codes   *prometheus.CounterVec
 	ok      prometheus.Counter // the counter in codes for status 200
 	seconds prometheus.Observer
 }
 
-func (m *Metrics) direct(route string) direct {
+func (m *Metrics) loopMetricsFor(route string) loopMetrics {
 	codes := m.requests.MustCurryWith(prometheus.Labels{"route": route})
-	return direct{codes, codes.WithLabelValues("200"), m.seconds.WithLabelValues(route)}
+	return loopMetrics{codes, codes.WithLabelValues("200"), m.seconds.WithLabelValues(route)}
 }
 
-// answered records the status and the duration of a request.
-func (d *direct) answered(status int, took time.Duration) {
+// observe records the status and the duration of a request.
+func (d *loopMetrics) observe(status int, elapsed time.Duration) {
 	if status == http.StatusOK {
 		d.ok.Inc()
 	} else {
 		d.codes.WithLabelValues(strconv.Itoa(status)).Inc()
 	}
-	d.seconds.Observe(took.Seconds())
+	d.seconds.Observe(elapsed.Seconds())
 }

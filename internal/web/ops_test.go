@@ -18,21 +18,22 @@ import (
 	"gopush/internal/web"
 )
 
-type stats struct{}
+type fakeStats struct{}
 
-func (stats) Channels() web.ChannelStats {
+func (fakeStats) Channels() web.ChannelStats {
 	return web.ChannelStats{Access: 9, Create: 5, Delete: 2, Current: 3}
 }
-func (stats) Messages() web.MessageStats       { return web.MessageStats{Succeed: 7, Failed: 2} }
-func (stats) Connections() web.ConnectionStats { return web.ConnectionStats{Add: 8, Remove: 3} }
-func (stats) Config() map[string]any {
+
+func (fakeStats) Messages() web.MessageStats       { return web.MessageStats{Succeed: 7, Failed: 2} }
+func (fakeStats) Connections() web.ConnectionStats { return web.ConnectionStats{Add: 8, Remove: 3} }
+func (fakeStats) Config() map[string]any {
 	return map[string]any{"auth": "token", "api_keys": []string{"shop:***"}}
 }
 
 func TestStat(t *testing.T) {
 	t.Parallel()
-	n := newNode()
-	n.Stats, n.Started = stats{}, now.Add(-time.Minute)
+	n := newFakeNode()
+	n.Stats, n.Started = fakeStats{}, now.Add(-time.Minute)
 	h := loopback.ops(n.Config)
 	exact := map[string]string{
 		"channel":        "{\n    \"access\": 9,\n    \"create\": 5,\n    \"current\": 3,\n    \"delete\": 2\n}",
@@ -42,7 +43,7 @@ func TestStat(t *testing.T) {
 		"config":         "{\n    \"api_keys\": [\n        \"shop:***\"\n    ],\n    \"auth\": \"token\"\n}",
 	}
 	for kind, want := range exact {
-		wantAnswer(t, ask(h, "GET", "/stat?type="+kind, ""), "GET /stat?type="+kind, 200, want)
+		wantResponse(t, doRequest(h, "GET", "/stat?type="+kind, ""), "GET /stat?type="+kind, 200, want)
 	}
 	members := map[string][]string{
 		"golang": {"arch", "cgo_call", "compiler", "goroutine_num", "max_procs", "os", "version"},
@@ -53,7 +54,7 @@ func TestStat(t *testing.T) {
 		},
 	}
 	for kind, want := range members {
-		w := ask(h, "GET", "/stat?type="+kind, "")
+		w := doRequest(h, "GET", "/stat?type="+kind, "")
 		var got map[string]any
 		if err := json.Unmarshal(w.Body.Bytes(), &got); err != nil {
 			t.Fatalf("GET /stat?type=%s = %s: %v", kind, w.Body, err)
@@ -66,60 +67,60 @@ func TestStat(t *testing.T) {
 		}
 	}
 	for _, query := range []string{"", "?type=", "?type=nothing", "?type=MEMORY"} {
-		wantProblem(t, ask(h, "GET", "/stat"+query, ""), "GET /stat"+query, 404, "not_found", "memory")
+		wantError(t, doRequest(h, "GET", "/stat"+query, ""), "GET /stat"+query, 404, "not_found", "memory")
 	}
-	wantProblem(t, ask(h, "GET", "/stat?type=channel&key=a%00", ""), "GET /stat of a bad key", 400, "bad_key")
-	n.keys.broken = message.ErrUnavailable
-	wantProblem(t, ask(h, "GET", "/stat?type=channel&key=k1", ""), "GET /stat with a failing store", 503, "unavailable")
+	wantError(t, doRequest(h, "GET", "/stat?type=channel&key=a%00", ""), "GET /stat of a bad key", 400, "bad_key")
+	n.keys.err = message.ErrUnavailable
+	wantError(t, doRequest(h, "GET", "/stat?type=channel&key=k1", ""), "GET /stat with a failing store", 503, "unavailable")
 }
 
 func TestLogLevel(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	n.Level = new(slog.LevelVar)
 	h := loopback.ops(n.Config)
-	wantAnswer(t, ask(h, "GET", "/loglevel", ""), "GET /loglevel", 200, `{"level":"INFO"}`)
-	wantAnswer(t, ask(h, "PUT", "/loglevel", "debug\n"), "PUT /loglevel debug", 200, `{"level":"DEBUG"}`)
+	wantResponse(t, doRequest(h, "GET", "/loglevel", ""), "GET /loglevel", 200, `{"level":"INFO"}`)
+	wantResponse(t, doRequest(h, "PUT", "/loglevel", "debug\n"), "PUT /loglevel debug", 200, `{"level":"DEBUG"}`)
 	if got := n.Level.Level(); got != slog.LevelDebug {
 		t.Errorf("after PUT /loglevel debug the level is %v", got)
 	}
-	wantProblem(t, ask(h, "PUT", "/loglevel", "loud"), "PUT /loglevel loud", 400, "bad_body", "debug, info, warn or error")
-	wantProblem(t, ask(h, "PUT", "/loglevel", strings.Repeat("x", 65)), "PUT /loglevel of 65 bytes", 413, "too_large")
-	wantProblem(t, ask(h, "POST", "/loglevel", "debug"), "POST /loglevel", 405, "method", "GET, PUT")
-	wantAnswer(t, ask(h, "GET", "/loglevel", ""), "GET /loglevel", 200, `{"level":"DEBUG"}`)
+	wantError(t, doRequest(h, "PUT", "/loglevel", "loud"), "PUT /loglevel loud", 400, "bad_body", "debug, info, warn or error")
+	wantError(t, doRequest(h, "PUT", "/loglevel", strings.Repeat("x", 65)), "PUT /loglevel of 65 bytes", 413, "too_large")
+	wantError(t, doRequest(h, "POST", "/loglevel", "debug"), "POST /loglevel", 405, "method", "GET, PUT")
+	wantResponse(t, doRequest(h, "GET", "/loglevel", ""), "GET /loglevel", 200, `{"level":"DEBUG"}`)
 }
 
 func TestPprof(t *testing.T) {
 	t.Parallel()
-	h := loopback.ops(newNode().Config)
+	h := loopback.ops(newFakeNode().Config)
 	for _, path := range []string{"/debug/pprof/", "/debug/pprof/heap?debug=1", "/debug/pprof/goroutine?debug=1", "/debug/pprof/symbol", "/debug/pprof/profile?seconds=1", "/debug/pprof/trace?seconds=0.1"} {
-		if w := ask(h, "GET", path, ""); w.Code != http.StatusOK || w.Body.Len() == 0 {
+		if w := doRequest(h, "GET", path, ""); w.Code != http.StatusOK || w.Body.Len() == 0 {
 			t.Errorf("GET %s = %d with %d bytes, want 200 and some", path, w.Code, w.Body.Len())
 		}
 	}
-	if w := ask(h, "POST", "/debug/pprof/symbol", "0x1"); w.Code != http.StatusOK {
+	if w := doRequest(h, "POST", "/debug/pprof/symbol", "0x1"); w.Code != http.StatusOK {
 		t.Errorf("POST /debug/pprof/symbol = %d, want 200", w.Code)
 	}
-	if w := ask(h, "GET", "/debug/pprof/nothing", ""); w.Code != http.StatusNotFound {
+	if w := doRequest(h, "GET", "/debug/pprof/nothing", ""); w.Code != http.StatusNotFound {
 		t.Errorf("GET /debug/pprof/nothing = %d, want 404", w.Code)
 	}
 }
 
 func TestMetrics(t *testing.T) {
 	t.Parallel()
-	n := newNode().withKeys()
+	n := newFakeNode().withAPIKey()
 	reg := prometheus.NewRegistry()
 	n.Metrics = web.NewMetrics(reg)
-	n.Exposition = promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
-	admin, public, ops := beyond.admin(n.Config), web.Public(n.Config), loopback.ops(n.Config)
-	ask(admin, "POST", "/v1/push/k1", "x", "X-API-Key: s3cret")
-	ask(admin, "POST", "/v1/push/k2", "x", "X-API-Key: s3cret")
-	ask(admin, "POST", "/v1/push/k3", "x")
-	ask(admin, "POST", "/v1/push/k3", "x", "X-API-Key: x")
-	ask(public, "GET", "/1/server/get?k=k1", "")
-	ask(public, "GET", "/secret/path", "")
-	ask(public, "POST", "/1/time/get", "")
-	text := ask(ops, "GET", "/metrics", "").Body.String()
+	n.MetricsHandler = promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
+	admin, public, ops := nonLoopback.admin(n.Config), web.Public(n.Config), loopback.ops(n.Config)
+	doRequest(admin, "POST", "/v1/push/k1", "x", "X-API-Key: s3cret")
+	doRequest(admin, "POST", "/v1/push/k2", "x", "X-API-Key: s3cret")
+	doRequest(admin, "POST", "/v1/push/k3", "x")
+	doRequest(admin, "POST", "/v1/push/k3", "x", "X-API-Key: x")
+	doRequest(public, "GET", "/1/server/get?k=k1", "")
+	doRequest(public, "GET", "/secret/path", "")
+	doRequest(public, "POST", "/1/time/get", "")
+	text := doRequest(ops, "GET", "/metrics", "").Body.String()
 	for _, want := range []string{
 		`gopush_http_requests_total{code="200",route="/v1/push/{key}"} 2`,
 		`gopush_http_requests_total{code="401",route="/v1/push/{key}"} 2`,
@@ -136,6 +137,6 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	if strings.Contains(text, "secret") {
-		t.Error("GET /metrics has a path that a stranger made up, want routes only")
+		t.Error("GET /metrics has an unknown path as a label, want routes only")
 	}
 }

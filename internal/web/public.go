@@ -13,57 +13,57 @@ import (
 
 // Public returns the handler for a public listener, which serves clients and browsers.
 func Public(cfg Config) http.Handler {
-	l := newListener(cfg, forClients)
+	l := newListener(cfg, publicHint)
 	l.public = true
-	v1 := legacy{l, edition{key: "k", proto: "p", mid: "m", callback: "cb"}}
-	old := legacy{l, edition{key: "key", proto: "proto", mid: "mid", callback: "callback", old: true}}
-	l.handle("/1/server/get", open, v1.get(v1.server))
-	l.handle("/2/server/get", open, v1.get(v1.servers))
-	l.handle("/1/msg/get", open, v1.get(v1.stored))
-	l.handle("/1/time/get", open, v1.get(v1.time))
-	l.handle("/server/get", open, old.get(old.server))
-	l.handle("/msg/get", open, old.get(old.stored))
-	l.handle("/time/get", open, old.get(old.time))
-	l.handleStream("/sub", methods{http.MethodGet: l.cfg.Subscribe})
+	v1 := legacyAPI{l, legacyVersion{keyParam: "k", protocolParam: "p", idParam: "m", callbackParam: "cb"}}
+	old := legacyAPI{l, legacyVersion{keyParam: "key", protocolParam: "proto", idParam: "mid", callbackParam: "callback", oldFormat: true}}
+	l.handle("/1/server/get", openAccess, v1.get(v1.getServer))
+	l.handle("/2/server/get", openAccess, v1.get(v1.getServers))
+	l.handle("/1/msg/get", openAccess, v1.get(v1.getMessages))
+	l.handle("/1/time/get", openAccess, v1.get(v1.getTime))
+	l.handle("/server/get", openAccess, old.get(old.getServer))
+	l.handle("/msg/get", openAccess, old.get(old.getMessages))
+	l.handle("/time/get", openAccess, old.get(old.getTime))
+	l.handleStream("/sub", methodHandlers{http.MethodGet: l.cfg.Subscribe})
 	for _, stream := range cfg.Streams {
-		h := l.orRefuse(stream.Serve)
+		h := l.withErrorResponse(stream.Serve)
 		method, path, _ := strings.Cut(stream.Pattern, " ")
-		l.handleStream(path, methods{method: h, http.MethodOptions: h})
+		l.handleStream(path, methodHandlers{method: h, http.MethodOptions: h})
 	}
 	return l
 }
 
-// server returns one address at which a client can subscribe with the requested protocol.
-func (l *legacy) server(_ http.ResponseWriter, r *http.Request) (data, error) {
-	addrs, err := l.addresses(r)
+// getServer returns one address at which a client can subscribe with the requested protocol.
+func (l *legacyAPI) getServer(_ http.ResponseWriter, r *http.Request) (legacyData, error) {
+	addrs, err := l.lookUpAddresses(r)
 	if err != nil {
 		return nil, err
 	}
-	return literal(encode(map[string]string{"server": addrs[0]}, "")), nil
+	return literalData(encodeJSON(map[string]string{"server": addrs[0]}, "")), nil
 }
 
-// servers is like server, but returns all addresses.
-func (l *legacy) servers(_ http.ResponseWriter, r *http.Request) (data, error) {
-	addrs, err := l.addresses(r)
+// getServers is like server, but returns all addresses.
+func (l *legacyAPI) getServers(_ http.ResponseWriter, r *http.Request) (legacyData, error) {
+	addrs, err := l.lookUpAddresses(r)
 	if err != nil {
 		return nil, err
 	}
-	return literal(encode(map[string][]string{"server": addrs}, "")), nil
+	return literalData(encodeJSON(map[string][]string{"server": addrs}, "")), nil
 }
 
-func (l *legacy) addresses(r *http.Request) ([]string, error) {
-	key, err := l.keyOf(r.URL.Query().Get(l.key))
+func (l *legacyAPI) lookUpAddresses(r *http.Request) ([]string, error) {
+	key, err := l.checkKey(r.URL.Query().Get(l.keyParam))
 	if err != nil {
 		return nil, err
 	}
 	var addrs []string
-	switch p := r.URL.Query().Get(l.proto); p {
+	switch p := r.URL.Query().Get(l.protocolParam); p {
 	case "1":
 		addrs = l.cfg.Addresses(key, WebSocket)
 	case "2":
 		addrs = l.cfg.Addresses(key, TCP)
 	default:
-		return nil, BadParameter("%s is 1 for WebSocket or 2 for TCP", l.proto)
+		return nil, BadParameter("%s is 1 for WebSocket or 2 for TCP", l.protocolParam)
 	}
 	if len(addrs) == 0 {
 		return nil, errNoNode
@@ -71,29 +71,29 @@ func (l *legacy) addresses(r *http.Request) ([]string, error) {
 	return addrs, nil
 }
 
-// keyOf returns key, and an error if it is invalid.
-func (l *listener) keyOf(key string) (string, error) {
+// checkKey returns key, and an error if it is invalid.
+func (l *listener) checkKey(key string) (string, error) {
 	return key, message.CheckKey(key, l.cfg.Settings().MaxKeyBytes)
 }
 
-// time returns the current time as a message ID, from which a client can resume.
-func (l *legacy) time(http.ResponseWriter, *http.Request) (data, error) {
-	return literal(fmt.Appendf(nil, `{"timeid":%d}`, l.cfg.Keys.Position())), nil
+// getTime returns the current time as a message ID, from which a client can resume.
+func (l *legacyAPI) getTime(http.ResponseWriter, *http.Request) (legacyData, error) {
+	return literalData(fmt.Appendf(nil, `{"timeid":%d}`, l.cfg.Keys.Position())), nil
 }
 
-// stored returns the stored messages after an ID, for a client that was offline.
-func (l *legacy) stored(_ http.ResponseWriter, r *http.Request) (data, error) {
+// getMessages returns the stored messages after an ID, for a client that was offline.
+func (l *legacyAPI) getMessages(_ http.ResponseWriter, r *http.Request) (legacyData, error) {
 	q := r.URL.Query()
-	key, err := l.keyOf(q.Get(l.key))
+	key, err := l.checkKey(q.Get(l.keyParam))
 	if err != nil {
 		return nil, err
 	}
-	mid, err := lastSeen(q.Get(l.mid))
+	id, err := parseLastID(q.Get(l.idParam))
 	if err != nil {
-		return nil, BadParameter("%s is the mid of the last message seen", l.mid)
+		return nil, BadParameter("%s is the mid of the last message seen", l.idParam)
 	}
-	if l.isRebound(r) {
-		return nil, errHost
+	if l.isDNSRebinding(r) {
+		return nil, errHostNotAllowed
 	}
 	if l.cfg.Tokens != nil && !l.cfg.Settings().OpenHistory {
 		// The parameter takes precedence, because the header may be meant for a proxy.
@@ -102,21 +102,21 @@ func (l *legacy) stored(_ http.ResponseWriter, r *http.Request) (data, error) {
 			return nil, err
 		}
 	}
-	if l.cfg.Beside != nil {
-		mid = l.cfg.Beside.Seen(mid)
+	if l.cfg.LegacyMessages != nil {
+		id = l.cfg.LegacyMessages.Seen(id)
 	}
-	h, err := readHistory(r.Context(), l.listener, l.callerOf(r).address(), key, mid, l.old)
+	h, err := readHistory(r.Context(), l.listener, l.identifyCaller(r).address(), key, id, l.oldFormat)
 	if h == nil || err != nil {
 		return nil, err // Without messages, the response has no data field.
 	}
 	return h, nil
 }
 
-// lastSeen parses an ID like message.ParseMid. It also accepts a signed number, as gopush-cluster
-// does.
-func lastSeen(s string) (int64, error) {
-	if mid, err := message.ParseMid(s); err == nil {
-		return mid, nil
+// parseLastID parses an ID like message.ParseMid. It also accepts a signed number, as
+// gopush-cluster does.
+func parseLastID(s string) (int64, error) {
+	if id, err := message.ParseMid(s); err == nil {
+		return id, nil
 	}
 	return strconv.ParseInt(s, 10, 64)
 }

@@ -20,13 +20,13 @@ import (
 )
 
 const (
-	jsonType       = "application/json;charset=utf-8"
-	javascriptType = "application/javascript;charset=utf-8"
+	legacyContentType = "application/json;charset=utf-8"
+	scriptContentType = "application/javascript;charset=utf-8"
 )
 
 func TestLegacyPublicPaths(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	n.keys.put(t, "k1", `{"a": 1}`, `plain "text"`)
 	n.keys.put(t, "a b/c", `"x"`)
 	n.keys.stored["later"] = []message.Message{
@@ -56,18 +56,18 @@ func TestLegacyPublicPaths(t *testing.T) {
 		{"messages, after one", "/1/msg/get?k=k1&m=17672256000000000", `{"data":{"msgs":[{"msg":"plain \"text\"","mid":17672256000000004,"gid":0}]},"ret":0}`},
 		{"messages, after an ID that a push returned", "/1/msg/get?k=k1&m=1767225600000-0", `{"data":{"msgs":[{"msg":"plain \"text\"","mid":17672256000000004,"gid":0}]},"ret":0}`},
 		{"messages, after a number as JavaScript writes it", "/1/msg/get?k=later&m=18014398509482010", `{"data":{"msgs":[{"msg":2,"mid":18014398509482012,"gid":0}]},"ret":0}`},
-		{"messages, after a negative mid", "/1/msg/get?k=a+b%2Fc&m=-1", `{"data":{"msgs":[{"msg":"x","mid":17672256000000008,"gid":0}]},"ret":0}`},
+		{"messages, after a negative ID", "/1/msg/get?k=a+b%2Fc&m=-1", `{"data":{"msgs":[{"msg":"x","mid":17672256000000008,"gid":0}]},"ret":0}`},
 		{"messages, none left", "/1/msg/get?k=k1&m=17672256000000004", `{"ret":0}`},
-		{"messages, after the last of all mids", "/1/msg/get?k=k1&m=9223372036854775807", `{"ret":0}`},
+		{"messages, after the highest ID", "/1/msg/get?k=k1&m=9223372036854775807", `{"ret":0}`},
 		{"messages, unknown key", "/1/msg/get?k=k2&m=0", `{"ret":0}`},
-		{"messages, no mid", "/1/msg/get?k=k1", `{"ret":65534}`},
-		{"messages, mid not a number", "/1/msg/get?k=k1&m=1.5", `{"ret":65534}`},
-		{"messages, mid past int64", "/1/msg/get?k=k1&m=9223372036854775808", `{"ret":65534}`},
+		{"messages, no ID", "/1/msg/get?k=k1", `{"ret":65534}`},
+		{"messages, ID not a number", "/1/msg/get?k=k1&m=1.5", `{"ret":65534}`},
+		{"messages, ID past int64", "/1/msg/get?k=k1&m=9223372036854775808", `{"ret":65534}`},
 		{"messages, no key", "/1/msg/get?m=0", `{"ret":65534}`},
 		{"messages, key too long", "/1/msg/get?m=0&k=" + strings.Repeat("k", 256), `{"ret":65534}`},
 		{"old messages", "/msg/get?key=k1&mid=0", `{"data":{"msgs":["{\"msg\":\"{\\\"a\\\": 1}\",\"mid\":17672256000000000,\"gid\":0}","{\"msg\":\"plain \\\"text\\\"\",\"mid\":17672256000000004,\"gid\":0}"],"pmsgs":[]},"msg":"ok","ret":0}`},
 		{"old messages, none", "/msg/get?key=k2&mid=0", `{"msg":"ok","ret":0}`},
-		{"old messages, no mid", "/msg/get?key=k1", `{"msg":"ok","ret":65534}`},
+		{"old messages, no ID", "/msg/get?key=k1", `{"msg":"ok","ret":65534}`},
 
 		{"time is before what is pushed now", "/1/time/get", `{"data":{"timeid":17672255999999996},"ret":0}`},
 		{"old time", "/time/get", `{"data":{"timeid":17672255999999996},"msg":"ok","ret":0}`},
@@ -76,10 +76,10 @@ func TestLegacyPublicPaths(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			w := ask(h, "GET", tt.target, "")
-			wantAnswer(t, w, "GET "+tt.target, http.StatusOK, tt.want)
-			if got := w.Header().Get("Content-Type"); got != jsonType {
-				t.Errorf("GET %s: Content-Type %q, want %q", tt.target, got, jsonType)
+			w := doRequest(h, "GET", tt.target, "")
+			wantResponse(t, w, "GET "+tt.target, http.StatusOK, tt.want)
+			if got := w.Header().Get("Content-Type"); got != legacyContentType {
+				t.Errorf("GET %s: Content-Type %q, want %q", tt.target, got, legacyContentType)
 			}
 		})
 	}
@@ -87,31 +87,31 @@ func TestLegacyPublicPaths(t *testing.T) {
 
 func TestJSONP(t *testing.T) {
 	t.Parallel()
-	h := web.Public(newNode().Config)
+	h := web.Public(newFakeNode().Config)
 	longest := strings.Repeat("c", 128)
 	tests := []struct{ name, target, want, contentType string }{
-		{"a name", "/1/time/get?cb=f", `f({"data":{"timeid":17672255999999996},"ret":0})`, javascriptType},
-		{"errors too", "/1/server/get?cb=f", `f({"ret":65534})`, javascriptType},
-		{"no messages", "/1/msg/get?k=k1&m=0&cb=f", `f({"ret":0})`, javascriptType},
-		{"old name", "/time/get?callback=f", `f({"data":{"timeid":17672255999999996},"msg":"ok","ret":0})`, javascriptType},
-		{"a path", "/1/server/get?cb=a.b$[0].c_1", `a.b$[0].c_1({"ret":65534})`, javascriptType},
-		{"the longest", "/1/server/get?cb=" + longest, longest + `({"ret":65534})`, javascriptType},
-		{"empty is none", "/1/server/get?cb=", `{"ret":65534}`, jsonType},
-		{"too long", "/1/time/get?cb=" + longest + "c", `{"ret":65534}`, jsonType},
-		{"a call", "/1/time/get?cb=alert(1)//", `{"ret":65534}`, jsonType},
-		{"markup", "/1/time/get?cb=%3Cscript%3E", `{"ret":65534}`, jsonType},
-		{"a digit first", "/1/time/get?cb=1a", `{"ret":65534}`, jsonType},
-		{"a part missing", "/1/time/get?cb=a..b", `{"ret":65534}`, jsonType},
-		{"a line more", "/1/time/get?cb=a%0A", `{"ret":65534}`, jsonType},
-		{"letters beyond ASCII", "/1/time/get?cb=%C3%A9", `{"ret":65534}`, jsonType},
-		{"old paths refuse too", "/time/get?callback=a%20b", `{"msg":"ok","ret":65534}`, jsonType},
-		{"version 1 ignores the old name", "/1/server/get?callback=f", `{"ret":65534}`, jsonType},
+		{"a name", "/1/time/get?cb=f", `f({"data":{"timeid":17672255999999996},"ret":0})`, scriptContentType},
+		{"errors too", "/1/server/get?cb=f", `f({"ret":65534})`, scriptContentType},
+		{"no messages", "/1/msg/get?k=k1&m=0&cb=f", `f({"ret":0})`, scriptContentType},
+		{"old name", "/time/get?callback=f", `f({"data":{"timeid":17672255999999996},"msg":"ok","ret":0})`, scriptContentType},
+		{"a path", "/1/server/get?cb=a.b$[0].c_1", `a.b$[0].c_1({"ret":65534})`, scriptContentType},
+		{"the longest", "/1/server/get?cb=" + longest, longest + `({"ret":65534})`, scriptContentType},
+		{"empty means absent", "/1/server/get?cb=", `{"ret":65534}`, legacyContentType},
+		{"too long", "/1/time/get?cb=" + longest + "c", `{"ret":65534}`, legacyContentType},
+		{"a call", "/1/time/get?cb=alert(1)//", `{"ret":65534}`, legacyContentType},
+		{"markup", "/1/time/get?cb=%3Cscript%3E", `{"ret":65534}`, legacyContentType},
+		{"a digit first", "/1/time/get?cb=1a", `{"ret":65534}`, legacyContentType},
+		{"a part missing", "/1/time/get?cb=a..b", `{"ret":65534}`, legacyContentType},
+		{"a line more", "/1/time/get?cb=a%0A", `{"ret":65534}`, legacyContentType},
+		{"letters beyond ASCII", "/1/time/get?cb=%C3%A9", `{"ret":65534}`, legacyContentType},
+		{"old paths refuse too", "/time/get?callback=a%20b", `{"msg":"ok","ret":65534}`, legacyContentType},
+		{"version 1 ignores the old name", "/1/server/get?callback=f", `{"ret":65534}`, legacyContentType},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			w := ask(h, "GET", tt.target, "")
-			wantAnswer(t, w, "GET "+tt.target, http.StatusOK, tt.want)
+			w := doRequest(h, "GET", tt.target, "")
+			wantResponse(t, w, "GET "+tt.target, http.StatusOK, tt.want)
 			if got := w.Header().Get("Content-Type"); got != tt.contentType {
 				t.Errorf("GET %s: Content-Type %q, want %q", tt.target, got, tt.contentType)
 			}
@@ -119,40 +119,40 @@ func TestJSONP(t *testing.T) {
 	}
 }
 
-func TestMessagesCanStandInOldScripts(t *testing.T) {
+func TestHistoryEscapesLineSeparators(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	n.keys.put(t, "k1", "\"\u2028<\u2029\"")
 	h := web.Public(n.Config)
-	w := ask(h, "GET", "/1/msg/get?k=k1&m=0&cb=f", "")
-	wantAnswer(t, w, "GET messages", 200, `f({"data":{"msgs":[{"msg":"\u2028<\u2029","mid":17672256000000000,"gid":0}]},"ret":0})`)
+	w := doRequest(h, "GET", "/1/msg/get?k=k1&m=0&cb=f", "")
+	wantResponse(t, w, "GET messages", 200, `f({"data":{"msgs":[{"msg":"\u2028<\u2029","mid":17672256000000000,"gid":0}]},"ret":0})`)
 }
 
 func TestLegacyPathsAreExact(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	public, admin := web.Public(n.Config), loopback.admin(n.Config)
 	for _, path := range []string{"/", "/1/time/get/", "/1/time", "//1/time/get", "/1//time/get", "/1/./time/get", "/1/time%2Fget", "/3/server/get", "/1/TIME/get", "/1/admin/push/private", "/v1/push/k1", "/metrics"} {
-		wantProblem(t, ask(public, "GET", path, ""), "GET "+path, http.StatusNotFound, "not_found")
+		wantError(t, doRequest(public, "GET", path, ""), "GET "+path, http.StatusNotFound, "not_found")
 	}
 	for _, path := range []string{"/1/admin/push", "/1/admin/push/private/", "/admin/push/", "/1/time/get", "/2/admin/msg/del"} {
-		wantProblem(t, ask(admin, "POST", path, ""), "POST "+path, http.StatusNotFound, "not_found")
+		wantError(t, doRequest(admin, "POST", path, ""), "POST "+path, http.StatusNotFound, "not_found")
 	}
 	for path, allow := range map[string]string{
 		"/1/server/get": "GET, HEAD", "/2/server/get": "GET, HEAD", "/1/msg/get": "GET, HEAD", "/1/time/get": "GET, HEAD",
 		"/server/get": "GET, HEAD", "/msg/get": "GET, HEAD", "/time/get": "GET, HEAD", "/sub": "GET",
 	} {
 		for _, method := range []string{"POST", "PUT", "OPTIONS"} {
-			w := ask(public, method, path, "")
-			wantProblem(t, w, method+" "+path, http.StatusMethodNotAllowed, "method", "GET")
+			w := doRequest(public, method, path, "")
+			wantError(t, w, method+" "+path, http.StatusMethodNotAllowed, "method", "GET")
 			if got := w.Header().Get("Allow"); got != allow {
 				t.Errorf("%s %s: Allow %q, want %s", method, path, got, allow)
 			}
 		}
 	}
 	for _, path := range []string{"/1/admin/push/private", "/admin/push", "/1/admin/push/mprivate", "/1/admin/msg/del", "/admin/msg/clean"} {
-		w := ask(admin, "GET", path, "")
-		wantProblem(t, w, "GET "+path, http.StatusMethodNotAllowed, "method", "POST")
+		w := doRequest(admin, "GET", path, "")
+		wantError(t, w, "GET "+path, http.StatusMethodNotAllowed, "method", "POST")
 		if got := w.Header().Get("Allow"); got != "POST" {
 			t.Errorf("GET %s: Allow %q, want POST", path, got)
 		}
@@ -161,7 +161,7 @@ func TestLegacyPathsAreExact(t *testing.T) {
 
 func TestServerWithoutAddresses(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	n.Addresses = nil
 	h := web.Public(n.Config)
 	for target, want := range map[string]string{
@@ -170,20 +170,20 @@ func TestServerWithoutAddresses(t *testing.T) {
 		"/server/get?key=k1&proto=1":  `{"msg":"ok","ret":1001}`,
 		"/1/server/get?k=k1&p=9":      `{"ret":65534}`,
 	} {
-		wantAnswer(t, ask(h, "GET", target, ""), "GET "+target, 200, want)
+		wantResponse(t, doRequest(h, "GET", target, ""), "GET "+target, 200, want)
 	}
 }
 
-func TestMessagesWithAFailingStore(t *testing.T) {
+func TestHistoryReportsStoreFailure(t *testing.T) {
 	t.Parallel()
-	n := newNode()
-	n.keys.broken = message.ErrUnavailable
+	n := newFakeNode()
+	n.keys.err = message.ErrUnavailable
 	h := web.Public(n.Config)
-	wantAnswer(t, ask(h, "GET", "/1/msg/get?k=k1&m=0", ""), "GET messages", 200, `{"ret":65535}`)
-	wantAnswer(t, ask(h, "GET", "/msg/get?key=k1&mid=0", ""), "GET old messages", 200, `{"msg":"ok","ret":65535}`)
+	wantResponse(t, doRequest(h, "GET", "/1/msg/get?k=k1&m=0", ""), "GET messages", 200, `{"ret":65535}`)
+	wantResponse(t, doRequest(h, "GET", "/msg/get?key=k1&mid=0", ""), "GET old messages", 200, `{"msg":"ok","ret":65535}`)
 }
 
-func TestMessagesNeedTheToken(t *testing.T) {
+func TestHistoryNeedsToken(t *testing.T) {
 	t.Parallel()
 	const some = `{"data":{"msgs":[{"msg":1,"mid":17672256000000000,"gid":0}]},"ret":0}`
 	tests := []struct {
@@ -202,18 +202,18 @@ func TestMessagesNeedTheToken(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := newNode().withTokens(t)
+			n := newFakeNode().withTokens(t)
 			n.settings.OpenHistory = tt.open
 			n.keys.put(t, "k1", "1")
-			wantAnswer(t, ask(web.Public(n.Config), "GET", tt.target, ""), "GET "+tt.target, 200, tt.want)
+			wantResponse(t, doRequest(web.Public(n.Config), "GET", tt.target, ""), "GET "+tt.target, 200, tt.want)
 		})
 	}
 }
 
-// pages returns a node whose key k1 has three messages, each larger than one page.
-func pages(t *testing.T) (*node, []string) {
+// nodeWithLongHistory returns a node whose key k1 has three messages, each larger than one page.
+func nodeWithLongHistory(t *testing.T) (*fakeNode, []string) {
 	t.Helper()
-	n := newNode()
+	n := newFakeNode()
 	var payloads []string
 	for i := range 3 {
 		payloads = append(payloads, `"`+strings.Repeat(fmt.Sprint(i), 300<<10)+`"`)
@@ -222,9 +222,9 @@ func pages(t *testing.T) (*node, []string) {
 	return n, payloads
 }
 
-func TestLongHistoryHasItsLengthAndLittleIsHeld(t *testing.T) {
+func TestLongHistoryIsStreamedWithContentLength(t *testing.T) {
 	t.Parallel()
-	n, p := pages(t)
+	n, p := nodeWithLongHistory(t)
 	s := httptest.NewServer(web.Public(n.Config))
 	defer s.Close()
 	resp, err := http.Get(s.URL + "/1/msg/get?k=k1&m=0&cb=f")
@@ -234,21 +234,21 @@ func TestLongHistoryHasItsLengthAndLittleIsHeld(t *testing.T) {
 	defer resp.Body.Close()
 	got := readAll(t, resp.Body)
 	want := fmt.Sprintf(`f({"data":{"msgs":[{"msg":%s,"mid":%d,"gid":0},{"msg":%s,"mid":%d,"gid":0},{"msg":%s,"mid":%d,"gid":0}]},"ret":0})`,
-		p[0], firstMid, p[1], firstMid+4, p[2], firstMid+8)
+		p[0], firstID, p[1], firstID+4, p[2], firstID+8)
 	if got != want || resp.ContentLength != int64(len(want)) {
 		t.Errorf("GET messages = %d bytes, Content-Length %d, want %d bytes of three messages", len(got), resp.ContentLength, len(want))
 	}
 }
 
-// stalledCallers starts more history requests from one address than may hold a page. The callers
-// read no page until read is called. holding is the number of callers that hold a page. The test
-// must run under synctest.
-func stalledCallers(t *testing.T, h http.Handler) (answers []stalled, holding int32, read func()) {
+// startStalledCallers starts more history requests from one address than may hold a page. The
+// callers read no page until read is called. holding is the number of callers that hold a page. The
+// test must run under synctest.
+func startStalledCallers(t *testing.T, h http.Handler) (answers []stalledWriter, holding int32, read func()) {
 	t.Helper()
 	var held atomic.Int32
 	gate := make(chan struct{})
 	for range 70 {
-		answers = append(answers, stalled{httptest.NewRecorder(), &held, gate})
+		answers = append(answers, stalledWriter{httptest.NewRecorder(), &held, gate})
 	}
 	for _, a := range answers {
 		go h.ServeHTTP(a, httptest.NewRequestWithContext(t.Context(), "GET", "/1/msg/get?k=k1&m=0", nil))
@@ -257,24 +257,25 @@ func stalledCallers(t *testing.T, h http.Handler) (answers []stalled, holding in
 	return answers, held.Load(), func() { close(gate); synctest.Wait() }
 }
 
-// largePages returns a node whose key k1 has two messages. They are read one at a time, and each is
-// larger than a small page.
-func largePages(t *testing.T) *node {
+// nodeWithLargePages returns a node whose key k1 has two messages. They are read one at a time, and
+// each is larger than a small page.
+func nodeWithLargePages(t *testing.T) *fakeNode {
 	t.Helper()
-	n := newNode()
-	n.keys.atOnce = 1
+	n := newFakeNode()
+	n.keys.maxPerRange = 1
 	n.keys.put(t, "k1", `"`+strings.Repeat("0", 64<<10)+`"`, `"`+strings.Repeat("1", 64<<10)+`"`)
 	return n
 }
 
-// stalled is a ResponseWriter that accepts small writes, but blocks on a page until the gate opens.
-type stalled struct {
+// stalledWriter is a ResponseWriter that accepts small writes, but blocks on a page until the gate
+// opens.
+type stalledWriter struct {
 	*httptest.ResponseRecorder
 	holding *atomic.Int32
 	gate    chan struct{}
 }
 
-func (s stalled) Write(b []byte) (int, error) {
+func (s stalledWriter) Write(b []byte) (int, error) {
 	if len(b) > 64<<10 {
 		s.holding.Add(1)
 		<-s.gate
@@ -284,10 +285,10 @@ func (s stalled) Write(b []byte) (int, error) {
 
 // Only a limited number of stalled callers hold a page. The others wait, and still get their
 // complete history.
-func TestFewPagesAreHeldForCallersThatDoNotRead(t *testing.T) {
+func TestStalledCallersHoldLimitedPages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		answers, holding, read := stalledCallers(t, web.Public(largePages(t).Config))
+		answers, holding, read := startStalledCallers(t, web.Public(nodeWithLargePages(t).Config))
 		if holding != 64 {
 			t.Errorf("%d pages are held, want 64", holding)
 		}
@@ -300,27 +301,27 @@ func TestFewPagesAreHeldForCallersThatDoNotRead(t *testing.T) {
 	})
 }
 
-func TestLongHistoryMayLoseAMessageWhileItIsRead(t *testing.T) {
+func TestLongHistoryIsPaddedIfMessageExpires(t *testing.T) {
 	t.Parallel()
-	n, p := pages(t)
-	n.keys.read = func(reads int) {
+	n, p := nodeWithLongHistory(t)
+	n.keys.beforeRange = func(reads int) {
 		if reads == 5 { // The first four reads computed the size: three messages and an empty page.
-			n.keys.Delete(t.Context(), "k1", firstMid)
+			n.keys.Delete(t.Context(), "k1", firstID)
 			n.keys.put(t, "k1", `"new"`)
 		}
 	}
-	w := ask(web.Public(n.Config), "GET", "/1/msg/get?k=k1&m=0", "")
-	want := fmt.Sprintf(`{"data":{"msgs":[{"msg":%s,"mid":%d,"gid":0},{"msg":%s,"mid":%d,"gid":0}`, p[1], firstMid+4, p[2], firstMid+8)
-	want += strings.Repeat(" ", len(fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0},`, p[0], firstMid))) + `]},"ret":0}`
-	wantAnswer(t, w, "GET messages while one expires", 200, want)
+	w := doRequest(web.Public(n.Config), "GET", "/1/msg/get?k=k1&m=0", "")
+	want := fmt.Sprintf(`{"data":{"msgs":[{"msg":%s,"mid":%d,"gid":0},{"msg":%s,"mid":%d,"gid":0}`, p[1], firstID+4, p[2], firstID+8)
+	want += strings.Repeat(" ", len(fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0},`, p[0], firstID))) + `]},"ret":0}`
+	wantResponse(t, w, "GET messages while one expires", 200, want)
 }
 
-func TestHistoryThatFailsHalfwayIsCut(t *testing.T) {
+func TestHistoryFailureAbortsResponse(t *testing.T) {
 	t.Parallel()
-	n, _ := pages(t)
-	n.keys.read = func(reads int) {
+	n, _ := nodeWithLongHistory(t)
+	n.keys.beforeRange = func(reads int) {
 		if reads == 6 {
-			n.keys.broken = message.ErrUnavailable
+			n.keys.err = message.ErrUnavailable
 		}
 	}
 	s := httptest.NewServer(web.Public(n.Config))
@@ -335,29 +336,29 @@ func TestHistoryThatFailsHalfwayIsCut(t *testing.T) {
 	}
 }
 
-// goneCaller is a ResponseWriter whose client has disconnected, so every write fails.
-type goneCaller struct{ *httptest.ResponseRecorder }
+// failingWriter is a ResponseWriter whose client has disconnected, so every write fails.
+type failingWriter struct{ *httptest.ResponseRecorder }
 
-func (goneCaller) Write([]byte) (int, error) { return 0, syscall.EPIPE }
+func (failingWriter) Write([]byte) (int, error) { return 0, syscall.EPIPE }
 
 // A caller that disconnects during the response is counted as gone, and is not logged as an error.
-func TestCallerThatHasGoneIsNoErrorOfOurs(t *testing.T) {
+func TestDisconnectedCallerIsNotLoggedAsError(t *testing.T) {
 	t.Parallel()
-	n, _ := pages(t)
+	n, _ := nodeWithLongHistory(t)
 	reg, log := prometheus.NewRegistry(), new(bytes.Buffer)
 	n.Metrics, n.Log = web.NewMetrics(reg), slog.New(slog.NewTextHandler(log, nil))
 	for _, path := range []string{"/1/msg/get?k=k1&m=0", "/1/time/get"} {
 		func() {
 			defer func() {
 				if p := recover(); p != http.ErrAbortHandler {
-					t.Errorf("GET %s of a caller who has gone: %v, want that the answer is given up", path, p)
+					t.Errorf("GET %s after the caller disconnected: %v, want the response aborted", path, p)
 				}
 			}()
-			web.Public(n.Config).ServeHTTP(goneCaller{httptest.NewRecorder()}, httptest.NewRequest("GET", path, nil))
+			web.Public(n.Config).ServeHTTP(failingWriter{httptest.NewRecorder()}, httptest.NewRequest("GET", path, nil))
 		}()
 	}
 	got := 0.0
-	for name, count := range (&plainNode{n, reg}).counts(t) {
+	for name, count := range (&meteredNode{n, reg}).counts(t) {
 		if strings.HasPrefix(name, "gopush_http_refused_total") && strings.Contains(name, `"gone"`) {
 			got += count
 		}
@@ -367,9 +368,9 @@ func TestCallerThatHasGoneIsNoErrorOfOurs(t *testing.T) {
 	}
 }
 
-func TestSubscribeGetsTheConnection(t *testing.T) {
+func TestSubscribeCanHijackConnection(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	n.Subscribe = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		conn, _, err := http.NewResponseController(w).Hijack()
 		if err != nil {
@@ -391,11 +392,11 @@ func TestSubscribeGetsTheConnection(t *testing.T) {
 	}
 }
 
-// TestServerGetAnswersTheOwner checks that the response has the addresses for the key, or ret 1001
-// if there are none.
-func TestServerGetAnswersTheOwner(t *testing.T) {
+// TestServerGetReturnsOwnerAddresses checks that the response has the addresses for the key, or ret
+// 1001 if there are none.
+func TestServerGetReturnsOwnerAddresses(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	n.Addresses = func(key string, p web.Protocol) []string {
 		switch {
 		case key == "k2" && p == web.TCP:
@@ -419,6 +420,6 @@ func TestServerGetAnswersTheOwner(t *testing.T) {
 		"/1/server/get?k=&p=2":         `{"ret":65534}`,
 		"/1/server/get?k=a%0Ab%20&p=2": `{"ret":65534}`,
 	} {
-		wantAnswer(t, ask(h, "GET", target, ""), "GET "+target, http.StatusOK, want)
+		wantResponse(t, doRequest(h, "GET", target, ""), "GET "+target, http.StatusOK, want)
 	}
 }

@@ -9,13 +9,13 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// appendPushed appends the response to an acknowledged push, without the braces:
+// appendReceipt appends the response to an acknowledged push, without the braces:
 //
 //	"id":"MS-SEQ","stored":true,"subscribers":N[,"duplicate":true]
 //
 // subscribers is the number of connections that the message was sent to. For a duplicate, the
 // response describes the first message with the same idempotency key.
-func appendPushed(dst []byte, r *message.Receipt) []byte {
+func appendReceipt(dst []byte, r *message.Receipt) []byte {
 	dst = append(dst, `"id":"`...)
 	dst = message.AppendID(dst, r.Mid)
 	dst = append(dst, `","stored":`...)
@@ -28,12 +28,12 @@ func appendPushed(dst []byte, r *message.Receipt) []byte {
 	return dst
 }
 
-// readOne returns the push of the request body to the key in the path. The body may be text, binary
-// or empty.
-func (l *listener) readOne(w http.ResponseWriter, r *http.Request) ([]message.Push, badItems, error) {
-	key, err := l.keyOf(r.PathValue("key"))
+// readPush returns the push of the request body to the key in the path. The body may be text,
+// binary or empty.
+func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.Push, itemErrors, error) {
+	key, err := l.checkKey(r.PathValue("key"))
 	if err == nil {
-		err = checkMark(key)
+		err = checkNoBOM(key)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -42,7 +42,7 @@ func (l *listener) readOne(w http.ResponseWriter, r *http.Request) ([]message.Pu
 	if err != nil {
 		return nil, nil, err
 	}
-	idemKey, err := idemKeyOf(r)
+	idempotencyKey, err := readIdempotencyKey(r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -53,7 +53,7 @@ func (l *listener) readOne(w http.ResponseWriter, r *http.Request) ([]message.Pu
 			return nil, nil, err
 		}
 	}
-	if err := plain(r); err != nil {
+	if err := checkNoEncoding(r); err != nil {
 		return nil, nil, err
 	}
 	body, err := readBody(w, r, "max_message_bytes", s.MaxMessageBytes)
@@ -63,45 +63,46 @@ func (l *listener) readOne(w http.ResponseWriter, r *http.Request) ([]message.Pu
 	contentType := r.Header.Get("Content-Type")
 	payload, err := decodePayload(body, contentType)
 	switch {
-	case err != nil && err != errNotSaid:
+	case err != nil && err != errUntypedBinary:
 		return nil, nil, err
 	case len(payload) > s.MaxMessageBytes:
-		return nil, nil, errLarge("max_message_bytes", s.MaxMessageBytes)
+		return nil, nil, bodyTooLarge("max_message_bytes", s.MaxMessageBytes)
 	}
 	text := isKnownText(payload, contentType)
-	return []message.Push{{Key: key, Payload: payload, Text: text, Expire: expire, IdemKey: idemKey}}, nil, err
+	return []message.Push{{Key: key, Payload: payload, Text: text, Expire: expire, IdemKey: idempotencyKey}}, nil, err
 }
 
-// plainOne is the event loop's version of readOne. It accepts no query parameter other than expire.
-func (l *listener) plainOne(encoded []byte, r *http1.Request) []message.Push {
+// parsePushInLoop is the event loop's version of readPush. It accepts no query parameter other than
+// expire.
+func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.Push {
 	s := l.cfg.Settings()
 	expire := s.DefaultExpire
 	if len(r.Query) > 0 {
 		seconds, found := bytes.CutPrefix(r.Query, []byte("expire="))
-		asked, err := parseExpire(string(seconds))
+		requested, err := parseExpire(string(seconds))
 		if !found || err != nil {
 			return nil
 		}
-		expire = asked
+		expire = requested
 	}
-	key, ok := l.plainKey(encoded)
-	idemKey, good := plainIdemKey(r)
-	if !ok || !good || checkMark(key) != nil || len(r.Body) > s.MaxMessageBytes {
+	key, ok := l.decodeKey(encoded)
+	idempotencyKey, idempotencyOK := readIdempotencyKeyInLoop(r)
+	if !ok || !idempotencyOK || checkNoBOM(key) != nil || len(r.Body) > s.MaxMessageBytes {
 		return nil
 	}
-	plain, text := plainPayload(r)
+	plain, text := inspectPayloadInLoop(r)
 	if !plain {
 		return nil
 	}
-	return []message.Push{{Key: key, Payload: bytes.Clone(r.Body), Text: text, Expire: expire, IdemKey: idemKey}}
+	return []message.Push{{Key: key, Payload: bytes.Clone(r.Body), Text: text, Expire: expire, IdemKey: idempotencyKey}}
 }
 
-func (l *listener) answerOne(dst []byte, route string, _ []message.Push, receipts []message.Receipt) ([]byte, reply) {
+func (l *listener) appendPushResponse(dst []byte, route string, _ []message.Push, receipts []message.Receipt) ([]byte, responseHeader) {
 	if err := receipts[0].Err; err != nil {
-		return l.refusal(dst, route, err)
+		return l.appendError(dst, route, err)
 	}
-	dst = appendPushed(append(dst, '{'), &receipts[0])
-	head := reply{status: http.StatusOK, contentType: jsonV1}
-	head.replay(&receipts[0])
+	dst = appendReceipt(append(dst, '{'), &receipts[0])
+	head := responseHeader{status: http.StatusOK, contentType: v1ContentType}
+	head.markIfDuplicate(&receipts[0])
 	return append(dst, '}'), head
 }

@@ -18,8 +18,8 @@ func AnyFails(checks []Check) bool {
 	return slices.ContainsFunc(checks, func(c Check) bool { return c.Err() != nil })
 }
 
-// oneLine joins the lines of an error, such as a list of mistakes in the configuration.
-var oneLine = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ", "\n", "; ")
+// lineJoiner joins the lines of an error, such as a list of mistakes in the configuration.
+var lineJoiner = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ", "\n", "; ")
 
 // appendFailures appends a line for each failing check. It includes the reason only if detailed is
 // set, because the reason may contain addresses.
@@ -29,7 +29,7 @@ func appendFailures(dst []byte, checks []Check, detailed bool) []byte {
 		switch {
 		case err == nil:
 		case detailed:
-			dst = fmt.Appendf(dst, "%s: %s\n", c.Name, oneLine.Replace(err.Error()))
+			dst = fmt.Appendf(dst, "%s: %s\n", c.Name, lineJoiner.Replace(err.Error()))
 		default:
 			dst = fmt.Appendf(dst, "%s: %s\n", c.Name, textHidden)
 		}
@@ -45,12 +45,12 @@ const (
 	textHidden   = "failing; ask with an API key for the reason"
 )
 
-// live serves /livez, which succeeds as long as the process can respond.
-func live(w http.ResponseWriter, _ *http.Request) {
-	send(w, http.StatusOK, textType, []byte(textOK))
+// serveLive serves /livez, which succeeds as long as the process can respond.
+func serveLive(w http.ResponseWriter, _ *http.Request) {
+	send(w, http.StatusOK, textContentType, []byte(textOK))
 }
 
-// ready serves /readyz, which tells a load balancer whether to send clients to this node:
+// serveReady serves /readyz, which tells a load balancer whether to send clients to this node:
 //
 //	200  "ok", then a line for each problem that all nodes share
 //	503  a line for each reason why this node is not ready, then the shared problems
@@ -59,18 +59,18 @@ func live(w http.ResponseWriter, _ *http.Request) {
 //
 // With the query ?quiet, the body is exactly "ok" or "not ready". This is for health checkers that
 // compare the body: a line about a shared problem would make them drop all nodes at once.
-func (l *listener) ready(w http.ResponseWriter, r *http.Request) {
+func (l *listener) serveReady(w http.ResponseWriter, r *http.Request) {
 	status, body := http.StatusOK, []byte(textOK)
-	detailed := l.admit(l.callerOf(r), keyed) == nil
-	reasons := appendFailures(nil, l.cfg.Ready, detailed)
+	detailed := l.checkAccess(l.identifyCaller(r), apiKeyAccess) == nil
+	reasons := appendFailures(nil, l.cfg.ReadyChecks, detailed)
 	if reasons != nil {
 		status, body = http.StatusServiceUnavailable, reasons
 	}
 	switch {
 	case !r.URL.Query().Has("quiet"):
-		body = appendFailures(body, l.cfg.Shared, detailed)
+		body = appendFailures(body, l.cfg.SharedChecks, detailed)
 	case reasons != nil:
 		body = []byte(textNotReady)
 	}
-	send(w, status, textType, body)
+	send(w, status, textContentType, body)
 }

@@ -12,30 +12,30 @@ import (
 	"time"
 )
 
-// announced is the largest Content-Length for which the buffer is allocated before the body
-// arrives.
-const announced = 64 << 10
+// maxPreallocatedBody is the largest Content-Length for which the buffer is allocated before the
+// body arrives.
+const maxPreallocatedBody = 64 << 10
 
 // readBody returns the body of r, which may have at most max bytes. The caller owns the result.
 // limit describes max in the error message.
 func readBody(w http.ResponseWriter, r *http.Request, limit string, max int) ([]byte, error) {
 	if r.ContentLength > int64(max) {
 		w.Header().Set("Connection", "close") // Avoid reading the refused body.
-		return nil, errLarge(limit, max)
+		return nil, bodyTooLarge(limit, max)
 	}
 	b, err := readAll(http.MaxBytesReader(w, r.Body, int64(max)), r.ContentLength)
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {
-		return nil, errLarge(limit, max)
+		return nil, bodyTooLarge(limit, max)
 	}
 	if err != nil {
-		return nil, errBody("the body ended early: %v", err)
+		return nil, badBody("the body ended early: %v", err)
 	}
 	return b, nil
 }
 
 // readAll reads all of body. If size is known and small, it allocates exactly size bytes.
 func readAll(body io.Reader, size int64) ([]byte, error) {
-	if size < 0 || size > announced {
+	if size < 0 || size > maxPreallocatedBody {
 		return io.ReadAll(body)
 	}
 	b := make([]byte, size)
@@ -43,9 +43,9 @@ func readAll(body io.Reader, size int64) ([]byte, error) {
 	return b, err
 }
 
-// plain refuses a request with a Content-Encoding, because its body would be used without being
-// decoded.
-func plain(r *http.Request) error {
+// checkNoEncoding refuses a request with a Content-Encoding, because its body would be used without
+// being decoded.
+func checkNoEncoding(r *http.Request) error {
 	if e := r.Header.Get("Content-Encoding"); e != "" && e != "identity" {
 		return &Error{
 			Status: http.StatusUnsupportedMediaType, Code: "encoding",
@@ -66,7 +66,7 @@ func ParseQuery(r *http.Request, known ...string) (url.Values, error) {
 		switch {
 		case slices.Contains(known, name+"*"):
 		case !slices.Contains(known, name):
-			return nil, BadParameter("unknown parameter %q%s", name, hint(r, known))
+			return nil, BadParameter("unknown parameter %q%s", name, parameterHint(r, known))
 		case len(values) > 1:
 			return nil, BadParameter("parameter %q is given %d times; give it once", name, len(values))
 		}
@@ -74,9 +74,9 @@ func ParseQuery(r *http.Request, known ...string) (url.Values, error) {
 	return q, nil
 }
 
-// hint lists the allowed parameters for an error message, or returns "" if there are none. known
-// has the same form as for ParseQuery.
-func hint(r *http.Request, known []string) string {
+// parameterHint lists the allowed parameters for an error message, or returns "" if there are none.
+// known has the same form as for ParseQuery.
+func parameterHint(r *http.Request, known []string) string {
 	if r.Method == http.MethodDelete {
 		known = append(slices.Clip(known), "reason") // see withoutReason
 	}

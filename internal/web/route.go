@@ -36,16 +36,16 @@ type Route struct {
 func (l *listener) addRoute(rt Route) {
 	var h http.Handler
 	if rt.Serve != nil {
-		h = l.orRefuse(l.withAccessCheck(rt.Serve))
+		h = l.withErrorResponse(l.withAccessCheck(rt.Serve))
 	} else {
-		do := func(_ http.ResponseWriter, r *http.Request) (any, error) { return rt.JSON(r) }
+		handle := func(_ http.ResponseWriter, r *http.Request) (any, error) { return rt.JSON(r) }
 		if rt.Audit != "" {
-			do = l.recorded(rt.Audit, do)
+			handle = l.withAudit(rt.Audit, handle)
 		}
-		h = l.v1(do)
+		h = l.jsonHandler(handle)
 	}
 	method, path, _ := strings.Cut(rt.Pattern, " ")
-	l.handle(path, keyed, methods{method: h}).rights[method] = rt.Right
+	l.handle(path, apiKeyAccess, methodHandlers{method: h}).rights[method] = rt.Right
 }
 
 type accessCheckKey struct{}
@@ -53,8 +53,8 @@ type accessCheckKey struct{}
 // withAccessCheck wraps serve, so that it can call AccessCheck.
 func (l *listener) withAccessCheck(serve func(http.ResponseWriter, *http.Request) error) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		c := l.callerOf(r)
-		hasAccess := func() bool { return l.admit(c, keyed) == nil }
+		c := l.identifyCaller(r)
+		hasAccess := func() bool { return l.checkAccess(c, apiKeyAccess) == nil }
 		return serve(w, r.WithContext(context.WithValue(r.Context(), accessCheckKey{}, hasAccess)))
 	}
 }

@@ -24,19 +24,19 @@ type MessageStats struct{ Succeed, Failed int64 }
 // ConnectionStats counts connections of clients.
 type ConnectionStats struct{ Add, Remove int64 }
 
-// stat serves /stat?type=… as indented JSON, as gopush-cluster does.
-func (l *listener) stat(w http.ResponseWriter, r *http.Request) {
-	r, cancel := bounded(r)
+// serveStat serves /stat?type=… as indented JSON, as gopush-cluster does.
+func (l *listener) serveStat(w http.ResponseWriter, r *http.Request) {
+	r, cancel := withWorkTimeout(r)
 	defer cancel()
-	found, err := l.statOf(r)
+	found, err := l.collectStat(r)
 	if err != nil {
-		l.refuse(w, r, err)
+		l.sendError(w, r, err)
 		return
 	}
-	send(w, http.StatusOK, jsonType, encode(found, "    "))
+	send(w, http.StatusOK, legacyContentType, encodeJSON(found, "    "))
 }
 
-func (l *listener) statOf(r *http.Request) (any, error) {
+func (l *listener) collectStat(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	kind, key := q.Get("type"), q.Get("key")
 	switch kind {
@@ -51,14 +51,14 @@ func (l *listener) statOf(r *http.Request) (any, error) {
 	case kind == "channel" && key != "":
 		return l.keyStats(r, key)
 	case l.cfg.Stats != nil:
-		if found := countStats(l.cfg.Stats, kind); found != nil {
+		if found := counterStats(l.cfg.Stats, kind); found != nil {
 			return found, nil
 		}
 	}
 	return nil, &Error{Status: http.StatusNotFound, Code: "not_found", Message: "type is one of memory, server, golang, config, channel, message, connection"}
 }
 
-func countStats(s Stats, kind string) map[string]any {
+func counterStats(s Stats, kind string) map[string]any {
 	switch kind {
 	case "config":
 		return s.Config()
@@ -76,7 +76,7 @@ func countStats(s Stats, kind string) map[string]any {
 }
 
 func (l *listener) keyStats(r *http.Request, key string) (any, error) {
-	if _, err := l.keyOf(key); err != nil {
+	if _, err := l.checkKey(key); err != nil {
 		return nil, err
 	}
 	info, err := l.cfg.Keys.Info(r.Context(), key)

@@ -15,44 +15,44 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// meaning says how to interpret a request body, according to its Content-Type.
-type meaning int
+// bodyKind says how to interpret a request body, according to its Content-Type.
+type bodyKind int
 
 const (
-	// notSaid means that the Content-Type is missing or is application/x-www-form-urlencoded, which
-	// curl -d, PowerShell and many libraries send by default for any content.
-	notSaid meaning = iota
-	asText
-	asBytes // binary data, which must not be changed
-	asForm  // a multipart form, as curl -F sends it
+	// untypedBody means that the Content-Type is missing or is application/x-www-form-urlencoded,
+	// which curl -d, PowerShell and many libraries send by default for any content.
+	untypedBody bodyKind = iota
+	textBody
+	binaryBody // binary data, which must not be changed
+	formBody   // a multipart form, as curl -F sends it
 )
 
-// meaningOf returns how to interpret a body of contentType, and the charset that contentType names,
-// or "".
-func meaningOf(contentType string) (meant meaning, named string) {
+// classifyContentType returns how to interpret a body of contentType, and the charset that
+// contentType names, or "".
+func classifyContentType(contentType string) (kind bodyKind, charsetName string) {
 	name, parameters, _ := mime.ParseMediaType(contentType)
-	named = parameters["charset"]
+	charsetName = parameters["charset"]
 	switch {
 	case name == "multipart/form-data" && parameters["boundary"] != "":
-		return asForm, ""
-	case name == "", name == "application/x-www-form-urlencoded" && named == "":
-		return notSaid, ""
+		return formBody, ""
+	case name == "", name == "application/x-www-form-urlencoded" && charsetName == "":
+		return untypedBody, ""
 	case strings.HasPrefix(name, "text/"), strings.HasSuffix(name, "json"), strings.HasSuffix(name, "xml"),
 		strings.HasSuffix(name, "javascript"), strings.HasSuffix(name, "yaml"), name == "application/x-www-form-urlencoded":
-		return asText, named
+		return textBody, charsetName
 	}
-	return asBytes, ""
+	return binaryBody, ""
 }
 
-// errNotSaid is the warning for an acknowledged push whose body was treated as binary but may have
-// been meant as text.
-var errNotSaid = errors.New("the body is not UTF-8 and has no Content-Type, so it was pushed as bytes: JSON and WebSocket clients get U+FFFD in it; " +
+// errUntypedBinary is the warning for an acknowledged push whose body was treated as binary but may
+// have been meant as text.
+var errUntypedBinary = errors.New("the body is not UTF-8 and has no Content-Type, so it was pushed as bytes: JSON and WebSocket clients get U+FFFD in it; " +
 	"send text as UTF-8 or name its charset (text/plain; charset=windows-1252), and bytes as application/octet-stream")
 
-var errForm = errBody("the body is a form (multipart/form-data), and subscribers would get its boundaries, too; send the message alone, as curl --data-binary @FILE does")
+var errFormBody = badBody("the body is a form (multipart/form-data), and subscribers would get its boundaries, too; send the message alone, as curl --data-binary @FILE does")
 
-// decodePayload converts a request body to a payload. If the error is errNotSaid, the payload is
-// valid too.
+// decodePayload converts a request body to a payload. If the error is errUntypedBinary, the payload
+// is valid too.
 //
 //   - Text is decoded according to its byte-order mark or its charset. Without either, it must be
 //     UTF-8.
@@ -62,31 +62,31 @@ var errForm = errBody("the body is a form (multipart/form-data), and subscribers
 //     ciphertext without a Content-Type before this rule existed, and guessing would occasionally
 //     corrupt such a push.
 func decodePayload(body []byte, contentType string) ([]byte, error) {
-	meant, named := meaningOf(contentType)
+	kind, charsetName := classifyContentType(contentType)
 	switch {
-	case meant == asForm:
-		return nil, errForm
-	case meant == asBytes:
+	case kind == formBody:
+		return nil, errFormBody
+	case kind == binaryBody:
 		return body, nil
-	case meant == asText, !utf8.Valid(body) && json.Valid(body):
-		return decodeText(body, named)
+	case kind == textBody, !utf8.Valid(body) && json.Valid(body):
+		return decodeText(body, charsetName)
 	}
 	if marked, ok := charset.Marked(body); ok {
 		return marked, nil
 	}
 	if !charset.IsPlain(body) {
-		if text, err := charset.Decode(body); err == nil && isDocument(text) {
+		if text, err := charset.Decode(body); err == nil && isJSONDocument(text) {
 			return text, nil
 		}
 	}
 	if !utf8.Valid(body) {
-		return body, errNotSaid
+		return body, errUntypedBinary
 	}
 	return body, nil
 }
 
-// isDocument reports whether text is a JSON object or list.
-func isDocument(text []byte) bool {
+// isJSONDocument reports whether text is a JSON object or list.
+func isJSONDocument(text []byte) bool {
 	text = bytes.TrimSpace(text)
 	return len(text) > 0 && (text[0] == '{' || text[0] == '[') && json.Valid(text)
 }
@@ -94,49 +94,49 @@ func isDocument(text []byte) bool {
 // isKnownText reports whether the payload is known to be UTF-8. A body of type
 // application/octet-stream is never inspected.
 func isKnownText(payload []byte, contentType string) bool {
-	return contentType != octets && charset.IsPlain(payload)
+	return contentType != binaryContentType && charset.IsPlain(payload)
 }
 
-const octets = "application/octet-stream"
+const binaryContentType = "application/octet-stream"
 
-// plainPayload reports whether decodePayload would return the body of r unchanged, and what
+// inspectPayloadInLoop reports whether decodePayload would return the body of r unchanged, and what
 // isKnownText would report for it.
-func plainPayload(r *http1.Request) (plain, text bool) {
-	if string(r.ContentType) == octets {
+func inspectPayloadInLoop(r *http1.Request) (plain, text bool) {
+	if string(r.ContentType) == binaryContentType {
 		return true, false
 	}
 	text = charset.IsPlain(r.Body)
-	if text && namesUTF8(r.ContentType) {
+	if text && impliesUTF8(r.ContentType) {
 		return true, true
 	}
-	meant, _ := meaningOf(string(r.ContentType))
-	return meant == asBytes, text
+	kind, _ := classifyContentType(string(r.ContentType))
+	return kind == binaryBody, text
 }
 
 // decodeText converts body from the named charset to UTF-8. named is "" if the request names no
 // charset.
-func decodeText(body []byte, named string) (text []byte, err error) {
-	if named == "" {
+func decodeText(body []byte, charsetName string) (text []byte, err error) {
+	if charsetName == "" {
 		text, err = charset.Decode(body)
 	} else {
-		text, err = charset.From(named, body)
+		text, err = charset.From(charsetName, body)
 	}
 	switch {
 	case errors.Is(err, charset.ErrUnknown):
 		return nil, &Error{Status: http.StatusUnsupportedMediaType, Code: "charset", Message: err.Error() + " in Content-Type; send the text as UTF-8"}
 	case err != nil:
-		return nil, errBody("the body cannot be read as text: %v, or name its charset in Content-Type", err)
+		return nil, badBody("the body cannot be read as text: %v, or name its charset in Content-Type", err)
 	}
 	return text, nil
 }
 
 // isPlainText reports whether decodeText would return the body of r unchanged.
-func isPlainText(r *http1.Request) bool { return namesUTF8(r.ContentType) && charset.IsPlain(r.Body) }
+func isPlainText(r *http1.Request) bool { return impliesUTF8(r.ContentType) && charset.IsPlain(r.Body) }
 
-// namesUTF8 reports whether contentType has no parameters, or only charset=utf-8.
-func namesUTF8(contentType []byte) bool {
-	_, parameters, some := bytes.Cut(contentType, []byte{';'})
-	return !some || bytes.EqualFold(bytes.TrimSpace(parameters), []byte("charset=utf-8"))
+// impliesUTF8 reports whether contentType has no parameters, or only charset=utf-8.
+func impliesUTF8(contentType []byte) bool {
+	_, parameters, hasParameters := bytes.Cut(contentType, []byte{';'})
+	return !hasParameters || bytes.EqualFold(bytes.TrimSpace(parameters), []byte("charset=utf-8"))
 }
 
 // readText is like readBody, for a body that must be text regardless of its Content-Type. It
@@ -146,16 +146,16 @@ func readText(w http.ResponseWriter, r *http.Request, limit string, max int) ([]
 	if err != nil {
 		return nil, err
 	}
-	meant, named := meaningOf(r.Header.Get("Content-Type"))
-	if meant == asForm {
-		return nil, errBody("the body is a form (multipart/form-data), which has boundaries, too; send what is in it alone, as curl --data-binary @FILE does")
+	kind, charsetName := classifyContentType(r.Header.Get("Content-Type"))
+	if kind == formBody {
+		return nil, badBody("the body is a form (multipart/form-data), which has boundaries, too; send what is in it alone, as curl --data-binary @FILE does")
 	}
-	text, err := decodeText(body, named)
+	text, err := decodeText(body, charsetName)
 	switch {
 	case err != nil:
 		return nil, err
 	case len(text) > max:
-		return nil, errLarge(limit, max)
+		return nil, bodyTooLarge(limit, max)
 	// On some paths an empty body means "all". A lone byte-order mark must not have that effect.
 	case len(text) == 0 && len(body) > 0:
 		return nil, errNoText
@@ -163,15 +163,15 @@ func readText(w http.ResponseWriter, r *http.Request, limit string, max int) ([]
 	return text, nil
 }
 
-var errNoText = errBody("the body has no text")
+var errNoText = badBody("the body has no text")
 
-var errMarkedKey = fmt.Errorf("%w: it begins with a byte-order mark (U+FEFF), as the first line of a file may; leave that out", message.ErrKey)
+var errKeyWithBOM = fmt.Errorf("%w: it begins with a byte-order mark (U+FEFF), as the first line of a file may; leave that out", message.ErrKey)
 
-// checkMark refuses a push to a key that begins with a byte-order mark. Such a key is a mistake: it
-// comes from a list that was saved with that mark.
-func checkMark(key string) error {
+// checkNoBOM refuses a push to a key that begins with a byte-order mark. Such a key is a mistake:
+// it comes from a list that was saved with that mark.
+func checkNoBOM(key string) error {
 	if strings.HasPrefix(key, "\ufeff") {
-		return errMarkedKey
+		return errKeyWithBOM
 	}
 	return nil
 }

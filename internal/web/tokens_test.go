@@ -12,7 +12,7 @@ import (
 
 func TestTokensAreRegisteredAndRevoked(t *testing.T) {
 	t.Parallel()
-	n := newNode().withTokens(t)
+	n := newFakeNode().withTokens(t)
 	h := loopback.admin(n.Config)
 	steps := []struct{ request, body, want string }{
 		{"POST /v1/keys/k2/tokens", `{"token":"abc","lifetime":60}`, `{"token":"abc","expires":"2026-01-01T00:01:00Z"}`},
@@ -24,19 +24,19 @@ func TestTokensAreRegisteredAndRevoked(t *testing.T) {
 	}
 	for _, tt := range steps {
 		method, target, _ := strings.Cut(tt.request, " ")
-		wantAnswer(t, ask(h, method, target, tt.body), tt.request+" "+tt.body, 200, tt.want)
+		wantResponse(t, doRequest(h, method, target, tt.body), tt.request+" "+tt.body, 200, tt.want)
 	}
 	if got, want := fmt.Sprint(n.keys.kicked), "[k2 1 k2 1 k2 0]"; got != want {
 		t.Errorf("revoking closed connections by KEY and number of tags %s, want %s", got, want)
 	}
 }
 
-func TestTokensAreMinted(t *testing.T) {
+func TestTokensAreGenerated(t *testing.T) {
 	t.Parallel()
-	n := newNode().withTokens(t)
+	n := newFakeNode().withTokens(t)
 	h := loopback.admin(n.Config)
 	for _, body := range []string{"", "{}", `{"token":""}`, `{"lifetime":3600}`} {
-		w := ask(h, "POST", "/v1/keys/k2/tokens", body)
+		w := doRequest(h, "POST", "/v1/keys/k2/tokens", body)
 		var got struct {
 			Token   string
 			Expires time.Time
@@ -60,7 +60,7 @@ func TestTokenRefusals(t *testing.T) {
 		words               []string
 	}{
 		{"revoke an empty token", "DELETE /v1/keys/k1/tokens", `{"token":""}`, 400, "bad_body", []string{"no body at all"}},
-		{"revoke nothing said", "DELETE /v1/keys/k1/tokens", `{}`, 400, "bad_body", []string{"no body at all"}},
+		{"revoke without a token", "DELETE /v1/keys/k1/tokens", `{}`, 400, "bad_body", []string{"no body at all"}},
 		{"revoke, an empty file of Notepad", "DELETE /v1/keys/k1/tokens", "\ufeff", 400, "bad_body", []string{"no text"}},
 		{"revoke, an empty file with Ctrl-Z", "DELETE /v1/keys/k1/tokens", "\x1a", 400, "bad_body", []string{"no text"}},
 		{"revoke, an empty line", "DELETE /v1/keys/k1/tokens", "\r\n", 400, "bad_body", []string{"no text"}},
@@ -83,10 +83,10 @@ func TestTokenRefusals(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := newNode().withTokens(t)
+			n := newFakeNode().withTokens(t)
 			method, target, _ := strings.Cut(tt.request, " ")
-			w := ask(loopback.admin(n.Config), method, target, tt.body)
-			wantProblem(t, w, tt.request, tt.status, tt.code, tt.words...)
+			w := doRequest(loopback.admin(n.Config), method, target, tt.body)
+			wantError(t, w, tt.request, tt.status, tt.code, tt.words...)
 			if strings.Contains(w.Body.String(), long) {
 				t.Errorf("%s = %s, want no token in it", tt.request, w.Body)
 			}
@@ -99,17 +99,17 @@ func TestTokenRefusals(t *testing.T) {
 
 func TestTokensWithoutAuth(t *testing.T) {
 	t.Parallel()
-	h := loopback.admin(newNode().Config)
+	h := loopback.admin(newFakeNode().Config)
 	for _, method := range []string{"POST", "DELETE"} {
-		wantProblem(t, ask(h, method, "/v1/keys/k1/tokens", ""), method+" tokens with auth = none", 409, "auth_none", "auth = token")
+		wantError(t, doRequest(h, method, "/v1/keys/k1/tokens", ""), method+" tokens with auth = none", 409, "auth_none", "auth = token")
 	}
 }
 
-func TestNoTokenAndNoQueryIsLogged(t *testing.T) {
+func TestTokensAndQueriesAreNotLogged(t *testing.T) {
 	t.Parallel()
-	n := newNode().withTokens(t).withKeys()
-	n.keys.fail["bug"] = fmt.Errorf("a bug")
-	public, admin := web.Public(n.Config), beyond.admin(n.Config)
+	n := newFakeNode().withTokens(t).withAPIKey()
+	n.keys.pushErrs["bug"] = fmt.Errorf("a bug")
+	public, admin := web.Public(n.Config), nonLoopback.admin(n.Config)
 	const secret = "hidden-Secret_42"
 	requests := []struct{ target, body string }{
 		{"/1/msg/get?k=k1&m=0&token=" + secret, ""},
@@ -124,9 +124,9 @@ func TestNoTokenAndNoQueryIsLogged(t *testing.T) {
 	}
 	for _, tt := range requests {
 		for _, method := range []string{"GET", "POST", "DELETE", "HEAD"} {
-			ask(public, method, tt.target, tt.body)
-			ask(admin, method, tt.target, tt.body, "Authorization: Bearer s3cret")
-			ask(admin, method, tt.target, tt.body, "Authorization: Bearer "+secret)
+			doRequest(public, method, tt.target, tt.body)
+			doRequest(admin, method, tt.target, tt.body, "Authorization: Bearer s3cret")
+			doRequest(admin, method, tt.target, tt.body, "Authorization: Bearer "+secret)
 		}
 	}
 	log := n.log.String()

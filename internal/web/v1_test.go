@@ -22,17 +22,17 @@ func TestV1Push(t *testing.T) {
 		`so it was pushed as bytes: JSON and WebSocket clients get U+FFFD in it; send text as UTF-8 or name its charset (text/plain; charset=windows-1252), and bytes as application/octet-stream"}`
 	tests := []struct{ name, target, body, want, pushed string }{
 		{"kept for default_expire", "/v1/push/k1", "hello", stored, "k1 168h0m0s hello"},
-		{"kept as long as it says", "/v1/push/k1?expire=60", "hello", stored, "k1 1m0s hello"},
-		{"live only", "/v1/push/k1?expire=0", "hello", live, "k1 0s hello"},
+		{"stored for the given time", "/v1/push/k1?expire=60", "hello", stored, "k1 1m0s hello"},
+		{"unstored", "/v1/push/k1?expire=0", "hello", live, "k1 0s hello"},
 		{"any bytes", "/v1/push/k1?expire=0", "\x00\xff\r\n{", warned, "k1 0s \x00\xff\r\n{"},
 		{"no bytes", "/v1/push/k1?expire=0", "", live, "k1 0s "},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := newNode()
-			w := ask(loopback.admin(n.Config), "POST", tt.target, tt.body)
-			wantAnswer(t, w, "POST "+tt.target, http.StatusOK, tt.want)
+			n := newFakeNode()
+			w := doRequest(loopback.admin(n.Config), "POST", tt.target, tt.body)
+			wantResponse(t, w, "POST "+tt.target, http.StatusOK, tt.want)
 			if got := w.Header().Get("Content-Type"); got != "application/json" {
 				t.Errorf("POST %s: Content-Type %q, want application/json", tt.target, got)
 			}
@@ -73,15 +73,15 @@ func TestKeysInPaths(t *testing.T) {
 	for _, tt := range good {
 		t.Run(tt.path, func(t *testing.T) {
 			t.Parallel()
-			n := newNode()
+			n := newFakeNode()
 			h := loopback.admin(n.Config)
-			w := ask(h, "POST", "/v1/push/"+tt.path+"?expire=0", "x")
+			w := doRequest(h, "POST", "/v1/push/"+tt.path+"?expire=0", "x")
 			if got := strings.Join(n.keys.payloads(), "|"); w.Code != 200 || got != tt.key+" 0s x" {
 				t.Errorf("POST /v1/push/%s = %d, pushed %q, want 200 and a push to %q", tt.path, w.Code, got, tt.key)
 			}
 			n.keys.put(t, tt.key, "1")
 			for _, what := range []string{"/messages", ""} {
-				w := ask(h, "GET", "/v1/keys/"+tt.path+what, "")
+				w := doRequest(h, "GET", "/v1/keys/"+tt.path+what, "")
 				if w.Code != 200 || !strings.Contains(w.Body.String(), "1767225600000-4") {
 					t.Errorf("GET /v1/keys/%s%s = %d %s, want the message of %q", tt.path, what, w.Code, w.Body, tt.key)
 				}
@@ -112,9 +112,9 @@ func TestKeysInPaths(t *testing.T) {
 	for _, tt := range bad {
 		t.Run("bad "+tt.path, func(t *testing.T) {
 			t.Parallel()
-			n := newNode()
-			w := ask(loopback.admin(n.Config), "POST", "/v1/push/"+tt.path, "x")
-			wantProblem(t, w, "POST /v1/push/"+tt.path, tt.status, tt.code)
+			n := newFakeNode()
+			w := doRequest(loopback.admin(n.Config), "POST", "/v1/push/"+tt.path, "x")
+			wantError(t, w, "POST /v1/push/"+tt.path, tt.status, tt.code)
 			if got := n.keys.payloads(); len(got) > 0 {
 				t.Errorf("POST /v1/push/%s pushed %q, want nothing", tt.path, got)
 			}
@@ -124,7 +124,7 @@ func TestKeysInPaths(t *testing.T) {
 
 func TestKeysInPathsThroughAServer(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	s := httptest.NewServer(loopback.admin(n.Config))
 	defer s.Close()
 	for _, key := range []string{".", "..", "a/../b", "//", "%2F", "a?b#c"} {
@@ -167,7 +167,7 @@ func TestV1Refusals(t *testing.T) {
 		{"a path that is encoded", "POST /v1%2Fpush/k1", "x", 404, "not_found", []string{"no such path: this is an admin listener"}},
 		{"store that refuses", "POST /v1/push/down", "x", 503, "unavailable", []string{"try again"}},
 		{"store that does not answer", "POST /v1/push/slow", "x", 504, "unknown", []string{"may or may not"}},
-		{"bug of ours", "POST /v1/push/bug", "x", 500, "internal", []string{"log"}},
+		{"internal error", "POST /v1/push/bug", "x", 500, "internal", []string{"log"}},
 
 		{"batch not JSON", "POST /v1/push", "x", 400, "bad_body", nil},
 		{"batch empty", "POST /v1/push", "", 400, "bad_body", nil},
@@ -197,7 +197,7 @@ func TestV1Refusals(t *testing.T) {
 		{"list, unknown parameter", "GET /v1/keys/k1/messages?m=0", "", 400, "bad_parameter", []string{`m`}},
 		{"list, bad after", "GET /v1/keys/k1/messages?after=x", "", 400, "bad_parameter", []string{"after", "id of a message"}},
 		{"list, bad before", "GET /v1/keys/k1/messages?before=1-2-3", "", 400, "bad_parameter", []string{"before"}},
-		{"list, the last of all ids", "GET /v1/keys/k1/messages?after=9223372036854775807", "", 400, "bad_parameter", []string{"after"}},
+		{"list, the highest ID", "GET /v1/keys/k1/messages?after=9223372036854775807", "", 400, "bad_parameter", []string{"after"}},
 		{"list, limit 0", "GET /v1/keys/k1/messages?limit=0", "", 400, "bad_parameter", []string{"limit", "1000"}},
 		{"list, limit too high", "GET /v1/keys/k1/messages?limit=1001", "", 400, "bad_parameter", []string{"limit"}},
 		{"list, bad reverse", "GET /v1/keys/k1/messages?reverse=yes", "", 400, "bad_parameter", []string{"reverse"}},
@@ -210,11 +210,11 @@ func TestV1Refusals(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := newNode()
-			n.keys.fail = map[string]error{"down": message.ErrUnavailable, "slow": message.ErrUnknown, "bug": fmt.Errorf("a bug with \x00")}
+			n := newFakeNode()
+			n.keys.pushErrs = map[string]error{"down": message.ErrUnavailable, "slow": message.ErrUnknown, "bug": fmt.Errorf("a bug with \x00")}
 			method, target, _ := strings.Cut(tt.request, " ")
-			w := ask(loopback.admin(n.Config), method, target, tt.body)
-			wantProblem(t, w, tt.request, tt.status, tt.code, tt.words...)
+			w := doRequest(loopback.admin(n.Config), method, target, tt.body)
+			wantError(t, w, tt.request, tt.status, tt.code, tt.words...)
 			if got := w.Header().Get("Retry-After"); (got != "") != (tt.status == 503 || tt.status == 504) {
 				t.Errorf("%s = %d with Retry-After %q, want one exactly with 503 and 504", tt.request, w.Code, got)
 			}
@@ -222,7 +222,7 @@ func TestV1Refusals(t *testing.T) {
 				t.Errorf("%s pushed %q and closed %q, want nothing done", tt.request, got, n.keys.kicked)
 			}
 			if logged := strings.Contains(n.log.String(), "a bug"); logged != (tt.status == 500) {
-				t.Errorf("%s logged %q, want errors of ours there and no others", tt.request, n.log)
+				t.Errorf("%s logged %q, want only internal errors", tt.request, n.log)
 			}
 		})
 	}
@@ -230,18 +230,18 @@ func TestV1Refusals(t *testing.T) {
 
 func TestV1RefusesEncodedBodies(t *testing.T) {
 	t.Parallel()
-	n := newNode().withTokens(t)
+	n := newFakeNode().withTokens(t)
 	h := loopback.admin(n.Config)
 	for _, target := range []string{"/v1/push/k1", "/v1/push", "/v1/keys/k1/tokens"} {
-		w := ask(h, "POST", target, "\x1f\x8b", "Content-Encoding: gzip")
-		wantProblem(t, w, "POST "+target+" in gzip", 415, "encoding", "gzip")
+		w := doRequest(h, "POST", target, "\x1f\x8b", "Content-Encoding: gzip")
+		wantError(t, w, "POST "+target+" in gzip", 415, "encoding", "gzip")
 	}
 }
 
 func TestV1Batch(t *testing.T) {
 	t.Parallel()
-	n := newNode()
-	n.keys.fail["down"] = message.ErrUnavailable
+	n := newFakeNode()
+	n.keys.pushErrs["down"] = message.ErrUnavailable
 	h := loopback.admin(n.Config)
 	body := `{"messages":[
 		{"key":"k1","payload":{"a": 1 , "a":2.50},"expire":60},
@@ -253,7 +253,7 @@ func TestV1Batch(t *testing.T) {
 		{"key":"k4","text":"5 > 4 \u00e9\n","expire":60},
 		{"key":"k4","text":""}
 	]}`
-	w := ask(h, "POST", "/v1/push", body)
+	w := doRequest(h, "POST", "/v1/push", body)
 	var want strings.Builder
 	want.WriteString(`{"results":[{"key":"k1","id":"1767225600000-0","stored":true,"subscribers":3},`)
 	want.WriteString(`{"key":"k2","id":"1767225600000-4","stored":false,"subscribers":3},`)
@@ -265,7 +265,7 @@ func TestV1Batch(t *testing.T) {
 	want.WriteString(`{"key":"k3","id":"1767225600000-16","stored":true,"subscribers":3},`)
 	want.WriteString(`{"key":"k4","id":"1767225600000-20","stored":true,"subscribers":3},`)
 	want.WriteString(`{"key":"k4","id":"1767225600000-24","stored":true,"subscribers":3}]}`)
-	wantAnswer(t, w, "POST /v1/push", 200, want.String())
+	wantResponse(t, w, "POST /v1/push", 200, want.String())
 	pushed := "k1 1m0s {\"a\": 1 , \"a\":2.50}|k2 0s \x00\xff|k1 0s \x00\xff|k1 168h0m0s null|k3 168h0m0s |k4 1m0s 5 > 4 é\n|k4 168h0m0s "
 	if got := strings.Join(n.keys.payloads(), "|"); got != pushed {
 		t.Errorf("POST /v1/push pushed %q, want %q", got, pushed)
@@ -273,7 +273,7 @@ func TestV1Batch(t *testing.T) {
 }
 
 // An invalid message in a batch does not affect the others, whatever its error is.
-func TestABadMessageFailsAlone(t *testing.T) {
+func TestInvalidBatchItemDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, item, key, code, want string }{
 		{"an empty key", `{"key":"","payload":2}`, "", "bad_key", "empty"},
@@ -292,8 +292,8 @@ func TestABadMessageFailsAlone(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			n := newNode()
-			w := ask(loopback.admin(n.Config), "POST", "/v1/push", `{"messages":[{"key":"a","payload":1,"expire":0},`+tt.item+`,{"key":"a","payload":3,"expire":0}]}`)
+			n := newFakeNode()
+			w := doRequest(loopback.admin(n.Config), "POST", "/v1/push", `{"messages":[{"key":"a","payload":1,"expire":0},`+tt.item+`,{"key":"a","payload":3,"expire":0}]}`)
 			var got struct {
 				Results []struct {
 					Key, ID string
@@ -313,10 +313,10 @@ func TestABadMessageFailsAlone(t *testing.T) {
 	}
 }
 
-func TestV1BatchMayBeFull(t *testing.T) {
+func TestV1BatchOfMaximumSize(t *testing.T) {
 	t.Parallel()
-	n := newNode()
-	w := ask(loopback.admin(n.Config), "POST", "/v1/push", `{"messages":[{"payload":1,"keys":["k"`+strings.Repeat(`,"k"`, web.MaxBatchItems-1)+`]}]}`)
+	n := newFakeNode()
+	w := doRequest(loopback.admin(n.Config), "POST", "/v1/push", `{"messages":[{"payload":1,"keys":["k"`+strings.Repeat(`,"k"`, web.MaxBatchItems-1)+`]}]}`)
 	if got := len(n.keys.payloads()); w.Code != 200 || got != web.MaxBatchItems {
 		t.Errorf("POST /v1/push of %d = %d, pushed %d, want all", web.MaxBatchItems, w.Code, got)
 	}
@@ -339,42 +339,42 @@ func TestV1Messages(t *testing.T) {
 		{"a page, newest first", "?limit=3&reverse=true", `{"messages":[` + m3 + "," + m2 + "," + m1 + `]` + next + `4"}`},
 		{"the next page, newest first", "?limit=3&reverse=1&before=1767225600000-4", `{"messages":[` + m0 + `]}`},
 		{"between two", "?after=1767225600000&before=1767225600000-8", `{"messages":[` + m1 + `]}`},
-		{"after a mid as old clients have it", "?after=17672256000000008", `{"messages":[` + m3 + `]}`},
+		{"after an ID in the old format", "?after=17672256000000008", `{"messages":[` + m3 + `]}`},
 		{"none", "?after=1767225600000-12", `{"messages":[]}`},
-		{"before the first of all ids", "?before=0-0", `{"messages":[]}`},
+		{"before the lowest ID", "?before=0-0", `{"messages":[]}`},
 	}
-	n := newNode()
+	n := newFakeNode()
 	n.keys.put(t, "k1", `{"a": "<1>"}`, "hello", "\"\xff\"", "")
 	h := loopback.admin(n.Config)
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			wantAnswer(t, ask(h, "GET", "/v1/keys/k1/messages"+tt.query, ""), "GET messages"+tt.query, 200, tt.want)
+			wantResponse(t, doRequest(h, "GET", "/v1/keys/k1/messages"+tt.query, ""), "GET messages"+tt.query, 200, tt.want)
 		})
 	}
 }
 
-func TestV1MessagesThatStay(t *testing.T) {
+func TestV1MessagesWithoutExpiry(t *testing.T) {
 	t.Parallel()
-	n := newNode()
-	n.keys.stored["k1"] = []message.Message{{Mid: firstMid, Expires: message.Never, Payload: []byte("1")}}
-	w := ask(loopback.admin(n.Config), "GET", "/v1/keys/k1/messages", "")
-	wantAnswer(t, w, "GET messages", 200, `{"messages":[{"id":"1767225600000-0","type":"json","payload":1}]}`)
+	n := newFakeNode()
+	n.keys.stored["k1"] = []message.Message{{Mid: firstID, Expires: message.Never, Payload: []byte("1")}}
+	w := doRequest(loopback.admin(n.Config), "GET", "/v1/keys/k1/messages", "")
+	wantResponse(t, w, "GET messages", 200, `{"messages":[{"id":"1767225600000-0","type":"json","payload":1}]}`)
 }
 
 func TestV1MessagesWithoutPayload(t *testing.T) {
 	t.Parallel()
-	n := newNode()
-	n.keys.stored["k1"] = []message.Message{{Mid: firstMid, Expires: message.Never}}
-	w := ask(loopback.admin(n.Config), "GET", "/v1/keys/k1/messages", "")
-	wantAnswer(t, w, "GET messages", 200, `{"messages":[{"id":"1767225600000-0","type":"text","text":"","base64":""}]}`)
+	n := newFakeNode()
+	n.keys.stored["k1"] = []message.Message{{Mid: firstID, Expires: message.Never}}
+	w := doRequest(loopback.admin(n.Config), "GET", "/v1/keys/k1/messages", "")
+	wantResponse(t, w, "GET messages", 200, `{"messages":[{"id":"1767225600000-0","type":"text","text":"","base64":""}]}`)
 }
 
 func TestMessagesOfFieldsAreObjects(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	n.keys.stored["k1"] = []message.Message{
-		{Mid: firstMid, Expires: message.Never, Form: message.Fields, Payload: []byte("*4\r\n$1\r\nb\r\n$3\r\n<1>\r\n$1\r\na\r\n$1\r\n\xff\r\n")},
-		{Mid: firstMid + 4, Expires: message.Never, Form: message.Fields, Payload: []byte("*1\r\n")},
+		{Mid: firstID, Expires: message.Never, Form: message.Fields, Payload: []byte("*4\r\n$1\r\nb\r\n$3\r\n<1>\r\n$1\r\na\r\n$1\r\n\xff\r\n")},
+		{Mid: firstID + 4, Expires: message.Never, Form: message.Fields, Payload: []byte("*1\r\n")},
 	}
 	const first, second = "17672256000000000", "17672256000000004"
 	for _, tt := range []struct{ target, want string }{
@@ -387,14 +387,14 @@ func TestMessagesOfFieldsAreObjects(t *testing.T) {
 		if strings.HasPrefix(tt.target, "/v1") {
 			h = loopback.admin(n.Config)
 		}
-		wantAnswer(t, ask(h, "GET", tt.target, ""), "GET "+tt.target, 200, tt.want)
+		wantResponse(t, doRequest(h, "GET", tt.target, ""), "GET "+tt.target, 200, tt.want)
 	}
 }
 
-func TestV1MessagesStopAtAPageOfBytes(t *testing.T) {
+func TestV1MessagesPageHasByteLimit(t *testing.T) {
 	t.Parallel()
-	n, _ := pages(t)
-	w := ask(loopback.admin(n.Config), "GET", "/v1/keys/k1/messages", "")
+	n, _ := nodeWithLongHistory(t)
+	w := doRequest(loopback.admin(n.Config), "GET", "/v1/keys/k1/messages", "")
 	if w.Body.Len() > 512<<10 || !strings.HasSuffix(w.Body.String(), `"next":"1767225600000-0"}`) {
 		t.Errorf("GET three large messages = %d bytes, ending in %q, want one and where to go on", w.Body.Len(), w.Body.String()[w.Body.Len()-40:])
 	}
@@ -402,7 +402,7 @@ func TestV1MessagesStopAtAPageOfBytes(t *testing.T) {
 
 func TestV1Keys(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	n.keys.put(t, "k1", "1", "2", "3")
 	h := loopback.admin(n.Config)
 	steps := []struct{ request, want string }{
@@ -416,21 +416,21 @@ func TestV1Keys(t *testing.T) {
 	}
 	for _, tt := range steps {
 		method, target, _ := strings.Cut(tt.request, " ")
-		wantAnswer(t, ask(h, method, target, ""), tt.request, 200, tt.want)
+		wantResponse(t, doRequest(h, method, target, ""), tt.request, 200, tt.want)
 	}
 	if got := fmt.Sprint(n.keys.kicked); got != "[k1 0]" {
 		t.Errorf("closed connections of %s, want those of k1 once, all", got)
 	}
-	n.keys.broken = message.ErrUnavailable
+	n.keys.err = message.ErrUnavailable
 	for _, request := range []string{"GET /v1/keys/k1", "GET /v1/keys/k1/messages", "DELETE /v1/keys/k1/messages", "DELETE /v1/keys/k1/connections"} {
 		method, target, _ := strings.Cut(request, " ")
-		wantProblem(t, ask(h, method, target, ""), request+" with a failing store", 503, "unavailable")
+		wantError(t, doRequest(h, method, target, ""), request+" with a failing store", 503, "unavailable")
 	}
 }
 
-func TestChangesAreMadeThoughTheCallerLeft(t *testing.T) {
+func TestChangesAreAppliedAfterCallerDisconnects(t *testing.T) {
 	t.Parallel()
-	n := newNode()
+	n := newFakeNode()
 	h := loopback.admin(n.Config)
 	r := httptest.NewRequest("POST", "/v1/push/k1?expire=0", strings.NewReader("x"))
 	r.RemoteAddr = "127.0.0.1:5"
@@ -440,6 +440,6 @@ func TestChangesAreMadeThoughTheCallerLeft(t *testing.T) {
 	w := httptest.NewRecorder()
 	h.ServeHTTP(w, r.WithContext(ctx))
 	if w.Code != 200 || n.keys.ctxErr != nil {
-		t.Errorf("a push of a caller that left = %d, its context %v, want it carried out within a bound", w.Code, n.keys.ctxErr)
+		t.Errorf("a push of a caller that left = %d, its context %v, want it applied with a deadline", w.Code, n.keys.ctxErr)
 	}
 }

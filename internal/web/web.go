@@ -42,8 +42,8 @@ const (
 	// MaxPageItems is the maximum number of messages in one page of a list.
 	MaxPageItems = 1000
 
-	// pageBytes is the maximum payload per read of the store. A single message may be larger.
-	pageBytes = 256 << 10
+	// maxPageBytes is the maximum payload per read of the store. A single message may be larger.
+	maxPageBytes = 256 << 10
 	// workTimeout limits the work for a request, whether or not its caller is still waiting.
 	workTimeout = 30 * time.Second
 )
@@ -60,7 +60,7 @@ type Keys interface {
 	Info(ctx context.Context, key string) (message.KeyInfo, error)
 	// Delete deletes the stored messages with the given IDs, or all of them if no ID is given. It
 	// returns the number of deleted messages.
-	Delete(ctx context.Context, key string, mids ...int64) (int, error)
+	Delete(ctx context.Context, key string, ids ...int64) (int, error)
 	// Position returns an ID that is lower than the IDs of all future messages of every key.
 	Position() int64
 	// Kick closes the connections of key that were opened with a token that has one of the tags, or
@@ -68,20 +68,20 @@ type Keys interface {
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 }
 
-// Excerpts reads the start of a range from a shared store, and reports in the same round trip
+// ExcerptReader reads the start of a range from a shared store, and reports in the same round trip
 // whether the range has more messages. channel.BatchReader describes the method.
-type Excerpts interface {
+type ExcerptReader interface {
 	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
 }
 
 // Config is shared by the handlers of all listeners. Fields that are not marked as required may be
 // nil.
 type Config struct {
-	Keys     Keys             // required
-	Excerpts Excerpts         // nil for an in-process store
-	Settings func() *Settings // required; returns the current settings, never nil
-	Tokens   *auth.Tokens     // nil if auth = none
-	Beside   Beside           // nil without gopush-cluster message processes
+	Keys           Keys             // required
+	Excerpts       ExcerptReader    // nil for an in-process store
+	Settings       func() *Settings // required; returns the current settings, never nil
+	Tokens         *auth.Tokens     // nil if auth = none
+	LegacyMessages LegacyMessages   // nil without gopush-cluster message processes
 	// Addresses returns the addresses at which clients subscribe to key, for /1/server/get. An
 	// empty result means that no node is available.
 	Addresses func(key string, p Protocol) []string
@@ -93,25 +93,25 @@ type Config struct {
 	// also registered for the method OPTIONS.
 	Streams []Route
 
-	// OriginRefused is called when a public listener refuses a web page, so that the node can log
+	// OnOriginRefused is called when a public listener refuses a web page, so that the node can log
 	// it.
-	OriginRefused func(*http.Request)
+	OnOriginRefused func(*http.Request)
 
-	Record func(auditlog.Action) // adds destructive requests to the audit log
+	RecordAction func(auditlog.Action) // adds destructive requests to the audit log
 
 	Routes []Route // the routes that features add to admin listeners
 
-	Ready      []Check // checks of this node; any failure makes /readyz return 503
-	Shared     []Check // checks of shared dependencies; /readyz only lists failures
-	Stats      Stats
-	Started    time.Time      // start time of the process, for /stat
-	Exposition http.Handler   // GET /metrics
-	Level      *slog.LevelVar // what /loglevel reads and sets
+	ReadyChecks    []Check // checks of this node; any failure makes /readyz return 503
+	SharedChecks   []Check // checks of shared dependencies; /readyz only lists failures
+	Stats          Stats
+	Started        time.Time      // start time of the process, for /stat
+	MetricsHandler http.Handler   // GET /metrics
+	Level          *slog.LevelVar // what /loglevel reads and sets
 
-	Bodies  *Bodies // if nil, the memory for bodies is unlimited
-	Metrics *Metrics
-	Now     func() time.Time // nil: time.Now
-	Log     *slog.Logger
+	BodyBudget *BodyBudget // if nil, the memory for bodies is unlimited
+	Metrics    *Metrics
+	Now        func() time.Time // nil: getTime.Now
+	Log        *slog.Logger
 }
 
 // Refusal is an error that specifies its own HTTP status, error code and retry time.
@@ -139,8 +139,8 @@ type Settings struct {
 	AdminOrigins    []string       // origins whose pages may use admin and ops listeners
 }
 
-// batchBytes returns the size limit for a request body that carries several payloads.
-func (s *Settings) batchBytes() int { return max(MaxBatchBytes, 2*s.MaxMessageBytes) }
+// maxBatchBytes returns the size limit for a request body that carries several payloads.
+func (s *Settings) maxBatchBytes() int { return max(MaxBatchBytes, 2*s.MaxMessageBytes) }
 
 // Protocol identifies a client transport by its number in gopush-cluster's API.
 type Protocol int
@@ -157,14 +157,14 @@ func (cfg *Config) setDefaults() {
 	if cfg.Subscribe == nil {
 		cfg.Subscribe = http.NotFoundHandler()
 	}
-	if cfg.Exposition == nil {
-		cfg.Exposition = http.NotFoundHandler()
+	if cfg.MetricsHandler == nil {
+		cfg.MetricsHandler = http.NotFoundHandler()
 	}
 	if cfg.Level == nil {
 		cfg.Level = new(slog.LevelVar)
 	}
-	if cfg.Bodies == nil {
-		cfg.Bodies = NewBodies(math.MaxInt64)
+	if cfg.BodyBudget == nil {
+		cfg.BodyBudget = NewBodyBudget(math.MaxInt64)
 	}
 	if cfg.Metrics == nil {
 		cfg.Metrics = NewMetrics(nil)

@@ -66,12 +66,12 @@ func (s fakeCluster) status(*http.Request) (any, error) {
 	return admin.Status{
 		Time: time.Now(), State: "working", Nodes: nodes, Missing: []string{"n4"},
 		Problems: []admin.Problem{
-			{Code: "down", Level: "critical", Node: "n4", Since: s.ago(time.Minute), Text: "n4 does not answer. Its clients reconnect to other nodes.", Do: "Start it, or take it out of the registry."},
-			{Code: "store_unhealthy", Level: "warning", Since: s.ago(14 * time.Minute), Text: "Redis has lost a replica. Pushes go on with the other one. If that goes too, they are refused.", Do: "Bring back 10.0.1.13:6379."},
-			{Code: "memory_near_limit", Level: "warning", Node: "n3", Since: s.ago(8 * time.Minute), Text: "n3 is short of memory for slow clients. 214 do not read and use 91 % of it.", Do: "At 100 % the slowest are disconnected, and resume later."},
-			{Code: "certificate_expires", Level: "note", Since: s.ago(26 * time.Hour), Text: "The certificate of push.example.com ends in 6 days.", Do: "Replace its files on n1, n2 and n3. They are read again within seconds."},
+			{Code: "down", Level: "critical", Node: "n4", Since: s.ago(time.Minute), Text: "n4 does not answer. Its clients reconnect to other nodes.", Advice: "Start it, or take it out of the registry."},
+			{Code: "store_unhealthy", Level: "warning", Since: s.ago(14 * time.Minute), Text: "Redis has lost a replica. Pushes go on with the other one. If that goes too, they are refused.", Advice: "Bring back 10.0.1.13:6379."},
+			{Code: "memory_near_limit", Level: "warning", Node: "n3", Since: s.ago(8 * time.Minute), Text: "n3 is short of memory for slow clients. 214 do not read and use 91 % of it.", Advice: "At 100 % the slowest are disconnected, and resume later."},
+			{Code: "certificate_expires", Level: "note", Since: s.ago(26 * time.Hour), Text: "The certificate of push.example.com ends in 6 days.", Advice: "Replace its files on n1, n2 and n3. They are read again within seconds."},
 		},
-		Needs: []admin.Need{{Name: "Redis", State: "failing", Text: "1 of 2 replicas"}, {Name: "ZooKeeper", State: "working", Text: "3 of 3 servers"}, {Name: "disk", State: "working", Text: "38 % full"}},
+		Dependencies: []admin.Dependency{{Name: "Redis", State: "failing", Text: "1 of 2 replicas"}, {Name: "ZooKeeper", State: "working", Text: "3 of 3 servers"}, {Name: "disk", State: "working", Text: "38 % full"}},
 	}, nil
 }
 
@@ -101,7 +101,7 @@ func streamActivity(w http.ResponseWriter, r *http.Request) error {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for r.Context().Err() == nil {
-		event, _ := json.Marshal(admin.Latest{Time: time.Now(), Pushes: 1284, Deliveries: 18419, Connections: 412806, P50: &p50, P99: &p99, Problems: 4})
+		event, _ := json.Marshal(admin.Activity{Time: time.Now(), Pushes: 1284, Deliveries: 18419, Connections: 412806, P50: &p50, P99: &p99, Problems: 4})
 		fmt.Fprintf(w, "data: %s\n\n", event)
 		_ = http.NewResponseController(w).Flush() // A failure also cancels the request.
 		select {
@@ -120,7 +120,7 @@ func (s fakeCluster) connections(r *http.Request) (any, error) {
 	page := admin.ConnectionPage{Missing: []string{}}
 	for i := range intParameter(r, "limit", 100) {
 		c := admin.Connection{
-			ID: fmt.Sprintf("n3-%d", i), Node: "n3", Address: fmt.Sprintf("203.0.113.%d:%d", i%250+1, 40000+7*i), Speaks: admin.Speech()[i%6], TLS: i%3 > 0, Connected: s.ago(time.Duration(i*i+1) * time.Minute),
+			ID: fmt.Sprintf("n3-%d", i), Node: "n3", Address: fmt.Sprintf("203.0.113.%d:%d", i%250+1, 40000+7*i), Protocol: admin.ProtocolNames()[i%6], TLS: i%3 > 0, Connected: s.ago(time.Duration(i*i+1) * time.Minute),
 			Keys: []string{fmt.Sprintf("user-%d", 3071+977*i)}, Subscriptions: 1, QueuedBytes: max(0, 1048576-30000*i), QueuedMessages: max(0, 913-26*i), SentUpTo: s.id(time.Duration(i) * 19 * time.Second),
 		}
 		if i == 3 {
@@ -157,7 +157,7 @@ func (s fakeCluster) why(r *http.Request) (any, error) {
 	}
 	return admin.Explanation{
 		Key: key, ID: message.FormatID(id), Outcome: "late", Text: "Delivered 4 min 11 s late. It was sent at once, but the client had lost its network. At 03:07:40 the client returned, but its token had expired.",
-		Do: "Have the app ask for a new token before the old one expires.",
+		Advice: "Have the app ask for a new token before the old one expires.",
 		Events: []admin.Event{
 			{Time: s.ago(8 * time.Minute), Text: "pushed and stored, kept until 29 Dec 03:05"},
 			{Time: s.ago(8 * time.Minute), Node: "n1", Text: "sent to 198.51.100.23:51922 (WebSocket), never acknowledged: the last 412 B"},
@@ -180,11 +180,11 @@ func (s fakeCluster) pastConnections(*http.Request) (any, error) {
 	closed := s.ago(7 * time.Minute)
 	refused := s.ago(330 * time.Second)
 	return admin.PastConnections{Since: s.ago(7 * 24 * time.Hour), Connections: []admin.PastConnection{
-		{Node: "n3", Address: "203.0.113.80:40388", Speaks: "websocket", Connected: s.ago(229 * time.Second), ResumedAfter: s.id(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(0)},
-		{Node: "n2", Address: "203.0.113.80:40112", Speaks: "websocket", Connected: refused, Ended: &refused, Refused: 3, Reason: "its token had expired"},
+		{Node: "n3", Address: "203.0.113.80:40388", Protocol: "websocket", Connected: s.ago(229 * time.Second), ResumedAfter: s.id(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(0)},
+		{Node: "n2", Address: "203.0.113.80:40112", Protocol: "websocket", Connected: refused, Ended: &refused, Refused: 3, Reason: "its token had expired"},
 		// This client does not read its messages.
-		{Node: "n2", Address: "192.0.2.60:4000", Speaks: "tcp", Connected: s.ago(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(5 * time.Hour)},
-		{Node: "n1", Address: "198.51.100.23:51922", Speaks: "websocket", Connected: s.ago(5 * time.Hour), Ended: &closed, Reason: "no heartbeat for 65 s", ResumedAfter: s.id(6 * time.Hour), SentUpTo: s.id(7 * time.Minute), AcknowledgedUpTo: s.id(5 * time.Hour)},
+		{Node: "n2", Address: "192.0.2.60:4000", Protocol: "tcp", Connected: s.ago(5 * time.Hour), SentUpTo: s.id(0), AcknowledgedUpTo: s.id(5 * time.Hour)},
+		{Node: "n1", Address: "198.51.100.23:51922", Protocol: "websocket", Connected: s.ago(5 * time.Hour), Ended: &closed, Reason: "no heartbeat for 65 s", ResumedAfter: s.id(6 * time.Hour), SentUpTo: s.id(7 * time.Minute), AcknowledgedUpTo: s.id(5 * time.Hour)},
 	}}, nil
 }
 

@@ -22,45 +22,45 @@ type Problem struct {
 	Do    string    // what to do
 }
 
-// For returns Text with the placeholder {node} replaced by node. Text has a placeholder because
+// TextFor returns Text with the placeholder {node} replaced by node. Text has a placeholder because
 // several nodes may have the same problem.
-func (p *Problem) For(node string) string { return strings.Replace(p.Text, "{node}", node, 1) }
+func (p *Problem) TextFor(node string) string { return strings.Replace(p.Text, "{node}", node, 1) }
 
 // Watch detects the problems of a node. It is not safe for concurrent use.
 type Watch struct {
-	metrics *Metrics
-	rules   []rule
-	seen    map[string]*lasting // by code
+	metrics     *Metrics
+	rules       []rule
+	occurrences map[string]*occurrence // by code
 }
 
-// lasting records when a condition was first and last seen.
-type lasting struct{ since, last time.Time }
+// occurrence records when a condition was first and last seen.
+type occurrence struct{ first, last time.Time }
 
 // A problem that returns within relapse counts as the same problem. For example, memory use near a
 // limit may cross it repeatedly.
-const relapse = time.Minute
+const recurrenceWindow = time.Minute
 
 // NewWatch returns a Watch that detects problems in metrics.
 func NewWatch(metrics *Metrics) *Watch {
-	return &Watch{metrics: metrics, rules: rules(), seen: map[string]*lasting{}}
+	return &Watch{metrics: metrics, rules: rules(), occurrences: map[string]*occurrence{}}
 }
 
 // Look returns the current problems, the most important first. Call it about once per second.
 func (w *Watch) Look(now time.Time) (all []Problem) {
-	w.metrics.read(now)
+	w.metrics.sample(now)
 	for i := range w.rules {
 		r := &w.rules[i]
-		text := r.find(w.metrics)
+		text := r.detect(w.metrics)
 		if text == "" {
 			continue
 		}
-		seen := w.seen[r.code]
-		if seen == nil || now.Sub(seen.last) > relapse {
-			seen = &lasting{since: now}
-			w.seen[r.code] = seen
+		seen := w.occurrences[r.code]
+		if seen == nil || now.Sub(seen.last) > recurrenceWindow {
+			seen = &occurrence{first: now}
+			w.occurrences[r.code] = seen
 		}
-		if seen.last = now; now.Sub(seen.since) >= r.lasts {
-			all = append(all, Problem{r.code, r.level, seen.since, text, r.do})
+		if seen.last = now; now.Sub(seen.first) >= r.minDuration {
+			all = append(all, Problem{r.code, r.level, seen.first, text, r.advice})
 		}
 	}
 	return all
@@ -82,15 +82,15 @@ func Down(since time.Time) Problem {
 	}
 }
 
-// DownAndReplaced is the text of Down when the other nodes own all keys.
-const DownAndReplaced = "{node} does not answer. The other nodes have taken over its keys, and its clients reconnect to them."
+// DownAndReplacedText is the text of Down when the other nodes own all keys.
+const DownAndReplacedText = "{node} does not answer. The other nodes have taken over its keys, and its clients reconnect to them."
 
 // ClockWrong returns the problem for a node whose clock differs from those of the other nodes. It
 // can be detected only by comparing nodes.
-func ClockWrong(since time.Time, by time.Duration) Problem {
+func ClockWrong(since time.Time, offset time.Duration) Problem {
 	return Problem{
 		"clock_wrong", Warning, since,
-		fmt.Sprintf("The clock of {node} is wrong by %v. Messages expire at the wrong time, and clients of a cluster can miss messages.", by.Round(100*time.Millisecond)),
+		fmt.Sprintf("The clock of {node} is wrong by %v. Messages expire at the wrong time, and clients of a cluster can miss messages.", offset.Round(100*time.Millisecond)),
 		"Start a time service such as chrony.",
 	}
 }
@@ -98,12 +98,12 @@ func ClockWrong(since time.Time, by time.Duration) Problem {
 // RiskySetting returns the problem for a setting that admits more clients than the operator may
 // expect, or that admits no clients at all. The problem has no alert, because it does not arise
 // while the node runs unattended.
-func RiskySetting(since time.Time, setting, risk, do string) Problem {
-	return Problem{"risky_setting", Warning, since, fmt.Sprintf("Check the setting %s of {node}: %s.", setting, risk), do}
+func RiskySetting(since time.Time, setting, risk, advice string) Problem {
+	return Problem{"risky_setting", Warning, since, fmt.Sprintf("Check the setting %s of {node}: %s.", setting, risk), advice}
 }
 
-// Silent returns the problem for a node that is connected but does not report its status.
-func Silent(since time.Time) Problem {
+// NoStatus returns the problem for a node that is connected but does not report its status.
+func NoStatus(since time.Time) Problem {
 	return Problem{
 		"down", Note, since, "{node} is connected, but does not report its status.",
 		"If the node runs an older version, upgrade it. Otherwise check its load and its log.",

@@ -8,7 +8,7 @@ import (
 )
 
 // After pushes stop failing, the problem is shown for one more minute, not for five.
-func TestFailedPushesAreOverSoon(t *testing.T) {
+func TestFailedPushesProblemClearsAfterAMinute(t *testing.T) {
 	t.Parallel()
 	accepted, failed, m := 0.0, 0.0, new(health.Metrics)
 	m.Add(`gopush_pushes_total{outcome="accepted"}`, func() float64 { return accepted })

@@ -26,9 +26,9 @@ type Step struct {
 type History struct {
 	bounds []time.Duration // upper bounds of the buckets of Totals.Latencies
 
-	mu           sync.Mutex // guards all below
-	hour, day    steps
-	hourly, ends closings
+	mu                               sync.Mutex // guards all below
+	hour, day                        stepRing
+	closedPerHour, closedPer5Minutes closeRing
 }
 
 // NewHistory returns an empty history. The bounds are the upper bounds of the buckets of
@@ -36,13 +36,14 @@ type History struct {
 func NewHistory(bounds []time.Duration) *History {
 	return &History{
 		bounds: bounds,
-		hour:   steps{every: 5, all: make([]packed, 720)}, day: steps{every: 60, all: make([]packed, 1440)},
-		ends: closings{every: 300, all: make([][]uint32, 12)}, hourly: closings{every: 3600, all: make([][]uint32, 24)},
+		hour:   stepRing{interval: 5, steps: make([]packedStep, 720)}, day: stepRing{interval: 60, steps: make([]packedStep, 1440)},
+		closedPer5Minutes: closeRing{interval: 300, steps: make([][]uint32, 12)}, closedPerHour: closeRing{interval: 3600, steps: make([][]uint32, 24)},
 	}
 }
 
-// StepFor returns the step length, in seconds, for a chart that covers the given number of minutes.
-func StepFor(minutes int) int {
+// StepSeconds returns the step length, in seconds, for a chart that covers the given number of
+// minutes.
+func StepSeconds(minutes int) int {
 	if minutes <= 60 {
 		return 5
 	}
@@ -55,21 +56,21 @@ func (h *History) Add(now time.Time, t *Totals) {
 	defer h.mu.Unlock()
 	h.hour.add(now, t, h.bounds)
 	h.day.add(now, t, h.bounds)
-	h.ends.add(now, t.Closed)
-	h.hourly.add(now, t.Closed)
+	h.closedPer5Minutes.add(now, t.Closed)
+	h.closedPerHour.add(now, t.Closed)
 }
 
-// Steps returns count steps, starting at from. The step length must be a result of StepFor.
+// Steps returns count steps, starting at from. The step length must be a result of StepSeconds.
 func (h *History) Steps(from time.Time, step, count int) []Step {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := &h.hour
-	if step != int(s.every) {
+	if step != int(s.interval) {
 		s = &h.day
 	}
 	all := make([]Step, count)
 	for i := range all {
-		all[i] = s.at(from.Unix()/s.every + int64(i))
+		all[i] = s.at(from.Unix()/s.interval + int64(i))
 	}
 	return all
 }
@@ -80,9 +81,9 @@ func (h *History) Closed(now, since time.Time) []int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if now.Sub(since) <= time.Hour {
-		return h.ends.since(since)
+		return h.closedPer5Minutes.sumSince(since)
 	}
-	return h.hourly.since(since)
+	return h.closedPerHour.sumSince(since)
 }
 
 // Percentile returns the q-quantile of a latency histogram, in seconds. It returns NaN if the
@@ -106,9 +107,9 @@ func Percentile(bounds []time.Duration, counts []int64, q float64) float64 {
 	return low.Seconds()
 }
 
-// Growth returns the increase of each counter from before to now. Counters missing in before count
-// as 0.
-func Growth(now, before []int64) []int64 {
+// Increase returns the increase of each counter from before to now. Counters missing in before
+// count as 0.
+func Increase(now, before []int64) []int64 {
 	all := slices.Clone(now)
 	for i := range min(len(all), len(before)) {
 		all[i] -= before[i]

@@ -8,7 +8,7 @@ import (
 	"gopush/internal/admin/health"
 )
 
-func bounds() []time.Duration {
+func latencyBounds() []time.Duration {
 	return []time.Duration{time.Millisecond, 10 * time.Millisecond, 100 * time.Millisecond}
 }
 
@@ -16,7 +16,7 @@ func bounds() []time.Duration {
 // that are too old or in the future are unknown.
 func TestHistory(t *testing.T) {
 	t.Parallel()
-	h, start := health.NewHistory(bounds()), time.Unix(1_000_000_020, 0)
+	h, start := health.NewHistory(latencyBounds()), time.Unix(1_000_000_020, 0)
 	totals := health.Totals{Latencies: make([]int64, 4), Closed: make([]int64, 2)}
 	for second := range 2 * 3600 {
 		h.Add(start.Add(time.Duration(second)*time.Second+time.Duration(second%7)*10*time.Millisecond), &totals)
@@ -58,9 +58,9 @@ func TestHistory(t *testing.T) {
 
 // Steps during which the process was suspended share one average. Setting the clock back starts a
 // new history.
-func TestHistoryWithJumps(t *testing.T) {
+func TestHistorySurvivesClockJumps(t *testing.T) {
 	t.Parallel()
-	h, start := health.NewHistory(bounds()), time.Unix(1_000_000_000, 0)
+	h, start := health.NewHistory(latencyBounds()), time.Unix(1_000_000_000, 0)
 	h.Add(start, &health.Totals{})
 	h.Add(start.Add(20*time.Second), &health.Totals{Pushes: 100})
 	for i, s := range h.Steps(start, 5, 4) {
@@ -89,7 +89,7 @@ func TestPercentile(t *testing.T) {
 		{[]int64{0, 100, 0, 0}, 0.99, 0.00991},
 		{[]int64{0, 0, 0, 5}, 0.5, 0.1}, // longer than the last bound
 	} {
-		if got := health.Percentile(bounds(), tt.counts, tt.q); math.Abs(got-tt.want) > 1e-9 || math.IsNaN(got) != math.IsNaN(tt.want) {
+		if got := health.Percentile(latencyBounds(), tt.counts, tt.q); math.Abs(got-tt.want) > 1e-9 || math.IsNaN(got) != math.IsNaN(tt.want) {
 			t.Errorf("Percentile(%v, %v) = %v, want %v", tt.counts, tt.q, got, tt.want)
 		}
 	}

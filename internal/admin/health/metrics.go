@@ -10,17 +10,17 @@ import (
 // gopush_pushes_total{outcome="failed"}. This makes the conditions of problems comparable with
 // those of alerts. Metrics is not safe for concurrent use.
 type Metrics struct {
-	values  map[string]func() float64
-	reasons map[string]func() error
-	past    map[string]*past
-	now     time.Time
+	values map[string]func() float64
+	checks map[string]func() error
+	series map[string]*series
+	now    time.Time
 }
 
 // Add adds a metric whose value is returned by the given function. The function returns NaN while
 // the value is unknown.
 func (m *Metrics) Add(name string, value func() float64) {
 	if m.values == nil {
-		m.values, m.reasons, m.past = map[string]func() float64{}, map[string]func() error{}, map[string]*past{}
+		m.values, m.checks, m.series = map[string]func() float64{}, map[string]func() error{}, map[string]*series{}
 	}
 	m.values[name] = value
 }
@@ -34,7 +34,7 @@ func (m *Metrics) AddCheck(name string, check func() error) {
 		}
 		return 1
 	})
-	m.reasons[name] = check
+	m.checks[name] = check
 }
 
 // AddFailure is like AddCheck, but the metric is 1 while check returns an error, and otherwise 0.
@@ -45,7 +45,7 @@ func (m *Metrics) AddFailure(name string, check func() error) {
 		}
 		return 0
 	})
-	m.reasons[name] = check
+	m.checks[name] = check
 }
 
 // Value returns the value of a metric, or NaN if it does not exist. Comparisons with NaN are false,
@@ -59,7 +59,7 @@ func (m *Metrics) Value(name string) float64 {
 
 // reason returns the error text of a metric's check, or "" if the check passes or there is none.
 func (m *Metrics) reason(name string) string {
-	if check := m.reasons[name]; check != nil {
+	if check := m.checks[name]; check != nil {
 		if err := check(); err != nil {
 			return err.Error()
 		}
@@ -67,10 +67,10 @@ func (m *Metrics) reason(name string) string {
 	return ""
 }
 
-// read samples the metrics whose history is kept.
-func (m *Metrics) read(now time.Time) {
+// sample samples the metrics whose history is kept.
+func (m *Metrics) sample(now time.Time) {
 	m.now = now
-	for name, p := range m.past {
+	for name, p := range m.series {
 		p.add(now, m.Value(name))
 	}
 }
@@ -79,7 +79,7 @@ func (m *Metrics) read(now time.Time) {
 // missing counters.
 func (m *Metrics) rate(window time.Duration, names ...string) (sum float64) {
 	for _, name := range names {
-		now, before := m.Value(name), m.pastOf(name, window/30, window).since(m.now.Add(-window))[0].value
+		now, before := m.Value(name), m.seriesFor(name, window/30, window).since(m.now.Add(-window))[0].value
 		if !math.IsNaN(now) {
 			sum += (now - before) / window.Seconds()
 		}
@@ -90,13 +90,13 @@ func (m *Metrics) rate(window time.Duration, names ...string) (sum float64) {
 // predict extrapolates a metric to the time ahead from now, by linear regression over window. It
 // corresponds to predict_linear in Prometheus.
 func (m *Metrics) predict(name string, window, ahead time.Duration) float64 {
-	points := m.pastOf(name, time.Minute, 6*time.Hour).since(m.now.Add(-window))
+	points := m.seriesFor(name, time.Minute, 6*time.Hour).since(m.now.Add(-window))
 	if len(points) < 2 {
 		return math.NaN()
 	}
 	var x, y, xx, xy float64
 	for _, p := range points {
-		seconds := p.when.Sub(m.now).Seconds()
+		seconds := p.time.Sub(m.now).Seconds()
 		x, y, xx, xy = x+seconds, y+p.value, xx+seconds*seconds, xy+seconds*p.value
 	}
 	n := float64(len(points))
@@ -104,42 +104,42 @@ func (m *Metrics) predict(name string, window, ahead time.Duration) float64 {
 	return (y-slope*x)/n + slope*ahead.Seconds()
 }
 
-// pastOf returns the history of a metric. Recording starts with the first call.
-func (m *Metrics) pastOf(name string, every, keep time.Duration) *past {
-	p := m.past[name]
+// seriesFor returns the history of a metric. Recording starts with the first call.
+func (m *Metrics) seriesFor(name string, interval, retention time.Duration) *series {
+	p := m.series[name]
 	if p == nil {
-		p = &past{every: every, keep: keep}
+		p = &series{interval: interval, retention: retention}
 		p.add(m.now, m.Value(name))
-		m.past[name] = p
+		m.series[name] = p
 	}
 	return p
 }
 
-// past is the history of a metric, oldest point first. Points are at least the interval every
+// series is the history of a metric, oldest point first. Points are at least the interval every
 // apart, and there is always at least one.
-type past struct {
-	every, keep time.Duration
-	points      []point
+type series struct {
+	interval, retention time.Duration
+	points              []point
 }
 
 type point struct {
-	when  time.Time
+	time  time.Time
 	value float64
 }
 
-func (p *past) add(now time.Time, value float64) {
-	if n := len(p.points); n > 0 && now.Sub(p.points[n-1].when) < p.every || n > 0 && math.IsNaN(value) {
+func (p *series) add(now time.Time, value float64) {
+	if n := len(p.points); n > 0 && now.Sub(p.points[n-1].time) < p.interval || n > 0 && math.IsNaN(value) {
 		return
 	}
 	old := 0
-	for old < len(p.points) && now.Sub(p.points[old].when) > p.keep {
+	for old < len(p.points) && now.Sub(p.points[old].time) > p.retention {
 		old++
 	}
 	p.points = append(slices.Delete(p.points, 0, old), point{now, value})
 }
 
 // since returns the points from the given time on, but at least the last point.
-func (p *past) since(when time.Time) []point {
-	first, _ := slices.BinarySearchFunc(p.points, when, func(a point, when time.Time) int { return a.when.Compare(when) })
+func (p *series) since(when time.Time) []point {
+	first, _ := slices.BinarySearchFunc(p.points, when, func(a point, when time.Time) int { return a.time.Compare(when) })
 	return p.points[min(first, len(p.points)-1):]
 }

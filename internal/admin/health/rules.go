@@ -23,101 +23,101 @@ const (
 // trend must persist, since otherwise copying a large file would raise a problem.
 type rule struct {
 	code, level string
-	lasts       time.Duration
-	find        func(m *Metrics) string // returns Problem.Text, or "" if there is no problem
-	do          string                  // advice; equals the end of the alert's description
+	minDuration time.Duration
+	detect      func(m *Metrics) string // returns Problem.Text, or "" if there is no problem
+	advice      string                  // advice; equals the end of the alert's description
 }
 
 // rules returns all rules, the most important first.
 func rules() []rule {
 	return []rule{
 		{
-			"store_unhealthy", Critical, 0, findStore,
+			"store_unhealthy", Critical, 0, detectUnhealthyStore,
 			"Fix the cause. The node then recovers without a restart.",
 		}, {
-			"not_ready", Critical, 0, findNotReady,
+			"not_ready", Critical, 0, detectNotReady,
 			"Fix the cause. The node then accepts clients again without a restart.",
 		}, {
-			"link_down", Critical, 0, findLink,
+			"link_down", Critical, 0, detectLinkDown,
 			"Start the other node if it is down. Otherwise check the network, cluster.secret and the certificates.",
 		}, {
-			"registry_unreachable", Critical, 0, findRegistry,
+			"registry_unreachable", Critical, 0, detectUnreachableRegistry,
 			"Repair ZooKeeper or etcd, and do not restart any node until the registry works again.",
 		}, {
-			"pushes_fail", Critical, 0, findFailedPushes,
+			"pushes_fail", Critical, 0, detectFailedPushes,
 			`Search the log for "store", and check the load on the disk or on Redis.`,
 		}, {
-			"disk_nearly_full", Critical, 0, findFullDisk,
+			"disk_nearly_full", Critical, 0, detectFullDisk,
 			"Delete messages or other files, or enlarge the disk.",
 		}, {
-			"memory_near_limit", Warning, 0, findMemory,
+			"memory_near_limit", Warning, 0, detectMemoryLimit,
 			`Run "gopush connections --slow" to list the slow clients. Raise max_memory_bytes if the machine has more memory, or lower max_pending_bytes.`,
 		}, {
-			"too_many_connections", Warning, 0, findConnections,
+			"too_many_connections", Warning, 0, detectConnectionLimit,
 			"Raise the limit of file descriptors (LimitNOFILE in the systemd unit) and max_connections, or add a node.",
 		}, {
-			"slow_clients", Warning, 0, findSlowClients,
+			"slow_clients", Warning, 0, detectSlowClients,
 			"The log names the keys of these clients. Push less to those keys, or choose another policy with slow_consumers.",
 		}, {
-			"disk_full_in_a_day", Warning, time.Hour, findFillingDisk,
+			"disk_full_in_a_day", Warning, time.Hour, detectFillingDisk,
 			"Enlarge the disk, or keep fewer messages: lower default_expire or max_stored_per_key. If gopush_store_bytes does not grow, another program is filling the disk.",
 		}, {
-			"redis_evicts", Warning, 0, findEvictions,
+			"redis_evicts", Warning, 0, detectEvictions,
 			"Set maxmemory-policy to noeviction in Redis, and give Redis more memory if gopush_redis_evicted_keys grows.",
 		}, {
-			"redis_shared", Warning, 0, findForeignNodes,
+			"redis_shared", Warning, 0, detectForeignNodes,
 			"Set the same cluster.registry on all nodes, or give the nodes outside the cluster a different redis.prefix.",
 		}, {
-			"token_keys_fail", Warning, 0, findTokenKeys,
+			"token_keys_fail", Warning, 0, detectFailingJWTKeys,
 			"Repair the key file or the identity provider. The node then recovers without a restart.",
 		}, {
-			"reload_failed", Warning, 0, findReload,
+			"reload_failed", Warning, 0, detectFailedReload,
 			`Run "gopush check-config" to see the error, correct it, and reload. Until then, the node applies only changes to API keys.`,
 		}, {
-			"certificate_expires", Warning, 0, findCertificate,
+			"certificate_expires", Warning, 0, detectExpiringCertificate,
 			"Replace the certificate files. The node loads the new files without a reload.",
 		},
 	}
 }
 
-// because appends the reason to the sentence, if the reason is not empty.
-func because(sentence, reason string) string {
+// withCause appends the reason to the sentence, if the reason is not empty.
+func withCause(sentence, reason string) string {
 	if reason == "" {
 		return sentence + "."
 	}
 	return sentence + ". The cause: " + strings.TrimSuffix(reason, ".") + "."
 }
 
-func findStore(m *Metrics) string {
+func detectUnhealthyStore(m *Metrics) string {
 	if m.Value("gopush_store_healthy") != 0 {
 		return ""
 	}
-	return because("Messages cannot be stored at {node}, and backends get the status 503", m.reason("gopush_store_healthy"))
+	return withCause("Messages cannot be stored at {node}, and backends get the status 503", m.reason("gopush_store_healthy"))
 }
 
-func findNotReady(m *Metrics) string {
+func detectNotReady(m *Metrics) string {
 	if m.Value("gopush_ready") != 0 || m.Value("gopush_draining") == 1 || m.Value("gopush_store_healthy") == 0 {
 		return ""
 	}
-	return because("Clients are not accepted at {node}", m.reason("gopush_ready"))
+	return withCause("Clients are not accepted at {node}", m.reason("gopush_ready"))
 }
 
-func findLink(m *Metrics) string {
+func detectLinkDown(m *Metrics) string {
 	if m.Value("gopush_cluster_links_healthy") != 0 {
 		return ""
 	}
-	return because("There is no link from {node} to another node, and pushes between the two fail", m.reason("gopush_cluster_links_healthy"))
+	return withCause("There is no link from {node} to another node, and pushes between the two fail", m.reason("gopush_cluster_links_healthy"))
 }
 
-func findRegistry(m *Metrics) string {
+func detectUnreachableRegistry(m *Metrics) string {
 	if m.Value("gopush_cluster_registry_healthy") != 0 {
 		return ""
 	}
-	return because("The registry cannot be reached from {node}. The cluster keeps working, but if a node fails now, no other node takes over its keys",
+	return withCause("The registry cannot be reached from {node}. The cluster keeps working, but if a node fails now, no other node takes over its keys",
 		m.reason("gopush_cluster_registry_healthy"))
 }
 
-func findFailedPushes(m *Metrics) string {
+func detectFailedPushes(m *Metrics) string {
 	const window = 5 * time.Minute
 	failures := []string{`gopush_pushes_total{outcome="failed"}`, `gopush_pushes_total{outcome="unknown"}`}
 	failed := m.rate(window, failures...)
@@ -133,53 +133,53 @@ func findFailedPushes(m *Metrics) string {
 	return fmt.Sprintf("%.0f %% of the pushes to {node} failed during the last 5 minutes. The store is too slow or fails intermittently.", math.Ceil(100*failed/all))
 }
 
-func findFullDisk(m *Metrics) string {
-	free, least := m.Value("gopush_store_free_bytes"), m.Value("gopush_store_min_free_bytes")
-	if !(free < 2*least) {
+func detectFullDisk(m *Metrics) string {
+	free, minFree := m.Value("gopush_store_free_bytes"), m.Value("gopush_store_min_free_bytes")
+	if !(free < 2*minFree) {
 		return ""
 	}
-	return fmt.Sprintf("Only %s are free on the disk of {node}. Below %s (min_free_bytes), pushes of stored messages fail.", Bytes(free), Bytes(least))
+	return fmt.Sprintf("Only %s are free on the disk of {node}. Below %s (min_free_bytes), pushes of stored messages fail.", FormatBytes(free), FormatBytes(minFree))
 }
 
-func findFillingDisk(m *Metrics) string {
+func detectFillingDisk(m *Metrics) string {
 	const day = 24 * time.Hour
-	free, least := m.Value("gopush_store_free_bytes"), m.Value("gopush_store_min_free_bytes")
+	free, minFree := m.Value("gopush_store_free_bytes"), m.Value("gopush_store_min_free_bytes")
 	long, short := m.predict("gopush_store_free_bytes", 6*time.Hour, day), m.predict("gopush_store_free_bytes", time.Hour, day)
-	if !(free >= 2*least && long < least && short < least) {
+	if !(free >= 2*minFree && long < minFree && short < minFree) {
 		return ""
 	}
-	return fmt.Sprintf("The disk of {node} will be full within a day: %s are free, and the free space is shrinking. When the disk is full, pushes of stored messages fail.", Bytes(free))
+	return fmt.Sprintf("The disk of {node} will be full within a day: %s are free, and the free space is shrinking. When the disk is full, pushes of stored messages fail.", FormatBytes(free))
 }
 
-func findConnections(m *Metrics) string {
-	open, most := m.Value("gopush_connections"), m.Value("gopush_connections_max")
+func detectConnectionLimit(m *Metrics) string {
+	open, limit := m.Value("gopush_connections"), m.Value("gopush_connections_max")
 	failures := m.rate(5*time.Minute, "gopush_accept_failures_total")
 	switch {
-	case open > 0.8*most:
-		return fmt.Sprintf("%.0f of %.0f possible connections to {node} are open. At the limit, new clients are refused.", open, most)
+	case open > 0.8*limit:
+		return fmt.Sprintf("%.0f of %.0f possible connections to {node} are open. At the limit, new clients are refused.", open, limit)
 	case failures > 0:
 		return "New clients of {node} are refused, because file descriptors or memory have run out."
 	}
 	return ""
 }
 
-func findMemory(m *Metrics) string {
-	used, most := m.Value("gopush_memory_bytes"), m.Value("gopush_memory_max_bytes")
-	if !(used > 0.8*most) {
+func detectMemoryLimit(m *Metrics) string {
+	used, limit := m.Value("gopush_memory_bytes"), m.Value("gopush_memory_max_bytes")
+	if !(used > 0.8*limit) {
 		return ""
 	}
-	who := "Clients of {node}"
+	subject := "Clients of {node}"
 	if n := m.Value(SlowClients); n > 0 {
-		who = fmt.Sprintf("%.0f clients of {node} do not read fast enough and", n)
+		subject = fmt.Sprintf("%.0f clients of {node} do not read fast enough and", n)
 	}
-	return fmt.Sprintf("%s use %.0f %% of the memory for connections. At 100 %%, the clients that use the most memory are disconnected, and resume later.", who, 100*used/most)
+	return fmt.Sprintf("%s use %.0f %% of the memory for connections. At 100 %%, the clients that use the most memory are disconnected, and resume later.", subject, 100*used/limit)
 }
 
 // SlowClients is the name of a value in Metrics that is not a Prometheus metric: the number of
 // clients that do not read fast enough. It is read only while connections use much memory.
 const SlowClients = "slow clients"
 
-func findSlowClients(m *Metrics) string {
+func detectSlowClients(m *Metrics) string {
 	closed := 60 * m.rate(10*time.Minute, `gopush_connections_closed_total{reason="slow"}`, `gopush_connections_closed_total{reason="max_memory"}`)
 	if !(closed > 0.01*max(m.Value("gopush_connections"), 1000)) {
 		return ""
@@ -187,54 +187,54 @@ func findSlowClients(m *Metrics) string {
 	return fmt.Sprintf("%.0f slow clients of {node} are disconnected per minute, because they do not read as fast as messages are pushed.", closed)
 }
 
-func findEvictions(m *Metrics) string {
+func detectEvictions(m *Metrics) string {
 	if m.Value("gopush_redis_may_evict") != 1 {
 		return ""
 	}
 	return "The Redis server of {node} is configured to delete messages when its memory is full."
 }
 
-func findForeignNodes(m *Metrics) string {
+func detectForeignNodes(m *Metrics) string {
 	if !(m.Value("gopush_redis_foreign_nodes") > 0) {
 		return ""
 	}
-	return because("Nodes outside the cluster of {node} use the same Redis, and their clients miss unstored messages", m.reason("gopush_redis_foreign_nodes"))
+	return withCause("Nodes outside the cluster of {node} use the same Redis, and their clients miss unstored messages", m.reason("gopush_redis_foreign_nodes"))
 }
 
-func findTokenKeys(m *Metrics) string {
+func detectFailingJWTKeys(m *Metrics) string {
 	if m.Value("gopush_jwt_keys_failing") != 1 {
 		return ""
 	}
-	return because("The keys for JWTs cannot be read at {node}, so valid tokens may be refused, and tokens signed with a withdrawn key may be accepted", m.reason("gopush_jwt_keys_failing"))
+	return withCause("The keys for JWTs cannot be read at {node}, so valid tokens may be refused, and tokens signed with a withdrawn key may be accepted", m.reason("gopush_jwt_keys_failing"))
 }
 
-func findReload(m *Metrics) string {
+func detectFailedReload(m *Metrics) string {
 	if m.Value("gopush_config_reload_failed") != 1 {
 		return ""
 	}
-	return because("The new configuration of {node} has an error and is not in use", m.reason("gopush_config_reload_failed"))
+	return withCause("The new configuration of {node} has an error and is not in use", m.reason("gopush_config_reload_failed"))
 }
 
-func findCertificate(m *Metrics) string {
+func detectExpiringCertificate(m *Metrics) string {
 	const prefix = `gopush_certificate_expiry_seconds{of="`
-	first, of := math.Inf(1), ""
+	first, owner := math.Inf(1), ""
 	for name := range m.values {
 		if rest, ok := strings.CutPrefix(name, prefix); ok && m.Value(name) < first {
-			first, of = m.Value(name), strings.TrimSuffix(rest, `"}`)
+			first, owner = m.Value(name), strings.TrimSuffix(rest, `"}`)
 		}
 	}
 	switch days := first / 86400; {
 	case days >= 14:
 		return ""
 	case days < 0:
-		return fmt.Sprintf("The certificate of {node} for %s has expired, so clients refuse to connect.", of)
+		return fmt.Sprintf("The certificate of {node} for %s has expired, so clients refuse to connect.", owner)
 	default:
-		return fmt.Sprintf("The certificate of {node} for %s expires in %.0f days. After that, clients will refuse to connect.", of, days)
+		return fmt.Sprintf("The certificate of {node} for %s expires in %.0f days. After that, clients will refuse to connect.", owner, days)
 	}
 }
 
-// Bytes formats a size for people, such as "1.5 MiB".
-func Bytes(n float64) string {
+// FormatBytes formats a size for people, such as "1.5 MiB".
+func FormatBytes(n float64) string {
 	for _, unit := range []string{"bytes", "KiB", "MiB", "GiB"} {
 		if n < 1024 {
 			return strings.TrimSuffix(fmt.Sprintf("%.1f", n), ".0") + " " + unit

@@ -8,347 +8,348 @@ import (
 	"gopush/internal/records"
 )
 
-// rank orders the outcomes from best to worst. The outcome of a message is the worst outcome among
-// its clients.
-var rank = []Outcome{Delivered, Late, Unconfirmed, Waiting, Gone, NotStored, Unknown}
+// outcomeOrder orders the outcomes from best to worst. The outcome of a message is the worst
+// outcome among its clients.
+var outcomeOrder = []Outcome{Delivered, Late, Unconfirmed, Waiting, Gone, NotStored, Unknown}
 
-func (t *fate) isWorse(than *fate) bool {
-	return slices.Index(rank, t.outcome) > slices.Index(rank, than.outcome)
+func (d *delivery) isWorse(than *delivery) bool {
+	return slices.Index(outcomeOrder, d.outcome) > slices.Index(outcomeOrder, than.outcome)
 }
 
 // hasArrived reports whether the client has the message.
-func (t *fate) hasArrived() bool { return t.received != nil }
+func (d *delivery) hasArrived() bool { return d.received != nil }
 
-// sumUp combines the results of all clients into one answer, without events.
-func (f *Facts) sumUp(m *subject, found *fates) (a Answer) {
+// summarize combines the results of all clients into one answer, without events.
+func (f *Facts) summarize(m *target, found *deliveries) (a Answer) {
 	if len(found.all) == 0 {
-		return f.doubt(m, f.withGroups(m, found, f.explainNobody(m, found)))
+		return f.addCaveats(m, f.addGroupResults(m, found, f.explainNoSubscribers(m, found)))
 	}
 	worst, arrived := &found.all[0], 0
 	for i := range found.all {
-		t := &found.all[i]
-		if t.isWorse(worst) || t.outcome == Late && worst.outcome == Late && t.at.After(worst.at) {
-			worst = t
+		d := &found.all[i]
+		if d.isWorse(worst) || d.outcome == Late && worst.outcome == Late && d.receivedAt.After(worst.receivedAt) {
+			worst = d
 		}
-		if t.hasArrived() {
+		if d.hasArrived() {
 			arrived++
 		}
 	}
 	a.Outcome = worst.outcome
 	if len(found.all) == 1 {
-		a.Text, a.Do = f.tell(m, found, worst)
+		a.Text, a.Advice = f.explainClient(m, found, worst)
 	} else {
-		a.Text, a.Do = f.tellAll(m, found, worst, arrived)
+		a.Text, a.Advice = f.explainClients(m, found, worst, arrived)
 	}
-	if found.left > 0 {
-		a.Text += fmt.Sprintf(" Not counted: %s that had left before the push.", clientsOf(found.left))
+	if found.departed > 0 {
+		a.Text += fmt.Sprintf(" Not counted: %s that had left before the push.", countClients(found.departed))
 	}
-	if found.perhaps != nil {
-		a.Text += fmt.Sprintf(" The result for %s is not known, because that client subscribes to patterns or to very many keys.", address(found.perhaps))
+	if found.possible != nil {
+		a.Text += fmt.Sprintf(" The result for %s is not known, because that client subscribes to patterns or to very many keys.", formatAddress(found.possible))
 	}
-	return f.doubt(m, f.withGroups(m, found, a))
+	return f.addCaveats(m, f.addGroupResults(m, found, a))
 }
 
-// doubt qualifies the answer a if nodes did not respond, or if the records do not reach back to the
-// push. It may change the outcome to Unknown.
-func (f *Facts) doubt(m *subject, a Answer) Answer {
-	silent := listing(f.Missing)
+// addCaveats qualifies the answer a if nodes did not respond, or if the records do not reach back
+// to the push. It may change the outcome to Unknown.
+func (f *Facts) addCaveats(m *target, a Answer) Answer {
+	missing := joinWithAnd(f.Missing)
 	switch hasArrived := a.Outcome == Delivered || a.Outcome == Late; {
-	case hasArrived && silent != "":
-		a.Text += " " + silent + " did not answer: other clients may have been connected there."
+	case hasArrived && missing != "":
+		a.Text += " " + missing + " did not answer: other clients may have been connected there."
 	case hasArrived:
-	case silent != "":
-		a.Outcome, a.Do = Unknown, "Ask again when "+silent+" answers."
-		a.Text = "Not known, because " + silent + " did not answer. As far as the other nodes know: " + a.Text
-	case a.Outcome != Unconfirmed && m.pushed.Before(f.Since.Add(-writingTime)):
+	case missing != "":
+		a.Outcome, a.Advice = Unknown, "Ask again when "+missing+" answers."
+		a.Text = "Not known, because " + missing + " did not answer. As far as the other nodes know: " + a.Text
+	case a.Outcome != Unconfirmed && m.pushed.Before(f.Since.Add(-recordWriteDelay)):
 		a.Outcome = Unknown
-		a.Text = fmt.Sprintf("Not known: the message was pushed %s before the oldest connection record. According to the later records: %s", lasting(f.Since.Sub(m.pushed)), a.Text)
+		a.Text = fmt.Sprintf("Not known: the message was pushed %s before the oldest connection record. According to the later records: %s", formatDuration(f.Since.Sub(m.pushed)), a.Text)
 	}
 	return a
 }
 
-// writingTime is the maximum delay between a connection and the creation of the record file that
-// contains it.
-const writingTime = 5 * time.Second
+// recordWriteDelay is the maximum delay between a connection and the creation of the record file
+// that contains it.
+const recordWriteDelay = 5 * time.Second
 
-// explainNobody returns the answer for a message whose key has no recorded subscribers.
-func (f *Facts) explainNobody(m *subject, found *fates) Answer {
-	a := f.explainAlone(m, found)
-	if r := found.perhaps; r != nil {
+// explainNoSubscribers returns the answer for a message whose key has no recorded subscribers.
+func (f *Facts) explainNoSubscribers(m *target, found *deliveries) Answer {
+	a := f.explainNoKnownSubscribers(m, found)
+	if r := found.possible; r != nil {
 		a.Outcome = Unknown
-		a.Text = fmt.Sprintf("Not known: %s subscribes to patterns or to very many keys, and only a few of them are recorded. Apart from that client: %s", address(r), a.Text)
+		a.Text = fmt.Sprintf("Not known: %s subscribes to patterns or to very many keys, and only a few of them are recorded. Apart from that client: %s", formatAddress(r), a.Text)
 	}
 	return a
 }
 
-func (f *Facts) explainAlone(m *subject, found *fates) (a Answer) {
+func (f *Facts) explainNoKnownSubscribers(m *target, found *deliveries) (a Answer) {
 	a.Outcome, a.Text = Waiting, "No client has subscribed to this key."
-	if n := attempts(found.refused); n > 0 {
-		last := causeOf(found.refused[len(found.refused)-1])
+	if n := countAttempts(found.refused); n > 0 {
+		last := findCause(found.refused[len(found.refused)-1])
 		a.Text = fmt.Sprintf("No client could subscribe to this key: %s refused, the last one because %s.", plural(n, "attempt was", "attempts were"), last.sentence)
-		a.Do = last.do
-	} else if n := attempts(found.unnamed); n > 0 {
-		last := found.unnamed[len(found.unnamed)-1]
-		why := causeOf(last)
-		a.Text += fmt.Sprintf(" A possible cause: %s refused before it named its keys, the last one at %s, because %s.", plural(n, "client was", "times a client was"), address(last), why.sentence)
-		a.Do = why.do
+		a.Advice = last.advice
+	} else if n := countAttempts(found.refusedWithoutKey); n > 0 {
+		last := found.refusedWithoutKey[len(found.refusedWithoutKey)-1]
+		reason := findCause(last)
+		a.Text += fmt.Sprintf(" A possible cause: %s refused before it named its keys, the last one at %s, because %s.", plural(n, "client was", "times a client was"), formatAddress(last), reason.sentence)
+		a.Advice = reason.advice
 	}
-	if m.kept == nil {
+	if m.stored == nil {
 		a.Outcome = Gone
-		why, do := f.whyGone(m)
-		a.Text, a.Do = a.Text+" "+why, do
+		reason, advice := f.explainRemoval(m)
+		a.Text, a.Advice = a.Text+" "+reason, advice
 		return a
 	}
-	a.Text += " " + f.keptUntil(m)
+	a.Text += " " + f.describeRetention(m)
 	return a
 }
 
-// tell explains the outcome for a single client.
-func (f *Facts) tell(m *subject, found *fates, t *fate) (text, do string) {
-	switch t.outcome {
+// explainClient explains the outcome for a single client.
+func (f *Facts) explainClient(m *target, found *deliveries, d *delivery) (text, advice string) {
+	switch d.outcome {
 	case Delivered:
 		text = "Delivered. The client was connected, and its machine has acknowledged the message."
-		if t.received.Proxied && t.received.Confirmed < m.id {
+		if d.received.Proxied && d.received.Confirmed < m.id {
 			text = "Delivered, as far as the node can tell. The proxy in front of the client acknowledged the message, and the connection stayed open."
 		}
 		return text, ""
 	case Unknown:
-		if t.perhapsHas(m) {
+		if d.mayAlreadyHave(m) {
 			return fmt.Sprintf("Not known: the client's first recorded connection began %s after the push, with the ID of this message. The client either has the message or started its subscription after it.",
-				lasting(t.refrained.Began.Sub(m.pushed))), ""
+				formatDuration(d.notRequested.Began.Sub(m.pushed))), ""
 		}
 		return "Not known: the client was connected, but perhaps had not subscribed yet.", ""
 	case Late:
-		why, do := f.whyNotAtOnce(m, found, t)
-		return fmt.Sprintf("Delivered %s late. %s", lasting(t.at.Sub(m.pushed)), why), do
+		reason, advice := f.explainDelay(m, found, d)
+		return fmt.Sprintf("Delivered %s late. %s", formatDuration(d.receivedAt.Sub(m.pushed)), reason), advice
 	case Unconfirmed:
-		return f.whyUnconfirmed(m, found, t)
+		return f.explainUnconfirmed(m, found, d)
 	case NotStored:
-		if t.skipped != nil {
-			return "Possibly not received. The message was not stored, and the node dropped some unstored messages because the client did not read fast enough.", doReadFaster
+		if d.skipped != nil {
+			return "Possibly not received. The message was not stored, and the node dropped some unstored messages because the client did not read fast enough.", adviceSlowClient
 		}
-		return "Not received. The message was pushed without being stored, and the client was not connected.", doStore
+		return "Not received. The message was pushed without being stored, and the client was not connected.", adviceStore
 	case Gone:
-		why, do := f.whyGone(m)
-		if t.returned != nil {
-			why += fmt.Sprintf(" The client returned %s after the push, and received the messages that were still stored at that time.", lasting(t.returned.Began.Sub(m.pushed)))
+		reason, advice := f.explainRemoval(m)
+		if d.returned != nil {
+			reason += fmt.Sprintf(" The client returned %s after the push, and received the messages that were still stored at that time.", formatDuration(d.returned.Began.Sub(m.pushed)))
 		}
-		return "Not received. " + why, do
+		return "Not received. " + reason, advice
 	}
-	return f.whyWaiting(m, found, t)
+	return f.explainWaiting(m, found, d)
 }
 
-const doStore = "To store a message for clients that are offline, push it with expire above 0."
+const adviceStore = "To store a message for clients that are offline, push it with expire above 0."
 
-// whyNotAtOnce explains what kept the client from receiving the message when it was pushed.
-func (f *Facts) whyNotAtOnce(m *subject, found *fates, t *fate) (text, do string) {
+// explainDelay explains what kept the client from receiving the message when it was pushed.
+func (f *Facts) explainDelay(m *target, found *deliveries, d *delivery) (text, advice string) {
 	switch {
-	case t.sent != nil && t.sent != t.received:
-		why := causeOf(t.sent)
-		text, do = "It was sent at once, but "+why.sentence+".", why.do
-	case t.behind != nil:
-		why := causeOf(t.behind)
-		text, do = "The client was connected, but "+why.sentence+".", why.do
-	case t.hadUnsubscribed():
+	case d.sent != nil && d.sent != d.received:
+		reason := findCause(d.sent)
+		text, advice = "It was sent at once, but "+reason.sentence+".", reason.advice
+	case d.unsent != nil:
+		reason := findCause(d.unsent)
+		text, advice = "The client was connected, but "+reason.sentence+".", reason.advice
+	case d.hadUnsubscribed():
 		text = "The client had unsubscribed."
 	default:
 		text = "The client was offline."
 	}
-	if t.isGuess() {
+	if d.isMatchUncertain() {
 		text += " The client was recognized only by its IP address, so it may be a different client."
 	}
-	if refused, why, advice := found.refusals(m, t); refused != "" {
-		text += " When it returned, " + refused + ": " + why + "."
-		do = advice
+	if refused, reason, refusalAdvice := found.describeRefusals(m, d); refused != "" {
+		text += " When it returned, " + refused + ": " + reason + "."
+		advice = refusalAdvice
 	}
-	return text, do
+	return text, advice
 }
 
-func (f *Facts) whyUnconfirmed(m *subject, found *fates, t *fate) (text, do string) {
+func (f *Facts) explainUnconfirmed(m *target, found *deliveries, d *delivery) (text, advice string) {
 	switch {
-	case wasKilled(t.sent):
-		text = "The client was connected to " + t.sent.Node + ", which was killed, so it is not known whether the message arrived."
-	case t.sent.Open:
+	case wasKilled(d.sent):
+		text = "The client was connected to " + d.sent.Node + ", which was killed, so it is not known whether the message arrived."
+	case d.sent.Open:
 		text = "Sent, but the client has not acknowledged it yet."
-		if t.sent.Unacknowledged < 0 {
+		if d.sent.Unacknowledged < 0 {
 			text = "Sent. The node's operating system does not report whether the client has received the message."
 		}
-		if t.sent.Proxied {
+		if d.sent.Proxied {
 			text = "Sent. The proxy in front of the client has the message. Ask again in 2 minutes to learn whether the client has received it."
 		}
-	case t.sent.Proxied && t.sent.Unacknowledged == 0:
+	case d.sent.Proxied && d.sent.Unacknowledged == 0:
 		text = "Sent to the proxy in front of the client. The connection ended soon after that, so it is not known whether the client has received the message."
-	case hasStopped(t.sent):
+	case programStopped(d.sent):
 		text = "Sent, and acknowledged by the client's machine. The client program stopped before or soon after that, so it is not known whether the program has read the message."
 	default:
-		why := causeOf(t.sent)
-		text, do = "Sent, but never acknowledged: "+why.sentence+".", why.do
+		reason := findCause(d.sent)
+		text, advice = "Sent, but never acknowledged: "+reason.sentence+".", reason.advice
 	}
-	if t.refrained != nil {
-		refrained, advice := whyRefrained(m, t)
-		return text + " " + refrained, advice
+	if d.notRequested != nil {
+		explanation, refusalAdvice := explainNotRequested(m, d)
+		return text + " " + explanation, refusalAdvice
 	}
-	if refused, why, advice := found.refusals(m, t); refused != "" {
-		return text + " When the client returned, " + refused + ": " + why + ".", advice
+	if refused, reason, refusalAdvice := found.describeRefusals(m, d); refused != "" {
+		return text + " When the client returned, " + refused + ": " + reason + ".", refusalAdvice
 	}
-	if m.kept != nil {
+	if m.stored != nil {
 		text += " It is sent again when the client returns and sends the ID of its last message."
 	}
-	return text, do
+	return text, advice
 }
 
-// whyWaiting explains why the client has not received a message that is still stored.
-func (f *Facts) whyWaiting(m *subject, found *fates, t *fate) (text, do string) {
-	last := t.client.last()
-	refused, why, advice := found.refusals(m, t)
+// explainWaiting explains why the client has not received a message that is still stored.
+func (f *Facts) explainWaiting(m *target, found *deliveries, d *delivery) (text, advice string) {
+	last := d.client.lastConnection()
+	refused, reason, refusalAdvice := found.describeRefusals(m, d)
 	switch {
-	case t.refrained != nil:
-		return whyRefrained(m, t)
+	case d.notRequested != nil:
+		return explainNotRequested(m, d)
 	case last.Open:
-		return "The client is connected, but has not yet read the earlier messages.", doReadFaster
+		return "The client is connected, but has not yet read the earlier messages.", adviceSlowClient
 	case refused != "":
-		text, do = fmt.Sprintf("The client has been offline for %s: %s, because %s.", lasting(f.Now.Sub(last.Ended)), refused, why), advice
+		text, advice = fmt.Sprintf("The client has been offline for %s: %s, because %s.", formatDuration(f.Now.Sub(last.Ended)), refused, reason), refusalAdvice
 	case last.Ended.IsZero():
 		text = "The client has not returned since " + last.Node + " was killed."
 	default:
-		why := causeOf(last)
-		text, do = fmt.Sprintf("No client is subscribed. The last subscription ended %s ago: %s.", lasting(f.Now.Sub(last.Ended)), why.step), why.do
+		reason := findCause(last)
+		text, advice = fmt.Sprintf("No client is subscribed. The last subscription ended %s ago: %s.", formatDuration(f.Now.Sub(last.Ended)), reason.event), reason.advice
 	}
-	return text + " " + f.keptUntil(m), do
+	return text + " " + f.describeRetention(m), advice
 }
 
-// whyRefrained explains why the client did not ask for the message when it returned.
-func whyRefrained(m *subject, t *fate) (text, do string) {
-	after := lasting(t.refrained.Began.Sub(m.pushed))
-	if t.refrained.After >= m.id {
+// explainNotRequested explains why the client did not ask for the message when it returned.
+func explainNotRequested(m *target, d *delivery) (text, advice string) {
+	after := formatDuration(d.notRequested.Began.Sub(m.pushed))
+	if d.notRequested.After >= m.id {
 		return fmt.Sprintf("The client connected %s after the push, and sent the ID of a later message, so it did not ask for this message.", after), ""
 	}
-	if t.client.connections[0] == t.refrained {
-		return fmt.Sprintf("The client connected for the first time %s after the push, and did not ask for older messages.", after), doAskForAll
+	if d.client.connections[0] == d.notRequested {
+		return fmt.Sprintf("The client connected for the first time %s after the push, and did not ask for older messages.", after), adviceRequestAll
 	}
-	return fmt.Sprintf("The client connected %s after the push without the ID of its last message, so it did not ask for older messages.", after), doSendID
+	return fmt.Sprintf("The client connected %s after the push without the ID of its last message, so it did not ask for older messages.", after), adviceSendLastID
 }
 
 // hadUnsubscribed reports whether the client had unsubscribed from the key before it received the
 // message.
-func (t *fate) hadUnsubscribed() bool {
-	at := slices.Index(t.client.connections, t.received)
-	return at > 0 && t.client.connections[at-1].Reason == records.Unsubscribed
+func (d *delivery) hadUnsubscribed() bool {
+	at := slices.Index(d.client.connections, d.received)
+	return at > 0 && d.client.connections[at-1].Reason == records.Unsubscribed
 }
 
-// keptUntil returns a sentence that says how much longer the message is stored.
-func (f *Facts) keptUntil(m *subject) string {
-	if left := m.kept.Expires.Sub(f.Now); left < forever {
-		return "The message is kept for " + lasting(left.Round(time.Minute)) + " more."
+// describeRetention returns a sentence that says how much longer the message is stored.
+func (f *Facts) describeRetention(m *target) string {
+	if left := m.stored.Expires.Sub(f.Now); left < noExpiryThreshold {
+		return "The message is kept for " + formatDuration(left.Round(time.Minute)) + " more."
 	}
 	return "The message is kept."
 }
 
-// whyGone explains why a message is no longer stored.
-func (f *Facts) whyGone(m *subject) (text, do string) {
-	switch d := f.deletionOf(m.id); {
+// explainRemoval explains why a message is no longer stored.
+func (f *Facts) explainRemoval(m *target) (text, advice string) {
+	switch d := f.findDeletion(m.id); {
 	case d != nil:
-		return fmt.Sprintf("It was deleted by %q %s after the push.", d.By, lasting(d.Time.Sub(m.pushed))), ""
+		return fmt.Sprintf("It was deleted by %q %s after the push.", d.By, formatDuration(d.Time.Sub(m.pushed))), ""
 	case f.Full:
 		return "The message was removed to make room for newer messages, because the key has reached max_stored_per_key.", "Raise max_stored_per_key."
 	}
 	return "It has expired.", "To keep messages longer, push them with a higher expire, or raise default_expire."
 }
 
-// tellAll explains the outcome for several clients. It names a few of the clients that did not
-// receive the message.
-func (f *Facts) tellAll(m *subject, found *fates, worst *fate, arrived int) (text, do string) {
+// explainClients explains the outcome for several clients. It names a few of the clients that did
+// not receive the message.
+func (f *Facts) explainClients(m *target, found *deliveries, worst *delivery, arrived int) (text, advice string) {
 	if arrived == len(found.all) {
-		text = fmt.Sprintf("Delivered to all %s.", clientsOf(arrived))
+		text = fmt.Sprintf("Delivered to all %s.", countClients(arrived))
 		if arrived == 2 {
 			text = "Delivered to both clients."
 		}
 		if worst.outcome == Late {
-			why, do := f.whyNotAtOnce(m, found, worst)
-			return fmt.Sprintf("%s The last one, %s, received it %s late. %s", text, address(worst.received), lasting(worst.at.Sub(m.pushed)), why), do
+			reason, advice := f.explainDelay(m, found, worst)
+			return fmt.Sprintf("%s The last one, %s, received it %s late. %s", text, formatAddress(worst.received), formatDuration(worst.receivedAt.Sub(m.pushed)), reason), advice
 		}
 		return text, ""
 	}
 	var named []string
 	for i := range found.all {
-		if t := &found.all[i]; !t.hasArrived() && len(named) < mostNamed {
-			named = append(named, address(t.client.last())+" ("+t.brief()+")")
+		if d := &found.all[i]; !d.hasArrived() && len(named) < maxNamedClients {
+			named = append(named, formatAddress(d.client.lastConnection())+" ("+d.shortReason()+")")
 		}
 	}
 	if more := len(found.all) - arrived - len(named); more > 0 {
-		named = append(named, number(more)+" more")
+		named = append(named, formatNumber(more)+" more")
 	}
-	_, do = f.tell(m, found, worst)
-	return fmt.Sprintf("Received by %s of %s. Not received by %s.", number(arrived), clientsOf(len(found.all)), listing(named)), do
+	_, advice = f.explainClient(m, found, worst)
+	return fmt.Sprintf("Received by %s of %s. Not received by %s.", formatNumber(arrived), countClients(len(found.all)), joinWithAnd(named)), advice
 }
 
-// isGuess reports whether the receiving connection may belong to a different client than the first
-// connection, because it neither resumed from an ID nor sent the same token.
-func (t *fate) isGuess() bool {
-	first := t.client.connections[0]
-	return t.received != first && t.received.After <= 0 && !hasSameToken(first, t.received)
+// isMatchUncertain reports whether the receiving connection may belong to a different client than
+// the first connection, because it neither resumed from an ID nor sent the same token.
+func (d *delivery) isMatchUncertain() bool {
+	first := d.client.connections[0]
+	return d.received != first && d.received.After <= 0 && !hasSameToken(first, d.received)
 }
 
-// mostNamed is how many clients a sentence names.
-const mostNamed = 3
+// maxNamedClients is how many clients a sentence names.
+const maxNamedClients = 3
 
-// brief says in few words why the client does not have the message.
-func (t *fate) brief() string {
+// shortReason says in few words why the client does not have the message.
+func (d *delivery) shortReason() string {
 	switch {
-	case t.refrained != nil:
+	case d.notRequested != nil:
 		return "returned without asking for it"
-	case t.outcome == Unconfirmed:
+	case d.outcome == Unconfirmed:
 		return "sent, never acknowledged"
-	case t.outcome == Gone:
+	case d.outcome == Gone:
 		return "no longer stored when the client returned"
-	case t.client.last().Open:
+	case d.client.lastConnection().Open:
 		return "connected, but does not read"
 	}
 	return "offline"
 }
 
-func clientsOf(n int) string { return plural(n, "client", "clients") }
+func countClients(n int) string { return plural(n, "client", "clients") }
 
-func plural(n int, one, many string) string {
+func plural(n int, cand, many string) string {
 	if n == 1 {
-		return "1 " + one
+		return "1 " + cand
 	}
-	return number(n) + " " + many
+	return formatNumber(n) + " " + many
 }
 
-// explainUnseen returns the answer if there is no evidence that the message was pushed to the key.
-func (f *Facts) explainUnseen(m *subject, found *fates) (a Answer) {
-	a.Events = f.around(m)
+// explainNoEvidence returns the answer if there is no evidence that the message was pushed to the
+// key.
+func (f *Facts) explainNoEvidence(m *target, found *deliveries) (a Answer) {
+	a.Events = f.neighborEvents(m)
 	var connected []string // addresses of the clients that would have been sent the message
 	for i := range found.all {
-		if t := &found.all[i]; t.sent != nil {
-			connected = append(connected, address(t.sent))
+		if d := &found.all[i]; d.sent != nil {
+			connected = append(connected, formatAddress(d.sent))
 		}
 	}
 	arrived := len(connected) > 0
 	switch {
-	case m.pushed.After(f.Now.Add(tolerance)):
+	case m.pushed.After(f.Now.Add(lateThreshold)):
 		a.Outcome, a.Text = NeverPushed, "There is no such message: the time in its ID is in the future."
-	case f.Elsewhere:
-		a.Outcome, a.Text = NeverPushed, fmt.Sprintf("There is no such message for this key. It was pushed to %q.", f.Others[0])
-	case m.trace == noTrace:
+	case f.InSimilarKey:
+		a.Outcome, a.Text = NeverPushed, fmt.Sprintf("There is no such message for this key. It was pushed to %q.", f.SimilarKeys[0])
+	case m.evidence == noEvidence:
 		a.Outcome, a.Text = Gone, "If the message was pushed to this key, it is no longer stored: messages from that time have expired or were removed."
 		if arrived {
 			a.Outcome = Unknown
-			a.Text += " In that case, it was sent to " + few(connected) + "."
+			a.Text += " In that case, it was sent to " + joinFew(connected) + "."
 		}
 	case f.Last == 0 && len(found.all) == 0 && len(f.Records) == 0:
 		a.Outcome, a.Text = NeverPushed, "Nothing is known about this key: no message was stored, and no client has subscribed."
 	case arrived:
 		a.Outcome = Unknown
-		a.Text = "No such message was stored for this key. If it was pushed without storing (expire=0), it was sent to " + few(connected) + ". Otherwise it was pushed to another key."
+		a.Text = "No such message was stored for this key. If it was pushed without storing (expire=0), it was sent to " + joinFew(connected) + ". Otherwise it was pushed to another key."
 	default:
-		a.Outcome, a.Do = NotStored, "Check the key and the ID. "+doStore
+		a.Outcome, a.Advice = NotStored, "Check the key and the ID. "+adviceStore
 		a.Text = "Not received. No such message was stored for this key: it was pushed without storing (expire=0) while no client was connected, or to another key."
 	}
 	if a.Outcome == NeverPushed {
-		a.Do = "Check the key and the ID."
+		a.Advice = "Check the key and the ID."
 		return a
 	}
-	return f.doubt(m, a)
+	return f.addCaveats(m, a)
 }

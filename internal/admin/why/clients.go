@@ -30,204 +30,204 @@ import (
 // client is a subscribing program, identified across its connections.
 type client struct {
 	connections []*records.Record // oldest first
-	// follows says, for each connection, whether its resume position can only have come from the
-	// client's previous connection.
-	follows  []bool
-	position int64     // highest ID that the client was sent or resumed after
-	reach    int64     // highest ID that the client may have received
-	isHere   bool      // a connection is open, or its end is unknown
-	until    time.Time // the latest known end of a connection
+	// resumesPrevious says, for each connection, whether its resume position can only have come from
+	// the client's previous connection.
+	resumesPrevious []bool
+	position        int64     // highest ID that the client was sent or resumed after
+	maxPossibleID   int64     // highest ID that the client may have received
+	mayBeConnected  bool      // a connection is open, or its end is unknown
+	lastEnd         time.Time // the latest known end of a connection
 }
 
-// connect adds the next connection of the client.
-func (c *client) connect(r *records.Record, follows bool) {
-	c.connections, c.follows = append(c.connections, r), append(c.follows, follows)
+// addConnection adds the next connection of the client.
+func (c *client) addConnection(r *records.Record, resumesPrevious bool) {
+	c.connections, c.resumesPrevious = append(c.connections, r), append(c.resumesPrevious, resumesPrevious)
 	c.position = max(c.position, r.Sent, r.After)
-	c.reach = max(c.reach, c.position)
-	end := endOf(r)
-	c.isHere, c.until = c.isHere || end.IsZero(), latest(c.until, end)
+	c.maxPossibleID = max(c.maxPossibleID, c.position)
+	end := latestEnd(r)
+	c.mayBeConnected, c.lastEnd = c.mayBeConnected || end.IsZero(), maxTime(c.lastEnd, end)
 	switch {
 	case !wasKilled(r):
 	case r.GoneBy.IsZero():
-		c.reach = math.MaxInt64
+		c.maxPossibleID = math.MaxInt64
 	default:
-		c.reach = max(c.reach, message.MidAt(r.GoneBy))
+		c.maxPossibleID = max(c.maxPossibleID, message.MidAt(r.GoneBy))
 	}
 }
 
-func (c *client) last() *records.Record { return c.connections[len(c.connections)-1] }
+func (c *client) lastConnection() *records.Record { return c.connections[len(c.connections)-1] }
 
-// clients groups the records of a key by client.
-type clients struct {
-	all     []client          // ordered by their first connection
-	refused []*records.Record // refused attempts to subscribe, oldest first
-	perhaps []*records.Record // connections that may or may not have subscribed to this key
-	unnamed []*records.Record // attempts refused before the client named its keys, oldest first
+// clientSet groups the records of a key by client.
+type clientSet struct {
+	all               []client          // ordered by their first connection
+	refused           []*records.Record // refused attempts to subscribe, oldest first
+	possible          []*records.Record // connections that may or may not have subscribed to this key
+	refusedWithoutKey []*records.Record // attempts refused before the client named its keys, oldest first
 }
 
-// moment is the start or the end of a connection.
-type moment struct {
+// connectionEvent is the start or the end of a connection.
+type connectionEvent struct {
 	time.Time
-	nth  int // index in Facts.Records
-	ends bool
+	index int // index in Facts.Records
+	isEnd bool
 }
 
-// clients works out from the records which connections belong to the same client.
-func (f *Facts) clients() *clients {
-	known := new(clients)
-	moments := make([]moment, 0, 2*len(f.Records))
+// groupByClient works out from the records which connections belong to the same client.
+func (f *Facts) groupByClient() *clientSet {
+	known := new(clientSet)
+	events := make([]connectionEvent, 0, 2*len(f.Records))
 	for i := range f.Records {
 		r := &f.Records[i]
 		switch {
 		case r.Refused > 0 && r.Perhaps:
-			known.unnamed = append(known.unnamed, r)
+			known.refusedWithoutKey = append(known.refusedWithoutKey, r)
 			continue
 		case r.Refused > 0:
 			known.refused = append(known.refused, r)
 			continue
 		case r.Perhaps:
-			known.perhaps = append(known.perhaps, r)
+			known.possible = append(known.possible, r)
 			continue
 		}
-		moments = append(moments, moment{r.Began, i, false})
-		end := endOf(r)
+		events = append(events, connectionEvent{r.Began, i, false})
+		end := latestEnd(r)
 		if !r.AliveAt.IsZero() { // the client may have returned to another node at once
 			end = r.AliveAt
 		}
 		if !end.IsZero() {
-			moments = append(moments, moment{end, i, true})
+			events = append(events, connectionEvent{end, i, true})
 		}
 	}
 	byTime := func(a, b *records.Record) int { return a.Began.Compare(b.Began) }
 	slices.SortStableFunc(known.refused, byTime)
-	slices.SortStableFunc(known.unnamed, byTime)
-	slices.SortFunc(moments, func(a, b moment) int { return cmp.Or(a.Compare(b.Time), cmp.Compare(b.nth, a.nth)) })
-	known.join(f, moments)
+	slices.SortStableFunc(known.refusedWithoutKey, byTime)
+	slices.SortFunc(events, func(a, b connectionEvent) int { return cmp.Or(a.Compare(b.Time), cmp.Compare(b.index, a.index)) })
+	known.assignConnections(f, events)
 	return known
 }
 
-// join assigns the connections to clients, in the order of moments.
-func (k *clients) join(f *Facts, moments []moment) {
-	found, away := f.Records, newAbsent(k)
-	away.facts = f
+// assignConnections assigns the connections to clients, in the order of moments.
+func (k *clientSet) assignConnections(f *Facts, events []connectionEvent) {
+	found, candidates := f.Records, newCandidateIndex(k)
+	candidates.facts = f
 	clientOf := make([]int, len(found))
-	for _, m := range moments {
-		r := &found[m.nth]
-		if m.ends {
-			if c := clientOf[m.nth]; k.all[c].last() == r {
-				away.add(c, r)
+	for _, m := range events {
+		r := &found[m.index]
+		if m.isEnd {
+			if c := clientOf[m.index]; k.all[c].lastConnection() == r {
+				candidates.add(c, r)
 			}
 			continue
 		}
-		c, returned, follows := away.find(r)
+		c, returned, resumesPrevious := candidates.find(r)
 		if !returned {
 			c = len(k.all)
 			k.all = append(k.all, client{})
 		}
-		k.all[c].connect(r, follows)
-		clientOf[m.nth] = c
-		away.connected = append(away.connected, absence{c, r})
+		k.all[c].addConnection(r, resumesPrevious)
+		clientOf[m.index] = c
+		candidates.connected = append(candidates.connected, candidate{c, r})
 	}
 }
 
-// absent indexes the clients that a new connection may belong to: those without a connection, and
-// those whose connection may be dead.
-type absent struct {
-	clients   *clients
+// candidateIndex indexes the clients that a new connection may belong to: those without a
+// connection, and those whose connection may be dead.
+type candidateIndex struct {
+	clients   *clientSet
 	facts     *Facts
-	host      map[netip.Addr][]absence
-	token     map[uint32][]absence
-	all       []absence
-	connected []absence // connected clients, which may have lost their network
+	byHost    map[netip.Addr][]candidate
+	byToken   map[uint32][]candidate
+	all       []candidate
+	connected []candidate // connected clients, which may have lost their network
 }
 
-// absence is a client together with its most recent connection. The absence is over when the client
-// has a newer connection.
-type absence struct {
-	client int
-	since  *records.Record
+// candidate is a client together with its most recent connection. The absence is over when the
+// client has a newer connection.
+type candidate struct {
+	client     int
+	connection *records.Record
 }
 
-func newAbsent(of *clients) *absent {
-	return &absent{clients: of, host: map[netip.Addr][]absence{}, token: map[uint32][]absence{}}
+func newCandidateIndex(clients *clientSet) *candidateIndex {
+	return &candidateIndex{clients: clients, byHost: map[netip.Addr][]candidate{}, byToken: map[uint32][]candidate{}}
 }
 
-func (a *absent) add(client int, last *records.Record) {
-	one := absence{client, last}
-	a.all = append(a.all, one)
+func (a *candidateIndex) add(client int, last *records.Record) {
+	cand := candidate{client, last}
+	a.all = append(a.all, cand)
 	if last.Address.IsValid() {
 		host := last.Address.Addr()
-		a.host[host] = append(a.host[host], one)
+		a.byHost[host] = append(a.byHost[host], cand)
 	}
 	if last.Token != 0 {
-		a.token[last.Token] = append(a.token[last.Token], one)
+		a.byToken[last.Token] = append(a.byToken[last.Token], cand)
 	}
 }
 
 // find returns the known client that the connection r belongs to, if there is one. For follows, see
 // the field of that name in client.
-func (a *absent) find(r *records.Record) (client int, found, follows bool) {
-	s := search{absent: a, r: r}
+func (a *candidateIndex) find(r *records.Record) (client int, found, resumesPrevious bool) {
+	s := clientSearch{candidateIndex: a, r: r}
 	if r.Address.IsValid() {
-		a.host[r.Address.Addr()] = s.look(a.host[r.Address.Addr()], false)
+		a.byHost[r.Address.Addr()] = s.scoreCandidates(a.byHost[r.Address.Addr()], false)
 	}
 	if r.Token != 0 {
-		a.token[r.Token] = s.look(a.token[r.Token], false)
+		a.byToken[r.Token] = s.scoreCandidates(a.byToken[r.Token], false)
 	}
-	a.all = s.look(a.all, false)
-	a.connected = s.look(a.connected, true)
-	return s.best.client, s.likeness >= sameHost || s.likeness > 0 && !s.isAmbiguous && s.best.client == s.fitting, !s.isAmbiguous
+	a.all = s.scoreCandidates(a.all, false)
+	a.connected = s.scoreCandidates(a.connected, true)
+	return s.best.client, s.bestScore >= sameHostScore || s.bestScore > 0 && !s.isAmbiguous && s.best.client == s.positionMatch, !s.isAmbiguous
 }
 
-// search is the state of the search for the client of the connection r.
-type search struct {
-	*absent
-	r        *records.Record
-	best     absence
-	likeness int // score of best; 0 if there is no candidate
+// clientSearch is the state of the search for the client of the connection r.
+type clientSearch struct {
+	*candidateIndex
+	r         *records.Record
+	best      candidate
+	bestScore int // score of best; 0 if there is no candidate
 
 	// These fields describe the best matches among the clients whose position fits the ID after
 	// which r resumed.
-	fitting     int  // one of these clients
-	resemblance int  // their resemblance score plus 1
-	isAmbiguous bool // several clients have that score
+	positionMatch   int  // one of these clients
+	matchSimilarity int  // their resemblance score plus 1
+	isAmbiguous     bool // several clients have that score
 }
 
-// note registers a client whose position fits the ID after which r resumed.
-func (s *search) note(client, resemblance int) {
-	if resemblance++; resemblance > s.resemblance {
-		s.fitting, s.resemblance, s.isAmbiguous = client, resemblance, false
-	} else if resemblance == s.resemblance && client != s.fitting {
+// notePositionMatch registers a client whose position fits the ID after which r resumed.
+func (s *clientSearch) notePositionMatch(client, similarity int) {
+	if similarity++; similarity > s.matchSimilarity {
+		s.positionMatch, s.matchSimilarity, s.isAmbiguous = client, similarity, false
+	} else if similarity == s.matchSimilarity && client != s.positionMatch {
 		s.isAmbiguous = true
 	}
 }
 
-// look scores the newest absences in list as candidates. It returns list without the trailing
-// absences that are over. If onlyFit is set, a candidate's position must fit as well: its old
-// connection may still be alive, and r may be another client with the same address or token.
-func (s *search) look(list []absence, onlyFit bool) []absence {
-	list = s.dropReturned(list)
+// scoreCandidates scores the newest absences in list as candidates. It returns list without the
+// trailing absences that are over. If onlyFit is set, a candidate's position must fit as well: its
+// old connection may still be alive, and r may be another client with the same address or token.
+func (s *clientSearch) scoreCandidates(list []candidate, needsPosition bool) []candidate {
+	list = s.dropStale(list)
 	for i := len(list) - 1; i >= max(0, len(list)-maxCompared); i-- {
-		one := &list[i]
-		if s.isOver(*one) {
+		cand := &list[i]
+		if s.isStale(*cand) {
 			continue
 		}
-		fits, resembles := s.fit(one), resemblance(one.since, s.r)
-		if fits > 0 {
-			s.note(one.client, resembles)
+		positionScore, similarity := s.positionScore(cand), similarityScore(cand.connection, s.r)
+		if positionScore > 0 {
+			s.notePositionMatch(cand.client, similarity)
 		}
-		if !s.isReceived(one) {
-			fits = 0
+		if !s.resumedAfterReceivedID(cand) {
+			positionScore = 0
 		}
-		if onlyFit && (fits == 0 || resembles == 0 || s.r.After == one.since.After || !mayBeDead(one.since)) {
+		if needsPosition && (positionScore == 0 || similarity == 0 || s.r.After == cand.connection.After || !mayBeDead(cand.connection)) {
 			continue
 		}
-		likeness := fits + resembles
-		if fits == 0 && likeness < sameToken && hasOtherToken(one.since, s.r) {
+		score := positionScore + similarity
+		if positionScore == 0 && score < sameTokenScore && hasOtherToken(cand.connection, s.r) {
 			continue
 		}
-		if likeness > s.likeness || likeness == s.likeness && likeness > 0 && !onlyFit && one.since.Began.After(s.best.since.Began) {
-			s.best, s.likeness = *one, likeness
+		if score > s.bestScore || score == s.bestScore && score > 0 && !needsPosition && cand.connection.Began.After(s.best.connection.Began) {
+			s.best, s.bestScore = *cand, score
 		}
 	}
 	return list
@@ -236,11 +236,13 @@ func (s *search) look(list []absence, onlyFit bool) []absence {
 // maxCompared bounds the work for keys with thousands of clients.
 const maxCompared = 16
 
-func (a *absent) isOver(one absence) bool { return a.clients.all[one.client].last() != one.since }
+func (a *candidateIndex) isStale(cand candidate) bool {
+	return a.clients.all[cand.client].lastConnection() != cand.connection
+}
 
-// dropReturned shortens list while its last absence is over.
-func (a *absent) dropReturned(list []absence) []absence {
-	for len(list) > 0 && a.isOver(list[len(list)-1]) {
+// dropStale shortens list while its last absence is over.
+func (a *candidateIndex) dropStale(list []candidate) []candidate {
+	for len(list) > 0 && a.isStale(list[len(list)-1]) {
 		list = list[:len(list)-1]
 	}
 	return list
@@ -248,18 +250,18 @@ func (a *absent) dropReturned(list []absence) []absence {
 
 // The scores for what two connections have in common. A fitting position adds up to 2.
 const (
-	sameHost  = 4
-	sameToken = 8
+	sameHostScore  = 4
+	sameTokenScore = 8
 )
 
-// resemblance scores how likely it is that two connections belong to one client, ignoring their
+// similarityScore scores how likely it is that two connections belong to one client, ignoring their
 // positions.
-func resemblance(a, b *records.Record) (points int) {
+func similarityScore(a, b *records.Record) (points int) {
 	if a.Address.IsValid() && a.Address.Addr() == b.Address.Addr() {
-		points += sameHost
+		points += sameHostScore
 	}
 	if hasSameToken(a, b) {
-		points += sameToken
+		points += sameTokenScore
 	}
 	return points
 }
@@ -272,28 +274,28 @@ func hasOtherToken(a, b *records.Record) bool {
 	return a.Token != 0 && b.Token != 0 && !hasSameToken(a, b)
 }
 
-// fit scores how well the resume position of the connection matches the absent client: 2 for an
-// exact match, 1 for a possible one, and otherwise 0.
-func (s *search) fit(one *absence) (points int) {
-	switch c := &s.clients.all[one.client]; {
-	case s.r.After <= 0 || s.r.After < one.since.After || s.r.After > c.reach:
+// positionScore scores how well the resume position of the connection matches the absent client: 2
+// for an exact match, 1 for a possible one, and otherwise 0.
+func (s *clientSearch) positionScore(cand *candidate) (points int) {
+	switch c := &s.clients.all[cand.client]; {
+	case s.r.After <= 0 || s.r.After < cand.connection.After || s.r.After > c.maxPossibleID:
 		return 0
-	case s.r.After == c.position && !wasKilled(one.since):
+	case s.r.After == c.position && !wasKilled(cand.connection):
 		return 2
 	}
 	return 1
 }
 
-// isReceived reports whether the connection resumed after an ID that the absent client may really
-// have received. An ID derived from the server's time does not qualify.
-func (s *search) isReceived(one *absence) bool {
-	return s.r.After == one.since.After || s.r.After == s.clients.all[one.client].position || s.facts.keeps(s.r.After)
+// resumedAfterReceivedID reports whether the connection resumed after an ID that the absent client
+// may really have received. An ID derived from the server's time does not qualify.
+func (s *clientSearch) resumedAfterReceivedID(cand *candidate) bool {
+	return s.r.After == cand.connection.After || s.r.After == s.clients.all[cand.client].position || s.facts.isStored(s.r.After)
 }
 
-// keeps reports whether a message with the ID is stored.
-func (f *Facts) keeps(id int64) bool {
-	at := f.from(id)
-	return at < len(f.Kept) && f.Kept[at].ID == id
+// isStored reports whether a message with the ID is stored.
+func (f *Facts) isStored(id int64) bool {
+	at := f.searchStored(id)
+	return at < len(f.Stored) && f.Stored[at].ID == id
 }
 
 // mayBeDead reports whether the client may have lost its network before the connection r ended.
@@ -301,8 +303,8 @@ func mayBeDead(r *records.Record) bool {
 	return !wasKilled(r) && (r.Unacknowledged != 0 || r.Reason == "heartbeat_timeout")
 }
 
-// mayHave reports whether the client may have received the message id on the connection r.
-func mayHave(r *records.Record, id int64) bool {
+// mayHaveReceived reports whether the client may have received the message id on the connection r.
+func mayHaveReceived(r *records.Record, id int64) bool {
 	if wasKilled(r) {
 		return r.GoneBy.IsZero() || !message.MidTime(id).After(r.GoneBy)
 	}
@@ -313,9 +315,9 @@ func mayHave(r *records.Record, id int64) bool {
 // not recorded.
 func wasKilled(r *records.Record) bool { return r.Refused == 0 && !r.Open && r.Ended.IsZero() }
 
-// endOf returns the latest time at which the connection can have ended. It returns the zero time if
-// the connection is open or its end is unknown.
-func endOf(r *records.Record) time.Time {
+// latestEnd returns the latest time at which the connection can have ended. It returns the zero
+// time if the connection is open or its end is unknown.
+func latestEnd(r *records.Record) time.Time {
 	switch {
 	case r.Open:
 		return time.Time{}

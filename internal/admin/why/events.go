@@ -9,106 +9,107 @@ import (
 	"gopush/internal/records"
 )
 
-// mostTold is the maximum number of clients whose events an answer lists.
-const mostTold = 8
+// maxClientsInEvents is the maximum number of clients whose events an answer lists.
+const maxClientsInEvents = 8
 
-// mostRefused is the maximum number of refusals that an answer lists.
-const mostRefused = 20
+// maxRefusalEvents is the maximum number of refusals that an answer lists.
+const maxRefusalEvents = 20
 
 // A message that is kept for longer than forever counts as having no expiry.
-const forever = 100 * 365 * 24 * time.Hour
+const noExpiryThreshold = 100 * 365 * 24 * time.Hour
 
 // Refusals returns the newest attempts to subscribe to the key that were refused, and those of
 // clients that were refused before they named their keys.
 func (f *Facts) Refusals() []Event {
-	known := f.clients()
-	all := refusalEvents(slices.Concat(known.unnamed, known.refused))
+	known := f.groupByClient()
+	all := refusalEvents(slices.Concat(known.refusedWithoutKey, known.refused))
 	slices.SortStableFunc(all, func(a, b Event) int { return a.Time.Compare(b.Time) })
 	return all
 }
 
 // refusalEvents describes the last records of refused.
 func refusalEvents(refused []*records.Record) (all []Event) {
-	for _, r := range refused[max(0, len(refused)-mostRefused):] { // the newest
-		why := causeOf(r).step
+	for _, r := range refused[max(0, len(refused)-maxRefusalEvents):] { // the newest
+		reason := findCause(r).event
 		if r.Perhaps {
-			why += ", before it named its keys"
+			reason += ", before it named its keys"
 		}
 		if r.Refused > 1 {
-			why += fmt.Sprintf(", %d times", r.Refused)
+			reason += fmt.Sprintf(", %d times", r.Refused)
 		}
-		all = append(all, Event{r.Began, r.Node, fmt.Sprintf("%s refused (%s): %s", address(r), r.Node, why)})
+		all = append(all, Event{r.Began, r.Node, fmt.Sprintf("%s refused (%s): %s", formatAddress(r), r.Node, reason)})
 	}
 	return all
 }
 
-// events returns the timeline of the message, oldest event first.
-func (f *Facts) events(m *subject, found *fates) (all []Event) {
-	all = append(all, Event{m.pushed, "", f.pushedText(m)})
-	told := 0
+// timeline returns the timeline of the message, oldest event first.
+func (f *Facts) timeline(m *target, found *deliveries) (all []Event) {
+	all = append(all, Event{m.pushed, "", f.describePush(m)})
+	listed := 0
 	for _, hasArrived := range []bool{false, true} { // first the clients that lack the message
 		for i := range found.all {
-			if t := &found.all[i]; told < mostTold && t.hasArrived() == hasArrived {
-				all = f.appendClient(all, m, t)
-				told++
+			if d := &found.all[i]; listed < maxClientsInEvents && d.hasArrived() == hasArrived {
+				all = f.appendClientEvents(all, m, d)
+				listed++
 			}
 		}
 	}
-	all = append(all, refusalEvents(slices.Concat(found.unnamed, found.refused))...)
-	if d := f.deletionOf(m.id); m.kept == nil && d != nil {
+	all = append(all, refusalEvents(slices.Concat(found.refusedWithoutKey, found.refused))...)
+	if d := f.findDeletion(m.id); m.stored == nil && d != nil {
 		all = append(all, Event{d.Time, "", fmt.Sprintf("deleted by %q", d.By)})
 	}
 	slices.SortStableFunc(all, func(a, b Event) int { return a.Time.Compare(b.Time) })
 	return all
 }
 
-func (f *Facts) pushedText(m *subject) string {
+func (f *Facts) describePush(m *target) string {
 	switch {
-	case m.trace == wasSent:
+	case m.evidence == onlySent:
 		return "pushed without storing"
-	case m.kept == nil:
+	case m.stored == nil:
 		return "pushed and stored"
-	case m.kept.Expires.Sub(f.Now) > forever:
+	case m.stored.Expires.Sub(f.Now) > noExpiryThreshold:
 		return "pushed and stored until it is trimmed"
 	}
-	return "pushed and stored for " + lasting(m.kept.Expires.Sub(m.pushed).Round(time.Second))
+	return "pushed and stored for " + formatDuration(m.stored.Expires.Sub(m.pushed).Round(time.Second))
 }
 
-// appendClient appends the events of a client, starting with its last connection before the push.
-func (f *Facts) appendClient(all []Event, m *subject, t *fate) []Event {
-	for i, r := range t.client.connections {
+// appendClientEvents appends the events of a client, starting with its last connection before the
+// push.
+func (f *Facts) appendClientEvents(all []Event, m *target, d *delivery) []Event {
+	for i, r := range d.client.connections {
 		isOld := endedBefore(r, m.pushed) && r.Sent < m.id
-		if isOld && i+1 < len(t.client.connections) && !t.client.connections[i+1].Began.After(m.pushed) {
+		if isOld && i+1 < len(d.client.connections) && !d.client.connections[i+1].Began.After(m.pushed) {
 			continue // the client had reconnected before the push
 		}
 		if !isOld {
-			all = append(all, f.connected(m, t, r))
+			all = append(all, f.connectionRole(m, d, r))
 		}
-		if r == t.received && t.received == t.sent {
+		if r == d.received && d.received == d.sent {
 			return all
 		}
-		if !r.Open && !r.Ended.IsZero() && r != t.received {
-			all = append(all, Event{r.Ended, r.Node, fmt.Sprintf("%s closed: %s", address(r), causeOf(r).step)})
+		if !r.Open && !r.Ended.IsZero() && r != d.received {
+			all = append(all, Event{r.Ended, r.Node, fmt.Sprintf("%s closed: %s", formatAddress(r), findCause(r).event)})
 		}
 	}
 	return all
 }
 
-// connected returns the event that describes the role of the connection r for the message.
-func (f *Facts) connected(m *subject, t *fate, r *records.Record) Event {
-	name, how := address(r), fmt.Sprintf("(%s, %s)", speech(r.Speaks), r.Node)
-	at, is := m.pushed, "sent to "+name+" "+how
-	if m.isBefore(r) {
-		at, is = r.Began, name+" connected "+how
+// connectionRole returns the event that describes the role of the connection r for the message.
+func (f *Facts) connectionRole(m *target, d *delivery, r *records.Record) Event {
+	name, how := formatAddress(r), fmt.Sprintf("(%s, %s)", protocolName(r.Speaks), r.Node)
+	at, text := m.pushed, "sent to "+name+" "+how
+	if m.wasPushedBefore(r) {
+		at, text = r.Began, name+" connected "+how
 	}
-	return Event{at, r.Node, is + f.reached(m, t, r)}
+	return Event{at, r.Node, text + f.describeProgress(m, d, r)}
 }
 
-// reached returns a phrase that says how far the message got on the connection r.
-func (f *Facts) reached(m *subject, t *fate, r *records.Record) string {
-	isLater := m.isBefore(r)
+// describeProgress returns a phrase that says how far the message got on the connection r.
+func (f *Facts) describeProgress(m *target, d *delivery, r *records.Record) string {
+	isLater := m.wasPushedBefore(r)
 	switch {
-	case r.After >= m.id && t.received != nil:
+	case r.After >= m.id && d.received != nil:
 		return ", and already had the message"
 	case r.After == m.id:
 		return " with the ID of this message"
@@ -116,13 +117,13 @@ func (f *Facts) reached(m *subject, t *fate, r *records.Record) string {
 		return " with the ID of a later message"
 	case isLater && r.After == records.AfterNothing:
 		return " without the ID of its last message"
-	case r == t.received && r.Confirmed >= m.id:
+	case r == d.received && r.Confirmed >= m.id:
 		return ", confirmed by the app"
 	case r.Proxied && r.Unacknowledged == 0 && r.Sent >= m.id:
 		return ", acknowledged by the proxy in front of it"
-	case r == t.received && isLater:
+	case r == d.received && isLater:
 		return ", received it, acknowledged"
-	case r == t.received && r.Unacknowledged == 0:
+	case r == d.received && r.Unacknowledged == 0:
 		return ", acknowledged"
 	case wasKilled(r):
 		return ", result unknown: the node was killed"
@@ -133,13 +134,13 @@ func (f *Facts) reached(m *subject, t *fate, r *records.Record) string {
 	case r.Unacknowledged == 0:
 		return ", acknowledged by the client's machine"
 	}
-	return fmt.Sprintf(", not acknowledged: the last %s B", number(r.Unacknowledged))
+	return fmt.Sprintf(", not acknowledged: the last %s B", formatNumber(r.Unacknowledged))
 }
 
-// around returns events for up to three stored messages on each side of m.
-func (f *Facts) around(m *subject) (all []Event) {
-	at := f.from(m.id)
-	for _, other := range f.Kept[max(0, at-3):min(len(f.Kept), at+3)] {
+// neighborEvents returns events for up to three stored messages on each side of m.
+func (f *Facts) neighborEvents(m *target) (all []Event) {
+	at := f.searchStored(m.id)
+	for _, other := range f.Stored[max(0, at-3):min(len(f.Stored), at+3)] {
 		all = append(all, Event{message.MidTime(other.ID), "", "another message was pushed: " + message.FormatID(other.ID)})
 	}
 	return all

@@ -16,9 +16,9 @@ type Group struct {
 	Pending []message.Pending
 }
 
-// pendingOf returns the entry for the message id if a consumer of g has read it without
+// findPending returns the entry for the message id if a consumer of g has read it without
 // acknowledging it, and otherwise nil.
-func (g *Group) pendingOf(id int64) *message.Pending {
+func (g *Group) findPending(id int64) *message.Pending {
 	at := slices.IndexFunc(g.Pending, func(p message.Pending) bool { return p.Mid == id })
 	if at < 0 {
 		return nil
@@ -26,14 +26,14 @@ func (g *Group) pendingOf(id int64) *message.Pending {
 	return &g.Pending[at]
 }
 
-// groupFates lists the consumer groups by the state of the message. A group that has read past the
+// groupStates lists the consumer groups by the state of the message. A group that has read past the
 // message counts as done, although it may have been created after the push.
-type groupFates struct{ done, pending, unread []string }
+type groupStates struct{ done, pending, unread []string }
 
-func (f *Facts) followGroups(m *subject) (found groupFates) {
+func (f *Facts) traceGroups(m *target) (found groupStates) {
 	for i := range f.Groups {
 		g := &f.Groups[i]
-		switch p := g.pendingOf(m.id); {
+		switch p := g.findPending(m.id); {
 		case p != nil:
 			found.pending = append(found.pending, fmt.Sprintf("%q (consumer %q)", g.Name, p.Consumer))
 		case m.id > g.Last:
@@ -45,51 +45,52 @@ func (f *Facts) followGroups(m *subject) (found groupFates) {
 	return found
 }
 
-// tell returns the outcome for the groups, and one sentence for each state that occurs. The text is
-// empty if there are no groups to report.
-func (g *groupFates) tell(m *subject) (is Outcome, text string) {
+// describe returns the outcome for the groups, and one sentence for each state that occurs. The
+// text is empty if there are no groups to report.
+func (g *groupStates) describe(m *target) (outcome Outcome, text string) {
 	if len(g.done) > 0 {
-		is, text = Unknown, " Acknowledged by consumer group "+few(g.done)+", unless the group was created after the push."
+		outcome, text = Unknown, " Acknowledged by consumer group "+joinFew(g.done)+", unless the group was created after the push."
 	}
 	if len(g.pending) > 0 {
-		is, text = Unconfirmed, text+" Read, and not acknowledged with XACK, by consumer group "+few(g.pending)+"."
+		outcome, text = Unconfirmed, text+" Read, and not acknowledged with XACK, by consumer group "+joinFew(g.pending)+"."
 	}
 	switch {
 	case len(g.unread) == 0:
-	case m.kept == nil:
-		is, text = Gone, text+" The message was removed before it was read by consumer group "+few(g.unread)+"."
+	case m.stored == nil:
+		outcome, text = Gone, text+" The message was removed before it was read by consumer group "+joinFew(g.unread)+"."
 	default:
-		is, text = Waiting, text+" Not read yet by consumer group "+few(g.unread)+"."
+		outcome, text = Waiting, text+" Not read yet by consumer group "+joinFew(g.unread)+"."
 	}
-	return is, text
+	return outcome, text
 }
 
-// few joins up to mostNamed texts into a list, and gives the number of the remaining ones.
-func few(texts []string) string {
-	if more := len(texts) - mostNamed; more > 0 {
-		texts = append(slices.Clone(texts[:mostNamed]), number(more)+" more")
+// joinFew joins up to maxNamedClients texts into a list, and gives the number of the remaining
+// ones.
+func joinFew(texts []string) string {
+	if more := len(texts) - maxNamedClients; more > 0 {
+		texts = append(slices.Clone(texts[:maxNamedClients]), formatNumber(more)+" more")
 	}
-	return listing(texts)
+	return joinWithAnd(texts)
 }
 
-// withGroups extends a, the answer about subscribers, with the results for consumer groups.
-func (f *Facts) withGroups(m *subject, found *fates, a Answer) Answer {
+// addGroupResults extends a, the answer about subscribers, with the results for consumer groups.
+func (f *Facts) addGroupResults(m *target, found *deliveries, a Answer) Answer {
 	if !m.isStored() {
 		return a
 	}
-	groups := f.followGroups(m)
-	is, text := groups.tell(m)
-	switch hasClients := len(found.all) > 0 || len(found.refused) > 0 || found.perhaps != nil; {
+	groups := f.traceGroups(m)
+	outcome, text := groups.describe(m)
+	switch hasClients := len(found.all) > 0 || len(found.refused) > 0 || found.possible != nil; {
 	case text == "":
 	case !hasClients:
-		a.Outcome, a.Text, a.Do = is, text[1:], ""
-		if is == Waiting {
-			a.Text += " " + f.keptUntil(m)
+		a.Outcome, a.Text, a.Advice = outcome, text[1:], ""
+		if outcome == Waiting {
+			a.Text += " " + f.describeRetention(m)
 		}
 	default:
 		a.Text += text
-		if is != Unknown && slices.Index(rank, is) > slices.Index(rank, a.Outcome) {
-			a.Outcome = is
+		if outcome != Unknown && slices.Index(outcomeOrder, outcome) > slices.Index(outcomeOrder, a.Outcome) {
+			a.Outcome = outcome
 		}
 	}
 	return a

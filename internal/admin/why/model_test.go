@@ -12,32 +12,32 @@ import (
 	"gopush/internal/records"
 )
 
-// world is a simple model of a key. Clients connect, leave and lose their network, nodes are
+// model is a simple model of a key. Clients connect, leave and lose their network, nodes are
 // killed, and messages are pushed, expire and are deleted. The model tracks which client has which
 // message, and the records that the nodes would have.
-type world struct {
+type model struct {
 	*rand.Rand
-	now     time.Time
-	clients []*modelClient
-	lines   []*modelLine
-	pushed  []int64
-	facts   why.Facts
+	now         time.Time
+	clients     []*modelClient
+	connections []*modelConnection
+	pushed      []int64
+	facts       why.Facts
 }
 
 type modelClient struct {
-	nth      int
-	host     byte
-	token    uint32
-	last     int64 // highest ID that the client has received
-	has      map[int64]bool
-	line     *modelLine // nil while the client is offline
-	attached []span     // periods during which a node considered the client connected
+	index            int
+	host             byte
+	token            uint32
+	last             int64 // highest ID that the client has received
+	has              map[int64]bool
+	connection       *modelConnection // nil while the client is offline
+	connectedPeriods []period         // periods during which a node considered the client connected
 }
 
-type span struct{ from, to time.Time }
+type period struct{ from, to time.Time }
 
-// modelLine is a connection.
-type modelLine struct {
+// modelConnection is a connection.
+type modelConnection struct {
 	records.Record
 	client *modelClient
 	isDead bool // the network is lost, and the node has not noticed
@@ -45,61 +45,61 @@ type modelLine struct {
 	since  time.Time
 }
 
-func newWorld(seed uint64) *world {
-	w := &world{Rand: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1_797_000_000, 0)}
+func newModel(seed uint64) *model {
+	w := &model{Rand: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1_797_000_000, 0)}
 	for i := range 1 + w.IntN(4) {
-		w.clients = append(w.clients, &modelClient{nth: i, host: byte(10 * (i + 1)), token: uint32(1000 * (i + 1)), has: map[int64]bool{}})
+		w.clients = append(w.clients, &modelClient{index: i, host: byte(10 * (i + 1)), token: uint32(1000 * (i + 1)), has: map[int64]bool{}})
 	}
 	return w
 }
 
 const messageSize = 100
 
-func (w *world) step() {
+func (w *model) step() {
 	w.now = w.now.Add(time.Duration(1+w.IntN(90_000)) * time.Millisecond)
 	c := w.clients[w.IntN(len(w.clients))]
 	switch w.IntN(12) {
 	case 0, 1, 2, 3:
 		w.push(w.IntN(5) > 0)
 	case 4, 5, 6:
-		if c.line == nil || c.line.isDead {
+		if c.connection == nil || c.connection.isDead {
 			w.connect(c)
 		}
 	case 7:
-		if c.line != nil && !c.line.isDead {
-			w.end(c.line, "peer_closed")
-			c.line = nil
+		if c.connection != nil && !c.connection.isDead {
+			w.closeConnection(c.connection, "peer_closed")
+			c.connection = nil
 		}
 	case 8:
-		if c.line != nil && !c.line.isDead {
-			c.line.isDead, c.line.hangs, c.line.since = true, w.IntN(2) == 0, w.now
+		if c.connection != nil && !c.connection.isDead {
+			c.connection.isDead, c.connection.hangs, c.connection.since = true, w.IntN(2) == 0, w.now
 		}
 	case 9:
-		w.endDead()
+		w.closeDeadConnections()
 	case 10:
 		w.kill(fmt.Sprint("n", w.IntN(3)))
 	case 11:
-		w.remove()
+		w.removeMessage()
 	}
 }
 
-func (w *world) endDead() {
-	for _, l := range w.lines {
+func (w *model) closeDeadConnections() {
+	for _, l := range w.connections {
 		if l.Open && l.isDead {
 			l.Silent = w.now.Sub(l.since)
-			w.end(l, "heartbeat_timeout")
+			w.closeConnection(l, "heartbeat_timeout")
 		}
 	}
 }
 
-func (w *world) push(isStored bool) {
+func (w *model) push(isStored bool) {
 	id := message.MidAt(w.now)
 	w.pushed = append(w.pushed, id)
 	if isStored {
-		w.facts.Kept = append(w.facts.Kept, why.Message{ID: id, Prev: w.facts.Last, Bytes: messageSize - 20, Packed: messageSize / 2, Expires: w.now.Add(time.Hour * 99)})
+		w.facts.Stored = append(w.facts.Stored, why.Message{ID: id, Prev: w.facts.Last, Bytes: messageSize - 20, CompressedBytes: messageSize / 2, Expires: w.now.Add(time.Hour * 99)})
 		w.facts.Last = id
 	}
-	for _, l := range w.lines {
+	for _, l := range w.connections {
 		if !l.Open {
 			continue
 		}
@@ -108,7 +108,7 @@ func (w *world) push(isStored bool) {
 			l.Unacknowledged += messageSize
 		}
 		// the message may arrive although its acknowledgement is lost
-		if !l.isDead || !l.hangs && w.IntN(4) == 0 && l.Unacknowledged == messageSize && l.client.line == l {
+		if !l.isDead || !l.hangs && w.IntN(4) == 0 && l.Unacknowledged == messageSize && l.client.connection == l {
 			l.client.receive(id)
 		}
 	}
@@ -119,7 +119,7 @@ func (c *modelClient) receive(id int64) {
 	c.last = max(c.last, id)
 }
 
-func (w *world) connect(c *modelClient) {
+func (w *model) connect(c *modelClient) {
 	after := int64(records.AfterNothing)
 	switch {
 	case w.IntN(4) == 0:
@@ -133,44 +133,44 @@ func (w *world) connect(c *modelClient) {
 			c.token++
 		}
 	}
-	l := &modelLine{client: c, Record: records.Record{
+	l := &modelConnection{client: c, Record: records.Record{
 		Node: fmt.Sprint("n", w.IntN(3)), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, c.host}), uint16(1024+w.IntN(9999))),
 		Speaks: "tcp", Began: w.now, After: after, Token: c.token, Open: true,
 	}}
 	if after == records.AfterNothing && len(w.pushed) > 0 {
 		l.From = w.pushed[len(w.pushed)-1]
 	}
-	for _, m := range w.facts.Kept {
+	for _, m := range w.facts.Stored {
 		if after >= 0 && m.ID > after {
 			l.Sent = m.ID
 			c.receive(m.ID)
 		}
 	}
-	c.line, w.lines = l, append(w.lines, l)
-	c.attached = append(c.attached, span{from: w.now})
+	c.connection, w.connections = l, append(w.connections, l)
+	c.connectedPeriods = append(c.connectedPeriods, period{from: w.now})
 }
 
-func (w *world) end(l *modelLine, reason string) {
+func (w *model) closeConnection(l *modelConnection, reason string) {
 	l.Open, l.Ended, l.Reason = false, w.now, reason
 	l.client.leave(l, w.now)
-	if l.client.line == l {
-		l.client.line = nil
+	if l.client.connection == l {
+		l.client.connection = nil
 	}
 }
 
 // leave records that the node has noticed the end of the connection l.
-func (c *modelClient) leave(l *modelLine, now time.Time) {
-	for i := range c.attached {
-		if c.attached[i].from.Equal(l.Began) {
-			c.attached[i].to = now
+func (c *modelClient) leave(l *modelConnection, now time.Time) {
+	for i := range c.connectedPeriods {
+		if c.connectedPeriods[i].from.Equal(l.Began) {
+			c.connectedPeriods[i].to = now
 		}
 	}
 }
 
-func (w *world) kill(node string) {
-	for _, l := range w.lines {
+func (w *model) kill(node string) {
+	for _, l := range w.connections {
 		if l.Open && l.Node == node {
-			w.end(l, "")
+			w.closeConnection(l, "")
 			l.Ended, l.GoneBy = time.Time{}, w.now.Add(time.Second)
 			// the time of the kill is roughly known; clients may return before the restart
 			if w.IntN(2) == 0 {
@@ -186,48 +186,48 @@ func (w *world) kill(node string) {
 	w.now = w.now.Add(2 * time.Second)
 }
 
-func (w *world) remove() {
-	if len(w.facts.Kept) == 0 {
+func (w *model) removeMessage() {
+	if len(w.facts.Stored) == 0 {
 		return
 	}
 	at := 0 // expired
 	if w.IntN(2) == 0 {
-		at = w.IntN(len(w.facts.Kept))
-		w.facts.Deletions = append(w.facts.Deletions, why.Deletion{Time: w.now, By: "shop", IDs: []int64{w.facts.Kept[at].ID}})
+		at = w.IntN(len(w.facts.Stored))
+		w.facts.Deletions = append(w.facts.Deletions, why.Deletion{Time: w.now, By: "shop", IDs: []int64{w.facts.Stored[at].ID}})
 	}
-	w.facts.Kept = append(w.facts.Kept[:at:at], w.facts.Kept[at+1:]...)
+	w.facts.Stored = append(w.facts.Stored[:at:at], w.facts.Stored[at+1:]...)
 }
 
-// lacking returns a client that should have the message but does not, or nil.
-func (w *world) lacking(id int64) *modelClient {
-	pushed, concerned, has := message.MidTime(id), 0, 0
-	var lacks *modelClient
+// findClientWithout returns a client that should have the message but does not, or nil.
+func (w *model) findClientWithout(id int64) *modelClient {
+	pushed, expected, has := message.MidTime(id), 0, 0
+	var lacking *modelClient
 	for _, c := range w.clients {
 		if c.has[id] {
 			has++
 		}
-		if !c.isConcerned(pushed) {
+		if !c.shouldReceive(pushed) {
 			continue
 		}
-		if concerned++; !c.has[id] {
-			lacks = c
+		if expected++; !c.has[id] {
+			lacking = c
 		}
 	}
-	if concerned == 0 && has == 0 {
+	if expected == 0 && has == 0 {
 		return w.clients[0]
 	}
-	return lacks
+	return lacking
 }
 
-// isConcerned reports whether the client was connected at the given time, shortly before it, or
+// shouldReceive reports whether the client was connected at the given time, shortly before it, or
 // both before and after it.
-func (c *modelClient) isConcerned(at time.Time) bool {
-	wasThere := false
-	for _, s := range c.attached {
+func (c *modelClient) shouldReceive(at time.Time) bool {
+	wasConnected := false
+	for _, s := range c.connectedPeriods {
 		if s.from.After(at) {
-			return wasThere
+			return wasConnected
 		}
-		if wasThere = true; s.to.IsZero() || s.to.After(at.Add(-2*time.Minute)) {
+		if wasConnected = true; s.to.IsZero() || s.to.After(at.Add(-2*time.Minute)) {
 			return true
 		}
 	}
@@ -235,54 +235,54 @@ func (c *modelClient) isConcerned(at time.Time) bool {
 }
 
 // A message is reported as delivered only if every client that should have it has received it.
-func TestNeverSaysDeliveredForWhatDidNotArrive(t *testing.T) {
+func TestDeliveredIsNeverReportedWrongly(t *testing.T) {
 	t.Parallel()
-	said, delivered, wrong := map[why.Outcome]int{}, 0, 0
+	outcomes, delivered, wrong := map[why.Outcome]int{}, 0, 0
 	for seed := range uint64(3000) {
-		w := newWorld(seed)
+		w := newModel(seed)
 		for range 10 + w.IntN(40) {
 			w.step()
 		}
-		w.endDead() // a hanging program is undetectable until its connection ends
+		w.closeDeadConnections() // a hanging program is undetectable until its connection ends
 		w.facts.Now = w.now
-		for _, l := range w.lines {
+		for _, l := range w.connections {
 			w.facts.Records = append([]records.Record{l.Record}, w.facts.Records...)
 		}
-		for _, id := range append([]int64{w.pushed0() + 4, w.pushed0() - 400}, w.pushed...) {
+		for _, id := range append([]int64{w.firstPushedID() + 4, w.firstPushedID() - 400}, w.pushed...) {
 			a := w.facts.Explain(id)
-			said[a.Outcome]++
-			lacks := w.lacking(id)
-			if lacks == nil {
+			outcomes[a.Outcome]++
+			lacking := w.findClientWithout(id)
+			if lacking == nil {
 				delivered++
 			}
-			if (a.Outcome == why.Delivered || a.Outcome == why.Late) && lacks != nil {
+			if (a.Outcome == why.Delivered || a.Outcome == why.Late) && lacking != nil {
 				if wrong++; wrong > 3 {
 					t.FailNow()
 				}
-				t.Errorf("seed %d, message %d of %v: %s %q, but client %d does not have it\n%s", seed, id, w.pushed, a.Outcome, a.Text, lacks.nth, w)
+				t.Errorf("seed %d, message %d of %v: %s %q, but client %d does not have it\n%s", seed, id, w.pushed, a.Outcome, a.Text, lacking.index, w)
 			}
 		}
 	}
-	if found := said[why.Delivered] + said[why.Late]; found < delivered/2 {
-		t.Errorf("%d messages are called delivered of %d that were: %v", found, delivered, said)
+	if found := outcomes[why.Delivered] + outcomes[why.Late]; found < delivered/2 {
+		t.Errorf("%d messages are called delivered of %d that were: %v", found, delivered, outcomes)
 	}
-	t.Log(said, delivered)
+	t.Log(outcomes, delivered)
 }
 
-func (w *world) pushed0() int64 {
+func (w *model) firstPushedID() int64 {
 	if len(w.pushed) == 0 {
 		return message.MidAt(w.now)
 	}
 	return w.pushed[0]
 }
 
-func (w *world) String() (text string) {
-	for _, m := range w.facts.Kept {
+func (w *model) String() (text string) {
+	for _, m := range w.facts.Stored {
 		text += fmt.Sprintf("kept %d after %d\n", m.ID, m.Prev)
 	}
-	for _, l := range w.lines {
+	for _, l := range w.connections {
 		text += fmt.Sprintf("client %d: %s %s token %d from %d (after %d) to %d, gone by %d %q, sent %d, unacknowledged %d\n",
-			l.client.nth, l.Node, l.Address, l.Token, message.MidAt(l.Began), l.After, message.MidAt(l.Ended), message.MidAt(l.GoneBy), l.Reason, l.Sent, l.Unacknowledged)
+			l.client.index, l.Node, l.Address, l.Token, message.MidAt(l.Began), l.After, message.MidAt(l.Ended), message.MidAt(l.GoneBy), l.Reason, l.Sent, l.Unacknowledged)
 	}
 	return text
 }

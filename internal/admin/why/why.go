@@ -38,26 +38,26 @@ const (
 type Facts struct {
 	Key string
 	Now time.Time
-	// Kept holds stored messages, oldest first. It must include the first stored message at or
+	// Stored holds stored messages, oldest first. It must include the first stored message at or
 	// above the ID in question, if there is one, and the messages that follow.
-	Kept      []Message
-	Last      int64 // ID of the last message ever stored, or 0
-	Full      bool  // the key has as many messages as max_stored_per_key allows
-	Records   []records.Record
-	Since     time.Time // there are no records of connections that ended earlier; may be zero
-	Missing   []string  // nodes that did not answer
-	Groups    []Group
-	Deletions []Deletion
-	Others    []string // similar keys; a key that has the message comes first
-	Elsewhere bool     // Others[0] has the message
+	Stored       []Message
+	Last         int64 // ID of the last message ever stored, or 0
+	Full         bool  // the key has as many messages as max_stored_per_key allows
+	Records      []records.Record
+	Since        time.Time // there are no records of connections that ended earlier; may be zero
+	Missing      []string  // nodes that did not answer
+	Groups       []Group
+	Deletions    []Deletion
+	SimilarKeys  []string // similar keys; a key that has the message comes first
+	InSimilarKey bool     // Others[0] has the message
 }
 
 // Message is a stored message.
 type Message struct {
-	ID, Prev int64 // Prev is the ID of the previous stored message
-	Bytes    int   // lower bound for the size on the wire; 0 if unknown
-	Packed   int   // like Bytes, for a connection with compression
-	Expires  time.Time
+	ID, Prev        int64 // Prev is the ID of the previous stored message
+	Bytes           int   // lower bound for the size on the wire; 0 if unknown
+	CompressedBytes int   // like Bytes, for a connection with compression
+	Expires         time.Time
 }
 
 // Deletion is a deletion of messages by an administrator or a backend.
@@ -71,7 +71,7 @@ type Deletion struct {
 type Answer struct {
 	Outcome Outcome
 	Text    string // a sentence or two
-	Do      string // advice for the operator; may be empty
+	Advice  string // advice for the operator; may be empty
 	Events  []Event
 }
 
@@ -83,96 +83,96 @@ type Event struct {
 }
 
 // Explain explains what happened to the message id.
-func (f *Facts) Explain(id int64) Answer { return f.explain(f.clients(), id) }
+func (f *Facts) Explain(id int64) Answer { return f.explain(f.groupByClient(), id) }
 
-// ExplainAll returns an answer for each message in f.Kept, in the same order.
+// ExplainAll returns an answer for each message in f.Stored, in the same order.
 func (f *Facts) ExplainAll() []Answer {
-	known, all := f.clients(), make([]Answer, len(f.Kept))
-	for i := range f.Kept {
-		all[i] = f.explain(known, f.Kept[i].ID)
+	known, all := f.groupByClient(), make([]Answer, len(f.Stored))
+	for i := range f.Stored {
+		all[i] = f.explain(known, f.Stored[i].ID)
 	}
 	return all
 }
 
-func (f *Facts) explain(known *clients, id int64) Answer {
-	m := f.find(id)
-	found := f.follow(known, m)
-	if m.trace == noMessage || m.trace == noTrace {
-		return f.explainUnseen(m, &found)
+func (f *Facts) explain(known *clientSet, id int64) Answer {
+	m := f.findTarget(id)
+	found := f.traceClients(known, m)
+	if m.evidence == neverStored || m.evidence == noEvidence {
+		return f.explainNoEvidence(m, &found)
 	}
-	a := f.sumUp(m, &found)
-	a.Events = f.events(m, &found)
+	a := f.summarize(m, &found)
+	a.Events = f.timeline(m, &found)
 	return a
 }
 
-// subject is the message in question.
-type subject struct {
-	id     int64
-	pushed time.Time
-	trace  trace
-	kept   *Message  // nil if the message is not in the store
-	later  []Message // the stored messages that follow it
+// target is the message in question.
+type target struct {
+	id       int64
+	pushed   time.Time
+	evidence evidence
+	stored   *Message  // nil if the message is not in the store
+	later    []Message // the stored messages that follow it
 }
 
-// trace is the kind of evidence that a message was pushed to the key.
-type trace uint8
+// evidence is the kind of evidence that a message was pushed to the key.
+type evidence uint8
 
 const (
-	isKept    trace = iota // the message is still stored
-	wasStored              // it was stored: the next message, the key or a deletion refers to it
-	wasSent                // it was never stored, but was the last one sent on a connection
-	noMessage              // it was never stored: it was unstored, or not pushed to this key
-	noTrace                // unknown: the messages of that time are no longer stored
+	stillStored evidence = iota // the message is still stored
+	wasStored                   // it was stored: the next message, the key or a deletion refers to it
+	onlySent                    // it was never stored, but was the last one sent on a connection
+	neverStored                 // it was never stored: it was unstored, or not pushed to this key
+	noEvidence                  // unknown: the messages of that time are no longer stored
 )
 
 // isStored reports whether the message was or may have been stored, so that offline clients could
 // receive it later.
-func (m *subject) isStored() bool { return m.trace != wasSent && m.trace != noMessage }
+func (m *target) isStored() bool { return m.evidence != onlySent && m.evidence != neverStored }
 
-// isBefore reports whether the message was pushed before the subscription r began. It compares IDs
-// where possible, because the clocks of nodes differ.
-func (m *subject) isBefore(r *records.Record) bool {
+// wasPushedBefore reports whether the message was pushed before the subscription r began. It
+// compares IDs where possible, because the clocks of nodes differ.
+func (m *target) wasPushedBefore(r *records.Record) bool {
 	if r.After == records.AfterNothing && r.From != 0 {
 		return m.id <= r.From
 	}
 	return r.Began.After(m.pushed)
 }
 
-// find returns what is known about the message id.
-func (f *Facts) find(id int64) *subject {
-	m := &subject{id: id, pushed: message.MidTime(id)}
-	at := f.from(id)
-	if m.later = f.Kept[at:]; len(m.later) > 0 && m.later[0].ID == id {
-		m.kept, m.later = &m.later[0], m.later[1:]
+// findTarget returns what is known about the message id.
+func (f *Facts) findTarget(id int64) *target {
+	m := &target{id: id, pushed: message.MidTime(id)}
+	at := f.searchStored(id)
+	if m.later = f.Stored[at:]; len(m.later) > 0 && m.later[0].ID == id {
+		m.stored, m.later = &m.later[0], m.later[1:]
 		return m
 	}
-	m.trace = f.traceOf(id, m.later)
+	m.evidence = f.findEvidence(id, m.later)
 	return m
 }
 
-// traceOf looks for evidence of a message that is not in the store.
-func (f *Facts) traceOf(id int64, later []Message) trace {
+// findEvidence looks for evidence of a message that is not in the store.
+func (f *Facts) findEvidence(id int64, later []Message) evidence {
 	before := f.Last // ID of the last message that was stored before those in later
 	if len(later) > 0 {
 		before = later[0].Prev
 	}
 	switch {
-	case before == id, f.deletionOf(id) != nil && len(f.deletionOf(id).IDs) > 0:
+	case before == id, f.findDeletion(id) != nil && len(f.findDeletion(id).IDs) > 0:
 		return wasStored
 	case f.wasLastSent(id):
 		if before < id {
-			return wasSent
+			return onlySent
 		}
 		return wasStored
 	case before < id:
-		return noMessage
+		return neverStored
 	}
-	return noTrace
+	return noEvidence
 }
 
-// from returns the index of the first message in f.Kept with an ID of at least id.
-func (f *Facts) from(id int64) int {
-	at, _ := slices.BinarySearchFunc(f.Kept, id, func(m Message, id int64) int { return cmp.Compare(m.ID, id) })
+// searchStored returns the index of the first message in f.Stored with an ID of at least id.
+func (f *Facts) searchStored(id int64) int {
+	at, _ := slices.BinarySearchFunc(f.Stored, id, func(m Message, id int64) int { return cmp.Compare(m.ID, id) })
 	return at
 }
 
@@ -186,8 +186,8 @@ func (f *Facts) wasLastSent(id int64) bool {
 	return false
 }
 
-// deletionOf returns a deletion that may have removed the message id, or nil.
-func (f *Facts) deletionOf(id int64) *Deletion {
+// findDeletion returns a deletion that may have removed the message id, or nil.
+func (f *Facts) findDeletion(id int64) *Deletion {
 	pushed := message.MidTime(id)
 	for i := range f.Deletions {
 		d := &f.Deletions[i]

@@ -18,58 +18,58 @@ var (
 	m2   = message.MidAt(noon.Add(time.Minute))
 )
 
-func at(d time.Duration) time.Time { return noon.Add(d) }
+func afterNoon(d time.Duration) time.Time { return noon.Add(d) }
 
-func kept(ids ...int64) (all []why.Message) {
+func storedMessages(ids ...int64) (all []why.Message) {
 	prev := int64(0)
 	for _, id := range ids {
-		all = append(all, why.Message{ID: id, Prev: prev, Bytes: 100, Packed: 50, Expires: at(time.Hour * 24 * 7)})
+		all = append(all, why.Message{ID: id, Prev: prev, Bytes: 100, CompressedBytes: 50, Expires: afterNoon(time.Hour * 24 * 7)})
 		prev = id
 	}
 	return all
 }
 
-// line returns the record of a typical open connection, modified by how.
-func line(began time.Duration, how func(*records.Record)) records.Record {
-	r := records.Record{Node: "n1", Address: netip.MustParseAddrPort("198.51.100.23:51922"), Speaks: "websocket", Began: at(began), After: records.AfterNothing, Open: true}
-	how(&r)
+// newRecord returns the record of a typical open connection, modified by how.
+func newRecord(began time.Duration, change func(*records.Record)) records.Record {
+	r := records.Record{Node: "n1", Address: netip.MustParseAddrPort("198.51.100.23:51922"), Speaks: "websocket", Began: afterNoon(began), After: records.AfterNothing, Open: true}
+	change(&r)
 	return r
 }
 
-func ended(r *records.Record, when time.Duration, reason string) {
-	r.Open, r.Ended, r.Reason = false, at(when), reason
+func setEnded(r *records.Record, when time.Duration, reason string) {
+	r.Open, r.Ended, r.Reason = false, afterNoon(when), reason
 }
 
 // TestExplain checks the outcome, the explanation and the events for many combinations of facts.
 func TestExplain(t *testing.T) {
 	t.Parallel()
-	usual := why.Facts{Now: at(time.Hour), Kept: kept(m0, m1), Last: m1, Since: at(-24 * time.Hour)}
+	base := why.Facts{Now: afterNoon(time.Hour), Stored: storedMessages(m0, m1), Last: m1, Since: afterNoon(-24 * time.Hour)}
 	for name, test := range map[string]struct {
 		change  func(f *why.Facts)
 		outcome why.Outcome
 		want    []string // substrings of the text, the advice or the events
 	}{
 		"connected and acknowledged": {func(f *why.Facts) {
-			f.Records = []records.Record{line(-time.Minute, func(r *records.Record) { r.Sent = m1 })}
+			f.Records = []records.Record{newRecord(-time.Minute, func(r *records.Record) { r.Sent = m1 })}
 		}, why.Delivered, []string{"Delivered.", "sent to 198.51.100.23:51922 (WebSocket, n1), acknowledged", "pushed and stored for 7 days"}},
 		"a later message is not acknowledged": {func(f *why.Facts) {
-			f.Kept = kept(m0, m1, m2)
-			f.Records = []records.Record{line(-time.Minute, func(r *records.Record) { r.Sent, r.Unacknowledged = m2, 50 })}
+			f.Stored = storedMessages(m0, m1, m2)
+			f.Records = []records.Record{newRecord(-time.Minute, func(r *records.Record) { r.Sent, r.Unacknowledged = m2, 50 })}
 		}, why.Delivered, nil},
-		"in doubt it is not acknowledged": {func(f *why.Facts) {
-			f.Kept = kept(m0, m1, m2)
-			f.Records = []records.Record{line(-time.Minute, func(r *records.Record) { r.Sent, r.Unacknowledged = m2, 51 })}
+		"possibly unacknowledged bytes": {func(f *why.Facts) {
+			f.Stored = storedMessages(m0, m1, m2)
+			f.Records = []records.Record{newRecord(-time.Minute, func(r *records.Record) { r.Sent, r.Unacknowledged = m2, 51 })}
 		}, why.Unconfirmed, []string{"has not acknowledged it yet", "not acknowledged: the last 51 B"}},
-		"network lost, token refused, returned from elsewhere": {func(f *why.Facts) {
+		"network lost, token refused, returned from another address": {func(f *why.Facts) {
 			f.Records = []records.Record{
-				line(4*time.Minute+11*time.Second, func(r *records.Record) {
+				newRecord(4*time.Minute+11*time.Second, func(r *records.Record) {
 					r.Address, r.Node, r.After, r.Sent = netip.MustParseAddrPort("203.0.113.80:40388"), "n3", m0, m1
 				}),
-				line(2*time.Minute, func(r *records.Record) {
+				newRecord(2*time.Minute, func(r *records.Record) {
 					r.Address, r.Node, r.Refused, r.Reason, r.Open, r.Ended = netip.MustParseAddrPort("203.0.113.80:40112"), "n2", 1, "token_refused", false, r.Began
 				}),
-				line(-time.Minute, func(r *records.Record) {
-					ended(r, 65*time.Second, "heartbeat_timeout")
+				newRecord(-time.Minute, func(r *records.Record) {
+					setEnded(r, 65*time.Second, "heartbeat_timeout")
 					r.Sent, r.Unacknowledged = m1, 412
 				}),
 			}
@@ -78,112 +78,112 @@ func TestExplain(t *testing.T) {
 			"198.51.100.23:51922 closed: no heartbeat came", "203.0.113.80:40112 refused (n2)", "203.0.113.80:40388 connected (WebSocket, n3), received it, acknowledged",
 		}},
 		"offline": {func(f *why.Facts) {
-			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) { ended(r, -time.Minute, "peer_closed") })}
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { setEnded(r, -time.Minute, "peer_closed") })}
 		}, why.Waiting, []string{"No client is subscribed. The last subscription ended 1 h 1 min ago: the client closed it. The message is kept for 6 days more."}},
 		"returned without its last ID": {func(f *why.Facts) {
 			f.Records = []records.Record{
-				line(time.Minute, func(*records.Record) {}),
-				line(-time.Hour, func(r *records.Record) { ended(r, -time.Minute, "peer_closed") }),
+				newRecord(time.Minute, func(*records.Record) {}),
+				newRecord(-time.Hour, func(r *records.Record) { setEnded(r, -time.Minute, "peer_closed") }),
 			}
 		}, why.Waiting, []string{"without the ID of its last message", "Make the client send"}},
 		"refused in the millisecond of the push": {func(f *why.Facts) {
 			f.Records = []records.Record{
-				line(0, func(r *records.Record) { r.Refused, r.Reason, r.Open, r.Ended = 1, "token_refused", false, r.Began }),
-				line(-time.Hour, func(r *records.Record) { ended(r, -time.Minute, "peer_closed") }),
+				newRecord(0, func(r *records.Record) { r.Refused, r.Reason, r.Open, r.Ended = 1, "token_refused", false, r.Began }),
+				newRecord(-time.Hour, func(r *records.Record) { setEnded(r, -time.Minute, "peer_closed") }),
 			}
 		}, why.Waiting, []string{"it was refused"}},
 		"refused before the push, and never since": {func(f *why.Facts) {
 			f.Records = []records.Record{
-				line(-30*time.Minute, func(r *records.Record) {
+				newRecord(-30*time.Minute, func(r *records.Record) {
 					r.Refused, r.Reason, r.Open, r.Ended = 3, "token_expired", false, r.Began.Add(time.Minute)
 				}),
-				line(-time.Hour, func(r *records.Record) { ended(r, -31*time.Minute, "peer_closed") }),
+				newRecord(-time.Hour, func(r *records.Record) { setEnded(r, -31*time.Minute, "peer_closed") }),
 			}
 		}, why.Waiting, []string{"offline for 1 h 31 min: it was refused 3 times, because its token had expired.", "Give the client a new token."}},
 		"refused before it was connected for the last time": {func(f *why.Facts) {
 			f.Records = []records.Record{
-				line(-time.Hour, func(r *records.Record) { ended(r, -31*time.Minute, "kicked") }),
-				line(-2*time.Hour, func(r *records.Record) {
+				newRecord(-time.Hour, func(r *records.Record) { setEnded(r, -31*time.Minute, "kicked") }),
+				newRecord(-2*time.Hour, func(r *records.Record) {
 					r.Refused, r.Reason, r.Open, r.Ended = 3, "token_expired", false, r.Began.Add(time.Minute)
 				}),
 			}
 		}, why.Waiting, []string{"The last subscription ended 1 h 31 min ago: disconnected by the backend"}},
 		"the client came with the ID of the message, and nothing is known of it before": {func(f *why.Facts) {
-			f.Records = []records.Record{line(time.Minute, func(r *records.Record) { r.After = m1 })}
+			f.Records = []records.Record{newRecord(time.Minute, func(r *records.Record) { r.After = m1 })}
 		}, why.Unknown, []string{"began 1 min after the push, with the ID of this message"}},
 		"the client first came after the push, and then again": {func(f *why.Facts) {
 			f.Records = []records.Record{
-				line(3*time.Minute, func(r *records.Record) { r.After = m1 }),
-				line(time.Minute, func(r *records.Record) { ended(r, 2*time.Minute, "peer_closed"); r.From = m1 }),
+				newRecord(3*time.Minute, func(r *records.Record) { r.After = m1 }),
+				newRecord(time.Minute, func(r *records.Record) { setEnded(r, 2*time.Minute, "peer_closed"); r.From = m1 }),
 			}
 		}, why.Waiting, []string{"connected for the first time 1 min after the push"}},
-		"nobody ever": {func(*why.Facts) {}, why.Waiting, []string{"No client has subscribed to this key."}},
+		"no subscriber ever": {func(*why.Facts) {}, why.Waiting, []string{"No client has subscribed to this key."}},
 		"deleted": {func(f *why.Facts) {
-			f.Kept, f.Deletions = nil, []why.Deletion{{Time: at(time.Minute), By: "shop", IDs: []int64{m1}}}
+			f.Stored, f.Deletions = nil, []why.Deletion{{Time: afterNoon(time.Minute), By: "shop", IDs: []int64{m1}}}
 		}, why.Gone, []string{`It was deleted by "shop" 1 min after the push.`, `deleted by "shop"`}},
-		"expired":   {func(f *why.Facts) { f.Kept = nil }, why.Gone, []string{"It has expired."}},
-		"displaced": {func(f *why.Facts) { f.Kept = kept(m1, m2)[1:]; f.Last, f.Full = m2, true }, why.Gone, []string{"max_stored_per_key"}},
+		"expired":                       {func(f *why.Facts) { f.Stored = nil }, why.Gone, []string{"It has expired."}},
+		"removed by max_stored_per_key": {func(f *why.Facts) { f.Stored = storedMessages(m1, m2)[1:]; f.Last, f.Full = m2, true }, why.Gone, []string{"max_stored_per_key"}},
 		"not stored": {func(f *why.Facts) {
-			f.Kept, f.Last = kept(m0), m0
-			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) { ended(r, -time.Minute, "peer_closed") })}
+			f.Stored, f.Last = storedMessages(m0), m0
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { setEnded(r, -time.Minute, "peer_closed") })}
 		}, why.NotStored, []string{"no client was connected", "expire above 0"}},
 		"not stored, sent": {func(f *why.Facts) {
-			f.Kept, f.Last = kept(m0), m0
-			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) { r.Sent = m1 })}
+			f.Stored, f.Last = storedMessages(m0), m0
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { r.Sent = m1 })}
 		}, why.Delivered, []string{"pushed without storing"}},
 		"not stored, skipped": {func(f *why.Facts) {
-			f.Kept, f.Last = kept(m0), m0
-			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) { r.Sent, r.Skipped = m1, true })}
+			f.Stored, f.Last = storedMessages(m0), m0
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { r.Sent, r.Skipped = m1, true })}
 		}, why.NotStored, []string{"did not read fast enough"}},
 		"of another key": {func(f *why.Facts) {
-			f.Kept, f.Last, f.Others, f.Elsewhere = nil, 0, []string{"user-42"}, true
+			f.Stored, f.Last, f.SimilarKeys, f.InSimilarKey = nil, 0, []string{"user-42"}, true
 		}, why.NeverPushed, []string{`It was pushed to "user-42".`}},
-		"unknown key":            {func(f *why.Facts) { f.Kept, f.Last = nil, 0 }, why.NeverPushed, []string{"Nothing is known about this key"}},
-		"a silent node":          {func(f *why.Facts) { f.Missing = []string{"n3"} }, why.Unknown, []string{"n3 did not answer", "Ask again"}},
-		"older than the records": {func(f *why.Facts) { f.Since = at(time.Minute) }, why.Unknown, []string{"before the oldest connection record"}},
+		"unknown key":            {func(f *why.Facts) { f.Stored, f.Last = nil, 0 }, why.NeverPushed, []string{"Nothing is known about this key"}},
+		"a node does not answer": {func(f *why.Facts) { f.Missing = []string{"n3"} }, why.Unknown, []string{"n3 did not answer", "Ask again"}},
+		"older than the records": {func(f *why.Facts) { f.Since = afterNoon(time.Minute) }, why.Unknown, []string{"before the oldest connection record"}},
 		"patterns": {func(f *why.Facts) {
-			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) { r.Perhaps = true })}
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { r.Perhaps = true })}
 		}, why.Unknown, []string{"subscribes to patterns"}},
 		"its node was killed": {func(f *why.Facts) {
-			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) { r.Open, r.GoneBy = false, at(time.Minute) })}
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { r.Open, r.GoneBy = false, afterNoon(time.Minute) })}
 		}, why.Unconfirmed, []string{"n1, which was killed"}},
 		"its node was killed, and the client returned with the message": {func(f *why.Facts) {
 			f.Records = []records.Record{
-				line(2*time.Minute, func(r *records.Record) { r.After = m1 }),
-				line(-time.Hour, func(r *records.Record) { r.Open, r.GoneBy = false, at(time.Minute) }),
+				newRecord(2*time.Minute, func(r *records.Record) { r.After = m1 }),
+				newRecord(-time.Hour, func(r *records.Record) { r.Open, r.GoneBy = false, afterNoon(time.Minute) }),
 			}
 		}, why.Delivered, nil},
 		"its node was killed, and the client returned to another one before it was started again": {func(f *why.Facts) {
 			f.Records = []records.Record{
-				line(-5*time.Second, func(r *records.Record) { r.After, r.Node, r.Sent = m0, "n3", m1 }),
-				line(-time.Hour, func(r *records.Record) {
-					r.Open, r.After, r.AliveAt, r.GoneBy = false, m0, at(-12*time.Second), at(3*time.Second)
+				newRecord(-5*time.Second, func(r *records.Record) { r.After, r.Node, r.Sent = m0, "n3", m1 }),
+				newRecord(-time.Hour, func(r *records.Record) {
+					r.Open, r.After, r.AliveAt, r.GoneBy = false, m0, afterNoon(-12*time.Second), afterNoon(3*time.Second)
 				}),
 			}
 		}, why.Delivered, []string{"Delivered."}},
 		"the client came later, to a node whose clock is slow": {func(f *why.Facts) {
-			f.Records = []records.Record{line(-time.Second, func(r *records.Record) { r.From, r.Sent = m1, m2 })}
+			f.Records = []records.Record{newRecord(-time.Second, func(r *records.Record) { r.From, r.Sent = m1, m2 })}
 		}, why.Waiting, []string{"without the ID of its last message"}},
 		"the client was there, at a node whose clock is fast": {func(f *why.Facts) {
-			f.Kept = kept(m0, m1, m2)
-			f.Records = []records.Record{line(100*time.Millisecond, func(r *records.Record) { r.From, r.Sent = m0, m2 })}
+			f.Stored = storedMessages(m0, m1, m2)
+			f.Records = []records.Record{newRecord(100*time.Millisecond, func(r *records.Record) { r.From, r.Sent = m0, m2 })}
 		}, why.Delivered, nil},
 		"the program was killed before it had read everything": {func(f *why.Facts) {
-			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) { ended(r, time.Minute, "failed"); r.Sent = m1 })}
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { setEnded(r, time.Minute, "failed"); r.Sent = m1 })}
 		}, why.Unconfirmed, []string{"The client program stopped", "acknowledged by the client's machine"}},
 		"the program hung": {func(f *why.Facts) {
-			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) { ended(r, time.Hour, "heartbeat_timeout"); r.Sent, r.Silent = m1, time.Hour })}
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { setEnded(r, time.Hour, "heartbeat_timeout"); r.Sent, r.Silent = m1, time.Hour })}
 		}, why.Unconfirmed, []string{"The client program stopped"}},
 		"the program hung later": {func(f *why.Facts) {
-			f.Records = []records.Record{line(-time.Hour, func(r *records.Record) {
-				ended(r, time.Hour, "heartbeat_timeout")
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) {
+				setEnded(r, time.Hour, "heartbeat_timeout")
 				r.Sent, r.Silent = m1, 59*time.Minute
 			})}
 		}, why.Delivered, nil},
 		"a client without a position came from the same address": {func(f *why.Facts) {
 			f.Records = []records.Record{
-				line(time.Minute, func(r *records.Record) { r.After, r.Sent = records.AfterAll, m1 }),
-				line(-time.Hour, func(r *records.Record) { ended(r, -time.Minute, "peer_closed") }),
+				newRecord(time.Minute, func(r *records.Record) { r.After, r.Sent = records.AfterAll, m1 }),
+				newRecord(-time.Hour, func(r *records.Record) { setEnded(r, -time.Minute, "peer_closed") }),
 			}
 		}, why.Late, []string{"recognized only by its IP address"}},
 		"a consumer group has not read it": {func(f *why.Facts) {
@@ -197,15 +197,15 @@ func TestExplain(t *testing.T) {
 		}, why.Unknown, []string{`Acknowledged by consumer group "mailer", unless the group was created after the push.`}},
 		"a client has it, and a consumer group": {func(f *why.Facts) {
 			f.Groups = []why.Group{{Name: "mailer", Last: m1, HasRead: true}}
-			f.Records = []records.Record{line(-time.Minute, func(r *records.Record) { r.Sent = m1 })}
+			f.Records = []records.Record{newRecord(-time.Minute, func(r *records.Record) { r.Sent = m1 })}
 		}, why.Delivered, []string{"Delivered.", `Acknowledged by consumer group "mailer"`}},
 		"a client has it, and no consumer group": {func(f *why.Facts) {
 			f.Groups = []why.Group{{Name: "mailer", Last: m0}}
-			f.Records = []records.Record{line(-time.Minute, func(r *records.Record) { r.Sent = m1 })}
+			f.Records = []records.Record{newRecord(-time.Minute, func(r *records.Record) { r.Sent = m1 })}
 		}, why.Waiting, []string{"Delivered.", `Not read yet by consumer group "mailer"`}},
-		"a room at the same position, and a program hung": {func(f *why.Facts) {
+		"many clients at the same position, and a program hung": {func(f *why.Facts) {
 			for i := range 3 {
-				f.Records = append(f.Records, line(-time.Hour+time.Duration(i), func(r *records.Record) {
+				f.Records = append(f.Records, newRecord(-time.Hour+time.Duration(i), func(r *records.Record) {
 					if r.After, r.Sent = m0, m1; i == 1 {
 						r.Unacknowledged = 100
 					}
@@ -214,25 +214,25 @@ func TestExplain(t *testing.T) {
 		}, why.Unconfirmed, []string{"Received by 2 of 3 clients"}},
 		"lost, and another client begins at the time of the server": {func(f *why.Facts) {
 			f.Records = []records.Record{
-				line(time.Minute, func(r *records.Record) {
+				newRecord(time.Minute, func(r *records.Record) {
 					r.After, r.Address = m1+4, netip.MustParseAddrPort("203.0.113.80:40388")
 				}),
-				line(-time.Hour, func(r *records.Record) {
-					ended(r, time.Second, "failed")
+				newRecord(-time.Hour, func(r *records.Record) {
+					setEnded(r, time.Second, "failed")
 					r.After, r.Sent, r.Unacknowledged = m0, m1, 100
 				}),
 			}
 		}, why.Unconfirmed, nil},
 		"a proxy has it": {func(f *why.Facts) {
-			f.Now = at(time.Second)
-			f.Records = []records.Record{line(-time.Minute, func(r *records.Record) { r.Sent, r.Proxied = m1, true })}
+			f.Now = afterNoon(time.Second)
+			f.Records = []records.Record{newRecord(-time.Minute, func(r *records.Record) { r.Sent, r.Proxied = m1, true })}
 		}, why.Unconfirmed, []string{"The proxy in front of the client has the message"}},
 		"a proxy has it for long": {func(f *why.Facts) {
-			f.Records = []records.Record{line(-time.Minute, func(r *records.Record) { r.Sent, r.Proxied = m1, true })}
+			f.Records = []records.Record{newRecord(-time.Minute, func(r *records.Record) { r.Sent, r.Proxied = m1, true })}
 		}, why.Delivered, []string{"as far as the node can tell. The proxy"}},
-		"a room": {func(f *why.Facts) {
+		"many clients": {func(f *why.Facts) {
 			for i := range 5000 {
-				f.Records = append(f.Records, line(-time.Minute, func(r *records.Record) {
+				f.Records = append(f.Records, newRecord(-time.Minute, func(r *records.Record) {
 					r.Address, r.Sent = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i / 250), byte(i % 250)}), 1), m1
 					if i%2 == 0 {
 						r.Sent, r.Unacknowledged = m1, 100
@@ -240,22 +240,22 @@ func TestExplain(t *testing.T) {
 				}))
 			}
 		}, why.Unconfirmed, []string{"Received by 2,500 of 5,000 clients. Not received by 10.0.", "2,497 more"}},
-		"a room, and the last of its clients is offline": {func(f *why.Facts) {
+		"many clients, and the last one is offline": {func(f *why.Facts) {
 			for i := range 20 {
-				f.Records = append(f.Records, line(time.Duration(i-100)*time.Second, func(r *records.Record) {
+				f.Records = append(f.Records, newRecord(time.Duration(i-100)*time.Second, func(r *records.Record) {
 					r.Address, r.Sent = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i)}), 1), m1
 					if i == 19 {
-						ended(r, -time.Second, "peer_closed")
+						setEnded(r, -time.Second, "peer_closed")
 						r.Sent = m0
 					}
 				}))
 			}
 		}, why.Waiting, []string{"Received by 19 of 20 clients.", "10.0.0.19:1 closed: the client closed it"}},
 	} {
-		f := usual
+		f := base
 		test.change(&f)
 		a := f.Explain(m1)
-		all := a.Text + " " + a.Do
+		all := a.Text + " " + a.Advice
 		for _, e := range a.Events {
 			all += "\n" + e.Text
 		}
@@ -272,14 +272,14 @@ func TestExplain(t *testing.T) {
 
 // A key may have very many connections and messages.
 func BenchmarkExplainAll(b *testing.B) {
-	f := why.Facts{Now: at(time.Hour)}
+	f := why.Facts{Now: afterNoon(time.Hour)}
 	for i := range 100 {
-		f.Kept = append(f.Kept, why.Message{ID: m0 + int64(i)*1e7, Bytes: 100, Packed: 50, Expires: at(time.Hour)})
+		f.Stored = append(f.Stored, why.Message{ID: m0 + int64(i)*1e7, Bytes: 100, CompressedBytes: 50, Expires: afterNoon(time.Hour)})
 	}
 	for i := range 10_000 {
-		f.Records = append(f.Records, line(-time.Duration(i)*time.Second, func(r *records.Record) {
+		f.Records = append(f.Records, newRecord(-time.Duration(i)*time.Second, func(r *records.Record) {
 			r.Address = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i % 9), byte(i % 250)}), 1)
-			ended(r, -time.Duration(i-5)*time.Second, "peer_closed")
+			setEnded(r, -time.Duration(i-5)*time.Second, "peer_closed")
 			r.Sent = message.MidAt(r.Ended)
 		}))
 	}

@@ -29,26 +29,26 @@ import (
 // client, backend and load balancer understands a refused connection, whatever its protocol. It
 // tries another node at once, and a backend knows for certain that nothing was pushed.
 
-// usualStart is enough time to connect to a working Redis. Clients that connect during this time
-// are queued instead of refused.
-const usualStart = time.Second
+// startupGracePeriod is enough time to connect to a working Redis. Clients that connect during this
+// time are queued instead of refused.
+const startupGracePeriod = time.Second
 
 // openHub opens the store and the hub. It waits for Redis until ctx ends.
-func (n *Node) openHub(ctx context.Context, o *opening) error {
+func (n *Node) openHub(ctx context.Context, o *storeOpener) error {
 	if !o.driver.isServer {
 		return o.run(ctx)
 	}
 	opened := make(chan error, 1)
 	// If ctx ends, this goroutine is not awaited, so a hanging Redis cannot delay the exit.
 	go func() { opened <- o.run(ctx) }()
-	usual := time.NewTimer(usualStart)
-	defer usual.Stop()
+	grace := time.NewTimer(startupGracePeriod)
+	defer grace.Stop()
 	select {
 	case err := <-opened:
 		return err
 	case <-ctx.Done():
 		return ctx.Err()
-	case <-usual.C:
+	case <-grace.C:
 	}
 	n.sockets.closeClientSockets()
 	stop, err := n.serveWaiting(o)
@@ -69,7 +69,7 @@ func (n *Node) openHub(ctx context.Context, o *opening) error {
 
 // serveWaiting serves the ops addresses until stop is called. Their sockets stay open afterwards.
 // The returned stop is non-nil even with an error.
-func (n *Node) serveWaiting(o *opening) (stop func(), err error) {
+func (n *Node) serveWaiting(o *storeOpener) (stop func(), err error) {
 	var servers []*http.Server
 	var serving sync.WaitGroup
 	stop = func() {
@@ -96,9 +96,9 @@ func (n *Node) serveWaiting(o *opening) (stop func(), err error) {
 		if err != nil {
 			return stop, err
 		}
-		ln := net.Listener(lent{s.Listener.(*net.TCPListener)})
+		ln := net.Listener(borrowedListener{s.Listener.(*net.TCPListener)})
 		if cert != nil {
-			ln = tls.NewListener(ln, cert.config())
+			ln = tls.NewListener(ln, cert.serverConfig())
 		}
 		server := newHTTPServer(web.Ops(cfg), n.settings.config(), n.log)
 		if s.addr.Loopback() {
@@ -111,31 +111,31 @@ func (n *Node) serveWaiting(o *opening) (stop func(), err error) {
 	return stop, nil
 }
 
-// lent is a listener whose Close interrupts Accept without closing the socket. Resetting the
-// deadline makes the socket usable again.
-type lent struct{ *net.TCPListener }
+// borrowedListener is a listener whose Close interrupts Accept without closing the socket.
+// Resetting the deadline makes the socket usable again.
+type borrowedListener struct{ *net.TCPListener }
 
-func (l lent) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
+func (l borrowedListener) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 
 // waitingConfig returns the configuration for the ops handlers while the store is not open.
-func (n *Node) waitingConfig(o *opening) web.Config {
+func (n *Node) waitingConfig(o *storeOpener) web.Config {
 	metrics := prometheus.NewRegistry()
 	metrics.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	never := func() bool { return false }
 	registerReadiness(metrics, never, never, never)
 	return web.Config{
-		Keys: noKeys{o: o}, Settings: n.settings.web.Load, Started: n.started, Level: n.level, Log: log(n.log, "web"),
-		Ready: []web.Check{{Name: "store", Err: o.reason}}, Exposition: promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}),
+		Keys: unavailableKeys{opener: o}, Settings: n.settings.web.Load, Started: n.started, Level: n.level, Log: partLogger(n.log, "web"),
+		ReadyChecks: []web.Check{{Name: "store", Err: o.waitReason}}, MetricsHandler: promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}),
 	}
 }
 
-// noKeys stands in for web.Keys while the store is not open. Ops listeners call only Info.
-type noKeys struct {
+// unavailableKeys stands in for web.Keys while the store is not open. Ops listeners call only Info.
+type unavailableKeys struct {
 	web.Keys
-	o *opening
+	opener *storeOpener
 }
 
 // Info implements web.Keys.
-func (k noKeys) Info(context.Context, string) (message.KeyInfo, error) {
-	return message.KeyInfo{}, fmt.Errorf("%w: %w", message.ErrUnavailable, k.o.reason())
+func (k unavailableKeys) Info(context.Context, string) (message.KeyInfo, error) {
+	return message.KeyInfo{}, fmt.Errorf("%w: %w", message.ErrUnavailable, k.opener.waitReason())
 }

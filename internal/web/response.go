@@ -9,28 +9,28 @@ import (
 	"time"
 )
 
-// reply holds the status and the headers of a response whose body is in memory.
-type reply struct {
+// responseHeader holds the status and the headers of a response whose body is in memory.
+type responseHeader struct {
 	status      int
 	contentType string
-	header      map[string]string // headers besides the standard ones; may be nil
+	extra       map[string]string // headers besides the standard ones; may be nil
 }
 
 // send sends the response through net/http. It sets Content-Length, because old clients require it.
-func (p *reply) send(w http.ResponseWriter, body []byte) {
-	for name, value := range p.header {
+func (p *responseHeader) send(w http.ResponseWriter, body []byte) {
+	for name, value := range p.extra {
 		w.Header().Set(name, value)
 	}
-	setHead(w, p.contentType, int64(len(body)))
+	setStandardHeaders(w, p.contentType, int64(len(body)))
 	w.WriteHeader(p.status)
 	w.Write(body)
 }
 
-// insert inserts the status line and the headers before the body, dst[start:], exactly as net/http
-// would send them. If last is set, it adds Connection: close.
-func (p *reply) insert(dst []byte, start int, date string, last bool) []byte {
-	var room [512]byte
-	h := append(room[:0], "HTTP/1.1 "...)
+// insertBeforeBody inserts the status line and the headers before the body, dst[start:], exactly as
+// net/http would send them. If last is set, it adds Connection: close.
+func (p *responseHeader) insertBeforeBody(dst []byte, start int, date string, last bool) []byte {
+	var buf [512]byte
+	h := append(buf[:0], "HTTP/1.1 "...)
 	h = strconv.AppendInt(h, int64(p.status), 10)
 	h = append(h, ' ')
 	h = append(h, http.StatusText(p.status)...)
@@ -38,8 +38,8 @@ func (p *reply) insert(dst []byte, start int, date string, last bool) []byte {
 	h = strconv.AppendInt(h, int64(len(dst)-start), 10)
 	h = append(h, "\r\nContent-Type: "...)
 	h = append(h, p.contentType...)
-	if p.header != nil {
-		h = p.appendHeader(h)
+	if p.extra != nil {
+		h = p.appendExtra(h)
 	}
 	h = append(h, "\r\nX-Content-Type-Options: nosniff\r\nDate: "...)
 	h = append(h, date...)
@@ -50,25 +50,25 @@ func (p *reply) insert(dst []byte, start int, date string, last bool) []byte {
 	return slices.Insert(dst, start, h...)
 }
 
-// appendHeader appends the extra headers. net/http sorts headers by name, and all extra headers of
+// appendExtra appends the extra headers. net/http sorts headers by name, and all extra headers of
 // push responses sort into this position.
-func (p *reply) appendHeader(dst []byte) []byte {
-	for _, name := range slices.Sorted(maps.Keys(p.header)) {
+func (p *responseHeader) appendExtra(dst []byte) []byte {
+	for _, name := range slices.Sorted(maps.Keys(p.extra)) {
 		dst = append(dst, "\r\n"...)
 		dst = append(dst, name...)
 		dst = append(dst, ": "...)
-		dst = append(dst, p.header[name]...)
+		dst = append(dst, p.extra[name]...)
 	}
 	return dst
 }
 
 // send sends a complete response with the given body.
 func send(w http.ResponseWriter, status int, contentType string, body []byte) {
-	p := reply{status: status, contentType: contentType}
+	p := responseHeader{status: status, contentType: contentType}
 	p.send(w, body)
 }
 
-func setHead(w http.ResponseWriter, contentType string, size int64) {
+func setStandardHeaders(w http.ResponseWriter, contentType string, size int64) {
 	h := w.Header()
 	h.Set("Content-Type", contentType)
 	h.Set("Content-Length", strconv.FormatInt(size, 10))
@@ -76,19 +76,19 @@ func setHead(w http.ResponseWriter, contentType string, size int64) {
 	h.Set("X-Content-Type-Options", "nosniff")
 }
 
-// dates caches the value of the Date header for the current second.
-type dates struct{ current atomic.Pointer[date] }
+// dateCache caches the value of the Date header for the current second.
+type dateCache struct{ current atomic.Pointer[cachedDate] }
 
-type date struct {
+type cachedDate struct {
 	second int64
 	text   string
 }
 
-func (d *dates) at(now time.Time) string {
+func (d *dateCache) format(now time.Time) string {
 	if p := d.current.Load(); p != nil && p.second == now.Unix() {
 		return p.text
 	}
-	p := &date{second: now.Unix(), text: now.UTC().Format(http.TimeFormat)}
+	p := &cachedDate{second: now.Unix(), text: now.UTC().Format(http.TimeFormat)}
 	d.current.Store(p)
 	return p.text
 }

@@ -15,15 +15,16 @@ import (
 // checks; through a JSONP callback; and as a same-origin page after DNS rebinding. trust.Pages
 // decides which pages are allowed.
 
-// mayRead reports whether r comes from a program, or from a web page that may read the response.
-func (l *listener) mayRead(r *http.Request) bool {
-	origin, isPage := pageOf(r)
+// mayReadResponse reports whether r comes from a program, or from a web page that may read the
+// response.
+func (l *listener) mayReadResponse(r *http.Request) bool {
+	origin, isPage := pageOrigin(r)
 	return !isPage || l.cfg.Settings().Pages.Allow(origin, trust.FromContext(r.Context()).Behind(r.Header))
 }
 
-// pageOf returns the origin of the web page that caused r, or "null" if the browser does not reveal
-// it. isPage is false for programs and for URLs that a user has typed.
-func pageOf(r *http.Request) (origin string, isPage bool) {
+// pageOrigin returns the origin of the web page that caused r, or "null" if the browser does not
+// reveal it. isPage is false for programs and for URLs that a user has typed.
+func pageOrigin(r *http.Request) (origin string, isPage bool) {
 	if origin = r.Header.Get("Origin"); origin != "" {
 		return origin, true
 	}
@@ -39,20 +40,20 @@ func pageOf(r *http.Request) (origin string, isPage bool) {
 	return "null", true
 }
 
-// isRebound reports whether r looks like DNS rebinding: it reaches a loopback listener under the
-// host name of a web site that is not allowed, with the listener's own port. The browser would
+// isDNSRebinding reports whether r looks like DNS rebinding: it reaches a loopback listener under
+// the host name of a web site that is not allowed, with the listener's own port. The browser would
 // treat the response as same-origin. A request through a proxy names a different port.
-func (l *listener) isRebound(r *http.Request) bool {
+func (l *listener) isDNSRebinding(r *http.Request) bool {
 	at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	if !ok || !trust.FromContext(r.Context()).Local() || l.cfg.Settings().local(r.Host) {
+	if !ok || !trust.FromContext(r.Context()).Local() || l.cfg.Settings().isAllowedHost(r.Host) {
 		return false
 	}
 	site := url.URL{Scheme: "http", Host: r.Host}
-	return cmp.Or(site.Port(), usualPort(r)) == strconv.Itoa(at.Port) && !l.cfg.Settings().Pages.Allow(site.String(), trust.FromContext(r.Context()))
+	return cmp.Or(site.Port(), defaultPort(r)) == strconv.Itoa(at.Port) && !l.cfg.Settings().Pages.Allow(site.String(), trust.FromContext(r.Context()))
 }
 
-// usualPort returns the default port of the request's scheme, which browsers omit from Host.
-func usualPort(r *http.Request) string {
+// defaultPort returns the default port of the request's scheme, which browsers omit from Host.
+func defaultPort(r *http.Request) string {
 	if r.TLS != nil {
 		return "443"
 	}

@@ -14,22 +14,22 @@ import (
 	"gopush/internal/store/redis"
 )
 
-// The backoff between attempts to open the store starts at firstPause and doubles up to
-// longestPause.
+// The backoff between attempts to open the store starts at minRetryDelay and doubles up to
+// maxRetryDelay.
 const (
-	firstPause   = 100 * time.Millisecond
-	longestPause = 2 * time.Second
-	newsEvery    = 10 * time.Second // minimum interval between log lines about a changed error
+	minRetryDelay    = 100 * time.Millisecond
+	maxRetryDelay    = 2 * time.Second
+	errorLogInterval = 10 * time.Second // minimum interval between log lines about a changed error
 )
 
 // ErrIncompatible is returned by Open if gopush cannot use the Redis server at all, so that neither
 // waiting nor a restart would help.
 var ErrIncompatible = redis.ErrIncompatible
 
-// opening opens the store and the hub. With a Redis store it keeps retrying, because many failures
-// are temporary: Redis may be unreachable, loading its data, full or electing a master, or gopush's
-// user may not exist yet.
-type opening struct {
+// storeOpener opens the store and the hub. With a Redis store it keeps retrying, because many
+// failures are temporary: Redis may be unreachable, loading its data, full or electing a master, or
+// gopush's user may not exist yet.
+type storeOpener struct {
 	cfg    *config.Config
 	driver storeDriver
 	now    func() time.Time
@@ -41,25 +41,25 @@ type opening struct {
 	store fullStore    // valid after run has returned nil
 	hub   *channel.Hub // valid after run has returned nil
 
-	failure atomic.Pointer[error] // error of the last failed attempt, or nil
-	logged  string                // last logged error; this field and at are owned by run
-	at      time.Time
+	lastErr    atomic.Pointer[error] // error of the last failed attempt, or nil
+	loggedText string                // last logged error; this field and at are owned by run
+	loggedAt   time.Time
 }
 
 // run opens the store and the hub. It fails if ctx ends or an error is permanent, and then leaves
 // nothing open.
-func (o *opening) run(ctx context.Context) error {
-	for wait := firstPause; ; wait = min(2*wait, longestPause) {
-		err := o.try(ctx)
+func (o *storeOpener) run(ctx context.Context) error {
+	for wait := minRetryDelay; ; wait = min(2*wait, maxRetryDelay) {
+		err := o.tryOpen(ctx)
 		switch {
 		case err == nil:
-			if o.logged != "" {
+			if o.loggedText != "" {
 				o.log.Info("redis can be used")
 			}
 			return nil
 		case o.driver.isServer && !errors.Is(err, ErrIncompatible) && ctx.Err() == nil:
-			o.note(explain(ctx, err, o.cfg.RedisAddress))
-			if pause(ctx, wait) == nil {
+			o.recordFailure(addRedisHint(ctx, err, o.cfg.RedisAddress))
+			if sleep(ctx, wait) == nil {
 				continue
 			}
 		}
@@ -70,8 +70,8 @@ func (o *opening) run(ctx context.Context) error {
 	}
 }
 
-// try makes one attempt. It reuses the store if an earlier attempt has opened it.
-func (o *opening) try(ctx context.Context) (err error) {
+// tryOpen makes one attempt. It reuses the store if an earlier attempt has opened it.
+func (o *storeOpener) tryOpen(ctx context.Context) (err error) {
 	if o.store == nil {
 		if o.store, err = o.driver.open(); err != nil {
 			return err
@@ -85,7 +85,7 @@ func (o *opening) try(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	hc := hubConfig(o.cfg, o.store, o.now, log(o.log, "channel"))
+	hc := hubConfig(o.cfg, o.store, o.now, partLogger(o.log, "channel"))
 	hc.Owns = o.owns
 	if o.hub, err = channel.Open(ctx, hc); err != nil {
 		return fmt.Errorf("read mid limits: %w", err)
@@ -93,24 +93,24 @@ func (o *opening) try(ctx context.Context) (err error) {
 	return nil
 }
 
-// note records the error of a failed attempt, and logs it if it has changed.
-func (o *opening) note(err error) {
-	o.failure.Store(&err)
+// recordFailure records the error of a failed attempt, and logs it if it has changed.
+func (o *storeOpener) recordFailure(err error) {
+	o.lastErr.Store(&err)
 	text, isOccupied := err.Error(), errors.Is(err, redis.ErrOccupied)
 	switch {
-	case text == o.logged || !isOccupied && time.Since(o.at) < newsEvery:
+	case text == o.loggedText || !isOccupied && time.Since(o.loggedAt) < errorLogInterval:
 		return
 	case isOccupied:
 		o.log.Error("this node is not ready, and waits: nodes outside its cluster use the same redis.prefix", "err", err)
 	default:
 		o.log.Warn("redis cannot be used yet: this node is not ready, and tries again", "err", err)
 	}
-	o.logged, o.at = text, time.Now()
+	o.loggedText, o.loggedAt = text, time.Now()
 }
 
-// reason returns an error that says what the node is waiting for.
-func (o *opening) reason() error {
-	if err := o.failure.Load(); err != nil {
+// waitReason returns an error that says what the node is waiting for.
+func (o *storeOpener) waitReason() error {
+	if err := o.lastErr.Load(); err != nil {
 		return *err
 	}
 	return fmt.Errorf("connecting to redis at %s", strings.Join(o.cfg.RedisAddress, ", "))

@@ -7,9 +7,9 @@ import (
 	"gopush/internal/message"
 )
 
-// TestWithBeside reads a history page by page. Another store has messages before, between and after
-// those of the history, and some messages are in both.
-func TestWithBeside(t *testing.T) {
+// TestMergeLegacyMessages reads a history page by page. Another store has messages before, between
+// and after those of the history, and some messages are in both.
+func TestMergeLegacyMessages(t *testing.T) {
 	t.Parallel()
 	own := []int64{8, 16, 24, 32, 40}
 	for _, row := range []struct{ beside, want []int64 }{
@@ -20,16 +20,16 @@ func TestWithBeside(t *testing.T) {
 		var got []int64
 		for from := int64(1); ; {
 			var page []message.Message
-			for _, mid := range own {
-				if mid >= from && len(page) < 2 {
-					page = append(page, message.Message{Mid: mid})
+			for _, id := range own {
+				if id >= from && len(page) < 2 {
+					page = append(page, message.Message{Mid: id})
 				}
 			}
-			var beside []message.Message
-			for _, mid := range row.beside {
-				beside = append(beside, message.Message{Mid: mid})
+			var legacy []message.Message
+			for _, id := range row.beside {
+				legacy = append(legacy, message.Message{Mid: id})
 			}
-			if page = withBeside(page, beside, from, 60); len(page) == 0 {
+			if page = mergeLegacyMessages(page, legacy, from, 60); len(page) == 0 {
 				break
 			}
 			for _, m := range page {
@@ -38,7 +38,7 @@ func TestWithBeside(t *testing.T) {
 			from = got[len(got)-1] + 1
 		}
 		if !slices.Equal(got, row.want) {
-			t.Errorf("with %d beside: %d, want %d", row.beside, got, row.want)
+			t.Errorf("with %d legacy messages: %d, want %d", row.beside, got, row.want)
 		}
 	}
 }

@@ -6,9 +6,9 @@ import (
 	"gopush/internal/gateway"
 )
 
-// connectionWatch logs a warning when clients are refused because of the connection limit. It logs
-// again only after the number of connections has dropped by a tenth.
-type connectionWatch struct {
+// connectionLimitWatch logs a warning when clients are refused because of the connection limit. It
+// logs again only after the number of connections has dropped by a tenth.
+type connectionLimitWatch struct {
 	gateway  *gateway.Gateway
 	settings *settings
 	log      *slog.Logger
@@ -17,14 +17,14 @@ type connectionWatch struct {
 	isFull  bool
 }
 
-// watchConnections logs the connection limit and returns a connectionWatch. An operator who expects
-// a higher limit should learn that at startup, not from refused clients.
-func watchConnections(g *gateway.Gateway, s *settings, log *slog.Logger) *connectionWatch {
+// newConnectionLimitWatch logs the connection limit and returns a connectionLimitWatch. An operator
+// who expects a higher limit should learn that at startup, not from refused clients.
+func newConnectionLimitWatch(g *gateway.Gateway, s *settings, log *slog.Logger) *connectionLimitWatch {
 	log.Info("connections are limited", "max_connections", s.maxConnections(), "descriptors", descriptorLimit())
-	return &connectionWatch{gateway: g, settings: s, log: log}
+	return &connectionLimitWatch{gateway: g, settings: s, log: log}
 }
 
-func (w *connectionWatch) look() {
+func (w *connectionLimitWatch) check() {
 	before := w.refused
 	w.refused = w.gateway.Stats.Closed[gateway.MaxConnections].Load()
 	switch {

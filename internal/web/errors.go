@@ -27,18 +27,18 @@ type Error struct {
 func (p *Error) Error() string { return p.Message }
 
 var (
-	errNoKey    = unauthorized("api_key_missing", "this listener needs an API key: send it as Authorization: Bearer SECRET or X-API-Key: SECRET (setting api_keys); on loopback local programs need none, unless a proxy passes their requests on or api_keys_on_loopback is set")
-	errWrongKey = unauthorized("api_key_wrong", "this API key is not one of the setting api_keys; of NAME:SECRET, send only SECRET")
+	errNoAPIKey    = unauthorized("api_key_missing", "this listener needs an API key: send it as Authorization: Bearer SECRET or X-API-Key: SECRET (setting api_keys); on loopback local programs need none, unless a proxy passes their requests on or api_keys_on_loopback is set")
+	errWrongAPIKey = unauthorized("api_key_wrong", "this API key is not one of the setting api_keys; of NAME:SECRET, send only SECRET")
 
-	errHost = &Error{Status: http.StatusForbidden, Code: "host", Message: "this loopback listener was asked under a name that is not a loopback one; add the name to the setting allowed_hosts"}
-	// errGone means that the caller closed the connection before the response was complete. It is
-	// only counted, never sent.
-	errGone = &Error{Status: http.StatusBadRequest, Code: "gone", Message: "the caller closed the connection before the end of the answer"}
+	errHostNotAllowed = &Error{Status: http.StatusForbidden, Code: "host", Message: "this loopback listener was asked under a name that is not a loopback one; add the name to the setting allowed_hosts"}
+	// errCallerDisconnected means that the caller closed the connection before the response was
+	// complete. It is only counted, never sent.
+	errCallerDisconnected = &Error{Status: http.StatusBadRequest, Code: "gone", Message: "the caller closed the connection before the end of the answer"}
 
-	errOrigin   = &Error{Status: http.StatusForbidden, Code: "origin", Message: "a web page asked, from an origin that is not allowed; add the origin to the setting admin_origins"}
-	errPage     = &Error{Status: http.StatusForbidden, Code: "origin", Message: "a web page asked, from an origin that may not read this; add the origin to the setting allowed_origins"}
-	errProxied  = unauthorized("api_key_missing", "a proxy that is not in trusted_proxies forwarded this request for somebody: send an API key as Authorization: Bearer SECRET or X-API-Key: SECRET (setting api_keys), or name the proxy in the setting trusted_proxies")
-	errDisagree = &Error{Status: http.StatusBadRequest, Code: "forwarded", Message: proxy.ErrDisagree.Error()}
+	errAdminOrigin       = &Error{Status: http.StatusForbidden, Code: "origin", Message: "a web page asked, from an origin that is not allowed; add the origin to the setting admin_origins"}
+	errPublicOrigin      = &Error{Status: http.StatusForbidden, Code: "origin", Message: "a web page asked, from an origin that may not read this; add the origin to the setting allowed_origins"}
+	errUntrustedProxy    = unauthorized("api_key_missing", "a proxy that is not in trusted_proxies forwarded this request for somebody: send an API key as Authorization: Bearer SECRET or X-API-Key: SECRET (setting api_keys), or name the proxy in the setting trusted_proxies")
+	errForwardedConflict = &Error{Status: http.StatusBadRequest, Code: "forwarded", Message: proxy.ErrDisagree.Error()}
 )
 
 func unauthorized(code, text string) *Error {
@@ -50,21 +50,21 @@ func BadParameter(format string, args ...any) *Error {
 	return &Error{Status: http.StatusBadRequest, Code: "bad_parameter", Message: fmt.Sprintf(format, args...)}
 }
 
-func errBody(format string, args ...any) *Error {
+func badBody(format string, args ...any) *Error {
 	return &Error{Status: http.StatusBadRequest, Code: "bad_body", Message: fmt.Sprintf(format, args...)}
 }
 
-func errLarge(limit string, most int) *Error {
-	return &Error{Status: http.StatusRequestEntityTooLarge, Code: "too_large", Message: fmt.Sprintf("the body is larger than %d bytes, %s", most, limit)}
+func bodyTooLarge(limit string, maxBytes int) *Error {
+	return &Error{Status: http.StatusRequestEntityTooLarge, Code: "too_large", Message: fmt.Sprintf("the body is larger than %d bytes, %s", maxBytes, limit)}
 }
 
-// problemOf converts err to an error response.
-func problemOf(err error) *Error {
+// toError converts err to an error response.
+func toError(err error) *Error {
 	if p := (*Error)(nil); errors.As(err, &p) {
 		return p
 	}
 	if r := Refusal(nil); errors.As(err, &r) {
-		return problemOfRefusal(r)
+		return refusalToError(r)
 	}
 	p := &Error{Message: err.Error()}
 	switch {
@@ -100,7 +100,7 @@ func problemOf(err error) *Error {
 	return p
 }
 
-func problemOfRefusal(r Refusal) *Error {
+func refusalToError(r Refusal) *Error {
 	status, code, retryAfter := r.Refused()
 	p := &Error{Status: status, Code: code, Message: r.Error(), Header: map[string]string{"Connection": "close"}}
 	if retryAfter > 0 {
@@ -112,32 +112,34 @@ func problemOfRefusal(r Refusal) *Error {
 	return p
 }
 
-// orRefuse returns a handler that calls serve and sends its error, if any, as the response.
-func (l *listener) orRefuse(serve func(http.ResponseWriter, *http.Request) error) http.Handler {
+// withErrorResponse returns a handler that calls serve and sends its error, if any, as the
+// response.
+func (l *listener) withErrorResponse(serve func(http.ResponseWriter, *http.Request) error) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if err := serve(w, r); err != nil {
-			l.refuse(w, r, err)
+			l.sendError(w, r, err)
 		}
 	})
 }
 
-// refuse sends err as an error response of the v1 API.
-func (l *listener) refuse(w http.ResponseWriter, r *http.Request, err error) {
-	body, head := l.refusal(nil, r.Pattern, err)
+// sendError sends err as an error response of the v1 API.
+func (l *listener) sendError(w http.ResponseWriter, r *http.Request, err error) {
+	body, head := l.appendError(nil, r.Pattern, err)
 	head.send(w, body)
 }
 
-// refusal appends the body of the v1 error response for err, and returns its status and headers.
-func (l *listener) refusal(dst []byte, route string, err error) ([]byte, reply) {
-	p := l.note(route, err)
-	body := encode(map[string]*Error{"error": p}, "")
-	return append(dst, body...), reply{status: p.Status, contentType: jsonV1, header: p.Header}
+// appendError appends the body of the v1 error response for err, and returns its status and
+// headers.
+func (l *listener) appendError(dst []byte, route string, err error) ([]byte, responseHeader) {
+	p := l.reportError(route, err)
+	body := encodeJSON(map[string]*Error{"error": p}, "")
+	return append(dst, body...), responseHeader{status: p.Status, contentType: v1ContentType, extra: p.Header}
 }
 
-// note counts and logs err, and returns its error response. Internal errors are logged as errors,
-// and all others at debug level.
-func (l *listener) note(route string, err error) *Error {
-	p := problemOf(err)
+// reportError counts and logs err, and returns its error response. Internal errors are logged as
+// errors, and all others at debug level.
+func (l *listener) reportError(route string, err error) *Error {
+	p := toError(err)
 	l.cfg.Metrics.refused.WithLabelValues(p.Code).Inc()
 	if p.Status == http.StatusInternalServerError {
 		l.cfg.Log.Error("http request", "route", route, "err", err)
@@ -147,16 +149,16 @@ func (l *listener) note(route string, err error) *Error {
 	return p
 }
 
-// jsonV1 is the content type of the JSON responses of the v1 API.
-const jsonV1 = "application/json"
+// v1ContentType is the content type of the JSON responses of the v1 API.
+const v1ContentType = "application/json"
 
 // sendJSON sends v as a JSON response of the v1 API.
 func sendJSON(w http.ResponseWriter, status int, v any) {
-	send(w, status, jsonV1, encode(v, ""))
+	send(w, status, v1ContentType, encodeJSON(v, ""))
 }
 
-// encode returns v as JSON without a final newline and without needless escapes.
-func encode(v any, indent string) []byte {
+// encodeJSON returns v as JSON without a final newline and without needless escapes.
+func encodeJSON(v any, indent string) []byte {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)

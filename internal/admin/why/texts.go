@@ -10,16 +10,16 @@ import (
 
 // cause holds the texts that explain why a connection ended or was refused.
 type cause struct {
-	step     string // for an event: "closed: no heartbeat came"
+	event    string // for an event: "closed: no heartbeat came"
 	sentence string // for the explanation: "the client had lost its network"
-	do       string // advice; may be empty
+	advice   string // advice; may be empty
 }
 
 const (
-	doReadFaster = "List slow clients with: gopush connections --slow"
-	doNewToken   = "Give the client a new token."
-	doAskForAll  = "To receive the messages that are already stored, a new client must send 0 as its last message ID."
-	doSendID     = "Make the client send the ID of its last message when it reconnects. It then receives the messages that it missed."
+	adviceSlowClient = "List slow clients with: gopush connections --slow"
+	adviceNewToken   = "Give the client a new token."
+	adviceRequestAll = "To receive the messages that are already stored, a new client must send 0 as its last message ID."
+	adviceSendLastID = "Make the client send the ID of its last message when it reconnects. It then receives the messages that it missed."
 )
 
 var causes = map[string]cause{
@@ -28,47 +28,47 @@ var causes = map[string]cause{
 	"failed":                  {"the network broke", "the client had lost its network", ""},
 	"lingered":                {"the client did not read the last bytes", "the client had lost its network", ""},
 	"heartbeat_timeout":       {"no heartbeat came", "the client had lost its network", ""},
-	"slow":                    {"the client did not read fast enough", "the client did not read fast enough", doReadFaster},
-	"max_memory":              {"the client did not read fast enough, and the node was short of memory", "the client did not read fast enough", doReadFaster},
+	"slow":                    {"the client did not read fast enough", "the client did not read fast enough", adviceSlowClient},
+	"max_memory":              {"the client did not read fast enough, and the node was short of memory", "the client did not read fast enough", adviceSlowClient},
 	"kicked":                  {"disconnected by the backend or an administrator, or its token was revoked", "its connection was closed by the backend or an administrator, or its token was revoked", ""},
 	"draining":                {"the node was drained", "its node was drained", ""},
 	"shutdown":                {"the node was stopped", "its node was stopped", ""},
 	"killed":                  {"the node was killed", "its node was killed", ""},
-	"token_refused":           {"its token was wrong, expired or revoked", "its token was wrong, expired or revoked", doNewToken},
+	"token_refused":           {"its token was wrong, expired or revoked", "its token was wrong, expired or revoked", adviceNewToken},
 	records.TokenMissing:      {"it sent no token", "it sent no token", "Make the client send its token."},
-	records.TokenExpired:      {"its token had expired", "its token had expired", doNewToken},
+	records.TokenExpired:      {"its token had expired", "its token had expired", adviceNewToken},
 	records.NotAllowed:        {"the rules setting does not allow the subscription", "the rules setting does not allow the subscription", "Correct the rules setting, which says which clients may subscribe to which keys."},
-	records.TokenMalformed:    refusal("its token was not a valid JWT", `Correct the code that creates or sends the token. With log_level = "debug", the log says which part is wrong.`),
-	records.TokenNoKey:        refusal("the node had no key for the algorithm or the key ID of its token", "Add the key that signs the tokens to jwt.hmac_secret, jwt.public_key or jwt.jwks_url."),
-	records.TokenSignature:    refusal("its token was signed with another key or secret", "Give the backend and the node the same secret, or the two halves of one key pair."),
-	records.TokenAudience:     refusal("its token had another audience", "Make the claim aud of the tokens match jwt.audience."),
-	records.TokenIssuer:       refusal("its token had another issuer", "Make the claim iss of the tokens match jwt.issuer."),
-	records.TokenTooEarly:     refusal("its token was not valid yet", "Check the claim nbf, which is in seconds, and the clocks of the backend and the node."),
-	records.TokenWrongKind:    refusal("its token was of the wrong kind", "Use a token with the claim channel to subscribe, and a token without that claim to connect."),
-	records.TokenOtherKey:     refusal("its token was for another key", "Put this key into the claim channel of the token."),
-	records.TokenOtherUser:    refusal("its token was for another user", "Give the tokens of one connection the same claim sub."),
-	records.TokenWithdrawn:    refusal("its token was signed with a key that has been withdrawn", doNewToken),
-	records.KeySetUnavailable: refusal("the keys of the identity provider were not available", `Run "gopush top" to see the cause, and check jwt.jwks_url.`),
-	"key_unknown":             {"the key has no tokens", "the key has no tokens", doNewToken},
+	records.TokenMalformed:    refusalCause("its token was not a valid JWT", `Correct the code that creates or sends the token. With log_level = "debug", the log says which part is wrong.`),
+	records.TokenNoKey:        refusalCause("the node had no key for the algorithm or the key ID of its token", "Add the key that signs the tokens to jwt.hmac_secret, jwt.public_key or jwt.jwks_url."),
+	records.TokenSignature:    refusalCause("its token was signed with another key or secret", "Give the backend and the node the same secret, or the two halves of one key pair."),
+	records.TokenAudience:     refusalCause("its token had another audience", "Make the claim aud of the tokens match jwt.audience."),
+	records.TokenIssuer:       refusalCause("its token had another issuer", "Make the claim iss of the tokens match jwt.issuer."),
+	records.TokenTooEarly:     refusalCause("its token was not valid yet", "Check the claim nbf, which is in seconds, and the clocks of the backend and the node."),
+	records.TokenWrongKind:    refusalCause("its token was of the wrong kind", "Use a token with the claim channel to subscribe, and a token without that claim to connect."),
+	records.TokenOtherKey:     refusalCause("its token was for another key", "Put this key into the claim channel of the token."),
+	records.TokenOtherUser:    refusalCause("its token was for another user", "Give the tokens of one connection the same claim sub."),
+	records.TokenWithdrawn:    refusalCause("its token was signed with a key that has been withdrawn", adviceNewToken),
+	records.KeySetUnavailable: refusalCause("the keys of the identity provider were not available", `Run "gopush top" to see the cause, and check jwt.jwks_url.`),
+	"key_unknown":             {"the key has no tokens", "the key has no tokens", adviceNewToken},
 	"max_subscribers_per_key": {"the key had reached max_subscribers_per_key", "the key had too many subscribers", "Raise max_subscribers_per_key."},
 	"busy":                    {"the node was busy", "the node was busy", ""},
 	"auth_failed":             {"its token could not be checked", "its token could not be checked", "The store could not be read. Check /readyz for the cause."},
 	"resume_failed":           {"the store could not be read", "the store could not be read", "The store could not be read. Check /readyz for the cause."},
 }
 
-// refusal returns the cause for a client that was refused.
-func refusal(text, advice string) cause { return cause{text, text, advice} }
+// refusalCause returns the cause for a client that was refused.
+func refusalCause(text, refusalAdvice string) cause { return cause{text, text, refusalAdvice} }
 
-func causeOf(r *records.Record) cause {
+func findCause(r *records.Record) cause {
 	if r.Closing != nil {
-		return causeOfClosing(r.Closing)
+		return disconnectCause(r.Closing)
 	}
 	reason := r.Reason
 	if wasKilled(r) {
 		reason = "killed"
 	}
 	if c, ok := causes[reason]; ok {
-		if hasStopped(r) {
+		if programStopped(r) {
 			c.sentence = "the client's program had stopped"
 		}
 		return c
@@ -80,26 +80,26 @@ func causeOf(r *records.Record) cause {
 	return cause{text, "its connection ended: " + text, ""}
 }
 
-func causeOfClosing(c *records.Closing) cause {
+func disconnectCause(c *records.Closing) cause {
 	by := fmt.Sprintf(" by %q", c.By)
 	if c.Reason != "" {
 		by += fmt.Sprintf(", reason: %q", c.Reason)
 	}
 	if c.IsRevoked {
-		return cause{"its token was revoked" + by, "its token was revoked" + by, doNewToken}
+		return cause{"its token was revoked" + by, "its token was revoked" + by, adviceNewToken}
 	}
 	return cause{"disconnected" + by, "it was disconnected" + by, ""}
 }
 
-// hasStopped reports whether the client's machine was reachable when the connection ended, but its
-// program was not responding. The program either hung, or exited with unread data.
-func hasStopped(r *records.Record) bool {
+// programStopped reports whether the client's machine was reachable when the connection ended, but
+// its program was not responding. The program either hung, or exited with unread data.
+func programStopped(r *records.Record) bool {
 	return r.Unacknowledged == 0 && !r.Proxied && (r.Reason == "heartbeat_timeout" || r.Reason == "failed")
 }
 
-// speech returns the display name of a protocol, such as "WebSocket".
-func speech(speaks string) string {
-	switch speaks {
+// protocolName returns the display name of a protocol, such as "WebSocket".
+func protocolName(protocol string) string {
+	switch protocol {
 	case "websocket":
 		return "WebSocket"
 	case "tcp":
@@ -113,18 +113,18 @@ func speech(speaks string) string {
 	case "http":
 		return "HTTP"
 	}
-	return speaks
+	return protocol
 }
 
-func address(r *records.Record) string {
+func formatAddress(r *records.Record) string {
 	if !r.Address.IsValid() {
 		return "a client with an unknown address"
 	}
 	return r.Address.String()
 }
 
-// lasting formats a duration for people, such as "4 min 11 s".
-func lasting(d time.Duration) string {
+// formatDuration formats a duration for people, such as "4 min 11 s".
+func formatDuration(d time.Duration) string {
 	d = max(d, 0) // clocks differ
 	seconds, minutes, hours := int(d.Seconds()), int(d.Minutes()), int(d.Hours())
 	switch {
@@ -144,16 +144,16 @@ func lasting(d time.Duration) string {
 	return fmt.Sprintf("%d days", hours/24)
 }
 
-// listing joins texts: "a, b and c".
-func listing(texts []string) string {
+// joinWithAnd joins texts: "a, b and c".
+func joinWithAnd(texts []string) string {
 	if len(texts) < 2 {
 		return strings.Join(texts, "")
 	}
 	return strings.Join(texts[:len(texts)-1], ", ") + " and " + texts[len(texts)-1]
 }
 
-// number returns n with commas: 12,345.
-func number(n int) string {
+// formatNumber returns n with commas: 12,345.
+func formatNumber(n int) string {
 	text := fmt.Sprint(n)
 	for i := len(text) - 3; i > 0; i -= 3 {
 		text = text[:i] + "," + text[i:]

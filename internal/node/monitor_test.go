@@ -11,12 +11,12 @@ import (
 
 // The health checks use the same metric names and values as Prometheus. They read every metric that
 // an alert reads, except those that need yesterday's data or another clock.
-func TestProblemsAreFoundInTheMetricsOfAlerts(t *testing.T) {
+func TestHealthChecksReadMetricsOfAlerts(t *testing.T) {
 	t.Parallel()
 	read := map[string]bool{"gopush_time_seconds": true, "gopush_resume_gaps_total": true}
-	for _, n := range nodesOfAllKinds(t) {
+	for _, n := range openNodesOfAllKinds(t) {
 		watched := n.monitor.Metrics(t.Context())
-		for series, value := range valuesOf(t, n.metrics) {
+		for series, value := range gatherValues(t, n.metrics) {
 			got := watched.Value(series)
 			if math.IsNaN(got) {
 				continue
@@ -29,7 +29,7 @@ func TestProblemsAreFoundInTheMetricsOfAlerts(t *testing.T) {
 			}
 		}
 	}
-	for _, selected := range selector.FindAllStringSubmatch(readText(t, alertsFile), -1) {
+	for _, selected := range selectorPattern.FindAllStringSubmatch(readText(t, alertsFile), -1) {
 		// these appear only in the descriptions of alerts
 		if name := selected[1]; !read[name] && name != "gopush_redis_evicted_keys" && name != "gopush_store_bytes" {
 			t.Errorf("an alert reads %s, and no problem does", name)
@@ -37,8 +37,8 @@ func TestProblemsAreFoundInTheMetricsOfAlerts(t *testing.T) {
 	}
 }
 
-// valuesOf returns the counters and gauges, by name and labels.
-func valuesOf(t *testing.T, reg *prometheus.Registry) map[string]float64 {
+// gatherValues returns the counters and gauges, by name and labels.
+func gatherValues(t *testing.T, reg *prometheus.Registry) map[string]float64 {
 	t.Helper()
 	families, err := reg.Gather()
 	if err != nil {

@@ -17,24 +17,24 @@ const (
 // A query for a metric that does not exist yet silently returns nothing. So every series that the
 // alerts and the dashboard read must exist at startup on some kind of node, including counters that
 // are still 0.
-func TestAlertsAndTheDashboardReadWhatExists(t *testing.T) {
+func TestAlertsAndDashboardUseExistingMetrics(t *testing.T) {
 	t.Parallel()
-	there := seriesOf(t, nodesOfAllKinds(t))
-	for file, text := range map[string]string{alertsFile: readText(t, alertsFile), dashboardFile: textsOf(t, dashboardFile)} {
-		selected := selector.FindAllStringSubmatch(text, -1)
+	available := gatherSeries(t, openNodesOfAllKinds(t))
+	for file, text := range map[string]string{alertsFile: readText(t, alertsFile), dashboardFile: readJSONStrings(t, dashboardFile)} {
+		selected := selectorPattern.FindAllStringSubmatch(text, -1)
 		if len(selected) < 10 {
 			t.Errorf("%s names only %d metrics: %q", file, len(selected), selected)
 		}
 		for _, s := range selected {
-			for _, labels := range alternatives(s[2]) {
-				if !there.has(s[1], labels) {
+			for _, labels := range expandAlternatives(s[2]) {
+				if !available.has(s[1], labels) {
 					t.Errorf("%s reads %s%s, which no node has when it starts", file, s[1], labels)
 				}
 			}
 		}
-		for _, labels := range labelsNamed.FindAllStringSubmatch(text, -1) {
+		for _, labels := range labelListPattern.FindAllStringSubmatch(text, -1) {
 			for label := range strings.SplitSeq(labels[1]+labels[2]+labels[3], ",") {
-				if label = strings.TrimSpace(label); !there.knows(label) {
+				if label = strings.TrimSpace(label); !available.hasLabel(label) {
 					t.Errorf("%s names the label %q, which no metric has", file, label)
 				}
 			}
@@ -43,19 +43,19 @@ func TestAlertsAndTheDashboardReadWhatExists(t *testing.T) {
 }
 
 var (
-	selector    = regexp.MustCompile(`\b((?:gopush|process|go)_\w+)(\{[^}]*\})?`)
-	matcher     = regexp.MustCompile(`(\w+)(=~|!~|!=|=)"([^"]*)"`)
-	oneOf       = regexp.MustCompile(`=~"([^"(]*\|[^"(]*)"`)
-	labelsNamed = regexp.MustCompile(`\b(?:by|on|without|ignoring|group_left) ?\(([^)]*)\)|\$labels\.(\w+)|{{(\w+)}}`)
+	selectorPattern     = regexp.MustCompile(`\b((?:gopush|process|go)_\w+)(\{[^}]*\})?`)
+	matcherPattern      = regexp.MustCompile(`(\w+)(=~|!~|!=|=)"([^"]*)"`)
+	alternativesPattern = regexp.MustCompile(`=~"([^"(]*\|[^"(]*)"`)
+	labelListPattern    = regexp.MustCompile(`\b(?:by|on|without|ignoring|group_left) ?\(([^)]*)\)|\$labels\.(\w+)|{{(\w+)}}`)
 )
 
-// given lists the labels that Prometheus adds to scraped series, buckets and alerts.
-var given = []string{"job", "instance", "le", "alertname", "alertstate"}
+// prometheusLabels lists the labels that Prometheus adds to scraped series, buckets and alerts.
+var prometheusLabels = []string{"job", "instance", "le", "alertname", "alertstate"}
 
 // series maps each metric name to the label sets of its series.
 type series map[string][]map[string]string
 
-func seriesOf(t *testing.T, nodes []*Node) series {
+func gatherSeries(t *testing.T, nodes []*Node) series {
 	t.Helper()
 	all := series{}
 	for _, n := range nodes {
@@ -76,10 +76,10 @@ func seriesOf(t *testing.T, nodes []*Node) series {
 	return all
 }
 
-// alternatives splits a selector such as {label=~"one|two"} into one selector per value, because
-// every value must exist.
-func alternatives(selector string) (all []string) {
-	values := oneOf.FindStringSubmatch(selector)
+// expandAlternatives splits a selector such as {label=~"one|two"} into one selector per value,
+// because every value must exist.
+func expandAlternatives(selector string) (all []string) {
+	values := alternativesPattern.FindStringSubmatch(selector)
 	if values == nil {
 		return []string{selector}
 	}
@@ -96,8 +96,8 @@ func (s series) has(name, selector string) bool {
 		found = append(found, s[strings.TrimSuffix(name, suffix)]...)
 	}
 	return slices.ContainsFunc(found, func(labels map[string]string) bool {
-		for _, m := range matcher.FindAllStringSubmatch(selector, -1) {
-			if !slices.Contains(given, m[1]) && !matches(labels[m[1]], m[2], m[3]) {
+		for _, m := range matcherPattern.FindAllStringSubmatch(selector, -1) {
+			if !slices.Contains(prometheusLabels, m[1]) && !matches(labels[m[1]], m[2], m[3]) {
 				return false
 			}
 		}
@@ -113,9 +113,9 @@ func matches(value, operator, want string) bool {
 	return equal != strings.HasPrefix(operator, "!")
 }
 
-// knows reports whether any series has the label.
-func (s series) knows(label string) bool {
-	if slices.Contains(given, label) {
+// hasLabel reports whether any series has the label.
+func (s series) hasLabel(label string) bool {
+	if slices.Contains(prometheusLabels, label) {
 		return true
 	}
 	for _, all := range s {
@@ -137,8 +137,8 @@ func readText(t *testing.T, file string) string {
 	return string(text)
 }
 
-// textsOf returns all strings in a JSON file, one per line.
-func textsOf(t *testing.T, file string) string {
+// readJSONStrings returns all strings in a JSON file, one per line.
+func readJSONStrings(t *testing.T, file string) string {
 	t.Helper()
 	var root any
 	if err := json.Unmarshal([]byte(readText(t, file)), &root); err != nil {

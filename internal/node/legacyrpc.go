@@ -16,14 +16,14 @@ func (n *Node) openRPC(cfg *config.Config) {
 		return
 	}
 	rc := legacyrpc.Config{
-		Keys: recordedKeys{n.keys, n.audit.record, log(n.log, "legacy_rpc")}, Excerpts: n.storage.batcher(), Settings: n.settings.rpcSettings,
-		Metrics: legacyrpc.NewMetrics(n.metrics), Log: log(n.log, "legacy_rpc"),
+		Keys: auditedKeys{n.keys, n.audit.record, partLogger(n.log, "legacy_rpc")}, Excerpts: n.storage.batcher(), Settings: n.settings.rpcSettings,
+		Metrics: legacyrpc.NewMetrics(n.metrics), Log: partLogger(n.log, "legacy_rpc"),
 	}
 	if m := n.member; m != nil {
 		rc.Elsewhere = m.cluster.AtLegacy
 		// Comet processes of gopush-cluster find this node only in ZooKeeper.
-		if m.messages != nil {
-			rc.Comets, rc.MessageProcesses = true, m.messages.MessageProcesses
+		if m.messageRegistry != nil {
+			rc.Comets, rc.MessageProcesses = true, m.messageRegistry.MessageProcesses
 		}
 	}
 	if n.tokens != nil {
@@ -32,17 +32,17 @@ func (n *Node) openRPC(cfg *config.Config) {
 	n.rpc = legacyrpc.New(rc)
 }
 
-// recordedKeys writes deletions by processes of gopush-cluster to the log and the audit log. These
+// auditedKeys writes deletions by processes of gopush-cluster to the log and the audit log. These
 // callers have neither an API key nor a user name.
-type recordedKeys struct {
-	keys
+type auditedKeys struct {
+	keyService
 	record func(auditlog.Action)
 	log    *slog.Logger
 }
 
 // Delete implements keys.
-func (k recordedKeys) Delete(ctx context.Context, key string, mids ...int64) (int, error) {
-	deleted, err := k.keys.Delete(ctx, key, mids...)
+func (k auditedKeys) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
+	deleted, err := k.keyService.Delete(ctx, key, ids...)
 	action := auditlog.Action{By: "net/rpc of gopush-cluster", What: "delete messages", Keys: []string{key}, Result: deleted}
 	if err != nil {
 		action.Result = err.Error()
@@ -52,9 +52,9 @@ func (k recordedKeys) Delete(ctx context.Context, key string, mids ...int64) (in
 	return deleted, err
 }
 
-// beside returns the interface to the message processes of gopush-cluster, or nil if legacy_rpc is
-// off.
-func (n *Node) beside() web.Beside {
+// legacyMessages returns the interface to the message processes of gopush-cluster, or nil if
+// legacy_rpc is off.
+func (n *Node) legacyMessages() web.LegacyMessages {
 	if n.rpc == nil {
 		return nil
 	}

@@ -8,31 +8,31 @@ import (
 	"gopush/internal/message"
 )
 
-// Beside gives access to message processes of gopush-cluster that run alongside this node. The
-// gopush-cluster-compatible paths also return the messages that those processes have stored.
-type Beside interface {
+// LegacyMessages gives access to message processes of gopush-cluster that run alongside this node.
+// The gopush-cluster-compatible paths also return the messages that those processes have stored.
+type LegacyMessages interface {
 	// StoredBeside returns the messages of key after the given ID, oldest first. Some may be copies
 	// of this node's messages, with the same IDs.
 	StoredBeside(ctx context.Context, key string, after int64) ([]message.Message, error)
 	// Seen converts mid, the ID with which a client received a message, to the ID under which the
 	// message is stored.
-	Seen(mid int64) int64
+	Seen(id int64) int64
 	// RemoveBeside deletes the messages that those processes have stored for key.
 	RemoveBeside(ctx context.Context, key string) error
 }
 
-// withBeside merges the messages of beside that lie in a page's ID range into the page, without
-// duplicates. The range extends from the ID from to the page's last ID. An empty page marks the end
-// of the history, and its range extends to the ID to.
-func withBeside(page, beside []message.Message, from, to int64) []message.Message {
-	if len(beside) == 0 {
+// mergeLegacyMessages merges the messages of beside that lie in a page's ID range into the page,
+// without duplicates. The range extends from the ID from to the page's last ID. An empty page marks
+// the end of the history, and its range extends to the ID to.
+func mergeLegacyMessages(page, legacy []message.Message, from, to int64) []message.Message {
+	if len(legacy) == 0 {
 		return page
 	}
 	if len(page) > 0 {
 		to = page[len(page)-1].Mid
 	}
 	all := slices.Clone(page)
-	for _, m := range beside {
+	for _, m := range legacy {
 		if m.Mid >= from && m.Mid <= to {
 			all = append(all, m)
 		}

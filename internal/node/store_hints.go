@@ -15,12 +15,13 @@ import (
 // refusalTimeout is how long a Redis may take to say why it refuses connections.
 const refusalTimeout = time.Second
 
-// explain adds a hint for the administrator to err, an error from the Redis servers at addresses.
+// addRedisHint adds a hint for the administrator to err, an error from the Redis servers at
+// addresses.
 //
 // A Redis in protected mode, or with too many clients, sends an error and closes the connection at
 // once. The client library has already sent a command by then, and reports only a broken
 // connection. So explain connects again and reads the error.
-func explain(ctx context.Context, err error, addresses []string) error {
+func addRedisHint(ctx context.Context, err error, addresses []string) error {
 	if strings.Contains(err.Error(), "NOPERM ") {
 		return fmt.Errorf("%w; the rights that gopush needs are in packaging/redis-user.conf", err)
 	}
@@ -30,15 +31,15 @@ func explain(ctx context.Context, err error, addresses []string) error {
 	ctx, cancel := context.WithTimeout(ctx, refusalTimeout)
 	defer cancel()
 	for _, address := range addresses {
-		if why := refusalOf(ctx, address); why != "" {
-			return fmt.Errorf("%w; it says: %s", err, why)
+		if reason := readRefusal(ctx, address); reason != "" {
+			return fmt.Errorf("%w; it says: %s", err, reason)
 		}
 	}
 	return err
 }
 
-// refusalOf returns the error that the Redis at address sends right after connecting, or "".
-func refusalOf(ctx context.Context, address string) string {
+// readRefusal returns the error that the Redis at address sends right after connecting, or "".
+func readRefusal(ctx context.Context, address string) string {
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return ""
@@ -46,11 +47,11 @@ func refusalOf(ctx context.Context, address string) string {
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	line, _ := bufio.NewReader(io.LimitReader(c, 4<<10)).ReadString('\n')
-	why, isError := strings.CutPrefix(strings.TrimSpace(line), "-")
+	reason, isError := strings.CutPrefix(strings.TrimSpace(line), "-")
 	if !isError {
 		return ""
 	}
 	// Cut off the page of instructions that Redis appends to the error.
-	why, _, _ = strings.Cut(why, " If you want")
-	return why
+	reason, _, _ = strings.Cut(reason, " If you want")
+	return reason
 }

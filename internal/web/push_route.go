@@ -16,43 +16,43 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// pushPath is a route that pushes messages. Its response is the same whether net/http or an event
+// pushRoute is a route that pushes messages. Its response is the same whether net/http or an event
 // loop has read the request.
 //
 //	net/http ─> read ──┬─> pushes ─> receipts ─> answer
 //	loop ─────> plain ─┘
-type pushPath struct {
+type pushRoute struct {
 	pattern string
-	guard   guard
+	access  accessLevel
 
 	// read converts a request to pushes, or returns an error for fail. An error that is returned
 	// together with pushes is a warning: the pushes are applied, and the response includes the
 	// warning. bad holds the invalid pushes. read is nil if the path has its own handler.
-	read func(w http.ResponseWriter, r *http.Request) (pushes []message.Push, bad badItems, err error)
-	// plain is like read, for a request that an event loop has read. key is the key in the path, or
-	// nil if the path has none. plain returns nil if the request needs read, either to be accepted
+	read func(w http.ResponseWriter, r *http.Request) (pushes []message.Push, bad itemErrors, err error)
+	// parseInLoop is like read, for a request that an event loop has read. key is the key in the path,
+	// or nil if the path has none. plain returns nil if the request needs read, either to be accepted
 	// or to be refused.
-	plain func(key []byte, r *http1.Request) []message.Push
-	// answer appends the response body to dst. route is the pattern.
-	answer func(dst []byte, route string, pushes []message.Push, receipts []message.Receipt) ([]byte, reply)
-	// fail appends the response body for a request for which read returned no pushes.
-	fail func(dst []byte, route string, err error) ([]byte, reply)
+	parseInLoop func(key []byte, r *http1.Request) []message.Push
+	// appendResponse appends the response body to dst. route is the pattern.
+	appendResponse func(dst []byte, route string, pushes []message.Push, receipts []message.Receipt) ([]byte, responseHeader)
+	// appendError appends the response body for a request for which read returned no pushes.
+	appendError func(dst []byte, route string, err error) ([]byte, responseHeader)
 
-	direct direct // set by handlePush
+	metrics loopMetrics // set by handlePush
 }
 
-// publishing returns the handler of p.
-func (l *listener) publishing(p *pushPath) http.Handler {
+// pushHandler returns the handler of p.
+func (l *listener) pushHandler(p *pushRoute) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r, cancel := bounded(r)
+		r, cancel := withWorkTimeout(r)
 		defer cancel()
 		pushes, bad, err := p.read(w, r)
 		if len(pushes) == 0 {
-			body, head := p.fail(nil, p.pattern, err)
+			body, head := p.appendError(nil, p.pattern, err)
 			head.send(w, body)
 			return
 		}
-		body, head := p.answer(nil, p.pattern, pushes, l.publish(r.Context(), pushes, bad))
+		body, head := p.appendResponse(nil, p.pattern, pushes, l.publish(r.Context(), pushes, bad))
 		if err != nil && head.status == http.StatusOK {
 			body = appendWarning(body, err)
 		}
@@ -60,13 +60,13 @@ func (l *listener) publishing(p *pushPath) http.Handler {
 	})
 }
 
-// badItems maps the indexes of the invalid pushes in a request to their errors. Invalid pushes do
+// itemErrors maps the indexes of the invalid pushes in a request to their errors. Invalid pushes do
 // not prevent the others.
-type badItems map[int]error
+type itemErrors map[int]error
 
 // publish applies the pushes that are not in bad, and returns a receipt for every push, including
 // the bad ones.
-func (l *listener) publish(ctx context.Context, pushes []message.Push, bad badItems) []message.Receipt {
+func (l *listener) publish(ctx context.Context, pushes []message.Push, bad itemErrors) []message.Receipt {
 	if len(bad) == 0 {
 		return l.cfg.Keys.Publish(ctx, pushes)
 	}
@@ -90,13 +90,13 @@ func (l *listener) publish(ctx context.Context, pushes []message.Push, bad badIt
 // appendWarning adds the member "warning" to the JSON object in body.
 func appendWarning(body []byte, warning error) []byte {
 	body = append(bytes.TrimSuffix(body, []byte("}")), `,"warning":`...)
-	return append(appendText(body, warning.Error()), '}')
+	return append(appendJSONString(body, warning.Error()), '}')
 }
 
 // match reports whether path matches p, and returns the key in the path, still percent-encoded.
-func (p *pushPath) match(path []byte) (key []byte, ok bool) {
-	prefix, keyed := strings.CutSuffix(p.pattern, "{key}")
-	if !keyed {
+func (p *pushRoute) match(path []byte) (key []byte, ok bool) {
+	prefix, hasKey := strings.CutSuffix(p.pattern, "{key}")
+	if !hasKey {
 		return nil, string(path) == prefix
 	}
 	if len(path) <= len(prefix) || string(path[:len(prefix)]) != prefix {
@@ -110,16 +110,16 @@ func (p *pushPath) match(path []byte) (key []byte, ok bool) {
 // plain pushes that an event loop has read.
 type AdminHandler struct {
 	*listener
-	paths []*pushPath
-	dates dates
-	host  atomic.Pointer[string] // caches the last Host header, which usually repeats
+	pushRoutes []*pushRoute
+	dates      dateCache
+	lastHost   atomic.Pointer[string] // caches the last Host header, which usually repeats
 }
 
 // handlePush adds a push route. handler serves the requests that come through net/http.
-func (h *AdminHandler) handlePush(p *pushPath, handler http.Handler) {
-	p.direct = h.cfg.Metrics.direct(p.pattern)
-	h.paths = append(h.paths, p)
-	h.handle(p.pattern, p.guard, methods{http.MethodPost: handler}).rights[allMethods] = auth.Push
+func (h *AdminHandler) handlePush(p *pushRoute, handler http.Handler) {
+	p.metrics = h.cfg.Metrics.loopMetricsFor(p.pattern)
+	h.pushRoutes = append(h.pushRoutes, p)
+	h.handle(p.pattern, p.access, methodHandlers{http.MethodPost: handler}).rights[allMethods] = auth.Push
 }
 
 // Pushes returns the function that handles the requests which an event loop reads on one
@@ -131,30 +131,30 @@ func (h *AdminHandler) handlePush(p *pushPath, handler http.Handler) {
 // after that response.
 func (h *AdminHandler) Pushes(from trust.Caller, peer string) func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte) {
 	return func(r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
-		return h.pushesOf(h.callerOfPlain(from, peer, r), r)
+		return h.handleInLoop(h.identifyCallerInLoop(from, peer, r), r)
 	}
 }
 
-func (h *AdminHandler) pushesOf(c caller, r *http1.Request) ([]message.Push, func(dst []byte, receipts []message.Receipt, last bool) []byte) {
-	began := time.Now()
-	p, key := h.find(r.Path)
-	if p == nil || h.admit(c, p.guard) != nil {
+func (h *AdminHandler) handleInLoop(c caller, r *http1.Request) ([]message.Push, func(dst []byte, receipts []message.Receipt, last bool) []byte) {
+	startedAt := time.Now()
+	p, key := h.findPushRoute(r.Path)
+	if p == nil || h.checkAccess(c, p.access) != nil {
 		return nil, nil
 	}
-	pushes := p.plain(key, r)
+	pushes := p.parseInLoop(key, r)
 	if pushes == nil {
 		return nil, nil
 	}
 	return pushes, func(dst []byte, receipts []message.Receipt, last bool) []byte {
 		start, now := len(dst), time.Now()
-		dst, head := p.answer(dst, p.pattern, pushes, receipts)
-		p.direct.answered(head.status, now.Sub(began))
-		return head.insert(dst, start, h.dates.at(now), last)
+		dst, head := p.appendResponse(dst, p.pattern, pushes, receipts)
+		p.metrics.observe(head.status, now.Sub(startedAt))
+		return head.insertBeforeBody(dst, start, h.dates.format(now), last)
 	}
 }
 
-func (h *AdminHandler) find(path []byte) (p *pushPath, key []byte) {
-	for _, p := range h.paths {
+func (h *AdminHandler) findPushRoute(path []byte) (p *pushRoute, key []byte) {
+	for _, p := range h.pushRoutes {
 		if key, ok := p.match(path); ok {
 			return p, key
 		}
@@ -162,35 +162,35 @@ func (h *AdminHandler) find(path []byte) (p *pushPath, key []byte) {
 	return nil, nil
 }
 
-// callerOfPlain returns the sender of a request that an event loop has read. Such a request never
-// comes from a web page. A forwarded request needs an API key here, because only the net/http path
-// looks up the client behind a proxy.
-func (h *AdminHandler) callerOfPlain(from trust.Caller, peer string, r *http1.Request) caller {
+// identifyCallerInLoop returns the sender of a request that an event loop has read. Such a request
+// never comes from a web page. A forwarded request needs an API key here, because only the net/http
+// path looks up the client behind a proxy.
+func (h *AdminHandler) identifyCallerInLoop(from trust.Caller, peer string, r *http1.Request) caller {
 	if r.Forwarded {
 		from = trust.Caller{}
 	}
-	host := h.host.Load()
+	host := h.lastHost.Load()
 	if host == nil || *host != string(r.Host) {
 		sent := string(r.Host)
 		host = &sent
-		h.host.Store(host)
+		h.lastHost.Store(host)
 	}
 	return caller{right: auth.Push, host: *host, from: from, peer: peer, proxied: r.Forwarded, authorization: string(r.Authorization), apiKey: string(r.APIKey)}
 }
 
-// plainKey decodes and validates a percent-encoded key from a path.
-func (l *listener) plainKey(encoded []byte) (key string, ok bool) {
+// decodeKey decodes and validates a percent-encoded key from a path.
+func (l *listener) decodeKey(encoded []byte) (key string, ok bool) {
 	key, err := url.PathUnescape(string(encoded))
 	if err != nil {
 		return "", false
 	}
-	_, err = l.keyOf(key)
+	_, err = l.checkKey(key)
 	return key, err == nil
 }
 
-// plainQuery returns the values of the named parameters, with "" for an absent one. ok is false if
-// the query repeats a parameter, has an unknown one, or is malformed.
-func plainQuery(query []byte, names ...string) (values [2]string, ok bool) {
+// parseQueryInLoop returns the values of the named parameters, with "" for an absent one. ok is
+// false if the query repeats a parameter, has an unknown one, or is malformed.
+func parseQueryInLoop(query []byte, names ...string) (values [2]string, ok bool) {
 	if bytes.IndexByte(query, ';') >= 0 {
 		return values, false
 	}

@@ -2,10 +2,10 @@ package web
 
 import "strings"
 
-// mistakeIn returns a hint if path would match a route without its extra slashes or without a
+// pathHint returns a hint if path would match a route without its extra slashes or without a
 // prefix, and "" otherwise. Such a path is still not served, because a proxy that filters paths
 // decides by the path as it was sent.
-func (l *listener) mistakeIn(path string) string {
+func (l *listener) pathHint(path string) string {
 	const slashes = `the path has "//" or a slash at its end: leave that out, and write a slash at the end of a key as %2F; `
 	var parts []string
 	for part := range strings.SplitSeq(path, "/") {
@@ -14,7 +14,7 @@ func (l *listener) mistakeIn(path string) string {
 		}
 	}
 	for i := range min(len(parts), maxSegments) {
-		rt, _ := l.find(split("/" + strings.Join(parts[i:], "/")))
+		rt, _ := l.findPath(splitPath("/" + strings.Join(parts[i:], "/")))
 		switch {
 		case rt == nil:
 		case i == 0:

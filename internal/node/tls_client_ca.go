@@ -17,30 +17,30 @@ import (
 
 // trusts reports whether the first certificate of chain is signed by one of id's client CAs. If id
 // has no client CAs, it accepts any chain.
-func (id *identity) trusts(chain []*x509.Certificate) bool {
-	if id.config.ClientCAs == nil {
+func (files *tlsFiles) trusts(chain []*x509.Certificate) bool {
+	if files.config.ClientCAs == nil {
 		return true
 	}
 	if len(chain) == 0 {
 		return false
 	}
-	between := x509.NewCertPool()
+	intermediates := x509.NewCertPool()
 	for _, cert := range chain[1:] {
-		between.AddCert(cert)
+		intermediates.AddCert(cert)
 	}
 	at := time.Now()
 	if expires := chain[0].NotAfter; expires.Before(at) {
 		at = expires // expiry alone does not close a connection
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{
-		Roots: id.config.ClientCAs, Intermediates: between, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		Roots: files.config.ClientCAs, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 		CurrentTime: at,
 	})
 	return err == nil
 }
 
-// endUntrusted closes connections whose certificate is not trusted any more.
-func (servers httpServers) endUntrusted(ctx context.Context, g *gateway.Gateway, log *slog.Logger) {
+// closeUntrusted closes connections whose certificate is not trusted any more.
+func (servers httpServers) closeUntrusted(ctx context.Context, g *gateway.Gateway, log *slog.Logger) {
 	for _, s := range servers {
 		if s.tls == nil || s.tls.current.Load().config.ClientCAs == nil {
 			continue
@@ -54,8 +54,8 @@ func (servers httpServers) endUntrusted(ctx context.Context, g *gateway.Gateway,
 // chainKey is the context key for the client's certificate chain.
 type chainKey struct{}
 
-// remember makes server store each client's certificate chain in the request context.
-func (c *certificate) remember(server *http.Server) {
+// addChainToContext makes server store each client's certificate chain in the request context.
+func (c *certificate) addChainToContext(server *http.Server) {
 	if c == nil || c.current.Load().config.ClientCAs == nil {
 		return
 	}

@@ -1,0 +1,375 @@
+package why
+
+import (
+	"slices"
+	"time"
+
+	"gopush/internal/records"
+)
+
+// delivery is the result of tracing the message for one client. A record field is nil if there is
+// no such connection.
+type delivery struct {
+	client       *client
+	outcome      Outcome
+	sent         *records.Record // first connection on which the message was or may have been sent
+	lastSent     *records.Record // the last such connection
+	received     *records.Record // connection on which the client received the message
+	receivedAt   time.Time       // when the client received the message
+	notRequested *records.Record // first connection that did not ask for the message
+	returned     *records.Record // asked for the message, which may no longer have been stored
+	unsent       *records.Record // was connected, but the message was not sent on it
+	skipped      *records.Record // was too slow, so unstored messages were dropped
+	uncertain    *records.Record // was connected, but perhaps had not subscribed yet
+}
+
+// traceClient follows the message through the connections of a client.
+func (f *Facts) traceClient(c *client, m *target) delivery {
+	d := delivery{client: c}
+	for i := range c.connections {
+		if f.traceConnection(&d, i, m) {
+			break
+		}
+	}
+	d.outcome = d.decideOutcome(m)
+	return d
+}
+
+// traceConnection updates t with the nth connection of the client, and reports whether the client
+// has received the message.
+func (f *Facts) traceConnection(d *delivery, index int, m *target) (received bool) {
+	r := d.client.connections[index]
+	isLater := m.wasPushedBefore(r)
+	switch {
+	case r.After >= m.id:
+		// The resume position proves that the message had arrived.
+		if d.lastSent != nil && d.client.resumesPrevious[index] && d.lastSent == d.client.connections[index-1] && mayHaveReceived(d.lastSent, r.After) {
+			d.received, d.receivedAt = d.lastSent, maxTime(d.lastSent.Began, m.pushed)
+			return true
+		}
+		d.noteNotRequested(r)
+	case isLater && r.After == records.AfterNothing && r.Sent != m.id:
+		d.noteNotRequested(r)
+	case isLater && !m.isStored(): // only connected clients get an unstored message
+	case isLater && r.Sent != m.id && !f.wasStoredAt(m, r.Began):
+		d.returned = r
+	case wasKilled(r) && !endedBefore(r, m.pushed):
+		d.noteSent(r)
+	case r.After == records.AfterUnknown, r.After == records.AfterNothing && r.From == 0 && r.Sent > m.id && m.pushed.Sub(r.Began) < time.Millisecond:
+		d.uncertain = r
+	case r.Sent >= m.id && r.Skipped && !m.isStored():
+		d.skipped = r
+	case r.Sent >= m.id:
+		d.noteSent(r)
+		if f.isAcknowledged(r, m) {
+			d.received, d.receivedAt = r, maxTime(r.Began, m.pushed)
+			return true
+		}
+	case r.Open || !endedBefore(r, m.pushed):
+		d.unsent = r
+	}
+	return false
+}
+
+// wasStoredAt reports whether the message is known to have been in the store at the given time.
+func (f *Facts) wasStoredAt(m *target, at time.Time) bool {
+	if m.stored != nil {
+		return true
+	}
+	d := f.findDeletion(m.id)
+	return d != nil && len(d.IDs) > 0 && d.Time.After(at)
+}
+
+// noteNotRequested notes the first connection with which the client did not ask for the message.
+func (d *delivery) noteNotRequested(r *records.Record) {
+	if d.notRequested == nil {
+		d.notRequested = r
+	}
+}
+
+// mayAlreadyHave reports whether the client's first recorded connection resumed right after the
+// message. The client then either received the message or started its subscription at that ID.
+func (d *delivery) mayAlreadyHave(m *target) bool {
+	return d.notRequested != nil && d.notRequested.After == m.id && d.notRequested == d.client.connections[0]
+}
+
+func (d *delivery) noteSent(r *records.Record) {
+	if d.lastSent = r; d.sent == nil {
+		d.sent = r
+	}
+}
+
+// decideOutcome returns the outcome for the client.
+func (d *delivery) decideOutcome(m *target) Outcome {
+	switch {
+	case d.received != nil && d.receivedAt.Sub(m.pushed) < lateThreshold:
+		return Delivered
+	case d.received != nil:
+		return Late
+	case d.sent != nil:
+		return Unconfirmed
+	case d.uncertain != nil, d.mayAlreadyHave(m):
+		return Unknown
+	case !m.isStored():
+		return NotStored
+	case m.stored == nil:
+		return Gone
+	}
+	return Waiting
+}
+
+// lateThreshold is the delay from which a delivery counts as late.
+const lateThreshold = time.Second
+
+func maxTime(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
+
+// endedBefore reports whether a connection is known to have ended before t.
+func endedBefore(r *records.Record, d time.Time) bool {
+	end := latestEnd(r)
+	return !end.IsZero() && end.Before(d)
+}
+
+// isAcknowledged reports whether the message, which was sent on r, is known to have arrived. Either
+// the application has confirmed it, or the client's machine has acknowledged its bytes.
+func (f *Facts) isAcknowledged(r *records.Record, m *target) bool {
+	switch {
+	case r.Confirmed >= m.id:
+		return true
+	case r.Unacknowledged < 0, !f.stayedAlive(r, m):
+		return false
+	}
+	return r.Unacknowledged == 0 || minBytesSent(r, m.later) >= r.Unacknowledged
+}
+
+// stayedAlive reports whether the client stayed alive long enough after the message was sent for a
+// TCP acknowledgement to be trusted. A proxy acknowledges data before its client receives it, and a
+// machine acknowledges data before its program reads it. But a client that does not receive data
+// sends no heartbeats either, so its connection ends soon.
+func (f *Facts) stayedAlive(r *records.Record, m *target) bool {
+	end, minAlive := f.Now, minAliveTime
+	if !r.Open {
+		end = r.Ended
+	}
+	switch {
+	case r.Reason == "heartbeat_timeout":
+		if end = end.Add(-r.Silent); !r.Proxied {
+			minAlive = inFlightTime
+		}
+	// "failed" also occurs if a program exits with unread data
+	case !r.Proxied && r.Reason != "failed":
+		return true
+	}
+	return end.Sub(maxTime(r.Began, m.pushed)) > minAlive
+}
+
+const (
+	minAliveTime = 2 * time.Minute // longer than most heartbeat intervals
+	inFlightTime = 2 * time.Second // a message and a heartbeat may be in flight at the same time
+)
+
+// minBytesSent returns a lower bound for the total size of the given messages that were sent on r.
+// Unacknowledged bytes are at the end of the stream. So a message is acknowledged if the messages
+// after it add up to at least r.Unacknowledged, and minBytesSent stops counting there.
+func minBytesSent(r *records.Record, messages []Message) (sum int) {
+	for i := range messages {
+		if messages[i].ID > r.Sent || sum >= r.Unacknowledged {
+			break
+		}
+		sum += messages[i].minSizeOn(r)
+	}
+	return sum
+}
+
+// minSizeOn returns a lower bound for the size of m on the connection r.
+func (m *Message) minSizeOn(r *records.Record) int {
+	if r.Speaks == "websocket" || r.Speaks == "centrifuge" { // browsers negotiate compression
+		return m.CompressedBytes
+	}
+	return m.Bytes
+}
+
+// AcknowledgedUpTo returns the ID of the last message that the client of r has certainly received,
+// judging by f.Stored. It returns 0 if no such message is known.
+func (f *Facts) AcknowledgedUpTo(r *records.Record) int64 {
+	if r.Unacknowledged == 0 {
+		return r.Sent
+	}
+	left := r.Unacknowledged
+	for i := f.searchStored(r.Sent+1) - 1; i >= 0 && left >= 0; i-- {
+		if left == 0 {
+			return f.Stored[i].ID
+		}
+		left = max(0, left-f.Stored[i].minSizeOn(r))
+	}
+	return max(0, r.Confirmed)
+}
+
+// deliveries holds the results for the clients that an answer covers.
+type deliveries struct {
+	all      []delivery
+	departed int // number of other clients, which left before the push and stayed away
+
+	// refused lists the refused attempts since the clients went offline, oldest first. If no client
+	// ever subscribed, it lists all of them.
+	refused []*records.Record
+	// refusedWithoutKey lists refused attempts whose key is unknown, if their address or token matches
+	// one of the clients. If there are no clients, it lists all such attempts since shortly before the
+	// push.
+	refusedWithoutKey []*records.Record
+	// possible is a connection that may have subscribed to the key and had not ended before the
+	// push, or nil.
+	possible *records.Record
+}
+
+// A client that left less than recently before the push is still expected to get the message.
+const recentlyLeftWindow = 2 * time.Minute
+
+// traceClients traces the message for each client that should have it. These are the clients that
+// were connected at the time of the push or shortly before, and those that have returned since. If
+// there are none, follow uses the clients that first connected after the push, or else those that
+// have left.
+func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
+	for _, r := range known.possible {
+		if !endedBefore(r, m.pushed) {
+			found.possible = r
+		}
+	}
+	var expected, newClients, departed []*client
+	for i := range known.all {
+		switch c := &known.all[i]; {
+		case c.isNew(m):
+			newClients = append(newClients, c)
+		case c.lastConnection().Began.After(m.pushed) || c.wasConnectedAt(m.pushed.Add(-recentlyLeftWindow)):
+			expected = append(expected, c)
+		default:
+			departed = append(departed, c)
+		}
+	}
+	switch {
+	case len(expected) > 0:
+		found.departed = len(departed)
+	case len(newClients) > 0:
+		expected, found.departed = newClients, len(departed)
+	default:
+		expected = departed
+	}
+	found.all = make([]delivery, len(expected))
+	for i, c := range expected {
+		found.all[i] = f.traceClient(c, m)
+	}
+	found.addRefusals(known, m)
+	return found
+}
+
+// addRefusals adds the refused attempts that may explain why clients were offline.
+func (found *deliveries) addRefusals(known *clientSet, m *target) {
+	if len(found.all) == 0 {
+		found.refused = known.refused
+		for _, r := range known.refusedWithoutKey {
+			if r.Ended.After(m.pushed.Add(-recentlyLeftWindow)) {
+				found.refusedWithoutKey = append(found.refusedWithoutKey, r)
+			}
+		}
+		return
+	}
+	since := found.all[0].offlineSince(m)
+	for i := range found.all {
+		if at := found.all[i].offlineSince(m); at.Before(since) {
+			since = at
+		}
+	}
+	for _, r := range known.refused {
+		if !r.Ended.Before(since) {
+			found.refused = append(found.refused, r)
+		}
+	}
+	for _, r := range known.refusedWithoutKey {
+		if !r.Ended.Before(since) && slices.ContainsFunc(found.all, func(d delivery) bool { return d.client.resembles(r) }) {
+			found.refusedWithoutKey = append(found.refusedWithoutKey, r)
+		}
+	}
+}
+
+// offlineSince returns when the client's last connection before the push ended, or the time of the
+// push if the client was connected then. The result has millisecond precision, like the records.
+func (d *delivery) offlineSince(m *target) (since time.Time) {
+	for _, r := range d.client.connections {
+		switch end := latestEnd(r); {
+		case r.Began.After(m.pushed):
+			return since
+		case end.IsZero(), end.After(m.pushed):
+			return m.pushed.Truncate(time.Millisecond)
+		default:
+			since = maxTime(since, end)
+		}
+	}
+	return since
+}
+
+// isNew reports whether the client first connected after the push. A client that resumed after an
+// older message is not new: it must have been connected before, from another address.
+func (c *client) isNew(m *target) bool {
+	first := c.connections[0]
+	return m.wasPushedBefore(first) && (first.After <= 0 || first.After >= m.id)
+}
+
+// wasConnectedAt reports whether a connection of the client had not ended at t.
+func (c *client) wasConnectedAt(d time.Time) bool {
+	return c.mayBeConnected || c.lastEnd.After(d)
+}
+
+// describeRefusals describes how often and why the client was refused between going offline and
+// receiving the message. The results are empty if it was never refused.
+func (found *deliveries) describeRefusals(m *target, d *delivery) (how, reason, advice string) {
+	since := d.offlineSince(m)
+	n, last := d.countRefusals(found.refused, since, len(found.all) > 1)
+	if how = "it was refused"; last == nil {
+		n, last = d.countRefusals(found.refusedWithoutKey, since, true)
+		how = "a client at its address was refused"
+	}
+	if last == nil {
+		return "", "", ""
+	}
+	if n > 1 {
+		how += " " + formatNumber(n) + " times"
+	}
+	c := findCause(last)
+	return how, c.sentence, c.advice
+}
+
+// countRefusals counts the client's refused attempts in all from the time since on, and returns the
+// last such record, or nil. If onlySimilar is set, it counts only attempts with the client's
+// address or token, because other clients may have made the rest.
+func (d *delivery) countRefusals(all []*records.Record, since time.Time, onlySimilar bool) (n int, last *records.Record) {
+	for _, r := range all {
+		if r.Ended.Before(since) || d.received != nil && r.Began.After(d.receivedAt) || onlySimilar && !d.client.resembles(r) {
+			continue
+		}
+		n, last = n+max(r.Refused, 1), r
+	}
+	return n, last
+}
+
+// resembles reports whether the attempt r has the address or token of one of the client's
+// connections.
+func (c *client) resembles(r *records.Record) bool {
+	for _, own := range c.connections {
+		if similarityScore(own, r) > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// countAttempts returns the total number of refused attempts in the records.
+func countAttempts(refused []*records.Record) (n int) {
+	for _, r := range refused {
+		n += r.Refused
+	}
+	return n
+}
