@@ -93,7 +93,7 @@ type Connection struct {
 	ID             string    `json:"id"` // not reused for a long time
 	Node           string    `json:"node"`
 	Address        string    `json:"address"`          // IP:PORT
-	Protocol       string    `json:"speaks,omitempty"` // one of Speech; absent until detected
+	Protocol       string    `json:"speaks,omitempty"` // see ProtocolNames; "" until detected
 	TLS            bool      `json:"tls"`
 	Connected      time.Time `json:"connected"`
 	Keys           []string  `json:"keys"`          // the first few keys and patterns

@@ -12,7 +12,7 @@ import (
 
 // Each node checks its own health every second, and other nodes fetch its report:
 //
-//	metrics ─> observer ─┬─> report ──┐
+//	metrics ─> reporter ─┬─> report ──┐
 //	                     └─> History ─┤          ┌─> GET /v1/status
 //	other nodes ─> their reports ─────┴─> merge ─┴─> GET /v1/stats, /v1/stats/live
 //
@@ -38,7 +38,7 @@ type healthService struct {
 	unreachable unreachableNodes
 	staticList  listTracker
 
-	cacheLock chan struct{} // a lock that guards asked; held while the nodes are queried
+	cacheLock chan struct{} // a lock that guards cached; held while the nodes are queried
 	cached    clusterReports
 }
 

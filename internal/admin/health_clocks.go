@@ -35,8 +35,8 @@ type clockSkew struct {
 	offset time.Duration
 }
 
-// findWrongClocks returns the nodes whose clocks are wrong. The reports were fetched between began
-// and ended, measured on the clock of the node self. The previous result, before, supplies the time
+// findWrongClocks returns the nodes whose clocks are wrong. The reports were fetched between start
+// and end, measured on the clock of the node self. The previous result, before, supplies the time
 // at which a known problem began.
 func findWrongClocks(reports []nodeReport, self string, start, end time.Time, before map[string]clockSkew) map[string]clockSkew {
 	wrong := map[string]clockSkew{}

@@ -11,7 +11,7 @@ import (
 var errBadCursor error = web.BadParameter("after is the next of the page before")
 
 // parseChoice parses a parameter that has two allowed values, and reports whether its value is
-// chosen. An empty value means usual.
+// trueValue. An empty value means falseValue.
 func parseChoice(value, name, trueValue, falseValue string) (bool, error) {
 	switch value {
 	case trueValue:

@@ -16,7 +16,7 @@ import (
 )
 
 // A drain disconnects all subscribers of a node, before a shutdown or at an operator's request. It
-// has these phases:
+// has these phases, named as in GET /v1/drain:
 //
 //	waiting   /readyz fails for drain_delay, so that load balancers notice; nothing else changes
 //	leaving   new subscribers are rejected with a retry time; other nodes take over the keys

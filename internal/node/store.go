@@ -26,7 +26,7 @@ type storeDriver struct {
 }
 
 // newStoreDriver is the only function that looks at the name of the store. To add a store, add a
-// case here and its name to serverConfig.Config.Store. The rest of the node uses the store's
+// case here and its name to config.Config.Store. The rest of the node uses the store's
 // traits, and the optional interfaces in storage.go.
 func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver {
 	switch cfg.Store {

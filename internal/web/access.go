@@ -21,7 +21,7 @@ type accessLevel int
 const (
 	openAccess           accessLevel = iota // no credential
 	apiKeyAccess                            // an API key with the required right, or a local program on loopback
-	trustedNetworkAccess                    // like keyed, or a trusted network; for gopush-cluster's admin paths
+	trustedNetworkAccess                    // also a trusted network; for gopush-cluster's paths
 )
 
 const (
@@ -41,10 +41,10 @@ func (rt *pathEntry) rightFor(method string) string {
 	return cmp.Or(rt.rights[method], rt.rights[allMethods], auth.Admin)
 }
 
-// checkAccess returns nil if the guard g accepts a request, or the reason to refuse it. If the
-// request has an API key, only that API key counts. Otherwise the caller must be a local program or
-// in a trusted network. Even then, requests from foreign web pages are refused, because a browser
-// sends whatever any page asks for. See docs/reference/http.md, "Access".
+// checkAccess returns nil if the caller c has the access level g, or the reason to refuse it. If
+// the request has an API key, only that API key counts. Otherwise the caller must be a local
+// program or in a trusted network. Even then, requests from foreign web pages are refused, because
+// a browser sends whatever any page asks for. See docs/reference/http.md, "Access".
 func (l *listener) checkAccess(c caller, g accessLevel) error {
 	if g == openAccess {
 		return nil

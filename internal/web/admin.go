@@ -34,8 +34,8 @@ func Admin(cfg Config) *AdminHandler {
 	return h
 }
 
-// jsonHandler returns a handler that sends the result or the error of do as JSON. It validates the
-// key in the path before it calls do.
+// jsonHandler returns a handler that sends the result or the error of handle as JSON. It validates
+// the key in the path before it calls handle.
 func (l *listener) jsonHandler(handle func(w http.ResponseWriter, r *http.Request) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r, cancel := withWorkTimeout(r)

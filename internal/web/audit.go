@@ -16,8 +16,8 @@ type Audited struct {
 	Result   any      // is written to the audit log in place of Response
 }
 
-// withAudit wraps do so that the caller, the action and the key are written to the log and the
-// audit log. The wrapper consumes the query parameter reason, so do does not see it.
+// withAudit wraps handle so that the caller, the action and the key are written to the log and the
+// audit log. The wrapper consumes the query parameter reason, so handle does not see it.
 func (l *listener) withAudit(action string, handle func(http.ResponseWriter, *http.Request) (any, error)) func(http.ResponseWriter, *http.Request) (any, error) {
 	return func(w http.ResponseWriter, r *http.Request) (any, error) {
 		rest, err := withoutReason(r)

@@ -29,7 +29,7 @@ func (NoBackupError) Refused() (status int, code string, retryAfter time.Duratio
 	return http.StatusNotFound, "no_backup", 0
 }
 
-// BackupHandler returns the handler for Config.BackupHandler. The handler calls write to produce
+// BackupHandler returns the handler for Config.Backup. The handler calls write to produce
 // the backup, and allows only one backup at a time.
 func BackupHandler(cfg Config, write func(context.Context, io.Writer) error) http.Handler {
 	cfg.setDefaults()

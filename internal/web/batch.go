@@ -117,7 +117,7 @@ func (l *listener) appendResult(dst []byte, route, key string, r *message.Receip
 	return append(dst, '}')
 }
 
-// appendJSONString appends s as a JSON string, as encode does.
+// appendJSONString appends s as a JSON string, as encodeJSON does.
 func appendJSONString(dst []byte, s string) []byte {
 	for i := range len(s) {
 		if c := s[i]; c < ' ' || c > '~' || c == '"' || c == '\\' {
@@ -224,7 +224,7 @@ func (m *batchItem) targetKeys() ([]string, error) {
 }
 
 // idempotencyKey returns the item's idempotency key, or nil. An item without its own derives one
-// from call, the request's idempotency key, and from its index n.
+// from requestKey, the request's idempotency key, and from its index n.
 func (m *batchItem) idempotencyKey(requestKey []byte, n int) ([]byte, error) {
 	if m.IdemKey == nil {
 		return deriveIdempotencyKey(requestKey, n)

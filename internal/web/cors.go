@@ -25,7 +25,7 @@ func (l *listener) handleCORS(rt *pathEntry, w http.ResponseWriter, r *http.Requ
 	origin := r.Header.Get("Origin")
 	allowed := origin == "" || l.allowsCORSOrigin(origin, r)
 	if !allowed && !l.public {
-		return false // admit refuses the request unless it has an API key.
+		return false // checkAccess refuses the request unless it has an API key.
 	}
 	h := w.Header()
 	l.setCORSHeaders(h, origin)

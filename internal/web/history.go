@@ -45,7 +45,7 @@ const (
 	pageTimeout    = 20 * time.Second // pageTimeout is the write timeout for one page.
 )
 
-// readHistory returns the history of key after the ID mid, or nil if there are no such messages.
+// readHistory returns the history of key after the given ID, or nil if there are no such messages.
 func readHistory(ctx context.Context, l *listener, from fair.Address, key string, id int64, old bool) (*history, error) {
 	if id == math.MaxInt64 {
 		return nil, nil
@@ -88,8 +88,8 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, key string
 	return h, nil
 }
 
-// forEachPage reads the history page by page. It calls do with each encoded page and the ID of the
-// page's last message.
+// forEachPage reads the history page by page. It calls handle with each encoded page and the ID of
+// the page's last message.
 func (h *history) forEachPage(ctx context.Context, handle func(page []byte, last int64) error) error {
 	for from := h.firstID; ; {
 		last, err := h.readPage(ctx, from, handle)
@@ -100,7 +100,7 @@ func (h *history) forEachPage(ctx context.Context, handle func(page []byte, last
 	}
 }
 
-// readPage waits for memory, reads the page that starts at the ID from, and passes it to do. It
+// readPage waits for memory, reads the page that starts at the ID from, and passes it to handle. It
 // returns the page's last ID, or 0 if there are no more messages.
 func (h *history) readPage(ctx context.Context, from int64, handle func(page []byte, last int64) error) (last int64, err error) {
 	if err := h.pageBudget.Take(ctx, h.callerAddress, 1); err != nil {

@@ -57,7 +57,7 @@ func parseIdempotencyKey(s string) ([]byte, error) {
 var missingValueTexts = [...]string{"undefined", "null", "NaN", "[object Object]", "None", "nil", "<nil>"}
 
 // checkIdempotencyKey validates the idempotency key s and returns it. It returns nil without an
-// error if s is listed in unset.
+// error if s is listed in missingValueTexts.
 func checkIdempotencyKey(s string) ([]byte, error) {
 	switch {
 	case s == "":
@@ -72,8 +72,8 @@ func checkIdempotencyKey(s string) ([]byte, error) {
 	return []byte(s), nil
 }
 
-// deriveIdempotencyKey derives the idempotency key of message n from the request's idempotency key,
-// call, by appending "#n". It returns nil if call is nil.
+// deriveIdempotencyKey derives the idempotency key of message n from the request's idempotency key
+// by appending "#n". It returns nil if requestKey is nil.
 func deriveIdempotencyKey(requestKey []byte, n int) ([]byte, error) {
 	if requestKey == nil {
 		return nil, nil

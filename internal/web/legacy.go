@@ -54,7 +54,7 @@ func (b literalData) writeTo(_ context.Context, w io.Writer) error {
 	return writeToCaller(w, b)
 }
 
-// legacyAPI serves the gopush-cluster-compatible paths of one edition on one listener.
+// legacyAPI serves the gopush-cluster-compatible paths of one version on one listener.
 type legacyAPI struct {
 	*listener
 	legacyVersion
@@ -72,7 +72,7 @@ func (l *legacyAPI) post(handle legacyAction) methodHandlers {
 	return methodHandlers{http.MethodPost: l.handler(handle)}
 }
 
-// handler returns a handler that sends the result of do in the format of gopush-cluster.
+// handler returns a handler that sends the result of handle in the format of gopush-cluster.
 func (l *legacyAPI) handler(handle legacyAction) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r, cancel := withWorkTimeout(r)
@@ -123,7 +123,7 @@ type legacyResponse struct {
 	header    map[string]string // extra headers of an error; may be nil
 }
 
-// setError turns a into the error response for err, whose problem is p. The HTTP status is 200 for
+// setError turns a into the error response for err, which p describes. The HTTP status is 200 for
 // every ret, except that an oversized body gets 413.
 func (a *legacyResponse) setError(err error, p *Error) {
 	switch {
@@ -165,7 +165,7 @@ func (a *legacyResponse) envelope() (head, tail string) {
 	return head, tail
 }
 
-// appendTo appends the body of a. Its data must be nil or a literal.
+// appendTo appends the body of a. Its data must be nil or a literalData.
 func (a *legacyResponse) appendTo(dst []byte) []byte {
 	head, tail := a.envelope()
 	dst = append(dst, head...)

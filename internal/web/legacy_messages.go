@@ -14,14 +14,14 @@ type LegacyMessages interface {
 	// StoredBeside returns the messages of key after the given ID, oldest first. Some may be copies
 	// of this node's messages, with the same IDs.
 	StoredBeside(ctx context.Context, key string, after int64) ([]message.Message, error)
-	// Seen converts mid, the ID with which a client received a message, to the ID under which the
+	// Seen converts id, the ID with which a client received a message, to the ID under which the
 	// message is stored.
 	Seen(id int64) int64
 	// RemoveBeside deletes the messages that those processes have stored for key.
 	RemoveBeside(ctx context.Context, key string) error
 }
 
-// mergeLegacyMessages merges the messages of beside that lie in a page's ID range into the page,
+// mergeLegacyMessages merges the messages of legacy that lie in a page's ID range into the page,
 // without duplicates. The range extends from the ID from to the page's last ID. An empty page marks
 // the end of the history, and its range extends to the ID to.
 func mergeLegacyMessages(page, legacy []message.Message, from, to int64) []message.Message {

@@ -52,7 +52,7 @@ func describePublicListener(cfg *Config) string {
 	return "a public listener (by default 127.0.0.1:6969)"
 }
 
-// pathEntry is a path, with the credential that it needs and a handler for each method.
+// pathEntry is a routed path, with the credential that it needs and a handler for each method.
 type pathEntry struct {
 	pattern  string   // such as "/v1/keys/{key}/messages"; also the label in metrics
 	segments []string // the segments of pattern
@@ -194,7 +194,7 @@ func (rt *pathEntry) match(segments []string) (value string, ok bool) {
 // different path.
 func isDotOrEmpty(segment string) bool { return segment == "" || segment == "." || segment == ".." }
 
-// serve checks the route's guard and passes r to the handler for its method.
+// serve checks the caller's access and passes r to the handler for its method.
 func (l *listener) serve(rt *pathEntry, w http.ResponseWriter, r *http.Request) {
 	if l.handleCORS(rt, w, r) {
 		return

@@ -27,7 +27,7 @@ func (m *Metrics) CountMalformedRequests(s *http.Server) {
 type requestTracker struct {
 	next    http.Handler
 	refused prometheus.Counter
-	conns   sync.Map // maps net.Conn to *exchange while net/http owns the connection
+	conns   sync.Map // maps net.Conn to *requestState while net/http owns it
 }
 
 // requestState is the current request of a connection. Only the connection's goroutine uses it.

@@ -14,7 +14,7 @@ import (
 type Metrics struct {
 	requests *prometheus.CounterVec   // by route and code
 	seconds  *prometheus.HistogramVec // by route
-	refused  *prometheus.CounterVec   // by reason: the code of the problem
+	refused  *prometheus.CounterVec   // by reason: the code of the Error
 }
 
 // NewMetrics returns metrics that are registered with reg, unless reg is nil.

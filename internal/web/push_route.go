@@ -19,18 +19,18 @@ import (
 // pushRoute is a route that pushes messages. Its response is the same whether net/http or an event
 // loop has read the request.
 //
-//	net/http ─> read ──┬─> pushes ─> receipts ─> answer
-//	loop ─────> plain ─┘
+//	net/http ───> read ────────┬─> pushes ─> receipts ─> appendResponse
+//	event loop ─> parseInLoop ─┘
 type pushRoute struct {
 	pattern string
 	access  accessLevel
 
-	// read converts a request to pushes, or returns an error for fail. An error that is returned
-	// together with pushes is a warning: the pushes are applied, and the response includes the
-	// warning. bad holds the invalid pushes. read is nil if the path has its own handler.
+	// read converts a request to pushes, or returns an error for appendError. An error that is
+	// returned together with pushes is a warning: the pushes are applied, and the response includes
+	// the warning. bad holds the invalid pushes. read is nil if the path has its own handler.
 	read func(w http.ResponseWriter, r *http.Request) (pushes []message.Push, bad itemErrors, err error)
 	// parseInLoop is like read, for a request that an event loop has read. key is the key in the path,
-	// or nil if the path has none. plain returns nil if the request needs read, either to be accepted
+	// or nil if the path has none. It returns nil if the request needs read, either to be accepted
 	// or to be refused.
 	parseInLoop func(key []byte, r *http1.Request) []message.Push
 	// appendResponse appends the response body to dst. route is the pattern.

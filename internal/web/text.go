@@ -113,8 +113,8 @@ func inspectPayloadInLoop(r *http1.Request) (plain, text bool) {
 	return kind == binaryBody, text
 }
 
-// decodeText converts body from the named charset to UTF-8. named is "" if the request names no
-// charset.
+// decodeText converts body from the named charset to UTF-8. charsetName is "" if the request names
+// no charset.
 func decodeText(body []byte, charsetName string) (text []byte, err error) {
 	if charsetName == "" {
 		text, err = charset.Decode(body)

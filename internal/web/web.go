@@ -69,7 +69,7 @@ type Keys interface {
 }
 
 // ExcerptReader reads the start of a range from a shared store, and reports in the same round trip
-// whether the range has more messages. channel.BatchReader describes the method.
+// whether the range has more messages. store.MessageBatcher describes the method.
 type ExcerptReader interface {
 	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
 }
@@ -110,7 +110,7 @@ type Config struct {
 
 	BodyBudget *BodyBudget // if nil, the memory for bodies is unlimited
 	Metrics    *Metrics
-	Now        func() time.Time // nil: getTime.Now
+	Now        func() time.Time // nil: time.Now
 	Log        *slog.Logger
 }
 

@@ -18,7 +18,7 @@ type Problem struct {
 	Code  string    // from the alert's name: disk_nearly_full for GopushDiskNearlyFull
 	Level string    // Critical, Warning or Note
 	Since time.Time // when it began
-	Text  string    // the problem and its consequences; see For
+	Text  string    // the problem and its consequences; see TextFor
 	Do    string    // what to do
 }
 
@@ -36,8 +36,8 @@ type Watch struct {
 // occurrence records when a condition was first and last seen.
 type occurrence struct{ first, last time.Time }
 
-// A problem that returns within relapse counts as the same problem. For example, memory use near a
-// limit may cross it repeatedly.
+// A problem that returns within recurrenceWindow counts as the same problem. For example, memory
+// use near a limit may cross it repeatedly.
 const recurrenceWindow = time.Minute
 
 // NewWatch returns a Watch that detects problems in metrics.

@@ -115,8 +115,8 @@ func (m *Metrics) seriesFor(name string, interval, retention time.Duration) *ser
 	return p
 }
 
-// series is the history of a metric, oldest point first. Points are at least the interval every
-// apart, and there is always at least one.
+// series is the history of a metric, oldest point first. Points are at least one interval apart,
+// and there is always at least one.
 type series struct {
 	interval, retention time.Duration
 	points              []point

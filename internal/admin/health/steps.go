@@ -19,7 +19,7 @@ type stepRing struct {
 // packedStep is a Step in 16 bytes.
 type packedStep struct {
 	pushes, deliveries, connections float32
-	p50, p99                        uint16 // see pack
+	p50, p99                        uint16 // see packLatency
 }
 
 // unknownStep returns a step without data.

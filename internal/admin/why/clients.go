@@ -106,7 +106,7 @@ func (f *Facts) groupByClient() *clientSet {
 	return known
 }
 
-// assignConnections assigns the connections to clients, in the order of moments.
+// assignConnections assigns the connections to clients, in the order of events.
 func (k *clientSet) assignConnections(f *Facts, events []connectionEvent) {
 	found, candidates := f.Records, newCandidateIndex(k)
 	candidates.facts = f
@@ -141,7 +141,7 @@ type candidateIndex struct {
 	connected []candidate // connected clients, which may have lost their network
 }
 
-// candidate is a client together with its most recent connection. The absence is over when the
+// candidate is a client together with its most recent connection. The candidate is stale once the
 // client has a newer connection.
 type candidate struct {
 	client     int
@@ -164,8 +164,8 @@ func (a *candidateIndex) add(client int, last *records.Record) {
 	}
 }
 
-// find returns the known client that the connection r belongs to, if there is one. For follows, see
-// the field of that name in client.
+// find returns the known client that the connection r belongs to, if there is one. For
+// resumesPrevious, see the field of that name in client.
 func (a *candidateIndex) find(r *records.Record) (client int, found, resumesPrevious bool) {
 	s := clientSearch{candidateIndex: a, r: r}
 	if r.Address.IsValid() {
@@ -189,7 +189,7 @@ type clientSearch struct {
 	// These fields describe the best matches among the clients whose position fits the ID after
 	// which r resumed.
 	positionMatch   int  // one of these clients
-	matchSimilarity int  // their resemblance score plus 1
+	matchSimilarity int  // their similarity score plus 1
 	isAmbiguous     bool // several clients have that score
 }
 
@@ -202,9 +202,9 @@ func (s *clientSearch) notePositionMatch(client, similarity int) {
 	}
 }
 
-// scoreCandidates scores the newest absences in list as candidates. It returns list without the
-// trailing absences that are over. If onlyFit is set, a candidate's position must fit as well: its
-// old connection may still be alive, and r may be another client with the same address or token.
+// scoreCandidates scores the newest candidates in list. It returns list without the stale
+// candidates at its end. If needsPosition is set, a candidate's position must fit as well: its old
+// connection may still be alive, and r may be another client with the same address or token.
 func (s *clientSearch) scoreCandidates(list []candidate, needsPosition bool) []candidate {
 	list = s.dropStale(list)
 	for i := len(list) - 1; i >= max(0, len(list)-maxCompared); i-- {
@@ -240,7 +240,7 @@ func (a *candidateIndex) isStale(cand candidate) bool {
 	return a.clients.all[cand.client].lastConnection() != cand.connection
 }
 
-// dropStale shortens list while its last absence is over.
+// dropStale shortens list while its last candidate is stale.
 func (a *candidateIndex) dropStale(list []candidate) []candidate {
 	for len(list) > 0 && a.isStale(list[len(list)-1]) {
 		list = list[:len(list)-1]
@@ -274,7 +274,7 @@ func hasOtherToken(a, b *records.Record) bool {
 	return a.Token != 0 && b.Token != 0 && !hasSameToken(a, b)
 }
 
-// positionScore scores how well the resume position of the connection matches the absent client: 2
+// positionScore scores how well the resume position of the connection matches the candidate: 2
 // for an exact match, 1 for a possible one, and otherwise 0.
 func (s *clientSearch) positionScore(cand *candidate) (points int) {
 	switch c := &s.clients.all[cand.client]; {
@@ -286,7 +286,7 @@ func (s *clientSearch) positionScore(cand *candidate) (points int) {
 	return 1
 }
 
-// resumedAfterReceivedID reports whether the connection resumed after an ID that the absent client
+// resumedAfterReceivedID reports whether the connection resumed after an ID that the candidate
 // may really have received. An ID derived from the server's time does not qualify.
 func (s *clientSearch) resumedAfterReceivedID(cand *candidate) bool {
 	return s.r.After == cand.connection.After || s.r.After == s.clients.all[cand.client].position || s.facts.isStored(s.r.After)

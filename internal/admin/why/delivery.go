@@ -35,7 +35,7 @@ func (f *Facts) traceClient(c *client, m *target) delivery {
 	return d
 }
 
-// traceConnection updates t with the nth connection of the client, and reports whether the client
+// traceConnection updates d with the client's connection at index, and reports whether the client
 // has received the message.
 func (f *Facts) traceConnection(d *delivery, index int, m *target) (received bool) {
 	r := d.client.connections[index]
@@ -226,13 +226,14 @@ type deliveries struct {
 	possible *records.Record
 }
 
-// A client that left less than recently before the push is still expected to get the message.
+// A client that left less than recentlyLeftWindow before the push is still expected to get the
+// message.
 const recentlyLeftWindow = 2 * time.Minute
 
 // traceClients traces the message for each client that should have it. These are the clients that
 // were connected at the time of the push or shortly before, and those that have returned since. If
-// there are none, follow uses the clients that first connected after the push, or else those that
-// have left.
+// there are none, traceClients uses the clients that first connected after the push, or else those
+// that have left.
 func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
 	for _, r := range known.possible {
 		if !endedBefore(r, m.pushed) {

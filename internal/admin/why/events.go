@@ -15,7 +15,7 @@ const maxClientsInEvents = 8
 // maxRefusalEvents is the maximum number of refusals that an answer lists.
 const maxRefusalEvents = 20
 
-// A message that is kept for longer than forever counts as having no expiry.
+// A message that is kept for longer than noExpiryThreshold counts as having no expiry.
 const noExpiryThreshold = 100 * 365 * 24 * time.Hour
 
 // Refusals returns the newest attempts to subscribe to the key that were refused, and those of

@@ -49,7 +49,7 @@ type Facts struct {
 	Groups       []Group
 	Deletions    []Deletion
 	SimilarKeys  []string // similar keys; a key that has the message comes first
-	InSimilarKey bool     // Others[0] has the message
+	InSimilarKey bool     // SimilarKeys[0] has the message
 }
 
 // Message is a stored message.
