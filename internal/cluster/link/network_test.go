@@ -6,6 +6,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"gopush/internal/cluster/link"
 )
@@ -32,6 +33,8 @@ func (m *memoryNetwork) start(t testing.TB, name string, change func(*link.Confi
 }
 
 func (m *memoryNetwork) dial(_ context.Context, addr string) (net.Conn, error) {
+	// Dialling must advance the clock, because links compare the times of successive handshakes.
+	time.Sleep(time.Millisecond)
 	n, ok := m.nodes.Load(addr)
 	if !ok {
 		return nil, syscall.ECONNREFUSED
