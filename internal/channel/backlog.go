@@ -83,7 +83,7 @@ func (t *table) snapshotOf(key string) snapshot {
 	return snapshot{}
 }
 
-// knowsLast reports whether the channel is up to date: s.stored is the ID of the last stored
+// knowsLast reports whether the channel is up to date: s.afterAppend is the ID of the last stored
 // message that it has emitted, and it will emit all later messages.
 func (s snapshot) knowsLast() bool {
 	isPositionedRelay := s.state&(relayed|positioned) == relayed|positioned

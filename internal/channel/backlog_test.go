@@ -56,7 +56,7 @@ func TestResumeShortAgreesWithResume(t *testing.T) {
 	t.Parallel()
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))
-	h, sinks := open(t, newBacklogStore(), 1, nil)
+	h, sinks := openHub(t, newBacklogStore(), 1, nil)
 	short := 0
 	for i := range 300 {
 		key, positions := fmt.Sprint("k", i), []int64{0, 1}
@@ -94,9 +94,9 @@ func TestResumeShortAgreesWithResume(t *testing.T) {
 func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()
-	earlier, _ := open(t, backend, 1, nil)
+	earlier, _ := openHub(t, backend, 1, nil)
 	last := publish(t, earlier, push("k", "1", time.Hour))[0].Mid
-	h, _ := open(t, backend, 1, nil)
+	h, _ := openHub(t, backend, 1, nil)
 	if h.IsCurrent("k", last) {
 		t.Error("IsCurrent is true before the store was read")
 	}
@@ -117,10 +117,10 @@ func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
 // The hub must not cache an outdated last ID if a push happens while it reads the store. This holds
 // even if so many other keys are used during the read that the key's channel would normally be
 // dropped.
-func TestPushDuringShortResumeIsNotForgotten(t *testing.T) {
+func TestPushDuringShortResumeIsNotMissed(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()
-	h, _ := open(t, backend, 1, nil)
+	h, _ := openHub(t, backend, 1, nil)
 	pushAndForget := func() {
 		publish(t, h, push("k", "1", time.Hour))
 		for i := range 20_000 {
@@ -139,23 +139,23 @@ func TestPushDuringShortResumeIsNotForgotten(t *testing.T) {
 func TestResumeShortOfBusyKey(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()
-	h, sinks := open(t, backend, 1, nil)
+	h, sinks := openHub(t, backend, 1, nil)
 	first := publish(t, h, push("k", "1", time.Hour))[0].Mid
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	pushMore := func() { publish(t, h, push("k", "2", time.Hour)) }
 	backend.afterRead.Store(&pushMore)
 	p, err := h.ResumeShort(t.Context(), "k", 0, true)
-	if err != nil || textOf(p.Messages) != "1" || !p.Last || p.Gap || p.Upto != first || textOf(sinks[0].of(c)) != "2" {
-		t.Errorf("ResumeShort = %+v, %v, and %q was posted", p, err, textOf(sinks[0].of(c)))
+	if err != nil || textOf(p.Messages) != "1" || !p.Last || p.Gap || p.Upto != first || textOf(sinks[0].postedTo(c)) != "2" {
+		t.Errorf("ResumeShort = %+v, %v, and %q was posted", p, err, textOf(sinks[0].postedTo(c)))
 	}
 }
 
 func TestResumeShortAtRelay(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()
-	owner, _ := open(t, backend, 1, nil)
+	owner, _ := openHub(t, backend, 1, nil)
 	last := publish(t, owner, push("k", "1", time.Hour))[0].Mid
-	relay, _ := open(t, backend, 1, func(c *channel.Config) { c.Node, c.Owns = "relay", func(string) bool { return false } })
+	relay, _ := openHub(t, backend, 1, func(c *channel.Config) { c.Node, c.Owns = "relay", func(string) bool { return false } })
 	for _, key := range []string{"k", "behind"} {
 		relay.Relay(key)
 		relay.Followed(key, last)

@@ -10,16 +10,16 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// deaf is a sink that discards all messages.
-type deaf struct{ sink }
+// discardSink is a sink that discards all messages.
+type discardSink struct{ sink }
 
-func (*deaf) Post(*channel.Channel, uint32, *message.Message) {}
+func (*discardSink) Post(*channel.Channel, uint32, *message.Message) {}
 
 // BenchmarkPublish pushes an unstored message to a key with 0, 1 or 10 subscribers.
 func BenchmarkPublish(b *testing.B) {
 	for _, n := range []int{0, 1, 10} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
-			h, pushes := live(b, n)
+			h, pushes := openWithSubscribers(b, n)
 			b.ReportAllocs()
 			for b.Loop() {
 				h.Publish(b.Context(), pushes)
@@ -28,12 +28,12 @@ func BenchmarkPublish(b *testing.B) {
 	}
 }
 
-// live returns a running hub and an unstored push to a key with n subscribers. The key is already
-// loaded.
-func live(tb testing.TB, n int) (*channel.Hub, []message.Push) {
+// openWithSubscribers returns a running hub and an unstored push to a key with n subscribers. The
+// key is already loaded.
+func openWithSubscribers(tb testing.TB, n int) (*channel.Hub, []message.Push) {
 	tb.Helper()
-	h, _ := open(tb, memory.New(memory.Config{}), 0, nil)
-	id := h.Attach(new(deaf))
+	h, _ := openHub(tb, memory.New(memory.Config{}), 0, nil)
+	id := h.Attach(new(discardSink))
 	for range n {
 		if _, _, _, err := h.Subscribe(id, "k", 1); err != nil {
 			tb.Fatal(err)
@@ -41,15 +41,15 @@ func live(tb testing.TB, n int) (*channel.Hub, []message.Push) {
 	}
 	pushes := []message.Push{push("k", strings.Repeat("x", 128), 0)}
 	if r := h.Publish(tb.Context(), pushes)[0]; r.Err != nil || r.Subscribers != n {
-		tb.Fatalf("the first push was answered with %+v, want %d subscribers", r, n)
+		tb.Fatalf("the first push returned %+v, want %d subscribers", r, n)
 	}
 	return h, pushes
 }
 
 // An unstored push allocates only its call and, if the key has subscribers, its message.
-func TestALivePushAllocatesLittle(t *testing.T) {
+func TestUnstoredPushAllocations(t *testing.T) {
 	for n, limit := range map[int]float64{0: 1, 1: 2, 10: 2} {
-		h, pushes := live(t, n)
+		h, pushes := openWithSubscribers(t, n)
 		if got := testing.AllocsPerRun(1000, func() { h.Publish(t.Context(), pushes) }); got > limit {
 			t.Errorf("a push to %d subscribers: %v allocations, want at most %v", n, got, limit)
 		}

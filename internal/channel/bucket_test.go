@@ -6,7 +6,7 @@ import (
 )
 
 // A bucket keeps only its most recent unused channels, and only if they know their last stored ID.
-func TestFewUnusedChannelsAreKept(t *testing.T) {
+func TestBucketCachesFewUnusedChannels(t *testing.T) {
 	t.Parallel()
 	b := &bucket{channels: make(map[uint64]*Channel)}
 	use := func(n int, s state) *Channel {
@@ -25,7 +25,7 @@ func TestFewUnusedChannelsAreKept(t *testing.T) {
 	}
 	for n := 1000 - cachedChannels; n < 1000; n++ {
 		if b.find(uint64(n%7), fmt.Sprint("k", n)) == nil {
-			t.Errorf("channel %d is not kept", n)
+			t.Errorf("channel %d is not cached", n)
 		}
 	}
 	busy := b.open(1, "busy")

@@ -11,7 +11,7 @@ import (
 // The busiest keys are found among many keys with a single push, and their rates are in proportion.
 func TestBusiest(t *testing.T) {
 	t.Parallel()
-	h, _ := open(t, memory.New(memory.Config{}), 1, nil)
+	h, _ := openHub(t, memory.New(memory.Config{}), 1, nil)
 	push := func(key string) {
 		if r := h.Publish(t.Context(), []message.Push{{Key: key, Payload: []byte("x")}}); r[0].Err != nil {
 			t.Fatal(r[0].Err)
@@ -30,7 +30,7 @@ func TestBusiest(t *testing.T) {
 	found := 0
 	for i, k := range all {
 		if i < 10 && k.Key[:8] != "busiest-" {
-			t.Errorf("place %d has %v, want one of the 10 that have most", i, k)
+			t.Errorf("rank %d is %v, want one of the 10 busiest keys", i, k)
 		}
 		if k.Key[:5] != "once-" {
 			found++

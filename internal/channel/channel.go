@@ -55,13 +55,13 @@ type Channel struct {
 type state uint16
 
 const (
-	loaded             state = 1 << iota // Channel.stored is valid
+	loaded             state = 1 << iota // Channel.afterAppend is valid
 	scheduled                            // a loader or an appender works on the channel or has it queued
 	hasEmitted                           // a message has been emitted
-	cached                               // the channel is in bucket.kept
+	cached                               // the channel is in bucket.delayed
 	outcomeUnknown                       // an append has an unknown outcome; read the store before the next one
 	relayed                              // another node orders the key, and its messages arrive through Feed
-	positioned                           // the relay's Channel.released is a position in the owner's order
+	positioned                           // the relay's Channel.recordEmitted is a position in the owner's order
 	needsSync                            // the store may have messages that were not emitted here
 	feedRestarted                        // the relay's feed has restarted, and had no stored message yet
 	notClaimed                           // the key has not been claimed, so another node may be ordering it

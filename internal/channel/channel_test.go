@@ -24,19 +24,19 @@ import (
 type sink struct {
 	id channel.SinkID
 
-	mu     sync.Mutex
-	posted map[*channel.Channel][]message.Message
-	kicked []string
-	after  []int // for each entry of s.kicked, the number of messages posted before it
-	gone   bool  // posted messages are discarded
+	mu               sync.Mutex
+	posted           map[*channel.Channel][]message.Message
+	kicked           []string
+	postedBeforeKick []int // for each entry of s.kicked, the number of messages posted before it
+	isDiscarding     bool  // posted messages are discarded
 
-	flushed func() // called by Flush, unless nil
+	onFlush func() // called by Flush, unless nil
 }
 
 func (s *sink) Post(c *channel.Channel, ref uint32, m *message.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.gone {
+	if !s.isDiscarding {
 		s.posted[c] = append(s.posted[c], *m)
 	}
 }
@@ -45,29 +45,29 @@ func (s *sink) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<-
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.kicked = append(s.kicked, fmt.Sprintf("%s %d %v", c.Key(), ref, tags))
-	s.after = append(s.after, len(s.posted[c]))
+	s.postedBeforeKick = append(s.postedBeforeKick, len(s.posted[c]))
 	closed <- 1
 }
 
 func (s *sink) Tear(c *channel.Channel, ref uint32) { s.Kick(c, ref, nil, make(chan int, 1)) }
 
 func (s *sink) Flush() {
-	if s.flushed != nil {
-		s.flushed()
+	if s.onFlush != nil {
+		s.onFlush()
 	}
 }
 
 func (s *sink) Admit()        {}
 func (s *sink) Crowded() bool { return false }
 
-func (s *sink) of(c *channel.Channel) []message.Message {
+func (s *sink) postedTo(c *channel.Channel) []message.Message {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.posted[c])
 }
 
-// open returns a running hub that uses the given store and has n sinks.
-func open(t testing.TB, backend store.Store, n int, set func(*channel.Config)) (*channel.Hub, []*sink) {
+// openHub returns a running hub that uses the given store and has n sinks.
+func openHub(t testing.TB, backend store.Store, n int, set func(*channel.Config)) (*channel.Hub, []*sink) {
 	t.Helper()
 	cfg := channel.Config{Store: backend, Node: "n"}
 	if set != nil {
@@ -110,19 +110,19 @@ func subscribe(t *testing.T, h *channel.Hub, s *sink, key string, spare uint32) 
 	return c, ref, startID
 }
 
-func TestMessagesOfAKeyArePostedInMidOrder(t *testing.T) {
+func TestMessagesOfAKeyArePostedInIDOrder(t *testing.T) {
 	t.Parallel()
 	for _, instant := range []bool{false, true} {
 		t.Run(fmt.Sprint("instant ", instant), func(t *testing.T) {
 			t.Parallel()
-			messagesArePostedInMidOrder(t, instant)
+			testIDOrder(t, instant)
 		})
 	}
 }
 
-func messagesArePostedInMidOrder(t *testing.T, instant bool) {
+func testIDOrder(t *testing.T, instant bool) {
 	const publishers, each = 8, 200
-	h, sinks := open(t, memory.New(memory.Config{}), 2, func(cfg *channel.Config) { cfg.Instant = instant })
+	h, sinks := openHub(t, memory.New(memory.Config{}), 2, func(cfg *channel.Config) { cfg.Instant = instant })
 	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	subscribe(t, h, sinks[1], "k", 7)
 
@@ -134,7 +134,7 @@ func messagesArePostedInMidOrder(t *testing.T, instant bool) {
 				expire := time.Duration(rand.IntN(2)) * time.Minute
 				r := publish(t, h, push("k", fmt.Sprint(p, i), expire))[0]
 				if r.Err != nil || r.Mid <= last || r.Stored != (expire > 0) || r.Subscribers != 2 {
-					t.Errorf("publisher %d, push %d: receipt %+v after mid %d", p, i, r, last)
+					t.Errorf("publisher %d, push %d: receipt %+v after ID %d", p, i, r, last)
 				}
 				last = r.Mid
 			}
@@ -143,7 +143,7 @@ func messagesArePostedInMidOrder(t *testing.T, instant bool) {
 	wg.Wait()
 
 	for _, s := range sinks {
-		got := s.of(c)
+		got := s.postedTo(c)
 		if len(got) != publishers*each {
 			t.Fatalf("%d messages posted, want %d", len(got), publishers*each)
 		}
@@ -162,10 +162,10 @@ func checkChainFrom(t *testing.T, got []message.Message, id, stored int64) {
 	t.Helper()
 	for i, m := range got {
 		if m.Mid <= id || m.Mid%message.MidStep != 0 {
-			t.Fatalf("message %d has mid %d after %d", i, m.Mid, id)
+			t.Fatalf("message %d has ID %d after %d", i, m.Mid, id)
 		}
 		if m.Prev != stored {
-			t.Fatalf("message %d has prev %d, the last stored mid is %d", i, m.Prev, stored)
+			t.Fatalf("message %d has prev %d, the last stored ID is %d", i, m.Prev, stored)
 		}
 		if id = m.Mid; m.Stored() {
 			stored = m.Mid
@@ -175,14 +175,14 @@ func checkChainFrom(t *testing.T, got []message.Message, id, stored int64) {
 
 func TestPushesOfOneCallKeepTheirOrder(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
 	c, _, _ := subscribe(t, h, sinks[0], "a", 1)
 	pushes := []message.Push{
 		push("a", "1", time.Minute), push("b", "x", time.Minute), push("a", "2", 0), push("a", "3", time.Minute), push("a", "4", 0),
 	}
 	receipts := publish(t, h, pushes...)
 	var got string
-	for _, m := range sinks[0].of(c) {
+	for _, m := range sinks[0].postedTo(c) {
 		got += string(m.Payload)
 	}
 	if got != "1234" {
@@ -197,7 +197,7 @@ func TestPushesOfOneCallKeepTheirOrder(t *testing.T) {
 
 func TestAfterAFailureLaterPushesOfTheKeyAreSkipped(t *testing.T) {
 	t.Parallel()
-	h, _ := open(t, memory.New(memory.Config{}), 1, func(c *channel.Config) { c.MaxMessageBytes = 3 })
+	h, _ := openHub(t, memory.New(memory.Config{}), 1, func(c *channel.Config) { c.MaxMessageBytes = 3 })
 	receipts := publish(t, h,
 		push("a", "1", time.Minute), push("a", "too long", time.Minute), push("a", "2", time.Minute), push("a", "3", 0), push("b", "x", time.Minute))
 	for i, want := range []error{nil, message.ErrTooLarge, message.ErrSkipped, message.ErrSkipped, nil} {
@@ -208,9 +208,9 @@ func TestAfterAFailureLaterPushesOfTheKeyAreSkipped(t *testing.T) {
 }
 
 // The high-water mark of a key survives when its last subscriber leaves.
-func TestWhatAnUnusedChannelKnewIsNotForgotten(t *testing.T) {
+func TestHighWaterMarkOutlivesLastSubscriber(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	r := publish(t, h, push("k", "1", 0))[0]
 	h.Unsubscribe(sinks[0].id, c)
@@ -218,13 +218,13 @@ func TestWhatAnUnusedChannelKnewIsNotForgotten(t *testing.T) {
 		t.Errorf("%d keys subscribed, want 0", n)
 	}
 	if _, _, startID := subscribe(t, h, sinks[0], "k", 2); startID < r.Mid {
-		t.Errorf("barrier %d after mid %d", startID, r.Mid)
+		t.Errorf("start ID %d after ID %d", startID, r.Mid)
 	}
 }
 
 func TestSubscribersAreLimited(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{}), 2, func(c *channel.Config) { c.MaxSubscribersPerKey = 2 })
+	h, sinks := openHub(t, memory.New(memory.Config{}), 2, func(c *channel.Config) { c.MaxSubscribersPerKey = 2 })
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	subscribe(t, h, sinks[1], "k", 1)
 	if _, _, _, err := h.Subscribe(sinks[1].id, "k", 2); !errors.Is(err, channel.ErrSubscribers) {
@@ -236,52 +236,52 @@ func TestSubscribersAreLimited(t *testing.T) {
 	}
 }
 
-// failing is a store whose Append the test provides.
-type failing struct {
+// appendHookStore is a store whose Append the test provides.
+type appendHookStore struct {
 	*memory.Store
 	append func(ctx context.Context, entries []store.Entry) []error
 }
 
-func (f *failing) Append(ctx context.Context, entries []store.Entry) []error {
+func (f *appendHookStore) Append(ctx context.Context, entries []store.Entry) []error {
 	return f.append(ctx, entries)
 }
 
-func all(entries []store.Entry, err error) []error {
+func repeatError(entries []store.Entry, err error) []error {
 	return slices.Repeat([]error{err}, len(entries))
 }
 
 func TestAFailedPushIsNotDelivered(t *testing.T) {
 	t.Parallel()
-	s := &failing{Store: memory.New(memory.Config{})}
-	s.append = func(_ context.Context, e []store.Entry) []error { return all(e, store.ErrUnavailable) }
-	h, sinks := open(t, s, 1, nil)
+	s := &appendHookStore{Store: memory.New(memory.Config{})}
+	s.append = func(_ context.Context, e []store.Entry) []error { return repeatError(e, store.ErrUnavailable) }
+	h, sinks := openHub(t, s, 1, nil)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	if r := publish(t, h, push("k", "lost", time.Minute))[0]; !errors.Is(r.Err, message.ErrUnavailable) {
 		t.Errorf("stored push: %+v, want %v", r, message.ErrUnavailable)
 	}
 	if r := publish(t, h, push("k", "live", 0))[0]; r.Err != nil || r.Subscribers != 1 {
-		t.Errorf("live push while the store fails: %+v", r)
+		t.Errorf("unstored push while the store fails: %+v", r)
 	}
-	if got := sinks[0].of(c); len(got) != 1 || string(got[0].Payload) != "live" || got[0].Prev != 0 {
-		t.Errorf("posted %v, want the live message alone", got)
+	if got := sinks[0].postedTo(c); len(got) != 1 || string(got[0].Payload) != "live" || got[0].Prev != 0 {
+		t.Errorf("posted %v, want the unstored message alone", got)
 	}
 }
 
 // A message with an unknown outcome is later found in the store, and posted before the next
 // message.
-func TestAnUnknownOutcomeIsLookedUp(t *testing.T) {
+func TestUnknownOutcomeIsResolvedFromStore(t *testing.T) {
 	t.Parallel()
-	s := &failing{Store: memory.New(memory.Config{})}
+	s := &appendHookStore{Store: memory.New(memory.Config{})}
 	first := true
 	s.append = func(ctx context.Context, e []store.Entry) []error {
 		results := s.Store.Append(ctx, e)
 		if first {
 			first = false
-			return all(e, store.ErrUnknown)
+			return repeatError(e, store.ErrUnknown)
 		}
 		return results
 	}
-	h, sinks := open(t, s, 1, nil)
+	h, sinks := openHub(t, s, 1, nil)
 	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	if r := publish(t, h, push("k", "1", time.Minute))[0]; !errors.Is(r.Err, message.ErrUnknown) {
 		t.Errorf("receipt %+v, want %v", r, message.ErrUnknown)
@@ -289,7 +289,7 @@ func TestAnUnknownOutcomeIsLookedUp(t *testing.T) {
 	if r := publish(t, h, push("k", "2", time.Minute))[0]; r.Err != nil {
 		t.Errorf("receipt %+v", r)
 	}
-	got := sinks[0].of(c)
+	got := sinks[0].postedTo(c)
 	if len(got) != 2 || string(got[0].Payload) != "1" {
 		t.Fatalf("posted %v, want 1 and 2", got)
 	}
@@ -299,15 +299,15 @@ func TestAnUnknownOutcomeIsLookedUp(t *testing.T) {
 // Only a push that was certainly not stored may be reported as skipped, because the caller would
 // repeat it without precautions. A push in the same append as one with an unknown outcome may be
 // stored, too.
-func TestWhatMayBeStoredIsNotSkipped(t *testing.T) {
+func TestPossiblyStoredPushIsNotReportedAsSkipped(t *testing.T) {
 	t.Parallel()
-	s := &failing{Store: memory.New(memory.Config{})}
+	s := &appendHookStore{Store: memory.New(memory.Config{})}
 	results := []error{store.ErrUnknown, store.ErrUnknown, store.ErrOrder}
 	s.append = func(_ context.Context, e []store.Entry) []error {
 		defer func() { results = results[len(e):] }()
 		return results[:len(e)]
 	}
-	h, _ := open(t, s, 1, nil)
+	h, _ := openHub(t, s, 1, nil)
 	want := []error{message.ErrUnknown, message.ErrUnknown, message.ErrSkipped}
 	for i, r := range publish(t, h, push("k", "1", time.Minute), push("k", "2", time.Minute), push("k", "3", time.Minute)) {
 		if !errors.Is(r.Err, want[i]) {
@@ -318,50 +318,50 @@ func TestWhatMayBeStoredIsNotSkipped(t *testing.T) {
 
 // The hub does not reuse the entries of an append with an unknown outcome, because the store may
 // still read them.
-func TestEntriesOfAnUnknownOutcomeAreTheStores(t *testing.T) {
+func TestEntriesAreNotReusedAfterUnknownOutcome(t *testing.T) {
 	t.Parallel()
-	s := &failing{Store: memory.New(memory.Config{})}
+	s := &appendHookStore{Store: memory.New(memory.Config{})}
 	var kept, was []store.Entry
 	s.append = func(ctx context.Context, e []store.Entry) []error {
 		if kept == nil {
 			kept, was = e, slices.Clone(e)
-			return all(e, store.ErrUnknown)
+			return repeatError(e, store.ErrUnknown)
 		}
 		return s.Store.Append(ctx, e)
 	}
-	h, _ := open(t, s, 1, nil)
+	h, _ := openHub(t, s, 1, nil)
 	for i := range 10 { // enough pushes to reach every appender
 		publish(t, h, push("k", fmt.Sprint(i), time.Minute))
 	}
 	if diff := cmp.Diff(was, kept); diff != "" {
-		t.Errorf("entries changed after Append answered ErrUnknown (-before +after):\n%s", diff)
+		t.Errorf("entries changed after Append returned ErrUnknown (-before +after):\n%s", diff)
 	}
 }
 
 // Two hubs on one store both act as the owner of a key. Each posts the messages of both, in the
 // same order.
-func TestTwoOwnersAreFenced(t *testing.T) {
+func TestTwoOwnersPostInTheSameOrder(t *testing.T) {
 	t.Parallel()
-	for name, exclusively := range map[string]bool{"by their owners": false, "by their last messages": true} {
+	for name, isUnshared := range map[string]bool{"by their owners": false, "by their last messages": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			testTwoOwners(t, exclusively)
+			testTwoOwners(t, isUnshared)
 		})
 	}
 }
 
-func testTwoOwners(t *testing.T, exclusively bool) {
+func testTwoOwners(t *testing.T, isUnshared bool) {
 	m := memory.New(memory.Config{})
 	s := store.Store(m)
-	if exclusively {
-		s = exclusive{m, m}
+	if isUnshared {
+		s = unsharedStore{m, m}
 	}
 	const each = 100
 	var hubs [2]*channel.Hub
 	var sinks [2]*sink
 	var channels [2]*channel.Channel
 	for i := range hubs {
-		h, ss := open(t, s, 1, nil)
+		h, ss := openHub(t, s, 1, nil)
 		hubs[i], sinks[i] = h, ss[0]
 		channels[i], _, _ = subscribe(t, h, ss[0], "k", 1)
 		if r := publish(t, h, push("k", "begin", time.Minute))[0]; r.Err != nil {
@@ -383,7 +383,7 @@ func testTwoOwners(t *testing.T, exclusively bool) {
 		if r := publish(t, h, push("k", "end", time.Minute))[0]; r.Err != nil {
 			t.Fatal(r.Err)
 		}
-		got := sinks[i].of(channels[i])
+		got := sinks[i].postedTo(channels[i])
 		if len(got) < 2*each+2 {
 			t.Errorf("hub %d posted %d messages, want at least %d", i, len(got), 2*each+2)
 		}
@@ -391,15 +391,15 @@ func testTwoOwners(t *testing.T, exclusively bool) {
 	}
 }
 
-func TestAStalledStoreHoldsALivePushForStoreTimeoutAtMost(t *testing.T) {
+func TestStalledStoreDelaysUnstoredPushAtMostStoreTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &failing{Store: memory.New(memory.Config{})}
+		s := &appendHookStore{Store: memory.New(memory.Config{})}
 		s.append = func(ctx context.Context, e []store.Entry) []error {
 			<-ctx.Done()
-			return all(e, store.ErrUnknown)
+			return repeatError(e, store.ErrUnknown)
 		}
-		h, sinks := open(t, s, 1, func(c *channel.Config) { c.StoreTimeout = 2 * time.Second })
+		h, sinks := openHub(t, s, 1, func(c *channel.Config) { c.StoreTimeout = 2 * time.Second })
 		c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 		begin := time.Now()
 		var wg sync.WaitGroup
@@ -412,12 +412,12 @@ func TestAStalledStoreHoldsALivePushForStoreTimeoutAtMost(t *testing.T) {
 			at := time.Now()
 			publish(t, h, push("k", "live", 0))
 			if took := time.Since(at); took > 2*time.Second {
-				t.Errorf("the live push took %v", took)
+				t.Errorf("the unstored push took %v", took)
 			}
 		})
 		wg.Wait()
-		if got := sinks[0].of(c); len(got) != 1 || string(got[0].Payload) != "live" {
-			t.Errorf("posted %v, want the live message", got)
+		if got := sinks[0].postedTo(c); len(got) != 1 || string(got[0].Payload) != "live" {
+			t.Errorf("posted %v, want the unstored message", got)
 		}
 		if took := time.Since(begin); took > 5*time.Second {
 			t.Errorf("all took %v", took)
@@ -426,7 +426,7 @@ func TestAStalledStoreHoldsALivePushForStoreTimeoutAtMost(t *testing.T) {
 }
 
 // IDs keep increasing after a crash, even if the clock has gone back.
-func TestMidsGrowOverRestartsAndClockSteps(t *testing.T) {
+func TestIDsIncreaseAcrossRestartsAndClockSteps(t *testing.T) {
 	t.Parallel()
 	s := memory.New(memory.Config{})
 	now := time.Now()
@@ -441,7 +441,7 @@ func TestMidsGrowOverRestartsAndClockSteps(t *testing.T) {
 		for range 10 {
 			r := publish(t, h, push("k", "live", 0))[0]
 			if r.Err != nil || r.Mid <= last {
-				t.Fatalf("after a clock step of %v: receipt %+v, the last mid was %d", step, r, last)
+				t.Fatalf("after a clock step of %v: receipt %+v, the last ID was %d", step, r, last)
 			}
 			last = r.Mid
 		}
@@ -449,11 +449,11 @@ func TestMidsGrowOverRestartsAndClockSteps(t *testing.T) {
 }
 
 // An ID is not older than its push, however long the node has been idle.
-func TestMidsKeepUpWithTheClock(t *testing.T) {
+func TestIDsKeepUpWithTheClock(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
 	now := time.Now()
-	h, _ := open(t, memory.New(memory.Config{}), 1, func(c *channel.Config) {
+	h, _ := openHub(t, memory.New(memory.Config{}), 1, func(c *channel.Config) {
 		c.Now = func() time.Time {
 			mu.Lock()
 			defer mu.Unlock()
@@ -471,12 +471,12 @@ func TestMidsKeepUpWithTheClock(t *testing.T) {
 	}
 }
 
-func TestMidsStayBelowTheLimitWhileItCannotBeRenewed(t *testing.T) {
+func TestIDsStayBelowTheLimitWhileItCannotBeRenewed(t *testing.T) {
 	t.Parallel()
-	s := &noLimits{Store: memory.New(memory.Config{})}
+	s := &limitFailingStore{Store: memory.New(memory.Config{})}
 	var mu sync.Mutex
 	now := time.Now()
-	h, _ := open(t, s, 1, func(c *channel.Config) {
+	h, _ := openHub(t, s, 1, func(c *channel.Config) {
 		c.Now = func() time.Time {
 			mu.Lock()
 			defer mu.Unlock()
@@ -491,22 +491,22 @@ func TestMidsStayBelowTheLimitWhileItCannotBeRenewed(t *testing.T) {
 		mu.Unlock()
 		r := publish(t, h, push("k", "live", 0))[0]
 		if r.Err != nil || r.Mid <= last || r.Mid > s.limit.Load() {
-			t.Fatalf("receipt %+v after mid %d, the limit is %d", r, last, s.limit.Load())
+			t.Fatalf("receipt %+v after ID %d, the limit is %d", r, last, s.limit.Load())
 		}
 		last = r.Mid
 		if p := h.Position(); p >= publish(t, h, push(fmt.Sprint("fresh", now), "live", 0))[0].Mid {
-			t.Fatalf("Position() = %d is not below what was pushed next", p)
+			t.Fatalf("Position() = %d is not below the ID of the next push", p)
 		}
 		if furthest := h.Furthest(); last > furthest {
-			t.Fatalf("Furthest() = %d, and a live-only message has mid %d", furthest, last)
+			t.Fatalf("Furthest() = %d, and an unstored message has ID %d", furthest, last)
 		}
 	}
 }
 
-func TestResumeTellsGaps(t *testing.T) {
+func TestResumeReportsGaps(t *testing.T) {
 	t.Parallel()
 	s := memory.New(memory.Config{MaxStoredPerKey: 3})
-	h, _ := open(t, s, 1, nil)
+	h, _ := openHub(t, s, 1, nil)
 	var ids []int64
 	for i := range 5 {
 		ids = append(ids, publish(t, h, push("k", fmt.Sprint(i), time.Minute))[0].Mid)
@@ -526,7 +526,7 @@ func TestResumeTellsGaps(t *testing.T) {
 				what, len(p.Messages), p.Gap, p.From, p.Last, count, gap, from)
 		}
 	}
-	check("from before what was trimmed", resume(ids[0]), 3, true, ids[2])
+	check("from before the trimmed messages", resume(ids[0]), 3, true, ids[2])
 	check("from the last that was trimmed", resume(ids[1]), 3, false, 0)
 	check("from the middle", resume(ids[3]), 1, false, 0)
 	check("from the last", resume(ids[4]), 0, false, 0)
@@ -540,26 +540,26 @@ func TestResumeTellsGaps(t *testing.T) {
 	}
 }
 
-// counted counts the calls of Range.
-type counted struct {
+// rangeCountingStore counts the calls of Range.
+type rangeCountingStore struct {
 	*memory.Store
 	ranges int
 }
 
-func (s *counted) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+func (s *rangeCountingStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	s.ranges++
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
 // Most clients that resume have missed nothing. They cost only a read of the key's record.
-func TestWhoMissedNothingReadsNoMessages(t *testing.T) {
+func TestResumeWithoutBacklogReadsNoMessages(t *testing.T) {
 	t.Parallel()
-	s := &counted{Store: memory.New(memory.Config{})}
-	h, sinks := open(t, s, 1, nil)
+	s := &rangeCountingStore{Store: memory.New(memory.Config{})}
+	h, sinks := openHub(t, s, 1, nil)
 	subscribe(t, h, sinks[0], "k", 1)
 	last := publish(t, h, push("k", "stored", time.Minute))[0].Mid
-	live := publish(t, h, push("k", "live", 0))[0].Mid
-	for _, id := range []int64{last, live} {
+	unstored := publish(t, h, push("k", "live", 0))[0].Mid
+	for _, id := range []int64{last, unstored} {
 		p, err := h.Resume(t.Context(), "k", id, true)
 		if err != nil || len(p.Messages) != 0 || !p.Last || p.Gap || p.Upto > id || s.ranges != 0 {
 			t.Errorf("Resume after %d = %+v, %v, reading messages %d times; want nothing, and no read", id, p, err, s.ranges)
@@ -569,7 +569,7 @@ func TestWhoMissedNothingReadsNoMessages(t *testing.T) {
 
 func TestKickReachesEverySink(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{}), 2, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 2, nil)
 	for i, s := range sinks {
 		subscribe(t, h, s, "k", uint32(i+5))
 	}
@@ -580,27 +580,27 @@ func TestKickReachesEverySink(t *testing.T) {
 		t.Errorf("Kick of a key without subscribers = %d, %v, want 0, nil", n, err)
 	}
 	if got := sinks[1].kicked; len(got) != 1 || got[0] != "k 6 [9]" {
-		t.Errorf("sink 1 was told %q", got)
+		t.Errorf("sink 1 got the kicks %q", got)
 	}
 }
 
 // A message with an unknown outcome can be visible for a while, and be lost when the store
 // recovers. The key then continues from the last message that is left.
-func TestAStoreMayLoseWhatItDidNotAcknowledge(t *testing.T) {
+func TestStoreMayLoseUnacknowledgedMessage(t *testing.T) {
 	t.Parallel()
-	s := &losing{failing: failing{Store: memory.New(memory.Config{})}}
+	s := &phantomStore{appendHookStore: appendHookStore{Store: memory.New(memory.Config{})}}
 	s.append = s.Store.Append
-	h, sinks := open(t, s, 1, nil)
+	h, sinks := openHub(t, s, 1, nil)
 	subscribe(t, h, sinks[0], "k", 1)
 	kept := publish(t, h, push("k", "kept", time.Minute))[0]
 	s.append = func(_ context.Context, e []store.Entry) []error {
-		s.seen = []message.Message{e[0].Message}
+		s.phantom = []message.Message{e[0].Message}
 		s.append = func(_ context.Context, e []store.Entry) []error {
-			s.seen = nil // the visible message is lost
+			s.phantom = nil // the visible message is lost
 			s.append = s.Store.Append
-			return all(e, store.ErrUnavailable)
+			return repeatError(e, store.ErrUnavailable)
 		}
-		return all(e, store.ErrUnknown)
+		return repeatError(e, store.ErrUnknown)
 	}
 	publish(t, h, push("k", "lost", time.Minute))
 	publish(t, h, push("k", "refused", time.Minute))
@@ -613,23 +613,23 @@ func TestAStoreMayLoseWhatItDidNotAcknowledge(t *testing.T) {
 	}
 }
 
-// losing is a store whose reads return a message that it has not stored.
-type losing struct {
-	failing
-	seen []message.Message
+// phantomStore is a store whose reads return a message that it has not stored.
+type phantomStore struct {
+	appendHookStore
+	phantom []message.Message
 }
 
-func (l *losing) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	if len(l.seen) > 0 && l.seen[0].Mid >= from {
-		return l.seen, nil
+func (l *phantomStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	if len(l.phantom) > 0 && l.phantom[0].Mid >= from {
+		return l.phantom, nil
 	}
 	return l.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-func (l *losing) Info(ctx context.Context, key string) (store.Info, error) {
+func (l *phantomStore) Info(ctx context.Context, key string) (store.Info, error) {
 	info, err := l.Store.Info(ctx, key)
-	if len(l.seen) > 0 {
-		info.Last = l.seen[0].Mid
+	if len(l.phantom) > 0 {
+		info.Last = l.phantom[0].Mid
 	}
 	return info, err
 }

@@ -27,7 +27,7 @@
 //   - A message has an ID (mid), and the ID of the key's previous stored message (prev).
 //   - An unstored message (live) has an expiry of 0. It is emitted, but never stored.
 //   - To emit (release) a message is to post it to the sinks that have subscribers of its key.
-//   - The high-water mark (Channel.released) is the ID up to which a key has been emitted.
+//   - The high-water mark (Channel.recordEmitted) is the ID up to which a key has been emitted.
 //   - The start ID (barrier) is where a subscription begins. Messages above it will be posted.
 //     Messages up to it are in the store, or were unstored.
 //   - A listener is a subscriber, a blocking read, another node that follows the key, or a pin that
@@ -167,9 +167,9 @@
 // while new messages keep arriving.
 //
 // Most backlogs fit on one page. [Hub.ResumeShort] reads them in one round trip if the store
-// implements [BacklogBatcher] (backlog.go). If the store is [Replicated], a resume waits for the replicas
-// before it returns a message that is less than a minute old and that the channel does not know
-// yet, because a failover could still lose it (replicated.go).
+// implements [BacklogBatcher] (backlog.go). If the store is [Replicated], a resume waits for the
+// replicas before it returns a message that is less than a minute old and that the channel does not
+// know yet, because a failover could still lose it (replicated.go).
 //
 // An abandoned append may reach the store after messages with higher IDs were emitted. Subscribers
 // have then missed its message. They are disconnected before anything else is posted, and get the

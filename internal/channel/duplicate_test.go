@@ -18,14 +18,14 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// idem returns a stored push with an idempotency key.
-func idem(idemKey, key, payload string) message.Push {
+// idempotentPush returns a stored push with an idempotency key.
+func idempotentPush(idemKey, key, payload string) message.Push {
 	return message.Push{Key: key, Payload: []byte(payload), Expire: time.Minute, IdemKey: []byte(idemKey)}
 }
 
-// told formats receipts for comparison. A failed receipt is shown as its error. Any other receipt
-// is shown as the index of its ID in the slice firsts, followed by "again" for a duplicate.
-func told(receipts []message.Receipt, firsts ...int64) string {
+// formatReceipts formats receipts for comparison. A failed receipt is shown as its error. Any other
+// receipt is shown as the index of its ID in the slice firsts, followed by "again" for a duplicate.
+func formatReceipts(receipts []message.Receipt, firsts ...int64) string {
 	var all []string
 	for _, r := range receipts {
 		one := fmt.Sprint(slices.Index(firsts, r.Mid))
@@ -40,26 +40,26 @@ func told(receipts []message.Receipt, firsts ...int64) string {
 	return strings.Join(all, ", ")
 }
 
-func TestARepeatedPushIsAnsweredWithTheFirstMid(t *testing.T) {
+func TestRepeatedPushGetsOriginalID(t *testing.T) {
 	t.Parallel()
 	for _, instant := range []bool{false, true} {
 		t.Run(fmt.Sprint("instant ", instant), func(t *testing.T) {
 			t.Parallel()
-			h, sinks := open(t, memory.New(memory.Config{}), 1, func(cfg *channel.Config) { cfg.Instant = instant })
+			h, sinks := openHub(t, memory.New(memory.Config{}), 1, func(cfg *channel.Config) { cfg.Instant = instant })
 			c, _, startID := subscribe(t, h, sinks[0], "k", 1)
-			first := publish(t, h, idem("a", "k", "one"))[0]
+			first := publish(t, h, idempotentPush("a", "k", "one"))[0]
 			if first.Err != nil || first.Duplicate || first.Subscribers != 1 {
 				t.Fatalf("the first receipt is %+v", first)
 			}
-			again := publish(t, h, idem("a", "k", "another"))[0]
+			again := publish(t, h, idempotentPush("a", "k", "another"))[0]
 			if want := (message.Receipt{Mid: first.Mid, Stored: true, Duplicate: true}); again != want {
 				t.Errorf("the receipt of a repeated push = %+v, want %+v", again, want)
 			}
-			if other := publish(t, h, idem("a", "l", "other"))[0]; other.Err != nil || other.Duplicate {
+			if other := publish(t, h, idempotentPush("a", "l", "other"))[0]; other.Err != nil || other.Duplicate {
 				t.Errorf("the receipt of a push to another key = %+v", other)
 			}
 			publish(t, h, push("k", "two", time.Minute))
-			got := sinks[0].of(c)
+			got := sinks[0].postedTo(c)
 			if len(got) != 2 || string(got[0].Payload) != "one" || string(got[1].Payload) != "two" {
 				t.Fatalf("posted are %v, want one and two", got)
 			}
@@ -75,35 +75,35 @@ func TestARepeatedPushIsAnsweredWithTheFirstMid(t *testing.T) {
 // with the right prev.
 func TestPushesAfterADuplicateAreStored(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
 	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
-	first := publish(t, h, idem("a", "k", "0"), idem("b", "k", "1"))
+	first := publish(t, h, idempotentPush("a", "k", "0"), idempotentPush("b", "k", "1"))
 	got := publish(t, h,
-		idem("c", "k", "2"), idem("a", "k", "-"), push("k", "3", 0), idem("d", "k", "4"), idem("b", "k", "-"),
-		push("k", "5", time.Minute), push("k", "6", 0), idem("d", "k", "-"), idem("e", "k", "7"), idem("f", "k", "8"), idem("c", "k", "-"))
+		idempotentPush("c", "k", "2"), idempotentPush("a", "k", "-"), push("k", "3", 0), idempotentPush("d", "k", "4"), idempotentPush("b", "k", "-"),
+		push("k", "5", time.Minute), push("k", "6", 0), idempotentPush("d", "k", "-"), idempotentPush("e", "k", "7"), idempotentPush("f", "k", "8"), idempotentPush("c", "k", "-"))
 	all := append(first, got...)
 	var posted []int64
-	for i, m := range sinks[0].of(c) {
+	for i, m := range sinks[0].postedTo(c) {
 		if string(m.Payload) != fmt.Sprint(i) {
 			t.Errorf("message %d is %q", i, m.Payload)
 		}
 		posted = append(posted, m.Mid)
 	}
 	want := "0, 1, 2, 0 again, 3, 4, 1 again, 5, 6, 4 again, 7, 8, 2 again"
-	if got := told(all, posted...); got != want || len(posted) != 9 {
+	if got := formatReceipts(all, posted...); got != want || len(posted) != 9 {
 		t.Errorf("the receipts are %s, want %s; %d posted", got, want, len(posted))
 	}
-	checkChain(t, sinks[0].of(c), startID)
+	checkChain(t, sinks[0].postedTo(c), startID)
 }
 
-func TestIdempotencyKeysThatAreRefused(t *testing.T) {
+func TestInvalidIdempotencyKeysAreRefused(t *testing.T) {
 	t.Parallel()
-	h, _ := open(t, memory.New(memory.Config{}), 1, nil)
-	live := idem("a", "k", "x")
-	live.Expire = 0
+	h, _ := openHub(t, memory.New(memory.Config{}), 1, nil)
+	unstored := idempotentPush("a", "k", "x")
+	unstored.Expire = 0
 	for want, p := range map[string]message.Push{
-		"a live-only message is remembered nowhere": live,
-		"it has 256 bytes, at most 255 may be":      idem(strings.Repeat("x", 256), "k", "x"),
+		"a live-only message is remembered nowhere": unstored,
+		"it has 256 bytes, at most 255 may be":      idempotentPush(strings.Repeat("x", 256), "k", "x"),
 	} {
 		if r := publish(t, h, p)[0]; !errors.Is(r.Err, message.ErrIdemKey) || !strings.Contains(r.Err.Error(), want) {
 			t.Errorf("the receipt is %+v, want ErrIdemKey that says %q", r, want)
@@ -111,39 +111,39 @@ func TestIdempotencyKeysThatAreRefused(t *testing.T) {
 	}
 	empty := push("k", "x", 0)
 	empty.IdemKey = []byte{}
-	if r := publish(t, h, empty, idem(strings.Repeat("x", 255), "k", "x")); r[0].Err != nil || r[1].Err != nil {
+	if r := publish(t, h, empty, idempotentPush(strings.Repeat("x", 255), "k", "x")); r[0].Err != nil || r[1].Err != nil {
 		t.Errorf("receipts = %+v, want no errors", r)
 	}
 }
 
-// forgetful is a store that can report an unknown outcome for an append that succeeded.
-type forgetful struct {
+// lostReplyStore is a store that can report an unknown outcome for an append that succeeded.
+type lostReplyStore struct {
 	*memory.Store
-	mute chan bool // buffered; each value makes one append report ErrUnknown
+	loseReply chan bool // buffered; each value makes one append report ErrUnknown
 }
 
-func (s *forgetful) Append(ctx context.Context, entries []store.Entry) []error {
+func (s *lostReplyStore) Append(ctx context.Context, entries []store.Entry) []error {
 	results := s.Store.Append(ctx, entries)
 	select {
-	case <-s.mute:
+	case <-s.loseReply:
 		return slices.Repeat([]error{store.ErrUnknown}, len(entries))
 	default:
 		return results
 	}
 }
 
-func TestAPushOfUnknownOutcomeIsRepeated(t *testing.T) {
+func TestRetryAfterUnknownOutcomeIsADuplicate(t *testing.T) {
 	t.Parallel()
-	s := &forgetful{memory.New(memory.Config{}), make(chan bool, 1)}
-	h, sinks := open(t, s, 1, nil)
+	s := &lostReplyStore{memory.New(memory.Config{}), make(chan bool, 1)}
+	h, sinks := openHub(t, s, 1, nil)
 	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
-	s.mute <- true
-	if r := publish(t, h, idem("a", "k", "0"))[0]; !errors.Is(r.Err, store.ErrUnknown) {
+	s.loseReply <- true
+	if r := publish(t, h, idempotentPush("a", "k", "0"))[0]; !errors.Is(r.Err, store.ErrUnknown) {
 		t.Fatalf("the first receipt is %+v, want ErrUnknown", r)
 	}
-	again := publish(t, h, idem("a", "k", "0"), idem("b", "k", "1"))
-	got := sinks[0].of(c)
-	if len(got) != 2 || told(again, got[0].Mid, got[1].Mid) != "0 again, 1" {
+	again := publish(t, h, idempotentPush("a", "k", "0"), idempotentPush("b", "k", "1"))
+	got := sinks[0].postedTo(c)
+	if len(got) != 2 || formatReceipts(again, got[0].Mid, got[1].Mid) != "0 again, 1" {
 		t.Fatalf("%+v, posted %v: want the first message, found in the store, and the second", again, got)
 	}
 	checkChain(t, got, startID)
@@ -151,18 +151,18 @@ func TestAPushOfUnknownOutcomeIsRepeated(t *testing.T) {
 
 // If a duplicate's original was stored by another owner and is new to this node, the node emits it
 // before it acknowledges the push.
-func TestAPushThatAnotherOwnerStoredIsReleased(t *testing.T) {
+func TestDuplicateEmitsOriginalOfAnotherOwner(t *testing.T) {
 	t.Parallel()
 	s := memory.New(memory.Config{})
-	one, _ := open(t, s, 1, nil)
-	h, sinks := open(t, s, 1, func(cfg *channel.Config) { cfg.Node = "m" })
+	one, _ := openHub(t, s, 1, nil)
+	h, sinks := openHub(t, s, 1, func(cfg *channel.Config) { cfg.Node = "m" })
 	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	if r := publish(t, h, push("k", "0", time.Minute))[0]; r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	first := publish(t, one, idem("a", "k", "1"))[0]
-	again := publish(t, h, idem("a", "k", "1"), idem("b", "k", "2"))
-	got := sinks[0].of(c)
+	first := publish(t, one, idempotentPush("a", "k", "1"))[0]
+	again := publish(t, h, idempotentPush("a", "k", "1"), idempotentPush("b", "k", "2"))
+	got := sinks[0].postedTo(c)
 	if first.Err != nil || len(got) != 3 || again[0].Mid != first.Mid || !again[0].Duplicate || again[1].Mid != got[2].Mid {
 		t.Fatalf("%+v, then %+v, posted %v", first, again, got)
 	}
@@ -171,7 +171,7 @@ func TestAPushThatAnotherOwnerStoredIsReleased(t *testing.T) {
 
 func TestConcurrentPushesWithOneKeyAreStoredOnce(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
 	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	const pushers, rounds = 8, 50
 	receipts := make([][]message.Receipt, pushers)
@@ -179,12 +179,12 @@ func TestConcurrentPushesWithOneKeyAreStoredOnce(t *testing.T) {
 	for i := range receipts {
 		wg.Go(func() {
 			for r := range rounds {
-				receipts[i] = append(receipts[i], publish(t, h, idem(fmt.Sprint(r), "k", fmt.Sprint(r)))...)
+				receipts[i] = append(receipts[i], publish(t, h, idempotentPush(fmt.Sprint(r), "k", fmt.Sprint(r)))...)
 			}
 		})
 	}
 	wg.Wait()
-	got := sinks[0].of(c)
+	got := sinks[0].postedTo(c)
 	if len(got) != rounds {
 		t.Fatalf("%d messages are posted, want %d", len(got), rounds)
 	}
@@ -205,11 +205,11 @@ func TestConcurrentPushesWithOneKeyAreStoredOnce(t *testing.T) {
 	}
 }
 
-// unsteady is a store whose appends fail at random: before storing, after storing, or for some
+// flakyStore is a store whose appends fail at random: before storing, after storing, or for some
 // keys.
-type unsteady struct{ *memory.Store }
+type flakyStore struct{ *memory.Store }
 
-func (s unsteady) Append(ctx context.Context, entries []store.Entry) []error {
+func (s flakyStore) Append(ctx context.Context, entries []store.Entry) []error {
 	switch rand.IntN(8) {
 	case 0:
 		return slices.Repeat([]error{store.ErrUnavailable}, len(entries))
@@ -239,7 +239,7 @@ func (s unsteady) Append(ctx context.Context, entries []store.Entry) []error {
 // no duplicated or reordered messages.
 func TestEachPushIsStoredOnce(t *testing.T) {
 	t.Parallel()
-	s := unsteady{memory.New(memory.Config{})}
+	s := flakyStore{memory.New(memory.Config{})}
 	const hubs, pushers, calls = 2, 6, 60
 	all := make([]*channel.Hub, hubs)
 	sinks := make([]*sink, hubs)
@@ -247,7 +247,7 @@ func TestEachPushIsStoredOnce(t *testing.T) {
 	channels := make([]map[string]*channel.Channel, hubs)
 	keys := []string{"a", "b", "c"}
 	for i := range all {
-		h, attached := open(t, s, 1, func(cfg *channel.Config) { cfg.Node = fmt.Sprint("n", i) })
+		h, attached := openHub(t, s, 1, func(cfg *channel.Config) { cfg.Node = fmt.Sprint("n", i) })
 		all[i], sinks[i] = h, attached[0]
 		startIDs[i], channels[i] = map[string]int64{}, map[string]*channel.Channel{}
 		for n, key := range keys {
@@ -280,10 +280,10 @@ func TestEachPushIsStoredOnce(t *testing.T) {
 		}
 		checkStoredOnce(t, key, found, pushers)
 		for i := range all {
-			if err := publish(t, all[i], push(key, "wakes up who has not seen the last", time.Minute))[0].Err; err != nil && !errors.Is(err, store.ErrUnknown) && !errors.Is(err, store.ErrUnavailable) {
+			if err := publish(t, all[i], push(key, "wakes the hub", time.Minute))[0].Err; err != nil && !errors.Is(err, store.ErrUnknown) && !errors.Is(err, store.ErrUnavailable) {
 				t.Error(err)
 			}
-			checkPosted(t, sinks[i].of(channels[i][key]))
+			checkPosted(t, sinks[i].postedTo(channels[i][key]))
 		}
 	}
 }
@@ -295,7 +295,7 @@ func pushUntilAcknowledged(t *testing.T, hubs []*channel.Hub, pusher, call int, 
 	for i := range 1 + rand.IntN(4) {
 		name := fmt.Sprintf("%d %04d", pusher, call*10+i)
 		key := keys[rand.IntN(len(keys))]
-		pushes = append(pushes, idem(name, key, name))
+		pushes = append(pushes, idempotentPush(name, key, name))
 		pushed[key]++
 	}
 	for tries := 0; len(pushes) > 0; tries++ {
@@ -348,7 +348,7 @@ func checkPosted(t *testing.T, got []message.Message) {
 	last := int64(0)
 	for _, m := range got {
 		if m.Mid <= last || seen[string(m.Payload)] && !strings.HasPrefix(string(m.Payload), "wakes") {
-			t.Errorf("%q with mid %d is posted after %d", m.Payload, m.Mid, last)
+			t.Errorf("%q with ID %d is posted after %d", m.Payload, m.Mid, last)
 		}
 		seen[string(m.Payload)] = true
 		last = m.Mid

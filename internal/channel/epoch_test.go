@@ -17,86 +17,86 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// picky is a shared store whose methods can be made to fail. It counts calls.
-type picky struct {
+// faultyStore is a shared store whose methods can be made to fail. It counts calls.
+type faultyStore struct {
 	*memory.Store
-	unread  atomic.Bool // Range fails
-	blank   atomic.Bool // Info fails
-	unknown atomic.Bool // Append stores nothing and returns ErrUnknown
-	refuse  atomic.Bool // Own returns *Owned
-	stuck   atomic.Bool // SetLimitIn waits until its context ends
-	away    atomic.Bool // all calls but Append fail
+	failRange    atomic.Bool // Range fails
+	failInfo     atomic.Bool // Info fails
+	failAppend   atomic.Bool // Append stores nothing and returns ErrUnknown
+	refuseClaims atomic.Bool // Own returns *Owned
+	blockLimits  atomic.Bool // SetLimitIn waits until its context ends
+	isDown       atomic.Bool // all calls but Append fail
 
-	infos, owns, begun, appends, limits atomic.Int64
+	infos, claims, epochs, appends, limits atomic.Int64
 }
 
-func (s *picky) Append(ctx context.Context, entries []store.Entry) []error {
+func (s *faultyStore) Append(ctx context.Context, entries []store.Entry) []error {
 	s.appends.Add(1)
-	if s.unknown.Load() {
-		return all(entries, store.ErrUnknown)
+	if s.failAppend.Load() {
+		return repeatError(entries, store.ErrUnknown)
 	}
 	return s.Store.Append(ctx, entries)
 }
 
-func (s *picky) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	if s.unread.Load() || s.away.Load() {
+func (s *faultyStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	if s.failRange.Load() || s.isDown.Load() {
 		return nil, store.ErrUnavailable
 	}
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-func (s *picky) Info(ctx context.Context, key string) (store.Info, error) {
+func (s *faultyStore) Info(ctx context.Context, key string) (store.Info, error) {
 	s.infos.Add(1)
-	if s.away.Load() || s.blank.Load() {
+	if s.isDown.Load() || s.failInfo.Load() {
 		return store.Info{}, store.ErrUnavailable
 	}
 	return s.Store.Info(ctx, key)
 }
 
-func (s *picky) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
-	s.owns.Add(1)
-	if s.away.Load() {
+func (s *faultyStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+	s.claims.Add(1)
+	if s.isDown.Load() {
 		return store.Info{}, store.ErrUnavailable
 	}
-	if s.refuse.Load() {
+	if s.refuseClaims.Load() {
 		return store.Info{}, &store.OwnedError{Epoch: owner.Epoch}
 	}
 	return s.Store.Own(ctx, key, owner)
 }
 
-func (s *picky) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
-	s.begun.Add(1)
-	if s.away.Load() {
+func (s *faultyStore) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
+	s.epochs.Add(1)
+	if s.isDown.Load() {
 		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.BeginEpoch(ctx, known)
 }
 
-func (s *picky) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
+func (s *faultyStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	s.limits.Add(1)
-	if s.away.Load() {
+	if s.isDown.Load() {
 		return store.Epoch{}, store.ErrUnavailable
 	}
-	if s.stuck.Load() {
+	if s.blockLimits.Load() {
 		<-ctx.Done()
 		return store.Epoch{}, ctx.Err()
 	}
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-func newPicky() *picky { return &picky{Store: memory.New(memory.Config{})} }
+func newFaultyStore() *faultyStore { return &faultyStore{Store: memory.New(memory.Config{})} }
 
-// owner opens a hub that acts as the owner of all keys.
-func owner(t *testing.T, backend store.Store, name string) (*channel.Hub, *sink) {
+// openOwner opens a hub that acts as the owner of all keys.
+func openOwner(t *testing.T, backend store.Store, name string) (*channel.Hub, *sink) {
 	t.Helper()
-	h, sinks := open(t, backend, 1, func(c *channel.Config) {
+	h, sinks := openHub(t, backend, 1, func(c *channel.Config) {
 		c.Node, c.StoreTimeout, c.Owns = name, time.Second, func(string) bool { return true }
 	})
 	return h, sinks[0]
 }
 
-// ahead returns a push that asks for an ID ahead of the clock.
-func ahead(key, payload string, by time.Duration) message.Push {
+// pushAhead returns a push that asks for an ID ahead of the clock.
+func pushAhead(key, payload string, by time.Duration) message.Push {
 	p, id := push(key, payload, time.Hour), message.MidAt(time.Now().Add(by))
 	p.Mids = message.Span{First: id, Last: id + 1000}
 	return p
@@ -106,20 +106,20 @@ func ahead(key, payload string, by time.Duration) message.Push {
 // Another node has stored a message in the meantime, which this node cannot read. The node's
 // unstored messages must not hide that message from subscribers, even though unused IDs are left
 // below the ID of its own append.
-func TestALivePushPassesNothingThatCannotBeRead(t *testing.T) {
+func TestUnstoredPushDoesNotOvertakeUnreadMessage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newPicky()
-		a, sink := owner(t, s, "a")
-		b, _ := owner(t, s, "b")
+		s := newFaultyStore()
+		a, sink := openOwner(t, s, "a")
+		b, _ := openOwner(t, s, "b")
 		c, _, _ := subscribe(t, a, sink, "k", 1)
 		publish(t, a, push("k", "1", time.Hour))
-		s.unknown.Store(true)
-		if r := publish(t, a, ahead("k", "unknown", 30*time.Minute))[0]; !errors.Is(r.Err, store.ErrUnknown) {
-			t.Fatalf("the push of which nothing is known: %+v", r)
+		s.failAppend.Store(true)
+		if r := publish(t, a, pushAhead("k", "unknown", 30*time.Minute))[0]; !errors.Is(r.Err, store.ErrUnknown) {
+			t.Fatalf("the push returned %+v, want ErrUnknown", r)
 		}
-		s.unknown.Store(false)
-		s.unread.Store(true)
+		s.failAppend.Store(false)
+		s.failRange.Store(true)
 		if r := publish(t, b, push("k", "2", time.Hour))[0]; r.Err != nil {
 			t.Fatal(r.Err)
 		}
@@ -131,10 +131,10 @@ func TestALivePushPassesNothingThatCannotBeRead(t *testing.T) {
 			t.Errorf("a push that cannot be stored was tried %d times", n)
 		}
 		publish(t, a, push("k", "live", 0))
-		s.unread.Store(false)
+		s.failRange.Store(false)
 		time.Sleep(10 * time.Second)
 		publish(t, a, push("k", "4", time.Hour))
-		if got := textOf(sink.of(c)); got != "124" && got != "12live4" {
+		if got := textOf(sink.postedTo(c)); got != "124" && got != "12live4" {
 			t.Errorf("the subscriber was posted %q, want 124", got)
 		}
 	})
@@ -142,55 +142,55 @@ func TestALivePushPassesNothingThatCannotBeRead(t *testing.T) {
 
 // If a new owner cannot read the previous owner's messages at first, it emits them later, even
 // without another push.
-func TestWhatANewOwnerCouldNotReadComesLater(t *testing.T) {
+func TestNewOwnerRetriesFailedRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newPicky()
-		a, sink := owner(t, s, "a")
-		b, _ := owner(t, s, "b")
+		s := newFaultyStore()
+		a, sink := openOwner(t, s, "a")
+		b, _ := openOwner(t, s, "b")
 		c, _, _ := subscribe(t, a, sink, "k", 1)
 		publish(t, a, push("k", "1", time.Hour))
 		publish(t, b, push("k", "2", time.Hour))
-		s.unread.Store(true)
+		s.failRange.Store(true)
 		if r := publish(t, a, push("k", "3", time.Hour))[0]; !errors.Is(r.Err, store.ErrUnavailable) {
 			t.Errorf("push after one that cannot be read: %+v, want ErrUnavailable", r)
 		}
-		s.unread.Store(false)
+		s.failRange.Store(false)
 		time.Sleep(10 * time.Second)
-		if got := textOf(sink.of(c)); got != "12" {
+		if got := textOf(sink.postedTo(c)); got != "12" {
 			t.Errorf("the subscriber was posted %q, want 12", got)
 		}
 	})
 }
 
 // The result of a claim also loads the key, so Info is not called.
-func TestAKeyIsOwnedAndLoadedInOneCall(t *testing.T) {
+func TestKeyIsClaimedAndLoadedInOneCall(t *testing.T) {
 	t.Parallel()
-	s := newPicky()
-	a, _ := owner(t, s, "a")
+	s := newFaultyStore()
+	a, _ := openOwner(t, s, "a")
 	publish(t, a, push("before", "", time.Hour))
 	s.infos.Store(0)
-	s.owns.Store(0)
+	s.claims.Store(0)
 	publish(t, a, push("k", "", time.Hour), push("k", "an unstored push needs the claim", 0))
-	if infos, owns := s.infos.Load(), s.owns.Load(); infos != 0 || owns != 1 {
-		t.Errorf("the store was asked %d times about the key, and to own it %d times; want 0 and 1", infos, owns)
+	if infos, owns := s.infos.Load(), s.claims.Load(); infos != 0 || owns != 1 {
+		t.Errorf("%d calls of Info and %d claims; want 0 and 1", infos, owns)
 	}
 }
 
 // If every claim of a key is refused, the push fails in time, and the node pauses between attempts.
-func TestAKeyThatCannotBeOwned(t *testing.T) {
+func TestPushFailsInTimeIfClaimsAreRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newPicky()
-		s.refuse.Store(true)
-		a, _ := owner(t, s, "a")
+		s := newFaultyStore()
+		s.refuseClaims.Store(true)
+		a, _ := openOwner(t, s, "a")
 		began := time.Now()
 		r := publish(t, a, push("k", "", time.Hour))[0]
 		if took := time.Since(began); !errors.Is(r.Err, store.ErrUnavailable) || took > 1100*time.Millisecond {
 			t.Errorf("push %+v after %v", r, took)
 		}
-		if owns, begun := s.owns.Load(), s.begun.Load(); owns > 12 || begun > 12 {
-			t.Errorf("the store was asked %d times whose the key is, and %d epochs were begun", owns, begun)
+		if owns, begun := s.claims.Load(), s.epochs.Load(); owns > 12 || begun > 12 {
+			t.Errorf("%d claims and %d new epochs, want at most 12 of each", owns, begun)
 		}
 	})
 }
@@ -198,9 +198,9 @@ func TestAKeyThatCannotBeOwned(t *testing.T) {
 // Pushes wait while the node changes epochs. They must not fail as if the ID limit were exhausted.
 func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	t.Parallel()
-	s := newPicky()
-	a, sink := owner(t, s, "a")
-	b, _ := owner(t, s, "b")
+	s := newFaultyStore()
+	a, sink := openOwner(t, s, "a")
+	b, _ := openOwner(t, s, "b")
 	subscribe(t, a, sink, "held", 1)
 	var pushes []message.Push
 	for i := range 500 {
@@ -247,14 +247,14 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 }
 
 // A background renewal of the ID limit that hangs delays a push by at most twice the store timeout.
-func TestARenewalThatHangsHoldsUpNobody(t *testing.T) {
+func TestHangingRenewalDoesNotBlockPushes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newPicky()
-		a, _ := owner(t, s, "a")
+		s := newFaultyStore()
+		a, _ := openOwner(t, s, "a")
 		publish(t, a, push("k", "", time.Hour))
 		time.Sleep(1200 * time.Millisecond)
-		s.stuck.Store(true)
+		s.blockLimits.Store(true)
 		publish(t, a, push("k", "", time.Hour)) // triggers a renewal
 		synctest.Wait()
 		time.Sleep(5 * time.Second)
@@ -266,41 +266,42 @@ func TestARenewalThatHangsHoldsUpNobody(t *testing.T) {
 		select {
 		case <-answered:
 			if took := time.Since(began); took > 2100*time.Millisecond {
-				t.Errorf("the push was answered after %v", took)
+				t.Errorf("the push returned after %v", took)
 			}
 		case <-time.After(time.Minute):
-			s.stuck.Store(false)
-			t.Error("the push is not answered")
+			s.blockLimits.Store(false)
+			t.Error("the push did not return")
 		}
 	})
 }
 
 // An unstored message stays within the ID limit, even if its ID is chosen to be below that of an
 // append with an unknown outcome.
-func TestALivePushBelowTheUnknownOneStaysBelowTheLimit(t *testing.T) {
+func TestUnstoredIDBelowUnknownAppendRespectsLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &leaving{Store: memory.New(memory.Config{})}
-		h, sinks := open(t, limitless{s}, 1, nil)
+		s := &outageStore{Store: memory.New(memory.Config{})}
+		h, sinks := openHub(t, limitOutageStore{s}, 1, nil)
 		subscribe(t, h, sinks[0], "k", 1)
-		publish(t, h, ahead("k", "first", 30*time.Minute))
-		publish(t, h, ahead("k", "unknown", 40*time.Minute))
+		publish(t, h, pushAhead("k", "first", 30*time.Minute))
+		publish(t, h, pushAhead("k", "unknown", 40*time.Minute))
 		r := publish(t, h, push("k", "live", 0))[0]
 		limit, err := s.MidLimit(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		if r.Err == nil && r.Mid > limit {
-			t.Errorf("a live-only message has mid %d, and the limit is %d", r.Mid, limit)
+			t.Errorf("an unstored message has ID %d, and the limit is %d", r.Mid, limit)
 		}
 	})
 }
 
-// limitless is like the leaving store, but also refuses to set ID limits while it is unreachable.
-type limitless struct{ *leaving }
+// limitOutageStore is like the leaving store, but also refuses to set ID limits while it is
+// unreachable.
+type limitOutageStore struct{ *outageStore }
 
-func (s limitless) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
-	if s.away.Load() {
+func (s limitOutageStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
+	if s.isDown.Load() {
 		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)

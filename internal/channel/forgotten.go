@@ -22,8 +22,8 @@ const recordLifetime = 29 * 24 * time.Hour
 
 // isRecordLost reports whether the store has lost its record of the last stored message that c
 // knows. The argument since is the key's Info.Since. The argument last is the Prev of the first
-// message in the store that is newer than c.stored or, if there is no such message, the key's last
-// ID. The result is false for a key that never had a stored message. The bucket is locked.
+// message in the store that is newer than c.afterAppend or, if there is no such message, the key's
+// last ID. The result is false for a key that never had a stored message. The bucket is locked.
 func (l *loader) isRecordLost(h *Hub, c *Channel, since, last int64) bool {
 	return c.state&loaded != 0 && last < c.lastStored && c.lastStored < since && c.lastStored > message.MidAt(h.clock.now().Add(-recordLifetime))
 }

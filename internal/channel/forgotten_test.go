@@ -16,18 +16,18 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// evicting is a store that loses keys together with their records, as a full Redis does. It stores
-// the message "in doubt", evicts it at once, and reports an unknown outcome.
-type evicting struct {
+// evictingStore is a store that loses keys together with their records, as a full Redis does. It
+// stores the message "evicted at once", evicts it at once, and reports an unknown outcome.
+type evictingStore struct {
 	*memory.Store
-	upto atomic.Int64 // messages up to this ID are evicted
+	evictedUpTo atomic.Int64 // messages up to this ID are evicted
 }
 
-func (s *evicting) Append(ctx context.Context, entries []store.Entry) []error {
+func (s *evictingStore) Append(ctx context.Context, entries []store.Entry) []error {
 	entries = slices.Clone(entries)
 	for i := range entries {
 		e := &entries[i]
-		switch last := s.hidden(ctx, e.Key); {
+		switch last := s.evictedLast(ctx, e.Key); {
 		case last > 0 && e.Prev == 0:
 			e.Prev = last
 		case last > 0 && e.Prev == last:
@@ -35,63 +35,63 @@ func (s *evicting) Append(ctx context.Context, entries []store.Entry) []error {
 		}
 	}
 	results := s.Store.Append(ctx, entries)
-	if string(entries[0].Payload) == "in doubt" {
-		s.upto.Store(entries[0].Mid)
-		return all(entries, store.ErrUnknown)
+	if string(entries[0].Payload) == "evicted at once" {
+		s.evictedUpTo.Store(entries[0].Mid)
+		return repeatError(entries, store.ErrUnknown)
 	}
 	return results
 }
 
-// hidden returns the real last ID of key if the key was evicted, and otherwise 0.
-func (s *evicting) hidden(ctx context.Context, key string) int64 {
+// evictedLast returns the real last ID of key if the key was evicted, and otherwise 0.
+func (s *evictingStore) evictedLast(ctx context.Context, key string) int64 {
 	info, _ := s.Store.Info(ctx, key)
-	if info.Last > s.upto.Load() {
+	if info.Last > s.evictedUpTo.Load() {
 		return 0
 	}
 	return info.Last
 }
 
-func (s *evicting) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	found, err := s.Store.Range(ctx, key, max(from, s.upto.Load()+1), to, reverse, limit, maxBytes)
+func (s *evictingStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	found, err := s.Store.Range(ctx, key, max(from, s.evictedUpTo.Load()+1), to, reverse, limit, maxBytes)
 	for i := range found {
-		if found[i].Prev <= s.upto.Load() {
+		if found[i].Prev <= s.evictedUpTo.Load() {
 			found[i].Prev = 0
 		}
 	}
 	return found, err
 }
 
-func (s *evicting) Info(ctx context.Context, key string) (store.Info, error) {
+func (s *evictingStore) Info(ctx context.Context, key string) (store.Info, error) {
 	info, err := s.Store.Info(ctx, key)
-	return s.left(info), err
+	return s.afterEviction(info), err
 }
 
-func (s *evicting) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+func (s *evictingStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	info, err := s.Store.Own(ctx, key, owner)
-	return s.left(info), err
+	return s.afterEviction(info), err
 }
 
-// left returns what remains of info after the eviction.
-func (s *evicting) left(info store.Info) store.Info {
-	if info.Last <= s.upto.Load() {
+// afterEviction returns what remains of info after the eviction.
+func (s *evictingStore) afterEviction(info store.Info) store.Info {
+	if info.Last <= s.evictedUpTo.Load() {
 		info = store.Info{Since: info.Since}
 	}
-	info.Since = max(info.Since, s.upto.Load())
+	info.Since = max(info.Since, s.evictedUpTo.Load())
 	return info
 }
 
 // The owner of a key crashes, and the store evicts its last message before the next owner has read
 // it. A subscriber at the next owner or at a relay must be disconnected, so that it learns of the
 // gap.
-func TestSubscribersAreToldOfWhatTheStoreForgotBeforeTheNextOwnerReadIt(t *testing.T) {
+func TestEvictionDuringOwnerChangeDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	for _, at := range []string{"owner", "relay"} {
 		t.Run(at, func(t *testing.T) {
 			t.Parallel()
-			backend := &evicting{Store: memory.New(memory.Config{})}
-			third := members(t, &shared{Store: backend}, "c")[0]
-			a, b, c := cutOff(t, &shared{Store: backend})
-			backend.upto.Store(a.push(t, "k", "gone", time.Minute).Mid)
+			backend := &evictingStore{Store: memory.New(memory.Config{})}
+			third := openMembers(t, &sharedStore{Store: backend}, "c")[0]
+			a, b, c := openWithBrokenLink(t, &sharedStore{Store: backend})
+			backend.evictedUpTo.Store(a.push(t, "k", "gone", time.Minute).Mid)
 			next := b
 			if at == "relay" {
 				next = third
@@ -102,7 +102,7 @@ func TestSubscribersAreToldOfWhatTheStoreForgotBeforeTheNextOwnerReadIt(t *testi
 			if r := next.push(t, "k", "2", time.Minute); r.Err != nil {
 				t.Fatal(r.Err)
 			}
-			if got := textOf(b.sees(t, c, 2)); got != "12" {
+			if got := textOf(b.awaitPosted(t, c, 2)); got != "12" {
 				t.Errorf("the subscriber was posted %q, want 12", got)
 			}
 			b.sink.wantClosedAfter(t, 1)
@@ -111,20 +111,20 @@ func TestSubscribersAreToldOfWhatTheStoreForgotBeforeTheNextOwnerReadIt(t *testi
 }
 
 // A message with an unknown outcome was stored, but is evicted before the hub reads it.
-func TestSubscribersAreToldOfWhatWasInDoubtAndIsForgotten(t *testing.T) {
+func TestEvictionOfUnknownAppendDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, &evicting{Store: memory.New(memory.Config{})}, 1, nil)
+	h, sinks := openHub(t, &evictingStore{Store: memory.New(memory.Config{})}, 1, nil)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	if r := publish(t, h, push("k", "1", time.Minute))[0]; r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	if r := publish(t, h, push("k", "in doubt", time.Minute))[0]; !errors.Is(r.Err, store.ErrUnknown) {
-		t.Fatalf("the push of which nothing is known: %+v", r)
+	if r := publish(t, h, push("k", "evicted at once", time.Minute))[0]; !errors.Is(r.Err, store.ErrUnknown) {
+		t.Fatalf("the push returned %+v, want ErrUnknown", r)
 	}
 	if r := publish(t, h, push("k", "2", time.Minute))[0]; r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	if got := textOf(sinks[0].of(c)); got != "12" {
+	if got := textOf(sinks[0].postedTo(c)); got != "12" {
 		t.Errorf("the subscriber was posted %q, want 12", got)
 	}
 	sinks[0].wantClosedAfter(t, 1)
@@ -135,36 +135,36 @@ func (s *sink) wantOpen(t *testing.T) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.after) > 0 {
-		t.Errorf("subscribers were closed after %d messages, want never", s.after)
+	if len(s.postedBeforeKick) > 0 {
+		t.Errorf("subscribers were closed after %d messages, want never", s.postedBeforeKick)
 	}
 }
 
-// fedMember returns two nodes that share one store. Node a owns the key "k", and node b relays it
-// to a subscriber.
-func fedMember(t *testing.T) (backend *evicting, a, b *member, c *channel.Channel) {
+// openOwnerAndRelay returns two nodes that share one store. Node a owns the key "k", and node b
+// relays it to a subscriber.
+func openOwnerAndRelay(t *testing.T) (backend *evictingStore, a, b *member, c *channel.Channel) {
 	t.Helper()
-	backend = &evicting{Store: memory.New(memory.Config{})}
-	all := members(t, &shared{Store: backend}, "a", "b")
+	backend = &evictingStore{Store: memory.New(memory.Config{})}
+	all := openMembers(t, &sharedStore{Store: backend}, "a", "b")
 	a, b = all[0], all[1]
 	b.follow(t, a, "k")
-	b.placed(t, "k")
+	b.awaitPosition(t, "k")
 	return backend, a, b, b.subscribe(t, "k")
 }
 
 // While one node keeps ordering a key, an eviction does not disconnect its subscribers or those of
 // its relays, because they have missed nothing.
-func TestSubscribersStayThoughTheStoreForgetsWhatTheyHave(t *testing.T) {
+func TestEvictionOfDeliveredMessagesKeepsSubscribers(t *testing.T) {
 	t.Parallel()
-	backend, a, b, c := fedMember(t)
+	backend, a, b, c := openOwnerAndRelay(t)
 	a.subscribe(t, "k")
 	for i := range 5 {
 		r := a.push(t, "k", "1", time.Minute)
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}
-		b.sees(t, c, i+1)
-		backend.upto.Store(r.Mid + 1) // the eviction happens just after the push
+		b.awaitPosted(t, c, i+1)
+		backend.evictedUpTo.Store(r.Mid + 1) // the eviction happens just after the push
 	}
 	a.sink.wantOpen(t)
 	b.sink.wantOpen(t)
@@ -173,21 +173,21 @@ func TestSubscribersStayThoughTheStoreForgetsWhatTheyHave(t *testing.T) {
 // A key that never had a stored message looks like an evicted one, but its subscribers stay.
 func TestSubscribersOfAKeyWithoutMessagesStay(t *testing.T) {
 	t.Parallel()
-	backend, a, b, c := fedMember(t)
+	backend, a, b, c := openOwnerAndRelay(t)
 	a.push(t, "k", "live", 0)
-	b.sees(t, c, 1)
-	backend.upto.Store(a.push(t, "another key", "1", time.Minute).Mid)
+	b.awaitPosted(t, c, 1)
+	backend.evictedUpTo.Store(a.push(t, "another key", "1", time.Minute).Mid)
 	b.owner.Store(&b.name)
 	b.Reown()
 	if r := b.push(t, "k", "1", time.Minute); r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	b.sees(t, c, 2)
+	b.awaitPosted(t, c, 2)
 	b.sink.wantOpen(t)
 }
 
 // A store drops the record of a key a month after its last message. That does not count as a loss.
-func TestSubscribersStayWhenAKeyIsOldEnoughToBeForgotten(t *testing.T) {
+func TestExpiryOfOldRecordKeepsSubscribers(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		days   int
@@ -196,17 +196,17 @@ func TestSubscribersStayWhenAKeyIsOldEnoughToBeForgotten(t *testing.T) {
 		t.Run(fmt.Sprint(test.days, " days"), func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				backend := &evicting{Store: memory.New(memory.Config{})}
-				h, sinks := open(t, backend, 1, nil)
+				backend := &evictingStore{Store: memory.New(memory.Config{})}
+				h, sinks := openHub(t, backend, 1, nil)
 				subscribe(t, h, sinks[0], "k", 1)
 				if r := publish(t, h, push("k", "1", time.Minute))[0]; r.Err != nil {
 					t.Fatal(r.Err)
 				}
 				time.Sleep(time.Duration(test.days) * 24 * time.Hour)
-				backend.upto.Store(message.MidAt(time.Now()))
+				backend.evictedUpTo.Store(message.MidAt(time.Now()))
 				h.Look("k")
 				synctest.Wait()
-				if closed := len(sinks[0].after) > 0; closed != test.closed {
+				if closed := len(sinks[0].postedBeforeKick) > 0; closed != test.closed {
 					t.Errorf("the subscriber was closed: %v, want %v", closed, test.closed)
 				}
 			})

@@ -10,19 +10,19 @@ import (
 
 // Furthest is not below any ID that the node has assigned, even while its IDs are ahead of the
 // clock after a restart.
-func TestWhatIsPushedIsNotBeyond(t *testing.T) {
+func TestAssignedIDsDoNotExceedReportedBound(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), memory.New(memory.Config{})
-	before, _ := open(t, backend, 1, clock.storeLimit)
+	before, _ := openHub(t, backend, 1, clock.install)
 	publish(t, before, push("k", "before", 0))
 	// The IDs of this second hub start above the ID limit of the first hub.
-	h, sinks := open(t, backend, 1, func(c *channel.Config) { clock.storeLimit(c) })
+	h, sinks := openHub(t, backend, 1, func(c *channel.Config) { clock.install(c) })
 	subscribe(t, h, sinks[0], "k", 1)
 	for i := range 100 {
 		r := publish(t, h, push("k", "x", 0))[0]
 		if r.Err != nil || r.Mid > h.Furthest() {
-			t.Fatalf("push %d has mid %d, %v; the furthest is %d", i, r.Mid, r.Err, h.Furthest())
+			t.Fatalf("push %d has ID %d, %v; the reported bound is %d", i, r.Mid, r.Err, h.Furthest())
 		}
-		clock.raiseLimit(150 * time.Millisecond)
+		clock.advance(150 * time.Millisecond)
 	}
 }

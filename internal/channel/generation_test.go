@@ -13,71 +13,73 @@ import (
 	"gopush/internal/store"
 )
 
-// tardy is a shared store that returns ErrUnknown for an append of the message "late". It applies
-// that append only when the test calls its land method.
-type tardy struct {
-	*picky
-	kept atomic.Pointer[[]store.Entry]
+// lateAppendStore is a shared store that returns ErrUnknown for an append of the message "late". It
+// applies that append only when the test calls its land method.
+type lateAppendStore struct {
+	*faultyStore
+	delayed atomic.Pointer[[]store.Entry]
 }
 
-func (s *tardy) Append(ctx context.Context, entries []store.Entry) []error {
+func (s *lateAppendStore) Append(ctx context.Context, entries []store.Entry) []error {
 	if string(entries[0].Payload) == "late" {
-		s.kept.Store(&entries)
-		return all(entries, store.ErrUnknown)
+		s.delayed.Store(&entries)
+		return repeatError(entries, store.ErrUnknown)
 	}
-	return s.picky.Append(ctx, entries)
+	return s.faultyStore.Append(ctx, entries)
 }
 
-func (s *tardy) land(t *testing.T) error { return s.picky.Append(t.Context(), *s.kept.Load())[0] }
+func (s *lateAppendStore) applyDelayed(t *testing.T) error {
+	return s.faultyStore.Append(t.Context(), *s.delayed.Load())[0]
+}
 
-// giveUp pushes a message to k whose outcome is unknown.
-func giveUp(t *testing.T, a *channel.Hub, expire time.Duration) {
+// pushWithUnknownOutcome pushes a message to k whose outcome is unknown.
+func pushWithUnknownOutcome(t *testing.T, a *channel.Hub, expire time.Duration) {
 	t.Helper()
 	if r := publish(t, a, push("k", "late", expire))[0]; !errors.Is(r.Err, store.ErrUnknown) {
-		t.Fatalf("the push of which nothing is known: %+v", r)
+		t.Fatalf("the push returned %+v, want ErrUnknown", r)
 	}
 }
 
-// liveAboveLate checks that an unstored push succeeds, and that the store then refuses the
-// abandoned append.
-func liveAboveLate(t *testing.T, a *channel.Hub, s *tardy) {
+// checkLateAppendIsRefused checks that an unstored push succeeds, and that the store then refuses
+// the abandoned append.
+func checkLateAppendIsRefused(t *testing.T, a *channel.Hub, s *lateAppendStore) {
 	t.Helper()
 	if r := publish(t, a, push("k", "live", 0))[0]; r.Err != nil {
-		t.Errorf("live-only push when the store was read: %+v", r)
+		t.Errorf("unstored push when the store was read: %+v", r)
 	}
-	if err := s.land(t); err == nil {
-		t.Error("the store has taken what was given up, below a live-only message")
+	if err := s.applyDelayed(t); err == nil {
+		t.Error("the store accepted an abandoned append after an unstored message")
 	}
 }
 
 // Once the hub has read a key and not found the message of an abandoned append, the store must
 // refuse that append. Otherwise the message would be stored after later ones had been emitted. This
 // holds if a subscriber stays connected, and also if the channel is dropped in between.
-func TestAnAppendThatIsCarriedOutLate(t *testing.T) {
+func TestLateAppendIsRefusedAfterKeyWasRead(t *testing.T) {
 	t.Parallel()
-	for name, listens := range map[string]bool{"heard": true, "forgotten": false} {
+	for name, listens := range map[string]bool{"with subscriber": true, "channel dropped": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := &tardy{picky: newPicky()}
-				a, sink := owner(t, s, "a")
+				s := &lateAppendStore{faultyStore: newFaultyStore()}
+				a, sink := openOwner(t, s, "a")
 				var c *channel.Channel
 				want := "1live2"
 				if listens {
 					c, _, _ = subscribe(t, a, sink, "k", 1)
 				}
 				publish(t, a, push("k", "1", time.Hour), push("other", "1", time.Hour))
-				giveUp(t, a, time.Hour)
+				pushWithUnknownOutcome(t, a, time.Hour)
 				time.Sleep(5 * time.Second)
 				if !listens {
 					c, _, _ = subscribe(t, a, sink, "k", 1)
 					want = "live2"
 				}
-				liveAboveLate(t, a, s)
+				checkLateAppendIsRefused(t, a, s)
 				if r := publish(t, a, push("k", "2", time.Hour), push("other", "2", time.Hour)); r[0].Err != nil || r[1].Err != nil {
 					t.Errorf("the next pushes: %+v", r)
 				}
-				if got := textOf(sink.of(c)); got != want {
+				if got := textOf(sink.postedTo(c)); got != want {
 					t.Errorf("the subscriber was posted %q, want %q", got, want)
 				}
 			})
@@ -87,28 +89,28 @@ func TestAnAppendThatIsCarriedOutLate(t *testing.T) {
 
 // While the store is unreachable, a key whose last append has an unknown outcome stays claimed.
 // Unstored messages are still delivered, with IDs below that append's.
-func TestAKeyInDoubtStaysOwnedWhileTheStoreIsAway(t *testing.T) {
+func TestKeyStaysClaimedDuringOutageAfterUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &tardy{picky: newPicky()}
-		a, sink := owner(t, s, "a")
+		s := &lateAppendStore{faultyStore: newFaultyStore()}
+		a, sink := openOwner(t, s, "a")
 		c, _, _ := subscribe(t, a, sink, "k", 1)
 		publish(t, a, push("k", "1", time.Hour))
 		time.Sleep(100 * time.Millisecond)
-		s.away.Store(true)
-		giveUp(t, a, time.Hour)
+		s.isDown.Store(true)
+		pushWithUnknownOutcome(t, a, time.Hour)
 		for range 3 {
 			time.Sleep(time.Second)
 			if r := publish(t, a, push("k", "live", 0))[0]; r.Err != nil {
-				t.Errorf("live-only push while the store is away: %+v", r)
+				t.Errorf("unstored push while the store is down: %+v", r)
 			}
 		}
-		s.away.Store(false)
-		if err := s.land(t); err != nil {
-			t.Errorf("what was given up is refused, though its key is not owned anew: %v", err)
+		s.isDown.Store(false)
+		if err := s.applyDelayed(t); err != nil {
+			t.Errorf("the abandoned append was refused, although the key was not claimed again: %v", err)
 		}
 		time.Sleep(5 * time.Second)
-		if got := textOf(sink.of(c)); got != "1livelivelivelate" {
+		if got := textOf(sink.postedTo(c)); got != "1livelivelivelate" {
 			t.Errorf("the subscriber was posted %q", got)
 		}
 	})
@@ -116,7 +118,7 @@ func TestAKeyInDoubtStaysOwnedWhileTheStoreIsAway(t *testing.T) {
 
 // Resetting an unused channel must not allow the store to accept an append that was abandoned
 // earlier.
-func TestDoubtOutlivesTheUseOfAKey(t *testing.T) {
+func TestLateAppendIsRefusedAfterChannelReset(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*channel.Hub){
 		"the ring changes":   func(h *channel.Hub) { h.Reown() },
@@ -125,17 +127,17 @@ func TestDoubtOutlivesTheUseOfAKey(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := &tardy{picky: newPicky()}
-				a, sink := owner(t, s, "a")
+				s := &lateAppendStore{faultyStore: newFaultyStore()}
+				a, sink := openOwner(t, s, "a")
 				publish(t, a, push("k", "1", time.Hour))
-				giveUp(t, a, time.Hour)
+				pushWithUnknownOutcome(t, a, time.Hour)
 				change(a)
 				c, _, _ := subscribe(t, a, sink, "k", 1)
 				time.Sleep(5 * time.Second)
-				liveAboveLate(t, a, s)
+				checkLateAppendIsRefused(t, a, s)
 				time.Sleep(5 * time.Second)
 				publish(t, a, push("k", "2", time.Hour))
-				if got := textOf(sink.of(c)); got != "live2" && got != "1live2" {
+				if got := textOf(sink.postedTo(c)); got != "live2" && got != "1live2" {
 					t.Errorf("the subscriber was posted %q", got)
 				}
 			})
@@ -145,26 +147,26 @@ func TestDoubtOutlivesTheUseOfAKey(t *testing.T) {
 
 // A node that regains a key for which it abandoned an append claims the key again, even if nobody
 // pushed to it in the meantime.
-func TestDoubtOutlivesAnotherOwner(t *testing.T) {
+func TestLateAppendIsRefusedAfterKeyIsRegained(t *testing.T) {
 	t.Parallel()
-	for name, hasSubscribers := range map[string]bool{"heard": true, "unheard": false} {
+	for name, hasSubscribers := range map[string]bool{"with subscriber": true, "without subscriber": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := &tardy{picky: newPicky()}
+				s := &lateAppendStore{faultyStore: newFaultyStore()}
 				var isRemote atomic.Bool
-				a, sinks := open(t, s, 1, func(c *channel.Config) {
+				a, sinks := openHub(t, s, 1, func(c *channel.Config) {
 					c.Node, c.StoreTimeout, c.Owns = "a", time.Second, func(string) bool { return !isRemote.Load() }
 				})
 				if hasSubscribers {
 					subscribe(t, a, sinks[0], "k", 1)
 				}
 				publish(t, a, push("k", "1", time.Hour))
-				giveUp(t, a, time.Hour)
+				pushWithUnknownOutcome(t, a, time.Hour)
 				isRemote.Store(true)
 				a.Reown()
 				a.Relay("k")
-				a.Followed("k", (*s.kept.Load())[0].Prev)
+				a.Followed("k", (*s.delayed.Load())[0].Prev)
 				a.Look("k")
 				time.Sleep(2 * time.Second)
 				isRemote.Store(false)
@@ -173,108 +175,109 @@ func TestDoubtOutlivesAnotherOwner(t *testing.T) {
 					subscribe(t, a, sinks[0], "k", 1)
 				}
 				time.Sleep(5 * time.Second)
-				liveAboveLate(t, a, s)
+				checkLateAppendIsRefused(t, a, s)
 			})
 		})
 	}
 }
 
-// partly is like the tardy store, but Own and Info fail for the key "k" while its gone flag is set.
-type partly struct {
-	*tardy
-	gone atomic.Bool
+// partialOutageStore is like the tardy store, but Own and Info fail for the key "k" while its gone
+// flag is set.
+type partialOutageStore struct {
+	*lateAppendStore
+	isKeyDown atomic.Bool
 }
 
-func (s *partly) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
-	if key == "k" && s.gone.Load() {
+func (s *partialOutageStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+	if key == "k" && s.isKeyDown.Load() {
 		return store.Info{}, store.ErrUnavailable
 	}
-	return s.tardy.Own(ctx, key, owner)
+	return s.lateAppendStore.Own(ctx, key, owner)
 }
 
-func (s *partly) Info(ctx context.Context, key string) (store.Info, error) {
-	if key == "k" && s.gone.Load() {
+func (s *partialOutageStore) Info(ctx context.Context, key string) (store.Info, error) {
+	if key == "k" && s.isKeyDown.Load() {
 		return store.Info{}, store.ErrUnavailable
 	}
-	return s.tardy.Info(ctx, key)
+	return s.lateAppendStore.Info(ctx, key)
 }
 
 // While one server of a sharded store is unreachable, the unstored messages of its keys continue,
 // and successful calls to the other servers do not disturb them.
-func TestAPartOfTheStoreIsAway(t *testing.T) {
+func TestUnstoredMessagesContinueDuringPartialOutage(t *testing.T) {
 	t.Parallel()
 	for name, pushes := range map[string][]message.Push{
-		"alone": nil, "others are pushed to": {push("other", "", time.Hour), push("another", "", 0)},
+		"one key": nil, "others are pushed to": {push("other", "", time.Hour), push("another", "", 0)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := &partly{tardy: &tardy{picky: newPicky()}}
-				a, sink := owner(t, s, "a")
+				s := &partialOutageStore{lateAppendStore: &lateAppendStore{faultyStore: newFaultyStore()}}
+				a, sink := openOwner(t, s, "a")
 				c, _, _ := subscribe(t, a, sink, "k", 1)
 				subscribe(t, a, sink, "another", 2)
 				publish(t, a, push("k", "1", time.Hour))
 				time.Sleep(100 * time.Millisecond)
-				begun := s.begun.Load()
-				s.gone.Store(true)
-				giveUp(t, a, time.Hour)
+				begun := s.epochs.Load()
+				s.isKeyDown.Store(true)
+				pushWithUnknownOutcome(t, a, time.Hour)
 				for range 3 {
 					time.Sleep(time.Second)
 					for _, r := range publish(t, a, append(pushes, push("k", "live", 0))...) {
 						if r.Err != nil {
-							t.Errorf("push while a part of the store is away: %v", r.Err)
+							t.Errorf("push while a part of the store is down: %v", r.Err)
 						}
 					}
 				}
-				if got := textOf(sink.of(c)); got != "1livelivelive" {
+				if got := textOf(sink.postedTo(c)); got != "1livelivelive" {
 					t.Errorf("the subscriber was posted %q", got)
 				}
-				if now := s.begun.Load(); now != begun {
-					t.Errorf("%d epochs were begun, of no use", now-begun)
+				if now := s.epochs.Load(); now != begun {
+					t.Errorf("%d epochs were begun, want none", now-begun)
 				}
-				s.gone.Store(false)
+				s.isKeyDown.Store(false)
 				time.Sleep(5 * time.Second)
-				liveAboveLate(t, a, s.tardy)
+				checkLateAppendIsRefused(t, a, s.lateAppendStore)
 			})
 		})
 	}
 }
 
-// alone opens a hub that shares its store with no other node.
-func alone(t *testing.T, backend store.Store) (*channel.Hub, *sink) {
+// openSingleNode opens a hub that shares its store with no other node.
+func openSingleNode(t *testing.T, backend store.Store) (*channel.Hub, *sink) {
 	t.Helper()
-	h, sinks := open(t, backend, 1, func(c *channel.Config) { c.StoreTimeout = time.Second })
+	h, sinks := openHub(t, backend, 1, func(c *channel.Config) { c.StoreTimeout = time.Second })
 	return h, sinks[0]
 }
 
 // A single node also makes the store refuse abandoned appends, both its own and those of its
 // previous process.
-func TestANodeAloneIsNotOvertaken(t *testing.T) {
+func TestSingleNodeLocksOutLateAppends(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &tardy{picky: newPicky()}
-		before, _ := alone(t, s)
+		s := &lateAppendStore{faultyStore: newFaultyStore()}
+		before, _ := openSingleNode(t, s)
 		publish(t, before, push("k", "0", time.Hour))
-		giveUp(t, before, time.Hour)
-		crashed := s.kept.Load()
+		pushWithUnknownOutcome(t, before, time.Hour)
+		crashed := s.delayed.Load()
 
-		a, sink := alone(t, s)
+		a, sink := openSingleNode(t, s)
 		c, _, _ := subscribe(t, a, sink, "k", 1)
 		for _, payload := range []string{"1", "2"} {
 			if r := publish(t, a, push("k", payload, 0))[0]; r.Err != nil || r.Subscribers != 1 {
-				t.Errorf("live-only push of a node that has started: %+v", r)
+				t.Errorf("unstored push after a restart: %+v", r)
 			}
 		}
-		giveUp(t, a, time.Hour)
-		if err := s.picky.Append(t.Context(), *crashed)[0]; err == nil {
-			t.Error("the store has taken what an earlier process gave up, below live-only messages")
+		pushWithUnknownOutcome(t, a, time.Hour)
+		if err := s.faultyStore.Append(t.Context(), *crashed)[0]; err == nil {
+			t.Error("the store accepted the abandoned append of an earlier process after unstored messages")
 		}
 		time.Sleep(5 * time.Second)
-		liveAboveLate(t, a, s)
+		checkLateAppendIsRefused(t, a, s)
 		if r := publish(t, a, push("k", "3", time.Hour))[0]; r.Err != nil {
 			t.Errorf("the next push: %+v", r)
 		}
-		if got := textOf(sink.of(c)); got != "12live3" {
+		if got := textOf(sink.postedTo(c)); got != "12live3" {
 			t.Errorf("the subscriber was posted %q, want 12live3", got)
 		}
 	})
@@ -282,36 +285,36 @@ func TestANodeAloneIsNotOvertaken(t *testing.T) {
 
 // While its store is unreachable, a single node delivers unstored messages even for unclaimed keys,
 // unless an abandoned append may still arrive.
-func TestANodeAloneWithoutItsStore(t *testing.T) {
+func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &tardy{picky: newPicky()}
-		a, sink := alone(t, s)
+		s := &lateAppendStore{faultyStore: newFaultyStore()}
+		a, sink := openSingleNode(t, s)
 		c, _, _ := subscribe(t, a, sink, "k", 1)
 		l, _, _ := subscribe(t, a, sink, "l", 2)
-		s.away.Store(true)
+		s.isDown.Store(true)
 		for range 2 {
 			if r := publish(t, a, push("k", "live", 0))[0]; r.Err != nil || r.Subscribers != 1 {
-				t.Errorf("live-only push while the store is away: %+v", r)
+				t.Errorf("unstored push while the store is down: %+v", r)
 			}
 		}
-		s.away.Store(false)
+		s.isDown.Store(false)
 		publish(t, a, push("k", "stored", time.Hour))
 		time.Sleep(100 * time.Millisecond)
-		s.away.Store(true)
-		giveUp(t, a, time.Hour)
+		s.isDown.Store(true)
+		pushWithUnknownOutcome(t, a, time.Hour)
 		if r := publish(t, a, push("k", "live", 0))[0]; r.Err != nil {
-			t.Errorf("live-only push to a key that is owned: %+v", r)
+			t.Errorf("unstored push to a key that is claimed: %+v", r)
 		}
 		if r := publish(t, a, push("l", "live", 0))[0]; !errors.Is(r.Err, store.ErrUnavailable) {
-			t.Errorf("live-only push to a key that is not owned: %+v", r)
+			t.Errorf("unstored push to a key that is not claimed: %+v", r)
 		}
-		s.away.Store(false)
+		s.isDown.Store(false)
 		time.Sleep(5 * time.Second)
 		if r := publish(t, a, push("l", "live", 0))[0]; r.Err != nil {
-			t.Errorf("live-only push when the store is back: %+v", r)
+			t.Errorf("unstored push when the store is back: %+v", r)
 		}
-		if got, want := textOf(sink.of(c))+" "+textOf(sink.of(l)), "livelivestoredlive live"; got != want {
+		if got, want := textOf(sink.postedTo(c))+" "+textOf(sink.postedTo(l)), "livelivestoredlive live"; got != want {
 			t.Errorf("the subscribers were posted %q, want %q", got, want)
 		}
 	})
@@ -320,29 +323,29 @@ func TestANodeAloneWithoutItsStore(t *testing.T) {
 // An abandoned append is stored after all, but its message expires before the hub reads it, and
 // Info fails for a while. Later messages must still have it as their prev, and the subscribers are
 // disconnected.
-func TestAnExpiredMessageInDoubt(t *testing.T) {
+func TestExpiredLateAppendDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &tardy{picky: newPicky()}
-		a, sink := owner(t, s, "a")
+		s := &lateAppendStore{faultyStore: newFaultyStore()}
+		a, sink := openOwner(t, s, "a")
 		c, _, startID := subscribe(t, a, sink, "k", 1)
 		publish(t, a, push("k", "1", time.Hour))
-		giveUp(t, a, 10*time.Millisecond)
-		if err := s.land(t); err != nil {
+		pushWithUnknownOutcome(t, a, 10*time.Millisecond)
+		if err := s.applyDelayed(t); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(50 * time.Millisecond)
-		s.blank.Store(true)
+		s.failInfo.Store(true)
 		for range 3 {
 			publish(t, a, push("k", "live", 0))
 			time.Sleep(time.Second)
 		}
-		s.blank.Store(false)
+		s.failInfo.Store(false)
 		time.Sleep(3 * time.Second)
 		publish(t, a, push("k", "live", 0))
 		last := startID
-		for _, m := range sink.of(c) {
-			if late := (*s.kept.Load())[0].Mid; m.Mid > late && m.Prev < late {
+		for _, m := range sink.postedTo(c) {
+			if late := (*s.delayed.Load())[0].Mid; m.Mid > late && m.Prev < late {
 				t.Errorf("message %d has prev %d, and %d is stored", m.Mid, m.Prev, late)
 			}
 			if m.Mid <= last {
@@ -351,65 +354,65 @@ func TestAnExpiredMessageInDoubt(t *testing.T) {
 			last = m.Mid
 		}
 		if len(sink.kicked) == 0 {
-			t.Error("who listened was not closed, though a message is gone")
+			t.Error("the subscriber was not disconnected, although it missed an expired message")
 		}
 	})
 }
 
-// landsLate applies the abandoned append and makes the store reachable again. It then checks that
-// the subscriber of c has received the wanted messages.
-func (s *tardy) landsLate(t *testing.T, sink *sink, c *channel.Channel, want string) {
+// checkLateAppend applies the abandoned append and makes the store reachable again. It then checks
+// that the subscriber of c has received the wanted messages.
+func (s *lateAppendStore) checkLateAppend(t *testing.T, sink *sink, c *channel.Channel, want string) {
 	t.Helper()
-	if err := s.land(t); err != nil {
+	if err := s.applyDelayed(t); err != nil {
 		t.Fatal(err)
 	}
-	s.away.Store(false)
+	s.isDown.Store(false)
 	time.Sleep(5 * time.Second)
-	if got := textOf(sink.of(c)); got != want {
+	if got := textOf(sink.postedTo(c)); got != want {
 		t.Errorf("the subscriber was posted %q, want %s", got, want)
 	}
 }
 
 // Two appends have an unknown outcome, and a stored message between them resolves the first. The
 // second must be tracked independently of the first.
-func TestASecondDoubt(t *testing.T) {
+func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &tardy{picky: newPicky()}
-		a, sink := owner(t, s, "a")
+		s := &lateAppendStore{faultyStore: newFaultyStore()}
+		a, sink := openOwner(t, s, "a")
 		c, _, _ := subscribe(t, a, sink, "k", 1)
 		publish(t, a, push("k", "1", time.Hour))
-		giveUp(t, a, time.Hour)
-		s.away.Store(true) // Append still works
+		pushWithUnknownOutcome(t, a, time.Hour)
+		s.isDown.Store(true) // Append still works
 		time.Sleep(100 * time.Millisecond)
 		if r := publish(t, a, push("k", "2", time.Hour))[0]; r.Err != nil {
 			t.Fatal(r.Err)
 		}
 		time.Sleep(100 * time.Millisecond)
-		giveUp(t, a, time.Hour)
+		pushWithUnknownOutcome(t, a, time.Hour)
 		for range 3 {
 			publish(t, a, push("k", "live", 0))
 			time.Sleep(time.Second)
 		}
-		s.landsLate(t, sink, c, "12livelivelivelate")
+		s.checkLateAppend(t, sink, c, "12livelivelivelate")
 	})
 }
 
 // A duplicate push stores nothing, so it does not resolve an earlier append with an unknown
 // outcome. An unstored message that follows the duplicate must still get an ID below that append's.
-func TestADoubtOutlivesADuplicate(t *testing.T) {
+func TestDuplicateDoesNotResolveUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &tardy{picky: newPicky()}
-		a, sink := owner(t, s, "a")
+		s := &lateAppendStore{faultyStore: newFaultyStore()}
+		a, sink := openOwner(t, s, "a")
 		c, _, _ := subscribe(t, a, sink, "k", 1)
-		publish(t, a, idem("once", "k", "1"))
+		publish(t, a, idempotentPush("once", "k", "1"))
 		time.Sleep(100 * time.Millisecond)
-		giveUp(t, a, time.Hour)
-		s.away.Store(true) // Append still works
-		if r := publish(t, a, idem("once", "k", "1"), push("k", "live", 0)); !r[0].Duplicate || r[1].Err != nil {
-			t.Errorf("a push again and a live-only one: %+v", r)
+		pushWithUnknownOutcome(t, a, time.Hour)
+		s.isDown.Store(true) // Append still works
+		if r := publish(t, a, idempotentPush("once", "k", "1"), push("k", "live", 0)); !r[0].Duplicate || r[1].Err != nil {
+			t.Errorf("a repeated push and an unstored push: %+v", r)
 		}
-		s.landsLate(t, sink, c, "1livelate")
+		s.checkLateAppend(t, sink, c, "1livelate")
 	})
 }

@@ -13,23 +13,23 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// frozenLimits is a store that can refuse to move ID limits while everything else works.
-type frozenLimits struct {
+// frozenLimitStore is a store that can refuse to move ID limits while everything else works.
+type frozenLimitStore struct {
 	*memory.Store
 	isFrozen atomic.Bool
 }
 
-func (s *frozenLimits) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
+func (s *frozenLimitStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	if s.isFrozen.Load() {
 		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-// laggingOwner returns the owner of all keys, whose ID limit is a minute behind the clock.
-func laggingOwner(t *testing.T, backend *frozenLimits) (*channel.Hub, *sink) {
+// openLaggingOwner returns the owner of all keys, whose ID limit is a minute behind the clock.
+func openLaggingOwner(t *testing.T, backend *frozenLimitStore) (*channel.Hub, *sink) {
 	t.Helper()
-	h, sink := owner(t, backend, "owner")
+	h, sink := openOwner(t, backend, "owner")
 	publish(t, h, push("other", "x", time.Hour))
 	backend.isFrozen.Store(true)
 	time.Sleep(time.Minute)
@@ -46,10 +46,10 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				backend := &frozenLimits{Store: memory.New(memory.Config{})}
-				h, _ := laggingOwner(t, backend)
+				backend := &frozenLimitStore{Store: memory.New(memory.Config{})}
+				h, _ := openLaggingOwner(t, backend)
 				backend.isFrozen.Store(false)
-				relay, sinks := open(t, backend, 1, func(c *channel.Config) {
+				relay, sinks := openHub(t, backend, 1, func(c *channel.Config) {
 					c.Node, c.Owns = "relay", func(string) bool { return false }
 				})
 				backend.isFrozen.Store(staysFrozen)
@@ -74,8 +74,8 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		backend := &frozenLimits{Store: memory.New(memory.Config{})}
-		h, sink := laggingOwner(t, backend)
+		backend := &frozenLimitStore{Store: memory.New(memory.Config{})}
+		h, sink := openLaggingOwner(t, backend)
 		c, _, start := subscribe(t, h, sink, "k", 1)
 		subscribe(t, h, sink, "other", 2)
 		for range 4096 { // These keys reach every bucket.
@@ -88,9 +88,9 @@ func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) 
 
 		backend.isFrozen.Store(false)
 		publish(t, h, push("k", "2", 0), push("k", "3", time.Hour))
-		if got := textOf(sink.of(c)); got != "123" {
+		if got := textOf(sink.postedTo(c)); got != "123" {
 			t.Errorf("the subscriber got %q, want 123", got)
 		}
-		checkChain(t, sink.of(c), start)
+		checkChain(t, sink.postedTo(c), start)
 	})
 }

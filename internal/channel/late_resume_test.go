@@ -14,83 +14,83 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// halting is like the tardy store, but the test can pause its calls with gates, which are Go
+// pausingStore is like the tardy store, but the test can pause its calls with gates, which are Go
 // channels. One gate blocks the next Own before it runs, and the other blocks the next Info before
 // it returns. Closing a gate lets the call continue.
-type halting struct {
-	*tardy
-	own, info atomic.Pointer[chan struct{}]
+type pausingStore struct {
+	*lateAppendStore
+	claimGate, infoGate atomic.Pointer[chan struct{}]
 }
 
-func halt(gate *atomic.Pointer[chan struct{}]) {
+func waitAtGate(gate *atomic.Pointer[chan struct{}]) {
 	if g := gate.Swap(nil); g != nil {
 		<-*g
 	}
 }
 
-func (s *halting) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
-	halt(&s.own)
-	return s.tardy.Own(ctx, key, owner)
+func (s *pausingStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+	waitAtGate(&s.claimGate)
+	return s.lateAppendStore.Own(ctx, key, owner)
 }
 
-func (s *halting) Info(ctx context.Context, key string) (store.Info, error) {
-	defer halt(&s.info)
-	return s.tardy.Info(ctx, key)
+func (s *pausingStore) Info(ctx context.Context, key string) (store.Info, error) {
+	defer waitAtGate(&s.infoGate)
+	return s.lateAppendStore.Info(ctx, key)
 }
 
-// startsAgain returns a restarted single node. Its previous process stored one message of the key
+// openRestarted returns a restarted single node. Its previous process stored one message of the key
 // "k", and then abandoned an append. The last result is the ID of the stored message.
-func startsAgain(t *testing.T, backend store.Store) (a *channel.Hub, sink *sink, first int64) {
+func openRestarted(t *testing.T, backend store.Store) (a *channel.Hub, sink *sink, first int64) {
 	t.Helper()
-	before, _ := alone(t, backend)
+	before, _ := openSingleNode(t, backend)
 	first = publish(t, before, push("k", "1", time.Hour))[0].Mid
-	giveUp(t, before, time.Hour)
-	a, sink = alone(t, backend)
+	pushWithUnknownOutcome(t, before, time.Hour)
+	a, sink = openSingleNode(t, backend)
 	return a, sink, first
 }
 
-// resumesUpToDate resumes a client at mid and checks that it has missed nothing so far.
-func resumesUpToDate(t *testing.T, h *channel.Hub, id int64) {
+// checkResumeIsEmpty resumes a client at mid and checks that it has missed nothing so far.
+func checkResumeIsEmpty(t *testing.T, h *channel.Hub, id int64) {
 	t.Helper()
 	if p, err := h.Resume(t.Context(), "k", id, true); err != nil || !p.Last || len(p.Messages) > 0 {
 		t.Fatalf("Resume: %+v, %v", p, err)
 	}
 }
 
-// isTold checks that the subscriber of c got the late message, or was disconnected before any
-// message.
-func isTold(t *testing.T, s *sink, c *channel.Channel, next string) {
+// checkDeliveredOrDisconnected checks that the subscriber of c got the late message, or was
+// disconnected before any message.
+func checkDeliveredOrDisconnected(t *testing.T, s *sink, c *channel.Channel, next string) {
 	t.Helper()
-	if got := textOf(s.of(c)); got != "late"+next && (len(s.after) == 0 || s.after[0] > 0) {
-		t.Errorf("the subscriber was posted %q, and closed after %v messages", got, s.after)
+	if got := textOf(s.postedTo(c)); got != "late"+next && (len(s.postedBeforeKick) == 0 || s.postedBeforeKick[0] > 0) {
+		t.Errorf("the subscriber was posted %q, and closed after %v messages", got, s.postedBeforeKick)
 	}
 }
 
 // A client resumes at a node that has forgotten the key or has just started, and then an abandoned
 // append is stored. The client gets that message, or is disconnected before any later one.
-func TestWhoResumedIsToldOfWhatIsCarriedOutLate(t *testing.T) {
+func TestResumedClientLearnsOfLateAppend(t *testing.T) {
 	t.Parallel()
-	for name, starts := range map[string]bool{"forgotten": false, "started": true} {
+	for name, starts := range map[string]bool{"channel dropped": false, "started": true} {
 		for next, expire := range map[string]time.Duration{"live": 0, "stored": time.Hour} {
 			t.Run(name+", then "+next, func(t *testing.T) {
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
-					s := &tardy{picky: newPicky()}
-					a, sink := alone(t, s)
+					s := &lateAppendStore{faultyStore: newFaultyStore()}
+					a, sink := openSingleNode(t, s)
 					first := publish(t, a, push("k", "1", time.Hour))[0].Mid
-					giveUp(t, a, time.Hour)
+					pushWithUnknownOutcome(t, a, time.Hour)
 					if starts {
-						a, sink = alone(t, s)
+						a, sink = openSingleNode(t, s)
 					}
 					c, _, _ := subscribe(t, a, sink, "k", 1)
-					resumesUpToDate(t, a, first)
-					if err := s.land(t); err != nil {
+					checkResumeIsEmpty(t, a, first)
+					if err := s.applyDelayed(t); err != nil {
 						t.Fatal(err)
 					}
 					if r := publish(t, a, push("k", next, expire))[0]; r.Err != nil {
 						t.Fatal(r.Err)
 					}
-					isTold(t, sink, c, next)
+					checkDeliveredOrDisconnected(t, sink, c, next)
 				})
 			})
 		}
@@ -99,22 +99,22 @@ func TestWhoResumedIsToldOfWhatIsCarriedOutLate(t *testing.T) {
 
 // A client that resumed at a relay is also disconnected if a message is stored late below the
 // relay's position, even if the relay has become the owner by then.
-func TestWhoResumedAtARelayIsTold(t *testing.T) {
+func TestClientResumedAtRelayLearnsOfLateAppend(t *testing.T) {
 	t.Parallel()
-	for name, owns := range map[string]bool{"fed": false, "becomes owner": true} {
+	for name, owns := range map[string]bool{"stays relay": false, "becomes owner": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := &tardy{picky: newPicky()}
-				before, _ := owner(t, s, "a")
+				s := &lateAppendStore{faultyStore: newFaultyStore()}
+				before, _ := openOwner(t, s, "a")
 				first := publish(t, before, push("k", "1", time.Hour))[0].Mid
-				giveUp(t, before, time.Hour)
+				pushWithUnknownOutcome(t, before, time.Hour)
 				time.Sleep(1500 * time.Millisecond) // node a restarts after this pause
 				var bOwns atomic.Bool
-				a, atA := open(t, s, 2, func(c *channel.Config) {
+				a, atA := openHub(t, s, 2, func(c *channel.Config) {
 					c.Node, c.StoreTimeout, c.Owns = "a", time.Second, func(string) bool { return !bOwns.Load() }
 				})
-				b, atB := open(t, s, 1, func(c *channel.Config) {
+				b, atB := openHub(t, s, 1, func(c *channel.Config) {
 					c.Node, c.StoreTimeout, c.Owns = "b", time.Second, func(string) bool { return bOwns.Load() }
 				})
 				subscribe(t, a, atA[0], "k", 1)
@@ -124,8 +124,8 @@ func TestWhoResumedAtARelayIsTold(t *testing.T) {
 				}
 				b.Followed("k", upTo)
 				c, _, _ := subscribe(t, b, atB[0], "k", 1)
-				resumesUpToDate(t, b, first)
-				if err := s.land(t); err != nil {
+				checkResumeIsEmpty(t, b, first)
+				if err := s.applyDelayed(t); err != nil {
 					t.Fatal(err)
 				}
 				pushed := a
@@ -137,83 +137,83 @@ func TestWhoResumedAtARelayIsTold(t *testing.T) {
 				if r := publish(t, pushed, push("k", "next", time.Hour))[0]; r.Err != nil {
 					t.Fatal(r.Err)
 				}
-				for _, m := range atA[1].of(link) {
+				for _, m := range atA[1].postedTo(link) {
 					b.Flush(b.Feed(&m))
 				}
 				time.Sleep(5 * time.Second)
-				isTold(t, atB[0], c, "next")
+				checkDeliveredOrDisconnected(t, atB[0], c, "next")
 			})
 		})
 	}
 }
 
 // A client that resumes while the key is being claimed also learns of a late message.
-func TestWhoResumedWhileTheKeyIsBeingOwnedIsTold(t *testing.T) {
+func TestClientResumedDuringClaimLearnsOfLateAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, gate := &halting{tardy: &tardy{picky: newPicky()}}, make(chan struct{})
-		a, sink, first := startsAgain(t, s)
+		s, gate := &pausingStore{lateAppendStore: &lateAppendStore{faultyStore: newFaultyStore()}}, make(chan struct{})
+		a, sink, first := openRestarted(t, s)
 		c, _, _ := subscribe(t, a, sink, "k", 1)
-		s.own.Store(&gate)
+		s.claimGate.Store(&gate)
 		done := make(chan []message.Receipt, 1)
 		go func() { done <- a.Publish(t.Context(), []message.Push{push("k", "next", 0)}) }()
 		synctest.Wait()
-		resumesUpToDate(t, a, first)
-		if err := s.land(t); err != nil {
+		checkResumeIsEmpty(t, a, first)
+		if err := s.applyDelayed(t); err != nil {
 			t.Fatal(err)
 		}
 		close(gate)
 		if r := (<-done)[0]; r.Err != nil {
 			t.Fatal(r.Err)
 		}
-		isTold(t, sink, c, "next")
+		checkDeliveredOrDisconnected(t, sink, c, "next")
 	})
 }
 
 // A resume does not report a client as up to date based on an answer of the store that is older
 // than the channel's state.
-func TestAResumeWithAnOldAnswer(t *testing.T) {
+func TestResumeDoesNotTrustOutdatedRecord(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s, gate := &halting{tardy: &tardy{picky: newPicky()}}, make(chan struct{})
-		a, sink, first := startsAgain(t, s)
+		s, gate := &pausingStore{lateAppendStore: &lateAppendStore{faultyStore: newFaultyStore()}}, make(chan struct{})
+		a, sink, first := openRestarted(t, s)
 		subscribe(t, a, sink, "k", 1)
-		s.info.Store(&gate)
+		s.infoGate.Store(&gate)
 		pages := make(chan channel.Page, 1)
 		go func() {
 			p, _ := a.Resume(t.Context(), "k", first, true)
 			pages <- p
 		}()
 		synctest.Wait()
-		if err := s.land(t); err != nil {
+		if err := s.applyDelayed(t); err != nil {
 			t.Fatal(err)
 		}
 		publish(t, a, push("k", "next", 0))
 		close(gate)
-		if p := <-pages; textOf(p.Messages) != "late" && len(sink.after) == 0 {
-			t.Errorf("the device is up to date with %+v, and was not closed", p)
+		if p := <-pages; textOf(p.Messages) != "late" && len(sink.postedBeforeKick) == 0 {
+			t.Errorf("the client is up to date with %+v, and was not closed", p)
 		}
 	})
 }
 
 // A restarted single node whose store is unreachable must not let unstored messages hide an append
 // that its previous process abandoned.
-func TestALiveMessageOfANodeThatHasStartedHidesNothing(t *testing.T) {
+func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &tardy{picky: newPicky()}
-		before, _ := alone(t, s)
+		s := &lateAppendStore{faultyStore: newFaultyStore()}
+		before, _ := openSingleNode(t, s)
 		first := publish(t, before, push("k", "1", time.Hour))[0].Mid
-		m := idem("once", "k", "late")
+		m := idempotentPush("once", "k", "late")
 		publish(t, before, m)
-		a, sink := alone(t, s)
+		a, sink := openSingleNode(t, s)
 		c, _, _ := subscribe(t, a, sink, "k", 1)
-		resumesUpToDate(t, a, first)
-		s.away.Store(true)
-		live := publish(t, a, push("k", "live", 0))[0]
+		checkResumeIsEmpty(t, a, first)
+		s.isDown.Store(true)
+		unstored := publish(t, a, push("k", "live", 0))[0]
 		a.Unsubscribe(sink.id, c) // the client has seen the unstored message and disconnects
-		s.away.Store(false)
-		if err := s.land(t); err != nil || live.Err != nil {
+		s.isDown.Store(false)
+		if err := s.applyDelayed(t); err != nil || unstored.Err != nil {
 			return // it is correct to refuse either the late append or the unstored push
 		}
 		m.Payload = []byte("again")
@@ -221,17 +221,17 @@ func TestALiveMessageOfANodeThatHasStartedHidesNothing(t *testing.T) {
 			t.Fatalf("the push again: %+v", r)
 		}
 		subscribe(t, a, sink, "k", 1)
-		if p, err := a.Resume(t.Context(), "k", live.Mid, true); err != nil || len(p.Messages) == 0 && !p.Gap {
-			t.Errorf("the device is told of nothing, and the push is acknowledged: %+v, %v", p, err)
+		if p, err := a.Resume(t.Context(), "k", unstored.Mid, true); err != nil || len(p.Messages) == 0 && !p.Gap {
+			t.Errorf("the resume has neither the acknowledged message nor a gap: %+v, %v", p, err)
 		}
 	})
 }
 
 // A node may have stored and emitted messages of a key that it does not own. Its high-water mark
 // does not move back when the owner reports a lower one.
-func TestAPlaceIsNotBeforeWhatWasReleased(t *testing.T) {
-	backend := &shared{Store: memory.New(memory.Config{})}
-	all := members(t, backend, "a", "b")
+func TestRelayPositionDoesNotMoveBack(t *testing.T) {
+	backend := &sharedStore{Store: memory.New(memory.Config{})}
+	all := openMembers(t, backend, "a", "b")
 	b := all[1]
 	resume := func() channel.Page {
 		page, err := b.Resume(t.Context(), "k", 0, true)
@@ -243,14 +243,14 @@ func TestAPlaceIsNotBeforeWhatWasReleased(t *testing.T) {
 	c := b.subscribe(t, "k")
 	var once sync.Once
 	// The key is still empty, so this resume loads the relay without giving it a position.
-	backend.owning = func() { once.Do(func() { resume() }) }
+	backend.beforeClaim = func() { once.Do(func() { resume() }) }
 	r := b.push(t, "k", "stored here", time.Minute)
-	b.sees(t, c, 1)
+	b.awaitPosted(t, c, 1)
 	if _, err := b.Delete(t.Context(), "k", r.Mid); r.Err != nil || err != nil {
 		t.Fatal(r.Err, err)
 	}
 	b.Followed("k", 0)
 	if page := resume(); !page.Gap {
-		t.Errorf("resumed after 0: %+v; message %d is gone, and nobody is told", page, r.Mid)
+		t.Errorf("resumed after 0: %+v; message %d was deleted, want a gap", page, r.Mid)
 	}
 }

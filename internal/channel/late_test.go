@@ -22,58 +22,58 @@ import (
 
 var lateRuns = flag.Int("late", 96, "how many runs TestAStoreThatIsLate has for each number of nodes")
 
-// lossy is a store behind an unreliable network. While its bad flag is set, calls are executed late
-// or never, and replies are lost. A caller gives up when its context ends.
-type lossy struct {
-	*cacheEntry
-	calm bool // calls for limits and epochs never fail, so that more pushes succeed
+// lossyStore is a store behind an unreliable network. While its bad flag is set, calls are executed
+// late or never, and replies are lost. A caller gives up when its context ends.
+type lossyStore struct {
+	*recordingStore
+	hasReliableEpochs bool // calls for limits and epochs never fail, so that more pushes succeed
 
-	mu     sync.Mutex
-	random *rand.Rand
-	bad    bool
-	dead   bool // the caller has crashed; its earlier calls may still be executed
+	mu           sync.Mutex
+	random       *rand.Rand
+	isUnreliable bool
+	isCallerDead bool // the caller has crashed; its earlier calls may still be executed
 }
 
-func (s *lossy) set(bad bool) {
+func (s *lossyStore) setUnreliable(bad bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.bad = bad
+	s.isUnreliable = bad
 }
 
-// upTo returns a random duration that is shorter than its argument.
-func (s *lossy) upTo(limit time.Duration) time.Duration {
+// randomDuration returns a random duration that is shorter than its argument.
+func (s *lossyStore) randomDuration(limit time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return time.Duration(s.random.Int64N(int64(limit)))
 }
 
-// fate chooses the outcome of a call at random. The first result is the delay until the call is
-// executed, and is negative if it never is. The second is the delay until the caller gets the reply
-// or an error.
-func (s *lossy) fate() (done, told time.Duration) {
+// chooseDelays chooses the outcome of a call at random. The first result is the delay until the
+// call is executed, and is negative if it never is. The second is the delay until the caller gets
+// the reply or an error.
+func (s *lossyStore) chooseDelays() (done, replied time.Duration) {
 	s.mu.Lock()
-	bad, dead, dice := s.bad, s.dead, s.random.IntN(10)
+	bad, dead, roll := s.isUnreliable, s.isCallerDead, s.random.IntN(10)
 	s.mu.Unlock()
 	switch {
 	case dead:
 		return -1, time.Hour
 	case !bad:
 		return 0, 0
-	case dice < 3:
-		done = s.upTo(300 * time.Millisecond)
-		return done, done + s.upTo(300*time.Millisecond)
-	case dice < 7:
-		done = s.upTo(5 * time.Second)
-		return done, done + s.upTo(5*time.Second)
+	case roll < 3:
+		done = s.randomDuration(300 * time.Millisecond)
+		return done, done + s.randomDuration(300*time.Millisecond)
+	case roll < 7:
+		done = s.randomDuration(5 * time.Second)
+		return done, done + s.randomDuration(5*time.Second)
 	}
-	return -1, s.upTo(3 * time.Second)
+	return -1, s.randomDuration(3 * time.Second)
 }
 
-// call runs f with the delays that s.fate chooses, so f may run after call has returned. It fails
-// if the caller gets no reply.
-func (s *lossy) call(ctx context.Context, f func()) error {
-	done, told := s.fate()
-	if told == 0 {
+// call runs f with the delays that s.chooseDelays chooses, so f may run after call has returned. It
+// fails if the caller gets no reply.
+func (s *lossyStore) call(ctx context.Context, f func()) error {
+	done, replied := s.chooseDelays()
+	if replied == 0 {
 		f()
 		return nil
 	}
@@ -81,7 +81,7 @@ func (s *lossy) call(ctx context.Context, f func()) error {
 		time.AfterFunc(done, f)
 	}
 	select {
-	case <-time.After(told):
+	case <-time.After(replied):
 		if done < 0 {
 			return errors.New("connection lost")
 		}
@@ -91,8 +91,8 @@ func (s *lossy) call(ctx context.Context, f func()) error {
 	}
 }
 
-// ask is like lossy.call, but for a function with a result.
-func ask[T any](ctx context.Context, s *lossy, f func(ctx context.Context) (T, error)) (T, error) {
+// callWithResult is like lossyStore.call, but for a function with a result.
+func callWithResult[T any](ctx context.Context, s *lossyStore, f func(ctx context.Context) (T, error)) (T, error) {
 	type answer struct {
 		value T
 		err   error
@@ -108,52 +108,52 @@ func ask[T any](ctx context.Context, s *lossy, f func(ctx context.Context) (T, e
 	return a.value, a.err
 }
 
-func (s *lossy) Append(ctx context.Context, entries []store.Entry) []error {
-	results, err := ask(ctx, s, func(ctx context.Context) ([]error, error) { return s.cacheEntry.Append(ctx, entries), nil })
+func (s *lossyStore) Append(ctx context.Context, entries []store.Entry) []error {
+	results, err := callWithResult(ctx, s, func(ctx context.Context) ([]error, error) { return s.recordingStore.Append(ctx, entries), nil })
 	if err != nil {
-		return all(entries, store.ErrUnknown)
+		return repeatError(entries, store.ErrUnknown)
 	}
 	return results
 }
 
-func (s *lossy) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	return ask(ctx, s, func(ctx context.Context) ([]message.Message, error) {
+func (s *lossyStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	return callWithResult(ctx, s, func(ctx context.Context) ([]message.Message, error) {
 		return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 	})
 }
 
-func (s *lossy) Info(ctx context.Context, key string) (store.Info, error) {
-	return ask(ctx, s, func(ctx context.Context) (store.Info, error) { return s.Store.Info(ctx, key) })
+func (s *lossyStore) Info(ctx context.Context, key string) (store.Info, error) {
+	return callWithResult(ctx, s, func(ctx context.Context) (store.Info, error) { return s.Store.Info(ctx, key) })
 }
 
-func (s *lossy) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
-	return ask(ctx, s, func(ctx context.Context) (store.Info, error) { return s.Store.Own(ctx, key, owner) })
+func (s *lossyStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+	return callWithResult(ctx, s, func(ctx context.Context) (store.Info, error) { return s.Store.Own(ctx, key, owner) })
 }
 
-func (s *lossy) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
-	if s.calm {
+func (s *lossyStore) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
+	if s.hasReliableEpochs {
 		return s.Store.BeginEpoch(ctx, known)
 	}
-	return ask(ctx, s, func(ctx context.Context) (store.Epoch, error) { return s.Store.BeginEpoch(ctx, known) })
+	return callWithResult(ctx, s, func(ctx context.Context) (store.Epoch, error) { return s.Store.BeginEpoch(ctx, known) })
 }
 
-func (s *lossy) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
-	if s.calm {
+func (s *lossyStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
+	if s.hasReliableEpochs {
 		return s.Store.SetLimitIn(ctx, epoch, node, limit)
 	}
-	return ask(ctx, s, func(ctx context.Context) (store.Epoch, error) { return s.Store.SetLimitIn(ctx, epoch, node, limit) })
+	return callWithResult(ctx, s, func(ctx context.Context) (store.Epoch, error) { return s.Store.SetLimitIn(ctx, epoch, node, limit) })
 }
 
 // Store calls are delayed or lost at random, for a single node or for up to three nodes that all
 // act as the key's owner. Subscribers still get every stored message that does not expire, in order
 // and with the right prev.
-func TestAStoreThatIsLate(t *testing.T) {
+func TestNoMessageIsLostWithDelayedStoreCalls(t *testing.T) {
 	t.Parallel()
 	for nodes := 1; nodes <= 3; nodes++ {
 		t.Run(fmt.Sprint("nodes ", nodes), func(t *testing.T) {
 			for seed := range uint64(*lateRuns) {
 				if !t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) { pushLate(t, nodes, seed) })
+					synctest.Test(t, func(t *testing.T) { testDelayedCalls(t, nodes, seed) })
 				}) {
 					return
 				}
@@ -162,65 +162,65 @@ func TestAStoreThatIsLate(t *testing.T) {
 	}
 }
 
-// cacheEntry is a store that records every ID that was ever stored.
-type cacheEntry struct {
+// recordingStore is a store that records every ID that was ever stored.
+type recordingStore struct {
 	*memory.Store
-	mu   sync.Mutex
-	mids []int64 // all stored IDs
-	stay []int64 // IDs of the messages that outlive the test
+	mu         sync.Mutex
+	ids        []int64 // all stored IDs
+	lastingIDs []int64 // IDs of the messages that outlive the test
 }
 
-func (s *cacheEntry) Append(ctx context.Context, entries []store.Entry) []error {
+func (s *recordingStore) Append(ctx context.Context, entries []store.Entry) []error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	results := s.Store.Append(ctx, entries)
 	for i, err := range results {
 		if err == nil {
-			s.mids = append(s.mids, entries[i].Mid)
+			s.ids = append(s.ids, entries[i].Mid)
 			if time.Until(entries[i].Expires) > time.Minute {
-				s.stay = append(s.stay, entries[i].Mid)
+				s.lastingIDs = append(s.lastingIDs, entries[i].Mid)
 			}
 		}
 	}
 	return results
 }
 
-// lateNode is a node that may crash and restart.
-type lateNode struct {
-	name    string
-	isAlone bool
-	process atomic.Pointer[process]
+// crashingNode is a node that may crash and restart.
+type crashingNode struct {
+	name     string
+	isSingle bool
+	process  atomic.Pointer[process]
 }
 
 // process is one run of a node, with its own connection to the store.
 type process struct {
-	store *lossy
+	store *lossyStore
 	hub   *channel.Hub
 	sink  *sink
 
 	channel *channel.Channel // channel of k if it has a permanent subscriber, or nil
-	barrier int64
+	startID int64
 }
 
-func pushLate(t *testing.T, numNodes int, seed uint64) {
-	s := &cacheEntry{Store: memory.New(memory.Config{})}
-	nodes := make([]lateNode, numNodes)
+func testDelayedCalls(t *testing.T, numNodes int, seed uint64) {
+	s := &recordingStore{Store: memory.New(memory.Config{})}
+	nodes := make([]crashingNode, numNodes)
 	for i := range nodes {
-		nodes[i].name, nodes[i].isAlone = fmt.Sprint(i), numNodes == 1 && seed%2 == 0
-		nodes[i].start(t, &lossy{cacheEntry: s, random: rand.New(rand.NewPCG(seed, uint64(i))), calm: seed%4 < 3}, seed%6 == 0)
+		nodes[i].name, nodes[i].isSingle = fmt.Sprint(i), numNodes == 1 && seed%2 == 0
+		nodes[i].start(t, &lossyStore{recordingStore: s, random: rand.New(rand.NewPCG(seed, uint64(i))), hasReliableEpochs: seed%4 < 3}, seed%6 == 0)
 	}
-	upTo := nodes[0].process.Load().store.upTo
+	upTo := nodes[0].process.Load().store.randomDuration
 	var working, listening sync.WaitGroup
 	for p := range 4 {
-		working.Go(func() { pushTo(t, nodes, upTo, p, []time.Duration{time.Second, 4 * time.Second}[seed/2%2]) })
+		working.Go(func() { pushAtRandom(t, nodes, upTo, p, []time.Duration{time.Second, 4 * time.Second}[seed/2%2]) })
 	}
 	for i := range nodes {
-		working.Go(func() { nodes[i].suffer(t) })
+		working.Go(func() { nodes[i].injectFaults(t) })
 	}
 	ended := make(chan struct{})
-	visitors := make([]visitor, 5)
-	for i := range visitors {
-		listening.Go(func() { visitors[i].run(t, nodes, upTo, ended) })
+	clients := make([]roamingClient, 5)
+	for i := range clients {
+		listening.Go(func() { clients[i].run(t, nodes, upTo, ended) })
 	}
 	working.Wait()
 	time.Sleep(20 * time.Second)
@@ -237,13 +237,13 @@ func pushLate(t *testing.T, numNodes int, seed uint64) {
 	listening.Wait()
 	for i := range nodes {
 		if p := nodes[i].process.Load(); p.channel != nil {
-			p.check(t, s.mids, s.stay)
+			p.check(t, s.ids, s.lastingIDs)
 		}
 	}
-	for i := range visitors {
-		for _, id := range s.stay {
-			if !visitors[i].has[id] {
-				t.Errorf("visitor %d has not got %d", i, id)
+	for i := range clients {
+		for _, id := range s.lastingIDs {
+			if !clients[i].received[id] {
+				t.Errorf("client %d has not received %d", i, id)
 			}
 		}
 	}
@@ -251,28 +251,28 @@ func pushLate(t *testing.T, numNodes int, seed uint64) {
 
 // start starts a process of the node. If the last argument is true, the process gets a permanent
 // subscriber of the key "k".
-func (n *lateNode) start(t *testing.T, backend *lossy, hasSubscribers bool) {
+func (n *crashingNode) start(t *testing.T, backend *lossyStore, hasSubscribers bool) {
 	p := &process{store: backend}
-	if n.isAlone {
-		p.hub, p.sink = alone(t, backend)
+	if n.isSingle {
+		p.hub, p.sink = openSingleNode(t, backend)
 	} else {
-		p.hub, p.sink = owner(t, backend, n.name)
+		p.hub, p.sink = openOwner(t, backend, n.name)
 	}
 	if hasSubscribers {
-		p.channel, _, p.barrier = subscribe(t, p.hub, p.sink, "k", 1)
+		p.channel, _, p.startID = subscribe(t, p.hub, p.sink, "k", 1)
 	}
 	n.process.Store(p)
 }
 
-// suffer switches the node's network between good and bad for a minute. In between it calls Look or
-// Reown, or crashes and restarts a node that has no permanent subscriber.
-func (n *lateNode) suffer(t *testing.T) {
+// injectFaults switches the node's network between good and bad for a minute. In between it calls
+// Look or Reown, or crashes and restarts a node that has no permanent subscriber.
+func (n *crashingNode) injectFaults(t *testing.T) {
 	began := time.Now()
 	for bad := true; time.Since(began) < time.Minute; bad = !bad {
 		p := n.process.Load()
-		p.store.set(bad)
-		time.Sleep(p.store.upTo(5 * time.Second))
-		switch p.store.upTo(4) {
+		p.store.setUnreliable(bad)
+		time.Sleep(p.store.randomDuration(5 * time.Second))
+		switch p.store.randomDuration(4) {
 		case 0:
 			p.hub.Look("k")
 		case 1:
@@ -283,27 +283,27 @@ func (n *lateNode) suffer(t *testing.T) {
 			}
 		}
 	}
-	n.process.Load().store.set(false)
+	n.process.Load().store.setUnreliable(false)
 }
 
 // crash cuts p off from the store and its subscribers, and returns a store connection for the next
 // process.
-func (p *process) crash() *lossy {
+func (p *process) crash() *lossyStore {
 	s := p.store
 	s.mu.Lock()
-	s.dead = true
-	next := &lossy{cacheEntry: s.cacheEntry, calm: s.calm, random: rand.New(rand.NewPCG(s.random.Uint64(), 0))}
+	s.isCallerDead = true
+	next := &lossyStore{recordingStore: s.recordingStore, hasReliableEpochs: s.hasReliableEpochs, random: rand.New(rand.NewPCG(s.random.Uint64(), 0))}
 	s.mu.Unlock()
 	p.sink.mu.Lock()
-	p.sink.gone = true
+	p.sink.isDiscarding = true
 	p.sink.mu.Unlock()
 	return next
 }
 
-// pushTo pushes to random nodes for about 20 seconds, with random pauses no longer than the
+// pushAtRandom pushes to random nodes for about 20 seconds, with random pauses no longer than the
 // argument pause. Each message is unstored, or stored for a second or an hour. A stored push is
 // tried up to four times.
-func pushTo(t *testing.T, nodes []lateNode, upTo func(time.Duration) time.Duration, pusher int, pause time.Duration) {
+func pushAtRandom(t *testing.T, nodes []crashingNode, upTo func(time.Duration) time.Duration, pusher int, pause time.Duration) {
 	for i := range int(40 * time.Second / pause) {
 		time.Sleep(upTo(pause))
 		name := fmt.Sprintf("%d of %d", i, pusher)
@@ -321,20 +321,21 @@ func pushTo(t *testing.T, nodes []lateNode, upTo func(time.Duration) time.Durati
 	}
 }
 
-// A visitor is a client that repeatedly connects to a random node and resumes after its last ID.
-type visitor struct {
-	last int64
-	has  map[int64]bool
+// A roamingClient is a client that repeatedly connects to a random node and resumes after its last
+// ID.
+type roamingClient struct {
+	last     int64
+	received map[int64]bool
 }
 
-func (d *visitor) take(m *message.Message) {
+func (d *roamingClient) receive(m *message.Message) {
 	if m.Mid > d.last {
-		d.last, d.has[m.Mid] = m.Mid, true
+		d.last, d.received[m.Mid] = m.Mid, true
 	}
 }
 
-func (d *visitor) run(t *testing.T, nodes []lateNode, upTo func(time.Duration) time.Duration, ended chan struct{}) {
-	d.has = map[int64]bool{}
+func (d *roamingClient) run(t *testing.T, nodes []crashingNode, upTo func(time.Duration) time.Duration, ended chan struct{}) {
+	d.received = map[int64]bool{}
 	for ref := uint32(100); ; ref++ {
 		last := false
 		select {
@@ -350,7 +351,7 @@ func (d *visitor) run(t *testing.T, nodes []lateNode, upTo func(time.Duration) t
 		if err != nil {
 			t.Error(err)
 		}
-		base := len(n.sink.of(c))
+		base := len(n.sink.postedTo(c))
 		if d.resume(t, n.hub) {
 			if !last {
 				time.Sleep(upTo(3 * time.Second))
@@ -358,14 +359,14 @@ func (d *visitor) run(t *testing.T, nodes []lateNode, upTo func(time.Duration) t
 			n.sink.mu.Lock()
 			posted := n.sink.posted[c][base:]
 			if len(n.sink.kicked) > kicked {
-				posted = posted[:max(n.sink.after[kicked]-base, 0)]
+				posted = posted[:max(n.sink.postedBeforeKick[kicked]-base, 0)]
 			}
 			for i := range posted {
-				d.take(&posted[i])
+				d.receive(&posted[i])
 			}
 			n.sink.mu.Unlock()
 		} else if last {
-			t.Error("a visitor cannot resume in the end")
+			t.Error("the last resume of a client failed")
 		}
 		n.hub.Unsubscribe(n.sink.id, c)
 		if last {
@@ -377,7 +378,7 @@ func (d *visitor) run(t *testing.T, nodes []lateNode, upTo func(time.Duration) t
 
 // resume reads the messages that d has missed, as a connection does, and reports whether it
 // succeeded.
-func (d *visitor) resume(t *testing.T, h *channel.Hub) bool {
+func (d *roamingClient) resume(t *testing.T, h *channel.Hub) bool {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	for first := true; ; first = false {
@@ -386,7 +387,7 @@ func (d *visitor) resume(t *testing.T, h *channel.Hub) bool {
 			return false
 		}
 		for i := range p.Messages {
-			d.take(&p.Messages[i])
+			d.receive(&p.Messages[i])
 		}
 		if p.Last {
 			return true
@@ -396,10 +397,10 @@ func (d *visitor) resume(t *testing.T, h *channel.Hub) bool {
 
 // check compares the messages posted to p's subscriber with two lists: the IDs of all stored
 // messages, and the IDs of those that have not expired.
-func (p *process) check(t *testing.T, stored, stay []int64) {
+func (p *process) check(t *testing.T, stored, lasting []int64) {
 	t.Helper()
 	slices.Sort(stored)
-	seen := p.sink.of(p.channel)
+	seen := p.sink.postedTo(p.channel)
 	for i, m := range seen {
 		if i > 0 && m.Mid <= seen[i-1].Mid {
 			t.Errorf("%d %q comes after %d", m.Mid, m.Payload, seen[i-1].Mid)
@@ -412,9 +413,9 @@ func (p *process) check(t *testing.T, stored, stay []int64) {
 			t.Errorf("%d %q has prev %d, want %d", m.Mid, m.Payload, m.Prev, prev)
 		}
 	}
-	for _, id := range stay {
+	for _, id := range lasting {
 		at, found := slices.BinarySearchFunc(seen, id, func(m message.Message, id int64) int { return cmp.Compare(m.Mid, id) })
-		if !found && id > p.barrier {
+		if !found && id > p.startID {
 			t.Errorf("%d is stored, and was not posted after %d others", id, at)
 		}
 	}

@@ -9,14 +9,14 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// noLimits is a store whose ID limit cannot be renewed while its fail flag is set.
-type noLimits struct {
+// limitFailingStore is a store whose ID limit cannot be renewed while its fail flag is set.
+type limitFailingStore struct {
 	*memory.Store
 	fail  atomic.Bool
 	limit atomic.Int64
 }
 
-func (s *noLimits) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
+func (s *limitFailingStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	if s.fail.Load() {
 		return store.Epoch{}, errors.New("no")
 	}

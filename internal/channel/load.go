@@ -330,12 +330,12 @@ func (e *emitter) emitFromStore(c *Channel, m *message.Message, isOwnAppend bool
 	return touched
 }
 
-// finishReadMissed ends a readMissed by adopting info.Last as the channel's last stored ID. The
+// finishReadMissed ends a readMissed by adopting infoGate.Last as the channel's last stored ID. The
 // argument found is the ID of the last message that was read.
 //
-// If info.Last is higher than that ID, the newest messages no longer exist. The subscribers are
-// then disconnected, so that Resume reports the gap. info.Last can also be lower, because a failing
-// store may lose an unacknowledged message or forget the key.
+// If infoGate.Last is higher than that ID, the newest messages no longer exist. The subscribers are
+// then disconnected, so that Resume reports the gap. infoGate.Last can also be lower, because a
+// failing store may lose an unacknowledged message or forget the key.
 //
 // If the argument final is true, the read was conclusive, and the channel's doubtful bit is
 // cleared.

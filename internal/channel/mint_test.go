@@ -15,65 +15,65 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// id returns the message ID for the stream ID ms-seq.
-func id(ms, seq int64) int64 { return ms*10_000 + seq }
+// streamID returns the message ID for the stream ID ms-seq.
+func streamID(ms, seq int64) int64 { return ms*10_000 + seq }
 
-// explicit returns a push that asks for an ID between first and last.
-func explicit(key, payload string, first, last int64) message.Push {
+// explicitPush returns a push that asks for an ID between first and last.
+func explicitPush(key, payload string, first, last int64) message.Push {
 	p := push(key, payload, time.Minute)
 	p.Mids = message.Span{First: first, Last: last}
 	return p
 }
 
-// idClock is a fake clock that the test advances.
-type idClock struct{ nanos atomic.Int64 }
+// fakeClock is a fake clock that the test advances.
+type fakeClock struct{ nanos atomic.Int64 }
 
-func newClock() *idClock {
-	c := new(idClock)
+func newClock() *fakeClock {
+	c := new(fakeClock)
 	c.nanos.Store(time.Now().UnixNano())
 	return c
 }
 
-func (c *idClock) now() time.Time              { return time.Unix(0, c.nanos.Load()) }
-func (c *idClock) mid() int64                  { return message.MidAt(c.now()) }
-func (c *idClock) raiseLimit(by time.Duration) { c.nanos.Add(int64(by)) }
-func (c *idClock) storeLimit(cfg *channel.Config) {
+func (c *fakeClock) now() time.Time           { return time.Unix(0, c.nanos.Load()) }
+func (c *fakeClock) id() int64                { return message.MidAt(c.now()) }
+func (c *fakeClock) advance(by time.Duration) { c.nanos.Add(int64(by)) }
+func (c *fakeClock) install(cfg *channel.Config) {
 	cfg.Now = c.now
 }
 
-func TestAMidCanBeAskedFor(t *testing.T) {
+func TestExplicitIDs(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
-	nowMS := clock.mid() / 10_000
-	h, sinks := open(t, memory.New(memory.Config{}), 1, clock.storeLimit)
+	nowMS := clock.id() / 10_000
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, clock.install)
 	publish(t, h, push("other", "x", time.Minute))
 	c, _, _ := follow(t, h, sinks[0], "k", 1)
-	ahead := id(nowMS+int64(time.Hour/time.Millisecond)+1, 0)
+	ahead := streamID(nowMS+int64(time.Hour/time.Millisecond)+1, 0)
 	for _, row := range []struct {
 		name        string
 		first, last int64
 		want        int64 // expected ID
 		err         error
 	}{
-		{"far behind the clock, the first of its key", id(1, 1), id(1, 1), id(1, 1), nil},
-		{"the same again", id(1, 1), id(1, 1), 0, message.ErrMid},
-		{"the next one", id(1, 2), id(1, 2), id(1, 2), nil},
-		{"the next of its millisecond", id(1, 0), id(1, 9999), id(1, 3), nil},
-		{"one below", id(0, 5), id(0, 5), 0, message.ErrMid},
-		{"the first of a millisecond", id(2, 0), id(2, 9999), id(2, 0), nil},
-		{"the last of a millisecond", id(2, 9999), id(2, 9999), id(2, 9999), nil},
-		{"a millisecond without a free one", id(2, 0), id(2, 9999), 0, message.ErrMid},
-		{"the first of this millisecond", id(nowMS, 0), id(nowMS, 9999), id(nowMS, 0), nil},
-		{"the second is exact in a double", id(nowMS, 0), id(nowMS, 9999), id(nowMS, 4), nil},
+		{"far behind the clock, the first of its key", streamID(1, 1), streamID(1, 1), streamID(1, 1), nil},
+		{"the same again", streamID(1, 1), streamID(1, 1), 0, message.ErrMid},
+		{"the next one", streamID(1, 2), streamID(1, 2), streamID(1, 2), nil},
+		{"the next of its millisecond", streamID(1, 0), streamID(1, 9999), streamID(1, 3), nil},
+		{"one below", streamID(0, 5), streamID(0, 5), 0, message.ErrMid},
+		{"the first of a millisecond", streamID(2, 0), streamID(2, 9999), streamID(2, 0), nil},
+		{"the last of a millisecond", streamID(2, 9999), streamID(2, 9999), streamID(2, 9999), nil},
+		{"a millisecond without a free one", streamID(2, 0), streamID(2, 9999), 0, message.ErrMid},
+		{"the first of this millisecond", streamID(nowMS, 0), streamID(nowMS, 9999), streamID(nowMS, 0), nil},
+		{"the second is exact in a double", streamID(nowMS, 0), streamID(nowMS, 9999), streamID(nowMS, 4), nil},
 		{"too far ahead", ahead, ahead, 0, message.ErrMidAhead},
-		{"as far ahead as may be", id(nowMS, 0) + 36_000_000_000, id(nowMS, 0) + 36_000_000_000, id(nowMS, 0) + 36_000_000_000, nil},
+		{"as far ahead as may be", streamID(nowMS, 0) + 36_000_000_000, streamID(nowMS, 0) + 36_000_000_000, streamID(nowMS, 0) + 36_000_000_000, nil},
 	} {
-		r := publish(t, h, explicit("k", "x", row.first, row.last))[0]
+		r := publish(t, h, explicitPush("k", "x", row.first, row.last))[0]
 		if !errors.Is(r.Err, row.err) || r.Err == nil && (r.Mid != row.want || !r.Stored) {
 			t.Errorf("%s: %+v, want %d, %v", row.name, r, row.want, row.err)
 		}
 	}
-	checkStoredChain(t, h, "k", 8, sinks[0].of(c))
+	checkStoredChain(t, h, "k", 8, sinks[0].postedTo(c))
 }
 
 // checkStoredChain checks that key has count stored messages, that exactly those were posted, and
@@ -87,41 +87,41 @@ func checkStoredChain(t *testing.T, h *channel.Hub, key string, count int, poste
 	last := int64(0)
 	for i, m := range stored {
 		if m.Prev != last || posted[i].Mid != m.Mid {
-			t.Errorf("message %d has mid %d and prev %d; posted mid %d after %d", i, m.Mid, m.Prev, posted[i].Mid, last)
+			t.Errorf("message %d has ID %d and prev %d; posted ID %d after %d", i, m.Mid, m.Prev, posted[i].Mid, last)
 		}
 		last = m.Mid
 	}
 }
 
-func TestAMidBelowWhatASubscriberMayHaveSeenIsRefused(t *testing.T) {
+func TestExplicitIDBelowHighWaterMarkIsRefused(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
-	h, sinks := open(t, memory.New(memory.Config{}), 1, clock.storeLimit)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, clock.install)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
-	live := publish(t, h, push("k", "live", 0))[0].Mid
-	if r := publish(t, h, explicit("k", "x", live-4, live-4))[0]; !errors.Is(r.Err, message.ErrMid) {
-		t.Errorf("below a live message: %+v, want %v", r, message.ErrMid)
+	unstored := publish(t, h, push("k", "live", 0))[0].Mid
+	if r := publish(t, h, explicitPush("k", "x", unstored-4, unstored-4))[0]; !errors.Is(r.Err, message.ErrMid) {
+		t.Errorf("below an unstored message: %+v, want %v", r, message.ErrMid)
 	}
-	if r := publish(t, h, explicit("k", "x", live+4, live+4))[0]; r.Err != nil || r.Subscribers != 1 {
+	if r := publish(t, h, explicitPush("k", "x", unstored+4, unstored+4))[0]; r.Err != nil || r.Subscribers != 1 {
 		t.Errorf("above it: %+v", r)
 	}
-	if got := sinks[0].of(c); len(got) != 2 || got[1].Mid != live+4 {
+	if got := sinks[0].postedTo(c); len(got) != 2 || got[1].Mid != unstored+4 {
 		t.Errorf("posted %+v", got)
 	}
-	if r := publish(t, h, message.Push{Key: "k", Mids: message.Span{First: live + 8, Last: live + 8}})[0]; !errors.Is(r.Err, message.ErrMid) {
-		t.Errorf("live only: %+v, want %v", r, message.ErrMid)
+	if r := publish(t, h, message.Push{Key: "k", Mids: message.Span{First: unstored + 8, Last: unstored + 8}})[0]; !errors.Is(r.Err, message.ErrMid) {
+		t.Errorf("unstored push: %+v, want %v", r, message.ErrMid)
 	}
 }
 
 // A key whose IDs are an hour ahead of the clock affects neither the IDs of other keys nor the IDs
 // after a restart.
-func TestAMidAheadOfTheClockIsItsKeysOwn(t *testing.T) {
+func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
 	s := memory.New(memory.Config{})
-	h, _ := open(t, s, 1, clock.storeLimit)
-	ahead := clock.mid() + 36_000_000_000
-	if r := publish(t, h, explicit("k", "ahead", ahead, ahead))[0]; r.Err != nil {
+	h, _ := openHub(t, s, 1, clock.install)
+	ahead := clock.id() + 36_000_000_000
+	if r := publish(t, h, explicitPush("k", "ahead", ahead, ahead))[0]; r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	next := publish(t, h, push("k", "next", time.Minute))[0]
@@ -132,14 +132,14 @@ func TestAMidAheadOfTheClockIsItsKeysOwn(t *testing.T) {
 		t.Helper()
 		for i := range 2000 { // several in each bucket
 			if r := publish(t, h, push(fmt.Sprint(i), "x", time.Duration(i%2)*time.Minute))[0]; r.Err != nil || r.Mid > limit {
-				t.Fatalf("another key: %+v, the clock is at %d", r, clock.mid())
+				t.Fatalf("another key: %+v, the clock is at %d", r, clock.id())
 			}
 		}
 	}
-	others(h, clock.mid()+message.MidStep*60) // each bucket has about eight of these keys
+	others(h, clock.id()+message.MidStep*60) // each bucket has about eight of these keys
 
-	again, _ := open(t, s, 0, clock.storeLimit)
-	others(again, clock.mid()+11*10_000_000) // IDs begin above the previous limit
+	again, _ := openHub(t, s, 0, clock.install)
+	others(again, clock.id()+11*10_000_000) // IDs begin above the previous limit
 	if r := publish(t, again, push("k", "after a restart", time.Minute))[0]; r.Err != nil || r.Mid <= next.Mid {
 		t.Errorf("after a restart: %+v after %d", r, next.Mid)
 	}
@@ -147,13 +147,13 @@ func TestAMidAheadOfTheClockIsItsKeysOwn(t *testing.T) {
 
 // A key that is ahead of the clock does not reuse the ID of an unstored message, although only
 // clients know that ID.
-func TestALiveMidAheadOfTheClockIsNotGivenAgain(t *testing.T) {
+func TestUnstoredIDAheadOfClockIsNotReused(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
 	s := memory.New(memory.Config{})
-	h, sinks := open(t, s, 1, clock.storeLimit)
-	last := clock.mid() + 36_000_000_000
-	if r := publish(t, h, explicit("k", "ahead", last, last))[0]; r.Err != nil {
+	h, sinks := openHub(t, s, 1, clock.install)
+	last := clock.id() + 36_000_000_000
+	if r := publish(t, h, explicitPush("k", "ahead", last, last))[0]; r.Err != nil {
 		t.Fatal(r.Err)
 	}
 	for restarts := range 3 {
@@ -162,27 +162,27 @@ func TestALiveMidAheadOfTheClockIsNotGivenAgain(t *testing.T) {
 			for _, expire := range []time.Duration{time.Minute, 0, 0} {
 				r := publish(t, h, push("k", "x", expire))[0]
 				if r.Err != nil || r.Mid <= last || r.Subscribers != 1 {
-					t.Fatalf("after %d restarts: %+v after mid %d", restarts, r, last)
+					t.Fatalf("after %d restarts: %+v after ID %d", restarts, r, last)
 				}
 				last = r.Mid
 			}
 			h.Unsubscribe(sinks[0].id, c)
 		}
-		h, sinks = open(t, s, 1, clock.storeLimit)
+		h, sinks = openHub(t, s, 1, clock.install)
 	}
 }
 
 // If the IDs of a key are above the ID limit and the limit cannot be raised, an unstored push to
 // that key fails instead of waiting forever.
-func TestALiveMidAheadOfTheLimitFails(t *testing.T) {
+func TestUnstoredPushAboveTheLimitFails(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
-	s := &noLimits{Store: memory.New(memory.Config{})}
-	h, sinks := open(t, s, 1, clock.storeLimit)
+	s := &limitFailingStore{Store: memory.New(memory.Config{})}
+	h, sinks := openHub(t, s, 1, clock.install)
 	s.fail.Store(true)
 	subscribe(t, h, sinks[0], "k", 1)
-	ahead := clock.mid() + 36_000_000_000
-	r := publish(t, h, explicit("k", "ahead", ahead, ahead), push("k", "next", time.Minute), push("k", "live", 0), push("k", "skipped", time.Minute))
+	ahead := clock.id() + 36_000_000_000
+	r := publish(t, h, explicitPush("k", "ahead", ahead, ahead), push("k", "next", time.Minute), push("k", "live", 0), push("k", "skipped", time.Minute))
 	if r[0].Err != nil || r[1].Err != nil || r[1].Mid <= ahead || !errors.Is(r[2].Err, message.ErrUnavailable) || !errors.Is(r[3].Err, message.ErrSkipped) {
 		t.Errorf("receipts %+v", r)
 	}
@@ -195,9 +195,9 @@ func TestALiveMidAheadOfTheLimitFails(t *testing.T) {
 
 // With concurrent unstored, stored and explicit pushes, a subscriber gets all accepted messages in
 // order.
-func TestExplicitMidsAreReleasedInOrder(t *testing.T) {
+func TestExplicitIDsAreEmittedInOrder(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{MaxStoredPerKey: 1 << 20}), 1, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{MaxStoredPerKey: 1 << 20}), 1, nil)
 	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 	var wg sync.WaitGroup
 	var accepted atomic.Int64
@@ -219,7 +219,7 @@ func TestExplicitMidsAreReleasedInOrder(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	got := sinks[0].of(c)
+	got := sinks[0].postedTo(c)
 	if int64(len(got)) != accepted.Load() {
 		t.Errorf("%d messages posted, %d pushed", len(got), accepted.Load())
 	}
@@ -228,19 +228,19 @@ func TestExplicitMidsAreReleasedInOrder(t *testing.T) {
 
 // The pushes of one call get their IDs together. If one of them asks for an ID ahead of the clock,
 // the pushes after it get still higher IDs.
-func TestWhatFollowsAMidAheadIsAboveIt(t *testing.T) {
+func TestPushesAfterIDAheadOfClockGetHigherIDs(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
-	h, sinks := open(t, memory.New(memory.Config{}), 1, clock.storeLimit)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, clock.install)
 	c, _, startID := subscribe(t, h, sinks[0], "k", 1)
-	ahead := clock.mid() + 36_000_000_000
-	r := publish(t, h, explicit("k", "1", ahead-8, ahead-8), push("k", "2", 0), explicit("k", "3", ahead-8, ahead), push("k", "4", time.Minute))
+	ahead := clock.id() + 36_000_000_000
+	r := publish(t, h, explicitPush("k", "1", ahead-8, ahead-8), push("k", "2", 0), explicitPush("k", "3", ahead-8, ahead), push("k", "4", time.Minute))
 	for i := range r {
 		if r[i].Err != nil || r[i].Mid != ahead-8+int64(i)*message.MidStep {
-			t.Errorf("receipt %d: %+v, want mid %d", i, r[i], ahead-8+int64(i)*message.MidStep)
+			t.Errorf("receipt %d: %+v, want ID %d", i, r[i], ahead-8+int64(i)*message.MidStep)
 		}
 	}
-	got := sinks[0].of(c)
+	got := sinks[0].postedTo(c)
 	if payloads(got) != "1 2 3 4" {
 		t.Errorf("posted %q, want 1 2 3 4", payloads(got))
 	}
@@ -249,52 +249,52 @@ func TestWhatFollowsAMidAheadIsAboveIt(t *testing.T) {
 
 // An unstored message without subscribers does not block a later explicit ID, even if it had to
 // wait in the queue.
-func TestWhatNobodyHeardIsInTheWayOfNoMid(t *testing.T) {
+func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
 	c, _ := subscribePattern(t, h, sinks[0], "*", 1)
 	for i := range int64(50) {
-		r := publish(t, h, explicit("k", "s", id(i, 1), id(i, 1)), push("k", "l", 0), explicit("k", "s", id(i, 2), id(i, 2)), push("k", "l", 0))
+		r := publish(t, h, explicitPush("k", "s", streamID(i, 1), streamID(i, 1)), push("k", "l", 0), explicitPush("k", "s", streamID(i, 2), streamID(i, 2)), push("k", "l", 0))
 		for n := range r {
 			if r[n].Err != nil || r[n].Subscribers != 1 {
 				t.Fatalf("call %d, receipt %d: %+v", i, n, r[n])
 			}
 		}
 	}
-	if got := sinks[0].of(c); len(got) != 200 || payloads(got[:4]) != "s l s l" {
+	if got := sinks[0].postedTo(c); len(got) != 200 || payloads(got[:4]) != "s l s l" {
 		t.Errorf("%d messages posted, the first %q; want 200, s l s l", len(got), payloads(got[:4]))
 	}
 }
 
 // A client that subscribes during an append gets the remaining messages in ID order. It does not
 // get an unstored message that is followed by a lower explicit ID.
-func TestWhoSubscribesMeanwhileSeesNoOrderBroken(t *testing.T) {
+func TestSubscriberDuringAppendGetsMessagesInOrder(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		second message.Push
 		want   string
 	}{
 		"next": {push("k", "3", time.Minute), "1 2 3"},
-		"low":  {explicit("k", "3", id(1, 2), id(1, 2)), "1 3"},
+		"low":  {explicitPush("k", "3", streamID(1, 2), streamID(1, 2)), "1 3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := &gated{memory.New(memory.Config{}), make(chan func([]error) []error)}
-				h, sinks := open(t, s, 1, func(c *channel.Config) { c.StoreTimeout = time.Hour })
+				s := &gatedStore{memory.New(memory.Config{}), make(chan func([]error) []error)}
+				h, sinks := openHub(t, s, 1, func(c *channel.Config) { c.StoreTimeout = time.Hour })
 				// let the appender become idle, so that it takes all pushes together
 				synctest.Wait()
 				var wg sync.WaitGroup
 				wg.Go(func() {
-					publish(t, h, explicit("k", "1", id(1, 1), id(1, 1)), push("k", "2", 0), row.second)
+					publish(t, h, explicitPush("k", "1", streamID(1, 1), streamID(1, 1)), push("k", "2", 0), row.second)
 				})
 				synctest.Wait()
 				c, _, startID := subscribe(t, h, sinks[0], "k", 1)
-				s.answer <- asItIs
+				s.answer <- keepResults
 				wg.Wait()
-				got := sinks[0].of(c)
+				got := sinks[0].postedTo(c)
 				if payloads(got) != row.want || got[0].Mid <= startID {
-					t.Errorf("posted %q, the first with mid %d after barrier %d; want %q", payloads(got), got[0].Mid, startID, row.want)
+					t.Errorf("posted %q, the first with ID %d after start ID %d; want %q", payloads(got), got[0].Mid, startID, row.want)
 				}
 			})
 		})
@@ -303,10 +303,10 @@ func TestWhoSubscribesMeanwhileSeesNoOrderBroken(t *testing.T) {
 
 // If a bucket has no ID left below the limit, the limit is also raised for an unstored message that
 // only a pattern receives.
-func TestTheLimitIsMovedForWhatOnlyAPatternSees(t *testing.T) {
+func TestLimitIsRaisedForPatternSubscribers(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), memory.New(memory.Config{})
-	h, sinks := open(t, backend, 1, clock.storeLimit)
+	h, sinks := openHub(t, backend, 1, clock.install)
 	limit, err := backend.MidLimit(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -314,15 +314,15 @@ func TestTheLimitIsMovedForWhatOnlyAPatternSees(t *testing.T) {
 	last := limit &^ (message.MidStep - 1)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	p, _ := subscribePattern(t, h, sinks[0], "k*", 2)
-	publish(t, h, explicit("k", "stored", last-message.MidStep, last-message.MidStep))
+	publish(t, h, explicitPush("k", "stored", last-message.MidStep, last-message.MidStep))
 	if r := publish(t, h, push("k", "live", 0))[0]; r.Mid != last {
-		t.Fatalf("a live-only message behind %d: %+v, want the last mid below the limit", last-message.MidStep, r)
+		t.Fatalf("an unstored message behind %d: %+v, want the last ID below the limit", last-message.MidStep, r)
 	}
 	h.Unsubscribe(sinks[0].id, c)
 	if r := publish(t, h, push("k", "more", 0))[0]; r.Err != nil || r.Mid <= last {
-		t.Errorf("the next one: %+v, want a mid above %d", r, last)
+		t.Errorf("the next one: %+v, want an ID above %d", r, last)
 	}
-	if got := payloads(sinks[0].of(p)); got != "stored live more" {
+	if got := payloads(sinks[0].postedTo(p)); got != "stored live more" {
 		t.Errorf("the pattern's subscriber was posted %q", got)
 	}
 }

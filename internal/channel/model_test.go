@@ -19,7 +19,7 @@ import (
 
 // model tracks what a node has promised so far, across restarts.
 type model struct {
-	clock *idClock
+	clock *fakeClock
 	store *memory.Store
 	hub   *channel.Hub
 	sink  *sink
@@ -32,9 +32,9 @@ type model struct {
 
 // modelKey is the model's state of a key.
 type modelKey struct {
-	stored []int64 // IDs of the stored messages
-	held   int64   // newest ID that any subscriber has received
-	heard  int64   // like k.held, but only since the current channel was created; 0 if none
+	stored          []int64 // IDs of the stored messages
+	newestReceived  int64   // newest ID that any subscriber has received
+	newestInChannel int64   // like k.held, but only since the current channel was created; 0 if none
 }
 
 func (k *modelKey) last() int64 {
@@ -47,13 +47,13 @@ func (k *modelKey) last() int64 {
 // modelReader is a subscriber of a key, a blocking read of a key, or a pattern subscriber of all
 // keys.
 type modelReader struct {
-	key      string // empty for all keys
-	follower bool
-	channel  *channel.Channel
-	from     int   // number of messages posted to the channel before the reader joined
-	barrier  int64 // start ID; messages up to it are ignored
-	upto     int64 // end of the last resume; new messages must be above it
-	want     []int64
+	key            string // empty for all keys
+	isBlockingRead bool
+	channel        *channel.Channel
+	from           int   // number of messages posted to the channel before the reader joined
+	startID        int64 // start ID; messages up to it are ignored
+	resumedUpTo    int64 // end of the last resume; new messages must be above it
+	want           []int64
 }
 
 func (m *model) open(t *rapid.T) {
@@ -73,52 +73,52 @@ func (m *model) restart(t *rapid.T) {
 	m.stop()
 	m.readers, m.pattern = nil, nil
 	for _, k := range m.keys {
-		k.heard = 0
+		k.newestInChannel = 0
 	}
 	m.open(t)
 }
 
-func (m *model) count(key string, follower bool) (n int) {
+func (m *model) countReaders(key string, follower bool) (n int) {
 	for _, r := range m.readers {
-		if r.key == key && r.follower == follower {
+		if r.key == key && r.isBlockingRead == follower {
 			n++
 		}
 	}
 	return n
 }
 
-// read adds a subscriber or follower of key.
-func (m *model) read(t *rapid.T, key string, follower bool) *modelReader {
-	r := &modelReader{key: key, follower: follower}
+// addReader adds a subscriber or follower of key.
+func (m *model) addReader(t *rapid.T, key string, follower bool) *modelReader {
+	r := &modelReader{key: key, isBlockingRead: follower}
 	var err error
 	if follower {
 		var last int64
 		var known bool
 		r.channel, _, last, known, err = m.hub.Follow(m.sink.id, key, 1)
 		if want := m.keys[key].last(); known && last != want {
-			t.Fatalf("Follow(%s): the last stored mid is %d, want %d", key, last, want)
+			t.Fatalf("Follow(%s): the last stored ID is %d, want %d", key, last, want)
 		}
 	} else {
-		r.channel, _, r.barrier, err = m.hub.Subscribe(m.sink.id, key, 1)
+		r.channel, _, r.startID, err = m.hub.Subscribe(m.sink.id, key, 1)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.from = len(m.sink.of(r.channel))
+	r.from = len(m.sink.postedTo(r.channel))
 	m.readers = append(m.readers, r)
 	return r
 }
 
-func (m *model) leave(i int) {
+func (m *model) removeReader(i int) {
 	r := m.readers[i]
 	m.readers = slices.Delete(m.readers, i, i+1)
-	if r.follower {
+	if r.isBlockingRead {
 		m.hub.Unfollow(m.sink.id, r.channel)
 	} else {
 		m.hub.Unsubscribe(m.sink.id, r.channel)
 	}
-	if m.count(r.key, true)+m.count(r.key, false) == 0 {
-		m.keys[r.key].heard = 0
+	if m.countReaders(r.key, true)+m.countReaders(r.key, false) == 0 {
+		m.keys[r.key].newestInChannel = 0
 	}
 }
 
@@ -134,7 +134,7 @@ func (m *model) resume(t *rapid.T, r *modelReader, id int64) {
 			got = append(got, msg.Mid)
 			at = msg.Mid
 		}
-		r.upto = max(r.upto, p.Upto)
+		r.resumedUpTo = max(r.resumedUpTo, p.Upto)
 		if p.Last {
 			break
 		}
@@ -152,22 +152,22 @@ func (m *model) resume(t *rapid.T, r *modelReader, id int64) {
 
 // push publishes p, checks its receipt, and updates the model.
 func (m *model) push(t *rapid.T, p message.Push) {
-	k, now, subscribers := m.keys[p.Key], m.clock.mid(), m.count(p.Key, false)
+	k, now, subscribers := m.keys[p.Key], m.clock.id(), m.countReaders(p.Key, false)
 	r := m.hub.Publish(context.Background(), []message.Push{p})[0]
 	asked := p.Mids != (message.Span{})
 	switch {
 	case r.Err != nil && !asked:
 		t.Fatalf("push to %s: %v", p.Key, r.Err)
-	case errors.Is(r.Err, message.ErrMid) && subscribers == 0 && p.Mids.Last > max(k.last(), k.heard)+message.MidStep:
-		t.Fatalf("push to %s of %+v: %v; the last stored mid is %d, nobody has heard more", p.Key, p.Mids, r.Err, k.last())
+	case errors.Is(r.Err, message.ErrMid) && subscribers == 0 && p.Mids.Last > max(k.last(), k.newestInChannel)+message.MidStep:
+		t.Fatalf("push to %s of %+v: %v; the last stored ID is %d, and no subscriber has a higher one", p.Key, p.Mids, r.Err, k.last())
 	case r.Err != nil && !errors.Is(r.Err, message.ErrMid) && !errors.Is(r.Err, message.ErrMidAhead):
 		t.Fatalf("push to %s of %+v: %v", p.Key, p.Mids, r.Err)
 	case r.Err != nil:
 		return
 	case asked && (r.Mid < p.Mids.First || r.Mid > p.Mids.Last || r.Mid > now+36_000_000_000):
-		t.Fatalf("push to %s of %+v got mid %d; the clock is at %d", p.Key, p.Mids, r.Mid, now)
-	case r.Stored && r.Mid <= k.last(), !asked && r.Mid <= k.held && (r.Stored || subscribers > 0), r.Stored && r.Mid <= k.heard:
-		t.Fatalf("push to %s (%+v) got mid %d; stored until %d, held until %d", p.Key, p.Mids, r.Mid, k.last(), k.held)
+		t.Fatalf("push to %s of %+v got ID %d; the clock is at %d", p.Key, p.Mids, r.Mid, now)
+	case r.Stored && r.Mid <= k.last(), !asked && r.Mid <= k.newestReceived && (r.Stored || subscribers > 0), r.Stored && r.Mid <= k.newestInChannel:
+		t.Fatalf("push to %s (%+v) got ID %d; last stored %d, last received %d", p.Key, p.Mids, r.Mid, k.last(), k.newestReceived)
 	}
 	want := subscribers
 	if m.pattern != nil {
@@ -177,22 +177,22 @@ func (m *model) push(t *rapid.T, p message.Push) {
 	if r.Subscribers != want || r.Stored != (p.Expire > 0) {
 		t.Fatalf("push to %s: %+v, want %d subscribers", p.Key, r, want)
 	}
-	m.released(t, k, p.Key, r, subscribers)
+	m.recordEmitted(t, k, p.Key, r, subscribers)
 }
 
-func (m *model) released(t *rapid.T, k *modelKey, key string, r message.Receipt, subscribers int) {
+func (m *model) recordEmitted(t *rapid.T, k *modelKey, key string, r message.Receipt, subscribers int) {
 	if r.Stored {
 		k.stored = append(k.stored, r.Mid)
 	}
 	if subscribers > 0 {
-		k.held, k.heard = max(k.held, r.Mid), r.Mid
+		k.newestReceived, k.newestInChannel = max(k.newestReceived, r.Mid), r.Mid
 	}
 	for _, reader := range m.readers {
-		if reader.key != key || (reader.follower && !r.Stored) {
+		if reader.key != key || (reader.isBlockingRead && !r.Stored) {
 			continue
 		}
-		if r.Mid <= reader.upto {
-			t.Fatalf("push to %s got mid %d, a resume had read up to %d", key, r.Mid, reader.upto)
+		if r.Mid <= reader.resumedUpTo {
+			t.Fatalf("push to %s got ID %d, a resume had read up to %d", key, r.Mid, reader.resumedUpTo)
 		}
 		reader.want = append(reader.want, r.Mid)
 	}
@@ -206,21 +206,21 @@ func (m *model) check(t *rapid.T) {
 	}
 	for _, r := range readers {
 		var got []int64
-		for _, msg := range m.sink.of(r.channel)[r.from:] {
-			if msg.Mid > r.barrier && (!r.follower || msg.Stored()) {
+		for _, msg := range m.sink.postedTo(r.channel)[r.from:] {
+			if msg.Mid > r.startID && (!r.isBlockingRead || msg.Stored()) {
 				got = append(got, msg.Mid)
 			}
 		}
 		if !slices.Equal(got, r.want) || (r.key != "" && !slices.IsSorted(got)) {
-			t.Fatalf("reader of %q (follower: %v, barrier %d) was posted %v, want %v in order", r.key, r.follower, r.barrier, got, r.want)
+			t.Fatalf("reader of %q (follower: %v, start ID %d) was posted %v, want %v in order", r.key, r.isBlockingRead, r.startID, got, r.want)
 		}
 	}
 }
 
-// span chooses a random range of IDs for a push to ask for. The range lies near zero, near the
-// key's IDs, near the clock, or an hour ahead of the clock.
-func (m *model) span(t *rapid.T, k *modelKey) message.Span {
-	base := rapid.SampledFrom([]int64{0, k.last(), k.held, m.clock.mid(), m.clock.mid() + 35_999_990_000}).Draw(t, "base")
+// randomIDRange chooses a random range of IDs for a push to ask for. The range lies near zero, near
+// the key's IDs, near the clock, or an hour ahead of the clock.
+func (m *model) randomIDRange(t *rapid.T, k *modelKey) message.Span {
+	base := rapid.SampledFrom([]int64{0, k.last(), k.newestReceived, m.clock.id(), m.clock.id() + 35_999_990_000}).Draw(t, "base")
 	first := max(1, base+rapid.Int64Range(-20_000, 20_000).Draw(t, "offset"))
 	if first > 1<<53 {
 		first &^= message.MidStep - 1
@@ -228,7 +228,7 @@ func (m *model) span(t *rapid.T, k *modelKey) message.Span {
 	return message.Span{First: first, Last: first + rapid.SampledFrom([]int64{0, 9999}).Draw(t, "length")}
 }
 
-func TestPromisesHoldForMidsThatAreAskedFor(t *testing.T) {
+func TestHubAgreesWithModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := &model{clock: newClock(), store: memory.New(memory.Config{MaxStoredPerKey: math.MaxInt32}), keys: make(map[string]*modelKey)}
@@ -245,25 +245,25 @@ func TestPromisesHoldForMidsThatAreAskedFor(t *testing.T) {
 		}
 		asked := func(t *rapid.T) {
 			k := key()
-			m.push(t, message.Push{Key: k, Expire: math.MaxInt64, Mids: m.span(t, m.keys[k])})
+			m.push(t, message.Push{Key: k, Expire: math.MaxInt64, Mids: m.randomIDRange(t, m.keys[k])})
 		}
 		t.Repeat(map[string]func(*rapid.T){
-			"":          m.check,
-			"stored":    publish(math.MaxInt64),
-			"live":      publish(0),
-			"asked":     asked,
-			"askedAnew": asked,
-			"subscribe": func(t *rapid.T) { m.read(t, key(), false) },
-			"follow":    func(t *rapid.T) { m.read(t, key(), true) },
+			"":               m.check,
+			"stored":         publish(math.MaxInt64),
+			"live":           publish(0),
+			"explicit":       asked,
+			"explicit again": asked,
+			"subscribe":      func(t *rapid.T) { m.addReader(t, key(), false) },
+			"follow":         func(t *rapid.T) { m.addReader(t, key(), true) },
 			"resume": func(t *rapid.T) {
 				k := key()
-				r := m.read(t, k, false)
-				known := append([]int64{0, m.keys[k].held}, m.keys[k].stored...)
+				r := m.addReader(t, k, false)
+				known := append([]int64{0, m.keys[k].newestReceived}, m.keys[k].stored...)
 				m.resume(t, r, rapid.SampledFrom(known).Draw(t, "mid"))
 			},
 			"leave": func(t *rapid.T) {
 				if len(m.readers) > 0 {
-					m.leave(rapid.IntRange(0, len(m.readers)-1).Draw(t, "reader"))
+					m.removeReader(rapid.IntRange(0, len(m.readers)-1).Draw(t, "reader"))
 				}
 			},
 			"pattern": func(t *rapid.T) {
@@ -276,10 +276,10 @@ func TestPromisesHoldForMidsThatAreAskedFor(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				m.pattern = &modelReader{channel: c, from: len(m.sink.of(c))}
+				m.pattern = &modelReader{channel: c, from: len(m.sink.postedTo(c))}
 			},
 			"time": func(t *rapid.T) {
-				m.clock.raiseLimit(time.Duration(rapid.Int64Range(-60_000, 3_600_000).Draw(t, "ms")) * time.Millisecond)
+				m.clock.advance(time.Duration(rapid.Int64Range(-60_000, 3_600_000).Draw(t, "ms")) * time.Millisecond)
 			},
 			"restart": m.restart,
 		})

@@ -12,9 +12,9 @@ import (
 )
 
 // Strays reports every key, and does not return an empty result before its context ends.
-func TestStraysAreToldOfUntilTheEnd(t *testing.T) {
+func TestAllNonOwnerWritesAreReported(t *testing.T) {
 	t.Parallel()
-	b, _ := open(t, &shared{Store: memory.New(memory.Config{})}, 0, func(cfg *channel.Config) {
+	b, _ := openHub(t, &sharedStore{Store: memory.New(memory.Config{})}, 0, func(cfg *channel.Config) {
 		cfg.StoreTimeout, cfg.Owns = time.Minute, func(string) bool { return false }
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -29,14 +29,14 @@ func TestStraysAreToldOfUntilTheEnd(t *testing.T) {
 			}
 		}
 	})
-	told := map[string]bool{}
-	for len(told) < keys {
+	reported := map[string]bool{}
+	for len(reported) < keys {
 		found := b.Strays(ctx)
 		if len(found) == 0 {
-			t.Fatalf("told of %d strays of %d, and then that there are no more: %v", len(told), keys, ctx.Err())
+			t.Fatalf("got an empty result after %d of %d keys: %v", len(reported), keys, ctx.Err())
 		}
 		for _, key := range found {
-			told[key] = true
+			reported[key] = true
 		}
 	}
 }

@@ -31,9 +31,9 @@ func payloads(messages []message.Message) string {
 	return strings.Join(all, " ")
 }
 
-func TestAPatternGetsWhatMatches(t *testing.T) {
+func TestPatternGetsMessagesOfMatchingKeys(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{}), 2, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 2, nil)
 	publish(t, h, push("a1", "before", 0), push("a1", "stored before", time.Minute))
 	pa, ref := subscribePattern(t, h, sinks[0], "a*", 7)
 	if again, second := subscribePattern(t, h, sinks[0], "a*", 8); again != pa || second != ref || ref != 7 {
@@ -67,13 +67,13 @@ func TestAPatternGetsWhatMatches(t *testing.T) {
 	h.UnsubscribePattern(sinks[0].id, pa)
 	publish(t, h, push("a2", "after", 0))
 
-	if got, want := payloads(sinks[0].of(pa)), "live stored live-a2 one-left"; got != want {
+	if got, want := payloads(sinks[0].postedTo(pa)), "live stored live-a2 one-left"; got != want {
 		t.Errorf("a* got %q, want %q", got, want)
 	}
-	if got, want := payloads(sinks[1].of(pb)), "live stored live-b stored-b"; got != want {
+	if got, want := payloads(sinks[1].postedTo(pb)), "live stored live-b stored-b"; got != want {
 		t.Errorf("?1 got %q, want %q", got, want)
 	}
-	if got, want := payloads(sinks[1].of(key)), "live-b stored-b"; got != want {
+	if got, want := payloads(sinks[1].postedTo(key)), "live-b stored-b"; got != want {
 		t.Errorf("the key got %q, want %q", got, want)
 	}
 	if h.Patterns() != 1 || h.Subscribers("a*") != 0 || h.Stats.Subscribed.Load() != 1 {
@@ -83,7 +83,7 @@ func TestAPatternGetsWhatMatches(t *testing.T) {
 
 func TestPatternsAreLimited(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{}), 1, func(c *channel.Config) { c.MaxPatterns, c.MaxKeyBytes = 2, 3 })
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, func(c *channel.Config) { c.MaxPatterns, c.MaxKeyBytes = 2, 3 })
 	first, _ := subscribePattern(t, h, sinks[0], "a", 1)
 	subscribePattern(t, h, sinks[0], "b", 2)
 	if _, _, err := h.SubscribePattern(sinks[0].id, "c", 3); !errors.Is(err, channel.ErrPatterns) {
@@ -99,10 +99,10 @@ func TestPatternsAreLimited(t *testing.T) {
 
 // While other subscribers join and leave, a pattern's subscriber gets every message, in order for
 // each key.
-func TestAPatternMissesNothingWhileOthersComeAndGo(t *testing.T) {
+func TestPatternMissesNothingWhileSubscriptionsChange(t *testing.T) {
 	t.Parallel()
 	const publishers, each = 4, 200
-	h, sinks := open(t, memory.New(memory.Config{}), 2, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 2, nil)
 	c, _ := subscribePattern(t, h, sinks[0], "k?", 1)
 	var wg, others sync.WaitGroup
 	ended := make(chan bool)
@@ -135,14 +135,14 @@ func TestAPatternMissesNothingWhileOthersComeAndGo(t *testing.T) {
 	wg.Wait()
 	close(ended)
 	others.Wait()
-	got := sinks[0].of(c)
+	got := sinks[0].postedTo(c)
 	if len(got) != publishers*each {
 		t.Errorf("%d messages posted, want %d", len(got), publishers*each)
 	}
 	last := make(map[string]int64)
 	for _, m := range got {
 		if m.Mid <= last[m.Key] {
-			t.Fatalf("mid %d of key %s after %d", m.Mid, m.Key, last[m.Key])
+			t.Fatalf("ID %d of key %s after %d", m.Mid, m.Key, last[m.Key])
 		}
 		last[m.Key] = m.Mid
 	}
@@ -150,7 +150,7 @@ func TestAPatternMissesNothingWhileOthersComeAndGo(t *testing.T) {
 
 func TestSubscribedKeysAreListed(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
 	for i := range 20 {
 		subscribe(t, h, sinks[0], fmt.Sprint("k", i), uint32(i+1))
 	}
@@ -178,8 +178,8 @@ func BenchmarkPublishPatterns(b *testing.B) {
 		text     string
 	}{{0, ""}, {128, "news.%d.*"}, {128, "*%d"}, {1, "*%.d"}} {
 		b.Run(fmt.Sprintf("%d/%s", row.patterns, row.text), func(b *testing.B) {
-			h, pushes := live(b, 0)
-			id := h.Attach(new(deaf))
+			h, pushes := openWithSubscribers(b, 0)
+			id := h.Attach(new(discardSink))
 			for i := range row.patterns {
 				if _, _, err := h.SubscribePattern(id, fmt.Sprintf(row.text, i), 1); err != nil {
 					b.Fatal(err)

@@ -11,14 +11,14 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// unwell is a store that can report itself as unhealthy.
-type unwell struct {
+// unhealthyStore is a store that can report itself as unhealthy.
+type unhealthyStore struct {
 	*memory.Store
-	away atomic.Bool
+	isDown atomic.Bool
 }
 
-func (s *unwell) Healthy() error {
-	if s.away.Load() {
+func (s *unhealthyStore) Healthy() error {
+	if s.isDown.Load() {
 		return store.ErrUnavailable
 	}
 	return nil
@@ -28,34 +28,34 @@ func (s *unwell) Healthy() error {
 // old messages of other nodes.
 func TestPositionOfAnIdleNode(t *testing.T) {
 	t.Parallel()
-	clock, backend := newClock(), &unwell{Store: memory.New(memory.Config{})}
-	h, _ := open(t, backend, 1, func(c *channel.Config) { clock.storeLimit(c); c.Owns = func(string) bool { return true } })
+	clock, backend := newClock(), &unhealthyStore{Store: memory.New(memory.Config{})}
+	h, _ := openHub(t, backend, 1, func(c *channel.Config) { clock.install(c); c.Owns = func(string) bool { return true } })
 	for _, expire := range []time.Duration{0, time.Minute} {
 		publish(t, h, push("k", "before", time.Minute))
-		clock.raiseLimit(time.Hour)
-		backend.away.Store(true)
-		if position := h.Position(); position >= clock.mid()-message.MidAt(time.Unix(1, 0)) {
-			t.Errorf("Position = %d while the store is away: mids of others fall behind the clock", position)
+		clock.advance(time.Hour)
+		backend.isDown.Store(true)
+		if position := h.Position(); position >= clock.id()-message.MidAt(time.Unix(1, 0)) {
+			t.Errorf("Position = %d while the store is down: IDs of other nodes fall behind the clock", position)
 		}
-		backend.away.Store(false)
+		backend.isDown.Store(false)
 		position := h.Position()
-		if old := clock.mid() - message.MidAt(time.Unix(1, 0)); position < old {
+		if old := clock.id() - message.MidAt(time.Unix(1, 0)); position < old {
 			t.Errorf("after an hour without a push Position = %d, want at least %d, a second ago", position, old)
 		}
 		if r := publish(t, h, push("k", "after", expire))[0]; r.Err != nil || r.Mid <= position {
-			t.Errorf("Position = %d, and the next mid %d (%v)", position, r.Mid, r.Err)
+			t.Errorf("Position = %d, and the next ID %d (%v)", position, r.Mid, r.Err)
 		}
 	}
 }
 
 // Before a cluster node has assigned any ID, its position is the current time, and its first ID is
 // above that.
-func TestPositionBeforeTheFirstMid(t *testing.T) {
+func TestPositionBeforeTheFirstID(t *testing.T) {
 	t.Parallel()
-	h, _ := open(t, memory.New(memory.Config{}), 1, func(c *channel.Config) { c.Owns = func(string) bool { return true } })
+	h, _ := openHub(t, memory.New(memory.Config{}), 1, func(c *channel.Config) { c.Owns = func(string) bool { return true } })
 	before := message.MidAt(time.Now().Add(-time.Second))
 	position := h.Position()
 	if r := publish(t, h, push("k", "first", time.Minute))[0]; r.Err != nil || position < before || r.Mid <= position {
-		t.Errorf("Position = %d, want at least %d and below the first mid, %d (%v)", position, before, r.Mid, r.Err)
+		t.Errorf("Position = %d, want at least %d and below the first ID, %d (%v)", position, before, r.Mid, r.Err)
 	}
 }

@@ -115,8 +115,8 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	return max(stored, c.highWater), stored, true
 }
 
-// resumeBounds returns the same IDs as Hub.released, but makes whatever store calls are needed to
-// determine them. It also returns the key's Info.Since.
+// resumeBounds returns the same IDs as Hub.recordEmitted, but makes whatever store calls are needed
+// to determine them. It also returns the key's Info.Since.
 func (r *reader) resumeBounds(h *Hub, ctx context.Context, key string) (upTo, last, since int64, err error) {
 	for {
 		info, err := r.confirmedInfo(h, ctx, key)

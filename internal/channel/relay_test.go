@@ -17,24 +17,24 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// Store is a store that several hubs can share.
+// Store is the contract of a store that several hubs can share.
 type Store interface {
 	store.Store
 	store.Epochs
 }
 
-// shared is a store for several hubs. It has hooks, and can be made unreachable.
-type shared struct {
+// sharedStore is a store for several hubs. It has hooks, and can be made unreachable.
+type sharedStore struct {
 	Store
-	away   atomic.Bool
-	before func() // if set, called before Info and Own
-	owning func() // if set, called before Own
-	ranged func() // if set, called before Range
-	stored func() // if set, called after Append has stored
+	isDown            atomic.Bool
+	beforeInfoOrClaim func() // if set, called before Info and Own
+	beforeClaim       func() // if set, called before Own
+	beforeRange       func() // if set, called before Range
+	afterAppend       func() // if set, called after Append has stored
 }
 
-func (s *shared) Append(ctx context.Context, entries []store.Entry) []error {
-	if s.away.Load() {
+func (s *sharedStore) Append(ctx context.Context, entries []store.Entry) []error {
+	if s.isDown.Load() {
 		errs := make([]error, len(entries))
 		for i := range errs {
 			errs[i] = store.ErrUnavailable
@@ -42,55 +42,55 @@ func (s *shared) Append(ctx context.Context, entries []store.Entry) []error {
 		return errs
 	}
 	results := s.Store.Append(ctx, entries)
-	if s.stored != nil {
-		s.stored()
+	if s.afterAppend != nil {
+		s.afterAppend()
 	}
 	return results
 }
 
-func (s *shared) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	if s.away.Load() {
+func (s *sharedStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	if s.isDown.Load() {
 		return nil, store.ErrUnavailable
 	}
-	if s.ranged != nil {
-		s.ranged()
+	if s.beforeRange != nil {
+		s.beforeRange()
 	}
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-func (s *shared) Info(ctx context.Context, key string) (store.Info, error) {
-	if s.away.Load() {
+func (s *sharedStore) Info(ctx context.Context, key string) (store.Info, error) {
+	if s.isDown.Load() {
 		return store.Info{}, store.ErrUnavailable
 	}
-	if s.before != nil {
-		s.before()
+	if s.beforeInfoOrClaim != nil {
+		s.beforeInfoOrClaim()
 	}
 	return s.Store.Info(ctx, key)
 }
 
-func (s *shared) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
-	if s.away.Load() {
+func (s *sharedStore) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
+	if s.isDown.Load() {
 		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.BeginEpoch(ctx, known)
 }
 
-func (s *shared) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
-	if s.away.Load() {
+func (s *sharedStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
+	if s.isDown.Load() {
 		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-func (s *shared) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
-	if s.away.Load() {
+func (s *sharedStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+	if s.isDown.Load() {
 		return store.Info{}, store.ErrUnavailable
 	}
-	if s.before != nil {
-		s.before()
+	if s.beforeInfoOrClaim != nil {
+		s.beforeInfoOrClaim()
 	}
-	if s.owning != nil {
-		s.owning()
+	if s.beforeClaim != nil {
+		s.beforeClaim()
 	}
 	return s.Store.Own(ctx, key, owner)
 }
@@ -98,11 +98,11 @@ func (s *shared) Own(ctx context.Context, key string, owner store.Owner) (store.
 // member is a hub in a test cluster, whose hubs feed each other without a network.
 type member struct {
 	*channel.Hub
-	name  string
-	owner atomic.Pointer[string] // owner of all keys, in this member's view
-	sink  *sink                  // sink of its subscribers
-	out   *feeder                // feeds the member that follows this one
-	store *shared
+	name   string
+	owner  atomic.Pointer[string] // owner of all keys, in this member's view
+	sink   *sink                  // sink of its subscribers
+	feeder *feeder                // feeds the member that follows this one
+	store  *sharedStore
 }
 
 // feeder is a sink that feeds another member, like a link.
@@ -110,22 +110,22 @@ type feeder struct {
 	id     channel.SinkID
 	filled chan struct{} // signals new entries in queue; capacity 1
 
-	mu    sync.Mutex
-	to    *member // receiver of the feed, or nil
-	asked bool    // the feed has not begun yet, so posted messages wait
-	queue []fed
+	mu       sync.Mutex
+	to       *member // receiver of the feed, or nil
+	isPaused bool    // the feed has not begun yet, so posted messages wait
+	queue    []feedItem
 }
 
-type fed struct {
+type feedItem struct {
 	message *message.Message
-	upto    int64 // if the entry has no message, the feed of the key begins after this ID
+	upTo    int64 // if the entry has no message, the feed of the key begins after this ID
 	key     string
 }
 
 func (f *feeder) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.queue = append(f.queue, fed{message: m})
+	f.queue = append(f.queue, feedItem{message: m})
 }
 
 func (f *feeder) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) { closed <- 0 }
@@ -150,7 +150,7 @@ func (f *feeder) run(ctx context.Context) {
 		}
 		f.mu.Lock()
 		to, queue := f.to, f.queue
-		if f.asked {
+		if f.isPaused {
 			queue = nil
 		} else {
 			f.queue = nil
@@ -162,42 +162,42 @@ func (f *feeder) run(ctx context.Context) {
 			case m.message != nil:
 				to.Flush(to.Feed(m.message))
 			default:
-				to.Followed(m.key, m.upto)
+				to.Followed(m.key, m.upTo)
 			}
 		}
 	}
 }
 
-// feed sets the member that receives the messages of f, starting with the next call of
+// connect sets the member that receives the messages of f, starting with the next call of
 // f.beginEpoch. A nil member breaks the link.
-func (f *feeder) feed(to *member) {
+func (f *feeder) connect(to *member) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.to, f.queue, f.asked = to, nil, true
+	f.to, f.queue, f.isPaused = to, nil, true
 }
 
 // begin starts the feed of key after the ID upto.
 func (f *feeder) begin(key string, upTo int64) {
 	f.mu.Lock()
-	f.queue = append([]fed{{key: key, upto: upTo}}, f.queue...)
-	f.asked = false
+	f.queue = append([]feedItem{{key: key, upTo: upTo}}, f.queue...)
+	f.isPaused = false
 	f.mu.Unlock()
 	f.Flush()
 }
 
-func members(t *testing.T, backend *shared, names ...string) []*member {
+func openMembers(t *testing.T, backend *sharedStore, names ...string) []*member {
 	t.Helper()
-	return membersWith(t, backend, func(*member) {}, names...)
+	return openMembersWith(t, backend, func(*member) {}, names...)
 }
 
-// membersWith is like the function members, but calls the given function for each member, so that
-// the test can attach more sinks.
-func membersWith(t *testing.T, backend *shared, attach func(*member), names ...string) []*member {
+// openMembersWith is like the function members, but calls the given function for each member, so
+// that the test can attach more sinks.
+func openMembersWith(t *testing.T, backend *sharedStore, attach func(*member), names ...string) []*member {
 	t.Helper()
 	all := make([]*member, len(names))
 	for i, name := range names {
 		m := &member{
-			name: name, store: backend, out: &feeder{filled: make(chan struct{}, 1)},
+			name: name, store: backend, feeder: &feeder{filled: make(chan struct{}, 1)},
 			sink: &sink{posted: make(map[*channel.Channel][]message.Message)},
 		}
 		m.owner.Store(&names[0])
@@ -209,13 +209,13 @@ func membersWith(t *testing.T, backend *shared, attach func(*member), names ...s
 		if err != nil {
 			t.Fatal(err)
 		}
-		m.sink.id, m.out.id = m.Attach(m.sink), m.Attach(m.out)
+		m.sink.id, m.feeder.id = m.Attach(m.sink), m.Attach(m.feeder)
 		attach(m)
 		all[i] = m
 		ctx, cancel := context.WithCancel(context.Background())
 		var running sync.WaitGroup
 		running.Go(func() { m.Run(ctx) })
-		running.Go(func() { m.out.run(ctx) })
+		running.Go(func() { m.feeder.run(ctx) })
 		t.Cleanup(func() { cancel(); running.Wait() })
 	}
 	return all
@@ -252,20 +252,20 @@ func (m *member) subscribe(t *testing.T, key string) *channel.Channel {
 func (m *member) follow(t *testing.T, owner *member, key string) {
 	t.Helper()
 	highWater := m.Relay(key)
-	owner.out.feed(m)
-	_, _, upTo, err := owner.FollowFor(t.Context(), owner.out.id, key, highWater, 1)
+	owner.feeder.connect(m)
+	_, _, upTo, err := owner.FollowFor(t.Context(), owner.feeder.id, key, highWater, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
-	owner.out.begin(key, upTo)
+	owner.feeder.begin(key, upTo)
 }
 
-// sees waits until the subscriber of c at m has been posted n messages, and returns all posted
-// messages.
-func (m *member) sees(t *testing.T, c *channel.Channel, n int) []message.Message {
+// awaitPosted waits until the subscriber of c at m has been posted n messages, and returns all
+// posted messages.
+func (m *member) awaitPosted(t *testing.T, c *channel.Channel, n int) []message.Message {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
-		got := m.sink.of(c)
+		got := m.sink.postedTo(c)
 		if len(got) >= n {
 			return got
 		}
@@ -282,20 +282,20 @@ func textOf(messages []message.Message) (s string) {
 	return s
 }
 
-func TestARelayPostsWhatTheOwnerReleases(t *testing.T) {
+func TestRelayPostsMessagesOfOwner(t *testing.T) {
 	t.Parallel()
-	all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
+	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 	a, b := all[0], all[1]
 	a.push(t, "k", "before", time.Minute)
 	b.follow(t, a, "k")
-	b.placed(t, "k")
+	b.awaitPosition(t, "k")
 	c := b.subscribe(t, "k")
 	a.push(t, "k", "1", time.Minute)
 	a.push(t, "k", "2", 0)
 	if r := a.push(t, "k", "3", time.Minute); r.Subscribers != 0 {
 		t.Errorf("a link that reports none counts as %d subscribers", r.Subscribers)
 	}
-	got := b.sees(t, c, 3)
+	got := b.awaitPosted(t, c, 3)
 	if textOf(got) != "123" {
 		t.Errorf("the relay's subscriber was posted %q, want 123", textOf(got))
 	}
@@ -304,62 +304,62 @@ func TestARelayPostsWhatTheOwnerReleases(t *testing.T) {
 	}
 }
 
-// placed waits until a new subscriber of key at m would be posted all later messages.
-func (m *member) placed(t *testing.T, key string) {
+// awaitPosition waits until a new subscriber of key at m would be posted all later messages.
+func (m *member) awaitPosition(t *testing.T, key string) {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); !m.Placed(key); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("%s has no place in the order of %s", m.name, key)
+			t.Fatalf("%s has no position for key %s", m.name, key)
 		}
 	}
 }
 
-// cutOff returns the owner of the key "k", a relay, and the relay's channel. The link between the
-// two nodes broke after the relay's subscriber had received the message "1".
-func cutOff(t *testing.T, backend *shared) (owner, relay *member, c *channel.Channel) {
+// openWithBrokenLink returns the owner of the key "k", a relay, and the relay's channel. The link
+// between the two nodes broke after the relay's subscriber had received the message "1".
+func openWithBrokenLink(t *testing.T, backend *sharedStore) (owner, relay *member, c *channel.Channel) {
 	t.Helper()
-	all := members(t, backend, "a", "b")
+	all := openMembers(t, backend, "a", "b")
 	owner, relay = all[0], all[1]
 	relay.follow(t, owner, "k")
-	relay.placed(t, "k")
+	relay.awaitPosition(t, "k")
 	c = relay.subscribe(t, "k")
 	owner.push(t, "k", "1", time.Minute)
-	relay.sees(t, c, 1)
-	owner.out.feed(nil)
+	relay.awaitPosted(t, c, 1)
+	owner.feeder.connect(nil)
 	return owner, relay, c
 }
 
-func TestARelayReadsWhatItMissed(t *testing.T) {
+func TestRelayReadsMissedMessages(t *testing.T) {
 	t.Parallel()
-	a, b, c := cutOff(t, &shared{Store: memory.New(memory.Config{})})
+	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
 	a.push(t, "k", "2", time.Minute)
 	a.push(t, "k", "3", time.Minute)
-	a.out.Flush()
+	a.feeder.Flush()
 	b.follow(t, a, "k")
 	a.push(t, "k", "4", time.Minute)
-	if got := b.sees(t, c, 4); textOf(got) != "1234" {
+	if got := b.awaitPosted(t, c, 4); textOf(got) != "1234" {
 		t.Errorf("the relay's subscriber was posted %q, want 1234", textOf(got))
 	}
 }
 
-func TestARelayThatCannotReadWhatItMissedTellsItsSubscribers(t *testing.T) {
+func TestRelayDisconnectsSubscribersIfMissedMessageIsDeleted(t *testing.T) {
 	t.Parallel()
-	a, b, c := cutOff(t, &shared{Store: memory.New(memory.Config{})})
+	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
 	gone := a.push(t, "k", "2", time.Minute)
 	a.push(t, "k", "3", time.Minute)
 	if _, err := a.Delete(t.Context(), "k", gone.Mid); err != nil {
 		t.Fatal(err)
 	}
 	b.follow(t, a, "k")
-	b.sees(t, c, 2)
-	b.sink.isClosed(t)
+	b.awaitPosted(t, c, 2)
+	b.sink.awaitClosed(t)
 	b.sink.wantClosedAfter(t, 1)
 }
 
 // The relay also detects a missing message between two that still exist.
-func TestARelayThatFindsAHoleInWhatItMissedTellsItsSubscribers(t *testing.T) {
+func TestRelayDetectsGapBetweenMissedMessages(t *testing.T) {
 	t.Parallel()
-	a, b, c := cutOff(t, &shared{Store: memory.New(memory.Config{})})
+	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
 	a.push(t, "k", "2", time.Minute)
 	gone := a.push(t, "k", "gone", time.Minute)
 	a.push(t, "k", "3", time.Minute)
@@ -367,18 +367,18 @@ func TestARelayThatFindsAHoleInWhatItMissedTellsItsSubscribers(t *testing.T) {
 		t.Fatal(err)
 	}
 	b.follow(t, a, "k")
-	b.sees(t, c, 3)
+	b.awaitPosted(t, c, 3)
 	b.sink.wantClosedAfter(t, 1)
 }
 
 // After a relay has read the key's record, a message is stored and deleted without being sent to
 // the relay. The next message reaches the relay before it has finished reading the store.
-func TestARelayThatHoldsWhatFollowsAHoleTellsItsSubscribers(t *testing.T) {
+func TestRelayDetectsGapBeforeHeldMessage(t *testing.T) {
 	t.Parallel()
-	backend := &shared{Store: memory.New(memory.Config{})}
-	a, b, c := cutOff(t, backend)
+	backend := &sharedStore{Store: memory.New(memory.Config{})}
+	a, b, c := openWithBrokenLink(t, backend)
 	var read sync.Once
-	backend.ranged = func() {
+	backend.beforeRange = func() {
 		read.Do(func() {
 			gone := a.push(t, "k", "gone", time.Minute)
 			if _, err := a.Delete(t.Context(), "k", gone.Mid); err != nil || gone.Err != nil {
@@ -388,24 +388,24 @@ func TestARelayThatHoldsWhatFollowsAHoleTellsItsSubscribers(t *testing.T) {
 		})
 	}
 	b.Look("k")
-	if got := textOf(b.sees(t, c, 2)); got != "12" {
+	if got := textOf(b.awaitPosted(t, c, 2)); got != "12" {
 		t.Errorf("the relay's subscriber was posted %q, want 12", got)
 	}
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// isClosed waits until the subscribers have been disconnected.
-func (s *sink) isClosed(t *testing.T) {
+// awaitClosed waits until the subscribers have been disconnected.
+func (s *sink) awaitClosed(t *testing.T) {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
 		s.mu.Lock()
-		closed := len(s.after) > 0
+		closed := len(s.postedBeforeKick) > 0
 		s.mu.Unlock()
 		if closed {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatal("the subscribers were not closed, though a message is gone that they have not seen")
+			t.Fatal("the subscribers were not closed, although they missed a deleted message")
 		}
 	}
 }
@@ -416,19 +416,19 @@ func (s *sink) wantClosedAfter(t *testing.T, messages int) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !slices.Equal(s.after, []int{messages}) {
-		t.Errorf("subscribers were closed after %d messages, want once, after %d", s.after, messages)
+	if !slices.Equal(s.postedBeforeKick, []int{messages}) {
+		t.Errorf("subscribers were closed after %d messages, want once, after %d", s.postedBeforeKick, messages)
 	}
 }
 
 // An owner disconnects its subscribers if it finds that another node has stored a message that no
 // longer exists.
-func TestAnOwnerThatCannotReadWhatAnotherOneStoredTellsItsSubscribers(t *testing.T) {
+func TestOwnerDisconnectsSubscribersIfMessageOfOtherNodeIsDeleted(t *testing.T) {
 	t.Parallel()
-	for name, more := range map[string]int{"nothing is left": 0, "later ones are": 2} {
+	for name, more := range map[string]int{"nothing is left": 0, "later messages are left": 2} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
+			all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 			a, b := all[0], all[1]
 			c := a.subscribe(t, "k")
 			a.push(t, "k", "1", time.Minute)
@@ -441,7 +441,7 @@ func TestAnOwnerThatCannotReadWhatAnotherOneStoredTellsItsSubscribers(t *testing
 				t.Fatal(err)
 			}
 			a.push(t, "k", "3", time.Minute)
-			a.sees(t, c, 2+more)
+			a.awaitPosted(t, c, 2+more)
 			a.sink.wantClosedAfter(t, 1)
 		})
 	}
@@ -451,7 +451,7 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	t.Parallel()
 	// The store was created an hour ago.
 	long := func() time.Time { return time.Now().Add(-time.Hour) }
-	all := members(t, &shared{Store: memory.New(memory.Config{Now: long})}, "a", "b")
+	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{Now: long})}, "a", "b")
 	a, b := all[0], all[1]
 	first := a.pushAgo(t, "k", "1", time.Minute)
 	a.pushAgo(t, "k", "2", 30*time.Second)
@@ -465,7 +465,7 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	a.push(t, "k", "4", time.Minute)
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
 		got, last := textOf(page.Messages), max(first.Mid, page.Upto)
-		for _, m := range b.sink.of(c) {
+		for _, m := range b.sink.postedTo(c) {
 			if m.Mid > last {
 				got, last = got+string(m.Payload), m.Mid
 			}
@@ -474,14 +474,14 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 			return
 		}
 		if time.Now().After(deadline) {
-			t.Fatalf("who resumed after 1 sees %q, want 234", got)
+			t.Fatalf("the client that resumed after 1 got %q, want 234", got)
 		}
 	}
 }
 
-// tellsAllIsGone checks that a resume of key after the ID mid reports a gap that extends to the
+// checkGapUpTo checks that a resume of key after the ID mid reports a gap that extends to the
 // given last ID.
-func (m *member) tellsAllIsGone(t *testing.T, key string, id, last int64) {
+func (m *member) checkGapUpTo(t *testing.T, key string, id, last int64) {
 	t.Helper()
 	page, err := m.Resume(t.Context(), key, id, true)
 	if err != nil || !page.Gap || page.From != last || !page.Last {
@@ -490,47 +490,47 @@ func (m *member) tellsAllIsGone(t *testing.T, key string, id, last int64) {
 }
 
 // A client gets the gap notice whether it resumes at the owner or at a relay.
-func TestAResumeAtARelayTellsThatAllIsGone(t *testing.T) {
+func TestResumeAtRelayReportsDeletedBacklog(t *testing.T) {
 	t.Parallel()
-	all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
+	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 	a, b := all[0], all[1]
 	gone := a.push(t, "k", "1", time.Minute)
 	if _, err := a.Delete(t.Context(), "k"); err != nil {
 		t.Fatal(err)
 	}
 	b.follow(t, a, "k")
-	b.placed(t, "k")
+	b.awaitPosition(t, "k")
 	for _, m := range all {
 		m.subscribe(t, "k")
-		m.tellsAllIsGone(t, "k", 0, gone.Mid)
+		m.checkGapUpTo(t, "k", 0, gone.Mid)
 	}
 }
 
 // A client resumes at a relay that has received nothing from the owner, while the next message is
 // stored but not yet emitted. The resume must report the gap before that message, because nothing
 // that the owner sends will report it.
-func TestAResumeAtARelayTellsWhatIsGoneBeforeTheNextMessage(t *testing.T) {
+func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	t.Parallel()
-	for name, left := range map[string]bool{"all": false, "the last": true} {
+	for name, movedKeys := range map[string]bool{"all": false, "the last": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			backend := &shared{Store: memory.New(memory.Config{})}
-			all := members(t, backend, "a", "b")
+			backend := &sharedStore{Store: memory.New(memory.Config{})}
+			all := openMembers(t, backend, "a", "b")
 			a, b := all[0], all[1]
 			seen := a.push(t, "k", "1", time.Minute)
 			gone := a.push(t, "k", "2", time.Minute)
 			ids := []int64{seen.Mid, gone.Mid}
-			if left {
+			if movedKeys {
 				ids = ids[1:]
 			}
 			if _, err := a.Delete(t.Context(), "k", ids...); err != nil || seen.Err != nil || gone.Err != nil {
 				t.Fatal(err, seen.Err, gone.Err)
 			}
 			b.follow(t, a, "k")
-			b.placed(t, "k")
-			backend.stored = func() {
+			b.awaitPosition(t, "k")
+			backend.afterAppend = func() {
 				b.subscribe(t, "k")
-				b.tellsAllIsGone(t, "k", seen.Mid, gone.Mid)
+				b.checkGapUpTo(t, "k", seen.Mid, gone.Mid)
 			}
 			if r := a.push(t, "k", "3", time.Minute); r.Err != nil {
 				t.Fatal(r.Err)
@@ -541,10 +541,10 @@ func TestAResumeAtARelayTellsWhatIsGoneBeforeTheNextMessage(t *testing.T) {
 
 // This is like the previous test, but the next message has been deleted, too. The relay cannot
 // determine the gap, so it disconnects the client before it posts that message.
-func TestAResumeAtARelayOfWhichNobodyCanTellWhatIsGone(t *testing.T) {
+func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	t.Parallel()
-	backend := &shared{Store: memory.New(memory.Config{})}
-	all := members(t, backend, "a", "b")
+	backend := &sharedStore{Store: memory.New(memory.Config{})}
+	all := openMembers(t, backend, "a", "b")
 	a, b := all[0], all[1]
 	seen := a.push(t, "k", "1", time.Minute)
 	gone := a.push(t, "k", "2", time.Minute)
@@ -552,8 +552,8 @@ func TestAResumeAtARelayOfWhichNobodyCanTellWhatIsGone(t *testing.T) {
 		t.Fatal(err, seen.Err, gone.Err)
 	}
 	b.follow(t, a, "k")
-	b.placed(t, "k")
-	backend.stored = func() {
+	b.awaitPosition(t, "k")
+	backend.afterAppend = func() {
 		b.subscribe(t, "k")
 		if _, err := a.Delete(t.Context(), "k"); err != nil {
 			t.Error(err)
@@ -563,41 +563,41 @@ func TestAResumeAtARelayOfWhichNobodyCanTellWhatIsGone(t *testing.T) {
 		}
 	}
 	last := a.push(t, "k", "3", time.Minute)
-	b.sink.isClosed(t)
+	b.sink.awaitClosed(t)
 	b.sink.wantClosedAfter(t, 0)
 	for _, m := range all {
-		m.tellsAllIsGone(t, "k", seen.Mid, last.Mid)
+		m.checkGapUpTo(t, "k", seen.Mid, last.Mid)
 	}
 }
 
 // A relay stores pushes in place of the owner, and finds that a message of the owner no longer
 // exists. Its subscribers are disconnected, and a client that resumes before the next message gets
 // a gap notice.
-func TestAResumeAtARelayThatTookOverAKeyTellsThatAllIsGone(t *testing.T) {
+func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
 	t.Parallel()
-	backend := &shared{Store: memory.New(memory.Config{})}
-	all := members(t, backend, "a", "b")
+	backend := &sharedStore{Store: memory.New(memory.Config{})}
+	all := openMembers(t, backend, "a", "b")
 	a, b := all[0], all[1]
 	b.follow(t, a, "k")
-	b.placed(t, "k")
+	b.awaitPosition(t, "k")
 	c := b.subscribe(t, "k")
-	a.out.feed(nil)
+	a.feeder.connect(nil)
 	seen := b.push(t, "k", "1", time.Minute)
 	gone := a.push(t, "k", "gone", time.Minute)
 	if _, err := a.Delete(t.Context(), "k", gone.Mid); err != nil || seen.Err != nil || gone.Err != nil {
 		t.Fatal(err, seen.Err, gone.Err)
 	}
 	var resumed atomic.Bool
-	backend.owning = func() { // At this point the gap is known, and nothing has been emitted.
+	backend.beforeClaim = func() { // At this point the gap is known, and nothing has been emitted.
 		if resumed.Swap(true) {
 			return
 		}
-		b.tellsAllIsGone(t, "k", seen.Mid, gone.Mid)
+		b.checkGapUpTo(t, "k", seen.Mid, gone.Mid)
 	}
 	if r := b.push(t, "k", "2", time.Minute); r.Err != nil || !resumed.Load() {
 		t.Fatal(r.Err, resumed.Load())
 	}
-	if got := textOf(b.sees(t, c, 2)); got != "12" {
+	if got := textOf(b.awaitPosted(t, c, 2)); got != "12" {
 		t.Errorf("the subscriber was posted %q, want 12", got)
 	}
 	b.sink.wantClosedAfter(t, 1)
@@ -607,7 +607,7 @@ func TestAResumeAtARelayThatTookOverAKeyTellsThatAllIsGone(t *testing.T) {
 func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 	t.Parallel()
 	for _, owner := range []int{0, 1} {
-		all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
+		all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 		a, b := all[0], all[1]
 		a.owner.Store(&all[owner].name)
 		b.owner.Store(&all[owner].name)
@@ -620,7 +620,7 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 		if err := b.Load(t.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
-		if got := textOf(b.sees(t, c, 1)); got != "1" {
+		if got := textOf(b.awaitPosted(t, c, 1)); got != "1" {
 			t.Errorf("the subscriber of %s sees %q, want 1", b.name, got)
 		}
 	}
@@ -628,7 +628,7 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 
 // A client subscribes to a relay that has not learned its high-water mark, either from the owner or
 // from the store.
-func TestWhoSubscribesToARelayWithoutAPlaceMissesNothing(t *testing.T) {
+func TestSubscriberOfRelayWithoutPositionMissesNothing(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]func(a, b *member){
 		"followed":   func(a, b *member) { b.follow(t, a, "k") },
@@ -638,14 +638,14 @@ func TestWhoSubscribesToARelayWithoutAPlaceMissesNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
+			all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 			a, b := all[0], all[1]
 			a.pushAgo(t, "k", "old", time.Minute)
 			c := b.subscribe(t, "k")
 			a.push(t, "k", "1", time.Minute)
 			a.push(t, "k", "2", time.Minute)
 			begin(a, b)
-			if got := b.sees(t, c, 2); textOf(got[:2]) != "12" {
+			if got := b.awaitPosted(t, c, 2); textOf(got[:2]) != "12" {
 				t.Errorf("the subscriber was posted %q, want 12", textOf(got))
 			}
 		})
@@ -654,17 +654,17 @@ func TestWhoSubscribesToARelayWithoutAPlaceMissesNothing(t *testing.T) {
 
 // A client subscribes while the owner reads the key's last ID, and then another node stores a
 // message.
-func TestWhoSubscribesWhileTheStoreIsAskedMissesNothing(t *testing.T) {
+func TestSubscriberDuringLoadMissesNothing(t *testing.T) {
 	t.Parallel()
 	asked, answer := make(chan struct{}), make(chan struct{})
 	var reads atomic.Int64
-	backend := &shared{Store: memory.New(memory.Config{}), before: func() {
+	backend := &sharedStore{Store: memory.New(memory.Config{}), beforeInfoOrClaim: func() {
 		if reads.Add(1) == 1 {
 			close(asked)
 			<-answer
 		}
 	}}
-	all := members(t, backend, "a", "b")
+	all := openMembers(t, backend, "a", "b")
 	a, b := all[0], all[1]
 	pushed := make(chan message.Receipt, 1)
 	go func() {
@@ -679,7 +679,7 @@ func TestWhoSubscribesWhileTheStoreIsAskedMissesNothing(t *testing.T) {
 	if r := <-pushed; r.Err != nil {
 		t.Fatal(r.Err)
 	}
-	if got := textOf(a.sees(t, c, 2)); got != "12" {
+	if got := textOf(a.awaitPosted(t, c, 2)); got != "12" {
 		t.Errorf("the subscriber was posted %q, want 12", got)
 	}
 }
@@ -687,36 +687,36 @@ func TestWhoSubscribesWhileTheStoreIsAskedMissesNothing(t *testing.T) {
 // The owner of a key has changed, and a client subscribes before Reown reaches that key. The hub
 // must still report the key, so that the new owner reads the store: it may not know this node's
 // last message.
-func TestAKeyThatIsSubscribedToAsItLeavesIsAStray(t *testing.T) {
+func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	t.Parallel()
-	all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
+	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 	a, b := all[0], all[1]
 	a.push(t, "k", "1", time.Minute)
 	a.owner.Store(&b.name)
 	a.subscribe(t, "k")
-	_, left := a.Reown()
-	if len(left) == 0 {
+	_, movedKeys := a.Reown()
+	if len(movedKeys) == 0 {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		left = a.Strays(ctx)
+		movedKeys = a.Strays(ctx)
 	}
-	if len(left) != 1 || left[0] != "k" {
-		t.Errorf("the owner is to look for %q, want k", left)
+	if len(movedKeys) != 1 || movedKeys[0] != "k" {
+		t.Errorf("the reported keys are %q, want k", movedKeys)
 	}
 }
 
 // Look is called while the owner's own append is in progress and the key has no listeners.
-func TestWhoFollowsAfterALookIsToldOfTheStray(t *testing.T) {
+func TestFeedAfterResyncStartsAboveMessageOfOtherNode(t *testing.T) {
 	t.Parallel()
 	stored, back := make(chan struct{}), make(chan struct{})
 	var appends atomic.Int64
-	backend := &shared{Store: memory.New(memory.Config{}), stored: func() {
+	backend := &sharedStore{Store: memory.New(memory.Config{}), afterAppend: func() {
 		if appends.Add(1) == 2 {
 			close(stored)
 			<-back
 		}
 	}}
-	all := members(t, backend, "a", "b")
+	all := openMembers(t, backend, "a", "b")
 	a, b := all[0], all[1]
 	a.push(t, "k", "0", time.Minute) // the bucket keeps this channel
 	pushed := make(chan message.Receipt, 1)
@@ -724,22 +724,23 @@ func TestWhoFollowsAfterALookIsToldOfTheStray(t *testing.T) {
 		pushed <- a.Publish(context.Background(), []message.Push{{Key: "k", Payload: []byte("1"), Expire: time.Minute}})[0]
 	}()
 	<-stored
-	stray := b.push(t, "k", "2", time.Minute)
+	foreign := b.push(t, "k", "2", time.Minute)
 	a.Look("k")
 	close(back)
-	if r := <-pushed; r.Err != nil || stray.Err != nil {
-		t.Fatal(r.Err, stray.Err)
+	if r := <-pushed; r.Err != nil || foreign.Err != nil {
+		t.Fatal(r.Err, foreign.Err)
 	}
-	if _, _, upTo, err := a.FollowFor(t.Context(), a.out.id, "k", 0, 1); err != nil || upTo < stray.Mid {
-		t.Errorf("who follows is told that all is released up to %d, %v; a message was stored as %d", upTo, err, stray.Mid)
+	if _, _, upTo, err := a.FollowFor(t.Context(), a.feeder.id, "k", 0, 1); err != nil || upTo < foreign.Mid {
+		t.Errorf("the feed starts after %d, %v; a message was stored as %d", upTo, err, foreign.Mid)
 	}
 }
 
-// limited is like the shared store, but also refuses to set ID limits while it is unreachable.
-type limited struct{ *shared }
+// sharedLimitStore is like the shared store, but also refuses to set ID limits while it is
+// unreachable.
+type sharedLimitStore struct{ *sharedStore }
 
-func (s limited) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
-	if s.away.Load() {
+func (s sharedLimitStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
+	if s.isDown.Load() {
 		return store.Epoch{}, store.ErrUnavailable
 	}
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
@@ -747,23 +748,23 @@ func (s limited) SetLimitIn(ctx context.Context, epoch int64, node string, limit
 
 // While the store is unreachable, IDs fall behind the clock. A new subscriber's start ID must not
 // be ahead of them.
-func TestALivePushReachesWhoSubscribesWhileTheStoreIsAway(t *testing.T) {
+func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 	t.Parallel()
-	for _, from := range []string{"here", "elsewhere"} {
+	for _, from := range []string{"local", "remote"} {
 		t.Run(from, func(t *testing.T) {
 			t.Parallel()
-			clock, s := newClock(), limited{&shared{Store: memory.New(memory.Config{})}}
+			clock, s := newClock(), sharedLimitStore{&sharedStore{Store: memory.New(memory.Config{})}}
 			hub := func(owns bool) (*channel.Hub, *sink) {
-				h, sinks := open(t, s, 1, func(c *channel.Config) {
+				h, sinks := openHub(t, s, 1, func(c *channel.Config) {
 					c.Now, c.Node, c.StoreTimeout, c.Owns = clock.now, fmt.Sprint(owns), 100*time.Millisecond, func(string) bool { return owns }
 				})
 				return h, sinks[0]
 			}
 			owner, at := hub(true)
 			publish(t, owner, push("k", "before", time.Minute))
-			s.away.Store(true)
-			clock.raiseLimit(time.Minute)
-			if from == "elsewhere" {
+			s.isDown.Store(true)
+			clock.advance(time.Minute)
+			if from == "remote" {
 				relay, there := hub(false)
 				subscribe(t, relay, there, "k", 1)
 				owner.FollowFor(t.Context(), at.id, "k", relay.Relay("k"), 1)
@@ -781,40 +782,40 @@ func TestALivePushReachesWhoSubscribesWhileTheStoreIsAway(t *testing.T) {
 
 // While the store is unreachable, a new key cannot be claimed. An unstored push to it fails if the
 // key has subscribers.
-func TestALivePushToAKeyThatIsNotOwned(t *testing.T) {
+func TestUnstoredPushToUnclaimedKeyFailsDuringOutage(t *testing.T) {
 	t.Parallel()
-	clock, s := newClock(), limited{&shared{Store: memory.New(memory.Config{})}}
-	h, sinks := open(t, s, 1, func(c *channel.Config) {
-		clock.storeLimit(c)
+	clock, s := newClock(), sharedLimitStore{&sharedStore{Store: memory.New(memory.Config{})}}
+	h, sinks := openHub(t, s, 1, func(c *channel.Config) {
+		clock.install(c)
 		c.Node, c.StoreTimeout, c.Owns = "a", 100*time.Millisecond, func(string) bool { return true }
 	})
-	s.away.Store(true)
-	clock.raiseLimit(time.Minute)
+	s.isDown.Store(true)
+	clock.advance(time.Minute)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	hasSubscribers, withoutSubscribers := publish(t, h, push("k", "x", 0))[0], publish(t, h, push("unheard", "x", 0))[0]
 	if !errors.Is(hasSubscribers.Err, store.ErrUnavailable) || withoutSubscribers.Err != nil {
-		t.Errorf("while the store is away: %v, want ErrUnavailable; to a key without subscribers: %v", hasSubscribers.Err, withoutSubscribers.Err)
+		t.Errorf("while the store is down: %v, want ErrUnavailable; to a key without subscribers: %v", hasSubscribers.Err, withoutSubscribers.Err)
 	}
-	s.away.Store(false)
+	s.isDown.Store(false)
 	before := int64(0)
 	for i := range 3 {
-		s.away.Store(i > 0)
+		s.isDown.Store(i > 0)
 		r := publish(t, h, push("k", "x", 0))[0]
 		if r.Err != nil || r.Mid <= before {
-			t.Errorf("receipt %+v after mid %d", r, before)
+			t.Errorf("receipt %+v after ID %d", r, before)
 		}
 		before = r.Mid
 	}
-	if got := sinks[0].of(c); len(got) != 3 {
+	if got := sinks[0].postedTo(c); len(got) != 3 {
 		t.Errorf("the subscriber was posted %d messages, want 3", len(got))
 	}
 }
 
 // The new owner of a key has already assigned IDs to other keys that are higher than the ID of a
 // message that the old owner stores.
-func TestWhoSubscribesToANewOwnerThatKnowsNothingSeesWhatTheOldOneStores(t *testing.T) {
+func TestSubscriberAtNewOwnerGetsMessageOfOldOwner(t *testing.T) {
 	t.Parallel()
-	all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
+	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 	a, b := all[0], all[1]
 	b.owner.Store(&b.name)
 	for i := range 2000 { // advance the IDs of all buckets
@@ -824,7 +825,7 @@ func TestWhoSubscribesToANewOwnerThatKnowsNothingSeesWhatTheOldOneStores(t *test
 	a.pushAgo(t, "k", "1", 500*time.Millisecond)
 	b.Look("k")
 	b.push(t, "k", "2", time.Minute)
-	if got := b.sees(t, c, 2); textOf(got) != "12" {
+	if got := b.awaitPosted(t, c, 2); textOf(got) != "12" {
 		t.Errorf("the subscriber was posted %q, want 12", textOf(got))
 	}
 }
@@ -832,46 +833,46 @@ func TestWhoSubscribesToANewOwnerThatKnowsNothingSeesWhatTheOldOneStores(t *test
 // Links break and owners change at random, and at times two nodes act as the owner. Subscribers
 // still get every acknowledged stored message exactly once and in order, with unstored messages in
 // between.
-func TestSubscribersSeeAllThroughChangesOfOwner(t *testing.T) {
+func TestSubscribersMissNothingAcrossOwnerChanges(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			throughChanges(t, rand.New(rand.NewPCG(seed, 1)))
+			testDeliveryAcrossOwners(t, rand.New(rand.NewPCG(seed, 1)))
 		})
 	}
 }
 
-// reign tracks which of two members owns k, and injects faults.
-type reign struct {
+// ownerChanger tracks which of two members owns k, and injects faults.
+type ownerChanger struct {
 	all   []*member
-	store *shared
+	store *sharedStore
 	owner int
 }
 
-// settle makes all members agree on the owner and follow it. The owner then reads what the others
-// have stored.
-func (r *reign) settle(t *testing.T) {
+// agreeOnOwner makes all members agree on the owner and follow it. The owner then reads what the
+// others have stored.
+func (r *ownerChanger) agreeOnOwner(t *testing.T) {
 	t.Helper()
 	for i, m := range r.all {
 		m.owner.Store(&r.all[r.owner].name)
-		_, left := m.Reown()
+		_, movedKeys := m.Reown()
 		if i != r.owner {
 			m.follow(t, r.all[r.owner], "k")
-			for _, key := range left {
+			for _, key := range movedKeys {
 				r.all[r.owner].Look(key)
 			}
 		}
 	}
 }
 
-// change causes a random event. If the chosen event is a store outage, it happens only with the
-// probability 1/away.
-func (r *reign) change(t *testing.T, random *rand.Rand, away int) {
+// injectEvent causes a random event. If the chosen event is a store outage, it happens only with
+// the probability 1/away.
+func (r *ownerChanger) injectEvent(t *testing.T, random *rand.Rand, outageOdds int) {
 	t.Helper()
 	switch random.IntN(5) {
 	case 0:
-		r.all[r.owner].out.feed(nil) // the link breaks
+		r.all[r.owner].feeder.connect(nil) // the link breaks
 	case 1:
 		r.all[1-r.owner].follow(t, r.all[r.owner], "k")
 	case 2: // the owner changes, but only one member learns of it
@@ -880,22 +881,22 @@ func (r *reign) change(t *testing.T, random *rand.Rand, away int) {
 		m.owner.Store(&r.all[r.owner].name)
 		m.Reown()
 	case 3:
-		r.settle(t)
+		r.agreeOnOwner(t)
 	case 4:
-		if random.IntN(away) == 0 {
-			r.store.away.Store(true)
+		if random.IntN(outageOdds) == 0 {
+			r.store.isDown.Store(true)
 			time.Sleep(2 * time.Millisecond)
-			r.store.away.Store(false)
+			r.store.isDown.Store(false)
 		}
 	}
 }
 
-func throughChanges(t *testing.T, random *rand.Rand) {
-	backend := &shared{Store: memory.New(memory.Config{MaxStoredPerKey: 100_000})}
-	all := members(t, backend, "a", "b")
+func testDeliveryAcrossOwners(t *testing.T, random *rand.Rand) {
+	backend := &sharedStore{Store: memory.New(memory.Config{MaxStoredPerKey: 100_000})}
+	all := openMembers(t, backend, "a", "b")
 	channels := make([]*channel.Channel, len(all))
 	all[1].follow(t, all[0], "k")
-	all[1].placed(t, "k")
+	all[1].awaitPosition(t, "k")
 	for i, m := range all {
 		if err := m.Load(t.Context(), "k"); err != nil {
 			t.Fatal(err)
@@ -922,19 +923,19 @@ func throughChanges(t *testing.T, random *rand.Rand) {
 			}
 		})
 	}
-	r := reign{all: all, store: backend}
+	r := ownerChanger{all: all, store: backend}
 	for range 20 {
-		r.change(t, random, 1)
+		r.injectEvent(t, random, 1)
 		time.Sleep(time.Millisecond)
 	}
 	stop()
 	pushers.Wait()
-	r.settle(t)
+	r.agreeOnOwner(t)
 	owner := r.owner
-	strays, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	awaitCtx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	for i, m := range all {
-		for _, key := range m.Strays(strays) {
+		for _, key := range m.Strays(awaitCtx) {
 			all[1-i].Look(key)
 		}
 	}
@@ -942,7 +943,7 @@ func throughChanges(t *testing.T, random *rand.Rand) {
 	for i, m := range all {
 		var got []message.Message
 		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
-			if got = m.sink.of(channels[i]); len(got) > 0 && got[len(got)-1].Mid >= last.Mid {
+			if got = m.sink.postedTo(channels[i]); len(got) > 0 && got[len(got)-1].Mid >= last.Mid {
 				break
 			}
 			if time.Now().After(deadline) {
@@ -968,24 +969,24 @@ func throughChanges(t *testing.T, random *rand.Rand) {
 
 // If the owner did not send a stored message to the relay, the Prev of the next message reveals
 // that. The relay then first reads the missing message from the store.
-func TestARelayReadsWhatItWasNotFed(t *testing.T) {
+func TestRelayReadsMessagesMissingFromFeed(t *testing.T) {
 	t.Parallel()
-	a, b, c := cutOff(t, &shared{Store: memory.New(memory.Config{})})
+	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
 	a.push(t, "k", "2", time.Minute)
 	last := a.push(t, "k", "3", time.Minute)
 	b.Flush(b.Feed(&message.Message{Key: "k", Mid: last.Mid + 4, Prev: last.Mid, Payload: []byte("4")}))
 	b.Flush(b.Feed(&message.Message{Key: "k", Mid: last.Mid + 8, Prev: last.Mid, Payload: []byte("5")}))
-	if got := b.sees(t, c, 5); textOf(got) != "12345" {
+	if got := b.awaitPosted(t, c, 5); textOf(got) != "12345" {
 		t.Errorf("the relay's subscriber was posted %q, want 12345", textOf(got))
 	}
 }
 
 // A node that does not know yet that it has lost its keys stores messages for more keys than it
 // caches channels for. It must still report all those keys, so that the new owner reads them.
-func TestWhatAStaleOwnerStoredIsReportedThoughItsChannelIsGone(t *testing.T) {
+func TestStaleOwnerReportsKeysWithoutChannels(t *testing.T) {
 	t.Parallel()
 	const keys = 10_000
-	all := members(t, &shared{Store: memory.New(memory.Config{})}, "a", "b")
+	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 	a, b := all[0], all[1]
 	b.owner.Store(&b.name)
 	pushes := make([]message.Push, keys)
@@ -1003,12 +1004,12 @@ func TestWhatAStaleOwnerStoredIsReportedThoughItsChannelIsGone(t *testing.T) {
 		}
 	}
 	a.owner.Store(&b.name)
-	_, left := a.Reown()
-	told := map[string]bool{}
-	for _, key := range left {
-		told[key] = true
+	_, movedKeys := a.Reown()
+	reported := map[string]bool{}
+	for _, key := range movedKeys {
+		reported[key] = true
 	}
-	if len(told) != keys {
-		t.Errorf("the new owner would be told of %d keys, want %d", len(told), keys)
+	if len(reported) != keys {
+		t.Errorf("%d keys were reported, want %d", len(reported), keys)
 	}
 }

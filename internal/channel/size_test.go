@@ -6,7 +6,7 @@ import (
 )
 
 // Every subscribed key has a Channel, so it must stay in the allocator's 64-byte size class.
-func TestAChannelIsSmall(t *testing.T) {
+func TestChannelFitsIn64Bytes(t *testing.T) {
 	if got := unsafe.Sizeof(Channel{}); got > 64 {
 		t.Errorf("a channel takes %d bytes, want at most 64", got)
 	}

@@ -16,18 +16,18 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// stalled is a store whose Info blocks until its context ends.
-type stalled struct{ *memory.Store }
+// blockingInfoStore is a store whose Info blocks until its context ends.
+type blockingInfoStore struct{ *memory.Store }
 
-func (s *stalled) Info(ctx context.Context, key string) (store.Info, error) {
+func (s *blockingInfoStore) Info(ctx context.Context, key string) (store.Info, error) {
 	<-ctx.Done()
 	return store.Info{}, errors.Join(store.ErrUnavailable, ctx.Err())
 }
 
-func TestAStalledStoreHoldsLivePushesToManyKeysForStoreTimeoutAtMost(t *testing.T) {
+func TestStalledStoreDelaysManyKeysAtMostStoreTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		h, sinks := open(t, &stalled{memory.New(memory.Config{})}, 1, func(c *channel.Config) { c.StoreTimeout = 2 * time.Second })
+		h, sinks := openHub(t, &blockingInfoStore{memory.New(memory.Config{})}, 1, func(c *channel.Config) { c.StoreTimeout = 2 * time.Second })
 		var wg sync.WaitGroup
 		for i := range 50 {
 			key := fmt.Sprint(i)
@@ -45,21 +45,21 @@ func TestAStalledStoreHoldsLivePushesToManyKeysForStoreTimeoutAtMost(t *testing.
 	})
 }
 
-// gated is a store whose appends take effect at once, but return only when the test sends an
+// gatedStore is a store whose appends take effect at once, but return only when the test sends an
 // answer.
-type gated struct {
+type gatedStore struct {
 	*memory.Store
 	answer chan func([]error) []error
 }
 
-func (s *gated) Append(ctx context.Context, entries []store.Entry) []error {
+func (s *gatedStore) Append(ctx context.Context, entries []store.Entry) []error {
 	results := s.Store.Append(ctx, entries)
 	return (<-s.answer)(results)
 }
 
-func asItIs(results []error) []error { return results }
+func keepResults(results []error) []error { return results }
 
-func unknown(results []error) []error {
+func makeUnknown(results []error) []error {
 	for i := range results {
 		results[i] = store.ErrUnknown
 	}
@@ -68,11 +68,11 @@ func unknown(results []error) []error {
 
 // While appends hang, an unstored push waits only for stored pushes to its own key. It does not
 // wait for other keys of its bucket, even if its key has to be loaded first.
-func TestALivePushDoesNotWaitForOtherKeys(t *testing.T) {
+func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &gated{memory.New(memory.Config{}), make(chan func([]error) []error)}
-		h, sinks := open(t, s, 1, func(c *channel.Config) { c.StoreTimeout = time.Hour })
+		s := &gatedStore{memory.New(memory.Config{}), make(chan func([]error) []error)}
+		h, sinks := openHub(t, s, 1, func(c *channel.Config) { c.StoreTimeout = time.Hour })
 		var stored, behind sync.WaitGroup
 		for range 2 { // one is being stored, one waits for its turn
 			stored.Go(func() { publish(t, h, push("busy", "stored", time.Minute)) })
@@ -87,7 +87,7 @@ func TestALivePushDoesNotWaitForOtherKeys(t *testing.T) {
 		})
 		synctest.Wait()
 		if late.Load() {
-			t.Error("the live push to the key that is busy did not wait for what is being stored")
+			t.Error("the unstored push to the key that is busy did not wait for the append")
 		}
 
 		for i := range 4 * 256 { // several in each bucket
@@ -95,13 +95,13 @@ func TestALivePushDoesNotWaitForOtherKeys(t *testing.T) {
 			subscribe(t, h, sinks[0], key, uint32(i+1))
 			for _, payload := range []string{"the store is asked first", "it is not"} {
 				if r := publish(t, h, push(key, payload, 0))[0]; r.Err != nil || r.Subscribers != 1 {
-					t.Errorf("a live push to key %s: %+v", key, r)
+					t.Errorf("an unstored push to key %s: %+v", key, r)
 				}
 			}
 		}
 
 		for range 3 { // one append for each stored push
-			s.answer <- asItIs
+			s.answer <- keepResults
 		}
 		stored.Wait()
 		behind.Wait()
@@ -110,14 +110,14 @@ func TestALivePushDoesNotWaitForOtherKeys(t *testing.T) {
 
 // An unstored message that follows a stored one with an unknown outcome is posted after it, and has
 // it as its prev. Otherwise a client could not detect that it missed the stored message.
-func TestALiveMessageComesAfterTheUnknownOneBeforeIt(t *testing.T) {
+func TestUnstoredMessageFollowsUnknownAppend(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]bool{"built together": true, "later": false} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := &gated{memory.New(memory.Config{}), make(chan func([]error) []error)}
-				h, sinks := open(t, s, 1, func(c *channel.Config) { c.StoreTimeout = time.Hour })
+				s := &gatedStore{memory.New(memory.Config{}), make(chan func([]error) []error)}
+				h, sinks := openHub(t, s, 1, func(c *channel.Config) { c.StoreTimeout = time.Hour })
 				c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 				var pushes sync.WaitGroup
 				start := func(payload string, expire time.Duration) {
@@ -129,8 +129,8 @@ func TestALiveMessageComesAfterTheUnknownOneBeforeIt(t *testing.T) {
 				if between {
 					start("live", 0)
 				}
-				s.answer <- asItIs
-				s.answer <- unknown
+				s.answer <- keepResults
+				s.answer <- makeUnknown
 				synctest.Wait()
 				if !between {
 					start("live", 0)
@@ -138,13 +138,13 @@ func TestALiveMessageComesAfterTheUnknownOneBeforeIt(t *testing.T) {
 				pushes.Wait()
 
 				var got string
-				for _, m := range sinks[0].of(c) {
+				for _, m := range sinks[0].postedTo(c) {
 					got += string(m.Payload) + " "
 				}
 				if got != "first unknown live " {
 					t.Errorf("posted %q, want first, unknown, live", got)
 				}
-				checkChain(t, sinks[0].of(c), startID)
+				checkChain(t, sinks[0].postedTo(c), startID)
 			})
 		})
 	}
@@ -156,7 +156,7 @@ func TestAPushThatWaitedTooLongFailsAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int64
-		s := &failing{Store: memory.New(memory.Config{})}
+		s := &appendHookStore{Store: memory.New(memory.Config{})}
 		s.append = func(ctx context.Context, e []store.Entry) []error {
 			takes := 200 * time.Millisecond
 			if calls.Add(1) == 1 {
@@ -166,10 +166,10 @@ func TestAPushThatWaitedTooLongFailsAlone(t *testing.T) {
 			case <-time.After(takes):
 				return s.Store.Append(ctx, e)
 			case <-ctx.Done():
-				return all(e, store.ErrUnknown)
+				return repeatError(e, store.ErrUnknown)
 			}
 		}
-		h, _ := open(t, s, 1, func(c *channel.Config) { c.StoreTimeout = 2 * time.Second })
+		h, _ := openHub(t, s, 1, func(c *channel.Config) { c.StoreTimeout = 2 * time.Second })
 		var pushes sync.WaitGroup
 		start := func(key string, want error) {
 			pushes.Go(func() {
@@ -195,7 +195,7 @@ func TestABatchIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const bound = 5 << 20 // 4 MiB and one message
 		var calls, limit atomic.Int64
-		s := &failing{Store: memory.New(memory.Config{})}
+		s := &appendHookStore{Store: memory.New(memory.Config{})}
 		s.append = func(ctx context.Context, e []store.Entry) []error {
 			if calls.Add(1) == 1 {
 				time.Sleep(time.Second)
@@ -207,7 +207,7 @@ func TestABatchIsBounded(t *testing.T) {
 			limit.Store(max(limit.Load(), int64(size)))
 			return s.Store.Append(ctx, e)
 		}
-		h, _ := open(t, s, 1, nil)
+		h, _ := openHub(t, s, 1, nil)
 		var pushes sync.WaitGroup
 		for i := range 16 {
 			pushes.Go(func() {
@@ -224,15 +224,15 @@ func TestABatchIsBounded(t *testing.T) {
 	})
 }
 
-// hanging is a store whose first append ignores its context and returns only when the test releases
-// it.
-type hanging struct {
+// hangingStore is a store whose first append ignores its context and returns only when the test
+// releases it.
+type hangingStore struct {
 	*memory.Store
 	calls   atomic.Int64
 	release chan struct{}
 }
 
-func (s *hanging) Append(ctx context.Context, entries []store.Entry) []error {
+func (s *hangingStore) Append(ctx context.Context, entries []store.Entry) []error {
 	results := s.Store.Append(ctx, entries)
 	if s.calls.Add(1) == 1 {
 		<-s.release
@@ -242,11 +242,11 @@ func (s *hanging) Append(ctx context.Context, entries []store.Entry) []error {
 
 // An append that does not return is abandoned after store_timeout. Its pushes get exactly one
 // receipt, and other pushes are stored in the meantime.
-func TestAnAppendThatDoesNotComeBackIsGivenUp(t *testing.T) {
+func TestHangingAppendIsAbandoned(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &hanging{Store: memory.New(memory.Config{}), release: make(chan struct{})}
-		h, sinks := open(t, s, 1, func(c *channel.Config) { c.StoreTimeout = 2 * time.Second })
+		s := &hangingStore{Store: memory.New(memory.Config{}), release: make(chan struct{})}
+		h, sinks := openHub(t, s, 1, func(c *channel.Config) { c.StoreTimeout = 2 * time.Second })
 		c, _, startID := subscribe(t, h, sinks[0], "k", 1)
 		var pushes sync.WaitGroup
 		start := func(key, payload string, expire time.Duration, want error) {
@@ -272,12 +272,12 @@ func TestAnAppendThatDoesNotComeBackIsGivenUp(t *testing.T) {
 		pushes.Wait()
 
 		var got string
-		for _, m := range sinks[0].of(c) {
+		for _, m := range sinks[0].postedTo(c) {
 			got += string(m.Payload) + " "
 		}
 		if got != "hangs live next " {
 			t.Errorf("posted %q, want hangs, live, next", got)
 		}
-		checkChain(t, sinks[0].of(c), startID)
+		checkChain(t, sinks[0].postedTo(c), startID)
 	})
 }

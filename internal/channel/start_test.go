@@ -13,75 +13,75 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// late records the asynchronous result of a Start.
-type late struct {
+// asyncResult records the asynchronous result of a Start.
+type asyncResult struct {
 	receipts chan []message.Receipt
 	flushed  chan bool // signals that the sink was flushed after the callback of Start had run
-	told     atomic.Bool
+	isDone   atomic.Bool
 }
 
-func newLate(s *sink) *late {
-	l := &late{receipts: make(chan []message.Receipt, 1), flushed: make(chan bool, 100)}
-	s.flushed = func() {
-		if l.told.Load() {
+func newAsyncResult(s *sink) *asyncResult {
+	l := &asyncResult{receipts: make(chan []message.Receipt, 1), flushed: make(chan bool, 100)}
+	s.onFlush = func() {
+		if l.isDone.Load() {
 			l.flushed <- true
 		}
 	}
 	return l
 }
 
-func (l *late) done(r []message.Receipt) {
-	l.told.Store(true)
+func (l *asyncResult) done(r []message.Receipt) {
+	l.isDone.Store(true)
 	l.receipts <- r
 }
 
-func TestStartAnswersAtOnceWhatNeedNotWait(t *testing.T) {
+func TestStartReturnsImmediateReceipts(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, memory.New(memory.Config{}), 2, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 2, nil)
 	flushes := make(chan bool, 2)
-	sinks[1].flushed = func() { flushes <- true }
+	sinks[1].onFlush = func() { flushes <- true }
 	c, _, _ := subscribe(t, h, sinks[1], "k", 1)
 	publish(t, h, push("k", "loads the key", 0))
 	<-flushes
 
 	pushes := []message.Push{push("k", "a", 0), push("nobody", "b", 0), push("", "c", 0)}
-	got, posted := h.Start(sinks[0].id, pushes, func([]message.Receipt) { t.Error("done was told, too") })
+	got, posted := h.Start(sinks[0].id, pushes, func([]message.Receipt) { t.Error("the callback was called, too") })
 	if len(got) != 3 || got[0].Subscribers != 1 || got[0].Err != nil || got[1].Err != nil || got[2].Err == nil {
 		t.Errorf("Start = %+v, want a receipt with one subscriber, one with none, and an error", got)
 	}
-	if h.Flush(posted); len(flushes) != 1 || len(sinks[1].of(c)) != 2 {
-		t.Errorf("%d messages posted, the sink flushed %d times; want 2 and 1", len(sinks[1].of(c)), len(flushes))
+	if h.Flush(posted); len(flushes) != 1 || len(sinks[1].postedTo(c)) != 2 {
+		t.Errorf("%d messages posted, the sink flushed %d times; want 2 and 1", len(sinks[1].postedTo(c)), len(flushes))
 	}
 }
 
-// held is a store whose appends block until the test closes its may channel.
-type held struct {
+// heldAppendStore is a store whose appends block until the test closes its may channel.
+type heldAppendStore struct {
 	*memory.Store
-	may chan struct{}
+	proceed chan struct{}
 }
 
-func (s held) Append(ctx context.Context, entries []store.Entry) []error {
-	<-s.may
+func (s heldAppendStore) Append(ctx context.Context, entries []store.Entry) []error {
+	<-s.proceed
 	return s.Store.Append(ctx, entries)
 }
 
-func TestStartTellsLaterWhatHasToWait(t *testing.T) {
+func TestStartDeliversLaterReceiptsToCallback(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name   string
 		pushes []message.Push
 	}{
 		{"stored", []message.Push{push("k", "a", time.Minute)}},
-		{"live only behind a stored one", []message.Push{push("k", "a", time.Minute), push("k", "b", 0)}},
+		{"unstored after a stored push", []message.Push{push("k", "a", time.Minute), push("k", "b", 0)}},
 		{"one of many", []message.Push{push("x", "a", 0), push("k", "b", time.Minute), push("", "c", 0)}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			backend := held{memory.New(memory.Config{}), make(chan struct{})}
-			h, sinks := open(t, backend, 1, nil)
-			l := newLate(sinks[0])
+			backend := heldAppendStore{memory.New(memory.Config{}), make(chan struct{})}
+			h, sinks := openHub(t, backend, 1, nil)
+			l := newAsyncResult(sinks[0])
 			got, posted := h.Start(sinks[0].id, row.pushes, l.done)
-			close(backend.may) // Unblock the store only now, or Start might complete synchronously.
+			close(backend.proceed) // Unblock the store only now, or Start might complete synchronously.
 			if got != nil {
 				t.Fatalf("Start = %+v at once", got)
 			}
@@ -97,23 +97,23 @@ func TestStartTellsLaterWhatHasToWait(t *testing.T) {
 	}
 }
 
-// unreadable is a store whose Info and Own always fail.
-type unreadable struct{ *memory.Store }
+// unreadableStore is a store whose Info and Own always fail.
+type unreadableStore struct{ *memory.Store }
 
-func (unreadable) Info(context.Context, string) (store.Info, error) {
+func (unreadableStore) Info(context.Context, string) (store.Info, error) {
 	return store.Info{}, store.ErrUnavailable
 }
 
-func (unreadable) Own(context.Context, string, store.Owner) (store.Info, error) {
+func (unreadableStore) Own(context.Context, string, store.Owner) (store.Info, error) {
 	return store.Info{}, store.ErrUnavailable
 }
 
 // A push that fails before its append also gets a receipt, and its sink is flushed.
-func TestStartTellsWhatFailed(t *testing.T) {
+func TestStartReportsFailures(t *testing.T) {
 	t.Parallel()
-	h, sinks := open(t, unreadable{memory.New(memory.Config{})}, 1, nil)
+	h, sinks := openHub(t, unreadableStore{memory.New(memory.Config{})}, 1, nil)
 	subscribe(t, h, sinks[0], "k", 1) // so that the key has to be read first
-	l := newLate(sinks[0])
+	l := newAsyncResult(sinks[0])
 	got, posted := h.Start(sinks[0].id, []message.Push{push("k", "a", time.Minute), push("k", "b", time.Minute)}, l.done)
 	h.Flush(posted)
 	if got == nil { // otherwise the pushes failed before Start returned
@@ -129,7 +129,7 @@ func TestStartTellsWhatFailed(t *testing.T) {
 func TestStartedPushesOfAKeyKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	const calls = 300
-	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	var wg sync.WaitGroup
 	wg.Add(calls)
@@ -143,7 +143,7 @@ func TestStartedPushesOfAKeyKeepTheirOrder(t *testing.T) {
 		h.Flush(posted)
 	}
 	wg.Wait()
-	for i, m := range sinks[0].of(c) {
+	for i, m := range sinks[0].postedTo(c) {
 		if string(m.Payload) != fmt.Sprint(i) {
 			t.Fatalf("message %d is %s", i, m.Payload)
 		}
@@ -151,7 +151,7 @@ func TestStartedPushesOfAKeyKeepTheirOrder(t *testing.T) {
 }
 
 func TestAStartedPushAllocatesItsCall(t *testing.T) {
-	h, sinks := open(t, memory.New(memory.Config{}), 1, nil)
+	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
 	pushes := []message.Push{push("nobody", "a", 0)}
 	done := func([]message.Receipt) {}
 	if n := testing.AllocsPerRun(1000, func() { h.Start(sinks[0].id, pushes, done) }); n > 1 {

@@ -8,15 +8,15 @@ import (
 )
 
 // Appends share a context, which ends neither after an append's deadline nor long before it.
-func TestATimeoutIsUsedAgain(t *testing.T) {
+func TestAppendsShareAContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const patience, slack = 2 * time.Second, 250 * time.Millisecond
+		const timeout, slack = 2 * time.Second, 250 * time.Millisecond
 		var to appendTimer
 		defer to.stop()
 		made := 0
 		for last := to.ctx; time.Since(time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)) < 10*time.Second; time.Sleep(time.Millisecond) {
-			deadline := time.Now().Add(patience)
+			deadline := time.Now().Add(timeout)
 			ctx := to.contextUntil(deadline, slack, 0, func(context.Context) {})
 			if end, _ := ctx.Deadline(); end.After(deadline) || deadline.Sub(end) >= slack || ctx.Err() != nil {
 				t.Fatalf("a context until %v, %v, for a deadline of %v", end, ctx.Err(), deadline)

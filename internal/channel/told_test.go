@@ -15,28 +15,28 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// device is a client that reconnects to a random member and resumes whenever it is disconnected. It
-// records its resumes and messages.
-type device struct {
+// resumingClient is a client that reconnects to a random member and resumes whenever it is
+// disconnected. It records its resumes and messages.
+type resumingClient struct {
 	all   []*member
-	sinks []*deviceSink // one at each member
+	sinks []*clientSink // one at each member
 	key   string
 
 	position int64         // ID of the last received message
-	events   []deviceEvent // in order
+	events   []clientEvent // in order
 }
 
-type deviceEvent struct {
-	at    string    // member of a resume; empty for a message
-	mid   int64     // ID of the message, or position of the resume
-	prev  int64     // prev of the message
-	gap   bool      // the resume reported a gap
-	upto  int64     // Upto of the resume's first page
-	since time.Time // when the resume began
+type clientEvent struct {
+	member string    // member of a resume; empty for a message
+	id     int64     // ID of the message, or position of the resume
+	prev   int64     // prev of the message
+	gap    bool      // the resume reported a gap
+	upTo   int64     // Upto of the resume's first page
+	since  time.Time // when the resume began
 }
 
-// deviceSink has one subscriber at a time.
-type deviceSink struct {
+// clientSink has one subscriber at a time.
+type clientSink struct {
 	id channel.SinkID
 
 	mu     sync.Mutex
@@ -44,7 +44,7 @@ type deviceSink struct {
 	closed bool
 }
 
-func (s *deviceSink) Post(_ *channel.Channel, _ uint32, m *message.Message) {
+func (s *clientSink) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.closed {
@@ -52,18 +52,18 @@ func (s *deviceSink) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 	}
 }
 
-func (s *deviceSink) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) {
+func (s *clientSink) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
 	closed <- 1
 }
-func (s *deviceSink) Tear(c *channel.Channel, ref uint32) { s.Kick(c, ref, nil, make(chan int, 1)) }
-func (s *deviceSink) Flush()                              {}
-func (s *deviceSink) Admit()                              {}
-func (s *deviceSink) Crowded() bool                       { return false }
+func (s *clientSink) Tear(c *channel.Channel, ref uint32) { s.Kick(c, ref, nil, make(chan int, 1)) }
+func (s *clientSink) Flush()                              {}
+func (s *clientSink) Admit()                              {}
+func (s *clientSink) Crowded() bool                       { return false }
 
-func (s *deviceSink) take() (posted []message.Message, closed bool) {
+func (s *clientSink) take() (posted []message.Message, closed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	posted, s.posted = s.posted, nil
@@ -71,20 +71,20 @@ func (s *deviceSink) take() (posted []message.Message, closed bool) {
 }
 
 // run connects until ctx ends.
-func (d *device) run(ctx context.Context, random *rand.Rand) {
+func (d *resumingClient) run(ctx context.Context, random *rand.Rand) {
 	for ctx.Err() == nil {
 		d.connect(ctx, random.IntN(len(d.all)), time.Duration(random.IntN(20))*time.Millisecond)
 	}
 }
 
-func (d *device) connect(ctx context.Context, at int, limit time.Duration) {
+func (d *resumingClient) connect(ctx context.Context, at int, limit time.Duration) {
 	m, s := d.all[at], d.sinks[at]
 	s.mu.Lock()
 	s.posted, s.closed = nil, false
 	s.mu.Unlock()
-	near, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+	setup, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 	defer cancel()
-	_ = m.Load(near, d.key)
+	_ = m.Load(setup, d.key)
 	c, _, _, err := m.Subscribe(s.id, d.key, 1)
 	if err != nil {
 		return
@@ -92,26 +92,26 @@ func (d *device) connect(ctx context.Context, at int, limit time.Duration) {
 	defer m.Unsubscribe(s.id, c)
 	began := time.Now()
 	for first := true; ; first = false {
-		page, err := m.Resume(near, d.key, d.position, first)
+		page, err := m.Resume(setup, d.key, d.position, first)
 		posted, closed := s.take()
 		if err != nil || closed {
 			return
 		}
 		if first {
-			d.events = append(d.events, deviceEvent{at: m.name, mid: d.position, gap: page.Gap, upto: page.Upto, since: began})
+			d.events = append(d.events, clientEvent{member: m.name, id: d.position, gap: page.Gap, upTo: page.Upto, since: began})
 		} else if page.Gap {
 			d.events[len(d.events)-1].gap = true
 		}
 		for i := range page.Messages {
 			for len(posted) > 0 && posted[0].Mid < page.Messages[i].Mid {
-				d.got(&posted[0])
+				d.receive(&posted[0])
 				posted = posted[1:]
 			}
-			d.got(&page.Messages[i])
+			d.receive(&page.Messages[i])
 		}
 		if page.Last {
 			for i := range posted {
-				d.got(&posted[i])
+				d.receive(&posted[i])
 			}
 			break
 		}
@@ -122,7 +122,7 @@ func (d *device) connect(ctx context.Context, at int, limit time.Duration) {
 	for end := time.Now().Add(limit); ; time.Sleep(200 * time.Microsecond) {
 		posted, closed := s.take()
 		for i := range posted {
-			d.got(&posted[i])
+			d.receive(&posted[i])
 		}
 		if closed || time.Now().After(end) || ctx.Err() != nil {
 			return
@@ -130,61 +130,61 @@ func (d *device) connect(ctx context.Context, at int, limit time.Duration) {
 	}
 }
 
-func (d *device) got(m *message.Message) {
+func (d *resumingClient) receive(m *message.Message) {
 	if m.Mid <= d.position {
 		return
 	}
 	d.position = m.Mid
-	d.events = append(d.events, deviceEvent{mid: m.Mid, prev: m.Prev})
+	d.events = append(d.events, clientEvent{id: m.Mid, prev: m.Prev})
 }
 
 // check looks for messages that d missed without a gap notice. The map has the time at which each
 // stored ID was acknowledged.
-func (d *device) check(t *testing.T, acknowledged map[int64]time.Time) {
+func (d *resumingClient) check(t *testing.T, acknowledged map[int64]time.Time) {
 	ids := slices.Sorted(maps.Keys(acknowledged))
-	last, resumed := int64(0), (*deviceEvent)(nil)
+	last, resumed := int64(0), (*clientEvent)(nil)
 	for i := range d.events {
 		e := &d.events[i]
-		if e.at != "" {
+		if e.member != "" {
 			resumed = e
 			continue
 		}
 		missed := int64(0)
-		for n, _ := slices.BinarySearch(ids, last+1); n < len(ids) && ids[n] < e.mid; n++ {
+		for n, _ := slices.BinarySearch(ids, last+1); n < len(ids) && ids[n] < e.id; n++ {
 			missed = ids[n]
 		}
 		switch {
 		case missed == 0:
 		case e.prev <= last:
-			t.Errorf("mid %d has prev %d after %d: %d did not come", e.mid, e.prev, last, missed)
+			t.Errorf("ID %d has prev %d after %d: %d did not come", e.id, e.prev, last, missed)
 		case resumed != nil && !resumed.gap && acknowledged[missed].Before(resumed.since):
-			t.Errorf("resumed at %s after %d (up to %d), got %d with prev %d, and was not told of %d: %+v", resumed.at, resumed.mid, resumed.upto, e.mid, e.prev, missed, d.events[max(0, i-6):i+1])
+			t.Errorf("resumed at %s after %d (up to %d), got %d with prev %d, without a gap notice for %d: %+v", resumed.member, resumed.id, resumed.upTo, e.id, e.prev, missed, d.events[max(0, i-6):i+1])
 		}
-		last, resumed = e.mid, nil
+		last, resumed = e.id, nil
 	}
 }
 
 // Links break and owners change at random. A client that resumes gets a gap notice if missed
 // messages no longer exist. If the gap is only discovered later, the client is disconnected before
 // it gets a later message.
-func TestWhoResumesIsToldThroughChangesOfOwner(t *testing.T) {
+func TestResumeReportsGapsAcrossOwnerChanges(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			toldThroughChanges(t, seed)
+			testResumeAcrossOwners(t, seed)
 		})
 	}
 }
 
-func toldThroughChanges(t *testing.T, seed uint64) {
+func testResumeAcrossOwners(t *testing.T, seed uint64) {
 	random := rand.New(rand.NewPCG(seed, 2))
-	backend := &shared{Store: memory.New(memory.Config{MaxStoredPerKey: 100_000})}
-	const devices = 6
-	sinks := make([][]*deviceSink, devices)
-	all := membersWith(t, backend, func(m *member) {
+	backend := &sharedStore{Store: memory.New(memory.Config{MaxStoredPerKey: 100_000})}
+	const clients = 6
+	sinks := make([][]*clientSink, clients)
+	all := openMembersWith(t, backend, func(m *member) {
 		for i := range sinks {
-			s := new(deviceSink)
+			s := new(clientSink)
 			s.id = m.Attach(s)
 			sinks[i] = append(sinks[i], s)
 		}
@@ -218,16 +218,16 @@ func toldThroughChanges(t *testing.T, seed uint64) {
 			}
 		})
 	}
-	connected := make([]*device, devices)
+	connected := make([]*resumingClient, clients)
 	for i := range connected {
-		d := &device{all: all, sinks: sinks[i], key: "k"}
+		d := &resumingClient{all: all, sinks: sinks[i], key: "k"}
 		connected[i] = d
 		random := rand.New(rand.NewPCG(seed, uint64(20+i)))
 		group.Go(func() { d.run(running, random) })
 	}
-	r := reign{all: all, store: backend}
+	r := ownerChanger{all: all, store: backend}
 	for range 60 {
-		r.change(t, random, 3)
+		r.injectEvent(t, random, 3)
 		time.Sleep(time.Duration(random.IntN(25)) * time.Millisecond)
 	}
 	stop()

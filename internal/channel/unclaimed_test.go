@@ -19,24 +19,24 @@ import (
 // roundTrip is how long each call of a distant store takes, on the fake clock of synctest.
 const roundTrip = 5 * time.Millisecond
 
-// distant is a shared store with batch operations that is one round trip away.
-type distant struct {
+// remoteStore is a shared store with batch operations that is one round trip away.
+type remoteStore struct {
 	*memory.Store
 	calls atomic.Int32
 }
 
-func (s *distant) travel() {
+func (s *remoteStore) waitRoundTrip() {
 	s.calls.Add(1)
 	time.Sleep(roundTrip)
 }
 
-func (s *distant) Append(ctx context.Context, entries []store.Entry) []error {
-	s.travel()
+func (s *remoteStore) Append(ctx context.Context, entries []store.Entry) []error {
+	s.waitRoundTrip()
 	return s.Store.Append(ctx, entries)
 }
 
-func (s *distant) InfoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
-	s.travel()
+func (s *remoteStore) InfoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
+	s.waitRoundTrip()
 	results := make([]store.Result[store.Info], len(keys))
 	for i, key := range keys {
 		results[i].Value, results[i].Err = s.Info(ctx, key)
@@ -44,8 +44,8 @@ func (s *distant) InfoBatch(ctx context.Context, keys []string) []store.Result[s
 	return results
 }
 
-func (s *distant) OwnBatch(ctx context.Context, claims []store.Claim) []store.Result[store.Info] {
-	s.travel()
+func (s *remoteStore) OwnBatch(ctx context.Context, claims []store.Claim) []store.Result[store.Info] {
+	s.waitRoundTrip()
 	results := make([]store.Result[store.Info], len(claims))
 	for i, c := range claims {
 		results[i].Value, results[i].Err = s.Own(ctx, c.Key, c.Owner)
@@ -66,10 +66,10 @@ func mustStore(t *testing.T, h *channel.Hub, p message.Push) int64 {
 func TestPushToUnknownKeyTakesOneRoundTrip(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &distant{Store: memory.New(memory.Config{})}
-		earlier, _ := alone(t, s)
+		s := &remoteStore{Store: memory.New(memory.Config{})}
+		earlier, _ := openSingleNode(t, s)
 		first := mustStore(t, earlier, push("k", "1", time.Hour))
-		h, _ := alone(t, s)
+		h, _ := openSingleNode(t, s)
 		s.calls.Store(0)
 		mustStore(t, h, push("k", "2", time.Hour))
 		if calls := s.calls.Load(); calls != 1 {
@@ -89,7 +89,7 @@ func TestPushesToManyKeysShareRoundTrips(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				const keys, mostRoundTrips = 2000, 20
-				h, sink := alone(t, &distant{Store: memory.New(memory.Config{})})
+				h, sink := openSingleNode(t, &remoteStore{Store: memory.New(memory.Config{})})
 				began := time.Now()
 				var pushers sync.WaitGroup
 				for i := range keys {
@@ -112,18 +112,18 @@ func TestPushesToManyKeysShareRoundTrips(t *testing.T) {
 func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 	t.Parallel()
 	hubs := map[string]func(*testing.T, store.Store) (*channel.Hub, *sink){
-		"single node": alone,
-		"cluster":     func(t *testing.T, s store.Store) (*channel.Hub, *sink) { return owner(t, s, "a") },
+		"single node": openSingleNode,
+		"cluster":     func(t *testing.T, s store.Store) (*channel.Hub, *sink) { return openOwner(t, s, "a") },
 	}
-	answers := map[string]func([]error) []error{"stored": asItIs, "unknown": unknown}
-	for hubName, openHub := range hubs {
+	answers := map[string]func([]error) []error{"stored": keepResults, "unknown": makeUnknown}
+	for hubName, open := range hubs {
 		for answerName, answer := range answers {
 			for _, resumes := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s, %s, resume %v", hubName, answerName, resumes), func(t *testing.T) {
 					t.Parallel()
 					synctest.Test(t, func(t *testing.T) {
-						s := &gated{memory.New(memory.Config{}), make(chan func([]error) []error)}
-						h, sink := openHub(t, s)
+						s := &gatedStore{memory.New(memory.Config{}), make(chan func([]error) []error)}
+						h, sink := open(t, s)
 						go publish(t, h, push("k", "1", time.Hour))
 						synctest.Wait()
 						c, _, _ := subscribe(t, h, sink, "k", 1)
@@ -133,11 +133,11 @@ func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 						time.Sleep(roundTrip)
 						s.answer <- answer
 						time.Sleep(2 * time.Second)
-						if got := textOf(sink.of(c)); got != "1" {
+						if got := textOf(sink.postedTo(c)); got != "1" {
 							t.Errorf("the subscriber got %q, want 1", got)
 						}
 						publish(t, h, push("k", "2", 0))
-						if got := sink.of(c); textOf(got) != "12" || got[1].Prev != got[0].Mid {
+						if got := sink.postedTo(c); textOf(got) != "12" || got[1].Prev != got[0].Mid {
 							t.Errorf("the subscriber got %+v, want 1, and 2 with 1 as prev", got)
 						}
 					})
@@ -152,7 +152,7 @@ func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
 	page, err := h.Resume(t.Context(), "k", 0, true)
 	if early := time.Until(answered); err != nil || early > 0 && len(page.Messages) > 0 {
-		t.Errorf("Resume = %+v, %v, %v before the append was answered", page, err, early)
+		t.Errorf("Resume = %+v, %v, %v before the append returned", page, err, early)
 	}
 }
 
@@ -161,9 +161,9 @@ func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
 func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newPicky()
-		a, sink := owner(t, s, "a")
-		b, _ := owner(t, s, "b")
+		s := newFaultyStore()
+		a, sink := openOwner(t, s, "a")
+		b, _ := openOwner(t, s, "b")
 		subscribe(t, a, sink, "k", 1)
 		var unstored int64
 		for range 3 { // the fake clock stands still, so these IDs are ahead of b's
@@ -177,10 +177,10 @@ func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 
 func TestUnclaimedAppendFollowsAKeyThatIsAheadOfTheClock(t *testing.T) {
 	t.Parallel()
-	s := newPicky()
-	earlier, _ := alone(t, s)
-	first := mustStore(t, earlier, ahead("k", "1", time.Minute))
-	h, _ := alone(t, s)
+	s := newFaultyStore()
+	earlier, _ := openSingleNode(t, s)
+	first := mustStore(t, earlier, pushAhead("k", "1", time.Minute))
+	h, _ := openSingleNode(t, s)
 	if second := mustStore(t, h, push("k", "2", time.Hour)); second <= first {
 		t.Errorf("the second message has ID %d, want it above %d", second, first)
 	}
@@ -189,11 +189,11 @@ func TestUnclaimedAppendFollowsAKeyThatIsAheadOfTheClock(t *testing.T) {
 func TestLateUnclaimedAppendIsRefusedAfterALaterOne(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &tardy{picky: newPicky()}
-		h, _ := alone(t, s)
-		giveUp(t, h, time.Hour)
+		s := &lateAppendStore{faultyStore: newFaultyStore()}
+		h, _ := openSingleNode(t, s)
+		pushWithUnknownOutcome(t, h, time.Hour)
 		mustStore(t, h, push("k", "next", time.Hour))
-		if err := s.land(t); !errors.Is(err, store.ErrOrder) {
+		if err := s.applyDelayed(t); !errors.Is(err, store.ErrOrder) {
 			t.Errorf("the late append = %v, want ErrOrder", err)
 		}
 	})
@@ -204,13 +204,13 @@ func TestLateUnclaimedAppendIsRefusedAfterALaterOne(t *testing.T) {
 func TestNodeThatJoinsRightAfterARenewalCanStore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newPicky()
-		a, _ := owner(t, s, "a")
+		s := newFaultyStore()
+		a, _ := openOwner(t, s, "a")
 		mustStore(t, a, push("before", "x", time.Hour))
 		time.Sleep(time.Minute)
 		mustStore(t, a, push("before", "renews the limit", time.Hour))
 		time.Sleep(time.Millisecond)
-		b, _ := owner(t, s, "b")
+		b, _ := openOwner(t, s, "b")
 		mustStore(t, b, push("k", "x", time.Hour))
 	})
 }
@@ -220,14 +220,14 @@ func TestNodeThatJoinsRightAfterARenewalCanStore(t *testing.T) {
 func TestEveryKeyOfAnUnclaimedBatchLearnsItsPrev(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := &gated{memory.New(memory.Config{}), make(chan func([]error) []error)}
-		earlier, _ := alone(t, s.Store)
+		s := &gatedStore{memory.New(memory.Config{}), make(chan func([]error) []error)}
+		earlier, _ := openSingleNode(t, s.Store)
 		pushes := make([]message.Push, 20)
 		for i := range pushes {
 			pushes[i] = push(fmt.Sprint(i), "x", time.Hour)
 		}
 		first := publish(t, earlier, pushes...)
-		h, sink := alone(t, s)
+		h, sink := openSingleNode(t, s)
 		go publish(t, h, pushes...)
 		synctest.Wait()
 		channels := make([]*channel.Channel, len(pushes))
@@ -236,13 +236,13 @@ func TestEveryKeyOfAnUnclaimedBatchLearnsItsPrev(t *testing.T) {
 		}
 		for isWaiting := true; isWaiting; synctest.Wait() {
 			select {
-			case s.answer <- asItIs:
+			case s.answer <- keepResults:
 			default:
 				isWaiting = false
 			}
 		}
 		for i, c := range channels {
-			if got := sink.of(c); len(got) != 1 || got[0].Prev != first[i].Mid {
+			if got := sink.postedTo(c); len(got) != 1 || got[0].Prev != first[i].Mid {
 				t.Errorf("the subscriber of key %d got %+v, want one message with prev %d", i, got, first[i].Mid)
 			}
 		}

@@ -30,8 +30,8 @@ func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 		}
 	}
 	var whileOwning, whileAppending atomic.Bool
-	backend := &shared{Store: memory.New(memory.Config{}), owning: resumeIf(&whileOwning), stored: resumeIf(&whileAppending)}
-	hub, sinks := open(t, backend, 1, func(cfg *channel.Config) {
+	backend := &sharedStore{Store: memory.New(memory.Config{}), beforeClaim: resumeIf(&whileOwning), afterAppend: resumeIf(&whileAppending)}
+	hub, sinks := openHub(t, backend, 1, func(cfg *channel.Config) {
 		cfg.StoreTimeout, cfg.Owns = time.Minute, func(string) bool { return false }
 	})
 	relay = &member{Hub: hub, sink: sinks[0]}

@@ -11,8 +11,8 @@ import (
 func TestIDsAreReadInBothForms(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
-		in      string
-		id, mid int64 // results of ParseID and ParseMid; -1 means an error
+		in               string
+		id, subscriberID int64 // results of ParseID and ParseMid; -1 means an error
 	}{
 		{"1797964219429-7236", 17979642194297236, 17979642194297236},
 		{"17979642194297236", 17979642194297236, 17979642194297236},
@@ -38,7 +38,7 @@ func TestIDsAreReadInBothForms(t *testing.T) {
 		for name, parse := range map[string]struct {
 			read func(string) (int64, error)
 			want int64
-		}{"ParseID": {message.ParseID, tt.id}, "ParseMid": {message.ParseMid, tt.mid}} {
+		}{"ParseID": {message.ParseID, tt.id}, "ParseMid": {message.ParseMid, tt.subscriberID}} {
 			got, err := parse.read(tt.in)
 			if (err != nil) != (parse.want < 0) || err == nil && got != parse.want {
 				t.Errorf("%s(%q) = %d, %v, want %d", name, tt.in, got, err, parse.want)
