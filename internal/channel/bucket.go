@@ -1,10 +1,6 @@
 package channel
 
-import (
-	"hash/maphash"
-	"math/bits"
-	"sync"
-)
+import "sync"
 
 // bucket is a shard of the channels of a node.
 type bucket struct {
@@ -31,15 +27,6 @@ type cacheEntry struct {
 // shrinkThreshold is the peak size above which a bucket reallocates its map once the map is mostly
 // empty. Go maps never shrink by themselves.
 const shrinkThreshold = 256
-
-// hash returns the seeded hash of key. The seed prevents untrusted clients from choosing keys that
-// collide.
-func (t *table) hash(key string) uint64 { return maphash.String(t.seed, key) }
-
-// bucketOf returns the bucket for a hash, selected by its high bits.
-func (t *table) bucketOf(hash uint64) *bucket {
-	return &t.buckets[hash>>(64-bits.Len(uint(len(t.buckets)-1)))]
-}
 
 // find returns the channel of key, or nil.
 func (b *bucket) find(hash uint64, key string) *Channel {
@@ -148,20 +135,4 @@ func (b *bucket) shrink() {
 		channels[hash] = c
 	}
 	b.channels, b.peak = channels, len(channels)
-}
-
-// A table contains the channels of all keys. It is divided into buckets, each with its own lock.
-type table struct {
-	seed    maphash.Seed // never changes
-	buckets []bucket
-}
-
-// init allocates the buckets. New channels begin in the state initial, and treat all IDs up to
-// floor as used.
-func (t *table) init(floor int64, initial state) {
-	t.seed, t.buckets = maphash.MakeSeed(), make([]bucket, numBuckets)
-	for i := range t.buckets {
-		b := &t.buckets[i]
-		b.channels, b.lastID, b.initialState = make(map[uint64]*Channel), floor, initial
-	}
 }

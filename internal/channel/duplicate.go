@@ -2,7 +2,6 @@ package channel
 
 import (
 	"errors"
-	"fmt"
 
 	"gopush/internal/message"
 	"gopush/internal/store"
@@ -15,17 +14,6 @@ import (
 // A duplicate is not stored, so the entries after it in the same append have a prev that does not
 // exist. Those entries are built again. If some of them are duplicates too, they keep their place
 // in the queue, but are not sent to the store again.
-
-// checkIdemKey rejects an idempotency key that is too long or belongs to an unstored message.
-func checkIdemKey(p *message.Push) error {
-	switch {
-	case len(p.IdemKey) > message.MaxIdemKeyBytes:
-		return fmt.Errorf("%w: it has %d bytes, at most %d may be", message.ErrIdemKey, len(p.IdemKey), message.MaxIdemKeyBytes)
-	case p.Expire == 0:
-		return fmt.Errorf("%w: a live-only message is remembered nowhere; store it (expire above 0), or leave the key out", message.ErrIdemKey)
-	}
-	return nil
-}
 
 // originalID returns the original ID if err is a *DuplicateError, and otherwise 0.
 func originalID(err error) (original int64) {

@@ -2,7 +2,6 @@ package channel
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -10,12 +9,6 @@ import (
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
-
-// numBuckets is a power of two, large enough that publishers seldom contend for a lock.
-const numBuckets = 256
-
-// ErrSubscribers is returned by Subscribe if the key already has MaxSubscribersPerKey subscribers.
-var ErrSubscribers = errors.New("max_subscribers_per_key reached")
 
 // Config configures a hub. The limits are named after the corresponding settings.
 type Config struct {
@@ -97,14 +90,6 @@ func Open(ctx context.Context, cfg Config) (*Hub, error) {
 	return h, nil
 }
 
-// SetLimits changes the limits for keys, messages and subscribers while the hub runs. A
-// maxSubscribersPerKey of 0 means no limit.
-func (h *Hub) SetLimits(maxKeyBytes, maxMessageBytes, maxSubscribersPerKey int) {
-	h.limits.maxKeyBytes.Store(int64(maxKeyBytes))
-	h.limits.maxMessageBytes.Store(int64(maxMessageBytes))
-	h.limits.maxSubscribers.Store(int64(maxSubscribersPerKey))
-}
-
 // Attach registers s and returns its ID. All sinks, at most MaxSinks, must be attached before the
 // first call of Run, Subscribe or Publish.
 func (h *Hub) Attach(s Sink) SinkID {
@@ -127,83 +112,4 @@ func (h *Hub) Run(ctx context.Context) {
 	loaders.Wait()
 	h.appender.stop()
 	wg.Wait()
-}
-
-// Subscribe subscribes a connection of sink to key. It never waits for the store. The result
-// barrier is the start ID: all messages with a higher ID will be posted to the sink. All other
-// messages are already in the store, or were unstored.
-//
-// The result ref is the number that identifies the key when its messages are posted to the sink.
-// For the sink's first subscriber of the key, ref is the argument spare. For later subscribers, it
-// is the number already in use.
-func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, startID int64, err error) {
-	hash := h.table.hash(key)
-	b := h.table.bucketOf(hash)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	c = b.open(hash, key)
-	if limit := h.limits.maxSubscribers.Load(); limit > 0 && int64(c.localSubscribers()) >= limit {
-		return nil, 0, 0, ErrSubscribers
-	}
-	h.prepareListener(b, c)
-	h.Stats.Subscribed.Add(1)
-	if c.localSubscribers() == 0 {
-		h.Stats.Created.Add(1)
-	}
-	return c, c.addListener(sink, spare), c.highWater, nil
-}
-
-// Unsubscribe undoes one Subscribe of sink. Messages that were posted earlier may still be in the
-// sink's queue.
-func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
-	hash := h.table.hash(c.key)
-	b := h.table.bucketOf(hash)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	c.removeListener(sink)
-	h.Stats.Unsubscribed.Add(1)
-	if c.localSubscribers() == 0 {
-		h.Stats.Deleted.Add(1)
-	}
-	b.releaseIfUnused(hash, c)
-}
-
-// Kick closes the connections that subscribe to key, and returns their number. If tags are given,
-// it closes only connections whose token has one of them.
-func (h *Hub) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
-	return h.closeSubscribers(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
-		sink.Kick(c, ref, tags, closed)
-		return true
-	})
-}
-
-// closeSubscribers calls the function closes for each sink with subscribers of key, and returns the
-// total number of connections that the sinks have closed. The function reports whether the sink
-// will send its count on the Go channel that it is given. It is called with the bucket locked, and
-// must not block.
-func (h *Hub) closeSubscribers(ctx context.Context, key string, closeIn func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool) (int, error) {
-	hash := h.table.hash(key)
-	b := h.table.bucketOf(hash)
-	closed := make(chan int, MaxSinks)
-	var touched SinkSet
-	b.mu.Lock()
-	if c := b.find(hash, key); c != nil {
-		c.eachSlot(func(s slot) {
-			if closeIn(h.emitter.sinks[s.sink], c, s.ref, closed) {
-				touched.add(s.sink)
-			}
-		})
-	}
-	b.mu.Unlock()
-	h.Flush(touched)
-	sum := 0
-	for range touched.len() {
-		select {
-		case n := <-closed:
-			sum += n
-		case <-ctx.Done():
-			return sum, ctx.Err()
-		}
-	}
-	return sum, nil
 }

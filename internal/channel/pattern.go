@@ -159,21 +159,3 @@ func (h *Hub) Patterns() int { return len(h.emitter.patterns.all()) }
 func (ps *patternSet) matches(key string) bool {
 	return slices.ContainsFunc(ps.all(), func(p patternSnapshot) bool { return message.Match(p.channel.key, key) })
 }
-
-// postPatterns posts m to the subscribers of all patterns that match its key, and returns their
-// number. The key's bucket is locked.
-func (e *emitter) postPatterns(m *message.Message) (touched SinkSet, subscribers int) {
-	all := e.patterns.all()
-	for i := range all {
-		p := &all[i]
-		if !message.Match(p.channel.key, m.Key) {
-			continue
-		}
-		subscribers += p.count
-		for _, s := range p.slots {
-			e.sinks[s.sink].Post(p.channel, s.ref, m)
-			touched.add(s.sink)
-		}
-	}
-	return touched, subscribers
-}

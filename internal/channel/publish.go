@@ -3,7 +3,6 @@ package channel
 import (
 	"context"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"gopush/internal/message"
@@ -123,120 +122,9 @@ func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 	return touched
 }
 
-func (l *limits) checkPush(p *message.Push) error {
-	if err := message.CheckKey(p.Key, int(l.maxKeyBytes.Load())); err != nil {
-		return err
-	}
-	if p.Mids != (message.Span{}) && p.Expire == 0 {
-		return fmt.Errorf("%w: only what is stored may have one of its own", message.ErrMid)
-	}
-	if len(p.IdemKey) > 0 {
-		if err := checkIdemKey(p); err != nil {
-			return err
-		}
-	}
-	if limit := l.maxMessageBytes.Load(); int64(len(p.Payload)) > limit {
-		return fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(p.Payload), limit)
-	}
-	return nil
-}
-
-// enqueue adds p to the channel's queue, and schedules the channel for an appender or a loader. The
-// bucket is locked.
-func (h *Hub) enqueue(at location, p *pendingPush, now time.Time) {
-	c := at.channel
-	p.arrived = now
-	x := c.ensureExtra()
-	x.queue = append(x.queue, p)
-	if c.state&scheduled == 0 {
-		next := &h.loader.queue
-		if h.canAssignIDs(at, now) {
-			next = &h.appender.queue
-		}
-		p.call.hasQueued = true
-		if !next.put(c) {
-			x.queue = nil // p was the only push
-			c.freeExtraIfEmpty()
-			p.fail(fmt.Errorf("%w: the node is stopping", store.ErrUnavailable))
-			return
-		}
-		c.state |= scheduled
-	}
-}
-
-// canAssignIDs reports whether the channel's pushes can get IDs without a store call. The bucket is
-// locked.
-func (h *Hub) canAssignIDs(at location, now time.Time) bool {
-	c := at.channel
-	return (c.state.canAssignIDs() || h.appender.canAppendUnclaimed(h, c)) && h.clock.isWithinLimit(now, at.requiredLimit(now))
-}
-
 // needsNoChannel reports whether c is nil, or has neither subscribers nor work in progress. An
 // unstored push then needs no channel.
 func needsNoChannel(c *Channel) bool { return c == nil || c.isIdle() && c.receivers() == 0 }
-
-// emitToPatterns emits an unstored message to pattern subscribers only. Any subscribers of the key
-// itself arrived after the message. Prev is not set, because pattern subscribers do not resume. The
-// bucket is locked.
-func (e *emitter) emitToPatterns(p *pendingPush) (touched SinkSet) {
-	subscribers := 0
-	if e.patterns.matches(p.push.Key) {
-		m := &message.Message{Key: p.push.Key, Mid: p.id, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
-		touched, subscribers = e.postPatterns(m)
-	}
-	p.acknowledge(p.id, false, subscribers)
-	return touched
-}
-
-// emitUnstored emits an unstored message that has its ID, and acknowledges the push. The bucket is
-// locked.
-func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
-	if p.failIfSkipped() {
-		return 0
-	}
-	if p.isForPatternsOnly || c.receivers() == 0 {
-		return e.emitToPatterns(p)
-	}
-	if c.state&loaded == 0 {
-		e.stats.Unresolved.Add(1) // the store cannot be read, but the message is still delivered
-	}
-	m := &message.Message{Key: p.push.Key, Mid: p.id, Prev: c.lastStored, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
-	touched, subscribers := e.emit(c, m)
-	p.acknowledge(m.Mid, false, subscribers)
-	return touched
-}
-
-// emit emits m, which was pushed on this node, to the subscribers of its key and of matching
-// patterns, and returns their number. The bucket is locked.
-func (e *emitter) emit(c *Channel, m *message.Message) (touched SinkSet, subscribers int) {
-	touched, emitted := e.emitToKey(c, m)
-	if !emitted {
-		return 0, 0
-	}
-	posted, more := e.postPatterns(m)
-	return touched | posted, c.allSubscribers() + more
-}
-
-// emitToKey emits m to the subscribers of its key, and reports whether it did. It skips a
-// message whose ID is not above the high-water mark. It does not post to pattern subscribers: if m
-// comes from the key's owner or from the store, the node that accepted the push has already done
-// so. The bucket is locked.
-func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, emitted bool) {
-	if m.Stored() {
-		c.lastStored = max(c.lastStored, m.Mid)
-	}
-	if m.Mid <= c.highWater {
-		e.stats.Late.Add(1)
-		return 0, false
-	}
-	c.highWater = m.Mid
-	c.state |= hasEmitted
-	c.eachSlot(func(s slot) {
-		e.sinks[s.sink].Post(c, s.ref, m)
-		touched.add(s.sink)
-	})
-	return touched, true
-}
 
 // failIfSkipped reports whether the previous push of the same call and key has failed. If so, it
 // fails p with message.ErrSkipped.
@@ -258,17 +146,4 @@ func (p *pendingPush) acknowledge(id int64, stored bool, subscribers int) {
 	p.call.completeOne()
 }
 
-// An emitter posts messages to the sinks that have subscribers of their key or of a matching
-// pattern.
-type emitter struct {
-	sinks    []Sink // set by Attach, before Run
-	patterns patternSet
-	stats    *Stats
-}
-
-// limits contains the settings that may be reloaded while the hub runs.
-type limits struct {
-	maxKeyBytes     atomic.Int64 // max_key_bytes
-	maxMessageBytes atomic.Int64 // max_message_bytes
-	maxSubscribers  atomic.Int64 // max_subscribers_per_key; 0 means no limit
-}
+func (p *pendingPush) isStored() bool { return p.push.Expire > 0 }

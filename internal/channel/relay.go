@@ -2,8 +2,6 @@ package channel
 
 import (
 	"context"
-	"math"
-	"time"
 
 	"gopush/internal/message"
 )
@@ -25,10 +23,6 @@ const (
 	maxHeldMessages = 256
 	maxHeldBytes    = 256 << 10
 )
-
-const syncRetryDelay = time.Second // pause before a failed read of the store is retried
-
-const maxSkew = time.Second // how far the clocks of nodes may differ
 
 // isRemote reports whether another node owns key.
 func (h *Hub) isRemote(key string) bool { return h.cfg.Owns != nil && !h.cfg.Owns(key) }
@@ -57,10 +51,6 @@ func (c *Channel) markRelay() {
 	c.state &= withoutPosition
 	c.highWater, c.lastStored = 0, 0
 }
-
-// Moment returns an ID that is below those of all later pushes on any node. It allows for clock
-// differences of up to a second.
-func (h *Hub) Moment() int64 { return message.MidAt(h.clock.now().Add(-maxSkew)) }
 
 // prepareListener prepares c for a new listener when another node owns the key: it makes c a relay.
 // If the relay has no position (no valid high-water mark) yet, it starts at Hub.Moment. Messages
@@ -214,24 +204,6 @@ func (h *Hub) Followed(key string, upTo int64) {
 	h.loader.queue.wake()
 }
 
-// requestSync schedules a read of the stored messages that c has not emitted. The bucket is locked,
-// and the caller must wake the loaders.
-func (l *loader) requestSync(c *Channel) {
-	c.state |= needsSync
-	if c.state&scheduled != 0 {
-		c.ensureExtra().mustReadAgain = true // a read in progress may have started too early
-	}
-	l.schedule(c)
-}
-
-// schedule queues c for a loader, unless it is scheduled already. The bucket is locked, and the
-// caller must wake the loaders.
-func (l *loader) schedule(c *Channel) {
-	if c.state&scheduled == 0 && l.queue.put(c) {
-		c.state |= scheduled
-	}
-}
-
 // Feed emits m, which the owner of its key has emitted. Messages must be fed in the owner's order.
 // If the channel is not a relay, m is not emitted, but may trigger a read of the store. The caller
 // must pass touched to Flush after one or more calls.
@@ -277,22 +249,6 @@ func (r *relayTracker) handleFeedAsOwner(h *Hub, c *Channel, m *message.Message)
 	return pushesWaiting
 }
 
-// emitFromFeed emits m unless it is at or below the high-water mark. The bucket is locked.
-func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet) {
-	if m.Mid <= c.highWater {
-		return 0
-	}
-	// If the condition holds, the subscribers have missed the stored message before m. That message
-	// was stored late, or after this node had read the store.
-	if m.Prev > c.highWater || c.state&loaded != 0 && m.Prev > c.lastStored {
-		touched = e.disconnectForGap(c)
-	}
-	posted, _ := e.emitToKey(c, m)
-	c.lastStored = max(c.lastStored, m.Prev)
-	c.state |= loaded
-	return touched | posted
-}
-
 // holdBack holds back m, and drops the oldest held messages if they exceed the limits. The bucket
 // is locked.
 func (c *Channel) holdBack(m *message.Message) {
@@ -310,135 +266,6 @@ func (c *Channel) holdBack(m *message.Message) {
 	}
 }
 
-// emitHeld emits the messages that were held back from the feed, as far as their IDs are less
-// than the argument below. The bucket is locked.
-func (e *emitter) emitHeld(c *Channel, below int64) (touched SinkSet) {
-	x := c.extra
-	if x == nil {
-		return 0
-	}
-	for len(x.held) > 0 && x.held[0].Mid < below {
-		m := x.held[0]
-		x.held[0] = nil
-		x.held, x.heldBytes = x.held[1:], x.heldBytes-len(m.Payload)
-		touched |= e.emitFromFeed(c, m)
-	}
-	if len(x.held) == 0 {
-		x.held = nil
-	}
-	return touched
-}
-
-// sync brings a channel up to date with the store. It reads the stored messages that the channel
-// has not emitted yet, and emits them in ID order, merged with the owner's messages that were held
-// back in the meantime. The channel's behind bit is cleared only if sync succeeds.
-//
-// The argument final is what Hub.isReadConclusive returned before the read. If it is true, a
-// successful read also resolves any append with an unknown outcome.
-func (l *loader) sync(h *Hub, ctx context.Context, at location, isConclusive bool) error {
-	h.Stats.CatchingUp.Add(1)
-	defer h.Stats.CatchingUp.Add(-1)
-	for more := true; more; {
-		var err error
-		if more, err = l.syncOnce(h, ctx, at, isConclusive); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// syncOnce makes one pass of sync, and reports whether another is needed.
-func (l *loader) syncOnce(h *Hub, ctx context.Context, at location, isConclusive bool) (again bool, err error) {
-	c := at.channel
-	info, err := h.cfg.Store.Info(ctx, c.key)
-	if err != nil {
-		return false, err
-	}
-	at.bucket.mu.Lock()
-	from := c.readPosition()
-	at.bucket.mu.Unlock()
-	for first := true; ; first = false {
-		found, err := h.reader.readPage(ctx, c.key, from)
-		if err != nil {
-			return false, err
-		}
-		gone := at.missesMessages(found, from, first) || first && l.resetIfRecordLost(h, at, info, found)
-		if len(found) == 0 {
-			touched, again := h.emitter.finishSync(at, info.Last, gone || info.Last > from, isConclusive)
-			h.Flush(touched)
-			return again, nil
-		}
-		h.Flush(h.emitter.emitSyncPage(at, found, gone))
-		from = found[len(found)-1].Mid
-	}
-}
-
-// readPosition returns the ID after which the store must be read. Stored messages up to it have
-// been emitted, or precede the start IDs of the listeners. The bucket is locked.
-func (c *Channel) readPosition() int64 {
-	if c.state&loaded != 0 {
-		return min(c.lastStored, c.highWater)
-	}
-	return c.highWater
-}
-
-// emitSyncPage emits a page of messages that was read from the store. The argument gone means that
-// the subscribers have missed messages; they are then disconnected first.
-func (e *emitter) emitSyncPage(at location, found []message.Message, gone bool) (touched SinkSet) {
-	at.bucket.mu.Lock()
-	defer at.bucket.mu.Unlock()
-	c := at.channel
-	if gone {
-		touched |= e.disconnectForGap(c)
-	}
-	for i := range found {
-		touched |= e.emitHeld(c, found[i].Mid)
-		posted, _ := e.emitToKey(c, &found[i])
-		touched |= posted
-	}
-	return touched
-}
-
-// finishSync finishes a pass over the store: it clears the channel's behind bit and emits the
-// messages that were held back. If another pass was requested in the meantime, it does neither, and
-// its second result is true. The argument last is the key's last ID at the start of the pass. The
-// argument gone has the same meaning as in emitSyncPage.
-func (e *emitter) finishSync(at location, last int64, gone, isConclusive bool) (touched SinkSet, again bool) {
-	at.bucket.mu.Lock()
-	defer at.bucket.mu.Unlock()
-	c := at.channel
-	if gone {
-		touched |= e.disconnectForGap(c)
-	}
-	c.lastStored = max(c.lastStored, last)
-	c.highWater = max(c.highWater, last)
-	if c.extra != nil && c.extra.mustReadAgain {
-		c.extra.mustReadAgain = false
-		return touched, true
-	}
-	c.state = c.state&^needsSync | loaded
-	if isConclusive {
-		c.state &^= outcomeUnknown
-	}
-	if c.state&relayed != 0 {
-		c.state |= positioned
-	}
-	return touched | e.emitHeld(c, math.MaxInt64), false
-}
-
-// disconnectForGap disconnects the subscribers of c, so that they resume. The bucket is locked.
-func (e *emitter) disconnectForGap(c *Channel) (touched SinkSet) {
-	if c.receivers() == 0 {
-		return 0
-	}
-	e.stats.Torn.Add(1)
-	c.eachSlot(func(s slot) {
-		e.sinks[s.sink].Tear(c, s.ref)
-		touched.add(s.sink)
-	})
-	return touched
-}
-
 // Look tells the hub that another node may have stored messages for key. The hub reads the store
 // now if the channel is in use, and otherwise before its next use.
 func (h *Hub) Look(key string) {
@@ -454,37 +281,4 @@ func (h *Hub) Look(key string) {
 	}
 	at.bucket.mu.Unlock()
 	h.loader.queue.wake()
-}
-
-// retryLater schedules another read of the store for c after a pause. It is called if the last read
-// failed, or could not resolve an append with an unknown outcome. The bucket is locked.
-func (l *loader) retryLater(h *Hub, c *Channel) {
-	switch {
-	case c.listeners() == 0 && c.state&needsSync == 0: // the next push will read the store
-		return
-	case c.listeners() == 0 && c.state&relayed == 0:
-		c.state &^= needsSync | loaded
-		return
-	}
-	if c.ensureExtra().isRetryPending {
-		return
-	}
-	c.extra.isRetryPending = true
-	time.AfterFunc(syncRetryDelay, func() {
-		at := h.table.lock(c.key)
-		c.ensureExtra().isRetryPending = false
-		if at.bucket.find(at.hash, c.key) == c && c.state&(needsSync|outcomeUnknown) != 0 {
-			l.schedule(c)
-		}
-		at.bucket.mu.Unlock()
-		l.queue.wake()
-	})
-}
-
-// lock locks the bucket of key and returns its place. The caller has to look up the channel.
-func (t *table) lock(key string) location {
-	hash := t.hash(key)
-	at := location{hash: hash, bucket: t.bucketOf(hash)}
-	at.bucket.mu.Lock()
-	return at
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"gopush/internal/message"
@@ -43,43 +42,6 @@ func (a *appender) resolveConflict(h *Hub, at location) {
 	touched := h.reschedule(at)
 	at.bucket.mu.Unlock()
 	h.Flush(touched)
-}
-
-// reschedule passes the channel to a loader or an appender if it has more work, and otherwise frees
-// it. The bucket is locked.
-func (h *Hub) reschedule(at location) (touched SinkSet) {
-	c := at.channel
-	if c.state.isUpToDate() {
-		touched = h.emitLeadingUnstored(at, nil)
-	}
-	switch {
-	case !c.hasWaitingPushes() && c.state&needsSync != 0 && c.listeners() > 0 && h.loader.queue.put(c):
-		h.loader.queue.wake()
-	case !c.hasWaitingPushes():
-		touched |= h.unschedule(at)
-	case !h.canAssignIDs(at, h.clock.now()) && h.loader.queue.put(c):
-		h.loader.queue.wake()
-	default:
-		h.appender.queue.requeue(c)
-	}
-	return touched
-}
-
-// unschedule ends the work of a loader or an appender on a channel that has no waiting pushes, and
-// clears the channel's scheduled bit. It emits the messages that were held back, and schedules a
-// retry if the store still has to be read. The bucket is locked.
-func (h *Hub) unschedule(at location) (touched SinkSet) {
-	c := at.channel
-	c.state &^= scheduled
-	if c.state&needsSync == 0 {
-		touched = h.emitter.emitHeld(c, math.MaxInt64)
-	}
-	if c.state&(needsSync|outcomeUnknown) != 0 {
-		h.loader.retryLater(h, c)
-	}
-	c.freeExtraIfEmpty()
-	at.bucket.releaseIfUnused(at.hash, c)
-	return touched
 }
 
 // completePushes applies the results of the append to the pushes of w, in order. The result fenced
@@ -241,3 +203,5 @@ func (w *keyBatch) requeue(pushes []*pendingPush) {
 	x := w.channel.ensureExtra()
 	x.queue = slices.Concat(pushes, x.queue)
 }
+
+func isOwnedError(err error) bool { return errors.As(err, new(*store.OwnedError)) }

@@ -2,13 +2,10 @@ package channel
 
 import (
 	"context"
-	"errors"
-	"math"
 	"runtime"
 	"sync"
 	"time"
 
-	"gopush/internal/message"
 	"gopush/internal/store"
 )
 
@@ -72,18 +69,6 @@ func (l *loader) load(h *Hub, at location) {
 	}
 	at.bucket.mu.Unlock()
 	h.Flush(touched)
-}
-
-// A location is a channel together with its hash and bucket.
-type location struct {
-	channel *Channel
-	hash    uint64
-	bucket  *bucket
-}
-
-func (t *table) locate(c *Channel) location {
-	hash := t.hash(c.key)
-	return location{c, hash, t.bucketOf(hash)}
 }
 
 // prepare makes the blocking calls that must precede the assignment of IDs. As far as necessary, it
@@ -169,13 +154,6 @@ func (l *loader) contextSince(h *Hub, since time.Time) (context.Context, context
 	return context.WithTimeout(context.Background(), h.cfg.StoreTimeout-h.clock.now().Sub(since))
 }
 
-// mustSync reports whether c needs a call of sync, because other nodes may have stored messages
-// that its listeners have not seen. The bucket is locked.
-func (l *loader) mustSync(h *Hub, c *Channel) bool {
-	shared := h.cfg.Owns != nil && c.listeners() > 0
-	return c.state&needsSync != 0 || c.state&loaded == 0 && (shared || c.state&relayed != 0)
-}
-
 // refresh updates the channel from the store. It reports whether the caller must call sync instead,
 // because the channel has gained a listener in the meantime.
 func (l *loader) refresh(h *Hub, ctx context.Context, at location, state state, from int64, isConclusive bool) (mustSync bool) {
@@ -233,151 +211,10 @@ func (c *Channel) resetEstimatedHighWater() {
 	}
 }
 
-// readMissed emits the stored messages whose ID is greater than the argument from. They were
-// appended by another owner, or by this node in an append with an unknown outcome. If some of them
-// no longer exist, the subscribers are disconnected, and get a gap notice when they resume. The
-// argument final is what Hub.isReadConclusive returned before the read.
-func (l *loader) readMissed(h *Hub, ctx context.Context, at location, from int64, isConclusive bool) error {
-	c := at.channel
-	at.bucket.mu.Lock()
-	isOwnAppend := c.state&outcomeUnknown != 0 // Messages of this node have not been posted to patterns yet.
-	at.bucket.mu.Unlock()
-	for first, last := true, from; ; first = false {
-		found, err := h.reader.readPage(ctx, c.key, from)
-		if err != nil {
-			return err
-		}
-		h.Flush(h.emitter.emitMissed(at, found, isOwnAppend, at.missesMessages(found, from, first)))
-		if len(found) > 0 {
-			from = found[len(found)-1].Mid
-			continue
-		}
-		info, err := h.reader.info(ctx, c.key)
-		if err != nil {
-			return err
-		}
-		if info.Last <= max(last, from) {
-			h.Flush(l.finishReadMissed(h, at, info, from, isConclusive))
-			return nil
-		}
-		// That message may have been stored after the page was read, so read again.
-		last = info.Last
+// schedule queues c for a loader, unless it is scheduled already. The bucket is locked, and the
+// caller must wake the loaders.
+func (l *loader) schedule(c *Channel) {
+	if c.state&scheduled == 0 && l.queue.put(c) {
+		c.state |= scheduled
 	}
-}
-
-// emitMissed emits the messages in found, which were read from the store. The argument gone means
-// that the subscribers have missed other messages; they are then disconnected first. The argument
-// ours means that this node appended the messages; they are then also posted to pattern
-// subscribers.
-func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, gone bool) (touched SinkSet) {
-	c := at.channel
-	at.bucket.mu.Lock()
-	defer at.bucket.mu.Unlock()
-	if gone {
-		touched = e.disconnectForGap(c)
-	}
-	for i := range found {
-		touched |= e.emitFromStore(c, &found[i], isOwnAppend)
-	}
-	return touched
-}
-
-// missesMessages reports whether the subscribers would miss a stored message if the page found were
-// emitted. The argument from is the last ID that the channel knew before this page. The argument
-// first is true for the first page of a read.
-func (at location) missesMessages(found []message.Message, from int64, first bool) bool {
-	return hasGap(found, from) || first && at.isBelowHighWater(found)
-}
-
-// isBelowHighWater reports whether the first of the given messages, which are new to the channel,
-// has an ID at or below the high-water mark. Such a message was stored late, and the subscribers
-// have missed it.
-func (at location) isBelowHighWater(found []message.Message) bool {
-	at.bucket.mu.Lock()
-	defer at.bucket.mu.Unlock()
-	return len(found) > 0 && found[0].Mid <= at.channel.highWater
-}
-
-// hasGap reports whether a message is missing before or between the given messages, which should
-// directly follow the ID named from. A gap shows as a Prev that is higher than the preceding ID.
-func hasGap(found []message.Message, from int64) bool {
-	for i := range found {
-		if found[i].Prev > from {
-			return true
-		}
-		from = found[i].Mid
-	}
-	return false
-}
-
-// readPage reads one page of the messages of key whose ID is greater than the argument after. The
-// messages are meant to be emitted, so it uses RangeFirm if the store has that method.
-func (r *reader) readPage(ctx context.Context, key string, after int64) ([]message.Message, error) {
-	if s, ok := r.store.(store.DurableReader); ok {
-		return s.RangeFirm(ctx, key, after+1, pageBytes)
-	}
-	return r.store.Range(ctx, key, after+1, math.MaxInt64, false, 0, pageBytes)
-}
-
-// emitFromStore emits m, which was read from the store. If the argument ours is true, it also posts
-// m to pattern subscribers. The bucket is locked.
-func (e *emitter) emitFromStore(c *Channel, m *message.Message, isOwnAppend bool) (touched SinkSet) {
-	if isOwnAppend {
-		touched, _ = e.emit(c, m)
-	} else {
-		touched, _ = e.emitToKey(c, m)
-	}
-	return touched
-}
-
-// finishReadMissed ends a readMissed by adopting infoGate.Last as the channel's last stored ID. The
-// argument found is the ID of the last message that was read.
-//
-// If infoGate.Last is higher than that ID, the newest messages no longer exist. The subscribers are
-// then disconnected, so that Resume reports the gap. infoGate.Last can also be lower, because a
-// failing store may lose an unacknowledged message or forget the key.
-//
-// If the argument final is true, the read was conclusive, and the channel's doubtful bit is
-// cleared.
-func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found int64, isConclusive bool) (touched SinkSet) {
-	at.bucket.mu.Lock()
-	defer at.bucket.mu.Unlock()
-	c := at.channel
-	if info.Last > found || c.state&outcomeUnknown != 0 && l.isRecordLost(h, c, info.Since, info.Last) {
-		touched = h.emitter.disconnectForGap(c)
-		c.highWater = max(c.highWater, info.Last)
-	}
-	c.lastStored = info.Last
-	if isConclusive {
-		c.state &^= outcomeUnknown
-	}
-	return touched
-}
-
-// emitLeadingUnstored emits the unstored pushes at the head of the channel's queue. The argument
-// why is the error of the preceding call of prepare, if any. A push that needs a claim or a higher
-// ID limit keeps waiting if there was no such error, and otherwise fails. The bucket is locked.
-func (h *Hub) emitLeadingUnstored(at location, prepareErr error) (touched SinkSet) {
-	now := h.clock.now() // not earlier than the arrival of any waiting push
-	for c := at.channel; c.hasWaitingPushes() && c.extra.queue[0].push.Expire == 0; {
-		p := c.extra.queue[0]
-		err := h.clock.assignUnstored(at.bucket, c, c.newestID(), p, now)
-		if errors.Is(err, errNotClaimed) && prepareErr != nil && h.clock.isSoleWriter() {
-			err = h.clock.assignSubscribed(at.bucket, c, c.newestID(), p, now)
-		}
-		if (errors.Is(err, errIDLimit) || errors.Is(err, errNotClaimed)) && prepareErr == nil {
-			return touched
-		}
-		if errors.Is(err, errNotClaimed) {
-			err = prepareErr
-		}
-		c.extra.queue = c.extra.queue[1:]
-		touched |= p.call.from
-		if err == nil {
-			touched |= h.emitter.emitUnstored(c, p)
-		} else {
-			p.fail(err)
-		}
-	}
-	return touched
 }

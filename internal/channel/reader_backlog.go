@@ -67,29 +67,6 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	return h.reader.finishPage(h, ctx, key, id, last, first, p)
 }
 
-// snapshot is the state of a channel at one moment. The zero value stands for a key without a
-// channel.
-type snapshot struct {
-	highWater, lastStored int64
-	state                 state
-}
-
-func (t *table) snapshotOf(key string) snapshot {
-	at := t.lock(key)
-	defer at.bucket.mu.Unlock()
-	if c := at.bucket.find(at.hash, key); c != nil {
-		return snapshot{c.highWater, c.lastStored, c.state}
-	}
-	return snapshot{}
-}
-
-// knowsLast reports whether the channel is up to date: s.afterAppend is the ID of the last stored
-// message that it has emitted, and it will emit all later messages.
-func (s snapshot) knowsLast() bool {
-	isPositionedRelay := s.state&(relayed|positioned) == relayed|positioned
-	return s.lastStored <= s.highWater && (s.state.isUpToDate() || isPositionedRelay && (s.state&^relayed).isUpToDate())
-}
-
 // resumeBoundsFrom returns the same IDs as Hub.resumeBounds, but without calling the store. The
 // argument stored is the key's last ID, which the caller has just read from the store. The argument
 // before is a snapshot of the channel from before that read. ok reports whether the read included
@@ -116,24 +93,4 @@ func (r *reader) resumeBoundsFrom(h *Hub, key string, stored int64, before snaps
 func (h *Hub) IsCurrent(key string, id int64) bool {
 	s := h.table.snapshotOf(key)
 	return s.knowsLast() && s.lastStored <= id && h.isRemote(key) == (s.state&relayed != 0)
-}
-
-// pin keeps the channel of key alive during a read of the store, by adding a listener that receives
-// no messages. The channel thus sees all pushes made during the read, and can safely cache the last
-// ID that the read returns. A client that subscribes afterwards uses the cached ID and needs no
-// second read.
-func (t *table) pin(key string) location {
-	at := t.lock(key)
-	defer at.bucket.mu.Unlock()
-	at.channel = at.bucket.open(at.hash, key)
-	at.channel.ensureExtra().pins++
-	return at
-}
-
-func (t *table) unpin(at location) {
-	at.bucket.mu.Lock()
-	defer at.bucket.mu.Unlock()
-	at.channel.extra.pins--
-	at.channel.freeExtraIfEmpty()
-	at.bucket.releaseIfUnused(at.hash, at.channel)
 }

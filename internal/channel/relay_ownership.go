@@ -5,9 +5,14 @@ import (
 	"maps"
 	"slices"
 	"sync"
-
-	"gopush/internal/message"
 )
+
+// relayTracker turns channels into relays when another node owns their keys, and back. It also
+// remembers the keys whose owners may not know all messages that this node has stored.
+type relayTracker struct {
+	recentKeys     recentKeys // keys that this node has recently appended to as their owner
+	nonOwnerWrites keyQueue   // keys that this node appended to although another node owns them
+}
 
 // Reown updates all channels after the results of Config.Owns have changed. Keys that this node now
 // owns are read from the store before anything else is emitted. Keys that it no longer owns become
@@ -70,80 +75,6 @@ func (at location) reset() {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// prepareListener prepares c for a new listener. For the first listener, it sets the high-water
-// mark, which becomes the start ID, so that the listener gets no message that was emitted earlier.
-// In a cluster, a start ID that is too high would hide messages that another node stores. The start
-// ID of a channel that has not been loaded is therefore at most Hub.Moment.
-func (h *Hub) prepareListener(b *bucket, c *Channel) {
-	switch {
-	case h.isRemote(c.key):
-		h.relays.prepareListener(h, c)
-	case h.cfg.Owns != nil:
-		if c.state&(hasEmitted|loaded) == 0 && c.listeners() == 0 {
-			c.highWater = min(c.highWater, h.Moment())
-		}
-	case c.state&hasEmitted == 0 && c.isUnused():
-		c.highWater = max(c.highWater, b.lastID)
-	}
-}
-
-// FollowFor subscribes another node to key through sink. mid is that node's high-water mark, and
-// later messages get higher IDs. The result named released is this node's high-water mark: all
-// messages with a higher ID will be posted. The other node is not itself counted as a subscriber;
-// use Weigh to report how many subscribers it has. ref and spare have the same meaning as in
-// Subscribe.
-//
-// FollowFor may block until ctx ends while it reads the store. Each call must be undone by one
-// UnfollowFor.
-func (h *Hub) FollowFor(ctx context.Context, sink SinkID, key string, id int64, spare uint32) (c *Channel, ref uint32, highWater int64, err error) {
-	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
-		return nil, 0, 0, err
-	}
-	_ = h.Load(ctx, key) // new messages are posted even if this fails
-	at := h.table.lock(key)
-	c = at.bucket.open(at.hash, key)
-	h.prepareListener(at.bucket, c)
-	if id > c.newestID() {
-		at.bucket.lastID = max(at.bucket.lastID, min(id, h.clock.clusterUpperBound()))
-		if !h.isRemote(key) {
-			h.loader.requestSync(c)
-		}
-	}
-	c.ensureExtra().remoteNodes++
-	ref, highWater = c.addListener(sink, spare), c.highWater
-	at.bucket.mu.Unlock()
-	h.loader.queue.wake()
-	return c, ref, highWater, nil
-}
-
-// UnfollowFor undoes one FollowFor of sink.
-func (h *Hub) UnfollowFor(sink SinkID, c *Channel) {
-	at := h.table.lock(c.key)
-	defer at.bucket.mu.Unlock()
-	c.extra.remoteNodes--
-	c.removeListener(sink)
-	at.bucket.releaseIfUnused(at.hash, c)
-}
-
-// Weigh sets the total number of connections on other nodes that subscribe to c through sink. c may
-// belong to a key or a pattern.
-func (h *Hub) Weigh(sink SinkID, c *Channel, n int) {
-	if c.isPattern {
-		h.emitter.patterns.setRemoteSubscribers(sink, c, n)
-		return
-	}
-	at := h.table.lock(c.key)
-	defer at.bucket.mu.Unlock()
-	c.setRemoteSubscribers(sink, n)
-}
-
-func (c *Channel) setRemoteSubscribers(sink SinkID, n int) {
-	if s := c.findSlot(sink); s != nil && c.extra != nil && c.extra.remoteNodes > 0 {
-		c.extra.remoteSubscribers = n
-		s.count = uint32(c.extra.remoteNodes + n)
-	}
-}
-
 // Strays waits until this node has appended to keys that another node owns, and returns those keys.
 // The caller must tell their owners to read the store (Look). Strays returns nil if ctx ends.
 func (h *Hub) Strays(ctx context.Context) []string { return h.relays.nonOwnerWrites.take(ctx) }
@@ -180,11 +111,4 @@ func (s *keyQueue) take(ctx context.Context) (keys []string) {
 		s.mu.Unlock()
 	}
 	return keys
-}
-
-// relayTracker turns channels into relays when another node owns their keys, and back. It also
-// remembers the keys whose owners may not know all messages that this node has stored.
-type relayTracker struct {
-	recentKeys     recentKeys // keys that this node has recently appended to as their owner
-	nonOwnerWrites keyQueue   // keys that this node appended to although another node owns them
 }

@@ -8,6 +8,26 @@ import (
 	"gopush/internal/store"
 )
 
+// A reader makes the hub's reads of the store. Its main job is to find out how far a client that
+// resumes has to read, and whether messages are missing. Its fields never change.
+type reader struct {
+	store store.Store
+	// info is store.Info. Concurrent calls are combined if the store implements RecordBatcher.
+	info func(ctx context.Context, key string) (store.Info, error)
+	// backlogs is nil if the store does not implement BacklogBatcher.
+	backlogs *batcher[store.BacklogQuery, store.Backlog]
+}
+
+func (r *reader) init(cfg *Config) {
+	r.store, r.info = cfg.Store, cfg.Store.Info
+	if s, ok := cfg.Store.(store.RecordBatcher); ok {
+		r.info = (&batcher[string, store.Info]{call: s.InfoBatch, timeout: cfg.StoreTimeout}).do
+	}
+	if s, ok := cfg.Store.(store.BacklogBatcher); ok {
+		r.backlogs = &batcher[store.BacklogQuery, store.Backlog]{call: s.BacklogBatch, timeout: cfg.StoreTimeout}
+	}
+}
+
 // pageBytes is how many bytes of payload are read from the store at a time for one reader.
 const pageBytes = 64 << 10
 
@@ -207,139 +227,11 @@ func (r *reader) findGap(ctx context.Context, key string, id, last, since int64,
 	return nil
 }
 
-// Position returns an ID for the present moment that belongs to no key. All later pushes get higher
-// IDs, so a client without a position can start there.
-//
-// In a cluster, an idle node returns the current time even if its own ID limit is older, because
-// other nodes may be taking pushes. It does not do so while the store is unreachable, because their
-// IDs may then be behind the clock.
-func (h *Hub) Position() int64 {
-	now := h.clock.now()
-	position := h.clock.idAt(now)
-	switch {
-	case h.cfg.Owns == nil:
-	case h.clock.isLimitStale(now) && h.reader.isStoreHealthy():
-		position = message.MidAt(now)
-	default:
-		// The floor of a new epoch can put this node's IDs ahead of the clock. Other nodes may not
-		// have entered that epoch yet, and still assign lower IDs.
-		position = min(position, message.MidAt(now))
+// readPage reads one page of the messages of key whose ID is greater than the argument after. The
+// messages are meant to be emitted, so it uses RangeFirm if the store has that method.
+func (r *reader) readPage(ctx context.Context, key string, after int64) ([]message.Message, error) {
+	if s, ok := r.store.(store.DurableReader); ok {
+		return s.RangeFirm(ctx, key, after+1, pageBytes)
 	}
-	return alignID(position) - message.MidStep
-}
-
-// SharedPosition is like Position, but returns an earlier position to allow for other nodes whose
-// clocks are behind. That allowance never reaches back before the creation of the store, because a
-// client that resumed from such a position would get a gap notice.
-func (h *Hub) SharedPosition() int64 {
-	moment := h.Moment()
-	if s, ok := h.cfg.Store.(store.Dated); ok {
-		moment = max(moment, s.Created())
-	}
-	return min(h.Position(), moment)
-}
-
-// Furthest returns an upper bound for the IDs that this node has assigned to unstored messages. If
-// IDs have fallen behind the clock, this bound is more than one message.MidStep above Position. The
-// reason is that some IDs then lie in the reserved range just below the ID limit, which Position
-// excludes.
-func (h *Hub) Furthest() int64 { return h.clock.highestAssigned() }
-
-func (r *reader) isStoreHealthy() bool {
-	s, ok := r.store.(store.Health)
-	return !ok || s.Healthy() == nil
-}
-
-// Range returns stored, unexpired messages of key, as Store.Range does.
-func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	return h.cfg.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
-}
-
-// Delete removes stored messages of key, as Store.Delete does. Without mids, it deletes the whole
-// key.
-func (h *Hub) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
-	return h.cfg.Store.Delete(ctx, key, ids...)
-}
-
-// Trim removes stored messages of key, as Store.Trim does.
-func (h *Hub) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
-	return h.cfg.Store.Trim(ctx, key, keep, minID)
-}
-
-// DeleteKeys deletes each of keys as a whole, as Store.DeleteKeys does.
-func (h *Hub) DeleteKeys(ctx context.Context, keys []string) (existed int, err error) {
-	return h.cfg.Store.DeleteKeys(ctx, keys)
-}
-
-// Keys lists keys that exist, as Store.Keys does.
-func (h *Hub) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
-	return h.cfg.Store.Keys(ctx, prefix, cursor, limit)
-}
-
-// CountKeys returns how many keys exist, as Store.CountKeys does.
-func (h *Hub) CountKeys(ctx context.Context) (int, error) { return h.cfg.Store.CountKeys(ctx) }
-
-// Subscribers returns how many connections are subscribed to key.
-func (h *Hub) Subscribers(key string) int {
-	hash := h.table.hash(key)
-	b := h.table.bucketOf(hash)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if c := b.find(hash, key); c != nil {
-		return c.allSubscribers()
-	}
-	return 0
-}
-
-// Subscribed returns the keys that match pattern and have subscribers, in no particular order. It
-// returns at most limit keys, where 0 means no limit. It scans all channels, locking one bucket at
-// a time.
-func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
-	var inBucket []string
-	for i := range h.table.buckets {
-		inBucket = h.table.buckets[i].appendSubscribed(inBucket[:0])
-		for _, key := range inBucket {
-			if !message.Match(pattern, key) {
-				continue
-			}
-			if keys = append(keys, key); len(keys) == limit {
-				return keys
-			}
-		}
-	}
-	return keys
-}
-
-// Info returns the store's record of key and its number of subscribers.
-func (h *Hub) Info(ctx context.Context, key string) (message.KeyInfo, error) {
-	info, err := h.reader.info(ctx, key)
-	return h.keyInfo(key, info), err
-}
-
-// A reader makes the hub's reads of the store. Its main job is to find out how far a client that
-// resumes has to read, and whether messages are missing. Its fields never change.
-type reader struct {
-	store store.Store
-	// info is store.Info. Concurrent calls are combined if the store implements RecordBatcher.
-	info func(ctx context.Context, key string) (store.Info, error)
-	// backlogs is nil if the store does not implement BacklogBatcher.
-	backlogs *batcher[store.BacklogQuery, store.Backlog]
-}
-
-func (r *reader) init(cfg *Config) {
-	r.store, r.info = cfg.Store, cfg.Store.Info
-	if s, ok := cfg.Store.(store.RecordBatcher); ok {
-		r.info = (&batcher[string, store.Info]{call: s.InfoBatch, timeout: cfg.StoreTimeout}).do
-	}
-	if s, ok := cfg.Store.(store.BacklogBatcher); ok {
-		r.backlogs = &batcher[store.BacklogQuery, store.Backlog]{call: s.BacklogBatch, timeout: cfg.StoreTimeout}
-	}
-}
-
-// keyInfo combines the store's record of key with the key's number of subscribers.
-func (h *Hub) keyInfo(key string, info store.Info) message.KeyInfo {
-	return message.KeyInfo{
-		Subscribers: h.Subscribers(key), Last: info.Last, Stored: info.Length,
-		First: info.First, Added: info.Added, Exists: info.Exists,
-	}
+	return r.store.Range(ctx, key, after+1, math.MaxInt64, false, 0, pageBytes)
 }

@@ -1,0 +1,216 @@
+package channel
+
+import (
+	"math"
+
+	"gopush/internal/message"
+)
+
+// An emitter posts messages to the sinks that have subscribers of their key or of a matching
+// pattern.
+type emitter struct {
+	sinks    []Sink // set by Attach, before Run
+	patterns patternSet
+	stats    *Stats
+}
+
+// emit emits m, which was pushed on this node, to the subscribers of its key and of matching
+// patterns, and returns their number. The bucket is locked.
+func (e *emitter) emit(c *Channel, m *message.Message) (touched SinkSet, subscribers int) {
+	touched, emitted := e.emitToKey(c, m)
+	if !emitted {
+		return 0, 0
+	}
+	posted, more := e.postPatterns(m)
+	return touched | posted, c.allSubscribers() + more
+}
+
+// emitToKey emits m to the subscribers of its key, and reports whether it did. It skips a
+// message whose ID is not above the high-water mark. It does not post to pattern subscribers: if m
+// comes from the key's owner or from the store, the node that accepted the push has already done
+// so. The bucket is locked.
+func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, emitted bool) {
+	if m.Stored() {
+		c.lastStored = max(c.lastStored, m.Mid)
+	}
+	if m.Mid <= c.highWater {
+		e.stats.Late.Add(1)
+		return 0, false
+	}
+	c.highWater = m.Mid
+	c.state |= hasEmitted
+	c.eachSlot(func(s slot) {
+		e.sinks[s.sink].Post(c, s.ref, m)
+		touched.add(s.sink)
+	})
+	return touched, true
+}
+
+// emitUnstored emits an unstored message that has its ID, and acknowledges the push. The bucket is
+// locked.
+func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
+	if p.failIfSkipped() {
+		return 0
+	}
+	if p.isForPatternsOnly || c.receivers() == 0 {
+		return e.emitToPatterns(p)
+	}
+	if c.state&loaded == 0 {
+		e.stats.Unresolved.Add(1) // the store cannot be read, but the message is still delivered
+	}
+	m := &message.Message{Key: p.push.Key, Mid: p.id, Prev: c.lastStored, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
+	touched, subscribers := e.emit(c, m)
+	p.acknowledge(m.Mid, false, subscribers)
+	return touched
+}
+
+// emitToPatterns emits an unstored message to pattern subscribers only. Any subscribers of the key
+// itself arrived after the message. Prev is not set, because pattern subscribers do not resume. The
+// bucket is locked.
+func (e *emitter) emitToPatterns(p *pendingPush) (touched SinkSet) {
+	subscribers := 0
+	if e.patterns.matches(p.push.Key) {
+		m := &message.Message{Key: p.push.Key, Mid: p.id, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
+		touched, subscribers = e.postPatterns(m)
+	}
+	p.acknowledge(p.id, false, subscribers)
+	return touched
+}
+
+// postPatterns posts m to the subscribers of all patterns that match its key, and returns their
+// number. The key's bucket is locked.
+func (e *emitter) postPatterns(m *message.Message) (touched SinkSet, subscribers int) {
+	all := e.patterns.all()
+	for i := range all {
+		p := &all[i]
+		if !message.Match(p.channel.key, m.Key) {
+			continue
+		}
+		subscribers += p.count
+		for _, s := range p.slots {
+			e.sinks[s.sink].Post(p.channel, s.ref, m)
+			touched.add(s.sink)
+		}
+	}
+	return touched, subscribers
+}
+
+// emitFromStore emits m, which was read from the store. If the argument ours is true, it also posts
+// m to pattern subscribers. The bucket is locked.
+func (e *emitter) emitFromStore(c *Channel, m *message.Message, isOwnAppend bool) (touched SinkSet) {
+	if isOwnAppend {
+		touched, _ = e.emit(c, m)
+	} else {
+		touched, _ = e.emitToKey(c, m)
+	}
+	return touched
+}
+
+// emitMissed emits the messages in found, which were read from the store. The argument gone means
+// that the subscribers have missed other messages; they are then disconnected first. The argument
+// ours means that this node appended the messages; they are then also posted to pattern
+// subscribers.
+func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, gone bool) (touched SinkSet) {
+	c := at.channel
+	at.bucket.mu.Lock()
+	defer at.bucket.mu.Unlock()
+	if gone {
+		touched = e.disconnectForGap(c)
+	}
+	for i := range found {
+		touched |= e.emitFromStore(c, &found[i], isOwnAppend)
+	}
+	return touched
+}
+
+// emitSyncPage emits a page of messages that was read from the store. The argument gone means that
+// the subscribers have missed messages; they are then disconnected first.
+func (e *emitter) emitSyncPage(at location, found []message.Message, gone bool) (touched SinkSet) {
+	at.bucket.mu.Lock()
+	defer at.bucket.mu.Unlock()
+	c := at.channel
+	if gone {
+		touched |= e.disconnectForGap(c)
+	}
+	for i := range found {
+		touched |= e.emitHeld(c, found[i].Mid)
+		posted, _ := e.emitToKey(c, &found[i])
+		touched |= posted
+	}
+	return touched
+}
+
+// finishSync finishes a pass over the store: it clears the channel's behind bit and emits the
+// messages that were held back. If another pass was requested in the meantime, it does neither, and
+// its second result is true. The argument last is the key's last ID at the start of the pass. The
+// argument gone has the same meaning as in emitSyncPage.
+func (e *emitter) finishSync(at location, last int64, gone, isConclusive bool) (touched SinkSet, again bool) {
+	at.bucket.mu.Lock()
+	defer at.bucket.mu.Unlock()
+	c := at.channel
+	if gone {
+		touched |= e.disconnectForGap(c)
+	}
+	c.lastStored = max(c.lastStored, last)
+	c.highWater = max(c.highWater, last)
+	if c.extra != nil && c.extra.mustReadAgain {
+		c.extra.mustReadAgain = false
+		return touched, true
+	}
+	c.state = c.state&^needsSync | loaded
+	if isConclusive {
+		c.state &^= outcomeUnknown
+	}
+	if c.state&relayed != 0 {
+		c.state |= positioned
+	}
+	return touched | e.emitHeld(c, math.MaxInt64), false
+}
+
+// emitFromFeed emits m unless it is at or below the high-water mark. The bucket is locked.
+func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet) {
+	if m.Mid <= c.highWater {
+		return 0
+	}
+	// If the condition holds, the subscribers have missed the stored message before m. That message
+	// was stored late, or after this node had read the store.
+	if m.Prev > c.highWater || c.state&loaded != 0 && m.Prev > c.lastStored {
+		touched = e.disconnectForGap(c)
+	}
+	posted, _ := e.emitToKey(c, m)
+	c.lastStored = max(c.lastStored, m.Prev)
+	c.state |= loaded
+	return touched | posted
+}
+
+// emitHeld emits the messages that were held back from the feed, as far as their IDs are less
+// than the argument below. The bucket is locked.
+func (e *emitter) emitHeld(c *Channel, below int64) (touched SinkSet) {
+	x := c.extra
+	if x == nil {
+		return 0
+	}
+	for len(x.held) > 0 && x.held[0].Mid < below {
+		m := x.held[0]
+		x.held[0] = nil
+		x.held, x.heldBytes = x.held[1:], x.heldBytes-len(m.Payload)
+		touched |= e.emitFromFeed(c, m)
+	}
+	if len(x.held) == 0 {
+		x.held = nil
+	}
+	return touched
+}
+
+// disconnectForGap disconnects the subscribers of c, so that they resume. The bucket is locked.
+func (e *emitter) disconnectForGap(c *Channel) (touched SinkSet) {
+	if c.receivers() == 0 {
+		return 0
+	}
+	e.stats.Torn.Add(1)
+	c.eachSlot(func(s slot) {
+		e.sinks[s.sink].Tear(c, s.ref)
+		touched.add(s.sink)
+	})
+	return touched
+}

@@ -1,0 +1,82 @@
+package channel
+
+import (
+	"context"
+	"slices"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// infoBatchKeys is the most keys that Infos passes to the store in one call.
+const infoBatchKeys = 1024
+
+// Infos returns what Info returns for each key, in order.
+func (h *Hub) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
+	infos := make([]message.KeyInfo, 0, len(keys))
+	for batch := range slices.Chunk(keys, infoBatchKeys) {
+		for i, r := range h.reader.infoBatch(ctx, batch) {
+			if r.Err != nil {
+				return nil, r.Err
+			}
+			infos = append(infos, h.keyInfo(batch[i], r.Value))
+		}
+	}
+	return infos, nil
+}
+
+// infoBatch reads the records of many keys. It uses one batch call if the store implements RecordBatcher,
+// and otherwise one call per key.
+func (r *reader) infoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
+	if b, ok := r.store.(store.RecordBatcher); ok {
+		return b.InfoBatch(ctx, keys)
+	}
+	results := make([]store.Result[store.Info], len(keys))
+	for i, key := range keys {
+		results[i].Value, results[i].Err = r.store.Info(ctx, key)
+	}
+	return results
+}
+
+// Info returns the store's record of key and its number of subscribers.
+func (h *Hub) Info(ctx context.Context, key string) (message.KeyInfo, error) {
+	info, err := h.reader.info(ctx, key)
+	return h.keyInfo(key, info), err
+}
+
+// keyInfo combines the store's record of key with the key's number of subscribers.
+func (h *Hub) keyInfo(key string, info store.Info) message.KeyInfo {
+	return message.KeyInfo{
+		Subscribers: h.Subscribers(key), Last: info.Last, Stored: info.Length,
+		First: info.First, Added: info.Added, Exists: info.Exists,
+	}
+}
+
+// Range returns stored, unexpired messages of key, as Store.Range does.
+func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	return h.cfg.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
+}
+
+// Delete removes stored messages of key, as Store.Delete does. Without mids, it deletes the whole
+// key.
+func (h *Hub) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
+	return h.cfg.Store.Delete(ctx, key, ids...)
+}
+
+// Trim removes stored messages of key, as Store.Trim does.
+func (h *Hub) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
+	return h.cfg.Store.Trim(ctx, key, keep, minID)
+}
+
+// DeleteKeys deletes each of keys as a whole, as Store.DeleteKeys does.
+func (h *Hub) DeleteKeys(ctx context.Context, keys []string) (existed int, err error) {
+	return h.cfg.Store.DeleteKeys(ctx, keys)
+}
+
+// Keys lists keys that exist, as Store.Keys does.
+func (h *Hub) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
+	return h.cfg.Store.Keys(ctx, prefix, cursor, limit)
+}
+
+// CountKeys returns how many keys exist, as Store.CountKeys does.
+func (h *Hub) CountKeys(ctx context.Context) (int, error) { return h.cfg.Store.CountKeys(ctx) }

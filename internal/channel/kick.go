@@ -1,0 +1,65 @@
+package channel
+
+import "context"
+
+// Kick closes the connections that subscribe to key, and returns their number. If tags are given,
+// it closes only connections whose token has one of them.
+func (h *Hub) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
+	return h.closeSubscribers(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
+		sink.Kick(c, ref, tags, closed)
+		return true
+	})
+}
+
+// closeSubscribers calls the function closes for each sink with subscribers of key, and returns the
+// total number of connections that the sinks have closed. The function reports whether the sink
+// will send its count on the Go channel that it is given. It is called with the bucket locked, and
+// must not block.
+func (h *Hub) closeSubscribers(ctx context.Context, key string, closeIn func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool) (int, error) {
+	hash := h.table.hash(key)
+	b := h.table.bucketOf(hash)
+	closed := make(chan int, MaxSinks)
+	var touched SinkSet
+	b.mu.Lock()
+	if c := b.find(hash, key); c != nil {
+		c.eachSlot(func(s slot) {
+			if closeIn(h.emitter.sinks[s.sink], c, s.ref, closed) {
+				touched.add(s.sink)
+			}
+		})
+	}
+	b.mu.Unlock()
+	h.Flush(touched)
+	sum := 0
+	for range touched.len() {
+		select {
+		case n := <-closed:
+			sum += n
+		case <-ctx.Done():
+			return sum, ctx.Err()
+		}
+	}
+	return sum, nil
+}
+
+// Away is implemented by a Sink that can disconnect clients of the subscriber protocol when their
+// key moves to another node.
+type Away interface {
+	// SendAway closes those subscribers of ch that use the subscriber protocol. ref is the sink's
+	// number for ch. The count of closed connections is sent on the Go channel named closed.
+	// SendAway is called with the bucket locked, and must not block.
+	SendAway(ch *Channel, ref uint32, closed chan<- int)
+}
+
+// SendAway closes the connections that subscribe to key with the subscriber protocol, so that they
+// look up their node again, and returns their number. Connections that use the Redis protocol stay.
+// The only error is that of ctx.
+func (h *Hub) SendAway(ctx context.Context, key string) (int, error) {
+	return h.closeSubscribers(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
+		away, ok := sink.(Away)
+		if ok {
+			away.SendAway(c, ref, closed)
+		}
+		return ok
+	})
+}

@@ -1,0 +1,52 @@
+package channel
+
+import (
+	"fmt"
+	"sync/atomic"
+
+	"gopush/internal/message"
+)
+
+// limits contains the settings that may be reloaded while the hub runs.
+type limits struct {
+	maxKeyBytes     atomic.Int64 // max_key_bytes
+	maxMessageBytes atomic.Int64 // max_message_bytes
+	maxSubscribers  atomic.Int64 // max_subscribers_per_key; 0 means no limit
+}
+
+// SetLimits changes the limits for keys, messages and subscribers while the hub runs. A
+// maxSubscribersPerKey of 0 means no limit.
+func (h *Hub) SetLimits(maxKeyBytes, maxMessageBytes, maxSubscribersPerKey int) {
+	h.limits.maxKeyBytes.Store(int64(maxKeyBytes))
+	h.limits.maxMessageBytes.Store(int64(maxMessageBytes))
+	h.limits.maxSubscribers.Store(int64(maxSubscribersPerKey))
+}
+
+func (l *limits) checkPush(p *message.Push) error {
+	if err := message.CheckKey(p.Key, int(l.maxKeyBytes.Load())); err != nil {
+		return err
+	}
+	if p.Mids != (message.Span{}) && p.Expire == 0 {
+		return fmt.Errorf("%w: only what is stored may have one of its own", message.ErrMid)
+	}
+	if len(p.IdemKey) > 0 {
+		if err := checkIdemKey(p); err != nil {
+			return err
+		}
+	}
+	if limit := l.maxMessageBytes.Load(); int64(len(p.Payload)) > limit {
+		return fmt.Errorf("%w: %d bytes, max_message_bytes is %d", message.ErrTooLarge, len(p.Payload), limit)
+	}
+	return nil
+}
+
+// checkIdemKey rejects an idempotency key that is too long or belongs to an unstored message.
+func checkIdemKey(p *message.Push) error {
+	switch {
+	case len(p.IdemKey) > message.MaxIdemKeyBytes:
+		return fmt.Errorf("%w: it has %d bytes, at most %d may be", message.ErrIdemKey, len(p.IdemKey), message.MaxIdemKeyBytes)
+	case p.Expire == 0:
+		return fmt.Errorf("%w: a live-only message is remembered nowhere; store it (expire above 0), or leave the key out", message.ErrIdemKey)
+	}
+	return nil
+}

@@ -1,0 +1,57 @@
+package channel
+
+import (
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/store"
+)
+
+// Position returns an ID for the present moment that belongs to no key. All later pushes get higher
+// IDs, so a client without a position can start there.
+//
+// In a cluster, an idle node returns the current time even if its own ID limit is older, because
+// other nodes may be taking pushes. It does not do so while the store is unreachable, because their
+// IDs may then be behind the clock.
+func (h *Hub) Position() int64 {
+	now := h.clock.now()
+	position := h.clock.idAt(now)
+	switch {
+	case h.cfg.Owns == nil:
+	case h.clock.isLimitStale(now) && h.reader.isStoreHealthy():
+		position = message.MidAt(now)
+	default:
+		// The floor of a new epoch can put this node's IDs ahead of the clock. Other nodes may not
+		// have entered that epoch yet, and still assign lower IDs.
+		position = min(position, message.MidAt(now))
+	}
+	return alignID(position) - message.MidStep
+}
+
+// SharedPosition is like Position, but returns an earlier position to allow for other nodes whose
+// clocks are behind. That allowance never reaches back before the creation of the store, because a
+// client that resumed from such a position would get a gap notice.
+func (h *Hub) SharedPosition() int64 {
+	moment := h.Moment()
+	if s, ok := h.cfg.Store.(store.Dated); ok {
+		moment = max(moment, s.Created())
+	}
+	return min(h.Position(), moment)
+}
+
+const maxSkew = time.Second // how far the clocks of nodes may differ
+
+// Moment returns an ID that is below those of all later pushes on any node. It allows for clock
+// differences of up to a second.
+func (h *Hub) Moment() int64 { return message.MidAt(h.clock.now().Add(-maxSkew)) }
+
+// Furthest returns an upper bound for the IDs that this node has assigned to unstored messages. If
+// IDs have fallen behind the clock, this bound is more than one message.MidStep above Position. The
+// reason is that some IDs then lie in the reserved range just below the ID limit, which Position
+// excludes.
+func (h *Hub) Furthest() int64 { return h.clock.highestAssigned() }
+
+func (r *reader) isStoreHealthy() bool {
+	s, ok := r.store.(store.Health)
+	return !ok || s.Healthy() == nil
+}

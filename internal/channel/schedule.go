@@ -1,0 +1,105 @@
+package channel
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"gopush/internal/store"
+)
+
+// enqueue adds p to the channel's queue, and schedules the channel for an appender or a loader. The
+// bucket is locked.
+func (h *Hub) enqueue(at location, p *pendingPush, now time.Time) {
+	c := at.channel
+	p.arrived = now
+	x := c.ensureExtra()
+	x.queue = append(x.queue, p)
+	if c.state&scheduled == 0 {
+		next := &h.loader.queue
+		if h.canAssignIDs(at, now) {
+			next = &h.appender.queue
+		}
+		p.call.hasQueued = true
+		if !next.put(c) {
+			x.queue = nil // p was the only push
+			c.freeExtraIfEmpty()
+			p.fail(fmt.Errorf("%w: the node is stopping", store.ErrUnavailable))
+			return
+		}
+		c.state |= scheduled
+	}
+}
+
+// canAssignIDs reports whether the channel's pushes can get IDs without a store call. The bucket is
+// locked.
+func (h *Hub) canAssignIDs(at location, now time.Time) bool {
+	c := at.channel
+	return (c.state.canAssignIDs() || h.appender.canAppendUnclaimed(h, c)) && h.clock.isWithinLimit(now, at.requiredLimit(now))
+}
+
+// emitLeadingUnstored emits the unstored pushes at the head of the channel's queue. The argument
+// why is the error of the preceding call of prepare, if any. A push that needs a claim or a higher
+// ID limit keeps waiting if there was no such error, and otherwise fails. The bucket is locked.
+func (h *Hub) emitLeadingUnstored(at location, prepareErr error) (touched SinkSet) {
+	now := h.clock.now() // not earlier than the arrival of any waiting push
+	for c := at.channel; c.hasWaitingPushes() && c.extra.queue[0].push.Expire == 0; {
+		p := c.extra.queue[0]
+		err := h.clock.assignUnstored(at.bucket, c, c.newestID(), p, now)
+		if errors.Is(err, errNotClaimed) && prepareErr != nil && h.clock.isSoleWriter() {
+			err = h.clock.assignSubscribed(at.bucket, c, c.newestID(), p, now)
+		}
+		if (errors.Is(err, errIDLimit) || errors.Is(err, errNotClaimed)) && prepareErr == nil {
+			return touched
+		}
+		if errors.Is(err, errNotClaimed) {
+			err = prepareErr
+		}
+		c.extra.queue = c.extra.queue[1:]
+		touched |= p.call.from
+		if err == nil {
+			touched |= h.emitter.emitUnstored(c, p)
+		} else {
+			p.fail(err)
+		}
+	}
+	return touched
+}
+
+// reschedule passes the channel to a loader or an appender if it has more work, and otherwise frees
+// it. The bucket is locked.
+func (h *Hub) reschedule(at location) (touched SinkSet) {
+	c := at.channel
+	if c.state.isUpToDate() {
+		touched = h.emitLeadingUnstored(at, nil)
+	}
+	switch {
+	case !c.hasWaitingPushes() && c.state&needsSync != 0 && c.listeners() > 0 && h.loader.queue.put(c):
+		h.loader.queue.wake()
+	case !c.hasWaitingPushes():
+		touched |= h.unschedule(at)
+	case !h.canAssignIDs(at, h.clock.now()) && h.loader.queue.put(c):
+		h.loader.queue.wake()
+	default:
+		h.appender.queue.requeue(c)
+	}
+	return touched
+}
+
+// unschedule ends the work of a loader or an appender on a channel that has no waiting pushes, and
+// clears the channel's scheduled bit. It emits the messages that were held back, and schedules a
+// retry if the store still has to be read. The bucket is locked.
+func (h *Hub) unschedule(at location) (touched SinkSet) {
+	c := at.channel
+	c.state &^= scheduled
+	if c.state&needsSync == 0 {
+		touched = h.emitter.emitHeld(c, math.MaxInt64)
+	}
+	if c.state&(needsSync|outcomeUnknown) != 0 {
+		h.loader.retryLater(h, c)
+	}
+	c.freeExtraIfEmpty()
+	at.bucket.releaseIfUnused(at.hash, c)
+	return touched
+}

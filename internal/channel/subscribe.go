@@ -1,0 +1,160 @@
+package channel
+
+import (
+	"context"
+	"errors"
+
+	"gopush/internal/message"
+)
+
+// ErrSubscribers is returned by Subscribe if the key already has MaxSubscribersPerKey subscribers.
+var ErrSubscribers = errors.New("max_subscribers_per_key reached")
+
+// Subscribe subscribes a connection of sink to key. It never waits for the store. The result
+// barrier is the start ID: all messages with a higher ID will be posted to the sink. All other
+// messages are already in the store, or were unstored.
+//
+// The result ref is the number that identifies the key when its messages are posted to the sink.
+// For the sink's first subscriber of the key, ref is the argument spare. For later subscribers, it
+// is the number already in use.
+func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, startID int64, err error) {
+	hash := h.table.hash(key)
+	b := h.table.bucketOf(hash)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	c = b.open(hash, key)
+	if limit := h.limits.maxSubscribers.Load(); limit > 0 && int64(c.localSubscribers()) >= limit {
+		return nil, 0, 0, ErrSubscribers
+	}
+	h.prepareListener(b, c)
+	h.Stats.Subscribed.Add(1)
+	if c.localSubscribers() == 0 {
+		h.Stats.Created.Add(1)
+	}
+	return c, c.addListener(sink, spare), c.highWater, nil
+}
+
+// Unsubscribe undoes one Subscribe of sink. Messages that were posted earlier may still be in the
+// sink's queue.
+func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
+	hash := h.table.hash(c.key)
+	b := h.table.bucketOf(hash)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	c.removeListener(sink)
+	h.Stats.Unsubscribed.Add(1)
+	if c.localSubscribers() == 0 {
+		h.Stats.Deleted.Add(1)
+	}
+	b.releaseIfUnused(hash, c)
+}
+
+// prepareListener prepares c for a new listener. For the first listener, it sets the high-water
+// mark, which becomes the start ID, so that the listener gets no message that was emitted earlier.
+// In a cluster, a start ID that is too high would hide messages that another node stores. The start
+// ID of a channel that has not been loaded is therefore at most Hub.Moment.
+func (h *Hub) prepareListener(b *bucket, c *Channel) {
+	switch {
+	case h.isRemote(c.key):
+		h.relays.prepareListener(h, c)
+	case h.cfg.Owns != nil:
+		if c.state&(hasEmitted|loaded) == 0 && c.listeners() == 0 {
+			c.highWater = min(c.highWater, h.Moment())
+		}
+	case c.state&hasEmitted == 0 && c.isUnused():
+		c.highWater = max(c.highWater, b.lastID)
+	}
+}
+
+// Follow registers a blocking read of key by a connection of sink. The sink receives all stored
+// messages that are emitted from now on. It may also receive unstored messages, which it must skip.
+// The connection is not counted as a subscriber. ref and spare have the same meaning as in
+// Subscribe.
+//
+// If the result known is true, the result last is the key's last stored ID. Otherwise last is only
+// the newest ID that this node has seen, or 0, and the caller must ask the store. Messages with a
+// higher ID will be posted to the sink, unless another node has stored them.
+func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, last int64, known bool, err error) {
+	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
+		return nil, 0, 0, false, err
+	}
+	hash := h.table.hash(key)
+	b := h.table.bucketOf(hash)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	c = b.open(hash, key)
+	if h.cfg.Owns != nil {
+		h.prepareListener(b, c)
+	}
+	c.ensureExtra().blockingReads++
+	return c, c.addListener(sink, spare), c.lastStored, c.state.isUpToDate(), nil
+}
+
+// Unfollow undoes one Follow of sink. Messages that were posted earlier may still be in the sink's
+// queue.
+func (h *Hub) Unfollow(sink SinkID, c *Channel) {
+	hash := h.table.hash(c.key)
+	b := h.table.bucketOf(hash)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	c.extra.blockingReads--
+	c.removeListener(sink)
+	b.releaseIfUnused(hash, c)
+}
+
+// FollowFor subscribes another node to key through sink. mid is that node's high-water mark, and
+// later messages get higher IDs. The result named released is this node's high-water mark: all
+// messages with a higher ID will be posted. The other node is not itself counted as a subscriber;
+// use Weigh to report how many subscribers it has. ref and spare have the same meaning as in
+// Subscribe.
+//
+// FollowFor may block until ctx ends while it reads the store. Each call must be undone by one
+// UnfollowFor.
+func (h *Hub) FollowFor(ctx context.Context, sink SinkID, key string, id int64, spare uint32) (c *Channel, ref uint32, highWater int64, err error) {
+	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
+		return nil, 0, 0, err
+	}
+	_ = h.Load(ctx, key) // new messages are posted even if this fails
+	at := h.table.lock(key)
+	c = at.bucket.open(at.hash, key)
+	h.prepareListener(at.bucket, c)
+	if id > c.newestID() {
+		at.bucket.lastID = max(at.bucket.lastID, min(id, h.clock.clusterUpperBound()))
+		if !h.isRemote(key) {
+			h.loader.requestSync(c)
+		}
+	}
+	c.ensureExtra().remoteNodes++
+	ref, highWater = c.addListener(sink, spare), c.highWater
+	at.bucket.mu.Unlock()
+	h.loader.queue.wake()
+	return c, ref, highWater, nil
+}
+
+// UnfollowFor undoes one FollowFor of sink.
+func (h *Hub) UnfollowFor(sink SinkID, c *Channel) {
+	at := h.table.lock(c.key)
+	defer at.bucket.mu.Unlock()
+	c.extra.remoteNodes--
+	c.removeListener(sink)
+	at.bucket.releaseIfUnused(at.hash, c)
+}
+
+// Weigh sets the total number of connections on other nodes that subscribe to c through sink. c may
+// belong to a key or a pattern.
+func (h *Hub) Weigh(sink SinkID, c *Channel, n int) {
+	if c.isPattern {
+		h.emitter.patterns.setRemoteSubscribers(sink, c, n)
+		return
+	}
+	at := h.table.lock(c.key)
+	defer at.bucket.mu.Unlock()
+	c.setRemoteSubscribers(sink, n)
+}
+
+func (c *Channel) setRemoteSubscribers(sink SinkID, n int) {
+	if s := c.findSlot(sink); s != nil && c.extra != nil && c.extra.remoteNodes > 0 {
+		c.extra.remoteSubscribers = n
+		s.count = uint32(c.extra.remoteNodes + n)
+	}
+}

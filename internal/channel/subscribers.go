@@ -1,0 +1,91 @@
+package channel
+
+import (
+	"slices"
+	"strings"
+
+	"gopush/internal/message"
+)
+
+// Subscribers returns how many connections are subscribed to key.
+func (h *Hub) Subscribers(key string) int {
+	hash := h.table.hash(key)
+	b := h.table.bucketOf(hash)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if c := b.find(hash, key); c != nil {
+		return c.allSubscribers()
+	}
+	return 0
+}
+
+// OwnSubscribers returns how many connections of this node subscribe to key.
+func (h *Hub) OwnSubscribers(key string) int {
+	at := h.table.lock(key)
+	defer at.bucket.mu.Unlock()
+	if c := at.bucket.find(at.hash, key); c != nil {
+		return c.localSubscribers()
+	}
+	return 0
+}
+
+// Listening returns two counts for key. subscribers includes the subscribers on other nodes, as
+// reported by Weigh. listeners additionally includes blocking reads, other nodes that follow the
+// key, and reads of the store that keep the channel alive (see pin).
+func (h *Hub) Listening(key string) (subscribers, listeners int) {
+	at := h.table.lock(key)
+	defer at.bucket.mu.Unlock()
+	if c := at.bucket.find(at.hash, key); c != nil {
+		return c.allSubscribers(), c.listeners()
+	}
+	return 0, 0
+}
+
+// Subscribed returns the keys that match pattern and have subscribers, in no particular order. It
+// returns at most limit keys, where 0 means no limit. It scans all channels, locking one bucket at
+// a time.
+func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
+	var inBucket []string
+	for i := range h.table.buckets {
+		inBucket = h.table.buckets[i].appendSubscribed(inBucket[:0])
+		for _, key := range inBucket {
+			if !message.Match(pattern, key) {
+				continue
+			}
+			if keys = append(keys, key); len(keys) == limit {
+				return keys
+			}
+		}
+	}
+	return keys
+}
+
+// SubscribedAfter returns, in sorted order, up to limit keys that have subscribers on this node. It
+// returns the lowest keys that begin with prefix and are greater than the argument after. It scans
+// all channels, locking one bucket at a time.
+func (h *Hub) SubscribedAfter(prefix, after string, limit int) (keys []string) {
+	last := "" // upper bound for the keys of the result; empty until one is known
+	truncate := func() {
+		if slices.Sort(keys); len(keys) > limit {
+			keys = keys[:limit]
+			last = keys[limit-1]
+		}
+	}
+	for i := range h.table.buckets {
+		b := &h.table.buckets[i]
+		b.mu.Lock()
+		for _, c := range b.channels {
+			for ; c != nil; c = c.next {
+				if strings.HasPrefix(c.key, prefix) && c.key > after && (last == "" || c.key < last) && c.localSubscribers() > 0 {
+					keys = append(keys, c.key)
+				}
+			}
+		}
+		b.mu.Unlock()
+		if len(keys) > 2*limit {
+			truncate()
+		}
+	}
+	truncate()
+	return keys
+}

@@ -1,0 +1,111 @@
+package channel
+
+import (
+	"hash/maphash"
+	"math/bits"
+)
+
+// numBuckets is a power of two, large enough that publishers seldom contend for a lock.
+const numBuckets = 256
+
+// A table contains the channels of all keys. It is divided into buckets, each with its own lock.
+type table struct {
+	seed    maphash.Seed // never changes
+	buckets []bucket
+}
+
+// init allocates the buckets. New channels begin in the state initial, and treat all IDs up to
+// floor as used.
+func (t *table) init(floor int64, initial state) {
+	t.seed, t.buckets = maphash.MakeSeed(), make([]bucket, numBuckets)
+	for i := range t.buckets {
+		b := &t.buckets[i]
+		b.channels, b.lastID, b.initialState = make(map[uint64]*Channel), floor, initial
+	}
+}
+
+// hash returns the seeded hash of key. The seed prevents untrusted clients from choosing keys that
+// collide.
+func (t *table) hash(key string) uint64 { return maphash.String(t.seed, key) }
+
+// bucketOf returns the bucket for a hash, selected by its high bits.
+func (t *table) bucketOf(hash uint64) *bucket {
+	return &t.buckets[hash>>(64-bits.Len(uint(len(t.buckets)-1)))]
+}
+
+// A location is a channel together with its hash and bucket.
+type location struct {
+	channel *Channel
+	hash    uint64
+	bucket  *bucket
+}
+
+func (t *table) locate(c *Channel) location {
+	hash := t.hash(c.key)
+	return location{c, hash, t.bucketOf(hash)}
+}
+
+// lock locks the bucket of key and returns its place. The caller has to look up the channel.
+func (t *table) lock(key string) location {
+	hash := t.hash(key)
+	at := location{hash: hash, bucket: t.bucketOf(hash)}
+	at.bucket.mu.Lock()
+	return at
+}
+
+// invalidateClaims marks all channels as unowned, so that their keys are claimed again.
+func (t *table) invalidateClaims() {
+	for i := range t.buckets {
+		b := &t.buckets[i]
+		b.mu.Lock()
+		for _, c := range b.channels {
+			for ; c != nil; c = c.next {
+				c.state |= notClaimed
+			}
+		}
+		b.mu.Unlock()
+	}
+}
+
+// snapshot is the state of a channel at one moment. The zero value stands for a key without a
+// channel.
+type snapshot struct {
+	highWater, lastStored int64
+	state                 state
+}
+
+func (t *table) snapshotOf(key string) snapshot {
+	at := t.lock(key)
+	defer at.bucket.mu.Unlock()
+	if c := at.bucket.find(at.hash, key); c != nil {
+		return snapshot{c.highWater, c.lastStored, c.state}
+	}
+	return snapshot{}
+}
+
+// knowsLast reports whether the channel is up to date: s.afterAppend is the ID of the last stored
+// message that it has emitted, and it will emit all later messages.
+func (s snapshot) knowsLast() bool {
+	isPositionedRelay := s.state&(relayed|positioned) == relayed|positioned
+	return s.lastStored <= s.highWater && (s.state.isUpToDate() || isPositionedRelay && (s.state&^relayed).isUpToDate())
+}
+
+// pin keeps the channel of key alive during a read of the store, by adding a listener that receives
+// no messages. The channel thus sees all pushes made during the read, and can safely cache the last
+// ID that the read returns. A client that subscribes afterwards uses the cached ID and needs no
+// second read.
+func (t *table) pin(key string) location {
+	at := t.lock(key)
+	defer at.bucket.mu.Unlock()
+	at.channel = at.bucket.open(at.hash, key)
+	at.channel.ensureExtra().pins++
+	return at
+}
+
+func (t *table) unpin(at location) {
+	at.bucket.mu.Lock()
+	defer at.bucket.mu.Unlock()
+	at.channel.extra.pins--
+	at.channel.freeExtraIfEmpty()
+	at.bucket.releaseIfUnused(at.hash, at.channel)
+}
