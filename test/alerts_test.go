@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 const alertsFile = "../packaging/alerts.yml"
@@ -223,7 +225,7 @@ func (h history) expect(t *testing.T, queries ...query) {
 	}
 	file := filepath.Join(t.TempDir(), "tests.yml")
 	writeFile(t, file, tests)
-	if said, err := exec.CommandContext(t.Context(), needProgram(t, "promtool"), "test", "rules", file).CombinedOutput(); err != nil {
+	if said, err := exec.CommandContext(t.Context(), testenv.Program(t, "promtool"), "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("promtool test rules: %v\n%s", err, said)
 	}
 }

@@ -166,7 +166,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	memory := n.memory()
 	file := filepath.Join(t.TempDir(), "backup")
 	began := time.Now()
-	peak := n.peakDuring(exec.CommandContext(t.Context(), gopush, "backup", file, "--admin", n.admin[0]))
+	peak := n.peakDuring(exec.CommandContext(t.Context(), binaryPath(), "backup", file, "--admin", n.admin[0]))
 	took := time.Since(began)
 	after, busy := l.take()
 	if err := l.end(); err != nil {
@@ -264,11 +264,11 @@ func TestInterruptedBackupsLeaveNothing(t *testing.T) {
 // receives the second half of a backup.
 func interruptBackup(t *testing.T, command string, backup []byte, sig syscall.Signal) {
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), gopush, "restore", "-", "--data", filepath.Join(dir, "new"))
+	cmd := exec.CommandContext(t.Context(), binaryPath(), "restore", "-", "--data", filepath.Join(dir, "new"))
 	if command == "backup" {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { sendSlowly(w, backup) }))
 		t.Cleanup(node.Close)
-		cmd = exec.CommandContext(t.Context(), gopush, "backup", filepath.Join(dir, "new"), "--admin", node.URL)
+		cmd = exec.CommandContext(t.Context(), binaryPath(), "backup", filepath.Join(dir, "new"), "--admin", node.URL)
 	}
 	var said strings.Builder
 	cmd.Stderr = &said

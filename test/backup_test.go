@@ -15,8 +15,7 @@ import (
 
 	"gopush/client"
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
-	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 )
 
 // backUp writes a backup of the running node and returns its file.
@@ -282,9 +281,9 @@ func TestBackupOfOtherStores(t *testing.T) {
 	}{
 		"memory": {func(t *testing.T) *node { return serve(t, "--store", "memory") }, "store = memory"},
 		"Redis": {func(t *testing.T) *node {
-			return serve(t, "--store", "redis", "--redis.address", redisserver.Start(t).Addr)
+			return serve(t, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)
 		}, "redis-cli --rdb"},
-		"first release": {func(t *testing.T) *node { return start(t, t.TempDir(), []string{testenv.FirstRelease(t)}) }, "older version"},
+		"first release": {func(t *testing.T) *node { return start(t, t.TempDir(), []string{server.FirstRelease(t)}) }, "older version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -122,17 +122,17 @@ func TestABalancerKeepsAllNodesWhateverTheyShareIsAway(t *testing.T) {
 	t.Parallel()
 	registry := func(start func(*testing.T) *registryServer) func(*testing.T) (clusterConfig, func(*cluster) func()) {
 		return func(t *testing.T) (clusterConfig, func(*cluster) func()) {
-			server := start(t)
-			return clusterConfig{registry: func(*cluster) string { return server.setting() }}, func(*cluster) func() {
-				server.Stop()
-				return server.Start
+			srv := start(t)
+			return clusterConfig{registry: func(*cluster) string { return srv.setting() }}, func(*cluster) func() {
+				srv.Kill()
+				return srv.MustRestart
 			}
 		}
 	}
 	store := func(*testing.T) (clusterConfig, func(*cluster) func()) {
 		return clusterConfig{}, func(c *cluster) func() {
-			c.store.kill()
-			return c.store.start
+			c.store.Kill()
+			return c.store.MustRestart
 		}
 	}
 	for _, tt := range []struct {

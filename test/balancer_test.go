@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"gopush/internal/testkit/server"
+
 	"gopush/internal/testenv"
 )
 
@@ -18,14 +20,14 @@ type balancer struct{ public, secure, admin string }
 // balance starts a balancer. secure lists the TLS addresses of the members, if they have any.
 func (c *cluster) balance(secure ...string) *balancer {
 	c.t.Helper()
-	b := &balancer{public: freeAddress(c.t), admin: freeAddress(c.t)}
+	b := &balancer{public: testenv.FreeAddress(c.t), admin: testenv.FreeAddress(c.t)}
 	text := new(strings.Builder)
 	fmt.Fprint(text, "defaults\n  mode tcp\n  timeout connect 2s\n  timeout client 60s\n  timeout server 60s\n  retries 3\n  option redispatch\n"+
 		"  option httpchk GET /readyz\n  default-server inter 200ms fall 2 rise 1\n")
 	c.balanceTo(text, "public", b.public, func(i int) string { return c.members[i].at[0] })
 	c.balanceTo(text, "admin", b.admin, func(i int) string { return c.members[i].at[1] })
 	if len(secure) > 0 {
-		b.secure = freeAddress(c.t)
+		b.secure = testenv.FreeAddress(c.t)
 		c.balanceTo(text, "secure", b.secure, func(i int) string { return secure[i] })
 	}
 	runHAProxy(c.t, text.String(), b.public, b.admin)
@@ -42,9 +44,8 @@ func (c *cluster) balanceTo(text *strings.Builder, name, front string, at func(i
 	}
 }
 
-// runHAProxy runs HAProxy until the test ends. It waits until HAProxy listens on addrs, and returns
-// the buffer that collects its output.
-func runHAProxy(t *testing.T, config string, addrs ...string) *lockedBuffer {
+// runHAProxy runs HAProxy until the test ends. It waits until HAProxy listens on addrs.
+func runHAProxy(t *testing.T, config string, addrs ...string) *server.Process {
 	t.Helper()
 	program := testenv.Program(t, "haproxy")
 	file := filepath.Join(t.TempDir(), "haproxy.cfg")
@@ -53,28 +54,16 @@ func runHAProxy(t *testing.T, config string, addrs ...string) *lockedBuffer {
 }
 
 // runProxy is like runHAProxy, but runs any proxy command.
-func runProxy(t *testing.T, cmd *exec.Cmd, addrs ...string) *lockedBuffer {
+func runProxy(t *testing.T, cmd *exec.Cmd, addrs ...string) *server.Process {
 	t.Helper()
-	out := new(lockedBuffer)
-	cmd.Stdout, cmd.Stderr = out, out
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	p := server.Launch(t, cmd)
 	t.Cleanup(func() {
-		cmd.Process.Kill()
-		cmd.Wait()
 		if t.Failed() {
-			t.Logf("%s said:\n%s", filepath.Base(cmd.Path), out.String())
+			t.Logf("output of %s:\n%s", p.Name, p.Output())
 		}
 	})
 	for _, addr := range addrs {
-		eventually(t, "a proxy listens at "+addr, func() bool {
-			c, err := net.Dial("tcp", addr)
-			if err == nil {
-				c.Close()
-			}
-			return err == nil
-		})
+		eventually(t, "a proxy listens at "+addr, func() bool { return accepts(addr) })
 	}
-	return out
+	return p
 }

@@ -40,7 +40,7 @@ func centrifugeKindOf(name string) centrifugeKind {
 // centrifugeInNode returns the command that drives centrifuge-js, which "make deps" has installed.
 func centrifugeInNode(t *testing.T, form string) *exec.Cmd {
 	t.Helper()
-	node := needProgram(t, "node")
+	node := testenv.Program(t, "node")
 	testenv.File(t, "centrifuge-js", "clients/centrifuge/node_modules/centrifuge")
 	return exec.Command(node, "clients/centrifuge/node.js", form)
 }

@@ -7,13 +7,13 @@ import (
 	"sync"
 	"testing"
 
-	"gopush/internal/redis/redisserver"
+	"gopush/internal/testkit/server"
 )
 
 // serveWithRedis starts a node whose store is a new Redis server.
 func serveWithRedis(t *testing.T, flags ...string) *node {
 	t.Helper()
-	return serve(t, append(flags, "--store", "redis", "--redis.address", redisserver.Start(t).Addr)...)
+	return serve(t, append(flags, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)...)
 }
 
 // resumeAll subscribes to keys after the same position with one frame, and returns the IDs of the

@@ -5,12 +5,10 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
-	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 
-	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 )
 
 // centrifugeServer is a server for Centrifuge clients. It is either gopush or the reference server,
@@ -77,28 +75,10 @@ func centrifugeServerOf(name string, n *node) *centrifugeServer {
 	return &centrifugeServer{name, n.public[0], func(key, data string) error { return n.tryPush(key, data, "?expire=3600") }}
 }
 
-// buildCentrifuge builds tools/centrifuge and returns its path. That program contains both the
-// reference server and the client for the Go SDK.
-var buildCentrifuge = sync.OnceValues(func() (program string, err error) {
-	program = filepath.Join(filepath.Dir(gopush), "centrifuge")
-	build := exec.Command("go", "build", "-ldflags", "-s -w", "-o", program, "./centrifuge")
-	build.Dir = "../tools"
-	if out, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build tools/centrifuge: %w\n%s", err, out)
-	}
-	return program, nil
-})
-
 // centrifugeProgram returns a command that runs tools/centrifuge with the given arguments.
 func centrifugeProgram(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
-	// Building the tools module downloads other modules.
-	testenv.Need(t, "the tools module", func() error { return nil })
-	program, err := buildCentrifuge()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return exec.Command(program, args...)
+	return exec.Command(server.CentrifugeTool(t), args...)
 }
 
 func startCentrifugeReference(t *testing.T, secret string) *centrifugeServer {

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"gopush/internal/redis/redisserver"
+	"gopush/internal/testkit/server"
 )
 
 const everybodyPublishes = "chat/=subscribe:everybody publish:everybody"
@@ -164,8 +164,8 @@ func TestClientsLeaveReserveForBackends(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			server := redisserver.Start(t, "--include", user, "--maxmemory", "24mb", "--maxmemory-policy", "noeviction")
-			return []string{"--store", "redis", "--redis.address", server.Addr, "--redis.username", "gopush", "--redis.password", "CHANGE-THIS-PASSWORD"}
+			srv := server.StartRedis(t, "--include", user, "--maxmemory", "24mb", "--maxmemory-policy", "noeviction")
+			return []string{"--store", "redis", "--redis.address", srv.Addr, "--redis.username", "gopush", "--redis.password", "CHANGE-THIS-PASSWORD"}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -204,8 +204,8 @@ func TestClusterRefusesToStart(t *testing.T) {
 		says  []string
 	}{
 		{"with the embedded store", []string{"--cluster.registry", registry, "--cluster.secret", clusterSecret}, []string{"store", "redis"}},
-		{"without a secret", []string{"--cluster.registry", registry, "--store", "redis", "--redis.address", store.addr}, []string{"cluster.secret"}},
-		{"with a registry that is none", []string{"--cluster.registry", "consul://x:1", "--cluster.secret", clusterSecret, "--store", "redis", "--redis.address", store.addr}, []string{"zookeeper://"}},
+		{"without a secret", []string{"--cluster.registry", registry, "--store", "redis", "--redis.address", store.Addr}, []string{"cluster.secret"}},
+		{"with a registry that is none", []string{"--cluster.registry", "consul://x:1", "--cluster.secret", clusterSecret, "--store", "redis", "--redis.address", store.Addr}, []string{"zookeeper://"}},
 		{"without the address of its store", []string{"--cluster.registry", registry, "--cluster.secret", clusterSecret, "--store", "redis"}, []string{"redis.address"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -213,7 +213,7 @@ func TestClusterRefusesToStart(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			args := append([]string{"serve", "--node", "n1", "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--data", filepath.Join(t.TempDir(), "data")}, row.flags...)
-			out, err := exec.CommandContext(ctx, gopush, args...).CombinedOutput()
+			out, err := exec.CommandContext(ctx, binaryPath(), args...).CombinedOutput()
 			if err == nil || ctx.Err() != nil {
 				t.Fatalf("gopush %s: %v, want that it refuses to start\n%s", strings.Join(row.flags, " "), err, out)
 			}

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/testkit/server"
 )
 
 // expectReady waits until each node is ready and its /readyz contains away, the name of an
@@ -27,8 +29,8 @@ func TestClusterRegistryAway(t *testing.T) {
 	for name, start := range map[string]func(t *testing.T) *registryServer{"zookeeper": startZooKeeper, "etcd": startEtcd} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			server := start(t)
-			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return server.setting() }}), newAccount()
+			srv := start(t)
+			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return srv.setting() }}), newAccount()
 			keys := c.keysOfAll(c.members...)
 			devices := c.crowd(dialects(), keys, c.members...)
 			for _, d := range devices {
@@ -37,13 +39,13 @@ func TestClusterRegistryAway(t *testing.T) {
 			load := c.push(a, ways(), 5, keys, c.members...)
 			load.more(3)
 
-			server.Stop()
+			srv.Kill()
 			away := time.Now()
 			c.expectReady("registry: ")
 			for time.Since(away) < 2*sessionTimeout {
 				load.more(1)
 			}
-			server.Start()
+			srv.MustRestart()
 			c.expectReady("")
 			for back := time.Now(); time.Since(back) < 2*sessionTimeout; time.Sleep(100 * time.Millisecond) {
 				load.more(1)
@@ -69,9 +71,9 @@ func TestClusterRegistryAway(t *testing.T) {
 // messages and subscriptions keep working. The cluster recovers by itself when the store is back.
 func TestClusterStoreAway(t *testing.T) {
 	t.Parallel()
-	for name, away := range map[string]func(s *storeServer) (back func()){
-		"killed": func(s *storeServer) func() { s.kill(); return s.start },
-		"hangs":  func(s *storeServer) func() { return s.hang() },
+	for name, away := range map[string]func(s *server.Server) (back func()){
+		"killed": func(s *server.Server) func() { s.Kill(); return s.MustRestart },
+		"hangs":  func(s *server.Server) func() { s.Pause(); return s.Resume },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -144,11 +146,11 @@ func TestClusterTwoOwners(t *testing.T) {
 	for name, start := range map[string]func(t *testing.T) *registryServer{"zookeeper": startZooKeeper, "etcd": startEtcd} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			server := start(t)
-			late := newGate(t, server.Addr) // the first node's connection to the registry
-			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return server.setting() }, idle: true}), newAccount()
+			srv := start(t)
+			late := newGate(t, srv.Addr) // the first node's connection to the registry
+			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return srv.setting() }, idle: true}), newAccount()
 			first, second, third := c.members[0], c.members[1], c.members[2]
-			first.flags = []string{"--cluster.registry", server.through(late)}
+			first.flags = []string{"--cluster.registry", srv.through(late)}
 			first.start()
 			second.start()
 			c.agree(first, second)

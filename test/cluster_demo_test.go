@@ -5,11 +5,13 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 func TestClusterDemoLosesNothing(t *testing.T) {
 	t.Parallel()
-	needProgram(t, "redis-server")
+	testenv.Program(t, "redis-server")
 	d := startDemoCommand(t, "cluster-demo", "--devices", "60", "--rooms", "6", "--rate", "40", "--session-timeout", "1s", strangeText(t, 240))
 	if code := d.wait(); code != 0 {
 		t.Fatalf("gopush cluster-demo ended with %d, want 0:\n%s", code, d.output)
@@ -31,7 +33,7 @@ func TestClusterDemoLosesNothing(t *testing.T) {
 
 func TestClusterDemoCleansUpWhenItIsInterrupted(t *testing.T) {
 	t.Parallel()
-	needProgram(t, "redis-server")
+	testenv.Program(t, "redis-server")
 	for _, row := range []struct {
 		name, at string // the demo is interrupted after it prints at
 		signal   os.Signal

@@ -136,9 +136,7 @@ func (d *listener) run(ctx context.Context) {
 // member returns one of the client's nodes that is still running.
 func (d *listener) member() *member {
 	for _, m := range d.at {
-		select {
-		case <-m.exited:
-		default:
+		if m.process.Running() {
 			return m
 		}
 	}

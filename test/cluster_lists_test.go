@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 )
 
 // listOf returns a static registry with the given members.
@@ -94,7 +95,7 @@ func forEachVersionMix(t *testing.T, mixes []string, test func(t *testing.T, n1,
 			c := newCluster(t, clusterConfig{idle: true})
 			for _, m := range c.members {
 				if strings.Contains(old, m.name) {
-					m.binary = testenv.Released(t)
+					m.binary = server.Released(t)
 				}
 			}
 			test(t, c.members[0], c.members[1], c.members[2])

@@ -3,12 +3,12 @@ package test
 import (
 	"testing"
 
-	"gopush/internal/cluster/registrytest"
+	"gopush/internal/testkit/server"
 )
 
 // registryServer is a ZooKeeper or etcd server.
 type registryServer struct {
-	*registrytest.Server
+	*server.Server
 	scheme string
 }
 
@@ -20,10 +20,10 @@ func (s *registryServer) through(g *gate) string { return s.scheme + "://" + g.a
 
 func startZooKeeper(t *testing.T) *registryServer {
 	t.Helper()
-	return &registryServer{registrytest.StartZooKeeper(t), "zookeeper"}
+	return &registryServer{server.StartZooKeeper(t), "zookeeper"}
 }
 
 func startEtcd(t *testing.T) *registryServer {
 	t.Helper()
-	return &registryServer{registrytest.StartEtcd(t), "etcd"}
+	return &registryServer{server.StartEtcd(t), "etcd"}
 }

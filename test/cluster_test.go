@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"gopush/internal/testkit/server"
+
 	"gopush/internal/ring"
 	"gopush/internal/testenv"
 )
@@ -21,7 +23,7 @@ import (
 //	                       └──> store: a redis-server;  registry: static, ZooKeeper or etcd
 type cluster struct {
 	t        *testing.T
-	store    *storeServer
+	store    *server.Server
 	registry string   // the value of cluster.registry; a member's flags may override it
 	config   string   // a file that sets cluster.secret, so it can be reloaded; "" uses a flag
 	flags    []string // flags for all members
@@ -122,11 +124,11 @@ func (m *member) launch() (ready func() error) {
 	flags := slices.Concat([]string{
 		"--first-packet-timeout", (2 * patience).String(),
 		"--node", m.name, "--public", m.at[0], "--admin", m.at[1], "--ops", m.at[2], "--advertise-admin", m.gate.addr(),
-		"--store", "redis", "--redis.address", m.c.store.addr, "--data", m.data,
+		"--store", "redis", "--redis.address", m.c.store.Addr, "--data", m.data,
 		"--cluster.registry", m.c.registry, "--cluster.session-timeout", sessionTimeout.String(),
 		"--max-stored-per-key", "100000",
 	}, m.c.secret(), m.c.flags, m.flags)
-	m.node, ready = launch(m.c.t, m.c.t.TempDir(), []string{cmp.Or(m.binary, gopush)}, flags...)
+	m.node, ready = launch(m.c.t, m.c.t.TempDir(), []string{cmp.Or(m.binary, binaryPath())}, flags...)
 	return ready
 }
 
@@ -150,12 +152,11 @@ func (m *member) start() {
 // it.
 func (m *member) pauseProcess() (goOn func()) {
 	m.c.t.Helper()
-	p := m.cmd.Process
-	if err := halt(p); err != nil {
+	p := m.process
+	if err := p.Pause(); err != nil {
 		m.c.t.Skip(err)
 	}
-	m.c.t.Cleanup(func() { proceed(p) })
-	return func() { proceed(p) }
+	return func() { _ = p.Resume() } // Resume cannot fail where Pause has worked.
 }
 
 // agree waits until the ring of each given member consists of exactly these members.
@@ -241,16 +242,10 @@ func httpClient() *http.Client {
 	return &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
 }
 
-// freeAddress returns a loopback address that nothing listens on. It is reserved for this test.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	return testenv.FreeAddress(t)
-}
-
-// freeAddresses returns three such addresses.
+// freeAddresses reserves three loopback addresses that nothing listens on.
 func freeAddresses(t *testing.T) [3]string {
 	t.Helper()
-	return [3]string{freeAddress(t), freeAddress(t), freeAddress(t)}
+	return [3]string{testenv.FreeAddress(t), testenv.FreeAddress(t), testenv.FreeAddress(t)}
 }
 
 // within returns a context that times out after patience.

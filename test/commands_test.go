@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 // invocation is a running gopush command.
@@ -24,7 +26,7 @@ type invocation struct {
 func invoke(t *testing.T, env []string, stdin string, args ...string) *invocation {
 	t.Helper()
 	i := &invocation{t: t, stdout: new(lockedBuffer), stderr: new(lockedBuffer)}
-	i.cmd = exec.CommandContext(t.Context(), gopush, args...)
+	i.cmd = exec.CommandContext(t.Context(), binaryPath(), args...)
 	i.cmd.Dir, i.cmd.Env = t.TempDir(), append(os.Environ(), env...)
 	i.cmd.Stdin, i.cmd.Stdout, i.cmd.Stderr = strings.NewReader(stdin), i.stdout, i.stderr
 	if err := i.cmd.Start(); err != nil {
@@ -189,7 +191,7 @@ func TestSubThroughAKill(t *testing.T) {
 // If gopush sub finds no node, it prints advice once and keeps trying.
 func TestSubWithoutANode(t *testing.T) {
 	t.Parallel()
-	sub := invoke(t, nil, "", "sub", "--addr", freeAddress(t), "k")
+	sub := invoke(t, nil, "", "sub", "--addr", testenv.FreeAddress(t), "k")
 	eventually(t, "the subscriber has tried three times", func() bool { return strings.Count(sub.stderr.String(), "reconnecting in") >= 3 })
 	if said := sub.stderr.String(); strings.Count(said, "serve, or name one with --addr") != 1 {
 		t.Errorf("it said %s, want once how to start a node", said)
@@ -213,7 +215,7 @@ func TestConfigurationOfARunningNode(t *testing.T) {
 	if code := check.wait(); code != 0 {
 		t.Fatalf("check-config ended with %d: %s", code, check.stderr)
 	}
-	n := start(t, t.TempDir(), append(append([]string{"env"}, env...), gopush), flags...)
+	n := start(t, t.TempDir(), append(append([]string{"env"}, env...), binaryPath()), flags...)
 	running := n.stat("config")
 	for name, want := range map[string]float64{
 		"loops": 1, "max_arguments": 7, "max_key_bytes": 88, "max_pending_messages": 999, "max_stored_per_key": 1000,

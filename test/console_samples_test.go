@@ -78,11 +78,11 @@ func consoleSamples(t *testing.T, b *browser) {
 		code := p.sample("Push from your backend", language)
 		switch language {
 		case "Python":
-			here.run(needProgram(t, "python3"), "-c", code)
+			here.run(testenv.Program(t, "python3"), "-c", code)
 		case "Go":
 			here.run(build("push", code))
 		default:
-			needProgram(t, language)
+			testenv.Program(t, language)
 			here.run("sh", "-c", code)
 		}
 		p.await(fmt.Sprintf(`document.querySelectorAll(".inbox .text").length === %d && JSON.parse(document.querySelector(".inbox .text").textContent).text === %s`, i+1, quote(text)))

@@ -113,7 +113,7 @@ func startDemoCommand(t *testing.T, subcommand string, args ...string) *demoRun 
 		return isVariable
 	})
 	d := &demoRun{t: t, output: new(lockedBuffer), tmp: t.TempDir(), exited: make(chan error, 1)}
-	d.cmd = exec.Command(gopush, append([]string{subcommand}, args...)...)
+	d.cmd = exec.Command(binaryPath(), append([]string{subcommand}, args...)...)
 	// The demo must not pass GOPUSH_AUTH on to its node.
 	d.cmd.Env = append(append(os.Environ(), "TMPDIR="+d.tmp, "GOPUSH_AUTH=token"), env...)
 	d.cmd.Stdout, d.cmd.Stderr = d.output, d.output

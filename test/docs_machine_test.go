@@ -33,7 +33,7 @@ func newMachine(t *testing.T) *machine {
 	if err := os.Mkdir(bin, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(gopush, filepath.Join(bin, "gopush")); err != nil {
+	if err := os.Symlink(binaryPath(), filepath.Join(bin, "gopush")); err != nil {
 		t.Fatal(err)
 	}
 	// The binary is already built, so "make build" does nothing.

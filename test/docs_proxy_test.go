@@ -9,12 +9,14 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // TestDocsHAProxy runs the HAProxy configuration of docs/operate.md with a test certificate.
 func TestDocsHAProxy(t *testing.T) {
 	t.Parallel()
-	needProgram(t, "haproxy")
+	testenv.Program(t, "haproxy")
 	m := newMachine(t)
 	cert, key, _ := selfSigned(t, m.dir)
 	config := strings.ReplaceAll(docsBlock(t, "docs/operate.md", "haproxy proxy"), "/etc/haproxy/push.pem", filepath.Join(m.dir, "both.pem"))
@@ -53,7 +55,7 @@ func TestDocsProxiesSpeakHTTP2(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			addr := freeAddress(t)
+			addr := testenv.FreeAddress(t)
 			run(t, addr)
 			browser := http.Client{Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}}}
 			resp, err := browser.Get("https://" + addr + "/v1/sub/k?after=0")

@@ -49,7 +49,7 @@ func TestDocsProxyLogs(t *testing.T) {
 
 func documentedNginx(t *testing.T, node string) documentedProxy {
 	t.Helper()
-	dir, addr := t.TempDir(), freeAddress(t)
+	dir, addr := t.TempDir(), testenv.FreeAddress(t)
 	site := strings.NewReplacer("listen 443 ssl http2;", "listen "+addr+";", "ssl_certificate ", "#", "ssl_certificate_key ", "#", "/var/log/nginx/", dir+"/", "127.0.0.1:6969", node).
 		Replace(docsBlock(t, "docs/operate.md", "nginx proxy"))
 	runNginx(t, dir, site, addr)
@@ -84,8 +84,8 @@ func runNginx(t *testing.T, dir, site, addr string) {
 
 func documentedHAProxy(t *testing.T, node string) documentedProxy {
 	t.Helper()
-	addr := freeAddress(t)
+	addr := testenv.FreeAddress(t)
 	config := strings.NewReplacer("bind :443 ssl crt /etc/haproxy/push.pem alpn h2,http/1.1", "bind "+addr, "log /dev/log", "log stdout format raw", "127.0.0.1:6969", node).
 		Replace(docsBlock(t, "docs/operate.md", "haproxy proxy"))
-	return documentedProxy{addr, runHAProxy(t, config, addr).String}
+	return documentedProxy{addr, runHAProxy(t, config, addr).Output}
 }

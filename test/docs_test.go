@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // docsBlock returns the code block of a manual page whose opening ``` is followed by fence, such as
@@ -96,7 +98,7 @@ func TestDocsTokens(t *testing.T) {
 // TestDocsClusterTry runs the single-machine cluster of docs/cluster.md.
 func TestDocsClusterTry(t *testing.T) {
 	t.Parallel()
-	needProgram(t, "redis-server")
+	testenv.Program(t, "redis-server")
 	m := newMachine(t)
 	if printed := m.run(docsBlock(t, "docs/cluster.md", "sh try")); !strings.Contains(printed, "\nacross nodes\n") {
 		t.Errorf("the third node's subscriber got nothing:\n%s", printed)
@@ -106,7 +108,7 @@ func TestDocsClusterTry(t *testing.T) {
 // TestDocsClusterNodes runs the cluster of docs/cluster.md that has one machine per node.
 func TestDocsClusterNodes(t *testing.T) {
 	t.Parallel()
-	needProgram(t, "redis-server")
+	testenv.Program(t, "redis-server")
 	m := newMachine(t)
 	here := strings.NewReplacer("/etc/gopush", m.dir)
 	m.run(here.Replace(docsBlock(t, "docs/cluster.md", "sh secrets")))
@@ -136,7 +138,7 @@ func TestDocsClusterNodes(t *testing.T) {
 // TestDocsRedisLogin runs the login commands of docs/redis.md.
 func TestDocsRedisLogin(t *testing.T) {
 	t.Parallel()
-	needProgram(t, "redis-cli")
+	testenv.Program(t, "redis-cli")
 	m := newMachine(t)
 	m.serve("--auth", "token", "--api-keys", "backend:a-long-secret")
 	token := strings.TrimSpace(m.run("GOPUSH_API_KEY=a-long-secret gopush token hello"))

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 )
 
 // An operator can start and cancel the drain of any node through any other node. The node that
@@ -52,7 +52,7 @@ func TestDrainAnotherNode(t *testing.T) {
 
 func TestDrainAReleasedNode(t *testing.T) {
 	t.Parallel()
-	old := testenv.Released(t)
+	old := server.Released(t)
 	c := newCluster(t, clusterConfig{nodes: 2, idle: true})
 	c.members[1].binary = old
 	c.startAll()
@@ -65,7 +65,7 @@ func TestDrainAReleasedNode(t *testing.T) {
 // A node of the first release cannot be drained through another node. The answer says what to do.
 func TestDrainANodeOfTheFirstRelease(t *testing.T) {
 	t.Parallel()
-	old := testenv.FirstRelease(t)
+	old := server.FirstRelease(t)
 	c := newCluster(t, clusterConfig{nodes: 2, idle: true})
 	c.members[1].binary = old
 	c.startAll()

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/testkit/server"
 )
 
 // Every acknowledged message survives kill -9, once and in order. No message ID that a client has
@@ -36,7 +38,7 @@ func TestStartDoesNotDependOnWhatIsStored(t *testing.T) {
 	n := serve(t)
 	n, empty := n.again()
 	keys, each := 100, 1000
-	if raceEnabled {
+	if server.Race {
 		keys = 40
 	}
 	for i := range keys {

@@ -5,34 +5,17 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 )
-
-// breakable builds a binary with fault injection and returns its path. See CONTRIBUTING.md,
-// "Breaking a node from inside".
-var breakable = sync.OnceValues(func() (string, error) { return buildTagged("proof") })
-
-func buildTagged(tags ...string) (string, error) {
-	binary := gopush + "-" + strings.Join(tags, "-")
-	args := []string{"build", "-ldflags", "-s -w", "-o", binary, "-tags", strings.Join(tags, ",")}
-	if raceEnabled {
-		args = append(args, "-race")
-	}
-	if out, err := exec.Command("go", append(args, "gopush/cmd/gopush")...).CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build %s: %w\n%s", filepath.Base(binary), err, out)
-	}
-	return binary, nil
-}
 
 // broken is a node that accepts fault injection commands.
 type broken struct {
@@ -46,10 +29,7 @@ type broken struct {
 func serveBroken(t *testing.T, promise, dir string, losesPower bool, flags ...string) broken {
 	t.Helper()
 	testenv.Slow(t) // It builds a second binary.
-	path, err := breakable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := server.FaultBinary(t)
 	socket := filepath.Join(dir, "faults")
 	program := []string{"env", "PROOF_FAULTS=" + socket, "PROOF_BREAKS=" + promise}
 	if losesPower {
@@ -75,7 +55,7 @@ func (b broken) order(order string) {
 		b.t.Fatalf("%s: answered %q, %v", order, answer, err)
 	}
 	if strings.HasPrefix(order, "power") {
-		<-b.exited
+		<-b.process.Exited()
 	}
 }
 

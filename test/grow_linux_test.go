@@ -14,7 +14,7 @@ import (
 func TestBenchGrow(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), gopush, "bench", "grow", "--keys", "1000,2000", "--during", "100ms", "--json")
+	cmd := exec.CommandContext(t.Context(), binaryPath(), "bench", "grow", "--keys", "1000,2000", "--during", "100ms", "--json")
 	var said strings.Builder
 	cmd.Stderr = &said
 	out, err := cmd.Output()

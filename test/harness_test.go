@@ -20,6 +20,8 @@ import (
 	"testing"
 	"time"
 
+	"gopush/internal/testkit/server"
+
 	"github.com/redis/go-redis/v9"
 )
 
@@ -27,42 +29,34 @@ import (
 // do not use it to judge speed.
 const patience = 20 * time.Second
 
-var gopush string // the binary, built by TestMain
-
 func TestMain(m *testing.M) {
-	os.Exit(run(m))
+	if addr := os.Getenv(comersVariable); addr != "" {
+		os.Exit(comeFrom(addr))
+	}
+	runMain(m)
 }
 
-func run(m *testing.M) int {
-	if addr := os.Getenv(comersVariable); addr != "" {
-		return comeFrom(addr)
+// runMain builds gopush, runs the tests and exits. The TestMain of every package must call it.
+func runMain(m *testing.M) {
+	if _, err := server.Build(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
 	}
 	// Without this, parallel tests would evict each other's idle connections.
 	http.DefaultTransport.(*http.Transport).MaxIdleConns = 0
-	dir, err := os.MkdirTemp("", "gopush-test")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	gopush = filepath.Join(dir, "gopush")
-	// Omitting the debug information halves the link time.
-	args := []string{"build", "-ldflags", "-s -w", "-o", gopush}
-	if raceEnabled {
-		args = append(args, "-race")
-		// Do not wait for a second when a process exits.
-		os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE"))
-	}
+	// Without this, a process with the race detector waits for a second when it exits.
+	os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE"))
 	// With cgo, the store allocates its caches with malloc, and many arenas would retain nearly
 	// three times as much memory.
 	os.Setenv("MALLOC_ARENA_MAX", "1")
-	build := exec.Command("go", append(args, "gopush/cmd/gopush")...)
-	if out, err := build.CombinedOutput(); err != nil {
-		fmt.Fprintf(os.Stderr, "build gopush: %v\n%s", err, out)
-		return 1
-	}
 	redis.SetLogger(silence{}) // Some tests stop nodes on purpose, and go-redis would log that.
-	return m.Run()
+	os.Exit(m.Run())
+}
+
+// binaryPath returns the path of the gopush binary under test.
+func binaryPath() string {
+	path, _ := server.Build() // runMain has checked the error.
+	return path
 }
 
 // silence is a logger for go-redis that discards everything.
@@ -72,12 +66,11 @@ func (silence) Printf(context.Context, string, ...any) {}
 
 // node is a running gopush process.
 type node struct {
-	t      *testing.T
-	cmd    *exec.Cmd
-	dir    string
-	stderr *lockedBuffer
-	exited chan struct{} // closed when the process has ended
-	err    error         // the result of cmd.Wait; valid once exited is closed
+	t       *testing.T
+	cmd     *exec.Cmd
+	dir     string
+	stderr  *lockedBuffer
+	process *server.Process
 
 	public, admin, ops []string // addresses it listens on
 }
@@ -110,14 +103,14 @@ func serve(t *testing.T, flags ...string) *node {
 // serveIn is serve with the store in dir.
 func serveIn(t *testing.T, dir string, flags ...string) *node {
 	t.Helper()
-	return start(t, dir, []string{gopush}, flags...)
+	return start(t, dir, []string{binaryPath()}, flags...)
 }
 
 // serveLimited is like serve, but limits the number of file descriptors of the process.
 func serveLimited(t *testing.T, descriptors int, flags ...string) *node {
 	t.Helper()
 	limited := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, descriptors)
-	return start(t, t.TempDir(), []string{"sh", "-c", limited, gopush}, flags...)
+	return start(t, t.TempDir(), []string{"sh", "-c", limited, binaryPath()}, flags...)
 }
 
 // start runs program with a store in dir and waits until the node is ready. program is gopush or a
@@ -145,17 +138,17 @@ func start(t *testing.T, dir string, program []string, flags ...string) *node {
 // until the node is ready, or returns an error that says why it is not.
 func launch(t *testing.T, dir string, program []string, flags ...string) (n *node, ready func() error) {
 	t.Helper()
-	n = &node{t: t, dir: dir, stderr: new(lockedBuffer), exited: make(chan struct{})}
+	n = &node{t: t, dir: dir, stderr: new(lockedBuffer)}
 	args := append([]string{"serve"}, flags...)
 	n.cmd = exec.Command(program[0], append(program[1:], args...)...)
 	n.cmd.Stderr = n.stderr
-	stdout, err := n.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := n.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	stdout, w := io.Pipe()
+	n.cmd.Stdout = w
+	n.process = server.Launch(t, n.cmd)
+	go func() {
+		<-n.process.Exited()
+		w.Close()
+	}()
 	told := make(chan error, 1)
 	go n.read(stdout, told)
 	t.Cleanup(n.end)
@@ -172,7 +165,8 @@ func launch(t *testing.T, dir string, program []string, flags ...string) (n *nod
 	}
 }
 
-// read parses the listener addresses from the node's output and then waits for the process to end.
+// read parses the listener addresses from the node's output, and sends nil on ready when the node
+// has started. If the process exits before that, it sends an error.
 func (n *node) read(stdout io.Reader, ready chan<- error) {
 	lines := bufio.NewScanner(stdout)
 	told := false
@@ -190,18 +184,15 @@ func (n *node) read(stdout io.Reader, ready chan<- error) {
 			ready <- nil
 		}
 	}
-	n.err = n.cmd.Wait()
-	close(n.exited)
+	// The scanner stops at an overlong line, and the process must not block on its output then.
+	_, _ = io.Copy(io.Discard, stdout)
 	if !told {
-		ready <- fmt.Errorf("ended: %v", n.err)
+		ready <- fmt.Errorf("exited: %v", n.process.Wait())
 	}
 }
 
 // kill ends the node at once, as kill -9 does.
-func (n *node) kill() {
-	n.cmd.Process.Kill()
-	<-n.exited
-}
+func (n *node) kill() { n.process.Kill() }
 
 // end kills the node at the end of its test. It fails the test if the node reported a data race, a
 // panic or a fatal error.
@@ -229,12 +220,12 @@ var errStays = fmt.Errorf("still there %v after SIGTERM", patience)
 
 // terminate is like stop, but returns a timeout as an error, so any goroutine may call it.
 func (n *node) terminate() error {
-	if err := n.cmd.Process.Signal(syscall.SIGTERM); err != nil && !errors.Is(err, os.ErrProcessDone) {
+	if err := n.process.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
 	select {
-	case <-n.exited:
-		return n.err
+	case <-n.process.Exited():
+		return n.process.Wait()
 	case <-time.After(patience):
 		return errStays
 	}

@@ -11,7 +11,7 @@ func TestInputVariablesOfAContainer(t *testing.T) {
 	t.Parallel()
 	n := start(t, t.TempDir(), []string{
 		"env", "GOPUSH_API_KEYS=web:secret-of-web\nbilling:secret-of-billing\n", "GOPUSH_API_KEYS_ON_LOOPBACK=\"true\"\r", "GOPUSH_MAX_MESSAGE_BYTES=010\r",
-		"GOPUSH_ADMIN_ORIGINS=https://a.example, https://b.example", gopush,
+		"GOPUSH_ADMIN_ORIGINS=https://a.example, https://b.example", binaryPath(),
 	})
 	for _, tt := range []struct {
 		key, body string

@@ -24,7 +24,7 @@ const jwtSecret = "a secret of tests for JWTs"
 // jwt returns what gopush token --jwt prints.
 func jwt(t *testing.T, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(gopush, append([]string{"token", "--jwt"}, args...)...)
+	cmd := exec.Command(binaryPath(), append([]string{"token", "--jwt"}, args...)...)
 	cmd.Env = append(os.Environ(), "GOPUSH_JWT_HMAC_SECRET="+jwtSecret)
 	out, err := cmd.Output()
 	if err != nil {

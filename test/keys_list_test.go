@@ -57,7 +57,7 @@ func TestKeysByName(t *testing.T) {
 		"embedded": func(*testing.T) []string { return nil },
 		"memory":   func(*testing.T) []string { return []string{"--store", "memory"} },
 		"redis": func(t *testing.T) []string {
-			return []string{"--store", "redis", "--redis.address", startStore(t).addr}
+			return []string{"--store", "redis", "--redis.address", startStore(t).Addr}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

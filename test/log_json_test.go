@@ -17,7 +17,7 @@ import (
 // says that the node is ready and gives its version and addresses.
 func TestAllOutputIsJSON(t *testing.T) {
 	t.Parallel()
-	node := exec.Command(gopush, "serve", "--data", filepath.Join(t.TempDir(), "data"), "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0",
+	node := exec.Command(binaryPath(), "serve", "--data", filepath.Join(t.TempDir(), "data"), "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0",
 		"--log-format", "json", "--trusted-proxies", "0.0.0.0/0") // This setting causes a warning.
 	output, w := io.Pipe()
 	node.Stdout, node.Stderr = w, w

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"gopush/internal/testkit/server"
+
 	"gopush/internal/testenv"
 )
 
@@ -14,7 +16,7 @@ import (
 // own memory, so in a race build it returns the figure of the Go runtime instead.
 func (n *node) memory() int {
 	n.t.Helper()
-	if raceEnabled {
+	if server.Race {
 		m := n.stat("memory")
 		return int(m["sys"].(float64) - m["heap_released"].(float64))
 	}

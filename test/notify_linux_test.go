@@ -39,7 +39,7 @@ func TestSystemdHearsHowTheNodeIs(t *testing.T) {
 	}
 	file := filepath.Join(dir, "gopush.toml")
 	writeFile(t, file, nil)
-	notified := []string{"env", "NOTIFY_SOCKET=" + socket.LocalAddr().String(), gopush}
+	notified := []string{"env", "NOTIFY_SOCKET=" + socket.LocalAddr().String(), binaryPath()}
 	n := start(t, dir, notified, "--config", file)
 	expect("READY=1", "STATUS=")
 	for _, change := range []struct{ text, status string }{

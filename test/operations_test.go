@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"gopush/client"
+	"gopush/internal/testenv"
 )
 
 // away is how long the test stops each server. The figures in the docs were measured with 20 s.
@@ -35,14 +36,14 @@ func TestOperations(t *testing.T) {
 	o.phase("API keys are changed", o.rotateAPIKeys)
 	o.phase("certificates are changed", o.rotateCertificates)
 	o.phase("ZooKeeper is away", func() {
-		o.registry.Stop()
+		o.registry.Kill()
 		o.goesOnFor(*away)
-		o.registry.Start()
+		o.registry.MustRestart()
 	})
 	o.phase("Redis is away", func() {
-		o.c.store.kill()
+		o.c.store.Kill()
 		o.goesOnFor(*away)
-		o.c.store.start()
+		o.c.store.MustRestart()
 		o.c.expectReady("")
 	})
 	o.phase("every node is restarted", func() {
@@ -94,7 +95,7 @@ func newOperations(t *testing.T) *operations {
 		flags: []string{"--drain-delay", "1s", "--drain-rate", "100"},
 	})
 	for _, m := range c.members {
-		at := freeAddress(t)
+		at := testenv.FreeAddress(t)
 		o.secure = append(o.secure, at)
 		m.flags = append(m.flags, "--public", at+"?tls_cert="+url.QueryEscape(cert)+"&tls_key="+url.QueryEscape(key))
 	}

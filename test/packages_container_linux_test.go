@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // testContainer builds an image from the Containerfile in folder by imitating podman, and runs it.
@@ -20,7 +22,7 @@ func testContainer(t *testing.T, folder string) {
 		for libraries in /lib /lib64 /usr/lib; do
 			[ ! -d $libraries ] || { mkdir -p "$0$libraries"; mount --bind $libraries "$0$libraries"; }
 		done`, root, folder)
-	chroot := needProgram(t, "chroot")
+	chroot := testenv.Program(t, "chroot")
 	run := func(args ...string) *exec.Cmd {
 		argv := slices.Concat(enter, []string{"env", "-i"}, image.words("ENV"),
 			[]string{chroot, "--userspec=" + image.words("USER")[0], root}, image.words("ENTRYPOINT"), args)

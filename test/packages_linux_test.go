@@ -8,23 +8,24 @@ import (
 	"strings"
 	"testing"
 
+	"gopush/internal/testkit/server"
+
 	"gopush/internal/testenv"
 )
 
 // TestPackages installs what "make packages" builds, with the binary of these tests.
 func TestPackages(t *testing.T) {
 	t.Parallel()
-	needProgram(t, "dpkg")
+	testenv.Program(t, "dpkg")
 	testenv.Root(t) // The packages are installed into mounts, which needs root.
 	dir := t.TempDir()
-	tool := filepath.Join(dir, "packages")
-	finish(t, exec.Command("go", "-C", "../tools", "build", "-o", tool, "./packages"))
+	tool := server.PackagesTool(t)
 	// No file mode may depend on the developer's umask.
-	pack := exec.Command("sh", "-c", `umask 077; exec "$0" "$@"`, tool, dir, gopush)
+	pack := exec.Command("sh", "-c", `umask 077; exec "$0" "$@"`, tool, dir, binaryPath())
 	pack.Dir = ".."
 	finish(t, pack)
 
-	version := strings.Fields(finish(t, exec.Command(gopush, "version")))[1]
+	version := strings.Fields(finish(t, exec.Command(binaryPath(), "version")))[1]
 	if got := finish(t, exec.Command("dpkg", "--field", one(t, dir, "*.deb"), "Version")); got != version+"\n" {
 		t.Errorf("the deb has the version %q, want %q", got, version)
 	}
@@ -71,7 +72,7 @@ func testDeb(t *testing.T, deb string) {
 // testDebAfterHand first installs gopush manually, following the instructions in the unit file, and
 // then installs the package over it.
 func testDebAfterHand(t *testing.T, deb string) {
-	m := throwaway(t, deb, gopush, "../packaging/gopush.service", "../packaging/gopush.example.toml")
+	m := throwaway(t, deb, binaryPath(), "../packaging/gopush.service", "../packaging/gopush.example.toml")
 	m.run(`cd /given; sed -n '/^#   install -m 755/,/^#$/{s/^#  *//; s/ --now//; p}' gopush.service > commands; sh -e commands; test -L /etc/systemd/system/multi-user.target.wants/gopush.service`)
 	m.change()
 	if said := m.run("dpkg --force-confdef --install /given/*.deb 2>&1"); !strings.Contains(said, "hides the unit of this package") {

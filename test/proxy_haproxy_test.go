@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/coder/websocket"
+
+	"gopush/internal/testenv"
 )
 
 // haproxy starts an HAProxy with one frontend for each entry of servers, and returns their
@@ -24,7 +26,7 @@ func haproxy(t *testing.T, servers map[string][3]string) map[string]string {
 	addrs := make(map[string]string)
 	for name, s := range servers {
 		mode, addr, options := s[0], s[1], s[2]
-		addrs[name] = freeAddress(t)
+		addrs[name] = testenv.FreeAddress(t)
 		fmt.Fprintf(&text, "listen %s\n  mode %s\n  bind %s\n  server s %s %s\n", name, mode, addrs[name], addr, options)
 	}
 	runHAProxy(t, text.String(), slices.Collect(maps.Values(addrs))...)

@@ -8,16 +8,16 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/redis/redisserver"
+	"gopush/internal/testkit/server"
 )
 
 // A node that starts while the registry is down cannot serve. It is not ready until the registry is
 // back.
 func TestANodeThatHasNotJoinedIsNotReady(t *testing.T) {
 	t.Parallel()
-	server := startEtcd(t)
-	c := newCluster(t, clusterConfig{nodes: 1, idle: true, registry: func(*cluster) string { return server.setting() }})
-	server.Stop()
+	srv := startEtcd(t)
+	c := newCluster(t, clusterConfig{nodes: 1, idle: true, registry: func(*cluster) string { return srv.setting() }})
+	srv.Kill()
 	m := c.members[0]
 	m.start()
 	a := m.readyz()
@@ -25,7 +25,7 @@ func TestANodeThatHasNotJoinedIsNotReady(t *testing.T) {
 		t.Errorf("/readyz of a node that starts while the registry is away: %d %s", a.status, a.body)
 	}
 	m.expectMetrics(0, 1)
-	server.Start()
+	srv.MustRestart()
 	c.expectReady("")
 	m.expectMetrics(1, 1)
 }
@@ -53,12 +53,12 @@ func TestNodesWithExpiredCertificatesStayReady(t *testing.T) {
 func TestALoneNodeIsReadyWhileRedisIsAway(t *testing.T) {
 	t.Parallel()
 	store := startStore(t)
-	n := serve(t, "--store", "redis", "--redis.address", store.addr)
+	n := serve(t, "--store", "redis", "--redis.address", store.Addr)
 	n.expectMetrics(1, 1)
 	p := n.subscribe("k", "", "1")
 	n.push("k", `"stored"`, "?expire=60")
 	p.message()
-	store.kill()
+	store.Kill()
 	readyz := func() answer { return do(t, "GET", n.opsURL("/readyz"), "") }
 	eventually(t, "/readyz says that the store is away", func() bool { return strings.Contains(readyz().body, "store: ") })
 	if a := readyz(); a.status != http.StatusOK || !strings.HasPrefix(a.body, "ok\nstore: ") {
@@ -72,7 +72,7 @@ func TestALoneNodeIsReadyWhileRedisIsAway(t *testing.T) {
 	if a := do(t, "POST", n.adminURL("/v1/push/k?expire=60"), "1"); a.status != http.StatusServiceUnavailable || a.header.Get("Retry-After") == "" {
 		t.Errorf("a stored push while Redis is away: %d %s", a.status, a.body)
 	}
-	store.start()
+	store.MustRestart()
 	eventually(t, "all is well again", func() bool { return readyz().body == "ok\n" })
 	n.push("k", `"stored"`, "?expire=60")
 }
@@ -81,8 +81,8 @@ func TestALoneNodeIsReadyWhileRedisIsAway(t *testing.T) {
 // tells operators so but keeps the status 200, so balancers keep the node.
 func TestANodeIsReadyWhileReplicasAreMissing(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t)
-	replica := redisserver.StartReplica(t, master)
+	master := server.StartRedis(t)
+	replica := server.StartRedisReplica(t, master)
 	n := serve(t, "--store", "redis", "--redis.address", master.Addr, "--redis.wait-replicas", "1")
 	n.push("k", `"stored"`, "?expire=60")
 	replica.Kill()

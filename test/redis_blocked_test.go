@@ -75,7 +75,7 @@ func TestABlockedReadGetsTheFirstPush(t *testing.T) {
 			// A busy machine may need a long time for 3,000 streams.
 			flags := []string{"--max-arguments", "16384", "--store-timeout", patience.String()}
 			if store == "redis" {
-				flags = append(flags, "--store", "redis", "--redis.address", startStore(t).addr)
+				flags = append(flags, "--store", "redis", "--redis.address", startStore(t).Addr)
 			}
 			n := serve(t, flags...)
 			reader, pusher := blockingClient(t, n), blockingClient(t, n)

@@ -15,12 +15,6 @@ import (
 	"gopush/internal/testenv"
 )
 
-// needProgram declares that the test runs a program, and returns its path.
-func needProgram(t *testing.T, name string) string {
-	t.Helper()
-	return testenv.Program(t, name)
-}
-
 // redisProgram is a test program in the directory clients. It uses a server through a Redis
 // library, as that library's users would, and checks the results.
 //
@@ -69,7 +63,7 @@ func TestRedisClients(t *testing.T) {
 // PATH would not find Debian's redis-py.
 func withPython(t *testing.T, script string) []string {
 	t.Helper()
-	python := needProgram(t, "/usr/bin/python3")
+	python := testenv.Program(t, "/usr/bin/python3")
 	testenv.Need(t, "redis-py", exec.Command(python, "-c", "import redis").Run)
 	return []string{python, "-u", script}
 }
@@ -77,7 +71,7 @@ func withPython(t *testing.T, script string) []string {
 // withRuby runs a script with Debian's Ruby and its redis-rb.
 func withRuby(t *testing.T, script string) []string {
 	t.Helper()
-	ruby := needProgram(t, "ruby")
+	ruby := testenv.Program(t, "ruby")
 	testenv.Need(t, "redis-rb", exec.Command(ruby, "-e", `require "redis"`).Run)
 	return []string{ruby, script}
 }
@@ -85,7 +79,7 @@ func withRuby(t *testing.T, script string) []string {
 // withC builds a program with Debian's hiredis.
 func withC(t *testing.T, source string) []string {
 	t.Helper()
-	cc := needProgram(t, "cc")
+	cc := testenv.Program(t, "cc")
 	testenv.File(t, "hiredis", "/usr/include/hiredis/hiredis.h")
 	program := filepath.Join(t.TempDir(), "check")
 	if out, err := exec.Command(cc, "-O1", "-Wall", "-Wextra", "-o", program, source, "-lhiredis").CombinedOutput(); err != nil || len(out) > 0 {
@@ -97,7 +91,7 @@ func withC(t *testing.T, source string) []string {
 // withNode runs a script of clients/node, whose libraries "make deps" has installed there.
 func withNode(t *testing.T, script string) []string {
 	t.Helper()
-	node := needProgram(t, "node")
+	node := testenv.Program(t, "node")
 	testenv.File(t, "ioredis and node-redis", "clients/node/node_modules")
 	return []string{node, filepath.Join("clients/node", script)}
 }

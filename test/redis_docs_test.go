@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // language describes how to run an example program, given as a file in its own directory.
@@ -19,8 +21,8 @@ type language struct {
 func languages() map[string]language {
 	return map[string]language{
 		"sh": {"example.sh", func(t *testing.T, path string) []string {
-			needProgram(t, "redis-cli")
-			return []string{needProgram(t, "sh"), "-e", path}
+			testenv.Program(t, "redis-cli")
+			return []string{testenv.Program(t, "sh"), "-e", path}
 		}},
 		"go": {"example.go", func(t *testing.T, path string) []string {
 			program := filepath.Join(filepath.Dir(path), "example")
@@ -29,7 +31,7 @@ func languages() map[string]language {
 		"c": {"example.c", func(t *testing.T, path string) []string {
 			withC(t, "clients/c/check.c") // This skips the test if hiredis is missing.
 			program := filepath.Join(filepath.Dir(path), "example")
-			return append([]string{needProgram(t, "stdbuf"), "-oL"}, built(t, program, "cc", "-Wall", "-Wextra", "-o", program, path, "-lhiredis")...)
+			return append([]string{testenv.Program(t, "stdbuf"), "-oL"}, built(t, program, "cc", "-Wall", "-Wextra", "-o", program, path, "-lhiredis")...)
 		}},
 		"js": {"example.mjs", func(t *testing.T, path string) []string {
 			argv := withNode(t, path)

@@ -2,7 +2,6 @@ package test
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -10,6 +9,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"gopush/internal/testkit/server"
 )
 
 // A node uses the Redis of a cluster but was started without cluster.registry, so messages pushed
@@ -25,7 +26,7 @@ func TestClusterKeepsOutANodeWithoutRegistry(t *testing.T) {
 	p := n1.subscribe("k", "", "1")
 
 	began := time.Now()
-	alone := startWithout(t, []string{"node n1 at ", "set cluster.registry here"}, "--node", "n2", "--redis.address", c.store.addr)
+	alone := startWithout(t, []string{"node n1 at ", "set cluster.registry here"}, "--node", "n2", "--redis.address", c.store.Addr)
 	for _, m := range []*member{n1, n3} {
 		eventually(t, m.name+" says what differs", func() bool { return logs(m, "node n2 at ", "without cluster.registry") })
 	}
@@ -35,7 +36,7 @@ func TestClusterKeepsOutANodeWithoutRegistry(t *testing.T) {
 	if said := alone.stderr.String(); !strings.Contains(said, "set cluster.registry here") {
 		t.Errorf("the node without a registry says %s", said)
 	}
-	eventually(t, "clients of the node without a registry are refused", func() bool { return refusesConnections(alone.client) })
+	eventually(t, "clients of the node without a registry are refused", func() bool { return !accepts(alone.client) })
 	if a := n1.readyz(); a.status != http.StatusOK || !strings.Contains(a.body, "store: node n2 at ") || n1.count("gopush_redis_foreign_nodes") != 1 {
 		t.Errorf("/readyz of n1: %d %s", a.status, a.body)
 	}
@@ -58,7 +59,7 @@ func TestALoneNodeBecomesACluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{idle: true})
 	n1, others := c.members[0], c.members[1:]
-	alone := serve(t, "--node", "n1", "--store", "redis", "--redis.address", c.store.addr)
+	alone := serve(t, "--node", "n1", "--store", "redis", "--redis.address", c.store.Addr)
 	alone.push("k", `"kept"`, "?expire=60")
 	ready := []func() error{}
 	for _, m := range others {
@@ -83,7 +84,7 @@ func TestALoneNodeBecomesACluster(t *testing.T) {
 func TestALoneNodeStartsAtOnceAfterKill(t *testing.T) {
 	t.Parallel()
 	store := startStore(t)
-	flags := []string{"--store", "redis", "--redis.address", store.addr}
+	flags := []string{"--store", "redis", "--redis.address", store.Addr}
 	n := serve(t, flags...)
 	n.push("k", `"kept"`, "?expire=60")
 	for _, name := range []string{"", "another"} {
@@ -102,9 +103,9 @@ func TestALoneNodeStartsAtOnceAfterKill(t *testing.T) {
 }
 
 // expectLooked waits until the node has checked twice for other nodes that use its Redis.
-func (n *node) expectLooked(store *storeServer) {
+func (n *node) expectLooked(store *server.Server) {
 	n.t.Helper()
-	c := redis.NewClient(&redis.Options{Addr: store.addr})
+	c := redis.NewClient(&redis.Options{Addr: store.Addr})
 	defer c.Close()
 	eventually(n.t, "the node has looked for others", func() bool {
 		noted, err := c.HVals(n.t.Context(), "gopush:nodes{gopush:midlimits}").Result()
@@ -114,12 +115,4 @@ func (n *node) expectLooked(store *storeServer) {
 			return err == nil && strings.Contains(text, n.admin[0]) && seen-began > 1500
 		})
 	})
-}
-
-func refusesConnections(addr string) bool {
-	c, err := net.DialTimeout("tcp", addr, patience)
-	if err == nil {
-		c.Close()
-	}
-	return err != nil
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"gopush/internal/redis/redisserver"
+	"gopush/internal/testkit/server"
 )
 
 // A Redis that rejects connections sends the reason before it closes them. /readyz and the log show
@@ -47,7 +47,7 @@ func TestStartSaysWhyRedisRefusesConnections(t *testing.T) {
 // /readyz also shows the error if the Redis user lacks rights.
 func TestStartSaysWhichRightsRedisMisses(t *testing.T) {
 	t.Parallel()
-	r := redisserver.Start(t)
+	r := server.StartRedis(t)
 	c := redis.NewClient(&redis.Options{Addr: r.Addr})
 	t.Cleanup(func() { c.Close() })
 	if err := c.Do(t.Context(), "ACL", "SETUSER", "weak", "on", ">secret", "~*", "&*", "+ping").Err(); err != nil {

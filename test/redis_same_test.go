@@ -18,7 +18,7 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 			t.Parallel()
 			flags := []string{"--store", store}
 			if store == "redis" {
-				flags = append(flags, "--redis.address", startStore(t).addr)
+				flags = append(flags, "--redis.address", startStore(t).Addr)
 			}
 			redis, tested, runs := redistest.Start(t), serve(t, flags...).admin[0], 0
 			for _, part := range redistest.Parts {

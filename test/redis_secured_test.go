@@ -7,7 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/redis/redisserver"
+	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 )
 
 // The node works with a Redis and a Sentinel that both require client certificates, where the
@@ -27,12 +28,12 @@ func TestRedisWithClientCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	writeFile(t, master, []byte(strings.Join(append(secured(masterPort), "requirepass master-password", "include "+user), "\n")))
-	server := redisserver.Start(t, master)
+	srv := server.StartRedis(t, master)
 	sentinel := filepath.Join(t.TempDir(), "sentinel.conf")
 	writeFile(t, sentinel, []byte(strings.Join(append(secured(sentinelPort),
 		"sentinel monitor main 127.0.0.1 "+masterPort+" 1", "sentinel auth-pass main master-password",
 		"user default off", "user finder on >sentinel-password allchannels "+sentinelRights), "\n")))
-	redisserver.Start(t, sentinel, "--sentinel")
+	server.StartRedis(t, sentinel, "--sentinel")
 
 	n := serve(t, "--store", "redis", "--redis.address", "127.0.0.1:"+sentinelPort, "--redis.sentinel-master", "main",
 		"--redis.tls", "--redis.tls-ca", ca.file, "--redis.tls-cert", shown, "--redis.tls-key", shownKey,
@@ -42,7 +43,7 @@ func TestRedisWithClientCertificates(t *testing.T) {
 	if said := n.stderr.String(); strings.Contains(said, "level=ERROR") || strings.Contains(said, "redis refuses commands") {
 		t.Errorf("the node said:\n%s", said)
 	}
-	operator := dial(t, server.Addr)
+	operator := dial(t, srv.Addr)
 	operator.send(command("AUTH", "master-password") + command("ACL", "LOG"))
 	operator.expect("+OK\r\n*0\r\n") // An empty ACL log means that Redis denied nothing.
 }
@@ -66,6 +67,6 @@ func (n *node) expectDelivery(key string) {
 
 func freePort(t *testing.T) string {
 	t.Helper()
-	_, port, _ := net.SplitHostPort(freeAddress(t))
+	_, port, _ := net.SplitHostPort(testenv.FreeAddress(t))
 	return port
 }

@@ -8,7 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/redis/redisserver"
+	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 )
 
 // starting is a node that waits for its Redis.
@@ -23,9 +24,9 @@ type starting struct {
 // each of the given reasons.
 func startWithout(t *testing.T, reasons []string, flags ...string) *starting {
 	t.Helper()
-	s, ops := &starting{client: freeAddress(t)}, freeAddress(t)
+	s, ops := &starting{client: testenv.FreeAddress(t)}, testenv.FreeAddress(t)
 	flags = append([]string{"--public", s.client, "--admin", "127.0.0.1:0", "--ops", ops, "--store", "redis", "--data", t.TempDir()}, flags...)
-	s.node, s.ready = launch(t, t.TempDir(), []string{gopush}, flags...)
+	s.node, s.ready = launch(t, t.TempDir(), []string{binaryPath()}, flags...)
 	eventually(t, "the ops address answers", func() bool { return accepts(ops) })
 	s.waiting = &node{t: t, stderr: s.stderr, ops: []string{ops}}
 	for _, reason := range reasons {
@@ -74,13 +75,13 @@ func TestStartBeforeRedis(t *testing.T) {
 	for _, alone := range []bool{true, false} {
 		t.Run(map[bool]string{true: "alone", false: "in a cluster"}[alone], func(t *testing.T) {
 			t.Parallel()
-			server := redisserver.Start(t)
-			server.Kill()
-			flags := []string{"--redis.address", server.Addr}
-			if admin := freeAddress(t); !alone {
+			srv := server.StartRedis(t)
+			srv.Kill()
+			flags := []string{"--redis.address", srv.Addr}
+			if admin := testenv.FreeAddress(t); !alone {
 				flags = append(flags, "--admin", admin, "--advertise-admin", admin, "--cluster.registry", "static:n1="+admin, "--node", "n1", "--cluster.secret", clusterSecret)
 			}
-			n := startWithout(t, []string{server.Addr, "connection refused"}, flags...)
+			n := startWithout(t, []string{srv.Addr, "connection refused"}, flags...)
 			if a := do(t, "GET", n.waiting.opsURL("/livez"), ""); a.status != http.StatusOK {
 				t.Errorf("/livez = %d %s, want 200", a.status, a.body)
 			}
@@ -93,7 +94,7 @@ func TestStartBeforeRedis(t *testing.T) {
 			if accepts(n.client) {
 				t.Error("the public address takes connections that nobody serves")
 			}
-			if err := server.Restart(); err != nil {
+			if err := srv.Restart(); err != nil {
 				t.Fatal(err)
 			}
 			n.expectStart()
@@ -107,15 +108,15 @@ func TestStartBeforeRedis(t *testing.T) {
 // An ops listener with a certificate uses TLS both while the node waits and after it is ready.
 func TestStartBeforeRedisWithTLS(t *testing.T) {
 	t.Parallel()
-	server, ca, secured := redisserver.Start(t), newAuthority(t, "ops"), freeAddress(t)
-	server.Kill()
+	srv, ca, secured := server.StartRedis(t), newAuthority(t, "ops"), testenv.FreeAddress(t)
+	srv.Kill()
 	host, _, _ := net.SplitHostPort(secured)
 	cert, key := ca.sign("server", time.Hour, net.ParseIP(host))
-	n := startWithout(t, []string{server.Addr}, "--redis.address", server.Addr, "--ops", listening(secured, cert, key, ""))
+	n := startWithout(t, []string{srv.Addr}, "--redis.address", srv.Addr, "--ops", listening(secured, cert, key, ""))
 	if !shows(secured, ca.pool) {
 		t.Errorf("%s shows no certificate while the node waits", secured)
 	}
-	if err := server.Restart(); err != nil {
+	if err := srv.Restart(); err != nil {
 		t.Fatal(err)
 	}
 	n.expectStart()
@@ -130,18 +131,18 @@ func TestStartWaitsForRedis(t *testing.T) {
 	t.Run("it loads its data", func(t *testing.T) {
 		t.Parallel()
 		// key-load-delay is in microseconds.
-		server := redisserver.Start(t, "--appendonly", "yes", "--loading-process-events-interval-bytes", "1024", "--key-load-delay", "1000")
-		filling := dial(t, server.Addr)
+		srv := server.StartRedis(t, "--appendonly", "yes", "--loading-process-events-interval-bytes", "1024", "--key-load-delay", "1000")
+		filling := dial(t, srv.Addr)
 		for i := range 50 {
 			words := []string{"EVAL", "for i = 1, 1000 do redis.call('SET', KEYS[1] .. i, '') end", "1", fmt.Sprint("other:", i, ":")}
 			filling.send(command(words...))
 			filling.expect("$-1\r\n")
 		}
-		server.Kill()
+		srv.Kill()
 		restarted := make(chan error, 1)
-		go func() { restarted <- server.Restart() }()
-		n := startWithout(t, []string{"LOADING"}, "--redis.address", server.Addr)
-		loading := dial(t, server.Addr)
+		go func() { restarted <- srv.Restart() }()
+		n := startWithout(t, []string{"LOADING"}, "--redis.address", srv.Addr)
+		loading := dial(t, srv.Addr)
 		loading.send(command("CONFIG", "SET", "key-load-delay", "0"))
 		loading.expect("+OK\r\n")
 		if err := <-restarted; err != nil {
@@ -151,27 +152,27 @@ func TestStartWaitsForRedis(t *testing.T) {
 	})
 	t.Run("it is full", func(t *testing.T) {
 		t.Parallel()
-		server := redisserver.Start(t, "--maxmemory", "1", "--maxmemory-policy", "noeviction")
-		n := startWithout(t, []string{server.Addr, "OOM"}, "--redis.address", server.Addr)
-		operator := dial(t, server.Addr)
+		srv := server.StartRedis(t, "--maxmemory", "1", "--maxmemory-policy", "noeviction")
+		n := startWithout(t, []string{srv.Addr, "OOM"}, "--redis.address", srv.Addr)
+		operator := dial(t, srv.Addr)
 		operator.send(command("CONFIG", "SET", "maxmemory", "0"))
 		operator.expect("+OK\r\n")
 		n.expectStart()
 	})
 	t.Run("it has no replica yet", func(t *testing.T) {
 		t.Parallel()
-		server, admin := redisserver.Start(t), freeAddress(t)
-		n := startWithout(t, []string{server.Addr, "0 of 1 replicas"}, "--redis.address", server.Addr, "--redis.wait-replicas", "1",
+		srv, admin := server.StartRedis(t), testenv.FreeAddress(t)
+		n := startWithout(t, []string{srv.Addr, "0 of 1 replicas"}, "--redis.address", srv.Addr, "--redis.wait-replicas", "1",
 			"--admin", admin, "--advertise-admin", admin, "--cluster.registry", "static:n1="+admin, "--node", "n1", "--cluster.secret", clusterSecret)
-		redisserver.StartReplica(t, server)
+		server.StartRedisReplica(t, srv)
 		n.expectStart()
 	})
 	t.Run("its Sentinels are there first", func(t *testing.T) {
 		t.Parallel()
-		master := redisserver.Start(t)
-		sentinel := redisserver.StartSentinels(t, master, 1, 0)[0]
+		master := server.StartRedis(t)
+		sentinel := server.StartSentinels(t, master, 1, 0)[0]
 		master.Kill()
-		n := startWithout(t, []string{sentinel.Addr, "connection refused"}, "--redis.address", sentinel.Addr, "--redis.sentinel-master", redisserver.MasterName)
+		n := startWithout(t, []string{sentinel.Addr, "connection refused"}, "--redis.address", sentinel.Addr, "--redis.sentinel-master", server.SentinelMaster)
 		if err := master.Restart(); err != nil {
 			t.Fatal(err)
 		}
@@ -179,18 +180,18 @@ func TestStartWaitsForRedis(t *testing.T) {
 	})
 	t.Run("a Redis Cluster has not all slots yet", func(t *testing.T) {
 		t.Parallel()
-		server := redisserver.Start(t, "--cluster-enabled", "yes", "--cluster-port", freePort(t))
-		n := startWithout(t, []string{server.Addr}, "--redis.address", server.Addr)
-		operator := dial(t, server.Addr)
+		srv := server.StartRedis(t, "--cluster-enabled", "yes", "--cluster-port", freePort(t))
+		n := startWithout(t, []string{srv.Addr}, "--redis.address", srv.Addr)
+		operator := dial(t, srv.Addr)
 		operator.send(command("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
 		operator.expect("+OK\r\n")
 		n.expectStart()
 	})
 	t.Run("it learns of the user later", func(t *testing.T) {
 		t.Parallel()
-		server := redisserver.Start(t)
-		n := startWithout(t, []string{"WRONGPASS", "redis.password"}, "--redis.address", server.Addr, "--redis.username", "gopush", "--redis.password", "node-password")
-		operator := dial(t, server.Addr)
+		srv := server.StartRedis(t)
+		n := startWithout(t, []string{"WRONGPASS", "redis.password"}, "--redis.address", srv.Addr, "--redis.username", "gopush", "--redis.password", "node-password")
+		operator := dial(t, srv.Addr)
 		operator.send(command("ACL", "SETUSER", "gopush", "on", ">node-password", "~gopush:*", "+@all"))
 		operator.expect("+OK\r\n")
 		n.expectStart()
@@ -200,11 +201,11 @@ func TestStartWaitsForRedis(t *testing.T) {
 // An error that waiting cannot fix ends the process immediately, with the reason.
 func TestStartDoesNotWaitInVain(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	operator := dial(t, server.Addr)
+	srv := server.StartRedis(t)
+	operator := dial(t, srv.Addr)
 	operator.send(command("HSET", "newer:format", "version", "7", "created", "1") + command("SET", "other:format", "mine"))
 	operator.expect(":2\r\n+OK\r\n")
-	away := freeAddress(t)
+	away := testenv.FreeAddress(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -215,8 +216,8 @@ func TestStartDoesNotWaitInVain(t *testing.T) {
 		code       int
 		flags      []string
 	}{
-		{"a newer format", "has format 7", 78, []string{"--redis.address", server.Addr, "--redis.prefix", "newer:"}},
-		{"another program's name", "use another redis.prefix", 78, []string{"--redis.address", server.Addr, "--redis.prefix", "other:"}},
+		{"a newer format", "has format 7", 78, []string{"--redis.address", srv.Addr, "--redis.prefix", "newer:"}},
+		{"another program's name", "use another redis.prefix", 78, []string{"--redis.address", srv.Addr, "--redis.prefix", "other:"}},
 		{"a port that is taken", "address already in use", 1, []string{"--redis.address", away, "--admin", taken.Addr().String()}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -238,7 +239,7 @@ func TestStopWhileWaiting(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	for _, redis := range []string{freeAddress(t), silent.Addr().String()} {
+	for _, redis := range []string{testenv.FreeAddress(t), silent.Addr().String()} {
 		n := startWithout(t, []string{redis}, "--redis.address", redis)
 		began := time.Now()
 		if err := n.stop(); err != nil {

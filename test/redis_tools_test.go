@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"gopush/internal/testenv"
 )
 
 // tool returns a command that runs a program of redis-tools, connected to g as a backend.
@@ -19,7 +21,7 @@ func (g *redisTarget) tool(ctx context.Context, t *testing.T, name string, args 
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.CommandContext(ctx, needProgram(t, name), append([]string{"-h", host, "-p", port, "--user", backendName}, args...)...)
+	cmd := exec.CommandContext(ctx, testenv.Program(t, name), append([]string{"-h", host, "-p", port, "--user", backendName}, args...)...)
 	cmd.Env = append(cmd.Environ(), "REDISCLI_AUTH="+backendSecret, "REDISCLI_HISTFILE=/dev/null")
 	return cmd
 }
@@ -80,7 +82,7 @@ func TestRedisCLI(t *testing.T) {
 
 // In a terminal, redis-cli first requests the documentation of all commands.
 func TestRedisCLIInTerminal(t *testing.T) {
-	script := needProgram(t, "script")
+	script := testenv.Program(t, "script")
 	onRedisTargets(t, func(t *testing.T, target *redisTarget) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 		defer cancel()

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"gopush/internal/cluster/legacyrpc"
-	"gopush/internal/redis/redisserver"
+	"gopush/internal/testkit/server"
 )
 
 // replyGate is a proxy to Redis that records the requests and can hold back the replies.
@@ -27,7 +27,7 @@ type replyGate struct {
 // serveBehindReplyGate starts a node that reaches its Redis through a gate.
 func serveBehindReplyGate(t *testing.T, flags ...string) (*node, *replyGate) {
 	t.Helper()
-	store := redisserver.Start(t)
+	store := server.StartRedis(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -44,16 +44,16 @@ func serveBehindReplyGate(t *testing.T, flags ...string) (*node, *replyGate) {
 
 func (g *replyGate) forward(client net.Conn, addr string) {
 	defer client.Close()
-	server, err := net.Dial("tcp", addr)
+	srv, err := net.Dial("tcp", addr)
 	if err != nil {
 		return
 	}
 	go func() {
-		io.Copy(server, io.TeeReader(client, &g.requests))
-		server.Close()
+		io.Copy(srv, io.TeeReader(client, &g.requests))
+		srv.Close()
 	}()
 	buf := make([]byte, 64<<10)
-	for n, err := server.Read(buf); err == nil; n, err = server.Read(buf) {
+	for n, err := srv.Read(buf); err == nil; n, err = srv.Read(buf) {
 		g.closed.RLock()
 		client.Write(buf[:n])
 		g.closed.RUnlock()

@@ -10,7 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"gopush/internal/redis/redisserver"
+	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 )
 
 // These are the secrets of TestNoSecretIsTold, and a payload. The node must reveal the payload only
@@ -64,17 +65,17 @@ func TestNoSecretIsTold(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := redisserver.Start(t, "--requirepass", redisPassword, "--appendonly", "yes", "--appendfsync", "always")
-	admin, keys, config := freeAddress(t), filepath.Join(dir, "keys"), filepath.Join(dir, "gopush.toml")
+	srv := server.StartRedis(t, "--requirepass", redisPassword, "--appendonly", "yes", "--appendfsync", "always")
+	admin, keys, config := testenv.FreeAddress(t), filepath.Join(dir, "keys"), filepath.Join(dir, "gopush.toml")
 	writeFile(t, keys, []byte("file:"+fileKeySecret+"\n"))
 	writeFile(t, config, fmt.Appendf(nil, "api_keys_file = %q\ncluster.secret = %q\n", keys, clusterOnlyHere))
 	secure := "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
 	flags := []string{
 		"--config", config, "--log-level", "debug", "--auth", "token", "--api-keys", "web:" + apiKeySecret,
-		"--public", secure, "--admin", admin, "--node", "n1", "--cluster.registry", "static:n1=" + admin + ",n2=" + freeAddress(t),
-		"--advertise-admin", admin, "--store", "redis", "--redis.address", server.Addr, "--redis.password", redisPassword, "--legacy-rpc", "on",
+		"--public", secure, "--admin", admin, "--node", "n1", "--cluster.registry", "static:n1=" + admin + ",n2=" + testenv.FreeAddress(t),
+		"--advertise-admin", admin, "--store", "redis", "--redis.address", srv.Addr, "--redis.password", redisPassword, "--legacy-rpc", "on",
 	}
-	n, ready := launch(t, dir, []string{gopush}, append(flags, "--public", "127.0.0.1:0", "--ops", "127.0.0.1:0")...)
+	n, ready := launch(t, dir, []string{binaryPath()}, append(flags, "--public", "127.0.0.1:0", "--ops", "127.0.0.1:0")...)
 	if err := ready(); err != nil {
 		t.Fatal(err)
 	}
@@ -91,12 +92,12 @@ func TestNoSecretIsTold(t *testing.T) {
 	writeFile(t, config, fmt.Appendf(nil, "api_keys_file = %q\ncluster.secret = \"another-%s\"\n", keys, clusterOnlyHere))
 	n.reload("configuration reloaded")
 
-	server.Kill()
+	srv.Kill()
 	eventually(t, "a push fails while Redis is away", func() bool { return n.tryPush("k", payload, "?expire=60") != nil })
-	if err := server.Restart(); err != nil {
+	if err := srv.Restart(); err != nil {
 		t.Fatal(err)
 	}
-	changed := dial(t, server.Addr)
+	changed := dial(t, srv.Addr)
 	changed.send(command("AUTH", redisPassword) + command("CONFIG", "SET", "requirepass", newPassword) + command("CLIENT", "KILL", "TYPE", "normal"))
 	changed.expect("+OK\r\n+OK\r\n")
 	eventually(t, "a push fails when Redis has another password", func() bool { return n.tryPush("k", payload, "?expire=60") != nil })
@@ -106,7 +107,7 @@ func TestNoSecretIsTold(t *testing.T) {
 	if err := n.cmd.Process.Signal(syscall.SIGQUIT); err != nil {
 		t.Fatal(err)
 	}
-	<-n.exited
+	<-n.process.Exited()
 	d.add("standard error", n.stderr.String())
 
 	for _, args := range [][]string{

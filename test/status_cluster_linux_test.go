@@ -41,7 +41,7 @@ func TestStatusOfACluster(t *testing.T) {
 		if !slices.Equal(s.Missing, []string{"n2"}) {
 			t.Errorf("at %s the missing nodes are %q", m.name, s.Missing)
 		}
-		out, err := exec.CommandContext(t.Context(), gopush, "top", "--admin", m.admin[0]).Output()
+		out, err := exec.CommandContext(t.Context(), binaryPath(), "top", "--admin", m.admin[0]).Output()
 		if lines := strings.Split(string(out), "\n"); err != nil || !strings.HasPrefix(lines[0], "Working, with 2 things to look at   ") ||
 			!strings.HasPrefix(lines[1], "!! since ") || !strings.HasPrefix(lines[2], "!  since ") {
 			t.Errorf("at %s gopush top prints (%v):\n%s", m.name, err, out)

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"gopush/internal/testenv"
 )
 
 // Messages arrive without delay through proxies with a basic configuration. An idle connection
@@ -21,7 +23,7 @@ func TestStreamsThroughProxies(t *testing.T) {
 			runHAProxy(t, fmt.Sprintf("defaults\n mode http\n timeout connect 5s\n timeout client 30s\n timeout server 30s\nlisten web\n bind %s\n server s %s\n", addr, n.public[0]), addr)
 		},
 	} {
-		addr := freeAddress(t)
+		addr := testenv.FreeAddress(t)
 		run(addr)
 		for _, accept := range []string{"text/event-stream", "*/*"} {
 			key := strings.NewReplacer("/", "", "*", "").Replace(name + accept)

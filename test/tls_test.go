@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"gopush/client"
+	"gopush/internal/testenv"
 )
 
 // authority signs certificates for a test.
@@ -222,7 +223,7 @@ func TestCommandsShowCertificates(t *testing.T) {
 		{"no certificate", "", "no certificate (PEM) is in", []string{"push", "--tls-ca", "tls_test.go", "k", "hi"}},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
-		cmd := exec.CommandContext(ctx, gopush, tt.args...)
+		cmd := exec.CommandContext(ctx, binaryPath(), tt.args...)
 		var out, complaint strings.Builder
 		cmd.Stdout, cmd.Stderr = &out, &complaint
 		err := cmd.Run()
@@ -301,7 +302,7 @@ func TestClientsOverTLS(t *testing.T) {
 // runProgram runs a program and returns its combined output.
 func runProgram(t *testing.T, program string, args ...string) string {
 	t.Helper()
-	out, err := exec.CommandContext(within(t), needProgram(t, program), args...).CombinedOutput()
+	out, err := exec.CommandContext(within(t), testenv.Program(t, program), args...).CombinedOutput()
 	if err != nil {
 		t.Errorf("%s %q: %v\n%s", program, args, err, out)
 	}
@@ -311,7 +312,7 @@ func runProgram(t *testing.T, program string, args ...string) string {
 // opensslSubscribes subscribes with openssl s_client. With TLS 1.3, it also updates its traffic
 // keys and asks the node to do the same.
 func opensslSubscribes(t *testing.T, n *node, ca *authority, version string) {
-	cmd := exec.Command(needProgram(t, "openssl"), "s_client", "-connect", n.public[1], "-CAfile", ca.file, "-verify_return_error", version)
+	cmd := exec.Command(testenv.Program(t, "openssl"), "s_client", "-connect", n.public[1], "-CAfile", ca.file, "-verify_return_error", version)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

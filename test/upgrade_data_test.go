@@ -10,20 +10,19 @@ import (
 	"strings"
 	"testing"
 
-	"gopush/internal/redis/redisserver"
-	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 )
 
 // versionChange is a pair of binaries. One writes data, and the other must be able to read it.
 type versionChange struct{ from, to func(testing.TB) string }
 
-func thisVersion(testing.TB) string { return gopush }
+func thisVersion(testing.TB) string { return binaryPath() }
 
 // upgradeAndRollback runs test for the upgrade from the released version, and for the way back.
 func upgradeAndRollback(t *testing.T, test func(t *testing.T, from, to string)) {
 	t.Parallel()
-	versionChange{testenv.Released, thisVersion}.run(t, "upgrade", test)
-	versionChange{thisVersion, testenv.Released}.run(t, "rollback", test)
+	versionChange{server.Released, thisVersion}.run(t, "upgrade", test)
+	versionChange{thisVersion, server.Released}.run(t, "rollback", test)
 }
 
 func (c versionChange) run(t *testing.T, name string, test func(t *testing.T, from, to string)) {
@@ -67,15 +66,15 @@ func (n *node) expectData(want storedData) {
 func TestStoredDataSurvivesAChangeOfVersion(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]versionChange{
-		"upgrade":                        {testenv.Released, thisVersion},
-		"rollback":                       {thisVersion, testenv.Released},
-		"upgrade from the first release": {testenv.FirstRelease, thisVersion},
+		"upgrade":                        {server.Released, thisVersion},
+		"rollback":                       {thisVersion, server.Released},
+		"upgrade from the first release": {server.FirstRelease, thisVersion},
 	} {
 		for _, store := range []string{"pebble", "redis"} {
 			change.run(t, name+", "+store, func(t *testing.T, from, to string) {
 				dir, flags := t.TempDir(), []string{"--auth", "token", "--store", store}
 				if store == "redis" {
-					flags = append(flags, "--redis.address", redisserver.Start(t).Addr)
+					flags = append(flags, "--redis.address", server.StartRedis(t).Addr)
 				}
 				n := start(t, dir, []string{from}, flags...)
 				stored := n.storeData()
@@ -148,7 +147,7 @@ func TestTheAuditLogSurvivesAChangeOfVersion(t *testing.T) {
 // The first release did not record connections. It still opens a folder that has such records.
 func TestTheFirstReleaseIgnoresConnectionRecords(t *testing.T) {
 	t.Parallel()
-	old, dir := testenv.FirstRelease(t), t.TempDir()
+	old, dir := server.FirstRelease(t), t.TempDir()
 	n := serveIn(t, dir)
 	n.fill("k", 10)
 	n.subscribe("k").Close()

@@ -5,14 +5,14 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
 )
 
 // Three nodes are upgraded one after another and then rolled back to the released version, while
 // clients are connected and backends push.
 func TestRollingUpgradeAndBack(t *testing.T) {
 	t.Parallel()
-	old := testenv.Released(t)
+	old := server.Released(t)
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

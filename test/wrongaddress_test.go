@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/redis/redisserver"
+	"gopush/internal/testkit/server"
 )
 
 // A command that is given the wrong address says what it found there and exits. If it reached the
@@ -27,7 +27,7 @@ func TestCommandsSayWhatIsWrongWithAnAddress(t *testing.T) {
 	site := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(site.Close)
 	other := strings.TrimPrefix(site.URL, "http://")
-	redis, zookeeper := redisserver.Start(t).Addr, fakeZooKeeper(t)
+	redis, zookeeper := server.StartRedis(t).Addr, fakeZooKeeper(t)
 
 	for _, tt := range []struct{ command, addr, want string }{
 		{"sub", admin, "this is an admin listener, for backends"},
