@@ -34,10 +34,10 @@ func (n *node) why(key, id string) (answer whyAnswer) {
 const whenLate = 1200 * time.Millisecond
 
 // received stands for either of the outcomes "delivered" and "late".
-const received = "received"
+const received = "delivered, late"
 
-// expectWhy waits until the message has one of the outcomes that are listed in outcome, and each of
-// texts occurs in the answer, its advice or its events.
+// expectWhy waits until the message has one of the outcomes in the comma-separated list outcome, and
+// each of texts occurs in the response's text, advice or events.
 func (n *node) expectWhy(key, id, outcome string, texts ...string) (answer whyAnswer) {
 	n.t.Helper()
 	isExpected := func() bool {
@@ -46,7 +46,7 @@ func (n *node) expectWhy(key, id, outcome string, texts ...string) (answer whyAn
 		for _, e := range answer.Events {
 			all += "\n" + e.Text
 		}
-		hasOutcome := strings.Contains(outcome, answer.Outcome) || outcome == received && (answer.Outcome == "delivered" || answer.Outcome == "late")
+		hasOutcome := slices.Contains(strings.Split(outcome, ", "), answer.Outcome)
 		return hasOutcome && !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(all, text) })
 	}
 	if !poll(isExpected) {
