@@ -14,51 +14,51 @@ import (
 
 // The metrics of a real node trigger alerts when it runs out of file descriptors and when a reload
 // fails. No alert fires before that.
-func TestAlertsOfANodeInTrouble(t *testing.T) {
+func TestConnectionLimitAndFailedReloadFireAlerts(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	writeFile(t, file, []byte(`log_level = "info"`))
-	n := serveLimited(t, 128, "--config", file, "--first-packet-timeout", "1h")
-	well := n.scrape()
+	n := startNodeWithFileLimit(t, 128, "--config", file, "--first-packet-timeout", "1h")
+	healthy := n.scrapeMetrics()
 
 	writeFile(t, file, []byte(`log_level = "loud"`))
 	n.reload(`msg="configuration not reloaded; the old one stays"`)
-	flood(t, n.public[0], 200)
+	openIdleConns(t, n.public[0], 200)
 	n.expectClosed("max_connections", 100)
 	eventually(t, "the log says that clients are refused", func() bool { return strings.Contains(n.stderr.String(), "too many connections") })
 	for _, line := range []string{`msg="connections are limited" max_connections=64 descriptors=128`, `msg="too many connections`} {
-		if said := n.stderr.String(); strings.Count(said, line) != 1 {
-			t.Errorf("the log does not have %s once:\n%s", line, said)
+		if output := n.stderr.String(); strings.Count(output, line) != 1 {
+			t.Errorf("the log does not have %s once:\n%s", line, output)
 		}
 	}
 
 	n.expectProblems("too_many_connections", "reload_failed")
-	recorded("n1", well, n.scrape()).expect(t, fired("59m"), fired("1h59m", "GopushTooManyConnections", "GopushReloadFailed"))
+	recordedHistory("n1", healthy, n.scrapeMetrics()).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushTooManyConnections", "GopushReloadFailed"))
 }
 
 // Alerts fire for a node that does not respond and for the broken link to it. While all nodes are
 // healthy, each dashboard panel has data, both for a cluster and for a single node.
-func TestAlertsAndDashboardOfACluster(t *testing.T) {
+func TestClusterAlertsAndDashboard(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{nodes: 2})
-	first, second, single := c.members[0], c.members[1], serve(t)
-	well := []scrape{first.scrape(), second.scrape(), single.scrape()}
-	join(recorded("n1", well[0]), recorded("n2", well[1]), recorded("single", well[2])).expect(t, panels(t, "59m")...)
+	first, second, single := c.members[0], c.members[1], startNode(t)
+	healthy := []scrape{first.scrapeMetrics(), second.scrapeMetrics(), single.scrapeMetrics()}
+	mergeHistories(recordedHistory("n1", healthy[0]), recordedHistory("n2", healthy[1]), recordedHistory("single", healthy[2])).expect(t, panelQueries(t, "59m")...)
 
 	second.kill()
-	eventually(t, "the other node misses its link", func() bool { return first.metric("gopush_cluster_links_healthy") == "0" })
+	eventually(t, "the other node misses its link", func() bool { return first.metricText("gopush_cluster_links_healthy") == "0" })
 	first.expectProblems("down")
-	join(recorded("n1", well[0], first.scrape()), recorded("n2", well[1], nil)).expect(t, fired("59m"), fired("1h59m", "GopushDown", "GopushLinkDown"))
+	mergeHistories(recordedHistory("n1", healthy[0], first.scrapeMetrics()), recordedHistory("n2", healthy[1], nil)).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushDown", "GopushLinkDown"))
 }
 
 // scrape maps each series of a node to its value at one moment. It is nil if the node did not
 // respond.
 type scrape map[string]string
 
-func (n *node) scrape() scrape {
+func (n *node) scrapeMetrics() scrape {
 	n.t.Helper()
 	began := time.Now()
-	a := do(n.t, "GET", n.opsURL("/metrics"), "")
+	a := doHTTP(n.t, "GET", n.opsURL("/metrics"), "")
 	if a.status != http.StatusOK {
 		n.t.Fatalf("/metrics answers %d %s", a.status, a.body)
 	}
@@ -76,10 +76,10 @@ func (n *node) scrape() scrape {
 	return s
 }
 
-// recorded returns the history that Prometheus would record for a target that serves each of the
-// given scrapes for one hour.
-func recorded(instance string, hours ...scrape) history {
-	h, missing := history{}, "stale _x59 "
+// recordedHistory returns the history that Prometheus would record for a target that serves each of
+// the given scrapes for one hour.
+func recordedHistory(instance string, hours ...scrape) seriesHistory {
+	h, missing := seriesHistory{}, "stale _x59 "
 	for hour, s := range hours {
 		up := "0x59 "
 		if s != nil {
@@ -99,12 +99,12 @@ func recorded(instance string, hours ...scrape) history {
 			}
 		}
 	}
-	return h.at(instance)
+	return h.withInstance(instance)
 }
 
-// panels returns a query for each expression of the dashboard. The expression must have a result,
-// unless its panel defines a text to show when there is no value.
-func panels(t *testing.T, at string) (queries []query) {
+// panelQueries returns a query for each expression of the dashboard. The expression must have a
+// result, unless its panel defines a text to show when there is no value.
+func panelQueries(t *testing.T, at string) (queries []promQuery) {
 	t.Helper()
 	text, err := os.ReadFile("../packaging/dashboard.json")
 	if err != nil {
@@ -122,7 +122,7 @@ func panels(t *testing.T, at string) (queries []query) {
 	variables := strings.NewReplacer("$__rate_interval", "5m", "$job", ".*", "$instance", ".*")
 	for _, panel := range dashboard.Panels {
 		for _, target := range panel.Targets {
-			q := query{Expr: fmt.Sprintf("count(%s) > bool 0", variables.Replace(target.Expr)), Time: at, Samples: []sample{{"{}", 1}}}
+			q := promQuery{Expr: fmt.Sprintf("count(%s) > bool 0", variables.Replace(target.Expr)), Time: at, Samples: []promSample{{"{}", 1}}}
 			if panel.FieldConfig.Defaults.NoValue != "" {
 				q.Expr = fmt.Sprintf("(%s) or vector(1)", q.Expr)
 			}

@@ -12,9 +12,9 @@ import (
 	"gopush/internal/health"
 )
 
-// unjudged returns the alerts whose conditions a node cannot detect by itself, each with the
-// reason.
-func unjudged() map[string]string {
+// undetectableAlerts returns the alerts whose conditions a node cannot detect by itself, each with
+// the reason.
+func undetectableAlerts() map[string]string {
 	return map[string]string{
 		"GopushDown":           "other nodes find it: TestStatusOfACluster",
 		"GopushMessagesMissed": "it compares all nodes with yesterday",
@@ -27,40 +27,40 @@ func unjudged() map[string]string {
 func TestProblemsAgreeWithAlerts(t *testing.T) {
 	t.Parallel()
 	byName := map[string]alert{}
-	for _, a := range alerts(t) {
+	for _, a := range readAlerts(t) {
 		byName[a.name] = a
-		if _, skipped := unjudged()[a.name]; !skipped && !slices.Contains(health.Codes(), a.code()) {
+		if _, skipped := undetectableAlerts()[a.name]; !skipped && !slices.Contains(health.Codes(), a.code()) {
 			t.Errorf("no node has a problem %s for %s", a.code(), a.name)
 		}
 	}
 	tested := map[string]bool{}
-	for _, tt := range firings() {
-		if _, skipped := unjudged()[tt.alert]; skipped {
+	for _, tt := range alertCases() {
+		if _, skipped := undetectableAlerts()[tt.alert]; skipped {
 			continue
 		}
 		a := byName[tt.alert]
 		tested[a.code()] = true
-		p, after := tt.of.problem(t, a.code(), minutes(t, tt.loud))
+		p, after := tt.series.findProblem(t, a.code(), parseDuration(t, tt.firesBy))
 		if p == nil {
-			t.Errorf("%s fires within %s, and there is no problem", a.name, tt.loud)
+			t.Errorf("%s fires within %s, and there is no problem", a.name, tt.firesBy)
 			continue
 		}
-		if would := after + a.waits(t); would <= minutes(t, tt.quiet) || would > minutes(t, tt.loud) {
-			t.Errorf("the problem %s begins after %v, so its alert would fire after %v, want between %s and %s", p.Code, after, would, tt.quiet, tt.loud)
+		if firesAfter := after + a.pendingTime(t); firesAfter <= parseDuration(t, tt.quietUntil) || firesAfter > parseDuration(t, tt.firesBy) {
+			t.Errorf("the problem %s begins after %v, so its alert would fire after %v, want between %s and %s", p.Code, after, firesAfter, tt.quietUntil, tt.firesBy)
 		}
-		a.expect(t, *p)
+		a.expectSameAs(t, *p)
 	}
 	for _, code := range health.Codes() {
 		if !tested[code] {
 			t.Errorf("the problem %s has no alert", code)
 		}
 	}
-	byName["GopushDown"].expect(t, health.Down(time.Now()))
-	byName["GopushClockWrong"].expect(t, health.ClockWrong(time.Now(), time.Minute))
+	byName["GopushDown"].expectSameAs(t, health.Down(time.Now()))
+	byName["GopushClockWrong"].expectSameAs(t, health.ClockWrong(time.Now(), time.Minute))
 }
 
-// expect checks that p has the same severity and advice as a.
-func (a alert) expect(t *testing.T, p health.Problem) {
+// expectSameAs checks that p has the same severity and advice as a.
+func (a alert) expectSameAs(t *testing.T, p health.Problem) {
 	t.Helper()
 	if !strings.Contains(a.text, "severity: "+p.Level+"}") {
 		t.Errorf("%s has another severity than the problem, %s", a.name, p.Level)
@@ -79,17 +79,17 @@ func (a alert) code() string {
 	return strings.ToLower(strings.Join(words, "_"))
 }
 
-// waits returns how long the condition of a must hold before the alert fires.
-func (a alert) waits(t *testing.T) time.Duration {
+// pendingTime returns how long the condition of a must hold before the alert fires.
+func (a alert) pendingTime(t *testing.T) time.Duration {
 	t.Helper()
 	found := regexp.MustCompile(`(?m)^ *for: (\w+)$`).FindStringSubmatch(a.text)
 	if found == nil {
 		t.Fatalf("%s has no for", a.name)
 	}
-	return minutes(t, found[1])
+	return parseDuration(t, found[1])
 }
 
-func minutes(t *testing.T, text string) time.Duration {
+func parseDuration(t *testing.T, text string) time.Duration {
 	t.Helper()
 	d, err := time.ParseDuration(text)
 	if err != nil {
@@ -98,13 +98,13 @@ func minutes(t *testing.T, text string) time.Duration {
 	return d
 }
 
-// problem replays h minute by minute through a node's health check. It returns the problem with the
-// given code and the time after which it began, or nil if the problem does not occur.
-func (h history) problem(t *testing.T, code string, lasts time.Duration) (found *health.Problem, after time.Duration) {
+// findProblem replays h minute by minute through a node's health check. It returns the problem with
+// the given code and the time after which it began, or nil if the problem does not occur.
+func (h seriesHistory) findProblem(t *testing.T, code string, duration time.Duration) (found *health.Problem, after time.Duration) {
 	t.Helper()
 	minute, m := 0, new(health.Metrics)
 	for name, text := range h {
-		values := expand(t, text)
+		values := expandSeries(t, text)
 		m.Add(name, func() float64 {
 			if minute < len(values) {
 				return values[minute]
@@ -113,7 +113,7 @@ func (h history) problem(t *testing.T, code string, lasts time.Duration) (found 
 		})
 	}
 	watch, began := health.NewWatch(m), time.Unix(1e9, 0)
-	for ; time.Duration(minute)*time.Minute <= lasts; minute++ {
+	for ; time.Duration(minute)*time.Minute <= duration; minute++ {
 		for _, p := range watch.Look(began.Add(time.Duration(minute) * time.Minute)) {
 			if p.Code == code {
 				return &p, p.Since.Sub(began)
@@ -123,9 +123,9 @@ func (h history) problem(t *testing.T, code string, lasts time.Duration) (found 
 	return nil, 0
 }
 
-// expand converts a series in promtool's notation to one value per minute. NaN stands for a missing
-// value.
-func expand(t *testing.T, text string) (values []float64) {
+// expandSeries converts a series in promtool's notation to one value per minute. NaN stands for a
+// missing value.
+func expandSeries(t *testing.T, text string) (values []float64) {
 	t.Helper()
 	number := func(text string) float64 {
 		v, err := strconv.ParseFloat(text, 64)

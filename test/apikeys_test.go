@@ -9,7 +9,7 @@ import (
 
 // A node refuses to start with unprotected listeners that other machines can reach, unless the
 // operator allows that explicitly.
-func TestExposureHasToBeMeant(t *testing.T) {
+func TestUnprotectedListenersNeedOptIn(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name, want string
@@ -31,8 +31,8 @@ func TestExposureHasToBeMeant(t *testing.T) {
 	}
 }
 
-// onLoopback returns the loopback address with the same port as the wildcard address addr.
-func onLoopback(t *testing.T, addr string) string {
+// loopbackAddress returns the loopback address with the same port as the wildcard address addr.
+func loopbackAddress(t *testing.T, addr string) string {
 	t.Helper()
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -44,8 +44,8 @@ func onLoopback(t *testing.T, addr string) string {
 // On a listener that is not on loopback, every path needs an API key, except /livez and /readyz.
 func TestAPIKeys(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--admin", "0.0.0.0:0", "--ops", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web,ops:a-secret-of-ops")
-	admin, ops := "http://"+onLoopback(t, n.admin[1]), "http://"+onLoopback(t, n.ops[1])
+	n := startNode(t, "--admin", "0.0.0.0:0", "--ops", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web,ops:a-secret-of-ops")
+	admin, ops := "http://"+loopbackAddress(t, n.admin[1]), "http://"+loopbackAddress(t, n.ops[1])
 	credentials := []struct {
 		name   string
 		header []string
@@ -77,7 +77,7 @@ func TestAPIKeys(t *testing.T) {
 	for _, c := range credentials {
 		t.Run(c.name, func(t *testing.T) {
 			for _, p := range paths {
-				a := do(t, p.method, p.url, "1", c.header...)
+				a := doHTTP(t, p.method, p.url, "1", c.header...)
 				if a.status != c.status || !strings.Contains(a.body, c.code) {
 					t.Errorf("%s %s is answered %d %.200s, want %d %s", p.method, p.url, a.status, a.body, c.status, c.code)
 				}
@@ -86,7 +86,7 @@ func TestAPIKeys(t *testing.T) {
 				}
 			}
 			for _, path := range []string{"/livez", "/readyz"} {
-				if a := do(t, "GET", ops+path, "", c.header...); a.status != http.StatusOK {
+				if a := doHTTP(t, "GET", ops+path, "", c.header...); a.status != http.StatusOK {
 					t.Errorf("%s is answered %d %s, want 200 without a key", path, a.status, a.body)
 				}
 			}
@@ -94,7 +94,7 @@ func TestAPIKeys(t *testing.T) {
 	}
 	// On loopback a request needs no API key, but a key that it does send is checked.
 	for status, header := range map[int][]string{200: nil, 401: {"X-API-Key", "wrong"}} {
-		if a := do(t, "POST", n.adminURL("/v1/push/k?expire=0"), "1", header...); a.status != status {
+		if a := doHTTP(t, "POST", n.adminURL("/v1/push/k?expire=0"), "1", header...); a.status != status {
 			t.Errorf("with %v on loopback: %d %s, want %d", header, a.status, a.body, status)
 		}
 	}
@@ -104,8 +104,8 @@ func TestAPIKeys(t *testing.T) {
 // on the gopush-cluster-compatible paths, and not for requests from web pages in that network.
 func TestTrustedNetworks(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--admin", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web", "--trusted-networks", "127.0.0.0/8")
-	admin := "http://" + onLoopback(t, n.admin[1])
+	n := startNode(t, "--admin", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web", "--trusted-networks", "127.0.0.0/8")
+	admin := "http://" + loopbackAddress(t, n.admin[1])
 	for _, tt := range []struct {
 		name, path string
 		header     []string
@@ -119,12 +119,12 @@ func TestTrustedNetworks(t *testing.T) {
 		{"a legacy path through a proxy that nobody trusts", "/1/admin/push/private?key=k&expire=0", []string{"X-Forwarded-For", "203.0.113.1"}, 401},
 		{"another path", "/v1/push/k?expire=0", nil, 401},
 	} {
-		if a := do(t, "POST", admin+tt.path, "1", tt.header...); a.status != tt.status {
+		if a := doHTTP(t, "POST", admin+tt.path, "1", tt.header...); a.status != tt.status {
 			t.Errorf("%s: %d %s, want %d", tt.name, a.status, a.body, tt.status)
 		}
 	}
-	far := serve(t, "--admin", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web", "--trusted-networks", "203.0.113.0/24")
-	if a := do(t, "POST", "http://"+onLoopback(t, far.admin[1])+"/admin/push?key=k&expire=0", "1", "X-Forwarded-For", "203.0.113.1"); a.status != 401 {
+	remote := startNode(t, "--admin", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web", "--trusted-networks", "203.0.113.0/24")
+	if a := doHTTP(t, "POST", "http://"+loopbackAddress(t, remote.admin[1])+"/admin/push?key=k&expire=0", "1", "X-Forwarded-For", "203.0.113.1"); a.status != 401 {
 		t.Errorf("from outside of the trusted network: %d %s, want 401", a.status, a.body)
 	}
 }
@@ -133,7 +133,7 @@ func TestTrustedNetworks(t *testing.T) {
 // origin that is allowed to subscribe.
 func TestLoopbackListenersRefuseWebPages(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--allowed-hosts", "push.internal", "--admin-origins", "https://console.example",
+	n := startNode(t, "--allowed-hosts", "push.internal", "--admin-origins", "https://console.example",
 		"--allowed-origins", "https://site.example,https://console.example", "--api-keys", "web:a-secret-of-web")
 	for _, tt := range []struct {
 		name, code string
@@ -170,7 +170,7 @@ func TestLoopbackListenersRefuseWebPages(t *testing.T) {
 					head += line
 				}
 				p := dial(t, ask.addr)
-				resp, body := p.request(ask.request + head + "\r\n1")
+				resp, body := p.roundTrip(ask.request + head + "\r\n1")
 				p.Close()
 				if want := map[bool]int{true: 200, false: 403}[tt.code == ""]; resp.StatusCode != want || tt.code != "" && !strings.Contains(body, `"code":"`+tt.code+`"`) {
 					t.Errorf("%.30s… is answered %s %.200s, want %d %s", ask.request, resp.Status, body, want, tt.code)

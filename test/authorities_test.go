@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// subscribeWith subscribes over TLS with a client certificate.
-func (n *node) subscribeWith(a *authority, cert, key string) *peer {
+// subscribeWithCertificate subscribes over TLS with a client certificate.
+func (n *node) subscribeWithCertificate(a *authority, cert, key string) *rawConn {
 	n.t.Helper()
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	if err != nil {
@@ -22,16 +22,16 @@ func (n *node) subscribeWith(a *authority, cert, key string) *peer {
 		n.t.Fatal(err)
 	}
 	n.t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
-	p := &peer{n.t, c, bufio.NewReader(c)}
-	p.send(command("sub", "k", "60", "", "1"))
+	c.SetDeadline(time.Now().Add(waitTimeout))
+	p := &rawConn{n.t, c, bufio.NewReader(c)}
+	p.send(encodeCommand("sub", "k", "60", "", "1"))
 	p.expect("+h\r\n")
 	return p
 }
 
 // When a certificate authority is removed from the CA file, the node closes the connections whose
 // client certificates it signed. No reload is needed, and other clients are not affected.
-func TestConnectionsEndWithTheirAuthority(t *testing.T) {
+func TestRemovingCAClosesItsConnections(t *testing.T) {
 	t.Parallel()
 	for _, engine := range []string{"epoll", "net"} {
 		t.Run(engine, func(t *testing.T) {
@@ -47,11 +47,11 @@ func TestConnectionsEndWithTheirAuthority(t *testing.T) {
 			}
 			writeFile(t, ours.file, append(both, oursOnly...))
 			cert, key := ours.sign("server", time.Hour)
-			n := serve(t, "--engine", engine, "--public", listening("127.0.0.1:0", cert, key, ours.file))
+			n := startNode(t, "--engine", engine, "--public", tlsListener("127.0.0.1:0", cert, key, ours.file))
 			goodCert, goodKey := ours.sign("good", time.Hour)
 			badCert, badKey := others.sign("bad", time.Hour)
-			good, bad := n.subscribeWith(ours, goodCert, goodKey), n.subscribeWith(ours, badCert, badKey)
-			browser := showingClient(t, ours.pool, badCert, badKey)
+			good, bad := n.subscribeWithCertificate(ours, goodCert, goodKey), n.subscribeWithCertificate(ours, badCert, badKey)
+			browser := newTLSClient(t, ours.pool, badCert, badKey)
 			get := func() (status int, err error) {
 				resp, err := browser.Get("https://" + n.public[1] + "/1/time/get")
 				if err != nil {
@@ -68,7 +68,7 @@ func TestConnectionsEndWithTheirAuthority(t *testing.T) {
 			writeFile(t, ours.file, oursOnly)
 			bad.expectEnd("")
 			n.push("k", "1", "?expire=0")
-			good.message()
+			good.readMessage()
 			if status, err := get(); status == http.StatusOK {
 				t.Errorf("a request on an old connection of net/http: %d, %v, want it refused", status, err)
 			}

@@ -33,9 +33,9 @@ type pushLoad struct {
 	stop chan struct{}
 	mu   sync.Mutex
 	// latency from the time each push was due; mu guards this and the fields below
-	took  []time.Duration
-	acked []int // number of acknowledged pushes, by key
-	err   error // the error of the first push that failed
+	latencies []time.Duration
+	acked     []int // number of acknowledged pushes, by key
+	err       error // the error of the first push that failed
 }
 
 const (
@@ -79,10 +79,10 @@ func (l *pushLoad) schedule() {
 func (l *pushLoad) push(key int) {
 	url := l.n.adminURL(fmt.Sprintf("/v1/push/load%d?expire=600", key))
 	for due := range l.due {
-		// Only this goroutine changes l.acked[key].
+		// Only this goroutine changes l.acked[keyFromName].
 		err := l.pushOne(url, strconv.Itoa(l.acked[key]))
 		l.mu.Lock()
-		l.took = append(l.took, time.Since(due))
+		l.latencies = append(l.latencies, time.Since(due))
 		if l.err = cmp.Or(l.err, err); err == nil {
 			l.acked[key]++
 		}
@@ -102,28 +102,28 @@ func (l *pushLoad) pushOne(url, payload string) error {
 	return nil
 }
 
-// take returns the number of acknowledged messages of each key, and the 99th percentile of the push
-// latency since the last call.
-func (l *pushLoad) take() (acked []int, p99 time.Duration) {
+// takeStats returns the number of acknowledged messages of each key, and the 99th percentile of the
+// push latency since the last call.
+func (l *pushLoad) takeStats() (acked []int, p99 time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	slices.Sort(l.took)
-	if len(l.took) > 0 {
-		p99 = l.took[len(l.took)*99/100]
+	slices.Sort(l.latencies)
+	if len(l.latencies) > 0 {
+		p99 = l.latencies[len(l.latencies)*99/100]
 	}
-	l.took = nil
+	l.latencies = nil
 	return slices.Clone(l.acked), p99
 }
 
-// end stops the load and returns the error of the first push that failed, if any.
-func (l *pushLoad) end() error {
+// finish stops the load and returns the error of the first push that failed, if any.
+func (l *pushLoad) finish() error {
 	close(l.stop)
 	l.done.Wait()
 	return l.err
 }
 
-// fillBytes stores about size MiB of incompressible data, in messages of 1 KiB.
-func (n *node) fillBytes(size int) {
+// fillStore stores about size MiB of incompressible data, in messages of 1 KiB.
+func (n *node) fillStore(size int) {
 	n.t.Helper()
 	type item struct {
 		Key    string `json:"key"`
@@ -143,7 +143,7 @@ func (n *node) fillBytes(size int) {
 		if err != nil {
 			n.t.Fatal(err)
 		}
-		if a := do(n.t, "POST", n.adminURL("/v1/push"), string(body)); a.status != http.StatusOK || strings.Contains(a.body, "error") {
+		if a := doHTTP(n.t, "POST", n.adminURL("/v1/push"), string(body)); a.status != http.StatusOK || strings.Contains(a.body, "error") {
 			n.t.Fatalf("fill: %d %.300s", a.status, a.body)
 		}
 	}
@@ -153,32 +153,32 @@ func (n *node) fillBytes(size int) {
 // long.
 func TestBackupUnderLoad(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-stored-per-key", "1000000")
-	n.fillBytes(*backupSize)
-	judged := *backupSize >= 256
+	n := startNode(t, "--max-stored-per-key", "1000000")
+	n.fillStore(*backupSize)
+	checksLatency := *backupSize >= 256
 	l := startLoad(n)
-	if judged {
+	if checksLatency {
 		time.Sleep(15 * time.Second) // Measure the push latency without a backup.
 	} else {
-		eventually(t, "pushes are made", func() bool { acked, _ := l.take(); return slices.Min(acked) > 0 })
+		eventually(t, "pushes are made", func() bool { acked, _ := l.takeStats(); return slices.Min(acked) > 0 })
 	}
-	before, quiet := l.take()
-	memory := n.memory()
+	before, quiet := l.takeStats()
+	memory := n.residentMemory()
 	file := filepath.Join(t.TempDir(), "backup")
 	began := time.Now()
-	peak := n.peakDuring(exec.CommandContext(t.Context(), binaryPath(), "backup", file, "--admin", n.admin[0]))
+	peak := n.peakMemoryDuring(exec.CommandContext(t.Context(), binaryPath(), "backup", file, "--admin", n.admin[0]))
 	took := time.Since(began)
-	after, busy := l.take()
-	if err := l.end(); err != nil {
+	after, busy := l.takeStats()
+	if err := l.finish(); err != nil {
 		t.Errorf("a push failed during the backup: %v", err)
 	}
 	t.Logf("%d MiB in %v; 99 %% of pushes took at most %v before, and %v meanwhile; memory grew from %d to %d MiB", *backupSize, took, quiet, busy, memory>>20, peak>>20)
-	if judged && (busy > 2*quiet || peak-memory > 64<<20) {
+	if checksLatency && (busy > 2*quiet || peak-memory > 64<<20) {
 		t.Error("pushes took more than twice as long, or memory grew by more than 64 MiB")
 	}
-	r := serveRestored(t, file, "--max-stored-per-key", "1000000")
+	r := startRestored(t, file, "--max-stored-per-key", "1000000")
 	for i := range before {
-		got := r.storedV1(fmt.Sprint("load", i))
+		got := r.storedMessages(fmt.Sprint("load", i))
 		for number, m := range got {
 			if m.payload != strconv.Itoa(number) {
 				t.Fatalf("message %d of key %d is %s: one before it is missing", number, i, m.payload)
@@ -191,14 +191,14 @@ func TestBackupUnderLoad(t *testing.T) {
 	r.expectInfo("filled0", (*backupSize+4)/5, 0)
 }
 
-// peakDuring runs a command and returns the node's peak memory use during that time.
-func (n *node) peakDuring(command *exec.Cmd) (peak int) {
+// peakMemoryDuring runs a command and returns the node's peak memory use during that time.
+func (n *node) peakMemoryDuring(command *exec.Cmd) (peak int) {
 	n.t.Helper()
 	ended := make(chan error, 1)
 	go func() {
-		said, err := command.CombinedOutput()
+		output, err := command.CombinedOutput()
 		if err != nil {
-			err = fmt.Errorf("%v: %w: %s", command.Args, err, said)
+			err = fmt.Errorf("%v: %w: %s", command.Args, err, output)
 		}
 		ended <- err
 	}()
@@ -212,7 +212,7 @@ func (n *node) peakDuring(command *exec.Cmd) (peak int) {
 			}
 			return peak
 		case <-ticker.C:
-			peak = max(peak, n.memory())
+			peak = max(peak, n.residentMemory())
 		}
 	}
 }
@@ -220,9 +220,9 @@ func (n *node) peakDuring(command *exec.Cmd) (peak int) {
 // On a full disk, backup and restore fail with the reason and leave no files behind.
 func TestBackupToAFullDisk(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
-	n.fillBytes(10)
-	small := smallDisk(t, 4)
+	n := startNode(t)
+	n.fillStore(10)
+	small := mountSmallDisk(t, 4)
 	for _, args := range [][]string{
 		{"backup", filepath.Join(small, "backup"), "--admin", n.admin[0]},
 		{"restore", n.backUp(), "--data", filepath.Join(small, "data")},
@@ -244,8 +244,8 @@ func TestInterruptedBackupsLeaveNothing(t *testing.T) {
 	// This keeps the commands from ignoring SIGHUP if the tests were started with nohup.
 	signal.Notify(hangups, syscall.SIGHUP)
 	t.Cleanup(func() { signal.Stop(hangups) })
-	n := serve(t)
-	n.fillBytes(10)
+	n := startNode(t)
+	n.fillStore(10)
 	whole, err := os.ReadFile(n.backUp())
 	if err != nil {
 		t.Fatal(err)
@@ -270,8 +270,8 @@ func interruptBackup(t *testing.T, command string, backup []byte, sig syscall.Si
 		t.Cleanup(node.Close)
 		cmd = exec.CommandContext(t.Context(), binaryPath(), "backup", filepath.Join(dir, "new"), "--admin", node.URL)
 	}
-	var said strings.Builder
-	cmd.Stderr = &said
+	var output strings.Builder
+	cmd.Stderr = &output
 	input, err := cmd.StdinPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -282,12 +282,12 @@ func interruptBackup(t *testing.T, command string, backup []byte, sig syscall.Si
 	if command == "restore" {
 		go sendSlowly(input, backup)
 	}
-	eventually(t, "the command writes", func() bool { return filesIn(t, dir) > 1<<20 })
+	eventually(t, "the command writes", func() bool { return totalFileSize(t, dir) > 1<<20 })
 	if err := cmd.Process.Signal(sig); err != nil {
 		t.Error(err)
 	}
-	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != 1 || !strings.Contains(said.String(), sig.String()+" signal received") {
-		t.Errorf("the command ended with %v and said %q, want 1 and the signal", err, said.String())
+	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != 1 || !strings.Contains(output.String(), sig.String()+" signal received") {
+		t.Errorf("the command ended with %v and said %q, want 1 and the signal", err, output.String())
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("the command leaves %v, %v", left, err)

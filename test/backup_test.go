@@ -28,43 +28,43 @@ func (n *node) backUp() string {
 	return file
 }
 
-// serveRestored restores the backup in file and starts a node on the restored data.
-func serveRestored(t *testing.T, file string, flags ...string) *node {
+// startRestored restores the backup in file and starts a node on the restored data.
+func startRestored(t *testing.T, file string, flags ...string) *node {
 	t.Helper()
 	dir := t.TempDir()
 	if stdout, stderr, code := runCommand(t, "", "restore", file, "--data", filepath.Join(dir, "data")); code != 0 {
 		t.Fatalf("gopush restore ended with %d and said %s%s", code, stdout, stderr)
 	}
-	return serveIn(t, dir, flags...)
+	return startNodeIn(t, dir, flags...)
 }
 
 // A restored node has all data that was stored when the backup began: messages, consumer groups,
 // tokens and idempotency keys.
-func TestRestoreHasAllThatWasStored(t *testing.T) {
+func TestRestoreRecoversAllData(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--auth", "token")
-	n.fill("k", 100)
-	n.ask("XGROUP", "CREATE", "k", "g", "0")
-	n.ask("XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", "k", ">")
-	want, pending, token := n.storedV1("k"), n.ask("XPENDING", "k", "g"), n.register("k", "")
+	n := startNode(t, "--auth", "token")
+	n.pushBatch("k", 100)
+	n.askRedis("XGROUP", "CREATE", "k", "g", "0")
+	n.askRedis("XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", "k", ">")
+	want, pending, token := n.storedMessages("k"), n.askRedis("XPENDING", "k", "g"), n.registerToken("k", "")
 	push := func(n *node) string {
-		return do(t, "POST", n.adminURL("/v1/push/k?expire=60"), `"once"`, "Idempotency-Key", "x").body
+		return doHTTP(t, "POST", n.adminURL("/v1/push/k?expire=60"), `"once"`, "Idempotency-Key", "x").body
 	}
 	push(n)
-	want = append(want, n.storedV1("k")[100])
+	want = append(want, n.storedMessages("k")[100])
 	file := n.backUp()
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the backup is %v, %v; want a file that its owner alone can read", info.Mode(), err)
 	}
 
-	r := serveRestored(t, file, "--auth", "token")
+	r := startRestored(t, file, "--auth", "token")
 	if got := push(r); !strings.Contains(got, `"duplicate":true`) {
 		t.Errorf("a push from before the backup that is repeated is answered %s, want that it is a duplicate", got)
 	}
-	if got := r.storedV1("k"); fmt.Sprint(got) != fmt.Sprint(want) {
+	if got := r.storedMessages("k"); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("restored %d messages, want %d:\n%v\n%v", len(got), len(want), got, want)
 	}
-	if got := r.ask("XPENDING", "k", "g"); got != pending {
+	if got := r.askRedis("XPENDING", "k", "g"); got != pending {
 		t.Errorf("pending: %q before the backup, %q after the restore", pending, got)
 	}
 	p := r.subscribe("k", token, "1")
@@ -74,51 +74,51 @@ func TestRestoreHasAllThatWasStored(t *testing.T) {
 	}
 }
 
-// gapTold has a function for each protocol. The function resumes key after the message ID mid and
-// reports whether the client receives a gap notice before anything else.
-var gapTold = map[string]func(n *node, key string, mid int64) bool{
-	"RESP": func(n *node, key string, mid int64) bool {
-		p := n.subscribe(key, "", "1", strconv.FormatInt(mid, 10))
+// resumeReportsGap has a function for each protocol. The function resumes key after the message ID
+// mid and reports whether the client receives a gap notice before anything else.
+var resumeReportsGap = map[string]func(n *node, key string, id int64) bool{
+	"RESP": func(n *node, key string, id int64) bool {
+		p := n.subscribe(key, "", "1", strconv.FormatInt(id, 10))
 		n.push(key, `"end"`, "?expire=0")
-		first, err := p.r.Peek(2)
+		first, err := p.reader.Peek(2)
 		return err == nil && string(first) == "+g"
 	},
-	"WebSocket": func(n *node, key string, mid int64) bool {
-		p := n.subscribeWS(key, fmt.Sprintf("&ver=1&mid=%d", mid))
+	"WebSocket": func(n *node, key string, id int64) bool {
+		p := n.subscribeWS(key, fmt.Sprintf("&ver=1&mid=%d", id))
 		n.push(key, `"end"`, "?expire=0")
 		_, text := p.readFrame()
 		return strings.HasPrefix(text, "+g ")
 	},
-	"JSON lines": func(n *node, key string, mid int64) bool {
-		s := openStream(n.t, n.public[0], "/v1/sub/"+key+"?after="+message.FormatID(mid))
+	"JSON lines": func(n *node, key string, id int64) bool {
+		s := openStream(n.t, n.public[0], "/v1/sub/"+key+"?after="+message.FormatID(id))
 		n.push(key, `"end"`, "?expire=0")
 		return s.next().Gap
 	},
-	"Server-Sent Events": func(n *node, key string, mid int64) bool {
-		s := openStream(n.t, n.public[0], "/v1/sub/"+key, "Accept", "text/event-stream", "Last-Event-ID", message.FormatID(mid))
-		s.begin()
+	"Server-Sent Events": func(n *node, key string, id int64) bool {
+		s := openStream(n.t, n.public[0], "/v1/sub/"+key, "Accept", "text/event-stream", "Last-Event-ID", message.FormatID(id))
+		s.readStart()
 		n.push(key, `"end"`, "?expire=0")
 		return s.line() == "event: gap"
 	},
-	"Centrifuge": func(n *node, key string, mid int64) bool {
+	"Centrifuge": func(n *node, key string, id int64) bool {
 		var reply struct{ Subscribe struct{ Recovered bool } }
-		text := n.centrifuge(fmt.Sprintf(`{"id":2,"subscribe":{"channel":%q,"recover":true,"epoch":"g","offset":%d}}`, key, mid))
+		text := n.askCentrifuge(fmt.Sprintf(`{"id":2,"subscribe":{"channel":%q,"recover":true,"epoch":"g","offset":%d}}`, key, id))
 		if err := json.Unmarshal([]byte(text), &reply); err != nil || !strings.Contains(text, `"subscribe"`) {
 			n.t.Errorf("a subscription is answered %s, %v", text, err)
 		}
 		return !reply.Subscribe.Recovered
 	},
-	"Go package": func(n *node, key string, mid int64) (told bool) {
-		s := subscribeSDK(n.t.Context(), "a client", client.Config{Addr: n.public[0], Key: key, After: message.FormatID(mid)})
-		end := n.publisher(n.t).push(key, "end")
+	"Go package": func(n *node, key string, id int64) (notified bool) {
+		s := subscribeSDK(n.t.Context(), "a client", client.Config{Addr: n.public[0], Key: key, After: message.FormatID(id)})
+		end := n.publisher(n.t).mustPush(key, "end")
 		eventually(n.t, "the message after the restore comes", func() bool { return s.has(end) })
-		s.locked(func() { told = len(s.gaps) > 0 })
-		return told
+		s.locked(func() { notified = len(s.gaps) > 0 })
+		return notified
 	},
 }
 
-// centrifuge sends a command on a connection of its own, and returns the reply.
-func (n *node) centrifuge(command string) string {
+// askCentrifuge sends a command on a connection of its own, and returns the reply.
+func (n *node) askCentrifuge(command string) string {
 	n.t.Helper()
 	conn, _, err := websocket.Dial(n.t.Context(), "ws://"+n.public[0]+"/connection/websocket", nil)
 	if err != nil {
@@ -139,61 +139,61 @@ func (n *node) centrifuge(command string) string {
 
 // A restore loses the messages that were stored after the backup. Every client that received such
 // messages, or may have missed them, gets a gap notice.
-func TestClientsAreToldOfARestore(t *testing.T) {
+func TestRestoreCausesGapNotices(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
-	for protocol := range gapTold {
-		n.push(key(protocol), "1", "")
+	n := startNode(t)
+	for protocol := range resumeReportsGap {
+		n.push(keyFromName(protocol), "1", "")
 	}
 	file := n.backUp()
 	saved, lost := map[string]int64{}, map[string]int64{}
-	for protocol := range gapTold {
-		saved[protocol] = n.storedV1(key(protocol))[0].mid
-		n.push(key(protocol), "2", "")
-		n.push("new-"+key(protocol), "2", "")
-		lost[protocol] = n.storedV1(key(protocol))[1].mid
+	for protocol := range resumeReportsGap {
+		saved[protocol] = n.storedMessages(keyFromName(protocol))[0].id
+		n.push(keyFromName(protocol), "2", "")
+		n.push("new-"+keyFromName(protocol), "2", "")
+		lost[protocol] = n.storedMessages(keyFromName(protocol))[1].id
 	}
 	n.kill()
-	r := serveRestored(t, file)
-	for protocol, isTold := range gapTold {
+	r := startRestored(t, file)
+	for protocol, reportsGap := range resumeReportsGap {
 		t.Run(protocol, func(t *testing.T) {
-			r, key := r.in(t), key(protocol)
-			if !isTold(r, key, lost[protocol]) {
+			r, key := r.withT(t), keyFromName(protocol)
+			if !reportsGap(r, key, lost[protocol]) {
 				t.Error("a client that is ahead of the restored data gets no gap notice")
 			}
 			// The function for the Go package has just stored a message, so this check would need
 			// another key.
-			if protocol != "Go package" && !isTold(r, key, saved[protocol]) {
+			if protocol != "Go package" && !reportsGap(r, key, saved[protocol]) {
 				t.Error("a client that has all of the restored data, and may have missed what is lost, gets no gap notice")
 			}
-			if !isTold(r, "new-"+key, lost[protocol]) {
+			if !reportsGap(r, "new-"+key, lost[protocol]) {
 				t.Error("a client of a key that was new gets no gap notice")
 			}
-			mid, err := r.pushMid(key, "3", "60")
-			if err != nil || mid <= lost[protocol] {
-				t.Errorf("the next message has the ID %d, %v; want one above %d, which clients hold", mid, err, lost[protocol])
+			id, err := r.tryPushID(key, "3", "60")
+			if err != nil || id <= lost[protocol] {
+				t.Errorf("the next message has the ID %d, %v; want one above %d, which clients hold", id, err, lost[protocol])
 			}
-			if isTold(r, key, mid) {
+			if reportsGap(r, key, id) {
 				t.Error("a client that came back after the restore gets another gap notice")
 			}
 		})
 	}
 }
 
-// key returns a key without spaces.
-func key(name string) string { return strings.ReplaceAll(name, " ", "-") }
+// keyFromName returns a key without spaces.
+func keyFromName(name string) string { return strings.ReplaceAll(name, " ", "-") }
 
 // A browser that first subscribes to an idle key after a restore gets no gap notice when it
 // resumes.
-func TestNewSubscribersAreNotToldOfARestore(t *testing.T) {
+func TestNewSubscribersGetNoGapNoticeAfterRestore(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	n.push("k", "1", "")
-	r := serveRestored(t, n.backUp())
+	r := startRestored(t, n.backUp())
 	events := []string{"Accept", "text/event-stream"}
-	position := openStream(t, r.public[0], "/v1/sub/k", events...).begin()
+	position := openStream(t, r.public[0], "/v1/sub/k", events...).readStart()
 	s := openStream(t, r.public[0], "/v1/sub/k", append(events, "Last-Event-ID", position)...)
-	s.begin()
+	s.readStart()
 	r.push("k", "2", "")
 	s.line()
 	s.expect("k", "2")
@@ -202,8 +202,8 @@ func TestNewSubscribersAreNotToldOfARestore(t *testing.T) {
 // Restore rejects an incomplete or damaged file with the reason, and leaves nothing behind.
 func TestDamagedBackupsAreRefused(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
-	n.fill("k", 1000)
+	n := startNode(t)
+	n.pushBatch("k", 1000)
 	whole, err := os.ReadFile(n.backUp())
 	if err != nil {
 		t.Fatal(err)
@@ -242,7 +242,7 @@ func TestDamagedBackupsAreRefused(t *testing.T) {
 // Neither backup nor restore overwrites existing data.
 func TestBackupAndRestoreOverwriteNothing(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	n.push("k", "1", "")
 	file := n.backUp()
 	for _, c := range []struct {
@@ -268,22 +268,22 @@ func TestBackupAndRestoreOverwriteNothing(t *testing.T) {
 	if _, stderr, code := runCommand(t, stdout, "restore", "-", "--data", filepath.Join(dir, "data")); code != 0 {
 		t.Errorf("a restore from standard input ended with %d and said %s", code, stderr)
 	}
-	serveIn(t, dir).expectInfo("k", 1, 0)
+	startNodeIn(t, dir).expectInfo("k", 1, 0)
 }
 
 // If the node does not support backups, the command says what to do instead.
-func TestBackupOfOtherStores(t *testing.T) {
+func TestUnsupportedBackupGivesAdvice(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "backup")
 	for name, c := range map[string]struct {
 		start func(t *testing.T) *node
 		want  string
 	}{
-		"memory": {func(t *testing.T) *node { return serve(t, "--store", "memory") }, "store = memory"},
+		"memory": {func(t *testing.T) *node { return startNode(t, "--store", "memory") }, "store = memory"},
 		"Redis": {func(t *testing.T) *node {
-			return serve(t, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)
+			return startNode(t, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)
 		}, "redis-cli --rdb"},
-		"first release": {func(t *testing.T) *node { return start(t, t.TempDir(), []string{server.FirstRelease(t)}) }, "older version"},
+		"first release": {func(t *testing.T) *node { return startProgram(t, t.TempDir(), []string{server.FirstRelease(t)}) }, "older version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -294,7 +294,7 @@ func TestBackupOfOtherStores(t *testing.T) {
 			if _, stderr, code := runCommand(t, "", "backup", file, "--admin", n.public[0]); code != 1 || !strings.Contains(stderr, "listener") {
 				t.Errorf("at a public listener it ended with %d and said %q", code, stderr)
 			}
-			if a := do(t, http.MethodGet, n.adminURL("/v1/backup"), ""); a.status != http.StatusNotFound {
+			if a := doHTTP(t, http.MethodGet, n.adminURL("/v1/backup"), ""); a.status != http.StatusNotFound {
 				t.Errorf("GET /v1/backup answers %d %s, want 404", a.status, a.body)
 			}
 		})
@@ -303,9 +303,9 @@ func TestBackupOfOtherStores(t *testing.T) {
 
 // A stopping node does not wait for a running backup. The backup ends with an error that gives the
 // reason.
-func TestAStoppingNodeEndsItsBackup(t *testing.T) {
+func TestShutdownAbortsBackup(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	for range 32 { // This is more than the socket buffers hold for a client that does not read.
 		n.push("k", strings.Repeat("x", 1<<20), "?expire=60")
 	}

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// flood opens count connections that send nothing.
-func flood(t *testing.T, addr string, count int) []net.Conn {
+// openIdleConns opens count connections that send nothing.
+func openIdleConns(t *testing.T, addr string, count int) []net.Conn {
 	t.Helper()
 	conns := make([]net.Conn, count)
 	for i := range conns {
@@ -28,8 +28,8 @@ func closeAll(conns []net.Conn) {
 	}
 }
 
-// cpu returns the processor time that the node has used. /proc reports it in units of 10 ms.
-func (n *node) cpu() time.Duration {
+// cpuTime returns the processor time that the node has used. /proc reports it in units of 10 ms.
+func (n *node) cpuTime() time.Duration {
 	n.t.Helper()
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.cmd.Process.Pid))
 	if err != nil {
@@ -58,33 +58,33 @@ func TestFloodPastTheDescriptorLimit(t *testing.T) {
 	for _, engine := range engines {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			floodPastTheLimit(t, serveLimited(t, 128, "--engine", engine, "--max-connections", "100000", "--first-packet-timeout", "1h"))
+			testFloodPastLimit(t, startNodeWithFileLimit(t, 128, "--engine", engine, "--max-connections", "100000", "--first-packet-timeout", "1h"))
 		})
 	}
 }
 
-func floodPastTheLimit(t *testing.T, n *node) {
+func testFloodPastLimit(t *testing.T, n *node) {
 	const failures = "gopush_accept_failures_total"
 	// Pushes and metrics use dedicated connections. On a busy machine, net/http sometimes drops a
 	// pooled connection, and the node could not accept a new one.
 	backend, ops := dial(t, n.admin[0]), dial(t, n.ops[0])
-	ask := func(p *peer, line, body string) string {
+	ask := func(p *rawConn, line, body string) string {
 		t.Helper()
-		resp, answer := p.request(fmt.Sprintf("%s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n%s", line, p.RemoteAddr(), len(body), body))
+		resp, answer := p.roundTrip(fmt.Sprintf("%s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n%s", line, p.RemoteAddr(), len(body), body))
 		if resp.StatusCode != http.StatusOK {
 			t.Fatalf("%s: %s %s", line, resp.Status, answer)
 		}
 		return answer
 	}
-	count := func() float64 { return valueOf(t, failures, ask(ops, "GET /metrics", "")) }
+	count := func() float64 { return seriesValue(t, failures, ask(ops, "GET /metrics", "")) }
 	w := newWitness(n)
 	w.push = func(payload string) { ask(backend, "POST /v1/push/witness?expire=0", payload) }
 	w.check(t)
 	if got := count(); got != 0 {
 		t.Fatalf("%s is %v before the flood", failures, got)
 	}
-	begin, used := time.Now(), n.cpu()
-	conns := flood(t, n.public[0], 300)
+	begin, used := time.Now(), n.cpuTime()
+	conns := openIdleConns(t, n.public[0], 300)
 	eventually(t, "accepting fails, again and again", func() bool {
 		w.check(t)
 		return count() >= 3 && time.Since(begin) > 2*time.Second
@@ -96,24 +96,24 @@ func floodPastTheLimit(t *testing.T, n *node) {
 	if lines := strings.Count(n.stderr.String(), "accept failed"); lines < 1 || lines > int(took.Seconds())+2 {
 		t.Errorf("%d lines of accepts that failed in %v:\n%s", lines, took, n.stderr)
 	}
-	t.Logf("%v of processor time in %v", n.cpu()-used, took)
+	t.Logf("%v of processor time in %v", n.cpuTime()-used, took)
 
 	closeAll(conns)
 	w.check(t)
 	n.subscribe("k")
-	eventually(t, "the flood has gone", func() bool { return n.count("gopush_connections") < 10 })
+	eventually(t, "the flood has gone", func() bool { return n.metricValue("gopush_connections") < 10 })
 	w.check(t)
 }
 
 // The HTTP connection that gets the last free file descriptor is served, although handing a
 // connection over to net/http briefly needs two descriptors.
-func TestTheLastDescriptorServesARequest(t *testing.T) {
+func TestLastDescriptorServesRequest(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("reads /proc")
 	}
 	t.Parallel()
 	const limit = 128
-	n := serveLimited(t, limit, "--max-connections", "100000", "--first-packet-timeout", "1h")
+	n := startNodeWithFileLimit(t, limit, "--max-connections", "100000", "--first-packet-timeout", "1h")
 	free := func() int {
 		most := 0
 		for range 5 { // The node occasionally opens system files, so take several samples.
@@ -135,7 +135,7 @@ func TestTheLastDescriptorServesARequest(t *testing.T) {
 	for free() > 1 {
 		n.subscribe("k") // The reply arrives only after the node has used a descriptor.
 	}
-	client := http.Client{Timeout: patience, Transport: new(http.Transport)}
+	client := http.Client{Timeout: waitTimeout, Transport: new(http.Transport)}
 	defer client.CloseIdleConnections()
 	resp, err := client.Get(n.opsURL("/livez"))
 	if err != nil {
@@ -156,13 +156,13 @@ func TestFloodDoesNotSpin(t *testing.T) {
 	for _, engine := range engines {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			n := serveLimited(t, 128, "--engine", engine, "--max-connections", "100000", "--first-packet-timeout", "1h")
-			flood(t, n.public[0], 300)
+			n := startNodeWithFileLimit(t, 128, "--engine", engine, "--max-connections", "100000", "--first-packet-timeout", "1h")
+			openIdleConns(t, n.public[0], 300)
 			logged := func() int { return strings.Count(n.stderr.String(), "accept failed") }
 			eventually(t, "a line of accepts that failed", func() bool { return logged() > 0 })
-			begin, used := time.Now(), n.cpu()
+			begin, used := time.Now(), n.cpuTime()
 			eventually(t, "two more such lines", func() bool { return logged() > 2 })
-			if took, used := time.Since(begin), n.cpu()-used; used > took/4 || took < time.Second {
+			if took, used := time.Since(begin), n.cpuTime()-used; used > took/4 || took < time.Second {
 				t.Errorf("used %v of processor time in %v of waiting", used, took)
 			}
 		})
@@ -172,12 +172,12 @@ func TestFloodDoesNotSpin(t *testing.T) {
 // Above max_connections, the node closes new client connections as soon as it accepts them.
 // Backends and operators can still connect.
 func TestMaxConnections(t *testing.T) {
-	onEngines(t, []string{"--max-connections", "20", "--first-packet-timeout", "1h"}, func(t *testing.T, n *node) {
+	forEachEngine(t, []string{"--max-connections", "20", "--first-packet-timeout", "1h"}, func(t *testing.T, n *node) {
 		w := newWitness(n)
-		conns := flood(t, n.public[0], 50)
+		conns := openIdleConns(t, n.public[0], 50)
 		n.expectClosed("max_connections", 31) // Of the 50 connections and the witness, 20 may stay.
 		w.check(t)
-		if got := n.count("gopush_connections"); got > 20+2 {
+		if got := n.metricValue("gopush_connections"); got > 20+2 {
 			t.Errorf("%v connections are open: max_connections is 20, and there are the backend and the operator", got)
 		}
 		refused := dial(t, n.public[0])
@@ -185,8 +185,8 @@ func TestMaxConnections(t *testing.T) {
 		closeAll(conns)
 		eventually(t, "room for a subscriber", func() bool {
 			p := dial(t, n.public[0])
-			p.write(command("sub", "k", "30"))
-			answer, _ := p.r.ReadString('\n')
+			p.trySend(encodeCommand("sub", "k", "30"))
+			answer, _ := p.reader.ReadString('\n')
 			return answer == "+h\r\n"
 		})
 	})
@@ -198,12 +198,12 @@ func TestMaxConnectionsFollowTheDescriptorLimit(t *testing.T) {
 	t.Parallel()
 	for _, descriptors := range []int{200, 400} {
 		t.Run(fmt.Sprint(descriptors), func(t *testing.T) {
-			n := serveLimited(t, descriptors, "--first-packet-timeout", "1h")
+			n := startNodeWithFileLimit(t, descriptors, "--first-packet-timeout", "1h")
 			w := newWitness(n)
 			w.check(t)
-			flood(t, n.public[0], descriptors+20)
+			openIdleConns(t, n.public[0], descriptors+20)
 			n.expectClosed("max_connections", 20)
-			if got := n.count("gopush_accept_failures_total"); got != 0 {
+			if got := n.metricValue("gopush_accept_failures_total"); got != 0 {
 				t.Errorf("accepting failed %v times, want never", got)
 			}
 			w.check(t)

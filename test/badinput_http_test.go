@@ -87,22 +87,22 @@ func badPublicRequests() []badRequest {
 // nothing.
 func TestBadRequests(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	w := newWitness(n)
 	check := func(url func(string) string, list []badRequest) {
 		for _, tt := range list {
 			t.Run(tt.name, func(t *testing.T) {
-				n := n.in(t)
+				n := n.withT(t)
 				counter := `gopush_http_refused_total{reason="` + tt.reason + `"}`
-				before := n.count(counter)
-				a := do(t, tt.method, url(tt.path), tt.body)
+				before := n.metricValue(counter)
+				a := doHTTP(t, tt.method, url(tt.path), tt.body)
 				if a.status != tt.status || !strings.Contains(a.body, tt.want) {
 					t.Errorf("%s %.100s answered %d %.200s, want %d with %.200s", tt.method, tt.path, a.status, a.body, tt.status, tt.want)
 				}
 				if a.header.Get("Content-Length") == "" {
 					t.Errorf("answered without Content-Length: %v", a.header)
 				}
-				if n.count(counter) <= before {
+				if n.metricValue(counter) <= before {
 					t.Errorf("%s was not counted", counter)
 				}
 			})
@@ -110,7 +110,7 @@ func TestBadRequests(t *testing.T) {
 	}
 	check(n.adminURL, badAdminRequests())
 	check(n.publicURL, badPublicRequests())
-	if got := do(t, "GET", n.publicURL("/1/msg/get?k=witness&m=0"), "").body; got != `{"ret":0}` {
+	if got := doHTTP(t, "GET", n.publicURL("/1/msg/get?k=witness&m=0"), "").body; got != `{"ret":0}` {
 		t.Errorf("stored for the witness: %s, want nothing", got)
 	}
 	w.check(t)
@@ -118,7 +118,7 @@ func TestBadRequests(t *testing.T) {
 
 // A request with invalid HTTP headers gets an error response and is counted. This holds both on a
 // new connection and on a reused one.
-func TestBadHeads(t *testing.T) {
+func TestBadRequestHeaders(t *testing.T) {
 	tests := []struct {
 		name, sent string
 		status     int
@@ -132,17 +132,17 @@ func TestBadHeads(t *testing.T) {
 		{"an unknown transfer encoding", "POST /1/time/get HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: x\r\n\r\n", http.StatusNotImplemented},
 		{"a head that is too long", "GET /1/time/get HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("X-Long: "+strings.Repeat("x", 1000)+"\r\n", 80) + "\r\n", http.StatusRequestHeaderFieldsTooLarge},
 	}
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		w := newWitness(n)
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
 				fresh := dial(t, n.public[0])
-				if resp, _ := fresh.request(tt.sent); resp.StatusCode != tt.status {
+				if resp, _ := fresh.roundTrip(tt.sent); resp.StatusCode != tt.status {
 					t.Errorf("answered with %s, want %d", resp.Status, tt.status)
 				}
 				used := dial(t, n.public[0])
-				used.plainRequest()
-				if resp, _ := used.request(tt.sent); resp.StatusCode != tt.status {
+				used.expectPlainRequest()
+				if resp, _ := used.roundTrip(tt.sent); resp.StatusCode != tt.status {
 					t.Errorf("on a connection in use: answered with %s, want %d", resp.Status, tt.status)
 				}
 			})
@@ -152,7 +152,7 @@ func TestBadHeads(t *testing.T) {
 		// counted as bad_head.
 		want := float64(2*len(tests) - 1)
 		eventually(t, "each bad head is counted", func() bool {
-			return n.count(`gopush_http_refused_total{reason="bad_head"}`) == want && n.closed("too_long") == 2
+			return n.metricValue(`gopush_http_refused_total{reason="bad_head"}`) == want && n.closedCount("too_long") == 2
 		})
 		w.check(t)
 	})

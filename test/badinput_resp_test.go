@@ -54,20 +54,20 @@ var malformedRESP = []struct{ name, sent string }{
 }
 
 func TestMalformedRESP(t *testing.T) {
-	onEngines(t, []string{"--first-packet-timeout", "1h"}, func(t *testing.T, n *node) {
+	forEachEngine(t, []string{"--first-packet-timeout", "1h"}, func(t *testing.T, n *node) {
 		w := newWitness(n)
 		for _, tt := range malformedRESP {
-			t.Run(tt.name, func(t *testing.T) { n.in(t).refusesCommand(tt.sent) })
+			t.Run(tt.name, func(t *testing.T) { n.withT(t).expectCommandRejected(tt.sent) })
 		}
 		w.check(t)
 	})
 }
 
-// refusesCommand sends an invalid command. It checks that the node replies -p, closes the
+// expectCommandRejected sends an invalid command. It checks that the node replies -p, closes the
 // connection and counts it.
-func (n *node) refusesCommand(sent string) {
+func (n *node) expectCommandRejected(sent string) {
 	n.t.Helper()
-	before := n.closed("bad_command")
+	before := n.closedCount("bad_command")
 	p := dial(n.t, n.public[0])
 	p.send(sent)
 	p.expectEnd("-p\r\n")
@@ -77,12 +77,12 @@ func (n *node) refusesCommand(sent string) {
 
 // The node also detects each error if the input arrives one byte at a time.
 func TestMalformedRESPInPieces(t *testing.T) {
-	onEngines(t, []string{"--first-packet-timeout", "1h"}, func(t *testing.T, n *node) {
+	forEachEngine(t, []string{"--first-packet-timeout", "1h"}, func(t *testing.T, n *node) {
 		for _, tt := range malformedRESP {
 			t.Run(tt.name, func(t *testing.T) {
 				p := dial(t, n.public[0])
 				for i := range len(tt.sent) {
-					p.write(tt.sent[i : i+1])
+					p.trySend(tt.sent[i : i+1])
 				}
 				p.expectEnd("-p\r\n")
 			})
@@ -92,23 +92,23 @@ func TestMalformedRESPInPieces(t *testing.T) {
 
 // A client that sends megabytes of garbage without reading is disconnected. Other clients are not
 // affected.
-func TestGarbage(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+func TestGarbageInputClosesConnection(t *testing.T) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		w := newWitness(n)
 		for i, sent := range []string{
 			strings.Repeat("\xff", 4<<20),
 			strings.Repeat("*", 4<<20),
 			strings.Repeat("A", 4<<20),
 			"*3\r\n$3\r\nsub\r\n$4000\r\n" + strings.Repeat("k", 4<<20),
-			command("sub", "k", "30") + "h" + strings.Repeat("x", 4<<20),
-			handshake("k", "") + strings.Repeat("\xff", 4<<20),
+			encodeCommand("sub", "k", "30") + "h" + strings.Repeat("x", 4<<20),
+			wsHandshake("k", "") + strings.Repeat("\xff", 4<<20),
 		} {
 			t.Run(fmt.Sprint(i), func(t *testing.T) {
 				p := dial(t, n.public[0])
-				go p.write(sent) // The write ends when the node closes the connection.
+				go p.trySend(sent) // The write ends when the node closes the connection.
 				eventually(t, "the node closes", func() bool {
-					p.SetReadDeadline(time.Now().Add(patience))
-					_, err := p.r.ReadByte()
+					p.SetReadDeadline(time.Now().Add(waitTimeout))
+					_, err := p.reader.ReadByte()
 					return err != nil
 				})
 				w.check(t)

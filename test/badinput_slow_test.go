@@ -9,22 +9,22 @@ import (
 	"time"
 )
 
-// promptly is the longest acceptable delay of a message on a busy machine.
-const promptly = 5 * time.Second
+// maxDeliveryDelay is the longest acceptable delay of a message on a busy machine.
+const maxDeliveryDelay = 5 * time.Second
 
 // A subscriber that never reads is closed and counted once it has too many pending messages. Other
 // subscribers receive every message on time, and the slow one receives the rest when it resumes.
 func TestSlowSubscriber(t *testing.T) {
 	for _, limit := range [][]string{{"--max-pending-bytes", "256KiB"}, {"--max-pending-messages", "4"}} {
 		t.Run(limit[0][2:], func(t *testing.T) {
-			onEngines(t, limit, func(t *testing.T, n *node) {
+			forEachEngine(t, limit, func(t *testing.T, n *node) {
 				slow, slowWS := dial(t, n.public[0]), dial(t, n.public[0])
-				slow.send(command("sub", "k", "60", "", "1", "0"))
+				slow.send(encodeCommand("sub", "k", "60", "", "1", "0"))
 				slow.expect("+h\r\n")
-				slowWS.send(handshake("k", "&ver=1&mid=0"))
-				slowWS.upgraded().expectText("+h\r\n")
-				mids := pushUntilSlow(t, n, 2)
-				comeBack(t, n, slow, mids)
+				slowWS.send(wsHandshake("k", "&ver=1&mid=0"))
+				slowWS.readUpgrade().expectText("+h\r\n")
+				ids := pushUntilSlow(t, n, 2)
+				expectRestAfterResume(t, n, slow, ids)
 				if lines := strings.Count(n.stderr.String(), "slow"); lines != 2 {
 					t.Errorf("%d lines of slow connections, want 2:\n%s", lines, n.stderr)
 				}
@@ -35,37 +35,37 @@ func TestSlowSubscriber(t *testing.T) {
 
 // pushUntilSlow pushes to the key k until the given number of slow connections have been closed. It
 // returns the IDs of the messages that a fast subscriber received.
-func pushUntilSlow(t *testing.T, n *node, slow float64) (mids []int64) {
+func pushUntilSlow(t *testing.T, n *node, slow float64) (ids []int64) {
 	t.Helper()
 	fast, payload := n.subscribe("k", "", "1"), strings.Repeat("x", 240<<10)
 	begin := time.Now()
-	for n.closed("slow") < slow {
-		if time.Since(begin) > 2*patience {
-			t.Fatalf("no slow connection was closed after %d messages of 240 KiB", len(mids))
+	for n.closedCount("slow") < slow {
+		if time.Since(begin) > 2*waitTimeout {
+			t.Fatalf("no slow connection was closed after %d messages of 240 KiB", len(ids))
 		}
-		fast.SetDeadline(time.Now().Add(patience))
+		fast.SetDeadline(time.Now().Add(waitTimeout))
 		pushed := time.Now()
-		n.push("k", fmt.Sprintf(`"%d %s"`, len(mids), payload), "?expire=600")
+		n.push("k", fmt.Sprintf(`"%d %s"`, len(ids), payload), "?expire=600")
 		m := fast.next()
-		if took := time.Since(pushed); took > promptly {
-			t.Errorf("message %d came after %v", len(mids), took)
+		if took := time.Since(pushed); took > maxDeliveryDelay {
+			t.Errorf("message %d came after %v", len(ids), took)
 		}
-		if want := fmt.Sprintf(`"%d x`, len(mids)); !strings.HasPrefix(string(m.Msg), want) {
+		if want := fmt.Sprintf(`"%d x`, len(ids)); !strings.HasPrefix(string(m.Msg), want) {
 			t.Fatalf("got %.20s, want %s…", m.Msg, want)
 		}
-		mids = append(mids, m.Mid)
+		ids = append(ids, m.ID)
 	}
-	return mids
+	return ids
 }
 
-// comeBack reads the messages that were sent to slow before it was closed, and then resumes. It
-// checks that the two connections together deliver all of mids.
-func comeBack(t *testing.T, n *node, slow *peer, mids []int64) {
+// expectRestAfterResume reads the messages that were sent to slow before it was closed, and then
+// resumes. It checks that the two connections together deliver all of mids.
+func expectRestAfterResume(t *testing.T, n *node, slow *rawConn, ids []int64) {
 	t.Helper()
-	slow.SetDeadline(time.Now().Add(patience))
+	slow.SetDeadline(time.Now().Add(waitTimeout))
 	got, prev := 0, int64(0)
 	for {
-		head, err := slow.r.ReadString('\n')
+		head, err := slow.reader.ReadString('\n')
 		if err != nil {
 			break
 		}
@@ -74,18 +74,18 @@ func comeBack(t *testing.T, n *node, slow *peer, mids []int64) {
 			t.Fatalf("got %q, want a message", head)
 		}
 		body := make([]byte, size+2)
-		if _, err := io.ReadFull(slow.r, body); err != nil {
+		if _, err := io.ReadFull(slow.reader, body); err != nil {
 			break // The connection was closed in the middle of a message.
 		}
-		if m := parseMessage(t, string(body[:size])); m.Mid != mids[got] {
-			t.Fatalf("message %d has mid %d, want %d", got, m.Mid, mids[got])
+		if m := parseMessage(t, string(body[:size])); m.ID != ids[got] {
+			t.Fatalf("message %d has mid %d, want %d", got, m.ID, ids[got])
 		}
-		prev = mids[got]
+		prev = ids[got]
 		got++
 	}
-	if got == len(mids) {
+	if got == len(ids) {
 		t.Fatalf("the slow connection got all of %d messages", got)
 	}
 	again := n.subscribe("k", "", "1", strconv.FormatInt(prev, 10))
-	expectResumed(t, again, prev, mids[got:]...)
+	expectResumed(t, again, prev, ids[got:]...)
 }

@@ -15,49 +15,50 @@ import (
 	"time"
 )
 
-// strictBalancer is an HAProxy in front of the nodes of a cluster. It checks /readyz of each node
+// checkedBalancer is an HAProxy in front of the nodes of a cluster. It checks /readyz of each node
 // ten times per second, and counts how often each node was not ready.
-type strictBalancer struct {
-	t        *testing.T
-	devices  string // the address for clients
-	backends string // the address for pushes
-	stats    string
+type checkedBalancer struct {
+	t          *testing.T
+	clientAddr string // the address for clients
+	pushAddr   string // the address for pushes
+	statsAddr  string
 }
 
-// cutsOff is the HAProxy option that closes all connections to a node that is not ready.
-const cutsOff = "on-marked-down shutdown-sessions"
+// closeSessionsWhenDown is the HAProxy option that closes all connections to a node that is not
+// ready.
+const closeSessionsWhenDown = "on-marked-down shutdown-sessions"
 
-// balanceStrictly starts a strictBalancer and waits until it has found all nodes ready.
-func (c *cluster) balanceStrictly(serverOptions string) *strictBalancer {
+// startCheckedBalancer starts a checkedBalancer and waits until it has found all nodes ready.
+func (c *cluster) startCheckedBalancer(serverOptions string) *checkedBalancer {
 	c.t.Helper()
 	at := freeAddresses(c.t)
-	b := &strictBalancer{t: c.t, devices: at[0], backends: at[1], stats: at[2]}
+	b := &checkedBalancer{t: c.t, clientAddr: at[0], pushAddr: at[1], statsAddr: at[2]}
 	text := new(strings.Builder)
 	fmt.Fprintf(text, "defaults\n  mode http\n  timeout connect 5s\n  timeout client 60s\n  timeout server 60s\n  timeout check 1s\n"+
 		"  option httpchk GET /readyz\n  default-server inter 100ms fall 2 rise 1 %s\n"+
-		"listen stats\n  bind %s\n  stats enable\n  stats uri /\n", serverOptions, b.stats)
-	c.balanceTo(text, "backends", b.backends, func(i int) string { return c.members[i].at[1] })
-	c.balanceTo(text, "devices", b.devices, func(i int) string { return c.members[i].at[0] })
+		"listen stats\n  bind %s\n  stats enable\n  stats uri /\n", serverOptions, b.statsAddr)
+	c.writeBalancerSection(text, "backends", b.pushAddr, func(i int) string { return c.members[i].addrs[1] })
+	c.writeBalancerSection(text, "devices", b.clientAddr, func(i int) string { return c.members[i].addrs[0] })
 	text.WriteString("  mode tcp\n") // This applies to the last section, "devices".
-	runHAProxy(c.t, text.String(), b.stats)
+	runHAProxy(c.t, text.String(), b.statsAddr)
 	eventually(c.t, "haproxy has checked all nodes", func() bool {
 		servers := b.servers()
-		return len(servers) == 2*len(c.members) && !slices.ContainsFunc(servers, func(s balanced) bool { return s.status != "UP" || s.checked != "L7OK" })
+		return len(servers) == 2*len(c.members) && !slices.ContainsFunc(servers, func(s serverStats) bool { return s.status != "UP" || s.checkStatus != "L7OK" })
 	})
 	return b
 }
 
-// balanced holds HAProxy's statistics for a node. Each node has one entry for clients and one for
-// pushes.
-type balanced struct {
+// serverStats holds HAProxy's statistics for a node. Each node has one entry for clients and one
+// for pushes.
+type serverStats struct {
 	proxy, name, status string
-	checked             string // the result of the last health check
-	down                string // how often the node was marked down
+	checkStatus         string // the result of the last health check
+	downCount           string // how often the node was marked down
 	sessions            string // how many sessions were sent to the node
 }
 
-func (b *strictBalancer) servers() (all []balanced) {
-	resp, err := http.Get("http://" + b.stats + "/;csv")
+func (b *checkedBalancer) servers() (all []serverStats) {
+	resp, err := http.Get("http://" + b.statsAddr + "/;csv")
 	if err != nil {
 		return nil
 	}
@@ -69,47 +70,47 @@ func (b *strictBalancer) servers() (all []balanced) {
 	at := func(row []string, column string) string { return row[slices.Index(rows[0], column)] }
 	for _, row := range rows[1:] {
 		if name := at(row, "svname"); name != "FRONTEND" && name != "BACKEND" {
-			all = append(all, balanced{at(row, "# pxname"), name, at(row, "status"), at(row, "check_status"), at(row, "chkdown"), at(row, "stot")})
+			all = append(all, serverStats{at(row, "# pxname"), name, at(row, "status"), at(row, "check_status"), at(row, "chkdown"), at(row, "stot")})
 		}
 	}
 	return all
 }
 
 // expectAllUp fails the test if the balancer has ever marked a node down.
-func (b *strictBalancer) expectAllUp() {
+func (b *checkedBalancer) expectAllUp() {
 	b.t.Helper()
 	for _, s := range b.servers() {
-		if s.status != "UP" || s.down != "0" {
-			b.t.Errorf("the balancer says of %s for %s: %s, it was down %s times; want it up all along", s.name, s.proxy, s.status, s.down)
+		if s.status != "UP" || s.downCount != "0" {
+			b.t.Errorf("the balancer says of %s for %s: %s, it was down %s times; want it up all along", s.name, s.proxy, s.status, s.downCount)
 		}
 	}
 }
 
 // subscribe connects a subscriber of key through the balancer.
-func (b *strictBalancer) subscribe(key string) *peer {
+func (b *checkedBalancer) subscribe(key string) *rawConn {
 	b.t.Helper()
-	p := dial(b.t, b.devices)
-	p.send(command("sub", key, "60", "", "1"))
+	p := dial(b.t, b.clientAddr)
+	p.send(encodeCommand("sub", key, "60", "", "1"))
 	p.expect("+h\r\n")
 	return p
 }
 
 // push pushes through the balancer; expire is in seconds, 0 stores nothing.
-func (b *strictBalancer) push(key, payload string, expire int) answer {
+func (b *checkedBalancer) push(key, payload string, expire int) response {
 	b.t.Helper()
-	return do(b.t, "POST", fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.backends, key, expire), payload)
+	return doHTTP(b.t, "POST", fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.pushAddr, key, expire), payload)
 }
 
 // expectDelivery pushes an unstored message through the balancer and waits until each subscriber
 // has received it. It skips earlier messages.
-func (b *strictBalancer) expectDelivery(key, payload string, subscribers ...*peer) {
+func (b *checkedBalancer) expectDelivery(key, payload string, subscribers ...*rawConn) {
 	b.t.Helper()
 	if a := b.push(key, payload, 0); a.status != http.StatusOK {
 		b.t.Fatalf("push to %s, not stored: %d %s", key, a.status, a.body)
 	}
 	for _, p := range subscribers {
-		p.SetDeadline(time.Now().Add(patience))
-		for !strings.Contains(p.message(), payload) {
+		p.SetDeadline(time.Now().Add(waitTimeout))
+		for !strings.Contains(p.readMessage(), payload) {
 		}
 	}
 }
@@ -118,7 +119,7 @@ func (b *strictBalancer) expectDelivery(key, payload string, subscribers ...*pee
 // health checks take. Subscribers stay connected, new ones can connect, and unstored messages are
 // delivered. While Redis is down, stored pushes fail with a retry time. They work again as soon as
 // Redis is back.
-func TestABalancerKeepsAllNodesWhateverTheyShareIsAway(t *testing.T) {
+func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 	t.Parallel()
 	registry := func(start func(*testing.T) *registryServer) func(*testing.T) (clusterConfig, func(*cluster) func()) {
 		return func(t *testing.T) (clusterConfig, func(*cluster) func()) {
@@ -143,8 +144,8 @@ func TestABalancerKeepsAllNodesWhateverTheyShareIsAway(t *testing.T) {
 			t.Parallel()
 			cfg, stop := tt.prepare(t)
 			c := newCluster(t, cfg)
-			b := c.balanceStrictly(cutsOff)
-			keys, subscribers := c.keysOfAll(c.members...), map[string][]*peer{}
+			b := c.startCheckedBalancer(closeSessionsWhenDown)
+			keys, subscribers := c.keysOfAll(c.members...), map[string][]*rawConn{}
 			for _, key := range keys {
 				for range c.members {
 					subscribers[key] = append(subscribers[key], b.subscribe(key))
@@ -154,19 +155,19 @@ func TestABalancerKeepsAllNodesWhateverTheyShareIsAway(t *testing.T) {
 				}
 			}
 			round := 0
-			goOn := func() {
+			resume := func() {
 				round++
 				for _, key := range keys {
 					b.expectDelivery(key, fmt.Sprintf(`"round %d"`, round), subscribers[key]...)
 				}
 			}
-			goOn()
+			resume()
 
 			start := stop(c)
 			c.expectReady(tt.says)
 			const pause = 100 * time.Millisecond // between rounds
 			for away := time.Now(); time.Since(away) < 3*sessionTimeout; time.Sleep(pause) {
-				goOn()
+				resume()
 				key := keys[round%len(keys)]
 				late := b.subscribe(key)
 				b.expectDelivery(key, fmt.Sprintf(`"late %d"`, round), late)
@@ -185,7 +186,7 @@ func TestABalancerKeepsAllNodesWhateverTheyShareIsAway(t *testing.T) {
 				eventually(t, "stored pushes work again", func() bool { return b.push(key, `"again"`, 60).status == http.StatusOK })
 			}
 			for back := time.Now(); time.Since(back) < 2*sessionTimeout; time.Sleep(pause) {
-				goOn()
+				resume()
 			}
 			b.expectAllUp()
 		})
@@ -194,16 +195,16 @@ func TestABalancerKeepsAllNodesWhateverTheyShareIsAway(t *testing.T) {
 
 // A balancer sends no new connections to a draining node. Clients see no errors, because
 // drain_delay is longer than the health checks take.
-func TestABalancerSendsNobodyToADrainedNode(t *testing.T) {
+func TestBalancerAvoidsDrainedNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{flags: []string{"--drain-delay", "2s"}})
-	b := c.balanceStrictly("")
+	b := c.startCheckedBalancer("")
 	drained := c.members[0]
 	drained.drain("POST", http.StatusOK)
-	of := func(name string) (s []balanced) {
-		return slices.DeleteFunc(b.servers(), func(s balanced) bool { return s.name != name })
+	of := func(name string) (s []serverStats) {
+		return slices.DeleteFunc(b.servers(), func(s serverStats) bool { return s.name != name })
 	}
-	isDown := func(s balanced) bool { return strings.HasPrefix(s.status, "DOWN") }
+	isDown := func(s serverStats) bool { return strings.HasPrefix(s.status, "DOWN") }
 	eventually(t, "the balancer finds the node not ready", func() bool {
 		s := of(drained.name)
 		return len(s) == 2 && isDown(s[0]) && isDown(s[1])
@@ -223,15 +224,15 @@ func TestABalancerSendsNobodyToADrainedNode(t *testing.T) {
 
 // Three nodes are restarted one after another behind a balancer that notices each drain within
 // drain_delay. No push fails, and no new connection is rejected.
-func TestNobodyBehindABalancerNoticesARollingRestart(t *testing.T) {
+func TestRollingRestartBehindBalancerCausesNoErrors(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{flags: []string{"--drain-delay", "2s"}})
-	b := c.balanceStrictly("")
+	b := c.startCheckedBalancer("")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var using sync.WaitGroup
 	var done [2]atomic.Int64 // counts of pushes and of connections
-	keepOn := func(what int, once func() error) {
+	repeat := func(what int, once func() error) {
 		using.Go(func() {
 			for ctx.Err() == nil {
 				if err := once(); err != nil {
@@ -245,11 +246,11 @@ func TestNobodyBehindABalancerNoticesARollingRestart(t *testing.T) {
 	for _, key := range c.keysOfAll(c.members...) {
 		for _, expire := range []int{0, 60} {
 			// Each backend reuses its own connection.
-			backend := &http.Client{Timeout: patience, Transport: new(http.Transport)}
+			backend := &http.Client{Timeout: waitTimeout, Transport: new(http.Transport)}
 			defer backend.CloseIdleConnections()
-			keepOn(0, func() error { return b.tryPush(backend, key, expire) })
+			repeat(0, func() error { return b.tryPush(backend, key, expire) })
 		}
-		keepOn(1, func() error { return b.trySubscribe(key) })
+		repeat(1, func() error { return b.trySubscribe(key) })
 	}
 	for _, m := range c.members {
 		if err := m.stop(); err != nil {
@@ -257,7 +258,7 @@ func TestNobodyBehindABalancerNoticesARollingRestart(t *testing.T) {
 		}
 		m.start()
 		eventually(t, "the balancer sends clients to the node again", func() bool {
-			return !slices.ContainsFunc(b.servers(), func(s balanced) bool { return s.status != "UP" })
+			return !slices.ContainsFunc(b.servers(), func(s serverStats) bool { return s.status != "UP" })
 		})
 	}
 	stop()
@@ -266,8 +267,8 @@ func TestNobodyBehindABalancerNoticesARollingRestart(t *testing.T) {
 }
 
 // tryPush is like push, but returns an error, so any goroutine may call it.
-func (b *strictBalancer) tryPush(backend *http.Client, key string, expire int) error {
-	resp, err := backend.Post(fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.backends, key, expire), "", strings.NewReader("1"))
+func (b *checkedBalancer) tryPush(backend *http.Client, key string, expire int) error {
+	resp, err := backend.Post(fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.pushAddr, key, expire), "", strings.NewReader("1"))
 	if err != nil {
 		return err
 	}
@@ -279,16 +280,16 @@ func (b *strictBalancer) tryPush(backend *http.Client, key string, expire int) e
 }
 
 // trySubscribe subscribes to key through the balancer and then disconnects.
-func (b *strictBalancer) trySubscribe(key string) error {
-	conn, err := net.DialTimeout("tcp", b.devices, patience)
+func (b *checkedBalancer) trySubscribe(key string) error {
+	conn, err := net.DialTimeout("tcp", b.clientAddr, waitTimeout)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		return err
 	}
-	if _, err := io.WriteString(conn, command("sub", key, "60", "", "1")); err != nil {
+	if _, err := io.WriteString(conn, encodeCommand("sub", key, "60", "", "1")); err != nil {
 		return err
 	}
 	answer := make([]byte, len("+h\r\n"))

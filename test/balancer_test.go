@@ -17,29 +17,29 @@ import (
 // nodes whose /readyz succeeds.
 type balancer struct{ public, secure, admin string }
 
-// balance starts a balancer. secure lists the TLS addresses of the members, if they have any.
-func (c *cluster) balance(secure ...string) *balancer {
+// startBalancer starts a balancer. secure lists the TLS addresses of the members, if they have any.
+func (c *cluster) startBalancer(secure ...string) *balancer {
 	c.t.Helper()
 	b := &balancer{public: testenv.FreeAddress(c.t), admin: testenv.FreeAddress(c.t)}
 	text := new(strings.Builder)
 	fmt.Fprint(text, "defaults\n  mode tcp\n  timeout connect 2s\n  timeout client 60s\n  timeout server 60s\n  retries 3\n  option redispatch\n"+
 		"  option httpchk GET /readyz\n  default-server inter 200ms fall 2 rise 1\n")
-	c.balanceTo(text, "public", b.public, func(i int) string { return c.members[i].at[0] })
-	c.balanceTo(text, "admin", b.admin, func(i int) string { return c.members[i].at[1] })
+	c.writeBalancerSection(text, "public", b.public, func(i int) string { return c.members[i].addrs[0] })
+	c.writeBalancerSection(text, "admin", b.admin, func(i int) string { return c.members[i].addrs[1] })
 	if len(secure) > 0 {
 		b.secure = testenv.FreeAddress(c.t)
-		c.balanceTo(text, "secure", b.secure, func(i int) string { return secure[i] })
+		c.writeBalancerSection(text, "secure", b.secure, func(i int) string { return secure[i] })
 	}
 	runHAProxy(c.t, text.String(), b.public, b.admin)
 	return b
 }
 
-// balanceTo appends an HAProxy section that listens on front and forwards to the members. at
-// returns the address of member i.
-func (c *cluster) balanceTo(text *strings.Builder, name, front string, at func(i int) string) {
+// writeBalancerSection appends an HAProxy section that listens on front and forwards to the
+// members. at returns the address of member i.
+func (c *cluster) writeBalancerSection(text *strings.Builder, name, front string, at func(i int) string) {
 	fmt.Fprintf(text, "listen %s\n  bind %s\n  balance roundrobin\n", name, front)
 	for i, m := range c.members {
-		host, port, _ := net.SplitHostPort(m.at[2])
+		host, port, _ := net.SplitHostPort(m.addrs[2])
 		fmt.Fprintf(text, "  server %s %s check addr %s port %s\n", m.name, at(i), host, port)
 	}
 }
@@ -63,7 +63,7 @@ func runProxy(t *testing.T, cmd *exec.Cmd, addrs ...string) *server.Process {
 		}
 	})
 	for _, addr := range addrs {
-		eventually(t, "a proxy listens at "+addr, func() bool { return accepts(addr) })
+		eventually(t, "a proxy listens at "+addr, func() bool { return acceptsConnections(addr) })
 	}
 	return p
 }

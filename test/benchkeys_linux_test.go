@@ -11,7 +11,7 @@ import (
 	"gopush/internal/testenv"
 )
 
-func TestBenchCountsTheMessagesOfTheLibraryInRedis(t *testing.T) {
+func TestBenchCountsCentrifugeMessagesInRedis(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
 	server.CentrifugeTool(t) // This builds the library's server beside gopush, where bench finds it.

@@ -39,10 +39,10 @@ func (b *browser) newTab(t *testing.T) *tab {
 	t.Helper()
 	p := &tab{t: t, b: b}
 	var created struct{ UserContext, Context string }
-	p.must(b.call("browser.createUserContext", object{}, &created))
+	p.must(b.call("browser.createUserContext", jsonObject{}, &created))
 	user := created.UserContext
-	t.Cleanup(func() { p.must(b.call("browser.removeUserContext", object{"userContext": user}, nil)) })
-	p.must(b.call("browsingContext.create", object{"type": "window", "userContext": user}, &created))
+	t.Cleanup(func() { p.must(b.call("browser.removeUserContext", jsonObject{"userContext": user}, nil)) })
+	p.must(b.call("browsingContext.create", jsonObject{"type": "window", "userContext": user}, &created))
 	p.context = created.Context
 	b.mu.Lock()
 	b.tabs[p.context] = p
@@ -67,16 +67,16 @@ func (p *tab) must(err error) {
 }
 
 // call sends a command for the tab's browsing context.
-func (p *tab) call(method string, params object, result any) {
+func (p *tab) call(method string, params jsonObject, result any) {
 	p.t.Helper()
-	all := object{"context": p.context}
+	all := jsonObject{"context": p.context}
 	maps.Copy(all, params)
 	p.must(p.b.call(method, all, result))
 }
 
 func (p *tab) subscribe(event string) {
 	p.t.Helper()
-	p.must(p.b.call("session.subscribe", object{"events": []string{event}, "contexts": []string{p.context}}, nil))
+	p.must(p.b.call("session.subscribe", jsonObject{"events": []string{event}, "contexts": []string{p.context}}, nil))
 }
 
 func (p *tab) record(method string, event bidiEvent) {
@@ -95,13 +95,13 @@ func (p *tab) record(method string, event bidiEvent) {
 // navigate loads url and waits for its load event.
 func (p *tab) navigate(url string) {
 	p.t.Helper()
-	p.call("browsingContext.navigate", object{"url": url, "wait": "complete"}, nil)
+	p.call("browsingContext.navigate", jsonObject{"url": url, "wait": "complete"}, nil)
 }
 
 // resize sets the size of the viewport, in pixels.
 func (p *tab) resize(width, height int) {
 	p.t.Helper()
-	p.call("browsingContext.setViewport", object{"viewport": object{"width": width, "height": height}}, nil)
+	p.call("browsingContext.setViewport", jsonObject{"viewport": jsonObject{"width": width, "height": height}}, nil)
 	p.await(fmt.Sprintf("innerWidth === %d", width))
 }
 
@@ -120,7 +120,7 @@ func (p *tab) tryEvaluate(script string) (string, error) {
 		Result           struct{ Value json.RawMessage }
 		ExceptionDetails *struct{ Text string }
 	}
-	params := object{"expression": script, "target": object{"context": p.context}, "awaitPromise": true}
+	params := jsonObject{"expression": script, "target": jsonObject{"context": p.context}, "awaitPromise": true}
 	if err := p.b.call("script.evaluate", params, &response); err != nil {
 		return "", err
 	}
@@ -143,7 +143,7 @@ func (p *tab) await(expression string) (value string) {
 		value, err = p.tryEvaluate("String((" + expression + ") || '')")
 		return value != ""
 	}) {
-		p.t.Fatalf("not within %v: %s (error: %v)\nThe page says:\n%s", browserPatience, expression, err, p.text("body"))
+		p.t.Fatalf("not within %v: %s (error: %v)\nThe page says:\n%s", browserTimeout, expression, err, p.text("body"))
 	}
 	return value
 }
@@ -151,13 +151,13 @@ func (p *tab) await(expression string) (value string) {
 // text returns the visible text of the first element that matches a selector.
 func (p *tab) text(selector string) string {
 	p.t.Helper()
-	return p.evaluate(fmt.Sprintf(`document.querySelector(%s)?.innerText ?? ""`, quote(selector)))
+	return p.evaluate(fmt.Sprintf(`document.querySelector(%s)?.innerText ?? ""`, quoteJS(selector)))
 }
 
 // awaitText waits until the first element that matches a selector shows a text.
 func (p *tab) awaitText(selector, text string) {
 	p.t.Helper()
-	p.await(fmt.Sprintf(`document.querySelector(%s).innerText.includes(%s)`, quote(selector), quote(text)))
+	p.await(fmt.Sprintf(`document.querySelector(%s).innerText.includes(%s)`, quoteJS(selector), quoteJS(text)))
 }
 
 // paste runs a script of the manual. Objects that it passes to console.log are printed as JSON.
@@ -192,7 +192,7 @@ func (p *tab) expectPrinted(lines ...string) {
 func (p *tab) click(name string) {
 	p.t.Helper()
 	p.moveTo(name)
-	p.perform("pointer", object{"type": "pointerDown", "button": 0}, object{"type": "pointerUp", "button": 0})
+	p.perform("pointer", jsonObject{"type": "pointerDown", "button": 0}, jsonObject{"type": "pointerUp", "button": 0})
 	p.clicks++
 }
 
@@ -200,9 +200,9 @@ func (p *tab) click(name string) {
 func (p *tab) clickSlowly(name string, meanwhile func()) {
 	p.t.Helper()
 	p.moveTo(name)
-	p.perform("pointer", object{"type": "pointerDown", "button": 0})
+	p.perform("pointer", jsonObject{"type": "pointerDown", "button": 0})
 	meanwhile()
-	p.perform("pointer", object{"type": "pointerUp", "button": 0})
+	p.perform("pointer", jsonObject{"type": "pointerUp", "button": 0})
 	p.clicks++
 }
 
@@ -215,17 +215,17 @@ func (p *tab) moveTo(name string) {
 		e.scrollIntoView({block: "center"});
 		const r = e.getBoundingClientRect(), x = Math.round(r.x + r.width / 2), y = Math.round(r.y + r.height / 2);
 		return e.contains(document.elementFromPoint(x, y)) && x + " " + y;
-	})()`, quote(name))
+	})()`, quoteJS(name))
 	for at, next := "", p.await(locate); at != next; at, next = next, p.await(locate) {
 		x, y, _ := strings.Cut(next, " ")
-		p.perform("pointer", object{"type": "pointerMove", "x": json.Number(x), "y": json.Number(y)})
+		p.perform("pointer", jsonObject{"type": "pointerMove", "x": json.Number(x), "y": json.Number(y)})
 	}
 }
 
 // perform performs actions of an input device, which is "pointer" or "key".
-func (p *tab) perform(device string, actions ...object) {
+func (p *tab) perform(subscriber string, actions ...jsonObject) {
 	p.t.Helper()
-	p.call("input.performActions", object{"actions": []object{{"type": device, "id": device, "actions": actions}}}, nil)
+	p.call("input.performActions", jsonObject{"actions": []jsonObject{{"type": subscriber, "id": subscriber, "actions": actions}}}, nil)
 }
 
 // expectClicks checks the number of clicks since its last call.
@@ -241,13 +241,13 @@ func (p *tab) expectClicks(want int) {
 func (p *tab) press(key string) {
 	p.t.Helper()
 	key = cmp.Or(map[string]string{"Tab": "\ue004", "Enter": "\ue006", "Escape": "\ue00c"}[key], key)
-	p.perform("key", object{"type": "keyDown", "value": key}, object{"type": "keyUp", "value": key})
+	p.perform("key", jsonObject{"type": "keyDown", "value": key}, jsonObject{"type": "keyUp", "value": key})
 }
 
-// write inserts text at the cursor.
-func (p *tab) write(text string) {
+// insertText inserts text at the cursor.
+func (p *tab) insertText(text string) {
 	p.t.Helper()
-	if p.evaluate(`document.execCommand("insertText", false, `+quote(text)+`)`) != "true" {
+	if p.evaluate(`document.execCommand("insertText", false, `+quoteJS(text)+`)`) != "true" {
 		p.t.Fatalf("no field has the focus for the text %q", text)
 	}
 }
@@ -255,8 +255,8 @@ func (p *tab) write(text string) {
 // fill replaces the text of a field.
 func (p *tab) fill(selector, text string) {
 	p.t.Helper()
-	p.await(fmt.Sprintf(`(e => (e.focus(), e.select(), true))(document.querySelector(%s))`, quote(selector)))
-	p.write(text)
+	p.await(fmt.Sprintf(`(e => (e.focus(), e.select(), true))(document.querySelector(%s))`, quoteJS(selector)))
+	p.insertText(text)
 }
 
 // expectClean checks that no script has failed, and that all requests were for URLs below base.
@@ -277,8 +277,8 @@ func (p *tab) expectClean(base string) {
 	}
 }
 
-// quote returns text as a JavaScript literal.
-func quote(text string) string {
+// quoteJS returns text as a JavaScript literal.
+func quoteJS(text string) string {
 	literal, err := json.Marshal(text)
 	if err != nil {
 		panic(err)

@@ -30,8 +30,8 @@ type browser struct {
 
 	once     sync.Once
 	startErr error
-	lifeline any // the browser ends when this pipe is closed, which happens when the tests exit
-	output   lockedBuffer
+	stdin    any // the browser ends when this pipe is closed, which happens when the tests exit
+	output   syncBuffer
 	conn     *websocket.Conn
 
 	mu      sync.Mutex // guards the fields below
@@ -41,8 +41,8 @@ type browser struct {
 }
 
 type (
-	object   = map[string]any
-	launcher func(profile string) (argv []string, capabilities object, err error)
+	jsonObject = map[string]any
+	launcher   func(profile string) (argv []string, capabilities jsonObject, err error)
 )
 
 var browsers = []*browser{{name: "chromium", command: chromiumCommand}, {name: "firefox", command: firefoxCommand}}
@@ -50,11 +50,11 @@ var browsers = []*browser{{name: "chromium", command: chromiumCommand}, {name: "
 // webSite is a name that the browsers resolve to 127.0.0.1. They resolve no name on the internet.
 const webSite = "site.example"
 
-// browserPatience bounds a command. It is long because all tests share one browser.
-const browserPatience = 6 * patience
+// browserTimeout bounds a command. It is long because all tests share one browser.
+const browserTimeout = 6 * waitTimeout
 
-// inBrowsers runs test in each browser, in parallel with other tests.
-func inBrowsers(t *testing.T, test func(t *testing.T, b *browser)) {
+// forEachBrowser runs test in each browser, in parallel with other tests.
+func forEachBrowser(t *testing.T, test func(t *testing.T, b *browser)) {
 	t.Parallel()
 	for _, b := range browsers {
 		t.Run(b.name, func(t *testing.T) {
@@ -72,7 +72,7 @@ func inBrowsers(t *testing.T, test func(t *testing.T, b *browser)) {
 func chromiumCommand(t *testing.T) launcher {
 	program := testenv.Program(t, cmp.Or(os.Getenv("CHROMIUM"), "chromium"))
 	driver := testenv.Program(t, cmp.Or(os.Getenv("CHROMEDRIVER"), "chromedriver"))
-	return func(profile string) ([]string, object, error) {
+	return func(profile string) ([]string, jsonObject, error) {
 		flags := []string{
 			"--headless", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--force-prefers-reduced-motion",
 			"--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
@@ -84,13 +84,13 @@ func chromiumCommand(t *testing.T) launcher {
 		if os.Geteuid() == 0 {
 			flags = append(flags, "--no-sandbox") // Chromium does not start as root otherwise
 		}
-		return []string{driver, "--port=0"}, object{"goog:chromeOptions": object{"binary": program, "args": flags}}, nil
+		return []string{driver, "--port=0"}, jsonObject{"goog:chromeOptions": jsonObject{"binary": program, "args": flags}}, nil
 	}
 }
 
 func firefoxCommand(t *testing.T) launcher {
 	program := testenv.Program(t, cmp.Or(os.Getenv("FIREFOX"), "firefox-esr"))
-	return func(profile string) ([]string, object, error) {
+	return func(profile string) ([]string, jsonObject, error) {
 		var prefs []byte
 		for name, value := range firefoxPreferences() {
 			prefs = fmt.Appendf(prefs, "user_pref(%q, %#v);\n", name, value)
@@ -99,13 +99,13 @@ func firefoxCommand(t *testing.T) launcher {
 			"env", "HOME=" + profile, "MOZ_CRASHREPORTER_DISABLE=1", "MOZ_REMOTE_SETTINGS_DEVTOOLS=1",
 			program, "--headless", "--no-remote", "--profile", profile, "--remote-debugging-port=0", "about:blank",
 		}
-		return argv, object{}, os.WriteFile(filepath.Join(profile, "user.js"), prefs, 0o600)
+		return argv, jsonObject{}, os.WriteFile(filepath.Join(profile, "user.js"), prefs, 0o600)
 	}
 }
 
 // firefoxPreferences switches off telemetry, updates and all other background requests.
-func firefoxPreferences() object {
-	return object{
+func firefoxPreferences() jsonObject {
+	return jsonObject{
 		"network.dns.disabled":                            true,
 		"network.dns.localDomains":                        webSite,
 		"network.proxy.type":                              0,
@@ -137,9 +137,9 @@ func firefoxPreferences() object {
 	}
 }
 
-// untilInputEnds is a shell script that runs its arguments until its standard input ends. Then it
-// ends its process group and removes the profile folder $0. This also works if the tests panic.
-const untilInputEnds = `"$@" & read -r _; trap '' TERM; kill 0; wait; rm -rf "$0"`
+// runUntilEOFScript is a shell script that runs its arguments until its standard input ends. Then
+// it ends its process group and removes the profile folder $0. This also works if the tests panic.
+const runUntilEOFScript = `"$@" & read -r _; trap '' TERM; kill 0; wait; rm -rf "$0"`
 
 var bidiPort = regexp.MustCompile(`(?:BiDi listening on ws://127.0.0.1:|started successfully on port )(\d+)\D`)
 
@@ -153,17 +153,17 @@ func (b *browser) start(launch launcher) error {
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command("sh", append([]string{"-c", untilInputEnds, profile}, argv...)...)
+	cmd := exec.Command("sh", append([]string{"-c", runUntilEOFScript, profile}, argv...)...)
 	cmd.Stdout, cmd.Stderr = &b.output, &b.output
-	inGroup(cmd)
-	if b.lifeline, err = cmd.StdinPipe(); err != nil {
+	setProcessGroup(cmd)
+	if b.stdin, err = cmd.StdinPipe(); err != nil {
 		return err
 	}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 	if !pollBrowser(func() bool { return bidiPort.MatchString(b.output.String()) }) {
-		return fmt.Errorf("it does not listen after %v", browserPatience)
+		return fmt.Errorf("it does not listen after %v", browserTimeout)
 	}
 	url := "ws://127.0.0.1:" + bidiPort.FindStringSubmatch(b.output.String())[1] + "/session"
 	if b.conn, _, err = websocket.Dial(context.Background(), url, nil); err != nil {
@@ -174,13 +174,13 @@ func (b *browser) start(launch launcher) error {
 	go b.read()
 	// The proxies of the tests have self-signed certificates.
 	capabilities["acceptInsecureCerts"] = true
-	return b.call("session.new", object{"capabilities": object{"alwaysMatch": capabilities}}, nil)
+	return b.call("session.new", jsonObject{"capabilities": jsonObject{"alwaysMatch": capabilities}}, nil)
 }
 
-// pollBrowser is like poll, but waits for up to browserPatience instead of patience, because the
+// pollBrowser is like poll, but waits for up to browserTimeout instead of patience, because the
 // shared browser can be slow. It reports whether ok returned true in time.
 func pollBrowser(ok func() bool) bool {
-	for deadline := time.Now().Add(browserPatience); !ok(); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(browserTimeout); !ok(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			return false
 		}
@@ -218,14 +218,14 @@ func (b *browser) read() {
 }
 
 // call sends a command, and decodes its result into result unless that is nil.
-func (b *browser) call(method string, params object, result any) error {
+func (b *browser) call(method string, params jsonObject, result any) error {
 	response := make(chan bidiMessage, 1)
 	b.mu.Lock()
 	b.lastID++
 	id := b.lastID
 	b.pending[id] = response
 	b.mu.Unlock()
-	if err := wsjson.Write(context.Background(), b.conn, object{"id": id, "method": method, "params": params}); err != nil {
+	if err := wsjson.Write(context.Background(), b.conn, jsonObject{"id": id, "method": method, "params": params}); err != nil {
 		return fmt.Errorf("%s: %w", method, err)
 	}
 	select {
@@ -237,7 +237,7 @@ func (b *browser) call(method string, params object, result any) error {
 			return nil
 		}
 		return json.Unmarshal(m.Result, result)
-	case <-time.After(browserPatience):
-		return fmt.Errorf("%s: no response after %v", method, browserPatience)
+	case <-time.After(browserTimeout):
+		return fmt.Errorf("%s: no response after %v", method, browserTimeout)
 	}
 }

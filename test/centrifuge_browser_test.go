@@ -12,7 +12,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// centrifugePage serves clients/centrifuge/page.html and holds the clients that run in that page.
+// centrifugePage serves clients/centrifuge/reportingPage.html and holds the clients that run in
+// that page.
 type centrifugePage struct {
 	requests chan string // sent to the page, which passes them on to its clients
 	clients  []*centrifugeClient
@@ -21,10 +22,10 @@ type centrifugePage struct {
 
 // browseCentrifuge opens a page in a browser, with one centrifuge-js client for each encoding in
 // forms ("json" or "protobuf").
-func browseCentrifuge(t *testing.T, b *browser, forms []string) []*centrifugeClient {
+func browseCentrifuge(t *testing.T, b *browser, encodings []string) []*centrifugeClient {
 	t.Helper()
 	p := &centrifugePage{requests: make(chan string, 100)}
-	for i := range forms {
+	for i := range encodings {
 		events, stdout := io.Pipe()
 		t.Cleanup(func() { events.Close() })
 		c := &centrifugeClient{t: t, name: fmt.Sprintf("client %d of the page", i), stdin: pageInput{i, p.requests}}
@@ -33,7 +34,7 @@ func browseCentrifuge(t *testing.T, b *browser, forms []string) []*centrifugeCli
 	}
 	server := httptest.NewServer(p.handler())
 	t.Cleanup(server.Close)
-	b.browse(t, server.URL+"/page.html?forms="+strings.Join(forms, ","))
+	b.browse(t, server.URL+"/page.html?forms="+strings.Join(encodings, ","))
 	for _, c := range p.clients {
 		c.next("ready", "")
 	}
@@ -76,7 +77,7 @@ func (p *centrifugePage) handler() http.Handler {
 
 // centrifuge-js also works in a browser, over each transport. One page hosts the clients for all
 // servers.
-func TestCentrifugeBrowser(t *testing.T) { inBrowsers(t, testCentrifugeBrowser) }
+func TestCentrifugeBrowser(t *testing.T) { forEachBrowser(t, testCentrifugeBrowser) }
 
 func testCentrifugeBrowser(t *testing.T, b *browser) {
 	testenv.File(t, "centrifuge-js", "clients/centrifuge/node_modules/centrifuge")
@@ -85,14 +86,14 @@ func testCentrifugeBrowser(t *testing.T, b *browser) {
 		form, transport string
 	}
 	var uses []use
-	var forms []string
+	var encodings []string
 	for _, start := range centrifugeServers() {
 		s := start(t, "")
 		for _, u := range []use{{s, "json", "websocket"}, {s, "protobuf", "websocket"}, {s, "json", "http_stream"}, {s, "protobuf", "http_stream"}, {s, "json", "sse"}} {
-			uses, forms = append(uses, u), append(forms, u.form)
+			uses, encodings = append(uses, u), append(encodings, u.form)
 		}
 	}
-	for i, c := range browseCentrifuge(t, b, forms) {
+	for i, c := range browseCentrifuge(t, b, encodings) {
 		u := uses[i]
 		t.Run(fmt.Sprintf("%s/%s-%s", u.s.name, u.transport, u.form), func(t *testing.T) {
 			t.Parallel()
@@ -106,7 +107,7 @@ func testCentrifugeBrowser(t *testing.T, b *browser) {
 			if got := c.next("connected", ""); got.Reason != u.transport {
 				t.Errorf("connected by %s", got.Reason)
 			}
-			c.useEverything(u.s, fmt.Sprintf("page-%d", i))
+			c.exercise(u.s, fmt.Sprintf("page-%d", i))
 		})
 	}
 }

@@ -14,31 +14,32 @@ import (
 	"gopush/internal/testenv"
 )
 
-// centrifugeKind is a combination of a Centrifuge SDK and an encoding.
-type centrifugeKind struct {
+// centrifugeSDK is a combination of a Centrifuge SDK and an encoding.
+type centrifugeSDK struct {
 	name    string
 	command func(t *testing.T) *exec.Cmd
 }
 
-// centrifugeKinds returns the client programs, which use unmodified SDKs. Each program executes the
+// centrifugeSDKs returns the client programs, which use unmodified SDKs. Each program executes the
 // requests on its standard input and prints events.
-func centrifugeKinds() (all []centrifugeKind) {
+func centrifugeSDKs() (all []centrifugeSDK) {
 	for _, form := range []string{"json", "protobuf"} {
 		all = append(all,
-			centrifugeKind{"js-" + form, func(t *testing.T) *exec.Cmd { return centrifugeInNode(t, form) }},
-			centrifugeKind{"go-" + form, func(t *testing.T) *exec.Cmd { return centrifugeProgram(t, "client", form) }})
+			centrifugeSDK{"js-" + form, func(t *testing.T) *exec.Cmd { return centrifugeJSCommand(t, form) }},
+			centrifugeSDK{"go-" + form, func(t *testing.T) *exec.Cmd { return centrifugeCommand(t, "client", form) }})
 	}
 	return all
 }
 
-// centrifugeKindOf returns the centrifugeKind with the given name.
-func centrifugeKindOf(name string) centrifugeKind {
-	all := centrifugeKinds()
-	return all[slices.IndexFunc(all, func(k centrifugeKind) bool { return k.name == name })]
+// centrifugeSDKNamed returns the centrifugeSDK with the given name.
+func centrifugeSDKNamed(name string) centrifugeSDK {
+	all := centrifugeSDKs()
+	return all[slices.IndexFunc(all, func(k centrifugeSDK) bool { return k.name == name })]
 }
 
-// centrifugeInNode returns the command that drives centrifuge-js, which "make deps" has installed.
-func centrifugeInNode(t *testing.T, form string) *exec.Cmd {
+// centrifugeJSCommand returns the command that drives centrifuge-js, which "make deps" has
+// installed.
+func centrifugeJSCommand(t *testing.T, form string) *exec.Cmd {
 	t.Helper()
 	node := testenv.Program(t, "node")
 	testenv.File(t, "centrifuge-js", "clients/centrifuge/node_modules/centrifuge")
@@ -91,7 +92,7 @@ type centrifugeEvent struct {
 	WasRecovering bool `json:"was_recovering"`
 	Publications  []centrifugeEvent
 
-	text string // the line that the client printed
+	line string // the line that the client printed
 }
 
 // centrifugeClient is an SDK client that runs in a separate process.
@@ -100,17 +101,17 @@ type centrifugeClient struct {
 	name  string
 	stdin io.Writer
 
-	mu     sync.Mutex
-	events []centrifugeEvent
-	passed int // how many events next has looked at
+	mu       sync.Mutex
+	events   []centrifugeEvent
+	consumed int // how many events next has looked at
 }
 
 // start starts a client without connecting it.
-func (k centrifugeKind) start(t *testing.T) *centrifugeClient {
+func (k centrifugeSDK) start(t *testing.T) *centrifugeClient {
 	t.Helper()
 	cmd := k.command(t)
-	said := new(lockedBuffer)
-	cmd.Stderr = said
+	output := new(syncBuffer)
+	cmd.Stderr = output
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -133,7 +134,7 @@ func (k centrifugeKind) start(t *testing.T) *centrifugeClient {
 		<-ended
 		_ = cmd.Wait()
 		if t.Failed() {
-			t.Logf("%s: the last events are\n%s\n%s", k.name, c.tail(20), said)
+			t.Logf("%s: the last events are\n%s\n%s", k.name, c.tail(20), output)
 		}
 	})
 	c.next("ready", "")
@@ -141,7 +142,7 @@ func (k centrifugeKind) start(t *testing.T) *centrifugeClient {
 }
 
 // connect starts a client and tells it to connect.
-func (k centrifugeKind) connect(t *testing.T, r centrifugeRequest) *centrifugeClient {
+func (k centrifugeSDK) connect(t *testing.T, r centrifugeRequest) *centrifugeClient {
 	t.Helper()
 	c := k.start(t)
 	r.Do = "connect"
@@ -157,7 +158,7 @@ func (c *centrifugeClient) read(stdout io.Reader) {
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
 			e.Event = "not JSON"
 		}
-		e.text = lines.Text()
+		e.line = lines.Text()
 		c.mu.Lock()
 		c.events = append(c.events, e)
 		c.mu.Unlock()
@@ -170,7 +171,7 @@ func (c *centrifugeClient) tail(count int) string {
 	defer c.mu.Unlock()
 	var b strings.Builder
 	for _, e := range c.events[max(0, len(c.events)-count):] {
-		fmt.Fprintf(&b, "%.200s\n", e.text)
+		fmt.Fprintf(&b, "%.200s\n", e.line)
 	}
 	return b.String()
 }
@@ -193,9 +194,9 @@ func (c *centrifugeClient) next(event, channel string) (found centrifugeEvent) {
 	eventually(c.t, fmt.Sprintf("%s: %s %s", c.name, event, channel), func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		for c.passed < len(c.events) {
-			found = c.events[c.passed]
-			c.passed++
+		for c.consumed < len(c.events) {
+			found = c.events[c.consumed]
+			c.consumed++
 			if found.Event == event && (channel == "" || found.Channel == channel) {
 				return true
 			}
@@ -231,12 +232,12 @@ func (c *centrifugeClient) subscribe(channels ...string) {
 func (c *centrifugeClient) awaitSubscribed(channel string, times int) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%s: subscribed to %s %d times", c.name, channel, times), func() bool {
-		return len(c.all("subscribed", channel)) >= times
+		return len(c.eventsOf("subscribed", channel)) >= times
 	})
 }
 
-// all returns all events so far that have the given name and channel.
-func (c *centrifugeClient) all(event, channel string) (found []centrifugeEvent) {
+// eventsOf returns all events so far that have the given name and channel.
+func (c *centrifugeClient) eventsOf(event, channel string) (found []centrifugeEvent) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, e := range c.events {
@@ -251,7 +252,7 @@ func (c *centrifugeClient) all(event, channel string) (found []centrifugeEvent) 
 // started. It checks that their data is exactly want, in order.
 func (c *centrifugeClient) expectMessages(channel string, want ...string) (got []centrifugeEvent) {
 	c.t.Helper()
-	poll(func() bool { got = c.all("publication", channel); return len(got) >= len(want) })
+	poll(func() bool { got = c.eventsOf("publication", channel); return len(got) >= len(want) })
 	if i := firstDifference(got, want); i >= 0 {
 		at := func(data []string) []string { return data[min(i, len(data)):min(i+3, len(data))] }
 		c.t.Errorf("%s: %s has %d messages, want %d; from the %dth on they are %.200q, want %.200q", c.name, channel, len(got), len(want), i+1, at(dataOf(got)), at(want))

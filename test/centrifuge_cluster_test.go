@@ -19,12 +19,12 @@ func TestCentrifugeFallbackOverTwoNodes(t *testing.T) {
 	for form, transport := range map[string]string{"json": "sse", "protobuf": "http_stream"} {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
-			client := centrifugeKindOf("js-"+form).connect(t, centrifugeRequest{URL: stream.at[0], Emulation: other.at[0], Transports: []string{transport}})
+			client := centrifugeSDKNamed("js-"+form).connect(t, centrifugeRequest{URL: stream.addrs[0], Emulation: other.addrs[0], Transports: []string{transport}})
 			client.next("connected", "")
-			s := &centrifugeServer{"gopush", stream.at[0], func(key, data string) error { return other.tryPush(key, data, "?expire=3600") }}
-			client.useEverything(s, "two-nodes-"+form)
+			s := &centrifugeServer{"gopush", stream.addrs[0], func(key, data string) error { return other.tryPush(key, data, "?expire=3600") }}
+			client.exercise(s, "two-nodes-"+form)
 			client.subscribeToMany(form)
-			if again := len(client.all("connecting", "")); again != 3 {
+			if again := len(client.eventsOf("connecting", "")); again != 3 {
 				t.Errorf("connected %d times, want 3: at first, and twice when it was told to", again)
 			}
 		})

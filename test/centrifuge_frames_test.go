@@ -12,7 +12,7 @@ import (
 // need another runtime. The field numbers are in client.proto of github.com/centrifugal/protocol.
 func TestCentrifugeFrames(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--rules", "=subscribe:everybody publish:everybody")
+	n := startNode(t, "--rules", "=subscribe:everybody publish:everybody")
 	// commands 1 and 2: connect, and subscribe to "room"
 	for sdk, opening := range map[string][]string{
 		// These SDKs set flags that offer optional features, which gopush does not use.
@@ -25,7 +25,7 @@ func TestCentrifugeFrames(t *testing.T) {
 	} {
 		t.Run(sdk, func(t *testing.T) {
 			t.Parallel()
-			c := dialFrames(t, n, strings.NewReplacer("room", sdk[:4]))
+			c := dialProtobuf(t, n, strings.NewReplacer("room", sdk[:4]))
 			c.send(opening...)
 			if got := c.next(); !strings.HasPrefix(got, "\b\x01*") || !strings.HasSuffix(got, "\x12\x06gopush8\x19@\x01") {
 				// The reply must have the client's ID, the server's name, a ping interval of 25 s,
@@ -53,25 +53,25 @@ func TestCentrifugeFrames(t *testing.T) {
 	}
 }
 
-// framesClient sends and receives frames of protobuf.
-type framesClient struct {
+// protobufClient sends and receives frames of protobuf.
+type protobufClient struct {
 	t    *testing.T
 	conn *websocket.Conn
 	key  *strings.Replacer // substitutes the client's own key in outgoing frames
 	rest []byte            // the unread part of the last frame
 }
 
-func dialFrames(t *testing.T, n *node, key *strings.Replacer) *framesClient {
+func dialProtobuf(t *testing.T, n *node, key *strings.Replacer) *protobufClient {
 	t.Helper()
 	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", &websocket.DialOptions{Subprotocols: []string{"centrifuge-protobuf"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.CloseNow() })
-	return &framesClient{t: t, conn: conn, key: key}
+	return &protobufClient{t: t, conn: conn, key: key}
 }
 
-func (c *framesClient) send(frames ...string) {
+func (c *protobufClient) send(frames ...string) {
 	c.t.Helper()
 	for _, frame := range frames {
 		if err := c.conn.Write(c.t.Context(), websocket.MessageBinary, []byte(c.key.Replace(frame))); err != nil {
@@ -81,7 +81,7 @@ func (c *framesClient) send(frames ...string) {
 }
 
 // next returns the next message without its length prefix.
-func (c *framesClient) next() string {
+func (c *protobufClient) next() string {
 	c.t.Helper()
 	for len(c.rest) == 0 {
 		var err error

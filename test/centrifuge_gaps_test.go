@@ -11,15 +11,15 @@ import (
 // still catching up, the client is notified again.
 func TestCentrifugeReportsSecondGap(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory", "--max-stored-per-key", "60")
+	n := startNode(t, "--store=memory", "--max-stored-per-key", "60")
 	text := strings.Repeat("x", 200_000) // 60 messages are more than the sockets hold.
-	n.fillMids("k", 61, text)
+	n.pushLabeled("k", 61, text)
 	c := connectWire(t, n, "{}")
 	answer := c.ask("subscribe", `{"channel":"k","recover":true}`).Subscribe
 	if answer.Recovered {
 		t.Fatal("the first gap is not reported")
 	}
-	later := n.fillMids("k", 70, text)
+	later := n.pushLabeled("k", 70, text)
 
 	position, missing := answer.Offset, len(later)
 	for position != later[len(later)-1] {
@@ -43,13 +43,13 @@ func TestCentrifugeReportsSecondGap(t *testing.T) {
 // A stream reports that the rest of its backlog was deleted, even after an earlier gap notice.
 func TestStreamReportsSecondGap(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory", "--max-stored-per-key", "60")
-	mids := n.fillMids("k", 62, strings.Repeat("x", 200_000))
-	s := openStream(t, n.public[0], fmt.Sprint("/v1/sub/k?after=", mids[0]))
+	n := startNode(t, "--store=memory", "--max-stored-per-key", "60")
+	ids := n.pushLabeled("k", 62, strings.Repeat("x", 200_000))
+	s := openStream(t, n.public[0], fmt.Sprint("/v1/sub/k?after=", ids[0]))
 	if m := s.next(); !m.Gap {
 		t.Fatalf("the stream begins with the message %s, want a gap notice", m.ID)
 	}
-	if a := do(t, "DELETE", n.adminURL("/v1/keys/k/messages"), ""); a.status != 200 {
+	if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/messages"), ""); a.status != 200 {
 		t.Fatalf("deleting the messages: %d %s", a.status, a.body)
 	}
 	for received := 0; received < 60 && !s.next().Gap; received++ {
@@ -60,7 +60,7 @@ func TestStreamReportsSecondGap(t *testing.T) {
 // A client that subscribes to an empty key gets a position from which gaps can be detected.
 func TestCentrifugeEmptyKeyHasPosition(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory", "--max-stored-per-key", "2")
+	n := startNode(t, "--store=memory", "--max-stored-per-key", "2")
 	position := connectWire(t, n, "{}").ask("subscribe", `{"channel":"k"}`).Subscribe.Offset
 	if position == 0 {
 		t.Error("the position in an empty key is 0")
@@ -74,7 +74,7 @@ func TestCentrifugeEmptyKeyHasPosition(t *testing.T) {
 			t.Errorf("resuming the empty key at %d: %+v, want it recovered with a position", offset, r)
 		}
 	}
-	n.fill("k", 3)
+	n.pushBatch("k", 3)
 	for _, offset := range []int64{0, position} {
 		if r := resume(n, offset); r.Error.Code != 112 {
 			t.Errorf("resuming at %d after a message was trimmed: %+v, want the error 112", offset, r)
@@ -88,38 +88,38 @@ func TestCentrifugeEmptyKeyHasPosition(t *testing.T) {
 // A client whose position is in the future is notified, and then gets every new message.
 func TestCentrifugePositionInTheFutureIsReplaced(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory")
+	n := startNode(t, "--store=memory")
 	c := connectWire(t, n, "{}")
 	answer := c.ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, int64(1)<<55).Subscribe
-	mid, err := n.pushMid("k", "1", "60")
-	if err != nil || answer.Recovered || answer.Offset == 0 || answer.Offset >= mid {
-		t.Errorf("the answer is %+v, want a gap and a position below the next message %d (%v)", answer, mid, err)
+	id, err := n.tryPushID("k", "1", "60")
+	if err != nil || answer.Recovered || answer.Offset == 0 || answer.Offset >= id {
+		t.Errorf("the answer is %+v, want a gap and a position below the next message %d (%v)", answer, id, err)
 	}
 	c.expectPush("k", "1")
 }
 
 // The first missed messages are part of the answer, and the others cannot overtake it.
-func TestCentrifugeAnswerHasMissedMessages(t *testing.T) {
+func TestCentrifugeReplyHasMissedMessages(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory")
-	mids := n.fillMids("k", 30, strings.Repeat("<", 10_000))
+	n := startNode(t, "--store=memory")
+	ids := n.pushLabeled("k", 30, strings.Repeat("<", 10_000))
 	c := connectWire(t, n, "{}")
 	asked := time.Now()
-	answer := c.ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, mids[0]).Subscribe
+	answer := c.ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, ids[0]).Subscribe
 	got := answer.Publications
-	if !answer.Recovered || answer.Offset != mids[0] || len(got) == 0 || len(got) >= len(mids)-1 {
-		t.Fatalf("the answer has the position %d and %d messages, want %d and the first page", answer.Offset, len(got), mids[0])
+	if !answer.Recovered || answer.Offset != ids[0] || len(got) == 0 || len(got) >= len(ids)-1 {
+		t.Fatalf("the answer has the position %d and %d messages, want %d and the first page", answer.Offset, len(got), ids[0])
 	}
 	got = append(got, *c.next().Push.Pub)
 	if waited := time.Since(asked); waited < 100*time.Millisecond {
 		t.Errorf("the first push came after %v, want it held back behind the answer", waited)
 	}
-	for len(got) < len(mids)-1 {
+	for len(got) < len(ids)-1 {
 		got = append(got, *c.next().Push.Pub)
 	}
 	for i, pub := range got {
-		if want := fmt.Sprintf(`"%d <<<`, i+1); pub.Offset != mids[i+1] || !strings.HasPrefix(string(pub.Data), want) {
-			t.Fatalf("message %d is %.20s with the ID %d, want %s with %d", i+1, pub.Data, pub.Offset, want, mids[i+1])
+		if want := fmt.Sprintf(`"%d <<<`, i+1); pub.Offset != ids[i+1] || !strings.HasPrefix(string(pub.Data), want) {
+			t.Fatalf("message %d is %.20s with the ID %d, want %s with %d", i+1, pub.Data, pub.Offset, want, ids[i+1])
 		}
 	}
 	n.push("k", "1", "")
@@ -127,9 +127,9 @@ func TestCentrifugeAnswerHasMissedMessages(t *testing.T) {
 }
 
 // Answers with missed messages stay below 1 MiB, even if JSON makes each byte six times as long.
-func TestCentrifugeAnswersFitIntoOneMiB(t *testing.T) {
+func TestCentrifugeRepliesFitIntoOneMiB(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory")
+	n := startNode(t, "--store=memory")
 	c, frame := connectWire(t, n, "{}"), ""
 	const keys = 20
 	for i := range keys {
@@ -150,10 +150,10 @@ func TestCentrifugeAnswersFitIntoOneMiB(t *testing.T) {
 // An answer to history has all messages that were asked for, or it is an error.
 func TestCentrifugeHistoryIsNeverCutShort(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory", "--max-stored-per-key", "2000")
-	n.fillMids("large", 30, strings.Repeat("x", 40_000))
-	n.fill("many", 1000)
-	n.fill("many", 500)
+	n := startNode(t, "--store=memory", "--max-stored-per-key", "2000")
+	n.pushLabeled("large", 30, strings.Repeat("x", 40_000))
+	n.pushBatch("many", 1000)
+	n.pushBatch("many", 500)
 	c := connectWire(t, n, "{}")
 	for _, tt := range []struct {
 		request        string

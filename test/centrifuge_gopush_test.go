@@ -12,21 +12,21 @@ import (
 
 // These tests cover behaviour that gopush has and the reference server does not.
 
-// onCentrifugeKinds runs test with each kind of client, all on one node with these flags.
-func onCentrifugeKinds(t *testing.T, flags []string, test func(t *testing.T, n *node, kind centrifugeKind)) {
+// forEachCentrifugeSDK runs test with each kind of client, all on one node with these flags.
+func forEachCentrifugeSDK(t *testing.T, flags []string, test func(t *testing.T, n *node, kind centrifugeSDK)) {
 	t.Parallel()
-	n := serve(t, flags...)
-	for _, kind := range centrifugeKinds() {
+	n := startNode(t, flags...)
+	for _, kind := range centrifugeSDKs() {
 		t.Run(kind.name, func(t *testing.T) {
 			t.Parallel()
-			test(t, n.in(t), kind)
+			test(t, n.withT(t), kind)
 		})
 	}
 }
 
 // JSON clients receive a payload that is not JSON as a string. Protobuf clients receive its bytes.
 func TestCentrifugeText(t *testing.T) {
-	onCentrifugeKinds(t, nil, func(t *testing.T, n *node, kind centrifugeKind) {
+	forEachCentrifugeSDK(t, nil, func(t *testing.T, n *node, kind centrifugeSDK) {
 		key := "text/" + kind.name + " 🐎 \"ž\""
 		c := kind.connect(t, centrifugeRequest{URL: n.public[0]})
 		c.subscribe(key)
@@ -44,8 +44,8 @@ func TestCentrifugeText(t *testing.T) {
 
 // A client that resumes after messages were trimmed is notified, and receives the remaining
 // messages.
-func TestCentrifugeGone(t *testing.T) {
-	onCentrifugeKinds(t, []string{"--max-stored-per-key", "3"}, func(t *testing.T, n *node, kind centrifugeKind) {
+func TestCentrifugeReportsTrimmedMessages(t *testing.T) {
+	forEachCentrifugeSDK(t, []string{"--max-stored-per-key", "3"}, func(t *testing.T, n *node, kind centrifugeSDK) {
 		key := "gone-" + kind.name
 		c := kind.connect(t, centrifugeRequest{URL: n.public[0]})
 		c.subscribe(key)
@@ -53,12 +53,12 @@ func TestCentrifugeGone(t *testing.T) {
 		c.expectMessages(key, "0")
 		c.do(centrifugeRequest{Do: "disconnect"})
 		c.next("disconnected", "")
-		for _, data := range countTo(1, 9) {
+		for _, data := range numberRange(1, 9) {
 			n.push(key, data, "?expire=60")
 		}
 		c.do(centrifugeRequest{Do: "reconnect"})
 		if got := c.next("subscribed", key); !got.WasRecovering || got.Recovered {
-			t.Errorf("subscribed as %s, want not recovered", got.text)
+			t.Errorf("subscribed as %s, want not recovered", got.line)
 		}
 		n.push(key, "10", "?expire=0")
 		c.expectMessages(key, "0", "7", "8", "9", "10")
@@ -68,22 +68,22 @@ func TestCentrifugeGone(t *testing.T) {
 // A registered token grants access to its key. Revoking the token ends that subscription
 // permanently, and the client's other subscriptions continue.
 func TestCentrifugeRegisteredToken(t *testing.T) {
-	onCentrifugeKinds(t, []string{"--auth", "token"}, func(t *testing.T, n *node, kind centrifugeKind) {
+	forEachCentrifugeSDK(t, []string{"--auth", "token"}, func(t *testing.T, n *node, kind centrifugeSDK) {
 		first, second := "first-"+kind.name, "second-"+kind.name
-		token := n.register(first, "")
+		token := n.registerToken(first, "")
 		c := kind.connect(t, centrifugeRequest{URL: n.public[0]})
-		for key, token := range map[string]string{first: token, second: n.register(second, "")} {
+		for key, token := range map[string]string{first: token, second: n.registerToken(second, "")} {
 			c.do(centrifugeRequest{Do: "subscribe", Channel: key, Token: token})
 			c.awaitSubscribed(key, 1)
 		}
 		other := "other-" + kind.name
 		c.do(centrifugeRequest{Do: "subscribe", Channel: other, Token: token})
 		if got := c.next("unsubscribed", other); got.Code != centrifugeNotPermitted {
-			t.Errorf("with the token of another key: %s, want the code %d", got.text, centrifugeNotPermitted)
+			t.Errorf("with the token of another key: %s, want the code %d", got.line, centrifugeNotPermitted)
 		}
 		n.push(first, "1", "?expire=60")
 		c.expectMessages(first, "1")
-		n.revoke(first, `{"token":"`+token+`"}`, `{"closed":1,"revoked":1}`)
+		n.revokeTokens(first, `{"token":"`+token+`"}`, `{"closed":1,"revoked":1}`)
 		c.next("unsubscribed", first)
 		n.push(second, "1", "?expire=60")
 		c.expectMessages(second, "1")
@@ -92,7 +92,7 @@ func TestCentrifugeRegisteredToken(t *testing.T) {
 
 // Apps have hundreds of subscriptions with a token each, and some SDKs send them all at once.
 func TestCentrifugeManyTokens(t *testing.T) {
-	onCentrifugeKinds(t, []string{"--jwt.hmac-secret", jwtSecret}, func(t *testing.T, n *node, kind centrifugeKind) {
+	forEachCentrifugeSDK(t, []string{"--jwt.hmac-secret", jwtSecret}, func(t *testing.T, n *node, kind centrifugeSDK) {
 		c := kind.start(t)
 		var keys []string
 		c.do(centrifugeRequest{Do: "connect", URL: n.public[0], Token: signCentrifuge(t, jwtSecret, "", time.Hour)})
@@ -108,38 +108,38 @@ func TestCentrifugeManyTokens(t *testing.T) {
 			n.push(key, "1", "?expire=60")
 			c.expectMessages(key, "1")
 		}
-		if came := c.all("connected", ""); len(came) != 1 {
-			t.Errorf("connected %d times, want once", len(came))
+		if got := c.eventsOf("connected", ""); len(got) != 1 {
+			t.Errorf("connected %d times, want once", len(got))
 		}
 	})
 }
 
 // A stopping node disconnects its clients, and they resume on another node without losing messages.
-func TestCentrifugeClusterStops(t *testing.T) {
+func TestCentrifugeResumesOnOtherNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{nodes: 2})
 	first, second := c.members[0], c.members[1]
-	r := newRelay(t, first.public[0])
+	r := newSwitchProxy(t, first.public[0])
 	clients := connectAllCentrifuge(t, r, "stops")
-	for _, data := range countTo(1, 100) {
+	for _, data := range numberRange(1, 100) {
 		second.push("stops", data, "?expire=60")
 	}
-	r.to.Store(&second.public[0])
+	r.target.Store(&second.public[0])
 	if err := first.stop(); err != nil {
 		t.Errorf("the first node ended with %v", err)
 	}
-	for _, data := range countTo(101, 200) {
+	for _, data := range numberRange(101, 200) {
 		second.push("stops", data, "?expire=60")
 	}
 	for _, client := range clients {
-		client.expectMessages("stops", countTo(1, 200)...)
+		client.expectMessages("stops", numberRange(1, 200)...)
 	}
 }
 
 // A message deep in the backlog has expired, so the subscription is first reported as recovered.
 // When the catch-up reaches the gap, the client must reconnect and is then notified of the gap.
-func TestCentrifugeGoneLater(t *testing.T) {
-	onCentrifugeKinds(t, nil, func(t *testing.T, n *node, kind centrifugeKind) {
+func TestCentrifugeReportsGapInsideBacklog(t *testing.T) {
+	forEachCentrifugeSDK(t, nil, func(t *testing.T, n *node, kind centrifugeSDK) {
 		key := "later-" + kind.name
 		c := kind.connect(t, centrifugeRequest{URL: n.public[0]})
 		c.subscribe(key)
@@ -158,11 +158,11 @@ func TestCentrifugeGoneLater(t *testing.T) {
 			want = append(want, data)
 		}
 		eventually(t, "one message has expired", func() bool {
-			return strings.Count(do(t, "GET", n.adminURL("/v1/keys/"+key+"/messages?limit=3&reverse=1"), "").body, `"10m`) == 0
+			return strings.Count(doHTTP(t, "GET", n.adminURL("/v1/keys/"+key+"/messages?limit=3&reverse=1"), "").body, `"10m`) == 0
 		})
 		c.do(centrifugeRequest{Do: "reconnect"})
 		if got := c.next("subscribed", key); !got.Recovered {
-			t.Errorf("subscribed as %s, want recovered: the first messages are there", got.text)
+			t.Errorf("subscribed as %s, want recovered: the first messages are there", got.line)
 		}
 		// This repeats if the connection ended before all messages ahead of the gap had arrived.
 		for c.next("subscribed", key).Recovered {
@@ -173,14 +173,14 @@ func TestCentrifugeGoneLater(t *testing.T) {
 
 // A client that subscribes only to new messages receives no older ones. This also holds after its
 // first connection is cut, on a node that has not used the key since it started.
-func TestCentrifugeOnlyNew(t *testing.T) {
+func TestCentrifugeNewSubscriberGetsNoBacklog(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
-	for _, data := range countTo(1, 10) {
+	n := startNode(t)
+	for _, data := range numberRange(1, 10) {
 		n.push("new", data, "?expire=60")
 	}
 	n = n.restart()
-	r := newRelay(t, n.public[0])
+	r := newSwitchProxy(t, n.public[0])
 	clients := connectAllCentrifuge(t, r, "new")
 	r.cut()
 	for _, c := range clients {
@@ -196,9 +196,9 @@ func TestCentrifugeOnlyNew(t *testing.T) {
 // If its connection is cut at the wrong moment, centrifuge-go begins the next one with a command
 // other than connect. Close codes below 3500 tell it to reconnect, and higher ones tell it to give
 // up.
-func TestCentrifugeConnectsSecond(t *testing.T) {
+func TestCentrifugeCloseCodesForMisplacedConnect(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	for first, want := range map[string]websocket.StatusCode{
 		`{"id":1,"subscribe":{"channel":"k"}}`:                   3011,
 		`{"id":1,"connect":{}}` + "\n" + `{"id":2,"connect":{}}`: 3501,

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// countTo returns the numbers from first to last as messages.
-func countTo(first, last int) (all []string) {
+// numberRange returns the numbers from first to last as messages.
+func numberRange(first, last int) (all []string) {
 	for i := first; i <= last; i++ {
 		all = append(all, fmt.Sprint(i))
 	}
@@ -17,7 +17,7 @@ func countTo(first, last int) (all []string) {
 // A client that was offline receives all messages that it missed. A new client receives the stored
 // messages after its start position. Position 0 precedes all messages.
 func TestCentrifugeBacklog(t *testing.T) {
-	onCentrifugeClients(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
+	forEachCentrifugePair(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
 		key := "backlog-" + kind.name
 		c := kind.connect(t, centrifugeRequest{URL: s.addr})
 		c.subscribe(key)
@@ -25,44 +25,44 @@ func TestCentrifugeBacklog(t *testing.T) {
 		c.expectMessages(key, "0")
 		c.do(centrifugeRequest{Do: "disconnect"})
 		c.next("disconnected", "")
-		s.pushAll(t, key, countTo(1, 400)...)
+		s.pushAll(t, key, numberRange(1, 400)...)
 		c.do(centrifugeRequest{Do: "reconnect"})
-		got := c.expectMessages(key, countTo(0, 400)...)
-		if came := c.all("subscribed", key); len(came) != 2 || !came[1].WasRecovering || !came[1].Recovered {
-			t.Errorf("subscribed as %+v, want a second time and recovered", came)
+		got := c.expectMessages(key, numberRange(0, 400)...)
+		if events := c.eventsOf("subscribed", key); len(events) != 2 || !events[1].WasRecovering || !events[1].Recovered {
+			t.Errorf("subscribed as %+v, want a second time and recovered", events)
 		}
 		if t.Failed() {
 			return
 		}
 
 		other := kind.connect(t, centrifugeRequest{URL: s.addr})
-		epoch := c.all("subscribed", key)[0].Epoch
+		epoch := c.eventsOf("subscribed", key)[0].Epoch
 		other.do(centrifugeRequest{Do: "subscribe", Channel: key, Since: &centrifugePosition{got[300].Offset, epoch}})
-		other.expectMessages(key, countTo(301, 400)...)
+		other.expectMessages(key, numberRange(301, 400)...)
 		all := kind.connect(t, centrifugeRequest{URL: s.addr})
 		all.do(centrifugeRequest{Do: "subscribe", Channel: key, Since: &centrifugePosition{}})
-		all.expectMessages(key, countTo(0, 400)...)
+		all.expectMessages(key, numberRange(0, 400)...)
 		s.pushAll(t, key, "401")
-		c.expectMessages(key, countTo(0, 401)...)
-		other.expectMessages(key, countTo(301, 401)...)
-		all.expectMessages(key, countTo(0, 401)...)
+		c.expectMessages(key, numberRange(0, 401)...)
+		other.expectMessages(key, numberRange(301, 401)...)
+		all.expectMessages(key, numberRange(0, 401)...)
 	})
 }
 
 // Clients can read stored messages in both directions and from any position.
 func TestCentrifugeHistory(t *testing.T) {
-	onCentrifugeClients(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
+	forEachCentrifugePair(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
 		key := "history-" + kind.name
 		c := kind.connect(t, centrifugeRequest{URL: s.addr})
 		c.subscribe(key)
-		s.pushAll(t, key, countTo(0, 9)...)
-		came := c.expectMessages(key, countTo(0, 9)...)
-		epoch := c.all("subscribed", key)[0].Epoch
+		s.pushAll(t, key, numberRange(0, 9)...)
+		events := c.expectMessages(key, numberRange(0, 9)...)
+		epoch := c.eventsOf("subscribed", key)[0].Epoch
 		if t.Failed() {
 			return
 		}
-		at := func(i int) *centrifugePosition { return &centrifugePosition{came[i].Offset, epoch} }
-		backwards := slices.Clone(countTo(0, 9))
+		at := func(i int) *centrifugePosition { return &centrifugePosition{events[i].Offset, epoch} }
+		backwards := slices.Clone(numberRange(0, 9))
 		slices.Reverse(backwards)
 		for _, tt := range []struct {
 			name    string
@@ -70,18 +70,18 @@ func TestCentrifugeHistory(t *testing.T) {
 			want    []string
 		}{
 			{"the position only", centrifugeRequest{}, nil},
-			{"everything", centrifugeRequest{Limit: -1}, countTo(0, 9)},
-			{"the first", centrifugeRequest{Limit: 3}, countTo(0, 2)},
+			{"everything", centrifugeRequest{Limit: -1}, numberRange(0, 9)},
+			{"the first", centrifugeRequest{Limit: 3}, numberRange(0, 2)},
 			{"the last", centrifugeRequest{Limit: 3, Reverse: true}, backwards[:3]},
-			{"after a position", centrifugeRequest{Limit: 3, Since: at(4)}, countTo(5, 7)},
-			{"all after a position", centrifugeRequest{Limit: -1, Since: at(4)}, countTo(5, 9)},
+			{"after a position", centrifugeRequest{Limit: 3, Since: at(4)}, numberRange(5, 7)},
+			{"all after a position", centrifugeRequest{Limit: -1, Since: at(4)}, numberRange(5, 9)},
 			{"before a position", centrifugeRequest{Limit: 3, Since: at(4), Reverse: true}, backwards[6:9]},
 			{"after the last", centrifugeRequest{Limit: -1, Since: at(9)}, nil},
 		} {
 			tt.request.Do, tt.request.Channel = "history", key
 			got := c.ask(tt.request)
-			if got.Code != 0 || !slices.Equal(dataOf(got.Publications), tt.want) || got.Offset != came[9].Offset || got.Epoch != epoch {
-				t.Errorf("%s: got %s, want %v and the position %d %q", tt.name, got.text, tt.want, came[9].Offset, epoch)
+			if got.Code != 0 || !slices.Equal(dataOf(got.Publications), tt.want) || got.Offset != events[9].Offset || got.Epoch != epoch {
+				t.Errorf("%s: got %s, want %v and the position %d %q", tt.name, got.line, tt.want, events[9].Offset, epoch)
 			}
 		}
 	})

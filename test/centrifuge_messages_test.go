@@ -7,7 +7,7 @@ import (
 
 // Centrifuge clients get every message with its data.
 func TestCentrifugeData(t *testing.T) {
-	onCentrifugeClients(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
+	forEachCentrifugePair(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
 		messages := []string{
 			`"text"`, `"žluťoučký 馬 🐎"`, `"\"quoted\"\nand \\ more"`, `3.25`, `-7`, `true`, `[]`, `{}`, `null`, `[1,[2,{"a":null}]]`, `{"ž":{"馬":["🐎"]},"n":9007199254740991}`,
 		}
@@ -21,13 +21,13 @@ func TestCentrifugeData(t *testing.T) {
 
 // A connection has many subscriptions, and gets the messages of each, once and in order.
 func TestCentrifugeManyChannels(t *testing.T) {
-	onCentrifugeServers(t, "", func(t *testing.T, s *centrifugeServer) {
+	forEachCentrifugeServer(t, "", func(t *testing.T, s *centrifugeServer) {
 		keys := make([]string, 50)
 		for i := range keys {
 			keys[i] = fmt.Sprintf("many-%d", i)
 		}
 		var clients []*centrifugeClient
-		for _, kind := range centrifugeKinds() {
+		for _, kind := range centrifugeSDKs() {
 			clients = append(clients, kind.connect(t, centrifugeRequest{URL: s.addr}))
 		}
 		for _, c := range clients {

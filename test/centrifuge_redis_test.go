@@ -10,10 +10,10 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// serveWithRedis starts a node whose store is a new Redis server.
-func serveWithRedis(t *testing.T, flags ...string) *node {
+// startNodeWithRedis starts a node whose store is a new Redis server.
+func startNodeWithRedis(t *testing.T, flags ...string) *node {
 	t.Helper()
-	return serve(t, append(flags, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)...)
+	return startNode(t, append(flags, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)...)
 }
 
 // resumeAll subscribes to keys after the same position with one frame, and returns the IDs of the
@@ -44,11 +44,11 @@ func (c *wireClient) resumeAll(keys []string, after int64, count int) map[string
 // A backlog arrives complete whether or not it fits into one small read from Redis.
 func TestCentrifugeMixesShortAndLongBacklogs(t *testing.T) {
 	t.Parallel()
-	n := serveWithRedis(t)
+	n := startNodeWithRedis(t)
 	want := map[string][]int64{
-		"short": n.fillMids("short", 3, "x"),
-		"long":  n.fillMids("long", 3, strings.Repeat("x", 30_000)),
-		"large": n.fillMids("large", 3, strings.Repeat("x", 100_000)),
+		"short": n.pushLabeled("short", 3, "x"),
+		"long":  n.pushLabeled("long", 3, strings.Repeat("x", 30_000)),
+		"large": n.pushLabeled("large", 3, strings.Repeat("x", 100_000)),
 	}
 	c := connectWire(t, n, "{}")
 	for key, got := range c.resumeAll([]string{"short", "long", "large"}, 0, 3) {
@@ -67,13 +67,13 @@ func TestCentrifugeMixesShortAndLongBacklogs(t *testing.T) {
 // even if no other message follows it.
 func TestCentrifugeResumesDuringPushes(t *testing.T) {
 	t.Parallel()
-	n := serveWithRedis(t)
+	n := startNodeWithRedis(t)
 	for round := range 100 {
 		c, key := connectWire(t, n, "{}"), fmt.Sprint("k", round)
 		count := 1 + round%3
 		var want []int64
 		var pushing sync.WaitGroup
-		pushing.Go(func() { want = n.fillMids(key, count, "x") })
+		pushing.Go(func() { want = n.pushLabeled(key, count, "x") })
 		got := c.resumeAll([]string{key}, 0, count)[key]
 		if pushing.Wait(); !slices.Equal(got, want) {
 			t.Fatalf("%s: got the messages %v, want %v", key, got, want)
@@ -84,18 +84,18 @@ func TestCentrifugeResumesDuringPushes(t *testing.T) {
 
 func TestCentrifugeReportsGapsInRedis(t *testing.T) {
 	t.Parallel()
-	n := serveWithRedis(t, "--max-stored-per-key", "2")
-	mids := n.fillMids("k", 4, "x")
+	n := startNodeWithRedis(t, "--max-stored-per-key", "2")
+	ids := n.pushLabeled("k", 4, "x")
 	recovers := func(after int64) bool {
 		return connectWire(t, n, "{}").ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, after).Subscribe.Recovered
 	}
-	if recovers(mids[0]) || !recovers(mids[1]) {
+	if recovers(ids[0]) || !recovers(ids[1]) {
 		t.Error("the gap before the oldest stored message is not reported exactly")
 	}
-	if a := do(t, "DELETE", n.adminURL("/v1/keys/k/messages"), ""); a.status != 200 {
+	if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/messages"), ""); a.status != 200 {
 		t.Fatalf("deleting the messages: %d %s", a.status, a.body)
 	}
-	if recovers(mids[2]) || !recovers(mids[3]) {
+	if recovers(ids[2]) || !recovers(ids[3]) {
 		t.Error("the loss of the newest message is not reported exactly")
 	}
 }

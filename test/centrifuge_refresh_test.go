@@ -12,7 +12,7 @@ import (
 // After a refresh, the client has the server-side subscriptions and the rights of the new token.
 func TestCentrifugeRefreshReplacesChannels(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory", "--jwt.hmac-secret", jwtSecret, "--rules", "team=subscribe:token publish:token")
+	n := startNode(t, "--store=memory", "--jwt.hmac-secret", jwtSecret, "--rules", "team=subscribe:token publish:token")
 	c := connectWire(t, n, fmt.Sprintf(`{"token":%q}`, signCentrifuge(t, jwtSecret, "", time.Hour, "team-all", "team-red")))
 	c.ask("subscribe", `{"channel":"own"}`)
 
@@ -38,18 +38,18 @@ func TestCentrifugeRefreshReplacesChannels(t *testing.T) {
 
 // The SDKs follow a refresh that changes the server-side subscriptions, without a reconnect.
 func TestCentrifugeSDKsFollowRefreshedChannels(t *testing.T) {
-	onCentrifugeKinds(t, []string{"--jwt.hmac-secret", jwtSecret}, func(t *testing.T, n *node, kind centrifugeKind) {
+	forEachCentrifugeSDK(t, []string{"--jwt.hmac-secret", jwtSecret}, func(t *testing.T, n *node, kind centrifugeSDK) {
 		old, next := "$old-"+kind.name, "$next-"+kind.name
 		c := kind.start(t)
 		c.do(centrifugeRequest{
-			Do: "connect", URL: n.public[0], Token: signCentrifuge(t, jwtSecret, "", 2*shortly, old),
+			Do: "connect", URL: n.public[0], Token: signCentrifuge(t, jwtSecret, "", 2*shortLifetime, old),
 			Tokens: []string{signCentrifuge(t, jwtSecret, "", time.Hour, next)},
 		})
 		c.next("unsubscribed", old)
 		c.next("subscribed", next)
 		n.push(next, "1", "")
 		c.expectMessages(next, "1")
-		if connected := c.all("connected", ""); len(connected) != 1 {
+		if connected := c.eventsOf("connected", ""); len(connected) != 1 {
 			t.Errorf("connected %d times, want once", len(connected))
 		}
 	})
@@ -58,7 +58,7 @@ func TestCentrifugeSDKsFollowRefreshedChannels(t *testing.T) {
 // The data of an entry of the claim subs reaches the client.
 func TestCentrifugeSubsHaveData(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory", "--jwt.hmac-secret", jwtSecret)
+	n := startNode(t, "--store=memory", "--jwt.hmac-secret", jwtSecret)
 	claims := signer.MapClaims{"sub": "42", "subs": map[string]any{"room": map[string]any{"data": map[string]int{"unread": 3}}}}
 	token, err := signer.NewWithClaims(signer.SigningMethodHS256, claims).SignedString([]byte(jwtSecret))
 	if err != nil {
@@ -75,7 +75,7 @@ func TestCentrifugeNewRulesEndSubscriptions(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	writeFile(t, file, []byte(`rules = ["a=subscribe:users", "b=subscribe:users"]`))
-	n := serve(t, "--store=memory", "--jwt.hmac-secret", jwtSecret, "--config", file)
+	n := startNode(t, "--store=memory", "--jwt.hmac-secret", jwtSecret, "--config", file)
 	c := connectWire(t, n, fmt.Sprintf(`{"token":%q}`, signCentrifuge(t, jwtSecret, "", time.Hour, "a-by-token")))
 	c.ask("subscribe", `{"channel":"a"}`)
 	c.ask("subscribe", `{"channel":"b"}`)

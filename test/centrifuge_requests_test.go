@@ -11,7 +11,7 @@ const (
 // Clients can publish to the keys that the rules allow. The server rejects other publishes and
 // unsupported requests, and the client stays connected.
 func TestCentrifugeRequests(t *testing.T) {
-	onCentrifugeClients(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
+	forEachCentrifugePair(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
 		c := kind.connect(t, centrifugeRequest{URL: s.addr})
 		open, closed := "chat:"+kind.name, "requests-"+kind.name
 		c.subscribe(open, closed)
@@ -33,7 +33,7 @@ func TestCentrifugeRequests(t *testing.T) {
 		s.pushAll(t, closed, `"end"`)
 		c.expectMessages(open, `{"from":"me"}`, `"🐎"`, `"end"`)
 		c.expectMessages(closed, `"end"`)
-		if again := c.all("connecting", ""); len(again) != 1 {
+		if again := c.eventsOf("connecting", ""); len(again) != 1 {
 			t.Errorf("the client connected %d times, want once", len(again))
 		}
 	})
@@ -41,17 +41,17 @@ func TestCentrifugeRequests(t *testing.T) {
 
 // Messages that a client publishes without waiting for answers keep their order.
 func TestCentrifugePublishesInOrder(t *testing.T) {
-	onCentrifugeClients(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
+	forEachCentrifugePair(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
 		key := "chat:order-" + kind.name
 		c := kind.connect(t, centrifugeRequest{URL: s.addr})
 		c.subscribe(key)
-		for _, data := range countTo(1, 200) {
+		for _, data := range numberRange(1, 200) {
 			c.do(centrifugeRequest{Do: "publish", Channel: key, Data: data})
 		}
-		c.expectMessages(key, countTo(1, 200)...)
+		c.expectMessages(key, numberRange(1, 200)...)
 		for range 200 {
 			if got := c.next("published", ""); got.Code != 0 {
-				t.Fatalf("published with %s", got.text)
+				t.Fatalf("published with %s", got.line)
 			}
 		}
 	})

@@ -26,8 +26,8 @@ func centrifugeServers() map[string]func(t *testing.T, secret string) *centrifug
 	return map[string]func(t *testing.T, secret string) *centrifugeServer{"reference": startCentrifugeReference, "gopush": startCentrifugeGopush}
 }
 
-// onCentrifugeServers runs test on each kind of server.
-func onCentrifugeServers(t *testing.T, secret string, test func(t *testing.T, s *centrifugeServer)) {
+// forEachCentrifugeServer runs test on each kind of server.
+func forEachCentrifugeServer(t *testing.T, secret string, test func(t *testing.T, s *centrifugeServer)) {
 	t.Parallel()
 	servers := centrifugeServers()
 	servers["gopush-redis"] = startCentrifugeRedis
@@ -39,11 +39,11 @@ func onCentrifugeServers(t *testing.T, secret string, test func(t *testing.T, s 
 	}
 }
 
-// onCentrifugeClients runs test for each kind of client on each kind of server. The clients share
+// forEachCentrifugePair runs test for each kind of client on each kind of server. The clients share
 // the server.
-func onCentrifugeClients(t *testing.T, secret string, test func(t *testing.T, s *centrifugeServer, kind centrifugeKind)) {
-	onCentrifugeServers(t, secret, func(t *testing.T, s *centrifugeServer) {
-		for _, kind := range centrifugeKinds() {
+func forEachCentrifugePair(t *testing.T, secret string, test func(t *testing.T, s *centrifugeServer, kind centrifugeSDK)) {
+	forEachCentrifugeServer(t, secret, func(t *testing.T, s *centrifugeServer) {
+		for _, kind := range centrifugeSDKs() {
 			t.Run(kind.name, func(t *testing.T) {
 				t.Parallel()
 				test(t, s, kind)
@@ -54,13 +54,13 @@ func onCentrifugeClients(t *testing.T, secret string, test func(t *testing.T, s 
 
 func startCentrifugeGopush(t *testing.T, secret string) *centrifugeServer {
 	t.Helper()
-	return centrifugeServerOf("gopush", serve(t, centrifugeFlags(secret)...))
+	return newCentrifugeServer("gopush", startNode(t, centrifugeFlags(secret)...))
 }
 
 // startCentrifugeRedis starts gopush with the Redis store, for which it reads backlogs differently.
 func startCentrifugeRedis(t *testing.T, secret string) *centrifugeServer {
 	t.Helper()
-	return centrifugeServerOf("gopush-redis", serveWithRedis(t, centrifugeFlags(secret)...))
+	return newCentrifugeServer("gopush-redis", startNodeWithRedis(t, centrifugeFlags(secret)...))
 }
 
 func centrifugeFlags(secret string) []string {
@@ -71,21 +71,21 @@ func centrifugeFlags(secret string) []string {
 	return flags
 }
 
-func centrifugeServerOf(name string, n *node) *centrifugeServer {
+func newCentrifugeServer(name string, n *node) *centrifugeServer {
 	return &centrifugeServer{name, n.public[0], func(key, data string) error { return n.tryPush(key, data, "?expire=3600") }}
 }
 
-// centrifugeProgram returns a command that runs tools/centrifuge with the given arguments.
-func centrifugeProgram(t *testing.T, args ...string) *exec.Cmd {
+// centrifugeCommand returns a command that runs tools/centrifuge with the given arguments.
+func centrifugeCommand(t *testing.T, args ...string) *exec.Cmd {
 	t.Helper()
 	return exec.Command(server.CentrifugeTool(t), args...)
 }
 
 func startCentrifugeReference(t *testing.T, secret string) *centrifugeServer {
 	t.Helper()
-	cmd := centrifugeProgram(t, "serve", "-secret", secret)
-	said := new(lockedBuffer)
-	cmd.Stderr = said
+	cmd := centrifugeCommand(t, "serve", "-secret", secret)
+	output := new(syncBuffer)
+	cmd.Stderr = output
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -100,7 +100,7 @@ func startCentrifugeReference(t *testing.T, secret string) *centrifugeServer {
 	line, err := bufio.NewReader(stdout).ReadString('\n')
 	addr, ok := strings.CutPrefix(strings.TrimSpace(line), "public ")
 	if !ok {
-		t.Fatalf("the reference says %q and %v, want its address\n%s", line, err, said)
+		t.Fatalf("the reference says %q and %v, want its address\n%s", line, err, output)
 	}
 	return &centrifugeServer{"reference", addr, func(key, data string) error {
 		resp, err := http.Post("http://"+addr+"/push/"+key+"?expire=3600", "", strings.NewReader(data))

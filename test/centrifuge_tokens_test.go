@@ -27,30 +27,30 @@ func signCentrifuge(t *testing.T, secret, channel string, lifetime time.Duration
 
 const otherSecret = "a secret of another backend"
 
-// shortly is a short token lifetime that still lets a client use the token. Expiry times have a
-// resolution of one second.
-const shortly = 3 * time.Second
+// shortLifetime is a short token lifetime that still lets a client use the token. Expiry times have
+// a resolution of one second.
+const shortLifetime = 3 * time.Second
 
 // The client replaces an expiring token with the result of getToken. Its connection and its
 // subscription stay open.
 func TestCentrifugeTokensExpire(t *testing.T) {
-	onCentrifugeClients(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
+	forEachCentrifugePair(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
 		key := "$expire-" + kind.name
 		c := kind.connect(t, centrifugeRequest{URL: s.addr, Token: signCentrifuge(t, jwtSecret, "", -time.Hour), Tokens: []string{
-			signCentrifuge(t, jwtSecret, "", shortly), signCentrifuge(t, jwtSecret, "", time.Hour),
+			signCentrifuge(t, jwtSecret, "", shortLifetime), signCentrifuge(t, jwtSecret, "", time.Hour),
 		}})
 		c.next("token", "") // The first token had already expired.
 		c.next("connected", "")
 		c.do(centrifugeRequest{
 			Do: "subscribe", Channel: key,
-			Token:  signCentrifuge(t, jwtSecret, key, shortly),
+			Token:  signCentrifuge(t, jwtSecret, key, shortLifetime),
 			Tokens: []string{signCentrifuge(t, jwtSecret, key, time.Hour)},
 		})
 		c.next("subscribed", key)
-		eventually(t, "the client asks for two tokens", func() bool { return len(c.all("token", "")) == 2 && len(c.all("token", key)) == 1 })
-		s.pushAll(t, key, countTo(1, 3)...)
-		c.expectMessages(key, countTo(1, 3)...)
-		if connected, subscribed := c.all("connected", ""), c.all("subscribed", key); len(connected) != 1 || len(subscribed) != 1 {
+		eventually(t, "the client asks for two tokens", func() bool { return len(c.eventsOf("token", "")) == 2 && len(c.eventsOf("token", key)) == 1 })
+		s.pushAll(t, key, numberRange(1, 3)...)
+		c.expectMessages(key, numberRange(1, 3)...)
+		if connected, subscribed := c.eventsOf("connected", ""), c.eventsOf("subscribed", key); len(connected) != 1 || len(subscribed) != 1 {
 			t.Errorf("connected %d times and subscribed %d times, want once", len(connected), len(subscribed))
 		}
 	})
@@ -58,7 +58,7 @@ func TestCentrifugeTokensExpire(t *testing.T) {
 
 // A token that is signed with the wrong secret disconnects the client permanently.
 func TestCentrifugeWrongToken(t *testing.T) {
-	onCentrifugeClients(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
+	forEachCentrifugePair(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
 		c := kind.connect(t, centrifugeRequest{URL: s.addr, Token: signCentrifuge(t, otherSecret, "", time.Hour)})
 		if got := c.next("disconnected", ""); got.Code != 3500 {
 			t.Errorf("disconnected with %d %q, want 3500", got.Code, got.Reason)
@@ -69,7 +69,7 @@ func TestCentrifugeWrongToken(t *testing.T) {
 // Some keys need a subscription token. A subscription without a valid one is rejected, and the
 // client's other subscriptions continue.
 func TestCentrifugeSubscriptionToken(t *testing.T) {
-	onCentrifugeClients(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
+	forEachCentrifugePair(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
 		c := kind.connect(t, centrifugeRequest{URL: s.addr, Token: signCentrifuge(t, jwtSecret, "", time.Hour)})
 		open, secret := "open-"+kind.name, "$secret-"+kind.name
 		c.subscribe(open)
@@ -85,8 +85,8 @@ func TestCentrifugeSubscriptionToken(t *testing.T) {
 		c.do(centrifugeRequest{Do: "subscribe", Channel: secret, Token: signCentrifuge(t, jwtSecret, secret, time.Hour)})
 		c.next("subscribed", secret)
 		for _, key := range []string{open, secret} {
-			s.pushAll(t, key, countTo(1, 3)...)
-			c.expectMessages(key, countTo(1, 3)...)
+			s.pushAll(t, key, numberRange(1, 3)...)
+			c.expectMessages(key, numberRange(1, 3)...)
 		}
 	})
 }
@@ -94,7 +94,7 @@ func TestCentrifugeSubscriptionToken(t *testing.T) {
 // A client receives no messages after it unsubscribes. When it subscribes again, it receives the
 // messages that it missed.
 func TestCentrifugeUnsubscribe(t *testing.T) {
-	onCentrifugeClients(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
+	forEachCentrifugePair(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
 		key, other := "unsubscribe-"+kind.name, "other-"+kind.name
 		c := kind.connect(t, centrifugeRequest{URL: s.addr})
 		c.subscribe(key, other)
@@ -108,29 +108,29 @@ func TestCentrifugeUnsubscribe(t *testing.T) {
 		c.expectMessages(key, "1", "2")
 		c.do(centrifugeRequest{Do: "resubscribe", Channel: key})
 		s.pushAll(t, key, "5")
-		c.expectMessages(key, countTo(1, 5)...)
+		c.expectMessages(key, numberRange(1, 5)...)
 	})
 }
 
 // The server subscribes a client to the keys that its connection token names. It does so again
 // after a reconnect, and the client then receives the messages that it missed.
-func TestCentrifugeServerSubscribes(t *testing.T) {
-	onCentrifugeClients(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeKind) {
+func TestCentrifugeServerSideSubscriptions(t *testing.T) {
+	forEachCentrifugePair(t, jwtSecret, func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
 		first, second := "$first-"+kind.name, "$second-"+kind.name
 		c := kind.connect(t, centrifugeRequest{URL: s.addr, Token: signCentrifuge(t, jwtSecret, "", time.Hour, first, second)})
 		c.awaitSubscribed(first, 1)
 		c.awaitSubscribed(second, 1)
 		for _, key := range []string{first, second} {
-			s.pushAll(t, key, countTo(1, 3)...)
-			c.expectMessages(key, countTo(1, 3)...)
+			s.pushAll(t, key, numberRange(1, 3)...)
+			c.expectMessages(key, numberRange(1, 3)...)
 		}
 		c.do(centrifugeRequest{Do: "disconnect"})
 		c.next("disconnected", "")
-		s.pushAll(t, first, countTo(4, 100)...)
+		s.pushAll(t, first, numberRange(4, 100)...)
 		c.do(centrifugeRequest{Do: "reconnect"})
 		c.awaitSubscribed(second, 2)
-		s.pushAll(t, second, countTo(4, 6)...)
-		c.expectMessages(first, countTo(1, 100)...)
-		c.expectMessages(second, countTo(1, 6)...)
+		s.pushAll(t, second, numberRange(4, 6)...)
+		c.expectMessages(first, numberRange(1, 100)...)
+		c.expectMessages(second, numberRange(1, 6)...)
 	})
 }

@@ -89,7 +89,7 @@ func (c *wireClient) ask(name, format string, args ...any) wireReply {
 // next returns the next reply or push, and answers the pings before it.
 func (c *wireClient) next() (r wireReply) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitTimeout)
 	defer cancel()
 	for {
 		if len(c.unread) == 0 {

@@ -17,28 +17,29 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-const everybodyPublishes = "chat/=subscribe:everybody publish:everybody"
+const openPublishRule = "chat/=subscribe:everybody publish:everybody"
 
-// outcome is the result of a Centrifuge client's command. The zero value means success.
-type outcome struct {
+// commandResult is the result of a Centrifuge client's command. The zero value means success.
+type commandResult struct {
 	Code      int // the error code
 	Temporary bool
 	Closed    websocket.StatusCode
 }
 
 var (
-	tooManyRequests = outcome{Code: 111, Temporary: true}
-	invalidCommand  = outcome{Code: 107}
+	tooManyRequests = commandResult{Code: 111, Temporary: true}
+	invalidCommand  = commandResult{Code: 107}
 )
 
-// chatter is a Centrifuge client that speaks JSON over a WebSocket, and waits for each reply.
-type chatter struct {
+// publishingClient is a Centrifuge client that speaks JSON over a WebSocket, and waits for each
+// reply.
+type publishingClient struct {
 	t    *testing.T
 	conn *websocket.Conn
 }
 
-// connectChatter connects as user; "" is anonymous.
-func connectChatter(t *testing.T, n *node, user string, options *websocket.DialOptions) *chatter {
+// connectPublisher connects as user; "" is anonymous.
+func connectPublisher(t *testing.T, n *node, user string, options *websocket.DialOptions) *publishingClient {
 	t.Helper()
 	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", options)
 	if err != nil {
@@ -51,15 +52,15 @@ func connectChatter(t *testing.T, n *node, user string, options *websocket.DialO
 			t.Fatal(err)
 		}
 	}
-	c := &chatter{t, conn}
-	if got := c.ask(`{"id":1,"connect":{"token":"` + token + `"}}`); got != (outcome{}) {
+	c := &publishingClient{t, conn}
+	if got := c.ask(`{"id":1,"connect":{"token":"` + token + `"}}`); got != (commandResult{}) {
 		t.Fatalf("connect as %q: %+v", user, got)
 	}
 	return c
 }
 
 // ask sends a frame and returns the outcome of its first command.
-func (c *chatter) ask(frame string) outcome {
+func (c *publishingClient) ask(frame string) commandResult {
 	c.t.Helper()
 	if err := c.conn.Write(c.t.Context(), websocket.MessageText, []byte(frame)); err != nil {
 		c.t.Fatal(err)
@@ -67,12 +68,12 @@ func (c *chatter) ask(frame string) outcome {
 	for {
 		_, answer, err := c.conn.Read(c.t.Context())
 		if err != nil {
-			return outcome{Closed: websocket.CloseStatus(err)}
+			return commandResult{Closed: websocket.CloseStatus(err)}
 		}
 		for line := range strings.Lines(string(answer)) {
 			var reply struct {
 				ID    int
-				Error outcome
+				Error commandResult
 			}
 			if err := json.Unmarshal([]byte(line), &reply); err != nil {
 				c.t.Fatalf("reply %q: %v", line, err)
@@ -91,7 +92,7 @@ func publishCommand(key string, size int) string {
 	return fmt.Sprintf(`{"publish":{"channel":%q,"data":"%s"},"id":2}`, key, strings.Repeat("x", size-2))
 }
 
-func (c *chatter) expectPublish(key string, size int, want outcome) {
+func (c *publishingClient) expectPublish(key string, size int, want commandResult) {
 	c.t.Helper()
 	if got := c.ask(publishCommand(key, size)); got != want {
 		c.t.Errorf("publish of %d bytes to %s: %+v, want %+v", size, key, got, want)
@@ -105,27 +106,27 @@ func TestClientPublishesAreLimitedByUserOrAddress(t *testing.T) {
 	const largest = 100_000
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	writeFile(t, file, []byte("client_publish_bytes = 1"))
-	n := serve(t, "--config", file, "--rules", everybodyPublishes, "--jwt.hmac-secret", jwtSecret,
+	n := startNode(t, "--config", file, "--rules", openPublishRule, "--jwt.hmac-secret", jwtSecret,
 		"--max-message-bytes", fmt.Sprint(largest), "--trusted-proxies", "127.0.0.1/32", "--log-level", "debug")
-	var last *chatter
+	var last *publishingClient
 	for _, c := range []struct {
 		user, address string
-		want          outcome
+		want          commandResult
 	}{
-		{"ada", "192.0.2.1", outcome{}},
+		{"ada", "192.0.2.1", commandResult{}},
 		{"ada", "192.0.2.2", tooManyRequests},
-		{"bob", "192.0.2.1", outcome{}},
-		{"", "192.0.2.1", outcome{}},
+		{"bob", "192.0.2.1", commandResult{}},
+		{"", "192.0.2.1", commandResult{}},
 		{"", "192.0.2.1", tooManyRequests},
-		{"", "2001:db8::1", outcome{}},
+		{"", "2001:db8::1", commandResult{}},
 		{"", "2001:db8::2", tooManyRequests},
 	} {
-		last = connectChatter(t, n, c.user, &websocket.DialOptions{HTTPHeader: http.Header{"X-Forwarded-For": {c.address}}})
+		last = connectPublisher(t, n, c.user, &websocket.DialOptions{HTTPHeader: http.Header{"X-Forwarded-For": {c.address}}})
 		last.expectPublish("chat/"+c.user+c.address, largest, c.want)
 	}
 	last.expectPublish("chat/large", largest+1, invalidCommand) // permanent errors come first
-	last.expectPublish("other", largest, outcome{Code: 103})
-	if got := n.count(`gopush_client_writes_refused_total{limit="client_publish_bytes"}`); got != 3 {
+	last.expectPublish("other", largest, commandResult{Code: 103})
+	if got := n.metricValue(`gopush_client_writes_refused_total{limit="client_publish_bytes"}`); got != 3 {
 		t.Errorf("%v refusals are counted, want 3", got)
 	}
 	eventually(t, "the refusal in the debug log", func() bool {
@@ -134,15 +135,15 @@ func TestClientPublishesAreLimitedByUserOrAddress(t *testing.T) {
 
 	writeFile(t, file, []byte("client_publish_bytes = 0"))
 	n.reload("reloaded")
-	last.expectPublish("chat/again", largest, outcome{})
+	last.expectPublish("chat/again", largest, commandResult{})
 }
 
 func TestClientPublishesAreLimitedByDefault(t *testing.T) {
 	t.Parallel()
-	c := connectChatter(t, serve(t, "--rules", everybodyPublishes, "--store", "memory"), "", nil)
-	c.expectPublish("chat/large", 1<<20, outcome{})
+	c := connectPublisher(t, startNode(t, "--rules", openPublishRule, "--store", "memory"), "", nil)
+	c.expectPublish("chat/large", 1<<20, commandResult{})
 	for sent := 1; sent < 1000; sent++ {
-		if got := c.ask(publishCommand("chat/room", 10)); got != (outcome{}) {
+		if got := c.ask(publishCommand("chat/room", 10)); got != (commandResult{}) {
 			if sent < 100 || got != tooManyRequests {
 				t.Errorf("after %d publishes: %+v, want a burst of 100 and then %+v", sent, got, tooManyRequests)
 			}
@@ -170,10 +171,10 @@ func TestClientsLeaveReserveForBackends(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := serve(t, append(flags(t), "--rules", everybodyPublishes, "--client-publish-rate", "0", "--client-publish-bytes", "0")...)
-			c := connectChatter(t, n, "", nil)
-			var got outcome
-			for i := 0; i < 300 && got == (outcome{}); i++ {
+			n := startNode(t, append(flags(t), "--rules", openPublishRule, "--client-publish-rate", "0", "--client-publish-bytes", "0")...)
+			c := connectPublisher(t, n, "", nil)
+			var got commandResult
+			for i := 0; i < 300 && got == (commandResult{}); i++ {
 				got = c.ask(publishCommand(fmt.Sprint("chat/", i), 100_000))
 			}
 			if got != tooManyRequests {
@@ -188,7 +189,7 @@ func TestClientsLeaveReserveForBackends(t *testing.T) {
 
 func TestConsumerGroupsOfClientsLeaveReserveForBackends(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store", "memory", "--max-memory-bytes", "16MiB", "--backend-reserve", "100")
+	n := startNode(t, "--store", "memory", "--max-memory-bytes", "16MiB", "--backend-reserve", "100")
 	public := redis.NewClient(&redis.Options{Addr: n.public[0]})
 	defer public.Close()
 	ctx := t.Context()
@@ -221,16 +222,18 @@ func TestConsumerGroupsOfClientsLeaveReserveForBackends(t *testing.T) {
 
 // An oversized command gets an error reply if possible. Otherwise the close code matters, because
 // the SDKs never reconnect after 1009.
-func TestOversizedCommandsGetAnswerOrFinalCloseCode(t *testing.T) {
+func TestOversizedCommandsGetReplyOrFinalCloseCode(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--rules", everybodyPublishes, "--max-message-bytes", "64KiB")
+	n := startNode(t, "--rules", openPublishRule, "--max-message-bytes", "64KiB")
 	for _, mode := range []websocket.CompressionMode{websocket.CompressionDisabled, websocket.CompressionNoContextTakeover} {
-		connect := func() *chatter { return connectChatter(t, n, "", &websocket.DialOptions{CompressionMode: mode}) }
+		connect := func() *publishingClient {
+			return connectPublisher(t, n, "", &websocket.DialOptions{CompressionMode: mode})
+		}
 		c := connect()
 		c.expectPublish("chat/room", 64<<10+1, invalidCommand)
 		c.expectPublish("chat/room", 1_100_000, invalidCommand)
-		c.expectPublish("chat/room", 64<<10, outcome{})
-		c.expectPublish("chat/room", 3<<20, outcome{Closed: websocket.StatusMessageTooBig})
+		c.expectPublish("chat/room", 64<<10, commandResult{})
+		c.expectPublish("chat/room", 3<<20, commandResult{Closed: websocket.StatusMessageTooBig})
 
 		if got := connect().ask("{}\n" + publishCommand("chat/room", 3<<20)); got.Closed != websocket.StatusMessageTooBig {
 			t.Errorf("a small and a huge command in one frame: %+v, want the close code 1009", got)
@@ -240,7 +243,7 @@ func TestOversizedCommandsGetAnswerOrFinalCloseCode(t *testing.T) {
 		}
 	}
 	for size, want := range map[int]websocket.StatusCode{3 << 20: websocket.StatusMessageTooBig, 1 << 10: 3000} {
-		c := dialFrames(t, n, strings.NewReplacer())
+		c := dialProtobuf(t, n, strings.NewReplacer())
 		c.send(strings.Repeat(string(protowire.AppendBytes(nil, make([]byte, size))), 3<<20/size))
 		if _, _, err := c.conn.Read(t.Context()); websocket.CloseStatus(err) != want {
 			t.Errorf("3 MiB of protobuf commands of %d bytes: %v, want the close code %d", size, err, want)
@@ -250,23 +253,23 @@ func TestOversizedCommandsGetAnswerOrFinalCloseCode(t *testing.T) {
 
 func TestBlockingReadCountsAsSubscriptions(t *testing.T) {
 	t.Parallel()
-	p := dial(t, serve(t, "--max-subscriptions-per-connection", "2").public[0])
-	p.send(command("XREAD", "BLOCK", "1", "STREAMS", "a", "b", "$", "$") + command("XREAD", "BLOCK", "1", "STREAMS", "a", "b", "c", "$", "$", "$"))
+	p := dial(t, startNode(t, "--max-subscriptions-per-connection", "2").public[0])
+	p.send(encodeCommand("XREAD", "BLOCK", "1", "STREAMS", "a", "b", "$", "$") + encodeCommand("XREAD", "BLOCK", "1", "STREAMS", "a", "b", "c", "$", "$", "$"))
 	p.expect("*-1\r\n-ERR max_subscriptions_per_connection reached")
 }
 
 // The answers to the batch are much larger than max_pending_bytes and the socket buffers together.
-func TestBatchWaitsForClientToReadAnswers(t *testing.T) {
+func TestBatchWaitsForClientToReadReplies(t *testing.T) {
 	t.Parallel()
 	const count = 100_000
-	n := serve(t, "--max-pending-bytes", "2MiB", "--max-pending-messages", "16")
-	c := connectChatter(t, n, "", nil)
+	n := startNode(t, "--max-pending-bytes", "2MiB", "--max-pending-messages", "16")
+	c := connectPublisher(t, n, "", nil)
 	c.conn.SetReadLimit(-1)
 	if err := c.conn.Write(t.Context(), websocket.MessageText, []byte(strings.Repeat(`{"id":2,"rpc":{}}`+"\n", count))); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the node to wait for the client, or to close it", func() bool {
-		return n.closed("slow") > 0 || n.count("gopush_memory_bytes") > 2<<20
+		return n.closedCount("slow") > 0 || n.metricValue("gopush_memory_bytes") > 2<<20
 	})
 	for answers := 0; answers < count; {
 		_, frame, err := c.conn.Read(t.Context())
@@ -279,15 +282,15 @@ func TestBatchWaitsForClientToReadAnswers(t *testing.T) {
 
 func TestChannelsOfConnectionTokenObeyLimits(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--jwt.hmac-secret", jwtSecret, "--max-subscriptions-per-connection", "2", "--max-key-bytes", "4")
-	refused := outcome{Closed: 3500}
-	for channels, want := range map[string]outcome{"a b": {}, "a b c": refused, "abcde": refused} {
+	n := startNode(t, "--jwt.hmac-secret", jwtSecret, "--max-subscriptions-per-connection", "2", "--max-key-bytes", "4")
+	refused := commandResult{Closed: 3500}
+	for channels, want := range map[string]commandResult{"a b": {}, "a b c": refused, "abcde": refused} {
 		conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		token := signCentrifuge(t, jwtSecret, "", time.Hour, strings.Fields(channels)...)
-		if got := (&chatter{t, conn}).ask(`{"id":1,"connect":{"token":"` + token + `"}}`); got != want {
+		if got := (&publishingClient{t, conn}).ask(`{"id":1,"connect":{"token":"` + token + `"}}`); got != want {
 			t.Errorf("connect with the channels %q: %+v, want %+v", channels, got, want)
 		}
 		_ = conn.CloseNow()

@@ -7,11 +7,11 @@ import (
 
 // The log says which client was closed and why, as docs/operate.md, "Clients report code 1006",
 // promises.
-func TestTheLogSaysWhoseConnectionEnded(t *testing.T) {
-	onEngines(t, []string{"--log-level", "debug"}, func(t *testing.T, n *node) {
+func TestLogIdentifiesClosedConnection(t *testing.T) {
+	forEachEngine(t, []string{"--log-level", "debug"}, func(t *testing.T, n *node) {
 		n.subscribe("user-17").Close()
 		// A proxy without WebSocket support forwards a handshake like this.
-		do(t, "GET", "http://"+n.public[0]+"/sub?key=user-17&heartbeat=60", "")
+		doHTTP(t, "GET", "http://"+n.public[0]+"/sub?key=user-17&heartbeat=60", "")
 		for _, line := range []string{
 			`msg="connection closed" part=comet reason=peer_closed peer=127\.0\.0\.1:\d+ key=user-17`,
 			`msg="connection closed" part=comet reason=bad_handshake peer=127\.0\.0\.1:\d+`,

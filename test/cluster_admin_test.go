@@ -22,16 +22,16 @@ func TestClusterKick(t *testing.T) {
 	for i, owner := range c.members {
 		key := c.keyOf(owner)
 		other := c.keysOf(owner, 2)[1]
-		var resp []*peer
-		var web []*wsPeer
-		var stay []*peer
+		var resp []*rawConn
+		var web []*wsConn
+		var stay []*rawConn
 		for _, m := range c.members {
 			resp = append(resp, m.subscribe(key))
 			web = append(web, m.subscribeWS(key, ""))
 			stay = append(stay, m.subscribe(other, "", "1"))
 		}
 		kicker := c.members[(i+1)%3]
-		if a := do(t, "DELETE", kicker.adminURL("/v1/keys/"+key+"/connections"), ""); a.body != `{"closed":6}` {
+		if a := doHTTP(t, "DELETE", kicker.adminURL("/v1/keys/"+key+"/connections"), ""); a.body != `{"closed":6}` {
 			t.Errorf("kick on %s of a key of %s answered %d %s, want 6 closed", kicker.name, owner.name, a.status, a.body)
 		}
 		for i := range resp {
@@ -54,20 +54,20 @@ func TestClusterTokens(t *testing.T) {
 	c := newCluster(t, clusterConfig{flags: []string{"--auth", "token"}})
 	for i, owner := range c.members {
 		key, on, off := c.keyOf(owner), c.members[(i+1)%3], c.members[(i+2)%3]
-		c.members[i].refused(key, "secret-token-of-one", "-a\r\n")
-		on.register(key, `{"token":"secret-token-of-one"}`)
-		on.register(key, `{"token":"secret-token-of-two"}`)
+		c.members[i].expectTokenRejected(key, "secret-token-of-one", "-a\r\n")
+		on.registerToken(key, `{"token":"secret-token-of-one"}`)
+		on.registerToken(key, `{"token":"secret-token-of-two"}`)
 		var ones, twos []tokenConns
 		for _, m := range c.members {
-			eventually(t, m.name+" knows the token", func() bool { return m.admits(key, "secret-token-of-one") })
-			ones, twos = append(ones, m.open(key, "secret-token-of-one")), append(twos, m.open(key, "secret-token-of-two"))
+			eventually(t, m.name+" knows the token", func() bool { return m.acceptsToken(key, "secret-token-of-one") })
+			ones, twos = append(ones, m.openTokenConns(key, "secret-token-of-one")), append(twos, m.openTokenConns(key, "secret-token-of-two"))
 		}
-		off.revoke(key, `{"token":"secret-token-of-one"}`, `{"closed":12,"revoked":1}`)
+		off.revokeTokens(key, `{"token":"secret-token-of-one"}`, `{"closed":12,"revoked":1}`)
 		for _, conns := range ones {
 			conns.expectClosed()
 		}
 		for _, m := range c.members {
-			m.refused(key, "secret-token-of-one", "-a\r\n")
+			m.expectTokenRejected(key, "secret-token-of-one", "-a\r\n")
 		}
 		off.push(key, `"still"`, "?expire=0")
 		for _, conns := range twos {
@@ -76,18 +76,18 @@ func TestClusterTokens(t *testing.T) {
 	}
 }
 
-// admits reports whether m accepts a subscription to key with token.
-func (m *member) admits(key, token string) bool {
+// acceptsToken reports whether m accepts a subscription to key with token.
+func (m *member) acceptsToken(key, token string) bool {
 	p := dial(m.t, m.public[0])
 	defer p.Close()
-	p.send(command("sub", key, "60", token, "1"))
-	line, err := p.r.ReadString('\n')
+	p.send(encodeCommand("sub", key, "60", token, "1"))
+	line, err := p.reader.ReadString('\n')
 	return err == nil && line == "+h\r\n"
 }
 
 // Messages that are deleted or trimmed on one node disappear on all nodes, and clients that were
 // offline are notified of the gap.
-func TestClusterRemoves(t *testing.T) {
+func TestClusterDeletesOnAllNodes(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})
 	for i, owner := range c.members {
@@ -102,64 +102,64 @@ func TestClusterRemoves(t *testing.T) {
 		} {
 			key := c.keysOf(owner, 3)[j]
 			on, off := c.members[(i+1)%3], c.members[(i+2)%3]
-			at := redisClient(off.at[1])
+			at := newPusherRedisClient(off.addrs[1])
 			defer at.Close()
 			var ids []string
 			for n := range 8 {
-				id, err := at.Do(within(t), "XADD", key, "*", "msg", fmt.Sprint(n)).Text()
+				id, err := at.Do(timeoutContext(t), "XADD", key, "*", "msg", fmt.Sprint(n)).Text()
 				if err != nil {
 					t.Fatalf("XADD: %v", err)
 				}
 				ids = append(ids, id)
 			}
-			from := redisClient(on.at[1])
+			from := newPusherRedisClient(on.addrs[1])
 			defer from.Close()
-			if err := from.Do(within(t), remove.args(key, ids)...).Err(); err != nil {
+			if err := from.Do(timeoutContext(t), remove.args(key, ids)...).Err(); err != nil {
 				t.Fatalf("%s on %s: %v", remove.name, on.name, err)
 			}
 			for _, m := range c.members {
-				if got := m.storedV1(key); len(got) != remove.left {
+				if got := m.storedMessages(key); len(got) != remove.left {
 					t.Errorf("after %s on %s there are %d messages on %s, want %d", remove.name, on.name, len(got), m.name, remove.left)
 				}
-				m.expectTold(key, ids, remove.left)
+				m.expectGapReported(key, ids, remove.left)
 			}
 		}
 	}
 }
 
-// expectTold resumes key after the first of ids. It checks that the client learns of the gap, from
-// a gap notice or from the field prev of a message, and receives the remaining messages.
-func (m *member) expectTold(key string, ids []string, left int) {
+// expectGapReported resumes key after the first of ids. It checks that the client learns of the
+// gap, from a gap notice or from the field prev of a message, and receives the remaining messages.
+func (m *member) expectGapReported(key string, ids []string, left int) {
 	m.t.Helper()
 	seen, _ := message.ParseID(ids[0])
 	p := m.subscribe(key, "", "1", fmt.Sprint(seen))
 	defer p.Close()
 	m.push(key, `"end"`, "?expire=0")
-	told, came := false, 0
+	notified, received := false, 0
 	for {
-		text, err := p.r.ReadString('\n')
+		text, err := p.reader.ReadString('\n')
 		if strings.HasPrefix(text, "$") {
-			text, err = p.r.ReadString('\n')
+			text, err = p.reader.ReadString('\n')
 		}
-		var got legacyMessage
+		var got subscriberMessage
 		switch {
 		case err != nil:
 			m.t.Fatalf("a device that resumes on %s: %v", m.name, err)
 		case strings.HasPrefix(text, "+g "):
-			told = true
+			notified = true
 			continue
 		case json.Unmarshal([]byte(text), &got) != nil || got.Prev == nil:
 			m.t.Fatalf("a device that resumes on %s was told %q", m.name, text)
 		}
-		told = told || *got.Prev > seen
-		seen = got.Mid
+		notified = notified || *got.Prev > seen
+		seen = got.ID
 		if string(got.Msg) == `"end"` {
 			break
 		}
-		came++
+		received++
 	}
-	if !told || came != left {
-		m.t.Errorf("a device that resumes on %s, where %d of 8 are left, got %d, and was told of what is gone: %t", m.name, left, came, told)
+	if !notified || received != left {
+		m.t.Errorf("a device that resumes on %s, where %d of 8 are left, got %d, and was told of what is gone: %t", m.name, left, received, notified)
 	}
 }
 
@@ -173,17 +173,17 @@ func TestClusterWithoutRelay(t *testing.T) {
 	right := owner.subscribe(key, "", "1")
 	for _, m := range c.members[1:] {
 		p := dial(t, m.public[0])
-		p.send(command("sub", key, "60", "", "1"))
+		p.send(encodeCommand("sub", key, "60", "", "1"))
 		p.expectEnd("-n\r\n")
-		r := redisClient(m.at[0])
+		r := newPusherRedisClient(m.addrs[0])
 		defer r.Close()
 		for _, args := range [][]any{{"SUBSCRIBE", key}, {"XREAD", "BLOCK", "1000", "STREAMS", key, "$"}} {
-			if err := r.Do(within(t), args...).Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED ") {
+			if err := r.Do(timeoutContext(t), args...).Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED ") {
 				t.Errorf("%v on %s answered %v, want MOVED", args, m.name, err)
 			}
 		}
-		if got, err := m.ownerOf(key); err != nil || got != owner.at[0] {
-			t.Errorf("%s says that %s is owned at %s (%v), want %s", m.name, key, got, err, owner.at[0])
+		if got, err := m.ownerOf(key); err != nil || got != owner.addrs[0] {
+			t.Errorf("%s says that %s is owned at %s (%v), want %s", m.name, key, got, err, owner.addrs[0])
 		}
 	}
 	wrong.push(key, `"forwarded"`, "?expire=60")
@@ -210,7 +210,7 @@ func TestClusterRefusesToStart(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 			defer cancel()
 			args := append([]string{"serve", "--node", "n1", "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--data", filepath.Join(t.TempDir(), "data")}, row.flags...)
 			out, err := exec.CommandContext(ctx, binaryPath(), args...).CombinedOutput()
@@ -230,17 +230,17 @@ func TestClusterRefusesToStart(t *testing.T) {
 func TestClusterLinksNeedTheSecret(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{nodes: 2, idle: true})
-	stranger := c.members[1]
-	stranger.flags = []string{"--cluster.secret", "another secret, as long as it has to be"}
+	outsider := c.members[1]
+	outsider.flags = []string{"--cluster.secret", "another secret, as long as it has to be"}
 	c.members[0].start()
-	ready := stranger.launch()
-	key := c.keyOf(stranger)
+	ready := outsider.launch()
+	key := c.keyOf(outsider)
 	if err := ready(); err != nil {
 		t.Logf("it does not become ready, which is as well: %v", err)
 		return
 	}
 	p := c.members[0].subscribe(c.keyOf(c.members[0]), "", "1")
-	if resp, err := http.Post(stranger.adminURL("/v1/push/"+c.keyOf(c.members[0])+"?expire=0"), "", strings.NewReader(`"stolen"`)); err == nil {
+	if resp, err := http.Post(outsider.adminURL("/v1/push/"+c.keyOf(c.members[0])+"?expire=0"), "", strings.NewReader(`"stolen"`)); err == nil {
 		resp.Body.Close()
 	}
 	c.members[0].push(c.keyOf(c.members[0]), `"mine"`, "?expire=0")
@@ -248,6 +248,6 @@ func TestClusterLinksNeedTheSecret(t *testing.T) {
 		t.Errorf("a subscriber of %s got %s of a node with another secret", key, m.Msg)
 	}
 	if !slices.ContainsFunc(c.members, func(m *member) bool { return strings.Contains(m.stderr.String(), "secret") }) {
-		t.Errorf("neither node's log says that the secrets differ:\n%s\n%s", c.members[0].stderr, stranger.stderr)
+		t.Errorf("neither node's log says that the secrets differ:\n%s\n%s", c.members[0].stderr, outsider.stderr)
 	}
 }

@@ -22,97 +22,97 @@ const sessionTimeout = 2 * time.Second
 // Any node accepts any request. The test pushes to a key of each owner on every node with every
 // API, and subscribes on every node with every protocol. Nothing fails, so every client must
 // receive every message, including unstored ones.
-func TestClusterAnyNodeTakesAnyRequest(t *testing.T) {
+func TestClusterAnyNodeAcceptsAnyRequest(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, withoutFaults()), newAccount()
+	c, a := newCluster(t, faultFreeConfig()), newPushLog()
 	var keys []string
-	var devices []*listener
+	var clients []*testClient
 	for _, owner := range c.members {
 		key := c.keyOf(owner)
 		keys = append(keys, key)
 		for _, at := range c.members {
-			for _, how := range dialects() {
-				devices = append(devices, c.listen(how, key, at).undisturbed())
+			for _, protocol := range subscribeProtocols() {
+				clients = append(clients, c.startClient(protocol, key, at).requireAllMessages())
 			}
 		}
 	}
-	load := c.push(a, ways(), 3*len(ways()), keys, c.members...)
-	load.more(5)
+	load := c.startTraffic(a, pushAPIs(), 3*len(pushAPIs()), keys, c.members...)
+	load.awaitMore(5)
 	load.stop()
 	a.expectNoFailures(t)
-	a.settle(t, devices...)
-	expectUndisturbed(t, devices...)
-	a.expectKept(t, c.members...)
+	a.expectDelivered(t, clients...)
+	expectNoReconnects(t, clients...)
+	a.expectStored(t, c.members...)
 }
 
 // The pushes of one connection keep their order, even if many are in progress at once on a node
 // that owns none of the keys.
-func TestClusterKeepsTheOrderOfAPusher(t *testing.T) {
+func TestClusterKeepsPushOrder(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, withoutFaults()), newAccount()
+	c, a := newCluster(t, faultFreeConfig()), newPushLog()
 	const count = 500
 	owner, wrong := c.members[0], c.members[1]
 	keys := c.keysOf(owner, 2)
-	var devices []*listener
+	var clients []*testClient
 	for _, key := range keys {
-		for i, how := range dialects() {
-			devices = append(devices, c.listen(how, key, c.members[i%3]).undisturbed())
+		for i, protocol := range subscribeProtocols() {
+			clients = append(clients, c.startClient(protocol, key, c.members[i%3]).requireAllMessages())
 		}
 	}
 	var pushing sync.WaitGroup
-	for _, push := range []func(*testing.T, *account, *member, []string, int){pipelineRedis, pipelineHTTP, pushBatches} {
+	for _, push := range []func(*testing.T, *pushLog, *member, []string, int){pipelineRedis, pipelineHTTP, pushBatches} {
 		pushing.Go(func() { push(t, a, wrong, keys, count) })
 	}
 	pushing.Wait()
-	a.settle(t, devices...)
-	a.expectKept(t, c.members...)
+	a.expectDelivered(t, clients...)
+	a.expectStored(t, c.members...)
 }
 
 // pipelineRedis sends count pushes in one Redis pipeline. It cycles through the keys and mixes
 // stored and unstored messages.
-func pipelineRedis(t *testing.T, a *account, at *member, keys []string, count int) {
-	c := redisClient(at.at[1])
+func pipelineRedis(t *testing.T, a *pushLog, at *member, keys []string, count int) {
+	c := newPusherRedisClient(at.addrs[1])
 	defer c.Close()
-	pusher, pipe := a.pusher(), c.Pipeline()
+	pusher, pipe := a.newPusherID(), c.Pipeline()
 	var replies []redis.Cmder
 	for number := 1; number <= count; number++ {
 		key, payload := keys[number%len(keys)], payloadOf(pusher, number)
-		a.try(key, payload)
+		a.recordAttempt(key, payload)
 		if number%5 == 0 {
 			replies = append(replies, pipe.Publish(t.Context(), key, `"`+payload+`"`))
 		} else {
 			replies = append(replies, pipe.XAdd(t.Context(), &redis.XAddArgs{Stream: key, Values: []string{"msg", `"` + payload + `"`}}))
 		}
 	}
-	if _, err := pipe.Exec(within(t)); err != nil {
+	if _, err := pipe.Exec(timeoutContext(t)); err != nil {
 		t.Errorf("pipelined pushes: %v", err)
 		return
 	}
 	for i, reply := range replies {
 		_, stored := reply.(*redis.StringCmd)
-		a.done(keys[(i+1)%len(keys)], payloadOf(pusher, i+1), stored, 0, reply.Err())
+		a.recordResult(keys[(i+1)%len(keys)], payloadOf(pusher, i+1), stored, 0, reply.Err())
 	}
 }
 
 // pipelineHTTP sends count pipelined HTTP pushes in one write. It alternates between the v1 path
 // and the gopush-cluster-compatible path.
-func pipelineHTTP(t *testing.T, a *account, at *member, keys []string, count int) {
-	p := dial(t, at.at[1])
-	pusher := a.pusher()
+func pipelineHTTP(t *testing.T, a *pushLog, at *member, keys []string, count int) {
+	p := dial(t, at.addrs[1])
+	pusher := a.newPusherID()
 	var all strings.Builder
 	for number := 1; number <= count; number++ {
 		key, payload := keys[number%len(keys)], payloadOf(pusher, number)
-		a.try(key, payload)
+		a.recordAttempt(key, payload)
 		path := "/v1/push/" + key + "?expire=600"
 		if number%2 == 0 {
 			path = "/1/admin/push/private?expire=600&key=" + key
 		}
-		fmt.Fprintf(&all, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n\"%s\"", path, at.at[1], len(payload)+2, payload)
+		fmt.Fprintf(&all, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n\"%s\"", path, at.addrs[1], len(payload)+2, payload)
 	}
 	p.send(all.String())
 	for number := 1; number <= count; number++ {
-		err := expectAccepted(p.r)
-		a.done(keys[number%len(keys)], payloadOf(pusher, number), true, 0, err)
+		err := expectAccepted(p.reader)
+		a.recordResult(keys[number%len(keys)], payloadOf(pusher, number), true, 0, err)
 		if err != nil {
 			t.Errorf("pipelined push %d: %v", number, err)
 			return
@@ -134,8 +134,8 @@ func expectAccepted(r *bufio.Reader) error {
 }
 
 // pushBatches sends count pushes in batch requests of 50 messages each.
-func pushBatches(t *testing.T, a *account, at *member, keys []string, count int) {
-	p, pusher := newEntry(at), a.pusher()
+func pushBatches(t *testing.T, a *pushLog, at *member, keys []string, count int) {
+	p, pusher := newBackendClient(at), a.newPusherID()
 	defer p.close()
 	numbers := make([]int, count)
 	for i := range numbers {
@@ -145,7 +145,7 @@ func pushBatches(t *testing.T, a *account, at *member, keys []string, count int)
 		var messages []string
 		for _, number := range chunk {
 			key, payload := keys[number%len(keys)], payloadOf(pusher, number)
-			a.try(key, payload)
+			a.recordAttempt(key, payload)
 			messages = append(messages, fmt.Sprintf(`{"key":%q,"payload":%q,"expire":600}`, key, payload))
 		}
 		var answer struct{ Results []struct{ Error any } }
@@ -157,7 +157,7 @@ func pushBatches(t *testing.T, a *account, at *member, keys []string, count int)
 			if err == nil && answer.Results[i].Error != nil {
 				err = fmt.Errorf("message %d: %v", i, answer.Results[i].Error)
 			}
-			a.done(keys[number%len(keys)], payloadOf(pusher, number), true, 0, err)
+			a.recordResult(keys[number%len(keys)], payloadOf(pusher, number), true, 0, err)
 		}
 		if err != nil {
 			t.Errorf("push a batch: %v", err)
@@ -167,32 +167,32 @@ func pushBatches(t *testing.T, a *account, at *member, keys []string, count int)
 }
 
 // All nodes report the same subscriber count, stored messages and owner for a key.
-func TestClusterTellsTheSameEverywhere(t *testing.T) {
+func TestClusterNodesReportSameKeyState(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, withoutFaults()), newAccount()
+	c, a := newCluster(t, faultFreeConfig()), newPushLog()
 	key := c.keyOf(c.members[2])
 	for _, m := range c.members {
 		for range 2 {
-			c.listen(dialects()[0], key, m)
+			c.startClient(subscribeProtocols()[0], key, m)
 		}
 	}
-	load := c.push(a, storing(), 3, []string{key}, c.members...)
-	load.more(3)
+	load := c.startTraffic(a, storingAPIs(), 3, []string{key}, c.members...)
+	load.awaitMore(3)
 	load.stop()
 	a.expectNoFailures(t)
-	a.expectKept(t, c.members...)
+	a.expectStored(t, c.members...)
 	for _, m := range c.members {
-		r := redisClient(m.at[1])
+		r := newPusherRedisClient(m.addrs[1])
 		defer r.Close()
 		eventually(t, "six subscribers are known on "+m.name, func() bool {
 			counts, err := r.PubSubNumSub(t.Context(), key).Result()
 			return err == nil && counts[key] == 6
 		})
-		if n, err := r.Publish(within(t), key, "p0-1").Result(); err != nil || n != 6 {
+		if n, err := r.Publish(timeoutContext(t), key, "p0-1").Result(); err != nil || n != 6 {
 			t.Errorf("PUBLISH on %s reached %d (%v), want 6", m.name, n, err)
 		}
-		if got, err := m.ownerOf(key); err != nil || got != c.members[2].at[0] {
-			t.Errorf("%s says that %s is owned by %s (%v), want %s", m.name, key, got, err, c.members[2].at[0])
+		if got, err := m.ownerOf(key); err != nil || got != c.members[2].addrs[0] {
+			t.Errorf("%s says that %s is owned by %s (%v), want %s", m.name, key, got, err, c.members[2].addrs[0])
 		}
 	}
 }

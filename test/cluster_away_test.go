@@ -24,52 +24,52 @@ func (c *cluster) expectReady(away string) {
 
 // A registry outage that lasts longer than the session timeout changes only the status that the
 // nodes report. When the registry is back, the ring is unchanged and membership changes work again.
-func TestClusterRegistryAway(t *testing.T) {
+func TestClusterSurvivesRegistryOutage(t *testing.T) {
 	t.Parallel()
 	for name, start := range map[string]func(t *testing.T) *registryServer{"zookeeper": startZooKeeper, "etcd": startEtcd} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			srv := start(t)
-			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return srv.setting() }}), newAccount()
+			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return srv.setting() }}), newPushLog()
 			keys := c.keysOfAll(c.members...)
-			devices := c.crowd(dialects(), keys, c.members...)
-			for _, d := range devices {
-				d.undisturbed()
+			clients := c.startClients(subscribeProtocols(), keys, c.members...)
+			for _, d := range clients {
+				d.requireAllMessages()
 			}
-			load := c.push(a, ways(), 5, keys, c.members...)
-			load.more(3)
+			load := c.startTraffic(a, pushAPIs(), 5, keys, c.members...)
+			load.awaitMore(3)
 
 			srv.Kill()
 			away := time.Now()
 			c.expectReady("registry: ")
 			for time.Since(away) < 2*sessionTimeout {
-				load.more(1)
+				load.awaitMore(1)
 			}
 			srv.MustRestart()
 			c.expectReady("")
 			for back := time.Now(); time.Since(back) < 2*sessionTimeout; time.Sleep(100 * time.Millisecond) {
-				load.more(1)
+				load.awaitMore(1)
 				for _, m := range c.members {
-					if !c.sees(m, c.members) {
+					if !c.hasRing(m, c.members) {
 						t.Fatalf("%s does not know all nodes any more, after the registry came back", m.name)
 					}
 				}
 			}
 			load.stop()
 			a.expectNoFailures(t)
-			expectUndisturbed(t, devices...)
-			a.settle(t, devices...)
-			a.expectKept(t, c.members...)
+			expectNoReconnects(t, clients...)
+			a.expectDelivered(t, clients...)
+			a.expectStored(t, c.members...)
 
 			c.members[2].kill()
-			c.agree(c.members[:2]...)
+			c.awaitRing(c.members[:2]...)
 		})
 	}
 }
 
 // While the store is down or hangs, stored pushes are rejected within a bounded time. Unstored
 // messages and subscriptions keep working. The cluster recovers by itself when the store is back.
-func TestClusterStoreAway(t *testing.T) {
+func TestClusterSurvivesStoreOutage(t *testing.T) {
 	t.Parallel()
 	for name, away := range map[string]func(s *server.Server) (back func()){
 		"killed": func(s *server.Server) func() { s.Kill(); return s.MustRestart },
@@ -77,15 +77,15 @@ func TestClusterStoreAway(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, a := newCluster(t, clusterConfig{}), newAccount()
-			a.overtaken = true
+			c, a := newCluster(t, clusterConfig{}), newPushLog()
+			a.allowOvertaking = true
 			keys := c.keysOfAll(c.members...)
-			devices := c.crowd(dialects()[:5], keys, c.members...)
-			for _, d := range devices {
-				d.undisturbed()
+			clients := c.startClients(subscribeProtocols()[:5], keys, c.members...)
+			for _, d := range clients {
+				d.requireAllMessages()
 			}
-			load := c.push(a, ways(), 5, keys, c.members...)
-			load.more(2)
+			load := c.startTraffic(a, pushAPIs(), 5, keys, c.members...)
+			load.awaitMore(2)
 			load.stop()
 			a.expectNoFailures(t)
 
@@ -94,8 +94,8 @@ func TestClusterStoreAway(t *testing.T) {
 			for _, m := range c.members {
 				for _, key := range keys {
 					began := time.Now()
-					if mid, err := m.pushMid(key, `"p0-0"`, "600"); err == nil {
-						t.Errorf("a stored push to %s on %s was acknowledged with %d while the store is away", key, m.name, mid)
+					if id, err := m.tryPushID(key, `"p0-0"`, "600"); err == nil {
+						t.Errorf("a stored push to %s on %s was acknowledged with %d while the store is away", key, m.name, id)
 					}
 					if took := time.Since(began); took > bound {
 						t.Errorf("a stored push to %s on %s was refused after %v, want %v at most", key, m.name, took, bound)
@@ -103,18 +103,18 @@ func TestClusterStoreAway(t *testing.T) {
 				}
 			}
 			c.expectReady("store: ")
-			var live []way
-			for _, w := range ways() {
+			var live []pushAPI
+			for _, w := range pushAPIs() {
 				if !w.stored {
 					live = append(live, w)
 				}
 			}
-			a.try(keys[0], "p0-0")
-			a.try(keys[1], "p0-0")
-			a.try(keys[2], "p0-0")
-			whileAway := c.push(a, live, 4, keys, c.members...)
-			whileAway.more(5)
-			whileAway.stop()
+			a.recordAttempt(keys[0], "p0-0")
+			a.recordAttempt(keys[1], "p0-0")
+			a.recordAttempt(keys[2], "p0-0")
+			duringOutage := c.startTraffic(a, live, 4, keys, c.members...)
+			duringOutage.awaitMore(5)
+			duringOutage.stop()
 			a.expectNoFailures(t)
 			fresh := c.members[1].subscribe(keys[0], "", "1")
 			c.members[2].push(keys[0], `"p0-1"`, "?expire=0")
@@ -124,16 +124,16 @@ func TestClusterStoreAway(t *testing.T) {
 					t.Fatalf("who subscribed while the store was away got %s", m.Msg)
 				}
 			}
-			a.try(keys[0], "p0-1")
+			a.recordAttempt(keys[0], "p0-1")
 
 			back()
 			c.expectReady("")
-			again := c.push(a, ways(), 5, keys, c.members...)
-			again.more(3)
+			again := c.startTraffic(a, pushAPIs(), 5, keys, c.members...)
+			again.awaitMore(3)
 			again.stop()
-			expectUndisturbed(t, devices...)
-			a.settle(t, devices...)
-			a.expectKept(t, c.members...)
+			expectNoReconnects(t, clients...)
+			a.expectDelivered(t, clients...)
+			a.expectStored(t, c.members...)
 		})
 	}
 }
@@ -147,13 +147,13 @@ func TestClusterTwoOwners(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			srv := start(t)
-			late := newGate(t, srv.Addr) // the first node's connection to the registry
-			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return srv.setting() }, idle: true}), newAccount()
+			late := newFaultProxy(t, srv.Addr) // the first node's connection to the registry
+			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return srv.setting() }, idle: true}), newPushLog()
 			first, second, third := c.members[0], c.members[1], c.members[2]
-			first.flags = []string{"--cluster.registry", srv.through(late)}
+			first.flags = []string{"--cluster.registry", srv.settingThrough(late)}
 			first.start()
 			second.start()
-			c.agree(first, second)
+			c.awaitRing(first, second)
 
 			// Pick keys that move from the first node to the third when the third joins.
 			keys, without := []string(nil), ringOf([]*member{first, second})
@@ -162,39 +162,39 @@ func TestClusterTwoOwners(t *testing.T) {
 					keys = append(keys, key)
 				}
 			}
-			devices := c.crowd(resuming(), keys, first, second)
-			before := c.push(a, storing(), 4, keys, first, second)
-			before.more(3)
+			clients := c.startClients(resumingProtocols(), keys, first, second)
+			before := c.startTraffic(a, storingAPIs(), 4, keys, first, second)
+			before.awaitMore(3)
 
 			late.hold()
 			third.start()
-			c.agreeOn(second, c.members...)
-			c.agreeOn(third, c.members...)
-			if !c.sees(first, []*member{first, second}) {
+			c.awaitRingOn(second, c.members...)
+			c.awaitRingOn(third, c.members...)
+			if !c.hasRing(first, []*member{first, second}) {
 				t.Fatal("the first node has heard of the third, although its way to the registry is held")
 			}
-			devices = append(devices, c.crowd(resuming(), keys, third)...)
-			old := c.push(a, storing(), 3, keys, first)
-			young := c.push(a, storing(), 3, keys, third)
-			old.more(10)
-			young.more(10)
-			before.more(3)
+			clients = append(clients, c.startClients(resumingProtocols(), keys, third)...)
+			old := c.startTraffic(a, storingAPIs(), 3, keys, first)
+			newOwner := c.startTraffic(a, storingAPIs(), 3, keys, third)
+			old.awaitMore(10)
+			newOwner.awaitMore(10)
+			before.awaitMore(3)
 
 			late.release()
-			c.agree(c.members...)
-			old.more(3)
-			young.more(3)
-			for _, tr := range []*traffic{before, old, young} {
+			c.awaitRing(c.members...)
+			old.awaitMore(3)
+			newOwner.awaitMore(3)
+			for _, tr := range []*traffic{before, old, newOwner} {
 				tr.stop()
 			}
-			if disowned := first.count("gopush_keys_disowned_total") + third.count("gopush_keys_disowned_total"); disowned == 0 {
+			if disowned := first.metricValue("gopush_keys_disowned_total") + third.metricValue("gopush_keys_disowned_total"); disowned == 0 {
 				t.Error("no key was another node's: the nodes never were to own a key both")
 			}
 			// Pushes may be rejected while the two nodes take the keys from each other.
-			a.expectRefusals(t)
-			expectUndisturbed(t, devices...)
-			a.settle(t, devices...)
-			a.expectKept(t, c.members...)
+			a.expectRetryableFailures(t)
+			expectNoReconnects(t, clients...)
+			a.expectDelivered(t, clients...)
+			a.expectStored(t, c.members...)
 		})
 	}
 }

@@ -14,25 +14,25 @@ func (c *cluster) keysOfAll(members ...*member) (keys []string) {
 	return keys
 }
 
-// crowd starts one client for each key and protocol, and spreads the clients over members. A client
-// that loses its connection reconnects to the next member.
-func (c *cluster) crowd(how []dialect, keys []string, members ...*member) (all []*listener) {
+// startClients starts one client for each key and protocol, and spreads the clients over members. A
+// client that loses its connection reconnects to the next member.
+func (c *cluster) startClients(protocol []subscribeProtocol, keys []string, members ...*member) (all []*testClient) {
 	c.t.Helper()
 	turn := 0
 	for _, key := range keys {
-		for _, d := range how {
+		for _, d := range protocol {
 			others := append(append([]*member{}, members[turn%len(members):]...), members[:turn%len(members)]...)
-			all = append(all, c.listen(d, key, others[0], others[1:]...))
+			all = append(all, c.startClient(d, key, others[0], others[1:]...))
 			turn++
 		}
 	}
 	return all
 }
 
-// at splits the clients into those that first connected to m and the rest.
-func at(m *member, all []*listener) (here, elsewhere []*listener) {
+// splitByFirstNode splits the clients into those that first connected to m and the rest.
+func splitByFirstNode(m *member, all []*testClient) (here, elsewhere []*testClient) {
 	for _, d := range all {
-		if d.at[0] == m {
+		if d.nodes[0] == m {
 			here = append(here, d)
 		} else {
 			elsewhere = append(elsewhere, d)
@@ -45,14 +45,14 @@ func at(m *member, all []*listener) (here, elsewhere []*listener) {
 // returns the value for cluster.registry.
 func registries() map[string]func(*cluster) string {
 	return map[string]func(*cluster) string{
-		"static":    (*cluster).static,
+		"static":    (*cluster).staticRegistry,
 		"zookeeper": func(c *cluster) string { return startZooKeeper(c.t).setting() },
 		"etcd":      func(c *cluster) string { return startEtcd(c.t).setting() },
 	}
 }
 
-// onRegistries runs test with a cluster on each kind of registry.
-func onRegistries(t *testing.T, test func(t *testing.T, c *cluster)) {
+// forEachRegistry runs test with a cluster on each kind of registry.
+func forEachRegistry(t *testing.T, test func(t *testing.T, c *cluster)) {
 	t.Parallel()
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
@@ -66,113 +66,113 @@ func onRegistries(t *testing.T, test func(t *testing.T, c *cluster)) {
 // timeout, other nodes own its keys. Its clients resume on other nodes, and no other client is
 // disconnected.
 func TestClusterKill(t *testing.T) {
-	onRegistries(t, func(t *testing.T, c *cluster) {
-		a, victim, rest := newAccount(), c.members[1], []*member{c.members[0], c.members[2]}
+	forEachRegistry(t, func(t *testing.T, c *cluster) {
+		a, victim, rest := newPushLog(), c.members[1], []*member{c.members[0], c.members[2]}
 		keys := c.keysOfAll(c.members...)
-		devices := c.crowd(resuming(), keys, c.members...)
-		load := c.push(a, storing(), 6, keys, c.members...)
-		load.more(5)
+		clients := c.startClients(resumingProtocols(), keys, c.members...)
+		load := c.startTraffic(a, storingAPIs(), 6, keys, c.members...)
+		load.awaitMore(5)
 
 		killed := time.Now()
 		victim.kill()
-		load.more(5)
+		load.awaitMore(5)
 		t.Logf("pushes to all keys were acknowledged again %v after the kill, the session timeout is %v", time.Since(killed).Round(time.Millisecond), sessionTimeout)
-		c.agree(rest...)
-		load.more(3)
+		c.awaitRing(rest...)
+		load.awaitMore(3)
 
 		victim.start()
-		c.agree(c.members...)
-		load.more(3)
+		c.awaitRing(c.members...)
+		load.awaitMore(3)
 		load.stop()
-		_, elsewhere := at(victim, devices)
-		expectUndisturbed(t, elsewhere...)
-		a.settle(t, devices...)
-		a.expectKept(t, c.members...)
+		_, elsewhere := splitByFirstNode(victim, clients)
+		expectNoReconnects(t, elsewhere...)
+		a.expectDelivered(t, clients...)
+		a.expectStored(t, c.members...)
 	})
 }
 
 // A joining node takes over its keys during pushes. No push fails and no connection is closed.
 func TestClusterJoin(t *testing.T) {
-	onRegistries(t, func(t *testing.T, c *cluster) {
+	forEachRegistry(t, func(t *testing.T, c *cluster) {
 		// The third node leaves before the first push.
 		third, rest := c.members[2], c.members[:2]
 		if err := third.stop(); err != nil {
 			t.Fatalf("%s ended with %v", third.name, err)
 		}
-		c.agree(rest...)
-		a, keys := newAccount(), c.keysOfAll(c.members...)
-		devices := c.crowd(dialects(), keys, rest...)
-		for _, d := range devices {
+		c.awaitRing(rest...)
+		a, keys := newPushLog(), c.keysOfAll(c.members...)
+		clients := c.startClients(subscribeProtocols(), keys, rest...)
+		for _, d := range clients {
 			// A relay reads from the store the messages that a new owner emits before the relay
 			// follows it. That does not work for unstored messages, nor for pattern subscriptions,
 			// which cannot read the store. Pattern subscribers may also see messages out of order,
 			// because the new owner does not wait for those of the previous owner.
-			d.undisturbed().live = false
-			d.shuffled = d.name == "PSUBSCRIBE"
-			d.complete = !d.shuffled
+			d.requireAllMessages().wantsUnstored = false
+			d.allowsReordering = d.name == "PSUBSCRIBE"
+			d.wantsStored = !d.allowsReordering
 		}
-		load := c.push(a, storing(), 6, keys, rest...)
-		load.more(5)
+		load := c.startTraffic(a, storingAPIs(), 6, keys, rest...)
+		load.awaitMore(5)
 		third.start()
-		c.agree(c.members...)
-		load.more(10)
+		c.awaitRing(c.members...)
+		load.awaitMore(10)
 		load.stop()
 		a.expectNoFailures(t)
-		expectUndisturbed(t, devices...)
-		a.settle(t, devices...)
-		a.expectKept(t, c.members...)
+		expectNoReconnects(t, clients...)
+		a.expectDelivered(t, clients...)
+		a.expectStored(t, c.members...)
 	})
 }
 
 // A node that receives SIGTERM first leaves the cluster. Other nodes take over its keys
 // immediately, and no push to another node fails.
 func TestClusterLeave(t *testing.T) {
-	onRegistries(t, func(t *testing.T, c *cluster) {
-		a, leaver, rest := newAccount(), c.members[0], c.members[1:]
+	forEachRegistry(t, func(t *testing.T, c *cluster) {
+		a, leaving, rest := newPushLog(), c.members[0], c.members[1:]
 		keys := c.keysOfAll(c.members...)
-		devices := c.crowd(resuming(), keys, c.members...)
-		load := c.push(a, storing(), 6, keys, rest...)
-		load.more(5)
+		clients := c.startClients(resumingProtocols(), keys, c.members...)
+		load := c.startTraffic(a, storingAPIs(), 6, keys, rest...)
+		load.awaitMore(5)
 		began := time.Now()
-		if err := leaver.stop(); err != nil {
-			t.Errorf("%s ended with %v after SIGTERM\n%s", leaver.name, err, leaver.stderr)
+		if err := leaving.stop(); err != nil {
+			t.Errorf("%s ended with %v after SIGTERM\n%s", leaving.name, err, leaving.stderr)
 		}
-		c.agree(rest...)
+		c.awaitRing(rest...)
 		t.Logf("the others own its keys %v after SIGTERM", time.Since(began).Round(time.Millisecond))
-		load.more(10)
+		load.awaitMore(10)
 		load.stop()
 		a.expectNoFailures(t)
-		_, elsewhere := at(leaver, devices)
-		expectUndisturbed(t, elsewhere...)
-		a.settle(t, devices...)
-		a.expectKept(t, rest...)
+		_, elsewhere := splitByFirstNode(leaving, clients)
+		expectNoReconnects(t, elsewhere...)
+		a.expectDelivered(t, clients...)
+		a.expectStored(t, rest...)
 	})
 }
 
 // A node that hangs for longer than its session and then continues briefly believes that it still
 // owns keys that another node has taken over. Clients must not notice.
-func TestClusterNodeThatHangs(t *testing.T) {
-	onRegistries(t, func(t *testing.T, c *cluster) {
-		a, victim, rest := newAccount(), c.members[0], c.members[1:]
+func TestClusterSurvivesHangingNode(t *testing.T) {
+	forEachRegistry(t, func(t *testing.T, c *cluster) {
+		a, victim, rest := newPushLog(), c.members[0], c.members[1:]
 		keys := c.keysOfAll(c.members...)
-		devices := c.crowd(resuming(), keys, c.members...)
-		load := c.push(a, storing(), 6, keys, rest...)
-		load.more(3)
-		goOn := victim.pauseProcess()
-		c.agree(rest...)
-		load.more(3)
+		clients := c.startClients(resumingProtocols(), keys, c.members...)
+		load := c.startTraffic(a, storingAPIs(), 6, keys, rest...)
+		load.awaitMore(3)
+		resume := victim.suspend()
+		c.awaitRing(rest...)
+		load.awaitMore(3)
 		// These pushes wait until the node continues, before it learns that its session has
 		// expired.
-		late := c.push(a, storing(), 3, keys, victim)
-		goOn()
-		late.more(5)
-		c.agree(c.members...)
-		late.more(3)
-		load.more(3)
+		late := c.startTraffic(a, storingAPIs(), 3, keys, victim)
+		resume()
+		late.awaitMore(5)
+		c.awaitRing(c.members...)
+		late.awaitMore(3)
+		load.awaitMore(3)
 		late.stop()
 		load.stop()
-		a.settle(t, devices...)
-		a.expectKept(t, c.members...)
+		a.expectDelivered(t, clients...)
+		a.expectStored(t, c.members...)
 	})
 }
 
@@ -183,26 +183,26 @@ func TestClusterStandby(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, clusterConfig{nodes: 2, registry: registries()[kind]})
-			a, first := newAccount(), c.members[1]
-			standby := &member{c: c, name: first.name, at: freeAddresses(t)}
-			standby.gate = newGate(t, standby.at[1])
+			a, first := newPushLog(), c.members[1]
+			standby := &member{cluster: c, name: first.name, addrs: freeAddresses(t)}
+			standby.proxy = newFaultProxy(t, standby.addrs[1])
 			standby.start()
 			keys := c.keysOfAll(c.members...)
-			devices := c.crowd(resuming(), keys, c.members[0], standby)
-			load := c.push(a, storing(), 3, keys, c.members[0], standby)
-			load.more(5)
-			if at, err := c.members[0].ownerOf(keys[1]); err != nil || at != first.at[0] {
-				t.Errorf("%s is owned at %s (%v), want the first process of that name, %s", keys[1], at, err, first.at[0])
+			clients := c.startClients(resumingProtocols(), keys, c.members[0], standby)
+			load := c.startTraffic(a, storingAPIs(), 3, keys, c.members[0], standby)
+			load.awaitMore(5)
+			if at, err := c.members[0].ownerOf(keys[1]); err != nil || at != first.addrs[0] {
+				t.Errorf("%s is owned at %s (%v), want the first process of that name, %s", keys[1], at, err, first.addrs[0])
 			}
 			first.kill()
 			eventually(t, "the other process of its name serves", func() bool {
 				at, err := c.members[0].ownerOf(keys[1])
-				return err == nil && at == standby.at[0]
+				return err == nil && at == standby.addrs[0]
 			})
-			load.more(5)
+			load.awaitMore(5)
 			load.stop()
-			a.settle(t, devices...)
-			a.expectKept(t, c.members[0], standby)
+			a.expectDelivered(t, clients...)
+			a.expectStored(t, c.members[0], standby)
 		})
 	}
 }
@@ -211,42 +211,42 @@ func TestClusterStandby(t *testing.T) {
 // than all IDs that clients have seen.
 func TestClusterRestart(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, clusterConfig{}), newAccount()
+	c, a := newCluster(t, clusterConfig{}), newPushLog()
 	keys := c.keysOfAll(c.members...)
-	devices := c.crowd(resuming(), keys, c.members...)
-	load := c.push(a, ways(), 5, keys, c.members...)
-	load.more(5)
+	clients := c.startClients(resumingProtocols(), keys, c.members...)
+	load := c.startTraffic(a, pushAPIs(), 5, keys, c.members...)
+	load.awaitMore(5)
 	for _, m := range c.members {
 		m.kill()
 	}
 	c.startAll()
-	load.more(5)
+	load.awaitMore(5)
 	load.stop()
-	a.settle(t, devices...)
-	a.expectKept(t, c.members...)
+	a.expectDelivered(t, clients...)
+	a.expectStored(t, c.members...)
 }
 
 // The cluster's membership changes repeatedly under load. No client sees a lost, duplicated or
 // reordered message.
-func TestClusterThroughManyChanges(t *testing.T) {
+func TestClusterSurvivesMembershipChurn(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, clusterConfig{nodes: 4, registry: registries()["zookeeper"]}), newAccount()
+	c, a := newCluster(t, clusterConfig{nodes: 4, registry: registries()["zookeeper"]}), newPushLog()
 	keys := c.keysOfAll(c.members...)
-	devices := c.crowd(resuming(), keys, c.members...)
-	load := c.push(a, storing(), 6, keys, c.members...)
+	clients := c.startClients(resumingProtocols(), keys, c.members...)
+	load := c.startTraffic(a, storingAPIs(), 6, keys, c.members...)
 	for i, m := range c.members {
-		load.more(2)
+		load.awaitMore(2)
 		if i%2 == 0 {
 			m.kill()
 		} else if err := m.stop(); err != nil {
 			t.Errorf("%s ended with %v", m.name, err)
 		}
-		load.more(2)
+		load.awaitMore(2)
 		m.start()
 	}
-	c.agree(c.members...)
-	load.more(2)
+	c.awaitRing(c.members...)
+	load.awaitMore(2)
 	load.stop()
-	a.settle(t, devices...)
-	a.expectKept(t, c.members...)
+	a.expectDelivered(t, clients...)
+	a.expectStored(t, c.members...)
 }

@@ -12,7 +12,7 @@ import (
 func TestClusterDemoLosesNothing(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
-	d := startDemoCommand(t, "cluster-demo", "--devices", "60", "--rooms", "6", "--rate", "40", "--session-timeout", "1s", strangeText(t, 240))
+	d := startDemoCommand(t, "cluster-demo", "--devices", "60", "--rooms", "6", "--rate", "40", "--session-timeout", "1s", writeAwkwardText(t, 240))
 	if code := d.wait(); code != 0 {
 		t.Fatalf("gopush cluster-demo ended with %d, want 0:\n%s", code, d.output)
 	}
@@ -31,7 +31,7 @@ func TestClusterDemoLosesNothing(t *testing.T) {
 	d.expectNothingLeft()
 }
 
-func TestClusterDemoCleansUpWhenItIsInterrupted(t *testing.T) {
+func TestClusterDemoCleansUpAfterInterrupt(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
 	for _, row := range []struct {
@@ -43,7 +43,7 @@ func TestClusterDemoCleansUpWhenItIsInterrupted(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			d := startDemoCommand(t, "cluster-demo", "--devices", "20", "--rooms", "2", "--rate", "50", strangeText(t, 100))
+			d := startDemoCommand(t, "cluster-demo", "--devices", "20", "--rooms", "2", "--rate", "50", writeAwkwardText(t, 100))
 			eventually(t, row.at+" said", func() bool { return strings.Contains(d.output.String(), row.at) })
 			if err := d.cmd.Process.Signal(row.signal); err != nil {
 				t.Fatal(err)
@@ -57,9 +57,9 @@ func TestClusterDemoCleansUpWhenItIsInterrupted(t *testing.T) {
 }
 
 // Without redis-server, the demo says what to install and starts nothing.
-func TestClusterDemoSaysWhatIsMissing(t *testing.T) {
+func TestClusterDemoReportsMissingRedis(t *testing.T) {
 	t.Parallel()
-	d := startDemoCommand(t, "cluster-demo", strangeText(t, 20), "PATH=")
+	d := startDemoCommand(t, "cluster-demo", writeAwkwardText(t, 20), "PATH=")
 	if code := d.wait(); code != 1 || !strings.Contains(d.output.String(), "apt-get install redis-server") {
 		t.Errorf("gopush cluster-demo without redis-server ended with %d, want 1 and what to install:\n%s", code, d.output)
 	}

@@ -23,81 +23,81 @@ import (
 	"gopush/internal/message"
 )
 
-// dialect is a protocol with which a test client subscribes. Its listen function connects to a node
-// and reads messages until the connection ends.
-type dialect struct {
-	name    string
-	resumes bool // the client asks for missed messages
-	admin   bool // the client connects to an admin listener
-	stored  bool // the client receives stored messages only
-	listen  func(ctx context.Context, d *listener, addr string) error
+// subscribeProtocol is a protocol with which a test client subscribes. Its listen function connects
+// to a node and reads messages until the connection ends.
+type subscribeProtocol struct {
+	name       string
+	resumes    bool // the client asks for missed messages
+	admin      bool // the client connects to an admin listener
+	storedOnly bool // the client receives stored messages only
+	receive    func(ctx context.Context, d *testClient, addr string) error
 }
 
-// dialects returns all protocols for subscribing.
-func dialects() []dialect {
-	return []dialect{
-		{name: "legacy RESP", resumes: true, listen: listenRESP},
-		{name: "legacy WebSocket", resumes: true, listen: listenWebSocket},
-		{name: "SDK", resumes: true, listen: listenSDK},
-		{name: "SUBSCRIBE", listen: listenSubscribe},
-		{name: "PSUBSCRIBE", admin: true, listen: listenPattern},
-		{name: "XREAD", resumes: true, stored: true, listen: listenXRead},
-		{name: "XREADGROUP", resumes: true, stored: true, listen: listenGroup},
+// subscribeProtocols returns all protocols for subscribing.
+func subscribeProtocols() []subscribeProtocol {
+	return []subscribeProtocol{
+		{name: "legacy RESP", resumes: true, receive: listenRESP},
+		{name: "legacy WebSocket", resumes: true, receive: listenWebSocket},
+		{name: "SDK", resumes: true, receive: listenSDK},
+		{name: "SUBSCRIBE", receive: listenSubscribe},
+		{name: "PSUBSCRIBE", admin: true, receive: listenPattern},
+		{name: "XREAD", resumes: true, storedOnly: true, receive: listenXRead},
+		{name: "XREADGROUP", resumes: true, storedOnly: true, receive: listenGroup},
 	}
 }
 
-// resuming returns the protocols that can resume, and so never miss a stored message.
-func resuming() []dialect {
-	return slices.DeleteFunc(dialects(), func(d dialect) bool { return !d.resumes })
+// resumingProtocols returns the protocols that can resume, and so never miss a stored message.
+func resumingProtocols() []subscribeProtocol {
+	return slices.DeleteFunc(subscribeProtocols(), func(d subscribeProtocol) bool { return !d.resumes })
 }
 
-// listener is a client that subscribes to one key. Whenever its connection ends, it reconnects to
+// testClient is a client that subscribes to one key. Whenever its connection ends, it reconnects to
 // the next node.
-type listener struct {
-	dialect
-	key      string
-	complete bool // it must receive all acknowledged stored messages
-	live     bool // it must also receive the unstored messages
-	shuffled bool // messages may come out of order
+type testClient struct {
+	subscribeProtocol
+	key              string
+	wantsStored      bool // it must receive all acknowledged stored messages
+	wantsUnstored    bool // it must also receive the unstored messages
+	allowsReordering bool // messages may come out of order
 
-	cancel context.CancelFunc
-	ended  chan struct{}
-	first  chan struct{} // closed after the first successful subscription
+	cancel          context.CancelFunc
+	ended           chan struct{}
+	firstSubscribed chan struct{} // closed after the first successful subscription
 
-	mu     sync.Mutex
-	at     []*member // the nodes that it connects to, in turn
-	got    []receipt
-	has    map[string]bool // the payloads in got
-	visits int
-	last   int64    // the ID of the last message
-	gaps   []string // the gaps that were reported to it
-	why    error    // why the last connection ended
+	mu       sync.Mutex
+	nodes    []*member // the nodes that it connects to, in turn
+	got      []receivedMessage
+	payloads map[string]bool // the payloads in got
+	connects int
+	lastID   int64    // the ID of the last message
+	gaps     []string // the gaps that were reported to it
+	lastErr  error    // why the last connection ended
 }
 
-func (d *listener) String() string {
+func (d *testClient) String() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return fmt.Sprintf("%s of %s, first at %s, %d connections, the last ended with %v", d.name, d.key, d.at[0].name, d.visits, d.why)
+	return fmt.Sprintf("%s of %s, first at %s, %d connections, the last ended with %v", d.name, d.key, d.nodes[0].name, d.connects, d.lastErr)
 }
 
-// listen starts a client and waits until it is subscribed. The client connects to at first and to
-// the others after that. If its protocol can resume, it begins with the stored messages.
-func (c *cluster) listen(how dialect, key string, at *member, others ...*member) *listener {
+// startClient starts a client and waits until it is subscribed. The client connects to at first and
+// to the others after that. If its protocol can resume, it begins with the stored messages.
+func (c *cluster) startClient(protocol subscribeProtocol, key string, at *member, others ...*member) *testClient {
 	c.t.Helper()
-	d := c.approach(how, key, at, others...)
+	d := c.launchClient(protocol, key, at, others...)
 	select {
-	case <-d.first:
-	case <-time.After(patience):
+	case <-d.firstSubscribed:
+	case <-time.After(waitTimeout):
 		c.t.Fatalf("%s: is not subscribed", d)
 	}
 	return d
 }
 
-// approach is like listen, but does not wait for the subscription.
-func (c *cluster) approach(how dialect, key string, at *member, others ...*member) *listener {
-	d := &listener{
-		dialect: how, key: key, at: append([]*member{at}, others...), complete: how.resumes, live: false,
-		has: map[string]bool{}, first: make(chan struct{}), ended: make(chan struct{}),
+// launchClient is like listen, but does not wait for the subscription.
+func (c *cluster) launchClient(protocol subscribeProtocol, key string, at *member, others ...*member) *testClient {
+	d := &testClient{
+		subscribeProtocol: protocol, key: key, nodes: append([]*member{at}, others...), wantsStored: protocol.resumes, wantsUnstored: false,
+		payloads: map[string]bool{}, firstSubscribed: make(chan struct{}), ended: make(chan struct{}),
 	}
 	ctx, cancel := context.WithCancel(c.t.Context())
 	d.cancel = cancel
@@ -106,123 +106,123 @@ func (c *cluster) approach(how dialect, key string, at *member, others ...*membe
 	return d
 }
 
-// undisturbed declares that the client's connection will stay open, so it must receive every
+// requireAllMessages declares that the client's connection will stay open, so it must receive every
 // message that its protocol can deliver.
-func (d *listener) undisturbed() *listener {
-	d.complete, d.live = true, !d.dialect.stored
+func (d *testClient) requireAllMessages() *testClient {
+	d.wantsStored, d.wantsUnstored = true, !d.subscribeProtocol.storedOnly
 	return d
 }
 
 // run connects and reconnects until ctx ends.
-func (d *listener) run(ctx context.Context) {
+func (d *testClient) run(ctx context.Context) {
 	defer close(d.ended)
 	for turn := 0; ctx.Err() == nil; turn++ {
-		at := d.at[turn%len(d.at)].at
+		at := d.nodes[turn%len(d.nodes)].addrs
 		addr := at[0]
 		if d.admin {
 			addr = at[1]
 		}
-		err := d.dialect.listen(ctx, d, addr)
+		err := d.subscribeProtocol.receive(ctx, d, addr)
 		if ctx.Err() != nil {
 			return
 		}
 		d.mu.Lock()
-		d.why = err
+		d.lastErr = err
 		d.mu.Unlock()
-		pause(ctx, 20*time.Millisecond) // Avoid a busy loop while the nodes are down.
+		sleepContext(ctx, 20*time.Millisecond) // Avoid a busy loop while the nodes are down.
 	}
 }
 
-// member returns one of the client's nodes that is still running.
-func (d *listener) member() *member {
-	for _, m := range d.at {
+// runningMember returns one of the client's nodes that is still running.
+func (d *testClient) runningMember() *member {
+	for _, m := range d.nodes {
 		if m.process.Running() {
 			return m
 		}
 	}
-	return d.at[0]
+	return d.nodes[0]
 }
 
 // stop disconnects the client and waits for its goroutine.
-func (d *listener) stop() {
+func (d *testClient) stop() {
 	d.cancel()
 	<-d.ended
 }
 
-// subscribed records a successful subscription.
-func (d *listener) subscribed() {
+// recordSubscribed records a successful subscription.
+func (d *testClient) recordSubscribed() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.visits++; d.visits == 1 {
-		close(d.first)
+	if d.connects++; d.connects == 1 {
+		close(d.firstSubscribed)
 	}
 }
 
-// take records a received message.
-func (d *listener) take(payload string, mid int64) {
+// recordMessage records a received message.
+func (d *testClient) recordMessage(payload string, id int64) {
 	payload = strings.Trim(payload, `"`)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.got = append(d.got, receipt{payload, mid, d.visits})
-	d.has[payload] = true
-	d.last = max(d.last, mid)
+	d.got = append(d.got, receivedMessage{payload, id, d.connects})
+	d.payloads[payload] = true
+	d.lastID = max(d.lastID, id)
 }
 
-func (d *listener) gap(what string) {
+func (d *testClient) recordGap(what string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.gaps = append(d.gaps, fmt.Sprintf("connection %d: %s", d.visits, what))
+	d.gaps = append(d.gaps, fmt.Sprintf("connection %d: %s", d.connects, what))
 }
 
-func (d *listener) after() int64 {
+func (d *testClient) resumeID() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.last
+	return d.lastID
 }
 
-func (d *listener) receipts() []receipt {
+func (d *testClient) messages() []receivedMessage {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.got)
 }
 
-func (d *listener) gapsTold() []string {
+func (d *testClient) reportedGaps() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return slices.Clone(d.gaps)
 }
 
 // connections returns how many times the client has subscribed.
-func (d *listener) connections() int {
+func (d *testClient) connections() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.visits
+	return d.connects
 }
 
 // missing returns the payloads in want that the client has not received.
-func (d *listener) missing(want map[string]int64) (payloads []string) {
+func (d *testClient) missing(want map[string]int64) (payloads []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for payload := range want {
-		if !d.has[payload] {
+		if !d.payloads[payload] {
 			payloads = append(payloads, payload)
 		}
 	}
 	return payloads
 }
 
-// expectUndisturbed checks that each client has subscribed exactly once.
-func expectUndisturbed(t *testing.T, devices ...*listener) {
+// expectNoReconnects checks that each client has subscribed exactly once.
+func expectNoReconnects(t *testing.T, clients ...*testClient) {
 	t.Helper()
-	for _, d := range devices {
+	for _, d := range clients {
 		if d.connections() != 1 {
 			t.Errorf("%s: want the one connection that it began with", d)
 		}
 	}
 }
 
-// dialFor opens a connection that is closed when ctx ends.
-func dialFor(ctx context.Context, addr string) (net.Conn, error) {
+// dialUntilDone opens a connection that is closed when ctx ends.
+func dialUntilDone(ctx context.Context, addr string) (net.Conn, error) {
 	dialer := net.Dialer{Timeout: time.Second}
 	conn, err := dialer.DialContext(ctx, "tcp", addr)
 	if err != nil {
@@ -232,26 +232,26 @@ func dialFor(ctx context.Context, addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-// heartbeat is the clients' heartbeat interval in seconds. No test runs that long, so the clients
-// never send a heartbeat.
-const heartbeat = "600"
+// longHeartbeat is the clients' heartbeat interval in seconds. No test runs that long, so the
+// clients never send a heartbeat.
+const longHeartbeat = "600"
 
 // listenRESP subscribes with "sub KEY HEARTBEAT TOKEN VERSION MID".
-func listenRESP(ctx context.Context, d *listener, addr string) error {
-	conn, err := dialFor(ctx, addr)
+func listenRESP(ctx context.Context, d *testClient, addr string) error {
+	conn, err := dialUntilDone(ctx, addr)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if _, err := io.WriteString(conn, command("sub", d.key, heartbeat, "", "1", strconv.FormatInt(d.after(), 10))); err != nil {
+	if _, err := io.WriteString(conn, encodeCommand("sub", d.key, longHeartbeat, "", "1", strconv.FormatInt(d.resumeID(), 10))); err != nil {
 		return err
 	}
-	return d.readLegacy(newLines(conn))
+	return d.readSubscriberProtocol(newReplyReader(conn))
 }
 
-// newLines returns a function that reads the next reply or message of the subscriber protocol from
-// a RESP connection.
-func newLines(conn net.Conn) func() (string, error) {
+// newReplyReader returns a function that reads the next reply or message of the subscriber protocol
+// from a RESP connection.
+func newReplyReader(conn net.Conn) func() (string, error) {
 	r := bufio.NewReader(conn)
 	return func() (string, error) {
 		line, err := r.ReadString('\n')
@@ -262,8 +262,9 @@ func newLines(conn net.Conn) func() (string, error) {
 	}
 }
 
-// readLegacy handles the replies and messages of the subscriber protocol until next fails.
-func (d *listener) readLegacy(next func() (string, error)) error {
+// readSubscriberProtocol handles the replies and messages of the subscriber protocol until next
+// fails.
+func (d *testClient) readSubscriberProtocol(next func() (string, error)) error {
 	for {
 		text, err := next()
 		if err != nil {
@@ -271,32 +272,32 @@ func (d *listener) readLegacy(next func() (string, error)) error {
 		}
 		switch {
 		case strings.HasPrefix(text, "+h"):
-			d.subscribed()
+			d.recordSubscribed()
 		case strings.HasPrefix(text, "+g"):
-			d.gap(fmt.Sprintf("%q after %d", text, d.after()))
+			d.recordGap(fmt.Sprintf("%q after %d", text, d.resumeID()))
 		case strings.HasPrefix(text, "{"):
-			var m legacyMessage
+			var m subscriberMessage
 			if err := json.Unmarshal([]byte(text), &m); err != nil {
 				return err
 			}
-			if m.Prev != nil && *m.Prev > d.after() {
-				d.gap(fmt.Sprintf("%s with mid %d stands behind %d, the last that came is %d", m.Msg, m.Mid, *m.Prev, d.after()))
+			if m.Prev != nil && *m.Prev > d.resumeID() {
+				d.recordGap(fmt.Sprintf("%s with mid %d stands behind %d, the last that came is %d", m.Msg, m.ID, *m.Prev, d.resumeID()))
 			}
-			d.take(string(m.Msg), m.Mid)
+			d.recordMessage(string(m.Msg), m.ID)
 		default:
 			return fmt.Errorf("was told %q", text)
 		}
 	}
 }
 
-func listenWebSocket(ctx context.Context, d *listener, addr string) error {
-	query := url.Values{"key": {d.key}, "heartbeat": {heartbeat}, "ver": {"1"}, "mid": {fmt.Sprint(d.after())}}
+func listenWebSocket(ctx context.Context, d *testClient, addr string) error {
+	query := url.Values{"key": {d.key}, "heartbeat": {longHeartbeat}, "ver": {"1"}, "mid": {fmt.Sprint(d.resumeID())}}
 	conn, _, err := websocket.Dial(ctx, "ws://"+addr+"/sub?"+query.Encode(), nil)
 	if err != nil {
 		return err
 	}
 	defer conn.CloseNow()
-	return d.readLegacy(func() (string, error) {
+	return d.readSubscriberProtocol(func() (string, error) {
 		_, text, err := conn.Read(ctx)
 		return string(text), err
 	})
@@ -304,16 +305,16 @@ func listenWebSocket(ctx context.Context, d *listener, addr string) error {
 
 // listenSDK makes one connection with the Go package. It keeps the package from reconnecting,
 // because that would always use the same node.
-func listenSDK(ctx context.Context, d *listener, addr string) error {
+func listenSDK(ctx context.Context, d *testClient, addr string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	err := client.Subscribe(ctx, client.Config{
-		Addr: addr, Key: d.key, After: message.FormatID(d.after()),
-		OnConnect:    func(string) { d.subscribed() },
+		Addr: addr, Key: d.key, After: message.FormatID(d.resumeID()),
+		OnConnect:    func(string) { d.recordSubscribed() },
 		OnDisconnect: func(err error, _ time.Duration) { cancel(err) },
-		OnGap:        func(g client.Gap) { d.gap(fmt.Sprintf("%+v", g)) },
+		OnGap:        func(g client.Gap) { d.recordGap(fmt.Sprintf("%+v", g)) },
 	}, func(m client.Message) error {
-		d.take(string(m.Payload), m.Mid)
+		d.recordMessage(string(m.Payload), m.Mid)
 		return nil
 	})
 	if cause := context.Cause(ctx); cause != nil {
@@ -322,37 +323,37 @@ func listenSDK(ctx context.Context, d *listener, addr string) error {
 	return err
 }
 
-// redisClient returns a client for one pusher.
-func redisClient(addr string) *redis.Client {
-	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, DialTimeout: time.Second, ReadTimeout: patience})
+// newPusherRedisClient returns a client for one pusher.
+func newPusherRedisClient(addr string) *redis.Client {
+	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, DialTimeout: time.Second, ReadTimeout: waitTimeout})
 }
 
-// redisListener returns a Redis client for one subscriber. Its connections are closed when ctx
-// ends, even during a blocking read.
-func redisListener(ctx context.Context, addr string) *redis.Client {
+// newSubscriberRedisClient returns a Redis client for one subscriber. Its connections are closed
+// when ctx ends, even during a blocking read.
+func newSubscriberRedisClient(ctx context.Context, addr string) *redis.Client {
 	return redis.NewClient(&redis.Options{
-		Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, ReadTimeout: patience,
-		Dialer: func(_ context.Context, _, addr string) (net.Conn, error) { return dialFor(ctx, addr) },
+		Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, ReadTimeout: waitTimeout,
+		Dialer: func(_ context.Context, _, addr string) (net.Conn, error) { return dialUntilDone(ctx, addr) },
 	})
 }
 
-func listenSubscribe(ctx context.Context, d *listener, addr string) error {
+func listenSubscribe(ctx context.Context, d *testClient, addr string) error {
 	return d.readPubSub(ctx, addr, "SUBSCRIBE", d.key)
 }
 
 // listenPattern subscribes with a pattern that matches only the client's key.
-func listenPattern(ctx context.Context, d *listener, addr string) error {
+func listenPattern(ctx context.Context, d *testClient, addr string) error {
 	return d.readPubSub(ctx, addr, "PSUBSCRIBE", "["+d.key[:1]+"]"+d.key[1:])
 }
 
 // readPubSub sends a subscribe command in RESP2 and records the messages that arrive.
-func (d *listener) readPubSub(ctx context.Context, addr string, subscribe ...string) error {
-	conn, err := dialFor(ctx, addr)
+func (d *testClient) readPubSub(ctx context.Context, addr string, subscribe ...string) error {
+	conn, err := dialUntilDone(ctx, addr)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if _, err := io.WriteString(conn, command(subscribe...)); err != nil {
+	if _, err := io.WriteString(conn, encodeCommand(subscribe...)); err != nil {
 		return err
 	}
 	r := bufio.NewReader(conn)
@@ -362,9 +363,9 @@ func (d *listener) readPubSub(ctx context.Context, addr string, subscribe ...str
 			return err
 		}
 		if fields[0] == "message" || fields[0] == "pmessage" {
-			d.take(fields[len(fields)-1], 0)
+			d.recordMessage(fields[len(fields)-1], 0)
 		} else {
-			d.subscribed()
+			d.recordSubscribed()
 		}
 	}
 }
@@ -394,36 +395,36 @@ func readArray(r *bufio.Reader) (fields []string, err error) {
 	return fields, err
 }
 
-func listenXRead(ctx context.Context, d *listener, addr string) error {
-	c := redisListener(ctx, addr)
+func listenXRead(ctx context.Context, d *testClient, addr string) error {
+	c := newSubscriberRedisClient(ctx, addr)
 	defer c.Close()
 	if err := c.Ping(ctx).Err(); err != nil {
 		return err
 	}
-	d.subscribed()
+	d.recordSubscribed()
 	for {
-		streams, err := c.XRead(ctx, &redis.XReadArgs{Streams: []string{d.key, message.FormatID(d.after())}, Count: 100, Block: 10 * time.Second}).Result()
+		streams, err := c.XRead(ctx, &redis.XReadArgs{Streams: []string{d.key, message.FormatID(d.resumeID())}, Count: 100, Block: 10 * time.Second}).Result()
 		if errors.Is(err, redis.Nil) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		if err := d.takeStreams(streams); err != nil {
+		if err := d.recordStreams(streams); err != nil {
 			return err
 		}
 	}
 }
 
-// takeStreams records the messages in the result of XREAD or XREADGROUP.
-func (d *listener) takeStreams(streams []redis.XStream) error {
+// recordStreams records the messages in the result of XREAD or XREADGROUP.
+func (d *testClient) recordStreams(streams []redis.XStream) error {
 	for _, s := range streams {
 		for _, m := range s.Messages {
-			mid, err := message.ParseID(m.ID)
+			id, err := message.ParseID(m.ID)
 			if err != nil {
 				return err
 			}
-			d.take(fmt.Sprint(m.Values["msg"]), mid)
+			d.recordMessage(fmt.Sprint(m.Values["msg"]), id)
 		}
 	}
 	return nil
@@ -431,13 +432,13 @@ func (d *listener) takeStreams(streams []redis.XStream) error {
 
 // listenGroup reads through a consumer group that only this client uses. A message that it read but
 // could not acknowledge is delivered again, and does not count as a duplicate.
-func listenGroup(ctx context.Context, d *listener, addr string) error {
-	c := redisListener(ctx, addr)
+func listenGroup(ctx context.Context, d *testClient, addr string) error {
+	c := newSubscriberRedisClient(ctx, addr)
 	defer c.Close()
 	if err := c.XGroupCreateMkStream(ctx, d.key, d.group(), "0").Err(); err != nil && !strings.HasPrefix(err.Error(), "BUSYGROUP") {
 		return err
 	}
-	d.subscribed()
+	d.recordSubscribed()
 	for from := "0"; ; {
 		streams, err := c.XReadGroup(ctx, &redis.XReadGroupArgs{Group: d.group(), Consumer: "c", Streams: []string{d.key, from}, Count: 100, Block: 10 * time.Second}).Result()
 		if errors.Is(err, redis.Nil) {
@@ -452,11 +453,11 @@ func listenGroup(ctx context.Context, d *listener, addr string) error {
 				ids = append(ids, m.ID)
 			}
 			streams[i].Messages = slices.DeleteFunc(streams[i].Messages, func(m redis.XMessage) bool {
-				mid, err := message.ParseID(m.ID)
-				return err == nil && mid <= d.after()
+				id, err := message.ParseID(m.ID)
+				return err == nil && id <= d.resumeID()
 			})
 		}
-		if err := d.takeStreams(streams); err != nil {
+		if err := d.recordStreams(streams); err != nil {
 			return err
 		}
 		if len(ids) == 0 {
@@ -470,4 +471,4 @@ func listenGroup(ctx context.Context, d *listener, addr string) error {
 }
 
 // group returns the name of the client's consumer group.
-func (d *listener) group() string { return fmt.Sprintf("device %p", d) }
+func (d *testClient) group() string { return fmt.Sprintf("device %p", d) }

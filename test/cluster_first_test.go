@@ -11,7 +11,7 @@ import (
 // the first node. No node can know which side is wrong, so the first node keeps its keys and its
 // subscribers. Within 5 s, both sides log what differs and what to do. If the operator then stops
 // the first node, the others take over 10 s later.
-func TestClusterNodeThatServesAloneKeepsItsKeys(t *testing.T) {
+func TestClusterFirstNodeKeepsKeysAgainstMismatchedNodes(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
@@ -19,11 +19,11 @@ func TestClusterNodeThatServesAloneKeepsItsKeys(t *testing.T) {
 			c := newCluster(t, clusterConfig{registry: registry, idle: true})
 			first, others := c.members[0], c.members[1:]
 			first.start()
-			c.agree(first)
-			keys, a := c.keysOfAll(first), newAccount()
-			devices := c.crowd(resuming(), keys, first)
-			load := c.push(a, ways(), len(ways()), keys, first)
-			changes := first.count("gopush_cluster_ring_changes_total")
+			c.awaitRing(first)
+			keys, a := c.keysOfAll(first), newPushLog()
+			clients := c.startClients(resumingProtocols(), keys, first)
+			load := c.startTraffic(a, pushAPIs(), len(pushAPIs()), keys, first)
+			changes := first.metricValue("gopush_cluster_ring_changes_total")
 
 			const differs = "set the same cluster.secret on all nodes"
 			var ready []func() error // Each new node waits for a while to join the cluster.
@@ -33,10 +33,10 @@ func TestClusterNodeThatServesAloneKeepsItsKeys(t *testing.T) {
 				eventually(t, m.name+" runs", func() bool { return m.stderr.String() != "" })
 				began := time.Now()
 				eventually(t, m.name+" says what differs and what to do", func() bool {
-					return logs(m, "the cluster does not admit it", differs, "stop them: this node takes over 10 s later")
+					return hasLogLine(m, "the cluster does not admit it", differs, "stop them: this node takes over 10 s later")
 				})
 				eventually(t, first.name+" says what differs and what to do", func() bool {
-					return logs(first, "link refused", differs, "stop it: the others take over 10 s later")
+					return hasLogLine(first, "link refused", differs, "stop it: the others take over 10 s later")
 				})
 				if took := time.Since(began); took > 5*time.Second { // about 1 s on an idle machine
 					t.Errorf("both sides say so after %v, want 5 s at most", took)
@@ -50,25 +50,25 @@ func TestClusterNodeThatServesAloneKeepsItsKeys(t *testing.T) {
 					t.Errorf("%s: readyz %d %s", m.name, r.status, r.body)
 				}
 			}
-			load.more(20)
+			load.awaitMore(20)
 			load.stop()
 			a.expectNoFailures(t)
-			expectUndisturbed(t, devices...)
-			if r := first.readyz(); r.status != http.StatusOK || first.count("gopush_cluster_ring_changes_total") != changes {
-				t.Errorf("the node that serves: readyz %d %s; its ring has changed %v times before and %v since", r.status, r.body, changes, first.count("gopush_cluster_ring_changes_total")-changes)
+			expectNoReconnects(t, clients...)
+			if r := first.readyz(); r.status != http.StatusOK || first.metricValue("gopush_cluster_ring_changes_total") != changes {
+				t.Errorf("the node that serves: readyz %d %s; its ring has changed %v times before and %v since", r.status, r.body, changes, first.metricValue("gopush_cluster_ring_changes_total")-changes)
 			}
 
 			if err := first.stop(); err != nil {
 				t.Fatal(err)
 			}
-			c.agree(others...)
+			c.awaitRing(others...)
 			others[0].push("k", `"here"`, "?expire=60")
 		})
 	}
 }
 
-// logs reports whether m has logged a line that contains all the given words.
-func logs(m *member, words ...string) bool {
+// hasLogLine reports whether m has logged a line that contains all the given words.
+func hasLogLine(m *member, words ...string) bool {
 	for line := range strings.Lines(m.stderr.String()) {
 		has := true
 		for _, w := range words {
@@ -83,7 +83,7 @@ func logs(m *member, words ...string) bool {
 
 // The only node that owns keys is stopped or killed and then restarted, while a node with a
 // different store waits for admission. The first node must get its keys back.
-func TestClusterNodeThatIsKeptOutDoesNotTakeOver(t *testing.T) {
+func TestClusterRejectedNodeDoesNotTakeOver(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
@@ -92,9 +92,9 @@ func TestClusterNodeThatIsKeptOutDoesNotTakeOver(t *testing.T) {
 			wrong, good := c.members[0], c.members[1]
 			elsewhere := *c
 			elsewhere.store = startStore(t)
-			wrong.c = &elsewhere
+			wrong.cluster = &elsewhere
 			good.start()
-			c.agree(good) // A node prints its greeting after 5 s even if it has not joined yet.
+			c.awaitRing(good) // A node prints its greeting after 5 s even if it has not joined yet.
 			good.push("k", `"kept"`, "?expire=60")
 			wrong.start()
 			for _, end := range []func(){good.kill, func() { good.stop() }} {

@@ -7,30 +7,30 @@ import (
 	"testing"
 )
 
-// gate is a TCP proxy in front of a server. A test can hold it to simulate network delay, or shut
-// it to simulate a partition.
-type gate struct {
-	ln net.Listener
-	to string
+// faultProxy is a TCP proxy in front of a server. A test can hold it to simulate network delay, or
+// shut it to simulate a partition.
+type faultProxy struct {
+	ln     net.Listener
+	target string
 
-	in, out atomic.Int64 // bytes sent to the server and received from it
+	bytesIn, bytesOut atomic.Int64 // bytes sent to the server and received from it
 
-	mu    sync.Mutex
-	moved *sync.Cond // signalled under mu when held or shut changes
-	held  bool       // data from the server is held back
-	shut  bool
-	conns map[net.Conn]bool
-	done  sync.WaitGroup
+	mu      sync.Mutex
+	changed *sync.Cond // signalled under mu when held or shut changes
+	held    bool       // data from the server is held back
+	isCut   bool
+	conns   map[net.Conn]bool
+	done    sync.WaitGroup
 }
 
-func newGate(t *testing.T, to string) *gate {
+func newFaultProxy(t *testing.T, to string) *faultProxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &gate{ln: ln, to: to, conns: map[net.Conn]bool{}}
-	g.moved = sync.NewCond(&g.mu)
+	g := &faultProxy{ln: ln, target: to, conns: map[net.Conn]bool{}}
+	g.changed = sync.NewCond(&g.mu)
 	g.done.Go(g.accept)
 	t.Cleanup(func() {
 		ln.Close()
@@ -40,15 +40,15 @@ func newGate(t *testing.T, to string) *gate {
 	return g
 }
 
-func (g *gate) addr() string { return g.ln.Addr().String() }
+func (g *faultProxy) addr() string { return g.ln.Addr().String() }
 
 // hold holds back the data from the server until release is called.
-func (g *gate) hold() { g.set(func() { g.held = true }) }
+func (g *faultProxy) hold() { g.update(func() { g.held = true }) }
 
 // cut closes all connections and rejects new ones until release is called.
-func (g *gate) cut() {
-	g.set(func() {
-		g.shut = true
+func (g *faultProxy) cut() {
+	g.update(func() {
+		g.isCut = true
 		for c := range g.conns {
 			c.Close()
 		}
@@ -56,21 +56,21 @@ func (g *gate) cut() {
 }
 
 // drop closes all connections but accepts new ones.
-func (g *gate) drop() {
+func (g *faultProxy) drop() {
 	g.cut()
 	g.release()
 }
 
-func (g *gate) release() { g.set(func() { g.held, g.shut = false, false }) }
+func (g *faultProxy) release() { g.update(func() { g.held, g.isCut = false, false }) }
 
-func (g *gate) set(change func()) {
+func (g *faultProxy) update(change func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	change()
-	g.moved.Broadcast()
+	g.changed.Broadcast()
 }
 
-func (g *gate) accept() {
+func (g *faultProxy) accept() {
 	for {
 		c, err := g.ln.Accept()
 		if err != nil {
@@ -81,37 +81,37 @@ func (g *gate) accept() {
 }
 
 // serve connects c to the server. When either side closes, it closes the other.
-func (g *gate) serve(c net.Conn) {
+func (g *faultProxy) serve(c net.Conn) {
 	defer c.Close()
-	server, err := net.Dial("tcp", g.to)
+	server, err := net.Dial("tcp", g.target)
 	if err != nil {
 		return
 	}
 	defer server.Close()
-	if !g.enter(c, server) {
+	if !g.track(c, server) {
 		return
 	}
-	defer g.leave(c, server)
+	defer g.untrack(c, server)
 	var back sync.WaitGroup
 	back.Go(func() {
-		g.carry(c, server, &g.out, true)
+		g.forward(c, server, &g.bytesOut, true)
 		c.Close()
 	})
-	g.carry(server, c, &g.in, false)
+	g.forward(server, c, &g.bytesIn, false)
 	server.Close()
 	back.Wait()
 }
 
-func (g *gate) enter(conns ...net.Conn) bool {
+func (g *faultProxy) track(conns ...net.Conn) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, c := range conns {
 		g.conns[c] = true
 	}
-	return !g.shut
+	return !g.isCut
 }
 
-func (g *gate) leave(conns ...net.Conn) {
+func (g *faultProxy) untrack(conns ...net.Conn) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, c := range conns {
@@ -119,14 +119,14 @@ func (g *gate) leave(conns ...net.Conn) {
 	}
 }
 
-// carry copies data from one connection to the other and counts the bytes. If holds is true, it
+// forward copies data from one connection to the other and counts the bytes. If holds is true, it
 // pauses while the gate is held.
-func (g *gate) carry(to, from net.Conn, bytes *atomic.Int64, holds bool) {
+func (g *faultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buf)
 		if holds {
-			g.pass()
+			g.waitWhileHeld()
 		}
 		bytes.Add(int64(n))
 		if _, failed := to.Write(buf[:n]); err != nil || failed != nil {
@@ -135,11 +135,11 @@ func (g *gate) carry(to, from net.Conn, bytes *atomic.Int64, holds bool) {
 	}
 }
 
-// pass waits while the gate is held.
-func (g *gate) pass() {
+// waitWhileHeld waits while the gate is held.
+func (g *faultProxy) waitWhileHeld() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for g.held && !g.shut {
-		g.moved.Wait()
+	for g.held && !g.isCut {
+		g.changed.Wait()
 	}
 }

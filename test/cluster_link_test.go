@@ -13,14 +13,14 @@ func TestClusterHotKeyCrossesALinkOnce(t *testing.T) {
 	c := newCluster(t, clusterConfig{})
 	owner, relays := c.members[0], c.members[1:]
 	key := c.keyOf(owner)
-	var subscribers []*peer
+	var subscribers []*rawConn
 	for range 25 {
 		for _, m := range c.members {
 			subscribers = append(subscribers, m.subscribe(key, "", "1"))
 		}
 	}
 	const count, size = 4, 64 << 10
-	before := owner.gate.out.Load()
+	before := owner.proxy.bytesOut.Load()
 	for range count {
 		relays[0].push(key, `"`+strings.Repeat("x", size)+`"`, "?expire=60")
 	}
@@ -29,7 +29,7 @@ func TestClusterHotKeyCrossesALinkOnce(t *testing.T) {
 			p.next()
 		}
 	}
-	crossed := owner.gate.out.Load() - before
+	crossed := owner.proxy.bytesOut.Load() - before
 	if most, least := int64(len(relays)*count*size*11/10), int64(len(relays)*count*size); crossed > most || crossed < least {
 		t.Errorf("%d bytes left the owner for %d subscribers on %d other nodes, want %d to %d", crossed, len(subscribers)*2/3, len(relays), least, most)
 	}
@@ -37,50 +37,50 @@ func TestClusterHotKeyCrossesALinkOnce(t *testing.T) {
 
 // The links between nodes break repeatedly. No stored message is lost, and no subscriber is
 // disconnected.
-func TestClusterLinksThatBreak(t *testing.T) {
+func TestClusterSurvivesBrokenLinks(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, clusterConfig{registry: registries()["etcd"]}), newAccount()
+	c, a := newCluster(t, clusterConfig{registry: registries()["etcd"]}), newPushLog()
 	keys := c.keysOfAll(c.members...)
-	devices := c.crowd(resuming(), keys, c.members...)
-	load := c.push(a, storing(), 6, keys, c.members...)
+	clients := c.startClients(resumingProtocols(), keys, c.members...)
+	load := c.startTraffic(a, storingAPIs(), 6, keys, c.members...)
 	for range 5 {
 		for _, m := range c.members {
-			load.more(1)
-			m.gate.drop()
+			load.awaitMore(1)
+			m.proxy.drop()
 		}
 	}
-	load.more(3)
+	load.awaitMore(3)
 	load.stop()
-	expectUndisturbed(t, devices...)
-	a.settle(t, devices...)
-	a.expectKept(t, c.members...)
+	expectNoReconnects(t, clients...)
+	a.expectDelivered(t, clients...)
+	a.expectStored(t, c.members...)
 }
 
 // The other nodes cannot reach one node, although it still reaches the registry and the store.
 // Pushes to its keys fail promptly on other nodes and succeed on the node itself. Once it is
 // reachable again, every client receives every message.
-func TestClusterNodeThatCannotBeReached(t *testing.T) {
+func TestClusterSurvivesUnreachableNode(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, clusterConfig{registry: registries()["etcd"]}), newAccount()
+	c, a := newCluster(t, clusterConfig{registry: registries()["etcd"]}), newPushLog()
 	owner, other := c.members[0], c.members[1]
 	key := c.keyOf(owner)
-	devices := c.crowd(resuming(), []string{key}, c.members...)
-	owner.gate.cut()
-	alone := c.push(a, storing(), 2, []string{key}, owner)
-	alone.more(5)
+	clients := c.startClients(resumingProtocols(), []string{key}, c.members...)
+	owner.proxy.cut()
+	alone := c.startTraffic(a, storingAPIs(), 2, []string{key}, owner)
+	alone.awaitMore(5)
 	began := time.Now()
-	if _, err := other.pushMid(key, `"p0-0"`, "600"); err == nil {
+	if _, err := other.tryPushID(key, `"p0-0"`, "600"); err == nil {
 		t.Error("a push to a key whose owner cannot be reached succeeded")
 	}
 	if took := time.Since(began); took > 10*time.Second {
 		t.Errorf("a push to a key whose owner cannot be reached failed after %v", took)
 	}
-	owner.gate.release()
-	load := c.push(a, storing(), 3, []string{key}, c.members...)
-	load.more(5)
+	owner.proxy.release()
+	load := c.startTraffic(a, storingAPIs(), 3, []string{key}, c.members...)
+	load.awaitMore(5)
 	load.stop()
 	alone.stop()
-	expectUndisturbed(t, devices...)
-	a.settle(t, devices...)
-	a.expectKept(t, c.members...)
+	expectNoReconnects(t, clients...)
+	a.expectDelivered(t, clients...)
+	a.expectStored(t, c.members...)
 }

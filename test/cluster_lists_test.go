@@ -10,25 +10,27 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// listOf returns a static registry with the given members.
-func listOf(members ...*member) string { return (&cluster{members: members}).static() }
+// staticRegistryOf returns a static registry with the given members.
+func staticRegistryOf(members ...*member) string {
+	return (&cluster{members: members}).staticRegistry()
+}
 
 // startWith starts m with a registry of its own, and stops it first if it runs.
 func (m *member) startWith(registry string) {
-	m.c.t.Helper()
+	m.cluster.t.Helper()
 	if m.node != nil {
 		if err := m.stop(); err != nil {
-			m.c.t.Fatal(err)
+			m.cluster.t.Fatal(err)
 		}
 	}
 	m.flags = []string{"--cluster.registry", registry}
 	m.start()
 }
 
-// expectKeptOut waits until m is not ready for the given reason, and checks that it acknowledges
-// no push.
-func (m *member) expectKeptOut(reason string) {
-	t := m.c.t
+// expectNotAdmitted waits until m is not ready for the given reason, and checks that it
+// acknowledges no push.
+func (m *member) expectNotAdmitted(reason string) {
+	t := m.cluster.t
 	t.Helper()
 	eventually(t, m.name+" is not ready because of "+reason, func() bool {
 		a := m.readyz()
@@ -43,13 +45,13 @@ func (m *member) expectKeptOut(reason string) {
 
 // expectInStatus waits until the status of m contains text.
 func (m *member) expectInStatus(text string) {
-	m.c.t.Helper()
+	m.cluster.t.Helper()
 	var last string
 	if !poll(func() bool {
-		last = do(m.c.t, http.MethodGet, m.adminURL("/v1/status"), "").body
+		last = doHTTP(m.cluster.t, http.MethodGet, m.adminURL("/v1/status"), "").body
 		return strings.Contains(last, text)
 	}) {
-		m.c.t.Fatalf("the status of %s does not contain %q: %s", m.name, text, last)
+		m.cluster.t.Fatalf("the status of %s does not contain %q: %s", m.name, text, last)
 	}
 }
 
@@ -76,7 +78,7 @@ func expectOneRing(t *testing.T, members ...*member) {
 		p := members[0].subscribe(key, "", "1")
 		for _, m := range members {
 			m.push(key, `"`+m.name+`"`, "?expire=0")
-			if got := p.message(); !strings.Contains(got, m.name) {
+			if got := p.readMessage(); !strings.Contains(got, m.name) {
 				t.Fatalf("%s: received %s, want the push to %s", key, got, m.name)
 			}
 		}
@@ -105,47 +107,47 @@ func forEachVersionMix(t *testing.T, mixes []string, test func(t *testing.T, n1,
 
 func TestNodeWithLongerListJoinsWhenAllListIt(t *testing.T) {
 	forEachVersionMix(t, []string{"n1 n2", "n3"}, func(t *testing.T, n1, n2, n3 *member) {
-		n1.startWith(listOf(n1, n2))
-		n2.startWith(listOf(n1, n2))
-		n3.startWith(listOf(n1, n2, n3))
-		n3.expectKeptOut("node n3 is not in the list of node n")
+		n1.startWith(staticRegistryOf(n1, n2))
+		n2.startWith(staticRegistryOf(n1, n2))
+		n3.startWith(staticRegistryOf(n1, n2, n3))
+		n3.expectNotAdmitted("node n3 is not in the list of node n")
 		n3.expectInStatus("node n3 is not in the list of node n")
 		if n1.binary == "" {
 			n1.expectInStatus("refuses running nodes that are not in its cluster.registry: n3.")
 		}
 		expectOneRing(t, n1, n2)
 
-		n1.startWith(listOf(n1, n2, n3))
-		n2.startWith(listOf(n1, n2, n3))
+		n1.startWith(staticRegistryOf(n1, n2, n3))
+		n2.startWith(staticRegistryOf(n1, n2, n3))
 		expectOneRing(t, n1, n2, n3)
 	})
 }
 
 func TestNodeWithShorterListJoinsWhenTheUnlistedNodeStops(t *testing.T) {
 	forEachVersionMix(t, []string{"n2 n3"}, func(t *testing.T, n1, n2, n3 *member) {
-		n1.c.startAll()
-		n1.startWith(listOf(n1, n2))
-		n1.expectKeptOut("node n3 is not in the list of node n1, and owns keys")
+		n1.cluster.startAll()
+		n1.startWith(staticRegistryOf(n1, n2))
+		n1.expectNotAdmitted("node n3 is not in the list of node n1, and owns keys")
 		expectOneRing(t, n2, n3)
 
 		if err := n3.stop(); err != nil {
 			t.Fatal(err)
 		}
 		expectOneRing(t, n1, n2)
-		n2.startWith(listOf(n1, n2))
+		n2.startWith(staticRegistryOf(n1, n2))
 		expectOneRing(t, n1, n2)
 	})
 }
 
 func TestNodeIsAddedAsTheManualSays(t *testing.T) {
 	forEachVersionMix(t, []string{"n1 n3"}, func(t *testing.T, n1, n2, n3 *member) {
-		n1.startWith(listOf(n1, n2))
-		n2.startWith(listOf(n1, n2))
+		n1.startWith(staticRegistryOf(n1, n2))
+		n2.startWith(staticRegistryOf(n1, n2))
 		for _, m := range []*member{n1, n2} {
-			m.startWith(listOf(n1, n2, n3))
+			m.startWith(staticRegistryOf(n1, n2, n3))
 			expectOneRing(t, n1, n2)
 		}
-		n3.startWith(listOf(n1, n2, n3))
+		n3.startWith(staticRegistryOf(n1, n2, n3))
 		expectOneRing(t, n1, n2, n3)
 	})
 }
@@ -154,7 +156,7 @@ func TestNodeWithWrongAddressInItsListDoesNotJoin(t *testing.T) {
 	forEachVersionMix(t, nil, func(t *testing.T, n1, n2, n3 *member) {
 		n1.start()
 		n2.start()
-		n3.startWith(listOf(n1, n3) + ",n2=" + testenv.FreeAddress(t))
+		n3.startWith(staticRegistryOf(n1, n3) + ",n2=" + testenv.FreeAddress(t))
 		n3.expectInStatus("node n2 owns keys and is not linked with this one")
 		n1.expectInStatus("The cluster.registry of n3 differs from that of n1. Only the former has n2=")
 		expectOneRing(t, n1, n2)
@@ -163,33 +165,33 @@ func TestNodeWithWrongAddressInItsListDoesNotJoin(t *testing.T) {
 
 func TestListsWithDifferentWeights(t *testing.T) {
 	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *member) {
-		n1.startWith(listOf(n1, n2))
-		n2.startWith(listOf(n1, n2) + "*3")
+		n1.startWith(staticRegistryOf(n1, n2))
+		n2.startWith(staticRegistryOf(n1, n2) + "*3")
 		if n1.binary != "" { // The released version does not know the weight that n2 announces.
 			n2.expectInStatus(`"code":"rings_differ","level":"critical"`)
 			return
 		}
 		expectOneRing(t, n1, n2)
-		n1.expectInStatus("Only the former has n2=" + n2.gate.addr() + "*3.")
+		n1.expectInStatus("Only the former has n2=" + n2.proxy.addr() + "*3.")
 	})
 }
 
 // Each node starts while it cannot reach the other, so both own all keys.
 func TestOneOfTwoOwnersWithDifferentListsYields(t *testing.T) {
 	forEachVersionMix(t, nil, func(t *testing.T, n1, n2, _ *member) {
-		n2.gate.cut()
-		n1.startWith(listOf(n1, n2))
-		n2.startWith(listOf(n2))
-		n2.gate.release()
-		n2.expectKeptOut("node n1 is not in the list of node n2, and owns keys")
+		n2.proxy.cut()
+		n1.startWith(staticRegistryOf(n1, n2))
+		n2.startWith(staticRegistryOf(n2))
+		n2.proxy.release()
+		n2.expectNotAdmitted("node n1 is not in the list of node n2, and owns keys")
 		expectOneRing(t, n1)
 	})
 }
 
-func TestNodesThatDoNotListEachOtherReportIt(t *testing.T) {
+func TestDisjointListsAreReported(t *testing.T) {
 	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *member) {
-		n1.startWith(listOf(n1))
-		n2.startWith(listOf(n2))
-		n2.expectInStatus("node n1 at " + n1.gate.addr() + " uses the same Redis and redis.prefix, and is not in the list of cluster.registry")
+		n1.startWith(staticRegistryOf(n1))
+		n2.startWith(staticRegistryOf(n2))
+		n2.expectInStatus("node n1 at " + n1.proxy.addr() + " uses the same Redis and redis.prefix, and is not in the list of cluster.registry")
 	})
 }

@@ -12,16 +12,16 @@ import (
 // outsider is a node that does not belong to a cluster.
 type outsider struct {
 	*member
-	what string
-	want string // text that both sides must log
-	// relay means that the node can reach the members and they accept its links, so it forwards
+	problem string
+	want    string // text that both sides must log
+	// forwards means that the node can reach the members and they accept its links, so it forwards
 	// pushes and subscriptions to them.
-	relay bool
+	forwards bool
 }
 
-// outsiders adds nodes to the cluster that are each misconfigured in a different way. Their names
-// sort before those of the other members.
-func (c *cluster) outsiders() []outsider {
+// addOutsiders adds nodes to the cluster that are each misconfigured in a different way. Their
+// names sort before those of the other members.
+func (c *cluster) addOutsiders() []outsider {
 	c.t.Helper()
 	all := []outsider{
 		{c.add("a1"), "another store", "redis.address leads to different stores: node ", false},
@@ -30,36 +30,36 @@ func (c *cluster) outsiders() []outsider {
 		{c.add("a4", "--cluster.secret", "quite another secret 7f3a"), "another secret", "set the same cluster.secret on all nodes", false},
 		{c.add("a5"), "an address that leads nowhere", "advertise_admin", true},
 	}
-	all[4].gate.cut()
+	all[4].proxy.cut()
 	return all
 }
 
 // A misconfigured node is rejected within 5 s and never owns a key, and both sides log what
 // differs. Pushes to every key continue, and the members can read all acknowledged messages. A
 // proper member can restart meanwhile.
-func TestClusterKeepsStrangersOut(t *testing.T) {
+func TestClusterRejectsMisconfiguredNodes(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, clusterConfig{registry: registry, nodes: 2, idle: true})
 			good := c.members
-			outsiders := c.outsiders()
+			outsiders := c.addOutsiders()
 			if name == "static" {
-				c.registry = c.static()
+				c.registry = c.staticRegistry()
 			}
 			elsewhere := *c
 			elsewhere.store = startStore(t)
-			outsiders[0].c = &elsewhere
+			outsiders[0].cluster = &elsewhere
 			for _, m := range good {
 				m.start()
 			}
-			c.agree(good...)
-			keys, a := c.keysOfAll(good...), newAccount()
-			devices := c.crowd(resuming(), keys, good...)
-			load := c.push(a, ways(), len(ways()), keys, good...)
+			c.awaitRing(good...)
+			keys, a := c.keysOfAll(good...), newPushLog()
+			clients := c.startClients(resumingProtocols(), keys, good...)
+			load := c.startTraffic(a, pushAPIs(), len(pushAPIs()), keys, good...)
 			var ready []func() error
-			changes := good[0].count("gopush_cluster_ring_changes_total")
+			changes := good[0].metricValue("gopush_cluster_ring_changes_total")
 			for _, s := range outsiders {
 				ready = append(ready, s.launch())
 				began := time.Now()
@@ -68,11 +68,11 @@ func TestClusterKeepsStrangersOut(t *testing.T) {
 						t.Logf("%s said:\n%s\n%s said:\n%s", s.name, s.stderr, good[0].name, good[0].stderr)
 					}
 				}()
-				eventually(t, s.what+": both sides say what differs", func() bool {
+				eventually(t, s.problem+": both sides say what differs", func() bool {
 					return strings.Contains(s.stderr.String(), s.want) && (strings.Contains(good[0].stderr.String(), s.want) || strings.Contains(good[1].stderr.String(), s.want))
 				})
-				t.Logf("%s: known after %v", s.what, time.Since(began))
-				load.more(3)
+				t.Logf("%s: known after %v", s.problem, time.Since(began))
+				load.awaitMore(3)
 			}
 			key := c.keysOf(good[0], 2, good...)[1]
 			var outside sync.WaitGroup
@@ -80,53 +80,53 @@ func TestClusterKeepsStrangersOut(t *testing.T) {
 			for i, s := range outsiders {
 				outside.Go(func() {
 					if err := ready[i](); err != nil {
-						t.Errorf("%s: %v", s.what, err)
+						t.Errorf("%s: %v", s.problem, err)
 						return
 					}
-					s.expectOutside(t, key)
+					s.expectRejected(t, key)
 				})
 			}
 			outside.Wait()
-			load.more(3)
-			if after := good[0].count("gopush_cluster_ring_changes_total"); after != changes {
+			load.awaitMore(3)
+			if after := good[0].metricValue("gopush_cluster_ring_changes_total"); after != changes {
 				t.Errorf("the nodes that own keys changed %v times", after-changes)
 			}
 			load.stop()
 			a.expectNoFailures(t)
-			expectUndisturbed(t, devices...)
+			expectNoReconnects(t, clients...)
 
-			again := c.push(a, ways(), len(ways()), keys, good[0])
+			again := c.startTraffic(a, pushAPIs(), len(pushAPIs()), keys, good[0])
 			if err := good[1].stop(); err != nil {
 				t.Fatal(err)
 			}
 			good[1].start()
-			c.agree(good...)
-			again.more(3)
+			c.awaitRing(good...)
+			again.awaitMore(3)
 			again.stop()
-			a.expectRefusals(t)
-			a.settle(t, devices...)
-			a.expectKept(t, good...)
+			a.expectRetryableFailures(t)
+			a.expectDelivered(t, clients...)
+			a.expectStored(t, good...)
 		})
 	}
 }
 
-// expectOutside checks that a rejected node gives the reason in /readyz, and acknowledges no push
+// expectRejected checks that a rejected node gives the reason in /readyz, and acknowledges no push
 // that the members would not find.
-func (s outsider) expectOutside(t *testing.T, key string) {
+func (s outsider) expectRejected(t *testing.T, key string) {
 	t.Helper()
 	if a := s.readyz(); a.status != http.StatusServiceUnavailable || !strings.Contains(a.body, s.want) {
-		t.Errorf("%s: readyz %d %s", s.what, a.status, a.body)
+		t.Errorf("%s: readyz %d %s", s.problem, a.status, a.body)
 	}
-	if s.count("gopush_cluster_owned_ratio") != 0 {
-		t.Errorf("%s: it owns keys", s.what)
+	if s.metricValue("gopush_cluster_owned_ratio") != 0 {
+		t.Errorf("%s: it owns keys", s.problem)
 	}
 	p := dial(t, s.public[0])
-	p.send(command("sub", key, "60", "", "1"))
-	if answer, _ := p.r.ReadString('\n'); (answer == "+h\r\n") != s.relay {
-		t.Errorf("%s: a subscriber is answered %q, want it accepted: %v", s.what, answer, s.relay)
+	p.send(encodeCommand("sub", key, "60", "", "1"))
+	if answer, _ := p.reader.ReadString('\n'); (answer == "+h\r\n") != s.forwards {
+		t.Errorf("%s: a subscriber is answered %q, want it accepted: %v", s.problem, answer, s.forwards)
 	}
-	if err := s.tryPush(key, `"from a stranger"`, "?expire=60"); (err == nil) != s.relay {
-		t.Errorf("%s: a push to it: %v, want it passed on: %v", s.what, err, s.relay)
+	if err := s.tryPush(key, `"from a stranger"`, "?expire=60"); (err == nil) != s.forwards {
+		t.Errorf("%s: a push to it: %v, want it passed on: %v", s.problem, err, s.forwards)
 	}
 }
 
@@ -134,7 +134,7 @@ func (s outsider) expectOutside(t *testing.T, key string) {
 // never accept pushes at the same time. If the wrong node was first, the others stay out, say why,
 // and join by themselves after it stops. If all start together, either side may win.
 // cluster.TestMajorityWinsWhereAllStart covers that case in detail.
-func TestClusterHasOneStoreWhoeverIsFirst(t *testing.T) {
+func TestClusterUsesOneStoreInAnyStartOrder(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
 		for _, first := range []bool{true, false} {
@@ -144,7 +144,7 @@ func TestClusterHasOneStoreWhoeverIsFirst(t *testing.T) {
 				wrong, good := c.members[0], c.members[1:]
 				elsewhere := *c
 				elsewhere.store = startStore(t)
-				wrong.c = &elsewhere
+				wrong.cluster = &elsewhere
 				ready := []func() error{wrong.launch()}
 				if first {
 					if err := ready[0](); err != nil {
@@ -175,7 +175,7 @@ func TestClusterHasOneStoreWhoeverIsFirst(t *testing.T) {
 				}
 				t.Logf("the wrong node: %v; the others: %v", there, here)
 				wrong.kill()
-				c.agree(good...)
+				c.awaitRing(good...)
 				good[0].push("k", `"here again"`, "?expire=60")
 			})
 		}

@@ -19,18 +19,18 @@ import (
 	"gopush/internal/message"
 )
 
-// way is one API for pushing. Its push function returns the message ID, or 0 if the API does not
-// report it.
-type way struct {
+// pushAPI is one API for pushing. Its push function returns the message ID, or 0 if the API does
+// not report it.
+type pushAPI struct {
 	name   string
 	stored bool
-	push   func(ctx context.Context, p *entry, key, payload string) (mid int64, err error)
+	push   func(ctx context.Context, p *backendClient, key, payload string) (id int64, err error)
 }
 
-// ways returns all APIs for pushing.
-func ways() []way {
-	return []way{
-		{"v1", true, func(ctx context.Context, p *entry, key, payload string) (int64, error) {
+// pushAPIs returns all APIs for pushing.
+func pushAPIs() []pushAPI {
+	return []pushAPI{
+		{"v1", true, func(ctx context.Context, p *backendClient, key, payload string) (int64, error) {
 			var got struct{ ID string }
 			err := p.post(ctx, "/v1/push/"+key+"?expire=600", `"`+payload+`"`, &got)
 			if err != nil {
@@ -38,12 +38,12 @@ func ways() []way {
 			}
 			return message.ParseID(got.ID)
 		}},
-		{"v1, live only", false, func(ctx context.Context, p *entry, key, payload string) (int64, error) {
+		{"v1, live only", false, func(ctx context.Context, p *backendClient, key, payload string) (int64, error) {
 			var got struct{ ID string }
 			return 0, p.post(ctx, "/v1/push/"+key+"?expire=0", `"`+payload+`"`, &got)
 		}},
-		{"legacy", true, func(ctx context.Context, p *entry, key, payload string) (int64, error) {
-			var got legacyAnswer
+		{"legacy", true, func(ctx context.Context, p *backendClient, key, payload string) (int64, error) {
+			var got compatPushResponse
 			err := p.post(ctx, "/1/admin/push/private?expire=600&key="+url.QueryEscape(key), `"`+payload+`"`, &got)
 			if err == nil && got.Ret != 0 {
 				err = fmt.Errorf("legacy push: ret %d", got.Ret)
@@ -53,22 +53,22 @@ func ways() []way {
 			}
 			return 0, err
 		}},
-		{"XADD", true, func(ctx context.Context, p *entry, key, payload string) (int64, error) {
+		{"XADD", true, func(ctx context.Context, p *backendClient, key, payload string) (int64, error) {
 			id, err := p.redis.XAdd(ctx, &redis.XAddArgs{Stream: key, Values: []string{"msg", `"` + payload + `"`}}).Result()
 			if err != nil {
 				return 0, err
 			}
 			return message.ParseID(id)
 		}},
-		{"PUBLISH", false, func(ctx context.Context, p *entry, key, payload string) (int64, error) {
+		{"PUBLISH", false, func(ctx context.Context, p *backendClient, key, payload string) (int64, error) {
 			return 0, p.redis.Publish(ctx, key, `"`+payload+`"`).Err()
 		}},
 	}
 }
 
-// storing returns the APIs that store their messages.
-func storing() (some []way) {
-	for _, w := range ways() {
+// storingAPIs returns the APIs that store their messages.
+func storingAPIs() (some []pushAPI) {
+	for _, w := range pushAPIs() {
 		if w.stored {
 			some = append(some, w)
 		}
@@ -76,33 +76,33 @@ func storing() (some []way) {
 	return some
 }
 
-// legacyAnswer is the response to a push on the gopush-cluster-compatible path.
-type legacyAnswer struct {
+// compatPushResponse is the response to a push on the gopush-cluster-compatible path.
+type compatPushResponse struct {
 	Ret        int
 	retryAfter string // the Retry-After header; empty if the outcome is unknown
 }
 
-// entry holds a backend's HTTP and Redis clients for one node.
-type entry struct {
+// backendClient holds a backend's HTTP and Redis clients for one node.
+type backendClient struct {
 	addr  string
 	http  *http.Client
 	redis *redis.Client
 }
 
-func newEntry(m *member) *entry {
-	return &entry{
-		addr: m.at[1], redis: redisClient(m.at[1]),
-		http: &http.Client{Timeout: patience, Transport: &http.Transport{MaxIdleConnsPerHost: 1}},
+func newBackendClient(m *member) *backendClient {
+	return &backendClient{
+		addr: m.addrs[1], redis: newPusherRedisClient(m.addrs[1]),
+		http: &http.Client{Timeout: waitTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1}},
 	}
 }
 
-func (p *entry) close() {
+func (p *backendClient) close() {
 	p.http.CloseIdleConnections()
 	p.redis.Close()
 }
 
 // post posts body and decodes the answer.
-func (p *entry) post(ctx context.Context, path, body string, answer any) error {
+func (p *backendClient) post(ctx context.Context, path, body string, answer any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.addr+path, strings.NewReader(body))
 	if err != nil {
 		return err
@@ -119,29 +119,29 @@ func (p *entry) post(ctx context.Context, path, body string, answer any) error {
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("%s: %.200s", resp.Status, text)
 	}
-	if legacy, ok := answer.(*legacyAnswer); ok {
+	if legacy, ok := answer.(*compatPushResponse); ok {
 		legacy.retryAfter = resp.Header.Get("Retry-After")
 	}
 	return json.Unmarshal(text, answer)
 }
 
-// pace is how long a pusher pauses after each push, so six pushers make at most 300 pushes per
-// second. Without the pause, they would occupy all processors during a cluster change.
-const pace = 20 * time.Millisecond
+// pushInterval is how long a pusher pauses after each push, so six pushers make at most 300 pushes
+// per second. Without the pause, they would occupy all processors during a cluster change.
+const pushInterval = 20 * time.Millisecond
 
 // traffic is a group of running pushers. Each pusher uses one API and cycles through the keys,
 // waiting for each response. After a failed push, it moves to its next node.
 type traffic struct {
-	a      *account
+	a      *pushLog
 	t      *testing.T
 	cancel context.CancelFunc
 	done   sync.WaitGroup
 	acks   []map[string]*atomic.Int64 // acknowledged pushes, by pusher and key
 }
 
-// push starts the given number of pushers. It assigns the APIs in how and the first nodes in via to
-// them in turn.
-func (c *cluster) push(a *account, how []way, pushers int, keys []string, via ...*member) *traffic {
+// startTraffic starts the given number of pushers. It assigns the APIs in how and the first nodes
+// in via to them in turn.
+func (c *cluster) startTraffic(a *pushLog, protocol []pushAPI, pushers int, keys []string, via ...*member) *traffic {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	tr := &traffic{a: a, t: c.t, cancel: cancel}
 	c.t.Cleanup(tr.stop)
@@ -151,36 +151,36 @@ func (c *cluster) push(a *account, how []way, pushers int, keys []string, via ..
 			acks[key] = new(atomic.Int64)
 		}
 		tr.acks = append(tr.acks, acks)
-		number, w := a.pusher(), how[i%len(how)]
-		turned := append(append([]*member{}, via[i%len(via):]...), via[:i%len(via)]...)
-		tr.done.Go(func() { tr.run(ctx, w, number, keys, turned, acks) })
+		number, w := a.newPusherID(), protocol[i%len(protocol)]
+		rotated := append(append([]*member{}, via[i%len(via):]...), via[:i%len(via)]...)
+		tr.done.Go(func() { tr.run(ctx, w, number, keys, rotated, acks) })
 	}
 	return tr
 }
 
 // run is the loop of one pusher.
-func (tr *traffic) run(ctx context.Context, w way, pusher int, keys []string, via []*member, acks map[string]*atomic.Int64) {
+func (tr *traffic) run(ctx context.Context, w pushAPI, pusher int, keys []string, via []*member, acks map[string]*atomic.Int64) {
 	turn := 0
-	at := newEntry(via[0])
+	at := newBackendClient(via[0])
 	defer func() { at.close() }()
 	for number := 1; ctx.Err() == nil; number++ {
 		key, payload := keys[number%len(keys)], payloadOf(pusher, number)
-		tr.a.try(key, payload)
+		tr.a.recordAttempt(key, payload)
 		// A push in progress is not canceled, so that its outcome is known.
-		mid, err := w.push(context.WithoutCancel(ctx), at, key, payload)
+		id, err := w.push(context.WithoutCancel(ctx), at, key, payload)
 		if err != nil {
 			err = fmt.Errorf("%s at %s: %w", w.name, via[turn%len(via)].name, err)
 		}
-		tr.a.done(key, payload, w.stored, mid, err)
+		tr.a.recordResult(key, payload, w.stored, id, err)
 		if err == nil {
 			acks[key].Add(1)
-			pause(ctx, pace)
+			sleepContext(ctx, pushInterval)
 			continue
 		}
 		at.close()
 		turn++
-		at = newEntry(via[turn%len(via)])
-		pause(ctx, 10*time.Millisecond)
+		at = newBackendClient(via[turn%len(via)])
+		sleepContext(ctx, 10*time.Millisecond)
 	}
 }
 
@@ -190,9 +190,9 @@ func (tr *traffic) stop() {
 	tr.done.Wait()
 }
 
-// more waits until every pusher has received count more acknowledgements for each of keys, or for
-// all its keys if none are given.
-func (tr *traffic) more(count int64, keys ...string) {
+// awaitMore waits until every pusher has received count more acknowledgements for each of keys, or
+// for all its keys if none are given.
+func (tr *traffic) awaitMore(count int64, keys ...string) {
 	tr.t.Helper()
 	type goal struct {
 		acks *atomic.Int64
@@ -213,11 +213,11 @@ func (tr *traffic) more(count int64, keys ...string) {
 		return sum
 	}
 	// Patience limits the time without progress, because the total time depends on the machine.
-	for left, deadline := remaining(), time.Now().Add(patience); left > 0; time.Sleep(2 * time.Millisecond) {
+	for left, deadline := remaining(), time.Now().Add(waitTimeout); left > 0; time.Sleep(2 * time.Millisecond) {
 		if now := remaining(); now < left {
-			left, deadline = now, time.Now().Add(patience)
+			left, deadline = now, time.Now().Add(waitTimeout)
 		} else if time.Now().After(deadline) {
-			tr.t.Fatalf("not every pusher had %d more pushes to each key acknowledged, and none came closer for %v; they failed with: %.1000v", count, patience, tr.a.failures())
+			tr.t.Fatalf("not every pusher had %d more pushes to each key acknowledged, and none came closer for %v; they failed with: %.1000v", count, waitTimeout, tr.a.failures())
 		}
 	}
 }

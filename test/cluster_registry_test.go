@@ -15,8 +15,11 @@ type registryServer struct {
 // setting returns the value of cluster.registry that selects this server.
 func (s *registryServer) setting() string { return s.scheme + "://" + s.Addr + "/test" }
 
-// through returns the value of cluster.registry for a node that reaches the server through g.
-func (s *registryServer) through(g *gate) string { return s.scheme + "://" + g.addr() + "/test" }
+// settingThrough returns the value of cluster.registry for a node that reaches the server through
+// g.
+func (s *registryServer) settingThrough(g *faultProxy) string {
+	return s.scheme + "://" + g.addr() + "/test"
+}
 
 func startZooKeeper(t *testing.T) *registryServer {
 	t.Helper()

@@ -24,60 +24,60 @@ import (
 // messages. Their reconnects, measured at the clients, never exceed drain_rate per second.
 func TestClusterRollingRestart(t *testing.T) {
 	t.Parallel()
-	const devices, keys, rate = 120, 6, 40
+	const clients, keys, rate = 120, 6, 40
 	c := newCluster(t, clusterConfig{flags: []string{"--drain-rate", strconv.Itoa(rate)}})
-	r := &rolling{t: t, c: c, pushed: make([][]int, keys)}
-	r.connect(devices)
+	r := &rollingLoad{t: t, c: c, pushed: make([][]int, keys)}
+	r.connect(clients)
 	r.beginPushing()
-	began, late := time.Now(), stalls()
+	began, late := time.Now(), measureStalls()
 	for _, m := range c.members {
 		if err := m.stop(); err != nil {
 			t.Errorf("%s ended with %v\n%s", m.name, err, m.stderr)
 		}
 		m.start()
-		c.agree(c.members...)
+		c.awaitRing(c.members...)
 	}
 	took := time.Since(began)
 	r.end()
-	r.report(took, devices, rate, late())
+	r.checkReconnectRate(took, clients, rate, late())
 }
 
-// rolling holds the clients, the pushers and the counters of a rolling restart.
-type rolling struct {
+// rollingLoad holds the clients, the pushers and the counters of a rolling restart.
+type rollingLoad struct {
 	t       *testing.T
 	c       *cluster
 	front   *balancer // if not nil, clients and backends connect through it
-	devices []*roller
+	clients []*rollingClient
 
-	apiKey atomic.Pointer[string] // the API key that backends send; nil for none
-	mu     sync.Mutex
-	pushed [][]int        // acknowledged numbers, by key; mu guards this and the fields below
-	again  int            // failed attempts that were retried
-	final  map[string]int // counts of rejections without a retry time, by text
-	dials  []time.Time
+	apiKey          atomic.Pointer[string] // the API key that backends send; nil for none
+	mu              sync.Mutex
+	pushed          [][]int        // acknowledged numbers, by key; mu guards this and the fields below
+	retries         int            // failed attempts that were retried
+	permanentErrors map[string]int // counts of rejections without a retry time, by text
+	dials           []time.Time
 
-	living, pushing         sync.WaitGroup
-	stopLiving, stopPushing context.CancelFunc // set by connect and beginPushing
+	receiving, pushing         sync.WaitGroup
+	stopReceiving, stopPushing context.CancelFunc // set by connect and beginPushing
 }
 
 // connect starts the given number of clients, spread over all keys, and waits until they are
 // subscribed. They run until end is called, which also cancels the returned context.
-func (r *rolling) connect(clients int) context.Context {
+func (r *rollingLoad) connect(clients int) context.Context {
 	r.t.Helper()
 	ctx, leave := context.WithCancel(r.t.Context())
-	r.stopLiving = leave
-	r.t.Cleanup(r.living.Wait) // The test's context is already canceled when this runs.
+	r.stopReceiving = leave
+	r.t.Cleanup(r.receiving.Wait) // The test's context is already canceled when this runs.
 	for i := range clients {
-		d := r.newDevice(i, i%len(r.pushed))
-		r.living.Go(func() { d.live(ctx) })
+		d := r.newClient(i, i%len(r.pushed))
+		r.receiving.Go(func() { d.run(ctx) })
 	}
-	eventually(r.t, "all clients are connected", func() bool { return r.there() == clients })
+	eventually(r.t, "all clients are connected", func() bool { return r.subscriberCount() == clients })
 	return ctx
 }
 
 // beginPushing starts one backend for each key. The backends push until end is called, which also
 // cancels the returned context.
-func (r *rolling) beginPushing() context.Context {
+func (r *rollingLoad) beginPushing() context.Context {
 	ctx, stop := context.WithCancel(r.t.Context())
 	r.stopPushing = stop
 	r.t.Cleanup(r.pushing.Wait)
@@ -89,19 +89,19 @@ func (r *rolling) beginPushing() context.Context {
 
 // end stops the backends, waits until the clients have all acknowledged messages, and then stops
 // the clients.
-func (r *rolling) end() {
+func (r *rollingLoad) end() {
 	r.t.Helper()
 	r.stopPushing()
 	r.pushing.Wait()
-	eventually(r.t, "all messages have come", r.complete)
-	r.stopLiving()
-	r.living.Wait()
+	eventually(r.t, "all messages have come", r.isComplete)
+	r.stopReceiving()
+	r.receiving.Wait()
 }
 
-// roller is a client of one of three kinds: the Go package over RESP, the Go package over
+// rollingClient is a client of one of three kinds: the Go package over RESP, the Go package over
 // WebSocket, or a raw client that ignores retry times and reconnects immediately.
-type roller struct {
-	r     *rolling
+type rollingClient struct {
+	r     *rollingLoad
 	key   int
 	kind  int
 	nodes []string
@@ -113,25 +113,25 @@ type roller struct {
 	gaps  int
 }
 
-func (r *rolling) newDevice(i, key int) *roller {
-	d := &roller{r: r, key: key, kind: i % 3}
+func (r *rollingLoad) newClient(i, key int) *rollingClient {
+	d := &rollingClient{r: r, key: key, kind: i % 3}
 	for n := range r.c.members {
-		d.nodes = append(d.nodes, r.c.members[(i/3+n)%len(r.c.members)].at[0])
+		d.nodes = append(d.nodes, r.c.members[(i/3+n)%len(r.c.members)].addrs[0])
 	}
 	if r.front != nil {
 		d.nodes = []string{r.front.public}
 	}
-	r.devices = append(r.devices, d)
+	r.clients = append(r.clients, d)
 	return d
 }
 
 func rollingKey(n int) string { return "rolling-" + strconv.Itoa(n) }
 
-// live keeps the client connected until ctx ends.
-func (d *roller) live(ctx context.Context) {
+// run keeps the client connected until ctx ends.
+func (d *rollingClient) run(ctx context.Context) {
 	if d.kind == 2 {
 		for turn := 0; ctx.Err() == nil; turn++ {
-			d.once(ctx, d.nodes[turn%len(d.nodes)])
+			d.connectOnce(ctx, d.nodes[turn%len(d.nodes)])
 		}
 		return
 	}
@@ -140,14 +140,14 @@ func (d *roller) live(ctx context.Context) {
 		Addr: scheme + strings.Join(d.nodes, ","+scheme), Key: rollingKey(d.key), After: "0",
 		Dial:  func(ctx context.Context, _, addr string) (net.Conn, error) { return d.dial(ctx, addr) },
 		OnGap: func(client.Gap) { d.mu.Lock(); d.gaps++; d.mu.Unlock() },
-	}, func(m client.Message) error { d.take(m.Mid, string(m.Payload)); return nil })
+	}, func(m client.Message) error { d.recordMessage(m.Mid, string(m.Payload)); return nil })
 	if ctx.Err() == nil {
 		d.r.t.Errorf("a device was refused: %v", err)
 	}
 }
 
 // dial opens a connection, and records the time if it is a reconnect.
-func (d *roller) dial(ctx context.Context, addr string) (net.Conn, error) {
+func (d *rollingClient) dial(ctx context.Context, addr string) (net.Conn, error) {
 	d.mu.Lock()
 	again := d.dials > 0
 	d.dials++
@@ -160,55 +160,55 @@ func (d *roller) dial(ctx context.Context, addr string) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", addr)
 }
 
-// once makes one connection for a client that ignores retry times.
-func (d *roller) once(ctx context.Context, addr string) {
+// connectOnce makes one connection for a client that ignores retry times.
+func (d *rollingClient) connectOnce(ctx context.Context, addr string) {
 	conn, err := d.dial(ctx, addr)
 	if err != nil {
 		return
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	defer conn.Close()
-	fmt.Fprint(conn, command("sub", rollingKey(d.key), "60", "", "1", strconv.FormatInt(d.last, 10)))
+	fmt.Fprint(conn, encodeCommand("sub", rollingKey(d.key), "60", "", "1", strconv.FormatInt(d.last, 10)))
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
-		var m legacyMessage
+		var m subscriberMessage
 		switch line := lines.Text(); {
 		case strings.HasPrefix(line, "+g"):
 			d.mu.Lock()
 			d.gaps++
 			d.mu.Unlock()
-		case json.Unmarshal([]byte(line), &m) == nil && m.Mid > 0:
-			d.take(m.Mid, string(m.Msg))
+		case json.Unmarshal([]byte(line), &m) == nil && m.ID > 0:
+			d.recordMessage(m.ID, string(m.Msg))
 		}
 	}
 }
 
-// take records a message and checks that its ID is higher than the previous one. The order of the
-// numbers is checked later by account.
-func (d *roller) take(mid int64, payload string) {
+// recordMessage records a message and checks that its ID is higher than the previous one. The order
+// of the numbers is checked later by account.
+func (d *rollingClient) recordMessage(id int64, payload string) {
 	number, err := strconv.Atoi(payload)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err != nil || mid <= d.last {
-		d.r.t.Errorf("a device got %q with mid %d after %d", payload, mid, d.last)
+	if err != nil || id <= d.last {
+		d.r.t.Errorf("a device got %q with mid %d after %d", payload, id, d.last)
 	}
-	d.last = mid
+	d.last = id
 	d.got = append(d.got, number)
 }
 
 // push pushes increasing numbers to a key, using the nodes in turn. It retries each number until it
 // is acknowledged.
-func (r *rolling) push(ctx context.Context, key int) {
+func (r *rollingLoad) push(ctx context.Context, key int) {
 	backend := httpClient()
 	for number, turn := 1, key; ctx.Err() == nil; turn++ {
-		at := r.c.members[turn%len(r.c.members)].at[1]
+		at := r.c.members[turn%len(r.c.members)].addrs[1]
 		if r.front != nil {
 			at = r.front.admin
 		}
 		err := r.pushOnce(backend, at, key, number)
 		r.mu.Lock()
 		if err != nil {
-			r.again++
-			r.judge(err)
+			r.retries++
+			r.recordRejection(err)
 		} else {
 			r.pushed[key] = append(r.pushed[key], number)
 			number++
@@ -218,24 +218,24 @@ func (r *rolling) push(ctx context.Context, key int) {
 	}
 }
 
-// judge records a rejection without a retry time, which would make a backend give up. The caller
-// must hold mu.
-func (r *rolling) judge(err error) {
-	if a, ok := errors.AsType[*refusal](err); ok && a.retryAfter == "" {
-		if r.final == nil {
-			r.final = map[string]int{}
+// recordRejection records a rejection without a retry time, which would make a backend give up. The
+// caller must hold mu.
+func (r *rollingLoad) recordRejection(err error) {
+	if a, ok := errors.AsType[*statusError](err); ok && a.retryAfter == "" {
+		if r.permanentErrors == nil {
+			r.permanentErrors = map[string]int{}
 		}
-		r.final[err.Error()]++
+		r.permanentErrors[err.Error()]++
 	}
 }
 
 // pushOnce pushes a number with an idempotency key, so a failed call can be retried safely.
-func (r *rolling) pushOnce(backend *http.Client, at string, key, number int) error {
+func (r *rollingLoad) pushOnce(backend *http.Client, at string, key, number int) error {
 	return r.post(backend, at, rollingKey(key)+"?expire=600", number, "Idempotency-Key", strconv.Itoa(number))
 }
 
 // post pushes a number. key may include a query string. header lists alternating names and values.
-func (r *rolling) post(backend *http.Client, at, key string, number int, header ...string) error {
+func (r *rollingLoad) post(backend *http.Client, at, key string, number int, header ...string) error {
 	req, err := http.NewRequest("POST", "http://"+at+"/v1/push/"+key, strings.NewReader(strconv.Itoa(number)))
 	if err != nil {
 		return err
@@ -252,101 +252,101 @@ func (r *rolling) post(backend *http.Client, at, key string, number int, header 
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return refusalOf(resp)
+		return newStatusError(resp)
 	}
 	return nil
 }
 
-// refusal is an HTTP response whose status is not 200.
-type refusal struct {
+// statusError is an HTTP response whose status is not 200.
+type statusError struct {
 	status     int
 	retryAfter string
 	text       string
 }
 
-func (r *refusal) Error() string { return fmt.Sprintf("%d %s", r.status, r.text) }
+func (r *statusError) Error() string { return fmt.Sprintf("%d %s", r.status, r.text) }
 
-func refusalOf(resp *http.Response) error {
+func newStatusError(resp *http.Response) error {
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 300))
-	return &refusal{resp.StatusCode, resp.Header.Get("Retry-After"), string(text)}
+	return &statusError{resp.StatusCode, resp.Header.Get("Retry-After"), string(text)}
 }
 
-func (r *rolling) there() (n int) {
+func (r *rollingLoad) subscriberCount() (n int) {
 	for _, m := range r.c.members {
-		n += int(m.count("gopush_subscribers_total"))
+		n += int(m.metricValue("gopush_subscribers_total"))
 	}
 	return n
 }
 
-// complete reports whether every client has received all acknowledged messages.
-func (r *rolling) complete() bool {
-	return !slices.ContainsFunc(r.devices, func(d *roller) bool { return r.missing(d) > 0 })
+// isComplete reports whether every client has received all acknowledged messages.
+func (r *rollingLoad) isComplete() bool {
+	return !slices.ContainsFunc(r.clients, func(d *rollingClient) bool { return r.missing(d) > 0 })
 }
 
-func (r *rolling) missing(d *roller) (n int) {
+func (r *rollingLoad) missing(d *rollingClient) (n int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	came := make(map[int]bool, len(d.got))
+	got := make(map[int]bool, len(d.got))
 	for _, number := range d.got {
-		came[number] = true
+		got[number] = true
 	}
 	for _, number := range r.pushed[d.key] {
-		if !came[number] {
+		if !got[number] {
 			n++
 		}
 	}
 	return n
 }
 
-// account compares the received messages with the acknowledged ones and logs the totals.
-func (r *rolling) account() {
+// checkMessages compares the received messages with the acknowledged ones and logs the totals.
+func (r *rollingLoad) checkMessages() {
 	r.t.Helper()
-	acknowledged, delivered, lost, doubled, disordered, gaps := 0, 0, 0, 0, 0, 0
+	acknowledged, delivered, lost, duplicated, reordered, gaps := 0, 0, 0, 0, 0, 0
 	for _, numbers := range r.pushed {
 		acknowledged += len(numbers)
 	}
-	for _, d := range r.devices {
+	for _, d := range r.clients {
 		delivered += len(d.got)
 		lost += r.missing(d)
 		gaps += d.gaps
 		for i := 1; i < len(d.got); i++ {
 			switch {
 			case d.got[i] == d.got[i-1]:
-				doubled++
+				duplicated++
 			case d.got[i] < d.got[i-1]:
-				disordered++
+				reordered++
 			}
 		}
 	}
-	for text, n := range r.final {
+	for text, n := range r.permanentErrors {
 		r.t.Errorf("%d pushes were refused without a word that they can be tried again: %s", n, text)
 	}
 	r.t.Logf("%d pushes acknowledged, %d attempts repeated; %d deliveries to %d clients, %d lost, %d duplicated, %d out of order, %d gaps; %d reconnects",
-		acknowledged, r.again, delivered, len(r.devices), lost, doubled, disordered, gaps, len(r.dials))
-	if lost+doubled+disordered+gaps > 0 || acknowledged == 0 {
+		acknowledged, r.retries, delivered, len(r.clients), lost, duplicated, reordered, gaps, len(r.dials))
+	if lost+duplicated+reordered+gaps > 0 || acknowledged == 0 {
 		r.t.Error("messages were duplicated, out of order or missing: see the figures")
 	}
 }
 
-// report calls account and checks the rate at which the clients reconnected.
-func (r *rolling) report(took time.Duration, devices, rate int, late time.Duration) {
+// checkReconnectRate calls account and checks the rate at which the clients reconnected.
+func (r *rollingLoad) checkReconnectRate(took time.Duration, clients, rate int, late time.Duration) {
 	r.t.Helper()
-	r.account()
+	r.checkMessages()
 	most := busiestSecond(r.dials)
 	r.t.Logf("rolling restart of %d nodes in %.1f s: at most %d reconnects in any second with drain_rate = %d; the test itself was late by %v at worst",
 		len(r.c.members), took.Seconds(), most, rate, late)
-	if most > allowed(rate, late) {
+	if most > allowedPerSecond(rate, late) {
 		r.t.Errorf("%d clients came back within one second, want at most %d", most, rate)
 	}
-	if len(r.dials) < devices {
-		r.t.Errorf("%d reconnects of %d clients, want one of each at least", len(r.dials), devices)
+	if len(r.dials) < clients {
+		r.t.Errorf("%d reconnects of %d clients, want one of each at least", len(r.dials), clients)
 	}
 }
 
 // A node whose drain is canceled owns its keys again. This holds for every registry.
-func TestClusterDrainIsTakenBack(t *testing.T) {
+func TestClusterCanceledDrainRestoresOwnership(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
@@ -355,16 +355,16 @@ func TestClusterDrainIsTakenBack(t *testing.T) {
 			m, others := c.members[0], c.members[1:]
 			key := c.keyOf(m)
 			p := m.subscribe(key, "", "1", "0")
-			m.drained()
+			m.drainAndWait()
 			p.expectMatchAndEnd(`^\+r 0\r\n$`)
-			c.agree(others...)
+			c.awaitRing(others...)
 			// The drained node also accepts pushes and forwards them.
 			for _, other := range c.members {
 				other.push(key, `"`+other.name+`"`, "?expire=60")
 			}
 			m.drain("DELETE", http.StatusOK)
-			c.agree(c.members...)
-			eventually(t, "the node is ready again", func() bool { return do(t, "GET", m.opsURL("/readyz"), "").status == http.StatusOK })
+			c.awaitRing(c.members...)
+			eventually(t, "the node is ready again", func() bool { return doHTTP(t, "GET", m.opsURL("/readyz"), "").status == http.StatusOK })
 			p = m.subscribe(key, "", "1", "0")
 			for _, other := range c.members {
 				if got := p.next(); string(got.Msg) != `"`+other.name+`"` {

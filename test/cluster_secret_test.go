@@ -12,19 +12,19 @@ const nextSecret = "next secret of the nodes of a test"
 // The cluster's secret is rotated under load. First every node gets the new secret in addition to
 // the old one, and then every node drops the old one. No push fails, even unstored messages reach
 // every client, and no node logs a warning.
-func TestClusterSecretIsChangedUnderLoad(t *testing.T) {
+func TestClusterSecretRotationUnderLoad(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	write := func(lines ...string) { writeFile(t, file, []byte("[cluster]\n"+strings.Join(lines, "\n"))) }
 	write(fmt.Sprintf("secret = %q", clusterSecret))
-	c, a := newCluster(t, clusterConfig{config: file}), newAccount()
+	c, a := newCluster(t, clusterConfig{config: file}), newPushLog()
 	keys := c.keysOfAll(c.members...)
-	devices := c.crowd(dialects(), keys, c.members...)
-	for _, d := range devices {
-		d.undisturbed()
+	clients := c.startClients(subscribeProtocols(), keys, c.members...)
+	for _, d := range clients {
+		d.requireAllMessages()
 	}
-	load := c.push(a, ways(), 2*len(ways()), keys, c.members...)
-	load.more(3)
+	load := c.startTraffic(a, pushAPIs(), 2*len(pushAPIs()), keys, c.members...)
+	load.awaitMore(3)
 	// Ignore the log so far: starting nodes may fail to reach each other.
 	started := make([]int, len(c.members))
 	for i, m := range c.members {
@@ -37,18 +37,18 @@ func TestClusterSecretIsChangedUnderLoad(t *testing.T) {
 		write(lines...)
 		for _, m := range c.members {
 			m.reload(`msg="configuration reloaded"`)
-			load.more(5)
+			load.awaitMore(5)
 		}
 	}
-	load.more(20)
+	load.awaitMore(20)
 	load.stop()
 	a.expectNoFailures(t)
-	expectUndisturbed(t, devices...)
-	a.settle(t, devices...)
-	a.expectKept(t, c.members...)
+	expectNoReconnects(t, clients...)
+	a.expectDelivered(t, clients...)
+	a.expectStored(t, c.members...)
 	for i, m := range c.members {
-		if said := m.stderr.String()[started[i]:]; strings.Contains(said, "level=WARN") || strings.Contains(said, "link down") {
-			t.Errorf("%s warns, or has lost a link:\n%s", m.name, said)
+		if output := m.stderr.String()[started[i]:]; strings.Contains(output, "level=WARN") || strings.Contains(output, "link down") {
+			t.Errorf("%s warns, or has lost a link:\n%s", m.name, output)
 		}
 	}
 

@@ -25,7 +25,7 @@ type cluster struct {
 	t        *testing.T
 	store    *server.Server
 	registry string   // the value of cluster.registry; a member's flags may override it
-	config   string   // a file that sets cluster.secret, so it can be reloaded; "" uses a flag
+	config   string   // a file that sets cluster.secretFlags, so it can be reloaded; "" uses a flag
 	flags    []string // flags for all members
 	members  []*member
 }
@@ -33,14 +33,14 @@ type cluster struct {
 // member is a node of a cluster. Its process can be stopped and restarted at the same addresses.
 type member struct {
 	*node
-	c      *cluster
-	name   string
-	binary string // "" means the binary under test
-	gate   *gate  // other nodes reach this node through the gate
-	flags  []string
+	cluster *cluster
+	name    string
+	binary  string      // "" means the binary under test
+	proxy   *faultProxy // other nodes reach this node through the gate
+	flags   []string
 
-	at   [3]string // public, admin and ops
-	data string    // the directory for its connection records; set by launch
+	addrs [3]string // public, admin and ops
+	data  string    // the directory for its connection records; set by launch
 }
 
 // clusterSecret is the secret with which the nodes of a test authenticate each other.
@@ -52,13 +52,13 @@ type clusterConfig struct {
 	registry func(c *cluster) string
 	flags    []string // flags for all nodes; a member's own flags override them
 	idle     bool     // start no node yet
-	config   string   // a configuration file that sets cluster.secret; "" uses a flag
+	config   string   // a configuration file that sets cluster.secretFlags; "" uses a flag
 }
 
-// withoutFaults configures a cluster for a test in which nothing fails or hangs. Such a test never
-// waits for the store timeout, so the timeout can be longer than any delay on a busy machine.
-func withoutFaults() clusterConfig {
-	return clusterConfig{flags: []string{"--store-timeout", patience.String()}}
+// faultFreeConfig configures a cluster for a test in which nothing fails or hangs. Such a test
+// never waits for the store timeout, so the timeout can be longer than any delay on a busy machine.
+func faultFreeConfig() clusterConfig {
+	return clusterConfig{flags: []string{"--store-timeout", waitTimeout.String()}}
 }
 
 // newCluster starts a cluster and returns when all of its nodes know each other.
@@ -71,7 +71,7 @@ func newCluster(t *testing.T, cfg clusterConfig) *cluster {
 	for i := range cfg.nodes {
 		c.add(fmt.Sprintf("n%d", i+1))
 	}
-	if c.registry = c.static(); cfg.registry != nil {
+	if c.registry = c.staticRegistry(); cfg.registry != nil {
 		c.registry = cfg.registry(c)
 	}
 	if cfg.idle {
@@ -93,47 +93,47 @@ func (c *cluster) startAll() {
 			c.t.Fatal(err)
 		}
 	}
-	c.agree(c.members...)
+	c.awaitRing(c.members...)
 }
 
 // add makes another member, which is not started yet.
 func (c *cluster) add(name string, flags ...string) *member {
 	c.t.Helper()
-	m := &member{c: c, name: name, flags: flags, at: freeAddresses(c.t)}
-	m.gate = newGate(c.t, m.at[1])
+	m := &member{cluster: c, name: name, flags: flags, addrs: freeAddresses(c.t)}
+	m.proxy = newFaultProxy(c.t, m.addrs[1])
 	c.members = append(c.members, m)
 	return m
 }
 
-// static returns a static registry setting that lists all members with the addresses of their
-// gates.
-func (c *cluster) static() string {
+// staticRegistry returns a static registry setting that lists all members with the addresses of
+// their gates.
+func (c *cluster) staticRegistry() string {
 	var nodes []string
 	for _, m := range c.members {
-		nodes = append(nodes, m.name+"="+m.gate.addr())
+		nodes = append(nodes, m.name+"="+m.proxy.addr())
 	}
 	return "static:" + strings.Join(nodes, ",")
 }
 
 // launch starts the member's process. The returned function waits until the node is ready.
 func (m *member) launch() (ready func() error) {
-	m.c.t.Helper()
+	m.cluster.t.Helper()
 	if m.data == "" {
-		m.data = m.c.t.TempDir()
+		m.data = m.cluster.t.TempDir()
 	}
 	flags := slices.Concat([]string{
-		"--first-packet-timeout", (2 * patience).String(),
-		"--node", m.name, "--public", m.at[0], "--admin", m.at[1], "--ops", m.at[2], "--advertise-admin", m.gate.addr(),
-		"--store", "redis", "--redis.address", m.c.store.Addr, "--data", m.data,
-		"--cluster.registry", m.c.registry, "--cluster.session-timeout", sessionTimeout.String(),
+		"--first-packet-timeout", (2 * waitTimeout).String(),
+		"--node", m.name, "--public", m.addrs[0], "--admin", m.addrs[1], "--ops", m.addrs[2], "--advertise-admin", m.proxy.addr(),
+		"--store", "redis", "--redis.address", m.cluster.store.Addr, "--data", m.data,
+		"--cluster.registry", m.cluster.registry, "--cluster.session-timeout", sessionTimeout.String(),
 		"--max-stored-per-key", "100000",
-	}, m.c.secret(), m.c.flags, m.flags)
-	m.node, ready = launch(m.c.t, m.c.t.TempDir(), []string{cmp.Or(m.binary, binaryPath())}, flags...)
+	}, m.cluster.secretFlags(), m.cluster.flags, m.flags)
+	m.node, ready = launchProgram(m.cluster.t, m.cluster.t.TempDir(), []string{cmp.Or(m.binary, binaryPath())}, flags...)
 	return ready
 }
 
-// secret returns the flags that give members the secret of the cluster.
-func (c *cluster) secret() []string {
+// secretFlags returns the flags that give members the secret of the cluster.
+func (c *cluster) secretFlags() []string {
 	if c.config != "" {
 		return []string{"--config", c.config}
 	}
@@ -142,36 +142,36 @@ func (c *cluster) secret() []string {
 
 // start starts a member, or starts it again, and waits until it is ready.
 func (m *member) start() {
-	m.c.t.Helper()
+	m.cluster.t.Helper()
 	if err := m.launch()(); err != nil {
-		m.c.t.Fatal(err)
+		m.cluster.t.Fatal(err)
 	}
 }
 
-// pauseProcess suspends the process to simulate a hanging machine. The returned function resumes
+// suspend suspends the process to simulate a hanging machine. The returned function resumes
 // it.
-func (m *member) pauseProcess() (goOn func()) {
-	m.c.t.Helper()
+func (m *member) suspend() (resume func()) {
+	m.cluster.t.Helper()
 	p := m.process
 	if err := p.Pause(); err != nil {
-		m.c.t.Skip(err)
+		m.cluster.t.Skip(err)
 	}
 	return func() { _ = p.Resume() } // Resume cannot fail where Pause has worked.
 }
 
-// agree waits until the ring of each given member consists of exactly these members.
-func (c *cluster) agree(members ...*member) {
+// awaitRing waits until the ring of each given member consists of exactly these members.
+func (c *cluster) awaitRing(members ...*member) {
 	c.t.Helper()
 	for _, m := range members {
-		c.agreeOn(m, members...)
+		c.awaitRingOn(m, members...)
 	}
 }
 
-// agreeOn waits until the ring of m consists of exactly the given members.
-func (c *cluster) agreeOn(m *member, members ...*member) {
+// awaitRingOn waits until the ring of m consists of exactly the given members.
+func (c *cluster) awaitRingOn(m *member, members ...*member) {
 	c.t.Helper()
-	if !poll(func() bool { return c.sees(m, members) }) {
-		c.t.Fatalf("%s does not know within %v what nodes there are; it said:\n%s", m.name, patience, m.stderr)
+	if !poll(func() bool { return c.hasRing(m, members) }) {
+		c.t.Fatalf("%s does not know within %v what nodes there are; it said:\n%s", m.name, waitTimeout, m.stderr)
 	}
 }
 
@@ -184,13 +184,13 @@ func ringOf(members []*member) *ring.Ring {
 	return ring.New(nodes)
 }
 
-// sees reports whether m names the owners that a ring of the given members would name, for a sample
-// of keys.
-func (c *cluster) sees(m *member, members []*member) bool {
+// hasRing reports whether m names the owners that a ring of the given members would name, for a
+// sample of keys.
+func (c *cluster) hasRing(m *member, members []*member) bool {
 	for _, owner := range members {
 		for _, key := range c.keysOf(owner, 3, members...) {
 			at, err := m.ownerOf(key)
-			if err != nil || at != owner.at[0] {
+			if err != nil || at != owner.addrs[0] {
 				return false
 			}
 		}
@@ -239,7 +239,7 @@ func (c *cluster) keyOf(m *member) string {
 
 // httpClient returns an HTTP client that times out after patience and does not reuse connections.
 func httpClient() *http.Client {
-	return &http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true}}
+	return &http.Client{Timeout: waitTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 }
 
 // freeAddresses reserves three loopback addresses that nothing listens on.
@@ -248,10 +248,10 @@ func freeAddresses(t *testing.T) [3]string {
 	return [3]string{testenv.FreeAddress(t), testenv.FreeAddress(t), testenv.FreeAddress(t)}
 }
 
-// within returns a context that times out after patience.
-func within(t *testing.T) context.Context {
+// timeoutContext returns a context that times out after patience.
+func timeoutContext(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }

@@ -18,11 +18,11 @@ import (
 )
 
 // readyz returns the member's response to GET /readyz.
-func (m *member) readyz() answer { return do(m.c.t, "GET", m.opsURL("/readyz"), "") }
+func (m *member) readyz() response { return doHTTP(m.cluster.t, "GET", m.opsURL("/readyz"), "") }
 
 // A node with a different secret is not ready, and gives the reason in /readyz and in its log. The
 // nodes with the right secret stay ready. No log reveals a secret.
-func TestClusterWrongSecretShows(t *testing.T) {
+func TestClusterReportsWrongSecret(t *testing.T) {
 	t.Parallel()
 	const wrong = "quite another secret 7f3a"
 	c := newCluster(t, clusterConfig{idle: true})
@@ -30,14 +30,14 @@ func TestClusterWrongSecretShows(t *testing.T) {
 	for _, m := range c.members {
 		m.start()
 	}
-	good, stranger := c.members[:2], c.members[2]
-	c.agree(good...)
+	good, outsider := c.members[:2], c.members[2]
+	c.awaitRing(good...)
 	eventually(t, "readyz of the node with another secret tells of it", func() bool {
-		a := stranger.readyz()
+		a := outsider.readyz()
 		return a.status == http.StatusServiceUnavailable && strings.Contains(a.body, "links: ") && strings.Contains(a.body, "set the same cluster.secret on all nodes")
 	})
-	if said := stranger.stderr.String(); !strings.Contains(said, `level=WARN msg="node not linked"`) || !strings.Contains(said, "set the same cluster.secret") {
-		t.Errorf("the node with another secret logs:\n%s", said)
+	if output := outsider.stderr.String(); !strings.Contains(output, `level=WARN msg="node not linked"`) || !strings.Contains(output, "set the same cluster.secret") {
+		t.Errorf("the node with another secret logs:\n%s", output)
 	}
 	for _, m := range good {
 		if a := m.readyz(); a.status != http.StatusOK {
@@ -45,8 +45,8 @@ func TestClusterWrongSecretShows(t *testing.T) {
 		}
 		eventually(t, m.name+" logs whom it refuses", func() bool { return strings.Contains(m.stderr.String(), "link refused") })
 		eventually(t, "the status at "+m.name+" has the cause", func() bool {
-			said := do(t, "GET", m.adminURL("/v1/status"), "").body
-			return strings.Contains(said, stranger.name+" runs, but cannot be in one cluster with the nodes that answer: ") && strings.Contains(said, "cluster secrets differ")
+			output := doHTTP(t, "GET", m.adminURL("/v1/status"), "").body
+			return strings.Contains(output, outsider.name+" runs, but cannot be in one cluster with the nodes that answer: ") && strings.Contains(output, "cluster secrets differ")
 		})
 	}
 	for _, m := range c.members {
@@ -60,23 +60,23 @@ func TestClusterWrongSecretShows(t *testing.T) {
 
 // A second process with the name of a running node in the static list owns no keys, and says so in
 // /readyz and in its log. It forwards pushes to the first process, and takes over when that ends.
-func TestClusterNamesakeStandsBy(t *testing.T) {
+func TestClusterDuplicateNameStandsBy(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{nodes: 2})
 	first := c.members[0]
-	second := &member{c: c, name: first.name, at: freeAddresses(t), gate: newGate(t, first.at[1])}
+	second := &member{cluster: c, name: first.name, addrs: freeAddresses(t), proxy: newFaultProxy(t, first.addrs[1])}
 	second.start()
 	eventually(t, "the second process of a name says that it is one", func() bool {
 		return strings.Contains(second.readyz().body, "registry: another process serves under the name n1")
 	})
-	if said := second.stderr.String(); !strings.Contains(said, `level=ERROR msg="this node owns no keys"`) {
-		t.Errorf("the second process of a name logs:\n%s", said)
+	if output := second.stderr.String(); !strings.Contains(output, `level=ERROR msg="this node owns no keys"`) {
+		t.Errorf("the second process of a name logs:\n%s", output)
 	}
-	c.agree(c.members...)
+	c.awaitRing(c.members...)
 	key := c.keyOf(first)
 	p := first.subscribe(key, "", "1")
 	eventually(t, "what is pushed to the second process goes to the first", func() bool { return second.tryPush(key, `"hello"`, "?expire=60") == nil })
-	if m := p.message(); !strings.Contains(m, `"msg":"hello"`) {
+	if m := p.readMessage(); !strings.Contains(m, `"msg":"hello"`) {
 		t.Errorf("got %s", m)
 	}
 	if got := first.readyz(); got.status != http.StatusOK {
@@ -89,7 +89,7 @@ func TestClusterNamesakeStandsBy(t *testing.T) {
 }
 
 // No node logs a warning when another node is restarted gracefully.
-func TestClusterRestartInOrderIsCalm(t *testing.T) {
+func TestClusterGracefulRestartLogsNoWarning(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {
 		if name == "zookeeper" {
@@ -107,7 +107,7 @@ func TestClusterRestartInOrderIsCalm(t *testing.T) {
 			}
 			time.Sleep(1500 * time.Millisecond) // Give the other nodes time to try to reach it.
 			m.start()
-			c.agree(c.members...)
+			c.awaitRing(c.members...)
 			for _, other := range c.members[1:] {
 				for line := range strings.Lines(other.stderr.String()[before[other]:]) {
 					if strings.Contains(line, "level=WARN") || strings.Contains(line, "level=ERROR") {
@@ -126,46 +126,46 @@ func TestClusterTLS(t *testing.T) {
 	c := newCluster(t, clusterConfig{idle: true})
 	var hosts []net.IP
 	for _, m := range c.members {
-		hosts = append(hosts, m.gate.ln.Addr().(*net.TCPAddr).IP)
+		hosts = append(hosts, m.proxy.ln.Addr().(*net.TCPAddr).IP)
 	}
 	cert, key, pool := selfSigned(t, t.TempDir(), hosts...)
 	c.flags = []string{"--cluster.tls", "--cluster.tls-ca", cert}
 	for _, m := range c.members {
-		m.at[1] += "?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
+		m.addrs[1] += "?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
 	}
-	stranger := c.members[2]
+	outsider := c.members[2]
 	otherCA, _, _ := selfSigned(t, t.TempDir())
-	stranger.flags = append(stranger.flags, "--cluster.tls-ca", otherCA)
+	outsider.flags = append(outsider.flags, "--cluster.tls-ca", otherCA)
 	for _, m := range c.members {
 		m.start()
 	}
 	good := c.members[:2]
-	c.agree(good...) // The third node owns no keys, although the others can reach it.
+	c.awaitRing(good...) // The third node owns no keys, although the others can reach it.
 	keyOfFirst := c.keyOf(good[0])
 	p := good[0].subscribe(keyOfFirst, "", "1")
-	secured(t, pool, good[1], keyOfFirst, `"over TLS"`)
-	if m := p.message(); !strings.Contains(m, `"msg":"over TLS"`) {
+	pushOverTLS(t, pool, good[1], keyOfFirst, `"over TLS"`)
+	if m := p.readMessage(); !strings.Contains(m, `"msg":"over TLS"`) {
 		t.Errorf("got %s", m)
 	}
 	eventually(t, "who trusts another authority says whom it does not believe", func() bool {
-		said := stranger.stderr.String()
-		return strings.Contains(said, "TLS (cluster.tls = true)") && strings.Contains(said, "certificate signed by unknown authority")
+		output := outsider.stderr.String()
+		return strings.Contains(output, "TLS (cluster.tls = true)") && strings.Contains(output, "certificate signed by unknown authority")
 	})
-	if a := stranger.readyz(); a.status != http.StatusServiceUnavailable || !strings.Contains(a.body, "links: ") {
+	if a := outsider.readyz(); a.status != http.StatusServiceUnavailable || !strings.Contains(a.body, "links: ") {
 		t.Errorf("a node that trusts another authority: readyz %d %s", a.status, a.body)
 	}
-	plain := dial(t, good[0].gate.addr())
-	plain.send(command("GOPUSH.LINK", "1", "n2", strings.Repeat("x", 32)))
-	if got, _ := io.ReadAll(plain.r); bytes.Contains(got, []byte("challenge")) {
+	plain := dial(t, good[0].proxy.addr())
+	plain.send(encodeCommand("GOPUSH.LINK", "1", "n2", strings.Repeat("x", 32)))
+	if got, _ := io.ReadAll(plain.reader); bytes.Contains(got, []byte("challenge")) {
 		t.Errorf("a link without TLS is answered %q", got)
 	}
 }
 
-// secured pushes through a member's admin listener that uses TLS.
-func secured(t *testing.T, pool *x509.CertPool, m *member, key, payload string) {
+// pushOverTLS pushes through a member's admin listener that uses TLS.
+func pushOverTLS(t *testing.T, pool *x509.CertPool, m *member, key, payload string) {
 	t.Helper()
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}, DisableKeepAlives: true}, Timeout: patience}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}, DisableKeepAlives: true}, Timeout: waitTimeout}
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, "POST", "https://"+m.admin[0]+"/v1/push/"+key+"?expire=60", strings.NewReader(payload))
 	if err != nil {
@@ -184,12 +184,12 @@ func secured(t *testing.T, pool *x509.CertPool, m *member, key, payload string) 
 // The certificates of a running cluster and their authority are replaced in three steps. First all
 // nodes also trust the new authority, then they get certificates that it signed, and finally they
 // stop trusting the old one. The nodes can make new links after each step.
-func TestClusterChangesItsAuthority(t *testing.T) {
+func TestClusterCARotation(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{idle: true, nodes: 2})
 	var hosts []net.IP
 	for _, m := range c.members {
-		hosts = append(hosts, m.gate.ln.Addr().(*net.TCPAddr).IP)
+		hosts = append(hosts, m.proxy.ln.Addr().(*net.TCPAddr).IP)
 	}
 	before, after, dir := newAuthority(t, "before"), newAuthority(t, "after"), t.TempDir()
 	ca, cert, key := filepath.Join(dir, "ca"), filepath.Join(dir, "cert"), filepath.Join(dir, "key")
@@ -208,7 +208,7 @@ func TestClusterChangesItsAuthority(t *testing.T) {
 	sign(before)
 	writeFile(t, ca, read(before.file))
 	for _, m := range c.members {
-		m.at[1] = listening(m.at[1], cert, key, ca)
+		m.addrs[1] = tlsListener(m.addrs[1], cert, key, ca)
 	}
 	c.flags = []string{"--cluster.tls", "--cluster.tls-ca", ca, "--cluster.tls-cert", cert, "--cluster.tls-key", key}
 	c.startAll()
@@ -221,7 +221,7 @@ func TestClusterChangesItsAuthority(t *testing.T) {
 		for _, m := range c.members {
 			m.reload(`msg="configuration reloaded"`)
 		}
-		c.linkAnew()
+		c.reconnectLinks()
 	}
 	for _, m := range c.members {
 		eventually(t, m.name+" has a certificate of the new authority", func() bool {
@@ -232,22 +232,22 @@ func TestClusterChangesItsAuthority(t *testing.T) {
 			return err == nil
 		})
 	}
-	c.linkAnew()
+	c.reconnectLinks()
 }
 
-// linkAnew closes all links between the nodes and waits until they are established again.
-func (c *cluster) linkAnew() {
+// reconnectLinks closes all links between the nodes and waits until they are established again.
+func (c *cluster) reconnectLinks() {
 	c.t.Helper()
 	before := map[*member]float64{}
 	for _, m := range c.members {
-		before[m] = m.count("gopush_links_accepted_total")
+		before[m] = m.metricValue("gopush_links_accepted_total")
 	}
 	for _, m := range c.members {
-		m.gate.drop()
+		m.proxy.drop()
 	}
 	for _, m := range c.members {
 		eventually(c.t, m.name+" is linked again", func() bool {
-			return m.count("gopush_links_accepted_total") > before[m] && m.count("gopush_cluster_links_up") == float64(len(c.members)-1)
+			return m.metricValue("gopush_links_accepted_total") > before[m] && m.metricValue("gopush_cluster_links_up") == float64(len(c.members)-1)
 		})
 	}
 }

@@ -19,13 +19,13 @@ import (
 type invocation struct {
 	t              *testing.T
 	cmd            *exec.Cmd
-	stdout, stderr *lockedBuffer
+	stdout, stderr *syncBuffer
 }
 
-// invoke starts gopush with args; env is added to the environment.
-func invoke(t *testing.T, env []string, stdin string, args ...string) *invocation {
+// startCommand starts gopush with args; env is added to the environment.
+func startCommand(t *testing.T, env []string, stdin string, args ...string) *invocation {
 	t.Helper()
-	i := &invocation{t: t, stdout: new(lockedBuffer), stderr: new(lockedBuffer)}
+	i := &invocation{t: t, stdout: new(syncBuffer), stderr: new(syncBuffer)}
 	i.cmd = exec.CommandContext(t.Context(), binaryPath(), args...)
 	i.cmd.Dir, i.cmd.Env = t.TempDir(), append(os.Environ(), env...)
 	i.cmd.Stdin, i.cmd.Stdout, i.cmd.Stderr = strings.NewReader(stdin), i.stdout, i.stderr
@@ -38,7 +38,7 @@ func invoke(t *testing.T, env []string, stdin string, args ...string) *invocatio
 // wait returns the exit code. It kills a command that has not ended after patience.
 func (i *invocation) wait() int {
 	i.t.Helper()
-	timer := time.AfterFunc(patience, func() { i.cmd.Process.Kill() })
+	timer := time.AfterFunc(waitTimeout, func() { i.cmd.Process.Kill() })
 	defer timer.Stop()
 	err := i.cmd.Wait()
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
@@ -50,22 +50,22 @@ func (i *invocation) wait() int {
 // runCommand runs gopush with args and returns its output and exit code.
 func runCommand(t *testing.T, stdin string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
-	i := invoke(t, nil, stdin, args...)
+	i := startCommand(t, nil, stdin, args...)
 	code = i.wait()
 	return i.stdout.String(), i.stderr.String(), code
 }
 
-// said waits until the command has written text to standard error.
-func (i *invocation) said(text string) {
+// awaitStderr waits until the command has written text to standard error.
+func (i *invocation) awaitStderr(text string) {
 	i.t.Helper()
 	eventually(i.t, fmt.Sprintf("gopush %v says %q", i.cmd.Args[1:], text), func() bool {
 		return strings.Contains(i.stderr.String(), text)
 	})
 }
 
-// pushCommand runs gopush push. The command must succeed, and its output must match the regular
-// expression want.
-func (n *node) pushCommand(want, stdin string, args ...string) {
+// expectPushCommand runs gopush push. The command must succeed, and its output must match the
+// regular expression want.
+func (n *node) expectPushCommand(want, stdin string, args ...string) {
 	n.t.Helper()
 	args = append([]string{"push", "--addr", n.admin[0]}, args...)
 	stdout, stderr, code := runCommand(n.t, stdin, args...)
@@ -74,8 +74,8 @@ func (n *node) pushCommand(want, stdin string, args ...string) {
 	}
 }
 
-// subCommand runs gopush sub until it exits, and checks that it printed want.
-func (n *node) subCommand(want string, args ...string) {
+// expectSubCommand runs gopush sub until it exits, and checks that it printed want.
+func (n *node) expectSubCommand(want string, args ...string) {
 	n.t.Helper()
 	args = append([]string{"sub", "--addr", n.public[0]}, args...)
 	if stdout, stderr, code := runCommand(n.t, "", args...); code != 0 || stdout != want {
@@ -85,27 +85,27 @@ func (n *node) subCommand(want string, args ...string) {
 
 func TestPushAndSub(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
-	live := invoke(t, nil, "", "sub", "--addr", n.public[0], "--count", "2", "k")
-	live.said(`subscribed to "k"`)
+	n := startNode(t)
+	live := startCommand(t, nil, "", "sub", "--addr", n.public[0], "--count", "2", "k")
+	live.awaitStderr(`subscribed to "k"`)
 
 	const id = `\d{13}-\d{1,4}`
-	n.pushCommand("^"+id+" stored, sent to 1 subscriber\n$", "", "k", "hello")
-	n.pushCommand("^"+id+" not stored, sent to 1 subscriber\n$", "", "--expire", "0", "k", "live only")
+	n.expectPushCommand("^"+id+" stored, sent to 1 subscriber\n$", "", "k", "hello")
+	n.expectPushCommand("^"+id+" not stored, sent to 1 subscriber\n$", "", "--expire", "0", "k", "live only")
 	if code := live.wait(); code != 0 || live.stdout.String() != "hello\nlive only\n" {
 		t.Errorf("gopush sub --count 2 ended with %d and printed %q", code, live.stdout)
 	}
-	n.pushCommand("^pushed 4 messages, .*messages/s\n$", "first\n{\"n\": 2}\n\nlast without an end", "--expire", "1h", "k", "-")
-	n.pushCommand("^"+id+" stored, sent to 0 subscribers\n$", "", "other", "a\x1b[31mtext\nof lines")
-	n.pushCommand("^pushed 0 messages", "", "k")
+	n.expectPushCommand("^pushed 4 messages, .*messages/s\n$", "first\n{\"n\": 2}\n\nlast without an end", "--expire", "1h", "k", "-")
+	n.expectPushCommand("^"+id+" stored, sent to 0 subscribers\n$", "", "other", "a\x1b[31mtext\nof lines")
+	n.expectPushCommand("^pushed 0 messages", "", "k")
 
-	n.subCommand("hello\nfirst\n{\"n\":2}\n\nlast without an end\n", "--after", "0", "--count", "5", "k")
-	n.subCommand(`"a\x1b[31mtext\nof lines"`+"\n", "--after", "0", "-n", "1", "other")
-	n.subJSON("k", `"hello"`, `"first"`, `{"n":2}`, `""`, `"last without an end"`)
+	n.expectSubCommand("hello\nfirst\n{\"n\":2}\n\nlast without an end\n", "--after", "0", "--count", "5", "k")
+	n.expectSubCommand(`"a\x1b[31mtext\nof lines"`+"\n", "--after", "0", "-n", "1", "other")
+	n.expectSubJSON("k", `"hello"`, `"first"`, `{"n":2}`, `""`, `"last without an end"`)
 
-	both := invoke(t, nil, "", "sub", "--addr", "ws://"+n.public[0], "--count", "2", "a", "b")
-	both.said(`subscribed to "a"`)
-	both.said(`subscribed to "b"`)
+	both := startCommand(t, nil, "", "sub", "--addr", "ws://"+n.public[0], "--count", "2", "a", "b")
+	both.awaitStderr(`subscribed to "a"`)
+	both.awaitStderr(`subscribed to "b"`)
 	n.push("b", "2", "")
 	eventually(t, "a line of b", func() bool { return both.stdout.String() == "b\t2\n" })
 	n.push("a", "1", "")
@@ -114,9 +114,9 @@ func TestPushAndSub(t *testing.T) {
 	}
 }
 
-// subJSON checks that gopush sub --json prints the given payloads of key, one per line, with IDs
-// from which a subscriber can resume.
-func (n *node) subJSON(key string, payloads ...string) {
+// expectSubJSON checks that gopush sub --json prints the given payloads of key, one per line, with
+// IDs from which a subscriber can resume.
+func (n *node) expectSubJSON(key string, payloads ...string) {
 	n.t.Helper()
 	stdout, stderr, code := runCommand(n.t, "", "sub", "--addr", n.public[0], "--after", "0", "--count", fmt.Sprint(len(payloads)), "--json", key)
 	lines := strings.Split(strings.TrimSuffix(stdout, "\n"), "\n")
@@ -132,7 +132,7 @@ func (n *node) subJSON(key string, payloads ...string) {
 			n.t.Errorf("line %d is %s, want the payload %s", i, line, payloads[i])
 		}
 		if i == len(lines)-2 {
-			n.subCommand(strings.Trim(payloads[i+1], `"`)+"\n", "--after", m.ID, "--count", "1", key)
+			n.expectSubCommand(strings.Trim(payloads[i+1], `"`)+"\n", "--after", m.ID, "--count", "1", key)
 		}
 	}
 }
@@ -140,14 +140,14 @@ func (n *node) subJSON(key string, payloads ...string) {
 // gopush push reports a rejected line by its number and continues with the other lines.
 func TestPushRefusals(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-message-bytes", "10", "--api-keys", "web:a-secret-of-web")
+	n := startNode(t, "--max-message-bytes", "10", "--api-keys", "web:a-secret-of-web")
 	stdout, stderr, code := runCommand(t, "one\nmuch too long\nthree\n", "push", "--addr", n.admin[0], "k")
 	if code != 1 || !strings.Contains(stdout, "pushed 2 messages") || !strings.Contains(stderr, "line 2: too_large") {
 		t.Errorf("with a line too long it ended with %d and said\n%s%s", code, stdout, stderr)
 	}
-	n.subCommand("one\nthree\n", "--after", "0", "--count", "2", "k")
+	n.expectSubCommand("one\nthree\n", "--after", "0", "--count", "2", "k")
 	for name, secret := range map[string]string{"a wrong": "wrong-secret", "a good": "a-secret-of-web"} {
-		i := invoke(t, []string{"GOPUSH_API_KEY=" + secret}, "", "push", "--addr", n.admin[0], "k", "x")
+		i := startCommand(t, []string{"GOPUSH_API_KEY=" + secret}, "", "push", "--addr", n.admin[0], "k", "x")
 		code := i.wait()
 		if good := name == "a good"; good != (code == 0) || good == strings.Contains(i.stderr.String(), "api_key_wrong") {
 			t.Errorf("with %s API key it ended with %d and said %s", name, code, i.stderr)
@@ -160,18 +160,18 @@ func TestPushRefusals(t *testing.T) {
 }
 
 // gopush sub resumes after its node is killed, and prints no message twice.
-func TestSubThroughAKill(t *testing.T) {
+func TestSubResumesAfterKill(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--auth", "token")
-	token := n.register("k", "")
-	r := newRelay(t, n.public[0])
-	sub := invoke(t, []string{"GOPUSH_TOKEN=" + token}, "", "sub", "--addr", r.addr(), "--count", "40", "k")
-	sub.said(`subscribed to "k"`)
+	n := startNode(t, "--auth", "token")
+	token := n.registerToken("k", "")
+	r := newSwitchProxy(t, n.public[0])
+	sub := startCommand(t, []string{"GOPUSH_TOKEN=" + token}, "", "sub", "--addr", r.addr(), "--count", "40", "k")
+	sub.awaitStderr(`subscribed to "k"`)
 	var want strings.Builder
 	for i := range 40 {
 		if i == 10 || i == 30 {
 			n = n.restart("--auth", "token")
-			r.to.Store(&n.public[0])
+			r.target.Store(&n.public[0])
 		}
 		n.push("k", fmt.Sprint(i), "?expire=60")
 		fmt.Fprintln(&want, i)
@@ -182,7 +182,7 @@ func TestSubThroughAKill(t *testing.T) {
 	if !strings.Contains(sub.stderr.String(), "reconnecting in") {
 		t.Errorf("it did not tell that the connection was lost:\n%s", sub.stderr)
 	}
-	refused := invoke(t, nil, "", "sub", "--addr", n.public[0], "k")
+	refused := startCommand(t, nil, "", "sub", "--addr", n.public[0], "k")
 	if code := refused.wait(); code != 1 || !strings.Contains(refused.stderr.String(), "token refused") {
 		t.Errorf("without its token it ended with %d and said %s", code, refused.stderr)
 	}
@@ -191,10 +191,10 @@ func TestSubThroughAKill(t *testing.T) {
 // If gopush sub finds no node, it prints advice once and keeps trying.
 func TestSubWithoutANode(t *testing.T) {
 	t.Parallel()
-	sub := invoke(t, nil, "", "sub", "--addr", testenv.FreeAddress(t), "k")
+	sub := startCommand(t, nil, "", "sub", "--addr", testenv.FreeAddress(t), "k")
 	eventually(t, "the subscriber has tried three times", func() bool { return strings.Count(sub.stderr.String(), "reconnecting in") >= 3 })
-	if said := sub.stderr.String(); strings.Count(said, "serve, or name one with --addr") != 1 {
-		t.Errorf("it said %s, want once how to start a node", said)
+	if output := sub.stderr.String(); strings.Count(output, "serve, or name one with --addr") != 1 {
+		t.Errorf("it said %s, want once how to start a node", output)
 	}
 	if err := sub.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -204,18 +204,18 @@ func TestSubWithoutANode(t *testing.T) {
 
 // Flags override the environment, which overrides the file, which overrides the defaults. A node
 // runs with the settings that check-config prints.
-func TestConfigurationOfARunningNode(t *testing.T) {
+func TestConfigurationPrecedence(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	writeFile(t, file, []byte("max_arguments = 7\nmax_key_bytes = 77\nmax_pending_messages = 777\nloops = 1\n"))
 	env := []string{"GOPUSH_MAX_KEY_BYTES=88", "GOPUSH_MAX_PENDING_MESSAGES=888"}
 	flags := []string{"--config", file, "--max-pending-messages", "999"}
 
-	check := invoke(t, env, "", append([]string{"check-config"}, flags...)...)
+	check := startCommand(t, env, "", append([]string{"check-config"}, flags...)...)
 	if code := check.wait(); code != 0 {
 		t.Fatalf("check-config ended with %d: %s", code, check.stderr)
 	}
-	n := start(t, t.TempDir(), append(append([]string{"env"}, env...), binaryPath()), flags...)
+	n := startProgram(t, t.TempDir(), append(append([]string{"env"}, env...), binaryPath()), flags...)
 	running := n.stat("config")
 	for name, want := range map[string]float64{
 		"loops": 1, "max_arguments": 7, "max_key_bytes": 88, "max_pending_messages": 999, "max_stored_per_key": 1000,
@@ -227,7 +227,7 @@ func TestConfigurationOfARunningNode(t *testing.T) {
 			t.Errorf("check-config does not print %q:\n%s", line, check.stdout)
 		}
 	}
-	if a := do(t, "POST", n.adminURL("/v1/push/"+strings.Repeat("k", 89)), "x"); a.status != 400 || !strings.Contains(a.body, "max_key_bytes is 88") {
+	if a := doHTTP(t, "POST", n.adminURL("/v1/push/"+strings.Repeat("k", 89)), "x"); a.status != 400 || !strings.Contains(a.body, "max_key_bytes is 88") {
 		t.Errorf("a key of 89 bytes: %d %s", a.status, a.body)
 	}
 	writeFile(t, file, []byte("max_arguments = 7\nmax_keys = 1\n"))

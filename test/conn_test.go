@@ -7,61 +7,61 @@ import (
 	"time"
 )
 
-// patientConn is a connection on which each read and each write may take as long as patience.
+// deadlineConn is a connection on which each read and each write may take as long as patience.
 // A single deadline for the whole connection would also limit all that a test does between two
 // reads. A deadline that the test sets replaces this rule.
-type patientConn struct {
+type deadlineConn struct {
 	net.Conn
 
 	mu                    sync.Mutex
 	fixedRead, fixedWrite bool // the test has set the deadline
 }
 
-func (c *patientConn) Read(p []byte) (int, error) {
+func (c *deadlineConn) Read(p []byte) (int, error) {
 	c.mu.Lock()
 	if !c.fixedRead {
-		c.Conn.SetReadDeadline(time.Now().Add(patience))
+		c.Conn.SetReadDeadline(time.Now().Add(waitTimeout))
 	}
 	c.mu.Unlock()
 	return c.Conn.Read(p)
 }
 
-func (c *patientConn) Write(p []byte) (int, error) {
+func (c *deadlineConn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	if !c.fixedWrite {
-		c.Conn.SetWriteDeadline(time.Now().Add(patience))
+		c.Conn.SetWriteDeadline(time.Now().Add(waitTimeout))
 	}
 	c.mu.Unlock()
 	return c.Conn.Write(p)
 }
 
-func (c *patientConn) SetReadDeadline(deadline time.Time) error {
+func (c *deadlineConn) SetReadDeadline(deadline time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fixedRead = true
 	return c.Conn.SetReadDeadline(deadline)
 }
 
-func (c *patientConn) SetWriteDeadline(deadline time.Time) error {
+func (c *deadlineConn) SetWriteDeadline(deadline time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.fixedWrite = true
 	return c.Conn.SetWriteDeadline(deadline)
 }
 
-func (c *patientConn) SetDeadline(deadline time.Time) error {
+func (c *deadlineConn) SetDeadline(deadline time.Time) error {
 	return errors.Join(c.SetReadDeadline(deadline), c.SetWriteDeadline(deadline))
 }
 
 // CloseWrite half-closes the connection.
-func (c *patientConn) CloseWrite() error {
+func (c *deadlineConn) CloseWrite() error {
 	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 }
 
 // setReadBuffer sets how many bytes the kernel accepts for a peer that does not read.
-func (p *peer) setReadBuffer(size int) {
+func (p *rawConn) setReadBuffer(size int) {
 	p.t.Helper()
-	if err := p.Conn.(*patientConn).Conn.(*net.TCPConn).SetReadBuffer(size); err != nil {
+	if err := p.Conn.(*deadlineConn).Conn.(*net.TCPConn).SetReadBuffer(size); err != nil {
 		p.t.Fatal(err)
 	}
 }

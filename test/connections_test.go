@@ -24,15 +24,15 @@ type connectionList struct {
 // connections returns the connections that match query. It sends apiKey unless that is empty.
 func (n *node) connections(query, apiKey string) (list connectionList) {
 	n.t.Helper()
-	a := do(n.t, "GET", n.adminURL("/v1/connections"+query), "", "X-API-Key", apiKey)
+	a := doHTTP(n.t, "GET", n.adminURL("/v1/connections"+query), "", "X-API-Key", apiKey)
 	if err := json.Unmarshal([]byte(a.body), &list); a.status != http.StatusOK || err != nil {
 		n.t.Fatalf("GET /v1/connections%s answers %d %s", query, a.status, a.body)
 	}
 	return list
 }
 
-// speaking returns a sorted list with "KEY PROTOCOL" for each connection that has a subscription.
-func (l *connectionList) speaking() string {
+// summary returns a sorted list with "KEY PROTOCOL" for each connection that has a subscription.
+func (l *connectionList) summary() string {
 	var all []string
 	for _, c := range l.Connections {
 		if len(c.Keys) > 0 {
@@ -45,13 +45,13 @@ func (l *connectionList) speaking() string {
 
 // Clients of every protocol are listed. A read-only API key may list them. Closing a connection
 // needs full rights and is logged.
-func TestConnectionsOfEveryProtocol(t *testing.T) {
+func TestConnectionListCoversEveryProtocol(t *testing.T) {
 	const full, reads = "a-secret-of-shop", "a-secret-of-watch"
-	n := serve(t, "--node", "n-1", "--api-keys-on-loopback", "--api-keys", "shop:"+full, "--api-keys-read", "watch:"+reads)
-	const strange = "<b>\u202e"
+	n := startNode(t, "--node", "n-1", "--api-keys-on-loopback", "--api-keys", "shop:"+full, "--api-keys-read", "watch:"+reads)
+	const awkward = "<b>\u202e"
 	tcp := n.subscribe("tcp")
 	n.subscribeWS("web", "&ver=1")
-	n.subscribe(strange)
+	n.subscribe(awkward)
 	reader := dial(t, n.public[0])
 	reader.send("*3\r\n$9\r\nSUBSCRIBE\r\n$1\r\na\r\n$1\r\nb\r\n")
 	reader.expect("*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nb\r\n:2\r\n")
@@ -62,8 +62,8 @@ func TestConnectionsOfEveryProtocol(t *testing.T) {
 	defer events.Body.Close()
 
 	all := n.connections("", reads)
-	want := strange + " tcp, a+b redis, events stream, tcp tcp, web websocket"
-	if got := all.speaking(); got != want || all.Next != "" || len(all.Missing) != 0 {
+	want := awkward + " tcp, a+b redis, events stream, tcp tcp, web websocket"
+	if got := all.summary(); got != want || all.Next != "" || len(all.Missing) != 0 {
 		t.Errorf("connections are %q, want %q, and nothing more: %+v", got, want, all)
 	}
 	for query, want := range map[string]string{
@@ -71,12 +71,12 @@ func TestConnectionsOfEveryProtocol(t *testing.T) {
 		"?address=" + url.QueryEscape(tcp.LocalAddr().String()): "tcp tcp",
 	} {
 		list := n.connections(query, reads)
-		if got := list.speaking(); got != want {
+		if got := list.summary(); got != want {
 			t.Errorf("connections%s are %q, want %q", query, got, want)
 		}
 	}
 	for _, query := range []string{"?speaks=morse", "?limit=0", "?limit=1001", "?address=here", "?show=fast", "?sort=name", "?after=x", "?what=1"} {
-		if a := do(t, "GET", n.adminURL("/v1/connections"+query), "", "X-API-Key", full); a.status != http.StatusBadRequest || !strings.Contains(a.body, "bad_parameter") {
+		if a := doHTTP(t, "GET", n.adminURL("/v1/connections"+query), "", "X-API-Key", full); a.status != http.StatusBadRequest || !strings.Contains(a.body, "bad_parameter") {
 			t.Errorf("GET /v1/connections%s answers %d %s, want bad_parameter", query, a.status, a.body)
 		}
 	}
@@ -88,23 +88,23 @@ func TestConnectionsOfEveryProtocol(t *testing.T) {
 
 	id := n.connections("?key=tcp", reads).Connections[0].ID
 	for _, key := range []string{"", "wrong-secret-of-it", reads} {
-		if a := do(t, "DELETE", n.adminURL("/v1/connections/"+id), "", "X-API-Key", key); a.status != 401 && a.status != 403 {
+		if a := doHTTP(t, "DELETE", n.adminURL("/v1/connections/"+id), "", "X-API-Key", key); a.status != 401 && a.status != 403 {
 			t.Errorf("DELETE with the API key %q answers %d %s, want a refusal", key, a.status, a.body)
 		}
 	}
 	for _, key := range []string{"", "wrong-secret-of-it"} {
-		if a := do(t, "GET", n.adminURL("/v1/connections"), "", "X-API-Key", key); a.status != http.StatusUnauthorized {
+		if a := doHTTP(t, "GET", n.adminURL("/v1/connections"), "", "X-API-Key", key); a.status != http.StatusUnauthorized {
 			t.Errorf("GET with the API key %q answers %d %s, want 401", key, a.status, a.body)
 		}
 	}
 	for _, closed := range []int{1, 0} {
-		a := do(t, "DELETE", n.adminURL("/v1/connections/"+id), "", "X-API-Key", full)
+		a := doHTTP(t, "DELETE", n.adminURL("/v1/connections/"+id), "", "X-API-Key", full)
 		if want := fmt.Sprintf(`{"closed":%d}`, closed); a.body != want {
 			t.Errorf("DELETE answers %d %s, want %s", a.status, a.body, want)
 		}
 		tcp.expectEnd("")
 	}
-	if a := do(t, "GET", n.adminURL("/v1/audit?key=tcp"), "", "X-API-Key", full); !strings.Contains(a.body, `"action":"disconnect a client","keys":["tcp"]`) {
+	if a := doHTTP(t, "GET", n.adminURL("/v1/audit?key=tcp"), "", "X-API-Key", full); !strings.Contains(a.body, `"action":"disconnect a client","keys":["tcp"]`) {
 		t.Errorf("the audit log has no client of the key tcp that was disconnected: %s", a.body)
 	}
 	if log := n.stderr.String(); !strings.Contains(log, "done by an administrator") || !strings.Contains(log, id) || !strings.Contains(log, "by=shop") {

@@ -7,7 +7,7 @@ func (b *browser) newConsoleTab(t *testing.T) *tab {
 	t.Helper()
 	p := b.newTab(t)
 	p.subscribe("network.beforeRequestSent")
-	p.must(b.call("script.addPreloadScript", object{
+	p.must(b.call("script.addPreloadScript", jsonObject{
 		"contexts": []string{p.context},
 		"functionDeclaration": `() => addEventListener("securitypolicyviolation",
 			e => console.error("the policy " + e.violatedDirective + " refuses " + e.blockedURI))`,
@@ -16,8 +16,8 @@ func (b *browser) newConsoleTab(t *testing.T) *tab {
 	return p
 }
 
-// openTab opens the console at url in a new tab.
-func (b *browser) openTab(t *testing.T, url string) *tab {
+// openConsoleTab opens the console at url in a new tab.
+func (b *browser) openConsoleTab(t *testing.T, url string) *tab {
 	t.Helper()
 	p := b.newConsoleTab(t)
 	p.navigate(url)
@@ -25,8 +25,8 @@ func (b *browser) openTab(t *testing.T, url string) *tab {
 	return p
 }
 
-// open loads the console at url again, even if only the fragment of the URL changes.
-func (p *tab) open(url string) {
+// openConsole loads the console at url again, even if only the fragment of the URL changes.
+func (p *tab) openConsole(url string) {
 	p.t.Helper()
 	p.navigate("about:blank")
 	p.navigate(url)
@@ -39,12 +39,12 @@ func (p *tab) awaitScreen() {
 	p.await(`document.querySelector("main:not([aria-busy])").children.length > 0`)
 }
 
-// subscribeSilently is like subscribe, but the client needs no heartbeat for an hour. A browser on
-// a busy machine may take longer than the usual minute.
-func (n *node) subscribeSilently(key string, more ...string) *peer {
+// subscribeWithoutHeartbeats is like subscribe, but the client needs no heartbeat for an hour. A
+// browser on a busy machine may take longer than the usual minute.
+func (n *node) subscribeWithoutHeartbeats(key string, more ...string) *rawConn {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
-	p.send(command(append([]string{"sub", key, "3600"}, more...)...))
+	p.send(encodeCommand(append([]string{"sub", key, "3600"}, more...)...))
 	p.expect("+h\r\n")
 	return p
 }

@@ -8,22 +8,22 @@ func consoleCluster(t *testing.T, b *browser) {
 	c := newCluster(t, clusterConfig{})
 	first, second := c.members[0], c.members[1]
 	for _, m := range c.members {
-		m.subscribeSilently("client-of-" + m.name)
+		m.subscribeWithoutHeartbeats("client-of-" + m.name)
 	}
 	first.push("client-of-n2", `"hello"`, "")
 
-	p := b.openTab(t, first.adminURL("/#/connections"))
+	p := b.openConsoleTab(t, first.adminURL("/#/connections"))
 	for _, m := range c.members {
 		p.await(`[...document.querySelectorAll("tbody tr")].some(r => r.innerText.includes("client-of-` + m.name + `") && r.cells[3].innerText === "` + m.name + `")`)
 	}
 	p.press("/")
-	p.write("client-of-n2")
+	p.insertText("client-of-n2")
 	p.press("Enter")
 	p.awaitText(".why h2", "Delivered")
 	p.awaitText(".steps", "n2), acknowledged")
 
 	p.press("/")
-	p.write("cliend-of-n2")
+	p.insertText("cliend-of-n2")
 	p.press("Enter")
 	p.awaitText("main", "Did you mean client-of-n2?")
 	p.evaluate(`history.back()`)

@@ -11,9 +11,9 @@ import (
 	"gopush/internal/admin/admintest"
 )
 
-// serveBadNight returns the URL of a console that shows a simulated cluster with several problems.
-// It forwards other requests, such as pushes, to n.
-func serveBadNight(t *testing.T, n *node) string {
+// serveTroubledConsole returns the URL of a console that shows a simulated cluster with several
+// problems. It forwards other requests, such as pushes, to n.
+func serveTroubledConsole(t *testing.T, n *node) string {
 	t.Helper()
 	operators := admintest.TroubledCluster()
 	target, err := url.Parse(n.adminURL(""))
@@ -41,4 +41,4 @@ func serveBadNight(t *testing.T, n *node) string {
 	return server.URL
 }
 
-const strangeKey = admintest.MarkupKey
+const markupKey = admintest.MarkupKey

@@ -57,7 +57,7 @@ func serveHandler(t *testing.T, h http.Handler) string {
 // answers in place of the node.
 func consoleBehindNginx(t *testing.T, b *browser) {
 	testenv.Program(t, "nginx")
-	n := serve(t, "--api-keys", "ops:"+consoleSecret)
+	n := startNode(t, "--api-keys", "ops:"+consoleSecret)
 	dir, addr := t.TempDir(), testenv.FreeAddress(t)
 	users := filepath.Join(dir, "users")
 	writeFile(t, users, []byte("ada:{PLAIN}password\n"))
@@ -69,7 +69,7 @@ func consoleBehindNginx(t *testing.T, b *browser) {
 	p.awaitText("main", "This listener needs an API key")
 	p.signIn()
 	p.pushAndReceive()
-	if sample := p.sample("Push from your backend", "curl"); !strings.Contains(sample, "http://"+addr+"/gopush/v1/push/demo") {
+	if sample := p.codeSample("Push from your backend", "curl"); !strings.Contains(sample, "http://"+addr+"/gopush/v1/push/demo") {
 		t.Errorf("the sample does not use the prefix:\n%s", sample)
 	}
 	n.kill()
@@ -79,7 +79,7 @@ func consoleBehindNginx(t *testing.T, b *browser) {
 // The console works behind a proxy that needs large cookies and sends its own Authorization header.
 // The user has left out the final slash.
 func consoleBehindSingleSignOn(t *testing.T, b *browser) {
-	n := serve(t, "--api-keys", "ops:"+consoleSecret)
+	n := startNode(t, "--api-keys", "ops:"+consoleSecret)
 	proxy := prefixProxy(n, func(r *httputil.ProxyRequest) {
 		r.SetXForwarded()
 		r.Out.Header.Set("Authorization", "Bearer "+strings.Repeat("identity", 300))
@@ -99,7 +99,7 @@ func consoleBehindSingleSignOn(t *testing.T, b *browser) {
 		}
 	}))
 	p := b.newConsoleTab(t)
-	p.evaluate(`location.href = ` + quote(site+"/gopush"))
+	p.evaluate(`location.href = ` + quoteJS(site+"/gopush"))
 	p.awaitText("main", "This listener needs an API key")
 	p.signIn()
 	p.pushAndReceive()
@@ -111,8 +111,8 @@ func consoleBehindSingleSignOn(t *testing.T, b *browser) {
 
 // A local proxy that adds no header needs no API key, even if it rewrites Host.
 func consoleWithRewrittenHost(t *testing.T, b *browser) {
-	base := serveHandler(t, prefixProxy(serve(t), func(*httputil.ProxyRequest) {})) + "/gopush"
-	p := b.openTab(t, base+"/")
+	base := serveHandler(t, prefixProxy(startNode(t), func(*httputil.ProxyRequest) {})) + "/gopush"
+	p := b.openConsoleTab(t, base+"/")
 	p.pushAndReceive()
 	p.expectClean(base)
 }

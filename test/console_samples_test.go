@@ -12,16 +12,16 @@ import (
 	"gopush/internal/testenv"
 )
 
-// sample returns the code sample for a language as the "Try it" screen shows it.
-func (p *tab) sample(panel, language string) string {
+// codeSample returns the code sample for a language as the "Try it" screen shows it.
+func (p *tab) codeSample(panel, language string) string {
 	p.t.Helper()
 	section := `document.querySelector("section[aria-label='` + panel + `']")`
-	p.evaluate(fmt.Sprintf(`[...%s.querySelectorAll(".seg button")].find(b => b.textContent === %s).click()`, section, quote(language)))
+	p.evaluate(fmt.Sprintf(`[...%s.querySelectorAll(".seg button")].find(b => b.textContent === %s).click()`, section, quoteJS(language)))
 	return p.evaluate(section + `.querySelector("pre").textContent`)
 }
 
-// awaitPart reads the output until a line contains text.
-func (r *running) awaitPart(text string) {
+// awaitSubstring reads the output until a line contains text.
+func (r *process) awaitSubstring(text string) {
 	r.t.Helper()
 	defer killLater(r.cmd).Stop()
 	for r.lines.Scan() {
@@ -29,20 +29,20 @@ func (r *running) awaitPart(text string) {
 			return
 		}
 	}
-	r.t.Errorf("%v has not printed %q; it says:\n%s", r.cmd, text, r.said)
+	r.t.Errorf("%v has not printed %q; it says:\n%s", r.cmd, text, r.stderr)
 }
 
 // The code samples of "Try it" run as shown, even if the key and the payload need quoting.
 func consoleSamples(t *testing.T, b *browser) {
 	node := testenv.Program(t, "node")
 	testenv.File(t, "centrifuge-js", "clients/centrifuge/node_modules/centrifuge")
-	n := serve(t)
-	p := b.openTab(t, n.adminURL("/#/try"))
+	n := startNode(t)
+	p := b.openConsoleTab(t, n.adminURL("/#/try"))
 	p.awaitText(".inbox", "Listening")
 	const key, text = `it's "a" $HOME/%41 key`, `it's $HOME \ "x"`
 	p.click("Stop")
 	p.fill("#key", key)
-	p.fill("#payload", `{"text":`+quote(text)+`}`)
+	p.fill("#payload", `{"text":`+quoteJS(text)+`}`)
 	p.click("Listen")
 	p.awaitText(".inbox", "Listening")
 
@@ -57,25 +57,25 @@ func consoleSamples(t *testing.T, b *browser) {
 
 	listen := map[string]string{}
 	for _, language := range []string{"curl", "Go", "Browser"} {
-		listen[language] = p.sample("Listen in an app", language)
+		listen[language] = p.codeSample("Listen in an app", language)
 	}
-	var apps []*running
+	var apps []*process
 	run := func(dir, program string, args ...string) {
 		cmd := exec.Command(program, args...)
 		cmd.Dir = dir
-		inGroup(cmd)
-		apps = append(apps, begin(t, cmd))
+		setProcessGroup(cmd)
+		apps = append(apps, startProcess(t, cmd))
 	}
 	run("", "sh", "-c", listen["curl"])
 	run("", build("listen", listen["Go"]))
 	run("clients/centrifuge", node, "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+listen["Browser"])
 	all := fmt.Sprintf(`"subscribers":%d`, 1+len(apps))
 	eventually(t, "the page and the apps listen", func() bool {
-		return strings.Contains(do(t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)), "").body, all)
+		return strings.Contains(doHTTP(t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)), "").body, all)
 	})
 
 	for i, language := range []string{"curl", "Python", "redis-cli", "Go"} {
-		code := p.sample("Push from your backend", language)
+		code := p.codeSample("Push from your backend", language)
 		switch language {
 		case "Python":
 			here.run(testenv.Program(t, "python3"), "-c", code)
@@ -85,24 +85,24 @@ func consoleSamples(t *testing.T, b *browser) {
 			testenv.Program(t, language)
 			here.run("sh", "-c", code)
 		}
-		p.await(fmt.Sprintf(`document.querySelectorAll(".inbox .text").length === %d && JSON.parse(document.querySelector(".inbox .text").textContent).text === %s`, i+1, quote(text)))
+		p.await(fmt.Sprintf(`document.querySelectorAll(".inbox .text").length === %d && JSON.parse(document.querySelector(".inbox .text").textContent).text === %s`, i+1, quoteJS(text)))
 	}
 	for _, app := range apps {
-		app.awaitPart(`$HOME`)
+		app.awaitSubstring(`$HOME`)
 	}
 }
 
 // The code samples for phones match those in the manual.
-func consolePhones(t *testing.T, b *browser) {
+func consolePhoneSamples(t *testing.T, b *browser) {
 	manual, err := os.ReadFile("../docs/start.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := serve(t)
-	p := b.openTab(t, n.adminURL("/#/try?key=user-17"))
+	n := startNode(t)
+	p := b.openConsoleTab(t, n.adminURL("/#/try?key=user-17"))
 	same := strings.NewReplacer("ws://"+n.public[0], "wss://HOST", `"`, `'`)
 	for _, language := range []string{"Flutter", "Swift", "Kotlin"} {
-		for line := range strings.Lines(p.sample("Listen in an app", language)) {
+		for line := range strings.Lines(p.codeSample("Listen in an app", language)) {
 			line = same.Replace(strings.TrimSpace(line))
 			if !strings.HasPrefix(line, "//") && !strings.Contains(same.Replace(string(manual)), line) {
 				t.Errorf("%s: docs/start.md has no line %s", language, line)

@@ -13,21 +13,21 @@ import (
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]func(*testing.T, *browser){
-		"3 a.m.":    consoleAtNight,
-		"looks":     consoleLooks,
-		"first day": consoleFirstDay, "support": consoleSupport, "drain": consoleDrain, "sign in": consoleSignIn, "lost": consoleLost, "policy": consolePolicy, "samples": consoleSamples, "phones": consolePhones,
+		"3 a.m.":    consoleShowsProblems,
+		"looks":     consoleLayout,
+		"first day": consoleFirstPush, "support": consoleSupport, "drain": consoleDrain, "sign in": consoleSignIn, "lost": consoleNodeUnreachable, "policy": consolePolicy, "samples": consoleSamples, "phones": consolePhoneSamples,
 		"keyboard": consoleKeyboard, "cluster": consoleCluster,
 		"click during a refresh": consoleClickDuringRefresh, "nginx": consoleBehindNginx, "single sign-on": consoleBehindSingleSignOn,
 		"rewritten host": consoleWithRewrittenHost,
 	} {
-		t.Run(name, func(t *testing.T) { inBrowsers(t, test) })
+		t.Run(name, func(t *testing.T) { forEachBrowser(t, test) })
 	}
 }
 
 // An operator who is woken at night sees what is wrong and what to do, without a click.
-func consoleAtNight(t *testing.T, b *browser) {
-	console := serveBadNight(t, serve(t))
-	p := b.openTab(t, console+"/")
+func consoleShowsProblems(t *testing.T, b *browser) {
+	console := serveTroubledConsole(t, startNode(t))
+	p := b.openConsoleTab(t, console+"/")
 	p.awaitText("h1", "Working, with 4 things to look at")
 	for _, want := range []string{"n4 does not answer.", "Start it, or take it out of the registry.", "Bring back 10.0.1.13:6379.", "203.0.113.1:40000", "No heartbeat in time"} {
 		p.awaitText("main", want)
@@ -45,7 +45,7 @@ func consoleAtNight(t *testing.T, b *browser) {
 	p.press("Escape")
 	p.await(`!document.querySelector("dialog").open`)
 	p.expectClicks(1)
-	p.open(console + "/#/key/user-42")
+	p.openConsole(console + "/#/key/user-42")
 	// The message has not arrived at that client.
 	p.await(`[...document.querySelectorAll(".lanes .who")].find(who => who.innerText === "192.0.2.60:4000").nextSibling.querySelector(".mark.lost")`)
 	p.expectClean(console)
@@ -54,19 +54,19 @@ func consoleAtNight(t *testing.T, b *browser) {
 var consoleScreens = []string{"#/", "#/connections", "#/keys", "#/key/user-42", "#/key/" + url.PathEscape(strings.Repeat("long-", 50)), "#/try", "#/audit"}
 
 // No screen is wider than the viewport, and axe-core finds no accessibility violations.
-func consoleLooks(t *testing.T, b *browser) {
+func consoleLayout(t *testing.T, b *browser) {
 	const axeFile = "clients/axe/node_modules/axe-core/axe.min.js"
 	testenv.File(t, "axe-core", axeFile)
-	n := serve(t)
+	n := startNode(t)
 	n.push("user-42", `{"type":"order.shipped","order":1182}`, "")
-	console := serveBadNight(t, n)
-	p := b.openTab(t, console+"/")
+	console := serveTroubledConsole(t, n)
+	p := b.openConsoleTab(t, console+"/")
 	axe, err := os.ReadFile(axeFile)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, screen := range consoleScreens {
-		p.open(console + "/" + screen)
+		p.openConsole(console + "/" + screen)
 		for _, width := range []int{320, 390, 768, 1024, 1440} {
 			p.resize(width, 800)
 			if over := p.evaluate(`document.documentElement.scrollWidth - document.documentElement.clientWidth`); over != "0" {
@@ -78,7 +78,7 @@ func consoleLooks(t *testing.T, b *browser) {
 		}
 		p.evaluate(string(axe) + ";0")
 		for _, theme := range []string{"light", "dark"} {
-			p.evaluate(`document.documentElement.dataset.theme = ` + quote(theme))
+			p.evaluate(`document.documentElement.dataset.theme = ` + quoteJS(theme))
 			found := p.evaluate(`axe.run().then(r => r.violations.map(v => v.id + ": " + v.nodes.map(n => n.target.join(" ")).join(", ")).join("\n"))`)
 			if found != "" {
 				t.Errorf("%s, %s: axe-core finds\n%s", screen, theme, found)

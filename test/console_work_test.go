@@ -12,9 +12,9 @@ import (
 
 // On a new node the console is already subscribed, so one click pushes a message and shows its
 // arrival. A message that it missed arrives when it subscribes again.
-func consoleFirstDay(t *testing.T, b *browser) {
-	n := serve(t)
-	p := b.openTab(t, n.adminURL("/"))
+func consoleFirstPush(t *testing.T, b *browser) {
+	n := startNode(t)
+	p := b.openConsoleTab(t, n.adminURL("/"))
 	p.awaitText("h1", "ready for a first message")
 	p.awaitText(".inbox", "Listening")
 	p.click("Push")
@@ -23,11 +23,11 @@ func consoleFirstDay(t *testing.T, b *browser) {
 	p.expectClicks(1)
 
 	p.click("Stop")
-	p.fill("#payload", strangeKey)
+	p.fill("#payload", markupKey)
 	p.click("Push")
 	p.awaitText("#toast", "It arrives when you listen again")
 	p.click("Listen")
-	p.await(`document.querySelector(".inbox .text").textContent === ` + quote(strangeKey))
+	p.await(`document.querySelector(".inbox .text").textContent === ` + quoteJS(markupKey))
 	p.awaitText(".inbox", "was not listening, received now")
 	p.await(`document.querySelectorAll(".goals .done").length === 3`)
 	if got := p.evaluate(`document.querySelectorAll(".inbox li").length`); got != "2" {
@@ -35,8 +35,8 @@ func consoleFirstDay(t *testing.T, b *browser) {
 	}
 	p.expectClean(n.adminURL(""))
 
-	n.subscribeSilently("first")
-	n.subscribeSilently("second")
+	n.subscribeWithoutHeartbeats("first")
+	n.subscribeWithoutHeartbeats("second")
 	p.click("See the overview")
 	p.awaitText("h1", "Working")
 }
@@ -44,21 +44,21 @@ func consoleFirstDay(t *testing.T, b *browser) {
 // A support worker finds a key with the keyboard and sees the outcomes of its messages. Each change
 // takes two clicks and is recorded in the audit log with its reason.
 func consoleSupport(t *testing.T, b *browser) {
-	n := serve(t, "--auth", "token")
-	key := "user/42 " + strangeKey
+	n := startNode(t, "--auth", "token")
+	key := "user/42 " + markupKey
 	path := "/v1/keys/" + url.PathEscape(key)
 	for _, payload := range []string{`{"text":"first"}`, `{"text":"second"}`} {
 		n.push(url.PathEscape(key), payload, "")
 	}
 	n.push("other", "other", "")
-	do(t, "POST", n.adminURL(path+"/tokens"), `{"token":"t1"}`)
-	client := n.subscribeSilently(key, "t1", "1.0")
+	doHTTP(t, "POST", n.adminURL(path+"/tokens"), `{"token":"t1"}`)
+	client := n.subscribeWithoutHeartbeats(key, "t1", "1.0")
 
-	p := b.openTab(t, n.adminURL("/"))
+	p := b.openConsoleTab(t, n.adminURL("/"))
 	p.press("/")
-	p.write(key)
+	p.insertText(key)
 	p.press("Enter")
-	p.await(`document.querySelector("h1").textContent === ` + quote(key))
+	p.await(`document.querySelector("h1").textContent === ` + quoteJS(key))
 	p.awaitText(".messages", "text: second")
 	p.awaitText(".why", "ID")
 	p.expectClicks(0)
@@ -67,17 +67,17 @@ func consoleSupport(t *testing.T, b *browser) {
 	p.awaitText(".why", `{"text":"first"}`)
 	p.expectClicks(1)
 	link := p.evaluate(`location.href`) // A colleague who opens this link sees the same message.
-	p.open(link)
+	p.openConsole(link)
 	p.awaitText(".why", `{"text":"first"}`)
 
 	p.press("/")
-	p.write("127.0.0.1")
+	p.insertText("127.0.0.1")
 	p.press("Enter")
 	p.awaitText("h1", "Connections")
 	p.awaitText("tbody", client.LocalAddr().String())
 	p.expectClicks(0)
 	p.evaluate(`history.back()`)
-	p.await(`document.querySelector("h1").textContent === ` + quote(key))
+	p.await(`document.querySelector("h1").textContent === ` + quoteJS(key))
 
 	for _, change := range []struct{ button, says, confirm, done string }{
 		{"Delete messages…", "2 messages will be deleted permanently", "Delete 2 messages", "Deleted 2 messages"},
@@ -86,7 +86,7 @@ func consoleSupport(t *testing.T, b *browser) {
 	} {
 		p.click(change.button)
 		p.awaitText("dialog", change.says)
-		p.write("lost phone, " + change.confirm)
+		p.insertText("lost phone, " + change.confirm)
 		p.press("Enter")
 		p.click(change.confirm)
 		p.awaitText("#toast", change.done)
@@ -98,7 +98,7 @@ func consoleSupport(t *testing.T, b *browser) {
 		p.await(`performance.now() > ` + p.evaluate(`performance.now() + 2500`))
 	})
 	for _, want := range []string{"Delete messages of " + key, "“lost phone, Delete 2 messages”", "“lost phone, Revoke”"} {
-		p.await(`document.querySelector("tbody").textContent.includes(` + quote(want) + `)`)
+		p.await(`document.querySelector("tbody").textContent.includes(` + quoteJS(want) + `)`)
 	}
 	p.expectClicks(1)
 	p.fill("main input", "other")
@@ -108,10 +108,10 @@ func consoleSupport(t *testing.T, b *browser) {
 
 // Draining a node takes two clicks, and canceling the drain takes one.
 func consoleDrain(t *testing.T, b *browser) {
-	n := serve(t, "--node", "n1", "--drain-delay", "1h")
-	n.subscribeSilently("a")
-	n.subscribeSilently("b")
-	p := b.openTab(t, n.adminURL("/"))
+	n := startNode(t, "--node", "n1", "--drain-delay", "1h")
+	n.subscribeWithoutHeartbeats("a")
+	n.subscribeWithoutHeartbeats("b")
+	p := b.openConsoleTab(t, n.adminURL("/"))
 	p.await(`/serves [23] connections/.test(document.querySelector("main").innerText)`)
 	p.click("Drain n1")
 	// The page's own connection may be counted for a moment.
@@ -131,11 +131,11 @@ func consoleSignIn(t *testing.T, b *browser) {
 	const full, reads = "a-secret-of-shop", "a-secret-of-watch"
 	keys := filepath.Join(t.TempDir(), "keys")
 	writeFile(t, keys, []byte("shop:"+full+"\n"))
-	n := serve(t, "--api-keys-on-loopback", "--api-keys-file", keys, "--api-keys-read", "watch:"+reads)
-	if a := do(t, "POST", n.adminURL("/v1/push/k"), "secret payload", "X-API-Key", full); a.status != http.StatusOK {
+	n := startNode(t, "--api-keys-on-loopback", "--api-keys-file", keys, "--api-keys-read", "watch:"+reads)
+	if a := doHTTP(t, "POST", n.adminURL("/v1/push/k"), "secret payload", "X-API-Key", full); a.status != http.StatusOK {
 		t.Fatal(a.body)
 	}
-	p := b.openTab(t, n.adminURL("/"))
+	p := b.openConsoleTab(t, n.adminURL("/"))
 	p.awaitText("main", "This listener needs an API key")
 	p.fill("#secret", "a-wrong-secret")
 	p.press("Enter")
@@ -158,7 +158,7 @@ func consoleSignIn(t *testing.T, b *browser) {
 	p.fill("#secret", full)
 	p.press("Enter")
 	p.awaitText("#me", "shop")
-	p.open(n.adminURL("/#/key/k"))
+	p.openConsole(n.adminURL("/#/key/k"))
 	p.awaitText(".messages", "secret payload")
 
 	writeFile(t, keys, []byte("other:another-secret\n"))
@@ -171,19 +171,19 @@ func consoleSignIn(t *testing.T, b *browser) {
 }
 
 // When the node does not respond, the page says for how long, and marks its data as stale.
-func consoleLost(t *testing.T, b *browser) {
+func consoleNodeUnreachable(t *testing.T, b *browser) {
 	addr := testenv.FreeAddress(t)
-	n := serve(t, "--admin", addr)
-	n.subscribeSilently("a")
-	n.subscribeSilently("b")
-	p := b.openTab(t, "http://"+addr+"/")
+	n := startNode(t, "--admin", addr)
+	n.subscribeWithoutHeartbeats("a")
+	n.subscribeWithoutHeartbeats("b")
+	p := b.openConsoleTab(t, "http://"+addr+"/")
 	p.awaitText("h1", "Working")
 	n.kill()
 	p.awaitText("#link", "No answer for")
 	p.awaitText("h1", "Not known")
 	p.await(`document.body.dataset.stale === "true"`)
 	p.await(`![...document.querySelectorAll(".act")].some(e => e.offsetParent)`)
-	serveIn(t, n.dir, "--admin", addr)
+	startNodeIn(t, n.dir, "--admin", addr)
 	p.awaitText("h1", "Working")
 	p.await(`document.body.dataset.stale === "false"`)
 }
@@ -191,8 +191,8 @@ func consoleLost(t *testing.T, b *browser) {
 // The content security policy makes the browser refuse to treat text as HTML or to contact other
 // servers.
 func consolePolicy(t *testing.T, b *browser) {
-	n := serve(t)
-	p := b.openTab(t, n.adminURL("/"))
+	n := startNode(t)
+	p := b.openConsoleTab(t, n.adminURL("/"))
 	for _, attempt := range []string{
 		`document.body.innerHTML = "<b>x</b>"`, `document.write("x")`, `document.createElement("script").text = "1"`, `document.createElement("script").src = "/x.js"`,
 	} {
@@ -200,21 +200,21 @@ func consolePolicy(t *testing.T, b *browser) {
 			t.Errorf("%s is %s", attempt, got)
 		}
 	}
-	other := serve(t)
-	if got := p.evaluate(`fetch(` + quote(other.opsURL("/livez")) + `, {mode: "no-cors"}).then(() => "done", () => "refused")`); got != "refused" {
+	other := startNode(t)
+	if got := p.evaluate(`fetch(` + quoteJS(other.opsURL("/livez")) + `, {mode: "no-cors"}).then(() => "done", () => "refused")`); got != "refused" {
 		t.Errorf("a request to another server is %s", got)
 	}
 }
 
 // The console can be used with the keyboard alone.
 func consoleKeyboard(t *testing.T, b *browser) {
-	console := serveBadNight(t, serve(t))
-	p := b.openTab(t, console+"/")
+	console := serveTroubledConsole(t, startNode(t))
+	p := b.openConsoleTab(t, console+"/")
 	for i, title := range []string{"Working, with 4 things to look at", "Connections", "Keys", "Try it", "Audit log"} {
 		p.press(string(rune('1' + i)))
 		p.awaitText("h1", title)
 	}
-	p.open(console + "/#/key/user-42")
+	p.openConsole(console + "/#/key/user-42")
 	seen := map[string]bool{}
 	for range 40 {
 		p.press("Tab")
@@ -229,9 +229,9 @@ func consoleKeyboard(t *testing.T, b *browser) {
 
 // After a change, the console loads the screen again. A click that has begun by then still counts.
 func consoleClickDuringRefresh(t *testing.T, b *browser) {
-	n := serve(t)
+	n := startNode(t)
 	n.push("k", "1", "")
-	p := b.openTab(t, n.adminURL("/#/key/k"))
+	p := b.openConsoleTab(t, n.adminURL("/#/key/k"))
 	p.evaluate(`{
 		const send = fetch;
 		var held = Promise.withResolvers(), sent = 0, answered = 0;

@@ -17,17 +17,17 @@ var publicPaths = []struct{ method, path string }{
 	{"POST", "/emulation"},
 }
 
-// responseHead sends a request without a body on a new connection, and returns the response without
-// waiting for the end of a stream.
-func (n *node) responseHead(method, path string, fields ...string) *http.Response {
+// requestHeaders sends a request without a body on a new connection, and returns the response
+// without waiting for the end of a stream.
+func (n *node) requestHeaders(method, path string, fields ...string) *http.Response {
 	n.t.Helper()
-	return dial(n.t, n.public[0]).responseHead(method, path, fields...)
+	return dial(n.t, n.public[0]).requestHeaders(method, path, fields...)
 }
 
-func (p *peer) responseHead(method, path string, fields ...string) *http.Response {
+func (p *rawConn) requestHeaders(method, path string, fields ...string) *http.Response {
 	p.t.Helper()
-	p.write(strings.Join(append([]string{method + " " + path + " HTTP/1.1", "Host: localhost"}, fields...), "\r\n") + "\r\n\r\n")
-	response, err := http.ReadResponse(p.r, nil)
+	p.trySend(strings.Join(append([]string{method + " " + path + " HTTP/1.1", "Host: localhost"}, fields...), "\r\n") + "\r\n\r\n")
+	response, err := http.ReadResponse(p.reader, nil)
 	if err != nil {
 		p.t.Fatalf("%s %s: %v", method, path, err)
 	}
@@ -37,11 +37,11 @@ func (p *peer) responseHead(method, path string, fields ...string) *http.Respons
 func TestEveryPublicPathHasTheSameCORS(t *testing.T) {
 	t.Parallel()
 	const allowed, other = "https://shop.example", "https://other.example"
-	n := serve(t, "--allowed-origins", allowed)
+	n := startNode(t, "--allowed-origins", allowed)
 	for _, tt := range publicPaths {
 		for _, method := range []string{tt.method, "OPTIONS"} {
 			for _, origin := range []string{allowed, other} {
-				r := n.responseHead(method, tt.path, "Origin: "+origin, "Access-Control-Request-Headers: authorization,x-trace")
+				r := n.requestHeaders(method, tt.path, "Origin: "+origin, "Access-Control-Request-Headers: authorization,x-trace")
 				want := map[string]string{
 					"Access-Control-Allow-Origin": origin, "Access-Control-Allow-Credentials": "true",
 					"Access-Control-Expose-Headers": "Retry-After, Gopush-Position", "Vary": "Origin",

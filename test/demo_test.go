@@ -16,9 +16,9 @@ import (
 	"time"
 )
 
-func TestDemoDeliversEverythingThroughACrash(t *testing.T) {
+func TestDemoLosesNothingInCrash(t *testing.T) {
 	t.Parallel()
-	d := startDemo(t, "--devices", "60", "--rooms", "4", "--rate", "200", strangeText(t, 240))
+	d := startDemo(t, "--devices", "60", "--rooms", "4", "--rate", "200", writeAwkwardText(t, 240))
 	if code := d.wait(); code != 0 {
 		t.Fatalf("gopush demo ended with %d, want 0:\n%s", code, d.output)
 	}
@@ -37,11 +37,11 @@ func TestDemoDeliversEverythingThroughACrash(t *testing.T) {
 	d.expectNothingLeft()
 }
 
-// TestDemoFindsWhatAStoreInMemoryLoses checks that the demo can detect lost messages. Otherwise its
+// TestDemoDetectsLossWithMemoryStore checks that the demo can detect lost messages. Otherwise its
 // counts would prove nothing.
-func TestDemoFindsWhatAStoreInMemoryLoses(t *testing.T) {
+func TestDemoDetectsLossWithMemoryStore(t *testing.T) {
 	t.Parallel()
-	d := startDemo(t, "--store", "memory", "--devices", "30", "--rooms", "2", "--rate", "200", strangeText(t, 100))
+	d := startDemo(t, "--store", "memory", "--devices", "30", "--rooms", "2", "--rate", "200", writeAwkwardText(t, 100))
 	if code := d.wait(); code != 1 {
 		t.Errorf("gopush demo ended with %d, want 1:\n%s", code, d.output)
 	}
@@ -53,13 +53,13 @@ func TestDemoFindsWhatAStoreInMemoryLoses(t *testing.T) {
 	if lost, delivered := d.row("lost"), d.row("delivered"); lost+delivered != 30*100 {
 		t.Errorf("lost and delivered are %d and %d, want %d together:\n%s", lost, delivered, 30*100, d.output)
 	}
-	if doubled := d.row("doubled"); doubled != 0 {
-		t.Errorf("doubled is %d, want 0: what was acknowledged is not pushed again\n%s", doubled, d.output)
+	if duplicated := d.row("doubled"); duplicated != 0 {
+		t.Errorf("doubled is %d, want 0: what was acknowledged is not pushed again\n%s", duplicated, d.output)
 	}
 	d.expectNothingLeft()
 }
 
-func TestDemoCleansUpWhenItIsInterrupted(t *testing.T) {
+func TestDemoCleansUpAfterInterrupt(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name, at string // the demo is interrupted after it prints at
@@ -73,7 +73,7 @@ func TestDemoCleansUpWhenItIsInterrupted(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			d := startDemo(t, "--devices", "20", "--rooms", "2", "--rate", "50", strangeText(t, 100))
+			d := startDemo(t, "--devices", "20", "--rooms", "2", "--rate", "50", writeAwkwardText(t, 100))
 			eventually(t, fmt.Sprintf("%q said", row.at), func() bool { return strings.Contains(d.output.String(), row.at) })
 			if err := d.cmd.Process.Signal(row.signal); err != nil {
 				t.Fatal(err)
@@ -90,9 +90,9 @@ func TestDemoCleansUpWhenItIsInterrupted(t *testing.T) {
 type demoRun struct {
 	t      *testing.T
 	cmd    *exec.Cmd
-	output *lockedBuffer // standard output and standard error
-	tmp    string        // its directory for temporary files
-	exited chan error    // receives the result of cmd.Wait
+	output *syncBuffer // standard output and standard error
+	tmp    string      // its directory for temporary files
+	exited chan error  // receives the result of cmd.Wait
 }
 
 func startDemo(t *testing.T, args ...string) *demoRun {
@@ -112,7 +112,7 @@ func startDemoCommand(t *testing.T, subcommand string, args ...string) *demoRun 
 		}
 		return isVariable
 	})
-	d := &demoRun{t: t, output: new(lockedBuffer), tmp: t.TempDir(), exited: make(chan error, 1)}
+	d := &demoRun{t: t, output: new(syncBuffer), tmp: t.TempDir(), exited: make(chan error, 1)}
 	d.cmd = exec.Command(binaryPath(), append([]string{subcommand}, args...)...)
 	// The demo must not pass GOPUSH_AUTH on to its node.
 	d.cmd.Env = append(append(os.Environ(), "TMPDIR="+d.tmp, "GOPUSH_AUTH=token"), env...)
@@ -133,8 +133,8 @@ func (d *demoRun) wait() int {
 		if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 			d.t.Fatal(err)
 		}
-	case <-time.After(3 * patience):
-		d.t.Fatalf("gopush demo: still there after %v:\n%s", 3*patience, d.output)
+	case <-time.After(3 * waitTimeout):
+		d.t.Fatalf("gopush demo: still there after %v:\n%s", 3*waitTimeout, d.output)
 	}
 	return d.cmd.ProcessState.ExitCode()
 }
@@ -169,17 +169,17 @@ func (d *demoRun) expectNothingLeft() {
 	}
 }
 
-// strangeText writes a file whose lines are easily corrupted in transit, and returns its path.
-func strangeText(t *testing.T, lines int) string {
+// writeAwkwardText writes a file whose lines are easily corrupted in transit, and returns its path.
+func writeAwkwardText(t *testing.T, lines int) string {
 	t.Helper()
-	strange := []string{
+	awkward := []string{
 		"", " ", "\t", "same", "same", "0", "null", `"quoted"`, `{"json" : [1, 2]}`, `back\slash`, "<a href='x'>&amp;</a>",
 		"é ü 漢字 🎉", "\u2028\u2029\ufeff", "nul \x00 bell \a escape \x1b", "not UTF-8 \xff\xc3", "carriage return\r",
 		"+h", "-p", "$5", strings.Repeat("long ", 8000),
 	}
 	var text strings.Builder
 	for i := range lines {
-		fmt.Fprintln(&text, strange[i%len(strange)])
+		fmt.Fprintln(&text, awkward[i%len(awkward)])
 	}
 	file := filepath.Join(t.TempDir(), "text")
 	if err := os.WriteFile(file, []byte(text.String()), 0o600); err != nil {

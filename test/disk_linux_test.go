@@ -14,8 +14,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// smallDisk mounts a tmpfs of size MiB and returns its path.
-func smallDisk(t *testing.T, size int) string {
+// mountSmallDisk mounts a tmpfs of size MiB and returns its path.
+func mountSmallDisk(t *testing.T, size int) string {
 	t.Helper()
 	testenv.Root(t)
 	dir := t.TempDir()
@@ -30,8 +30,8 @@ func smallDisk(t *testing.T, size int) string {
 	return dir
 }
 
-// fill writes a file until it has size bytes, or the disk is full.
-func fill(t *testing.T, name string, size int) {
+// fillDisk writes a file until it has size bytes, or the disk is full.
+func fillDisk(t *testing.T, name string, size int) {
 	t.Helper()
 	f, err := os.Create(name)
 	if err != nil {
@@ -53,28 +53,28 @@ func fill(t *testing.T, name string, size int) {
 // working. It recovers by itself when space is freed.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	dir := smallDisk(t, 48)
-	n := serveIn(t, dir)
+	dir := mountSmallDisk(t, 48)
+	n := startNodeIn(t, dir)
 	file := filepath.Join(dir, "fill")
-	refusesWhileFull(t, n, "no space left on device",
-		func() { fill(t, file, 1<<30) },
+	expectRejectsWhileFull(t, n, "no space left on device",
+		func() { fillDisk(t, file, 1<<30) },
 		func() { os.Remove(file) })
 }
 
 // The node behaves as on a full disk as soon as less than min_free_bytes is free.
 func TestMinFreeBytes(t *testing.T) {
 	t.Parallel()
-	dir := smallDisk(t, 64)
-	n := serveIn(t, dir, "--min-free-bytes", "16MiB")
+	dir := mountSmallDisk(t, 64)
+	n := startNodeIn(t, dir, "--min-free-bytes", "16MiB")
 	file := filepath.Join(dir, "fill")
-	refusesWhileFull(t, n, "min_free_bytes is 16777216",
-		func() { fill(t, file, 48<<20) }, // This leaves less than 16 MiB.
+	expectRejectsWhileFull(t, n, "min_free_bytes is 16777216",
+		func() { fillDisk(t, file, 48<<20) }, // This leaves less than 16 MiB.
 		func() { os.Remove(file) })
 }
 
-// refusesWhileFull checks that n works at first, rejects stored pushes with reason after fill is
-// called, and recovers after free is called.
-func refusesWhileFull(t *testing.T, n *node, reason string, fill, free func()) {
+// expectRejectsWhileFull checks that n works at first, rejects stored pushes with reason after fill
+// is called, and recovers after free is called.
+func expectRejectsWhileFull(t *testing.T, n *node, reason string, fill, free func()) {
 	d := &diskTest{n: n, subscriber: n.subscribe("k", "", "1", "0")}
 	for range 20 {
 		if a := d.store(t); a.status != http.StatusOK {
@@ -82,7 +82,7 @@ func refusesWhileFull(t *testing.T, n *node, reason string, fill, free func()) {
 		}
 	}
 	fill()
-	var refused answer
+	var refused response
 	// The first failed push may have an unknown outcome instead.
 	eventually(t, "a push is refused because of the disk", func() bool {
 		refused = d.store(t)
@@ -91,14 +91,14 @@ func refusesWhileFull(t *testing.T, n *node, reason string, fill, free func()) {
 	if !strings.Contains(refused.body, `"code":"unavailable"`) {
 		t.Errorf("refused with %s, want the code unavailable", refused.body)
 	}
-	if a := do(t, "POST", n.adminURL("/1/admin/push/private?key=k&expire=600"), "1"); a.body != `{"ret":65535}` {
+	if a := doHTTP(t, "POST", n.adminURL("/1/admin/push/private?key=k&expire=600"), "1"); a.body != `{"ret":65535}` {
 		t.Errorf("the legacy push is answered %d %s, want ret 65535", a.status, a.body)
 	}
 	if got := n.xadd("k", "x"); !strings.HasPrefix(got, "-ERR nothing was done, try again later") {
 		t.Errorf("XADD is answered %q, want an error that says that nothing was done", got)
 	}
 	expectReady(t, n, http.StatusServiceUnavailable, reason)
-	if a := do(t, "GET", n.opsURL("/livez"), ""); a.status != http.StatusOK {
+	if a := doHTTP(t, "GET", n.opsURL("/livez"), ""); a.status != http.StatusOK {
 		t.Errorf("/livez answers %d %s, want 200: a restart mends nothing", a.status, a.body)
 	}
 	n.push("k", `"live"`, "?expire=0")
@@ -107,7 +107,7 @@ func refusesWhileFull(t *testing.T, n *node, reason string, fill, free func()) {
 
 	free()
 	eventually(t, "a push is stored again", func() bool { return d.store(t).status == http.StatusOK })
-	eventually(t, "the node is ready again", func() bool { return do(t, "GET", n.opsURL("/readyz"), "").status == http.StatusOK })
+	eventually(t, "the node is ready again", func() bool { return doHTTP(t, "GET", n.opsURL("/readyz"), "").status == http.StatusOK })
 	d.check(t, n)
 	d.check(t, n.restart())
 }
@@ -117,8 +117,8 @@ func (n *node) xadd(key, payload string) string {
 	n.t.Helper()
 	p := dial(n.t, n.admin[0])
 	defer p.Close()
-	p.send(command("XADD", key, "*", "msg", payload))
-	line, err := p.r.ReadString('\n')
+	p.send(encodeCommand("XADD", key, "*", "msg", payload))
+	line, err := p.reader.ReadString('\n')
 	if err != nil {
 		n.t.Fatalf("XADD: %v", err)
 	}
@@ -128,18 +128,18 @@ func (n *node) xadd(key, payload string) string {
 // diskTest pushes messages and records which ones were acknowledged.
 type diskTest struct {
 	n          *node
-	subscriber *peer
+	subscriber *rawConn
 	pushed     int
 	kept       []string
 }
 
 // store pushes a stored message. If the push is acknowledged, it checks that the subscriber
 // receives the message.
-func (d *diskTest) store(t *testing.T) answer {
+func (d *diskTest) store(t *testing.T) response {
 	t.Helper()
 	d.pushed++
 	payload := fmt.Sprintf(`"%d %s"`, d.pushed, strings.Repeat("x", 20_000))
-	a := do(t, "POST", d.n.adminURL("/v1/push/k?expire=600"), payload)
+	a := doHTTP(t, "POST", d.n.adminURL("/v1/push/k?expire=600"), payload)
 	if a.status == http.StatusOK {
 		d.kept = append(d.kept, payload)
 		d.expect(t, payload)
@@ -166,7 +166,7 @@ func (d *diskTest) expect(t *testing.T, payload string) {
 func (d *diskTest) check(t *testing.T, n *node) {
 	t.Helper()
 	left := d.kept
-	for _, m := range n.storedV1("k") {
+	for _, m := range n.storedMessages("k") {
 		if len(left) > 0 && m.payload == left[0] {
 			left = left[1:]
 		}
@@ -179,7 +179,7 @@ func (d *diskTest) check(t *testing.T, n *node) {
 // expectReady checks the answer of /readyz.
 func expectReady(t *testing.T, n *node, status int, reason string) {
 	t.Helper()
-	if a := do(t, "GET", n.opsURL("/readyz"), ""); a.status != status || !strings.Contains(a.body, reason) {
+	if a := doHTTP(t, "GET", n.opsURL("/readyz"), ""); a.status != status || !strings.Contains(a.body, reason) {
 		t.Errorf("/readyz answers %d %s, want %d and %q", a.status, a.body, status, reason)
 	}
 }

@@ -22,8 +22,8 @@ func withAddress(t *testing.T, script, addr string) string {
 }
 
 func TestDocsReadmeInABrowser(t *testing.T) {
-	inBrowsers(t, func(t *testing.T, b *browser) {
-		n := serve(t)
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		n := startNode(t)
 		n.push("hello", "stored while nobody was connected", "")
 		n.push("hello", `{"text":"hi"}`, "")
 		p := b.browse(t, "http://"+n.ops[0]+"/readyz") // the page that the README names
@@ -35,9 +35,9 @@ func TestDocsReadmeInABrowser(t *testing.T) {
 }
 
 func TestDocsScriptsResumeAfterACrash(t *testing.T) {
-	inBrowsers(t, func(t *testing.T, b *browser) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
 		addr := testenv.FreeAddress(t)
-		n := serve(t, "--public", addr)
+		n := startNode(t, "--public", addr)
 		n.push("user-17", `{"text":"hi"}`, "")
 		var tabs []*tab
 		for _, script := range []string{docsProgram(t, "websocket.js"), docsBlock(t, "docs/start.md", "js events")} {
@@ -56,12 +56,12 @@ func TestDocsScriptsResumeAfterACrash(t *testing.T) {
 // The program that sends the token in a header resumes after a crash, and ends when the token is
 // revoked.
 func TestDocsTokenInAHeader(t *testing.T) {
-	inBrowsers(t, func(t *testing.T, b *browser) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
 		addr := testenv.FreeAddress(t)
 		flags := []string{"--auth", "token", "--public", addr}
-		n := serve(t, flags...)
+		n := startNode(t, flags...)
 		program := strings.NewReplacer(
-			`"TOKEN"`, quote(n.register("user-17", "")),
+			`"TOKEN"`, quoteJS(n.registerToken("user-17", "")),
 			"onMessage: (msg, id)", `onRefused: () => console.log("refused"), onMessage: (msg, id)`,
 		).Replace(docsProgram(t, "fetch.js"))
 		n.push("user-17", "stored", "")
@@ -72,18 +72,18 @@ func TestDocsTokenInAHeader(t *testing.T) {
 		n = n.restart(flags...)
 		n.push("user-17", "after a crash", "")
 		p.expectPrinted("ID after a crash")
-		do(t, "DELETE", n.adminURL("/v1/keys/user-17/tokens"), "")
+		doHTTP(t, "DELETE", n.adminURL("/v1/keys/user-17/tokens"), "")
 		p.expectPrinted("refused")
 	})
 }
 
 // The manual's EventSource subscribes again at its last position after a proxy has answered 502.
 func TestDocsEventSourceReopensAfterAnError(t *testing.T) {
-	inBrowsers(t, func(t *testing.T, b *browser) {
-		n := serve(t)
-		way := newGate(t, n.public[0])
+	forEachBrowser(t, func(t *testing.T, b *browser) {
+		n := startNode(t)
+		link := newFaultProxy(t, n.public[0])
 		var failed atomic.Bool
-		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: way.addr()})
+		proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: link.addr()})
 		proxy.ErrorHandler = func(w http.ResponseWriter, r *http.Request, _ error) {
 			w.Header().Set("Access-Control-Allow-Origin", r.Header.Get("Origin"))
 			w.WriteHeader(http.StatusBadGateway)
@@ -93,12 +93,12 @@ func TestDocsEventSourceReopensAfterAnError(t *testing.T) {
 		p := b.browse(t, serveEmptyPage(t).URL)
 		p.paste(withAddress(t, docsBlock(t, "docs/start.md", "js events"), strings.TrimPrefix(serveHandler(t, proxy), "http://")))
 		p.expectPrinted("ID before")
-		way.cut()
+		link.cut()
 		if !pollBrowser(failed.Load) {
 			t.Fatal("the browser did not reconnect")
 		}
 		n.push("user-17", "missed", "")
-		way.release()
+		link.release()
 		p.expectPrinted("ID missed")
 	})
 }
@@ -106,15 +106,15 @@ func TestDocsEventSourceReopensAfterAnError(t *testing.T) {
 // Behind the manual's proxies, a plain EventSource of another origin survives a crash of the node.
 func TestDocsProxiesKeepEventSourceAlive(t *testing.T) {
 	t.Parallel()
-	for name, run := range map[string]func(*testing.T, string) documentedProxy{"nginx": documentedNginx, "haproxy": documentedHAProxy} {
+	for name, run := range map[string]func(*testing.T, string) documentedProxy{"nginx": startDocumentedNginx, "haproxy": startDocumentedHAProxy} {
 		t.Run(name, func(t *testing.T) {
 			testenv.Program(t, name)
-			inBrowsers(t, func(t *testing.T, b *browser) {
+			forEachBrowser(t, func(t *testing.T, b *browser) {
 				addr := testenv.FreeAddress(t)
-				n := serve(t, "--public", addr)
+				n := startNode(t, "--public", addr)
 				stream := "http://" + run(t, addr).addr + "/v1/sub/k.json"
 				p := b.browse(t, serveEmptyPage(t).URL)
-				p.paste(`var opened = 0, source = new EventSource(` + quote(stream) + `, {withCredentials: true});
+				p.paste(`var opened = 0, source = new EventSource(` + quoteJS(stream) + `, {withCredentials: true});
 					source.onopen = () => opened++;
 					source.addEventListener("position", () => console.log("subscribed"));
 					source.onmessage = ({data}) => console.log(JSON.parse(data).msg);`)
@@ -122,11 +122,11 @@ func TestDocsProxiesKeepEventSourceAlive(t *testing.T) {
 
 				n.kill()
 				cookies := "session=" + strings.Repeat("x", 20<<10)
-				if a := do(t, "GET", stream, "", "Accept", eventStream, "Cookie", cookies); a.status != http.StatusOK || a.body != "retry: 2000\n" {
+				if a := doHTTP(t, "GET", stream, "", "Accept", eventStreamType, "Cookie", cookies); a.status != http.StatusOK || a.body != "retry: 2000\n" {
 					t.Errorf("without the node, the proxy answers %d %q, want a stream with retry", a.status, a.body)
 				}
 				p.await(`opened > 1`)
-				elsewhere := serveIn(t, n.dir) // the browser cannot reach this node
+				elsewhere := startNodeIn(t, n.dir) // the browser cannot reach this node
 				elsewhere.push("k.json", "missed", "")
 				elsewhere.restart("--public", addr)
 				p.expectPrinted("subscribed", "missed")

@@ -16,19 +16,19 @@ import (
 	"gopush/internal/testenv"
 )
 
-// machine runs commands of the manual as they are printed, on the default ports, in a network
+// sandbox runs commands of the manual as they are printed, on the default ports, in a network
 // namespace of its own.
-type machine struct {
+type sandbox struct {
 	t *testing.T
 	// dir is the working directory of commands. It contains bin/gopush, like the repository after
 	// "make build".
-	dir   string
-	enter []string // the command prefix that enters the namespace
+	dir    string
+	prefix []string // the command prefix that enters the namespace
 }
 
-func newMachine(t *testing.T) *machine {
+func newSandbox(t *testing.T) *sandbox {
 	t.Helper()
-	m := &machine{t: t, dir: t.TempDir()}
+	m := &sandbox{t: t, dir: t.TempDir()}
 	bin := filepath.Join(m.dir, "bin")
 	if err := os.Mkdir(bin, 0o755); err != nil {
 		t.Fatal(err)
@@ -41,15 +41,15 @@ func newMachine(t *testing.T) *machine {
 		t.Fatal(err)
 	}
 	testenv.Need(t, "network namespaces", func() (err error) {
-		m.enter, err = ownNetwork(t)
+		m.prefix, err = newNetworkNamespace(t)
 		return err
 	})
 	return m
 }
 
-// ownNetwork creates a network namespace with only a loopback interface, which lasts until the test
-// ends. It returns the command prefix that runs a program in the namespace.
-func ownNetwork(t *testing.T) ([]string, error) {
+// newNetworkNamespace creates a network namespace with only a loopback interface, which lasts until
+// the test ends. It returns the command prefix that runs a program in the namespace.
+func newNetworkNamespace(t *testing.T) ([]string, error) {
 	t.Helper()
 	holder := exec.Command("unshare", "--user", "--map-root-user", "--net", "sh", "-c", "ip link set lo up && echo up && exec cat")
 	stdin, err := holder.StdinPipe()
@@ -74,35 +74,35 @@ func ownNetwork(t *testing.T) ([]string, error) {
 }
 
 // command returns a command that runs argv on m.
-func (m *machine) command(argv ...string) *exec.Cmd {
+func (m *sandbox) command(argv ...string) *exec.Cmd {
 	m.t.Helper()
 	// env searches the command's PATH, whereas exec.Command would search the test's.
-	argv = slices.Concat(m.enter, []string{"env"}, argv)
+	argv = slices.Concat(m.prefix, []string{"env"}, argv)
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir = m.dir
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(m.dir, "bin")+":"+os.Getenv("PATH"))
-	inGroup(cmd)
+	setProcessGroup(cmd)
 	return cmd
 }
 
 // run runs a script to its end and returns what it printed.
-func (m *machine) run(script string) string {
+func (m *sandbox) run(script string) string {
 	m.t.Helper()
-	return finish(m.t, m.command("sh", "-c", script))
+	return runToEnd(m.t, m.command("sh", "-c", script))
 }
 
 // serve starts a node with the default addresses, and waits until it is ready.
-func (m *machine) serve(flags ...string) *running {
+func (m *sandbox) serve(flags ...string) *process {
 	m.t.Helper()
-	r := begin(m.t, m.command(append([]string{"gopush", "serve", "--min-free-bytes", "0"}, flags...)...))
+	r := startProcess(m.t, m.command(append([]string{"gopush", "serve", "--min-free-bytes", "0"}, flags...)...))
 	r.await("Try in another terminal:")
 	return r
 }
 
-// finish runs a program to its end and returns what it printed.
-func finish(t *testing.T, cmd *exec.Cmd) string {
+// runToEnd runs a program to its end and returns what it printed.
+func runToEnd(t *testing.T, cmd *exec.Cmd) string {
 	t.Helper()
-	printed := new(lockedBuffer)
+	printed := new(syncBuffer)
 	cmd.Stdout, cmd.Stderr = printed, printed
 	err := cmd.Start()
 	if err == nil {
@@ -117,22 +117,22 @@ func finish(t *testing.T, cmd *exec.Cmd) string {
 
 // killLater kills cmd after a timeout, unless the caller stops the returned timer first.
 func killLater(cmd *exec.Cmd) *time.Timer {
-	return time.AfterFunc(3*patience, func() { endGroup(cmd) })
+	return time.AfterFunc(3*waitTimeout, func() { killProcessGroup(cmd) })
 }
 
-// running is a program that runs until it is killed.
-type running struct {
-	t     *testing.T
-	cmd   *exec.Cmd
-	lines *bufio.Scanner
-	said  *lockedBuffer // standard error
+// process is a program that runs until it is killed.
+type process struct {
+	t      *testing.T
+	cmd    *exec.Cmd
+	lines  *bufio.Scanner
+	stderr *syncBuffer // standard error
 }
 
-func begin(t *testing.T, cmd *exec.Cmd) *running {
+func startProcess(t *testing.T, cmd *exec.Cmd) *process {
 	t.Helper()
-	r := &running{t: t, cmd: cmd, said: new(lockedBuffer)}
+	r := &process{t: t, cmd: cmd, stderr: new(syncBuffer)}
 	stdout, err := cmd.StdoutPipe()
-	cmd.Stderr = r.said
+	cmd.Stderr = r.stderr
 	if err == nil {
 		err = cmd.Start()
 	}
@@ -145,25 +145,25 @@ func begin(t *testing.T, cmd *exec.Cmd) *running {
 }
 
 // expect reads exactly these lines. ID stands for the ID of a message.
-func (r *running) expect(lines ...string) {
+func (r *process) expect(lines ...string) {
 	r.t.Helper()
 	defer killLater(r.cmd).Stop()
 	for _, want := range lines {
 		if !r.lines.Scan() || withoutIDs(r.lines.Text()) != want {
-			r.t.Fatalf("%v printed %q, want %q; it says:\n%s", r.cmd, r.lines.Text(), want, r.said)
+			r.t.Fatalf("%v printed %q, want %q; it says:\n%s", r.cmd, r.lines.Text(), want, r.stderr)
 		}
 	}
 }
 
 // await reads the output until it has seen each of the given lines, in order.
-func (r *running) await(lines ...string) {
+func (r *process) await(lines ...string) {
 	r.t.Helper()
 	defer killLater(r.cmd).Stop()
 	var seen []string
 	for _, want := range lines {
 		for {
 			if !r.lines.Scan() {
-				r.t.Fatalf("%v did not print %q, but\n%s\nand says:\n%s", r.cmd, want, strings.Join(seen, "\n"), r.said)
+				r.t.Fatalf("%v did not print %q, but\n%s\nand says:\n%s", r.cmd, want, strings.Join(seen, "\n"), r.stderr)
 			}
 			seen = append(seen, r.lines.Text())
 			if r.lines.Text() == want {
@@ -173,13 +173,13 @@ func (r *running) await(lines ...string) {
 	}
 }
 
-var messageID = regexp.MustCompile(`\b(\d{13}-\d{1,4}|\d{17})\b`)
+var messageIDPattern = regexp.MustCompile(`\b(\d{13}-\d{1,4}|\d{17})\b`)
 
 // withoutIDs replaces each message ID in text with "ID".
-func withoutIDs(text string) string { return messageID.ReplaceAllString(text, "ID") }
+func withoutIDs(text string) string { return messageIDPattern.ReplaceAllString(text, "ID") }
 
 // kill ends the program and its children as kill -9 does.
-func (r *running) kill() {
-	endGroup(r.cmd)
+func (r *process) kill() {
+	killProcessGroup(r.cmd)
 	_ = r.cmd.Wait()
 }

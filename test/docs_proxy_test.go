@@ -17,7 +17,7 @@ import (
 func TestDocsHAProxy(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "haproxy")
-	m := newMachine(t)
+	m := newSandbox(t)
 	cert, key, _ := selfSigned(t, m.dir)
 	config := strings.ReplaceAll(docsBlock(t, "docs/operate.md", "haproxy proxy"), "/etc/haproxy/push.pem", filepath.Join(m.dir, "both.pem"))
 	if err := os.WriteFile(filepath.Join(m.dir, "haproxy.cfg"), []byte(config), 0o600); err != nil {
@@ -25,9 +25,9 @@ func TestDocsHAProxy(t *testing.T) {
 	}
 	m.run("cat " + cert + " " + key + " > both.pem")
 	m.serve("--auth", "token", "--trusted-proxies", "127.0.0.2/32")
-	begin(t, m.command("haproxy", "-db", "-f", "haproxy.cfg"))
+	startProcess(t, m.command("haproxy", "-db", "-f", "haproxy.cfg"))
 
-	subscriber := begin(t, m.command("sh", "-c", "GOPUSH_TOKEN=$(gopush token hello) exec gopush sub --addr wss://127.0.0.1 --tls-ca "+cert+" hello"))
+	subscriber := startProcess(t, m.command("sh", "-c", "GOPUSH_TOKEN=$(gopush token hello) exec gopush sub --addr wss://127.0.0.1 --tls-ca "+cert+" hello"))
 	eventually(t, "the subscriber is connected", func() bool {
 		return strings.Contains(m.run("curl -sS http://127.0.0.1:6970/v1/keys/hello"), `"subscribers":1`)
 	})
@@ -38,12 +38,12 @@ func TestDocsHAProxy(t *testing.T) {
 // Browsers open only six EventSources to a host that does not speak HTTP/2.
 func TestDocsProxiesSpeakHTTP2(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	n.push("k", "1", "")
 	dir := t.TempDir()
 	cert, key, pool := selfSigned(t, dir)
 	both := filepath.Join(dir, "both.pem")
-	finish(t, exec.Command("sh", "-c", "cat "+cert+" "+key+" > "+both))
+	runToEnd(t, exec.Command("sh", "-c", "cat "+cert+" "+key+" > "+both))
 	for name, run := range map[string]func(t *testing.T, addr string){
 		"nginx": func(t *testing.T, addr string) {
 			site := strings.NewReplacer("listen 443", "listen "+addr, "/etc/nginx/push.pem", cert, "/etc/nginx/push.key", key, "/var/log/nginx", t.TempDir(), "127.0.0.1:6969", n.public[0])

@@ -20,23 +20,23 @@ type documentedProxy struct {
 // down.
 func TestDocsProxyLogs(t *testing.T) {
 	t.Parallel()
-	for name, run := range map[string]func(t *testing.T, node string) documentedProxy{"nginx": documentedNginx, "haproxy": documentedHAProxy} {
+	for name, run := range map[string]func(t *testing.T, node string) documentedProxy{"nginx": startDocumentedNginx, "haproxy": startDocumentedHAProxy} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := serve(t, "--auth", "token", "--trusted-proxies", "127.0.0.2/32")
-			token := n.register("k", "")
+			n := startNode(t, "--auth", "token", "--trusted-proxies", "127.0.0.2/32")
+			token := n.registerToken("k", "")
 			proxy := run(t, n.public[0])
 			// Without an ID, the command first requests the server's time.
 			for _, after := range []string{"0", ""} {
-				sub := invoke(t, []string{"GOPUSH_TOKEN=" + token}, "", "sub", "--addr", "ws://"+proxy.addr, "--after", after, "--count", "1", "k")
-				sub.said(`subscribed to "k"`)
+				sub := startCommand(t, []string{"GOPUSH_TOKEN=" + token}, "", "sub", "--addr", "ws://"+proxy.addr, "--after", after, "--count", "1", "k")
+				sub.awaitStderr(`subscribed to "k"`)
 				n.push("k", "hello", "?expire=0")
 				if code := sub.wait(); code != 0 || sub.stdout.String() != "hello\n" {
 					t.Fatalf("gopush sub ended with %d and printed %q\n%s", code, sub.stdout, sub.stderr)
 				}
 			}
 			n.kill()
-			if a := do(t, "GET", "http://"+proxy.addr+"/sub?key=k&token="+token, ""); a.status < 500 {
+			if a := doHTTP(t, "GET", "http://"+proxy.addr+"/sub?key=k&token="+token, ""); a.status < 500 {
 				t.Errorf("without its node the proxy answers %d %s", a.status, a.body)
 			}
 			eventually(t, "three requests for /sub are logged", func() bool { return strings.Count(proxy.logs(), "GET /sub") == 3 })
@@ -47,7 +47,7 @@ func TestDocsProxyLogs(t *testing.T) {
 	}
 }
 
-func documentedNginx(t *testing.T, node string) documentedProxy {
+func startDocumentedNginx(t *testing.T, node string) documentedProxy {
 	t.Helper()
 	dir, addr := t.TempDir(), testenv.FreeAddress(t)
 	site := strings.NewReplacer("listen 443 ssl http2;", "listen "+addr+";", "ssl_certificate ", "#", "ssl_certificate_key ", "#", "/var/log/nginx/", dir+"/", "127.0.0.1:6969", node).
@@ -82,7 +82,7 @@ func runNginx(t *testing.T, dir, site, addr string) {
 	runProxy(t, exec.Command(program, "-e", filepath.Join(dir, "main.log"), "-c", file), addr)
 }
 
-func documentedHAProxy(t *testing.T, node string) documentedProxy {
+func startDocumentedHAProxy(t *testing.T, node string) documentedProxy {
 	t.Helper()
 	addr := testenv.FreeAddress(t)
 	config := strings.NewReplacer("bind :443 ssl crt /etc/haproxy/push.pem alpn h2,http/1.1", "bind "+addr, "log /dev/log", "log stdout format raw", "127.0.0.1:6969", node).

@@ -37,23 +37,23 @@ func docsProgram(t *testing.T, name string) string {
 
 func TestDocsReadme(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
-	begin(t, m.command("sh", "-c", docsBlock(t, "README.md", "sh try"))).await("stored while nobody was connected", `{"text":"hi"}`)
+	m := newSandbox(t)
+	startProcess(t, m.command("sh", "-c", docsBlock(t, "README.md", "sh try"))).await("stored while nobody was connected", `{"text":"hi"}`)
 }
 
 func TestDocsStart(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
+	m := newSandbox(t)
 	node := m.serve()
 	m.run(docsBlock(t, "docs/start.md", "sh push"))
 	first, second := m.run(docsBlock(t, "docs/start.md", "sh retry")), m.run(docsBlock(t, "docs/start.md", "sh retry"))
-	if id := messageID.FindString(first); id == "" || !strings.Contains(second, id) {
+	if id := messageIDPattern.FindString(first); id == "" || !strings.Contains(second, id) {
 		t.Errorf("a repeated push is answered %s and %s, want one ID", first, second)
 	}
-	program := begin(t, m.program("docs/start.md", "go", "subscribe"))
+	program := startProcess(t, m.program("docs/start.md", "go", "subscribe"))
 	app := m.command("node", "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+docsBlock(t, "docs/start.md", "js sdk"))
 	app.Dir = "clients/centrifuge"
-	sdk := begin(t, app)
+	sdk := startProcess(t, app)
 	sdk.expect("ID { text: 'hi' }", "ID { paid: 17 }")
 	program.expect(`ID {"text":"hi"}`, `ID {"paid":17}`)
 
@@ -64,13 +64,13 @@ func TestDocsStart(t *testing.T) {
 	program.expect("ID after a crash")
 }
 
-// The push examples of docs/start.md need only the standard library of their language.
+// The push examples of docs/startProgram.md need only the standard library of their language.
 func TestDocsStartPushes(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
+	m := newSandbox(t)
 	m.serve()
 	for lang, want := range map[string]string{"js": "from Node", "python": "from Python"} {
-		if answer := finish(t, m.program("docs/start.md", lang, "push")); !strings.Contains(answer, `"stored":true`) {
+		if answer := runToEnd(t, m.program("docs/start.md", lang, "push")); !strings.Contains(answer, `"stored":true`) {
 			t.Errorf("the program in %s printed %s", lang, answer)
 		}
 		if stored := m.run("curl -sS http://127.0.0.1:6970/v1/keys/user-17/messages"); !strings.Contains(stored, `"payload":{"text":"`+want+`"}`) {
@@ -81,13 +81,13 @@ func TestDocsStartPushes(t *testing.T) {
 
 func TestDocsTokens(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
+	m := newSandbox(t)
 	m.serve("--auth", "token")
 	printed := m.run(docsBlock(t, "docs/start.md", "sh tokens"))
 	if !strings.Contains(printed, `{"token":"`) || !strings.Contains(printed, `"revoked":1`) {
 		t.Errorf("the commands about tokens printed\n%s", printed)
 	}
-	subscriber := begin(t, m.command("sh", "-c", docsBlock(t, "docs/start.md", "sh token")))
+	subscriber := startProcess(t, m.command("sh", "-c", docsBlock(t, "docs/start.md", "sh token")))
 	eventually(t, "the subscriber with a token is connected", func() bool {
 		return strings.Contains(m.run("curl -sS http://127.0.0.1:6970/v1/keys/user-17"), `"subscribers":1`)
 	})
@@ -99,7 +99,7 @@ func TestDocsTokens(t *testing.T) {
 func TestDocsClusterTry(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
-	m := newMachine(t)
+	m := newSandbox(t)
 	if printed := m.run(docsBlock(t, "docs/cluster.md", "sh try")); !strings.Contains(printed, "\nacross nodes\n") {
 		t.Errorf("the third node's subscriber got nothing:\n%s", printed)
 	}
@@ -109,14 +109,14 @@ func TestDocsClusterTry(t *testing.T) {
 func TestDocsClusterNodes(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
-	m := newMachine(t)
+	m := newSandbox(t)
 	here := strings.NewReplacer("/etc/gopush", m.dir)
 	m.run(here.Replace(docsBlock(t, "docs/cluster.md", "sh secrets")))
 	for _, ip := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.9"} {
 		m.run("ip addr add " + ip + "/32 dev lo")
 	}
-	begin(t, m.command("sh", "-c", `exec redis-server --bind 10.0.0.9 --save '' --requirepass "$(cat redis-password)"`))
-	var nodes []*running
+	startProcess(t, m.command("sh", "-c", `exec redis-server --bind 10.0.0.9 --save '' --requirepass "$(cat redis-password)"`))
+	var nodes []*process
 	for _, n := range []string{"1", "2", "3"} {
 		text := here.Replace(docsBlock(t, "docs/cluster.md", "toml node"))
 		text = strings.NewReplacer(`"n1"`, `"n`+n+`"`, `["10.0.0.1:`, `["10.0.0.`+n+`:`, `":6969"`, `"10.0.0.`+n+`:6969"`).Replace(text)
@@ -124,7 +124,7 @@ func TestDocsClusterNodes(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		nodes = append(nodes, begin(t, m.command("gopush", "serve", "--config", file)))
+		nodes = append(nodes, startProcess(t, m.command("gopush", "serve", "--config", file)))
 	}
 	for _, n := range nodes {
 		n.await("Try in another terminal:")
@@ -139,9 +139,9 @@ func TestDocsClusterNodes(t *testing.T) {
 func TestDocsRedisLogin(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-cli")
-	m := newMachine(t)
+	m := newSandbox(t)
 	m.serve("--auth", "token", "--api-keys", "backend:a-long-secret")
 	token := strings.TrimSpace(m.run("GOPUSH_API_KEY=a-long-secret gopush token hello"))
 	commands := strings.NewReplacer("push.example.com", "127.0.0.1", "SECRET", "a-long-secret", "TOKEN", token).Replace(docsBlock(t, redisPage, "sh login"))
-	begin(t, m.command("sh", "-c", commands)).await("0", "subscribe", "hello", "1")
+	startProcess(t, m.command("sh", "-c", commands)).await("0", "subscribe", "hello", "1")
 }

@@ -17,7 +17,7 @@ func TestDrainAnotherNode(t *testing.T) {
 	asked, other := c.members[0], c.members[2]
 	drain := func(method, query string) (v struct{ Node, Phase string }) {
 		t.Helper()
-		a := do(t, method, asked.adminURL("/v1/drain"+query), "")
+		a := doHTTP(t, method, asked.adminURL("/v1/drain"+query), "")
 		if err := json.Unmarshal([]byte(a.body), &v); a.status != http.StatusOK || err != nil {
 			t.Fatalf("%s /v1/drain%s answers %d %s", method, query, a.status, a.body)
 		}
@@ -35,17 +35,17 @@ func TestDrainAnotherNode(t *testing.T) {
 	}
 	drain("DELETE", "?node=n3")
 	eventually(t, "n3 serves again", func() bool { return drain("GET", "?node=n3").Phase == "serving" })
-	c.agree(c.members...)
-	entries := asked.audit("").Entries
+	c.awaitRing(c.members...)
+	entries := asked.auditPage("").Entries
 	if len(entries) != 2 || entries[0].Action != "undo drain" || entries[1].Reason != "a new disk" || !strings.Contains(string(entries[1].Result), `"node":"n3"`) {
 		t.Errorf("the audit log has %+v, want the drain of n3 and that it was taken back", entries)
 	}
 
-	if a := do(t, "POST", asked.adminURL("/v1/drain?node=n9"), ""); a.status != http.StatusNotFound {
+	if a := doHTTP(t, "POST", asked.adminURL("/v1/drain?node=n9"), ""); a.status != http.StatusNotFound {
 		t.Errorf("draining a node that there is not: %d %s, want 404", a.status, a.body)
 	}
 	other.kill()
-	if a := do(t, "POST", asked.adminURL("/v1/drain?node=n3"), ""); a.status != http.StatusBadGateway && a.status != http.StatusNotFound {
+	if a := doHTTP(t, "POST", asked.adminURL("/v1/drain?node=n3"), ""); a.status != http.StatusBadGateway && a.status != http.StatusNotFound {
 		t.Errorf("draining a node that was killed: %d %s, want a clear error", a.status, a.body)
 	}
 }
@@ -56,7 +56,7 @@ func TestDrainAReleasedNode(t *testing.T) {
 	c := newCluster(t, clusterConfig{nodes: 2, idle: true})
 	c.members[1].binary = old
 	c.startAll()
-	if a := do(t, "POST", c.members[0].adminURL("/v1/drain?node=n2"), ""); a.status != http.StatusOK {
+	if a := doHTTP(t, "POST", c.members[0].adminURL("/v1/drain?node=n2"), ""); a.status != http.StatusOK {
 		t.Fatalf("draining a node of the released version: %d %s, want 200", a.status, a.body)
 	}
 	eventually(t, "n2 is drained", func() bool { return c.members[1].drain("GET", 200).Phase == "drained" })
@@ -69,7 +69,7 @@ func TestDrainANodeOfTheFirstRelease(t *testing.T) {
 	c := newCluster(t, clusterConfig{nodes: 2, idle: true})
 	c.members[1].binary = old
 	c.startAll()
-	if a := do(t, "POST", c.members[0].adminURL("/v1/drain?node=n2"), ""); a.status != http.StatusBadGateway || !strings.Contains(a.body, "its own admin listener") {
+	if a := doHTTP(t, "POST", c.members[0].adminURL("/v1/drain?node=n2"), ""); a.status != http.StatusBadGateway || !strings.Contains(a.body, "its own admin listener") {
 		t.Errorf("draining a node of the first release: %d %s, want 502 and what to do", a.status, a.body)
 	}
 }

@@ -14,65 +14,65 @@ import (
 
 // Every acknowledged message survives kill -9, once and in order. No message ID that a client has
 // seen is used again, including the IDs of unstored messages.
-func TestKillsLoseNothingThatWasAcknowledged(t *testing.T) {
+func TestAcknowledgedMessagesSurviveKills(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--max-stored-per-key", "100000"}
-	l, n := newLedger("shared", "a", "b"), serve(t, flags...)
+	l, n := newLedger("shared", "a", "b"), startNode(t, flags...)
 	for range 4 {
 		ended := l.watch(n, "shared")
 		l.publish(n, 6, 150)
 		<-ended
-		n = serveIn(t, n.dir, flags...)
+		n = startNodeIn(t, n.dir, flags...)
 		l.check(t, n)
 	}
 	if err := n.stop(); err != nil {
 		t.Errorf("ended with %v", err)
 	}
-	l.check(t, serveIn(t, n.dir, flags...))
+	l.check(t, startNodeIn(t, n.dir, flags...))
 }
 
 // A node with 100,000 stored messages starts about as fast as an empty one, even after a crash. The
 // test uses fewer messages under the race detector.
-func TestStartDoesNotDependOnWhatIsStored(t *testing.T) {
+func TestStartupTimeIsIndependentOfStoreSize(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
-	n, empty := n.again()
+	n := startNode(t)
+	n, empty := n.timedRestart()
 	keys, each := 100, 1000
 	if server.Race {
 		keys = 40
 	}
 	for i := range keys {
-		n.fill(fmt.Sprint("key", i), each)
+		n.pushBatch(fmt.Sprint("key", i), each)
 	}
-	n, crashed := n.again()
+	n, crashed := n.timedRestart()
 	if err := n.stop(); err != nil {
 		t.Errorf("ended with %v", err)
 	}
-	n, stopped := n.again()
+	n, stopped := n.timedRestart()
 	t.Logf("ready after %v with nothing stored; with %d messages after %v, killed before, and %v, stopped before", empty, keys*each, crashed, stopped)
 	if most := 10*time.Second + 5*empty; max(crashed, stopped) > most {
 		t.Errorf("a start takes %v after a crash and %v after a stop, want at most %v: an empty node takes %v", crashed, stopped, most, empty)
 	}
-	if a := do(t, "GET", n.opsURL("/readyz"), ""); a.status != http.StatusOK {
+	if a := doHTTP(t, "GET", n.opsURL("/readyz"), ""); a.status != http.StatusOK {
 		t.Errorf("said that it is ready, and answers %d %s", a.status, a.body)
 	}
 	n.expectInfo("key0", each, 0)
 }
 
-// again kills the node if it is running, starts a new one on the same data, and returns it with its
-// startup time.
-func (n *node) again() (*node, time.Duration) {
+// timedRestart kills the node if it is running, starts a new one on the same data, and returns it
+// with its startup time.
+func (n *node) timedRestart() (*node, time.Duration) {
 	n.t.Helper()
 	n.kill()
 	begin := time.Now()
-	n = serveIn(n.t, n.dir)
+	n = startNodeIn(n.t, n.dir)
 	return n, time.Since(begin)
 }
 
 // expectInfo checks the numbers of stored messages and subscribers that the node reports for key.
 func (n *node) expectInfo(key string, stored, subscribers int) {
 	n.t.Helper()
-	a := do(n.t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)), "")
+	a := doHTTP(n.t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)), "")
 	var info struct {
 		Key                 string
 		Stored, Subscribers int
@@ -82,14 +82,14 @@ func (n *node) expectInfo(key string, stored, subscribers int) {
 	}
 }
 
-// fill stores count messages for key in one request.
-func (n *node) fill(key string, count int) {
+// pushBatch stores count messages for key in one request.
+func (n *node) pushBatch(key string, count int) {
 	n.t.Helper()
 	var b strings.Builder
 	for i := range count {
 		fmt.Fprintf(&b, `,{"key":%q,"payload":{"number":%d}}`, key, i)
 	}
-	a := do(n.t, "POST", n.adminURL("/v1/push"), `{"messages":[`+b.String()[1:]+`]}`)
+	a := doHTTP(n.t, "POST", n.adminURL("/v1/push"), `{"messages":[`+b.String()[1:]+`]}`)
 	var answer struct {
 		Results []struct{ Stored bool }
 	}

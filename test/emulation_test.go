@@ -9,12 +9,12 @@ import (
 
 // If a Centrifuge client sends oversized commands over HTTP, the error names the size limit and not
 // some other cause.
-func TestLongCommandsOverHTTPAreNamed(t *testing.T) {
+func TestOversizedCommandErrorNamesLimit(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store", "memory")
+	n := startNode(t, "--store", "memory")
 	for size, want := range map[int]string{10 << 10: `"session"`, 100 << 10: "a command over HTTP may have 64 KiB", 1100 << 10: "the request is larger than a WebSocket message may be"} {
 		body := fmt.Sprintf(`{"session":"AAAA","node":"","data":"%s"}`, strings.Repeat("x", size))
-		a := do(t, http.MethodPost, n.publicURL("/emulation"), body)
+		a := doHTTP(t, http.MethodPost, n.publicURL("/emulation"), body)
 		if !strings.Contains(a.body, want) {
 			t.Errorf("a body of %d bytes is answered with %d %s, want %s", len(body), a.status, a.body, want)
 		}

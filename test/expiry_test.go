@@ -7,19 +7,19 @@ import (
 
 // In every protocol, a subscription ends when its token expires, and the client is notified in the
 // way that the protocol provides.
-func TestAccessEndsWithItsToken(t *testing.T) {
-	onEngines(t, []string{"--auth", "token"}, func(t *testing.T, n *node) {
+func TestSubscriptionEndsWhenTokenExpires(t *testing.T) {
+	forEachEngine(t, []string{"--auth", "token"}, func(t *testing.T, n *node) {
 		begun := time.Now()
-		token := n.register("k", `{"lifetime":2}`)
-		auth := command("AUTH", "k", token)
+		token := n.registerToken("k", `{"lifetime":2}`)
+		auth := encodeCommand("AUTH", "k", token)
 		clients := []struct {
-			peer                 *peer
+			peer                 *rawConn
 			says, answer, ending string
 		}{
-			{dial(t, n.public[0]), command("sub", "k", "60", token), "+h\r\n", "-a\r\n"},
-			{dial(t, n.public[0]), auth + command("SUBSCRIBE", "k"), "+OK\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n", ""},
+			{dial(t, n.public[0]), encodeCommand("sub", "k", "60", token), "+h\r\n", "-a\r\n"},
+			{dial(t, n.public[0]), auth + encodeCommand("SUBSCRIBE", "k"), "+OK\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n", ""},
 			{
-				dial(t, n.public[0]), auth + command("XREAD", "BLOCK", "0", "STREAMS", "k", "$"), "+OK\r\n",
+				dial(t, n.public[0]), auth + encodeCommand("XREAD", "BLOCK", "0", "STREAMS", "k", "$"), "+OK\r\n",
 				"-NOPERM this user has no permissions to access one of the keys used as arguments\r\n",
 			},
 		}
@@ -39,6 +39,6 @@ func TestAccessEndsWithItsToken(t *testing.T) {
 			t.Logf("all ended after %v, with a token of 2 s", took)
 		}
 		n.expectClosed("token_refused", 4)
-		n.refused("k", token, "-a\r\n")
+		n.expectTokenRejected("k", token, "-a\r\n")
 	})
 }

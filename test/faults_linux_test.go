@@ -17,16 +17,16 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// broken is a node that accepts fault injection commands.
-type broken struct {
+// faultyNode is a node that accepts fault injection commands.
+type faultyNode struct {
 	*node
 	socket string
 }
 
-// serveBroken starts a node with fault injection and a store in dir. If promise names a guarantee,
-// such as "sync", the node deliberately violates it. If losesPower is true, data that was not
-// synced is lost when the process ends.
-func serveBroken(t *testing.T, promise, dir string, losesPower bool, flags ...string) broken {
+// startFaultyNode starts a node with fault injection and a store in dir. If promise names a
+// guarantee, such as "sync", the node deliberately violates it. If losesPower is true, data that
+// was not synced is lost when the process ends.
+func startFaultyNode(t *testing.T, promise, dir string, losesPower bool, flags ...string) faultyNode {
 	t.Helper()
 	testenv.Slow(t) // It builds a second binary.
 	path := server.FaultBinary(t)
@@ -35,19 +35,19 @@ func serveBroken(t *testing.T, promise, dir string, losesPower bool, flags ...st
 	if losesPower {
 		program = append(program, "PROOF_POWER_LOSS=1")
 	}
-	return broken{start(t, dir, append(program, path), flags...), socket}
+	return faultyNode{startProgram(t, dir, append(program, path), flags...), socket}
 }
 
-// order sends the node a command that injects or clears a fault. After a "power" command, it waits
+// inject sends the node a command that injects or clears a fault. After a "power" command, it waits
 // until the process has ended.
-func (b broken) order(order string) {
+func (b faultyNode) inject(order string) {
 	b.t.Helper()
 	c, err := net.Dial("unix", b.socket)
 	if err != nil {
 		b.t.Fatal(err)
 	}
 	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
 		b.t.Fatal(err)
 	}
 	fmt.Fprintln(c, order)
@@ -70,39 +70,39 @@ func TestDiskErrors(t *testing.T) {
 	} {
 		t.Run(c.order, func(t *testing.T) {
 			t.Parallel()
-			b := serveBroken(t, "", t.TempDir(), false)
-			refusesWhileFull(t, b.node, c.reason, func() { b.order(c.order) }, func() { b.order("fail none") })
+			b := startFaultyNode(t, "", t.TempDir(), false)
+			expectRejectsWhileFull(t, b.node, c.reason, func() { b.inject(c.order) }, func() { b.inject("fail none") })
 		})
 	}
 }
 
 // Intermittent disk errors during pushes lose no acknowledged message.
-func TestDiskErrorsThatComeAndGo(t *testing.T) {
+func TestIntermittentDiskErrors(t *testing.T) {
 	t.Parallel()
-	b := serveBroken(t, "", t.TempDir(), true, "--max-stored-per-key", "100000")
+	b := startFaultyNode(t, "", t.TempDir(), true, "--max-stored-per-key", "100000")
 	d := &diskTest{n: b.node, subscriber: b.subscribe("k", "", "1", "0")}
 	for i := range 15 {
-		b.order([]string{"fail sync EIO", "fail write EIO", "fail read,write,sync EIO", "fail write ENOSPC", "slow 20ms"}[i%5])
+		b.inject([]string{"fail sync EIO", "fail write EIO", "fail read,write,sync EIO", "fail write ENOSPC", "slow 20ms"}[i%5])
 		d.store(t)
 		d.store(t)
-		b.order("fail none")
+		b.inject("fail none")
 		eventually(t, "a push is stored again", func() bool { return d.store(t).status == http.StatusOK })
 	}
 	d.check(t, b.node)
-	b.order("power 50")
-	d.check(t, serveIn(t, b.dir))
+	b.inject("power 50")
+	d.check(t, startNodeIn(t, b.dir))
 }
 
 // While the disk stalls, unstored messages are delivered and stored pushes wait. A stored push
 // fails after store_timeout.
-func TestADiskThatStalls(t *testing.T) {
+func TestStalledDisk(t *testing.T) {
 	t.Parallel()
 	t.Run("for less than store_timeout", func(t *testing.T) {
 		t.Parallel()
-		b := serveBroken(t, "", t.TempDir(), false, "--store-timeout", "5m")
+		b := startFaultyNode(t, "", t.TempDir(), false, "--store-timeout", "5m")
 		d := &diskTest{n: b.node, subscriber: b.subscribe("k", "", "1", "0")}
 		d.store(t)
-		b.order("stall on")
+		b.inject("stall on")
 		stored := make(chan error, 1)
 		go func() { stored <- b.tryPush("other", `"stored"`, "?expire=600") }()
 		for i := range 20 {
@@ -115,7 +115,7 @@ func TestADiskThatStalls(t *testing.T) {
 			t.Errorf("a push that is to be stored was answered while the disk stalled: %v", err)
 		default:
 		}
-		b.order("stall off")
+		b.inject("stall off")
 		if err := <-stored; err != nil {
 			t.Errorf("a push that waited for the disk: %v", err)
 		}
@@ -124,17 +124,17 @@ func TestADiskThatStalls(t *testing.T) {
 	})
 	t.Run("for longer", func(t *testing.T) {
 		t.Parallel()
-		b := serveBroken(t, "", t.TempDir(), false, "--store-timeout", "200ms")
+		b := startFaultyNode(t, "", t.TempDir(), false, "--store-timeout", "200ms")
 		d := &diskTest{n: b.node, subscriber: b.subscribe("k", "", "1", "0")}
 		d.store(t)
-		b.order("stall on")
+		b.inject("stall on")
 		for range 5 {
 			if a := d.store(t); a.status != http.StatusServiceUnavailable && a.status != http.StatusGatewayTimeout {
 				t.Errorf("a push past store_timeout is answered %d %s, want 503, or 504 where its outcome is not known", a.status, a.body)
 			}
 		}
 		b.push("other", `"live"`, "?expire=0")
-		b.order("stall off")
+		b.inject("stall off")
 		eventually(t, "a push is stored again", func() bool { return d.store(t).status == http.StatusOK })
 		d.check(t, b.node)
 		d.check(t, b.restart())
@@ -148,18 +148,18 @@ func TestPowerLoss(t *testing.T) {
 	flags := []string{"--max-stored-per-key", "100000"}
 	l, dir := newLedger("shared", "a", "b"), t.TempDir()
 	for i, loss := range []string{"", "power 50", "power 0", "power 100", "", "power 20"} {
-		b := serveBroken(t, "", dir, true, flags...)
-		b.order(fmt.Sprint("clock ", []string{"0s", "2m", "-2m"}[i%3]))
+		b := startFaultyNode(t, "", dir, true, flags...)
+		b.inject(fmt.Sprint("clock ", []string{"0s", "2m", "-2m"}[i%3]))
 		ended := l.watch(b.node, "shared")
 		l.publishUntil(b.node, 6, 100, func() {
-			if b.order("clock 0s"); loss == "" {
+			if b.inject("clock 0s"); loss == "" {
 				b.kill()
 			} else {
-				b.order(loss)
+				b.inject(loss)
 			}
 		})
 		<-ended
-		n := serveIn(t, dir, flags...)
+		n := startNodeIn(t, dir, flags...)
 		l.check(t, n)
 		n.kill()
 	}
@@ -167,60 +167,60 @@ func TestPowerLoss(t *testing.T) {
 
 // The power loss test can fail: it detects the lost messages of a node that acknowledges pushes
 // before it syncs them.
-func TestADroppedSyncIsFound(t *testing.T) {
+func TestDroppedSyncIsDetected(t *testing.T) {
 	t.Parallel()
 	l, dir := newLedger("shared", "a", "b"), t.TempDir()
-	b := serveBroken(t, "sync", dir, true)
+	b := startFaultyNode(t, "sync", dir, true)
 	l.publish(b.node, 6, 100)
-	if lost := l.lost(serveIn(t, dir)); lost == 0 {
+	if lost := l.countLost(startNodeIn(t, dir)); lost == 0 {
 		t.Errorf("a node that does not sync lost nothing of %d pushes when the power was: this test finds nothing", l.pushed)
 	}
 }
 
 // When the clock jumps, message IDs still increase. Expired messages cannot be read, and the other
 // messages can.
-func TestTheClockIsSet(t *testing.T) {
+func TestClockJumpsKeepIDsIncreasing(t *testing.T) {
 	t.Parallel()
-	b := serveBroken(t, "", t.TempDir(), false)
+	b := startFaultyNode(t, "", t.TempDir(), false)
 	p := b.subscribe("k", "", "1", "0")
 	last := int64(0)
-	var mids []int64
+	var ids []int64
 	for i, ahead := range []string{"0s", "2m", "-1h", "-2h", "3m", "0s"} {
-		b.order("clock " + ahead)
+		b.inject("clock " + ahead)
 		for _, expire := range []string{"100000", "0"} {
-			mid, err := b.pushMid("k", fmt.Sprint(i), expire)
+			id, err := b.tryPushID("k", fmt.Sprint(i), expire)
 			if err != nil {
 				t.Fatalf("push with the clock %s ahead: %v", ahead, err)
 			}
-			if m := p.next(); mid <= last || m.Mid != mid {
-				t.Errorf("with the clock %s ahead mid %d came after %d, and the subscriber got %d", ahead, mid, last, m.Mid)
+			if m := p.next(); id <= last || m.ID != id {
+				t.Errorf("with the clock %s ahead mid %d came after %d, and the subscriber got %d", ahead, id, last, m.ID)
 			}
-			if last = mid; expire != "0" {
-				mids = append(mids, mid)
+			if last = id; expire != "0" {
+				ids = append(ids, id)
 			}
 		}
 	}
-	b.expectMids("k", mids...)
+	b.expectStoredIDs("k", ids...)
 	b.push("brief", `"x"`, "?expire=60")
 	b.expectInfo("brief", 1, 0)
-	b.order("clock 2m")
-	if got := b.storedV1("brief"); len(got) != 0 {
+	b.inject("clock 2m")
+	if got := b.storedMessages("brief"); len(got) != 0 {
 		t.Errorf("%v are read after they have expired", got)
 	}
-	b.expectMids("k", mids...)
+	b.expectStoredIDs("k", ids...)
 	n := b.restart() // The new process uses the machine's real clock.
-	n.expectMids("k", mids...)
-	if mid, err := n.pushMid("k", "1", "600"); err != nil || mid <= last {
-		t.Errorf("after a restart mid %d, %v, came after %d", mid, err, last)
+	n.expectStoredIDs("k", ids...)
+	if id, err := n.tryPushID("k", "1", "600"); err != nil || id <= last {
+		t.Errorf("after a restart mid %d, %v, came after %d", id, err, last)
 	}
 }
 
-// expectMids checks the IDs of the stored messages of key.
-func (n *node) expectMids(key string, want ...int64) {
+// expectStoredIDs checks the IDs of the stored messages of key.
+func (n *node) expectStoredIDs(key string, want ...int64) {
 	n.t.Helper()
 	var got []int64
-	for _, m := range n.storedV1(key) {
-		got = append(got, m.mid)
+	for _, m := range n.storedMessages(key) {
+		got = append(got, m.id)
 	}
 	if !slices.Equal(got, want) {
 		n.t.Errorf("%s has the messages %d, want %d", key, got, want)
@@ -230,11 +230,11 @@ func (n *node) expectMids(key string, want ...int64) {
 // When the node runs out of file descriptors, existing connections keep working and new ones wait.
 // Stored pushes are rejected once the store needs a new file. The node recovers by itself when
 // descriptors are available again, and no acknowledged message is lost.
-func TestDescriptorsAreExhausted(t *testing.T) {
+func TestNodeRecoversFromDescriptorExhaustion(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-stored-per-key", "100000")
+	n := startNode(t, "--max-stored-per-key", "100000")
 	subscriber, pusher := n.subscribe("k", "", "1"), dial(t, n.admin[0])
-	pusher.send(command("PUBLISH", "k", "1"))
+	pusher.send(encodeCommand("PUBLISH", "k", "1"))
 	pusher.expect(":1\r\n")
 	subscriber.next()
 	limit := func(most uint64) (was uint64) {
@@ -250,13 +250,13 @@ func TestDescriptorsAreExhausted(t *testing.T) {
 	}
 	was := limit(8)
 	waiting := dial(t, n.public[0])
-	waiting.send(command("sub", "late", "60"))
+	waiting.send(encodeCommand("sub", "late", "60"))
 
 	payload, kept, refusal := strings.Repeat("x", 64<<10), 0, ""
 	// Push until the store must flush a memtable to a new file.
 	for i := 0; refusal == "" && i < 2000; i++ {
-		pusher.send(command("XADD", "stored", "*", "msg", payload))
-		line, err := pusher.r.ReadString('\n')
+		pusher.send(encodeCommand("XADD", "stored", "*", "msg", payload))
+		line, err := pusher.reader.ReadString('\n')
 		switch {
 		case err != nil:
 			t.Fatal(err)
@@ -264,7 +264,7 @@ func TestDescriptorsAreExhausted(t *testing.T) {
 			refusal = line
 		default:
 			kept++
-			if _, err := pusher.r.ReadString('\n'); err != nil {
+			if _, err := pusher.reader.ReadString('\n'); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -273,7 +273,7 @@ func TestDescriptorsAreExhausted(t *testing.T) {
 		t.Errorf("after %d messages were stored without a descriptor one is refused with %q, want an error, and too many open files in the log:\n%s", kept, refusal, n.stderr)
 	}
 	for range 10 {
-		pusher.send(command("PUBLISH", "k", "2"))
+		pusher.send(encodeCommand("PUBLISH", "k", "2"))
 		pusher.expect(":1\r\n")
 		subscriber.next()
 	}
@@ -285,10 +285,10 @@ func TestDescriptorsAreExhausted(t *testing.T) {
 	}
 	eventually(t, "a push is stored again", func() bool { return strings.HasPrefix(n.xadd("stored", payload), "$") })
 	expectReady(t, n, http.StatusOK, "")
-	if got := len(n.storedV1("stored")); got < kept+1 || got > kept+2 {
+	if got := len(n.storedMessages("stored")); got < kept+1 || got > kept+2 {
 		t.Errorf("%d messages are stored, %d were acknowledged, and one was refused", got, kept+1)
 	}
-	if got := len(n.restart("--max-stored-per-key", "100000").storedV1("stored")); got < kept+1 {
+	if got := len(n.restart("--max-stored-per-key", "100000").storedMessages("stored")); got < kept+1 {
 		t.Errorf("%d messages are stored after a restart, %d were acknowledged", got, kept+1)
 	}
 }

@@ -23,7 +23,7 @@ func (t *terminal) run(command ...string) string {
 	t.t.Helper()
 	c := exec.CommandContext(t.t.Context(), command[0], command[1:]...)
 	c.Dir, c.Env = t.dir, append(os.Environ(), t.env...)
-	var stderr lockedBuffer
+	var stderr syncBuffer
 	c.Stderr = &stderr
 	out, err := c.Output()
 	if err != nil {
@@ -60,7 +60,7 @@ func publishModule(t *testing.T) string {
 func TestGoPackageFromAGitHost(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "git")
-	n := serve(t)
+	n := startNode(t)
 	cache := strings.TrimSpace((&terminal{t: t}).run("go", "env", "GOMODCACHE"))
 	proxy := strings.TrimSpace((&terminal{t: t}).run("go", "env", "GOPROXY"))
 	app := terminal{t: t, dir: t.TempDir(), env: []string{

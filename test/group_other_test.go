@@ -6,6 +6,6 @@ import (
 	"os/exec"
 )
 
-func inGroup(*exec.Cmd) {}
+func setProcessGroup(*exec.Cmd) {}
 
-func endGroup(cmd *exec.Cmd) { cmd.Process.Kill() }
+func killProcessGroup(cmd *exec.Cmd) { cmd.Process.Kill() }

@@ -7,8 +7,9 @@ import (
 	"syscall"
 )
 
-// inGroup makes cmd the leader of a new process group, so that endGroup can also kill its children.
-func inGroup(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
+// setProcessGroup makes cmd the leader of a new process group, so that killProcessGroup can also
+// kill its children.
+func setProcessGroup(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
-// endGroup ends cmd and its children.
-func endGroup(cmd *exec.Cmd) { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+// killProcessGroup ends cmd and its children.
+func killProcessGroup(cmd *exec.Cmd) { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

@@ -15,11 +15,11 @@ func TestBenchGrow(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	cmd := exec.CommandContext(t.Context(), binaryPath(), "bench", "grow", "--keys", "1000,2000", "--during", "100ms", "--json")
-	var said strings.Builder
-	cmd.Stderr = &said
+	var output strings.Builder
+	cmd.Stderr = &output
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("gopush bench grow: %v\n%s%s", err, out, said.String())
+		t.Fatalf("gopush bench grow: %v\n%s%s", err, out, output.String())
 	}
 	var report struct {
 		Steps []struct {

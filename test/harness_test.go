@@ -25,13 +25,13 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// patience is the timeout for waits in these tests. It is long enough for a busy machine. The tests
-// do not use it to judge speed.
-const patience = 20 * time.Second
+// waitTimeout is the timeout for waits in these tests. It is long enough for a busy machine. The
+// tests do not use it to judge speed.
+const waitTimeout = 20 * time.Second
 
 func TestMain(m *testing.M) {
-	if addr := os.Getenv(comersVariable); addr != "" {
-		os.Exit(comeFrom(addr))
+	if addr := os.Getenv(reconnectVariable); addr != "" {
+		os.Exit(reconnectMain(addr))
 	}
 	runMain(m)
 }
@@ -49,7 +49,7 @@ func runMain(m *testing.M) {
 	// With cgo, the store allocates its caches with malloc, and many arenas would retain nearly
 	// three times as much memory.
 	os.Setenv("MALLOC_ARENA_MAX", "1")
-	redis.SetLogger(silence{}) // Some tests stop nodes on purpose, and go-redis would log that.
+	redis.SetLogger(discardLogger{}) // Some tests stop nodes on purpose, and go-redis would log that.
 	os.Exit(m.Run())
 }
 
@@ -59,63 +59,63 @@ func binaryPath() string {
 	return path
 }
 
-// silence is a logger for go-redis that discards everything.
-type silence struct{}
+// discardLogger is a logger for go-redis that discards everything.
+type discardLogger struct{}
 
-func (silence) Printf(context.Context, string, ...any) {}
+func (discardLogger) Printf(context.Context, string, ...any) {}
 
 // node is a running gopush process.
 type node struct {
 	t       *testing.T
 	cmd     *exec.Cmd
 	dir     string
-	stderr  *lockedBuffer
+	stderr  *syncBuffer
 	process *server.Process
 
 	public, admin, ops []string // addresses it listens on
 }
 
-// lockedBuffer collects the output of a process. It is safe for concurrent use.
-type lockedBuffer struct {
+// syncBuffer collects the output of a process. It is safe for concurrent use.
+type syncBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (l *lockedBuffer) Write(p []byte) (int, error) {
+func (l *syncBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(p)
 }
 
-func (l *lockedBuffer) String() string {
+func (l *syncBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.String()
 }
 
-// serve starts a node on free ports with a store in a new directory, and waits until it is ready.
-// The node is killed when the test ends. The flags override the defaults of the harness.
-func serve(t *testing.T, flags ...string) *node {
+// startNode starts a node on free ports with a store in a new directory, and waits until it is
+// ready. The node is killed when the test ends. The flags override the defaults of the harness.
+func startNode(t *testing.T, flags ...string) *node {
 	t.Helper()
-	return serveIn(t, t.TempDir(), flags...)
+	return startNodeIn(t, t.TempDir(), flags...)
 }
 
-// serveIn is serve with the store in dir.
-func serveIn(t *testing.T, dir string, flags ...string) *node {
+// startNodeIn is serve with the store in dir.
+func startNodeIn(t *testing.T, dir string, flags ...string) *node {
 	t.Helper()
-	return start(t, dir, []string{binaryPath()}, flags...)
+	return startProgram(t, dir, []string{binaryPath()}, flags...)
 }
 
-// serveLimited is like serve, but limits the number of file descriptors of the process.
-func serveLimited(t *testing.T, descriptors int, flags ...string) *node {
+// startNodeWithFileLimit is like serve, but limits the number of file descriptors of the process.
+func startNodeWithFileLimit(t *testing.T, descriptors int, flags ...string) *node {
 	t.Helper()
 	limited := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, descriptors)
-	return start(t, t.TempDir(), []string{"sh", "-c", limited, binaryPath()}, flags...)
+	return startProgram(t, t.TempDir(), []string{"sh", "-c", limited, binaryPath()}, flags...)
 }
 
-// start runs program with a store in dir and waits until the node is ready. program is gopush or a
-// wrapper that executes gopush.
-func start(t *testing.T, dir string, program []string, flags ...string) *node {
+// startProgram runs program with a store in dir and waits until the node is ready. program is
+// gopush or a wrapper that executes gopush.
+func startProgram(t *testing.T, dir string, program []string, flags ...string) *node {
 	t.Helper()
 	args := []string{
 		"--data", filepath.Join(dir, "data"), "--min-free-bytes", "0",
@@ -125,20 +125,20 @@ func start(t *testing.T, dir string, program []string, flags ...string) *node {
 	// one of these timeouts sets that timeout itself. A node with a configuration file does not get
 	// these flags, because they would override the file.
 	if !slices.Contains(flags, "--config") {
-		args = append(args, "--store-timeout", patience.String(), "--first-packet-timeout", (2 * patience).String())
+		args = append(args, "--store-timeout", waitTimeout.String(), "--first-packet-timeout", (2 * waitTimeout).String())
 	}
-	n, ready := launch(t, dir, program, append(args, flags...)...)
+	n, ready := launchProgram(t, dir, program, append(args, flags...)...)
 	if err := ready(); err != nil {
 		t.Fatal(err)
 	}
 	return n
 }
 
-// launch is like start, but adds no default flags and does not wait. The returned function waits
-// until the node is ready, or returns an error that says why it is not.
-func launch(t *testing.T, dir string, program []string, flags ...string) (n *node, ready func() error) {
+// launchProgram is like start, but adds no default flags and does not wait. The returned function
+// waits until the node is ready, or returns an error that says why it is not.
+func launchProgram(t *testing.T, dir string, program []string, flags ...string) (n *node, ready func() error) {
 	t.Helper()
-	n = &node{t: t, dir: dir, stderr: new(lockedBuffer)}
+	n = &node{t: t, dir: dir, stderr: new(syncBuffer)}
 	args := append([]string{"serve"}, flags...)
 	n.cmd = exec.Command(program[0], append(program[1:], args...)...)
 	n.cmd.Stderr = n.stderr
@@ -149,27 +149,27 @@ func launch(t *testing.T, dir string, program []string, flags ...string) (n *nod
 		<-n.process.Exited()
 		w.Close()
 	}()
-	told := make(chan error, 1)
-	go n.read(stdout, told)
-	t.Cleanup(n.end)
+	notified := make(chan error, 1)
+	go n.readOutput(stdout, notified)
+	t.Cleanup(n.cleanUp)
 	return n, func() error {
 		select {
-		case err := <-told:
+		case err := <-notified:
 			if err != nil {
 				err = fmt.Errorf("gopush %s: %w\n%s", strings.Join(args, " "), err, n.stderr)
 			}
 			return err
-		case <-time.After(patience):
-			return fmt.Errorf("gopush %s: not ready after %v\n%s", strings.Join(args, " "), patience, n.stderr)
+		case <-time.After(waitTimeout):
+			return fmt.Errorf("gopush %s: not ready after %v\n%s", strings.Join(args, " "), waitTimeout, n.stderr)
 		}
 	}
 }
 
-// read parses the listener addresses from the node's output, and sends nil on ready when the node
-// has started. If the process exits before that, it sends an error.
-func (n *node) read(stdout io.Reader, ready chan<- error) {
+// readOutput parses the listener addresses from the node's output, and sends nil on ready when the
+// node has started. If the process exits before that, it sends an error.
+func (n *node) readOutput(stdout io.Reader, ready chan<- error) {
 	lines := bufio.NewScanner(stdout)
-	told := false
+	notified := false
 	for lines.Scan() {
 		fields := strings.Fields(lines.Text())
 		switch {
@@ -179,14 +179,14 @@ func (n *node) read(stdout io.Reader, ready chan<- error) {
 			n.admin = append(n.admin, fields[1])
 		case len(fields) > 1 && fields[0] == "ops":
 			n.ops = append(n.ops, fields[1])
-		case !told && strings.HasPrefix(lines.Text(), "Try in another terminal"):
-			told = true
+		case !notified && strings.HasPrefix(lines.Text(), "Try in another terminal"):
+			notified = true
 			ready <- nil
 		}
 	}
 	// The scanner stops at an overlong line, and the process must not block on its output then.
 	_, _ = io.Copy(io.Discard, stdout)
-	if !told {
+	if !notified {
 		ready <- fmt.Errorf("exited: %v", n.process.Wait())
 	}
 }
@@ -194,9 +194,9 @@ func (n *node) read(stdout io.Reader, ready chan<- error) {
 // kill ends the node at once, as kill -9 does.
 func (n *node) kill() { n.process.Kill() }
 
-// end kills the node at the end of its test. It fails the test if the node reported a data race, a
-// panic or a fatal error.
-func (n *node) end() {
+// cleanUp kills the node at the end of its test. It fails the test if the node reported a data
+// race, a panic or a fatal error.
+func (n *node) cleanUp() {
 	n.kill()
 	for _, bug := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
 		if strings.Contains(n.stderr.String(), bug) {
@@ -210,13 +210,13 @@ func (n *node) end() {
 func (n *node) stop() error {
 	n.t.Helper()
 	err := n.terminate()
-	if errors.Is(err, errStays) {
+	if errors.Is(err, errStillRunning) {
 		n.t.Fatalf("%v\n%s", err, n.stderr)
 	}
 	return err
 }
 
-var errStays = fmt.Errorf("still there %v after SIGTERM", patience)
+var errStillRunning = fmt.Errorf("still there %v after SIGTERM", waitTimeout)
 
 // terminate is like stop, but returns a timeout as an error, so any goroutine may call it.
 func (n *node) terminate() error {
@@ -226,8 +226,8 @@ func (n *node) terminate() error {
 	select {
 	case <-n.process.Exited():
 		return n.process.Wait()
-	case <-time.After(patience):
-		return errStays
+	case <-time.After(waitTimeout):
+		return errStillRunning
 	}
 }
 
@@ -235,20 +235,20 @@ func (n *node) terminate() error {
 func (n *node) restart(flags ...string) *node {
 	n.t.Helper()
 	n.kill()
-	return serveIn(n.t, n.dir, flags...)
+	return startNodeIn(n.t, n.dir, flags...)
 }
 
-// answer is an HTTP response.
-type answer struct {
+// response is an HTTP response.
+type response struct {
 	status int
 	header http.Header
 	body   string
 }
 
-// do sends an HTTP request to url with body and alternating names and values of headers.
-func do(t *testing.T, method, url, body string, header ...string) answer {
+// doHTTP sends an HTTP request to url with body and alternating names and values of headers.
+func doHTTP(t *testing.T, method, url, body string, header ...string) response {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
@@ -266,7 +266,7 @@ func do(t *testing.T, method, url, body string, header ...string) answer {
 	if err != nil {
 		t.Fatalf("%s %s: %v", method, url, err)
 	}
-	return answer{resp.StatusCode, resp.Header, string(got)}
+	return response{resp.StatusCode, resp.Header, string(got)}
 }
 
 func (n *node) publicURL(path string) string { return "http://" + n.public[0] + path }
@@ -276,7 +276,7 @@ func (n *node) opsURL(path string) string    { return "http://" + n.ops[0] + pat
 // push pushes payload to key and fails the test unless it is accepted.
 func (n *node) push(key, payload, query string) {
 	n.t.Helper()
-	if a := do(n.t, "POST", n.adminURL("/v1/push/"+key+query), payload); a.status != 200 {
+	if a := doHTTP(n.t, "POST", n.adminURL("/v1/push/"+key+query), payload); a.status != 200 {
 		n.t.Fatalf("push %q to %q: %d %s", payload, key, a.status, a.body)
 	}
 }
@@ -295,14 +295,14 @@ func (n *node) tryPush(key, payload, query string) error {
 	return err
 }
 
-// metric returns the value of a line of /metrics, as text; "" if there is none.
-func (n *node) metric(name string) string {
+// metricText returns the value of a line of /metrics, as text; "" if there is none.
+func (n *node) metricText(name string) string {
 	n.t.Helper()
-	return lineOf(name, do(n.t, "GET", n.opsURL("/metrics"), "").body)
+	return seriesText(name, doHTTP(n.t, "GET", n.opsURL("/metrics"), "").body)
 }
 
-// lineOf returns the value of the series name in the output of /metrics, or "" if it is absent.
-func lineOf(name, metrics string) string {
+// seriesText returns the value of the series name in the output of /metrics, or "" if it is absent.
+func seriesText(name, metrics string) string {
 	for line := range strings.Lines(metrics) {
 		if rest, ok := strings.CutPrefix(line, name+" "); ok {
 			return strings.TrimSpace(rest)
@@ -311,16 +311,16 @@ func lineOf(name, metrics string) string {
 	return ""
 }
 
-// count returns the value of a counter or gauge of /metrics; 0 if there is none.
-func (n *node) count(name string) float64 {
+// metricValue returns the value of a counter or gauge of /metrics; 0 if there is none.
+func (n *node) metricValue(name string) float64 {
 	n.t.Helper()
-	return valueOf(n.t, name, do(n.t, "GET", n.opsURL("/metrics"), "").body)
+	return seriesValue(n.t, name, doHTTP(n.t, "GET", n.opsURL("/metrics"), "").body)
 }
 
-// valueOf is like count, but reads the given output of /metrics.
-func valueOf(t *testing.T, name, metrics string) float64 {
+// seriesValue is like count, but reads the given output of /metrics.
+func seriesValue(t *testing.T, name, metrics string) float64 {
 	t.Helper()
-	text := lineOf(name, metrics)
+	text := seriesText(name, metrics)
 	if text == "" {
 		return 0
 	}
@@ -331,34 +331,35 @@ func valueOf(t *testing.T, name, metrics string) float64 {
 	return v
 }
 
-// closed returns how many connections were closed for a reason.
-func (n *node) closed(reason string) float64 {
+// closedCount returns how many connections were closed for a reason.
+func (n *node) closedCount(reason string) float64 {
 	n.t.Helper()
-	return n.count(`gopush_connections_closed_total{reason="` + reason + `"}`)
+	return n.metricValue(`gopush_connections_closed_total{reason="` + reason + `"}`)
 }
 
 // expectClosed waits until at least want connections have been closed for the given reason.
 func (n *node) expectClosed(reason string, want float64) {
 	n.t.Helper()
 	eventually(n.t, fmt.Sprintf("%v connections closed with reason %q", want, reason), func() bool {
-		return n.closed(reason) >= want
+		return n.closedCount(reason) >= want
 	})
 }
 
-// in returns a copy of n that reports failures to the subtest t.
-func (n *node) in(t *testing.T) *node {
+// withT returns a copy of n that reports failures to the subtest t.
+func (n *node) withT(t *testing.T) *node {
 	m := *n
 	m.t = t
 	return &m
 }
 
-// onEngines runs test on a node of each connection engine, because all engines must behave alike.
-func onEngines(t *testing.T, flags []string, test func(t *testing.T, n *node)) {
+// forEachEngine runs test on a node of each connection engine, because all engines must behave
+// alike.
+func forEachEngine(t *testing.T, flags []string, test func(t *testing.T, n *node)) {
 	t.Parallel()
 	for _, engine := range engines {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			test(t, serve(t, append([]string{"--engine", engine}, flags...)...))
+			test(t, startNode(t, append([]string{"--engine", engine}, flags...)...))
 		})
 	}
 }
@@ -367,7 +368,7 @@ func onEngines(t *testing.T, flags []string, test func(t *testing.T, n *node)) {
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	if !poll(ok) {
-		t.Fatalf("not within %v: %s", patience, what)
+		t.Fatalf("not within %v: %s", waitTimeout, what)
 	}
 }
 
@@ -376,7 +377,7 @@ func eventually(t *testing.T, what string, ok func() bool) {
 // time from the operation that the test is waiting for.
 func poll(ok func() bool) bool {
 	pause := 4 * time.Millisecond
-	for deadline := time.Now().Add(patience); !ok(); time.Sleep(pause) {
+	for deadline := time.Now().Add(waitTimeout); !ok(); time.Sleep(pause) {
 		if time.Now().After(deadline) {
 			return false
 		}
@@ -385,30 +386,30 @@ func poll(ok func() bool) bool {
 	return true
 }
 
-// peer is a raw connection.
-type peer struct {
+// rawConn is a raw connection.
+type rawConn struct {
 	t *testing.T
 	net.Conn
-	r *bufio.Reader
+	reader *bufio.Reader
 }
 
-func dial(t *testing.T, addr string) *peer {
+func dial(t *testing.T, addr string) *rawConn {
 	t.Helper()
-	c, err := net.DialTimeout("tcp", addr, patience)
+	c, err := net.DialTimeout("tcp", addr, waitTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return peerOn(t, c)
+	return newConn(t, c)
 }
 
-// peerOn returns a peer that uses c, and closes c when the test ends.
-func peerOn(t *testing.T, c net.Conn) *peer {
+// newConn returns a peer that uses c, and closes c when the test ends.
+func newConn(t *testing.T, c net.Conn) *rawConn {
 	t.Cleanup(func() { c.Close() })
-	patient := &patientConn{Conn: c}
-	return &peer{t, patient, bufio.NewReader(patient)}
+	timed := &deadlineConn{Conn: c}
+	return &rawConn{t, timed, bufio.NewReader(timed)}
 }
 
-func (p *peer) send(s string) {
+func (p *rawConn) send(s string) {
 	p.t.Helper()
 	if _, err := io.WriteString(p, s); err != nil {
 		p.t.Fatalf("send %.60q: %v", s, err)
@@ -416,41 +417,41 @@ func (p *peer) send(s string) {
 }
 
 // expect reads exactly want.
-func (p *peer) expect(want string) {
+func (p *rawConn) expect(want string) {
 	p.t.Helper()
 	got := make([]byte, len(want))
-	n, err := io.ReadFull(p.r, got)
+	n, err := io.ReadFull(p.reader, got)
 	if string(got) != want {
 		p.t.Fatalf("got %.200q (%v), want %.200q", got[:n], err, want)
 	}
 }
 
 // expectEnd reads until the node closes the connection, and checks that it read exactly want.
-func (p *peer) expectEnd(want string) {
+func (p *rawConn) expectEnd(want string) {
 	p.t.Helper()
-	got, err := io.ReadAll(p.r)
+	got, err := io.ReadAll(p.reader)
 	if string(got) != want || errors.Is(err, os.ErrDeadlineExceeded) {
 		p.t.Fatalf("got %.200q and then %v, want %.200q and the end", got, err, want)
 	}
 }
 
-// message reads one RESP message of the subscriber protocol and returns its JSON.
-func (p *peer) message() string {
+// readMessage reads one RESP message of the subscriber protocol and returns its JSON.
+func (p *rawConn) readMessage() string {
 	p.t.Helper()
-	head, err := p.r.ReadString('\n')
+	head, err := p.reader.ReadString('\n')
 	var size int
 	if _, scanErr := fmt.Sscanf(head, "$%d\r\n", &size); scanErr != nil {
 		p.t.Fatalf("got %q (%v), want a message", head, err)
 	}
 	body := make([]byte, size+2)
-	if _, err := io.ReadFull(p.r, body); err != nil {
+	if _, err := io.ReadFull(p.reader, body); err != nil {
 		p.t.Fatal(err)
 	}
 	return string(body[:size])
 }
 
-// command encodes args as a RESP array of bulk strings.
-func command(args ...string) string {
+// encodeCommand encodes args as a RESP array of bulk strings.
+func encodeCommand(args ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(args))
 	for _, a := range args {
@@ -461,19 +462,19 @@ func command(args ...string) string {
 
 // subscribe subscribes to key with the subscriber protocol over RESP. more holds the optional
 // arguments TOKEN, VERSION and MID.
-func (n *node) subscribe(key string, more ...string) *peer {
+func (n *node) subscribe(key string, more ...string) *rawConn {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
-	p.send(command(append([]string{"sub", key, "60"}, more...)...))
+	p.send(encodeCommand(append([]string{"sub", key, "60"}, more...)...))
 	p.expect("+h\r\n")
 	return p
 }
 
-// write sends s and ignores errors, because the node may close the connection meanwhile.
-func (p *peer) write(s string) { _, _ = io.WriteString(p, s) }
+// trySend sends s and ignores errors, because the node may close the connection meanwhile.
+func (p *rawConn) trySend(s string) { _, _ = io.WriteString(p, s) }
 
 // sendBytewise sends s byte by byte.
-func (p *peer) sendBytewise(s string) {
+func (p *rawConn) sendBytewise(s string) {
 	p.t.Helper()
 	for i := range len(s) {
 		p.send(s[i : i+1])
@@ -481,7 +482,7 @@ func (p *peer) sendBytewise(s string) {
 }
 
 // closeWrite half-closes the connection.
-func (p *peer) closeWrite() {
+func (p *rawConn) closeWrite() {
 	p.t.Helper()
 	if err := p.Conn.(interface{ CloseWrite() error }).CloseWrite(); err != nil {
 		p.t.Fatal(err)

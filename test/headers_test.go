@@ -8,15 +8,15 @@ import (
 	"testing"
 )
 
-func cookieOf(size int) string { return "Cookie: session=" + strings.Repeat("c", size) }
+func cookieHeader(size int) string { return "Cookie: session=" + strings.Repeat("c", size) }
 
-var upgradeFields = []string{"Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: c2l4dGVlbiBieXRlcyBvaw=="}
+var upgradeHeaders = []string{"Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: c2l4dGVlbiBieXRlcyBvaw=="}
 
-// usedConnection returns a connection that has made a request, as a browser's or a proxy's has.
-func usedConnection(t *testing.T, addr string) *peer {
+// dialReused returns a connection that has made a request, as a browser's or a proxy's has.
+func dialReused(t *testing.T, addr string) *rawConn {
 	t.Helper()
 	p := dial(t, addr)
-	if _, err := io.ReadAll(p.responseHead("GET", "/1/time/get").Body); err != nil {
+	if _, err := io.ReadAll(p.requestHeaders("GET", "/1/time/get").Body); err != nil {
 		t.Fatal(err)
 	}
 	return p
@@ -40,25 +40,25 @@ func (n *node) expectRefusalLogged(words ...string) {
 }
 
 func TestEveryPathAcceptsLargeCookies(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
-		cookie := cookieOf(60 << 10)
-		for _, connect := range []func(*testing.T, string) *peer{dial, usedConnection} {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
+		cookie := cookieHeader(60 << 10)
+		for _, connect := range []func(*testing.T, string) *rawConn{dial, dialReused} {
 			for _, tt := range publicPaths {
-				want := n.responseHead(tt.method, tt.path).StatusCode
-				if got := connect(t, n.public[0]).responseHead(tt.method, tt.path, cookie).StatusCode; got != want {
+				want := n.requestHeaders(tt.method, tt.path).StatusCode
+				if got := connect(t, n.public[0]).requestHeaders(tt.method, tt.path, cookie).StatusCode; got != want {
 					t.Errorf("%s %s with cookies: status %d, want %d", tt.method, tt.path, got, want)
 				}
 			}
 			for _, path := range []string{"/sub?key=k&heartbeat=30", "/connection/websocket"} {
-				if r := connect(t, n.public[0]).responseHead("GET", path, append([]string{cookie}, upgradeFields...)...); r.StatusCode != http.StatusSwitchingProtocols {
+				if r := connect(t, n.public[0]).requestHeaders("GET", path, append([]string{cookie}, upgradeHeaders...)...); r.StatusCode != http.StatusSwitchingProtocols {
 					t.Errorf("a handshake for %s with cookies: %s", path, r.Status)
 				}
 			}
 			for _, tt := range []struct{ addr, method, path string }{
 				{n.admin[0], "GET", "/"}, {n.admin[0], "POST", "/v1/keys/k/tokens"}, {n.admin[0], "POST", "/v1/push/k"}, {n.ops[0], "GET", "/readyz"},
 			} {
-				want := dial(t, tt.addr).responseHead(tt.method, tt.path).StatusCode
-				if got := connect(t, tt.addr).responseHead(tt.method, tt.path, cookie).StatusCode; got != want {
+				want := dial(t, tt.addr).requestHeaders(tt.method, tt.path).StatusCode
+				if got := connect(t, tt.addr).requestHeaders(tt.method, tt.path, cookie).StatusCode; got != want {
 					t.Errorf("%s %s with cookies: status %d, want %d", tt.method, tt.path, got, want)
 				}
 			}
@@ -68,11 +68,11 @@ func TestEveryPathAcceptsLargeCookies(t *testing.T) {
 
 func TestOversizedHeadersAreLoggedOnce(t *testing.T) {
 	t.Parallel()
-	for name, connect := range map[string]func(*testing.T, string) *peer{"first request": dial, "later request": usedConnection} {
+	for name, connect := range map[string]func(*testing.T, string) *rawConn{"first request": dial, "later request": dialReused} {
 		t.Run(name, func(t *testing.T) {
-			n := serve(t)
+			n := startNode(t)
 			for range 3 {
-				if r := connect(t, n.public[0]).responseHead("GET", "/v1/sub/k", cookieOf(80<<10)); r.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
+				if r := connect(t, n.public[0]).requestHeaders("GET", "/v1/sub/k", cookieHeader(80<<10)); r.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
 					t.Errorf("the status is %s, want 431", r.Status)
 				}
 			}
@@ -89,10 +89,10 @@ func TestReloadRaisesTheLimitOfHeaders(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	writeFile(t, file, []byte(`max_head_bytes = "8KiB"`))
-	n := serve(t, "--config", file)
+	n := startNode(t, "--config", file)
 	writeFile(t, file, []byte(`max_head_bytes = "64KiB"`))
 	n.reload(`msg="configuration reloaded"`)
-	if r := n.responseHead("GET", "/v1/sub/k", cookieOf(40<<10)); r.StatusCode != http.StatusOK {
+	if r := n.requestHeaders("GET", "/v1/sub/k", cookieHeader(40<<10)); r.StatusCode != http.StatusOK {
 		t.Errorf("after the reload, the status is %s, want 200", r.Status)
 	}
 }
@@ -101,23 +101,23 @@ func TestReloadRaisesTheLimitOfHeaders(t *testing.T) {
 func TestPartialHeadersOfLaterRequestsKeepWithinTheBudget(t *testing.T) {
 	t.Parallel()
 	const peers, memory = 100, 16 << 20
-	n := serve(t, "--max-memory-bytes", "16MiB")
+	n := startNode(t, "--max-memory-bytes", "16MiB")
 	for range peers {
-		usedConnection(t, n.public[0]).write("GET / HTTP/1.1\r\n" + strings.Repeat("A: b\r\n", 10_000))
+		dialReused(t, n.public[0]).trySend("GET / HTTP/1.1\r\n" + strings.Repeat("A: b\r\n", 10_000))
 	}
 	n.expectClosed("max_memory", peers/2)
 	n.expectRefusalLogged("max_memory_bytes")
-	eventually(t, "connections hold no more than the budget", func() bool { return n.count("gopush_memory_bytes") <= memory })
-	if r := n.responseHead("GET", "/v1/sub/k", cookieOf(9000)); r.StatusCode != http.StatusOK {
+	eventually(t, "connections hold no more than the budget", func() bool { return n.metricValue("gopush_memory_bytes") <= memory })
+	if r := n.requestHeaders("GET", "/v1/sub/k", cookieHeader(9000)); r.StatusCode != http.StatusOK {
 		t.Errorf("another client with cookies gets %s, want 200", r.Status)
 	}
 }
 
-func TestRefusalsThatPagesCannotSeeAreLogged(t *testing.T) {
+func TestRejectionsHiddenFromPagesAreLogged(t *testing.T) {
 	t.Parallel()
 	const origin = "https://other.example"
-	page := append([]string{"Origin: " + origin}, upgradeFields...)
-	proxied := append([]string{"X-Forwarded-For: 192.0.2.1"}, upgradeFields...)
+	page := append([]string{"Origin: " + origin}, upgradeHeaders...)
+	proxied := append([]string{"X-Forwarded-For: 192.0.2.1"}, upgradeHeaders...)
 	for name, tt := range map[string]struct {
 		method, path string
 		fields, want []string
@@ -129,9 +129,9 @@ func TestRefusalsThatPagesCannotSeeAreLogged(t *testing.T) {
 		"limit of an address":   {"GET", "/connection/websocket", proxied, []string{"max_connections_per_address", "192.0.2.1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := serve(t, "--allowed-origins", "https://shop.example", "--trusted-proxies", "127.0.0.1/32", "--max-connections-per-address", "1")
+			n := startNode(t, "--allowed-origins", "https://shop.example", "--trusted-proxies", "127.0.0.1/32", "--max-connections-per-address", "1")
 			for range 2 {
-				n.responseHead(tt.method, tt.path, tt.fields...)
+				n.requestHeaders(tt.method, tt.path, tt.fields...)
 			}
 			n.expectRefusalLogged(tt.want...)
 		})

@@ -36,48 +36,48 @@ func TestHostileConnections(t *testing.T) {
 	for _, engine := range engines {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			n := serve(t, "--engine", engine, "--legacy-rpc", "on", "--public", secure, "--admin", secure, "--first-packet-timeout", patience.String(),
+			n := startNode(t, "--engine", engine, "--legacy-rpc", "on", "--public", secure, "--admin", secure, "--first-packet-timeout", waitTimeout.String(),
 				"--max-pending-bytes", "256KiB", "--max-patterns", "16")
-			c := &crowd{soak: newSoak(n, 40), seed: seed}
+			c := &hostileLoad{soak: newSoak(n, 40), seed: seed}
 			c.run(min(*hostileTime/2, time.Minute))
-			before := n.footprint()
+			before := n.measureFootprint()
 			c.run(*hostileTime)
 			c.check(t)
 			n.expectFootprint(before)
 			n.expectNoBug()
 			n.expectAllAccounted()
-			t.Logf("-hostileseed %d: %d hostile connections, %d bytes; %d visits of devices, %d messages", seed, c.came.Load(), c.sent.Load(), c.visits.Load(), c.messages.Load())
+			t.Logf("-hostileseed %d: %d hostile connections, %d bytes; %d visits of devices, %d messages", seed, c.came.Load(), c.sent.Load(), c.connections.Load(), c.messages.Load())
 		})
 	}
 }
 
-// crowd is a soak test with additional hostile clients.
-type crowd struct {
+// hostileLoad is a soak test with additional hostile clients.
+type hostileLoad struct {
 	*soak
 	seed       uint64
 	came, sent atomic.Int64
 	rounds     uint64
 }
 
-// strangersAtATime is the number of concurrent hostile clients.
-const strangersAtATime = 24
+// hostileClientCount is the number of concurrent hostile clients.
+const hostileClientCount = 24
 
-func (c *crowd) run(d time.Duration) {
+func (c *hostileLoad) run(d time.Duration) {
 	ctx, cancel := context.WithTimeout(c.n.t.Context(), d)
 	defer cancel()
 	ended := c.start(ctx)
 	gone := make(chan struct{})
 	c.rounds++
-	for i := range strangersAtATime {
-		s := &stranger{crowd: c, Rand: rand.New(rand.NewPCG(c.seed, c.rounds<<32|uint64(i)))}
+	for i := range hostileClientCount {
+		s := &hostileClient{hostileLoad: c, Rand: rand.New(rand.NewPCG(c.seed, c.rounds<<32|uint64(i)))}
 		go func() {
 			for ctx.Err() == nil {
-				s.visit(ctx)
+				s.runSession(ctx)
 			}
 			gone <- struct{}{}
 		}()
 	}
-	for range strangersAtATime {
+	for range hostileClientCount {
 		<-gone
 	}
 	<-ended
@@ -93,7 +93,7 @@ func (n *node) expectNoBug() {
 		}
 	}
 	for _, name := range []string{`gopush_http_refused_total{reason="internal"}`, `gopush_connections_closed_total{reason="panic"}`} {
-		if v := n.count(name); v != 0 {
+		if v := n.metricValue(name); v != 0 {
 			n.t.Errorf("%s is %v", name, v)
 		}
 	}
@@ -106,26 +106,27 @@ var closedCounter = regexp.MustCompile(`(?m)^gopush_connections_(?:closed|http|l
 func (n *node) expectAllAccounted() {
 	n.t.Helper()
 	eventually(n.t, "every connection that was accepted is accounted for", func() bool {
-		metrics, ended := do(n.t, "GET", n.opsURL("/metrics"), "").body, 0
+		metrics, ended := doHTTP(n.t, "GET", n.opsURL("/metrics"), "").body, 0
 		for _, counter := range closedCounter.FindAllStringSubmatch(metrics, -1) {
 			v, _ := strconv.Atoi(counter[1])
 			ended += v
 		}
-		return float64(ended)+n.count("gopush_connections") >= n.count("gopush_connections_accepted_total")-2
+		return float64(ended)+n.metricValue("gopush_connections") >= n.metricValue("gopush_connections_accepted_total")-2
 	})
 }
 
-// stranger is a hostile client.
-type stranger struct {
-	*crowd
+// hostileClient is a hostile client.
+type hostileClient struct {
+	*hostileLoad
 	*rand.Rand
 }
 
-// visit opens a connection to a random listener, sends a random session, and ends the connection.
-func (s *stranger) visit(ctx context.Context) {
+// runSession opens a connection to a random listener, sends a random session, and ends the
+// connection.
+func (s *hostileClient) runSession(ctx context.Context) {
 	addrs := []string{s.n.public[0], s.n.public[0], s.n.admin[0], s.n.admin[0], s.n.ops[0], s.n.public[1], s.n.admin[1]}
 	at := s.IntN(len(addrs))
-	kind := []int{public, public, admin, admin, ops, public, admin}[at]
+	kind := []int{publicListener, publicListener, adminListener, adminListener, opsListener, publicListener, adminListener}[at]
 	p, err := s.connect(addrs[at], at >= 5 && s.IntN(4) > 0)
 	if err != nil {
 		return // The node may reject hostile clients.
@@ -140,37 +141,37 @@ func (s *stranger) visit(ctx context.Context) {
 		close(read)
 	}
 	p.raw.SetWriteDeadline(time.Now().Add(time.Second))
-	for _, part := range s.cut(s.session(kind)) {
+	for _, part := range s.split(s.session(kind)) {
 		n, err := p.Write([]byte(part))
 		s.sent.Add(int64(n))
 		if err != nil {
 			break
 		}
-		pause(ctx, time.Duration(s.IntN(3))*time.Millisecond)
+		sleepContext(ctx, time.Duration(s.IntN(3))*time.Millisecond)
 	}
-	s.leave(ctx, p)
+	s.disconnect(ctx, p)
 	<-read
 }
 
-// leave ends a connection in a random way: with a reset, a half-close or a normal close.
-func (s *stranger) leave(ctx context.Context, p *hostilePeer) {
+// disconnect ends a connection in a random way: with a reset, a half-close or a normal close.
+func (s *hostileClient) disconnect(ctx context.Context, p *hostileConn) {
 	switch s.IntN(5) {
 	case 0:
 		p.raw.SetLinger(0)
 	case 1:
 		p.raw.CloseWrite()
-		pause(ctx, time.Duration(s.IntN(50))*time.Millisecond)
+		sleepContext(ctx, time.Duration(s.IntN(50))*time.Millisecond)
 	case 2:
 		p.raw.CloseRead()
-		pause(ctx, time.Duration(s.IntN(20))*time.Millisecond)
+		sleepContext(ctx, time.Duration(s.IntN(20))*time.Millisecond)
 	case 3:
-		pause(ctx, time.Duration(s.IntN(200))*time.Millisecond)
+		sleepContext(ctx, time.Duration(s.IntN(200))*time.Millisecond)
 	}
 	p.raw.Close()
 }
 
-// cut splits text at random offsets, usually into few pieces.
-func (s *stranger) cut(text string) (parts []string) {
+// split splits text at random offsets, usually into few pieces.
+func (s *hostileClient) split(text string) (parts []string) {
 	for range s.IntN(1 + s.IntN(6)) {
 		if at := s.IntN(len(text) + 1); at > 0 {
 			parts, text = append(parts, text[:at]), text[at:]
@@ -180,23 +181,23 @@ func (s *stranger) cut(text string) (parts []string) {
 }
 
 // session returns the bytes that a hostile client sends to a listener of the given kind.
-func (s *stranger) session(kind int) string {
+func (s *hostileClient) session(kind int) string {
 	switch s.IntN(8) {
 	case 0:
 		return s.noise(s.IntN(4096))
 	case 1:
-		return s.valid(kind) + s.noise(s.IntN(64))
+		return s.validSession(kind) + s.noise(s.IntN(64))
 	case 2, 3:
-		return s.valid(kind)
+		return s.validSession(kind)
 	case 4:
-		a, b := s.valid(kind), s.valid(s.IntN(3))
+		a, b := s.validSession(kind), s.validSession(s.IntN(3))
 		return a[:s.IntN(len(a)+1)] + b[s.IntN(len(b)+1):]
 	default:
-		return s.mutated(s.valid(kind))
+		return s.mutate(s.validSession(kind))
 	}
 }
 
-func (s *stranger) noise(n int) string {
+func (s *hostileClient) noise(n int) string {
 	b := make([]byte, n)
 	for i := range b {
 		b[i] = byte(s.Uint32())
@@ -204,8 +205,8 @@ func (s *stranger) noise(n int) string {
 	return string(b)
 }
 
-// mutated applies a few random changes to a session.
-func (s *stranger) mutated(text string) string {
+// mutate applies a few random changes to a session.
+func (s *hostileClient) mutate(text string) string {
 	for range 1 + s.IntN(6) {
 		if len(text) == 0 {
 			return text
@@ -224,7 +225,7 @@ func (s *stranger) mutated(text string) string {
 		case 4:
 			text = text[:at] + s.pick("\r\n", "\n", "\x00", "-1", "0", "$", "*", "99999999999", "9223372036854775807", "\xff\xff", "$-1\r\n", "*-1\r\n", "%00", "{", "\"") + text[at:]
 		case 5:
-			text = numbers.ReplaceAllStringFunc(text, func(was string) string {
+			text = digitsPattern.ReplaceAllStringFunc(text, func(was string) string {
 				if s.IntN(6) > 0 {
 					return was
 				}
@@ -238,8 +239,8 @@ func (s *stranger) mutated(text string) string {
 	return text
 }
 
-var numbers = regexp.MustCompile(`\d+`)
+var digitsPattern = regexp.MustCompile(`\d+`)
 
-func (s *stranger) pick(list ...string) string { return list[s.IntN(len(list))] }
+func (s *hostileClient) pick(list ...string) string { return list[s.IntN(len(list))] }
 
-func (s *stranger) key() string { return fmt.Sprint("hostile", s.IntN(8)) }
+func (s *hostileClient) key() string { return fmt.Sprint("hostile", s.IntN(8)) }

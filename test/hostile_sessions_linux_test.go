@@ -14,29 +14,29 @@ import (
 
 // The kinds of listeners.
 const (
-	public = iota
-	admin
-	ops
+	publicListener = iota
+	adminListener
+	opsListener
 )
 
-// hostilePeer is a hostile client's end of a connection.
-type hostilePeer struct {
+// hostileConn is a hostile client's end of a connection.
+type hostileConn struct {
 	io.ReadWriter
 	raw *net.TCPConn
 }
 
 // drain reads until the connection ends.
-func (p *hostilePeer) drain() { io.Copy(io.Discard, p) }
+func (p *hostileConn) drain() { io.Copy(io.Discard, p) }
 
 // connect opens a connection, with TLS if secure is true.
-func (s *stranger) connect(addr string, secure bool) (*hostilePeer, error) {
+func (s *hostileClient) connect(addr string, secure bool) (*hostileConn, error) {
 	c, err := net.DialTimeout("tcp", addr, time.Second)
 	if err != nil {
 		return nil, err
 	}
 	raw := c.(*net.TCPConn)
 	if !secure {
-		return &hostilePeer{raw, raw}, nil
+		return &hostileConn{raw, raw}, nil
 	}
 	raw.SetDeadline(time.Now().Add(2 * time.Second))
 	// The server's identity does not matter here.
@@ -46,25 +46,26 @@ func (s *stranger) connect(addr string, secure bool) (*hostilePeer, error) {
 		return nil, err
 	}
 	raw.SetDeadline(time.Time{})
-	return &hostilePeer{t, raw}, nil
+	return &hostileConn{t, raw}, nil
 }
 
-// valid returns a session of well-formed requests in random order for a listener of the given kind.
-func (s *stranger) valid(kind int) string {
+// validSession returns a session of well-formed requests in random order for a listener of the
+// given kind.
+func (s *hostileClient) validSession(kind int) string {
 	switch {
-	case kind == ops:
+	case kind == opsListener:
 		return s.opsSession()
-	case kind == public && s.IntN(2) == 0:
-		return s.deviceSession()
-	case kind == admin && s.IntN(3) == 0:
+	case kind == publicListener && s.IntN(2) == 0:
+		return s.subscriberSession()
+	case kind == adminListener && s.IntN(3) == 0:
 		return s.backendSession()
-	case kind == admin && s.IntN(4) == 0:
+	case kind == adminListener && s.IntN(4) == 0:
 		return s.rpcSession()
 	}
 	return s.redisSession()
 }
 
-func (s *stranger) opsSession() (all string) {
+func (s *hostileClient) opsSession() (all string) {
 	for range 1 + s.IntN(4) {
 		path := s.pick("/livez", "/readyz", "/metrics", "/stat?type=memory", "/stat?type=channel&key="+s.key(), "/stat?type=x", "/debug/pprof/", "/loglevel", "/debug/pprof/symbol", "/nothing")
 		all += s.pick("GET ", "GET ", "POST ", "HEAD ", "DELETE ") + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n"
@@ -72,19 +73,19 @@ func (s *stranger) opsSession() (all string) {
 	return all
 }
 
-// deviceSession returns a session of a gopush-cluster client.
-func (s *stranger) deviceSession() string {
+// subscriberSession returns a session of a gopush-cluster client.
+func (s *hostileClient) subscriberSession() string {
 	switch s.IntN(4) {
 	case 0:
-		return command("sub", s.key(), s.pick("30", "60", "86400"), s.pick("", "token"), s.pick("", "1"), s.pick("", "0", "17000000000000004")) + strings.Repeat("h", s.IntN(20))
+		return encodeCommand("sub", s.key(), s.pick("30", "60", "86400"), s.pick("", "token"), s.pick("", "1"), s.pick("", "0", "17000000000000004")) + strings.Repeat("h", s.IntN(20))
 	case 1:
-		text := handshake(s.key(), s.pick("", "&ver=1", "&ver=1&mid=0", "&mid=x"), s.pick("X: y", "Sec-WebSocket-Extensions: permessage-deflate", "Origin: https://a.example"))
+		text := wsHandshake(s.key(), s.pick("", "&ver=1", "&ver=1&mid=0", "&mid=x"), s.pick("X: y", "Sec-WebSocket-Extensions: permessage-deflate", "Origin: https://a.example"))
 		for range s.IntN(6) {
 			text += s.frame()
 		}
 		return text
 	case 2:
-		return "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n" + handshake(s.key(), "&ver=1") + s.frame()
+		return "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n" + wsHandshake(s.key(), "&ver=1") + s.frame()
 	}
 	text := ""
 	for range 1 + s.IntN(4) {
@@ -94,7 +95,7 @@ func (s *stranger) deviceSession() string {
 }
 
 // frame returns a random WebSocket client frame with a masking key of zero.
-func (s *stranger) frame() string {
+func (s *hostileClient) frame() string {
 	data := s.pick("h", "h\r\n", "", "x", strings.Repeat("h", 126), "\x03\xe8")
 	head := []byte{byte(s.IntN(256)), 0x80 | byte(len(data))}
 	if s.IntN(4) > 0 {
@@ -107,7 +108,7 @@ func (s *stranger) frame() string {
 }
 
 // backendSession returns random HTTP requests of a backend.
-func (s *stranger) backendSession() (all string) {
+func (s *hostileClient) backendSession() (all string) {
 	for range 1 + s.IntN(6) {
 		method, body := "POST", s.pick("hello", `{"a":1}`, "", strings.Repeat("x", s.IntN(40_000)))
 		path := "/v1/push/" + s.key() + s.pick("?expire=0", "?expire=60", "", "?expire=x")
@@ -127,7 +128,7 @@ func (s *stranger) backendSession() (all string) {
 }
 
 // rpcSession returns random net/rpc calls of a gopush-cluster process.
-func (s *stranger) rpcSession() string {
+func (s *hostileClient) rpcSession() string {
 	var b bytes.Buffer
 	e := gob.NewEncoder(&b)
 	for i := range 1 + s.IntN(4) {
@@ -153,7 +154,7 @@ func (s *stranger) rpcSession() string {
 }
 
 // redisSession returns Redis commands with plausible arguments, in random order.
-func (s *stranger) redisSession() (all string) {
+func (s *hostileClient) redisSession() (all string) {
 	for range 1 + s.IntN(20) {
 		args := strings.Fields(s.pick(
 			"HELLO 2", "HELLO 3", "HELLO 3 AUTH K K SETNAME a", "AUTH K K", "PING", "PING a", "ECHO K", "SELECT 0", "SELECT 1", "RESET", "QUIT", "CLIENT ID", "CLIENT INFO", "CLIENT SETNAME a",
@@ -183,7 +184,7 @@ func (s *stranger) redisSession() (all string) {
 			all += strings.Join(args, " ") + "\r\n"
 			continue
 		}
-		all += command(args...)
+		all += encodeCommand(args...)
 	}
 	return all
 }

@@ -15,9 +15,9 @@ const (
 	javaScriptType = "application/javascript;charset=utf-8"
 )
 
-// expectLegacy checks the exact body of a response, and the headers that gopush-cluster clients
-// need.
-func expectLegacy(t *testing.T, a answer, want string) {
+// expectCompatResponse checks the exact body of a response, and the headers that gopush-cluster
+// clients need.
+func expectCompatResponse(t *testing.T, a response, want string) {
 	t.Helper()
 	if a.status != http.StatusOK || a.body != want {
 		t.Errorf("answered %d %.300s, want %s", a.status, a.body, want)
@@ -35,9 +35,9 @@ func expectLegacy(t *testing.T, a answer, want string) {
 }
 
 // The responses to requests for a server address match those of gopush-cluster byte for byte.
-func TestLegacyServers(t *testing.T) {
+func TestCompatServerAddresses(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--advertise-tcp", "tcp1.example:6969,tcp2.example:6969", "--advertise-ws", "ws.example:443")
+	n := startNode(t, "--advertise-tcp", "tcp1.example:6969,tcp2.example:6969", "--advertise-ws", "ws.example:443")
 	for _, tt := range []struct{ path, want string }{
 		{"/1/server/get?k=K&p=1", `{"data":{"server":"ws.example:443"},"ret":0}`},
 		{"/1/server/get?k=K&p=2", `{"data":{"server":"tcp1.example:6969"},"ret":0}`},
@@ -53,16 +53,16 @@ func TestLegacyServers(t *testing.T) {
 		// These are the parameter names of the old path.
 		{"/1/server/get?key=K&proto=1", `{"ret":65534}`},
 	} {
-		expectLegacy(t, do(t, "GET", n.publicURL(tt.path), ""), tt.want)
+		expectCompatResponse(t, doHTTP(t, "GET", n.publicURL(tt.path), ""), tt.want)
 	}
 }
 
 // If no addresses are advertised, clients get the addresses of the public listeners.
-func TestLegacyServersByDefault(t *testing.T) {
+func TestCompatDefaultServerAddresses(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--public", "127.0.0.1:0")
+	n := startNode(t, "--public", "127.0.0.1:0")
 	for _, protocol := range []string{"1", "2"} {
-		expectLegacy(t, do(t, "GET", n.publicURL("/2/server/get?k=K&p="+protocol), ""),
+		expectCompatResponse(t, doHTTP(t, "GET", n.publicURL("/2/server/get?k=K&p="+protocol), ""),
 			fmt.Sprintf(`{"data":{"server":["%s","%s"]},"ret":0}`, n.public[0], n.public[1]))
 	}
 	begin := time.Now()
@@ -72,12 +72,12 @@ func TestLegacyServersByDefault(t *testing.T) {
 		{"/time/get", `{"data":{"timeid":%d},"msg":"ok","ret":0}`},
 		{"/time/get?callback=$", `$({"data":{"timeid":%d},"msg":"ok","ret":0})`},
 	} {
-		a := do(t, "GET", n.publicURL(tt.path), "")
+		a := doHTTP(t, "GET", n.publicURL(tt.path), "")
 		var got int64
 		if _, err := fmt.Sscanf(a.body, tt.format, &got); err != nil {
 			t.Errorf("%s is answered %s: %v", tt.path, a.body, err)
 		}
-		expectLegacy(t, a, fmt.Sprintf(tt.format, got))
+		expectCompatResponse(t, a, fmt.Sprintf(tt.format, got))
 		if at := time.Unix(0, got*100); at.Before(begin.Add(-time.Second)) || at.After(time.Now()) {
 			t.Errorf("%s answers the time %v at %v", tt.path, at, begin)
 		}
@@ -86,9 +86,9 @@ func TestLegacyServersByDefault(t *testing.T) {
 
 // Clients can fetch the messages that gopush-cluster backends push. The old and the new path each
 // return their own format.
-func TestLegacyPushAndFetch(t *testing.T) {
+func TestCompatPushAndFetch(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	p := n.subscribe("k", "", "1")
 	for _, push := range []struct{ path, body string }{
 		{"/1/admin/push/private?key=k&expire=600", ` {"a": "é"} `},
@@ -96,47 +96,47 @@ func TestLegacyPushAndFetch(t *testing.T) {
 		{"/1/admin/push/private?key=k&expire=0", `"live"`},
 		{"/1/admin/push/private?key=k&expire=4294967295", `3`},
 	} {
-		expectLegacy(t, do(t, "POST", n.adminURL(push.path), push.body), `{"ret":0}`)
+		expectCompatResponse(t, doHTTP(t, "POST", n.adminURL(push.path), push.body), `{"ret":0}`)
 	}
-	var mids []any
+	var ids []any
 	for _, want := range []string{`{"a":"é"}`, `"b"`, `"live"`, `3`} {
 		m := p.next()
 		if string(m.Msg) != want {
 			t.Errorf("the subscriber got %s, want %s", m.Msg, want)
 		}
 		if want != `"live"` {
-			mids = append(mids, m.Mid)
+			ids = append(ids, m.ID)
 		}
 	}
-	all := fmt.Sprintf(`{"msg":{"a":"é"},"mid":%d,"gid":0},{"msg":"b","mid":%d,"gid":0},{"msg":3,"mid":%d,"gid":0}`, mids...)
-	old := fmt.Sprintf(`"{\"msg\":\" {\\\"a\\\": \\\"é\\\"} \",\"mid\":%d,\"gid\":0}","{\"msg\":\"\\\"b\\\"\",\"mid\":%d,\"gid\":0}","{\"msg\":\"3\",\"mid\":%d,\"gid\":0}"`, mids...)
+	all := fmt.Sprintf(`{"msg":{"a":"é"},"mid":%d,"gid":0},{"msg":"b","mid":%d,"gid":0},{"msg":3,"mid":%d,"gid":0}`, ids...)
+	old := fmt.Sprintf(`"{\"msg\":\" {\\\"a\\\": \\\"é\\\"} \",\"mid\":%d,\"gid\":0}","{\"msg\":\"\\\"b\\\"\",\"mid\":%d,\"gid\":0}","{\"msg\":\"3\",\"mid\":%d,\"gid\":0}"`, ids...)
 	for _, tt := range []struct{ path, want string }{
 		{"/1/msg/get?k=k&m=0", `{"data":{"msgs":[` + all + `]},"ret":0}`},
 		{"/1/msg/get?k=k&m=-1", `{"data":{"msgs":[` + all + `]},"ret":0}`},
 		{"/1/msg/get?k=k&m=0&cb=f", `f({"data":{"msgs":[` + all + `]},"ret":0})`},
-		{fmt.Sprint("/1/msg/get?k=k&m=", mids[1]), fmt.Sprintf(`{"data":{"msgs":[{"msg":3,"mid":%d,"gid":0}]},"ret":0}`, mids[2])},
-		{fmt.Sprint("/1/msg/get?k=k&m=", mids[2]), `{"ret":0}`},
+		{fmt.Sprint("/1/msg/get?k=k&m=", ids[1]), fmt.Sprintf(`{"data":{"msgs":[{"msg":3,"mid":%d,"gid":0}]},"ret":0}`, ids[2])},
+		{fmt.Sprint("/1/msg/get?k=k&m=", ids[2]), `{"ret":0}`},
 		{fmt.Sprint("/1/msg/get?k=k&m=", int64(math.MaxInt64)), `{"ret":0}`},
 		{"/1/msg/get?k=nobody&m=0", `{"ret":0}`},
 		{"/msg/get?key=k&mid=0", `{"data":{"msgs":[` + old + `],"pmsgs":[]},"msg":"ok","ret":0}`},
 		{"/msg/get?key=k&mid=0&callback=f", `f({"data":{"msgs":[` + old + `],"pmsgs":[]},"msg":"ok","ret":0})`},
-		{fmt.Sprint("/msg/get?key=k&mid=", mids[2]), `{"msg":"ok","ret":0}`},
+		{fmt.Sprint("/msg/get?key=k&mid=", ids[2]), `{"msg":"ok","ret":0}`},
 	} {
-		expectLegacy(t, do(t, "GET", n.publicURL(tt.path), ""), tt.want)
+		expectCompatResponse(t, doHTTP(t, "GET", n.publicURL(tt.path), ""), tt.want)
 	}
 }
 
 // One request pushes to many keys and lists the keys that failed. A key that is given twice
 // receives the message once.
-func TestLegacyPushToMany(t *testing.T) {
+func TestCompatPushToManyKeys(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	const many = "/1/admin/push/mprivate?expire=600"
 	a, b := n.subscribe("a", "", "1"), n.subscribe("b", "", "1")
-	expectLegacy(t, do(t, "POST", n.adminURL(many), `{"m":"{\"n\": 1}","k":"a,b,a,,c"}`), `{"ret":0}`)
+	expectCompatResponse(t, doHTTP(t, "POST", n.adminURL(many), `{"m":"{\"n\": 1}","k":"a,b,a,,c"}`), `{"ret":0}`)
 	long := strings.Repeat("k", 256)
-	expectLegacy(t, do(t, "POST", n.adminURL(many), `{"m":"2","k":"a,`+long+`,b"}`), `{"data":{"fk":["`+long+`"]},"ret":0}`)
-	for _, p := range []*peer{a, b} {
+	expectCompatResponse(t, doHTTP(t, "POST", n.adminURL(many), `{"m":"2","k":"a,`+long+`,b"}`), `{"data":{"fk":["`+long+`"]},"ret":0}`)
+	for _, p := range []*rawConn{a, b} {
 		for _, want := range []string{`{"n":1}`, "2"} {
 			if m := p.next(); string(m.Msg) != want {
 				t.Errorf("got %s, want %s", m.Msg, want)
@@ -144,7 +144,7 @@ func TestLegacyPushToMany(t *testing.T) {
 		}
 	}
 	for key, stored := range map[string]int{"a": 2, "b": 2, "c": 1} {
-		if got := len(n.storedLegacy(key)); got != stored {
+		if got := len(n.storedMessagesCompat(key)); got != stored {
 			t.Errorf("%s has %d messages, want %d", key, got, stored)
 		}
 	}
@@ -152,38 +152,38 @@ func TestLegacyPushToMany(t *testing.T) {
 	for i := range 3000 {
 		keys = append(keys, fmt.Sprint("device", i))
 	}
-	expectLegacy(t, do(t, "POST", n.adminURL(many), `{"m":"3","k":"`+strings.Join(keys, ",")+`"}`), `{"ret":0}`)
+	expectCompatResponse(t, doHTTP(t, "POST", n.adminURL(many), `{"m":"3","k":"`+strings.Join(keys, ",")+`"}`), `{"ret":0}`)
 	n.expectInfo("device0", 1, 0)
 	n.expectInfo("device2999", 1, 0)
 }
 
 // gopush-cluster backends can delete all messages of a key. The key's connections stay open.
-func TestLegacyDelete(t *testing.T) {
+func TestCompatDelete(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	for _, path := range []string{"/1/admin/msg/del", "/admin/msg/clean"} {
 		n.push("a%20b", "1", "?expire=60")
 		n.push("other", "1", "?expire=60")
 		p := n.subscribe("a b", "", "1")
-		expectLegacy(t, do(t, "POST", n.adminURL(path), "key=a+b", "Content-Type", "application/x-www-form-urlencoded"), `{"ret":0}`)
+		expectCompatResponse(t, doHTTP(t, "POST", n.adminURL(path), "key=a+b", "Content-Type", "application/x-www-form-urlencoded"), `{"ret":0}`)
 		n.expectInfo("a b", 0, 1)
-		expectNothing(t, n, p, "a%20b")
+		expectNoPending(t, n, p, "a%20b")
 		p.Close()
-		eventually(t, "the subscriber has gone", func() bool { return n.count("gopush_keys_subscribed") == 0 })
+		eventually(t, "the subscriber has gone", func() bool { return n.metricValue("gopush_keys_subscribed") == 0 })
 	}
 	n.expectInfo("other", 2, 0)
 }
 
 // A message with expire=S is kept for at least S and at most S+1 seconds.
-func TestLegacyExpire(t *testing.T) {
+func TestCompatExpire(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	begin := time.Now()
-	expectLegacy(t, do(t, "POST", n.adminURL("/1/admin/push/private?key=k&expire=2"), "1"), `{"ret":0}`)
+	expectCompatResponse(t, doHTTP(t, "POST", n.adminURL("/1/admin/push/private?key=k&expire=2"), "1"), `{"ret":0}`)
 	pushed := time.Now()
 	eventually(t, "the message expires", func() bool {
 		asked := time.Now()
-		gone := len(n.storedLegacy("k")) == 0
+		gone := len(n.storedMessagesCompat("k")) == 0
 		if gone && time.Since(begin) < 2*time.Second {
 			t.Errorf("gone %v after a push with expire=2", time.Since(begin))
 		}

@@ -14,9 +14,9 @@ import (
 // Pipelined requests are answered in order, whether or not they are plain pushes, and their
 // messages are delivered in that order.
 func TestPipelinedRequests(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		const pushes = 300
-		device, backend := n.subscribe("k", "", "1"), dial(t, n.admin[0])
+		subscriber, backend := n.subscribe("k", "", "1"), dial(t, n.admin[0])
 		var all strings.Builder
 		for i := range pushes {
 			fmt.Fprintf(&all, "POST /v1/push/k?expire=%d HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3\r\n\r\n%d", i%2*60, 100+i)
@@ -44,21 +44,21 @@ func TestPipelinedRequests(t *testing.T) {
 				}
 				continue
 			}
-			mid, err := message.ParseID(got.ID)
-			if err != nil || mid <= last {
+			id, err := message.ParseID(got.ID)
+			if err != nil || id <= last {
 				t.Fatalf("answer %d has the id %s, %v; the one before is mid %d", i, got.ID, err, last)
 			}
-			last = mid
+			last = id
 		}
 		for i := range pushes {
-			if got := device.message(); !strings.HasPrefix(got, fmt.Sprintf(`{"msg":%d,`, 100+i)) {
+			if got := subscriber.readMessage(); !strings.HasPrefix(got, fmt.Sprintf(`{"msg":%d,`, 100+i)) {
 				t.Fatalf("message %d is %s", i, got)
 			}
 		}
-		if got := n.count("gopush_http_loop_requests_total"); got != pushes {
+		if got := n.metricValue("gopush_http_loop_requests_total"); got != pushes {
 			t.Errorf("loops served %v requests, want %d", got, pushes)
 		}
-		if got := n.count("gopush_connections_http_total"); got < 1 {
+		if got := n.metricValue("gopush_connections_http_total"); got < 1 {
 			t.Errorf("%v connections were handed to net/http, want the backend's", got)
 		}
 	})

@@ -30,12 +30,12 @@ var oddKeys = []struct{ name, path, key string }{
 // reading, deleting and kicking.
 func TestV1KeysInPaths(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	for _, tt := range oddKeys {
 		t.Run(tt.name, func(t *testing.T) {
-			n := n.in(t)
+			n := n.withT(t)
 			p, other := n.subscribe(tt.key, "", "1"), n.subscribe("other", "", "1")
-			if got, want := n.raw("POST", "/v1/push/"+tt.path+"?expire=60", `"hello"`), `"stored":true,"subscribers":1}`; !strings.HasSuffix(got, want) {
+			if got, want := n.rawAdminRequest("POST", "/v1/push/"+tt.path+"?expire=60", `"hello"`), `"stored":true,"subscribers":1}`; !strings.HasSuffix(got, want) {
 				t.Fatalf("a push to %s is answered %s, want …%s", tt.path, got, want)
 			}
 			if m := p.next(); string(m.Msg) != `"hello"` {
@@ -45,39 +45,39 @@ func TestV1KeysInPaths(t *testing.T) {
 				Key                 string
 				Subscribers, Stored int
 			}
-			if got := n.raw("GET", "/v1/keys/"+tt.path, ""); json.Unmarshal([]byte(got), &info) != nil || info.Key != tt.key || info.Subscribers != 1 || info.Stored != 1 {
+			if got := n.rawAdminRequest("GET", "/v1/keys/"+tt.path, ""); json.Unmarshal([]byte(got), &info) != nil || info.Key != tt.key || info.Subscribers != 1 || info.Stored != 1 {
 				t.Errorf("info of %s: %s, want 1 subscriber and 1 message of %q", tt.path, got, tt.key)
 			}
-			if got := n.raw("GET", "/v1/keys/"+tt.path+"/messages", ""); !strings.Contains(got, `"payload":"hello"`) {
+			if got := n.rawAdminRequest("GET", "/v1/keys/"+tt.path+"/messages", ""); !strings.Contains(got, `"payload":"hello"`) {
 				t.Errorf("messages of %s: %s", tt.path, got)
 			}
-			if got := n.raw("DELETE", "/v1/keys/"+tt.path+"/messages", ""); got != `{"deleted":1}` {
+			if got := n.rawAdminRequest("DELETE", "/v1/keys/"+tt.path+"/messages", ""); got != `{"deleted":1}` {
 				t.Errorf("delete of %s: %s", tt.path, got)
 			}
-			if got := n.raw("DELETE", "/v1/keys/"+tt.path+"/connections", ""); got != `{"closed":1}` {
+			if got := n.rawAdminRequest("DELETE", "/v1/keys/"+tt.path+"/connections", ""); got != `{"closed":1}` {
 				t.Errorf("kick of %s: %s", tt.path, got)
 			}
 			p.expectEnd("")
-			expectNothing(t, n, other, "other")
+			expectNoPending(t, n, other, "other")
 		})
 	}
 }
 
-// raw sends a request to the admin listener without normalizing the path, and returns the response
-// body.
-func (n *node) raw(method, path, body string) string {
+// rawAdminRequest sends a request to the admin listener without normalizing the path, and returns
+// the response body.
+func (n *node) rawAdminRequest(method, path, body string) string {
 	n.t.Helper()
 	p := dial(n.t, n.admin[0])
 	defer p.Close()
-	resp, answer := p.request(fmt.Sprintf("%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", method, path, len(body), body))
+	resp, answer := p.roundTrip(fmt.Sprintf("%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", method, path, len(body), body))
 	if resp.StatusCode != http.StatusOK {
 		n.t.Fatalf("%s %s: %s %s", method, path, resp.Status, answer)
 	}
 	return answer
 }
 
-// pushAnswer is the response to a single push, or one result in the response to a batch.
-type pushAnswer struct {
+// pushResult is the response to a single push, or one result in the response to a batch.
+type pushResult struct {
 	Key         string
 	ID          string
 	Stored      bool
@@ -85,7 +85,7 @@ type pushAnswer struct {
 	Error       *struct{ Code, Message string }
 }
 
-func parseJSON[T any](t *testing.T, a answer) (v T) {
+func parseJSON[T any](t *testing.T, a response) (v T) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(a.body), &v); err != nil || a.status != http.StatusOK {
 		t.Fatalf("answered %d %.300s (%v)", a.status, a.body, err)
@@ -97,7 +97,7 @@ func parseJSON[T any](t *testing.T, a answer) (v T) {
 // stored, and the number of subscribers.
 func TestV1Push(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--default-expire", "2d")
+	n := startNode(t, "--default-expire", "2d")
 	tests := []struct{ name, payload, query, wantMsg string }{
 		{"JSON", `{"a":[1,2]}`, "", `{"a":[1,2]}`},
 		{"a text", "hello", "?expire=60", `"hello"`},
@@ -109,11 +109,11 @@ func TestV1Push(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			n, key := n.in(t), url.PathEscape(tt.name)
+			n, key := n.withT(t), url.PathEscape(tt.name)
 			p := n.subscribe(tt.name, "", "1")
-			got := parseJSON[pushAnswer](t, do(t, "POST", n.adminURL("/v1/push/"+key+tt.query), tt.payload))
+			got := parseJSON[pushResult](t, doHTTP(t, "POST", n.adminURL("/v1/push/"+key+tt.query), tt.payload))
 			m, stored := p.next(), tt.query != "?expire=0"
-			if want := fmt.Sprintf("%d-%d", m.Mid/10000, m.Mid%10000); got.ID != want || got.Stored != stored || got.Subscribers != 1 {
+			if want := fmt.Sprintf("%d-%d", m.ID/10000, m.ID%10000); got.ID != want || got.Stored != stored || got.Subscribers != 1 {
 				t.Errorf("answered %+v, want id %s, stored %v and 1 subscriber", got, want, stored)
 			}
 			if tt.wantMsg != "" && string(m.Msg) != tt.wantMsg {
@@ -155,10 +155,10 @@ func (n *node) expectListed(key, payload, id string) {
 // fails, later messages for the same key are skipped, but those for other keys are not.
 func TestV1PushMany(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-message-bytes", "100")
+	n := startNode(t, "--max-message-bytes", "100")
 	a, b := n.subscribe("a", "", "1"), n.subscribe("b", "", "1")
 	large := strings.Repeat("x", 101)
-	got := parseJSON[struct{ Results []pushAnswer }](t, do(t, "POST", n.adminURL("/v1/push"), `{"messages":[
+	got := parseJSON[struct{ Results []pushResult }](t, doHTTP(t, "POST", n.adminURL("/v1/push"), `{"messages":[
 		{"key":"a","payload":{"n":1},"expire":60},
 		{"keys":["a","b","b"],"base64":"aGVsbG8="},
 		{"key":"a","payload":"`+large+`"},
@@ -194,7 +194,7 @@ func TestV1PushMany(t *testing.T) {
 	if got[6].Stored || !got[0].Stored || got[0].Subscribers != 1 || got[8].Subscribers != 0 {
 		t.Errorf("results %+v, want b's last not stored, a with a subscriber, c without", got)
 	}
-	for p, msgs := range map[*peer][]string{a: {`{"n":1}`, `"hello"`}, b: {`"hello"`, `"hello"`, "3"}} {
+	for p, msgs := range map[*rawConn][]string{a: {`{"n":1}`, `"hello"`}, b: {`"hello"`, `"hello"`, "3"}} {
 		for _, want := range msgs {
 			if m := p.next(); string(m.Msg) != want {
 				t.Errorf("got %s, want %s", m.Msg, want)
@@ -209,8 +209,8 @@ func TestV1PushMany(t *testing.T) {
 // History is read in pages from either end, and removed by id or all at once.
 func TestV1History(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
-	n.fill("k", 25)
+	n := startNode(t)
+	n.pushBatch("k", 25)
 	var all []string
 	for after, pages := "", 0; pages == 0 || after != ""; pages++ {
 		p := n.history("k", "limit=10&after="+orZero(after))
@@ -236,7 +236,7 @@ func TestV1History(t *testing.T) {
 		{"reverse=1&after=" + all[21], 25, 22},
 	}
 	for _, tt := range tests {
-		if got, want := n.history("k", tt.query).ids(), piece(all, tt.from, tt.to); strings.Join(got, " ") != strings.Join(want, " ") {
+		if got, want := n.history("k", tt.query).ids(), sliceOrReverse(all, tt.from, tt.to); strings.Join(got, " ") != strings.Join(want, " ") {
 			t.Errorf("messages?%s are %v, want %v", tt.query, got, want)
 		}
 	}
@@ -252,12 +252,12 @@ func TestV1History(t *testing.T) {
 		{"", `{"deleted":23}`, 0},
 		{"", `{"deleted":0}`, 0},
 	} {
-		if a := do(t, "DELETE", n.adminURL("/v1/keys/k/messages"+step.query), ""); a.body != step.want {
+		if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/messages"+step.query), ""); a.body != step.want {
 			t.Errorf("delete %s answered %d %s, want %s", step.query, a.status, a.body, step.want)
 		}
 		n.expectInfo("k", step.left, 0)
 	}
-	if a := do(t, "GET", n.adminURL("/v1/keys/k"), ""); !strings.Contains(a.body, `"last":"`+all[24]+`"`) {
+	if a := doHTTP(t, "GET", n.adminURL("/v1/keys/k"), ""); !strings.Contains(a.body, `"last":"`+all[24]+`"`) {
 		t.Errorf("info after all was deleted is %s, want the last id still known", a.body)
 	}
 }
@@ -276,8 +276,8 @@ func (p historyPage) ids() (ids []string) {
 	return ids
 }
 
-// piece returns all[from:to], or all[to:from] reversed if from is greater than to.
-func piece(all []string, from, to int) (some []string) {
+// sliceOrReverse returns all[from:to], or all[target:from] reversed if from is greater than to.
+func sliceOrReverse(all []string, from, to int) (some []string) {
 	for ; from < to; from++ {
 		some = append(some, all[from])
 	}
@@ -290,16 +290,16 @@ func piece(all []string, from, to int) (some []string) {
 // A kick closes all connections of its key in every protocol, and no others. Kicked clients may
 // reconnect.
 func TestV1Kick(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
-		var resp []*peer
-		var web []*wsPeer
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
+		var resp []*rawConn
+		var web []*wsConn
 		for range 3 {
 			resp = append(resp, n.subscribe("k"))
 			web = append(web, n.subscribeWS("k", ""))
 		}
 		other := n.subscribe("other", "", "1")
 		n.expectInfo("k", 0, 6)
-		if a := do(t, "DELETE", n.adminURL("/v1/keys/k/connections"), ""); a.body != `{"closed":6}` {
+		if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/connections"), ""); a.body != `{"closed":6}` {
 			t.Errorf("kick answered %d %s, want 6 closed", a.status, a.body)
 		}
 		for i := range resp {
@@ -309,11 +309,11 @@ func TestV1Kick(t *testing.T) {
 			web[i].Close()
 		}
 		n.expectClosed("kicked", 6)
-		if a := do(t, "DELETE", n.adminURL("/v1/keys/k/connections"), ""); a.body != `{"closed":0}` {
+		if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/connections"), ""); a.body != `{"closed":0}` {
 			t.Errorf("a second kick answered %d %s, want 0 closed", a.status, a.body)
 		}
 		n.subscribe("k")
 		n.expectInfo("k", 0, 1)
-		expectNothing(t, n, other, "other")
+		expectNoPending(t, n, other, "other")
 	})
 }

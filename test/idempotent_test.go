@@ -18,8 +18,8 @@ import (
 	"gopush/client"
 )
 
-// repeatable returns a request builder for each push API that supports idempotency keys.
-func repeatable() map[string]func(key, payload, name string) string {
+// idempotentRequests returns a request builder for each push API that supports idempotency keys.
+func idempotentRequests() map[string]func(key, payload, name string) string {
 	post := func(target, body, header string) string {
 		return fmt.Sprintf("POST %s HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Length: %d\r\n%s\r\n%s", target, len(body), header, body)
 	}
@@ -42,17 +42,17 @@ func repeatable() map[string]func(key, payload, name string) string {
 			return post("/1/admin/push/mprivate?expire=600", fmt.Sprintf(`{"m":%q,"k":%q}`, payload, key), named(name))
 		},
 		"XADD IDMP": func(key, payload, name string) string {
-			return command("XADD", key, "IDMP", "backend 1", name, "*", "msg", payload)
+			return encodeCommand("XADD", key, "IDMP", "backend 1", name, "*", "msg", payload)
 		},
 		"XADD IDMPAUTO": func(key, payload, name string) string {
-			return command("XADD", key, "IDMPAUTO", "backend 1", "*", "msg", payload)
+			return encodeCommand("XADD", key, "IDMPAUTO", "backend 1", "*", "msg", payload)
 		},
 	}
 }
 
-// askOnce sends a request on a new connection and returns the response. It returns an error if the
-// connection breaks or the push is rejected.
-func askOnce(addr, request string) (string, error) {
+// requestOnce sends a request on a new connection and returns the response. It returns an error if
+// the connection breaks or the push is rejected.
+func requestOnce(addr, request string) (string, error) {
 	c, err := net.DialTimeout("tcp", addr, time.Second)
 	if err != nil {
 		return "", err
@@ -84,29 +84,29 @@ func askOnce(addr, request string) (string, error) {
 
 // A node stores a push and is killed before the backend reads the response. Retries of the push
 // must be recognized as duplicates.
-func TestAPushWhoseNodeWasKilledIsRepeated(t *testing.T) {
+func TestRetryAfterKillIsDuplicate(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
-	ways := repeatable()
+	n := startNode(t)
+	apis := idempotentRequests()
 	keys := map[string]string{}
-	for name, request := range ways {
+	for name, request := range apis {
 		key := fmt.Sprint("key-", len(keys))
 		keys[name] = key
 		dial(t, n.admin[0]).send(request(key, `"once"`, "a b"))
 	}
 	eventually(t, "all of them are stored", func() bool {
 		for _, key := range keys {
-			if len(n.storedV1(key)) == 0 {
+			if len(n.storedMessages(key)) == 0 {
 				return false
 			}
 		}
 		return true
 	})
 	n = n.restart()
-	for name, request := range ways {
+	for name, request := range apis {
 		key := keys[name]
-		first := n.storedV1(key)
-		answer, err := askOnce(n.admin[0], request(key, `"once"`, "a b"))
+		first := n.storedMessages(key)
+		answer, err := requestOnce(n.admin[0], request(key, `"once"`, "a b"))
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -115,21 +115,22 @@ func TestAPushWhoseNodeWasKilledIsRepeated(t *testing.T) {
 				t.Errorf("%s: the repeated push is answered %s", name, answer)
 			}
 		}
-		if got := n.storedV1(key); len(got) != 1 || got[0] != first[0] {
+		if got := n.storedMessages(key); len(got) != 1 || got[0] != first[0] {
 			t.Errorf("%s: stored are %v after %v", name, got, first)
 		}
-		if _, err := askOnce(n.admin[0], request(key, `"other"`, "other")); err != nil || len(n.storedV1(key)) != 2 {
-			t.Errorf("%s: another push: %v; stored are %v", name, err, n.storedV1(key))
+		if _, err := requestOnce(n.admin[0], request(key, `"other"`, "other")); err != nil || len(n.storedMessages(key)) != 2 {
+			t.Errorf("%s: another push: %v; stored are %v", name, err, n.storedMessages(key))
 		}
 	}
-	if a := do(t, "POST", n.adminURL("/v1/push/k?expire=0"), "x", "Idempotency-Key", "a"); a.status != http.StatusBadRequest || !strings.Contains(a.body, "bad_idempotency_key") {
+	if a := doHTTP(t, "POST", n.adminURL("/v1/push/k?expire=0"), "x", "Idempotency-Key", "a"); a.status != http.StatusBadRequest || !strings.Contains(a.body, "bad_idempotency_key") {
 		t.Errorf("a live-only push with an idempotency key is answered %d %s", a.status, a.body)
 	}
 }
 
-// repeaters is a group of pushers for one key: one for each API of repeatable, and two that use the
-// Go package. Each pusher retries a push until it is acknowledged, and only then sends the next.
-type repeaters struct {
+// retryingPushers is a group of pushers for one key: one for each API of repeatable, and two that
+// use the Go package. Each pusher retries a push until it is acknowledged, and only then sends the
+// next.
+type retryingPushers struct {
 	t       *testing.T
 	key     string
 	stopped chan struct{}
@@ -139,21 +140,21 @@ type repeaters struct {
 	pushed map[string]int // acknowledged pushes, by pusher name
 }
 
-// startRepeaters starts the pushers. Each attempt goes to the next address in admins.
-func startRepeaters(t *testing.T, key string, admins ...string) *repeaters {
-	r := &repeaters{t: t, key: key, stopped: make(chan struct{}), pushed: map[string]int{}}
-	for name, request := range repeatable() {
+// startRetryingPushers starts the pushers. Each attempt goes to the next address in admins.
+func startRetryingPushers(t *testing.T, key string, admins ...string) *retryingPushers {
+	r := &retryingPushers{t: t, key: key, stopped: make(chan struct{}), pushed: map[string]int{}}
+	for name, request := range idempotentRequests() {
 		tries := 0
 		r.start(name, func(i int) {
-			untilAcknowledged(t, name, func() error {
+			retryUntilAcknowledged(t, name, func() error {
 				tries++
-				_, err := askOnce(admins[tries%len(admins)], request(key, fmt.Sprintf(`"%s %d"`, name, i), fmt.Sprint(name, i)))
+				_, err := requestOnce(admins[tries%len(admins)], request(key, fmt.Sprintf(`"%s %d"`, name, i), fmt.Sprint(name, i)))
 				return err
 			})
 		})
 	}
 	p, err := client.NewPublisher(client.PublisherConfig{
-		Addr: "http://" + strings.Join(admins, ",http://"), RetryFor: patience, TryTimeout: 5 * time.Second,
+		Addr: "http://" + strings.Join(admins, ",http://"), RetryFor: waitTimeout, TryTimeout: 5 * time.Second,
 		Backoff: func(int) time.Duration { return 20 * time.Millisecond },
 	})
 	if err != nil {
@@ -185,7 +186,7 @@ func startRepeaters(t *testing.T, key string, admins ...string) *repeaters {
 }
 
 // start starts a pusher that calls push with increasing numbers until stop is called.
-func (r *repeaters) start(name string, push func(number int)) {
+func (r *retryingPushers) start(name string, push func(number int)) {
 	r.done.Go(func() {
 		for i := 0; ; i++ {
 			select {
@@ -201,10 +202,10 @@ func (r *repeaters) start(name string, push func(number int)) {
 	})
 }
 
-// more waits until each pusher has completed count more pushes.
-func (r *repeaters) more(count int) {
+// awaitMore waits until each pusher has completed count more pushes.
+func (r *retryingPushers) awaitMore(count int) {
 	r.t.Helper()
-	ways := len(repeatable()) + 2
+	apis := len(idempotentRequests()) + 2
 	r.mu.Lock()
 	goal := map[string]int{}
 	for name, n := range r.pushed {
@@ -219,12 +220,12 @@ func (r *repeaters) more(count int) {
 				return false
 			}
 		}
-		return len(r.pushed) == ways
+		return len(r.pushed) == apis
 	})
 }
 
 // stop stops the pushers and returns how many messages of each sequence must be stored.
-func (r *repeaters) stop() map[string]int {
+func (r *retryingPushers) stop() map[string]int {
 	close(r.stopped)
 	r.done.Wait()
 	for n := range 3 {
@@ -236,38 +237,38 @@ func (r *repeaters) stop() map[string]int {
 
 // Pushers retry unacknowledged pushes while the node is killed repeatedly. Each message must be
 // stored once and in order.
-func TestRepeatedPushesAreStoredOnceThroughKills(t *testing.T) {
+func TestRetriedPushesAreStoredOnceAcrossKills(t *testing.T) {
 	t.Parallel()
 	at := freeAddresses(t)
 	flags := []string{"--admin", at[1], "--max-stored-per-key", "100000"}
-	n := serve(t, flags...)
-	r := startRepeaters(t, "k", at[1])
+	n := startNode(t, flags...)
+	r := startRetryingPushers(t, "k", at[1])
 	for range 4 {
-		r.more(10)
+		r.awaitMore(10)
 		n = n.restart(flags...)
 	}
-	r.more(1)
-	checkOnce(t, n, "k", r.stop())
+	r.awaitMore(1)
+	expectStoredOnce(t, n, "k", r.stop())
 }
 
 // The owner of a key is killed, and pushers that got no response retry on other nodes. Each message
 // must be stored once.
-func TestRepeatedPushesAreStoredOnceThroughAnOwnersDeath(t *testing.T) {
+func TestRetriedPushesAreStoredOnceAcrossOwnerFailure(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})
 	owner, one, other := c.members[0], c.members[1], c.members[2]
 	key := c.keyOf(owner)
-	r := startRepeaters(t, key, owner.at[1], one.at[1], other.at[1])
-	r.more(5)
-	v1 := repeatable()["v1"]
-	first, err := askOnce(one.at[1], v1(key, `"once 0"`, "once"))
+	r := startRetryingPushers(t, key, owner.addrs[1], one.addrs[1], other.addrs[1])
+	r.awaitMore(5)
+	v1 := idempotentRequests()["v1"]
+	first, err := requestOnce(one.addrs[1], v1(key, `"once 0"`, "once"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	owner.kill()
 	var again string
-	untilAcknowledged(t, "the repeated push", func() (err error) {
-		again, err = askOnce(other.at[1], v1(key, `"once 0"`, "once"))
+	retryUntilAcknowledged(t, "the repeated push", func() (err error) {
+		again, err = requestOnce(other.addrs[1], v1(key, `"once 0"`, "once"))
 		return err
 	})
 	var ids [2]struct {
@@ -282,29 +283,29 @@ func TestRepeatedPushesAreStoredOnceThroughAnOwnersDeath(t *testing.T) {
 	if ids[0].Duplicate || !ids[1].Duplicate || ids[0].ID != ids[1].ID {
 		t.Errorf("a push is answered %s, by the next owner %s", first, again)
 	}
-	r.more(5)
+	r.awaitMore(5)
 	want := r.stop()
 	want["once"] = 1
-	checkOnce(t, other.node, key, want)
+	expectStoredOnce(t, other.node, key, want)
 }
 
-// untilAcknowledged repeats a push until it has no error.
-func untilAcknowledged(t *testing.T, what string, push func() error) {
+// retryUntilAcknowledged repeats a push until it has no error.
+func retryUntilAcknowledged(t *testing.T, what string, push func() error) {
 	var err error
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		if err = push(); err == nil {
 			return
 		}
 	}
-	t.Errorf("%s is not acknowledged within %v: %v", what, patience, err)
+	t.Errorf("%s is not acknowledged within %v: %v", what, waitTimeout, err)
 }
 
-// checkOnce checks that each message is stored once, and that the messages of each pusher are in
-// order.
-func checkOnce(t *testing.T, n *node, key string, want map[string]int) {
+// expectStoredOnce checks that each message is stored once, and that the messages of each pusher
+// are in order.
+func expectStoredOnce(t *testing.T, n *node, key string, want map[string]int) {
 	t.Helper()
 	got := map[string]int{}
-	for _, m := range n.storedV1(key) {
+	for _, m := range n.storedMessages(key) {
 		text := strings.Trim(m.payload, `"`)
 		at, number := strings.LastIndexByte(text, ' '), 0
 		if _, err := fmt.Sscanf(text[at+1:], "%d", &number); err != nil || number != got[text[:at]] {

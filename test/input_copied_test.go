@@ -8,9 +8,9 @@ import (
 // Text that is copied from a web page, a chat or an environment file often contains unintended
 // quotation marks and spaces. Keys may contain these characters, so the commands use the text as
 // given and print a warning.
-func TestInputThatWasCopied(t *testing.T) {
+func TestInputWithCopiedQuotesAndSpaces(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--auth", "token", "--api-keys", "web:secret-of-web", "--api-keys-on-loopback")
+	n := startNode(t, "--auth", "token", "--api-keys", "web:secret-of-web", "--api-keys-on-loopback")
 	const apiKey = "GOPUSH_API_KEY=secret-of-web"
 	for _, tt := range []struct {
 		env, want string
@@ -29,10 +29,10 @@ func TestInputThatWasCopied(t *testing.T) {
 		{`GOPUSH_API_KEY="secret-of-web"`, "api_key_wrong", []string{"push", "k", "hi"}},
 		{`GOPUSH_API_KEY="secret-of-web"`, "without quotation marks", []string{"push", "k", "hi"}},
 	} {
-		i := invoke(t, []string{tt.env}, "", append(tt.args, "--addr", n.admin[0]+",")...)
-		code, said := i.wait(), i.stderr.String()
-		if refused := tt.env != apiKey; (code != 0) != refused || !strings.Contains(said, tt.want) || tt.want == "" && said != "" {
-			t.Errorf("%s gopush %q: %d %s, want %q", tt.env, tt.args, code, said, tt.want)
+		i := startCommand(t, []string{tt.env}, "", append(tt.args, "--addr", n.admin[0]+",")...)
+		code, output := i.wait(), i.stderr.String()
+		if refused := tt.env != apiKey; (code != 0) != refused || !strings.Contains(output, tt.want) || tt.want == "" && output != "" {
+			t.Errorf("%s gopush %q: %d %s, want %q", tt.env, tt.args, code, output, tt.want)
 		}
 	}
 }

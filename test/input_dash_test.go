@@ -7,9 +7,9 @@ import (
 
 // Messages, keys and tokens may begin with a dash. An argument that looks like a flag is rejected,
 // and the error shows how to write it.
-func TestInputThatBeginsWithADash(t *testing.T) {
+func TestInputWithLeadingDash(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--auth", "token")
+	n := startNode(t, "--auth", "token")
 	at := []string{"--addr", n.admin[0]}
 	for message, typed := range map[string][]string{
 		"-5": {"-5"}, "-17.5": {"-17.5"}, "- milk": {"- milk"}, "-----BEGIN": {"-----BEGIN"}, "-hello, world": {"-hello, world"}, "--> here": {"--> here"},
@@ -20,24 +20,24 @@ func TestInputThatBeginsWithADash(t *testing.T) {
 		if typed[0] != "--" {
 			args = append(append([]string{"push", key}, typed...), at...)
 		}
-		if out, said, code := runCommand(t, "", args...); code != 0 {
-			t.Errorf("gopush %q: %d %s %s", args, code, out, said)
+		if out, output, code := runCommand(t, "", args...); code != 0 {
+			t.Errorf("gopush %q: %d %s %s", args, code, out, output)
 		}
-		if got := do(t, "GET", n.adminURL("/v1/keys/"+strings.ReplaceAll(key, " ", "%20")+"/messages"), "").body; !strings.Contains(got, `"payload":`+message+`,`) && !strings.Contains(got, `"text":"`+message+`"`) {
+		if got := doHTTP(t, "GET", n.adminURL("/v1/keys/"+strings.ReplaceAll(key, " ", "%20")+"/messages"), "").body; !strings.Contains(got, `"payload":`+message+`,`) && !strings.Contains(got, `"text":"`+message+`"`) {
 			t.Errorf("gopush %q pushed %s", args, got)
 		}
 	}
 	for _, typed := range []string{"-hello", "-addr", "-expire=5"} {
-		if out, said, code := runCommand(t, "", "push", "k", typed); code != 2 || !strings.Contains(said, " -- "+typed) {
-			t.Errorf("gopush push k %s: %d %s %s, want how to write it", typed, code, out, said)
+		if out, output, code := runCommand(t, "", "push", "k", typed); code != 2 || !strings.Contains(output, " -- "+typed) {
+			t.Errorf("gopush push k %s: %d %s %s, want how to write it", typed, code, out, output)
 		}
 	}
 	// Tokens are random: one in 64 begins with a dash.
 	const token = "-3sXq0yVbQzK"
-	if a := do(t, "POST", n.adminURL("/v1/keys/k/tokens"), `{"token":"`+token+`"}`); a.status != 200 {
+	if a := doHTTP(t, "POST", n.adminURL("/v1/keys/k/tokens"), `{"token":"`+token+`"}`); a.status != 200 {
 		t.Fatal(a.body)
 	}
-	if out, said, code := runCommand(t, "", append([]string{"token", "k", "--revoke", token}, at...)...); code != 0 || !strings.Contains(out, "revoked 1 token") {
-		t.Errorf("gopush token k --revoke %s: %d %s %s", token, code, out, said)
+	if out, output, code := runCommand(t, "", append([]string{"token", "k", "--revoke", token}, at...)...); code != 0 || !strings.Contains(out, "revoked 1 token") {
+		t.Errorf("gopush token k --revoke %s: %d %s %s", token, code, out, output)
 	}
 }

@@ -14,13 +14,13 @@ import (
 
 // Many clients read the response only after they have sent the whole request. A request that is too
 // large must still get a response and not a broken pipe.
-func TestInputThatIsTooLargeIsAnswered(t *testing.T) {
+func TestOversizedRequestGetsResponse(t *testing.T) {
 	const size = 24 << 20 // more than the buffers of two sockets hold
 	large := strings.Repeat("x", size)
 	length := fmt.Sprintf("Content-Length: %d\r\n", size)
 	authority := newAuthority(t, "ca")
 	cert, key := authority.sign("node", time.Hour)
-	onEngines(t, []string{"--admin", listening("127.0.0.1:0", cert, key, ""), "--api-keys", "shop:0123456789abcdef0123456789abcdef"}, func(t *testing.T, n *node) {
+	forEachEngine(t, []string{"--admin", tlsListener("127.0.0.1:0", cert, key, ""), "--api-keys", "shop:0123456789abcdef0123456789abcdef"}, func(t *testing.T, n *node) {
 		for _, tt := range []struct{ name, head, body, want string }{
 			{"a push", "POST /v1/push/k HTTP/1.1\r\n" + length, large, " 413 "},
 			{"a push in chunks", "POST /v1/push/k HTTP/1.1\r\nTransfer-Encoding: chunked\r\n", fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", size, large), " 413 "},
@@ -29,21 +29,21 @@ func TestInputThatIsTooLargeIsAnswered(t *testing.T) {
 			{"a wrong API key", "POST /v1/push/k HTTP/1.1\r\nX-API-Key: wrong\r\n" + length, large, " 401 "},
 			{"a wrong path", "POST /v2/push/k HTTP/1.1\r\n" + length, large, " 404 "},
 			{"a client that waits for 100 Continue", "POST /v1/push/k HTTP/1.1\r\nExpect: 100-continue\r\n" + length, "", " 413 "},
-			{"a command of Redis", "", command("PUBLISH", "k", large), "-ERR "},
+			{"a command of Redis", "", encodeCommand("PUBLISH", "k", large), "-ERR "},
 		} {
 			for i, addr := range n.admin {
 				t.Run(fmt.Sprint(tt.name, ", TLS ", i == 1), func(t *testing.T) {
 					p := dial(t, addr)
 					if i == 1 {
 						secured := tls.Client(p.Conn, &tls.Config{RootCAs: authority.pool, ServerName: "127.0.0.1"})
-						p.Conn, p.r = secured, bufio.NewReader(secured)
+						p.Conn, p.reader = secured, bufio.NewReader(secured)
 					}
 					head := tt.head
 					if head != "" {
 						head += "Host: localhost\r\n\r\n"
 					}
 					p.send(head + tt.body)
-					if line, err := p.r.ReadString('\n'); err != nil || !strings.Contains(line, tt.want) {
+					if line, err := p.reader.ReadString('\n'); err != nil || !strings.Contains(line, tt.want) {
 						t.Errorf("answered %q, %v, want %q", line, err, tt.want)
 					}
 				})
@@ -57,21 +57,21 @@ func TestInputThatIsTooLargeIsAnswered(t *testing.T) {
 func TestInputWithTheWrongScheme(t *testing.T) {
 	authority := newAuthority(t, "ca")
 	cert, key := authority.sign("node", time.Hour)
-	secured := listening("127.0.0.1:0", cert, key, "")
-	onEngines(t, []string{
+	secured := tlsListener("127.0.0.1:0", cert, key, "")
+	forEachEngine(t, []string{
 		"--public", secured, "--admin", secured, "--ops", secured,
 	}, func(t *testing.T, n *node) {
 		for kind, addrs := range map[string][]string{"public": n.public, "admin": n.admin, "ops": n.ops} {
 			for sent, want := range map[string]string{
 				"GET / HTTP/1.1\r\nHost: x\r\n\r\n":           "connect with https://",
 				"POST /v1/push/k HTTP/1.1\r\nHost: x\r\n\r\n": "connect with https://",
-				command("PING"):           "-ERR this port uses TLS",
-				command("sub", "k", "60"): "-ERR this port uses TLS",
-				"PING\r\n":                "this port uses TLS",
+				encodeCommand("PING"):                         "-ERR this port uses TLS",
+				encodeCommand("sub", "k", "60"):               "-ERR this port uses TLS",
+				"PING\r\n":                                    "this port uses TLS",
 			} {
 				p := dial(t, addrs[1])
 				p.send(sent)
-				if got, err := io.ReadAll(p.r); err != nil || !strings.Contains(string(got), want) {
+				if got, err := io.ReadAll(p.reader); err != nil || !strings.Contains(string(got), want) {
 					t.Errorf("%q to the %s port with TLS: %q, %v, want %q", sent, kind, got, err, want)
 				}
 			}

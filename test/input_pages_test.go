@@ -6,10 +6,10 @@ import (
 )
 
 // On every path that a web page may use, the CORS headers let allowed origins read the response.
-func TestInputPagesGetAnswers(t *testing.T) {
+func TestAllowedOriginsCanReadResponses(t *testing.T) {
 	t.Parallel()
 	const shop, office = "https://shop.example", "https://office.example"
-	n := serve(t, "--allowed-origins", shop, "--admin-origins", office)
+	n := startNode(t, "--allowed-origins", shop, "--admin-origins", office)
 	for _, tt := range []struct {
 		url, method, origin string
 		status              int
@@ -30,7 +30,7 @@ func TestInputPagesGetAnswers(t *testing.T) {
 		{n.opsURL("/readyz"), "GET", office, 200, office},
 		{n.opsURL("/stat?type=server"), "GET", office, 200, office},
 	} {
-		a := do(t, tt.method, tt.url, "", "Origin", tt.origin, "Access-Control-Request-Method", "POST", "Access-Control-Request-Headers", "authorization")
+		a := doHTTP(t, tt.method, tt.url, "", "Origin", tt.origin, "Access-Control-Request-Method", "POST", "Access-Control-Request-Headers", "authorization")
 		if got := a.header.Get("Access-Control-Allow-Origin"); a.status != tt.status || got != tt.allowed {
 			t.Errorf("%s %s from %s = %d %s, given to %q, want %d and %q", tt.method, tt.url, tt.origin, a.status, a.body, got, tt.status, tt.allowed)
 		}

@@ -8,15 +8,15 @@ import (
 	"unicode/utf16"
 )
 
-// texts returns the stored payloads of key as JSON values, separated by spaces.
-func (n *node) texts(key string) string {
+// storedPayloads returns the stored payloads of key as JSON values, separated by spaces.
+func (n *node) storedPayloads(key string) string {
 	n.t.Helper()
 	var got struct {
 		Data struct {
 			Msgs []struct{ Msg json.RawMessage }
 		}
 	}
-	body := do(n.t, "GET", n.publicURL("/1/msg/get?m=0&k="+key), "").body
+	body := doHTTP(n.t, "GET", n.publicURL("/1/msg/get?m=0&k="+key), "").body
 	if err := json.Unmarshal([]byte(body), &got); err != nil {
 		n.t.Fatalf("%s: %v", body, err)
 	}
@@ -27,8 +27,8 @@ func (n *node) texts(key string) string {
 	return strings.Join(all, " ")
 }
 
-// inUTF16 encodes text in UTF-16, which Windows editors call "Unicode".
-func inUTF16(order binary.AppendByteOrder, text string) string {
+// encodeUTF16 encodes text in UTF-16, which Windows editors call "Unicode".
+func encodeUTF16(order binary.AppendByteOrder, text string) string {
 	var b []byte
 	for _, unit := range utf16.Encode([]rune(text)) {
 		b = order.AppendUint16(b, unit)
@@ -36,47 +36,47 @@ func inUTF16(order binary.AppendByteOrder, text string) string {
 	return string(b)
 }
 
-// savedForms returns text in the encodings and line end styles that common editors produce. The
-// input must use LF line ends.
-func savedForms(text string) map[string]string {
+// editorEncodings returns text in the encodings and line end styles that common editors produce.
+// The input must use LF line ends.
+func editorEncodings(text string) map[string]string {
 	crlf := strings.ReplaceAll(text, "\n", "\r\n")
 	return map[string]string{
 		"as it is": text, "a byte-order mark": "\ufeff" + text, "CR LF": crlf, "CR LF and a mark": "\ufeff" + crlf, "CR alone": strings.ReplaceAll(text, "\n", "\r"),
-		"UTF-16 LE": inUTF16(binary.LittleEndian, "\ufeff"+crlf), "UTF-16 BE": inUTF16(binary.BigEndian, "\ufeff"+crlf),
-		"UTF-16 LE without a mark": inUTF16(binary.LittleEndian, crlf), "UTF-16 BE without a mark": inUTF16(binary.BigEndian, crlf),
+		"UTF-16 LE": encodeUTF16(binary.LittleEndian, "\ufeff"+crlf), "UTF-16 BE": encodeUTF16(binary.BigEndian, "\ufeff"+crlf),
+		"UTF-16 LE without a mark": encodeUTF16(binary.LittleEndian, crlf), "UTF-16 BE without a mark": encodeUTF16(binary.BigEndian, crlf),
 		"a final Ctrl-Z": crlf + "\x1a", "no last line end": strings.TrimSuffix(text, "\n"),
 	}
 }
 
 // Clients receive the same messages regardless of the encoding and the line ends of the input.
-func TestInputAsPeopleSaveIt(t *testing.T) {
+func TestInputInEditorEncodings(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	const lines, document = "{\"name\":\"Zoë\"}\n{\"name\":\"你\"}\n", "{\n  \"name\": \"Zoë\"\n}\n"
-	for name, saved := range savedForms(lines) {
+	for name, saved := range editorEncodings(lines) {
 		key := strings.ReplaceAll(name, " ", "-")
-		if _, said, code := runCommand(t, saved, "push", key, "--addr", n.admin[0]); code != 0 {
-			t.Errorf("lines with %s: %d %s", name, code, said)
+		if _, output, code := runCommand(t, saved, "push", key, "--addr", n.admin[0]); code != 0 {
+			t.Errorf("lines with %s: %d %s", name, code, output)
 		}
-		if got := n.texts(key); got != `{"name":"Zoë"} {"name":"你"}` {
+		if got := n.storedPayloads(key); got != `{"name":"Zoë"} {"name":"你"}` {
 			t.Errorf("lines with %s: clients get %s", name, got)
 		}
 	}
-	for name, saved := range savedForms(document) {
+	for name, saved := range editorEncodings(document) {
 		for _, contentType := range []string{"", "application/json", "application/x-www-form-urlencoded"} {
 			key := "body-" + strings.ReplaceAll(name, " ", "-") + strings.ReplaceAll(contentType, "/", "-")
 			for _, path := range []string{"/v1/push/" + key, "/1/admin/push/private?expire=60&key=" + key} {
-				if a := do(t, "POST", n.adminURL(path), saved, "Content-Type", contentType); a.status != 200 || strings.Contains(a.body, "warning") {
+				if a := doHTTP(t, "POST", n.adminURL(path), saved, "Content-Type", contentType); a.status != 200 || strings.Contains(a.body, "warning") {
 					t.Errorf("JSON with %s, %q, to %s: %d %s", name, contentType, path, a.status, a.body)
 				}
 			}
-			if got := n.texts(key); got != `{"name":"Zoë"} {"name":"Zoë"}` {
+			if got := n.storedPayloads(key); got != `{"name":"Zoë"} {"name":"Zoë"}` {
 				t.Errorf("JSON with %s, %q: clients get %s", name, contentType, got)
 			}
 		}
 	}
-	for name, saved := range savedForms("{\"messages\":[{\"key\":\"batch\",\"payload\":\n1}]}\n") {
-		if a := do(t, "POST", n.adminURL("/v1/push"), saved); a.status != 200 {
+	for name, saved := range editorEncodings("{\"messages\":[{\"key\":\"batch\",\"payload\":\n1}]}\n") {
+		if a := doHTTP(t, "POST", n.adminURL("/v1/push"), saved); a.status != 200 {
 			t.Errorf("a batch with %s: %d %s", name, a.status, a.body)
 		}
 	}

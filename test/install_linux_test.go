@@ -37,7 +37,7 @@ func TestInstallFromAClone(t *testing.T) {
 	}
 	installed := filepath.Join(stage, "opt/push/bin/gopush")
 	user := terminal{t: t, dir: t.TempDir()}
-	n := start(t, user.dir, []string{installed})
+	n := startProgram(t, user.dir, []string{installed})
 	user.run(installed, "push", "--addr", n.admin[0], "hello", "installed")
 	if got := user.run(installed, "sub", "--addr", n.public[0], "--after", "0", "--count", "1", "hello"); got != "installed\n" {
 		t.Errorf("gopush sub printed %q, want the pushed message", got)

@@ -58,8 +58,9 @@ func signWithSecret(t *testing.T, secret string, claims signer.MapClaims) string
 	return token
 }
 
-// keySetServer publishes a JWK Set. It returns its URL and a function that replaces the response.
-func keySetServer(t *testing.T, keys ...signingKey) (url string, publish func(body string)) {
+// startKeySetServer publishes a JWK Set. It returns its URL and a function that replaces the
+// response.
+func startKeySetServer(t *testing.T, keys ...signingKey) (url string, publish func(body string)) {
 	var body atomic.Value
 	body.Store(keySet(keys...))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, body.Load()) }))
@@ -76,9 +77,9 @@ func keySet(keys ...signingKey) string {
 }
 
 // expectPush waits for a push that contains text.
-func (c *centrifugeRaw) expectPush(text string) {
+func (c *rawCentrifugeClient) expectPush(text string) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitTimeout)
 	defer cancel()
 	for {
 		_, frame, err := c.conn.Read(ctx)
@@ -105,7 +106,7 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 		return func(claims signer.MapClaims) string { return signWithSecret(t, secret, claims) }
 	}
 	old, kept := newSigningKey(t), newSigningKey(t)
-	url, publish := keySetServer(t, old, kept)
+	url, publish := startKeySetServer(t, old, kept)
 	inline := func(keys string) string { return fmt.Sprintf("jwt.public_key = %q\n", keys) }
 	for name, tt := range map[string]struct {
 		before, after string // the configuration
@@ -124,19 +125,19 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 			t.Parallel()
 			file := filepath.Join(t.TempDir(), "gopush.toml")
 			writeFile(t, file, []byte(tt.before))
-			n := serve(t, "--store=memory", "--auth=token", "--config", file)
+			n := startNode(t, "--store=memory", "--auth=token", "--config", file)
 			token := tt.ended(signer.MapClaims{"channel": "k"})
 			expiring := tt.ended(signer.MapClaims{"channel": "k", "exp": 4e9})
 			stays, tcp, web := n.subscribe("k", tt.stays(signer.MapClaims{"channel": "k"})), n.subscribe("k", token), n.subscribeWS("k", "&token="+expiring)
 			stream := openStream(t, n.public[0], "/v1/sub/k?token="+token)
 			redis, reader, blocked := dial(t, n.public[0]), dial(t, n.public[0]), dial(t, n.public[0])
-			redis.send(command("AUTH", "k", token) + command("SUBSCRIBE", "k"))
+			redis.send(encodeCommand("AUTH", "k", token) + encodeCommand("SUBSCRIBE", "k"))
 			redis.expect("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
-			reader.send(command("AUTH", "k", token))
+			reader.send(encodeCommand("AUTH", "k", token))
 			reader.expect("+OK\r\n")
-			blocked.send(command("AUTH", "k", token) + command("XREAD", "BLOCK", "0", "STREAMS", "k", "$"))
+			blocked.send(encodeCommand("AUTH", "k", token) + encodeCommand("XREAD", "BLOCK", "0", "STREAMS", "k", "$"))
 			blocked.expect("+OK\r\n")
-			subscriber, user := rawCentrifuge(t, n, ""), rawCentrifuge(t, n, tt.ended(signer.MapClaims{"sub": "42"}))
+			subscriber, user := connectRawCentrifuge(t, n, ""), connectRawCentrifuge(t, n, tt.ended(signer.MapClaims{"sub": "42"}))
 			if code := subscriber.ask("subscribe", `{"channel":"k","token":"`+expiring+`"}`); code != 0 {
 				t.Fatalf("subscribe answers with the error %d", code)
 			}
@@ -151,15 +152,15 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 			web.expectText("-a\r\n")
 			redis.expectEnd("")
 			blocked.expect("-NO") // NOPERM, or NOAUTH if the command had not begun to wait yet
-			reader.send(command("XLEN", "k"))
+			reader.send(encodeCommand("XLEN", "k"))
 			reader.expect("-NOAUTH")
 			for !strings.Contains(stream.line(), "token_refused") {
 			}
 			subscriber.expectPush(`"unsubscribe":{"code":2501`)
 			user.expectPush("connection expired")
-			n.refused("k", token, "-a\r\n")
+			n.expectTokenRejected("k", token, "-a\r\n")
 			n.push("k", `"later"`, "")
-			if got := stays.message(); !strings.Contains(got, "later") {
+			if got := stays.readMessage(); !strings.Contains(got, "later") {
 				t.Errorf("the client with a valid token got %s, want the message", got)
 			}
 		})
@@ -167,30 +168,30 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 }
 
 // The node notices new content in a key file without a signal, also with auth = none.
-func TestKeyFilesAreReadAgain(t *testing.T) {
+func TestChangedKeyFilesAreReloaded(t *testing.T) {
 	t.Parallel()
 	old, next := newSigningKey(t), newSigningKey(t)
 	keyFile, secretFile := filepath.Join(t.TempDir(), "key.pem"), filepath.Join(t.TempDir(), "secret")
 	writeFile(t, keyFile, []byte(old.pem()))
 	writeFile(t, secretFile, []byte(jwtSecret+"\n"))
-	n := serve(t, "--store=memory", "--jwt.public-key", keyFile, "--jwt.hmac-secret-file", secretFile)
-	c := rawCentrifuge(t, n, "")
+	n := startNode(t, "--store=memory", "--jwt.public-key", keyFile, "--jwt.hmac-secret-file", secretFile)
+	c := connectRawCentrifuge(t, n, "")
 	if code := c.ask("subscribe", `{"channel":"$k","token":"`+old.sign(signer.MapClaims{"channel": "$k"})+`"}`); code != 0 {
 		t.Fatalf("subscribe answers with the error %d", code)
 	}
 
 	writeFile(t, keyFile, []byte(next.pem()[:40]))
 	n.expectProblems("token_keys_fail")
-	rawCentrifuge(t, n, old.sign(signer.MapClaims{}))
+	connectRawCentrifuge(t, n, old.sign(signer.MapClaims{}))
 
 	writeFile(t, secretFile, []byte(jwtSecret+"!\n"))
 	writeFile(t, keyFile, []byte(next.pem()))
 	c.expectPush(`"unsubscribe":{"code":2501`)
 	n.expectProblems()
-	rawCentrifuge(t, n, next.sign(signer.MapClaims{}))
-	rawCentrifuge(t, n, signWithSecret(t, jwtSecret+"!", signer.MapClaims{}))
+	connectRawCentrifuge(t, n, next.sign(signer.MapClaims{}))
+	connectRawCentrifuge(t, n, signWithSecret(t, jwtSecret+"!", signer.MapClaims{}))
 	for _, token := range []string{old.sign(signer.MapClaims{}), signWithSecret(t, jwtSecret, signer.MapClaims{})} {
-		if got := n.askToConnect(token); !strings.Contains(got, "token expired") {
+		if got := n.centrifugeConnectReply(token); !strings.Contains(got, "token expired") {
 			t.Errorf("a token of a withdrawn key is answered %s, want that it has expired", got)
 		}
 	}
@@ -198,15 +199,15 @@ func TestKeyFilesAreReadAgain(t *testing.T) {
 
 func TestStatusReportsProblemsWithJWTKeys(t *testing.T) {
 	t.Parallel()
-	url, publish := keySetServer(t)
+	url, publish := startKeySetServer(t)
 	publish("<html>")
-	n := serve(t, "--store=memory", "--auth=token", "--jwt.jwks-url", url+"/keys?key=hunter2")
+	n := startNode(t, "--store=memory", "--auth=token", "--jwt.jwks-url", url+"/keys?key=hunter2")
 	n.expectProblems("token_keys_fail", "risky_setting")
 	key := newSigningKey(t)
 	redis := dial(t, n.public[0])
-	redis.send(command("AUTH", "k", key.sign(signer.MapClaims{"channel": "k"})))
+	redis.send(encodeCommand("AUTH", "k", key.sign(signer.MapClaims{"channel": "k"})))
 	redis.expect("-ERR the keys of jwt.jwks_url are not available, try again later\r\n")
-	history := do(t, "GET", n.publicURL("/1/msg/get?k=k&m=0&token="+key.sign(signer.MapClaims{"channel": "k"})), "")
+	history := doHTTP(t, "GET", n.publicURL("/1/msg/get?k=k&m=0&token="+key.sign(signer.MapClaims{"channel": "k"})), "")
 	if text := fmt.Sprint(history); !strings.Contains(text, "not available, try again later") || strings.Contains(text, url) {
 		t.Errorf("the history answers %s, want a temporary error without the provider's address", text)
 	}
@@ -224,17 +225,17 @@ func TestStatusReportsProblemsWithJWTKeys(t *testing.T) {
 // The debug log and gopush why name the cause of a refusal, whichever protocol the client speaks.
 func TestCausesOfRefusedJWTs(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--auth=token", "--jwt.hmac-secret", jwtSecret, "--jwt.audience", "push", "--log-level", "debug")
+	n := startNode(t, "--auth=token", "--jwt.hmac-secret", jwtSecret, "--jwt.audience", "push", "--log-level", "debug")
 	protocols := map[string]func(key, token string){
-		"tcp":    func(key, token string) { n.refused(key, token, "-a\r\n") },
-		"stream": func(key, token string) { do(t, "GET", n.publicURL("/v1/sub/"+key+"?token="+token), "") },
+		"tcp":    func(key, token string) { n.expectTokenRejected(key, token, "-a\r\n") },
+		"stream": func(key, token string) { doHTTP(t, "GET", n.publicURL("/v1/sub/"+key+"?token="+token), "") },
 		"redis": func(key, token string) {
 			p := dial(t, n.public[0])
-			p.send(command("AUTH", key, token))
+			p.send(encodeCommand("AUTH", key, token))
 			p.expect("-WRONGPASS")
 		},
 		"centrifuge": func(key, token string) {
-			rawCentrifuge(t, n, "").ask("subscribe", `{"channel":"`+key+`","token":"`+token+`"}`)
+			connectRawCentrifuge(t, n, "").ask("subscribe", `{"channel":"`+key+`","token":"`+token+`"}`)
 		},
 	}
 	expectLogged := func(key, text, token string) {
@@ -269,7 +270,7 @@ func TestCausesOfRefusedJWTs(t *testing.T) {
 			n.expectWhy(key, id, "waiting", tt.why)
 		}
 		key := name + "-history"
-		do(t, "GET", n.publicURL("/1/msg/get?m=0&k="+key+"&token="+tokenFor(key)), "")
+		doHTTP(t, "GET", n.publicURL("/1/msg/get?m=0&k="+key+"&token="+tokenFor(key)), "")
 		expectLogged(key, tt.logged, tokenFor(key))
 	}
 }
@@ -277,15 +278,15 @@ func TestCausesOfRefusedJWTs(t *testing.T) {
 // Identity providers put all groups of a user into the token.
 func TestLongJWTs(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret)
+	n := startNode(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret)
 	token := signWithSecret(t, jwtSecret, signer.MapClaims{"channel": "k", "groups": strings.Repeat("x", 12000)})
 	n.subscribe("k", token)
 	n.subscribeWS("k", "&token="+token)
 	openStream(t, n.public[0], "/v1/sub/k", "Authorization", "Bearer "+token)
 	redis := dial(t, n.public[0])
-	redis.send(command("AUTH", "k", token))
+	redis.send(encodeCommand("AUTH", "k", token))
 	redis.expect("+OK\r\n")
-	if code := rawCentrifuge(t, n, "").ask("subscribe", `{"channel":"k","token":"Bearer `+token+`"}`); code != 0 {
+	if code := connectRawCentrifuge(t, n, "").ask("subscribe", `{"channel":"k","token":"Bearer `+token+`"}`); code != 0 {
 		t.Errorf("a Centrifuge client gets the error %d", code)
 	}
 }
@@ -294,7 +295,7 @@ func TestMarkersLimitRules(t *testing.T) {
 	t.Parallel()
 	const all = "subscribe publish history"
 	for _, ignore := range []bool{false, true} {
-		n := serve(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret, "--rules", "=subscribe:users publish:users",
+		n := startNode(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret, "--rules", "=subscribe:users publish:users",
 			fmt.Sprint("--rules-ignore-markers=", ignore))
 		for _, tt := range []struct {
 			key             string
@@ -314,7 +315,7 @@ func TestMarkersLimitRules(t *testing.T) {
 			if tt.open {
 				want = all
 			}
-			if got := rawCentrifuge(t, n, signWithSecret(t, jwtSecret, signer.MapClaims{"sub": 99})).rights(tt.key, token); got != want {
+			if got := connectRawCentrifuge(t, n, signWithSecret(t, jwtSecret, signer.MapClaims{"sub": 99})).allowedCommands(tt.key, token); got != want {
 				t.Errorf("rules_ignore_markers = %v, %+v: user 99 may %q, want %q", ignore, tt, got, want)
 			}
 		}
@@ -324,8 +325,8 @@ func TestMarkersLimitRules(t *testing.T) {
 // Without keys for JWTs there are no users, so a # in a key of an open node reserves nothing.
 func TestHashSignsAreOrdinaryWithoutUsers(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory")
-	if got, want := rawCentrifuge(t, n, "").rights("room#1", ""), "subscribe history"; got != want {
+	n := startNode(t, "--store=memory")
+	if got, want := connectRawCentrifuge(t, n, "").allowedCommands("room#1", ""), "subscribe history"; got != want {
 		t.Errorf("a client may %q, want %q", got, want)
 	}
 }
@@ -337,7 +338,7 @@ func TestEmptiedKeyFilesWithdrawTheirKeys(t *testing.T) {
 	keyFile, oldFile := filepath.Join(t.TempDir(), "keys"), filepath.Join(t.TempDir(), "old")
 	writeFile(t, keyFile, []byte(key.pem()))
 	writeFile(t, oldFile, []byte(jwtSecret+"\n"))
-	n := serve(t, "--store=memory", "--jwt.public-key", keyFile, "--jwt.old-hmac-secret-file", oldFile)
+	n := startNode(t, "--store=memory", "--jwt.public-key", keyFile, "--jwt.old-hmac-secret-file", oldFile)
 	tokens := []string{key.sign(signer.MapClaims{}), signWithSecret(t, jwtSecret, signer.MapClaims{})}
 	var clients []*wireClient
 	for _, token := range tokens {
@@ -350,7 +351,7 @@ func TestEmptiedKeyFilesWithdrawTheirKeys(t *testing.T) {
 		if r := c.next(); !r.isClosed {
 			t.Errorf("client %d got %+v, want its connection closed", i, r)
 		}
-		if got := n.askToConnect(tokens[i]); strings.Contains(got, `"connect"`) {
+		if got := n.centrifugeConnectReply(tokens[i]); strings.Contains(got, `"connect"`) {
 			t.Errorf("the token of client %d is still accepted: %s", i, got)
 		}
 	}

@@ -21,8 +21,8 @@ import (
 
 const jwtSecret = "a secret of tests for JWTs"
 
-// jwt returns what gopush token --jwt prints.
-func jwt(t *testing.T, args ...string) string {
+// issueJWT returns what gopush token --jwt prints.
+func issueJWT(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(binaryPath(), append([]string{"token", "--jwt"}, args...)...)
 	cmd.Env = append(os.Environ(), "GOPUSH_JWT_HMAC_SECRET="+jwtSecret)
@@ -35,22 +35,22 @@ func jwt(t *testing.T, args ...string) string {
 
 // Every protocol accepts a JWT for a key in place of a registered token, and ends the subscription
 // when the JWT expires.
-func TestJWTsOpenTheirKey(t *testing.T) {
-	onEngines(t, []string{"--auth", "token", "--jwt.hmac-secret", jwtSecret}, func(t *testing.T, n *node) {
+func TestJWTGrantsAccessToItsKey(t *testing.T) {
+	forEachEngine(t, []string{"--auth", "token", "--jwt.hmac-secret", jwtSecret}, func(t *testing.T, n *node) {
 		begun := time.Now()
-		token := jwt(t, "--user", "42", "--lifetime", "3s", "k")
+		token := issueJWT(t, "--user", "42", "--lifetime", "3s", "k")
 		resp, redis := dial(t, n.public[0]), dial(t, n.public[0])
-		resp.send(command("sub", "k", "60", token))
+		resp.send(encodeCommand("sub", "k", "60", token))
 		resp.expect("+h\r\n")
-		redis.send(command("AUTH", "k", token) + command("SUBSCRIBE", "k"))
+		redis.send(encodeCommand("AUTH", "k", token) + encodeCommand("SUBSCRIBE", "k"))
 		redis.expect("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
 		web := n.subscribeWS("k", "&token="+token)
-		if a := do(t, "GET", "http://"+n.public[0]+"/1/msg/get?k=k&m=0&token="+token, ""); a.status != 200 || !strings.Contains(a.body, `"ret":0`) {
+		if a := doHTTP(t, "GET", "http://"+n.public[0]+"/1/msg/get?k=k&m=0&token="+token, ""); a.status != 200 || !strings.Contains(a.body, `"ret":0`) {
 			t.Errorf("the history answers %d %s", a.status, a.body)
 		}
-		n.refused("other", token, "-a\r\n")
-		n.refused("k", jwt(t, "--user", "42"), "-a\r\n")
-		n.refused("k", token+"0", "-a\r\n")
+		n.expectTokenRejected("other", token, "-a\r\n")
+		n.expectTokenRejected("k", issueJWT(t, "--user", "42"), "-a\r\n")
+		n.expectTokenRejected("k", token+"0", "-a\r\n")
 
 		resp.expectEnd("-a\r\n")
 		redis.expectEnd("")
@@ -60,7 +60,7 @@ func TestJWTsOpenTheirKey(t *testing.T) {
 		if took := time.Since(begun); took < 2*time.Second {
 			t.Errorf("all ended after %v, want the token's lifetime, 3 s", took)
 		}
-		n.refused("k", token, "-a\r\n")
+		n.expectTokenRejected("k", token, "-a\r\n")
 	})
 }
 
@@ -86,14 +86,14 @@ func TestJWTsOfAnIdentityProvider(t *testing.T) {
 		}
 		return text
 	}
-	n := serve(t, "--store=memory", "--auth=token", "--jwt.jwks-url", provider.URL)
+	n := startNode(t, "--store=memory", "--auth=token", "--jwt.jwks-url", provider.URL)
 	p := dial(t, n.public[0])
-	p.send(command("sub", "k", "60", sign("now")))
+	p.send(encodeCommand("sub", "k", "60", sign("now")))
 	p.expect("+h\r\n")
 	for i := range 50 {
 		p := dial(t, n.public[0])
-		p.send(command("sub", "k", "60", sign(fmt.Sprint("other", i))))
-		if answer, err := io.ReadAll(p.r); err != nil || strings.HasPrefix(string(answer), "+") {
+		p.send(encodeCommand("sub", "k", "60", sign(fmt.Sprint("other", i))))
+		if answer, err := io.ReadAll(p.reader); err != nil || strings.HasPrefix(string(answer), "+") {
 			t.Fatalf("a token that names an unknown key is answered %q, %v", answer, err)
 		}
 	}

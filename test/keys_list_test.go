@@ -23,11 +23,11 @@ type keyList struct {
 	Missing []string
 }
 
-// keys returns the keys that query finds, over all pages.
-func (n *node) keys(query string) (all keyList) {
+// listKeys returns the keys that query finds, over all pages.
+func (n *node) listKeys(query string) (all keyList) {
 	n.t.Helper()
 	for after := ""; ; {
-		a := do(n.t, "GET", n.adminURL("/v1/keys?"+query+after), "")
+		a := doHTTP(n.t, "GET", n.adminURL("/v1/keys?"+query+after), "")
 		var page keyList
 		if err := json.Unmarshal([]byte(a.body), &page); a.status != http.StatusOK || err != nil {
 			n.t.Fatalf("GET /v1/keys?%s answers %d %s", query+after, a.status, a.body)
@@ -62,7 +62,7 @@ func TestKeysByName(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := serve(t, flags(t)...)
+			n := startNode(t, flags(t)...)
 			var want []string
 			for i := range 25 {
 				key := fmt.Sprintf("user-%02d", i)
@@ -79,15 +79,15 @@ func TestKeysByName(t *testing.T) {
 			}
 			want = append(want, "user-a:1:0", "user-b:1:0")
 			for _, limit := range []int{1, 7, 100} {
-				list := n.keys(fmt.Sprint("prefix=user-&limit=", limit))
+				list := n.listKeys(fmt.Sprint("prefix=user-&limit=", limit))
 				if got := list.rows(); !slices.Equal(got, want) || len(list.Missing) > 0 {
 					t.Errorf("in pages of %d there are %q, want %q; missing %q", limit, got, want, list.Missing)
 				}
 			}
-			if all := n.keys("limit=10"); len(all.Keys) != 30 {
+			if all := n.listKeys("limit=10"); len(all.Keys) != 30 {
 				t.Errorf("without a prefix there are %q, want 30 keys", all.rows())
 			}
-			if none := n.keys("prefix=nobody"); len(none.Keys) > 0 {
+			if none := n.listKeys("prefix=nobody"); len(none.Keys) > 0 {
 				t.Errorf("with the prefix nobody there are %q", none.rows())
 			}
 		})
@@ -98,27 +98,27 @@ func TestKeysByName(t *testing.T) {
 // unusual characters in their names.
 func TestBusiestKeys(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
-	const strange = "<i>\u202e"
+	n := startNode(t)
+	const awkward = "<i>\u202e"
 	for range 20 {
 		n.push("busy", "1", "")
 		n.push("live", "1", "?expire=0")
 	}
 	for range 5 {
-		n.push(strange, "1", "?expire=0")
+		n.push(awkward, "1", "?expire=0")
 	}
 	n.push("quiet", "1", "")
-	want := []string{"busy", "live", strange, "quiet"}
+	want := []string{"busy", "live", awkward, "quiet"}
 	for _, limit := range []string{"1000", "3", "1"} {
 		var got []string
-		for _, k := range n.keys("sort=rate&limit=" + limit).Keys {
+		for _, k := range n.listKeys("sort=rate&limit=" + limit).Keys {
 			got = append(got, k.Key)
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("in pages of %s the busiest are %q, want %q", limit, got, want)
 		}
 	}
-	first := n.keys("sort=rate").Keys[0]
+	first := n.listKeys("sort=rate").Keys[0]
 	if first.Pushes <= 0 || first.Stored != 20 || first.Last == "" {
 		t.Errorf("the busiest is %+v, want pushes a second, 20 stored and the last", first)
 	}
@@ -128,14 +128,14 @@ func TestBusiestKeys(t *testing.T) {
 		t.Errorf("gopush keys exits with %d and prints\n%s%s", code, out, errs)
 	}
 	for _, query := range []string{"?sort=size", "?after=x", "?sort=rate&after=x", "?limit=0", "?what=1"} {
-		if a := do(t, "GET", n.adminURL("/v1/keys"+query), ""); a.status != http.StatusBadRequest {
+		if a := doHTTP(t, "GET", n.adminURL("/v1/keys"+query), ""); a.status != http.StatusBadRequest {
 			t.Errorf("GET /v1/keys%s answers %d %s, want 400", query, a.status, a.body)
 		}
 	}
 }
 
 // Any node of a cluster lists the keys of all nodes.
-func TestKeysOfACluster(t *testing.T) {
+func TestKeyListCoversCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{})
 	want := []string{"both:3:1", "live:3:0"}
@@ -152,12 +152,12 @@ func TestKeysOfACluster(t *testing.T) {
 	slices.Sort(want)
 	for _, m := range c.members {
 		for _, limit := range []int{2, 100} {
-			list := m.keys(fmt.Sprint("limit=", limit))
+			list := m.listKeys(fmt.Sprint("limit=", limit))
 			if got := list.rows(); !slices.Equal(got, want) || len(list.Missing) > 0 {
 				t.Errorf("%s has, in pages of %d, %q, want %q; missing %q", m.name, limit, got, want, list.Missing)
 			}
 		}
-		if busiest := m.keys("sort=rate"); len(busiest.Keys) != 4 || busiest.Keys[0].Stored != 5 {
+		if busiest := m.listKeys("sort=rate"); len(busiest.Keys) != 4 || busiest.Keys[0].Stored != 5 {
 			t.Errorf("at %s the busiest are %+v, want 4, and first the one with 5 pushes", m.name, busiest.Keys)
 		}
 	}
@@ -166,17 +166,17 @@ func TestKeysOfACluster(t *testing.T) {
 // Operators can see the progress of each consumer group.
 func TestConsumerGroupsOfAKey(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	for range 5 {
 		n.push("k", "1", "")
 	}
 	p := dial(t, n.admin[0])
-	p.send(command("XGROUP", "CREATE", "k", "a", "0") + command("XGROUP", "CREATE", "k", "b", "0") + command("XGROUP", "CREATE", "k", "c", "$"))
+	p.send(encodeCommand("XGROUP", "CREATE", "k", "a", "0") + encodeCommand("XGROUP", "CREATE", "k", "b", "0") + encodeCommand("XGROUP", "CREATE", "k", "c", "$"))
 	p.expect("+OK\r\n+OK\r\n+OK\r\n")
-	p.send(command("XREADGROUP", "GROUP", "a", "worker", "COUNT", "2", "STREAMS", "k", ">") + "PING\r\n")
+	p.send(encodeCommand("XREADGROUP", "GROUP", "a", "worker", "COUNT", "2", "STREAMS", "k", ">") + "PING\r\n")
 	for line := ""; line != "+PONG\r\n"; {
 		var err error
-		if line, err = p.r.ReadString('\n'); err != nil {
+		if line, err = p.reader.ReadString('\n'); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -192,7 +192,7 @@ func TestConsumerGroupsOfAKey(t *testing.T) {
 			Groups []group
 			Next   string
 		}
-		a := do(t, "GET", n.adminURL("/v1/keys/k/groups?limit=1"+after), "")
+		a := doHTTP(t, "GET", n.adminURL("/v1/keys/k/groups?limit=1"+after), "")
 		if err := json.Unmarshal([]byte(a.body), &page); a.status != 200 || err != nil || len(all) > 3 {
 			t.Fatalf("groups are answered %d %s after %+v", a.status, a.body, all)
 		}
@@ -206,7 +206,7 @@ func TestConsumerGroupsOfAKey(t *testing.T) {
 		all[1].Waiting != 5 || !all[1].Seen.IsZero() || all[2].Waiting != 0 {
 		t.Errorf("groups are %+v", all)
 	}
-	if a := do(t, "GET", n.adminURL("/v1/keys/unknown/groups"), ""); a.body != `{"groups":[]}` {
+	if a := doHTTP(t, "GET", n.adminURL("/v1/keys/unknown/groups"), ""); a.body != `{"groups":[]}` {
 		t.Errorf("groups of an unknown key are answered %d %s", a.status, a.body)
 	}
 }

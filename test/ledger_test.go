@@ -21,23 +21,23 @@ import (
 type ledger struct {
 	keys []string
 
-	mu     sync.Mutex
-	pushed int                         // the number of payloads generated
-	tried  map[string]map[string]bool  // by key: the payloads of all attempted stored pushes
-	kept   map[string]map[int64]string // by key and ID: the acknowledged stored payloads
-	acked  map[string][]int64          // by key: the IDs of all acknowledged pushes, stored or not
-	high   map[string]int64            // by key: the highest ID that a publisher or subscriber saw
-	floor  map[string]int64            // the value of high when the current node started
-	passed []string                    // error texts for IDs that were not above floor
+	mu             sync.Mutex
+	pushed         int                         // the number of payloads generated
+	attempted      map[string]map[string]bool  // by key: the payloads of all attempted stored pushes
+	stored         map[string]map[int64]string // by key and ID: the acknowledged stored payloads
+	acked          map[string][]int64          // by key: the IDs of all acknowledged pushes, stored or not
+	highestID      map[string]int64            // by key: the highest ID that a publisher or subscriber saw
+	lowerBound     map[string]int64            // the value of high when the current node started
+	reusedIDErrors []string                    // error texts for IDs that were not above floor
 }
 
 func newLedger(keys ...string) *ledger {
 	l := &ledger{
-		keys: keys, acked: map[string][]int64{}, high: map[string]int64{}, floor: map[string]int64{},
-		kept: map[string]map[int64]string{}, tried: map[string]map[string]bool{},
+		keys: keys, acked: map[string][]int64{}, highestID: map[string]int64{}, lowerBound: map[string]int64{},
+		stored: map[string]map[int64]string{}, attempted: map[string]map[string]bool{},
 	}
 	for _, key := range keys {
-		l.kept[key], l.tried[key] = map[int64]string{}, map[string]bool{}
+		l.stored[key], l.attempted[key] = map[int64]string{}, map[string]bool{}
 	}
 	return l
 }
@@ -49,19 +49,19 @@ func (l *ledger) payload(publisher int, key string, stored bool) string {
 	l.pushed++
 	payload := fmt.Sprintf(`"%d %d"`, publisher, l.pushed)
 	if stored {
-		l.tried[key][payload] = true
+		l.attempted[key][payload] = true
 	}
 	return payload
 }
 
-// saw records a message ID that the node assigned.
-func (l *ledger) saw(key string, mid int64) {
+// recordID records a message ID that the node assigned.
+func (l *ledger) recordID(key string, id int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if mid <= l.floor[key] {
-		l.passed = append(l.passed, fmt.Sprintf("%s: mid %d was given after a restart, and %d before it", key, mid, l.floor[key]))
+	if id <= l.lowerBound[key] {
+		l.reusedIDErrors = append(l.reusedIDErrors, fmt.Sprintf("%s: mid %d was given after a restart, and %d before it", key, id, l.lowerBound[key]))
 	}
-	l.high[key] = max(l.high[key], mid)
+	l.highestID[key] = max(l.highestID[key], id)
 }
 
 // publish pushes to all keys from several publishers until count pushes are acknowledged. Then it
@@ -72,7 +72,7 @@ func (l *ledger) publish(n *node, publishers, count int) {
 
 // publishUntil is like publish, but calls end to stop the node.
 func (l *ledger) publishUntil(n *node, publishers, count int, end func()) {
-	l.restarted()
+	l.recordRestart()
 	var acks atomic.Int64
 	var working sync.WaitGroup
 	enough := make(chan struct{})
@@ -95,12 +95,12 @@ func (l *ledger) publishUntil(n *node, publishers, count int, end func()) {
 	<-failed
 }
 
-// restarted records that a new node has started, so all further IDs must be higher than those seen
-// so far. Any watcher of the previous node must have finished.
-func (l *ledger) restarted() {
+// recordRestart records that a new node has started, so all further IDs must be higher than those
+// seen so far. Any watcher of the previous node must have finished.
+func (l *ledger) recordRestart() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.floor = maps.Clone(l.high)
+	l.lowerBound = maps.Clone(l.highestID)
 }
 
 // push pushes one message and records the outcome. Every fifth message is unstored.
@@ -110,22 +110,22 @@ func (l *ledger) push(n *node, publisher, i int) error {
 		expire = "0"
 	}
 	payload := l.payload(publisher, key, stored)
-	mid, err := n.pushMid(key, payload, expire)
+	id, err := n.tryPushID(key, payload, expire)
 	if err != nil {
 		return err
 	}
-	l.saw(key, mid)
+	l.recordID(key, id)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.acked[key] = append(l.acked[key], mid)
+	l.acked[key] = append(l.acked[key], id)
 	if stored {
-		l.kept[key][mid] = payload
+		l.stored[key][id] = payload
 	}
 	return nil
 }
 
-// pushMid pushes a message and returns its ID. Any goroutine may call it.
-func (n *node) pushMid(key, payload, expire string) (mid int64, err error) {
+// tryPushID pushes a message and returns its ID. Any goroutine may call it.
+func (n *node) tryPushID(key, payload, expire string) (id int64, err error) {
 	resp, err := http.Post(n.adminURL("/v1/push/"+key+"?expire="+expire), "", strings.NewReader(payload))
 	if err != nil {
 		return 0, err
@@ -149,17 +149,17 @@ func (l *ledger) watch(n *node, key string) <-chan []int64 {
 	all := make(chan []int64, 1)
 	go func() {
 		defer p.Close()
-		var mids []int64
+		var ids []int64
 		for {
-			line, err := p.r.ReadBytes('\n')
+			line, err := p.reader.ReadBytes('\n')
 			if err != nil {
-				all <- mids
+				all <- ids
 				return
 			}
-			var m legacyMessage
+			var m subscriberMessage
 			if json.Unmarshal(line, &m) == nil { // Other lines hold the length of a message.
-				l.saw(key, m.Mid)
-				mids = append(mids, m.Mid)
+				l.recordID(key, m.ID)
+				ids = append(ids, m.ID)
 			}
 		}
 	}()
@@ -170,13 +170,13 @@ func (l *ledger) watch(n *node, key string) <-chan []int64 {
 // ones.
 func (l *ledger) check(t *testing.T, n *node) {
 	t.Helper()
-	for _, passed := range l.passed {
+	for _, passed := range l.reusedIDErrors {
 		t.Error(passed)
 	}
 	for _, key := range l.keys {
-		stored := n.storedV1(key)
+		stored := n.storedMessages(key)
 		l.checkKey(t, key, stored)
-		if got := n.storedLegacy(key); !slices.Equal(got, stored) {
+		if got := n.storedMessagesCompat(key); !slices.Equal(got, stored) {
 			t.Errorf("%s: the %d messages of /1/msg/get are not the %d of the v1 API", key, len(got), len(stored))
 		}
 		n.expectStored(key, stored)
@@ -185,38 +185,38 @@ func (l *ledger) check(t *testing.T, n *node) {
 
 func (l *ledger) checkKey(t *testing.T, key string, stored []storedMessage) {
 	t.Helper()
-	missing, tried := maps.Clone(l.kept[key]), maps.Clone(l.tried[key])
+	missing, tried := maps.Clone(l.stored[key]), maps.Clone(l.attempted[key])
 	last, lastOf := int64(0), map[int]int{} // by publisher
 	for _, m := range stored {
-		if m.mid <= last {
-			t.Errorf("%s: mid %d stands behind %d", key, m.mid, last)
+		if m.id <= last {
+			t.Errorf("%s: mid %d stands behind %d", key, m.id, last)
 		}
 		if !tried[m.payload] {
-			t.Errorf("%s: %s with mid %d is there twice, or nobody stored it", key, m.payload, m.mid)
+			t.Errorf("%s: %s with mid %d is there twice, or nobody stored it", key, m.payload, m.id)
 		}
-		if want := missing[m.mid]; want != "" && want != m.payload {
-			t.Errorf("%s: mid %d is %s, acknowledged was %s", key, m.mid, m.payload, want)
+		if want := missing[m.id]; want != "" && want != m.payload {
+			t.Errorf("%s: mid %d is %s, acknowledged was %s", key, m.id, m.payload, want)
 		}
 		var publisher, number int
 		if fmt.Sscanf(m.payload, `"%d %d"`, &publisher, &number); number <= lastOf[publisher] {
 			t.Errorf("%s: %s stands behind number %d of the same publisher", key, m.payload, lastOf[publisher])
 		}
-		last, lastOf[publisher] = m.mid, number
+		last, lastOf[publisher] = m.id, number
 		delete(tried, m.payload)
-		delete(missing, m.mid)
+		delete(missing, m.id)
 	}
-	for mid, payload := range missing {
-		t.Errorf("%s: %s was acknowledged with mid %d and is gone", key, payload, mid)
+	for id, payload := range missing {
+		t.Errorf("%s: %s was acknowledged with mid %d and is gone", key, payload, id)
 	}
 }
 
-// lost returns the number of acknowledged messages that are not stored.
-func (l *ledger) lost(n *node) (count int) {
+// countLost returns the number of acknowledged messages that are not stored.
+func (l *ledger) countLost(n *node) (count int) {
 	n.t.Helper()
 	for _, key := range l.keys {
-		stored := n.storedV1(key)
-		for mid := range l.kept[key] {
-			if !slices.ContainsFunc(stored, func(m storedMessage) bool { return m.mid == mid }) {
+		stored := n.storedMessages(key)
+		for id := range l.stored[key] {
+			if !slices.ContainsFunc(stored, func(m storedMessage) bool { return m.id == id }) {
 				count++
 			}
 		}
@@ -224,12 +224,12 @@ func (l *ledger) lost(n *node) (count int) {
 	return count
 }
 
-// uncertain returns the number of stored messages that were not acknowledged.
-func (l *ledger) uncertain(n *node) (count int) {
+// countUnacknowledged returns the number of stored messages that were not acknowledged.
+func (l *ledger) countUnacknowledged(n *node) (count int) {
 	n.t.Helper()
 	for _, key := range l.keys {
-		for _, m := range n.storedV1(key) {
-			if l.kept[key][m.mid] == "" {
+		for _, m := range n.storedMessages(key) {
+			if l.stored[key][m.id] == "" {
 				count++
 			}
 		}
@@ -239,21 +239,21 @@ func (l *ledger) uncertain(n *node) (count int) {
 
 // storedMessage is a message as it is read back.
 type storedMessage struct {
-	mid     int64
+	id      int64
 	payload string
 }
 
-// storedV1 reads all stored messages of key through the v1 API, page by page.
-func (n *node) storedV1(key string) (all []storedMessage) {
+// storedMessages reads all stored messages of key through the v1 API, page by page.
+func (n *node) storedMessages(key string) (all []storedMessage) {
 	n.t.Helper()
 	for after := "0"; after != ""; {
 		page := n.history(key, "limit=100&after="+after)
 		for _, m := range page.Messages {
-			mid, err := message.ParseID(m.ID)
+			id, err := message.ParseID(m.ID)
 			if err != nil {
 				n.t.Fatal(err)
 			}
-			all = append(all, storedMessage{mid, string(m.Payload)})
+			all = append(all, storedMessage{id, string(m.Payload)})
 		}
 		after = page.Next
 	}
@@ -272,26 +272,26 @@ type historyPage struct {
 // history reads one page of the stored messages of key.
 func (n *node) history(key, query string) (p historyPage) {
 	n.t.Helper()
-	a := do(n.t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)+"/messages?"+query), "")
+	a := doHTTP(n.t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)+"/messages?"+query), "")
 	if err := json.Unmarshal([]byte(a.body), &p); err != nil || a.status != http.StatusOK {
 		n.t.Fatalf("messages of %s, %s: %d %.200s", key, query, a.status, a.body)
 	}
 	return p
 }
 
-// storedLegacy reads all that is stored for key as clients of gopush-cluster do.
-func (n *node) storedLegacy(key string) (all []storedMessage) {
+// storedMessagesCompat reads all that is stored for key as clients of gopush-cluster do.
+func (n *node) storedMessagesCompat(key string) (all []storedMessage) {
 	n.t.Helper()
-	a := do(n.t, "GET", n.publicURL("/1/msg/get?m=0&k="+url.QueryEscape(key)), "")
+	a := doHTTP(n.t, "GET", n.publicURL("/1/msg/get?m=0&k="+url.QueryEscape(key)), "")
 	var got struct {
-		Data struct{ Msgs []legacyMessage }
+		Data struct{ Msgs []subscriberMessage }
 		Ret  int
 	}
 	if err := json.Unmarshal([]byte(a.body), &got); err != nil || got.Ret != 0 {
 		n.t.Fatalf("/1/msg/get of %s: %.200s", key, a.body)
 	}
 	for _, m := range got.Data.Msgs {
-		all = append(all, storedMessage{m.Mid, string(m.Msg)})
+		all = append(all, storedMessage{m.ID, string(m.Msg)})
 	}
 	return all
 }
@@ -304,10 +304,10 @@ func (n *node) expectStored(key string, want []storedMessage) {
 	prev := int64(0)
 	for i, w := range want {
 		m := p.next()
-		if m.Mid != w.mid || string(m.Msg) != w.payload || m.Prev == nil || *m.Prev != prev {
-			n.t.Fatalf("%s: message %d of a resume is %s with mid %d, want %s with mid %d after %d", key, i, m.Msg, m.Mid, w.payload, w.mid, prev)
+		if m.ID != w.id || string(m.Msg) != w.payload || m.Prev == nil || *m.Prev != prev {
+			n.t.Fatalf("%s: message %d of a resume is %s with mid %d, want %s with mid %d after %d", key, i, m.Msg, m.ID, w.payload, w.id, prev)
 		}
-		prev = w.mid
+		prev = w.id
 	}
-	expectNothing(n.t, n, p, url.PathEscape(key))
+	expectNoPending(n.t, n, p, url.PathEscape(key))
 }

@@ -8,19 +8,19 @@ import (
 	"testing"
 )
 
-func TestLegacyHistoryAfterIDMinusOneHasTheMessage(t *testing.T) {
+func TestCompatHistoryAfterIDMinusOneHasMessage(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--legacy-rpc", "on")
+	n := startNode(t, "--legacy-rpc", "on")
 	n.push("k", `"wanted"`, "?expire=60")
 	var all struct {
 		Data struct{ Msgs []struct{ Mid int64 } }
 	}
-	a := do(t, http.MethodGet, n.publicURL("/1/msg/get?k=k&m=0"), "")
+	a := doHTTP(t, http.MethodGet, n.publicURL("/1/msg/get?k=k&m=0"), "")
 	if err := json.Unmarshal([]byte(a.body), &all); err != nil || len(all.Data.Msgs) != 1 {
 		t.Fatalf("/1/msg/get answered %s, want one message", a.body)
 	}
 	for _, path := range []string{"/1/msg/get?k=k&m=", "/msg/get?key=k&mid="} {
-		if a := do(t, http.MethodGet, n.publicURL(fmt.Sprint(path, all.Data.Msgs[0].Mid-1)), ""); !strings.Contains(a.body, "wanted") {
+		if a := doHTTP(t, http.MethodGet, n.publicURL(fmt.Sprint(path, all.Data.Msgs[0].Mid-1)), ""); !strings.Contains(a.body, "wanted") {
 			t.Errorf("%sID-1 answered %s, want the message", path, a.body)
 		}
 	}

@@ -11,14 +11,14 @@ import (
 // affect others.
 type witness struct {
 	n    *node
-	peer *peer
+	conn *rawConn
 	seen int
-	push func(payload string) // pushes to the witness's key; nil means node.push
+	push func(payload string) // pushes to the witness's key; nil means node.startTraffic
 }
 
 func newWitness(n *node) *witness {
 	n.t.Helper()
-	return &witness{n: n, peer: n.subscribe("witness", "", "1")}
+	return &witness{n: n, conn: n.subscribe("witness", "", "1")}
 }
 
 // check verifies that the witness receives a new message and a reply to a heartbeat.
@@ -28,64 +28,64 @@ func (w *witness) check(t *testing.T) {
 	if payload := fmt.Sprint(w.seen); w.push != nil {
 		w.push(payload)
 	} else {
-		w.n.in(t).push("witness", payload, "?expire=0")
+		w.n.withT(t).push("witness", payload, "?expire=0")
 	}
-	p := &peer{t, w.peer.Conn, w.peer.r}
-	if got, want := p.message(), fmt.Sprintf(`{"msg":%d,"mid":`, w.seen); !strings.HasPrefix(got, want) {
+	p := &rawConn{t, w.conn.Conn, w.conn.reader}
+	if got, want := p.readMessage(), fmt.Sprintf(`{"msg":%d,"mid":`, w.seen); !strings.HasPrefix(got, want) {
 		t.Fatalf("the witness got %s, want %s…", got, want)
 	}
 	p.send("h")
 	p.expect("+h\r\n")
 }
 
-// refusedRESP lists invalid first commands of the subscriber protocol. The node replies -p to each
-// and closes the connection. See docs/reference/protocol.md, "Errors".
-var refusedRESP = []struct{ name, sent string }{
-	{"no arguments", command("sub")},
-	{"no heartbeat", command("sub", "k")},
-	{"seven arguments", command("sub", "k", "30", "t", "1", "0", "x")},
-	{"an unknown command", command("push", "k", "30")},
-	{"the beginning of a command", command("su", "k", "30")},
-	{"more than a command", command("subs", "k", "30")},
-	{"an HTTP method as a command", command("POST", "k", "30")},
-	{"an HTTP header as a command", command("Host:", "k", "30")},
+// invalidSubscribeCommands lists invalid first commands of the subscriber protocol. The node
+// replies -p to each and closes the connection. See docs/reference/protocol.md, "Errors".
+var invalidSubscribeCommands = []struct{ name, sent string }{
+	{"no arguments", encodeCommand("sub")},
+	{"no heartbeat", encodeCommand("sub", "k")},
+	{"seven arguments", encodeCommand("sub", "k", "30", "t", "1", "0", "x")},
+	{"an unknown command", encodeCommand("push", "k", "30")},
+	{"the beginning of a command", encodeCommand("su", "k", "30")},
+	{"more than a command", encodeCommand("subs", "k", "30")},
+	{"an HTTP method as a command", encodeCommand("POST", "k", "30")},
+	{"an HTTP header as a command", encodeCommand("Host:", "k", "30")},
 	{"an inline command", "sub k 30\r\n"},
 
-	{"an empty key", command("sub", "", "30")},
-	{"a key of 256 bytes", command("sub", strings.Repeat("k", 256), "30")},
-	{"a key with NUL", command("sub", "k\x00", "30")},
-	{"a key with a line end", command("sub", "a\r\nb", "30")},
-	{"a key with DEL", command("sub", "k\x7f", "30")},
-	{"a key with a C1 control character", command("sub", "k\u0085", "30")},
-	{"a key that is not UTF-8", command("sub", "k\xff", "30")},
-	{"a key with half a character", command("sub", "k\xc3", "30")},
-	{"a key with a surrogate", command("sub", "k\xed\xa0\x80", "30")},
+	{"an empty key", encodeCommand("sub", "", "30")},
+	{"a key of 256 bytes", encodeCommand("sub", strings.Repeat("k", 256), "30")},
+	{"a key with NUL", encodeCommand("sub", "k\x00", "30")},
+	{"a key with a line end", encodeCommand("sub", "a\r\nb", "30")},
+	{"a key with DEL", encodeCommand("sub", "k\x7f", "30")},
+	{"a key with a C1 control character", encodeCommand("sub", "k\u0085", "30")},
+	{"a key that is not UTF-8", encodeCommand("sub", "k\xff", "30")},
+	{"a key with half a character", encodeCommand("sub", "k\xc3", "30")},
+	{"a key with a surrogate", encodeCommand("sub", "k\xed\xa0\x80", "30")},
 
-	{"an empty heartbeat", command("sub", "k", "")},
-	{"heartbeat 29", command("sub", "k", "29")},
-	{"heartbeat 0", command("sub", "k", "0")},
-	{"heartbeat 86401", command("sub", "k", "86401")},
-	{"a heartbeat that overflows seconds as nanoseconds", command("sub", "k", "9223372037")},
-	{"a heartbeat that overflows int64", command("sub", "k", "9223372036854775808")},
-	{"a heartbeat that overflows uint64", command("sub", "k", "18446744073709551646")},
-	{"a negative heartbeat", command("sub", "k", "-30")},
-	{"a heartbeat with a plus", command("sub", "k", "+30")},
-	{"a heartbeat with a space", command("sub", "k", " 30")},
-	{"a heartbeat with a fraction", command("sub", "k", "30.5")},
-	{"a heartbeat in hexadecimal", command("sub", "k", "0x30")},
-	{"a heartbeat with a unit", command("sub", "k", "30s")},
+	{"an empty heartbeat", encodeCommand("sub", "k", "")},
+	{"heartbeat 29", encodeCommand("sub", "k", "29")},
+	{"heartbeat 0", encodeCommand("sub", "k", "0")},
+	{"heartbeat 86401", encodeCommand("sub", "k", "86401")},
+	{"a heartbeat that overflows seconds as nanoseconds", encodeCommand("sub", "k", "9223372037")},
+	{"a heartbeat that overflows int64", encodeCommand("sub", "k", "9223372036854775808")},
+	{"a heartbeat that overflows uint64", encodeCommand("sub", "k", "18446744073709551646")},
+	{"a negative heartbeat", encodeCommand("sub", "k", "-30")},
+	{"a heartbeat with a plus", encodeCommand("sub", "k", "+30")},
+	{"a heartbeat with a space", encodeCommand("sub", "k", " 30")},
+	{"a heartbeat with a fraction", encodeCommand("sub", "k", "30.5")},
+	{"a heartbeat in hexadecimal", encodeCommand("sub", "k", "0x30")},
+	{"a heartbeat with a unit", encodeCommand("sub", "k", "30s")},
 
-	{"a negative mid", command("sub", "k", "30", "", "1", "-1")},
-	{"a mid that is a word", command("sub", "k", "30", "", "1", "last")},
-	{"a mid that overflows", command("sub", "k", "30", "", "1", "9223372036854775808")},
-	{"half an ID", command("sub", "k", "30", "", "1", "1700000000000-")},
+	{"a negative mid", encodeCommand("sub", "k", "30", "", "1", "-1")},
+	{"a mid that is a word", encodeCommand("sub", "k", "30", "", "1", "last")},
+	{"a mid that overflows", encodeCommand("sub", "k", "30", "", "1", "9223372036854775808")},
+	{"half an ID", encodeCommand("sub", "k", "30", "", "1", "1700000000000-")},
 }
 
-func TestLegacyRefusals(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+func TestInvalidSubscribeIsRejected(t *testing.T) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		w := newWitness(n)
-		for _, tt := range refusedRESP {
-			t.Run(tt.name, func(t *testing.T) { n.in(t).refusesCommand(tt.sent) })
+		for _, tt := range invalidSubscribeCommands {
+			t.Run(tt.name, func(t *testing.T) { n.withT(t).expectCommandRejected(tt.sent) })
 		}
 		w.check(t)
 	})
@@ -93,21 +93,21 @@ func TestLegacyRefusals(t *testing.T) {
 
 // The client receives the protocol's error reply even if it sends more bytes after the invalid
 // command.
-func TestLegacyRefusalsComeWhateverFollows(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
-		for _, after := range []string{"h", command("sub", "k", "30"), strings.Repeat("x", 1<<20)} {
+func TestRejectionArrivesDespiteTrailingInput(t *testing.T) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
+		for _, after := range []string{"h", encodeCommand("sub", "k", "30"), strings.Repeat("x", 1<<20)} {
 			p := dial(t, n.public[0])
-			p.write(command("sub", "k", "29") + after)
+			p.trySend(encodeCommand("sub", "k", "29") + after)
 			p.expectEnd("-p\r\n")
 		}
 	})
 }
 
-func TestLegacySubscribersPerKeyAreLimited(t *testing.T) {
-	onEngines(t, []string{"--max-subscribers-per-key", "2"}, func(t *testing.T, n *node) {
+func TestSubscribersPerKeyAreLimited(t *testing.T) {
+	forEachEngine(t, []string{"--max-subscribers-per-key", "2"}, func(t *testing.T, n *node) {
 		first, second := n.subscribe("k"), n.subscribeWS("k", "")
 		third := dial(t, n.public[0])
-		third.send(command("sub", "k", "30"))
+		third.send(encodeCommand("sub", "k", "30"))
 		third.expectEnd("-c\r\n")
 		third.Close()
 		web := n.upgrade("k", "")
@@ -118,13 +118,13 @@ func TestLegacySubscribersPerKeyAreLimited(t *testing.T) {
 		n.subscribe("another key")
 
 		n.push("k", "1", "?expire=0")
-		first.message()
-		second.message()
+		first.readMessage()
+		second.readMessage()
 		first.Close()
 		eventually(t, "room for another subscriber", func() bool {
 			p := dial(t, n.public[0])
-			p.send(command("sub", "k", "30"))
-			answer, err := p.r.ReadString('\n')
+			p.send(encodeCommand("sub", "k", "30"))
+			answer, err := p.reader.ReadString('\n')
 			return answer == "+h\r\n" && err == nil
 		})
 	})
@@ -134,17 +134,17 @@ func TestLegacySubscribersPerKeyAreLimited(t *testing.T) {
 // loopback needs tokens or the operator's explicit consent, and other listeners must not be a way
 // around that rule.
 func TestOnlyPublicListenersServeSubscribers(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		w := newWitness(n)
 		for addr, answer := range map[string]string{n.admin[0]: "-ERR unknown command 'sub', with args beginning with: 'k' '30' \r\n", n.ops[0]: "-p\r\n"} {
 			p := dial(t, addr)
-			p.send(command("sub", "k", "30"))
-			if got, err := p.r.ReadString('\n'); got != answer || err != nil {
+			p.send(encodeCommand("sub", "k", "30"))
+			if got, err := p.reader.ReadString('\n'); got != answer || err != nil {
 				t.Errorf("sub on %s is answered with %q, %v, want %q", addr, got, err, answer)
 			}
 			p.Close()
 			p = dial(t, addr)
-			if resp, _ := p.request(strings.Replace(handshake("k", ""), "example.com", addr, 1)); resp.StatusCode != http.StatusNotFound {
+			if resp, _ := p.roundTrip(strings.Replace(wsHandshake("k", ""), "example.com", addr, 1)); resp.StatusCode != http.StatusNotFound {
 				t.Errorf("a handshake on %s is answered with %s, want 404", addr, resp.Status)
 			}
 		}

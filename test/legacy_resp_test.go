@@ -10,17 +10,17 @@ import (
 	"testing"
 )
 
-// legacyMessage is a message in the JSON format of the subscriber protocol.
-type legacyMessage struct {
+// subscriberMessage is a message in the JSON format of the subscriber protocol.
+type subscriberMessage struct {
 	Msg  json.RawMessage `json:"msg"`
-	Mid  int64           `json:"mid"`
+	ID   int64           `json:"mid"`
 	GID  *int            `json:"gid"`
 	Prev *int64          `json:"prev"`
 }
 
-func parseMessage(t *testing.T, text string) legacyMessage {
+func parseMessage(t *testing.T, text string) subscriberMessage {
 	t.Helper()
-	var m legacyMessage
+	var m subscriberMessage
 	if err := json.Unmarshal([]byte(text), &m); err != nil {
 		t.Fatalf("got %q: %v", text, err)
 	}
@@ -28,12 +28,12 @@ func parseMessage(t *testing.T, text string) legacyMessage {
 }
 
 // next reads and parses the next message.
-func (p *peer) next() legacyMessage {
+func (p *rawConn) next() subscriberMessage {
 	p.t.Helper()
-	return parseMessage(p.t, p.message())
+	return parseMessage(p.t, p.readMessage())
 }
 
-func TestLegacySubscriptions(t *testing.T) {
+func TestSubscribeCommandForms(t *testing.T) {
 	tests := []struct {
 		name string
 		args []string
@@ -57,20 +57,20 @@ func TestLegacySubscriptions(t *testing.T) {
 		{"a key in other scripts", []string{"sub", "žluťoučký-馬-🐎-ключ", "30", "", "1"}, `{"a":"b c"}`},
 		{"a key of 255 bytes", []string{"sub", strings.Repeat("é", 127) + "k", "30", "", "1"}, `{"a":"b c"}`},
 	}
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
 				p := dial(t, n.public[0])
-				p.send(command(tt.args...))
+				p.send(encodeCommand(tt.args...))
 				p.expect("+h\r\n")
-				n.in(t).push(url.PathEscape(tt.args[1]), `{"a": "b c"}`, "?expire=0")
-				got := p.message()
-				mid := parseMessage(t, got).Mid
-				if want := fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0}`, tt.want, mid); got != want {
+				n.withT(t).push(url.PathEscape(tt.args[1]), `{"a": "b c"}`, "?expire=0")
+				got := p.readMessage()
+				id := parseMessage(t, got).ID
+				if want := fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0}`, tt.want, id); got != want {
 					t.Fatalf("got %s, want %s", got, want)
 				}
-				if mid%4 != 0 || mid <= 0 {
-					t.Fatalf("mid %d, want a positive multiple of 4", mid)
+				if id%4 != 0 || id <= 0 {
+					t.Fatalf("mid %d, want a positive multiple of 4", id)
 				}
 			})
 		}
@@ -78,7 +78,7 @@ func TestLegacySubscriptions(t *testing.T) {
 }
 
 // Subscribers receive valid JSON, whatever the payload is.
-func TestLegacyPayloads(t *testing.T) {
+func TestPayloadsArriveAsValidJSON(t *testing.T) {
 	tests := []struct{ name, payload, modern, old string }{
 		{"an object", "{ \"a\" :\t[1 , 2.50,\r\n null ] }", `{"a":[1,2.50,null]}`, `"{ \"a\" :\t[1 , 2.50,\r\n null ] }"`},
 		{"white space in a string", `" a  b "`, `" a  b "`, `"\" a  b \""`},
@@ -90,13 +90,13 @@ func TestLegacyPayloads(t *testing.T) {
 		{"markup", `<b>&amp;</b>`, `"<b>&amp;</b>"`, `"<b>&amp;</b>"`},
 		{"a message of a megabyte", `"` + strings.Repeat("x", 1<<20-2) + `"`, `"` + strings.Repeat("x", 1<<20-2) + `"`, `"\"` + strings.Repeat("x", 1<<20-2) + `\""`},
 	}
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		modern, old := n.subscribe("k", "", "1"), n.subscribe("k")
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
-				n.in(t).push("k", tt.payload, "?expire=0")
-				for p, want := range map[*peer]string{modern: tt.modern, old: tt.old} {
-					if got := string((&peer{t, p.Conn, p.r}).next().Msg); got != want {
+				n.withT(t).push("k", tt.payload, "?expire=0")
+				for p, want := range map[*rawConn]string{modern: tt.modern, old: tt.old} {
+					if got := string((&rawConn{t, p.Conn, p.reader}).next().Msg); got != want {
 						t.Errorf("got %.200q, want %.200q", got, want)
 					}
 				}
@@ -105,9 +105,9 @@ func TestLegacyPayloads(t *testing.T) {
 	})
 }
 
-func TestLegacyCommandInPieces(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
-		whole := command("sub", "a key", "30", "", "1", "") + "h"
+func TestSubscribeCommandInPieces(t *testing.T) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
+		whole := encodeCommand("sub", "a key", "30", "", "1", "") + "h"
 		t.Run("one byte at a time", func(t *testing.T) {
 			p := dial(t, n.public[0])
 			p.sendBytewise(whole)
@@ -123,42 +123,42 @@ func TestLegacyCommandInPieces(t *testing.T) {
 	})
 }
 
-func TestLegacyHeartbeatsAreAnsweredOneForOne(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+func TestEachHeartbeatGetsOneReply(t *testing.T) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		p := dial(t, n.public[0])
-		p.send(command("sub", "k", "30") + "hhh")
+		p.send(encodeCommand("sub", "k", "30") + "hhh")
 		p.expect(strings.Repeat("+h\r\n", 4))
 		p.send("h\r\nh\nhh")
 		p.expect(strings.Repeat("+h\r\n", 4))
 		const many = 1000 // fewer than max_pending_messages
 		// This write finishes because the test reads the replies.
-		go p.write(strings.Repeat("h", many))
+		go p.trySend(strings.Repeat("h", many))
 		p.expect(strings.Repeat("+h\r\n", many))
-		if got := n.count("gopush_heartbeats_total"); got != many+7 {
+		if got := n.metricValue("gopush_heartbeats_total"); got != many+7 {
 			t.Errorf("gopush_heartbeats_total = %v, want %d", got, many+7)
 		}
 	})
 }
 
-func TestLegacySubscriberMayOnlySendHeartbeats(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+func TestSubscriberMayOnlySendHeartbeats(t *testing.T) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		w := newWitness(n)
-		for _, sent := range []string{"x", "H", "\x00", " ", command("sub", "k", "30")} {
+		for _, sent := range []string{"x", "H", "\x00", " ", encodeCommand("sub", "k", "30")} {
 			t.Run(fmt.Sprintf("%q", sent), func(t *testing.T) {
-				before := n.in(t).closed("bad_heartbeat")
-				p := n.in(t).subscribe("k")
+				before := n.withT(t).closedCount("bad_heartbeat")
+				p := n.withT(t).subscribe("k")
 				p.send("h" + sent)
 				p.expectEnd("+h\r\n")
 				p.Close()
-				n.in(t).expectClosed("bad_heartbeat", before+1)
+				n.withT(t).expectClosed("bad_heartbeat", before+1)
 			})
 		}
 		w.check(t)
 	})
 }
 
-func TestLegacyHalfClosedConnectionIsClosed(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+func TestHalfClosedConnectionIsClosed(t *testing.T) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		p := n.subscribe("k")
 		p.closeWrite()
 		p.expectEnd("")
@@ -171,17 +171,17 @@ func TestLegacyHalfClosedConnectionIsClosed(t *testing.T) {
 		n.expectClosed("peer_closed", 2)
 
 		eventually(t, "nobody subscribed", func() bool {
-			return strings.Contains(do(t, "GET", n.adminURL("/v1/keys/k"), "").body, `"subscribers":0`)
+			return strings.Contains(doHTTP(t, "GET", n.adminURL("/v1/keys/k"), "").body, `"subscribers":0`)
 		})
 	})
 }
 
 // All connections receive the messages of a key in the order of their IDs, regardless of the
 // publisher and the protocol.
-func TestLegacyOrder(t *testing.T) {
+func TestSubscribersSeeSameOrder(t *testing.T) {
 	const publishers, each = 6, 40
-	onEngines(t, nil, func(t *testing.T, n *node) {
-		type reader interface{ next() legacyMessage }
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
+		type reader interface{ next() subscriberMessage }
 		readers := []reader{n.subscribe("k"), n.subscribe("k", "", "1"), n.subscribe("k", "", "1", "0"), n.subscribeWS("k", "&ver=1")}
 		var wg sync.WaitGroup
 		for i := range publishers {
@@ -195,17 +195,17 @@ func TestLegacyOrder(t *testing.T) {
 		}
 		var want []int64
 		for i, r := range readers {
-			var mids []int64
+			var ids []int64
 			for range publishers * each {
-				mids = append(mids, r.next().Mid)
+				ids = append(ids, r.next().ID)
 			}
-			if !slices.IsSorted(mids) || len(slices.Compact(slices.Clone(mids))) != len(mids) {
-				t.Fatalf("reader %d: mids do not increase: %v", i, mids)
+			if !slices.IsSorted(ids) || len(slices.Compact(slices.Clone(ids))) != len(ids) {
+				t.Fatalf("reader %d: mids do not increase: %v", i, ids)
 			}
 			if want == nil {
-				want = mids
-			} else if !slices.Equal(mids, want) {
-				t.Errorf("reader %d got the mids %v, the first one %v", i, mids, want)
+				want = ids
+			} else if !slices.Equal(ids, want) {
+				t.Errorf("reader %d got the mids %v, the first one %v", i, ids, want)
 			}
 		}
 		wg.Wait()

@@ -38,26 +38,27 @@ type (
 	}
 )
 
-// backend is a net/rpc client, like a gopush-cluster process.
-type backend struct {
+// rpcClient is a net/rpc client, like a gopush-cluster process.
+type rpcClient struct {
 	t *testing.T
 	*rpc.Client
 }
 
-func rpcTo(t *testing.T, addr string) backend {
+func dialRPC(t *testing.T, addr string) rpcClient {
 	t.Helper()
-	return backend{t, rpcOver(t, dial(t, addr))}
+	return rpcClient{t, newRPCClient(t, dial(t, addr))}
 }
 
-func rpcOver(t *testing.T, p *peer) *rpc.Client {
+func newRPCClient(t *testing.T, p *rawConn) *rpc.Client {
 	t.Helper()
 	c := rpc.NewClient(p)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-// does calls a method and checks that its error text is failure. An empty failure means success.
-func (b backend) does(method string, args, reply any, failure string) {
+// expectCall calls a method and checks that its error text is failure. An empty failure means
+// success.
+func (b rpcClient) expectCall(method string, args, reply any, failure string) {
 	b.t.Helper()
 	got := ""
 	if err := b.Call(method, args, reply); err != nil {
@@ -70,10 +71,10 @@ func (b backend) does(method string, args, reply any, failure string) {
 
 // stored returns the payloads that GetPrivate returns after the given ID, and the ID of the last
 // one.
-func (b backend) stored(key string, after int64) (msgs string, last int64) {
+func (b rpcClient) stored(key string, after int64) (msgs string, last int64) {
 	b.t.Helper()
 	var reply messageGetResp
-	b.does("MessageRPC.GetPrivate", &messageGetPrivateArgs{after, key}, &reply, "")
+	b.expectCall("MessageRPC.GetPrivate", &messageGetPrivateArgs{after, key}, &reply, "")
 	for _, m := range reply.Msgs {
 		msgs += string(m.Msg) + " "
 		last = m.MsgId
@@ -82,29 +83,29 @@ func (b backend) stored(key string, after int64) (msgs string, last int64) {
 }
 
 func TestLegacyRPC(t *testing.T) {
-	onEngines(t, []string{"--legacy-rpc", "on", "--auth", "token"}, func(t *testing.T, n *node) {
-		b := rpcTo(t, n.admin[0])
+	forEachEngine(t, []string{"--legacy-rpc", "on", "--auth", "token"}, func(t *testing.T, n *node) {
+		b := dialRPC(t, n.admin[0])
 		ret := 0
-		b.does("CometRPC.Ping", 0, &ret, "")
-		b.does("MessageRPC.Ping", 0, &ret, "")
-		b.does("CometRPC.New", &cometNewArgs{Key: "k", Token: "t", Expire: 600}, &ret, "")
-		b.does("CometRPC.New", &cometNewArgs{Key: "k", Token: "t", Expire: 600}, &ret, "token exist")
-		device := n.subscribe("k", "t", "1")
+		b.expectCall("CometRPC.Ping", 0, &ret, "")
+		b.expectCall("MessageRPC.Ping", 0, &ret, "")
+		b.expectCall("CometRPC.New", &cometNewArgs{Key: "k", Token: "t", Expire: 600}, &ret, "")
+		b.expectCall("CometRPC.New", &cometNewArgs{Key: "k", Token: "t", Expire: 600}, &ret, "token exist")
+		subscriber := n.subscribe("k", "t", "1")
 
-		b.does("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", json.RawMessage(`{"a":1}`), 60}, &ret, "")
-		if got := device.message(); !strings.HasPrefix(got, `{"msg":{"a":1},"mid":`) {
+		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", json.RawMessage(`{"a":1}`), 60}, &ret, "")
+		if got := subscriber.readMessage(); !strings.HasPrefix(got, `{"msg":{"a":1},"mid":`) {
 			t.Errorf("the device got %s", got)
 		}
 		var failed cometPushPrivatesResp
-		b.does("CometRPC.PushPrivates", &cometPushPrivatesArgs{[]string{"k", "k2", ""}, json.RawMessage(`"two"`), 60}, &failed, "")
-		if got := device.message(); !strings.HasPrefix(got, `{"msg":"two","mid":`) || len(failed.FKeys) > 0 {
+		b.expectCall("CometRPC.PushPrivates", &cometPushPrivatesArgs{[]string{"k", "k2", ""}, json.RawMessage(`"two"`), 60}, &failed, "")
+		if got := subscriber.readMessage(); !strings.HasPrefix(got, `{"msg":"two","mid":`) || len(failed.FKeys) > 0 {
 			t.Errorf("the device got %s, failed were %q", got, failed.FKeys)
 		}
-		b.does("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", json.RawMessage(`no JSON`), 60}, &ret, "")
-		if got := device.message(); !strings.HasPrefix(got, `{"msg":"no JSON","mid":`) {
+		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", json.RawMessage(`no JSON`), 60}, &ret, "")
+		if got := subscriber.readMessage(); !strings.HasPrefix(got, `{"msg":"no JSON","mid":`) {
 			t.Errorf("of a text that is no JSON the device got %s", got)
 		}
-		b.does("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", nil, 60}, &ret, "parameter error")
+		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", nil, 60}, &ret, "parameter error")
 
 		msgs, last := b.stored("k", 0)
 		if msgs != `{"a":1} "two" "no JSON" ` {
@@ -113,24 +114,24 @@ func TestLegacyRPC(t *testing.T) {
 		if msgs, _ := b.stored("k", last); msgs != "" {
 			t.Errorf("stored after the last: %s", msgs)
 		}
-		b.does("MessageRPC.DelPrivate", "k", &ret, "")
+		b.expectCall("MessageRPC.DelPrivate", "k", &ret, "")
 		if msgs, _ := b.stored("k", 0); msgs != "" {
 			t.Errorf("stored after DelPrivate: %s", msgs)
 		}
-		b.does("CometRPC.Close", "k", &ret, "")
-		device.expectEnd("")
+		b.expectCall("CometRPC.Close", "k", &ret, "")
+		subscriber.expectEnd("")
 		again := dial(t, n.public[0])
-		again.send(command("sub", "k", "60", "t"))
+		again.send(encodeCommand("sub", "k", "60", "t"))
 		again.expectEnd("-a\r\n")
 	})
 }
 
-// oneByOne writes byte by byte.
-type oneByOne struct{ *peer }
+// bytewiseWriter writes byte by byte.
+type bytewiseWriter struct{ *rawConn }
 
-func (o oneByOne) Write(p []byte) (int, error) {
+func (o bytewiseWriter) Write(p []byte) (int, error) {
 	for i := range p {
-		if n, err := o.peer.Write(p[i : i+1]); err != nil {
+		if n, err := o.rawConn.Write(p[i : i+1]); err != nil {
 			return i + n, err
 		}
 	}
@@ -138,36 +139,36 @@ func (o oneByOne) Write(p []byte) (int, error) {
 }
 
 func TestLegacyRPCInPieces(t *testing.T) {
-	onEngines(t, []string{"--legacy-rpc", "on"}, func(t *testing.T, n *node) {
-		c := rpc.NewClient(oneByOne{dial(t, n.admin[0])})
+	forEachEngine(t, []string{"--legacy-rpc", "on"}, func(t *testing.T, n *node) {
+		c := rpc.NewClient(bytewiseWriter{dial(t, n.admin[0])})
 		defer c.Close()
 		ret := 0
-		backend{t, c}.does("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", json.RawMessage("1"), 60}, &ret, "")
+		rpcClient{t, c}.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", json.RawMessage("1"), 60}, &ret, "")
 	})
 }
 
-// rpcFirst holds the first bytes that a net/rpc client sends.
-const rpcFirst = "\x2e\x7f\x03\x01\x01\x07Request\x01\xff\x80\x00\x01\x02\x01\rServiceMethod\x01\x0c\x00\x01\x03Seq\x01\x06\x00\x00\x00"
+// rpcPreamble holds the first bytes that a net/rpc client sends.
+const rpcPreamble = "\x2e\x7f\x03\x01\x01\x07Request\x01\xff\x80\x00\x01\x02\x01\rServiceMethod\x01\x0c\x00\x01\x03Seq\x01\x06\x00\x00\x00"
 
 func TestLegacyRPCIsOffByDefault(t *testing.T) {
-	onEngines(t, []string{"--first-packet-timeout", "1s"}, func(t *testing.T, n *node) {
+	forEachEngine(t, []string{"--first-packet-timeout", "1s"}, func(t *testing.T, n *node) {
 		p := dial(t, n.admin[0])
 		// The node reads this as an inline Redis command. The NUL bytes hide its line end, so it
 		// times out.
-		p.send(rpcFirst + "\r\n")
+		p.send(rpcPreamble + "\r\n")
 		p.expectEnd("")
 	})
 }
 
-func TestLegacyRPCIsOfNoPublicListener(t *testing.T) {
-	onEngines(t, []string{"--legacy-rpc", "on"}, func(t *testing.T, n *node) {
+func TestLegacyRPCIsRejectedOnPublicListener(t *testing.T) {
+	forEachEngine(t, []string{"--legacy-rpc", "on"}, func(t *testing.T, n *node) {
 		p := dial(t, n.public[0])
-		p.send(rpcFirst + "\r\n")
+		p.send(rpcPreamble + "\r\n")
 		p.expectEnd("-p\r\n")
 	})
 }
 
-func TestLegacyRPCBeyondLoopbackIsForTrustedNetworks(t *testing.T) {
+func TestRemoteLegacyRPCNeedsTrustedNetwork(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		networks string
@@ -175,30 +176,30 @@ func TestLegacyRPCBeyondLoopbackIsForTrustedNetworks(t *testing.T) {
 	}{{"10.0.0.0/8", false}, {"127.0.0.0/8", true}} {
 		t.Run(tt.networks, func(t *testing.T) {
 			t.Parallel()
-			n := serve(t, "--legacy-rpc", "on", "--admin", "0.0.0.0:0", "--api-keys", "a:0123456789abcdef0123456789abcdef", "--trusted-networks", tt.networks)
+			n := startNode(t, "--legacy-rpc", "on", "--admin", "0.0.0.0:0", "--api-keys", "a:0123456789abcdef0123456789abcdef", "--trusted-networks", tt.networks)
 			beyond := n.admin[len(n.admin)-1] // the first one is on loopback
 			_, port, err := net.SplitHostPort(beyond)
 			if err != nil {
 				t.Fatal(err)
 			}
-			b := rpcTo(t, "127.0.0.1:"+port)
+			b := dialRPC(t, "127.0.0.1:"+port)
 			if err := b.Call("CometRPC.Ping", 0, new(int)); (err == nil) != tt.served {
 				t.Errorf("a call from loopback: %v, want it to be served: %v", err, tt.served)
 			}
 			if !tt.served {
 				eventually(t, "the connection is counted as untrusted", func() bool {
-					return n.count(`gopush_legacy_rpc_connections_closed_total{reason="untrusted"}`) == 1
+					return n.metricValue(`gopush_legacy_rpc_connections_closed_total{reason="untrusted"}`) == 1
 				})
 			}
 		})
 	}
 }
 
-func TestANodeThatStopsAnswersLegacyRPC(t *testing.T) {
+func TestIdleLegacyRPCDoesNotDelayShutdown(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--legacy-rpc", "on")
-	b := rpcTo(t, n.admin[0])
-	b.does("CometRPC.Ping", 0, new(int), "")
+	n := startNode(t, "--legacy-rpc", "on")
+	b := dialRPC(t, n.admin[0])
+	b.expectCall("CometRPC.Ping", 0, new(int), "")
 	began := time.Now()
 	if err := n.stop(); err != nil {
 		t.Errorf("stop: %v", err)

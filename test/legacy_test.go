@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-func TestSubscriberGetsWhatIsPushed(t *testing.T) {
+func TestSubscriberReceivesPushes(t *testing.T) {
 	t.Parallel()
 	for _, engine := range engines {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			n := serve(t, "--engine", engine)
+			n := startNode(t, "--engine", engine)
 			modern, old := n.subscribe("k", "", "1"), n.subscribe("k")
 			n.push("k", `{"a" : 1}`, "?expire=0")
 			n.push("k", `not json`, "?expire=60")
@@ -21,10 +21,10 @@ func TestSubscriberGetsWhatIsPushed(t *testing.T) {
 	}
 }
 
-func expectMessages(t *testing.T, p *peer, prefixes ...string) {
+func expectMessages(t *testing.T, p *rawConn, prefixes ...string) {
 	t.Helper()
 	for _, want := range prefixes {
-		if got := p.message(); !strings.HasPrefix(got, want) || !strings.HasSuffix(got, `,"gid":0}`) {
+		if got := p.readMessage(); !strings.HasPrefix(got, want) || !strings.HasSuffix(got, `,"gid":0}`) {
 			t.Fatalf("got %s, want %s…,\"gid\":0}", got, want)
 		}
 	}
@@ -35,9 +35,9 @@ func TestHeartbeatsAreAnswered(t *testing.T) {
 	for _, engine := range engines {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			n := serve(t, "--engine", engine)
+			n := startNode(t, "--engine", engine)
 			p := dial(t, n.public[0])
-			p.send(command("sub", "k", "30") + "h") // in one packet
+			p.send(encodeCommand("sub", "k", "30") + "h") // in one packet
 			p.expect("+h\r\n+h\r\n")
 			p.send("hh\r\nh")
 			p.expect("+h\r\n+h\r\n+h\r\n")
@@ -47,21 +47,21 @@ func TestHeartbeatsAreAnswered(t *testing.T) {
 	}
 }
 
-func TestResumeAfterMid(t *testing.T) {
+func TestResumeDeliversLongBacklog(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	const count = 500
 	for i := range count {
 		n.push("k", fmt.Sprint(i), "?expire=60")
 	}
 	p := n.subscribe("k", "", "1", "0")
 	for i := range count {
-		if got, want := p.message(), fmt.Sprintf(`{"msg":%d,"mid":`, i); !strings.HasPrefix(got, want) {
+		if got, want := p.readMessage(), fmt.Sprintf(`{"msg":%d,"mid":`, i); !strings.HasPrefix(got, want) {
 			t.Fatalf("got %s, want %s…", got, want)
 		}
 	}
 	n.push("k", `"live"`, "?expire=0")
-	if got, want := p.message(), `{"msg":"live","mid":`; !strings.HasPrefix(got, want) {
+	if got, want := p.readMessage(), `{"msg":"live","mid":`; !strings.HasPrefix(got, want) {
 		t.Fatalf("got %s, want %s…", got, want)
 	}
 }

@@ -9,35 +9,36 @@ import (
 	"time"
 )
 
-// late is how much later than its deadline a connection may be closed. The node checks deadlines
-// once per second, and a busy machine adds more delay. A connection is never closed early.
-const late = 8 * time.Second
+// closeTolerance is how much later than its deadline a connection may be closed. The node checks
+// deadlines once per second, and a busy machine adds more delay. A connection is never closed
+// early.
+const closeTolerance = 8 * time.Second
 
 // expectEndAt reads until the node closes the connection. That must happen between due and due+late
 // after begin.
-func (p *peer) expectEndAt(begin time.Time, due time.Duration, want string) {
+func (p *rawConn) expectEndAt(begin time.Time, due time.Duration, want string) {
 	p.t.Helper()
 	p.expectEnd(want)
-	if took := time.Since(begin); took < due || took > due+late {
+	if took := time.Since(begin); took < due || took > due+closeTolerance {
 		p.t.Errorf("closed after %v, want %v", took, due)
 	}
 }
 
-// dripping is a peer that sends its text byte by byte.
-type dripping struct {
-	*peer
+// slowSender is a peer that sends its text byte by byte.
+type slowSender struct {
+	*rawConn
 	text string
 }
 
-// drip sends byte i and waits a moment for the node to close.
-func (p *dripping) drip(i int) (closed bool) {
+// sendByte sends byte i and waits a moment for the node to close.
+func (p *slowSender) sendByte(i int) (closed bool) {
 	p.t.Helper()
 	if i >= len(p.text) {
 		p.t.Fatalf("still open after %d bytes sent one by one", i)
 	}
-	p.write(p.text[i : i+1])
+	p.trySend(p.text[i : i+1])
 	p.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
-	got, err := p.r.ReadByte()
+	got, err := p.reader.ReadByte()
 	if err == nil {
 		p.t.Fatalf("%.40q… sent byte by byte was answered with %q", p.text, got)
 	}
@@ -48,28 +49,28 @@ func (p *dripping) drip(i int) (closed bool) {
 // in.
 func TestFirstPacketTimeout(t *testing.T) {
 	beginnings := []string{
-		"", "*", "*3\r\n$3\r\nsub\r\n$1\r\nk", command("sub", "k", "30")[:20],
-		"GET /sub?key=k", "GET /sub?key=k&heartbeat=30 HTTP/1.1\r\nHost: x\r\n", handshake("k", "")[:80],
+		"", "*", "*3\r\n$3\r\nsub\r\n$1\r\nk", encodeCommand("sub", "k", "30")[:20],
+		"GET /sub?key=k", "GET /sub?key=k&heartbeat=30 HTTP/1.1\r\nHost: x\r\n", wsHandshake("k", "")[:80],
 	}
 	slowly := []string{
-		command("sub", strings.Repeat("k", 200), "30"),
+		encodeCommand("sub", strings.Repeat("k", 200), "30"),
 		"GET /1/time/get HTTP/1.1\r\nHost: x\r\nX-Slow: " + strings.Repeat("x", 200),
-		handshake("k", "", "X-Slow: "+strings.Repeat("x", 200)),
+		wsHandshake("k", "", "X-Slow: "+strings.Repeat("x", 200)),
 	}
-	onEngines(t, []string{"--first-packet-timeout", "1s"}, func(t *testing.T, n *node) {
+	forEachEngine(t, []string{"--first-packet-timeout", "1s"}, func(t *testing.T, n *node) {
 		begin := time.Now()
 		subscriber := n.subscribe("k")
-		silent := make([]*peer, len(beginnings))
+		silent := make([]*rawConn, len(beginnings))
 		for i, sent := range beginnings {
 			silent[i] = dial(t, n.public[0])
 			silent[i].send(sent)
 		}
-		slow := make([]*dripping, len(slowly))
+		slow := make([]*slowSender, len(slowly))
 		for i, text := range slowly {
-			slow[i] = &dripping{dial(t, n.public[0]), text}
+			slow[i] = &slowSender{dial(t, n.public[0]), text}
 		}
 		for at := 0; len(slow) > 0; at++ {
-			slow = slices.DeleteFunc(slow, func(p *dripping) bool { return p.drip(at) })
+			slow = slices.DeleteFunc(slow, func(p *slowSender) bool { return p.sendByte(at) })
 		}
 		for _, p := range silent {
 			p.expectEndAt(begin, time.Second, "")
@@ -80,24 +81,24 @@ func TestFirstPacketTimeout(t *testing.T) {
 	})
 }
 
-// briefHeartbeat is the time after which a silent subscriber with the shortest heartbeat is closed:
-// 1 s plus a grace period of 5 s.
-const briefHeartbeat = 6 * time.Second
+// shortHeartbeatTimeout is the time after which a silent subscriber with the shortest heartbeat is
+// closed: 1 s plus a grace period of 5 s.
+const shortHeartbeatTimeout = 6 * time.Second
 
-// subscribeBriefly subscribes to key with a heartbeat of 1 s.
-func (n *node) subscribeBriefly(key string) *peer {
+// subscribeShortHeartbeat subscribes to key with a heartbeat of 1 s.
+func (n *node) subscribeShortHeartbeat(key string) *rawConn {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
-	p.send(command("sub", key, "1", "", "1"))
+	p.send(encodeCommand("sub", key, "1", "", "1"))
 	p.expect("+h\r\n")
 	return p
 }
 
-func (n *node) subscribeBrieflyWS(key string) *wsPeer {
+func (n *node) subscribeShortHeartbeatWS(key string) *wsConn {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
-	p.send(strings.Replace(handshake(key, ""), "heartbeat=60", "heartbeat=1", 1))
-	web := p.upgraded()
+	p.send(strings.Replace(wsHandshake(key, ""), "heartbeat=60", "heartbeat=1", 1))
+	web := p.readUpgrade()
 	web.expectText("+h\r\n")
 	return web
 }
@@ -105,33 +106,33 @@ func (n *node) subscribeBrieflyWS(key string) *wsPeer {
 // A subscriber is closed if it sends no heartbeat for its interval plus 5 s. Pushes to it, pings
 // and partial frames do not extend the deadline.
 func TestHeartbeatTimeout(t *testing.T) {
-	onEngines(t, []string{"--min-heartbeat", "1s"}, func(t *testing.T, n *node) {
+	forEachEngine(t, []string{"--min-heartbeat", "1s"}, func(t *testing.T, n *node) {
 		begin := time.Now()
-		silent, web, half := n.subscribeBriefly("silent"), n.subscribeBrieflyWS("silent"), n.subscribeBrieflyWS("silent")
-		half.send(frame(fin|opText, "h")[:3])
-		pushed, pinging, once, alive := n.subscribeBriefly("pushed"), n.subscribeBrieflyWS("pinging"), n.subscribeBriefly("once"), n.subscribeBriefly("alive")
+		silent, web, half := n.subscribeShortHeartbeat("silent"), n.subscribeShortHeartbeatWS("silent"), n.subscribeShortHeartbeatWS("silent")
+		half.send(maskedFrame(finBit|opText, "h")[:3])
+		pushed, pinging, once, alive := n.subscribeShortHeartbeat("pushed"), n.subscribeShortHeartbeatWS("pinging"), n.subscribeShortHeartbeat("once"), n.subscribeShortHeartbeat("alive")
 
 		var beat time.Time // the time when the client "once" sent its only heartbeat
 		messages := n.pushUntilClosed("pushed", pushed, func(i int) {
 			alive.send("h")
 			alive.expect("+h\r\n")
-			pinging.write(frame(fin|opPing, "x"))
+			pinging.trySend(maskedFrame(finBit|opPing, "x"))
 			if i == 10 {
 				beat = time.Now()
 				once.send("h")
 			}
 		})
-		if took := time.Since(begin); took < briefHeartbeat || took > briefHeartbeat+late {
-			t.Errorf("closed after %d messages in %v, want %v", messages, took, briefHeartbeat)
+		if took := time.Since(begin); took < shortHeartbeatTimeout || took > shortHeartbeatTimeout+closeTolerance {
+			t.Errorf("closed after %d messages in %v, want %v", messages, took, shortHeartbeatTimeout)
 		}
-		silent.expectEndAt(begin, briefHeartbeat, "")
+		silent.expectEndAt(begin, shortHeartbeatTimeout, "")
 		web.expectClose(1008)
 		half.expectClose(1008)
 		pinging.expectPongsAndClose(1008)
-		once.expectEndAt(beat, briefHeartbeat, "+h\r\n")
+		once.expectEndAt(beat, shortHeartbeatTimeout, "+h\r\n")
 		alive.send("h")
 		alive.expect("+h\r\n")
-		for _, p := range []*peer{web.peer, half.peer, pinging.peer, silent, pushed, once} {
+		for _, p := range []*rawConn{web.rawConn, half.rawConn, pinging.rawConn, silent, pushed, once} {
 			p.Close()
 		}
 		n.expectClosed("heartbeat_timeout", 6)
@@ -140,30 +141,30 @@ func TestHeartbeatTimeout(t *testing.T) {
 
 // pushUntilClosed pushes to key ten times per second until p is closed, and calls the function then
 // after each message. It returns the number of messages that p received.
-func (n *node) pushUntilClosed(key string, p *peer, then func(i int)) (messages int) {
+func (n *node) pushUntilClosed(key string, p *rawConn, then func(i int)) (messages int) {
 	n.t.Helper()
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
 	for ; ; messages++ {
 		n.push(key, "1", "?expire=0")
-		_, err := p.r.Peek(1)
+		_, err := p.reader.Peek(1)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			n.t.Fatalf("neither a message nor the end after %d messages", messages)
 		}
 		if err != nil {
 			return messages
 		}
-		p.message()
+		p.readMessage()
 		then(messages)
 		<-ticker.C
 	}
 }
 
 // expectPongsAndClose is like expectClose, but first skips any pongs.
-func (p *wsPeer) expectPongsAndClose(code int) {
+func (p *wsConn) expectPongsAndClose(code int) {
 	p.t.Helper()
 	for {
-		if next, err := p.r.Peek(1); err != nil || next[0] != fin|opPong {
+		if next, err := p.reader.Peek(1); err != nil || next[0] != finBit|opPong {
 			p.expectClose(code)
 			return
 		}

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// legacyComet is what a comet process of gopush-cluster writes into ZooKeeper.
-type legacyComet struct {
+// cometEntry is what a comet process of gopush-cluster writes into ZooKeeper.
+type cometEntry struct {
 	RPC    []string `json:"rpc"`
 	TCP    []string `json:"tcp"`
 	WS     []string `json:"ws"`
@@ -17,15 +17,15 @@ type legacyComet struct {
 // A web process of gopush-cluster works with a gopush cluster. Clients receive its pushes whether
 // they connect to the node that it names or to any other, and it can read the stored messages. This
 // still holds after a node has left.
-func TestALegacyWebProcessDrivesACluster(t *testing.T) {
+func TestOriginalWebProcessWorksWithCluster(t *testing.T) {
 	t.Parallel()
-	keeper := startZooKeeper(t)
-	c := newCluster(t, clusterConfig{flags: []string{"--legacy-rpc", "on"}, registry: func(*cluster) string { return keeper.setting() }})
-	web := newOriginals(t, keeper.Addr, "/test").startWeb()
-	web.sees(3, "n1", "n2", "n3")
+	zooKeeper := startZooKeeper(t)
+	c := newCluster(t, clusterConfig{flags: []string{"--legacy-rpc", "on"}, registry: func(*cluster) string { return zooKeeper.setting() }})
+	web := newOriginals(t, zooKeeper.Addr, "/test").startWeb()
+	web.awaitNodes(3, "n1", "n2", "n3")
 
 	var keys []string
-	var right, anywhere []*peer
+	var right, anywhere []*rawConn
 	for i := range 20 {
 		key := fmt.Sprintf("key %d", i)
 		keys = append(keys, key)
@@ -42,10 +42,10 @@ func TestALegacyWebProcessDrivesACluster(t *testing.T) {
 		}
 	}
 	for i, key := range keys {
-		for _, device := range []*peer{right[i], anywhere[i]} {
-			wantMessages(t, device, `"one"`, `"two"`)
+		for _, subscriber := range []*rawConn{right[i], anywhere[i]} {
+			expectPayloads(t, subscriber, `"one"`, `"two"`)
 		}
-		web.wantStored(key, `"one" "two" `)
+		web.expectStored(key, `"one" "two" `)
 	}
 
 	// A stopping node removes its ZooKeeper entry. Until then, gopush-cluster processes count it as
@@ -53,17 +53,17 @@ func TestALegacyWebProcessDrivesACluster(t *testing.T) {
 	if err := c.members[2].stop(); err != nil {
 		t.Errorf("stop: %v", err)
 	}
-	web.sees(2, "n1", "n2")
+	web.awaitNodes(2, "n1", "n2")
 	if ret, failed := web.pushMany(keys, `"three"`, 600); ret != retOK || failed != nil {
 		t.Errorf("push after a node has left: ret %d, failed %q", ret, failed)
 	}
 	for i, key := range keys {
-		wantMessages(t, anywhere[i], `"three"`)
-		web.wantStored(key, `"one" "two" "three" `)
+		expectPayloads(t, anywhere[i], `"three"`)
+		web.expectStored(key, `"one" "two" "three" `)
 	}
 }
 
-func (w *originalWeb) wantStored(key, want string) {
+func (w *originalWeb) expectStored(key, want string) {
 	w.o.t.Helper()
 	got := ""
 	msgs, ret := w.stored(key, 0)
@@ -75,19 +75,19 @@ func (w *originalWeb) wantStored(key, want string) {
 	}
 }
 
-func subscribeAt(t *testing.T, addr, key string) *peer {
+func subscribeAt(t *testing.T, addr, key string) *rawConn {
 	t.Helper()
 	p := dial(t, addr)
-	p.send(command("sub", key, "60", "", "1"))
+	p.send(encodeCommand("sub", key, "60", "", "1"))
 	p.expect("+h\r\n")
 	return p
 }
 
-func wantMessages(t *testing.T, p *peer, want ...string) {
+func expectPayloads(t *testing.T, p *rawConn, want ...string) {
 	t.Helper()
 	for _, msg := range want {
 		var got rpcMessageJSON
-		if text := p.message(); json.Unmarshal([]byte(text), &got) != nil || string(got.Msg) != msg {
+		if text := p.readMessage(); json.Unmarshal([]byte(text), &got) != nil || string(got.Msg) != msg {
 			t.Errorf("a device got %s, want %s", text, msg)
 		}
 	}

@@ -11,13 +11,13 @@ import (
 func TestLineFormatsEscapeUnicodeLineBreaks(t *testing.T) {
 	t.Parallel()
 	const breaks, key = "\u0085\u2028\u2029", "k\u2028"
-	n := serve(t)
+	n := startNode(t)
 	n.push(url.PathEscape(key), `{"text":"`+breaks+`"}`, "")
 	commands := `{"id":1,"connect":{}}` + "\n" + `{"id":2,"subscribe":{"channel":"` + key + `"}}` + "\n" +
 		`{"id":3,"history":{"channel":"` + key + `","limit":1}}` + "\n"
-	streams := map[string]*openedStream{
+	streams := map[string]*httpStream{
 		"JSON lines": openStream(t, n.public[0], "/v1/sub/"+url.PathEscape(key)+"?after=0"),
-		"events":     openStream(t, n.public[0], "/v1/sub/"+url.PathEscape(key)+"?after=0", "Accept", eventStream),
+		"events":     openStream(t, n.public[0], "/v1/sub/"+url.PathEscape(key)+"?after=0", "Accept", eventStreamType),
 		"Centrifuge": openStream(t, n.public[0], "/connection/sse?cf_connect="+url.QueryEscape(commands)),
 	}
 	for _, want := range []string{`{"text":"\u0085\u2028\u2029"}`, `"live\u0085\u2028\u2029"`} {

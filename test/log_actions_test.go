@@ -8,16 +8,16 @@ import (
 
 // Each destructive action of an administrator is logged in one line, whatever the protocol. The
 // line names the caller, its address, the action, the key and the result.
-func TestWhatAdministratorsDestroyIsLogged(t *testing.T) {
+func TestDestructiveActionsAreLogged(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--api-keys", "ops:"+mayAll, "--auth", "token", "--legacy-rpc", "on")
+	n := startNode(t, "--api-keys", "ops:"+adminSecret, "--auth", "token", "--legacy-rpc", "on")
 	http := func(method, path, body string) func(secret string) {
 		return func(secret string) {
 			headers := []string{"X-API-Key", secret}
 			if secret == "" {
 				headers = nil
 			}
-			if a := do(t, method, n.adminURL(path), body, headers...); a.status != 200 {
+			if a := doHTTP(t, method, n.adminURL(path), body, headers...); a.status != 200 {
 				t.Errorf("%s %s: %d %s", method, path, a.status, a.body)
 			}
 		}
@@ -27,11 +27,11 @@ func TestWhatAdministratorsDestroyIsLogged(t *testing.T) {
 			p := dial(t, n.admin[0])
 			defer p.Close()
 			if secret != "" {
-				p.send(command("AUTH", secret))
+				p.send(encodeCommand("AUTH", secret))
 				p.expect("+OK\r\n")
 			}
-			p.send(command(words...))
-			if answer, err := p.r.ReadString('\n'); err != nil || strings.HasPrefix(answer, "-") {
+			p.send(encodeCommand(words...))
+			if answer, err := p.reader.ReadString('\n'); err != nil || strings.HasPrefix(answer, "-") {
 				t.Errorf("%q: %q, %v", words, answer, err)
 			}
 		}
@@ -51,7 +51,7 @@ func TestWhatAdministratorsDestroyIsLogged(t *testing.T) {
 		{redis("XDEL", "K", "1-0"), `action=xdel keys=[K] BY result=0`},
 		{redis("CLIENT", "KILL", "ID", "999"), `action=client|kill BY result=0`},
 	} {
-		for secret, by := range map[string]string{mayAll: "by=ops", "": `by="local program"`} {
+		for secret, by := range map[string]string{adminSecret: "by=ops", "": `by="local program"`} {
 			n.push("K", "1", "")
 			before := len(n.stderr.String())
 			tt.do(secret)
@@ -59,12 +59,12 @@ func TestWhatAdministratorsDestroyIsLogged(t *testing.T) {
 			want = strings.Replace(want, "BY", by+` addr=127\.0\.0\.1:\d+`, 1)
 			line := regexp.MustCompile(`msg="done by an administrator" (part=\w+ )?` + want)
 			eventually(t, want, func() bool { return line.MatchString(n.stderr.String()[before:]) })
-			if said := n.stderr.String()[before:]; strings.Count(said, "done by an administrator") != 1 || strings.Contains(said, "hush") {
-				t.Errorf("want one line, without secrets, that matches\n%s\ngot\n%s", want, said)
+			if output := n.stderr.String()[before:]; strings.Count(output, "done by an administrator") != 1 || strings.Contains(output, "hush") {
+				t.Errorf("want one line, without secrets, that matches\n%s\ngot\n%s", want, output)
 			}
 		}
 	}
-	if a := do(t, "GET", n.adminURL("/v1/backup"), "", "X-API-Key", mayAll); a.status != 200 {
+	if a := doHTTP(t, "GET", n.adminURL("/v1/backup"), "", "X-API-Key", adminSecret); a.status != 200 {
 		t.Errorf("a backup: %d %s", a.status, a.body)
 	}
 	backup := regexp.MustCompile(`msg="backup made" part=web by=ops addr=127\.0\.0\.1:\d+ bytes=`)
@@ -72,7 +72,7 @@ func TestWhatAdministratorsDestroyIsLogged(t *testing.T) {
 
 	before := len(n.stderr.String())
 	n.push("K", "1", "")
-	if a := do(t, "DELETE", n.adminURL("/v1/keys/K/messages?id=x"), ""); a.status != 400 || strings.Contains(n.stderr.String()[before:], "administrator") {
+	if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/K/messages?id=x"), ""); a.status != 400 || strings.Contains(n.stderr.String()[before:], "administrator") {
 		t.Errorf("a mistake: %d %s, and the log says %s", a.status, a.body, n.stderr.String()[before:])
 	}
 }

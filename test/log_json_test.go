@@ -24,7 +24,7 @@ func TestAllOutputIsJSON(t *testing.T) {
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
 	}
-	watchdog := time.AfterFunc(patience, func() { node.Process.Kill() })
+	watchdog := time.AfterFunc(waitTimeout, func() { node.Process.Kill() })
 	defer watchdog.Stop()
 	ended := make(chan error, 1)
 	go func() {
@@ -32,7 +32,7 @@ func TestAllOutputIsJSON(t *testing.T) {
 		w.Close()
 	}()
 
-	said := map[string]int{}
+	counts := map[string]int{}
 	for lines := bufio.NewScanner(output); lines.Scan(); {
 		var line struct {
 			Message string `json:"msg"`
@@ -42,26 +42,26 @@ func TestAllOutputIsJSON(t *testing.T) {
 		if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
 			t.Errorf("a line is no JSON: %s", lines.Text())
 		}
-		said[line.Message]++
+		counts[line.Message]++
 		if line.Message != "ready" {
 			continue
 		}
 		if len(line.Ops) != 1 || !strings.Contains(line.Version, " go1.") {
 			t.Fatalf("the node is ready, and says %s; want its version and an ops address", lines.Text())
 		}
-		if a := do(t, "GET", "http://"+line.Ops[0]+"/readyz", ""); a.status != http.StatusOK {
+		if a := doHTTP(t, "GET", "http://"+line.Ops[0]+"/readyz", ""); a.status != http.StatusOK {
 			t.Errorf("/readyz of the node that says that it is ready: %d %s", a.status, a.body)
 		}
 		node.Process.Signal(syscall.SIGHUP)
 		node.Process.Signal(syscall.SIGTERM)
 	}
-	if err := <-ended; err != nil || said["ready"] != 1 || said["stopping"] != 1 {
-		t.Errorf("the node ended with %v and said %v, want one line each: ready, stopping", err, said)
+	if err := <-ended; err != nil || counts["ready"] != 1 || counts["stopping"] != 1 {
+		t.Errorf("the node ended with %v and said %v, want one line each: ready, stopping", err, counts)
 	}
 }
 
 // An error at startup is also reported as JSON.
-func TestAFailedStartIsJSON(t *testing.T) {
+func TestStartupErrorIsJSON(t *testing.T) {
 	t.Parallel()
 	for _, wrong := range []string{"--store=tape", "--public=192.0.2.1:1"} {
 		stdout, stderr, code := runCommand(t, "", "serve", "--log-format", "json", "--data", t.TempDir(), "--public-without-auth", wrong)

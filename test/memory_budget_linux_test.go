@@ -15,23 +15,23 @@ import (
 )
 
 const (
-	budget = 16 << 20 // max_memory_bytes; this is its minimum
-	// rest is how much the process may grow in addition to twice the budget. It covers the inboxes
-	// (8 MiB of payload per event loop), the bodies of pushes, and the store.
-	rest = 64 << 20
+	memoryBudget = 16 << 20 // max_memory_bytes; this is its minimum
+	// allowedOverhead is how much the process may grow in addition to twice the budget. It covers the
+	// inboxes (8 MiB of payload per event loop), the bodies of pushes, and the store.
+	allowedOverhead = 64 << 20
 )
 
-// hurt starts a node with a small memory budget and calls do, which tries to make the node use much
-// memory. It checks that the growth of the process stays bounded, and that a well-behaved
-// subscriber receives every message meanwhile.
-func hurt(t *testing.T, do func(n *node), flags ...string) {
+// expectBoundedMemory starts a node with a small memory budget and calls do, which tries to make
+// the node use much memory. It checks that the growth of the process stays bounded, and that a
+// well-behaved subscriber receives every message meanwhile.
+func expectBoundedMemory(t *testing.T, do func(n *node), flags ...string) {
 	t.Helper()
 	testenv.Slow(t)
-	onEngines(t, append([]string{"--max-memory-bytes", "16MiB", "--loops", "2", "--store", "memory", "--first-packet-timeout", "1h"}, flags...), func(t *testing.T, n *node) {
+	forEachEngine(t, append([]string{"--max-memory-bytes", "16MiB", "--loops", "2", "--store", "memory", "--first-packet-timeout", "1h"}, flags...), func(t *testing.T, n *node) {
 		live := dial(t, n.public[len(n.public)-1])
-		live.send(command("sub", "live", "3600", "", "1")) // This subscriber sends no heartbeats.
+		live.send(encodeCommand("sub", "live", "3600", "", "1")) // This subscriber sends no heartbeats.
 		live.expect("+h\r\n")
-		before := n.memory()
+		before := n.residentMemory()
 		done := make(chan struct{})
 		var pushing sync.WaitGroup
 		pushed := 0
@@ -51,14 +51,14 @@ func hurt(t *testing.T, do func(n *node), flags ...string) {
 		watched := make(chan struct{})
 		pushing.Go(func() {
 			defer close(watched)
-			for look := 0; ; look++ {
+			for tick := 0; ; tick++ {
 				select {
 				case <-done:
 					return
 				case <-time.After(10 * time.Millisecond):
-					peak = max(peak, n.memory())
-					if look%20 == 0 { // Sample this less often, because it needs an HTTP request.
-						held = max(held, n.count("gopush_memory_bytes"))
+					peak = max(peak, n.residentMemory())
+					if tick%20 == 0 { // Sample this less often, because it needs an HTTP request.
+						held = max(held, n.metricValue("gopush_memory_bytes"))
 					}
 				}
 			}
@@ -67,7 +67,7 @@ func hurt(t *testing.T, do func(n *node), flags ...string) {
 		close(done)
 		pushing.Wait()
 		for i := range pushed {
-			if m := live.message(); !strings.Contains(m, fmt.Sprintf(`"msg":%d,`, i)) {
+			if m := live.readMessage(); !strings.Contains(m, fmt.Sprintf(`"msg":%d,`, i)) {
 				t.Fatalf("the device that reads got %s, want number %d", m, i)
 			}
 		}
@@ -77,17 +77,17 @@ func hurt(t *testing.T, do func(n *node), flags ...string) {
 		t.Logf("%d messages to the device that reads; connections held %.1f MiB at most, the process had %d MiB, then %d at most",
 			pushed, held/(1<<20), before>>20, peak>>20)
 		// The limit includes before because the garbage collector lets the heap double.
-		if most := before + 2*budget + rest; peak-before > most {
+		if most := before + 2*memoryBudget + allowedOverhead; peak-before > most {
 			t.Errorf("the process grew by %d MiB, want at most %d", (peak-before)>>20, most>>20)
 		}
 	})
 }
 
-// deaf connects a peer with a small receive buffer, so little data fits in its socket if it does
-// not read.
-func deaf(t *testing.T, addr string) *peer {
+// dialSmallBuffer connects a peer with a small receive buffer, so little data fits in its socket if
+// it does not read.
+func dialSmallBuffer(t *testing.T, addr string) *rawConn {
 	t.Helper()
-	d := net.Dialer{Timeout: patience, Control: func(_, _ string, c syscall.RawConn) error {
+	d := net.Dialer{Timeout: waitTimeout, Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 8<<10) })
 	}}
 	c, err := d.Dial("tcp", addr)
@@ -95,17 +95,17 @@ func deaf(t *testing.T, addr string) *peer {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	return peerOn(t, c)
+	return newConn(t, c)
 }
 
 // Each stalled subscriber has its own pending messages. Together they would need many times the
 // budget.
 func TestStalledReadersKeepWithinTheBudget(t *testing.T) {
-	hurt(t, func(n *node) {
+	expectBoundedMemory(t, func(n *node) {
 		const readers, messages = 20, 6
 		for i := range readers {
-			p := deaf(n.t, n.public[len(n.public)-1])
-			p.send(command("sub", fmt.Sprint("deaf", i), "3600", "", "1"))
+			p := dialSmallBuffer(n.t, n.public[len(n.public)-1])
+			p.send(encodeCommand("sub", fmt.Sprint("deaf", i), "3600", "", "1"))
 			p.expect("+h\r\n")
 		}
 		payload := `"` + strings.Repeat("x", 900<<10) + `"`
@@ -114,7 +114,7 @@ func TestStalledReadersKeepWithinTheBudget(t *testing.T) {
 				n.push(fmt.Sprint("deaf", i), payload, "?expire=0")
 			}
 		}
-		if closed := n.closed("max_memory"); closed == 0 || closed == readers {
+		if closed := n.closedCount("max_memory"); closed == 0 || closed == readers {
 			n.t.Errorf("%v of %d stalled readers were closed for the budget", closed, readers)
 		}
 	}, "--max-pending-bytes", "16MiB")
@@ -123,7 +123,7 @@ func TestStalledReadersKeepWithinTheBudget(t *testing.T) {
 // Many connections send incomplete commands and HTTP headers, which together are five times the
 // budget.
 func TestPartialInputKeepsWithinTheBudget(t *testing.T) {
-	hurt(t, func(n *node) {
+	expectBoundedMemory(t, func(n *node) {
 		const peers = 1500
 		part := strings.Repeat("x", 60<<10)
 		for i := range peers {
@@ -134,30 +134,30 @@ func TestPartialInputKeepsWithinTheBudget(t *testing.T) {
 			}
 			io.WriteString(p, first+part) // The node may have closed the connection already.
 		}
-		eventually(n.t, "the heaviest are closed", func() bool { return n.closed("max_memory") >= peers/2 })
-		eventually(n.t, "connections hold no more than the budget", func() bool { return n.count("gopush_memory_bytes") <= budget })
+		eventually(n.t, "the heaviest are closed", func() bool { return n.closedCount("max_memory") >= peers/2 })
+		eventually(n.t, "connections hold no more than the budget", func() bool { return n.metricValue("gopush_memory_bytes") <= memoryBudget })
 	}, "--max-head-bytes", "64KiB")
 }
 
 // Many clients resume at once, each with a backlog. They wait for memory, and each receives its
 // whole backlog.
 func TestResumesKeepWithinTheBudget(t *testing.T) {
-	hurt(t, func(n *node) {
-		const devices, messages = 170, 15
+	expectBoundedMemory(t, func(n *node) {
+		const clients, messages = 170, 15
 		payload := `"` + strings.Repeat("x", 60<<10) + `"`
 		for range messages {
 			n.push("backlog", payload, "?expire=60")
 		}
 		var reading sync.WaitGroup
-		for range devices {
-			p := deaf(n.t, n.public[len(n.public)-1])
-			p.SetDeadline(time.Now().Add(4 * patience))
+		for range clients {
+			p := dialSmallBuffer(n.t, n.public[len(n.public)-1])
+			p.SetDeadline(time.Now().Add(4 * waitTimeout))
 			reading.Go(func() {
-				p.write(command("sub", "backlog", "3600", "", "1", "0"))
-				_, err := p.r.ReadString('\n') // +h
+				p.trySend(encodeCommand("sub", "backlog", "3600", "", "1", "0"))
+				_, err := p.reader.ReadString('\n') // +h
 				for got := 0; err == nil && got < messages; {
 					var line string
-					if line, err = p.r.ReadString('\n'); strings.HasPrefix(line, `{"msg"`) {
+					if line, err = p.reader.ReadString('\n'); strings.HasPrefix(line, `{"msg"`) {
 						got++
 					}
 				}
@@ -167,7 +167,7 @@ func TestResumesKeepWithinTheBudget(t *testing.T) {
 			})
 		}
 		reading.Wait()
-		if closed := n.closed("max_memory"); closed > 0 {
+		if closed := n.closedCount("max_memory"); closed > 0 {
 			n.t.Errorf("%v devices were closed for the budget though they read", closed)
 		}
 	})
@@ -176,20 +176,20 @@ func TestResumesKeepWithinTheBudget(t *testing.T) {
 // Many callers send incomplete push bodies, which together are thirty times the limit for bodies.
 // Callers that are not admitted get an error response, and small pushes keep working.
 func TestBodiesKeepWithinTheBudget(t *testing.T) {
-	hurt(t, func(n *node) {
+	expectBoundedMemory(t, func(n *node) {
 		const callers = 20
 		head := fmt.Sprintf("POST /v1/push HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", 7<<20)
 		part := strings.Repeat(" ", 6<<20)
 		var refused atomic.Int64
 		var calling sync.WaitGroup
-		var peers []*peer
+		var peers []*rawConn
 		for range callers {
 			p := dial(n.t, n.admin[0])
-			p.SetDeadline(time.Now().Add(4 * patience))
+			p.SetDeadline(time.Now().Add(4 * waitTimeout))
 			peers = append(peers, p)
 			go io.WriteString(p, head+part)
 			calling.Go(func() {
-				if answer, _ := p.r.ReadString('\n'); strings.HasPrefix(answer, "HTTP/1.1 503 ") {
+				if answer, _ := p.reader.ReadString('\n'); strings.HasPrefix(answer, "HTTP/1.1 503 ") {
 					refused.Add(1)
 				}
 			})
@@ -206,20 +206,20 @@ func TestBodiesKeepWithinTheBudget(t *testing.T) {
 // Many clients send read commands at once, whose replies together are ten times the budget. Each
 // gets its complete reply as soon as memory is available.
 func TestRepliesKeepWithinTheBudget(t *testing.T) {
-	hurt(t, func(n *node) {
-		const devices, messages = 200, 100
+	expectBoundedMemory(t, func(n *node) {
+		const clients, messages = 200, 100
 		payload := strings.Repeat("x", 9<<10)
 		for range messages {
 			n.push("history", payload, "?expire=60")
 		}
 		var reading sync.WaitGroup
-		for i := range devices {
+		for i := range clients {
 			p := dial(n.t, n.public[len(n.public)-1])
-			p.SetDeadline(time.Now().Add(4 * patience))
-			p.write([]string{command("XREAD", "STREAMS", "history", "0"), command("XRANGE", "history", "-", "+"), command("XREAD", "BLOCK", "0", "STREAMS", "history", "0")}[i%3])
+			p.SetDeadline(time.Now().Add(4 * waitTimeout))
+			p.trySend([]string{encodeCommand("XREAD", "STREAMS", "history", "0"), encodeCommand("XRANGE", "history", "-", "+"), encodeCommand("XREAD", "BLOCK", "0", "STREAMS", "history", "0")}[i%3])
 			reading.Go(func() {
 				for got := 0; got < messages; {
-					line, err := p.r.ReadString('\n')
+					line, err := p.reader.ReadString('\n')
 					if err != nil {
 						n.t.Errorf("a device has read %d messages: %v", got, err)
 						return
@@ -236,7 +236,7 @@ func TestRepliesKeepWithinTheBudget(t *testing.T) {
 
 // Each connection subscribes to very many keys. Together they would need five times the budget.
 func TestSubscriptionsKeepWithinTheBudget(t *testing.T) {
-	hurt(t, func(n *node) {
+	expectBoundedMemory(t, func(n *node) {
 		const peers, keys = 20, 10000
 		for i := range peers {
 			p := dial(n.t, n.public[len(n.public)-1])
@@ -246,19 +246,19 @@ func TestSubscriptionsKeepWithinTheBudget(t *testing.T) {
 					names = append(names, fmt.Sprintf("%0200d", i*keys+from+k))
 				}
 				// The node may have closed the connection already.
-				io.WriteString(p, command(names...))
+				io.WriteString(p, encodeCommand(names...))
 			}
 			go io.Copy(io.Discard, p)
 		}
-		eventually(n.t, "the heaviest are closed", func() bool { return n.closed("max_memory") >= peers/2 })
-		eventually(n.t, "connections hold no more than the budget", func() bool { return n.count("gopush_memory_bytes") <= budget })
+		eventually(n.t, "the heaviest are closed", func() bool { return n.closedCount("max_memory") >= peers/2 })
+		eventually(n.t, "connections hold no more than the budget", func() bool { return n.metricValue("gopush_memory_bytes") <= memoryBudget })
 	})
 }
 
 // Each blocking read names the same key very many times. Together the reads would need twice the
 // budget, although each follows only one key.
-func TestReadsThatWaitKeepWithinTheBudget(t *testing.T) {
-	hurt(t, func(n *node) {
+func TestBlockedReadsKeepWithinTheBudget(t *testing.T) {
+	expectBoundedMemory(t, func(n *node) {
 		const peers, names = 300, 3000
 		words := []string{"XREAD", "BLOCK", "0", "STREAMS"}
 		for range names {
@@ -269,9 +269,9 @@ func TestReadsThatWaitKeepWithinTheBudget(t *testing.T) {
 		}
 		for range peers {
 			// The node may have closed the connection already.
-			io.WriteString(dial(n.t, n.public[len(n.public)-1]), command(words...))
+			io.WriteString(dial(n.t, n.public[len(n.public)-1]), encodeCommand(words...))
 		}
-		eventually(n.t, "the heaviest are closed", func() bool { return n.closed("max_memory") >= peers/4 })
-		eventually(n.t, "connections hold no more than the budget", func() bool { return n.count("gopush_memory_bytes") <= budget })
+		eventually(n.t, "the heaviest are closed", func() bool { return n.closedCount("max_memory") >= peers/4 })
+		eventually(n.t, "connections hold no more than the budget", func() bool { return n.metricValue("gopush_memory_bytes") <= memoryBudget })
 	})
 }

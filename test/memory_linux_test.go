@@ -12,9 +12,9 @@ import (
 	"gopush/internal/testenv"
 )
 
-// memory returns the resident memory of the process in bytes. The race detector never releases its
-// own memory, so in a race build it returns the figure of the Go runtime instead.
-func (n *node) memory() int {
+// residentMemory returns the resident memory of the process in bytes. The race detector never
+// releases its own memory, so in a race build it returns the figure of the Go runtime instead.
+func (n *node) residentMemory() int {
 	n.t.Helper()
 	if server.Race {
 		m := n.stat("memory")
@@ -36,34 +36,34 @@ func (n *node) memory() int {
 // close.
 func TestMemoryAfterABurst(t *testing.T) {
 	testenv.Slow(t)
-	onEngines(t, nil, func(t *testing.T, n *node) {
-		before := n.memory()
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
+		before := n.residentMemory()
 		const half = 1500
 		var conns []net.Conn
 		for i := range half {
 			// net/http keeps a goroutine and buffers for each connection.
 			web := dial(t, n.public[0])
 			if i%100 == 0 {
-				web.plainRequest()
+				web.expectPlainRequest()
 			} else {
 				web.send(timeRequest)
 			}
 			p := dial(t, n.public[0])
-			p.send(command("sub", fmt.Sprint("device", i), "60"))
+			p.send(encodeCommand("sub", fmt.Sprint("device", i), "60"))
 			conns = append(conns, web, p)
 		}
 		eventually(t, "all are connected", func() bool {
-			return n.count("gopush_keys_subscribed") == half && n.count("gopush_connections_http_total") >= half
+			return n.metricValue("gopush_keys_subscribed") == half && n.metricValue("gopush_connections_http_total") >= half
 		})
-		peak := n.memory()
+		peak := n.residentMemory()
 		if peak-before < 4<<20 {
 			t.Errorf("%d connections take %d KiB: too little to see it go", 2*half, (peak-before)>>10)
 		}
 		closeAll(conns)
-		eventually(t, "all have gone", func() bool { return n.count("gopush_connections") < 10 })
+		eventually(t, "all have gone", func() bool { return n.metricValue("gopush_connections") < 10 })
 		eventually(t, fmt.Sprintf("most of what lies between %d and %d KiB goes back", before>>10, peak>>10), func() bool {
-			return n.memory() < before+(peak-before)/2
+			return n.residentMemory() < before+(peak-before)/2
 		})
-		t.Logf("memory was %d KiB, then %d, then %d", before>>10, peak>>10, n.memory()>>10)
+		t.Logf("memory was %d KiB, then %d, then %d", before>>10, peak>>10, n.residentMemory()>>10)
 	})
 }

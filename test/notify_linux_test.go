@@ -11,7 +11,7 @@ import (
 
 // With Type=notify-reload, the node notifies systemd when it is ready, when it has reloaded its
 // configuration (and whether that failed), and when it stops.
-func TestSystemdHearsHowTheNodeIs(t *testing.T) {
+func TestSystemdIsNotified(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	socket, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(dir, "notify"), Net: "unixgram"})
@@ -19,7 +19,7 @@ func TestSystemdHearsHowTheNodeIs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer socket.Close()
-	socket.SetReadDeadline(time.Now().Add(2 * patience))
+	socket.SetReadDeadline(time.Now().Add(2 * waitTimeout))
 	expect := func(want ...string) {
 		t.Helper()
 		datagram := make([]byte, 4096)
@@ -40,7 +40,7 @@ func TestSystemdHearsHowTheNodeIs(t *testing.T) {
 	file := filepath.Join(dir, "gopush.toml")
 	writeFile(t, file, nil)
 	notified := []string{"env", "NOTIFY_SOCKET=" + socket.LocalAddr().String(), binaryPath()}
-	n := start(t, dir, notified, "--config", file)
+	n := startProgram(t, dir, notified, "--config", file)
 	expect("READY=1", "STATUS=")
 	for _, change := range []struct{ text, status string }{
 		{"log_level = 'loud'", "configuration not reloaded; the old one stays: 1 mistake in the configuration: log_level"},

@@ -20,54 +20,55 @@ import (
 	"gopush/internal/testenv"
 )
 
-// away is how long the test stops each server. The figures in the docs were measured with 20 s.
-var away = flag.Duration("away", 4*time.Second, "how long TestOperations stops ZooKeeper and Redis, each")
+// outageDuration is how long the test stops each server. The figures in the docs were measured with
+// 20 s.
+var outageDuration = flag.Duration("away", 4*time.Second, "how long TestOperations stops ZooKeeper and Redis, each")
 
-// TestOperations performs routine maintenance on three nodes behind HAProxy while clients are
-// connected and backends push. It rotates secrets, API keys and certificates, stops and starts
+// TestMaintenanceUnderLoad performs routine maintenance on three nodes behind HAProxy while clients
+// are connected and backends push. It rotates secrets, API keys and certificates, stops and starts
 // ZooKeeper and Redis, and restarts every node.
 //
 // No acknowledged message may be lost, duplicated or reordered. Unstored pushes to keys in use may
 // fail only briefly. Stored pushes may fail while Redis is down, with an error that says to retry.
-func TestOperations(t *testing.T) {
+func TestMaintenanceUnderLoad(t *testing.T) {
 	t.Parallel()
 	o := newOperations(t)
-	o.phase("the secret of the cluster is changed", o.rotateSecret)
-	o.phase("API keys are changed", o.rotateAPIKeys)
-	o.phase("certificates are changed", o.rotateCertificates)
-	o.phase("ZooKeeper is away", func() {
+	o.runPhase("the secret of the cluster is changed", o.rotateSecret)
+	o.runPhase("API keys are changed", o.rotateAPIKeys)
+	o.runPhase("certificates are changed", o.rotateCertificates)
+	o.runPhase("ZooKeeper is away", func() {
 		o.registry.Kill()
-		o.goesOnFor(*away)
+		o.runLoadFor(*outageDuration)
 		o.registry.MustRestart()
 	})
-	o.phase("Redis is away", func() {
+	o.runPhase("Redis is away", func() {
 		o.c.store.Kill()
-		o.goesOnFor(*away)
+		o.runLoadFor(*outageDuration)
 		o.c.store.MustRestart()
 		o.c.expectReady("")
 	})
-	o.phase("every node is restarted", func() {
+	o.runPhase("every node is restarted", func() {
 		for _, m := range o.c.members {
 			if err := m.stop(); err != nil {
 				t.Errorf("%s ended with %v\n%s", m.name, err, m.stderr)
 			}
 			m.start()
-			o.c.agree(o.c.members...)
+			o.c.awaitRing(o.c.members...)
 		}
 	})
 	o.end()
-	o.account()
-	t.Logf("the test itself was late by %v at worst", o.late())
+	o.checkMessages()
+	t.Logf("the test itself was late by %v at worst", o.worstStall())
 }
 
 // operations is a cluster with clients and backends.
 type operations struct {
-	*rolling
+	*rollingLoad
 	registry *registryServer
 	dir      string // holds the secrets, API keys and certificates
 	secure   []string
 
-	late func() time.Duration
+	worstStall func() time.Duration
 
 	outages [operationKeys]outage // failures of unstored pushes, by key
 	trusted *x509.CertPool        // the first certificate and the next one
@@ -76,14 +77,14 @@ type operations struct {
 
 const (
 	operationKeys    = 4
-	operationDevices = 24
+	operationClients = 24
 	firstAPIKey      = "secret-of-the-first"
 	secondAPIKey     = "secret-of-the-second"
 )
 
 func newOperations(t *testing.T) *operations {
 	t.Helper()
-	o := &operations{rolling: &rolling{t: t, pushed: make([][]int, operationKeys)}, registry: startZooKeeper(t), dir: t.TempDir(), late: stalls()}
+	o := &operations{rollingLoad: &rollingLoad{t: t, pushed: make([][]int, operationKeys)}, registry: startZooKeeper(t), dir: t.TempDir(), worstStall: measureStalls()}
 	o.configure(`cluster.secret = "the first secret of the nodes"`)
 	o.write("keys", "backend:"+firstAPIKey)
 	cert, key, pool := selfSigned(t, o.dir)
@@ -100,9 +101,9 @@ func newOperations(t *testing.T) *operations {
 		m.flags = append(m.flags, "--public", at+"?tls_cert="+url.QueryEscape(cert)+"&tls_key="+url.QueryEscape(key))
 	}
 	c.startAll()
-	o.c, o.front = c, c.balance(o.secure...)
-	o.showAPIKey(firstAPIKey)
-	o.begin()
+	o.c, o.front = c, c.startBalancer(o.secure...)
+	o.useAPIKey(firstAPIKey)
+	o.startLoad()
 	return o
 }
 
@@ -123,13 +124,13 @@ func (o *operations) configure(lines ...string) {
 	o.write("gopush.toml", fmt.Sprintf("%s\napi_keys_file = %q\n", strings.Join(lines, "\n"), o.file("keys")))
 }
 
-// begin connects the clients and starts the backends, which push stored and unstored messages.
-func (o *operations) begin() {
-	living := o.connect(operationDevices)
+// startLoad connects the clients and starts the backends, which push stored and unstored messages.
+func (o *operations) startLoad() {
+	receiving := o.connect(operationClients)
 	for key := range operationKeys {
-		o.living.Go(func() { o.listenUnstored(living, key) })
+		o.receiving.Go(func() { o.listenUnstored(receiving, key) })
 	}
-	eventually(o.t, "clients of unstored messages are connected", func() bool { return o.there() == operationDevices+operationKeys })
+	eventually(o.t, "clients of unstored messages are connected", func() bool { return o.subscriberCount() == operationClients+operationKeys })
 	pushing := o.beginPushing()
 	for key := range operationKeys {
 		o.pushing.Go(func() { o.pushUnstored(pushing, key) })
@@ -160,7 +161,7 @@ func (o *operations) pushUnstored(ctx context.Context, key int) {
 	backend := httpClient()
 	for number := 1; ctx.Err() == nil; number++ {
 		began := time.Now()
-		o.outages[key].note(began, o.post(backend, o.front.admin, unstoredKey(key)+"?expire=0", number))
+		o.outages[key].record(began, o.post(backend, o.front.admin, unstoredKey(key)+"?expire=0", number))
 		time.Sleep(20 * time.Millisecond) // This sets the rate of the load.
 	}
 }
@@ -173,8 +174,8 @@ type outage struct {
 	errs    map[string]int
 }
 
-// note records the result of a push that started at began.
-func (o *outage) note(began time.Time, err error) {
+// record records the result of a push that started at began.
+func (o *outage) record(began time.Time, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	switch {
@@ -205,16 +206,16 @@ func (o *outage) take() (longest time.Duration, errs map[string]int) {
 	return longest, errs
 }
 
-// mostRefused is the longest that unstored pushes to a key in use may keep failing. One second is
+// maxOutage is the longest that unstored pushes to a key in use may keep failing. One second is
 // enough on an idle machine, but tests share the machine.
-const mostRefused = 4 * time.Second
+const maxOutage = 4 * time.Second
 
-// phase runs one maintenance step and reports the failures that the backends saw.
-func (o *operations) phase(what string, do func()) {
+// runPhase runs one maintenance step and reports the failures that the backends saw.
+func (o *operations) runPhase(what string, do func()) {
 	o.t.Helper()
 	began := time.Now()
 	do()
-	o.goesOnFor(time.Second)
+	o.runLoadFor(time.Second)
 	longest, errs := time.Duration(0), map[string]int{}
 	for i := range o.outages {
 		l, e := o.outages[i].take()
@@ -224,13 +225,13 @@ func (o *operations) phase(what string, do func()) {
 		}
 	}
 	o.t.Logf("%s, %.1f s: unstored pushes were refused for %v in a row at most; %v", what, time.Since(began).Seconds(), longest.Round(time.Millisecond), errs)
-	if longest > mostRefused {
+	if longest > maxOutage {
 		o.t.Errorf("%s: unstored pushes to a key in use were refused for %v in a row, want a second at most", what, longest)
 	}
 }
 
-// goesOnFor lets the load run for d.
-func (o *operations) goesOnFor(d time.Duration) {
+// runLoadFor lets the load run for d.
+func (o *operations) runLoadFor(d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -239,7 +240,7 @@ func (o *operations) goesOnFor(d time.Duration) {
 	}
 }
 
-func (o *operations) showAPIKey(secret string) { o.apiKey.Store(&secret) }
+func (o *operations) useAPIKey(secret string) { o.apiKey.Store(&secret) }
 
 func (o *operations) reloadAll() {
 	o.t.Helper()
@@ -253,18 +254,18 @@ func (o *operations) rotateSecret() {
 	o.reloadAll()
 	o.configure(`cluster.secret = "the second secret of the nodes"`)
 	o.reloadAll()
-	o.c.agree(o.c.members...)
+	o.c.awaitRing(o.c.members...)
 }
 
 func (o *operations) rotateAPIKeys() {
 	o.write("keys", "backend:"+firstAPIKey+"\nbackend2:"+secondAPIKey+"\n")
 	o.reloadAll()
-	o.showAPIKey(secondAPIKey)
-	o.goesOnFor(500 * time.Millisecond) // Let the requests with the first API key finish.
+	o.useAPIKey(secondAPIKey)
+	o.runLoadFor(500 * time.Millisecond) // Let the requests with the first API key finish.
 	o.write("keys", "backend2:"+secondAPIKey+"\n")
 	o.reloadAll()
 	for _, m := range o.c.members {
-		if a := do(o.t, "GET", m.adminURL("/v1/keys/k"), "", "X-API-Key", firstAPIKey); a.status != http.StatusUnauthorized {
+		if a := doHTTP(o.t, "GET", m.adminURL("/v1/keys/k"), "", "X-API-Key", firstAPIKey); a.status != http.StatusUnauthorized {
 			o.t.Errorf("%s takes an API key that was removed: %d", m.name, a.status)
 		}
 	}

@@ -14,13 +14,13 @@ import (
 
 func TestHealthCommand(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	writeFile(t, file, fmt.Appendf(nil, "ops = [%q]\nlog_level = 'a mistake'\n", n.ops[0]))
 	_, port, _ := strings.Cut(n.ops[0], ":")
 	expect := func(code int, text, env string, args ...string) {
 		t.Helper()
-		i := invoke(t, strings.Fields(env), "", append([]string{"health"}, args...)...)
+		i := startCommand(t, strings.Fields(env), "", append([]string{"health"}, args...)...)
 		if got := i.wait(); got != code || !strings.Contains(i.stderr.String(), text) {
 			t.Errorf("%s gopush health %q exits with %d and prints %q, want %d and %q", env, args, got, i.stderr, code, text)
 		}
@@ -32,14 +32,14 @@ func TestHealthCommand(t *testing.T) {
 	expect(1, "--config", "", "--config", file+".missing")
 	expect(1, "not an ops listener", "", "--ops", n.public[0])
 	expect(1, "connection refused", "", "--ops", testenv.FreeAddress(t))
-	do(t, http.MethodPost, n.adminURL("/v1/drain"), "")
+	doHTTP(t, http.MethodPost, n.adminURL("/v1/drain"), "")
 	expect(1, "the node is not ready", "", "--ops", n.ops[0])
 	expect(0, "", "", "--ops", n.ops[0], "--live")
 }
 
 func TestKeysCommandListsIdleKeysAfterBusyOnes(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	for _, key := range []string{"a", "b", "c"} {
 		n.push(key, "1", "")
 	}
@@ -51,7 +51,7 @@ func TestKeysCommandListsIdleKeysAfterBusyOnes(t *testing.T) {
 	want := []string{"b", "a", "c", "d"}
 	for _, limit := range []string{"100", "2", "1"} {
 		var got []string
-		for _, k := range n.keys("sort=rate&idle=1&limit=" + limit).Keys {
+		for _, k := range n.listKeys("sort=rate&idle=1&limit=" + limit).Keys {
 			got = append(got, k.Key)
 		}
 		if !slices.Equal(got, want) {
@@ -68,28 +68,28 @@ func TestKeysCommandListsIdleKeysAfterBusyOnes(t *testing.T) {
 
 func TestSentUpToCoversAllKeysOfAConnection(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	p := dial(t, n.public[0])
-	p.send(command("SUBSCRIBE", "a", "b"))
+	p.send(encodeCommand("SUBSCRIBE", "a", "b"))
 	p.expect("*3\r\n$9\r\nsubscribe\r\n$1\r\na\r\n:1\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nb\r\n:2\r\n")
 	var receipt struct{ ID string }
-	if err := json.Unmarshal([]byte(do(t, http.MethodPost, n.adminURL("/v1/push/b"), "1").body), &receipt); err != nil {
+	if err := json.Unmarshal([]byte(doHTTP(t, http.MethodPost, n.adminURL("/v1/push/b"), "1").body), &receipt); err != nil {
 		t.Fatal(err)
 	}
-	p.expect(command("message", "b", "1"))
-	if a := do(t, http.MethodGet, n.adminURL("/v1/connections?key=b"), ""); !strings.Contains(a.body, `"sent_up_to":"`+receipt.ID+`"`) {
+	p.expect(encodeCommand("message", "b", "1"))
+	if a := doHTTP(t, http.MethodGet, n.adminURL("/v1/connections?key=b"), ""); !strings.Contains(a.body, `"sent_up_to":"`+receipt.ID+`"`) {
 		t.Errorf("the connections are %s, want sent_up_to %s", a.body, receipt.ID)
 	}
 }
 
-func TestConnectionsOfAKeySayThatThereAreMore(t *testing.T) {
+func TestKeyConnectionListReportsMore(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	n.subscribe("k")
 	n.subscribe("k")
 	for limit, want := range map[string]bool{"1": true, "2": false} {
 		eventually(t, fmt.Sprintf("with the limit %s, more is %v", limit, want), func() bool {
-			a := do(t, http.MethodGet, n.adminURL("/v1/keys/k/connections?limit="+limit), "")
+			a := doHTTP(t, http.MethodGet, n.adminURL("/v1/keys/k/connections?limit="+limit), "")
 			return a.status == http.StatusOK && strings.Contains(a.body, `"more":true`) == want
 		})
 	}
@@ -97,7 +97,7 @@ func TestConnectionsOfAKeySayThatThereAreMore(t *testing.T) {
 
 func TestSubCommandReceivesTheLargestMessages(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-message-bytes", "2MiB")
+	n := startNode(t, "--max-message-bytes", "2MiB")
 	n.push("k", strings.Repeat("\x01", 3<<19), "") // 9 MiB as JSON
 	if out, errs, code := runCommand(t, "", "sub", "--addr", n.public[0], "--after", "0", "--count", "1", "k"); code != 0 || len(out) < 3<<19 {
 		t.Errorf("gopush sub exits with %d and prints %d bytes: %s", code, len(out), errs)

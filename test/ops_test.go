@@ -14,79 +14,80 @@ import (
 
 func TestLiveAndReady(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	for _, path := range []string{"/livez", "/readyz"} {
-		a := do(t, "GET", n.opsURL(path), "")
+		a := doHTTP(t, "GET", n.opsURL(path), "")
 		if a.status != http.StatusOK || a.body != "ok\n" || a.header.Get("Cache-Control") != "no-store" {
 			t.Errorf("%s answers %d %q %v, want 200 ok, not to be cached", path, a.status, a.body, a.header)
 		}
-		if a := do(t, "POST", n.opsURL(path), ""); a.status != http.StatusMethodNotAllowed {
+		if a := doHTTP(t, "POST", n.opsURL(path), ""); a.status != http.StatusMethodNotAllowed {
 			t.Errorf("POST %s answers %d, want 405", path, a.status)
 		}
-		if a := do(t, "GET", n.publicURL(path), ""); a.status != http.StatusNotFound {
+		if a := doHTTP(t, "GET", n.publicURL(path), ""); a.status != http.StatusNotFound {
 			t.Errorf("%s on a public listener answers %d, want 404", path, a.status)
 		}
 	}
 }
 
-// closings has one scenario for each of several close reasons. Each makes n close a connection.
-var closings = []struct {
+// closeScenarios has one scenario for each of several close reasons. Each makes n close a
+// connection.
+var closeScenarios = []struct {
 	reason string
-	do     func(n *node) *peer
+	do     func(n *node) *rawConn
 }{
-	{"peer_closed", func(n *node) *peer {
+	{"peer_closed", func(n *node) *rawConn {
 		p := n.subscribe("k")
 		p.closeWrite()
 		return p
 	}},
-	{"bad_command", func(n *node) *peer { return n.sent(command("nonsense")) }},
-	{"bad_heartbeat", func(n *node) *peer {
+	{"bad_command", func(n *node) *rawConn { return n.dialAndSend(encodeCommand("nonsense")) }},
+	{"bad_heartbeat", func(n *node) *rawConn {
 		p := n.subscribe("k")
 		p.send("x")
 		return p
 	}},
-	{"bad_handshake", func(n *node) *peer {
-		return n.sent(strings.Replace(handshake("k", ""), "Version: 13", "Version: 12", 1))
+	{"bad_handshake", func(n *node) *rawConn {
+		return n.dialAndSend(strings.Replace(wsHandshake("k", ""), "Version: 13", "Version: 12", 1))
 	}},
-	{"bad_frame", func(n *node) *peer { return n.sent(handshake("k", "") + unmasked(fin|opText, "h")) }},
-	{"too_long", func(n *node) *peer { return n.sent("GET /" + strings.Repeat("x", 70_000)) }},
-	{"origin_refused", func(n *node) *peer { return n.sent(handshake("k", "", "Origin: https://evil.example")) }},
-	{"first_packet_timeout", func(n *node) *peer { return n.sent("") }},
-	{"kicked", func(n *node) *peer {
+	{"bad_frame", func(n *node) *rawConn { return n.dialAndSend(wsHandshake("k", "") + unmaskedFrame(finBit|opText, "h")) }},
+	{"too_long", func(n *node) *rawConn { return n.dialAndSend("GET /" + strings.Repeat("x", 70_000)) }},
+	{"origin_refused", func(n *node) *rawConn { return n.dialAndSend(wsHandshake("k", "", "Origin: https://evil.example")) }},
+	{"first_packet_timeout", func(n *node) *rawConn { return n.dialAndSend("") }},
+	{"kicked", func(n *node) *rawConn {
 		p := n.subscribe("kicked")
-		do(n.t, "DELETE", n.adminURL("/v1/keys/kicked/connections"), "")
+		doHTTP(n.t, "DELETE", n.adminURL("/v1/keys/kicked/connections"), "")
 		return p
 	}},
-	{"max_subscribers_per_key", func(n *node) *peer {
+	{"max_subscribers_per_key", func(n *node) *rawConn {
 		n.subscribe("full")
 		n.subscribe("full")
-		return n.sent(command("sub", "full", "60"))
+		return n.dialAndSend(encodeCommand("sub", "full", "60"))
 	}},
 }
 
-// sent opens a connection and sends text.
-func (n *node) sent(text string) *peer {
+// dialAndSend opens a connection and sends text.
+func (n *node) dialAndSend(text string) *rawConn {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
-	p.write(text)
+	p.trySend(text)
 	return p
 }
 
 // Each close reason has its own metric label, which exists from the start and counts only that
 // reason.
-func TestEveryReasonToCloseIsCounted(t *testing.T) {
-	onEngines(t, []string{"--allowed-origins", "https://good.example", "--first-packet-timeout", "500ms", "--max-subscribers-per-key", "2"}, func(t *testing.T, n *node) {
+func TestEveryCloseReasonIsCounted(t *testing.T) {
+	forEachEngine(t, []string{"--allowed-origins", "https://good.example", "--first-packet-timeout", "500ms", "--max-subscribers-per-key", "2"}, func(t *testing.T, n *node) {
 		known := []string{
 			"auth_failed", "bad_command", "bad_frame", "bad_handshake", "bad_heartbeat", "bad_proxy_header", "busy", "command_timeout", "draining", "failed", "first_packet_timeout",
 			"heartbeat_timeout", "http_timeout", "key_unknown", "kicked", "lingered", "max_connections", "max_connections_per_address", "max_handshakes_per_address", "max_memory", "max_subscribers_per_key", "origin_refused",
 			"peer_closed", "resume_failed", "shutdown", "slow", "tls_handshake_failed", "token_refused", "too_long",
 			"wrong_node",
 		}
-		if got := slices.Sorted(maps.Keys(n.closings())); !slices.Equal(got, known) {
+		if got := slices.Sorted(maps.Keys(n.closedCounts())); !slices.Equal(got, known) {
 			t.Errorf("the reasons to close are %q, want %q", got, known)
 		}
-		want := n.closings()
-		for _, c := range closings {
+		want := n.closedCounts()
+		for _, c := range closeScenarios {
 			p := c.do(n)
 			// The node has sent everything and waits for the peer to close.
 			_, _ = io.Copy(io.Discard, p)
@@ -94,7 +95,7 @@ func TestEveryReasonToCloseIsCounted(t *testing.T) {
 			want[c.reason]++
 			var got map[string]int
 			eventually(t, "a connection closed with reason "+c.reason, func() bool {
-				got = n.closings()
+				got = n.closedCounts()
 				return got[c.reason] >= want[c.reason]
 			})
 			if !maps.Equal(got, want) {
@@ -104,11 +105,11 @@ func TestEveryReasonToCloseIsCounted(t *testing.T) {
 	})
 }
 
-// closings returns how many connections were closed, by reason.
-func (n *node) closings() map[string]int {
+// closedCounts returns how many connections were closed, by reason.
+func (n *node) closedCounts() map[string]int {
 	n.t.Helper()
 	counts := map[string]int{}
-	for line := range strings.Lines(do(n.t, "GET", n.opsURL("/metrics"), "").body) {
+	for line := range strings.Lines(doHTTP(n.t, "GET", n.opsURL("/metrics"), "").body) {
 		rest, ok := strings.CutPrefix(line, `gopush_connections_closed_total{reason="`)
 		if !ok {
 			continue
@@ -126,7 +127,7 @@ func (n *node) closings() map[string]int {
 // The metrics count each event exactly once.
 func TestMetrics(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-message-bytes", "1000")
+	n := startNode(t, "--max-message-bytes", "1000")
 	p := n.subscribe("k", "", "1")
 	web := n.subscribeWS("k", "&ver=1")
 	n.push("k", "1", "?expire=60")
@@ -139,7 +140,7 @@ func TestMetrics(t *testing.T) {
 	p.expect("+h\r\n")
 	resumed := n.subscribe("k", "", "1", "0")
 	resumed.next()
-	do(t, "POST", n.adminURL("/v1/push/k"), strings.Repeat("x", 1001))
+	doHTTP(t, "POST", n.adminURL("/v1/push/k"), strings.Repeat("x", 1001))
 	for name, want := range map[string]float64{
 		`gopush_pushes_total{outcome="accepted"}`:                              2,
 		`gopush_pushes_stored_total`:                                           1,
@@ -157,13 +158,13 @@ func TestMetrics(t *testing.T) {
 		`gopush_http_request_seconds_count{route="/v1/push/{key}"}`:            3,
 		`gopush_http_request_seconds_bucket{route="/v1/push/{key}",le="+Inf"}`: 3,
 	} {
-		if got := n.count(name); got != want {
+		if got := n.metricValue(name); got != want {
 			t.Errorf("%s is %v, want %v", name, got, want)
 		}
 	}
 	for _, name := range []string{"go_goroutines", "process_open_fds", "gopush_connections"} {
-		if n.count(name) < 1 {
-			t.Errorf("%s is %q", name, n.metric(name))
+		if n.metricValue(name) < 1 {
+			t.Errorf("%s is %q", name, n.metricText(name))
 		}
 	}
 }
@@ -171,21 +172,21 @@ func TestMetrics(t *testing.T) {
 // /stat has the types and fields of gopush-cluster.
 func TestStat(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--node", "the-node")
+	n := startNode(t, "--node", "the-node")
 	gone := n.subscribe("gone")
 	n.subscribe("k")
 	n.subscribe("k")
 	gone.Close()
 	n.push("k", "1", "?expire=60")
-	do(t, "POST", n.adminURL("/v1/push/k"), strings.Repeat("x", 1<<20+1))
-	eventually(t, "the closed connection is counted", func() bool { return n.count("gopush_unsubscriptions_total") == 1 })
+	doHTTP(t, "POST", n.adminURL("/v1/push/k"), strings.Repeat("x", 1<<20+1))
+	eventually(t, "the closed connection is counted", func() bool { return n.metricValue("gopush_unsubscriptions_total") == 1 })
 	for kind, want := range map[string]string{
 		"channel":       `{"access":3,"create":2,"current":1,"delete":1}`,
 		"channel&key=k": `{"channel":{"conn":2}}`,
 		"message":       `{"failed":0,"succeed":1,"total":1}`,
 		"connection":    `{"add":3,"current":2,"remove":1}`,
 	} {
-		if got := compact(n.stat(kind)); got != want {
+		if got := compactJSON(n.stat(kind)); got != want {
 			t.Errorf("/stat?type=%s is %s, want %s", kind, got, want)
 		}
 	}
@@ -210,7 +211,7 @@ func TestStat(t *testing.T) {
 		t.Errorf("config is %v", got)
 	}
 	for _, query := range []string{"?type=nonsense", ""} {
-		if a := do(t, "GET", n.opsURL("/stat"+query), ""); a.status != http.StatusNotFound {
+		if a := doHTTP(t, "GET", n.opsURL("/stat"+query), ""); a.status != http.StatusNotFound {
 			t.Errorf("/stat%s answers %d %s, want 404", query, a.status, a.body)
 		}
 	}
@@ -219,14 +220,14 @@ func TestStat(t *testing.T) {
 // stat requests one type of /stat, checks that the response is indented JSON, and decodes it.
 func (n *node) stat(kind string) map[string]any {
 	n.t.Helper()
-	a := do(n.t, "GET", n.opsURL("/stat?type="+kind), "")
+	a := doHTTP(n.t, "GET", n.opsURL("/stat?type="+kind), "")
 	if !strings.HasPrefix(a.body, "{\n    \"") || a.header.Get("Content-Type") != jsonType {
 		n.t.Errorf("/stat?type=%s is not indented JSON: %s %.60q", kind, a.header.Get("Content-Type"), a.body)
 	}
 	return parseJSON[map[string]any](n.t, a)
 }
 
-func compact(v any) string {
+func compactJSON(v any) string {
 	b, _ := json.Marshal(v)
 	return string(b)
 }
@@ -234,7 +235,7 @@ func compact(v any) string {
 func TestProfiles(t *testing.T) {
 	t.Parallel()
 	const secret = "secret-on-the-command-line"
-	n := serve(t, "--api-keys", "web:"+secret)
+	n := startNode(t, "--api-keys", "web:"+secret)
 	for path, want := range map[string]string{
 		"/debug/pprof/":                  "goroutine",
 		"/debug/pprof/goroutine?debug=1": "goroutine profile: total",
@@ -244,11 +245,11 @@ func TestProfiles(t *testing.T) {
 		"/debug/pprof/trace?seconds=1":   "go 1.",
 		"/debug/pprof/symbol":            "num_symbols: 1",
 	} {
-		if a := do(t, "GET", n.opsURL(path), ""); a.status != http.StatusOK || !strings.Contains(a.body, want) {
+		if a := doHTTP(t, "GET", n.opsURL(path), ""); a.status != http.StatusOK || !strings.Contains(a.body, want) {
 			t.Errorf("%s answers %d %.100q, want %q in it", path, a.status, a.body, want)
 		}
 	}
-	if a := do(t, "GET", n.opsURL("/debug/pprof/cmdline"), ""); a.status != http.StatusNotFound || strings.Contains(a.body, secret) {
+	if a := doHTTP(t, "GET", n.opsURL("/debug/pprof/cmdline"), ""); a.status != http.StatusNotFound || strings.Contains(a.body, secret) {
 		t.Errorf("/debug/pprof/cmdline answers %d %q, want 404: the command line may hold secrets", a.status, a.body)
 	}
 }
@@ -256,7 +257,7 @@ func TestProfiles(t *testing.T) {
 // The log level is read and set while the node runs.
 func TestLogLevel(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	for _, tt := range []struct {
 		method, body string
 		status       int
@@ -269,7 +270,7 @@ func TestLogLevel(t *testing.T) {
 		{"PUT", "Error\n", 200, `{"level":"ERROR"}`},
 		{"POST", "info", 405, "GET, PUT"},
 	} {
-		if a := do(t, tt.method, n.opsURL("/loglevel"), tt.body); a.status != tt.status || !strings.Contains(a.body, tt.want) {
+		if a := doHTTP(t, tt.method, n.opsURL("/loglevel"), tt.body); a.status != tt.status || !strings.Contains(a.body, tt.want) {
 			t.Errorf("%s %q answers %d %s, want %d %s", tt.method, tt.body, a.status, a.body, tt.status, tt.want)
 		}
 		if tt.body == "debug" {

@@ -14,23 +14,23 @@ import (
 // the messages that the message process stored, and a killed node soon disappears from the ring.
 func TestGopushTakesOverFromAGopushCluster(t *testing.T) {
 	t.Parallel()
-	keeper := startZooKeeper(t)
-	o := newOriginals(t, keeper.Addr, "/test")
+	zooKeeper := startZooKeeper(t)
+	o := newOriginals(t, zooKeeper.Addr, "/test")
 	o.startMessages()
 	o.startComet("comet1")
 	web := o.startWeb()
-	web.sees(1, "comet1")
+	web.awaitNodes(1, "comet1")
 	eventually(t, "the comet process knows its ring", func() bool { return web.push("k", `"before"`, 600) == retOK })
 
 	c := newCluster(t, clusterConfig{
-		nodes: 2, idle: true, registry: func(*cluster) string { return keeper.setting() },
+		nodes: 2, idle: true, registry: func(*cluster) string { return zooKeeper.setting() },
 		flags: []string{"--legacy-rpc", "on", "--cluster.registry-username", "gopush", "--cluster.registry-password", "of the registry"},
 	})
 	c.members[0].start()
-	web.sees(2, "comet1", "n1")
+	web.awaitNodes(2, "comet1", "n1")
 	o.startComet("comet2")
-	web.sees(2, "comet1", "comet2", "n1")
-	for _, key := range keysAt(web, "comet2", 10) {
+	web.awaitNodes(2, "comet1", "comet2", "n1")
+	for _, key := range keysOwnedBy(web, "comet2", 10) {
 		eventually(t, "comet2 takes pushes to "+key, func() bool { return web.push(key, `"x"`, 600) == retOK })
 	}
 
@@ -44,15 +44,15 @@ func TestGopushTakesOverFromAGopushCluster(t *testing.T) {
 	}
 
 	c.members[1].start()
-	web.sees(3, "comet1", "comet2", "n1", "n2")
+	web.awaitNodes(3, "comet1", "comet2", "n1", "n2")
 	killed := time.Now()
 	c.members[0].kill()
-	web.sees(2, "comet1", "comet2", "n2")
+	web.awaitNodes(2, "comet1", "comet2", "n2")
 	t.Logf("a killed node is named for %v, with a session timeout of %v", time.Since(killed).Round(time.Millisecond), sessionTimeout)
 }
 
-// keysAt returns count keys that node owns in the web process's ring.
-func keysAt(w *originalWeb, node string, count int) (keys []string) {
+// keysOwnedBy returns count keys that node owns in the web process's ring.
+func keysOwnedBy(w *originalWeb, node string, count int) (keys []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i := 0; len(keys) < count; i++ {

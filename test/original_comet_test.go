@@ -33,7 +33,7 @@ type originalKey struct {
 // startComet starts a comet process that is registered as the node name.
 func (o *originals) startComet(name string) *OriginalComet {
 	o.t.Helper()
-	c := &OriginalComet{name: name, keys: map[string]*originalKey{}, messages: messageProcesses{known: map[string]*remote{}}}
+	c := &OriginalComet{name: name, keys: map[string]*originalKey{}, messages: messageProcesses{known: map[string]*rpcConn{}}}
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		o.t.Fatal(err)
@@ -50,7 +50,7 @@ func (o *originals) startComet(name string) *OriginalComet {
 	}()
 	addr := o.serve("CometRPC", c)
 	conn := o.connect()
-	o.register(conn, o.prefix+"/gopush-cluster-comet/"+name, legacyComet{RPC: []string{addr}, TCP: []string{ln.Addr().String()}, WS: []string{}, Weight: 1})
+	o.register(conn, o.prefix+"/gopush-cluster-comet/"+name, cometEntry{RPC: []string{addr}, TCP: []string{ln.Addr().String()}, WS: []string{}, Weight: 1})
 	go c.messages.watch(o, conn)
 	return c
 }
@@ -72,13 +72,13 @@ func (c *OriginalComet) channel(key string) (*originalKey, error) {
 	return k, nil
 }
 
-// originalMid is the last message ID that was assigned.
-var originalMid atomic.Int64
+// lastOriginalID is the last message ID that was assigned.
+var lastOriginalID atomic.Int64
 
-func nextOriginalMid() int64 {
+func nextOriginalID() int64 {
 	for {
-		last := originalMid.Load()
-		if next := max(time.Now().UnixNano()/100, last+1); originalMid.CompareAndSwap(last, next) {
+		last := lastOriginalID.Load()
+		if next := max(time.Now().UnixNano()/100, last+1); lastOriginalID.CompareAndSwap(last, next) {
 			return next
 		}
 	}
@@ -92,13 +92,13 @@ func (c *OriginalComet) PushPrivate(args *PushArgs, _ *int) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	mid := nextOriginalMid()
+	id := nextOriginalID()
 	if args.Expire > 0 {
-		if err := c.messages.call("MessageRPC.SavePrivate", &SaveArgs{args.Key, args.Msg, mid, args.Expire}, new(int)); err != nil {
+		if err := c.messages.call("MessageRPC.SavePrivate", &SaveArgs{args.Key, args.Msg, id, args.Expire}, new(int)); err != nil {
 			return err
 		}
 	}
-	k.send(args.Msg, mid)
+	k.send(args.Msg, id)
 	return nil
 }
 
@@ -113,9 +113,9 @@ func (c *OriginalComet) PushPrivates(args *PushManyArgs, reply *PushManyReply) e
 			keys = append(keys, key)
 		}
 	}
-	mid, saved := nextOriginalMid(), SaveManyReply{}
+	id, saved := nextOriginalID(), SaveManyReply{}
 	if args.Expire > 0 {
-		if err := c.messages.call("MessageRPC.SavePrivates", &SaveManyArgs{keys, args.Msg, mid, args.Expire}, &saved); err != nil {
+		if err := c.messages.call("MessageRPC.SavePrivates", &SaveManyArgs{keys, args.Msg, id, args.Expire}, &saved); err != nil {
 			reply.FKeys = append(reply.FKeys, keys...)
 			return nil
 		}
@@ -126,14 +126,14 @@ func (c *OriginalComet) PushPrivates(args *PushManyArgs, reply *PushManyReply) e
 	reply.FKeys = append(reply.FKeys, saved.FKeys...)
 	for _, k := range channels {
 		k.mu.Lock()
-		k.send(args.Msg, mid)
+		k.send(args.Msg, id)
 		k.mu.Unlock()
 	}
 	return nil
 }
 
-func (k *originalKey) send(msg json.RawMessage, mid int64) {
-	text := fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0}`, msg, mid)
+func (k *originalKey) send(msg json.RawMessage, id int64) {
+	text := fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0}`, msg, id)
 	for conn := range k.conns {
 		fmt.Fprintf(conn, "$%d\r\n%s\r\n", len(text), text)
 	}

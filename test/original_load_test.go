@@ -21,13 +21,13 @@ type originalLoad struct {
 
 	mu sync.Mutex
 	// by key: the stored messages that were acknowledged with ret 0
-	stored map[string]map[string]bool
-	got    map[string]map[string]bool // by key: the messages that its client received
-	rets   map[int]int                // the number of responses, by ret
-	failed time.Duration              // the longest time for which pushes to a key kept failing
+	stored         map[string]map[string]bool
+	got            map[string]map[string]bool // by key: the messages that its client received
+	rets           map[int]int                // the number of responses, by ret
+	longestFailure time.Duration              // the longest time for which pushes to a key kept failing
 }
 
-func (w *originalWeb) load(keys, pushers int) *originalLoad {
+func (w *originalWeb) startLoad(keys, pushers int) *originalLoad {
 	l := &originalLoad{w: w, stored: map[string]map[string]bool{}, got: map[string]map[string]bool{}, rets: map[int]int{}}
 	ended := make(chan struct{})
 	var working sync.WaitGroup
@@ -64,7 +64,7 @@ func (l *originalLoad) pushAll(pusher int, ended <-chan struct{}) {
 		for began, try := time.Now(), 0; !isClosed(ended); try++ {
 			msg := fmt.Sprintf(`"%d %d %d"`, pusher, i, try)
 			ret := l.w.push(key, msg, expire)
-			l.note(key, msg, expire, ret, time.Since(began))
+			l.recordPush(key, msg, expire, ret, time.Since(began))
 			if ret == retOK {
 				break
 			}
@@ -74,12 +74,12 @@ func (l *originalLoad) pushAll(pusher int, ended <-chan struct{}) {
 	}
 }
 
-func (l *originalLoad) note(key, msg string, expire uint, ret int, took time.Duration) {
+func (l *originalLoad) recordPush(key, msg string, expire uint, ret int, took time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.rets[ret]++
 	if ret != retOK {
-		l.failed = max(l.failed, took)
+		l.longestFailure = max(l.longestFailure, took)
 	} else if expire > 0 {
 		l.stored[key][msg] = true
 	}
@@ -97,7 +97,7 @@ func (l *originalLoad) listen(key string, ended <-chan struct{}) {
 }
 
 func (l *originalLoad) session(key, addr string, last *int64, ended <-chan struct{}) {
-	conn, err := net.DialTimeout("tcp", addr, patience)
+	conn, err := net.DialTimeout("tcp", addr, waitTimeout)
 	if err != nil {
 		return
 	}
@@ -112,7 +112,7 @@ func (l *originalLoad) session(key, addr string, last *int64, ended <-chan struc
 		}
 	}()
 	r := bufio.NewReader(conn)
-	if _, err := conn.Write([]byte(command("sub", key, "60", "", "1"))); err != nil {
+	if _, err := conn.Write([]byte(encodeCommand("sub", key, "60", "", "1"))); err != nil {
 		return
 	}
 	if line, err := r.ReadString('\n'); err != nil || line != "+h\r\n" {
@@ -123,7 +123,7 @@ func (l *originalLoad) session(key, addr string, last *int64, ended <-chan struc
 		return
 	}
 	for _, m := range missed {
-		l.take(key, m, last)
+		l.recordMessage(key, m, last)
 	}
 	for {
 		line, err := r.ReadString('\n')
@@ -135,20 +135,20 @@ func (l *originalLoad) session(key, addr string, last *int64, ended <-chan struc
 			Mid int64           `json:"mid"`
 		}
 		if line[0] == '{' && json.Unmarshal([]byte(line), &m) == nil {
-			l.take(key, &rpcMessage{Msg: m.Msg, MsgId: m.Mid}, last)
+			l.recordMessage(key, &rpcMessage{Msg: m.Msg, MsgId: m.Mid}, last)
 		}
 	}
 }
 
-func (l *originalLoad) take(key string, m *rpcMessage, last *int64) {
+func (l *originalLoad) recordMessage(key string, m *rpcMessage, last *int64) {
 	*last = max(*last, m.MsgId)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.got[key][string(m.Msg)] = true
 }
 
-// account checks that the web process returns each acknowledged stored message exactly once.
-func (l *originalLoad) account(when string) {
+// checkStored checks that the web process returns each acknowledged stored message exactly once.
+func (l *originalLoad) checkStored(when string) {
 	t := l.w.o.t
 	t.Helper()
 	l.mu.Lock()
@@ -156,8 +156,8 @@ func (l *originalLoad) account(when string) {
 	for key, msgs := range l.stored {
 		pushed[key] = maps.Clone(msgs)
 	}
-	rets, failed := maps.Clone(l.rets), l.failed
-	l.rets, l.failed = map[int]int{}, 0
+	rets, failed := maps.Clone(l.rets), l.longestFailure
+	l.rets, l.longestFailure = map[int]int{}, 0
 	l.mu.Unlock()
 	total, lost, twice := 0, 0, 0
 	for key, msgs := range pushed {
@@ -180,7 +180,7 @@ func (l *originalLoad) account(when string) {
 		}
 	}
 	t.Logf("%s: %d stored messages, %d not found, %d found twice; pushes by ret %v, failing for %v at most", when, total, lost, twice, rets, failed)
-	if failed >= againAfter {
+	if failed >= retryDelay {
 		t.Errorf("%s: pushes to a key failed for %v, as when a web process has seen a node without a process", when, failed)
 	}
 	if lost+twice > 0 {
@@ -188,9 +188,9 @@ func (l *originalLoad) account(when string) {
 	}
 }
 
-// unseen returns the number of stored messages that the client of their key has not received. The
-// load must be stopped.
-func (l *originalLoad) unseen() (n int) {
+// countUnreceived returns the number of stored messages that the client of their key has not
+// received. The load must be stopped.
+func (l *originalLoad) countUnreceived() (n int) {
 	for key, msgs := range l.stored {
 		for msg := range msgs {
 			if !l.got[key][msg] {

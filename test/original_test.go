@@ -65,8 +65,8 @@ type originals struct {
 	ended  chan struct{}
 }
 
-// againAfter is how long a process waits before it retries if it finds nothing in ZooKeeper.
-const againAfter = 3 * time.Second
+// retryDelay is how long a process waits before it retries if it finds nothing in ZooKeeper.
+const retryDelay = 3 * time.Second
 
 func newOriginals(t *testing.T, zooKeeper, prefix string) *originals {
 	o := &originals{t: t, addr: zooKeeper, prefix: prefix, ended: make(chan struct{})}
@@ -114,9 +114,9 @@ func (o *originals) sleep(d time.Duration) bool {
 	}
 }
 
-// remote is a net/rpc connection to another process. It is pinged every second and redialed if the
+// rpcConn is a net/rpc connection to another process. It is pinged every second and redialed if the
 // process does not respond.
-type remote struct {
+type rpcConn struct {
 	addr   string
 	weight int
 
@@ -125,12 +125,12 @@ type remote struct {
 	closed bool
 }
 
-func (o *originals) dial(service, addr string, weight int) (*remote, error) {
+func (o *originals) dial(service, addr string, weight int) (*rpcConn, error) {
 	client, err := rpc.Dial("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	r := &remote{addr: addr, weight: weight, client: client}
+	r := &rpcConn{addr: addr, weight: weight, client: client}
 	go func() {
 		for o.sleep(time.Second) && !r.isClosed() {
 			if r.call(service+".Ping", 0, new(int)) == nil {
@@ -138,7 +138,7 @@ func (o *originals) dial(service, addr string, weight int) (*remote, error) {
 			}
 			if client, err := rpc.Dial("tcp", addr); err == nil {
 				r.swap(client)
-			} else if !o.sleep(againAfter) {
+			} else if !o.sleep(retryDelay) {
 				return
 			}
 		}
@@ -147,27 +147,27 @@ func (o *originals) dial(service, addr string, weight int) (*remote, error) {
 	return r, nil
 }
 
-func (r *remote) call(method string, args, reply any) error {
+func (r *rpcConn) call(method string, args, reply any) error {
 	r.mu.Lock()
 	client := r.client
 	r.mu.Unlock()
 	return client.Call(method, args, reply)
 }
 
-func (r *remote) swap(client *rpc.Client) {
+func (r *rpcConn) swap(client *rpc.Client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.client.Close()
 	r.client = client
 }
 
-func (r *remote) isClosed() bool {
+func (r *rpcConn) isClosed() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.closed
 }
 
-func (r *remote) close() {
+func (r *rpcConn) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.client.Close()
@@ -177,7 +177,7 @@ func (r *remote) close() {
 // messageProcesses is the set of message processes that a web or comet process knows.
 type messageProcesses struct {
 	mu    sync.Mutex
-	known map[string]*remote // by address
+	known map[string]*rpcConn // by address
 }
 
 // watch keeps p in sync with ZooKeeper until the test ends.
@@ -186,28 +186,28 @@ func (p *messageProcesses) watch(o *originals, conn *zk.Conn) {
 	for {
 		children, _, changed, err := conn.ChildrenW(root)
 		if err != nil || len(children) == 0 {
-			p.keep(map[string]bool{})
-			if !o.sleep(againAfter) {
+			p.retain(map[string]bool{})
+			if !o.sleep(retryDelay) {
 				return
 			}
 			continue
 		}
 		there := map[string]bool{}
 		for _, child := range children {
-			var said struct {
+			var output struct {
 				RPC    []string `json:"rpc"`
 				Weight int      `json:"weight"`
 			}
 			data, _, err := conn.Get(path.Join(root, child))
-			if err != nil || json.Unmarshal(data, &said) != nil {
+			if err != nil || json.Unmarshal(data, &output) != nil {
 				continue
 			}
-			for _, addr := range said.RPC {
+			for _, addr := range output.RPC {
 				there[addr] = true
-				p.meet(o, addr, said.Weight)
+				p.add(o, addr, output.Weight)
 			}
 		}
-		p.keep(there)
+		p.retain(there)
 		select {
 		case <-changed:
 		case <-o.ended:
@@ -216,7 +216,7 @@ func (p *messageProcesses) watch(o *originals, conn *zk.Conn) {
 	}
 }
 
-func (p *messageProcesses) meet(o *originals, addr string, weight int) {
+func (p *messageProcesses) add(o *originals, addr string, weight int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.known[addr] != nil {
@@ -228,8 +228,8 @@ func (p *messageProcesses) meet(o *originals, addr string, weight int) {
 	}
 }
 
-// keep forgets the processes whose addresses are not in there. Their connections stay open.
-func (p *messageProcesses) keep(there map[string]bool) {
+// retain forgets the processes whose addresses are not in there. Their connections stay open.
+func (p *messageProcesses) retain(there map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for addr := range p.known {
@@ -241,10 +241,10 @@ func (p *messageProcesses) keep(there map[string]bool) {
 
 // pick returns a random process, chosen by weight, or nil if there is none. Like the original, it
 // draws a new random number in each step of its search.
-func (p *messageProcesses) pick() *remote {
+func (p *messageProcesses) pick() *rpcConn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	all, total := []*remote{}, 0.0
+	all, total := []*rpcConn{}, 0.0
 	for _, r := range p.known {
 		all = append(all, r)
 		total += float64(r.weight)
@@ -252,7 +252,7 @@ func (p *messageProcesses) pick() *remote {
 	if len(all) == 0 {
 		return nil
 	}
-	slices.SortFunc(all, func(a, b *remote) int { return a.weight - b.weight })
+	slices.SortFunc(all, func(a, b *rpcConn) int { return a.weight - b.weight })
 	shares, sum := make([]float64, len(all)), 0.0
 	for i, r := range all {
 		sum += float64(r.weight) / total

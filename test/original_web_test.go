@@ -37,8 +37,8 @@ type originalWeb struct {
 
 // originalNode is a node as it is registered in ZooKeeper.
 type originalNode struct {
-	legacyComet
-	remote *remote // nil until it is dialed
+	cometEntry
+	remote *rpcConn // nil until it is dialed
 }
 
 // nodeChange reports that a node has appeared (node is nil), that its details were read (node is
@@ -52,11 +52,11 @@ type nodeChange struct {
 func (o *originals) startWeb() *originalWeb {
 	w := &originalWeb{
 		o: o, zk: o.connect(), lock: o.prefix + "/gopush-migrate-lock", changes: make(chan nodeChange, 1024),
-		messages: messageProcesses{known: map[string]*remote{}}, nodes: map[string]*originalNode{},
+		messages: messageProcesses{known: map[string]*rpcConn{}}, nodes: map[string]*originalNode{},
 	}
 	go w.messages.watch(o, w.zk)
 	go w.watchNodes()
-	go w.takeChanges()
+	go w.applyChanges()
 	return w
 }
 
@@ -76,7 +76,7 @@ func (w *originalWeb) watchNodes() {
 			for name := range w.known() {
 				w.changes <- nodeChange{name: name, gone: true}
 			}
-			if !w.o.sleep(againAfter) {
+			if !w.o.sleep(retryDelay) {
 				return
 			}
 			continue
@@ -111,10 +111,10 @@ func (w *originalWeb) watchNode(name string) {
 		}
 		var node *originalNode
 		if err == nil && len(children) > 0 {
-			node, err = w.register(path.Join(dir, slices.Min(children)))
+			node, err = w.readEntry(path.Join(dir, slices.Min(children)))
 		}
 		if err != nil || node == nil {
-			if !w.o.sleep(againAfter) {
+			if !w.o.sleep(retryDelay) {
 				return
 			}
 			continue
@@ -128,13 +128,13 @@ func (w *originalWeb) watchNode(name string) {
 	}
 }
 
-func (w *originalWeb) register(znode string) (*originalNode, error) {
+func (w *originalWeb) readEntry(znode string) (*originalNode, error) {
 	node := new(originalNode)
 	data, _, err := w.zk.Get(znode)
 	if err != nil {
 		return nil, err
 	}
-	if err := json.Unmarshal(data, &node.legacyComet); err != nil {
+	if err := json.Unmarshal(data, &node.cometEntry); err != nil {
 		return nil, err
 	}
 	if len(node.RPC) == 0 {
@@ -144,8 +144,8 @@ func (w *originalWeb) register(znode string) (*originalNode, error) {
 	return node, err
 }
 
-// takeChanges rebuilds the ring after each change and sends it to all nodes.
-func (w *originalWeb) takeChanges() {
+// applyChanges rebuilds the ring after each change and sends it to all nodes.
+func (w *originalWeb) applyChanges() {
 	for {
 		var c nodeChange
 		select {
@@ -159,7 +159,7 @@ func (w *originalWeb) takeChanges() {
 		case c.gone:
 			delete(nodes, c.name)
 		case c.node == nil:
-			nodes[c.name] = &originalNode{legacyComet: legacyComet{Weight: 1}}
+			nodes[c.name] = &originalNode{cometEntry: cometEntry{Weight: 1}}
 			go w.watchNode(c.name)
 		default:
 			nodes[c.name] = c.node
@@ -186,16 +186,16 @@ func (w *originalWeb) migrate(c nodeChange, weights map[string]int) {
 	if _, err := w.zk.Create(w.lock, []byte("1"), zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
 		return
 	}
-	var telling sync.WaitGroup
+	var migrating sync.WaitGroup
 	for _, node := range w.known() {
 		if node.remote != nil {
 			// If the call fails, the node is notified at the next change.
-			telling.Go(func() { _ = node.remote.call("CometRPC.Migrate", &MigrateArgs{weights}, new(int)) })
+			migrating.Go(func() { _ = node.remote.call("CometRPC.Migrate", &MigrateArgs{weights}, new(int)) })
 		}
 	}
-	telling.Wait()
+	migrating.Wait()
 	if c.node != nil {
-		data, err := json.Marshal(c.node.legacyComet)
+		data, err := json.Marshal(c.node.cometEntry)
 		if err != nil {
 			return
 		}
@@ -263,9 +263,9 @@ func (w *originalWeb) stored(key string, after int64) (msgs []*rpcMessage, ret i
 	return reply.Msgs, retOK
 }
 
-// sees waits until the web process knows exactly the named nodes and the given number of message
-// processes.
-func (w *originalWeb) sees(messages int, names ...string) {
+// awaitNodes waits until the web process knows exactly the named nodes and the given number of
+// message processes.
+func (w *originalWeb) awaitNodes(messages int, names ...string) {
 	w.o.t.Helper()
 	slices.Sort(names)
 	eventually(w.o.t, fmt.Sprintf("a web process sees the nodes %q and %d message processes", names, messages), func() bool {
@@ -285,7 +285,7 @@ func (w *originalWeb) sees(messages int, names ...string) {
 type originalRing []originalPoint
 
 type originalPoint struct {
-	at   uint32
+	hash uint32
 	name string
 }
 
@@ -295,7 +295,7 @@ func newOriginalRing(weights map[string]int) (r originalRing) {
 			r = append(r, originalPoint{ketamaPoint(fmt.Sprintf("%s:%d", name, i)), name})
 		}
 	}
-	slices.SortFunc(r, func(a, b originalPoint) int { return cmp.Compare(a.at, b.at) })
+	slices.SortFunc(r, func(a, b originalPoint) int { return cmp.Compare(a.hash, b.hash) })
 	return r
 }
 
@@ -309,6 +309,6 @@ func (r originalRing) owner(key string) string {
 	if len(r) == 0 {
 		return ""
 	}
-	at, _ := slices.BinarySearchFunc(r, ketamaPoint(key), func(p originalPoint, at uint32) int { return cmp.Compare(p.at, at) })
+	at, _ := slices.BinarySearchFunc(r, ketamaPoint(key), func(p originalPoint, at uint32) int { return cmp.Compare(p.hash, at) })
 	return r[at%len(r)].name
 }

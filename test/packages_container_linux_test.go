@@ -17,7 +17,7 @@ import (
 func testContainer(t *testing.T, folder string) {
 	image := readContainerfile(t, filepath.Join(folder, "Containerfile"))
 	root := t.TempDir()
-	enter := isolated(t, image.copies()+`
+	enter := runInNamespaces(t, image.copies()+`
 		# The binary of an image needs no libraries. That of these tests does.
 		for libraries in /lib /lib64 /usr/lib; do
 			[ ! -d $libraries ] || { mkdir -p "$0$libraries"; mount --bind $libraries "$0$libraries"; }
@@ -27,14 +27,14 @@ func testContainer(t *testing.T, folder string) {
 		argv := slices.Concat(enter, []string{"env", "-i"}, image.words("ENV"),
 			[]string{chroot, "--userspec=" + image.words("USER")[0], root}, image.words("ENTRYPOINT"), args)
 		cmd := exec.Command(argv[0], argv[1:]...)
-		inGroup(cmd)
+		setProcessGroup(cmd)
 		return cmd
 	}
-	begin(t, run(image.words("CMD")...))
-	finish(t, run("push", "--retry", "20s", "hello", "first message"))
-	begin(t, run("sub", "--after", "0", "hello")).await("first message")
+	startProcess(t, run(image.words("CMD")...))
+	runToEnd(t, run("push", "--retry", "20s", "hello", "first message"))
+	startProcess(t, run("sub", "--after", "0", "hello")).await("first message")
 	check := image.words("HEALTHCHECK")
-	finish(t, run(check[slices.Index(check, "/gopush")+1:]...))
+	runToEnd(t, run(check[slices.Index(check, "/gopush")+1:]...))
 
 	authorities := filepath.Join(folder, "ca-certificates.crt")
 	text, err := os.ReadFile(authorities)

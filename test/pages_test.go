@@ -21,9 +21,11 @@ func serveEmptyPage(t *testing.T) *httptest.Server {
 
 // Any page from this machine can read from a loopback node, and so can the console of an empty tab.
 // A web site cannot, unless allowed_origins names it or the node is explicitly open to everybody.
-func TestPagesThatReadALoopbackNode(t *testing.T) { inBrowsers(t, testPagesThatReadALoopbackNode) }
+func TestLoopbackNodeAllowsOnlyLocalPages(t *testing.T) {
+	forEachBrowser(t, testLoopbackNodeAllowsOnlyLocalPages)
+}
 
-func testPagesThatReadALoopbackNode(t *testing.T, b *browser) {
+func testLoopbackNodeAllowsOnlyLocalPages(t *testing.T, b *browser) {
 	server := serveEmptyPage(t)
 	file := filepath.Join(t.TempDir(), "page.html")
 	writeFile(t, file, []byte("<p>A page that was saved."))
@@ -48,7 +50,7 @@ func testPagesThatReadALoopbackNode(t *testing.T, b *browser) {
 		{"allowed", []string{"--allowed-origins", "http://site.example" + port}, []string{"web site"}},
 		{"meant to be open", []string{"--public-without-auth"}, []string{"console", "file", "address", "localhost", "web site"}},
 	} {
-		n := serve(t, tt.flags...)
+		n := startNode(t, tt.flags...)
 		n.push("hello", `"secret"`, "?expire=60")
 		for name, page := range pages {
 			want := "refused"
@@ -80,8 +82,8 @@ func testPagesThatReadALoopbackNode(t *testing.T, b *browser) {
 
 // In a DNS rebinding attack, a site's name is made to point to this machine. The request then has
 // that name and the node's own port in its Host header, and the node must reject it.
-func TestNoPageReadsUnderANameMadeForIt(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+func TestDNSRebindingIsRejected(t *testing.T) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		n.push("k", `"secret"`, "?expire=60")
 		_, port, _ := strings.Cut(n.public[0], ":")
 		for host, reads := range map[string]bool{
@@ -91,7 +93,7 @@ func TestNoPageReadsUnderANameMadeForIt(t *testing.T) {
 		} {
 			// A page can add this header to requests for its own site.
 			for _, field := range []string{"", "X-Forwarded-For: 127.0.0.1\r\n"} {
-				_, body := dial(t, n.public[0]).request("GET /1/msg/get?k=k&m=0 HTTP/1.1\r\nHost: " + host + "\r\n" + field + "\r\n")
+				_, body := dial(t, n.public[0]).roundTrip("GET /1/msg/get?k=k&m=0 HTTP/1.1\r\nHost: " + host + "\r\n" + field + "\r\n")
 				if got := strings.Contains(body, "secret"); got != reads {
 					t.Errorf("asked as %s with %q it answers %s, want the message: %v", host, field, body, reads)
 				}

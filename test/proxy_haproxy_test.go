@@ -17,9 +17,9 @@ import (
 	"gopush/internal/testenv"
 )
 
-// haproxy starts an HAProxy with one frontend for each entry of servers, and returns their
+// startFrontends starts an HAProxy with one frontend for each entry of servers, and returns their
 // addresses by name. Each entry holds the mode, the server's address and the server options.
-func haproxy(t *testing.T, servers map[string][3]string) map[string]string {
+func startFrontends(t *testing.T, servers map[string][3]string) map[string]string {
 	t.Helper()
 	var text strings.Builder
 	text.WriteString("defaults\n  timeout connect 20s\n  timeout client 60s\n  timeout server 60s\n  option forwardfor\n")
@@ -34,39 +34,39 @@ func haproxy(t *testing.T, servers map[string][3]string) map[string]string {
 }
 
 // dialFrom connects to addr from the local address from.
-func dialFrom(t *testing.T, from, addr string) *peer {
+func dialFrom(t *testing.T, from, addr string) *rawConn {
 	t.Helper()
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: patience}
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: waitTimeout}
 	c, err := d.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return peerOn(t, c)
+	return newConn(t, c)
 }
 
 // A real HAProxy passes on the clients' addresses in each way that it supports, and messages arrive
 // through it in every protocol.
-func TestDevicesBehindHAProxy(t *testing.T) {
+func TestClientAddressesBehindHAProxy(t *testing.T) {
 	cert, key, pool := selfSigned(t, t.TempDir())
 	secure := "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
-	onEngines(t, []string{"--trusted-proxies", "127.0.0.1/32", "--public", "127.0.0.1:0", "--public", secure, "--log-level", "debug"}, func(t *testing.T, n *node) {
-		plain, sealed := n.public[len(n.public)-2], n.public[len(n.public)-1]
-		at := haproxy(t, map[string][3]string{
+	forEachEngine(t, []string{"--trusted-proxies", "127.0.0.1/32", "--public", "127.0.0.1:0", "--public", secure, "--log-level", "debug"}, func(t *testing.T, n *node) {
+		plain, secured := n.public[len(n.public)-2], n.public[len(n.public)-1]
+		at := startFrontends(t, map[string][3]string{
 			"v1":     {"tcp", plain, "send-proxy"},
 			"v2":     {"tcp", plain, "send-proxy-v2 proxy-v2-options crc32c,unique-id check check-send-proxy inter 100ms"},
-			"tls":    {"tcp", sealed, "send-proxy-v2"},
+			"tls":    {"tcp", secured, "send-proxy-v2"},
 			"http":   {"http", plain, ""},
 			"httpv2": {"http", plain, "send-proxy-v2"},
 		})
 		from := func(i int) string { return fmt.Sprintf("127.0.77.%d", i+1) }
-		var redis []*peer
+		var redis []*rawConn
 		for i, name := range []string{"v1", "v2"} {
 			p := dialFrom(t, from(i), at[name])
-			p.send(command("SUBSCRIBE", "k"))
+			p.send(encodeCommand("SUBSCRIBE", "k"))
 			p.expect("*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
 			redis = append(redis, p)
 			legacy := dialFrom(t, from(i), at[name])
-			legacy.send(command("sub", "k", "60", "", "1"))
+			legacy.send(encodeCommand("sub", "k", "60", "", "1"))
 			legacy.expect("+h\r\n")
 			redis = append(redis, legacy)
 		}
@@ -75,10 +75,10 @@ func TestDevicesBehindHAProxy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		over := peerOn(t, c)
-		over.send(command("SUBSCRIBE", "k"))
+		over := newConn(t, c)
+		over.send(encodeCommand("SUBSCRIBE", "k"))
 		over.expect("*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		for _, name := range []string{"http", "httpv2"} {
 			ws, _, err := websocket.Dial(ctx, "ws://"+at[name]+"/sub?key=k&heartbeat=60", nil)
@@ -96,7 +96,7 @@ func TestDevicesBehindHAProxy(t *testing.T) {
 				}
 				for i, p := range append(redis, over) {
 					if i%2 == 1 {
-						p.message()
+						p.readMessage()
 					} else {
 						p.expect("*3\r\n$7\r\nmessage\r\n$1\r\nk\r\n$7\r\n\"first\"\r\n")
 					}
@@ -104,16 +104,16 @@ func TestDevicesBehindHAProxy(t *testing.T) {
 			}
 		}
 		admin := dial(t, n.admin[len(n.admin)-1])
-		admin.send(command("CLIENT", "LIST"))
-		admin.send(command("QUIT"))
-		rest, _ := io.ReadAll(admin.r)
+		admin.send(encodeCommand("CLIENT", "LIST"))
+		admin.send(encodeCommand("QUIT"))
+		rest, _ := io.ReadAll(admin.reader)
 		list := string(rest)
 		for i := range 3 {
 			if !strings.Contains(list, " addr="+from(i)+":") {
 				t.Errorf("CLIENT LIST does not tell of a client from %s:\n%s", from(i), list)
 			}
 		}
-		if bad := n.closed("bad_proxy_header"); bad != 0 {
+		if bad := n.closedCount("bad_proxy_header"); bad != 0 {
 			t.Errorf("%v headers are said to be bad", bad)
 		}
 	})
@@ -123,14 +123,14 @@ func TestDevicesBehindHAProxy(t *testing.T) {
 // many connections does not block other addresses.
 func TestLimitsOfAnAddressBehindHAProxy(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--trusted-proxies", "127.0.0.1/32", "--max-connections-per-address", "3")
-	one := func(source string) (*peer, bool) {
+	n := startNode(t, "--trusted-proxies", "127.0.0.1/32", "--max-connections-per-address", "3")
+	one := func(source string) (*rawConn, bool) {
 		p := dial(t, n.public[0])
-		p.send("PROXY TCP4 " + source + " 10.0.0.1 4711 80\r\n" + command("sub", "k", "60", "", "1"))
-		line, _ := p.r.ReadString('\n')
+		p.send("PROXY TCP4 " + source + " 10.0.0.1 4711 80\r\n" + encodeCommand("sub", "k", "60", "", "1"))
+		line, _ := p.reader.ReadString('\n')
 		return p, line == "+h\r\n"
 	}
-	var in []*peer
+	var in []*rawConn
 	for i := range 10 {
 		p, ok := one("203.0.113.7")
 		if ok != (i < 3) {
@@ -144,7 +144,7 @@ func TestLimitsOfAnAddressBehindHAProxy(t *testing.T) {
 	}
 	n.push("k", `"1"`, "?expire=0")
 	for _, p := range append(in[:3], p) {
-		p.message()
+		p.readMessage()
 	}
 	n.expectClosed("max_connections_per_address", 7)
 	for _, p := range in[:3] {

@@ -3,10 +3,10 @@ package test
 import "testing"
 
 // gopush push accepts --admin for the admin listener, like the other commands.
-func TestPushTakesAdminAsOthersDo(t *testing.T) {
+func TestPushAcceptsAdminFlag(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store", "memory")
-	if _, said, code := runCommand(t, "", "push", "--admin", n.admin[0], "k", "hello"); code != 0 {
-		t.Errorf("gopush push --admin ADDR exits with %d: %s", code, said)
+	n := startNode(t, "--store", "memory")
+	if _, output, code := runCommand(t, "", "push", "--admin", n.admin[0], "k", "hello"); code != 0 {
+		t.Errorf("gopush push --admin ADDR exits with %d: %s", code, output)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // A node that starts while the registry is down cannot serve. It is not ready until the registry is
 // back.
-func TestANodeThatHasNotJoinedIsNotReady(t *testing.T) {
+func TestNodeIsNotReadyBeforeJoining(t *testing.T) {
 	t.Parallel()
 	srv := startEtcd(t)
 	c := newCluster(t, clusterConfig{nodes: 1, idle: true, registry: func(*cluster) string { return srv.setting() }})
@@ -24,10 +24,10 @@ func TestANodeThatHasNotJoinedIsNotReady(t *testing.T) {
 	if a.status != http.StatusServiceUnavailable || !strings.HasPrefix(a.body, "cluster: ") || !strings.Contains(a.body, "\nregistry: ") {
 		t.Errorf("/readyz of a node that starts while the registry is away: %d %s", a.status, a.body)
 	}
-	m.expectMetrics(0, 1)
+	m.expectHealthMetrics(0, 1)
 	srv.MustRestart()
 	c.expectReady("")
-	m.expectMetrics(1, 1)
+	m.expectHealthMetrics(1, 1)
 }
 
 // If the certificates of all nodes have expired, the nodes cannot link, but all of them keep
@@ -37,12 +37,12 @@ func TestNodesWithExpiredCertificatesStayReady(t *testing.T) {
 	c := newCluster(t, clusterConfig{idle: true})
 	var hosts []net.IP
 	for _, m := range c.members {
-		hosts = append(hosts, m.gate.ln.Addr().(*net.TCPAddr).IP)
+		hosts = append(hosts, m.proxy.ln.Addr().(*net.TCPAddr).IP)
 	}
 	cert, key, _ := selfSignedUntil(t, time.Now().Add(-time.Minute), t.TempDir(), hosts...)
 	c.flags = []string{"--cluster.tls", "--cluster.tls-ca", cert}
 	for _, m := range c.members {
-		m.at[1] += "?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
+		m.addrs[1] += "?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
 		m.start()
 	}
 	c.expectReady("certificate has expired")
@@ -50,26 +50,26 @@ func TestNodesWithExpiredCertificatesStayReady(t *testing.T) {
 
 // A single node stays ready while its Redis is down. It keeps its subscribers and delivers unstored
 // messages.
-func TestALoneNodeIsReadyWhileRedisIsAway(t *testing.T) {
+func TestSingleNodeIsReadyWhileRedisIsDown(t *testing.T) {
 	t.Parallel()
 	store := startStore(t)
-	n := serve(t, "--store", "redis", "--redis.address", store.Addr)
-	n.expectMetrics(1, 1)
+	n := startNode(t, "--store", "redis", "--redis.address", store.Addr)
+	n.expectHealthMetrics(1, 1)
 	p := n.subscribe("k", "", "1")
 	n.push("k", `"stored"`, "?expire=60")
-	p.message()
+	p.readMessage()
 	store.Kill()
-	readyz := func() answer { return do(t, "GET", n.opsURL("/readyz"), "") }
+	readyz := func() response { return doHTTP(t, "GET", n.opsURL("/readyz"), "") }
 	eventually(t, "/readyz says that the store is away", func() bool { return strings.Contains(readyz().body, "store: ") })
 	if a := readyz(); a.status != http.StatusOK || !strings.HasPrefix(a.body, "ok\nstore: ") {
 		t.Errorf("/readyz while Redis is away: %d %s", a.status, a.body)
 	}
-	n.expectMetrics(1, 0)
+	n.expectHealthMetrics(1, 0)
 	n.push("k", `"not stored"`, "?expire=0")
-	if m := p.message(); !strings.Contains(m, "not stored") {
+	if m := p.readMessage(); !strings.Contains(m, "not stored") {
 		t.Errorf("got %s", m)
 	}
-	if a := do(t, "POST", n.adminURL("/v1/push/k?expire=60"), "1"); a.status != http.StatusServiceUnavailable || a.header.Get("Retry-After") == "" {
+	if a := doHTTP(t, "POST", n.adminURL("/v1/push/k?expire=60"), "1"); a.status != http.StatusServiceUnavailable || a.header.Get("Retry-After") == "" {
 		t.Errorf("a stored push while Redis is away: %d %s", a.status, a.body)
 	}
 	store.MustRestart()
@@ -79,25 +79,25 @@ func TestALoneNodeIsReadyWhileRedisIsAway(t *testing.T) {
 
 // If pushes must wait for a replica and none is left, every node rejects stored pushes. /readyz
 // tells operators so but keeps the status 200, so balancers keep the node.
-func TestANodeIsReadyWhileReplicasAreMissing(t *testing.T) {
+func TestNodeIsReadyWhileReplicasAreMissing(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)
 	replica := server.StartRedisReplica(t, master)
-	n := serve(t, "--store", "redis", "--redis.address", master.Addr, "--redis.wait-replicas", "1")
+	n := startNode(t, "--store", "redis", "--redis.address", master.Addr, "--redis.wait-replicas", "1")
 	n.push("k", `"stored"`, "?expire=60")
 	replica.Kill()
 	eventually(t, "/readyz is 200, and says that the store takes no pushes", func() bool {
-		a := do(t, "GET", n.opsURL("/readyz"), "")
+		a := doHTTP(t, "GET", n.opsURL("/readyz"), "")
 		return a.status == http.StatusOK && strings.HasPrefix(a.body, "ok\nstore: ") && strings.Contains(a.body, "replica")
 	})
-	n.expectMetrics(1, 0)
+	n.expectHealthMetrics(1, 0)
 }
 
-// expectMetrics checks the metrics gopush_ready and gopush_store_healthy, which are 1 or 0.
-func (n *node) expectMetrics(ready, storeHealthy float64) {
+// expectHealthMetrics checks the metrics gopush_ready and gopush_store_healthy, which are 1 or 0.
+func (n *node) expectHealthMetrics(ready, storeHealthy float64) {
 	n.t.Helper()
 	for name, want := range map[string]float64{"gopush_ready": ready, "gopush_store_healthy": storeHealthy} {
-		if got := n.count(name); got != want {
+		if got := n.metricValue(name); got != want {
 			n.t.Errorf("%s is %v, want %v", name, got, want)
 		}
 	}

@@ -32,7 +32,7 @@ func expectArrival(t *testing.T, reader, pusher *redis.Client, streams []string,
 	for range streams {
 		args = append(args, "$")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	type result struct {
 		found []redis.XStream
@@ -40,7 +40,7 @@ func expectArrival(t *testing.T, reader, pusher *redis.Client, streams []string,
 	}
 	done := make(chan result, 1)
 	go func() {
-		found, err := reader.XRead(ctx, &redis.XReadArgs{Streams: args, Block: patience / 2}).Result()
+		found, err := reader.XRead(ctx, &redis.XReadArgs{Streams: args, Block: waitTimeout / 2}).Result()
 		done <- result{found, err}
 	}()
 	for blockedClients(t, pusher)+blockedClients(t, reader) == 0 {
@@ -60,24 +60,24 @@ func expectArrival(t *testing.T, reader, pusher *redis.Client, streams []string,
 
 func blockingClient(t *testing.T, n *node) *redis.Client {
 	t.Helper()
-	c := redis.NewClient(&redis.Options{Addr: n.admin[0], ReadTimeout: patience, PoolSize: 4})
+	c := redis.NewClient(&redis.Options{Addr: n.admin[0], ReadTimeout: waitTimeout, PoolSize: 4})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
 // A message that is pushed just after a client blocks reaches that client. This holds for any
 // number of streams, even if the node has never seen them.
-func TestABlockedReadGetsTheFirstPush(t *testing.T) {
+func TestBlockedReadGetsTheFirstPush(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{"pebble", "redis"} {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()
 			// A busy machine may need a long time for 3,000 streams.
-			flags := []string{"--max-arguments", "16384", "--store-timeout", patience.String()}
+			flags := []string{"--max-arguments", "16384", "--store-timeout", waitTimeout.String()}
 			if store == "redis" {
 				flags = append(flags, "--store", "redis", "--redis.address", startStore(t).Addr)
 			}
-			n := serve(t, flags...)
+			n := startNode(t, flags...)
 			reader, pusher := blockingClient(t, n), blockingClient(t, n)
 			for round := range 5 {
 				for _, count := range []int{3, 3000} {
@@ -96,13 +96,13 @@ func TestABlockedReadGetsTheFirstPush(t *testing.T) {
 // whichever node receives the push.
 func TestClusterBlockedReadGetsTheFirstPush(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, withoutFaults())
+	c := newCluster(t, faultFreeConfig())
 	var clients []*redis.Client
 	for _, m := range c.members {
 		clients = append(clients, blockingClient(t, m.node))
 	}
 	began := time.Now()
-	for round := 0; round < 27 && time.Since(began) < patience; round++ {
+	for round := 0; round < 27 && time.Since(began) < waitTimeout; round++ {
 		var streams []string
 		for _, m := range c.members {
 			streams = append(streams, c.keysOf(m, round+1)[round])

@@ -28,8 +28,8 @@ type redisProgram struct {
 	command   func(t *testing.T) []string
 }
 
-// all returns the names of all checks, except those in but.
-func all(but ...string) []string {
+// checksExcept returns the names of all checks, except those in but.
+func checksExcept(but ...string) []string {
 	checks := []string{
 		"connect", "auth", "token", "pubsub", "patterns", "shards", "streams", "blocking", "groups", "pipeline", "reconnect", "cursor",
 	}
@@ -38,11 +38,11 @@ func all(but ...string) []string {
 
 func redisPrograms() []redisProgram {
 	return []redisProgram{
-		{"redis-py", []string{"2"}, all("shards"), func(t *testing.T) []string { return withPython(t, "clients/python/check.py") }},
-		{"hiredis", []string{"2"}, all("reconnect"), func(t *testing.T) []string { return withC(t, "clients/c/check.c") }},
-		{"redis-rb", []string{"2"}, all("shards"), func(t *testing.T) []string { return withRuby(t, "clients/ruby/check.rb") }},
-		{"ioredis", []string{"2", "3"}, all(), func(t *testing.T) []string { return withNode(t, "ioredis.js") }},
-		{"node-redis", []string{"2", "3"}, all(), func(t *testing.T) []string { return withNode(t, "node-redis.js") }},
+		{"redis-py", []string{"2"}, checksExcept("shards"), func(t *testing.T) []string { return pythonCommand(t, "clients/python/check.py") }},
+		{"hiredis", []string{"2"}, checksExcept("reconnect"), func(t *testing.T) []string { return cCommand(t, "clients/c/check.c") }},
+		{"redis-rb", []string{"2"}, checksExcept("shards"), func(t *testing.T) []string { return rubyCommand(t, "clients/ruby/check.rb") }},
+		{"ioredis", []string{"2", "3"}, checksExcept(), func(t *testing.T) []string { return nodeJSCommand(t, "ioredis.js") }},
+		{"node-redis", []string{"2", "3"}, checksExcept(), func(t *testing.T) []string { return nodeJSCommand(t, "node-redis.js") }},
 	}
 }
 
@@ -53,31 +53,31 @@ func TestRedisClients(t *testing.T) {
 		for _, protocol := range p.protocols {
 			t.Run(p.name+"/RESP"+protocol, func(t *testing.T) {
 				argv := p.command(t)
-				onRedisTargets(t, func(t *testing.T, target *redisTarget) { target.run(t, p.checks, protocol, argv...) })
+				forEachRedisTarget(t, func(t *testing.T, target *redisTarget) { target.run(t, p.checks, protocol, argv...) })
 			})
 		}
 	}
 }
 
-// withPython returns the command that runs a script with Debian's Python. Another Python on the
+// pythonCommand returns the command that runs a script with Debian's Python. Another Python on the
 // PATH would not find Debian's redis-py.
-func withPython(t *testing.T, script string) []string {
+func pythonCommand(t *testing.T, script string) []string {
 	t.Helper()
 	python := testenv.Program(t, "/usr/bin/python3")
 	testenv.Need(t, "redis-py", exec.Command(python, "-c", "import redis").Run)
 	return []string{python, "-u", script}
 }
 
-// withRuby runs a script with Debian's Ruby and its redis-rb.
-func withRuby(t *testing.T, script string) []string {
+// rubyCommand runs a script with Debian's Ruby and its redis-rb.
+func rubyCommand(t *testing.T, script string) []string {
 	t.Helper()
 	ruby := testenv.Program(t, "ruby")
 	testenv.Need(t, "redis-rb", exec.Command(ruby, "-e", `require "redis"`).Run)
 	return []string{ruby, script}
 }
 
-// withC builds a program with Debian's hiredis.
-func withC(t *testing.T, source string) []string {
+// cCommand builds a program with Debian's hiredis.
+func cCommand(t *testing.T, source string) []string {
 	t.Helper()
 	cc := testenv.Program(t, "cc")
 	testenv.File(t, "hiredis", "/usr/include/hiredis/hiredis.h")
@@ -88,8 +88,8 @@ func withC(t *testing.T, source string) []string {
 	return []string{program}
 }
 
-// withNode runs a script of clients/node, whose libraries "make deps" has installed there.
-func withNode(t *testing.T, script string) []string {
+// nodeJSCommand runs a script of clients/node, whose libraries "make deps" has installed there.
+func nodeJSCommand(t *testing.T, script string) []string {
 	t.Helper()
 	node := testenv.Program(t, "node")
 	testenv.File(t, "ioredis and node-redis", "clients/node/node_modules")
@@ -102,9 +102,9 @@ func (g *redisTarget) run(t *testing.T, checks []string, protocol string, argv .
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(),
 		"TARGET="+g.name, "ADMIN="+g.admin, "PUBLIC="+g.public, "PROTOCOL="+protocol,
-		"BACKEND="+backendName, "SECRET="+backendSecret, "KEY="+deviceKey, "TOKEN="+deviceToken)
-	said := new(lockedBuffer)
-	cmd.Stderr = said
+		"BACKEND="+backendName, "SECRET="+backendSecret, "KEY="+subscriberKey, "TOKEN="+subscriberToken)
+	output := new(syncBuffer)
+	cmd.Stderr = output
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -117,23 +117,23 @@ func (g *redisTarget) run(t *testing.T, checks []string, protocol string, argv .
 		t.Fatal(err)
 	}
 	// A busy machine runs a dozen of these programs at once.
-	tooLong := time.AfterFunc(4*patience, func() {
-		fmt.Fprintf(said, "killed: it took more than %v\n", 4*patience)
+	tooLong := time.AfterFunc(4*waitTimeout, func() {
+		fmt.Fprintf(output, "killed: it took more than %v\n", 4*waitTimeout)
 		cmd.Process.Kill()
 	})
 	defer tooLong.Stop()
-	passed := g.listen(stdout, stdin, said)
+	passed := g.readChecks(stdout, stdin, output)
 	if err := cmd.Wait(); err != nil || !slices.Equal(passed, checks) {
-		t.Errorf("%s: %v\n%s\npassed %v, want %v\n%s said:\n%s", strings.Join(argv, " "), err, said, passed, checks, g.name, g.said())
+		t.Errorf("%s: %v\n%s\npassed %v, want %v\n%s said:\n%s", strings.Join(argv, " "), err, output, passed, checks, g.name, g.output())
 	}
 }
 
-// listen reads a program's output, restarts the server when asked, and returns the names of the
+// readChecks reads a program's output, restarts the server when asked, and returns the names of the
 // checks that passed.
-func (g *redisTarget) listen(stdout io.Reader, stdin io.Writer, said io.Writer) (passed []string) {
+func (g *redisTarget) readChecks(stdout io.Reader, stdin io.Writer, output io.Writer) (passed []string) {
 	for lines := bufio.NewScanner(stdout); lines.Scan(); {
 		line := lines.Text()
-		fmt.Fprintln(said, line)
+		fmt.Fprintln(output, line)
 		if name, ok := strings.CutPrefix(line, "ok "); ok {
 			passed = append(passed, name)
 		}

@@ -26,15 +26,15 @@ func languages() map[string]language {
 		}},
 		"go": {"example.go", func(t *testing.T, path string) []string {
 			program := filepath.Join(filepath.Dir(path), "example")
-			return built(t, program, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", program, path)
+			return compile(t, program, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", program, path)
 		}},
 		"c": {"example.c", func(t *testing.T, path string) []string {
-			withC(t, "clients/c/check.c") // This skips the test if hiredis is missing.
+			cCommand(t, "clients/c/check.c") // This skips the test if hiredis is missing.
 			program := filepath.Join(filepath.Dir(path), "example")
-			return append([]string{testenv.Program(t, "stdbuf"), "-oL"}, built(t, program, "cc", "-Wall", "-Wextra", "-o", program, path, "-lhiredis")...)
+			return append([]string{testenv.Program(t, "stdbuf"), "-oL"}, compile(t, program, "cc", "-Wall", "-Wextra", "-o", program, path, "-lhiredis")...)
 		}},
 		"js": {"example.mjs", func(t *testing.T, path string) []string {
-			argv := withNode(t, path)
+			argv := nodeJSCommand(t, path)
 			modules, err := filepath.Abs("clients/node/node_modules")
 			if err == nil {
 				err = os.Symlink(modules, filepath.Join(filepath.Dir(path), "node_modules"))
@@ -44,21 +44,21 @@ func languages() map[string]language {
 			}
 			return []string{argv[0], path}
 		}},
-		"python": {"example.py", withPython},
+		"python": {"example.py", pythonCommand},
 		"ruby": {"example.rb", func(t *testing.T, path string) []string {
 			// This file turns off output buffering.
 			sync := filepath.Join(filepath.Dir(path), "sync.rb")
 			if err := os.WriteFile(sync, []byte("$stdout.sync = true\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			argv := withRuby(t, path)
+			argv := rubyCommand(t, path)
 			return []string{argv[0], "-r", sync, path}
 		}},
 	}
 }
 
-// built runs a compiler and returns the program that it makes.
-func built(t *testing.T, program string, compiler ...string) []string {
+// compile runs a compiler and returns the program that it makes.
+func compile(t *testing.T, program string, compiler ...string) []string {
 	t.Helper()
 	if out, err := exec.Command(compiler[0], compiler[1:]...).CombinedOutput(); err != nil {
 		t.Fatalf("%s: %v\n%s", strings.Join(compiler, " "), err, out)
@@ -67,7 +67,7 @@ func built(t *testing.T, program string, compiler ...string) []string {
 }
 
 // program returns the program that a page of the manual shows under this language and name.
-func (m *machine) program(page, lang, name string) *exec.Cmd {
+func (m *sandbox) program(page, lang, name string) *exec.Cmd {
 	m.t.Helper()
 	l := languages()[lang]
 	path, text := filepath.Join(m.t.TempDir(), l.file), docsBlock(m.t, page, lang+" "+name)
@@ -88,15 +88,15 @@ func TestDocsRedisPrograms(t *testing.T) {
 	for _, lang := range []string{"go", "js", "python", "ruby", "c"} {
 		t.Run(lang, func(t *testing.T) {
 			t.Parallel()
-			m := newMachine(t)
+			m := newSandbox(t)
 			m.serve()
-			subscriber := begin(t, m.program(redisPage, lang, "subscribe"))
+			subscriber := startProcess(t, m.program(redisPage, lang, "subscribe"))
 			eventually(t, "the program subscribes", func() bool {
 				return strings.Contains(m.run("curl -sS http://127.0.0.1:6970/v1/keys/hello"), `"subscribers":1`)
 			})
-			finish(t, m.program(redisPage, lang, "push"))
+			runToEnd(t, m.program(redisPage, lang, "push"))
 			subscriber.expect("hello stored", "hello live")
-			reader := begin(t, m.program(redisPage, lang, "group"))
+			reader := startProcess(t, m.program(redisPage, lang, "group"))
 			reader.expect("stored")
 			m.run("gopush push hello 'by HTTP'")
 			subscriber.expect("hello by HTTP")
@@ -106,7 +106,7 @@ func TestDocsRedisPrograms(t *testing.T) {
 			})
 			reader.kill()
 			m.run("gopush push hello 'while it was offline'")
-			begin(t, m.program(redisPage, lang, "group")).expect("while it was offline")
+			startProcess(t, m.program(redisPage, lang, "group")).expect("while it was offline")
 		})
 	}
 }
@@ -114,19 +114,19 @@ func TestDocsRedisPrograms(t *testing.T) {
 // The redis-cli examples of docs/redis.md print the expected output.
 func TestDocsRedisCLI(t *testing.T) {
 	t.Parallel()
-	m := newMachine(t)
+	m := newSandbox(t)
 	m.serve()
-	run := func(name string) string { return finish(t, m.program(redisPage, "sh", name)) }
+	run := func(name string) string { return runToEnd(t, m.program(redisPage, "sh", name)) }
 	const stored = "ID\nmsg\nkept until it is trimmed\nID\nmsg\nkept for an hour\n"
-	likeness(t, "push", run("push"), "ID\nID\n0\n"+stored)
-	likeness(t, "resume", run("resume"), "hello\n"+stored)
+	expectOutput(t, "push", run("push"), "ID\nID\n0\n"+stored)
+	expectOutput(t, "resume", run("resume"), "hello\n"+stored)
 	repeated := run("repeat")
-	likeness(t, "repeat", repeated, "ID\nID\n1\n")
+	expectOutput(t, "repeat", repeated, "ID\nID\n1\n")
 	if ids := strings.Fields(repeated); ids[0] != ids[1] {
 		t.Errorf("a repeated XADD is answered with another id: %s", repeated)
 	}
-	likeness(t, "group", run("group"), "OK\nhello\nID\nmsg\nkept until it is trimmed\n1\n0")
-	subscriber := begin(t, m.program(redisPage, "sh", "subscribe"))
+	expectOutput(t, "group", run("group"), "OK\nhello\nID\nmsg\nkept until it is trimmed\n1\n0")
+	subscriber := startProcess(t, m.program(redisPage, "sh", "subscribe"))
 	subscriber.expect("subscribe", "hello", "1")
 	m.run("gopush push --expire 0 hello now")
 	subscriber.expect("message", "hello", "now")
@@ -160,7 +160,7 @@ func TestDocsRedisTable(t *testing.T) {
 	}
 	rows := redisPrograms()
 	for _, name := range []string{"go-redis", "rueidis"} {
-		rows = append(rows, redisProgram{name: name, protocols: []string{"2", "3"}, checks: all()})
+		rows = append(rows, redisProgram{name: name, protocols: []string{"2", "3"}, checks: checksExcept()})
 	}
 	versions := map[string]string{
 		"go-redis":   version(modules, `redis/go-redis/v9 v(\S+)`),

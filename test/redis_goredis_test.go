@@ -14,10 +14,10 @@ import (
 
 // goRedis uses a server as the users of go-redis do.
 type goRedis struct {
-	t      *testing.T
-	ctx    context.Context
-	target *redisTarget
-	three  int // version of RESP
+	t        *testing.T
+	ctx      context.Context
+	target   *redisTarget
+	protocol int // version of RESP
 	*redis.Client
 }
 
@@ -25,10 +25,10 @@ func TestRedisClientGoRedis(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", protocol), func(t *testing.T) {
-			onRedisTargets(t, func(t *testing.T, target *redisTarget) {
-				ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+			forEachRedisTarget(t, func(t *testing.T, target *redisTarget) {
+				ctx, cancel := context.WithTimeout(t.Context(), 4*waitTimeout)
 				t.Cleanup(cancel)
-				g := &goRedis{t: t, ctx: ctx, target: target, three: protocol}
+				g := &goRedis{t: t, ctx: ctx, target: target, protocol: protocol}
 				g.Client = g.backend("")
 				for _, check := range []struct {
 					name string
@@ -45,7 +45,7 @@ func TestRedisClientGoRedis(t *testing.T) {
 					{"groups", (*goRedis).checkGroups},
 					{"pipeline", (*goRedis).checkPipeline},
 					{"reconnect", (*goRedis).checkReconnect},
-					{"cursor", (*goRedis).checkCursor},
+					{"cursor", (*goRedis).checkGroupAfterRestart},
 				} {
 					t.Run(check.name, func(t *testing.T) {
 						g.t = t
@@ -59,8 +59,8 @@ func TestRedisClientGoRedis(t *testing.T) {
 
 func (g *goRedis) connect(addr, username, password, name string, retries int) *redis.Client {
 	c := redis.NewClient(&redis.Options{
-		Addr: addr, Username: username, Password: password, Protocol: g.three, ClientName: name,
-		MaxRetries: retries, MinRetryBackoff: 10 * time.Millisecond, MaxRetryBackoff: 20 * time.Millisecond, ReadTimeout: patience,
+		Addr: addr, Username: username, Password: password, Protocol: g.protocol, ClientName: name,
+		MaxRetries: retries, MinRetryBackoff: 10 * time.Millisecond, MaxRetryBackoff: 20 * time.Millisecond, ReadTimeout: waitTimeout,
 	})
 	g.t.Cleanup(func() { c.Close() })
 	return c
@@ -70,12 +70,12 @@ func (g *goRedis) backend(name string) *redis.Client {
 	return g.connect(g.target.admin, backendName, backendSecret, name, 50)
 }
 
-func (g *goRedis) device() *redis.Client {
-	return g.connect(g.target.public, deviceKey, deviceToken, "", 50)
+func (g *goRedis) subscriber() *redis.Client {
+	return g.connect(g.target.public, subscriberKey, subscriberToken, "", 50)
 }
 
-// sameAs fails the test unless a command succeeded with want.
-func sameAs[T any](t *testing.T, what string, want T) func(got T, err error) {
+// expectResult fails the test unless a command succeeded with want.
+func expectResult[T any](t *testing.T, what string, want T) func(got T, err error) {
 	t.Helper()
 	return func(got T, err error) {
 		t.Helper()
@@ -85,16 +85,16 @@ func sameAs[T any](t *testing.T, what string, want T) func(got T, err error) {
 	}
 }
 
-// refusedWith fails the test unless err is an error that says text.
-func refusedWith(t *testing.T, what string, err error, text string) {
+// expectErrorText fails the test unless err is an error that says text.
+func expectErrorText(t *testing.T, what string, err error, text string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {
 		t.Fatalf("%s: %v, want the error %s", what, err, text)
 	}
 }
 
-// subscribed waits for the given number of subscription confirmations and returns p.
-func (g *goRedis) subscribed(p *redis.PubSub, confirmations int) *redis.PubSub {
+// awaitConfirmations waits for the given number of subscription confirmations and returns p.
+func (g *goRedis) awaitConfirmations(p *redis.PubSub, confirmations int) *redis.PubSub {
 	g.t.Helper()
 	g.t.Cleanup(func() { p.Close() })
 	for range confirmations {
@@ -114,10 +114,10 @@ func (g *goRedis) expect(p *redis.PubSub, key, text string) {
 }
 
 func (g *goRedis) checkConnect() {
-	sameAs(g.t, "PING", "PONG")(g.Ping(g.ctx).Result())
-	sameAs(g.t, "ECHO", "héllo")(g.Echo(g.ctx, "héllo").Result())
+	expectResult(g.t, "PING", "PONG")(g.Ping(g.ctx).Result())
+	expectResult(g.t, "ECHO", "héllo")(g.Echo(g.ctx, "héllo").Result())
 	named := g.backend("a-name")
-	sameAs(g.t, "CLIENT GETNAME", "a-name")(named.ClientGetName(g.ctx).Result())
+	expectResult(g.t, "CLIENT GETNAME", "a-name")(named.ClientGetName(g.ctx).Result())
 	id, err := named.ClientID(g.ctx).Result()
 	list := g.ClientList(g.ctx).Val()
 	if err != nil || !strings.Contains(list, fmt.Sprintf("id=%d ", id)) || !strings.Contains(list, " name=a-name ") {
@@ -129,8 +129,8 @@ func (g *goRedis) checkConnect() {
 	if commands, err := g.Command(g.ctx).Result(); err != nil || commands["xadd"] == nil || commands["xadd"].Arity != -5 {
 		g.t.Fatalf("COMMAND: %v %v", err, commands["xadd"])
 	}
-	refusedWith(g.t, "an unknown command", g.Do(g.ctx, "NOSUCHCOMMAND", "a").Err(), "ERR unknown command 'NOSUCHCOMMAND', with args beginning with: 'a'")
-	refusedWith(g.t, "too few arguments", g.Do(g.ctx, "XLEN").Err(), "wrong number of arguments for 'xlen' command")
+	expectErrorText(g.t, "an unknown command", g.Do(g.ctx, "NOSUCHCOMMAND", "a").Err(), "ERR unknown command 'NOSUCHCOMMAND', with args beginning with: 'a'")
+	expectErrorText(g.t, "too few arguments", g.Do(g.ctx, "XLEN").Err(), "wrong number of arguments for 'xlen' command")
 }
 
 func (g *goRedis) checkAuth() {
@@ -138,44 +138,44 @@ func (g *goRedis) checkAuth() {
 		{"", "", "NOAUTH"}, {backendName, "wrong", "WRONGPASS"}, {"", "wrong", "WRONGPASS"}, {"nobody", backendSecret, "WRONGPASS"},
 	} {
 		c := g.connect(g.target.admin, tt.username, tt.password, "", -1)
-		refusedWith(g.t, fmt.Sprintf("%q with %q", tt.username, tt.password), c.Ping(g.ctx).Err(), tt.want)
+		expectErrorText(g.t, fmt.Sprintf("%q with %q", tt.username, tt.password), c.Ping(g.ctx).Err(), tt.want)
 	}
 	c := g.connect(g.target.admin, "", backendSecret, "", -1)
-	sameAs(g.t, "AUTH with the secret alone", "PONG")(c.Ping(g.ctx).Result())
+	expectResult(g.t, "AUTH with the secret alone", "PONG")(c.Ping(g.ctx).Result())
 }
 
 func (g *goRedis) checkToken() {
-	refusedWith(g.t, "a wrong token", g.connect(g.target.public, deviceKey, "wrong", "", -1).Ping(g.ctx).Err(), "WRONGPASS")
-	device := g.device()
-	live := g.subscribed(device.Subscribe(g.ctx, deviceKey), 1)
-	sameAs(g.t, "PUBLISH to a device", int64(1))(g.Publish(g.ctx, deviceKey, "live").Result())
-	g.expect(live, deviceKey, "live")
-	sameAs(g.t, "XGROUP CREATE of a device", "OK")(device.XGroupCreateMkStream(g.ctx, deviceKey, "cursor", "0").Result())
-	id := g.add(deviceKey, "stored")
+	expectErrorText(g.t, "a wrong token", g.connect(g.target.public, subscriberKey, "wrong", "", -1).Ping(g.ctx).Err(), "WRONGPASS")
+	subscriber := g.subscriber()
+	live := g.awaitConfirmations(subscriber.Subscribe(g.ctx, subscriberKey), 1)
+	expectResult(g.t, "PUBLISH to a device", int64(1))(g.Publish(g.ctx, subscriberKey, "live").Result())
+	g.expect(live, subscriberKey, "live")
+	expectResult(g.t, "XGROUP CREATE of a device", "OK")(subscriber.XGroupCreateMkStream(g.ctx, subscriberKey, "cursor", "0").Result())
+	id := g.add(subscriberKey, "stored")
 	stored := []redis.XMessage{{ID: id, Values: map[string]any{"msg": "stored"}}}
-	streams := []redis.XStream{{Stream: deviceKey, Messages: stored}}
-	sameAs(g.t, "XRANGE of a device", stored)(device.XRange(g.ctx, deviceKey, "-", "+").Result())
-	sameAs(g.t, "XREAD of a device", streams)(device.XReadStreams(g.ctx, deviceKey, "0").Result())
-	sameAs(g.t, "XREADGROUP of a device", streams)(device.XReadGroup(g.ctx, &redis.XReadGroupArgs{
-		Group: "cursor", Consumer: "me", Streams: []string{deviceKey, ">"}, Block: -1,
+	streams := []redis.XStream{{Stream: subscriberKey, Messages: stored}}
+	expectResult(g.t, "XRANGE of a device", stored)(subscriber.XRange(g.ctx, subscriberKey, "-", "+").Result())
+	expectResult(g.t, "XREAD of a device", streams)(subscriber.XReadStreams(g.ctx, subscriberKey, "0").Result())
+	expectResult(g.t, "XREADGROUP of a device", streams)(subscriber.XReadGroup(g.ctx, &redis.XReadGroupArgs{
+		Group: "cursor", Consumer: "me", Streams: []string{subscriberKey, ">"}, Block: -1,
 	}).Result())
-	sameAs(g.t, "XACK of a device", int64(1))(device.XAck(g.ctx, deviceKey, "cursor", id).Result())
+	expectResult(g.t, "XACK of a device", int64(1))(subscriber.XAck(g.ctx, subscriberKey, "cursor", id).Result())
 	for name, err := range map[string]error{
-		"PUBLISH":             device.Publish(g.ctx, deviceKey, "x").Err(),
-		"XADD":                device.XAdd(g.ctx, &redis.XAddArgs{Stream: deviceKey, Values: []string{"msg", "x"}}).Err(),
-		"XDEL":                device.XDel(g.ctx, deviceKey, id).Err(),
-		"XRANGE of another":   device.XRange(g.ctx, "other", "-", "+").Err(),
-		"PSUBSCRIBE":          device.Do(g.ctx, "PSUBSCRIBE", "*").Err(),
-		"a subscription":      device.Do(g.ctx, "SUBSCRIBE", "other").Err(),
-		"CLIENT LIST, others": ignoreRedis(g.target, device.ClientList(g.ctx).Err()),
+		"PUBLISH":             subscriber.Publish(g.ctx, subscriberKey, "x").Err(),
+		"XADD":                subscriber.XAdd(g.ctx, &redis.XAddArgs{Stream: subscriberKey, Values: []string{"msg", "x"}}).Err(),
+		"XDEL":                subscriber.XDel(g.ctx, subscriberKey, id).Err(),
+		"XRANGE of another":   subscriber.XRange(g.ctx, "other", "-", "+").Err(),
+		"PSUBSCRIBE":          subscriber.Do(g.ctx, "PSUBSCRIBE", "*").Err(),
+		"a subscription":      subscriber.Do(g.ctx, "SUBSCRIBE", "other").Err(),
+		"CLIENT LIST, others": noPermOnRedis(g.target, subscriber.ClientList(g.ctx).Err()),
 	} {
-		refusedWith(g.t, name+" by a device", err, "NOPERM")
+		expectErrorText(g.t, name+" by a device", err, "NOPERM")
 	}
 }
 
-// ignoreRedis returns err for gopush. For redis-server it returns a fake NOPERM error, because the
-// test's Redis configuration allows the command.
-func ignoreRedis(target *redisTarget, err error) error {
+// noPermOnRedis returns err for gopush. For redis-server it returns a fake NOPERM error, because
+// the test's Redis configuration allows the command.
+func noPermOnRedis(target *redisTarget, err error) error {
 	if target.name != "gopush" {
 		return fmt.Errorf("NOPERM")
 	}
@@ -196,23 +196,23 @@ func (g *goRedis) checkPubsub() {
 	for i := range 100 {
 		keys = append(keys, fmt.Sprint("pubsub:", i))
 	}
-	p := g.subscribed(g.Subscribe(g.ctx, keys...), len(keys))
+	p := g.awaitConfirmations(g.Subscribe(g.ctx, keys...), len(keys))
 	for _, key := range keys {
-		sameAs(g.t, "PUBLISH", int64(1))(g.Publish(g.ctx, key, "to "+key).Result())
+		expectResult(g.t, "PUBLISH", int64(1))(g.Publish(g.ctx, key, "to "+key).Result())
 	}
 	for _, key := range keys {
 		g.expect(p, key, "to "+key)
 	}
-	sameAs(g.t, "PUBSUB NUMSUB", map[string]int64{keys[0]: 1, "pubsub:none": 0})(g.PubSubNumSub(g.ctx, keys[0], "pubsub:none").Result())
+	expectResult(g.t, "PUBSUB NUMSUB", map[string]int64{keys[0]: 1, "pubsub:none": 0})(g.PubSubNumSub(g.ctx, keys[0], "pubsub:none").Result())
 	channels, err := g.PubSubChannels(g.ctx, "pubsub:*").Result()
 	slices.Sort(channels)
-	sameAs(g.t, "PUBSUB CHANNELS", slices.Sorted(slices.Values(keys)))(channels, err)
+	expectResult(g.t, "PUBSUB CHANNELS", slices.Sorted(slices.Values(keys)))(channels, err)
 	if err := p.Unsubscribe(g.ctx, keys[1:]...); err != nil {
 		g.t.Fatal(err)
 	}
-	g.subscribed(p, len(keys)-1)
-	sameAs(g.t, "PUBLISH after UNSUBSCRIBE", int64(0))(g.Publish(g.ctx, keys[1], "x").Result())
-	sameAs(g.t, "PUBLISH", int64(1))(g.Publish(g.ctx, keys[0], "y").Result())
+	g.awaitConfirmations(p, len(keys)-1)
+	expectResult(g.t, "PUBLISH after UNSUBSCRIBE", int64(0))(g.Publish(g.ctx, keys[1], "x").Result())
+	expectResult(g.t, "PUBLISH", int64(1))(g.Publish(g.ctx, keys[0], "y").Result())
 	g.expect(p, keys[0], "y")
 	if err := p.Ping(g.ctx, "still there"); err != nil {
 		g.t.Fatal(err)
@@ -223,10 +223,10 @@ func (g *goRedis) checkPubsub() {
 }
 
 func (g *goRedis) checkPatterns() {
-	p := g.subscribed(g.PSubscribe(g.ctx, "patterns:*:x", "patterns:[ab]"), 2)
-	sameAs(g.t, "PUBSUB NUMPAT", int64(2))(g.PubSubNumPat(g.ctx).Result())
+	p := g.awaitConfirmations(g.PSubscribe(g.ctx, "patterns:*:x", "patterns:[ab]"), 2)
+	expectResult(g.t, "PUBSUB NUMPAT", int64(2))(g.PubSubNumPat(g.ctx).Result())
 	for key, receivers := range map[string]int64{"patterns:1:x": 1, "patterns:c": 0} {
-		sameAs(g.t, "PUBLISH "+key, receivers)(g.Publish(g.ctx, key, key).Result())
+		expectResult(g.t, "PUBLISH "+key, receivers)(g.Publish(g.ctx, key, key).Result())
 	}
 	m, err := p.ReceiveMessage(g.ctx)
 	if err != nil || m.Pattern != "patterns:*:x" || m.Channel != "patterns:1:x" {
@@ -235,10 +235,10 @@ func (g *goRedis) checkPatterns() {
 }
 
 func (g *goRedis) checkShards() {
-	p := g.subscribed(g.SSubscribe(g.ctx, "shards"), 1)
-	sameAs(g.t, "SPUBLISH", int64(1))(g.SPublish(g.ctx, "shards", "x").Result())
+	p := g.awaitConfirmations(g.SSubscribe(g.ctx, "shards"), 1)
+	expectResult(g.t, "SPUBLISH", int64(1))(g.SPublish(g.ctx, "shards", "x").Result())
 	g.expect(p, "shards", "x")
-	sameAs(g.t, "PUBSUB SHARDNUMSUB", map[string]int64{"shards": 1})(g.PubSubShardNumSub(g.ctx, "shards").Result())
+	expectResult(g.t, "PUBSUB SHARDNUMSUB", map[string]int64{"shards": 1})(g.PubSubShardNumSub(g.ctx, "shards").Result())
 }
 
 func (g *goRedis) checkStreams() {
@@ -251,44 +251,44 @@ func (g *goRedis) checkStreams() {
 		}
 		entries = append(entries, redis.XMessage{ID: id, Values: map[string]any{"n": fmt.Sprint(i), "text": "x"}})
 	}
-	sameAs(g.t, "EXISTS", int64(1))(g.Exists(g.ctx, key).Result())
-	sameAs(g.t, "TYPE", "stream")(g.Type(g.ctx, key).Result())
-	sameAs(g.t, "XLEN", int64(10))(g.XLen(g.ctx, key).Result())
-	sameAs(g.t, "XRANGE", entries)(g.XRange(g.ctx, key, "-", "+").Result())
-	sameAs(g.t, "XRANGE COUNT", entries[3:5])(g.XRangeN(g.ctx, key, "("+entries[2].ID, "+", 2).Result())
-	sameAs(g.t, "XREVRANGE COUNT", []redis.XMessage{entries[9], entries[8]})(g.XRevRangeN(g.ctx, key, "+", "-", 2).Result())
-	sameAs(g.t, "XREAD", []redis.XStream{{Stream: key, Messages: entries[7:9]}})(g.XRead(g.ctx, &redis.XReadArgs{
+	expectResult(g.t, "EXISTS", int64(1))(g.Exists(g.ctx, key).Result())
+	expectResult(g.t, "TYPE", "stream")(g.Type(g.ctx, key).Result())
+	expectResult(g.t, "XLEN", int64(10))(g.XLen(g.ctx, key).Result())
+	expectResult(g.t, "XRANGE", entries)(g.XRange(g.ctx, key, "-", "+").Result())
+	expectResult(g.t, "XRANGE COUNT", entries[3:5])(g.XRangeN(g.ctx, key, "("+entries[2].ID, "+", 2).Result())
+	expectResult(g.t, "XREVRANGE COUNT", []redis.XMessage{entries[9], entries[8]})(g.XRevRangeN(g.ctx, key, "+", "-", 2).Result())
+	expectResult(g.t, "XREAD", []redis.XStream{{Stream: key, Messages: entries[7:9]}})(g.XRead(g.ctx, &redis.XReadArgs{
 		Streams: []string{key, "none", entries[6].ID, "0"}, Count: 2, Block: -1,
 	}).Result())
 	explicit := fmt.Sprintf("%d-4", time.Now().Add(time.Minute).UnixMilli())
-	sameAs(g.t, "XADD with an id", explicit)(g.XAdd(g.ctx, &redis.XAddArgs{Stream: key, ID: explicit, Values: []string{"msg", "explicit"}}).Result())
-	refusedWith(g.t, "the same id", g.XAdd(g.ctx, &redis.XAddArgs{Stream: key, ID: explicit, Values: []string{"msg", "x"}}).Err(), "equal or smaller")
+	expectResult(g.t, "XADD with an id", explicit)(g.XAdd(g.ctx, &redis.XAddArgs{Stream: key, ID: explicit, Values: []string{"msg", "explicit"}}).Result())
+	expectErrorText(g.t, "the same id", g.XAdd(g.ctx, &redis.XAddArgs{Stream: key, ID: explicit, Values: []string{"msg", "x"}}).Err(), "equal or smaller")
 	info, err := g.XInfoStream(g.ctx, key).Result()
 	if err != nil || info.Length != 11 || info.LastGeneratedID != explicit || info.Groups != 0 || info.FirstEntry.ID != entries[0].ID || info.EntriesAdded != 11 {
 		g.t.Fatalf("XINFO STREAM: %+v %v", info, err)
 	}
-	sameAs(g.t, "XDEL", int64(2))(g.XDel(g.ctx, key, entries[0].ID, entries[1].ID, "1-4").Result())
+	expectResult(g.t, "XDEL", int64(2))(g.XDel(g.ctx, key, entries[0].ID, entries[1].ID, "1-4").Result())
 	if err := g.XAdd(g.ctx, &redis.XAddArgs{Stream: key, MaxLen: 5, Values: []string{"msg", "last"}}).Err(); err != nil {
 		g.t.Fatal(err)
 	}
-	sameAs(g.t, "XLEN after MAXLEN", int64(5))(g.XLen(g.ctx, key).Result())
-	sameAs(g.t, "XTRIM MAXLEN", int64(2))(g.XTrimMaxLen(g.ctx, key, 3).Result())
-	sameAs(g.t, "XTRIM MINID", int64(1))(g.XTrimMinID(g.ctx, key, explicit).Result())
+	expectResult(g.t, "XLEN after MAXLEN", int64(5))(g.XLen(g.ctx, key).Result())
+	expectResult(g.t, "XTRIM MAXLEN", int64(2))(g.XTrimMaxLen(g.ctx, key, 3).Result())
+	expectResult(g.t, "XTRIM MINID", int64(1))(g.XTrimMinID(g.ctx, key, explicit).Result())
 	if g.target.name == "gopush" {
 		if err := g.Do(g.ctx, "XADD", key, "EXPIRE", 3600, "*", "msg", "for an hour").Err(); err != nil {
 			g.t.Fatal(err)
 		}
-		sameAs(g.t, "XLEN after XADD with EXPIRE", int64(3))(g.XLen(g.ctx, key).Result())
+		expectResult(g.t, "XLEN after XADD with EXPIRE", int64(3))(g.XLen(g.ctx, key).Result())
 	}
 	keys, _, err := g.Scan(g.ctx, 0, "strea*", 1000).Result()
-	sameAs(g.t, "SCAN", []string{key})(keys, err)
-	sameAs(g.t, "DEL", int64(1))(g.Del(g.ctx, key).Result())
-	sameAs(g.t, "EXISTS after DEL", int64(0))(g.Exists(g.ctx, key).Result())
+	expectResult(g.t, "SCAN", []string{key})(keys, err)
+	expectResult(g.t, "DEL", int64(1))(g.Del(g.ctx, key).Result())
+	expectResult(g.t, "EXISTS after DEL", int64(0))(g.Exists(g.ctx, key).Result())
 }
 
 // read runs an XREAD that blocks until a message arrives after the given ID.
 func (g *goRedis) read(c *redis.Client, key, after string) (redis.XMessage, error) {
-	streams, err := c.XRead(g.ctx, &redis.XReadArgs{Streams: []string{key, after}, Block: patience}).Result()
+	streams, err := c.XRead(g.ctx, &redis.XReadArgs{Streams: []string{key, after}, Block: waitTimeout}).Result()
 	if err != nil || len(streams) != 1 || len(streams[0].Messages) != 1 {
 		return redis.XMessage{}, fmt.Errorf("XREAD BLOCK: %v %v", streams, err)
 	}
@@ -300,7 +300,7 @@ func (g *goRedis) checkBlocking() {
 	last := g.add(key, "first")
 	reader := g.backend("reader")
 	err := reader.XRead(g.ctx, &redis.XReadArgs{Streams: []string{key, last}, Block: 20 * time.Millisecond}).Err()
-	refusedWith(g.t, "XREAD BLOCK without messages", err, redis.Nil.Error())
+	expectErrorText(g.t, "XREAD BLOCK without messages", err, redis.Nil.Error())
 	after := "$"
 	for i := range 200 {
 		type result struct {
@@ -313,17 +313,17 @@ func (g *goRedis) checkBlocking() {
 			got <- result{m, err}
 		}()
 		if after == "$" {
-			eventually(g.t, "the reader waits", func() bool { return waits(g.ClientList(g.ctx).Val(), "reader") })
+			eventually(g.t, "the reader waits", func() bool { return isBlocked(g.ClientList(g.ctx).Val(), "reader") })
 		}
 		id := g.add(key, i)
 		r := <-got
-		sameAs(g.t, "XREAD BLOCK", redis.XMessage{ID: id, Values: map[string]any{"msg": fmt.Sprint(i)}})(r.XMessage, r.error)
+		expectResult(g.t, "XREAD BLOCK", redis.XMessage{ID: id, Values: map[string]any{"msg": fmt.Sprint(i)}})(r.XMessage, r.error)
 		after = id
 	}
 }
 
-// waits reports whether CLIENT LIST shows that the client of this name is blocked.
-func waits(list, name string) bool {
+// isBlocked reports whether CLIENT LIST shows that the client of this name is blocked.
+func isBlocked(list, name string) bool {
 	for line := range strings.Lines(list) {
 		_, flags, _ := strings.Cut(line, " flags=")
 		if strings.Contains(line, " name="+name+" ") && strings.Contains(strings.Fields(flags + " ")[0], "b") {
@@ -333,8 +333,8 @@ func waits(list, name string) bool {
 	return false
 }
 
-// give runs XREADGROUP for a consumer of the group "g".
-func (g *goRedis) give(key, consumer, id string, count int64) ([]redis.XMessage, error) {
+// readGroup runs XREADGROUP for a consumer of the group "g".
+func (g *goRedis) readGroup(key, consumer, id string, count int64) ([]redis.XMessage, error) {
 	streams, err := g.XReadGroup(g.ctx, &redis.XReadGroupArgs{Group: "g", Consumer: consumer, Streams: []string{key, id}, Count: count, Block: -1}).Result()
 	if err == redis.Nil {
 		return nil, nil
@@ -347,42 +347,42 @@ func (g *goRedis) give(key, consumer, id string, count int64) ([]redis.XMessage,
 
 func (g *goRedis) checkGroups() {
 	const key, group = "groups", "g"
-	refusedWith(g.t, "XGROUP CREATE", g.XGroupCreate(g.ctx, key, group, "$").Err(), "requires the key to exist")
-	sameAs(g.t, "XGROUP CREATE", "OK")(g.XGroupCreateMkStream(g.ctx, key, group, "$").Result())
-	refusedWith(g.t, "XGROUP CREATE", g.XGroupCreate(g.ctx, key, group, "$").Err(), "BUSYGROUP")
+	expectErrorText(g.t, "XGROUP CREATE", g.XGroupCreate(g.ctx, key, group, "$").Err(), "requires the key to exist")
+	expectResult(g.t, "XGROUP CREATE", "OK")(g.XGroupCreateMkStream(g.ctx, key, group, "$").Result())
+	expectErrorText(g.t, "XGROUP CREATE", g.XGroupCreate(g.ctx, key, group, "$").Err(), "BUSYGROUP")
 	var entries []redis.XMessage
 	var ids []string
 	for i := range 6 {
 		ids = append(ids, g.add(key, i))
 		entries = append(entries, redis.XMessage{ID: ids[i], Values: map[string]any{"msg": fmt.Sprint(i)}})
 	}
-	sameAs(g.t, "XREADGROUP COUNT", entries[:4])(g.give(key, "a", ">", 4))
-	sameAs(g.t, "XREADGROUP of the rest", entries[4:])(g.give(key, "b", ">", 0))
-	sameAs(g.t, "XREADGROUP of nothing", []redis.XMessage(nil))(g.give(key, "b", ">", 0))
-	sameAs(g.t, "XPENDING", &redis.XPending{Count: 6, Lower: ids[0], Higher: ids[5], Consumers: map[string]int64{"a": 4, "b": 2}})(g.XPending(g.ctx, key, group).Result())
-	sameAs(g.t, "XACK", int64(2))(g.XAck(g.ctx, key, group, ids[0], ids[1], "1-4").Result())
+	expectResult(g.t, "XREADGROUP COUNT", entries[:4])(g.readGroup(key, "a", ">", 4))
+	expectResult(g.t, "XREADGROUP of the rest", entries[4:])(g.readGroup(key, "b", ">", 0))
+	expectResult(g.t, "XREADGROUP of nothing", []redis.XMessage(nil))(g.readGroup(key, "b", ">", 0))
+	expectResult(g.t, "XPENDING", &redis.XPending{Count: 6, Lower: ids[0], Higher: ids[5], Consumers: map[string]int64{"a": 4, "b": 2}})(g.XPending(g.ctx, key, group).Result())
+	expectResult(g.t, "XACK", int64(2))(g.XAck(g.ctx, key, group, ids[0], ids[1], "1-4").Result())
 	pending, err := g.XPendingExt(g.ctx, &redis.XPendingExtArgs{Stream: key, Group: group, Start: "-", End: "+", Count: 10, Consumer: "a"}).Result()
 	if err != nil || len(pending) != 2 || pending[0].ID != ids[2] || pending[0].Consumer != "a" || pending[0].RetryCount != 1 {
 		g.t.Fatalf("XPENDING of a: %v %v", pending, err)
 	}
-	sameAs(g.t, "XREADGROUP of what is pending", entries[2:4])(g.give(key, "a", "0", 0))
-	sameAs(g.t, "XCLAIM", entries[2:3])(g.XClaim(g.ctx, &redis.XClaimArgs{Stream: key, Group: group, Consumer: "b", Messages: ids[2:3]}).Result())
+	expectResult(g.t, "XREADGROUP of what is pending", entries[2:4])(g.readGroup(key, "a", "0", 0))
+	expectResult(g.t, "XCLAIM", entries[2:3])(g.XClaim(g.ctx, &redis.XClaimArgs{Stream: key, Group: group, Consumer: "b", Messages: ids[2:3]}).Result())
 	claim := &redis.XAutoClaimArgs{Stream: key, Group: group, Consumer: "c", Start: "0", Count: 2}
 	justIDs, next, err := g.XAutoClaimJustID(g.ctx, claim).Result()
-	sameAs(g.t, "XAUTOCLAIM JUSTID", append(slices.Clone(ids[2:4]), ids[4]))(append(justIDs, next), err)
+	expectResult(g.t, "XAUTOCLAIM JUSTID", append(slices.Clone(ids[2:4]), ids[4]))(append(justIDs, next), err)
 	claim.Start = ids[4]
 	claimed, next, err := g.XAutoClaim(g.ctx, claim).Result()
-	sameAs(g.t, "XAUTOCLAIM", entries[4:])(claimed, err)
-	sameAs(g.t, "the next of XAUTOCLAIM", "0-0")(next, nil)
-	sameAs(g.t, "XINFO GROUPS", []redis.XInfoGroup{{Name: group, Consumers: 3, Pending: 4, LastDeliveredID: ids[5], EntriesRead: 6}})(g.XInfoGroups(g.ctx, key).Result())
+	expectResult(g.t, "XAUTOCLAIM", entries[4:])(claimed, err)
+	expectResult(g.t, "the next of XAUTOCLAIM", "0-0")(next, nil)
+	expectResult(g.t, "XINFO GROUPS", []redis.XInfoGroup{{Name: group, Consumers: 3, Pending: 4, LastDeliveredID: ids[5], EntriesRead: 6}})(g.XInfoGroups(g.ctx, key).Result())
 	consumers, err := g.XInfoConsumers(g.ctx, key, group).Result()
 	if err != nil || len(consumers) != 3 || consumers[2].Name != "c" || consumers[2].Pending != 4 {
 		g.t.Fatalf("XINFO CONSUMERS: %v %v", consumers, err)
 	}
-	sameAs(g.t, "XGROUP DELCONSUMER", int64(4))(g.XGroupDelConsumer(g.ctx, key, group, "c").Result())
-	sameAs(g.t, "XGROUP SETID", "OK")(g.XGroupSetID(g.ctx, key, group, ids[3]).Result())
-	sameAs(g.t, "XREADGROUP after SETID", entries[4:])(g.give(key, "a", ">", 0))
-	sameAs(g.t, "XGROUP DESTROY", int64(1))(g.XGroupDestroy(g.ctx, key, group).Result())
+	expectResult(g.t, "XGROUP DELCONSUMER", int64(4))(g.XGroupDelConsumer(g.ctx, key, group, "c").Result())
+	expectResult(g.t, "XGROUP SETID", "OK")(g.XGroupSetID(g.ctx, key, group, ids[3]).Result())
+	expectResult(g.t, "XREADGROUP after SETID", entries[4:])(g.readGroup(key, "a", ">", 0))
+	expectResult(g.t, "XGROUP DESTROY", int64(1))(g.XGroupDestroy(g.ctx, key, group).Result())
 }
 
 func (g *goRedis) checkPipeline() {
@@ -402,7 +402,7 @@ func (g *goRedis) checkPipeline() {
 			g.t.Fatalf("message %d is %v, was added as %v", i, m, added[i])
 		}
 	}
-	p := g.subscribed(g.Subscribe(g.ctx, key), 1)
+	p := g.awaitConfirmations(g.Subscribe(g.ctx, key), 1)
 	mixed, err := g.Pipelined(g.ctx, func(p redis.Pipeliner) error {
 		for i := range count {
 			p.Publish(g.ctx, key, i)
@@ -424,8 +424,8 @@ func (g *goRedis) checkPipeline() {
 }
 
 func (g *goRedis) checkReconnect() {
-	messages := g.subscribed(g.backend("victim").Subscribe(g.ctx, "reconnect:a", "reconnect:b"), 2).Channel()
-	comesBack := func(key, why string) {
+	messages := g.awaitConfirmations(g.backend("victim").Subscribe(g.ctx, "reconnect:a", "reconnect:b"), 2).Channel()
+	expectReconnect := func(key, why string) {
 		g.t.Helper()
 		eventually(g.t, "a message comes after the subscriber was "+why, func() bool {
 			g.Publish(g.ctx, key, why)
@@ -441,10 +441,10 @@ func (g *goRedis) checkReconnect() {
 			}
 		})
 	}
-	sameAs(g.t, "CLIENT KILL", int64(1))(g.ClientKillByFilter(g.ctx, "ID", clientID(g.t, g.ClientList(g.ctx).Val(), "victim")).Result())
-	comesBack("reconnect:b", "killed")
+	expectResult(g.t, "CLIENT KILL", int64(1))(g.ClientKillByFilter(g.ctx, "ID", clientID(g.t, g.ClientList(g.ctx).Val(), "victim")).Result())
+	expectReconnect("reconnect:b", "killed")
 	g.target.restart()
-	comesBack("reconnect:a", "restarted")
+	expectReconnect("reconnect:a", "restarted")
 }
 
 // clientID returns the ID of the client with the given name in the output of CLIENT LIST.
@@ -459,19 +459,19 @@ func clientID(t *testing.T, list, name string) string {
 	return ""
 }
 
-func (g *goRedis) checkCursor() {
+func (g *goRedis) checkGroupAfterRestart() {
 	const key, group = "cursor", "g"
-	sameAs(g.t, "XGROUP CREATE", "OK")(g.XGroupCreateMkStream(g.ctx, key, group, "0").Result())
+	expectResult(g.t, "XGROUP CREATE", "OK")(g.XGroupCreateMkStream(g.ctx, key, group, "0").Result())
 	var sent, seen []string
 	for i := range 10 {
 		sent = append(sent, g.add(key, i))
 	}
-	given, err := g.give(key, "me", ">", 6)
+	given, err := g.readGroup(key, "me", ">", 6)
 	if err != nil || len(given) != 6 {
 		g.t.Fatalf("%v %v", given, err)
 	}
 	for _, m := range given[:4] {
-		sameAs(g.t, "XACK", int64(1))(g.XAck(g.ctx, key, group, m.ID).Result())
+		expectResult(g.t, "XACK", int64(1))(g.XAck(g.ctx, key, group, m.ID).Result())
 		seen = append(seen, m.ID)
 	}
 	g.target.restart()
@@ -481,7 +481,7 @@ func (g *goRedis) checkCursor() {
 	// Messages that were delivered but not acknowledged are delivered again. They come as pending
 	// messages or, if the server has forgotten the delivery, as new ones.
 	for _, from := range []string{"0", ">"} {
-		given, err := g.give(key, "me", from, 0)
+		given, err := g.readGroup(key, "me", from, 0)
 		if err != nil {
 			g.t.Fatal(err)
 		}
@@ -489,5 +489,5 @@ func (g *goRedis) checkCursor() {
 			seen = append(seen, m.ID)
 		}
 	}
-	sameAs(g.t, "what was acknowledged, and what came after it", sent)(seen, nil)
+	expectResult(g.t, "what was acknowledged, and what came after it", sent)(seen, nil)
 }

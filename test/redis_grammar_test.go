@@ -18,9 +18,9 @@ var grammarPieces = []string{
 
 // For any input, split in any way, a node finds the same requests and the same errors as
 // redis-server, and closes the connection in the same cases.
-func TestBytesAreReadAsRedisReadsThem(t *testing.T) {
+func TestParsingMatchesRedis(t *testing.T) {
 	redis := redistest.StartEcho(t)
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		rapid.Check(t, func(t *rapid.T) {
 			pieces := rapid.SliceOfN(rapid.SampledFrom(grammarPieces), 1, 12).Draw(t, "pieces")
 			cuts := rapid.SliceOfN(rapid.IntRange(1, 100), 0, 3).Draw(t, "cuts")

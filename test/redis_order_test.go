@@ -12,22 +12,22 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// pushWay is one API for pushing. Its push function pushes the result of wayPayload.
-type pushWay struct {
+// orderedPushAPI is one API for pushing. Its push function pushes the result of apiPayload.
+type orderedPushAPI struct {
 	name   string
 	stored bool
-	push   func(ctx context.Context, n *node, c *redis.Client, way string, number int) error
+	push   func(ctx context.Context, n *node, c *redis.Client, proxy string, number int) error
 }
 
-// wayPayload returns a payload that names the API and a number. It is JSON that no protocol alters.
-func wayPayload(way string, number int) string {
-	return fmt.Sprintf(`{"from":%q,"number":"%d"}`, way, number)
+// apiPayload returns a payload that names the API and a number. It is JSON that no protocol alters.
+func apiPayload(proxy string, number int) string {
+	return fmt.Sprintf(`{"from":%q,"number":"%d"}`, proxy, number)
 }
 
-func pushWays() []pushWay {
+func orderedPushAPIs() []orderedPushAPI {
 	byHTTP := func(path string) func(context.Context, *node, *redis.Client, string, int) error {
-		return func(ctx context.Context, n *node, _ *redis.Client, way string, number int) error {
-			request, err := http.NewRequestWithContext(ctx, "POST", n.adminURL(path), strings.NewReader(wayPayload(way, number)))
+		return func(ctx context.Context, n *node, _ *redis.Client, proxy string, number int) error {
+			request, err := http.NewRequestWithContext(ctx, "POST", n.adminURL(path), strings.NewReader(apiPayload(proxy, number)))
 			if err != nil {
 				return err
 			}
@@ -42,18 +42,18 @@ func pushWays() []pushWay {
 			return nil
 		}
 	}
-	return []pushWay{
+	return []orderedPushAPI{
 		{"http", true, byHTTP("/v1/push/k")},
 		{"http-live", false, byHTTP("/v1/push/k?expire=0")},
 		{"legacy", true, byHTTP("/1/admin/push/private?key=k&expire=600")},
-		{"xadd", true, func(ctx context.Context, _ *node, c *redis.Client, way string, number int) error {
-			return c.XAdd(ctx, &redis.XAddArgs{Stream: "k", Values: []string{"msg", wayPayload(way, number)}}).Err()
+		{"xadd", true, func(ctx context.Context, _ *node, c *redis.Client, proxy string, number int) error {
+			return c.XAdd(ctx, &redis.XAddArgs{Stream: "k", Values: []string{"msg", apiPayload(proxy, number)}}).Err()
 		}},
-		{"xadd-fields", true, func(ctx context.Context, _ *node, c *redis.Client, way string, number int) error {
-			return c.XAdd(ctx, &redis.XAddArgs{Stream: "k", Values: []string{"from", way, "number", fmt.Sprint(number)}}).Err()
+		{"xadd-fields", true, func(ctx context.Context, _ *node, c *redis.Client, proxy string, number int) error {
+			return c.XAdd(ctx, &redis.XAddArgs{Stream: "k", Values: []string{"from", proxy, "number", fmt.Sprint(number)}}).Err()
 		}},
-		{"publish", false, func(ctx context.Context, _ *node, c *redis.Client, way string, number int) error {
-			if receivers, err := c.Publish(ctx, "k", wayPayload(way, number)).Result(); err != nil || receivers != 5 {
+		{"publish", false, func(ctx context.Context, _ *node, c *redis.Client, proxy string, number int) error {
+			if receivers, err := c.Publish(ctx, "k", apiPayload(proxy, number)).Result(); err != nil || receivers != 5 {
 				return fmt.Errorf("PUBLISH: %d receivers, %w", receivers, err)
 			}
 			return nil
@@ -63,20 +63,20 @@ func pushWays() []pushWay {
 
 // Messages that are pushed through any API reach the subscribers of every protocol in the same
 // order.
-func TestOneOrderForAllDialects(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+func TestAllProtocolsSeeSameOrder(t *testing.T) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		const each = 60
-		ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
 		defer cancel()
 		c := redis.NewClient(&redis.Options{Addr: n.admin[0]})
 		defer c.Close()
-		three := redis.NewClient(&redis.Options{Addr: n.public[0], Protocol: 3})
-		defer three.Close()
+		resp3 := redis.NewClient(&redis.Options{Addr: n.public[0], Protocol: 3})
+		defer resp3.Close()
 		two := redis.NewClient(&redis.Options{Addr: n.public[0], Protocol: 2})
 		defer two.Close()
 		legacy, web := n.subscribe("k", "", "1"), n.subscribeWS("k", "&ver=1")
 		subscriptions := map[string]*redis.PubSub{
-			"RESP2": two.Subscribe(ctx, "k"), "RESP3": three.Subscribe(ctx, "k"), "pattern": c.PSubscribe(ctx, "[a-k]"),
+			"RESP2": two.Subscribe(ctx, "k"), "RESP3": resp3.Subscribe(ctx, "k"), "pattern": c.PSubscribe(ctx, "[a-k]"),
 		}
 		for name, s := range subscriptions {
 			defer s.Close()
@@ -84,8 +84,8 @@ func TestOneOrderForAllDialects(t *testing.T) {
 				t.Fatalf("subscribe, %s: %v", name, err)
 			}
 		}
-		pushAllWays(ctx, t, n, c, each)
-		count := each * len(pushWays())
+		pushThroughAllAPIs(ctx, t, n, c, each)
+		count := each * len(orderedPushAPIs())
 		seen := make([]string, count)
 		for i := range seen {
 			seen[i] = string(legacy.next().Msg)
@@ -108,20 +108,20 @@ func TestOneOrderForAllDialects(t *testing.T) {
 				}
 			}
 		}
-		expectStream(ctx, t, three, seen)
+		expectStream(ctx, t, resp3, seen)
 	})
 }
 
-// pushAllWays pushes through all APIs concurrently. The argument each is the number of messages per
-// API.
-func pushAllWays(ctx context.Context, t *testing.T, n *node, c *redis.Client, each int) {
+// pushThroughAllAPIs pushes through all APIs concurrently. The argument each is the number of
+// messages per API.
+func pushThroughAllAPIs(ctx context.Context, t *testing.T, n *node, c *redis.Client, each int) {
 	t.Helper()
 	var pushers sync.WaitGroup
-	for _, way := range pushWays() {
+	for _, proxy := range orderedPushAPIs() {
 		pushers.Go(func() {
 			for i := range each {
-				if err := way.push(ctx, n, c, way.name, i); err != nil {
-					t.Errorf("push %d by %s: %v", i, way.name, err)
+				if err := proxy.push(ctx, n, c, proxy.name, i); err != nil {
+					t.Errorf("push %d by %s: %v", i, proxy.name, err)
 					return
 				}
 			}
@@ -137,18 +137,18 @@ func pushAllWays(ctx context.Context, t *testing.T, n *node, c *redis.Client, ea
 // pushes.
 func expectEachInOrder(t *testing.T, seen []string, each int) {
 	t.Helper()
-	for _, way := range pushWays() {
+	for _, proxy := range orderedPushAPIs() {
 		var got, want []string
 		for i := range each {
-			want = append(want, wayPayload(way.name, i))
+			want = append(want, apiPayload(proxy.name, i))
 		}
 		for _, payload := range seen {
-			if strings.Contains(payload, fmt.Sprintf(`"from":%q,`, way.name)) {
+			if strings.Contains(payload, fmt.Sprintf(`"from":%q,`, proxy.name)) {
 				got = append(got, payload)
 			}
 		}
 		if !slices.Equal(got, want) {
-			t.Fatalf("pushed by %s came %v, want %v", way.name, got, want)
+			t.Fatalf("pushed by %s came %v, want %v", proxy.name, got, want)
 		}
 	}
 }
@@ -158,12 +158,12 @@ func expectEachInOrder(t *testing.T, seen []string, each int) {
 func expectStream(ctx context.Context, t *testing.T, c *redis.Client, seen []string) {
 	t.Helper()
 	stored := make(map[string]bool)
-	for _, way := range pushWays() {
-		stored[way.name] = way.stored
+	for _, proxy := range orderedPushAPIs() {
+		stored[proxy.name] = proxy.stored
 	}
 	var want, got []string
 	for _, payload := range seen {
-		if way := strings.Split(payload, `"`)[3]; stored[way] {
+		if proxy := strings.Split(payload, `"`)[3]; stored[proxy] {
 			want = append(want, payload)
 		}
 	}

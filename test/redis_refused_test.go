@@ -13,7 +13,7 @@ import (
 
 // A Redis that rejects connections sends the reason before it closes them. /readyz and the log show
 // that reason.
-func TestStartSaysWhyRedisRefusesConnections(t *testing.T) {
+func TestStartReportsRedisConnectionError(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ says, want string }{
 		{
@@ -39,13 +39,13 @@ func TestStartSaysWhyRedisRefusesConnections(t *testing.T) {
 				c.Close()
 			}
 		}()
-		n := startWithout(t, []string{tt.want + "\n"}, "--redis.address", l.Addr().String())
+		n := startWithoutRedis(t, []string{tt.want + "\n"}, "--redis.address", l.Addr().String())
 		eventually(t, "the log has the reason", func() bool { return strings.Contains(n.stderr.String(), tt.want) })
 	}
 }
 
 // /readyz also shows the error if the Redis user lacks rights.
-func TestStartSaysWhichRightsRedisMisses(t *testing.T) {
+func TestStartReportsMissingRedisRights(t *testing.T) {
 	t.Parallel()
 	r := server.StartRedis(t)
 	c := redis.NewClient(&redis.Options{Addr: r.Addr})
@@ -53,6 +53,6 @@ func TestStartSaysWhichRightsRedisMisses(t *testing.T) {
 	if err := c.Do(t.Context(), "ACL", "SETUSER", "weak", "on", ">secret", "~*", "&*", "+ping").Err(); err != nil {
 		t.Fatal(err)
 	}
-	startWithout(t, []string{"NOPERM this user has no permissions to run the 'evalsha' command; the rights that gopush needs are in packaging/redis-user.conf\n"},
+	startWithoutRedis(t, []string{"NOPERM this user has no permissions to run the 'evalsha' command; the rights that gopush needs are in packaging/redis-user.conf\n"},
 		"--redis.address", r.Addr, "--redis.username", "weak", "--redis.password", "secret")
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// rueidisUser uses a server through rueidis, as that library's users would. In RESP3, one
+// rueidisClient uses a server through rueidis, as that library's users would. In RESP3, one
 // connection carries both commands and subscriptions.
-type rueidisUser struct {
+type rueidisClient struct {
 	t        *testing.T
 	ctx      context.Context
 	target   *redisTarget
@@ -25,27 +25,27 @@ func TestRedisClientRueidis(t *testing.T) {
 	t.Parallel()
 	for _, protocol := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", protocol), func(t *testing.T) {
-			onRedisTargets(t, func(t *testing.T, target *redisTarget) {
-				ctx, cancel := context.WithTimeout(t.Context(), 4*patience)
+			forEachRedisTarget(t, func(t *testing.T, target *redisTarget) {
+				ctx, cancel := context.WithTimeout(t.Context(), 4*waitTimeout)
 				t.Cleanup(cancel)
-				u := &rueidisUser{t: t, ctx: ctx, target: target, protocol: protocol}
+				u := &rueidisClient{t: t, ctx: ctx, target: target, protocol: protocol}
 				u.Client = u.backend("")
 				for _, check := range []struct {
 					name string
-					run  func(*rueidisUser)
+					run  func(*rueidisClient)
 				}{
-					{"connect", (*rueidisUser).checkConnect},
-					{"auth", (*rueidisUser).checkAuth},
-					{"token", (*rueidisUser).checkToken},
-					{"pubsub", (*rueidisUser).checkPubsub},
-					{"patterns", (*rueidisUser).checkPatterns},
-					{"shards", (*rueidisUser).checkShards},
-					{"streams", (*rueidisUser).checkStreams},
-					{"blocking", (*rueidisUser).checkBlocking},
-					{"groups", (*rueidisUser).checkGroups},
-					{"pipeline", (*rueidisUser).checkPipeline},
-					{"reconnect", (*rueidisUser).checkReconnect},
-					{"cursor", (*rueidisUser).checkCursor},
+					{"connect", (*rueidisClient).checkConnect},
+					{"auth", (*rueidisClient).checkAuth},
+					{"token", (*rueidisClient).checkToken},
+					{"pubsub", (*rueidisClient).checkPubsub},
+					{"patterns", (*rueidisClient).checkPatterns},
+					{"shards", (*rueidisClient).checkShards},
+					{"streams", (*rueidisClient).checkStreams},
+					{"blocking", (*rueidisClient).checkBlocking},
+					{"groups", (*rueidisClient).checkGroups},
+					{"pipeline", (*rueidisClient).checkPipeline},
+					{"reconnect", (*rueidisClient).checkReconnect},
+					{"cursor", (*rueidisClient).checkGroupAfterRestart},
 				} {
 					t.Run(check.name, func(t *testing.T) {
 						u.t = t
@@ -57,10 +57,10 @@ func TestRedisClientRueidis(t *testing.T) {
 	}
 }
 
-func (u *rueidisUser) dial(addr, username, password, name string) (rueidis.Client, error) {
+func (u *rueidisClient) dial(addr, username, password, name string) (rueidis.Client, error) {
 	c, err := rueidis.NewClient(rueidis.ClientOption{
 		InitAddress: []string{addr}, Username: username, Password: password, ClientName: name,
-		AlwaysRESP2: u.protocol == 2, DisableCache: true, ForceSingleClient: true, ConnWriteTimeout: patience,
+		AlwaysRESP2: u.protocol == 2, DisableCache: true, ForceSingleClient: true, ConnWriteTimeout: waitTimeout,
 		RetryDelay: func(int, rueidis.Completed, error) time.Duration { return 10 * time.Millisecond },
 	})
 	if err == nil {
@@ -69,7 +69,7 @@ func (u *rueidisUser) dial(addr, username, password, name string) (rueidis.Clien
 	return c, err
 }
 
-func (u *rueidisUser) backend(name string) rueidis.Client {
+func (u *rueidisClient) backend(name string) rueidis.Client {
 	u.t.Helper()
 	c, err := u.dial(u.target.admin, backendName, backendSecret, name)
 	if err != nil {
@@ -79,31 +79,32 @@ func (u *rueidisUser) backend(name string) rueidis.Client {
 }
 
 // command builds a command from the words of line.
-func (u *rueidisUser) command(c rueidis.Client, line string) rueidis.Completed {
+func (u *rueidisClient) command(c rueidis.Client, line string) rueidis.Completed {
 	words := strings.Fields(line)
 	return c.B().Arbitrary(words...).Build()
 }
 
-// ask sends a command through c and fails the test unless the reply, formatted by flat, is want.
-func (u *rueidisUser) ask(c rueidis.Client, line, want string) {
+// expectReply sends a command through c and fails the test unless the reply, formatted by flat, is
+// want.
+func (u *rueidisClient) expectReply(c rueidis.Client, line, want string) {
 	u.t.Helper()
 	m, err := c.Do(u.ctx, u.command(c, line)).ToMessage()
 	if rueidis.IsRedisNil(err) {
 		err = nil
 	}
-	if got := flat(m); err != nil || got != want {
+	if got := formatReply(m); err != nil || got != want {
 		u.t.Fatalf("%s: %v, got %s, want %s", line, err, got, want)
 	}
 }
 
-func (u *rueidisUser) refused(c rueidis.Client, line, text string) {
+func (u *rueidisClient) expectError(c rueidis.Client, line, text string) {
 	u.t.Helper()
-	refusedWith(u.t, line, c.Do(u.ctx, u.command(c, line)).Error(), text)
+	expectErrorText(u.t, line, c.Do(u.ctx, u.command(c, line)).Error(), text)
 }
 
-// flat formats a reply as text. Lists and maps are both put in brackets, so RESP2 and RESP3 give
-// the same text.
-func flat(m rueidis.RedisMessage) string {
+// formatReply formats a reply as text. Lists and maps are both put in brackets, so RESP2 and RESP3
+// give the same text.
+func formatReply(m rueidis.RedisMessage) string {
 	switch {
 	case m.IsNil():
 		return "nil"
@@ -111,14 +112,14 @@ func flat(m rueidis.RedisMessage) string {
 		list, _ := m.ToArray()
 		var texts []string
 		for _, e := range list {
-			texts = append(texts, flat(e))
+			texts = append(texts, formatReply(e))
 		}
 		return "[" + strings.Join(texts, " ") + "]"
 	case m.IsMap():
 		var texts []string
 		all, _ := m.ToMap()
 		for k, e := range all {
-			texts = append(texts, "["+k+" "+flat(e)+"]")
+			texts = append(texts, "["+k+" "+formatReply(e)+"]")
 		}
 		slices.Sort(texts)
 		return "[" + strings.Join(texts, " ") + "]"
@@ -132,7 +133,7 @@ func flat(m rueidis.RedisMessage) string {
 
 // listen subscribes through c and returns a channel with the received messages. It closes c when
 // the test ends.
-func (u *rueidisUser) listen(c rueidis.Client, subscribe rueidis.Completed) <-chan rueidis.PubSubMessage {
+func (u *rueidisClient) listen(c rueidis.Client, subscribe rueidis.Completed) <-chan rueidis.PubSubMessage {
 	u.t.Helper()
 	messages := make(chan rueidis.PubSubMessage, 10_000) // more than any check receives
 	confirmed := make(chan struct{}, 1000)
@@ -166,7 +167,7 @@ func (u *rueidisUser) listen(c rueidis.Client, subscribe rueidis.Completed) <-ch
 	return messages
 }
 
-func (u *rueidisUser) expect(messages <-chan rueidis.PubSubMessage, key, text string) {
+func (u *rueidisClient) expect(messages <-chan rueidis.PubSubMessage, key, text string) {
 	u.t.Helper()
 	select {
 	case m := <-messages:
@@ -180,7 +181,7 @@ func (u *rueidisUser) expect(messages <-chan rueidis.PubSubMessage, key, text st
 
 // add pushes a stored message and returns its ID. rueidis retries only reads by itself, so add
 // retries if the connection has ended.
-func (u *rueidisUser) add(key string, msg any) (id string) {
+func (u *rueidisClient) add(key string, msg any) (id string) {
 	u.t.Helper()
 	eventually(u.t, "XADD "+key, func() (ok bool) {
 		var err error
@@ -194,7 +195,7 @@ func (u *rueidisUser) add(key string, msg any) (id string) {
 }
 
 // addAll pushes count numbers. It returns their IDs, and the entries in the format of flat.
-func (u *rueidisUser) addAll(key string, count int) (ids, entries []string) {
+func (u *rueidisClient) addAll(key string, count int) (ids, entries []string) {
 	u.t.Helper()
 	for i := range count {
 		id := u.add(key, i)
@@ -204,21 +205,23 @@ func (u *rueidisUser) addAll(key string, count int) (ids, entries []string) {
 	return ids, entries
 }
 
-// list formats elements as flat formats an array.
-func list(elements ...string) string              { return "[" + strings.Join(elements, " ") + "]" }
-func stream(key string, entries ...string) string { return list(list(key, list(entries...))) }
-
-func (u *rueidisUser) checkConnect() {
-	u.ask(u, "PING", "PONG")
-	u.ask(u, "ECHO héllo", "héllo")
-	named := u.backend("a-name")
-	u.ask(named, "CLIENT GETNAME", "a-name")
-	u.ask(named, "SELECT 0", "OK")
-	u.refused(u, "NOSUCHCOMMAND a", "unknown command 'NOSUCHCOMMAND', with args beginning with: 'a'")
-	u.refused(u, "XLEN", "wrong number of arguments for 'xlen' command")
+// formatList formats elements as flat formats an array.
+func formatList(elements ...string) string { return "[" + strings.Join(elements, " ") + "]" }
+func formatStream(key string, entries ...string) string {
+	return formatList(formatList(key, formatList(entries...)))
 }
 
-func (u *rueidisUser) checkAuth() {
+func (u *rueidisClient) checkConnect() {
+	u.expectReply(u, "PING", "PONG")
+	u.expectReply(u, "ECHO héllo", "héllo")
+	named := u.backend("a-name")
+	u.expectReply(named, "CLIENT GETNAME", "a-name")
+	u.expectReply(named, "SELECT 0", "OK")
+	u.expectError(u, "NOSUCHCOMMAND a", "unknown command 'NOSUCHCOMMAND', with args beginning with: 'a'")
+	u.expectError(u, "XLEN", "wrong number of arguments for 'xlen' command")
+}
+
+func (u *rueidisClient) checkAuth() {
 	for _, tt := range []struct{ username, password, want string }{
 		{"", "", "NOAUTH"}, {backendName, "wrong", "WRONGPASS"}, {"nobody", backendSecret, "WRONGPASS"},
 	} {
@@ -226,41 +229,41 @@ func (u *rueidisUser) checkAuth() {
 		if err == nil { // The handshake reported no error, so try a command.
 			err = c.Do(u.ctx, c.B().Ping().Build()).Error()
 		}
-		refusedWith(u.t, fmt.Sprintf("%q with %q", tt.username, tt.password), err, tt.want)
+		expectErrorText(u.t, fmt.Sprintf("%q with %q", tt.username, tt.password), err, tt.want)
 	}
 	c, err := u.dial(u.target.admin, "", backendSecret, "")
 	if err != nil {
 		u.t.Fatalf("AUTH with the secret alone: %v", err)
 	}
-	u.ask(c, "PING", "PONG")
+	u.expectReply(c, "PING", "PONG")
 }
 
-func (u *rueidisUser) checkToken() {
-	_, err := u.dial(u.target.public, deviceKey, "wrong", "")
-	refusedWith(u.t, "a wrong token", err, "WRONGPASS")
-	device, err := u.dial(u.target.public, deviceKey, deviceToken, "")
+func (u *rueidisClient) checkToken() {
+	_, err := u.dial(u.target.public, subscriberKey, "wrong", "")
+	expectErrorText(u.t, "a wrong token", err, "WRONGPASS")
+	subscriber, err := u.dial(u.target.public, subscriberKey, subscriberToken, "")
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	live, err := u.dial(u.target.public, deviceKey, deviceToken, "")
+	live, err := u.dial(u.target.public, subscriberKey, subscriberToken, "")
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	messages := u.listen(live, live.B().Subscribe().Channel(deviceKey).Build())
-	u.ask(u, "PUBLISH phone live", "1")
-	u.expect(messages, deviceKey, "live")
-	u.ask(device, "XGROUP CREATE phone cursor 0 MKSTREAM", "OK")
-	ids, entries := u.addAll(deviceKey, 1)
-	u.ask(device, "XRANGE phone - +", list(entries...))
-	u.ask(device, "XREAD STREAMS phone 0", stream(deviceKey, entries...))
-	u.ask(device, "XREADGROUP GROUP cursor me STREAMS phone >", stream(deviceKey, entries...))
-	u.ask(device, "XACK phone cursor "+ids[0], "1")
+	messages := u.listen(live, live.B().Subscribe().Channel(subscriberKey).Build())
+	u.expectReply(u, "PUBLISH phone live", "1")
+	u.expect(messages, subscriberKey, "live")
+	u.expectReply(subscriber, "XGROUP CREATE phone cursor 0 MKSTREAM", "OK")
+	ids, entries := u.addAll(subscriberKey, 1)
+	u.expectReply(subscriber, "XRANGE phone - +", formatList(entries...))
+	u.expectReply(subscriber, "XREAD STREAMS phone 0", formatStream(subscriberKey, entries...))
+	u.expectReply(subscriber, "XREADGROUP GROUP cursor me STREAMS phone >", formatStream(subscriberKey, entries...))
+	u.expectReply(subscriber, "XACK phone cursor "+ids[0], "1")
 	for _, line := range []string{"PUBLISH phone x", "XADD phone * msg x", "XDEL phone " + ids[0], "XTRIM phone MAXLEN 0", "DEL phone", "SCAN 0", "XRANGE other - +"} {
-		u.refused(device, line, "NOPERM")
+		u.expectError(subscriber, line, "NOPERM")
 	}
 }
 
-func (u *rueidisUser) checkPubsub() {
+func (u *rueidisClient) checkPubsub() {
 	var keys []string
 	for i := range 100 {
 		keys = append(keys, fmt.Sprint("pubsub:", i))
@@ -268,63 +271,63 @@ func (u *rueidisUser) checkPubsub() {
 	c := u.backend("")
 	messages := u.listen(c, c.B().Subscribe().Channel(keys...).Build())
 	for _, key := range keys {
-		u.ask(u, "PUBLISH "+key+" to-"+key, "1")
+		u.expectReply(u, "PUBLISH "+key+" to-"+key, "1")
 		u.expect(messages, key, "to-"+key)
 	}
-	u.ask(u, "PUBSUB NUMSUB pubsub:0", "[pubsub:0 1]")
+	u.expectReply(u, "PUBSUB NUMSUB pubsub:0", "[pubsub:0 1]")
 	// A command works during a subscription. In RESP3 it uses the same connection.
-	u.ask(c, "XLEN pubsub:none", "0")
+	u.expectReply(c, "XLEN pubsub:none", "0")
 }
 
-func (u *rueidisUser) checkPatterns() {
+func (u *rueidisClient) checkPatterns() {
 	c := u.backend("")
 	messages := u.listen(c, c.B().Psubscribe().Pattern("patterns:[ab]").Build())
-	u.ask(u, "PUBLISH patterns:c x", "0")
-	u.ask(u, "PUBLISH patterns:b x", "1")
+	u.expectReply(u, "PUBLISH patterns:c x", "0")
+	u.expectReply(u, "PUBLISH patterns:b x", "1")
 	u.expect(messages, "patterns:b", "x")
 }
 
-func (u *rueidisUser) checkShards() {
+func (u *rueidisClient) checkShards() {
 	c := u.backend("")
 	messages := u.listen(c, c.B().Ssubscribe().Channel("shards").Build())
-	u.ask(u, "SPUBLISH shards x", "1")
+	u.expectReply(u, "SPUBLISH shards x", "1")
 	u.expect(messages, "shards", "x")
 }
 
-func (u *rueidisUser) checkStreams() {
-	u.ask(u, "XADD streams NOMKSTREAM * msg x", "nil")
+func (u *rueidisClient) checkStreams() {
+	u.expectReply(u, "XADD streams NOMKSTREAM * msg x", "nil")
 	ids, entries := u.addAll("streams", 10)
-	u.ask(u, "TYPE streams", "stream")
-	u.ask(u, "XLEN streams", "10")
-	u.ask(u, "XRANGE streams - +", list(entries...))
-	u.ask(u, "XRANGE streams ("+ids[2]+" + COUNT 2", list(entries[3:5]...))
-	u.ask(u, "XREVRANGE streams + - COUNT 2", list(entries[9], entries[8]))
-	u.ask(u, "XREAD COUNT 2 STREAMS streams none "+ids[6]+" 0", stream("streams", entries[7:9]...))
+	u.expectReply(u, "TYPE streams", "stream")
+	u.expectReply(u, "XLEN streams", "10")
+	u.expectReply(u, "XRANGE streams - +", formatList(entries...))
+	u.expectReply(u, "XRANGE streams ("+ids[2]+" + COUNT 2", formatList(entries[3:5]...))
+	u.expectReply(u, "XREVRANGE streams + - COUNT 2", formatList(entries[9], entries[8]))
+	u.expectReply(u, "XREAD COUNT 2 STREAMS streams none "+ids[6]+" 0", formatStream("streams", entries[7:9]...))
 	explicit := fmt.Sprintf("%d-4", time.Now().Add(time.Minute).UnixMilli())
-	u.ask(u, "XADD streams "+explicit+" msg explicit", explicit)
-	u.refused(u, "XADD streams "+explicit+" msg x", "equal or smaller")
-	u.ask(u, "XDEL streams "+ids[0]+" 1-4", "1")
-	u.ask(u, "XTRIM streams MAXLEN 3", "7")
-	u.ask(u, "XTRIM streams MINID "+explicit, "2")
+	u.expectReply(u, "XADD streams "+explicit+" msg explicit", explicit)
+	u.expectError(u, "XADD streams "+explicit+" msg x", "equal or smaller")
+	u.expectReply(u, "XDEL streams "+ids[0]+" 1-4", "1")
+	u.expectReply(u, "XTRIM streams MAXLEN 3", "7")
+	u.expectReply(u, "XTRIM streams MINID "+explicit, "2")
 	if u.target.name == "gopush" {
 		if err := u.Do(u.ctx, u.command(u, "XADD streams EXPIRE 3600 * msg hour")).Error(); err != nil {
 			u.t.Fatal(err)
 		}
-		u.ask(u, "XLEN streams", "2")
+		u.expectReply(u, "XLEN streams", "2")
 	}
-	u.ask(u, "SCAN 0 MATCH strea* COUNT 1000", "[0 [streams]]")
-	u.ask(u, "DEL streams", "1")
-	u.ask(u, "EXISTS streams", "0")
+	u.expectReply(u, "SCAN 0 MATCH strea* COUNT 1000", "[0 [streams]]")
+	u.expectReply(u, "DEL streams", "1")
+	u.expectReply(u, "EXISTS streams", "0")
 }
 
-func (u *rueidisUser) checkBlocking() {
+func (u *rueidisClient) checkBlocking() {
 	last := u.add("blocking", "first")
 	c := u.backend("")
-	u.ask(c, "XREAD BLOCK 20 STREAMS blocking "+last, "nil")
+	u.expectReply(c, "XREAD BLOCK 20 STREAMS blocking "+last, "nil")
 	for i := range 200 {
 		got := make(chan rueidis.RedisResult, 1)
 		go func(last string) {
-			got <- c.Do(u.ctx, c.B().Xread().Block(patience.Milliseconds()).Streams().Key("blocking").Id(last).Build())
+			got <- c.Do(u.ctx, c.B().Xread().Block(waitTimeout.Milliseconds()).Streams().Key("blocking").Id(last).Build())
 		}(last)
 		last = u.add("blocking", i)
 		r := <-got
@@ -335,28 +338,28 @@ func (u *rueidisUser) checkBlocking() {
 	}
 }
 
-func (u *rueidisUser) checkGroups() {
-	u.refused(u, "XGROUP CREATE groups g $", "requires the key to exist")
-	u.ask(u, "XGROUP CREATE groups g $ MKSTREAM", "OK")
-	u.refused(u, "XGROUP CREATE groups g $", "BUSYGROUP")
-	u.refused(u, "XREADGROUP GROUP none c STREAMS groups >", "NOGROUP")
+func (u *rueidisClient) checkGroups() {
+	u.expectError(u, "XGROUP CREATE groups g $", "requires the key to exist")
+	u.expectReply(u, "XGROUP CREATE groups g $ MKSTREAM", "OK")
+	u.expectError(u, "XGROUP CREATE groups g $", "BUSYGROUP")
+	u.expectError(u, "XREADGROUP GROUP none c STREAMS groups >", "NOGROUP")
 	ids, entries := u.addAll("groups", 6)
-	u.ask(u, "XREADGROUP GROUP g a COUNT 4 STREAMS groups >", stream("groups", entries[:4]...))
-	u.ask(u, "XREADGROUP GROUP g b STREAMS groups >", stream("groups", entries[4:]...))
-	u.ask(u, "XREADGROUP GROUP g b BLOCK 20 STREAMS groups >", "nil")
-	u.ask(u, "XPENDING groups g", list("6", ids[0], ids[5], "[[a 4] [b 2]]"))
-	u.ask(u, "XACK groups g "+ids[0]+" "+ids[1]+" 1-4", "2")
-	u.ask(u, "XREADGROUP GROUP g a STREAMS groups 0", stream("groups", entries[2:4]...))
-	u.ask(u, "XCLAIM groups g b 0 "+ids[2], list(entries[2]))
-	u.ask(u, "XAUTOCLAIM groups g c 0 0 COUNT 2 JUSTID", list(ids[4], list(ids[2:4]...), "[]"))
-	u.ask(u, "XAUTOCLAIM groups g c 0 "+ids[4], list("0-0", list(entries[4:]...), "[]"))
-	u.ask(u, "XGROUP DELCONSUMER groups g c", "4")
-	u.ask(u, "XGROUP SETID groups g "+ids[3], "OK")
-	u.ask(u, "XREADGROUP GROUP g a NOACK STREAMS groups >", stream("groups", entries[4:]...))
-	u.ask(u, "XGROUP DESTROY groups g", "1")
+	u.expectReply(u, "XREADGROUP GROUP g a COUNT 4 STREAMS groups >", formatStream("groups", entries[:4]...))
+	u.expectReply(u, "XREADGROUP GROUP g b STREAMS groups >", formatStream("groups", entries[4:]...))
+	u.expectReply(u, "XREADGROUP GROUP g b BLOCK 20 STREAMS groups >", "nil")
+	u.expectReply(u, "XPENDING groups g", formatList("6", ids[0], ids[5], "[[a 4] [b 2]]"))
+	u.expectReply(u, "XACK groups g "+ids[0]+" "+ids[1]+" 1-4", "2")
+	u.expectReply(u, "XREADGROUP GROUP g a STREAMS groups 0", formatStream("groups", entries[2:4]...))
+	u.expectReply(u, "XCLAIM groups g b 0 "+ids[2], formatList(entries[2]))
+	u.expectReply(u, "XAUTOCLAIM groups g c 0 0 COUNT 2 JUSTID", formatList(ids[4], formatList(ids[2:4]...), "[]"))
+	u.expectReply(u, "XAUTOCLAIM groups g c 0 "+ids[4], formatList("0-0", formatList(entries[4:]...), "[]"))
+	u.expectReply(u, "XGROUP DELCONSUMER groups g c", "4")
+	u.expectReply(u, "XGROUP SETID groups g "+ids[3], "OK")
+	u.expectReply(u, "XREADGROUP GROUP g a NOACK STREAMS groups >", formatStream("groups", entries[4:]...))
+	u.expectReply(u, "XGROUP DESTROY groups g", "1")
 }
 
-func (u *rueidisUser) checkPipeline() {
+func (u *rueidisClient) checkPipeline() {
 	const count = 3000
 	c := u.backend("")
 	messages := u.listen(c, c.B().Subscribe().Channel("pipeline").Build())
@@ -381,10 +384,10 @@ func (u *rueidisUser) checkPipeline() {
 	}
 }
 
-func (u *rueidisUser) checkReconnect() {
+func (u *rueidisClient) checkReconnect() {
 	c := u.backend("victim")
 	messages := u.listen(c, c.B().Subscribe().Channel("reconnect:a", "reconnect:b").Build())
-	comesBack := func(key, why string) {
+	expectReconnect := func(key, why string) {
 		u.t.Helper()
 		eventually(u.t, "a message comes after the subscriber was "+why, func() bool {
 			u.Do(u.ctx, u.B().Publish().Channel(key).Message(why).Build())
@@ -404,14 +407,14 @@ func (u *rueidisUser) checkReconnect() {
 	if err != nil {
 		u.t.Fatal(err)
 	}
-	u.ask(u, "CLIENT KILL ID "+clientID(u.t, clients, "victim"), "1")
-	comesBack("reconnect:b", "killed")
+	u.expectReply(u, "CLIENT KILL ID "+clientID(u.t, clients, "victim"), "1")
+	expectReconnect("reconnect:b", "killed")
 	u.target.restart()
-	comesBack("reconnect:a", "restarted")
+	expectReconnect("reconnect:a", "restarted")
 }
 
-func (u *rueidisUser) checkCursor() {
-	u.ask(u, "XGROUP CREATE cursor g 0 MKSTREAM", "OK")
+func (u *rueidisClient) checkGroupAfterRestart() {
+	u.expectReply(u, "XGROUP CREATE cursor g 0 MKSTREAM", "OK")
 	sent, _ := u.addAll("cursor", 10)
 	var seen []string
 	read := func(id string, count int) {
@@ -425,7 +428,7 @@ func (u *rueidisUser) checkCursor() {
 		}
 	}
 	read(">", 6)
-	u.ask(u, "XACK cursor g "+strings.Join(seen[:4], " "), "4")
+	u.expectReply(u, "XACK cursor g "+strings.Join(seen[:4], " "), "4")
 	seen = seen[:4]
 	u.target.restart()
 	more, _ := u.addAll("cursor", 10)
@@ -433,5 +436,5 @@ func (u *rueidisUser) checkCursor() {
 	// messages or, if the server has forgotten the delivery, as new ones.
 	read("0", 100)
 	read(">", 100)
-	sameAs(u.t, "what was acknowledged, and what came after it", append(sent, more...))(seen, nil)
+	expectResult(u.t, "what was acknowledged, and what came after it", append(sent, more...))(seen, nil)
 }

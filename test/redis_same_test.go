@@ -11,7 +11,7 @@ import (
 
 // For random command sequences, a node replies like a real redis-server, except for the differences
 // that redistest lists. Use -rapid.checks N to run more sequences.
-func TestRepliesAreThoseOfRedis(t *testing.T) {
+func TestRepliesMatchRedis(t *testing.T) {
 	t.Parallel()
 	for _, store := range []string{"memory", "pebble", "redis"} {
 		t.Run(store, func(t *testing.T) {
@@ -20,7 +20,7 @@ func TestRepliesAreThoseOfRedis(t *testing.T) {
 			if store == "redis" {
 				flags = append(flags, "--redis.address", startStore(t).Addr)
 			}
-			redis, tested, runs := redistest.Start(t), serve(t, flags...).admin[0], 0
+			redis, tested, runs := redistest.Start(t), startNode(t, flags...).admin[0], 0
 			for _, part := range redistest.Parts {
 				t.Run(part.Name, func(t *testing.T) {
 					scripts := redistest.Draw(part.Commands)

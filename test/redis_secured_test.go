@@ -17,7 +17,7 @@ func TestRedisWithClientCertificates(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "redis")
 	cert, key := ca.sign("server", time.Hour)
-	shown, shownKey := ca.sign("gopush", time.Hour)
+	clientCert, clientKey := ca.sign("gopush", time.Hour)
 	secured := func(port string) []string {
 		return []string{"tls-port " + port, "tls-cert-file " + cert, "tls-key-file " + key, "tls-ca-cert-file " + ca.file, "tls-auth-clients yes", "tls-replication yes"}
 	}
@@ -35,16 +35,16 @@ func TestRedisWithClientCertificates(t *testing.T) {
 		"user default off", "user finder on >sentinel-password allchannels "+sentinelRights), "\n")))
 	server.StartRedis(t, sentinel, "--sentinel")
 
-	n := serve(t, "--store", "redis", "--redis.address", "127.0.0.1:"+sentinelPort, "--redis.sentinel-master", "main",
-		"--redis.tls", "--redis.tls-ca", ca.file, "--redis.tls-cert", shown, "--redis.tls-key", shownKey,
+	n := startNode(t, "--store", "redis", "--redis.address", "127.0.0.1:"+sentinelPort, "--redis.sentinel-master", "main",
+		"--redis.tls", "--redis.tls-ca", ca.file, "--redis.tls-cert", clientCert, "--redis.tls-key", clientKey,
 		"--redis.username", "gopush", "--redis.password", "CHANGE-THIS-PASSWORD",
 		"--redis.sentinel-username", "finder", "--redis.sentinel-password", "sentinel-password")
 	n.expectDelivery("k")
-	if said := n.stderr.String(); strings.Contains(said, "level=ERROR") || strings.Contains(said, "redis refuses commands") {
-		t.Errorf("the node said:\n%s", said)
+	if output := n.stderr.String(); strings.Contains(output, "level=ERROR") || strings.Contains(output, "redis refuses commands") {
+		t.Errorf("the node said:\n%s", output)
 	}
 	operator := dial(t, srv.Addr)
-	operator.send(command("AUTH", "master-password") + command("ACL", "LOG"))
+	operator.send(encodeCommand("AUTH", "master-password") + encodeCommand("ACL", "LOG"))
 	operator.expect("+OK\r\n*0\r\n") // An empty ACL log means that Redis denied nothing.
 }
 
@@ -58,8 +58,8 @@ func (n *node) expectDelivery(key string) {
 	early := n.subscribe(key)
 	payload := "to " + key
 	n.push(key, payload, "?expire=60")
-	for _, p := range []*peer{early, n.subscribe(key, "", "1", "0")} {
-		if got := p.message(); !strings.Contains(got, payload) {
+	for _, p := range []*rawConn{early, n.subscribe(key, "", "1", "0")} {
+		if got := p.readMessage(); !strings.Contains(got, payload) {
 			n.t.Fatalf("a subscriber of %q got %s, want %s", key, got, payload)
 		}
 	}

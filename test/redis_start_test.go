@@ -12,31 +12,31 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// starting is a node that waits for its Redis.
-type starting struct {
+// waitingNode is a node that waits for its Redis.
+type waitingNode struct {
 	*node
-	ready   func() error
-	client  string // its public address
-	waiting *node  // the same process, as operators reach it before it is ready
+	ready      func() error
+	publicAddr string // its public address
+	opsView    *node  // the same process, as operators reach it before it is ready
 }
 
-// startWithout starts a node whose Redis cannot be used yet, and waits until /readyz fails with
-// each of the given reasons.
-func startWithout(t *testing.T, reasons []string, flags ...string) *starting {
+// startWithoutRedis starts a node whose Redis cannot be used yet, and waits until /readyz fails
+// with each of the given reasons.
+func startWithoutRedis(t *testing.T, reasons []string, flags ...string) *waitingNode {
 	t.Helper()
-	s, ops := &starting{client: testenv.FreeAddress(t)}, testenv.FreeAddress(t)
-	flags = append([]string{"--public", s.client, "--admin", "127.0.0.1:0", "--ops", ops, "--store", "redis", "--data", t.TempDir()}, flags...)
-	s.node, s.ready = launch(t, t.TempDir(), []string{binaryPath()}, flags...)
-	eventually(t, "the ops address answers", func() bool { return accepts(ops) })
-	s.waiting = &node{t: t, stderr: s.stderr, ops: []string{ops}}
+	s, ops := &waitingNode{publicAddr: testenv.FreeAddress(t)}, testenv.FreeAddress(t)
+	flags = append([]string{"--public", s.publicAddr, "--admin", "127.0.0.1:0", "--ops", ops, "--store", "redis", "--data", t.TempDir()}, flags...)
+	s.node, s.ready = launchProgram(t, t.TempDir(), []string{binaryPath()}, flags...)
+	eventually(t, "the ops address answers", func() bool { return acceptsConnections(ops) })
+	s.opsView = &node{t: t, stderr: s.stderr, ops: []string{ops}}
 	for _, reason := range reasons {
 		s.expectReason(reason)
 	}
 	return s
 }
 
-func accepts(addr string) bool {
-	c, err := net.DialTimeout("tcp", addr, patience)
+func acceptsConnections(addr string) bool {
+	c, err := net.DialTimeout("tcp", addr, waitTimeout)
 	if err == nil {
 		c.Close()
 	}
@@ -44,26 +44,26 @@ func accepts(addr string) bool {
 }
 
 // expectReason waits until the node is not ready because of why.
-func (s *starting) expectReason(why string) {
+func (s *waitingNode) expectReason(why string) {
 	s.t.Helper()
-	said := ""
+	output := ""
 	if !poll(func() bool {
-		a := do(s.t, "GET", s.waiting.opsURL("/readyz"), "")
-		said = a.body
-		return a.status == http.StatusServiceUnavailable && strings.Contains(said, why)
+		a := doHTTP(s.t, "GET", s.opsView.opsURL("/readyz"), "")
+		output = a.body
+		return a.status == http.StatusServiceUnavailable && strings.Contains(output, why)
 	}) {
-		s.t.Fatalf("/readyz says %q, want %q\n%s", said, why, s.stderr)
+		s.t.Fatalf("/readyz says %q, want %q\n%s", output, why, s.stderr)
 	}
 }
 
 // expectStart waits until the node is ready, and pushes through it.
-func (s *starting) expectStart() {
+func (s *waitingNode) expectStart() {
 	s.t.Helper()
 	if err := s.ready(); err != nil {
 		s.t.Fatal(err)
 	}
 	s.expectDelivery("k")
-	if a := do(s.t, "GET", s.opsURL("/readyz"), ""); a.status != http.StatusOK {
+	if a := doHTTP(s.t, "GET", s.opsURL("/readyz"), ""); a.status != http.StatusOK {
 		s.t.Errorf("/readyz = %d %s, want 200", a.status, a.body)
 	}
 }
@@ -81,25 +81,25 @@ func TestStartBeforeRedis(t *testing.T) {
 			if admin := testenv.FreeAddress(t); !alone {
 				flags = append(flags, "--admin", admin, "--advertise-admin", admin, "--cluster.registry", "static:n1="+admin, "--node", "n1", "--cluster.secret", clusterSecret)
 			}
-			n := startWithout(t, []string{srv.Addr, "connection refused"}, flags...)
-			if a := do(t, "GET", n.waiting.opsURL("/livez"), ""); a.status != http.StatusOK {
+			n := startWithoutRedis(t, []string{srv.Addr, "connection refused"}, flags...)
+			if a := doHTTP(t, "GET", n.opsView.opsURL("/livez"), ""); a.status != http.StatusOK {
 				t.Errorf("/livez = %d %s, want 200", a.status, a.body)
 			}
-			if ready, started := n.waiting.metric("gopush_ready"), n.waiting.count("process_start_time_seconds"); ready != "0" || started == 0 {
+			if ready, started := n.opsView.metricText("gopush_ready"), n.opsView.metricValue("process_start_time_seconds"); ready != "0" || started == 0 {
 				t.Errorf("/metrics has gopush_ready %q and process_start_time_seconds %v, want 0 and a time", ready, started)
 			}
-			if a := do(t, "GET", n.waiting.opsURL("/stat?type=channel&key=k"), ""); a.status != http.StatusServiceUnavailable {
+			if a := doHTTP(t, "GET", n.opsView.opsURL("/stat?type=channel&key=k"), ""); a.status != http.StatusServiceUnavailable {
 				t.Errorf("/stat of a key = %d %s, want 503", a.status, a.body)
 			}
-			if accepts(n.client) {
+			if acceptsConnections(n.publicAddr) {
 				t.Error("the public address takes connections that nobody serves")
 			}
 			if err := srv.Restart(); err != nil {
 				t.Fatal(err)
 			}
 			n.expectStart()
-			if said := n.stderr.String(); strings.Count(said, "redis cannot be used yet") != 1 {
-				t.Errorf("the log does not say once that the node waits:\n%s", said)
+			if output := n.stderr.String(); strings.Count(output, "redis cannot be used yet") != 1 {
+				t.Errorf("the log does not say once that the node waits:\n%s", output)
 			}
 		})
 	}
@@ -112,15 +112,15 @@ func TestStartBeforeRedisWithTLS(t *testing.T) {
 	srv.Kill()
 	host, _, _ := net.SplitHostPort(secured)
 	cert, key := ca.sign("server", time.Hour, net.ParseIP(host))
-	n := startWithout(t, []string{srv.Addr}, "--redis.address", srv.Addr, "--ops", listening(secured, cert, key, ""))
-	if !shows(secured, ca.pool) {
+	n := startWithoutRedis(t, []string{srv.Addr}, "--redis.address", srv.Addr, "--ops", tlsListener(secured, cert, key, ""))
+	if !hasTrustedCertificate(secured, ca.pool) {
 		t.Errorf("%s shows no certificate while the node waits", secured)
 	}
 	if err := srv.Restart(); err != nil {
 		t.Fatal(err)
 	}
 	n.expectStart()
-	if !shows(secured, ca.pool) {
+	if !hasTrustedCertificate(secured, ca.pool) {
 		t.Errorf("%s shows no certificate when the node is ready", secured)
 	}
 }
@@ -135,15 +135,15 @@ func TestStartWaitsForRedis(t *testing.T) {
 		filling := dial(t, srv.Addr)
 		for i := range 50 {
 			words := []string{"EVAL", "for i = 1, 1000 do redis.call('SET', KEYS[1] .. i, '') end", "1", fmt.Sprint("other:", i, ":")}
-			filling.send(command(words...))
+			filling.send(encodeCommand(words...))
 			filling.expect("$-1\r\n")
 		}
 		srv.Kill()
 		restarted := make(chan error, 1)
 		go func() { restarted <- srv.Restart() }()
-		n := startWithout(t, []string{"LOADING"}, "--redis.address", srv.Addr)
+		n := startWithoutRedis(t, []string{"LOADING"}, "--redis.address", srv.Addr)
 		loading := dial(t, srv.Addr)
-		loading.send(command("CONFIG", "SET", "key-load-delay", "0"))
+		loading.send(encodeCommand("CONFIG", "SET", "key-load-delay", "0"))
 		loading.expect("+OK\r\n")
 		if err := <-restarted; err != nil {
 			t.Fatal(err)
@@ -153,16 +153,16 @@ func TestStartWaitsForRedis(t *testing.T) {
 	t.Run("it is full", func(t *testing.T) {
 		t.Parallel()
 		srv := server.StartRedis(t, "--maxmemory", "1", "--maxmemory-policy", "noeviction")
-		n := startWithout(t, []string{srv.Addr, "OOM"}, "--redis.address", srv.Addr)
+		n := startWithoutRedis(t, []string{srv.Addr, "OOM"}, "--redis.address", srv.Addr)
 		operator := dial(t, srv.Addr)
-		operator.send(command("CONFIG", "SET", "maxmemory", "0"))
+		operator.send(encodeCommand("CONFIG", "SET", "maxmemory", "0"))
 		operator.expect("+OK\r\n")
 		n.expectStart()
 	})
 	t.Run("it has no replica yet", func(t *testing.T) {
 		t.Parallel()
 		srv, admin := server.StartRedis(t), testenv.FreeAddress(t)
-		n := startWithout(t, []string{srv.Addr, "0 of 1 replicas"}, "--redis.address", srv.Addr, "--redis.wait-replicas", "1",
+		n := startWithoutRedis(t, []string{srv.Addr, "0 of 1 replicas"}, "--redis.address", srv.Addr, "--redis.wait-replicas", "1",
 			"--admin", admin, "--advertise-admin", admin, "--cluster.registry", "static:n1="+admin, "--node", "n1", "--cluster.secret", clusterSecret)
 		server.StartRedisReplica(t, srv)
 		n.expectStart()
@@ -172,7 +172,7 @@ func TestStartWaitsForRedis(t *testing.T) {
 		master := server.StartRedis(t)
 		sentinel := server.StartSentinels(t, master, 1, 0)[0]
 		master.Kill()
-		n := startWithout(t, []string{sentinel.Addr, "connection refused"}, "--redis.address", sentinel.Addr, "--redis.sentinel-master", server.SentinelMaster)
+		n := startWithoutRedis(t, []string{sentinel.Addr, "connection refused"}, "--redis.address", sentinel.Addr, "--redis.sentinel-master", server.SentinelMaster)
 		if err := master.Restart(); err != nil {
 			t.Fatal(err)
 		}
@@ -181,29 +181,29 @@ func TestStartWaitsForRedis(t *testing.T) {
 	t.Run("a Redis Cluster has not all slots yet", func(t *testing.T) {
 		t.Parallel()
 		srv := server.StartRedis(t, "--cluster-enabled", "yes", "--cluster-port", freePort(t))
-		n := startWithout(t, []string{srv.Addr}, "--redis.address", srv.Addr)
+		n := startWithoutRedis(t, []string{srv.Addr}, "--redis.address", srv.Addr)
 		operator := dial(t, srv.Addr)
-		operator.send(command("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
+		operator.send(encodeCommand("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
 		operator.expect("+OK\r\n")
 		n.expectStart()
 	})
 	t.Run("it learns of the user later", func(t *testing.T) {
 		t.Parallel()
 		srv := server.StartRedis(t)
-		n := startWithout(t, []string{"WRONGPASS", "redis.password"}, "--redis.address", srv.Addr, "--redis.username", "gopush", "--redis.password", "node-password")
+		n := startWithoutRedis(t, []string{"WRONGPASS", "redis.password"}, "--redis.address", srv.Addr, "--redis.username", "gopush", "--redis.password", "node-password")
 		operator := dial(t, srv.Addr)
-		operator.send(command("ACL", "SETUSER", "gopush", "on", ">node-password", "~gopush:*", "+@all"))
+		operator.send(encodeCommand("ACL", "SETUSER", "gopush", "on", ">node-password", "~gopush:*", "+@all"))
 		operator.expect("+OK\r\n")
 		n.expectStart()
 	})
 }
 
 // An error that waiting cannot fix ends the process immediately, with the reason.
-func TestStartDoesNotWaitInVain(t *testing.T) {
+func TestStartFailsOnPermanentError(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
 	operator := dial(t, srv.Addr)
-	operator.send(command("HSET", "newer:format", "version", "7", "created", "1") + command("SET", "other:format", "mine"))
+	operator.send(encodeCommand("HSET", "newer:format", "version", "7", "created", "1") + encodeCommand("SET", "other:format", "mine"))
 	operator.expect(":2\r\n+OK\r\n")
 	away := testenv.FreeAddress(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -222,9 +222,9 @@ func TestStartDoesNotWaitInVain(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			_, said, code := runCommand(t, "", append([]string{"serve", "--store", "redis", "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0"}, test.flags...)...)
-			if code != test.code || !strings.Contains(said, test.want) {
-				t.Errorf("gopush serve ended with %d and said %q, want %d and %q", code, said, test.code, test.want)
+			_, output, code := runCommand(t, "", append([]string{"serve", "--store", "redis", "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0"}, test.flags...)...)
+			if code != test.code || !strings.Contains(output, test.want) {
+				t.Errorf("gopush serve ended with %d and said %q, want %d and %q", code, output, test.code, test.want)
 			}
 		})
 	}
@@ -240,7 +240,7 @@ func TestStopWhileWaiting(t *testing.T) {
 	}
 	defer silent.Close()
 	for _, redis := range []string{testenv.FreeAddress(t), silent.Addr().String()} {
-		n := startWithout(t, []string{redis}, "--redis.address", redis)
+		n := startWithoutRedis(t, []string{redis}, "--redis.address", redis)
 		began := time.Now()
 		if err := n.stop(); err != nil {
 			t.Errorf("after SIGTERM the node ended with %v, want 0\n%s", err, n.stderr)

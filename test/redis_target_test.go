@@ -13,10 +13,10 @@ import (
 // These are the credentials of the clients: a backend on the admin listener, and a subscriber on
 // the public listener.
 const (
-	backendName   = "backend"
-	backendSecret = "secret-of-backend"
-	deviceKey     = "phone"
-	deviceToken   = "token-of-phone"
+	backendName     = "backend"
+	backendSecret   = "secret-of-backend"
+	subscriberKey   = "phone"
+	subscriberToken = "token-of-phone"
 )
 
 // redisTarget is a server that Redis clients are tested against. Its addresses stay the same across
@@ -25,12 +25,12 @@ type redisTarget struct {
 	name          string // gopush or redis-server
 	admin, public string // HOST:PORT; both require credentials
 	restart       func() // kills the server and starts it again on the same store
-	said          func() string
+	output        func() string
 }
 
-// onRedisTargets runs test against a node and against Redis. The run against Redis validates the
-// test itself.
-func onRedisTargets(t *testing.T, test func(t *testing.T, target *redisTarget)) {
+// forEachRedisTarget runs test against a node and against Redis. The run against Redis validates
+// the test itself.
+func forEachRedisTarget(t *testing.T, test func(t *testing.T, target *redisTarget)) {
 	t.Parallel()
 	for _, target := range []struct {
 		name string
@@ -51,17 +51,17 @@ func nodeTarget(t *testing.T) *redisTarget {
 		"--admin", "0.0.0.0:0", "--api-keys", backendName + ":" + backendSecret, "--auth", "token",
 		"--max-stored-per-key", "100000",
 	}
-	n := serve(t, flags...)
-	n.register(deviceKey, fmt.Sprintf(`{"token":%q}`, deviceToken))
-	admin, public := newRelay(t, onLoopback(t, n.admin[1])), newRelay(t, n.public[0])
+	n := startNode(t, flags...)
+	n.registerToken(subscriberKey, fmt.Sprintf(`{"token":%q}`, subscriberToken))
+	admin, public := newSwitchProxy(t, loopbackAddress(t, n.admin[1])), newSwitchProxy(t, n.public[0])
 	return &redisTarget{
 		name: "gopush", admin: admin.addr(), public: public.addr(),
 		restart: func() {
 			n = n.restart(flags...)
-			admin.to.Store(new(onLoopback(t, n.admin[1])))
-			public.to.Store(&n.public[0])
+			admin.target.Store(new(loopbackAddress(t, n.admin[1])))
+			public.target.Store(&n.public[0])
 		},
-		said: func() string { return n.stderr.String() },
+		output: func() string { return n.stderr.String() },
 	}
 }
 
@@ -70,7 +70,7 @@ func redisServerTarget(t *testing.T) *redisTarget {
 	t.Helper()
 	s := server.StartRedis(t, strings.Fields("--appendonly yes --appendfsync always --requirepass "+backendSecret+
 		" --user "+backendName+" on >"+backendSecret+" ~* &* +@all"+
-		" --user "+deviceKey+" on >"+deviceToken+" ~"+deviceKey+" &"+deviceKey+" -@all +@connection +command +info"+
+		" --user "+subscriberKey+" on >"+subscriberToken+" ~"+subscriberKey+" &"+subscriberKey+" -@all +@connection +command +info"+
 		" +subscribe +unsubscribe +xread +xrange +xrevrange +xlen +xgroup|create +xreadgroup +xack +xpending")...)
 	return &redisTarget{
 		name: "redis-server", admin: s.Addr, public: s.Addr,
@@ -79,7 +79,7 @@ func redisServerTarget(t *testing.T) *redisTarget {
 			s.MustRestart()
 			eventually(t, "redis-server has loaded its data", func() bool { return answersPing(s.Addr) })
 		},
-		said: s.Log,
+		output: s.Log,
 	}
 }
 
@@ -91,7 +91,7 @@ func answersPing(addr string) bool {
 		return false
 	}
 	defer c.Close()
-	if _, err := io.WriteString(c, command("AUTH", backendSecret)+command("PING")); err != nil {
+	if _, err := io.WriteString(c, encodeCommand("AUTH", backendSecret)+encodeCommand("PING")); err != nil {
 		return false
 	}
 	answer := make([]byte, len("+OK\r\n+PONG\r\n"))

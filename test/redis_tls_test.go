@@ -17,25 +17,25 @@ func TestRedisClientOverTLS(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := selfSigned(t, t.TempDir())
 	secure := "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
-	n := serve(t, "--public", secure, "--admin", secure)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	n := startNode(t, "--public", secure, "--admin", secure)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
 	for _, protocol := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", protocol), func(t *testing.T) {
 			connect := func(addr string) *redis.Client {
-				c := redis.NewClient(&redis.Options{Addr: addr, Protocol: protocol, TLSConfig: &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}, ReadTimeout: patience})
+				c := redis.NewClient(&redis.Options{Addr: addr, Protocol: protocol, TLSConfig: &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}, ReadTimeout: waitTimeout})
 				t.Cleanup(func() { c.Close() })
 				return c
 			}
-			device, backend, key := connect(n.public[1]), connect(n.admin[1]), fmt.Sprint("tls", protocol)
-			live := device.Subscribe(ctx, key)
+			subscriber, backend, key := connect(n.public[1]), connect(n.admin[1]), fmt.Sprint("tls", protocol)
+			live := subscriber.Subscribe(ctx, key)
 			defer live.Close()
 			if _, err := live.Receive(ctx); err != nil {
 				t.Fatal(err)
 			}
 			waiting := make(chan error, 1)
 			go func() {
-				streams, err := device.XRead(ctx, &redis.XReadArgs{Streams: []string{key, "0"}, Block: patience}).Result()
+				streams, err := subscriber.XRead(ctx, &redis.XReadArgs{Streams: []string{key, "0"}, Block: waitTimeout}).Result()
 				if err == nil && (len(streams) != 1 || len(streams[0].Messages) != 1) {
 					err = fmt.Errorf("XREAD BLOCK: %v", streams)
 				}

@@ -29,7 +29,7 @@ func (g *redisTarget) tool(ctx context.Context, t *testing.T, name string, args 
 // cli returns what redis-cli prints for these arguments.
 func (g *redisTarget) cli(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 	defer cancel()
 	cmd := g.tool(ctx, t, "redis-cli", args...)
 	cmd.Stdin = strings.NewReader(stdin)
@@ -40,8 +40,8 @@ func (g *redisTarget) cli(t *testing.T, stdin string, args ...string) string {
 	return string(out)
 }
 
-// likeness compares got with want. Each "ID" in want matches any stream ID.
-func likeness(t *testing.T, what, got, want string) {
+// expectOutput compares got with want. Each "ID" in want matches any stream ID.
+func expectOutput(t *testing.T, what, got, want string) {
 	t.Helper()
 	pattern := strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSpace(want)), "ID", `\d{13}-\d+`)
 	if !regexp.MustCompile("^" + pattern + "$").MatchString(strings.TrimSpace(got)) {
@@ -55,19 +55,19 @@ func TestRedisCLI(t *testing.T) {
 		"PING", "CLIENT GETNAME", "XADD cli * msg first", "XADD cli * a 1 b 2", "XLEN cli", "XRANGE cli - +", "XREAD COUNT 1 STREAMS cli 0",
 		"TYPE cli", "EXISTS cli none", "PUBLISH cli nobody", "XADD cli", "NOSUCH x", "SELECT 0", "PUBSUB NUMPAT", "DEL cli", "XRANGE cli - +",
 	}, "\n") + "\n"
-	onRedisTargets(t, func(t *testing.T, target *redisTarget) {
+	forEachRedisTarget(t, func(t *testing.T, target *redisTarget) {
 		replies := func(read, numpat string) string {
 			return "PONG\n\nID\nID\n2\nID\nmsg\nfirst\nID\na\n1\nb\n2\n" + read + "stream\n1\n0\n" +
 				"ERR wrong number of arguments for 'xadd' command\n\nERR unknown command 'NOSUCH', with args beginning with: 'x' \n\nOK\n" + numpat + "1\n\n"
 		}
-		likeness(t, "redis-cli", target.cli(t, script), replies("cli\nID\nmsg\nfirst\n", "0\n"))
-		likeness(t, "redis-cli -3", target.cli(t, script, "-3"), replies("cli ID\nmsg\nfirst\n", "0\n"))
-		likeness(t, "redis-cli --csv", target.cli(t, "", "--csv", "XADD", "cli", "*", "msg", "a b"), `"ID"`)
-		likeness(t, "redis-cli -x", target.cli(t, "from\nstandard input", "-x", "XADD", "cli", "*", "msg"), "ID")
-		likeness(t, "redis-cli --no-raw", target.cli(t, "", "--no-raw", "XRANGE", "cli", "-", "+"),
+		expectOutput(t, "redis-cli", target.cli(t, script), replies("cli\nID\nmsg\nfirst\n", "0\n"))
+		expectOutput(t, "redis-cli -3", target.cli(t, script, "-3"), replies("cli ID\nmsg\nfirst\n", "0\n"))
+		expectOutput(t, "redis-cli --csv", target.cli(t, "", "--csv", "XADD", "cli", "*", "msg", "a b"), `"ID"`)
+		expectOutput(t, "redis-cli -x", target.cli(t, "from\nstandard input", "-x", "XADD", "cli", "*", "msg"), "ID")
+		expectOutput(t, "redis-cli --no-raw", target.cli(t, "", "--no-raw", "XRANGE", "cli", "-", "+"),
 			"1) 1) \"ID\"\n   2) 1) \"msg\"\n      2) \"a b\"\n2) 1) \"ID\"\n   2) 1) \"msg\"\n      2) \"from\\nstandard input\"")
-		likeness(t, "redis-cli --scan", target.cli(t, "", "--scan", "--pattern", "cl?"), "cli")
-		likeness(t, "redis-cli --json", target.cli(t, "", "--json", "-3", "XINFO", "GROUPS", "cli"), "[]")
+		expectOutput(t, "redis-cli --scan", target.cli(t, "", "--scan", "--pattern", "cl?"), "cli")
+		expectOutput(t, "redis-cli --json", target.cli(t, "", "--json", "-3", "XINFO", "GROUPS", "cli"), "[]")
 		for _, survey := range []string{"--bigkeys", "--memkeys"} {
 			if out := target.cli(t, "", survey); !strings.Contains(out, `Biggest stream found "cli"`) && !strings.Contains(out, `Biggest stream found '"cli"'`) {
 				t.Errorf("redis-cli %s printed\n%s", survey, out)
@@ -76,15 +76,15 @@ func TestRedisCLI(t *testing.T) {
 		if info := target.cli(t, "", "INFO"); !strings.Contains(info, "redis_version:") {
 			t.Errorf("redis-cli INFO printed\n%s", info)
 		}
-		likeness(t, "redis-cli -r", target.cli(t, "", "-r", "3", "-i", "0.001", "PING"), "PONG\nPONG\nPONG")
+		expectOutput(t, "redis-cli -r", target.cli(t, "", "-r", "3", "-i", "0.001", "PING"), "PONG\nPONG\nPONG")
 	})
 }
 
 // In a terminal, redis-cli first requests the documentation of all commands.
 func TestRedisCLIInTerminal(t *testing.T) {
 	script := testenv.Program(t, "script")
-	onRedisTargets(t, func(t *testing.T, target *redisTarget) {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+	forEachRedisTarget(t, func(t *testing.T, target *redisTarget) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 		defer cancel()
 		inside := target.tool(ctx, t, "redis-cli")
 		cmd := exec.CommandContext(ctx, script, "-qec", strings.Join(inside.Args, " "), "/dev/null")
@@ -101,7 +101,7 @@ func TestRedisCLIInTerminal(t *testing.T) {
 
 // redis-cli SUBSCRIBE prints the messages that arrive until it is killed.
 func TestRedisCLISubscribes(t *testing.T) {
-	onRedisTargets(t, func(t *testing.T, target *redisTarget) {
+	forEachRedisTarget(t, func(t *testing.T, target *redisTarget) {
 		for _, row := range []struct {
 			args      []string
 			confirmed string // the last line of the subscription's confirmation
@@ -116,7 +116,7 @@ func TestRedisCLISubscribes(t *testing.T) {
 		} {
 			args := row.args
 			t.Run(strings.Join(args, " "), func(t *testing.T) {
-				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 				defer cancel()
 				cmd := target.tool(ctx, t, "redis-cli", args...)
 				stdout, err := cmd.StdoutPipe()
@@ -138,7 +138,7 @@ func TestRedisCLISubscribes(t *testing.T) {
 					t.Fatalf("redis-cli %v ended without %q:\n%s", args, line, strings.Join(seen, "\n"))
 				}
 				until(row.confirmed)
-				likeness(t, row.publish, target.cli(t, "", row.publish, "b", "it comes"), "1")
+				expectOutput(t, row.publish, target.cli(t, "", row.publish, "b", "it comes"), "1")
 				until("it comes")
 				cmd.Process.Kill()
 				_ = cmd.Wait()
@@ -150,27 +150,27 @@ func TestRedisCLISubscribes(t *testing.T) {
 // redis-cli --pipe does mass insertion as the Redis documentation describes it: it sends raw
 // commands and counts the replies.
 func TestRedisCLIPipe(t *testing.T) {
-	onRedisTargets(t, func(t *testing.T, target *redisTarget) {
+	forEachRedisTarget(t, func(t *testing.T, target *redisTarget) {
 		const count = 5000
 		var commands strings.Builder
 		for i := range count {
-			commands.WriteString(command("XADD", "mass", "*", "msg", fmt.Sprint(i)))
+			commands.WriteString(encodeCommand("XADD", "mass", "*", "msg", fmt.Sprint(i)))
 		}
 		out := target.cli(t, commands.String(), "--pipe")
 		if !strings.Contains(out, fmt.Sprintf("errors: 0, replies: %d", count)) {
 			t.Errorf("redis-cli --pipe printed\n%s", out)
 		}
-		likeness(t, "XLEN", target.cli(t, "", "XLEN", "mass"), fmt.Sprint(count))
+		expectOutput(t, "XLEN", target.cli(t, "", "XLEN", "mass"), fmt.Sprint(count))
 	})
 }
 
 // redis-benchmark first requests some settings and then sends commands as fast as it can.
 func TestRedisBenchmark(t *testing.T) {
-	onRedisTargets(t, func(t *testing.T, target *redisTarget) {
+	forEachRedisTarget(t, func(t *testing.T, target *redisTarget) {
 		for _, args := range []string{
 			"-t ping -n 2000 -c 20", "-t ping -n 2000 -P 64 -3", "-n 5000 -P 64 PUBLISH bench x", "-n 5000 -P 64 -c 5 XADD bench * msg x", "-n 1000 -r 100 -P 16 XADD bench:__rand_int__ * msg x",
 		} {
-			ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
 			cmd := target.tool(ctx, t, "redis-benchmark", append([]string{"-a", backendSecret, "-q"}, strings.Fields(args)...)...)
 			out, err := cmd.CombinedOutput()
 			cancel()

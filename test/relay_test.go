@@ -8,33 +8,33 @@ import (
 	"testing"
 )
 
-// relay is a TCP proxy with a fixed address in front of nodes that are restarted or replaced.
-type relay struct {
-	ln net.Listener
-	to atomic.Pointer[string] // address of the node
+// switchProxy is a TCP proxy with a fixed address in front of nodes that are restarted or replaced.
+type switchProxy struct {
+	ln     net.Listener
+	target atomic.Pointer[string] // address of the node
 
-	slow  sync.RWMutex // while this is locked, clients receive nothing and the node's buffers fill
+	stall sync.RWMutex // while this is locked, clients receive nothing and the node's buffers fill
 	mu    sync.Mutex
 	conns []net.Conn
 	done  sync.WaitGroup
 }
 
-func newRelay(t *testing.T, to string) *relay {
+func newSwitchProxy(t *testing.T, to string) *switchProxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &relay{ln: ln}
-	r.to.Store(&to)
+	r := &switchProxy{ln: ln}
+	r.target.Store(&to)
 	r.done.Go(r.accept)
 	t.Cleanup(r.close)
 	return r
 }
 
-func (r *relay) addr() string { return r.ln.Addr().String() }
+func (r *switchProxy) addr() string { return r.ln.Addr().String() }
 
-func (r *relay) accept() {
+func (r *switchProxy) accept() {
 	for {
 		c, err := r.ln.Accept()
 		if err != nil {
@@ -45,9 +45,9 @@ func (r *relay) accept() {
 }
 
 // serve connects c to the node. When either side closes, it closes the other.
-func (r *relay) serve(c net.Conn) {
+func (r *switchProxy) serve(c net.Conn) {
 	defer c.Close()
-	n, err := net.Dial("tcp", *r.to.Load())
+	n, err := net.Dial("tcp", *r.target.Load())
 	if err != nil {
 		return // No node is running, so the client sees its connection close.
 	}
@@ -64,11 +64,11 @@ func (r *relay) serve(c net.Conn) {
 	_, _ = io.Copy(r.toClient(c), n)
 }
 
-// toClient returns a writer to c that blocks while r.slow is locked.
-func (r *relay) toClient(c net.Conn) io.Writer {
+// toClient returns a writer to c that blocks while reader.stall is locked.
+func (r *switchProxy) toClient(c net.Conn) io.Writer {
 	return writerFunc(func(b []byte) (int, error) {
-		r.slow.RLock()
-		defer r.slow.RUnlock()
+		r.stall.RLock()
+		defer r.stall.RUnlock()
 		return c.Write(b)
 	})
 }
@@ -78,7 +78,7 @@ type writerFunc func([]byte) (int, error)
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
 // cut closes all current connections through the relay.
-func (r *relay) cut() {
+func (r *switchProxy) cut() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range r.conns {
@@ -88,7 +88,7 @@ func (r *relay) cut() {
 }
 
 // close stops the relay and closes all its connections.
-func (r *relay) close() {
+func (r *switchProxy) close() {
 	r.ln.Close()
 	r.cut()
 	r.done.Wait()

@@ -8,22 +8,23 @@ import (
 
 // These are the secrets of the test's API keys, named after their rights.
 const (
-	mayRead = "secret-of-grafana"
-	mayPush = "secret-of-shop"
-	mayAll  = "secret-of-ops"
+	readSecret  = "secret-of-grafana"
+	pushSecret  = "secret-of-shop"
+	adminSecret = "secret-of-ops"
 )
 
-// withRights starts a node that has an API key of each kind and requires one even on loopback.
-func withRights(t *testing.T) *node {
+// startNodeWithRights starts a node that has an API key of each kind and requires one even on
+// loopback.
+func startNodeWithRights(t *testing.T) *node {
 	t.Helper()
-	return serve(t, "--api-keys-on-loopback", "--auth", "token", "--api-keys", "ops:"+mayAll, "--api-keys-read", "grafana:"+mayRead, "--api-keys-push", "shop:"+mayPush)
+	return startNode(t, "--api-keys-on-loopback", "--auth", "token", "--api-keys", "ops:"+adminSecret, "--api-keys-read", "grafana:"+readSecret, "--api-keys-push", "shop:"+pushSecret)
 }
 
 // An API key in api_keys_read sees no payloads and changes nothing. An API key in api_keys_push can
 // only push. A rejection names the missing right.
 func TestRightsOfAPIKeysOverHTTP(t *testing.T) {
 	t.Parallel()
-	n := withRights(t)
+	n := startNodeWithRights(t)
 	for _, tt := range []struct{ method, url, body, right string }{
 		{"GET", n.adminURL("/v1/me"), "", ""},
 		{"GET", n.adminURL("/v1/keys/k"), "", "read"},
@@ -56,8 +57,8 @@ func TestRightsOfAPIKeysOverHTTP(t *testing.T) {
 		{"PUT", n.opsURL("/loglevel"), "info", "admin"},
 		{"GET", n.opsURL("/debug/pprof/goroutine?debug=1"), "", "admin"},
 	} {
-		for secret, right := range map[string]string{mayRead: "read", mayPush: "push", mayAll: tt.right} {
-			a := do(t, tt.method, tt.url, tt.body, "Authorization", "Bearer "+secret)
+		for secret, right := range map[string]string{readSecret: "read", pushSecret: "push", adminSecret: tt.right} {
+			a := doHTTP(t, tt.method, tt.url, tt.body, "Authorization", "Bearer "+secret)
 			allowed := tt.right == "" || tt.right == right
 			if allowed && a.status != 200 {
 				t.Errorf("%s %s with %s: %d %s, want 200", tt.method, tt.url, secret, a.status, a.body)
@@ -68,9 +69,9 @@ func TestRightsOfAPIKeysOverHTTP(t *testing.T) {
 		}
 	}
 	for secret, want := range map[string]string{
-		mayRead: `{"name":"grafana","rights":["read"]}`, mayPush: `{"name":"shop","rights":["push"]}`, mayAll: `{"name":"ops","rights":["read","push","admin"]}`,
+		readSecret: `{"name":"grafana","rights":["read"]}`, pushSecret: `{"name":"shop","rights":["push"]}`, adminSecret: `{"name":"ops","rights":["read","push","admin"]}`,
 	} {
-		if a := do(t, "GET", n.adminURL("/v1/me"), "", "X-API-Key", secret); a.body != want {
+		if a := doHTTP(t, "GET", n.adminURL("/v1/me"), "", "X-API-Key", secret); a.body != want {
 			t.Errorf("/v1/me is %s, want %s", a.body, want)
 		}
 	}
@@ -79,8 +80,8 @@ func TestRightsOfAPIKeysOverHTTP(t *testing.T) {
 // The rights of API keys also apply to Redis commands.
 func TestRightsOfAPIKeysOverRedis(t *testing.T) {
 	t.Parallel()
-	n := withRights(t)
-	n.pushWith(mayAll, "k", "payload")
+	n := startNodeWithRights(t)
+	n.pushWithAPIKey(adminSecret, "k", "payload")
 	for right, commands := range map[string][]string{
 		"":      {"PING", "CLIENT SETNAME x", "COMMAND COUNT", "MULTI", "XINFO HELP", "ROLE"},
 		"read":  {"XLEN k", "EXISTS k", "SCAN 0", "PUBSUB CHANNELS", "INFO", "CLIENT LIST", "XINFO GROUPS k", "TTL k"},
@@ -88,12 +89,12 @@ func TestRightsOfAPIKeysOverRedis(t *testing.T) {
 		"admin": {"XRANGE k - +", "XREAD STREAMS k 0", "XINFO STREAM k", "SUBSCRIBE k", "PSUBSCRIBE *", "XGROUP CREATE k g 0", "XTRIM k MAXLEN 9", "XDEL k 1-0", "CLIENT KILL ID 999", "DEL k"},
 	} {
 		for _, line := range commands {
-			for secret, has := range map[string]string{mayRead: "read", mayPush: "push", mayAll: right} {
+			for secret, has := range map[string]string{readSecret: "read", pushSecret: "push", adminSecret: right} {
 				p := dial(t, n.admin[0])
-				p.send(command("AUTH", secret))
+				p.send(encodeCommand("AUTH", secret))
 				p.expect("+OK\r\n")
-				p.send(command(strings.Fields(line)...))
-				answer, err := p.r.ReadString('\n')
+				p.send(encodeCommand(strings.Fields(line)...))
+				answer, err := p.reader.ReadString('\n')
 				p.Close()
 				missing := strings.Contains(answer, "-NOPERM the API key ") && strings.Contains(answer, "lacks the right "+right+",")
 				if err != nil || missing != (right != "" && right != has) {
@@ -105,42 +106,42 @@ func TestRightsOfAPIKeysOverRedis(t *testing.T) {
 }
 
 // XADD with MAXLEN or MINID deletes messages, so the right to push is not enough.
-func TestTrimmingIsMoreThanPushing(t *testing.T) {
+func TestTrimmingNeedsAdminRight(t *testing.T) {
 	t.Parallel()
-	n := withRights(t)
+	n := startNodeWithRights(t)
 	p := dial(t, n.admin[0])
-	p.send(command("AUTH", mayPush))
+	p.send(encodeCommand("AUTH", pushSecret))
 	p.expect("+OK\r\n")
 	for _, line := range []string{"XADD k MAXLEN 0 * f v", "XADD k NOMKSTREAM MINID 1 * f v"} {
-		p.send(command(strings.Fields(line)...))
+		p.send(encodeCommand(strings.Fields(line)...))
 		p.expect("-NOPERM the API key shop lacks the right admin, it has only push; use one of the setting api_keys\r\n")
 	}
 }
 
-// pushWith pushes with an API key.
-func (n *node) pushWith(secret, key, payload string) {
+// pushWithAPIKey pushes with an API key.
+func (n *node) pushWithAPIKey(secret, key, payload string) {
 	n.t.Helper()
-	if a := do(n.t, "POST", n.adminURL("/v1/push/"+key), payload, "X-API-Key", secret); a.status != 200 {
+	if a := doHTTP(n.t, "POST", n.adminURL("/v1/push/"+key), payload, "X-API-Key", secret); a.status != 200 {
 		n.t.Fatalf("push: %d %s", a.status, a.body)
 	}
 }
 
 // A reload moves an API key to a list with fewer rights. Its open connections lose the removed
 // rights, even if other parts of the configuration are invalid.
-func TestReloadTakesRightsAway(t *testing.T) {
+func TestReloadRemovesRights(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
-	writeFile(t, file, []byte("api_keys = ['shop:"+mayPush+"']"))
-	n := serve(t, "--config", file)
+	writeFile(t, file, []byte("api_keys = ['shop:"+pushSecret+"']"))
+	n := startNode(t, "--config", file)
 	p := dial(t, n.admin[0])
-	p.send(command("AUTH", mayPush) + command("PSUBSCRIBE", "*"))
+	p.send(encodeCommand("AUTH", pushSecret) + encodeCommand("PSUBSCRIBE", "*"))
 	p.expect("+OK\r\n*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n")
 
-	writeFile(t, file, []byte("api_keys_push = ['shop:"+mayPush+"']\nlog_level = 'loud'"))
+	writeFile(t, file, []byte("api_keys_push = ['shop:"+pushSecret+"']\nlog_level = 'loud'"))
 	n.reload("configuration not reloaded")
 	p.expectEnd("")
-	n.pushWith(mayPush, "k", "payload")
-	if a := do(t, "GET", n.adminURL("/v1/keys/k/messages"), "", "X-API-Key", mayPush); a.status != 403 {
+	n.pushWithAPIKey(pushSecret, "k", "payload")
+	if a := doHTTP(t, "GET", n.adminURL("/v1/keys/k/messages"), "", "X-API-Key", pushSecret); a.status != 403 {
 		t.Errorf("messages are answered %d %s, want 403", a.status, a.body)
 	}
 }

@@ -8,14 +8,14 @@ import (
 // Administrators can subscribe to a key on an admin listener without a token for that key. The
 // stream reveals payloads, so it needs an API key with all rights.
 func TestWatchAKeyAsAdministrator(t *testing.T) {
-	onEngines(t, []string{"--auth", "token", "--api-keys-on-loopback", "--api-keys", "ops:" + mayAll, "--api-keys-read", "grafana:" + mayRead}, func(t *testing.T, n *node) {
-		n.pushWith(mayAll, "a/b", `"stored"`)
-		s := openStream(t, n.admin[0], "/v1/sub/a%2Fb?after=0", "Accept", "text/event-stream", "Authorization", "Bearer "+mayAll)
-		if kind := s.head.Get("Content-Type"); kind != "text/event-stream" {
+	forEachEngine(t, []string{"--auth", "token", "--api-keys-on-loopback", "--api-keys", "ops:" + adminSecret, "--api-keys-read", "grafana:" + readSecret}, func(t *testing.T, n *node) {
+		n.pushWithAPIKey(adminSecret, "a/b", `"stored"`)
+		s := openStream(t, n.admin[0], "/v1/sub/a%2Fb?after=0", "Accept", "text/event-stream", "Authorization", "Bearer "+adminSecret)
+		if kind := s.header.Get("Content-Type"); kind != "text/event-stream" {
 			t.Errorf("the type is %q", kind)
 		}
-		n.pushWith(mayAll, "a/b", `"live"`)
-		s.begin()
+		n.pushWithAPIKey(adminSecret, "a/b", `"live"`)
+		s.readStart()
 		for _, want := range []string{`"stored"`, `"live"`} {
 			s.line() // Skip the line with the event's ID.
 			s.expect("a/b", want)
@@ -26,12 +26,12 @@ func TestWatchAKeyAsAdministrator(t *testing.T) {
 			status int
 		}{
 			{n.adminURL("/v1/sub/k"), nil, http.StatusUnauthorized},
-			{n.adminURL("/v1/sub/k"), []string{"X-API-Key", mayRead}, http.StatusForbidden},
-			{n.adminURL("/v1/sub/k?what=1"), []string{"X-API-Key", mayAll}, http.StatusBadRequest},
+			{n.adminURL("/v1/sub/k"), []string{"X-API-Key", readSecret}, http.StatusForbidden},
+			{n.adminURL("/v1/sub/k?what=1"), []string{"X-API-Key", adminSecret}, http.StatusBadRequest},
 			// An API key grants nothing on a public listener.
-			{n.publicURL("/v1/sub/k"), []string{"X-API-Key", mayAll}, http.StatusForbidden},
+			{n.publicURL("/v1/sub/k"), []string{"X-API-Key", adminSecret}, http.StatusForbidden},
 		} {
-			if a := do(t, "GET", tt.url, "", tt.header...); a.status != tt.status {
+			if a := doHTTP(t, "GET", tt.url, "", tt.header...); a.status != tt.status {
 				t.Errorf("GET %s with %v: %d %s, want %d", tt.url, tt.header, a.status, a.body, tt.status)
 			}
 		}
@@ -43,17 +43,17 @@ func TestWatchAKeyAsAdministrator(t *testing.T) {
 func TestWatchAKeyLocally(t *testing.T) {
 	t.Parallel()
 	const page = "https://ops.example.com"
-	n := serve(t, "--auth", "token", "--admin-origins", page, "--allowed-origins", "https://app.example.com")
+	n := startNode(t, "--auth", "token", "--admin-origins", page, "--allowed-origins", "https://app.example.com")
 	s := openStream(t, n.admin[0], "/v1/sub/k", "Accept", "text/event-stream", "Origin", page)
-	if got := s.head.Get("Access-Control-Allow-Origin"); got != page {
+	if got := s.header.Get("Access-Control-Allow-Origin"); got != page {
 		t.Errorf("the page may not read: %q", got)
 	}
 	n.push("k", "1", "")
-	s.begin()
+	s.readStart()
 	s.line()
 	s.expect("k", "1")
 	for _, header := range [][]string{{"Origin", "https://app.example.com"}, {"Sec-Fetch-Site", "cross-site"}} {
-		if a := do(t, "GET", n.adminURL("/v1/sub/k"), "", header...); a.status != http.StatusForbidden {
+		if a := doHTTP(t, "GET", n.adminURL("/v1/sub/k"), "", header...); a.status != http.StatusForbidden {
 			t.Errorf("with %v: %d %s, want 403", header, a.status, a.body)
 		}
 	}

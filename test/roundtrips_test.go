@@ -17,15 +17,15 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// replyGate is a proxy to Redis that records the requests and can hold back the replies.
-type replyGate struct {
+// replyProxy is a proxy to Redis that records the requests and can hold back the replies.
+type replyProxy struct {
 	addr     string
-	requests lockedBuffer
-	closed   sync.RWMutex // locked while replies are held back
+	requests syncBuffer
+	hold     sync.RWMutex // locked while replies are held back
 }
 
-// serveBehindReplyGate starts a node that reaches its Redis through a gate.
-func serveBehindReplyGate(t *testing.T, flags ...string) (*node, *replyGate) {
+// startBehindReplyProxy starts a node that reaches its Redis through a gate.
+func startBehindReplyProxy(t *testing.T, flags ...string) (*node, *replyProxy) {
 	t.Helper()
 	store := server.StartRedis(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -33,16 +33,16 @@ func serveBehindReplyGate(t *testing.T, flags ...string) (*node, *replyGate) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	g := &replyGate{addr: l.Addr().String()}
+	g := &replyProxy{addr: l.Addr().String()}
 	go func() {
 		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
 			go g.forward(c, store.Addr)
 		}
 	}()
-	return serve(t, append([]string{"--store", "redis", "--redis.address", g.addr}, flags...)...), g
+	return startNode(t, append([]string{"--store", "redis", "--redis.address", g.addr}, flags...)...), g
 }
 
-func (g *replyGate) forward(client net.Conn, addr string) {
+func (g *replyProxy) forward(client net.Conn, addr string) {
 	defer client.Close()
 	srv, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -54,18 +54,18 @@ func (g *replyGate) forward(client net.Conn, addr string) {
 	}()
 	buf := make([]byte, 64<<10)
 	for n, err := srv.Read(buf); err == nil; n, err = srv.Read(buf) {
-		g.closed.RLock()
+		g.hold.RLock()
 		client.Write(buf[:n])
-		g.closed.RUnlock()
+		g.hold.RUnlock()
 	}
 }
 
-// expectTogether holds back all replies, calls send, and waits until Redis has received n different
-// matches of pattern.
-func (g *replyGate) expectTogether(t *testing.T, n int, pattern string, send func()) {
+// expectPipelined holds back all replies, calls send, and waits until Redis has received n
+// different matches of pattern.
+func (g *replyProxy) expectPipelined(t *testing.T, n int, pattern string, send func()) {
 	t.Helper()
-	g.closed.Lock()
-	defer g.closed.Unlock()
+	g.hold.Lock()
+	defer g.hold.Unlock()
 	from, re := len(g.requests.String()), regexp.MustCompile(pattern)
 	send()
 	var got []string
@@ -87,10 +87,10 @@ func repeatNumbered(n int, format string) string {
 	return b.String()
 }
 
-func TestCommandsReachASharedStoreTogether(t *testing.T) {
+func TestCommandsArePipelinedToSharedStore(t *testing.T) {
 	t.Parallel()
 	const n, keys = 100, `\{k\d+\}`
-	node, gate := serveBehindReplyGate(t, "--max-memory-bytes", "256MiB")
+	node, gate := startBehindReplyProxy(t, "--max-memory-bytes", "256MiB")
 	c := dial(t, node.admin[0])
 	c.send(repeatNumbered(n, "XGROUP CREATE k# g $ MKSTREAM\r\n"))
 	c.expect(repeatNumbered(n, "+OK\r\n"))
@@ -106,12 +106,12 @@ func TestCommandsReachASharedStoreTogether(t *testing.T) {
 		{"DEL" + repeatNumbered(n, " k#") + "\r\n", keys, ":100\r\n"},
 		{repeatNumbered(n, "XGROUP CREATE k# g $ MKSTREAM\r\n"), keys, repeatNumbered(n, "+OK\r\n")},
 	} {
-		gate.expectTogether(t, n, test.pattern, func() { c.send(test.send) })
+		gate.expectPipelined(t, n, test.pattern, func() { c.send(test.send) })
 		c.expect(test.want)
 	}
 
 	// The memory of the node is enough for only two replies of the largest size.
-	var readers []*peer
+	var readers []*rawConn
 	for range n {
 		readers = append(readers, dial(t, node.admin[0]))
 	}
@@ -119,7 +119,7 @@ func TestCommandsReachASharedStoreTogether(t *testing.T) {
 		{"XRANGE k# - +\r\n", "*0\r\n"},
 		{"XREADGROUP GROUP g c BLOCK 1 STREAMS k# >\r\n", "*-1\r\n"},
 	} {
-		gate.expectTogether(t, n, keys, func() {
+		gate.expectPipelined(t, n, keys, func() {
 			for i, r := range readers {
 				r.send(strings.ReplaceAll(test.send, "#", fmt.Sprint(i+1)))
 			}
@@ -132,14 +132,14 @@ func TestCommandsReachASharedStoreTogether(t *testing.T) {
 
 func TestShortHistoryTakesOneStoreCall(t *testing.T) {
 	t.Parallel()
-	n, gate := serveBehindReplyGate(t, "--legacy-rpc", "on")
+	n, gate := startBehindReplyProxy(t, "--legacy-rpc", "on")
 	for range 3 {
 		n.push("short", `"hello"`, "?expire=600")
 	}
 	caller := rpc.NewClient(dial(t, n.admin[0]).Conn)
 	for name, read := range map[string]func() string{
-		"list":       func() string { return do(t, "GET", n.adminURL("/v1/keys/short/messages"), "").body },
-		"compatible": func() string { return do(t, "GET", n.publicURL("/1/msg/get?k=short&m=0"), "").body },
+		"list":       func() string { return doHTTP(t, "GET", n.adminURL("/v1/keys/short/messages"), "").body },
+		"compatible": func() string { return doHTTP(t, "GET", n.publicURL("/1/msg/get?k=short&m=0"), "").body },
 		"net/rpc": func() (all string) {
 			var reply legacyrpc.MessageGetResp
 			if err := caller.Call("MessageRPC.GetPrivate", &legacyrpc.MessageGetPrivateArgs{Key: "short"}, &reply); err != nil {
@@ -164,10 +164,10 @@ func TestShortHistoryTakesOneStoreCall(t *testing.T) {
 // must keep their place among the replies of a pipeline.
 func TestLargeRepliesKeepTheirPlaceInAPipeline(t *testing.T) {
 	t.Parallel()
-	n, _ := serveBehindReplyGate(t)
+	n, _ := startBehindReplyProxy(t)
 	counts := map[string]int{"small": 2, "large": 3, "long": 300, "tiny": 1}
 	order := []string{"small", "large", "tiny", "long"}
-	admin := redis.NewClient(&redis.Options{Addr: n.admin[0], ReadTimeout: patience})
+	admin := redis.NewClient(&redis.Options{Addr: n.admin[0], ReadTimeout: waitTimeout})
 	defer admin.Close()
 	ctx := t.Context()
 	fill := admin.Pipeline()
@@ -181,7 +181,7 @@ func TestLargeRepliesKeepTheirPlaceInAPipeline(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, addr := range []string{n.admin[0], n.public[0]} {
-		c := redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: patience})
+		c := redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: waitTimeout})
 		defer c.Close()
 		pipe := c.Pipeline()
 		ranges, deliveries := map[string]*redis.XMessageSliceCmd{}, map[string]*redis.XStreamSliceCmd{}
@@ -215,18 +215,18 @@ func TestLargeRepliesKeepTheirPlaceInAPipeline(t *testing.T) {
 	for key, want := range counts {
 		admin.XGroupCreate(ctx, key, "blocking", "0")
 		for _, cmd := range []*redis.XStreamSliceCmd{
-			admin.XRead(ctx, &redis.XReadArgs{Streams: []string{key, "0"}, Block: patience}),
-			admin.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "blocking", Consumer: "c", Streams: []string{key, ">"}, Block: patience}),
+			admin.XRead(ctx, &redis.XReadArgs{Streams: []string{key, "0"}, Block: waitTimeout}),
+			admin.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "blocking", Consumer: "c", Streams: []string{key, ">"}, Block: waitTimeout}),
 		} {
 			if got, err := cmd.Result(); err != nil || len(got[0].Messages) != want {
 				t.Errorf("%v failed with %v, or did not return %d messages", cmd.Args(), err, want)
 			}
 		}
-		body := do(t, "GET", n.adminURL("/v1/keys/"+key+"/messages?limit=1000"), "").body
+		body := doHTTP(t, "GET", n.adminURL("/v1/keys/"+key+"/messages?limit=1000"), "").body
 		if got := strings.Count(body, `"id"`); got != want || strings.Contains(body, `"next"`) {
 			t.Errorf("the list of %q has %d messages, want %d and no next page", key, got, want)
 		}
-		if got := strings.Count(do(t, "GET", n.publicURL("/1/msg/get?m=0&k="+key), "").body, `"mid"`); got != want {
+		if got := strings.Count(doHTTP(t, "GET", n.publicURL("/1/msg/get?m=0&k="+key), "").body, `"mid"`); got != want {
 			t.Errorf("/1/msg/get of %q has %d messages, want %d", key, got, want)
 		}
 	}
@@ -234,7 +234,7 @@ func TestLargeRepliesKeepTheirPlaceInAPipeline(t *testing.T) {
 
 func TestPipelinedCommandsOfOneKeyKeepTheirOrder(t *testing.T) {
 	t.Parallel()
-	n, _ := serveBehindReplyGate(t)
+	n, _ := startBehindReplyProxy(t)
 	c := dial(t, n.admin[0])
 	c.send(repeatNumbered(50, "XGROUP CREATE k# g $ MKSTREAM\r\nEXISTS k#\r\nXLEN\r\nDEL k# other\r\nEXISTS k#\r\n"))
 	c.expect(repeatNumbered(50, "+OK\r\n:1\r\n-ERR wrong number of arguments for 'xlen' command\r\n:1\r\n:0\r\n"))
@@ -244,10 +244,10 @@ func TestPipelinedCommandsOfOneKeyKeepTheirOrder(t *testing.T) {
 // while it was answering 32 others.
 func TestManyRevocationsAtOnceInACluster(t *testing.T) {
 	t.Parallel()
-	cfg := withoutFaults()
+	cfg := faultFreeConfig()
 	cfg.nodes, cfg.flags = 2, append(cfg.flags, "--auth", "token")
 	m := newCluster(t, cfg).members[0]
-	var callers []*peer
+	var callers []*rawConn
 	for range 300 {
 		callers = append(callers, dial(t, m.admin[0]))
 	}

@@ -15,23 +15,23 @@ import (
 	signer "github.com/golang-jwt/jwt/v5"
 )
 
-// centrifugeRaw is a minimal Centrifuge client. It sends raw commands and reads only the reply to
-// each.
-type centrifugeRaw struct {
+// rawCentrifugeClient is a minimal Centrifuge client. It sends raw commands and reads only the
+// reply to each.
+type rawCentrifugeClient struct {
 	t    *testing.T
 	conn *websocket.Conn
 	id   int
 }
 
-// rawCentrifuge connects with a connection token, or without one if token is "".
-func rawCentrifuge(t *testing.T, n *node, token string) *centrifugeRaw {
+// connectRawCentrifuge connects with a connection token, or without one if token is "".
+func connectRawCentrifuge(t *testing.T, n *node, token string) *rawCentrifugeClient {
 	t.Helper()
 	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.CloseNow() })
-	c := &centrifugeRaw{t: t, conn: conn}
+	c := &rawCentrifugeClient{t: t, conn: conn}
 	if code := c.ask("connect", `{"token":"`+token+`"}`); code != 0 {
 		t.Fatalf("connect answers with the error %d", code)
 	}
@@ -39,9 +39,9 @@ func rawCentrifuge(t *testing.T, n *node, token string) *centrifugeRaw {
 }
 
 // ask sends a command and returns the error code of its reply, or 0 for success.
-func (c *centrifugeRaw) ask(command, parameters string) (code int) {
+func (c *rawCentrifugeClient) ask(command, parameters string) (code int) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(c.t.Context(), waitTimeout)
 	defer cancel()
 	c.id++
 	if err := c.conn.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"id":%d,%q:%s}`, c.id, command, parameters)); err != nil {
@@ -67,9 +67,9 @@ func (c *centrifugeRaw) ask(command, parameters string) (code int) {
 	}
 }
 
-// rights tries to subscribe to key with token, to publish, and to read the history. It returns the
-// commands that succeeded, such as "subscribe publish history".
-func (c *centrifugeRaw) rights(key, token string) string {
+// allowedCommands tries to subscribe to key with token, to publish, and to read the history. It
+// returns the commands that succeeded, such as "subscribe publish history".
+func (c *rawCentrifugeClient) allowedCommands(key, token string) string {
 	c.t.Helper()
 	var all []string
 	for _, try := range []struct{ command, parameters string }{
@@ -106,14 +106,14 @@ func TestRulesOfKeys(t *testing.T) {
 		for _, auth := range []string{"none", "token"} {
 			t.Run(auth+", "+tt.rights, func(t *testing.T) {
 				t.Parallel()
-				n := serve(t, "--store=memory", "--auth", auth, "--jwt.hmac-secret", jwtSecret, "--rules", "k="+tt.rights)
-				if got := rawCentrifuge(t, n, "").rights("k", ""); got != tt.anybody {
+				n := startNode(t, "--store=memory", "--auth", auth, "--jwt.hmac-secret", jwtSecret, "--rules", "k="+tt.rights)
+				if got := connectRawCentrifuge(t, n, "").allowedCommands("k", ""); got != tt.anybody {
 					t.Errorf("without tokens: %q, want %q", got, tt.anybody)
 				}
-				if got := rawCentrifuge(t, n, jwt(t, "--user", "42")).rights("k", ""); got != tt.user {
+				if got := connectRawCentrifuge(t, n, issueJWT(t, "--user", "42")).allowedCommands("k", ""); got != tt.user {
 					t.Errorf("as a user: %q, want %q", got, tt.user)
 				}
-				if got := rawCentrifuge(t, n, "").rights("k", jwt(t, "k")); got != tt.withToken {
+				if got := connectRawCentrifuge(t, n, "").allowedCommands("k", issueJWT(t, "k")); got != tt.withToken {
 					t.Errorf("with a token of the key: %q, want %q", got, tt.withToken)
 				}
 			})
@@ -122,10 +122,10 @@ func TestRulesOfKeys(t *testing.T) {
 }
 
 // A subscription token is valid only for the user that it names, whatever its other claims are.
-func TestSubscriptionTokensOfOthers(t *testing.T) {
+func TestSubscriptionTokenIsBoundToUser(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret)
-	c := rawCentrifuge(t, n, jwt(t, "--user", "42"))
+	n := startNode(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret)
+	c := connectRawCentrifuge(t, n, issueJWT(t, "--user", "42"))
 	for key, claims := range map[string]signer.MapClaims{
 		"a": {"sub": "43", "channel": "a"},
 		"b": {"sub": "43", "channel": "b", "exp": fmt.Sprint(time.Now().Add(time.Hour).Unix())},
@@ -147,9 +147,9 @@ func TestRulesAreReloaded(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	writeFile(t, file, []byte(`rules = ["k=subscribe:everybody"]`))
-	n := serve(t, "--store=memory", "--config", file)
-	c := rawCentrifuge(t, n, "")
-	if got, want := c.rights("k", ""), "subscribe history"; got != want {
+	n := startNode(t, "--store=memory", "--config", file)
+	c := connectRawCentrifuge(t, n, "")
+	if got, want := c.allowedCommands("k", ""), "subscribe history"; got != want {
 		t.Errorf("before: %q, want %q", got, want)
 	}
 	writeFile(t, file, []byte(`rules = ["k=subscribe:nobody publish:everybody"]`))
@@ -157,22 +157,22 @@ func TestRulesAreReloaded(t *testing.T) {
 	if code := c.ask("publish", `{"channel":"k","data":1}`); code != 0 {
 		t.Errorf("after, publish answers with the error %d", code)
 	}
-	if got, want := rawCentrifuge(t, n, "").rights("k", ""), "publish"; got != want {
+	if got, want := connectRawCentrifuge(t, n, "").allowedCommands("k", ""), "publish"; got != want {
 		t.Errorf("after: %q, want %q", got, want)
 	}
 }
 
 // A web site cannot use a browser on this machine to read a local node with auth = none.
-func TestPagesOfWebSitesAreNoCentrifugeClients(t *testing.T) {
+func TestCentrifugeRejectsForeignOrigins(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--store=memory")
+	n := startNode(t, "--store=memory")
 	const connect = `{"connect":{},"id":1}`
 	site := []string{"Origin", "https://site.example"}
 	for _, tt := range []struct{ method, path, body string }{
 		{"GET", "/connection/sse?cf_connect=" + url.QueryEscape(connect), ""},
 		{"POST", "/connection/http_stream", connect},
 	} {
-		if a := do(t, tt.method, n.publicURL(tt.path), tt.body, site...); a.status != http.StatusForbidden {
+		if a := doHTTP(t, tt.method, n.publicURL(tt.path), tt.body, site...); a.status != http.StatusForbidden {
 			t.Errorf("%s: %d %s, want 403", tt.path, a.status, a.body)
 		}
 	}

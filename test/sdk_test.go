@@ -76,9 +76,9 @@ func (s *sdkSubscriber) check(t *testing.T, kept map[int64]string) {
 		}
 		last, got[m.Mid] = m.Mid, fmt.Sprintf("%q", m.Payload)
 	}
-	for mid, payload := range kept {
-		if got[mid] != payload {
-			t.Errorf("%s: the message with mid %d came as %q, want %s", s.name, mid, got[mid], payload)
+	for id, payload := range kept {
+		if got[id] != payload {
+			t.Errorf("%s: the message with mid %d came as %q, want %s", s.name, id, got[id], payload)
 		}
 	}
 	if len(s.gaps) > 0 {
@@ -88,12 +88,12 @@ func (s *sdkSubscriber) check(t *testing.T, kept map[int64]string) {
 
 // The node is killed repeatedly. Over each kind of connection, the callback must receive each
 // stored message exactly once and in order.
-func TestSDKThroughKills(t *testing.T) {
+func TestSDKResumesAfterKills(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := selfSigned(t, t.TempDir())
 	flags := []string{"--max-stored-per-key", "100000", "--public", "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)}
-	n := serve(t, flags...)
-	plain, secure := newRelay(t, n.public[0]), newRelay(t, n.public[1])
+	n := startNode(t, flags...)
+	plain, secure := newSwitchProxy(t, n.public[0]), newSwitchProxy(t, n.public[1])
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var subscribers []*sdkSubscriber
@@ -101,19 +101,19 @@ func TestSDKThroughKills(t *testing.T) {
 		cfg := client.Config{Addr: addr, Key: "shared", TLS: &tls.Config{RootCAs: pool}}
 		subscribers = append(subscribers, subscribeSDK(ctx, addr, cfg))
 	}
-	eventually(t, "all are connected", func() bool { return n.count("gopush_subscribers_total") == 4 })
+	eventually(t, "all are connected", func() bool { return n.metricValue("gopush_subscribers_total") == 4 })
 
 	l := newLedger("shared", "other")
 	for range 3 {
 		l.publish(n, 4, 60)
-		n = serveIn(t, n.dir, flags...)
-		plain.to.Store(&n.public[0])
-		secure.to.Store(&n.public[1])
+		n = startNodeIn(t, n.dir, flags...)
+		plain.target.Store(&n.public[0])
+		secure.target.Store(&n.public[1])
 	}
-	end := n.publisher(t).push("shared", "end")
+	end := n.publisher(t).mustPush("shared", "end")
 	for _, s := range append(subscribers, subscribeSDK(ctx, "from the beginning", client.Config{Addr: n.public[0], Key: "shared", After: "0"})) {
 		eventually(t, s.name+": the last message comes", func() bool { return s.has(end) })
-		s.check(t, l.kept["shared"])
+		s.check(t, l.stored["shared"])
 	}
 	stop()
 	for _, s := range subscribers {
@@ -138,8 +138,8 @@ func (n *node) publisher(t *testing.T) sdkPublisher {
 	return sdkPublisher{t, p}
 }
 
-// push pushes a message to be stored and returns its id.
-func (p sdkPublisher) push(key, payload string) string {
+// mustPush pushes a message to be stored and returns its id.
+func (p sdkPublisher) mustPush(key, payload string) string {
 	p.t.Helper()
 	r, err := p.Push(p.t.Context(), key, []byte(payload), client.Expire(time.Minute))
 	if err != nil || !r.Stored {
@@ -150,13 +150,13 @@ func (p sdkPublisher) push(key, payload string) string {
 
 // A subscriber of the Go package receives the missed messages that still exist, and a gap notice
 // for the others.
-func TestSDKTellsGaps(t *testing.T) {
+func TestSDKReportsGaps(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-stored-per-key", "3")
+	n := startNode(t, "--max-stored-per-key", "3")
 	p := n.publisher(t)
 	var ids []string
 	for i := range 6 {
-		ids = append(ids, p.push("a/b ..", fmt.Sprint(i)))
+		ids = append(ids, p.mustPush("a/b ..", fmt.Sprint(i)))
 	}
 	s := subscribeSDK(t.Context(), "a device", client.Config{Addr: n.public[0], Key: "a/b ..", After: ids[0]})
 	eventually(t, "all that is left comes", func() bool { return s.has(ids[5]) })
@@ -171,8 +171,8 @@ func TestSDKTellsGaps(t *testing.T) {
 // An error that a reconnect cannot fix ends the subscription.
 func TestSDKRefusals(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--auth", "token", "--api-keys", "sdk:secret-of-sdk")
-	token := n.register("k", "")
+	n := startNode(t, "--auth", "token", "--api-keys", "sdk:secret-of-sdk")
+	token := n.registerToken("k", "")
 	for _, scheme := range []string{"tcp://", "ws://"} {
 		addr := scheme + n.public[0]
 		for _, tt := range []struct {
@@ -191,20 +191,20 @@ func TestSDKRefusals(t *testing.T) {
 			}
 		}
 		s := subscribeSDK(t.Context(), "a good token", client.Config{Addr: addr, Key: "k", Token: token, After: "0"})
-		id := n.publisher(t).push("k", "hello")
+		id := n.publisher(t).mustPush("k", "hello")
 		eventually(t, "a good token gets messages", func() bool { return s.has(id) })
-		n.register("k", `{"token":"another"}`)
-		n.revoke("k", `{"token":"`+token+`"}`, `{"closed":1,"revoked":1}`)
+		n.registerToken("k", `{"token":"another"}`)
+		n.revokeTokens("k", `{"token":"`+token+`"}`, `{"closed":1,"revoked":1}`)
 		if <-s.ended; !errors.Is(s.err, client.ErrToken) {
 			t.Errorf("%s: after its token was revoked it ended with %v, want %v", scheme, s.err, client.ErrToken)
 		}
-		token = n.register("k", "")
+		token = n.registerToken("k", "")
 	}
-	stranger, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + n.admin[0], APIKey: "wrong-secret"})
+	outsider, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + n.admin[0], APIKey: "wrong-secret"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = stranger.Push(t.Context(), "k", nil)
+	_, err = outsider.Push(t.Context(), "k", nil)
 	if refusal, ok := errors.AsType[*client.Error](err); !ok || refusal.Code != "api_key_wrong" || refusal.Status != http.StatusUnauthorized {
 		t.Errorf("a push with a wrong API key: %v, want api_key_wrong", err)
 	}
@@ -213,9 +213,9 @@ func TestSDKRefusals(t *testing.T) {
 // PushAll returns one result for each message.
 func TestSDKPushAll(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-message-bytes", "1000")
+	n := startNode(t, "--max-message-bytes", "1000")
 	s := subscribeSDK(t.Context(), "a device", client.Config{Addr: n.public[0], Key: "k", After: "0"})
-	eventually(t, "it is connected", func() bool { return n.count("gopush_subscribers_total") == 1 })
+	eventually(t, "it is connected", func() bool { return n.metricValue("gopush_subscribers_total") == 1 })
 	results, err := n.publisher(t).PushAll(t.Context(), []client.Push{
 		{Key: "k", Payload: []byte(`{"a":1}`)},
 		{Key: "k", Payload: []byte("\x00text"), Expire: client.LiveOnly},

@@ -22,19 +22,19 @@ import (
 // connections.
 
 const (
-	sharedKey      = "backend-secret-0123"
-	crowdedAddress = "127.0.0.2" // the flooding address; the others use 127.0.0.1
-	atMostLonger   = time.Second // the additional delay that the others may see
+	backendAPIKey = "backend-secret-0123"
+	floodAddress  = "127.0.0.2" // the flooding address; the others use 127.0.0.1
+	maxAddedDelay = time.Second // the additional delay that the others may see
 )
 
-// others subscribes, pushes, reads history and checks readiness, each on a new connection. It
-// returns how long the first three took.
-func (n *node) others(turn int) (time.Duration, error) {
+// timeRegularUse subscribes, pushes, reads history and checks readiness, each on a new connection.
+// It returns how long the first three took.
+func (n *node) timeRegularUse(turn int) (time.Duration, error) {
 	began := time.Now()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: patience}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitTimeout}
 	ask := func(method, url, body, want string) error {
 		r, _ := http.NewRequest(method, url, strings.NewReader(body))
-		r.Header.Set("X-API-Key", sharedKey)
+		r.Header.Set("X-API-Key", backendAPIKey)
 		resp, err := client.Do(r)
 		if err != nil {
 			return err
@@ -45,14 +45,14 @@ func (n *node) others(turn int) (time.Duration, error) {
 		}
 		return nil
 	}
-	c, err := net.DialTimeout("tcp", n.public[0], patience)
+	c, err := net.DialTimeout("tcp", n.public[0], waitTimeout)
 	if err != nil {
 		return 0, err
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(waitTimeout))
 	key, r := fmt.Sprint("other", turn), bufio.NewReader(c)
-	io.WriteString(c, command("sub", key, "60", "", "1"))
+	io.WriteString(c, encodeCommand("sub", key, "60", "", "1"))
 	if line, err := r.ReadString('\n'); line != "+h\r\n" {
 		return 0, fmt.Errorf("subscribe = %q, %v", line, err)
 	}
@@ -68,12 +68,12 @@ func (n *node) others(turn int) (time.Duration, error) {
 	return time.Since(began), ask("GET", n.opsURL("/readyz"), "", "")
 }
 
-// fastest calls others several times and returns the shortest duration. A busy machine slows only
-// some attempts, whereas an exhausted resource slows all of them.
-func (n *node) fastest() (best time.Duration, err error) {
-	best = patience
+// fastestRegularUse calls others several times and returns the shortest duration. A busy machine
+// slows only some attempts, whereas an exhausted resource slows all of them.
+func (n *node) fastestRegularUse() (best time.Duration, err error) {
+	best = waitTimeout
 	for i := range 5 {
-		took, failed := n.others(i)
+		took, failed := n.timeRegularUse(i)
 		if failed != nil {
 			err = failed
 			continue
@@ -83,21 +83,22 @@ func (n *node) fastest() (best time.Duration, err error) {
 	return best, err
 }
 
-// strangers keeps count connections open from crowdedAddress until the test ends. Each sends the
-// text says, and is reopened if the node closes it. The result counts the connections made.
-func strangers(t *testing.T, addr string, count int, says string) (came *atomic.Int64) {
+// floodFromOneAddress keeps count connections open from floodAddress until the test ends. Each
+// sends the text says, and is reopened if the node closes it. The result counts the connections
+// made.
+func floodFromOneAddress(t *testing.T, addr string, count int, text string) (got *atomic.Int64) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(crowdedAddress)}}
-	came = new(atomic.Int64)
+	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(floodAddress)}}
+	got = new(atomic.Int64)
 	var all sync.WaitGroup
 	for range count {
 		all.Go(func() {
 			for ctx.Err() == nil {
 				if c, err := dialer.DialContext(ctx, "tcp", addr); err == nil {
 					stop := context.AfterFunc(ctx, func() { c.Close() })
-					io.WriteString(c, says)
-					came.Add(1)
+					io.WriteString(c, text)
+					got.Add(1)
 					io.Copy(io.Discard, c)
 					stop()
 					c.Close()
@@ -113,35 +114,35 @@ func strangers(t *testing.T, addr string, count int, says string) (came *atomic.
 		cancel()
 		all.Wait()
 	})
-	return came
+	return got
 }
 
 // Untrusted clients that hold more connections than the node has file descriptors do not lock out
 // others, on any listener. The test measures time, and each case keeps a processor busy, so nothing
 // runs in parallel.
-func TestStrangersDoNotTakeAllConnections(t *testing.T) {
+func TestOneAddressCannotTakeAllConnections(t *testing.T) {
 	testenv.Slow(t)
 	for _, tt := range []struct{ name, says string }{
 		{"PING", "PING\r\n"},
 		{"half a command", "*2\r\n$4\r\nAUTH\r\n"},
 		{"HTTP that is kept alive", "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"},
 		{"nothing", ""},
-		{"half a link", command("GOPUSH.LINK", "1", "stranger", strings.Repeat("n", 32))},
+		{"half a link", encodeCommand("GOPUSH.LINK", "1", "stranger", strings.Repeat("n", 32))},
 	} {
 		for _, to := range []string{"public", "admin", "ops"} {
 			t.Run(tt.name+" to "+to, func(t *testing.T) {
-				n := serveLimited(t, 400, "--admin", "0.0.0.0:0", "--ops", "0.0.0.0:0", "--api-keys", "backend:"+sharedKey, "--first-packet-timeout", "1m")
-				addr := map[string]string{"public": n.public[0], "admin": onLoopback(t, n.admin[1]), "ops": onLoopback(t, n.ops[1])}[to]
-				before, err := n.fastest()
+				n := startNodeWithFileLimit(t, 400, "--admin", "0.0.0.0:0", "--ops", "0.0.0.0:0", "--api-keys", "backend:"+backendAPIKey, "--first-packet-timeout", "1m")
+				addr := map[string]string{"public": n.public[0], "admin": loopbackAddress(t, n.admin[1]), "ops": loopbackAddress(t, n.ops[1])}[to]
+				before, err := n.fastestRegularUse()
 				if err != nil {
 					t.Fatal(err)
 				}
-				came := strangers(t, addr, 420, tt.says)
-				eventually(t, "all strangers have come", func() bool { return came.Load() >= 420 })
-				if with, err := n.fastest(); err != nil || with > before+atMostLonger {
-					t.Errorf("with %d strangers others need %v, before %v; %v", came.Load(), with, before, err)
+				got := floodFromOneAddress(t, addr, 420, tt.says)
+				eventually(t, "all strangers have come", func() bool { return got.Load() >= 420 })
+				if with, err := n.fastestRegularUse(); err != nil || with > before+maxAddedDelay {
+					t.Errorf("with %d strangers others need %v, before %v; %v", got.Load(), with, before, err)
 				}
-				if got := n.count("gopush_accept_failures_total"); got > 0 {
+				if got := n.metricValue("gopush_accept_failures_total"); got > 0 {
 					t.Errorf("accepting failed %v times, want never", got)
 				}
 			})

@@ -12,8 +12,8 @@ import (
 )
 
 // After SIGTERM, the node sends a slow subscriber its pending messages before it disconnects it.
-func TestShutdownLetsQueuesOut(t *testing.T) {
-	onEngines(t, []string{"--max-pending-bytes", "64MiB", "--shutdown-timeout", "20s"}, func(t *testing.T, n *node) {
+func TestShutdownFlushesPendingMessages(t *testing.T) {
+	forEachEngine(t, []string{"--max-pending-bytes", "64MiB", "--shutdown-timeout", "20s"}, func(t *testing.T, n *node) {
 		// more than the socket buffers hold for a peer that does not read
 		const count, size = 16, 512 << 10
 		p, web, quick := n.subscribe("k", "", "1"), n.subscribeWS("k", "&ver=1"), n.subscribeWS("other", "")
@@ -45,7 +45,7 @@ func (n *node) pushLarge(key string, count, size int) {
 	}
 }
 
-func expectNumber(t *testing.T, m legacyMessage, number int) {
+func expectNumber(t *testing.T, m subscriberMessage, number int) {
 	t.Helper()
 	if want := fmt.Sprintf(`"%d x`, number); !strings.HasPrefix(string(m.Msg), want) {
 		t.Fatalf("got %.20s, want %s…", m.Msg, want)
@@ -53,9 +53,9 @@ func expectNumber(t *testing.T, m legacyMessage, number int) {
 }
 
 // A subscriber that keeps reading may use the whole shutdown_timeout.
-func TestShutdownWaitsForWhoReads(t *testing.T) {
+func TestShutdownWaitsForSlowReader(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-pending-bytes", "64MiB", "--shutdown-timeout", "20s")
+	n := startNode(t, "--max-pending-bytes", "64MiB", "--shutdown-timeout", "20s")
 	const count, size, pace = 30, 1000 << 10, 250 * time.Millisecond
 	p, quick := n.subscribe("k", "", "1"), n.subscribeWS("other", "")
 	p.setReadBuffer(64 << 10) // A small buffer keeps the remaining messages in the node.
@@ -79,21 +79,21 @@ func TestShutdownWaitsForWhoReads(t *testing.T) {
 
 // Clients that do not read cannot delay a shutdown. The node exits in time, with code 0.
 func TestShutdownEndsInTime(t *testing.T) {
-	onEngines(t, []string{"--max-pending-bytes", "64MiB", "--shutdown-timeout", "1s"}, func(t *testing.T, n *node) {
+	forEachEngine(t, []string{"--max-pending-bytes", "64MiB", "--shutdown-timeout", "1s"}, func(t *testing.T, n *node) {
 		stuck, web := n.subscribe("k"), n.subscribeWS("other", "")
 		n.pushLarge("k", 24, 512<<10)
 		silent, half := dial(t, n.public[0]), dial(t, n.admin[0])
 		half.send("POST /v1/push/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\n12345")
-		eventually(t, "all connections are open", func() bool { return n.count("gopush_connections") >= 3 })
+		eventually(t, "all connections are open", func() bool { return n.metricValue("gopush_connections") >= 3 })
 		begin := time.Now()
 		if err := n.stop(); err != nil {
 			t.Errorf("ended with %v, want 0\n%s", err, n.stderr)
 		}
-		if took := time.Since(begin); took > patience/2 {
+		if took := time.Since(begin); took > waitTimeout/2 {
 			t.Errorf("ended after %v with shutdown_timeout = 1s", took)
 		}
 		web.expectClose(1001)
-		for _, p := range []*peer{stuck, silent, half} {
+		for _, p := range []*rawConn{stuck, silent, half} {
 			if _, err := io.Copy(io.Discard, p); err != nil && strings.Contains(err.Error(), "timeout") {
 				t.Errorf("a connection outlives the node: %v", err)
 			}
@@ -107,7 +107,7 @@ func TestShutdownEndsInTime(t *testing.T) {
 func TestShutdownWhilePushing(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--max-stored-per-key", "100000"}
-	l, n := newLedger("a", "b"), serve(t, flags...)
+	l, n := newLedger("a", "b"), startNode(t, flags...)
 	watched := l.watch(n, "a")
 	var pushing sync.WaitGroup
 	for p := range 4 {
@@ -116,7 +116,7 @@ func TestShutdownWhilePushing(t *testing.T) {
 			}
 		})
 	}
-	eventually(t, "pushes are stored", func() bool { return n.count("gopush_pushes_stored_total") > 50 })
+	eventually(t, "pushes are stored", func() bool { return n.metricValue("gopush_pushes_stored_total") > 50 })
 	if err := n.stop(); err != nil {
 		t.Errorf("ended with %v, want 0\n%s", err, n.stderr)
 	}
@@ -125,28 +125,28 @@ func TestShutdownWhilePushing(t *testing.T) {
 	if len(got) == 0 {
 		t.Fatal("the subscriber got nothing")
 	}
-	for _, mid := range l.acked["a"] {
-		if mid <= got[len(got)-1] && !slices.Contains(got, mid) {
-			t.Errorf("mid %d was acknowledged, and did not reach the subscriber, who got later ones", mid)
+	for _, id := range l.acked["a"] {
+		if id <= got[len(got)-1] && !slices.Contains(got, id) {
+			t.Errorf("mid %d was acknowledged, and did not reach the subscriber, who got later ones", id)
 		}
 	}
-	l.restarted()
-	n = serveIn(t, n.dir, flags...)
+	l.recordRestart()
+	n = startNodeIn(t, n.dir, flags...)
 	l.check(t, n)
-	if count := l.uncertain(n); count > 0 {
+	if count := l.countUnacknowledged(n); count > 0 {
 		t.Errorf("%d messages are stored whose pushes were not answered", count)
 	}
-	mid, err := n.pushMid("a", `"9 999999"`, "600")
-	if err != nil || mid <= l.floor["a"] {
-		t.Errorf("a push after the restart got mid %d, %v, want one above %d", mid, err, l.floor["a"])
+	id, err := n.tryPushID("a", `"9 999999"`, "600")
+	if err != nil || id <= l.lowerBound["a"] {
+		t.Errorf("a push after the restart got mid %d, %v, want one above %d", id, err, l.lowerBound["a"])
 	}
 }
 
 // A second node with the same address or data directory refuses to start and says why. The first
 // node is not affected.
-func TestSecondNode(t *testing.T) {
+func TestSecondNodeWithSameAddressOrDataFails(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	w := newWitness(n)
 	for _, tt := range []struct {
 		name, want string
@@ -175,7 +175,7 @@ func TestSecondNode(t *testing.T) {
 		})
 	}
 	n.push("k", "1", "?expire=60")
-	if a := do(t, "GET", n.opsURL("/readyz"), ""); a.status != http.StatusOK {
+	if a := doHTTP(t, "GET", n.opsURL("/readyz"), ""); a.status != http.StatusOK {
 		t.Errorf("/readyz answers %d %s, want 200", a.status, a.body)
 	}
 }

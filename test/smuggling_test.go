@@ -13,26 +13,26 @@ import (
 	"time"
 )
 
-// streams is the number of connections with ambiguous HTTP that TestNoSmuggling makes. streamSeed
-// is their random seed; 0 selects a new seed for each run.
+// streams is the number of connections with ambiguous HTTP that TestNoSmuggling makes.
+// smugglingSeed is their random seed; 0 selects a new seed for each run.
 var (
-	streams    = flag.Int("streams", 300, "connections that TestNoSmuggling compares")
-	streamSeed = flag.Uint64("streamseed", 0, "what they are made from; 0: the time")
+	smugglingStreams = flag.Int("streams", 300, "connections that TestNoSmuggling compares")
+	smugglingSeed    = flag.Uint64("streamseed", 0, "what they are made from; 0: the time")
 )
 
-// smuggler generates streams of requests, most of which different HTTP parsers could read
+// requestGenerator generates streams of requests, most of which different HTTP parsers could read
 // differently.
-type smuggler struct{ *rand.Rand }
+type requestGenerator struct{ *rand.Rand }
 
-func (s smuggler) of(list ...string) string { return list[s.IntN(len(list))] }
+func (s requestGenerator) pick(list ...string) string { return list[s.IntN(len(list))] }
 
 // stream returns several concatenated requests. The first is a plain push, which an event loop
 // serves.
-func (s smuggler) stream(targets []string) string {
+func (s requestGenerator) stream(targets []string) string {
 	all := plainPush
 	for range 1 + s.IntN(4) {
 		if s.IntN(3) == 0 {
-			all += plainPush + s.of("", "", "", "\r\n", "\n", "\r\n\r\n")
+			all += plainPush + s.pick("", "", "", "\r\n", "\n", "\r\n\r\n")
 		} else {
 			all += s.request(targets)
 		}
@@ -42,50 +42,50 @@ func (s smuggler) stream(targets []string) string {
 
 const plainPush = "POST /v1/push/a?expire=0 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nplain"
 
-// hidden is a request that is placed in the body of another. It is executed only if a parser
+// hiddenRequest is a request that is placed in the body of another. It is executed only if a parser
 // mistakes that body for a request.
-const hidden = "POST /v1/push/smuggled?expire=0 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx"
+const hiddenRequest = "POST /v1/push/smuggled?expire=0 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx"
 
-func (s smuggler) request(targets []string) string {
-	body := s.of("", "hello", hidden, "0\r\n\r\n"+hidden, fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(hidden), hidden), "5\r\nhello\r\n0\r\n\r\n",
+func (s requestGenerator) request(targets []string) string {
+	body := s.pick("", "hello", hiddenRequest, "0\r\n\r\n"+hiddenRequest, fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(hiddenRequest), hiddenRequest), "5\r\nhello\r\n0\r\n\r\n",
 		"5;a=\r\n\"\r\nhello\r\n0\r\n\r\n", "0x5\r\nhello\r\n0\r\n\r\n", "5\nhello\n0\n\n", "5 \r\nhello\r\n0\r\nTrailer: x\r\n\r\n", "+5\r\nhello\r\n0\r\n\r\n", "ffffffffffffffff\r\n")
-	end := s.of("\r\n", "\r\n", "\r\n", "\r\n", "\n", "\r\r\n", "\r")
-	line := s.of("POST", "POST", "POST", "GET", "HEAD", "PUT", "DELETE", "OPTIONS", "post", "P\x00ST", "CONNECT", " POST") + s.of(" ", " ", " ", "  ", "\t") +
-		targets[s.IntN(len(targets))] + s.of(" HTTP/1.1", " HTTP/1.1", " HTTP/1.1", " HTTP/1.0", " HTTP/1.2", " HTTP/2.0", " HTTP/0.9", "", " HTTP/1.1 ", " http/1.1", " HTTP/1.1\x00")
+	end := s.pick("\r\n", "\r\n", "\r\n", "\r\n", "\n", "\r\r\n", "\r")
+	line := s.pick("POST", "POST", "POST", "GET", "HEAD", "PUT", "DELETE", "OPTIONS", "post", "P\x00ST", "CONNECT", " POST") + s.pick(" ", " ", " ", "  ", "\t") +
+		targets[s.IntN(len(targets))] + s.pick(" HTTP/1.1", " HTTP/1.1", " HTTP/1.1", " HTTP/1.0", " HTTP/1.2", " HTTP/2.0", " HTTP/0.9", "", " HTTP/1.1 ", " http/1.1", " HTTP/1.1\x00")
 	lines := []string{line}
 	for range 1 + s.IntN(3) {
-		lines = append(lines, s.of("Host: localhost", "Host: localhost", "Host: localhost", "Host: evil.example", "Host : localhost", "Host:", "Host: localhost, evil",
+		lines = append(lines, s.pick("Host: localhost", "Host: localhost", "Host: localhost", "Host: evil.example", "Host : localhost", "Host:", "Host: localhost, evil",
 			"host: LOCALHOST:80", "Host: localhost\x00", "\tHost: localhost", "X-Host: a", "Host: localhost/admin", "Host: http://localhost/"))
 	}
 	for range s.IntN(3) {
 		n := len(body)
-		length := s.of(fmt.Sprint(n), fmt.Sprint(n), fmt.Sprint(n), fmt.Sprint(max(0, n-3)), fmt.Sprintf("+%d", n), fmt.Sprintf("0%d", n), fmt.Sprintf("%d, %d", n, n),
+		length := s.pick(fmt.Sprint(n), fmt.Sprint(n), fmt.Sprint(n), fmt.Sprint(max(0, n-3)), fmt.Sprintf("+%d", n), fmt.Sprintf("0%d", n), fmt.Sprintf("%d, %d", n, n),
 			fmt.Sprintf("%d ", n), "-1", "18446744073709551616", fmt.Sprintf("0x%x", n), "", "5\x00", "0")
-		lines = append(lines, s.of("Content-Length: ", "Content-Length: ", "content-length:", "Content-Length : ", "Content_Length: ", "Content-Length:\t")+length)
+		lines = append(lines, s.pick("Content-Length: ", "Content-Length: ", "content-length:", "Content-Length : ", "Content_Length: ", "Content-Length:\t")+length)
 	}
 	for range s.IntN(2) {
-		lines = append(lines, s.of("Transfer-Encoding: ", "Transfer-Encoding:", "transfer-encoding : ", "Transfer-Encoding:\v", "Transfer-Encoding\x00: ")+
-			s.of("chunked", "Chunked", "chunked, chunked", "identity", "xchunked", "gzip, chunked", "chunked\x00", " chunked", "\"chunked\"", "chunked;a=b", ""))
+		lines = append(lines, s.pick("Transfer-Encoding: ", "Transfer-Encoding:", "transfer-encoding : ", "Transfer-Encoding:\v", "Transfer-Encoding\x00: ")+
+			s.pick("chunked", "Chunked", "chunked, chunked", "identity", "xchunked", "gzip, chunked", "chunked\x00", " chunked", "\"chunked\"", "chunked;a=b", ""))
 	}
 	for range s.IntN(2) {
-		lines = append(lines, s.of(" folded: x", "\tfolded", "Connection: close", "Connection: keep-alive", "Connection: Content-Length", "Expect: 100-continue", "Expect: x", "Upgrade: websocket",
+		lines = append(lines, s.pick(" folded: x", "\tfolded", "Connection: close", "Connection: keep-alive", "Connection: Content-Length", "Expect: 100-continue", "Expect: x", "Upgrade: websocket",
 			"Upgrade: h2c", "X-HTTP-Method-Override: DELETE", "X: "+strings.Repeat("y", 70_000), "\x00: x", ": x", "no colon", "Content-Encoding: gzip", "X-Original-URL: /v1/keys/a", "Trailer: Content-Length", "X-Forwarded-For: 192.0.2.1", "Forwarded: for=192.0.2.1", "X-Real-IP: 192.0.2.1", "Idempotency-Key: a", "Idempotency-Key:", "Idempotency-Key: a\x00b"))
 	}
 	s.Shuffle(len(lines)-1, func(i, j int) { lines[1+i], lines[1+j] = lines[1+j], lines[1+i] })
-	return strings.Join(lines, end) + end + s.of(end, end, end, "\r\n", "\n") + body + s.of("", "", "", "", "\r\n", "\n")
+	return strings.Join(lines, end) + end + s.pick(end, end, end, "\r\n", "\n") + body + s.pick("", "", "", "", "\r\n", "\n")
 }
 
-var ids = regexp.MustCompile(`"id":"[^"]*"`)
+var idPattern = regexp.MustCompile(`"id":"[^"]*"`)
 
-// answersTo sends a stream and returns a one-line summary of each response.
-func answersTo(t *testing.T, addr, stream string) (all []string) {
+// summarizeResponses sends a stream and returns a one-line summary of each response.
+func summarizeResponses(t *testing.T, addr, stream string) (all []string) {
 	t.Helper()
 	p := dial(t, addr)
 	defer p.Close()
-	p.write(stream)
+	p.trySend(stream)
 	// The node may have closed the connection already.
 	p.Conn.(interface{ CloseWrite() error }).CloseWrite()
-	p.SetReadDeadline(time.Now().Add(patience))
+	p.SetReadDeadline(time.Now().Add(waitTimeout))
 	r := bufio.NewReader(p)
 	for {
 		resp, err := http.ReadResponse(r, &http.Request{Method: "POST"})
@@ -100,7 +100,7 @@ func answersTo(t *testing.T, addr, stream string) (all []string) {
 			// Headers that are both malformed and too long may get either status.
 			resp.StatusCode, body = http.StatusBadRequest, []byte("400 Bad Request")
 		}
-		all = append(all, fmt.Sprintf("%d %s %v %s", resp.StatusCode, resp.Header.Get("Content-Type"), resp.Close, ids.ReplaceAll(body, []byte("ID"))))
+		all = append(all, fmt.Sprintf("%d %s %v %s", resp.StatusCode, resp.Header.Get("Content-Type"), resp.Close, idPattern.ReplaceAll(body, []byte("ID"))))
 	}
 }
 
@@ -116,11 +116,11 @@ func adminTargets() []string {
 
 // A public listener serves no admin or ops path, and an ops listener serves no admin path. This
 // holds for any spelling of the path and any Host header.
-func TestPathsOfAdminsAreOnTheirListenersOnly(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
-		spy := dial(t, n.admin[0])
-		spy.send(command("PSUBSCRIBE", "*"))
-		spy.expect("*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n")
+func TestAdminPathsAreOnlyOnAdminListeners(t *testing.T) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
+		watcher := dial(t, n.admin[0])
+		watcher.send(encodeCommand("PSUBSCRIBE", "*"))
+		watcher.expect("*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n")
 		for _, addr := range []string{n.public[0], n.ops[0]} {
 			for _, target := range adminTargets() {
 				for _, method := range []string{"POST", "GET", "PUT", "DELETE"} {
@@ -129,7 +129,7 @@ func TestPathsOfAdminsAreOnTheirListenersOnly(t *testing.T) {
 					}
 					target := strings.ReplaceAll(target, "ADMIN", n.admin[0])
 					for _, more := range []string{"", "X-Original-URL: /v1/push/smuggled\r\nX-Rewrite-URL: /v1/push/smuggled\r\n"} {
-						got := answersTo(t, addr, method+" "+target+" HTTP/1.1\r\nHost: "+n.admin[0]+"\r\n"+more+"Content-Length: 1\r\n\r\n1")
+						got := summarizeResponses(t, addr, method+" "+target+" HTTP/1.1\r\nHost: "+n.admin[0]+"\r\n"+more+"Content-Length: 1\r\n\r\n1")
 						if len(got) != 1 || !strings.HasPrefix(got[0], "4") {
 							t.Errorf("%s %s on %s is answered %q, want that there is none", method, target, addr, got)
 						}
@@ -138,43 +138,43 @@ func TestPathsOfAdminsAreOnTheirListenersOnly(t *testing.T) {
 			}
 		}
 		n.push("after", "1", "?expire=0")
-		spy.expect("*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$5\r\nafter\r\n$1\r\n1\r\n")
+		watcher.expect("*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$5\r\nafter\r\n$1\r\n1\r\n")
 	})
 }
 
 // A web page can choose some bytes of other protocols, such as a TLS or WebRTC handshake. The node
 // must not execute Redis commands that are embedded in them.
-func TestOtherProtocolsAreNoCommands(t *testing.T) {
+func TestCommandsInsideOtherProtocolsAreIgnored(t *testing.T) {
 	const chosen = "\r\nPUBLISH smuggled 1\r\nPUBLISH smuggled 2\n*3\r\n$7\r\nPUBLISH\r\n$8\r\nsmuggled\r\n$1\r\n3\r\n"
-	onEngines(t, nil, func(t *testing.T, n *node) {
-		spy := dial(t, n.admin[0])
-		spy.send(command("PSUBSCRIBE", "*"))
-		spy.expect("*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n")
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
+		watcher := dial(t, n.admin[0])
+		watcher.send(encodeCommand("PSUBSCRIBE", "*"))
+		watcher.expect("*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n")
 		for name, first := range map[string]string{
 			"TLS": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "TLS of a length with a line end": "\x16\x03\x01\x0a\x0a\x01\x00\x0a\x06\x03\x03",
 			"STUN": "\x00\x03\x00\x5c\x21\x12\xa4\x42", "a form": "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 200\r\n\r\n",
 			"a page": "GET /" + strings.Repeat("x", 70_000) + " HTTP/1.1\r\nHost: localhost\r\n", "a form of another version": "POST / HTTP/3\r\nHost: localhost\r\n",
 		} {
 			p := dial(t, n.admin[0])
-			p.write(first + chosen)
+			p.trySend(first + chosen)
 			p.Conn.(interface{ CloseWrite() error }).CloseWrite()
-			if got, _ := io.ReadAll(p.r); strings.Contains(string(got), ":1\r\n") {
+			if got, _ := io.ReadAll(p.reader); strings.Contains(string(got), ":1\r\n") {
 				t.Errorf("%s: a command in it is answered: %q", name, got)
 			}
 		}
 		n.push("after", "1", "?expire=0")
-		spy.expect("*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$5\r\nafter\r\n$1\r\n1\r\n")
+		watcher.expect("*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$5\r\nafter\r\n$1\r\n1\r\n")
 	})
 }
 
 // The bytes after a WebSocket handshake are always frames and never a request, whether an event
 // loop or net/http read the handshake.
 func TestNoRequestBehindAWebSocketHandshake(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		for name, before := range map[string]string{"a loop": "", "net/http": "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n"} {
 			p := dial(t, n.public[0])
-			p.send(before + handshake("k", "") + "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n")
-			got, _ := io.ReadAll(p.r)
+			p.send(before + wsHandshake("k", "") + "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			got, _ := io.ReadAll(p.reader)
 			_, behind, upgraded := strings.Cut(string(got), "101 Switching Protocols")
 			if !upgraded || strings.Contains(behind, "HTTP/1.1") || !strings.Contains(behind, "\x88") {
 				t.Errorf("by %s: got %q, want a WebSocket that is closed", name, got)
@@ -194,19 +194,19 @@ func TestNoSmuggling(t *testing.T) {
 		"/v1/push/a;b?expire=0", "/v1/push/a\x7f", "/v1/push/\xff", "/v1/push/a b", "/v1/push", "/1/admin/push/private?key=a&expire=0", "/v1/keys/a", "/sub", "localhost:80", "/v1/push/a%2?expire=0",
 	}
 	const before = "GET /v1/keys/none HTTP/1.1\r\nHost: localhost\r\n\r\n"
-	seed := *streamSeed
+	seed := *smugglingSeed
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())
 	}
-	onEngines(t, nil, func(t *testing.T, n *node) {
-		s := smuggler{rand.New(rand.NewPCG(seed, 1))}
-		spy := dial(t, n.admin[0])
-		spy.send(command("PSUBSCRIBE", "smuggled*"))
-		spy.expect("*3\r\n$10\r\npsubscribe\r\n$9\r\nsmuggled*\r\n:1\r\n")
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
+		s := requestGenerator{rand.New(rand.NewPCG(seed, 1))}
+		watcher := dial(t, n.admin[0])
+		watcher.send(encodeCommand("PSUBSCRIBE", "smuggled*"))
+		watcher.expect("*3\r\n$10\r\npsubscribe\r\n$9\r\nsmuggled*\r\n:1\r\n")
 		answered := 0
-		for i := range *streams {
+		for i := range *smugglingStreams {
 			stream := s.stream(targets)
-			got, want := answersTo(t, n.admin[0], stream), answersTo(t, n.admin[0], before+stream)
+			got, want := summarizeResponses(t, n.admin[0], stream), summarizeResponses(t, n.admin[0], before+stream)
 			if len(want) == 0 {
 				t.Fatalf("seed %d, stream %d: net/http does not even answer what is before %q", seed, i, stream)
 			}
@@ -215,8 +215,8 @@ func TestNoSmuggling(t *testing.T) {
 			}
 			answered += len(want)
 		}
-		t.Logf("seed %d: %d streams, %d answers", seed, *streams, answered)
-		if answered < *streams/2 {
+		t.Logf("seed %d: %d streams, %d answers", seed, *smugglingStreams, answered)
+		if answered < *smugglingStreams/2 {
 			t.Errorf("only %d answers were compared", answered)
 		}
 	})
@@ -224,11 +224,11 @@ func TestNoSmuggling(t *testing.T) {
 
 // A proxy in front of the node may disagree with it about where a request with both Content-Length
 // and chunked encoding ends. So the node does not execute any request that follows such a request.
-func TestALengthBesideChunksEndsTheConnection(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+func TestContentLengthWithChunksEndsConnection(t *testing.T) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		for addr, first := range map[string]string{n.admin[0]: "POST /v1/push/a?expire=0", n.public[len(n.public)-1]: "GET /1/time/get"} {
 			const second = "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n"
-			answers := answersTo(t, addr, first+fmt.Sprintf(" HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 5+len(second))+second)
+			answers := summarizeResponses(t, addr, first+fmt.Sprintf(" HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 5+len(second))+second)
 			if len(answers) != 1 {
 				t.Errorf("%s: there are the answers %q, want one", first, answers)
 			}

@@ -13,11 +13,11 @@ import (
 // soakTime is the duration of the load in TestSoak. "make soak" sets it to minutes.
 var soakTime = flag.Duration("soak", 6*time.Second, "how long peers come and go in TestSoak")
 
-// soakCrowd is the number of concurrent clients in TestSoak.
-var soakCrowd = flag.Int("soak-devices", 0, "devices at a time in TestSoak; 0: 100, or 1000 where it takes more than a minute")
+// soakClients is the number of concurrent clients in TestSoak.
+var soakClients = flag.Int("soak-devices", 0, "devices at a time in TestSoak; 0: 100, or 1000 where it takes more than a minute")
 
-// soakRest is the longest pause of each participant of TestSoak between two actions.
-var soakRest = flag.Duration("soak-rest", 0, "how long everybody in TestSoak rests at most between two visits or the like: a soak beside other work")
+// soakPause is the longest pause of each participant of TestSoak between two actions.
+var soakPause = flag.Duration("soak-rest", 0, "how long everybody in TestSoak rests at most between two visits or the like: a soak beside other work")
 
 // Well-behaved and misbehaving clients connect and disconnect under load. No client may miss a
 // message, or receive one twice or out of order. After all have left, the node's resource use must
@@ -27,18 +27,18 @@ func TestSoak(t *testing.T) {
 	for _, engine := range []string{"auto", "net"} {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			n := serve(t, "--engine", engine, "--cache-bytes", "1MiB", "--max-pending-bytes", "256KiB", "--first-packet-timeout", patience.String())
-			s := newSoak(n, soakDevices())
-			s.rest = *soakRest
+			n := startNode(t, "--engine", engine, "--cache-bytes", "1MiB", "--max-pending-bytes", "256KiB", "--first-packet-timeout", waitTimeout.String())
+			s := newSoak(n, soakClientCount())
+			s.maxPause = *soakPause
 			s.run(min(*soakTime/2, time.Minute))
 			// The node returns memory to the system only after a delay.
 			time.Sleep(min(*soakTime/20, 15*time.Second))
-			before := n.footprint()
+			before := n.measureFootprint()
 			t.Logf("after the first:  %+v", before)
 			s.run(*soakTime)
 			s.check(t)
-			slow, kicked := n.closed("slow"), n.closed("kicked")
-			if t.Logf("%v were closed as slow and %v kicked", slow, kicked); min(slow, kicked) == 0 && alone() {
+			slow, kicked := n.closedCount("slow"), n.closedCount("kicked")
+			if t.Logf("%v were closed as slow and %v kicked", slow, kicked); min(slow, kicked) == 0 && isLongSoak() {
 				t.Error("want some of both")
 			}
 			n.expectFootprint(before)
@@ -46,16 +46,16 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-// alone reports whether this is a long run, for which TestSoak assumes that it has the machine to
-// itself.
-func alone() bool { return *soakTime > time.Minute }
+// isLongSoak reports whether this is a long run, for which TestSoak assumes that it has the machine
+// to itself.
+func isLongSoak() bool { return *soakTime > time.Minute }
 
-// soakDevices returns the number of concurrent clients.
-func soakDevices() int {
-	if *soakCrowd > 0 {
-		return *soakCrowd
+// soakClientCount returns the number of concurrent clients.
+func soakClientCount() int {
+	if *soakClients > 0 {
+		return *soakClients
 	}
-	if alone() {
+	if isLongSoak() {
 		return 1000
 	}
 	return 100
@@ -69,12 +69,12 @@ func (s *soak) run(d time.Duration) {
 	defer cancel()
 	began := time.Now()
 	ended := s.start(ctx)
-	look := time.NewTicker(max(d/10, time.Second))
-	defer look.Stop()
+	tick := time.NewTicker(max(d/10, time.Second))
+	defer tick.Stop()
 	for {
 		select {
-		case <-look.C:
-			s.n.t.Logf("%4.0f s: %d visits, %d messages, %+v", time.Since(began).Seconds(), s.visits.Load(), s.messages.Load(), s.n.footprint())
+		case <-tick.C:
+			s.n.t.Logf("%4.0f s: %d visits, %d messages, %+v", time.Since(began).Seconds(), s.connections.Load(), s.messages.Load(), s.n.measureFootprint())
 		case <-ended:
 			s.finish()
 			return
@@ -87,18 +87,18 @@ type footprint struct {
 	RSS, Heap, Goroutines, Sockets, Keys, Connections int
 }
 
-func (n *node) footprint() footprint {
+func (n *node) measureFootprint() footprint {
 	n.t.Helper()
-	do(n.t, "GET", n.opsURL("/debug/pprof/heap?gc=1"), "")
+	doHTTP(n.t, "GET", n.opsURL("/debug/pprof/heap?gc=1"), "")
 	number := func(kind, name string) int { return int(n.stat(kind)[name].(float64)) }
 	return footprint{
-		RSS: n.memory(), Heap: number("memory", "heap_alloc"), Goroutines: number("golang", "goroutine_num"),
-		Sockets: n.sockets(), Keys: number("channel", "current"), Connections: number("connection", "current"),
+		RSS: n.residentMemory(), Heap: number("memory", "heap_alloc"), Goroutines: number("golang", "goroutine_num"),
+		Sockets: n.socketCount(), Keys: number("channel", "current"), Connections: number("connection", "current"),
 	}
 }
 
-// sockets returns how many descriptors of the process are sockets.
-func (n *node) sockets() (count int) {
+// socketCount returns how many descriptors of the process are sockets.
+func (n *node) socketCount() (count int) {
 	n.t.Helper()
 	dir := fmt.Sprintf("/proc/%d/fd", n.cmd.Process.Pid)
 	files, err := os.ReadDir(dir)
@@ -113,13 +113,13 @@ func (n *node) sockets() (count int) {
 	return count
 }
 
-// caches is the maximum size of the store's caches with cache_bytes = 1MiB, including its write
-// buffers. They may have been empty at the first measurement.
-const caches = 1<<20 + 16<<20
+// maxCacheBytes is the maximum size of the store's caches with cache_bytes = 1MiB, including its
+// write buffers. They may have been empty at the first measurement.
+const maxCacheBytes = 1<<20 + 16<<20
 
-// garbage is the most uncollected garbage that a small heap may hold. Go does not collect while the
-// heap is below 4 MiB.
-const garbage = 4 << 20
+// maxGarbageBytes is the most uncollected garbage that a small heap may hold. Go does not collect
+// while the heap is below 4 MiB.
+const maxGarbageBytes = 4 << 20
 
 // expectFootprint waits until n uses hardly more resources than before. The counts may exceed the
 // earlier ones only by the test's own requests, and the memory mainly by the store's caches. After
@@ -127,12 +127,12 @@ const garbage = 4 << 20
 func (n *node) expectFootprint(before footprint) {
 	n.t.Helper()
 	most := footprint{
-		RSS: before.RSS + before.RSS/10 + caches + garbage, Heap: before.Heap + before.Heap/10 + garbage,
+		RSS: before.RSS + before.RSS/10 + maxCacheBytes + maxGarbageBytes, Heap: before.Heap + before.Heap/10 + maxGarbageBytes,
 		Goroutines: before.Goroutines + 3, Sockets: before.Sockets + 1, Keys: 0, Connections: before.Connections + 1,
 	}
 	var now footprint
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		if now = n.footprint(); now.within(most) {
+	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+		if now = n.measureFootprint(); now.within(most) {
 			n.t.Logf("when all had left: %+v", now)
 			return
 		}

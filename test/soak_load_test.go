@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// pause waits for d, or the end of ctx.
-func pause(ctx context.Context, d time.Duration) {
+// sleepContext waits for d, or the end of ctx.
+func sleepContext(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(d):
@@ -22,14 +22,14 @@ func pause(ctx context.Context, d time.Duration) {
 // publish pushes for a while over one persistent connection. It is publisher number self in a group
 // of size of, and pushes only to its own share of the keys.
 func (s *soak) publish(ctx context.Context, self, of int) error {
-	client := &http.Client{Transport: new(http.Transport), Timeout: patience}
+	client := &http.Client{Transport: new(http.Transport), Timeout: waitTimeout}
 	defer client.CloseIdleConnections()
 	for range 1 + rand.IntN(200) {
-		i := rand.IntN(len(s.devices)/of)*of + self
-		if err := s.push(client, s.devices[i].key, "3600"); err != nil {
+		i := rand.IntN(len(s.clients)/of)*of + self
+		if err := s.push(client, s.clients[i].key, "3600"); err != nil {
 			return err
 		}
-		if pause(ctx, time.Duration(rand.IntN(5))*time.Millisecond); ctx.Err() != nil {
+		if sleepContext(ctx, time.Duration(rand.IntN(5))*time.Millisecond); ctx.Err() != nil {
 			break
 		}
 	}
@@ -40,7 +40,7 @@ func (s *soak) publish(ctx context.Context, self, of int) error {
 func (s *soak) push(client *http.Client, key, expire string) error {
 	number := s.pushed[key].Load() + 1
 	status, err := s.pushNumber(client, key, expire, number)
-	for deadline := time.Now().Add(patience); busy(status) && time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(waitTimeout); isRetryable(status) && time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		// The retry uses the same idempotency key.
 		status, err = s.pushNumber(client, key, expire, number)
 	}
@@ -50,9 +50,9 @@ func (s *soak) push(client *http.Client, key, expire string) error {
 	return err
 }
 
-// busy reports whether a push that failed with status may be retried. The disk of a busy machine
-// can be slow enough to cause that.
-func busy(status int) bool {
+// isRetryable reports whether a push that failed with status may be retried. The disk of a busy
+// machine can be slow enough to cause that.
+func isRetryable(status int) bool {
 	return status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout
 }
 
@@ -78,23 +78,23 @@ func (s *soak) pushNumber(client *http.Client, key, expire string, number int64)
 	return resp.StatusCode, nil
 }
 
-// broadcast pushes unstored messages to the key toAll until ctx ends.
+// broadcast pushes unstored messages to the key broadcastKey until ctx ends.
 func (s *soak) broadcast(ctx context.Context) error {
-	client := &http.Client{Transport: new(http.Transport), Timeout: patience}
+	client := &http.Client{Transport: new(http.Transport), Timeout: waitTimeout}
 	defer client.CloseIdleConnections()
-	for ; ctx.Err() == nil; pause(ctx, 20*time.Millisecond) {
-		if err := s.push(client, toAll, "0"); err != nil {
+	for ; ctx.Err() == nil; sleepContext(ctx, 20*time.Millisecond) {
+		if err := s.push(client, broadcastKey, "0"); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// flood pushes large messages to the key toSlack, more than the socket buffers of the clients in
+// flood pushes large messages to the key floodKey, more than the socket buffers of the clients in
 // stare can hold.
 func (s *soak) flood(ctx context.Context) error {
-	for large := strings.Repeat("x", 512<<10); ctx.Err() == nil; pause(ctx, 100*time.Millisecond) {
-		if err := s.n.tryPush(toSlack, large, "?expire=0"); err != nil {
+	for large := strings.Repeat("x", 512<<10); ctx.Err() == nil; sleepContext(ctx, 100*time.Millisecond) {
+		if err := s.n.tryPush(floodKey, large, "?expire=0"); err != nil {
 			return err
 		}
 	}
@@ -103,9 +103,9 @@ func (s *soak) flood(ctx context.Context) error {
 
 // kick tells the node to close the connections of a random key.
 func (s *soak) kick(ctx context.Context) error {
-	key := toAll
+	key := broadcastKey
 	if rand.IntN(20) > 0 {
-		key = s.devices[rand.IntN(len(s.devices))].key
+		key = s.clients[rand.IntN(len(s.clients))].key
 	}
 	req, err := http.NewRequest(http.MethodDelete, s.n.adminURL("/v1/keys/"+key+"/connections"), nil)
 	if err != nil {
@@ -116,35 +116,35 @@ func (s *soak) kick(ctx context.Context) error {
 		return err
 	}
 	defer resp.Body.Close()
-	pause(ctx, 50*time.Millisecond)
+	sleepContext(ctx, 50*time.Millisecond)
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("kick %s: %s", key, resp.Status)
 	}
 	return nil
 }
 
-// stare subscribes to the flooded key and reads nothing for a few seconds.
-func (s *soak) stare(ctx context.Context) error {
-	c, err := net.DialTimeout("tcp", s.n.public[0], patience)
+// subscribeAndStall subscribes to the flooded key and reads nothing for a few seconds.
+func (s *soak) subscribeAndStall(ctx context.Context) error {
+	c, err := net.DialTimeout("tcp", s.n.public[0], waitTimeout)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	c.(*net.TCPConn).SetReadBuffer(4 << 10)
-	io.WriteString(c, command("sub", toSlack, "60", "", "1"))
-	pause(ctx, time.Duration(2000+rand.IntN(3000))*time.Millisecond)
+	io.WriteString(c, encodeCommand("sub", floodKey, "60", "", "1"))
+	sleepContext(ctx, time.Duration(2000+rand.IntN(3000))*time.Millisecond)
 	return nil
 }
 
-// babble opens a connection and sends an invalid, incomplete or unrelated request.
-func (s *soak) babble(ctx context.Context) error {
-	c, err := net.DialTimeout("tcp", s.n.public[0], patience)
+// sendGarbage opens a connection and sends an invalid, incomplete or unrelated request.
+func (s *soak) sendGarbage(ctx context.Context) error {
+	c, err := net.DialTimeout("tcp", s.n.public[0], waitTimeout)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	said := []string{"", "\x00\xff", "*3\r\n$3\r\nsub\r\n$9\r\nk", "GET / HTTP/1.1\r\n", timeRequest, command("sub", "k", "1"), handshake("k", "")[:60]}
-	io.WriteString(c, said[rand.IntN(len(said))])
+	output := []string{"", "\x00\xff", "*3\r\n$3\r\nsub\r\n$9\r\nk", "GET / HTTP/1.1\r\n", timeRequest, encodeCommand("sub", "k", "1"), wsHandshake("k", "")[:60]}
+	io.WriteString(c, output[rand.IntN(len(output))])
 	c.SetReadDeadline(time.Now().Add(time.Duration(rand.IntN(200)) * time.Millisecond))
 	io.Copy(io.Discard, c)
 	return nil

@@ -12,17 +12,17 @@ import (
 
 // Messages fill the disk up to min_free_bytes. After most of them are deleted, the node stores new
 // ones without a restart, and its files are at most twice as large as the remaining messages.
-func TestPurgedDiskTakesPushesAgain(t *testing.T) {
+func TestDeletingMessagesFreesFullDisk(t *testing.T) {
 	t.Parallel()
 	// With a reserve below 64 MiB, the store can fill the disk completely, and then cannot delete.
 	const size, free, message, keep = 232, 64, 100_000, 3 // one in every keep keys is kept
-	dir := smallDisk(t, size)
-	n := serveIn(t, dir, "--min-free-bytes", fmt.Sprint(free<<20))
+	dir := mountSmallDisk(t, size)
+	n := startNodeIn(t, dir, "--min-free-bytes", fmt.Sprint(free<<20))
 	payload := make([]byte, message) // filled with random bytes, which do not compress
 	random := rand.NewChaCha8([32]byte{})
 	push := func(key int) int {
 		random.Read(payload)
-		return do(t, "POST", n.adminURL(fmt.Sprintf("/v1/push/k%d?expire=3600", key)), string(payload), "Content-Type", "application/octet-stream").status
+		return doHTTP(t, "POST", n.adminURL(fmt.Sprintf("/v1/push/k%d?expire=3600", key)), string(payload), "Content-Type", "application/octet-stream").status
 	}
 	keys := 0
 	for ; push(keys) == http.StatusOK; keys++ {
@@ -38,13 +38,13 @@ func TestPurgedDiskTakesPushesAgain(t *testing.T) {
 		}
 		// Deletes fail while the store is recovering.
 		eventually(t, "a message is deleted", func() bool {
-			return do(t, "DELETE", n.adminURL(fmt.Sprintf("/v1/keys/k%d/messages", key)), "").status == http.StatusOK
+			return doHTTP(t, "DELETE", n.adminURL(fmt.Sprintf("/v1/keys/k%d/messages", key)), "").status == http.StatusOK
 		})
 	}
 	eventually(t, "a push is stored again", func() bool { return push(0) == http.StatusOK })
-	eventually(t, "the files are at most twice as large as what is left", func() bool { return filesIn(t, dir) <= int64(2*(kept+1)*message) })
+	eventually(t, "the files are at most twice as large as what is left", func() bool { return totalFileSize(t, dir) <= int64(2*(kept+1)*message) })
 	for key := 0; key < keys; key += keep {
-		if a := do(t, "GET", n.adminURL(fmt.Sprintf("/v1/keys/k%d/messages", key)), ""); a.status != http.StatusOK || len(a.body) < message {
+		if a := doHTTP(t, "GET", n.adminURL(fmt.Sprintf("/v1/keys/k%d/messages", key)), ""); a.status != http.StatusOK || len(a.body) < message {
 			t.Fatalf("a message that was kept: %d, %d bytes", a.status, len(a.body))
 		}
 	}
@@ -57,12 +57,12 @@ func TestLowerLimitFreesAFullDisk(t *testing.T) {
 	const size, free, message = 200, 128, 100_000
 	config := filepath.Join(t.TempDir(), "gopush.toml")
 	writeFile(t, config, nil)
-	n := serveIn(t, smallDisk(t, size), "--config", config, "--log-level", "debug", "--min-free-bytes", fmt.Sprint(free<<20))
+	n := startNodeIn(t, mountSmallDisk(t, size), "--config", config, "--log-level", "debug", "--min-free-bytes", fmt.Sprint(free<<20))
 	payload := make([]byte, message)
 	random := rand.NewChaCha8([32]byte{})
 	push := func(key int) int {
 		random.Read(payload)
-		return do(t, "POST", n.adminURL(fmt.Sprintf("/v1/push/k%d", key)), string(payload), "Content-Type", "application/octet-stream").status
+		return doHTTP(t, "POST", n.adminURL(fmt.Sprintf("/v1/push/k%d", key)), string(payload), "Content-Type", "application/octet-stream").status
 	}
 	push(0)
 	eventually(t, "the store has looked for what to remove from what it had at the start", func() bool { return strings.Contains(n.stderr.String(), "store looked for removed messages") })
@@ -77,8 +77,8 @@ func TestLowerLimitFreesAFullDisk(t *testing.T) {
 	n.expectInfo("k1", 5, 0)
 }
 
-// filesIn returns the total size of the files in dir, in bytes.
-func filesIn(t *testing.T, dir string) (sum int64) {
+// totalFileSize returns the total size of the files in dir, in bytes.
+func totalFileSize(t *testing.T, dir string) (sum int64) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		if err != nil {

@@ -15,14 +15,14 @@ func TestStatusOfACluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{flags: []string{"--max-memory-bytes", "16MiB", "--max-pending-bytes", "16MiB"}})
 	first, second, third := c.members[0], c.members[1], c.members[2]
-	well := "working; n1 serving; n2 serving; n3 serving"
+	healthy := "working; n1 serving; n2 serving; n3 serving"
 	for _, m := range c.members {
-		if s := m.expectStatus(well); len(s.Needs) != 1 || s.Needs[0].Name != "Redis" || s.Needs[0].State != "working" {
+		if s := m.expectStatus(healthy); len(s.Needs) != 1 || s.Needs[0].Name != "Redis" || s.Needs[0].State != "working" {
 			t.Errorf("%s needs %+v, want Redis, which works", m.name, s.Needs)
 		}
 	}
 
-	stall(first.node, 4)
+	stallClients(first.node, 4)
 	for _, m := range c.members {
 		s := m.expectStatus(`working, memory_near_limit of "n1"; n1 serving; n2 serving; n3 serving`)
 		if p := s.Problems[0]; !strings.HasPrefix(p.Text, "4 clients of n1 do not read fast enough and use ") {
@@ -30,7 +30,7 @@ func TestStatusOfACluster(t *testing.T) {
 		}
 	}
 
-	third.drained()
+	third.drainAndWait()
 	for _, m := range c.members {
 		m.expectStatus(`working, memory_near_limit of "n1"; n1 serving; n2 serving; n3 drained`)
 	}
@@ -55,17 +55,17 @@ func TestStatusOfACluster(t *testing.T) {
 	}
 }
 
-// stall connects clients that do not read, and pushes to them until they use more than 80 % of the
-// memory budget.
-func stall(n *node, clients int) {
+// stallClients connects clients that do not read, and pushes to them until they use more than 80 %
+// of the memory budget.
+func stallClients(n *node, clients int) {
 	n.t.Helper()
 	for i := range clients {
-		p := deaf(n.t, n.public[0])
-		p.send(command("sub", fmt.Sprint("deaf", i), "60", "", "1"))
+		p := dialSmallBuffer(n.t, n.public[0])
+		p.send(encodeCommand("sub", fmt.Sprint("deaf", i), "60", "", "1"))
 		p.expect("+h\r\n")
 	}
 	payload := `"` + strings.Repeat("x", 500<<10) + `"`
-	for i := 0; n.count("gopush_memory_bytes") <= 0.81*n.count("gopush_memory_max_bytes"); i++ {
+	for i := 0; n.metricValue("gopush_memory_bytes") <= 0.81*n.metricValue("gopush_memory_max_bytes"); i++ {
 		n.push(fmt.Sprint("deaf", i%clients), payload, "?expire=0")
 	}
 }

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// status is the response of GET /v1/status.
-type status struct {
+// statusResponse is the response of GET /v1/status.
+type statusResponse struct {
 	State    string
 	Problems []struct {
 		Code, Level, Node, Text, Do string
@@ -32,9 +32,9 @@ type status struct {
 	Missing []string
 }
 
-func (n *node) status() (s status) {
+func (n *node) status() (s statusResponse) {
 	n.t.Helper()
-	a := do(n.t, "GET", n.adminURL("/v1/status"), "")
+	a := doHTTP(n.t, "GET", n.adminURL("/v1/status"), "")
 	if err := json.Unmarshal([]byte(a.body), &s); a.status != http.StatusOK || err != nil {
 		n.t.Fatalf("GET /v1/status answers %d %s", a.status, a.body)
 	}
@@ -42,7 +42,7 @@ func (n *node) status() (s status) {
 }
 
 // String returns a summary in the form "STATE, CODE of NODE, …; NODE STATE; …".
-func (s status) String() string {
+func (s statusResponse) String() string {
 	text := s.State
 	for _, p := range s.Problems {
 		text += fmt.Sprintf(", %s of %q", p.Code, p.Node)
@@ -54,7 +54,7 @@ func (s status) String() string {
 }
 
 // expectStatus waits until the summary of the status that n reports is want.
-func (n *node) expectStatus(want string) (s status) {
+func (n *node) expectStatus(want string) (s statusResponse) {
 	n.t.Helper()
 	if !poll(func() bool { s = n.status(); return s.String() == want }) {
 		n.t.Fatalf("the status is %+v, want %s", s, want)
@@ -65,7 +65,7 @@ func (n *node) expectStatus(want string) (s status) {
 // expectProblems waits until the nodes have these problems, the most important first.
 func (n *node) expectProblems(want ...string) {
 	n.t.Helper()
-	var s status
+	var s statusResponse
 	if !poll(func() bool {
 		s = n.status()
 		var codes []string
@@ -82,13 +82,13 @@ func (n *node) expectProblems(want ...string) {
 // are [] and not null.
 func TestStatusOfANode(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--node", "n1")
+	n := startNode(t, "--node", "n1")
 	eventually(t, "nobody is connected but this test", func() bool { return n.expectStatus("working; n1 serving").Nodes[0].Connections == 0 })
 	p := n.subscribe("k", "", "1", "0")
-	var s status
+	var s statusResponse
 	eventually(t, "deliveries are measured", func() bool {
 		n.push("k", `"x"`, "")
-		p.message()
+		p.readMessage()
 		s = n.expectStatus("working; n1 serving")
 		return s.Nodes[0].P99 != nil && s.Nodes[0].Deliveries > 0 && s.Nodes[0].Pushes > 0
 	})
@@ -99,17 +99,17 @@ func TestStatusOfANode(t *testing.T) {
 	if len(s.Needs) != 1 || s.Needs[0].Name != "disk" || s.Needs[0].State != "working" || !strings.HasSuffix(s.Needs[0].Text, " free") {
 		t.Errorf("it needs %+v, want a disk that works", s.Needs)
 	}
-	if a := do(t, "GET", n.adminURL("/v1/status"), ""); !strings.Contains(a.body, `"problems":[]`) || !strings.Contains(a.body, `"missing":[]`) {
+	if a := doHTTP(t, "GET", n.adminURL("/v1/status"), ""); !strings.Contains(a.body, `"problems":[]`) || !strings.Contains(a.body, `"missing":[]`) {
 		t.Errorf("empty lists are missing in %s", a.body)
 	}
 }
 
 // A problem has a description, a start time and advice. It disappears when it is solved.
-func TestStatusOfABadReload(t *testing.T) {
+func TestStatusReportsFailedReload(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	writeFile(t, file, []byte(`log_level = "info"`))
-	n := serve(t, "--node", "n1", "--config", file)
+	n := startNode(t, "--node", "n1", "--config", file)
 	n.expectStatus("working; n1 serving")
 
 	began := time.Now().Truncate(time.Second)
@@ -132,8 +132,8 @@ func TestStatusOfABadReload(t *testing.T) {
 	n.expectStatus("working; n1 serving")
 }
 
-// charts is the response of GET /v1/stats.
-type charts struct {
+// chartsResponse is the response of GET /v1/stats.
+type chartsResponse struct {
 	From                                      time.Time
 	Step                                      int
 	Pushes, Deliveries, Connections, P50, P99 []*float64
@@ -141,9 +141,9 @@ type charts struct {
 	Missing                                   []string
 }
 
-func (n *node) charts(minutes int) (c charts) {
+func (n *node) readCharts(minutes int) (c chartsResponse) {
 	n.t.Helper()
-	a := do(n.t, "GET", n.adminURL(fmt.Sprintf("/v1/stats?minutes=%d", minutes)), "")
+	a := doHTTP(n.t, "GET", n.adminURL(fmt.Sprintf("/v1/stats?minutes=%d", minutes)), "")
 	if err := json.Unmarshal([]byte(a.body), &c); a.status != http.StatusOK || err != nil {
 		n.t.Fatalf("GET /v1/stats answers %d %s", a.status, a.body)
 	}
@@ -151,17 +151,17 @@ func (n *node) charts(minutes int) (c charts) {
 }
 
 // The history contains the node's activity, and null for the time before the node started.
-func TestHistoryOfANode(t *testing.T) {
+func TestStatsRecordActivity(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	p := n.subscribe("k", "", "1", "0")
 	n.subscribe("gone").Close()
 	n.expectClosed("peer_closed", 1)
 	for range 20 {
 		n.push("k", `"x"`, "")
-		p.message()
+		p.readMessage()
 	}
-	var c charts
+	var c chartsResponse
 	known := func(list []*float64) (sum float64) {
 		for _, v := range list {
 			if v != nil {
@@ -171,7 +171,7 @@ func TestHistoryOfANode(t *testing.T) {
 		return sum
 	}
 	eventually(t, "the pushes are in the history", func() bool {
-		c = n.charts(5)
+		c = n.readCharts(5)
 		// The sum can exceed 20 if the first step was shorter than the others.
 		return known(c.Pushes) > 19
 	})
@@ -184,10 +184,10 @@ func TestHistoryOfANode(t *testing.T) {
 	if c.Closed["peer_closed"] < 1 {
 		t.Errorf("closed are %v, want one by its peer", c.Closed)
 	}
-	if day := n.charts(1440); len(day.Pushes) != 1440 || day.Step != 60 {
+	if day := n.readCharts(1440); len(day.Pushes) != 1440 || day.Step != 60 {
 		t.Errorf("a day has %d steps of %d s", len(day.Pushes), day.Step)
 	}
-	if a := do(t, "GET", n.adminURL("/v1/stats?minutes=0"), ""); a.status != http.StatusBadRequest {
+	if a := doHTTP(t, "GET", n.adminURL("/v1/stats?minutes=0"), ""); a.status != http.StatusBadRequest {
 		t.Errorf("no minutes are answered %d %s", a.status, a.body)
 	}
 }
@@ -196,7 +196,7 @@ func TestHistoryOfANode(t *testing.T) {
 // the shutdown.
 func TestLiveValues(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	readers := make([]*bufio.Scanner, 3)
 	for i := range readers {
 		resp, err := http.Get(n.adminURL("/v1/stats/live"))
@@ -242,7 +242,7 @@ func TestLiveValues(t *testing.T) {
 // admitted.
 func TestLiveValuesAreLimited(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	const most = 100
 	var open []*http.Response
 	read := func() *http.Response {

@@ -21,123 +21,123 @@ import (
 // Many disconnected clients reconnect at once and read the messages that they missed, while other
 // subscribers receive live messages. The latency of the live messages must stay low, and every
 // client must get all its messages.
-func TestStormOfDevicesThatComeBack(t *testing.T) {
+func TestReconnectStormKeepsLatencyLow(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	const devices, keys, missed = 2000, 40, 20
-	n := serve(t, "--max-joining", "256", "--first-packet-timeout", patience.String())
+	const clients, keys, missed = 2000, 40, 20
+	n := startNode(t, "--max-joining", "256", "--first-packet-timeout", waitTimeout.String())
 	var want [keys][]int64
 	for key := range keys {
-		want[key] = n.fillMids("storm-"+strconv.Itoa(key), missed, strings.Repeat("x", 500))
+		want[key] = n.pushLabeled("storm-"+strconv.Itoa(key), missed, strings.Repeat("x", 500))
 	}
-	live := n.listenLive(10)
-	calm := live.during(func() { time.Sleep(2 * time.Second) })
+	live := n.startLatencyProbe(10)
+	beforeStorm := live.during(func() { time.Sleep(2 * time.Second) })
 	began := time.Now()
 	var took time.Duration
-	var came []comer
-	stormy := live.during(func() {
-		came = n.comeBack(devices, keys, missed)
+	var got []reconnectResult
+	duringStorm := live.during(func() {
+		got = n.reconnectInChild(clients, keys, missed)
 		took = time.Since(began)
 	})
-	live.end()
-	for i, c := range came {
-		if !slices.Equal(c.Mids, want[c.Key]) {
-			t.Errorf("device %d came back with %d messages, %s; want %d; %v were late with their first packet, %v kicked", i, len(c.Mids), c.Err, missed, n.closed("first_packet_timeout"), n.closed("kicked"))
+	live.stop()
+	for i, c := range got {
+		if !slices.Equal(c.IDs, want[c.Key]) {
+			t.Errorf("device %d came back with %d messages, %s; want %d; %v were late with their first packet, %v kicked", i, len(c.IDs), c.Err, missed, n.closedCount("first_packet_timeout"), n.closedCount("kicked"))
 		}
 	}
 	t.Logf("%d devices came back at once and read %d messages in %.1f s; %v waited to join, %v were told to come back later; "+
 		"live messages took %v (median) and %v (99 %%) meanwhile, %v and %v before: %.1f and %.1f times as long",
-		devices, devices*missed, took.Seconds(), n.count("gopush_accepts_paused_total"), n.closed("busy"),
-		stormy.at(50), stormy.at(99), calm.at(50), calm.at(99), ratio(stormy.at(50), calm.at(50)), ratio(stormy.at(99), calm.at(99)))
+		clients, clients*missed, took.Seconds(), n.metricValue("gopush_accepts_paused_total"), n.closedCount("busy"),
+		duringStorm.percentile(50), duringStorm.percentile(99), beforeStorm.percentile(50), beforeStorm.percentile(99), ratio(duringStorm.percentile(50), beforeStorm.percentile(50)), ratio(duringStorm.percentile(99), beforeStorm.percentile(99)))
 	// The node, the clients and other programs share the processors, so an absolute limit would be
 	// meaningless. Compare the latency with the duration of the storm instead.
-	if stormy.at(50) > took/20 {
+	if duringStorm.percentile(50) > took/20 {
 		t.Errorf("half of the live messages took more than %v, a twentieth of the storm", took/20)
 	}
 }
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, time.Microsecond)) }
 
-// fillMids stores count messages and returns their IDs.
-func (n *node) fillMids(key string, count int, text string) (mids []int64) {
+// pushLabeled stores count messages and returns their IDs.
+func (n *node) pushLabeled(key string, count int, text string) (ids []int64) {
 	n.t.Helper()
 	for i := range count {
-		mid, err := n.pushMid(key, strconv.Quote(fmt.Sprintf("%d %s", i, text)), "600")
+		id, err := n.tryPushID(key, strconv.Quote(fmt.Sprintf("%d %s", i, text)), "600")
 		if err != nil {
 			n.t.Fatal(err)
 		}
-		mids = append(mids, mid)
+		ids = append(ids, id)
 	}
-	return mids
+	return ids
 }
 
-// comer is the result of one reconnecting client.
-type comer struct {
-	Key  int
-	Mids []int64
-	Err  string
+// reconnectResult is the result of one reconnecting client.
+type reconnectResult struct {
+	Key int
+	IDs []int64
+	Err string
 }
 
-// comersVariable tells a child process of the test binary to act as the reconnecting clients. A
+// reconnectVariable tells a child process of the test binary to act as the reconnecting clients. A
 // separate process keeps their work from distorting the latency measurement.
-const comersVariable = "GOPUSH_TEST_COMERS"
+const reconnectVariable = "GOPUSH_TEST_COMERS"
 
-// comeBack starts a child process in which the given number of clients reconnect at once, and
-// returns their results.
-func (n *node) comeBack(devices, keys, count int) (came []comer) {
+// reconnectInChild starts a child process in which the given number of clients reconnect at once,
+// and returns their results.
+func (n *node) reconnectInChild(clients, keys, count int) (got []reconnectResult) {
 	n.t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		n.t.Fatal(err)
 	}
 	// Thousands of clients need more time.
-	ctx, cancel := context.WithTimeout(n.t.Context(), 6*patience)
+	ctx, cancel := context.WithTimeout(n.t.Context(), 6*waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, self)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %d %d", comersVariable, n.public[0], devices, keys, count))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %d %d", reconnectVariable, n.public[0], clients, keys, count))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err == nil {
-		err = json.Unmarshal(out, &came)
+		err = json.Unmarshal(out, &got)
 	}
-	if err != nil || len(came) != devices {
-		n.t.Fatalf("%d devices came back, %v", len(came), err)
+	if err != nil || len(got) != clients {
+		n.t.Fatalf("%d devices came back, %v", len(got), err)
 	}
-	return came
+	return got
 }
 
-// comeFrom is the main function of the child process that comeBack starts.
-func comeFrom(setting string) (exitCode int) {
+// reconnectMain is the main function of the child process that comeBack starts.
+func reconnectMain(setting string) (exitCode int) {
 	var addr string
-	var devices, keys, count int
-	if _, err := fmt.Sscan(setting, &addr, &devices, &keys, &count); err != nil {
+	var clients, keys, count int
+	if _, err := fmt.Sscan(setting, &addr, &clients, &keys, &count); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 2
 	}
-	came := make([]comer, devices)
-	var coming sync.WaitGroup
-	for i := range came {
-		coming.Go(func() {
-			mids, err := comeUntil(addr, "storm-"+strconv.Itoa(i%keys), count)
-			if came[i] = (comer{Key: i % keys, Mids: mids}); err != nil {
-				came[i].Err = err.Error()
+	got := make([]reconnectResult, clients)
+	var resuming sync.WaitGroup
+	for i := range got {
+		resuming.Go(func() {
+			ids, err := resumeWithRetries(addr, "storm-"+strconv.Itoa(i%keys), count)
+			if got[i] = (reconnectResult{Key: i % keys, IDs: ids}); err != nil {
+				got[i].Err = err.Error()
 			}
 		})
 	}
-	coming.Wait()
-	if err := json.NewEncoder(os.Stdout).Encode(came); err != nil {
+	resuming.Wait()
+	if err := json.NewEncoder(os.Stdout).Encode(got); err != nil {
 		return 1
 	}
 	return 0
 }
 
-// comeUntil subscribes after ID 0 and reads count messages. If the node rejects it with a retry
-// time, it waits and tries again.
-func comeUntil(addr, key string, count int) (mids []int64, err error) {
-	for end := time.Now().Add(3 * patience); time.Now().Before(end); {
-		mids, err = comeOnce(addr, key, count)
-		if err == nil || len(mids) > 0 {
-			return mids, err
+// resumeWithRetries subscribes after ID 0 and reads count messages. If the node rejects it with a
+// retry time, it waits and tries again.
+func resumeWithRetries(addr, key string, count int) (ids []int64, err error) {
+	for end := time.Now().Add(3 * waitTimeout); time.Now().Before(end); {
+		ids, err = resumeOnce(addr, key, count)
+		if err == nil || len(ids) > 0 {
+			return ids, err
 		}
 		var ms int
 		if _, scanErr := fmt.Sscanf(err.Error(), "told +r %d", &ms); scanErr != nil {
@@ -145,61 +145,61 @@ func comeUntil(addr, key string, count int) (mids []int64, err error) {
 		}
 		time.Sleep(time.Duration(ms) * time.Millisecond)
 	}
-	return mids, err
+	return ids, err
 }
 
-func comeOnce(addr, key string, count int) (mids []int64, err error) {
-	c, err := net.DialTimeout("tcp", addr, 2*patience)
+func resumeOnce(addr, key string, count int) (ids []int64, err error) {
+	c, err := net.DialTimeout("tcp", addr, 2*waitTimeout)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(2 * patience))
-	fmt.Fprint(c, command("sub", key, "60", "", "1", "0"))
+	c.SetDeadline(time.Now().Add(2 * waitTimeout))
+	fmt.Fprint(c, encodeCommand("sub", key, "60", "", "1", "0"))
 	lines := bufio.NewReader(c)
 	if line, err := lines.ReadString('\n'); line != "+h\r\n" {
 		return nil, fmt.Errorf("told %s(%v)", line, err)
 	}
-	for len(mids) < count {
+	for len(ids) < count {
 		line, err := lines.ReadBytes('\n')
 		if err != nil {
-			return mids, err
+			return ids, err
 		}
-		var m legacyMessage
-		if json.Unmarshal(line, &m) == nil && m.Mid > 0 {
-			mids = append(mids, m.Mid)
+		var m subscriberMessage
+		if json.Unmarshal(line, &m) == nil && m.ID > 0 {
+			ids = append(ids, m.ID)
 		}
 	}
-	return mids, nil
+	return ids, nil
 }
 
-// liveListeners is a group of subscribers that measure the latency of unstored messages.
-type liveListeners struct {
+// latencyProbe is a group of subscribers that measure the latency of unstored messages.
+type latencyProbe struct {
 	n       *node
 	ended   chan struct{}
 	reading sync.WaitGroup
 
-	mu   sync.Mutex
-	late []time.Duration // guarded by mu
+	mu      sync.Mutex
+	samples []time.Duration // guarded by mu
 }
 
-// listenLive connects count subscribers and starts pushing to them 100 times per second.
-func (n *node) listenLive(count int) *liveListeners {
+// startLatencyProbe connects count subscribers and starts pushing to them 100 times per second.
+func (n *node) startLatencyProbe(count int) *latencyProbe {
 	n.t.Helper()
-	l := &liveListeners{n: n, ended: make(chan struct{})}
+	l := &latencyProbe{n: n, ended: make(chan struct{})}
 	for range count {
 		p := n.subscribe("live", "", "1")
 		p.SetDeadline(time.Time{})
 		l.reading.Go(func() {
 			for {
-				line, err := p.r.ReadBytes('\n')
+				line, err := p.reader.ReadBytes('\n')
 				if err != nil {
 					return
 				}
 				var m struct{ Msg int64 }
 				if json.Unmarshal(line, &m) == nil && m.Msg > 0 {
 					l.mu.Lock()
-					l.late = append(l.late, time.Since(time.Unix(0, m.Msg)))
+					l.samples = append(l.samples, time.Since(time.Unix(0, m.Msg)))
 					l.mu.Unlock()
 				}
 			}
@@ -218,7 +218,7 @@ func (n *node) listenLive(count int) *liveListeners {
 				pusher.Close()
 				return
 			case <-tick.C:
-				fmt.Fprint(pusher, command("PUBLISH", "live", strconv.FormatInt(time.Now().UnixNano(), 10)))
+				fmt.Fprint(pusher, encodeCommand("PUBLISH", "live", strconv.FormatInt(time.Now().UnixNano(), 10)))
 			}
 		}
 	})
@@ -226,19 +226,19 @@ func (n *node) listenLive(count int) *liveListeners {
 }
 
 // drainReplies reads until the connection is closed.
-func drainReplies(p *peer) {
+func drainReplies(p *rawConn) {
 	for {
-		if _, err := p.r.Discard(1); err != nil {
+		if _, err := p.reader.Discard(1); err != nil {
 			return
 		}
 	}
 }
 
-// lateness is a sorted list of message latencies.
-type lateness []time.Duration
+// latencies is a sorted list of message latencies.
+type latencies []time.Duration
 
-// at returns a percentile.
-func (l lateness) at(percent int) time.Duration {
+// percentile returns a percentile.
+func (l latencies) percentile(percent int) time.Duration {
 	if len(l) == 0 {
 		return 0
 	}
@@ -246,14 +246,14 @@ func (l lateness) at(percent int) time.Duration {
 }
 
 // during returns the latencies of the messages that arrive while f runs.
-func (l *liveListeners) during(f func()) lateness {
+func (l *latencyProbe) during(f func()) latencies {
 	l.mu.Lock()
-	l.late = nil
+	l.samples = nil
 	l.mu.Unlock()
 	f()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := slices.Clone(l.late)
+	all := slices.Clone(l.samples)
 	slices.Sort(all)
 	if len(all) == 0 {
 		l.n.t.Error("no live message came")
@@ -261,5 +261,5 @@ func (l *liveListeners) during(f func()) lateness {
 	return all
 }
 
-// end stops the pushes.
-func (l *liveListeners) end() { close(l.ended) }
+// stop stops the pushes.
+func (l *latencyProbe) stop() { close(l.ended) }

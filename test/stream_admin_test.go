@@ -12,8 +12,8 @@ func TestReloadEndsStreamsOfAPIKeys(t *testing.T) {
 	keys, reading := filepath.Join(dir, "keys"), filepath.Join(dir, "reading")
 	writeFile(t, keys, []byte("removed:secret-of-removed\nreduced:secret-of-reduced\nkept:secret-of-kept\n"))
 	writeFile(t, reading, nil)
-	n := serve(t, "--api-keys-file", keys, "--api-keys-read-file", reading)
-	streams := map[string]*openedStream{}
+	n := startNode(t, "--api-keys-file", keys, "--api-keys-read-file", reading)
+	streams := map[string]*httpStream{}
 	for _, name := range []string{"removed", "reduced", "kept"} {
 		streams[name] = openStream(t, n.admin[0], "/v1/sub/k", "X-API-Key", "secret-of-"+name)
 	}

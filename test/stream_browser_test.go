@@ -14,22 +14,22 @@ import (
 
 // An EventSource reconnects by itself. No message is lost or duplicated when its connection breaks
 // ten times under load, with one key and with several.
-func TestEventSourceOverManyCuts(t *testing.T) {
+func TestEventSourceResumesAfterDisconnects(t *testing.T) {
 	t.Parallel()
 	for _, keys := range [][]string{{"a"}, {"b", "c", "d"}} {
 		t.Run(fmt.Sprint(len(keys), " keys"), func(t *testing.T) {
-			inBrowsers(t, func(t *testing.T, b *browser) { testEventSourceOverManyCuts(t, b, keys) })
+			forEachBrowser(t, func(t *testing.T, b *browser) { testEventSourceResumesAfterDisconnects(t, b, keys) })
 		})
 	}
 }
 
-func testEventSourceOverManyCuts(t *testing.T, b *browser, keys []string) {
+func testEventSourceResumesAfterDisconnects(t *testing.T, b *browser, keys []string) {
 	const cuts, messages = 10, 300
-	n := serve(t)
-	way := newGate(t, n.public[0])
+	n := startNode(t)
+	proxy := newFaultProxy(t, n.public[0])
 	p := b.browse(t, serveEmptyPage(t).URL)
 	p.evaluate(`
-		var opened = 0, seen = {}, source = new EventSource(` + quote("http://"+way.addr()+"/v1/sub?"+url.Values{"key": keys}.Encode()) + `);
+		var opened = 0, seen = {}, source = new EventSource(` + quoteJS("http://"+proxy.addr()+"/v1/sub?"+url.Values{"key": keys}.Encode()) + `);
 		source.addEventListener("position", () => opened++);
 		source.addEventListener("gap", ({data}) => (seen.gaps ??= []).push(data));
 		source.onmessage = ({data}) => {
@@ -46,7 +46,7 @@ func testEventSourceOverManyCuts(t *testing.T, b *browser, keys []string) {
 	for i := range messages {
 		key := keys[i%len(keys)]
 		if i%(messages/cuts) == 0 {
-			way.drop()
+			proxy.drop()
 		}
 		if i%(messages/cuts) != messages/cuts/2 {
 			push(key, fmt.Sprint(i), "")
@@ -72,20 +72,20 @@ func testEventSourceOverManyCuts(t *testing.T, b *browser, keys []string) {
 // message. The script waits for the event "open" only, as pages do.
 func TestEventSourceResumesBeforeItsFirstMessage(t *testing.T) {
 	test := func(t *testing.T, run func(script string) (expect func(...string))) {
-		n := serve(t)
-		way := newGate(t, n.public[0])
-		expect := run(`const source = new EventSource("http://` + way.addr() + `/v1/sub/k");
+		n := startNode(t)
+		proxy := newFaultProxy(t, n.public[0])
+		expect := run(`const source = new EventSource("http://` + proxy.addr() + `/v1/sub/k");
 			source.onopen = () => { source.onopen = null; console.log("open"); };
 			source.onmessage = ({data}) => console.log(JSON.parse(data).msg);`)
 		expect("open")
-		way.cut()
+		proxy.cut()
 		n.push("k", "missed", "")
-		way.release()
-		eventually(t, "the client has reconnected", func() bool { return n.count("gopush_subscriptions_total") >= 2 })
+		proxy.release()
+		eventually(t, "the client has reconnected", func() bool { return n.metricValue("gopush_subscriptions_total") >= 2 })
 		n.push("k", "new", "")
 		expect("missed", "new")
 	}
-	inBrowsers(t, func(t *testing.T, b *browser) {
+	forEachBrowser(t, func(t *testing.T, b *browser) {
 		test(t, func(script string) func(...string) {
 			p := b.browse(t, serveEmptyPage(t).URL)
 			p.paste(script)
@@ -99,8 +99,8 @@ func TestEventSourceResumesBeforeItsFirstMessage(t *testing.T) {
 		test(t, func(script string) func(...string) {
 			cmd := exec.Command(node, "--input-type=module", "-e", `import {EventSource} from "eventsource";`+script)
 			cmd.Dir = "clients/centrifuge"
-			inGroup(cmd)
-			return begin(t, cmd).expect
+			setProcessGroup(cmd)
+			return startProcess(t, cmd).expect
 		})
 	})
 }

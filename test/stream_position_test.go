@@ -8,13 +8,13 @@ import (
 	"gopush/internal/message"
 )
 
-const eventStream = "text/event-stream"
+const eventStreamType = "text/event-stream"
 
 func TestLinesResumeFromThePositionHeader(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	n.push("a", `"before"`, "")
-	header := openStream(t, n.public[0], "/v1/sub?key=a&key=b").head.Get("Gopush-Position")
+	header := openStream(t, n.public[0], "/v1/sub?key=a&key=b").header.Get("Gopush-Position")
 	a, b, ok := strings.Cut(header, ",")
 	if !ok {
 		t.Fatalf("Gopush-Position is %q, want one position for each key", header)
@@ -27,11 +27,11 @@ func TestLinesResumeFromThePositionHeader(t *testing.T) {
 // position before the gap notice, because the connection may break in between.
 func TestEventsKeepAnUnknownPositionUntilTheGapNotice(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	n.push("a", "1", "")
 	unknown := message.FormatID(message.MidAt(time.Now().Add(24 * time.Hour)))
-	s := openStream(t, n.public[0], "/v1/sub?key=a&key=b", "Accept", eventStream, "Last-Event-ID", "0-0,"+unknown)
-	if got := s.begin(); got != "0-0,"+unknown {
+	s := openStream(t, n.public[0], "/v1/sub?key=a&key=b", "Accept", eventStreamType, "Last-Event-ID", "0-0,"+unknown)
+	if got := s.readStart(); got != "0-0,"+unknown {
 		t.Fatalf("the stream starts at %s, want the requested position 0-0,%s", got, unknown)
 	}
 	line := s.line()
@@ -48,10 +48,10 @@ func TestEventsKeepAnUnknownPositionUntilTheGapNotice(t *testing.T) {
 
 func TestRefusedEventStreamKeepsItsPosition(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-subscribers-per-key", "1")
-	position := openStream(t, n.public[0], "/v1/sub/k", "Accept", eventStream).begin()
-	s := openStream(t, n.public[0], "/v1/sub/k", "Accept", eventStream, "Last-Event-ID", position)
-	if got := s.begin(); got != position {
+	n := startNode(t, "--max-subscribers-per-key", "1")
+	position := openStream(t, n.public[0], "/v1/sub/k", "Accept", eventStreamType).readStart()
+	s := openStream(t, n.public[0], "/v1/sub/k", "Accept", eventStreamType, "Last-Event-ID", position)
+	if got := s.readStart(); got != position {
 		t.Errorf("the refused stream has the position %s, want %s", got, position)
 	}
 	s.expectLine("retry: 5000")
@@ -60,7 +60,7 @@ func TestRefusedEventStreamKeepsItsPosition(t *testing.T) {
 
 func TestEventsResumeFromTheParametersOfPolyfills(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	n.push("k", `"seen"`, "")
 	seen := n.history("k", "").Messages[0].ID
 	for query, want := range map[string]string{
@@ -68,12 +68,12 @@ func TestEventsResumeFromTheParametersOfPolyfills(t *testing.T) {
 		"&lastEventId=&r=8135":                         "0-0",
 		"&evs_preamble=2056&evs_last_event_id=" + seen: seen,
 	} {
-		if got := openStream(t, n.public[0], "/v1/sub/k?after=0"+query, "Accept", eventStream).begin(); got != want {
+		if got := openStream(t, n.public[0], "/v1/sub/k?after=0"+query, "Accept", eventStreamType).readStart(); got != want {
 			t.Errorf("with %s, the stream starts at %s, want %s", query, got, want)
 		}
 	}
-	s := openStream(t, n.public[0], "/v1/sub/k?lastEventId=0-0", "Accept", eventStream, "Last-Event-ID", seen)
-	if got := s.begin(); got != seen {
+	s := openStream(t, n.public[0], "/v1/sub/k?lastEventId=0-0", "Accept", eventStreamType, "Last-Event-ID", seen)
+	if got := s.readStart(); got != seen {
 		t.Errorf("the stream starts at %s, want the header's position %s", got, seen)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // survives the proxies' timeouts.
 func TestStreamsThroughProxies(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	var streams []proxiedStream
 	for name, run := range map[string]func(addr string){
 		"nginx": func(addr string) {
@@ -42,7 +42,7 @@ func TestStreamsThroughProxies(t *testing.T) {
 
 // proxiedStream is a stream that a client reads through a proxy.
 type proxiedStream struct {
-	*openedStream
+	*httpStream
 	key, accept string
 }
 

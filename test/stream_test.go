@@ -13,11 +13,11 @@ import (
 	"time"
 )
 
-// openedStream is a response of GET /v1/sub that is read line by line.
-type openedStream struct {
-	t     *testing.T
-	head  http.Header
-	lines *bufio.Scanner
+// httpStream is a response of GET /v1/sub that is read line by line.
+type httpStream struct {
+	t      *testing.T
+	header http.Header
+	lines  *bufio.Scanner
 }
 
 // streamMessage is a line of a stream, or the data of an event.
@@ -29,13 +29,13 @@ type streamMessage struct {
 
 // openStream subscribes with a GET request for path at addr. headers lists alternating names and
 // values.
-func openStream(t *testing.T, addr, path string, headers ...string) *openedStream {
+func openStream(t *testing.T, addr, path string, headers ...string) *httpStream {
 	t.Helper()
-	return openStreamFor(t, patience, addr, path, headers...)
+	return openStreamFor(t, waitTimeout, addr, path, headers...)
 }
 
 // openStreamFor is like openStream, but closes the stream after the given time.
-func openStreamFor(t *testing.T, patience time.Duration, addr, path string, headers ...string) *openedStream {
+func openStreamFor(t *testing.T, timeout time.Duration, addr, path string, headers ...string) *httpStream {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+path, nil)
 	if err != nil {
@@ -53,14 +53,14 @@ func openStreamFor(t *testing.T, patience time.Duration, addr, path string, head
 		text, _ := io.ReadAll(resp.Body)
 		t.Fatalf("GET %s: %s %s", path, resp.Status, text)
 	}
-	s := &openedStream{t: t, head: resp.Header, lines: bufio.NewScanner(resp.Body)}
+	s := &httpStream{t: t, header: resp.Header, lines: bufio.NewScanner(resp.Body)}
 	s.lines.Buffer(nil, 4<<20)
-	time.AfterFunc(patience, func() { resp.Body.Close() })
+	time.AfterFunc(timeout, func() { resp.Body.Close() })
 	return s
 }
 
 // line returns the next line that is not empty.
-func (s *openedStream) line() string {
+func (s *httpStream) line() string {
 	s.t.Helper()
 	for s.lines.Scan() {
 		if s.lines.Text() != "" {
@@ -71,21 +71,21 @@ func (s *openedStream) line() string {
 	return ""
 }
 
-func (s *openedStream) next() (m streamMessage) {
+func (s *httpStream) next() (m streamMessage) {
 	s.t.Helper()
 	s.read(s.line(), &m)
 	return m
 }
 
 // read decodes the message in line into m.
-func (s *openedStream) read(line string, m *streamMessage) {
+func (s *httpStream) read(line string, m *streamMessage) {
 	s.t.Helper()
 	if err := json.Unmarshal([]byte(strings.TrimPrefix(line, "data: ")), m); err != nil {
 		s.t.Fatalf("%q is no message: %v", line, err)
 	}
 }
 
-func (s *openedStream) expect(key, msg string) (id string) {
+func (s *httpStream) expect(key, msg string) (id string) {
 	s.t.Helper()
 	m := s.next()
 	if m.Key != key || string(m.Msg) != msg {
@@ -94,16 +94,16 @@ func (s *openedStream) expect(key, msg string) (id string) {
 	return m.ID
 }
 
-func (s *openedStream) expectLine(want string) {
+func (s *httpStream) expectLine(want string) {
 	s.t.Helper()
 	if got := s.line(); got != want {
 		s.t.Fatalf("got %q, want %q", got, want)
 	}
 }
 
-// begin reads the start of an event stream, which is the retry time and the position event. It
+// readStart reads the start of an event stream, which is the retry time and the position event. It
 // returns the ID of that event.
-func (s *openedStream) begin() (id string) {
+func (s *httpStream) readStart() (id string) {
 	s.t.Helper()
 	if retry := s.line(); !strings.HasPrefix(retry, "retry: ") {
 		s.t.Fatalf("an event stream begins with %q, want when to connect again", retry)
@@ -114,7 +114,7 @@ func (s *openedStream) begin() (id string) {
 	return id
 }
 
-func (s *openedStream) expectEnd() {
+func (s *httpStream) expectEnd() {
 	s.t.Helper()
 	if s.lines.Scan() && s.lines.Text() != "" {
 		s.t.Fatalf("got %q, want the end", s.lines.Text())
@@ -122,10 +122,10 @@ func (s *openedStream) expectEnd() {
 }
 
 func TestStreamOfLines(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		n.push("k", `"before"`, "")
 		s := openStream(t, n.public[0], "/v1/sub/k")
-		if got := s.head.Get("Content-Type"); got != "application/x-ndjson" {
+		if got := s.header.Get("Content-Type"); got != "application/x-ndjson" {
 			t.Errorf("Content-Type is %q", got)
 		}
 		n.push("k", "{\n  \"a\": [1,\r\n 2]\n}", "")
@@ -143,7 +143,7 @@ func TestStreamOfLines(t *testing.T) {
 		all.expect("k", `"last"`)
 		nothing := openStream(t, n.public[0], "/v1/sub/k?after="+last)
 		n.push("k", `"live"`, "?expire=0")
-		for _, s := range []*openedStream{s, after, all, nothing} {
+		for _, s := range []*httpStream{s, after, all, nothing} {
 			s.expect("k", `"live"`)
 		}
 	})
@@ -151,10 +151,10 @@ func TestStreamOfLines(t *testing.T) {
 
 func TestStreamOfEvents(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-stored-per-key", "3")
+	n := startNode(t, "--max-stored-per-key", "3")
 	events := []string{"Accept", "text/event-stream"}
 	s := openStream(t, n.public[0], "/v1/sub/k", events...)
-	position := s.begin()
+	position := s.readStart()
 	for i := range 5 {
 		n.push("k", fmt.Sprint(i), "")
 		id := strings.TrimPrefix(s.line(), "id: ")
@@ -163,7 +163,7 @@ func TestStreamOfEvents(t *testing.T) {
 		}
 	}
 	s = openStream(t, n.public[0], "/v1/sub/k?after=0", append(events, "Last-Event-ID", position)...)
-	if got := s.begin(); got != position {
+	if got := s.readStart(); got != position {
 		t.Errorf("the stream goes on at %q, want %q", got, position)
 	}
 	s.expectLine("event: gap")
@@ -176,16 +176,16 @@ func TestStreamOfEvents(t *testing.T) {
 	}
 	n.push("k", "5", "")
 	middle := n.history("k", "").Messages[1]
-	do(t, "DELETE", n.adminURL("/v1/keys/k/messages?id="+middle.ID), "")
+	doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/messages?id="+middle.ID), "")
 	s = openStream(t, n.public[0], "/v1/sub/k?after="+n.history("k", "").Messages[0].ID, events...)
-	s.begin()
+	s.readStart()
 	s.expectLine("event: gap")
 	s.next()
 	s.line()
 	s.expect("k", "5")
-	n.remove("k")
+	n.deleteMessages("k")
 	s = openStream(t, n.public[0], "/v1/sub/k", append(events, "Last-Event-ID", position)...)
-	s.begin()
+	s.readStart()
 	s.expectLine("event: gap")
 }
 
@@ -193,17 +193,17 @@ func TestStreamOfEvents(t *testing.T) {
 // with the ID of an event resumes exactly after that event.
 func TestStreamOfSeveralKeys(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	const path = "/v1/sub?key=a&key=b%2Fc&key=d"
 	s := openStream(t, n.public[0], path, "Accept", "text/event-stream")
-	id := s.begin()
+	id := s.readStart()
 	want := map[string]int{}
 	for i := range 300 {
 		key := []string{"a", "b%2Fc", "d"}[rand.IntN(3)]
 		n.push(key, fmt.Sprint(i), "")
 		if rand.IntN(20) == 0 {
 			s = openStream(t, n.public[0], path, "Accept", "text/event-stream", "Last-Event-ID", id)
-			if got := s.begin(); got != id {
+			if got := s.readStart(); got != id {
 				t.Fatalf("the stream goes on at %q, want %q", got, id)
 			}
 		}
@@ -223,7 +223,7 @@ func TestStreamOfSeveralKeys(t *testing.T) {
 // of them receive new messages. Each message arrives once and in the order of its key.
 func TestFiftyKeysCatchUpTogether(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	const keys, stored, live = 50, 100, 400
 	payload := strings.Repeat("x", 1000)
 	var query strings.Builder
@@ -265,9 +265,9 @@ func TestFiftyKeysCatchUpTogether(t *testing.T) {
 // key.
 func TestStreamsNeedTokens(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--auth", "token")
-	n.register("a", `{"token":"ta"}`)
-	n.register("b", `{"token":"tb"}`)
+	n := startNode(t, "--auth", "token")
+	n.registerToken("a", `{"token":"ta"}`)
+	n.registerToken("b", `{"token":"tb"}`)
 	for _, tt := range []struct{ path, bearer string }{
 		{"/v1/sub/a", ""}, {"/v1/sub/a?token=tb", ""}, {"/v1/sub/a", "tb"}, {"/v1/sub?key=a&key=b&token=ta", ""}, {"/v1/sub/none", "ta"},
 	} {
@@ -290,7 +290,7 @@ func TestStreamsNeedTokens(t *testing.T) {
 	n.push("a", "1", "")
 	alone.expect("a", "1")
 	both.expect("a", "1")
-	n.revoke("a", `{"token":"ta"}`, `{"closed":2,"revoked":1}`)
+	n.revokeTokens("a", `{"token":"ta"}`, `{"closed":2,"revoked":1}`)
 	if m := alone.next(); m.End != "kicked" || m.Key != "" {
 		t.Errorf("got %+v, want the end", m)
 	}
@@ -301,7 +301,7 @@ func TestStreamsNeedTokens(t *testing.T) {
 	n.push("a", "2", "")
 	n.push("b", "3", "")
 	both.expect("b", "3")
-	n.revoke("b", `{"token":"tb"}`, `{"closed":1,"revoked":1}`)
+	n.revokeTokens("b", `{"token":"tb"}`, `{"closed":1,"revoked":1}`)
 	if m := both.next(); m.End != "kicked" || m.Key != "" {
 		t.Errorf("got %+v, want the end", m)
 	}
@@ -310,12 +310,12 @@ func TestStreamsNeedTokens(t *testing.T) {
 
 // A browser's EventSource gives up after an error status. So a key with too many subscribers gets
 // status 200 and a stream that ends with the reason, which lets the browser retry.
-func TestStreamsOfTooManySubscribersMayComeAgain(t *testing.T) {
+func TestStreamOverSubscriberLimitCanRetry(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-subscribers-per-key", "1")
+	n := startNode(t, "--max-subscribers-per-key", "1")
 	openStream(t, n.public[0], "/v1/sub/k")
 	eventually(t, "the first is subscribed", func() bool {
-		return strings.Contains(do(t, "GET", n.adminURL("/v1/keys/k"), "").body, `"subscribers":1`)
+		return strings.Contains(doHTTP(t, "GET", n.adminURL("/v1/keys/k"), "").body, `"subscribers":1`)
 	})
 	s := openStream(t, n.public[0], "/v1/sub/k")
 	if m := s.next(); m.End != "max_subscribers_per_key" {
@@ -326,17 +326,17 @@ func TestStreamsOfTooManySubscribersMayComeAgain(t *testing.T) {
 
 func TestStreamsObeyTheLimitOfSubscriptions(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--max-subscriptions-per-connection", "2")
+	n := startNode(t, "--max-subscriptions-per-connection", "2")
 	openStream(t, n.public[0], "/v1/sub?key=a&key=b")
-	a := do(t, "GET", n.publicURL("/v1/sub?key=a&key=b&key=c"), "")
+	a := doHTTP(t, "GET", n.publicURL("/v1/sub?key=a&key=b&key=c"), "")
 	if a.status != http.StatusBadRequest || !strings.Contains(a.body, "max_subscriptions_per_connection") {
 		t.Errorf("three keys are answered with %d %s, want 400 with the name of the setting", a.status, a.body)
 	}
 }
 
-func TestStreamsRefuseWhatTheyDoNotUnderstand(t *testing.T) {
+func TestStreamsRejectInvalidParameters(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	fifty := strings.Repeat("&key=k", 51)
 	for path, want := range map[string]string{
 		"/v1/sub":                                   "0 keys",
@@ -354,24 +354,24 @@ func TestStreamsRefuseWhatTheyDoNotUnderstand(t *testing.T) {
 			openStream(t, n.public[0], path)
 			continue
 		}
-		if a := do(t, "GET", n.publicURL(path), ""); a.status != http.StatusBadRequest || !strings.Contains(a.body, want) {
+		if a := doHTTP(t, "GET", n.publicURL(path), ""); a.status != http.StatusBadRequest || !strings.Contains(a.body, want) {
 			t.Errorf("GET %.60s: %d %s, want 400 that says %q", path, a.status, a.body, want)
 		}
 	}
 }
 
 // A connection that has served another HTTP request can then open a stream.
-func TestStreamOnAConnectionThatWasKeptAlive(t *testing.T) {
+func TestStreamOnReusedConnection(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	p := dial(t, n.public[0])
 	p.send("GET /1/time/get HTTP/1.1\r\nHost: h\r\n\r\nGET /v1/sub/k HTTP/1.1\r\nHost: h\r\n\r\n")
 	eventually(t, "it is subscribed", func() bool {
-		return strings.Contains(do(t, "GET", n.adminURL("/v1/keys/k"), "").body, `"subscribers":1`)
+		return strings.Contains(doHTTP(t, "GET", n.adminURL("/v1/keys/k"), "").body, `"subscribers":1`)
 	})
 	n.push("k", `"here"`, "")
 	for {
-		line, err := p.r.ReadString('\n')
+		line, err := p.reader.ReadString('\n')
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -13,8 +13,8 @@ import (
 	"golang.org/x/text/encoding/simplifiedchinese"
 )
 
-// written is a sample payload. It has characters of one to four bytes in UTF-8.
-const written = `{"text":"Grüße, “你好” 👋"}`
+// sampleText is a sample payload. It has characters of one to four bytes in UTF-8.
+const sampleText = `{"text":"Grüße, “你好” 👋"}`
 
 // littleEndian encodes text as Notepad and PowerShell save it: in little-endian UTF-16 with a
 // byte-order mark.
@@ -36,16 +36,16 @@ func bigEndian(text string) string {
 }
 
 // A text arrives unchanged, regardless of its encoding and of the APIs that push and read it.
-func TestTextArrivesAsItWasWritten(t *testing.T) {
+func TestTextArrivesUnchanged(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	over := func(path, contentType string, body string) func(*testing.T, string) {
 		return func(t *testing.T, key string) {
 			header := []string{"Content-Type", contentType}
 			if contentType == "" {
 				header = nil
 			}
-			if a := do(t, "POST", n.adminURL(strings.ReplaceAll(path, "KEY", key)), body, header...); a.status != 200 || strings.Contains(a.body, "error") || strings.Contains(a.body, "warning") {
+			if a := doHTTP(t, "POST", n.adminURL(strings.ReplaceAll(path, "KEY", key)), body, header...); a.status != 200 || strings.Contains(a.body, "error") || strings.Contains(a.body, "warning") {
 				t.Fatalf("push: %d %s", a.status, a.body)
 			}
 		}
@@ -59,23 +59,23 @@ func TestTextArrivesAsItWasWritten(t *testing.T) {
 		}
 	}
 	const form, one, old = "application/x-www-form-urlencoded", "/v1/push/KEY", "/1/admin/push/private?key=KEY&expire=60"
-	batch := `{"messages":[{"key":"KEY","payload":` + written + `}]}`
+	batch := `{"messages":[{"key":"KEY","payload":` + sampleText + `}]}`
 	for name, push := range map[string]func(t *testing.T, key string){
-		"HTTP":                       over(one, "", written),
-		"curl -d":                    over(one, form, written),
-		"a file with a mark":         over(one, form, "\ufeff"+written),
-		"a file in UTF-16":           over(one, form, littleEndian(written+"\r\n")),
-		"fetch":                      over(one, "text/plain;charset=UTF-8", written),
-		"JSON with a mark":           over(one, "application/json", "\ufeff"+written),
-		"JSON in UTF-16, big endian": over(one, "application/json; charset=utf-16", bigEndian(written)),
-		"GB 18030":                   over(one, "text/plain; charset=gb18030", gb18030(t, written)),
-		"legacy":                     over(old, form, written),
-		"legacy with a mark":         over(old, "", "\ufeff"+written),
-		"legacy in UTF-16":           over(old, "", littleEndian(written)),
-		"an argument":                command("", written),
-		"a line":                     command(written + "\n"),
-		"a line with a mark and CR":  command("\ufeff" + written + "\r\n"),
-		"a line of PowerShell":       command(littleEndian(written + "\r\n")),
+		"HTTP":                       over(one, "", sampleText),
+		"curl -d":                    over(one, form, sampleText),
+		"a file with a mark":         over(one, form, "\ufeff"+sampleText),
+		"a file in UTF-16":           over(one, form, littleEndian(sampleText+"\r\n")),
+		"fetch":                      over(one, "text/plain;charset=UTF-8", sampleText),
+		"JSON with a mark":           over(one, "application/json", "\ufeff"+sampleText),
+		"JSON in UTF-16, big endian": over(one, "application/json; charset=utf-16", bigEndian(sampleText)),
+		"GB 18030":                   over(one, "text/plain; charset=gb18030", encodeGB18030(t, sampleText)),
+		"legacy":                     over(old, form, sampleText),
+		"legacy with a mark":         over(old, "", "\ufeff"+sampleText),
+		"legacy in UTF-16":           over(old, "", littleEndian(sampleText)),
+		"an argument":                command("", sampleText),
+		"a line":                     command(sampleText + "\n"),
+		"a line with a mark and CR":  command("\ufeff" + sampleText + "\r\n"),
+		"a line of PowerShell":       command(littleEndian(sampleText + "\r\n")),
 		"a batch with a mark": func(t *testing.T, key string) {
 			over("/v1/push", "application/json", "\ufeff"+strings.ReplaceAll(batch, "KEY", key))(t, key)
 		},
@@ -83,7 +83,7 @@ func TestTextArrivesAsItWasWritten(t *testing.T) {
 			over("/v1/push", "application/json", littleEndian(strings.ReplaceAll(batch, "KEY", key)))(t, key)
 		},
 		"XADD": func(t *testing.T, key string) {
-			if err := n.redisClient(t).XAdd(t.Context(), &redis.XAddArgs{Stream: key, Values: []any{"msg", written}}).Err(); err != nil {
+			if err := n.redisClient(t).XAdd(t.Context(), &redis.XAddArgs{Stream: key, Values: []any{"msg", sampleText}}).Err(); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -91,26 +91,26 @@ func TestTextArrivesAsItWasWritten(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			key := "text-" + strings.NewReplacer(" ", "-", ",", "").Replace(name)
-			n := n.in(t)
-			socket, resp := n.webSocket(key), n.subscribe(key, "", "1")
+			n := n.withT(t)
+			socket, resp := n.subscribeWithLibrary(key), n.subscribe(key, "", "1")
 			push(t, key)
-			want := `{"msg":` + written + `,"mid":`
+			want := `{"msg":` + sampleText + `,"mid":`
 			if got := socket(); !strings.HasPrefix(got, want) {
 				t.Errorf("WebSocket: %s, want %s…", got, want)
 			}
-			if got := resp.message(); !strings.HasPrefix(got, want) {
+			if got := resp.readMessage(); !strings.HasPrefix(got, want) {
 				t.Errorf("RESP: %s, want %s…", got, want)
 			}
-			n.expectKept(key, written)
+			n.expectOnlyMessage(key, sampleText)
 		})
 	}
 }
 
 // A payload that is certainly text but not valid UTF-8 is rejected with the reason, and is not
 // stored.
-func TestTextThatCannotBeReadIsRefused(t *testing.T) {
+func TestUndecodableTextIsRejected(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	const latin1 = "{\"text\":\"Gr\xfc\xdfe\"}"
 	for _, tt := range []struct{ path, contentType, body, want string }{
 		{"/v1/push/k", "application/x-www-form-urlencoded", latin1, "line 1, column 12: not UTF-8; save the text as UTF-8"},
@@ -119,7 +119,7 @@ func TestTextThatCannotBeReadIsRefused(t *testing.T) {
 		{"/v1/push", "application/json", "{\"messages\":[{\"key\":\"k\",\"payload\":\"\xfc\"}]}", "not UTF-8"},
 		{"/1/admin/push/private?key=k&expire=60", "", latin1, `{"ret":65534}`},
 	} {
-		if a := do(t, "POST", n.adminURL(tt.path), tt.body, "Content-Type", tt.contentType); !strings.Contains(a.body, tt.want) {
+		if a := doHTTP(t, "POST", n.adminURL(tt.path), tt.body, "Content-Type", tt.contentType); !strings.Contains(a.body, tt.want) {
 			t.Errorf("POST %s %q: %d %s, want %s", tt.path, tt.body, a.status, a.body, tt.want)
 		}
 	}
@@ -129,22 +129,22 @@ func TestTextThatCannotBeReadIsRefused(t *testing.T) {
 			t.Errorf("gopush push %q ended with %d: %s", args, code, stderr)
 		}
 	}
-	if a := do(t, "GET", n.adminURL("/v1/keys/k/messages"), ""); a.body != `{"messages":[]}` {
+	if a := doHTTP(t, "GET", n.adminURL("/v1/keys/k/messages"), ""); a.body != `{"messages":[]}` {
 		t.Errorf("stored: %s, want nothing", a.body)
 	}
 }
 
 // A binary payload arrives byte for byte.
-func TestBytesArriveAsTheyAre(t *testing.T) {
+func TestBinaryPayloadArrivesUnchanged(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	const bytes = "\ufeff\xff\x00\r\n\xfc"
 	client := n.redisClient(t)
 	for name, push := range map[string]func(key string) string{
 		"octets": func(key string) string {
-			return do(t, "POST", n.adminURL("/v1/push/"+key), bytes, "Content-Type", "application/octet-stream").body
+			return doHTTP(t, "POST", n.adminURL("/v1/push/"+key), bytes, "Content-Type", "application/octet-stream").body
 		},
-		"untold": func(key string) string { return do(t, "POST", n.adminURL("/v1/push/"+key), bytes).body },
+		"untold": func(key string) string { return doHTTP(t, "POST", n.adminURL("/v1/push/"+key), bytes).body },
 		"XADD": func(key string) string {
 			return client.XAdd(t.Context(), &redis.XAddArgs{Stream: key, Values: []any{"msg", bytes}}).Val()
 		},
@@ -153,24 +153,24 @@ func TestBytesArriveAsTheyAre(t *testing.T) {
 		if warned := strings.Contains(answer, `"warning":"the body is not UTF-8 and has no Content-Type`); warned != (name == "untold") {
 			t.Errorf("%s: answered %s", name, answer)
 		}
-		if got := n.stream(t, name); got != bytes {
+		if got := n.firstStoredPayload(t, name); got != bytes {
 			t.Errorf("%s: XREAD gives %q, want %q", name, got, bytes)
 		}
 	}
-	if _, stderr, code := runCommand(t, "\ufeff\xfc\n", "push", "--bytes", "--addr", n.admin[0], "lines"); code != 0 || n.stream(t, "lines") != "\ufeff\xfc" {
-		t.Errorf("gopush push --bytes ended with %d: %s; XREAD gives %q", code, stderr, n.stream(t, "lines"))
+	if _, stderr, code := runCommand(t, "\ufeff\xfc\n", "push", "--bytes", "--addr", n.admin[0], "lines"); code != 0 || n.firstStoredPayload(t, "lines") != "\ufeff\xfc" {
+		t.Errorf("gopush push --bytes ended with %d: %s; XREAD gives %q", code, stderr, n.firstStoredPayload(t, "lines"))
 	}
 }
 
-// redisClient returns a Redis client for the admin listener.
+// newPusherRedisClient returns a Redis client for the admin listener.
 func (n *node) redisClient(t *testing.T) *redis.Client {
 	c := redis.NewClient(&redis.Options{Addr: n.admin[0]})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-// stream returns the first stored payload of key, as XREAD gives it.
-func (n *node) stream(t *testing.T, key string) string {
+// firstStoredPayload returns the first stored payload of key, as XREAD gives it.
+func (n *node) firstStoredPayload(t *testing.T, key string) string {
 	t.Helper()
 	streams, err := n.redisClient(t).XRead(t.Context(), &redis.XReadArgs{Streams: []string{key, "0"}, Block: -1}).Result()
 	if err != nil || len(streams) == 0 || len(streams[0].Messages) == 0 {
@@ -179,24 +179,25 @@ func (n *node) stream(t *testing.T, key string) string {
 	return streams[0].Messages[0].Values["msg"].(string)
 }
 
-// expectKept checks that the JSON payload is the only stored message of key.
-func (n *node) expectKept(key, payload string) {
+// expectOnlyMessage checks that the JSON payload is the only stored message of key.
+func (n *node) expectOnlyMessage(key, payload string) {
 	n.t.Helper()
-	if got := n.stream(n.t, key); got != payload && got != payload+"\r\n" {
+	if got := n.firstStoredPayload(n.t, key); got != payload && got != payload+"\r\n" {
 		n.t.Errorf("XREAD: %q, want %q", got, payload)
 	}
 	page := parseJSON[struct {
 		Messages []struct{ Payload json.RawMessage }
-	}](n.t, do(n.t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)+"/messages"), ""))
+	}](n.t, doHTTP(n.t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)+"/messages"), ""))
 	if len(page.Messages) != 1 || strings.TrimSpace(string(page.Messages[0].Payload)) != payload {
 		n.t.Errorf("GET messages: %s, want %s", page.Messages, payload)
 	}
 }
 
-// webSocket subscribes to key over WebSocket and returns a function that reads the next message.
-func (n *node) webSocket(key string) func() string {
+// subscribeWithLibrary subscribes to key over WebSocket and returns a function that reads the next
+// message.
+func (n *node) subscribeWithLibrary(key string) func() string {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(n.t.Context(), waitTimeout)
 	n.t.Cleanup(cancel)
 	c, _, err := websocket.Dial(ctx, "ws://"+n.public[0]+"/sub?key="+url.QueryEscape(key)+"&heartbeat=30&ver=1", nil)
 	if err != nil {
@@ -217,7 +218,7 @@ func (n *node) webSocket(key string) func() string {
 	return read
 }
 
-func gb18030(t *testing.T, text string) string {
+func encodeGB18030(t *testing.T, text string) string {
 	t.Helper()
 	encoded, err := simplifiedchinese.GB18030.NewEncoder().String(text)
 	if err != nil {

@@ -92,9 +92,9 @@ func (a *authority) sign(name string, valid time.Duration, hosts ...net.IP) (cer
 	return certFile, keyFile
 }
 
-// listening returns the flag value for a TLS listener. If clientCA is not "", peers must send a
+// tlsListener returns the flag value for a TLS listener. If clientCA is not "", peers must send a
 // certificate that it signed.
-func listening(host, cert, key, clientCA string) string {
+func tlsListener(host, cert, key, clientCA string) string {
 	addr := host + "?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
 	if clientCA != "" {
 		addr += "&tls_client_ca=" + url.QueryEscape(clientCA)
@@ -104,13 +104,15 @@ func listening(host, cert, key, clientCA string) string {
 
 // The node reloads certificates when their files change, without a signal. Unusable files change
 // nothing and are logged once. A metric reports the time until expiry.
-func TestCertificatesAreReadAgain(t *testing.T) {
+func TestChangedCertificatesAreReloaded(t *testing.T) {
 	t.Parallel()
 	one, two := newAuthority(t, "one"), newAuthority(t, "two")
 	cert, key := one.sign("server", time.Hour)
-	n := serve(t, "--public", listening("127.0.0.1:0", cert, key, ""), "--ops", listening("127.0.0.1:0", cert, key, ""))
+	n := startNode(t, "--public", tlsListener("127.0.0.1:0", cert, key, ""), "--ops", tlsListener("127.0.0.1:0", cert, key, ""))
 	old := n.subscribeTLS(one.pool)
-	left := func() float64 { return n.count(`gopush_certificate_expiry_seconds{of="public ` + n.public[1] + `"}`) }
+	left := func() float64 {
+		return n.metricValue(`gopush_certificate_expiry_seconds{of="public ` + n.public[1] + `"}`)
+	}
 	if v := left(); v < 3000 || v > 3600 {
 		t.Errorf("the certificate is said to expire in %v s, want nearly 3600", v)
 	}
@@ -120,7 +122,9 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	eventually(t, "a word on the key that does not fit", func() bool { return strings.Contains(n.stderr.String(), "cannot be used") })
 	n.subscribeTLS(one.pool)
 	rename(t, newCert, cert)
-	eventually(t, "the new certificate", func() bool { return shows(n.public[1], two.pool) && shows(n.ops[1], two.pool) })
+	eventually(t, "the new certificate", func() bool {
+		return hasTrustedCertificate(n.public[1], two.pool) && hasTrustedCertificate(n.ops[1], two.pool)
+	})
 	if v := left(); v < 7000 {
 		t.Errorf("the new certificate is said to expire in %v s, want nearly 7200", v)
 	}
@@ -130,8 +134,8 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 
 	fresh := n.subscribeTLS(two.pool)
 	n.push("k", "1", "?expire=0")
-	for _, p := range []*peer{old, fresh} {
-		p.message()
+	for _, p := range []*rawConn{old, fresh} {
+		p.readMessage()
 	}
 }
 
@@ -142,8 +146,8 @@ func rename(t *testing.T, from, to string) {
 	}
 }
 
-// shows reports whether addr sends a certificate that pool trusts.
-func shows(addr string, pool *x509.CertPool) bool {
+// hasTrustedCertificate reports whether addr sends a certificate that pool trusts.
+func hasTrustedCertificate(addr string, pool *x509.CertPool) bool {
 	c, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: pool})
 	if err != nil {
 		return false
@@ -158,9 +162,9 @@ func TestClientCertificates(t *testing.T) {
 	t.Parallel()
 	ours, others := newAuthority(t, "ours"), newAuthority(t, "others")
 	cert, key := ours.sign("server", time.Hour)
-	n := serve(t, "--admin", listening("0.0.0.0:0", cert, key, ours.file), "--ops", listening("127.0.0.1:0", cert, key, ours.file), "--api-keys", "backend:secret-secret-secret")
+	n := startNode(t, "--admin", tlsListener("0.0.0.0:0", cert, key, ours.file), "--ops", tlsListener("127.0.0.1:0", cert, key, ours.file), "--api-keys", "backend:secret-secret-secret")
 	clientCert, clientKey := ours.sign("client", time.Hour)
-	strangerCert, strangerKey := others.sign("stranger", time.Hour)
+	foreignCert, foreignKey := others.sign("stranger", time.Hour)
 	_, port, err := net.SplitHostPort(n.admin[1])
 	if err != nil {
 		t.Fatal(err)
@@ -173,11 +177,11 @@ func TestClientCertificates(t *testing.T) {
 		want      int // the status; 0 means that the connection fails
 	}{
 		{"nothing", "", "", "secret-secret-secret", 0},
-		{"a certificate of others", strangerCert, strangerKey, "secret-secret-secret", 0},
+		{"a certificate of others", foreignCert, foreignKey, "secret-secret-secret", 0},
 		{"a certificate alone", clientCert, clientKey, "", http.StatusUnauthorized},
 		{"both", clientCert, clientKey, "secret-secret-secret", http.StatusOK},
 	} {
-		c := showingClient(t, ours.pool, tt.cert, tt.key)
+		c := newTLSClient(t, ours.pool, tt.cert, tt.key)
 		r, err := http.NewRequest(http.MethodPost, "https://"+admin+"/v1/push/k?expire=0", strings.NewReader("1"))
 		if err != nil {
 			t.Fatal(err)
@@ -197,44 +201,44 @@ func TestClientCertificates(t *testing.T) {
 		if err == nil {
 			resp.Body.Close()
 		}
-		if welcome := tt.cert == clientCert; welcome != (err == nil) {
+		if wantAdmitted := tt.cert == clientCert; wantAdmitted != (err == nil) {
 			t.Errorf("/livez with %s: %v", tt.name, err)
 		}
 	}
 }
 
 // The gopush commands can send a client certificate to a listener that requires one.
-func TestCommandsShowCertificates(t *testing.T) {
+func TestCommandsSendClientCertificates(t *testing.T) {
 	t.Parallel()
 	ours := newAuthority(t, "ours")
 	cert, key := ours.sign("server", time.Hour)
-	n := serve(t, "--admin", listening("127.0.0.1:0", cert, key, ours.file), "--public", listening("127.0.0.1:0", cert, key, ours.file))
-	shownCert, shownKey := ours.sign("client", time.Hour)
-	shown := []string{"--tls-cert", shownCert, "--tls-key", shownKey, "--tls-ca", ours.file}
+	n := startNode(t, "--admin", tlsListener("127.0.0.1:0", cert, key, ours.file), "--public", tlsListener("127.0.0.1:0", cert, key, ours.file))
+	certFile, clientKey := ours.sign("client", time.Hour)
+	clientCert := []string{"--tls-cert", certFile, "--tls-key", clientKey, "--tls-ca", ours.file}
 	for _, tt := range []struct {
 		name, out, err string
 		args           []string
 	}{
-		{"push", "stored, sent to", "", append([]string{"push", "--addr", "https://" + n.admin[1], "k", "hi"}, shown...)},
-		{"sub", "hi\n", "", append([]string{"sub", "--after", "0", "--count", "1", "--addr", "tls://" + n.public[1], "k"}, shown...)},
+		{"push", "stored, sent to", "", append([]string{"push", "--addr", "https://" + n.admin[1], "k", "hi"}, clientCert...)},
+		{"sub", "hi\n", "", append([]string{"sub", "--after", "0", "--count", "1", "--addr", "tls://" + n.public[1], "k"}, clientCert...)},
 		{"nothing shown", "", "certificate required", []string{"push", "--addr", "https://" + n.admin[1], "--tls-ca", ours.file, "k", "hi"}},
 		{"nobody trusted", "", "signed by unknown authority", []string{"push", "--addr", "https://" + n.admin[1], "k", "hi"}},
-		{"half of it", "", "--tls-cert and --tls-key belong together", []string{"push", "--tls-cert", shownCert, "k", "hi"}},
+		{"half of it", "", "--tls-cert and --tls-key belong together", []string{"push", "--tls-cert", certFile, "k", "hi"}},
 		{"no certificate", "", "no certificate (PEM) is in", []string{"push", "--tls-ca", "tls_test.go", "k", "hi"}},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		cmd := exec.CommandContext(ctx, binaryPath(), tt.args...)
-		var out, complaint strings.Builder
-		cmd.Stdout, cmd.Stderr = &out, &complaint
+		var out, stderr strings.Builder
+		cmd.Stdout, cmd.Stderr = &out, &stderr
 		err := cmd.Run()
 		cancel()
-		if (err == nil) != (tt.err == "") || !strings.Contains(out.String(), tt.out) || !strings.Contains(complaint.String(), tt.err) {
-			t.Errorf("%s: %v, %q, %q; want %q, %q", tt.name, err, &out, &complaint, tt.out, tt.err)
+		if (err == nil) != (tt.err == "") || !strings.Contains(out.String(), tt.out) || !strings.Contains(stderr.String(), tt.err) {
+			t.Errorf("%s: %v, %q, %q; want %q, %q", tt.name, err, &out, &stderr, tt.out, tt.err)
 		}
 	}
 }
 
-func showingClient(t *testing.T, pool *x509.CertPool, cert, key string) *http.Client {
+func newTLSClient(t *testing.T, pool *x509.CertPool, cert, key string) *http.Client {
 	t.Helper()
 	cfg := &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}
 	if cert != "" {
@@ -246,18 +250,18 @@ func showingClient(t *testing.T, pool *x509.CertPool, cert, key string) *http.Cl
 	}
 	transport := &http.Transport{TLSClientConfig: cfg}
 	t.Cleanup(transport.CloseIdleConnections)
-	return &http.Client{Transport: transport, Timeout: patience}
+	return &http.Client{Transport: transport, Timeout: waitTimeout}
 }
 
 // tls_min_version refuses older versions.
-func TestOldestVersionOfTLS(t *testing.T) {
+func TestMinimumTLSVersion(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := selfSigned(t, t.TempDir())
 	for _, tt := range []struct {
 		flags []string
 		least uint16
 	}{{nil, tls.VersionTLS12}, {[]string{"--tls-min-version", "1.3"}, tls.VersionTLS13}} {
-		n := serve(t, append(tt.flags, "--public", listening("127.0.0.1:0", cert, key, ""))...)
+		n := startNode(t, append(tt.flags, "--public", tlsListener("127.0.0.1:0", cert, key, ""))...)
 		for version := uint16(tls.VersionTLS11); version <= tls.VersionTLS13; version++ {
 			c, err := tls.Dial("tcp", n.public[1], &tls.Config{RootCAs: pool, MinVersion: version, MaxVersion: version})
 			if err == nil {
@@ -275,103 +279,103 @@ func TestClientsOverTLS(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
 	cert, key := ca.sign("server", time.Hour)
-	n := serve(t, "--public", listening("127.0.0.1:0", cert, key, ""), "--admin", listening("127.0.0.1:0", cert, key, ca.file))
-	mine, mineKey := ca.sign("client", time.Hour)
+	n := startNode(t, "--public", tlsListener("127.0.0.1:0", cert, key, ""), "--admin", tlsListener("127.0.0.1:0", cert, key, ca.file))
+	clientCert, clientKey := ca.sign("client", time.Hour)
 	_, port, err := net.SplitHostPort(n.admin[1])
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	device := subscribeSDK(t.Context(), "device", client.Config{Addr: "tls://" + n.public[1], Key: "k", TLS: &tls.Config{RootCAs: ca.pool}})
-	eventually(t, "package client is subscribed", func() bool { return n.count("gopush_keys_subscribed") == 1 })
+	subscriber := subscribeSDK(t.Context(), "device", client.Config{Addr: "tls://" + n.public[1], Key: "k", TLS: &tls.Config{RootCAs: ca.pool}})
+	eventually(t, "package client is subscribed", func() bool { return n.metricValue("gopush_keys_subscribed") == 1 })
 
-	out := runProgram(t, "redis-cli", "-h", "127.0.0.1", "-p", port, "--tls", "--cacert", ca.file, "--cert", mine, "--key", mineKey, "XADD", "k", "*", "msg", "from redis-cli")
+	out := runProgram(t, "redis-cli", "-h", "127.0.0.1", "-p", port, "--tls", "--cacert", ca.file, "--cert", clientCert, "--key", clientKey, "XADD", "k", "*", "msg", "from redis-cli")
 	if !strings.Contains(out, "-") {
 		t.Errorf("redis-cli: %q", out)
 	}
-	out = runProgram(t, "curl", "-sS", "--cacert", ca.file, "--cert", mine, "--key", mineKey, "-d", "from curl", "https://"+n.admin[1]+"/v1/push/k")
+	out = runProgram(t, "curl", "-sS", "--cacert", ca.file, "--cert", clientCert, "--key", clientKey, "-d", "from curl", "https://"+n.admin[1]+"/v1/push/k")
 	if !strings.Contains(out, `"mid"`) && !strings.Contains(out, `"id"`) {
 		t.Errorf("curl: %q", out)
 	}
-	eventually(t, "both at package client", func() bool { return device.count() == 2 })
+	eventually(t, "both at package client", func() bool { return subscriber.count() == 2 })
 	for _, version := range []string{"-tls1_2", "-tls1_3"} {
-		t.Run(version, func(t *testing.T) { opensslSubscribes(t, n, ca, version) })
+		t.Run(version, func(t *testing.T) { testOpenSSLSubscriber(t, n, ca, version) })
 	}
 }
 
 // runProgram runs a program and returns its combined output.
 func runProgram(t *testing.T, program string, args ...string) string {
 	t.Helper()
-	out, err := exec.CommandContext(within(t), testenv.Program(t, program), args...).CombinedOutput()
+	out, err := exec.CommandContext(timeoutContext(t), testenv.Program(t, program), args...).CombinedOutput()
 	if err != nil {
 		t.Errorf("%s %q: %v\n%s", program, args, err, out)
 	}
 	return string(out)
 }
 
-// opensslSubscribes subscribes with openssl s_client. With TLS 1.3, it also updates its traffic
+// testOpenSSLSubscriber subscribes with openssl s_client. With TLS 1.3, it also updates its traffic
 // keys and asks the node to do the same.
-func opensslSubscribes(t *testing.T, n *node, ca *authority, version string) {
+func testOpenSSLSubscriber(t *testing.T, n *node, ca *authority, version string) {
 	cmd := exec.Command(testenv.Program(t, "openssl"), "s_client", "-connect", n.public[1], "-CAfile", ca.file, "-verify_return_error", version)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	said := new(lockedBuffer)
-	cmd.Stdout, cmd.Stderr = said, said
+	output := new(syncBuffer)
+	cmd.Stdout, cmd.Stderr = output, output
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
 	key := "openssl" + version
-	fmt.Fprint(in, command("sub", key, "60"))
-	eventually(t, "+h for openssl", func() bool { return strings.Count(said.String(), "+h\r\n") == 1 })
+	fmt.Fprint(in, encodeCommand("sub", key, "60"))
+	eventually(t, "+h for openssl", func() bool { return strings.Count(output.String(), "+h\r\n") == 1 })
 	if version == "-tls1_3" {
 		for i := range 5 {
 			// This tells openssl to update its keys and to request the same from the node.
 			fmt.Fprint(in, "K\n")
-			eventually(t, "new keys", func() bool { return strings.Count(said.String(), "KEYUPDATE") == i+1 })
+			eventually(t, "new keys", func() bool { return strings.Count(output.String(), "KEYUPDATE") == i+1 })
 		}
 	}
 	fmt.Fprint(in, "hh")
-	eventually(t, "answers to heartbeats", func() bool { return strings.Count(said.String(), "+h\r\n") == 3 })
+	eventually(t, "answers to heartbeats", func() bool { return strings.Count(output.String(), "+h\r\n") == 3 })
 	n.push(key, "to openssl", "?expire=0")
-	eventually(t, "the message", func() bool { return strings.Contains(said.String(), "to openssl") })
+	eventually(t, "the message", func() bool { return strings.Contains(output.String(), "to openssl") })
 }
 
 // If admin listeners require client certificates, nodes send theirs when they link. A node whose
 // certificate is signed by another authority cannot link.
-func TestClusterOfNodesThatShowCertificates(t *testing.T) {
+func TestClusterLinksWithClientCertificates(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{idle: true})
 	var hosts []net.IP
 	for _, m := range c.members {
-		hosts = append(hosts, m.gate.ln.Addr().(*net.TCPAddr).IP)
+		hosts = append(hosts, m.proxy.ln.Addr().(*net.TCPAddr).IP)
 	}
 	ca, others := newAuthority(t, "cluster"), newAuthority(t, "others")
 	cert, key := ca.sign("node", time.Hour, hosts...)
-	strangeCert, strangeKey := others.sign("stranger", time.Hour)
+	foreignCert, foreignKey := others.sign("stranger", time.Hour)
 	for _, m := range c.members {
-		m.at[1] = listening(m.at[1], cert, key, ca.file)
+		m.addrs[1] = tlsListener(m.addrs[1], cert, key, ca.file)
 	}
 	c.flags = []string{"--cluster.tls", "--cluster.tls-ca", ca.file, "--cluster.tls-cert", cert, "--cluster.tls-key", key}
-	stranger := c.members[2]
-	stranger.flags = append(stranger.flags, "--cluster.tls-cert", strangeCert, "--cluster.tls-key", strangeKey)
+	outsider := c.members[2]
+	outsider.flags = append(outsider.flags, "--cluster.tls-cert", foreignCert, "--cluster.tls-key", foreignKey)
 	for _, m := range c.members {
 		m.start()
 	}
 	good := c.members[:2]
-	c.agree(good...) // The third node owns no keys, although the others can reach it.
+	c.awaitRing(good...) // The third node owns no keys, although the others can reach it.
 	keyOfFirst := c.keyOf(good[0])
 	p := good[0].subscribe(keyOfFirst, "", "1")
-	r, err := showingClient(t, ca.pool, cert, key).Post("https://"+good[1].admin[0]+"/v1/push/"+keyOfFirst+"?expire=60", "", strings.NewReader(`"over TLS"`))
+	r, err := newTLSClient(t, ca.pool, cert, key).Post("https://"+good[1].admin[0]+"/v1/push/"+keyOfFirst+"?expire=60", "", strings.NewReader(`"over TLS"`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.Body.Close()
-	if m := p.message(); !strings.Contains(m, `"msg":"over TLS"`) {
+	if m := p.readMessage(); !strings.Contains(m, `"msg":"over TLS"`) {
 		t.Errorf("got %s", m)
 	}
-	eventually(t, "who shows another certificate is not linked", func() bool { return stranger.readyz().status == http.StatusServiceUnavailable })
+	eventually(t, "who shows another certificate is not linked", func() bool { return outsider.readyz().status == http.StatusServiceUnavailable })
 }

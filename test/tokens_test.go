@@ -12,11 +12,11 @@ import (
 
 // tokenConns are connections opened with one token.
 type tokenConns struct {
-	resp []*peer
-	web  []*wsPeer
+	resp []*rawConn
+	web  []*wsConn
 }
 
-func (n *node) open(key, token string) (c tokenConns) {
+func (n *node) openTokenConns(key, token string) (c tokenConns) {
 	n.t.Helper()
 	for range 2 {
 		c.resp = append(c.resp, n.subscribe(key, token, "1"))
@@ -47,19 +47,20 @@ func (c tokenConns) expectClosed() {
 	}
 }
 
-// revoke revokes the token in body, or all tokens of key.
-func (n *node) revoke(key, body, want string) {
+// revokeTokens revokes the token in body, or all tokens of key.
+func (n *node) revokeTokens(key, body, want string) {
 	n.t.Helper()
-	if a := do(n.t, "DELETE", n.adminURL("/v1/keys/"+key+"/tokens"), body); a.status != http.StatusOK || a.body != want {
+	if a := doHTTP(n.t, "DELETE", n.adminURL("/v1/keys/"+key+"/tokens"), body); a.status != http.StatusOK || a.body != want {
 		n.t.Errorf("revoke %s of %s: %d %s, want %s", body, key, a.status, a.body, want)
 	}
 }
 
-// refused subscribes with token over RESP and over WebSocket, and expects the error reply want.
-func (n *node) refused(key, token, want string) {
+// expectTokenRejected subscribes with token over RESP and over WebSocket, and expects the error
+// reply want.
+func (n *node) expectTokenRejected(key, token, want string) {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
-	p.send(command("sub", key, "60", token))
+	p.send(encodeCommand("sub", key, "60", token))
 	p.expectEnd(want)
 	web := n.upgrade(key, "&token="+url.QueryEscape(token))
 	web.expectText(want)
@@ -69,30 +70,30 @@ func (n *node) refused(key, token, want string) {
 // A key can have several tokens. Revoking one closes exactly the connections that were opened with
 // it.
 func TestSeveralTokens(t *testing.T) {
-	onEngines(t, []string{"--auth", "token"}, func(t *testing.T, n *node) {
-		n.refused("k", "any", "-a\r\n")
-		phone, tablet := n.register("k", ""), n.register("k", `{"lifetime":3600}`)
+	forEachEngine(t, []string{"--auth", "token"}, func(t *testing.T, n *node) {
+		n.expectTokenRejected("k", "any", "-a\r\n")
+		phone, tablet := n.registerToken("k", ""), n.registerToken("k", `{"lifetime":3600}`)
 		if phone == tablet {
 			t.Fatal("the same token was minted twice")
 		}
-		chosen := n.register("k", `{"token":"chosen & ž"}`)
+		chosen := n.registerToken("k", `{"token":"chosen & ž"}`)
 		// The same text is a separate token for another key.
-		n.register("other", `{"token":"chosen & ž"}`)
-		byPhone, byTablet, byChosen, other := n.open("k", phone), n.open("k", tablet), n.open("k", chosen), n.open("other", chosen)
-		n.refused("k", phone[1:], "-a\r\n")
+		n.registerToken("other", `{"token":"chosen & ž"}`)
+		byPhone, byTablet, byChosen, other := n.openTokenConns("k", phone), n.openTokenConns("k", tablet), n.openTokenConns("k", chosen), n.openTokenConns("other", chosen)
+		n.expectTokenRejected("k", phone[1:], "-a\r\n")
 
-		n.revoke("k", `{"token":"`+phone+`"}`, `{"closed":4,"revoked":1}`)
+		n.revokeTokens("k", `{"token":"`+phone+`"}`, `{"closed":4,"revoked":1}`)
 		byPhone.expectClosed()
 		n.push("k", "1", "?expire=0")
 		byTablet.expectOpen(t, "1")
 		byChosen.expectOpen(t, "1")
-		n.refused("k", phone, "-a\r\n")
-		n.revoke("k", `{"token":"`+phone+`"}`, `{"closed":0,"revoked":0}`)
+		n.expectTokenRejected("k", phone, "-a\r\n")
+		n.revokeTokens("k", `{"token":"`+phone+`"}`, `{"closed":0,"revoked":0}`)
 
-		n.revoke("k", "", `{"closed":8,"revoked":2}`)
+		n.revokeTokens("k", "", `{"closed":8,"revoked":2}`)
 		byTablet.expectClosed()
 		byChosen.expectClosed()
-		n.refused("k", chosen, "-a\r\n")
+		n.expectTokenRejected("k", chosen, "-a\r\n")
 		n.push("other", "2", "?expire=0")
 		other.expectOpen(t, "2")
 	})
@@ -101,14 +102,14 @@ func TestSeveralTokens(t *testing.T) {
 // Tokens and revocations survive a restart, and no token is stored on disk in plain text.
 func TestTokensOnDisk(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--auth", "token")
-	kept, gone := n.register("k", ""), n.register("k", "")
-	n.revoke("k", `{"token":"`+gone+`"}`, `{"closed":0,"revoked":1}`)
+	n := startNode(t, "--auth", "token")
+	kept, gone := n.registerToken("k", ""), n.registerToken("k", "")
+	n.revokeTokens("k", `{"token":"`+gone+`"}`, `{"closed":0,"revoked":1}`)
 	for range 2 {
 		n = n.restart("--auth", "token")
-		n.open("k", kept)
-		n.refused("k", gone, "-a\r\n")
-		n.refused("other", kept, "-a\r\n")
+		n.openTokenConns("k", kept)
+		n.expectTokenRejected("k", gone, "-a\r\n")
+		n.expectTokenRejected("other", kept, "-a\r\n")
 	}
 	if err := n.stop(); err != nil {
 		t.Errorf("ended with %v", err)
@@ -129,53 +130,53 @@ func TestTokensOnDisk(t *testing.T) {
 }
 
 // No token appears in the node's log, metrics or /stat, even after errors and at the debug level.
-func TestTokensAreNotTold(t *testing.T) {
+func TestTokensAreNotRevealed(t *testing.T) {
 	t.Parallel()
 	const secret, wrong, apiKey = "token-that-is-secret", "wrong-but-perhaps-mistyped", "secret-of-a-backend"
-	n := serve(t, "--auth", "token", "--log-level", "debug", "--api-keys", "backend:"+apiKey)
-	n.register("k", `{"token":"`+secret+`"}`)
-	conns := n.open("k", secret)
-	n.refused("k", wrong, "-a\r\n")
+	n := startNode(t, "--auth", "token", "--log-level", "debug", "--api-keys", "backend:"+apiKey)
+	n.registerToken("k", `{"token":"`+secret+`"}`)
+	conns := n.openTokenConns("k", secret)
+	n.expectTokenRejected("k", wrong, "-a\r\n")
 	for _, token := range []string{secret, wrong} {
 		for _, path := range []string{"/1/msg/get?k=k&m=0&token=", "/msg/get?key=k&mid=0&token=", "/1/msg/get?k=%00&m=0&token=", "/sub?key=k&heartbeat=60&token=", "/none?token="} {
-			do(t, "GET", n.publicURL(path+token), "")
+			doHTTP(t, "GET", n.publicURL(path+token), "")
 		}
-		do(t, "POST", n.adminURL("/v1/keys/k/tokens?token="+token), `{"tokens":"`+token+`"}`)
-		do(t, "POST", n.adminURL("/v1/keys/k/tokens"), `{"token":"`+token+`","lifetime":0}`)
+		doHTTP(t, "POST", n.adminURL("/v1/keys/k/tokens?token="+token), `{"tokens":"`+token+`"}`)
+		doHTTP(t, "POST", n.adminURL("/v1/keys/k/tokens"), `{"token":"`+token+`","lifetime":0}`)
 	}
-	do(t, "GET", n.adminURL("/v1/keys/k"), "", "Authorization", "Bearer "+apiKey)
-	do(t, "GET", n.adminURL("/v1/keys/k"), "", "X-API-Key", wrong)
+	doHTTP(t, "GET", n.adminURL("/v1/keys/k"), "", "Authorization", "Bearer "+apiKey)
+	doHTTP(t, "GET", n.adminURL("/v1/keys/k"), "", "X-API-Key", wrong)
 	p := dial(t, n.public[0])
-	p.send(command("sub", "k", "60", secret, "1", "x", wrong))
+	p.send(encodeCommand("sub", "k", "60", secret, "1", "x", wrong))
 	p.expectEnd("-p\r\n")
-	n.revoke("k", `{"token":"`+secret+`"}`, `{"closed":4,"revoked":1}`)
+	n.revokeTokens("k", `{"token":"`+secret+`"}`, `{"closed":4,"revoked":1}`)
 	conns.expectClosed()
-	told := map[string]string{
-		"/stat?type=config": do(t, "GET", n.opsURL("/stat?type=config"), "").body,
-		"/metrics":          do(t, "GET", n.opsURL("/metrics"), "").body,
-		"cmdline of /stat":  do(t, "GET", n.opsURL("/stat?type=server"), "").body,
+	notified := map[string]string{
+		"/stat?type=config": doHTTP(t, "GET", n.opsURL("/stat?type=config"), "").body,
+		"/metrics":          doHTTP(t, "GET", n.opsURL("/metrics"), "").body,
+		"cmdline of /stat":  doHTTP(t, "GET", n.opsURL("/stat?type=server"), "").body,
 	}
 	if err := n.stop(); err != nil {
 		t.Errorf("ended with %v", err)
 	}
-	told["the log"] = n.stderr.String()
+	notified["the log"] = n.stderr.String()
 	for _, text := range []string{secret, wrong, apiKey} {
-		for where, what := range told {
+		for where, what := range notified {
 			if strings.Contains(what, text) {
 				t.Errorf("%s stands in %s:\n%s", text, where, what)
 			}
 		}
 	}
-	if !strings.Contains(told["the log"], "level=DEBUG") || !strings.Contains(told["/stat?type=config"], "backend:***") {
-		t.Errorf("nothing was told at all:\n%s\n%s", told["the log"], told["/stat?type=config"])
+	if !strings.Contains(notified["the log"], "level=DEBUG") || !strings.Contains(notified["/stat?type=config"], "backend:***") {
+		t.Errorf("nothing was told at all:\n%s\n%s", notified["the log"], notified["/stat?type=config"])
 	}
 }
 
 // Reading the history needs the same token as subscribing, unless legacy_history is "open".
 func TestTokensGuardHistory(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--auth", "token")
-	token := n.register("k", "")
+	n := startNode(t, "--auth", "token")
+	token := n.registerToken("k", "")
 	n.push("k", "1", "?expire=60")
 	n.push("none", "1", "?expire=60")
 	for _, tt := range []struct{ path, want string }{
@@ -186,21 +187,21 @@ func TestTokensGuardHistory(t *testing.T) {
 		{"/1/msg/get?k=k&m=0&cb=f", `f({"ret":65534})`},
 		{"/msg/get?key=k&mid=0", `{"msg":"ok","ret":65534}`},
 	} {
-		if a := do(t, "GET", n.publicURL(tt.path), ""); a.body != tt.want {
+		if a := doHTTP(t, "GET", n.publicURL(tt.path), ""); a.body != tt.want {
 			t.Errorf("%s answers %s, want %s", tt.path, a.body, tt.want)
 		}
 	}
 	for _, path := range []string{"/1/msg/get?k=k&m=0&token=", "/msg/get?key=k&mid=0&token="} {
-		if a := do(t, "GET", n.publicURL(path+token), ""); !strings.Contains(a.body, `"msgs"`) {
+		if a := doHTTP(t, "GET", n.publicURL(path+token), ""); !strings.Contains(a.body, `"msgs"`) {
 			t.Errorf("%s with a good token answers %s", path, a.body)
 		}
 	}
 	n = n.restart("--auth", "token", "--legacy-history", "open")
-	if a := do(t, "GET", n.publicURL("/1/msg/get?k=none&m=0"), ""); !strings.Contains(a.body, `"msgs"`) {
+	if a := doHTTP(t, "GET", n.publicURL("/1/msg/get?k=none&m=0"), ""); !strings.Contains(a.body, `"msgs"`) {
 		t.Errorf("with legacy_history = open: %s", a.body)
 	}
 	n = n.restart()
-	a := do(t, "POST", n.adminURL("/v1/keys/k/tokens"), "")
+	a := doHTTP(t, "POST", n.adminURL("/v1/keys/k/tokens"), "")
 	if a.status != http.StatusConflict || !strings.Contains(a.body, "auth = token") {
 		t.Errorf("with auth = none a token is registered: %d %s, want 409 and what to set", a.status, a.body)
 	}
@@ -209,8 +210,8 @@ func TestTokensGuardHistory(t *testing.T) {
 // Clients that can set headers can keep their token out of the URL, which proxies log. A token in
 // the URL takes precedence, so an Authorization header that is meant for a proxy does no harm.
 func TestTokenInAHeader(t *testing.T) {
-	onEngines(t, []string{"--auth", "token"}, func(t *testing.T, n *node) {
-		token := n.register("k", "")
+	forEachEngine(t, []string{"--auth", "token"}, func(t *testing.T, n *node) {
+		token := n.registerToken("k", "")
 		n.push("k", "1", "?expire=60")
 		for _, tt := range []struct {
 			query, header string
@@ -231,12 +232,12 @@ func TestTokenInAHeader(t *testing.T) {
 			if tt.good {
 				want = "+h\r\n"
 			}
-			n.in(t).upgrade("k", tt.query, header).expectText(want)
+			n.withT(t).upgrade("k", tt.query, header).expectText(want)
 			second := dial(t, n.public[0])
-			second.plainRequest()
-			second.send(handshake("k", tt.query, header))
-			second.upgraded().expectText(want)
-			if a := do(t, "GET", n.publicURL("/1/msg/get?k=k&m=0"+tt.query), "", "Authorization", tt.header); strings.Contains(a.body, `"msgs"`) != tt.good {
+			second.expectPlainRequest()
+			second.send(wsHandshake("k", tt.query, header))
+			second.readUpgrade().expectText(want)
+			if a := doHTTP(t, "GET", n.publicURL("/1/msg/get?k=k&m=0"+tt.query), "", "Authorization", tt.header); strings.Contains(a.body, `"msgs"`) != tt.good {
 				t.Errorf("/1/msg/get?…%s with %q answers %s, want messages: %v", tt.query, header, a.body, tt.good)
 			}
 		}

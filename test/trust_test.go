@@ -17,39 +17,39 @@ import (
 // caller describes a client of a loopback listener: its source address, and the PROXY header or
 // HTTP header that a proxy adds for it.
 type caller struct {
-	name   string
-	from   string // the source IP; "" means 127.0.0.1
-	header string // a PROXY protocol header
-	field  string // an HTTP header line
-	local  bool   // it is a local program that does not forward for anybody
+	name        string
+	from        string // the source IP; "" means 127.0.0.1
+	proxyHeader string // a PROXY protocol header
+	httpHeader  string // an HTTP header line
+	local       bool   // it is a local program that does not forward for anybody
 }
 
 // The node in these tests trusts 127.0.0.1 as a proxy, but not 127.0.0.9.
 var callers = []caller{
 	{name: "a program", local: true},
 	{name: "a program at another loopback address", from: "127.0.0.9", local: true},
-	{name: "a balancer's check of health", header: "\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00", local: true},
-	{name: "a stranger behind the PROXY protocol", header: "PROXY TCP4 203.0.113.7 10.0.0.1 4711 80\r\n"},
-	{name: "a claim of loopback by the PROXY protocol", header: "PROXY TCP4 127.0.0.5 127.0.0.1 4711 80\r\n"},
-	{name: "a claim of loopback by the PROXY protocol, IPv6", header: "PROXY TCP6 ::1 ::1 4711 80\r\n"},
-	{name: "somebody hidden by the PROXY protocol", header: "PROXY UNKNOWN\r\n"},
+	{name: "a balancer's check of health", proxyHeader: "\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00", local: true},
+	{name: "a stranger behind the PROXY protocol", proxyHeader: "PROXY TCP4 203.0.113.7 10.0.0.1 4711 80\r\n"},
+	{name: "a claim of loopback by the PROXY protocol", proxyHeader: "PROXY TCP4 127.0.0.5 127.0.0.1 4711 80\r\n"},
+	{name: "a claim of loopback by the PROXY protocol, IPv6", proxyHeader: "PROXY TCP6 ::1 ::1 4711 80\r\n"},
+	{name: "somebody hidden by the PROXY protocol", proxyHeader: "PROXY UNKNOWN\r\n"},
 	{name: "a peer that is not loopback", from: "elsewhere"},
-	{name: "a stranger by X-Forwarded-For", field: "X-Forwarded-For: 203.0.113.7"},
-	{name: "a claim of loopback by X-Forwarded-For", field: "X-Forwarded-For: 127.0.0.1"},
-	{name: "a claim of loopback by Forwarded", field: "Forwarded: for=127.0.0.1"},
-	{name: "a claim of loopback by X-Real-IP", field: "X-Real-IP: 127.0.0.1"},
-	{name: "a proxy that says Via", field: "Via: 1.1 varnish"},
-	{name: "a proxy that says how it was asked", field: "X-Forwarded-Proto: https"},
-	{name: "a proxy that says for what name", field: "X-Forwarded-Host: push.example"},
-	{name: "a proxy that is not trusted", from: "127.0.0.9", field: "X-Forwarded-For: 127.0.0.1"},
-	{name: "a proxy that is not trusted and says Via", from: "127.0.0.9", field: "Via: 1.1 varnish"},
+	{name: "a stranger by X-Forwarded-For", httpHeader: "X-Forwarded-For: 203.0.113.7"},
+	{name: "a claim of loopback by X-Forwarded-For", httpHeader: "X-Forwarded-For: 127.0.0.1"},
+	{name: "a claim of loopback by Forwarded", httpHeader: "Forwarded: for=127.0.0.1"},
+	{name: "a claim of loopback by X-Real-IP", httpHeader: "X-Real-IP: 127.0.0.1"},
+	{name: "a proxy that says Via", httpHeader: "Via: 1.1 varnish"},
+	{name: "a proxy that says how it was asked", httpHeader: "X-Forwarded-Proto: https"},
+	{name: "a proxy that says for what name", httpHeader: "X-Forwarded-Host: push.example"},
+	{name: "a proxy that is not trusted", from: "127.0.0.9", httpHeader: "X-Forwarded-For: 127.0.0.1"},
+	{name: "a proxy that is not trusted and says Via", from: "127.0.0.9", httpHeader: "Via: 1.1 varnish"},
 }
 
 // These are the possible outcomes for a caller.
 const (
-	letIn      = "let in"
+	admitted   = "let in"
 	keyMissing = "needs an API key"
-	keyRefused = "the API key is wrong"
+	keyWrong   = "the API key is wrong"
 )
 
 // adminProtocol is a protocol of the admin or ops listeners. Its ask function sends a request that
@@ -59,12 +59,12 @@ type adminProtocol struct {
 	ops     bool // it is used on ops listeners
 	http    bool // its requests have HTTP headers
 	keyless bool // it cannot carry an API key
-	ask     func(p *peer, secret, field string) string
+	ask     func(p *rawConn, secret, field string) string
 }
 
-// request returns an ask function that sends an HTTP request with the given request line.
-func request(line string, more ...string) func(p *peer, secret, field string) string {
-	return func(p *peer, secret, field string) string {
+// httpAsker returns an ask function that sends an HTTP request with the given request line.
+func httpAsker(line string, more ...string) func(p *rawConn, secret, field string) string {
+	return func(p *rawConn, secret, field string) string {
 		head := append([]string{line, "Host: localhost", "Content-Length: 1"}, more...)
 		if secret != "" {
 			head = append(head, "X-API-Key: "+secret)
@@ -72,45 +72,45 @@ func request(line string, more ...string) func(p *peer, secret, field string) st
 		if field != "" {
 			head = append(head, field)
 		}
-		resp, body := p.request(strings.Join(head, "\r\n") + "\r\n\r\n1")
+		resp, body := p.roundTrip(strings.Join(head, "\r\n") + "\r\n\r\n1")
 		switch {
 		case resp.StatusCode == 200:
-			return letIn
+			return admitted
 		case resp.StatusCode == 401 && strings.Contains(body, "api_key_missing"):
 			return keyMissing
 		case resp.StatusCode == 401 && strings.Contains(body, "api_key_wrong"):
-			return keyRefused
+			return keyWrong
 		}
 		return resp.Status + " " + body
 	}
 }
 
 var adminProtocols = []adminProtocol{
-	{name: "HTTP", http: true, ask: request("POST /v1/push/k?expire=0 HTTP/1.1", "Connection: close")},
-	{name: "HTTP, served by a loop", http: true, ask: request("POST /v1/push/k?expire=0 HTTP/1.1")},
-	{name: "HTTP, old paths", http: true, ask: request("POST /1/admin/push/private?key=k&expire=0 HTTP/1.1")},
-	{name: "HTTP, ops", http: true, ops: true, ask: request("GET /loglevel HTTP/1.1")},
-	{name: "Redis", ask: func(p *peer, secret, _ string) string {
+	{name: "HTTP", http: true, ask: httpAsker("POST /v1/push/k?expire=0 HTTP/1.1", "Connection: close")},
+	{name: "HTTP, served by a loop", http: true, ask: httpAsker("POST /v1/push/k?expire=0 HTTP/1.1")},
+	{name: "HTTP, old paths", http: true, ask: httpAsker("POST /1/admin/push/private?key=k&expire=0 HTTP/1.1")},
+	{name: "HTTP, ops", http: true, ops: true, ask: httpAsker("GET /loglevel HTTP/1.1")},
+	{name: "Redis", ask: func(p *rawConn, secret, _ string) string {
 		if secret != "" {
-			p.write(command("AUTH", secret))
-			if line, _ := p.r.ReadString('\n'); !strings.HasPrefix(line, "+OK") {
-				return map[bool]string{true: keyRefused, false: line}[strings.HasPrefix(line, "-WRONGPASS")]
+			p.trySend(encodeCommand("AUTH", secret))
+			if line, _ := p.reader.ReadString('\n'); !strings.HasPrefix(line, "+OK") {
+				return map[bool]string{true: keyWrong, false: line}[strings.HasPrefix(line, "-WRONGPASS")]
 			}
 		}
-		p.write(command("PUBLISH", "k", "1"))
-		switch line, err := p.r.ReadString('\n'); {
+		p.trySend(encodeCommand("PUBLISH", "k", "1"))
+		switch line, err := p.reader.ReadString('\n'); {
 		case line == ":0\r\n":
-			return letIn
+			return admitted
 		case strings.HasPrefix(line, "-NOAUTH"):
 			return keyMissing
 		default:
 			return fmt.Sprint(line, err)
 		}
 	}},
-	{name: "net/rpc", keyless: true, ask: func(p *peer, _, _ string) string {
+	{name: "net/rpc", keyless: true, ask: func(p *rawConn, _, _ string) string {
 		switch err := rpc.NewClient(p).Call("CometRPC.Ping", 0, new(int)); err {
 		case nil:
-			return letIn
+			return admitted
 		case io.ErrUnexpectedEOF, rpc.ErrShutdown:
 			return keyMissing
 		default:
@@ -122,7 +122,7 @@ var adminProtocols = []adminProtocol{
 // The same rule holds for every protocol. On a loopback listener, only a local program that does
 // not forward for others needs no API key, and with api_keys_on_loopback it needs one too. An API
 // key that is sent must be valid.
-func TestWhoNeedsAnAPIKey(t *testing.T) {
+func TestOnlyLocalProgramsNeedNoAPIKey(t *testing.T) {
 	t.Parallel()
 	for _, asked := range []bool{false, true} {
 		for _, engine := range engines {
@@ -132,11 +132,11 @@ func TestWhoNeedsAnAPIKey(t *testing.T) {
 				if asked {
 					flags = append(flags, "--api-keys-on-loopback")
 				}
-				n := serve(t, flags...)
+				n := startNode(t, flags...)
 				for _, c := range callers {
 					for _, l := range adminProtocols {
-						if c.field == "" || l.http {
-							n.in(t).expectTrust(c, l, c.local && !asked)
+						if c.httpHeader == "" || l.http {
+							n.withT(t).expectTrust(c, l, c.local && !asked)
 						}
 					}
 				}
@@ -149,9 +149,9 @@ func TestWhoNeedsAnAPIKey(t *testing.T) {
 // wrong one. open means that c needs no API key.
 func (n *node) expectTrust(c caller, l adminProtocol, open bool) {
 	n.t.Helper()
-	want := map[string]string{"": keyMissing, "a-secret-of-web": letIn, "a-wrong-secret": keyRefused}
+	want := map[string]string{"": keyMissing, "a-secret-of-web": admitted, "a-wrong-secret": keyWrong}
 	if open {
-		want[""] = letIn
+		want[""] = admitted
 	}
 	if l.keyless {
 		want = map[string]string{"": want[""]}
@@ -162,15 +162,15 @@ func (n *node) expectTrust(c caller, l adminProtocol, open bool) {
 	}
 	for secret, want := range want {
 		p := c.dial(n.t, addr)
-		p.write(c.header)
-		if got := l.ask(p, secret, c.field); got != want {
+		p.trySend(c.proxyHeader)
+		if got := l.ask(p, secret, c.httpHeader); got != want {
 			n.t.Errorf("%s speaks %s with the API key %q: %s, want: %s", c.name, l.name, secret, got, want)
 		}
 		p.Close()
 	}
 }
 
-func (c caller) dial(t *testing.T, addr string) *peer {
+func (c caller) dial(t *testing.T, addr string) *rawConn {
 	t.Helper()
 	switch c.from {
 	case "":
@@ -207,29 +207,29 @@ func TestNodesAndChecksNeedNoAPIKeyOnLoopback(t *testing.T) {
 	}
 	write("")
 	c := newCluster(t, clusterConfig{nodes: 2, config: file})
-	device, key := c.members[0], c.keyOf(c.members[1])
-	listening := dial(t, device.admin[0])
-	listening.send(command("SUBSCRIBE", key))
+	subscriber, key := c.members[0], c.keyOf(c.members[1])
+	listening := dial(t, subscriber.admin[0])
+	listening.send(encodeCommand("SUBSCRIBE", key))
 	listening.expect("*3\r\n$9\r\nsubscribe\r\n")
 	write("api_keys_on_loopback = true")
 	for _, m := range c.members {
 		m.reload(`msg="configuration reloaded"`)
-		if a := do(t, "POST", m.adminURL("/v1/push/"+key), "1"); a.status != 401 || !strings.Contains(a.body, "api_keys_on_loopback") {
+		if a := doHTTP(t, "POST", m.adminURL("/v1/push/"+key), "1"); a.status != 401 || !strings.Contains(a.body, "api_keys_on_loopback") {
 			t.Errorf("a push without an API key: %d %s, want 401", a.status, a.body)
 		}
 		for _, path := range []string{"/livez", "/readyz"} {
-			if a := do(t, "GET", m.opsURL(path), ""); a.status != 200 || a.body != "ok\n" {
+			if a := doHTTP(t, "GET", m.opsURL(path), ""); a.status != 200 || a.body != "ok\n" {
 				t.Errorf("%s: %d %s, want ok", path, a.status, a.body)
 			}
 		}
 	}
 	// The node closes this connection, because it sent no API key.
-	_, _ = io.Copy(io.Discard, listening.r)
-	p := device.subscribe(key)
+	_, _ = io.Copy(io.Discard, listening.reader)
+	p := subscriber.subscribe(key)
 	for i, m := range c.members {
-		if a := do(t, "POST", m.adminURL("/v1/push/"+key+"?expire=0"), fmt.Sprint(i), "X-API-Key", "a-secret-of-web"); a.status != 200 {
+		if a := doHTTP(t, "POST", m.adminURL("/v1/push/"+key+"?expire=0"), fmt.Sprint(i), "X-API-Key", "a-secret-of-web"); a.status != 200 {
 			t.Fatalf("a push through %s: %d %s", m.name, a.status, a.body)
 		}
-		p.message()
+		p.readMessage()
 	}
 }

@@ -41,19 +41,19 @@ type storedData struct {
 // storeData stores messages, a consumer group with pending messages, and a token.
 func (n *node) storeData() storedData {
 	n.t.Helper()
-	n.fill("k", 100)
-	n.ask("XGROUP", "CREATE", "k", "g", "0")
-	n.ask("XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", "k", ">")
-	return storedData{n.storedV1("k"), n.ask("XPENDING", "k", "g"), n.register("k", "")}
+	n.pushBatch("k", 100)
+	n.askRedis("XGROUP", "CREATE", "k", "g", "0")
+	n.askRedis("XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", "k", ">")
+	return storedData{n.storedMessages("k"), n.askRedis("XPENDING", "k", "g"), n.registerToken("k", "")}
 }
 
 // expectData checks that the node has what storeData stored, and that it can append to it.
 func (n *node) expectData(want storedData) {
 	n.t.Helper()
-	if got := n.storedV1("k"); len(got) != 100 || !slices.Equal(got, want.messages) {
+	if got := n.storedMessages("k"); len(got) != 100 || !slices.Equal(got, want.messages) {
 		n.t.Errorf("the stored messages are\n%v\nwant these 100:\n%v", got, want.messages)
 	}
-	if got := n.ask("XPENDING", "k", "g"); got != want.pending {
+	if got := n.askRedis("XPENDING", "k", "g"); got != want.pending {
 		n.t.Errorf("XPENDING answers %q, want %q", got, want.pending)
 	}
 	p := n.subscribe("k", want.token, "1")
@@ -76,37 +76,37 @@ func TestStoredDataSurvivesAChangeOfVersion(t *testing.T) {
 				if store == "redis" {
 					flags = append(flags, "--redis.address", server.StartRedis(t).Addr)
 				}
-				n := start(t, dir, []string{from}, flags...)
+				n := startProgram(t, dir, []string{from}, flags...)
 				stored := n.storeData()
 				n.kill()
-				n = start(t, dir, []string{to}, flags...)
+				n = startProgram(t, dir, []string{to}, flags...)
 				n.expectData(stored)
-				p := n.subscribe("k", stored.token, "1", fmt.Sprint(stored.messages[98].mid))
-				if m := p.next(); m.Mid != stored.messages[99].mid {
-					t.Errorf("a client that resumes got message %d, want %d", m.Mid, stored.messages[99].mid)
+				p := n.subscribe("k", stored.token, "1", fmt.Sprint(stored.messages[98].id))
+				if m := p.next(); m.ID != stored.messages[99].id {
+					t.Errorf("a client that resumes got message %d, want %d", m.ID, stored.messages[99].id)
 				}
 			})
 		}
 	}
 }
 
-func TestABackupIsRestoredByAnotherVersion(t *testing.T) {
+func TestBackupIsRestoredByAnotherVersion(t *testing.T) {
 	upgradeAndRollback(t, func(t *testing.T, from, to string) {
-		n := start(t, t.TempDir(), []string{from}, "--auth", "token")
+		n := startProgram(t, t.TempDir(), []string{from}, "--auth", "token")
 		stored := n.storeData()
 		dir := t.TempDir()
 		file := filepath.Join(dir, "gopush.backup")
 		// The backup command of either version works with a node of the other one.
-		finish(t, exec.Command(to, "backup", file, "--admin", n.admin[0]))
-		finish(t, exec.Command(to, "restore", file, "--data", filepath.Join(dir, "data")))
-		start(t, dir, []string{to}, "--auth", "token").expectData(stored)
+		runToEnd(t, exec.Command(to, "backup", file, "--admin", n.admin[0]))
+		runToEnd(t, exec.Command(to, "restore", file, "--data", filepath.Join(dir, "data")))
+		startProgram(t, dir, []string{to}, "--auth", "token").expectData(stored)
 	})
 }
 
 func TestConnectionRecordsSurviveAChangeOfVersion(t *testing.T) {
 	upgradeAndRollback(t, func(t *testing.T, from, to string) {
-		n := start(t, t.TempDir(), []string{from})
-		p := n.come("127.0.0.1", "k", "", "")
+		n := startProgram(t, t.TempDir(), []string{from})
+		p := n.subscribeFrom("127.0.0.1", "k", "", "")
 		id := n.pushID("k", "1", "")
 		p.next()
 		p.Close()
@@ -115,28 +115,28 @@ func TestConnectionRecordsSurviveAChangeOfVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		n = start(t, n.dir, []string{to})
-		a := do(t, "GET", n.adminURL("/v1/keys/k/connections"), "")
+		n = startProgram(t, n.dir, []string{to})
+		a := doHTTP(t, "GET", n.adminURL("/v1/keys/k/connections"), "")
 		for _, want := range []string{p.LocalAddr().String(), "peer_closed", id} {
 			if !strings.Contains(a.body, `"`+want+`"`) {
 				t.Errorf("the past connections are %d %s, want one with %q", a.status, a.body, want)
 			}
 		}
-		n.expectWhy("k", id, received)
+		n.expectWhy("k", id, deliveredOrLate)
 	})
 }
 
-func TestTheAuditLogSurvivesAChangeOfVersion(t *testing.T) {
+func TestAuditLogSurvivesAChangeOfVersion(t *testing.T) {
 	upgradeAndRollback(t, func(t *testing.T, from, to string) {
 		dir := t.TempDir()
 		var want []string
 		for i, binary := range []string{from, to, from} {
-			n, key := start(t, dir, []string{binary}), fmt.Sprint("k", i)
-			if a := do(t, "DELETE", n.adminURL("/v1/keys/"+key+"/messages"), ""); a.status != http.StatusOK {
+			n, key := startProgram(t, dir, []string{binary}), fmt.Sprint("k", i)
+			if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/"+key+"/messages"), ""); a.status != http.StatusOK {
 				t.Fatalf("deleting the messages of %s answers %d %s", key, a.status, a.body)
 			}
 			want = slices.Insert(want, 0, "delete messages "+key)
-			if got := n.actions("limit=10"); !slices.Equal(got, want) {
+			if got := n.auditActions("limit=10"); !slices.Equal(got, want) {
 				t.Errorf("the audit log has %q, want %q", got, want)
 			}
 			n.kill()
@@ -145,11 +145,11 @@ func TestTheAuditLogSurvivesAChangeOfVersion(t *testing.T) {
 }
 
 // The first release did not record connections. It still opens a folder that has such records.
-func TestTheFirstReleaseIgnoresConnectionRecords(t *testing.T) {
+func TestFirstReleaseIgnoresConnectionRecords(t *testing.T) {
 	t.Parallel()
 	old, dir := server.FirstRelease(t), t.TempDir()
-	n := serveIn(t, dir)
-	n.fill("k", 10)
+	n := startNodeIn(t, dir)
+	n.pushBatch("k", 10)
 	n.subscribe("k").Close()
 	folder := filepath.Join(dir, "data", "records")
 	eventually(t, "records are written", func() bool {
@@ -159,14 +159,14 @@ func TestTheFirstReleaseIgnoresConnectionRecords(t *testing.T) {
 	})
 	n.kill()
 
-	n = start(t, dir, []string{old})
-	if stored := n.storedV1("k"); len(stored) != 10 {
+	n = startProgram(t, dir, []string{old})
+	if stored := n.storedMessages("k"); len(stored) != 10 {
 		t.Errorf("the first release finds %d messages of 10", len(stored))
 	}
-	n.fill("k", 5)
+	n.pushBatch("k", 5)
 	n.kill()
-	n = serveIn(t, dir)
-	if stored := n.storedV1("k"); len(stored) != 15 {
+	n = startNodeIn(t, dir)
+	if stored := n.storedMessages("k"); len(stored) != 15 {
 		t.Errorf("after that there are %d messages, want 15", len(stored))
 	}
 }

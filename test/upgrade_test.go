@@ -16,14 +16,14 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const devices, keys = 30, 3
+			const clients, keys = 30, 3
 			c := newCluster(t, clusterConfig{registry: registry, idle: true})
 			for _, m := range c.members {
 				m.binary = old
 			}
 			c.startAll()
-			r := &rolling{t: t, c: c, pushed: make([][]int, keys)}
-			r.connect(devices)
+			r := &rollingLoad{t: t, c: c, pushed: make([][]int, keys)}
+			r.connect(clients)
 			r.beginPushing()
 			began := time.Now()
 			for _, binary := range []string{"", old} {
@@ -33,22 +33,22 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 					}
 					m.binary = binary
 					m.start()
-					c.agree(c.members...)
+					c.awaitRing(c.members...)
 				}
 			}
 			t.Logf("six restarts in %.1f s", time.Since(began).Seconds())
 			r.end()
-			r.account()
+			r.checkMessages()
 		})
 	}
 }
 
-// ask sends a Redis command to the admin listener and returns the reply.
-func (n *node) ask(args ...string) string {
+// askRedis sends a Redis command to the admin listener and returns the reply.
+func (n *node) askRedis(args ...string) string {
 	n.t.Helper()
 	p := dial(n.t, n.admin[0])
-	p.send(command(args...) + command("QUIT"))
-	reply, ok := strings.CutSuffix(p.rest(), "+OK\r\n")
+	p.send(encodeCommand(args...) + encodeCommand("QUIT"))
+	reply, ok := strings.CutSuffix(p.readRest(), "+OK\r\n")
 	if !ok || strings.HasPrefix(reply, "-") {
 		n.t.Fatalf("%v: %q", args, reply)
 	}

@@ -7,21 +7,21 @@ import (
 
 // A metric gives the time of the last successful reload, so operators can see whether all nodes
 // have the new configuration.
-func TestTimeOfTheLastReload(t *testing.T) {
+func TestMetricHasTimeOfLastReload(t *testing.T) {
 	t.Parallel()
 	const loaded = "gopush_config_loaded_timestamp_seconds"
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	writeFile(t, file, []byte(`log_level = "info"`))
-	n := serve(t, "--config", file)
-	started := n.count(loaded)
+	n := startNode(t, "--config", file)
+	started := n.metricValue(loaded)
 	n.reload(`msg="configuration reloaded"`)
-	reloaded := n.count(loaded)
+	reloaded := n.metricValue(loaded)
 	if started == 0 || reloaded <= started {
 		t.Errorf("%s is %f after the start and %f after a reload, want a later time", loaded, started, reloaded)
 	}
 	writeFile(t, file, []byte(`log_level = "loud"`))
 	n.reload(`msg="configuration not reloaded; the old one stays"`)
-	if now := n.count(loaded); now != reloaded {
+	if now := n.metricValue(loaded); now != reloaded {
 		t.Errorf("%s is %f after a reload that failed, want %f as before", loaded, now, reloaded)
 	}
 }

@@ -17,20 +17,20 @@ import (
 	"gopush/internal/testenv"
 )
 
-// page serves testdata/subscriber.html and collects the reports that the page posts.
-type page struct {
-	t      *testing.T
-	told   chan string   // the page's reports, in order
-	reload chan struct{} // closed when the page may reload
+// reportingPage serves testdata/subscriber.html and collects the reports that the page posts.
+type reportingPage struct {
+	t       *testing.T
+	reports chan string   // the page's reports, in order
+	reload  chan struct{} // closed when the page may reload
 }
 
-func (s *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *reportingPage) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/":
 		http.ServeFile(w, r, "testdata/subscriber.html")
 	case "/tell":
 		text, _ := io.ReadAll(r.Body)
-		s.told <- string(text)
+		s.reports <- string(text)
 	case "/reload":
 		select {
 		case <-s.reload:
@@ -42,19 +42,19 @@ func (s *page) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // next returns the page's next report.
-func (s *page) next() string {
+func (s *reportingPage) next() string {
 	s.t.Helper()
 	select {
-	case text := <-s.told:
+	case text := <-s.reports:
 		return text
-	case <-time.After(browserPatience):
+	case <-time.After(browserTimeout):
 		s.t.Fatal("the page tells nothing")
 		return ""
 	}
 }
 
 // expectMessages checks that the page receives the given messages in order.
-func (s *page) expectMessages(msgs ...string) {
+func (s *reportingPage) expectMessages(msgs ...string) {
 	s.t.Helper()
 	for _, want := range msgs {
 		if got := parseMessage(s.t, s.next()); string(got.Msg) != want || got.Prev == nil {
@@ -63,7 +63,7 @@ func (s *page) expectMessages(msgs ...string) {
 	}
 }
 
-func (s *page) expect(want string) {
+func (s *reportingPage) expect(want string) {
 	s.t.Helper()
 	if got := s.next(); got != want {
 		s.t.Fatalf("the page got %q, want %q", got, want)
@@ -72,11 +72,11 @@ func (s *page) expect(want string) {
 
 // A page in a real browser receives messages in order. After a reload, it receives the messages
 // that it missed.
-func TestBrowser(t *testing.T) { inBrowsers(t, testBrowserWebSocket) }
+func TestWebSocketInBrowser(t *testing.T) { forEachBrowser(t, testWebSocketInBrowser) }
 
-func testBrowserWebSocket(t *testing.T, b *browser) {
-	n := serve(t)
-	s := &page{t: t, told: make(chan string, 100), reload: make(chan struct{})}
+func testWebSocketInBrowser(t *testing.T, b *browser) {
+	n := startNode(t)
+	s := &reportingPage{t: t, reports: make(chan string, 100), reload: make(chan struct{})}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
 	n.push("k", `"before"`, "?expire=60")
@@ -84,9 +84,9 @@ func testBrowserWebSocket(t *testing.T, b *browser) {
 
 	s.expect("+h\r\n")
 	// the reply to a heartbeat and the stored message, in any order
-	greeted := []string{s.next(), s.next()}
-	if greeted[0] != "+h\r\n" && greeted[1] != "+h\r\n" {
-		t.Fatalf("the page got %q, want an answer to its heartbeat", greeted)
+	firstTwo := []string{s.next(), s.next()}
+	if firstTwo[0] != "+h\r\n" && firstTwo[1] != "+h\r\n" {
+		t.Fatalf("the page got %q, want an answer to its heartbeat", firstTwo)
 	}
 	text := strings.Repeat("long enough to be worth compressing ", 20)
 	n.push("k", `"žluťoučký 馬 🐎"`, "?expire=60")
@@ -118,13 +118,13 @@ func testBrowserWebSocket(t *testing.T, b *browser) {
 	s.expectMessages(`"live"`)
 }
 
-// TestNode subscribes with the built-in WebSocket of Node.js, which has the same API as in
-// browsers.
-func TestNode(t *testing.T) {
+// TestWebSocketInNodeJS subscribes with the built-in WebSocket of Node.js, which has the same API
+// as in browsers.
+func TestWebSocketInNodeJS(t *testing.T) {
 	t.Parallel()
 	program := testenv.Program(t, "node")
 	testenv.Need(t, "WebSocket in Node", exec.Command(program, "--experimental-websocket", "--eval", "0").Run)
-	n := serve(t)
+	n := startNode(t)
 	cmd := exec.CommandContext(t.Context(), program, "--experimental-websocket", "testdata/subscriber.mjs",
 		"ws://"+n.public[0]+"/sub?key=k&heartbeat=30&ver=1&mid=0")
 	cmd.Stderr = os.Stderr

@@ -17,15 +17,15 @@ func TestWebSocketLibrary(t *testing.T) {
 		"plain": websocket.CompressionDisabled, "deflate": websocket.CompressionNoContextTakeover,
 		"deflate, offering context takeover": websocket.CompressionContextTakeover,
 	}
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		for name, mode := range modes {
-			t.Run(name, func(t *testing.T) { useLibrary(t, n.in(t), mode) })
+			t.Run(name, func(t *testing.T) { testLibraryClient(t, n.withT(t), mode) })
 		}
 	})
 }
 
-func useLibrary(t *testing.T, n *node, mode websocket.CompressionMode) {
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+func testLibraryClient(t *testing.T, n *node, mode websocket.CompressionMode) {
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	c, resp, err := websocket.Dial(ctx, "ws://"+n.public[0]+"/sub?key=k&heartbeat=30&ver=1", &websocket.DialOptions{CompressionMode: mode})
 	if err != nil {
@@ -88,8 +88,8 @@ func pingWhileReading(ctx context.Context, c *websocket.Conn) error {
 
 func TestWebSocketLibrarySeesTheCode(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	n := startNode(t)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	c, _, err := websocket.Dial(ctx, "ws://"+n.public[0]+"/sub?key=k&heartbeat=1", nil)
 	if err != nil {

@@ -33,7 +33,7 @@ func inflate(t *testing.T, data string) string {
 	return string(got)
 }
 
-const offer = "Sec-WebSocket-Extensions: permessage-deflate"
+const deflateOffer = "Sec-WebSocket-Extensions: permessage-deflate"
 
 func TestDeflateNegotiation(t *testing.T) {
 	const accepted = "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
@@ -51,10 +51,10 @@ func TestDeflateNegotiation(t *testing.T) {
 		{"permessage-deflate; server_no_context_takeover; server_no_context_takeover", ""},
 		{"permessage-bzip2", ""},
 	}
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		for _, tt := range tests {
 			t.Run(tt.offer, func(t *testing.T) {
-				web := n.in(t).subscribeWS("k", "", "Sec-WebSocket-Extensions: "+tt.offer)
+				web := n.withT(t).subscribeWS("k", "", "Sec-WebSocket-Extensions: "+tt.offer)
 				if got := web.header.Get("Sec-WebSocket-Extensions"); got != tt.want {
 					t.Errorf("answered with %q, want %q", got, tt.want)
 				}
@@ -66,44 +66,44 @@ func TestDeflateNegotiation(t *testing.T) {
 // A message is compressed if that makes it shorter, and each is compressed independently. Other
 // messages and the protocol's own notices are sent uncompressed.
 func TestDeflatedMessages(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
-		web, plain := n.subscribeWS("k", "&ver=1&mid=0", offer), n.subscribeWS("k", "&ver=1&mid=0")
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
+		web, plain := n.subscribeWS("k", "&ver=1&mid=0", deflateOffer), n.subscribeWS("k", "&ver=1&mid=0")
 		for _, payload := range []string{strings.Repeat("again and again ", 100), strings.Repeat("again and again ", 100), "7", strings.Repeat("x", 1<<20)} {
 			n.push("k", payload, "?expire=60")
-			want := plain.message()
+			want := plain.readMessage()
 			switch first, got := web.readFrame(); {
-			case first == fin|rsv1|opText && len(got) < len(want):
+			case first == finBit|rsv1Bit|opText && len(got) < len(want):
 				if got := inflate(t, got); got != want {
 					t.Errorf("inflated to %.100s…, want %.100s…", got, want)
 				}
-			case first != fin|opText || got != want || len(payload) > 100:
+			case first != finBit|opText || got != want || len(payload) > 100:
 				t.Errorf("got the frame %#x of %d bytes %.100q, want %.100q", first, len(got), got, want)
 			}
 		}
-		n.remove("k")
-		again := n.subscribeWS("k", "&ver=1&mid=0", offer)
-		if first, notice := again.readFrame(); first != fin|opText || !strings.HasPrefix(notice, "+g ") {
+		n.deleteMessages("k")
+		again := n.subscribeWS("k", "&ver=1&mid=0", deflateOffer)
+		if first, notice := again.readFrame(); first != finBit|opText || !strings.HasPrefix(notice, "+g ") {
 			t.Errorf("got the frame %#x %q, want a notice, not compressed", first, notice)
 		}
 	})
 }
 
 func TestDeflatedHeartbeats(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
-		web := n.subscribeWS("k", "", offer)
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
+		web := n.subscribeWS("k", "", deflateOffer)
 		packed := deflate(t, "h")
 		for _, sent := range []string{
-			frame(fin|rsv1|opText, packed),
-			frame(fin|rsv1|opText, packed), // no context is taken over
-			frame(fin|opText, "h"),         // Compression is optional for each message.
-			frame(rsv1|opText, packed[:1]) + frame(fin|opPing, "x") + frame(fin|opContinuation, packed[1:]),
-			frame(fin|rsv1|opBinary, "\x01\x01\x00\xfe\xffh"), // a final block
+			maskedFrame(finBit|rsv1Bit|opText, packed),
+			maskedFrame(finBit|rsv1Bit|opText, packed), // no context is taken over
+			maskedFrame(finBit|opText, "h"),            // Compression is optional for each message.
+			maskedFrame(rsv1Bit|opText, packed[:1]) + maskedFrame(finBit|opPing, "x") + maskedFrame(finBit|opContinuation, packed[1:]),
+			maskedFrame(finBit|rsv1Bit|opBinary, "\x01\x01\x00\xfe\xffh"), // a final block
 			// a stored (uncompressed) deflate block
-			frame(fin|rsv1|opText, "\x00\x01\x00\xfe\xffh\x00"),
+			maskedFrame(finBit|rsv1Bit|opText, "\x00\x01\x00\xfe\xffh\x00"),
 		} {
 			web.send(sent)
 			if strings.Count(sent, frameMask) == 3 {
-				web.expectFrame(fin|opPong, "x")
+				web.expectFrame(finBit|opPong, "x")
 			}
 			web.expectText("+h\r\n")
 		}
@@ -116,24 +116,24 @@ func TestDeflateBadFrames(t *testing.T) {
 		name, sent string
 		code       int
 	}{
-		{"what inflates to 8 MiB", frame(fin|rsv1|opBinary, bomb), 1009},
-		{"what inflates to more than the limit", frame(fin|rsv1|opBinary, deflate(t, strings.Repeat("x", 1<<16+1))), 1009},
-		{"no deflated data", frame(fin|rsv1|opText, "\xff\xff\xff"), 1007},
-		{"data behind the final block", frame(fin|rsv1|opText, "\x01\x01\x00\xfe\xffhmore"), 1007},
-		{"half of it", frame(fin|rsv1|opText, "\x00\x05\x00\xfa\xffh"), 1007},
-		{"text that is not UTF-8 when inflated", frame(fin|rsv1|opText, deflate(t, "\xff")), 1007},
-		{"a compressed ping", frame(fin|rsv1|opPing, "x"), 1002},
-		{"a compressed close", frame(fin|rsv1|opClose, ""), 1002},
-		{"a compressed continuation", frame(opText, "h") + frame(fin|rsv1|opContinuation, ""), 1002},
-		{"RSV2 beside RSV1", frame(fin|rsv1|0x20|opText, "h"), 1002},
+		{"what inflates to 8 MiB", maskedFrame(finBit|rsv1Bit|opBinary, bomb), 1009},
+		{"what inflates to more than the limit", maskedFrame(finBit|rsv1Bit|opBinary, deflate(t, strings.Repeat("x", 1<<16+1))), 1009},
+		{"no deflated data", maskedFrame(finBit|rsv1Bit|opText, "\xff\xff\xff"), 1007},
+		{"data behind the final block", maskedFrame(finBit|rsv1Bit|opText, "\x01\x01\x00\xfe\xffhmore"), 1007},
+		{"half of it", maskedFrame(finBit|rsv1Bit|opText, "\x00\x05\x00\xfa\xffh"), 1007},
+		{"text that is not UTF-8 when inflated", maskedFrame(finBit|rsv1Bit|opText, deflate(t, "\xff")), 1007},
+		{"a compressed ping", maskedFrame(finBit|rsv1Bit|opPing, "x"), 1002},
+		{"a compressed close", maskedFrame(finBit|rsv1Bit|opClose, ""), 1002},
+		{"a compressed continuation", maskedFrame(opText, "h") + maskedFrame(finBit|rsv1Bit|opContinuation, ""), 1002},
+		{"RSV2 beside RSV1", maskedFrame(finBit|rsv1Bit|0x20|opText, "h"), 1002},
 	}
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		w := newWitness(n)
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
-				n := n.in(t)
-				before := n.closed("bad_frame")
-				web := n.subscribeWS("k", "", offer)
+				n := n.withT(t)
+				before := n.closedCount("bad_frame")
+				web := n.subscribeWS("k", "", deflateOffer)
 				web.send(tt.sent)
 				web.expectClose(tt.code)
 				web.Close()

@@ -8,25 +8,25 @@ import (
 )
 
 func TestWebSocketHandshake(t *testing.T) {
-	usual := handshake("k", "")
+	usual := wsHandshake("k", "")
 	tests := []struct{ name, request string }{
-		{"as browsers send it", handshake("k", "", "Origin: http://localhost:3000", "User-Agent: x", "Pragma: no-cache", "Cookie: a=b")},
+		{"as browsers send it", wsHandshake("k", "", "Origin: http://localhost:3000", "User-Agent: x", "Pragma: no-cache", "Cookie: a=b")},
 		{"names and values in other cases", strings.NewReplacer(
 			"Upgrade: websocket", "uPGRADE: WebSocket", "Connection: Upgrade", "CONNECTION: upgrade",
 			"Sec-WebSocket-Key", "sec-websocket-key").Replace(usual)},
 		{"lists of tokens", strings.NewReplacer(
 			"Upgrade: websocket", "Upgrade: h2c, websocket", "Connection: Upgrade", "Connection: keep-alive, Upgrade").Replace(usual)},
-		{"unknown parameters", handshake("k", "&x=y&heartbeats=1&callback=f")},
-		{"a protocol", handshake("k", "", "Sec-WebSocket-Protocol: chat, superchat")},
-		{"an unknown extension", handshake("k", "", "Sec-WebSocket-Extensions: x-unknown; a=1")},
+		{"unknown parameters", wsHandshake("k", "&x=y&heartbeats=1&callback=f")},
+		{"a protocol", wsHandshake("k", "", "Sec-WebSocket-Protocol: chat, superchat")},
+		{"an unknown extension", wsHandshake("k", "", "Sec-WebSocket-Extensions: x-unknown; a=1")},
 		{"bare line feeds", strings.ReplaceAll(usual, "\r\n", "\n")},
 	}
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
 				p := dial(t, n.public[0])
 				p.send(tt.request)
-				web := p.upgraded()
+				web := p.readUpgrade()
 				web.expectText("+h\r\n")
 				for _, name := range []string{"Sec-WebSocket-Protocol", "Sec-WebSocket-Extensions"} {
 					if got := web.header.Values(name); got != nil {
@@ -39,16 +39,16 @@ func TestWebSocketHandshake(t *testing.T) {
 }
 
 func TestWebSocketHandshakeInPieces(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		p := dial(t, n.public[0])
-		p.sendBytewise(handshake("k", "") + frame(fin|opText, "h"))
-		web := p.upgraded()
+		p.sendBytewise(wsHandshake("k", "") + maskedFrame(finBit|opText, "h"))
+		web := p.readUpgrade()
 		web.expectText("+h\r\n")
 		web.expectText("+h\r\n")
 
 		p = dial(t, n.public[0])
-		p.send(handshake("k", "") + strings.Repeat(frame(fin|opText, "h"), 3)) // in one packet
-		web = p.upgraded()
+		p.send(wsHandshake("k", "") + strings.Repeat(maskedFrame(finBit|opText, "h"), 3)) // in one packet
+		web = p.readUpgrade()
 		for range 4 {
 			web.expectText("+h\r\n")
 		}
@@ -57,15 +57,15 @@ func TestWebSocketHandshakeInPieces(t *testing.T) {
 
 func TestWebSocketMessages(t *testing.T) {
 	const spare = len(`{"msg":"","mid":17000000000000000,"gid":0}`)
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		modern, old := n.subscribeWS("a k/ž", "&ver=1&token=any"), n.subscribeWS("a k/ž", "&ver=&token=")
 		check := func(payload, wantModern, wantOld string) {
 			t.Helper()
 			n.push(url.PathEscape("a k/ž"), payload, "?expire=0")
-			got := modern.message()
-			mid := parseMessage(t, got).Mid
-			for got, msg := range map[string]string{got: wantModern, old.message(): wantOld} {
-				if want := fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0}`, msg, mid); got != want {
+			got := modern.readMessage()
+			id := parseMessage(t, got).ID
+			for got, msg := range map[string]string{got: wantModern, old.readMessage(): wantOld} {
+				if want := fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0}`, msg, id); got != want {
 					t.Fatalf("got %.200s, want %.200s", got, want)
 				}
 			}
@@ -82,33 +82,33 @@ func TestWebSocketMessages(t *testing.T) {
 
 // The message "h" is a heartbeat, however it is framed.
 func TestWebSocketHeartbeats(t *testing.T) {
-	ping := frame(fin|opPing, "are you there?")
+	ping := maskedFrame(finBit|opPing, "are you there?")
 	tests := []struct {
 		name, sent string
 		pongs      []string
 	}{
-		{"text", frame(fin|opText, "h"), nil},
-		{"binary", frame(fin|opBinary, "h"), nil},
-		{"with a line end", frame(fin|opText, "h\r\n"), nil},
-		{"fragments", frame(opText, "h") + frame(fin|opContinuation, ""), nil},
-		{"empty fragments", frame(opText, "") + frame(opContinuation, "") + frame(opContinuation, "h") + frame(fin|opContinuation, ""), nil},
-		{"a ping between fragments", frame(opText, "") + ping + frame(fin|opContinuation, "h"), []string{"are you there?"}},
-		{"pings around it", frame(fin|opPing, "") + frame(fin|opPing, strings.Repeat("x", 125)) + frame(fin|opText, "h"), []string{"", strings.Repeat("x", 125)}},
-		{"a pong that nobody asked for", frame(fin|opPong, "x") + frame(fin|opText, "h"), nil},
+		{"text", maskedFrame(finBit|opText, "h"), nil},
+		{"binary", maskedFrame(finBit|opBinary, "h"), nil},
+		{"with a line end", maskedFrame(finBit|opText, "h\r\n"), nil},
+		{"fragments", maskedFrame(opText, "h") + maskedFrame(finBit|opContinuation, ""), nil},
+		{"empty fragments", maskedFrame(opText, "") + maskedFrame(opContinuation, "") + maskedFrame(opContinuation, "h") + maskedFrame(finBit|opContinuation, ""), nil},
+		{"a ping between fragments", maskedFrame(opText, "") + ping + maskedFrame(finBit|opContinuation, "h"), []string{"are you there?"}},
+		{"pings around it", maskedFrame(finBit|opPing, "") + maskedFrame(finBit|opPing, strings.Repeat("x", 125)) + maskedFrame(finBit|opText, "h"), []string{"", strings.Repeat("x", 125)}},
+		{"a pong that nobody asked for", maskedFrame(finBit|opPong, "x") + maskedFrame(finBit|opText, "h"), nil},
 	}
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		web := n.subscribeWS("k", "")
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
-				web := web.in(t)
+				web := web.withT(t)
 				web.send(tt.sent)
 				for _, pong := range tt.pongs {
-					web.expectFrame(fin|opPong, pong)
+					web.expectFrame(finBit|opPong, pong)
 				}
 				web.expectText("+h\r\n")
 				web.sendBytewise(tt.sent)
 				for _, pong := range tt.pongs {
-					web.expectFrame(fin|opPong, pong)
+					web.expectFrame(finBit|opPong, pong)
 				}
 				web.expectText("+h\r\n")
 			})
@@ -128,15 +128,15 @@ func TestWebSocketCloseHandshake(t *testing.T) {
 		{"service restart", closeFrame(1012, ""), 1012},
 		{"a code of libraries", closeFrame(3000, ""), 3000},
 		{"a code of applications, with the longest reason", closeFrame(4999, strings.Repeat("é", 61)+"x"), 4999},
-		{"no code", frame(fin|opClose, ""), 1000},
-		{"frames after it", closeFrame(1000, "") + frame(fin|opText, "h") + unmasked(fin|opText, "x"), 1000},
-		{"between fragments", frame(opText, "h") + closeFrame(1001, ""), 1001},
+		{"no code", maskedFrame(finBit|opClose, ""), 1000},
+		{"frames after it", closeFrame(1000, "") + maskedFrame(finBit|opText, "h") + unmaskedFrame(finBit|opText, "x"), 1000},
+		{"between fragments", maskedFrame(opText, "h") + closeFrame(1001, ""), 1001},
 	}
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
-				n := n.in(t)
-				before := n.closed("peer_closed")
+				n := n.withT(t)
+				before := n.closedCount("peer_closed")
 				web := n.subscribeWS("k", "")
 				web.send(tt.sent)
 				web.expectClose(tt.code)
@@ -149,9 +149,9 @@ func TestWebSocketCloseHandshake(t *testing.T) {
 
 // When the node closes a WebSocket, the close code tells the client why.
 func TestWebSocketIsClosedWithACode(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		kicked, other := n.subscribeWS("kicked", ""), n.subscribeWS("other", "")
-		if a := do(t, "DELETE", n.adminURL("/v1/keys/kicked/connections"), ""); a.body != `{"closed":1}` {
+		if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/kicked/connections"), ""); a.body != `{"closed":1}` {
 			t.Errorf("kick answered %d %s", a.status, a.body)
 		}
 		kicked.expectClose(1008)

@@ -22,11 +22,11 @@ import (
 
 const timeRequest = "GET /1/time/get HTTP/1.1\r\nHost: example.com\r\n\r\n"
 
-// plainRequest sends an ordinary HTTP request, and checks that it succeeds and that the connection
-// stays open.
-func (p *peer) plainRequest() {
+// expectPlainRequest sends an ordinary HTTP request, and checks that it succeeds and that the
+// connection stays open.
+func (p *rawConn) expectPlainRequest() {
 	p.t.Helper()
-	if resp, body := p.request(timeRequest); resp.StatusCode != http.StatusOK || resp.Close || !strings.Contains(body, `"ret":0`) {
+	if resp, body := p.roundTrip(timeRequest); resp.StatusCode != http.StatusOK || resp.Close || !strings.Contains(body, `"ret":0`) {
 		p.t.Fatalf("got %s %s, want a time and the connection kept", resp.Status, body)
 	}
 }
@@ -34,56 +34,56 @@ func (p *peer) plainRequest() {
 // A connection that has served HTTP requests can be upgraded to a WebSocket, however the requests
 // are split into packets.
 func TestWebSocketOnAKeptAliveConnection(t *testing.T) {
-	onEngines(t, nil, func(t *testing.T, n *node) {
+	forEachEngine(t, nil, func(t *testing.T, n *node) {
 		t.Run("one after the other", func(t *testing.T) {
-			p := n.in(t).dialPublic()
-			p.plainRequest()
-			p.plainRequest()
-			p.send(handshake("k", "&ver=1"))
-			p.upgraded().use(n.in(t))
+			p := n.withT(t).dialPublic()
+			p.expectPlainRequest()
+			p.expectPlainRequest()
+			p.send(wsHandshake("k", "&ver=1"))
+			p.readUpgrade().exerciseSubscriber(n.withT(t))
 		})
 		t.Run("all in one packet", func(t *testing.T) {
-			p := n.in(t).dialPublic()
+			p := n.withT(t).dialPublic()
 			// This is more than the node reads at once.
-			unasked := strings.Repeat(frame(fin|opPong, strings.Repeat("x", 100)), 100)
-			p.send(timeRequest + timeRequest + handshake("k", "&ver=1") + unasked + frame(fin|opText, "h"))
-			p.request("")
-			p.request("")
-			web := p.upgraded()
+			unsolicited := strings.Repeat(maskedFrame(finBit|opPong, strings.Repeat("x", 100)), 100)
+			p.send(timeRequest + timeRequest + wsHandshake("k", "&ver=1") + unsolicited + maskedFrame(finBit|opText, "h"))
+			p.roundTrip("")
+			p.roundTrip("")
+			web := p.readUpgrade()
 			web.expectText("+h\r\n")
 			web.expectText("+h\r\n")
 			web.send(closeFrame(1000, ""))
 			web.expectClose(1000)
 		})
 		t.Run("refused", func(t *testing.T) {
-			p := n.in(t).dialPublic()
-			p.plainRequest()
-			p.send(handshake("", ""))
-			web := p.upgraded()
+			p := n.withT(t).dialPublic()
+			p.expectPlainRequest()
+			p.send(wsHandshake("", ""))
+			web := p.readUpgrade()
 			web.expectText("-p\r\n")
 			web.expectClose(1008)
 		})
 		eventually(t, "no connection is counted as open but that of the metrics", func() bool {
-			return n.count("gopush_connections") <= 2 // The test's pushes also use one connection.
+			return n.metricValue("gopush_connections") <= 2 // The test's pushes also use one connection.
 		})
 	})
 }
 
-func (n *node) dialPublic() *peer {
+func (n *node) dialPublic() *rawConn {
 	n.t.Helper()
 	return dial(n.t, n.public[0])
 }
 
-// use exercises a new subscriber of k. It expects the greeting, a pushed message and the reply to a
-// heartbeat, and then closes the connection.
-func (p *wsPeer) use(n *node) {
+// exerciseSubscriber exercises a new subscriber of k. It expects the greeting, a pushed message and
+// the reply to a heartbeat, and then closes the connection.
+func (p *wsConn) exerciseSubscriber(n *node) {
 	p.t.Helper()
 	p.expectText("+h\r\n")
 	n.push("k", `"hello"`, "?expire=0")
 	if m := p.next(); string(m.Msg) != `"hello"` {
 		p.t.Errorf("got %s", m.Msg)
 	}
-	p.send(frame(fin|opText, "h"))
+	p.send(maskedFrame(finBit|opText, "h"))
 	p.expectText("+h\r\n")
 	p.send(closeFrame(1000, ""))
 	p.expectClose(1000)
@@ -136,22 +136,22 @@ func writeFile(t *testing.T, name string, data []byte) {
 func TestTLS(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := selfSigned(t, t.TempDir())
-	n := serve(t, "--first-packet-timeout", "1s", "--public", "127.0.0.1:0?tls_cert="+url.QueryEscape(cert)+"&tls_key="+url.QueryEscape(key))
+	n := startNode(t, "--first-packet-timeout", "1s", "--public", "127.0.0.1:0?tls_cert="+url.QueryEscape(cert)+"&tls_key="+url.QueryEscape(key))
 	secure := n.public[1]
-	dialTLS := func(t *testing.T) *peer {
+	dialTLS := func(t *testing.T) *rawConn {
 		p := dial(t, secure)
 		c := tls.Client(p.Conn, &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"})
-		return &peer{t, c, bufio.NewReader(c)}
+		return &rawConn{t, c, bufio.NewReader(c)}
 	}
 	silent := dial(t, secure)
 	w := newWitness(n)
 
 	t.Run("legacy RESP", func(t *testing.T) {
 		p := dialTLS(t)
-		p.sendBytewise(command("sub", "k", "30", "", "1") + "hh")
+		p.sendBytewise(encodeCommand("sub", "k", "30", "", "1") + "hh")
 		p.expect("+h\r\n+h\r\n+h\r\n")
-		n.in(t).push("k", strings.Repeat("x", 100_000), "?expire=0")
-		if got := len(p.message()); got < 100_000 {
+		n.withT(t).push("k", strings.Repeat("x", 100_000), "?expire=0")
+		if got := len(p.readMessage()); got < 100_000 {
 			t.Errorf("got a message of %d bytes", got)
 		}
 		p.closeWrite()
@@ -159,24 +159,24 @@ func TestTLS(t *testing.T) {
 	})
 	t.Run("legacy RESP, refused", func(t *testing.T) {
 		p := dialTLS(t)
-		p.send(command("sub", "k", "29"))
+		p.send(encodeCommand("sub", "k", "29"))
 		p.expectEnd("-p\r\n")
 	})
 	t.Run("WebSocket", func(t *testing.T) {
 		p := dialTLS(t)
-		p.send(handshake("k", "&ver=1"))
-		p.upgraded().use(n.in(t))
+		p.send(wsHandshake("k", "&ver=1"))
+		p.readUpgrade().exerciseSubscriber(n.withT(t))
 	})
 	t.Run("WebSocket after HTTP", func(t *testing.T) {
 		p := dialTLS(t)
-		p.plainRequest()
-		p.send(handshake("k", "&ver=1"))
-		p.upgraded().use(n.in(t))
+		p.expectPlainRequest()
+		p.send(wsHandshake("k", "&ver=1"))
+		p.readUpgrade().exerciseSubscriber(n.withT(t))
 	})
 	t.Run("no TLS", func(t *testing.T) {
 		p := dial(t, secure)
-		p.send(command("sub", "k", "30"))
-		if rest, _ := p.r.ReadString(0); strings.Contains(rest, "+h") {
+		p.send(encodeCommand("sub", "k", "30"))
+		if rest, _ := p.reader.ReadString(0); strings.Contains(rest, "+h") {
 			t.Errorf("answered without TLS: %q", rest)
 		}
 	})
@@ -186,7 +186,7 @@ func TestTLS(t *testing.T) {
 }
 
 func TestAllowedOrigins(t *testing.T) {
-	onEngines(t, []string{"--allowed-origins", "https://good.example"}, func(t *testing.T, n *node) {
+	forEachEngine(t, []string{"--allowed-origins", "https://good.example"}, func(t *testing.T, n *node) {
 		n.subscribeWS("k", "", "Origin: https://good.example")
 		n.subscribeWS("k", "") // A request without Origin does not come from a web page.
 		refused := []string{"https://evil.example", "http://good.example", "https://good.example.evil.example", "null"}
@@ -194,9 +194,9 @@ func TestAllowedOrigins(t *testing.T) {
 			for _, before := range []string{"", timeRequest} {
 				p := n.dialPublic()
 				if before != "" {
-					p.plainRequest()
+					p.expectPlainRequest()
 				}
-				if resp, body := p.request(handshake("k", "", "Origin: "+origin)); resp.StatusCode != http.StatusForbidden {
+				if resp, body := p.roundTrip(wsHandshake("k", "", "Origin: "+origin)); resp.StatusCode != http.StatusForbidden {
 					t.Errorf("origin %s is answered with %s %s, want 403", origin, resp.Status, body)
 				}
 				p.Close()

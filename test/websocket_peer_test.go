@@ -9,16 +9,16 @@ import (
 	"testing"
 )
 
-// wsPeer is a low-level WebSocket client. It works with raw frames, so tests can send invalid ones.
-type wsPeer struct {
-	*peer
+// wsConn is a low-level WebSocket client. It works with raw frames, so tests can send invalid ones.
+type wsConn struct {
+	*rawConn
 	header http.Header // the headers of the handshake response
 }
 
 // The first byte of a frame, RFC 6455 section 5.2.
 const (
-	fin  = 0x80
-	rsv1 = 0x40
+	finBit  = 0x80
+	rsv1Bit = 0x40
 
 	opContinuation = 0x0
 	opText         = 0x1
@@ -34,9 +34,9 @@ const (
 	wsAccept = "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
 )
 
-// handshake returns a WebSocket request that subscribes to key. more holds further query parameters
-// and must be empty or begin with &.
-func handshake(key, more string, headers ...string) string {
+// wsHandshake returns a WebSocket request that subscribes to key. more holds further query
+// parameters and must be empty or begin with &.
+func wsHandshake(key, more string, headers ...string) string {
 	lines := append([]string{
 		"GET /sub?key=" + url.QueryEscape(key) + "&heartbeat=60" + more + " HTTP/1.1",
 		"Host: example.com", "Upgrade: websocket", "Connection: Upgrade",
@@ -46,41 +46,43 @@ func handshake(key, more string, headers ...string) string {
 }
 
 // upgrade opens a WebSocket connection and leaves everything after the handshake to be read.
-func (n *node) upgrade(key, more string, headers ...string) *wsPeer {
+func (n *node) upgrade(key, more string, headers ...string) *wsConn {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
-	p.send(handshake(key, more, headers...))
-	return p.upgraded()
+	p.send(wsHandshake(key, more, headers...))
+	return p.readUpgrade()
 }
 
-// upgraded reads the answer to a handshake.
-func (p *peer) upgraded() *wsPeer {
+// readUpgrade reads the answer to a handshake.
+func (p *rawConn) readUpgrade() *wsConn {
 	p.t.Helper()
-	resp, err := http.ReadResponse(p.r, nil)
+	resp, err := http.ReadResponse(p.reader, nil)
 	if err != nil {
 		p.t.Fatal(err)
 	}
 	if resp.StatusCode != http.StatusSwitchingProtocols || resp.Header.Get("Sec-WebSocket-Accept") != wsAccept {
 		p.t.Fatalf("handshake answered with %s, %v", resp.Status, resp.Header)
 	}
-	return &wsPeer{p, resp.Header}
+	return &wsConn{p, resp.Header}
 }
 
 // subscribeWS opens a WebSocket connection and subscribes.
-func (n *node) subscribeWS(key, more string, headers ...string) *wsPeer {
+func (n *node) subscribeWS(key, more string, headers ...string) *wsConn {
 	n.t.Helper()
 	p := n.upgrade(key, more, headers...)
 	p.expectText("+h\r\n")
 	return p
 }
 
-// in returns a copy of p that reports failures to the subtest t.
-func (p *wsPeer) in(t *testing.T) *wsPeer {
-	return &wsPeer{&peer{t, p.Conn, p.r}, p.header}
+// withT returns a copy of p that reports failures to the subtest t.
+func (p *wsConn) withT(t *testing.T) *wsConn {
+	return &wsConn{&rawConn{t, p.Conn, p.reader}, p.header}
 }
 
-// frame returns a masked frame, as clients send it.
-func frame(first byte, payload string) string { return announce(first, len(payload)) + mask(payload) }
+// maskedFrame returns a masked frame, as clients send it.
+func maskedFrame(first byte, payload string) string {
+	return frameHeader(first, len(payload)) + mask(payload)
+}
 
 // mask returns payload masked with frameMask.
 func mask(payload string) string {
@@ -93,8 +95,8 @@ func mask(payload string) string {
 
 const frameMask = "\x12\x34\xab\xcd"
 
-// announce returns the header of a masked frame with the given payload length.
-func announce(first byte, length int) string {
+// frameHeader returns the header of a masked frame with the given payload length.
+func frameHeader(first byte, length int) string {
 	head := []byte{first}
 	switch {
 	case length < 126:
@@ -107,66 +109,66 @@ func announce(first byte, length int) string {
 	return string(head) + frameMask
 }
 
-// unmasked returns a frame without a mask, which clients must not send.
-func unmasked(first byte, payload string) string {
+// unmaskedFrame returns a frame without a mask, which clients must not send.
+func unmaskedFrame(first byte, payload string) string {
 	return string([]byte{first, byte(len(payload))}) + payload
 }
 
 // closeFrame is a client's close frame with code and reason.
 func closeFrame(code uint16, reason string) string {
-	return frame(fin|opClose, string(binary.BigEndian.AppendUint16(nil, code))+reason)
+	return maskedFrame(finBit|opClose, string(binary.BigEndian.AppendUint16(nil, code))+reason)
 }
 
 // readFrame reads one frame, which must not be masked.
-func (p *wsPeer) readFrame() (first byte, payload string) {
+func (p *wsConn) readFrame() (first byte, payload string) {
 	p.t.Helper()
 	head := make([]byte, 2)
-	p.fill(head)
+	p.readFull(head)
 	length := uint64(head[1])
 	switch head[1] {
 	case 126:
 		long := make([]byte, 2)
-		p.fill(long)
+		p.readFull(long)
 		length = uint64(binary.BigEndian.Uint16(long))
 	case 127:
 		long := make([]byte, 8)
-		p.fill(long)
+		p.readFull(long)
 		length = binary.BigEndian.Uint64(long)
 	}
 	if head[1]&0x80 != 0 || length > 1<<24 {
 		p.t.Fatalf("a frame begins with % x", head)
 	}
 	body := make([]byte, length)
-	p.fill(body)
+	p.readFull(body)
 	return head[0], string(body)
 }
 
-func (p *wsPeer) fill(b []byte) {
+func (p *wsConn) readFull(b []byte) {
 	p.t.Helper()
-	if n, err := io.ReadFull(p.r, b); err != nil {
+	if n, err := io.ReadFull(p.reader, b); err != nil {
 		p.t.Fatalf("want %d bytes of a frame, got %q and %v", len(b), b[:n], err)
 	}
 }
 
 // expectFrame reads exactly one frame.
-func (p *wsPeer) expectFrame(wantFirst byte, want string) {
+func (p *wsConn) expectFrame(wantFirst byte, want string) {
 	p.t.Helper()
 	if first, payload := p.readFrame(); first != wantFirst || payload != want {
 		p.t.Fatalf("got the frame %#x %.200q, want %#x %.200q", first, payload, wantFirst, want)
 	}
 }
 
-func (p *wsPeer) expectText(want string) {
+func (p *wsConn) expectText(want string) {
 	p.t.Helper()
-	p.expectFrame(fin|opText, want)
+	p.expectFrame(finBit|opText, want)
 }
 
 // expectClose reads a Close frame with the given code, followed by the end of the connection. It
 // returns the close reason.
-func (p *wsPeer) expectClose(code int) (reason string) {
+func (p *wsConn) expectClose(code int) (reason string) {
 	p.t.Helper()
 	first, payload := p.readFrame()
-	if first != fin|opClose || len(payload) < 2 {
+	if first != finBit|opClose || len(payload) < 2 {
 		p.t.Fatalf("got the frame %#x %q, want a close frame with code %d", first, payload, code)
 	}
 	if got := int(binary.BigEndian.Uint16([]byte(payload))); got != code {
@@ -176,27 +178,27 @@ func (p *wsPeer) expectClose(code int) (reason string) {
 	return payload[2:]
 }
 
-// message reads one message, which is one text frame, not compressed.
-func (p *wsPeer) message() string {
+// readMessage reads one message, which is one text frame, not compressed.
+func (p *wsConn) readMessage() string {
 	p.t.Helper()
 	first, payload := p.readFrame()
-	if first != fin|opText {
+	if first != finBit|opText {
 		p.t.Fatalf("got the frame %#x %.200q, want a message", first, payload)
 	}
 	return payload
 }
 
-func (p *wsPeer) next() legacyMessage {
+func (p *wsConn) next() subscriberMessage {
 	p.t.Helper()
-	return parseMessage(p.t, p.message())
+	return parseMessage(p.t, p.readMessage())
 }
 
-// request sends an HTTP request over p and reads the answer.
-func (p *peer) request(text string) (*http.Response, string) {
+// roundTrip sends an HTTP request over p and reads the answer.
+func (p *rawConn) roundTrip(text string) (*http.Response, string) {
 	p.t.Helper()
-	p.write(text)
+	p.trySend(text)
 	method, _, _ := strings.Cut(text, " ")
-	resp, err := http.ReadResponse(p.r, &http.Request{Method: method})
+	resp, err := http.ReadResponse(p.reader, &http.Request{Method: method})
 	if err != nil {
 		p.t.Fatalf("%.60q was answered with %v", text, err)
 	}

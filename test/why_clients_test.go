@@ -10,7 +10,7 @@ import (
 // acknowledged.
 func TestWhyOfConsumerGroup(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	c, ctx := blockingClient(t, n), t.Context()
 	if err := c.XGroupCreateMkStream(ctx, "k", "mailer", "0").Err(); err != nil {
 		t.Fatal(err)
@@ -32,8 +32,8 @@ func TestWhyOfConsumerGroup(t *testing.T) {
 // acknowledged it in TCP.
 func TestWhyOfStoppedProgram(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--min-heartbeat", "1s")
-	killed := n.come("127.0.0.2", "killed", "", "")
+	n := startNode(t, "--min-heartbeat", "1s")
+	killed := n.subscribeFrom("127.0.0.2", "killed", "", "")
 	id := n.pushID("killed", "1", "")
 	// The node cannot know better yet.
 	n.expectWhy("killed", id, "delivered", "its machine has acknowledged")
@@ -41,10 +41,10 @@ func TestWhyOfStoppedProgram(t *testing.T) {
 	n.expectWhy("killed", id, "unconfirmed", "The client program stopped")
 
 	hangs := dialFrom(t, "127.0.0.2", n.public[0])
-	hangs.send(command("sub", "hangs", "1", "", "1"))
+	hangs.send(encodeCommand("sub", "hangs", "1", "", "1"))
 	hangs.expect("+h\r\n")
 	id = n.pushID("hangs", "1", "")
-	eventually(t, "it is closed", func() bool { return n.closed("heartbeat_timeout") > 0 })
+	eventually(t, "it is closed", func() bool { return n.closedCount("heartbeat_timeout") > 0 })
 	n.expectWhy("hangs", id, "unconfirmed", "The client program stopped")
 }
 
@@ -52,11 +52,11 @@ func TestWhyOfStoppedProgram(t *testing.T) {
 // client, because one may read a message that another does not.
 func TestWhyOfRoomAtOnePosition(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	first := n.pushID("room", "1", "")
-	var all []*peer
+	var all []*rawConn
 	for range 3 {
-		all = append(all, n.come("127.0.0.2", "room", "", midOf(t, first)))
+		all = append(all, n.subscribeFrom("127.0.0.2", "room", "", numericID(t, first)))
 	}
 	id := n.pushID("room", "2", "")
 	n.expectWhy("room", id, "delivered", "all 3 clients")
@@ -70,8 +70,8 @@ func TestWhyOfRoomAtOnePosition(t *testing.T) {
 // A Centrifuge client has many channels on one connection, and /v1/why answers for each separately.
 func TestWhyOfCentrifugeClient(t *testing.T) {
 	t.Parallel()
-	n := serve(t, "--rules", "$=subscribe:token")
-	c := centrifugeKindOf("js-json").connect(t, centrifugeRequest{URL: n.public[0]})
+	n := startNode(t, "--rules", "$=subscribe:token")
+	c := centrifugeSDKNamed("js-json").connect(t, centrifugeRequest{URL: n.public[0]})
 	c.subscribe("a", "b", "c")
 	id := n.pushID("a", `"1"`, "")
 	c.next("publication", "a")
@@ -91,7 +91,7 @@ func TestWhyOfCentrifugeClient(t *testing.T) {
 	n = n.restart()
 	missed := n.pushID("a", `"2"`, "")
 	n.expectWhy("a", missed, "waiting", "was killed")
-	c = centrifugeKindOf("js-json").connect(t, centrifugeRequest{URL: n.public[0]})
+	c = centrifugeSDKNamed("js-json").connect(t, centrifugeRequest{URL: n.public[0]})
 	c.subscribe("a", "b", "c")
 	later := n.pushID("a", `"3"`, "")
 	c.next("publication", "a")

@@ -17,12 +17,12 @@ import (
 
 // A command that is given the wrong address says what it found there and exits. If it reached the
 // wrong listener of a node, it also names the right address.
-func TestCommandsSayWhatIsWrongWithAnAddress(t *testing.T) {
+func TestCommandsExplainWrongAddress(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
 	cert, key := ca.sign("server", time.Hour)
-	secured := listening("127.0.0.1:0", cert, key, "")
-	n := serve(t, "--public", secured, "--admin", secured)
+	secured := tlsListener("127.0.0.1:0", cert, key, "")
+	n := startNode(t, "--public", secured, "--admin", secured)
 	public, publicTLS, admin, adminTLS := n.public[0], n.public[1], n.admin[0], n.admin[1]
 	site := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(site.Close)
@@ -60,8 +60,8 @@ func TestCommandsSayWhatIsWrongWithAnAddress(t *testing.T) {
 			t.Run(strings.Join(args, " "), func(t *testing.T) {
 				t.Parallel()
 				if tt.want == "" {
-					sub := invoke(t, nil, "", args...)
-					sub.said(`subscribed to "k"`)
+					sub := startCommand(t, nil, "", args...)
+					sub.awaitStderr(`subscribed to "k"`)
 					return
 				}
 				if _, stderr, code := runCommand(t, "", args...); code != 1 || !strings.Contains(stderr, tt.want) {
@@ -103,7 +103,7 @@ func fakeZooKeeper(t *testing.T) (addr string) {
 // A subscriber keeps retrying while a proxy cannot reach the node.
 func TestSubWaitsForANodeBehindAProxy(t *testing.T) {
 	t.Parallel()
-	n := serve(t)
+	n := startNode(t)
 	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.public[0]})
 	var down atomic.Bool
 	down.Store(true)
@@ -115,10 +115,10 @@ func TestSubWaitsForANodeBehindAProxy(t *testing.T) {
 		node.ServeHTTP(w, r)
 	}))
 	t.Cleanup(proxy.Close)
-	sub := invoke(t, nil, "", "sub", "--addr", "ws"+strings.TrimPrefix(proxy.URL, "http"), "--count", "1", "k")
-	sub.said("reconnecting in")
+	sub := startCommand(t, nil, "", "sub", "--addr", "ws"+strings.TrimPrefix(proxy.URL, "http"), "--count", "1", "k")
+	sub.awaitStderr("reconnecting in")
 	down.Store(false)
-	sub.said(`subscribed to "k"`)
+	sub.awaitStderr(`subscribed to "k"`)
 	n.push("k", "hello", "")
 	if code := sub.wait(); code != 0 || sub.stdout.String() != "hello\n" {
 		t.Errorf("gopush sub ended with %d and printed %q%s", code, sub.stdout, sub.stderr)
@@ -131,11 +131,11 @@ func TestWrongSchemeIsAnswered(t *testing.T) {
 	t.Parallel()
 	ca := newAuthority(t, "ca")
 	cert, key := ca.sign("server", time.Hour)
-	secured := listening("127.0.0.1:0", cert, key, "")
+	secured := tlsListener("127.0.0.1:0", cert, key, "")
 	for _, engine := range engines {
-		n := serve(t, "--engine", engine, "--public", secured, "--admin", secured, "--ops", secured)
+		n := startNode(t, "--engine", engine, "--public", secured, "--admin", secured, "--ops", secured)
 		for _, addrs := range [][]string{n.public, n.admin, n.ops} {
-			if a := do(t, "GET", "http://"+addrs[1]+"/", ""); a.status != 400 || !strings.Contains(a.body, "https://") {
+			if a := doHTTP(t, "GET", "http://"+addrs[1]+"/", ""); a.status != 400 || !strings.Contains(a.body, "https://") {
 				t.Errorf("%s: http to a port with TLS: %d %q", engine, a.status, a.body)
 			}
 			_, err := http.Get("https://" + addrs[0] + "/")
