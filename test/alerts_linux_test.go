@@ -10,7 +10,7 @@ func TestFullDiskFiresAlerts(t *testing.T) {
 	t.Parallel()
 	dir := mountSmallDisk(t, 64)
 	n := startNodeIn(t, dir, "--min-free-bytes", "8MiB")
-	healthy := n.scrapeMetrics()
+	healthy := scrapeMetrics(n)
 	if free, size := n.metricValue("gopush_store_free_bytes"), n.metricValue("gopush_store_bytes"); free+size > 64<<20 || free < 16<<20 || size == 0 {
 		t.Errorf("on a disk of 64 MiB, %v bytes are free and the store has %v", free, size)
 	}
@@ -21,5 +21,5 @@ func TestFullDiskFiresAlerts(t *testing.T) {
 		t.Errorf("gopush_store_free_bytes is %s on a full disk", free)
 	}
 	n.expectProblems("store_unhealthy", "disk_nearly_full")
-	recordedHistory("n1", healthy, n.scrapeMetrics()).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushStoreUnhealthy", "GopushDiskNearlyFull"))
+	recordedHistory("n1", healthy, scrapeMetrics(n)).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushStoreUnhealthy", "GopushDiskNearlyFull"))
 }

@@ -19,7 +19,7 @@ func TestConnectionLimitAndFailedReloadFireAlerts(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	writeFile(t, file, []byte(`log_level = "info"`))
 	n := startNodeWithFileLimit(t, 128, "--config", file, "--first-packet-timeout", "1h")
-	healthy := n.scrapeMetrics()
+	healthy := scrapeMetrics(n)
 
 	writeFile(t, file, []byte(`log_level = "loud"`))
 	n.reload(`msg="configuration not reloaded; the old one stays"`)
@@ -33,7 +33,7 @@ func TestConnectionLimitAndFailedReloadFireAlerts(t *testing.T) {
 	}
 
 	n.expectProblems("too_many_connections", "reload_failed")
-	recordedHistory("n1", healthy, n.scrapeMetrics()).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushTooManyConnections", "GopushReloadFailed"))
+	recordedHistory("n1", healthy, scrapeMetrics(n)).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushTooManyConnections", "GopushReloadFailed"))
 }
 
 // Alerts fire for a node that does not respond and for the broken link to it. While all nodes are
@@ -42,20 +42,20 @@ func TestClusterAlertsAndDashboard(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{nodes: 2})
 	first, second, single := c.members[0], c.members[1], startNode(t)
-	healthy := []scrape{first.scrapeMetrics(), second.scrapeMetrics(), single.scrapeMetrics()}
+	healthy := []scrape{scrapeMetrics(first.node), scrapeMetrics(second.node), scrapeMetrics(single)}
 	mergeHistories(recordedHistory("n1", healthy[0]), recordedHistory("n2", healthy[1]), recordedHistory("single", healthy[2])).expect(t, panelQueries(t, "59m")...)
 
 	second.kill()
 	eventually(t, "the other node misses its link", func() bool { return first.metricText("gopush_cluster_links_healthy") == "0" })
 	first.expectProblems("down")
-	mergeHistories(recordedHistory("n1", healthy[0], first.scrapeMetrics()), recordedHistory("n2", healthy[1], nil)).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushDown", "GopushLinkDown"))
+	mergeHistories(recordedHistory("n1", healthy[0], scrapeMetrics(first.node)), recordedHistory("n2", healthy[1], nil)).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushDown", "GopushLinkDown"))
 }
 
 // scrape maps each series of a node to its value at one moment. It is nil if the node did not
 // respond.
 type scrape map[string]string
 
-func (n *node) scrapeMetrics() scrape {
+func scrapeMetrics(n *node) scrape {
 	n.t.Helper()
 	began := time.Now()
 	a := doHTTP(n.t, "GET", n.opsURL("/metrics"), "")

@@ -11,7 +11,7 @@ import (
 )
 
 // subscribeWithCertificate subscribes over TLS with a client certificate.
-func (n *node) subscribeWithCertificate(a *authority, cert, key string) *rawConn {
+func subscribeWithCertificate(n *node, a *authority, cert, key string) *rawConn {
 	n.t.Helper()
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	if err != nil {
@@ -23,7 +23,7 @@ func (n *node) subscribeWithCertificate(a *authority, cert, key string) *rawConn
 	}
 	n.t.Cleanup(func() { c.Close() })
 	c.SetDeadline(time.Now().Add(waitTimeout))
-	p := &rawConn{n.t, c, bufio.NewReader(c)}
+	p := &rawConn{t: n.t, Conn: c, reader: bufio.NewReader(c)}
 	p.send(encodeCommand("sub", "k", "60", "", "1"))
 	p.expect("+h\r\n")
 	return p
@@ -50,7 +50,7 @@ func TestRemovingCAClosesItsConnections(t *testing.T) {
 			n := startNode(t, "--engine", engine, "--public", tlsListener("127.0.0.1:0", cert, key, ours.file))
 			goodCert, goodKey := ours.sign("good", time.Hour)
 			badCert, badKey := others.sign("bad", time.Hour)
-			good, bad := n.subscribeWithCertificate(ours, goodCert, goodKey), n.subscribeWithCertificate(ours, badCert, badKey)
+			good, bad := subscribeWithCertificate(n, ours, goodCert, goodKey), subscribeWithCertificate(n, ours, badCert, badKey)
 			browser := newTLSClient(t, ours.pool, badCert, badKey)
 			get := func() (status int, err error) {
 				resp, err := browser.Get("https://" + n.public[1] + "/1/time/get")

@@ -123,7 +123,7 @@ func (l *pushLoad) finish() error {
 }
 
 // fillStore stores about size MiB of incompressible data, in messages of 1 KiB.
-func (n *node) fillStore(size int) {
+func fillStore(n *node, size int) {
 	n.t.Helper()
 	type item struct {
 		Key    string `json:"key"`
@@ -154,7 +154,7 @@ func (n *node) fillStore(size int) {
 func TestBackupUnderLoad(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, "--max-stored-per-key", "1000000")
-	n.fillStore(*backupSize)
+	fillStore(n, *backupSize)
 	checksLatency := *backupSize >= 256
 	l := startLoad(n)
 	if checksLatency {
@@ -166,7 +166,7 @@ func TestBackupUnderLoad(t *testing.T) {
 	memory := n.residentMemory()
 	file := filepath.Join(t.TempDir(), "backup")
 	began := time.Now()
-	peak := n.peakMemoryDuring(exec.CommandContext(t.Context(), binaryPath(), "backup", file, "--admin", n.admin[0]))
+	peak := peakMemoryDuring(n, exec.CommandContext(t.Context(), binaryPath(), "backup", file, "--admin", n.admin[0]))
 	took := time.Since(began)
 	after, busy := l.takeStats()
 	if err := l.finish(); err != nil {
@@ -192,7 +192,7 @@ func TestBackupUnderLoad(t *testing.T) {
 }
 
 // peakMemoryDuring runs a command and returns the node's peak memory use during that time.
-func (n *node) peakMemoryDuring(command *exec.Cmd) (peak int) {
+func peakMemoryDuring(n *node, command *exec.Cmd) (peak int) {
 	n.t.Helper()
 	ended := make(chan error, 1)
 	go func() {
@@ -221,11 +221,11 @@ func (n *node) peakMemoryDuring(command *exec.Cmd) (peak int) {
 func TestBackupToAFullDisk(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
-	n.fillStore(10)
+	fillStore(n, 10)
 	small := mountSmallDisk(t, 4)
 	for _, args := range [][]string{
 		{"backup", filepath.Join(small, "backup"), "--admin", n.admin[0]},
-		{"restore", n.backUp(), "--data", filepath.Join(small, "data")},
+		{"restore", backUp(n), "--data", filepath.Join(small, "data")},
 	} {
 		if _, stderr, code := runCommand(t, "", args...); code != 1 || !strings.Contains(stderr, "no space left on device") {
 			t.Errorf("gopush %v ended with %d and said %q, want 1 and the reason", args, code, stderr)
@@ -245,8 +245,8 @@ func TestInterruptedBackupsLeaveNothing(t *testing.T) {
 	signal.Notify(hangups, syscall.SIGHUP)
 	t.Cleanup(func() { signal.Stop(hangups) })
 	n := startNode(t)
-	n.fillStore(10)
-	whole, err := os.ReadFile(n.backUp())
+	fillStore(n, 10)
+	whole, err := os.ReadFile(backUp(n))
 	if err != nil {
 		t.Fatal(err)
 	}

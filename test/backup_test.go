@@ -19,7 +19,7 @@ import (
 )
 
 // backUp writes a backup of the running node and returns its file.
-func (n *node) backUp() string {
+func backUp(n *node) string {
 	n.t.Helper()
 	file := filepath.Join(n.t.TempDir(), "gopush.backup")
 	if stdout, stderr, code := runCommand(n.t, "", "backup", file, "--admin", n.admin[0]); code != 0 {
@@ -52,7 +52,7 @@ func TestRestoreRecoversAllData(t *testing.T) {
 	}
 	push(n)
 	want = append(want, n.storedMessages("k")[100])
-	file := n.backUp()
+	file := backUp(n)
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the backup is %v, %v; want a file that its owner alone can read", info.Mode(), err)
 	}
@@ -102,7 +102,7 @@ var resumeReportsGap = map[string]func(n *node, key string, id int64) bool{
 	},
 	"Centrifuge": func(n *node, key string, id int64) bool {
 		var reply struct{ Subscribe struct{ Recovered bool } }
-		text := n.askCentrifuge(fmt.Sprintf(`{"id":2,"subscribe":{"channel":%q,"recover":true,"epoch":"g","offset":%d}}`, key, id))
+		text := askCentrifuge(n, fmt.Sprintf(`{"id":2,"subscribe":{"channel":%q,"recover":true,"epoch":"g","offset":%d}}`, key, id))
 		if err := json.Unmarshal([]byte(text), &reply); err != nil || !strings.Contains(text, `"subscribe"`) {
 			n.t.Errorf("a subscription is answered %s, %v", text, err)
 		}
@@ -118,7 +118,7 @@ var resumeReportsGap = map[string]func(n *node, key string, id int64) bool{
 }
 
 // askCentrifuge sends a command on a connection of its own, and returns the reply.
-func (n *node) askCentrifuge(command string) string {
+func askCentrifuge(n *node, command string) string {
 	n.t.Helper()
 	conn, _, err := websocket.Dial(n.t.Context(), "ws://"+n.public[0]+"/connection/websocket", nil)
 	if err != nil {
@@ -145,7 +145,7 @@ func TestRestoreCausesGapNotices(t *testing.T) {
 	for protocol := range resumeReportsGap {
 		n.push(keyFromName(protocol), "1", "")
 	}
-	file := n.backUp()
+	file := backUp(n)
 	saved, lost := map[string]int64{}, map[string]int64{}
 	for protocol := range resumeReportsGap {
 		saved[protocol] = n.storedMessages(keyFromName(protocol))[0].id
@@ -189,7 +189,7 @@ func TestNewSubscribersGetNoGapNoticeAfterRestore(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	n.push("k", "1", "")
-	r := startRestored(t, n.backUp())
+	r := startRestored(t, backUp(n))
 	events := []string{"Accept", "text/event-stream"}
 	position := openStream(t, r.public[0], "/v1/sub/k", events...).readStart()
 	s := openStream(t, r.public[0], "/v1/sub/k", append(events, "Last-Event-ID", position)...)
@@ -204,7 +204,7 @@ func TestDamagedBackupsAreRefused(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	n.pushBatch("k", 1000)
-	whole, err := os.ReadFile(n.backUp())
+	whole, err := os.ReadFile(backUp(n))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -244,7 +244,7 @@ func TestBackupAndRestoreOverwriteNothing(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
 	n.push("k", "1", "")
-	file := n.backUp()
+	file := backUp(n)
 	for _, c := range []struct {
 		want string
 		args []string

@@ -29,7 +29,7 @@ func closeAll(conns []net.Conn) {
 }
 
 // cpuTime returns the processor time that the node has used. /proc reports it in units of 10 ms.
-func (n *node) cpuTime() time.Duration {
+func cpuTime(n *node) time.Duration {
 	n.t.Helper()
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.cmd.Process.Pid))
 	if err != nil {
@@ -83,7 +83,7 @@ func testFloodPastLimit(t *testing.T, n *node) {
 	if got := count(); got != 0 {
 		t.Fatalf("%s is %v before the flood", failures, got)
 	}
-	begin, used := time.Now(), n.cpuTime()
+	begin, used := time.Now(), cpuTime(n)
 	conns := openIdleConns(t, n.public[0], 300)
 	eventually(t, "accepting fails, again and again", func() bool {
 		w.check(t)
@@ -96,7 +96,7 @@ func testFloodPastLimit(t *testing.T, n *node) {
 	if lines := strings.Count(n.stderr.String(), "accept failed"); lines < 1 || lines > int(took.Seconds())+2 {
 		t.Errorf("%d lines of accepts that failed in %v:\n%s", lines, took, n.stderr)
 	}
-	t.Logf("%v of processor time in %v", n.cpuTime()-used, took)
+	t.Logf("%v of processor time in %v", cpuTime(n)-used, took)
 
 	closeAll(conns)
 	w.check(t)
@@ -160,9 +160,9 @@ func TestFloodDoesNotSpin(t *testing.T) {
 			openIdleConns(t, n.public[0], 300)
 			logged := func() int { return strings.Count(n.stderr.String(), "accept failed") }
 			eventually(t, "a line of accepts that failed", func() bool { return logged() > 0 })
-			begin, used := time.Now(), n.cpuTime()
+			begin, used := time.Now(), cpuTime(n)
 			eventually(t, "two more such lines", func() bool { return logged() > 2 })
-			if took, used := time.Since(begin), n.cpuTime()-used; used > took/4 || took < time.Second {
+			if took, used := time.Since(begin), cpuTime(n)-used; used > took/4 || took < time.Second {
 				t.Errorf("used %v of processor time in %v of waiting", used, took)
 			}
 		})

@@ -29,7 +29,7 @@ type checkedBalancer struct {
 const closeSessionsWhenDown = "on-marked-down shutdown-sessions"
 
 // startCheckedBalancer starts a checkedBalancer and waits until it has found all nodes ready.
-func (c *cluster) startCheckedBalancer(serverOptions string) *checkedBalancer {
+func startCheckedBalancer(c *cluster, serverOptions string) *checkedBalancer {
 	c.t.Helper()
 	at := freeAddresses(c.t)
 	b := &checkedBalancer{t: c.t, clientAddr: at[0], pushAddr: at[1], statsAddr: at[2]}
@@ -37,8 +37,8 @@ func (c *cluster) startCheckedBalancer(serverOptions string) *checkedBalancer {
 	fmt.Fprintf(text, "defaults\n  mode http\n  timeout connect 5s\n  timeout client 60s\n  timeout server 60s\n  timeout check 1s\n"+
 		"  option httpchk GET /readyz\n  default-server inter 100ms fall 2 rise 1 %s\n"+
 		"listen stats\n  bind %s\n  stats enable\n  stats uri /\n", serverOptions, b.statsAddr)
-	c.writeBalancerSection(text, "backends", b.pushAddr, func(i int) string { return c.members[i].addrs[1] })
-	c.writeBalancerSection(text, "devices", b.clientAddr, func(i int) string { return c.members[i].addrs[0] })
+	writeBalancerSection(c, text, "backends", b.pushAddr, func(i int) string { return c.members[i].addrs[1] })
+	writeBalancerSection(c, text, "devices", b.clientAddr, func(i int) string { return c.members[i].addrs[0] })
 	text.WriteString("  mode tcp\n") // This applies to the last section, "devices".
 	runHAProxy(c.t, text.String(), b.statsAddr)
 	eventually(c.t, "haproxy has checked all nodes", func() bool {
@@ -144,7 +144,7 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 			t.Parallel()
 			cfg, stop := tt.prepare(t)
 			c := newCluster(t, cfg)
-			b := c.startCheckedBalancer(closeSessionsWhenDown)
+			b := startCheckedBalancer(c, closeSessionsWhenDown)
 			keys, subscribers := c.keysOfAll(c.members...), map[string][]*rawConn{}
 			for _, key := range keys {
 				for range c.members {
@@ -198,7 +198,7 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 func TestBalancerAvoidsDrainedNode(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{flags: []string{"--drain-delay", "2s"}})
-	b := c.startCheckedBalancer("")
+	b := startCheckedBalancer(c, "")
 	drained := c.members[0]
 	drained.drain("POST", http.StatusOK)
 	of := func(name string) (s []serverStats) {
@@ -227,7 +227,7 @@ func TestBalancerAvoidsDrainedNode(t *testing.T) {
 func TestRollingRestartBehindBalancerCausesNoErrors(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{flags: []string{"--drain-delay", "2s"}})
-	b := c.startCheckedBalancer("")
+	b := startCheckedBalancer(c, "")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var using sync.WaitGroup

@@ -18,17 +18,17 @@ import (
 type balancer struct{ public, secure, admin string }
 
 // startBalancer starts a balancer. secure lists the TLS addresses of the members, if they have any.
-func (c *cluster) startBalancer(secure ...string) *balancer {
+func startBalancer(c *cluster, secure ...string) *balancer {
 	c.t.Helper()
 	b := &balancer{public: testenv.FreeAddress(c.t), admin: testenv.FreeAddress(c.t)}
 	text := new(strings.Builder)
 	fmt.Fprint(text, "defaults\n  mode tcp\n  timeout connect 2s\n  timeout client 60s\n  timeout server 60s\n  retries 3\n  option redispatch\n"+
 		"  option httpchk GET /readyz\n  default-server inter 200ms fall 2 rise 1\n")
-	c.writeBalancerSection(text, "public", b.public, func(i int) string { return c.members[i].addrs[0] })
-	c.writeBalancerSection(text, "admin", b.admin, func(i int) string { return c.members[i].addrs[1] })
+	writeBalancerSection(c, text, "public", b.public, func(i int) string { return c.members[i].addrs[0] })
+	writeBalancerSection(c, text, "admin", b.admin, func(i int) string { return c.members[i].addrs[1] })
 	if len(secure) > 0 {
 		b.secure = testenv.FreeAddress(c.t)
-		c.writeBalancerSection(text, "secure", b.secure, func(i int) string { return secure[i] })
+		writeBalancerSection(c, text, "secure", b.secure, func(i int) string { return secure[i] })
 	}
 	runHAProxy(c.t, text.String(), b.public, b.admin)
 	return b
@@ -36,7 +36,7 @@ func (c *cluster) startBalancer(secure ...string) *balancer {
 
 // writeBalancerSection appends an HAProxy section that listens on front and forwards to the
 // members. at returns the address of member i.
-func (c *cluster) writeBalancerSection(text *strings.Builder, name, front string, at func(i int) string) {
+func writeBalancerSection(c *cluster, text *strings.Builder, name, front string, at func(i int) string) {
 	fmt.Fprintf(text, "listen %s\n  bind %s\n  balance roundrobin\n", name, front)
 	for i, m := range c.members {
 		host, port, _ := net.SplitHostPort(m.addrs[2])

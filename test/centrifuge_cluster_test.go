@@ -15,15 +15,15 @@ func TestCentrifugeFallbackOverTwoNodes(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterConfig{nodes: 2, flags: []string{"--rules", "chat:=subscribe:everybody publish:everybody"}})
 	stream, other := c.members[0], c.members[1]
-	other.expectNoSession(t, stream.name, "nobody")
+	expectNoSession(other, t, stream.name, "nobody")
 	for form, transport := range map[string]string{"json": "sse", "protobuf": "http_stream"} {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
 			client := centrifugeSDKNamed("js-"+form).connect(t, centrifugeRequest{URL: stream.addrs[0], Emulation: other.addrs[0], Transports: []string{transport}})
 			client.next("connected", "")
-			s := &centrifugeServer{"gopush", stream.addrs[0], func(key, data string) error { return other.tryPush(key, data, "?expire=3600") }}
+			s := &centrifugeServer{name: "gopush", addr: stream.addrs[0], push: func(key, data string) error { return other.tryPush(key, data, "?expire=3600") }}
 			client.exercise(s, "two-nodes-"+form)
-			client.subscribeToMany(form)
+			subscribeToMany(client, form)
 			if again := len(client.eventsOf("connecting", "")); again != 3 {
 				t.Errorf("connected %d times, want 3: at first, and twice when it was told to", again)
 			}
@@ -33,7 +33,7 @@ func TestCentrifugeFallbackOverTwoNodes(t *testing.T) {
 
 // expectNoSession posts commands for an unknown session, addressed to each of the named nodes. It
 // expects status 404, which tells the client to reconnect.
-func (m *member) expectNoSession(t *testing.T, nodes ...string) {
+func expectNoSession(m *member, t *testing.T, nodes ...string) {
 	t.Helper()
 	session := base64.RawURLEncoding.EncodeToString(make([]byte, 24))
 	for _, node := range nodes {
@@ -51,7 +51,7 @@ func (m *member) expectNoSession(t *testing.T, nodes ...string) {
 
 // subscribeToMany makes the client subscribe to so many keys that the request does not fit into one
 // command of a cluster link. centrifuge-js sends all subscriptions together when it reconnects.
-func (c *centrifugeClient) subscribeToMany(name string) {
+func subscribeToMany(c *centrifugeClient, name string) {
 	c.t.Helper()
 	c.do(centrifugeRequest{Do: "disconnect"})
 	c.next("disconnected", "")

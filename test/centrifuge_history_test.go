@@ -37,7 +37,7 @@ func TestCentrifugeBacklog(t *testing.T) {
 
 		other := kind.connect(t, centrifugeRequest{URL: s.addr})
 		epoch := c.eventsOf("subscribed", key)[0].Epoch
-		other.do(centrifugeRequest{Do: "subscribe", Channel: key, Since: &centrifugePosition{got[300].Offset, epoch}})
+		other.do(centrifugeRequest{Do: "subscribe", Channel: key, Since: &centrifugePosition{Offset: got[300].Offset, Epoch: epoch}})
 		other.expectMessages(key, numberRange(301, 400)...)
 		all := kind.connect(t, centrifugeRequest{URL: s.addr})
 		all.do(centrifugeRequest{Do: "subscribe", Channel: key, Since: &centrifugePosition{}})
@@ -61,7 +61,7 @@ func TestCentrifugeHistory(t *testing.T) {
 		if t.Failed() {
 			return
 		}
-		at := func(i int) *centrifugePosition { return &centrifugePosition{events[i].Offset, epoch} }
+		at := func(i int) *centrifugePosition { return &centrifugePosition{Offset: events[i].Offset, Epoch: epoch} }
 		backwards := slices.Clone(numberRange(0, 9))
 		slices.Reverse(backwards)
 		for _, tt := range []struct {

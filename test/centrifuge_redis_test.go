@@ -18,7 +18,7 @@ func startNodeWithRedis(t *testing.T, flags ...string) *node {
 
 // resumeAll subscribes to keys after the same position with one frame, and returns the IDs of the
 // first count messages of each key.
-func (c *wireClient) resumeAll(keys []string, after int64, count int) map[string][]int64 {
+func resumeAll(c *wireClient, keys []string, after int64, count int) map[string][]int64 {
 	c.t.Helper()
 	frame, firstID := "", c.lastID+1
 	for _, key := range keys {
@@ -51,7 +51,7 @@ func TestCentrifugeMixesShortAndLongBacklogs(t *testing.T) {
 		"large": n.pushLabeled("large", 3, strings.Repeat("x", 100_000)),
 	}
 	c := connectWire(t, n, "{}")
-	for key, got := range c.resumeAll([]string{"short", "long", "large"}, 0, 3) {
+	for key, got := range resumeAll(c, []string{"short", "long", "large"}, 0, 3) {
 		if !slices.Equal(got, want[key]) {
 			t.Errorf("%s: got the messages %v, want %v", key, got, want[key])
 		}
@@ -74,7 +74,7 @@ func TestCentrifugeResumesDuringPushes(t *testing.T) {
 		var want []int64
 		var pushing sync.WaitGroup
 		pushing.Go(func() { want = n.pushLabeled(key, count, "x") })
-		got := c.resumeAll([]string{key}, 0, count)[key]
+		got := resumeAll(c, []string{key}, 0, count)[key]
 		if pushing.Wait(); !slices.Equal(got, want) {
 			t.Fatalf("%s: got the messages %v, want %v", key, got, want)
 		}

@@ -59,7 +59,7 @@ func TestClusterTokens(t *testing.T) {
 		on.registerToken(key, `{"token":"secret-token-of-two"}`)
 		var ones, twos []tokenConns
 		for _, m := range c.members {
-			eventually(t, m.name+" knows the token", func() bool { return m.acceptsToken(key, "secret-token-of-one") })
+			eventually(t, m.name+" knows the token", func() bool { return acceptsToken(m, key, "secret-token-of-one") })
 			ones, twos = append(ones, m.openTokenConns(key, "secret-token-of-one")), append(twos, m.openTokenConns(key, "secret-token-of-two"))
 		}
 		off.revokeTokens(key, `{"token":"secret-token-of-one"}`, `{"closed":12,"revoked":1}`)
@@ -77,7 +77,7 @@ func TestClusterTokens(t *testing.T) {
 }
 
 // acceptsToken reports whether m accepts a subscription to key with token.
-func (m *member) acceptsToken(key, token string) bool {
+func acceptsToken(m *member, key, token string) bool {
 	p := dial(m.t, m.public[0])
 	defer p.Close()
 	p.send(encodeCommand("sub", key, "60", token, "1"))
@@ -121,7 +121,7 @@ func TestClusterDeletesOnAllNodes(t *testing.T) {
 				if got := m.storedMessages(key); len(got) != remove.left {
 					t.Errorf("after %s on %s there are %d messages on %s, want %d", remove.name, on.name, len(got), m.name, remove.left)
 				}
-				m.expectGapReported(key, ids, remove.left)
+				expectGapReported(m, key, ids, remove.left)
 			}
 		}
 	}
@@ -129,7 +129,7 @@ func TestClusterDeletesOnAllNodes(t *testing.T) {
 
 // expectGapReported resumes key after the first of ids. It checks that the client learns of the
 // gap, from a gap notice or from the field prev of a message, and receives the remaining messages.
-func (m *member) expectGapReported(key string, ids []string, left int) {
+func expectGapReported(m *member, key string, ids []string, left int) {
 	m.t.Helper()
 	seen, _ := message.ParseID(ids[0])
 	p := m.subscribe(key, "", "1", fmt.Sprint(seen))

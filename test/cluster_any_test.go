@@ -32,11 +32,11 @@ func TestClusterAnyNodeAcceptsAnyRequest(t *testing.T) {
 		keys = append(keys, key)
 		for _, at := range c.members {
 			for _, protocol := range subscribeProtocols() {
-				clients = append(clients, c.startClient(protocol, key, at).requireAllMessages())
+				clients = append(clients, startClient(c, protocol, key, at).requireAllMessages())
 			}
 		}
 	}
-	load := c.startTraffic(a, pushAPIs(), 3*len(pushAPIs()), keys, c.members...)
+	load := startTraffic(c, a, pushAPIs(), 3*len(pushAPIs()), keys, c.members...)
 	load.awaitMore(5)
 	load.stop()
 	a.expectNoFailures(t)
@@ -56,7 +56,7 @@ func TestClusterKeepsPushOrder(t *testing.T) {
 	var clients []*testClient
 	for _, key := range keys {
 		for i, protocol := range subscribeProtocols() {
-			clients = append(clients, c.startClient(protocol, key, c.members[i%3]).requireAllMessages())
+			clients = append(clients, startClient(c, protocol, key, c.members[i%3]).requireAllMessages())
 		}
 	}
 	var pushing sync.WaitGroup
@@ -173,10 +173,10 @@ func TestClusterNodesReportSameKeyState(t *testing.T) {
 	key := c.keyOf(c.members[2])
 	for _, m := range c.members {
 		for range 2 {
-			c.startClient(subscribeProtocols()[0], key, m)
+			startClient(c, subscribeProtocols()[0], key, m)
 		}
 	}
-	load := c.startTraffic(a, storingAPIs(), 3, []string{key}, c.members...)
+	load := startTraffic(c, a, storingAPIs(), 3, []string{key}, c.members...)
 	load.awaitMore(3)
 	load.stop()
 	a.expectNoFailures(t)

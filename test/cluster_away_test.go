@@ -32,11 +32,11 @@ func TestClusterSurvivesRegistryOutage(t *testing.T) {
 			srv := start(t)
 			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return srv.setting() }}), newPushLog()
 			keys := c.keysOfAll(c.members...)
-			clients := c.startClients(subscribeProtocols(), keys, c.members...)
+			clients := startClients(c, subscribeProtocols(), keys, c.members...)
 			for _, d := range clients {
 				d.requireAllMessages()
 			}
-			load := c.startTraffic(a, pushAPIs(), 5, keys, c.members...)
+			load := startTraffic(c, a, pushAPIs(), 5, keys, c.members...)
 			load.awaitMore(3)
 
 			srv.Kill()
@@ -80,11 +80,11 @@ func TestClusterSurvivesStoreOutage(t *testing.T) {
 			c, a := newCluster(t, clusterConfig{}), newPushLog()
 			a.allowOvertaking = true
 			keys := c.keysOfAll(c.members...)
-			clients := c.startClients(subscribeProtocols()[:5], keys, c.members...)
+			clients := startClients(c, subscribeProtocols()[:5], keys, c.members...)
 			for _, d := range clients {
 				d.requireAllMessages()
 			}
-			load := c.startTraffic(a, pushAPIs(), 5, keys, c.members...)
+			load := startTraffic(c, a, pushAPIs(), 5, keys, c.members...)
 			load.awaitMore(2)
 			load.stop()
 			a.expectNoFailures(t)
@@ -112,7 +112,7 @@ func TestClusterSurvivesStoreOutage(t *testing.T) {
 			a.recordAttempt(keys[0], "p0-0")
 			a.recordAttempt(keys[1], "p0-0")
 			a.recordAttempt(keys[2], "p0-0")
-			duringOutage := c.startTraffic(a, live, 4, keys, c.members...)
+			duringOutage := startTraffic(c, a, live, 4, keys, c.members...)
 			duringOutage.awaitMore(5)
 			duringOutage.stop()
 			a.expectNoFailures(t)
@@ -128,7 +128,7 @@ func TestClusterSurvivesStoreOutage(t *testing.T) {
 
 			back()
 			c.expectReady("")
-			again := c.startTraffic(a, pushAPIs(), 5, keys, c.members...)
+			again := startTraffic(c, a, pushAPIs(), 5, keys, c.members...)
 			again.awaitMore(3)
 			again.stop()
 			expectNoReconnects(t, clients...)
@@ -162,8 +162,8 @@ func TestClusterTwoOwners(t *testing.T) {
 					keys = append(keys, key)
 				}
 			}
-			clients := c.startClients(resumingProtocols(), keys, first, second)
-			before := c.startTraffic(a, storingAPIs(), 4, keys, first, second)
+			clients := startClients(c, resumingProtocols(), keys, first, second)
+			before := startTraffic(c, a, storingAPIs(), 4, keys, first, second)
 			before.awaitMore(3)
 
 			late.hold()
@@ -173,9 +173,9 @@ func TestClusterTwoOwners(t *testing.T) {
 			if !c.hasRing(first, []*member{first, second}) {
 				t.Fatal("the first node has heard of the third, although its way to the registry is held")
 			}
-			clients = append(clients, c.startClients(resumingProtocols(), keys, third)...)
-			old := c.startTraffic(a, storingAPIs(), 3, keys, first)
-			newOwner := c.startTraffic(a, storingAPIs(), 3, keys, third)
+			clients = append(clients, startClients(c, resumingProtocols(), keys, third)...)
+			old := startTraffic(c, a, storingAPIs(), 3, keys, first)
+			newOwner := startTraffic(c, a, storingAPIs(), 3, keys, third)
 			old.awaitMore(10)
 			newOwner.awaitMore(10)
 			before.awaitMore(3)

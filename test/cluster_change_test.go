@@ -16,13 +16,13 @@ func (c *cluster) keysOfAll(members ...*member) (keys []string) {
 
 // startClients starts one client for each key and protocol, and spreads the clients over members. A
 // client that loses its connection reconnects to the next member.
-func (c *cluster) startClients(protocol []subscribeProtocol, keys []string, members ...*member) (all []*testClient) {
+func startClients(c *cluster, protocol []subscribeProtocol, keys []string, members ...*member) (all []*testClient) {
 	c.t.Helper()
 	turn := 0
 	for _, key := range keys {
 		for _, d := range protocol {
 			others := append(append([]*member{}, members[turn%len(members):]...), members[:turn%len(members)]...)
-			all = append(all, c.startClient(d, key, others[0], others[1:]...))
+			all = append(all, startClient(c, d, key, others[0], others[1:]...))
 			turn++
 		}
 	}
@@ -69,8 +69,8 @@ func TestClusterKill(t *testing.T) {
 	forEachRegistry(t, func(t *testing.T, c *cluster) {
 		a, victim, rest := newPushLog(), c.members[1], []*member{c.members[0], c.members[2]}
 		keys := c.keysOfAll(c.members...)
-		clients := c.startClients(resumingProtocols(), keys, c.members...)
-		load := c.startTraffic(a, storingAPIs(), 6, keys, c.members...)
+		clients := startClients(c, resumingProtocols(), keys, c.members...)
+		load := startTraffic(c, a, storingAPIs(), 6, keys, c.members...)
 		load.awaitMore(5)
 
 		killed := time.Now()
@@ -101,7 +101,7 @@ func TestClusterJoin(t *testing.T) {
 		}
 		c.awaitRing(rest...)
 		a, keys := newPushLog(), c.keysOfAll(c.members...)
-		clients := c.startClients(subscribeProtocols(), keys, rest...)
+		clients := startClients(c, subscribeProtocols(), keys, rest...)
 		for _, d := range clients {
 			// A relay reads from the store the messages that a new owner emits before the relay
 			// follows it. That does not work for unstored messages, nor for pattern subscriptions,
@@ -111,7 +111,7 @@ func TestClusterJoin(t *testing.T) {
 			d.allowsReordering = d.name == "PSUBSCRIBE"
 			d.wantsStored = !d.allowsReordering
 		}
-		load := c.startTraffic(a, storingAPIs(), 6, keys, rest...)
+		load := startTraffic(c, a, storingAPIs(), 6, keys, rest...)
 		load.awaitMore(5)
 		third.start()
 		c.awaitRing(c.members...)
@@ -130,8 +130,8 @@ func TestClusterLeave(t *testing.T) {
 	forEachRegistry(t, func(t *testing.T, c *cluster) {
 		a, leaving, rest := newPushLog(), c.members[0], c.members[1:]
 		keys := c.keysOfAll(c.members...)
-		clients := c.startClients(resumingProtocols(), keys, c.members...)
-		load := c.startTraffic(a, storingAPIs(), 6, keys, rest...)
+		clients := startClients(c, resumingProtocols(), keys, c.members...)
+		load := startTraffic(c, a, storingAPIs(), 6, keys, rest...)
 		load.awaitMore(5)
 		began := time.Now()
 		if err := leaving.stop(); err != nil {
@@ -155,15 +155,15 @@ func TestClusterSurvivesHangingNode(t *testing.T) {
 	forEachRegistry(t, func(t *testing.T, c *cluster) {
 		a, victim, rest := newPushLog(), c.members[0], c.members[1:]
 		keys := c.keysOfAll(c.members...)
-		clients := c.startClients(resumingProtocols(), keys, c.members...)
-		load := c.startTraffic(a, storingAPIs(), 6, keys, rest...)
+		clients := startClients(c, resumingProtocols(), keys, c.members...)
+		load := startTraffic(c, a, storingAPIs(), 6, keys, rest...)
 		load.awaitMore(3)
 		resume := victim.suspend()
 		c.awaitRing(rest...)
 		load.awaitMore(3)
 		// These pushes wait until the node continues, before it learns that its session has
 		// expired.
-		late := c.startTraffic(a, storingAPIs(), 3, keys, victim)
+		late := startTraffic(c, a, storingAPIs(), 3, keys, victim)
 		resume()
 		late.awaitMore(5)
 		c.awaitRing(c.members...)
@@ -188,8 +188,8 @@ func TestClusterStandby(t *testing.T) {
 			standby.proxy = newFaultProxy(t, standby.addrs[1])
 			standby.start()
 			keys := c.keysOfAll(c.members...)
-			clients := c.startClients(resumingProtocols(), keys, c.members[0], standby)
-			load := c.startTraffic(a, storingAPIs(), 3, keys, c.members[0], standby)
+			clients := startClients(c, resumingProtocols(), keys, c.members[0], standby)
+			load := startTraffic(c, a, storingAPIs(), 3, keys, c.members[0], standby)
 			load.awaitMore(5)
 			if at, err := c.members[0].ownerOf(keys[1]); err != nil || at != first.addrs[0] {
 				t.Errorf("%s is owned at %s (%v), want the first process of that name, %s", keys[1], at, err, first.addrs[0])
@@ -213,8 +213,8 @@ func TestClusterRestart(t *testing.T) {
 	t.Parallel()
 	c, a := newCluster(t, clusterConfig{}), newPushLog()
 	keys := c.keysOfAll(c.members...)
-	clients := c.startClients(resumingProtocols(), keys, c.members...)
-	load := c.startTraffic(a, pushAPIs(), 5, keys, c.members...)
+	clients := startClients(c, resumingProtocols(), keys, c.members...)
+	load := startTraffic(c, a, pushAPIs(), 5, keys, c.members...)
 	load.awaitMore(5)
 	for _, m := range c.members {
 		m.kill()
@@ -232,8 +232,8 @@ func TestClusterSurvivesMembershipChurn(t *testing.T) {
 	t.Parallel()
 	c, a := newCluster(t, clusterConfig{nodes: 4, registry: registries()["zookeeper"]}), newPushLog()
 	keys := c.keysOfAll(c.members...)
-	clients := c.startClients(resumingProtocols(), keys, c.members...)
-	load := c.startTraffic(a, storingAPIs(), 6, keys, c.members...)
+	clients := startClients(c, resumingProtocols(), keys, c.members...)
+	load := startTraffic(c, a, storingAPIs(), 6, keys, c.members...)
 	for i, m := range c.members {
 		load.awaitMore(2)
 		if i%2 == 0 {

@@ -82,9 +82,9 @@ func (d *testClient) String() string {
 
 // startClient starts a client and waits until it is subscribed. The client connects to at first and
 // to the others after that. If its protocol can resume, it begins with the stored messages.
-func (c *cluster) startClient(protocol subscribeProtocol, key string, at *member, others ...*member) *testClient {
+func startClient(c *cluster, protocol subscribeProtocol, key string, at *member, others ...*member) *testClient {
 	c.t.Helper()
-	d := c.launchClient(protocol, key, at, others...)
+	d := launchClient(c, protocol, key, at, others...)
 	select {
 	case <-d.firstSubscribed:
 	case <-time.After(waitTimeout):
@@ -94,7 +94,7 @@ func (c *cluster) startClient(protocol subscribeProtocol, key string, at *member
 }
 
 // launchClient is like listen, but does not wait for the subscription.
-func (c *cluster) launchClient(protocol subscribeProtocol, key string, at *member, others ...*member) *testClient {
+func launchClient(c *cluster, protocol subscribeProtocol, key string, at *member, others ...*member) *testClient {
 	d := &testClient{
 		subscribeProtocol: protocol, key: key, nodes: append([]*member{at}, others...), wantsStored: protocol.resumes, wantsUnstored: false,
 		payloads: map[string]bool{}, firstSubscribed: make(chan struct{}), ended: make(chan struct{}),

@@ -21,8 +21,8 @@ func TestClusterFirstNodeKeepsKeysAgainstMismatchedNodes(t *testing.T) {
 			first.start()
 			c.awaitRing(first)
 			keys, a := c.keysOfAll(first), newPushLog()
-			clients := c.startClients(resumingProtocols(), keys, first)
-			load := c.startTraffic(a, pushAPIs(), len(pushAPIs()), keys, first)
+			clients := startClients(c, resumingProtocols(), keys, first)
+			load := startTraffic(c, a, pushAPIs(), len(pushAPIs()), keys, first)
 			changes := first.metricValue("gopush_cluster_ring_changes_total")
 
 			const differs = "set the same cluster.secret on all nodes"

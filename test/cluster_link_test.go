@@ -41,8 +41,8 @@ func TestClusterSurvivesBrokenLinks(t *testing.T) {
 	t.Parallel()
 	c, a := newCluster(t, clusterConfig{registry: registries()["etcd"]}), newPushLog()
 	keys := c.keysOfAll(c.members...)
-	clients := c.startClients(resumingProtocols(), keys, c.members...)
-	load := c.startTraffic(a, storingAPIs(), 6, keys, c.members...)
+	clients := startClients(c, resumingProtocols(), keys, c.members...)
+	load := startTraffic(c, a, storingAPIs(), 6, keys, c.members...)
 	for range 5 {
 		for _, m := range c.members {
 			load.awaitMore(1)
@@ -64,9 +64,9 @@ func TestClusterSurvivesUnreachableNode(t *testing.T) {
 	c, a := newCluster(t, clusterConfig{registry: registries()["etcd"]}), newPushLog()
 	owner, other := c.members[0], c.members[1]
 	key := c.keyOf(owner)
-	clients := c.startClients(resumingProtocols(), []string{key}, c.members...)
+	clients := startClients(c, resumingProtocols(), []string{key}, c.members...)
 	owner.proxy.cut()
-	alone := c.startTraffic(a, storingAPIs(), 2, []string{key}, owner)
+	alone := startTraffic(c, a, storingAPIs(), 2, []string{key}, owner)
 	alone.awaitMore(5)
 	began := time.Now()
 	if _, err := other.tryPushID(key, `"p0-0"`, "600"); err == nil {
@@ -76,7 +76,7 @@ func TestClusterSurvivesUnreachableNode(t *testing.T) {
 		t.Errorf("a push to a key whose owner cannot be reached failed after %v", took)
 	}
 	owner.proxy.release()
-	load := c.startTraffic(a, storingAPIs(), 3, []string{key}, c.members...)
+	load := startTraffic(c, a, storingAPIs(), 3, []string{key}, c.members...)
 	load.awaitMore(5)
 	load.stop()
 	alone.stop()

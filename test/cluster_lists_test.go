@@ -16,7 +16,7 @@ func staticRegistryOf(members ...*member) string {
 }
 
 // startWith starts m with a registry of its own, and stops it first if it runs.
-func (m *member) startWith(registry string) {
+func startWith(m *member, registry string) {
 	m.cluster.t.Helper()
 	if m.node != nil {
 		if err := m.stop(); err != nil {
@@ -29,7 +29,7 @@ func (m *member) startWith(registry string) {
 
 // expectNotAdmitted waits until m is not ready for the given reason, and checks that it
 // acknowledges no push.
-func (m *member) expectNotAdmitted(reason string) {
+func expectNotAdmitted(m *member, reason string) {
 	t := m.cluster.t
 	t.Helper()
 	eventually(t, m.name+" is not ready because of "+reason, func() bool {
@@ -44,7 +44,7 @@ func (m *member) expectNotAdmitted(reason string) {
 }
 
 // expectInStatus waits until the status of m contains text.
-func (m *member) expectInStatus(text string) {
+func expectInStatus(m *member, text string) {
 	m.cluster.t.Helper()
 	var last string
 	if !poll(func() bool {
@@ -107,18 +107,18 @@ func forEachVersionMix(t *testing.T, mixes []string, test func(t *testing.T, n1,
 
 func TestNodeWithLongerListJoinsWhenAllListIt(t *testing.T) {
 	forEachVersionMix(t, []string{"n1 n2", "n3"}, func(t *testing.T, n1, n2, n3 *member) {
-		n1.startWith(staticRegistryOf(n1, n2))
-		n2.startWith(staticRegistryOf(n1, n2))
-		n3.startWith(staticRegistryOf(n1, n2, n3))
-		n3.expectNotAdmitted("node n3 is not in the list of node n")
-		n3.expectInStatus("node n3 is not in the list of node n")
+		startWith(n1, staticRegistryOf(n1, n2))
+		startWith(n2, staticRegistryOf(n1, n2))
+		startWith(n3, staticRegistryOf(n1, n2, n3))
+		expectNotAdmitted(n3, "node n3 is not in the list of node n")
+		expectInStatus(n3, "node n3 is not in the list of node n")
 		if n1.binary == "" {
-			n1.expectInStatus("refuses running nodes that are not in its cluster.registry: n3.")
+			expectInStatus(n1, "refuses running nodes that are not in its cluster.registry: n3.")
 		}
 		expectOneRing(t, n1, n2)
 
-		n1.startWith(staticRegistryOf(n1, n2, n3))
-		n2.startWith(staticRegistryOf(n1, n2, n3))
+		startWith(n1, staticRegistryOf(n1, n2, n3))
+		startWith(n2, staticRegistryOf(n1, n2, n3))
 		expectOneRing(t, n1, n2, n3)
 	})
 }
@@ -126,28 +126,28 @@ func TestNodeWithLongerListJoinsWhenAllListIt(t *testing.T) {
 func TestNodeWithShorterListJoinsWhenTheUnlistedNodeStops(t *testing.T) {
 	forEachVersionMix(t, []string{"n2 n3"}, func(t *testing.T, n1, n2, n3 *member) {
 		n1.cluster.startAll()
-		n1.startWith(staticRegistryOf(n1, n2))
-		n1.expectNotAdmitted("node n3 is not in the list of node n1, and owns keys")
+		startWith(n1, staticRegistryOf(n1, n2))
+		expectNotAdmitted(n1, "node n3 is not in the list of node n1, and owns keys")
 		expectOneRing(t, n2, n3)
 
 		if err := n3.stop(); err != nil {
 			t.Fatal(err)
 		}
 		expectOneRing(t, n1, n2)
-		n2.startWith(staticRegistryOf(n1, n2))
+		startWith(n2, staticRegistryOf(n1, n2))
 		expectOneRing(t, n1, n2)
 	})
 }
 
 func TestNodeIsAddedAsTheManualSays(t *testing.T) {
 	forEachVersionMix(t, []string{"n1 n3"}, func(t *testing.T, n1, n2, n3 *member) {
-		n1.startWith(staticRegistryOf(n1, n2))
-		n2.startWith(staticRegistryOf(n1, n2))
+		startWith(n1, staticRegistryOf(n1, n2))
+		startWith(n2, staticRegistryOf(n1, n2))
 		for _, m := range []*member{n1, n2} {
-			m.startWith(staticRegistryOf(n1, n2, n3))
+			startWith(m, staticRegistryOf(n1, n2, n3))
 			expectOneRing(t, n1, n2)
 		}
-		n3.startWith(staticRegistryOf(n1, n2, n3))
+		startWith(n3, staticRegistryOf(n1, n2, n3))
 		expectOneRing(t, n1, n2, n3)
 	})
 }
@@ -156,23 +156,23 @@ func TestNodeWithWrongAddressInItsListDoesNotJoin(t *testing.T) {
 	forEachVersionMix(t, nil, func(t *testing.T, n1, n2, n3 *member) {
 		n1.start()
 		n2.start()
-		n3.startWith(staticRegistryOf(n1, n3) + ",n2=" + testenv.FreeAddress(t))
-		n3.expectInStatus("node n2 owns keys and is not linked with this one")
-		n1.expectInStatus("The cluster.registry of n3 differs from that of n1. Only the former has n2=")
+		startWith(n3, staticRegistryOf(n1, n3)+",n2="+testenv.FreeAddress(t))
+		expectInStatus(n3, "node n2 owns keys and is not linked with this one")
+		expectInStatus(n1, "The cluster.registry of n3 differs from that of n1. Only the former has n2=")
 		expectOneRing(t, n1, n2)
 	})
 }
 
 func TestListsWithDifferentWeights(t *testing.T) {
 	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *member) {
-		n1.startWith(staticRegistryOf(n1, n2))
-		n2.startWith(staticRegistryOf(n1, n2) + "*3")
+		startWith(n1, staticRegistryOf(n1, n2))
+		startWith(n2, staticRegistryOf(n1, n2)+"*3")
 		if n1.binary != "" { // The released version does not know the weight that n2 announces.
-			n2.expectInStatus(`"code":"rings_differ","level":"critical"`)
+			expectInStatus(n2, `"code":"rings_differ","level":"critical"`)
 			return
 		}
 		expectOneRing(t, n1, n2)
-		n1.expectInStatus("Only the former has n2=" + n2.proxy.addr() + "*3.")
+		expectInStatus(n1, "Only the former has n2="+n2.proxy.addr()+"*3.")
 	})
 }
 
@@ -180,18 +180,18 @@ func TestListsWithDifferentWeights(t *testing.T) {
 func TestOneOfTwoOwnersWithDifferentListsYields(t *testing.T) {
 	forEachVersionMix(t, nil, func(t *testing.T, n1, n2, _ *member) {
 		n2.proxy.cut()
-		n1.startWith(staticRegistryOf(n1, n2))
-		n2.startWith(staticRegistryOf(n2))
+		startWith(n1, staticRegistryOf(n1, n2))
+		startWith(n2, staticRegistryOf(n2))
 		n2.proxy.release()
-		n2.expectNotAdmitted("node n1 is not in the list of node n2, and owns keys")
+		expectNotAdmitted(n2, "node n1 is not in the list of node n2, and owns keys")
 		expectOneRing(t, n1)
 	})
 }
 
 func TestDisjointListsAreReported(t *testing.T) {
 	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *member) {
-		n1.startWith(staticRegistryOf(n1))
-		n2.startWith(staticRegistryOf(n2))
-		n2.expectInStatus("node n1 at " + n1.proxy.addr() + " uses the same Redis and redis.prefix, and is not in the list of cluster.registry")
+		startWith(n1, staticRegistryOf(n1))
+		startWith(n2, staticRegistryOf(n2))
+		expectInStatus(n2, "node n1 at "+n1.proxy.addr()+" uses the same Redis and redis.prefix, and is not in the list of cluster.registry")
 	})
 }

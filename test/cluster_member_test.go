@@ -21,7 +21,7 @@ type outsider struct {
 
 // addOutsiders adds nodes to the cluster that are each misconfigured in a different way. Their
 // names sort before those of the other members.
-func (c *cluster) addOutsiders() []outsider {
+func addOutsiders(c *cluster) []outsider {
 	c.t.Helper()
 	all := []outsider{
 		{c.add("a1"), "another store", "redis.address leads to different stores: node ", false},
@@ -44,7 +44,7 @@ func TestClusterRejectsMisconfiguredNodes(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, clusterConfig{registry: registry, nodes: 2, idle: true})
 			good := c.members
-			outsiders := c.addOutsiders()
+			outsiders := addOutsiders(c)
 			if name == "static" {
 				c.registry = c.staticRegistry()
 			}
@@ -56,8 +56,8 @@ func TestClusterRejectsMisconfiguredNodes(t *testing.T) {
 			}
 			c.awaitRing(good...)
 			keys, a := c.keysOfAll(good...), newPushLog()
-			clients := c.startClients(resumingProtocols(), keys, good...)
-			load := c.startTraffic(a, pushAPIs(), len(pushAPIs()), keys, good...)
+			clients := startClients(c, resumingProtocols(), keys, good...)
+			load := startTraffic(c, a, pushAPIs(), len(pushAPIs()), keys, good...)
 			var ready []func() error
 			changes := good[0].metricValue("gopush_cluster_ring_changes_total")
 			for _, s := range outsiders {
@@ -95,7 +95,7 @@ func TestClusterRejectsMisconfiguredNodes(t *testing.T) {
 			a.expectNoFailures(t)
 			expectNoReconnects(t, clients...)
 
-			again := c.startTraffic(a, pushAPIs(), len(pushAPIs()), keys, good[0])
+			again := startTraffic(c, a, pushAPIs(), len(pushAPIs()), keys, good[0])
 			if err := good[1].stop(); err != nil {
 				t.Fatal(err)
 			}

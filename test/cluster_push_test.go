@@ -141,7 +141,7 @@ type traffic struct {
 
 // startTraffic starts the given number of pushers. It assigns the APIs in how and the first nodes
 // in via to them in turn.
-func (c *cluster) startTraffic(a *pushLog, protocol []pushAPI, pushers int, keys []string, via ...*member) *traffic {
+func startTraffic(c *cluster, a *pushLog, protocol []pushAPI, pushers int, keys []string, via ...*member) *traffic {
 	ctx, cancel := context.WithCancel(c.t.Context())
 	tr := &traffic{a: a, t: c.t, cancel: cancel}
 	c.t.Cleanup(tr.stop)

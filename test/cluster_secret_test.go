@@ -19,11 +19,11 @@ func TestClusterSecretRotationUnderLoad(t *testing.T) {
 	write(fmt.Sprintf("secret = %q", clusterSecret))
 	c, a := newCluster(t, clusterConfig{config: file}), newPushLog()
 	keys := c.keysOfAll(c.members...)
-	clients := c.startClients(subscribeProtocols(), keys, c.members...)
+	clients := startClients(c, subscribeProtocols(), keys, c.members...)
 	for _, d := range clients {
 		d.requireAllMessages()
 	}
-	load := c.startTraffic(a, pushAPIs(), 2*len(pushAPIs()), keys, c.members...)
+	load := startTraffic(c, a, pushAPIs(), 2*len(pushAPIs()), keys, c.members...)
 	load.awaitMore(3)
 	// Ignore the log so far: starting nodes may fail to reach each other.
 	started := make([]int, len(c.members))

@@ -221,7 +221,7 @@ func TestClusterCARotation(t *testing.T) {
 		for _, m := range c.members {
 			m.reload(`msg="configuration reloaded"`)
 		}
-		c.reconnectLinks()
+		reconnectLinks(c)
 	}
 	for _, m := range c.members {
 		eventually(t, m.name+" has a certificate of the new authority", func() bool {
@@ -232,11 +232,11 @@ func TestClusterCARotation(t *testing.T) {
 			return err == nil
 		})
 	}
-	c.reconnectLinks()
+	reconnectLinks(c)
 }
 
 // reconnectLinks closes all links between the nodes and waits until they are established again.
-func (c *cluster) reconnectLinks() {
+func reconnectLinks(c *cluster) {
 	c.t.Helper()
 	before := map[*member]float64{}
 	for _, m := range c.members {

@@ -65,7 +65,7 @@ func (i *invocation) awaitStderr(text string) {
 
 // expectPushCommand runs gopush push. The command must succeed, and its output must match the
 // regular expression want.
-func (n *node) expectPushCommand(want, stdin string, args ...string) {
+func expectPushCommand(n *node, want, stdin string, args ...string) {
 	n.t.Helper()
 	args = append([]string{"push", "--addr", n.admin[0]}, args...)
 	stdout, stderr, code := runCommand(n.t, stdin, args...)
@@ -75,7 +75,7 @@ func (n *node) expectPushCommand(want, stdin string, args ...string) {
 }
 
 // expectSubCommand runs gopush sub until it exits, and checks that it printed want.
-func (n *node) expectSubCommand(want string, args ...string) {
+func expectSubCommand(n *node, want string, args ...string) {
 	n.t.Helper()
 	args = append([]string{"sub", "--addr", n.public[0]}, args...)
 	if stdout, stderr, code := runCommand(n.t, "", args...); code != 0 || stdout != want {
@@ -90,18 +90,18 @@ func TestPushAndSub(t *testing.T) {
 	live.awaitStderr(`subscribed to "k"`)
 
 	const id = `\d{13}-\d{1,4}`
-	n.expectPushCommand("^"+id+" stored, sent to 1 subscriber\n$", "", "k", "hello")
-	n.expectPushCommand("^"+id+" not stored, sent to 1 subscriber\n$", "", "--expire", "0", "k", "live only")
+	expectPushCommand(n, "^"+id+" stored, sent to 1 subscriber\n$", "", "k", "hello")
+	expectPushCommand(n, "^"+id+" not stored, sent to 1 subscriber\n$", "", "--expire", "0", "k", "live only")
 	if code := live.wait(); code != 0 || live.stdout.String() != "hello\nlive only\n" {
 		t.Errorf("gopush sub --count 2 ended with %d and printed %q", code, live.stdout)
 	}
-	n.expectPushCommand("^pushed 4 messages, .*messages/s\n$", "first\n{\"n\": 2}\n\nlast without an end", "--expire", "1h", "k", "-")
-	n.expectPushCommand("^"+id+" stored, sent to 0 subscribers\n$", "", "other", "a\x1b[31mtext\nof lines")
-	n.expectPushCommand("^pushed 0 messages", "", "k")
+	expectPushCommand(n, "^pushed 4 messages, .*messages/s\n$", "first\n{\"n\": 2}\n\nlast without an end", "--expire", "1h", "k", "-")
+	expectPushCommand(n, "^"+id+" stored, sent to 0 subscribers\n$", "", "other", "a\x1b[31mtext\nof lines")
+	expectPushCommand(n, "^pushed 0 messages", "", "k")
 
-	n.expectSubCommand("hello\nfirst\n{\"n\":2}\n\nlast without an end\n", "--after", "0", "--count", "5", "k")
-	n.expectSubCommand(`"a\x1b[31mtext\nof lines"`+"\n", "--after", "0", "-n", "1", "other")
-	n.expectSubJSON("k", `"hello"`, `"first"`, `{"n":2}`, `""`, `"last without an end"`)
+	expectSubCommand(n, "hello\nfirst\n{\"n\":2}\n\nlast without an end\n", "--after", "0", "--count", "5", "k")
+	expectSubCommand(n, `"a\x1b[31mtext\nof lines"`+"\n", "--after", "0", "-n", "1", "other")
+	expectSubJSON(n, "k", `"hello"`, `"first"`, `{"n":2}`, `""`, `"last without an end"`)
 
 	both := startCommand(t, nil, "", "sub", "--addr", "ws://"+n.public[0], "--count", "2", "a", "b")
 	both.awaitStderr(`subscribed to "a"`)
@@ -116,7 +116,7 @@ func TestPushAndSub(t *testing.T) {
 
 // expectSubJSON checks that gopush sub --json prints the given payloads of key, one per line, with
 // IDs from which a subscriber can resume.
-func (n *node) expectSubJSON(key string, payloads ...string) {
+func expectSubJSON(n *node, key string, payloads ...string) {
 	n.t.Helper()
 	stdout, stderr, code := runCommand(n.t, "", "sub", "--addr", n.public[0], "--after", "0", "--count", fmt.Sprint(len(payloads)), "--json", key)
 	lines := strings.Split(strings.TrimSuffix(stdout, "\n"), "\n")
@@ -132,7 +132,7 @@ func (n *node) expectSubJSON(key string, payloads ...string) {
 			n.t.Errorf("line %d is %s, want the payload %s", i, line, payloads[i])
 		}
 		if i == len(lines)-2 {
-			n.expectSubCommand(strings.Trim(payloads[i+1], `"`)+"\n", "--after", m.ID, "--count", "1", key)
+			expectSubCommand(n, strings.Trim(payloads[i+1], `"`)+"\n", "--after", m.ID, "--count", "1", key)
 		}
 	}
 }
@@ -145,7 +145,7 @@ func TestPushRefusals(t *testing.T) {
 	if code != 1 || !strings.Contains(stdout, "pushed 2 messages") || !strings.Contains(stderr, "line 2: too_large") {
 		t.Errorf("with a line too long it ended with %d and said\n%s%s", code, stdout, stderr)
 	}
-	n.expectSubCommand("one\nthree\n", "--after", "0", "--count", "2", "k")
+	expectSubCommand(n, "one\nthree\n", "--after", "0", "--count", "2", "k")
 	for name, secret := range map[string]string{"a wrong": "wrong-secret", "a good": "a-secret-of-web"} {
 		i := startCommand(t, []string{"GOPUSH_API_KEY=" + secret}, "", "push", "--addr", n.admin[0], "k", "x")
 		code := i.wait()

@@ -41,7 +41,7 @@ func (p *tab) awaitScreen() {
 
 // subscribeWithoutHeartbeats is like subscribe, but the client needs no heartbeat for an hour. A
 // browser on a busy machine may take longer than the usual minute.
-func (n *node) subscribeWithoutHeartbeats(key string, more ...string) *rawConn {
+func subscribeWithoutHeartbeats(n *node, key string, more ...string) *rawConn {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
 	p.send(encodeCommand(append([]string{"sub", key, "3600"}, more...)...))

@@ -8,7 +8,7 @@ func consoleCluster(t *testing.T, b *browser) {
 	c := newCluster(t, clusterConfig{})
 	first, second := c.members[0], c.members[1]
 	for _, m := range c.members {
-		m.subscribeWithoutHeartbeats("client-of-" + m.name)
+		subscribeWithoutHeartbeats(m.node, "client-of-"+m.name)
 	}
 	first.push("client-of-n2", `"hello"`, "")
 

@@ -35,8 +35,8 @@ func consoleFirstPush(t *testing.T, b *browser) {
 	}
 	p.expectClean(n.adminURL(""))
 
-	n.subscribeWithoutHeartbeats("first")
-	n.subscribeWithoutHeartbeats("second")
+	subscribeWithoutHeartbeats(n, "first")
+	subscribeWithoutHeartbeats(n, "second")
 	p.click("See the overview")
 	p.awaitText("h1", "Working")
 }
@@ -52,7 +52,7 @@ func consoleSupport(t *testing.T, b *browser) {
 	}
 	n.push("other", "other", "")
 	doHTTP(t, "POST", n.adminURL(path+"/tokens"), `{"token":"t1"}`)
-	client := n.subscribeWithoutHeartbeats(key, "t1", "1.0")
+	client := subscribeWithoutHeartbeats(n, key, "t1", "1.0")
 
 	p := b.openConsoleTab(t, n.adminURL("/"))
 	p.press("/")
@@ -109,8 +109,8 @@ func consoleSupport(t *testing.T, b *browser) {
 // Draining a node takes two clicks, and canceling the drain takes one.
 func consoleDrain(t *testing.T, b *browser) {
 	n := startNode(t, "--node", "n1", "--drain-delay", "1h")
-	n.subscribeWithoutHeartbeats("a")
-	n.subscribeWithoutHeartbeats("b")
+	subscribeWithoutHeartbeats(n, "a")
+	subscribeWithoutHeartbeats(n, "b")
 	p := b.openConsoleTab(t, n.adminURL("/"))
 	p.await(`/serves [23] connections/.test(document.querySelector("main").innerText)`)
 	p.click("Drain n1")
@@ -174,8 +174,8 @@ func consoleSignIn(t *testing.T, b *browser) {
 func consoleNodeUnreachable(t *testing.T, b *browser) {
 	addr := testenv.FreeAddress(t)
 	n := startNode(t, "--admin", addr)
-	n.subscribeWithoutHeartbeats("a")
-	n.subscribeWithoutHeartbeats("b")
+	subscribeWithoutHeartbeats(n, "a")
+	subscribeWithoutHeartbeats(n, "b")
 	p := b.openConsoleTab(t, "http://"+addr+"/")
 	p.awaitText("h1", "Working")
 	n.kill()

@@ -94,7 +94,7 @@ func expectRejectsWhileFull(t *testing.T, n *node, reason string, fill, free fun
 	if a := doHTTP(t, "POST", n.adminURL("/1/admin/push/private?key=k&expire=600"), "1"); a.body != `{"ret":65535}` {
 		t.Errorf("the legacy push is answered %d %s, want ret 65535", a.status, a.body)
 	}
-	if got := n.xadd("k", "x"); !strings.HasPrefix(got, "-ERR nothing was done, try again later") {
+	if got := xadd(n, "k", "x"); !strings.HasPrefix(got, "-ERR nothing was done, try again later") {
 		t.Errorf("XADD is answered %q, want an error that says that nothing was done", got)
 	}
 	expectReady(t, n, http.StatusServiceUnavailable, reason)
@@ -113,7 +113,7 @@ func expectRejectsWhileFull(t *testing.T, n *node, reason string, fill, free fun
 }
 
 // xadd stores a message with XADD and returns the first line of the reply.
-func (n *node) xadd(key, payload string) string {
+func xadd(n *node, key, payload string) string {
 	n.t.Helper()
 	p := dial(n.t, n.admin[0])
 	defer p.Close()

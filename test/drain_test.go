@@ -77,7 +77,7 @@ func TestDrain(t *testing.T) {
 		if got := n.metricValue("gopush_draining"); got != 1 {
 			t.Errorf("gopush_draining is %v, want 1", got)
 		}
-		n.expectSubscribersRejected()
+		expectSubscribersRejected(n)
 		n.push("k", `"stored"`, "?expire=60")
 		backend.send("SUBSCRIBE k\r\nPING\r\n")
 		backend.expectMatch(`^-TRYAGAIN the node is draining, connect again in \d+ ms\r\n\+PONG\r\n$`, 2)
@@ -96,7 +96,7 @@ func TestDrain(t *testing.T) {
 }
 
 // expectSubscribersRejected checks that the node rejects a new subscription in each protocol.
-func (n *node) expectSubscribersRejected() {
+func expectSubscribersRejected(n *node) {
 	t := n.t
 	t.Helper()
 	p := dial(t, n.public[0])
@@ -160,7 +160,7 @@ type disconnection struct {
 }
 
 // readUntilClosed reads messages until the node closes the connection.
-func (p *rawConn) readUntilClosed() (d disconnection) {
+func readUntilClosed(p *rawConn) (d disconnection) {
 	r := bufio.NewReader(p.reader)
 	for {
 		line, err := r.ReadBytes('\n')
@@ -230,7 +230,7 @@ func TestDrainKeepsItsRate(t *testing.T) {
 	var reading sync.WaitGroup
 	for i := range clients {
 		p := n.subscribe("k", "", "1", "0")
-		reading.Go(func() { all[i] = p.readUntilClosed() })
+		reading.Go(func() { all[i] = readUntilClosed(p) })
 	}
 	n.drain("POST", http.StatusOK)
 	var pushed []int64

@@ -36,7 +36,7 @@ func TestAcknowledgedMessagesSurviveKills(t *testing.T) {
 func TestStartupTimeIsIndependentOfStoreSize(t *testing.T) {
 	t.Parallel()
 	n := startNode(t)
-	n, empty := n.timedRestart()
+	n, empty := timedRestart(n)
 	keys, each := 100, 1000
 	if server.Race {
 		keys = 40
@@ -44,11 +44,11 @@ func TestStartupTimeIsIndependentOfStoreSize(t *testing.T) {
 	for i := range keys {
 		n.pushBatch(fmt.Sprint("key", i), each)
 	}
-	n, crashed := n.timedRestart()
+	n, crashed := timedRestart(n)
 	if err := n.stop(); err != nil {
 		t.Errorf("ended with %v", err)
 	}
-	n, stopped := n.timedRestart()
+	n, stopped := timedRestart(n)
 	t.Logf("ready after %v with nothing stored; with %d messages after %v, killed before, and %v, stopped before", empty, keys*each, crashed, stopped)
 	if most := 10*time.Second + 5*empty; max(crashed, stopped) > most {
 		t.Errorf("a start takes %v after a crash and %v after a stop, want at most %v: an empty node takes %v", crashed, stopped, most, empty)
@@ -61,7 +61,7 @@ func TestStartupTimeIsIndependentOfStoreSize(t *testing.T) {
 
 // timedRestart kills the node if it is running, starts a new one on the same data, and returns it
 // with its startup time.
-func (n *node) timedRestart() (*node, time.Duration) {
+func timedRestart(n *node) (*node, time.Duration) {
 	n.t.Helper()
 	n.kill()
 	begin := time.Now()

@@ -200,23 +200,23 @@ func TestClockJumpsKeepIDsIncreasing(t *testing.T) {
 			}
 		}
 	}
-	b.expectStoredIDs("k", ids...)
+	expectStoredIDs(b.node, "k", ids...)
 	b.push("brief", `"x"`, "?expire=60")
 	b.expectInfo("brief", 1, 0)
 	b.inject("clock 2m")
 	if got := b.storedMessages("brief"); len(got) != 0 {
 		t.Errorf("%v are read after they have expired", got)
 	}
-	b.expectStoredIDs("k", ids...)
+	expectStoredIDs(b.node, "k", ids...)
 	n := b.restart() // The new process uses the machine's real clock.
-	n.expectStoredIDs("k", ids...)
+	expectStoredIDs(n, "k", ids...)
 	if id, err := n.tryPushID("k", "1", "600"); err != nil || id <= last {
 		t.Errorf("after a restart mid %d, %v, came after %d", id, err, last)
 	}
 }
 
 // expectStoredIDs checks the IDs of the stored messages of key.
-func (n *node) expectStoredIDs(key string, want ...int64) {
+func expectStoredIDs(n *node, key string, want ...int64) {
 	n.t.Helper()
 	var got []int64
 	for _, m := range n.storedMessages(key) {
@@ -283,7 +283,7 @@ func TestNodeRecoversFromDescriptorExhaustion(t *testing.T) {
 	if lines := strings.Count(n.stderr.String(), "accept failed"); lines < 1 {
 		t.Errorf("nothing is said of accepts that failed:\n%s", n.stderr)
 	}
-	eventually(t, "a push is stored again", func() bool { return strings.HasPrefix(n.xadd("stored", payload), "$") })
+	eventually(t, "a push is stored again", func() bool { return strings.HasPrefix(xadd(n, "stored", payload), "$") })
 	expectReady(t, n, http.StatusOK, "")
 	if got := len(n.storedMessages("stored")); got < kept+1 || got > kept+2 {
 		t.Errorf("%d messages are stored, %d were acknowledged, and one was refused", got, kept+1)

@@ -23,7 +23,7 @@ func dialReused(t *testing.T, addr string) *rawConn {
 }
 
 // expectRefusalLogged waits for a log line about a refused client that contains all words.
-func (n *node) expectRefusalLogged(words ...string) {
+func expectRefusalLogged(n *node, words ...string) {
 	n.t.Helper()
 	eventually(n.t, "the log has a refusal with "+strings.Join(words, " and "), func() bool {
 		for line := range strings.Lines(n.stderr.String()) {
@@ -76,7 +76,7 @@ func TestOversizedHeadersAreLoggedOnce(t *testing.T) {
 					t.Errorf("the status is %s, want 431", r.Status)
 				}
 			}
-			n.expectRefusalLogged("max_head_bytes")
+			expectRefusalLogged(n, "max_head_bytes")
 			n.kill()
 			if got := strings.Count(n.stderr.String(), "client refused"); got != 1 {
 				t.Errorf("three refusals are logged %d times, want once", got)
@@ -106,7 +106,7 @@ func TestPartialHeadersOfLaterRequestsKeepWithinTheBudget(t *testing.T) {
 		dialReused(t, n.public[0]).trySend("GET / HTTP/1.1\r\n" + strings.Repeat("A: b\r\n", 10_000))
 	}
 	n.expectClosed("max_memory", peers/2)
-	n.expectRefusalLogged("max_memory_bytes")
+	expectRefusalLogged(n, "max_memory_bytes")
 	eventually(t, "connections hold no more than the budget", func() bool { return n.metricValue("gopush_memory_bytes") <= memory })
 	if r := n.requestHeaders("GET", "/v1/sub/k", cookieHeader(9000)); r.StatusCode != http.StatusOK {
 		t.Errorf("another client with cookies gets %s, want 200", r.Status)
@@ -133,7 +133,7 @@ func TestRejectionsHiddenFromPagesAreLogged(t *testing.T) {
 			for range 2 {
 				n.requestHeaders(tt.method, tt.path, tt.fields...)
 			}
-			n.expectRefusalLogged(tt.want...)
+			expectRefusalLogged(n, tt.want...)
 		})
 	}
 }

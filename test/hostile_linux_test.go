@@ -40,12 +40,12 @@ func TestHostileConnections(t *testing.T) {
 				"--max-pending-bytes", "256KiB", "--max-patterns", "16")
 			c := &hostileLoad{soak: newSoak(n, 40), seed: seed}
 			c.run(min(*hostileTime/2, time.Minute))
-			before := n.measureFootprint()
+			before := measureFootprint(n)
 			c.run(*hostileTime)
 			c.check(t)
-			n.expectFootprint(before)
-			n.expectNoBug()
-			n.expectAllAccounted()
+			expectFootprint(n, before)
+			expectNoBug(n)
+			expectAllAccounted(n)
 			t.Logf("-hostileseed %d: %d hostile connections, %d bytes; %d visits of devices, %d messages", seed, c.came.Load(), c.sent.Load(), c.connections.Load(), c.messages.Load())
 		})
 	}
@@ -85,7 +85,7 @@ func (c *hostileLoad) run(d time.Duration) {
 }
 
 // expectNoBug checks that the node's log and metrics show no internal error or panic.
-func (n *node) expectNoBug() {
+func expectNoBug(n *node) {
 	n.t.Helper()
 	for line := range strings.Lines(n.stderr.String()) {
 		if strings.Contains(line, "level=ERROR") || strings.Contains(line, "internal") || strings.Contains(line, "panic") {
@@ -103,7 +103,7 @@ var closedCounter = regexp.MustCompile(`(?m)^gopush_connections_(?:closed|http|l
 
 // expectAllAccounted waits until every accepted connection is counted as open, as closed for some
 // reason, or as handed over to HTTP, a link or net/rpc.
-func (n *node) expectAllAccounted() {
+func expectAllAccounted(n *node) {
 	n.t.Helper()
 	eventually(n.t, "every connection that was accepted is accounted for", func() bool {
 		metrics, ended := doHTTP(n.t, "GET", n.opsURL("/metrics"), "").body, 0

@@ -139,13 +139,13 @@ func (s *hostileClient) rpcSession() string {
 		}
 		switch s.IntN(5) {
 		case 0:
-			call("CometRPC.PushPrivate", &cometPushPrivateArgs{s.key(), []byte(`"x"`), uint(s.IntN(100))})
+			call("CometRPC.PushPrivate", &cometPushPrivateArgs{Key: s.key(), Msg: []byte(`"x"`), Expire: uint(s.IntN(100))})
 		case 1:
-			call("CometRPC.PushPrivates", &cometPushPrivatesArgs{[]string{s.key(), ""}, []byte(`"x"`), 0})
+			call("CometRPC.PushPrivates", &cometPushPrivatesArgs{Keys: []string{s.key(), ""}, Msg: []byte(`"x"`), Expire: 0})
 		case 2:
-			call("MessageRPC.GetPrivate", &messageGetPrivateArgs{int64(s.IntN(10)), s.key()})
+			call("MessageRPC.GetPrivate", &messageGetPrivateArgs{MsgId: int64(s.IntN(10)), Key: s.key()})
 		case 3:
-			call("CometRPC.New", &cometNewArgs{5, "t", s.key()})
+			call("CometRPC.New", &cometNewArgs{Expire: 5, Token: "t", Key: s.key()})
 		default:
 			call(s.pick("CometRPC.Ping", "MessageRPC.DelPrivate", "No.Method"), i)
 		}

@@ -35,7 +35,7 @@ func TestV1KeysInPaths(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			n := n.withT(t)
 			p, other := n.subscribe(tt.key, "", "1"), n.subscribe("other", "", "1")
-			if got, want := n.rawAdminRequest("POST", "/v1/push/"+tt.path+"?expire=60", `"hello"`), `"stored":true,"subscribers":1}`; !strings.HasSuffix(got, want) {
+			if got, want := rawAdminRequest(n, "POST", "/v1/push/"+tt.path+"?expire=60", `"hello"`), `"stored":true,"subscribers":1}`; !strings.HasSuffix(got, want) {
 				t.Fatalf("a push to %s is answered %s, want …%s", tt.path, got, want)
 			}
 			if m := p.next(); string(m.Msg) != `"hello"` {
@@ -45,16 +45,16 @@ func TestV1KeysInPaths(t *testing.T) {
 				Key                 string
 				Subscribers, Stored int
 			}
-			if got := n.rawAdminRequest("GET", "/v1/keys/"+tt.path, ""); json.Unmarshal([]byte(got), &info) != nil || info.Key != tt.key || info.Subscribers != 1 || info.Stored != 1 {
+			if got := rawAdminRequest(n, "GET", "/v1/keys/"+tt.path, ""); json.Unmarshal([]byte(got), &info) != nil || info.Key != tt.key || info.Subscribers != 1 || info.Stored != 1 {
 				t.Errorf("info of %s: %s, want 1 subscriber and 1 message of %q", tt.path, got, tt.key)
 			}
-			if got := n.rawAdminRequest("GET", "/v1/keys/"+tt.path+"/messages", ""); !strings.Contains(got, `"payload":"hello"`) {
+			if got := rawAdminRequest(n, "GET", "/v1/keys/"+tt.path+"/messages", ""); !strings.Contains(got, `"payload":"hello"`) {
 				t.Errorf("messages of %s: %s", tt.path, got)
 			}
-			if got := n.rawAdminRequest("DELETE", "/v1/keys/"+tt.path+"/messages", ""); got != `{"deleted":1}` {
+			if got := rawAdminRequest(n, "DELETE", "/v1/keys/"+tt.path+"/messages", ""); got != `{"deleted":1}` {
 				t.Errorf("delete of %s: %s", tt.path, got)
 			}
-			if got := n.rawAdminRequest("DELETE", "/v1/keys/"+tt.path+"/connections", ""); got != `{"closed":1}` {
+			if got := rawAdminRequest(n, "DELETE", "/v1/keys/"+tt.path+"/connections", ""); got != `{"closed":1}` {
 				t.Errorf("kick of %s: %s", tt.path, got)
 			}
 			p.expectEnd("")
@@ -65,7 +65,7 @@ func TestV1KeysInPaths(t *testing.T) {
 
 // rawAdminRequest sends a request to the admin listener without normalizing the path, and returns
 // the response body.
-func (n *node) rawAdminRequest(method, path, body string) string {
+func rawAdminRequest(n *node, method, path, body string) string {
 	n.t.Helper()
 	p := dial(n.t, n.admin[0])
 	defer p.Close()
@@ -120,7 +120,7 @@ func TestV1Push(t *testing.T) {
 				t.Errorf("the subscriber got %s, want %s", m.Msg, tt.wantMsg)
 			}
 			if stored {
-				n.expectListed(tt.name, tt.payload, got.ID)
+				expectListed(n, tt.name, tt.payload, got.ID)
 			}
 		})
 	}
@@ -132,7 +132,7 @@ func TestV1Push(t *testing.T) {
 
 // expectListed checks the only stored message of key. It reads the message as a program written for
 // the first release does: JSON appears as JSON, and any other payload as base64.
-func (n *node) expectListed(key, payload, id string) {
+func expectListed(n *node, key, payload, id string) {
 	n.t.Helper()
 	p := n.history(key, "")
 	if len(p.Messages) != 1 || p.Messages[0].ID != id {

@@ -9,7 +9,7 @@ import (
 )
 
 // storedPayloads returns the stored payloads of key as JSON values, separated by spaces.
-func (n *node) storedPayloads(key string) string {
+func storedPayloads(n *node, key string) string {
 	n.t.Helper()
 	var got struct {
 		Data struct {
@@ -58,7 +58,7 @@ func TestInputInEditorEncodings(t *testing.T) {
 		if _, output, code := runCommand(t, saved, "push", key, "--addr", n.admin[0]); code != 0 {
 			t.Errorf("lines with %s: %d %s", name, code, output)
 		}
-		if got := n.storedPayloads(key); got != `{"name":"Zoë"} {"name":"你"}` {
+		if got := storedPayloads(n, key); got != `{"name":"Zoë"} {"name":"你"}` {
 			t.Errorf("lines with %s: clients get %s", name, got)
 		}
 	}
@@ -70,7 +70,7 @@ func TestInputInEditorEncodings(t *testing.T) {
 					t.Errorf("JSON with %s, %q, to %s: %d %s", name, contentType, path, a.status, a.body)
 				}
 			}
-			if got := n.storedPayloads(key); got != `{"name":"Zoë"} {"name":"Zoë"}` {
+			if got := storedPayloads(n, key); got != `{"name":"Zoë"} {"name":"Zoë"}` {
 				t.Errorf("JSON with %s, %q: clients get %s", name, contentType, got)
 			}
 		}

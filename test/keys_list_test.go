@@ -24,7 +24,7 @@ type keyList struct {
 }
 
 // listKeys returns the keys that query finds, over all pages.
-func (n *node) listKeys(query string) (all keyList) {
+func listKeys(n *node, query string) (all keyList) {
 	n.t.Helper()
 	for after := ""; ; {
 		a := doHTTP(n.t, "GET", n.adminURL("/v1/keys?"+query+after), "")
@@ -79,15 +79,15 @@ func TestKeysByName(t *testing.T) {
 			}
 			want = append(want, "user-a:1:0", "user-b:1:0")
 			for _, limit := range []int{1, 7, 100} {
-				list := n.listKeys(fmt.Sprint("prefix=user-&limit=", limit))
+				list := listKeys(n, fmt.Sprint("prefix=user-&limit=", limit))
 				if got := list.rows(); !slices.Equal(got, want) || len(list.Missing) > 0 {
 					t.Errorf("in pages of %d there are %q, want %q; missing %q", limit, got, want, list.Missing)
 				}
 			}
-			if all := n.listKeys("limit=10"); len(all.Keys) != 30 {
+			if all := listKeys(n, "limit=10"); len(all.Keys) != 30 {
 				t.Errorf("without a prefix there are %q, want 30 keys", all.rows())
 			}
-			if none := n.listKeys("prefix=nobody"); len(none.Keys) > 0 {
+			if none := listKeys(n, "prefix=nobody"); len(none.Keys) > 0 {
 				t.Errorf("with the prefix nobody there are %q", none.rows())
 			}
 		})
@@ -111,14 +111,14 @@ func TestBusiestKeys(t *testing.T) {
 	want := []string{"busy", "live", awkward, "quiet"}
 	for _, limit := range []string{"1000", "3", "1"} {
 		var got []string
-		for _, k := range n.listKeys("sort=rate&limit=" + limit).Keys {
+		for _, k := range listKeys(n, "sort=rate&limit="+limit).Keys {
 			got = append(got, k.Key)
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("in pages of %s the busiest are %q, want %q", limit, got, want)
 		}
 	}
-	first := n.listKeys("sort=rate").Keys[0]
+	first := listKeys(n, "sort=rate").Keys[0]
 	if first.Pushes <= 0 || first.Stored != 20 || first.Last == "" {
 		t.Errorf("the busiest is %+v, want pushes a second, 20 stored and the last", first)
 	}
@@ -152,12 +152,12 @@ func TestKeyListCoversCluster(t *testing.T) {
 	slices.Sort(want)
 	for _, m := range c.members {
 		for _, limit := range []int{2, 100} {
-			list := m.listKeys(fmt.Sprint("limit=", limit))
+			list := listKeys(m.node, fmt.Sprint("limit=", limit))
 			if got := list.rows(); !slices.Equal(got, want) || len(list.Missing) > 0 {
 				t.Errorf("%s has, in pages of %d, %q, want %q; missing %q", m.name, limit, got, want, list.Missing)
 			}
 		}
-		if busiest := m.listKeys("sort=rate"); len(busiest.Keys) != 4 || busiest.Keys[0].Stored != 5 {
+		if busiest := listKeys(m.node, "sort=rate"); len(busiest.Keys) != 4 || busiest.Keys[0].Stored != 5 {
 			t.Errorf("at %s the busiest are %+v, want 4, and first the one with 5 pushes", m.name, busiest.Keys)
 		}
 	}

@@ -96,7 +96,7 @@ func TestPayloadsArriveAsValidJSON(t *testing.T) {
 			t.Run(tt.name, func(t *testing.T) {
 				n.withT(t).push("k", tt.payload, "?expire=0")
 				for p, want := range map[*rawConn]string{modern: tt.modern, old: tt.old} {
-					if got := string((&rawConn{t, p.Conn, p.reader}).next().Msg); got != want {
+					if got := string((&rawConn{t: t, Conn: p.Conn, reader: p.reader}).next().Msg); got != want {
 						t.Errorf("got %.200q, want %.200q", got, want)
 					}
 				}
@@ -181,8 +181,7 @@ func TestHalfClosedConnectionIsClosed(t *testing.T) {
 func TestSubscribersSeeSameOrder(t *testing.T) {
 	const publishers, each = 6, 40
 	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		type reader interface{ next() subscriberMessage }
-		readers := []reader{n.subscribe("k"), n.subscribe("k", "", "1"), n.subscribe("k", "", "1", "0"), n.subscribeWS("k", "&ver=1")}
+		readers := []resumer{n.subscribe("k"), n.subscribe("k", "", "1"), n.subscribe("k", "", "1", "0"), n.subscribeWS("k", "&ver=1")}
 		var wg sync.WaitGroup
 		for i := range publishers {
 			wg.Go(func() {

@@ -92,20 +92,20 @@ func TestLegacyRPC(t *testing.T) {
 		b.expectCall("CometRPC.New", &cometNewArgs{Key: "k", Token: "t", Expire: 600}, &ret, "token exist")
 		subscriber := n.subscribe("k", "t", "1")
 
-		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", json.RawMessage(`{"a":1}`), 60}, &ret, "")
+		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{Key: "k", Msg: json.RawMessage(`{"a":1}`), Expire: 60}, &ret, "")
 		if got := subscriber.readMessage(); !strings.HasPrefix(got, `{"msg":{"a":1},"mid":`) {
 			t.Errorf("the device got %s", got)
 		}
 		var failed cometPushPrivatesResp
-		b.expectCall("CometRPC.PushPrivates", &cometPushPrivatesArgs{[]string{"k", "k2", ""}, json.RawMessage(`"two"`), 60}, &failed, "")
+		b.expectCall("CometRPC.PushPrivates", &cometPushPrivatesArgs{Keys: []string{"k", "k2", ""}, Msg: json.RawMessage(`"two"`), Expire: 60}, &failed, "")
 		if got := subscriber.readMessage(); !strings.HasPrefix(got, `{"msg":"two","mid":`) || len(failed.FKeys) > 0 {
 			t.Errorf("the device got %s, failed were %q", got, failed.FKeys)
 		}
-		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", json.RawMessage(`no JSON`), 60}, &ret, "")
+		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{Key: "k", Msg: json.RawMessage(`no JSON`), Expire: 60}, &ret, "")
 		if got := subscriber.readMessage(); !strings.HasPrefix(got, `{"msg":"no JSON","mid":`) {
 			t.Errorf("of a text that is no JSON the device got %s", got)
 		}
-		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", nil, 60}, &ret, "parameter error")
+		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{Key: "k", Msg: nil, Expire: 60}, &ret, "parameter error")
 
 		msgs, last := b.stored("k", 0)
 		if msgs != `{"a":1} "two" "no JSON" ` {
@@ -143,7 +143,7 @@ func TestLegacyRPCInPieces(t *testing.T) {
 		c := rpc.NewClient(bytewiseWriter{dial(t, n.admin[0])})
 		defer c.Close()
 		ret := 0
-		rpcClient{t, c}.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{"k", json.RawMessage("1"), 60}, &ret, "")
+		rpcClient{t: t, Client: c}.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{Key: "k", Msg: json.RawMessage("1"), Expire: 60}, &ret, "")
 	})
 }
 

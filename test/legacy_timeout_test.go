@@ -16,7 +16,7 @@ const closeTolerance = 8 * time.Second
 
 // expectEndAt reads until the node closes the connection. That must happen between due and due+late
 // after begin.
-func (p *rawConn) expectEndAt(begin time.Time, due time.Duration, want string) {
+func expectEndAt(p *rawConn, begin time.Time, due time.Duration, want string) {
 	p.t.Helper()
 	p.expectEnd(want)
 	if took := time.Since(begin); took < due || took > due+closeTolerance {
@@ -73,7 +73,7 @@ func TestFirstPacketTimeout(t *testing.T) {
 			slow = slices.DeleteFunc(slow, func(p *slowSender) bool { return p.sendByte(at) })
 		}
 		for _, p := range silent {
-			p.expectEndAt(begin, time.Second, "")
+			expectEndAt(p, begin, time.Second, "")
 		}
 		n.expectClosed("first_packet_timeout", float64(len(beginnings)+len(slowly)))
 		subscriber.send("h")
@@ -86,7 +86,7 @@ func TestFirstPacketTimeout(t *testing.T) {
 const shortHeartbeatTimeout = 6 * time.Second
 
 // subscribeShortHeartbeat subscribes to key with a heartbeat of 1 s.
-func (n *node) subscribeShortHeartbeat(key string) *rawConn {
+func subscribeShortHeartbeat(n *node, key string) *rawConn {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
 	p.send(encodeCommand("sub", key, "1", "", "1"))
@@ -94,7 +94,7 @@ func (n *node) subscribeShortHeartbeat(key string) *rawConn {
 	return p
 }
 
-func (n *node) subscribeShortHeartbeatWS(key string) *wsConn {
+func subscribeShortHeartbeatWS(n *node, key string) *wsConn {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
 	p.send(strings.Replace(wsHandshake(key, ""), "heartbeat=60", "heartbeat=1", 1))
@@ -108,12 +108,12 @@ func (n *node) subscribeShortHeartbeatWS(key string) *wsConn {
 func TestHeartbeatTimeout(t *testing.T) {
 	forEachEngine(t, []string{"--min-heartbeat", "1s"}, func(t *testing.T, n *node) {
 		begin := time.Now()
-		silent, web, half := n.subscribeShortHeartbeat("silent"), n.subscribeShortHeartbeatWS("silent"), n.subscribeShortHeartbeatWS("silent")
+		silent, web, half := subscribeShortHeartbeat(n, "silent"), subscribeShortHeartbeatWS(n, "silent"), subscribeShortHeartbeatWS(n, "silent")
 		half.send(maskedFrame(finBit|opText, "h")[:3])
-		pushed, pinging, once, alive := n.subscribeShortHeartbeat("pushed"), n.subscribeShortHeartbeatWS("pinging"), n.subscribeShortHeartbeat("once"), n.subscribeShortHeartbeat("alive")
+		pushed, pinging, once, alive := subscribeShortHeartbeat(n, "pushed"), subscribeShortHeartbeatWS(n, "pinging"), subscribeShortHeartbeat(n, "once"), subscribeShortHeartbeat(n, "alive")
 
 		var beat time.Time // the time when the client "once" sent its only heartbeat
-		messages := n.pushUntilClosed("pushed", pushed, func(i int) {
+		messages := pushUntilClosed(n, "pushed", pushed, func(i int) {
 			alive.send("h")
 			alive.expect("+h\r\n")
 			pinging.trySend(maskedFrame(finBit|opPing, "x"))
@@ -125,11 +125,11 @@ func TestHeartbeatTimeout(t *testing.T) {
 		if took := time.Since(begin); took < shortHeartbeatTimeout || took > shortHeartbeatTimeout+closeTolerance {
 			t.Errorf("closed after %d messages in %v, want %v", messages, took, shortHeartbeatTimeout)
 		}
-		silent.expectEndAt(begin, shortHeartbeatTimeout, "")
+		expectEndAt(silent, begin, shortHeartbeatTimeout, "")
 		web.expectClose(1008)
 		half.expectClose(1008)
-		pinging.expectPongsAndClose(1008)
-		once.expectEndAt(beat, shortHeartbeatTimeout, "+h\r\n")
+		expectPongsAndClose(pinging, 1008)
+		expectEndAt(once, beat, shortHeartbeatTimeout, "+h\r\n")
 		alive.send("h")
 		alive.expect("+h\r\n")
 		for _, p := range []*rawConn{web.rawConn, half.rawConn, pinging.rawConn, silent, pushed, once} {
@@ -141,7 +141,7 @@ func TestHeartbeatTimeout(t *testing.T) {
 
 // pushUntilClosed pushes to key ten times per second until p is closed, and calls the function then
 // after each message. It returns the number of messages that p received.
-func (n *node) pushUntilClosed(key string, p *rawConn, then func(i int)) (messages int) {
+func pushUntilClosed(n *node, key string, p *rawConn, then func(i int)) (messages int) {
 	n.t.Helper()
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
@@ -161,7 +161,7 @@ func (n *node) pushUntilClosed(key string, p *rawConn, then func(i int)) (messag
 }
 
 // expectPongsAndClose is like expectClose, but first skips any pongs.
-func (p *wsConn) expectPongsAndClose(code int) {
+func expectPongsAndClose(p *wsConn, code int) {
 	p.t.Helper()
 	for {
 		if next, err := p.reader.Peek(1); err != nil || next[0] != finBit|opPong {

@@ -88,7 +88,7 @@ func TestSubscriberProtocolChecksTokens(t *testing.T) {
 		}
 		p.expectEnd("")
 		web.expectClose(1008)
-		p, web = n.subscribeWithoutReading(good)
+		p, web = subscribeWithoutReading(n, good)
 		p.expectEnd("-a\r\n")
 		web.expectText("-a\r\n")
 		web.expectClose(1008)
@@ -97,7 +97,7 @@ func TestSubscriberProtocolChecksTokens(t *testing.T) {
 
 // subscribeWithoutReading subscribes to k with token over RESP and over WebSocket, without reading
 // the replies.
-func (n *node) subscribeWithoutReading(token string) (*rawConn, *wsConn) {
+func subscribeWithoutReading(n *node, token string) (*rawConn, *wsConn) {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
 	p.send(encodeCommand("sub", "k", "30", token))

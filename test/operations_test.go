@@ -101,7 +101,7 @@ func newOperations(t *testing.T) *operations {
 		m.flags = append(m.flags, "--public", at+"?tls_cert="+url.QueryEscape(cert)+"&tls_key="+url.QueryEscape(key))
 	}
 	c.startAll()
-	o.c, o.front = c, c.startBalancer(o.secure...)
+	o.c, o.front = c, startBalancer(c, o.secure...)
 	o.useAPIKey(firstAPIKey)
 	o.startLoad()
 	return o

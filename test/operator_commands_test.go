@@ -51,7 +51,7 @@ func TestKeysCommandListsIdleKeysAfterBusyOnes(t *testing.T) {
 	want := []string{"b", "a", "c", "d"}
 	for _, limit := range []string{"100", "2", "1"} {
 		var got []string
-		for _, k := range n.listKeys("sort=rate&idle=1&limit=" + limit).Keys {
+		for _, k := range listKeys(n, "sort=rate&idle=1&limit="+limit).Keys {
 			got = append(got, k.Key)
 		}
 		if !slices.Equal(got, want) {

@@ -40,19 +40,19 @@ var closeScenarios = []struct {
 		p.closeWrite()
 		return p
 	}},
-	{"bad_command", func(n *node) *rawConn { return n.dialAndSend(encodeCommand("nonsense")) }},
+	{"bad_command", func(n *node) *rawConn { return dialAndSend(n, encodeCommand("nonsense")) }},
 	{"bad_heartbeat", func(n *node) *rawConn {
 		p := n.subscribe("k")
 		p.send("x")
 		return p
 	}},
 	{"bad_handshake", func(n *node) *rawConn {
-		return n.dialAndSend(strings.Replace(wsHandshake("k", ""), "Version: 13", "Version: 12", 1))
+		return dialAndSend(n, strings.Replace(wsHandshake("k", ""), "Version: 13", "Version: 12", 1))
 	}},
-	{"bad_frame", func(n *node) *rawConn { return n.dialAndSend(wsHandshake("k", "") + unmaskedFrame(finBit|opText, "h")) }},
-	{"too_long", func(n *node) *rawConn { return n.dialAndSend("GET /" + strings.Repeat("x", 70_000)) }},
-	{"origin_refused", func(n *node) *rawConn { return n.dialAndSend(wsHandshake("k", "", "Origin: https://evil.example")) }},
-	{"first_packet_timeout", func(n *node) *rawConn { return n.dialAndSend("") }},
+	{"bad_frame", func(n *node) *rawConn { return dialAndSend(n, wsHandshake("k", "")+unmaskedFrame(finBit|opText, "h")) }},
+	{"too_long", func(n *node) *rawConn { return dialAndSend(n, "GET /"+strings.Repeat("x", 70_000)) }},
+	{"origin_refused", func(n *node) *rawConn { return dialAndSend(n, wsHandshake("k", "", "Origin: https://evil.example")) }},
+	{"first_packet_timeout", func(n *node) *rawConn { return dialAndSend(n, "") }},
 	{"kicked", func(n *node) *rawConn {
 		p := n.subscribe("kicked")
 		doHTTP(n.t, "DELETE", n.adminURL("/v1/keys/kicked/connections"), "")
@@ -61,12 +61,12 @@ var closeScenarios = []struct {
 	{"max_subscribers_per_key", func(n *node) *rawConn {
 		n.subscribe("full")
 		n.subscribe("full")
-		return n.dialAndSend(encodeCommand("sub", "full", "60"))
+		return dialAndSend(n, encodeCommand("sub", "full", "60"))
 	}},
 }
 
 // dialAndSend opens a connection and sends text.
-func (n *node) dialAndSend(text string) *rawConn {
+func dialAndSend(n *node, text string) *rawConn {
 	n.t.Helper()
 	p := dial(n.t, n.public[0])
 	p.trySend(text)
@@ -83,10 +83,10 @@ func TestEveryCloseReasonIsCounted(t *testing.T) {
 			"peer_closed", "resume_failed", "shutdown", "slow", "tls_handshake_failed", "token_refused", "too_long",
 			"wrong_node",
 		}
-		if got := slices.Sorted(maps.Keys(n.closedCounts())); !slices.Equal(got, known) {
+		if got := slices.Sorted(maps.Keys(closedCounts(n))); !slices.Equal(got, known) {
 			t.Errorf("the reasons to close are %q, want %q", got, known)
 		}
-		want := n.closedCounts()
+		want := closedCounts(n)
 		for _, c := range closeScenarios {
 			p := c.do(n)
 			// The node has sent everything and waits for the peer to close.
@@ -95,7 +95,7 @@ func TestEveryCloseReasonIsCounted(t *testing.T) {
 			want[c.reason]++
 			var got map[string]int
 			eventually(t, "a connection closed with reason "+c.reason, func() bool {
-				got = n.closedCounts()
+				got = closedCounts(n)
 				return got[c.reason] >= want[c.reason]
 			})
 			if !maps.Equal(got, want) {
@@ -106,7 +106,7 @@ func TestEveryCloseReasonIsCounted(t *testing.T) {
 }
 
 // closedCounts returns how many connections were closed, by reason.
-func (n *node) closedCounts() map[string]int {
+func closedCounts(n *node) map[string]int {
 	n.t.Helper()
 	counts := map[string]int{}
 	for line := range strings.Lines(doHTTP(n.t, "GET", n.opsURL("/metrics"), "").body) {

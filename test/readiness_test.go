@@ -24,10 +24,10 @@ func TestNodeIsNotReadyBeforeJoining(t *testing.T) {
 	if a.status != http.StatusServiceUnavailable || !strings.HasPrefix(a.body, "cluster: ") || !strings.Contains(a.body, "\nregistry: ") {
 		t.Errorf("/readyz of a node that starts while the registry is away: %d %s", a.status, a.body)
 	}
-	m.expectHealthMetrics(0, 1)
+	expectHealthMetrics(m.node, 0, 1)
 	srv.MustRestart()
 	c.expectReady("")
-	m.expectHealthMetrics(1, 1)
+	expectHealthMetrics(m.node, 1, 1)
 }
 
 // If the certificates of all nodes have expired, the nodes cannot link, but all of them keep
@@ -54,7 +54,7 @@ func TestSingleNodeIsReadyWhileRedisIsDown(t *testing.T) {
 	t.Parallel()
 	store := startStore(t)
 	n := startNode(t, "--store", "redis", "--redis.address", store.Addr)
-	n.expectHealthMetrics(1, 1)
+	expectHealthMetrics(n, 1, 1)
 	p := n.subscribe("k", "", "1")
 	n.push("k", `"stored"`, "?expire=60")
 	p.readMessage()
@@ -64,7 +64,7 @@ func TestSingleNodeIsReadyWhileRedisIsDown(t *testing.T) {
 	if a := readyz(); a.status != http.StatusOK || !strings.HasPrefix(a.body, "ok\nstore: ") {
 		t.Errorf("/readyz while Redis is away: %d %s", a.status, a.body)
 	}
-	n.expectHealthMetrics(1, 0)
+	expectHealthMetrics(n, 1, 0)
 	n.push("k", `"not stored"`, "?expire=0")
 	if m := p.readMessage(); !strings.Contains(m, "not stored") {
 		t.Errorf("got %s", m)
@@ -90,11 +90,11 @@ func TestNodeIsReadyWhileReplicasAreMissing(t *testing.T) {
 		a := doHTTP(t, "GET", n.opsURL("/readyz"), "")
 		return a.status == http.StatusOK && strings.HasPrefix(a.body, "ok\nstore: ") && strings.Contains(a.body, "replica")
 	})
-	n.expectHealthMetrics(1, 0)
+	expectHealthMetrics(n, 1, 0)
 }
 
 // expectHealthMetrics checks the metrics gopush_ready and gopush_store_healthy, which are 1 or 0.
-func (n *node) expectHealthMetrics(ready, storeHealthy float64) {
+func expectHealthMetrics(n *node, ready, storeHealthy float64) {
 	n.t.Helper()
 	for name, want := range map[string]float64{"gopush_ready": ready, "gopush_store_healthy": storeHealthy} {
 		if got := n.metricValue(name); got != want {

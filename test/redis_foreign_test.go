@@ -95,7 +95,7 @@ func TestSingleNodeStartsImmediatelyAfterKill(t *testing.T) {
 			t.Errorf("node %q serves after %v", name, took)
 		}
 		n.push("k", `"more"`, "?expire=60")
-		n.awaitForeignNodeCheck(store)
+		awaitForeignNodeCheck(n, store)
 		if a := doHTTP(t, "GET", n.opsURL("/readyz"), ""); a.body != "ok\n" {
 			t.Errorf("/readyz of node %q: %s", name, a.body)
 		}
@@ -103,7 +103,7 @@ func TestSingleNodeStartsImmediatelyAfterKill(t *testing.T) {
 }
 
 // awaitForeignNodeCheck waits until the node has checked twice for other nodes that use its Redis.
-func (n *node) awaitForeignNodeCheck(store *server.Server) {
+func awaitForeignNodeCheck(n *node, store *server.Server) {
 	n.t.Helper()
 	c := redis.NewClient(&redis.Options{Addr: store.Addr})
 	defer c.Close()

@@ -207,6 +207,7 @@ func (u *rueidisClient) addAll(key string, count int) (ids, entries []string) {
 
 // formatList formats elements as flat formats an array.
 func formatList(elements ...string) string { return "[" + strings.Join(elements, " ") + "]" }
+
 func formatStream(key string, entries ...string) string {
 	return formatList(formatList(key, formatList(entries...)))
 }

@@ -29,7 +29,7 @@ const (
 
 // timeRegularUse subscribes, pushes, reads history and checks readiness, each on a new connection.
 // It returns how long the first three took.
-func (n *node) timeRegularUse(turn int) (time.Duration, error) {
+func timeRegularUse(n *node, turn int) (time.Duration, error) {
 	began := time.Now()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitTimeout}
 	ask := func(method, url, body, want string) error {
@@ -70,10 +70,10 @@ func (n *node) timeRegularUse(turn int) (time.Duration, error) {
 
 // fastestRegularUse calls others several times and returns the shortest duration. A busy machine
 // slows only some attempts, whereas an exhausted resource slows all of them.
-func (n *node) fastestRegularUse() (best time.Duration, err error) {
+func fastestRegularUse(n *node) (best time.Duration, err error) {
 	best = waitTimeout
 	for i := range 5 {
-		took, failed := n.timeRegularUse(i)
+		took, failed := timeRegularUse(n, i)
 		if failed != nil {
 			err = failed
 			continue
@@ -133,13 +133,13 @@ func TestOneAddressCannotTakeAllConnections(t *testing.T) {
 			t.Run(tt.name+" to "+to, func(t *testing.T) {
 				n := startNodeWithFileLimit(t, 400, "--admin", "0.0.0.0:0", "--ops", "0.0.0.0:0", "--api-keys", "backend:"+backendAPIKey, "--first-packet-timeout", "1m")
 				addr := map[string]string{"public": n.public[0], "admin": loopbackAddress(t, n.admin[1]), "ops": loopbackAddress(t, n.ops[1])}[to]
-				before, err := n.fastestRegularUse()
+				before, err := fastestRegularUse(n)
 				if err != nil {
 					t.Fatal(err)
 				}
 				got := floodFromOneAddress(t, addr, 420, tt.says)
 				eventually(t, "all strangers have come", func() bool { return got.Load() >= 420 })
-				if with, err := n.fastestRegularUse(); err != nil || with > before+maxAddedDelay {
+				if with, err := fastestRegularUse(n); err != nil || with > before+maxAddedDelay {
 					t.Errorf("with %d strangers others need %v, before %v; %v", got.Load(), with, before, err)
 				}
 				if got := n.metricValue("gopush_accept_failures_total"); got > 0 {

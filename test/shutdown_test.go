@@ -17,7 +17,7 @@ func TestShutdownFlushesPendingMessages(t *testing.T) {
 		// more than the socket buffers hold for a peer that does not read
 		const count, size = 16, 512 << 10
 		p, web, quick := n.subscribe("k", "", "1"), n.subscribeWS("k", "&ver=1"), n.subscribeWS("other", "")
-		n.pushLarge("k", count, size)
+		pushLarge(n, "k", count, size)
 		ended := make(chan error, 1)
 		go func() { ended <- n.terminate() }()
 		quick.expectClose(1001) // The node is now stopping, and the others have read nothing yet.
@@ -37,7 +37,7 @@ func TestShutdownFlushesPendingMessages(t *testing.T) {
 }
 
 // pushLarge pushes count numbered unstored messages of more than size bytes each.
-func (n *node) pushLarge(key string, count, size int) {
+func pushLarge(n *node, key string, count, size int) {
 	n.t.Helper()
 	payload := strings.Repeat("x", size)
 	for i := range count {
@@ -59,7 +59,7 @@ func TestShutdownWaitsForSlowReader(t *testing.T) {
 	const count, size, pace = 30, 1000 << 10, 250 * time.Millisecond
 	p, quick := n.subscribe("k", "", "1"), n.subscribeWS("other", "")
 	p.setReadBuffer(64 << 10) // A small buffer keeps the remaining messages in the node.
-	n.pushLarge("k", count, size)
+	pushLarge(n, "k", count, size)
 	ended := make(chan error, 1)
 	go func() { ended <- n.terminate() }()
 	quick.expectClose(1001)
@@ -81,7 +81,7 @@ func TestShutdownWaitsForSlowReader(t *testing.T) {
 func TestShutdownEndsInTime(t *testing.T) {
 	forEachEngine(t, []string{"--max-pending-bytes", "64MiB", "--shutdown-timeout", "1s"}, func(t *testing.T, n *node) {
 		stuck, web := n.subscribe("k"), n.subscribeWS("other", "")
-		n.pushLarge("k", 24, 512<<10)
+		pushLarge(n, "k", 24, 512<<10)
 		silent, half := dial(t, n.public[0]), dial(t, n.admin[0])
 		half.send("POST /v1/push/k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 10\r\n\r\n12345")
 		eventually(t, "all connections are open", func() bool { return n.metricValue("gopush_connections") >= 3 })

@@ -33,7 +33,7 @@ func TestSoak(t *testing.T) {
 			s.run(min(*soakTime/2, time.Minute))
 			// The node returns memory to the system only after a delay.
 			time.Sleep(min(*soakTime/20, 15*time.Second))
-			before := n.measureFootprint()
+			before := measureFootprint(n)
 			t.Logf("after the first:  %+v", before)
 			s.run(*soakTime)
 			s.check(t)
@@ -41,7 +41,7 @@ func TestSoak(t *testing.T) {
 			if t.Logf("%v were closed as slow and %v kicked", slow, kicked); min(slow, kicked) == 0 && isLongSoak() {
 				t.Error("want some of both")
 			}
-			n.expectFootprint(before)
+			expectFootprint(n, before)
 		})
 	}
 }
@@ -74,7 +74,7 @@ func (s *soak) run(d time.Duration) {
 	for {
 		select {
 		case <-tick.C:
-			s.n.t.Logf("%4.0f s: %d visits, %d messages, %+v", time.Since(began).Seconds(), s.connections.Load(), s.messages.Load(), s.n.measureFootprint())
+			s.n.t.Logf("%4.0f s: %d visits, %d messages, %+v", time.Since(began).Seconds(), s.connections.Load(), s.messages.Load(), measureFootprint(s.n))
 		case <-ended:
 			s.finish()
 			return
@@ -87,18 +87,18 @@ type footprint struct {
 	RSS, Heap, Goroutines, Sockets, Keys, Connections int
 }
 
-func (n *node) measureFootprint() footprint {
+func measureFootprint(n *node) footprint {
 	n.t.Helper()
 	doHTTP(n.t, "GET", n.opsURL("/debug/pprof/heap?gc=1"), "")
 	number := func(kind, name string) int { return int(n.stat(kind)[name].(float64)) }
 	return footprint{
 		RSS: n.residentMemory(), Heap: number("memory", "heap_alloc"), Goroutines: number("golang", "goroutine_num"),
-		Sockets: n.socketCount(), Keys: number("channel", "current"), Connections: number("connection", "current"),
+		Sockets: socketCount(n), Keys: number("channel", "current"), Connections: number("connection", "current"),
 	}
 }
 
 // socketCount returns how many descriptors of the process are sockets.
-func (n *node) socketCount() (count int) {
+func socketCount(n *node) (count int) {
 	n.t.Helper()
 	dir := fmt.Sprintf("/proc/%d/fd", n.cmd.Process.Pid)
 	files, err := os.ReadDir(dir)
@@ -124,7 +124,7 @@ const maxGarbageBytes = 4 << 20
 // expectFootprint waits until n uses hardly more resources than before. The counts may exceed the
 // earlier ones only by the test's own requests, and the memory mainly by the store's caches. After
 // many connections, even a leak of a few bytes per connection shows in the heap.
-func (n *node) expectFootprint(before footprint) {
+func expectFootprint(n *node, before footprint) {
 	n.t.Helper()
 	most := footprint{
 		RSS: before.RSS + before.RSS/10 + maxCacheBytes + maxGarbageBytes, Heap: before.Heap + before.Heap/10 + maxGarbageBytes,
@@ -132,7 +132,7 @@ func (n *node) expectFootprint(before footprint) {
 	}
 	var now footprint
 	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
-		if now = n.measureFootprint(); now.within(most) {
+		if now = measureFootprint(n); now.within(most) {
 			n.t.Logf("when all had left: %+v", now)
 			return
 		}

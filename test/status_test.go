@@ -141,7 +141,7 @@ type chartsResponse struct {
 	Missing                                   []string
 }
 
-func (n *node) readCharts(minutes int) (c chartsResponse) {
+func readCharts(n *node, minutes int) (c chartsResponse) {
 	n.t.Helper()
 	a := doHTTP(n.t, "GET", n.adminURL(fmt.Sprintf("/v1/stats?minutes=%d", minutes)), "")
 	if err := json.Unmarshal([]byte(a.body), &c); a.status != http.StatusOK || err != nil {
@@ -171,7 +171,7 @@ func TestStatsRecordActivity(t *testing.T) {
 		return sum
 	}
 	eventually(t, "the pushes are in the history", func() bool {
-		c = n.readCharts(5)
+		c = readCharts(n, 5)
 		// The sum can exceed 20 if the first step was shorter than the others.
 		return known(c.Pushes) > 19
 	})
@@ -184,7 +184,7 @@ func TestStatsRecordActivity(t *testing.T) {
 	if c.Closed["peer_closed"] < 1 {
 		t.Errorf("closed are %v, want one by its peer", c.Closed)
 	}
-	if day := n.readCharts(1440); len(day.Pushes) != 1440 || day.Step != 60 {
+	if day := readCharts(n, 1440); len(day.Pushes) != 1440 || day.Step != 60 {
 		t.Errorf("a day has %d steps of %d s", len(day.Pushes), day.Step)
 	}
 	if a := doHTTP(t, "GET", n.adminURL("/v1/stats?minutes=0"), ""); a.status != http.StatusBadRequest {

@@ -30,13 +30,13 @@ func TestReconnectStormKeepsLatencyLow(t *testing.T) {
 	for key := range keys {
 		want[key] = n.pushLabeled("storm-"+strconv.Itoa(key), missed, strings.Repeat("x", 500))
 	}
-	live := n.startLatencyProbe(10)
+	live := startLatencyProbe(n, 10)
 	beforeStorm := live.during(func() { time.Sleep(2 * time.Second) })
 	began := time.Now()
 	var took time.Duration
 	var got []reconnectResult
 	duringStorm := live.during(func() {
-		got = n.reconnectInChild(clients, keys, missed)
+		got = reconnectInChild(n, clients, keys, missed)
 		took = time.Since(began)
 	})
 	live.stop()
@@ -84,7 +84,7 @@ const reconnectVariable = "GOPUSH_TEST_COMERS"
 
 // reconnectInChild starts a child process in which the given number of clients reconnect at once,
 // and returns their results.
-func (n *node) reconnectInChild(clients, keys, count int) (got []reconnectResult) {
+func reconnectInChild(n *node, clients, keys, count int) (got []reconnectResult) {
 	n.t.Helper()
 	self, err := os.Executable()
 	if err != nil {
@@ -184,7 +184,7 @@ type latencyProbe struct {
 }
 
 // startLatencyProbe connects count subscribers and starts pushing to them 100 times per second.
-func (n *node) startLatencyProbe(count int) *latencyProbe {
+func startLatencyProbe(n *node, count int) *latencyProbe {
 	n.t.Helper()
 	l := &latencyProbe{n: n, ended: make(chan struct{})}
 	for range count {

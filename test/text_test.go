@@ -92,7 +92,7 @@ func TestTextArrivesUnchanged(t *testing.T) {
 			t.Parallel()
 			key := "text-" + strings.NewReplacer(" ", "-", ",", "").Replace(name)
 			n := n.withT(t)
-			socket, resp := n.subscribeWithLibrary(key), n.subscribe(key, "", "1")
+			socket, resp := subscribeWithLibrary(n, key), n.subscribe(key, "", "1")
 			push(t, key)
 			want := `{"msg":` + sampleText + `,"mid":`
 			if got := socket(); !strings.HasPrefix(got, want) {
@@ -101,7 +101,7 @@ func TestTextArrivesUnchanged(t *testing.T) {
 			if got := resp.readMessage(); !strings.HasPrefix(got, want) {
 				t.Errorf("RESP: %s, want %s…", got, want)
 			}
-			n.expectOnlyMessage(key, sampleText)
+			expectOnlyMessage(n, key, sampleText)
 		})
 	}
 }
@@ -153,12 +153,12 @@ func TestBinaryPayloadArrivesUnchanged(t *testing.T) {
 		if warned := strings.Contains(answer, `"warning":"the body is not UTF-8 and has no Content-Type`); warned != (name == "untold") {
 			t.Errorf("%s: answered %s", name, answer)
 		}
-		if got := n.firstStoredPayload(t, name); got != bytes {
+		if got := firstStoredPayload(n, t, name); got != bytes {
 			t.Errorf("%s: XREAD gives %q, want %q", name, got, bytes)
 		}
 	}
-	if _, stderr, code := runCommand(t, "\ufeff\xfc\n", "push", "--bytes", "--addr", n.admin[0], "lines"); code != 0 || n.firstStoredPayload(t, "lines") != "\ufeff\xfc" {
-		t.Errorf("gopush push --bytes ended with %d: %s; XREAD gives %q", code, stderr, n.firstStoredPayload(t, "lines"))
+	if _, stderr, code := runCommand(t, "\ufeff\xfc\n", "push", "--bytes", "--addr", n.admin[0], "lines"); code != 0 || firstStoredPayload(n, t, "lines") != "\ufeff\xfc" {
+		t.Errorf("gopush push --bytes ended with %d: %s; XREAD gives %q", code, stderr, firstStoredPayload(n, t, "lines"))
 	}
 }
 
@@ -170,7 +170,7 @@ func (n *node) redisClient(t *testing.T) *redis.Client {
 }
 
 // firstStoredPayload returns the first stored payload of key, as XREAD gives it.
-func (n *node) firstStoredPayload(t *testing.T, key string) string {
+func firstStoredPayload(n *node, t *testing.T, key string) string {
 	t.Helper()
 	streams, err := n.redisClient(t).XRead(t.Context(), &redis.XReadArgs{Streams: []string{key, "0"}, Block: -1}).Result()
 	if err != nil || len(streams) == 0 || len(streams[0].Messages) == 0 {
@@ -180,9 +180,9 @@ func (n *node) firstStoredPayload(t *testing.T, key string) string {
 }
 
 // expectOnlyMessage checks that the JSON payload is the only stored message of key.
-func (n *node) expectOnlyMessage(key, payload string) {
+func expectOnlyMessage(n *node, key, payload string) {
 	n.t.Helper()
-	if got := n.firstStoredPayload(n.t, key); got != payload && got != payload+"\r\n" {
+	if got := firstStoredPayload(n, n.t, key); got != payload && got != payload+"\r\n" {
 		n.t.Errorf("XREAD: %q, want %q", got, payload)
 	}
 	page := parseJSON[struct {
@@ -195,7 +195,7 @@ func (n *node) expectOnlyMessage(key, payload string) {
 
 // subscribeWithLibrary subscribes to key over WebSocket and returns a function that reads the next
 // message.
-func (n *node) subscribeWithLibrary(key string) func() string {
+func subscribeWithLibrary(n *node, key string) func() string {
 	n.t.Helper()
 	ctx, cancel := context.WithTimeout(n.t.Context(), waitTimeout)
 	n.t.Cleanup(cancel)

@@ -136,7 +136,7 @@ func TestOnlyLocalProgramsNeedNoAPIKey(t *testing.T) {
 				for _, c := range callers {
 					for _, l := range adminProtocols {
 						if c.httpHeader == "" || l.http {
-							n.withT(t).expectTrust(c, l, c.local && !asked)
+							expectTrust(n.withT(t), c, l, c.local && !asked)
 						}
 					}
 				}
@@ -147,7 +147,7 @@ func TestOnlyLocalProgramsNeedNoAPIKey(t *testing.T) {
 
 // expectTrust checks the outcome when c uses the protocol l with no API key, a valid one and a
 // wrong one. open means that c needs no API key.
-func (n *node) expectTrust(c caller, l adminProtocol, open bool) {
+func expectTrust(n *node, c caller, l adminProtocol, open bool) {
 	n.t.Helper()
 	want := map[string]string{"": keyMissing, "a-secret-of-web": admitted, "a-wrong-secret": keyWrong}
 	if open {

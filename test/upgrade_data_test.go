@@ -39,7 +39,7 @@ type storedData struct {
 }
 
 // storeData stores messages, a consumer group with pending messages, and a token.
-func (n *node) storeData() storedData {
+func storeData(n *node) storedData {
 	n.t.Helper()
 	n.pushBatch("k", 100)
 	n.askRedis("XGROUP", "CREATE", "k", "g", "0")
@@ -48,7 +48,7 @@ func (n *node) storeData() storedData {
 }
 
 // expectData checks that the node has what storeData stored, and that it can append to it.
-func (n *node) expectData(want storedData) {
+func expectData(n *node, want storedData) {
 	n.t.Helper()
 	if got := n.storedMessages("k"); len(got) != 100 || !slices.Equal(got, want.messages) {
 		n.t.Errorf("the stored messages are\n%v\nwant these 100:\n%v", got, want.messages)
@@ -77,10 +77,10 @@ func TestStoredDataSurvivesAChangeOfVersion(t *testing.T) {
 					flags = append(flags, "--redis.address", server.StartRedis(t).Addr)
 				}
 				n := startProgram(t, dir, []string{from}, flags...)
-				stored := n.storeData()
+				stored := storeData(n)
 				n.kill()
 				n = startProgram(t, dir, []string{to}, flags...)
-				n.expectData(stored)
+				expectData(n, stored)
 				p := n.subscribe("k", stored.token, "1", fmt.Sprint(stored.messages[98].id))
 				if m := p.next(); m.ID != stored.messages[99].id {
 					t.Errorf("a client that resumes got message %d, want %d", m.ID, stored.messages[99].id)
@@ -93,13 +93,13 @@ func TestStoredDataSurvivesAChangeOfVersion(t *testing.T) {
 func TestBackupIsRestoredByAnotherVersion(t *testing.T) {
 	upgradeAndRollback(t, func(t *testing.T, from, to string) {
 		n := startProgram(t, t.TempDir(), []string{from}, "--auth", "token")
-		stored := n.storeData()
+		stored := storeData(n)
 		dir := t.TempDir()
 		file := filepath.Join(dir, "gopush.backup")
 		// The backup command of either version works with a node of the other one.
 		runToEnd(t, exec.Command(to, "backup", file, "--admin", n.admin[0]))
 		runToEnd(t, exec.Command(to, "restore", file, "--data", filepath.Join(dir, "data")))
-		startProgram(t, dir, []string{to}, "--auth", "token").expectData(stored)
+		expectData(startProgram(t, dir, []string{to}, "--auth", "token"), stored)
 	})
 }
 

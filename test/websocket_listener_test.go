@@ -40,7 +40,7 @@ func TestWebSocketOnAKeptAliveConnection(t *testing.T) {
 			p.expectPlainRequest()
 			p.expectPlainRequest()
 			p.send(wsHandshake("k", "&ver=1"))
-			p.readUpgrade().exerciseSubscriber(n.withT(t))
+			exerciseSubscriber(p.readUpgrade(), n.withT(t))
 		})
 		t.Run("all in one packet", func(t *testing.T) {
 			p := n.withT(t).dialPublic()
@@ -76,7 +76,7 @@ func (n *node) dialPublic() *rawConn {
 
 // exerciseSubscriber exercises a new subscriber of k. It expects the greeting, a pushed message and
 // the reply to a heartbeat, and then closes the connection.
-func (p *wsConn) exerciseSubscriber(n *node) {
+func exerciseSubscriber(p *wsConn, n *node) {
 	p.t.Helper()
 	p.expectText("+h\r\n")
 	n.push("k", `"hello"`, "?expire=0")
@@ -141,7 +141,7 @@ func TestTLS(t *testing.T) {
 	dialTLS := func(t *testing.T) *rawConn {
 		p := dial(t, secure)
 		c := tls.Client(p.Conn, &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"})
-		return &rawConn{t, c, bufio.NewReader(c)}
+		return &rawConn{t: t, Conn: c, reader: bufio.NewReader(c)}
 	}
 	silent := dial(t, secure)
 	w := newWitness(n)
@@ -165,13 +165,13 @@ func TestTLS(t *testing.T) {
 	t.Run("WebSocket", func(t *testing.T) {
 		p := dialTLS(t)
 		p.send(wsHandshake("k", "&ver=1"))
-		p.readUpgrade().exerciseSubscriber(n.withT(t))
+		exerciseSubscriber(p.readUpgrade(), n.withT(t))
 	})
 	t.Run("WebSocket after HTTP", func(t *testing.T) {
 		p := dialTLS(t)
 		p.expectPlainRequest()
 		p.send(wsHandshake("k", "&ver=1"))
-		p.readUpgrade().exerciseSubscriber(n.withT(t))
+		exerciseSubscriber(p.readUpgrade(), n.withT(t))
 	})
 	t.Run("no TLS", func(t *testing.T) {
 		p := dial(t, secure)
