@@ -17,22 +17,22 @@ import (
 func TestConnectionLimitAndFailedReloadFireAlerts(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
-	writeFile(t, file, []byte(`log_level = "info"`))
-	n := startNodeWithFileLimit(t, 128, "--config", file, "--first-packet-timeout", "1h")
+	WriteFile(t, file, []byte(`log_level = "info"`))
+	n := StartNodeWithFileLimit(t, 128, "--config", file, "--first-packet-timeout", "1h")
 	healthy := scrapeMetrics(n)
 
-	writeFile(t, file, []byte(`log_level = "loud"`))
-	n.reload(`msg="configuration not reloaded; the old one stays"`)
-	openIdleConns(t, n.public[0], 200)
-	n.expectClosed("max_connections", 100)
-	eventually(t, "the log says that clients are refused", func() bool { return strings.Contains(n.stderr.String(), "too many connections") })
+	WriteFile(t, file, []byte(`log_level = "loud"`))
+	n.Reload(`msg="configuration not reloaded; the old one stays"`)
+	OpenIdleConns(t, n.Public[0], 200)
+	n.ExpectClosed("max_connections", 100)
+	Eventually(t, "the log says that clients are refused", func() bool { return strings.Contains(n.Stderr.String(), "too many connections") })
 	for _, line := range []string{`msg="connections are limited" max_connections=64 descriptors=128`, `msg="too many connections`} {
-		if output := n.stderr.String(); strings.Count(output, line) != 1 {
+		if output := n.Stderr.String(); strings.Count(output, line) != 1 {
 			t.Errorf("the log does not have %s once:\n%s", line, output)
 		}
 	}
 
-	n.expectProblems("too_many_connections", "reload_failed")
+	n.ExpectProblems("too_many_connections", "reload_failed")
 	recordedHistory("n1", healthy, scrapeMetrics(n)).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushTooManyConnections", "GopushReloadFailed"))
 }
 
@@ -40,37 +40,37 @@ func TestConnectionLimitAndFailedReloadFireAlerts(t *testing.T) {
 // healthy, each dashboard panel has data, both for a cluster and for a single node.
 func TestClusterAlertsAndDashboard(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{nodes: 2})
-	first, second, single := c.members[0], c.members[1], startNode(t)
-	healthy := []scrape{scrapeMetrics(first.node), scrapeMetrics(second.node), scrapeMetrics(single)}
+	c := NewCluster(t, ClusterConfig{Nodes: 2})
+	first, second, single := c.Members[0], c.Members[1], StartNode(t)
+	healthy := []scrape{scrapeMetrics(first.Node), scrapeMetrics(second.Node), scrapeMetrics(single)}
 	mergeHistories(recordedHistory("n1", healthy[0]), recordedHistory("n2", healthy[1]), recordedHistory("single", healthy[2])).expect(t, panelQueries(t, "59m")...)
 
-	second.kill()
-	eventually(t, "the other node misses its link", func() bool { return first.metricText("gopush_cluster_links_healthy") == "0" })
-	first.expectProblems("down")
-	mergeHistories(recordedHistory("n1", healthy[0], scrapeMetrics(first.node)), recordedHistory("n2", healthy[1], nil)).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushDown", "GopushLinkDown"))
+	second.Kill()
+	Eventually(t, "the other node misses its link", func() bool { return first.MetricText("gopush_cluster_links_healthy") == "0" })
+	first.ExpectProblems("down")
+	mergeHistories(recordedHistory("n1", healthy[0], scrapeMetrics(first.Node)), recordedHistory("n2", healthy[1], nil)).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushDown", "GopushLinkDown"))
 }
 
 // scrape maps each series of a node to its value at one moment. It is nil if the node did not
 // respond.
 type scrape map[string]string
 
-func scrapeMetrics(n *node) scrape {
-	n.t.Helper()
+func scrapeMetrics(n *Node) scrape {
+	n.T.Helper()
 	began := time.Now()
-	a := doHTTP(n.t, "GET", n.opsURL("/metrics"), "")
-	if a.status != http.StatusOK {
-		n.t.Fatalf("/metrics answers %d %s", a.status, a.body)
+	a := DoHTTP(n.T, "GET", n.OpsURL("/metrics"), "")
+	if a.Status != http.StatusOK {
+		n.T.Fatalf("/metrics answers %d %s", a.Status, a.Body)
 	}
 	s := scrape{}
-	for line := range strings.Lines(a.body) {
+	for line := range strings.Lines(a.Body) {
 		if at := strings.LastIndexByte(line, ' '); at > 0 && line[0] != '#' {
 			s[line[:at]] = strings.TrimSpace(line[at:])
 		}
 	}
 	clock, err := strconv.ParseFloat(s["gopush_time_seconds"], 64)
 	if err != nil || clock < float64(began.Unix()) || clock > float64(time.Now().Unix()+1) {
-		n.t.Errorf("gopush_time_seconds is %v (%v), want the time", clock, err)
+		n.T.Errorf("gopush_time_seconds is %v (%v), want the time", clock, err)
 	}
 	delete(s, "gopush_time_seconds") // The function recorded substitutes a simulated clock.
 	return s

@@ -225,7 +225,7 @@ func (h seriesHistory) expect(t *testing.T, queries ...promQuery) {
 		t.Fatal(err)
 	}
 	file := filepath.Join(t.TempDir(), "tests.yml")
-	writeFile(t, file, tests)
+	WriteFile(t, file, tests)
 	if output, err := exec.CommandContext(t.Context(), testenv.Program(t, "promtool"), "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("promtool test rules: %v\n%s", err, output)
 	}

@@ -24,15 +24,15 @@ func TestUnprotectedListenersNeedOptIn(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			args := append([]string{"serve", "--store", "memory"}, tt.args...)
-			if stdout, stderr, code := runCommand(t, "", args...); code != 78 || !strings.Contains(stderr, tt.want) || stdout != "" {
+			if stdout, stderr, code := RunCommand(t, "", args...); code != 78 || !strings.Contains(stderr, tt.want) || stdout != "" {
 				t.Errorf("gopush %v ended with %d and said %s%s, want 78 and %q", args, code, stdout, stderr, tt.want)
 			}
 		})
 	}
 }
 
-// loopbackAddress returns the loopback address with the same port as the wildcard address addr.
-func loopbackAddress(t *testing.T, addr string) string {
+// LoopbackAddress returns the loopback address with the same port as the wildcard address addr.
+func LoopbackAddress(t *testing.T, addr string) string {
 	t.Helper()
 	_, port, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -44,8 +44,8 @@ func loopbackAddress(t *testing.T, addr string) string {
 // On a listener that is not on loopback, every path needs an API key, except /livez and /readyz.
 func TestAPIKeys(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--admin", "0.0.0.0:0", "--ops", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web,ops:a-secret-of-ops")
-	admin, ops := "http://"+loopbackAddress(t, n.admin[1]), "http://"+loopbackAddress(t, n.ops[1])
+	n := StartNode(t, "--admin", "0.0.0.0:0", "--ops", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web,ops:a-secret-of-ops")
+	admin, ops := "http://"+LoopbackAddress(t, n.Admin[1]), "http://"+LoopbackAddress(t, n.Ops[1])
 	credentials := []struct {
 		name   string
 		header []string
@@ -77,25 +77,25 @@ func TestAPIKeys(t *testing.T) {
 	for _, c := range credentials {
 		t.Run(c.name, func(t *testing.T) {
 			for _, p := range paths {
-				a := doHTTP(t, p.method, p.url, "1", c.header...)
-				if a.status != c.status || !strings.Contains(a.body, c.code) {
-					t.Errorf("%s %s is answered %d %.200s, want %d %s", p.method, p.url, a.status, a.body, c.status, c.code)
+				a := DoHTTP(t, p.method, p.url, "1", c.header...)
+				if a.Status != c.status || !strings.Contains(a.Body, c.code) {
+					t.Errorf("%s %s is answered %d %.200s, want %d %s", p.method, p.url, a.Status, a.Body, c.status, c.code)
 				}
-				if asks := a.header.Get("WWW-Authenticate") != ""; asks != (c.status == 401) {
-					t.Errorf("%s %s: WWW-Authenticate is %q with %d", p.method, p.url, a.header.Get("WWW-Authenticate"), a.status)
+				if asks := a.Header.Get("WWW-Authenticate") != ""; asks != (c.status == 401) {
+					t.Errorf("%s %s: WWW-Authenticate is %q with %d", p.method, p.url, a.Header.Get("WWW-Authenticate"), a.Status)
 				}
 			}
 			for _, path := range []string{"/livez", "/readyz"} {
-				if a := doHTTP(t, "GET", ops+path, "", c.header...); a.status != http.StatusOK {
-					t.Errorf("%s is answered %d %s, want 200 without a key", path, a.status, a.body)
+				if a := DoHTTP(t, "GET", ops+path, "", c.header...); a.Status != http.StatusOK {
+					t.Errorf("%s is answered %d %s, want 200 without a key", path, a.Status, a.Body)
 				}
 			}
 		})
 	}
 	// On loopback a request needs no API key, but a key that it does send is checked.
 	for status, header := range map[int][]string{200: nil, 401: {"X-API-Key", "wrong"}} {
-		if a := doHTTP(t, "POST", n.adminURL("/v1/push/k?expire=0"), "1", header...); a.status != status {
-			t.Errorf("with %v on loopback: %d %s, want %d", header, a.status, a.body, status)
+		if a := DoHTTP(t, "POST", n.AdminURL("/v1/push/k?expire=0"), "1", header...); a.Status != status {
+			t.Errorf("with %v on loopback: %d %s, want %d", header, a.Status, a.Body, status)
 		}
 	}
 }
@@ -104,8 +104,8 @@ func TestAPIKeys(t *testing.T) {
 // on the gopush-cluster-compatible paths, and not for requests from web pages in that network.
 func TestTrustedNetworks(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--admin", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web", "--trusted-networks", "127.0.0.0/8")
-	admin := "http://" + loopbackAddress(t, n.admin[1])
+	n := StartNode(t, "--admin", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web", "--trusted-networks", "127.0.0.0/8")
+	admin := "http://" + LoopbackAddress(t, n.Admin[1])
 	for _, tt := range []struct {
 		name, path string
 		header     []string
@@ -119,13 +119,13 @@ func TestTrustedNetworks(t *testing.T) {
 		{"a legacy path through a proxy that nobody trusts", "/1/admin/push/private?key=k&expire=0", []string{"X-Forwarded-For", "203.0.113.1"}, 401},
 		{"another path", "/v1/push/k?expire=0", nil, 401},
 	} {
-		if a := doHTTP(t, "POST", admin+tt.path, "1", tt.header...); a.status != tt.status {
-			t.Errorf("%s: %d %s, want %d", tt.name, a.status, a.body, tt.status)
+		if a := DoHTTP(t, "POST", admin+tt.path, "1", tt.header...); a.Status != tt.status {
+			t.Errorf("%s: %d %s, want %d", tt.name, a.Status, a.Body, tt.status)
 		}
 	}
-	remote := startNode(t, "--admin", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web", "--trusted-networks", "203.0.113.0/24")
-	if a := doHTTP(t, "POST", "http://"+loopbackAddress(t, remote.admin[1])+"/admin/push?key=k&expire=0", "1", "X-Forwarded-For", "203.0.113.1"); a.status != 401 {
-		t.Errorf("from outside of the trusted network: %d %s, want 401", a.status, a.body)
+	remote := StartNode(t, "--admin", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web", "--trusted-networks", "203.0.113.0/24")
+	if a := DoHTTP(t, "POST", "http://"+LoopbackAddress(t, remote.Admin[1])+"/admin/push?key=k&expire=0", "1", "X-Forwarded-For", "203.0.113.1"); a.Status != 401 {
+		t.Errorf("from outside of the trusted network: %d %s, want 401", a.Status, a.Body)
 	}
 }
 
@@ -133,7 +133,7 @@ func TestTrustedNetworks(t *testing.T) {
 // origin that is allowed to subscribe.
 func TestLoopbackListenersRefuseWebPages(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--allowed-hosts", "push.internal", "--admin-origins", "https://console.example",
+	n := StartNode(t, "--allowed-hosts", "push.internal", "--admin-origins", "https://console.example",
 		"--allowed-origins", "https://site.example,https://console.example", "--api-keys", "web:a-secret-of-web")
 	for _, tt := range []struct {
 		name, code string
@@ -157,9 +157,9 @@ func TestLoopbackListenersRefuseWebPages(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, ask := range []struct{ addr, request string }{
-				{n.admin[0], "POST /v1/push/k?expire=0 HTTP/1.1\r\nContent-Length: 1\r\n"},
-				{n.admin[0], "POST /1/admin/push/private?key=k&expire=0 HTTP/1.1\r\nContent-Length: 1\r\n"},
-				{n.ops[0], "GET /metrics HTTP/1.1\r\nContent-Length: 1\r\n"},
+				{n.Admin[0], "POST /v1/push/k?expire=0 HTTP/1.1\r\nContent-Length: 1\r\n"},
+				{n.Admin[0], "POST /1/admin/push/private?key=k&expire=0 HTTP/1.1\r\nContent-Length: 1\r\n"},
+				{n.Ops[0], "GET /metrics HTTP/1.1\r\nContent-Length: 1\r\n"},
 			} {
 				head := "Host: " + ask.addr + "\r\n"
 				for i := 0; i+1 < len(tt.header); i += 2 {
@@ -169,8 +169,8 @@ func TestLoopbackListenersRefuseWebPages(t *testing.T) {
 					}
 					head += line
 				}
-				p := dial(t, ask.addr)
-				resp, body := p.roundTrip(ask.request + head + "\r\n1")
+				p := Dial(t, ask.addr)
+				resp, body := p.RoundTrip(ask.request + head + "\r\n1")
 				p.Close()
 				if want := map[bool]int{true: 200, false: 403}[tt.code == ""]; resp.StatusCode != want || tt.code != "" && !strings.Contains(body, `"code":"`+tt.code+`"`) {
 					t.Errorf("%.30s… is answered %s %.200s, want %d %s", ask.request, resp.Status, body, want, tt.code)

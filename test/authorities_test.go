@@ -11,21 +11,21 @@ import (
 )
 
 // subscribeWithCertificate subscribes over TLS with a client certificate.
-func subscribeWithCertificate(n *node, a *authority, cert, key string) *rawConn {
-	n.t.Helper()
+func subscribeWithCertificate(n *Node, a *Authority, cert, key string) *RawConn {
+	n.T.Helper()
 	pair, err := tls.LoadX509KeyPair(cert, key)
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
-	c, err := tls.Dial("tcp", n.public[1], &tls.Config{RootCAs: a.pool, Certificates: []tls.Certificate{pair}})
+	c, err := tls.Dial("tcp", n.Public[1], &tls.Config{RootCAs: a.Pool, Certificates: []tls.Certificate{pair}})
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
-	n.t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(waitTimeout))
-	p := &rawConn{t: n.t, Conn: c, reader: bufio.NewReader(c)}
-	p.send(encodeCommand("sub", "k", "60", "", "1"))
-	p.expect("+h\r\n")
+	n.T.Cleanup(func() { c.Close() })
+	c.SetDeadline(time.Now().Add(WaitTimeout))
+	p := &RawConn{T: n.T, Conn: c, Reader: bufio.NewReader(c)}
+	p.Send(EncodeCommand("sub", "k", "60", "", "1"))
+	p.Expect("+h\r\n")
 	return p
 }
 
@@ -36,24 +36,24 @@ func TestRemovingCAClosesItsConnections(t *testing.T) {
 	for _, engine := range []string{"epoll", "net"} {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			ours, others := newAuthority(t, "ours"), newAuthority(t, "others")
-			oursOnly, err := os.ReadFile(ours.file)
+			ours, others := NewAuthority(t, "ours"), NewAuthority(t, "others")
+			oursOnly, err := os.ReadFile(ours.File)
 			if err != nil {
 				t.Fatal(err)
 			}
-			both, err := os.ReadFile(others.file)
+			both, err := os.ReadFile(others.File)
 			if err != nil {
 				t.Fatal(err)
 			}
-			writeFile(t, ours.file, append(both, oursOnly...))
-			cert, key := ours.sign("server", time.Hour)
-			n := startNode(t, "--engine", engine, "--public", tlsListener("127.0.0.1:0", cert, key, ours.file))
-			goodCert, goodKey := ours.sign("good", time.Hour)
-			badCert, badKey := others.sign("bad", time.Hour)
+			WriteFile(t, ours.File, append(both, oursOnly...))
+			cert, key := ours.Sign("server", time.Hour)
+			n := StartNode(t, "--engine", engine, "--public", TLSListener("127.0.0.1:0", cert, key, ours.File))
+			goodCert, goodKey := ours.Sign("good", time.Hour)
+			badCert, badKey := others.Sign("bad", time.Hour)
 			good, bad := subscribeWithCertificate(n, ours, goodCert, goodKey), subscribeWithCertificate(n, ours, badCert, badKey)
-			browser := newTLSClient(t, ours.pool, badCert, badKey)
+			browser := newTLSClient(t, ours.Pool, badCert, badKey)
 			get := func() (status int, err error) {
-				resp, err := browser.Get("https://" + n.public[1] + "/1/time/get")
+				resp, err := browser.Get("https://" + n.Public[1] + "/1/time/get")
 				if err != nil {
 					return 0, err
 				}
@@ -65,14 +65,14 @@ func TestRemovingCAClosesItsConnections(t *testing.T) {
 				t.Fatalf("before the change: %d, %v", status, err)
 			}
 
-			writeFile(t, ours.file, oursOnly)
-			bad.expectEnd("")
-			n.push("k", "1", "?expire=0")
-			good.readMessage()
+			WriteFile(t, ours.File, oursOnly)
+			bad.ExpectEnd("")
+			n.Push("k", "1", "?expire=0")
+			good.ReadMessage()
 			if status, err := get(); status == http.StatusOK {
 				t.Errorf("a request on an old connection of net/http: %d, %v, want it refused", status, err)
 			}
-			if !strings.Contains(n.stderr.String(), "connections closed whose certificate is not signed by tls_client_ca any more") {
+			if !strings.Contains(n.Stderr.String(), "connections closed whose certificate is not signed by tls_client_ca any more") {
 				t.Error("the log does not tell why connections were closed")
 			}
 		})

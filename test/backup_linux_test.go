@@ -26,7 +26,7 @@ var backupSize = flag.Int("backup", 16, "MiB of messages that TestBackupUnderLoa
 
 // pushLoad pushes messages that are numbered by key, at a steady rate.
 type pushLoad struct {
-	n    *node
+	n    *Node
 	due  chan time.Time
 	http *http.Client
 	done sync.WaitGroup
@@ -43,7 +43,7 @@ const (
 	loadKeys = 32
 )
 
-func startLoad(n *node) *pushLoad {
+func startLoad(n *Node) *pushLoad {
 	l := &pushLoad{
 		n: n, due: make(chan time.Time, loadRate), stop: make(chan struct{}), acked: make([]int, loadKeys),
 		http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: loadKeys}},
@@ -77,9 +77,9 @@ func (l *pushLoad) schedule() {
 }
 
 func (l *pushLoad) push(key int) {
-	url := l.n.adminURL(fmt.Sprintf("/v1/push/load%d?expire=600", key))
+	url := l.n.AdminURL(fmt.Sprintf("/v1/push/load%d?expire=600", key))
 	for due := range l.due {
-		// Only this goroutine changes l.acked[keyFromName].
+		// Only this goroutine changes l.Acked[keyFromName].
 		err := l.pushOne(url, strconv.Itoa(l.acked[key]))
 		l.mu.Lock()
 		l.latencies = append(l.latencies, time.Since(due))
@@ -123,8 +123,8 @@ func (l *pushLoad) finish() error {
 }
 
 // fillStore stores about size MiB of incompressible data, in messages of 1 KiB.
-func fillStore(n *node, size int) {
-	n.t.Helper()
+func fillStore(n *Node, size int) {
+	n.T.Helper()
 	type item struct {
 		Key    string `json:"key"`
 		Base64 []byte `json:"base64"`
@@ -141,10 +141,10 @@ func fillStore(n *node, size int) {
 		}
 		body, err := json.Marshal(&batch)
 		if err != nil {
-			n.t.Fatal(err)
+			n.T.Fatal(err)
 		}
-		if a := doHTTP(n.t, "POST", n.adminURL("/v1/push"), string(body)); a.status != http.StatusOK || strings.Contains(a.body, "error") {
-			n.t.Fatalf("fill: %d %.300s", a.status, a.body)
+		if a := DoHTTP(n.T, "POST", n.AdminURL("/v1/push"), string(body)); a.Status != http.StatusOK || strings.Contains(a.Body, "error") {
+			n.T.Fatalf("fill: %d %.300s", a.Status, a.Body)
 		}
 	}
 }
@@ -153,20 +153,20 @@ func fillStore(n *node, size int) {
 // long.
 func TestBackupUnderLoad(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--max-stored-per-key", "1000000")
+	n := StartNode(t, "--max-stored-per-key", "1000000")
 	fillStore(n, *backupSize)
 	checksLatency := *backupSize >= 256
 	l := startLoad(n)
 	if checksLatency {
 		time.Sleep(15 * time.Second) // Measure the push latency without a backup.
 	} else {
-		eventually(t, "pushes are made", func() bool { acked, _ := l.takeStats(); return slices.Min(acked) > 0 })
+		Eventually(t, "pushes are made", func() bool { acked, _ := l.takeStats(); return slices.Min(acked) > 0 })
 	}
 	before, quiet := l.takeStats()
-	memory := n.residentMemory()
+	memory := n.ResidentMemory()
 	file := filepath.Join(t.TempDir(), "backup")
 	began := time.Now()
-	peak := peakMemoryDuring(n, exec.CommandContext(t.Context(), binaryPath(), "backup", file, "--admin", n.admin[0]))
+	peak := peakMemoryDuring(n, exec.CommandContext(t.Context(), BinaryPath(), "backup", file, "--admin", n.Admin[0]))
 	took := time.Since(began)
 	after, busy := l.takeStats()
 	if err := l.finish(); err != nil {
@@ -178,22 +178,22 @@ func TestBackupUnderLoad(t *testing.T) {
 	}
 	r := startRestored(t, file, "--max-stored-per-key", "1000000")
 	for i := range before {
-		got := r.storedMessages(fmt.Sprint("load", i))
+		got := r.StoredMessages(fmt.Sprint("load", i))
 		for number, m := range got {
-			if m.payload != strconv.Itoa(number) {
-				t.Fatalf("message %d of key %d is %s: one before it is missing", number, i, m.payload)
+			if m.Payload != strconv.Itoa(number) {
+				t.Fatalf("message %d of key %d is %s: one before it is missing", number, i, m.Payload)
 			}
 		}
 		if len(got) < before[i] || len(got) > after[i]+1 {
 			t.Errorf("key %d has %d messages, want %d to %d: those that were stored when the backup began", i, len(got), before[i], after[i])
 		}
 	}
-	r.expectInfo("filled0", (*backupSize+4)/5, 0)
+	r.ExpectInfo("filled0", (*backupSize+4)/5, 0)
 }
 
 // peakMemoryDuring runs a command and returns the node's peak memory use during that time.
-func peakMemoryDuring(n *node, command *exec.Cmd) (peak int) {
-	n.t.Helper()
+func peakMemoryDuring(n *Node, command *exec.Cmd) (peak int) {
+	n.T.Helper()
 	ended := make(chan error, 1)
 	go func() {
 		output, err := command.CombinedOutput()
@@ -208,11 +208,11 @@ func peakMemoryDuring(n *node, command *exec.Cmd) (peak int) {
 		select {
 		case err := <-ended:
 			if err != nil {
-				n.t.Fatal(err)
+				n.T.Fatal(err)
 			}
 			return peak
 		case <-ticker.C:
-			peak = max(peak, n.residentMemory())
+			peak = max(peak, n.ResidentMemory())
 		}
 	}
 }
@@ -220,14 +220,14 @@ func peakMemoryDuring(n *node, command *exec.Cmd) (peak int) {
 // On a full disk, backup and restore fail with the reason and leave no files behind.
 func TestBackupToAFullDisk(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	fillStore(n, 10)
-	small := mountSmallDisk(t, 4)
+	small := MountSmallDisk(t, 4)
 	for _, args := range [][]string{
-		{"backup", filepath.Join(small, "backup"), "--admin", n.admin[0]},
+		{"backup", filepath.Join(small, "backup"), "--admin", n.Admin[0]},
 		{"restore", backUp(n), "--data", filepath.Join(small, "data")},
 	} {
-		if _, stderr, code := runCommand(t, "", args...); code != 1 || !strings.Contains(stderr, "no space left on device") {
+		if _, stderr, code := RunCommand(t, "", args...); code != 1 || !strings.Contains(stderr, "no space left on device") {
 			t.Errorf("gopush %v ended with %d and said %q, want 1 and the reason", args, code, stderr)
 		}
 		if left, err := filepath.Glob(filepath.Join(small, "*")); err != nil || len(left) > 0 {
@@ -244,7 +244,7 @@ func TestInterruptedBackupsLeaveNothing(t *testing.T) {
 	// This keeps the commands from ignoring SIGHUP if the tests were started with nohup.
 	signal.Notify(hangups, syscall.SIGHUP)
 	t.Cleanup(func() { signal.Stop(hangups) })
-	n := startNode(t)
+	n := StartNode(t)
 	fillStore(n, 10)
 	whole, err := os.ReadFile(backUp(n))
 	if err != nil {
@@ -264,11 +264,11 @@ func TestInterruptedBackupsLeaveNothing(t *testing.T) {
 // receives the second half of a backup.
 func interruptBackup(t *testing.T, command string, backup []byte, sig syscall.Signal) {
 	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), binaryPath(), "restore", "-", "--data", filepath.Join(dir, "new"))
+	cmd := exec.CommandContext(t.Context(), BinaryPath(), "restore", "-", "--data", filepath.Join(dir, "new"))
 	if command == "backup" {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { sendSlowly(w, backup) }))
 		t.Cleanup(node.Close)
-		cmd = exec.CommandContext(t.Context(), binaryPath(), "backup", filepath.Join(dir, "new"), "--admin", node.URL)
+		cmd = exec.CommandContext(t.Context(), BinaryPath(), "backup", filepath.Join(dir, "new"), "--admin", node.URL)
 	}
 	var output strings.Builder
 	cmd.Stderr = &output
@@ -282,7 +282,7 @@ func interruptBackup(t *testing.T, command string, backup []byte, sig syscall.Si
 	if command == "restore" {
 		go sendSlowly(input, backup)
 	}
-	eventually(t, "the command writes", func() bool { return totalFileSize(t, dir) > 1<<20 })
+	Eventually(t, "the command writes", func() bool { return totalFileSize(t, dir) > 1<<20 })
 	if err := cmd.Process.Signal(sig); err != nil {
 		t.Error(err)
 	}

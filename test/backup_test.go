@@ -19,39 +19,39 @@ import (
 )
 
 // backUp writes a backup of the running node and returns its file.
-func backUp(n *node) string {
-	n.t.Helper()
-	file := filepath.Join(n.t.TempDir(), "gopush.backup")
-	if stdout, stderr, code := runCommand(n.t, "", "backup", file, "--admin", n.admin[0]); code != 0 {
-		n.t.Fatalf("gopush backup ended with %d and said %s%s", code, stdout, stderr)
+func backUp(n *Node) string {
+	n.T.Helper()
+	file := filepath.Join(n.T.TempDir(), "gopush.backup")
+	if stdout, stderr, code := RunCommand(n.T, "", "backup", file, "--admin", n.Admin[0]); code != 0 {
+		n.T.Fatalf("gopush backup ended with %d and said %s%s", code, stdout, stderr)
 	}
 	return file
 }
 
 // startRestored restores the backup in file and starts a node on the restored data.
-func startRestored(t *testing.T, file string, flags ...string) *node {
+func startRestored(t *testing.T, file string, flags ...string) *Node {
 	t.Helper()
 	dir := t.TempDir()
-	if stdout, stderr, code := runCommand(t, "", "restore", file, "--data", filepath.Join(dir, "data")); code != 0 {
+	if stdout, stderr, code := RunCommand(t, "", "restore", file, "--data", filepath.Join(dir, "data")); code != 0 {
 		t.Fatalf("gopush restore ended with %d and said %s%s", code, stdout, stderr)
 	}
-	return startNodeIn(t, dir, flags...)
+	return StartNodeIn(t, dir, flags...)
 }
 
 // A restored node has all data that was stored when the backup began: messages, consumer groups,
 // tokens and idempotency keys.
 func TestRestoreRecoversAllData(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--auth", "token")
-	n.pushBatch("k", 100)
-	n.askRedis("XGROUP", "CREATE", "k", "g", "0")
-	n.askRedis("XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", "k", ">")
-	want, pending, token := n.storedMessages("k"), n.askRedis("XPENDING", "k", "g"), n.registerToken("k", "")
-	push := func(n *node) string {
-		return doHTTP(t, "POST", n.adminURL("/v1/push/k?expire=60"), `"once"`, "Idempotency-Key", "x").body
+	n := StartNode(t, "--auth", "token")
+	n.PushBatch("k", 100)
+	n.AskRedis("XGROUP", "CREATE", "k", "g", "0")
+	n.AskRedis("XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", "k", ">")
+	want, pending, token := n.StoredMessages("k"), n.AskRedis("XPENDING", "k", "g"), n.RegisterToken("k", "")
+	push := func(n *Node) string {
+		return DoHTTP(t, "POST", n.AdminURL("/v1/push/k?expire=60"), `"once"`, "Idempotency-Key", "x").Body
 	}
 	push(n)
-	want = append(want, n.storedMessages("k")[100])
+	want = append(want, n.StoredMessages("k")[100])
 	file := backUp(n)
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the backup is %v, %v; want a file that its owner alone can read", info.Mode(), err)
@@ -61,77 +61,77 @@ func TestRestoreRecoversAllData(t *testing.T) {
 	if got := push(r); !strings.Contains(got, `"duplicate":true`) {
 		t.Errorf("a push from before the backup that is repeated is answered %s, want that it is a duplicate", got)
 	}
-	if got := r.storedMessages("k"); fmt.Sprint(got) != fmt.Sprint(want) {
+	if got := r.StoredMessages("k"); fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("restored %d messages, want %d:\n%v\n%v", len(got), len(want), got, want)
 	}
-	if got := r.askRedis("XPENDING", "k", "g"); got != pending {
+	if got := r.AskRedis("XPENDING", "k", "g"); got != pending {
 		t.Errorf("pending: %q before the backup, %q after the restore", pending, got)
 	}
-	p := r.subscribe("k", token, "1")
-	r.push("k", `"again"`, "?expire=60")
-	if m := p.next(); string(m.Msg) != `"again"` {
+	p := r.Subscribe("k", token, "1")
+	r.Push("k", `"again"`, "?expire=60")
+	if m := p.Next(); string(m.Msg) != `"again"` {
 		t.Errorf("a client with a token of before got %s", m.Msg)
 	}
 }
 
 // resumeReportsGap has a function for each protocol. The function resumes key after the message ID
 // mid and reports whether the client receives a gap notice before anything else.
-var resumeReportsGap = map[string]func(n *node, key string, id int64) bool{
-	"RESP": func(n *node, key string, id int64) bool {
-		p := n.subscribe(key, "", "1", strconv.FormatInt(id, 10))
-		n.push(key, `"end"`, "?expire=0")
-		first, err := p.reader.Peek(2)
+var resumeReportsGap = map[string]func(n *Node, key string, id int64) bool{
+	"RESP": func(n *Node, key string, id int64) bool {
+		p := n.Subscribe(key, "", "1", strconv.FormatInt(id, 10))
+		n.Push(key, `"end"`, "?expire=0")
+		first, err := p.Reader.Peek(2)
 		return err == nil && string(first) == "+g"
 	},
-	"WebSocket": func(n *node, key string, id int64) bool {
-		p := n.subscribeWS(key, fmt.Sprintf("&ver=1&mid=%d", id))
-		n.push(key, `"end"`, "?expire=0")
-		_, text := p.readFrame()
+	"WebSocket": func(n *Node, key string, id int64) bool {
+		p := n.SubscribeWS(key, fmt.Sprintf("&ver=1&mid=%d", id))
+		n.Push(key, `"end"`, "?expire=0")
+		_, text := p.ReadFrame()
 		return strings.HasPrefix(text, "+g ")
 	},
-	"JSON lines": func(n *node, key string, id int64) bool {
-		s := openStream(n.t, n.public[0], "/v1/sub/"+key+"?after="+message.FormatID(id))
-		n.push(key, `"end"`, "?expire=0")
-		return s.next().Gap
+	"JSON lines": func(n *Node, key string, id int64) bool {
+		s := OpenStream(n.T, n.Public[0], "/v1/sub/"+key+"?after="+message.FormatID(id))
+		n.Push(key, `"end"`, "?expire=0")
+		return s.Next().Gap
 	},
-	"Server-Sent Events": func(n *node, key string, id int64) bool {
-		s := openStream(n.t, n.public[0], "/v1/sub/"+key, "Accept", "text/event-stream", "Last-Event-ID", message.FormatID(id))
-		s.readStart()
-		n.push(key, `"end"`, "?expire=0")
-		return s.line() == "event: gap"
+	"Server-Sent Events": func(n *Node, key string, id int64) bool {
+		s := OpenStream(n.T, n.Public[0], "/v1/sub/"+key, "Accept", "text/event-stream", "Last-Event-ID", message.FormatID(id))
+		s.ReadStart()
+		n.Push(key, `"end"`, "?expire=0")
+		return s.Line() == "event: gap"
 	},
-	"Centrifuge": func(n *node, key string, id int64) bool {
+	"Centrifuge": func(n *Node, key string, id int64) bool {
 		var reply struct{ Subscribe struct{ Recovered bool } }
 		text := askCentrifuge(n, fmt.Sprintf(`{"id":2,"subscribe":{"channel":%q,"recover":true,"epoch":"g","offset":%d}}`, key, id))
 		if err := json.Unmarshal([]byte(text), &reply); err != nil || !strings.Contains(text, `"subscribe"`) {
-			n.t.Errorf("a subscription is answered %s, %v", text, err)
+			n.T.Errorf("a subscription is answered %s, %v", text, err)
 		}
 		return !reply.Subscribe.Recovered
 	},
-	"Go package": func(n *node, key string, id int64) (notified bool) {
-		s := subscribeSDK(n.t.Context(), "a client", client.Config{Addr: n.public[0], Key: key, After: message.FormatID(id)})
-		end := n.publisher(n.t).mustPush(key, "end")
-		eventually(n.t, "the message after the restore comes", func() bool { return s.has(end) })
-		s.locked(func() { notified = len(s.gaps) > 0 })
+	"Go package": func(n *Node, key string, id int64) (notified bool) {
+		s := SubscribeSDK(n.T.Context(), "a client", client.Config{Addr: n.Public[0], Key: key, After: message.FormatID(id)})
+		end := n.Publisher(n.T).MustPush(key, "end")
+		Eventually(n.T, "the message after the restore comes", func() bool { return s.Has(end) })
+		s.Locked(func() { notified = len(s.Gaps) > 0 })
 		return notified
 	},
 }
 
 // askCentrifuge sends a command on a connection of its own, and returns the reply.
-func askCentrifuge(n *node, command string) string {
-	n.t.Helper()
-	conn, _, err := websocket.Dial(n.t.Context(), "ws://"+n.public[0]+"/connection/websocket", nil)
+func askCentrifuge(n *Node, command string) string {
+	n.T.Helper()
+	conn, _, err := websocket.Dial(n.T.Context(), "ws://"+n.Public[0]+"/connection/websocket", nil)
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
 	defer conn.CloseNow()
 	var reply []byte
 	for _, text := range []string{`{"id":1,"connect":{}}`, command} {
-		if err = conn.Write(n.t.Context(), websocket.MessageText, []byte(text)); err == nil {
-			_, reply, err = conn.Read(n.t.Context())
+		if err = conn.Write(n.T.Context(), websocket.MessageText, []byte(text)); err == nil {
+			_, reply, err = conn.Read(n.T.Context())
 		}
 		if err != nil {
-			n.t.Fatalf("%s: %v", text, err)
+			n.T.Fatalf("%s: %v", text, err)
 		}
 	}
 	return string(reply)
@@ -141,23 +141,23 @@ func askCentrifuge(n *node, command string) string {
 // messages, or may have missed them, gets a gap notice.
 func TestRestoreCausesGapNotices(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	for protocol := range resumeReportsGap {
-		n.push(keyFromName(protocol), "1", "")
+		n.Push(keyFromName(protocol), "1", "")
 	}
 	file := backUp(n)
 	saved, lost := map[string]int64{}, map[string]int64{}
 	for protocol := range resumeReportsGap {
-		saved[protocol] = n.storedMessages(keyFromName(protocol))[0].id
-		n.push(keyFromName(protocol), "2", "")
-		n.push("new-"+keyFromName(protocol), "2", "")
-		lost[protocol] = n.storedMessages(keyFromName(protocol))[1].id
+		saved[protocol] = n.StoredMessages(keyFromName(protocol))[0].ID
+		n.Push(keyFromName(protocol), "2", "")
+		n.Push("new-"+keyFromName(protocol), "2", "")
+		lost[protocol] = n.StoredMessages(keyFromName(protocol))[1].ID
 	}
-	n.kill()
+	n.Kill()
 	r := startRestored(t, file)
 	for protocol, reportsGap := range resumeReportsGap {
 		t.Run(protocol, func(t *testing.T) {
-			r, key := r.withT(t), keyFromName(protocol)
+			r, key := r.WithT(t), keyFromName(protocol)
 			if !reportsGap(r, key, lost[protocol]) {
 				t.Error("a client that is ahead of the restored data gets no gap notice")
 			}
@@ -169,7 +169,7 @@ func TestRestoreCausesGapNotices(t *testing.T) {
 			if !reportsGap(r, "new-"+key, lost[protocol]) {
 				t.Error("a client of a key that was new gets no gap notice")
 			}
-			id, err := r.tryPushID(key, "3", "60")
+			id, err := r.TryPushID(key, "3", "60")
 			if err != nil || id <= lost[protocol] {
 				t.Errorf("the next message has the ID %d, %v; want one above %d, which clients hold", id, err, lost[protocol])
 			}
@@ -187,23 +187,23 @@ func keyFromName(name string) string { return strings.ReplaceAll(name, " ", "-")
 // resumes.
 func TestNewSubscribersGetNoGapNoticeAfterRestore(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	n.push("k", "1", "")
+	n := StartNode(t)
+	n.Push("k", "1", "")
 	r := startRestored(t, backUp(n))
 	events := []string{"Accept", "text/event-stream"}
-	position := openStream(t, r.public[0], "/v1/sub/k", events...).readStart()
-	s := openStream(t, r.public[0], "/v1/sub/k", append(events, "Last-Event-ID", position)...)
-	s.readStart()
-	r.push("k", "2", "")
-	s.line()
-	s.expect("k", "2")
+	position := OpenStream(t, r.Public[0], "/v1/sub/k", events...).ReadStart()
+	s := OpenStream(t, r.Public[0], "/v1/sub/k", append(events, "Last-Event-ID", position)...)
+	s.ReadStart()
+	r.Push("k", "2", "")
+	s.Line()
+	s.Expect("k", "2")
 }
 
 // Restore rejects an incomplete or damaged file with the reason, and leaves nothing behind.
 func TestDamagedBackupsAreRefused(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	n.pushBatch("k", 1000)
+	n := StartNode(t)
+	n.PushBatch("k", 1000)
 	whole, err := os.ReadFile(backUp(n))
 	if err != nil {
 		t.Fatal(err)
@@ -228,7 +228,7 @@ func TestDamagedBackupsAreRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := filepath.Join(t.TempDir(), "data")
-			_, stderr, code := runCommand(t, string(c.file), "restore", "-", "--data", dir)
+			_, stderr, code := RunCommand(t, string(c.file), "restore", "-", "--data", dir)
 			if code != 1 || !strings.Contains(stderr, c.want) {
 				t.Errorf("restore ended with %d and said %q, want 1 and %q", code, stderr, c.want)
 			}
@@ -242,33 +242,33 @@ func TestDamagedBackupsAreRefused(t *testing.T) {
 // Neither backup nor restore overwrites existing data.
 func TestBackupAndRestoreOverwriteNothing(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	n.push("k", "1", "")
+	n := StartNode(t)
+	n.Push("k", "1", "")
 	file := backUp(n)
 	for _, c := range []struct {
 		want string
 		args []string
 	}{
-		{"exists", []string{"backup", file, "--admin", n.admin[0]}},
-		{"in use", []string{"restore", file, "--data", filepath.Join(n.dir, "data")}},
+		{"exists", []string{"backup", file, "--admin", n.Admin[0]}},
+		{"in use", []string{"restore", file, "--data", filepath.Join(n.Dir, "data")}},
 		{"not empty", []string{"restore", file, "--data", filepath.Dir(file)}},
 	} {
-		if _, stderr, code := runCommand(t, "", c.args...); code != 1 || !strings.Contains(stderr, c.want) {
+		if _, stderr, code := RunCommand(t, "", c.args...); code != 1 || !strings.Contains(stderr, c.want) {
 			t.Errorf("gopush %v ended with %d and said %q, want 1 and %q", c.args, code, stderr, c.want)
 		}
 	}
 	if left, err := os.ReadDir(filepath.Dir(file)); err != nil || len(left) != 1 {
 		t.Errorf("the folder of the backup has %v, %v; want the backup alone", left, err)
 	}
-	stdout, _, code := runCommand(t, "", "backup", "-", "--admin", n.admin[0])
+	stdout, _, code := RunCommand(t, "", "backup", "-", "--admin", n.Admin[0])
 	if code != 0 {
 		t.Errorf("a backup to standard output ended with %d", code)
 	}
 	dir := t.TempDir()
-	if _, stderr, code := runCommand(t, stdout, "restore", "-", "--data", filepath.Join(dir, "data")); code != 0 {
+	if _, stderr, code := RunCommand(t, stdout, "restore", "-", "--data", filepath.Join(dir, "data")); code != 0 {
 		t.Errorf("a restore from standard input ended with %d and said %s", code, stderr)
 	}
-	startNodeIn(t, dir).expectInfo("k", 1, 0)
+	StartNodeIn(t, dir).ExpectInfo("k", 1, 0)
 }
 
 // If the node does not support backups, the command says what to do instead.
@@ -276,26 +276,26 @@ func TestUnsupportedBackupGivesAdvice(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "backup")
 	for name, c := range map[string]struct {
-		start func(t *testing.T) *node
+		start func(t *testing.T) *Node
 		want  string
 	}{
-		"memory": {func(t *testing.T) *node { return startNode(t, "--store", "memory") }, "store = memory"},
-		"Redis": {func(t *testing.T) *node {
-			return startNode(t, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)
+		"memory": {func(t *testing.T) *Node { return StartNode(t, "--store", "memory") }, "store = memory"},
+		"Redis": {func(t *testing.T) *Node {
+			return StartNode(t, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)
 		}, "redis-cli --rdb"},
-		"first release": {func(t *testing.T) *node { return startProgram(t, t.TempDir(), []string{server.FirstRelease(t)}) }, "older version"},
+		"first release": {func(t *testing.T) *Node { return StartProgram(t, t.TempDir(), []string{server.FirstRelease(t)}) }, "older version"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := c.start(t)
-			if _, stderr, code := runCommand(t, "", "backup", file, "--admin", n.admin[0]); code != 1 || !strings.Contains(stderr, c.want) {
+			if _, stderr, code := RunCommand(t, "", "backup", file, "--admin", n.Admin[0]); code != 1 || !strings.Contains(stderr, c.want) {
 				t.Errorf("gopush backup ended with %d and said %q, want 1 and %q", code, stderr, c.want)
 			}
-			if _, stderr, code := runCommand(t, "", "backup", file, "--admin", n.public[0]); code != 1 || !strings.Contains(stderr, "listener") {
+			if _, stderr, code := RunCommand(t, "", "backup", file, "--admin", n.Public[0]); code != 1 || !strings.Contains(stderr, "listener") {
 				t.Errorf("at a public listener it ended with %d and said %q", code, stderr)
 			}
-			if a := doHTTP(t, http.MethodGet, n.adminURL("/v1/backup"), ""); a.status != http.StatusNotFound {
-				t.Errorf("GET /v1/backup answers %d %s, want 404", a.status, a.body)
+			if a := DoHTTP(t, http.MethodGet, n.AdminURL("/v1/backup"), ""); a.Status != http.StatusNotFound {
+				t.Errorf("GET /v1/backup answers %d %s, want 404", a.Status, a.Body)
 			}
 		})
 	}
@@ -305,18 +305,18 @@ func TestUnsupportedBackupGivesAdvice(t *testing.T) {
 // reason.
 func TestShutdownAbortsBackup(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	for range 32 { // This is more than the socket buffers hold for a client that does not read.
-		n.push("k", strings.Repeat("x", 1<<20), "?expire=60")
+		n.Push("k", strings.Repeat("x", 1<<20), "?expire=60")
 	}
-	resp, err := http.Get(n.adminURL("/v1/backup"))
+	resp, err := http.Get(n.AdminURL("/v1/backup"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer resp.Body.Close()
 	ended := make(chan error, 1)
-	go func() { ended <- n.terminate() }()
-	eventually(t, "the node stops", func() bool { return strings.Contains(n.stderr.String(), "stopping") })
+	go func() { ended <- n.Terminate() }()
+	Eventually(t, "the node stops", func() bool { return strings.Contains(n.Stderr.String(), "stopping") })
 	part, err := io.ReadAll(resp.Body)
 	if err == nil || !strings.Contains(string(part[max(0, len(part)-200):]), "the node is stopping") {
 		t.Errorf("the backup ends with %q and %v, want the reason and an error", part[max(0, len(part)-200):], err)

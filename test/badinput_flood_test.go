@@ -12,12 +12,12 @@ import (
 	"time"
 )
 
-// openIdleConns opens count connections that send nothing.
-func openIdleConns(t *testing.T, addr string, count int) []net.Conn {
+// OpenIdleConns opens count connections that send nothing.
+func OpenIdleConns(t *testing.T, addr string, count int) []net.Conn {
 	t.Helper()
 	conns := make([]net.Conn, count)
 	for i := range conns {
-		conns[i] = dial(t, addr)
+		conns[i] = Dial(t, addr)
 	}
 	return conns
 }
@@ -29,18 +29,18 @@ func closeAll(conns []net.Conn) {
 }
 
 // cpuTime returns the processor time that the node has used. /proc reports it in units of 10 ms.
-func cpuTime(n *node) time.Duration {
-	n.t.Helper()
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.cmd.Process.Pid))
+func cpuTime(n *Node) time.Duration {
+	n.T.Helper()
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.Cmd.Process.Pid))
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
 	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')'):]))
 	ticks := 0
 	for _, field := range fields[12:14] { // user, system
 		v, err := strconv.Atoi(field)
 		if err != nil {
-			n.t.Fatal(err)
+			n.T.Fatal(err)
 		}
 		ticks += v
 	}
@@ -55,54 +55,54 @@ func TestFloodPastTheDescriptorLimit(t *testing.T) {
 		t.Skip("reads /proc")
 	}
 	t.Parallel()
-	for _, engine := range engines {
+	for _, engine := range Engines {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			testFloodPastLimit(t, startNodeWithFileLimit(t, 128, "--engine", engine, "--max-connections", "100000", "--first-packet-timeout", "1h"))
+			testFloodPastLimit(t, StartNodeWithFileLimit(t, 128, "--engine", engine, "--max-connections", "100000", "--first-packet-timeout", "1h"))
 		})
 	}
 }
 
-func testFloodPastLimit(t *testing.T, n *node) {
+func testFloodPastLimit(t *testing.T, n *Node) {
 	const failures = "gopush_accept_failures_total"
 	// Pushes and metrics use dedicated connections. On a busy machine, net/http sometimes drops a
 	// pooled connection, and the node could not accept a new one.
-	backend, ops := dial(t, n.admin[0]), dial(t, n.ops[0])
-	ask := func(p *rawConn, line, body string) string {
+	backend, ops := Dial(t, n.Admin[0]), Dial(t, n.Ops[0])
+	ask := func(p *RawConn, line, body string) string {
 		t.Helper()
-		resp, answer := p.roundTrip(fmt.Sprintf("%s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n%s", line, p.RemoteAddr(), len(body), body))
+		resp, answer := p.RoundTrip(fmt.Sprintf("%s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n%s", line, p.RemoteAddr(), len(body), body))
 		if resp.StatusCode != http.StatusOK {
 			t.Fatalf("%s: %s %s", line, resp.Status, answer)
 		}
 		return answer
 	}
-	count := func() float64 { return seriesValue(t, failures, ask(ops, "GET /metrics", "")) }
-	w := newWitness(n)
-	w.push = func(payload string) { ask(backend, "POST /v1/push/witness?expire=0", payload) }
-	w.check(t)
+	count := func() float64 { return SeriesValue(t, failures, ask(ops, "GET /metrics", "")) }
+	w := NewWitness(n)
+	w.Push = func(payload string) { ask(backend, "POST /v1/push/witness?expire=0", payload) }
+	w.Check(t)
 	if got := count(); got != 0 {
 		t.Fatalf("%s is %v before the flood", failures, got)
 	}
 	begin, used := time.Now(), cpuTime(n)
-	conns := openIdleConns(t, n.public[0], 300)
-	eventually(t, "accepting fails, again and again", func() bool {
-		w.check(t)
+	conns := OpenIdleConns(t, n.Public[0], 300)
+	Eventually(t, "accepting fails, again and again", func() bool {
+		w.Check(t)
 		return count() >= 3 && time.Since(begin) > 2*time.Second
 	})
 	took := time.Since(begin)
 	if got := count(); got > 25*took.Seconds() {
 		t.Errorf("accepting failed %v times in %v: it spins", got, took)
 	}
-	if lines := strings.Count(n.stderr.String(), "accept failed"); lines < 1 || lines > int(took.Seconds())+2 {
-		t.Errorf("%d lines of accepts that failed in %v:\n%s", lines, took, n.stderr)
+	if lines := strings.Count(n.Stderr.String(), "accept failed"); lines < 1 || lines > int(took.Seconds())+2 {
+		t.Errorf("%d lines of accepts that failed in %v:\n%s", lines, took, n.Stderr)
 	}
 	t.Logf("%v of processor time in %v", cpuTime(n)-used, took)
 
 	closeAll(conns)
-	w.check(t)
-	n.subscribe("k")
-	eventually(t, "the flood has gone", func() bool { return n.metricValue("gopush_connections") < 10 })
-	w.check(t)
+	w.Check(t)
+	n.Subscribe("k")
+	Eventually(t, "the flood has gone", func() bool { return n.MetricValue("gopush_connections") < 10 })
+	w.Check(t)
 }
 
 // The HTTP connection that gets the last free file descriptor is served, although handing a
@@ -113,11 +113,11 @@ func TestLastDescriptorServesRequest(t *testing.T) {
 	}
 	t.Parallel()
 	const limit = 128
-	n := startNodeWithFileLimit(t, limit, "--max-connections", "100000", "--first-packet-timeout", "1h")
+	n := StartNodeWithFileLimit(t, limit, "--max-connections", "100000", "--first-packet-timeout", "1h")
 	free := func() int {
 		most := 0
 		for range 5 { // The node occasionally opens system files, so take several samples.
-			descriptors, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.cmd.Process.Pid))
+			descriptors, err := os.ReadDir(fmt.Sprintf("/proc/%d/fd", n.Cmd.Process.Pid))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -133,11 +133,11 @@ func TestLastDescriptorServesRequest(t *testing.T) {
 		return most
 	}
 	for free() > 1 {
-		n.subscribe("k") // The reply arrives only after the node has used a descriptor.
+		n.Subscribe("k") // The reply arrives only after the node has used a descriptor.
 	}
-	client := http.Client{Timeout: waitTimeout, Transport: new(http.Transport)}
+	client := http.Client{Timeout: WaitTimeout, Transport: new(http.Transport)}
 	defer client.CloseIdleConnections()
-	resp, err := client.Get(n.opsURL("/livez"))
+	resp, err := client.Get(n.OpsURL("/livez"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,15 +153,15 @@ func TestFloodDoesNotSpin(t *testing.T) {
 		t.Skip("reads /proc")
 	}
 	t.Parallel()
-	for _, engine := range engines {
+	for _, engine := range Engines {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			n := startNodeWithFileLimit(t, 128, "--engine", engine, "--max-connections", "100000", "--first-packet-timeout", "1h")
-			openIdleConns(t, n.public[0], 300)
-			logged := func() int { return strings.Count(n.stderr.String(), "accept failed") }
-			eventually(t, "a line of accepts that failed", func() bool { return logged() > 0 })
+			n := StartNodeWithFileLimit(t, 128, "--engine", engine, "--max-connections", "100000", "--first-packet-timeout", "1h")
+			OpenIdleConns(t, n.Public[0], 300)
+			logged := func() int { return strings.Count(n.Stderr.String(), "accept failed") }
+			Eventually(t, "a line of accepts that failed", func() bool { return logged() > 0 })
 			begin, used := time.Now(), cpuTime(n)
-			eventually(t, "two more such lines", func() bool { return logged() > 2 })
+			Eventually(t, "two more such lines", func() bool { return logged() > 2 })
 			if took, used := time.Since(begin), cpuTime(n)-used; used > took/4 || took < time.Second {
 				t.Errorf("used %v of processor time in %v of waiting", used, took)
 			}
@@ -172,21 +172,21 @@ func TestFloodDoesNotSpin(t *testing.T) {
 // Above max_connections, the node closes new client connections as soon as it accepts them.
 // Backends and operators can still connect.
 func TestMaxConnections(t *testing.T) {
-	forEachEngine(t, []string{"--max-connections", "20", "--first-packet-timeout", "1h"}, func(t *testing.T, n *node) {
-		w := newWitness(n)
-		conns := openIdleConns(t, n.public[0], 50)
-		n.expectClosed("max_connections", 31) // Of the 50 connections and the witness, 20 may stay.
-		w.check(t)
-		if got := n.metricValue("gopush_connections"); got > 20+2 {
+	ForEachEngine(t, []string{"--max-connections", "20", "--first-packet-timeout", "1h"}, func(t *testing.T, n *Node) {
+		w := NewWitness(n)
+		conns := OpenIdleConns(t, n.Public[0], 50)
+		n.ExpectClosed("max_connections", 31) // Of the 50 connections and the witness, 20 may stay.
+		w.Check(t)
+		if got := n.MetricValue("gopush_connections"); got > 20+2 {
 			t.Errorf("%v connections are open: max_connections is 20, and there are the backend and the operator", got)
 		}
-		refused := dial(t, n.public[0])
-		refused.expectEnd("")
+		refused := Dial(t, n.Public[0])
+		refused.ExpectEnd("")
 		closeAll(conns)
-		eventually(t, "room for a subscriber", func() bool {
-			p := dial(t, n.public[0])
-			p.trySend(encodeCommand("sub", "k", "30"))
-			answer, _ := p.reader.ReadString('\n')
+		Eventually(t, "room for a subscriber", func() bool {
+			p := Dial(t, n.Public[0])
+			p.TrySend(EncodeCommand("sub", "k", "30"))
+			answer, _ := p.Reader.ReadString('\n')
 			return answer == "+h\r\n"
 		})
 	})
@@ -198,15 +198,15 @@ func TestMaxConnectionsFollowTheDescriptorLimit(t *testing.T) {
 	t.Parallel()
 	for _, descriptors := range []int{200, 400} {
 		t.Run(fmt.Sprint(descriptors), func(t *testing.T) {
-			n := startNodeWithFileLimit(t, descriptors, "--first-packet-timeout", "1h")
-			w := newWitness(n)
-			w.check(t)
-			openIdleConns(t, n.public[0], descriptors+20)
-			n.expectClosed("max_connections", 20)
-			if got := n.metricValue("gopush_accept_failures_total"); got != 0 {
+			n := StartNodeWithFileLimit(t, descriptors, "--first-packet-timeout", "1h")
+			w := NewWitness(n)
+			w.Check(t)
+			OpenIdleConns(t, n.Public[0], descriptors+20)
+			n.ExpectClosed("max_connections", 20)
+			if got := n.MetricValue("gopush_accept_failures_total"); got != 0 {
 				t.Errorf("accepting failed %v times, want never", got)
 			}
-			w.check(t)
+			w.Check(t)
 		})
 	}
 }

@@ -87,33 +87,33 @@ func badPublicRequests() []badRequest {
 // nothing.
 func TestBadRequests(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	w := newWitness(n)
+	n := StartNode(t)
+	w := NewWitness(n)
 	check := func(url func(string) string, list []badRequest) {
 		for _, tt := range list {
 			t.Run(tt.name, func(t *testing.T) {
-				n := n.withT(t)
+				n := n.WithT(t)
 				counter := `gopush_http_refused_total{reason="` + tt.reason + `"}`
-				before := n.metricValue(counter)
-				a := doHTTP(t, tt.method, url(tt.path), tt.body)
-				if a.status != tt.status || !strings.Contains(a.body, tt.want) {
-					t.Errorf("%s %.100s answered %d %.200s, want %d with %.200s", tt.method, tt.path, a.status, a.body, tt.status, tt.want)
+				before := n.MetricValue(counter)
+				a := DoHTTP(t, tt.method, url(tt.path), tt.body)
+				if a.Status != tt.status || !strings.Contains(a.Body, tt.want) {
+					t.Errorf("%s %.100s answered %d %.200s, want %d with %.200s", tt.method, tt.path, a.Status, a.Body, tt.status, tt.want)
 				}
-				if a.header.Get("Content-Length") == "" {
-					t.Errorf("answered without Content-Length: %v", a.header)
+				if a.Header.Get("Content-Length") == "" {
+					t.Errorf("answered without Content-Length: %v", a.Header)
 				}
-				if n.metricValue(counter) <= before {
+				if n.MetricValue(counter) <= before {
 					t.Errorf("%s was not counted", counter)
 				}
 			})
 		}
 	}
-	check(n.adminURL, badAdminRequests())
-	check(n.publicURL, badPublicRequests())
-	if got := doHTTP(t, "GET", n.publicURL("/1/msg/get?k=witness&m=0"), "").body; got != `{"ret":0}` {
+	check(n.AdminURL, badAdminRequests())
+	check(n.PublicURL, badPublicRequests())
+	if got := DoHTTP(t, "GET", n.PublicURL("/1/msg/get?k=witness&m=0"), "").Body; got != `{"ret":0}` {
 		t.Errorf("stored for the witness: %s, want nothing", got)
 	}
-	w.check(t)
+	w.Check(t)
 }
 
 // A request with invalid HTTP headers gets an error response and is counted. This holds both on a
@@ -132,17 +132,17 @@ func TestBadRequestHeaders(t *testing.T) {
 		{"an unknown transfer encoding", "POST /1/time/get HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: x\r\n\r\n", http.StatusNotImplemented},
 		{"a head that is too long", "GET /1/time/get HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("X-Long: "+strings.Repeat("x", 1000)+"\r\n", 80) + "\r\n", http.StatusRequestHeaderFieldsTooLarge},
 	}
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		w := newWitness(n)
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		w := NewWitness(n)
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
-				fresh := dial(t, n.public[0])
-				if resp, _ := fresh.roundTrip(tt.sent); resp.StatusCode != tt.status {
+				fresh := Dial(t, n.Public[0])
+				if resp, _ := fresh.RoundTrip(tt.sent); resp.StatusCode != tt.status {
 					t.Errorf("answered with %s, want %d", resp.Status, tt.status)
 				}
-				used := dial(t, n.public[0])
-				used.expectPlainRequest()
-				if resp, _ := used.roundTrip(tt.sent); resp.StatusCode != tt.status {
+				used := Dial(t, n.Public[0])
+				used.ExpectPlainRequest()
+				if resp, _ := used.RoundTrip(tt.sent); resp.StatusCode != tt.status {
 					t.Errorf("on a connection in use: answered with %s, want %d", resp.Status, tt.status)
 				}
 			})
@@ -151,9 +151,9 @@ func TestBadRequestHeaders(t *testing.T) {
 		// to the first request of the connection, they do not reach the HTTP server and are not
 		// counted as bad_head.
 		want := float64(2*len(tests) - 1)
-		eventually(t, "each bad head is counted", func() bool {
-			return n.metricValue(`gopush_http_refused_total{reason="bad_head"}`) == want && n.closedCount("too_long") == 2
+		Eventually(t, "each bad head is counted", func() bool {
+			return n.MetricValue(`gopush_http_refused_total{reason="bad_head"}`) == want && n.ClosedCount("too_long") == 2
 		})
-		w.check(t)
+		w.Check(t)
 	})
 }

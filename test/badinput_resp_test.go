@@ -54,37 +54,37 @@ var malformedRESP = []struct{ name, sent string }{
 }
 
 func TestMalformedRESP(t *testing.T) {
-	forEachEngine(t, []string{"--first-packet-timeout", "1h"}, func(t *testing.T, n *node) {
-		w := newWitness(n)
+	ForEachEngine(t, []string{"--first-packet-timeout", "1h"}, func(t *testing.T, n *Node) {
+		w := NewWitness(n)
 		for _, tt := range malformedRESP {
-			t.Run(tt.name, func(t *testing.T) { n.withT(t).expectCommandRejected(tt.sent) })
+			t.Run(tt.name, func(t *testing.T) { n.WithT(t).ExpectCommandRejected(tt.sent) })
 		}
-		w.check(t)
+		w.Check(t)
 	})
 }
 
-// expectCommandRejected sends an invalid command. It checks that the node replies -p, closes the
+// ExpectCommandRejected sends an invalid command. It checks that the node replies -p, closes the
 // connection and counts it.
-func (n *node) expectCommandRejected(sent string) {
-	n.t.Helper()
-	before := n.closedCount("bad_command")
-	p := dial(n.t, n.public[0])
-	p.send(sent)
-	p.expectEnd("-p\r\n")
+func (n *Node) ExpectCommandRejected(sent string) {
+	n.T.Helper()
+	before := n.ClosedCount("bad_command")
+	p := Dial(n.T, n.Public[0])
+	p.Send(sent)
+	p.ExpectEnd("-p\r\n")
 	p.Close()
-	n.expectClosed("bad_command", before+1)
+	n.ExpectClosed("bad_command", before+1)
 }
 
 // The node also detects each error if the input arrives one byte at a time.
 func TestMalformedRESPInPieces(t *testing.T) {
-	forEachEngine(t, []string{"--first-packet-timeout", "1h"}, func(t *testing.T, n *node) {
+	ForEachEngine(t, []string{"--first-packet-timeout", "1h"}, func(t *testing.T, n *Node) {
 		for _, tt := range malformedRESP {
 			t.Run(tt.name, func(t *testing.T) {
-				p := dial(t, n.public[0])
+				p := Dial(t, n.Public[0])
 				for i := range len(tt.sent) {
-					p.trySend(tt.sent[i : i+1])
+					p.TrySend(tt.sent[i : i+1])
 				}
-				p.expectEnd("-p\r\n")
+				p.ExpectEnd("-p\r\n")
 			})
 		}
 	})
@@ -93,25 +93,25 @@ func TestMalformedRESPInPieces(t *testing.T) {
 // A client that sends megabytes of garbage without reading is disconnected. Other clients are not
 // affected.
 func TestGarbageInputClosesConnection(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		w := newWitness(n)
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		w := NewWitness(n)
 		for i, sent := range []string{
 			strings.Repeat("\xff", 4<<20),
 			strings.Repeat("*", 4<<20),
 			strings.Repeat("A", 4<<20),
 			"*3\r\n$3\r\nsub\r\n$4000\r\n" + strings.Repeat("k", 4<<20),
-			encodeCommand("sub", "k", "30") + "h" + strings.Repeat("x", 4<<20),
-			wsHandshake("k", "") + strings.Repeat("\xff", 4<<20),
+			EncodeCommand("sub", "k", "30") + "h" + strings.Repeat("x", 4<<20),
+			WSHandshake("k", "") + strings.Repeat("\xff", 4<<20),
 		} {
 			t.Run(fmt.Sprint(i), func(t *testing.T) {
-				p := dial(t, n.public[0])
-				go p.trySend(sent) // The write ends when the node closes the connection.
-				eventually(t, "the node closes", func() bool {
-					p.SetReadDeadline(time.Now().Add(waitTimeout))
-					_, err := p.reader.ReadByte()
+				p := Dial(t, n.Public[0])
+				go p.TrySend(sent) // The write ends when the node closes the connection.
+				Eventually(t, "the node closes", func() bool {
+					p.SetReadDeadline(time.Now().Add(WaitTimeout))
+					_, err := p.Reader.ReadByte()
 					return err != nil
 				})
-				w.check(t)
+				w.Check(t)
 			})
 		}
 	})

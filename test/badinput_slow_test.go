@@ -17,16 +17,16 @@ const maxDeliveryDelay = 5 * time.Second
 func TestSlowSubscriber(t *testing.T) {
 	for _, limit := range [][]string{{"--max-pending-bytes", "256KiB"}, {"--max-pending-messages", "4"}} {
 		t.Run(limit[0][2:], func(t *testing.T) {
-			forEachEngine(t, limit, func(t *testing.T, n *node) {
-				slow, slowWS := dial(t, n.public[0]), dial(t, n.public[0])
-				slow.send(encodeCommand("sub", "k", "60", "", "1", "0"))
-				slow.expect("+h\r\n")
-				slowWS.send(wsHandshake("k", "&ver=1&mid=0"))
-				slowWS.readUpgrade().expectText("+h\r\n")
+			ForEachEngine(t, limit, func(t *testing.T, n *Node) {
+				slow, slowWS := Dial(t, n.Public[0]), Dial(t, n.Public[0])
+				slow.Send(EncodeCommand("sub", "k", "60", "", "1", "0"))
+				slow.Expect("+h\r\n")
+				slowWS.Send(WSHandshake("k", "&ver=1&mid=0"))
+				slowWS.ReadUpgrade().ExpectText("+h\r\n")
 				ids := pushUntilSlow(t, n, 2)
 				expectRestAfterResume(t, n, slow, ids)
-				if lines := strings.Count(n.stderr.String(), "slow"); lines != 2 {
-					t.Errorf("%d lines of slow connections, want 2:\n%s", lines, n.stderr)
+				if lines := strings.Count(n.Stderr.String(), "slow"); lines != 2 {
+					t.Errorf("%d lines of slow connections, want 2:\n%s", lines, n.Stderr)
 				}
 			})
 		})
@@ -35,18 +35,18 @@ func TestSlowSubscriber(t *testing.T) {
 
 // pushUntilSlow pushes to the key k until the given number of slow connections have been closed. It
 // returns the IDs of the messages that a fast subscriber received.
-func pushUntilSlow(t *testing.T, n *node, slow float64) (ids []int64) {
+func pushUntilSlow(t *testing.T, n *Node, slow float64) (ids []int64) {
 	t.Helper()
-	fast, payload := n.subscribe("k", "", "1"), strings.Repeat("x", 240<<10)
+	fast, payload := n.Subscribe("k", "", "1"), strings.Repeat("x", 240<<10)
 	begin := time.Now()
-	for n.closedCount("slow") < slow {
-		if time.Since(begin) > 2*waitTimeout {
+	for n.ClosedCount("slow") < slow {
+		if time.Since(begin) > 2*WaitTimeout {
 			t.Fatalf("no slow connection was closed after %d messages of 240 KiB", len(ids))
 		}
-		fast.SetDeadline(time.Now().Add(waitTimeout))
+		fast.SetDeadline(time.Now().Add(WaitTimeout))
 		pushed := time.Now()
-		n.push("k", fmt.Sprintf(`"%d %s"`, len(ids), payload), "?expire=600")
-		m := fast.next()
+		n.Push("k", fmt.Sprintf(`"%d %s"`, len(ids), payload), "?expire=600")
+		m := fast.Next()
 		if took := time.Since(pushed); took > maxDeliveryDelay {
 			t.Errorf("message %d came after %v", len(ids), took)
 		}
@@ -60,12 +60,12 @@ func pushUntilSlow(t *testing.T, n *node, slow float64) (ids []int64) {
 
 // expectRestAfterResume reads the messages that were sent to slow before it was closed, and then
 // resumes. It checks that the two connections together deliver all of mids.
-func expectRestAfterResume(t *testing.T, n *node, slow *rawConn, ids []int64) {
+func expectRestAfterResume(t *testing.T, n *Node, slow *RawConn, ids []int64) {
 	t.Helper()
-	slow.SetDeadline(time.Now().Add(waitTimeout))
+	slow.SetDeadline(time.Now().Add(WaitTimeout))
 	got, prev := 0, int64(0)
 	for {
-		head, err := slow.reader.ReadString('\n')
+		head, err := slow.Reader.ReadString('\n')
 		if err != nil {
 			break
 		}
@@ -74,10 +74,10 @@ func expectRestAfterResume(t *testing.T, n *node, slow *rawConn, ids []int64) {
 			t.Fatalf("got %q, want a message", head)
 		}
 		body := make([]byte, size+2)
-		if _, err := io.ReadFull(slow.reader, body); err != nil {
+		if _, err := io.ReadFull(slow.Reader, body); err != nil {
 			break // The connection was closed in the middle of a message.
 		}
-		if m := parseMessage(t, string(body[:size])); m.ID != ids[got] {
+		if m := ParseMessage(t, string(body[:size])); m.ID != ids[got] {
 			t.Fatalf("message %d has mid %d, want %d", got, m.ID, ids[got])
 		}
 		prev = ids[got]
@@ -86,6 +86,6 @@ func expectRestAfterResume(t *testing.T, n *node, slow *rawConn, ids []int64) {
 	if got == len(ids) {
 		t.Fatalf("the slow connection got all of %d messages", got)
 	}
-	again := n.subscribe("k", "", "1", strconv.FormatInt(prev, 10))
-	expectResumed(t, again, prev, ids[got:]...)
+	again := n.Subscribe("k", "", "1", strconv.FormatInt(prev, 10))
+	ExpectResumed(t, again, prev, ids[got:]...)
 }

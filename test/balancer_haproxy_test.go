@@ -29,21 +29,21 @@ type checkedBalancer struct {
 const closeSessionsWhenDown = "on-marked-down shutdown-sessions"
 
 // startCheckedBalancer starts a checkedBalancer and waits until it has found all nodes ready.
-func startCheckedBalancer(c *cluster, serverOptions string) *checkedBalancer {
-	c.t.Helper()
-	at := freeAddresses(c.t)
-	b := &checkedBalancer{t: c.t, clientAddr: at[0], pushAddr: at[1], statsAddr: at[2]}
+func startCheckedBalancer(c *Cluster, serverOptions string) *checkedBalancer {
+	c.T.Helper()
+	at := FreeAddresses(c.T)
+	b := &checkedBalancer{t: c.T, clientAddr: at[0], pushAddr: at[1], statsAddr: at[2]}
 	text := new(strings.Builder)
 	fmt.Fprintf(text, "defaults\n  mode http\n  timeout connect 5s\n  timeout client 60s\n  timeout server 60s\n  timeout check 1s\n"+
 		"  option httpchk GET /readyz\n  default-server inter 100ms fall 2 rise 1 %s\n"+
 		"listen stats\n  bind %s\n  stats enable\n  stats uri /\n", serverOptions, b.statsAddr)
-	writeBalancerSection(c, text, "backends", b.pushAddr, func(i int) string { return c.members[i].addrs[1] })
-	writeBalancerSection(c, text, "devices", b.clientAddr, func(i int) string { return c.members[i].addrs[0] })
+	writeBalancerSection(c, text, "backends", b.pushAddr, func(i int) string { return c.Members[i].Addrs[1] })
+	writeBalancerSection(c, text, "devices", b.clientAddr, func(i int) string { return c.Members[i].Addrs[0] })
 	text.WriteString("  mode tcp\n") // This applies to the last section, "devices".
-	runHAProxy(c.t, text.String(), b.statsAddr)
-	eventually(c.t, "haproxy has checked all nodes", func() bool {
+	RunHAProxy(c.T, text.String(), b.statsAddr)
+	Eventually(c.T, "haproxy has checked all nodes", func() bool {
 		servers := b.servers()
-		return len(servers) == 2*len(c.members) && !slices.ContainsFunc(servers, func(s serverStats) bool { return s.status != "UP" || s.checkStatus != "L7OK" })
+		return len(servers) == 2*len(c.Members) && !slices.ContainsFunc(servers, func(s serverStats) bool { return s.status != "UP" || s.checkStatus != "L7OK" })
 	})
 	return b
 }
@@ -87,30 +87,30 @@ func (b *checkedBalancer) expectAllUp() {
 }
 
 // subscribe connects a subscriber of key through the balancer.
-func (b *checkedBalancer) subscribe(key string) *rawConn {
+func (b *checkedBalancer) subscribe(key string) *RawConn {
 	b.t.Helper()
-	p := dial(b.t, b.clientAddr)
-	p.send(encodeCommand("sub", key, "60", "", "1"))
-	p.expect("+h\r\n")
+	p := Dial(b.t, b.clientAddr)
+	p.Send(EncodeCommand("sub", key, "60", "", "1"))
+	p.Expect("+h\r\n")
 	return p
 }
 
 // push pushes through the balancer; expire is in seconds, 0 stores nothing.
-func (b *checkedBalancer) push(key, payload string, expire int) response {
+func (b *checkedBalancer) push(key, payload string, expire int) Response {
 	b.t.Helper()
-	return doHTTP(b.t, "POST", fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.pushAddr, key, expire), payload)
+	return DoHTTP(b.t, "POST", fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.pushAddr, key, expire), payload)
 }
 
-// expectDelivery pushes an unstored message through the balancer and waits until each subscriber
+// ExpectDelivery pushes an unstored message through the balancer and waits until each subscriber
 // has received it. It skips earlier messages.
-func (b *checkedBalancer) expectDelivery(key, payload string, subscribers ...*rawConn) {
+func (b *checkedBalancer) expectDelivery(key, payload string, subscribers ...*RawConn) {
 	b.t.Helper()
-	if a := b.push(key, payload, 0); a.status != http.StatusOK {
-		b.t.Fatalf("push to %s, not stored: %d %s", key, a.status, a.body)
+	if a := b.push(key, payload, 0); a.Status != http.StatusOK {
+		b.t.Fatalf("push to %s, not stored: %d %s", key, a.Status, a.Body)
 	}
 	for _, p := range subscribers {
-		p.SetDeadline(time.Now().Add(waitTimeout))
-		for !strings.Contains(p.readMessage(), payload) {
+		p.SetDeadline(time.Now().Add(WaitTimeout))
+		for !strings.Contains(p.ReadMessage(), payload) {
 		}
 	}
 }
@@ -121,37 +121,37 @@ func (b *checkedBalancer) expectDelivery(key, payload string, subscribers ...*ra
 // Redis is back.
 func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 	t.Parallel()
-	registry := func(start func(*testing.T) *registryServer) func(*testing.T) (clusterConfig, func(*cluster) func()) {
-		return func(t *testing.T) (clusterConfig, func(*cluster) func()) {
+	registry := func(start func(*testing.T) *RegistryServer) func(*testing.T) (ClusterConfig, func(*Cluster) func()) {
+		return func(t *testing.T) (ClusterConfig, func(*Cluster) func()) {
 			srv := start(t)
-			return clusterConfig{registry: func(*cluster) string { return srv.setting() }}, func(*cluster) func() {
+			return ClusterConfig{Registry: func(*Cluster) string { return srv.Setting() }}, func(*Cluster) func() {
 				srv.Kill()
 				return srv.MustRestart
 			}
 		}
 	}
-	store := func(*testing.T) (clusterConfig, func(*cluster) func()) {
-		return clusterConfig{}, func(c *cluster) func() {
-			c.store.Kill()
-			return c.store.MustRestart
+	store := func(*testing.T) (ClusterConfig, func(*Cluster) func()) {
+		return ClusterConfig{}, func(c *Cluster) func() {
+			c.Store.Kill()
+			return c.Store.MustRestart
 		}
 	}
 	for _, tt := range []struct {
 		name, says string
-		prepare    func(*testing.T) (clusterConfig, func(*cluster) func())
-	}{{"zookeeper", "registry: ", registry(startZooKeeper)}, {"etcd", "registry: ", registry(startEtcd)}, {"redis", "store: ", store}} {
+		prepare    func(*testing.T) (ClusterConfig, func(*Cluster) func())
+	}{{"zookeeper", "registry: ", registry(StartZooKeeper)}, {"etcd", "registry: ", registry(StartEtcd)}, {"redis", "store: ", store}} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			cfg, stop := tt.prepare(t)
-			c := newCluster(t, cfg)
+			c := NewCluster(t, cfg)
 			b := startCheckedBalancer(c, closeSessionsWhenDown)
-			keys, subscribers := c.keysOfAll(c.members...), map[string][]*rawConn{}
+			keys, subscribers := c.KeysOfAll(c.Members...), map[string][]*RawConn{}
 			for _, key := range keys {
-				for range c.members {
+				for range c.Members {
 					subscribers[key] = append(subscribers[key], b.subscribe(key))
 				}
-				if a := b.push(key, `"stored"`, 60); a.status != http.StatusOK {
-					t.Fatalf("stored push: %d %s", a.status, a.body)
+				if a := b.push(key, `"stored"`, 60); a.Status != http.StatusOK {
+					t.Fatalf("stored push: %d %s", a.Status, a.Body)
 				}
 			}
 			round := 0
@@ -164,28 +164,28 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 			resume()
 
 			start := stop(c)
-			c.expectReady(tt.says)
+			c.ExpectReady(tt.says)
 			const pause = 100 * time.Millisecond // between rounds
-			for away := time.Now(); time.Since(away) < 3*sessionTimeout; time.Sleep(pause) {
+			for away := time.Now(); time.Since(away) < 3*SessionTimeout; time.Sleep(pause) {
 				resume()
 				key := keys[round%len(keys)]
 				late := b.subscribe(key)
 				b.expectDelivery(key, fmt.Sprintf(`"late %d"`, round), late)
 				a := b.push(key, `"stored"`, 60)
-				if tt.name != "redis" && a.status != http.StatusOK {
-					t.Errorf("stored push while the registry is away: %d %s", a.status, a.body)
+				if tt.name != "redis" && a.Status != http.StatusOK {
+					t.Errorf("stored push while the registry is away: %d %s", a.Status, a.Body)
 				}
-				if tt.name == "redis" && (a.status != http.StatusServiceUnavailable || a.header.Get("Retry-After") == "") {
-					t.Errorf("stored push while Redis is away: %d %s, Retry-After %q; want 503, and when to try again", a.status, a.body, a.header.Get("Retry-After"))
+				if tt.name == "redis" && (a.Status != http.StatusServiceUnavailable || a.Header.Get("Retry-After") == "") {
+					t.Errorf("stored push while Redis is away: %d %s, Retry-After %q; want 503, and when to try again", a.Status, a.Body, a.Header.Get("Retry-After"))
 				}
 				late.Close()
 			}
 			start()
-			c.expectReady("")
+			c.ExpectReady("")
 			for _, key := range keys {
-				eventually(t, "stored pushes work again", func() bool { return b.push(key, `"again"`, 60).status == http.StatusOK })
+				Eventually(t, "stored pushes work again", func() bool { return b.push(key, `"again"`, 60).Status == http.StatusOK })
 			}
-			for back := time.Now(); time.Since(back) < 2*sessionTimeout; time.Sleep(pause) {
+			for back := time.Now(); time.Since(back) < 2*SessionTimeout; time.Sleep(pause) {
 				resume()
 			}
 			b.expectAllUp()
@@ -197,25 +197,25 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 // drain_delay is longer than the health checks take.
 func TestBalancerAvoidsDrainedNode(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{flags: []string{"--drain-delay", "2s"}})
+	c := NewCluster(t, ClusterConfig{Flags: []string{"--drain-delay", "2s"}})
 	b := startCheckedBalancer(c, "")
-	drained := c.members[0]
-	drained.drain("POST", http.StatusOK)
+	drained := c.Members[0]
+	drained.Drain("POST", http.StatusOK)
 	of := func(name string) (s []serverStats) {
 		return slices.DeleteFunc(b.servers(), func(s serverStats) bool { return s.name != name })
 	}
 	isDown := func(s serverStats) bool { return strings.HasPrefix(s.status, "DOWN") }
-	eventually(t, "the balancer finds the node not ready", func() bool {
-		s := of(drained.name)
+	Eventually(t, "the balancer finds the node not ready", func() bool {
+		s := of(drained.Name)
 		return len(s) == 2 && isDown(s[0]) && isDown(s[1])
 	})
-	before := of(drained.name)
-	for _, key := range c.keysOfAll(c.members...) {
-		for range 2 * len(c.members) {
+	before := of(drained.Name)
+	for _, key := range c.KeysOfAll(c.Members...) {
+		for range 2 * len(c.Members) {
 			b.expectDelivery(key, `"hello"`, b.subscribe(key))
 		}
 	}
-	for i, s := range of(drained.name) {
+	for i, s := range of(drained.Name) {
 		if s.sessions != before[i].sessions {
 			t.Errorf("%s got %s sessions, and %s more since it was found not ready", s.name, before[i].sessions, s.sessions)
 		}
@@ -226,7 +226,7 @@ func TestBalancerAvoidsDrainedNode(t *testing.T) {
 // drain_delay. No push fails, and no new connection is rejected.
 func TestRollingRestartBehindBalancerCausesNoErrors(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{flags: []string{"--drain-delay", "2s"}})
+	c := NewCluster(t, ClusterConfig{Flags: []string{"--drain-delay", "2s"}})
 	b := startCheckedBalancer(c, "")
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -243,21 +243,21 @@ func TestRollingRestartBehindBalancerCausesNoErrors(t *testing.T) {
 			}
 		})
 	}
-	for _, key := range c.keysOfAll(c.members...) {
+	for _, key := range c.KeysOfAll(c.Members...) {
 		for _, expire := range []int{0, 60} {
 			// Each backend reuses its own connection.
-			backend := &http.Client{Timeout: waitTimeout, Transport: new(http.Transport)}
+			backend := &http.Client{Timeout: WaitTimeout, Transport: new(http.Transport)}
 			defer backend.CloseIdleConnections()
 			repeat(0, func() error { return b.tryPush(backend, key, expire) })
 		}
 		repeat(1, func() error { return b.trySubscribe(key) })
 	}
-	for _, m := range c.members {
-		if err := m.stop(); err != nil {
-			t.Errorf("%s ended with %v\n%s", m.name, err, m.stderr)
+	for _, m := range c.Members {
+		if err := m.Stop(); err != nil {
+			t.Errorf("%s ended with %v\n%s", m.Name, err, m.Stderr)
 		}
-		m.start()
-		eventually(t, "the balancer sends clients to the node again", func() bool {
+		m.Start()
+		Eventually(t, "the balancer sends clients to the node again", func() bool {
 			return !slices.ContainsFunc(b.servers(), func(s serverStats) bool { return s.status != "UP" })
 		})
 	}
@@ -266,7 +266,7 @@ func TestRollingRestartBehindBalancerCausesNoErrors(t *testing.T) {
 	t.Logf("%d pushes and %d connections during three restarts", done[0].Load(), done[1].Load())
 }
 
-// tryPush is like push, but returns an error, so any goroutine may call it.
+// TryPush is like push, but returns an error, so any goroutine may call it.
 func (b *checkedBalancer) tryPush(backend *http.Client, key string, expire int) error {
 	resp, err := backend.Post(fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.pushAddr, key, expire), "", strings.NewReader("1"))
 	if err != nil {
@@ -281,15 +281,15 @@ func (b *checkedBalancer) tryPush(backend *http.Client, key string, expire int) 
 
 // trySubscribe subscribes to key through the balancer and then disconnects.
 func (b *checkedBalancer) trySubscribe(key string) error {
-	conn, err := net.DialTimeout("tcp", b.clientAddr, waitTimeout)
+	conn, err := net.DialTimeout("tcp", b.clientAddr, WaitTimeout)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(WaitTimeout)); err != nil {
 		return err
 	}
-	if _, err := io.WriteString(conn, encodeCommand("sub", key, "60", "", "1")); err != nil {
+	if _, err := io.WriteString(conn, EncodeCommand("sub", key, "60", "", "1")); err != nil {
 		return err
 	}
 	answer := make([]byte, len("+h\r\n"))

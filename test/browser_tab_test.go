@@ -182,7 +182,7 @@ func (p *tab) expectPrinted(lines ...string) {
 			}
 			got, p.printed = p.printed[0], p.printed[1:]
 			return true
-		}) || withoutIDs(got) != want {
+		}) || WithoutIDs(got) != want {
 			p.t.Fatalf("the page printed %q, want %q", got, want)
 		}
 	}

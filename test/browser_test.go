@@ -31,7 +31,7 @@ type browser struct {
 	once     sync.Once
 	startErr error
 	stdin    any // the browser ends when this pipe is closed, which happens when the tests exit
-	output   syncBuffer
+	output   SyncBuffer
 	conn     *websocket.Conn
 
 	mu      sync.Mutex // guards the fields below
@@ -51,7 +51,7 @@ var browsers = []*browser{{name: "chromium", command: chromiumCommand}, {name: "
 const webSite = "site.example"
 
 // browserTimeout bounds a command. It is long because all tests share one browser.
-const browserTimeout = 6 * waitTimeout
+const browserTimeout = 6 * WaitTimeout
 
 // forEachBrowser runs test in each browser, in parallel with other tests.
 func forEachBrowser(t *testing.T, test func(t *testing.T, b *browser)) {
@@ -155,7 +155,7 @@ func (b *browser) start(launch launcher) error {
 	}
 	cmd := exec.Command("sh", append([]string{"-c", runUntilEOFScript, profile}, argv...)...)
 	cmd.Stdout, cmd.Stderr = &b.output, &b.output
-	setProcessGroup(cmd)
+	SetProcessGroup(cmd)
 	if b.stdin, err = cmd.StdinPipe(); err != nil {
 		return err
 	}

@@ -16,27 +16,27 @@ import (
 // that page.
 type centrifugePage struct {
 	requests chan string // sent to the page, which passes them on to its clients
-	clients  []*centrifugeClient
+	clients  []*CentrifugeClient
 	events   []io.Writer // one event stream per client
 }
 
 // browseCentrifuge opens a page in a browser, with one centrifuge-js client for each encoding in
 // forms ("json" or "protobuf").
-func browseCentrifuge(t *testing.T, b *browser, encodings []string) []*centrifugeClient {
+func browseCentrifuge(t *testing.T, b *browser, encodings []string) []*CentrifugeClient {
 	t.Helper()
 	p := &centrifugePage{requests: make(chan string, 100)}
 	for i := range encodings {
 		events, stdout := io.Pipe()
 		t.Cleanup(func() { events.Close() })
-		c := &centrifugeClient{t: t, name: fmt.Sprintf("client %d of the page", i), stdin: pageInput{i, p.requests}}
-		go c.read(events)
+		c := &CentrifugeClient{T: t, Name: fmt.Sprintf("client %d of the page", i), Stdin: pageInput{i, p.requests}}
+		go c.Read(events)
 		p.clients, p.events = append(p.clients, c), append(p.events, stdout)
 	}
 	server := httptest.NewServer(p.handler())
 	t.Cleanup(server.Close)
 	b.browse(t, server.URL+"/page.html?forms="+strings.Join(encodings, ","))
 	for _, c := range p.clients {
-		c.next("ready", "")
+		c.Next("ready", "")
 	}
 	return p.clients
 }
@@ -82,12 +82,12 @@ func TestCentrifugeBrowser(t *testing.T) { forEachBrowser(t, testCentrifugeBrows
 func testCentrifugeBrowser(t *testing.T, b *browser) {
 	testenv.File(t, "centrifuge-js", "clients/centrifuge/node_modules/centrifuge")
 	type use struct {
-		s               *centrifugeServer
+		s               *CentrifugeServer
 		form, transport string
 	}
 	var uses []use
 	var encodings []string
-	for _, start := range centrifugeServers() {
+	for _, start := range CentrifugeServers() {
 		s := start(t, "")
 		for _, u := range []use{{s, "json", "websocket"}, {s, "protobuf", "websocket"}, {s, "json", "http_stream"}, {s, "protobuf", "http_stream"}, {s, "json", "sse"}} {
 			uses, encodings = append(uses, u), append(encodings, u.form)
@@ -95,19 +95,19 @@ func testCentrifugeBrowser(t *testing.T, b *browser) {
 	}
 	for i, c := range browseCentrifuge(t, b, encodings) {
 		u := uses[i]
-		t.Run(fmt.Sprintf("%s/%s-%s", u.s.name, u.transport, u.form), func(t *testing.T) {
+		t.Run(fmt.Sprintf("%s/%s-%s", u.s.Name, u.transport, u.form), func(t *testing.T) {
 			t.Parallel()
-			c.t = t
+			c.T = t
 			t.Cleanup(func() {
 				if t.Failed() {
-					t.Logf("the last events are\n%s", c.tail(20))
+					t.Logf("the last events are\n%s", c.Tail(20))
 				}
 			})
-			c.do(centrifugeRequest{Do: "connect", URL: u.s.addr, Transports: []string{u.transport}})
-			if got := c.next("connected", ""); got.Reason != u.transport {
+			c.Do(CentrifugeRequest{Do: "connect", URL: u.s.Addr, Transports: []string{u.transport}})
+			if got := c.Next("connected", ""); got.Reason != u.transport {
 				t.Errorf("connected by %s", got.Reason)
 			}
-			c.exercise(u.s, fmt.Sprintf("page-%d", i))
+			c.Exercise(u.s, fmt.Sprintf("page-%d", i))
 		})
 	}
 }

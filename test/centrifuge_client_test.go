@@ -14,27 +14,27 @@ import (
 	"gopush/internal/testenv"
 )
 
-// centrifugeSDK is a combination of a Centrifuge SDK and an encoding.
-type centrifugeSDK struct {
-	name    string
+// CentrifugeSDK is a combination of a Centrifuge SDK and an encoding.
+type CentrifugeSDK struct {
+	Name    string
 	command func(t *testing.T) *exec.Cmd
 }
 
-// centrifugeSDKs returns the client programs, which use unmodified SDKs. Each program executes the
+// CentrifugeSDKs returns the client programs, which use unmodified SDKs. Each program executes the
 // requests on its standard input and prints events.
-func centrifugeSDKs() (all []centrifugeSDK) {
+func CentrifugeSDKs() (all []CentrifugeSDK) {
 	for _, form := range []string{"json", "protobuf"} {
 		all = append(all,
-			centrifugeSDK{"js-" + form, func(t *testing.T) *exec.Cmd { return centrifugeJSCommand(t, form) }},
-			centrifugeSDK{"go-" + form, func(t *testing.T) *exec.Cmd { return centrifugeCommand(t, "client", form) }})
+			CentrifugeSDK{"js-" + form, func(t *testing.T) *exec.Cmd { return centrifugeJSCommand(t, form) }},
+			CentrifugeSDK{"go-" + form, func(t *testing.T) *exec.Cmd { return centrifugeCommand(t, "client", form) }})
 	}
 	return all
 }
 
-// centrifugeSDKNamed returns the centrifugeSDK with the given name.
-func centrifugeSDKNamed(name string) centrifugeSDK {
-	all := centrifugeSDKs()
-	return all[slices.IndexFunc(all, func(k centrifugeSDK) bool { return k.name == name })]
+// CentrifugeSDKNamed returns the CentrifugeSDK with the given name.
+func CentrifugeSDKNamed(name string) CentrifugeSDK {
+	all := CentrifugeSDKs()
+	return all[slices.IndexFunc(all, func(k CentrifugeSDK) bool { return k.Name == name })]
 }
 
 // centrifugeJSCommand returns the command that drives centrifuge-js, which "make deps" has
@@ -46,8 +46,8 @@ func centrifugeJSCommand(t *testing.T, form string) *exec.Cmd {
 	return exec.Command(node, "clients/centrifuge/node.js", form)
 }
 
-// centrifugeRequest is an instruction from a test to a client.
-type centrifugeRequest struct {
+// CentrifugeRequest is an instruction from a test to a client.
+type CentrifugeRequest struct {
 	// Do is connect, disconnect, reconnect, subscribe, unsubscribe, resubscribe, publish, rpc,
 	// presence or history.
 	Do string `json:"do"`
@@ -67,18 +67,18 @@ type centrifugeRequest struct {
 	Channel string              `json:"channel,omitempty"`
 	Method  string              `json:"method,omitempty"`
 	Data    string              `json:"data,omitempty"` // JSON
-	Since   *centrifugePosition `json:"since,omitempty"`
+	Since   *CentrifugePosition `json:"since,omitempty"`
 	Limit   int                 `json:"limit,omitempty"`
 	Reverse bool                `json:"reverse,omitempty"`
 }
 
-type centrifugePosition struct {
+type CentrifugePosition struct {
 	Offset int64  `json:"offset,string"`
 	Epoch  string `json:"epoch"`
 }
 
-// centrifugeEvent is an event that a client printed.
-type centrifugeEvent struct {
+// CentrifugeEvent is an event that a client printed.
+type CentrifugeEvent struct {
 	// Event is the SDK's name for the event, or a name of the test program: "ready" means that the
 	// program has started, and "token" that the SDK asked for a token. "published", "rpc",
 	// "presence" and "history" carry the result of a request.
@@ -87,30 +87,30 @@ type centrifugeEvent struct {
 	Code    int // from the server, or from the SDK if it is below 100
 	Reason  string
 	Data    string // JSON
-	centrifugePosition
+	CentrifugePosition
 	Recovered     bool
 	WasRecovering bool `json:"was_recovering"`
-	Publications  []centrifugeEvent
+	Publications  []CentrifugeEvent
 
-	line string // the line that the client printed
+	Line string // the line that the client printed
 }
 
-// centrifugeClient is an SDK client that runs in a separate process.
-type centrifugeClient struct {
-	t     *testing.T
-	name  string
-	stdin io.Writer
+// CentrifugeClient is an SDK client that runs in a separate process.
+type CentrifugeClient struct {
+	T     *testing.T
+	Name  string
+	Stdin io.Writer
 
 	mu       sync.Mutex
-	events   []centrifugeEvent
+	events   []CentrifugeEvent
 	consumed int // how many events next has looked at
 }
 
-// start starts a client without connecting it.
-func (k centrifugeSDK) start(t *testing.T) *centrifugeClient {
+// Start starts a client without connecting it.
+func (k CentrifugeSDK) Start(t *testing.T) *CentrifugeClient {
 	t.Helper()
 	cmd := k.command(t)
-	output := new(syncBuffer)
+	output := new(SyncBuffer)
 	cmd.Stderr = output
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -123,75 +123,75 @@ func (k centrifugeSDK) start(t *testing.T) *centrifugeClient {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	c := &centrifugeClient{t: t, name: k.name, stdin: stdin}
+	c := &CentrifugeClient{T: t, Name: k.Name, Stdin: stdin}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		c.read(stdout)
+		c.Read(stdout)
 	}()
 	t.Cleanup(func() {
 		_ = cmd.Process.Kill()
 		<-ended
 		_ = cmd.Wait()
 		if t.Failed() {
-			t.Logf("%s: the last events are\n%s\n%s", k.name, c.tail(20), output)
+			t.Logf("%s: the last events are\n%s\n%s", k.Name, c.Tail(20), output)
 		}
 	})
-	c.next("ready", "")
+	c.Next("ready", "")
 	return c
 }
 
-// connect starts a client and tells it to connect.
-func (k centrifugeSDK) connect(t *testing.T, r centrifugeRequest) *centrifugeClient {
+// Connect starts a client and tells it to connect.
+func (k CentrifugeSDK) Connect(t *testing.T, r CentrifugeRequest) *CentrifugeClient {
 	t.Helper()
-	c := k.start(t)
+	c := k.Start(t)
 	r.Do = "connect"
-	c.do(r)
+	c.Do(r)
 	return c
 }
 
-func (c *centrifugeClient) read(stdout io.Reader) {
+func (c *CentrifugeClient) Read(stdout io.Reader) {
 	lines := bufio.NewScanner(stdout)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {
-		var e centrifugeEvent
+		var e CentrifugeEvent
 		if err := json.Unmarshal(lines.Bytes(), &e); err != nil {
 			e.Event = "not JSON"
 		}
-		e.line = lines.Text()
+		e.Line = lines.Text()
 		c.mu.Lock()
 		c.events = append(c.events, e)
 		c.mu.Unlock()
 	}
 }
 
-// tail returns the last count events, one per line.
-func (c *centrifugeClient) tail(count int) string {
+// Tail returns the last count events, one per line.
+func (c *CentrifugeClient) Tail(count int) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var b strings.Builder
 	for _, e := range c.events[max(0, len(c.events)-count):] {
-		fmt.Fprintf(&b, "%.200s\n", e.line)
+		fmt.Fprintf(&b, "%.200s\n", e.Line)
 	}
 	return b.String()
 }
 
-func (c *centrifugeClient) do(r centrifugeRequest) {
-	c.t.Helper()
+func (c *CentrifugeClient) Do(r CentrifugeRequest) {
+	c.T.Helper()
 	line, err := json.Marshal(r)
 	if err != nil {
-		c.t.Fatal(err)
+		c.T.Fatal(err)
 	}
-	if _, err := c.stdin.Write(append(line, '\n')); err != nil {
-		c.t.Fatalf("%s: %s: %v", c.name, line, err)
+	if _, err := c.Stdin.Write(append(line, '\n')); err != nil {
+		c.T.Fatalf("%s: %s: %v", c.Name, line, err)
 	}
 }
 
-// next waits for an event with the given name and channel and returns it, skipping earlier events.
+// Next waits for an event with the given name and channel and returns it, skipping earlier events.
 // An empty channel matches any channel.
-func (c *centrifugeClient) next(event, channel string) (found centrifugeEvent) {
-	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("%s: %s %s", c.name, event, channel), func() bool {
+func (c *CentrifugeClient) Next(event, channel string) (found CentrifugeEvent) {
+	c.T.Helper()
+	Eventually(c.T, fmt.Sprintf("%s: %s %s", c.Name, event, channel), func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for c.consumed < len(c.events) {
@@ -206,38 +206,38 @@ func (c *centrifugeClient) next(event, channel string) (found centrifugeEvent) {
 	return found
 }
 
-// ask tells the client to send a request to the server, and returns the result.
-func (c *centrifugeClient) ask(r centrifugeRequest) centrifugeEvent {
-	c.t.Helper()
+// Ask tells the client to send a request to the server, and returns the result.
+func (c *CentrifugeClient) Ask(r CentrifugeRequest) CentrifugeEvent {
+	c.T.Helper()
 	answer := r.Do
 	if answer == "publish" {
 		answer = "published"
 	}
-	c.do(r)
-	return c.next(answer, "")
+	c.Do(r)
+	return c.Next(answer, "")
 }
 
-// subscribe subscribes to the channels and waits until all subscriptions are confirmed.
-func (c *centrifugeClient) subscribe(channels ...string) {
-	c.t.Helper()
+// Subscribe subscribes to the channels and waits until all subscriptions are confirmed.
+func (c *CentrifugeClient) Subscribe(channels ...string) {
+	c.T.Helper()
 	for _, channel := range channels {
-		c.do(centrifugeRequest{Do: "subscribe", Channel: channel})
+		c.Do(CentrifugeRequest{Do: "subscribe", Channel: channel})
 	}
 	for _, channel := range channels {
-		c.awaitSubscribed(channel, 1)
+		c.AwaitSubscribed(channel, 1)
 	}
 }
 
-// awaitSubscribed waits until the client has subscribed to channel the given number of times.
-func (c *centrifugeClient) awaitSubscribed(channel string, times int) {
-	c.t.Helper()
-	eventually(c.t, fmt.Sprintf("%s: subscribed to %s %d times", c.name, channel, times), func() bool {
-		return len(c.eventsOf("subscribed", channel)) >= times
+// AwaitSubscribed waits until the client has subscribed to channel the given number of times.
+func (c *CentrifugeClient) AwaitSubscribed(channel string, times int) {
+	c.T.Helper()
+	Eventually(c.T, fmt.Sprintf("%s: subscribed to %s %d times", c.Name, channel, times), func() bool {
+		return len(c.EventsOf("subscribed", channel)) >= times
 	})
 }
 
-// eventsOf returns all events so far that have the given name and channel.
-func (c *centrifugeClient) eventsOf(event, channel string) (found []centrifugeEvent) {
+// EventsOf returns all events so far that have the given name and channel.
+func (c *CentrifugeClient) EventsOf(event, channel string) (found []CentrifugeEvent) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, e := range c.events {
@@ -248,21 +248,21 @@ func (c *centrifugeClient) eventsOf(event, channel string) (found []centrifugeEv
 	return found
 }
 
-// expectMessages waits until the client has received len(want) messages on channel since it
+// ExpectMessages waits until the client has received len(want) messages on channel since it
 // started. It checks that their data is exactly want, in order.
-func (c *centrifugeClient) expectMessages(channel string, want ...string) (got []centrifugeEvent) {
-	c.t.Helper()
-	poll(func() bool { got = c.eventsOf("publication", channel); return len(got) >= len(want) })
+func (c *CentrifugeClient) ExpectMessages(channel string, want ...string) (got []CentrifugeEvent) {
+	c.T.Helper()
+	Poll(func() bool { got = c.EventsOf("publication", channel); return len(got) >= len(want) })
 	if i := firstDifference(got, want); i >= 0 {
 		at := func(data []string) []string { return data[min(i, len(data)):min(i+3, len(data))] }
-		c.t.Errorf("%s: %s has %d messages, want %d; from the %dth on they are %.200q, want %.200q", c.name, channel, len(got), len(want), i+1, at(dataOf(got)), at(want))
+		c.T.Errorf("%s: %s has %d messages, want %d; from the %dth on they are %.200q, want %.200q", c.Name, channel, len(got), len(want), i+1, at(DataOf(got)), at(want))
 	}
 	return got
 }
 
 // firstDifference returns the first index at which the data of got differs from want, or -1.
-func firstDifference(got []centrifugeEvent, want []string) int {
-	data := dataOf(got)
+func firstDifference(got []CentrifugeEvent, want []string) int {
+	data := DataOf(got)
 	if slices.Equal(data, want) {
 		return -1
 	}
@@ -273,7 +273,7 @@ func firstDifference(got []centrifugeEvent, want []string) int {
 	return i
 }
 
-func dataOf(events []centrifugeEvent) (data []string) {
+func DataOf(events []CentrifugeEvent) (data []string) {
 	for _, e := range events {
 		data = append(data, e.Data)
 	}

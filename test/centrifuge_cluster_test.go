@@ -13,18 +13,18 @@ import (
 // client's stream.
 func TestCentrifugeFallbackOverTwoNodes(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{nodes: 2, flags: []string{"--rules", "chat:=subscribe:everybody publish:everybody"}})
-	stream, other := c.members[0], c.members[1]
-	expectNoSession(other, t, stream.name, "nobody")
+	c := NewCluster(t, ClusterConfig{Nodes: 2, Flags: []string{"--rules", "chat:=subscribe:everybody publish:everybody"}})
+	stream, other := c.Members[0], c.Members[1]
+	expectNoSession(other, t, stream.Name, "nobody")
 	for form, transport := range map[string]string{"json": "sse", "protobuf": "http_stream"} {
 		t.Run(form, func(t *testing.T) {
 			t.Parallel()
-			client := centrifugeSDKNamed("js-"+form).connect(t, centrifugeRequest{URL: stream.addrs[0], Emulation: other.addrs[0], Transports: []string{transport}})
-			client.next("connected", "")
-			s := &centrifugeServer{name: "gopush", addr: stream.addrs[0], push: func(key, data string) error { return other.tryPush(key, data, "?expire=3600") }}
-			client.exercise(s, "two-nodes-"+form)
+			client := CentrifugeSDKNamed("js-"+form).Connect(t, CentrifugeRequest{URL: stream.Addrs[0], Emulation: other.Addrs[0], Transports: []string{transport}})
+			client.Next("connected", "")
+			s := &CentrifugeServer{Name: "gopush", Addr: stream.Addrs[0], Push: func(key, data string) error { return other.TryPush(key, data, "?expire=3600") }}
+			client.Exercise(s, "two-nodes-"+form)
 			subscribeToMany(client, form)
-			if again := len(client.eventsOf("connecting", "")); again != 3 {
+			if again := len(client.EventsOf("connecting", "")); again != 3 {
 				t.Errorf("connected %d times, want 3: at first, and twice when it was told to", again)
 			}
 		})
@@ -33,11 +33,11 @@ func TestCentrifugeFallbackOverTwoNodes(t *testing.T) {
 
 // expectNoSession posts commands for an unknown session, addressed to each of the named nodes. It
 // expects status 404, which tells the client to reconnect.
-func expectNoSession(m *member, t *testing.T, nodes ...string) {
+func expectNoSession(m *Member, t *testing.T, nodes ...string) {
 	t.Helper()
 	session := base64.RawURLEncoding.EncodeToString(make([]byte, 24))
 	for _, node := range nodes {
-		resp, err := httpClient().Post(m.publicURL("/emulation"), "application/json", strings.NewReader(fmt.Sprintf(`{"session":%q,"node":%q,"data":"{}"}`, session, node)))
+		resp, err := HTTPClient().Post(m.PublicURL("/emulation"), "application/json", strings.NewReader(fmt.Sprintf(`{"session":%q,"node":%q,"data":"{}"}`, session, node)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -51,17 +51,17 @@ func expectNoSession(m *member, t *testing.T, nodes ...string) {
 
 // subscribeToMany makes the client subscribe to so many keys that the request does not fit into one
 // command of a cluster link. centrifuge-js sends all subscriptions together when it reconnects.
-func subscribeToMany(c *centrifugeClient, name string) {
-	c.t.Helper()
-	c.do(centrifugeRequest{Do: "disconnect"})
-	c.next("disconnected", "")
+func subscribeToMany(c *CentrifugeClient, name string) {
+	c.T.Helper()
+	c.Do(CentrifugeRequest{Do: "disconnect"})
+	c.Next("disconnected", "")
 	var keys []string
 	for i := range 300 {
 		keys = append(keys, fmt.Sprintf("many-%s-%d-%s", name, i, strings.Repeat("k", 220)))
-		c.do(centrifugeRequest{Do: "subscribe", Channel: keys[i]})
+		c.Do(CentrifugeRequest{Do: "subscribe", Channel: keys[i]})
 	}
-	c.do(centrifugeRequest{Do: "reconnect"})
+	c.Do(CentrifugeRequest{Do: "reconnect"})
 	for _, key := range keys {
-		c.awaitSubscribed(key, 1)
+		c.AwaitSubscribed(key, 1)
 	}
 }

@@ -32,58 +32,58 @@ func startProxyWithoutWebSockets(t *testing.T, addr string) string {
 // If WebSockets are blocked, centrifuge-js falls back to another transport, and all features still
 // work.
 func TestCentrifugeFallbacks(t *testing.T) {
-	forEachCentrifugeServer(t, "", func(t *testing.T, s *centrifugeServer) {
+	forEachCentrifugeServer(t, "", func(t *testing.T, s *CentrifugeServer) {
 		for _, tt := range []struct{ form, transport string }{{"json", "http_stream"}, {"json", "sse"}, {"protobuf", "http_stream"}} {
 			t.Run(tt.transport+"-"+tt.form, func(t *testing.T) {
 				t.Parallel()
-				c := centrifugeSDKNamed("js-"+tt.form).connect(t, centrifugeRequest{URL: startProxyWithoutWebSockets(t, s.addr), Transports: []string{"websocket", tt.transport}})
-				if got := c.next("connected", ""); got.Reason != tt.transport {
+				c := CentrifugeSDKNamed("js-"+tt.form).Connect(t, CentrifugeRequest{URL: startProxyWithoutWebSockets(t, s.Addr), Transports: []string{"websocket", tt.transport}})
+				if got := c.Next("connected", ""); got.Reason != tt.transport {
 					t.Errorf("connected by %s, want %s", got.Reason, tt.transport)
 				}
-				c.exercise(s, tt.transport+"-"+tt.form)
+				c.Exercise(s, tt.transport+"-"+tt.form)
 			})
 		}
 	})
 }
 
-// exercise makes a connected client subscribe, publish, read history and resume, using keys
+// Exercise makes a connected client subscribe, publish, read history and resume, using keys
 // derived from name.
-func (c *centrifugeClient) exercise(s *centrifugeServer, name string) {
-	c.t.Helper()
+func (c *CentrifugeClient) Exercise(s *CentrifugeServer, name string) {
+	c.T.Helper()
 	key, open := name, "chat:"+name
-	c.subscribe(key, open)
-	s.pushAll(c.t, key, numberRange(1, 20)...)
-	c.expectMessages(key, numberRange(1, 20)...)
+	c.Subscribe(key, open)
+	s.PushAll(c.T, key, NumberRange(1, 20)...)
+	c.ExpectMessages(key, NumberRange(1, 20)...)
 
-	if got := c.ask(centrifugeRequest{Do: "publish", Channel: open, Data: `"🐎"`}); got.Code != 0 {
-		c.t.Errorf("publish: %s", got.line)
+	if got := c.Ask(CentrifugeRequest{Do: "publish", Channel: open, Data: `"🐎"`}); got.Code != 0 {
+		c.T.Errorf("publish: %s", got.Line)
 	}
-	if got := c.ask(centrifugeRequest{Do: "publish", Channel: key, Data: "1"}); got.Code != centrifugeNotPermitted {
-		c.t.Errorf("publish without permission: %s", got.line)
+	if got := c.Ask(CentrifugeRequest{Do: "publish", Channel: key, Data: "1"}); got.Code != CentrifugeNotPermitted {
+		c.T.Errorf("publish without permission: %s", got.Line)
 	}
-	if got := c.ask(centrifugeRequest{Do: "history", Channel: key, Limit: 3}); len(got.Publications) != 3 {
-		c.t.Errorf("the first three messages: %s", got.line)
+	if got := c.Ask(CentrifugeRequest{Do: "history", Channel: key, Limit: 3}); len(got.Publications) != 3 {
+		c.T.Errorf("the first three messages: %s", got.Line)
 	}
-	c.expectMessages(open, `"🐎"`)
+	c.ExpectMessages(open, `"🐎"`)
 	c.askHistoryConcurrently(key, 100)
 
-	c.do(centrifugeRequest{Do: "disconnect"})
-	c.next("disconnected", "")
-	s.pushAll(c.t, key, numberRange(21, 40)...)
-	c.do(centrifugeRequest{Do: "reconnect"})
-	c.expectMessages(key, numberRange(1, 40)...)
+	c.Do(CentrifugeRequest{Do: "disconnect"})
+	c.Next("disconnected", "")
+	s.PushAll(c.T, key, NumberRange(21, 40)...)
+	c.Do(CentrifugeRequest{Do: "reconnect"})
+	c.ExpectMessages(key, NumberRange(1, 40)...)
 }
 
 // askHistoryConcurrently makes the client send many history requests for key, so that several are
 // pending at the server at once. It waits until all are answered.
-func (c *centrifugeClient) askHistoryConcurrently(key string, times int) {
-	c.t.Helper()
+func (c *CentrifugeClient) askHistoryConcurrently(key string, times int) {
+	c.T.Helper()
 	for range times {
-		c.do(centrifugeRequest{Do: "history", Channel: key, Limit: 1})
+		c.Do(CentrifugeRequest{Do: "history", Channel: key, Limit: 1})
 	}
 	for range times {
-		if got := c.next("history", ""); len(got.Publications) != 1 {
-			c.t.Fatalf("one of %d requests for a message: %s", times, got.line)
+		if got := c.Next("history", ""); len(got.Publications) != 1 {
+			c.T.Fatalf("one of %d requests for a message: %s", times, got.Line)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 // need another runtime. The field numbers are in client.proto of github.com/centrifugal/protocol.
 func TestCentrifugeFrames(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--rules", "=subscribe:everybody publish:everybody")
+	n := StartNode(t, "--rules", "=subscribe:everybody publish:everybody")
 	// commands 1 and 2: connect, and subscribe to "room"
 	for sdk, opening := range map[string][]string{
 		// These SDKs set flags that offer optional features, which gopush does not use.
@@ -25,67 +25,67 @@ func TestCentrifugeFrames(t *testing.T) {
 	} {
 		t.Run(sdk, func(t *testing.T) {
 			t.Parallel()
-			c := dialProtobuf(t, n, strings.NewReplacer("room", sdk[:4]))
-			c.send(opening...)
-			if got := c.next(); !strings.HasPrefix(got, "\b\x01*") || !strings.HasSuffix(got, "\x12\x06gopush8\x19@\x01") {
+			c := DialProtobuf(t, n, strings.NewReplacer("room", sdk[:4]))
+			c.Send(opening...)
+			if got := c.Next(); !strings.HasPrefix(got, "\b\x01*") || !strings.HasSuffix(got, "\x12\x06gopush8\x19@\x01") {
 				// The reply must have the client's ID, the server's name, a ping interval of 25 s,
 				// and the flag that pings must be answered.
 				t.Errorf("connect answers %q", got)
 			}
-			if got := c.next(); !strings.HasPrefix(got, "\b\x022") || !strings.Contains(got, "\x18\x012\x01g") || !strings.HasSuffix(got, "P\x01") {
+			if got := c.Next(); !strings.HasPrefix(got, "\b\x022") || !strings.Contains(got, "\x18\x012\x01g") || !strings.HasSuffix(got, "P\x01") {
 				// The reply must be recoverable and positioned, with the epoch "g" and an optional
 				// offset.
 				t.Errorf("subscribe answers %q", got)
 			}
-			c.send("\x00", "\x10\b\x03:\f\n\x04room\x12\x04\"hi\"") // a pong and a publish command
-			answer, push := c.next(), c.next()
+			c.Send("\x00", "\x10\b\x03:\f\n\x04room\x12\x04\"hi\"") // a pong and a publish command
+			answer, push := c.Next(), c.Next()
 			if strings.HasPrefix(answer, `"`) {
 				answer, push = push, answer
 			}
 			if answer != "\b\x03B\x00" || !strings.HasPrefix(push, "\"\x17\x12\x04"+sdk[:4]+"\"\x0f\"\x04\"hi\"0") {
 				t.Errorf("publish answers %q and pushes %q", answer, push)
 			}
-			c.send("\n\b\x042\x06\n\x04room")
-			if got := c.next(); got != "\b\x04:\x00" {
+			c.Send("\n\b\x042\x06\n\x04room")
+			if got := c.Next(); got != "\b\x04:\x00" {
 				t.Errorf("unsubscribe answers %q", got)
 			}
 		})
 	}
 }
 
-// protobufClient sends and receives frames of protobuf.
-type protobufClient struct {
+// ProtobufClient sends and receives frames of protobuf.
+type ProtobufClient struct {
 	t    *testing.T
-	conn *websocket.Conn
+	Conn *websocket.Conn
 	key  *strings.Replacer // substitutes the client's own key in outgoing frames
 	rest []byte            // the unread part of the last frame
 }
 
-func dialProtobuf(t *testing.T, n *node, key *strings.Replacer) *protobufClient {
+func DialProtobuf(t *testing.T, n *Node, key *strings.Replacer) *ProtobufClient {
 	t.Helper()
-	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", &websocket.DialOptions{Subprotocols: []string{"centrifuge-protobuf"}})
+	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.Public[0]+"/connection/websocket", &websocket.DialOptions{Subprotocols: []string{"centrifuge-protobuf"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.CloseNow() })
-	return &protobufClient{t: t, conn: conn, key: key}
+	return &ProtobufClient{t: t, Conn: conn, key: key}
 }
 
-func (c *protobufClient) send(frames ...string) {
+func (c *ProtobufClient) Send(frames ...string) {
 	c.t.Helper()
 	for _, frame := range frames {
-		if err := c.conn.Write(c.t.Context(), websocket.MessageBinary, []byte(c.key.Replace(frame))); err != nil {
+		if err := c.Conn.Write(c.t.Context(), websocket.MessageBinary, []byte(c.key.Replace(frame))); err != nil {
 			c.t.Fatal(err)
 		}
 	}
 }
 
-// next returns the next message without its length prefix.
-func (c *protobufClient) next() string {
+// Next returns the next message without its length prefix.
+func (c *ProtobufClient) Next() string {
 	c.t.Helper()
 	for len(c.rest) == 0 {
 		var err error
-		if _, c.rest, err = c.conn.Read(c.t.Context()); err != nil {
+		if _, c.rest, err = c.Conn.Read(c.t.Context()); err != nil {
 			c.t.Fatal(err)
 		}
 	}

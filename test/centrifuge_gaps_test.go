@@ -11,21 +11,21 @@ import (
 // still catching up, the client is notified again.
 func TestCentrifugeReportsSecondGap(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store=memory", "--max-stored-per-key", "60")
+	n := StartNode(t, "--store=memory", "--max-stored-per-key", "60")
 	text := strings.Repeat("x", 200_000) // 60 messages are more than the sockets hold.
-	n.pushLabeled("k", 61, text)
-	c := connectWire(t, n, "{}")
-	answer := c.ask("subscribe", `{"channel":"k","recover":true}`).Subscribe
+	n.PushLabeled("k", 61, text)
+	c := ConnectWire(t, n, "{}")
+	answer := c.Ask("subscribe", `{"channel":"k","recover":true}`).Subscribe
 	if answer.Recovered {
 		t.Fatal("the first gap is not reported")
 	}
-	later := n.pushLabeled("k", 70, text)
+	later := n.PushLabeled("k", 70, text)
 
 	position, missing := answer.Offset, len(later)
 	for position != later[len(later)-1] {
-		r := c.next()
-		if r.isClosed {
-			again := connectWire(t, n, "{}").ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, position)
+		r := c.Next()
+		if r.IsClosed {
+			again := ConnectWire(t, n, "{}").Ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, position)
 			if again.Subscribe.Recovered {
 				t.Error("the second gap is not reported after the reconnect")
 			}
@@ -43,16 +43,16 @@ func TestCentrifugeReportsSecondGap(t *testing.T) {
 // A stream reports that the rest of its backlog was deleted, even after an earlier gap notice.
 func TestStreamReportsSecondGap(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store=memory", "--max-stored-per-key", "60")
-	ids := n.pushLabeled("k", 62, strings.Repeat("x", 200_000))
-	s := openStream(t, n.public[0], fmt.Sprint("/v1/sub/k?after=", ids[0]))
-	if m := s.next(); !m.Gap {
+	n := StartNode(t, "--store=memory", "--max-stored-per-key", "60")
+	ids := n.PushLabeled("k", 62, strings.Repeat("x", 200_000))
+	s := OpenStream(t, n.Public[0], fmt.Sprint("/v1/sub/k?after=", ids[0]))
+	if m := s.Next(); !m.Gap {
 		t.Fatalf("the stream begins with the message %s, want a gap notice", m.ID)
 	}
-	if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/messages"), ""); a.status != 200 {
-		t.Fatalf("deleting the messages: %d %s", a.status, a.body)
+	if a := DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/k/messages"), ""); a.Status != 200 {
+		t.Fatalf("deleting the messages: %d %s", a.Status, a.Body)
 	}
-	for received := 0; received < 60 && !s.next().Gap; received++ {
+	for received := 0; received < 60 && !s.Next().Gap; received++ {
 		continue // The test fails if the stream falls silent.
 	}
 }
@@ -60,27 +60,27 @@ func TestStreamReportsSecondGap(t *testing.T) {
 // A client that subscribes to an empty key gets a position from which gaps can be detected.
 func TestCentrifugeEmptyKeyHasPosition(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store=memory", "--max-stored-per-key", "2")
-	position := connectWire(t, n, "{}").ask("subscribe", `{"channel":"k"}`).Subscribe.Offset
+	n := StartNode(t, "--store=memory", "--max-stored-per-key", "2")
+	position := ConnectWire(t, n, "{}").Ask("subscribe", `{"channel":"k"}`).Subscribe.Offset
 	if position == 0 {
 		t.Error("the position in an empty key is 0")
 	}
-	resume := func(n *node, offset int64) wireReply {
+	resume := func(n *Node, offset int64) WireReply {
 		const hasState = 2
-		return connectWire(t, n, "{}").ask("subscribe", `{"channel":"k","recover":true,"offset":%d,"flag":%d}`, offset, hasState)
+		return ConnectWire(t, n, "{}").Ask("subscribe", `{"channel":"k","recover":true,"offset":%d,"flag":%d}`, offset, hasState)
 	}
 	for _, offset := range []int64{0, position} {
 		if r := resume(n, offset); !r.Subscribe.Recovered || r.Subscribe.Offset == 0 {
 			t.Errorf("resuming the empty key at %d: %+v, want it recovered with a position", offset, r)
 		}
 	}
-	n.pushBatch("k", 3)
+	n.PushBatch("k", 3)
 	for _, offset := range []int64{0, position} {
 		if r := resume(n, offset); r.Error.Code != 112 {
 			t.Errorf("resuming at %d after a message was trimmed: %+v, want the error 112", offset, r)
 		}
 	}
-	if r := resume(n.restart("--store=memory"), position); r.Error.Code != 112 {
+	if r := resume(n.Restart("--store=memory"), position); r.Error.Code != 112 {
 		t.Errorf("resuming after the store lost the key: %+v, want the error 112", r)
 	}
 }
@@ -88,57 +88,57 @@ func TestCentrifugeEmptyKeyHasPosition(t *testing.T) {
 // A client whose position is in the future is notified, and then gets every new message.
 func TestCentrifugePositionInTheFutureIsReplaced(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store=memory")
-	c := connectWire(t, n, "{}")
-	answer := c.ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, int64(1)<<55).Subscribe
-	id, err := n.tryPushID("k", "1", "60")
+	n := StartNode(t, "--store=memory")
+	c := ConnectWire(t, n, "{}")
+	answer := c.Ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, int64(1)<<55).Subscribe
+	id, err := n.TryPushID("k", "1", "60")
 	if err != nil || answer.Recovered || answer.Offset == 0 || answer.Offset >= id {
 		t.Errorf("the answer is %+v, want a gap and a position below the next message %d (%v)", answer, id, err)
 	}
-	c.expectPush("k", "1")
+	c.ExpectPush("k", "1")
 }
 
 // The first missed messages are part of the answer, and the others cannot overtake it.
 func TestCentrifugeReplyHasMissedMessages(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store=memory")
-	ids := n.pushLabeled("k", 30, strings.Repeat("<", 10_000))
-	c := connectWire(t, n, "{}")
+	n := StartNode(t, "--store=memory")
+	ids := n.PushLabeled("k", 30, strings.Repeat("<", 10_000))
+	c := ConnectWire(t, n, "{}")
 	asked := time.Now()
-	answer := c.ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, ids[0]).Subscribe
+	answer := c.Ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, ids[0]).Subscribe
 	got := answer.Publications
 	if !answer.Recovered || answer.Offset != ids[0] || len(got) == 0 || len(got) >= len(ids)-1 {
 		t.Fatalf("the answer has the position %d and %d messages, want %d and the first page", answer.Offset, len(got), ids[0])
 	}
-	got = append(got, *c.next().Push.Pub)
+	got = append(got, *c.Next().Push.Pub)
 	if waited := time.Since(asked); waited < 100*time.Millisecond {
 		t.Errorf("the first push came after %v, want it held back behind the answer", waited)
 	}
 	for len(got) < len(ids)-1 {
-		got = append(got, *c.next().Push.Pub)
+		got = append(got, *c.Next().Push.Pub)
 	}
 	for i, pub := range got {
 		if want := fmt.Sprintf(`"%d <<<`, i+1); pub.Offset != ids[i+1] || !strings.HasPrefix(string(pub.Data), want) {
 			t.Fatalf("message %d is %.20s with the ID %d, want %s with %d", i+1, pub.Data, pub.Offset, want, ids[i+1])
 		}
 	}
-	n.push("k", "1", "")
-	c.expectPush("k", "1")
+	n.Push("k", "1", "")
+	c.ExpectPush("k", "1")
 }
 
 // Answers with missed messages stay below 1 MiB, even if JSON makes each byte six times as long.
 func TestCentrifugeRepliesFitIntoOneMiB(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store=memory")
-	c, frame := connectWire(t, n, "{}"), ""
+	n := StartNode(t, "--store=memory")
+	c, frame := ConnectWire(t, n, "{}"), ""
 	const keys = 20
 	for i := range keys {
-		n.push(fmt.Sprint("k", i), strings.Repeat("\x01", 50_000), "")
-		frame += c.command("subscribe", `{"channel":"k%d","recover":true}`, i)
+		n.Push(fmt.Sprint("k", i), strings.Repeat("\x01", 50_000), "")
+		frame += c.Command("subscribe", `{"channel":"k%d","recover":true}`, i)
 	}
-	c.send(frame)
+	c.Send(frame)
 	for received := 0; received < keys; {
-		r := c.next()
+		r := c.Next()
 		if received += len(r.Subscribe.Publications); r.Push.Pub != nil {
 			received++
 		} else if !r.Subscribe.Recovered {
@@ -150,11 +150,11 @@ func TestCentrifugeRepliesFitIntoOneMiB(t *testing.T) {
 // An answer to history has all messages that were asked for, or it is an error.
 func TestCentrifugeHistoryIsNeverCutShort(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store=memory", "--max-stored-per-key", "2000")
-	n.pushLabeled("large", 30, strings.Repeat("x", 40_000))
-	n.pushBatch("many", 1000)
-	n.pushBatch("many", 500)
-	c := connectWire(t, n, "{}")
+	n := StartNode(t, "--store=memory", "--max-stored-per-key", "2000")
+	n.PushLabeled("large", 30, strings.Repeat("x", 40_000))
+	n.PushBatch("many", 1000)
+	n.PushBatch("many", 500)
+	c := ConnectWire(t, n, "{}")
 	for _, tt := range []struct {
 		request        string
 		messages, code int
@@ -168,7 +168,7 @@ func TestCentrifugeHistoryIsNeverCutShort(t *testing.T) {
 		{`{"channel":"many","limit":5,"since":{"offset":7,"epoch":"other"}}`, 0, 112},
 		{`{"channel":"","limit":5}`, 0, 107},
 	} {
-		if r := c.ask("history", "%s", tt.request); len(r.History.Publications) != tt.messages || r.Error.Code != tt.code {
+		if r := c.Ask("history", "%s", tt.request); len(r.History.Publications) != tt.messages || r.Error.Code != tt.code {
 			t.Errorf("%s: %d messages and the error %d, want %d and %d", tt.request, len(r.History.Publications), r.Error.Code, tt.messages, tt.code)
 		}
 	}
@@ -178,12 +178,12 @@ func TestCentrifugeHistoryIsNeverCutShort(t *testing.T) {
 // position does not cause a gap notice.
 func TestNewClusterReportsNoFalseGap(t *testing.T) {
 	t.Parallel()
-	n := newCluster(t, clusterConfig{nodes: 1}).members[0].node
-	s := openStream(t, n.public[0], "/v1/sub/k")
-	position := connectWire(t, n, "{}").ask("subscribe", `{"channel":"empty"}`).Subscribe.Offset
-	n.push("k", "1", "")
-	s.expect("k", "1")
-	if r := connectWire(t, n, "{}").ask("subscribe", `{"channel":"empty","recover":true,"offset":%d}`, position); !r.Subscribe.Recovered {
+	n := NewCluster(t, ClusterConfig{Nodes: 1}).Members[0].Node
+	s := OpenStream(t, n.Public[0], "/v1/sub/k")
+	position := ConnectWire(t, n, "{}").Ask("subscribe", `{"channel":"empty"}`).Subscribe.Offset
+	n.Push("k", "1", "")
+	s.Expect("k", "1")
+	if r := ConnectWire(t, n, "{}").Ask("subscribe", `{"channel":"empty","recover":true,"offset":%d}`, position); !r.Subscribe.Recovered {
 		t.Errorf("resuming an empty key: %+v, want it recovered", r)
 	}
 }

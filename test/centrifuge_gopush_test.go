@@ -13,31 +13,31 @@ import (
 // These tests cover behaviour that gopush has and the reference server does not.
 
 // forEachCentrifugeSDK runs test with each kind of client, all on one node with these flags.
-func forEachCentrifugeSDK(t *testing.T, flags []string, test func(t *testing.T, n *node, kind centrifugeSDK)) {
+func forEachCentrifugeSDK(t *testing.T, flags []string, test func(t *testing.T, n *Node, kind CentrifugeSDK)) {
 	t.Parallel()
-	n := startNode(t, flags...)
-	for _, kind := range centrifugeSDKs() {
-		t.Run(kind.name, func(t *testing.T) {
+	n := StartNode(t, flags...)
+	for _, kind := range CentrifugeSDKs() {
+		t.Run(kind.Name, func(t *testing.T) {
 			t.Parallel()
-			test(t, n.withT(t), kind)
+			test(t, n.WithT(t), kind)
 		})
 	}
 }
 
 // JSON clients receive a payload that is not JSON as a string. Protobuf clients receive its bytes.
 func TestCentrifugeText(t *testing.T) {
-	forEachCentrifugeSDK(t, nil, func(t *testing.T, n *node, kind centrifugeSDK) {
-		key := "text/" + kind.name + " 🐎 \"ž\""
-		c := kind.connect(t, centrifugeRequest{URL: n.public[0]})
-		c.subscribe(key)
+	forEachCentrifugeSDK(t, nil, func(t *testing.T, n *Node, kind CentrifugeSDK) {
+		key := "text/" + kind.Name + " 🐎 \"ž\""
+		c := kind.Connect(t, CentrifugeRequest{URL: n.Public[0]})
+		c.Subscribe(key)
 		long := strings.Repeat("ž", 500_000)
-		n.push(url.PathEscape(key), "žluťoučký 馬", "?expire=60")
-		n.push(url.PathEscape(key), long, "?expire=0")
-		n.push(url.PathEscape(key), "{\n  \"spaces\" : [ 1,\r\n 2 ] }", "?expire=60")
-		if strings.HasSuffix(kind.name, "json") {
-			c.expectMessages(key, `"žluťoučký 馬"`, `"`+long+`"`, `{"spaces":[1,2]}`)
+		n.Push(url.PathEscape(key), "žluťoučký 馬", "?expire=60")
+		n.Push(url.PathEscape(key), long, "?expire=0")
+		n.Push(url.PathEscape(key), "{\n  \"spaces\" : [ 1,\r\n 2 ] }", "?expire=60")
+		if strings.HasSuffix(kind.Name, "json") {
+			c.ExpectMessages(key, `"žluťoučký 馬"`, `"`+long+`"`, `{"spaces":[1,2]}`)
 		} else {
-			c.expectMessages(key, "žluťoučký 馬", long, "{\n  \"spaces\" : [ 1,\r\n 2 ] }")
+			c.ExpectMessages(key, "žluťoučký 馬", long, "{\n  \"spaces\" : [ 1,\r\n 2 ] }")
 		}
 	})
 }
@@ -45,70 +45,70 @@ func TestCentrifugeText(t *testing.T) {
 // A client that resumes after messages were trimmed is notified, and receives the remaining
 // messages.
 func TestCentrifugeReportsTrimmedMessages(t *testing.T) {
-	forEachCentrifugeSDK(t, []string{"--max-stored-per-key", "3"}, func(t *testing.T, n *node, kind centrifugeSDK) {
-		key := "gone-" + kind.name
-		c := kind.connect(t, centrifugeRequest{URL: n.public[0]})
-		c.subscribe(key)
-		n.push(key, "0", "?expire=60")
-		c.expectMessages(key, "0")
-		c.do(centrifugeRequest{Do: "disconnect"})
-		c.next("disconnected", "")
-		for _, data := range numberRange(1, 9) {
-			n.push(key, data, "?expire=60")
+	forEachCentrifugeSDK(t, []string{"--max-stored-per-key", "3"}, func(t *testing.T, n *Node, kind CentrifugeSDK) {
+		key := "gone-" + kind.Name
+		c := kind.Connect(t, CentrifugeRequest{URL: n.Public[0]})
+		c.Subscribe(key)
+		n.Push(key, "0", "?expire=60")
+		c.ExpectMessages(key, "0")
+		c.Do(CentrifugeRequest{Do: "disconnect"})
+		c.Next("disconnected", "")
+		for _, data := range NumberRange(1, 9) {
+			n.Push(key, data, "?expire=60")
 		}
-		c.do(centrifugeRequest{Do: "reconnect"})
-		if got := c.next("subscribed", key); !got.WasRecovering || got.Recovered {
-			t.Errorf("subscribed as %s, want not recovered", got.line)
+		c.Do(CentrifugeRequest{Do: "reconnect"})
+		if got := c.Next("subscribed", key); !got.WasRecovering || got.Recovered {
+			t.Errorf("subscribed as %s, want not recovered", got.Line)
 		}
-		n.push(key, "10", "?expire=0")
-		c.expectMessages(key, "0", "7", "8", "9", "10")
+		n.Push(key, "10", "?expire=0")
+		c.ExpectMessages(key, "0", "7", "8", "9", "10")
 	})
 }
 
 // A registered token grants access to its key. Revoking the token ends that subscription
 // permanently, and the client's other subscriptions continue.
 func TestCentrifugeRegisteredToken(t *testing.T) {
-	forEachCentrifugeSDK(t, []string{"--auth", "token"}, func(t *testing.T, n *node, kind centrifugeSDK) {
-		first, second := "first-"+kind.name, "second-"+kind.name
-		token := n.registerToken(first, "")
-		c := kind.connect(t, centrifugeRequest{URL: n.public[0]})
-		for key, token := range map[string]string{first: token, second: n.registerToken(second, "")} {
-			c.do(centrifugeRequest{Do: "subscribe", Channel: key, Token: token})
-			c.awaitSubscribed(key, 1)
+	forEachCentrifugeSDK(t, []string{"--auth", "token"}, func(t *testing.T, n *Node, kind CentrifugeSDK) {
+		first, second := "first-"+kind.Name, "second-"+kind.Name
+		token := n.RegisterToken(first, "")
+		c := kind.Connect(t, CentrifugeRequest{URL: n.Public[0]})
+		for key, token := range map[string]string{first: token, second: n.RegisterToken(second, "")} {
+			c.Do(CentrifugeRequest{Do: "subscribe", Channel: key, Token: token})
+			c.AwaitSubscribed(key, 1)
 		}
-		other := "other-" + kind.name
-		c.do(centrifugeRequest{Do: "subscribe", Channel: other, Token: token})
-		if got := c.next("unsubscribed", other); got.Code != centrifugeNotPermitted {
-			t.Errorf("with the token of another key: %s, want the code %d", got.line, centrifugeNotPermitted)
+		other := "other-" + kind.Name
+		c.Do(CentrifugeRequest{Do: "subscribe", Channel: other, Token: token})
+		if got := c.Next("unsubscribed", other); got.Code != CentrifugeNotPermitted {
+			t.Errorf("with the token of another key: %s, want the code %d", got.Line, CentrifugeNotPermitted)
 		}
-		n.push(first, "1", "?expire=60")
-		c.expectMessages(first, "1")
-		n.revokeTokens(first, `{"token":"`+token+`"}`, `{"closed":1,"revoked":1}`)
-		c.next("unsubscribed", first)
-		n.push(second, "1", "?expire=60")
-		c.expectMessages(second, "1")
+		n.Push(first, "1", "?expire=60")
+		c.ExpectMessages(first, "1")
+		n.RevokeTokens(first, `{"token":"`+token+`"}`, `{"closed":1,"revoked":1}`)
+		c.Next("unsubscribed", first)
+		n.Push(second, "1", "?expire=60")
+		c.ExpectMessages(second, "1")
 	})
 }
 
 // Apps have hundreds of subscriptions with a token each, and some SDKs send them all at once.
 func TestCentrifugeManyTokens(t *testing.T) {
-	forEachCentrifugeSDK(t, []string{"--jwt.hmac-secret", jwtSecret}, func(t *testing.T, n *node, kind centrifugeSDK) {
-		c := kind.start(t)
+	forEachCentrifugeSDK(t, []string{"--jwt.hmac-secret", JWTSecret}, func(t *testing.T, n *Node, kind CentrifugeSDK) {
+		c := kind.Start(t)
 		var keys []string
-		c.do(centrifugeRequest{Do: "connect", URL: n.public[0], Token: signCentrifuge(t, jwtSecret, "", time.Hour)})
+		c.Do(CentrifugeRequest{Do: "connect", URL: n.Public[0], Token: SignCentrifuge(t, JWTSecret, "", time.Hour)})
 		for i := range 500 {
-			key := fmt.Sprintf("$%s-%d", kind.name, i)
-			c.do(centrifugeRequest{Do: "subscribe", Channel: key, Token: signCentrifuge(t, jwtSecret, key, time.Hour)})
+			key := fmt.Sprintf("$%s-%d", kind.Name, i)
+			c.Do(CentrifugeRequest{Do: "subscribe", Channel: key, Token: SignCentrifuge(t, JWTSecret, key, time.Hour)})
 			keys = append(keys, key)
 		}
 		for _, key := range keys {
-			c.awaitSubscribed(key, 1)
+			c.AwaitSubscribed(key, 1)
 		}
 		for _, key := range []string{keys[0], keys[250], keys[499]} {
-			n.push(key, "1", "?expire=60")
-			c.expectMessages(key, "1")
+			n.Push(key, "1", "?expire=60")
+			c.ExpectMessages(key, "1")
 		}
-		if got := c.eventsOf("connected", ""); len(got) != 1 {
+		if got := c.EventsOf("connected", ""); len(got) != 1 {
 			t.Errorf("connected %d times, want once", len(got))
 		}
 	})
@@ -117,57 +117,57 @@ func TestCentrifugeManyTokens(t *testing.T) {
 // A stopping node disconnects its clients, and they resume on another node without losing messages.
 func TestCentrifugeResumesOnOtherNode(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{nodes: 2})
-	first, second := c.members[0], c.members[1]
-	r := newSwitchProxy(t, first.public[0])
+	c := NewCluster(t, ClusterConfig{Nodes: 2})
+	first, second := c.Members[0], c.Members[1]
+	r := NewSwitchProxy(t, first.Public[0])
 	clients := connectAllCentrifuge(t, r, "stops")
-	for _, data := range numberRange(1, 100) {
-		second.push("stops", data, "?expire=60")
+	for _, data := range NumberRange(1, 100) {
+		second.Push("stops", data, "?expire=60")
 	}
-	r.target.Store(&second.public[0])
-	if err := first.stop(); err != nil {
+	r.Target.Store(&second.Public[0])
+	if err := first.Stop(); err != nil {
 		t.Errorf("the first node ended with %v", err)
 	}
-	for _, data := range numberRange(101, 200) {
-		second.push("stops", data, "?expire=60")
+	for _, data := range NumberRange(101, 200) {
+		second.Push("stops", data, "?expire=60")
 	}
 	for _, client := range clients {
-		client.expectMessages("stops", numberRange(1, 200)...)
+		client.ExpectMessages("stops", NumberRange(1, 200)...)
 	}
 }
 
 // A message deep in the backlog has expired, so the subscription is first reported as recovered.
 // When the catch-up reaches the gap, the client must reconnect and is then notified of the gap.
 func TestCentrifugeReportsGapInsideBacklog(t *testing.T) {
-	forEachCentrifugeSDK(t, nil, func(t *testing.T, n *node, kind centrifugeSDK) {
-		key := "later-" + kind.name
-		c := kind.connect(t, centrifugeRequest{URL: n.public[0]})
-		c.subscribe(key)
-		n.push(key, "0", "?expire=60")
-		c.expectMessages(key, "0")
-		c.do(centrifugeRequest{Do: "disconnect"})
-		c.next("disconnected", "")
+	forEachCentrifugeSDK(t, nil, func(t *testing.T, n *Node, kind CentrifugeSDK) {
+		key := "later-" + kind.Name
+		c := kind.Connect(t, CentrifugeRequest{URL: n.Public[0]})
+		c.Subscribe(key)
+		n.Push(key, "0", "?expire=60")
+		c.ExpectMessages(key, "0")
+		c.Do(CentrifugeRequest{Do: "disconnect"})
+		c.Next("disconnected", "")
 		want := []string{"0"}
 		for i := range 12 {
 			data := fmt.Sprintf(`"%d%s"`, i, strings.Repeat("m", 99_000))
 			if i == 10 {
-				n.push(key, data, "?expire=1")
+				n.Push(key, data, "?expire=1")
 				continue
 			}
-			n.push(key, data, "?expire=60")
+			n.Push(key, data, "?expire=60")
 			want = append(want, data)
 		}
-		eventually(t, "one message has expired", func() bool {
-			return strings.Count(doHTTP(t, "GET", n.adminURL("/v1/keys/"+key+"/messages?limit=3&reverse=1"), "").body, `"10m`) == 0
+		Eventually(t, "one message has expired", func() bool {
+			return strings.Count(DoHTTP(t, "GET", n.AdminURL("/v1/keys/"+key+"/messages?limit=3&reverse=1"), "").Body, `"10m`) == 0
 		})
-		c.do(centrifugeRequest{Do: "reconnect"})
-		if got := c.next("subscribed", key); !got.Recovered {
-			t.Errorf("subscribed as %s, want recovered: the first messages are there", got.line)
+		c.Do(CentrifugeRequest{Do: "reconnect"})
+		if got := c.Next("subscribed", key); !got.Recovered {
+			t.Errorf("subscribed as %s, want recovered: the first messages are there", got.Line)
 		}
 		// This repeats if the connection ended before all messages ahead of the gap had arrived.
-		for c.next("subscribed", key).Recovered {
+		for c.Next("subscribed", key).Recovered {
 		}
-		c.expectMessages(key, want...)
+		c.ExpectMessages(key, want...)
 	})
 }
 
@@ -175,21 +175,21 @@ func TestCentrifugeReportsGapInsideBacklog(t *testing.T) {
 // first connection is cut, on a node that has not used the key since it started.
 func TestCentrifugeNewSubscriberGetsNoBacklog(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	for _, data := range numberRange(1, 10) {
-		n.push("new", data, "?expire=60")
+	n := StartNode(t)
+	for _, data := range NumberRange(1, 10) {
+		n.Push("new", data, "?expire=60")
 	}
-	n = n.restart()
-	r := newSwitchProxy(t, n.public[0])
+	n = n.Restart()
+	r := NewSwitchProxy(t, n.Public[0])
 	clients := connectAllCentrifuge(t, r, "new")
-	r.cut()
+	r.Cut()
 	for _, c := range clients {
-		c.awaitSubscribed("new", 2)
+		c.AwaitSubscribed("new", 2)
 	}
-	n.push("new", "11", "?expire=60")
-	n.push("new", "12", "?expire=0")
+	n.Push("new", "11", "?expire=60")
+	n.Push("new", "12", "?expire=0")
 	for _, c := range clients {
-		c.expectMessages("new", "11", "12")
+		c.ExpectMessages("new", "11", "12")
 	}
 }
 
@@ -198,12 +198,12 @@ func TestCentrifugeNewSubscriberGetsNoBacklog(t *testing.T) {
 // up.
 func TestCentrifugeCloseCodesForMisplacedConnect(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	for first, want := range map[string]websocket.StatusCode{
 		`{"id":1,"subscribe":{"channel":"k"}}`:                   3011,
 		`{"id":1,"connect":{}}` + "\n" + `{"id":2,"connect":{}}`: 3501,
 	} {
-		conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", nil)
+		conn, _, err := websocket.Dial(t.Context(), "ws://"+n.Public[0]+"/connection/websocket", nil)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -9,18 +9,18 @@ import (
 
 // connectAllCentrifuge connects a client of each kind and transport through r, and subscribes them
 // all to key.
-func connectAllCentrifuge(t *testing.T, r *switchProxy, key string) (all []*centrifugeClient) {
+func connectAllCentrifuge(t *testing.T, r *SwitchProxy, key string) (all []*CentrifugeClient) {
 	t.Helper()
-	for _, kind := range centrifugeSDKs() {
-		all = append(all, kind.connect(t, centrifugeRequest{URL: r.addr()}))
+	for _, kind := range CentrifugeSDKs() {
+		all = append(all, kind.Connect(t, CentrifugeRequest{URL: r.Addr()}))
 	}
 	for _, fallback := range []string{"http_stream", "sse"} {
-		c := centrifugeSDKNamed("js-json").connect(t, centrifugeRequest{URL: r.addr(), Transports: []string{fallback}})
-		c.name += " over " + fallback
+		c := CentrifugeSDKNamed("js-json").Connect(t, CentrifugeRequest{URL: r.Addr(), Transports: []string{fallback}})
+		c.Name += " over " + fallback
 		all = append(all, c)
 	}
 	for _, c := range all {
-		c.subscribe(key)
+		c.Subscribe(key)
 	}
 	return all
 }
@@ -28,31 +28,31 @@ func connectAllCentrifuge(t *testing.T, r *switchProxy, key string) (all []*cent
 // Connections are cut repeatedly during pushes. Each client must receive each message once and in
 // order.
 func TestCentrifugeResumesAfterDisconnects(t *testing.T) {
-	forEachCentrifugeServer(t, "", func(t *testing.T, s *centrifugeServer) {
-		r := newSwitchProxy(t, s.addr)
+	forEachCentrifugeServer(t, "", func(t *testing.T, s *CentrifugeServer) {
+		r := NewSwitchProxy(t, s.Addr)
 		clients := connectAllCentrifuge(t, r, "cuts")
 		var want []string
 		var cuts sync.WaitGroup
 		for range 8 {
-			before := map[*centrifugeClient]int{}
+			before := map[*CentrifugeClient]int{}
 			for _, c := range clients {
-				before[c] = len(c.eventsOf("subscribed", "cuts"))
+				before[c] = len(c.EventsOf("subscribed", "cuts"))
 			}
 			for i := range 15 {
 				if i == 5 {
-					cuts.Go(r.cut) // Pushes continue meanwhile.
+					cuts.Go(r.Cut) // Pushes continue meanwhile.
 				}
 				data := fmt.Sprintf(`{"n":%d}`, len(want))
-				s.pushAll(t, "cuts", data)
+				s.PushAll(t, "cuts", data)
 				want = append(want, data)
 			}
 			cuts.Wait()
 			for _, c := range clients {
-				c.awaitSubscribed("cuts", before[c]+1)
+				c.AwaitSubscribed("cuts", before[c]+1)
 			}
 		}
 		for _, c := range clients {
-			c.expectMessages("cuts", want...)
+			c.ExpectMessages("cuts", want...)
 		}
 	})
 }
@@ -60,20 +60,20 @@ func TestCentrifugeResumesAfterDisconnects(t *testing.T) {
 // A client's connection stalls while more messages arrive than the server may buffer for it. The
 // client must still receive all of them later.
 func TestCentrifugeSlowReader(t *testing.T) {
-	forEachCentrifugeServer(t, "", func(t *testing.T, s *centrifugeServer) {
-		r := newSwitchProxy(t, s.addr)
+	forEachCentrifugeServer(t, "", func(t *testing.T, s *CentrifugeServer) {
+		r := NewSwitchProxy(t, s.Addr)
 		clients := connectAllCentrifuge(t, r, "slow")
 		var want []string
 		for i := range 130 {
 			want = append(want, fmt.Sprintf(`{"n":%d,"text":%q}`, i, strings.Repeat("x", 50_000)))
 		}
 		func() {
-			r.stall.Lock()
-			defer r.stall.Unlock()
-			s.pushAll(t, "slow", want...)
+			r.Stall.Lock()
+			defer r.Stall.Unlock()
+			s.PushAll(t, "slow", want...)
 		}()
 		for _, c := range clients {
-			c.expectMessages("slow", want...)
+			c.ExpectMessages("slow", want...)
 		}
 	})
 }
@@ -83,34 +83,34 @@ func TestCentrifugeSlowReader(t *testing.T) {
 func TestCentrifugeResumesAfterKills(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--max-stored-per-key", "100000"}
-	n := startNode(t, flags...)
-	r := newSwitchProxy(t, n.public[0])
+	n := StartNode(t, flags...)
+	r := NewSwitchProxy(t, n.Public[0])
 	clients := connectAllCentrifuge(t, r, "kills")
-	l := newLedger("kills")
+	l := NewLedger("kills")
 	for range 3 {
-		l.publish(n, 4, 200)
-		n = startNodeIn(t, n.dir, flags...)
-		r.target.Store(&n.public[0])
+		l.Publish(n, 4, 200)
+		n = StartNodeIn(t, n.Dir, flags...)
+		r.Target.Store(&n.Public[0])
 	}
-	end, err := n.tryPushID("kills", `"end"`, "3600")
+	end, err := n.TryPushID("kills", `"end"`, "3600")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range clients {
-		eventually(t, c.name+": the last message comes", func() bool {
-			got := c.eventsOf("publication", "kills")
+		Eventually(t, c.Name+": the last message comes", func() bool {
+			got := c.EventsOf("publication", "kills")
 			return len(got) > 0 && got[len(got)-1].Offset == end
 		})
 		got, last := map[int64]string{}, int64(0)
-		for _, e := range c.eventsOf("publication", "kills") {
+		for _, e := range c.EventsOf("publication", "kills") {
 			if e.Offset <= last {
-				t.Errorf("%s: the message %d came behind %d", c.name, e.Offset, last)
+				t.Errorf("%s: the message %d came behind %d", c.Name, e.Offset, last)
 			}
 			last, got[e.Offset] = e.Offset, e.Data
 		}
-		for id, payload := range l.stored["kills"] {
+		for id, payload := range l.Stored["kills"] {
 			if got[id] != payload {
-				t.Errorf("%s: the message %d came as %q, want %s", c.name, id, got[id], payload)
+				t.Errorf("%s: the message %d came as %q, want %s", c.Name, id, got[id], payload)
 			}
 		}
 	}

@@ -10,24 +10,24 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// startNodeWithRedis starts a node whose store is a new Redis server.
-func startNodeWithRedis(t *testing.T, flags ...string) *node {
+// StartNodeWithRedis starts a node whose store is a new Redis server.
+func StartNodeWithRedis(t *testing.T, flags ...string) *Node {
 	t.Helper()
-	return startNode(t, append(flags, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)...)
+	return StartNode(t, append(flags, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)...)
 }
 
 // resumeAll subscribes to keys after the same position with one frame, and returns the IDs of the
 // first count messages of each key.
-func resumeAll(c *wireClient, keys []string, after int64, count int) map[string][]int64 {
-	c.t.Helper()
-	frame, firstID := "", c.lastID+1
+func resumeAll(c *WireClient, keys []string, after int64, count int) map[string][]int64 {
+	c.T.Helper()
+	frame, firstID := "", c.LastID+1
 	for _, key := range keys {
-		frame += c.command("subscribe", `{"channel":%q,"recover":true,"offset":%d}`, key, after)
+		frame += c.Command("subscribe", `{"channel":%q,"recover":true,"offset":%d}`, key, after)
 	}
-	c.send(frame)
+	c.Send(frame)
 	got := make(map[string][]int64)
 	for slices.ContainsFunc(keys, func(key string) bool { return len(got[key]) < count }) {
-		switch r := c.next(); {
+		switch r := c.Next(); {
 		case r.Push.Pub != nil:
 			got[r.Push.Channel] = append(got[r.Push.Channel], r.Push.Pub.Offset)
 		case r.Subscribe.Recovered:
@@ -35,7 +35,7 @@ func resumeAll(c *wireClient, keys []string, after int64, count int) map[string]
 				got[keys[r.ID-firstID]] = append(got[keys[r.ID-firstID]], pub.Offset)
 			}
 		default:
-			c.t.Fatalf("got %+v, want a message or a recovered subscription", r)
+			c.T.Fatalf("got %+v, want a message or a recovered subscription", r)
 		}
 	}
 	return got
@@ -44,20 +44,20 @@ func resumeAll(c *wireClient, keys []string, after int64, count int) map[string]
 // A backlog arrives complete whether or not it fits into one small read from Redis.
 func TestCentrifugeMixesShortAndLongBacklogs(t *testing.T) {
 	t.Parallel()
-	n := startNodeWithRedis(t)
+	n := StartNodeWithRedis(t)
 	want := map[string][]int64{
-		"short": n.pushLabeled("short", 3, "x"),
-		"long":  n.pushLabeled("long", 3, strings.Repeat("x", 30_000)),
-		"large": n.pushLabeled("large", 3, strings.Repeat("x", 100_000)),
+		"short": n.PushLabeled("short", 3, "x"),
+		"long":  n.PushLabeled("long", 3, strings.Repeat("x", 30_000)),
+		"large": n.PushLabeled("large", 3, strings.Repeat("x", 100_000)),
 	}
-	c := connectWire(t, n, "{}")
+	c := ConnectWire(t, n, "{}")
 	for key, got := range resumeAll(c, []string{"short", "long", "large"}, 0, 3) {
 		if !slices.Equal(got, want[key]) {
 			t.Errorf("%s: got the messages %v, want %v", key, got, want[key])
 		}
 	}
 	for key := range want {
-		if got := c.ask("history", `{"channel":%q,"limit":-1}`, key).History; len(got.Publications) != 3 || got.Offset != want[key][2] {
+		if got := c.Ask("history", `{"channel":%q,"limit":-1}`, key).History; len(got.Publications) != 3 || got.Offset != want[key][2] {
 			t.Errorf("%s: the history has %d messages up to %d, want %v", key, len(got.Publications), got.Offset, want[key])
 		}
 	}
@@ -67,33 +67,33 @@ func TestCentrifugeMixesShortAndLongBacklogs(t *testing.T) {
 // even if no other message follows it.
 func TestCentrifugeResumesDuringPushes(t *testing.T) {
 	t.Parallel()
-	n := startNodeWithRedis(t)
+	n := StartNodeWithRedis(t)
 	for round := range 100 {
-		c, key := connectWire(t, n, "{}"), fmt.Sprint("k", round)
+		c, key := ConnectWire(t, n, "{}"), fmt.Sprint("k", round)
 		count := 1 + round%3
 		var want []int64
 		var pushing sync.WaitGroup
-		pushing.Go(func() { want = n.pushLabeled(key, count, "x") })
+		pushing.Go(func() { want = n.PushLabeled(key, count, "x") })
 		got := resumeAll(c, []string{key}, 0, count)[key]
 		if pushing.Wait(); !slices.Equal(got, want) {
 			t.Fatalf("%s: got the messages %v, want %v", key, got, want)
 		}
-		_ = c.conn.CloseNow()
+		_ = c.Conn.CloseNow()
 	}
 }
 
 func TestCentrifugeReportsGapsInRedis(t *testing.T) {
 	t.Parallel()
-	n := startNodeWithRedis(t, "--max-stored-per-key", "2")
-	ids := n.pushLabeled("k", 4, "x")
+	n := StartNodeWithRedis(t, "--max-stored-per-key", "2")
+	ids := n.PushLabeled("k", 4, "x")
 	recovers := func(after int64) bool {
-		return connectWire(t, n, "{}").ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, after).Subscribe.Recovered
+		return ConnectWire(t, n, "{}").Ask("subscribe", `{"channel":"k","recover":true,"offset":%d}`, after).Subscribe.Recovered
 	}
 	if recovers(ids[0]) || !recovers(ids[1]) {
 		t.Error("the gap before the oldest stored message is not reported exactly")
 	}
-	if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/messages"), ""); a.status != 200 {
-		t.Fatalf("deleting the messages: %d %s", a.status, a.body)
+	if a := DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/k/messages"), ""); a.Status != 200 {
+		t.Fatalf("deleting the messages: %d %s", a.Status, a.Body)
 	}
 	if recovers(ids[2]) || !recovers(ids[3]) {
 		t.Error("the loss of the newest message is not reported exactly")

@@ -4,36 +4,36 @@ import "testing"
 
 // These are error codes of the Centrifuge protocol.
 const (
-	centrifugeNotPermitted = 103
-	centrifugeNotAvailable = 108
+	CentrifugeNotPermitted = 103
+	CentrifugeNotAvailable = 108
 )
 
 // Clients can publish to the keys that the rules allow. The server rejects other publishes and
 // unsupported requests, and the client stays connected.
 func TestCentrifugeRequests(t *testing.T) {
-	forEachCentrifugePair(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
-		c := kind.connect(t, centrifugeRequest{URL: s.addr})
-		open, closed := "chat:"+kind.name, "requests-"+kind.name
-		c.subscribe(open, closed)
+	forEachCentrifugePair(t, "", func(t *testing.T, s *CentrifugeServer, kind CentrifugeSDK) {
+		c := kind.Connect(t, CentrifugeRequest{URL: s.Addr})
+		open, closed := "chat:"+kind.Name, "requests-"+kind.Name
+		c.Subscribe(open, closed)
 		for _, tt := range []struct {
-			request centrifugeRequest
+			request CentrifugeRequest
 			code    int
 		}{
-			{centrifugeRequest{Do: "publish", Channel: open, Data: `{"from":"me"}`}, 0},
-			{centrifugeRequest{Do: "publish", Channel: closed, Data: `1`}, centrifugeNotPermitted},
-			{centrifugeRequest{Do: "rpc", Method: "sum", Data: `[1,2]`}, centrifugeNotAvailable},
-			{centrifugeRequest{Do: "presence", Channel: open}, centrifugeNotAvailable},
-			{centrifugeRequest{Do: "publish", Channel: open, Data: `"🐎"`}, 0},
+			{CentrifugeRequest{Do: "publish", Channel: open, Data: `{"from":"me"}`}, 0},
+			{CentrifugeRequest{Do: "publish", Channel: closed, Data: `1`}, CentrifugeNotPermitted},
+			{CentrifugeRequest{Do: "rpc", Method: "sum", Data: `[1,2]`}, CentrifugeNotAvailable},
+			{CentrifugeRequest{Do: "presence", Channel: open}, CentrifugeNotAvailable},
+			{CentrifugeRequest{Do: "publish", Channel: open, Data: `"🐎"`}, 0},
 		} {
-			if got := c.ask(tt.request); got.Code != tt.code {
+			if got := c.Ask(tt.request); got.Code != tt.code {
 				t.Errorf("%s %s: got the code %d %q, want %d", tt.request.Do, tt.request.Channel, got.Code, got.Reason, tt.code)
 			}
 		}
-		s.pushAll(t, open, `"end"`)
-		s.pushAll(t, closed, `"end"`)
-		c.expectMessages(open, `{"from":"me"}`, `"🐎"`, `"end"`)
-		c.expectMessages(closed, `"end"`)
-		if again := c.eventsOf("connecting", ""); len(again) != 1 {
+		s.PushAll(t, open, `"end"`)
+		s.PushAll(t, closed, `"end"`)
+		c.ExpectMessages(open, `{"from":"me"}`, `"🐎"`, `"end"`)
+		c.ExpectMessages(closed, `"end"`)
+		if again := c.EventsOf("connecting", ""); len(again) != 1 {
 			t.Errorf("the client connected %d times, want once", len(again))
 		}
 	})
@@ -41,17 +41,17 @@ func TestCentrifugeRequests(t *testing.T) {
 
 // Messages that a client publishes without waiting for answers keep their order.
 func TestCentrifugePublishesInOrder(t *testing.T) {
-	forEachCentrifugePair(t, "", func(t *testing.T, s *centrifugeServer, kind centrifugeSDK) {
-		key := "chat:order-" + kind.name
-		c := kind.connect(t, centrifugeRequest{URL: s.addr})
-		c.subscribe(key)
-		for _, data := range numberRange(1, 200) {
-			c.do(centrifugeRequest{Do: "publish", Channel: key, Data: data})
+	forEachCentrifugePair(t, "", func(t *testing.T, s *CentrifugeServer, kind CentrifugeSDK) {
+		key := "chat:order-" + kind.Name
+		c := kind.Connect(t, CentrifugeRequest{URL: s.Addr})
+		c.Subscribe(key)
+		for _, data := range NumberRange(1, 200) {
+			c.Do(CentrifugeRequest{Do: "publish", Channel: key, Data: data})
 		}
-		c.expectMessages(key, numberRange(1, 200)...)
+		c.ExpectMessages(key, NumberRange(1, 200)...)
 		for range 200 {
-			if got := c.next("published", ""); got.Code != 0 {
-				t.Fatalf("published with %s", got.line)
+			if got := c.Next("published", ""); got.Code != 0 {
+				t.Fatalf("published with %s", got.Line)
 			}
 		}
 	})

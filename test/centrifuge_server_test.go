@@ -11,25 +11,25 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// centrifugeServer is a server for Centrifuge clients. It is either gopush or the reference server,
+// CentrifugeServer is a server for Centrifuge clients. It is either gopush or the reference server,
 // which is built on the library that defines the protocol. The tests must pass on both.
-type centrifugeServer struct {
-	name string
-	addr string                       // the address for clients
-	push func(key, data string) error // pushes a message that is stored for an hour
+type CentrifugeServer struct {
+	Name string
+	Addr string                       // the address for clients
+	Push func(key, data string) error // pushes a message that is stored for an hour
 }
 
-// centrifugeServers returns the functions that start gopush and the reference server. A server with
+// CentrifugeServers returns the functions that start gopush and the reference server. A server with
 // a secret requires a connection token, and a subscription token for keys that begin with $. With
 // or without a secret, clients may publish only to keys that begin with "chat:".
-func centrifugeServers() map[string]func(t *testing.T, secret string) *centrifugeServer {
-	return map[string]func(t *testing.T, secret string) *centrifugeServer{"reference": startCentrifugeReference, "gopush": startCentrifugeGopush}
+func CentrifugeServers() map[string]func(t *testing.T, secret string) *CentrifugeServer {
+	return map[string]func(t *testing.T, secret string) *CentrifugeServer{"reference": startCentrifugeReference, "gopush": startCentrifugeGopush}
 }
 
 // forEachCentrifugeServer runs test on each kind of server.
-func forEachCentrifugeServer(t *testing.T, secret string, test func(t *testing.T, s *centrifugeServer)) {
+func forEachCentrifugeServer(t *testing.T, secret string, test func(t *testing.T, s *CentrifugeServer)) {
 	t.Parallel()
-	servers := centrifugeServers()
+	servers := CentrifugeServers()
 	servers["gopush-redis"] = startCentrifugeRedis
 	for name, start := range servers {
 		t.Run(name, func(t *testing.T) {
@@ -41,10 +41,10 @@ func forEachCentrifugeServer(t *testing.T, secret string, test func(t *testing.T
 
 // forEachCentrifugePair runs test for each kind of client on each kind of server. The clients share
 // the server.
-func forEachCentrifugePair(t *testing.T, secret string, test func(t *testing.T, s *centrifugeServer, kind centrifugeSDK)) {
-	forEachCentrifugeServer(t, secret, func(t *testing.T, s *centrifugeServer) {
-		for _, kind := range centrifugeSDKs() {
-			t.Run(kind.name, func(t *testing.T) {
+func forEachCentrifugePair(t *testing.T, secret string, test func(t *testing.T, s *CentrifugeServer, kind CentrifugeSDK)) {
+	forEachCentrifugeServer(t, secret, func(t *testing.T, s *CentrifugeServer) {
+		for _, kind := range CentrifugeSDKs() {
+			t.Run(kind.Name, func(t *testing.T) {
 				t.Parallel()
 				test(t, s, kind)
 			})
@@ -52,18 +52,18 @@ func forEachCentrifugePair(t *testing.T, secret string, test func(t *testing.T, 
 	})
 }
 
-func startCentrifugeGopush(t *testing.T, secret string) *centrifugeServer {
+func startCentrifugeGopush(t *testing.T, secret string) *CentrifugeServer {
 	t.Helper()
-	return newCentrifugeServer("gopush", startNode(t, centrifugeFlags(secret)...))
+	return NewCentrifugeServer("gopush", StartNode(t, CentrifugeFlags(secret)...))
 }
 
 // startCentrifugeRedis starts gopush with the Redis store, for which it reads backlogs differently.
-func startCentrifugeRedis(t *testing.T, secret string) *centrifugeServer {
+func startCentrifugeRedis(t *testing.T, secret string) *CentrifugeServer {
 	t.Helper()
-	return newCentrifugeServer("gopush-redis", startNodeWithRedis(t, centrifugeFlags(secret)...))
+	return NewCentrifugeServer("gopush-redis", StartNodeWithRedis(t, CentrifugeFlags(secret)...))
 }
 
-func centrifugeFlags(secret string) []string {
+func CentrifugeFlags(secret string) []string {
 	flags := []string{"--max-stored-per-key", "100000", "--client-publish-rate", "0", "--rules", "chat:=subscribe:everybody publish:everybody"}
 	if secret != "" {
 		flags = append(flags, "--jwt.hmac-secret", secret)
@@ -71,8 +71,8 @@ func centrifugeFlags(secret string) []string {
 	return flags
 }
 
-func newCentrifugeServer(name string, n *node) *centrifugeServer {
-	return &centrifugeServer{name, n.public[0], func(key, data string) error { return n.tryPush(key, data, "?expire=3600") }}
+func NewCentrifugeServer(name string, n *Node) *CentrifugeServer {
+	return &CentrifugeServer{name, n.Public[0], func(key, data string) error { return n.TryPush(key, data, "?expire=3600") }}
 }
 
 // centrifugeCommand returns a command that runs tools/centrifuge with the given arguments.
@@ -81,10 +81,10 @@ func centrifugeCommand(t *testing.T, args ...string) *exec.Cmd {
 	return exec.Command(server.CentrifugeTool(t), args...)
 }
 
-func startCentrifugeReference(t *testing.T, secret string) *centrifugeServer {
+func startCentrifugeReference(t *testing.T, secret string) *CentrifugeServer {
 	t.Helper()
 	cmd := centrifugeCommand(t, "serve", "-secret", secret)
-	output := new(syncBuffer)
+	output := new(SyncBuffer)
 	cmd.Stderr = output
 	stdout, err := cmd.StdoutPipe()
 	if err != nil {
@@ -102,7 +102,7 @@ func startCentrifugeReference(t *testing.T, secret string) *centrifugeServer {
 	if !ok {
 		t.Fatalf("the reference says %q and %v, want its address\n%s", line, err, output)
 	}
-	return &centrifugeServer{"reference", addr, func(key, data string) error {
+	return &CentrifugeServer{"reference", addr, func(key, data string) error {
 		resp, err := http.Post("http://"+addr+"/push/"+key+"?expire=3600", "", strings.NewReader(data))
 		if err != nil {
 			return err
@@ -115,11 +115,11 @@ func startCentrifugeReference(t *testing.T, secret string) *centrifugeServer {
 	}}
 }
 
-// pushAll pushes messages to key, one after the other.
-func (s *centrifugeServer) pushAll(t *testing.T, key string, messages ...string) {
+// PushAll pushes messages to key, one after the other.
+func (s *CentrifugeServer) PushAll(t *testing.T, key string, messages ...string) {
 	t.Helper()
 	for _, data := range messages {
-		if err := s.push(key, data); err != nil {
+		if err := s.Push(key, data); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -10,8 +10,8 @@ import (
 
 func TestOversizedCommandOverHTTPGetsReply(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--rules", openPublishRule)
-	stream, err := http.Post(n.publicURL("/connection/http_stream"), "application/json", strings.NewReader(`{"id":1,"connect":{}}`))
+	n := StartNode(t, "--rules", openPublishRule)
+	stream, err := http.Post(n.PublicURL("/connection/http_stream"), "application/json", strings.NewReader(`{"id":1,"connect":{}}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,8 +28,8 @@ func TestOversizedCommandOverHTTPGetsReply(t *testing.T) {
 	}
 	for _, size := range []int{70_000, 1_100_000} {
 		body, _ := json.Marshal(map[string]string{"session": connected.Connect.Session, "data": publishCommand("chat/room", size) + "\n" + publishCommand("chat/room", 10)})
-		if got := doHTTP(t, http.MethodPost, n.publicURL("/emulation"), string(body)); got.status != http.StatusRequestEntityTooLarge {
-			t.Errorf("a command of %d bytes: status %d, want 413", size, got.status)
+		if got := DoHTTP(t, http.MethodPost, n.PublicURL("/emulation"), string(body)); got.Status != http.StatusRequestEntityTooLarge {
+			t.Errorf("a command of %d bytes: status %d, want 413", size, got.Status)
 		}
 		for _, want := range []string{`{"id":2,"error":{"code":107,"message":"bad request"}}`, `{"id":2,"publish":{}}`} {
 			if got := next(); got != want {
@@ -37,7 +37,7 @@ func TestOversizedCommandOverHTTPGetsReply(t *testing.T) {
 			}
 		}
 	}
-	if got := doHTTP(t, http.MethodPost, n.publicURL("/connection/http_stream"), publishCommand("chat/room", 70_000)); got.status != http.StatusRequestEntityTooLarge {
-		t.Errorf("a first command of 70000 bytes: status %d, want 413", got.status)
+	if got := DoHTTP(t, http.MethodPost, n.PublicURL("/connection/http_stream"), publishCommand("chat/room", 70_000)); got.Status != http.StatusRequestEntityTooLarge {
+		t.Errorf("a first command of 70000 bytes: status %d, want 413", got.Status)
 	}
 }

@@ -39,16 +39,16 @@ type publishingClient struct {
 }
 
 // connectPublisher connects as user; "" is anonymous.
-func connectPublisher(t *testing.T, n *node, user string, options *websocket.DialOptions) *publishingClient {
+func connectPublisher(t *testing.T, n *Node, user string, options *websocket.DialOptions) *publishingClient {
 	t.Helper()
-	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", options)
+	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.Public[0]+"/connection/websocket", options)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.CloseNow() })
 	token := ""
 	if user != "" {
-		if token, err = signer.NewWithClaims(signer.SigningMethodHS256, signer.MapClaims{"sub": user}).SignedString([]byte(jwtSecret)); err != nil {
+		if token, err = signer.NewWithClaims(signer.SigningMethodHS256, signer.MapClaims{"sub": user}).SignedString([]byte(JWTSecret)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -105,8 +105,8 @@ func TestClientPublishesAreLimitedByUserOrAddress(t *testing.T) {
 	t.Parallel()
 	const largest = 100_000
 	file := filepath.Join(t.TempDir(), "gopush.toml")
-	writeFile(t, file, []byte("client_publish_bytes = 1"))
-	n := startNode(t, "--config", file, "--rules", openPublishRule, "--jwt.hmac-secret", jwtSecret,
+	WriteFile(t, file, []byte("client_publish_bytes = 1"))
+	n := StartNode(t, "--config", file, "--rules", openPublishRule, "--jwt.hmac-secret", JWTSecret,
 		"--max-message-bytes", fmt.Sprint(largest), "--trusted-proxies", "127.0.0.1/32", "--log-level", "debug")
 	var last *publishingClient
 	for _, c := range []struct {
@@ -126,21 +126,21 @@ func TestClientPublishesAreLimitedByUserOrAddress(t *testing.T) {
 	}
 	last.expectPublish("chat/large", largest+1, invalidCommand) // permanent errors come first
 	last.expectPublish("other", largest, commandResult{Code: 103})
-	if got := n.metricValue(`gopush_client_writes_refused_total{limit="client_publish_bytes"}`); got != 3 {
+	if got := n.MetricValue(`gopush_client_writes_refused_total{limit="client_publish_bytes"}`); got != 3 {
 		t.Errorf("%v refusals are counted, want 3", got)
 	}
-	eventually(t, "the refusal in the debug log", func() bool {
-		return strings.Contains(n.stderr.String(), `msg="client publish refused" part=quota user=ada peer=192.0.2.2`)
+	Eventually(t, "the refusal in the debug log", func() bool {
+		return strings.Contains(n.Stderr.String(), `msg="client publish refused" part=quota user=ada peer=192.0.2.2`)
 	})
 
-	writeFile(t, file, []byte("client_publish_bytes = 0"))
-	n.reload("reloaded")
+	WriteFile(t, file, []byte("client_publish_bytes = 0"))
+	n.Reload("reloaded")
 	last.expectPublish("chat/again", largest, commandResult{})
 }
 
 func TestClientPublishesAreLimitedByDefault(t *testing.T) {
 	t.Parallel()
-	c := connectPublisher(t, startNode(t, "--rules", openPublishRule, "--store", "memory"), "", nil)
+	c := connectPublisher(t, StartNode(t, "--rules", openPublishRule, "--store", "memory"), "", nil)
 	c.expectPublish("chat/large", 1<<20, commandResult{})
 	for sent := 1; sent < 1000; sent++ {
 		if got := c.ask(publishCommand("chat/room", 10)); got != (commandResult{}) {
@@ -171,7 +171,7 @@ func TestClientsLeaveReserveForBackends(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := startNode(t, append(flags(t), "--rules", openPublishRule, "--client-publish-rate", "0", "--client-publish-bytes", "0")...)
+			n := StartNode(t, append(flags(t), "--rules", openPublishRule, "--client-publish-rate", "0", "--client-publish-bytes", "0")...)
 			c := connectPublisher(t, n, "", nil)
 			var got commandResult
 			for i := 0; i < 300 && got == (commandResult{}); i++ {
@@ -181,7 +181,7 @@ func TestClientsLeaveReserveForBackends(t *testing.T) {
 				t.Fatalf("the last publish: %+v, want %+v", got, tooManyRequests)
 			}
 			for i := range 10 {
-				n.push(fmt.Sprint("user-", i), strings.Repeat("x", 100_000), "?expire=600")
+				n.Push(fmt.Sprint("user-", i), strings.Repeat("x", 100_000), "?expire=600")
 			}
 		})
 	}
@@ -189,17 +189,17 @@ func TestClientsLeaveReserveForBackends(t *testing.T) {
 
 func TestConsumerGroupsOfClientsLeaveReserveForBackends(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store", "memory", "--max-memory-bytes", "16MiB", "--backend-reserve", "100")
-	public := redis.NewClient(&redis.Options{Addr: n.public[0]})
+	n := StartNode(t, "--store", "memory", "--max-memory-bytes", "16MiB", "--backend-reserve", "100")
+	public := redis.NewClient(&redis.Options{Addr: n.Public[0]})
 	defer public.Close()
 	ctx := t.Context()
 	if err := public.XGroupCreateMkStream(ctx, "k", "g", "0").Err(); err != nil {
 		t.Fatal(err)
 	}
 	for range 9 {
-		n.push("k", strings.Repeat("x", 1<<20), "?expire=600")
+		n.Push("k", strings.Repeat("x", 1<<20), "?expire=600")
 	}
-	eventually(t, "XGROUP CREATE to be refused", func() bool {
+	Eventually(t, "XGROUP CREATE to be refused", func() bool {
 		return redis.HasErrorPrefix(public.XGroupCreate(ctx, "k", "g", "0").Err(), "OOM")
 	})
 	for _, args := range [][]any{
@@ -215,7 +215,7 @@ func TestConsumerGroupsOfClientsLeaveReserveForBackends(t *testing.T) {
 	if err := public.XAck(ctx, "k", "g", "1-0").Err(); err != nil {
 		t.Errorf("XACK on a public listener: %v", err)
 	}
-	if err := n.redisClient(t).XGroupCreate(ctx, "k", "backend", "0").Err(); err != nil {
+	if err := n.RedisClient(t).XGroupCreate(ctx, "k", "backend", "0").Err(); err != nil {
 		t.Errorf("XGROUP CREATE on an admin listener: %v", err)
 	}
 }
@@ -224,7 +224,7 @@ func TestConsumerGroupsOfClientsLeaveReserveForBackends(t *testing.T) {
 // the SDKs never reconnect after 1009.
 func TestOversizedCommandsGetReplyOrFinalCloseCode(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--rules", openPublishRule, "--max-message-bytes", "64KiB")
+	n := StartNode(t, "--rules", openPublishRule, "--max-message-bytes", "64KiB")
 	for _, mode := range []websocket.CompressionMode{websocket.CompressionDisabled, websocket.CompressionNoContextTakeover} {
 		connect := func() *publishingClient {
 			return connectPublisher(t, n, "", &websocket.DialOptions{CompressionMode: mode})
@@ -243,9 +243,9 @@ func TestOversizedCommandsGetReplyOrFinalCloseCode(t *testing.T) {
 		}
 	}
 	for size, want := range map[int]websocket.StatusCode{3 << 20: websocket.StatusMessageTooBig, 1 << 10: 3000} {
-		c := dialProtobuf(t, n, strings.NewReplacer())
-		c.send(strings.Repeat(string(protowire.AppendBytes(nil, make([]byte, size))), 3<<20/size))
-		if _, _, err := c.conn.Read(t.Context()); websocket.CloseStatus(err) != want {
+		c := DialProtobuf(t, n, strings.NewReplacer())
+		c.Send(strings.Repeat(string(protowire.AppendBytes(nil, make([]byte, size))), 3<<20/size))
+		if _, _, err := c.Conn.Read(t.Context()); websocket.CloseStatus(err) != want {
 			t.Errorf("3 MiB of protobuf commands of %d bytes: %v, want the close code %d", size, err, want)
 		}
 	}
@@ -253,23 +253,23 @@ func TestOversizedCommandsGetReplyOrFinalCloseCode(t *testing.T) {
 
 func TestBlockingReadCountsAsSubscriptions(t *testing.T) {
 	t.Parallel()
-	p := dial(t, startNode(t, "--max-subscriptions-per-connection", "2").public[0])
-	p.send(encodeCommand("XREAD", "BLOCK", "1", "STREAMS", "a", "b", "$", "$") + encodeCommand("XREAD", "BLOCK", "1", "STREAMS", "a", "b", "c", "$", "$", "$"))
-	p.expect("*-1\r\n-ERR max_subscriptions_per_connection reached")
+	p := Dial(t, StartNode(t, "--max-subscriptions-per-connection", "2").Public[0])
+	p.Send(EncodeCommand("XREAD", "BLOCK", "1", "STREAMS", "a", "b", "$", "$") + EncodeCommand("XREAD", "BLOCK", "1", "STREAMS", "a", "b", "c", "$", "$", "$"))
+	p.Expect("*-1\r\n-ERR max_subscriptions_per_connection reached")
 }
 
 // The answers to the batch are much larger than max_pending_bytes and the socket buffers together.
 func TestBatchWaitsForClientToReadReplies(t *testing.T) {
 	t.Parallel()
 	const count = 100_000
-	n := startNode(t, "--max-pending-bytes", "2MiB", "--max-pending-messages", "16")
+	n := StartNode(t, "--max-pending-bytes", "2MiB", "--max-pending-messages", "16")
 	c := connectPublisher(t, n, "", nil)
 	c.conn.SetReadLimit(-1)
 	if err := c.conn.Write(t.Context(), websocket.MessageText, []byte(strings.Repeat(`{"id":2,"rpc":{}}`+"\n", count))); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "the node to wait for the client, or to close it", func() bool {
-		return n.closedCount("slow") > 0 || n.metricValue("gopush_memory_bytes") > 2<<20
+	Eventually(t, "the node to wait for the client, or to close it", func() bool {
+		return n.ClosedCount("slow") > 0 || n.MetricValue("gopush_memory_bytes") > 2<<20
 	})
 	for answers := 0; answers < count; {
 		_, frame, err := c.conn.Read(t.Context())
@@ -282,14 +282,14 @@ func TestBatchWaitsForClientToReadReplies(t *testing.T) {
 
 func TestChannelsOfConnectionTokenObeyLimits(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--jwt.hmac-secret", jwtSecret, "--max-subscriptions-per-connection", "2", "--max-key-bytes", "4")
+	n := StartNode(t, "--jwt.hmac-secret", JWTSecret, "--max-subscriptions-per-connection", "2", "--max-key-bytes", "4")
 	refused := commandResult{Closed: 3500}
 	for channels, want := range map[string]commandResult{"a b": {}, "a b c": refused, "abcde": refused} {
-		conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", nil)
+		conn, _, err := websocket.Dial(t.Context(), "ws://"+n.Public[0]+"/connection/websocket", nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		token := signCentrifuge(t, jwtSecret, "", time.Hour, strings.Fields(channels)...)
+		token := SignCentrifuge(t, JWTSecret, "", time.Hour, strings.Fields(channels)...)
 		if got := (&publishingClient{t, conn}).ask(`{"id":1,"connect":{"token":"` + token + `"}}`); got != want {
 			t.Errorf("connect with the channels %q: %+v, want %+v", channels, got, want)
 		}

@@ -137,7 +137,7 @@ func (a *pushLog) expectDelivered(t *testing.T, clients ...*testClient) {
 		if !d.wantsStored {
 			continue
 		}
-		poll(func() bool { return len(d.missing(want)) == 0 })
+		Poll(func() bool { return len(d.missing(want)) == 0 })
 	}
 	// by key: the ID of each payload, as reported to any pusher or client
 	order := map[string]map[string]int64{}
@@ -214,39 +214,39 @@ func (a *pushLog) checkClient(t *testing.T, d *testClient, ids map[string]int64)
 func (d *testClient) expectStored(t *testing.T, a *pushLog) {
 	t.Helper()
 	last, acknowledged := d.resumeID(), a.acknowledged(d.key, true)
-	for _, s := range d.runningMember().withT(t).storedMessages(d.key) {
-		payload := strings.Trim(s.payload, `"`)
+	for _, s := range d.runningMember().WithT(t).StoredMessages(d.key) {
+		payload := strings.Trim(s.Payload, `"`)
 		if _, notified := acknowledged[payload]; a.allowOvertaking && !notified {
 			continue
 		}
-		if s.id <= last && len(d.missing(map[string]int64{payload: s.id})) > 0 {
-			t.Errorf("%s: %s with mid %d is stored, and did not come", d, payload, s.id)
+		if s.ID <= last && len(d.missing(map[string]int64{payload: s.ID})) > 0 {
+			t.Errorf("%s: %s with mid %d is stored, and did not come", d, payload, s.ID)
 		}
 	}
 }
 
 // expectStored checks that all members read the same stored messages for every key, and that these
 // include all acknowledged ones.
-func (a *pushLog) expectStored(t *testing.T, members ...*member) {
+func (a *pushLog) expectStored(t *testing.T, members ...*Member) {
 	t.Helper()
 	a.mu.Lock()
 	keys := slices.Sorted(maps.Keys(a.attempted))
 	a.mu.Unlock()
 	for _, key := range keys {
-		first := members[0].withT(t).storedMessages(key)
+		first := members[0].WithT(t).StoredMessages(key)
 		for _, m := range members[1:] {
-			if other := m.withT(t).storedMessages(key); !slices.Equal(first, other) {
-				t.Errorf("%s: %s reads %d stored messages, %s reads %d", key, members[0].name, len(first), m.name, len(other))
+			if other := m.WithT(t).StoredMessages(key); !slices.Equal(first, other) {
+				t.Errorf("%s: %s reads %d stored messages, %s reads %d", key, members[0].Name, len(first), m.Name, len(other))
 			}
 		}
 		missing := a.acknowledged(key, false)
 		last := int64(0)
 		for _, s := range first {
-			if s.id <= last {
-				t.Errorf("%s: mid %d is stored behind %d", key, s.id, last)
+			if s.ID <= last {
+				t.Errorf("%s: mid %d is stored behind %d", key, s.ID, last)
 			}
-			last = s.id
-			delete(missing, strings.Trim(s.payload, `"`))
+			last = s.ID
+			delete(missing, strings.Trim(s.Payload, `"`))
 		}
 		for payload := range missing {
 			t.Errorf("%s: %s was acknowledged and is not stored", key, payload)

@@ -18,29 +18,29 @@ import (
 // other connections.
 func TestClusterKick(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{})
-	for i, owner := range c.members {
-		key := c.keyOf(owner)
-		other := c.keysOf(owner, 2)[1]
-		var resp []*rawConn
-		var web []*wsConn
-		var stay []*rawConn
-		for _, m := range c.members {
-			resp = append(resp, m.subscribe(key))
-			web = append(web, m.subscribeWS(key, ""))
-			stay = append(stay, m.subscribe(other, "", "1"))
+	c := NewCluster(t, ClusterConfig{})
+	for i, owner := range c.Members {
+		key := c.KeyOf(owner)
+		other := c.KeysOf(owner, 2)[1]
+		var resp []*RawConn
+		var web []*WSConn
+		var stay []*RawConn
+		for _, m := range c.Members {
+			resp = append(resp, m.Subscribe(key))
+			web = append(web, m.SubscribeWS(key, ""))
+			stay = append(stay, m.Subscribe(other, "", "1"))
 		}
-		kicker := c.members[(i+1)%3]
-		if a := doHTTP(t, "DELETE", kicker.adminURL("/v1/keys/"+key+"/connections"), ""); a.body != `{"closed":6}` {
-			t.Errorf("kick on %s of a key of %s answered %d %s, want 6 closed", kicker.name, owner.name, a.status, a.body)
+		kicker := c.Members[(i+1)%3]
+		if a := DoHTTP(t, "DELETE", kicker.AdminURL("/v1/keys/"+key+"/connections"), ""); a.Body != `{"closed":6}` {
+			t.Errorf("kick on %s of a key of %s answered %d %s, want 6 closed", kicker.Name, owner.Name, a.Status, a.Body)
 		}
 		for i := range resp {
-			resp[i].expectEnd("")
-			web[i].expectClose(1008)
+			resp[i].ExpectEnd("")
+			web[i].ExpectClose(1008)
 		}
-		kicker.push(other, `"here"`, "?expire=0")
+		kicker.Push(other, `"here"`, "?expire=0")
 		for _, p := range stay {
-			if m := p.next(); string(m.Msg) != `"here"` {
+			if m := p.Next(); string(m.Msg) != `"here"` {
 				t.Errorf("who was not kicked got %s", m.Msg)
 			}
 		}
@@ -51,37 +51,37 @@ func TestClusterKick(t *testing.T) {
 // it invalid everywhere and immediately closes the connections that use it.
 func TestClusterTokens(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{flags: []string{"--auth", "token"}})
-	for i, owner := range c.members {
-		key, on, off := c.keyOf(owner), c.members[(i+1)%3], c.members[(i+2)%3]
-		c.members[i].expectTokenRejected(key, "secret-token-of-one", "-a\r\n")
-		on.registerToken(key, `{"token":"secret-token-of-one"}`)
-		on.registerToken(key, `{"token":"secret-token-of-two"}`)
-		var ones, twos []tokenConns
-		for _, m := range c.members {
-			eventually(t, m.name+" knows the token", func() bool { return acceptsToken(m, key, "secret-token-of-one") })
-			ones, twos = append(ones, m.openTokenConns(key, "secret-token-of-one")), append(twos, m.openTokenConns(key, "secret-token-of-two"))
+	c := NewCluster(t, ClusterConfig{Flags: []string{"--auth", "token"}})
+	for i, owner := range c.Members {
+		key, on, off := c.KeyOf(owner), c.Members[(i+1)%3], c.Members[(i+2)%3]
+		c.Members[i].ExpectTokenRejected(key, "secret-token-of-one", "-a\r\n")
+		on.RegisterToken(key, `{"token":"secret-token-of-one"}`)
+		on.RegisterToken(key, `{"token":"secret-token-of-two"}`)
+		var ones, twos []TokenConns
+		for _, m := range c.Members {
+			Eventually(t, m.Name+" knows the token", func() bool { return acceptsToken(m, key, "secret-token-of-one") })
+			ones, twos = append(ones, m.OpenTokenConns(key, "secret-token-of-one")), append(twos, m.OpenTokenConns(key, "secret-token-of-two"))
 		}
-		off.revokeTokens(key, `{"token":"secret-token-of-one"}`, `{"closed":12,"revoked":1}`)
+		off.RevokeTokens(key, `{"token":"secret-token-of-one"}`, `{"closed":12,"revoked":1}`)
 		for _, conns := range ones {
-			conns.expectClosed()
+			conns.ExpectClosed()
 		}
-		for _, m := range c.members {
-			m.expectTokenRejected(key, "secret-token-of-one", "-a\r\n")
+		for _, m := range c.Members {
+			m.ExpectTokenRejected(key, "secret-token-of-one", "-a\r\n")
 		}
-		off.push(key, `"still"`, "?expire=0")
+		off.Push(key, `"still"`, "?expire=0")
 		for _, conns := range twos {
-			conns.expectOpen(t, `"still"`)
+			conns.ExpectOpen(t, `"still"`)
 		}
 	}
 }
 
 // acceptsToken reports whether m accepts a subscription to key with token.
-func acceptsToken(m *member, key, token string) bool {
-	p := dial(m.t, m.public[0])
+func acceptsToken(m *Member, key, token string) bool {
+	p := Dial(m.T, m.Public[0])
 	defer p.Close()
-	p.send(encodeCommand("sub", key, "60", token, "1"))
-	line, err := p.reader.ReadString('\n')
+	p.Send(EncodeCommand("sub", key, "60", token, "1"))
+	line, err := p.Reader.ReadString('\n')
 	return err == nil && line == "+h\r\n"
 }
 
@@ -89,8 +89,8 @@ func acceptsToken(m *member, key, token string) bool {
 // offline are notified of the gap.
 func TestClusterDeletesOnAllNodes(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{})
-	for i, owner := range c.members {
+	c := NewCluster(t, ClusterConfig{})
+	for i, owner := range c.Members {
 		for j, remove := range []struct {
 			name string
 			args func(key string, ids []string) []any
@@ -100,26 +100,26 @@ func TestClusterDeletesOnAllNodes(t *testing.T) {
 			{"XTRIM", func(key string, _ []string) []any { return []any{"XTRIM", key, "MAXLEN", "3"} }, 3},
 			{"DEL", func(key string, _ []string) []any { return []any{"DEL", key} }, 0},
 		} {
-			key := c.keysOf(owner, 3)[j]
-			on, off := c.members[(i+1)%3], c.members[(i+2)%3]
-			at := newPusherRedisClient(off.addrs[1])
+			key := c.KeysOf(owner, 3)[j]
+			on, off := c.Members[(i+1)%3], c.Members[(i+2)%3]
+			at := newPusherRedisClient(off.Addrs[1])
 			defer at.Close()
 			var ids []string
 			for n := range 8 {
-				id, err := at.Do(timeoutContext(t), "XADD", key, "*", "msg", fmt.Sprint(n)).Text()
+				id, err := at.Do(TimeoutContext(t), "XADD", key, "*", "msg", fmt.Sprint(n)).Text()
 				if err != nil {
 					t.Fatalf("XADD: %v", err)
 				}
 				ids = append(ids, id)
 			}
-			from := newPusherRedisClient(on.addrs[1])
+			from := newPusherRedisClient(on.Addrs[1])
 			defer from.Close()
-			if err := from.Do(timeoutContext(t), remove.args(key, ids)...).Err(); err != nil {
-				t.Fatalf("%s on %s: %v", remove.name, on.name, err)
+			if err := from.Do(TimeoutContext(t), remove.args(key, ids)...).Err(); err != nil {
+				t.Fatalf("%s on %s: %v", remove.name, on.Name, err)
 			}
-			for _, m := range c.members {
-				if got := m.storedMessages(key); len(got) != remove.left {
-					t.Errorf("after %s on %s there are %d messages on %s, want %d", remove.name, on.name, len(got), m.name, remove.left)
+			for _, m := range c.Members {
+				if got := m.StoredMessages(key); len(got) != remove.left {
+					t.Errorf("after %s on %s there are %d messages on %s, want %d", remove.name, on.Name, len(got), m.Name, remove.left)
 				}
 				expectGapReported(m, key, ids, remove.left)
 			}
@@ -129,27 +129,27 @@ func TestClusterDeletesOnAllNodes(t *testing.T) {
 
 // expectGapReported resumes key after the first of ids. It checks that the client learns of the
 // gap, from a gap notice or from the field prev of a message, and receives the remaining messages.
-func expectGapReported(m *member, key string, ids []string, left int) {
-	m.t.Helper()
+func expectGapReported(m *Member, key string, ids []string, left int) {
+	m.T.Helper()
 	seen, _ := message.ParseID(ids[0])
-	p := m.subscribe(key, "", "1", fmt.Sprint(seen))
+	p := m.Subscribe(key, "", "1", fmt.Sprint(seen))
 	defer p.Close()
-	m.push(key, `"end"`, "?expire=0")
+	m.Push(key, `"end"`, "?expire=0")
 	notified, received := false, 0
 	for {
-		text, err := p.reader.ReadString('\n')
+		text, err := p.Reader.ReadString('\n')
 		if strings.HasPrefix(text, "$") {
-			text, err = p.reader.ReadString('\n')
+			text, err = p.Reader.ReadString('\n')
 		}
-		var got subscriberMessage
+		var got SubscriberMessage
 		switch {
 		case err != nil:
-			m.t.Fatalf("a device that resumes on %s: %v", m.name, err)
+			m.T.Fatalf("a device that resumes on %s: %v", m.Name, err)
 		case strings.HasPrefix(text, "+g "):
 			notified = true
 			continue
 		case json.Unmarshal([]byte(text), &got) != nil || got.Prev == nil:
-			m.t.Fatalf("a device that resumes on %s was told %q", m.name, text)
+			m.T.Fatalf("a device that resumes on %s was told %q", m.Name, text)
 		}
 		notified = notified || *got.Prev > seen
 		seen = got.ID
@@ -159,7 +159,7 @@ func expectGapReported(m *member, key string, ids []string, left int) {
 		received++
 	}
 	if !notified || received != left {
-		m.t.Errorf("a device that resumes on %s, where %d of 8 are left, got %d, and was told of what is gone: %t", m.name, left, received, notified)
+		m.T.Errorf("a device that resumes on %s, where %d of 8 are left, got %d, and was told of what is gone: %t", m.Name, left, received, notified)
 	}
 }
 
@@ -167,27 +167,27 @@ func expectGapReported(m *member, key string, ids []string, left int) {
 // does, and can tell them the owner's address.
 func TestClusterWithoutRelay(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{flags: []string{"--relay", "off"}})
-	owner, wrong := c.members[0], c.members[1]
-	key := c.keyOf(owner)
-	right := owner.subscribe(key, "", "1")
-	for _, m := range c.members[1:] {
-		p := dial(t, m.public[0])
-		p.send(encodeCommand("sub", key, "60", "", "1"))
-		p.expectEnd("-n\r\n")
-		r := newPusherRedisClient(m.addrs[0])
+	c := NewCluster(t, ClusterConfig{Flags: []string{"--relay", "off"}})
+	owner, wrong := c.Members[0], c.Members[1]
+	key := c.KeyOf(owner)
+	right := owner.Subscribe(key, "", "1")
+	for _, m := range c.Members[1:] {
+		p := Dial(t, m.Public[0])
+		p.Send(EncodeCommand("sub", key, "60", "", "1"))
+		p.ExpectEnd("-n\r\n")
+		r := newPusherRedisClient(m.Addrs[0])
 		defer r.Close()
 		for _, args := range [][]any{{"SUBSCRIBE", key}, {"XREAD", "BLOCK", "1000", "STREAMS", key, "$"}} {
-			if err := r.Do(timeoutContext(t), args...).Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED ") {
-				t.Errorf("%v on %s answered %v, want MOVED", args, m.name, err)
+			if err := r.Do(TimeoutContext(t), args...).Err(); err == nil || !strings.HasPrefix(err.Error(), "MOVED ") {
+				t.Errorf("%v on %s answered %v, want MOVED", args, m.Name, err)
 			}
 		}
-		if got, err := m.ownerOf(key); err != nil || got != owner.addrs[0] {
-			t.Errorf("%s says that %s is owned at %s (%v), want %s", m.name, key, got, err, owner.addrs[0])
+		if got, err := m.OwnerOf(key); err != nil || got != owner.Addrs[0] {
+			t.Errorf("%s says that %s is owned at %s (%v), want %s", m.Name, key, got, err, owner.Addrs[0])
 		}
 	}
-	wrong.push(key, `"forwarded"`, "?expire=60")
-	if m := right.next(); string(m.Msg) != `"forwarded"` {
+	wrong.Push(key, `"forwarded"`, "?expire=60")
+	if m := right.Next(); string(m.Msg) != `"forwarded"` {
 		t.Errorf("the owner's subscriber got %s", m.Msg)
 	}
 }
@@ -196,24 +196,24 @@ func TestClusterWithoutRelay(t *testing.T) {
 // change.
 func TestClusterRefusesToStart(t *testing.T) {
 	t.Parallel()
-	store := startStore(t)
+	store := StartStore(t)
 	registry := "static:n1=127.0.0.1:6970,n2=127.0.0.1:6980"
 	for _, row := range []struct {
 		name  string
 		flags []string
 		says  []string
 	}{
-		{"with the embedded store", []string{"--cluster.registry", registry, "--cluster.secret", clusterSecret}, []string{"store", "redis"}},
+		{"with the embedded store", []string{"--cluster.registry", registry, "--cluster.secret", ClusterSecret}, []string{"store", "redis"}},
 		{"without a secret", []string{"--cluster.registry", registry, "--store", "redis", "--redis.address", store.Addr}, []string{"cluster.secret"}},
-		{"with a registry that is none", []string{"--cluster.registry", "consul://x:1", "--cluster.secret", clusterSecret, "--store", "redis", "--redis.address", store.Addr}, []string{"zookeeper://"}},
-		{"without the address of its store", []string{"--cluster.registry", registry, "--cluster.secret", clusterSecret, "--store", "redis"}, []string{"redis.address"}},
+		{"with a registry that is none", []string{"--cluster.registry", "consul://x:1", "--cluster.secret", ClusterSecret, "--store", "redis", "--redis.address", store.Addr}, []string{"zookeeper://"}},
+		{"without the address of its store", []string{"--cluster.registry", registry, "--cluster.secret", ClusterSecret, "--store", "redis"}, []string{"redis.address"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+			ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
 			defer cancel()
 			args := append([]string{"serve", "--node", "n1", "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0", "--data", filepath.Join(t.TempDir(), "data")}, row.flags...)
-			out, err := exec.CommandContext(ctx, binaryPath(), args...).CombinedOutput()
+			out, err := exec.CommandContext(ctx, BinaryPath(), args...).CombinedOutput()
 			if err == nil || ctx.Err() != nil {
 				t.Fatalf("gopush %s: %v, want that it refuses to start\n%s", strings.Join(row.flags, " "), err, out)
 			}
@@ -229,25 +229,25 @@ func TestClusterRefusesToStart(t *testing.T) {
 // A node without the cluster's secret can neither push nor receive messages over a link.
 func TestClusterLinksNeedTheSecret(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{nodes: 2, idle: true})
-	outsider := c.members[1]
-	outsider.flags = []string{"--cluster.secret", "another secret, as long as it has to be"}
-	c.members[0].start()
-	ready := outsider.launch()
-	key := c.keyOf(outsider)
+	c := NewCluster(t, ClusterConfig{Nodes: 2, Idle: true})
+	outsider := c.Members[1]
+	outsider.Flags = []string{"--cluster.secret", "another secret, as long as it has to be"}
+	c.Members[0].Start()
+	ready := outsider.Launch()
+	key := c.KeyOf(outsider)
 	if err := ready(); err != nil {
 		t.Logf("it does not become ready, which is as well: %v", err)
 		return
 	}
-	p := c.members[0].subscribe(c.keyOf(c.members[0]), "", "1")
-	if resp, err := http.Post(outsider.adminURL("/v1/push/"+c.keyOf(c.members[0])+"?expire=0"), "", strings.NewReader(`"stolen"`)); err == nil {
+	p := c.Members[0].Subscribe(c.KeyOf(c.Members[0]), "", "1")
+	if resp, err := http.Post(outsider.AdminURL("/v1/push/"+c.KeyOf(c.Members[0])+"?expire=0"), "", strings.NewReader(`"stolen"`)); err == nil {
 		resp.Body.Close()
 	}
-	c.members[0].push(c.keyOf(c.members[0]), `"mine"`, "?expire=0")
-	if m := p.next(); string(m.Msg) != `"mine"` {
+	c.Members[0].Push(c.KeyOf(c.Members[0]), `"mine"`, "?expire=0")
+	if m := p.Next(); string(m.Msg) != `"mine"` {
 		t.Errorf("a subscriber of %s got %s of a node with another secret", key, m.Msg)
 	}
-	if !slices.ContainsFunc(c.members, func(m *member) bool { return strings.Contains(m.stderr.String(), "secret") }) {
-		t.Errorf("neither node's log says that the secrets differ:\n%s\n%s", c.members[0].stderr, outsider.stderr)
+	if !slices.ContainsFunc(c.Members, func(m *Member) bool { return strings.Contains(m.Stderr.String(), "secret") }) {
+		t.Errorf("neither node's log says that the secrets differ:\n%s\n%s", c.Members[0].Stderr, outsider.Stderr)
 	}
 }

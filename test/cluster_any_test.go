@@ -16,62 +16,62 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// sessionTimeout is how long a silent node still counts as a cluster member in these tests.
-const sessionTimeout = 2 * time.Second
+// SessionTimeout is how long a silent node still counts as a cluster member in these tests.
+const SessionTimeout = 2 * time.Second
 
 // Any node accepts any request. The test pushes to a key of each owner on every node with every
 // API, and subscribes on every node with every protocol. Nothing fails, so every client must
 // receive every message, including unstored ones.
 func TestClusterAnyNodeAcceptsAnyRequest(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, faultFreeConfig()), newPushLog()
+	c, a := NewCluster(t, FaultFreeConfig()), newPushLog()
 	var keys []string
 	var clients []*testClient
-	for _, owner := range c.members {
-		key := c.keyOf(owner)
+	for _, owner := range c.Members {
+		key := c.KeyOf(owner)
 		keys = append(keys, key)
-		for _, at := range c.members {
+		for _, at := range c.Members {
 			for _, protocol := range subscribeProtocols() {
 				clients = append(clients, startClient(c, protocol, key, at).requireAllMessages())
 			}
 		}
 	}
-	load := startTraffic(c, a, pushAPIs(), 3*len(pushAPIs()), keys, c.members...)
+	load := startTraffic(c, a, pushAPIs(), 3*len(pushAPIs()), keys, c.Members...)
 	load.awaitMore(5)
 	load.stop()
 	a.expectNoFailures(t)
 	a.expectDelivered(t, clients...)
 	expectNoReconnects(t, clients...)
-	a.expectStored(t, c.members...)
+	a.expectStored(t, c.Members...)
 }
 
 // The pushes of one connection keep their order, even if many are in progress at once on a node
 // that owns none of the keys.
 func TestClusterKeepsPushOrder(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, faultFreeConfig()), newPushLog()
+	c, a := NewCluster(t, FaultFreeConfig()), newPushLog()
 	const count = 500
-	owner, wrong := c.members[0], c.members[1]
-	keys := c.keysOf(owner, 2)
+	owner, wrong := c.Members[0], c.Members[1]
+	keys := c.KeysOf(owner, 2)
 	var clients []*testClient
 	for _, key := range keys {
 		for i, protocol := range subscribeProtocols() {
-			clients = append(clients, startClient(c, protocol, key, c.members[i%3]).requireAllMessages())
+			clients = append(clients, startClient(c, protocol, key, c.Members[i%3]).requireAllMessages())
 		}
 	}
 	var pushing sync.WaitGroup
-	for _, push := range []func(*testing.T, *pushLog, *member, []string, int){pipelineRedis, pipelineHTTP, pushBatches} {
+	for _, push := range []func(*testing.T, *pushLog, *Member, []string, int){pipelineRedis, pipelineHTTP, pushBatches} {
 		pushing.Go(func() { push(t, a, wrong, keys, count) })
 	}
 	pushing.Wait()
 	a.expectDelivered(t, clients...)
-	a.expectStored(t, c.members...)
+	a.expectStored(t, c.Members...)
 }
 
 // pipelineRedis sends count pushes in one Redis pipeline. It cycles through the keys and mixes
 // stored and unstored messages.
-func pipelineRedis(t *testing.T, a *pushLog, at *member, keys []string, count int) {
-	c := newPusherRedisClient(at.addrs[1])
+func pipelineRedis(t *testing.T, a *pushLog, at *Member, keys []string, count int) {
+	c := newPusherRedisClient(at.Addrs[1])
 	defer c.Close()
 	pusher, pipe := a.newPusherID(), c.Pipeline()
 	var replies []redis.Cmder
@@ -84,7 +84,7 @@ func pipelineRedis(t *testing.T, a *pushLog, at *member, keys []string, count in
 			replies = append(replies, pipe.XAdd(t.Context(), &redis.XAddArgs{Stream: key, Values: []string{"msg", `"` + payload + `"`}}))
 		}
 	}
-	if _, err := pipe.Exec(timeoutContext(t)); err != nil {
+	if _, err := pipe.Exec(TimeoutContext(t)); err != nil {
 		t.Errorf("pipelined pushes: %v", err)
 		return
 	}
@@ -96,8 +96,8 @@ func pipelineRedis(t *testing.T, a *pushLog, at *member, keys []string, count in
 
 // pipelineHTTP sends count pipelined HTTP pushes in one write. It alternates between the v1 path
 // and the gopush-cluster-compatible path.
-func pipelineHTTP(t *testing.T, a *pushLog, at *member, keys []string, count int) {
-	p := dial(t, at.addrs[1])
+func pipelineHTTP(t *testing.T, a *pushLog, at *Member, keys []string, count int) {
+	p := Dial(t, at.Addrs[1])
 	pusher := a.newPusherID()
 	var all strings.Builder
 	for number := 1; number <= count; number++ {
@@ -107,11 +107,11 @@ func pipelineHTTP(t *testing.T, a *pushLog, at *member, keys []string, count int
 		if number%2 == 0 {
 			path = "/1/admin/push/private?expire=600&key=" + key
 		}
-		fmt.Fprintf(&all, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n\"%s\"", path, at.addrs[1], len(payload)+2, payload)
+		fmt.Fprintf(&all, "POST %s HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n\"%s\"", path, at.Addrs[1], len(payload)+2, payload)
 	}
-	p.send(all.String())
+	p.Send(all.String())
 	for number := 1; number <= count; number++ {
-		err := expectAccepted(p.reader)
+		err := expectAccepted(p.Reader)
 		a.recordResult(keys[number%len(keys)], payloadOf(pusher, number), true, 0, err)
 		if err != nil {
 			t.Errorf("pipelined push %d: %v", number, err)
@@ -134,7 +134,7 @@ func expectAccepted(r *bufio.Reader) error {
 }
 
 // pushBatches sends count pushes in batch requests of 50 messages each.
-func pushBatches(t *testing.T, a *pushLog, at *member, keys []string, count int) {
+func pushBatches(t *testing.T, a *pushLog, at *Member, keys []string, count int) {
 	p, pusher := newBackendClient(at), a.newPusherID()
 	defer p.close()
 	numbers := make([]int, count)
@@ -169,30 +169,30 @@ func pushBatches(t *testing.T, a *pushLog, at *member, keys []string, count int)
 // All nodes report the same subscriber count, stored messages and owner for a key.
 func TestClusterNodesReportSameKeyState(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, faultFreeConfig()), newPushLog()
-	key := c.keyOf(c.members[2])
-	for _, m := range c.members {
+	c, a := NewCluster(t, FaultFreeConfig()), newPushLog()
+	key := c.KeyOf(c.Members[2])
+	for _, m := range c.Members {
 		for range 2 {
 			startClient(c, subscribeProtocols()[0], key, m)
 		}
 	}
-	load := startTraffic(c, a, storingAPIs(), 3, []string{key}, c.members...)
+	load := startTraffic(c, a, storingAPIs(), 3, []string{key}, c.Members...)
 	load.awaitMore(3)
 	load.stop()
 	a.expectNoFailures(t)
-	a.expectStored(t, c.members...)
-	for _, m := range c.members {
-		r := newPusherRedisClient(m.addrs[1])
+	a.expectStored(t, c.Members...)
+	for _, m := range c.Members {
+		r := newPusherRedisClient(m.Addrs[1])
 		defer r.Close()
-		eventually(t, "six subscribers are known on "+m.name, func() bool {
+		Eventually(t, "six subscribers are known on "+m.Name, func() bool {
 			counts, err := r.PubSubNumSub(t.Context(), key).Result()
 			return err == nil && counts[key] == 6
 		})
-		if n, err := r.Publish(timeoutContext(t), key, "p0-1").Result(); err != nil || n != 6 {
-			t.Errorf("PUBLISH on %s reached %d (%v), want 6", m.name, n, err)
+		if n, err := r.Publish(TimeoutContext(t), key, "p0-1").Result(); err != nil || n != 6 {
+			t.Errorf("PUBLISH on %s reached %d (%v), want 6", m.Name, n, err)
 		}
-		if got, err := m.ownerOf(key); err != nil || got != c.members[2].addrs[0] {
-			t.Errorf("%s says that %s is owned by %s (%v), want %s", m.name, key, got, err, c.members[2].addrs[0])
+		if got, err := m.OwnerOf(key); err != nil || got != c.Members[2].Addrs[0] {
+			t.Errorf("%s says that %s is owned by %s (%v), want %s", m.Name, key, got, err, c.Members[2].Addrs[0])
 		}
 	}
 }

@@ -10,14 +10,14 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// expectReady waits until each node is ready and its /readyz contains away, the name of an
+// ExpectReady waits until each node is ready and its /readyz contains away, the name of an
 // unreachable shared service. If away is "", /readyz must report no problem.
-func (c *cluster) expectReady(away string) {
-	c.t.Helper()
-	for _, m := range c.members {
-		eventually(c.t, fmt.Sprintf("%s is ready, and says that this is away: %q", m.name, away), func() bool {
-			a := m.readyz()
-			return a.status == http.StatusOK && (a.body == "ok\n" || away != "") && strings.Contains(a.body, away)
+func (c *Cluster) ExpectReady(away string) {
+	c.T.Helper()
+	for _, m := range c.Members {
+		Eventually(c.T, fmt.Sprintf("%s is ready, and says that this is away: %q", m.Name, away), func() bool {
+			a := m.Readyz()
+			return a.Status == http.StatusOK && (a.Body == "ok\n" || away != "") && strings.Contains(a.Body, away)
 		})
 	}
 }
@@ -26,32 +26,32 @@ func (c *cluster) expectReady(away string) {
 // nodes report. When the registry is back, the ring is unchanged and membership changes work again.
 func TestClusterSurvivesRegistryOutage(t *testing.T) {
 	t.Parallel()
-	for name, start := range map[string]func(t *testing.T) *registryServer{"zookeeper": startZooKeeper, "etcd": startEtcd} {
+	for name, start := range map[string]func(t *testing.T) *RegistryServer{"zookeeper": StartZooKeeper, "etcd": StartEtcd} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			srv := start(t)
-			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return srv.setting() }}), newPushLog()
-			keys := c.keysOfAll(c.members...)
-			clients := startClients(c, subscribeProtocols(), keys, c.members...)
+			c, a := NewCluster(t, ClusterConfig{Registry: func(*Cluster) string { return srv.Setting() }}), newPushLog()
+			keys := c.KeysOfAll(c.Members...)
+			clients := startClients(c, subscribeProtocols(), keys, c.Members...)
 			for _, d := range clients {
 				d.requireAllMessages()
 			}
-			load := startTraffic(c, a, pushAPIs(), 5, keys, c.members...)
+			load := startTraffic(c, a, pushAPIs(), 5, keys, c.Members...)
 			load.awaitMore(3)
 
 			srv.Kill()
 			away := time.Now()
-			c.expectReady("registry: ")
-			for time.Since(away) < 2*sessionTimeout {
+			c.ExpectReady("registry: ")
+			for time.Since(away) < 2*SessionTimeout {
 				load.awaitMore(1)
 			}
 			srv.MustRestart()
-			c.expectReady("")
-			for back := time.Now(); time.Since(back) < 2*sessionTimeout; time.Sleep(100 * time.Millisecond) {
+			c.ExpectReady("")
+			for back := time.Now(); time.Since(back) < 2*SessionTimeout; time.Sleep(100 * time.Millisecond) {
 				load.awaitMore(1)
-				for _, m := range c.members {
-					if !c.hasRing(m, c.members) {
-						t.Fatalf("%s does not know all nodes any more, after the registry came back", m.name)
+				for _, m := range c.Members {
+					if !c.HasRing(m, c.Members) {
+						t.Fatalf("%s does not know all nodes any more, after the registry came back", m.Name)
 					}
 				}
 			}
@@ -59,10 +59,10 @@ func TestClusterSurvivesRegistryOutage(t *testing.T) {
 			a.expectNoFailures(t)
 			expectNoReconnects(t, clients...)
 			a.expectDelivered(t, clients...)
-			a.expectStored(t, c.members...)
+			a.expectStored(t, c.Members...)
 
-			c.members[2].kill()
-			c.awaitRing(c.members[:2]...)
+			c.Members[2].Kill()
+			c.AwaitRing(c.Members[:2]...)
 		})
 	}
 }
@@ -77,32 +77,32 @@ func TestClusterSurvivesStoreOutage(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c, a := newCluster(t, clusterConfig{}), newPushLog()
+			c, a := NewCluster(t, ClusterConfig{}), newPushLog()
 			a.allowOvertaking = true
-			keys := c.keysOfAll(c.members...)
-			clients := startClients(c, subscribeProtocols()[:5], keys, c.members...)
+			keys := c.KeysOfAll(c.Members...)
+			clients := startClients(c, subscribeProtocols()[:5], keys, c.Members...)
 			for _, d := range clients {
 				d.requireAllMessages()
 			}
-			load := startTraffic(c, a, pushAPIs(), 5, keys, c.members...)
+			load := startTraffic(c, a, pushAPIs(), 5, keys, c.Members...)
 			load.awaitMore(2)
 			load.stop()
 			a.expectNoFailures(t)
 
-			back := away(c.store)
+			back := away(c.Store)
 			const bound = 5 * time.Second // twice store_timeout, plus a margin
-			for _, m := range c.members {
+			for _, m := range c.Members {
 				for _, key := range keys {
 					began := time.Now()
-					if id, err := m.tryPushID(key, `"p0-0"`, "600"); err == nil {
-						t.Errorf("a stored push to %s on %s was acknowledged with %d while the store is away", key, m.name, id)
+					if id, err := m.TryPushID(key, `"p0-0"`, "600"); err == nil {
+						t.Errorf("a stored push to %s on %s was acknowledged with %d while the store is away", key, m.Name, id)
 					}
 					if took := time.Since(began); took > bound {
-						t.Errorf("a stored push to %s on %s was refused after %v, want %v at most", key, m.name, took, bound)
+						t.Errorf("a stored push to %s on %s was refused after %v, want %v at most", key, m.Name, took, bound)
 					}
 				}
 			}
-			c.expectReady("store: ")
+			c.ExpectReady("store: ")
 			var live []pushAPI
 			for _, w := range pushAPIs() {
 				if !w.stored {
@@ -112,14 +112,14 @@ func TestClusterSurvivesStoreOutage(t *testing.T) {
 			a.recordAttempt(keys[0], "p0-0")
 			a.recordAttempt(keys[1], "p0-0")
 			a.recordAttempt(keys[2], "p0-0")
-			duringOutage := startTraffic(c, a, live, 4, keys, c.members...)
+			duringOutage := startTraffic(c, a, live, 4, keys, c.Members...)
 			duringOutage.awaitMore(5)
 			duringOutage.stop()
 			a.expectNoFailures(t)
-			fresh := c.members[1].subscribe(keys[0], "", "1")
-			c.members[2].push(keys[0], `"p0-1"`, "?expire=0")
+			fresh := c.Members[1].Subscribe(keys[0], "", "1")
+			c.Members[2].Push(keys[0], `"p0-1"`, "?expire=0")
 			// Earlier messages that a link delivers late may arrive first.
-			for m := fresh.next(); string(m.Msg) != `"p0-1"`; m = fresh.next() {
+			for m := fresh.Next(); string(m.Msg) != `"p0-1"`; m = fresh.Next() {
 				if !strings.HasPrefix(string(m.Msg), `"p`) {
 					t.Fatalf("who subscribed while the store was away got %s", m.Msg)
 				}
@@ -127,13 +127,13 @@ func TestClusterSurvivesStoreOutage(t *testing.T) {
 			a.recordAttempt(keys[0], "p0-1")
 
 			back()
-			c.expectReady("")
-			again := startTraffic(c, a, pushAPIs(), 5, keys, c.members...)
+			c.ExpectReady("")
+			again := startTraffic(c, a, pushAPIs(), 5, keys, c.Members...)
 			again.awaitMore(3)
 			again.stop()
 			expectNoReconnects(t, clients...)
 			a.expectDelivered(t, clients...)
-			a.expectStored(t, c.members...)
+			a.expectStored(t, c.Members...)
 		})
 	}
 }
@@ -143,22 +143,22 @@ func TestClusterSurvivesStoreOutage(t *testing.T) {
 // acknowledges must reach all clients in the same order.
 func TestClusterTwoOwners(t *testing.T) {
 	t.Parallel()
-	for name, start := range map[string]func(t *testing.T) *registryServer{"zookeeper": startZooKeeper, "etcd": startEtcd} {
+	for name, start := range map[string]func(t *testing.T) *RegistryServer{"zookeeper": StartZooKeeper, "etcd": StartEtcd} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			srv := start(t)
-			late := newFaultProxy(t, srv.Addr) // the first node's connection to the registry
-			c, a := newCluster(t, clusterConfig{registry: func(*cluster) string { return srv.setting() }, idle: true}), newPushLog()
-			first, second, third := c.members[0], c.members[1], c.members[2]
-			first.flags = []string{"--cluster.registry", srv.settingThrough(late)}
-			first.start()
-			second.start()
-			c.awaitRing(first, second)
+			late := NewFaultProxy(t, srv.Addr) // the first node's connection to the registry
+			c, a := NewCluster(t, ClusterConfig{Registry: func(*Cluster) string { return srv.Setting() }, Idle: true}), newPushLog()
+			first, second, third := c.Members[0], c.Members[1], c.Members[2]
+			first.Flags = []string{"--cluster.registry", srv.SettingThrough(late)}
+			first.Start()
+			second.Start()
+			c.AwaitRing(first, second)
 
 			// Pick keys that move from the first node to the third when the third joins.
-			keys, without := []string(nil), ringOf([]*member{first, second})
-			for _, key := range c.keysOf(third, 200) {
-				if len(keys) < 3 && without.Owner(key) == first.name {
+			keys, without := []string(nil), RingOf([]*Member{first, second})
+			for _, key := range c.KeysOf(third, 200) {
+				if len(keys) < 3 && without.Owner(key) == first.Name {
 					keys = append(keys, key)
 				}
 			}
@@ -166,11 +166,11 @@ func TestClusterTwoOwners(t *testing.T) {
 			before := startTraffic(c, a, storingAPIs(), 4, keys, first, second)
 			before.awaitMore(3)
 
-			late.hold()
-			third.start()
-			c.awaitRingOn(second, c.members...)
-			c.awaitRingOn(third, c.members...)
-			if !c.hasRing(first, []*member{first, second}) {
+			late.Hold()
+			third.Start()
+			c.AwaitRingOn(second, c.Members...)
+			c.AwaitRingOn(third, c.Members...)
+			if !c.HasRing(first, []*Member{first, second}) {
 				t.Fatal("the first node has heard of the third, although its way to the registry is held")
 			}
 			clients = append(clients, startClients(c, resumingProtocols(), keys, third)...)
@@ -180,21 +180,21 @@ func TestClusterTwoOwners(t *testing.T) {
 			newOwner.awaitMore(10)
 			before.awaitMore(3)
 
-			late.release()
-			c.awaitRing(c.members...)
+			late.Release()
+			c.AwaitRing(c.Members...)
 			old.awaitMore(3)
 			newOwner.awaitMore(3)
 			for _, tr := range []*traffic{before, old, newOwner} {
 				tr.stop()
 			}
-			if disowned := first.metricValue("gopush_keys_disowned_total") + third.metricValue("gopush_keys_disowned_total"); disowned == 0 {
+			if disowned := first.MetricValue("gopush_keys_disowned_total") + third.MetricValue("gopush_keys_disowned_total"); disowned == 0 {
 				t.Error("no key was another node's: the nodes never were to own a key both")
 			}
 			// Pushes may be rejected while the two nodes take the keys from each other.
 			a.expectRetryableFailures(t)
 			expectNoReconnects(t, clients...)
 			a.expectDelivered(t, clients...)
-			a.expectStored(t, c.members...)
+			a.expectStored(t, c.Members...)
 		})
 	}
 }

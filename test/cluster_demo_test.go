@@ -44,7 +44,7 @@ func TestClusterDemoCleansUpAfterInterrupt(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			d := startDemoCommand(t, "cluster-demo", "--devices", "20", "--rooms", "2", "--rate", "50", writeAwkwardText(t, 100))
-			eventually(t, row.at+" said", func() bool { return strings.Contains(d.output.String(), row.at) })
+			Eventually(t, row.at+" said", func() bool { return strings.Contains(d.output.String(), row.at) })
 			if err := d.cmd.Process.Signal(row.signal); err != nil {
 				t.Fatal(err)
 			}

@@ -65,7 +65,7 @@ type testClient struct {
 	firstSubscribed chan struct{} // closed after the first successful subscription
 
 	mu       sync.Mutex
-	nodes    []*member // the nodes that it connects to, in turn
+	nodes    []*Member // the nodes that it connects to, in turn
 	got      []receivedMessage
 	payloads map[string]bool // the payloads in got
 	connects int
@@ -77,32 +77,32 @@ type testClient struct {
 func (d *testClient) String() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return fmt.Sprintf("%s of %s, first at %s, %d connections, the last ended with %v", d.name, d.key, d.nodes[0].name, d.connects, d.lastErr)
+	return fmt.Sprintf("%s of %s, first at %s, %d connections, the last ended with %v", d.name, d.key, d.nodes[0].Name, d.connects, d.lastErr)
 }
 
 // startClient starts a client and waits until it is subscribed. The client connects to at first and
 // to the others after that. If its protocol can resume, it begins with the stored messages.
-func startClient(c *cluster, protocol subscribeProtocol, key string, at *member, others ...*member) *testClient {
-	c.t.Helper()
+func startClient(c *Cluster, protocol subscribeProtocol, key string, at *Member, others ...*Member) *testClient {
+	c.T.Helper()
 	d := launchClient(c, protocol, key, at, others...)
 	select {
 	case <-d.firstSubscribed:
-	case <-time.After(waitTimeout):
-		c.t.Fatalf("%s: is not subscribed", d)
+	case <-time.After(WaitTimeout):
+		c.T.Fatalf("%s: is not subscribed", d)
 	}
 	return d
 }
 
 // launchClient is like listen, but does not wait for the subscription.
-func launchClient(c *cluster, protocol subscribeProtocol, key string, at *member, others ...*member) *testClient {
+func launchClient(c *Cluster, protocol subscribeProtocol, key string, at *Member, others ...*Member) *testClient {
 	d := &testClient{
-		subscribeProtocol: protocol, key: key, nodes: append([]*member{at}, others...), wantsStored: protocol.resumes, wantsUnstored: false,
+		subscribeProtocol: protocol, key: key, nodes: append([]*Member{at}, others...), wantsStored: protocol.resumes, wantsUnstored: false,
 		payloads: map[string]bool{}, firstSubscribed: make(chan struct{}), ended: make(chan struct{}),
 	}
-	ctx, cancel := context.WithCancel(c.t.Context())
+	ctx, cancel := context.WithCancel(c.T.Context())
 	d.cancel = cancel
 	go d.run(ctx)
-	c.t.Cleanup(d.stop)
+	c.T.Cleanup(d.stop)
 	return d
 }
 
@@ -117,7 +117,7 @@ func (d *testClient) requireAllMessages() *testClient {
 func (d *testClient) run(ctx context.Context) {
 	defer close(d.ended)
 	for turn := 0; ctx.Err() == nil; turn++ {
-		at := d.nodes[turn%len(d.nodes)].addrs
+		at := d.nodes[turn%len(d.nodes)].Addrs
 		addr := at[0]
 		if d.admin {
 			addr = at[1]
@@ -129,14 +129,14 @@ func (d *testClient) run(ctx context.Context) {
 		d.mu.Lock()
 		d.lastErr = err
 		d.mu.Unlock()
-		sleepContext(ctx, 20*time.Millisecond) // Avoid a busy loop while the nodes are down.
+		SleepContext(ctx, 20*time.Millisecond) // Avoid a busy loop while the nodes are down.
 	}
 }
 
 // runningMember returns one of the client's nodes that is still running.
-func (d *testClient) runningMember() *member {
+func (d *testClient) runningMember() *Member {
 	for _, m := range d.nodes {
-		if m.process.Running() {
+		if m.Process.Running() {
 			return m
 		}
 	}
@@ -243,7 +243,7 @@ func listenRESP(ctx context.Context, d *testClient, addr string) error {
 		return err
 	}
 	defer conn.Close()
-	if _, err := io.WriteString(conn, encodeCommand("sub", d.key, longHeartbeat, "", "1", strconv.FormatInt(d.resumeID(), 10))); err != nil {
+	if _, err := io.WriteString(conn, EncodeCommand("sub", d.key, longHeartbeat, "", "1", strconv.FormatInt(d.resumeID(), 10))); err != nil {
 		return err
 	}
 	return d.readSubscriberProtocol(newReplyReader(conn))
@@ -276,7 +276,7 @@ func (d *testClient) readSubscriberProtocol(next func() (string, error)) error {
 		case strings.HasPrefix(text, "+g"):
 			d.recordGap(fmt.Sprintf("%q after %d", text, d.resumeID()))
 		case strings.HasPrefix(text, "{"):
-			var m subscriberMessage
+			var m SubscriberMessage
 			if err := json.Unmarshal([]byte(text), &m); err != nil {
 				return err
 			}
@@ -325,14 +325,14 @@ func listenSDK(ctx context.Context, d *testClient, addr string) error {
 
 // newPusherRedisClient returns a client for one pusher.
 func newPusherRedisClient(addr string) *redis.Client {
-	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, DialTimeout: time.Second, ReadTimeout: waitTimeout})
+	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, DialTimeout: time.Second, ReadTimeout: WaitTimeout})
 }
 
 // newSubscriberRedisClient returns a Redis client for one subscriber. Its connections are closed
 // when ctx ends, even during a blocking read.
 func newSubscriberRedisClient(ctx context.Context, addr string) *redis.Client {
 	return redis.NewClient(&redis.Options{
-		Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, ReadTimeout: waitTimeout,
+		Addr: addr, MaxRetries: -1, DialerRetries: 1, PoolSize: 1, ReadTimeout: WaitTimeout,
 		Dialer: func(_ context.Context, _, addr string) (net.Conn, error) { return dialUntilDone(ctx, addr) },
 	})
 }
@@ -353,7 +353,7 @@ func (d *testClient) readPubSub(ctx context.Context, addr string, subscribe ...s
 		return err
 	}
 	defer conn.Close()
-	if _, err := io.WriteString(conn, encodeCommand(subscribe...)); err != nil {
+	if _, err := io.WriteString(conn, EncodeCommand(subscribe...)); err != nil {
 		return err
 	}
 	r := bufio.NewReader(conn)

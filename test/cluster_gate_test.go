@@ -7,13 +7,13 @@ import (
 	"testing"
 )
 
-// faultProxy is a TCP proxy in front of a server. A test can hold it to simulate network delay, or
+// FaultProxy is a TCP proxy in front of a server. A test can hold it to simulate network delay, or
 // shut it to simulate a partition.
-type faultProxy struct {
-	ln     net.Listener
+type FaultProxy struct {
+	Ln     net.Listener
 	target string
 
-	bytesIn, bytesOut atomic.Int64 // bytes sent to the server and received from it
+	bytesIn, BytesOut atomic.Int64 // bytes sent to the server and received from it
 
 	mu      sync.Mutex
 	changed *sync.Cond // signalled under mu when held or shut changes
@@ -23,30 +23,30 @@ type faultProxy struct {
 	done    sync.WaitGroup
 }
 
-func newFaultProxy(t *testing.T, to string) *faultProxy {
+func NewFaultProxy(t *testing.T, to string) *FaultProxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &faultProxy{ln: ln, target: to, conns: map[net.Conn]bool{}}
+	g := &FaultProxy{Ln: ln, target: to, conns: map[net.Conn]bool{}}
 	g.changed = sync.NewCond(&g.mu)
 	g.done.Go(g.accept)
 	t.Cleanup(func() {
 		ln.Close()
-		g.cut()
+		g.Cut()
 		g.done.Wait()
 	})
 	return g
 }
 
-func (g *faultProxy) addr() string { return g.ln.Addr().String() }
+func (g *FaultProxy) Addr() string { return g.Ln.Addr().String() }
 
-// hold holds back the data from the server until release is called.
-func (g *faultProxy) hold() { g.update(func() { g.held = true }) }
+// Hold holds back the data from the server until release is called.
+func (g *FaultProxy) Hold() { g.update(func() { g.held = true }) }
 
-// cut closes all connections and rejects new ones until release is called.
-func (g *faultProxy) cut() {
+// Cut closes all connections and rejects new ones until release is called.
+func (g *FaultProxy) Cut() {
 	g.update(func() {
 		g.isCut = true
 		for c := range g.conns {
@@ -55,24 +55,24 @@ func (g *faultProxy) cut() {
 	})
 }
 
-// drop closes all connections but accepts new ones.
-func (g *faultProxy) drop() {
-	g.cut()
-	g.release()
+// Drop closes all connections but accepts new ones.
+func (g *FaultProxy) Drop() {
+	g.Cut()
+	g.Release()
 }
 
-func (g *faultProxy) release() { g.update(func() { g.held, g.isCut = false, false }) }
+func (g *FaultProxy) Release() { g.update(func() { g.held, g.isCut = false, false }) }
 
-func (g *faultProxy) update(change func()) {
+func (g *FaultProxy) update(change func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	change()
 	g.changed.Broadcast()
 }
 
-func (g *faultProxy) accept() {
+func (g *FaultProxy) accept() {
 	for {
-		c, err := g.ln.Accept()
+		c, err := g.Ln.Accept()
 		if err != nil {
 			return
 		}
@@ -81,7 +81,7 @@ func (g *faultProxy) accept() {
 }
 
 // serve connects c to the server. When either side closes, it closes the other.
-func (g *faultProxy) serve(c net.Conn) {
+func (g *FaultProxy) serve(c net.Conn) {
 	defer c.Close()
 	server, err := net.Dial("tcp", g.target)
 	if err != nil {
@@ -94,7 +94,7 @@ func (g *faultProxy) serve(c net.Conn) {
 	defer g.untrack(c, server)
 	var back sync.WaitGroup
 	back.Go(func() {
-		g.forward(c, server, &g.bytesOut, true)
+		g.forward(c, server, &g.BytesOut, true)
 		c.Close()
 	})
 	g.forward(server, c, &g.bytesIn, false)
@@ -102,7 +102,7 @@ func (g *faultProxy) serve(c net.Conn) {
 	back.Wait()
 }
 
-func (g *faultProxy) track(conns ...net.Conn) bool {
+func (g *FaultProxy) track(conns ...net.Conn) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, c := range conns {
@@ -111,7 +111,7 @@ func (g *faultProxy) track(conns ...net.Conn) bool {
 	return !g.isCut
 }
 
-func (g *faultProxy) untrack(conns ...net.Conn) {
+func (g *FaultProxy) untrack(conns ...net.Conn) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, c := range conns {
@@ -121,7 +121,7 @@ func (g *faultProxy) untrack(conns ...net.Conn) {
 
 // forward copies data from one connection to the other and counts the bytes. If holds is true, it
 // pauses while the gate is held.
-func (g *faultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool) {
+func (g *FaultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buf)
@@ -136,7 +136,7 @@ func (g *faultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool)
 }
 
 // waitWhileHeld waits while the gate is held.
-func (g *faultProxy) waitWhileHeld() {
+func (g *FaultProxy) waitWhileHeld() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for g.held && !g.isCut {

@@ -10,26 +10,26 @@ import (
 // has.
 func TestClusterHotKeyCrossesALinkOnce(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{})
-	owner, relays := c.members[0], c.members[1:]
-	key := c.keyOf(owner)
-	var subscribers []*rawConn
+	c := NewCluster(t, ClusterConfig{})
+	owner, relays := c.Members[0], c.Members[1:]
+	key := c.KeyOf(owner)
+	var subscribers []*RawConn
 	for range 25 {
-		for _, m := range c.members {
-			subscribers = append(subscribers, m.subscribe(key, "", "1"))
+		for _, m := range c.Members {
+			subscribers = append(subscribers, m.Subscribe(key, "", "1"))
 		}
 	}
 	const count, size = 4, 64 << 10
-	before := owner.proxy.bytesOut.Load()
+	before := owner.Proxy.BytesOut.Load()
 	for range count {
-		relays[0].push(key, `"`+strings.Repeat("x", size)+`"`, "?expire=60")
+		relays[0].Push(key, `"`+strings.Repeat("x", size)+`"`, "?expire=60")
 	}
 	for _, p := range subscribers {
 		for range count {
-			p.next()
+			p.Next()
 		}
 	}
-	crossed := owner.proxy.bytesOut.Load() - before
+	crossed := owner.Proxy.BytesOut.Load() - before
 	if most, least := int64(len(relays)*count*size*11/10), int64(len(relays)*count*size); crossed > most || crossed < least {
 		t.Errorf("%d bytes left the owner for %d subscribers on %d other nodes, want %d to %d", crossed, len(subscribers)*2/3, len(relays), least, most)
 	}
@@ -39,21 +39,21 @@ func TestClusterHotKeyCrossesALinkOnce(t *testing.T) {
 // disconnected.
 func TestClusterSurvivesBrokenLinks(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, clusterConfig{registry: registries()["etcd"]}), newPushLog()
-	keys := c.keysOfAll(c.members...)
-	clients := startClients(c, resumingProtocols(), keys, c.members...)
-	load := startTraffic(c, a, storingAPIs(), 6, keys, c.members...)
+	c, a := NewCluster(t, ClusterConfig{Registry: registries()["etcd"]}), newPushLog()
+	keys := c.KeysOfAll(c.Members...)
+	clients := startClients(c, resumingProtocols(), keys, c.Members...)
+	load := startTraffic(c, a, storingAPIs(), 6, keys, c.Members...)
 	for range 5 {
-		for _, m := range c.members {
+		for _, m := range c.Members {
 			load.awaitMore(1)
-			m.proxy.drop()
+			m.Proxy.Drop()
 		}
 	}
 	load.awaitMore(3)
 	load.stop()
 	expectNoReconnects(t, clients...)
 	a.expectDelivered(t, clients...)
-	a.expectStored(t, c.members...)
+	a.expectStored(t, c.Members...)
 }
 
 // The other nodes cannot reach one node, although it still reaches the registry and the store.
@@ -61,26 +61,26 @@ func TestClusterSurvivesBrokenLinks(t *testing.T) {
 // reachable again, every client receives every message.
 func TestClusterSurvivesUnreachableNode(t *testing.T) {
 	t.Parallel()
-	c, a := newCluster(t, clusterConfig{registry: registries()["etcd"]}), newPushLog()
-	owner, other := c.members[0], c.members[1]
-	key := c.keyOf(owner)
-	clients := startClients(c, resumingProtocols(), []string{key}, c.members...)
-	owner.proxy.cut()
+	c, a := NewCluster(t, ClusterConfig{Registry: registries()["etcd"]}), newPushLog()
+	owner, other := c.Members[0], c.Members[1]
+	key := c.KeyOf(owner)
+	clients := startClients(c, resumingProtocols(), []string{key}, c.Members...)
+	owner.Proxy.Cut()
 	alone := startTraffic(c, a, storingAPIs(), 2, []string{key}, owner)
 	alone.awaitMore(5)
 	began := time.Now()
-	if _, err := other.tryPushID(key, `"p0-0"`, "600"); err == nil {
+	if _, err := other.TryPushID(key, `"p0-0"`, "600"); err == nil {
 		t.Error("a push to a key whose owner cannot be reached succeeded")
 	}
 	if took := time.Since(began); took > 10*time.Second {
 		t.Errorf("a push to a key whose owner cannot be reached failed after %v", took)
 	}
-	owner.proxy.release()
-	load := startTraffic(c, a, storingAPIs(), 3, []string{key}, c.members...)
+	owner.Proxy.Release()
+	load := startTraffic(c, a, storingAPIs(), 3, []string{key}, c.Members...)
 	load.awaitMore(5)
 	load.stop()
 	alone.stop()
 	expectNoReconnects(t, clients...)
 	a.expectDelivered(t, clients...)
-	a.expectStored(t, c.members...)
+	a.expectStored(t, c.Members...)
 }

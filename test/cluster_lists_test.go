@@ -11,62 +11,62 @@ import (
 )
 
 // staticRegistryOf returns a static registry with the given members.
-func staticRegistryOf(members ...*member) string {
-	return (&cluster{members: members}).staticRegistry()
+func staticRegistryOf(members ...*Member) string {
+	return (&Cluster{Members: members}).StaticRegistry()
 }
 
 // startWith starts m with a registry of its own, and stops it first if it runs.
-func startWith(m *member, registry string) {
-	m.cluster.t.Helper()
-	if m.node != nil {
-		if err := m.stop(); err != nil {
-			m.cluster.t.Fatal(err)
+func startWith(m *Member, registry string) {
+	m.Cluster.T.Helper()
+	if m.Node != nil {
+		if err := m.Stop(); err != nil {
+			m.Cluster.T.Fatal(err)
 		}
 	}
-	m.flags = []string{"--cluster.registry", registry}
-	m.start()
+	m.Flags = []string{"--cluster.registry", registry}
+	m.Start()
 }
 
 // expectNotAdmitted waits until m is not ready for the given reason, and checks that it
 // acknowledges no push.
-func expectNotAdmitted(m *member, reason string) {
-	t := m.cluster.t
+func expectNotAdmitted(m *Member, reason string) {
+	t := m.Cluster.T
 	t.Helper()
-	eventually(t, m.name+" is not ready because of "+reason, func() bool {
-		a := m.readyz()
-		return a.status == http.StatusServiceUnavailable && strings.Contains(a.body, reason)
+	Eventually(t, m.Name+" is not ready because of "+reason, func() bool {
+		a := m.Readyz()
+		return a.Status == http.StatusServiceUnavailable && strings.Contains(a.Body, reason)
 	})
 	for i := range 20 {
-		if m.tryPush(fmt.Sprint("k", i), "1", "?expire=0") == nil {
-			t.Fatalf("%s is not admitted, but acknowledged a push", m.name)
+		if m.TryPush(fmt.Sprint("k", i), "1", "?expire=0") == nil {
+			t.Fatalf("%s is not admitted, but acknowledged a push", m.Name)
 		}
 	}
 }
 
 // expectInStatus waits until the status of m contains text.
-func expectInStatus(m *member, text string) {
-	m.cluster.t.Helper()
+func expectInStatus(m *Member, text string) {
+	m.Cluster.T.Helper()
 	var last string
-	if !poll(func() bool {
-		last = doHTTP(m.cluster.t, http.MethodGet, m.adminURL("/v1/status"), "").body
+	if !Poll(func() bool {
+		last = DoHTTP(m.Cluster.T, http.MethodGet, m.AdminURL("/v1/status"), "").Body
 		return strings.Contains(last, text)
 	}) {
-		m.cluster.t.Fatalf("the status of %s does not contain %q: %s", m.name, text, last)
+		m.Cluster.T.Fatalf("the status of %s does not contain %q: %s", m.Name, text, last)
 	}
 }
 
 // expectOneRing waits until all members are ready and name the same owners, and checks that
 // unstored messages pushed to each member reach a subscriber at the first.
-func expectOneRing(t *testing.T, members ...*member) {
+func expectOneRing(t *testing.T, members ...*Member) {
 	t.Helper()
 	const keys = 40
-	eventually(t, "all nodes have the same ring", func() bool {
+	Eventually(t, "all nodes have the same ring", func() bool {
 		owners := map[string]bool{}
 		for i := range keys {
-			want, _ := members[0].ownerOf(fmt.Sprint("k", i))
+			want, _ := members[0].OwnerOf(fmt.Sprint("k", i))
 			owners[want] = true
 			for _, m := range members[1:] {
-				if got, err := m.ownerOf(fmt.Sprint("k", i)); err != nil || got != want {
+				if got, err := m.OwnerOf(fmt.Sprint("k", i)); err != nil || got != want {
 					return false
 				}
 			}
@@ -75,11 +75,11 @@ func expectOneRing(t *testing.T, members ...*member) {
 	})
 	for i := range keys {
 		key := fmt.Sprint("k", i)
-		p := members[0].subscribe(key, "", "1")
+		p := members[0].Subscribe(key, "", "1")
 		for _, m := range members {
-			m.push(key, `"`+m.name+`"`, "?expire=0")
-			if got := p.readMessage(); !strings.Contains(got, m.name) {
-				t.Fatalf("%s: received %s, want the push to %s", key, got, m.name)
+			m.Push(key, `"`+m.Name+`"`, "?expire=0")
+			if got := p.ReadMessage(); !strings.Contains(got, m.Name) {
+				t.Fatalf("%s: received %s, want the push to %s", key, got, m.Name)
 			}
 		}
 	}
@@ -88,31 +88,31 @@ func expectOneRing(t *testing.T, members ...*member) {
 // forEachVersionMix runs test with three members, n1, n2 and n3, that are not started yet. In one
 // run, all members have this version. There is one more run for each entry of mixes, in which the
 // members that the entry names have the released version.
-func forEachVersionMix(t *testing.T, mixes []string, test func(t *testing.T, n1, n2, n3 *member)) {
+func forEachVersionMix(t *testing.T, mixes []string, test func(t *testing.T, n1, n2, n3 *Member)) {
 	t.Parallel()
 	for _, old := range append(mixes, "none") {
 		t.Run("released: "+old, func(t *testing.T) {
 			t.Parallel()
 			testenv.Slow(t)
-			c := newCluster(t, clusterConfig{idle: true})
-			for _, m := range c.members {
-				if strings.Contains(old, m.name) {
-					m.binary = server.Released(t)
+			c := NewCluster(t, ClusterConfig{Idle: true})
+			for _, m := range c.Members {
+				if strings.Contains(old, m.Name) {
+					m.Binary = server.Released(t)
 				}
 			}
-			test(t, c.members[0], c.members[1], c.members[2])
+			test(t, c.Members[0], c.Members[1], c.Members[2])
 		})
 	}
 }
 
 func TestNodeWithLongerListJoinsWhenAllListIt(t *testing.T) {
-	forEachVersionMix(t, []string{"n1 n2", "n3"}, func(t *testing.T, n1, n2, n3 *member) {
+	forEachVersionMix(t, []string{"n1 n2", "n3"}, func(t *testing.T, n1, n2, n3 *Member) {
 		startWith(n1, staticRegistryOf(n1, n2))
 		startWith(n2, staticRegistryOf(n1, n2))
 		startWith(n3, staticRegistryOf(n1, n2, n3))
 		expectNotAdmitted(n3, "node n3 is not in the list of node n")
 		expectInStatus(n3, "node n3 is not in the list of node n")
-		if n1.binary == "" {
+		if n1.Binary == "" {
 			expectInStatus(n1, "refuses running nodes that are not in its cluster.registry: n3.")
 		}
 		expectOneRing(t, n1, n2)
@@ -124,13 +124,13 @@ func TestNodeWithLongerListJoinsWhenAllListIt(t *testing.T) {
 }
 
 func TestNodeWithShorterListJoinsWhenTheUnlistedNodeStops(t *testing.T) {
-	forEachVersionMix(t, []string{"n2 n3"}, func(t *testing.T, n1, n2, n3 *member) {
-		n1.cluster.startAll()
+	forEachVersionMix(t, []string{"n2 n3"}, func(t *testing.T, n1, n2, n3 *Member) {
+		n1.Cluster.StartAll()
 		startWith(n1, staticRegistryOf(n1, n2))
 		expectNotAdmitted(n1, "node n3 is not in the list of node n1, and owns keys")
 		expectOneRing(t, n2, n3)
 
-		if err := n3.stop(); err != nil {
+		if err := n3.Stop(); err != nil {
 			t.Fatal(err)
 		}
 		expectOneRing(t, n1, n2)
@@ -140,10 +140,10 @@ func TestNodeWithShorterListJoinsWhenTheUnlistedNodeStops(t *testing.T) {
 }
 
 func TestNodeIsAddedAsTheManualSays(t *testing.T) {
-	forEachVersionMix(t, []string{"n1 n3"}, func(t *testing.T, n1, n2, n3 *member) {
+	forEachVersionMix(t, []string{"n1 n3"}, func(t *testing.T, n1, n2, n3 *Member) {
 		startWith(n1, staticRegistryOf(n1, n2))
 		startWith(n2, staticRegistryOf(n1, n2))
-		for _, m := range []*member{n1, n2} {
+		for _, m := range []*Member{n1, n2} {
 			startWith(m, staticRegistryOf(n1, n2, n3))
 			expectOneRing(t, n1, n2)
 		}
@@ -153,9 +153,9 @@ func TestNodeIsAddedAsTheManualSays(t *testing.T) {
 }
 
 func TestNodeWithWrongAddressInItsListDoesNotJoin(t *testing.T) {
-	forEachVersionMix(t, nil, func(t *testing.T, n1, n2, n3 *member) {
-		n1.start()
-		n2.start()
+	forEachVersionMix(t, nil, func(t *testing.T, n1, n2, n3 *Member) {
+		n1.Start()
+		n2.Start()
 		startWith(n3, staticRegistryOf(n1, n3)+",n2="+testenv.FreeAddress(t))
 		expectInStatus(n3, "node n2 owns keys and is not linked with this one")
 		expectInStatus(n1, "The cluster.registry of n3 differs from that of n1. Only the former has n2=")
@@ -164,34 +164,34 @@ func TestNodeWithWrongAddressInItsListDoesNotJoin(t *testing.T) {
 }
 
 func TestListsWithDifferentWeights(t *testing.T) {
-	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *member) {
+	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *Member) {
 		startWith(n1, staticRegistryOf(n1, n2))
 		startWith(n2, staticRegistryOf(n1, n2)+"*3")
-		if n1.binary != "" { // The released version does not know the weight that n2 announces.
+		if n1.Binary != "" { // The released version does not know the weight that n2 announces.
 			expectInStatus(n2, `"code":"rings_differ","level":"critical"`)
 			return
 		}
 		expectOneRing(t, n1, n2)
-		expectInStatus(n1, "Only the former has n2="+n2.proxy.addr()+"*3.")
+		expectInStatus(n1, "Only the former has n2="+n2.Proxy.Addr()+"*3.")
 	})
 }
 
 // Each node starts while it cannot reach the other, so both own all keys.
 func TestOneOfTwoOwnersWithDifferentListsYields(t *testing.T) {
-	forEachVersionMix(t, nil, func(t *testing.T, n1, n2, _ *member) {
-		n2.proxy.cut()
+	forEachVersionMix(t, nil, func(t *testing.T, n1, n2, _ *Member) {
+		n2.Proxy.Cut()
 		startWith(n1, staticRegistryOf(n1, n2))
 		startWith(n2, staticRegistryOf(n2))
-		n2.proxy.release()
+		n2.Proxy.Release()
 		expectNotAdmitted(n2, "node n1 is not in the list of node n2, and owns keys")
 		expectOneRing(t, n1)
 	})
 }
 
 func TestDisjointListsAreReported(t *testing.T) {
-	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *member) {
+	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *Member) {
 		startWith(n1, staticRegistryOf(n1))
 		startWith(n2, staticRegistryOf(n2))
-		expectInStatus(n2, "node n1 at "+n1.proxy.addr()+" uses the same Redis and redis.prefix, and is not in the list of cluster.registry")
+		expectInStatus(n2, "node n1 at "+n1.Proxy.Addr()+" uses the same Redis and redis.prefix, and is not in the list of cluster.registry")
 	})
 }

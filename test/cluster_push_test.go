@@ -89,10 +89,10 @@ type backendClient struct {
 	redis *redis.Client
 }
 
-func newBackendClient(m *member) *backendClient {
+func newBackendClient(m *Member) *backendClient {
 	return &backendClient{
-		addr: m.addrs[1], redis: newPusherRedisClient(m.addrs[1]),
-		http: &http.Client{Timeout: waitTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1}},
+		addr: m.Addrs[1], redis: newPusherRedisClient(m.Addrs[1]),
+		http: &http.Client{Timeout: WaitTimeout, Transport: &http.Transport{MaxIdleConnsPerHost: 1}},
 	}
 }
 
@@ -141,10 +141,10 @@ type traffic struct {
 
 // startTraffic starts the given number of pushers. It assigns the APIs in how and the first nodes
 // in via to them in turn.
-func startTraffic(c *cluster, a *pushLog, protocol []pushAPI, pushers int, keys []string, via ...*member) *traffic {
-	ctx, cancel := context.WithCancel(c.t.Context())
-	tr := &traffic{a: a, t: c.t, cancel: cancel}
-	c.t.Cleanup(tr.stop)
+func startTraffic(c *Cluster, a *pushLog, protocol []pushAPI, pushers int, keys []string, via ...*Member) *traffic {
+	ctx, cancel := context.WithCancel(c.T.Context())
+	tr := &traffic{a: a, t: c.T, cancel: cancel}
+	c.T.Cleanup(tr.stop)
 	for i := range pushers {
 		acks := map[string]*atomic.Int64{}
 		for _, key := range keys {
@@ -152,14 +152,14 @@ func startTraffic(c *cluster, a *pushLog, protocol []pushAPI, pushers int, keys 
 		}
 		tr.acks = append(tr.acks, acks)
 		number, w := a.newPusherID(), protocol[i%len(protocol)]
-		rotated := append(append([]*member{}, via[i%len(via):]...), via[:i%len(via)]...)
+		rotated := append(append([]*Member{}, via[i%len(via):]...), via[:i%len(via)]...)
 		tr.done.Go(func() { tr.run(ctx, w, number, keys, rotated, acks) })
 	}
 	return tr
 }
 
 // run is the loop of one pusher.
-func (tr *traffic) run(ctx context.Context, w pushAPI, pusher int, keys []string, via []*member, acks map[string]*atomic.Int64) {
+func (tr *traffic) run(ctx context.Context, w pushAPI, pusher int, keys []string, via []*Member, acks map[string]*atomic.Int64) {
 	turn := 0
 	at := newBackendClient(via[0])
 	defer func() { at.close() }()
@@ -169,18 +169,18 @@ func (tr *traffic) run(ctx context.Context, w pushAPI, pusher int, keys []string
 		// A push in progress is not canceled, so that its outcome is known.
 		id, err := w.push(context.WithoutCancel(ctx), at, key, payload)
 		if err != nil {
-			err = fmt.Errorf("%s at %s: %w", w.name, via[turn%len(via)].name, err)
+			err = fmt.Errorf("%s at %s: %w", w.name, via[turn%len(via)].Name, err)
 		}
 		tr.a.recordResult(key, payload, w.stored, id, err)
 		if err == nil {
 			acks[key].Add(1)
-			sleepContext(ctx, pushInterval)
+			SleepContext(ctx, pushInterval)
 			continue
 		}
 		at.close()
 		turn++
 		at = newBackendClient(via[turn%len(via)])
-		sleepContext(ctx, 10*time.Millisecond)
+		SleepContext(ctx, 10*time.Millisecond)
 	}
 }
 
@@ -213,11 +213,11 @@ func (tr *traffic) awaitMore(count int64, keys ...string) {
 		return sum
 	}
 	// Patience limits the time without progress, because the total time depends on the machine.
-	for left, deadline := remaining(), time.Now().Add(waitTimeout); left > 0; time.Sleep(2 * time.Millisecond) {
+	for left, deadline := remaining(), time.Now().Add(WaitTimeout); left > 0; time.Sleep(2 * time.Millisecond) {
 		if now := remaining(); now < left {
-			left, deadline = now, time.Now().Add(waitTimeout)
+			left, deadline = now, time.Now().Add(WaitTimeout)
 		} else if time.Now().After(deadline) {
-			tr.t.Fatalf("not every pusher had %d more pushes to each key acknowledged, and none came closer for %v; they failed with: %.1000v", count, waitTimeout, tr.a.failures())
+			tr.t.Fatalf("not every pusher had %d more pushes to each key acknowledged, and none came closer for %v; they failed with: %.1000v", count, WaitTimeout, tr.a.failures())
 		}
 	}
 }

@@ -6,27 +6,27 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// registryServer is a ZooKeeper or etcd server.
-type registryServer struct {
+// RegistryServer is a ZooKeeper or etcd server.
+type RegistryServer struct {
 	*server.Server
 	scheme string
 }
 
-// setting returns the value of cluster.registry that selects this server.
-func (s *registryServer) setting() string { return s.scheme + "://" + s.Addr + "/test" }
+// Setting returns the value of Cluster.Registry that selects this server.
+func (s *RegistryServer) Setting() string { return s.scheme + "://" + s.Addr + "/test" }
 
-// settingThrough returns the value of cluster.registry for a node that reaches the server through
+// SettingThrough returns the value of Cluster.Registry for a node that reaches the server through
 // g.
-func (s *registryServer) settingThrough(g *faultProxy) string {
-	return s.scheme + "://" + g.addr() + "/test"
+func (s *RegistryServer) SettingThrough(g *FaultProxy) string {
+	return s.scheme + "://" + g.Addr() + "/test"
 }
 
-func startZooKeeper(t *testing.T) *registryServer {
+func StartZooKeeper(t *testing.T) *RegistryServer {
 	t.Helper()
-	return &registryServer{server.StartZooKeeper(t), "zookeeper"}
+	return &RegistryServer{server.StartZooKeeper(t), "zookeeper"}
 }
 
-func startEtcd(t *testing.T) *registryServer {
+func StartEtcd(t *testing.T) *RegistryServer {
 	t.Helper()
-	return &registryServer{server.StartEtcd(t), "etcd"}
+	return &RegistryServer{server.StartEtcd(t), "etcd"}
 }

@@ -25,17 +25,17 @@ import (
 func TestClusterRollingRestart(t *testing.T) {
 	t.Parallel()
 	const clients, keys, rate = 120, 6, 40
-	c := newCluster(t, clusterConfig{flags: []string{"--drain-rate", strconv.Itoa(rate)}})
+	c := NewCluster(t, ClusterConfig{Flags: []string{"--drain-rate", strconv.Itoa(rate)}})
 	r := &rollingLoad{t: t, c: c, pushed: make([][]int, keys)}
 	r.connect(clients)
 	r.beginPushing()
-	began, late := time.Now(), measureStalls()
-	for _, m := range c.members {
-		if err := m.stop(); err != nil {
-			t.Errorf("%s ended with %v\n%s", m.name, err, m.stderr)
+	began, late := time.Now(), MeasureStalls()
+	for _, m := range c.Members {
+		if err := m.Stop(); err != nil {
+			t.Errorf("%s ended with %v\n%s", m.Name, err, m.Stderr)
 		}
-		m.start()
-		c.awaitRing(c.members...)
+		m.Start()
+		c.AwaitRing(c.Members...)
 	}
 	took := time.Since(began)
 	r.end()
@@ -45,7 +45,7 @@ func TestClusterRollingRestart(t *testing.T) {
 // rollingLoad holds the clients, the pushers and the counters of a rolling restart.
 type rollingLoad struct {
 	t       *testing.T
-	c       *cluster
+	c       *Cluster
 	front   *balancer // if not nil, clients and backends connect through it
 	clients []*rollingClient
 
@@ -71,7 +71,7 @@ func (r *rollingLoad) connect(clients int) context.Context {
 		d := r.newClient(i, i%len(r.pushed))
 		r.receiving.Go(func() { d.run(ctx) })
 	}
-	eventually(r.t, "all clients are connected", func() bool { return r.subscriberCount() == clients })
+	Eventually(r.t, "all clients are connected", func() bool { return r.subscriberCount() == clients })
 	return ctx
 }
 
@@ -93,7 +93,7 @@ func (r *rollingLoad) end() {
 	r.t.Helper()
 	r.stopPushing()
 	r.pushing.Wait()
-	eventually(r.t, "all messages have come", r.isComplete)
+	Eventually(r.t, "all messages have come", r.isComplete)
 	r.stopReceiving()
 	r.receiving.Wait()
 }
@@ -115,8 +115,8 @@ type rollingClient struct {
 
 func (r *rollingLoad) newClient(i, key int) *rollingClient {
 	d := &rollingClient{r: r, key: key, kind: i % 3}
-	for n := range r.c.members {
-		d.nodes = append(d.nodes, r.c.members[(i/3+n)%len(r.c.members)].addrs[0])
+	for n := range r.c.Members {
+		d.nodes = append(d.nodes, r.c.Members[(i/3+n)%len(r.c.Members)].Addrs[0])
 	}
 	if r.front != nil {
 		d.nodes = []string{r.front.public}
@@ -168,9 +168,9 @@ func (d *rollingClient) connectOnce(ctx context.Context, addr string) {
 	}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	defer conn.Close()
-	fmt.Fprint(conn, encodeCommand("sub", rollingKey(d.key), "60", "", "1", strconv.FormatInt(d.last, 10)))
+	fmt.Fprint(conn, EncodeCommand("sub", rollingKey(d.key), "60", "", "1", strconv.FormatInt(d.last, 10)))
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
-		var m subscriberMessage
+		var m SubscriberMessage
 		switch line := lines.Text(); {
 		case strings.HasPrefix(line, "+g"):
 			d.mu.Lock()
@@ -198,9 +198,9 @@ func (d *rollingClient) recordMessage(id int64, payload string) {
 // push pushes increasing numbers to a key, using the nodes in turn. It retries each number until it
 // is acknowledged.
 func (r *rollingLoad) push(ctx context.Context, key int) {
-	backend := httpClient()
+	backend := HTTPClient()
 	for number, turn := 1, key; ctx.Err() == nil; turn++ {
-		at := r.c.members[turn%len(r.c.members)].addrs[1]
+		at := r.c.Members[turn%len(r.c.Members)].Addrs[1]
 		if r.front != nil {
 			at = r.front.admin
 		}
@@ -272,8 +272,8 @@ func newStatusError(resp *http.Response) error {
 }
 
 func (r *rollingLoad) subscriberCount() (n int) {
-	for _, m := range r.c.members {
-		n += int(m.metricValue("gopush_subscribers_total"))
+	for _, m := range r.c.Members {
+		n += int(m.MetricValue("gopush_subscribers_total"))
 	}
 	return n
 }
@@ -334,10 +334,10 @@ func (r *rollingLoad) checkMessages() {
 func (r *rollingLoad) checkReconnectRate(took time.Duration, clients, rate int, late time.Duration) {
 	r.t.Helper()
 	r.checkMessages()
-	most := busiestSecond(r.dials)
+	most := BusiestSecond(r.dials)
 	r.t.Logf("rolling restart of %d nodes in %.1f s: at most %d reconnects in any second with drain_rate = %d; the test itself was late by %v at worst",
-		len(r.c.members), took.Seconds(), most, rate, late)
-	if most > allowedPerSecond(rate, late) {
+		len(r.c.Members), took.Seconds(), most, rate, late)
+	if most > AllowedPerSecond(rate, late) {
 		r.t.Errorf("%d clients came back within one second, want at most %d", most, rate)
 	}
 	if len(r.dials) < clients {
@@ -351,28 +351,28 @@ func TestClusterCanceledDrainRestoresOwnership(t *testing.T) {
 	for name, registry := range registries() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, clusterConfig{registry: registry})
-			m, others := c.members[0], c.members[1:]
-			key := c.keyOf(m)
-			p := m.subscribe(key, "", "1", "0")
-			m.drainAndWait()
-			p.expectMatchAndEnd(`^\+r 0\r\n$`)
-			c.awaitRing(others...)
+			c := NewCluster(t, ClusterConfig{Registry: registry})
+			m, others := c.Members[0], c.Members[1:]
+			key := c.KeyOf(m)
+			p := m.Subscribe(key, "", "1", "0")
+			m.DrainAndWait()
+			p.ExpectMatchAndEnd(`^\+r 0\r\n$`)
+			c.AwaitRing(others...)
 			// The drained node also accepts pushes and forwards them.
-			for _, other := range c.members {
-				other.push(key, `"`+other.name+`"`, "?expire=60")
+			for _, other := range c.Members {
+				other.Push(key, `"`+other.Name+`"`, "?expire=60")
 			}
-			m.drain("DELETE", http.StatusOK)
-			c.awaitRing(c.members...)
-			eventually(t, "the node is ready again", func() bool { return doHTTP(t, "GET", m.opsURL("/readyz"), "").status == http.StatusOK })
-			p = m.subscribe(key, "", "1", "0")
-			for _, other := range c.members {
-				if got := p.next(); string(got.Msg) != `"`+other.name+`"` {
-					t.Errorf("got %s, want what was pushed at %s during the drain", got.Msg, other.name)
+			m.Drain("DELETE", http.StatusOK)
+			c.AwaitRing(c.Members...)
+			Eventually(t, "the node is ready again", func() bool { return DoHTTP(t, "GET", m.OpsURL("/readyz"), "").Status == http.StatusOK })
+			p = m.Subscribe(key, "", "1", "0")
+			for _, other := range c.Members {
+				if got := p.Next(); string(got.Msg) != `"`+other.Name+`"` {
+					t.Errorf("got %s, want what was pushed at %s during the drain", got.Msg, other.Name)
 				}
 			}
-			others[0].push(key, `"again"`, "?expire=0")
-			if got := p.next(); string(got.Msg) != `"again"` {
+			others[0].Push(key, `"again"`, "?expire=0")
+			if got := p.Next(); string(got.Msg) != `"again"` {
 				t.Errorf("got %s, want what was pushed after it", got.Msg)
 			}
 		})

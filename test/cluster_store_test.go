@@ -6,9 +6,9 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// startStore starts a redis-server for the nodes' store. It keeps acknowledged writes across a
+// StartStore starts a redis-server for the nodes' store. It keeps acknowledged writes across a
 // restart.
-func startStore(t *testing.T) *server.Server {
+func StartStore(t *testing.T) *server.Server {
 	t.Helper()
 	return server.StartRedis(t, "--appendonly", "yes", "--appendfsync", "no")
 }

@@ -17,42 +17,42 @@ import (
 	"time"
 )
 
-// readyz returns the member's response to GET /readyz.
-func (m *member) readyz() response { return doHTTP(m.cluster.t, "GET", m.opsURL("/readyz"), "") }
+// Readyz returns the member's response to GET /readyz.
+func (m *Member) Readyz() Response { return DoHTTP(m.Cluster.T, "GET", m.OpsURL("/readyz"), "") }
 
 // A node with a different secret is not ready, and gives the reason in /readyz and in its log. The
 // nodes with the right secret stay ready. No log reveals a secret.
 func TestClusterReportsWrongSecret(t *testing.T) {
 	t.Parallel()
 	const wrong = "quite another secret 7f3a"
-	c := newCluster(t, clusterConfig{idle: true})
-	c.members[2].flags = append(c.members[2].flags, "--cluster.secret", wrong)
-	for _, m := range c.members {
-		m.start()
+	c := NewCluster(t, ClusterConfig{Idle: true})
+	c.Members[2].Flags = append(c.Members[2].Flags, "--cluster.secret", wrong)
+	for _, m := range c.Members {
+		m.Start()
 	}
-	good, outsider := c.members[:2], c.members[2]
-	c.awaitRing(good...)
-	eventually(t, "readyz of the node with another secret tells of it", func() bool {
-		a := outsider.readyz()
-		return a.status == http.StatusServiceUnavailable && strings.Contains(a.body, "links: ") && strings.Contains(a.body, "set the same cluster.secret on all nodes")
+	good, outsider := c.Members[:2], c.Members[2]
+	c.AwaitRing(good...)
+	Eventually(t, "readyz of the node with another secret tells of it", func() bool {
+		a := outsider.Readyz()
+		return a.Status == http.StatusServiceUnavailable && strings.Contains(a.Body, "links: ") && strings.Contains(a.Body, "set the same cluster.secret on all nodes")
 	})
-	if output := outsider.stderr.String(); !strings.Contains(output, `level=WARN msg="node not linked"`) || !strings.Contains(output, "set the same cluster.secret") {
+	if output := outsider.Stderr.String(); !strings.Contains(output, `level=WARN msg="node not linked"`) || !strings.Contains(output, "set the same cluster.secret") {
 		t.Errorf("the node with another secret logs:\n%s", output)
 	}
 	for _, m := range good {
-		if a := m.readyz(); a.status != http.StatusOK {
-			t.Errorf("%s, with the right secret: readyz %d %s", m.name, a.status, a.body)
+		if a := m.Readyz(); a.Status != http.StatusOK {
+			t.Errorf("%s, with the right secret: readyz %d %s", m.Name, a.Status, a.Body)
 		}
-		eventually(t, m.name+" logs whom it refuses", func() bool { return strings.Contains(m.stderr.String(), "link refused") })
-		eventually(t, "the status at "+m.name+" has the cause", func() bool {
-			output := doHTTP(t, "GET", m.adminURL("/v1/status"), "").body
-			return strings.Contains(output, outsider.name+" runs, but cannot be in one cluster with the nodes that answer: ") && strings.Contains(output, "cluster secrets differ")
+		Eventually(t, m.Name+" logs whom it refuses", func() bool { return strings.Contains(m.Stderr.String(), "link refused") })
+		Eventually(t, "the status at "+m.Name+" has the cause", func() bool {
+			output := DoHTTP(t, "GET", m.AdminURL("/v1/status"), "").Body
+			return strings.Contains(output, outsider.Name+" runs, but cannot be in one cluster with the nodes that answer: ") && strings.Contains(output, "cluster secrets differ")
 		})
 	}
-	for _, m := range c.members {
-		for _, secret := range []string{wrong, clusterSecret} {
-			if strings.Contains(m.stderr.String(), secret) {
-				t.Errorf("%s logs a secret", m.name)
+	for _, m := range c.Members {
+		for _, secret := range []string{wrong, ClusterSecret} {
+			if strings.Contains(m.Stderr.String(), secret) {
+				t.Errorf("%s logs a secret", m.Name)
 			}
 		}
 	}
@@ -62,29 +62,29 @@ func TestClusterReportsWrongSecret(t *testing.T) {
 // /readyz and in its log. It forwards pushes to the first process, and takes over when that ends.
 func TestClusterDuplicateNameStandsBy(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{nodes: 2})
-	first := c.members[0]
-	second := &member{cluster: c, name: first.name, addrs: freeAddresses(t), proxy: newFaultProxy(t, first.addrs[1])}
-	second.start()
-	eventually(t, "the second process of a name says that it is one", func() bool {
-		return strings.Contains(second.readyz().body, "registry: another process serves under the name n1")
+	c := NewCluster(t, ClusterConfig{Nodes: 2})
+	first := c.Members[0]
+	second := &Member{Cluster: c, Name: first.Name, Addrs: FreeAddresses(t), Proxy: NewFaultProxy(t, first.Addrs[1])}
+	second.Start()
+	Eventually(t, "the second process of a name says that it is one", func() bool {
+		return strings.Contains(second.Readyz().Body, "registry: another process serves under the name n1")
 	})
-	if output := second.stderr.String(); !strings.Contains(output, `level=ERROR msg="this node owns no keys"`) {
+	if output := second.Stderr.String(); !strings.Contains(output, `level=ERROR msg="this node owns no keys"`) {
 		t.Errorf("the second process of a name logs:\n%s", output)
 	}
-	c.awaitRing(c.members...)
-	key := c.keyOf(first)
-	p := first.subscribe(key, "", "1")
-	eventually(t, "what is pushed to the second process goes to the first", func() bool { return second.tryPush(key, `"hello"`, "?expire=60") == nil })
-	if m := p.readMessage(); !strings.Contains(m, `"msg":"hello"`) {
+	c.AwaitRing(c.Members...)
+	key := c.KeyOf(first)
+	p := first.Subscribe(key, "", "1")
+	Eventually(t, "what is pushed to the second process goes to the first", func() bool { return second.TryPush(key, `"hello"`, "?expire=60") == nil })
+	if m := p.ReadMessage(); !strings.Contains(m, `"msg":"hello"`) {
 		t.Errorf("got %s", m)
 	}
-	if got := first.readyz(); got.status != http.StatusOK {
-		t.Errorf("who has the name: readyz %d %s", got.status, got.body)
+	if got := first.Readyz(); got.Status != http.StatusOK {
+		t.Errorf("who has the name: readyz %d %s", got.Status, got.Body)
 	}
-	first.kill()
-	eventually(t, "the second process takes the place of the first", func() bool {
-		return !strings.Contains(second.readyz().body, "another process")
+	first.Kill()
+	Eventually(t, "the second process takes the place of the first", func() bool {
+		return !strings.Contains(second.Readyz().Body, "another process")
 	})
 }
 
@@ -97,21 +97,21 @@ func TestClusterGracefulRestartLogsNoWarning(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := newCluster(t, clusterConfig{registry: registry})
-			m, before := c.members[0], map[*member]int{}
-			for _, other := range c.members[1:] {
-				before[other] = len(other.stderr.String())
+			c := NewCluster(t, ClusterConfig{Registry: registry})
+			m, before := c.Members[0], map[*Member]int{}
+			for _, other := range c.Members[1:] {
+				before[other] = len(other.Stderr.String())
 			}
-			if err := m.stop(); err != nil {
+			if err := m.Stop(); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(1500 * time.Millisecond) // Give the other nodes time to try to reach it.
-			m.start()
-			c.awaitRing(c.members...)
-			for _, other := range c.members[1:] {
-				for line := range strings.Lines(other.stderr.String()[before[other]:]) {
+			m.Start()
+			c.AwaitRing(c.Members...)
+			for _, other := range c.Members[1:] {
+				for line := range strings.Lines(other.Stderr.String()[before[other]:]) {
 					if strings.Contains(line, "level=WARN") || strings.Contains(line, "level=ERROR") {
-						t.Errorf("%s warns when n1 is restarted: %s", other.name, line)
+						t.Errorf("%s warns when n1 is restarted: %s", other.Name, line)
 					}
 				}
 			}
@@ -119,55 +119,55 @@ func TestClusterGracefulRestartLogsNoWarning(t *testing.T) {
 	}
 }
 
-// With cluster.tls, nodes link only over TLS, and only to nodes whose certificate is signed by
-// cluster.tls_ca.
+// With Cluster.tls, nodes link only over TLS, and only to nodes whose certificate is signed by
+// Cluster.tls_ca.
 func TestClusterTLS(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{idle: true})
+	c := NewCluster(t, ClusterConfig{Idle: true})
 	var hosts []net.IP
-	for _, m := range c.members {
-		hosts = append(hosts, m.proxy.ln.Addr().(*net.TCPAddr).IP)
+	for _, m := range c.Members {
+		hosts = append(hosts, m.Proxy.Ln.Addr().(*net.TCPAddr).IP)
 	}
-	cert, key, pool := selfSigned(t, t.TempDir(), hosts...)
-	c.flags = []string{"--cluster.tls", "--cluster.tls-ca", cert}
-	for _, m := range c.members {
-		m.addrs[1] += "?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
+	cert, key, pool := SelfSigned(t, t.TempDir(), hosts...)
+	c.Flags = []string{"--cluster.tls", "--cluster.tls-ca", cert}
+	for _, m := range c.Members {
+		m.Addrs[1] += "?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
 	}
-	outsider := c.members[2]
-	otherCA, _, _ := selfSigned(t, t.TempDir())
-	outsider.flags = append(outsider.flags, "--cluster.tls-ca", otherCA)
-	for _, m := range c.members {
-		m.start()
+	outsider := c.Members[2]
+	otherCA, _, _ := SelfSigned(t, t.TempDir())
+	outsider.Flags = append(outsider.Flags, "--cluster.tls-ca", otherCA)
+	for _, m := range c.Members {
+		m.Start()
 	}
-	good := c.members[:2]
-	c.awaitRing(good...) // The third node owns no keys, although the others can reach it.
-	keyOfFirst := c.keyOf(good[0])
-	p := good[0].subscribe(keyOfFirst, "", "1")
+	good := c.Members[:2]
+	c.AwaitRing(good...) // The third node owns no keys, although the others can reach it.
+	keyOfFirst := c.KeyOf(good[0])
+	p := good[0].Subscribe(keyOfFirst, "", "1")
 	pushOverTLS(t, pool, good[1], keyOfFirst, `"over TLS"`)
-	if m := p.readMessage(); !strings.Contains(m, `"msg":"over TLS"`) {
+	if m := p.ReadMessage(); !strings.Contains(m, `"msg":"over TLS"`) {
 		t.Errorf("got %s", m)
 	}
-	eventually(t, "who trusts another authority says whom it does not believe", func() bool {
-		output := outsider.stderr.String()
+	Eventually(t, "who trusts another authority says whom it does not believe", func() bool {
+		output := outsider.Stderr.String()
 		return strings.Contains(output, "TLS (cluster.tls = true)") && strings.Contains(output, "certificate signed by unknown authority")
 	})
-	if a := outsider.readyz(); a.status != http.StatusServiceUnavailable || !strings.Contains(a.body, "links: ") {
-		t.Errorf("a node that trusts another authority: readyz %d %s", a.status, a.body)
+	if a := outsider.Readyz(); a.Status != http.StatusServiceUnavailable || !strings.Contains(a.Body, "links: ") {
+		t.Errorf("a node that trusts another authority: readyz %d %s", a.Status, a.Body)
 	}
-	plain := dial(t, good[0].proxy.addr())
-	plain.send(encodeCommand("GOPUSH.LINK", "1", "n2", strings.Repeat("x", 32)))
-	if got, _ := io.ReadAll(plain.reader); bytes.Contains(got, []byte("challenge")) {
+	plain := Dial(t, good[0].Proxy.Addr())
+	plain.Send(EncodeCommand("GOPUSH.LINK", "1", "n2", strings.Repeat("x", 32)))
+	if got, _ := io.ReadAll(plain.Reader); bytes.Contains(got, []byte("challenge")) {
 		t.Errorf("a link without TLS is answered %q", got)
 	}
 }
 
 // pushOverTLS pushes through a member's admin listener that uses TLS.
-func pushOverTLS(t *testing.T, pool *x509.CertPool, m *member, key, payload string) {
+func pushOverTLS(t *testing.T, pool *x509.CertPool, m *Member, key, payload string) {
 	t.Helper()
-	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}, DisableKeepAlives: true}, Timeout: waitTimeout}
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	client := http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}, DisableKeepAlives: true}, Timeout: WaitTimeout}
+	ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, "POST", "https://"+m.admin[0]+"/v1/push/"+key+"?expire=60", strings.NewReader(payload))
+	req, err := http.NewRequestWithContext(ctx, "POST", "https://"+m.Admin[0]+"/v1/push/"+key+"?expire=60", strings.NewReader(payload))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,12 +186,12 @@ func pushOverTLS(t *testing.T, pool *x509.CertPool, m *member, key, payload stri
 // stop trusting the old one. The nodes can make new links after each step.
 func TestClusterCARotation(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{idle: true, nodes: 2})
+	c := NewCluster(t, ClusterConfig{Idle: true, Nodes: 2})
 	var hosts []net.IP
-	for _, m := range c.members {
-		hosts = append(hosts, m.proxy.ln.Addr().(*net.TCPAddr).IP)
+	for _, m := range c.Members {
+		hosts = append(hosts, m.Proxy.Ln.Addr().(*net.TCPAddr).IP)
 	}
-	before, after, dir := newAuthority(t, "before"), newAuthority(t, "after"), t.TempDir()
+	before, after, dir := NewAuthority(t, "before"), NewAuthority(t, "after"), t.TempDir()
 	ca, cert, key := filepath.Join(dir, "ca"), filepath.Join(dir, "cert"), filepath.Join(dir, "key")
 	read := func(name string) []byte {
 		data, err := os.ReadFile(name)
@@ -200,32 +200,32 @@ func TestClusterCARotation(t *testing.T) {
 		}
 		return data
 	}
-	sign := func(a *authority) {
-		certFile, keyFile := a.sign("node", time.Hour, hosts...)
-		writeFile(t, cert, read(certFile))
-		writeFile(t, key, read(keyFile))
+	sign := func(a *Authority) {
+		certFile, keyFile := a.Sign("node", time.Hour, hosts...)
+		WriteFile(t, cert, read(certFile))
+		WriteFile(t, key, read(keyFile))
 	}
 	sign(before)
-	writeFile(t, ca, read(before.file))
-	for _, m := range c.members {
-		m.addrs[1] = tlsListener(m.addrs[1], cert, key, ca)
+	WriteFile(t, ca, read(before.File))
+	for _, m := range c.Members {
+		m.Addrs[1] = TLSListener(m.Addrs[1], cert, key, ca)
 	}
-	c.flags = []string{"--cluster.tls", "--cluster.tls-ca", ca, "--cluster.tls-cert", cert, "--cluster.tls-key", key}
-	c.startAll()
+	c.Flags = []string{"--cluster.tls", "--cluster.tls-ca", ca, "--cluster.tls-cert", cert, "--cluster.tls-key", key}
+	c.StartAll()
 	for _, change := range []func(){
-		func() { writeFile(t, ca, slices.Concat(read(before.file), read(after.file))) },
+		func() { WriteFile(t, ca, slices.Concat(read(before.File), read(after.File))) },
 		func() { sign(after) },
-		func() { writeFile(t, ca, read(after.file)) },
+		func() { WriteFile(t, ca, read(after.File)) },
 	} {
 		change()
-		for _, m := range c.members {
-			m.reload(`msg="configuration reloaded"`)
+		for _, m := range c.Members {
+			m.Reload(`msg="configuration reloaded"`)
 		}
 		reconnectLinks(c)
 	}
-	for _, m := range c.members {
-		eventually(t, m.name+" has a certificate of the new authority", func() bool {
-			conn, err := tls.Dial("tcp", m.admin[0], &tls.Config{RootCAs: after.pool, ServerName: hosts[0].String()})
+	for _, m := range c.Members {
+		Eventually(t, m.Name+" has a certificate of the new authority", func() bool {
+			conn, err := tls.Dial("tcp", m.Admin[0], &tls.Config{RootCAs: after.Pool, ServerName: hosts[0].String()})
 			if err == nil {
 				conn.Close()
 			}
@@ -236,18 +236,18 @@ func TestClusterCARotation(t *testing.T) {
 }
 
 // reconnectLinks closes all links between the nodes and waits until they are established again.
-func reconnectLinks(c *cluster) {
-	c.t.Helper()
-	before := map[*member]float64{}
-	for _, m := range c.members {
-		before[m] = m.metricValue("gopush_links_accepted_total")
+func reconnectLinks(c *Cluster) {
+	c.T.Helper()
+	before := map[*Member]float64{}
+	for _, m := range c.Members {
+		before[m] = m.MetricValue("gopush_links_accepted_total")
 	}
-	for _, m := range c.members {
-		m.proxy.drop()
+	for _, m := range c.Members {
+		m.Proxy.Drop()
 	}
-	for _, m := range c.members {
-		eventually(c.t, m.name+" is linked again", func() bool {
-			return m.metricValue("gopush_links_accepted_total") > before[m] && m.metricValue("gopush_cluster_links_up") == float64(len(c.members)-1)
+	for _, m := range c.Members {
+		Eventually(c.T, m.Name+" is linked again", func() bool {
+			return m.MetricValue("gopush_links_accepted_total") > before[m] && m.MetricValue("gopush_cluster_links_up") == float64(len(c.Members)-1)
 		})
 	}
 }

@@ -20,7 +20,7 @@ type deadlineConn struct {
 func (c *deadlineConn) Read(p []byte) (int, error) {
 	c.mu.Lock()
 	if !c.fixedRead {
-		c.Conn.SetReadDeadline(time.Now().Add(waitTimeout))
+		c.Conn.SetReadDeadline(time.Now().Add(WaitTimeout))
 	}
 	c.mu.Unlock()
 	return c.Conn.Read(p)
@@ -29,7 +29,7 @@ func (c *deadlineConn) Read(p []byte) (int, error) {
 func (c *deadlineConn) Write(p []byte) (int, error) {
 	c.mu.Lock()
 	if !c.fixedWrite {
-		c.Conn.SetWriteDeadline(time.Now().Add(waitTimeout))
+		c.Conn.SetWriteDeadline(time.Now().Add(WaitTimeout))
 	}
 	c.mu.Unlock()
 	return c.Conn.Write(p)
@@ -58,10 +58,10 @@ func (c *deadlineConn) CloseWrite() error {
 	return c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 }
 
-// setReadBuffer sets how many bytes the kernel accepts for a peer that does not read.
-func (p *rawConn) setReadBuffer(size int) {
-	p.t.Helper()
+// SetReadBuffer sets how many bytes the kernel accepts for a peer that does not read.
+func (p *RawConn) SetReadBuffer(size int) {
+	p.T.Helper()
 	if err := p.Conn.(*deadlineConn).Conn.(*net.TCPConn).SetReadBuffer(size); err != nil {
-		p.t.Fatal(err)
+		p.T.Fatal(err)
 	}
 }

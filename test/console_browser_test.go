@@ -41,10 +41,10 @@ func (p *tab) awaitScreen() {
 
 // subscribeWithoutHeartbeats is like subscribe, but the client needs no heartbeat for an hour. A
 // browser on a busy machine may take longer than the usual minute.
-func subscribeWithoutHeartbeats(n *node, key string, more ...string) *rawConn {
-	n.t.Helper()
-	p := dial(n.t, n.public[0])
-	p.send(encodeCommand(append([]string{"sub", key, "3600"}, more...)...))
-	p.expect("+h\r\n")
+func subscribeWithoutHeartbeats(n *Node, key string, more ...string) *RawConn {
+	n.T.Helper()
+	p := Dial(n.T, n.Public[0])
+	p.Send(EncodeCommand(append([]string{"sub", key, "3600"}, more...)...))
+	p.Expect("+h\r\n")
 	return p
 }

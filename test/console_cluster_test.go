@@ -5,16 +5,16 @@ import "testing"
 // The console of any node shows the clients of all nodes, explains what another node did with a
 // message, and gives advice when a node is killed.
 func consoleCluster(t *testing.T, b *browser) {
-	c := newCluster(t, clusterConfig{})
-	first, second := c.members[0], c.members[1]
-	for _, m := range c.members {
-		subscribeWithoutHeartbeats(m.node, "client-of-"+m.name)
+	c := NewCluster(t, ClusterConfig{})
+	first, second := c.Members[0], c.Members[1]
+	for _, m := range c.Members {
+		subscribeWithoutHeartbeats(m.Node, "client-of-"+m.Name)
 	}
-	first.push("client-of-n2", `"hello"`, "")
+	first.Push("client-of-n2", `"hello"`, "")
 
-	p := b.openConsoleTab(t, first.adminURL("/#/connections"))
-	for _, m := range c.members {
-		p.await(`[...document.querySelectorAll("tbody tr")].some(r => r.innerText.includes("client-of-` + m.name + `") && r.cells[3].innerText === "` + m.name + `")`)
+	p := b.openConsoleTab(t, first.AdminURL("/#/connections"))
+	for _, m := range c.Members {
+		p.await(`[...document.querySelectorAll("tbody tr")].some(r => r.innerText.includes("client-of-` + m.Name + `") && r.cells[3].innerText === "` + m.Name + `")`)
 	}
 	p.press("/")
 	p.insertText("client-of-n2")
@@ -31,7 +31,7 @@ func consoleCluster(t *testing.T, b *browser) {
 
 	p.press("1")
 	p.awaitText("h1", "Working")
-	second.kill()
+	second.Kill()
 	p.awaitText(".problems", "n2 does not answer.")
 	p.awaitText(".problems", "Start the node")
 	p.awaitText(".nodes", "does not answer")
@@ -42,5 +42,5 @@ func consoleCluster(t *testing.T, b *browser) {
 	// The key may have no owner yet. The page retries until it has one.
 	p.evaluate(`history.back()`)
 	p.awaitText(".why", "n2 did not answer")
-	p.expectClean(first.adminURL(""))
+	p.expectClean(first.AdminURL(""))
 }

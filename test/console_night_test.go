@@ -13,10 +13,10 @@ import (
 
 // serveTroubledConsole returns the URL of a console that shows a simulated cluster with several
 // problems. It forwards other requests, such as pushes, to n.
-func serveTroubledConsole(t *testing.T, n *node) string {
+func serveTroubledConsole(t *testing.T, n *Node) string {
 	t.Helper()
 	operators := admintest.TroubledCluster()
-	target, err := url.Parse(n.adminURL(""))
+	target, err := url.Parse(n.AdminURL(""))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,11 +34,11 @@ func (p *tab) pushAndReceive() {
 
 // prefixProxy returns a proxy for n's admin listener. It removes the prefix /gopush, with or
 // without a slash behind it, rewrites Host, and lets change modify the forwarded request.
-func prefixProxy(n *node, change func(*httputil.ProxyRequest)) http.Handler {
+func prefixProxy(n *Node, change func(*httputil.ProxyRequest)) http.Handler {
 	return http.StripPrefix("/gopush", &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
 			r.Out.URL.Path = cmp.Or(r.Out.URL.Path, "/")
-			r.SetURL(&url.URL{Scheme: "http", Host: n.admin[0]})
+			r.SetURL(&url.URL{Scheme: "http", Host: n.Admin[0]})
 			change(r)
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
@@ -57,12 +57,12 @@ func serveHandler(t *testing.T, h http.Handler) string {
 // answers in place of the node.
 func consoleBehindNginx(t *testing.T, b *browser) {
 	testenv.Program(t, "nginx")
-	n := startNode(t, "--api-keys", "ops:"+consoleSecret)
+	n := StartNode(t, "--api-keys", "ops:"+consoleSecret)
 	dir, addr := t.TempDir(), testenv.FreeAddress(t)
 	users := filepath.Join(dir, "users")
-	writeFile(t, users, []byte("ada:{PLAIN}password\n"))
-	location := strings.ReplaceAll(docsBlock(t, "docs/console.md", "nginx console"), "127.0.0.1:6970", n.admin[0])
-	runNginx(t, dir, "access_log off; server { listen "+addr+"; auth_basic tools; auth_basic_user_file "+users+";\n"+location+"}\n", addr)
+	WriteFile(t, users, []byte("ada:{PLAIN}password\n"))
+	location := strings.ReplaceAll(DocsBlock(t, "docs/console.md", "nginx console"), "127.0.0.1:6970", n.Admin[0])
+	RunNginx(t, dir, "access_log off; server { listen "+addr+"; auth_basic tools; auth_basic_user_file "+users+";\n"+location+"}\n", addr)
 
 	p := b.newConsoleTab(t)
 	p.navigate("http://ada:password@" + addr + "/gopush/") // the browser remembers the password
@@ -72,14 +72,14 @@ func consoleBehindNginx(t *testing.T, b *browser) {
 	if sample := p.codeSample("Push from your backend", "curl"); !strings.Contains(sample, "http://"+addr+"/gopush/v1/push/demo") {
 		t.Errorf("the sample does not use the prefix:\n%s", sample)
 	}
-	n.kill()
+	n.Kill()
 	p.awaitText("#link", "No answer for")
 }
 
 // The console works behind a proxy that needs large cookies and sends its own Authorization header.
 // The user has left out the final slash.
 func consoleBehindSingleSignOn(t *testing.T, b *browser) {
-	n := startNode(t, "--api-keys", "ops:"+consoleSecret)
+	n := StartNode(t, "--api-keys", "ops:"+consoleSecret)
 	proxy := prefixProxy(n, func(r *httputil.ProxyRequest) {
 		r.SetXForwarded()
 		r.Out.Header.Set("Authorization", "Bearer "+strings.Repeat("identity", 300))
@@ -111,7 +111,7 @@ func consoleBehindSingleSignOn(t *testing.T, b *browser) {
 
 // A local proxy that adds no header needs no API key, even if it rewrites Host.
 func consoleWithRewrittenHost(t *testing.T, b *browser) {
-	base := serveHandler(t, prefixProxy(startNode(t), func(*httputil.ProxyRequest) {})) + "/gopush"
+	base := serveHandler(t, prefixProxy(StartNode(t), func(*httputil.ProxyRequest) {})) + "/gopush"
 	p := b.openConsoleTab(t, base+"/")
 	p.pushAndReceive()
 	p.expectClean(base)

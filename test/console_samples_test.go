@@ -20,8 +20,8 @@ func (p *tab) codeSample(panel, language string) string {
 	return p.evaluate(section + `.querySelector("pre").textContent`)
 }
 
-// awaitSubstring reads the output until a line contains text.
-func (r *process) awaitSubstring(text string) {
+// AwaitSubstring reads the output until a line contains text.
+func (r *Process) AwaitSubstring(text string) {
 	r.t.Helper()
 	defer killLater(r.cmd).Stop()
 	for r.lines.Scan() {
@@ -36,8 +36,8 @@ func (r *process) awaitSubstring(text string) {
 func consoleSamples(t *testing.T, b *browser) {
 	node := testenv.Program(t, "node")
 	testenv.File(t, "centrifuge-js", "clients/centrifuge/node_modules/centrifuge")
-	n := startNode(t)
-	p := b.openConsoleTab(t, n.adminURL("/#/try"))
+	n := StartNode(t)
+	p := b.openConsoleTab(t, n.AdminURL("/#/try"))
 	p.awaitText(".inbox", "Listening")
 	const key, text = `it's "a" $HOME/%41 key`, `it's $HOME \ "x"`
 	p.click("Stop")
@@ -46,12 +46,12 @@ func consoleSamples(t *testing.T, b *browser) {
 	p.click("Listen")
 	p.awaitText(".inbox", "Listening")
 
-	dir, here := t.TempDir(), terminal{t: t}
+	dir, here := t.TempDir(), Terminal{T: t}
 	// Build within this module. gomodule_test.go covers a separate module.
 	build := func(name, code string) string {
 		program := filepath.Join(dir, name)
-		writeFile(t, program+".go", []byte(code))
-		here.run("go", "build", "-o", program, program+".go")
+		WriteFile(t, program+".go", []byte(code))
+		here.Run("go", "build", "-o", program, program+".go")
 		return program
 	}
 
@@ -59,36 +59,36 @@ func consoleSamples(t *testing.T, b *browser) {
 	for _, language := range []string{"curl", "Go", "Browser"} {
 		listen[language] = p.codeSample("Listen in an app", language)
 	}
-	var apps []*process
+	var apps []*Process
 	run := func(dir, program string, args ...string) {
 		cmd := exec.Command(program, args...)
 		cmd.Dir = dir
-		setProcessGroup(cmd)
-		apps = append(apps, startProcess(t, cmd))
+		SetProcessGroup(cmd)
+		apps = append(apps, StartProcess(t, cmd))
 	}
 	run("", "sh", "-c", listen["curl"])
 	run("", build("listen", listen["Go"]))
 	run("clients/centrifuge", node, "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+listen["Browser"])
 	all := fmt.Sprintf(`"subscribers":%d`, 1+len(apps))
-	eventually(t, "the page and the apps listen", func() bool {
-		return strings.Contains(doHTTP(t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)), "").body, all)
+	Eventually(t, "the page and the apps listen", func() bool {
+		return strings.Contains(DoHTTP(t, "GET", n.AdminURL("/v1/keys/"+url.PathEscape(key)), "").Body, all)
 	})
 
 	for i, language := range []string{"curl", "Python", "redis-cli", "Go"} {
 		code := p.codeSample("Push from your backend", language)
 		switch language {
 		case "Python":
-			here.run(testenv.Program(t, "python3"), "-c", code)
+			here.Run(testenv.Program(t, "python3"), "-c", code)
 		case "Go":
-			here.run(build("push", code))
+			here.Run(build("push", code))
 		default:
 			testenv.Program(t, language)
-			here.run("sh", "-c", code)
+			here.Run("sh", "-c", code)
 		}
 		p.await(fmt.Sprintf(`document.querySelectorAll(".inbox .text").length === %d && JSON.parse(document.querySelector(".inbox .text").textContent).text === %s`, i+1, quoteJS(text)))
 	}
 	for _, app := range apps {
-		app.awaitSubstring(`$HOME`)
+		app.AwaitSubstring(`$HOME`)
 	}
 }
 
@@ -98,9 +98,9 @@ func consolePhoneSamples(t *testing.T, b *browser) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := startNode(t)
-	p := b.openConsoleTab(t, n.adminURL("/#/try?key=user-17"))
-	same := strings.NewReplacer("ws://"+n.public[0], "wss://HOST", `"`, `'`)
+	n := StartNode(t)
+	p := b.openConsoleTab(t, n.AdminURL("/#/try?key=user-17"))
+	same := strings.NewReplacer("ws://"+n.Public[0], "wss://HOST", `"`, `'`)
 	for _, language := range []string{"Flutter", "Swift", "Kotlin"} {
 		for line := range strings.Lines(p.codeSample("Listen in an app", language)) {
 			line = same.Replace(strings.TrimSpace(line))

@@ -26,7 +26,7 @@ func TestConsole(t *testing.T) {
 
 // An operator who is woken at night sees what is wrong and what to do, without a click.
 func consoleShowsProblems(t *testing.T, b *browser) {
-	console := serveTroubledConsole(t, startNode(t))
+	console := serveTroubledConsole(t, StartNode(t))
 	p := b.openConsoleTab(t, console+"/")
 	p.awaitText("h1", "Working, with 4 things to look at")
 	for _, want := range []string{"n4 does not answer.", "Start it, or take it out of the registry.", "Bring back 10.0.1.13:6379.", "203.0.113.1:40000", "No heartbeat in time"} {
@@ -57,8 +57,8 @@ var consoleScreens = []string{"#/", "#/connections", "#/keys", "#/key/user-42", 
 func consoleLayout(t *testing.T, b *browser) {
 	const axeFile = "clients/axe/node_modules/axe-core/axe.min.js"
 	testenv.File(t, "axe-core", axeFile)
-	n := startNode(t)
-	n.push("user-42", `{"type":"order.shipped","order":1182}`, "")
+	n := StartNode(t)
+	n.Push("user-42", `{"type":"order.shipped","order":1182}`, "")
 	console := serveTroubledConsole(t, n)
 	p := b.openConsoleTab(t, console+"/")
 	axe, err := os.ReadFile(axeFile)

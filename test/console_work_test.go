@@ -13,8 +13,8 @@ import (
 // On a new node the console is already subscribed, so one click pushes a message and shows its
 // arrival. A message that it missed arrives when it subscribes again.
 func consoleFirstPush(t *testing.T, b *browser) {
-	n := startNode(t)
-	p := b.openConsoleTab(t, n.adminURL("/"))
+	n := StartNode(t)
+	p := b.openConsoleTab(t, n.AdminURL("/"))
 	p.awaitText("h1", "ready for a first message")
 	p.awaitText(".inbox", "Listening")
 	p.click("Push")
@@ -33,7 +33,7 @@ func consoleFirstPush(t *testing.T, b *browser) {
 	if got := p.evaluate(`document.querySelectorAll(".inbox li").length`); got != "2" {
 		t.Errorf("%s messages arrived, want 2, each once:\n%s", got, p.text(".inbox"))
 	}
-	p.expectClean(n.adminURL(""))
+	p.expectClean(n.AdminURL(""))
 
 	subscribeWithoutHeartbeats(n, "first")
 	subscribeWithoutHeartbeats(n, "second")
@@ -44,17 +44,17 @@ func consoleFirstPush(t *testing.T, b *browser) {
 // A support worker finds a key with the keyboard and sees the outcomes of its messages. Each change
 // takes two clicks and is recorded in the audit log with its reason.
 func consoleSupport(t *testing.T, b *browser) {
-	n := startNode(t, "--auth", "token")
+	n := StartNode(t, "--auth", "token")
 	key := "user/42 " + markupKey
 	path := "/v1/keys/" + url.PathEscape(key)
 	for _, payload := range []string{`{"text":"first"}`, `{"text":"second"}`} {
-		n.push(url.PathEscape(key), payload, "")
+		n.Push(url.PathEscape(key), payload, "")
 	}
-	n.push("other", "other", "")
-	doHTTP(t, "POST", n.adminURL(path+"/tokens"), `{"token":"t1"}`)
+	n.Push("other", "other", "")
+	DoHTTP(t, "POST", n.AdminURL(path+"/tokens"), `{"token":"t1"}`)
 	client := subscribeWithoutHeartbeats(n, key, "t1", "1.0")
 
-	p := b.openConsoleTab(t, n.adminURL("/"))
+	p := b.openConsoleTab(t, n.AdminURL("/"))
 	p.press("/")
 	p.insertText(key)
 	p.press("Enter")
@@ -103,15 +103,15 @@ func consoleSupport(t *testing.T, b *browser) {
 	p.expectClicks(1)
 	p.fill("main input", "other")
 	p.awaitText("tbody", "No actions are recorded for other")
-	p.expectClean(n.adminURL(""))
+	p.expectClean(n.AdminURL(""))
 }
 
 // Draining a node takes two clicks, and canceling the drain takes one.
 func consoleDrain(t *testing.T, b *browser) {
-	n := startNode(t, "--node", "n1", "--drain-delay", "1h")
+	n := StartNode(t, "--node", "n1", "--drain-delay", "1h")
 	subscribeWithoutHeartbeats(n, "a")
 	subscribeWithoutHeartbeats(n, "b")
-	p := b.openConsoleTab(t, n.adminURL("/"))
+	p := b.openConsoleTab(t, n.AdminURL("/"))
 	p.await(`/serves [23] connections/.test(document.querySelector("main").innerText)`)
 	p.click("Drain n1")
 	// The page's own connection may be counted for a moment.
@@ -122,7 +122,7 @@ func consoleDrain(t *testing.T, b *browser) {
 	p.click("Cancel drain of n1")
 	p.awaitText(".nodes", "serving")
 	p.expectClicks(1)
-	p.expectClean(n.adminURL(""))
+	p.expectClean(n.AdminURL(""))
 }
 
 // If the listener needs an API key, users sign in with one, and the console keeps it only in the
@@ -130,12 +130,12 @@ func consoleDrain(t *testing.T, b *browser) {
 func consoleSignIn(t *testing.T, b *browser) {
 	const full, reads = "a-secret-of-shop", "a-secret-of-watch"
 	keys := filepath.Join(t.TempDir(), "keys")
-	writeFile(t, keys, []byte("shop:"+full+"\n"))
-	n := startNode(t, "--api-keys-on-loopback", "--api-keys-file", keys, "--api-keys-read", "watch:"+reads)
-	if a := doHTTP(t, "POST", n.adminURL("/v1/push/k"), "secret payload", "X-API-Key", full); a.status != http.StatusOK {
-		t.Fatal(a.body)
+	WriteFile(t, keys, []byte("shop:"+full+"\n"))
+	n := StartNode(t, "--api-keys-on-loopback", "--api-keys-file", keys, "--api-keys-read", "watch:"+reads)
+	if a := DoHTTP(t, "POST", n.AdminURL("/v1/push/k"), "secret payload", "X-API-Key", full); a.Status != http.StatusOK {
+		t.Fatal(a.Body)
 	}
-	p := b.openConsoleTab(t, n.adminURL("/"))
+	p := b.openConsoleTab(t, n.AdminURL("/"))
 	p.awaitText("main", "This listener needs an API key")
 	p.fill("#secret", "a-wrong-secret")
 	p.press("Enter")
@@ -158,32 +158,32 @@ func consoleSignIn(t *testing.T, b *browser) {
 	p.fill("#secret", full)
 	p.press("Enter")
 	p.awaitText("#me", "shop")
-	p.openConsole(n.adminURL("/#/key/k"))
+	p.openConsole(n.AdminURL("/#/key/k"))
 	p.awaitText(".messages", "secret payload")
 
-	writeFile(t, keys, []byte("other:another-secret\n"))
-	n.reload(`msg="configuration reloaded"`)
+	WriteFile(t, keys, []byte("other:another-secret\n"))
+	n.Reload(`msg="configuration reloaded"`)
 	p.awaitText("main", "Your API key has been removed")
 	if strings.Contains(p.text("body"), "secret payload") {
 		t.Error("the page shows payloads although the API key has been removed")
 	}
-	p.expectClean(n.adminURL(""))
+	p.expectClean(n.AdminURL(""))
 }
 
 // When the node does not respond, the page says for how long, and marks its data as stale.
 func consoleNodeUnreachable(t *testing.T, b *browser) {
 	addr := testenv.FreeAddress(t)
-	n := startNode(t, "--admin", addr)
+	n := StartNode(t, "--admin", addr)
 	subscribeWithoutHeartbeats(n, "a")
 	subscribeWithoutHeartbeats(n, "b")
 	p := b.openConsoleTab(t, "http://"+addr+"/")
 	p.awaitText("h1", "Working")
-	n.kill()
+	n.Kill()
 	p.awaitText("#link", "No answer for")
 	p.awaitText("h1", "Not known")
 	p.await(`document.body.dataset.stale === "true"`)
 	p.await(`![...document.querySelectorAll(".act")].some(e => e.offsetParent)`)
-	startNodeIn(t, n.dir, "--admin", addr)
+	StartNodeIn(t, n.Dir, "--admin", addr)
 	p.awaitText("h1", "Working")
 	p.await(`document.body.dataset.stale === "false"`)
 }
@@ -191,8 +191,8 @@ func consoleNodeUnreachable(t *testing.T, b *browser) {
 // The content security policy makes the browser refuse to treat text as HTML or to contact other
 // servers.
 func consolePolicy(t *testing.T, b *browser) {
-	n := startNode(t)
-	p := b.openConsoleTab(t, n.adminURL("/"))
+	n := StartNode(t)
+	p := b.openConsoleTab(t, n.AdminURL("/"))
 	for _, attempt := range []string{
 		`document.body.innerHTML = "<b>x</b>"`, `document.write("x")`, `document.createElement("script").text = "1"`, `document.createElement("script").src = "/x.js"`,
 	} {
@@ -200,15 +200,15 @@ func consolePolicy(t *testing.T, b *browser) {
 			t.Errorf("%s is %s", attempt, got)
 		}
 	}
-	other := startNode(t)
-	if got := p.evaluate(`fetch(` + quoteJS(other.opsURL("/livez")) + `, {mode: "no-cors"}).then(() => "done", () => "refused")`); got != "refused" {
+	other := StartNode(t)
+	if got := p.evaluate(`fetch(` + quoteJS(other.OpsURL("/livez")) + `, {mode: "no-cors"}).then(() => "done", () => "refused")`); got != "refused" {
 		t.Errorf("a request to another server is %s", got)
 	}
 }
 
 // The console can be used with the keyboard alone.
 func consoleKeyboard(t *testing.T, b *browser) {
-	console := serveTroubledConsole(t, startNode(t))
+	console := serveTroubledConsole(t, StartNode(t))
 	p := b.openConsoleTab(t, console+"/")
 	for i, title := range []string{"Working, with 4 things to look at", "Connections", "Keys", "Try it", "Audit log"} {
 		p.press(string(rune('1' + i)))
@@ -229,9 +229,9 @@ func consoleKeyboard(t *testing.T, b *browser) {
 
 // After a change, the console loads the screen again. A click that has begun by then still counts.
 func consoleClickDuringRefresh(t *testing.T, b *browser) {
-	n := startNode(t)
-	n.push("k", "1", "")
-	p := b.openConsoleTab(t, n.adminURL("/#/key/k"))
+	n := StartNode(t)
+	n.Push("k", "1", "")
+	p := b.openConsoleTab(t, n.AdminURL("/#/key/k"))
 	p.evaluate(`{
 		const send = fetch;
 		var held = Promise.withResolvers(), sent = 0, answered = 0;

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// publicPaths has a request for every kind of public path that is not a WebSocket.
-var publicPaths = []struct{ method, path string }{
+// PublicPaths has a request for every kind of public path that is not a WebSocket.
+var PublicPaths = []struct{ method, path string }{
 	{"GET", "/1/msg/get?k=k&m=0"},
 	{"GET", "/time/get"},
 	{"GET", "/v1/sub/k"},
@@ -17,19 +17,19 @@ var publicPaths = []struct{ method, path string }{
 	{"POST", "/emulation"},
 }
 
-// requestHeaders sends a request without a body on a new connection, and returns the response
+// RequestHeaders sends a request without a body on a new connection, and returns the response
 // without waiting for the end of a stream.
-func (n *node) requestHeaders(method, path string, fields ...string) *http.Response {
-	n.t.Helper()
-	return dial(n.t, n.public[0]).requestHeaders(method, path, fields...)
+func (n *Node) RequestHeaders(method, path string, fields ...string) *http.Response {
+	n.T.Helper()
+	return Dial(n.T, n.Public[0]).RequestHeaders(method, path, fields...)
 }
 
-func (p *rawConn) requestHeaders(method, path string, fields ...string) *http.Response {
-	p.t.Helper()
-	p.trySend(strings.Join(append([]string{method + " " + path + " HTTP/1.1", "Host: localhost"}, fields...), "\r\n") + "\r\n\r\n")
-	response, err := http.ReadResponse(p.reader, nil)
+func (p *RawConn) RequestHeaders(method, path string, fields ...string) *http.Response {
+	p.T.Helper()
+	p.TrySend(strings.Join(append([]string{method + " " + path + " HTTP/1.1", "Host: localhost"}, fields...), "\r\n") + "\r\n\r\n")
+	response, err := http.ReadResponse(p.Reader, nil)
 	if err != nil {
-		p.t.Fatalf("%s %s: %v", method, path, err)
+		p.T.Fatalf("%s %s: %v", method, path, err)
 	}
 	return response
 }
@@ -37,11 +37,11 @@ func (p *rawConn) requestHeaders(method, path string, fields ...string) *http.Re
 func TestEveryPublicPathHasTheSameCORS(t *testing.T) {
 	t.Parallel()
 	const allowed, other = "https://shop.example", "https://other.example"
-	n := startNode(t, "--allowed-origins", allowed)
-	for _, tt := range publicPaths {
+	n := StartNode(t, "--allowed-origins", allowed)
+	for _, tt := range PublicPaths {
 		for _, method := range []string{tt.method, "OPTIONS"} {
 			for _, origin := range []string{allowed, other} {
-				r := n.requestHeaders(method, tt.path, "Origin: "+origin, "Access-Control-Request-Headers: authorization,x-trace")
+				r := n.RequestHeaders(method, tt.path, "Origin: "+origin, "Access-Control-Request-Headers: authorization,x-trace")
 				want := map[string]string{
 					"Access-Control-Allow-Origin": origin, "Access-Control-Allow-Credentials": "true",
 					"Access-Control-Expose-Headers": "Retry-After, Gopush-Position", "Vary": "Origin",

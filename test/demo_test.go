@@ -74,7 +74,7 @@ func TestDemoCleansUpAfterInterrupt(t *testing.T) {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			d := startDemo(t, "--devices", "20", "--rooms", "2", "--rate", "50", writeAwkwardText(t, 100))
-			eventually(t, fmt.Sprintf("%q said", row.at), func() bool { return strings.Contains(d.output.String(), row.at) })
+			Eventually(t, fmt.Sprintf("%q said", row.at), func() bool { return strings.Contains(d.output.String(), row.at) })
 			if err := d.cmd.Process.Signal(row.signal); err != nil {
 				t.Fatal(err)
 			}
@@ -90,9 +90,9 @@ func TestDemoCleansUpAfterInterrupt(t *testing.T) {
 type demoRun struct {
 	t      *testing.T
 	cmd    *exec.Cmd
-	output *syncBuffer // standard output and standard error
+	output *SyncBuffer // standard output and standard error
 	tmp    string      // its directory for temporary files
-	exited chan error  // receives the result of cmd.Wait
+	exited chan error  // receives the result of Cmd.Wait
 }
 
 func startDemo(t *testing.T, args ...string) *demoRun {
@@ -112,8 +112,8 @@ func startDemoCommand(t *testing.T, subcommand string, args ...string) *demoRun 
 		}
 		return isVariable
 	})
-	d := &demoRun{t: t, output: new(syncBuffer), tmp: t.TempDir(), exited: make(chan error, 1)}
-	d.cmd = exec.Command(binaryPath(), append([]string{subcommand}, args...)...)
+	d := &demoRun{t: t, output: new(SyncBuffer), tmp: t.TempDir(), exited: make(chan error, 1)}
+	d.cmd = exec.Command(BinaryPath(), append([]string{subcommand}, args...)...)
 	// The demo must not pass GOPUSH_AUTH on to its node.
 	d.cmd.Env = append(append(os.Environ(), "TMPDIR="+d.tmp, "GOPUSH_AUTH=token"), env...)
 	d.cmd.Stdout, d.cmd.Stderr = d.output, d.output
@@ -133,8 +133,8 @@ func (d *demoRun) wait() int {
 		if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 			d.t.Fatal(err)
 		}
-	case <-time.After(3 * waitTimeout):
-		d.t.Fatalf("gopush demo: still there after %v:\n%s", 3*waitTimeout, d.output)
+	case <-time.After(3 * WaitTimeout):
+		d.t.Fatalf("gopush demo: still there after %v:\n%s", 3*WaitTimeout, d.output)
 	}
 	return d.cmd.ProcessState.ExitCode()
 }

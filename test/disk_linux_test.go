@@ -14,8 +14,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// mountSmallDisk mounts a tmpfs of size MiB and returns its path.
-func mountSmallDisk(t *testing.T, size int) string {
+// MountSmallDisk mounts a tmpfs of size MiB and returns its path.
+func MountSmallDisk(t *testing.T, size int) string {
 	t.Helper()
 	testenv.Root(t)
 	dir := t.TempDir()
@@ -30,8 +30,8 @@ func mountSmallDisk(t *testing.T, size int) string {
 	return dir
 }
 
-// fillDisk writes a file until it has size bytes, or the disk is full.
-func fillDisk(t *testing.T, name string, size int) {
+// FillDisk writes a file until it has size bytes, or the disk is full.
+func FillDisk(t *testing.T, name string, size int) {
 	t.Helper()
 	f, err := os.Create(name)
 	if err != nil {
@@ -53,94 +53,94 @@ func fillDisk(t *testing.T, name string, size int) {
 // working. It recovers by itself when space is freed.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	dir := mountSmallDisk(t, 48)
-	n := startNodeIn(t, dir)
+	dir := MountSmallDisk(t, 48)
+	n := StartNodeIn(t, dir)
 	file := filepath.Join(dir, "fill")
 	expectRejectsWhileFull(t, n, "no space left on device",
-		func() { fillDisk(t, file, 1<<30) },
+		func() { FillDisk(t, file, 1<<30) },
 		func() { os.Remove(file) })
 }
 
 // The node behaves as on a full disk as soon as less than min_free_bytes is free.
 func TestMinFreeBytes(t *testing.T) {
 	t.Parallel()
-	dir := mountSmallDisk(t, 64)
-	n := startNodeIn(t, dir, "--min-free-bytes", "16MiB")
+	dir := MountSmallDisk(t, 64)
+	n := StartNodeIn(t, dir, "--min-free-bytes", "16MiB")
 	file := filepath.Join(dir, "fill")
 	expectRejectsWhileFull(t, n, "min_free_bytes is 16777216",
-		func() { fillDisk(t, file, 48<<20) }, // This leaves less than 16 MiB.
+		func() { FillDisk(t, file, 48<<20) }, // This leaves less than 16 MiB.
 		func() { os.Remove(file) })
 }
 
 // expectRejectsWhileFull checks that n works at first, rejects stored pushes with reason after fill
 // is called, and recovers after free is called.
-func expectRejectsWhileFull(t *testing.T, n *node, reason string, fill, free func()) {
-	d := &diskTest{n: n, subscriber: n.subscribe("k", "", "1", "0")}
+func expectRejectsWhileFull(t *testing.T, n *Node, reason string, fill, free func()) {
+	d := &diskTest{n: n, subscriber: n.Subscribe("k", "", "1", "0")}
 	for range 20 {
-		if a := d.store(t); a.status != http.StatusOK {
-			t.Fatalf("refused with room on the disk: %d %s", a.status, a.body)
+		if a := d.store(t); a.Status != http.StatusOK {
+			t.Fatalf("refused with room on the disk: %d %s", a.Status, a.Body)
 		}
 	}
 	fill()
-	var refused response
+	var refused Response
 	// The first failed push may have an unknown outcome instead.
-	eventually(t, "a push is refused because of the disk", func() bool {
+	Eventually(t, "a push is refused because of the disk", func() bool {
 		refused = d.store(t)
-		return refused.status == http.StatusServiceUnavailable && strings.Contains(refused.body, reason)
+		return refused.Status == http.StatusServiceUnavailable && strings.Contains(refused.Body, reason)
 	})
-	if !strings.Contains(refused.body, `"code":"unavailable"`) {
-		t.Errorf("refused with %s, want the code unavailable", refused.body)
+	if !strings.Contains(refused.Body, `"code":"unavailable"`) {
+		t.Errorf("refused with %s, want the code unavailable", refused.Body)
 	}
-	if a := doHTTP(t, "POST", n.adminURL("/1/admin/push/private?key=k&expire=600"), "1"); a.body != `{"ret":65535}` {
-		t.Errorf("the legacy push is answered %d %s, want ret 65535", a.status, a.body)
+	if a := DoHTTP(t, "POST", n.AdminURL("/1/admin/push/private?key=k&expire=600"), "1"); a.Body != `{"ret":65535}` {
+		t.Errorf("the legacy push is answered %d %s, want ret 65535", a.Status, a.Body)
 	}
 	if got := xadd(n, "k", "x"); !strings.HasPrefix(got, "-ERR nothing was done, try again later") {
 		t.Errorf("XADD is answered %q, want an error that says that nothing was done", got)
 	}
 	expectReady(t, n, http.StatusServiceUnavailable, reason)
-	if a := doHTTP(t, "GET", n.opsURL("/livez"), ""); a.status != http.StatusOK {
-		t.Errorf("/livez answers %d %s, want 200: a restart mends nothing", a.status, a.body)
+	if a := DoHTTP(t, "GET", n.OpsURL("/livez"), ""); a.Status != http.StatusOK {
+		t.Errorf("/livez answers %d %s, want 200: a restart mends nothing", a.Status, a.Body)
 	}
-	n.push("k", `"live"`, "?expire=0")
+	n.Push("k", `"live"`, "?expire=0")
 	d.expect(t, `"live"`)
 	d.check(t, n)
 
 	free()
-	eventually(t, "a push is stored again", func() bool { return d.store(t).status == http.StatusOK })
-	eventually(t, "the node is ready again", func() bool { return doHTTP(t, "GET", n.opsURL("/readyz"), "").status == http.StatusOK })
+	Eventually(t, "a push is stored again", func() bool { return d.store(t).Status == http.StatusOK })
+	Eventually(t, "the node is ready again", func() bool { return DoHTTP(t, "GET", n.OpsURL("/readyz"), "").Status == http.StatusOK })
 	d.check(t, n)
-	d.check(t, n.restart())
+	d.check(t, n.Restart())
 }
 
 // xadd stores a message with XADD and returns the first line of the reply.
-func xadd(n *node, key, payload string) string {
-	n.t.Helper()
-	p := dial(n.t, n.admin[0])
+func xadd(n *Node, key, payload string) string {
+	n.T.Helper()
+	p := Dial(n.T, n.Admin[0])
 	defer p.Close()
-	p.send(encodeCommand("XADD", key, "*", "msg", payload))
-	line, err := p.reader.ReadString('\n')
+	p.Send(EncodeCommand("XADD", key, "*", "msg", payload))
+	line, err := p.Reader.ReadString('\n')
 	if err != nil {
-		n.t.Fatalf("XADD: %v", err)
+		n.T.Fatalf("XADD: %v", err)
 	}
 	return strings.TrimSpace(line)
 }
 
 // diskTest pushes messages and records which ones were acknowledged.
 type diskTest struct {
-	n          *node
-	subscriber *rawConn
+	n          *Node
+	subscriber *RawConn
 	pushed     int
 	kept       []string
 }
 
 // store pushes a stored message. If the push is acknowledged, it checks that the subscriber
 // receives the message.
-func (d *diskTest) store(t *testing.T) response {
+func (d *diskTest) store(t *testing.T) Response {
 	t.Helper()
 	d.pushed++
 	payload := fmt.Sprintf(`"%d %s"`, d.pushed, strings.Repeat("x", 20_000))
-	a := doHTTP(t, "POST", d.n.adminURL("/v1/push/k?expire=600"), payload)
-	if a.status == http.StatusOK {
+	a := DoHTTP(t, "POST", d.n.AdminURL("/v1/push/k?expire=600"), payload)
+	if a.Status == http.StatusOK {
 		d.kept = append(d.kept, payload)
 		d.expect(t, payload)
 	}
@@ -152,7 +152,7 @@ func (d *diskTest) store(t *testing.T) response {
 func (d *diskTest) expect(t *testing.T, payload string) {
 	t.Helper()
 	for {
-		m := d.subscriber.next()
+		m := d.subscriber.Next()
 		if string(m.Msg) == payload {
 			return
 		}
@@ -163,11 +163,11 @@ func (d *diskTest) expect(t *testing.T, payload string) {
 }
 
 // check verifies that all acknowledged messages can be read from n, in order.
-func (d *diskTest) check(t *testing.T, n *node) {
+func (d *diskTest) check(t *testing.T, n *Node) {
 	t.Helper()
 	left := d.kept
-	for _, m := range n.storedMessages("k") {
-		if len(left) > 0 && m.payload == left[0] {
+	for _, m := range n.StoredMessages("k") {
+		if len(left) > 0 && m.Payload == left[0] {
 			left = left[1:]
 		}
 	}
@@ -176,10 +176,10 @@ func (d *diskTest) check(t *testing.T, n *node) {
 	}
 }
 
-// expectReady checks the answer of /readyz.
-func expectReady(t *testing.T, n *node, status int, reason string) {
+// ExpectReady checks the answer of /readyz.
+func expectReady(t *testing.T, n *Node, status int, reason string) {
 	t.Helper()
-	if a := doHTTP(t, "GET", n.opsURL("/readyz"), ""); a.status != status || !strings.Contains(a.body, reason) {
-		t.Errorf("/readyz answers %d %s, want %d and %q", a.status, a.body, status, reason)
+	if a := DoHTTP(t, "GET", n.OpsURL("/readyz"), ""); a.Status != status || !strings.Contains(a.Body, reason) {
+		t.Errorf("/readyz answers %d %s, want %d and %q", a.Status, a.Body, status, reason)
 	}
 }

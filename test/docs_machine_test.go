@@ -33,7 +33,7 @@ func newSandbox(t *testing.T) *sandbox {
 	if err := os.Mkdir(bin, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(binaryPath(), filepath.Join(bin, "gopush")); err != nil {
+	if err := os.Symlink(BinaryPath(), filepath.Join(bin, "gopush")); err != nil {
 		t.Fatal(err)
 	}
 	// The binary is already built, so "make build" does nothing.
@@ -81,28 +81,28 @@ func (m *sandbox) command(argv ...string) *exec.Cmd {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir = m.dir
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Join(m.dir, "bin")+":"+os.Getenv("PATH"))
-	setProcessGroup(cmd)
+	SetProcessGroup(cmd)
 	return cmd
 }
 
 // run runs a script to its end and returns what it printed.
 func (m *sandbox) run(script string) string {
 	m.t.Helper()
-	return runToEnd(m.t, m.command("sh", "-c", script))
+	return RunToEnd(m.t, m.command("sh", "-c", script))
 }
 
 // serve starts a node with the default addresses, and waits until it is ready.
-func (m *sandbox) serve(flags ...string) *process {
+func (m *sandbox) serve(flags ...string) *Process {
 	m.t.Helper()
-	r := startProcess(m.t, m.command(append([]string{"gopush", "serve", "--min-free-bytes", "0"}, flags...)...))
-	r.await("Try in another terminal:")
+	r := StartProcess(m.t, m.command(append([]string{"gopush", "serve", "--min-free-bytes", "0"}, flags...)...))
+	r.Await("Try in another terminal:")
 	return r
 }
 
-// runToEnd runs a program to its end and returns what it printed.
-func runToEnd(t *testing.T, cmd *exec.Cmd) string {
+// RunToEnd runs a program to its end and returns what it printed.
+func RunToEnd(t *testing.T, cmd *exec.Cmd) string {
 	t.Helper()
-	printed := new(syncBuffer)
+	printed := new(SyncBuffer)
 	cmd.Stdout, cmd.Stderr = printed, printed
 	err := cmd.Start()
 	if err == nil {
@@ -117,20 +117,20 @@ func runToEnd(t *testing.T, cmd *exec.Cmd) string {
 
 // killLater kills cmd after a timeout, unless the caller stops the returned timer first.
 func killLater(cmd *exec.Cmd) *time.Timer {
-	return time.AfterFunc(3*waitTimeout, func() { killProcessGroup(cmd) })
+	return time.AfterFunc(3*WaitTimeout, func() { killProcessGroup(cmd) })
 }
 
-// process is a program that runs until it is killed.
-type process struct {
+// Process is a program that runs until it is killed.
+type Process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
 	lines  *bufio.Scanner
-	stderr *syncBuffer // standard error
+	stderr *SyncBuffer // standard error
 }
 
-func startProcess(t *testing.T, cmd *exec.Cmd) *process {
+func StartProcess(t *testing.T, cmd *exec.Cmd) *Process {
 	t.Helper()
-	r := &process{t: t, cmd: cmd, stderr: new(syncBuffer)}
+	r := &Process{t: t, cmd: cmd, stderr: new(SyncBuffer)}
 	stdout, err := cmd.StdoutPipe()
 	cmd.Stderr = r.stderr
 	if err == nil {
@@ -140,23 +140,23 @@ func startProcess(t *testing.T, cmd *exec.Cmd) *process {
 		t.Fatal(err)
 	}
 	r.lines = bufio.NewScanner(stdout)
-	t.Cleanup(r.kill)
+	t.Cleanup(r.Kill)
 	return r
 }
 
-// expect reads exactly these lines. ID stands for the ID of a message.
-func (r *process) expect(lines ...string) {
+// Expect reads exactly these lines. ID stands for the ID of a message.
+func (r *Process) Expect(lines ...string) {
 	r.t.Helper()
 	defer killLater(r.cmd).Stop()
 	for _, want := range lines {
-		if !r.lines.Scan() || withoutIDs(r.lines.Text()) != want {
+		if !r.lines.Scan() || WithoutIDs(r.lines.Text()) != want {
 			r.t.Fatalf("%v printed %q, want %q; it says:\n%s", r.cmd, r.lines.Text(), want, r.stderr)
 		}
 	}
 }
 
-// await reads the output until it has seen each of the given lines, in order.
-func (r *process) await(lines ...string) {
+// Await reads the output until it has seen each of the given lines, in order.
+func (r *Process) Await(lines ...string) {
 	r.t.Helper()
 	defer killLater(r.cmd).Stop()
 	var seen []string
@@ -173,13 +173,13 @@ func (r *process) await(lines ...string) {
 	}
 }
 
-var messageIDPattern = regexp.MustCompile(`\b(\d{13}-\d{1,4}|\d{17})\b`)
+var MessageIDPattern = regexp.MustCompile(`\b(\d{13}-\d{1,4}|\d{17})\b`)
 
-// withoutIDs replaces each message ID in text with "ID".
-func withoutIDs(text string) string { return messageIDPattern.ReplaceAllString(text, "ID") }
+// WithoutIDs replaces each message ID in text with "ID".
+func WithoutIDs(text string) string { return MessageIDPattern.ReplaceAllString(text, "ID") }
 
-// kill ends the program and its children as kill -9 does.
-func (r *process) kill() {
+// Kill ends the program and its children as kill -9 does.
+func (r *Process) Kill() {
 	killProcessGroup(r.cmd)
 	_ = r.cmd.Wait()
 }

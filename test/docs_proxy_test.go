@@ -18,40 +18,40 @@ func TestDocsHAProxy(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "haproxy")
 	m := newSandbox(t)
-	cert, key, _ := selfSigned(t, m.dir)
-	config := strings.ReplaceAll(docsBlock(t, "docs/operate.md", "haproxy proxy"), "/etc/haproxy/push.pem", filepath.Join(m.dir, "both.pem"))
+	cert, key, _ := SelfSigned(t, m.dir)
+	config := strings.ReplaceAll(DocsBlock(t, "docs/operate.md", "haproxy proxy"), "/etc/haproxy/push.pem", filepath.Join(m.dir, "both.pem"))
 	if err := os.WriteFile(filepath.Join(m.dir, "haproxy.cfg"), []byte(config), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	m.run("cat " + cert + " " + key + " > both.pem")
 	m.serve("--auth", "token", "--trusted-proxies", "127.0.0.2/32")
-	startProcess(t, m.command("haproxy", "-db", "-f", "haproxy.cfg"))
+	StartProcess(t, m.command("haproxy", "-db", "-f", "haproxy.cfg"))
 
-	subscriber := startProcess(t, m.command("sh", "-c", "GOPUSH_TOKEN=$(gopush token hello) exec gopush sub --addr wss://127.0.0.1 --tls-ca "+cert+" hello"))
-	eventually(t, "the subscriber is connected", func() bool {
+	subscriber := StartProcess(t, m.command("sh", "-c", "GOPUSH_TOKEN=$(gopush token hello) exec gopush sub --addr wss://127.0.0.1 --tls-ca "+cert+" hello"))
+	Eventually(t, "the subscriber is connected", func() bool {
 		return strings.Contains(m.run("curl -sS http://127.0.0.1:6970/v1/keys/hello"), `"subscribers":1`)
 	})
 	m.run("gopush push hello 'through the proxy'")
-	subscriber.expect("through the proxy")
+	subscriber.Expect("through the proxy")
 }
 
 // Browsers open only six EventSources to a host that does not speak HTTP/2.
 func TestDocsProxiesSpeakHTTP2(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	n.push("k", "1", "")
+	n := StartNode(t)
+	n.Push("k", "1", "")
 	dir := t.TempDir()
-	cert, key, pool := selfSigned(t, dir)
+	cert, key, pool := SelfSigned(t, dir)
 	both := filepath.Join(dir, "both.pem")
-	runToEnd(t, exec.Command("sh", "-c", "cat "+cert+" "+key+" > "+both))
+	RunToEnd(t, exec.Command("sh", "-c", "cat "+cert+" "+key+" > "+both))
 	for name, run := range map[string]func(t *testing.T, addr string){
 		"nginx": func(t *testing.T, addr string) {
-			site := strings.NewReplacer("listen 443", "listen "+addr, "/etc/nginx/push.pem", cert, "/etc/nginx/push.key", key, "/var/log/nginx", t.TempDir(), "127.0.0.1:6969", n.public[0])
-			runNginx(t, t.TempDir(), site.Replace(docsBlock(t, "docs/operate.md", "nginx proxy")), addr)
+			site := strings.NewReplacer("listen 443", "listen "+addr, "/etc/nginx/push.pem", cert, "/etc/nginx/push.key", key, "/var/log/nginx", t.TempDir(), "127.0.0.1:6969", n.Public[0])
+			RunNginx(t, t.TempDir(), site.Replace(DocsBlock(t, "docs/operate.md", "nginx proxy")), addr)
 		},
 		"haproxy": func(t *testing.T, addr string) {
-			config := strings.NewReplacer("bind :443", "bind "+addr, "/etc/haproxy/push.pem", both, "log /dev/log", "log stdout format raw", "127.0.0.1:6969", n.public[0])
-			runHAProxy(t, config.Replace(docsBlock(t, "docs/operate.md", "haproxy proxy")), addr)
+			config := strings.NewReplacer("bind :443", "bind "+addr, "/etc/haproxy/push.pem", both, "log /dev/log", "log stdout format raw", "127.0.0.1:6969", n.Public[0])
+			RunHAProxy(t, config.Replace(DocsBlock(t, "docs/operate.md", "haproxy proxy")), addr)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

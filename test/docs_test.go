@@ -9,9 +9,9 @@ import (
 	"gopush/internal/testenv"
 )
 
-// docsBlock returns the code block of a manual page whose opening ``` is followed by fence, such as
+// DocsBlock returns the code block of a manual page whose opening ``` is followed by fence, such as
 // "sh push".
-func docsBlock(t *testing.T, page, fence string) string {
+func DocsBlock(t *testing.T, page, fence string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("..", page))
 	if err != nil {
@@ -38,39 +38,39 @@ func docsProgram(t *testing.T, name string) string {
 func TestDocsReadme(t *testing.T) {
 	t.Parallel()
 	m := newSandbox(t)
-	startProcess(t, m.command("sh", "-c", docsBlock(t, "README.md", "sh try"))).await("stored while nobody was connected", `{"text":"hi"}`)
+	StartProcess(t, m.command("sh", "-c", DocsBlock(t, "README.md", "sh try"))).Await("stored while nobody was connected", `{"text":"hi"}`)
 }
 
 func TestDocsStart(t *testing.T) {
 	t.Parallel()
 	m := newSandbox(t)
 	node := m.serve()
-	m.run(docsBlock(t, "docs/start.md", "sh push"))
-	first, second := m.run(docsBlock(t, "docs/start.md", "sh retry")), m.run(docsBlock(t, "docs/start.md", "sh retry"))
-	if id := messageIDPattern.FindString(first); id == "" || !strings.Contains(second, id) {
+	m.run(DocsBlock(t, "docs/start.md", "sh push"))
+	first, second := m.run(DocsBlock(t, "docs/start.md", "sh retry")), m.run(DocsBlock(t, "docs/start.md", "sh retry"))
+	if id := MessageIDPattern.FindString(first); id == "" || !strings.Contains(second, id) {
 		t.Errorf("a repeated push is answered %s and %s, want one ID", first, second)
 	}
-	program := startProcess(t, m.program("docs/start.md", "go", "subscribe"))
-	app := m.command("node", "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+docsBlock(t, "docs/start.md", "js sdk"))
+	program := StartProcess(t, m.program("docs/start.md", "go", "subscribe"))
+	app := m.command("node", "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+DocsBlock(t, "docs/start.md", "js sdk"))
 	app.Dir = "clients/centrifuge"
-	sdk := startProcess(t, app)
-	sdk.expect("ID { text: 'hi' }", "ID { paid: 17 }")
-	program.expect(`ID {"text":"hi"}`, `ID {"paid":17}`)
+	sdk := StartProcess(t, app)
+	sdk.Expect("ID { text: 'hi' }", "ID { paid: 17 }")
+	program.Expect(`ID {"text":"hi"}`, `ID {"paid":17}`)
 
-	node.kill()
+	node.Kill()
 	m.serve()
 	m.run("gopush push user-17 'after a crash'")
-	sdk.expect("ID after a crash")
-	program.expect("ID after a crash")
+	sdk.Expect("ID after a crash")
+	program.Expect("ID after a crash")
 }
 
-// The push examples of docs/startProgram.md need only the standard library of their language.
+// The push examples of docs/StartProgram.md need only the standard library of their language.
 func TestDocsStartPushes(t *testing.T) {
 	t.Parallel()
 	m := newSandbox(t)
 	m.serve()
 	for lang, want := range map[string]string{"js": "from Node", "python": "from Python"} {
-		if answer := runToEnd(t, m.program("docs/start.md", lang, "push")); !strings.Contains(answer, `"stored":true`) {
+		if answer := RunToEnd(t, m.program("docs/start.md", lang, "push")); !strings.Contains(answer, `"stored":true`) {
 			t.Errorf("the program in %s printed %s", lang, answer)
 		}
 		if stored := m.run("curl -sS http://127.0.0.1:6970/v1/keys/user-17/messages"); !strings.Contains(stored, `"payload":{"text":"`+want+`"}`) {
@@ -83,54 +83,54 @@ func TestDocsTokens(t *testing.T) {
 	t.Parallel()
 	m := newSandbox(t)
 	m.serve("--auth", "token")
-	printed := m.run(docsBlock(t, "docs/start.md", "sh tokens"))
+	printed := m.run(DocsBlock(t, "docs/start.md", "sh tokens"))
 	if !strings.Contains(printed, `{"token":"`) || !strings.Contains(printed, `"revoked":1`) {
 		t.Errorf("the commands about tokens printed\n%s", printed)
 	}
-	subscriber := startProcess(t, m.command("sh", "-c", docsBlock(t, "docs/start.md", "sh token")))
-	eventually(t, "the subscriber with a token is connected", func() bool {
+	subscriber := StartProcess(t, m.command("sh", "-c", DocsBlock(t, "docs/start.md", "sh token")))
+	Eventually(t, "the subscriber with a token is connected", func() bool {
 		return strings.Contains(m.run("curl -sS http://127.0.0.1:6970/v1/keys/user-17"), `"subscribers":1`)
 	})
 	m.run("gopush push user-17 'for the user'")
-	subscriber.expect("for the user")
+	subscriber.Expect("for the user")
 }
 
-// TestDocsClusterTry runs the single-machine cluster of docs/cluster.md.
+// TestDocsClusterTry runs the single-machine cluster of docs/Cluster.md.
 func TestDocsClusterTry(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
 	m := newSandbox(t)
-	if printed := m.run(docsBlock(t, "docs/cluster.md", "sh try")); !strings.Contains(printed, "\nacross nodes\n") {
+	if printed := m.run(DocsBlock(t, "docs/cluster.md", "sh try")); !strings.Contains(printed, "\nacross nodes\n") {
 		t.Errorf("the third node's subscriber got nothing:\n%s", printed)
 	}
 }
 
-// TestDocsClusterNodes runs the cluster of docs/cluster.md that has one machine per node.
+// TestDocsClusterNodes runs the cluster of docs/Cluster.md that has one machine per node.
 func TestDocsClusterNodes(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
 	m := newSandbox(t)
 	here := strings.NewReplacer("/etc/gopush", m.dir)
-	m.run(here.Replace(docsBlock(t, "docs/cluster.md", "sh secrets")))
+	m.run(here.Replace(DocsBlock(t, "docs/cluster.md", "sh secrets")))
 	for _, ip := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.9"} {
 		m.run("ip addr add " + ip + "/32 dev lo")
 	}
-	startProcess(t, m.command("sh", "-c", `exec redis-server --bind 10.0.0.9 --save '' --requirepass "$(cat redis-password)"`))
-	var nodes []*process
+	StartProcess(t, m.command("sh", "-c", `exec redis-server --bind 10.0.0.9 --save '' --requirepass "$(cat redis-password)"`))
+	var nodes []*Process
 	for _, n := range []string{"1", "2", "3"} {
-		text := here.Replace(docsBlock(t, "docs/cluster.md", "toml node"))
+		text := here.Replace(DocsBlock(t, "docs/cluster.md", "toml node"))
 		text = strings.NewReplacer(`"n1"`, `"n`+n+`"`, `["10.0.0.1:`, `["10.0.0.`+n+`:`, `":6969"`, `"10.0.0.`+n+`:6969"`).Replace(text)
 		file := filepath.Join(m.dir, "n"+n+".toml")
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		nodes = append(nodes, startProcess(t, m.command("gopush", "serve", "--config", file)))
+		nodes = append(nodes, StartProcess(t, m.command("gopush", "serve", "--config", file)))
 	}
 	for _, n := range nodes {
-		n.await("Try in another terminal:")
+		n.Await("Try in another terminal:")
 	}
 	secret := strings.TrimSpace(m.run("cut -d : -f 2 api-keys"))
-	if printed := m.run(strings.ReplaceAll(docsBlock(t, "docs/cluster.md", "sh drain"), "SECRET", secret)); !strings.Contains(printed, `"phase":`) {
+	if printed := m.run(strings.ReplaceAll(DocsBlock(t, "docs/cluster.md", "sh drain"), "SECRET", secret)); !strings.Contains(printed, `"phase":`) {
 		t.Errorf("the command that drains a node printed\n%s", printed)
 	}
 }
@@ -142,6 +142,6 @@ func TestDocsRedisLogin(t *testing.T) {
 	m := newSandbox(t)
 	m.serve("--auth", "token", "--api-keys", "backend:a-long-secret")
 	token := strings.TrimSpace(m.run("GOPUSH_API_KEY=a-long-secret gopush token hello"))
-	commands := strings.NewReplacer("push.example.com", "127.0.0.1", "SECRET", "a-long-secret", "TOKEN", token).Replace(docsBlock(t, redisPage, "sh login"))
-	startProcess(t, m.command("sh", "-c", commands)).await("0", "subscribe", "hello", "1")
+	commands := strings.NewReplacer("push.example.com", "127.0.0.1", "SECRET", "a-long-secret", "TOKEN", token).Replace(DocsBlock(t, redisPage, "sh login"))
+	StartProcess(t, m.command("sh", "-c", commands)).Await("0", "subscribe", "hello", "1")
 }

@@ -11,12 +11,12 @@ import (
 // some other cause.
 func TestOversizedCommandErrorNamesLimit(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store", "memory")
+	n := StartNode(t, "--store", "memory")
 	for size, want := range map[int]string{10 << 10: `"session"`, 100 << 10: "a command over HTTP may have 64 KiB", 1100 << 10: "the request is larger than a WebSocket message may be"} {
 		body := fmt.Sprintf(`{"session":"AAAA","node":"","data":"%s"}`, strings.Repeat("x", size))
-		a := doHTTP(t, http.MethodPost, n.publicURL("/emulation"), body)
-		if !strings.Contains(a.body, want) {
-			t.Errorf("a body of %d bytes is answered with %d %s, want %s", len(body), a.status, a.body, want)
+		a := DoHTTP(t, http.MethodPost, n.PublicURL("/emulation"), body)
+		if !strings.Contains(a.Body, want) {
+			t.Errorf("a body of %d bytes is answered with %d %s, want %s", len(body), a.Status, a.Body, want)
 		}
 	}
 }

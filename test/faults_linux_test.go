@@ -17,16 +17,16 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// faultyNode is a node that accepts fault injection commands.
-type faultyNode struct {
-	*node
+// FaultyNode is a node that accepts fault injection commands.
+type FaultyNode struct {
+	*Node
 	socket string
 }
 
-// startFaultyNode starts a node with fault injection and a store in dir. If promise names a
+// StartFaultyNode starts a node with fault injection and a store in dir. If promise names a
 // guarantee, such as "sync", the node deliberately violates it. If losesPower is true, data that
 // was not synced is lost when the process ends.
-func startFaultyNode(t *testing.T, promise, dir string, losesPower bool, flags ...string) faultyNode {
+func StartFaultyNode(t *testing.T, promise, dir string, losesPower bool, flags ...string) FaultyNode {
 	t.Helper()
 	testenv.Slow(t) // It builds a second binary.
 	path := server.FaultBinary(t)
@@ -35,27 +35,27 @@ func startFaultyNode(t *testing.T, promise, dir string, losesPower bool, flags .
 	if losesPower {
 		program = append(program, "PROOF_POWER_LOSS=1")
 	}
-	return faultyNode{startProgram(t, dir, append(program, path), flags...), socket}
+	return FaultyNode{StartProgram(t, dir, append(program, path), flags...), socket}
 }
 
-// inject sends the node a command that injects or clears a fault. After a "power" command, it waits
+// Inject sends the node a command that injects or clears a fault. After a "power" command, it waits
 // until the process has ended.
-func (b faultyNode) inject(order string) {
-	b.t.Helper()
+func (b FaultyNode) Inject(order string) {
+	b.T.Helper()
 	c, err := net.Dial("unix", b.socket)
 	if err != nil {
-		b.t.Fatal(err)
+		b.T.Fatal(err)
 	}
 	defer c.Close()
-	if err := c.SetDeadline(time.Now().Add(waitTimeout)); err != nil {
-		b.t.Fatal(err)
+	if err := c.SetDeadline(time.Now().Add(WaitTimeout)); err != nil {
+		b.T.Fatal(err)
 	}
 	fmt.Fprintln(c, order)
 	if answer, err := bufio.NewReader(c).ReadString('\n'); answer != "ok\n" && !strings.HasPrefix(order, "power") {
-		b.t.Fatalf("%s: answered %q, %v", order, answer, err)
+		b.T.Fatalf("%s: answered %q, %v", order, answer, err)
 	}
 	if strings.HasPrefix(order, "power") {
-		<-b.process.Exited()
+		<-b.Process.Exited()
 	}
 }
 
@@ -70,8 +70,8 @@ func TestDiskErrors(t *testing.T) {
 	} {
 		t.Run(c.order, func(t *testing.T) {
 			t.Parallel()
-			b := startFaultyNode(t, "", t.TempDir(), false)
-			expectRejectsWhileFull(t, b.node, c.reason, func() { b.inject(c.order) }, func() { b.inject("fail none") })
+			b := StartFaultyNode(t, "", t.TempDir(), false)
+			expectRejectsWhileFull(t, b.Node, c.reason, func() { b.Inject(c.order) }, func() { b.Inject("fail none") })
 		})
 	}
 }
@@ -79,18 +79,18 @@ func TestDiskErrors(t *testing.T) {
 // Intermittent disk errors during pushes lose no acknowledged message.
 func TestIntermittentDiskErrors(t *testing.T) {
 	t.Parallel()
-	b := startFaultyNode(t, "", t.TempDir(), true, "--max-stored-per-key", "100000")
-	d := &diskTest{n: b.node, subscriber: b.subscribe("k", "", "1", "0")}
+	b := StartFaultyNode(t, "", t.TempDir(), true, "--max-stored-per-key", "100000")
+	d := &diskTest{n: b.Node, subscriber: b.Subscribe("k", "", "1", "0")}
 	for i := range 15 {
-		b.inject([]string{"fail sync EIO", "fail write EIO", "fail read,write,sync EIO", "fail write ENOSPC", "slow 20ms"}[i%5])
+		b.Inject([]string{"fail sync EIO", "fail write EIO", "fail read,write,sync EIO", "fail write ENOSPC", "slow 20ms"}[i%5])
 		d.store(t)
 		d.store(t)
-		b.inject("fail none")
-		eventually(t, "a push is stored again", func() bool { return d.store(t).status == http.StatusOK })
+		b.Inject("fail none")
+		Eventually(t, "a push is stored again", func() bool { return d.store(t).Status == http.StatusOK })
 	}
-	d.check(t, b.node)
-	b.inject("power 50")
-	d.check(t, startNodeIn(t, b.dir))
+	d.check(t, b.Node)
+	b.Inject("power 50")
+	d.check(t, StartNodeIn(t, b.Dir))
 }
 
 // While the disk stalls, unstored messages are delivered and stored pushes wait. A stored push
@@ -99,15 +99,15 @@ func TestStalledDisk(t *testing.T) {
 	t.Parallel()
 	t.Run("for less than store_timeout", func(t *testing.T) {
 		t.Parallel()
-		b := startFaultyNode(t, "", t.TempDir(), false, "--store-timeout", "5m")
-		d := &diskTest{n: b.node, subscriber: b.subscribe("k", "", "1", "0")}
+		b := StartFaultyNode(t, "", t.TempDir(), false, "--store-timeout", "5m")
+		d := &diskTest{n: b.Node, subscriber: b.Subscribe("k", "", "1", "0")}
 		d.store(t)
-		b.inject("stall on")
+		b.Inject("stall on")
 		stored := make(chan error, 1)
-		go func() { stored <- b.tryPush("other", `"stored"`, "?expire=600") }()
+		go func() { stored <- b.TryPush("other", `"stored"`, "?expire=600") }()
 		for i := range 20 {
 			live := fmt.Sprintf(`"live %d"`, i)
-			b.push("k", live, "?expire=0")
+			b.Push("k", live, "?expire=0")
 			d.expect(t, live)
 		}
 		select {
@@ -115,29 +115,29 @@ func TestStalledDisk(t *testing.T) {
 			t.Errorf("a push that is to be stored was answered while the disk stalled: %v", err)
 		default:
 		}
-		b.inject("stall off")
+		b.Inject("stall off")
 		if err := <-stored; err != nil {
 			t.Errorf("a push that waited for the disk: %v", err)
 		}
-		b.expectInfo("other", 1, 0)
-		d.check(t, b.node)
+		b.ExpectInfo("other", 1, 0)
+		d.check(t, b.Node)
 	})
 	t.Run("for longer", func(t *testing.T) {
 		t.Parallel()
-		b := startFaultyNode(t, "", t.TempDir(), false, "--store-timeout", "200ms")
-		d := &diskTest{n: b.node, subscriber: b.subscribe("k", "", "1", "0")}
+		b := StartFaultyNode(t, "", t.TempDir(), false, "--store-timeout", "200ms")
+		d := &diskTest{n: b.Node, subscriber: b.Subscribe("k", "", "1", "0")}
 		d.store(t)
-		b.inject("stall on")
+		b.Inject("stall on")
 		for range 5 {
-			if a := d.store(t); a.status != http.StatusServiceUnavailable && a.status != http.StatusGatewayTimeout {
-				t.Errorf("a push past store_timeout is answered %d %s, want 503, or 504 where its outcome is not known", a.status, a.body)
+			if a := d.store(t); a.Status != http.StatusServiceUnavailable && a.Status != http.StatusGatewayTimeout {
+				t.Errorf("a push past store_timeout is answered %d %s, want 503, or 504 where its outcome is not known", a.Status, a.Body)
 			}
 		}
-		b.push("other", `"live"`, "?expire=0")
-		b.inject("stall off")
-		eventually(t, "a push is stored again", func() bool { return d.store(t).status == http.StatusOK })
-		d.check(t, b.node)
-		d.check(t, b.restart())
+		b.Push("other", `"live"`, "?expire=0")
+		b.Inject("stall off")
+		Eventually(t, "a push is stored again", func() bool { return d.store(t).Status == http.StatusOK })
+		d.check(t, b.Node)
+		d.check(t, b.Restart())
 	})
 }
 
@@ -146,22 +146,22 @@ func TestStalledDisk(t *testing.T) {
 func TestPowerLoss(t *testing.T) {
 	t.Parallel()
 	flags := []string{"--max-stored-per-key", "100000"}
-	l, dir := newLedger("shared", "a", "b"), t.TempDir()
+	l, dir := NewLedger("shared", "a", "b"), t.TempDir()
 	for i, loss := range []string{"", "power 50", "power 0", "power 100", "", "power 20"} {
-		b := startFaultyNode(t, "", dir, true, flags...)
-		b.inject(fmt.Sprint("clock ", []string{"0s", "2m", "-2m"}[i%3]))
-		ended := l.watch(b.node, "shared")
-		l.publishUntil(b.node, 6, 100, func() {
-			if b.inject("clock 0s"); loss == "" {
-				b.kill()
+		b := StartFaultyNode(t, "", dir, true, flags...)
+		b.Inject(fmt.Sprint("clock ", []string{"0s", "2m", "-2m"}[i%3]))
+		ended := l.Watch(b.Node, "shared")
+		l.PublishUntil(b.Node, 6, 100, func() {
+			if b.Inject("clock 0s"); loss == "" {
+				b.Kill()
 			} else {
-				b.inject(loss)
+				b.Inject(loss)
 			}
 		})
 		<-ended
-		n := startNodeIn(t, dir, flags...)
-		l.check(t, n)
-		n.kill()
+		n := StartNodeIn(t, dir, flags...)
+		l.Check(t, n)
+		n.Kill()
 	}
 }
 
@@ -169,11 +169,11 @@ func TestPowerLoss(t *testing.T) {
 // before it syncs them.
 func TestDroppedSyncIsDetected(t *testing.T) {
 	t.Parallel()
-	l, dir := newLedger("shared", "a", "b"), t.TempDir()
-	b := startFaultyNode(t, "sync", dir, true)
-	l.publish(b.node, 6, 100)
-	if lost := l.countLost(startNodeIn(t, dir)); lost == 0 {
-		t.Errorf("a node that does not sync lost nothing of %d pushes when the power was: this test finds nothing", l.pushed)
+	l, dir := NewLedger("shared", "a", "b"), t.TempDir()
+	b := StartFaultyNode(t, "sync", dir, true)
+	l.Publish(b.Node, 6, 100)
+	if lost := l.CountLost(StartNodeIn(t, dir)); lost == 0 {
+		t.Errorf("a node that does not sync lost nothing of %d pushes when the power was: this test finds nothing", l.Pushed)
 	}
 }
 
@@ -181,18 +181,18 @@ func TestDroppedSyncIsDetected(t *testing.T) {
 // messages can.
 func TestClockJumpsKeepIDsIncreasing(t *testing.T) {
 	t.Parallel()
-	b := startFaultyNode(t, "", t.TempDir(), false)
-	p := b.subscribe("k", "", "1", "0")
+	b := StartFaultyNode(t, "", t.TempDir(), false)
+	p := b.Subscribe("k", "", "1", "0")
 	last := int64(0)
 	var ids []int64
 	for i, ahead := range []string{"0s", "2m", "-1h", "-2h", "3m", "0s"} {
-		b.inject("clock " + ahead)
+		b.Inject("clock " + ahead)
 		for _, expire := range []string{"100000", "0"} {
-			id, err := b.tryPushID("k", fmt.Sprint(i), expire)
+			id, err := b.TryPushID("k", fmt.Sprint(i), expire)
 			if err != nil {
 				t.Fatalf("push with the clock %s ahead: %v", ahead, err)
 			}
-			if m := p.next(); id <= last || m.ID != id {
+			if m := p.Next(); id <= last || m.ID != id {
 				t.Errorf("with the clock %s ahead mid %d came after %d, and the subscriber got %d", ahead, id, last, m.ID)
 			}
 			if last = id; expire != "0" {
@@ -200,30 +200,30 @@ func TestClockJumpsKeepIDsIncreasing(t *testing.T) {
 			}
 		}
 	}
-	expectStoredIDs(b.node, "k", ids...)
-	b.push("brief", `"x"`, "?expire=60")
-	b.expectInfo("brief", 1, 0)
-	b.inject("clock 2m")
-	if got := b.storedMessages("brief"); len(got) != 0 {
+	expectStoredIDs(b.Node, "k", ids...)
+	b.Push("brief", `"x"`, "?expire=60")
+	b.ExpectInfo("brief", 1, 0)
+	b.Inject("clock 2m")
+	if got := b.StoredMessages("brief"); len(got) != 0 {
 		t.Errorf("%v are read after they have expired", got)
 	}
-	expectStoredIDs(b.node, "k", ids...)
-	n := b.restart() // The new process uses the machine's real clock.
+	expectStoredIDs(b.Node, "k", ids...)
+	n := b.Restart() // The new process uses the machine's real clock.
 	expectStoredIDs(n, "k", ids...)
-	if id, err := n.tryPushID("k", "1", "600"); err != nil || id <= last {
+	if id, err := n.TryPushID("k", "1", "600"); err != nil || id <= last {
 		t.Errorf("after a restart mid %d, %v, came after %d", id, err, last)
 	}
 }
 
 // expectStoredIDs checks the IDs of the stored messages of key.
-func expectStoredIDs(n *node, key string, want ...int64) {
-	n.t.Helper()
+func expectStoredIDs(n *Node, key string, want ...int64) {
+	n.T.Helper()
 	var got []int64
-	for _, m := range n.storedMessages(key) {
-		got = append(got, m.id)
+	for _, m := range n.StoredMessages(key) {
+		got = append(got, m.ID)
 	}
 	if !slices.Equal(got, want) {
-		n.t.Errorf("%s has the messages %d, want %d", key, got, want)
+		n.T.Errorf("%s has the messages %d, want %d", key, got, want)
 	}
 }
 
@@ -232,31 +232,31 @@ func expectStoredIDs(n *node, key string, want ...int64) {
 // descriptors are available again, and no acknowledged message is lost.
 func TestNodeRecoversFromDescriptorExhaustion(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--max-stored-per-key", "100000")
-	subscriber, pusher := n.subscribe("k", "", "1"), dial(t, n.admin[0])
-	pusher.send(encodeCommand("PUBLISH", "k", "1"))
-	pusher.expect(":1\r\n")
-	subscriber.next()
+	n := StartNode(t, "--max-stored-per-key", "100000")
+	subscriber, pusher := n.Subscribe("k", "", "1"), Dial(t, n.Admin[0])
+	pusher.Send(EncodeCommand("PUBLISH", "k", "1"))
+	pusher.Expect(":1\r\n")
+	subscriber.Next()
 	limit := func(most uint64) (was uint64) {
 		var l unix.Rlimit
-		if err := unix.Prlimit(n.cmd.Process.Pid, unix.RLIMIT_NOFILE, nil, &l); err != nil {
+		if err := unix.Prlimit(n.Cmd.Process.Pid, unix.RLIMIT_NOFILE, nil, &l); err != nil {
 			t.Fatal(err)
 		}
 		l.Cur, was = most, l.Cur
-		if err := unix.Prlimit(n.cmd.Process.Pid, unix.RLIMIT_NOFILE, &l, nil); err != nil {
+		if err := unix.Prlimit(n.Cmd.Process.Pid, unix.RLIMIT_NOFILE, &l, nil); err != nil {
 			t.Fatal(err)
 		}
 		return was
 	}
 	was := limit(8)
-	waiting := dial(t, n.public[0])
-	waiting.send(encodeCommand("sub", "late", "60"))
+	waiting := Dial(t, n.Public[0])
+	waiting.Send(EncodeCommand("sub", "late", "60"))
 
 	payload, kept, refusal := strings.Repeat("x", 64<<10), 0, ""
 	// Push until the store must flush a memtable to a new file.
 	for i := 0; refusal == "" && i < 2000; i++ {
-		pusher.send(encodeCommand("XADD", "stored", "*", "msg", payload))
-		line, err := pusher.reader.ReadString('\n')
+		pusher.Send(EncodeCommand("XADD", "stored", "*", "msg", payload))
+		line, err := pusher.Reader.ReadString('\n')
 		switch {
 		case err != nil:
 			t.Fatal(err)
@@ -264,31 +264,31 @@ func TestNodeRecoversFromDescriptorExhaustion(t *testing.T) {
 			refusal = line
 		default:
 			kept++
-			if _, err := pusher.reader.ReadString('\n'); err != nil {
+			if _, err := pusher.Reader.ReadString('\n'); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
-	if !strings.HasPrefix(refusal, "-ERR ") || !strings.Contains(n.stderr.String(), "too many open files") {
-		t.Errorf("after %d messages were stored without a descriptor one is refused with %q, want an error, and too many open files in the log:\n%s", kept, refusal, n.stderr)
+	if !strings.HasPrefix(refusal, "-ERR ") || !strings.Contains(n.Stderr.String(), "too many open files") {
+		t.Errorf("after %d messages were stored without a descriptor one is refused with %q, want an error, and too many open files in the log:\n%s", kept, refusal, n.Stderr)
 	}
 	for range 10 {
-		pusher.send(encodeCommand("PUBLISH", "k", "2"))
-		pusher.expect(":1\r\n")
-		subscriber.next()
+		pusher.Send(EncodeCommand("PUBLISH", "k", "2"))
+		pusher.Expect(":1\r\n")
+		subscriber.Next()
 	}
 
 	limit(was)
-	waiting.expect("+h\r\n")
-	if lines := strings.Count(n.stderr.String(), "accept failed"); lines < 1 {
-		t.Errorf("nothing is said of accepts that failed:\n%s", n.stderr)
+	waiting.Expect("+h\r\n")
+	if lines := strings.Count(n.Stderr.String(), "accept failed"); lines < 1 {
+		t.Errorf("nothing is said of accepts that failed:\n%s", n.Stderr)
 	}
-	eventually(t, "a push is stored again", func() bool { return strings.HasPrefix(xadd(n, "stored", payload), "$") })
+	Eventually(t, "a push is stored again", func() bool { return strings.HasPrefix(xadd(n, "stored", payload), "$") })
 	expectReady(t, n, http.StatusOK, "")
-	if got := len(n.storedMessages("stored")); got < kept+1 || got > kept+2 {
+	if got := len(n.StoredMessages("stored")); got < kept+1 || got > kept+2 {
 		t.Errorf("%d messages are stored, %d were acknowledged, and one was refused", got, kept+1)
 	}
-	if got := len(n.restart("--max-stored-per-key", "100000").storedMessages("stored")); got < kept+1 {
+	if got := len(n.Restart("--max-stored-per-key", "100000").StoredMessages("stored")); got < kept+1 {
 		t.Errorf("%d messages are stored after a restart, %d were acknowledged", got, kept+1)
 	}
 }

@@ -11,23 +11,23 @@ import (
 	"gopush/internal/testenv"
 )
 
-// terminal runs commands in a directory, as a developer would.
-type terminal struct {
-	t   *testing.T
-	dir string
-	env []string
+// Terminal runs commands in a directory, as a developer would.
+type Terminal struct {
+	T   *testing.T
+	Dir string
+	Env []string
 }
 
-// run runs a command, fails the test unless it succeeds, and returns its standard output.
-func (t *terminal) run(command ...string) string {
-	t.t.Helper()
-	c := exec.CommandContext(t.t.Context(), command[0], command[1:]...)
-	c.Dir, c.Env = t.dir, append(os.Environ(), t.env...)
-	var stderr syncBuffer
+// Run runs a command, fails the test unless it succeeds, and returns its standard output.
+func (t *Terminal) Run(command ...string) string {
+	t.T.Helper()
+	c := exec.CommandContext(t.T.Context(), command[0], command[1:]...)
+	c.Dir, c.Env = t.Dir, append(os.Environ(), t.Env...)
+	var stderr SyncBuffer
 	c.Stderr = &stderr
 	out, err := c.Output()
 	if err != nil {
-		t.t.Fatalf("%s: %v\n%s%s", strings.Join(command, " "), err, out, stderr.String())
+		t.T.Fatalf("%s: %v\n%s%s", strings.Join(command, " "), err, out, stderr.String())
 	}
 	return string(out)
 }
@@ -36,9 +36,9 @@ func (t *terminal) run(command ...string) string {
 // its directory.
 func publishModule(t *testing.T) string {
 	t.Helper()
-	repository := terminal{t: t, dir: t.TempDir()}
+	repository := Terminal{T: t, Dir: t.TempDir()}
 	for _, name := range []string{"client", "internal"} {
-		if err := os.CopyFS(filepath.Join(repository.dir, name), os.DirFS("../"+name)); err != nil {
+		if err := os.CopyFS(filepath.Join(repository.Dir, name), os.DirFS("../"+name)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -47,12 +47,12 @@ func publishModule(t *testing.T) string {
 		if err != nil {
 			t.Fatal(err)
 		}
-		writeFile(t, filepath.Join(repository.dir, name), text)
+		WriteFile(t, filepath.Join(repository.Dir, name), text)
 	}
-	repository.run("git", "init", "-q", "-b", "main")
-	repository.run("git", "add", "-A")
-	repository.run("git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false", "commit", "-q", "-m", "all")
-	return repository.dir
+	repository.Run("git", "init", "-q", "-b", "main")
+	repository.Run("git", "add", "-A")
+	repository.Run("git", "-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false", "commit", "-q", "-m", "all")
+	return repository.Dir
 }
 
 // The module path "gopush" is not a network address, so go get cannot fetch it. This test checks
@@ -60,10 +60,10 @@ func publishModule(t *testing.T) string {
 func TestGoPackageFromAGitHost(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "git")
-	n := startNode(t)
-	cache := strings.TrimSpace((&terminal{t: t}).run("go", "env", "GOMODCACHE"))
-	proxy := strings.TrimSpace((&terminal{t: t}).run("go", "env", "GOPROXY"))
-	app := terminal{t: t, dir: t.TempDir(), env: []string{
+	n := StartNode(t)
+	cache := strings.TrimSpace((&Terminal{T: t}).Run("go", "env", "GOMODCACHE"))
+	proxy := strings.TrimSpace((&Terminal{T: t}).Run("go", "env", "GOPROXY"))
+	app := Terminal{T: t, Dir: t.TempDir(), Env: []string{
 		// Map git.example.com to the local repository. Other modules come from this test's module
 		// cache or proxy.
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + publishModule(t) + ".insteadOf", "GIT_CONFIG_VALUE_0=https://git.example.com/team/gopush",
@@ -74,16 +74,16 @@ func TestGoPackageFromAGitHost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	writeFile(t, filepath.Join(app.dir, "main.go"), program)
-	app.run("go", "mod", "init", "example.com/app")
+	WriteFile(t, filepath.Join(app.Dir, "main.go"), program)
+	app.Run("go", "mod", "init", "example.com/app")
 
-	app.run("sh", "-ec", strings.ReplaceAll(docsBlock(t, "docs/start.md", "sh module"), "HOST/PATH", "git.example.com/team/gopush.git"))
+	app.Run("sh", "-ec", strings.ReplaceAll(DocsBlock(t, "docs/start.md", "sh module"), "HOST/PATH", "git.example.com/team/gopush.git"))
 
-	if got, want := app.run("go", "run", ".", n.public[0], n.admin[0]), "true hello\n"; got != want {
+	if got, want := app.Run("go", "run", ".", n.Public[0], n.Admin[0]), "true hello\n"; got != want {
 		t.Errorf("the program printed %q, want %q", got, want)
 	}
 	// The program must not pull in any dependencies of the server.
-	modules := strings.Fields(app.run("go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", "."))
+	modules := strings.Fields(app.Run("go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", "."))
 	slices.Sort(modules)
 	if got := slices.Compact(modules); !slices.Equal(got, []string{"example.com/app", "gopush"}) {
 		t.Errorf("the program is built from the modules %q, want its own and gopush", got)

@@ -6,6 +6,6 @@ import (
 	"os/exec"
 )
 
-func setProcessGroup(*exec.Cmd) {}
+func SetProcessGroup(*exec.Cmd) {}
 
 func killProcessGroup(cmd *exec.Cmd) { cmd.Process.Kill() }

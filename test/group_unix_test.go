@@ -7,9 +7,9 @@ import (
 	"syscall"
 )
 
-// setProcessGroup makes cmd the leader of a new process group, so that killProcessGroup can also
+// SetProcessGroup makes cmd the leader of a new process group, so that killProcessGroup can also
 // kill its children.
-func setProcessGroup(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
+func SetProcessGroup(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} }
 
 // killProcessGroup ends cmd and its children.
 func killProcessGroup(cmd *exec.Cmd) { syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

@@ -14,7 +14,7 @@ import (
 func TestBenchGrow(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	cmd := exec.CommandContext(t.Context(), binaryPath(), "bench", "grow", "--keys", "1000,2000", "--during", "100ms", "--json")
+	cmd := exec.CommandContext(t.Context(), BinaryPath(), "bench", "grow", "--keys", "1000,2000", "--during", "100ms", "--json")
 	var output strings.Builder
 	cmd.Stderr = &output
 	out, err := cmd.Output()

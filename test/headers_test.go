@@ -13,20 +13,20 @@ func cookieHeader(size int) string { return "Cookie: session=" + strings.Repeat(
 var upgradeHeaders = []string{"Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: c2l4dGVlbiBieXRlcyBvaw=="}
 
 // dialReused returns a connection that has made a request, as a browser's or a proxy's has.
-func dialReused(t *testing.T, addr string) *rawConn {
+func dialReused(t *testing.T, addr string) *RawConn {
 	t.Helper()
-	p := dial(t, addr)
-	if _, err := io.ReadAll(p.requestHeaders("GET", "/1/time/get").Body); err != nil {
+	p := Dial(t, addr)
+	if _, err := io.ReadAll(p.RequestHeaders("GET", "/1/time/get").Body); err != nil {
 		t.Fatal(err)
 	}
 	return p
 }
 
 // expectRefusalLogged waits for a log line about a refused client that contains all words.
-func expectRefusalLogged(n *node, words ...string) {
-	n.t.Helper()
-	eventually(n.t, "the log has a refusal with "+strings.Join(words, " and "), func() bool {
-		for line := range strings.Lines(n.stderr.String()) {
+func expectRefusalLogged(n *Node, words ...string) {
+	n.T.Helper()
+	Eventually(n.T, "the log has a refusal with "+strings.Join(words, " and "), func() bool {
+		for line := range strings.Lines(n.Stderr.String()) {
 			found := strings.Contains(line, "client refused")
 			for _, word := range words {
 				found = found && strings.Contains(line, word)
@@ -40,25 +40,25 @@ func expectRefusalLogged(n *node, words ...string) {
 }
 
 func TestEveryPathAcceptsLargeCookies(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
 		cookie := cookieHeader(60 << 10)
-		for _, connect := range []func(*testing.T, string) *rawConn{dial, dialReused} {
-			for _, tt := range publicPaths {
-				want := n.requestHeaders(tt.method, tt.path).StatusCode
-				if got := connect(t, n.public[0]).requestHeaders(tt.method, tt.path, cookie).StatusCode; got != want {
+		for _, connect := range []func(*testing.T, string) *RawConn{Dial, dialReused} {
+			for _, tt := range PublicPaths {
+				want := n.RequestHeaders(tt.method, tt.path).StatusCode
+				if got := connect(t, n.Public[0]).RequestHeaders(tt.method, tt.path, cookie).StatusCode; got != want {
 					t.Errorf("%s %s with cookies: status %d, want %d", tt.method, tt.path, got, want)
 				}
 			}
 			for _, path := range []string{"/sub?key=k&heartbeat=30", "/connection/websocket"} {
-				if r := connect(t, n.public[0]).requestHeaders("GET", path, append([]string{cookie}, upgradeHeaders...)...); r.StatusCode != http.StatusSwitchingProtocols {
+				if r := connect(t, n.Public[0]).RequestHeaders("GET", path, append([]string{cookie}, upgradeHeaders...)...); r.StatusCode != http.StatusSwitchingProtocols {
 					t.Errorf("a handshake for %s with cookies: %s", path, r.Status)
 				}
 			}
 			for _, tt := range []struct{ addr, method, path string }{
-				{n.admin[0], "GET", "/"}, {n.admin[0], "POST", "/v1/keys/k/tokens"}, {n.admin[0], "POST", "/v1/push/k"}, {n.ops[0], "GET", "/readyz"},
+				{n.Admin[0], "GET", "/"}, {n.Admin[0], "POST", "/v1/keys/k/tokens"}, {n.Admin[0], "POST", "/v1/push/k"}, {n.Ops[0], "GET", "/readyz"},
 			} {
-				want := dial(t, tt.addr).requestHeaders(tt.method, tt.path).StatusCode
-				if got := connect(t, tt.addr).requestHeaders(tt.method, tt.path, cookie).StatusCode; got != want {
+				want := Dial(t, tt.addr).RequestHeaders(tt.method, tt.path).StatusCode
+				if got := connect(t, tt.addr).RequestHeaders(tt.method, tt.path, cookie).StatusCode; got != want {
 					t.Errorf("%s %s with cookies: status %d, want %d", tt.method, tt.path, got, want)
 				}
 			}
@@ -68,17 +68,17 @@ func TestEveryPathAcceptsLargeCookies(t *testing.T) {
 
 func TestOversizedHeadersAreLoggedOnce(t *testing.T) {
 	t.Parallel()
-	for name, connect := range map[string]func(*testing.T, string) *rawConn{"first request": dial, "later request": dialReused} {
+	for name, connect := range map[string]func(*testing.T, string) *RawConn{"first request": Dial, "later request": dialReused} {
 		t.Run(name, func(t *testing.T) {
-			n := startNode(t)
+			n := StartNode(t)
 			for range 3 {
-				if r := connect(t, n.public[0]).requestHeaders("GET", "/v1/sub/k", cookieHeader(80<<10)); r.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
+				if r := connect(t, n.Public[0]).RequestHeaders("GET", "/v1/sub/k", cookieHeader(80<<10)); r.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
 					t.Errorf("the status is %s, want 431", r.Status)
 				}
 			}
 			expectRefusalLogged(n, "max_head_bytes")
-			n.kill()
-			if got := strings.Count(n.stderr.String(), "client refused"); got != 1 {
+			n.Kill()
+			if got := strings.Count(n.Stderr.String(), "client refused"); got != 1 {
 				t.Errorf("three refusals are logged %d times, want once", got)
 			}
 		})
@@ -88,11 +88,11 @@ func TestOversizedHeadersAreLoggedOnce(t *testing.T) {
 func TestReloadRaisesTheLimitOfHeaders(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
-	writeFile(t, file, []byte(`max_head_bytes = "8KiB"`))
-	n := startNode(t, "--config", file)
-	writeFile(t, file, []byte(`max_head_bytes = "64KiB"`))
-	n.reload(`msg="configuration reloaded"`)
-	if r := n.requestHeaders("GET", "/v1/sub/k", cookieHeader(40<<10)); r.StatusCode != http.StatusOK {
+	WriteFile(t, file, []byte(`max_head_bytes = "8KiB"`))
+	n := StartNode(t, "--config", file)
+	WriteFile(t, file, []byte(`max_head_bytes = "64KiB"`))
+	n.Reload(`msg="configuration reloaded"`)
+	if r := n.RequestHeaders("GET", "/v1/sub/k", cookieHeader(40<<10)); r.StatusCode != http.StatusOK {
 		t.Errorf("after the reload, the status is %s, want 200", r.Status)
 	}
 }
@@ -101,14 +101,14 @@ func TestReloadRaisesTheLimitOfHeaders(t *testing.T) {
 func TestPartialHeadersOfLaterRequestsKeepWithinTheBudget(t *testing.T) {
 	t.Parallel()
 	const peers, memory = 100, 16 << 20
-	n := startNode(t, "--max-memory-bytes", "16MiB")
+	n := StartNode(t, "--max-memory-bytes", "16MiB")
 	for range peers {
-		dialReused(t, n.public[0]).trySend("GET / HTTP/1.1\r\n" + strings.Repeat("A: b\r\n", 10_000))
+		dialReused(t, n.Public[0]).TrySend("GET / HTTP/1.1\r\n" + strings.Repeat("A: b\r\n", 10_000))
 	}
-	n.expectClosed("max_memory", peers/2)
+	n.ExpectClosed("max_memory", peers/2)
 	expectRefusalLogged(n, "max_memory_bytes")
-	eventually(t, "connections hold no more than the budget", func() bool { return n.metricValue("gopush_memory_bytes") <= memory })
-	if r := n.requestHeaders("GET", "/v1/sub/k", cookieHeader(9000)); r.StatusCode != http.StatusOK {
+	Eventually(t, "connections hold no more than the budget", func() bool { return n.MetricValue("gopush_memory_bytes") <= memory })
+	if r := n.RequestHeaders("GET", "/v1/sub/k", cookieHeader(9000)); r.StatusCode != http.StatusOK {
 		t.Errorf("another client with cookies gets %s, want 200", r.Status)
 	}
 }
@@ -129,9 +129,9 @@ func TestRejectionsHiddenFromPagesAreLogged(t *testing.T) {
 		"limit of an address":   {"GET", "/connection/websocket", proxied, []string{"max_connections_per_address", "192.0.2.1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := startNode(t, "--allowed-origins", "https://shop.example", "--trusted-proxies", "127.0.0.1/32", "--max-connections-per-address", "1")
+			n := StartNode(t, "--allowed-origins", "https://shop.example", "--trusted-proxies", "127.0.0.1/32", "--max-connections-per-address", "1")
 			for range 2 {
-				n.requestHeaders(tt.method, tt.path, tt.fields...)
+				n.RequestHeaders(tt.method, tt.path, tt.fields...)
 			}
 			expectRefusalLogged(n, tt.want...)
 		})

@@ -31,12 +31,12 @@ func TestHostileConnections(t *testing.T) {
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())
 	}
-	cert, key, _ := selfSigned(t, t.TempDir())
+	cert, key, _ := SelfSigned(t, t.TempDir())
 	secure := "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
-	for _, engine := range engines {
+	for _, engine := range Engines {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			n := startNode(t, "--engine", engine, "--legacy-rpc", "on", "--public", secure, "--admin", secure, "--first-packet-timeout", waitTimeout.String(),
+			n := StartNode(t, "--engine", engine, "--legacy-rpc", "on", "--public", secure, "--admin", secure, "--first-packet-timeout", WaitTimeout.String(),
 				"--max-pending-bytes", "256KiB", "--max-patterns", "16")
 			c := &hostileLoad{soak: newSoak(n, 40), seed: seed}
 			c.run(min(*hostileTime/2, time.Minute))
@@ -63,7 +63,7 @@ type hostileLoad struct {
 const hostileClientCount = 24
 
 func (c *hostileLoad) run(d time.Duration) {
-	ctx, cancel := context.WithTimeout(c.n.t.Context(), d)
+	ctx, cancel := context.WithTimeout(c.n.T.Context(), d)
 	defer cancel()
 	ended := c.start(ctx)
 	gone := make(chan struct{})
@@ -85,16 +85,16 @@ func (c *hostileLoad) run(d time.Duration) {
 }
 
 // expectNoBug checks that the node's log and metrics show no internal error or panic.
-func expectNoBug(n *node) {
-	n.t.Helper()
-	for line := range strings.Lines(n.stderr.String()) {
+func expectNoBug(n *Node) {
+	n.T.Helper()
+	for line := range strings.Lines(n.Stderr.String()) {
 		if strings.Contains(line, "level=ERROR") || strings.Contains(line, "internal") || strings.Contains(line, "panic") {
-			n.t.Errorf("the node logs: %s", line)
+			n.T.Errorf("the node logs: %s", line)
 		}
 	}
 	for _, name := range []string{`gopush_http_refused_total{reason="internal"}`, `gopush_connections_closed_total{reason="panic"}`} {
-		if v := n.metricValue(name); v != 0 {
-			n.t.Errorf("%s is %v", name, v)
+		if v := n.MetricValue(name); v != 0 {
+			n.T.Errorf("%s is %v", name, v)
 		}
 	}
 }
@@ -103,15 +103,15 @@ var closedCounter = regexp.MustCompile(`(?m)^gopush_connections_(?:closed|http|l
 
 // expectAllAccounted waits until every accepted connection is counted as open, as closed for some
 // reason, or as handed over to HTTP, a link or net/rpc.
-func expectAllAccounted(n *node) {
-	n.t.Helper()
-	eventually(n.t, "every connection that was accepted is accounted for", func() bool {
-		metrics, ended := doHTTP(n.t, "GET", n.opsURL("/metrics"), "").body, 0
+func expectAllAccounted(n *Node) {
+	n.T.Helper()
+	Eventually(n.T, "every connection that was accepted is accounted for", func() bool {
+		metrics, ended := DoHTTP(n.T, "GET", n.OpsURL("/metrics"), "").Body, 0
 		for _, counter := range closedCounter.FindAllStringSubmatch(metrics, -1) {
 			v, _ := strconv.Atoi(counter[1])
 			ended += v
 		}
-		return float64(ended)+n.metricValue("gopush_connections") >= n.metricValue("gopush_connections_accepted_total")-2
+		return float64(ended)+n.MetricValue("gopush_connections") >= n.MetricValue("gopush_connections_accepted_total")-2
 	})
 }
 
@@ -124,7 +124,7 @@ type hostileClient struct {
 // runSession opens a connection to a random listener, sends a random session, and ends the
 // connection.
 func (s *hostileClient) runSession(ctx context.Context) {
-	addrs := []string{s.n.public[0], s.n.public[0], s.n.admin[0], s.n.admin[0], s.n.ops[0], s.n.public[1], s.n.admin[1]}
+	addrs := []string{s.n.Public[0], s.n.Public[0], s.n.Admin[0], s.n.Admin[0], s.n.Ops[0], s.n.Public[1], s.n.Admin[1]}
 	at := s.IntN(len(addrs))
 	kind := []int{publicListener, publicListener, adminListener, adminListener, opsListener, publicListener, adminListener}[at]
 	p, err := s.connect(addrs[at], at >= 5 && s.IntN(4) > 0)
@@ -147,7 +147,7 @@ func (s *hostileClient) runSession(ctx context.Context) {
 		if err != nil {
 			break
 		}
-		sleepContext(ctx, time.Duration(s.IntN(3))*time.Millisecond)
+		SleepContext(ctx, time.Duration(s.IntN(3))*time.Millisecond)
 	}
 	s.disconnect(ctx, p)
 	<-read
@@ -160,12 +160,12 @@ func (s *hostileClient) disconnect(ctx context.Context, p *hostileConn) {
 		p.raw.SetLinger(0)
 	case 1:
 		p.raw.CloseWrite()
-		sleepContext(ctx, time.Duration(s.IntN(50))*time.Millisecond)
+		SleepContext(ctx, time.Duration(s.IntN(50))*time.Millisecond)
 	case 2:
 		p.raw.CloseRead()
-		sleepContext(ctx, time.Duration(s.IntN(20))*time.Millisecond)
+		SleepContext(ctx, time.Duration(s.IntN(20))*time.Millisecond)
 	case 3:
-		sleepContext(ctx, time.Duration(s.IntN(200))*time.Millisecond)
+		SleepContext(ctx, time.Duration(s.IntN(200))*time.Millisecond)
 	}
 	p.raw.Close()
 }

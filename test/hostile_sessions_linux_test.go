@@ -77,15 +77,15 @@ func (s *hostileClient) opsSession() (all string) {
 func (s *hostileClient) subscriberSession() string {
 	switch s.IntN(4) {
 	case 0:
-		return encodeCommand("sub", s.key(), s.pick("30", "60", "86400"), s.pick("", "token"), s.pick("", "1"), s.pick("", "0", "17000000000000004")) + strings.Repeat("h", s.IntN(20))
+		return EncodeCommand("sub", s.key(), s.pick("30", "60", "86400"), s.pick("", "token"), s.pick("", "1"), s.pick("", "0", "17000000000000004")) + strings.Repeat("h", s.IntN(20))
 	case 1:
-		text := wsHandshake(s.key(), s.pick("", "&ver=1", "&ver=1&mid=0", "&mid=x"), s.pick("X: y", "Sec-WebSocket-Extensions: permessage-deflate", "Origin: https://a.example"))
+		text := WSHandshake(s.key(), s.pick("", "&ver=1", "&ver=1&mid=0", "&mid=x"), s.pick("X: y", "Sec-WebSocket-Extensions: permessage-deflate", "Origin: https://a.example"))
 		for range s.IntN(6) {
 			text += s.frame()
 		}
 		return text
 	case 2:
-		return "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n" + wsHandshake(s.key(), "&ver=1") + s.frame()
+		return "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n" + WSHandshake(s.key(), "&ver=1") + s.frame()
 	}
 	text := ""
 	for range 1 + s.IntN(4) {
@@ -139,13 +139,13 @@ func (s *hostileClient) rpcSession() string {
 		}
 		switch s.IntN(5) {
 		case 0:
-			call("CometRPC.PushPrivate", &cometPushPrivateArgs{Key: s.key(), Msg: []byte(`"x"`), Expire: uint(s.IntN(100))})
+			call("CometRPC.PushPrivate", &CometPushPrivateArgs{Key: s.key(), Msg: []byte(`"x"`), Expire: uint(s.IntN(100))})
 		case 1:
-			call("CometRPC.PushPrivates", &cometPushPrivatesArgs{Keys: []string{s.key(), ""}, Msg: []byte(`"x"`), Expire: 0})
+			call("CometRPC.PushPrivates", &CometPushPrivatesArgs{Keys: []string{s.key(), ""}, Msg: []byte(`"x"`), Expire: 0})
 		case 2:
-			call("MessageRPC.GetPrivate", &messageGetPrivateArgs{MsgId: int64(s.IntN(10)), Key: s.key()})
+			call("MessageRPC.GetPrivate", &MessageGetPrivateArgs{MsgId: int64(s.IntN(10)), Key: s.key()})
 		case 3:
-			call("CometRPC.New", &cometNewArgs{Expire: 5, Token: "t", Key: s.key()})
+			call("CometRPC.New", &CometNewArgs{Expire: 5, Token: "t", Key: s.key()})
 		default:
 			call(s.pick("CometRPC.Ping", "MessageRPC.DelPrivate", "No.Method"), i)
 		}
@@ -184,7 +184,7 @@ func (s *hostileClient) redisSession() (all string) {
 			all += strings.Join(args, " ") + "\r\n"
 			continue
 		}
-		all += encodeCommand(args...)
+		all += EncodeCommand(args...)
 	}
 	return all
 }

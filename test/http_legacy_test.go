@@ -11,33 +11,33 @@ import (
 )
 
 const (
-	jsonType       = "application/json;charset=utf-8"
-	javaScriptType = "application/javascript;charset=utf-8"
+	JSONType       = "application/json;charset=utf-8"
+	JavaScriptType = "application/javascript;charset=utf-8"
 )
 
 // expectCompatResponse checks the exact body of a response, and the headers that gopush-cluster
 // clients need.
-func expectCompatResponse(t *testing.T, a response, want string) {
+func expectCompatResponse(t *testing.T, a Response, want string) {
 	t.Helper()
-	if a.status != http.StatusOK || a.body != want {
-		t.Errorf("answered %d %.300s, want %s", a.status, a.body, want)
+	if a.Status != http.StatusOK || a.Body != want {
+		t.Errorf("answered %d %.300s, want %s", a.Status, a.Body, want)
 	}
-	wantType := jsonType
+	wantType := JSONType
 	if !strings.HasPrefix(want, "{") {
-		wantType = javaScriptType
+		wantType = JavaScriptType
 	}
-	if got := a.header.Get("Content-Type"); got != wantType {
+	if got := a.Header.Get("Content-Type"); got != wantType {
 		t.Errorf("Content-Type is %s, want %s", got, wantType)
 	}
-	if got := a.header.Get("Content-Length"); got != strconv.Itoa(len(a.body)) {
-		t.Errorf("Content-Length is %q of %d bytes", got, len(a.body))
+	if got := a.Header.Get("Content-Length"); got != strconv.Itoa(len(a.Body)) {
+		t.Errorf("Content-Length is %q of %d bytes", got, len(a.Body))
 	}
 }
 
 // The responses to requests for a server address match those of gopush-cluster byte for byte.
 func TestCompatServerAddresses(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--advertise-tcp", "tcp1.example:6969,tcp2.example:6969", "--advertise-ws", "ws.example:443")
+	n := StartNode(t, "--advertise-tcp", "tcp1.example:6969,tcp2.example:6969", "--advertise-ws", "ws.example:443")
 	for _, tt := range []struct{ path, want string }{
 		{"/1/server/get?k=K&p=1", `{"data":{"server":"ws.example:443"},"ret":0}`},
 		{"/1/server/get?k=K&p=2", `{"data":{"server":"tcp1.example:6969"},"ret":0}`},
@@ -53,17 +53,17 @@ func TestCompatServerAddresses(t *testing.T) {
 		// These are the parameter names of the old path.
 		{"/1/server/get?key=K&proto=1", `{"ret":65534}`},
 	} {
-		expectCompatResponse(t, doHTTP(t, "GET", n.publicURL(tt.path), ""), tt.want)
+		expectCompatResponse(t, DoHTTP(t, "GET", n.PublicURL(tt.path), ""), tt.want)
 	}
 }
 
 // If no addresses are advertised, clients get the addresses of the public listeners.
 func TestCompatDefaultServerAddresses(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--public", "127.0.0.1:0")
+	n := StartNode(t, "--public", "127.0.0.1:0")
 	for _, protocol := range []string{"1", "2"} {
-		expectCompatResponse(t, doHTTP(t, "GET", n.publicURL("/2/server/get?k=K&p="+protocol), ""),
-			fmt.Sprintf(`{"data":{"server":["%s","%s"]},"ret":0}`, n.public[0], n.public[1]))
+		expectCompatResponse(t, DoHTTP(t, "GET", n.PublicURL("/2/server/get?k=K&p="+protocol), ""),
+			fmt.Sprintf(`{"data":{"server":["%s","%s"]},"ret":0}`, n.Public[0], n.Public[1]))
 	}
 	begin := time.Now()
 	for _, tt := range []struct{ path, format string }{
@@ -72,10 +72,10 @@ func TestCompatDefaultServerAddresses(t *testing.T) {
 		{"/time/get", `{"data":{"timeid":%d},"msg":"ok","ret":0}`},
 		{"/time/get?callback=$", `$({"data":{"timeid":%d},"msg":"ok","ret":0})`},
 	} {
-		a := doHTTP(t, "GET", n.publicURL(tt.path), "")
+		a := DoHTTP(t, "GET", n.PublicURL(tt.path), "")
 		var got int64
-		if _, err := fmt.Sscanf(a.body, tt.format, &got); err != nil {
-			t.Errorf("%s is answered %s: %v", tt.path, a.body, err)
+		if _, err := fmt.Sscanf(a.Body, tt.format, &got); err != nil {
+			t.Errorf("%s is answered %s: %v", tt.path, a.Body, err)
 		}
 		expectCompatResponse(t, a, fmt.Sprintf(tt.format, got))
 		if at := time.Unix(0, got*100); at.Before(begin.Add(-time.Second)) || at.After(time.Now()) {
@@ -88,19 +88,19 @@ func TestCompatDefaultServerAddresses(t *testing.T) {
 // return their own format.
 func TestCompatPushAndFetch(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	p := n.subscribe("k", "", "1")
+	n := StartNode(t)
+	p := n.Subscribe("k", "", "1")
 	for _, push := range []struct{ path, body string }{
 		{"/1/admin/push/private?key=k&expire=600", ` {"a": "é"} `},
 		{"/admin/push?key=k&expire=600", `"b"`},
 		{"/1/admin/push/private?key=k&expire=0", `"live"`},
 		{"/1/admin/push/private?key=k&expire=4294967295", `3`},
 	} {
-		expectCompatResponse(t, doHTTP(t, "POST", n.adminURL(push.path), push.body), `{"ret":0}`)
+		expectCompatResponse(t, DoHTTP(t, "POST", n.AdminURL(push.path), push.body), `{"ret":0}`)
 	}
 	var ids []any
 	for _, want := range []string{`{"a":"é"}`, `"b"`, `"live"`, `3`} {
-		m := p.next()
+		m := p.Next()
 		if string(m.Msg) != want {
 			t.Errorf("the subscriber got %s, want %s", m.Msg, want)
 		}
@@ -122,7 +122,7 @@ func TestCompatPushAndFetch(t *testing.T) {
 		{"/msg/get?key=k&mid=0&callback=f", `f({"data":{"msgs":[` + old + `],"pmsgs":[]},"msg":"ok","ret":0})`},
 		{fmt.Sprint("/msg/get?key=k&mid=", ids[2]), `{"msg":"ok","ret":0}`},
 	} {
-		expectCompatResponse(t, doHTTP(t, "GET", n.publicURL(tt.path), ""), tt.want)
+		expectCompatResponse(t, DoHTTP(t, "GET", n.PublicURL(tt.path), ""), tt.want)
 	}
 }
 
@@ -130,21 +130,21 @@ func TestCompatPushAndFetch(t *testing.T) {
 // receives the message once.
 func TestCompatPushToManyKeys(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	const many = "/1/admin/push/mprivate?expire=600"
-	a, b := n.subscribe("a", "", "1"), n.subscribe("b", "", "1")
-	expectCompatResponse(t, doHTTP(t, "POST", n.adminURL(many), `{"m":"{\"n\": 1}","k":"a,b,a,,c"}`), `{"ret":0}`)
+	a, b := n.Subscribe("a", "", "1"), n.Subscribe("b", "", "1")
+	expectCompatResponse(t, DoHTTP(t, "POST", n.AdminURL(many), `{"m":"{\"n\": 1}","k":"a,b,a,,c"}`), `{"ret":0}`)
 	long := strings.Repeat("k", 256)
-	expectCompatResponse(t, doHTTP(t, "POST", n.adminURL(many), `{"m":"2","k":"a,`+long+`,b"}`), `{"data":{"fk":["`+long+`"]},"ret":0}`)
-	for _, p := range []*rawConn{a, b} {
+	expectCompatResponse(t, DoHTTP(t, "POST", n.AdminURL(many), `{"m":"2","k":"a,`+long+`,b"}`), `{"data":{"fk":["`+long+`"]},"ret":0}`)
+	for _, p := range []*RawConn{a, b} {
 		for _, want := range []string{`{"n":1}`, "2"} {
-			if m := p.next(); string(m.Msg) != want {
+			if m := p.Next(); string(m.Msg) != want {
 				t.Errorf("got %s, want %s", m.Msg, want)
 			}
 		}
 	}
 	for key, stored := range map[string]int{"a": 2, "b": 2, "c": 1} {
-		if got := len(n.storedMessagesCompat(key)); got != stored {
+		if got := len(n.StoredMessagesCompat(key)); got != stored {
 			t.Errorf("%s has %d messages, want %d", key, got, stored)
 		}
 	}
@@ -152,38 +152,38 @@ func TestCompatPushToManyKeys(t *testing.T) {
 	for i := range 3000 {
 		keys = append(keys, fmt.Sprint("device", i))
 	}
-	expectCompatResponse(t, doHTTP(t, "POST", n.adminURL(many), `{"m":"3","k":"`+strings.Join(keys, ",")+`"}`), `{"ret":0}`)
-	n.expectInfo("device0", 1, 0)
-	n.expectInfo("device2999", 1, 0)
+	expectCompatResponse(t, DoHTTP(t, "POST", n.AdminURL(many), `{"m":"3","k":"`+strings.Join(keys, ",")+`"}`), `{"ret":0}`)
+	n.ExpectInfo("device0", 1, 0)
+	n.ExpectInfo("device2999", 1, 0)
 }
 
 // gopush-cluster backends can delete all messages of a key. The key's connections stay open.
 func TestCompatDelete(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	for _, path := range []string{"/1/admin/msg/del", "/admin/msg/clean"} {
-		n.push("a%20b", "1", "?expire=60")
-		n.push("other", "1", "?expire=60")
-		p := n.subscribe("a b", "", "1")
-		expectCompatResponse(t, doHTTP(t, "POST", n.adminURL(path), "key=a+b", "Content-Type", "application/x-www-form-urlencoded"), `{"ret":0}`)
-		n.expectInfo("a b", 0, 1)
-		expectNoPending(t, n, p, "a%20b")
+		n.Push("a%20b", "1", "?expire=60")
+		n.Push("other", "1", "?expire=60")
+		p := n.Subscribe("a b", "", "1")
+		expectCompatResponse(t, DoHTTP(t, "POST", n.AdminURL(path), "key=a+b", "Content-Type", "application/x-www-form-urlencoded"), `{"ret":0}`)
+		n.ExpectInfo("a b", 0, 1)
+		ExpectNoPending(t, n, p, "a%20b")
 		p.Close()
-		eventually(t, "the subscriber has gone", func() bool { return n.metricValue("gopush_keys_subscribed") == 0 })
+		Eventually(t, "the subscriber has gone", func() bool { return n.MetricValue("gopush_keys_subscribed") == 0 })
 	}
-	n.expectInfo("other", 2, 0)
+	n.ExpectInfo("other", 2, 0)
 }
 
 // A message with expire=S is kept for at least S and at most S+1 seconds.
 func TestCompatExpire(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	begin := time.Now()
-	expectCompatResponse(t, doHTTP(t, "POST", n.adminURL("/1/admin/push/private?key=k&expire=2"), "1"), `{"ret":0}`)
+	expectCompatResponse(t, DoHTTP(t, "POST", n.AdminURL("/1/admin/push/private?key=k&expire=2"), "1"), `{"ret":0}`)
 	pushed := time.Now()
-	eventually(t, "the message expires", func() bool {
+	Eventually(t, "the message expires", func() bool {
 		asked := time.Now()
-		gone := len(n.storedMessagesCompat("k")) == 0
+		gone := len(n.StoredMessagesCompat("k")) == 0
 		if gone && time.Since(begin) < 2*time.Second {
 			t.Errorf("gone %v after a push with expire=2", time.Since(begin))
 		}

@@ -14,16 +14,16 @@ import (
 // Pipelined requests are answered in order, whether or not they are plain pushes, and their
 // messages are delivered in that order.
 func TestPipelinedRequests(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
 		const pushes = 300
-		subscriber, backend := n.subscribe("k", "", "1"), dial(t, n.admin[0])
+		subscriber, backend := n.Subscribe("k", "", "1"), Dial(t, n.Admin[0])
 		var all strings.Builder
 		for i := range pushes {
 			fmt.Fprintf(&all, "POST /v1/push/k?expire=%d HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3\r\n\r\n%d", i%2*60, 100+i)
 		}
 		all.WriteString("DELETE /v1/keys/k/messages HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		all.WriteString("POST /v1/push/k?expire=0 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 3\r\n\r\n999")
-		backend.send(all.String())
+		backend.Send(all.String())
 
 		answers, last := bufio.NewReader(backend), int64(0)
 		for i := range pushes + 2 {
@@ -51,14 +51,14 @@ func TestPipelinedRequests(t *testing.T) {
 			last = id
 		}
 		for i := range pushes {
-			if got := subscriber.readMessage(); !strings.HasPrefix(got, fmt.Sprintf(`{"msg":%d,`, 100+i)) {
+			if got := subscriber.ReadMessage(); !strings.HasPrefix(got, fmt.Sprintf(`{"msg":%d,`, 100+i)) {
 				t.Fatalf("message %d is %s", i, got)
 			}
 		}
-		if got := n.metricValue("gopush_http_loop_requests_total"); got != pushes {
+		if got := n.MetricValue("gopush_http_loop_requests_total"); got != pushes {
 			t.Errorf("loops served %v requests, want %d", got, pushes)
 		}
-		if got := n.metricValue("gopush_connections_http_total"); got < 1 {
+		if got := n.MetricValue("gopush_connections_http_total"); got < 1 {
 			t.Errorf("%v connections were handed to net/http, want the backend's", got)
 		}
 	})

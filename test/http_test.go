@@ -30,15 +30,15 @@ var oddKeys = []struct{ name, path, key string }{
 // reading, deleting and kicking.
 func TestV1KeysInPaths(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	for _, tt := range oddKeys {
 		t.Run(tt.name, func(t *testing.T) {
-			n := n.withT(t)
-			p, other := n.subscribe(tt.key, "", "1"), n.subscribe("other", "", "1")
+			n := n.WithT(t)
+			p, other := n.Subscribe(tt.key, "", "1"), n.Subscribe("other", "", "1")
 			if got, want := rawAdminRequest(n, "POST", "/v1/push/"+tt.path+"?expire=60", `"hello"`), `"stored":true,"subscribers":1}`; !strings.HasSuffix(got, want) {
 				t.Fatalf("a push to %s is answered %s, want …%s", tt.path, got, want)
 			}
-			if m := p.next(); string(m.Msg) != `"hello"` {
+			if m := p.Next(); string(m.Msg) != `"hello"` {
 				t.Errorf("the subscriber of %q got %s", tt.key, m.Msg)
 			}
 			var info struct {
@@ -57,21 +57,21 @@ func TestV1KeysInPaths(t *testing.T) {
 			if got := rawAdminRequest(n, "DELETE", "/v1/keys/"+tt.path+"/connections", ""); got != `{"closed":1}` {
 				t.Errorf("kick of %s: %s", tt.path, got)
 			}
-			p.expectEnd("")
-			expectNoPending(t, n, other, "other")
+			p.ExpectEnd("")
+			ExpectNoPending(t, n, other, "other")
 		})
 	}
 }
 
 // rawAdminRequest sends a request to the admin listener without normalizing the path, and returns
 // the response body.
-func rawAdminRequest(n *node, method, path, body string) string {
-	n.t.Helper()
-	p := dial(n.t, n.admin[0])
+func rawAdminRequest(n *Node, method, path, body string) string {
+	n.T.Helper()
+	p := Dial(n.T, n.Admin[0])
 	defer p.Close()
-	resp, answer := p.roundTrip(fmt.Sprintf("%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", method, path, len(body), body))
+	resp, answer := p.RoundTrip(fmt.Sprintf("%s %s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", method, path, len(body), body))
 	if resp.StatusCode != http.StatusOK {
-		n.t.Fatalf("%s %s: %s %s", method, path, resp.Status, answer)
+		n.T.Fatalf("%s %s: %s %s", method, path, resp.Status, answer)
 	}
 	return answer
 }
@@ -85,10 +85,10 @@ type pushResult struct {
 	Error       *struct{ Code, Message string }
 }
 
-func parseJSON[T any](t *testing.T, a response) (v T) {
+func ParseJSON[T any](t *testing.T, a Response) (v T) {
 	t.Helper()
-	if err := json.Unmarshal([]byte(a.body), &v); err != nil || a.status != http.StatusOK {
-		t.Fatalf("answered %d %.300s (%v)", a.status, a.body, err)
+	if err := json.Unmarshal([]byte(a.Body), &v); err != nil || a.Status != http.StatusOK {
+		t.Fatalf("answered %d %.300s (%v)", a.Status, a.Body, err)
 	}
 	return v
 }
@@ -97,7 +97,7 @@ func parseJSON[T any](t *testing.T, a response) (v T) {
 // stored, and the number of subscribers.
 func TestV1Push(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--default-expire", "2d")
+	n := StartNode(t, "--default-expire", "2d")
 	tests := []struct{ name, payload, query, wantMsg string }{
 		{"JSON", `{"a":[1,2]}`, "", `{"a":[1,2]}`},
 		{"a text", "hello", "?expire=60", `"hello"`},
@@ -109,10 +109,10 @@ func TestV1Push(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			n, key := n.withT(t), url.PathEscape(tt.name)
-			p := n.subscribe(tt.name, "", "1")
-			got := parseJSON[pushResult](t, doHTTP(t, "POST", n.adminURL("/v1/push/"+key+tt.query), tt.payload))
-			m, stored := p.next(), tt.query != "?expire=0"
+			n, key := n.WithT(t), url.PathEscape(tt.name)
+			p := n.Subscribe(tt.name, "", "1")
+			got := ParseJSON[pushResult](t, DoHTTP(t, "POST", n.AdminURL("/v1/push/"+key+tt.query), tt.payload))
+			m, stored := p.Next(), tt.query != "?expire=0"
 			if want := fmt.Sprintf("%d-%d", m.ID/10000, m.ID%10000); got.ID != want || got.Stored != stored || got.Subscribers != 1 {
 				t.Errorf("answered %+v, want id %s, stored %v and 1 subscriber", got, want, stored)
 			}
@@ -124,7 +124,7 @@ func TestV1Push(t *testing.T) {
 			}
 		})
 	}
-	p := n.history("JSON", "")
+	p := n.History("JSON", "")
 	if expires, err := time.Parse(time.RFC3339, p.Messages[0].Expires); err != nil || time.Until(expires) < 47*time.Hour || time.Until(expires) > 48*time.Hour {
 		t.Errorf("with default_expire = 2d a message expires at %q", p.Messages[0].Expires)
 	}
@@ -132,22 +132,22 @@ func TestV1Push(t *testing.T) {
 
 // expectListed checks the only stored message of key. It reads the message as a program written for
 // the first release does: JSON appears as JSON, and any other payload as base64.
-func expectListed(n *node, key, payload, id string) {
-	n.t.Helper()
-	p := n.history(key, "")
+func expectListed(n *Node, key, payload, id string) {
+	n.T.Helper()
+	p := n.History(key, "")
 	if len(p.Messages) != 1 || p.Messages[0].ID != id {
-		n.t.Fatalf("%d messages are stored, want the one with id %s", len(p.Messages), id)
+		n.T.Fatalf("%d messages are stored, want the one with id %s", len(p.Messages), id)
 	}
 	got := string(p.Messages[0].Payload)
 	if got == "" {
 		decoded, err := base64.StdEncoding.DecodeString(p.Messages[0].Base64)
 		if err != nil {
-			n.t.Fatal(err)
+			n.T.Fatal(err)
 		}
 		got = string(decoded)
 	}
 	if got != payload {
-		n.t.Errorf("stored is %.100q, pushed was %.100q", got, payload)
+		n.T.Errorf("stored is %.100q, pushed was %.100q", got, payload)
 	}
 }
 
@@ -155,10 +155,10 @@ func expectListed(n *node, key, payload, id string) {
 // fails, later messages for the same key are skipped, but those for other keys are not.
 func TestV1PushMany(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--max-message-bytes", "100")
-	a, b := n.subscribe("a", "", "1"), n.subscribe("b", "", "1")
+	n := StartNode(t, "--max-message-bytes", "100")
+	a, b := n.Subscribe("a", "", "1"), n.Subscribe("b", "", "1")
 	large := strings.Repeat("x", 101)
-	got := parseJSON[struct{ Results []pushResult }](t, doHTTP(t, "POST", n.adminURL("/v1/push"), `{"messages":[
+	got := ParseJSON[struct{ Results []pushResult }](t, DoHTTP(t, "POST", n.AdminURL("/v1/push"), `{"messages":[
 		{"key":"a","payload":{"n":1},"expire":60},
 		{"keys":["a","b","b"],"base64":"aGVsbG8="},
 		{"key":"a","payload":"`+large+`"},
@@ -194,27 +194,27 @@ func TestV1PushMany(t *testing.T) {
 	if got[6].Stored || !got[0].Stored || got[0].Subscribers != 1 || got[8].Subscribers != 0 {
 		t.Errorf("results %+v, want b's last not stored, a with a subscriber, c without", got)
 	}
-	for p, msgs := range map[*rawConn][]string{a: {`{"n":1}`, `"hello"`}, b: {`"hello"`, `"hello"`, "3"}} {
+	for p, msgs := range map[*RawConn][]string{a: {`{"n":1}`, `"hello"`}, b: {`"hello"`, `"hello"`, "3"}} {
 		for _, want := range msgs {
-			if m := p.next(); string(m.Msg) != want {
+			if m := p.Next(); string(m.Msg) != want {
 				t.Errorf("got %s, want %s", m.Msg, want)
 			}
 		}
 	}
-	n.expectInfo("a", 2, 1)
-	n.expectInfo("b", 2, 1)
-	n.expectInfo("c", 1, 0)
+	n.ExpectInfo("a", 2, 1)
+	n.ExpectInfo("b", 2, 1)
+	n.ExpectInfo("c", 1, 0)
 }
 
 // History is read in pages from either end, and removed by id or all at once.
 func TestV1History(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	n.pushBatch("k", 25)
+	n := StartNode(t)
+	n.PushBatch("k", 25)
 	var all []string
 	for after, pages := "", 0; pages == 0 || after != ""; pages++ {
-		p := n.history("k", "limit=10&after="+orZero(after))
-		all, after = append(all, p.ids()...), p.Next
+		p := n.History("k", "limit=10&after="+orZero(after))
+		all, after = append(all, p.IDs()...), p.Next
 		if want := []int{10, 10, 5}[pages]; len(p.Messages) != want {
 			t.Fatalf("page %d has %d messages, want %d", pages, len(p.Messages), want)
 		}
@@ -236,11 +236,11 @@ func TestV1History(t *testing.T) {
 		{"reverse=1&after=" + all[21], 25, 22},
 	}
 	for _, tt := range tests {
-		if got, want := n.history("k", tt.query).ids(), sliceOrReverse(all, tt.from, tt.to); strings.Join(got, " ") != strings.Join(want, " ") {
+		if got, want := n.History("k", tt.query).IDs(), sliceOrReverse(all, tt.from, tt.to); strings.Join(got, " ") != strings.Join(want, " ") {
 			t.Errorf("messages?%s are %v, want %v", tt.query, got, want)
 		}
 	}
-	if p := n.history("k", "reverse=1&limit=4"); p.Next != all[21] {
+	if p := n.History("k", "reverse=1&limit=4"); p.Next != all[21] {
 		t.Errorf("next of the newest 4 is %q, want %q: before it is more", p.Next, all[21])
 	}
 	for _, step := range []struct {
@@ -252,13 +252,13 @@ func TestV1History(t *testing.T) {
 		{"", `{"deleted":23}`, 0},
 		{"", `{"deleted":0}`, 0},
 	} {
-		if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/messages"+step.query), ""); a.body != step.want {
-			t.Errorf("delete %s answered %d %s, want %s", step.query, a.status, a.body, step.want)
+		if a := DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/k/messages"+step.query), ""); a.Body != step.want {
+			t.Errorf("delete %s answered %d %s, want %s", step.query, a.Status, a.Body, step.want)
 		}
-		n.expectInfo("k", step.left, 0)
+		n.ExpectInfo("k", step.left, 0)
 	}
-	if a := doHTTP(t, "GET", n.adminURL("/v1/keys/k"), ""); !strings.Contains(a.body, `"last":"`+all[24]+`"`) {
-		t.Errorf("info after all was deleted is %s, want the last id still known", a.body)
+	if a := DoHTTP(t, "GET", n.AdminURL("/v1/keys/k"), ""); !strings.Contains(a.Body, `"last":"`+all[24]+`"`) {
+		t.Errorf("info after all was deleted is %s, want the last id still known", a.Body)
 	}
 }
 
@@ -269,14 +269,14 @@ func orZero(after string) string {
 	return after
 }
 
-func (p historyPage) ids() (ids []string) {
+func (p HistoryPage) IDs() (ids []string) {
 	for _, m := range p.Messages {
 		ids = append(ids, m.ID)
 	}
 	return ids
 }
 
-// sliceOrReverse returns all[from:to], or all[target:from] reversed if from is greater than to.
+// sliceOrReverse returns all[from:to], or all[Target:from] reversed if from is greater than to.
 func sliceOrReverse(all []string, from, to int) (some []string) {
 	for ; from < to; from++ {
 		some = append(some, all[from])
@@ -290,30 +290,30 @@ func sliceOrReverse(all []string, from, to int) (some []string) {
 // A kick closes all connections of its key in every protocol, and no others. Kicked clients may
 // reconnect.
 func TestV1Kick(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		var resp []*rawConn
-		var web []*wsConn
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		var resp []*RawConn
+		var web []*WSConn
 		for range 3 {
-			resp = append(resp, n.subscribe("k"))
-			web = append(web, n.subscribeWS("k", ""))
+			resp = append(resp, n.Subscribe("k"))
+			web = append(web, n.SubscribeWS("k", ""))
 		}
-		other := n.subscribe("other", "", "1")
-		n.expectInfo("k", 0, 6)
-		if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/connections"), ""); a.body != `{"closed":6}` {
-			t.Errorf("kick answered %d %s, want 6 closed", a.status, a.body)
+		other := n.Subscribe("other", "", "1")
+		n.ExpectInfo("k", 0, 6)
+		if a := DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/k/connections"), ""); a.Body != `{"closed":6}` {
+			t.Errorf("kick answered %d %s, want 6 closed", a.Status, a.Body)
 		}
 		for i := range resp {
-			resp[i].expectEnd("")
-			web[i].expectClose(1008)
+			resp[i].ExpectEnd("")
+			web[i].ExpectClose(1008)
 			resp[i].Close()
 			web[i].Close()
 		}
-		n.expectClosed("kicked", 6)
-		if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/connections"), ""); a.body != `{"closed":0}` {
-			t.Errorf("a second kick answered %d %s, want 0 closed", a.status, a.body)
+		n.ExpectClosed("kicked", 6)
+		if a := DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/k/connections"), ""); a.Body != `{"closed":0}` {
+			t.Errorf("a second kick answered %d %s, want 0 closed", a.Status, a.Body)
 		}
-		n.subscribe("k")
-		n.expectInfo("k", 0, 1)
-		expectNoPending(t, n, other, "other")
+		n.Subscribe("k")
+		n.ExpectInfo("k", 0, 1)
+		ExpectNoPending(t, n, other, "other")
 	})
 }

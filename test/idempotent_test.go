@@ -42,10 +42,10 @@ func idempotentRequests() map[string]func(key, payload, name string) string {
 			return post("/1/admin/push/mprivate?expire=600", fmt.Sprintf(`{"m":%q,"k":%q}`, payload, key), named(name))
 		},
 		"XADD IDMP": func(key, payload, name string) string {
-			return encodeCommand("XADD", key, "IDMP", "backend 1", name, "*", "msg", payload)
+			return EncodeCommand("XADD", key, "IDMP", "backend 1", name, "*", "msg", payload)
 		},
 		"XADD IDMPAUTO": func(key, payload, name string) string {
-			return encodeCommand("XADD", key, "IDMPAUTO", "backend 1", "*", "msg", payload)
+			return EncodeCommand("XADD", key, "IDMPAUTO", "backend 1", "*", "msg", payload)
 		},
 	}
 }
@@ -86,27 +86,27 @@ func requestOnce(addr, request string) (string, error) {
 // must be recognized as duplicates.
 func TestRetryAfterKillIsDuplicate(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	apis := idempotentRequests()
 	keys := map[string]string{}
 	for name, request := range apis {
 		key := fmt.Sprint("key-", len(keys))
 		keys[name] = key
-		dial(t, n.admin[0]).send(request(key, `"once"`, "a b"))
+		Dial(t, n.Admin[0]).Send(request(key, `"once"`, "a b"))
 	}
-	eventually(t, "all of them are stored", func() bool {
+	Eventually(t, "all of them are stored", func() bool {
 		for _, key := range keys {
-			if len(n.storedMessages(key)) == 0 {
+			if len(n.StoredMessages(key)) == 0 {
 				return false
 			}
 		}
 		return true
 	})
-	n = n.restart()
+	n = n.Restart()
 	for name, request := range apis {
 		key := keys[name]
-		first := n.storedMessages(key)
-		answer, err := requestOnce(n.admin[0], request(key, `"once"`, "a b"))
+		first := n.StoredMessages(key)
+		answer, err := requestOnce(n.Admin[0], request(key, `"once"`, "a b"))
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -115,15 +115,15 @@ func TestRetryAfterKillIsDuplicate(t *testing.T) {
 				t.Errorf("%s: the repeated push is answered %s", name, answer)
 			}
 		}
-		if got := n.storedMessages(key); len(got) != 1 || got[0] != first[0] {
+		if got := n.StoredMessages(key); len(got) != 1 || got[0] != first[0] {
 			t.Errorf("%s: stored are %v after %v", name, got, first)
 		}
-		if _, err := requestOnce(n.admin[0], request(key, `"other"`, "other")); err != nil || len(n.storedMessages(key)) != 2 {
-			t.Errorf("%s: another push: %v; stored are %v", name, err, n.storedMessages(key))
+		if _, err := requestOnce(n.Admin[0], request(key, `"other"`, "other")); err != nil || len(n.StoredMessages(key)) != 2 {
+			t.Errorf("%s: another push: %v; stored are %v", name, err, n.StoredMessages(key))
 		}
 	}
-	if a := doHTTP(t, "POST", n.adminURL("/v1/push/k?expire=0"), "x", "Idempotency-Key", "a"); a.status != http.StatusBadRequest || !strings.Contains(a.body, "bad_idempotency_key") {
-		t.Errorf("a live-only push with an idempotency key is answered %d %s", a.status, a.body)
+	if a := DoHTTP(t, "POST", n.AdminURL("/v1/push/k?expire=0"), "x", "Idempotency-Key", "a"); a.Status != http.StatusBadRequest || !strings.Contains(a.Body, "bad_idempotency_key") {
+		t.Errorf("a live-only push with an idempotency key is answered %d %s", a.Status, a.Body)
 	}
 }
 
@@ -154,7 +154,7 @@ func startRetryingPushers(t *testing.T, key string, admins ...string) *retryingP
 		})
 	}
 	p, err := client.NewPublisher(client.PublisherConfig{
-		Addr: "http://" + strings.Join(admins, ",http://"), RetryFor: waitTimeout, TryTimeout: 5 * time.Second,
+		Addr: "http://" + strings.Join(admins, ",http://"), RetryFor: WaitTimeout, TryTimeout: 5 * time.Second,
 		Backoff: func(int) time.Duration { return 20 * time.Millisecond },
 	})
 	if err != nil {
@@ -212,7 +212,7 @@ func (r *retryingPushers) awaitMore(count int) {
 		goal[name] = n + count
 	}
 	r.mu.Unlock()
-	eventually(r.t, "all pushers go on", func() bool {
+	Eventually(r.t, "all pushers go on", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		for name, n := range r.pushed {
@@ -239,13 +239,13 @@ func (r *retryingPushers) stop() map[string]int {
 // stored once and in order.
 func TestRetriedPushesAreStoredOnceAcrossKills(t *testing.T) {
 	t.Parallel()
-	at := freeAddresses(t)
+	at := FreeAddresses(t)
 	flags := []string{"--admin", at[1], "--max-stored-per-key", "100000"}
-	n := startNode(t, flags...)
+	n := StartNode(t, flags...)
 	r := startRetryingPushers(t, "k", at[1])
 	for range 4 {
 		r.awaitMore(10)
-		n = n.restart(flags...)
+		n = n.Restart(flags...)
 	}
 	r.awaitMore(1)
 	expectStoredOnce(t, n, "k", r.stop())
@@ -255,20 +255,20 @@ func TestRetriedPushesAreStoredOnceAcrossKills(t *testing.T) {
 // must be stored once.
 func TestRetriedPushesAreStoredOnceAcrossOwnerFailure(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{})
-	owner, one, other := c.members[0], c.members[1], c.members[2]
-	key := c.keyOf(owner)
-	r := startRetryingPushers(t, key, owner.addrs[1], one.addrs[1], other.addrs[1])
+	c := NewCluster(t, ClusterConfig{})
+	owner, one, other := c.Members[0], c.Members[1], c.Members[2]
+	key := c.KeyOf(owner)
+	r := startRetryingPushers(t, key, owner.Addrs[1], one.Addrs[1], other.Addrs[1])
 	r.awaitMore(5)
 	v1 := idempotentRequests()["v1"]
-	first, err := requestOnce(one.addrs[1], v1(key, `"once 0"`, "once"))
+	first, err := requestOnce(one.Addrs[1], v1(key, `"once 0"`, "once"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	owner.kill()
+	owner.Kill()
 	var again string
 	retryUntilAcknowledged(t, "the repeated push", func() (err error) {
-		again, err = requestOnce(other.addrs[1], v1(key, `"once 0"`, "once"))
+		again, err = requestOnce(other.Addrs[1], v1(key, `"once 0"`, "once"))
 		return err
 	})
 	var ids [2]struct {
@@ -286,30 +286,30 @@ func TestRetriedPushesAreStoredOnceAcrossOwnerFailure(t *testing.T) {
 	r.awaitMore(5)
 	want := r.stop()
 	want["once"] = 1
-	expectStoredOnce(t, other.node, key, want)
+	expectStoredOnce(t, other.Node, key, want)
 }
 
 // retryUntilAcknowledged repeats a push until it has no error.
 func retryUntilAcknowledged(t *testing.T, what string, push func() error) {
 	var err error
-	for end := time.Now().Add(waitTimeout); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
+	for end := time.Now().Add(WaitTimeout); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		if err = push(); err == nil {
 			return
 		}
 	}
-	t.Errorf("%s is not acknowledged within %v: %v", what, waitTimeout, err)
+	t.Errorf("%s is not acknowledged within %v: %v", what, WaitTimeout, err)
 }
 
 // expectStoredOnce checks that each message is stored once, and that the messages of each pusher
 // are in order.
-func expectStoredOnce(t *testing.T, n *node, key string, want map[string]int) {
+func expectStoredOnce(t *testing.T, n *Node, key string, want map[string]int) {
 	t.Helper()
 	got := map[string]int{}
-	for _, m := range n.storedMessages(key) {
-		text := strings.Trim(m.payload, `"`)
+	for _, m := range n.StoredMessages(key) {
+		text := strings.Trim(m.Payload, `"`)
 		at, number := strings.LastIndexByte(text, ' '), 0
 		if _, err := fmt.Sscanf(text[at+1:], "%d", &number); err != nil || number != got[text[:at]] {
-			t.Errorf("%s is stored where number %d is due", m.payload, got[text[:at]])
+			t.Errorf("%s is stored where number %d is due", m.Payload, got[text[:at]])
 		}
 		got[text[:at]] = number + 1
 	}

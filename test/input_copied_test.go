@@ -10,7 +10,7 @@ import (
 // given and print a warning.
 func TestInputWithCopiedQuotesAndSpaces(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--auth", "token", "--api-keys", "web:secret-of-web", "--api-keys-on-loopback")
+	n := StartNode(t, "--auth", "token", "--api-keys", "web:secret-of-web", "--api-keys-on-loopback")
 	const apiKey = "GOPUSH_API_KEY=secret-of-web"
 	for _, tt := range []struct {
 		env, want string
@@ -23,14 +23,14 @@ func TestInputWithCopiedQuotesAndSpaces(t *testing.T) {
 		{apiKey, "", []string{"push", "k", `{"text":"hello"}`}},
 		// PowerShell removes the inner quotes.
 		{apiKey, "the message is not JSON", []string{"push", "k", `{text:hello}`}},
-		// cmd.exe also keeps the single quotes.
+		// Cmd.exe also keeps the single quotes.
 		{apiKey, "the message is not JSON", []string{"push", "k", `'{text:hello}'`}},
 		{apiKey, "the message is not JSON", []string{"push", "k", `{“text”:“hello”}`}},
 		{`GOPUSH_API_KEY="secret-of-web"`, "api_key_wrong", []string{"push", "k", "hi"}},
 		{`GOPUSH_API_KEY="secret-of-web"`, "without quotation marks", []string{"push", "k", "hi"}},
 	} {
-		i := startCommand(t, []string{tt.env}, "", append(tt.args, "--addr", n.admin[0]+",")...)
-		code, output := i.wait(), i.stderr.String()
+		i := StartCommand(t, []string{tt.env}, "", append(tt.args, "--addr", n.Admin[0]+",")...)
+		code, output := i.Wait(), i.Stderr.String()
 		if refused := tt.env != apiKey; (code != 0) != refused || !strings.Contains(output, tt.want) || tt.want == "" && output != "" {
 			t.Errorf("%s gopush %q: %d %s, want %q", tt.env, tt.args, code, output, tt.want)
 		}

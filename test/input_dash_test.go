@@ -9,8 +9,8 @@ import (
 // and the error shows how to write it.
 func TestInputWithLeadingDash(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--auth", "token")
-	at := []string{"--addr", n.admin[0]}
+	n := StartNode(t, "--auth", "token")
+	at := []string{"--addr", n.Admin[0]}
 	for message, typed := range map[string][]string{
 		"-5": {"-5"}, "-17.5": {"-17.5"}, "- milk": {"- milk"}, "-----BEGIN": {"-----BEGIN"}, "-hello, world": {"-hello, world"}, "--> here": {"--> here"},
 		"-hello": {"--", "-hello"}, "--addr": {"--", "--addr"}, "--": {"--", "--"},
@@ -20,24 +20,24 @@ func TestInputWithLeadingDash(t *testing.T) {
 		if typed[0] != "--" {
 			args = append(append([]string{"push", key}, typed...), at...)
 		}
-		if out, output, code := runCommand(t, "", args...); code != 0 {
+		if out, output, code := RunCommand(t, "", args...); code != 0 {
 			t.Errorf("gopush %q: %d %s %s", args, code, out, output)
 		}
-		if got := doHTTP(t, "GET", n.adminURL("/v1/keys/"+strings.ReplaceAll(key, " ", "%20")+"/messages"), "").body; !strings.Contains(got, `"payload":`+message+`,`) && !strings.Contains(got, `"text":"`+message+`"`) {
+		if got := DoHTTP(t, "GET", n.AdminURL("/v1/keys/"+strings.ReplaceAll(key, " ", "%20")+"/messages"), "").Body; !strings.Contains(got, `"payload":`+message+`,`) && !strings.Contains(got, `"text":"`+message+`"`) {
 			t.Errorf("gopush %q pushed %s", args, got)
 		}
 	}
 	for _, typed := range []string{"-hello", "-addr", "-expire=5"} {
-		if out, output, code := runCommand(t, "", "push", "k", typed); code != 2 || !strings.Contains(output, " -- "+typed) {
+		if out, output, code := RunCommand(t, "", "push", "k", typed); code != 2 || !strings.Contains(output, " -- "+typed) {
 			t.Errorf("gopush push k %s: %d %s %s, want how to write it", typed, code, out, output)
 		}
 	}
 	// Tokens are random: one in 64 begins with a dash.
 	const token = "-3sXq0yVbQzK"
-	if a := doHTTP(t, "POST", n.adminURL("/v1/keys/k/tokens"), `{"token":"`+token+`"}`); a.status != 200 {
-		t.Fatal(a.body)
+	if a := DoHTTP(t, "POST", n.AdminURL("/v1/keys/k/tokens"), `{"token":"`+token+`"}`); a.Status != 200 {
+		t.Fatal(a.Body)
 	}
-	if out, output, code := runCommand(t, "", append([]string{"token", "k", "--revoke", token}, at...)...); code != 0 || !strings.Contains(out, "revoked 1 token") {
+	if out, output, code := RunCommand(t, "", append([]string{"token", "k", "--revoke", token}, at...)...); code != 0 || !strings.Contains(out, "revoked 1 token") {
 		t.Errorf("gopush token k --revoke %s: %d %s %s", token, code, out, output)
 	}
 }

@@ -25,9 +25,9 @@ func decodingProxy(t *testing.T, addr string) string {
 // slashes.
 func TestInputKeysWithSlashesBehindAProxy(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--auth", "token")
-	direct := "http://" + n.admin[0]
-	for name, base := range map[string]string{"direct": direct, "proxied": decodingProxy(t, n.admin[0])} {
+	n := StartNode(t, "--auth", "token")
+	direct := "http://" + n.Admin[0]
+	for name, base := range map[string]string{"direct": direct, "proxied": decodingProxy(t, n.Admin[0])} {
 		for _, key := range []string{"rooms/17", "a b/c+d", "a/b/messages", "a/100%/b"} {
 			path := strings.ReplaceAll(url.PathEscape(key), "+", "%2B")
 			want := strconv.Quote(key)
@@ -39,15 +39,15 @@ func TestInputKeysWithSlashesBehindAProxy(t *testing.T) {
 				{"DELETE", "/v1/keys/" + path + "/tokens", "", `"revoked":1`},
 				{"DELETE", "/v1/keys/" + path + "/connections", "", `{"closed":0}`},
 			} {
-				if a := doHTTP(t, tt.method, base+tt.path, tt.body); a.status != http.StatusOK || !strings.Contains(a.body, tt.want) {
-					t.Errorf("%s: %s %s = %d %s, want %s", name, tt.method, tt.path, a.status, a.body, tt.want)
+				if a := DoHTTP(t, tt.method, base+tt.path, tt.body); a.Status != http.StatusOK || !strings.Contains(a.Body, tt.want) {
+					t.Errorf("%s: %s %s = %d %s, want %s", name, tt.method, tt.path, a.Status, a.Body, tt.want)
 				}
 			}
 			if key == "a/b/messages" && name == "proxied" {
 				continue // The decoded path is the same as that for the messages of a/b.
 			}
-			if a := doHTTP(t, "GET", base+"/v1/keys/"+path, ""); !strings.Contains(a.body, `"key":`+want) {
-				t.Errorf("%s: GET /v1/keys/%s = %d %s, want the key %s", name, path, a.status, a.body, want)
+			if a := DoHTTP(t, "GET", base+"/v1/keys/"+path, ""); !strings.Contains(a.Body, `"key":`+want) {
+				t.Errorf("%s: GET /v1/keys/%s = %d %s, want the key %s", name, path, a.Status, a.Body, want)
 			}
 		}
 	}
@@ -56,7 +56,7 @@ func TestInputKeysWithSlashesBehindAProxy(t *testing.T) {
 // A path with a small mistake gets status 404, and the response says which part is superfluous.
 func TestInputPathMistakesAreExplained(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	for path, want := range map[string]string{
 		"//v1/push/k":           "leave that out",
 		"/v1//push/k":           "leave that out",
@@ -66,15 +66,15 @@ func TestInputPathMistakesAreExplained(t *testing.T) {
 		"/v1/push/a/%2E%2E/b":   "no such path",
 		"/v1/push/../v1/push/k": "no such path",
 	} {
-		conn := dial(t, n.admin[0])
-		resp, body := conn.roundTrip("POST " + path + " HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx")
+		conn := Dial(t, n.Admin[0])
+		resp, body := conn.RoundTrip("POST " + path + " HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx")
 		if resp.StatusCode != http.StatusNotFound || !strings.Contains(body, want) {
 			t.Errorf("POST %s = %d %s, want 404 and %q", path, resp.StatusCode, body, want)
 		}
 	}
 	// In a path a plus is a plus, in a query it is a space.
-	n.push("%2B49+17%2017", "1", "")
-	if a := doHTTP(t, "GET", n.publicURL("/1/msg/get?m=0&k=%2B49%2B17+17"), ""); !strings.Contains(a.body, `"msg":1`) {
-		t.Errorf("stored for +49+17 17: %s, want the message", a.body)
+	n.Push("%2B49+17%2017", "1", "")
+	if a := DoHTTP(t, "GET", n.PublicURL("/1/msg/get?m=0&k=%2B49%2B17+17"), ""); !strings.Contains(a.Body, `"msg":1`) {
+		t.Errorf("stored for +49+17 17: %s, want the message", a.Body)
 	}
 }

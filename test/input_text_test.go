@@ -9,16 +9,16 @@ import (
 )
 
 // storedPayloads returns the stored payloads of key as JSON values, separated by spaces.
-func storedPayloads(n *node, key string) string {
-	n.t.Helper()
+func storedPayloads(n *Node, key string) string {
+	n.T.Helper()
 	var got struct {
 		Data struct {
 			Msgs []struct{ Msg json.RawMessage }
 		}
 	}
-	body := doHTTP(n.t, "GET", n.publicURL("/1/msg/get?m=0&k="+key), "").body
+	body := DoHTTP(n.T, "GET", n.PublicURL("/1/msg/get?m=0&k="+key), "").Body
 	if err := json.Unmarshal([]byte(body), &got); err != nil {
-		n.t.Fatalf("%s: %v", body, err)
+		n.T.Fatalf("%s: %v", body, err)
 	}
 	var all []string
 	for _, m := range got.Data.Msgs {
@@ -51,11 +51,11 @@ func editorEncodings(text string) map[string]string {
 // Clients receive the same messages regardless of the encoding and the line ends of the input.
 func TestInputInEditorEncodings(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	const lines, document = "{\"name\":\"Zoë\"}\n{\"name\":\"你\"}\n", "{\n  \"name\": \"Zoë\"\n}\n"
 	for name, saved := range editorEncodings(lines) {
 		key := strings.ReplaceAll(name, " ", "-")
-		if _, output, code := runCommand(t, saved, "push", key, "--addr", n.admin[0]); code != 0 {
+		if _, output, code := RunCommand(t, saved, "push", key, "--addr", n.Admin[0]); code != 0 {
 			t.Errorf("lines with %s: %d %s", name, code, output)
 		}
 		if got := storedPayloads(n, key); got != `{"name":"Zoë"} {"name":"你"}` {
@@ -66,8 +66,8 @@ func TestInputInEditorEncodings(t *testing.T) {
 		for _, contentType := range []string{"", "application/json", "application/x-www-form-urlencoded"} {
 			key := "body-" + strings.ReplaceAll(name, " ", "-") + strings.ReplaceAll(contentType, "/", "-")
 			for _, path := range []string{"/v1/push/" + key, "/1/admin/push/private?expire=60&key=" + key} {
-				if a := doHTTP(t, "POST", n.adminURL(path), saved, "Content-Type", contentType); a.status != 200 || strings.Contains(a.body, "warning") {
-					t.Errorf("JSON with %s, %q, to %s: %d %s", name, contentType, path, a.status, a.body)
+				if a := DoHTTP(t, "POST", n.AdminURL(path), saved, "Content-Type", contentType); a.Status != 200 || strings.Contains(a.Body, "warning") {
+					t.Errorf("JSON with %s, %q, to %s: %d %s", name, contentType, path, a.Status, a.Body)
 				}
 			}
 			if got := storedPayloads(n, key); got != `{"name":"Zoë"} {"name":"Zoë"}` {
@@ -76,8 +76,8 @@ func TestInputInEditorEncodings(t *testing.T) {
 		}
 	}
 	for name, saved := range editorEncodings("{\"messages\":[{\"key\":\"batch\",\"payload\":\n1}]}\n") {
-		if a := doHTTP(t, "POST", n.adminURL("/v1/push"), saved); a.status != 200 {
-			t.Errorf("a batch with %s: %d %s", name, a.status, a.body)
+		if a := DoHTTP(t, "POST", n.AdminURL("/v1/push"), saved); a.Status != 200 {
+			t.Errorf("a batch with %s: %d %s", name, a.Status, a.Body)
 		}
 	}
 }

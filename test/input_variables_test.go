@@ -9,9 +9,9 @@ import (
 // ends, or from YAML with one list element per line.
 func TestInputFromContainerEnvironment(t *testing.T) {
 	t.Parallel()
-	n := startProgram(t, t.TempDir(), []string{
+	n := StartProgram(t, t.TempDir(), []string{
 		"env", "GOPUSH_API_KEYS=web:secret-of-web\nbilling:secret-of-billing\n", "GOPUSH_API_KEYS_ON_LOOPBACK=\"true\"\r", "GOPUSH_MAX_MESSAGE_BYTES=010\r",
-		"GOPUSH_ADMIN_ORIGINS=https://a.example, https://b.example", binaryPath(),
+		"GOPUSH_ADMIN_ORIGINS=https://a.example, https://b.example", BinaryPath(),
 	})
 	for _, tt := range []struct {
 		key, body string
@@ -23,8 +23,8 @@ func TestInputFromContainerEnvironment(t *testing.T) {
 		{"secret-of-web", "12345678901", http.StatusRequestEntityTooLarge},
 		{"secret-of-web", "1234567890", http.StatusOK},
 	} {
-		if a := doHTTP(t, "POST", n.adminURL("/v1/push/k"), tt.body, "X-API-Key", tt.key, "Origin", "https://b.example"); a.status != tt.want {
-			t.Errorf("push %q with the API key %q: %d %s, want %d", tt.body, tt.key, a.status, a.body, tt.want)
+		if a := DoHTTP(t, "POST", n.AdminURL("/v1/push/k"), tt.body, "X-API-Key", tt.key, "Origin", "https://b.example"); a.Status != tt.want {
+			t.Errorf("push %q with the API key %q: %d %s, want %d", tt.body, tt.key, a.Status, a.Body, tt.want)
 		}
 	}
 }

@@ -20,15 +20,15 @@ func TestInstallFromAClone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	clone := terminal{t: t, dir: t.TempDir(), env: []string{"MAKEFLAGS="}}
+	clone := Terminal{T: t, Dir: t.TempDir(), Env: []string{"MAKEFLAGS="}}
 	testenv.Need(t, "the git history", func() error {
 		_, err := os.Stat(filepath.Join(repository, ".git"))
 		return err
 	})
-	clone.run("git", "clone", "--quiet", "--depth=1", "file://"+repository, ".")
+	clone.Run("git", "clone", "--quiet", "--depth=1", "file://"+repository, ".")
 	stage := filepath.Join(t.TempDir(), "with space")
-	clone.run("make", "install", "DESTDIR="+stage, "PREFIX=/opt/push")
-	if err := os.RemoveAll(clone.dir); err != nil {
+	clone.Run("make", "install", "DESTDIR="+stage, "PREFIX=/opt/push")
+	if err := os.RemoveAll(clone.Dir); err != nil {
 		t.Fatal(err)
 	}
 
@@ -36,10 +36,10 @@ func TestInstallFromAClone(t *testing.T) {
 		t.Errorf("the man page is not installed: %v", err)
 	}
 	installed := filepath.Join(stage, "opt/push/bin/gopush")
-	user := terminal{t: t, dir: t.TempDir()}
-	n := startProgram(t, user.dir, []string{installed})
-	user.run(installed, "push", "--addr", n.admin[0], "hello", "installed")
-	if got := user.run(installed, "sub", "--addr", n.public[0], "--after", "0", "--count", "1", "hello"); got != "installed\n" {
+	user := Terminal{T: t, Dir: t.TempDir()}
+	n := StartProgram(t, user.Dir, []string{installed})
+	user.Run(installed, "push", "--addr", n.Admin[0], "hello", "installed")
+	if got := user.Run(installed, "sub", "--addr", n.Public[0], "--after", "0", "--count", "1", "hello"); got != "installed\n" {
 		t.Errorf("gopush sub printed %q, want the pushed message", got)
 	}
 
@@ -48,7 +48,7 @@ func TestInstallFromAClone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	version := strings.Fields(user.run(installed, "version"))[1]
+	version := strings.Fields(user.Run(installed, "version"))[1]
 	if !strings.Contains(string(changelog), "\n## "+version) {
 		t.Errorf("gopush reports the version %s, for which CHANGELOG.md has no entry", version)
 	}

@@ -76,10 +76,10 @@ func keySet(keys ...signingKey) string {
 	return `{"keys":[` + strings.Join(all, ",") + `]}`
 }
 
-// expectPush waits for a push that contains text.
-func (c *rawCentrifugeClient) expectPush(text string) {
+// ExpectPush waits for a push that contains text.
+func (c *RawCentrifugeClient) ExpectPush(text string) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(c.t.Context(), WaitTimeout)
 	defer cancel()
 	for {
 		_, frame, err := c.conn.Read(ctx)
@@ -114,8 +114,8 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 	}{
 		"public key": {inline(old.pem() + kept.pem()), inline(kept.pem()), old.sign, kept.sign},
 		"secret": {
-			fmt.Sprintf("jwt.hmac_secret = %q\njwt.old_hmac_secret = %q", jwtSecret, jwtSecret+"!"), fmt.Sprintf("jwt.hmac_secret = %q", jwtSecret),
-			withSecret(jwtSecret + "!"), withSecret(jwtSecret),
+			fmt.Sprintf("jwt.hmac_secret = %q\njwt.old_hmac_secret = %q", JWTSecret, JWTSecret+"!"), fmt.Sprintf("jwt.hmac_secret = %q", JWTSecret),
+			withSecret(JWTSecret + "!"), withSecret(JWTSecret),
 		},
 		"key set":  {fmt.Sprintf("jwt.jwks_url = %q", url), fmt.Sprintf("jwt.jwks_url = %q", url), old.sign, kept.sign},
 		"audience": {inline(kept.pem()), inline(kept.pem()) + `jwt.audience = "push"`, withClaim(kept, "aud", "blog"), withClaim(kept, "aud", "push")},
@@ -124,43 +124,43 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			file := filepath.Join(t.TempDir(), "gopush.toml")
-			writeFile(t, file, []byte(tt.before))
-			n := startNode(t, "--store=memory", "--auth=token", "--config", file)
+			WriteFile(t, file, []byte(tt.before))
+			n := StartNode(t, "--store=memory", "--auth=token", "--config", file)
 			token := tt.ended(signer.MapClaims{"channel": "k"})
 			expiring := tt.ended(signer.MapClaims{"channel": "k", "exp": 4e9})
-			stays, tcp, web := n.subscribe("k", tt.stays(signer.MapClaims{"channel": "k"})), n.subscribe("k", token), n.subscribeWS("k", "&token="+expiring)
-			stream := openStream(t, n.public[0], "/v1/sub/k?token="+token)
-			redis, reader, blocked := dial(t, n.public[0]), dial(t, n.public[0]), dial(t, n.public[0])
-			redis.send(encodeCommand("AUTH", "k", token) + encodeCommand("SUBSCRIBE", "k"))
-			redis.expect("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
-			reader.send(encodeCommand("AUTH", "k", token))
-			reader.expect("+OK\r\n")
-			blocked.send(encodeCommand("AUTH", "k", token) + encodeCommand("XREAD", "BLOCK", "0", "STREAMS", "k", "$"))
-			blocked.expect("+OK\r\n")
-			subscriber, user := connectRawCentrifuge(t, n, ""), connectRawCentrifuge(t, n, tt.ended(signer.MapClaims{"sub": "42"}))
-			if code := subscriber.ask("subscribe", `{"channel":"k","token":"`+expiring+`"}`); code != 0 {
+			stays, tcp, web := n.Subscribe("k", tt.stays(signer.MapClaims{"channel": "k"})), n.Subscribe("k", token), n.SubscribeWS("k", "&token="+expiring)
+			stream := OpenStream(t, n.Public[0], "/v1/sub/k?token="+token)
+			redis, reader, blocked := Dial(t, n.Public[0]), Dial(t, n.Public[0]), Dial(t, n.Public[0])
+			redis.Send(EncodeCommand("AUTH", "k", token) + EncodeCommand("SUBSCRIBE", "k"))
+			redis.Expect("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
+			reader.Send(EncodeCommand("AUTH", "k", token))
+			reader.Expect("+OK\r\n")
+			blocked.Send(EncodeCommand("AUTH", "k", token) + EncodeCommand("XREAD", "BLOCK", "0", "STREAMS", "k", "$"))
+			blocked.Expect("+OK\r\n")
+			subscriber, user := ConnectRawCentrifuge(t, n, ""), ConnectRawCentrifuge(t, n, tt.ended(signer.MapClaims{"sub": "42"}))
+			if code := subscriber.Ask("subscribe", `{"channel":"k","token":"`+expiring+`"}`); code != 0 {
 				t.Fatalf("subscribe answers with the error %d", code)
 			}
 
-			writeFile(t, file, []byte(tt.after))
+			WriteFile(t, file, []byte(tt.after))
 			if name == "key set" {
 				publish(keySet(kept))
 			}
-			n.reload(`msg="configuration reloaded"`)
+			n.Reload(`msg="configuration reloaded"`)
 
-			tcp.expectEnd("-a\r\n")
-			web.expectText("-a\r\n")
-			redis.expectEnd("")
-			blocked.expect("-NO") // NOPERM, or NOAUTH if the command had not begun to wait yet
-			reader.send(encodeCommand("XLEN", "k"))
-			reader.expect("-NOAUTH")
-			for !strings.Contains(stream.line(), "token_refused") {
+			tcp.ExpectEnd("-a\r\n")
+			web.ExpectText("-a\r\n")
+			redis.ExpectEnd("")
+			blocked.Expect("-NO") // NOPERM, or NOAUTH if the command had not begun to wait yet
+			reader.Send(EncodeCommand("XLEN", "k"))
+			reader.Expect("-NOAUTH")
+			for !strings.Contains(stream.Line(), "token_refused") {
 			}
-			subscriber.expectPush(`"unsubscribe":{"code":2501`)
-			user.expectPush("connection expired")
-			n.expectTokenRejected("k", token, "-a\r\n")
-			n.push("k", `"later"`, "")
-			if got := stays.readMessage(); !strings.Contains(got, "later") {
+			subscriber.ExpectPush(`"unsubscribe":{"code":2501`)
+			user.ExpectPush("connection expired")
+			n.ExpectTokenRejected("k", token, "-a\r\n")
+			n.Push("k", `"later"`, "")
+			if got := stays.ReadMessage(); !strings.Contains(got, "later") {
 				t.Errorf("the client with a valid token got %s, want the message", got)
 			}
 		})
@@ -172,26 +172,26 @@ func TestChangedKeyFilesAreReloaded(t *testing.T) {
 	t.Parallel()
 	old, next := newSigningKey(t), newSigningKey(t)
 	keyFile, secretFile := filepath.Join(t.TempDir(), "key.pem"), filepath.Join(t.TempDir(), "secret")
-	writeFile(t, keyFile, []byte(old.pem()))
-	writeFile(t, secretFile, []byte(jwtSecret+"\n"))
-	n := startNode(t, "--store=memory", "--jwt.public-key", keyFile, "--jwt.hmac-secret-file", secretFile)
-	c := connectRawCentrifuge(t, n, "")
-	if code := c.ask("subscribe", `{"channel":"$k","token":"`+old.sign(signer.MapClaims{"channel": "$k"})+`"}`); code != 0 {
+	WriteFile(t, keyFile, []byte(old.pem()))
+	WriteFile(t, secretFile, []byte(JWTSecret+"\n"))
+	n := StartNode(t, "--store=memory", "--jwt.public-key", keyFile, "--jwt.hmac-secret-file", secretFile)
+	c := ConnectRawCentrifuge(t, n, "")
+	if code := c.Ask("subscribe", `{"channel":"$k","token":"`+old.sign(signer.MapClaims{"channel": "$k"})+`"}`); code != 0 {
 		t.Fatalf("subscribe answers with the error %d", code)
 	}
 
-	writeFile(t, keyFile, []byte(next.pem()[:40]))
-	n.expectProblems("token_keys_fail")
-	connectRawCentrifuge(t, n, old.sign(signer.MapClaims{}))
+	WriteFile(t, keyFile, []byte(next.pem()[:40]))
+	n.ExpectProblems("token_keys_fail")
+	ConnectRawCentrifuge(t, n, old.sign(signer.MapClaims{}))
 
-	writeFile(t, secretFile, []byte(jwtSecret+"!\n"))
-	writeFile(t, keyFile, []byte(next.pem()))
-	c.expectPush(`"unsubscribe":{"code":2501`)
-	n.expectProblems()
-	connectRawCentrifuge(t, n, next.sign(signer.MapClaims{}))
-	connectRawCentrifuge(t, n, signWithSecret(t, jwtSecret+"!", signer.MapClaims{}))
-	for _, token := range []string{old.sign(signer.MapClaims{}), signWithSecret(t, jwtSecret, signer.MapClaims{})} {
-		if got := n.centrifugeConnectReply(token); !strings.Contains(got, "token expired") {
+	WriteFile(t, secretFile, []byte(JWTSecret+"!\n"))
+	WriteFile(t, keyFile, []byte(next.pem()))
+	c.ExpectPush(`"unsubscribe":{"code":2501`)
+	n.ExpectProblems()
+	ConnectRawCentrifuge(t, n, next.sign(signer.MapClaims{}))
+	ConnectRawCentrifuge(t, n, signWithSecret(t, JWTSecret+"!", signer.MapClaims{}))
+	for _, token := range []string{old.sign(signer.MapClaims{}), signWithSecret(t, JWTSecret, signer.MapClaims{})} {
+		if got := n.CentrifugeConnectReply(token); !strings.Contains(got, "token expired") {
 			t.Errorf("a token of a withdrawn key is answered %s, want that it has expired", got)
 		}
 	}
@@ -201,49 +201,49 @@ func TestStatusReportsProblemsWithJWTKeys(t *testing.T) {
 	t.Parallel()
 	url, publish := startKeySetServer(t)
 	publish("<html>")
-	n := startNode(t, "--store=memory", "--auth=token", "--jwt.jwks-url", url+"/keys?key=hunter2")
-	n.expectProblems("token_keys_fail", "risky_setting")
+	n := StartNode(t, "--store=memory", "--auth=token", "--jwt.jwks-url", url+"/keys?key=hunter2")
+	n.ExpectProblems("token_keys_fail", "risky_setting")
 	key := newSigningKey(t)
-	redis := dial(t, n.public[0])
-	redis.send(encodeCommand("AUTH", "k", key.sign(signer.MapClaims{"channel": "k"})))
-	redis.expect("-ERR the keys of jwt.jwks_url are not available, try again later\r\n")
-	history := doHTTP(t, "GET", n.publicURL("/1/msg/get?k=k&m=0&token="+key.sign(signer.MapClaims{"channel": "k"})), "")
+	redis := Dial(t, n.Public[0])
+	redis.Send(EncodeCommand("AUTH", "k", key.sign(signer.MapClaims{"channel": "k"})))
+	redis.Expect("-ERR the keys of jwt.jwks_url are not available, try again later\r\n")
+	history := DoHTTP(t, "GET", n.PublicURL("/1/msg/get?k=k&m=0&token="+key.sign(signer.MapClaims{"channel": "k"})), "")
 	if text := fmt.Sprint(history); !strings.Contains(text, "not available, try again later") || strings.Contains(text, url) {
 		t.Errorf("the history answers %s, want a temporary error without the provider's address", text)
 	}
-	status := fmt.Sprint(n.status().Problems)
-	for _, text := range []string{status, n.stderr.String()} {
+	status := fmt.Sprint(n.Status().Problems)
+	for _, text := range []string{status, n.Stderr.String()} {
 		if !strings.Contains(text, "not valid JSON") || !strings.Contains(text, "without jwt.audience") || strings.Contains(text, "hunter2") {
 			t.Errorf("want both causes and no secret in:\n%s", text)
 		}
 	}
 	publish(keySet(key))
-	n.subscribe("k", key.sign(signer.MapClaims{"channel": "k"}))
-	n.expectProblems("risky_setting")
+	n.Subscribe("k", key.sign(signer.MapClaims{"channel": "k"}))
+	n.ExpectProblems("risky_setting")
 }
 
 // The debug log and gopush why name the cause of a refusal, whichever protocol the client speaks.
 func TestCausesOfRefusedJWTs(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--auth=token", "--jwt.hmac-secret", jwtSecret, "--jwt.audience", "push", "--log-level", "debug")
+	n := StartNode(t, "--auth=token", "--jwt.hmac-secret", JWTSecret, "--jwt.audience", "push", "--log-level", "debug")
 	protocols := map[string]func(key, token string){
-		"tcp":    func(key, token string) { n.expectTokenRejected(key, token, "-a\r\n") },
-		"stream": func(key, token string) { doHTTP(t, "GET", n.publicURL("/v1/sub/"+key+"?token="+token), "") },
+		"tcp":    func(key, token string) { n.ExpectTokenRejected(key, token, "-a\r\n") },
+		"stream": func(key, token string) { DoHTTP(t, "GET", n.PublicURL("/v1/sub/"+key+"?token="+token), "") },
 		"redis": func(key, token string) {
-			p := dial(t, n.public[0])
-			p.send(encodeCommand("AUTH", key, token))
-			p.expect("-WRONGPASS")
+			p := Dial(t, n.Public[0])
+			p.Send(EncodeCommand("AUTH", key, token))
+			p.Expect("-WRONGPASS")
 		},
 		"centrifuge": func(key, token string) {
-			connectRawCentrifuge(t, n, "").ask("subscribe", `{"channel":"`+key+`","token":"`+token+`"}`)
+			ConnectRawCentrifuge(t, n, "").Ask("subscribe", `{"channel":"`+key+`","token":"`+token+`"}`)
 		},
 	}
 	expectLogged := func(key, text, token string) {
 		t.Helper()
-		eventually(t, key+" is logged with "+text, func() bool {
-			return regexp.MustCompile(`key=` + key + ` err=.*` + text).MatchString(n.stderr.String())
+		Eventually(t, key+" is logged with "+text, func() bool {
+			return regexp.MustCompile(`key=` + key + ` err=.*` + text).MatchString(n.Stderr.String())
 		})
-		if strings.Contains(n.stderr.String(), token) {
+		if strings.Contains(n.Stderr.String(), token) {
 			t.Errorf("the log contains the token of %s", key)
 		}
 	}
@@ -252,10 +252,10 @@ func TestCausesOfRefusedJWTs(t *testing.T) {
 		claims      signer.MapClaims
 		logged, why string
 	}{
-		"secret":   {jwtSecret + "!", nil, "another key or secret", "signed with another key or secret"},
-		"audience": {jwtSecret, signer.MapClaims{"aud": "blog"}, "blog", "had another audience"},
-		"expired":  {jwtSecret, signer.MapClaims{"exp": 1}, "exp is 1970", "had expired"},
-		"key":      {jwtSecret, signer.MapClaims{"channel": "other"}, "other", "was for another key"},
+		"secret":   {JWTSecret + "!", nil, "another key or secret", "signed with another key or secret"},
+		"audience": {JWTSecret, signer.MapClaims{"aud": "blog"}, "blog", "had another audience"},
+		"expired":  {JWTSecret, signer.MapClaims{"exp": 1}, "exp is 1970", "had expired"},
+		"key":      {JWTSecret, signer.MapClaims{"channel": "other"}, "other", "was for another key"},
 	} {
 		tokenFor := func(key string) string {
 			claims := signer.MapClaims{"channel": key, "aud": "push"}
@@ -264,13 +264,13 @@ func TestCausesOfRefusedJWTs(t *testing.T) {
 		}
 		for protocol, subscribe := range protocols {
 			key := name + "-" + protocol
-			id := n.pushID(key, "1", "")
+			id := n.PushID(key, "1", "")
 			subscribe(key, tokenFor(key))
 			expectLogged(key, tt.logged, tokenFor(key))
-			n.expectWhy(key, id, "waiting", tt.why)
+			n.ExpectWhy(key, id, "waiting", tt.why)
 		}
 		key := name + "-history"
-		doHTTP(t, "GET", n.publicURL("/1/msg/get?m=0&k="+key+"&token="+tokenFor(key)), "")
+		DoHTTP(t, "GET", n.PublicURL("/1/msg/get?m=0&k="+key+"&token="+tokenFor(key)), "")
 		expectLogged(key, tt.logged, tokenFor(key))
 	}
 }
@@ -278,15 +278,15 @@ func TestCausesOfRefusedJWTs(t *testing.T) {
 // Identity providers put all groups of a user into the token.
 func TestLongJWTs(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret)
-	token := signWithSecret(t, jwtSecret, signer.MapClaims{"channel": "k", "groups": strings.Repeat("x", 12000)})
-	n.subscribe("k", token)
-	n.subscribeWS("k", "&token="+token)
-	openStream(t, n.public[0], "/v1/sub/k", "Authorization", "Bearer "+token)
-	redis := dial(t, n.public[0])
-	redis.send(encodeCommand("AUTH", "k", token))
-	redis.expect("+OK\r\n")
-	if code := connectRawCentrifuge(t, n, "").ask("subscribe", `{"channel":"k","token":"Bearer `+token+`"}`); code != 0 {
+	n := StartNode(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", JWTSecret)
+	token := signWithSecret(t, JWTSecret, signer.MapClaims{"channel": "k", "groups": strings.Repeat("x", 12000)})
+	n.Subscribe("k", token)
+	n.SubscribeWS("k", "&token="+token)
+	OpenStream(t, n.Public[0], "/v1/sub/k", "Authorization", "Bearer "+token)
+	redis := Dial(t, n.Public[0])
+	redis.Send(EncodeCommand("AUTH", "k", token))
+	redis.Expect("+OK\r\n")
+	if code := ConnectRawCentrifuge(t, n, "").Ask("subscribe", `{"channel":"k","token":"Bearer `+token+`"}`); code != 0 {
 		t.Errorf("a Centrifuge client gets the error %d", code)
 	}
 }
@@ -295,7 +295,7 @@ func TestMarkersLimitRules(t *testing.T) {
 	t.Parallel()
 	const all = "subscribe publish history"
 	for _, ignore := range []bool{false, true} {
-		n := startNode(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret, "--rules", "=subscribe:users publish:users",
+		n := StartNode(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", JWTSecret, "--rules", "=subscribe:users publish:users",
 			fmt.Sprint("--rules-ignore-markers=", ignore))
 		for _, tt := range []struct {
 			key             string
@@ -310,12 +310,12 @@ func TestMarkersLimitRules(t *testing.T) {
 		} {
 			token, want := "", ""
 			if tt.withToken {
-				token = signWithSecret(t, jwtSecret, signer.MapClaims{"sub": "99", "channel": tt.key})
+				token = signWithSecret(t, JWTSecret, signer.MapClaims{"sub": "99", "channel": tt.key})
 			}
 			if tt.open {
 				want = all
 			}
-			if got := connectRawCentrifuge(t, n, signWithSecret(t, jwtSecret, signer.MapClaims{"sub": 99})).allowedCommands(tt.key, token); got != want {
+			if got := ConnectRawCentrifuge(t, n, signWithSecret(t, JWTSecret, signer.MapClaims{"sub": 99})).AllowedCommands(tt.key, token); got != want {
 				t.Errorf("rules_ignore_markers = %v, %+v: user 99 may %q, want %q", ignore, tt, got, want)
 			}
 		}
@@ -325,8 +325,8 @@ func TestMarkersLimitRules(t *testing.T) {
 // Without keys for JWTs there are no users, so a # in a key of an open node reserves nothing.
 func TestHashSignsAreOrdinaryWithoutUsers(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store=memory")
-	if got, want := connectRawCentrifuge(t, n, "").allowedCommands("room#1", ""), "subscribe history"; got != want {
+	n := StartNode(t, "--store=memory")
+	if got, want := ConnectRawCentrifuge(t, n, "").AllowedCommands("room#1", ""), "subscribe history"; got != want {
 		t.Errorf("a client may %q, want %q", got, want)
 	}
 }
@@ -336,24 +336,24 @@ func TestEmptiedKeyFilesWithdrawTheirKeys(t *testing.T) {
 	t.Parallel()
 	key := newSigningKey(t)
 	keyFile, oldFile := filepath.Join(t.TempDir(), "keys"), filepath.Join(t.TempDir(), "old")
-	writeFile(t, keyFile, []byte(key.pem()))
-	writeFile(t, oldFile, []byte(jwtSecret+"\n"))
-	n := startNode(t, "--store=memory", "--jwt.public-key", keyFile, "--jwt.old-hmac-secret-file", oldFile)
-	tokens := []string{key.sign(signer.MapClaims{}), signWithSecret(t, jwtSecret, signer.MapClaims{})}
-	var clients []*wireClient
+	WriteFile(t, keyFile, []byte(key.pem()))
+	WriteFile(t, oldFile, []byte(JWTSecret+"\n"))
+	n := StartNode(t, "--store=memory", "--jwt.public-key", keyFile, "--jwt.old-hmac-secret-file", oldFile)
+	tokens := []string{key.sign(signer.MapClaims{}), signWithSecret(t, JWTSecret, signer.MapClaims{})}
+	var clients []*WireClient
 	for _, token := range tokens {
-		clients = append(clients, connectWire(t, n, fmt.Sprintf(`{"token":%q}`, token)))
+		clients = append(clients, ConnectWire(t, n, fmt.Sprintf(`{"token":%q}`, token)))
 	}
 
-	writeFile(t, keyFile, []byte(`{"keys":[]}`))
-	writeFile(t, oldFile, []byte("\n"))
+	WriteFile(t, keyFile, []byte(`{"keys":[]}`))
+	WriteFile(t, oldFile, []byte("\n"))
 	for i, c := range clients {
-		if r := c.next(); !r.isClosed {
+		if r := c.Next(); !r.IsClosed {
 			t.Errorf("client %d got %+v, want its connection closed", i, r)
 		}
-		if got := n.centrifugeConnectReply(tokens[i]); strings.Contains(got, `"connect"`) {
+		if got := n.CentrifugeConnectReply(tokens[i]); strings.Contains(got, `"connect"`) {
 			t.Errorf("the token of client %d is still accepted: %s", i, got)
 		}
 	}
-	n.expectProblems("risky_setting")
+	n.ExpectProblems("risky_setting")
 }

@@ -19,13 +19,13 @@ import (
 	signer "github.com/golang-jwt/jwt/v5"
 )
 
-const jwtSecret = "a secret of tests for JWTs"
+const JWTSecret = "a secret of tests for JWTs"
 
 // issueJWT returns what gopush token --jwt prints.
 func issueJWT(t *testing.T, args ...string) string {
 	t.Helper()
-	cmd := exec.Command(binaryPath(), append([]string{"token", "--jwt"}, args...)...)
-	cmd.Env = append(os.Environ(), "GOPUSH_JWT_HMAC_SECRET="+jwtSecret)
+	cmd := exec.Command(BinaryPath(), append([]string{"token", "--jwt"}, args...)...)
+	cmd.Env = append(os.Environ(), "GOPUSH_JWT_HMAC_SECRET="+JWTSecret)
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("gopush token --jwt %q: %v", args, err)
@@ -36,31 +36,31 @@ func issueJWT(t *testing.T, args ...string) string {
 // Every protocol accepts a JWT for a key in place of a registered token, and ends the subscription
 // when the JWT expires.
 func TestJWTGrantsAccessToItsKey(t *testing.T) {
-	forEachEngine(t, []string{"--auth", "token", "--jwt.hmac-secret", jwtSecret}, func(t *testing.T, n *node) {
+	ForEachEngine(t, []string{"--auth", "token", "--jwt.hmac-secret", JWTSecret}, func(t *testing.T, n *Node) {
 		begun := time.Now()
 		token := issueJWT(t, "--user", "42", "--lifetime", "3s", "k")
-		resp, redis := dial(t, n.public[0]), dial(t, n.public[0])
-		resp.send(encodeCommand("sub", "k", "60", token))
-		resp.expect("+h\r\n")
-		redis.send(encodeCommand("AUTH", "k", token) + encodeCommand("SUBSCRIBE", "k"))
-		redis.expect("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
-		web := n.subscribeWS("k", "&token="+token)
-		if a := doHTTP(t, "GET", "http://"+n.public[0]+"/1/msg/get?k=k&m=0&token="+token, ""); a.status != 200 || !strings.Contains(a.body, `"ret":0`) {
-			t.Errorf("the history answers %d %s", a.status, a.body)
+		resp, redis := Dial(t, n.Public[0]), Dial(t, n.Public[0])
+		resp.Send(EncodeCommand("sub", "k", "60", token))
+		resp.Expect("+h\r\n")
+		redis.Send(EncodeCommand("AUTH", "k", token) + EncodeCommand("SUBSCRIBE", "k"))
+		redis.Expect("+OK\r\n*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
+		web := n.SubscribeWS("k", "&token="+token)
+		if a := DoHTTP(t, "GET", "http://"+n.Public[0]+"/1/msg/get?k=k&m=0&token="+token, ""); a.Status != 200 || !strings.Contains(a.Body, `"ret":0`) {
+			t.Errorf("the history answers %d %s", a.Status, a.Body)
 		}
-		n.expectTokenRejected("other", token, "-a\r\n")
-		n.expectTokenRejected("k", issueJWT(t, "--user", "42"), "-a\r\n")
-		n.expectTokenRejected("k", token+"0", "-a\r\n")
+		n.ExpectTokenRejected("other", token, "-a\r\n")
+		n.ExpectTokenRejected("k", issueJWT(t, "--user", "42"), "-a\r\n")
+		n.ExpectTokenRejected("k", token+"0", "-a\r\n")
 
-		resp.expectEnd("-a\r\n")
-		redis.expectEnd("")
-		web.expectText("-a\r\n")
-		web.expectClose(1008)
+		resp.ExpectEnd("-a\r\n")
+		redis.ExpectEnd("")
+		web.ExpectText("-a\r\n")
+		web.ExpectClose(1008)
 		// The expiry time is rounded down to a whole second.
 		if took := time.Since(begun); took < 2*time.Second {
 			t.Errorf("all ended after %v, want the token's lifetime, 3 s", took)
 		}
-		n.expectTokenRejected("k", token, "-a\r\n")
+		n.ExpectTokenRejected("k", token, "-a\r\n")
 	})
 }
 
@@ -86,18 +86,18 @@ func TestJWTsOfAnIdentityProvider(t *testing.T) {
 		}
 		return text
 	}
-	n := startNode(t, "--store=memory", "--auth=token", "--jwt.jwks-url", provider.URL)
-	p := dial(t, n.public[0])
-	p.send(encodeCommand("sub", "k", "60", sign("now")))
-	p.expect("+h\r\n")
+	n := StartNode(t, "--store=memory", "--auth=token", "--jwt.jwks-url", provider.URL)
+	p := Dial(t, n.Public[0])
+	p.Send(EncodeCommand("sub", "k", "60", sign("now")))
+	p.Expect("+h\r\n")
 	for i := range 50 {
-		p := dial(t, n.public[0])
-		p.send(encodeCommand("sub", "k", "60", sign(fmt.Sprint("other", i))))
-		if answer, err := io.ReadAll(p.reader); err != nil || strings.HasPrefix(string(answer), "+") {
+		p := Dial(t, n.Public[0])
+		p.Send(EncodeCommand("sub", "k", "60", sign(fmt.Sprint("other", i))))
+		if answer, err := io.ReadAll(p.Reader); err != nil || strings.HasPrefix(string(answer), "+") {
 			t.Fatalf("a token that names an unknown key is answered %q, %v", answer, err)
 		}
 	}
-	if lines := strings.Count(n.stderr.String(), `msg="token not checked" part=comet peer=127.0.0.1 key=k `); lines == 0 || lines > 10 {
-		t.Errorf("50 tokens that could not be checked are in the log %d times, want 1 to 10:\n%s", lines, n.stderr)
+	if lines := strings.Count(n.Stderr.String(), `msg="token not checked" part=comet peer=127.0.0.1 key=k `); lines == 0 || lines > 10 {
+		t.Errorf("50 tokens that could not be checked are in the log %d times, want 1 to 10:\n%s", lines, n.Stderr)
 	}
 }

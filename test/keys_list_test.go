@@ -24,13 +24,13 @@ type keyList struct {
 }
 
 // listKeys returns the keys that query finds, over all pages.
-func listKeys(n *node, query string) (all keyList) {
-	n.t.Helper()
+func listKeys(n *Node, query string) (all keyList) {
+	n.T.Helper()
 	for after := ""; ; {
-		a := doHTTP(n.t, "GET", n.adminURL("/v1/keys?"+query+after), "")
+		a := DoHTTP(n.T, "GET", n.AdminURL("/v1/keys?"+query+after), "")
 		var page keyList
-		if err := json.Unmarshal([]byte(a.body), &page); a.status != http.StatusOK || err != nil {
-			n.t.Fatalf("GET /v1/keys?%s answers %d %s", query+after, a.status, a.body)
+		if err := json.Unmarshal([]byte(a.Body), &page); a.Status != http.StatusOK || err != nil {
+			n.T.Fatalf("GET /v1/keys?%s answers %d %s", query+after, a.Status, a.Body)
 		}
 		all.Keys, all.Missing = append(all.Keys, page.Keys...), append(all.Missing, page.Missing...)
 		if page.Next == "" {
@@ -57,25 +57,25 @@ func TestKeysByName(t *testing.T) {
 		"embedded": func(*testing.T) []string { return nil },
 		"memory":   func(*testing.T) []string { return []string{"--store", "memory"} },
 		"redis": func(t *testing.T) []string {
-			return []string{"--store", "redis", "--redis.address", startStore(t).Addr}
+			return []string{"--store", "redis", "--redis.address", StartStore(t).Addr}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := startNode(t, flags(t)...)
+			n := StartNode(t, flags(t)...)
 			var want []string
 			for i := range 25 {
 				key := fmt.Sprintf("user-%02d", i)
-				n.push(key, "1", "")
+				n.Push(key, "1", "")
 				want = append(want, key+":0:1")
 			}
-			n.push("user", "1", "")
-			n.push("other", "1", "")
-			n.subscribe("user-07")
-			n.subscribe("user-07")
+			n.Push("user", "1", "")
+			n.Push("other", "1", "")
+			n.Subscribe("user-07")
+			n.Subscribe("user-07")
 			want[7] = "user-07:2:1"
 			for _, key := range []string{"user-a", "user-b", "use"} {
-				n.subscribe(key)
+				n.Subscribe(key)
 			}
 			want = append(want, "user-a:1:0", "user-b:1:0")
 			for _, limit := range []int{1, 7, 100} {
@@ -98,16 +98,16 @@ func TestKeysByName(t *testing.T) {
 // unusual characters in their names.
 func TestBusiestKeys(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	const awkward = "<i>\u202e"
 	for range 20 {
-		n.push("busy", "1", "")
-		n.push("live", "1", "?expire=0")
+		n.Push("busy", "1", "")
+		n.Push("live", "1", "?expire=0")
 	}
 	for range 5 {
-		n.push(awkward, "1", "?expire=0")
+		n.Push(awkward, "1", "?expire=0")
 	}
-	n.push("quiet", "1", "")
+	n.Push("quiet", "1", "")
 	want := []string{"busy", "live", awkward, "quiet"}
 	for _, limit := range []string{"1000", "3", "1"} {
 		var got []string
@@ -122,14 +122,14 @@ func TestBusiestKeys(t *testing.T) {
 	if first.Pushes <= 0 || first.Stored != 20 || first.Last == "" {
 		t.Errorf("the busiest is %+v, want pushes a second, 20 stored and the last", first)
 	}
-	out, errs, code := runCommand(t, "", "keys", "--admin", n.admin[0])
+	out, errs, code := RunCommand(t, "", "keys", "--admin", n.Admin[0])
 	lines := strings.Split(out, "\n")
 	if code != 0 || len(lines) != 6 || !strings.HasPrefix(lines[1], "busy ") || !strings.HasPrefix(lines[3], `<i>\u202e `) || errs != "" {
 		t.Errorf("gopush keys exits with %d and prints\n%s%s", code, out, errs)
 	}
 	for _, query := range []string{"?sort=size", "?after=x", "?sort=rate&after=x", "?limit=0", "?what=1"} {
-		if a := doHTTP(t, "GET", n.adminURL("/v1/keys"+query), ""); a.status != http.StatusBadRequest {
-			t.Errorf("GET /v1/keys%s answers %d %s, want 400", query, a.status, a.body)
+		if a := DoHTTP(t, "GET", n.AdminURL("/v1/keys"+query), ""); a.Status != http.StatusBadRequest {
+			t.Errorf("GET /v1/keys%s answers %d %s, want 400", query, a.Status, a.Body)
 		}
 	}
 }
@@ -137,28 +137,28 @@ func TestBusiestKeys(t *testing.T) {
 // Any node of a cluster lists the keys of all nodes.
 func TestKeyListCoversCluster(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{})
+	c := NewCluster(t, ClusterConfig{})
 	want := []string{"both:3:1", "live:3:0"}
-	for i, m := range c.members {
-		m.subscribe("live")
-		m.subscribe("both")
-		key := c.keyOf(m)
+	for i, m := range c.Members {
+		m.Subscribe("live")
+		m.Subscribe("both")
+		key := c.KeyOf(m)
 		for range 3 + i {
-			m.push("k-"+key, "1", "")
+			m.Push("k-"+key, "1", "")
 		}
 		want = append(want, fmt.Sprintf("k-%s:0:%d", key, 3+i))
 	}
-	c.members[0].push("both", "1", "")
+	c.Members[0].Push("both", "1", "")
 	slices.Sort(want)
-	for _, m := range c.members {
+	for _, m := range c.Members {
 		for _, limit := range []int{2, 100} {
-			list := listKeys(m.node, fmt.Sprint("limit=", limit))
+			list := listKeys(m.Node, fmt.Sprint("limit=", limit))
 			if got := list.rows(); !slices.Equal(got, want) || len(list.Missing) > 0 {
-				t.Errorf("%s has, in pages of %d, %q, want %q; missing %q", m.name, limit, got, want, list.Missing)
+				t.Errorf("%s has, in pages of %d, %q, want %q; missing %q", m.Name, limit, got, want, list.Missing)
 			}
 		}
-		if busiest := listKeys(m.node, "sort=rate"); len(busiest.Keys) != 4 || busiest.Keys[0].Stored != 5 {
-			t.Errorf("at %s the busiest are %+v, want 4, and first the one with 5 pushes", m.name, busiest.Keys)
+		if busiest := listKeys(m.Node, "sort=rate"); len(busiest.Keys) != 4 || busiest.Keys[0].Stored != 5 {
+			t.Errorf("at %s the busiest are %+v, want 4, and first the one with 5 pushes", m.Name, busiest.Keys)
 		}
 	}
 }
@@ -166,17 +166,17 @@ func TestKeyListCoversCluster(t *testing.T) {
 // Operators can see the progress of each consumer group.
 func TestConsumerGroupsOfAKey(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	for range 5 {
-		n.push("k", "1", "")
+		n.Push("k", "1", "")
 	}
-	p := dial(t, n.admin[0])
-	p.send(encodeCommand("XGROUP", "CREATE", "k", "a", "0") + encodeCommand("XGROUP", "CREATE", "k", "b", "0") + encodeCommand("XGROUP", "CREATE", "k", "c", "$"))
-	p.expect("+OK\r\n+OK\r\n+OK\r\n")
-	p.send(encodeCommand("XREADGROUP", "GROUP", "a", "worker", "COUNT", "2", "STREAMS", "k", ">") + "PING\r\n")
+	p := Dial(t, n.Admin[0])
+	p.Send(EncodeCommand("XGROUP", "CREATE", "k", "a", "0") + EncodeCommand("XGROUP", "CREATE", "k", "b", "0") + EncodeCommand("XGROUP", "CREATE", "k", "c", "$"))
+	p.Expect("+OK\r\n+OK\r\n+OK\r\n")
+	p.Send(EncodeCommand("XREADGROUP", "GROUP", "a", "worker", "COUNT", "2", "STREAMS", "k", ">") + "PING\r\n")
 	for line := ""; line != "+PONG\r\n"; {
 		var err error
-		if line, err = p.reader.ReadString('\n'); err != nil {
+		if line, err = p.Reader.ReadString('\n'); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -192,9 +192,9 @@ func TestConsumerGroupsOfAKey(t *testing.T) {
 			Groups []group
 			Next   string
 		}
-		a := doHTTP(t, "GET", n.adminURL("/v1/keys/k/groups?limit=1"+after), "")
-		if err := json.Unmarshal([]byte(a.body), &page); a.status != 200 || err != nil || len(all) > 3 {
-			t.Fatalf("groups are answered %d %s after %+v", a.status, a.body, all)
+		a := DoHTTP(t, "GET", n.AdminURL("/v1/keys/k/groups?limit=1"+after), "")
+		if err := json.Unmarshal([]byte(a.Body), &page); a.Status != 200 || err != nil || len(all) > 3 {
+			t.Fatalf("groups are answered %d %s after %+v", a.Status, a.Body, all)
 		}
 		all = append(all, page.Groups...)
 		if page.Next == "" {
@@ -206,7 +206,7 @@ func TestConsumerGroupsOfAKey(t *testing.T) {
 		all[1].Waiting != 5 || !all[1].Seen.IsZero() || all[2].Waiting != 0 {
 		t.Errorf("groups are %+v", all)
 	}
-	if a := doHTTP(t, "GET", n.adminURL("/v1/keys/unknown/groups"), ""); a.body != `{"groups":[]}` {
-		t.Errorf("groups of an unknown key are answered %d %s", a.status, a.body)
+	if a := DoHTTP(t, "GET", n.AdminURL("/v1/keys/unknown/groups"), ""); a.Body != `{"groups":[]}` {
+		t.Errorf("groups of an unknown key are answered %d %s", a.Status, a.Body)
 	}
 }

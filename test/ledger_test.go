@@ -16,38 +16,38 @@ import (
 	"gopush/internal/message"
 )
 
-// ledger records the pushes of a test and their outcomes. Each payload is pushed only once and a
+// Ledger records the pushes of a test and their outcomes. Each payload is pushed only once and a
 // failed push is not retried, so any duplicate is the node's fault.
-type ledger struct {
+type Ledger struct {
 	keys []string
 
 	mu             sync.Mutex
-	pushed         int                         // the number of payloads generated
+	Pushed         int                         // the number of payloads generated
 	attempted      map[string]map[string]bool  // by key: the payloads of all attempted stored pushes
-	stored         map[string]map[int64]string // by key and ID: the acknowledged stored payloads
-	acked          map[string][]int64          // by key: the IDs of all acknowledged pushes, stored or not
+	Stored         map[string]map[int64]string // by key and ID: the acknowledged stored payloads
+	Acked          map[string][]int64          // by key: the IDs of all acknowledged pushes, stored or not
 	highestID      map[string]int64            // by key: the highest ID that a publisher or subscriber saw
-	lowerBound     map[string]int64            // the value of high when the current node started
+	LowerBound     map[string]int64            // the value of high when the current node started
 	reusedIDErrors []string                    // error texts for IDs that were not above floor
 }
 
-func newLedger(keys ...string) *ledger {
-	l := &ledger{
-		keys: keys, acked: map[string][]int64{}, highestID: map[string]int64{}, lowerBound: map[string]int64{},
-		stored: map[string]map[int64]string{}, attempted: map[string]map[string]bool{},
+func NewLedger(keys ...string) *Ledger {
+	l := &Ledger{
+		keys: keys, Acked: map[string][]int64{}, highestID: map[string]int64{}, LowerBound: map[string]int64{},
+		Stored: map[string]map[int64]string{}, attempted: map[string]map[string]bool{},
 	}
 	for _, key := range keys {
-		l.stored[key], l.attempted[key] = map[int64]string{}, map[string]bool{}
+		l.Stored[key], l.attempted[key] = map[int64]string{}, map[string]bool{}
 	}
 	return l
 }
 
 // payload returns a new payload, which consists of the publisher's number and an increasing number.
-func (l *ledger) payload(publisher int, key string, stored bool) string {
+func (l *Ledger) payload(publisher int, key string, stored bool) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.pushed++
-	payload := fmt.Sprintf(`"%d %d"`, publisher, l.pushed)
+	l.Pushed++
+	payload := fmt.Sprintf(`"%d %d"`, publisher, l.Pushed)
 	if stored {
 		l.attempted[key][payload] = true
 	}
@@ -55,30 +55,30 @@ func (l *ledger) payload(publisher int, key string, stored bool) string {
 }
 
 // recordID records a message ID that the node assigned.
-func (l *ledger) recordID(key string, id int64) {
+func (l *Ledger) recordID(key string, id int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if id <= l.lowerBound[key] {
-		l.reusedIDErrors = append(l.reusedIDErrors, fmt.Sprintf("%s: mid %d was given after a restart, and %d before it", key, id, l.lowerBound[key]))
+	if id <= l.LowerBound[key] {
+		l.reusedIDErrors = append(l.reusedIDErrors, fmt.Sprintf("%s: mid %d was given after a restart, and %d before it", key, id, l.LowerBound[key]))
 	}
 	l.highestID[key] = max(l.highestID[key], id)
 }
 
-// publish pushes to all keys from several publishers until count pushes are acknowledged. Then it
+// Publish pushes to all keys from several publishers until count pushes are acknowledged. Then it
 // kills the node while the publishers continue.
-func (l *ledger) publish(n *node, publishers, count int) {
-	l.publishUntil(n, publishers, count, n.kill)
+func (l *Ledger) Publish(n *Node, publishers, count int) {
+	l.PublishUntil(n, publishers, count, n.Kill)
 }
 
-// publishUntil is like publish, but calls end to stop the node.
-func (l *ledger) publishUntil(n *node, publishers, count int, end func()) {
-	l.recordRestart()
+// PublishUntil is like publish, but calls end to stop the node.
+func (l *Ledger) PublishUntil(n *Node, publishers, count int, end func()) {
+	l.RecordRestart()
 	var acks atomic.Int64
 	var working sync.WaitGroup
 	enough := make(chan struct{})
 	for p := range publishers {
 		working.Go(func() {
-			for i := p; l.push(n, p, i) == nil; i++ {
+			for i := p; l.Push(n, p, i) == nil; i++ {
 				if acks.Add(1) == int64(count) {
 					close(enough)
 				}
@@ -95,38 +95,38 @@ func (l *ledger) publishUntil(n *node, publishers, count int, end func()) {
 	<-failed
 }
 
-// recordRestart records that a new node has started, so all further IDs must be higher than those
+// RecordRestart records that a new node has started, so all further IDs must be higher than those
 // seen so far. Any watcher of the previous node must have finished.
-func (l *ledger) recordRestart() {
+func (l *Ledger) RecordRestart() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lowerBound = maps.Clone(l.highestID)
+	l.LowerBound = maps.Clone(l.highestID)
 }
 
-// push pushes one message and records the outcome. Every fifth message is unstored.
-func (l *ledger) push(n *node, publisher, i int) error {
+// Push pushes one message and records the outcome. Every fifth message is unstored.
+func (l *Ledger) Push(n *Node, publisher, i int) error {
 	key, stored, expire := l.keys[i%len(l.keys)], i%5 != 0, "600"
 	if !stored {
 		expire = "0"
 	}
 	payload := l.payload(publisher, key, stored)
-	id, err := n.tryPushID(key, payload, expire)
+	id, err := n.TryPushID(key, payload, expire)
 	if err != nil {
 		return err
 	}
 	l.recordID(key, id)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.acked[key] = append(l.acked[key], id)
+	l.Acked[key] = append(l.Acked[key], id)
 	if stored {
-		l.stored[key][id] = payload
+		l.Stored[key][id] = payload
 	}
 	return nil
 }
 
-// tryPushID pushes a message and returns its ID. Any goroutine may call it.
-func (n *node) tryPushID(key, payload, expire string) (id int64, err error) {
-	resp, err := http.Post(n.adminURL("/v1/push/"+key+"?expire="+expire), "", strings.NewReader(payload))
+// TryPushID pushes a message and returns its ID. Any goroutine may call it.
+func (n *Node) TryPushID(key, payload, expire string) (id int64, err error) {
+	resp, err := http.Post(n.AdminURL("/v1/push/"+key+"?expire="+expire), "", strings.NewReader(payload))
 	if err != nil {
 		return 0, err
 	}
@@ -142,21 +142,21 @@ func (n *node) tryPushID(key, payload, expire string) (id int64, err error) {
 	return message.ParseID(pushed.ID)
 }
 
-// watch subscribes to key and records the IDs of the messages. When the node ends, it sends them on
+// Watch subscribes to key and records the IDs of the messages. When the node ends, it sends them on
 // the returned channel.
-func (l *ledger) watch(n *node, key string) <-chan []int64 {
-	p := n.subscribe(key, "", "1")
+func (l *Ledger) Watch(n *Node, key string) <-chan []int64 {
+	p := n.Subscribe(key, "", "1")
 	all := make(chan []int64, 1)
 	go func() {
 		defer p.Close()
 		var ids []int64
 		for {
-			line, err := p.reader.ReadBytes('\n')
+			line, err := p.Reader.ReadBytes('\n')
 			if err != nil {
 				all <- ids
 				return
 			}
-			var m subscriberMessage
+			var m SubscriberMessage
 			if json.Unmarshal(line, &m) == nil { // Other lines hold the length of a message.
 				l.recordID(key, m.ID)
 				ids = append(ids, m.ID)
@@ -166,57 +166,57 @@ func (l *ledger) watch(n *node, key string) <-chan []int64 {
 	return all
 }
 
-// check reads the node's stored messages through each API and compares them with the acknowledged
+// Check reads the node's stored messages through each API and compares them with the acknowledged
 // ones.
-func (l *ledger) check(t *testing.T, n *node) {
+func (l *Ledger) Check(t *testing.T, n *Node) {
 	t.Helper()
 	for _, passed := range l.reusedIDErrors {
 		t.Error(passed)
 	}
 	for _, key := range l.keys {
-		stored := n.storedMessages(key)
+		stored := n.StoredMessages(key)
 		l.checkKey(t, key, stored)
-		if got := n.storedMessagesCompat(key); !slices.Equal(got, stored) {
+		if got := n.StoredMessagesCompat(key); !slices.Equal(got, stored) {
 			t.Errorf("%s: the %d messages of /1/msg/get are not the %d of the v1 API", key, len(got), len(stored))
 		}
 		n.expectStored(key, stored)
 	}
 }
 
-func (l *ledger) checkKey(t *testing.T, key string, stored []storedMessage) {
+func (l *Ledger) checkKey(t *testing.T, key string, stored []StoredMessage) {
 	t.Helper()
-	missing, tried := maps.Clone(l.stored[key]), maps.Clone(l.attempted[key])
+	missing, tried := maps.Clone(l.Stored[key]), maps.Clone(l.attempted[key])
 	last, lastOf := int64(0), map[int]int{} // by publisher
 	for _, m := range stored {
-		if m.id <= last {
-			t.Errorf("%s: mid %d stands behind %d", key, m.id, last)
+		if m.ID <= last {
+			t.Errorf("%s: mid %d stands behind %d", key, m.ID, last)
 		}
-		if !tried[m.payload] {
-			t.Errorf("%s: %s with mid %d is there twice, or nobody stored it", key, m.payload, m.id)
+		if !tried[m.Payload] {
+			t.Errorf("%s: %s with mid %d is there twice, or nobody stored it", key, m.Payload, m.ID)
 		}
-		if want := missing[m.id]; want != "" && want != m.payload {
-			t.Errorf("%s: mid %d is %s, acknowledged was %s", key, m.id, m.payload, want)
+		if want := missing[m.ID]; want != "" && want != m.Payload {
+			t.Errorf("%s: mid %d is %s, acknowledged was %s", key, m.ID, m.Payload, want)
 		}
 		var publisher, number int
-		if fmt.Sscanf(m.payload, `"%d %d"`, &publisher, &number); number <= lastOf[publisher] {
-			t.Errorf("%s: %s stands behind number %d of the same publisher", key, m.payload, lastOf[publisher])
+		if fmt.Sscanf(m.Payload, `"%d %d"`, &publisher, &number); number <= lastOf[publisher] {
+			t.Errorf("%s: %s stands behind number %d of the same publisher", key, m.Payload, lastOf[publisher])
 		}
-		last, lastOf[publisher] = m.id, number
-		delete(tried, m.payload)
-		delete(missing, m.id)
+		last, lastOf[publisher] = m.ID, number
+		delete(tried, m.Payload)
+		delete(missing, m.ID)
 	}
 	for id, payload := range missing {
 		t.Errorf("%s: %s was acknowledged with mid %d and is gone", key, payload, id)
 	}
 }
 
-// countLost returns the number of acknowledged messages that are not stored.
-func (l *ledger) countLost(n *node) (count int) {
-	n.t.Helper()
+// CountLost returns the number of acknowledged messages that are not stored.
+func (l *Ledger) CountLost(n *Node) (count int) {
+	n.T.Helper()
 	for _, key := range l.keys {
-		stored := n.storedMessages(key)
-		for id := range l.stored[key] {
-			if !slices.ContainsFunc(stored, func(m storedMessage) bool { return m.id == id }) {
+		stored := n.StoredMessages(key)
+		for id := range l.Stored[key] {
+			if !slices.ContainsFunc(stored, func(m StoredMessage) bool { return m.ID == id }) {
 				count++
 			}
 		}
@@ -224,12 +224,12 @@ func (l *ledger) countLost(n *node) (count int) {
 	return count
 }
 
-// countUnacknowledged returns the number of stored messages that were not acknowledged.
-func (l *ledger) countUnacknowledged(n *node) (count int) {
-	n.t.Helper()
+// CountUnacknowledged returns the number of stored messages that were not acknowledged.
+func (l *Ledger) CountUnacknowledged(n *Node) (count int) {
+	n.T.Helper()
 	for _, key := range l.keys {
-		for _, m := range n.storedMessages(key) {
-			if l.stored[key][m.id] == "" {
+		for _, m := range n.StoredMessages(key) {
+			if l.Stored[key][m.ID] == "" {
 				count++
 			}
 		}
@@ -237,31 +237,31 @@ func (l *ledger) countUnacknowledged(n *node) (count int) {
 	return count
 }
 
-// storedMessage is a message as it is read back.
-type storedMessage struct {
-	id      int64
-	payload string
+// StoredMessage is a message as it is read back.
+type StoredMessage struct {
+	ID      int64
+	Payload string
 }
 
-// storedMessages reads all stored messages of key through the v1 API, page by page.
-func (n *node) storedMessages(key string) (all []storedMessage) {
-	n.t.Helper()
+// StoredMessages reads all stored messages of key through the v1 API, page by page.
+func (n *Node) StoredMessages(key string) (all []StoredMessage) {
+	n.T.Helper()
 	for after := "0"; after != ""; {
-		page := n.history(key, "limit=100&after="+after)
+		page := n.History(key, "limit=100&after="+after)
 		for _, m := range page.Messages {
 			id, err := message.ParseID(m.ID)
 			if err != nil {
-				n.t.Fatal(err)
+				n.T.Fatal(err)
 			}
-			all = append(all, storedMessage{id, string(m.Payload)})
+			all = append(all, StoredMessage{id, string(m.Payload)})
 		}
 		after = page.Next
 	}
 	return all
 }
 
-// historyPage is the response of GET /v1/keys/{key}/messages.
-type historyPage struct {
+// HistoryPage is the response of GET /v1/keys/{key}/messages.
+type HistoryPage struct {
 	Messages []struct {
 		ID, Base64, Expires string
 		Payload             json.RawMessage
@@ -269,45 +269,45 @@ type historyPage struct {
 	Next string
 }
 
-// history reads one page of the stored messages of key.
-func (n *node) history(key, query string) (p historyPage) {
-	n.t.Helper()
-	a := doHTTP(n.t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)+"/messages?"+query), "")
-	if err := json.Unmarshal([]byte(a.body), &p); err != nil || a.status != http.StatusOK {
-		n.t.Fatalf("messages of %s, %s: %d %.200s", key, query, a.status, a.body)
+// History reads one page of the stored messages of key.
+func (n *Node) History(key, query string) (p HistoryPage) {
+	n.T.Helper()
+	a := DoHTTP(n.T, "GET", n.AdminURL("/v1/keys/"+url.PathEscape(key)+"/messages?"+query), "")
+	if err := json.Unmarshal([]byte(a.Body), &p); err != nil || a.Status != http.StatusOK {
+		n.T.Fatalf("messages of %s, %s: %d %.200s", key, query, a.Status, a.Body)
 	}
 	return p
 }
 
-// storedMessagesCompat reads all that is stored for key as clients of gopush-cluster do.
-func (n *node) storedMessagesCompat(key string) (all []storedMessage) {
-	n.t.Helper()
-	a := doHTTP(n.t, "GET", n.publicURL("/1/msg/get?m=0&k="+url.QueryEscape(key)), "")
+// StoredMessagesCompat reads all that is stored for key as clients of gopush-cluster do.
+func (n *Node) StoredMessagesCompat(key string) (all []StoredMessage) {
+	n.T.Helper()
+	a := DoHTTP(n.T, "GET", n.PublicURL("/1/msg/get?m=0&k="+url.QueryEscape(key)), "")
 	var got struct {
-		Data struct{ Msgs []subscriberMessage }
+		Data struct{ Msgs []SubscriberMessage }
 		Ret  int
 	}
-	if err := json.Unmarshal([]byte(a.body), &got); err != nil || got.Ret != 0 {
-		n.t.Fatalf("/1/msg/get of %s: %.200s", key, a.body)
+	if err := json.Unmarshal([]byte(a.Body), &got); err != nil || got.Ret != 0 {
+		n.T.Fatalf("/1/msg/get of %s: %.200s", key, a.Body)
 	}
 	for _, m := range got.Data.Msgs {
-		all = append(all, storedMessage{m.ID, string(m.Msg)})
+		all = append(all, StoredMessage{m.ID, string(m.Msg)})
 	}
 	return all
 }
 
 // expectStored resumes key from the beginning and checks that the client receives exactly want.
-func (n *node) expectStored(key string, want []storedMessage) {
-	n.t.Helper()
-	p := n.subscribe(key, "", "1", "0")
+func (n *Node) expectStored(key string, want []StoredMessage) {
+	n.T.Helper()
+	p := n.Subscribe(key, "", "1", "0")
 	defer p.Close()
 	prev := int64(0)
 	for i, w := range want {
-		m := p.next()
-		if m.ID != w.id || string(m.Msg) != w.payload || m.Prev == nil || *m.Prev != prev {
-			n.t.Fatalf("%s: message %d of a resume is %s with mid %d, want %s with mid %d after %d", key, i, m.Msg, m.ID, w.payload, w.id, prev)
+		m := p.Next()
+		if m.ID != w.ID || string(m.Msg) != w.Payload || m.Prev == nil || *m.Prev != prev {
+			n.T.Fatalf("%s: message %d of a resume is %s with mid %d, want %s with mid %d after %d", key, i, m.Msg, m.ID, w.Payload, w.ID, prev)
 		}
-		prev = w.id
+		prev = w.ID
 	}
-	expectNoPending(n.t, n, p, url.PathEscape(key))
+	ExpectNoPending(n.T, n, p, url.PathEscape(key))
 }

@@ -10,27 +10,27 @@ import (
 	"testing"
 )
 
-// subscriberMessage is a message in the JSON format of the subscriber protocol.
-type subscriberMessage struct {
+// SubscriberMessage is a message in the JSON format of the subscriber protocol.
+type SubscriberMessage struct {
 	Msg  json.RawMessage `json:"msg"`
 	ID   int64           `json:"mid"`
 	GID  *int            `json:"gid"`
 	Prev *int64          `json:"prev"`
 }
 
-func parseMessage(t *testing.T, text string) subscriberMessage {
+func ParseMessage(t *testing.T, text string) SubscriberMessage {
 	t.Helper()
-	var m subscriberMessage
+	var m SubscriberMessage
 	if err := json.Unmarshal([]byte(text), &m); err != nil {
 		t.Fatalf("got %q: %v", text, err)
 	}
 	return m
 }
 
-// next reads and parses the next message.
-func (p *rawConn) next() subscriberMessage {
-	p.t.Helper()
-	return parseMessage(p.t, p.readMessage())
+// Next reads and parses the next message.
+func (p *RawConn) Next() SubscriberMessage {
+	p.T.Helper()
+	return ParseMessage(p.T, p.ReadMessage())
 }
 
 func TestSubscribeCommandForms(t *testing.T) {
@@ -57,15 +57,15 @@ func TestSubscribeCommandForms(t *testing.T) {
 		{"a key in other scripts", []string{"sub", "žluťoučký-馬-🐎-ключ", "30", "", "1"}, `{"a":"b c"}`},
 		{"a key of 255 bytes", []string{"sub", strings.Repeat("é", 127) + "k", "30", "", "1"}, `{"a":"b c"}`},
 	}
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
-				p := dial(t, n.public[0])
-				p.send(encodeCommand(tt.args...))
-				p.expect("+h\r\n")
-				n.withT(t).push(url.PathEscape(tt.args[1]), `{"a": "b c"}`, "?expire=0")
-				got := p.readMessage()
-				id := parseMessage(t, got).ID
+				p := Dial(t, n.Public[0])
+				p.Send(EncodeCommand(tt.args...))
+				p.Expect("+h\r\n")
+				n.WithT(t).Push(url.PathEscape(tt.args[1]), `{"a": "b c"}`, "?expire=0")
+				got := p.ReadMessage()
+				id := ParseMessage(t, got).ID
 				if want := fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0}`, tt.want, id); got != want {
 					t.Fatalf("got %s, want %s", got, want)
 				}
@@ -90,13 +90,13 @@ func TestPayloadsArriveAsValidJSON(t *testing.T) {
 		{"markup", `<b>&amp;</b>`, `"<b>&amp;</b>"`, `"<b>&amp;</b>"`},
 		{"a message of a megabyte", `"` + strings.Repeat("x", 1<<20-2) + `"`, `"` + strings.Repeat("x", 1<<20-2) + `"`, `"\"` + strings.Repeat("x", 1<<20-2) + `\""`},
 	}
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		modern, old := n.subscribe("k", "", "1"), n.subscribe("k")
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		modern, old := n.Subscribe("k", "", "1"), n.Subscribe("k")
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
-				n.withT(t).push("k", tt.payload, "?expire=0")
-				for p, want := range map[*rawConn]string{modern: tt.modern, old: tt.old} {
-					if got := string((&rawConn{t: t, Conn: p.Conn, reader: p.reader}).next().Msg); got != want {
+				n.WithT(t).Push("k", tt.payload, "?expire=0")
+				for p, want := range map[*RawConn]string{modern: tt.modern, old: tt.old} {
+					if got := string((&RawConn{T: t, Conn: p.Conn, Reader: p.Reader}).Next().Msg); got != want {
 						t.Errorf("got %.200q, want %.200q", got, want)
 					}
 				}
@@ -106,72 +106,72 @@ func TestPayloadsArriveAsValidJSON(t *testing.T) {
 }
 
 func TestSubscribeCommandInPieces(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		whole := encodeCommand("sub", "a key", "30", "", "1", "") + "h"
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		whole := EncodeCommand("sub", "a key", "30", "", "1", "") + "h"
 		t.Run("one byte at a time", func(t *testing.T) {
-			p := dial(t, n.public[0])
-			p.sendBytewise(whole)
-			p.expect("+h\r\n+h\r\n")
+			p := Dial(t, n.Public[0])
+			p.SendBytewise(whole)
+			p.Expect("+h\r\n+h\r\n")
 		})
 		for cut := 1; cut < len(whole); cut++ {
-			p := dial(t, n.public[0])
-			p.send(whole[:cut])
-			p.send(whole[cut:])
-			p.expect("+h\r\n+h\r\n")
+			p := Dial(t, n.Public[0])
+			p.Send(whole[:cut])
+			p.Send(whole[cut:])
+			p.Expect("+h\r\n+h\r\n")
 			p.Close()
 		}
 	})
 }
 
 func TestEachHeartbeatGetsOneReply(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		p := dial(t, n.public[0])
-		p.send(encodeCommand("sub", "k", "30") + "hhh")
-		p.expect(strings.Repeat("+h\r\n", 4))
-		p.send("h\r\nh\nhh")
-		p.expect(strings.Repeat("+h\r\n", 4))
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		p := Dial(t, n.Public[0])
+		p.Send(EncodeCommand("sub", "k", "30") + "hhh")
+		p.Expect(strings.Repeat("+h\r\n", 4))
+		p.Send("h\r\nh\nhh")
+		p.Expect(strings.Repeat("+h\r\n", 4))
 		const many = 1000 // fewer than max_pending_messages
 		// This write finishes because the test reads the replies.
-		go p.trySend(strings.Repeat("h", many))
-		p.expect(strings.Repeat("+h\r\n", many))
-		if got := n.metricValue("gopush_heartbeats_total"); got != many+7 {
+		go p.TrySend(strings.Repeat("h", many))
+		p.Expect(strings.Repeat("+h\r\n", many))
+		if got := n.MetricValue("gopush_heartbeats_total"); got != many+7 {
 			t.Errorf("gopush_heartbeats_total = %v, want %d", got, many+7)
 		}
 	})
 }
 
 func TestSubscriberMayOnlySendHeartbeats(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		w := newWitness(n)
-		for _, sent := range []string{"x", "H", "\x00", " ", encodeCommand("sub", "k", "30")} {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		w := NewWitness(n)
+		for _, sent := range []string{"x", "H", "\x00", " ", EncodeCommand("sub", "k", "30")} {
 			t.Run(fmt.Sprintf("%q", sent), func(t *testing.T) {
-				before := n.withT(t).closedCount("bad_heartbeat")
-				p := n.withT(t).subscribe("k")
-				p.send("h" + sent)
-				p.expectEnd("+h\r\n")
+				before := n.WithT(t).ClosedCount("bad_heartbeat")
+				p := n.WithT(t).Subscribe("k")
+				p.Send("h" + sent)
+				p.ExpectEnd("+h\r\n")
 				p.Close()
-				n.withT(t).expectClosed("bad_heartbeat", before+1)
+				n.WithT(t).ExpectClosed("bad_heartbeat", before+1)
 			})
 		}
-		w.check(t)
+		w.Check(t)
 	})
 }
 
 func TestHalfClosedConnectionIsClosed(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		p := n.subscribe("k")
-		p.closeWrite()
-		p.expectEnd("")
-		n.expectClosed("peer_closed", 1)
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		p := n.Subscribe("k")
+		p.CloseWrite()
+		p.ExpectEnd("")
+		n.ExpectClosed("peer_closed", 1)
 
-		early := dial(t, n.public[0])
-		early.send("*3\r\n$3\r\nsub")
-		early.closeWrite()
-		early.expectEnd("")
-		n.expectClosed("peer_closed", 2)
+		early := Dial(t, n.Public[0])
+		early.Send("*3\r\n$3\r\nsub")
+		early.CloseWrite()
+		early.ExpectEnd("")
+		n.ExpectClosed("peer_closed", 2)
 
-		eventually(t, "nobody subscribed", func() bool {
-			return strings.Contains(doHTTP(t, "GET", n.adminURL("/v1/keys/k"), "").body, `"subscribers":0`)
+		Eventually(t, "nobody subscribed", func() bool {
+			return strings.Contains(DoHTTP(t, "GET", n.AdminURL("/v1/keys/k"), "").Body, `"subscribers":0`)
 		})
 	})
 }
@@ -180,13 +180,13 @@ func TestHalfClosedConnectionIsClosed(t *testing.T) {
 // publisher and the protocol.
 func TestSubscribersSeeSameOrder(t *testing.T) {
 	const publishers, each = 6, 40
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		readers := []resumer{n.subscribe("k"), n.subscribe("k", "", "1"), n.subscribe("k", "", "1", "0"), n.subscribeWS("k", "&ver=1")}
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		readers := []Resumer{n.Subscribe("k"), n.Subscribe("k", "", "1"), n.Subscribe("k", "", "1", "0"), n.SubscribeWS("k", "&ver=1")}
 		var wg sync.WaitGroup
 		for i := range publishers {
 			wg.Go(func() {
 				for j := range each {
-					if err := n.tryPush("k", fmt.Sprintf(`"%d-%d"`, i, j), fmt.Sprintf("?expire=%d", j%2*60)); err != nil {
+					if err := n.TryPush("k", fmt.Sprintf(`"%d-%d"`, i, j), fmt.Sprintf("?expire=%d", j%2*60)); err != nil {
 						t.Error(err)
 					}
 				}
@@ -196,7 +196,7 @@ func TestSubscribersSeeSameOrder(t *testing.T) {
 		for i, r := range readers {
 			var ids []int64
 			for range publishers * each {
-				ids = append(ids, r.next().ID)
+				ids = append(ids, r.Next().ID)
 			}
 			if !slices.IsSorted(ids) || len(slices.Compact(slices.Clone(ids))) != len(ids) {
 				t.Fatalf("reader %d: mids do not increase: %v", i, ids)

@@ -11,70 +11,70 @@ import (
 
 // These are the net/rpc argument and reply types that the web processes of gopush-cluster use.
 type (
-	cometNewArgs struct {
+	CometNewArgs struct {
 		Expire     int64
 		Token, Key string
 	}
-	cometPushPrivateArgs struct {
+	CometPushPrivateArgs struct {
 		Key    string
 		Msg    json.RawMessage
 		Expire uint
 	}
-	cometPushPrivatesArgs struct {
+	CometPushPrivatesArgs struct {
 		Keys   []string
 		Msg    json.RawMessage
 		Expire uint
 	}
-	cometPushPrivatesResp struct{ FKeys []string }
-	messageGetPrivateArgs struct {
+	CometPushPrivatesResp struct{ FKeys []string }
+	MessageGetPrivateArgs struct {
 		MsgId int64
 		Key   string
 	}
-	messageGetResp struct{ Msgs []*rpcMessage }
-	rpcMessage     struct {
+	MessageGetResp struct{ Msgs []*RPCMessage }
+	RPCMessage     struct {
 		Msg     json.RawMessage
 		MsgId   int64
 		GroupId uint
 	}
 )
 
-// rpcClient is a net/rpc client, like a gopush-cluster process.
-type rpcClient struct {
-	t *testing.T
+// RPCClient is a net/rpc client, like a gopush-cluster process.
+type RPCClient struct {
+	T *testing.T
 	*rpc.Client
 }
 
-func dialRPC(t *testing.T, addr string) rpcClient {
+func DialRPC(t *testing.T, addr string) RPCClient {
 	t.Helper()
-	return rpcClient{t, newRPCClient(t, dial(t, addr))}
+	return RPCClient{t, newRPCClient(t, Dial(t, addr))}
 }
 
-func newRPCClient(t *testing.T, p *rawConn) *rpc.Client {
+func newRPCClient(t *testing.T, p *RawConn) *rpc.Client {
 	t.Helper()
 	c := rpc.NewClient(p)
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
-// expectCall calls a method and checks that its error text is failure. An empty failure means
+// ExpectCall calls a method and checks that its error text is failure. An empty failure means
 // success.
-func (b rpcClient) expectCall(method string, args, reply any, failure string) {
-	b.t.Helper()
+func (b RPCClient) ExpectCall(method string, args, reply any, failure string) {
+	b.T.Helper()
 	got := ""
 	if err := b.Call(method, args, reply); err != nil {
 		got = err.Error()
 	}
 	if got != failure {
-		b.t.Fatalf("%s(%v): error %q, want %q", method, args, got, failure)
+		b.T.Fatalf("%s(%v): error %q, want %q", method, args, got, failure)
 	}
 }
 
-// stored returns the payloads that GetPrivate returns after the given ID, and the ID of the last
+// Stored returns the payloads that GetPrivate returns after the given ID, and the ID of the last
 // one.
-func (b rpcClient) stored(key string, after int64) (msgs string, last int64) {
-	b.t.Helper()
-	var reply messageGetResp
-	b.expectCall("MessageRPC.GetPrivate", &messageGetPrivateArgs{after, key}, &reply, "")
+func (b RPCClient) Stored(key string, after int64) (msgs string, last int64) {
+	b.T.Helper()
+	var reply MessageGetResp
+	b.ExpectCall("MessageRPC.GetPrivate", &MessageGetPrivateArgs{after, key}, &reply, "")
 	for _, m := range reply.Msgs {
 		msgs += string(m.Msg) + " "
 		last = m.MsgId
@@ -83,55 +83,55 @@ func (b rpcClient) stored(key string, after int64) (msgs string, last int64) {
 }
 
 func TestLegacyRPC(t *testing.T) {
-	forEachEngine(t, []string{"--legacy-rpc", "on", "--auth", "token"}, func(t *testing.T, n *node) {
-		b := dialRPC(t, n.admin[0])
+	ForEachEngine(t, []string{"--legacy-rpc", "on", "--auth", "token"}, func(t *testing.T, n *Node) {
+		b := DialRPC(t, n.Admin[0])
 		ret := 0
-		b.expectCall("CometRPC.Ping", 0, &ret, "")
-		b.expectCall("MessageRPC.Ping", 0, &ret, "")
-		b.expectCall("CometRPC.New", &cometNewArgs{Key: "k", Token: "t", Expire: 600}, &ret, "")
-		b.expectCall("CometRPC.New", &cometNewArgs{Key: "k", Token: "t", Expire: 600}, &ret, "token exist")
-		subscriber := n.subscribe("k", "t", "1")
+		b.ExpectCall("CometRPC.Ping", 0, &ret, "")
+		b.ExpectCall("MessageRPC.Ping", 0, &ret, "")
+		b.ExpectCall("CometRPC.New", &CometNewArgs{Key: "k", Token: "t", Expire: 600}, &ret, "")
+		b.ExpectCall("CometRPC.New", &CometNewArgs{Key: "k", Token: "t", Expire: 600}, &ret, "token exist")
+		subscriber := n.Subscribe("k", "t", "1")
 
-		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{Key: "k", Msg: json.RawMessage(`{"a":1}`), Expire: 60}, &ret, "")
-		if got := subscriber.readMessage(); !strings.HasPrefix(got, `{"msg":{"a":1},"mid":`) {
+		b.ExpectCall("CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: json.RawMessage(`{"a":1}`), Expire: 60}, &ret, "")
+		if got := subscriber.ReadMessage(); !strings.HasPrefix(got, `{"msg":{"a":1},"mid":`) {
 			t.Errorf("the device got %s", got)
 		}
-		var failed cometPushPrivatesResp
-		b.expectCall("CometRPC.PushPrivates", &cometPushPrivatesArgs{Keys: []string{"k", "k2", ""}, Msg: json.RawMessage(`"two"`), Expire: 60}, &failed, "")
-		if got := subscriber.readMessage(); !strings.HasPrefix(got, `{"msg":"two","mid":`) || len(failed.FKeys) > 0 {
+		var failed CometPushPrivatesResp
+		b.ExpectCall("CometRPC.PushPrivates", &CometPushPrivatesArgs{Keys: []string{"k", "k2", ""}, Msg: json.RawMessage(`"two"`), Expire: 60}, &failed, "")
+		if got := subscriber.ReadMessage(); !strings.HasPrefix(got, `{"msg":"two","mid":`) || len(failed.FKeys) > 0 {
 			t.Errorf("the device got %s, failed were %q", got, failed.FKeys)
 		}
-		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{Key: "k", Msg: json.RawMessage(`no JSON`), Expire: 60}, &ret, "")
-		if got := subscriber.readMessage(); !strings.HasPrefix(got, `{"msg":"no JSON","mid":`) {
+		b.ExpectCall("CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: json.RawMessage(`no JSON`), Expire: 60}, &ret, "")
+		if got := subscriber.ReadMessage(); !strings.HasPrefix(got, `{"msg":"no JSON","mid":`) {
 			t.Errorf("of a text that is no JSON the device got %s", got)
 		}
-		b.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{Key: "k", Msg: nil, Expire: 60}, &ret, "parameter error")
+		b.ExpectCall("CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: nil, Expire: 60}, &ret, "parameter error")
 
-		msgs, last := b.stored("k", 0)
+		msgs, last := b.Stored("k", 0)
 		if msgs != `{"a":1} "two" "no JSON" ` {
 			t.Errorf("stored: %s", msgs)
 		}
-		if msgs, _ := b.stored("k", last); msgs != "" {
+		if msgs, _ := b.Stored("k", last); msgs != "" {
 			t.Errorf("stored after the last: %s", msgs)
 		}
-		b.expectCall("MessageRPC.DelPrivate", "k", &ret, "")
-		if msgs, _ := b.stored("k", 0); msgs != "" {
+		b.ExpectCall("MessageRPC.DelPrivate", "k", &ret, "")
+		if msgs, _ := b.Stored("k", 0); msgs != "" {
 			t.Errorf("stored after DelPrivate: %s", msgs)
 		}
-		b.expectCall("CometRPC.Close", "k", &ret, "")
-		subscriber.expectEnd("")
-		again := dial(t, n.public[0])
-		again.send(encodeCommand("sub", "k", "60", "t"))
-		again.expectEnd("-a\r\n")
+		b.ExpectCall("CometRPC.Close", "k", &ret, "")
+		subscriber.ExpectEnd("")
+		again := Dial(t, n.Public[0])
+		again.Send(EncodeCommand("sub", "k", "60", "t"))
+		again.ExpectEnd("-a\r\n")
 	})
 }
 
 // bytewiseWriter writes byte by byte.
-type bytewiseWriter struct{ *rawConn }
+type bytewiseWriter struct{ *RawConn }
 
 func (o bytewiseWriter) Write(p []byte) (int, error) {
 	for i := range p {
-		if n, err := o.rawConn.Write(p[i : i+1]); err != nil {
+		if n, err := o.RawConn.Write(p[i : i+1]); err != nil {
 			return i + n, err
 		}
 	}
@@ -139,11 +139,11 @@ func (o bytewiseWriter) Write(p []byte) (int, error) {
 }
 
 func TestLegacyRPCInPieces(t *testing.T) {
-	forEachEngine(t, []string{"--legacy-rpc", "on"}, func(t *testing.T, n *node) {
-		c := rpc.NewClient(bytewiseWriter{dial(t, n.admin[0])})
+	ForEachEngine(t, []string{"--legacy-rpc", "on"}, func(t *testing.T, n *Node) {
+		c := rpc.NewClient(bytewiseWriter{Dial(t, n.Admin[0])})
 		defer c.Close()
 		ret := 0
-		rpcClient{t: t, Client: c}.expectCall("CometRPC.PushPrivate", &cometPushPrivateArgs{Key: "k", Msg: json.RawMessage("1"), Expire: 60}, &ret, "")
+		RPCClient{T: t, Client: c}.ExpectCall("CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: json.RawMessage("1"), Expire: 60}, &ret, "")
 	})
 }
 
@@ -151,20 +151,20 @@ func TestLegacyRPCInPieces(t *testing.T) {
 const rpcPreamble = "\x2e\x7f\x03\x01\x01\x07Request\x01\xff\x80\x00\x01\x02\x01\rServiceMethod\x01\x0c\x00\x01\x03Seq\x01\x06\x00\x00\x00"
 
 func TestLegacyRPCIsOffByDefault(t *testing.T) {
-	forEachEngine(t, []string{"--first-packet-timeout", "1s"}, func(t *testing.T, n *node) {
-		p := dial(t, n.admin[0])
+	ForEachEngine(t, []string{"--first-packet-timeout", "1s"}, func(t *testing.T, n *Node) {
+		p := Dial(t, n.Admin[0])
 		// The node reads this as an inline Redis command. The NUL bytes hide its line end, so it
 		// times out.
-		p.send(rpcPreamble + "\r\n")
-		p.expectEnd("")
+		p.Send(rpcPreamble + "\r\n")
+		p.ExpectEnd("")
 	})
 }
 
 func TestLegacyRPCIsRejectedOnPublicListener(t *testing.T) {
-	forEachEngine(t, []string{"--legacy-rpc", "on"}, func(t *testing.T, n *node) {
-		p := dial(t, n.public[0])
-		p.send(rpcPreamble + "\r\n")
-		p.expectEnd("-p\r\n")
+	ForEachEngine(t, []string{"--legacy-rpc", "on"}, func(t *testing.T, n *Node) {
+		p := Dial(t, n.Public[0])
+		p.Send(rpcPreamble + "\r\n")
+		p.ExpectEnd("-p\r\n")
 	})
 }
 
@@ -176,19 +176,19 @@ func TestRemoteLegacyRPCNeedsTrustedNetwork(t *testing.T) {
 	}{{"10.0.0.0/8", false}, {"127.0.0.0/8", true}} {
 		t.Run(tt.networks, func(t *testing.T) {
 			t.Parallel()
-			n := startNode(t, "--legacy-rpc", "on", "--admin", "0.0.0.0:0", "--api-keys", "a:0123456789abcdef0123456789abcdef", "--trusted-networks", tt.networks)
-			beyond := n.admin[len(n.admin)-1] // the first one is on loopback
+			n := StartNode(t, "--legacy-rpc", "on", "--admin", "0.0.0.0:0", "--api-keys", "a:0123456789abcdef0123456789abcdef", "--trusted-networks", tt.networks)
+			beyond := n.Admin[len(n.Admin)-1] // the first one is on loopback
 			_, port, err := net.SplitHostPort(beyond)
 			if err != nil {
 				t.Fatal(err)
 			}
-			b := dialRPC(t, "127.0.0.1:"+port)
+			b := DialRPC(t, "127.0.0.1:"+port)
 			if err := b.Call("CometRPC.Ping", 0, new(int)); (err == nil) != tt.served {
 				t.Errorf("a call from loopback: %v, want it to be served: %v", err, tt.served)
 			}
 			if !tt.served {
-				eventually(t, "the connection is counted as untrusted", func() bool {
-					return n.metricValue(`gopush_legacy_rpc_connections_closed_total{reason="untrusted"}`) == 1
+				Eventually(t, "the connection is counted as untrusted", func() bool {
+					return n.MetricValue(`gopush_legacy_rpc_connections_closed_total{reason="untrusted"}`) == 1
 				})
 			}
 		})
@@ -197,11 +197,11 @@ func TestRemoteLegacyRPCNeedsTrustedNetwork(t *testing.T) {
 
 func TestIdleLegacyRPCDoesNotDelayShutdown(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--legacy-rpc", "on")
-	b := dialRPC(t, n.admin[0])
-	b.expectCall("CometRPC.Ping", 0, new(int), "")
+	n := StartNode(t, "--legacy-rpc", "on")
+	b := DialRPC(t, n.Admin[0])
+	b.ExpectCall("CometRPC.Ping", 0, new(int), "")
 	began := time.Now()
-	if err := n.stop(); err != nil {
+	if err := n.Stop(); err != nil {
 		t.Errorf("stop: %v", err)
 	}
 	if took := time.Since(began); took > 5*time.Second {

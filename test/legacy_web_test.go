@@ -19,19 +19,19 @@ type cometEntry struct {
 // still holds after a node has left.
 func TestOriginalWebProcessWorksWithCluster(t *testing.T) {
 	t.Parallel()
-	zooKeeper := startZooKeeper(t)
-	c := newCluster(t, clusterConfig{flags: []string{"--legacy-rpc", "on"}, registry: func(*cluster) string { return zooKeeper.setting() }})
+	zooKeeper := StartZooKeeper(t)
+	c := NewCluster(t, ClusterConfig{Flags: []string{"--legacy-rpc", "on"}, Registry: func(*Cluster) string { return zooKeeper.Setting() }})
 	web := newOriginals(t, zooKeeper.Addr, "/test").startWeb()
 	web.awaitNodes(3, "n1", "n2", "n3")
 
 	var keys []string
-	var right, anywhere []*rawConn
+	var right, anywhere []*RawConn
 	for i := range 20 {
 		key := fmt.Sprintf("key %d", i)
 		keys = append(keys, key)
 		server, _ := web.server(key)
 		right = append(right, subscribeAt(t, server, key))
-		anywhere = append(anywhere, subscribeAt(t, c.members[i%2].public[0], key))
+		anywhere = append(anywhere, subscribeAt(t, c.Members[i%2].Public[0], key))
 	}
 	if ret, failed := web.pushMany(append(keys, ""), `"one"`, 600); ret != retOK || failed != nil {
 		t.Errorf("push to all keys and an empty one: ret %d, failed %q", ret, failed)
@@ -42,7 +42,7 @@ func TestOriginalWebProcessWorksWithCluster(t *testing.T) {
 		}
 	}
 	for i, key := range keys {
-		for _, subscriber := range []*rawConn{right[i], anywhere[i]} {
+		for _, subscriber := range []*RawConn{right[i], anywhere[i]} {
 			expectPayloads(t, subscriber, `"one"`, `"two"`)
 		}
 		web.expectStored(key, `"one" "two" `)
@@ -50,7 +50,7 @@ func TestOriginalWebProcessWorksWithCluster(t *testing.T) {
 
 	// A stopping node removes its ZooKeeper entry. Until then, gopush-cluster processes count it as
 	// a member.
-	if err := c.members[2].stop(); err != nil {
+	if err := c.Members[2].Stop(); err != nil {
 		t.Errorf("stop: %v", err)
 	}
 	web.awaitNodes(2, "n1", "n2")
@@ -75,19 +75,19 @@ func (w *originalWeb) expectStored(key, want string) {
 	}
 }
 
-func subscribeAt(t *testing.T, addr, key string) *rawConn {
+func subscribeAt(t *testing.T, addr, key string) *RawConn {
 	t.Helper()
-	p := dial(t, addr)
-	p.send(encodeCommand("sub", key, "60", "", "1"))
-	p.expect("+h\r\n")
+	p := Dial(t, addr)
+	p.Send(EncodeCommand("sub", key, "60", "", "1"))
+	p.Expect("+h\r\n")
 	return p
 }
 
-func expectPayloads(t *testing.T, p *rawConn, want ...string) {
+func expectPayloads(t *testing.T, p *RawConn, want ...string) {
 	t.Helper()
 	for _, msg := range want {
 		var got rpcMessageJSON
-		if text := p.readMessage(); json.Unmarshal([]byte(text), &got) != nil || string(got.Msg) != msg {
+		if text := p.ReadMessage(); json.Unmarshal([]byte(text), &got) != nil || string(got.Msg) != msg {
 			t.Errorf("a device got %s, want %s", text, msg)
 		}
 	}

@@ -11,23 +11,23 @@ import (
 func TestLineFormatsEscapeUnicodeLineBreaks(t *testing.T) {
 	t.Parallel()
 	const breaks, key = "\u0085\u2028\u2029", "k\u2028"
-	n := startNode(t)
-	n.push(url.PathEscape(key), `{"text":"`+breaks+`"}`, "")
+	n := StartNode(t)
+	n.Push(url.PathEscape(key), `{"text":"`+breaks+`"}`, "")
 	commands := `{"id":1,"connect":{}}` + "\n" + `{"id":2,"subscribe":{"channel":"` + key + `"}}` + "\n" +
 		`{"id":3,"history":{"channel":"` + key + `","limit":1}}` + "\n"
-	streams := map[string]*httpStream{
-		"JSON lines": openStream(t, n.public[0], "/v1/sub/"+url.PathEscape(key)+"?after=0"),
-		"events":     openStream(t, n.public[0], "/v1/sub/"+url.PathEscape(key)+"?after=0", "Accept", eventStreamType),
-		"Centrifuge": openStream(t, n.public[0], "/connection/sse?cf_connect="+url.QueryEscape(commands)),
+	streams := map[string]*HTTPStream{
+		"JSON lines": OpenStream(t, n.Public[0], "/v1/sub/"+url.PathEscape(key)+"?after=0"),
+		"events":     OpenStream(t, n.Public[0], "/v1/sub/"+url.PathEscape(key)+"?after=0", "Accept", EventStreamType),
+		"Centrifuge": OpenStream(t, n.Public[0], "/connection/sse?cf_connect="+url.QueryEscape(commands)),
 	}
 	for _, want := range []string{`{"text":"\u0085\u2028\u2029"}`, `"live\u0085\u2028\u2029"`} {
 		for name, s := range streams {
 			for line := ""; !strings.Contains(line, want); {
-				if line = s.line(); strings.ContainsAny(line, breaks) {
+				if line = s.Line(); strings.ContainsAny(line, breaks) {
 					t.Fatalf("%s: got %q", name, line)
 				}
 			}
 		}
-		n.push(url.PathEscape(key), "live"+breaks, "")
+		n.Push(url.PathEscape(key), "live"+breaks, "")
 	}
 }

@@ -10,28 +10,28 @@ import (
 // line names the caller, its address, the action, the key and the result.
 func TestDestructiveActionsAreLogged(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--api-keys", "ops:"+adminSecret, "--auth", "token", "--legacy-rpc", "on")
+	n := StartNode(t, "--api-keys", "ops:"+AdminSecret, "--auth", "token", "--legacy-rpc", "on")
 	http := func(method, path, body string) func(secret string) {
 		return func(secret string) {
 			headers := []string{"X-API-Key", secret}
 			if secret == "" {
 				headers = nil
 			}
-			if a := doHTTP(t, method, n.adminURL(path), body, headers...); a.status != 200 {
-				t.Errorf("%s %s: %d %s", method, path, a.status, a.body)
+			if a := DoHTTP(t, method, n.AdminURL(path), body, headers...); a.Status != 200 {
+				t.Errorf("%s %s: %d %s", method, path, a.Status, a.Body)
 			}
 		}
 	}
 	redis := func(words ...string) func(secret string) {
 		return func(secret string) {
-			p := dial(t, n.admin[0])
+			p := Dial(t, n.Admin[0])
 			defer p.Close()
 			if secret != "" {
-				p.send(encodeCommand("AUTH", secret))
-				p.expect("+OK\r\n")
+				p.Send(EncodeCommand("AUTH", secret))
+				p.Expect("+OK\r\n")
 			}
-			p.send(encodeCommand(words...))
-			if answer, err := p.reader.ReadString('\n'); err != nil || strings.HasPrefix(answer, "-") {
+			p.Send(EncodeCommand(words...))
+			if answer, err := p.Reader.ReadString('\n'); err != nil || strings.HasPrefix(answer, "-") {
 				t.Errorf("%q: %q, %v", words, answer, err)
 			}
 		}
@@ -51,28 +51,28 @@ func TestDestructiveActionsAreLogged(t *testing.T) {
 		{redis("XDEL", "K", "1-0"), `action=xdel keys=[K] BY result=0`},
 		{redis("CLIENT", "KILL", "ID", "999"), `action=client|kill BY result=0`},
 	} {
-		for secret, by := range map[string]string{adminSecret: "by=ops", "": `by="local program"`} {
-			n.push("K", "1", "")
-			before := len(n.stderr.String())
+		for secret, by := range map[string]string{AdminSecret: "by=ops", "": `by="local program"`} {
+			n.Push("K", "1", "")
+			before := len(n.Stderr.String())
 			tt.do(secret)
 			want := regexp.QuoteMeta(tt.want)
 			want = strings.Replace(want, "BY", by+` addr=127\.0\.0\.1:\d+`, 1)
 			line := regexp.MustCompile(`msg="done by an administrator" (part=\w+ )?` + want)
-			eventually(t, want, func() bool { return line.MatchString(n.stderr.String()[before:]) })
-			if output := n.stderr.String()[before:]; strings.Count(output, "done by an administrator") != 1 || strings.Contains(output, "hush") {
+			Eventually(t, want, func() bool { return line.MatchString(n.Stderr.String()[before:]) })
+			if output := n.Stderr.String()[before:]; strings.Count(output, "done by an administrator") != 1 || strings.Contains(output, "hush") {
 				t.Errorf("want one line, without secrets, that matches\n%s\ngot\n%s", want, output)
 			}
 		}
 	}
-	if a := doHTTP(t, "GET", n.adminURL("/v1/backup"), "", "X-API-Key", adminSecret); a.status != 200 {
-		t.Errorf("a backup: %d %s", a.status, a.body)
+	if a := DoHTTP(t, "GET", n.AdminURL("/v1/backup"), "", "X-API-Key", AdminSecret); a.Status != 200 {
+		t.Errorf("a backup: %d %s", a.Status, a.Body)
 	}
 	backup := regexp.MustCompile(`msg="backup made" part=web by=ops addr=127\.0\.0\.1:\d+ bytes=`)
-	eventually(t, "the log says who has a backup", func() bool { return backup.MatchString(n.stderr.String()) })
+	Eventually(t, "the log says who has a backup", func() bool { return backup.MatchString(n.Stderr.String()) })
 
-	before := len(n.stderr.String())
-	n.push("K", "1", "")
-	if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/K/messages?id=x"), ""); a.status != 400 || strings.Contains(n.stderr.String()[before:], "administrator") {
-		t.Errorf("a mistake: %d %s, and the log says %s", a.status, a.body, n.stderr.String()[before:])
+	before := len(n.Stderr.String())
+	n.Push("K", "1", "")
+	if a := DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/K/messages?id=x"), ""); a.Status != 400 || strings.Contains(n.Stderr.String()[before:], "administrator") {
+		t.Errorf("a mistake: %d %s, and the log says %s", a.Status, a.Body, n.Stderr.String()[before:])
 	}
 }

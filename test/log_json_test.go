@@ -17,14 +17,14 @@ import (
 // says that the node is ready and gives its version and addresses.
 func TestAllOutputIsJSON(t *testing.T) {
 	t.Parallel()
-	node := exec.Command(binaryPath(), "serve", "--data", filepath.Join(t.TempDir(), "data"), "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0",
+	node := exec.Command(BinaryPath(), "serve", "--data", filepath.Join(t.TempDir(), "data"), "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0",
 		"--log-format", "json", "--trusted-proxies", "0.0.0.0/0") // This setting causes a warning.
 	output, w := io.Pipe()
 	node.Stdout, node.Stderr = w, w
 	if err := node.Start(); err != nil {
 		t.Fatal(err)
 	}
-	watchdog := time.AfterFunc(waitTimeout, func() { node.Process.Kill() })
+	watchdog := time.AfterFunc(WaitTimeout, func() { node.Process.Kill() })
 	defer watchdog.Stop()
 	ended := make(chan error, 1)
 	go func() {
@@ -49,8 +49,8 @@ func TestAllOutputIsJSON(t *testing.T) {
 		if len(line.Ops) != 1 || !strings.Contains(line.Version, " go1.") {
 			t.Fatalf("the node is ready, and says %s; want its version and an ops address", lines.Text())
 		}
-		if a := doHTTP(t, "GET", "http://"+line.Ops[0]+"/readyz", ""); a.status != http.StatusOK {
-			t.Errorf("/readyz of the node that says that it is ready: %d %s", a.status, a.body)
+		if a := DoHTTP(t, "GET", "http://"+line.Ops[0]+"/readyz", ""); a.Status != http.StatusOK {
+			t.Errorf("/readyz of the node that says that it is ready: %d %s", a.Status, a.Body)
 		}
 		node.Process.Signal(syscall.SIGHUP)
 		node.Process.Signal(syscall.SIGTERM)
@@ -64,7 +64,7 @@ func TestAllOutputIsJSON(t *testing.T) {
 func TestStartupErrorIsJSON(t *testing.T) {
 	t.Parallel()
 	for _, wrong := range []string{"--store=tape", "--public=192.0.2.1:1"} {
-		stdout, stderr, code := runCommand(t, "", "serve", "--log-format", "json", "--data", t.TempDir(), "--public-without-auth", wrong)
+		stdout, stderr, code := RunCommand(t, "", "serve", "--log-format", "json", "--data", t.TempDir(), "--public-without-auth", wrong)
 		if code == 0 || stdout != "" || !json.Valid([]byte(stderr)) {
 			t.Errorf("with %s it ended with %d and said %s%s, want an error in JSON", wrong, code, stdout, stderr)
 		}

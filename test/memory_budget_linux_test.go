@@ -24,14 +24,14 @@ const (
 // expectBoundedMemory starts a node with a small memory budget and calls do, which tries to make
 // the node use much memory. It checks that the growth of the process stays bounded, and that a
 // well-behaved subscriber receives every message meanwhile.
-func expectBoundedMemory(t *testing.T, do func(n *node), flags ...string) {
+func expectBoundedMemory(t *testing.T, do func(n *Node), flags ...string) {
 	t.Helper()
 	testenv.Slow(t)
-	forEachEngine(t, append([]string{"--max-memory-bytes", "16MiB", "--loops", "2", "--store", "memory", "--first-packet-timeout", "1h"}, flags...), func(t *testing.T, n *node) {
-		live := dial(t, n.public[len(n.public)-1])
-		live.send(encodeCommand("sub", "live", "3600", "", "1")) // This subscriber sends no heartbeats.
-		live.expect("+h\r\n")
-		before := n.residentMemory()
+	ForEachEngine(t, append([]string{"--max-memory-bytes", "16MiB", "--loops", "2", "--store", "memory", "--first-packet-timeout", "1h"}, flags...), func(t *testing.T, n *Node) {
+		live := Dial(t, n.Public[len(n.Public)-1])
+		live.Send(EncodeCommand("sub", "live", "3600", "", "1")) // This subscriber sends no heartbeats.
+		live.Expect("+h\r\n")
+		before := n.ResidentMemory()
 		done := make(chan struct{})
 		var pushing sync.WaitGroup
 		pushed := 0
@@ -41,7 +41,7 @@ func expectBoundedMemory(t *testing.T, do func(n *node), flags ...string) {
 				case <-done:
 					return
 				case <-time.After(5 * time.Millisecond):
-					if n.tryPush("live", fmt.Sprint(pushed), "?expire=0") == nil {
+					if n.TryPush("live", fmt.Sprint(pushed), "?expire=0") == nil {
 						pushed++
 					}
 				}
@@ -56,9 +56,9 @@ func expectBoundedMemory(t *testing.T, do func(n *node), flags ...string) {
 				case <-done:
 					return
 				case <-time.After(10 * time.Millisecond):
-					peak = max(peak, n.residentMemory())
+					peak = max(peak, n.ResidentMemory())
 					if tick%20 == 0 { // Sample this less often, because it needs an HTTP request.
-						held = max(held, n.metricValue("gopush_memory_bytes"))
+						held = max(held, n.MetricValue("gopush_memory_bytes"))
 					}
 				}
 			}
@@ -67,7 +67,7 @@ func expectBoundedMemory(t *testing.T, do func(n *node), flags ...string) {
 		close(done)
 		pushing.Wait()
 		for i := range pushed {
-			if m := live.readMessage(); !strings.Contains(m, fmt.Sprintf(`"msg":%d,`, i)) {
+			if m := live.ReadMessage(); !strings.Contains(m, fmt.Sprintf(`"msg":%d,`, i)) {
 				t.Fatalf("the device that reads got %s, want number %d", m, i)
 			}
 		}
@@ -83,11 +83,11 @@ func expectBoundedMemory(t *testing.T, do func(n *node), flags ...string) {
 	})
 }
 
-// dialSmallBuffer connects a peer with a small receive buffer, so little data fits in its socket if
+// DialSmallBuffer connects a peer with a small receive buffer, so little data fits in its socket if
 // it does not read.
-func dialSmallBuffer(t *testing.T, addr string) *rawConn {
+func DialSmallBuffer(t *testing.T, addr string) *RawConn {
 	t.Helper()
-	d := net.Dialer{Timeout: waitTimeout, Control: func(_, _ string, c syscall.RawConn) error {
+	d := net.Dialer{Timeout: WaitTimeout, Control: func(_, _ string, c syscall.RawConn) error {
 		return c.Control(func(fd uintptr) { syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 8<<10) })
 	}}
 	c, err := d.Dial("tcp", addr)
@@ -95,27 +95,27 @@ func dialSmallBuffer(t *testing.T, addr string) *rawConn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	return newConn(t, c)
+	return NewConn(t, c)
 }
 
 // Each stalled subscriber has its own pending messages. Together they would need many times the
 // budget.
 func TestStalledReadersKeepWithinTheBudget(t *testing.T) {
-	expectBoundedMemory(t, func(n *node) {
+	expectBoundedMemory(t, func(n *Node) {
 		const readers, messages = 20, 6
 		for i := range readers {
-			p := dialSmallBuffer(n.t, n.public[len(n.public)-1])
-			p.send(encodeCommand("sub", fmt.Sprint("deaf", i), "3600", "", "1"))
-			p.expect("+h\r\n")
+			p := DialSmallBuffer(n.T, n.Public[len(n.Public)-1])
+			p.Send(EncodeCommand("sub", fmt.Sprint("deaf", i), "3600", "", "1"))
+			p.Expect("+h\r\n")
 		}
 		payload := `"` + strings.Repeat("x", 900<<10) + `"`
 		for range messages {
 			for i := range readers {
-				n.push(fmt.Sprint("deaf", i), payload, "?expire=0")
+				n.Push(fmt.Sprint("deaf", i), payload, "?expire=0")
 			}
 		}
-		if closed := n.closedCount("max_memory"); closed == 0 || closed == readers {
-			n.t.Errorf("%v of %d stalled readers were closed for the budget", closed, readers)
+		if closed := n.ClosedCount("max_memory"); closed == 0 || closed == readers {
+			n.T.Errorf("%v of %d stalled readers were closed for the budget", closed, readers)
 		}
 	}, "--max-pending-bytes", "16MiB")
 }
@@ -123,52 +123,52 @@ func TestStalledReadersKeepWithinTheBudget(t *testing.T) {
 // Many connections send incomplete commands and HTTP headers, which together are five times the
 // budget.
 func TestPartialInputKeepsWithinTheBudget(t *testing.T) {
-	expectBoundedMemory(t, func(n *node) {
+	expectBoundedMemory(t, func(n *Node) {
 		const peers = 1500
 		part := strings.Repeat("x", 60<<10)
 		for i := range peers {
-			p := dial(n.t, n.public[len(n.public)-1])
+			p := Dial(n.T, n.Public[len(n.Public)-1])
 			first := "*2\r\n$61441\r\n"
 			if i%2 == 1 {
 				first = "GET /sub HTTP/1.1\r\nX: "
 			}
 			io.WriteString(p, first+part) // The node may have closed the connection already.
 		}
-		eventually(n.t, "the heaviest are closed", func() bool { return n.closedCount("max_memory") >= peers/2 })
-		eventually(n.t, "connections hold no more than the budget", func() bool { return n.metricValue("gopush_memory_bytes") <= memoryBudget })
+		Eventually(n.T, "the heaviest are closed", func() bool { return n.ClosedCount("max_memory") >= peers/2 })
+		Eventually(n.T, "connections hold no more than the budget", func() bool { return n.MetricValue("gopush_memory_bytes") <= memoryBudget })
 	}, "--max-head-bytes", "64KiB")
 }
 
 // Many clients resume at once, each with a backlog. They wait for memory, and each receives its
 // whole backlog.
 func TestResumesKeepWithinTheBudget(t *testing.T) {
-	expectBoundedMemory(t, func(n *node) {
+	expectBoundedMemory(t, func(n *Node) {
 		const clients, messages = 170, 15
 		payload := `"` + strings.Repeat("x", 60<<10) + `"`
 		for range messages {
-			n.push("backlog", payload, "?expire=60")
+			n.Push("backlog", payload, "?expire=60")
 		}
 		var reading sync.WaitGroup
 		for range clients {
-			p := dialSmallBuffer(n.t, n.public[len(n.public)-1])
-			p.SetDeadline(time.Now().Add(4 * waitTimeout))
+			p := DialSmallBuffer(n.T, n.Public[len(n.Public)-1])
+			p.SetDeadline(time.Now().Add(4 * WaitTimeout))
 			reading.Go(func() {
-				p.trySend(encodeCommand("sub", "backlog", "3600", "", "1", "0"))
-				_, err := p.reader.ReadString('\n') // +h
+				p.TrySend(EncodeCommand("sub", "backlog", "3600", "", "1", "0"))
+				_, err := p.Reader.ReadString('\n') // +h
 				for got := 0; err == nil && got < messages; {
 					var line string
-					if line, err = p.reader.ReadString('\n'); strings.HasPrefix(line, `{"msg"`) {
+					if line, err = p.Reader.ReadString('\n'); strings.HasPrefix(line, `{"msg"`) {
 						got++
 					}
 				}
 				if err != nil {
-					n.t.Errorf("a device: %v", err)
+					n.T.Errorf("a device: %v", err)
 				}
 			})
 		}
 		reading.Wait()
-		if closed := n.closedCount("max_memory"); closed > 0 {
-			n.t.Errorf("%v devices were closed for the budget though they read", closed)
+		if closed := n.ClosedCount("max_memory"); closed > 0 {
+			n.T.Errorf("%v devices were closed for the budget though they read", closed)
 		}
 	})
 }
@@ -176,52 +176,52 @@ func TestResumesKeepWithinTheBudget(t *testing.T) {
 // Many callers send incomplete push bodies, which together are thirty times the limit for bodies.
 // Callers that are not admitted get an error response, and small pushes keep working.
 func TestBodiesKeepWithinTheBudget(t *testing.T) {
-	expectBoundedMemory(t, func(n *node) {
+	expectBoundedMemory(t, func(n *Node) {
 		const callers = 20
 		head := fmt.Sprintf("POST /v1/push HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n", 7<<20)
 		part := strings.Repeat(" ", 6<<20)
 		var refused atomic.Int64
 		var calling sync.WaitGroup
-		var peers []*rawConn
+		var peers []*RawConn
 		for range callers {
-			p := dial(n.t, n.admin[0])
-			p.SetDeadline(time.Now().Add(4 * waitTimeout))
+			p := Dial(n.T, n.Admin[0])
+			p.SetDeadline(time.Now().Add(4 * WaitTimeout))
 			peers = append(peers, p)
 			go io.WriteString(p, head+part)
 			calling.Go(func() {
-				if answer, _ := p.reader.ReadString('\n'); strings.HasPrefix(answer, "HTTP/1.1 503 ") {
+				if answer, _ := p.Reader.ReadString('\n'); strings.HasPrefix(answer, "HTTP/1.1 503 ") {
 					refused.Add(1)
 				}
 			})
 		}
-		eventually(n.t, "all but one are refused", func() bool { return refused.Load() == callers-1 })
+		Eventually(n.T, "all but one are refused", func() bool { return refused.Load() == callers-1 })
 		for _, p := range peers {
 			p.Close()
 		}
 		calling.Wait()
-		n.push("k", `"`+strings.Repeat("x", 900<<10)+`"`, "?expire=60")
+		n.Push("k", `"`+strings.Repeat("x", 900<<10)+`"`, "?expire=60")
 	})
 }
 
 // Many clients send read commands at once, whose replies together are ten times the budget. Each
 // gets its complete reply as soon as memory is available.
 func TestRepliesKeepWithinTheBudget(t *testing.T) {
-	expectBoundedMemory(t, func(n *node) {
+	expectBoundedMemory(t, func(n *Node) {
 		const clients, messages = 200, 100
 		payload := strings.Repeat("x", 9<<10)
 		for range messages {
-			n.push("history", payload, "?expire=60")
+			n.Push("history", payload, "?expire=60")
 		}
 		var reading sync.WaitGroup
 		for i := range clients {
-			p := dial(n.t, n.public[len(n.public)-1])
-			p.SetDeadline(time.Now().Add(4 * waitTimeout))
-			p.trySend([]string{encodeCommand("XREAD", "STREAMS", "history", "0"), encodeCommand("XRANGE", "history", "-", "+"), encodeCommand("XREAD", "BLOCK", "0", "STREAMS", "history", "0")}[i%3])
+			p := Dial(n.T, n.Public[len(n.Public)-1])
+			p.SetDeadline(time.Now().Add(4 * WaitTimeout))
+			p.TrySend([]string{EncodeCommand("XREAD", "STREAMS", "history", "0"), EncodeCommand("XRANGE", "history", "-", "+"), EncodeCommand("XREAD", "BLOCK", "0", "STREAMS", "history", "0")}[i%3])
 			reading.Go(func() {
 				for got := 0; got < messages; {
-					line, err := p.reader.ReadString('\n')
+					line, err := p.Reader.ReadString('\n')
 					if err != nil {
-						n.t.Errorf("a device has read %d messages: %v", got, err)
+						n.T.Errorf("a device has read %d messages: %v", got, err)
 						return
 					}
 					if line == payload+"\r\n" {
@@ -236,29 +236,29 @@ func TestRepliesKeepWithinTheBudget(t *testing.T) {
 
 // Each connection subscribes to very many keys. Together they would need five times the budget.
 func TestSubscriptionsKeepWithinTheBudget(t *testing.T) {
-	expectBoundedMemory(t, func(n *node) {
+	expectBoundedMemory(t, func(n *Node) {
 		const peers, keys = 20, 10000
 		for i := range peers {
-			p := dial(n.t, n.public[len(n.public)-1])
+			p := Dial(n.T, n.Public[len(n.Public)-1])
 			for from := 0; from < keys; from += 100 {
 				names := []string{"SUBSCRIBE"}
 				for k := range 100 {
 					names = append(names, fmt.Sprintf("%0200d", i*keys+from+k))
 				}
 				// The node may have closed the connection already.
-				io.WriteString(p, encodeCommand(names...))
+				io.WriteString(p, EncodeCommand(names...))
 			}
 			go io.Copy(io.Discard, p)
 		}
-		eventually(n.t, "the heaviest are closed", func() bool { return n.closedCount("max_memory") >= peers/2 })
-		eventually(n.t, "connections hold no more than the budget", func() bool { return n.metricValue("gopush_memory_bytes") <= memoryBudget })
+		Eventually(n.T, "the heaviest are closed", func() bool { return n.ClosedCount("max_memory") >= peers/2 })
+		Eventually(n.T, "connections hold no more than the budget", func() bool { return n.MetricValue("gopush_memory_bytes") <= memoryBudget })
 	})
 }
 
 // Each blocking read names the same key very many times. Together the reads would need twice the
 // budget, although each follows only one key.
 func TestBlockedReadsKeepWithinTheBudget(t *testing.T) {
-	expectBoundedMemory(t, func(n *node) {
+	expectBoundedMemory(t, func(n *Node) {
 		const peers, names = 300, 3000
 		words := []string{"XREAD", "BLOCK", "0", "STREAMS"}
 		for range names {
@@ -269,9 +269,9 @@ func TestBlockedReadsKeepWithinTheBudget(t *testing.T) {
 		}
 		for range peers {
 			// The node may have closed the connection already.
-			io.WriteString(dial(n.t, n.public[len(n.public)-1]), encodeCommand(words...))
+			io.WriteString(Dial(n.T, n.Public[len(n.Public)-1]), EncodeCommand(words...))
 		}
-		eventually(n.t, "the heaviest are closed", func() bool { return n.closedCount("max_memory") >= peers/4 })
-		eventually(n.t, "connections hold no more than the budget", func() bool { return n.metricValue("gopush_memory_bytes") <= memoryBudget })
+		Eventually(n.T, "the heaviest are closed", func() bool { return n.ClosedCount("max_memory") >= peers/4 })
+		Eventually(n.T, "connections hold no more than the budget", func() bool { return n.MetricValue("gopush_memory_bytes") <= memoryBudget })
 	})
 }

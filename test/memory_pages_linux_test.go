@@ -12,23 +12,23 @@ import (
 // Clients that resume together wait for memory, also if their first pages are much larger than
 // usual. None of them is closed.
 func TestLargeFirstPagesKeepWithinTheBudget(t *testing.T) {
-	expectBoundedMemory(t, func(n *node) {
+	expectBoundedMemory(t, func(n *Node) {
 		const clients, messages, size = 60, 2, 1_000_000
 		for range messages {
-			n.push("backlog", `"`+strings.Repeat("x", size)+`"`, "?expire=600")
+			n.Push("backlog", `"`+strings.Repeat("x", size)+`"`, "?expire=600")
 		}
-		var peers []*rawConn
+		var peers []*RawConn
 		for range clients {
-			p := dialSmallBuffer(n.t, n.public[len(n.public)-1])
-			p.send(encodeCommand("sub", "backlog", "600", "", "1", "0"))
+			p := DialSmallBuffer(n.T, n.Public[len(n.Public)-1])
+			p.Send(EncodeCommand("sub", "backlog", "600", "", "1", "0"))
 			peers = append(peers, p)
 		}
 		var reading sync.WaitGroup
 		for i, p := range peers {
-			p.SetDeadline(time.Now().Add(4 * waitTimeout))
+			p.SetDeadline(time.Now().Add(4 * WaitTimeout))
 			reading.Go(func() {
-				if _, err := io.CopyN(io.Discard, p.reader, messages*size); err != nil {
-					n.t.Error(fmt.Errorf("client %d: %w", i, err))
+				if _, err := io.CopyN(io.Discard, p.Reader, messages*size); err != nil {
+					n.T.Error(fmt.Errorf("client %d: %w", i, err))
 				}
 			})
 		}

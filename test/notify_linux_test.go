@@ -19,7 +19,7 @@ func TestSystemdIsNotified(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer socket.Close()
-	socket.SetReadDeadline(time.Now().Add(2 * waitTimeout))
+	socket.SetReadDeadline(time.Now().Add(2 * WaitTimeout))
 	expect := func(want ...string) {
 		t.Helper()
 		datagram := make([]byte, 4096)
@@ -38,20 +38,20 @@ func TestSystemdIsNotified(t *testing.T) {
 		}
 	}
 	file := filepath.Join(dir, "gopush.toml")
-	writeFile(t, file, nil)
-	notified := []string{"env", "NOTIFY_SOCKET=" + socket.LocalAddr().String(), binaryPath()}
-	n := startProgram(t, dir, notified, "--config", file)
+	WriteFile(t, file, nil)
+	notified := []string{"env", "NOTIFY_SOCKET=" + socket.LocalAddr().String(), BinaryPath()}
+	n := StartProgram(t, dir, notified, "--config", file)
 	expect("READY=1", "STATUS=")
 	for _, change := range []struct{ text, status string }{
 		{"log_level = 'loud'", "configuration not reloaded; the old one stays: 1 mistake in the configuration: log_level"},
 		{"log_level = 'debug'", ""},
 	} {
-		writeFile(t, file, []byte(change.text))
-		n.reload("reloaded")
+		WriteFile(t, file, []byte(change.text))
+		n.Reload("reloaded")
 		expect("RELOADING=1", "MONOTONIC_USEC=")
 		expect("READY=1", "STATUS="+change.status)
 	}
-	if err := n.cmd.Process.Signal(os.Interrupt); err != nil {
+	if err := n.Cmd.Process.Signal(os.Interrupt); err != nil {
 		t.Fatal(err)
 	}
 	expect("STOPPING=1")

@@ -42,18 +42,18 @@ func TestMaintenanceUnderLoad(t *testing.T) {
 		o.registry.MustRestart()
 	})
 	o.runPhase("Redis is away", func() {
-		o.c.store.Kill()
+		o.c.Store.Kill()
 		o.runLoadFor(*outageDuration)
-		o.c.store.MustRestart()
-		o.c.expectReady("")
+		o.c.Store.MustRestart()
+		o.c.ExpectReady("")
 	})
 	o.runPhase("every node is restarted", func() {
-		for _, m := range o.c.members {
-			if err := m.stop(); err != nil {
-				t.Errorf("%s ended with %v\n%s", m.name, err, m.stderr)
+		for _, m := range o.c.Members {
+			if err := m.Stop(); err != nil {
+				t.Errorf("%s ended with %v\n%s", m.Name, err, m.Stderr)
 			}
-			m.start()
-			o.c.awaitRing(o.c.members...)
+			m.Start()
+			o.c.AwaitRing(o.c.Members...)
 		}
 	})
 	o.end()
@@ -64,7 +64,7 @@ func TestMaintenanceUnderLoad(t *testing.T) {
 // operations is a cluster with clients and backends.
 type operations struct {
 	*rollingLoad
-	registry *registryServer
+	registry *RegistryServer
 	dir      string // holds the secrets, API keys and certificates
 	secure   []string
 
@@ -84,23 +84,23 @@ const (
 
 func newOperations(t *testing.T) *operations {
 	t.Helper()
-	o := &operations{rollingLoad: &rollingLoad{t: t, pushed: make([][]int, operationKeys)}, registry: startZooKeeper(t), dir: t.TempDir(), worstStall: measureStalls()}
+	o := &operations{rollingLoad: &rollingLoad{t: t, pushed: make([][]int, operationKeys)}, registry: StartZooKeeper(t), dir: t.TempDir(), worstStall: MeasureStalls()}
 	o.configure(`cluster.secret = "the first secret of the nodes"`)
 	o.write("keys", "backend:"+firstAPIKey)
-	cert, key, pool := selfSigned(t, o.dir)
-	next, _, _ := selfSigned(t, t.TempDir())
+	cert, key, pool := SelfSigned(t, o.dir)
+	next, _, _ := SelfSigned(t, t.TempDir())
 	o.next, o.trusted = filepath.Dir(next), pool
 	pool.AppendCertsFromPEM(o.read(next))
-	c := newCluster(t, clusterConfig{
-		idle: true, config: o.file("gopush.toml"), registry: func(*cluster) string { return o.registry.setting() },
-		flags: []string{"--drain-delay", "1s", "--drain-rate", "100"},
+	c := NewCluster(t, ClusterConfig{
+		Idle: true, Config: o.file("gopush.toml"), Registry: func(*Cluster) string { return o.registry.Setting() },
+		Flags: []string{"--drain-delay", "1s", "--drain-rate", "100"},
 	})
-	for _, m := range c.members {
+	for _, m := range c.Members {
 		at := testenv.FreeAddress(t)
 		o.secure = append(o.secure, at)
-		m.flags = append(m.flags, "--public", at+"?tls_cert="+url.QueryEscape(cert)+"&tls_key="+url.QueryEscape(key))
+		m.Flags = append(m.Flags, "--public", at+"?tls_cert="+url.QueryEscape(cert)+"&tls_key="+url.QueryEscape(key))
 	}
-	c.startAll()
+	c.StartAll()
 	o.c, o.front = c, startBalancer(c, o.secure...)
 	o.useAPIKey(firstAPIKey)
 	o.startLoad()
@@ -109,7 +109,7 @@ func newOperations(t *testing.T) *operations {
 
 func (o *operations) file(name string) string { return filepath.Join(o.dir, name) }
 
-func (o *operations) write(name, text string) { writeFile(o.t, o.file(name), []byte(text)) }
+func (o *operations) write(name, text string) { WriteFile(o.t, o.file(name), []byte(text)) }
 
 func (o *operations) read(file string) []byte {
 	text, err := os.ReadFile(file)
@@ -130,7 +130,7 @@ func (o *operations) startLoad() {
 	for key := range operationKeys {
 		o.receiving.Go(func() { o.listenUnstored(receiving, key) })
 	}
-	eventually(o.t, "clients of unstored messages are connected", func() bool { return o.subscriberCount() == operationClients+operationKeys })
+	Eventually(o.t, "clients of unstored messages are connected", func() bool { return o.subscriberCount() == operationClients+operationKeys })
 	pushing := o.beginPushing()
 	for key := range operationKeys {
 		o.pushing.Go(func() { o.pushUnstored(pushing, key) })
@@ -158,7 +158,7 @@ func (o *operations) listenUnstored(ctx context.Context, key int) {
 
 // pushUnstored pushes unstored messages to a key in use, and records for how long the pushes fail.
 func (o *operations) pushUnstored(ctx context.Context, key int) {
-	backend := httpClient()
+	backend := HTTPClient()
 	for number := 1; ctx.Err() == nil; number++ {
 		began := time.Now()
 		o.outages[key].record(began, o.post(backend, o.front.admin, unstoredKey(key)+"?expire=0", number))
@@ -244,8 +244,8 @@ func (o *operations) useAPIKey(secret string) { o.apiKey.Store(&secret) }
 
 func (o *operations) reloadAll() {
 	o.t.Helper()
-	for _, m := range o.c.members {
-		m.reload(`msg="configuration reloaded"`)
+	for _, m := range o.c.Members {
+		m.Reload(`msg="configuration reloaded"`)
 	}
 }
 
@@ -254,7 +254,7 @@ func (o *operations) rotateSecret() {
 	o.reloadAll()
 	o.configure(`cluster.secret = "the second secret of the nodes"`)
 	o.reloadAll()
-	o.c.awaitRing(o.c.members...)
+	o.c.AwaitRing(o.c.Members...)
 }
 
 func (o *operations) rotateAPIKeys() {
@@ -264,9 +264,9 @@ func (o *operations) rotateAPIKeys() {
 	o.runLoadFor(500 * time.Millisecond) // Let the requests with the first API key finish.
 	o.write("keys", "backend2:"+secondAPIKey+"\n")
 	o.reloadAll()
-	for _, m := range o.c.members {
-		if a := doHTTP(o.t, "GET", m.adminURL("/v1/keys/k"), "", "X-API-Key", firstAPIKey); a.status != http.StatusUnauthorized {
-			o.t.Errorf("%s takes an API key that was removed: %d", m.name, a.status)
+	for _, m := range o.c.Members {
+		if a := DoHTTP(o.t, "GET", m.AdminURL("/v1/keys/k"), "", "X-API-Key", firstAPIKey); a.Status != http.StatusUnauthorized {
+			o.t.Errorf("%s takes an API key that was removed: %d", m.Name, a.Status)
 		}
 	}
 }
@@ -279,7 +279,7 @@ func (o *operations) rotateCertificates() {
 		o.write(name, string(o.read(filepath.Join(o.next, name))))
 	}
 	for i, at := range o.secure {
-		eventually(o.t, o.c.members[i].name+" shows the new certificate", func() bool {
+		Eventually(o.t, o.c.Members[i].Name+" shows the new certificate", func() bool {
 			conn, err := tls.Dial("tcp", at, &tls.Config{RootCAs: only, ServerName: "127.0.0.1"})
 			if err == nil {
 				conn.Close()

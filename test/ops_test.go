@@ -14,17 +14,17 @@ import (
 
 func TestLiveAndReady(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	for _, path := range []string{"/livez", "/readyz"} {
-		a := doHTTP(t, "GET", n.opsURL(path), "")
-		if a.status != http.StatusOK || a.body != "ok\n" || a.header.Get("Cache-Control") != "no-store" {
-			t.Errorf("%s answers %d %q %v, want 200 ok, not to be cached", path, a.status, a.body, a.header)
+		a := DoHTTP(t, "GET", n.OpsURL(path), "")
+		if a.Status != http.StatusOK || a.Body != "ok\n" || a.Header.Get("Cache-Control") != "no-store" {
+			t.Errorf("%s answers %d %q %v, want 200 ok, not to be cached", path, a.Status, a.Body, a.Header)
 		}
-		if a := doHTTP(t, "POST", n.opsURL(path), ""); a.status != http.StatusMethodNotAllowed {
-			t.Errorf("POST %s answers %d, want 405", path, a.status)
+		if a := DoHTTP(t, "POST", n.OpsURL(path), ""); a.Status != http.StatusMethodNotAllowed {
+			t.Errorf("POST %s answers %d, want 405", path, a.Status)
 		}
-		if a := doHTTP(t, "GET", n.publicURL(path), ""); a.status != http.StatusNotFound {
-			t.Errorf("%s on a public listener answers %d, want 404", path, a.status)
+		if a := DoHTTP(t, "GET", n.PublicURL(path), ""); a.Status != http.StatusNotFound {
+			t.Errorf("%s on a public listener answers %d, want 404", path, a.Status)
 		}
 	}
 }
@@ -33,50 +33,50 @@ func TestLiveAndReady(t *testing.T) {
 // connection.
 var closeScenarios = []struct {
 	reason string
-	do     func(n *node) *rawConn
+	do     func(n *Node) *RawConn
 }{
-	{"peer_closed", func(n *node) *rawConn {
-		p := n.subscribe("k")
-		p.closeWrite()
+	{"peer_closed", func(n *Node) *RawConn {
+		p := n.Subscribe("k")
+		p.CloseWrite()
 		return p
 	}},
-	{"bad_command", func(n *node) *rawConn { return dialAndSend(n, encodeCommand("nonsense")) }},
-	{"bad_heartbeat", func(n *node) *rawConn {
-		p := n.subscribe("k")
-		p.send("x")
+	{"bad_command", func(n *Node) *RawConn { return dialAndSend(n, EncodeCommand("nonsense")) }},
+	{"bad_heartbeat", func(n *Node) *RawConn {
+		p := n.Subscribe("k")
+		p.Send("x")
 		return p
 	}},
-	{"bad_handshake", func(n *node) *rawConn {
-		return dialAndSend(n, strings.Replace(wsHandshake("k", ""), "Version: 13", "Version: 12", 1))
+	{"bad_handshake", func(n *Node) *RawConn {
+		return dialAndSend(n, strings.Replace(WSHandshake("k", ""), "Version: 13", "Version: 12", 1))
 	}},
-	{"bad_frame", func(n *node) *rawConn { return dialAndSend(n, wsHandshake("k", "")+unmaskedFrame(finBit|opText, "h")) }},
-	{"too_long", func(n *node) *rawConn { return dialAndSend(n, "GET /"+strings.Repeat("x", 70_000)) }},
-	{"origin_refused", func(n *node) *rawConn { return dialAndSend(n, wsHandshake("k", "", "Origin: https://evil.example")) }},
-	{"first_packet_timeout", func(n *node) *rawConn { return dialAndSend(n, "") }},
-	{"kicked", func(n *node) *rawConn {
-		p := n.subscribe("kicked")
-		doHTTP(n.t, "DELETE", n.adminURL("/v1/keys/kicked/connections"), "")
+	{"bad_frame", func(n *Node) *RawConn { return dialAndSend(n, WSHandshake("k", "")+UnmaskedFrame(FinBit|OpText, "h")) }},
+	{"too_long", func(n *Node) *RawConn { return dialAndSend(n, "GET /"+strings.Repeat("x", 70_000)) }},
+	{"origin_refused", func(n *Node) *RawConn { return dialAndSend(n, WSHandshake("k", "", "Origin: https://evil.example")) }},
+	{"first_packet_timeout", func(n *Node) *RawConn { return dialAndSend(n, "") }},
+	{"kicked", func(n *Node) *RawConn {
+		p := n.Subscribe("kicked")
+		DoHTTP(n.T, "DELETE", n.AdminURL("/v1/keys/kicked/connections"), "")
 		return p
 	}},
-	{"max_subscribers_per_key", func(n *node) *rawConn {
-		n.subscribe("full")
-		n.subscribe("full")
-		return dialAndSend(n, encodeCommand("sub", "full", "60"))
+	{"max_subscribers_per_key", func(n *Node) *RawConn {
+		n.Subscribe("full")
+		n.Subscribe("full")
+		return dialAndSend(n, EncodeCommand("sub", "full", "60"))
 	}},
 }
 
 // dialAndSend opens a connection and sends text.
-func dialAndSend(n *node, text string) *rawConn {
-	n.t.Helper()
-	p := dial(n.t, n.public[0])
-	p.trySend(text)
+func dialAndSend(n *Node, text string) *RawConn {
+	n.T.Helper()
+	p := Dial(n.T, n.Public[0])
+	p.TrySend(text)
 	return p
 }
 
 // Each close reason has its own metric label, which exists from the start and counts only that
 // reason.
 func TestEveryCloseReasonIsCounted(t *testing.T) {
-	forEachEngine(t, []string{"--allowed-origins", "https://good.example", "--first-packet-timeout", "500ms", "--max-subscribers-per-key", "2"}, func(t *testing.T, n *node) {
+	ForEachEngine(t, []string{"--allowed-origins", "https://good.example", "--first-packet-timeout", "500ms", "--max-subscribers-per-key", "2"}, func(t *testing.T, n *Node) {
 		known := []string{
 			"auth_failed", "bad_command", "bad_frame", "bad_handshake", "bad_heartbeat", "bad_proxy_header", "busy", "command_timeout", "draining", "failed", "first_packet_timeout",
 			"heartbeat_timeout", "http_timeout", "key_unknown", "kicked", "lingered", "max_connections", "max_connections_per_address", "max_handshakes_per_address", "max_memory", "max_subscribers_per_key", "origin_refused",
@@ -94,7 +94,7 @@ func TestEveryCloseReasonIsCounted(t *testing.T) {
 			p.Close()
 			want[c.reason]++
 			var got map[string]int
-			eventually(t, "a connection closed with reason "+c.reason, func() bool {
+			Eventually(t, "a connection closed with reason "+c.reason, func() bool {
 				got = closedCounts(n)
 				return got[c.reason] >= want[c.reason]
 			})
@@ -106,10 +106,10 @@ func TestEveryCloseReasonIsCounted(t *testing.T) {
 }
 
 // closedCounts returns how many connections were closed, by reason.
-func closedCounts(n *node) map[string]int {
-	n.t.Helper()
+func closedCounts(n *Node) map[string]int {
+	n.T.Helper()
 	counts := map[string]int{}
-	for line := range strings.Lines(doHTTP(n.t, "GET", n.opsURL("/metrics"), "").body) {
+	for line := range strings.Lines(DoHTTP(n.T, "GET", n.OpsURL("/metrics"), "").Body) {
 		rest, ok := strings.CutPrefix(line, `gopush_connections_closed_total{reason="`)
 		if !ok {
 			continue
@@ -117,7 +117,7 @@ func closedCounts(n *node) map[string]int {
 		reason, value, _ := strings.Cut(rest, `"} `)
 		count, err := strconv.Atoi(strings.TrimSpace(value))
 		if err != nil {
-			n.t.Fatalf("%q: %v", line, err)
+			n.T.Fatalf("%q: %v", line, err)
 		}
 		counts[reason] = count
 	}
@@ -127,20 +127,20 @@ func closedCounts(n *node) map[string]int {
 // The metrics count each event exactly once.
 func TestMetrics(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--max-message-bytes", "1000")
-	p := n.subscribe("k", "", "1")
-	web := n.subscribeWS("k", "&ver=1")
-	n.push("k", "1", "?expire=60")
-	n.push("k", "2", "?expire=0")
+	n := StartNode(t, "--max-message-bytes", "1000")
+	p := n.Subscribe("k", "", "1")
+	web := n.SubscribeWS("k", "&ver=1")
+	n.Push("k", "1", "?expire=60")
+	n.Push("k", "2", "?expire=0")
 	for range 2 {
-		p.next()
-		web.next()
+		p.Next()
+		web.Next()
 	}
-	p.send("h")
-	p.expect("+h\r\n")
-	resumed := n.subscribe("k", "", "1", "0")
-	resumed.next()
-	doHTTP(t, "POST", n.adminURL("/v1/push/k"), strings.Repeat("x", 1001))
+	p.Send("h")
+	p.Expect("+h\r\n")
+	resumed := n.Subscribe("k", "", "1", "0")
+	resumed.Next()
+	DoHTTP(t, "POST", n.AdminURL("/v1/push/k"), strings.Repeat("x", 1001))
 	for name, want := range map[string]float64{
 		`gopush_pushes_total{outcome="accepted"}`:                              2,
 		`gopush_pushes_stored_total`:                                           1,
@@ -158,13 +158,13 @@ func TestMetrics(t *testing.T) {
 		`gopush_http_request_seconds_count{route="/v1/push/{key}"}`:            3,
 		`gopush_http_request_seconds_bucket{route="/v1/push/{key}",le="+Inf"}`: 3,
 	} {
-		if got := n.metricValue(name); got != want {
+		if got := n.MetricValue(name); got != want {
 			t.Errorf("%s is %v, want %v", name, got, want)
 		}
 	}
 	for _, name := range []string{"go_goroutines", "process_open_fds", "gopush_connections"} {
-		if n.metricValue(name) < 1 {
-			t.Errorf("%s is %q", name, n.metricText(name))
+		if n.MetricValue(name) < 1 {
+			t.Errorf("%s is %q", name, n.MetricText(name))
 		}
 	}
 }
@@ -172,21 +172,21 @@ func TestMetrics(t *testing.T) {
 // /stat has the types and fields of gopush-cluster.
 func TestStat(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--node", "the-node")
-	gone := n.subscribe("gone")
-	n.subscribe("k")
-	n.subscribe("k")
+	n := StartNode(t, "--node", "the-node")
+	gone := n.Subscribe("gone")
+	n.Subscribe("k")
+	n.Subscribe("k")
 	gone.Close()
-	n.push("k", "1", "?expire=60")
-	doHTTP(t, "POST", n.adminURL("/v1/push/k"), strings.Repeat("x", 1<<20+1))
-	eventually(t, "the closed connection is counted", func() bool { return n.metricValue("gopush_unsubscriptions_total") == 1 })
+	n.Push("k", "1", "?expire=60")
+	DoHTTP(t, "POST", n.AdminURL("/v1/push/k"), strings.Repeat("x", 1<<20+1))
+	Eventually(t, "the closed connection is counted", func() bool { return n.MetricValue("gopush_unsubscriptions_total") == 1 })
 	for kind, want := range map[string]string{
 		"channel":       `{"access":3,"create":2,"current":1,"delete":1}`,
 		"channel&key=k": `{"channel":{"conn":2}}`,
 		"message":       `{"failed":0,"succeed":1,"total":1}`,
 		"connection":    `{"add":3,"current":2,"remove":1}`,
 	} {
-		if got := compactJSON(n.stat(kind)); got != want {
+		if got := compactJSON(n.Stat(kind)); got != want {
 			t.Errorf("/stat?type=%s is %s, want %s", kind, got, want)
 		}
 	}
@@ -197,34 +197,34 @@ func TestStat(t *testing.T) {
 		"server": "uptime hostname wd ppid pid pagesize user group",
 		"config": "public admin ops store data auth max_stored_per_key",
 	} {
-		got := n.stat(kind)
+		got := n.Stat(kind)
 		for name := range strings.FieldsSeq(fields) {
 			if _, ok := got[name]; !ok {
 				t.Errorf("/stat?type=%s has no %s", kind, name)
 			}
 		}
 	}
-	if got := n.stat("server")["pid"]; got != float64(n.cmd.Process.Pid) {
-		t.Errorf("pid is %v, want %d", got, n.cmd.Process.Pid)
+	if got := n.Stat("server")["pid"]; got != float64(n.Cmd.Process.Pid) {
+		t.Errorf("pid is %v, want %d", got, n.Cmd.Process.Pid)
 	}
-	if got := n.stat("config"); got["node"] != "the-node" || got["min_free_bytes"] != 0.0 {
+	if got := n.Stat("config"); got["node"] != "the-node" || got["min_free_bytes"] != 0.0 {
 		t.Errorf("config is %v", got)
 	}
 	for _, query := range []string{"?type=nonsense", ""} {
-		if a := doHTTP(t, "GET", n.opsURL("/stat"+query), ""); a.status != http.StatusNotFound {
-			t.Errorf("/stat%s answers %d %s, want 404", query, a.status, a.body)
+		if a := DoHTTP(t, "GET", n.OpsURL("/stat"+query), ""); a.Status != http.StatusNotFound {
+			t.Errorf("/stat%s answers %d %s, want 404", query, a.Status, a.Body)
 		}
 	}
 }
 
-// stat requests one type of /stat, checks that the response is indented JSON, and decodes it.
-func (n *node) stat(kind string) map[string]any {
-	n.t.Helper()
-	a := doHTTP(n.t, "GET", n.opsURL("/stat?type="+kind), "")
-	if !strings.HasPrefix(a.body, "{\n    \"") || a.header.Get("Content-Type") != jsonType {
-		n.t.Errorf("/stat?type=%s is not indented JSON: %s %.60q", kind, a.header.Get("Content-Type"), a.body)
+// Stat requests one type of /stat, checks that the response is indented JSON, and decodes it.
+func (n *Node) Stat(kind string) map[string]any {
+	n.T.Helper()
+	a := DoHTTP(n.T, "GET", n.OpsURL("/stat?type="+kind), "")
+	if !strings.HasPrefix(a.Body, "{\n    \"") || a.Header.Get("Content-Type") != JSONType {
+		n.T.Errorf("/stat?type=%s is not indented JSON: %s %.60q", kind, a.Header.Get("Content-Type"), a.Body)
 	}
-	return parseJSON[map[string]any](n.t, a)
+	return ParseJSON[map[string]any](n.T, a)
 }
 
 func compactJSON(v any) string {
@@ -235,7 +235,7 @@ func compactJSON(v any) string {
 func TestProfiles(t *testing.T) {
 	t.Parallel()
 	const secret = "secret-on-the-command-line"
-	n := startNode(t, "--api-keys", "web:"+secret)
+	n := StartNode(t, "--api-keys", "web:"+secret)
 	for path, want := range map[string]string{
 		"/debug/pprof/":                  "goroutine",
 		"/debug/pprof/goroutine?debug=1": "goroutine profile: total",
@@ -245,19 +245,19 @@ func TestProfiles(t *testing.T) {
 		"/debug/pprof/trace?seconds=1":   "go 1.",
 		"/debug/pprof/symbol":            "num_symbols: 1",
 	} {
-		if a := doHTTP(t, "GET", n.opsURL(path), ""); a.status != http.StatusOK || !strings.Contains(a.body, want) {
-			t.Errorf("%s answers %d %.100q, want %q in it", path, a.status, a.body, want)
+		if a := DoHTTP(t, "GET", n.OpsURL(path), ""); a.Status != http.StatusOK || !strings.Contains(a.Body, want) {
+			t.Errorf("%s answers %d %.100q, want %q in it", path, a.Status, a.Body, want)
 		}
 	}
-	if a := doHTTP(t, "GET", n.opsURL("/debug/pprof/cmdline"), ""); a.status != http.StatusNotFound || strings.Contains(a.body, secret) {
-		t.Errorf("/debug/pprof/cmdline answers %d %q, want 404: the command line may hold secrets", a.status, a.body)
+	if a := DoHTTP(t, "GET", n.OpsURL("/debug/pprof/cmdline"), ""); a.Status != http.StatusNotFound || strings.Contains(a.Body, secret) {
+		t.Errorf("/debug/pprof/cmdline answers %d %q, want 404: the command line may hold secrets", a.Status, a.Body)
 	}
 }
 
 // The log level is read and set while the node runs.
 func TestLogLevel(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	for _, tt := range []struct {
 		method, body string
 		status       int
@@ -270,12 +270,12 @@ func TestLogLevel(t *testing.T) {
 		{"PUT", "Error\n", 200, `{"level":"ERROR"}`},
 		{"POST", "info", 405, "GET, PUT"},
 	} {
-		if a := doHTTP(t, tt.method, n.opsURL("/loglevel"), tt.body); a.status != tt.status || !strings.Contains(a.body, tt.want) {
-			t.Errorf("%s %q answers %d %s, want %d %s", tt.method, tt.body, a.status, a.body, tt.status, tt.want)
+		if a := DoHTTP(t, tt.method, n.OpsURL("/loglevel"), tt.body); a.Status != tt.status || !strings.Contains(a.Body, tt.want) {
+			t.Errorf("%s %q answers %d %s, want %d %s", tt.method, tt.body, a.Status, a.Body, tt.status, tt.want)
 		}
 		if tt.body == "debug" {
-			n.subscribe(fmt.Sprint("seen at ", tt.body)).send("x")
-			eventually(t, "a line at level debug", func() bool { return strings.Contains(n.stderr.String(), "level=DEBUG") })
+			n.Subscribe(fmt.Sprint("seen at ", tt.body)).Send("x")
+			Eventually(t, "a line at level debug", func() bool { return strings.Contains(n.Stderr.String(), "level=DEBUG") })
 		}
 	}
 }

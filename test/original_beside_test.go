@@ -14,27 +14,27 @@ import (
 // the messages that the message process stored, and a killed node soon disappears from the ring.
 func TestGopushTakesOverFromAGopushCluster(t *testing.T) {
 	t.Parallel()
-	zooKeeper := startZooKeeper(t)
+	zooKeeper := StartZooKeeper(t)
 	o := newOriginals(t, zooKeeper.Addr, "/test")
 	o.startMessages()
 	o.startComet("comet1")
 	web := o.startWeb()
 	web.awaitNodes(1, "comet1")
-	eventually(t, "the comet process knows its ring", func() bool { return web.push("k", `"before"`, 600) == retOK })
+	Eventually(t, "the comet process knows its ring", func() bool { return web.push("k", `"before"`, 600) == retOK })
 
-	c := newCluster(t, clusterConfig{
-		nodes: 2, idle: true, registry: func(*cluster) string { return zooKeeper.setting() },
-		flags: []string{"--legacy-rpc", "on", "--cluster.registry-username", "gopush", "--cluster.registry-password", "of the registry"},
+	c := NewCluster(t, ClusterConfig{
+		Nodes: 2, Idle: true, Registry: func(*Cluster) string { return zooKeeper.Setting() },
+		Flags: []string{"--legacy-rpc", "on", "--cluster.registry-username", "gopush", "--cluster.registry-password", "of the registry"},
 	})
-	c.members[0].start()
+	c.Members[0].Start()
 	web.awaitNodes(2, "comet1", "n1")
 	o.startComet("comet2")
 	web.awaitNodes(2, "comet1", "comet2", "n1")
 	for _, key := range keysOwnedBy(web, "comet2", 10) {
-		eventually(t, "comet2 takes pushes to "+key, func() bool { return web.push(key, `"x"`, 600) == retOK })
+		Eventually(t, "comet2 takes pushes to "+key, func() bool { return web.push(key, `"x"`, 600) == retOK })
 	}
 
-	answer, err := http.Get(c.members[0].publicURL("/1/msg/get?k=k&m=0"))
+	answer, err := http.Get(c.Members[0].PublicURL("/1/msg/get?k=k&m=0"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,12 +43,12 @@ func TestGopushTakesOverFromAGopushCluster(t *testing.T) {
 		t.Errorf("/1/msg/get of gopush answers %s, want what the message process has", got)
 	}
 
-	c.members[1].start()
+	c.Members[1].Start()
 	web.awaitNodes(3, "comet1", "comet2", "n1", "n2")
 	killed := time.Now()
-	c.members[0].kill()
+	c.Members[0].Kill()
 	web.awaitNodes(2, "comet1", "comet2", "n2")
-	t.Logf("a killed node is named for %v, with a session timeout of %v", time.Since(killed).Round(time.Millisecond), sessionTimeout)
+	t.Logf("a killed node is named for %v, with a session timeout of %v", time.Since(killed).Round(time.Millisecond), SessionTimeout)
 }
 
 // keysOwnedBy returns count keys that node owns in the web process's ring.

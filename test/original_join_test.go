@@ -10,42 +10,42 @@ import (
 // stage, the web process must find each message that it acknowledged with ret 0.
 func TestGopushJoinsAGopushClusterAndLeavesIt(t *testing.T) {
 	t.Parallel()
-	zooKeeper := startZooKeeper(t)
+	zooKeeper := StartZooKeeper(t)
 	o := newOriginals(t, zooKeeper.Addr, "/test")
 	o.startMessages()
 	o.startComet("comet1")
 	o.startComet("comet2")
 	web := o.startWeb()
 	web.awaitNodes(1, "comet1", "comet2")
-	eventually(t, "the comet processes know their ring", func() bool { return web.push("key 0", "0", 0) == retOK && web.push("key 1", "0", 0) == retOK })
+	Eventually(t, "the comet processes know their ring", func() bool { return web.push("key 0", "0", 0) == retOK && web.push("key 1", "0", 0) == retOK })
 	load := web.startLoad(60, 3)
 	const each = 2 * time.Second
 	time.Sleep(each)
 	load.checkStored("without gopush")
 
-	c := newCluster(t, clusterConfig{nodes: 2, idle: true, flags: []string{"--legacy-rpc", "on"}, registry: func(*cluster) string { return zooKeeper.setting() }})
-	one, two := c.members[0], c.members[1]
-	one.start()
+	c := NewCluster(t, ClusterConfig{Nodes: 2, Idle: true, Flags: []string{"--legacy-rpc", "on"}, Registry: func(*Cluster) string { return zooKeeper.Setting() }})
+	one, two := c.Members[0], c.Members[1]
+	one.Start()
 	web.awaitNodes(2, "comet1", "comet2", "n1")
 	time.Sleep(each)
 	load.checkStored("with one node")
-	two.start()
+	two.Start()
 	web.awaitNodes(3, "comet1", "comet2", "n1", "n2")
 	time.Sleep(each)
 	load.checkStored("with two nodes")
-	if err := one.stop(); err != nil {
+	if err := one.Stop(); err != nil {
 		t.Errorf("stop: %v", err)
 	}
 	web.awaitNodes(2, "comet1", "comet2", "n2")
 	time.Sleep(each)
 	load.checkStored("after the first has left")
-	if err := two.stop(); err != nil {
+	if err := two.Stop(); err != nil {
 		t.Errorf("stop: %v", err)
 	}
 	web.awaitNodes(1, "comet1", "comet2")
 	time.Sleep(each)
 	load.checkStored("after both have left")
-	one.start()
+	one.Start()
 	web.awaitNodes(2, "comet1", "comet2", "n1")
 	time.Sleep(each)
 	load.stop()

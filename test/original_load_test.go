@@ -54,7 +54,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// pushAll pushes to random keys until ended is closed. It retries a failed push with a new payload.
+// PushAll pushes to random keys until ended is closed. It retries a failed push with a new payload.
 func (l *originalLoad) pushAll(pusher int, ended <-chan struct{}) {
 	for i := 0; !isClosed(ended); i++ {
 		key, expire := l.keys[rand.IntN(len(l.keys))], uint(3600)
@@ -97,7 +97,7 @@ func (l *originalLoad) listen(key string, ended <-chan struct{}) {
 }
 
 func (l *originalLoad) session(key, addr string, last *int64, ended <-chan struct{}) {
-	conn, err := net.DialTimeout("tcp", addr, waitTimeout)
+	conn, err := net.DialTimeout("tcp", addr, WaitTimeout)
 	if err != nil {
 		return
 	}
@@ -112,7 +112,7 @@ func (l *originalLoad) session(key, addr string, last *int64, ended <-chan struc
 		}
 	}()
 	r := bufio.NewReader(conn)
-	if _, err := conn.Write([]byte(encodeCommand("sub", key, "60", "", "1"))); err != nil {
+	if _, err := conn.Write([]byte(EncodeCommand("sub", key, "60", "", "1"))); err != nil {
 		return
 	}
 	if line, err := r.ReadString('\n'); err != nil || line != "+h\r\n" {
@@ -135,12 +135,12 @@ func (l *originalLoad) session(key, addr string, last *int64, ended <-chan struc
 			Mid int64           `json:"mid"`
 		}
 		if line[0] == '{' && json.Unmarshal([]byte(line), &m) == nil {
-			l.recordMessage(key, &rpcMessage{Msg: m.Msg, MsgId: m.Mid}, last)
+			l.recordMessage(key, &RPCMessage{Msg: m.Msg, MsgId: m.Mid}, last)
 		}
 	}
 }
 
-func (l *originalLoad) recordMessage(key string, m *rpcMessage, last *int64) {
+func (l *originalLoad) recordMessage(key string, m *RPCMessage, last *int64) {
 	*last = max(*last, m.MsgId)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -162,7 +162,7 @@ func (l *originalLoad) checkStored(when string) {
 	total, lost, twice := 0, 0, 0
 	for key, msgs := range pushed {
 		found := map[string]int{}
-		eventually(t, "a web process reads the messages of "+key+", "+when, func() bool {
+		Eventually(t, "a web process reads the messages of "+key+", "+when, func() bool {
 			msgs, ret := l.w.stored(key, 0)
 			clear(found)
 			for _, m := range msgs {

@@ -17,7 +17,7 @@ type OriginalMessages struct {
 }
 
 type savedMessage struct {
-	rpcMessage
+	RPCMessage
 	expires time.Time
 }
 
@@ -57,7 +57,7 @@ func (m *OriginalMessages) SavePrivate(args *SaveArgs, _ *int) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	saved := savedMessage{rpcMessage{Msg: args.Msg, MsgId: args.MsgId}, time.Now().Add(time.Duration(args.Expire) * time.Second)}
+	saved := savedMessage{RPCMessage{Msg: args.Msg, MsgId: args.MsgId}, time.Now().Add(time.Duration(args.Expire) * time.Second)}
 	m.stored[args.Key] = append(m.stored[args.Key], saved)
 	return nil
 }
@@ -81,10 +81,10 @@ func (m *OriginalMessages) GetPrivate(args *GetArgs, reply *GetReply) error {
 	defer m.mu.Unlock()
 	for _, saved := range m.stored[args.Key] {
 		if saved.MsgId > args.MsgId && time.Now().Before(saved.expires) {
-			reply.Msgs = append(reply.Msgs, &saved.rpcMessage)
+			reply.Msgs = append(reply.Msgs, &saved.RPCMessage)
 		}
 	}
-	slices.SortFunc(reply.Msgs, func(a, b *rpcMessage) int { return cmp.Compare(a.MsgId, b.MsgId) })
+	slices.SortFunc(reply.Msgs, func(a, b *RPCMessage) int { return cmp.Compare(a.MsgId, b.MsgId) })
 	return nil
 }
 

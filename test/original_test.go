@@ -28,11 +28,11 @@ import (
 // These are the net/rpc arguments and replies. A net/rpc server requires exported types.
 type (
 	// PushArgs is a request to push a message to a key.
-	PushArgs cometPushPrivateArgs
+	PushArgs CometPushPrivateArgs
 	// PushManyArgs is a request to push a message to several keys.
-	PushManyArgs cometPushPrivatesArgs
+	PushManyArgs CometPushPrivatesArgs
 	// PushManyReply lists the keys that failed.
-	PushManyReply cometPushPrivatesResp
+	PushManyReply CometPushPrivatesResp
 	// MigrateArgs lists the nodes and their weights.
 	MigrateArgs struct{ Nodes map[string]int }
 	// SaveArgs is a request to store a message.
@@ -52,9 +52,9 @@ type (
 	// SaveManyReply lists the keys that failed.
 	SaveManyReply struct{ FKeys []string }
 	// GetArgs is a request for the messages after an ID.
-	GetArgs messageGetPrivateArgs
+	GetArgs MessageGetPrivateArgs
 	// GetReply holds the requested messages.
-	GetReply messageGetResp
+	GetReply MessageGetResp
 )
 
 // originals holds the state that the imitated processes of one test share.

@@ -255,7 +255,7 @@ func (w *originalWeb) pushMany(keys []string, msg string, expire uint) (ret int,
 }
 
 // stored returns the messages of key after the given ID.
-func (w *originalWeb) stored(key string, after int64) (msgs []*rpcMessage, ret int) {
+func (w *originalWeb) stored(key string, after int64) (msgs []*RPCMessage, ret int) {
 	var reply GetReply
 	if w.messages.call("MessageRPC.GetPrivate", &GetArgs{after, key}, &reply) != nil {
 		return nil, retInternal
@@ -268,7 +268,7 @@ func (w *originalWeb) stored(key string, after int64) (msgs []*rpcMessage, ret i
 func (w *originalWeb) awaitNodes(messages int, names ...string) {
 	w.o.t.Helper()
 	slices.Sort(names)
-	eventually(w.o.t, fmt.Sprintf("a web process sees the nodes %q and %d message processes", names, messages), func() bool {
+	Eventually(w.o.t, fmt.Sprintf("a web process sees the nodes %q and %d message processes", names, messages), func() bool {
 		nodes := w.known()
 		for _, node := range nodes {
 			if node.remote == nil {

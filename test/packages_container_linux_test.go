@@ -27,14 +27,14 @@ func testContainer(t *testing.T, folder string) {
 		argv := slices.Concat(enter, []string{"env", "-i"}, image.words("ENV"),
 			[]string{chroot, "--userspec=" + image.words("USER")[0], root}, image.words("ENTRYPOINT"), args)
 		cmd := exec.Command(argv[0], argv[1:]...)
-		setProcessGroup(cmd)
+		SetProcessGroup(cmd)
 		return cmd
 	}
-	startProcess(t, run(image.words("CMD")...))
-	runToEnd(t, run("push", "--retry", "20s", "hello", "first message"))
-	startProcess(t, run("sub", "--after", "0", "hello")).await("first message")
+	StartProcess(t, run(image.words("CMD")...))
+	RunToEnd(t, run("push", "--retry", "20s", "hello", "first message"))
+	StartProcess(t, run("sub", "--after", "0", "hello")).Await("first message")
 	check := image.words("HEALTHCHECK")
-	runToEnd(t, run(check[slices.Index(check, "/gopush")+1:]...))
+	RunToEnd(t, run(check[slices.Index(check, "/gopush")+1:]...))
 
 	authorities := filepath.Join(folder, "ca-certificates.crt")
 	text, err := os.ReadFile(authorities)

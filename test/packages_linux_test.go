@@ -21,12 +21,12 @@ func TestPackages(t *testing.T) {
 	dir := t.TempDir()
 	tool := server.PackagesTool(t)
 	// No file mode may depend on the developer's umask.
-	pack := exec.Command("sh", "-c", `umask 077; exec "$0" "$@"`, tool, dir, binaryPath())
+	pack := exec.Command("sh", "-c", `umask 077; exec "$0" "$@"`, tool, dir, BinaryPath())
 	pack.Dir = ".."
-	runToEnd(t, pack)
+	RunToEnd(t, pack)
 
-	version := strings.Fields(runToEnd(t, exec.Command(binaryPath(), "version")))[1]
-	if got := runToEnd(t, exec.Command("dpkg", "--field", globOne(t, dir, "*.deb"), "Version")); got != version+"\n" {
+	version := strings.Fields(RunToEnd(t, exec.Command(BinaryPath(), "version")))[1]
+	if got := RunToEnd(t, exec.Command("dpkg", "--field", globOne(t, dir, "*.deb"), "Version")); got != version+"\n" {
 		t.Errorf("the deb has the version %q, want %q", got, version)
 	}
 	globOne(t, dir, "gopush-"+version+"-*.rpm")
@@ -72,7 +72,7 @@ func testDeb(t *testing.T, deb string) {
 // testDebOverManualInstall first installs gopush manually, following the instructions in the unit
 // file, and then installs the package over it.
 func testDebOverManualInstall(t *testing.T, deb string) {
-	m := newOverlaySandbox(t, deb, binaryPath(), "../packaging/gopush.service", "../packaging/gopush.example.toml")
+	m := newOverlaySandbox(t, deb, BinaryPath(), "../packaging/gopush.service", "../packaging/gopush.example.toml")
 	m.run(`cd /given; sed -n '/^#   install -m 755/,/^#$/{s/^#  *//; s/ --now//; p}' gopush.service > commands; sh -e commands; test -L /etc/systemd/system/multi-user.target.wants/gopush.service`)
 	m.editConfig()
 	if output := m.run("dpkg --force-confdef --install /given/*.deb 2>&1"); !strings.Contains(output, "hides the unit of this package") {
@@ -126,7 +126,7 @@ func runInNamespaces(t *testing.T, script string, args ...string) []string {
 	t.Helper()
 	script = "ip link set lo up\n" + script + "\necho up; exec cat"
 	holder := exec.Command("unshare", append([]string{"--mount", "--net", "sh", "-ec", script}, args...)...)
-	output := new(syncBuffer)
+	output := new(SyncBuffer)
 	holder.Stderr = output
 	stdin, err := holder.StdinPipe()
 	if err != nil {
@@ -165,16 +165,16 @@ func (m *sandbox) checkInstalled() {
 func (m *sandbox) serveAsUnit() {
 	m.t.Helper()
 	m.run("install -d -m 700 -o 61184 -g 61184 /var/lib/gopush")
-	node := startProcess(m.t, m.command("sh", "-ec", `
+	node := StartProcess(m.t, m.command("sh", "-ec", `
 		command=$(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/gopush.service)
 		group=$(getent group gopush-secrets | cut -d : -f 3)
 		exec setpriv --reuid=61184 --regid=61184 --groups="$group" --no-new-privs --inh-caps=-all --bounding-set=-all $command`))
 	m.run("/usr/bin/gopush push --retry 20s hello 'first message'")
-	startProcess(m.t, m.command("/usr/bin/gopush", "sub", "--after", "0", "hello")).await("first message")
+	StartProcess(m.t, m.command("/usr/bin/gopush", "sub", "--after", "0", "hello")).Await("first message")
 	if open := m.run(`ss -Hltn | grep -v -e ' 127\.0\.0\.1:' -e ' \[::1\]:' || true`); open != "" {
 		m.t.Errorf("after the installation other machines can connect:\n%s", open)
 	}
-	node.kill()
+	node.Kill()
 	// This is where systemd keeps the state of a DynamicUser.
 	m.run("mkdir -p /var/lib/private && mv /var/lib/gopush /var/lib/private && ln -s private/gopush /var/lib/gopush")
 }

@@ -28,7 +28,7 @@ func TestLoopbackNodeAllowsOnlyLocalPages(t *testing.T) {
 func testLoopbackNodeAllowsOnlyLocalPages(t *testing.T, b *browser) {
 	server := serveEmptyPage(t)
 	file := filepath.Join(t.TempDir(), "page.html")
-	writeFile(t, file, []byte("<p>A page that was saved."))
+	WriteFile(t, file, []byte("<p>A page that was saved."))
 	port := server.URL[strings.LastIndex(server.URL, ":"):]
 	pages := map[string]string{
 		"console": "about:blank", "file": "file://" + file, "address": "http://127.0.0.1" + port + "/", "localhost": "http://localhost" + port + "/",
@@ -50,8 +50,8 @@ func testLoopbackNodeAllowsOnlyLocalPages(t *testing.T, b *browser) {
 		{"allowed", []string{"--allowed-origins", "http://site.example" + port}, []string{"web site"}},
 		{"meant to be open", []string{"--public-without-auth"}, []string{"console", "file", "address", "localhost", "web site"}},
 	} {
-		n := startNode(t, tt.flags...)
-		n.push("hello", `"secret"`, "?expire=60")
+		n := StartNode(t, tt.flags...)
+		n.Push("hello", `"secret"`, "?expire=60")
 		for name, page := range pages {
 			want := "refused"
 			if strings.Contains(" "+strings.Join(tt.reads, " ")+" ", " "+name+" ") {
@@ -62,7 +62,7 @@ func testLoopbackNodeAllowsOnlyLocalPages(t *testing.T, b *browser) {
 				const ws = new WebSocket("ws://%s/sub?key=hello&heartbeat=60&ver=1&mid=0");
 				ws.onmessage = e => e.data.startsWith("{") && done(JSON.stringify(JSON.parse(e.data).msg));
 				ws.onerror = () => done("refused");
-			})`, n.public[0])
+			})`, n.Public[0])
 			if got := p.evaluate(socket); got != want {
 				t.Errorf("%s: over WebSocket a page of %s gets %s, want %s", tt.name, page, got, want)
 			}
@@ -72,7 +72,7 @@ func testLoopbackNodeAllowsOnlyLocalPages(t *testing.T, b *browser) {
 				s.onload = s.onerror = () => done("refused");
 				s.src = "http://%s/1/msg/get?k=hello&m=0&cb=read";
 				document.documentElement.append(s);
-			})`, n.public[0])
+			})`, n.Public[0])
 			if got := p.evaluate(script); got != want {
 				t.Errorf("%s: through JSONP a page of %s gets %s, want %s", tt.name, page, got, want)
 			}
@@ -83,17 +83,17 @@ func testLoopbackNodeAllowsOnlyLocalPages(t *testing.T, b *browser) {
 // In a DNS rebinding attack, a site's name is made to point to this machine. The request then has
 // that name and the node's own port in its Host header, and the node must reject it.
 func TestDNSRebindingIsRejected(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		n.push("k", `"secret"`, "?expire=60")
-		_, port, _ := strings.Cut(n.public[0], ":")
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		n.Push("k", `"secret"`, "?expire=60")
+		_, port, _ := strings.Cut(n.Public[0], ":")
 		for host, reads := range map[string]bool{
 			// The last two hosts occur behind a proxy.
-			n.public[0]: true, "localhost:" + port: true, "site.example": true, "site.example:1": true,
+			n.Public[0]: true, "localhost:" + port: true, "site.example": true, "site.example:1": true,
 			"site.example:" + port: false, "10.0.0.1:" + port: false,
 		} {
 			// A page can add this header to requests for its own site.
 			for _, field := range []string{"", "X-Forwarded-For: 127.0.0.1\r\n"} {
-				_, body := dial(t, n.public[0]).roundTrip("GET /1/msg/get?k=k&m=0 HTTP/1.1\r\nHost: " + host + "\r\n" + field + "\r\n")
+				_, body := Dial(t, n.Public[0]).RoundTrip("GET /1/msg/get?k=k&m=0 HTTP/1.1\r\nHost: " + host + "\r\n" + field + "\r\n")
 				if got := strings.Contains(body, "secret"); got != reads {
 					t.Errorf("asked as %s with %q it answers %s, want the message: %v", host, field, body, reads)
 				}

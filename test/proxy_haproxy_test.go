@@ -29,28 +29,28 @@ func startFrontends(t *testing.T, servers map[string][3]string) map[string]strin
 		addrs[name] = testenv.FreeAddress(t)
 		fmt.Fprintf(&text, "listen %s\n  mode %s\n  bind %s\n  server s %s %s\n", name, mode, addrs[name], addr, options)
 	}
-	runHAProxy(t, text.String(), slices.Collect(maps.Values(addrs))...)
+	RunHAProxy(t, text.String(), slices.Collect(maps.Values(addrs))...)
 	return addrs
 }
 
-// dialFrom connects to addr from the local address from.
-func dialFrom(t *testing.T, from, addr string) *rawConn {
+// DialFrom connects to addr from the local address from.
+func DialFrom(t *testing.T, from, addr string) *RawConn {
 	t.Helper()
-	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: waitTimeout}
+	d := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from)}, Timeout: WaitTimeout}
 	c, err := d.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return newConn(t, c)
+	return NewConn(t, c)
 }
 
 // A real HAProxy passes on the clients' addresses in each way that it supports, and messages arrive
 // through it in every protocol.
 func TestClientAddressesBehindHAProxy(t *testing.T) {
-	cert, key, pool := selfSigned(t, t.TempDir())
+	cert, key, pool := SelfSigned(t, t.TempDir())
 	secure := "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
-	forEachEngine(t, []string{"--trusted-proxies", "127.0.0.1/32", "--public", "127.0.0.1:0", "--public", secure, "--log-level", "debug"}, func(t *testing.T, n *node) {
-		plain, secured := n.public[len(n.public)-2], n.public[len(n.public)-1]
+	ForEachEngine(t, []string{"--trusted-proxies", "127.0.0.1/32", "--public", "127.0.0.1:0", "--public", secure, "--log-level", "debug"}, func(t *testing.T, n *Node) {
+		plain, secured := n.Public[len(n.Public)-2], n.Public[len(n.Public)-1]
 		at := startFrontends(t, map[string][3]string{
 			"v1":     {"tcp", plain, "send-proxy"},
 			"v2":     {"tcp", plain, "send-proxy-v2 proxy-v2-options crc32c,unique-id check check-send-proxy inter 100ms"},
@@ -59,15 +59,15 @@ func TestClientAddressesBehindHAProxy(t *testing.T) {
 			"httpv2": {"http", plain, "send-proxy-v2"},
 		})
 		from := func(i int) string { return fmt.Sprintf("127.0.77.%d", i+1) }
-		var redis []*rawConn
+		var redis []*RawConn
 		for i, name := range []string{"v1", "v2"} {
-			p := dialFrom(t, from(i), at[name])
-			p.send(encodeCommand("SUBSCRIBE", "k"))
-			p.expect("*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
+			p := DialFrom(t, from(i), at[name])
+			p.Send(EncodeCommand("SUBSCRIBE", "k"))
+			p.Expect("*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
 			redis = append(redis, p)
-			legacy := dialFrom(t, from(i), at[name])
-			legacy.send(encodeCommand("sub", "k", "60", "", "1"))
-			legacy.expect("+h\r\n")
+			legacy := DialFrom(t, from(i), at[name])
+			legacy.Send(EncodeCommand("sub", "k", "60", "", "1"))
+			legacy.Expect("+h\r\n")
 			redis = append(redis, legacy)
 		}
 		d := tls.Dialer{NetDialer: &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(from(2))}}, Config: &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}}
@@ -75,10 +75,10 @@ func TestClientAddressesBehindHAProxy(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		over := newConn(t, c)
-		over.send(encodeCommand("SUBSCRIBE", "k"))
-		over.expect("*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
-		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+		over := NewConn(t, c)
+		over.Send(EncodeCommand("SUBSCRIBE", "k"))
+		over.Expect("*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
+		ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
 		defer cancel()
 		for _, name := range []string{"http", "httpv2"} {
 			ws, _, err := websocket.Dial(ctx, "ws://"+at[name]+"/sub?key=k&heartbeat=60", nil)
@@ -90,30 +90,30 @@ func TestClientAddressesBehindHAProxy(t *testing.T) {
 				t.Fatalf("%s: %q, %v", name, b, err)
 			}
 			if !strings.HasPrefix(name, "httpv2") {
-				n.push("k", `"first"`, "?expire=0")
+				n.Push("k", `"first"`, "?expire=0")
 				if _, b, err := ws.Read(ctx); err != nil || !strings.Contains(string(b), "first") {
 					t.Fatalf("%s: %q, %v", name, b, err)
 				}
 				for i, p := range append(redis, over) {
 					if i%2 == 1 {
-						p.readMessage()
+						p.ReadMessage()
 					} else {
-						p.expect("*3\r\n$7\r\nmessage\r\n$1\r\nk\r\n$7\r\n\"first\"\r\n")
+						p.Expect("*3\r\n$7\r\nmessage\r\n$1\r\nk\r\n$7\r\n\"first\"\r\n")
 					}
 				}
 			}
 		}
-		admin := dial(t, n.admin[len(n.admin)-1])
-		admin.send(encodeCommand("CLIENT", "LIST"))
-		admin.send(encodeCommand("QUIT"))
-		rest, _ := io.ReadAll(admin.reader)
+		admin := Dial(t, n.Admin[len(n.Admin)-1])
+		admin.Send(EncodeCommand("CLIENT", "LIST"))
+		admin.Send(EncodeCommand("QUIT"))
+		rest, _ := io.ReadAll(admin.Reader)
 		list := string(rest)
 		for i := range 3 {
 			if !strings.Contains(list, " addr="+from(i)+":") {
 				t.Errorf("CLIENT LIST does not tell of a client from %s:\n%s", from(i), list)
 			}
 		}
-		if bad := n.closedCount("bad_proxy_header"); bad != 0 {
+		if bad := n.ClosedCount("bad_proxy_header"); bad != 0 {
 			t.Errorf("%v headers are said to be bad", bad)
 		}
 	})
@@ -123,14 +123,14 @@ func TestClientAddressesBehindHAProxy(t *testing.T) {
 // many connections does not block other addresses.
 func TestLimitsOfAnAddressBehindHAProxy(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--trusted-proxies", "127.0.0.1/32", "--max-connections-per-address", "3")
-	one := func(source string) (*rawConn, bool) {
-		p := dial(t, n.public[0])
-		p.send("PROXY TCP4 " + source + " 10.0.0.1 4711 80\r\n" + encodeCommand("sub", "k", "60", "", "1"))
-		line, _ := p.reader.ReadString('\n')
+	n := StartNode(t, "--trusted-proxies", "127.0.0.1/32", "--max-connections-per-address", "3")
+	one := func(source string) (*RawConn, bool) {
+		p := Dial(t, n.Public[0])
+		p.Send("PROXY TCP4 " + source + " 10.0.0.1 4711 80\r\n" + EncodeCommand("sub", "k", "60", "", "1"))
+		line, _ := p.Reader.ReadString('\n')
 		return p, line == "+h\r\n"
 	}
-	var in []*rawConn
+	var in []*RawConn
 	for i := range 10 {
 		p, ok := one("203.0.113.7")
 		if ok != (i < 3) {
@@ -142,15 +142,15 @@ func TestLimitsOfAnAddressBehindHAProxy(t *testing.T) {
 	if !ok {
 		t.Fatal("another address is not let in")
 	}
-	n.push("k", `"1"`, "?expire=0")
+	n.Push("k", `"1"`, "?expire=0")
 	for _, p := range append(in[:3], p) {
-		p.readMessage()
+		p.ReadMessage()
 	}
-	n.expectClosed("max_connections_per_address", 7)
+	n.ExpectClosed("max_connections_per_address", 7)
 	for _, p := range in[:3] {
 		p.Close()
 	}
-	eventually(t, "the address has room again", func() bool {
+	Eventually(t, "the address has room again", func() bool {
 		_, ok := one("203.0.113.7")
 		return ok
 	})

@@ -15,66 +15,66 @@ import (
 // back.
 func TestNodeIsNotReadyBeforeJoining(t *testing.T) {
 	t.Parallel()
-	srv := startEtcd(t)
-	c := newCluster(t, clusterConfig{nodes: 1, idle: true, registry: func(*cluster) string { return srv.setting() }})
+	srv := StartEtcd(t)
+	c := NewCluster(t, ClusterConfig{Nodes: 1, Idle: true, Registry: func(*Cluster) string { return srv.Setting() }})
 	srv.Kill()
-	m := c.members[0]
-	m.start()
-	a := m.readyz()
-	if a.status != http.StatusServiceUnavailable || !strings.HasPrefix(a.body, "cluster: ") || !strings.Contains(a.body, "\nregistry: ") {
-		t.Errorf("/readyz of a node that starts while the registry is away: %d %s", a.status, a.body)
+	m := c.Members[0]
+	m.Start()
+	a := m.Readyz()
+	if a.Status != http.StatusServiceUnavailable || !strings.HasPrefix(a.Body, "cluster: ") || !strings.Contains(a.Body, "\nregistry: ") {
+		t.Errorf("/readyz of a node that starts while the registry is away: %d %s", a.Status, a.Body)
 	}
-	expectHealthMetrics(m.node, 0, 1)
+	expectHealthMetrics(m.Node, 0, 1)
 	srv.MustRestart()
-	c.expectReady("")
-	expectHealthMetrics(m.node, 1, 1)
+	c.ExpectReady("")
+	expectHealthMetrics(m.Node, 1, 1)
 }
 
 // If the certificates of all nodes have expired, the nodes cannot link, but all of them keep
 // serving their clients.
 func TestNodesWithExpiredCertificatesStayReady(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{idle: true})
+	c := NewCluster(t, ClusterConfig{Idle: true})
 	var hosts []net.IP
-	for _, m := range c.members {
-		hosts = append(hosts, m.proxy.ln.Addr().(*net.TCPAddr).IP)
+	for _, m := range c.Members {
+		hosts = append(hosts, m.Proxy.Ln.Addr().(*net.TCPAddr).IP)
 	}
-	cert, key, _ := selfSignedUntil(t, time.Now().Add(-time.Minute), t.TempDir(), hosts...)
-	c.flags = []string{"--cluster.tls", "--cluster.tls-ca", cert}
-	for _, m := range c.members {
-		m.addrs[1] += "?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
-		m.start()
+	cert, key, _ := SelfSignedUntil(t, time.Now().Add(-time.Minute), t.TempDir(), hosts...)
+	c.Flags = []string{"--cluster.tls", "--cluster.tls-ca", cert}
+	for _, m := range c.Members {
+		m.Addrs[1] += "?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
+		m.Start()
 	}
-	c.expectReady("certificate has expired")
+	c.ExpectReady("certificate has expired")
 }
 
 // A single node stays ready while its Redis is down. It keeps its subscribers and delivers unstored
 // messages.
 func TestSingleNodeIsReadyWhileRedisIsDown(t *testing.T) {
 	t.Parallel()
-	store := startStore(t)
-	n := startNode(t, "--store", "redis", "--redis.address", store.Addr)
+	store := StartStore(t)
+	n := StartNode(t, "--store", "redis", "--redis.address", store.Addr)
 	expectHealthMetrics(n, 1, 1)
-	p := n.subscribe("k", "", "1")
-	n.push("k", `"stored"`, "?expire=60")
-	p.readMessage()
+	p := n.Subscribe("k", "", "1")
+	n.Push("k", `"stored"`, "?expire=60")
+	p.ReadMessage()
 	store.Kill()
-	readyz := func() response { return doHTTP(t, "GET", n.opsURL("/readyz"), "") }
-	eventually(t, "/readyz says that the store is away", func() bool { return strings.Contains(readyz().body, "store: ") })
-	if a := readyz(); a.status != http.StatusOK || !strings.HasPrefix(a.body, "ok\nstore: ") {
-		t.Errorf("/readyz while Redis is away: %d %s", a.status, a.body)
+	readyz := func() Response { return DoHTTP(t, "GET", n.OpsURL("/readyz"), "") }
+	Eventually(t, "/readyz says that the store is away", func() bool { return strings.Contains(readyz().Body, "store: ") })
+	if a := readyz(); a.Status != http.StatusOK || !strings.HasPrefix(a.Body, "ok\nstore: ") {
+		t.Errorf("/readyz while Redis is away: %d %s", a.Status, a.Body)
 	}
 	expectHealthMetrics(n, 1, 0)
-	n.push("k", `"not stored"`, "?expire=0")
-	if m := p.readMessage(); !strings.Contains(m, "not stored") {
+	n.Push("k", `"not stored"`, "?expire=0")
+	if m := p.ReadMessage(); !strings.Contains(m, "not stored") {
 		t.Errorf("got %s", m)
 	}
-	if a := doHTTP(t, "POST", n.adminURL("/v1/push/k?expire=60"), "1"); a.status != http.StatusServiceUnavailable || a.header.Get("Retry-After") == "" {
-		t.Errorf("a stored push while Redis is away: %d %s", a.status, a.body)
+	if a := DoHTTP(t, "POST", n.AdminURL("/v1/push/k?expire=60"), "1"); a.Status != http.StatusServiceUnavailable || a.Header.Get("Retry-After") == "" {
+		t.Errorf("a stored push while Redis is away: %d %s", a.Status, a.Body)
 	}
 	store.MustRestart()
-	eventually(t, "all is well again", func() bool { return readyz().body == "ok\n" })
-	n.push("k", `"stored"`, "?expire=60")
+	Eventually(t, "all is well again", func() bool { return readyz().Body == "ok\n" })
+	n.Push("k", `"stored"`, "?expire=60")
 }
 
 // If pushes must wait for a replica and none is left, every node rejects stored pushes. /readyz
@@ -83,22 +83,22 @@ func TestNodeIsReadyWhileReplicasAreMissing(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)
 	replica := server.StartRedisReplica(t, master)
-	n := startNode(t, "--store", "redis", "--redis.address", master.Addr, "--redis.wait-replicas", "1")
-	n.push("k", `"stored"`, "?expire=60")
+	n := StartNode(t, "--store", "redis", "--redis.address", master.Addr, "--redis.wait-replicas", "1")
+	n.Push("k", `"stored"`, "?expire=60")
 	replica.Kill()
-	eventually(t, "/readyz is 200, and says that the store takes no pushes", func() bool {
-		a := doHTTP(t, "GET", n.opsURL("/readyz"), "")
-		return a.status == http.StatusOK && strings.HasPrefix(a.body, "ok\nstore: ") && strings.Contains(a.body, "replica")
+	Eventually(t, "/readyz is 200, and says that the store takes no pushes", func() bool {
+		a := DoHTTP(t, "GET", n.OpsURL("/readyz"), "")
+		return a.Status == http.StatusOK && strings.HasPrefix(a.Body, "ok\nstore: ") && strings.Contains(a.Body, "replica")
 	})
 	expectHealthMetrics(n, 1, 0)
 }
 
 // expectHealthMetrics checks the metrics gopush_ready and gopush_store_healthy, which are 1 or 0.
-func expectHealthMetrics(n *node, ready, storeHealthy float64) {
-	n.t.Helper()
+func expectHealthMetrics(n *Node, ready, storeHealthy float64) {
+	n.T.Helper()
 	for name, want := range map[string]float64{"gopush_ready": ready, "gopush_store_healthy": storeHealthy} {
-		if got := n.metricValue(name); got != want {
-			n.t.Errorf("%s is %v, want %v", name, got, want)
+		if got := n.MetricValue(name); got != want {
+			n.T.Errorf("%s is %v, want %v", name, got, want)
 		}
 	}
 }

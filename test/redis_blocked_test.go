@@ -32,7 +32,7 @@ func expectArrival(t *testing.T, reader, pusher *redis.Client, streams []string,
 	for range streams {
 		args = append(args, "$")
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
 	defer cancel()
 	type result struct {
 		found []redis.XStream
@@ -40,7 +40,7 @@ func expectArrival(t *testing.T, reader, pusher *redis.Client, streams []string,
 	}
 	done := make(chan result, 1)
 	go func() {
-		found, err := reader.XRead(ctx, &redis.XReadArgs{Streams: args, Block: waitTimeout / 2}).Result()
+		found, err := reader.XRead(ctx, &redis.XReadArgs{Streams: args, Block: WaitTimeout / 2}).Result()
 		done <- result{found, err}
 	}()
 	for blockedClients(t, pusher)+blockedClients(t, reader) == 0 {
@@ -58,9 +58,9 @@ func expectArrival(t *testing.T, reader, pusher *redis.Client, streams []string,
 	}
 }
 
-func blockingClient(t *testing.T, n *node) *redis.Client {
+func BlockingClient(t *testing.T, n *Node) *redis.Client {
 	t.Helper()
-	c := redis.NewClient(&redis.Options{Addr: n.admin[0], ReadTimeout: waitTimeout, PoolSize: 4})
+	c := redis.NewClient(&redis.Options{Addr: n.Admin[0], ReadTimeout: WaitTimeout, PoolSize: 4})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -73,12 +73,12 @@ func TestBlockedReadGetsTheFirstPush(t *testing.T) {
 		t.Run(store, func(t *testing.T) {
 			t.Parallel()
 			// A busy machine may need a long time for 3,000 streams.
-			flags := []string{"--max-arguments", "16384", "--store-timeout", waitTimeout.String()}
+			flags := []string{"--max-arguments", "16384", "--store-timeout", WaitTimeout.String()}
 			if store == "redis" {
-				flags = append(flags, "--store", "redis", "--redis.address", startStore(t).Addr)
+				flags = append(flags, "--store", "redis", "--redis.address", StartStore(t).Addr)
 			}
-			n := startNode(t, flags...)
-			reader, pusher := blockingClient(t, n), blockingClient(t, n)
+			n := StartNode(t, flags...)
+			reader, pusher := BlockingClient(t, n), BlockingClient(t, n)
 			for round := range 5 {
 				for _, count := range []int{3, 3000} {
 					var streams []string
@@ -96,16 +96,16 @@ func TestBlockedReadGetsTheFirstPush(t *testing.T) {
 // whichever node receives the push.
 func TestClusterBlockedReadGetsTheFirstPush(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, faultFreeConfig())
+	c := NewCluster(t, FaultFreeConfig())
 	var clients []*redis.Client
-	for _, m := range c.members {
-		clients = append(clients, blockingClient(t, m.node))
+	for _, m := range c.Members {
+		clients = append(clients, BlockingClient(t, m.Node))
 	}
 	began := time.Now()
-	for round := 0; round < 27 && time.Since(began) < waitTimeout; round++ {
+	for round := 0; round < 27 && time.Since(began) < WaitTimeout; round++ {
 		var streams []string
-		for _, m := range c.members {
-			streams = append(streams, c.keysOf(m, round+1)[round])
+		for _, m := range c.Members {
+			streams = append(streams, c.KeysOf(m, round+1)[round])
 		}
 		expectArrival(t, clients[round%3], clients[round/3%3], streams, streams[round/9%3])
 	}

@@ -38,11 +38,11 @@ func checksExcept(but ...string) []string {
 
 func redisPrograms() []redisProgram {
 	return []redisProgram{
-		{"redis-py", []string{"2"}, checksExcept("shards"), func(t *testing.T) []string { return pythonCommand(t, "clients/python/check.py") }},
-		{"hiredis", []string{"2"}, checksExcept("reconnect"), func(t *testing.T) []string { return cCommand(t, "clients/c/check.c") }},
-		{"redis-rb", []string{"2"}, checksExcept("shards"), func(t *testing.T) []string { return rubyCommand(t, "clients/ruby/check.rb") }},
-		{"ioredis", []string{"2", "3"}, checksExcept(), func(t *testing.T) []string { return nodeJSCommand(t, "ioredis.js") }},
-		{"node-redis", []string{"2", "3"}, checksExcept(), func(t *testing.T) []string { return nodeJSCommand(t, "node-redis.js") }},
+		{"redis-py", []string{"2"}, checksExcept("shards"), func(t *testing.T) []string { return PythonCommand(t, "clients/python/check.py") }},
+		{"hiredis", []string{"2"}, checksExcept("reconnect"), func(t *testing.T) []string { return CCommand(t, "clients/c/check.c") }},
+		{"redis-rb", []string{"2"}, checksExcept("shards"), func(t *testing.T) []string { return RubyCommand(t, "clients/ruby/check.rb") }},
+		{"ioredis", []string{"2", "3"}, checksExcept(), func(t *testing.T) []string { return NodeJSCommand(t, "ioredis.js") }},
+		{"node-redis", []string{"2", "3"}, checksExcept(), func(t *testing.T) []string { return NodeJSCommand(t, "node-redis.js") }},
 	}
 }
 
@@ -59,25 +59,25 @@ func TestRedisClients(t *testing.T) {
 	}
 }
 
-// pythonCommand returns the command that runs a script with Debian's Python. Another Python on the
+// PythonCommand returns the command that runs a script with Debian's Python. Another Python on the
 // PATH would not find Debian's redis-py.
-func pythonCommand(t *testing.T, script string) []string {
+func PythonCommand(t *testing.T, script string) []string {
 	t.Helper()
 	python := testenv.Program(t, "/usr/bin/python3")
 	testenv.Need(t, "redis-py", exec.Command(python, "-c", "import redis").Run)
 	return []string{python, "-u", script}
 }
 
-// rubyCommand runs a script with Debian's Ruby and its redis-rb.
-func rubyCommand(t *testing.T, script string) []string {
+// RubyCommand runs a script with Debian's Ruby and its redis-rb.
+func RubyCommand(t *testing.T, script string) []string {
 	t.Helper()
 	ruby := testenv.Program(t, "ruby")
 	testenv.Need(t, "redis-rb", exec.Command(ruby, "-e", `require "redis"`).Run)
 	return []string{ruby, script}
 }
 
-// cCommand builds a program with Debian's hiredis.
-func cCommand(t *testing.T, source string) []string {
+// CCommand builds a program with Debian's hiredis.
+func CCommand(t *testing.T, source string) []string {
 	t.Helper()
 	cc := testenv.Program(t, "cc")
 	testenv.File(t, "hiredis", "/usr/include/hiredis/hiredis.h")
@@ -88,8 +88,8 @@ func cCommand(t *testing.T, source string) []string {
 	return []string{program}
 }
 
-// nodeJSCommand runs a script of clients/node, whose libraries "make deps" has installed there.
-func nodeJSCommand(t *testing.T, script string) []string {
+// NodeJSCommand runs a script of clients/node, whose libraries "make deps" has installed there.
+func NodeJSCommand(t *testing.T, script string) []string {
 	t.Helper()
 	node := testenv.Program(t, "node")
 	testenv.File(t, "ioredis and node-redis", "clients/node/node_modules")
@@ -103,7 +103,7 @@ func (g *redisTarget) run(t *testing.T, checks []string, protocol string, argv .
 	cmd.Env = append(os.Environ(),
 		"TARGET="+g.name, "ADMIN="+g.admin, "PUBLIC="+g.public, "PROTOCOL="+protocol,
 		"BACKEND="+backendName, "SECRET="+backendSecret, "KEY="+subscriberKey, "TOKEN="+subscriberToken)
-	output := new(syncBuffer)
+	output := new(SyncBuffer)
 	cmd.Stderr = output
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -117,8 +117,8 @@ func (g *redisTarget) run(t *testing.T, checks []string, protocol string, argv .
 		t.Fatal(err)
 	}
 	// A busy machine runs a dozen of these programs at once.
-	tooLong := time.AfterFunc(4*waitTimeout, func() {
-		fmt.Fprintf(output, "killed: it took more than %v\n", 4*waitTimeout)
+	tooLong := time.AfterFunc(4*WaitTimeout, func() {
+		fmt.Fprintf(output, "killed: it took more than %v\n", 4*WaitTimeout)
 		cmd.Process.Kill()
 	})
 	defer tooLong.Stop()

@@ -29,12 +29,12 @@ func languages() map[string]language {
 			return compile(t, program, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", program, path)
 		}},
 		"c": {"example.c", func(t *testing.T, path string) []string {
-			cCommand(t, "clients/c/check.c") // This skips the test if hiredis is missing.
+			CCommand(t, "clients/c/check.c") // This skips the test if hiredis is missing.
 			program := filepath.Join(filepath.Dir(path), "example")
 			return append([]string{testenv.Program(t, "stdbuf"), "-oL"}, compile(t, program, "cc", "-Wall", "-Wextra", "-o", program, path, "-lhiredis")...)
 		}},
 		"js": {"example.mjs", func(t *testing.T, path string) []string {
-			argv := nodeJSCommand(t, path)
+			argv := NodeJSCommand(t, path)
 			modules, err := filepath.Abs("clients/node/node_modules")
 			if err == nil {
 				err = os.Symlink(modules, filepath.Join(filepath.Dir(path), "node_modules"))
@@ -44,14 +44,14 @@ func languages() map[string]language {
 			}
 			return []string{argv[0], path}
 		}},
-		"python": {"example.py", pythonCommand},
+		"python": {"example.py", PythonCommand},
 		"ruby": {"example.rb", func(t *testing.T, path string) []string {
 			// This file turns off output buffering.
 			sync := filepath.Join(filepath.Dir(path), "sync.rb")
 			if err := os.WriteFile(sync, []byte("$stdout.sync = true\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			argv := rubyCommand(t, path)
+			argv := RubyCommand(t, path)
 			return []string{argv[0], "-r", sync, path}
 		}},
 	}
@@ -70,7 +70,7 @@ func compile(t *testing.T, program string, compiler ...string) []string {
 func (m *sandbox) program(page, lang, name string) *exec.Cmd {
 	m.t.Helper()
 	l := languages()[lang]
-	path, text := filepath.Join(m.t.TempDir(), l.file), docsBlock(m.t, page, lang+" "+name)
+	path, text := filepath.Join(m.t.TempDir(), l.file), DocsBlock(m.t, page, lang+" "+name)
 	if lang == "sh" && strings.Count(text, "\n") == 1 {
 		text = "exec " + text // With exec, killing the shell also kills the command.
 	}
@@ -90,23 +90,23 @@ func TestDocsRedisPrograms(t *testing.T) {
 			t.Parallel()
 			m := newSandbox(t)
 			m.serve()
-			subscriber := startProcess(t, m.program(redisPage, lang, "subscribe"))
-			eventually(t, "the program subscribes", func() bool {
+			subscriber := StartProcess(t, m.program(redisPage, lang, "subscribe"))
+			Eventually(t, "the program subscribes", func() bool {
 				return strings.Contains(m.run("curl -sS http://127.0.0.1:6970/v1/keys/hello"), `"subscribers":1`)
 			})
-			runToEnd(t, m.program(redisPage, lang, "push"))
-			subscriber.expect("hello stored", "hello live")
-			reader := startProcess(t, m.program(redisPage, lang, "group"))
-			reader.expect("stored")
+			RunToEnd(t, m.program(redisPage, lang, "push"))
+			subscriber.Expect("hello stored", "hello live")
+			reader := StartProcess(t, m.program(redisPage, lang, "group"))
+			reader.Expect("stored")
 			m.run("gopush push hello 'by HTTP'")
-			subscriber.expect("hello by HTTP")
-			reader.expect("by HTTP")
-			eventually(t, "all is acknowledged", func() bool {
+			subscriber.Expect("hello by HTTP")
+			reader.Expect("by HTTP")
+			Eventually(t, "all is acknowledged", func() bool {
 				return strings.HasPrefix(m.run("redis-cli -p 6970 XPENDING hello my-phone"), "0\n")
 			})
-			reader.kill()
+			reader.Kill()
 			m.run("gopush push hello 'while it was offline'")
-			startProcess(t, m.program(redisPage, lang, "group")).expect("while it was offline")
+			StartProcess(t, m.program(redisPage, lang, "group")).Expect("while it was offline")
 		})
 	}
 }
@@ -116,20 +116,20 @@ func TestDocsRedisCLI(t *testing.T) {
 	t.Parallel()
 	m := newSandbox(t)
 	m.serve()
-	run := func(name string) string { return runToEnd(t, m.program(redisPage, "sh", name)) }
+	run := func(name string) string { return RunToEnd(t, m.program(redisPage, "sh", name)) }
 	const stored = "ID\nmsg\nkept until it is trimmed\nID\nmsg\nkept for an hour\n"
-	expectOutput(t, "push", run("push"), "ID\nID\n0\n"+stored)
-	expectOutput(t, "resume", run("resume"), "hello\n"+stored)
+	ExpectOutput(t, "push", run("push"), "ID\nID\n0\n"+stored)
+	ExpectOutput(t, "resume", run("resume"), "hello\n"+stored)
 	repeated := run("repeat")
-	expectOutput(t, "repeat", repeated, "ID\nID\n1\n")
+	ExpectOutput(t, "repeat", repeated, "ID\nID\n1\n")
 	if ids := strings.Fields(repeated); ids[0] != ids[1] {
 		t.Errorf("a repeated XADD is answered with another id: %s", repeated)
 	}
-	expectOutput(t, "group", run("group"), "OK\nhello\nID\nmsg\nkept until it is trimmed\n1\n0")
-	subscriber := startProcess(t, m.program(redisPage, "sh", "subscribe"))
-	subscriber.expect("subscribe", "hello", "1")
+	ExpectOutput(t, "group", run("group"), "OK\nhello\nID\nmsg\nkept until it is trimmed\n1\n0")
+	subscriber := StartProcess(t, m.program(redisPage, "sh", "subscribe"))
+	subscriber.Expect("subscribe", "hello", "1")
 	m.run("gopush push --expire 0 hello now")
-	subscriber.expect("message", "hello", "now")
+	subscriber.Expect("message", "hello", "now")
 }
 
 // The table in the manual lists the tested clients with their versions.

@@ -26,7 +26,7 @@ func TestRedisClientGoRedis(t *testing.T) {
 	for _, protocol := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", protocol), func(t *testing.T) {
 			forEachRedisTarget(t, func(t *testing.T, target *redisTarget) {
-				ctx, cancel := context.WithTimeout(t.Context(), 4*waitTimeout)
+				ctx, cancel := context.WithTimeout(t.Context(), 4*WaitTimeout)
 				t.Cleanup(cancel)
 				g := &goRedis{t: t, ctx: ctx, target: target, protocol: protocol}
 				g.Client = g.backend("")
@@ -60,7 +60,7 @@ func TestRedisClientGoRedis(t *testing.T) {
 func (g *goRedis) connect(addr, username, password, name string, retries int) *redis.Client {
 	c := redis.NewClient(&redis.Options{
 		Addr: addr, Username: username, Password: password, Protocol: g.protocol, ClientName: name,
-		MaxRetries: retries, MinRetryBackoff: 10 * time.Millisecond, MaxRetryBackoff: 20 * time.Millisecond, ReadTimeout: waitTimeout,
+		MaxRetries: retries, MinRetryBackoff: 10 * time.Millisecond, MaxRetryBackoff: 20 * time.Millisecond, ReadTimeout: WaitTimeout,
 	})
 	g.t.Cleanup(func() { c.Close() })
 	return c
@@ -288,7 +288,7 @@ func (g *goRedis) checkStreams() {
 
 // read runs an XREAD that blocks until a message arrives after the given ID.
 func (g *goRedis) read(c *redis.Client, key, after string) (redis.XMessage, error) {
-	streams, err := c.XRead(g.ctx, &redis.XReadArgs{Streams: []string{key, after}, Block: waitTimeout}).Result()
+	streams, err := c.XRead(g.ctx, &redis.XReadArgs{Streams: []string{key, after}, Block: WaitTimeout}).Result()
 	if err != nil || len(streams) != 1 || len(streams[0].Messages) != 1 {
 		return redis.XMessage{}, fmt.Errorf("XREAD BLOCK: %v %v", streams, err)
 	}
@@ -313,7 +313,7 @@ func (g *goRedis) checkBlocking() {
 			got <- result{m, err}
 		}()
 		if after == "$" {
-			eventually(g.t, "the reader waits", func() bool { return isBlocked(g.ClientList(g.ctx).Val(), "reader") })
+			Eventually(g.t, "the reader waits", func() bool { return isBlocked(g.ClientList(g.ctx).Val(), "reader") })
 		}
 		id := g.add(key, i)
 		r := <-got
@@ -427,7 +427,7 @@ func (g *goRedis) checkReconnect() {
 	messages := g.awaitConfirmations(g.backend("victim").Subscribe(g.ctx, "reconnect:a", "reconnect:b"), 2).Channel()
 	expectReconnect := func(key, why string) {
 		g.t.Helper()
-		eventually(g.t, "a message comes after the subscriber was "+why, func() bool {
+		Eventually(g.t, "a message comes after the subscriber was "+why, func() bool {
 			g.Publish(g.ctx, key, why)
 			for {
 				select {

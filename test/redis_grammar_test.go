@@ -20,12 +20,12 @@ var grammarPieces = []string{
 // redis-server, and closes the connection in the same cases.
 func TestParsingMatchesRedis(t *testing.T) {
 	redis := redistest.StartEcho(t)
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
 		rapid.Check(t, func(t *rapid.T) {
 			pieces := rapid.SliceOfN(rapid.SampledFrom(grammarPieces), 1, 12).Draw(t, "pieces")
 			cuts := rapid.SliceOfN(rapid.IntRange(1, 100), 0, 3).Draw(t, "cuts")
 			sent := "PING\r\n" + strings.Join(pieces, "")
-			got, err := redistest.Talk(n.admin[0], sent, cuts...)
+			got, err := redistest.Talk(n.Admin[0], sent, cuts...)
 			if err != nil {
 				t.Fatalf("the node after %q: %v", sent, err)
 			}

@@ -16,7 +16,7 @@ import (
 type orderedPushAPI struct {
 	name   string
 	stored bool
-	push   func(ctx context.Context, n *node, c *redis.Client, proxy string, number int) error
+	push   func(ctx context.Context, n *Node, c *redis.Client, proxy string, number int) error
 }
 
 // apiPayload returns a payload that names the API and a number. It is JSON that no protocol alters.
@@ -25,9 +25,9 @@ func apiPayload(proxy string, number int) string {
 }
 
 func orderedPushAPIs() []orderedPushAPI {
-	byHTTP := func(path string) func(context.Context, *node, *redis.Client, string, int) error {
-		return func(ctx context.Context, n *node, _ *redis.Client, proxy string, number int) error {
-			request, err := http.NewRequestWithContext(ctx, "POST", n.adminURL(path), strings.NewReader(apiPayload(proxy, number)))
+	byHTTP := func(path string) func(context.Context, *Node, *redis.Client, string, int) error {
+		return func(ctx context.Context, n *Node, _ *redis.Client, proxy string, number int) error {
+			request, err := http.NewRequestWithContext(ctx, "POST", n.AdminURL(path), strings.NewReader(apiPayload(proxy, number)))
 			if err != nil {
 				return err
 			}
@@ -46,13 +46,13 @@ func orderedPushAPIs() []orderedPushAPI {
 		{"http", true, byHTTP("/v1/push/k")},
 		{"http-live", false, byHTTP("/v1/push/k?expire=0")},
 		{"legacy", true, byHTTP("/1/admin/push/private?key=k&expire=600")},
-		{"xadd", true, func(ctx context.Context, _ *node, c *redis.Client, proxy string, number int) error {
+		{"xadd", true, func(ctx context.Context, _ *Node, c *redis.Client, proxy string, number int) error {
 			return c.XAdd(ctx, &redis.XAddArgs{Stream: "k", Values: []string{"msg", apiPayload(proxy, number)}}).Err()
 		}},
-		{"xadd-fields", true, func(ctx context.Context, _ *node, c *redis.Client, proxy string, number int) error {
+		{"xadd-fields", true, func(ctx context.Context, _ *Node, c *redis.Client, proxy string, number int) error {
 			return c.XAdd(ctx, &redis.XAddArgs{Stream: "k", Values: []string{"from", proxy, "number", fmt.Sprint(number)}}).Err()
 		}},
-		{"publish", false, func(ctx context.Context, _ *node, c *redis.Client, proxy string, number int) error {
+		{"publish", false, func(ctx context.Context, _ *Node, c *redis.Client, proxy string, number int) error {
 			if receivers, err := c.Publish(ctx, "k", apiPayload(proxy, number)).Result(); err != nil || receivers != 5 {
 				return fmt.Errorf("PUBLISH: %d receivers, %w", receivers, err)
 			}
@@ -64,17 +64,17 @@ func orderedPushAPIs() []orderedPushAPI {
 // Messages that are pushed through any API reach the subscribers of every protocol in the same
 // order.
 func TestAllProtocolsSeeSameOrder(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
 		const each = 60
-		ctx, cancel := context.WithTimeout(t.Context(), 3*waitTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), 3*WaitTimeout)
 		defer cancel()
-		c := redis.NewClient(&redis.Options{Addr: n.admin[0]})
+		c := redis.NewClient(&redis.Options{Addr: n.Admin[0]})
 		defer c.Close()
-		resp3 := redis.NewClient(&redis.Options{Addr: n.public[0], Protocol: 3})
+		resp3 := redis.NewClient(&redis.Options{Addr: n.Public[0], Protocol: 3})
 		defer resp3.Close()
-		two := redis.NewClient(&redis.Options{Addr: n.public[0], Protocol: 2})
+		two := redis.NewClient(&redis.Options{Addr: n.Public[0], Protocol: 2})
 		defer two.Close()
-		legacy, web := n.subscribe("k", "", "1"), n.subscribeWS("k", "&ver=1")
+		legacy, web := n.Subscribe("k", "", "1"), n.SubscribeWS("k", "&ver=1")
 		subscriptions := map[string]*redis.PubSub{
 			"RESP2": two.Subscribe(ctx, "k"), "RESP3": resp3.Subscribe(ctx, "k"), "pattern": c.PSubscribe(ctx, "[a-k]"),
 		}
@@ -88,10 +88,10 @@ func TestAllProtocolsSeeSameOrder(t *testing.T) {
 		count := each * len(orderedPushAPIs())
 		seen := make([]string, count)
 		for i := range seen {
-			seen[i] = string(legacy.next().Msg)
+			seen[i] = string(legacy.Next().Msg)
 		}
 		expectEachInOrder(t, seen, each)
-		others := map[string]func() string{"legacy WebSocket": func() string { return string(web.next().Msg) }}
+		others := map[string]func() string{"legacy WebSocket": func() string { return string(web.Next().Msg) }}
 		for name, s := range subscriptions {
 			others[name] = func() string {
 				m, err := s.ReceiveMessage(ctx)
@@ -114,7 +114,7 @@ func TestAllProtocolsSeeSameOrder(t *testing.T) {
 
 // pushThroughAllAPIs pushes through all APIs concurrently. The argument each is the number of
 // messages per API.
-func pushThroughAllAPIs(ctx context.Context, t *testing.T, n *node, c *redis.Client, each int) {
+func pushThroughAllAPIs(ctx context.Context, t *testing.T, n *Node, c *redis.Client, each int) {
 	t.Helper()
 	var pushers sync.WaitGroup
 	for _, proxy := range orderedPushAPIs() {

@@ -39,8 +39,8 @@ func TestStartReportsRedisConnectionError(t *testing.T) {
 				c.Close()
 			}
 		}()
-		n := startWithoutRedis(t, []string{tt.want + "\n"}, "--redis.address", l.Addr().String())
-		eventually(t, "the log has the reason", func() bool { return strings.Contains(n.stderr.String(), tt.want) })
+		n := StartWithoutRedis(t, []string{tt.want + "\n"}, "--redis.address", l.Addr().String())
+		Eventually(t, "the log has the reason", func() bool { return strings.Contains(n.Stderr.String(), tt.want) })
 	}
 }
 
@@ -53,6 +53,6 @@ func TestStartReportsMissingRedisRights(t *testing.T) {
 	if err := c.Do(t.Context(), "ACL", "SETUSER", "weak", "on", ">secret", "~*", "&*", "+ping").Err(); err != nil {
 		t.Fatal(err)
 	}
-	startWithoutRedis(t, []string{"NOPERM this user has no permissions to run the 'evalsha' command; the rights that gopush needs are in packaging/redis-user.conf\n"},
+	StartWithoutRedis(t, []string{"NOPERM this user has no permissions to run the 'evalsha' command; the rights that gopush needs are in packaging/redis-user.conf\n"},
 		"--redis.address", r.Addr, "--redis.username", "weak", "--redis.password", "secret")
 }

@@ -26,7 +26,7 @@ func TestRedisClientRueidis(t *testing.T) {
 	for _, protocol := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", protocol), func(t *testing.T) {
 			forEachRedisTarget(t, func(t *testing.T, target *redisTarget) {
-				ctx, cancel := context.WithTimeout(t.Context(), 4*waitTimeout)
+				ctx, cancel := context.WithTimeout(t.Context(), 4*WaitTimeout)
 				t.Cleanup(cancel)
 				u := &rueidisClient{t: t, ctx: ctx, target: target, protocol: protocol}
 				u.Client = u.backend("")
@@ -60,7 +60,7 @@ func TestRedisClientRueidis(t *testing.T) {
 func (u *rueidisClient) dial(addr, username, password, name string) (rueidis.Client, error) {
 	c, err := rueidis.NewClient(rueidis.ClientOption{
 		InitAddress: []string{addr}, Username: username, Password: password, ClientName: name,
-		AlwaysRESP2: u.protocol == 2, DisableCache: true, ForceSingleClient: true, ConnWriteTimeout: waitTimeout,
+		AlwaysRESP2: u.protocol == 2, DisableCache: true, ForceSingleClient: true, ConnWriteTimeout: WaitTimeout,
 		RetryDelay: func(int, rueidis.Completed, error) time.Duration { return 10 * time.Millisecond },
 	})
 	if err == nil {
@@ -183,7 +183,7 @@ func (u *rueidisClient) expect(messages <-chan rueidis.PubSubMessage, key, text 
 // retries if the connection has ended.
 func (u *rueidisClient) add(key string, msg any) (id string) {
 	u.t.Helper()
-	eventually(u.t, "XADD "+key, func() (ok bool) {
+	Eventually(u.t, "XADD "+key, func() (ok bool) {
 		var err error
 		id, err = u.Do(u.ctx, u.B().Xadd().Key(key).Id("*").FieldValue().FieldValue("msg", fmt.Sprint(msg)).Build()).ToString()
 		if _, refused := rueidis.IsRedisErr(err); refused {
@@ -328,7 +328,7 @@ func (u *rueidisClient) checkBlocking() {
 	for i := range 200 {
 		got := make(chan rueidis.RedisResult, 1)
 		go func(last string) {
-			got <- c.Do(u.ctx, c.B().Xread().Block(waitTimeout.Milliseconds()).Streams().Key("blocking").Id(last).Build())
+			got <- c.Do(u.ctx, c.B().Xread().Block(WaitTimeout.Milliseconds()).Streams().Key("blocking").Id(last).Build())
 		}(last)
 		last = u.add("blocking", i)
 		r := <-got
@@ -390,7 +390,7 @@ func (u *rueidisClient) checkReconnect() {
 	messages := u.listen(c, c.B().Subscribe().Channel("reconnect:a", "reconnect:b").Build())
 	expectReconnect := func(key, why string) {
 		u.t.Helper()
-		eventually(u.t, "a message comes after the subscriber was "+why, func() bool {
+		Eventually(u.t, "a message comes after the subscriber was "+why, func() bool {
 			u.Do(u.ctx, u.B().Publish().Channel(key).Message(why).Build())
 			for {
 				select {

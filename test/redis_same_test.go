@@ -18,9 +18,9 @@ func TestRepliesMatchRedis(t *testing.T) {
 			t.Parallel()
 			flags := []string{"--store", store}
 			if store == "redis" {
-				flags = append(flags, "--redis.address", startStore(t).Addr)
+				flags = append(flags, "--redis.address", StartStore(t).Addr)
 			}
-			redis, tested, runs := redistest.Start(t), startNode(t, flags...).admin[0], 0
+			redis, tested, runs := redistest.Start(t), StartNode(t, flags...).Admin[0], 0
 			for _, part := range redistest.Parts {
 				t.Run(part.Name, func(t *testing.T) {
 					scripts := redistest.Draw(part.Commands)

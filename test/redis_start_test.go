@@ -12,31 +12,31 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// waitingNode is a node that waits for its Redis.
-type waitingNode struct {
-	*node
+// WaitingNode is a node that waits for its Redis.
+type WaitingNode struct {
+	*Node
 	ready      func() error
-	publicAddr string // its public address
-	opsView    *node  // the same process, as operators reach it before it is ready
+	PublicAddr string // its public address
+	OpsView    *Node  // the same process, as operators reach it before it is ready
 }
 
-// startWithoutRedis starts a node whose Redis cannot be used yet, and waits until /readyz fails
+// StartWithoutRedis starts a node whose Redis cannot be used yet, and waits until /readyz fails
 // with each of the given reasons.
-func startWithoutRedis(t *testing.T, reasons []string, flags ...string) *waitingNode {
+func StartWithoutRedis(t *testing.T, reasons []string, flags ...string) *WaitingNode {
 	t.Helper()
-	s, ops := &waitingNode{publicAddr: testenv.FreeAddress(t)}, testenv.FreeAddress(t)
-	flags = append([]string{"--public", s.publicAddr, "--admin", "127.0.0.1:0", "--ops", ops, "--store", "redis", "--data", t.TempDir()}, flags...)
-	s.node, s.ready = launchProgram(t, t.TempDir(), []string{binaryPath()}, flags...)
-	eventually(t, "the ops address answers", func() bool { return acceptsConnections(ops) })
-	s.opsView = &node{t: t, stderr: s.stderr, ops: []string{ops}}
+	s, ops := &WaitingNode{PublicAddr: testenv.FreeAddress(t)}, testenv.FreeAddress(t)
+	flags = append([]string{"--public", s.PublicAddr, "--admin", "127.0.0.1:0", "--ops", ops, "--store", "redis", "--data", t.TempDir()}, flags...)
+	s.Node, s.ready = LaunchProgram(t, t.TempDir(), []string{BinaryPath()}, flags...)
+	Eventually(t, "the ops address answers", func() bool { return AcceptsConnections(ops) })
+	s.OpsView = &Node{T: t, Stderr: s.Stderr, Ops: []string{ops}}
 	for _, reason := range reasons {
 		s.expectReason(reason)
 	}
 	return s
 }
 
-func acceptsConnections(addr string) bool {
-	c, err := net.DialTimeout("tcp", addr, waitTimeout)
+func AcceptsConnections(addr string) bool {
+	c, err := net.DialTimeout("tcp", addr, WaitTimeout)
 	if err == nil {
 		c.Close()
 	}
@@ -44,27 +44,27 @@ func acceptsConnections(addr string) bool {
 }
 
 // expectReason waits until the node is not ready because of why.
-func (s *waitingNode) expectReason(why string) {
-	s.t.Helper()
+func (s *WaitingNode) expectReason(why string) {
+	s.T.Helper()
 	output := ""
-	if !poll(func() bool {
-		a := doHTTP(s.t, "GET", s.opsView.opsURL("/readyz"), "")
-		output = a.body
-		return a.status == http.StatusServiceUnavailable && strings.Contains(output, why)
+	if !Poll(func() bool {
+		a := DoHTTP(s.T, "GET", s.OpsView.OpsURL("/readyz"), "")
+		output = a.Body
+		return a.Status == http.StatusServiceUnavailable && strings.Contains(output, why)
 	}) {
-		s.t.Fatalf("/readyz says %q, want %q\n%s", output, why, s.stderr)
+		s.T.Fatalf("/readyz says %q, want %q\n%s", output, why, s.Stderr)
 	}
 }
 
-// expectStart waits until the node is ready, and pushes through it.
-func (s *waitingNode) expectStart() {
-	s.t.Helper()
+// ExpectStart waits until the node is ready, and pushes through it.
+func (s *WaitingNode) ExpectStart() {
+	s.T.Helper()
 	if err := s.ready(); err != nil {
-		s.t.Fatal(err)
+		s.T.Fatal(err)
 	}
-	s.expectDelivery("k")
-	if a := doHTTP(s.t, "GET", s.opsURL("/readyz"), ""); a.status != http.StatusOK {
-		s.t.Errorf("/readyz = %d %s, want 200", a.status, a.body)
+	s.ExpectDelivery("k")
+	if a := DoHTTP(s.T, "GET", s.OpsURL("/readyz"), ""); a.Status != http.StatusOK {
+		s.T.Errorf("/readyz = %d %s, want 200", a.Status, a.Body)
 	}
 }
 
@@ -79,26 +79,26 @@ func TestStartBeforeRedis(t *testing.T) {
 			srv.Kill()
 			flags := []string{"--redis.address", srv.Addr}
 			if admin := testenv.FreeAddress(t); !alone {
-				flags = append(flags, "--admin", admin, "--advertise-admin", admin, "--cluster.registry", "static:n1="+admin, "--node", "n1", "--cluster.secret", clusterSecret)
+				flags = append(flags, "--admin", admin, "--advertise-admin", admin, "--cluster.registry", "static:n1="+admin, "--node", "n1", "--cluster.secret", ClusterSecret)
 			}
-			n := startWithoutRedis(t, []string{srv.Addr, "connection refused"}, flags...)
-			if a := doHTTP(t, "GET", n.opsView.opsURL("/livez"), ""); a.status != http.StatusOK {
-				t.Errorf("/livez = %d %s, want 200", a.status, a.body)
+			n := StartWithoutRedis(t, []string{srv.Addr, "connection refused"}, flags...)
+			if a := DoHTTP(t, "GET", n.OpsView.OpsURL("/livez"), ""); a.Status != http.StatusOK {
+				t.Errorf("/livez = %d %s, want 200", a.Status, a.Body)
 			}
-			if ready, started := n.opsView.metricText("gopush_ready"), n.opsView.metricValue("process_start_time_seconds"); ready != "0" || started == 0 {
+			if ready, started := n.OpsView.MetricText("gopush_ready"), n.OpsView.MetricValue("process_start_time_seconds"); ready != "0" || started == 0 {
 				t.Errorf("/metrics has gopush_ready %q and process_start_time_seconds %v, want 0 and a time", ready, started)
 			}
-			if a := doHTTP(t, "GET", n.opsView.opsURL("/stat?type=channel&key=k"), ""); a.status != http.StatusServiceUnavailable {
-				t.Errorf("/stat of a key = %d %s, want 503", a.status, a.body)
+			if a := DoHTTP(t, "GET", n.OpsView.OpsURL("/stat?type=channel&key=k"), ""); a.Status != http.StatusServiceUnavailable {
+				t.Errorf("/stat of a key = %d %s, want 503", a.Status, a.Body)
 			}
-			if acceptsConnections(n.publicAddr) {
+			if AcceptsConnections(n.PublicAddr) {
 				t.Error("the public address takes connections that nobody serves")
 			}
 			if err := srv.Restart(); err != nil {
 				t.Fatal(err)
 			}
-			n.expectStart()
-			if output := n.stderr.String(); strings.Count(output, "redis cannot be used yet") != 1 {
+			n.ExpectStart()
+			if output := n.Stderr.String(); strings.Count(output, "redis cannot be used yet") != 1 {
 				t.Errorf("the log does not say once that the node waits:\n%s", output)
 			}
 		})
@@ -108,19 +108,19 @@ func TestStartBeforeRedis(t *testing.T) {
 // An ops listener with a certificate uses TLS both while the node waits and after it is ready.
 func TestStartBeforeRedisWithTLS(t *testing.T) {
 	t.Parallel()
-	srv, ca, secured := server.StartRedis(t), newAuthority(t, "ops"), testenv.FreeAddress(t)
+	srv, ca, secured := server.StartRedis(t), NewAuthority(t, "ops"), testenv.FreeAddress(t)
 	srv.Kill()
 	host, _, _ := net.SplitHostPort(secured)
-	cert, key := ca.sign("server", time.Hour, net.ParseIP(host))
-	n := startWithoutRedis(t, []string{srv.Addr}, "--redis.address", srv.Addr, "--ops", tlsListener(secured, cert, key, ""))
-	if !hasTrustedCertificate(secured, ca.pool) {
+	cert, key := ca.Sign("server", time.Hour, net.ParseIP(host))
+	n := StartWithoutRedis(t, []string{srv.Addr}, "--redis.address", srv.Addr, "--ops", TLSListener(secured, cert, key, ""))
+	if !HasTrustedCertificate(secured, ca.Pool) {
 		t.Errorf("%s shows no certificate while the node waits", secured)
 	}
 	if err := srv.Restart(); err != nil {
 		t.Fatal(err)
 	}
-	n.expectStart()
-	if !hasTrustedCertificate(secured, ca.pool) {
+	n.ExpectStart()
+	if !HasTrustedCertificate(secured, ca.Pool) {
 		t.Errorf("%s shows no certificate when the node is ready", secured)
 	}
 }
@@ -132,69 +132,69 @@ func TestStartWaitsForRedis(t *testing.T) {
 		t.Parallel()
 		// key-load-delay is in microseconds.
 		srv := server.StartRedis(t, "--appendonly", "yes", "--loading-process-events-interval-bytes", "1024", "--key-load-delay", "1000")
-		filling := dial(t, srv.Addr)
+		filling := Dial(t, srv.Addr)
 		for i := range 50 {
 			words := []string{"EVAL", "for i = 1, 1000 do redis.call('SET', KEYS[1] .. i, '') end", "1", fmt.Sprint("other:", i, ":")}
-			filling.send(encodeCommand(words...))
-			filling.expect("$-1\r\n")
+			filling.Send(EncodeCommand(words...))
+			filling.Expect("$-1\r\n")
 		}
 		srv.Kill()
 		restarted := make(chan error, 1)
 		go func() { restarted <- srv.Restart() }()
-		n := startWithoutRedis(t, []string{"LOADING"}, "--redis.address", srv.Addr)
-		loading := dial(t, srv.Addr)
-		loading.send(encodeCommand("CONFIG", "SET", "key-load-delay", "0"))
-		loading.expect("+OK\r\n")
+		n := StartWithoutRedis(t, []string{"LOADING"}, "--redis.address", srv.Addr)
+		loading := Dial(t, srv.Addr)
+		loading.Send(EncodeCommand("CONFIG", "SET", "key-load-delay", "0"))
+		loading.Expect("+OK\r\n")
 		if err := <-restarted; err != nil {
 			t.Fatal(err)
 		}
-		n.expectStart()
+		n.ExpectStart()
 	})
 	t.Run("it is full", func(t *testing.T) {
 		t.Parallel()
 		srv := server.StartRedis(t, "--maxmemory", "1", "--maxmemory-policy", "noeviction")
-		n := startWithoutRedis(t, []string{srv.Addr, "OOM"}, "--redis.address", srv.Addr)
-		operator := dial(t, srv.Addr)
-		operator.send(encodeCommand("CONFIG", "SET", "maxmemory", "0"))
-		operator.expect("+OK\r\n")
-		n.expectStart()
+		n := StartWithoutRedis(t, []string{srv.Addr, "OOM"}, "--redis.address", srv.Addr)
+		operator := Dial(t, srv.Addr)
+		operator.Send(EncodeCommand("CONFIG", "SET", "maxmemory", "0"))
+		operator.Expect("+OK\r\n")
+		n.ExpectStart()
 	})
 	t.Run("it has no replica yet", func(t *testing.T) {
 		t.Parallel()
 		srv, admin := server.StartRedis(t), testenv.FreeAddress(t)
-		n := startWithoutRedis(t, []string{srv.Addr, "0 of 1 replicas"}, "--redis.address", srv.Addr, "--redis.wait-replicas", "1",
-			"--admin", admin, "--advertise-admin", admin, "--cluster.registry", "static:n1="+admin, "--node", "n1", "--cluster.secret", clusterSecret)
+		n := StartWithoutRedis(t, []string{srv.Addr, "0 of 1 replicas"}, "--redis.address", srv.Addr, "--redis.wait-replicas", "1",
+			"--admin", admin, "--advertise-admin", admin, "--cluster.registry", "static:n1="+admin, "--node", "n1", "--cluster.secret", ClusterSecret)
 		server.StartRedisReplica(t, srv)
-		n.expectStart()
+		n.ExpectStart()
 	})
 	t.Run("its Sentinels are there first", func(t *testing.T) {
 		t.Parallel()
 		master := server.StartRedis(t)
 		sentinel := server.StartSentinels(t, master, 1, 0)[0]
 		master.Kill()
-		n := startWithoutRedis(t, []string{sentinel.Addr, "connection refused"}, "--redis.address", sentinel.Addr, "--redis.sentinel-master", server.SentinelMaster)
+		n := StartWithoutRedis(t, []string{sentinel.Addr, "connection refused"}, "--redis.address", sentinel.Addr, "--redis.sentinel-master", server.SentinelMaster)
 		if err := master.Restart(); err != nil {
 			t.Fatal(err)
 		}
-		n.expectStart()
+		n.ExpectStart()
 	})
 	t.Run("a Redis Cluster has not all slots yet", func(t *testing.T) {
 		t.Parallel()
 		srv := server.StartRedis(t, "--cluster-enabled", "yes", "--cluster-port", freePort(t))
-		n := startWithoutRedis(t, []string{srv.Addr}, "--redis.address", srv.Addr)
-		operator := dial(t, srv.Addr)
-		operator.send(encodeCommand("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
-		operator.expect("+OK\r\n")
-		n.expectStart()
+		n := StartWithoutRedis(t, []string{srv.Addr}, "--redis.address", srv.Addr)
+		operator := Dial(t, srv.Addr)
+		operator.Send(EncodeCommand("CLUSTER", "ADDSLOTSRANGE", "0", "16383"))
+		operator.Expect("+OK\r\n")
+		n.ExpectStart()
 	})
 	t.Run("it learns of the user later", func(t *testing.T) {
 		t.Parallel()
 		srv := server.StartRedis(t)
-		n := startWithoutRedis(t, []string{"WRONGPASS", "redis.password"}, "--redis.address", srv.Addr, "--redis.username", "gopush", "--redis.password", "node-password")
-		operator := dial(t, srv.Addr)
-		operator.send(encodeCommand("ACL", "SETUSER", "gopush", "on", ">node-password", "~gopush:*", "+@all"))
-		operator.expect("+OK\r\n")
-		n.expectStart()
+		n := StartWithoutRedis(t, []string{"WRONGPASS", "redis.password"}, "--redis.address", srv.Addr, "--redis.username", "gopush", "--redis.password", "node-password")
+		operator := Dial(t, srv.Addr)
+		operator.Send(EncodeCommand("ACL", "SETUSER", "gopush", "on", ">node-password", "~gopush:*", "+@all"))
+		operator.Expect("+OK\r\n")
+		n.ExpectStart()
 	})
 }
 
@@ -202,9 +202,9 @@ func TestStartWaitsForRedis(t *testing.T) {
 func TestStartFailsOnPermanentError(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
-	operator := dial(t, srv.Addr)
-	operator.send(encodeCommand("HSET", "newer:format", "version", "7", "created", "1") + encodeCommand("SET", "other:format", "mine"))
-	operator.expect(":2\r\n+OK\r\n")
+	operator := Dial(t, srv.Addr)
+	operator.Send(EncodeCommand("HSET", "newer:format", "version", "7", "created", "1") + EncodeCommand("SET", "other:format", "mine"))
+	operator.Expect(":2\r\n+OK\r\n")
 	away := testenv.FreeAddress(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -222,7 +222,7 @@ func TestStartFailsOnPermanentError(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			_, output, code := runCommand(t, "", append([]string{"serve", "--store", "redis", "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0"}, test.flags...)...)
+			_, output, code := RunCommand(t, "", append([]string{"serve", "--store", "redis", "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0"}, test.flags...)...)
 			if code != test.code || !strings.Contains(output, test.want) {
 				t.Errorf("gopush serve ended with %d and said %q, want %d and %q", code, output, test.code, test.want)
 			}
@@ -240,10 +240,10 @@ func TestStopWhileWaiting(t *testing.T) {
 	}
 	defer silent.Close()
 	for _, redis := range []string{testenv.FreeAddress(t), silent.Addr().String()} {
-		n := startWithoutRedis(t, []string{redis}, "--redis.address", redis)
+		n := StartWithoutRedis(t, []string{redis}, "--redis.address", redis)
 		began := time.Now()
-		if err := n.stop(); err != nil {
-			t.Errorf("after SIGTERM the node ended with %v, want 0\n%s", err, n.stderr)
+		if err := n.Stop(); err != nil {
+			t.Errorf("after SIGTERM the node ended with %v, want 0\n%s", err, n.Stderr)
 		}
 		if took := time.Since(began); took > 3*time.Second {
 			t.Errorf("the node took %v to end", took)

@@ -51,17 +51,17 @@ func nodeTarget(t *testing.T) *redisTarget {
 		"--admin", "0.0.0.0:0", "--api-keys", backendName + ":" + backendSecret, "--auth", "token",
 		"--max-stored-per-key", "100000",
 	}
-	n := startNode(t, flags...)
-	n.registerToken(subscriberKey, fmt.Sprintf(`{"token":%q}`, subscriberToken))
-	admin, public := newSwitchProxy(t, loopbackAddress(t, n.admin[1])), newSwitchProxy(t, n.public[0])
+	n := StartNode(t, flags...)
+	n.RegisterToken(subscriberKey, fmt.Sprintf(`{"token":%q}`, subscriberToken))
+	admin, public := NewSwitchProxy(t, LoopbackAddress(t, n.Admin[1])), NewSwitchProxy(t, n.Public[0])
 	return &redisTarget{
-		name: "gopush", admin: admin.addr(), public: public.addr(),
+		name: "gopush", admin: admin.Addr(), public: public.Addr(),
 		restart: func() {
-			n = n.restart(flags...)
-			admin.target.Store(new(loopbackAddress(t, n.admin[1])))
-			public.target.Store(&n.public[0])
+			n = n.Restart(flags...)
+			admin.Target.Store(new(LoopbackAddress(t, n.Admin[1])))
+			public.Target.Store(&n.Public[0])
 		},
-		output: func() string { return n.stderr.String() },
+		output: func() string { return n.Stderr.String() },
 	}
 }
 
@@ -77,7 +77,7 @@ func redisServerTarget(t *testing.T) *redisTarget {
 		restart: func() {
 			s.Kill()
 			s.MustRestart()
-			eventually(t, "redis-server has loaded its data", func() bool { return answersPing(s.Addr) })
+			Eventually(t, "redis-server has loaded its data", func() bool { return answersPing(s.Addr) })
 		},
 		output: s.Log,
 	}
@@ -91,7 +91,7 @@ func answersPing(addr string) bool {
 		return false
 	}
 	defer c.Close()
-	if _, err := io.WriteString(c, encodeCommand("AUTH", backendSecret)+encodeCommand("PING")); err != nil {
+	if _, err := io.WriteString(c, EncodeCommand("AUTH", backendSecret)+EncodeCommand("PING")); err != nil {
 		return false
 	}
 	answer := make([]byte, len("+OK\r\n+PONG\r\n"))

@@ -15,19 +15,19 @@ import (
 // the admin listener.
 func TestRedisClientOverTLS(t *testing.T) {
 	t.Parallel()
-	cert, key, pool := selfSigned(t, t.TempDir())
+	cert, key, pool := SelfSigned(t, t.TempDir())
 	secure := "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
-	n := startNode(t, "--public", secure, "--admin", secure)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
+	n := StartNode(t, "--public", secure, "--admin", secure)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*WaitTimeout)
 	defer cancel()
 	for _, protocol := range []int{2, 3} {
 		t.Run(fmt.Sprint("RESP", protocol), func(t *testing.T) {
 			connect := func(addr string) *redis.Client {
-				c := redis.NewClient(&redis.Options{Addr: addr, Protocol: protocol, TLSConfig: &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}, ReadTimeout: waitTimeout})
+				c := redis.NewClient(&redis.Options{Addr: addr, Protocol: protocol, TLSConfig: &tls.Config{RootCAs: pool, ServerName: "127.0.0.1"}, ReadTimeout: WaitTimeout})
 				t.Cleanup(func() { c.Close() })
 				return c
 			}
-			subscriber, backend, key := connect(n.public[1]), connect(n.admin[1]), fmt.Sprint("tls", protocol)
+			subscriber, backend, key := connect(n.Public[1]), connect(n.Admin[1]), fmt.Sprint("tls", protocol)
 			live := subscriber.Subscribe(ctx, key)
 			defer live.Close()
 			if _, err := live.Receive(ctx); err != nil {
@@ -35,7 +35,7 @@ func TestRedisClientOverTLS(t *testing.T) {
 			}
 			waiting := make(chan error, 1)
 			go func() {
-				streams, err := subscriber.XRead(ctx, &redis.XReadArgs{Streams: []string{key, "0"}, Block: waitTimeout}).Result()
+				streams, err := subscriber.XRead(ctx, &redis.XReadArgs{Streams: []string{key, "0"}, Block: WaitTimeout}).Result()
 				if err == nil && (len(streams) != 1 || len(streams[0].Messages) != 1) {
 					err = fmt.Errorf("XREAD BLOCK: %v", streams)
 				}

@@ -29,7 +29,7 @@ func (g *redisTarget) tool(ctx context.Context, t *testing.T, name string, args 
 // cli returns what redis-cli prints for these arguments.
 func (g *redisTarget) cli(t *testing.T, stdin string, args ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*WaitTimeout)
 	defer cancel()
 	cmd := g.tool(ctx, t, "redis-cli", args...)
 	cmd.Stdin = strings.NewReader(stdin)
@@ -40,8 +40,8 @@ func (g *redisTarget) cli(t *testing.T, stdin string, args ...string) string {
 	return string(out)
 }
 
-// expectOutput compares got with want. Each "ID" in want matches any stream ID.
-func expectOutput(t *testing.T, what, got, want string) {
+// ExpectOutput compares got with want. Each "ID" in want matches any stream ID.
+func ExpectOutput(t *testing.T, what, got, want string) {
 	t.Helper()
 	pattern := strings.ReplaceAll(regexp.QuoteMeta(strings.TrimSpace(want)), "ID", `\d{13}-\d+`)
 	if !regexp.MustCompile("^" + pattern + "$").MatchString(strings.TrimSpace(got)) {
@@ -60,14 +60,14 @@ func TestRedisCLI(t *testing.T) {
 			return "PONG\n\nID\nID\n2\nID\nmsg\nfirst\nID\na\n1\nb\n2\n" + read + "stream\n1\n0\n" +
 				"ERR wrong number of arguments for 'xadd' command\n\nERR unknown command 'NOSUCH', with args beginning with: 'x' \n\nOK\n" + numpat + "1\n\n"
 		}
-		expectOutput(t, "redis-cli", target.cli(t, script), replies("cli\nID\nmsg\nfirst\n", "0\n"))
-		expectOutput(t, "redis-cli -3", target.cli(t, script, "-3"), replies("cli ID\nmsg\nfirst\n", "0\n"))
-		expectOutput(t, "redis-cli --csv", target.cli(t, "", "--csv", "XADD", "cli", "*", "msg", "a b"), `"ID"`)
-		expectOutput(t, "redis-cli -x", target.cli(t, "from\nstandard input", "-x", "XADD", "cli", "*", "msg"), "ID")
-		expectOutput(t, "redis-cli --no-raw", target.cli(t, "", "--no-raw", "XRANGE", "cli", "-", "+"),
+		ExpectOutput(t, "redis-cli", target.cli(t, script), replies("cli\nID\nmsg\nfirst\n", "0\n"))
+		ExpectOutput(t, "redis-cli -3", target.cli(t, script, "-3"), replies("cli ID\nmsg\nfirst\n", "0\n"))
+		ExpectOutput(t, "redis-cli --csv", target.cli(t, "", "--csv", "XADD", "cli", "*", "msg", "a b"), `"ID"`)
+		ExpectOutput(t, "redis-cli -x", target.cli(t, "from\nstandard input", "-x", "XADD", "cli", "*", "msg"), "ID")
+		ExpectOutput(t, "redis-cli --no-raw", target.cli(t, "", "--no-raw", "XRANGE", "cli", "-", "+"),
 			"1) 1) \"ID\"\n   2) 1) \"msg\"\n      2) \"a b\"\n2) 1) \"ID\"\n   2) 1) \"msg\"\n      2) \"from\\nstandard input\"")
-		expectOutput(t, "redis-cli --scan", target.cli(t, "", "--scan", "--pattern", "cl?"), "cli")
-		expectOutput(t, "redis-cli --json", target.cli(t, "", "--json", "-3", "XINFO", "GROUPS", "cli"), "[]")
+		ExpectOutput(t, "redis-cli --scan", target.cli(t, "", "--scan", "--pattern", "cl?"), "cli")
+		ExpectOutput(t, "redis-cli --json", target.cli(t, "", "--json", "-3", "XINFO", "GROUPS", "cli"), "[]")
 		for _, survey := range []string{"--bigkeys", "--memkeys"} {
 			if out := target.cli(t, "", survey); !strings.Contains(out, `Biggest stream found "cli"`) && !strings.Contains(out, `Biggest stream found '"cli"'`) {
 				t.Errorf("redis-cli %s printed\n%s", survey, out)
@@ -76,7 +76,7 @@ func TestRedisCLI(t *testing.T) {
 		if info := target.cli(t, "", "INFO"); !strings.Contains(info, "redis_version:") {
 			t.Errorf("redis-cli INFO printed\n%s", info)
 		}
-		expectOutput(t, "redis-cli -r", target.cli(t, "", "-r", "3", "-i", "0.001", "PING"), "PONG\nPONG\nPONG")
+		ExpectOutput(t, "redis-cli -r", target.cli(t, "", "-r", "3", "-i", "0.001", "PING"), "PONG\nPONG\nPONG")
 	})
 }
 
@@ -84,7 +84,7 @@ func TestRedisCLI(t *testing.T) {
 func TestRedisCLIInTerminal(t *testing.T) {
 	script := testenv.Program(t, "script")
 	forEachRedisTarget(t, func(t *testing.T, target *redisTarget) {
-		ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*WaitTimeout)
 		defer cancel()
 		inside := target.tool(ctx, t, "redis-cli")
 		cmd := exec.CommandContext(ctx, script, "-qec", strings.Join(inside.Args, " "), "/dev/null")
@@ -116,7 +116,7 @@ func TestRedisCLISubscribes(t *testing.T) {
 		} {
 			args := row.args
 			t.Run(strings.Join(args, " "), func(t *testing.T) {
-				ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+				ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
 				defer cancel()
 				cmd := target.tool(ctx, t, "redis-cli", args...)
 				stdout, err := cmd.StdoutPipe()
@@ -138,7 +138,7 @@ func TestRedisCLISubscribes(t *testing.T) {
 					t.Fatalf("redis-cli %v ended without %q:\n%s", args, line, strings.Join(seen, "\n"))
 				}
 				until(row.confirmed)
-				expectOutput(t, row.publish, target.cli(t, "", row.publish, "b", "it comes"), "1")
+				ExpectOutput(t, row.publish, target.cli(t, "", row.publish, "b", "it comes"), "1")
 				until("it comes")
 				cmd.Process.Kill()
 				_ = cmd.Wait()
@@ -154,13 +154,13 @@ func TestRedisCLIPipe(t *testing.T) {
 		const count = 5000
 		var commands strings.Builder
 		for i := range count {
-			commands.WriteString(encodeCommand("XADD", "mass", "*", "msg", fmt.Sprint(i)))
+			commands.WriteString(EncodeCommand("XADD", "mass", "*", "msg", fmt.Sprint(i)))
 		}
 		out := target.cli(t, commands.String(), "--pipe")
 		if !strings.Contains(out, fmt.Sprintf("errors: 0, replies: %d", count)) {
 			t.Errorf("redis-cli --pipe printed\n%s", out)
 		}
-		expectOutput(t, "XLEN", target.cli(t, "", "XLEN", "mass"), fmt.Sprint(count))
+		ExpectOutput(t, "XLEN", target.cli(t, "", "XLEN", "mass"), fmt.Sprint(count))
 	})
 }
 
@@ -170,7 +170,7 @@ func TestRedisBenchmark(t *testing.T) {
 		for _, args := range []string{
 			"-t ping -n 2000 -c 20", "-t ping -n 2000 -P 64 -3", "-n 5000 -P 64 PUBLISH bench x", "-n 5000 -P 64 -c 5 XADD bench * msg x", "-n 1000 -r 100 -P 16 XADD bench:__rand_int__ * msg x",
 		} {
-			ctx, cancel := context.WithTimeout(t.Context(), 2*waitTimeout)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*WaitTimeout)
 			cmd := target.tool(ctx, t, "redis-benchmark", append([]string{"-a", backendSecret, "-q"}, strings.Fields(args)...)...)
 			out, err := cmd.CombinedOutput()
 			cancel()

@@ -8,33 +8,33 @@ import (
 	"testing"
 )
 
-// switchProxy is a TCP proxy with a fixed address in front of nodes that are restarted or replaced.
-type switchProxy struct {
+// SwitchProxy is a TCP proxy with a fixed address in front of nodes that are restarted or replaced.
+type SwitchProxy struct {
 	ln     net.Listener
-	target atomic.Pointer[string] // address of the node
+	Target atomic.Pointer[string] // address of the node
 
-	stall sync.RWMutex // while this is locked, clients receive nothing and the node's buffers fill
+	Stall sync.RWMutex // while this is locked, clients receive nothing and the node's buffers fill
 	mu    sync.Mutex
 	conns []net.Conn
 	done  sync.WaitGroup
 }
 
-func newSwitchProxy(t *testing.T, to string) *switchProxy {
+func NewSwitchProxy(t *testing.T, to string) *SwitchProxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &switchProxy{ln: ln}
-	r.target.Store(&to)
+	r := &SwitchProxy{ln: ln}
+	r.Target.Store(&to)
 	r.done.Go(r.accept)
 	t.Cleanup(r.close)
 	return r
 }
 
-func (r *switchProxy) addr() string { return r.ln.Addr().String() }
+func (r *SwitchProxy) Addr() string { return r.ln.Addr().String() }
 
-func (r *switchProxy) accept() {
+func (r *SwitchProxy) accept() {
 	for {
 		c, err := r.ln.Accept()
 		if err != nil {
@@ -45,9 +45,9 @@ func (r *switchProxy) accept() {
 }
 
 // serve connects c to the node. When either side closes, it closes the other.
-func (r *switchProxy) serve(c net.Conn) {
+func (r *SwitchProxy) serve(c net.Conn) {
 	defer c.Close()
-	n, err := net.Dial("tcp", *r.target.Load())
+	n, err := net.Dial("tcp", *r.Target.Load())
 	if err != nil {
 		return // No node is running, so the client sees its connection close.
 	}
@@ -64,11 +64,11 @@ func (r *switchProxy) serve(c net.Conn) {
 	_, _ = io.Copy(r.toClient(c), n)
 }
 
-// toClient returns a writer to c that blocks while reader.stall is locked.
-func (r *switchProxy) toClient(c net.Conn) io.Writer {
+// toClient returns a writer to c that blocks while Reader.Stall is locked.
+func (r *SwitchProxy) toClient(c net.Conn) io.Writer {
 	return writerFunc(func(b []byte) (int, error) {
-		r.stall.RLock()
-		defer r.stall.RUnlock()
+		r.Stall.RLock()
+		defer r.Stall.RUnlock()
 		return c.Write(b)
 	})
 }
@@ -77,8 +77,8 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
-// cut closes all current connections through the relay.
-func (r *switchProxy) cut() {
+// Cut closes all current connections through the relay.
+func (r *SwitchProxy) Cut() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range r.conns {
@@ -88,8 +88,8 @@ func (r *switchProxy) cut() {
 }
 
 // close stops the relay and closes all its connections.
-func (r *switchProxy) close() {
+func (r *SwitchProxy) close() {
 	r.ln.Close()
-	r.cut()
+	r.Cut()
 	r.done.Wait()
 }

@@ -20,12 +20,12 @@ import (
 // replyProxy is a proxy to Redis that records the requests and can hold back the replies.
 type replyProxy struct {
 	addr     string
-	requests syncBuffer
+	requests SyncBuffer
 	hold     sync.RWMutex // locked while replies are held back
 }
 
 // startBehindReplyProxy starts a node that reaches its Redis through a gate.
-func startBehindReplyProxy(t *testing.T, flags ...string) (*node, *replyProxy) {
+func startBehindReplyProxy(t *testing.T, flags ...string) (*Node, *replyProxy) {
 	t.Helper()
 	store := server.StartRedis(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -39,7 +39,7 @@ func startBehindReplyProxy(t *testing.T, flags ...string) (*node, *replyProxy) {
 			go g.forward(c, store.Addr)
 		}
 	}()
-	return startNode(t, append([]string{"--store", "redis", "--redis.address", g.addr}, flags...)...), g
+	return StartNode(t, append([]string{"--store", "redis", "--redis.address", g.addr}, flags...)...), g
 }
 
 func (g *replyProxy) forward(client net.Conn, addr string) {
@@ -69,7 +69,7 @@ func (g *replyProxy) expectPipelined(t *testing.T, n int, pattern string, send f
 	from, re := len(g.requests.String()), regexp.MustCompile(pattern)
 	send()
 	var got []string
-	if !poll(func() bool {
+	if !Poll(func() bool {
 		got = slices.Compact(slices.Sorted(slices.Values(re.FindAllString(g.requests.String()[from:], -1))))
 		return len(got) >= n
 	}) {
@@ -91,9 +91,9 @@ func TestCommandsArePipelinedToSharedStore(t *testing.T) {
 	t.Parallel()
 	const n, keys = 100, `\{k\d+\}`
 	node, gate := startBehindReplyProxy(t, "--max-memory-bytes", "256MiB")
-	c := dial(t, node.admin[0])
-	c.send(repeatNumbered(n, "XGROUP CREATE k# g $ MKSTREAM\r\n"))
-	c.expect(repeatNumbered(n, "+OK\r\n"))
+	c := Dial(t, node.Admin[0])
+	c.Send(repeatNumbered(n, "XGROUP CREATE k# g $ MKSTREAM\r\n"))
+	c.Expect(repeatNumbered(n, "+OK\r\n"))
 	for _, test := range []struct{ send, pattern, want string }{
 		{repeatNumbered(n, "XLEN k#\r\n"), keys, repeatNumbered(n, ":0\r\n")},
 		{repeatNumbered(n, "XRANGE k# - +\r\n"), keys, repeatNumbered(n, "*0\r\n")},
@@ -106,14 +106,14 @@ func TestCommandsArePipelinedToSharedStore(t *testing.T) {
 		{"DEL" + repeatNumbered(n, " k#") + "\r\n", keys, ":100\r\n"},
 		{repeatNumbered(n, "XGROUP CREATE k# g $ MKSTREAM\r\n"), keys, repeatNumbered(n, "+OK\r\n")},
 	} {
-		gate.expectPipelined(t, n, test.pattern, func() { c.send(test.send) })
-		c.expect(test.want)
+		gate.expectPipelined(t, n, test.pattern, func() { c.Send(test.send) })
+		c.Expect(test.want)
 	}
 
 	// The memory of the node is enough for only two replies of the largest size.
-	var readers []*rawConn
+	var readers []*RawConn
 	for range n {
-		readers = append(readers, dial(t, node.admin[0]))
+		readers = append(readers, Dial(t, node.Admin[0]))
 	}
 	for _, test := range []struct{ send, want string }{
 		{"XRANGE k# - +\r\n", "*0\r\n"},
@@ -121,11 +121,11 @@ func TestCommandsArePipelinedToSharedStore(t *testing.T) {
 	} {
 		gate.expectPipelined(t, n, keys, func() {
 			for i, r := range readers {
-				r.send(strings.ReplaceAll(test.send, "#", fmt.Sprint(i+1)))
+				r.Send(strings.ReplaceAll(test.send, "#", fmt.Sprint(i+1)))
 			}
 		})
 		for _, r := range readers {
-			r.expect(test.want)
+			r.Expect(test.want)
 		}
 	}
 }
@@ -134,12 +134,12 @@ func TestShortHistoryTakesOneStoreCall(t *testing.T) {
 	t.Parallel()
 	n, gate := startBehindReplyProxy(t, "--legacy-rpc", "on")
 	for range 3 {
-		n.push("short", `"hello"`, "?expire=600")
+		n.Push("short", `"hello"`, "?expire=600")
 	}
-	caller := rpc.NewClient(dial(t, n.admin[0]).Conn)
+	caller := rpc.NewClient(Dial(t, n.Admin[0]).Conn)
 	for name, read := range map[string]func() string{
-		"list":       func() string { return doHTTP(t, "GET", n.adminURL("/v1/keys/short/messages"), "").body },
-		"compatible": func() string { return doHTTP(t, "GET", n.publicURL("/1/msg/get?k=short&m=0"), "").body },
+		"list":       func() string { return DoHTTP(t, "GET", n.AdminURL("/v1/keys/short/messages"), "").Body },
+		"compatible": func() string { return DoHTTP(t, "GET", n.PublicURL("/1/msg/get?k=short&m=0"), "").Body },
 		"net/rpc": func() (all string) {
 			var reply legacyrpc.MessageGetResp
 			if err := caller.Call("MessageRPC.GetPrivate", &legacyrpc.MessageGetPrivateArgs{Key: "short"}, &reply); err != nil {
@@ -167,7 +167,7 @@ func TestLargeRepliesKeepTheirPlaceInAPipeline(t *testing.T) {
 	n, _ := startBehindReplyProxy(t)
 	counts := map[string]int{"small": 2, "large": 3, "long": 300, "tiny": 1}
 	order := []string{"small", "large", "tiny", "long"}
-	admin := redis.NewClient(&redis.Options{Addr: n.admin[0], ReadTimeout: waitTimeout})
+	admin := redis.NewClient(&redis.Options{Addr: n.Admin[0], ReadTimeout: WaitTimeout})
 	defer admin.Close()
 	ctx := t.Context()
 	fill := admin.Pipeline()
@@ -180,8 +180,8 @@ func TestLargeRepliesKeepTheirPlaceInAPipeline(t *testing.T) {
 	if _, err := fill.Exec(ctx); err != nil {
 		t.Fatal(err)
 	}
-	for _, addr := range []string{n.admin[0], n.public[0]} {
-		c := redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: waitTimeout})
+	for _, addr := range []string{n.Admin[0], n.Public[0]} {
+		c := redis.NewClient(&redis.Options{Addr: addr, ReadTimeout: WaitTimeout})
 		defer c.Close()
 		pipe := c.Pipeline()
 		ranges, deliveries := map[string]*redis.XMessageSliceCmd{}, map[string]*redis.XStreamSliceCmd{}
@@ -215,18 +215,18 @@ func TestLargeRepliesKeepTheirPlaceInAPipeline(t *testing.T) {
 	for key, want := range counts {
 		admin.XGroupCreate(ctx, key, "blocking", "0")
 		for _, cmd := range []*redis.XStreamSliceCmd{
-			admin.XRead(ctx, &redis.XReadArgs{Streams: []string{key, "0"}, Block: waitTimeout}),
-			admin.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "blocking", Consumer: "c", Streams: []string{key, ">"}, Block: waitTimeout}),
+			admin.XRead(ctx, &redis.XReadArgs{Streams: []string{key, "0"}, Block: WaitTimeout}),
+			admin.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "blocking", Consumer: "c", Streams: []string{key, ">"}, Block: WaitTimeout}),
 		} {
 			if got, err := cmd.Result(); err != nil || len(got[0].Messages) != want {
 				t.Errorf("%v failed with %v, or did not return %d messages", cmd.Args(), err, want)
 			}
 		}
-		body := doHTTP(t, "GET", n.adminURL("/v1/keys/"+key+"/messages?limit=1000"), "").body
+		body := DoHTTP(t, "GET", n.AdminURL("/v1/keys/"+key+"/messages?limit=1000"), "").Body
 		if got := strings.Count(body, `"id"`); got != want || strings.Contains(body, `"next"`) {
 			t.Errorf("the list of %q has %d messages, want %d and no next page", key, got, want)
 		}
-		if got := strings.Count(doHTTP(t, "GET", n.publicURL("/1/msg/get?m=0&k="+key), "").body, `"mid"`); got != want {
+		if got := strings.Count(DoHTTP(t, "GET", n.PublicURL("/1/msg/get?m=0&k="+key), "").Body, `"mid"`); got != want {
 			t.Errorf("/1/msg/get of %q has %d messages, want %d", key, got, want)
 		}
 	}
@@ -235,26 +235,26 @@ func TestLargeRepliesKeepTheirPlaceInAPipeline(t *testing.T) {
 func TestPipelinedCommandsOfOneKeyKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	n, _ := startBehindReplyProxy(t)
-	c := dial(t, n.admin[0])
-	c.send(repeatNumbered(50, "XGROUP CREATE k# g $ MKSTREAM\r\nEXISTS k#\r\nXLEN\r\nDEL k# other\r\nEXISTS k#\r\n"))
-	c.expect(repeatNumbered(50, "+OK\r\n:1\r\n-ERR wrong number of arguments for 'xlen' command\r\n:1\r\n:0\r\n"))
+	c := Dial(t, n.Admin[0])
+	c.Send(repeatNumbered(50, "XGROUP CREATE k# g $ MKSTREAM\r\nEXISTS k#\r\nXLEN\r\nDEL k# other\r\nEXISTS k#\r\n"))
+	c.Expect(repeatNumbered(50, "+OK\r\n:1\r\n-ERR wrong number of arguments for 'xlen' command\r\n:1\r\n:0\r\n"))
 }
 
 // Each revocation asks the other nodes to close connections. A node used to refuse such a question
 // while it was answering 32 others.
 func TestManyRevocationsAtOnceInACluster(t *testing.T) {
 	t.Parallel()
-	cfg := faultFreeConfig()
-	cfg.nodes, cfg.flags = 2, append(cfg.flags, "--auth", "token")
-	m := newCluster(t, cfg).members[0]
-	var callers []*rawConn
+	cfg := FaultFreeConfig()
+	cfg.Nodes, cfg.Flags = 2, append(cfg.Flags, "--auth", "token")
+	m := NewCluster(t, cfg).Members[0]
+	var callers []*RawConn
 	for range 300 {
-		callers = append(callers, dial(t, m.admin[0]))
+		callers = append(callers, Dial(t, m.Admin[0]))
 	}
 	for i, c := range callers {
-		c.send(fmt.Sprintf("DELETE /v1/keys/k%d/tokens HTTP/1.1\r\nHost: localhost\r\n\r\n", i))
+		c.Send(fmt.Sprintf("DELETE /v1/keys/k%d/tokens HTTP/1.1\r\nHost: localhost\r\n\r\n", i))
 	}
 	for _, c := range callers {
-		c.expect("HTTP/1.1 200")
+		c.Expect("HTTP/1.1 200")
 	}
 }

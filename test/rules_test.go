@@ -15,33 +15,33 @@ import (
 	signer "github.com/golang-jwt/jwt/v5"
 )
 
-// rawCentrifugeClient is a minimal Centrifuge client. It sends raw commands and reads only the
+// RawCentrifugeClient is a minimal Centrifuge client. It sends raw commands and reads only the
 // reply to each.
-type rawCentrifugeClient struct {
+type RawCentrifugeClient struct {
 	t    *testing.T
 	conn *websocket.Conn
 	id   int
 }
 
-// connectRawCentrifuge connects with a connection token, or without one if token is "".
-func connectRawCentrifuge(t *testing.T, n *node, token string) *rawCentrifugeClient {
+// ConnectRawCentrifuge connects with a connection token, or without one if token is "".
+func ConnectRawCentrifuge(t *testing.T, n *Node, token string) *RawCentrifugeClient {
 	t.Helper()
-	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", nil)
+	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.Public[0]+"/connection/websocket", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.CloseNow() })
-	c := &rawCentrifugeClient{t: t, conn: conn}
-	if code := c.ask("connect", `{"token":"`+token+`"}`); code != 0 {
+	c := &RawCentrifugeClient{t: t, conn: conn}
+	if code := c.Ask("connect", `{"token":"`+token+`"}`); code != 0 {
 		t.Fatalf("connect answers with the error %d", code)
 	}
 	return c
 }
 
-// ask sends a command and returns the error code of its reply, or 0 for success.
-func (c *rawCentrifugeClient) ask(command, parameters string) (code int) {
+// Ask sends a command and returns the error code of its reply, or 0 for success.
+func (c *RawCentrifugeClient) Ask(command, parameters string) (code int) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), waitTimeout)
+	ctx, cancel := context.WithTimeout(c.t.Context(), WaitTimeout)
 	defer cancel()
 	c.id++
 	if err := c.conn.Write(ctx, websocket.MessageText, fmt.Appendf(nil, `{"id":%d,%q:%s}`, c.id, command, parameters)); err != nil {
@@ -67,9 +67,9 @@ func (c *rawCentrifugeClient) ask(command, parameters string) (code int) {
 	}
 }
 
-// allowedCommands tries to subscribe to key with token, to publish, and to read the history. It
+// AllowedCommands tries to subscribe to key with token, to publish, and to read the history. It
 // returns the commands that succeeded, such as "subscribe publish history".
-func (c *rawCentrifugeClient) allowedCommands(key, token string) string {
+func (c *RawCentrifugeClient) AllowedCommands(key, token string) string {
 	c.t.Helper()
 	var all []string
 	for _, try := range []struct{ command, parameters string }{
@@ -77,10 +77,10 @@ func (c *rawCentrifugeClient) allowedCommands(key, token string) string {
 		{"publish", `{"channel":"` + key + `","data":1}`},
 		{"history", `{"channel":"` + key + `"}`},
 	} {
-		switch code := c.ask(try.command, try.parameters); code {
+		switch code := c.Ask(try.command, try.parameters); code {
 		case 0:
 			all = append(all, try.command)
-		case centrifugeNotPermitted:
+		case CentrifugeNotPermitted:
 		default:
 			c.t.Errorf("%s %s answers with the error %d", try.command, try.parameters, code)
 		}
@@ -106,14 +106,14 @@ func TestRulesOfKeys(t *testing.T) {
 		for _, auth := range []string{"none", "token"} {
 			t.Run(auth+", "+tt.rights, func(t *testing.T) {
 				t.Parallel()
-				n := startNode(t, "--store=memory", "--auth", auth, "--jwt.hmac-secret", jwtSecret, "--rules", "k="+tt.rights)
-				if got := connectRawCentrifuge(t, n, "").allowedCommands("k", ""); got != tt.anybody {
+				n := StartNode(t, "--store=memory", "--auth", auth, "--jwt.hmac-secret", JWTSecret, "--rules", "k="+tt.rights)
+				if got := ConnectRawCentrifuge(t, n, "").AllowedCommands("k", ""); got != tt.anybody {
 					t.Errorf("without tokens: %q, want %q", got, tt.anybody)
 				}
-				if got := connectRawCentrifuge(t, n, issueJWT(t, "--user", "42")).allowedCommands("k", ""); got != tt.user {
+				if got := ConnectRawCentrifuge(t, n, issueJWT(t, "--user", "42")).AllowedCommands("k", ""); got != tt.user {
 					t.Errorf("as a user: %q, want %q", got, tt.user)
 				}
-				if got := connectRawCentrifuge(t, n, "").allowedCommands("k", issueJWT(t, "k")); got != tt.withToken {
+				if got := ConnectRawCentrifuge(t, n, "").AllowedCommands("k", issueJWT(t, "k")); got != tt.withToken {
 					t.Errorf("with a token of the key: %q, want %q", got, tt.withToken)
 				}
 			})
@@ -124,20 +124,20 @@ func TestRulesOfKeys(t *testing.T) {
 // A subscription token is valid only for the user that it names, whatever its other claims are.
 func TestSubscriptionTokenIsBoundToUser(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", jwtSecret)
-	c := connectRawCentrifuge(t, n, issueJWT(t, "--user", "42"))
+	n := StartNode(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", JWTSecret)
+	c := ConnectRawCentrifuge(t, n, issueJWT(t, "--user", "42"))
 	for key, claims := range map[string]signer.MapClaims{
 		"a": {"sub": "43", "channel": "a"},
 		"b": {"sub": "43", "channel": "b", "exp": fmt.Sprint(time.Now().Add(time.Hour).Unix())},
 		"c": {"channel": "c"},
 		"d": {"sub": "42", "channel": "other"},
 	} {
-		token, err := signer.NewWithClaims(signer.SigningMethodHS256, claims).SignedString([]byte(jwtSecret))
+		token, err := signer.NewWithClaims(signer.SigningMethodHS256, claims).SignedString([]byte(JWTSecret))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if code := c.ask("subscribe", `{"channel":"`+key+`","token":"`+token+`"}`); code != centrifugeNotPermitted {
-			t.Errorf("user 42 with the token %v: code %d, want %d", claims, code, centrifugeNotPermitted)
+		if code := c.Ask("subscribe", `{"channel":"`+key+`","token":"`+token+`"}`); code != CentrifugeNotPermitted {
+			t.Errorf("user 42 with the token %v: code %d, want %d", claims, code, CentrifugeNotPermitted)
 		}
 	}
 }
@@ -146,18 +146,18 @@ func TestSubscriptionTokenIsBoundToUser(t *testing.T) {
 func TestRulesAreReloaded(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
-	writeFile(t, file, []byte(`rules = ["k=subscribe:everybody"]`))
-	n := startNode(t, "--store=memory", "--config", file)
-	c := connectRawCentrifuge(t, n, "")
-	if got, want := c.allowedCommands("k", ""), "subscribe history"; got != want {
+	WriteFile(t, file, []byte(`rules = ["k=subscribe:everybody"]`))
+	n := StartNode(t, "--store=memory", "--config", file)
+	c := ConnectRawCentrifuge(t, n, "")
+	if got, want := c.AllowedCommands("k", ""), "subscribe history"; got != want {
 		t.Errorf("before: %q, want %q", got, want)
 	}
-	writeFile(t, file, []byte(`rules = ["k=subscribe:nobody publish:everybody"]`))
-	n.reload(`msg="configuration reloaded"`)
-	if code := c.ask("publish", `{"channel":"k","data":1}`); code != 0 {
+	WriteFile(t, file, []byte(`rules = ["k=subscribe:nobody publish:everybody"]`))
+	n.Reload(`msg="configuration reloaded"`)
+	if code := c.Ask("publish", `{"channel":"k","data":1}`); code != 0 {
 		t.Errorf("after, publish answers with the error %d", code)
 	}
-	if got, want := connectRawCentrifuge(t, n, "").allowedCommands("k", ""), "publish"; got != want {
+	if got, want := ConnectRawCentrifuge(t, n, "").AllowedCommands("k", ""), "publish"; got != want {
 		t.Errorf("after: %q, want %q", got, want)
 	}
 }
@@ -165,18 +165,18 @@ func TestRulesAreReloaded(t *testing.T) {
 // A web site cannot use a browser on this machine to read a local node with auth = none.
 func TestCentrifugeRejectsForeignOrigins(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--store=memory")
+	n := StartNode(t, "--store=memory")
 	const connect = `{"connect":{},"id":1}`
 	site := []string{"Origin", "https://site.example"}
 	for _, tt := range []struct{ method, path, body string }{
 		{"GET", "/connection/sse?cf_connect=" + url.QueryEscape(connect), ""},
 		{"POST", "/connection/http_stream", connect},
 	} {
-		if a := doHTTP(t, tt.method, n.publicURL(tt.path), tt.body, site...); a.status != http.StatusForbidden {
-			t.Errorf("%s: %d %s, want 403", tt.path, a.status, a.body)
+		if a := DoHTTP(t, tt.method, n.PublicURL(tt.path), tt.body, site...); a.Status != http.StatusForbidden {
+			t.Errorf("%s: %d %s, want 403", tt.path, a.Status, a.Body)
 		}
 	}
-	_, response, err := websocket.Dial(t.Context(), "ws://"+n.public[0]+"/connection/websocket", &websocket.DialOptions{HTTPHeader: http.Header{"Origin": site[1:]}})
+	_, response, err := websocket.Dial(t.Context(), "ws://"+n.Public[0]+"/connection/websocket", &websocket.DialOptions{HTTPHeader: http.Header{"Origin": site[1:]}})
 	if err == nil || response == nil || response.StatusCode != http.StatusForbidden {
 		t.Errorf("a WebSocket: %v, want 403", err)
 	}

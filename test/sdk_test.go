@@ -16,73 +16,73 @@ import (
 	"gopush/client"
 )
 
-// sdkSubscriber is a subscription of the Go package. It records what its callbacks receive.
-type sdkSubscriber struct {
-	name      string
+// SDKSubscriber is a subscription of the Go package. It records what its callbacks receive.
+type SDKSubscriber struct {
+	Name      string
 	mu        sync.Mutex
-	messages  []client.Message
-	connected int
-	gaps      []client.Gap
-	err       error // the result of Subscribe; valid once ended is closed
-	ended     chan struct{}
+	Messages  []client.Message
+	Connected int
+	Gaps      []client.Gap
+	Err       error // the result of Subscribe; valid once ended is closed
+	Ended     chan struct{}
 }
 
-// subscribeSDK subscribes until ctx ends. It uses a very short reconnect delay to keep the tests
+// SubscribeSDK subscribes until ctx ends. It uses a very short reconnect delay to keep the tests
 // fast.
-func subscribeSDK(ctx context.Context, name string, cfg client.Config) *sdkSubscriber {
-	s := &sdkSubscriber{name: name, ended: make(chan struct{})}
+func SubscribeSDK(ctx context.Context, name string, cfg client.Config) *SDKSubscriber {
+	s := &SDKSubscriber{Name: name, Ended: make(chan struct{})}
 	cfg.Backoff = func(int) time.Duration { return 10 * time.Millisecond }
-	cfg.OnConnect = func(string) { s.locked(func() { s.connected++ }) }
-	cfg.OnGap = func(g client.Gap) { s.locked(func() { s.gaps = append(s.gaps, g) }) }
+	cfg.OnConnect = func(string) { s.Locked(func() { s.Connected++ }) }
+	cfg.OnGap = func(g client.Gap) { s.Locked(func() { s.Gaps = append(s.Gaps, g) }) }
 	go func() {
-		defer close(s.ended)
-		s.err = client.Subscribe(ctx, cfg, func(m client.Message) error {
-			s.locked(func() { s.messages = append(s.messages, m) })
+		defer close(s.Ended)
+		s.Err = client.Subscribe(ctx, cfg, func(m client.Message) error {
+			s.Locked(func() { s.Messages = append(s.Messages, m) })
 			return nil
 		})
 	}()
 	return s
 }
 
-func (s *sdkSubscriber) locked(f func()) {
+func (s *SDKSubscriber) Locked(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f()
 }
 
-// count returns the number of received messages.
-func (s *sdkSubscriber) count() (n int) {
-	s.locked(func() { n = len(s.messages) })
+// Count returns the number of received messages.
+func (s *SDKSubscriber) Count() (n int) {
+	s.Locked(func() { n = len(s.Messages) })
 	return n
 }
 
-// has reports whether the message with the given ID was received.
-func (s *sdkSubscriber) has(id string) (found bool) {
-	s.locked(func() {
-		found = slices.ContainsFunc(s.messages, func(m client.Message) bool { return m.ID == id })
+// Has reports whether the message with the given ID was received.
+func (s *SDKSubscriber) Has(id string) (found bool) {
+	s.Locked(func() {
+		found = slices.ContainsFunc(s.Messages, func(m client.Message) bool { return m.ID == id })
 	})
 	return found
 }
 
-// check verifies that the callback received each message in kept once and in order, without gaps.
-func (s *sdkSubscriber) check(t *testing.T, kept map[int64]string) {
+// Check verifies that the callback received each message in kept once and in order, without gaps.
+func (s *SDKSubscriber) Check(t *testing.T, kept map[int64]string) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	got, last := map[int64]string{}, int64(0)
-	for _, m := range s.messages {
+	for _, m := range s.Messages {
 		if m.Mid <= last {
-			t.Errorf("%s: mid %d came behind %d", s.name, m.Mid, last)
+			t.Errorf("%s: mid %d came behind %d", s.Name, m.Mid, last)
 		}
 		last, got[m.Mid] = m.Mid, fmt.Sprintf("%q", m.Payload)
 	}
 	for id, payload := range kept {
 		if got[id] != payload {
-			t.Errorf("%s: the message with mid %d came as %q, want %s", s.name, id, got[id], payload)
+			t.Errorf("%s: the message with mid %d came as %q, want %s", s.Name, id, got[id], payload)
 		}
 	}
-	if len(s.gaps) > 0 {
-		t.Errorf("%s: was told of gaps: %v", s.name, s.gaps)
+	if len(s.Gaps) > 0 {
+		t.Errorf("%s: was told of gaps: %v", s.Name, s.Gaps)
 	}
 }
 
@@ -90,56 +90,56 @@ func (s *sdkSubscriber) check(t *testing.T, kept map[int64]string) {
 // stored message exactly once and in order.
 func TestSDKResumesAfterKills(t *testing.T) {
 	t.Parallel()
-	cert, key, pool := selfSigned(t, t.TempDir())
+	cert, key, pool := SelfSigned(t, t.TempDir())
 	flags := []string{"--max-stored-per-key", "100000", "--public", "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)}
-	n := startNode(t, flags...)
-	plain, secure := newSwitchProxy(t, n.public[0]), newSwitchProxy(t, n.public[1])
+	n := StartNode(t, flags...)
+	plain, secure := NewSwitchProxy(t, n.Public[0]), NewSwitchProxy(t, n.Public[1])
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	var subscribers []*sdkSubscriber
-	for _, addr := range []string{plain.addr(), "tls://" + secure.addr(), "ws://" + plain.addr(), "wss://" + secure.addr()} {
+	var subscribers []*SDKSubscriber
+	for _, addr := range []string{plain.Addr(), "tls://" + secure.Addr(), "ws://" + plain.Addr(), "wss://" + secure.Addr()} {
 		cfg := client.Config{Addr: addr, Key: "shared", TLS: &tls.Config{RootCAs: pool}}
-		subscribers = append(subscribers, subscribeSDK(ctx, addr, cfg))
+		subscribers = append(subscribers, SubscribeSDK(ctx, addr, cfg))
 	}
-	eventually(t, "all are connected", func() bool { return n.metricValue("gopush_subscribers_total") == 4 })
+	Eventually(t, "all are connected", func() bool { return n.MetricValue("gopush_subscribers_total") == 4 })
 
-	l := newLedger("shared", "other")
+	l := NewLedger("shared", "other")
 	for range 3 {
-		l.publish(n, 4, 60)
-		n = startNodeIn(t, n.dir, flags...)
-		plain.target.Store(&n.public[0])
-		secure.target.Store(&n.public[1])
+		l.Publish(n, 4, 60)
+		n = StartNodeIn(t, n.Dir, flags...)
+		plain.Target.Store(&n.Public[0])
+		secure.Target.Store(&n.Public[1])
 	}
-	end := n.publisher(t).mustPush("shared", "end")
-	for _, s := range append(subscribers, subscribeSDK(ctx, "from the beginning", client.Config{Addr: n.public[0], Key: "shared", After: "0"})) {
-		eventually(t, s.name+": the last message comes", func() bool { return s.has(end) })
-		s.check(t, l.stored["shared"])
+	end := n.Publisher(t).MustPush("shared", "end")
+	for _, s := range append(subscribers, SubscribeSDK(ctx, "from the beginning", client.Config{Addr: n.Public[0], Key: "shared", After: "0"})) {
+		Eventually(t, s.Name+": the last message comes", func() bool { return s.Has(end) })
+		s.Check(t, l.Stored["shared"])
 	}
 	stop()
 	for _, s := range subscribers {
-		if <-s.ended; !errors.Is(s.err, context.Canceled) || s.connected < 4 {
-			t.Errorf("%s: ended with %v after %d connections, want as ctx did after at least 4", s.name, s.err, s.connected)
+		if <-s.Ended; !errors.Is(s.Err, context.Canceled) || s.Connected < 4 {
+			t.Errorf("%s: ended with %v after %d connections, want as ctx did after at least 4", s.Name, s.Err, s.Connected)
 		}
 	}
 }
 
-// sdkPublisher wraps a publisher of the Go package for use in a test.
-type sdkPublisher struct {
+// SDKPublisher wraps a publisher of the Go package for use in a test.
+type SDKPublisher struct {
 	t *testing.T
 	*client.Publisher
 }
 
-func (n *node) publisher(t *testing.T) sdkPublisher {
+func (n *Node) Publisher(t *testing.T) SDKPublisher {
 	t.Helper()
-	p, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + n.admin[0], APIKey: "secret-of-sdk"})
+	p, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + n.Admin[0], APIKey: "secret-of-sdk"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return sdkPublisher{t, p}
+	return SDKPublisher{t, p}
 }
 
-// mustPush pushes a message to be stored and returns its id.
-func (p sdkPublisher) mustPush(key, payload string) string {
+// MustPush pushes a message to be stored and returns its id.
+func (p SDKPublisher) MustPush(key, payload string) string {
 	p.t.Helper()
 	r, err := p.Push(p.t.Context(), key, []byte(payload), client.Expire(time.Minute))
 	if err != nil || !r.Stored {
@@ -152,18 +152,18 @@ func (p sdkPublisher) mustPush(key, payload string) string {
 // for the others.
 func TestSDKReportsGaps(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--max-stored-per-key", "3")
-	p := n.publisher(t)
+	n := StartNode(t, "--max-stored-per-key", "3")
+	p := n.Publisher(t)
 	var ids []string
 	for i := range 6 {
-		ids = append(ids, p.mustPush("a/b ..", fmt.Sprint(i)))
+		ids = append(ids, p.MustPush("a/b ..", fmt.Sprint(i)))
 	}
-	s := subscribeSDK(t.Context(), "a device", client.Config{Addr: n.public[0], Key: "a/b ..", After: ids[0]})
-	eventually(t, "all that is left comes", func() bool { return s.has(ids[5]) })
+	s := SubscribeSDK(t.Context(), "a device", client.Config{Addr: n.Public[0], Key: "a/b ..", After: ids[0]})
+	Eventually(t, "all that is left comes", func() bool { return s.Has(ids[5]) })
 	want := client.Gap{After: ids[0], From: ids[3]}
-	s.locked(func() {
-		if len(s.messages) != 3 || !slices.Equal(s.gaps, []client.Gap{want}) {
-			t.Errorf("got %d messages and the gaps %v, want 3 and %v", len(s.messages), s.gaps, want)
+	s.Locked(func() {
+		if len(s.Messages) != 3 || !slices.Equal(s.Gaps, []client.Gap{want}) {
+			t.Errorf("got %d messages and the gaps %v, want 3 and %v", len(s.Messages), s.Gaps, want)
 		}
 	})
 }
@@ -171,10 +171,10 @@ func TestSDKReportsGaps(t *testing.T) {
 // An error that a reconnect cannot fix ends the subscription.
 func TestSDKRefusals(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--auth", "token", "--api-keys", "sdk:secret-of-sdk")
-	token := n.registerToken("k", "")
+	n := StartNode(t, "--auth", "token", "--api-keys", "sdk:secret-of-sdk")
+	token := n.RegisterToken("k", "")
 	for _, scheme := range []string{"tcp://", "ws://"} {
-		addr := scheme + n.public[0]
+		addr := scheme + n.Public[0]
 		for _, tt := range []struct {
 			name string
 			cfg  client.Config
@@ -185,22 +185,22 @@ func TestSDKRefusals(t *testing.T) {
 			{"a key without tokens", client.Config{Addr: addr, Key: "unknown", Token: token}, client.ErrToken},
 		} {
 			tt.cfg.After = "0"
-			s := subscribeSDK(t.Context(), tt.name, tt.cfg)
-			if <-s.ended; !errors.Is(s.err, tt.want) || s.connected != 0 && scheme == "tcp://" {
-				t.Errorf("%s, %s: ended with %v, want %v", scheme, tt.name, s.err, tt.want)
+			s := SubscribeSDK(t.Context(), tt.name, tt.cfg)
+			if <-s.Ended; !errors.Is(s.Err, tt.want) || s.Connected != 0 && scheme == "tcp://" {
+				t.Errorf("%s, %s: ended with %v, want %v", scheme, tt.name, s.Err, tt.want)
 			}
 		}
-		s := subscribeSDK(t.Context(), "a good token", client.Config{Addr: addr, Key: "k", Token: token, After: "0"})
-		id := n.publisher(t).mustPush("k", "hello")
-		eventually(t, "a good token gets messages", func() bool { return s.has(id) })
-		n.registerToken("k", `{"token":"another"}`)
-		n.revokeTokens("k", `{"token":"`+token+`"}`, `{"closed":1,"revoked":1}`)
-		if <-s.ended; !errors.Is(s.err, client.ErrToken) {
-			t.Errorf("%s: after its token was revoked it ended with %v, want %v", scheme, s.err, client.ErrToken)
+		s := SubscribeSDK(t.Context(), "a good token", client.Config{Addr: addr, Key: "k", Token: token, After: "0"})
+		id := n.Publisher(t).MustPush("k", "hello")
+		Eventually(t, "a good token gets messages", func() bool { return s.Has(id) })
+		n.RegisterToken("k", `{"token":"another"}`)
+		n.RevokeTokens("k", `{"token":"`+token+`"}`, `{"closed":1,"revoked":1}`)
+		if <-s.Ended; !errors.Is(s.Err, client.ErrToken) {
+			t.Errorf("%s: after its token was revoked it ended with %v, want %v", scheme, s.Err, client.ErrToken)
 		}
-		token = n.registerToken("k", "")
+		token = n.RegisterToken("k", "")
 	}
-	outsider, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + n.admin[0], APIKey: "wrong-secret"})
+	outsider, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + n.Admin[0], APIKey: "wrong-secret"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,10 +213,10 @@ func TestSDKRefusals(t *testing.T) {
 // PushAll returns one result for each message.
 func TestSDKPushAll(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--max-message-bytes", "1000")
-	s := subscribeSDK(t.Context(), "a device", client.Config{Addr: n.public[0], Key: "k", After: "0"})
-	eventually(t, "it is connected", func() bool { return n.metricValue("gopush_subscribers_total") == 1 })
-	results, err := n.publisher(t).PushAll(t.Context(), []client.Push{
+	n := StartNode(t, "--max-message-bytes", "1000")
+	s := SubscribeSDK(t.Context(), "a device", client.Config{Addr: n.Public[0], Key: "k", After: "0"})
+	Eventually(t, "it is connected", func() bool { return n.MetricValue("gopush_subscribers_total") == 1 })
+	results, err := n.Publisher(t).PushAll(t.Context(), []client.Push{
 		{Key: "k", Payload: []byte(`{"a":1}`)},
 		{Key: "k", Payload: []byte("\x00text"), Expire: client.LiveOnly},
 		{Key: "../..", Payload: []byte("x"), Expire: time.Minute},
@@ -238,9 +238,9 @@ func TestSDKPushAll(t *testing.T) {
 			t.Errorf("result %d is %+v, want stored %v and error %q", i, r, want.stored, want.code)
 		}
 	}
-	eventually(t, "both messages come", func() bool { return s.count() == 2 })
-	if first, second := s.messages[0], s.messages[1]; string(first.Payload) != `{"a":1}` || first.Text || string(second.Payload) != "\x00text" || !second.Text || first.ID != results[0].ID {
+	Eventually(t, "both messages come", func() bool { return s.Count() == 2 })
+	if first, second := s.Messages[0], s.Messages[1]; string(first.Payload) != `{"a":1}` || first.Text || string(second.Payload) != "\x00text" || !second.Text || first.ID != results[0].ID {
 		t.Errorf("got %+v and %+v", first, second)
 	}
-	n.expectInfo("../..", 1, 0)
+	n.ExpectInfo("../..", 1, 0)
 }

@@ -60,55 +60,55 @@ func (d *collectedOutput) expectNoSecrets(secrets ...string) {
 func TestNoSecretIsRevealed(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	cert, key, _ := selfSigned(t, dir)
+	cert, key, _ := SelfSigned(t, dir)
 	keyPEM, err := os.ReadFile(key)
 	if err != nil {
 		t.Fatal(err)
 	}
 	srv := server.StartRedis(t, "--requirepass", redisPassword, "--appendonly", "yes", "--appendfsync", "always")
 	admin, keys, config := testenv.FreeAddress(t), filepath.Join(dir, "keys"), filepath.Join(dir, "gopush.toml")
-	writeFile(t, keys, []byte("file:"+fileKeySecret+"\n"))
-	writeFile(t, config, fmt.Appendf(nil, "api_keys_file = %q\ncluster.secret = %q\n", keys, privateClusterSecret))
+	WriteFile(t, keys, []byte("file:"+fileKeySecret+"\n"))
+	WriteFile(t, config, fmt.Appendf(nil, "api_keys_file = %q\ncluster.secret = %q\n", keys, privateClusterSecret))
 	secure := "127.0.0.1:0?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
 	flags := []string{
 		"--config", config, "--log-level", "debug", "--auth", "token", "--api-keys", "web:" + apiKeySecret,
 		"--public", secure, "--admin", admin, "--node", "n1", "--cluster.registry", "static:n1=" + admin + ",n2=" + testenv.FreeAddress(t),
 		"--advertise-admin", admin, "--store", "redis", "--redis.address", srv.Addr, "--redis.password", redisPassword, "--legacy-rpc", "on",
 	}
-	n, ready := launchProgram(t, dir, []string{binaryPath()}, append(flags, "--public", "127.0.0.1:0", "--ops", "127.0.0.1:0")...)
+	n, ready := LaunchProgram(t, dir, []string{BinaryPath()}, append(flags, "--public", "127.0.0.1:0", "--ops", "127.0.0.1:0")...)
 	if err := ready(); err != nil {
 		t.Fatal(err)
 	}
-	n.public = n.public[1:] // The first public listener uses TLS.
+	n.Public = n.Public[1:] // The first public listener uses TLS.
 	d := &collectedOutput{t: t, bySource: map[string]string{}}
 	sendSecrets(n, d)
 	collectOperatorOutput(n, d)
 
-	writeFile(t, keys, []byte("file "+fileKeySecret+"\n"))
-	n.reload("configuration not reloaded")
-	writeFile(t, config, fmt.Appendf(nil, "api_keys_file = %q\ncluster.secret = %s\n", keys, privateClusterSecret))
-	n.reload("configuration not reloaded")
-	writeFile(t, keys, []byte("file:"+fileKeySecret+"\n"))
-	writeFile(t, config, fmt.Appendf(nil, "api_keys_file = %q\ncluster.secret = \"another-%s\"\n", keys, privateClusterSecret))
-	n.reload("configuration reloaded")
+	WriteFile(t, keys, []byte("file "+fileKeySecret+"\n"))
+	n.Reload("configuration not reloaded")
+	WriteFile(t, config, fmt.Appendf(nil, "api_keys_file = %q\ncluster.secret = %s\n", keys, privateClusterSecret))
+	n.Reload("configuration not reloaded")
+	WriteFile(t, keys, []byte("file:"+fileKeySecret+"\n"))
+	WriteFile(t, config, fmt.Appendf(nil, "api_keys_file = %q\ncluster.secret = \"another-%s\"\n", keys, privateClusterSecret))
+	n.Reload("configuration reloaded")
 
 	srv.Kill()
-	eventually(t, "a push fails while Redis is away", func() bool { return n.tryPush("k", privatePayload, "?expire=60") != nil })
+	Eventually(t, "a push fails while Redis is away", func() bool { return n.TryPush("k", privatePayload, "?expire=60") != nil })
 	if err := srv.Restart(); err != nil {
 		t.Fatal(err)
 	}
-	changed := dial(t, srv.Addr)
-	changed.send(encodeCommand("AUTH", redisPassword) + encodeCommand("CONFIG", "SET", "requirepass", newPassword) + encodeCommand("CLIENT", "KILL", "TYPE", "normal"))
-	changed.expect("+OK\r\n+OK\r\n")
-	eventually(t, "a push fails when Redis has another password", func() bool { return n.tryPush("k", privatePayload, "?expire=60") != nil })
+	changed := Dial(t, srv.Addr)
+	changed.Send(EncodeCommand("AUTH", redisPassword) + EncodeCommand("CONFIG", "SET", "requirepass", newPassword) + EncodeCommand("CLIENT", "KILL", "TYPE", "normal"))
+	changed.Expect("+OK\r\n+OK\r\n")
+	Eventually(t, "a push fails when Redis has another password", func() bool { return n.TryPush("k", privatePayload, "?expire=60") != nil })
 	sendSecrets(n, d)
 	collectOperatorOutput(n, d)
 	// SIGQUIT makes the node dump all goroutines.
-	if err := n.cmd.Process.Signal(syscall.SIGQUIT); err != nil {
+	if err := n.Cmd.Process.Signal(syscall.SIGQUIT); err != nil {
 		t.Fatal(err)
 	}
-	<-n.process.Exited()
-	d.add("standard error", n.stderr.String())
+	<-n.Process.Exited()
+	d.add("standard error", n.Stderr.String())
 
 	for _, args := range [][]string{
 		append([]string{"check-config"}, flags...),
@@ -119,7 +119,7 @@ func TestNoSecretIsRevealed(t *testing.T) {
 		{"check-config", "--cluster.registry", "etcd://root:" + redisPassword + "@127.0.0.1:2379", "--store", "redis", "--redis.address", "a:1", "--cluster.secret", privateClusterSecret},
 		{"check-config", "--redis.address", ":" + redisPassword + "@127.0.0.1:6379", "--store", "redis"},
 	} {
-		stdout, stderr, _ := runCommand(t, "", args...)
+		stdout, stderr, _ := RunCommand(t, "", args...)
 		d.add("check-config", stdout+stderr)
 	}
 	secrets := []string{apiKeySecret, fileKeySecret, privateClusterSecret, redisPassword, newPassword, wrongKey, validToken, invalidToken, privatePayload}
@@ -141,51 +141,51 @@ func TestNoSecretIsRevealed(t *testing.T) {
 
 // sendSecrets sends the node valid and invalid credentials, in every supported way and in some
 // unsupported ones, and collects the responses.
-func sendSecrets(n *node, d *collectedOutput) {
-	t := n.t
+func sendSecrets(n *Node, d *collectedOutput) {
+	t := n.T
 	for _, secret := range []string{apiKeySecret, fileKeySecret, wrongKey} {
 		for _, header := range [][]string{{"Authorization", "Bearer " + secret}, {"X-API-Key", secret}, {"Authorization", "Basic " + secret}} {
 			for _, path := range []string{"/v1/keys/k", "/v1/nowhere", "/1/admin/msg/del"} {
-				d.add("answers to API keys", doHTTP(t, "GET", n.adminURL(path), "", header...).body)
+				d.add("answers to API keys", DoHTTP(t, "GET", n.AdminURL(path), "", header...).Body)
 			}
-			d.add("answers to API keys", doHTTP(t, "POST", n.adminURL("/v1/push/k?expire=60"), privatePayload, header...).body)
-			d.add("answers to API keys", doHTTP(t, "GET", n.opsURL("/metrics"), "", header...).body)
+			d.add("answers to API keys", DoHTTP(t, "POST", n.AdminURL("/v1/push/k?expire=60"), privatePayload, header...).Body)
+			d.add("answers to API keys", DoHTTP(t, "GET", n.OpsURL("/metrics"), "", header...).Body)
 		}
-		raw := dial(t, n.admin[0])
-		raw.trySend("POST /v1/push/k HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + secret + "\r\n folded: " + secret + "\r\nContent-Length: zz\r\n\r\n")
-		d.add("answers to broken heads", raw.readRest())
-		auth := dial(t, n.admin[0])
-		auth.send(encodeCommand("AUTH", secret) + encodeCommand("AUTH", "web", secret) + encodeCommand("HELLO", "3", "AUTH", "default", secret) + encodeCommand("QUIT"))
-		d.add("answers to AUTH", auth.readRest())
+		raw := Dial(t, n.Admin[0])
+		raw.TrySend("POST /v1/push/k HTTP/1.1\r\nHost: x\r\nAuthorization: Bearer " + secret + "\r\n folded: " + secret + "\r\nContent-Length: zz\r\n\r\n")
+		d.add("answers to broken heads", raw.ReadRest())
+		auth := Dial(t, n.Admin[0])
+		auth.Send(EncodeCommand("AUTH", secret) + EncodeCommand("AUTH", "web", secret) + EncodeCommand("HELLO", "3", "AUTH", "default", secret) + EncodeCommand("QUIT"))
+		d.add("answers to AUTH", auth.ReadRest())
 	}
-	doHTTP(t, "POST", n.adminURL("/v1/keys/k/tokens"), `{"token":"`+validToken+`","lifetime":60}`)
+	DoHTTP(t, "POST", n.AdminURL("/v1/keys/k/tokens"), `{"token":"`+validToken+`","lifetime":60}`)
 	for _, token := range []string{validToken, invalidToken} {
-		d.add("history", doHTTP(t, "GET", n.publicURL("/1/msg/get?k=unknown&m=0&token="+token), "").body)
-		d.add("history", doHTTP(t, "GET", n.publicURL("/msg/get?key=k&mid=x&token="+token), "").body)
-		sub := dial(t, n.public[0])
-		sub.trySend(encodeCommand("sub", "other", "60", token, "1"))
-		d.add("legacy RESP", sub.readRest())
-		web := dial(t, n.public[0])
-		web.trySend(wsHandshake("other", "&token="+token) + "\x81\x00")
-		d.add("legacy WebSocket", web.readRest())
-		subscriber := dial(t, n.public[0])
-		subscriber.trySend(encodeCommand("AUTH", "other", token) + encodeCommand("XRANGE", "k", "-", "+") + encodeCommand("CLIENT", "INFO") + encodeCommand("QUIT"))
-		d.add("Redis of devices", subscriber.readRest())
+		d.add("history", DoHTTP(t, "GET", n.PublicURL("/1/msg/get?k=unknown&m=0&token="+token), "").Body)
+		d.add("history", DoHTTP(t, "GET", n.PublicURL("/msg/get?key=k&mid=x&token="+token), "").Body)
+		sub := Dial(t, n.Public[0])
+		sub.TrySend(EncodeCommand("sub", "other", "60", token, "1"))
+		d.add("legacy RESP", sub.ReadRest())
+		web := Dial(t, n.Public[0])
+		web.TrySend(WSHandshake("other", "&token="+token) + "\x81\x00")
+		d.add("legacy WebSocket", web.ReadRest())
+		subscriber := Dial(t, n.Public[0])
+		subscriber.TrySend(EncodeCommand("AUTH", "other", token) + EncodeCommand("XRANGE", "k", "-", "+") + EncodeCommand("CLIENT", "INFO") + EncodeCommand("QUIT"))
+		d.add("Redis of devices", subscriber.ReadRest())
 	}
 	var nothing int
-	dialRPC(t, n.admin[0]).Call("CometRPC.New", &cometNewArgs{Expire: -1, Key: "k", Token: validToken}, &nothing)
-	link := dial(t, n.admin[0])
-	link.trySend(encodeCommand("GOPUSH.LINK", "1", "n2", strings.Repeat("x", 32)) + encodeCommand("PROVE", privateClusterSecret, `{"name":"n2"}`))
-	d.add("links", link.readRest())
+	DialRPC(t, n.Admin[0]).Call("CometRPC.New", &CometNewArgs{Expire: -1, Key: "k", Token: validToken}, &nothing)
+	link := Dial(t, n.Admin[0])
+	link.TrySend(EncodeCommand("GOPUSH.LINK", "1", "n2", strings.Repeat("x", 32)) + EncodeCommand("PROVE", privateClusterSecret, `{"name":"n2"}`))
+	d.add("links", link.ReadRest())
 }
 
-// readRest half-closes the connection and returns everything that arrives until the node closes it.
-func (p *rawConn) readRest() string {
-	p.t.Helper()
-	p.closeWrite()
+// ReadRest half-closes the connection and returns everything that arrives until the node closes it.
+func (p *RawConn) ReadRest() string {
+	p.T.Helper()
+	p.CloseWrite()
 	var all strings.Builder
 	for {
-		line, err := p.reader.ReadString('\n')
+		line, err := p.Reader.ReadString('\n')
 		if all.WriteString(line); err != nil {
 			return all.String()
 		}
@@ -193,21 +193,21 @@ func (p *rawConn) readRest() string {
 }
 
 // collectOperatorOutput collects all information that a node offers to operators.
-func collectOperatorOutput(n *node, d *collectedOutput) {
+func collectOperatorOutput(n *Node, d *collectedOutput) {
 	for _, path := range []string{
 		"/livez", "/readyz", "/metrics", "/loglevel", "/stat?type=memory", "/stat?type=server", "/stat?type=golang", "/stat?type=config", "/stat?type=channel",
 		"/stat?type=message", "/stat?type=connection", "/stat?type=nothing", "/debug/pprof/", "/debug/pprof/cmdline", "/debug/pprof/goroutine?debug=2",
 		"/debug/pprof/heap?debug=1", "/debug/pprof/allocs", "/debug/pprof/mutex?debug=1", "/debug/pprof/threadcreate?debug=1", "/debug/vars",
 	} {
-		d.add(path, doHTTP(n.t, "GET", n.opsURL(path), "").body)
+		d.add(path, DoHTTP(n.T, "GET", n.OpsURL(path), "").Body)
 	}
 	for _, path := range []string{"/v1/cluster", "/v1/cluster/owner?key=k"} {
-		d.add(path, doHTTP(n.t, "GET", n.adminURL(path), "").body)
+		d.add(path, DoHTTP(n.T, "GET", n.AdminURL(path), "").Body)
 	}
-	watched := dial(n.t, n.admin[0])
-	watched.send(encodeCommand("AUTH", "web", apiKeySecret) + encodeCommand("AUTH", wrongKey))
-	watched.expect("+OK\r\n-WRONGPASS")
-	asking := dial(n.t, n.admin[0])
-	asking.trySend(encodeCommand("CLIENT", "LIST") + encodeCommand("INFO") + encodeCommand("CONFIG", "GET", "*") + encodeCommand("ACL", "LIST") + encodeCommand("SLOWLOG", "GET") + encodeCommand("QUIT"))
-	d.add("CLIENT LIST", asking.readRest())
+	watched := Dial(n.T, n.Admin[0])
+	watched.Send(EncodeCommand("AUTH", "web", apiKeySecret) + EncodeCommand("AUTH", wrongKey))
+	watched.Expect("+OK\r\n-WRONGPASS")
+	asking := Dial(n.T, n.Admin[0])
+	asking.TrySend(EncodeCommand("CLIENT", "LIST") + EncodeCommand("INFO") + EncodeCommand("CONFIG", "GET", "*") + EncodeCommand("ACL", "LIST") + EncodeCommand("SLOWLOG", "GET") + EncodeCommand("QUIT"))
+	d.add("CLIENT LIST", asking.ReadRest())
 }

@@ -9,15 +9,15 @@ import (
 // pushes) or net/http does. Its default is longer than this test waits.
 func TestIdleHTTPConnectionsAreClosed(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--http-idle-timeout", "1s")
+	n := StartNode(t, "--http-idle-timeout", "1s")
 	for _, request := range []string{
 		"POST /v1/push/k?expire=0 HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n1",
 		"GET /v1/keys/k HTTP/1.1\r\nHost: localhost\r\n\r\n",
 	} {
-		p := dial(t, n.admin[0])
-		if resp, body := p.roundTrip(request); resp.StatusCode != http.StatusOK || resp.Close {
+		p := Dial(t, n.Admin[0])
+		if resp, body := p.RoundTrip(request); resp.StatusCode != http.StatusOK || resp.Close {
 			t.Errorf("%.20q is answered %s %s, close %v; want 200 and the connection to stay", request, resp.Status, body, resp.Close)
 		}
-		p.expectEnd("")
+		p.ExpectEnd("")
 	}
 }

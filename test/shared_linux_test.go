@@ -29,9 +29,9 @@ const (
 
 // timeRegularUse subscribes, pushes, reads history and checks readiness, each on a new connection.
 // It returns how long the first three took.
-func timeRegularUse(n *node, turn int) (time.Duration, error) {
+func timeRegularUse(n *Node, turn int) (time.Duration, error) {
 	began := time.Now()
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitTimeout}
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: WaitTimeout}
 	ask := func(method, url, body, want string) error {
 		r, _ := http.NewRequest(method, url, strings.NewReader(body))
 		r.Header.Set("X-API-Key", backendAPIKey)
@@ -45,33 +45,33 @@ func timeRegularUse(n *node, turn int) (time.Duration, error) {
 		}
 		return nil
 	}
-	c, err := net.DialTimeout("tcp", n.public[0], waitTimeout)
+	c, err := net.DialTimeout("tcp", n.Public[0], WaitTimeout)
 	if err != nil {
 		return 0, err
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(waitTimeout))
+	c.SetDeadline(time.Now().Add(WaitTimeout))
 	key, r := fmt.Sprint("other", turn), bufio.NewReader(c)
-	io.WriteString(c, encodeCommand("sub", key, "60", "", "1"))
+	io.WriteString(c, EncodeCommand("sub", key, "60", "", "1"))
 	if line, err := r.ReadString('\n'); line != "+h\r\n" {
 		return 0, fmt.Errorf("subscribe = %q, %v", line, err)
 	}
-	if err := ask("POST", n.adminURL("/v1/push/"+key), "hello", `"id"`); err != nil {
+	if err := ask("POST", n.AdminURL("/v1/push/"+key), "hello", `"id"`); err != nil {
 		return 0, err
 	}
 	if _, err := r.ReadString('\n'); err != nil {
 		return 0, fmt.Errorf("the message: %w", err)
 	}
-	if err := ask("GET", n.publicURL("/1/msg/get?m=0&k="+key), "", "hello"); err != nil {
+	if err := ask("GET", n.PublicURL("/1/msg/get?m=0&k="+key), "", "hello"); err != nil {
 		return 0, err
 	}
-	return time.Since(began), ask("GET", n.opsURL("/readyz"), "", "")
+	return time.Since(began), ask("GET", n.OpsURL("/readyz"), "", "")
 }
 
 // fastestRegularUse calls others several times and returns the shortest duration. A busy machine
 // slows only some attempts, whereas an exhausted resource slows all of them.
-func fastestRegularUse(n *node) (best time.Duration, err error) {
-	best = waitTimeout
+func fastestRegularUse(n *Node) (best time.Duration, err error) {
+	best = WaitTimeout
 	for i := range 5 {
 		took, failed := timeRegularUse(n, i)
 		if failed != nil {
@@ -127,22 +127,22 @@ func TestOneAddressCannotTakeAllConnections(t *testing.T) {
 		{"half a command", "*2\r\n$4\r\nAUTH\r\n"},
 		{"HTTP that is kept alive", "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"},
 		{"nothing", ""},
-		{"half a link", encodeCommand("GOPUSH.LINK", "1", "stranger", strings.Repeat("n", 32))},
+		{"half a link", EncodeCommand("GOPUSH.LINK", "1", "stranger", strings.Repeat("n", 32))},
 	} {
 		for _, to := range []string{"public", "admin", "ops"} {
 			t.Run(tt.name+" to "+to, func(t *testing.T) {
-				n := startNodeWithFileLimit(t, 400, "--admin", "0.0.0.0:0", "--ops", "0.0.0.0:0", "--api-keys", "backend:"+backendAPIKey, "--first-packet-timeout", "1m")
-				addr := map[string]string{"public": n.public[0], "admin": loopbackAddress(t, n.admin[1]), "ops": loopbackAddress(t, n.ops[1])}[to]
+				n := StartNodeWithFileLimit(t, 400, "--admin", "0.0.0.0:0", "--ops", "0.0.0.0:0", "--api-keys", "backend:"+backendAPIKey, "--first-packet-timeout", "1m")
+				addr := map[string]string{"public": n.Public[0], "admin": LoopbackAddress(t, n.Admin[1]), "ops": LoopbackAddress(t, n.Ops[1])}[to]
 				before, err := fastestRegularUse(n)
 				if err != nil {
 					t.Fatal(err)
 				}
 				got := floodFromOneAddress(t, addr, 420, tt.says)
-				eventually(t, "all strangers have come", func() bool { return got.Load() >= 420 })
+				Eventually(t, "all strangers have come", func() bool { return got.Load() >= 420 })
 				if with, err := fastestRegularUse(n); err != nil || with > before+maxAddedDelay {
 					t.Errorf("with %d strangers others need %v, before %v; %v", got.Load(), with, before, err)
 				}
-				if got := n.metricValue("gopush_accept_failures_total"); got > 0 {
+				if got := n.MetricValue("gopush_accept_failures_total"); got > 0 {
 					t.Errorf("accepting failed %v times, want never", got)
 				}
 			})

@@ -80,12 +80,12 @@ var idPattern = regexp.MustCompile(`"id":"[^"]*"`)
 // summarizeResponses sends a stream and returns a one-line summary of each response.
 func summarizeResponses(t *testing.T, addr, stream string) (all []string) {
 	t.Helper()
-	p := dial(t, addr)
+	p := Dial(t, addr)
 	defer p.Close()
-	p.trySend(stream)
+	p.TrySend(stream)
 	// The node may have closed the connection already.
 	p.Conn.(interface{ CloseWrite() error }).CloseWrite()
-	p.SetReadDeadline(time.Now().Add(waitTimeout))
+	p.SetReadDeadline(time.Now().Add(WaitTimeout))
 	r := bufio.NewReader(p)
 	for {
 		resp, err := http.ReadResponse(r, &http.Request{Method: "POST"})
@@ -117,19 +117,19 @@ func adminTargets() []string {
 // A public listener serves no admin or ops path, and an ops listener serves no admin path. This
 // holds for any spelling of the path and any Host header.
 func TestAdminPathsAreOnlyOnAdminListeners(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		watcher := dial(t, n.admin[0])
-		watcher.send(encodeCommand("PSUBSCRIBE", "*"))
-		watcher.expect("*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n")
-		for _, addr := range []string{n.public[0], n.ops[0]} {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		watcher := Dial(t, n.Admin[0])
+		watcher.Send(EncodeCommand("PSUBSCRIBE", "*"))
+		watcher.Expect("*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n")
+		for _, addr := range []string{n.Public[0], n.Ops[0]} {
 			for _, target := range adminTargets() {
 				for _, method := range []string{"POST", "GET", "PUT", "DELETE"} {
-					if addr == n.ops[0] && !strings.Contains(target, "push") && !strings.HasPrefix(target, "/v1") {
+					if addr == n.Ops[0] && !strings.Contains(target, "push") && !strings.HasPrefix(target, "/v1") {
 						continue
 					}
-					target := strings.ReplaceAll(target, "ADMIN", n.admin[0])
+					target := strings.ReplaceAll(target, "ADMIN", n.Admin[0])
 					for _, more := range []string{"", "X-Original-URL: /v1/push/smuggled\r\nX-Rewrite-URL: /v1/push/smuggled\r\n"} {
-						got := summarizeResponses(t, addr, method+" "+target+" HTTP/1.1\r\nHost: "+n.admin[0]+"\r\n"+more+"Content-Length: 1\r\n\r\n1")
+						got := summarizeResponses(t, addr, method+" "+target+" HTTP/1.1\r\nHost: "+n.Admin[0]+"\r\n"+more+"Content-Length: 1\r\n\r\n1")
 						if len(got) != 1 || !strings.HasPrefix(got[0], "4") {
 							t.Errorf("%s %s on %s is answered %q, want that there is none", method, target, addr, got)
 						}
@@ -137,8 +137,8 @@ func TestAdminPathsAreOnlyOnAdminListeners(t *testing.T) {
 				}
 			}
 		}
-		n.push("after", "1", "?expire=0")
-		watcher.expect("*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$5\r\nafter\r\n$1\r\n1\r\n")
+		n.Push("after", "1", "?expire=0")
+		watcher.Expect("*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$5\r\nafter\r\n$1\r\n1\r\n")
 	})
 }
 
@@ -146,35 +146,35 @@ func TestAdminPathsAreOnlyOnAdminListeners(t *testing.T) {
 // must not execute Redis commands that are embedded in them.
 func TestCommandsInsideOtherProtocolsAreIgnored(t *testing.T) {
 	const chosen = "\r\nPUBLISH smuggled 1\r\nPUBLISH smuggled 2\n*3\r\n$7\r\nPUBLISH\r\n$8\r\nsmuggled\r\n$1\r\n3\r\n"
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		watcher := dial(t, n.admin[0])
-		watcher.send(encodeCommand("PSUBSCRIBE", "*"))
-		watcher.expect("*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n")
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		watcher := Dial(t, n.Admin[0])
+		watcher.Send(EncodeCommand("PSUBSCRIBE", "*"))
+		watcher.Expect("*3\r\n$10\r\npsubscribe\r\n$1\r\n*\r\n:1\r\n")
 		for name, first := range map[string]string{
 			"TLS": "\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03", "TLS of a length with a line end": "\x16\x03\x01\x0a\x0a\x01\x00\x0a\x06\x03\x03",
 			"STUN": "\x00\x03\x00\x5c\x21\x12\xa4\x42", "a form": "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 200\r\n\r\n",
 			"a page": "GET /" + strings.Repeat("x", 70_000) + " HTTP/1.1\r\nHost: localhost\r\n", "a form of another version": "POST / HTTP/3\r\nHost: localhost\r\n",
 		} {
-			p := dial(t, n.admin[0])
-			p.trySend(first + chosen)
+			p := Dial(t, n.Admin[0])
+			p.TrySend(first + chosen)
 			p.Conn.(interface{ CloseWrite() error }).CloseWrite()
-			if got, _ := io.ReadAll(p.reader); strings.Contains(string(got), ":1\r\n") {
+			if got, _ := io.ReadAll(p.Reader); strings.Contains(string(got), ":1\r\n") {
 				t.Errorf("%s: a command in it is answered: %q", name, got)
 			}
 		}
-		n.push("after", "1", "?expire=0")
-		watcher.expect("*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$5\r\nafter\r\n$1\r\n1\r\n")
+		n.Push("after", "1", "?expire=0")
+		watcher.Expect("*4\r\n$8\r\npmessage\r\n$1\r\n*\r\n$5\r\nafter\r\n$1\r\n1\r\n")
 	})
 }
 
 // The bytes after a WebSocket handshake are always frames and never a request, whether an event
 // loop or net/http read the handshake.
 func TestNoRequestBehindAWebSocketHandshake(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
 		for name, before := range map[string]string{"a loop": "", "net/http": "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n"} {
-			p := dial(t, n.public[0])
-			p.send(before + wsHandshake("k", "") + "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n")
-			got, _ := io.ReadAll(p.reader)
+			p := Dial(t, n.Public[0])
+			p.Send(before + WSHandshake("k", "") + "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n")
+			got, _ := io.ReadAll(p.Reader)
 			_, behind, upgraded := strings.Cut(string(got), "101 Switching Protocols")
 			if !upgraded || strings.Contains(behind, "HTTP/1.1") || !strings.Contains(behind, "\x88") {
 				t.Errorf("by %s: got %q, want a WebSocket that is closed", name, got)
@@ -198,15 +198,15 @@ func TestNoSmuggling(t *testing.T) {
 	if seed == 0 {
 		seed = uint64(time.Now().UnixNano())
 	}
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
 		s := requestGenerator{rand.New(rand.NewPCG(seed, 1))}
-		watcher := dial(t, n.admin[0])
-		watcher.send(encodeCommand("PSUBSCRIBE", "smuggled*"))
-		watcher.expect("*3\r\n$10\r\npsubscribe\r\n$9\r\nsmuggled*\r\n:1\r\n")
+		watcher := Dial(t, n.Admin[0])
+		watcher.Send(EncodeCommand("PSUBSCRIBE", "smuggled*"))
+		watcher.Expect("*3\r\n$10\r\npsubscribe\r\n$9\r\nsmuggled*\r\n:1\r\n")
 		answered := 0
 		for i := range *smugglingStreams {
 			stream := s.stream(targets)
-			got, want := summarizeResponses(t, n.admin[0], stream), summarizeResponses(t, n.admin[0], before+stream)
+			got, want := summarizeResponses(t, n.Admin[0], stream), summarizeResponses(t, n.Admin[0], before+stream)
 			if len(want) == 0 {
 				t.Fatalf("seed %d, stream %d: net/http does not even answer what is before %q", seed, i, stream)
 			}
@@ -225,8 +225,8 @@ func TestNoSmuggling(t *testing.T) {
 // A proxy in front of the node may disagree with it about where a request with both Content-Length
 // and chunked encoding ends. So the node does not execute any request that follows such a request.
 func TestContentLengthWithChunksEndsConnection(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		for addr, first := range map[string]string{n.admin[0]: "POST /v1/push/a?expire=0", n.public[len(n.public)-1]: "GET /1/time/get"} {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		for addr, first := range map[string]string{n.Admin[0]: "POST /v1/push/a?expire=0", n.Public[len(n.Public)-1]: "GET /1/time/get"} {
 			const second = "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n"
 			answers := summarizeResponses(t, addr, first+fmt.Sprintf(" HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 5+len(second))+second)
 			if len(answers) != 1 {

@@ -27,7 +27,7 @@ func TestSoak(t *testing.T) {
 	for _, engine := range []string{"auto", "net"} {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel()
-			n := startNode(t, "--engine", engine, "--cache-bytes", "1MiB", "--max-pending-bytes", "256KiB", "--first-packet-timeout", waitTimeout.String())
+			n := StartNode(t, "--engine", engine, "--cache-bytes", "1MiB", "--max-pending-bytes", "256KiB", "--first-packet-timeout", WaitTimeout.String())
 			s := newSoak(n, soakClientCount())
 			s.maxPause = *soakPause
 			s.run(min(*soakTime/2, time.Minute))
@@ -37,7 +37,7 @@ func TestSoak(t *testing.T) {
 			t.Logf("after the first:  %+v", before)
 			s.run(*soakTime)
 			s.check(t)
-			slow, kicked := n.closedCount("slow"), n.closedCount("kicked")
+			slow, kicked := n.ClosedCount("slow"), n.ClosedCount("kicked")
 			if t.Logf("%v were closed as slow and %v kicked", slow, kicked); min(slow, kicked) == 0 && isLongSoak() {
 				t.Error("want some of both")
 			}
@@ -64,8 +64,8 @@ func soakClientCount() int {
 // run runs the load for d and logs the node's resource use meanwhile. Then every client reads its
 // remaining messages and disconnects.
 func (s *soak) run(d time.Duration) {
-	s.n.t.Helper()
-	ctx, cancel := context.WithTimeout(s.n.t.Context(), d)
+	s.n.T.Helper()
+	ctx, cancel := context.WithTimeout(s.n.T.Context(), d)
 	defer cancel()
 	began := time.Now()
 	ended := s.start(ctx)
@@ -74,7 +74,7 @@ func (s *soak) run(d time.Duration) {
 	for {
 		select {
 		case <-tick.C:
-			s.n.t.Logf("%4.0f s: %d visits, %d messages, %+v", time.Since(began).Seconds(), s.connections.Load(), s.messages.Load(), measureFootprint(s.n))
+			s.n.T.Logf("%4.0f s: %d visits, %d messages, %+v", time.Since(began).Seconds(), s.connections.Load(), s.messages.Load(), measureFootprint(s.n))
 		case <-ended:
 			s.finish()
 			return
@@ -87,23 +87,23 @@ type footprint struct {
 	RSS, Heap, Goroutines, Sockets, Keys, Connections int
 }
 
-func measureFootprint(n *node) footprint {
-	n.t.Helper()
-	doHTTP(n.t, "GET", n.opsURL("/debug/pprof/heap?gc=1"), "")
-	number := func(kind, name string) int { return int(n.stat(kind)[name].(float64)) }
+func measureFootprint(n *Node) footprint {
+	n.T.Helper()
+	DoHTTP(n.T, "GET", n.OpsURL("/debug/pprof/heap?gc=1"), "")
+	number := func(kind, name string) int { return int(n.Stat(kind)[name].(float64)) }
 	return footprint{
-		RSS: n.residentMemory(), Heap: number("memory", "heap_alloc"), Goroutines: number("golang", "goroutine_num"),
+		RSS: n.ResidentMemory(), Heap: number("memory", "heap_alloc"), Goroutines: number("golang", "goroutine_num"),
 		Sockets: socketCount(n), Keys: number("channel", "current"), Connections: number("connection", "current"),
 	}
 }
 
 // socketCount returns how many descriptors of the process are sockets.
-func socketCount(n *node) (count int) {
-	n.t.Helper()
-	dir := fmt.Sprintf("/proc/%d/fd", n.cmd.Process.Pid)
+func socketCount(n *Node) (count int) {
+	n.T.Helper()
+	dir := fmt.Sprintf("/proc/%d/fd", n.Cmd.Process.Pid)
 	files, err := os.ReadDir(dir)
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
 	for _, f := range files {
 		if to, _ := os.Readlink(dir + "/" + f.Name()); strings.HasPrefix(to, "socket:") {
@@ -124,20 +124,20 @@ const maxGarbageBytes = 4 << 20
 // expectFootprint waits until n uses hardly more resources than before. The counts may exceed the
 // earlier ones only by the test's own requests, and the memory mainly by the store's caches. After
 // many connections, even a leak of a few bytes per connection shows in the heap.
-func expectFootprint(n *node, before footprint) {
-	n.t.Helper()
+func expectFootprint(n *Node, before footprint) {
+	n.T.Helper()
 	most := footprint{
 		RSS: before.RSS + before.RSS/10 + maxCacheBytes + maxGarbageBytes, Heap: before.Heap + before.Heap/10 + maxGarbageBytes,
 		Goroutines: before.Goroutines + 3, Sockets: before.Sockets + 1, Keys: 0, Connections: before.Connections + 1,
 	}
 	var now footprint
-	for deadline := time.Now().Add(waitTimeout); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(WaitTimeout); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		if now = measureFootprint(n); now.within(most) {
-			n.t.Logf("when all had left: %+v", now)
+			n.T.Logf("when all had left: %+v", now)
 			return
 		}
 	}
-	n.t.Errorf("when all had left, the node took %+v; after the first %+v, want at most %+v", now, before, most)
+	n.T.Errorf("when all had left, the node took %+v; after the first %+v, want at most %+v", now, before, most)
 }
 
 func (f footprint) within(most footprint) bool {

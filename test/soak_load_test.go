@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// sleepContext waits for d, or the end of ctx.
-func sleepContext(ctx context.Context, d time.Duration) {
+// SleepContext waits for d, or the end of ctx.
+func SleepContext(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(d):
@@ -22,14 +22,14 @@ func sleepContext(ctx context.Context, d time.Duration) {
 // publish pushes for a while over one persistent connection. It is publisher number self in a group
 // of size of, and pushes only to its own share of the keys.
 func (s *soak) publish(ctx context.Context, self, of int) error {
-	client := &http.Client{Transport: new(http.Transport), Timeout: waitTimeout}
+	client := &http.Client{Transport: new(http.Transport), Timeout: WaitTimeout}
 	defer client.CloseIdleConnections()
 	for range 1 + rand.IntN(200) {
 		i := rand.IntN(len(s.clients)/of)*of + self
 		if err := s.push(client, s.clients[i].key, "3600"); err != nil {
 			return err
 		}
-		if sleepContext(ctx, time.Duration(rand.IntN(5))*time.Millisecond); ctx.Err() != nil {
+		if SleepContext(ctx, time.Duration(rand.IntN(5))*time.Millisecond); ctx.Err() != nil {
 			break
 		}
 	}
@@ -40,7 +40,7 @@ func (s *soak) publish(ctx context.Context, self, of int) error {
 func (s *soak) push(client *http.Client, key, expire string) error {
 	number := s.pushed[key].Load() + 1
 	status, err := s.pushNumber(client, key, expire, number)
-	for deadline := time.Now().Add(waitTimeout); isRetryable(status) && time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(WaitTimeout); isRetryable(status) && time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 		// The retry uses the same idempotency key.
 		status, err = s.pushNumber(client, key, expire, number)
 	}
@@ -59,7 +59,7 @@ func isRetryable(status int) bool {
 // pushNumber makes one attempt to push a number to key. A stored push has the number as its
 // idempotency key.
 func (s *soak) pushNumber(client *http.Client, key, expire string, number int64) (status int, err error) {
-	req, err := http.NewRequest(http.MethodPost, s.n.adminURL("/v1/push/"+key+"?expire="+expire), strings.NewReader(fmt.Sprint(number)))
+	req, err := http.NewRequest(http.MethodPost, s.n.AdminURL("/v1/push/"+key+"?expire="+expire), strings.NewReader(fmt.Sprint(number)))
 	if err != nil {
 		return 0, err
 	}
@@ -80,9 +80,9 @@ func (s *soak) pushNumber(client *http.Client, key, expire string, number int64)
 
 // broadcast pushes unstored messages to the key broadcastKey until ctx ends.
 func (s *soak) broadcast(ctx context.Context) error {
-	client := &http.Client{Transport: new(http.Transport), Timeout: waitTimeout}
+	client := &http.Client{Transport: new(http.Transport), Timeout: WaitTimeout}
 	defer client.CloseIdleConnections()
-	for ; ctx.Err() == nil; sleepContext(ctx, 20*time.Millisecond) {
+	for ; ctx.Err() == nil; SleepContext(ctx, 20*time.Millisecond) {
 		if err := s.push(client, broadcastKey, "0"); err != nil {
 			return err
 		}
@@ -93,8 +93,8 @@ func (s *soak) broadcast(ctx context.Context) error {
 // flood pushes large messages to the key floodKey, more than the socket buffers of the clients in
 // stare can hold.
 func (s *soak) flood(ctx context.Context) error {
-	for large := strings.Repeat("x", 512<<10); ctx.Err() == nil; sleepContext(ctx, 100*time.Millisecond) {
-		if err := s.n.tryPush(floodKey, large, "?expire=0"); err != nil {
+	for large := strings.Repeat("x", 512<<10); ctx.Err() == nil; SleepContext(ctx, 100*time.Millisecond) {
+		if err := s.n.TryPush(floodKey, large, "?expire=0"); err != nil {
 			return err
 		}
 	}
@@ -107,7 +107,7 @@ func (s *soak) kick(ctx context.Context) error {
 	if rand.IntN(20) > 0 {
 		key = s.clients[rand.IntN(len(s.clients))].key
 	}
-	req, err := http.NewRequest(http.MethodDelete, s.n.adminURL("/v1/keys/"+key+"/connections"), nil)
+	req, err := http.NewRequest(http.MethodDelete, s.n.AdminURL("/v1/keys/"+key+"/connections"), nil)
 	if err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (s *soak) kick(ctx context.Context) error {
 		return err
 	}
 	defer resp.Body.Close()
-	sleepContext(ctx, 50*time.Millisecond)
+	SleepContext(ctx, 50*time.Millisecond)
 	if resp.StatusCode != http.StatusOK {
 		return fmt.Errorf("kick %s: %s", key, resp.Status)
 	}
@@ -125,25 +125,25 @@ func (s *soak) kick(ctx context.Context) error {
 
 // subscribeAndStall subscribes to the flooded key and reads nothing for a few seconds.
 func (s *soak) subscribeAndStall(ctx context.Context) error {
-	c, err := net.DialTimeout("tcp", s.n.public[0], waitTimeout)
+	c, err := net.DialTimeout("tcp", s.n.Public[0], WaitTimeout)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
 	c.(*net.TCPConn).SetReadBuffer(4 << 10)
-	io.WriteString(c, encodeCommand("sub", floodKey, "60", "", "1"))
-	sleepContext(ctx, time.Duration(2000+rand.IntN(3000))*time.Millisecond)
+	io.WriteString(c, EncodeCommand("sub", floodKey, "60", "", "1"))
+	SleepContext(ctx, time.Duration(2000+rand.IntN(3000))*time.Millisecond)
 	return nil
 }
 
 // sendGarbage opens a connection and sends an invalid, incomplete or unrelated request.
 func (s *soak) sendGarbage(ctx context.Context) error {
-	c, err := net.DialTimeout("tcp", s.n.public[0], waitTimeout)
+	c, err := net.DialTimeout("tcp", s.n.Public[0], WaitTimeout)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	output := []string{"", "\x00\xff", "*3\r\n$3\r\nsub\r\n$9\r\nk", "GET / HTTP/1.1\r\n", timeRequest, encodeCommand("sub", "k", "1"), wsHandshake("k", "")[:60]}
+	output := []string{"", "\x00\xff", "*3\r\n$3\r\nsub\r\n$9\r\nk", "GET / HTTP/1.1\r\n", TimeRequest, EncodeCommand("sub", "k", "1"), WSHandshake("k", "")[:60]}
 	io.WriteString(c, output[rand.IntN(len(output))])
 	c.SetReadDeadline(time.Now().Add(time.Duration(rand.IntN(200)) * time.Millisecond))
 	io.Copy(io.Discard, c)

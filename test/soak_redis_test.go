@@ -22,12 +22,12 @@ func (s *soak) newRedisClient(ctx context.Context) (*redis.Client, func()) {
 	var conn atomic.Pointer[net.TCPConn] // go-redis dials on a goroutine of its own
 	var dialled atomic.Bool
 	c := redis.NewClient(&redis.Options{
-		Addr: s.n.public[0], PoolSize: 1, MaxRetries: -1, Protocol: 2 + rand.IntN(2), ReadTimeout: waitTimeout, ContextTimeoutEnabled: true, DisableIdentity: rand.IntN(2) == 0,
+		Addr: s.n.Public[0], PoolSize: 1, MaxRetries: -1, Protocol: 2 + rand.IntN(2), ReadTimeout: WaitTimeout, ContextTimeoutEnabled: true, DisableIdentity: rand.IntN(2) == 0,
 		Dialer: func(_ context.Context, network, addr string) (net.Conn, error) {
 			if dialled.Swap(true) {
 				return nil, io.EOF
 			}
-			made, err := net.DialTimeout(network, addr, waitTimeout)
+			made, err := net.DialTimeout(network, addr, WaitTimeout)
 			if err == nil {
 				conn.Store(made.(*net.TCPConn))
 			}
@@ -50,7 +50,7 @@ func (s *soak) readStream(ctx context.Context, d *soakClient, last int64) error 
 	defer leave()
 	s.connections.Add(1)
 	for d.lastNumber < last {
-		streams, err := c.XRead(ctx, &redis.XReadArgs{Streams: []string{d.key, message.FormatID(d.lastID)}, Count: int64(rand.IntN(50)), Block: waitTimeout}).Result()
+		streams, err := c.XRead(ctx, &redis.XReadArgs{Streams: []string{d.key, message.FormatID(d.lastID)}, Count: int64(rand.IntN(50)), Block: WaitTimeout}).Result()
 		if err != nil {
 			return replyError(ctx, err)
 		}
@@ -92,7 +92,7 @@ func (s *soak) readGroup(ctx context.Context, d *soakClient, last int64) error {
 		return replyError(ctx, err)
 	}
 	for from := "0"; d.lastNumber < last; {
-		streams, err := c.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "g", Consumer: "c", Streams: []string{d.key, from}, Count: 20, Block: waitTimeout}).Result()
+		streams, err := c.XReadGroup(ctx, &redis.XReadGroupArgs{Group: "g", Consumer: "c", Streams: []string{d.key, from}, Count: 20, Block: WaitTimeout}).Result()
 		if err != nil {
 			return replyError(ctx, err)
 		}

@@ -21,7 +21,7 @@ import (
 // soak is a load of clients that repeatedly connect to a node and disconnect. The messages of each
 // key are numbered from 1, so every client can detect missing ones.
 type soak struct {
-	n        *node
+	n        *Node
 	clients  []*soakClient
 	maxPause time.Duration            // the longest pause of a participant between two actions
 	pushed   map[string]*atomic.Int64 // by key: the last number that was pushed
@@ -49,7 +49,7 @@ type soakClient struct {
 	got map[int64]bool
 }
 
-func newSoak(n *node, clients int) *soak {
+func newSoak(n *Node, clients int) *soak {
 	s := &soak{n: n, pushed: map[string]*atomic.Int64{broadcastKey: new(atomic.Int64)}}
 	for i := range clients / 2 {
 		d := &soakClient{key: fmt.Sprint("device", i)}
@@ -69,7 +69,7 @@ func (s *soak) start(ctx context.Context) (ended chan struct{}) {
 		all.Go(func() {
 			for ctx.Err() == nil {
 				s.recordError(f(ctx))
-				sleepContext(ctx, time.Duration(rand.Float64()*float64(s.maxPause)))
+				SleepContext(ctx, time.Duration(rand.Float64()*float64(s.maxPause)))
 			}
 		})
 	}
@@ -120,7 +120,7 @@ func (s *soak) check(t *testing.T) {
 // finish makes every client read its remaining messages. The pushes must have stopped.
 func (s *soak) finish() {
 	for _, d := range s.clients {
-		ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
 		last := s.pushed[d.key].Load()
 		s.recordError(s.readUpTo(ctx, d, last))
 		cancel()
@@ -173,7 +173,7 @@ func (s *soak) checkMessage(d *soakClient, text string) error {
 	if text == "+h\r\n" {
 		return nil
 	}
-	var m subscriberMessage
+	var m SubscriberMessage
 	if err := json.Unmarshal([]byte(text), &m); err != nil {
 		return fmt.Errorf("%s was told %.60q", d.key, text)
 	}
@@ -196,7 +196,7 @@ type soakConn struct {
 // open subscribes to the key of d, randomly over RESP or WebSocket. A client with its own key
 // resumes after its last message ID.
 func (s *soak) open(d *soakClient) (*soakConn, error) {
-	c, err := net.DialTimeout("tcp", s.n.public[0], waitTimeout)
+	c, err := net.DialTimeout("tcp", s.n.Public[0], WaitTimeout)
 	if err != nil {
 		return nil, err
 	}
@@ -204,18 +204,18 @@ func (s *soak) open(d *soakClient) (*soakConn, error) {
 	resume := d.key != broadcastKey
 	switch id := strconv.FormatInt(d.lastID, 10); {
 	case r.ws && resume:
-		io.WriteString(c, wsHandshake(d.key, "&ver=1&mid="+id))
+		io.WriteString(c, WSHandshake(d.key, "&ver=1&mid="+id))
 	case r.ws:
-		io.WriteString(c, wsHandshake(d.key, "&ver=1"))
+		io.WriteString(c, WSHandshake(d.key, "&ver=1"))
 	case resume:
-		io.WriteString(c, encodeCommand("sub", d.key, "60", "", "1", id))
+		io.WriteString(c, EncodeCommand("sub", d.key, "60", "", "1", id))
 	default:
-		io.WriteString(c, encodeCommand("sub", d.key, "60", "", "1"))
+		io.WriteString(c, EncodeCommand("sub", d.key, "60", "", "1"))
 	}
 	if !r.ws {
 		return r, nil
 	}
-	r.SetReadDeadline(time.Now().Add(waitTimeout))
+	r.SetReadDeadline(time.Now().Add(WaitTimeout))
 	if resp, err := http.ReadResponse(r.r, nil); err != nil || resp.StatusCode != http.StatusSwitchingProtocols {
 		return nil, errors.Join(fmt.Errorf("handshake for %s: %v", d.key, resp), err, c.Close())
 	}
@@ -244,7 +244,7 @@ func (r *soakConn) frame() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if head[0] != finBit|opText || head[1] > 125 {
+	if head[0] != FinBit|OpText || head[1] > 125 {
 		return "", io.EOF
 	}
 	return r.bytes(int(head[1]), 0)
@@ -266,7 +266,7 @@ func (r *soakConn) disconnect() {
 		r.CloseWrite()
 	case 2:
 		if r.ws {
-			io.WriteString(r, closeFrame(1000, ""))
+			io.WriteString(r, CloseFrame(1000, ""))
 		}
 	}
 	r.Close()

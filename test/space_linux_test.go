@@ -16,13 +16,13 @@ func TestDeletingMessagesFreesFullDisk(t *testing.T) {
 	t.Parallel()
 	// With a reserve below 64 MiB, the store can fill the disk completely, and then cannot delete.
 	const size, free, message, keep = 232, 64, 100_000, 3 // one in every keep keys is kept
-	dir := mountSmallDisk(t, size)
-	n := startNodeIn(t, dir, "--min-free-bytes", fmt.Sprint(free<<20))
+	dir := MountSmallDisk(t, size)
+	n := StartNodeIn(t, dir, "--min-free-bytes", fmt.Sprint(free<<20))
 	payload := make([]byte, message) // filled with random bytes, which do not compress
 	random := rand.NewChaCha8([32]byte{})
 	push := func(key int) int {
 		random.Read(payload)
-		return doHTTP(t, "POST", n.adminURL(fmt.Sprintf("/v1/push/k%d?expire=3600", key)), string(payload), "Content-Type", "application/octet-stream").status
+		return DoHTTP(t, "POST", n.AdminURL(fmt.Sprintf("/v1/push/k%d?expire=3600", key)), string(payload), "Content-Type", "application/octet-stream").Status
 	}
 	keys := 0
 	for ; push(keys) == http.StatusOK; keys++ {
@@ -37,15 +37,15 @@ func TestDeletingMessagesFreesFullDisk(t *testing.T) {
 			continue
 		}
 		// Deletes fail while the store is recovering.
-		eventually(t, "a message is deleted", func() bool {
-			return doHTTP(t, "DELETE", n.adminURL(fmt.Sprintf("/v1/keys/k%d/messages", key)), "").status == http.StatusOK
+		Eventually(t, "a message is deleted", func() bool {
+			return DoHTTP(t, "DELETE", n.AdminURL(fmt.Sprintf("/v1/keys/k%d/messages", key)), "").Status == http.StatusOK
 		})
 	}
-	eventually(t, "a push is stored again", func() bool { return push(0) == http.StatusOK })
-	eventually(t, "the files are at most twice as large as what is left", func() bool { return totalFileSize(t, dir) <= int64(2*(kept+1)*message) })
+	Eventually(t, "a push is stored again", func() bool { return push(0) == http.StatusOK })
+	Eventually(t, "the files are at most twice as large as what is left", func() bool { return totalFileSize(t, dir) <= int64(2*(kept+1)*message) })
 	for key := 0; key < keys; key += keep {
-		if a := doHTTP(t, "GET", n.adminURL(fmt.Sprintf("/v1/keys/k%d/messages", key)), ""); a.status != http.StatusOK || len(a.body) < message {
-			t.Fatalf("a message that was kept: %d, %d bytes", a.status, len(a.body))
+		if a := DoHTTP(t, "GET", n.AdminURL(fmt.Sprintf("/v1/keys/k%d/messages", key)), ""); a.Status != http.StatusOK || len(a.Body) < message {
+			t.Fatalf("a message that was kept: %d, %d bytes", a.Status, len(a.Body))
 		}
 	}
 }
@@ -56,25 +56,25 @@ func TestLowerLimitFreesAFullDisk(t *testing.T) {
 	t.Parallel()
 	const size, free, message = 200, 128, 100_000
 	config := filepath.Join(t.TempDir(), "gopush.toml")
-	writeFile(t, config, nil)
-	n := startNodeIn(t, mountSmallDisk(t, size), "--config", config, "--log-level", "debug", "--min-free-bytes", fmt.Sprint(free<<20))
+	WriteFile(t, config, nil)
+	n := StartNodeIn(t, MountSmallDisk(t, size), "--config", config, "--log-level", "debug", "--min-free-bytes", fmt.Sprint(free<<20))
 	payload := make([]byte, message)
 	random := rand.NewChaCha8([32]byte{})
 	push := func(key int) int {
 		random.Read(payload)
-		return doHTTP(t, "POST", n.adminURL(fmt.Sprintf("/v1/push/k%d", key)), string(payload), "Content-Type", "application/octet-stream").status
+		return DoHTTP(t, "POST", n.AdminURL(fmt.Sprintf("/v1/push/k%d", key)), string(payload), "Content-Type", "application/octet-stream").Status
 	}
 	push(0)
-	eventually(t, "the store has looked for what to remove from what it had at the start", func() bool { return strings.Contains(n.stderr.String(), "store looked for removed messages") })
+	Eventually(t, "the store has looked for what to remove from what it had at the start", func() bool { return strings.Contains(n.Stderr.String(), "store looked for removed messages") })
 	for i := 0; push(i%10) == http.StatusOK; i++ {
 		if i > size<<20/message {
 			t.Fatalf("%d messages of %d bytes were stored on a disk of %d MiB", i, message, size)
 		}
 	}
-	writeFile(t, config, []byte("max_stored_per_key = 5"))
-	n.reload(`msg="configuration reloaded"`)
-	eventually(t, "a push to a new key is stored", func() bool { return push(10) == http.StatusOK })
-	n.expectInfo("k1", 5, 0)
+	WriteFile(t, config, []byte("max_stored_per_key = 5"))
+	n.Reload(`msg="configuration reloaded"`)
+	Eventually(t, "a push to a new key is stored", func() bool { return push(10) == http.StatusOK })
+	n.ExpectInfo("k1", 5, 0)
 }
 
 // totalFileSize returns the total size of the files in dir, in bytes.

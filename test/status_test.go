@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// statusResponse is the response of GET /v1/status.
-type statusResponse struct {
+// StatusResponse is the response of GET /v1/status.
+type StatusResponse struct {
 	State    string
 	Problems []struct {
 		Code, Level, Node, Text, Do string
@@ -32,17 +32,17 @@ type statusResponse struct {
 	Missing []string
 }
 
-func (n *node) status() (s statusResponse) {
-	n.t.Helper()
-	a := doHTTP(n.t, "GET", n.adminURL("/v1/status"), "")
-	if err := json.Unmarshal([]byte(a.body), &s); a.status != http.StatusOK || err != nil {
-		n.t.Fatalf("GET /v1/status answers %d %s", a.status, a.body)
+func (n *Node) Status() (s StatusResponse) {
+	n.T.Helper()
+	a := DoHTTP(n.T, "GET", n.AdminURL("/v1/status"), "")
+	if err := json.Unmarshal([]byte(a.Body), &s); a.Status != http.StatusOK || err != nil {
+		n.T.Fatalf("GET /v1/status answers %d %s", a.Status, a.Body)
 	}
 	return s
 }
 
 // String returns a summary in the form "STATE, CODE of NODE, …; NODE STATE; …".
-func (s statusResponse) String() string {
+func (s StatusResponse) String() string {
 	text := s.State
 	for _, p := range s.Problems {
 		text += fmt.Sprintf(", %s of %q", p.Code, p.Node)
@@ -53,28 +53,28 @@ func (s statusResponse) String() string {
 	return text
 }
 
-// expectStatus waits until the summary of the status that n reports is want.
-func (n *node) expectStatus(want string) (s statusResponse) {
-	n.t.Helper()
-	if !poll(func() bool { s = n.status(); return s.String() == want }) {
-		n.t.Fatalf("the status is %+v, want %s", s, want)
+// ExpectStatus waits until the summary of the status that n reports is want.
+func (n *Node) ExpectStatus(want string) (s StatusResponse) {
+	n.T.Helper()
+	if !Poll(func() bool { s = n.Status(); return s.String() == want }) {
+		n.T.Fatalf("the status is %+v, want %s", s, want)
 	}
 	return s
 }
 
-// expectProblems waits until the nodes have these problems, the most important first.
-func (n *node) expectProblems(want ...string) {
-	n.t.Helper()
-	var s statusResponse
-	if !poll(func() bool {
-		s = n.status()
+// ExpectProblems waits until the nodes have these problems, the most important first.
+func (n *Node) ExpectProblems(want ...string) {
+	n.T.Helper()
+	var s StatusResponse
+	if !Poll(func() bool {
+		s = n.Status()
 		var codes []string
 		for _, p := range s.Problems {
 			codes = append(codes, p.Code)
 		}
 		return slices.Equal(codes, want)
 	}) {
-		n.t.Errorf("the problems are %+v, want %q", s.Problems, want)
+		n.T.Errorf("the problems are %+v, want %q", s.Problems, want)
 	}
 }
 
@@ -82,25 +82,25 @@ func (n *node) expectProblems(want ...string) {
 // are [] and not null.
 func TestStatusOfANode(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--node", "n1")
-	eventually(t, "nobody is connected but this test", func() bool { return n.expectStatus("working; n1 serving").Nodes[0].Connections == 0 })
-	p := n.subscribe("k", "", "1", "0")
-	var s statusResponse
-	eventually(t, "deliveries are measured", func() bool {
-		n.push("k", `"x"`, "")
-		p.readMessage()
-		s = n.expectStatus("working; n1 serving")
+	n := StartNode(t, "--node", "n1")
+	Eventually(t, "nobody is connected but this test", func() bool { return n.ExpectStatus("working; n1 serving").Nodes[0].Connections == 0 })
+	p := n.Subscribe("k", "", "1", "0")
+	var s StatusResponse
+	Eventually(t, "deliveries are measured", func() bool {
+		n.Push("k", `"x"`, "")
+		p.ReadMessage()
+		s = n.ExpectStatus("working; n1 serving")
 		return s.Nodes[0].P99 != nil && s.Nodes[0].Deliveries > 0 && s.Nodes[0].Pushes > 0
 	})
 	got := s.Nodes[0]
-	if *got.P50 <= 0 || *got.P99 < *got.P50 || *got.P99 > 20_000 || got.Connections < 1 || got.MemoryBytes < 1<<20 || got.Share != 1 || got.Address != n.admin[0] {
+	if *got.P50 <= 0 || *got.P99 < *got.P50 || *got.P99 > 20_000 || got.Connections < 1 || got.MemoryBytes < 1<<20 || got.Share != 1 || got.Address != n.Admin[0] {
 		t.Errorf("the node is %+v", got)
 	}
 	if len(s.Needs) != 1 || s.Needs[0].Name != "disk" || s.Needs[0].State != "working" || !strings.HasSuffix(s.Needs[0].Text, " free") {
 		t.Errorf("it needs %+v, want a disk that works", s.Needs)
 	}
-	if a := doHTTP(t, "GET", n.adminURL("/v1/status"), ""); !strings.Contains(a.body, `"problems":[]`) || !strings.Contains(a.body, `"missing":[]`) {
-		t.Errorf("empty lists are missing in %s", a.body)
+	if a := DoHTTP(t, "GET", n.AdminURL("/v1/status"), ""); !strings.Contains(a.Body, `"problems":[]`) || !strings.Contains(a.Body, `"missing":[]`) {
+		t.Errorf("empty lists are missing in %s", a.Body)
 	}
 }
 
@@ -108,14 +108,14 @@ func TestStatusOfANode(t *testing.T) {
 func TestStatusReportsFailedReload(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
-	writeFile(t, file, []byte(`log_level = "info"`))
-	n := startNode(t, "--node", "n1", "--config", file)
-	n.expectStatus("working; n1 serving")
+	WriteFile(t, file, []byte(`log_level = "info"`))
+	n := StartNode(t, "--node", "n1", "--config", file)
+	n.ExpectStatus("working; n1 serving")
 
 	began := time.Now().Truncate(time.Second)
-	writeFile(t, file, []byte(`log_level = "loud"`))
-	n.reload(`msg="configuration not reloaded; the old one stays"`)
-	s := n.expectStatus(`working, reload_failed of "n1"; n1 serving`)
+	WriteFile(t, file, []byte(`log_level = "loud"`))
+	n.Reload(`msg="configuration not reloaded; the old one stays"`)
+	s := n.ExpectStatus(`working, reload_failed of "n1"; n1 serving`)
 	p := s.Problems[0]
 	if p.Level != "warning" || !strings.Contains(p.Text, "loud") || !strings.Contains(p.Do, "gopush check-config") {
 		t.Errorf("the problem is %+v", p)
@@ -123,13 +123,13 @@ func TestStatusReportsFailedReload(t *testing.T) {
 	if p.Since.Before(began) || p.Since.After(time.Now()) {
 		t.Errorf("it began at %v, want between %v and now", p.Since, began)
 	}
-	if again := n.status().Problems[0].Since; !again.Equal(p.Since) {
+	if again := n.Status().Problems[0].Since; !again.Equal(p.Since) {
 		t.Errorf("it began at %v, and later at %v", p.Since, again)
 	}
 
-	writeFile(t, file, []byte(`log_level = "info"`))
-	n.reload(`msg="configuration reloaded"`)
-	n.expectStatus("working; n1 serving")
+	WriteFile(t, file, []byte(`log_level = "info"`))
+	n.Reload(`msg="configuration reloaded"`)
+	n.ExpectStatus("working; n1 serving")
 }
 
 // chartsResponse is the response of GET /v1/stats.
@@ -141,11 +141,11 @@ type chartsResponse struct {
 	Missing                                   []string
 }
 
-func readCharts(n *node, minutes int) (c chartsResponse) {
-	n.t.Helper()
-	a := doHTTP(n.t, "GET", n.adminURL(fmt.Sprintf("/v1/stats?minutes=%d", minutes)), "")
-	if err := json.Unmarshal([]byte(a.body), &c); a.status != http.StatusOK || err != nil {
-		n.t.Fatalf("GET /v1/stats answers %d %s", a.status, a.body)
+func readCharts(n *Node, minutes int) (c chartsResponse) {
+	n.T.Helper()
+	a := DoHTTP(n.T, "GET", n.AdminURL(fmt.Sprintf("/v1/stats?minutes=%d", minutes)), "")
+	if err := json.Unmarshal([]byte(a.Body), &c); a.Status != http.StatusOK || err != nil {
+		n.T.Fatalf("GET /v1/stats answers %d %s", a.Status, a.Body)
 	}
 	return c
 }
@@ -153,13 +153,13 @@ func readCharts(n *node, minutes int) (c chartsResponse) {
 // The history contains the node's activity, and null for the time before the node started.
 func TestStatsRecordActivity(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	p := n.subscribe("k", "", "1", "0")
-	n.subscribe("gone").Close()
-	n.expectClosed("peer_closed", 1)
+	n := StartNode(t)
+	p := n.Subscribe("k", "", "1", "0")
+	n.Subscribe("gone").Close()
+	n.ExpectClosed("peer_closed", 1)
 	for range 20 {
-		n.push("k", `"x"`, "")
-		p.readMessage()
+		n.Push("k", `"x"`, "")
+		p.ReadMessage()
 	}
 	var c chartsResponse
 	known := func(list []*float64) (sum float64) {
@@ -170,7 +170,7 @@ func TestStatsRecordActivity(t *testing.T) {
 		}
 		return sum
 	}
-	eventually(t, "the pushes are in the history", func() bool {
+	Eventually(t, "the pushes are in the history", func() bool {
 		c = readCharts(n, 5)
 		// The sum can exceed 20 if the first step was shorter than the others.
 		return known(c.Pushes) > 19
@@ -187,8 +187,8 @@ func TestStatsRecordActivity(t *testing.T) {
 	if day := readCharts(n, 1440); len(day.Pushes) != 1440 || day.Step != 60 {
 		t.Errorf("a day has %d steps of %d s", len(day.Pushes), day.Step)
 	}
-	if a := doHTTP(t, "GET", n.adminURL("/v1/stats?minutes=0"), ""); a.status != http.StatusBadRequest {
-		t.Errorf("no minutes are answered %d %s", a.status, a.body)
+	if a := DoHTTP(t, "GET", n.AdminURL("/v1/stats?minutes=0"), ""); a.Status != http.StatusBadRequest {
+		t.Errorf("no minutes are answered %d %s", a.Status, a.Body)
 	}
 }
 
@@ -196,10 +196,10 @@ func TestStatsRecordActivity(t *testing.T) {
 // the shutdown.
 func TestLiveValues(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	readers := make([]*bufio.Scanner, 3)
 	for i := range readers {
-		resp, err := http.Get(n.adminURL("/v1/stats/live"))
+		resp, err := http.Get(n.AdminURL("/v1/stats/live"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -228,7 +228,7 @@ func TestLiveValues(t *testing.T) {
 			t.Fatalf("the events ended: %v", r.Err())
 		}
 	}
-	if err := n.stop(); err != nil {
+	if err := n.Stop(); err != nil {
 		t.Errorf("the node ended with %v", err)
 	}
 	for _, r := range readers {
@@ -242,11 +242,11 @@ func TestLiveValues(t *testing.T) {
 // admitted.
 func TestLiveValuesAreLimited(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	const most = 100
 	var open []*http.Response
 	read := func() *http.Response {
-		resp, err := httpClient().Get(n.adminURL("/v1/stats/live"))
+		resp, err := HTTPClient().Get(n.AdminURL("/v1/stats/live"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -263,5 +263,5 @@ func TestLiveValuesAreLimited(t *testing.T) {
 		t.Errorf("reader %d is answered %d", most+1, got)
 	}
 	open[0].Body.Close()
-	eventually(t, "another one is let in", func() bool { return read().StatusCode == http.StatusOK })
+	Eventually(t, "another one is let in", func() bool { return read().StatusCode == http.StatusOK })
 }

@@ -25,10 +25,10 @@ func TestReconnectStormKeepsLatencyLow(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const clients, keys, missed = 2000, 40, 20
-	n := startNode(t, "--max-joining", "256", "--first-packet-timeout", waitTimeout.String())
+	n := StartNode(t, "--max-joining", "256", "--first-packet-timeout", WaitTimeout.String())
 	var want [keys][]int64
 	for key := range keys {
-		want[key] = n.pushLabeled("storm-"+strconv.Itoa(key), missed, strings.Repeat("x", 500))
+		want[key] = n.PushLabeled("storm-"+strconv.Itoa(key), missed, strings.Repeat("x", 500))
 	}
 	live := startLatencyProbe(n, 10)
 	beforeStorm := live.during(func() { time.Sleep(2 * time.Second) })
@@ -42,12 +42,12 @@ func TestReconnectStormKeepsLatencyLow(t *testing.T) {
 	live.stop()
 	for i, c := range got {
 		if !slices.Equal(c.IDs, want[c.Key]) {
-			t.Errorf("device %d came back with %d messages, %s; want %d; %v were late with their first packet, %v kicked", i, len(c.IDs), c.Err, missed, n.closedCount("first_packet_timeout"), n.closedCount("kicked"))
+			t.Errorf("device %d came back with %d messages, %s; want %d; %v were late with their first packet, %v kicked", i, len(c.IDs), c.Err, missed, n.ClosedCount("first_packet_timeout"), n.ClosedCount("kicked"))
 		}
 	}
 	t.Logf("%d devices came back at once and read %d messages in %.1f s; %v waited to join, %v were told to come back later; "+
 		"live messages took %v (median) and %v (99 %%) meanwhile, %v and %v before: %.1f and %.1f times as long",
-		clients, clients*missed, took.Seconds(), n.metricValue("gopush_accepts_paused_total"), n.closedCount("busy"),
+		clients, clients*missed, took.Seconds(), n.MetricValue("gopush_accepts_paused_total"), n.ClosedCount("busy"),
 		duringStorm.percentile(50), duringStorm.percentile(99), beforeStorm.percentile(50), beforeStorm.percentile(99), ratio(duringStorm.percentile(50), beforeStorm.percentile(50)), ratio(duringStorm.percentile(99), beforeStorm.percentile(99)))
 	// The node, the clients and other programs share the processors, so an absolute limit would be
 	// meaningless. Compare the latency with the duration of the storm instead.
@@ -58,13 +58,13 @@ func TestReconnectStormKeepsLatencyLow(t *testing.T) {
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(max(b, time.Microsecond)) }
 
-// pushLabeled stores count messages and returns their IDs.
-func (n *node) pushLabeled(key string, count int, text string) (ids []int64) {
-	n.t.Helper()
+// PushLabeled stores count messages and returns their IDs.
+func (n *Node) PushLabeled(key string, count int, text string) (ids []int64) {
+	n.T.Helper()
 	for i := range count {
-		id, err := n.tryPushID(key, strconv.Quote(fmt.Sprintf("%d %s", i, text)), "600")
+		id, err := n.TryPushID(key, strconv.Quote(fmt.Sprintf("%d %s", i, text)), "600")
 		if err != nil {
-			n.t.Fatal(err)
+			n.T.Fatal(err)
 		}
 		ids = append(ids, id)
 	}
@@ -84,24 +84,24 @@ const reconnectVariable = "GOPUSH_TEST_COMERS"
 
 // reconnectInChild starts a child process in which the given number of clients reconnect at once,
 // and returns their results.
-func reconnectInChild(n *node, clients, keys, count int) (got []reconnectResult) {
-	n.t.Helper()
+func reconnectInChild(n *Node, clients, keys, count int) (got []reconnectResult) {
+	n.T.Helper()
 	self, err := os.Executable()
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
 	// Thousands of clients need more time.
-	ctx, cancel := context.WithTimeout(n.t.Context(), 6*waitTimeout)
+	ctx, cancel := context.WithTimeout(n.T.Context(), 6*WaitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, self)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %d %d", reconnectVariable, n.public[0], clients, keys, count))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %d %d", reconnectVariable, n.Public[0], clients, keys, count))
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err == nil {
 		err = json.Unmarshal(out, &got)
 	}
 	if err != nil || len(got) != clients {
-		n.t.Fatalf("%d devices came back, %v", len(got), err)
+		n.T.Fatalf("%d devices came back, %v", len(got), err)
 	}
 	return got
 }
@@ -134,7 +134,7 @@ func reconnectMain(setting string) (exitCode int) {
 // resumeWithRetries subscribes after ID 0 and reads count messages. If the node rejects it with a
 // retry time, it waits and tries again.
 func resumeWithRetries(addr, key string, count int) (ids []int64, err error) {
-	for end := time.Now().Add(3 * waitTimeout); time.Now().Before(end); {
+	for end := time.Now().Add(3 * WaitTimeout); time.Now().Before(end); {
 		ids, err = resumeOnce(addr, key, count)
 		if err == nil || len(ids) > 0 {
 			return ids, err
@@ -149,13 +149,13 @@ func resumeWithRetries(addr, key string, count int) (ids []int64, err error) {
 }
 
 func resumeOnce(addr, key string, count int) (ids []int64, err error) {
-	c, err := net.DialTimeout("tcp", addr, 2*waitTimeout)
+	c, err := net.DialTimeout("tcp", addr, 2*WaitTimeout)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(2 * waitTimeout))
-	fmt.Fprint(c, encodeCommand("sub", key, "60", "", "1", "0"))
+	c.SetDeadline(time.Now().Add(2 * WaitTimeout))
+	fmt.Fprint(c, EncodeCommand("sub", key, "60", "", "1", "0"))
 	lines := bufio.NewReader(c)
 	if line, err := lines.ReadString('\n'); line != "+h\r\n" {
 		return nil, fmt.Errorf("told %s(%v)", line, err)
@@ -165,7 +165,7 @@ func resumeOnce(addr, key string, count int) (ids []int64, err error) {
 		if err != nil {
 			return ids, err
 		}
-		var m subscriberMessage
+		var m SubscriberMessage
 		if json.Unmarshal(line, &m) == nil && m.ID > 0 {
 			ids = append(ids, m.ID)
 		}
@@ -175,7 +175,7 @@ func resumeOnce(addr, key string, count int) (ids []int64, err error) {
 
 // latencyProbe is a group of subscribers that measure the latency of unstored messages.
 type latencyProbe struct {
-	n       *node
+	n       *Node
 	ended   chan struct{}
 	reading sync.WaitGroup
 
@@ -184,15 +184,15 @@ type latencyProbe struct {
 }
 
 // startLatencyProbe connects count subscribers and starts pushing to them 100 times per second.
-func startLatencyProbe(n *node, count int) *latencyProbe {
-	n.t.Helper()
+func startLatencyProbe(n *Node, count int) *latencyProbe {
+	n.T.Helper()
 	l := &latencyProbe{n: n, ended: make(chan struct{})}
 	for range count {
-		p := n.subscribe("live", "", "1")
+		p := n.Subscribe("live", "", "1")
 		p.SetDeadline(time.Time{})
 		l.reading.Go(func() {
 			for {
-				line, err := p.reader.ReadBytes('\n')
+				line, err := p.Reader.ReadBytes('\n')
 				if err != nil {
 					return
 				}
@@ -204,10 +204,10 @@ func startLatencyProbe(n *node, count int) *latencyProbe {
 				}
 			}
 		})
-		n.t.Cleanup(func() { p.Close() })
+		n.T.Cleanup(func() { p.Close() })
 	}
 	l.reading.Go(func() {
-		pusher := dial(n.t, n.admin[0])
+		pusher := Dial(n.T, n.Admin[0])
 		pusher.SetDeadline(time.Time{})
 		go drainReplies(pusher)
 		tick := time.NewTicker(10 * time.Millisecond)
@@ -218,7 +218,7 @@ func startLatencyProbe(n *node, count int) *latencyProbe {
 				pusher.Close()
 				return
 			case <-tick.C:
-				fmt.Fprint(pusher, encodeCommand("PUBLISH", "live", strconv.FormatInt(time.Now().UnixNano(), 10)))
+				fmt.Fprint(pusher, EncodeCommand("PUBLISH", "live", strconv.FormatInt(time.Now().UnixNano(), 10)))
 			}
 		}
 	})
@@ -226,9 +226,9 @@ func startLatencyProbe(n *node, count int) *latencyProbe {
 }
 
 // drainReplies reads until the connection is closed.
-func drainReplies(p *rawConn) {
+func drainReplies(p *RawConn) {
 	for {
-		if _, err := p.reader.Discard(1); err != nil {
+		if _, err := p.Reader.Discard(1); err != nil {
 			return
 		}
 	}
@@ -256,7 +256,7 @@ func (l *latencyProbe) during(f func()) latencies {
 	all := slices.Clone(l.samples)
 	slices.Sort(all)
 	if len(all) == 0 {
-		l.n.t.Error("no live message came")
+		l.n.T.Error("no live message came")
 	}
 	return all
 }

@@ -10,20 +10,20 @@ func TestReloadEndsStreamsOfAPIKeys(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	keys, reading := filepath.Join(dir, "keys"), filepath.Join(dir, "reading")
-	writeFile(t, keys, []byte("removed:secret-of-removed\nreduced:secret-of-reduced\nkept:secret-of-kept\n"))
-	writeFile(t, reading, nil)
-	n := startNode(t, "--api-keys-file", keys, "--api-keys-read-file", reading)
-	streams := map[string]*httpStream{}
+	WriteFile(t, keys, []byte("removed:secret-of-removed\nreduced:secret-of-reduced\nkept:secret-of-kept\n"))
+	WriteFile(t, reading, nil)
+	n := StartNode(t, "--api-keys-file", keys, "--api-keys-read-file", reading)
+	streams := map[string]*HTTPStream{}
 	for _, name := range []string{"removed", "reduced", "kept"} {
-		streams[name] = openStream(t, n.admin[0], "/v1/sub/k", "X-API-Key", "secret-of-"+name)
+		streams[name] = OpenStream(t, n.Admin[0], "/v1/sub/k", "X-API-Key", "secret-of-"+name)
 	}
-	writeFile(t, keys, []byte("kept:secret-of-kept\n"))
-	writeFile(t, reading, []byte("reduced:secret-of-reduced\n"))
-	n.reload(`msg="configuration reloaded"`)
+	WriteFile(t, keys, []byte("kept:secret-of-kept\n"))
+	WriteFile(t, reading, []byte("reduced:secret-of-reduced\n"))
+	n.Reload(`msg="configuration reloaded"`)
 	for _, name := range []string{"removed", "reduced"} {
-		streams[name].expectLine(`{"end":"kicked"}`)
-		streams[name].expectEnd()
+		streams[name].ExpectLine(`{"end":"kicked"}`)
+		streams[name].ExpectEnd()
 	}
-	n.push("k", `"later"`, "")
-	streams["kept"].expect("k", `"later"`)
+	n.Push("k", `"later"`, "")
+	streams["kept"].Expect("k", `"later"`)
 }

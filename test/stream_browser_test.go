@@ -25,11 +25,11 @@ func TestEventSourceResumesAfterDisconnects(t *testing.T) {
 
 func testEventSourceResumesAfterDisconnects(t *testing.T, b *browser, keys []string) {
 	const cuts, messages = 10, 300
-	n := startNode(t)
-	proxy := newFaultProxy(t, n.public[0])
+	n := StartNode(t)
+	proxy := NewFaultProxy(t, n.Public[0])
 	p := b.browse(t, serveEmptyPage(t).URL)
 	p.evaluate(`
-		var opened = 0, seen = {}, source = new EventSource(` + quoteJS("http://"+proxy.addr()+"/v1/sub?"+url.Values{"key": keys}.Encode()) + `);
+		var opened = 0, seen = {}, source = new EventSource(` + quoteJS("http://"+proxy.Addr()+"/v1/sub?"+url.Values{"key": keys}.Encode()) + `);
 		source.addEventListener("position", () => opened++);
 		source.addEventListener("gap", ({data}) => (seen.gaps ??= []).push(data));
 		source.onmessage = ({data}) => {
@@ -40,13 +40,13 @@ func testEventSourceResumesAfterDisconnects(t *testing.T, b *browser, keys []str
 
 	want := make(map[string][]string)
 	push := func(key, payload, query string) {
-		n.push(key, payload, query)
+		n.Push(key, payload, query)
 		want[key] = append(want[key], payload)
 	}
 	for i := range messages {
 		key := keys[i%len(keys)]
 		if i%(messages/cuts) == 0 {
-			proxy.drop()
+			proxy.Drop()
 		}
 		if i%(messages/cuts) != messages/cuts/2 {
 			push(key, fmt.Sprint(i), "")
@@ -72,17 +72,17 @@ func testEventSourceResumesAfterDisconnects(t *testing.T, b *browser, keys []str
 // message. The script waits for the event "open" only, as pages do.
 func TestEventSourceResumesBeforeItsFirstMessage(t *testing.T) {
 	test := func(t *testing.T, run func(script string) (expect func(...string))) {
-		n := startNode(t)
-		proxy := newFaultProxy(t, n.public[0])
-		expect := run(`const source = new EventSource("http://` + proxy.addr() + `/v1/sub/k");
+		n := StartNode(t)
+		proxy := NewFaultProxy(t, n.Public[0])
+		expect := run(`const source = new EventSource("http://` + proxy.Addr() + `/v1/sub/k");
 			source.onopen = () => { source.onopen = null; console.log("open"); };
 			source.onmessage = ({data}) => console.log(JSON.parse(data).msg);`)
 		expect("open")
-		proxy.cut()
-		n.push("k", "missed", "")
-		proxy.release()
-		eventually(t, "the client has reconnected", func() bool { return n.metricValue("gopush_subscriptions_total") >= 2 })
-		n.push("k", "new", "")
+		proxy.Cut()
+		n.Push("k", "missed", "")
+		proxy.Release()
+		Eventually(t, "the client has reconnected", func() bool { return n.MetricValue("gopush_subscriptions_total") >= 2 })
+		n.Push("k", "new", "")
 		expect("missed", "new")
 	}
 	forEachBrowser(t, func(t *testing.T, b *browser) {
@@ -99,8 +99,8 @@ func TestEventSourceResumesBeforeItsFirstMessage(t *testing.T) {
 		test(t, func(script string) func(...string) {
 			cmd := exec.Command(node, "--input-type=module", "-e", `import {EventSource} from "eventsource";`+script)
 			cmd.Dir = "clients/centrifuge"
-			setProcessGroup(cmd)
-			return startProcess(t, cmd).expect
+			SetProcessGroup(cmd)
+			return StartProcess(t, cmd).Expect
 		})
 	})
 }

@@ -13,29 +13,29 @@ import (
 	"time"
 )
 
-// httpStream is a response of GET /v1/sub that is read line by line.
-type httpStream struct {
+// HTTPStream is a response of GET /v1/sub that is read line by line.
+type HTTPStream struct {
 	t      *testing.T
-	header http.Header
-	lines  *bufio.Scanner
+	Header http.Header
+	Lines  *bufio.Scanner
 }
 
-// streamMessage is a line of a stream, or the data of an event.
-type streamMessage struct {
+// StreamMessage is a line of a stream, or the data of an event.
+type StreamMessage struct {
 	ID, Key, First, End string
 	Msg                 json.RawMessage
 	Gap                 bool
 }
 
-// openStream subscribes with a GET request for path at addr. headers lists alternating names and
+// OpenStream subscribes with a GET request for path at addr. headers lists alternating names and
 // values.
-func openStream(t *testing.T, addr, path string, headers ...string) *httpStream {
+func OpenStream(t *testing.T, addr, path string, headers ...string) *HTTPStream {
 	t.Helper()
-	return openStreamFor(t, waitTimeout, addr, path, headers...)
+	return OpenStreamFor(t, WaitTimeout, addr, path, headers...)
 }
 
-// openStreamFor is like openStream, but closes the stream after the given time.
-func openStreamFor(t *testing.T, timeout time.Duration, addr, path string, headers ...string) *httpStream {
+// OpenStreamFor is like OpenStream, but closes the stream after the given time.
+func OpenStreamFor(t *testing.T, timeout time.Duration, addr, path string, headers ...string) *HTTPStream {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+addr+path, nil)
 	if err != nil {
@@ -53,162 +53,162 @@ func openStreamFor(t *testing.T, timeout time.Duration, addr, path string, heade
 		text, _ := io.ReadAll(resp.Body)
 		t.Fatalf("GET %s: %s %s", path, resp.Status, text)
 	}
-	s := &httpStream{t: t, header: resp.Header, lines: bufio.NewScanner(resp.Body)}
-	s.lines.Buffer(nil, 4<<20)
+	s := &HTTPStream{t: t, Header: resp.Header, Lines: bufio.NewScanner(resp.Body)}
+	s.Lines.Buffer(nil, 4<<20)
 	time.AfterFunc(timeout, func() { resp.Body.Close() })
 	return s
 }
 
-// line returns the next line that is not empty.
-func (s *httpStream) line() string {
+// Line returns the next line that is not empty.
+func (s *HTTPStream) Line() string {
 	s.t.Helper()
-	for s.lines.Scan() {
-		if s.lines.Text() != "" {
-			return s.lines.Text()
+	for s.Lines.Scan() {
+		if s.Lines.Text() != "" {
+			return s.Lines.Text()
 		}
 	}
-	s.t.Fatalf("the stream has ended: %v", s.lines.Err())
+	s.t.Fatalf("the stream has ended: %v", s.Lines.Err())
 	return ""
 }
 
-func (s *httpStream) next() (m streamMessage) {
+func (s *HTTPStream) Next() (m StreamMessage) {
 	s.t.Helper()
-	s.read(s.line(), &m)
+	s.Read(s.Line(), &m)
 	return m
 }
 
-// read decodes the message in line into m.
-func (s *httpStream) read(line string, m *streamMessage) {
+// Read decodes the message in line into m.
+func (s *HTTPStream) Read(line string, m *StreamMessage) {
 	s.t.Helper()
 	if err := json.Unmarshal([]byte(strings.TrimPrefix(line, "data: ")), m); err != nil {
 		s.t.Fatalf("%q is no message: %v", line, err)
 	}
 }
 
-func (s *httpStream) expect(key, msg string) (id string) {
+func (s *HTTPStream) Expect(key, msg string) (id string) {
 	s.t.Helper()
-	m := s.next()
+	m := s.Next()
 	if m.Key != key || string(m.Msg) != msg {
 		s.t.Fatalf("got %+v with %s, want %s of key %q", m, m.Msg, msg, key)
 	}
 	return m.ID
 }
 
-func (s *httpStream) expectLine(want string) {
+func (s *HTTPStream) ExpectLine(want string) {
 	s.t.Helper()
-	if got := s.line(); got != want {
+	if got := s.Line(); got != want {
 		s.t.Fatalf("got %q, want %q", got, want)
 	}
 }
 
-// readStart reads the start of an event stream, which is the retry time and the position event. It
+// ReadStart reads the start of an event stream, which is the retry time and the position event. It
 // returns the ID of that event.
-func (s *httpStream) readStart() (id string) {
+func (s *HTTPStream) ReadStart() (id string) {
 	s.t.Helper()
-	if retry := s.line(); !strings.HasPrefix(retry, "retry: ") {
+	if retry := s.Line(); !strings.HasPrefix(retry, "retry: ") {
 		s.t.Fatalf("an event stream begins with %q, want when to connect again", retry)
 	}
-	id = strings.TrimPrefix(s.line(), "id: ")
-	s.expectLine("event: position")
-	s.expectLine(`data: {"position":"` + id + `"}`)
+	id = strings.TrimPrefix(s.Line(), "id: ")
+	s.ExpectLine("event: position")
+	s.ExpectLine(`data: {"position":"` + id + `"}`)
 	return id
 }
 
-func (s *httpStream) expectEnd() {
+func (s *HTTPStream) ExpectEnd() {
 	s.t.Helper()
-	if s.lines.Scan() && s.lines.Text() != "" {
-		s.t.Fatalf("got %q, want the end", s.lines.Text())
+	if s.Lines.Scan() && s.Lines.Text() != "" {
+		s.t.Fatalf("got %q, want the end", s.Lines.Text())
 	}
 }
 
 func TestStreamOfLines(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		n.push("k", `"before"`, "")
-		s := openStream(t, n.public[0], "/v1/sub/k")
-		if got := s.header.Get("Content-Type"); got != "application/x-ndjson" {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		n.Push("k", `"before"`, "")
+		s := OpenStream(t, n.Public[0], "/v1/sub/k")
+		if got := s.Header.Get("Content-Type"); got != "application/x-ndjson" {
 			t.Errorf("Content-Type is %q", got)
 		}
-		n.push("k", "{\n  \"a\": [1,\r\n 2]\n}", "")
-		first := s.expect("k", `{"a":[1,2]}`)
-		n.push("k", "text\nof two lines", "?expire=0")
-		s.expect("k", `"text\nof two lines"`)
-		n.push("k", `"last"`, "")
-		last := s.expect("k", `"last"`)
+		n.Push("k", "{\n  \"a\": [1,\r\n 2]\n}", "")
+		first := s.Expect("k", `{"a":[1,2]}`)
+		n.Push("k", "text\nof two lines", "?expire=0")
+		s.Expect("k", `"text\nof two lines"`)
+		n.Push("k", `"last"`, "")
+		last := s.Expect("k", `"last"`)
 
-		after := openStream(t, n.public[0], "/v1/sub/k?after="+first)
-		after.expect("k", `"last"`)
-		all := openStream(t, n.public[0], "/v1/sub?key=k&after=0")
-		all.expect("k", `"before"`)
-		all.expect("k", `{"a":[1,2]}`)
-		all.expect("k", `"last"`)
-		nothing := openStream(t, n.public[0], "/v1/sub/k?after="+last)
-		n.push("k", `"live"`, "?expire=0")
-		for _, s := range []*httpStream{s, after, all, nothing} {
-			s.expect("k", `"live"`)
+		after := OpenStream(t, n.Public[0], "/v1/sub/k?after="+first)
+		after.Expect("k", `"last"`)
+		all := OpenStream(t, n.Public[0], "/v1/sub?key=k&after=0")
+		all.Expect("k", `"before"`)
+		all.Expect("k", `{"a":[1,2]}`)
+		all.Expect("k", `"last"`)
+		nothing := OpenStream(t, n.Public[0], "/v1/sub/k?after="+last)
+		n.Push("k", `"live"`, "?expire=0")
+		for _, s := range []*HTTPStream{s, after, all, nothing} {
+			s.Expect("k", `"live"`)
 		}
 	})
 }
 
 func TestStreamOfEvents(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--max-stored-per-key", "3")
+	n := StartNode(t, "--max-stored-per-key", "3")
 	events := []string{"Accept", "text/event-stream"}
-	s := openStream(t, n.public[0], "/v1/sub/k", events...)
-	position := s.readStart()
+	s := OpenStream(t, n.Public[0], "/v1/sub/k", events...)
+	position := s.ReadStart()
 	for i := range 5 {
-		n.push("k", fmt.Sprint(i), "")
-		id := strings.TrimPrefix(s.line(), "id: ")
-		if got := s.expect("k", fmt.Sprint(i)); got != id {
+		n.Push("k", fmt.Sprint(i), "")
+		id := strings.TrimPrefix(s.Line(), "id: ")
+		if got := s.Expect("k", fmt.Sprint(i)); got != id {
 			t.Errorf("the event's id is %q, its message's %q", id, got)
 		}
 	}
-	s = openStream(t, n.public[0], "/v1/sub/k?after=0", append(events, "Last-Event-ID", position)...)
-	if got := s.readStart(); got != position {
+	s = OpenStream(t, n.Public[0], "/v1/sub/k?after=0", append(events, "Last-Event-ID", position)...)
+	if got := s.ReadStart(); got != position {
 		t.Errorf("the stream goes on at %q, want %q", got, position)
 	}
-	s.expectLine("event: gap")
-	if m := s.next(); !m.Gap || m.Key != "k" || m.First == "" {
+	s.ExpectLine("event: gap")
+	if m := s.Next(); !m.Gap || m.Key != "k" || m.First == "" {
 		t.Errorf("got %+v, want a gap", m)
 	}
 	for i := 2; i < 5; i++ {
-		s.line()
-		s.expect("k", fmt.Sprint(i))
+		s.Line()
+		s.Expect("k", fmt.Sprint(i))
 	}
-	n.push("k", "5", "")
-	middle := n.history("k", "").Messages[1]
-	doHTTP(t, "DELETE", n.adminURL("/v1/keys/k/messages?id="+middle.ID), "")
-	s = openStream(t, n.public[0], "/v1/sub/k?after="+n.history("k", "").Messages[0].ID, events...)
-	s.readStart()
-	s.expectLine("event: gap")
-	s.next()
-	s.line()
-	s.expect("k", "5")
-	n.deleteMessages("k")
-	s = openStream(t, n.public[0], "/v1/sub/k", append(events, "Last-Event-ID", position)...)
-	s.readStart()
-	s.expectLine("event: gap")
+	n.Push("k", "5", "")
+	middle := n.History("k", "").Messages[1]
+	DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/k/messages?id="+middle.ID), "")
+	s = OpenStream(t, n.Public[0], "/v1/sub/k?after="+n.History("k", "").Messages[0].ID, events...)
+	s.ReadStart()
+	s.ExpectLine("event: gap")
+	s.Next()
+	s.Line()
+	s.Expect("k", "5")
+	n.DeleteMessages("k")
+	s = OpenStream(t, n.Public[0], "/v1/sub/k", append(events, "Last-Event-ID", position)...)
+	s.ReadStart()
+	s.ExpectLine("event: gap")
 }
 
 // On a stream with several keys, the messages of each key are in order. A client that reconnects
 // with the ID of an event resumes exactly after that event.
 func TestStreamOfSeveralKeys(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	const path = "/v1/sub?key=a&key=b%2Fc&key=d"
-	s := openStream(t, n.public[0], path, "Accept", "text/event-stream")
-	id := s.readStart()
+	s := OpenStream(t, n.Public[0], path, "Accept", "text/event-stream")
+	id := s.ReadStart()
 	want := map[string]int{}
 	for i := range 300 {
 		key := []string{"a", "b%2Fc", "d"}[rand.IntN(3)]
-		n.push(key, fmt.Sprint(i), "")
+		n.Push(key, fmt.Sprint(i), "")
 		if rand.IntN(20) == 0 {
-			s = openStream(t, n.public[0], path, "Accept", "text/event-stream", "Last-Event-ID", id)
-			if got := s.readStart(); got != id {
+			s = OpenStream(t, n.Public[0], path, "Accept", "text/event-stream", "Last-Event-ID", id)
+			if got := s.ReadStart(); got != id {
 				t.Fatalf("the stream goes on at %q, want %q", got, id)
 			}
 		}
-		id = strings.TrimPrefix(s.line(), "id: ")
-		m := s.next()
+		id = strings.TrimPrefix(s.Line(), "id: ")
+		m := s.Next()
 		if string(m.Msg) != fmt.Sprint(i) {
 			t.Fatalf("got %s of %q, want %d", m.Msg, m.Key, i)
 		}
@@ -223,7 +223,7 @@ func TestStreamOfSeveralKeys(t *testing.T) {
 // of them receive new messages. Each message arrives once and in the order of its key.
 func TestFiftyKeysCatchUpTogether(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	const keys, stored, live = 50, 100, 400
 	payload := strings.Repeat("x", 1000)
 	var query strings.Builder
@@ -232,17 +232,17 @@ func TestFiftyKeysCatchUpTogether(t *testing.T) {
 		fmt.Fprintf(&query, "&key=k%d", k)
 		pushing.Go(func() {
 			for i := range stored {
-				if err := n.tryPush(fmt.Sprint("k", k), fmt.Sprintf(`[%d,%q]`, i, payload), ""); err != nil {
+				if err := n.TryPush(fmt.Sprint("k", k), fmt.Sprintf(`[%d,%q]`, i, payload), ""); err != nil {
 					t.Error(err)
 				}
 			}
 		})
 	}
 	pushing.Wait()
-	s := openStream(t, n.public[0], "/v1/sub?after=0"+query.String())
+	s := OpenStream(t, n.Public[0], "/v1/sub?after=0"+query.String())
 	pushing.Go(func() {
 		for i := range live {
-			if err := n.tryPush(fmt.Sprint("k", i%2), fmt.Sprintf(`[%d,%q]`, stored+i/2, payload), ""); err != nil {
+			if err := n.TryPush(fmt.Sprint("k", i%2), fmt.Sprintf(`[%d,%q]`, stored+i/2, payload), ""); err != nil {
 				t.Error(err)
 			}
 		}
@@ -250,7 +250,7 @@ func TestFiftyKeysCatchUpTogether(t *testing.T) {
 	defer pushing.Wait()
 	next := map[string]int{}
 	for range keys*stored + live {
-		m := s.next()
+		m := s.Next()
 		if want := fmt.Sprintf("[%d,", next[m.Key]); !strings.HasPrefix(string(m.Msg), want) {
 			t.Fatalf("got %.40s of %q, want %s", m.Msg, m.Key, want)
 		}
@@ -265,13 +265,13 @@ func TestFiftyKeysCatchUpTogether(t *testing.T) {
 // key.
 func TestStreamsNeedTokens(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--auth", "token")
-	n.registerToken("a", `{"token":"ta"}`)
-	n.registerToken("b", `{"token":"tb"}`)
+	n := StartNode(t, "--auth", "token")
+	n.RegisterToken("a", `{"token":"ta"}`)
+	n.RegisterToken("b", `{"token":"tb"}`)
 	for _, tt := range []struct{ path, bearer string }{
 		{"/v1/sub/a", ""}, {"/v1/sub/a?token=tb", ""}, {"/v1/sub/a", "tb"}, {"/v1/sub?key=a&key=b&token=ta", ""}, {"/v1/sub/none", "ta"},
 	} {
-		r, _ := http.NewRequest(http.MethodGet, n.publicURL(tt.path), nil)
+		r, _ := http.NewRequest(http.MethodGet, n.PublicURL(tt.path), nil)
 		if tt.bearer != "" {
 			r.Header.Set("Authorization", "Bearer "+tt.bearer)
 		}
@@ -285,58 +285,58 @@ func TestStreamsNeedTokens(t *testing.T) {
 			t.Errorf("%s with %q: %s %s, want 403", tt.path, tt.bearer, resp.Status, text)
 		}
 	}
-	alone := openStream(t, n.public[0], "/v1/sub/a", "Authorization", "Bearer ta")
-	both := openStream(t, n.public[0], "/v1/sub?key=a&key=b&token=ta&token=tb")
-	n.push("a", "1", "")
-	alone.expect("a", "1")
-	both.expect("a", "1")
-	n.revokeTokens("a", `{"token":"ta"}`, `{"closed":2,"revoked":1}`)
-	if m := alone.next(); m.End != "kicked" || m.Key != "" {
+	alone := OpenStream(t, n.Public[0], "/v1/sub/a", "Authorization", "Bearer ta")
+	both := OpenStream(t, n.Public[0], "/v1/sub?key=a&key=b&token=ta&token=tb")
+	n.Push("a", "1", "")
+	alone.Expect("a", "1")
+	both.Expect("a", "1")
+	n.RevokeTokens("a", `{"token":"ta"}`, `{"closed":2,"revoked":1}`)
+	if m := alone.Next(); m.End != "kicked" || m.Key != "" {
 		t.Errorf("got %+v, want the end", m)
 	}
-	alone.expectEnd()
-	if m := both.next(); m.End != "kicked" || m.Key != "a" {
+	alone.ExpectEnd()
+	if m := both.Next(); m.End != "kicked" || m.Key != "a" {
 		t.Errorf("got %+v, want the end of a", m)
 	}
-	n.push("a", "2", "")
-	n.push("b", "3", "")
-	both.expect("b", "3")
-	n.revokeTokens("b", `{"token":"tb"}`, `{"closed":1,"revoked":1}`)
-	if m := both.next(); m.End != "kicked" || m.Key != "" {
+	n.Push("a", "2", "")
+	n.Push("b", "3", "")
+	both.Expect("b", "3")
+	n.RevokeTokens("b", `{"token":"tb"}`, `{"closed":1,"revoked":1}`)
+	if m := both.Next(); m.End != "kicked" || m.Key != "" {
 		t.Errorf("got %+v, want the end", m)
 	}
-	both.expectEnd()
+	both.ExpectEnd()
 }
 
 // A browser's EventSource gives up after an error status. So a key with too many subscribers gets
 // status 200 and a stream that ends with the reason, which lets the browser retry.
 func TestStreamOverSubscriberLimitCanRetry(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--max-subscribers-per-key", "1")
-	openStream(t, n.public[0], "/v1/sub/k")
-	eventually(t, "the first is subscribed", func() bool {
-		return strings.Contains(doHTTP(t, "GET", n.adminURL("/v1/keys/k"), "").body, `"subscribers":1`)
+	n := StartNode(t, "--max-subscribers-per-key", "1")
+	OpenStream(t, n.Public[0], "/v1/sub/k")
+	Eventually(t, "the first is subscribed", func() bool {
+		return strings.Contains(DoHTTP(t, "GET", n.AdminURL("/v1/keys/k"), "").Body, `"subscribers":1`)
 	})
-	s := openStream(t, n.public[0], "/v1/sub/k")
-	if m := s.next(); m.End != "max_subscribers_per_key" {
+	s := OpenStream(t, n.Public[0], "/v1/sub/k")
+	if m := s.Next(); m.End != "max_subscribers_per_key" {
 		t.Errorf("got %+v, want the end", m)
 	}
-	s.expectEnd()
+	s.ExpectEnd()
 }
 
 func TestStreamsObeyTheLimitOfSubscriptions(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, "--max-subscriptions-per-connection", "2")
-	openStream(t, n.public[0], "/v1/sub?key=a&key=b")
-	a := doHTTP(t, "GET", n.publicURL("/v1/sub?key=a&key=b&key=c"), "")
-	if a.status != http.StatusBadRequest || !strings.Contains(a.body, "max_subscriptions_per_connection") {
-		t.Errorf("three keys are answered with %d %s, want 400 with the name of the setting", a.status, a.body)
+	n := StartNode(t, "--max-subscriptions-per-connection", "2")
+	OpenStream(t, n.Public[0], "/v1/sub?key=a&key=b")
+	a := DoHTTP(t, "GET", n.PublicURL("/v1/sub?key=a&key=b&key=c"), "")
+	if a.Status != http.StatusBadRequest || !strings.Contains(a.Body, "max_subscriptions_per_connection") {
+		t.Errorf("three keys are answered with %d %s, want 400 with the name of the setting", a.Status, a.Body)
 	}
 }
 
 func TestStreamsRejectInvalidParameters(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	fifty := strings.Repeat("&key=k", 51)
 	for path, want := range map[string]string{
 		"/v1/sub":                                   "0 keys",
@@ -351,11 +351,11 @@ func TestStreamsRejectInvalidParameters(t *testing.T) {
 		"/v1/sub/" + strings.Repeat("k", 300):       "max_key_bytes",
 	} {
 		if want == "" {
-			openStream(t, n.public[0], path)
+			OpenStream(t, n.Public[0], path)
 			continue
 		}
-		if a := doHTTP(t, "GET", n.publicURL(path), ""); a.status != http.StatusBadRequest || !strings.Contains(a.body, want) {
-			t.Errorf("GET %.60s: %d %s, want 400 that says %q", path, a.status, a.body, want)
+		if a := DoHTTP(t, "GET", n.PublicURL(path), ""); a.Status != http.StatusBadRequest || !strings.Contains(a.Body, want) {
+			t.Errorf("GET %.60s: %d %s, want 400 that says %q", path, a.Status, a.Body, want)
 		}
 	}
 }
@@ -363,15 +363,15 @@ func TestStreamsRejectInvalidParameters(t *testing.T) {
 // A connection that has served another HTTP request can then open a stream.
 func TestStreamOnReusedConnection(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	p := dial(t, n.public[0])
-	p.send("GET /1/time/get HTTP/1.1\r\nHost: h\r\n\r\nGET /v1/sub/k HTTP/1.1\r\nHost: h\r\n\r\n")
-	eventually(t, "it is subscribed", func() bool {
-		return strings.Contains(doHTTP(t, "GET", n.adminURL("/v1/keys/k"), "").body, `"subscribers":1`)
+	n := StartNode(t)
+	p := Dial(t, n.Public[0])
+	p.Send("GET /1/time/get HTTP/1.1\r\nHost: h\r\n\r\nGET /v1/sub/k HTTP/1.1\r\nHost: h\r\n\r\n")
+	Eventually(t, "it is subscribed", func() bool {
+		return strings.Contains(DoHTTP(t, "GET", n.AdminURL("/v1/keys/k"), "").Body, `"subscribers":1`)
 	})
-	n.push("k", `"here"`, "")
+	n.Push("k", `"here"`, "")
 	for {
-		line, err := p.reader.ReadString('\n')
+		line, err := p.Reader.ReadString('\n')
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -38,21 +38,21 @@ func bigEndian(text string) string {
 // A text arrives unchanged, regardless of its encoding and of the APIs that push and read it.
 func TestTextArrivesUnchanged(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	over := func(path, contentType string, body string) func(*testing.T, string) {
 		return func(t *testing.T, key string) {
 			header := []string{"Content-Type", contentType}
 			if contentType == "" {
 				header = nil
 			}
-			if a := doHTTP(t, "POST", n.adminURL(strings.ReplaceAll(path, "KEY", key)), body, header...); a.status != 200 || strings.Contains(a.body, "error") || strings.Contains(a.body, "warning") {
-				t.Fatalf("push: %d %s", a.status, a.body)
+			if a := DoHTTP(t, "POST", n.AdminURL(strings.ReplaceAll(path, "KEY", key)), body, header...); a.Status != 200 || strings.Contains(a.Body, "error") || strings.Contains(a.Body, "warning") {
+				t.Fatalf("push: %d %s", a.Status, a.Body)
 			}
 		}
 	}
 	command := func(stdin string, args ...string) func(*testing.T, string) {
 		return func(t *testing.T, key string) {
-			_, stderr, code := runCommand(t, stdin, append([]string{"push", "--addr", n.admin[0], key}, args...)...)
+			_, stderr, code := RunCommand(t, stdin, append([]string{"push", "--addr", n.Admin[0], key}, args...)...)
 			if code != 0 {
 				t.Fatalf("gopush push ended with %d: %s", code, stderr)
 			}
@@ -83,7 +83,7 @@ func TestTextArrivesUnchanged(t *testing.T) {
 			over("/v1/push", "application/json", littleEndian(strings.ReplaceAll(batch, "KEY", key)))(t, key)
 		},
 		"XADD": func(t *testing.T, key string) {
-			if err := n.redisClient(t).XAdd(t.Context(), &redis.XAddArgs{Stream: key, Values: []any{"msg", sampleText}}).Err(); err != nil {
+			if err := n.RedisClient(t).XAdd(t.Context(), &redis.XAddArgs{Stream: key, Values: []any{"msg", sampleText}}).Err(); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -91,14 +91,14 @@ func TestTextArrivesUnchanged(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			key := "text-" + strings.NewReplacer(" ", "-", ",", "").Replace(name)
-			n := n.withT(t)
-			socket, resp := subscribeWithLibrary(n, key), n.subscribe(key, "", "1")
+			n := n.WithT(t)
+			socket, resp := subscribeWithLibrary(n, key), n.Subscribe(key, "", "1")
 			push(t, key)
 			want := `{"msg":` + sampleText + `,"mid":`
 			if got := socket(); !strings.HasPrefix(got, want) {
 				t.Errorf("WebSocket: %s, want %s…", got, want)
 			}
-			if got := resp.readMessage(); !strings.HasPrefix(got, want) {
+			if got := resp.ReadMessage(); !strings.HasPrefix(got, want) {
 				t.Errorf("RESP: %s, want %s…", got, want)
 			}
 			expectOnlyMessage(n, key, sampleText)
@@ -110,7 +110,7 @@ func TestTextArrivesUnchanged(t *testing.T) {
 // stored.
 func TestUndecodableTextIsRejected(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	const latin1 = "{\"text\":\"Gr\xfc\xdfe\"}"
 	for _, tt := range []struct{ path, contentType, body, want string }{
 		{"/v1/push/k", "application/x-www-form-urlencoded", latin1, "line 1, column 12: not UTF-8; save the text as UTF-8"},
@@ -119,32 +119,32 @@ func TestUndecodableTextIsRejected(t *testing.T) {
 		{"/v1/push", "application/json", "{\"messages\":[{\"key\":\"k\",\"payload\":\"\xfc\"}]}", "not UTF-8"},
 		{"/1/admin/push/private?key=k&expire=60", "", latin1, `{"ret":65534}`},
 	} {
-		if a := doHTTP(t, "POST", n.adminURL(tt.path), tt.body, "Content-Type", tt.contentType); !strings.Contains(a.body, tt.want) {
-			t.Errorf("POST %s %q: %d %s, want %s", tt.path, tt.body, a.status, a.body, tt.want)
+		if a := DoHTTP(t, "POST", n.AdminURL(tt.path), tt.body, "Content-Type", tt.contentType); !strings.Contains(a.Body, tt.want) {
+			t.Errorf("POST %s %q: %d %s, want %s", tt.path, tt.body, a.Status, a.Body, tt.want)
 		}
 	}
 	for _, args := range [][]string{{"k", "Gr\xfc\xdfe"}, {"k"}, {"b\xfcro", "text"}} {
-		_, stderr, code := runCommand(t, "Gr\xfc\xdfe\n", append([]string{"push", "--addr", n.admin[0]}, args...)...)
+		_, stderr, code := RunCommand(t, "Gr\xfc\xdfe\n", append([]string{"push", "--addr", n.Admin[0]}, args...)...)
 		if code == 0 || !strings.Contains(stderr, "not UTF-8; ") {
 			t.Errorf("gopush push %q ended with %d: %s", args, code, stderr)
 		}
 	}
-	if a := doHTTP(t, "GET", n.adminURL("/v1/keys/k/messages"), ""); a.body != `{"messages":[]}` {
-		t.Errorf("stored: %s, want nothing", a.body)
+	if a := DoHTTP(t, "GET", n.AdminURL("/v1/keys/k/messages"), ""); a.Body != `{"messages":[]}` {
+		t.Errorf("stored: %s, want nothing", a.Body)
 	}
 }
 
 // A binary payload arrives byte for byte.
 func TestBinaryPayloadArrivesUnchanged(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
+	n := StartNode(t)
 	const bytes = "\ufeff\xff\x00\r\n\xfc"
-	client := n.redisClient(t)
+	client := n.RedisClient(t)
 	for name, push := range map[string]func(key string) string{
 		"octets": func(key string) string {
-			return doHTTP(t, "POST", n.adminURL("/v1/push/"+key), bytes, "Content-Type", "application/octet-stream").body
+			return DoHTTP(t, "POST", n.AdminURL("/v1/push/"+key), bytes, "Content-Type", "application/octet-stream").Body
 		},
-		"untold": func(key string) string { return doHTTP(t, "POST", n.adminURL("/v1/push/"+key), bytes).body },
+		"untold": func(key string) string { return DoHTTP(t, "POST", n.AdminURL("/v1/push/"+key), bytes).Body },
 		"XADD": func(key string) string {
 			return client.XAdd(t.Context(), &redis.XAddArgs{Stream: key, Values: []any{"msg", bytes}}).Val()
 		},
@@ -157,22 +157,22 @@ func TestBinaryPayloadArrivesUnchanged(t *testing.T) {
 			t.Errorf("%s: XREAD gives %q, want %q", name, got, bytes)
 		}
 	}
-	if _, stderr, code := runCommand(t, "\ufeff\xfc\n", "push", "--bytes", "--addr", n.admin[0], "lines"); code != 0 || firstStoredPayload(n, t, "lines") != "\ufeff\xfc" {
+	if _, stderr, code := RunCommand(t, "\ufeff\xfc\n", "push", "--bytes", "--addr", n.Admin[0], "lines"); code != 0 || firstStoredPayload(n, t, "lines") != "\ufeff\xfc" {
 		t.Errorf("gopush push --bytes ended with %d: %s; XREAD gives %q", code, stderr, firstStoredPayload(n, t, "lines"))
 	}
 }
 
 // newPusherRedisClient returns a Redis client for the admin listener.
-func (n *node) redisClient(t *testing.T) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: n.admin[0]})
+func (n *Node) RedisClient(t *testing.T) *redis.Client {
+	c := redis.NewClient(&redis.Options{Addr: n.Admin[0]})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
 // firstStoredPayload returns the first stored payload of key, as XREAD gives it.
-func firstStoredPayload(n *node, t *testing.T, key string) string {
+func firstStoredPayload(n *Node, t *testing.T, key string) string {
 	t.Helper()
-	streams, err := n.redisClient(t).XRead(t.Context(), &redis.XReadArgs{Streams: []string{key, "0"}, Block: -1}).Result()
+	streams, err := n.RedisClient(t).XRead(t.Context(), &redis.XReadArgs{Streams: []string{key, "0"}, Block: -1}).Result()
 	if err != nil || len(streams) == 0 || len(streams[0].Messages) == 0 {
 		t.Fatalf("XREAD %s: %v, %v", key, streams, err)
 	}
@@ -180,40 +180,40 @@ func firstStoredPayload(n *node, t *testing.T, key string) string {
 }
 
 // expectOnlyMessage checks that the JSON payload is the only stored message of key.
-func expectOnlyMessage(n *node, key, payload string) {
-	n.t.Helper()
-	if got := firstStoredPayload(n, n.t, key); got != payload && got != payload+"\r\n" {
-		n.t.Errorf("XREAD: %q, want %q", got, payload)
+func expectOnlyMessage(n *Node, key, payload string) {
+	n.T.Helper()
+	if got := firstStoredPayload(n, n.T, key); got != payload && got != payload+"\r\n" {
+		n.T.Errorf("XREAD: %q, want %q", got, payload)
 	}
-	page := parseJSON[struct {
+	page := ParseJSON[struct {
 		Messages []struct{ Payload json.RawMessage }
-	}](n.t, doHTTP(n.t, "GET", n.adminURL("/v1/keys/"+url.PathEscape(key)+"/messages"), ""))
+	}](n.T, DoHTTP(n.T, "GET", n.AdminURL("/v1/keys/"+url.PathEscape(key)+"/messages"), ""))
 	if len(page.Messages) != 1 || strings.TrimSpace(string(page.Messages[0].Payload)) != payload {
-		n.t.Errorf("GET messages: %s, want %s", page.Messages, payload)
+		n.T.Errorf("GET messages: %s, want %s", page.Messages, payload)
 	}
 }
 
 // subscribeWithLibrary subscribes to key over WebSocket and returns a function that reads the next
 // message.
-func subscribeWithLibrary(n *node, key string) func() string {
-	n.t.Helper()
-	ctx, cancel := context.WithTimeout(n.t.Context(), waitTimeout)
-	n.t.Cleanup(cancel)
-	c, _, err := websocket.Dial(ctx, "ws://"+n.public[0]+"/sub?key="+url.QueryEscape(key)+"&heartbeat=30&ver=1", nil)
+func subscribeWithLibrary(n *Node, key string) func() string {
+	n.T.Helper()
+	ctx, cancel := context.WithTimeout(n.T.Context(), WaitTimeout)
+	n.T.Cleanup(cancel)
+	c, _, err := websocket.Dial(ctx, "ws://"+n.Public[0]+"/sub?key="+url.QueryEscape(key)+"&heartbeat=30&ver=1", nil)
 	if err != nil {
-		n.t.Fatal(err)
+		n.T.Fatal(err)
 	}
-	n.t.Cleanup(func() { c.CloseNow() })
+	n.T.Cleanup(func() { c.CloseNow() })
 	read := func() string {
-		n.t.Helper()
+		n.T.Helper()
 		_, data, err := c.Read(ctx)
 		if err != nil {
-			n.t.Fatal(err)
+			n.T.Fatal(err)
 		}
 		return string(data)
 	}
 	if got := read(); got != "+h\r\n" {
-		n.t.Fatalf("greeted with %q", got)
+		n.T.Fatalf("greeted with %q", got)
 	}
 	return read
 }

@@ -25,19 +25,19 @@ import (
 	"gopush/internal/testenv"
 )
 
-// authority signs certificates for a test.
-type authority struct {
+// Authority signs certificates for a test.
+type Authority struct {
 	t    *testing.T
 	dir  string
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
-	file string // the path of its own certificate
-	pool *x509.CertPool
+	File string // the path of its own certificate
+	Pool *x509.CertPool
 }
 
-func newAuthority(t *testing.T, name string) *authority {
+func NewAuthority(t *testing.T, name string) *Authority {
 	t.Helper()
-	a := &authority{t: t, dir: t.TempDir(), pool: x509.NewCertPool()}
+	a := &Authority{t: t, dir: t.TempDir(), Pool: x509.NewCertPool()}
 	a.key = newKey(t)
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
@@ -50,9 +50,9 @@ func newAuthority(t *testing.T, name string) *authority {
 	if a.cert, err = x509.ParseCertificate(der); err != nil {
 		t.Fatal(err)
 	}
-	a.pool.AddCert(a.cert)
-	a.file = filepath.Join(a.dir, "ca.pem")
-	writeFile(t, a.file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	a.Pool.AddCert(a.cert)
+	a.File = filepath.Join(a.dir, "ca.pem")
+	WriteFile(t, a.File, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	return a
 }
 
@@ -65,9 +65,9 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-// sign writes a certificate for 127.0.0.1 and hosts, and its private key. The certificate expires
+// Sign writes a certificate for 127.0.0.1 and hosts, and its private key. The certificate expires
 // after the duration valid.
-func (a *authority) sign(name string, valid time.Duration, hosts ...net.IP) (certFile, keyFile string) {
+func (a *Authority) Sign(name string, valid time.Duration, hosts ...net.IP) (certFile, keyFile string) {
 	a.t.Helper()
 	key := newKey(a.t)
 	serial, err := rand.Int(rand.Reader, big.NewInt(1<<62))
@@ -87,14 +87,14 @@ func (a *authority) sign(name string, valid time.Duration, hosts ...net.IP) (cer
 		a.t.Fatal(err)
 	}
 	certFile, keyFile = filepath.Join(a.dir, name+".pem"), filepath.Join(a.dir, name+".key")
-	writeFile(a.t, certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
-	writeFile(a.t, keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
+	WriteFile(a.t, certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
+	WriteFile(a.t, keyFile, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}))
 	return certFile, keyFile
 }
 
-// tlsListener returns the flag value for a TLS listener. If clientCA is not "", peers must send a
+// TLSListener returns the flag value for a TLS listener. If clientCA is not "", peers must send a
 // certificate that it signed.
-func tlsListener(host, cert, key, clientCA string) string {
+func TLSListener(host, cert, key, clientCA string) string {
 	addr := host + "?tls_cert=" + url.QueryEscape(cert) + "&tls_key=" + url.QueryEscape(key)
 	if clientCA != "" {
 		addr += "&tls_client_ca=" + url.QueryEscape(clientCA)
@@ -106,36 +106,36 @@ func tlsListener(host, cert, key, clientCA string) string {
 // nothing and are logged once. A metric reports the time until expiry.
 func TestChangedCertificatesAreReloaded(t *testing.T) {
 	t.Parallel()
-	one, two := newAuthority(t, "one"), newAuthority(t, "two")
-	cert, key := one.sign("server", time.Hour)
-	n := startNode(t, "--public", tlsListener("127.0.0.1:0", cert, key, ""), "--ops", tlsListener("127.0.0.1:0", cert, key, ""))
-	old := n.subscribeTLS(one.pool)
+	one, two := NewAuthority(t, "one"), NewAuthority(t, "two")
+	cert, key := one.Sign("server", time.Hour)
+	n := StartNode(t, "--public", TLSListener("127.0.0.1:0", cert, key, ""), "--ops", TLSListener("127.0.0.1:0", cert, key, ""))
+	old := n.SubscribeTLS(one.Pool)
 	left := func() float64 {
-		return n.metricValue(`gopush_certificate_expiry_seconds{of="public ` + n.public[1] + `"}`)
+		return n.MetricValue(`gopush_certificate_expiry_seconds{of="public ` + n.Public[1] + `"}`)
 	}
 	if v := left(); v < 3000 || v > 3600 {
 		t.Errorf("the certificate is said to expire in %v s, want nearly 3600", v)
 	}
 
-	newCert, newKey := two.sign("server", 2*time.Hour)
+	newCert, newKey := two.Sign("server", 2*time.Hour)
 	rename(t, newKey, key)
-	eventually(t, "a word on the key that does not fit", func() bool { return strings.Contains(n.stderr.String(), "cannot be used") })
-	n.subscribeTLS(one.pool)
+	Eventually(t, "a word on the key that does not fit", func() bool { return strings.Contains(n.Stderr.String(), "cannot be used") })
+	n.SubscribeTLS(one.Pool)
 	rename(t, newCert, cert)
-	eventually(t, "the new certificate", func() bool {
-		return hasTrustedCertificate(n.public[1], two.pool) && hasTrustedCertificate(n.ops[1], two.pool)
+	Eventually(t, "the new certificate", func() bool {
+		return HasTrustedCertificate(n.Public[1], two.Pool) && HasTrustedCertificate(n.Ops[1], two.Pool)
 	})
 	if v := left(); v < 7000 {
 		t.Errorf("the new certificate is said to expire in %v s, want nearly 7200", v)
 	}
-	if got := strings.Count(n.stderr.String(), "cannot be used"); got != 2 {
+	if got := strings.Count(n.Stderr.String(), "cannot be used"); got != 2 {
 		t.Errorf("what cannot be used was logged %d times, want once for each address", got)
 	}
 
-	fresh := n.subscribeTLS(two.pool)
-	n.push("k", "1", "?expire=0")
-	for _, p := range []*rawConn{old, fresh} {
-		p.readMessage()
+	fresh := n.SubscribeTLS(two.Pool)
+	n.Push("k", "1", "?expire=0")
+	for _, p := range []*RawConn{old, fresh} {
+		p.ReadMessage()
 	}
 }
 
@@ -146,8 +146,8 @@ func rename(t *testing.T, from, to string) {
 	}
 }
 
-// hasTrustedCertificate reports whether addr sends a certificate that pool trusts.
-func hasTrustedCertificate(addr string, pool *x509.CertPool) bool {
+// HasTrustedCertificate reports whether addr sends a certificate that pool trusts.
+func HasTrustedCertificate(addr string, pool *x509.CertPool) bool {
 	c, err := tls.Dial("tcp", addr, &tls.Config{RootCAs: pool})
 	if err != nil {
 		return false
@@ -160,12 +160,12 @@ func hasTrustedCertificate(addr string, pool *x509.CertPool) bool {
 // certificate does not replace the API key.
 func TestClientCertificates(t *testing.T) {
 	t.Parallel()
-	ours, others := newAuthority(t, "ours"), newAuthority(t, "others")
-	cert, key := ours.sign("server", time.Hour)
-	n := startNode(t, "--admin", tlsListener("0.0.0.0:0", cert, key, ours.file), "--ops", tlsListener("127.0.0.1:0", cert, key, ours.file), "--api-keys", "backend:secret-secret-secret")
-	clientCert, clientKey := ours.sign("client", time.Hour)
-	foreignCert, foreignKey := others.sign("stranger", time.Hour)
-	_, port, err := net.SplitHostPort(n.admin[1])
+	ours, others := NewAuthority(t, "ours"), NewAuthority(t, "others")
+	cert, key := ours.Sign("server", time.Hour)
+	n := StartNode(t, "--admin", TLSListener("0.0.0.0:0", cert, key, ours.File), "--ops", TLSListener("127.0.0.1:0", cert, key, ours.File), "--api-keys", "backend:secret-secret-secret")
+	clientCert, clientKey := ours.Sign("client", time.Hour)
+	foreignCert, foreignKey := others.Sign("stranger", time.Hour)
+	_, port, err := net.SplitHostPort(n.Admin[1])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +181,7 @@ func TestClientCertificates(t *testing.T) {
 		{"a certificate alone", clientCert, clientKey, "", http.StatusUnauthorized},
 		{"both", clientCert, clientKey, "secret-secret-secret", http.StatusOK},
 	} {
-		c := newTLSClient(t, ours.pool, tt.cert, tt.key)
+		c := newTLSClient(t, ours.Pool, tt.cert, tt.key)
 		r, err := http.NewRequest(http.MethodPost, "https://"+admin+"/v1/push/k?expire=0", strings.NewReader("1"))
 		if err != nil {
 			t.Fatal(err)
@@ -197,7 +197,7 @@ func TestClientCertificates(t *testing.T) {
 		if got != tt.want {
 			t.Errorf("push with %s: status %d, want %d", tt.name, got, tt.want)
 		}
-		resp, err := c.Get("https://" + n.ops[1] + "/livez")
+		resp, err := c.Get("https://" + n.Ops[1] + "/livez")
 		if err == nil {
 			resp.Body.Close()
 		}
@@ -210,24 +210,24 @@ func TestClientCertificates(t *testing.T) {
 // The gopush commands can send a client certificate to a listener that requires one.
 func TestCommandsSendClientCertificates(t *testing.T) {
 	t.Parallel()
-	ours := newAuthority(t, "ours")
-	cert, key := ours.sign("server", time.Hour)
-	n := startNode(t, "--admin", tlsListener("127.0.0.1:0", cert, key, ours.file), "--public", tlsListener("127.0.0.1:0", cert, key, ours.file))
-	certFile, clientKey := ours.sign("client", time.Hour)
-	clientCert := []string{"--tls-cert", certFile, "--tls-key", clientKey, "--tls-ca", ours.file}
+	ours := NewAuthority(t, "ours")
+	cert, key := ours.Sign("server", time.Hour)
+	n := StartNode(t, "--admin", TLSListener("127.0.0.1:0", cert, key, ours.File), "--public", TLSListener("127.0.0.1:0", cert, key, ours.File))
+	certFile, clientKey := ours.Sign("client", time.Hour)
+	clientCert := []string{"--tls-cert", certFile, "--tls-key", clientKey, "--tls-ca", ours.File}
 	for _, tt := range []struct {
 		name, out, err string
 		args           []string
 	}{
-		{"push", "stored, sent to", "", append([]string{"push", "--addr", "https://" + n.admin[1], "k", "hi"}, clientCert...)},
-		{"sub", "hi\n", "", append([]string{"sub", "--after", "0", "--count", "1", "--addr", "tls://" + n.public[1], "k"}, clientCert...)},
-		{"nothing shown", "", "certificate required", []string{"push", "--addr", "https://" + n.admin[1], "--tls-ca", ours.file, "k", "hi"}},
-		{"nobody trusted", "", "signed by unknown authority", []string{"push", "--addr", "https://" + n.admin[1], "k", "hi"}},
+		{"push", "stored, sent to", "", append([]string{"push", "--addr", "https://" + n.Admin[1], "k", "hi"}, clientCert...)},
+		{"sub", "hi\n", "", append([]string{"sub", "--after", "0", "--count", "1", "--addr", "tls://" + n.Public[1], "k"}, clientCert...)},
+		{"nothing shown", "", "certificate required", []string{"push", "--addr", "https://" + n.Admin[1], "--tls-ca", ours.File, "k", "hi"}},
+		{"nobody trusted", "", "signed by unknown authority", []string{"push", "--addr", "https://" + n.Admin[1], "k", "hi"}},
 		{"half of it", "", "--tls-cert and --tls-key belong together", []string{"push", "--tls-cert", certFile, "k", "hi"}},
 		{"no certificate", "", "no certificate (PEM) is in", []string{"push", "--tls-ca", "tls_test.go", "k", "hi"}},
 	} {
-		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
-		cmd := exec.CommandContext(ctx, binaryPath(), tt.args...)
+		ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
+		cmd := exec.CommandContext(ctx, BinaryPath(), tt.args...)
 		var out, stderr strings.Builder
 		cmd.Stdout, cmd.Stderr = &out, &stderr
 		err := cmd.Run()
@@ -250,20 +250,20 @@ func newTLSClient(t *testing.T, pool *x509.CertPool, cert, key string) *http.Cli
 	}
 	transport := &http.Transport{TLSClientConfig: cfg}
 	t.Cleanup(transport.CloseIdleConnections)
-	return &http.Client{Transport: transport, Timeout: waitTimeout}
+	return &http.Client{Transport: transport, Timeout: WaitTimeout}
 }
 
 // tls_min_version refuses older versions.
 func TestMinimumTLSVersion(t *testing.T) {
 	t.Parallel()
-	cert, key, pool := selfSigned(t, t.TempDir())
+	cert, key, pool := SelfSigned(t, t.TempDir())
 	for _, tt := range []struct {
 		flags []string
 		least uint16
 	}{{nil, tls.VersionTLS12}, {[]string{"--tls-min-version", "1.3"}, tls.VersionTLS13}} {
-		n := startNode(t, append(tt.flags, "--public", tlsListener("127.0.0.1:0", cert, key, ""))...)
+		n := StartNode(t, append(tt.flags, "--public", TLSListener("127.0.0.1:0", cert, key, ""))...)
 		for version := uint16(tls.VersionTLS11); version <= tls.VersionTLS13; version++ {
-			c, err := tls.Dial("tcp", n.public[1], &tls.Config{RootCAs: pool, MinVersion: version, MaxVersion: version})
+			c, err := tls.Dial("tcp", n.Public[1], &tls.Config{RootCAs: pool, MinVersion: version, MaxVersion: version})
 			if err == nil {
 				c.Close()
 			}
@@ -277,27 +277,27 @@ func TestMinimumTLSVersion(t *testing.T) {
 // redis-cli, curl, openssl and the Go package can all use TLS with a node.
 func TestClientsOverTLS(t *testing.T) {
 	t.Parallel()
-	ca := newAuthority(t, "ca")
-	cert, key := ca.sign("server", time.Hour)
-	n := startNode(t, "--public", tlsListener("127.0.0.1:0", cert, key, ""), "--admin", tlsListener("127.0.0.1:0", cert, key, ca.file))
-	clientCert, clientKey := ca.sign("client", time.Hour)
-	_, port, err := net.SplitHostPort(n.admin[1])
+	ca := NewAuthority(t, "ca")
+	cert, key := ca.Sign("server", time.Hour)
+	n := StartNode(t, "--public", TLSListener("127.0.0.1:0", cert, key, ""), "--admin", TLSListener("127.0.0.1:0", cert, key, ca.File))
+	clientCert, clientKey := ca.Sign("client", time.Hour)
+	_, port, err := net.SplitHostPort(n.Admin[1])
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	subscriber := subscribeSDK(t.Context(), "device", client.Config{Addr: "tls://" + n.public[1], Key: "k", TLS: &tls.Config{RootCAs: ca.pool}})
-	eventually(t, "package client is subscribed", func() bool { return n.metricValue("gopush_keys_subscribed") == 1 })
+	subscriber := SubscribeSDK(t.Context(), "device", client.Config{Addr: "tls://" + n.Public[1], Key: "k", TLS: &tls.Config{RootCAs: ca.Pool}})
+	Eventually(t, "package client is subscribed", func() bool { return n.MetricValue("gopush_keys_subscribed") == 1 })
 
-	out := runProgram(t, "redis-cli", "-h", "127.0.0.1", "-p", port, "--tls", "--cacert", ca.file, "--cert", clientCert, "--key", clientKey, "XADD", "k", "*", "msg", "from redis-cli")
+	out := runProgram(t, "redis-cli", "-h", "127.0.0.1", "-p", port, "--tls", "--cacert", ca.File, "--cert", clientCert, "--key", clientKey, "XADD", "k", "*", "msg", "from redis-cli")
 	if !strings.Contains(out, "-") {
 		t.Errorf("redis-cli: %q", out)
 	}
-	out = runProgram(t, "curl", "-sS", "--cacert", ca.file, "--cert", clientCert, "--key", clientKey, "-d", "from curl", "https://"+n.admin[1]+"/v1/push/k")
+	out = runProgram(t, "curl", "-sS", "--cacert", ca.File, "--cert", clientCert, "--key", clientKey, "-d", "from curl", "https://"+n.Admin[1]+"/v1/push/k")
 	if !strings.Contains(out, `"mid"`) && !strings.Contains(out, `"id"`) {
 		t.Errorf("curl: %q", out)
 	}
-	eventually(t, "both at package client", func() bool { return subscriber.count() == 2 })
+	Eventually(t, "both at package client", func() bool { return subscriber.Count() == 2 })
 	for _, version := range []string{"-tls1_2", "-tls1_3"} {
 		t.Run(version, func(t *testing.T) { testOpenSSLSubscriber(t, n, ca, version) })
 	}
@@ -306,7 +306,7 @@ func TestClientsOverTLS(t *testing.T) {
 // runProgram runs a program and returns its combined output.
 func runProgram(t *testing.T, program string, args ...string) string {
 	t.Helper()
-	out, err := exec.CommandContext(timeoutContext(t), testenv.Program(t, program), args...).CombinedOutput()
+	out, err := exec.CommandContext(TimeoutContext(t), testenv.Program(t, program), args...).CombinedOutput()
 	if err != nil {
 		t.Errorf("%s %q: %v\n%s", program, args, err, out)
 	}
@@ -315,13 +315,13 @@ func runProgram(t *testing.T, program string, args ...string) string {
 
 // testOpenSSLSubscriber subscribes with openssl s_client. With TLS 1.3, it also updates its traffic
 // keys and asks the node to do the same.
-func testOpenSSLSubscriber(t *testing.T, n *node, ca *authority, version string) {
-	cmd := exec.Command(testenv.Program(t, "openssl"), "s_client", "-connect", n.public[1], "-CAfile", ca.file, "-verify_return_error", version)
+func testOpenSSLSubscriber(t *testing.T, n *Node, ca *Authority, version string) {
+	cmd := exec.Command(testenv.Program(t, "openssl"), "s_client", "-connect", n.Public[1], "-CAfile", ca.File, "-verify_return_error", version)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	output := new(syncBuffer)
+	output := new(SyncBuffer)
 	cmd.Stdout, cmd.Stderr = output, output
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -329,53 +329,53 @@ func testOpenSSLSubscriber(t *testing.T, n *node, ca *authority, version string)
 	defer cmd.Wait()
 	defer cmd.Process.Kill()
 	key := "openssl" + version
-	fmt.Fprint(in, encodeCommand("sub", key, "60"))
-	eventually(t, "+h for openssl", func() bool { return strings.Count(output.String(), "+h\r\n") == 1 })
+	fmt.Fprint(in, EncodeCommand("sub", key, "60"))
+	Eventually(t, "+h for openssl", func() bool { return strings.Count(output.String(), "+h\r\n") == 1 })
 	if version == "-tls1_3" {
 		for i := range 5 {
 			// This tells openssl to update its keys and to request the same from the node.
 			fmt.Fprint(in, "K\n")
-			eventually(t, "new keys", func() bool { return strings.Count(output.String(), "KEYUPDATE") == i+1 })
+			Eventually(t, "new keys", func() bool { return strings.Count(output.String(), "KEYUPDATE") == i+1 })
 		}
 	}
 	fmt.Fprint(in, "hh")
-	eventually(t, "answers to heartbeats", func() bool { return strings.Count(output.String(), "+h\r\n") == 3 })
-	n.push(key, "to openssl", "?expire=0")
-	eventually(t, "the message", func() bool { return strings.Contains(output.String(), "to openssl") })
+	Eventually(t, "answers to heartbeats", func() bool { return strings.Count(output.String(), "+h\r\n") == 3 })
+	n.Push(key, "to openssl", "?expire=0")
+	Eventually(t, "the message", func() bool { return strings.Contains(output.String(), "to openssl") })
 }
 
 // If admin listeners require client certificates, nodes send theirs when they link. A node whose
 // certificate is signed by another authority cannot link.
 func TestClusterLinksWithClientCertificates(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, clusterConfig{idle: true})
+	c := NewCluster(t, ClusterConfig{Idle: true})
 	var hosts []net.IP
-	for _, m := range c.members {
-		hosts = append(hosts, m.proxy.ln.Addr().(*net.TCPAddr).IP)
+	for _, m := range c.Members {
+		hosts = append(hosts, m.Proxy.Ln.Addr().(*net.TCPAddr).IP)
 	}
-	ca, others := newAuthority(t, "cluster"), newAuthority(t, "others")
-	cert, key := ca.sign("node", time.Hour, hosts...)
-	foreignCert, foreignKey := others.sign("stranger", time.Hour)
-	for _, m := range c.members {
-		m.addrs[1] = tlsListener(m.addrs[1], cert, key, ca.file)
+	ca, others := NewAuthority(t, "cluster"), NewAuthority(t, "others")
+	cert, key := ca.Sign("node", time.Hour, hosts...)
+	foreignCert, foreignKey := others.Sign("stranger", time.Hour)
+	for _, m := range c.Members {
+		m.Addrs[1] = TLSListener(m.Addrs[1], cert, key, ca.File)
 	}
-	c.flags = []string{"--cluster.tls", "--cluster.tls-ca", ca.file, "--cluster.tls-cert", cert, "--cluster.tls-key", key}
-	outsider := c.members[2]
-	outsider.flags = append(outsider.flags, "--cluster.tls-cert", foreignCert, "--cluster.tls-key", foreignKey)
-	for _, m := range c.members {
-		m.start()
+	c.Flags = []string{"--cluster.tls", "--cluster.tls-ca", ca.File, "--cluster.tls-cert", cert, "--cluster.tls-key", key}
+	outsider := c.Members[2]
+	outsider.Flags = append(outsider.Flags, "--cluster.tls-cert", foreignCert, "--cluster.tls-key", foreignKey)
+	for _, m := range c.Members {
+		m.Start()
 	}
-	good := c.members[:2]
-	c.awaitRing(good...) // The third node owns no keys, although the others can reach it.
-	keyOfFirst := c.keyOf(good[0])
-	p := good[0].subscribe(keyOfFirst, "", "1")
-	r, err := newTLSClient(t, ca.pool, cert, key).Post("https://"+good[1].admin[0]+"/v1/push/"+keyOfFirst+"?expire=60", "", strings.NewReader(`"over TLS"`))
+	good := c.Members[:2]
+	c.AwaitRing(good...) // The third node owns no keys, although the others can reach it.
+	keyOfFirst := c.KeyOf(good[0])
+	p := good[0].Subscribe(keyOfFirst, "", "1")
+	r, err := newTLSClient(t, ca.Pool, cert, key).Post("https://"+good[1].Admin[0]+"/v1/push/"+keyOfFirst+"?expire=60", "", strings.NewReader(`"over TLS"`))
 	if err != nil {
 		t.Fatal(err)
 	}
 	r.Body.Close()
-	if m := p.readMessage(); !strings.Contains(m, `"msg":"over TLS"`) {
+	if m := p.ReadMessage(); !strings.Contains(m, `"msg":"over TLS"`) {
 		t.Errorf("got %s", m)
 	}
-	eventually(t, "who shows another certificate is not linked", func() bool { return outsider.readyz().status == http.StatusServiceUnavailable })
+	Eventually(t, "who shows another certificate is not linked", func() bool { return outsider.Readyz().Status == http.StatusServiceUnavailable })
 }

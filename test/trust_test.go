@@ -59,12 +59,12 @@ type adminProtocol struct {
 	ops     bool // it is used on ops listeners
 	http    bool // its requests have HTTP headers
 	keyless bool // it cannot carry an API key
-	ask     func(p *rawConn, secret, field string) string
+	ask     func(p *RawConn, secret, field string) string
 }
 
 // httpAsker returns an ask function that sends an HTTP request with the given request line.
-func httpAsker(line string, more ...string) func(p *rawConn, secret, field string) string {
-	return func(p *rawConn, secret, field string) string {
+func httpAsker(line string, more ...string) func(p *RawConn, secret, field string) string {
+	return func(p *RawConn, secret, field string) string {
 		head := append([]string{line, "Host: localhost", "Content-Length: 1"}, more...)
 		if secret != "" {
 			head = append(head, "X-API-Key: "+secret)
@@ -72,7 +72,7 @@ func httpAsker(line string, more ...string) func(p *rawConn, secret, field strin
 		if field != "" {
 			head = append(head, field)
 		}
-		resp, body := p.roundTrip(strings.Join(head, "\r\n") + "\r\n\r\n1")
+		resp, body := p.RoundTrip(strings.Join(head, "\r\n") + "\r\n\r\n1")
 		switch {
 		case resp.StatusCode == 200:
 			return admitted
@@ -90,15 +90,15 @@ var adminProtocols = []adminProtocol{
 	{name: "HTTP, served by a loop", http: true, ask: httpAsker("POST /v1/push/k?expire=0 HTTP/1.1")},
 	{name: "HTTP, old paths", http: true, ask: httpAsker("POST /1/admin/push/private?key=k&expire=0 HTTP/1.1")},
 	{name: "HTTP, ops", http: true, ops: true, ask: httpAsker("GET /loglevel HTTP/1.1")},
-	{name: "Redis", ask: func(p *rawConn, secret, _ string) string {
+	{name: "Redis", ask: func(p *RawConn, secret, _ string) string {
 		if secret != "" {
-			p.trySend(encodeCommand("AUTH", secret))
-			if line, _ := p.reader.ReadString('\n'); !strings.HasPrefix(line, "+OK") {
+			p.TrySend(EncodeCommand("AUTH", secret))
+			if line, _ := p.Reader.ReadString('\n'); !strings.HasPrefix(line, "+OK") {
 				return map[bool]string{true: keyWrong, false: line}[strings.HasPrefix(line, "-WRONGPASS")]
 			}
 		}
-		p.trySend(encodeCommand("PUBLISH", "k", "1"))
-		switch line, err := p.reader.ReadString('\n'); {
+		p.TrySend(EncodeCommand("PUBLISH", "k", "1"))
+		switch line, err := p.Reader.ReadString('\n'); {
 		case line == ":0\r\n":
 			return admitted
 		case strings.HasPrefix(line, "-NOAUTH"):
@@ -107,7 +107,7 @@ var adminProtocols = []adminProtocol{
 			return fmt.Sprint(line, err)
 		}
 	}},
-	{name: "net/rpc", keyless: true, ask: func(p *rawConn, _, _ string) string {
+	{name: "net/rpc", keyless: true, ask: func(p *RawConn, _, _ string) string {
 		switch err := rpc.NewClient(p).Call("CometRPC.Ping", 0, new(int)); err {
 		case nil:
 			return admitted
@@ -125,18 +125,18 @@ var adminProtocols = []adminProtocol{
 func TestOnlyLocalProgramsNeedNoAPIKey(t *testing.T) {
 	t.Parallel()
 	for _, asked := range []bool{false, true} {
-		for _, engine := range engines {
+		for _, engine := range Engines {
 			t.Run(fmt.Sprintf("%s, api_keys_on_loopback = %v", engine, asked), func(t *testing.T) {
 				t.Parallel()
 				flags := []string{"--engine", engine, "--legacy-rpc", "on", "--trusted-proxies", "127.0.0.1/32", "--api-keys", "web:a-secret-of-web"}
 				if asked {
 					flags = append(flags, "--api-keys-on-loopback")
 				}
-				n := startNode(t, flags...)
+				n := StartNode(t, flags...)
 				for _, c := range callers {
 					for _, l := range adminProtocols {
 						if c.httpHeader == "" || l.http {
-							expectTrust(n.withT(t), c, l, c.local && !asked)
+							expectTrust(n.WithT(t), c, l, c.local && !asked)
 						}
 					}
 				}
@@ -147,8 +147,8 @@ func TestOnlyLocalProgramsNeedNoAPIKey(t *testing.T) {
 
 // expectTrust checks the outcome when c uses the protocol l with no API key, a valid one and a
 // wrong one. open means that c needs no API key.
-func expectTrust(n *node, c caller, l adminProtocol, open bool) {
-	n.t.Helper()
+func expectTrust(n *Node, c caller, l adminProtocol, open bool) {
+	n.T.Helper()
 	want := map[string]string{"": keyMissing, "a-secret-of-web": admitted, "a-wrong-secret": keyWrong}
 	if open {
 		want[""] = admitted
@@ -156,29 +156,29 @@ func expectTrust(n *node, c caller, l adminProtocol, open bool) {
 	if l.keyless {
 		want = map[string]string{"": want[""]}
 	}
-	addr := n.admin[0]
+	addr := n.Admin[0]
 	if l.ops {
-		addr = n.ops[0]
+		addr = n.Ops[0]
 	}
 	for secret, want := range want {
-		p := c.dial(n.t, addr)
-		p.trySend(c.proxyHeader)
+		p := c.dial(n.T, addr)
+		p.TrySend(c.proxyHeader)
 		if got := l.ask(p, secret, c.httpHeader); got != want {
-			n.t.Errorf("%s speaks %s with the API key %q: %s, want: %s", c.name, l.name, secret, got, want)
+			n.T.Errorf("%s speaks %s with the API key %q: %s, want: %s", c.name, l.name, secret, got, want)
 		}
 		p.Close()
 	}
 }
 
-func (c caller) dial(t *testing.T, addr string) *rawConn {
+func (c caller) dial(t *testing.T, addr string) *RawConn {
 	t.Helper()
 	switch c.from {
 	case "":
-		return dial(t, addr)
+		return Dial(t, addr)
 	case "elsewhere":
-		return dialFrom(t, ownAddress(t), addr)
+		return DialFrom(t, ownAddress(t), addr)
 	}
-	return dialFrom(t, c.from, addr)
+	return DialFrom(t, c.from, addr)
 }
 
 // ownAddress returns an address of this machine that is not loopback.
@@ -203,33 +203,33 @@ func TestNodesAndChecksNeedNoAPIKeyOnLoopback(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
 	write := func(lines string) {
-		writeFile(t, file, fmt.Appendf(nil, "%s\napi_keys = ['web:a-secret-of-web']\ncluster.secret = %q", lines, clusterSecret))
+		WriteFile(t, file, fmt.Appendf(nil, "%s\napi_keys = ['web:a-secret-of-web']\ncluster.secret = %q", lines, ClusterSecret))
 	}
 	write("")
-	c := newCluster(t, clusterConfig{nodes: 2, config: file})
-	subscriber, key := c.members[0], c.keyOf(c.members[1])
-	listening := dial(t, subscriber.admin[0])
-	listening.send(encodeCommand("SUBSCRIBE", key))
-	listening.expect("*3\r\n$9\r\nsubscribe\r\n")
+	c := NewCluster(t, ClusterConfig{Nodes: 2, Config: file})
+	subscriber, key := c.Members[0], c.KeyOf(c.Members[1])
+	listening := Dial(t, subscriber.Admin[0])
+	listening.Send(EncodeCommand("SUBSCRIBE", key))
+	listening.Expect("*3\r\n$9\r\nsubscribe\r\n")
 	write("api_keys_on_loopback = true")
-	for _, m := range c.members {
-		m.reload(`msg="configuration reloaded"`)
-		if a := doHTTP(t, "POST", m.adminURL("/v1/push/"+key), "1"); a.status != 401 || !strings.Contains(a.body, "api_keys_on_loopback") {
-			t.Errorf("a push without an API key: %d %s, want 401", a.status, a.body)
+	for _, m := range c.Members {
+		m.Reload(`msg="configuration reloaded"`)
+		if a := DoHTTP(t, "POST", m.AdminURL("/v1/push/"+key), "1"); a.Status != 401 || !strings.Contains(a.Body, "api_keys_on_loopback") {
+			t.Errorf("a push without an API key: %d %s, want 401", a.Status, a.Body)
 		}
 		for _, path := range []string{"/livez", "/readyz"} {
-			if a := doHTTP(t, "GET", m.opsURL(path), ""); a.status != 200 || a.body != "ok\n" {
-				t.Errorf("%s: %d %s, want ok", path, a.status, a.body)
+			if a := DoHTTP(t, "GET", m.OpsURL(path), ""); a.Status != 200 || a.Body != "ok\n" {
+				t.Errorf("%s: %d %s, want ok", path, a.Status, a.Body)
 			}
 		}
 	}
 	// The node closes this connection, because it sent no API key.
-	_, _ = io.Copy(io.Discard, listening.reader)
-	p := subscriber.subscribe(key)
-	for i, m := range c.members {
-		if a := doHTTP(t, "POST", m.adminURL("/v1/push/"+key+"?expire=0"), fmt.Sprint(i), "X-API-Key", "a-secret-of-web"); a.status != 200 {
-			t.Fatalf("a push through %s: %d %s", m.name, a.status, a.body)
+	_, _ = io.Copy(io.Discard, listening.Reader)
+	p := subscriber.Subscribe(key)
+	for i, m := range c.Members {
+		if a := DoHTTP(t, "POST", m.AdminURL("/v1/push/"+key+"?expire=0"), fmt.Sprint(i), "X-API-Key", "a-secret-of-web"); a.Status != 200 {
+			t.Fatalf("a push through %s: %d %s", m.Name, a.Status, a.Body)
 		}
-		p.readMessage()
+		p.ReadMessage()
 	}
 }

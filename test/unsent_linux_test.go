@@ -36,12 +36,12 @@ func sendQueue(t *testing.T, conn net.Conn) int64 {
 }
 
 func TestStalledClientHoldsLittleKernelMemory(t *testing.T) {
-	forEachEngine(t, []string{"--slow-consumers", "=drop"}, func(t *testing.T, n *node) {
-		stalled := n.subscribe("k")
+	ForEachEngine(t, []string{"--slow-consumers", "=drop"}, func(t *testing.T, n *Node) {
+		stalled := n.Subscribe("k")
 		for range 80 {
-			n.push("k", strings.Repeat("x", 100_000), "?expire=0")
+			n.Push("k", strings.Repeat("x", 100_000), "?expire=0")
 		}
-		eventually(t, "the waiting output in gopush_memory_bytes", func() bool { return n.metricValue("gopush_memory_bytes") > 500_000 })
+		Eventually(t, "the waiting output in gopush_memory_bytes", func() bool { return n.MetricValue("gopush_memory_bytes") > 500_000 })
 		if queued := sendQueue(t, stalled.Conn); queued > 512<<10 {
 			t.Errorf("the kernel holds %d bytes for a client that does not read, want at most 512 KiB", queued)
 		}

@@ -16,7 +16,7 @@ import (
 // versionChange is a pair of binaries. One writes data, and the other must be able to read it.
 type versionChange struct{ from, to func(testing.TB) string }
 
-func thisVersion(testing.TB) string { return binaryPath() }
+func thisVersion(testing.TB) string { return BinaryPath() }
 
 // upgradeAndRollback runs test for the upgrade from the released version, and for the way back.
 func upgradeAndRollback(t *testing.T, test func(t *testing.T, from, to string)) {
@@ -34,32 +34,32 @@ func (c versionChange) run(t *testing.T, name string, test func(t *testing.T, fr
 
 // storedData describes what storeData stored.
 type storedData struct {
-	messages       []storedMessage
+	messages       []StoredMessage
 	pending, token string
 }
 
 // storeData stores messages, a consumer group with pending messages, and a token.
-func storeData(n *node) storedData {
-	n.t.Helper()
-	n.pushBatch("k", 100)
-	n.askRedis("XGROUP", "CREATE", "k", "g", "0")
-	n.askRedis("XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", "k", ">")
-	return storedData{n.storedMessages("k"), n.askRedis("XPENDING", "k", "g"), n.registerToken("k", "")}
+func storeData(n *Node) storedData {
+	n.T.Helper()
+	n.PushBatch("k", 100)
+	n.AskRedis("XGROUP", "CREATE", "k", "g", "0")
+	n.AskRedis("XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", "k", ">")
+	return storedData{n.StoredMessages("k"), n.AskRedis("XPENDING", "k", "g"), n.RegisterToken("k", "")}
 }
 
 // expectData checks that the node has what storeData stored, and that it can append to it.
-func expectData(n *node, want storedData) {
-	n.t.Helper()
-	if got := n.storedMessages("k"); len(got) != 100 || !slices.Equal(got, want.messages) {
-		n.t.Errorf("the stored messages are\n%v\nwant these 100:\n%v", got, want.messages)
+func expectData(n *Node, want storedData) {
+	n.T.Helper()
+	if got := n.StoredMessages("k"); len(got) != 100 || !slices.Equal(got, want.messages) {
+		n.T.Errorf("the stored messages are\n%v\nwant these 100:\n%v", got, want.messages)
 	}
-	if got := n.askRedis("XPENDING", "k", "g"); got != want.pending {
-		n.t.Errorf("XPENDING answers %q, want %q", got, want.pending)
+	if got := n.AskRedis("XPENDING", "k", "g"); got != want.pending {
+		n.T.Errorf("XPENDING answers %q, want %q", got, want.pending)
 	}
-	p := n.subscribe("k", want.token, "1")
-	n.push("k", `"again"`, "?expire=60")
-	if m := p.next(); string(m.Msg) != `"again"` {
-		n.t.Errorf("a client with its earlier token got %s, want the new message", m.Msg)
+	p := n.Subscribe("k", want.token, "1")
+	n.Push("k", `"again"`, "?expire=60")
+	if m := p.Next(); string(m.Msg) != `"again"` {
+		n.T.Errorf("a client with its earlier token got %s, want the new message", m.Msg)
 	}
 }
 
@@ -76,14 +76,14 @@ func TestStoredDataSurvivesAChangeOfVersion(t *testing.T) {
 				if store == "redis" {
 					flags = append(flags, "--redis.address", server.StartRedis(t).Addr)
 				}
-				n := startProgram(t, dir, []string{from}, flags...)
+				n := StartProgram(t, dir, []string{from}, flags...)
 				stored := storeData(n)
-				n.kill()
-				n = startProgram(t, dir, []string{to}, flags...)
+				n.Kill()
+				n = StartProgram(t, dir, []string{to}, flags...)
 				expectData(n, stored)
-				p := n.subscribe("k", stored.token, "1", fmt.Sprint(stored.messages[98].id))
-				if m := p.next(); m.ID != stored.messages[99].id {
-					t.Errorf("a client that resumes got message %d, want %d", m.ID, stored.messages[99].id)
+				p := n.Subscribe("k", stored.token, "1", fmt.Sprint(stored.messages[98].ID))
+				if m := p.Next(); m.ID != stored.messages[99].ID {
+					t.Errorf("a client that resumes got message %d, want %d", m.ID, stored.messages[99].ID)
 				}
 			})
 		}
@@ -92,37 +92,37 @@ func TestStoredDataSurvivesAChangeOfVersion(t *testing.T) {
 
 func TestBackupIsRestoredByAnotherVersion(t *testing.T) {
 	upgradeAndRollback(t, func(t *testing.T, from, to string) {
-		n := startProgram(t, t.TempDir(), []string{from}, "--auth", "token")
+		n := StartProgram(t, t.TempDir(), []string{from}, "--auth", "token")
 		stored := storeData(n)
 		dir := t.TempDir()
 		file := filepath.Join(dir, "gopush.backup")
 		// The backup command of either version works with a node of the other one.
-		runToEnd(t, exec.Command(to, "backup", file, "--admin", n.admin[0]))
-		runToEnd(t, exec.Command(to, "restore", file, "--data", filepath.Join(dir, "data")))
-		expectData(startProgram(t, dir, []string{to}, "--auth", "token"), stored)
+		RunToEnd(t, exec.Command(to, "backup", file, "--admin", n.Admin[0]))
+		RunToEnd(t, exec.Command(to, "restore", file, "--data", filepath.Join(dir, "data")))
+		expectData(StartProgram(t, dir, []string{to}, "--auth", "token"), stored)
 	})
 }
 
 func TestConnectionRecordsSurviveAChangeOfVersion(t *testing.T) {
 	upgradeAndRollback(t, func(t *testing.T, from, to string) {
-		n := startProgram(t, t.TempDir(), []string{from})
-		p := n.subscribeFrom("127.0.0.1", "k", "", "")
-		id := n.pushID("k", "1", "")
-		p.next()
+		n := StartProgram(t, t.TempDir(), []string{from})
+		p := n.SubscribeFrom("127.0.0.1", "k", "", "")
+		id := n.PushID("k", "1", "")
+		p.Next()
 		p.Close()
-		n.expectClosed("peer_closed", 1)
-		if err := n.stop(); err != nil {
+		n.ExpectClosed("peer_closed", 1)
+		if err := n.Stop(); err != nil {
 			t.Fatal(err)
 		}
 
-		n = startProgram(t, n.dir, []string{to})
-		a := doHTTP(t, "GET", n.adminURL("/v1/keys/k/connections"), "")
+		n = StartProgram(t, n.Dir, []string{to})
+		a := DoHTTP(t, "GET", n.AdminURL("/v1/keys/k/connections"), "")
 		for _, want := range []string{p.LocalAddr().String(), "peer_closed", id} {
-			if !strings.Contains(a.body, `"`+want+`"`) {
-				t.Errorf("the past connections are %d %s, want one with %q", a.status, a.body, want)
+			if !strings.Contains(a.Body, `"`+want+`"`) {
+				t.Errorf("the past connections are %d %s, want one with %q", a.Status, a.Body, want)
 			}
 		}
-		n.expectWhy("k", id, deliveredOrLate)
+		n.ExpectWhy("k", id, DeliveredOrLate)
 	})
 }
 
@@ -131,15 +131,15 @@ func TestAuditLogSurvivesAChangeOfVersion(t *testing.T) {
 		dir := t.TempDir()
 		var want []string
 		for i, binary := range []string{from, to, from} {
-			n, key := startProgram(t, dir, []string{binary}), fmt.Sprint("k", i)
-			if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/"+key+"/messages"), ""); a.status != http.StatusOK {
-				t.Fatalf("deleting the messages of %s answers %d %s", key, a.status, a.body)
+			n, key := StartProgram(t, dir, []string{binary}), fmt.Sprint("k", i)
+			if a := DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/"+key+"/messages"), ""); a.Status != http.StatusOK {
+				t.Fatalf("deleting the messages of %s answers %d %s", key, a.Status, a.Body)
 			}
 			want = slices.Insert(want, 0, "delete messages "+key)
-			if got := n.auditActions("limit=10"); !slices.Equal(got, want) {
+			if got := n.AuditActions("limit=10"); !slices.Equal(got, want) {
 				t.Errorf("the audit log has %q, want %q", got, want)
 			}
-			n.kill()
+			n.Kill()
 		}
 	})
 }
@@ -148,25 +148,25 @@ func TestAuditLogSurvivesAChangeOfVersion(t *testing.T) {
 func TestFirstReleaseIgnoresConnectionRecords(t *testing.T) {
 	t.Parallel()
 	old, dir := server.FirstRelease(t), t.TempDir()
-	n := startNodeIn(t, dir)
-	n.pushBatch("k", 10)
-	n.subscribe("k").Close()
+	n := StartNodeIn(t, dir)
+	n.PushBatch("k", 10)
+	n.Subscribe("k").Close()
 	folder := filepath.Join(dir, "data", "records")
-	eventually(t, "records are written", func() bool {
+	Eventually(t, "records are written", func() bool {
 		files, _ := os.ReadDir(folder)
 		// a log, a lock file, and a file that says when the node was last running
 		return len(files) == 3
 	})
-	n.kill()
+	n.Kill()
 
-	n = startProgram(t, dir, []string{old})
-	if stored := n.storedMessages("k"); len(stored) != 10 {
+	n = StartProgram(t, dir, []string{old})
+	if stored := n.StoredMessages("k"); len(stored) != 10 {
 		t.Errorf("the first release finds %d messages of 10", len(stored))
 	}
-	n.pushBatch("k", 5)
-	n.kill()
-	n = startNodeIn(t, dir)
-	if stored := n.storedMessages("k"); len(stored) != 15 {
+	n.PushBatch("k", 5)
+	n.Kill()
+	n = StartNodeIn(t, dir)
+	if stored := n.StoredMessages("k"); len(stored) != 15 {
 		t.Errorf("after that there are %d messages, want 15", len(stored))
 	}
 }

@@ -17,23 +17,23 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			const clients, keys = 30, 3
-			c := newCluster(t, clusterConfig{registry: registry, idle: true})
-			for _, m := range c.members {
-				m.binary = old
+			c := NewCluster(t, ClusterConfig{Registry: registry, Idle: true})
+			for _, m := range c.Members {
+				m.Binary = old
 			}
-			c.startAll()
+			c.StartAll()
 			r := &rollingLoad{t: t, c: c, pushed: make([][]int, keys)}
 			r.connect(clients)
 			r.beginPushing()
 			began := time.Now()
 			for _, binary := range []string{"", old} {
-				for _, m := range c.members {
-					if err := m.stop(); err != nil {
-						t.Errorf("%s ended with %v\n%s", m.name, err, m.stderr)
+				for _, m := range c.Members {
+					if err := m.Stop(); err != nil {
+						t.Errorf("%s ended with %v\n%s", m.Name, err, m.Stderr)
 					}
-					m.binary = binary
-					m.start()
-					c.awaitRing(c.members...)
+					m.Binary = binary
+					m.Start()
+					c.AwaitRing(c.Members...)
 				}
 			}
 			t.Logf("six restarts in %.1f s", time.Since(began).Seconds())
@@ -43,14 +43,14 @@ func TestRollingUpgradeAndBack(t *testing.T) {
 	}
 }
 
-// askRedis sends a Redis command to the admin listener and returns the reply.
-func (n *node) askRedis(args ...string) string {
-	n.t.Helper()
-	p := dial(n.t, n.admin[0])
-	p.send(encodeCommand(args...) + encodeCommand("QUIT"))
-	reply, ok := strings.CutSuffix(p.readRest(), "+OK\r\n")
+// AskRedis sends a Redis command to the admin listener and returns the reply.
+func (n *Node) AskRedis(args ...string) string {
+	n.T.Helper()
+	p := Dial(n.T, n.Admin[0])
+	p.Send(EncodeCommand(args...) + EncodeCommand("QUIT"))
+	reply, ok := strings.CutSuffix(p.ReadRest(), "+OK\r\n")
 	if !ok || strings.HasPrefix(reply, "-") {
-		n.t.Fatalf("%v: %q", args, reply)
+		n.T.Fatalf("%v: %q", args, reply)
 	}
 	return reply
 }

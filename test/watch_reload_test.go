@@ -11,17 +11,17 @@ func TestMetricHasTimeOfLastReload(t *testing.T) {
 	t.Parallel()
 	const loaded = "gopush_config_loaded_timestamp_seconds"
 	file := filepath.Join(t.TempDir(), "gopush.toml")
-	writeFile(t, file, []byte(`log_level = "info"`))
-	n := startNode(t, "--config", file)
-	started := n.metricValue(loaded)
-	n.reload(`msg="configuration reloaded"`)
-	reloaded := n.metricValue(loaded)
+	WriteFile(t, file, []byte(`log_level = "info"`))
+	n := StartNode(t, "--config", file)
+	started := n.MetricValue(loaded)
+	n.Reload(`msg="configuration reloaded"`)
+	reloaded := n.MetricValue(loaded)
 	if started == 0 || reloaded <= started {
 		t.Errorf("%s is %f after the start and %f after a reload, want a later time", loaded, started, reloaded)
 	}
-	writeFile(t, file, []byte(`log_level = "loud"`))
-	n.reload(`msg="configuration not reloaded; the old one stays"`)
-	if now := n.metricValue(loaded); now != reloaded {
+	WriteFile(t, file, []byte(`log_level = "loud"`))
+	n.Reload(`msg="configuration not reloaded; the old one stays"`)
+	if now := n.MetricValue(loaded); now != reloaded {
 		t.Errorf("%s is %f after a reload that failed, want %f as before", loaded, now, reloaded)
 	}
 }

@@ -53,11 +53,11 @@ func (s *reportingPage) next() string {
 	}
 }
 
-// expectMessages checks that the page receives the given messages in order.
+// ExpectMessages checks that the page receives the given messages in order.
 func (s *reportingPage) expectMessages(msgs ...string) {
 	s.t.Helper()
 	for _, want := range msgs {
-		if got := parseMessage(s.t, s.next()); string(got.Msg) != want || got.Prev == nil {
+		if got := ParseMessage(s.t, s.next()); string(got.Msg) != want || got.Prev == nil {
 			s.t.Fatalf("the page got %s with prev %v, want %s", got.Msg, got.Prev, want)
 		}
 	}
@@ -75,12 +75,12 @@ func (s *reportingPage) expect(want string) {
 func TestWebSocketInBrowser(t *testing.T) { forEachBrowser(t, testWebSocketInBrowser) }
 
 func testWebSocketInBrowser(t *testing.T, b *browser) {
-	n := startNode(t)
+	n := StartNode(t)
 	s := &reportingPage{t: t, reports: make(chan string, 100), reload: make(chan struct{})}
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
-	n.push("k", `"before"`, "?expire=60")
-	b.browse(t, server.URL+"/?key=k&node="+url.QueryEscape(n.public[0]))
+	n.Push("k", `"before"`, "?expire=60")
+	b.browse(t, server.URL+"/?key=k&node="+url.QueryEscape(n.Public[0]))
 
 	s.expect("+h\r\n")
 	// the reply to a heartbeat and the stored message, in any order
@@ -89,14 +89,14 @@ func testWebSocketInBrowser(t *testing.T, b *browser) {
 		t.Fatalf("the page got %q, want an answer to its heartbeat", firstTwo)
 	}
 	text := strings.Repeat("long enough to be worth compressing ", 20)
-	n.push("k", `"žluťoučký 馬 🐎"`, "?expire=60")
-	n.push("k", `"`+text+`"`, "?expire=0")
-	n.push("k", `"reload"`, "?expire=60")
+	n.Push("k", `"žluťoučký 馬 🐎"`, "?expire=60")
+	n.Push("k", `"`+text+`"`, "?expire=0")
+	n.Push("k", `"reload"`, "?expire=60")
 	s.expectMessages(`"žluťoučký 馬 🐎"`, `"`+text+`"`, `"reload"`)
 	s.expect("closed 4000")
 
 	for i := range 10 {
-		n.push("k", fmt.Sprint(i), "?expire=60")
+		n.Push("k", fmt.Sprint(i), "?expire=60")
 	}
 	close(s.reload)
 	s.expect("+h\r\n")
@@ -109,12 +109,12 @@ func testWebSocketInBrowser(t *testing.T, b *browser) {
 		if text == "+h\r\n" {
 			continue // The reply to the page's heartbeat may arrive at any point.
 		}
-		if got := parseMessage(t, text); string(got.Msg) != fmt.Sprint(want) {
+		if got := ParseMessage(t, text); string(got.Msg) != fmt.Sprint(want) {
 			t.Fatalf("after the reload the page got %s, want %d", got.Msg, want)
 		}
 		want++
 	}
-	n.push("k", `"live"`, "?expire=0")
+	n.Push("k", `"live"`, "?expire=0")
 	s.expectMessages(`"live"`)
 }
 
@@ -124,9 +124,9 @@ func TestWebSocketInNodeJS(t *testing.T) {
 	t.Parallel()
 	program := testenv.Program(t, "node")
 	testenv.Need(t, "WebSocket in Node", exec.Command(program, "--experimental-websocket", "--eval", "0").Run)
-	n := startNode(t)
+	n := StartNode(t)
 	cmd := exec.CommandContext(t.Context(), program, "--experimental-websocket", "testdata/subscriber.mjs",
-		"ws://"+n.public[0]+"/sub?key=k&heartbeat=30&ver=1&mid=0")
+		"ws://"+n.Public[0]+"/sub?key=k&heartbeat=30&ver=1&mid=0")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {
@@ -153,8 +153,8 @@ func TestWebSocketInNodeJS(t *testing.T) {
 		}
 	}
 	for _, payload := range []string{`"first"`, `"` + strings.Repeat("x", 100_000) + `"`, `"end"`} {
-		n.push("k", payload, "?expire=60")
-		if got := parseMessage(t, next()); string(got.Msg) != payload {
+		n.Push("k", payload, "?expire=60")
+		if got := ParseMessage(t, next()); string(got.Msg) != payload {
 			t.Fatalf("Node got %.100s, want %.100s", got.Msg, payload)
 		}
 	}

@@ -17,17 +17,17 @@ func TestWebSocketLibrary(t *testing.T) {
 		"plain": websocket.CompressionDisabled, "deflate": websocket.CompressionNoContextTakeover,
 		"deflate, offering context takeover": websocket.CompressionContextTakeover,
 	}
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
 		for name, mode := range modes {
-			t.Run(name, func(t *testing.T) { testLibraryClient(t, n.withT(t), mode) })
+			t.Run(name, func(t *testing.T) { testLibraryClient(t, n.WithT(t), mode) })
 		}
 	})
 }
 
-func testLibraryClient(t *testing.T, n *node, mode websocket.CompressionMode) {
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+func testLibraryClient(t *testing.T, n *Node, mode websocket.CompressionMode) {
+	ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
 	defer cancel()
-	c, resp, err := websocket.Dial(ctx, "ws://"+n.public[0]+"/sub?key=k&heartbeat=30&ver=1", &websocket.DialOptions{CompressionMode: mode})
+	c, resp, err := websocket.Dial(ctx, "ws://"+n.Public[0]+"/sub?key=k&heartbeat=30&ver=1", &websocket.DialOptions{CompressionMode: mode})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func testLibraryClient(t *testing.T, n *node, mode websocket.CompressionMode) {
 	}
 	for i, size := range []int{1, 200, 5000, 100_000, 1 << 19} {
 		text := strings.Repeat(fmt.Sprint(i, " and "), size)[:size]
-		n.push("k", text, "?expire=0")
+		n.Push("k", text, "?expire=0")
 		var got struct{ Msg string }
 		if err := json.Unmarshal([]byte(quoteNumbers(read())), &got); err != nil || got.Msg != text {
 			t.Fatalf("message %d of %d bytes came with %d: %v", i, size, len(got.Msg), err)
@@ -88,10 +88,10 @@ func pingWhileReading(ctx context.Context, c *websocket.Conn) error {
 
 func TestWebSocketLibrarySeesTheCode(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	n := StartNode(t)
+	ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
 	defer cancel()
-	c, _, err := websocket.Dial(ctx, "ws://"+n.public[0]+"/sub?key=k&heartbeat=1", nil)
+	c, _, err := websocket.Dial(ctx, "ws://"+n.Public[0]+"/sub?key=k&heartbeat=1", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestWebSocketLibrarySeesTheCode(t *testing.T) {
 	if _, _, err := c.Read(ctx); websocket.CloseStatus(err) != websocket.StatusPolicyViolation {
 		t.Errorf("then %v, want close code 1008", err)
 	}
-	_, resp, err := websocket.Dial(ctx, "ws://"+n.public[0]+"/elsewhere", nil)
+	_, resp, err := websocket.Dial(ctx, "ws://"+n.Public[0]+"/elsewhere", nil)
 	if err == nil || resp.StatusCode != http.StatusNotFound {
 		t.Errorf("another path is answered with %v %v, want 404", resp, err)
 	}

@@ -51,11 +51,11 @@ func TestDeflateNegotiation(t *testing.T) {
 		{"permessage-deflate; server_no_context_takeover; server_no_context_takeover", ""},
 		{"permessage-bzip2", ""},
 	}
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
 		for _, tt := range tests {
 			t.Run(tt.offer, func(t *testing.T) {
-				web := n.withT(t).subscribeWS("k", "", "Sec-WebSocket-Extensions: "+tt.offer)
-				if got := web.header.Get("Sec-WebSocket-Extensions"); got != tt.want {
+				web := n.WithT(t).SubscribeWS("k", "", "Sec-WebSocket-Extensions: "+tt.offer)
+				if got := web.Header.Get("Sec-WebSocket-Extensions"); got != tt.want {
 					t.Errorf("answered with %q, want %q", got, tt.want)
 				}
 			})
@@ -66,46 +66,46 @@ func TestDeflateNegotiation(t *testing.T) {
 // A message is compressed if that makes it shorter, and each is compressed independently. Other
 // messages and the protocol's own notices are sent uncompressed.
 func TestDeflatedMessages(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		web, plain := n.subscribeWS("k", "&ver=1&mid=0", deflateOffer), n.subscribeWS("k", "&ver=1&mid=0")
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		web, plain := n.SubscribeWS("k", "&ver=1&mid=0", deflateOffer), n.SubscribeWS("k", "&ver=1&mid=0")
 		for _, payload := range []string{strings.Repeat("again and again ", 100), strings.Repeat("again and again ", 100), "7", strings.Repeat("x", 1<<20)} {
-			n.push("k", payload, "?expire=60")
-			want := plain.readMessage()
-			switch first, got := web.readFrame(); {
-			case first == finBit|rsv1Bit|opText && len(got) < len(want):
+			n.Push("k", payload, "?expire=60")
+			want := plain.ReadMessage()
+			switch first, got := web.ReadFrame(); {
+			case first == FinBit|RSV1Bit|OpText && len(got) < len(want):
 				if got := inflate(t, got); got != want {
 					t.Errorf("inflated to %.100s…, want %.100s…", got, want)
 				}
-			case first != finBit|opText || got != want || len(payload) > 100:
+			case first != FinBit|OpText || got != want || len(payload) > 100:
 				t.Errorf("got the frame %#x of %d bytes %.100q, want %.100q", first, len(got), got, want)
 			}
 		}
-		n.deleteMessages("k")
-		again := n.subscribeWS("k", "&ver=1&mid=0", deflateOffer)
-		if first, notice := again.readFrame(); first != finBit|opText || !strings.HasPrefix(notice, "+g ") {
+		n.DeleteMessages("k")
+		again := n.SubscribeWS("k", "&ver=1&mid=0", deflateOffer)
+		if first, notice := again.ReadFrame(); first != FinBit|OpText || !strings.HasPrefix(notice, "+g ") {
 			t.Errorf("got the frame %#x %q, want a notice, not compressed", first, notice)
 		}
 	})
 }
 
 func TestDeflatedHeartbeats(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		web := n.subscribeWS("k", "", deflateOffer)
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		web := n.SubscribeWS("k", "", deflateOffer)
 		packed := deflate(t, "h")
 		for _, sent := range []string{
-			maskedFrame(finBit|rsv1Bit|opText, packed),
-			maskedFrame(finBit|rsv1Bit|opText, packed), // no context is taken over
-			maskedFrame(finBit|opText, "h"),            // Compression is optional for each message.
-			maskedFrame(rsv1Bit|opText, packed[:1]) + maskedFrame(finBit|opPing, "x") + maskedFrame(finBit|opContinuation, packed[1:]),
-			maskedFrame(finBit|rsv1Bit|opBinary, "\x01\x01\x00\xfe\xffh"), // a final block
+			MaskedFrame(FinBit|RSV1Bit|OpText, packed),
+			MaskedFrame(FinBit|RSV1Bit|OpText, packed), // no context is taken over
+			MaskedFrame(FinBit|OpText, "h"),            // Compression is optional for each message.
+			MaskedFrame(RSV1Bit|OpText, packed[:1]) + MaskedFrame(FinBit|OpPing, "x") + MaskedFrame(FinBit|OpContinuation, packed[1:]),
+			MaskedFrame(FinBit|RSV1Bit|OpBinary, "\x01\x01\x00\xfe\xffh"), // a final block
 			// a stored (uncompressed) deflate block
-			maskedFrame(finBit|rsv1Bit|opText, "\x00\x01\x00\xfe\xffh\x00"),
+			MaskedFrame(FinBit|RSV1Bit|OpText, "\x00\x01\x00\xfe\xffh\x00"),
 		} {
-			web.send(sent)
-			if strings.Count(sent, frameMask) == 3 {
-				web.expectFrame(finBit|opPong, "x")
+			web.Send(sent)
+			if strings.Count(sent, FrameMask) == 3 {
+				web.ExpectFrame(FinBit|OpPong, "x")
 			}
-			web.expectText("+h\r\n")
+			web.ExpectText("+h\r\n")
 		}
 	})
 }
@@ -116,30 +116,30 @@ func TestDeflateBadFrames(t *testing.T) {
 		name, sent string
 		code       int
 	}{
-		{"what inflates to 8 MiB", maskedFrame(finBit|rsv1Bit|opBinary, bomb), 1009},
-		{"what inflates to more than the limit", maskedFrame(finBit|rsv1Bit|opBinary, deflate(t, strings.Repeat("x", 1<<16+1))), 1009},
-		{"no deflated data", maskedFrame(finBit|rsv1Bit|opText, "\xff\xff\xff"), 1007},
-		{"data behind the final block", maskedFrame(finBit|rsv1Bit|opText, "\x01\x01\x00\xfe\xffhmore"), 1007},
-		{"half of it", maskedFrame(finBit|rsv1Bit|opText, "\x00\x05\x00\xfa\xffh"), 1007},
-		{"text that is not UTF-8 when inflated", maskedFrame(finBit|rsv1Bit|opText, deflate(t, "\xff")), 1007},
-		{"a compressed ping", maskedFrame(finBit|rsv1Bit|opPing, "x"), 1002},
-		{"a compressed close", maskedFrame(finBit|rsv1Bit|opClose, ""), 1002},
-		{"a compressed continuation", maskedFrame(opText, "h") + maskedFrame(finBit|rsv1Bit|opContinuation, ""), 1002},
-		{"RSV2 beside RSV1", maskedFrame(finBit|rsv1Bit|0x20|opText, "h"), 1002},
+		{"what inflates to 8 MiB", MaskedFrame(FinBit|RSV1Bit|OpBinary, bomb), 1009},
+		{"what inflates to more than the limit", MaskedFrame(FinBit|RSV1Bit|OpBinary, deflate(t, strings.Repeat("x", 1<<16+1))), 1009},
+		{"no deflated data", MaskedFrame(FinBit|RSV1Bit|OpText, "\xff\xff\xff"), 1007},
+		{"data behind the final block", MaskedFrame(FinBit|RSV1Bit|OpText, "\x01\x01\x00\xfe\xffhmore"), 1007},
+		{"half of it", MaskedFrame(FinBit|RSV1Bit|OpText, "\x00\x05\x00\xfa\xffh"), 1007},
+		{"text that is not UTF-8 when inflated", MaskedFrame(FinBit|RSV1Bit|OpText, deflate(t, "\xff")), 1007},
+		{"a compressed ping", MaskedFrame(FinBit|RSV1Bit|OpPing, "x"), 1002},
+		{"a compressed close", MaskedFrame(FinBit|RSV1Bit|OpClose, ""), 1002},
+		{"a compressed continuation", MaskedFrame(OpText, "h") + MaskedFrame(FinBit|RSV1Bit|OpContinuation, ""), 1002},
+		{"RSV2 beside RSV1", MaskedFrame(FinBit|RSV1Bit|0x20|OpText, "h"), 1002},
 	}
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		w := newWitness(n)
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		w := NewWitness(n)
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
-				n := n.withT(t)
-				before := n.closedCount("bad_frame")
-				web := n.subscribeWS("k", "", deflateOffer)
-				web.send(tt.sent)
-				web.expectClose(tt.code)
+				n := n.WithT(t)
+				before := n.ClosedCount("bad_frame")
+				web := n.SubscribeWS("k", "", deflateOffer)
+				web.Send(tt.sent)
+				web.ExpectClose(tt.code)
 				web.Close()
-				n.expectClosed("bad_frame", before+1)
+				n.ExpectClosed("bad_frame", before+1)
 			})
 		}
-		w.check(t)
+		w.Check(t)
 	})
 }

@@ -8,28 +8,28 @@ import (
 )
 
 func TestWebSocketHandshake(t *testing.T) {
-	usual := wsHandshake("k", "")
+	usual := WSHandshake("k", "")
 	tests := []struct{ name, request string }{
-		{"as browsers send it", wsHandshake("k", "", "Origin: http://localhost:3000", "User-Agent: x", "Pragma: no-cache", "Cookie: a=b")},
+		{"as browsers send it", WSHandshake("k", "", "Origin: http://localhost:3000", "User-Agent: x", "Pragma: no-cache", "Cookie: a=b")},
 		{"names and values in other cases", strings.NewReplacer(
 			"Upgrade: websocket", "uPGRADE: WebSocket", "Connection: Upgrade", "CONNECTION: upgrade",
 			"Sec-WebSocket-Key", "sec-websocket-key").Replace(usual)},
 		{"lists of tokens", strings.NewReplacer(
 			"Upgrade: websocket", "Upgrade: h2c, websocket", "Connection: Upgrade", "Connection: keep-alive, Upgrade").Replace(usual)},
-		{"unknown parameters", wsHandshake("k", "&x=y&heartbeats=1&callback=f")},
-		{"a protocol", wsHandshake("k", "", "Sec-WebSocket-Protocol: chat, superchat")},
-		{"an unknown extension", wsHandshake("k", "", "Sec-WebSocket-Extensions: x-unknown; a=1")},
+		{"unknown parameters", WSHandshake("k", "&x=y&heartbeats=1&callback=f")},
+		{"a protocol", WSHandshake("k", "", "Sec-WebSocket-Protocol: chat, superchat")},
+		{"an unknown extension", WSHandshake("k", "", "Sec-WebSocket-Extensions: x-unknown; a=1")},
 		{"bare line feeds", strings.ReplaceAll(usual, "\r\n", "\n")},
 	}
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
-				p := dial(t, n.public[0])
-				p.send(tt.request)
-				web := p.readUpgrade()
-				web.expectText("+h\r\n")
+				p := Dial(t, n.Public[0])
+				p.Send(tt.request)
+				web := p.ReadUpgrade()
+				web.ExpectText("+h\r\n")
 				for _, name := range []string{"Sec-WebSocket-Protocol", "Sec-WebSocket-Extensions"} {
-					if got := web.header.Values(name); got != nil {
+					if got := web.Header.Values(name); got != nil {
 						t.Errorf("answered with %s: %q, want none", name, got)
 					}
 				}
@@ -39,32 +39,32 @@ func TestWebSocketHandshake(t *testing.T) {
 }
 
 func TestWebSocketHandshakeInPieces(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		p := dial(t, n.public[0])
-		p.sendBytewise(wsHandshake("k", "") + maskedFrame(finBit|opText, "h"))
-		web := p.readUpgrade()
-		web.expectText("+h\r\n")
-		web.expectText("+h\r\n")
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		p := Dial(t, n.Public[0])
+		p.SendBytewise(WSHandshake("k", "") + MaskedFrame(FinBit|OpText, "h"))
+		web := p.ReadUpgrade()
+		web.ExpectText("+h\r\n")
+		web.ExpectText("+h\r\n")
 
-		p = dial(t, n.public[0])
-		p.send(wsHandshake("k", "") + strings.Repeat(maskedFrame(finBit|opText, "h"), 3)) // in one packet
-		web = p.readUpgrade()
+		p = Dial(t, n.Public[0])
+		p.Send(WSHandshake("k", "") + strings.Repeat(MaskedFrame(FinBit|OpText, "h"), 3)) // in one packet
+		web = p.ReadUpgrade()
 		for range 4 {
-			web.expectText("+h\r\n")
+			web.ExpectText("+h\r\n")
 		}
 	})
 }
 
 func TestWebSocketMessages(t *testing.T) {
 	const spare = len(`{"msg":"","mid":17000000000000000,"gid":0}`)
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		modern, old := n.subscribeWS("a k/ž", "&ver=1&token=any"), n.subscribeWS("a k/ž", "&ver=&token=")
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		modern, old := n.SubscribeWS("a k/ž", "&ver=1&token=any"), n.SubscribeWS("a k/ž", "&ver=&token=")
 		check := func(payload, wantModern, wantOld string) {
 			t.Helper()
-			n.push(url.PathEscape("a k/ž"), payload, "?expire=0")
-			got := modern.readMessage()
-			id := parseMessage(t, got).ID
-			for got, msg := range map[string]string{got: wantModern, old.readMessage(): wantOld} {
+			n.Push(url.PathEscape("a k/ž"), payload, "?expire=0")
+			got := modern.ReadMessage()
+			id := ParseMessage(t, got).ID
+			for got, msg := range map[string]string{got: wantModern, old.ReadMessage(): wantOld} {
 				if want := fmt.Sprintf(`{"msg":%s,"mid":%d,"gid":0}`, msg, id); got != want {
 					t.Fatalf("got %.200s, want %.200s", got, want)
 				}
@@ -82,35 +82,35 @@ func TestWebSocketMessages(t *testing.T) {
 
 // The message "h" is a heartbeat, however it is framed.
 func TestWebSocketHeartbeats(t *testing.T) {
-	ping := maskedFrame(finBit|opPing, "are you there?")
+	ping := MaskedFrame(FinBit|OpPing, "are you there?")
 	tests := []struct {
 		name, sent string
 		pongs      []string
 	}{
-		{"text", maskedFrame(finBit|opText, "h"), nil},
-		{"binary", maskedFrame(finBit|opBinary, "h"), nil},
-		{"with a line end", maskedFrame(finBit|opText, "h\r\n"), nil},
-		{"fragments", maskedFrame(opText, "h") + maskedFrame(finBit|opContinuation, ""), nil},
-		{"empty fragments", maskedFrame(opText, "") + maskedFrame(opContinuation, "") + maskedFrame(opContinuation, "h") + maskedFrame(finBit|opContinuation, ""), nil},
-		{"a ping between fragments", maskedFrame(opText, "") + ping + maskedFrame(finBit|opContinuation, "h"), []string{"are you there?"}},
-		{"pings around it", maskedFrame(finBit|opPing, "") + maskedFrame(finBit|opPing, strings.Repeat("x", 125)) + maskedFrame(finBit|opText, "h"), []string{"", strings.Repeat("x", 125)}},
-		{"a pong that nobody asked for", maskedFrame(finBit|opPong, "x") + maskedFrame(finBit|opText, "h"), nil},
+		{"text", MaskedFrame(FinBit|OpText, "h"), nil},
+		{"binary", MaskedFrame(FinBit|OpBinary, "h"), nil},
+		{"with a line end", MaskedFrame(FinBit|OpText, "h\r\n"), nil},
+		{"fragments", MaskedFrame(OpText, "h") + MaskedFrame(FinBit|OpContinuation, ""), nil},
+		{"empty fragments", MaskedFrame(OpText, "") + MaskedFrame(OpContinuation, "") + MaskedFrame(OpContinuation, "h") + MaskedFrame(FinBit|OpContinuation, ""), nil},
+		{"a ping between fragments", MaskedFrame(OpText, "") + ping + MaskedFrame(FinBit|OpContinuation, "h"), []string{"are you there?"}},
+		{"pings around it", MaskedFrame(FinBit|OpPing, "") + MaskedFrame(FinBit|OpPing, strings.Repeat("x", 125)) + MaskedFrame(FinBit|OpText, "h"), []string{"", strings.Repeat("x", 125)}},
+		{"a pong that nobody asked for", MaskedFrame(FinBit|OpPong, "x") + MaskedFrame(FinBit|OpText, "h"), nil},
 	}
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		web := n.subscribeWS("k", "")
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		web := n.SubscribeWS("k", "")
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
-				web := web.withT(t)
-				web.send(tt.sent)
+				web := web.WithT(t)
+				web.Send(tt.sent)
 				for _, pong := range tt.pongs {
-					web.expectFrame(finBit|opPong, pong)
+					web.ExpectFrame(FinBit|OpPong, pong)
 				}
-				web.expectText("+h\r\n")
-				web.sendBytewise(tt.sent)
+				web.ExpectText("+h\r\n")
+				web.SendBytewise(tt.sent)
 				for _, pong := range tt.pongs {
-					web.expectFrame(finBit|opPong, pong)
+					web.ExpectFrame(FinBit|OpPong, pong)
 				}
-				web.expectText("+h\r\n")
+				web.ExpectText("+h\r\n")
 			})
 		}
 	})
@@ -123,25 +123,25 @@ func TestWebSocketCloseHandshake(t *testing.T) {
 		name, sent string
 		code       int
 	}{
-		{"normal", closeFrame(1000, "bye"), 1000},
-		{"going away", closeFrame(1001, ""), 1001},
-		{"service restart", closeFrame(1012, ""), 1012},
-		{"a code of libraries", closeFrame(3000, ""), 3000},
-		{"a code of applications, with the longest reason", closeFrame(4999, strings.Repeat("é", 61)+"x"), 4999},
-		{"no code", maskedFrame(finBit|opClose, ""), 1000},
-		{"frames after it", closeFrame(1000, "") + maskedFrame(finBit|opText, "h") + unmaskedFrame(finBit|opText, "x"), 1000},
-		{"between fragments", maskedFrame(opText, "h") + closeFrame(1001, ""), 1001},
+		{"normal", CloseFrame(1000, "bye"), 1000},
+		{"going away", CloseFrame(1001, ""), 1001},
+		{"service restart", CloseFrame(1012, ""), 1012},
+		{"a code of libraries", CloseFrame(3000, ""), 3000},
+		{"a code of applications, with the longest reason", CloseFrame(4999, strings.Repeat("é", 61)+"x"), 4999},
+		{"no code", MaskedFrame(FinBit|OpClose, ""), 1000},
+		{"frames after it", CloseFrame(1000, "") + MaskedFrame(FinBit|OpText, "h") + UnmaskedFrame(FinBit|OpText, "x"), 1000},
+		{"between fragments", MaskedFrame(OpText, "h") + CloseFrame(1001, ""), 1001},
 	}
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
 		for _, tt := range tests {
 			t.Run(tt.name, func(t *testing.T) {
-				n := n.withT(t)
-				before := n.closedCount("peer_closed")
-				web := n.subscribeWS("k", "")
-				web.send(tt.sent)
-				web.expectClose(tt.code)
+				n := n.WithT(t)
+				before := n.ClosedCount("peer_closed")
+				web := n.SubscribeWS("k", "")
+				web.Send(tt.sent)
+				web.ExpectClose(tt.code)
 				web.Close()
-				n.expectClosed("peer_closed", before+1)
+				n.ExpectClosed("peer_closed", before+1)
 			})
 		}
 	})
@@ -149,18 +149,18 @@ func TestWebSocketCloseHandshake(t *testing.T) {
 
 // When the node closes a WebSocket, the close code tells the client why.
 func TestWebSocketIsClosedWithACode(t *testing.T) {
-	forEachEngine(t, nil, func(t *testing.T, n *node) {
-		kicked, other := n.subscribeWS("kicked", ""), n.subscribeWS("other", "")
-		if a := doHTTP(t, "DELETE", n.adminURL("/v1/keys/kicked/connections"), ""); a.body != `{"closed":1}` {
-			t.Errorf("kick answered %d %s", a.status, a.body)
+	ForEachEngine(t, nil, func(t *testing.T, n *Node) {
+		kicked, other := n.SubscribeWS("kicked", ""), n.SubscribeWS("other", "")
+		if a := DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/kicked/connections"), ""); a.Body != `{"closed":1}` {
+			t.Errorf("kick answered %d %s", a.Status, a.Body)
 		}
-		kicked.expectClose(1008)
+		kicked.ExpectClose(1008)
 		kicked.Close()
-		resp := n.subscribe("other")
+		resp := n.Subscribe("other")
 		done := make(chan error, 1)
-		go func() { done <- n.terminate() }()
-		other.expectClose(1001)
-		resp.expectEnd("")
+		go func() { done <- n.Terminate() }()
+		other.ExpectClose(1001)
+		resp.ExpectEnd("")
 		other.Close()
 		resp.Close()
 		if err := <-done; err != nil {

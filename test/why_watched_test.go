@@ -6,11 +6,11 @@ import "testing"
 // administrator has seen is still waiting.
 func TestWhyIgnoresWatchingAdministrator(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	watching := openStream(t, n.admin[0], "/v1/sub/k")
-	id := n.pushID("k", `"a"`, "")
-	watching.expect("k", `"a"`)
-	n.expectWhy("k", id, "waiting")
-	openStream(t, n.public[0], "/v1/sub/k?after=0").expect("k", `"a"`)
-	n.expectWhy("k", id, deliveredOrLate)
+	n := StartNode(t)
+	watching := OpenStream(t, n.Admin[0], "/v1/sub/k")
+	id := n.PushID("k", `"a"`, "")
+	watching.Expect("k", `"a"`)
+	n.ExpectWhy("k", id, "waiting")
+	OpenStream(t, n.Public[0], "/v1/sub/k?after=0").Expect("k", `"a"`)
+	n.ExpectWhy("k", id, DeliveredOrLate)
 }

@@ -19,11 +19,11 @@ import (
 // wrong listener of a node, it also names the right address.
 func TestCommandsExplainWrongAddress(t *testing.T) {
 	t.Parallel()
-	ca := newAuthority(t, "ca")
-	cert, key := ca.sign("server", time.Hour)
-	secured := tlsListener("127.0.0.1:0", cert, key, "")
-	n := startNode(t, "--public", secured, "--admin", secured)
-	public, publicTLS, admin, adminTLS := n.public[0], n.public[1], n.admin[0], n.admin[1]
+	ca := NewAuthority(t, "ca")
+	cert, key := ca.Sign("server", time.Hour)
+	secured := TLSListener("127.0.0.1:0", cert, key, "")
+	n := StartNode(t, "--public", secured, "--admin", secured)
+	public, publicTLS, admin, adminTLS := n.Public[0], n.Public[1], n.Admin[0], n.Admin[1]
 	site := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(site.Close)
 	other := strings.TrimPrefix(site.URL, "http://")
@@ -33,7 +33,7 @@ func TestCommandsExplainWrongAddress(t *testing.T) {
 		{"sub", admin, "this is an admin listener, for backends"},
 		{"sub", admin, "Clients subscribe at a public listener: " + public},
 		{"sub", "ws://" + admin, "Clients subscribe at a public listener: " + public},
-		{"sub", n.ops[0], "clients subscribe at a public listener: " + public},
+		{"sub", n.Ops[0], "clients subscribe at a public listener: " + public},
 		{"sub", "tls://" + public, "it does not use TLS: write tcp://" + public},
 		{"sub", "wss://" + public, "it does not use TLS: write ws://" + public},
 		{"sub", publicTLS, "it uses TLS: write tls://" + publicTLS},
@@ -44,7 +44,7 @@ func TestCommandsExplainWrongAddress(t *testing.T) {
 		{"sub", zookeeper, "this is ZooKeeper, not gopush"},
 		{"sub", public + "," + admin, ""}, // One working address is enough.
 		{"push", public, "Backends push at an admin listener"},
-		{"push", n.ops[0], "Backends push at an admin listener"},
+		{"push", n.Ops[0], "Backends push at an admin listener"},
 		{"push", "https://" + admin, "it does not use TLS: write http://" + admin},
 		{"push", adminTLS, "it uses TLS: write https://" + adminTLS},
 		{"push", "https://" + adminTLS, "--tls-ca"},
@@ -60,11 +60,11 @@ func TestCommandsExplainWrongAddress(t *testing.T) {
 			t.Run(strings.Join(args, " "), func(t *testing.T) {
 				t.Parallel()
 				if tt.want == "" {
-					sub := startCommand(t, nil, "", args...)
-					sub.awaitStderr(`subscribed to "k"`)
+					sub := StartCommand(t, nil, "", args...)
+					sub.AwaitStderr(`subscribed to "k"`)
 					return
 				}
-				if _, stderr, code := runCommand(t, "", args...); code != 1 || !strings.Contains(stderr, tt.want) {
+				if _, stderr, code := RunCommand(t, "", args...); code != 1 || !strings.Contains(stderr, tt.want) {
 					t.Errorf("gopush %v ended with %d and said %q, want 1 and %q", args, code, stderr, tt.want)
 				}
 			})
@@ -103,8 +103,8 @@ func fakeZooKeeper(t *testing.T) (addr string) {
 // A subscriber keeps retrying while a proxy cannot reach the node.
 func TestSubWaitsForANodeBehindAProxy(t *testing.T) {
 	t.Parallel()
-	n := startNode(t)
-	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.public[0]})
+	n := StartNode(t)
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.Public[0]})
 	var down atomic.Bool
 	down.Store(true)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -115,13 +115,13 @@ func TestSubWaitsForANodeBehindAProxy(t *testing.T) {
 		node.ServeHTTP(w, r)
 	}))
 	t.Cleanup(proxy.Close)
-	sub := startCommand(t, nil, "", "sub", "--addr", "ws"+strings.TrimPrefix(proxy.URL, "http"), "--count", "1", "k")
-	sub.awaitStderr("reconnecting in")
+	sub := StartCommand(t, nil, "", "sub", "--addr", "ws"+strings.TrimPrefix(proxy.URL, "http"), "--count", "1", "k")
+	sub.AwaitStderr("reconnecting in")
 	down.Store(false)
-	sub.awaitStderr(`subscribed to "k"`)
-	n.push("k", "hello", "")
-	if code := sub.wait(); code != 0 || sub.stdout.String() != "hello\n" {
-		t.Errorf("gopush sub ended with %d and printed %q%s", code, sub.stdout, sub.stderr)
+	sub.AwaitStderr(`subscribed to "k"`)
+	n.Push("k", "hello", "")
+	if code := sub.Wait(); code != 0 || sub.Stdout.String() != "hello\n" {
+		t.Errorf("gopush sub ended with %d and printed %q%s", code, sub.Stdout, sub.Stderr)
 	}
 }
 
@@ -129,14 +129,14 @@ func TestSubWaitsForANodeBehindAProxy(t *testing.T) {
 // reveals the mistake.
 func TestWrongSchemeIsAnswered(t *testing.T) {
 	t.Parallel()
-	ca := newAuthority(t, "ca")
-	cert, key := ca.sign("server", time.Hour)
-	secured := tlsListener("127.0.0.1:0", cert, key, "")
-	for _, engine := range engines {
-		n := startNode(t, "--engine", engine, "--public", secured, "--admin", secured, "--ops", secured)
-		for _, addrs := range [][]string{n.public, n.admin, n.ops} {
-			if a := doHTTP(t, "GET", "http://"+addrs[1]+"/", ""); a.status != 400 || !strings.Contains(a.body, "https://") {
-				t.Errorf("%s: http to a port with TLS: %d %q", engine, a.status, a.body)
+	ca := NewAuthority(t, "ca")
+	cert, key := ca.Sign("server", time.Hour)
+	secured := TLSListener("127.0.0.1:0", cert, key, "")
+	for _, engine := range Engines {
+		n := StartNode(t, "--engine", engine, "--public", secured, "--admin", secured, "--ops", secured)
+		for _, addrs := range [][]string{n.Public, n.Admin, n.Ops} {
+			if a := DoHTTP(t, "GET", "http://"+addrs[1]+"/", ""); a.Status != 400 || !strings.Contains(a.Body, "https://") {
+				t.Errorf("%s: http to a port with TLS: %d %q", engine, a.Status, a.Body)
 			}
 			_, err := http.Get("https://" + addrs[0] + "/")
 			if err == nil || !strings.Contains(err.Error(), "server gave HTTP response to HTTPS client") {
