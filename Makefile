@@ -10,10 +10,11 @@ PREFIX   ?= /usr/local
 DURATION ?= 10m
 HOURS    ?= 1
 SEED     ?= $(shell date +%s)
-ATONCE   ?= $(shell expr 3 '*' $$(getconf _NPROCESSORS_ONLN))
 
-# The tests of some packages mostly wait for their servers, so one more package than cores runs at once.
+# Most tests wait for their servers most of the time. So one more package than cores runs at once,
+# and each package runs ATONCE tests at once.
 PACKAGES ?= $(shell expr 1 + $$(getconf _NPROCESSORS_ONLN))
+ATONCE   ?= 4
 
 # Without this, each process with the race detector waits for a second before it ends. Tests start hundreds.
 export GORACE := atexit_sleep_ms=0 $(GORACE)
@@ -54,26 +55,33 @@ deps: bin/nats-server bin/centrifuge ## List and install the programs that the t
 RUN    := $(GO) run ./test/runner
 GOTEST := $(GO) test -json -count=1 -vet=off -timeout 30m
 
-# The tests of these packages start servers and mostly wait, so many of them run at once. They run
-# without the race detector, which the tests of the other packages apply to the same code.
-SERVERS := ./test ./test/proof ./cmd/gopush
+# The tests of these packages start servers. They run without the race detector, which the tests of
+# the other packages apply to the same code. The packages that take longest come first.
+SERVERS := ./test/cluster ./test/browser ./test/proof ./test/limits ./test/node ./test/clients ./test/docs \
+	./test/admin ./test/redis ./cmd/gopush ./test/compat ./test/access
 
 # These packages begin first, so that the end of a run does not wait for one of them.
 LONGEST := ./internal/store/pebble ./internal/gateway ./internal/store/redis
+
+# In the quick run, end-to-end tests, which mostly wait, alternate with tests that mostly compute.
+QUICK := ./internal/store/pebble ./test/node ./internal/gateway ./test/limits ./internal/store/redis ./test/clients \
+	./cmd/gopush ./test/admin ./internal/node ./test/access ./test/proof ./...
 
 # These packages run fewer rounds with the race detector, so they run without it too.
 FULL := ./internal/store/pebble
 
 test: ## Run the quick tests, which need only Go, and list the tests that were left out
-	TESTENV=quick $(RUN) $(RUN_FLAGS) $(GOTEST) -parallel $(ATONCE) ./test $(LONGEST) ./...
+	TESTENV=quick $(RUN) $(RUN_FLAGS) $(GOTEST) -p $(PACKAGES) -parallel $(ATONCE) $(QUICK)
 
 # The tests of the load generator find the servers that it measures in bin.
 test-all race: export PATH := $(PATH):$(CURDIR)/bin
 test-all race: export TESTENV := all
 
+# The tests that the quick run leaves out start clusters and browsers, so only about three of them
+# per core run at once.
 test-all: RUN_FLAGS := -left-out bin/left-out
 test-all: bin test deps others ## Run "make test", then install the dependencies of the other tests and run them and the race detector
-	$(RUN) $(GOTEST) -parallel $(ATONCE) -run "$$(cat bin/left-out)" $(SERVERS) $(FULL)
+	$(RUN) $(GOTEST) -p 3 -parallel $(PACKAGES) -run "$$(cat bin/left-out)" $(SERVERS) $(FULL)
 	RAPID_CHECKS=25 $(RUN) $(GOTEST) -race -p $(PACKAGES) $(LONGEST) $$($(GO) list ./... | grep -vx $(SERVERS:./%=-e gopush/%))
 
 others:
@@ -115,7 +123,7 @@ fuzz: ## Run each fuzz target for FUZZTIME (default 10m); PKG=./internal/wire/..
 	done
 
 soak: ## Connect and disconnect clients under load for DURATION (default 10m), and check for lost messages and leaks
-	$(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./test -soak $(DURATION)
+	$(GO) test -count=1 -v -timeout 0 -run '^TestSoak$$' ./test/limits -soak $(DURATION)
 
 proof: ## Inject faults under load for HOURS (default 1) and check the guarantees; ONLY=TEXT selects runs
 	$(GO) test -count=1 -v -timeout 0 -run '^TestProof$$' ./test/proof -proof.hours $(HOURS) -proof.run 2m -proof.seed $(SEED) -proof.only '$(ONLY)' -proof.results testdata/results.json

@@ -1,3 +1,18 @@
-// Package test holds the end-to-end tests. They run the built binary and connect to it with real
-// clients over real sockets.
+// Package test is the parent of the end-to-end tests. They run the built binary and connect to it
+// with real clients over real sockets. Each subject is a package, and all of them use
+// gopush/internal/testkit to start nodes.
+//
+//	access   API keys, tokens, TLS, CORS and proxies
+//	admin    status, metrics, alerts, logs and "gopush why"
+//	browser  the console, and everything else that needs a browser
+//	clients  the subscriber protocol, HTTP streams, Centrifuge and the Go package
+//	cluster  several nodes: membership, outages and rolling restarts
+//	compat   gopush-cluster, and the data of earlier releases
+//	docs     the manual's examples, the demos and the packages
+//	limits   invalid input, slow and hostile clients, and overload
+//	node     pushing, the commands, start and stop, durability and backups
+//	redis    Redis commands, libraries and tools
+//
+// The folder proof checks the guarantees under injected faults, and runner prints the results of
+// "make test".
 package test

@@ -1,4 +1,4 @@
-/* Uses a server as the users of hiredis do, and checks what it gets: test/redis_clients_test.go builds and runs it. */
+/* Uses a server as the users of hiredis do, and checks what it gets: test/redis/clients_test.go builds and runs it. */
 
 #include <hiredis/hiredis.h>
 #include <stdarg.h>

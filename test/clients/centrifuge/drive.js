@@ -1,4 +1,4 @@
-// drive has a client of centrifuge-js do what a test asks, and tells the test what happens to it. test/centrifuge_client_test.go has both as Go types.
+// drive has a client of centrifuge-js do what a test asks, and tells the test what happens to it. internal/testkit/centrifuge_sdk.go has both as Go types.
 
 // The client backs off for milliseconds, where users' clients do for seconds.
 const patient = { timeout: 15_000, minReconnectDelay: 5, maxReconnectDelay: 100 };

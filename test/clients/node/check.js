@@ -1,4 +1,4 @@
-// What the checks of both libraries share: test/redis_clients_test.go runs them.
+// What the checks of both libraries share: test/redis/clients_test.go runs them.
 
 import { createInterface } from "node:readline";
 import { isDeepStrictEqual, inspect } from "node:util";

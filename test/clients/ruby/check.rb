@@ -1,4 +1,4 @@
-# Uses a server as the users of redis-rb do, and checks what it gets: test/redis_clients_test.go runs it.
+# Uses a server as the users of redis-rb do, and checks what it gets: test/redis/clients_test.go runs it.
 
 require "redis"
 require "set"

@@ -1,0 +1,270 @@
+package testkit
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"gopush/internal/ring"
+	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
+)
+
+// SessionTimeout is how long a silent node still counts as a cluster member in these tests.
+const SessionTimeout = 2 * time.Second
+
+// Cluster is a group of nodes that form one push service, with their own store and registry.
+//
+//	pushers, clients ──> member ── link ──> gate ──> member
+//	                       └──> store: a redis-server;  registry: static, ZooKeeper or etcd
+type Cluster struct {
+	T        *testing.T
+	Store    *server.Server
+	Registry string   // the value of Cluster.Registry; a member's flags may override it
+	config   string   // a file that sets Cluster.secretFlags, so it can be reloaded; "" uses a flag
+	Flags    []string // flags for all members
+	Members  []*Member
+}
+
+// Member is a node of a cluster. Its process can be stopped and restarted at the same addresses.
+type Member struct {
+	*Node
+	Cluster *Cluster
+	Name    string
+	Binary  string      // "" means the binary under test
+	Proxy   *FaultProxy // other nodes reach this node through the gate
+	Flags   []string
+
+	Addrs [3]string // public, admin and ops
+	data  string    // the directory for its connection records; set by launch
+}
+
+// ClusterSecret is the secret with which the nodes of a test authenticate each other.
+const ClusterSecret = "secret of the nodes of a test"
+
+// ClusterConfig describes a cluster. The zero value is three nodes with a static registry.
+type ClusterConfig struct {
+	Nodes    int // 0 means three
+	Registry func(c *Cluster) string
+	Flags    []string // flags for all nodes; a member's own flags override them
+	Idle     bool     // start no node yet
+	Config   string   // a configuration file that sets Cluster.secretFlags; "" uses a flag
+}
+
+// FaultFreeConfig configures a cluster for a test in which nothing fails or hangs. Such a test
+// never waits for the store timeout, so the timeout can be longer than any delay on a busy machine.
+func FaultFreeConfig() ClusterConfig {
+	return ClusterConfig{Flags: []string{"--store-timeout", WaitTimeout.String()}}
+}
+
+// NewCluster starts a cluster and returns when all of its nodes know each other.
+func NewCluster(t *testing.T, cfg ClusterConfig) *Cluster {
+	t.Helper()
+	c := &Cluster{T: t, Store: StartStore(t), config: cfg.Config, Flags: cfg.Flags}
+	if cfg.Nodes == 0 {
+		cfg.Nodes = 3
+	}
+	for i := range cfg.Nodes {
+		c.Add(fmt.Sprintf("n%d", i+1))
+	}
+	if c.Registry = c.StaticRegistry(); cfg.Registry != nil {
+		c.Registry = cfg.Registry(c)
+	}
+	if cfg.Idle {
+		return c
+	}
+	c.StartAll()
+	return c
+}
+
+// StartAll starts all members at once, and waits until they know each other.
+func (c *Cluster) StartAll() {
+	c.T.Helper()
+	launched := make(chan func() error, len(c.Members))
+	for _, m := range c.Members {
+		launched <- m.Launch()
+	}
+	for range c.Members {
+		if err := (<-launched)(); err != nil {
+			c.T.Fatal(err)
+		}
+	}
+	c.AwaitRing(c.Members...)
+}
+
+// Add makes another member, which is not started yet.
+func (c *Cluster) Add(name string, flags ...string) *Member {
+	c.T.Helper()
+	m := &Member{Cluster: c, Name: name, Flags: flags, Addrs: FreeAddresses(c.T)}
+	m.Proxy = NewFaultProxy(c.T, m.Addrs[1])
+	c.Members = append(c.Members, m)
+	return m
+}
+
+// StaticRegistry returns a static registry setting that lists all members with the addresses of
+// their gates.
+func (c *Cluster) StaticRegistry() string {
+	var nodes []string
+	for _, m := range c.Members {
+		nodes = append(nodes, m.Name+"="+m.Proxy.Addr())
+	}
+	return "static:" + strings.Join(nodes, ",")
+}
+
+// Launch starts the member's process. The returned function waits until the node is ready.
+func (m *Member) Launch() (ready func() error) {
+	m.Cluster.T.Helper()
+	if m.data == "" {
+		m.data = m.Cluster.T.TempDir()
+	}
+	flags := slices.Concat([]string{
+		"--first-packet-timeout", (2 * WaitTimeout).String(),
+		"--node", m.Name, "--public", m.Addrs[0], "--admin", m.Addrs[1], "--ops", m.Addrs[2], "--advertise-admin", m.Proxy.Addr(),
+		"--store", "redis", "--redis.address", m.Cluster.Store.Addr, "--data", m.data,
+		"--cluster.registry", m.Cluster.Registry, "--cluster.session-timeout", SessionTimeout.String(),
+		"--max-stored-per-key", "100000",
+	}, m.Cluster.secretFlags(), m.Cluster.Flags, m.Flags)
+	m.Node, ready = LaunchProgram(m.Cluster.T, m.Cluster.T.TempDir(), []string{cmp.Or(m.Binary, BinaryPath())}, flags...)
+	return ready
+}
+
+// secretFlags returns the flags that give members the secret of the cluster.
+func (c *Cluster) secretFlags() []string {
+	if c.config != "" {
+		return []string{"--config", c.config}
+	}
+	return []string{"--cluster.secret", ClusterSecret}
+}
+
+// Start starts a member, or starts it again, and waits until it is ready.
+func (m *Member) Start() {
+	m.Cluster.T.Helper()
+	if err := m.Launch()(); err != nil {
+		m.Cluster.T.Fatal(err)
+	}
+}
+
+// Suspend suspends the process to simulate a hanging machine. The returned function resumes
+// it.
+func (m *Member) Suspend() (resume func()) {
+	m.Cluster.T.Helper()
+	p := m.Process
+	if err := p.Pause(); err != nil {
+		m.Cluster.T.Skip(err)
+	}
+	return func() { _ = p.Resume() } // Resume cannot fail where Pause has worked.
+}
+
+// AwaitRing waits until the ring of each given member consists of exactly these members.
+func (c *Cluster) AwaitRing(members ...*Member) {
+	c.T.Helper()
+	for _, m := range members {
+		c.AwaitRingOn(m, members...)
+	}
+}
+
+// AwaitRingOn waits until the ring of m consists of exactly the given members.
+func (c *Cluster) AwaitRingOn(m *Member, members ...*Member) {
+	c.T.Helper()
+	if !Poll(func() bool { return c.HasRing(m, members) }) {
+		c.T.Fatalf("%s does not know within %v what nodes there are; it said:\n%s", m.Name, WaitTimeout, m.Stderr)
+	}
+}
+
+// RingOf returns the ring of the given members.
+func RingOf(members []*Member) *ring.Ring {
+	var nodes []ring.Node
+	for _, m := range members {
+		nodes = append(nodes, ring.Node{Name: m.Name, Weight: 1})
+	}
+	return ring.New(nodes)
+}
+
+// HasRing reports whether m names the owners that a ring of the given members would name, for a
+// sample of keys.
+func (c *Cluster) HasRing(m *Member, members []*Member) bool {
+	for _, owner := range members {
+		for _, key := range c.KeysOf(owner, 3, members...) {
+			at, err := m.OwnerOf(key)
+			if err != nil || at != owner.Addrs[0] {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// OwnerOf asks a node for the address of the owner of key, as clients of gopush-cluster do.
+func (m *Member) OwnerOf(key string) (addr string, err error) {
+	resp, err := HTTPClient().Get(m.PublicURL("/2/server/get?p=2&k=" + url.QueryEscape(key)))
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	var got struct {
+		Data struct{ Server []string }
+		Ret  int
+	}
+	if err := json.NewDecoder(resp.Body).Decode(&got); err != nil || got.Ret != 0 || len(got.Data.Server) == 0 {
+		return "", fmt.Errorf("who owns %s: ret %d, %v", key, got.Ret, err)
+	}
+	return got.Data.Server[0], nil
+}
+
+// KeysOf returns count keys that m owns in a ring of the given members. If none are given, it uses
+// all members of the cluster.
+func (c *Cluster) KeysOf(m *Member, count int, members ...*Member) (keys []string) {
+	c.T.Helper()
+	if len(members) == 0 {
+		members = c.Members
+	}
+	r := RingOf(members)
+	for i := 0; len(keys) < count; i++ {
+		if key := fmt.Sprintf("key-%d", i); r.Owner(key) == m.Name {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// KeyOf returns one key that a member owns.
+func (c *Cluster) KeyOf(m *Member) string {
+	c.T.Helper()
+	return c.KeysOf(m, 1)[0]
+}
+
+// FreeAddresses reserves three loopback addresses that nothing listens on.
+func FreeAddresses(t *testing.T) [3]string {
+	t.Helper()
+	return [3]string{testenv.FreeAddress(t), testenv.FreeAddress(t), testenv.FreeAddress(t)}
+}
+
+// KeysOfAll returns one key for each member, in order. Each member owns its key in a ring of
+// exactly these members.
+func (c *Cluster) KeysOfAll(members ...*Member) (keys []string) {
+	for _, m := range members {
+		keys = append(keys, c.KeysOf(m, 1, members...)[0])
+	}
+	return keys
+}
+
+// Readyz returns the member's response to GET /readyz.
+func (m *Member) Readyz() Response { return DoHTTP(m.Cluster.T, "GET", m.OpsURL("/readyz"), "") }
+
+// ExpectReady waits until each node is ready and its /readyz contains away, the name of an
+// unreachable shared service. If away is "", /readyz must report no problem.
+func (c *Cluster) ExpectReady(away string) {
+	c.T.Helper()
+	for _, m := range c.Members {
+		Eventually(c.T, fmt.Sprintf("%s is ready, and says that this is away: %q", m.Name, away), func() bool {
+			a := m.Readyz()
+			return a.Status == http.StatusOK && (a.Body == "ok\n" || away != "") && strings.Contains(a.Body, away)
+		})
+	}
+}

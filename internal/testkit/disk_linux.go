@@ -1,0 +1,46 @@
+package testkit
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"testing"
+
+	"gopush/internal/testenv"
+)
+
+// MountSmallDisk mounts a tmpfs of size MiB and returns its path.
+func MountSmallDisk(t *testing.T, size int) string {
+	t.Helper()
+	testenv.Root(t)
+	dir := t.TempDir()
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, fmt.Sprintf("size=%dm", size)); err != nil {
+		t.Fatalf("mount a tmpfs: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := syscall.Unmount(dir, 0); err != nil {
+			t.Errorf("unmount: %v", err)
+		}
+	})
+	return dir
+}
+
+// FillDisk writes a file until it has size bytes, or the disk is full.
+func FillDisk(t *testing.T, name string, size int) {
+	t.Helper()
+	f, err := os.Create(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	// The small pieces fill the space that the large ones leave.
+	for _, piece := range []int{1 << 20, 4 << 10} {
+		for err = nil; err == nil && size > 0; size -= piece {
+			_, err = f.Write(make([]byte, piece))
+		}
+	}
+	if err != nil && !errors.Is(err, syscall.ENOSPC) {
+		t.Fatalf("fill the disk: %v", err)
+	}
+}

@@ -1,0 +1,254 @@
+package testkit
+
+import (
+	"bufio"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"gopush/internal/testkit/server"
+)
+
+// Node is a running gopush process.
+type Node struct {
+	T       *testing.T
+	Cmd     *exec.Cmd
+	Dir     string
+	Stderr  *SyncBuffer
+	Process *server.Process
+
+	Public, Admin, Ops []string // addresses it listens on
+}
+
+// StartNode starts a node on free ports with a store in a new directory, and waits until it is
+// ready. The node is killed when the test ends. The flags override the defaults of the harness.
+func StartNode(t *testing.T, flags ...string) *Node {
+	t.Helper()
+	return StartNodeIn(t, t.TempDir(), flags...)
+}
+
+// StartNodeIn is serve with the store in dir.
+func StartNodeIn(t *testing.T, dir string, flags ...string) *Node {
+	t.Helper()
+	return StartProgram(t, dir, []string{BinaryPath()}, flags...)
+}
+
+// StartNodeWithFileLimit is like serve, but limits the number of file descriptors of the process.
+func StartNodeWithFileLimit(t *testing.T, descriptors int, flags ...string) *Node {
+	t.Helper()
+	limited := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, descriptors)
+	return StartProgram(t, t.TempDir(), []string{"sh", "-c", limited, BinaryPath()}, flags...)
+}
+
+// StartProgram runs program with a store in dir and waits until the node is ready. program is
+// gopush or a wrapper that executes gopush.
+func StartProgram(t *testing.T, dir string, program []string, flags ...string) *Node {
+	t.Helper()
+	args := []string{
+		"--data", filepath.Join(dir, "data"), "--min-free-bytes", "0",
+		"--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0",
+	}
+	// A busy machine or disk can exceed the default timeouts, so the harness raises them. A test of
+	// one of these timeouts sets that timeout itself. A node with a configuration file does not get
+	// these flags, because they would override the file.
+	if !slices.Contains(flags, "--config") {
+		args = append(args, "--store-timeout", WaitTimeout.String(), "--first-packet-timeout", (2 * WaitTimeout).String())
+	}
+	n, ready := LaunchProgram(t, dir, program, append(args, flags...)...)
+	if err := ready(); err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+// LaunchProgram is like start, but adds no default flags and does not wait. The returned function
+// waits until the node is ready, or returns an error that says why it is not.
+func LaunchProgram(t *testing.T, dir string, program []string, flags ...string) (n *Node, ready func() error) {
+	t.Helper()
+	n = &Node{T: t, Dir: dir, Stderr: new(SyncBuffer)}
+	args := append([]string{"serve"}, flags...)
+	n.Cmd = exec.Command(program[0], append(program[1:], args...)...)
+	n.Cmd.Stderr = n.Stderr
+	stdout, w := io.Pipe()
+	n.Cmd.Stdout = w
+	n.Process = server.Launch(t, n.Cmd)
+	go func() {
+		<-n.Process.Exited()
+		w.Close()
+	}()
+	notified := make(chan error, 1)
+	go n.readOutput(stdout, notified)
+	t.Cleanup(n.cleanUp)
+	return n, func() error {
+		select {
+		case err := <-notified:
+			if err != nil {
+				err = fmt.Errorf("gopush %s: %w\n%s", strings.Join(args, " "), err, n.Stderr)
+			}
+			return err
+		case <-time.After(WaitTimeout):
+			return fmt.Errorf("gopush %s: not ready after %v\n%s", strings.Join(args, " "), WaitTimeout, n.Stderr)
+		}
+	}
+}
+
+// readOutput parses the listener addresses from the node's output, and sends nil on ready when the
+// node has started. If the process exits before that, it sends an error.
+func (n *Node) readOutput(stdout io.Reader, ready chan<- error) {
+	lines := bufio.NewScanner(stdout)
+	notified := false
+	for lines.Scan() {
+		fields := strings.Fields(lines.Text())
+		switch {
+		case len(fields) > 1 && fields[0] == "public":
+			n.Public = append(n.Public, fields[1])
+		case len(fields) > 1 && fields[0] == "admin":
+			n.Admin = append(n.Admin, fields[1])
+		case len(fields) > 1 && fields[0] == "ops":
+			n.Ops = append(n.Ops, fields[1])
+		case !notified && strings.HasPrefix(lines.Text(), "Try in another terminal"):
+			notified = true
+			ready <- nil
+		}
+	}
+	// The scanner stops at an overlong line, and the process must not block on its output then.
+	_, _ = io.Copy(io.Discard, stdout)
+	if !notified {
+		ready <- fmt.Errorf("exited: %v", n.Process.Wait())
+	}
+}
+
+// Kill ends the node at once, as kill -9 does.
+func (n *Node) Kill() { n.Process.Kill() }
+
+// cleanUp kills the node at the end of its test. It fails the test if the node reported a data
+// race, a panic or a fatal error.
+func (n *Node) cleanUp() {
+	n.Kill()
+	for _, bug := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
+		if strings.Contains(n.Stderr.String(), bug) {
+			n.T.Errorf("the node said:\n%s", n.Stderr)
+			return
+		}
+	}
+}
+
+// Stop ends the node with SIGTERM and returns how it ended.
+func (n *Node) Stop() error {
+	n.T.Helper()
+	err := n.Terminate()
+	if errors.Is(err, errStillRunning) {
+		n.T.Fatalf("%v\n%s", err, n.Stderr)
+	}
+	return err
+}
+
+var errStillRunning = fmt.Errorf("still there %v after SIGTERM", WaitTimeout)
+
+// Terminate is like stop, but returns a timeout as an error, so any goroutine may call it.
+func (n *Node) Terminate() error {
+	if err := n.Process.Signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+	select {
+	case <-n.Process.Exited():
+		return n.Process.Wait()
+	case <-time.After(WaitTimeout):
+		return errStillRunning
+	}
+}
+
+// Restart kills the node and starts a new one on the same store. The new node has new addresses.
+func (n *Node) Restart(flags ...string) *Node {
+	n.T.Helper()
+	n.Kill()
+	return StartNodeIn(n.T, n.Dir, flags...)
+}
+
+func (n *Node) PublicURL(path string) string { return "http://" + n.Public[0] + path }
+
+func (n *Node) AdminURL(path string) string { return "http://" + n.Admin[0] + path }
+
+func (n *Node) OpsURL(path string) string { return "http://" + n.Ops[0] + path }
+
+// WithT returns a copy of n that reports failures to the subtest t.
+func (n *Node) WithT(t *testing.T) *Node {
+	m := *n
+	m.T = t
+	return &m
+}
+
+// ForEachEngine runs test on a node of each connection engine, because all engines must behave
+// alike.
+func ForEachEngine(t *testing.T, flags []string, test func(t *testing.T, n *Node)) {
+	t.Parallel()
+	for _, engine := range Engines {
+		t.Run(engine, func(t *testing.T) {
+			t.Parallel()
+			test(t, StartNode(t, append([]string{"--engine", engine}, flags...)...))
+		})
+	}
+}
+
+// Engines lists the connection engines that the tests run on.
+var Engines = []string{"epoll", "net"}
+
+// StartNodeWithRedis starts a node whose store is a new Redis server.
+func StartNodeWithRedis(t *testing.T, flags ...string) *Node {
+	t.Helper()
+	return StartNode(t, append(flags, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)...)
+}
+
+// Reload sends SIGHUP to n and waits until it logs want.
+func (n *Node) Reload(want string) {
+	n.T.Helper()
+	before := len(n.Stderr.String())
+	if err := n.Cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		n.T.Fatal(err)
+	}
+	Eventually(n.T, fmt.Sprintf("%q after SIGHUP", want), func() bool {
+		return strings.Contains(n.Stderr.String()[before:], want)
+	})
+}
+
+func (n *Node) Drain(method string, status int) (v DrainStatus) {
+	n.T.Helper()
+	a := DoHTTP(n.T, method, n.AdminURL("/v1/drain"), "")
+	if a.Status != status {
+		n.T.Fatalf("%s /v1/drain answers %d %s, want %d", method, a.Status, a.Body, status)
+	}
+	if err := json.Unmarshal([]byte(a.Body), &v); err != nil {
+		n.T.Fatalf("%s /v1/drain answers %s: %v", method, a.Body, err)
+	}
+	return v
+}
+
+// DrainStatus is the response of /v1/drain.
+type DrainStatus struct {
+	Phase       string
+	Told        int
+	Left        int
+	Rate        int
+	Connections int
+}
+
+// DrainAndWait starts a drain and waits until it is complete.
+func (n *Node) DrainAndWait() DrainStatus {
+	n.T.Helper()
+	n.Drain("POST", http.StatusOK)
+	var v DrainStatus
+	Eventually(n.T, "the node is drained", func() bool {
+		v = n.Drain("GET", http.StatusOK)
+		return v.Phase == "drained"
+	})
+	return v
+}

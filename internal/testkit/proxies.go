@@ -1,0 +1,85 @@
+package testkit
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"gopush/internal/testenv"
+	"gopush/internal/testkit/server"
+)
+
+// RunHAProxy runs HAProxy until the test ends. It waits until HAProxy listens on addrs.
+func RunHAProxy(t *testing.T, config string, addrs ...string) *server.Process {
+	t.Helper()
+	program := testenv.Program(t, "haproxy")
+	file := filepath.Join(t.TempDir(), "haproxy.cfg")
+	WriteFile(t, file, []byte(config))
+	return runProxy(t, exec.Command(program, "-db", "-f", file), addrs...)
+}
+
+// runProxy is like RunHAProxy, but runs any proxy command.
+func runProxy(t *testing.T, cmd *exec.Cmd, addrs ...string) *server.Process {
+	t.Helper()
+	p := server.Launch(t, cmd)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("output of %s:\n%s", p.Name, p.Output())
+		}
+	})
+	for _, addr := range addrs {
+		Eventually(t, "a proxy listens at "+addr, func() bool { return AcceptsConnections(addr) })
+	}
+	return p
+}
+
+// DocumentedProxy is a running proxy with a configuration from docs/operate.md.
+type DocumentedProxy struct {
+	Addr string
+	Logs func() string // returns everything that the proxy has logged
+}
+
+func StartDocumentedNginx(t *testing.T, node string) DocumentedProxy {
+	t.Helper()
+	dir, addr := t.TempDir(), testenv.FreeAddress(t)
+	site := strings.NewReplacer("listen 443 ssl http2;", "listen "+addr+";", "ssl_certificate ", "#", "ssl_certificate_key ", "#", "/var/log/nginx/", dir+"/", "127.0.0.1:6969", node).
+		Replace(DocsBlock(t, "docs/operate.md", "nginx proxy"))
+	RunNginx(t, dir, site, addr)
+	return DocumentedProxy{addr, func() string {
+		all := ""
+		for _, name := range []string{"main.log", "push.log", "push-error.log"} {
+			text, err := os.ReadFile(filepath.Join(dir, name))
+			if err != nil {
+				t.Fatal(err)
+			}
+			all += string(text)
+		}
+		return all
+	}}
+}
+
+// RunNginx runs nginx for a site that listens at addr, with its files in dir.
+func RunNginx(t *testing.T, dir, site, addr string) {
+	t.Helper()
+	program := testenv.Program(t, "nginx")
+	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
+		site = kind + "_temp_path " + filepath.Join(dir, kind) + ";\n" + site
+	}
+	main := "daemon off; master_process off; pid " + filepath.Join(dir, "pid") + ";\nevents {}\n"
+	if os.Geteuid() == 0 {
+		main = "user root root;\n" + main // the default group may not exist
+	}
+	file := filepath.Join(dir, "nginx.conf")
+	WriteFile(t, file, []byte(main+"http {\n"+site+"}\n"))
+	runProxy(t, exec.Command(program, "-e", filepath.Join(dir, "main.log"), "-c", file), addr)
+}
+
+func StartDocumentedHAProxy(t *testing.T, node string) DocumentedProxy {
+	t.Helper()
+	addr := testenv.FreeAddress(t)
+	config := strings.NewReplacer("bind :443 ssl crt /etc/haproxy/push.pem alpn h2,http/1.1", "bind "+addr, "log /dev/log", "log stdout format raw", "127.0.0.1:6969", node).
+		Replace(DocsBlock(t, "docs/operate.md", "haproxy proxy"))
+	return DocumentedProxy{addr, RunHAProxy(t, config, addr).Output}
+}

@@ -1,0 +1,32 @@
+package testkit
+
+import (
+	"testing"
+
+	"gopush/internal/testkit/server"
+)
+
+// RegistryServer is a ZooKeeper or etcd server.
+type RegistryServer struct {
+	*server.Server
+	scheme string
+}
+
+// Setting returns the value of Cluster.Registry that selects this server.
+func (s *RegistryServer) Setting() string { return s.scheme + "://" + s.Addr + "/test" }
+
+// SettingThrough returns the value of Cluster.Registry for a node that reaches the server through
+// g.
+func (s *RegistryServer) SettingThrough(g *FaultProxy) string {
+	return s.scheme + "://" + g.Addr() + "/test"
+}
+
+func StartZooKeeper(t *testing.T) *RegistryServer {
+	t.Helper()
+	return &RegistryServer{server.StartZooKeeper(t), "zookeeper"}
+}
+
+func StartEtcd(t *testing.T) *RegistryServer {
+	t.Helper()
+	return &RegistryServer{server.StartEtcd(t), "etcd"}
+}

@@ -1,0 +1,57 @@
+package testkit
+
+import (
+	"context"
+	"testing"
+	"time"
+)
+
+// WaitTimeout is the timeout for waits in these tests. It is long enough for a busy machine. The
+// tests do not use it to judge speed.
+const WaitTimeout = 20 * time.Second
+
+// Eventually waits until ok returns true, and fails the test if that takes longer than patience.
+func Eventually(t *testing.T, what string, ok func() bool) {
+	t.Helper()
+	if !Poll(ok) {
+		t.Fatalf("not within %v: %s", WaitTimeout, what)
+	}
+}
+
+// Poll calls ok until it returns true or patience has passed, and reports whether it returned true.
+// The pause between calls grows, because most calls make HTTP requests and would take processor
+// time from the operation that the test is waiting for.
+func Poll(ok func() bool) bool {
+	pause := 4 * time.Millisecond
+	for deadline := time.Now().Add(WaitTimeout); !ok(); time.Sleep(pause) {
+		if time.Now().After(deadline) {
+			return false
+		}
+		pause = min(pause*5/4, 50*time.Millisecond)
+	}
+	return true
+}
+
+// TimeoutContext returns a context that times out after patience.
+func TimeoutContext(t *testing.T) context.Context {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+// SleepContext waits for d, or the end of ctx.
+func SleepContext(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+}
+
+// WaitOut waits for d. Tests need it because connection records have a resolution of one
+// millisecond.
+func WaitOut(t *testing.T, d time.Duration) {
+	t.Helper()
+	end := time.Now().Add(d)
+	Eventually(t, d.String()+" have gone by", func() bool { return time.Now().After(end) })
+}

@@ -1,0 +1,31 @@
+package access
+
+import (
+	"path/filepath"
+	"testing"
+
+	"gopush/internal/testkit"
+)
+
+// An administrator's stream ends when its API key is removed or becomes read-only.
+func TestReloadEndsStreamsOfAPIKeys(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	keys, reading := filepath.Join(dir, "keys"), filepath.Join(dir, "reading")
+	testkit.WriteFile(t, keys, []byte("removed:secret-of-removed\nreduced:secret-of-reduced\nkept:secret-of-kept\n"))
+	testkit.WriteFile(t, reading, nil)
+	n := testkit.StartNode(t, "--api-keys-file", keys, "--api-keys-read-file", reading)
+	streams := map[string]*testkit.HTTPStream{}
+	for _, name := range []string{"removed", "reduced", "kept"} {
+		streams[name] = testkit.OpenStream(t, n.Admin[0], "/v1/sub/k", "X-API-Key", "secret-of-"+name)
+	}
+	testkit.WriteFile(t, keys, []byte("kept:secret-of-kept\n"))
+	testkit.WriteFile(t, reading, []byte("reduced:secret-of-reduced\n"))
+	n.Reload(`msg="configuration reloaded"`)
+	for _, name := range []string{"removed", "reduced"} {
+		streams[name].ExpectLine(`{"end":"kicked"}`)
+		streams[name].ExpectEnd()
+	}
+	n.Push("k", `"later"`, "")
+	streams["kept"].Expect("k", `"later"`)
+}

@@ -1,0 +1,28 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+
+	"gopush/internal/testkit"
+)
+
+// A key has more clients than fit in one list of connections. None of them is mistaken for a client
+// whose node was killed.
+func TestWhyOfLargeRoom(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t)
+	const clients = 1200
+	all := make([]*testkit.RawConn, clients)
+	for i := range all {
+		all[i] = testkit.Dial(t, n.Public[0])
+		all[i].Send(testkit.EncodeCommand("sub", "room", "60", "", "1"))
+	}
+	for _, p := range all {
+		p.Expect("+h\r\n")
+	}
+	n.ExpectWhy("room", n.PushID("room", "1", ""), "delivered", "Delivered to all 1,200 clients")
+	if a := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/room/connections?limit=50"), ""); strings.Contains(a.Body, "killed") {
+		t.Errorf("a connection is listed as that of a killed node: %s", a.Body)
+	}
+}

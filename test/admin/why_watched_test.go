@@ -1,0 +1,20 @@
+package admin
+
+import (
+	"testing"
+
+	"gopush/internal/testkit"
+)
+
+// An administrator who watches a key does not count as a client. A message that only the
+// administrator has seen is still waiting.
+func TestWhyIgnoresWatchingAdministrator(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t)
+	watching := testkit.OpenStream(t, n.Admin[0], "/v1/sub/k")
+	id := n.PushID("k", `"a"`, "")
+	watching.Expect("k", `"a"`)
+	n.ExpectWhy("k", id, "waiting")
+	testkit.OpenStream(t, n.Public[0], "/v1/sub/k?after=0").Expect("k", `"a"`)
+	n.ExpectWhy("k", id, testkit.DeliveredOrLate)
+}

@@ -1,0 +1,244 @@
+package browser
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+	"github.com/coder/websocket/wsjson"
+
+	"gopush/internal/testenv"
+	"gopush/internal/testkit"
+)
+
+// browser is a headless browser that the tests control with WebDriver BiDi
+// (https://www.w3.org/TR/webdriver-bidi/). Starting a browser is expensive, so all tests share one
+// process of each kind. Every tab has its own cookies, storage and connections.
+type browser struct {
+	name string
+	// command declares the programs that the browser needs. It returns a function that prepares
+	// an empty profile folder, and returns a command line and the capabilities of the session.
+	command func(t *testing.T) launcher
+
+	once     sync.Once
+	startErr error
+	stdin    any // the browser ends when this pipe is closed, which happens when the tests exit
+	output   testkit.SyncBuffer
+	conn     *websocket.Conn
+
+	mu      sync.Mutex // guards the fields below
+	lastID  int
+	pending map[int]chan bidiMessage // by command ID
+	tabs    map[string]*tab          // by browsing context
+}
+
+type (
+	jsonObject = map[string]any
+	launcher   func(profile string) (argv []string, capabilities jsonObject, err error)
+)
+
+var browsers = []*browser{{name: "chromium", command: chromiumCommand}, {name: "firefox", command: firefoxCommand}}
+
+// webSite is a name that the browsers resolve to 127.0.0.1. They resolve no name on the internet.
+const webSite = "site.example"
+
+// browserTimeout bounds a command. It is long because all tests share one browser.
+const browserTimeout = 6 * testkit.WaitTimeout
+
+// forEachBrowser runs test in each browser, in parallel with other tests.
+func forEachBrowser(t *testing.T, test func(t *testing.T, b *browser)) {
+	t.Parallel()
+	for _, b := range browsers {
+		t.Run(b.name, func(t *testing.T) {
+			launch := b.command(t)
+			t.Parallel()
+			if b.once.Do(func() { b.startErr = b.start(launch) }); b.startErr != nil {
+				t.Fatalf("start %s: %v\n%s", b.name, b.startErr, &b.output)
+			}
+			test(t, b)
+		})
+	}
+}
+
+// chromiumCommand runs Chromium through ChromeDriver, which translates WebDriver BiDi for it.
+func chromiumCommand(t *testing.T) launcher {
+	program := testenv.Program(t, cmp.Or(os.Getenv("CHROMIUM"), "chromium"))
+	driver := testenv.Program(t, cmp.Or(os.Getenv("CHROMEDRIVER"), "chromedriver"))
+	return func(profile string) ([]string, jsonObject, error) {
+		flags := []string{
+			"--headless", "--disable-gpu", "--disable-dev-shm-usage", "--hide-scrollbars", "--force-prefers-reduced-motion",
+			"--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
+			"--disable-quic", "--disable-breakpad", "--no-proxy-server", "--remote-debugging-pipe",
+			"--disable-background-timer-throttling", "--disable-renderer-backgrounding",
+			"--host-resolver-rules=MAP " + webSite + " 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost",
+			"--user-data-dir=" + profile,
+		}
+		if os.Geteuid() == 0 {
+			flags = append(flags, "--no-sandbox") // Chromium does not start as root otherwise
+		}
+		return []string{driver, "--port=0"}, jsonObject{"goog:chromeOptions": jsonObject{"binary": program, "args": flags}}, nil
+	}
+}
+
+func firefoxCommand(t *testing.T) launcher {
+	program := testenv.Program(t, cmp.Or(os.Getenv("FIREFOX"), "firefox-esr"))
+	return func(profile string) ([]string, jsonObject, error) {
+		var prefs []byte
+		for name, value := range firefoxPreferences() {
+			prefs = fmt.Appendf(prefs, "user_pref(%q, %#v);\n", name, value)
+		}
+		argv := []string{
+			"env", "HOME=" + profile, "MOZ_CRASHREPORTER_DISABLE=1", "MOZ_REMOTE_SETTINGS_DEVTOOLS=1",
+			program, "--headless", "--no-remote", "--profile", profile, "--remote-debugging-port=0", "about:blank",
+		}
+		return argv, jsonObject{}, os.WriteFile(filepath.Join(profile, "user.js"), prefs, 0o600)
+	}
+}
+
+// firefoxPreferences switches off telemetry, updates and all other background requests.
+func firefoxPreferences() jsonObject {
+	return jsonObject{
+		"network.dns.disabled":                            true,
+		"network.dns.localDomains":                        webSite,
+		"network.proxy.type":                              0,
+		"network.trr.mode":                                5,
+		"network.captive-portal-service.enabled":          false,
+		"network.connectivity-service.enabled":            false,
+		"services.settings.server":                        "data:,#remote-settings-dummy/v1",
+		"datareporting.healthreport.uploadEnabled":        false,
+		"datareporting.policy.dataSubmissionEnabled":      false,
+		"datareporting.usage.uploadEnabled":               false,
+		"toolkit.telemetry.enabled":                       false,
+		"toolkit.telemetry.unified":                       false,
+		"app.normandy.enabled":                            false,
+		"app.update.disabledForTesting":                   true,
+		"extensions.update.enabled":                       false,
+		"extensions.systemAddon.update.enabled":           false,
+		"extensions.getAddons.cache.enabled":              false,
+		"media.gmp-manager.updateEnabled":                 false,
+		"dom.push.connection.enabled":                     false,
+		"browser.region.network.url":                      "",
+		"browser.safebrowsing.malware.enabled":            false,
+		"browser.safebrowsing.phishing.enabled":           false,
+		"browser.safebrowsing.provider.mozilla.updateURL": "",
+		"browser.newtabpage.enabled":                      false,
+		"ui.useOverlayScrollbars":                         1, // as on phones, they take no space
+		"ui.prefersReducedMotion":                         1,
+		// Drawing in software takes much processor time.
+		"layout.frame_rate": 10,
+	}
+}
+
+// runUntilEOFScript is a shell script that runs its arguments until its standard input ends. Then
+// it ends its process group and removes the profile folder $0. This also works if the tests panic.
+const runUntilEOFScript = `"$@" & read -r _; trap '' TERM; kill 0; wait; rm -rf "$0"`
+
+var bidiPort = regexp.MustCompile(`(?:BiDi listening on ws://127.0.0.1:|started successfully on port )(\d+)\D`)
+
+// start starts the process and opens a session.
+func (b *browser) start(launch launcher) error {
+	profile, err := os.MkdirTemp("", "gopush-"+b.name)
+	if err != nil {
+		return err
+	}
+	argv, capabilities, err := launch(profile)
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command("sh", append([]string{"-c", runUntilEOFScript, profile}, argv...)...)
+	cmd.Stdout, cmd.Stderr = &b.output, &b.output
+	testkit.SetProcessGroup(cmd)
+	if b.stdin, err = cmd.StdinPipe(); err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	if !pollBrowser(func() bool { return bidiPort.MatchString(b.output.String()) }) {
+		return fmt.Errorf("it does not listen after %v", browserTimeout)
+	}
+	url := "ws://127.0.0.1:" + bidiPort.FindStringSubmatch(b.output.String())[1] + "/session"
+	if b.conn, _, err = websocket.Dial(context.Background(), url, nil); err != nil {
+		return err
+	}
+	b.conn.SetReadLimit(-1)
+	b.pending, b.tabs = map[int]chan bidiMessage{}, map[string]*tab{}
+	go b.read()
+	// The proxies of the tests have self-signed certificates.
+	capabilities["acceptInsecureCerts"] = true
+	return b.call("session.new", jsonObject{"capabilities": jsonObject{"alwaysMatch": capabilities}}, nil)
+}
+
+// pollBrowser is like poll, but waits for up to browserTimeout instead of patience, because the
+// shared browser can be slow. It reports whether ok returned true in time.
+func pollBrowser(ok func() bool) bool {
+	for deadline := time.Now().Add(browserTimeout); !ok(); time.Sleep(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			return false
+		}
+	}
+	return true
+}
+
+// bidiMessage is the response to a command, or an event.
+type bidiMessage struct {
+	ID             int
+	Method         string
+	Error, Message string
+	Result, Params json.RawMessage
+}
+
+// read passes responses to their callers and events to their tabs, until the browser ends.
+func (b *browser) read() {
+	for {
+		var m bidiMessage
+		if wsjson.Read(context.Background(), b.conn, &m) != nil {
+			return
+		}
+		var event bidiEvent
+		_ = json.Unmarshal(m.Params, &event) // a response has no parameters
+		b.mu.Lock()
+		caller, p := b.pending[m.ID], b.tabs[cmp.Or(event.Context, event.Source.Context)]
+		delete(b.pending, m.ID)
+		b.mu.Unlock()
+		if caller != nil {
+			caller <- m
+		} else if p != nil {
+			p.record(m.Method, event)
+		}
+	}
+}
+
+// call sends a command, and decodes its result into result unless that is nil.
+func (b *browser) call(method string, params jsonObject, result any) error {
+	response := make(chan bidiMessage, 1)
+	b.mu.Lock()
+	b.lastID++
+	id := b.lastID
+	b.pending[id] = response
+	b.mu.Unlock()
+	if err := wsjson.Write(context.Background(), b.conn, jsonObject{"id": id, "method": method, "params": params}); err != nil {
+		return fmt.Errorf("%s: %w", method, err)
+	}
+	select {
+	case m := <-response:
+		if m.Error != "" {
+			return fmt.Errorf("%s: %s: %s", method, m.Error, m.Message)
+		}
+		if result == nil {
+			return nil
+		}
+		return json.Unmarshal(m.Result, result)
+	case <-time.After(browserTimeout):
+		return fmt.Errorf("%s: no response after %v", method, browserTimeout)
+	}
+}

@@ -1,0 +1,119 @@
+package browser
+
+import (
+	"cmp"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"gopush/internal/testenv"
+	"gopush/internal/testkit"
+)
+
+const consoleSecret = "a-secret-of-ops"
+
+// signIn enters the API key.
+func (p *tab) signIn() {
+	p.t.Helper()
+	p.fill("#secret", consoleSecret)
+	p.press("Enter")
+	p.awaitText("#me", "ops")
+}
+
+// pushAndReceive uses the first screen of a new node: it sends a POST request and reads a stream.
+func (p *tab) pushAndReceive() {
+	p.t.Helper()
+	p.awaitText(".inbox", "Listening")
+	p.click("Push")
+	p.awaitText(".inbox", `{"text":"Hello"}`)
+}
+
+// prefixProxy returns a proxy for n's admin listener. It removes the prefix /gopush, with or
+// without a slash behind it, rewrites Host, and lets change modify the forwarded request.
+func prefixProxy(n *testkit.Node, change func(*httputil.ProxyRequest)) http.Handler {
+	return http.StripPrefix("/gopush", &httputil.ReverseProxy{
+		Rewrite: func(r *httputil.ProxyRequest) {
+			r.Out.URL.Path = cmp.Or(r.Out.URL.Path, "/")
+			r.SetURL(&url.URL{Scheme: "http", Host: n.Admin[0]})
+			change(r)
+		},
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
+	})
+}
+
+// serveHandler serves h until the test ends, and returns its URL. It does not wait for streams.
+func serveHandler(t *testing.T, h http.Handler) string {
+	t.Helper()
+	server := httptest.NewServer(h)
+	t.Cleanup(func() { server.Config.Close() })
+	return server.URL
+}
+
+// The console works behind the manual's nginx with Basic authentication, and reports when the proxy
+// answers in place of the node.
+func consoleBehindNginx(t *testing.T, b *browser) {
+	testenv.Program(t, "nginx")
+	n := testkit.StartNode(t, "--api-keys", "ops:"+consoleSecret)
+	dir, addr := t.TempDir(), testenv.FreeAddress(t)
+	users := filepath.Join(dir, "users")
+	testkit.WriteFile(t, users, []byte("ada:{PLAIN}password\n"))
+	location := strings.ReplaceAll(testkit.DocsBlock(t, "docs/console.md", "nginx console"), "127.0.0.1:6970", n.Admin[0])
+	testkit.RunNginx(t, dir, "access_log off; server { listen "+addr+"; auth_basic tools; auth_basic_user_file "+users+";\n"+location+"}\n", addr)
+
+	p := b.newConsoleTab(t)
+	p.navigate("http://ada:password@" + addr + "/gopush/") // the browser remembers the password
+	p.awaitText("main", "This listener needs an API key")
+	p.signIn()
+	p.pushAndReceive()
+	if sample := p.codeSample("Push from your backend", "curl"); !strings.Contains(sample, "http://"+addr+"/gopush/v1/push/demo") {
+		t.Errorf("the sample does not use the prefix:\n%s", sample)
+	}
+	n.Kill()
+	p.awaitText("#link", "No answer for")
+}
+
+// The console works behind a proxy that needs large cookies and sends its own Authorization header.
+// The user has left out the final slash.
+func consoleBehindSingleSignOn(t *testing.T, b *browser) {
+	n := testkit.StartNode(t, "--api-keys", "ops:"+consoleSecret)
+	proxy := prefixProxy(n, func(r *httputil.ProxyRequest) {
+		r.SetXForwarded()
+		r.Out.Header.Set("Authorization", "Bearer "+strings.Repeat("identity", 300))
+	})
+	var expired atomic.Bool
+	site := serveHandler(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/login":
+			for _, name := range []string{"a", "b", "c", "d"} {
+				http.SetCookie(w, &http.Cookie{Name: name, Value: strings.Repeat("x", 4000)})
+			}
+			http.Redirect(w, r, "/gopush", http.StatusFound)
+		case len(r.Cookies()) != 4 || expired.Load():
+			http.Redirect(w, r, "/login", http.StatusFound)
+		default:
+			proxy.ServeHTTP(w, r)
+		}
+	}))
+	p := b.newConsoleTab(t)
+	p.evaluate(`location.href = ` + quoteJS(site+"/gopush"))
+	p.awaitText("main", "This listener needs an API key")
+	p.signIn()
+	p.pushAndReceive()
+
+	expired.Store(true)
+	p.click("Push")
+	p.awaitText("#toast", "reload the page to sign in again")
+}
+
+// A local proxy that adds no header needs no API key, even if it rewrites Host.
+func consoleWithRewrittenHost(t *testing.T, b *browser) {
+	base := serveHandler(t, prefixProxy(testkit.StartNode(t), func(*httputil.ProxyRequest) {})) + "/gopush"
+	p := b.openConsoleTab(t, base+"/")
+	p.pushAndReceive()
+	p.expectClean(base)
+}

@@ -1,0 +1,245 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"gopush/internal/testkit"
+)
+
+// startClients starts one client for each key and protocol, and spreads the clients over members. A
+// client that loses its connection reconnects to the next member.
+func startClients(c *testkit.Cluster, protocol []subscribeProtocol, keys []string, members ...*testkit.Member) (all []*testClient) {
+	c.T.Helper()
+	turn := 0
+	for _, key := range keys {
+		for _, d := range protocol {
+			others := append(append([]*testkit.Member{}, members[turn%len(members):]...), members[:turn%len(members)]...)
+			all = append(all, startClient(c, d, key, others[0], others[1:]...))
+			turn++
+		}
+	}
+	return all
+}
+
+// splitByFirstNode splits the clients into those that first connected to m and the rest.
+func splitByFirstNode(m *testkit.Member, all []*testClient) (here, elsewhere []*testClient) {
+	for _, d := range all {
+		if d.nodes[0] == m {
+			here = append(here, d)
+		} else {
+			elsewhere = append(elsewhere, d)
+		}
+	}
+	return here, elsewhere
+}
+
+// registries returns a function for each kind of registry. The function sets up the registry and
+// returns the value for Cluster.Registry.
+func registries() map[string]func(*testkit.Cluster) string {
+	return map[string]func(*testkit.Cluster) string{
+		"static":    (*testkit.Cluster).StaticRegistry,
+		"zookeeper": func(c *testkit.Cluster) string { return testkit.StartZooKeeper(c.T).Setting() },
+		"etcd":      func(c *testkit.Cluster) string { return testkit.StartEtcd(c.T).Setting() },
+	}
+}
+
+// forEachRegistry runs test with a cluster on each kind of registry.
+func forEachRegistry(t *testing.T, test func(t *testing.T, c *testkit.Cluster)) {
+	t.Parallel()
+	for name, registry := range registries() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry}))
+		})
+	}
+}
+
+// The test kills a node that owns keys and also relays other keys to clients. After the session
+// timeout, other nodes own its keys. Its clients resume on other nodes, and no other client is
+// disconnected.
+func TestClusterKill(t *testing.T) {
+	forEachRegistry(t, func(t *testing.T, c *testkit.Cluster) {
+		a, victim, rest := newPushLog(), c.Members[1], []*testkit.Member{c.Members[0], c.Members[2]}
+		keys := c.KeysOfAll(c.Members...)
+		clients := startClients(c, resumingProtocols(), keys, c.Members...)
+		load := startTraffic(c, a, storingAPIs(), 6, keys, c.Members...)
+		load.awaitMore(5)
+
+		killed := time.Now()
+		victim.Kill()
+		load.awaitMore(5)
+		t.Logf("pushes to all keys were acknowledged again %v after the kill, the session timeout is %v", time.Since(killed).Round(time.Millisecond), testkit.SessionTimeout)
+		c.AwaitRing(rest...)
+		load.awaitMore(3)
+
+		victim.Start()
+		c.AwaitRing(c.Members...)
+		load.awaitMore(3)
+		load.stop()
+		_, elsewhere := splitByFirstNode(victim, clients)
+		expectNoReconnects(t, elsewhere...)
+		a.expectDelivered(t, clients...)
+		a.expectStored(t, c.Members...)
+	})
+}
+
+// A joining node takes over its keys during pushes. No push fails and no connection is closed.
+func TestClusterJoin(t *testing.T) {
+	forEachRegistry(t, func(t *testing.T, c *testkit.Cluster) {
+		// The third node leaves before the first push.
+		third, rest := c.Members[2], c.Members[:2]
+		if err := third.Stop(); err != nil {
+			t.Fatalf("%s ended with %v", third.Name, err)
+		}
+		c.AwaitRing(rest...)
+		a, keys := newPushLog(), c.KeysOfAll(c.Members...)
+		clients := startClients(c, subscribeProtocols(), keys, rest...)
+		for _, d := range clients {
+			// A relay reads from the store the messages that a new owner emits before the relay
+			// follows it. That does not work for unstored messages, nor for pattern subscriptions,
+			// which cannot read the store. Pattern subscribers may also see messages out of order,
+			// because the new owner does not wait for those of the previous owner.
+			d.requireAllMessages().wantsUnstored = false
+			d.allowsReordering = d.name == "PSUBSCRIBE"
+			d.wantsStored = !d.allowsReordering
+		}
+		load := startTraffic(c, a, storingAPIs(), 6, keys, rest...)
+		load.awaitMore(5)
+		third.Start()
+		c.AwaitRing(c.Members...)
+		load.awaitMore(10)
+		load.stop()
+		a.expectNoFailures(t)
+		expectNoReconnects(t, clients...)
+		a.expectDelivered(t, clients...)
+		a.expectStored(t, c.Members...)
+	})
+}
+
+// A node that receives SIGTERM first leaves the cluster. Other nodes take over its keys
+// immediately, and no push to another node fails.
+func TestClusterLeave(t *testing.T) {
+	forEachRegistry(t, func(t *testing.T, c *testkit.Cluster) {
+		a, leaving, rest := newPushLog(), c.Members[0], c.Members[1:]
+		keys := c.KeysOfAll(c.Members...)
+		clients := startClients(c, resumingProtocols(), keys, c.Members...)
+		load := startTraffic(c, a, storingAPIs(), 6, keys, rest...)
+		load.awaitMore(5)
+		began := time.Now()
+		if err := leaving.Stop(); err != nil {
+			t.Errorf("%s ended with %v after SIGTERM\n%s", leaving.Name, err, leaving.Stderr)
+		}
+		c.AwaitRing(rest...)
+		t.Logf("the others own its keys %v after SIGTERM", time.Since(began).Round(time.Millisecond))
+		load.awaitMore(10)
+		load.stop()
+		a.expectNoFailures(t)
+		_, elsewhere := splitByFirstNode(leaving, clients)
+		expectNoReconnects(t, elsewhere...)
+		a.expectDelivered(t, clients...)
+		a.expectStored(t, rest...)
+	})
+}
+
+// A node that hangs for longer than its session and then continues briefly believes that it still
+// owns keys that another node has taken over. Clients must not notice.
+func TestClusterSurvivesHangingNode(t *testing.T) {
+	forEachRegistry(t, func(t *testing.T, c *testkit.Cluster) {
+		a, victim, rest := newPushLog(), c.Members[0], c.Members[1:]
+		keys := c.KeysOfAll(c.Members...)
+		clients := startClients(c, resumingProtocols(), keys, c.Members...)
+		load := startTraffic(c, a, storingAPIs(), 6, keys, rest...)
+		load.awaitMore(3)
+		resume := victim.Suspend()
+		c.AwaitRing(rest...)
+		load.awaitMore(3)
+		// These pushes wait until the node continues, before it learns that its session has
+		// expired.
+		late := startTraffic(c, a, storingAPIs(), 3, keys, victim)
+		resume()
+		late.awaitMore(5)
+		c.AwaitRing(c.Members...)
+		late.awaitMore(3)
+		load.awaitMore(3)
+		late.stop()
+		load.stop()
+		a.expectDelivered(t, clients...)
+		a.expectStored(t, c.Members...)
+	})
+}
+
+// Two processes may have the same name. The second stands by and takes over when the first ends.
+func TestClusterStandby(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"zookeeper", "etcd"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Registry: registries()[kind]})
+			a, first := newPushLog(), c.Members[1]
+			standby := &testkit.Member{Cluster: c, Name: first.Name, Addrs: testkit.FreeAddresses(t)}
+			standby.Proxy = testkit.NewFaultProxy(t, standby.Addrs[1])
+			standby.Start()
+			keys := c.KeysOfAll(c.Members...)
+			clients := startClients(c, resumingProtocols(), keys, c.Members[0], standby)
+			load := startTraffic(c, a, storingAPIs(), 3, keys, c.Members[0], standby)
+			load.awaitMore(5)
+			if at, err := c.Members[0].OwnerOf(keys[1]); err != nil || at != first.Addrs[0] {
+				t.Errorf("%s is owned at %s (%v), want the first process of that name, %s", keys[1], at, err, first.Addrs[0])
+			}
+			first.Kill()
+			testkit.Eventually(t, "the other process of its name serves", func() bool {
+				at, err := c.Members[0].OwnerOf(keys[1])
+				return err == nil && at == standby.Addrs[0]
+			})
+			load.awaitMore(5)
+			load.stop()
+			a.expectDelivered(t, clients...)
+			a.expectStored(t, c.Members[0], standby)
+		})
+	}
+}
+
+// After all nodes are killed and restarted, the stored messages still exist, and new IDs are higher
+// than all IDs that clients have seen.
+func TestClusterRestart(t *testing.T) {
+	t.Parallel()
+	c, a := testkit.NewCluster(t, testkit.ClusterConfig{}), newPushLog()
+	keys := c.KeysOfAll(c.Members...)
+	clients := startClients(c, resumingProtocols(), keys, c.Members...)
+	load := startTraffic(c, a, pushAPIs(), 5, keys, c.Members...)
+	load.awaitMore(5)
+	for _, m := range c.Members {
+		m.Kill()
+	}
+	c.StartAll()
+	load.awaitMore(5)
+	load.stop()
+	a.expectDelivered(t, clients...)
+	a.expectStored(t, c.Members...)
+}
+
+// The cluster's membership changes repeatedly under load. No client sees a lost, duplicated or
+// reordered message.
+func TestClusterSurvivesMembershipChurn(t *testing.T) {
+	t.Parallel()
+	c, a := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 4, Registry: registries()["zookeeper"]}), newPushLog()
+	keys := c.KeysOfAll(c.Members...)
+	clients := startClients(c, resumingProtocols(), keys, c.Members...)
+	load := startTraffic(c, a, storingAPIs(), 6, keys, c.Members...)
+	for i, m := range c.Members {
+		load.awaitMore(2)
+		if i%2 == 0 {
+			m.Kill()
+		} else if err := m.Stop(); err != nil {
+			t.Errorf("%s ended with %v", m.Name, err)
+		}
+		load.awaitMore(2)
+		m.Start()
+	}
+	c.AwaitRing(c.Members...)
+	load.awaitMore(2)
+	load.stop()
+	a.expectDelivered(t, clients...)
+	a.expectStored(t, c.Members...)
+}

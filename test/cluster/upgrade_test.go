@@ -1,0 +1,44 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
+)
+
+// Three nodes are upgraded one after another and then rolled back to the released version, while
+// clients are connected and backends push.
+func TestRollingUpgradeAndBack(t *testing.T) {
+	t.Parallel()
+	old := server.Released(t)
+	for name, registry := range registries() {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const clients, keys = 30, 3
+			c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry, Idle: true})
+			for _, m := range c.Members {
+				m.Binary = old
+			}
+			c.StartAll()
+			r := &rollingLoad{t: t, c: c, pushed: make([][]int, keys)}
+			r.connect(clients)
+			r.beginPushing()
+			began := time.Now()
+			for _, binary := range []string{"", old} {
+				for _, m := range c.Members {
+					if err := m.Stop(); err != nil {
+						t.Errorf("%s ended with %v\n%s", m.Name, err, m.Stderr)
+					}
+					m.Binary = binary
+					m.Start()
+					c.AwaitRing(c.Members...)
+				}
+			}
+			t.Logf("six restarts in %.1f s", time.Since(began).Seconds())
+			r.end()
+			r.checkMessages()
+		})
+	}
+}

@@ -1,0 +1,173 @@
+package compat
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
+)
+
+// versionChange is a pair of binaries. One writes data, and the other must be able to read it.
+type versionChange struct{ from, to func(testing.TB) string }
+
+func thisVersion(testing.TB) string { return testkit.BinaryPath() }
+
+// upgradeAndRollback runs test for the upgrade from the released version, and for the way back.
+func upgradeAndRollback(t *testing.T, test func(t *testing.T, from, to string)) {
+	t.Parallel()
+	versionChange{server.Released, thisVersion}.run(t, "upgrade", test)
+	versionChange{thisVersion, server.Released}.run(t, "rollback", test)
+}
+
+func (c versionChange) run(t *testing.T, name string, test func(t *testing.T, from, to string)) {
+	t.Run(name, func(t *testing.T) {
+		t.Parallel()
+		test(t, c.from(t), c.to(t))
+	})
+}
+
+// storedData describes what storeData stored.
+type storedData struct {
+	messages       []testkit.StoredMessage
+	pending, token string
+}
+
+// storeData stores messages, a consumer group with pending messages, and a token.
+func storeData(n *testkit.Node) storedData {
+	n.T.Helper()
+	n.PushBatch("k", 100)
+	n.AskRedis("XGROUP", "CREATE", "k", "g", "0")
+	n.AskRedis("XREADGROUP", "GROUP", "g", "c", "COUNT", "10", "STREAMS", "k", ">")
+	return storedData{n.StoredMessages("k"), n.AskRedis("XPENDING", "k", "g"), n.RegisterToken("k", "")}
+}
+
+// expectData checks that the node has what storeData stored, and that it can append to it.
+func expectData(n *testkit.Node, want storedData) {
+	n.T.Helper()
+	if got := n.StoredMessages("k"); len(got) != 100 || !slices.Equal(got, want.messages) {
+		n.T.Errorf("the stored messages are\n%v\nwant these 100:\n%v", got, want.messages)
+	}
+	if got := n.AskRedis("XPENDING", "k", "g"); got != want.pending {
+		n.T.Errorf("XPENDING answers %q, want %q", got, want.pending)
+	}
+	p := n.Subscribe("k", want.token, "1")
+	n.Push("k", `"again"`, "?expire=60")
+	if m := p.Next(); string(m.Msg) != `"again"` {
+		n.T.Errorf("a client with its earlier token got %s, want the new message", m.Msg)
+	}
+}
+
+func TestStoredDataSurvivesAChangeOfVersion(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]versionChange{
+		"upgrade":                        {server.Released, thisVersion},
+		"rollback":                       {thisVersion, server.Released},
+		"upgrade from the first release": {server.FirstRelease, thisVersion},
+	} {
+		for _, store := range []string{"pebble", "redis"} {
+			change.run(t, name+", "+store, func(t *testing.T, from, to string) {
+				dir, flags := t.TempDir(), []string{"--auth", "token", "--store", store}
+				if store == "redis" {
+					flags = append(flags, "--redis.address", server.StartRedis(t).Addr)
+				}
+				n := testkit.StartProgram(t, dir, []string{from}, flags...)
+				stored := storeData(n)
+				n.Kill()
+				n = testkit.StartProgram(t, dir, []string{to}, flags...)
+				expectData(n, stored)
+				p := n.Subscribe("k", stored.token, "1", fmt.Sprint(stored.messages[98].ID))
+				if m := p.Next(); m.ID != stored.messages[99].ID {
+					t.Errorf("a client that resumes got message %d, want %d", m.ID, stored.messages[99].ID)
+				}
+			})
+		}
+	}
+}
+
+func TestBackupIsRestoredByAnotherVersion(t *testing.T) {
+	upgradeAndRollback(t, func(t *testing.T, from, to string) {
+		n := testkit.StartProgram(t, t.TempDir(), []string{from}, "--auth", "token")
+		stored := storeData(n)
+		dir := t.TempDir()
+		file := filepath.Join(dir, "gopush.backup")
+		// The backup command of either version works with a node of the other one.
+		testkit.RunToEnd(t, exec.Command(to, "backup", file, "--admin", n.Admin[0]))
+		testkit.RunToEnd(t, exec.Command(to, "restore", file, "--data", filepath.Join(dir, "data")))
+		expectData(testkit.StartProgram(t, dir, []string{to}, "--auth", "token"), stored)
+	})
+}
+
+func TestConnectionRecordsSurviveAChangeOfVersion(t *testing.T) {
+	upgradeAndRollback(t, func(t *testing.T, from, to string) {
+		n := testkit.StartProgram(t, t.TempDir(), []string{from})
+		p := n.SubscribeFrom("127.0.0.1", "k", "", "")
+		id := n.PushID("k", "1", "")
+		p.Next()
+		p.Close()
+		n.ExpectClosed("peer_closed", 1)
+		if err := n.Stop(); err != nil {
+			t.Fatal(err)
+		}
+
+		n = testkit.StartProgram(t, n.Dir, []string{to})
+		a := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/k/connections"), "")
+		for _, want := range []string{p.LocalAddr().String(), "peer_closed", id} {
+			if !strings.Contains(a.Body, `"`+want+`"`) {
+				t.Errorf("the past connections are %d %s, want one with %q", a.Status, a.Body, want)
+			}
+		}
+		n.ExpectWhy("k", id, testkit.DeliveredOrLate)
+	})
+}
+
+func TestAuditLogSurvivesAChangeOfVersion(t *testing.T) {
+	upgradeAndRollback(t, func(t *testing.T, from, to string) {
+		dir := t.TempDir()
+		var want []string
+		for i, binary := range []string{from, to, from} {
+			n, key := testkit.StartProgram(t, dir, []string{binary}), fmt.Sprint("k", i)
+			if a := testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/"+key+"/messages"), ""); a.Status != http.StatusOK {
+				t.Fatalf("deleting the messages of %s answers %d %s", key, a.Status, a.Body)
+			}
+			want = slices.Insert(want, 0, "delete messages "+key)
+			if got := n.AuditActions("limit=10"); !slices.Equal(got, want) {
+				t.Errorf("the audit log has %q, want %q", got, want)
+			}
+			n.Kill()
+		}
+	})
+}
+
+// The first release did not record connections. It still opens a folder that has such records.
+func TestFirstReleaseIgnoresConnectionRecords(t *testing.T) {
+	t.Parallel()
+	old, dir := server.FirstRelease(t), t.TempDir()
+	n := testkit.StartNodeIn(t, dir)
+	n.PushBatch("k", 10)
+	n.Subscribe("k").Close()
+	folder := filepath.Join(dir, "data", "records")
+	testkit.Eventually(t, "records are written", func() bool {
+		files, _ := os.ReadDir(folder)
+		// a log, a lock file, and a file that says when the node was last running
+		return len(files) == 3
+	})
+	n.Kill()
+
+	n = testkit.StartProgram(t, dir, []string{old})
+	if stored := n.StoredMessages("k"); len(stored) != 10 {
+		t.Errorf("the first release finds %d messages of 10", len(stored))
+	}
+	n.PushBatch("k", 5)
+	n.Kill()
+	n = testkit.StartNodeIn(t, dir)
+	if stored := n.StoredMessages("k"); len(stored) != 15 {
+		t.Errorf("after that there are %d messages, want 15", len(stored))
+	}
+}

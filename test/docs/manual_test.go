@@ -1,0 +1,122 @@
+package docs
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"gopush/internal/testenv"
+	"gopush/internal/testkit"
+)
+
+func TestDocsReadme(t *testing.T) {
+	t.Parallel()
+	m := newSandbox(t)
+	testkit.StartProcess(t, m.command("sh", "-c", testkit.DocsBlock(t, "README.md", "sh try"))).Await("stored while nobody was connected", `{"text":"hi"}`)
+}
+
+func TestDocsStart(t *testing.T) {
+	t.Parallel()
+	m := newSandbox(t)
+	node := m.serve()
+	m.run(testkit.DocsBlock(t, "docs/start.md", "sh push"))
+	first, second := m.run(testkit.DocsBlock(t, "docs/start.md", "sh retry")), m.run(testkit.DocsBlock(t, "docs/start.md", "sh retry"))
+	if id := testkit.MessageIDPattern.FindString(first); id == "" || !strings.Contains(second, id) {
+		t.Errorf("a repeated push is answered %s and %s, want one ID", first, second)
+	}
+	program := testkit.StartProcess(t, m.program("docs/start.md", "go", "subscribe"))
+	app := m.command("node", "--input-type=module", "-e", `import WebSocket from "ws"; globalThis.WebSocket = WebSocket;`+testkit.DocsBlock(t, "docs/start.md", "js sdk"))
+	app.Dir = "../clients/centrifuge"
+	sdk := testkit.StartProcess(t, app)
+	sdk.Expect("ID { text: 'hi' }", "ID { paid: 17 }")
+	program.Expect(`ID {"text":"hi"}`, `ID {"paid":17}`)
+
+	node.Kill()
+	m.serve()
+	m.run("gopush push user-17 'after a crash'")
+	sdk.Expect("ID after a crash")
+	program.Expect("ID after a crash")
+}
+
+// The push examples of docs/StartProgram.md need only the standard library of their language.
+func TestDocsStartPushes(t *testing.T) {
+	t.Parallel()
+	m := newSandbox(t)
+	m.serve()
+	for lang, want := range map[string]string{"js": "from Node", "python": "from Python"} {
+		if answer := testkit.RunToEnd(t, m.program("docs/start.md", lang, "push")); !strings.Contains(answer, `"stored":true`) {
+			t.Errorf("the program in %s printed %s", lang, answer)
+		}
+		if stored := m.run("curl -sS http://127.0.0.1:6970/v1/keys/user-17/messages"); !strings.Contains(stored, `"payload":{"text":"`+want+`"}`) {
+			t.Errorf("after the push in %s, the node has %s", lang, stored)
+		}
+	}
+}
+
+func TestDocsTokens(t *testing.T) {
+	t.Parallel()
+	m := newSandbox(t)
+	m.serve("--auth", "token")
+	printed := m.run(testkit.DocsBlock(t, "docs/start.md", "sh tokens"))
+	if !strings.Contains(printed, `{"token":"`) || !strings.Contains(printed, `"revoked":1`) {
+		t.Errorf("the commands about tokens printed\n%s", printed)
+	}
+	subscriber := testkit.StartProcess(t, m.command("sh", "-c", testkit.DocsBlock(t, "docs/start.md", "sh token")))
+	testkit.Eventually(t, "the subscriber with a token is connected", func() bool {
+		return strings.Contains(m.run("curl -sS http://127.0.0.1:6970/v1/keys/user-17"), `"subscribers":1`)
+	})
+	m.run("gopush push user-17 'for the user'")
+	subscriber.Expect("for the user")
+}
+
+// TestDocsClusterTry runs the single-machine cluster of docs/Cluster.md.
+func TestDocsClusterTry(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "redis-server")
+	m := newSandbox(t)
+	if printed := m.run(testkit.DocsBlock(t, "docs/cluster.md", "sh try")); !strings.Contains(printed, "\nacross nodes\n") {
+		t.Errorf("the third node's subscriber got nothing:\n%s", printed)
+	}
+}
+
+// TestDocsClusterNodes runs the cluster of docs/Cluster.md that has one machine per node.
+func TestDocsClusterNodes(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "redis-server")
+	m := newSandbox(t)
+	here := strings.NewReplacer("/etc/gopush", m.dir)
+	m.run(here.Replace(testkit.DocsBlock(t, "docs/cluster.md", "sh secrets")))
+	for _, ip := range []string{"10.0.0.1", "10.0.0.2", "10.0.0.3", "10.0.0.9"} {
+		m.run("ip addr add " + ip + "/32 dev lo")
+	}
+	testkit.StartProcess(t, m.command("sh", "-c", `exec redis-server --bind 10.0.0.9 --save '' --requirepass "$(cat redis-password)"`))
+	var nodes []*testkit.Process
+	for _, n := range []string{"1", "2", "3"} {
+		text := here.Replace(testkit.DocsBlock(t, "docs/cluster.md", "toml node"))
+		text = strings.NewReplacer(`"n1"`, `"n`+n+`"`, `["10.0.0.1:`, `["10.0.0.`+n+`:`, `":6969"`, `"10.0.0.`+n+`:6969"`).Replace(text)
+		file := filepath.Join(m.dir, "n"+n+".toml")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		nodes = append(nodes, testkit.StartProcess(t, m.command("gopush", "serve", "--config", file)))
+	}
+	for _, n := range nodes {
+		n.Await("Try in another terminal:")
+	}
+	secret := strings.TrimSpace(m.run("cut -d : -f 2 api-keys"))
+	if printed := m.run(strings.ReplaceAll(testkit.DocsBlock(t, "docs/cluster.md", "sh drain"), "SECRET", secret)); !strings.Contains(printed, `"phase":`) {
+		t.Errorf("the command that drains a node printed\n%s", printed)
+	}
+}
+
+// TestDocsRedisLogin runs the login commands of docs/redis.md.
+func TestDocsRedisLogin(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "redis-cli")
+	m := newSandbox(t)
+	m.serve("--auth", "token", "--api-keys", "backend:a-long-secret")
+	token := strings.TrimSpace(m.run("GOPUSH_API_KEY=a-long-secret gopush token hello"))
+	commands := strings.NewReplacer("push.example.com", "127.0.0.1", "SECRET", "a-long-secret", "TOKEN", token).Replace(testkit.DocsBlock(t, redisPage, "sh login"))
+	testkit.StartProcess(t, m.command("sh", "-c", commands)).Await("0", "subscribe", "hello", "1")
+}

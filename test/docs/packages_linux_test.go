@@ -1,0 +1,208 @@
+package docs
+
+import (
+	"bufio"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"gopush/internal/testenv"
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
+)
+
+// TestPackages installs what "make packages" builds, with the binary of these tests.
+func TestPackages(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "dpkg")
+	testenv.Root(t) // The packages are installed into mounts, which needs root.
+	dir := t.TempDir()
+	tool := server.PackagesTool(t)
+	// No file mode may depend on the developer's umask.
+	pack := exec.Command("sh", "-c", `umask 077; exec "$0" "$@"`, tool, dir, testkit.BinaryPath())
+	pack.Dir = "../.."
+	testkit.RunToEnd(t, pack)
+
+	version := strings.Fields(testkit.RunToEnd(t, exec.Command(testkit.BinaryPath(), "version")))[1]
+	if got := testkit.RunToEnd(t, exec.Command("dpkg", "--field", globOne(t, dir, "*.deb"), "Version")); got != version+"\n" {
+		t.Errorf("the deb has the version %q, want %q", got, version)
+	}
+	globOne(t, dir, "gopush-"+version+"-*.rpm")
+
+	t.Run("deb", func(t *testing.T) { t.Parallel(); testDeb(t, globOne(t, dir, "*.deb")) })
+	t.Run("deb after an installation by hand", func(t *testing.T) { t.Parallel(); testDebOverManualInstall(t, globOne(t, dir, "*.deb")) })
+	t.Run("rpm", func(t *testing.T) { t.Parallel(); testRPM(t, globOne(t, dir, "*.rpm")) })
+	t.Run("container", func(t *testing.T) { t.Parallel(); testContainer(t, filepath.Join(dir, "container")) })
+}
+
+// globOne returns the path of the only file in dir whose name matches.
+func globOne(t *testing.T, dir, pattern string) string {
+	t.Helper()
+	found, err := filepath.Glob(filepath.Join(dir, pattern))
+	if err != nil || len(found) != 1 {
+		t.Fatalf("%s in %s: %q, %v; want one", pattern, dir, found, err)
+	}
+	return found[0]
+}
+
+func testDeb(t *testing.T, deb string) {
+	m := newOverlaySandbox(t, deb)
+	m.run("dpkg --install /given/*.deb")
+	m.checkInstalled()
+	if problems := m.run("systemd-analyze verify --man=no gopush.service 2>&1 | grep gopush || true"); problems != "" {
+		t.Errorf("systemd does not like the unit:\n%s", problems)
+	}
+	m.serveAsUnit()
+
+	m.editConfig()
+	m.run("dpkg --install /given/*.deb")
+	m.checkConfigEdit("/etc/gopush/gopush.toml")
+
+	m.run("dpkg --remove gopush")
+	m.checkConfigEdit("/etc/gopush/gopush.toml")
+	m.checkRemoved()
+	m.run("dpkg --purge gopush")
+	if left := m.leftoverPaths(); left != "" {
+		t.Errorf("the purged package left\n%s", left)
+	}
+}
+
+// testDebOverManualInstall first installs gopush manually, following the instructions in the unit
+// file, and then installs the package over it.
+func testDebOverManualInstall(t *testing.T, deb string) {
+	m := newOverlaySandbox(t, deb, testkit.BinaryPath(), "../../packaging/gopush.service", "../../packaging/gopush.example.toml")
+	m.run(`cd /given; sed -n '/^#   install -m 755/,/^#$/{s/^#  *//; s/ --now//; p}' gopush.service > commands; sh -e commands; test -L /etc/systemd/system/multi-user.target.wants/gopush.service`)
+	m.editConfig()
+	if output := m.run("dpkg --force-confdef --install /given/*.deb 2>&1"); !strings.Contains(output, "hides the unit of this package") {
+		t.Errorf("dpkg does not say that the old unit stays in use:\n%s", output)
+	}
+	m.checkConfigEdit("/etc/gopush/gopush.toml")
+	m.checkInstalled()
+}
+
+func testRPM(t *testing.T, rpm string) {
+	testenv.Program(t, "rpm")
+	m := newOverlaySandbox(t, rpm)
+	// --nodeps is needed because rpm does not know what dpkg has installed.
+	m.run("rpm --force-debian --nodeps --install /given/*.rpm")
+	m.checkInstalled()
+	m.serveAsUnit()
+
+	m.editConfig()
+	m.run("rpm --force-debian --nodeps --upgrade --replacepkgs /given/*.rpm")
+	m.checkConfigEdit("/etc/gopush/gopush.toml")
+
+	m.run("rpm --force-debian --erase gopush")
+	m.checkConfigEdit("/etc/gopush/gopush.toml.rpmsave")
+	m.checkRemoved()
+}
+
+// newOverlaySandbox returns an overlay of this machine's file system, with no running services and
+// with the given files in /given. Changes are kept in memory and discarded when the test ends.
+func newOverlaySandbox(t *testing.T, given ...string) *sandbox {
+	t.Helper()
+	m := &sandbox{t: t, dir: t.TempDir()}
+	root := filepath.Join(m.dir, "root")
+	m.prefix = append(runInNamespaces(t, `
+		mount -t tmpfs changes "$0"
+		mkdir "$0/changed" "$0/work" "$0/root"
+		mount -t overlay -o "lowerdir=/,upperdir=$0/changed,workdir=$0/work" root "$0/root"
+		mount --bind /proc "$0/root/proc"
+		mount --bind /dev "$0/root/dev"
+		mount -t tmpfs run "$0/root/run" # the scripts of a package must not find the systemd of this machine
+		mount --bind "$0/changed" "$0/root/mnt"
+		rm -f "$0/root/var/lib/man-db/auto-update" # or installing a man page indexes all pages again
+		mkdir "$0/root/given"
+		cp "$@" "$0/root/given"`, append([]string{m.dir}, given...)...), "chroot", root)
+	return m
+}
+
+// runInNamespaces runs a script in new mount and network namespaces, which last until the test
+// ends. The network has only a loopback interface. It returns the command prefix that runs a
+// program in these namespaces.
+func runInNamespaces(t *testing.T, script string, args ...string) []string {
+	t.Helper()
+	script = "ip link set lo up\n" + script + "\necho up; exec cat"
+	holder := exec.Command("unshare", append([]string{"--mount", "--net", "sh", "-ec", script}, args...)...)
+	output := new(testkit.SyncBuffer)
+	holder.Stderr = output
+	stdin, err := holder.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	stdout, err := holder.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := holder.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		stdin.Close() // This makes cat exit.
+		_ = holder.Wait()
+	})
+	if line, err := bufio.NewReader(stdout).ReadString('\n'); line != "up\n" {
+		t.Fatalf("the script printed %q: %v\n%s", line, err, output)
+	}
+	return []string{"nsenter", "--mount", "--net", "--target", strconv.Itoa(holder.Process.Pid)}
+}
+
+// checkInstalled checks what both packages do to a system.
+func (m *sandbox) checkInstalled() {
+	m.t.Helper()
+	if got, want := m.run("cd /etc/gopush; stat -c '%U:%G %a' . gopush.toml"), "root:gopush-secrets 750\nroot:gopush-secrets 640\n"; got != want {
+		m.t.Errorf("the configuration belongs to\n%s, want\n%s", got, want)
+	}
+	m.run("test -L /etc/systemd/system/multi-user.target.wants/gopush.service")
+	m.run("sed -n 's/.* manual: \\([^#]*\\).*/\\1/p' /usr/share/gopush/alerts.yml | sort -u | (cd /usr/share/doc/gopush && xargs ls)")
+	m.run("gzip --test /usr/share/man/man1/gopush.1.gz")
+}
+
+// serveAsUnit runs the unit's command as systemd would with DynamicUser and SupplementaryGroups.
+// Then it pushes a message and receives it.
+func (m *sandbox) serveAsUnit() {
+	m.t.Helper()
+	m.run("install -d -m 700 -o 61184 -g 61184 /var/lib/gopush")
+	node := testkit.StartProcess(m.t, m.command("sh", "-ec", `
+		command=$(sed -n 's/^ExecStart=//p' /usr/lib/systemd/system/gopush.service)
+		group=$(getent group gopush-secrets | cut -d : -f 3)
+		exec setpriv --reuid=61184 --regid=61184 --groups="$group" --no-new-privs --inh-caps=-all --bounding-set=-all $command`))
+	m.run("/usr/bin/gopush push --retry 20s hello 'first message'")
+	testkit.StartProcess(m.t, m.command("/usr/bin/gopush", "sub", "--after", "0", "hello")).Await("first message")
+	if open := m.run(`ss -Hltn | grep -v -e ' 127\.0\.0\.1:' -e ' \[::1\]:' || true`); open != "" {
+		m.t.Errorf("after the installation other machines can connect:\n%s", open)
+	}
+	node.Kill()
+	// This is where systemd keeps the state of a DynamicUser.
+	m.run("mkdir -p /var/lib/private && mv /var/lib/gopush /var/lib/private && ln -s private/gopush /var/lib/gopush")
+}
+
+// editConfig edits the configuration as an administrator would. checkConfigEdit looks for this
+// edit.
+func (m *sandbox) editConfig() { m.run("echo 'log_level = \"warn\"' >> /etc/gopush/gopush.toml") }
+
+func (m *sandbox) checkConfigEdit(file string) {
+	m.t.Helper()
+	if last := m.run("tail -n 1 " + file); last != "log_level = \"warn\"\n" {
+		m.t.Errorf("%s ends with %q, want what the administrator wrote", file, last)
+	}
+}
+
+// checkRemoved checks that a removed package has left its data and configuration, and nothing else.
+func (m *sandbox) checkRemoved() {
+	m.t.Helper()
+	for path := range strings.Lines(m.leftoverPaths()) {
+		if !strings.HasPrefix(path, "/etc/") && !strings.HasPrefix(path, "/var/lib/") {
+			m.t.Errorf("the removed package left %s", path)
+		}
+	}
+	m.run("ls /var/lib/gopush/*")
+}
+
+// leftoverPaths returns the paths that a package has added and not removed, except in the databases
+// of dpkg and rpm.
+func (m *sandbox) leftoverPaths() string {
+	return m.run(`cd /mnt; find * -path '*gopush*' ! -type c ! -path 'given/*' ! -path 'tmp/*' ! -path 'var/lib/dpkg/*' ! -path 'var/lib/rpm/*' -printf '/%p\n'`)
+}

@@ -1,0 +1,132 @@
+package docs
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"gopush/internal/testenv"
+	"gopush/internal/testkit"
+)
+
+// language describes how to run an example program, given as a file in its own directory.
+type language struct {
+	file string
+	argv func(t *testing.T, path string) []string
+}
+
+func languages() map[string]language {
+	return map[string]language{
+		"sh": {"example.sh", func(t *testing.T, path string) []string {
+			testenv.Program(t, "redis-cli")
+			return []string{testenv.Program(t, "sh"), "-e", path}
+		}},
+		"go": {"example.go", func(t *testing.T, path string) []string {
+			program := filepath.Join(filepath.Dir(path), "example")
+			return compile(t, program, "go", "build", "-trimpath", "-ldflags", "-s -w", "-o", program, path)
+		}},
+		"c": {"example.c", func(t *testing.T, path string) []string {
+			testkit.CCommand(t, "../clients/c/check.c") // This skips the test if hiredis is missing.
+			program := filepath.Join(filepath.Dir(path), "example")
+			return append([]string{testenv.Program(t, "stdbuf"), "-oL"}, compile(t, program, "cc", "-Wall", "-Wextra", "-o", program, path, "-lhiredis")...)
+		}},
+		"js": {"example.mjs", func(t *testing.T, path string) []string {
+			argv := testkit.NodeJSCommand(t, path)
+			modules, err := filepath.Abs("../clients/node/node_modules")
+			if err == nil {
+				err = os.Symlink(modules, filepath.Join(filepath.Dir(path), "node_modules"))
+			}
+			if err != nil {
+				t.Fatal(err)
+			}
+			return []string{argv[0], path}
+		}},
+		"python": {"example.py", testkit.PythonCommand},
+		"ruby": {"example.rb", func(t *testing.T, path string) []string {
+			// This file turns off output buffering.
+			sync := filepath.Join(filepath.Dir(path), "sync.rb")
+			if err := os.WriteFile(sync, []byte("$stdout.sync = true\n"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			argv := testkit.RubyCommand(t, path)
+			return []string{argv[0], "-r", sync, path}
+		}},
+	}
+}
+
+// compile runs a compiler and returns the program that it makes.
+func compile(t *testing.T, program string, compiler ...string) []string {
+	t.Helper()
+	if out, err := exec.Command(compiler[0], compiler[1:]...).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", strings.Join(compiler, " "), err, out)
+	}
+	return []string{program}
+}
+
+// program returns the program that a page of the manual shows under this language and name.
+func (m *sandbox) program(page, lang, name string) *exec.Cmd {
+	m.t.Helper()
+	l := languages()[lang]
+	path, text := filepath.Join(m.t.TempDir(), l.file), testkit.DocsBlock(m.t, page, lang+" "+name)
+	if lang == "sh" && strings.Count(text, "\n") == 1 {
+		text = "exec " + text // With exec, killing the shell also kills the command.
+	}
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		m.t.Fatal(err)
+	}
+	return m.command(l.argv(m.t, path)...)
+}
+
+const redisPage = "docs/redis.md"
+
+// The programs of docs/redis.md do what the page says.
+func TestDocsRedisPrograms(t *testing.T) {
+	t.Parallel()
+	for _, lang := range []string{"go", "js", "python", "ruby", "c"} {
+		t.Run(lang, func(t *testing.T) {
+			t.Parallel()
+			m := newSandbox(t)
+			m.serve()
+			subscriber := testkit.StartProcess(t, m.program(redisPage, lang, "subscribe"))
+			testkit.Eventually(t, "the program subscribes", func() bool {
+				return strings.Contains(m.run("curl -sS http://127.0.0.1:6970/v1/keys/hello"), `"subscribers":1`)
+			})
+			testkit.RunToEnd(t, m.program(redisPage, lang, "push"))
+			subscriber.Expect("hello stored", "hello live")
+			reader := testkit.StartProcess(t, m.program(redisPage, lang, "group"))
+			reader.Expect("stored")
+			m.run("gopush push hello 'by HTTP'")
+			subscriber.Expect("hello by HTTP")
+			reader.Expect("by HTTP")
+			testkit.Eventually(t, "all is acknowledged", func() bool {
+				return strings.HasPrefix(m.run("redis-cli -p 6970 XPENDING hello my-phone"), "0\n")
+			})
+			reader.Kill()
+			m.run("gopush push hello 'while it was offline'")
+			testkit.StartProcess(t, m.program(redisPage, lang, "group")).Expect("while it was offline")
+		})
+	}
+}
+
+// The redis-cli examples of docs/redis.md print the expected output.
+func TestDocsRedisCLI(t *testing.T) {
+	t.Parallel()
+	m := newSandbox(t)
+	m.serve()
+	run := func(name string) string { return testkit.RunToEnd(t, m.program(redisPage, "sh", name)) }
+	const stored = "ID\nmsg\nkept until it is trimmed\nID\nmsg\nkept for an hour\n"
+	testkit.ExpectOutput(t, "push", run("push"), "ID\nID\n0\n"+stored)
+	testkit.ExpectOutput(t, "resume", run("resume"), "hello\n"+stored)
+	repeated := run("repeat")
+	testkit.ExpectOutput(t, "repeat", repeated, "ID\nID\n1\n")
+	if ids := strings.Fields(repeated); ids[0] != ids[1] {
+		t.Errorf("a repeated XADD is answered with another id: %s", repeated)
+	}
+	testkit.ExpectOutput(t, "group", run("group"), "OK\nhello\nID\nmsg\nkept until it is trimmed\n1\n0")
+	subscriber := testkit.StartProcess(t, m.program(redisPage, "sh", "subscribe"))
+	subscriber.Expect("subscribe", "hello", "1")
+	m.run("gopush push --expire 0 hello now")
+	subscriber.Expect("message", "hello", "now")
+}

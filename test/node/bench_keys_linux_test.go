@@ -1,0 +1,26 @@
+package node
+
+import (
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+
+	"gopush/internal/testenv"
+	"gopush/internal/testkit"
+	"gopush/internal/testkit/server"
+)
+
+func TestBenchCountsCentrifugeMessagesInRedis(t *testing.T) {
+	t.Parallel()
+	testenv.Program(t, "redis-server")
+	server.CentrifugeTool(t) // This builds the library's server beside gopush, where bench finds it.
+	nothingLost := regexp.MustCompile(`: [1-9][0-9]* messages; 0 lost, 0 doubled`)
+	for _, load := range []string{"keys -k 50 -p 4 --duration 50ms", "resume -n 20 --backlog 2 --store redis"} {
+		args := strings.Fields("bench " + load + " --runs 1 --delay 1ms --subject centrifuge")
+		out, err := exec.CommandContext(t.Context(), testkit.BinaryPath(), args...).CombinedOutput()
+		if err != nil || !nothingLost.Match(out) {
+			t.Errorf("gopush %v: %v, want all messages counted:\n%s", args, err, out)
+		}
+	}
+}

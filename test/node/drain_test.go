@@ -1,0 +1,196 @@
+package node
+
+import (
+	"bufio"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"gopush/internal/testkit"
+)
+
+// A drain sends each subscriber a disconnect notice in its protocol and rejects new subscribers.
+// Everything else keeps working, and the drain can be canceled.
+func TestDrain(t *testing.T) {
+	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
+		old, subscriber := n.Subscribe("k"), n.Subscribe("k", "", "1", "0")
+		web, reader, backend := n.SubscribeWS("k", "&ver=1"), testkit.Dial(t, n.Public[0]), testkit.Dial(t, n.Admin[0])
+		reader.Send("*2\r\n$9\r\nSUBSCRIBE\r\n$1\r\nk\r\n")
+		reader.Expect("*3\r\n$9\r\nsubscribe\r\n$1\r\nk\r\n:1\r\n")
+		backend.Send("PING\r\n")
+		backend.Expect("+PONG\r\n")
+
+		if v := n.DrainAndWait(); v.Told != 4 || v.Left != 0 || v.Rate != 1000 {
+			t.Errorf("drained: %+v, want 4 told of 4, at a rate of 1000", v)
+		}
+		old.ExpectEnd("")
+		subscriber.ExpectMatchAndEnd(`^\+r \d+\r\n$`)
+		web.ExpectCloseReason(1001, `^draining, retry-after-ms=\d+$`)
+		reader.ExpectEnd("")
+		for _, p := range []*testkit.RawConn{old, subscriber, web.RawConn, reader} {
+			p.Close()
+		}
+		n.ExpectClosed("draining", 4)
+
+		if a := testkit.DoHTTP(t, "GET", n.OpsURL("/readyz"), ""); a.Status != http.StatusServiceUnavailable || !strings.Contains(a.Body, "node: draining: drained") {
+			t.Errorf("/readyz answers %d %s, want 503 and that it is drained", a.Status, a.Body)
+		}
+		if got := n.MetricValue("gopush_draining"); got != 1 {
+			t.Errorf("gopush_draining is %v, want 1", got)
+		}
+		expectSubscribersRejected(n)
+		n.Push("k", `"stored"`, "?expire=60")
+		backend.Send("SUBSCRIBE k\r\nPING\r\n")
+		backend.ExpectMatch(`^-TRYAGAIN the node is draining, connect again in \d+ ms\r\n\+PONG\r\n$`, 2)
+
+		if v := n.Drain("DELETE", http.StatusOK); v.Phase != "serving" {
+			t.Errorf("DELETE /v1/drain: phase %s, want serving", v.Phase)
+		}
+		if a := testkit.DoHTTP(t, "GET", n.OpsURL("/readyz"), ""); a.Status != http.StatusOK {
+			t.Errorf("/readyz answers %d %s, want 200", a.Status, a.Body)
+		}
+		p := n.Subscribe("k", "", "1", "0")
+		if m := p.Next(); string(m.Msg) != `"stored"` {
+			t.Errorf("after the drain was taken back a device resumed with %s, want what was pushed meanwhile", m.Msg)
+		}
+	})
+}
+
+// expectSubscribersRejected checks that the node rejects a new subscription in each protocol.
+func expectSubscribersRejected(n *testkit.Node) {
+	t := n.T
+	t.Helper()
+	p := testkit.Dial(t, n.Public[0])
+	p.Send(testkit.EncodeCommand("sub", "k", "60"))
+	p.ExpectEnd("")
+	p = testkit.Dial(t, n.Public[0])
+	p.Send(testkit.EncodeCommand("sub", "k", "60", "", "1", "0"))
+	p.ExpectMatchAndEnd(`^\+r \d+\r\n$`)
+	p = testkit.Dial(t, n.Public[0])
+	p.Send(testkit.EncodeCommand("SUBSCRIBE", "k"))
+	p.ExpectMatchAndEnd(`^-TRYAGAIN the node is draining, connect again in \d+ ms\r\n$`)
+	p = testkit.Dial(t, n.Public[0])
+	p.Send(testkit.WSHandshake("k", ""))
+	p.ExpectMatchAndEnd(`(?s)^HTTP/1.1 503 Service Unavailable\r\n.*Retry-After: \d+\r\n`)
+	p = testkit.Dial(t, n.Public[0]) // Send another request first, so that net/http handles the handshake.
+	p.Send("GET /1/time/get HTTP/1.1\r\nHost: x\r\n\r\n")
+	if _, err := http.ReadResponse(p.Reader, nil); err != nil {
+		t.Fatal(err)
+	}
+	p.Send(testkit.WSHandshake("k", ""))
+	p.ExpectMatchAndEnd(`(?s)HTTP/1.1 503 Service Unavailable\r\n.*Retry-After: \d+\r\n`)
+}
+
+// disconnection records when a client was disconnected and which messages it had received.
+type disconnection struct {
+	at  time.Time
+	ids []int64
+}
+
+// readUntilClosed reads messages until the node closes the connection.
+func readUntilClosed(p *testkit.RawConn) (d disconnection) {
+	r := bufio.NewReader(p.Reader)
+	for {
+		line, err := r.ReadBytes('\n')
+		if err != nil {
+			d.at = time.Now()
+			return d
+		}
+		var m testkit.SubscriberMessage
+		if json.Unmarshal(line, &m) == nil && m.ID > 0 {
+			d.ids = append(d.ids, m.ID)
+		}
+	}
+}
+
+// The subscribers of all event loops together are disconnected no faster than drain_rate. Each
+// receives all messages that are pushed until its turn.
+func TestDrainKeepsItsRate(t *testing.T) {
+	t.Parallel()
+	const clients, rate = 60, 25
+	n := testkit.StartNode(t, "--loops", "3", "--drain-rate", fmt.Sprint(rate))
+	late := testkit.MeasureStalls()
+	all := make([]disconnection, clients)
+	var reading sync.WaitGroup
+	for i := range clients {
+		p := n.Subscribe("k", "", "1", "0")
+		reading.Go(func() { all[i] = readUntilClosed(p) })
+	}
+	n.Drain("POST", http.StatusOK)
+	var pushed []int64
+	for n.Drain("GET", http.StatusOK).Phase != "drained" {
+		id, err := n.TryPushID("k", `"live"`, "0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		pushed = append(pushed, id)
+	}
+	reading.Wait()
+	var times []time.Time
+	for i, d := range all {
+		times = append(times, d.at)
+		if len(d.ids) > len(pushed) || !slices.Equal(d.ids, pushed[:len(d.ids)]) {
+			t.Errorf("device %d got %d live-only messages, which are not the first of the %d pushed", i, len(d.ids), len(pushed))
+		}
+	}
+	most := testkit.BusiestSecond(times)
+	took := times[len(times)-1].Sub(times[0])
+	t.Logf("%d devices were told to go in %.1f s, at most %d of them in any second, with drain_rate = %d; %d messages were pushed meanwhile",
+		clients, took.Seconds(), most, rate, len(pushed))
+	if most := testkit.BusiestSecond(times); most > testkit.AllowedPerSecond(rate, late()) {
+		t.Errorf("%d devices were told to go within one second, want at most %d", most, rate)
+	}
+}
+
+// If drain_rate is too low to finish within drain_timeout, the node raises the rate and logs the
+// figures.
+func TestDrainRaisesRateToMeetTimeout(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--drain-rate", "1", "--drain-timeout", "1s")
+	for range 40 {
+		n.Subscribe("k")
+	}
+	began := time.Now()
+	if err := n.Stop(); err != nil {
+		t.Errorf("ended with %v, want 0\n%s", err, n.Stderr)
+	}
+	if took := time.Since(began); took > testkit.WaitTimeout/2 {
+		t.Errorf("ended after %v with drain_timeout = 1s", took)
+	}
+	if want := regexp.MustCompile(`drain_rate is too low for drain_timeout.*left=\d+ seconds=[0-9.]+ drain_rate=1 rate=\d\d`); !want.MatchString(n.Stderr.String()) {
+		t.Errorf("the log does not say that the rate was raised:\n%s", n.Stderr)
+	}
+}
+
+// During drain_delay, which gives balancers time to notice, the node serves as usual. A second
+// SIGTERM ends it immediately.
+func TestDrainDelay(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--drain-delay", "1h")
+	p := n.Subscribe("k", "", "1")
+	if err := n.Cmd.Process.Signal(syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	testkit.Eventually(t, "/readyz is red", func() bool {
+		a := testkit.DoHTTP(t, "GET", n.OpsURL("/readyz"), "")
+		return a.Status == http.StatusServiceUnavailable && strings.Contains(a.Body, "stopping: waiting")
+	})
+	n.Push("k", `"still here"`, "?expire=0")
+	if m := p.Next(); string(m.Msg) != `"still here"` {
+		t.Errorf("got %s", m.Msg)
+	}
+	n.Subscribe("k")
+	if a := testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/drain"), ""); a.Status != http.StatusConflict {
+		t.Errorf("DELETE /v1/drain of a process that stops answers %d %s, want 409", a.Status, a.Body)
+	}
+	if err := n.Stop(); err == nil {
+		t.Error("a second SIGTERM ended it with 0: it should end at once")
+	}
+}

@@ -1,0 +1,247 @@
+package node
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"gopush/internal/testkit"
+)
+
+// While the disk fails, the node rejects stored pushes with the reason, and everything else keeps
+// working. It recovers by itself when the disk works again.
+func TestDiskErrors(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ order, reason string }{
+		{"fail write EIO", "input/output error"},
+		{"fail sync EIO", "input/output error"},
+		{"fail write,sync ENOSPC", "no space left on device"},
+	} {
+		t.Run(c.order, func(t *testing.T) {
+			t.Parallel()
+			b := testkit.StartFaultyNode(t, "", t.TempDir(), false)
+			expectRejectsWhileFull(t, b.Node, c.reason, func() { b.Inject(c.order) }, func() { b.Inject("fail none") })
+		})
+	}
+}
+
+// Intermittent disk errors during pushes lose no acknowledged message.
+func TestIntermittentDiskErrors(t *testing.T) {
+	t.Parallel()
+	b := testkit.StartFaultyNode(t, "", t.TempDir(), true, "--max-stored-per-key", "100000")
+	d := &diskTest{n: b.Node, subscriber: b.Subscribe("k", "", "1", "0")}
+	for i := range 15 {
+		b.Inject([]string{"fail sync EIO", "fail write EIO", "fail read,write,sync EIO", "fail write ENOSPC", "slow 20ms"}[i%5])
+		d.store(t)
+		d.store(t)
+		b.Inject("fail none")
+		testkit.Eventually(t, "a push is stored again", func() bool { return d.store(t).Status == http.StatusOK })
+	}
+	d.check(t, b.Node)
+	b.Inject("power 50")
+	d.check(t, testkit.StartNodeIn(t, b.Dir))
+}
+
+// While the disk stalls, unstored messages are delivered and stored pushes wait. A stored push
+// fails after store_timeout.
+func TestStalledDisk(t *testing.T) {
+	t.Parallel()
+	t.Run("for less than store_timeout", func(t *testing.T) {
+		t.Parallel()
+		b := testkit.StartFaultyNode(t, "", t.TempDir(), false, "--store-timeout", "5m")
+		d := &diskTest{n: b.Node, subscriber: b.Subscribe("k", "", "1", "0")}
+		d.store(t)
+		b.Inject("stall on")
+		stored := make(chan error, 1)
+		go func() { stored <- b.TryPush("other", `"stored"`, "?expire=600") }()
+		for i := range 20 {
+			live := fmt.Sprintf(`"live %d"`, i)
+			b.Push("k", live, "?expire=0")
+			d.expect(t, live)
+		}
+		select {
+		case err := <-stored:
+			t.Errorf("a push that is to be stored was answered while the disk stalled: %v", err)
+		default:
+		}
+		b.Inject("stall off")
+		if err := <-stored; err != nil {
+			t.Errorf("a push that waited for the disk: %v", err)
+		}
+		b.ExpectInfo("other", 1, 0)
+		d.check(t, b.Node)
+	})
+	t.Run("for longer", func(t *testing.T) {
+		t.Parallel()
+		b := testkit.StartFaultyNode(t, "", t.TempDir(), false, "--store-timeout", "200ms")
+		d := &diskTest{n: b.Node, subscriber: b.Subscribe("k", "", "1", "0")}
+		d.store(t)
+		b.Inject("stall on")
+		for range 5 {
+			if a := d.store(t); a.Status != http.StatusServiceUnavailable && a.Status != http.StatusGatewayTimeout {
+				t.Errorf("a push past store_timeout is answered %d %s, want 503, or 504 where its outcome is not known", a.Status, a.Body)
+			}
+		}
+		b.Push("other", `"live"`, "?expire=0")
+		b.Inject("stall off")
+		testkit.Eventually(t, "a push is stored again", func() bool { return d.store(t).Status == http.StatusOK })
+		d.check(t, b.Node)
+		d.check(t, b.Restart())
+	})
+}
+
+// Every acknowledged message survives a power loss, once and in order, however much of the unsynced
+// data survives. No message ID is used again, even if the clock is wrong after the restart.
+func TestPowerLoss(t *testing.T) {
+	t.Parallel()
+	flags := []string{"--max-stored-per-key", "100000"}
+	l, dir := testkit.NewLedger("shared", "a", "b"), t.TempDir()
+	for i, loss := range []string{"", "power 50", "power 0", "power 100", "", "power 20"} {
+		b := testkit.StartFaultyNode(t, "", dir, true, flags...)
+		b.Inject(fmt.Sprint("clock ", []string{"0s", "2m", "-2m"}[i%3]))
+		ended := l.Watch(b.Node, "shared")
+		l.PublishUntil(b.Node, 6, 100, func() {
+			if b.Inject("clock 0s"); loss == "" {
+				b.Kill()
+			} else {
+				b.Inject(loss)
+			}
+		})
+		<-ended
+		n := testkit.StartNodeIn(t, dir, flags...)
+		l.Check(t, n)
+		n.Kill()
+	}
+}
+
+// The power loss test can fail: it detects the lost messages of a node that acknowledges pushes
+// before it syncs them.
+func TestDroppedSyncIsDetected(t *testing.T) {
+	t.Parallel()
+	l, dir := testkit.NewLedger("shared", "a", "b"), t.TempDir()
+	b := testkit.StartFaultyNode(t, "sync", dir, true)
+	l.Publish(b.Node, 6, 100)
+	if lost := l.CountLost(testkit.StartNodeIn(t, dir)); lost == 0 {
+		t.Errorf("a node that does not sync lost nothing of %d pushes when the power was: this test finds nothing", l.Pushed)
+	}
+}
+
+// When the clock jumps, message IDs still increase. Expired messages cannot be read, and the other
+// messages can.
+func TestClockJumpsKeepIDsIncreasing(t *testing.T) {
+	t.Parallel()
+	b := testkit.StartFaultyNode(t, "", t.TempDir(), false)
+	p := b.Subscribe("k", "", "1", "0")
+	last := int64(0)
+	var ids []int64
+	for i, ahead := range []string{"0s", "2m", "-1h", "-2h", "3m", "0s"} {
+		b.Inject("clock " + ahead)
+		for _, expire := range []string{"100000", "0"} {
+			id, err := b.TryPushID("k", fmt.Sprint(i), expire)
+			if err != nil {
+				t.Fatalf("push with the clock %s ahead: %v", ahead, err)
+			}
+			if m := p.Next(); id <= last || m.ID != id {
+				t.Errorf("with the clock %s ahead mid %d came after %d, and the subscriber got %d", ahead, id, last, m.ID)
+			}
+			if last = id; expire != "0" {
+				ids = append(ids, id)
+			}
+		}
+	}
+	expectStoredIDs(b.Node, "k", ids...)
+	b.Push("brief", `"x"`, "?expire=60")
+	b.ExpectInfo("brief", 1, 0)
+	b.Inject("clock 2m")
+	if got := b.StoredMessages("brief"); len(got) != 0 {
+		t.Errorf("%v are read after they have expired", got)
+	}
+	expectStoredIDs(b.Node, "k", ids...)
+	n := b.Restart() // The new process uses the machine's real clock.
+	expectStoredIDs(n, "k", ids...)
+	if id, err := n.TryPushID("k", "1", "600"); err != nil || id <= last {
+		t.Errorf("after a restart mid %d, %v, came after %d", id, err, last)
+	}
+}
+
+// expectStoredIDs checks the IDs of the stored messages of key.
+func expectStoredIDs(n *testkit.Node, key string, want ...int64) {
+	n.T.Helper()
+	var got []int64
+	for _, m := range n.StoredMessages(key) {
+		got = append(got, m.ID)
+	}
+	if !slices.Equal(got, want) {
+		n.T.Errorf("%s has the messages %d, want %d", key, got, want)
+	}
+}
+
+// When the node runs out of file descriptors, existing connections keep working and new ones wait.
+// Stored pushes are rejected once the store needs a new file. The node recovers by itself when
+// descriptors are available again, and no acknowledged message is lost.
+func TestNodeRecoversFromDescriptorExhaustion(t *testing.T) {
+	t.Parallel()
+	n := testkit.StartNode(t, "--max-stored-per-key", "100000")
+	subscriber, pusher := n.Subscribe("k", "", "1"), testkit.Dial(t, n.Admin[0])
+	pusher.Send(testkit.EncodeCommand("PUBLISH", "k", "1"))
+	pusher.Expect(":1\r\n")
+	subscriber.Next()
+	limit := func(most uint64) (was uint64) {
+		var l unix.Rlimit
+		if err := unix.Prlimit(n.Cmd.Process.Pid, unix.RLIMIT_NOFILE, nil, &l); err != nil {
+			t.Fatal(err)
+		}
+		l.Cur, was = most, l.Cur
+		if err := unix.Prlimit(n.Cmd.Process.Pid, unix.RLIMIT_NOFILE, &l, nil); err != nil {
+			t.Fatal(err)
+		}
+		return was
+	}
+	was := limit(8)
+	waiting := testkit.Dial(t, n.Public[0])
+	waiting.Send(testkit.EncodeCommand("sub", "late", "60"))
+
+	payload, kept, refusal := strings.Repeat("x", 64<<10), 0, ""
+	// Push until the store must flush a memtable to a new file.
+	for i := 0; refusal == "" && i < 2000; i++ {
+		pusher.Send(testkit.EncodeCommand("XADD", "stored", "*", "msg", payload))
+		line, err := pusher.Reader.ReadString('\n')
+		switch {
+		case err != nil:
+			t.Fatal(err)
+		case strings.HasPrefix(line, "-"):
+			refusal = line
+		default:
+			kept++
+			if _, err := pusher.Reader.ReadString('\n'); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	if !strings.HasPrefix(refusal, "-ERR ") || !strings.Contains(n.Stderr.String(), "too many open files") {
+		t.Errorf("after %d messages were stored without a descriptor one is refused with %q, want an error, and too many open files in the log:\n%s", kept, refusal, n.Stderr)
+	}
+	for range 10 {
+		pusher.Send(testkit.EncodeCommand("PUBLISH", "k", "2"))
+		pusher.Expect(":1\r\n")
+		subscriber.Next()
+	}
+
+	limit(was)
+	waiting.Expect("+h\r\n")
+	if lines := strings.Count(n.Stderr.String(), "accept failed"); lines < 1 {
+		t.Errorf("nothing is said of accepts that failed:\n%s", n.Stderr)
+	}
+	testkit.Eventually(t, "a push is stored again", func() bool { return strings.HasPrefix(xadd(n, "stored", payload), "$") })
+	expectReady(t, n, http.StatusOK, "")
+	if got := len(n.StoredMessages("stored")); got < kept+1 || got > kept+2 {
+		t.Errorf("%d messages are stored, %d were acknowledged, and one was refused", got, kept+1)
+	}
+	if got := len(n.Restart("--max-stored-per-key", "100000").StoredMessages("stored")); got < kept+1 {
+		t.Errorf("%d messages are stored after a restart, %d were acknowledged", got, kept+1)
+	}
+}
