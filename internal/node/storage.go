@@ -22,7 +22,6 @@ type fullStore interface {
 	store.Groups
 	store.Tokens
 	store.IDLimits
-	Traits() store.Traits
 	Space() (free, capacity int64) // as in quota.Config
 	SetMaxStoredPerKey(n int)
 	SetMaxDevicesPerKey(n int)
