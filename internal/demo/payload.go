@@ -12,7 +12,7 @@ type payload struct {
 }
 
 // payloads returns the payload of each line as compact JSON, which arrives byte for byte
-// (docs/reference/schemeFor.md, "Keys, IDs and payloads"). Invalid UTF-8 is replaced here, so that
+// (docs/reference/protocol.md, "Keys, IDs and payloads"). Invalid UTF-8 is replaced here, so that
 // received messages are compared with the bytes that were really pushed.
 func payloads(lines []string) [][]byte {
 	all := make([][]byte, len(lines))

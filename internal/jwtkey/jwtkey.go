@@ -32,7 +32,7 @@ const (
 // A Key verifies signatures.
 type Key struct {
 	ID          string   // the "kid" of a JSON Web Key, or ""
-	Material    any      // []byte, *rsa.PublicKey, *ecdsaKey.PublicKey or ed25519.PublicKey
+	Material    any      // []byte, *rsa.PublicKey, *ecdsa.PublicKey or ed25519.PublicKey
 	Algorithms  []string // the values of "alg" that the key may be used with
 	Fingerprint [sha256.Size]byte
 }
