@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/alecthomas/kong"
+
+	"gopush/internal/admin"
 )
 
 type auditCmd struct {
@@ -30,26 +32,13 @@ func (*auditCmd) Help() string {
 `
 }
 
-// auditPage is the response of GET /v1/audit.
-type auditPage struct {
-	Entries []struct {
-		Time                              time.Time
-		Node, By, Address, Action, Reason string
-		Keys                              []string
-		More                              int `json:"more_keys"`
-		Result                            json.RawMessage
-	}
-	Next    string
-	Missing []string
-}
-
 // Run prints the actions of administrators.
 func (c *auditCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
 	q := url.Values{"limit": {strconv.Itoa(c.Limit)}}
 	if c.Key != "" {
 		q.Set("key", c.Key)
 	}
-	var page auditPage
+	var page admin.AuditPage
 	if printed, err := c.query(ctx, app, line, "/v1/audit?"+q.Encode(), &page); printed || err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"gopush/internal/admin"
 	"gopush/internal/message"
 )
 
@@ -36,28 +37,13 @@ func (*connectionsCmd) Help() string {
 `
 }
 
-// connectionPage is the response of GET /v1/connections.
-type connectionPage struct {
-	Connections []struct {
-		Node, Address, Speaks string
-		TLS                   bool
-		Connected             time.Time
-		Keys                  []string
-		Subscriptions         int
-		QueuedBytes           int    `json:"queued_bytes"`
-		SentUpTo              string `json:"sent_up_to"`
-	}
-	Next    string
-	Missing []string
-}
-
 // Run prints the connections.
 func (c *connectionsCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) error {
-	var page connectionPage
+	var page admin.ConnectionPage
 	if printed, err := c.query(ctx, app, line, "/v1/connections?"+c.queryString(), &page); printed || err != nil {
 		return err
 	}
-	if err := page.print(app.Stdout, time.Now()); err != nil {
+	if err := printConnections(app.Stdout, page.Connections, time.Now()); err != nil {
 		return err
 	}
 	return printIncompleteNote(app.Stderr, page.Missing, page.Next, "raise --limit, or add a filter")
@@ -80,16 +66,16 @@ func (c *connectionsCmd) queryString() string {
 	return q.Encode()
 }
 
-// print prints the connections as a table.
-func (p *connectionPage) print(out io.Writer, now time.Time) error {
-	rows := make([][]string, len(p.Connections))
-	for i := range p.Connections {
-		c := &p.Connections[i]
+// printConnections prints the connections as a table.
+func printConnections(out io.Writer, connections []admin.Connection, now time.Time) error {
+	rows := make([][]string, len(connections))
+	for i := range connections {
+		c := &connections[i]
 		keys := truncateKey(strings.Join(c.Keys, ", "))
 		if more := c.Subscriptions - len(c.Keys); more > 0 {
 			keys += fmt.Sprintf(" and %d more", more)
 		}
-		protocol := orDash(c.Speaks)
+		protocol := orDash(c.Protocol)
 		if c.TLS {
 			protocol += ", TLS"
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/alecthomas/kong"
 
 	"gopush/client"
+	"gopush/internal/admin"
 )
 
 type keysCmd struct {
@@ -28,18 +29,6 @@ func (*keysCmd) Help() string {
     gopush keys
     gopush keys user-
 `
-}
-
-// keyPage is the response of GET /v1/keys.
-type keyPage struct {
-	Keys []struct {
-		Key                 string
-		Subscribers, Stored int
-		Pushes              float64
-		Last                string
-	}
-	Next    string
-	Missing []string
 }
 
 // truncateKey shortens a key for a table, because a very long key would push the other columns out
@@ -61,10 +50,10 @@ func (c *keysCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) err
 	} else {
 		q.Set("prefix", c.Prefix)
 	}
-	var page keyPage
+	var page admin.KeyPage
 	// A page may be short or even empty, although more pages follow.
 	for isFirst := true; isFirst || page.Next != "" && len(page.Keys) < c.Limit; isFirst = false {
-		var next keyPage
+		var next admin.KeyPage
 		q.Set("after", page.Next)
 		printed, err := c.query(ctx, app, line, "/v1/keys?"+q.Encode(), &next)
 		if serverErr, ok := errors.AsType[*client.Error](err); ok && q.Has("idle") && strings.Contains(serverErr.Message, `"idle"`) {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/alecthomas/kong"
 	"golang.org/x/term"
+
+	"gopush/internal/admin"
 )
 
 type topCmd struct {
@@ -113,34 +115,10 @@ func (c *topCmd) fetchStatus(ctx context.Context) ([]byte, error) {
 	return c.read(ctx, "/v1/status")
 }
 
-// topStatus is the response of GET /v1/status.
-type topStatus struct {
-	State    string
-	Problems []topProblem
-	Nodes    []topNode
-	Missing  []string
-}
-
-type topProblem struct {
-	Level, Text, Do string
-	Since           time.Time
-}
-
-type topNode struct {
-	Name, State    string
-	Connections    int64
-	Deliveries     float64
-	P99            *float64 `json:"p99_ms"`
-	QueuedBytes    int64    `json:"queued_bytes"`
-	QueuedMaxBytes int64    `json:"queued_max_bytes"`
-	CPU            float64
-	MemoryBytes    int64 `json:"memory_bytes"`
-}
-
 // topView holds the displayed state: the last response, and the error if later requests failed.
 type topView struct {
 	addr         string // address of the node
-	status       topStatus
+	status       admin.Status
 	updatedAt    time.Time // time of the last response
 	err          error     // error of the last request, or nil
 	failingSince time.Time // when the requests began to fail
@@ -148,7 +126,7 @@ type topView struct {
 
 // update decodes a response and makes it the current status.
 func (v *topView) update(text []byte, now time.Time) error {
-	var s topStatus
+	var s admin.Status
 	if err := json.Unmarshal(text, &s); err != nil {
 		return fmt.Errorf("what the node answers: %w", err)
 	}

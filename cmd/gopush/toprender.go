@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"gopush/internal/admin"
 )
 
 // render renders the page for a terminal of the given width and height; 0 means no limit. Text that
@@ -13,7 +15,7 @@ import (
 func (v *topView) render(width, height int, now time.Time) string {
 	lines := v.headline(width, now)
 	for i := range v.status.Problems {
-		lines = append(lines, wrapWords(v.status.Problems[i].format(now), width, "   ")...)
+		lines = append(lines, wrapWords(formatProblem(&v.status.Problems[i], now), width, "   ")...)
 	}
 	lines = append(lines, v.table(width)...)
 	if height > 1 && len(lines) >= height {
@@ -61,13 +63,13 @@ func (v *topView) summary() string {
 	}
 }
 
-// format returns a line such as "!! since 03:01 Description. Advice."
-func (p *topProblem) format(now time.Time) string {
+// formatProblem returns a line such as "!! since 03:01 Description. Advice."
+func formatProblem(p *admin.Problem, now time.Time) string {
 	mark := "! "
 	if p.Level == "critical" {
 		mark = "!!"
 	}
-	return fmt.Sprintf("%s since %s  %s %s", mark, formatClock(p.Since, now), escapeCell(p.Text), escapeCell(p.Do))
+	return fmt.Sprintf("%s since %s  %s %s", mark, formatClock(p.Since, now), escapeCell(p.Text), escapeCell(p.Advice))
 }
 
 // formatClock formats when as a time of day. It adds the date if when is 12 hours or more before
@@ -85,26 +87,26 @@ func formatClock(when, now time.Time) string {
 type column struct {
 	name     string
 	priority int
-	cell     func(n *topNode) string
+	cell     func(n *admin.NodeStatus) string
 }
 
 func topColumns() []column {
 	return []column{
-		{"NODE", 0, func(n *topNode) string { return escapeCell(n.Name) }},
-		{"CONNECTIONS", 0, func(n *topNode) string { return withCommas(n.Connections) }},
-		{"DELIVERIES/S", 0, func(n *topNode) string { return withCommas(int64(n.Deliveries + 0.5)) }},
-		{"99 %", 3, func(n *topNode) string {
+		{"NODE", 0, func(n *admin.NodeStatus) string { return escapeCell(n.Name) }},
+		{"CONNECTIONS", 0, func(n *admin.NodeStatus) string { return withCommas(n.Connections) }},
+		{"DELIVERIES/S", 0, func(n *admin.NodeStatus) string { return withCommas(int64(n.Deliveries + 0.5)) }},
+		{"99 %", 3, func(n *admin.NodeStatus) string {
 			if n.P99 == nil {
 				return "-"
 			}
 			return formatMillis(*n.P99)
 		}},
-		{"QUEUED", 4, func(n *topNode) string {
+		{"QUEUED", 4, func(n *admin.NodeStatus) string {
 			return formatPercent(float64(n.QueuedBytes) / float64(max(n.QueuedMaxBytes, 1)))
 		}},
-		{"CPU", 2, func(n *topNode) string { return formatPercent(n.CPU) }},
-		{"MEMORY", 1, func(n *topNode) string { return formatSize(int(n.MemoryBytes)) }},
-		{"STATE", 0, func(n *topNode) string { return escapeCell(strings.ReplaceAll(n.State, "_", " ")) }},
+		{"CPU", 2, func(n *admin.NodeStatus) string { return formatPercent(n.CPU) }},
+		{"MEMORY", 1, func(n *admin.NodeStatus) string { return formatSize(int(n.MemoryBytes)) }},
+		{"STATE", 0, func(n *admin.NodeStatus) string { return escapeCell(strings.ReplaceAll(n.State, "_", " ")) }},
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"gopush/internal/admin"
 	"gopush/internal/message"
 )
 
@@ -40,27 +41,14 @@ func (c *whyCmd) Validate() error {
 }
 
 // explanation is the response of GET /v1/why for one message.
-type explanation struct {
-	Outcome, Text, Do string
-	Events            []event
-	Similar           []string
-}
+type explanation admin.Explanation
 
-// event is something that happened to a message or to a client.
-type event struct {
-	Time time.Time
-	Text string
+func formatEvent(e admin.Event) string {
+	return formatTime(e.Time, time.Now()) + "  " + escapeCell(e.Text)
 }
-
-func (e event) String() string { return formatTime(e.Time, time.Now()) + "  " + escapeCell(e.Text) }
 
 // outcomes is the response of GET /v1/why for all messages of a key.
-type outcomes struct {
-	Messages []struct{ ID, Outcome, Text string }
-	Refusals []event
-	Missing  []string
-	More     bool
-}
+type outcomes admin.Outcomes
 
 // whyResponse is implemented by both kinds of response.
 type whyResponse interface {
@@ -100,14 +88,14 @@ func (e *explanation) isDelivered() bool { return isDelivered(e.Outcome) }
 // print prints the explanation, the advice and the events.
 func (e *explanation) print(out, _ io.Writer) error {
 	text := escapeCell(e.Text)
-	if e.Do != "" {
-		text += "\n" + escapeCell(e.Do)
+	if e.Advice != "" {
+		text += "\n" + escapeCell(e.Advice)
 	}
 	if len(e.Similar) > 0 {
 		text += "\nSimilar keys: " + escapeCell(strings.Join(e.Similar, ", "))
 	}
 	for _, step := range e.Events {
-		text += "\n" + step.String()
+		text += "\n" + formatEvent(step)
 	}
 	_, err := fmt.Fprintln(out, text)
 	return err
@@ -137,7 +125,7 @@ func (o *outcomes) print(out, errs io.Writer) error {
 		fmt.Fprintln(errs, "gopush: no message is stored for this key")
 	}
 	for _, refusal := range o.Refusals {
-		fmt.Fprintln(out, refusal)
+		fmt.Fprintln(out, formatEvent(refusal))
 	}
 	table := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	for _, m := range o.Messages {
