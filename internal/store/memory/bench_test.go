@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -26,10 +26,10 @@ func BenchmarkAppend(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			s := memory.New(memory.Config{MaxStoredPerKey: c.cap})
 			now, last, payload := time.Now(), int64(0), make([]byte, 128)
-			entries := make([]channel.Entry, 1)
+			entries := make([]store.Entry, 1)
 			add := func() {
 				m := message.Message{Key: "k", Mid: last + 4, Prev: last, Expires: now.Add(time.Hour), Payload: payload}
-				entries[0], last = channel.Entry{Message: m, Trim: c.trim}, m.Mid
+				entries[0], last = store.Entry{Message: m, Trim: c.trim}, m.Mid
 				if err := s.Append(context.Background(), entries)[0]; err != nil {
 					b.Fatal(err)
 				}
@@ -50,7 +50,7 @@ func BenchmarkAppend(b *testing.B) {
 
 // BenchmarkRange reads a page of 100 of a key's 10,000 messages.
 func BenchmarkRange(b *testing.B) {
-	s, entries := memory.New(memory.Config{}), make([]channel.Entry, 10_000)
+	s, entries := memory.New(memory.Config{}), make([]store.Entry, 10_000)
 	for i := range entries {
 		entries[i].Message = message.Message{Key: "k", Mid: int64(4*i + 4), Prev: int64(4 * i), Expires: message.Never, Payload: make([]byte, 128)}
 	}

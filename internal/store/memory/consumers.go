@@ -9,7 +9,7 @@ import (
 	"gopush/internal/message"
 )
 
-// CreateConsumer implements channel.Groups.
+// CreateConsumer implements store.Groups.
 func (s *Store) CreateConsumer(ctx context.Context, key, name, consumer string) (created bool, err error) {
 	err = s.with(ctx, key, name, func(r *record, g *group, now time.Time) error {
 		if _, found := g.consumers[consumer]; found {
@@ -49,7 +49,7 @@ func (s *Store) given(r *record, g *group, consumer string, n int, now time.Time
 	return s.see(r, g, consumer, now)
 }
 
-// DeleteConsumer implements channel.Groups.
+// DeleteConsumer implements store.Groups.
 func (s *Store) DeleteConsumer(ctx context.Context, key, name, consumer string) (pending int, err error) {
 	err = s.with(ctx, key, name, func(_ *record, g *group, _ time.Time) error {
 		before := len(g.pending)
@@ -61,7 +61,7 @@ func (s *Store) DeleteConsumer(ctx context.Context, key, name, consumer string) 
 	return pending, err
 }
 
-// Consumers implements channel.Groups.
+// Consumers implements store.Groups.
 func (s *Store) Consumers(ctx context.Context, key, name string) (consumers []message.Consumer, err error) {
 	err = s.with(ctx, key, name, func(_ *record, g *group, _ time.Time) error {
 		pending := g.pendingBy()
@@ -87,7 +87,7 @@ func sortConsumers(consumers []message.Consumer) {
 	slices.SortFunc(consumers, func(a, b message.Consumer) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// Pending implements channel.Groups.
+// Pending implements store.Groups.
 func (s *Store) Pending(ctx context.Context, key, name string) (sum message.PendingSummary, err error) {
 	err = s.with(ctx, key, name, func(_ *record, g *group, _ time.Time) error {
 		if sum.Count = len(g.pending); sum.Count == 0 {
@@ -103,7 +103,7 @@ func (s *Store) Pending(ctx context.Context, key, name string) (sum message.Pend
 	return sum, err
 }
 
-// PendingRange implements channel.Groups.
+// PendingRange implements store.Groups.
 func (s *Store) PendingRange(ctx context.Context, key, name string, f message.PendingFilter) (pending []message.Pending, err error) {
 	err = s.with(ctx, key, name, func(_ *record, g *group, now time.Time) error {
 		from, _ := g.find(f.From)

@@ -9,7 +9,7 @@ import (
 	"gopush/internal/message"
 )
 
-// ReadGroup implements channel.Groups.
+// ReadGroup implements store.Groups.
 func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) (found []message.Message, err error) {
 	err = s.with(ctx, q.Key, q.Group, func(r *record, g *group, now time.Time) error {
 		if err := s.room(g, q.Consumer); err != nil {
@@ -64,7 +64,7 @@ func (s *Store) forget(r *record, g *group, now time.Time) {
 	})
 }
 
-// ReadPending implements channel.Groups.
+// ReadPending implements store.Groups.
 func (s *Store) ReadPending(ctx context.Context, key, name, consumer string, after int64, count, maxBytes int) (found []message.Delivery, err error) {
 	err = s.with(ctx, key, name, func(r *record, g *group, now time.Time) error {
 		if err := s.see(r, g, consumer, now); err != nil {
@@ -95,7 +95,7 @@ func (s *Store) ReadPending(ctx context.Context, key, name, consumer string, aft
 	return found, err
 }
 
-// Ack implements channel.Groups.
+// Ack implements store.Groups.
 func (s *Store) Ack(ctx context.Context, key, name string, mids ...int64) (n int, err error) {
 	err = s.with(ctx, key, name, func(_ *record, g *group, _ time.Time) error {
 		for _, mid := range mids {
@@ -121,7 +121,7 @@ type claiming struct {
 	full  bool // the last message would have exceeded MaxBytes
 }
 
-// Claim implements channel.Groups.
+// Claim implements store.Groups.
 func (s *Store) Claim(ctx context.Context, c message.Claim, mids []int64) (claimed []message.Message, err error) {
 	err = s.with(ctx, c.Key, c.Group, func(r *record, g *group, now time.Time) error {
 		if err := s.room(g, c.Consumer); err != nil {
@@ -187,7 +187,7 @@ func (c *claiming) claimed(p message.Pending) message.Pending {
 // autoLook is how many pending entries AutoClaim examines for each one that it may claim.
 const autoLook = 10
 
-// AutoClaim implements channel.Groups.
+// AutoClaim implements store.Groups.
 func (s *Store) AutoClaim(ctx context.Context, c message.Claim, from int64, count int) (claimed []message.Message, gone []int64, next int64, err error) {
 	c.Count, c.Force = -1, false
 	err = s.with(ctx, c.Key, c.Group, func(r *record, g *group, now time.Time) error {

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"time"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 // rememberOwner is how long the store keeps the owner of a key.
@@ -14,14 +14,14 @@ const rememberOwner = 7 * 24 * time.Hour
 
 // owned is the owner of a key and the time of its claim.
 type owned struct {
-	channel.Owner
+	store.Owner
 	came time.Time
 }
 
-// BeginEpoch implements channel.Epochs.
-func (s *Store) BeginEpoch(ctx context.Context, known int64) (channel.Epoch, error) {
+// BeginEpoch implements store.Epochs.
+func (s *Store) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
 	if err := s.lock(ctx); err != nil {
-		return channel.Epoch{}, err
+		return store.Epoch{}, err
 	}
 	defer s.mu.Unlock()
 	s.begin(max(s.epoch.Number, known) + 1)
@@ -30,13 +30,13 @@ func (s *Store) BeginEpoch(ctx context.Context, known int64) (channel.Epoch, err
 
 // begin begins an epoch whose floor is not below any current limit.
 func (s *Store) begin(number int64) {
-	s.epoch = channel.Epoch{Number: number, Floor: max(s.epoch.Floor, s.highestLimit())}
+	s.epoch = store.Epoch{Number: number, Floor: max(s.epoch.Floor, s.highestLimit())}
 }
 
-// SetLimitIn implements channel.Epochs.
-func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+// SetLimitIn implements store.Epochs.
+func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	if err := s.lock(ctx); err != nil {
-		return channel.Epoch{}, err
+		return store.Epoch{}, err
 	}
 	defer s.mu.Unlock()
 	if s.epoch.Number > epoch {
@@ -49,26 +49,26 @@ func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit 
 	return s.epoch, nil
 }
 
-// Own implements channel.Epochs.
-func (s *Store) Own(ctx context.Context, key string, owner channel.Owner) (channel.Info, error) {
+// Own implements store.Epochs.
+func (s *Store) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	if err := s.lock(ctx); err != nil {
-		return channel.Info{}, err
+		return store.Info{}, err
 	}
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
 	s.sweep(now, 1)
 	if err := s.mayOwn(key, &owner); err != nil {
-		return channel.Info{}, fmt.Errorf("own %q: %w", key, err)
+		return store.Info{}, fmt.Errorf("own %q: %w", key, err)
 	}
 	s.owners[key] = owned{owner, now}
 	return s.info(key), nil
 }
 
-// mayOwn returns a *channel.Owned if the registered owner of key locks out owner.
-func (s *Store) mayOwn(key string, owner *channel.Owner) error {
+// mayOwn returns a *store.OwnedError if the registered owner of key locks out owner.
+func (s *Store) mayOwn(key string, owner *store.Owner) error {
 	has, found := s.owners[key]
 	if found && (has.Epoch > owner.Epoch || has.Epoch == owner.Epoch && (has.Name != owner.Name || has.Generation > owner.Generation)) {
-		return &channel.Owned{Epoch: has.Epoch}
+		return &store.OwnedError{Epoch: has.Epoch}
 	}
 	return nil
 }

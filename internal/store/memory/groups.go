@@ -17,7 +17,7 @@ type group struct {
 	pending   []message.Pending    // sorted by ID
 }
 
-// CreateGroup implements channel.Groups.
+// CreateGroup implements store.Groups.
 func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, create bool) error {
 	if err := s.lock(ctx); err != nil {
 		return err
@@ -59,7 +59,7 @@ func (r *record) position(last int64) int64 {
 	return last
 }
 
-// SetGroup implements channel.Groups.
+// SetGroup implements store.Groups.
 func (s *Store) SetGroup(ctx context.Context, key, name string, last int64) error {
 	return s.with(ctx, key, name, func(r *record, g *group, now time.Time) error {
 		g.last, g.read = r.position(last), -1
@@ -68,7 +68,7 @@ func (s *Store) SetGroup(ctx context.Context, key, name string, last int64) erro
 	})
 }
 
-// DestroyGroup implements channel.Groups.
+// DestroyGroup implements store.Groups.
 func (s *Store) DestroyGroup(ctx context.Context, key, name string) (found bool, err error) {
 	err = s.withKey(ctx, key, func(r *record, _ time.Time) error {
 		found = r.groups[name] != nil
@@ -103,7 +103,7 @@ func (s *Store) with(ctx context.Context, key, name string, f func(*record, *gro
 	})
 }
 
-// GroupsOf implements channel.Groups.
+// GroupsOf implements store.Groups.
 func (s *Store) GroupsOf(ctx context.Context, key string) (groups []message.Group, err error) {
 	err = s.withKey(ctx, key, func(r *record, now time.Time) error {
 		for name, g := range r.groups {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -30,7 +30,7 @@ func TestCap(t *testing.T) {
 			now = now.Add(time.Duration(rng.IntN(3)) * time.Second)
 			m := message.Message{Key: "k", Mid: last + 4, Prev: last, Expires: now.Add(100*time.Second + time.Duration(rng.IntN(spread+1))*time.Second), Payload: []byte{}}
 			last = m.Mid
-			if err := s.Append(ctx, []channel.Entry{{Message: m}})[0]; err != nil {
+			if err := s.Append(ctx, []store.Entry{{Message: m}})[0]; err != nil {
 				t.Fatalf("Append: %v", err)
 			}
 			if model = append(model, m); len(model) > full && slices.ContainsFunc(model, expired) {
@@ -70,11 +70,11 @@ func TestLetsGo(t *testing.T) {
 	s := memory.New(memory.Config{})
 	before := heap()
 	for range 50_000 {
-		e := channel.Entry{Message: message.Message{Key: "k", Mid: last + 4, Prev: last, Expires: message.Never, Payload: make([]byte, 1000)}}
+		e := store.Entry{Message: message.Message{Key: "k", Mid: last + 4, Prev: last, Expires: message.Never, Payload: make([]byte, 1000)}}
 		if last = e.Mid; last > 4*40_000 {
 			e.Trim.Keep = 10
 		}
-		if err := s.Append(ctx, []channel.Entry{e})[0]; err != nil {
+		if err := s.Append(ctx, []store.Entry{e})[0]; err != nil {
 			t.Fatalf("Append: %v", err)
 		}
 	}

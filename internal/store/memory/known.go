@@ -3,7 +3,7 @@ package memory
 import (
 	"time"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 // known contains the recent idempotency keys in two generations. The older generation is dropped as
@@ -21,7 +21,7 @@ type generation struct {
 // idemID identifies an idempotency key together with the key of its message.
 type idemID struct {
 	key  string
-	name channel.IdemName
+	name store.IdemHash
 }
 
 // first is the original message of an idempotency key.

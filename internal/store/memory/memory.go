@@ -15,7 +15,6 @@ import (
 	"sync"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
@@ -49,12 +48,12 @@ type Config struct {
 	MaxBytes int64 // MaxBytes is the memory use at which appends are refused. The default is 1 GiB.
 
 	// IdempotencyWindow is how long idempotency keys are remembered. The default is
-	// channel.IdempotencyWindow.
+	// store.DefaultIdempotencyWindow.
 	IdempotencyWindow time.Duration
 	Now               func() time.Time // default: time.Now
 }
 
-// Store implements channel.Store, channel.Groups, channel.Tokens and channel.Epochs.
+// Store implements store.Store, store.Groups, store.Tokens and store.Epochs.
 type Store struct {
 	cfg     Config
 	created int64 // creation time, as a message ID
@@ -69,7 +68,7 @@ type Store struct {
 	known  known
 	tokens map[string]map[[32]byte]token
 	limits map[string]int64 // by node
-	epoch  channel.Epoch    // Number is 0 before the first epoch
+	epoch  store.Epoch      // Number is 0 before the first epoch
 	owners map[string]owned // by key
 }
 
@@ -81,12 +80,12 @@ type record struct {
 	last   int64
 	added  int64
 	since  int64
-	exists bool              // see channel.Info; table.setExists changes it
+	exists bool              // see store.Info; table.setExists changes it
 	groups map[string]*group // by name
 	used   time.Time         // time of the last append or the last use of a group
 }
 
-var errClosed = fmt.Errorf("%w: memory store is closed", channel.ErrUnavailable)
+var errClosed = fmt.Errorf("%w: memory store is closed", store.ErrUnavailable)
 
 // New returns an empty store.
 func New(cfg Config) *Store {
@@ -94,7 +93,7 @@ func New(cfg Config) *Store {
 		cfg.Now = time.Now
 	}
 	if cfg.IdempotencyWindow == 0 {
-		cfg.IdempotencyWindow = channel.IdempotencyWindow
+		cfg.IdempotencyWindow = store.DefaultIdempotencyWindow
 	}
 	if cfg.MaxBytes == 0 {
 		cfg.MaxBytes = defaultMaxBytes
@@ -134,8 +133,8 @@ func (s *Store) SetIdempotencyWindow(d time.Duration) {
 	s.cfg.IdempotencyWindow = d
 }
 
-// Append implements channel.Store. It never fails with channel.ErrUnknown.
-func (s *Store) Append(ctx context.Context, entries []channel.Entry) []error {
+// Append implements store.Store. It never fails with store.ErrUnknown.
+func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 	results := make([]error, len(entries))
 	if err := s.lock(ctx); err != nil {
 		for i := range results {
@@ -150,7 +149,7 @@ func (s *Store) Append(ctx context.Context, entries []channel.Entry) []error {
 	for i := range entries {
 		e := &entries[i]
 		if results[i] = s.append(e, refused[e.Key], now); results[i] != nil && refused[e.Key] == nil {
-			refused[e.Key] = fmt.Errorf("append %d to %q, after one that was not stored: %w", e.Mid, e.Key, channel.ErrOrder)
+			refused[e.Key] = fmt.Errorf("append %d to %q, after one that was not stored: %w", e.Mid, e.Key, store.ErrOrder)
 		}
 	}
 	return results
@@ -158,7 +157,7 @@ func (s *Store) Append(ctx context.Context, entries []channel.Entry) []error {
 
 // append checks the owner and the idempotency key of e, and then stores it. refused is not nil if
 // an earlier entry of the key in this call was not stored.
-func (s *Store) append(e *channel.Entry, refused error, now time.Time) error {
+func (s *Store) append(e *store.Entry, refused error, now time.Time) error {
 	if e.Owner != nil {
 		if err := s.mayOwn(e.Key, e.Owner); err != nil {
 			return fmt.Errorf("append %d to %q: %w", e.Mid, e.Key, err)
@@ -169,7 +168,7 @@ func (s *Store) append(e *channel.Entry, refused error, now time.Time) error {
 	}
 	id := idemID{e.Key, e.IdemName()}
 	if first := s.known.find(id, now); first != 0 {
-		return &channel.Duplicate{Mid: first}
+		return &store.DuplicateError{Mid: first}
 	}
 	err := s.put(e, now, refused)
 	if err == nil {
@@ -179,7 +178,7 @@ func (s *Store) append(e *channel.Entry, refused error, now time.Time) error {
 }
 
 // put stores e, which is not a duplicate. If refused is not nil, put returns it instead.
-func (s *Store) put(e *channel.Entry, now time.Time, refused error) error {
+func (s *Store) put(e *store.Entry, now time.Time, refused error) error {
 	if refused != nil {
 		return refused
 	}
@@ -190,14 +189,14 @@ func (s *Store) put(e *channel.Entry, now time.Time, refused error) error {
 	if r == nil {
 		r = &record{key: e.Key, since: s.since(now)}
 		// the caller may remember a record that the store has removed
-		if e.Prev != channel.AnyPrev && e.Prev <= s.lost {
+		if e.Prev != store.AnyPrev && e.Prev <= s.lost {
 			r.last = e.Prev
 		}
 	}
-	if e.Prev != channel.AnyPrev && e.Prev != r.last || e.Mid <= r.last {
-		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.Mid, e.Prev, e.Key, r.last, channel.ErrOrder)
+	if e.Prev != store.AnyPrev && e.Prev != r.last || e.Mid <= r.last {
+		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.Mid, e.Prev, e.Key, r.last, store.ErrOrder)
 	}
-	if e.Prev == channel.AnyPrev {
+	if e.Prev == store.AnyPrev {
 		e.Prev = r.last
 	}
 	if r.number == 0 {
@@ -220,7 +219,7 @@ func (s *Store) put(e *channel.Entry, now time.Time, refused error) error {
 	return nil
 }
 
-// Range implements channel.Store.
+// Range implements store.Store.
 func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	if err := s.lock(ctx); err != nil {
 		return nil, err
@@ -263,29 +262,29 @@ func (s *Store) between(key string, from, to int64, reverse bool) iter.Seq[messa
 	}
 }
 
-// Info implements channel.Store.
-func (s *Store) Info(ctx context.Context, key string) (channel.Info, error) {
+// Info implements store.Store.
+func (s *Store) Info(ctx context.Context, key string) (store.Info, error) {
 	if err := s.lock(ctx); err != nil {
-		return channel.Info{}, err
+		return store.Info{}, err
 	}
 	defer s.mu.Unlock()
 	return s.info(key), nil
 }
 
 // info returns the result of Info. The caller holds s.mu.
-func (s *Store) info(key string) channel.Info {
+func (s *Store) info(key string) store.Info {
 	r := s.table.byKey[key]
 	if r == nil {
-		return channel.Info{Since: s.since(s.cfg.Now())}
+		return store.Info{Since: s.since(s.cfg.Now())}
 	}
-	info := channel.Info{Last: r.last, Length: len(r.messages), Added: r.added, Since: r.since, Exists: r.exists}
+	info := store.Info{Last: r.last, Length: len(r.messages), Added: r.added, Since: r.since, Exists: r.exists}
 	if len(r.messages) > 0 {
 		info.First = r.messages[0].Mid
 	}
 	return info
 }
 
-// Delete implements channel.Store.
+// Delete implements store.Store.
 func (s *Store) Delete(ctx context.Context, key string, mids ...int64) (int, error) {
 	return s.remove(ctx, key, func(r *record) {
 		if len(mids) == 0 {
@@ -298,7 +297,7 @@ func (s *Store) Delete(ctx context.Context, key string, mids ...int64) (int, err
 	})
 }
 
-// DeleteKeys implements channel.Store.
+// DeleteKeys implements store.Store.
 func (s *Store) DeleteKeys(ctx context.Context, keys []string) (existed int, err error) {
 	for _, key := range keys {
 		before, err := s.Info(ctx, key)
@@ -313,7 +312,7 @@ func (s *Store) DeleteKeys(ctx context.Context, keys []string) (existed int, err
 	return existed, nil
 }
 
-// Trim implements channel.Store.
+// Trim implements store.Store.
 func (s *Store) Trim(ctx context.Context, key string, keep int, minMid int64) (int, error) {
 	return s.remove(ctx, key, func(r *record) {
 		r.dropBelow(minMid)
@@ -345,7 +344,7 @@ func (s *Store) remove(ctx context.Context, key string, f func(*record)) (int, e
 // keysSeen is how many records one call of Keys looks at beyond its limit.
 const keysSeen = 1000
 
-// Keys implements channel.Store. Keys are listed in the order in which their records were created.
+// Keys implements store.Store. Keys are listed in the order in which their records were created.
 // If many keys were deleted, a page may be short or empty.
 func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
 	if err := s.lock(ctx); err != nil {
@@ -365,7 +364,7 @@ func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (key
 	return keys, "", nil
 }
 
-// CountKeys implements channel.Store.
+// CountKeys implements store.Store.
 func (s *Store) CountKeys(ctx context.Context) (int, error) {
 	if err := s.lock(ctx); err != nil {
 		return 0, err
@@ -374,7 +373,7 @@ func (s *Store) CountKeys(ctx context.Context) (int, error) {
 	return s.table.existed, nil
 }
 
-// Close implements channel.Store. It discards all data.
+// Close implements store.Store. It discards all data.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -386,7 +385,7 @@ func (s *Store) Close() error {
 // lock locks s. It fails, leaving s unlocked, if ctx has ended or s is closed.
 func (s *Store) lock(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
-		return errors.Join(channel.ErrUnavailable, err)
+		return errors.Join(store.ErrUnavailable, err)
 	}
 	s.mu.Lock()
 	if s.closed {

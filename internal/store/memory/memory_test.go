@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 
 	"gopush/internal/store/memory"
 	"gopush/internal/store/storetest"
@@ -32,8 +32,8 @@ func TestForgets(t *testing.T) {
 	ctx, now := context.Background(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := memory.New(memory.Config{Now: func() time.Time { return now }})
 	add := func(key string, expires time.Time) {
-		e := channel.Entry{Message: message.Message{Key: key, Mid: message.MidAt(now), Expires: expires}}
-		if err := s.Append(ctx, []channel.Entry{e})[0]; err != nil {
+		e := store.Entry{Message: message.Message{Key: key, Mid: message.MidAt(now), Expires: expires}}
+		if err := s.Append(ctx, []store.Entry{e})[0]; err != nil {
 			t.Fatalf("Append to %s: %v", key, err)
 		}
 	}
@@ -50,7 +50,7 @@ func TestForgets(t *testing.T) {
 		t.Fatalf("PutToken: %v", err)
 	}
 	own := func(name string) error {
-		_, err := s.Own(ctx, "owned", channel.Owner{Name: name, Epoch: 1})
+		_, err := s.Own(ctx, "owned", store.Owner{Name: name, Epoch: 1})
 		return err
 	}
 	if err := own("a"); err != nil {
@@ -87,13 +87,13 @@ func TestMemoryIsLimited(t *testing.T) {
 			push := func() error {
 				keys++
 				m := message.Message{Key: fmt.Sprint("user", keys), Mid: message.MidAt(now), Expires: now.Add(time.Minute), Payload: make([]byte, size)}
-				return s.Append(t.Context(), []channel.Entry{{Message: m, IdemKey: []byte("x")}})[0]
+				return s.Append(t.Context(), []store.Entry{{Message: m, IdemKey: []byte("x")}})[0]
 			}
 			var err error
 			for err == nil && keys < most {
 				err = push()
 			}
-			if !errors.Is(err, channel.ErrUnavailable) || !strings.Contains(err.Error(), "the messages in memory take 32 MiB, which is the limit") {
+			if !errors.Is(err, store.ErrUnavailable) || !strings.Contains(err.Error(), "the messages in memory take 32 MiB, which is the limit") {
 				t.Fatalf("Append after %d messages = %v, want ErrUnavailable and the limit", keys, err)
 			}
 			if err := s.Healthy(); err == nil {
@@ -125,7 +125,7 @@ func TestLowerLimitMakesRoom(t *testing.T) {
 	push := func(key string, prev int64) error {
 		mid++
 		m := message.Message{Key: key, Mid: mid, Prev: prev, Expires: message.Never, Payload: make([]byte, 10_000)}
-		return s.Append(t.Context(), []channel.Entry{{Message: m}})[0]
+		return s.Append(t.Context(), []store.Entry{{Message: m}})[0]
 	}
 	for last, i := int64(0), 0; i < 50; i++ {
 		if err := push("quiet", last); err != nil {
@@ -153,7 +153,7 @@ func TestAFullStoreForgetsKeys(t *testing.T) {
 	s := memory.New(memory.Config{MaxBytes: 1 << 20, Now: func() time.Time { return now }})
 	push := func(key string, prev int64) error {
 		m := message.Message{Key: key, Mid: message.MidAt(now), Prev: prev, Expires: now.Add(time.Minute)}
-		return s.Append(t.Context(), []channel.Entry{{Message: m}})[0]
+		return s.Append(t.Context(), []store.Entry{{Message: m}})[0]
 	}
 	first := message.MidAt(now)
 	for hour := range 24 {

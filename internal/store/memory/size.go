@@ -3,8 +3,8 @@ package memory
 import (
 	"fmt"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // Approximate memory overheads, excluding payloads and key names.
@@ -30,10 +30,10 @@ func (s *Store) fullError() error {
 		return nil
 	}
 	return fmt.Errorf("%w: the messages in memory take %d MiB, which is the limit: delete some, let them expire earlier, or store them on disk",
-		channel.ErrUnavailable, s.cfg.MaxBytes>>20)
+		store.ErrUnavailable, s.cfg.MaxBytes>>20)
 }
 
-// Healthy implements channel.Health.
+// Healthy implements store.Health.
 func (s *Store) Healthy() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

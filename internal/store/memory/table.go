@@ -12,7 +12,7 @@ type table struct {
 	places  []place // sorted by number; up to half may belong to removed records
 	last    int64   // last number assigned
 	gone    int     // places without a record
-	existed int     // keys that exist, see channel.Info
+	existed int     // keys that exist, see store.Info
 }
 
 // place is the position of a record in the table.

@@ -11,7 +11,7 @@ type token struct {
 	expires  time.Time
 }
 
-// PutToken implements channel.Tokens.
+// PutToken implements store.Tokens.
 func (s *Store) PutToken(ctx context.Context, key string, hash [32]byte, lifetime time.Duration, expires time.Time) error {
 	if err := s.lock(ctx); err != nil {
 		return err
@@ -24,7 +24,7 @@ func (s *Store) PutToken(ctx context.Context, key string, hash [32]byte, lifetim
 	return nil
 }
 
-// RenewToken implements channel.Tokens.
+// RenewToken implements store.Tokens.
 func (s *Store) RenewToken(ctx context.Context, key string, hash [32]byte, now time.Time) (found bool, err error) {
 	if err := s.lock(ctx); err != nil {
 		return false, err
@@ -39,7 +39,7 @@ func (s *Store) RenewToken(ctx context.Context, key string, hash [32]byte, now t
 	return found, nil
 }
 
-// Token implements channel.Tokens.
+// Token implements store.Tokens.
 func (s *Store) Token(ctx context.Context, key string, hash [32]byte) (lifetime time.Duration, expires time.Time, found bool, err error) {
 	if err := s.lock(ctx); err != nil {
 		return 0, time.Time{}, false, err
@@ -49,7 +49,7 @@ func (s *Store) Token(ctx context.Context, key string, hash [32]byte) (lifetime 
 	return t.lifetime, t.expires, found, nil
 }
 
-// HasTokens implements channel.Tokens.
+// HasTokens implements store.Tokens.
 func (s *Store) HasTokens(ctx context.Context, key string) (bool, error) {
 	if err := s.lock(ctx); err != nil {
 		return false, err
@@ -58,7 +58,7 @@ func (s *Store) HasTokens(ctx context.Context, key string) (bool, error) {
 	return len(s.tokens[key]) > 0, nil
 }
 
-// DeleteTokens implements channel.Tokens.
+// DeleteTokens implements store.Tokens.
 func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (int, error) {
 	if err := s.lock(ctx); err != nil {
 		return 0, err
@@ -82,7 +82,7 @@ func (s *Store) sweepTokens(now time.Time) {
 	})
 }
 
-// MidLimit implements channel.Limits.
+// MidLimit implements store.IDLimits.
 func (s *Store) MidLimit(ctx context.Context) (int64, error) {
 	if err := s.lock(ctx); err != nil {
 		return 0, err
@@ -98,7 +98,7 @@ func (s *Store) highestLimit() (highest int64) {
 	return highest
 }
 
-// SetMidLimit implements channel.Limits.
+// SetMidLimit implements store.IDLimits.
 func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error {
 	if err := s.lock(ctx); err != nil {
 		return err

@@ -5,17 +5,17 @@ import (
 	"fmt"
 	"slices"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/promise"
+	"gopush/internal/store"
 )
 
 // maxDropped is the maximum number of old messages that one append removes. The limit matters only
 // after MaxStoredPerKey was lowered, or if the Trim of an entry asks for more.
 const maxDropped = 1024
 
-// Append implements channel.Store.
-func (s *Store) Append(ctx context.Context, entries []channel.Entry) []error {
+// Append implements store.Store.
+func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 	if len(entries) == 0 {
 		return []error{}
 	}
@@ -28,7 +28,7 @@ func (s *Store) Append(ctx context.Context, entries []channel.Entry) []error {
 
 // appendSome appends as many leading entries as fit into one batch, but at least one. It returns
 // one result for each entry that it has handled.
-func (s *Store) appendSome(ctx context.Context, entries []channel.Entry) []error {
+func (s *Store) appendSome(ctx context.Context, entries []store.Entry) []error {
 	n, size := 0, 0
 	for n < min(len(entries), batchEntries) && (n == 0 || size < batchBytes) {
 		size += len(entries[n].Key) + len(entries[n].Payload) + maxMessageHeader
@@ -46,7 +46,7 @@ func (s *Store) appendSome(ctx context.Context, entries []channel.Entry) []error
 				return err
 			}
 			if results[i] != nil && refused[e.Key] == nil {
-				refused[e.Key] = fmt.Errorf("append %d to %q, after one that was not stored: %w", e.Mid, e.Key, channel.ErrOrder)
+				refused[e.Key] = fmt.Errorf("append %d to %q, after one that was not stored: %w", e.Mid, e.Key, store.ErrOrder)
 			}
 		}
 		return nil
@@ -61,7 +61,7 @@ func (s *Store) appendSome(ctx context.Context, entries []channel.Entry) []error
 // not stored, which has three causes: its idempotency key was stored before, an earlier entry of
 // the key was not stored (the argument refused is then non-nil), or e does not follow the key's
 // last message. The second return value is an error that fails the whole operation.
-func (s *Store) append(c *commit, e *channel.Entry, refused error) (result, err error) {
+func (s *Store) append(c *commit, e *store.Entry, refused error) (result, err error) {
 	if len(e.IdemKey) == 0 || !promise.Idempotency.IsKept() {
 		return s.put(c, e, refused)
 	}
@@ -71,7 +71,7 @@ func (s *Store) append(c *commit, e *channel.Entry, refused error) (result, err 
 		return nil, err
 	}
 	if first != 0 {
-		return &channel.Duplicate{Mid: first}, nil
+		return &store.DuplicateError{Mid: first}, nil
 	}
 	if result, err = s.put(c, e, refused); result != nil || err != nil {
 		return result, err
@@ -81,7 +81,7 @@ func (s *Store) append(c *commit, e *channel.Entry, refused error) (result, err 
 
 // put adds e to the commit without checking its idempotency key. It returns the same two errors as
 // Store.append.
-func (s *Store) put(c *commit, e *channel.Entry, refused error) (result, err error) {
+func (s *Store) put(c *commit, e *store.Entry, refused error) (result, err error) {
 	if refused != nil {
 		return refused, nil
 	}
@@ -90,7 +90,7 @@ func (s *Store) put(c *commit, e *channel.Entry, refused error) (result, err err
 		return nil, err
 	}
 	if e.Prev != r.last || e.Mid <= r.last {
-		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.Mid, e.Prev, e.Key, r.last, channel.ErrOrder), nil
+		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.Mid, e.Prev, e.Key, r.last, store.ErrOrder), nil
 	}
 	if err := c.makeRoom(r, room(s.maxStored.Load(), int64(e.Trim.Keep))); err != nil {
 		return nil, err
@@ -127,7 +127,7 @@ func room(maxStored, keep int64) int64 {
 
 // dropBelow removes up to maxDropped messages that e.Trim excludes, possibly including e itself. A
 // positive e.Trim.Keep has already been applied by makeRoom.
-func (c *commit) dropBelow(r *record, e *channel.Entry) error {
+func (c *commit) dropBelow(r *record, e *store.Entry) error {
 	below := e.Trim.MinMid
 	if e.Trim.Keep < 0 {
 		below = never

@@ -15,8 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 )
 
@@ -35,14 +35,14 @@ func newRounds(prefix string, keys int) *rounds {
 }
 
 // append appends the next round in one call.
-func (r *rounds) append(t *testing.T, s channel.Store) {
+func (r *rounds) append(t *testing.T, s store.Store) {
 	t.Helper()
 	prev := int64(0)
 	if len(r.mids) > 0 {
 		prev = r.mids[len(r.mids)-1]
 	}
 	mid := message.NextMid(time.Now(), prev)
-	entries := make([]channel.Entry, len(r.keys))
+	entries := make([]store.Entry, len(r.keys))
 	for i, key := range r.keys {
 		entries[i].Message = message.Message{Key: key, Mid: mid, Prev: prev, Expires: message.Never, Payload: []byte(key)}
 	}
@@ -55,7 +55,7 @@ func (r *rounds) append(t *testing.T, s channel.Store) {
 }
 
 // check checks that each key has exactly the messages of the last rounds, at most maxStored.
-func (r *rounds) check(t *testing.T, when string, s channel.Store, maxStored int) {
+func (r *rounds) check(t *testing.T, when string, s store.Store, maxStored int) {
 	t.Helper()
 	want := r.mids[max(len(r.mids)-maxStored, 0):]
 	for _, key := range r.keys {

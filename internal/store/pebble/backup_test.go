@@ -17,8 +17,8 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 )
 
@@ -43,8 +43,8 @@ func TestAStoreClosesDuringABackup(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range 4 { // more than a page
-		entry := channel.Entry{Message: message.Message{Key: string(rune('a' + i)), Mid: 4, Expires: message.Never, Payload: make([]byte, 200<<10)}}
-		if err := s.Append(t.Context(), []channel.Entry{entry})[0]; err != nil {
+		entry := store.Entry{Message: message.Message{Key: string(rune('a' + i)), Mid: 4, Expires: message.Never, Payload: make([]byte, 200<<10)}}
+		if err := s.Append(t.Context(), []store.Entry{entry})[0]; err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -142,8 +142,8 @@ func TestIDsAfterARestore(t *testing.T) {
 	now := time.Now()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), Now: func() time.Time { return now }})
 	mustChain(t, s, now, "k", 3, time.Hour)
-	named := channel.Entry{Message: message.Message{Key: "named", Mid: 8, Expires: message.Never}}
-	if err := errors.Join(s.Append(t.Context(), []channel.Entry{named})[0], s.SetMidLimit(t.Context(), "n", message.MidAt(now.Add(time.Hour)))); err != nil {
+	named := store.Entry{Message: message.Message{Key: "named", Mid: 8, Expires: message.Never}}
+	if err := errors.Join(s.Append(t.Context(), []store.Entry{named})[0], s.SetMidLimit(t.Context(), "n", message.MidAt(now.Add(time.Hour)))); err != nil {
 		t.Fatal(err)
 	}
 	backup := mustBackUp(t, s).Bytes()
@@ -166,7 +166,7 @@ func TestIDsAfterARestore(t *testing.T) {
 	if held := message.MidAt(now.Add(time.Hour + time.Minute)); err != nil || limit < held {
 		t.Errorf("the limit is %d, %v; want at least %d: the lost node may have moved it so far", limit, err, held)
 	}
-	for key, want := range map[string]channel.Info{"k": {Last: limit}, "named": {Last: 8, Since: limit}, "unknown": {Since: limit}} {
+	for key, want := range map[string]store.Info{"k": {Last: limit}, "named": {Last: 8, Since: limit}, "unknown": {Since: limit}} {
 		if info, err := r.Info(t.Context(), key); err != nil || info.Last != want.Last || info.Since < want.Since {
 			t.Errorf("Info(%s) = %+v, %v, want %+v", key, info, err, want)
 		}
@@ -199,8 +199,8 @@ func FuzzRestore(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	entry := channel.Entry{Message: message.Message{Key: "k", Mid: 4, Expires: message.Never, Payload: []byte("payload")}, IdemKey: []byte("x")}
-	if err := errors.Join(s.Append(f.Context(), []channel.Entry{entry})[0], s.CreateGroup(f.Context(), "k", "g", 0, false)); err != nil {
+	entry := store.Entry{Message: message.Message{Key: "k", Mid: 4, Expires: message.Never, Payload: []byte("payload")}, IdemKey: []byte("x")}
+	if err := errors.Join(s.Append(f.Context(), []store.Entry{entry})[0], s.CreateGroup(f.Context(), "k", "g", 0, false)); err != nil {
 		f.Fatal(err)
 	}
 	f.Add(mustBackUp(f, s).Bytes(), int64(0), false)

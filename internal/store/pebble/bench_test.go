@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 )
 
@@ -48,14 +48,14 @@ func BenchmarkAppend(b *testing.B) {
 
 // publish appends messages until the shared counter of remaining messages is used up.
 func publish(b *testing.B, s *pebble.Store, left *atomic.Int64, p, keys, messages int) {
-	entries, last, payload := make([]channel.Entry, keys*messages), make([]int64, keys), make([]byte, 128)
+	entries, last, payload := make([]store.Entry, keys*messages), make([]int64, keys), make([]byte, 128)
 	for left.Add(-int64(len(entries))) > -int64(len(entries)) {
 		now := time.Now()
 		for i := range entries {
 			k := i % keys
 			m := message.Message{Key: fmt.Sprint("publisher ", p, " key ", k), Mid: message.NextMid(now, last[k]), Prev: last[k], Expires: now.Add(time.Hour), Payload: payload}
 			last[k] = m.Mid
-			entries[i] = channel.Entry{Message: m}
+			entries[i] = store.Entry{Message: m}
 		}
 		for _, err := range s.Append(context.Background(), entries) {
 			if err != nil {
@@ -183,10 +183,10 @@ func filled(b *testing.B, dir string, messages, keys int) *pebble.Store {
 	for range 4 {
 		publishers.Go(func() {
 			for n := left.Add(1) - 1; n < int64(keys); n = left.Add(1) - 1 {
-				entries, last := make([]channel.Entry, messages), int64(0)
+				entries, last := make([]store.Entry, messages), int64(0)
 				for i := range entries {
 					m := message.Message{Key: keyName(int(n)), Mid: message.NextMid(now, last), Prev: last, Expires: now.Add(time.Hour), Payload: payload}
-					entries[i], last = channel.Entry{Message: m}, m.Mid
+					entries[i], last = store.Entry{Message: m}, m.Mid
 				}
 				for _, err := range s.Append(context.Background(), entries) {
 					if err != nil {

@@ -15,7 +15,7 @@ type candidate struct {
 	message *message.Message // nil if the message has expired or was deleted
 }
 
-// Claim implements channel.Groups.
+// Claim implements store.Groups.
 func (s *Store) Claim(ctx context.Context, cl message.Claim, mids []int64) ([]message.Message, error) {
 	var all []candidate
 	err := s.readGroup(ctx, cl.Key, cl.Group, func(in *instance, g *group) (err error) {
@@ -168,7 +168,7 @@ func (c *commit) claimedBy(cl *message.Claim, p *pending) *pending {
 // autoLook is the number of pending entries that AutoClaim examines per requested message.
 const autoLook = 10
 
-// AutoClaim implements channel.Groups.
+// AutoClaim implements store.Groups.
 func (s *Store) AutoClaim(ctx context.Context, cl message.Claim, from int64, count int) ([]message.Message, []int64, int64, error) {
 	cl.Count, cl.Force, cl.Last = -1, false, 0
 	var all []candidate

@@ -10,7 +10,7 @@ import (
 
 	pebbledb "github.com/cockroachdb/pebble/v2"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 // Operations are added to a batch until it reaches one of these limits. A batch has at least one
@@ -44,13 +44,13 @@ type op struct {
 func (o *op) take() bool { return o.taken.CompareAndSwap(false, true) }
 
 // do passes o to the committer goroutine and waits for the result. It returns nil when o is durable
-// or, if o.lazy is set, when it has been written. It returns channel.ErrUnavailable if nothing was
-// written, and otherwise channel.ErrUnknown.
+// or, if o.lazy is set, when it has been written. It returns store.ErrUnavailable if nothing was
+// written, and otherwise store.ErrUnknown.
 func (s *Store) do(ctx context.Context, o *op) error {
 	if began, err := s.ask(ctx, o); !began {
 		return err
 	}
-	return fmt.Errorf("%w: %w", channel.ErrUnknown, ctx.Err())
+	return fmt.Errorf("%w: %w", store.ErrUnknown, ctx.Err())
 }
 
 // ask passes o to the committer and returns the result. If ctx ends after the commit has started,
@@ -163,7 +163,7 @@ func (s *Store) commit(in *instance, ops []*op) {
 	if err != nil {
 		clear(s.cache) // the cache may contain changes that were not written
 	}
-	if errors.Is(err, channel.ErrUnavailable) && len(ops) > 1 && in.cause() == nil {
+	if errors.Is(err, store.ErrUnavailable) && len(ops) > 1 && in.cause() == nil {
 		for _, o := range ops {
 			s.commit(in, []*op{o})
 		}
@@ -201,7 +201,7 @@ func (s *Store) write(in *instance, ops []*op) error {
 		err = cause // the fence hides write errors from pebble
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %w", channel.ErrUnknown, err)
+		return fmt.Errorf("%w: %w", store.ErrUnknown, err)
 	}
 	if c.turned {
 		in.known.set(c.generations)

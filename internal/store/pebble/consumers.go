@@ -10,7 +10,7 @@ import (
 	"gopush/internal/message"
 )
 
-// CreateConsumer implements channel.Groups.
+// CreateConsumer implements store.Groups.
 func (s *Store) CreateConsumer(ctx context.Context, key, name, consumer string) (bool, error) {
 	return fromGroup(ctx, s, key, name, &op{grows: true}, func(c *commit, g *group) (created bool, err error) {
 		value, err := c.lookup(g.consumerKey(consumer))
@@ -60,7 +60,7 @@ func (s *Store) given(c *commit, g *group, consumer string, n int) error {
 	return s.see(c, g, consumer)
 }
 
-// DeleteConsumer implements channel.Groups.
+// DeleteConsumer implements store.Groups.
 func (s *Store) DeleteConsumer(ctx context.Context, key, name, consumer string) (int, error) {
 	return fromGroup(ctx, s, key, name, &op{}, func(c *commit, g *group) (int, error) {
 		value, err := c.lookup(g.consumerKey(consumer))
@@ -92,7 +92,7 @@ func (s *Store) DeleteConsumer(ctx context.Context, key, name, consumer string) 
 	})
 }
 
-// Consumers implements channel.Groups.
+// Consumers implements store.Groups.
 func (s *Store) Consumers(ctx context.Context, key, name string) (consumers []message.Consumer, err error) {
 	err = s.readGroup(ctx, key, name, func(in *instance, g *group) error {
 		sum, err := g.sum(in)
@@ -145,7 +145,7 @@ func (g *group) sum(in *instance) (sum, error) {
 	return s, nil
 }
 
-// Pending implements channel.Groups.
+// Pending implements store.Groups.
 func (s *Store) Pending(ctx context.Context, key, name string) (found message.PendingSummary, err error) {
 	err = s.readGroup(ctx, key, name, func(in *instance, g *group) error {
 		sum, err := g.sum(in)
@@ -158,7 +158,7 @@ func (s *Store) Pending(ctx context.Context, key, name string) (found message.Pe
 	return found, err
 }
 
-// PendingRange implements channel.Groups.
+// PendingRange implements store.Groups.
 func (s *Store) PendingRange(ctx context.Context, key, name string, f message.PendingFilter) (found []message.Pending, err error) {
 	now := s.cfg.Now()
 	err = s.readGroup(ctx, key, name, func(in *instance, g *group) error {

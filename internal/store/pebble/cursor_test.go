@@ -14,8 +14,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 	"gopush/internal/testenv"
 )
@@ -41,7 +41,7 @@ func newDevices(n int) []*device {
 }
 
 // begin creates the client's consumer group.
-func (d *device) begin(t *testing.T, s channel.Groups) {
+func (d *device) begin(t *testing.T, s store.Groups) {
 	t.Helper()
 	if err := s.CreateGroup(t.Context(), d.key, "g", 0, true); err != nil {
 		t.Fatalf("CreateGroup: %v", err)
@@ -52,8 +52,8 @@ func (d *device) begin(t *testing.T, s channel.Groups) {
 func (d *device) step(s *pebble.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	e := channel.Entry{Message: message.Message{Key: d.key, Mid: message.NextMid(time.Now(), d.last), Prev: d.last, Expires: message.Never, Payload: payload}}
-	err := s.Append(ctx, []channel.Entry{e})[0]
+	e := store.Entry{Message: message.Message{Key: d.key, Mid: message.NextMid(time.Now(), d.last), Prev: d.last, Expires: message.Never, Payload: payload}}
+	err := s.Append(ctx, []store.Entry{e})[0]
 	if err == nil {
 		d.mu.Lock()
 		d.stored = append(d.stored, e.Mid)
@@ -62,7 +62,7 @@ func (d *device) step(s *pebble.Store) error {
 	} else if info, err := s.Info(ctx, d.key); err == nil {
 		d.last = info.Last
 	}
-	if unexpected(err) && !errors.Is(err, channel.ErrOrder) {
+	if unexpected(err) && !errors.Is(err, store.ErrOrder) {
 		return fmt.Errorf("Append: %w", err)
 	}
 	found, err := s.ReadGroup(ctx, message.GroupRead{Key: d.key, Group: "g", Consumer: "c", Count: d.rng.IntN(3)})
@@ -82,7 +82,7 @@ func (d *device) step(s *pebble.Store) error {
 }
 
 // ack acknowledges a random subset of the given messages in one call.
-func (d *device) ack(ctx context.Context, s channel.Groups, found []message.Message) error {
+func (d *device) ack(ctx context.Context, s store.Groups, found []message.Message) error {
 	var mids []int64
 	d.mu.Lock()
 	for _, m := range found {
@@ -109,7 +109,7 @@ func (d *device) ack(ctx context.Context, s channel.Groups, found []message.Mess
 
 // unexpected reports whether err is an error that a failing disk does not explain.
 func unexpected(err error) bool {
-	return err != nil && (!errors.Is(err, channel.ErrUnavailable) && !errors.Is(err, channel.ErrUnknown) || errors.Is(err, context.DeadlineExceeded))
+	return err != nil && (!errors.Is(err, store.ErrUnavailable) && !errors.Is(err, store.ErrUnknown) || errors.Is(err, context.DeadlineExceeded))
 }
 
 // known is a snapshot of what a client has stored and acknowledged.
@@ -318,10 +318,10 @@ func TestManyCursors(t *testing.T) {
 	skipWithRaceDetector(t)
 	const keys, few, many = 500, 2, 12 // The constants few and many are numbers of groups per key.
 	s := mustOpen(t, pebble.Config{Dir: t.TempDir(), CacheBytes: 1 << 20, MemTableBytes: 256 << 10})
-	e := channel.Entry{Message: message.Message{Mid: 4, Expires: message.Never}}
+	e := store.Entry{Message: message.Message{Mid: 4, Expires: message.Never}}
 	for k := range keys {
 		e.Key = keyName(k)
-		if err := s.Append(t.Context(), []channel.Entry{e})[0]; err != nil {
+		if err := s.Append(t.Context(), []store.Entry{e})[0]; err != nil {
 			t.Fatalf("Append: %v", err)
 		}
 	}

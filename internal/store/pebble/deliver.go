@@ -8,7 +8,7 @@ import (
 	"gopush/internal/message"
 )
 
-// ReadGroup implements channel.Groups. It first reads the messages, and then records their delivery
+// ReadGroup implements store.Groups. It first reads the messages, and then records their delivery
 // in a commit. Other consumers may have taken some of the messages in between. ReadGroup then
 // delivers the remaining ones. If none remain, it tries again and reads more messages in advance.
 func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.Message, error) {
@@ -145,7 +145,7 @@ func (c *commit) forgetPending(r *record, g *group, most int64) error {
 	return nil
 }
 
-// ReadPending implements channel.Groups.
+// ReadPending implements store.Groups.
 func (s *Store) ReadPending(ctx context.Context, key, name, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error) {
 	var read []message.Delivery
 	err := s.readGroup(ctx, key, name, func(in *instance, g *group) (err error) {
@@ -221,7 +221,7 @@ func (c *commit) deliverAgain(g *group, consumer string, deliveries []message.De
 	return found, nil
 }
 
-// Ack implements channel.Groups. It waits for an fsync if it has removed a pending entry.
+// Ack implements store.Groups. It waits for an fsync if it has removed a pending entry.
 func (s *Store) Ack(ctx context.Context, key, name string, mids ...int64) (int, error) {
 	mids = slices.Clone(mids) // the committer may still read the slice after Ack has returned
 	n := 0

@@ -7,7 +7,7 @@
 //	sweeper               ─> scans the records, and removes expired data with ops
 //	reclaimer             ─> compacts tables after much data was removed
 //
-// The store gives the guarantees of channel.Store, which store/storetest checks. Acknowledged
+// The store gives the guarantees of store.Store, which store/storetest checks. Acknowledged
 // writes survive a process crash, a power failure, and a full or failing disk. After a disk error,
 // the store refuses new messages and recovers by itself (fence.go). Its startup time and memory use
 // do not depend on the amount of stored data.

@@ -16,6 +16,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 )
 
@@ -44,7 +45,7 @@ func (l *listener) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 
 // listenTo runs a hub on s and subscribes a listener to the key "k". It closes s when the test
 // ends. The timeout is channel.Config.StoreTimeout.
-func listenTo(t *testing.T, s channel.Store, timeout time.Duration) (*channel.Hub, *listener) {
+func listenTo(t *testing.T, s store.Store, timeout time.Duration) (*channel.Hub, *listener) {
 	t.Helper()
 	hub, err := channel.Open(t.Context(), channel.Config{Store: s, Node: "n", StoreTimeout: timeout})
 	if err != nil {
@@ -89,7 +90,7 @@ type calls struct {
 	began chan struct{}
 }
 
-func (s *calls) Append(ctx context.Context, e []channel.Entry) []error {
+func (s *calls) Append(ctx context.Context, e []store.Entry) []error {
 	s.began <- struct{}{}
 	return s.Store.Append(ctx, e)
 }

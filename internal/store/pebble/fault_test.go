@@ -13,8 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 	"gopush/internal/testenv"
 )
@@ -163,7 +163,7 @@ func TestFullDisk(t *testing.T) {
 	f.to.Store(math.MaxInt64)
 	h.work(t, s, 20)
 	err := h.fail(t, s)
-	if !errors.Is(err, channel.ErrUnavailable) || !errors.Is(err, syscall.ENOSPC) {
+	if !errors.Is(err, store.ErrUnavailable) || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Append on a full disk = %v, want ErrUnavailable because of ENOSPC", err)
 	}
 	if err := s.Healthy(); !errors.Is(err, syscall.ENOSPC) {
@@ -199,7 +199,7 @@ func TestHangingDisk(t *testing.T) {
 	go func() { first <- appendFor(s, "first", 200*time.Millisecond) }()
 	<-hangs
 	for range 2 {
-		if err := appendFor(s, "second", 200*time.Millisecond); !errors.Is(err, channel.ErrUnavailable) {
+		if err := appendFor(s, "second", 200*time.Millisecond); !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("Append behind one whose fsync hangs = %v, want ErrUnavailable", err)
 		}
 	}
@@ -215,11 +215,11 @@ func TestHangingDisk(t *testing.T) {
 	}
 }
 
-func appendFor(s channel.Store, key string, d time.Duration) error {
+func appendFor(s store.Store, key string, d time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
-	e := channel.Entry{Message: message.Message{Key: key, Mid: 4, Expires: message.Never}}
-	return s.Append(ctx, []channel.Entry{e})[0]
+	e := store.Entry{Message: message.Message{Key: key, Mid: 4, Expires: message.Never}}
+	return s.Append(ctx, []store.Entry{e})[0]
 }
 
 func mustOpen(t *testing.T, cfg pebble.Config) *pebble.Store {

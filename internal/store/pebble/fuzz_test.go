@@ -11,8 +11,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 )
 
@@ -36,8 +36,8 @@ func FuzzJournal(f *testing.F) {
 	}
 	for mid := int64(4); mid < 40; mid += 4 {
 		m := message.Message{Key: "k", Mid: mid, Prev: mid - 4, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}
-		e := channel.Entry{Message: m, IdemKey: []byte{byte(mid)}}
-		if err := s.Append(f.Context(), []channel.Entry{e})[0]; err != nil {
+		e := store.Entry{Message: m, IdemKey: []byte{byte(mid)}}
+		if err := s.Append(f.Context(), []store.Entry{e})[0]; err != nil {
 			f.Fatal(err)
 		}
 	}

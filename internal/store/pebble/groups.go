@@ -8,7 +8,7 @@ import (
 	"gopush/internal/message"
 )
 
-// CreateGroup implements channel.Groups.
+// CreateGroup implements store.Groups.
 func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, create bool) error {
 	return s.doRefusable(ctx, &op{entries: 1, grows: true, apply: func(c *commit) error {
 		r, err := c.record(key)
@@ -50,7 +50,7 @@ func (r *record) position(last int64) int64 {
 	return last
 }
 
-// SetGroup implements channel.Groups.
+// SetGroup implements store.Groups.
 func (s *Store) SetGroup(ctx context.Context, key, name string, last int64) error {
 	return s.doGroup(ctx, key, name, &op{}, func(c *commit, g *group) error {
 		r, err := c.record(key)
@@ -62,7 +62,7 @@ func (s *Store) SetGroup(ctx context.Context, key, name string, last int64) erro
 	})
 }
 
-// DestroyGroup implements channel.Groups.
+// DestroyGroup implements store.Groups.
 func (s *Store) DestroyGroup(ctx context.Context, key, name string) (bool, error) {
 	found := false // the committer may still write this after an error; see fromGroup
 	err := s.doRefusable(ctx, &op{entries: 1, apply: func(c *commit) error {
@@ -120,7 +120,7 @@ func (c *commit) destroyGroups(r *record) error {
 	return nil
 }
 
-// GroupsOf implements channel.Groups.
+// GroupsOf implements store.Groups.
 func (s *Store) GroupsOf(ctx context.Context, key string) ([]message.Group, error) {
 	in, err := s.reader(ctx)
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 )
 
@@ -26,11 +26,11 @@ func (d *ticks) GetDiskUsage(string) (vfs.DiskUsage, error) {
 }
 
 // mustFill appends one message to each of the given number of keys.
-func mustFill(t *testing.T, s channel.Store, name string, keys int, expires time.Time) {
+func mustFill(t *testing.T, s store.Store, name string, keys int, expires time.Time) {
 	t.Helper()
 	const page = 1000
 	for first := 0; first < keys; first += page {
-		entries := make([]channel.Entry, min(page, keys-first))
+		entries := make([]store.Entry, min(page, keys-first))
 		for i := range entries {
 			entries[i].Message = message.Message{Key: fmt.Sprintf("%s%07d", name, first+i), Mid: 4, Expires: expires}
 		}
@@ -69,11 +69,11 @@ func TestShortLivedMessagesGo(t *testing.T) {
 	const keys, pushed, each = 100, 500_000, 10
 	last := make([]int64, keys)
 	for n := 0; n < pushed; {
-		var entries []channel.Entry
+		var entries []store.Entry
 		for i := range last {
 			for range each {
 				mid := message.NextMid(time.Now(), last[i])
-				entries = append(entries, channel.Entry{Message: message.Message{
+				entries = append(entries, store.Entry{Message: message.Message{
 					Key: fmt.Sprint("busy", i), Mid: mid, Prev: last[i], Expires: time.Now().Add(time.Millisecond), Payload: make([]byte, 100),
 				}})
 				last[i] = mid
@@ -185,7 +185,7 @@ func TestMergesDoNotWaitForEachOther(t *testing.T) {
 		var err error
 		for mid := int64(4); err == nil && ctx.Err() == nil; mid += 4 {
 			m := message.Message{Key: "k", Mid: mid, Prev: mid - 4, Expires: message.Never, Payload: make([]byte, 8<<10)}
-			err = s.Append(ctx, []channel.Entry{{Message: m}})[0]
+			err = s.Append(ctx, []store.Entry{{Message: m}})[0]
 		}
 	}()
 	waitUntil(t, "a second merge has begun", func() bool { return disk.merges.Load() > 1 })

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 )
 
@@ -45,7 +45,7 @@ func newHistory(maxStored int) *history {
 var payload = []byte(strings.Repeat("payload ", 256))
 
 // work runs one writer per key. Each writer appends one message per round, as a channel would.
-func (h *history) work(t *testing.T, s channel.Store, rounds int) {
+func (h *history) work(t *testing.T, s store.Store, rounds int) {
 	var wg sync.WaitGroup
 	for i := range h.keys {
 		wg.Go(func() {
@@ -60,22 +60,22 @@ func (h *history) work(t *testing.T, s channel.Store, rounds int) {
 }
 
 // append appends one message and records the result. It returns only unexpected errors.
-func (h *history) append(k *keyHistory, s channel.Store) error {
+func (h *history) append(k *keyHistory, s store.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	mid := h.mid.Add(message.MidStep)
-	e := channel.Entry{Message: message.Message{Key: k.name, Mid: mid, Prev: k.last, Expires: message.Never, Payload: payload}}
-	err := s.Append(ctx, []channel.Entry{e})[0]
+	e := store.Entry{Message: message.Message{Key: k.name, Mid: mid, Prev: k.last, Expires: message.Never, Payload: payload}}
+	err := s.Append(ctx, []store.Entry{e})[0]
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
 	case err == nil:
 		k.last = mid
 		k.acked = append(k.acked, mid)
-	case errors.Is(err, channel.ErrUnavailable):
+	case errors.Is(err, store.ErrUnavailable):
 		k.refused[mid] = err
-	case errors.Is(err, channel.ErrUnknown):
-	case errors.Is(err, channel.ErrOrder):
+	case errors.Is(err, store.ErrUnknown):
+	case errors.Is(err, store.ErrOrder):
 		k.refused[mid] = err
 		if info, err := s.Info(ctx, k.name); err == nil {
 			k.last = info.Last
@@ -90,10 +90,10 @@ func (h *history) append(k *keyHistory, s channel.Store) error {
 }
 
 // fail appends one message and returns its error.
-func (h *history) fail(t *testing.T, s channel.Store) error {
+func (h *history) fail(t *testing.T, s store.Store) error {
 	t.Helper()
-	e := channel.Entry{Message: message.Message{Key: "refused", Mid: h.mid.Add(message.MidStep), Expires: message.Never}}
-	return s.Append(context.Background(), []channel.Entry{e})[0]
+	e := store.Entry{Message: message.Message{Key: "refused", Mid: h.mid.Add(message.MidStep), Expires: message.Never}}
+	return s.Append(context.Background(), []store.Entry{e})[0]
 }
 
 // recover waits until the store takes messages again.
@@ -117,7 +117,7 @@ func (h *history) recover(t *testing.T, s *pebble.Store) {
 }
 
 // check compares what can be read with the history.
-func (h *history) check(t *testing.T, when string, s channel.Store) {
+func (h *history) check(t *testing.T, when string, s store.Store) {
 	t.Helper()
 	for i := range h.keys {
 		k := &h.keys[i]

@@ -13,8 +13,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 )
 
@@ -144,15 +144,15 @@ func TestRecordsOfManyKeys(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	cfg := pebble.Config{Dir: "data", FS: disk, MemTableBytes: 128 << 10}
 	s := mustOpen(t, cfg)
-	want := map[string]channel.Info{}
+	want := map[string]store.Info{}
 	rng := rand.New(rand.NewPCG(1, 2))
 	mid := message.MidAt(time.Now())
 	for range 4 {
-		var entries []channel.Entry
+		var entries []store.Entry
 		for _, i := range rng.Perm(keys)[:keys/2] {
 			key := fmt.Sprint("key", i)
 			mid += message.MidStep
-			entries = append(entries, channel.Entry{Message: message.Message{Key: key, Mid: mid, Prev: want[key].Last, Expires: message.Never}})
+			entries = append(entries, store.Entry{Message: message.Message{Key: key, Mid: mid, Prev: want[key].Last, Expires: message.Never}})
 			info := want[key]
 			if info.First == 0 {
 				info.First = mid
@@ -170,7 +170,7 @@ func TestRecordsOfManyKeys(t *testing.T) {
 	}
 }
 
-func wantRecords(t *testing.T, when string, s *pebble.Store, want map[string]channel.Info) {
+func wantRecords(t *testing.T, when string, s *pebble.Store, want map[string]store.Info) {
 	t.Helper()
 	var listed []string
 	for cursor := ""; ; {

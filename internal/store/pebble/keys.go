@@ -107,10 +107,10 @@ type record struct {
 	last  int64 // ID of the newest message ever stored
 	count int64 // number of stored messages, including expired ones
 	added int64 // number of messages ever stored
-	since int64 // see channel.Info
+	since int64 // see store.Info
 	// no stored message expires before this time, in Unix ms; the constant never if count is 0
 	earliest int64
-	exists   int64 // 1 if the key exists; see channel.Info
+	exists   int64 // 1 if the key exists; see store.Info
 	groups   int64 // number of consumer groups
 	// used is the time, in Unix ms, when a consumer group of the key was last used. It keeps the
 	// sweeper from removing the record of a key that is still in use. It is updated only once per

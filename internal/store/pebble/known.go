@@ -9,7 +9,7 @@ import (
 
 	pebbledb "github.com/cockroachdb/pebble/v2"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 // Idempotency keys are stored in two or three generations. A generation receives the new
@@ -42,7 +42,7 @@ func (g *generation) prefix() []byte {
 }
 
 // name returns the name of the entry in g for the idempotency key id of key.
-func (g *generation) name(key string, id channel.IdemName) []byte {
+func (g *generation) name(key string, id store.IdemHash) []byte {
 	b := make([]byte, 0, 1+4+len(key)+1+len(id))
 	b = binary.BigEndian.AppendUint32(append(b, idemPrefix), g.number)
 	b = append(b, key...)
@@ -98,7 +98,7 @@ func (s *Store) SetIdempotencyWindow(d time.Duration) { s.window.Store(d.Millise
 
 // firstOf looks up the hashed idempotency key id for the given key. It returns the ID of the
 // message that was stored with it, or 0 if the idempotency key is new or has expired.
-func (c *commit) firstOf(key string, id channel.IdemName) (mid int64, err error) {
+func (c *commit) firstOf(key string, id store.IdemHash) (mid int64, err error) {
 	now := c.now.UnixMilli()
 	for i := range slices.Backward(c.generations) {
 		value, err := c.lookup(c.generations[i].name(key, id))
@@ -121,7 +121,7 @@ func (c *commit) firstOf(key string, id channel.IdemName) (mid int64, err error)
 
 // know stores id, the hashed idempotency key of e. The argument window is its lifetime in
 // milliseconds.
-func (c *commit) know(e *channel.Entry, id channel.IdemName, window int64) error {
+func (c *commit) know(e *store.Entry, id store.IdemHash, window int64) error {
 	g, err := c.generation(window)
 	if err != nil {
 		return err

@@ -12,7 +12,6 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/store"
 )
@@ -36,7 +35,7 @@ type Config struct {
 	MinFreeBytes int64
 
 	// IdempotencyWindow is how long a repeated push is recognized. The default is
-	// channel.IdempotencyWindow.
+	// store.DefaultIdempotencyWindow.
 	IdempotencyWindow time.Duration
 
 	CacheBytes    int64         // size of the block cache; default 16 MiB
@@ -59,7 +58,7 @@ func (c *Config) setDefaults() {
 		c.Tick = time.Second
 	}
 	if c.IdempotencyWindow == 0 {
-		c.IdempotencyWindow = channel.IdempotencyWindow
+		c.IdempotencyWindow = store.DefaultIdempotencyWindow
 	}
 	if c.FS == nil {
 		c.FS = private{vfs.Default}
@@ -72,8 +71,8 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// Store is the embedded store. It implements channel.Store, channel.Groups, channel.Tokens,
-// channel.Limits and channel.Health.
+// Store is the embedded store. It implements store.Store, store.Groups, store.Tokens,
+// store.IDLimits and store.Health.
 type Store struct {
 	cfg  Config
 	lock *pebbledb.Lock
@@ -162,7 +161,7 @@ func (s *Store) Close() error {
 	return s.err
 }
 
-// Healthy implements channel.Health.
+// Healthy implements store.Health.
 func (s *Store) Healthy() error {
 	if err := s.trouble(); err != nil {
 		return err
@@ -202,9 +201,9 @@ func (in *instance) since(now time.Time) int64 {
 	return max(in.created, message.MidAt(now.Add(-remember)))
 }
 
-// unavailable wraps err in channel.ErrUnavailable, which means that nothing was stored or read.
+// unavailable wraps err in store.ErrUnavailable, which means that nothing was stored or read.
 func unavailable(err error) error {
-	return fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
+	return fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 }
 
 // makeDir creates dir and its parents, and syncs them so that they survive a power failure.

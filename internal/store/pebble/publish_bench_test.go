@@ -16,6 +16,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/store/pebble"
 )
@@ -28,11 +29,11 @@ func BenchmarkPublish(b *testing.B) {
 	for _, way := range []struct {
 		name   string
 		expire time.Duration
-		open   func(b *testing.B, d *disk) channel.Store
+		open   func(b *testing.B, d *disk) store.Store
 	}{
 		{"live", 0, openNowhere},
 		{"stored nowhere", time.Hour, openNowhere},
-		{"stored, not synced", time.Hour, func(b *testing.B, d *disk) channel.Store {
+		{"stored, not synced", time.Hour, func(b *testing.B, d *disk) store.Store {
 			d.lies = true
 			return openOn(b, d)
 		}},
@@ -122,25 +123,25 @@ func pushFrom(b *testing.B, h *channel.Hub, d *disk, publishers int, next func(p
 	}
 }
 
-// runHub runs a hub on store until b ends. The returned sink discards all messages.
-func runHub(b *testing.B, store channel.Store) (*channel.Hub, channel.SinkID) {
-	h, err := channel.Open(context.Background(), channel.Config{Store: store, Node: "n"})
+// runHub runs a hub on s until b ends. The returned sink discards all messages.
+func runHub(b *testing.B, s store.Store) (*channel.Hub, channel.SinkID) {
+	h, err := channel.Open(context.Background(), channel.Config{Store: s, Node: "n"})
 	if err != nil {
 		b.Fatal(err)
 	}
-	s := h.Attach(deaf{})
+	sink := h.Attach(deaf{})
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { h.Run(ctx) })
 	b.Cleanup(func() {
 		stop()
 		running.Wait()
-		store.Close()
+		s.Close()
 	})
-	return h, s
+	return h, sink
 }
 
-func openOn(b *testing.B, d *disk) channel.Store {
+func openOn(b *testing.B, d *disk) store.Store {
 	s, err := pebble.Open(pebble.Config{Dir: b.TempDir(), FS: d, MaxStoredPerKey: 1000})
 	if err != nil {
 		b.Fatal(err)
@@ -149,11 +150,11 @@ func openOn(b *testing.B, d *disk) channel.Store {
 }
 
 // openNowhere returns a store that keeps nothing.
-func openNowhere(*testing.B, *disk) channel.Store { return nowhere{memory.New(memory.Config{})} }
+func openNowhere(*testing.B, *disk) store.Store { return nowhere{memory.New(memory.Config{})} }
 
 type nowhere struct{ *memory.Store }
 
-func (nowhere) Append(_ context.Context, entries []channel.Entry) []error {
+func (nowhere) Append(_ context.Context, entries []store.Entry) []error {
 	return make([]error, len(entries))
 }
 

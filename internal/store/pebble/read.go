@@ -8,11 +8,11 @@ import (
 
 	pebbledb "github.com/cockroachdb/pebble/v2"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
-// Range implements channel.Store.
+// Range implements store.Store.
 func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	in, err := s.reader(ctx)
 	if err != nil {
@@ -42,9 +42,10 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	return got, nil
 }
 
-// RangeFirm implements channel.Firm. It refuses to read after a disk failure, because the journal
-// may then hold unacknowledged messages that appear only when the store is reopened. A failed write
-// is recorded before its Append returns, so every later call of RangeFirm sees the failure.
+// RangeFirm implements store.DurableReader. It refuses to read after a disk failure, because the
+// journal may then hold unacknowledged messages that appear only when the store is reopened. A
+// failed write is recorded before its Append returns, so every later call of RangeFirm sees the
+// failure.
 func (s *Store) RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
 	if in := s.db.Load(); in != nil && in.cause() != nil {
 		return nil, unavailable(in.cause())
@@ -154,21 +155,21 @@ func (in *instance) warm(name []byte) error {
 	return closer.Close()
 }
 
-// Info implements channel.Store.
-func (s *Store) Info(ctx context.Context, key string) (channel.Info, error) {
+// Info implements store.Store.
+func (s *Store) Info(ctx context.Context, key string) (store.Info, error) {
 	in, err := s.reader(ctx)
 	if err != nil {
-		return channel.Info{}, err
+		return store.Info{}, err
 	}
 	defer in.using.RUnlock()
 	r, found, err := in.lookUp(key)
 	if err != nil {
-		return channel.Info{}, err
+		return store.Info{}, err
 	}
 	if !found {
-		return channel.Info{Since: in.since(s.cfg.Now())}, nil
+		return store.Info{Since: in.since(s.cfg.Now())}, nil
 	}
-	return channel.Info{First: r.first, Last: r.last, Length: int(r.count), Added: r.added, Since: r.since, Exists: r.exists == 1}, nil
+	return store.Info{First: r.first, Last: r.last, Length: int(r.count), Added: r.added, Since: r.since, Exists: r.exists == 1}, nil
 }
 
 // record returns the record of key, if there is one.
@@ -194,7 +195,7 @@ func (in *instance) record(key string) (r record, found bool, err error) {
 // needed because records of deleted keys remain for 30 days.
 const keysSeen = 1000
 
-// Keys implements channel.Store. Keys are sorted bytewise. A page may be short or empty if many
+// Keys implements store.Store. Keys are sorted bytewise. A page may be short or empty if many
 // keys were deleted.
 func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
 	in, err := s.reader(ctx)

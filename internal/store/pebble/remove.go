@@ -14,7 +14,7 @@ const (
 	maxDeleted = 256  // keys deleted in one op
 )
 
-// Delete implements channel.Store.
+// Delete implements store.Store.
 func (s *Store) Delete(ctx context.Context, key string, mids ...int64) (int, error) {
 	if len(mids) == 0 {
 		return s.removeSome(ctx, func(c *commit) (n int, more bool, err error) {
@@ -81,7 +81,7 @@ func (c *commit) deleteKeys(keys []string) (done, existed int, err error) {
 	return done, existed, nil
 }
 
-// Trim implements channel.Store. Removing many messages takes several commits, and appends may
+// Trim implements store.Store. Removing many messages takes several commits, and appends may
 // happen between them.
 func (s *Store) Trim(ctx context.Context, key string, keep int, minMid int64) (int, error) {
 	return s.removeSome(ctx, func(c *commit) (int, bool, error) { return c.trim(key, keep, minMid) })

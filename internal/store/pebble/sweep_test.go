@@ -13,8 +13,8 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 )
 
@@ -44,10 +44,10 @@ func TestMinFree(t *testing.T) {
 	disk.free.Store(999)
 	waitUntil(t, "the store is not healthy", func() bool { return s.Healthy() != nil })
 	err := h.fail(t, s)
-	if !errors.Is(err, channel.ErrUnavailable) || !strings.Contains(err.Error(), "999 bytes free in data, min_free_bytes is 1000: delete messages") {
+	if !errors.Is(err, store.ErrUnavailable) || !strings.Contains(err.Error(), "999 bytes free in data, min_free_bytes is 1000: delete messages") {
 		t.Errorf("Append with too little room = %v, want ErrUnavailable with the numbers", err)
 	}
-	if err := s.PutToken(ctx, "k", [32]byte{1}, time.Hour, time.Now()); !errors.Is(err, channel.ErrUnavailable) {
+	if err := s.PutToken(ctx, "k", [32]byte{1}, time.Hour, time.Now()); !errors.Is(err, store.ErrUnavailable) {
 		t.Errorf("PutToken with too little room = %v, want ErrUnavailable", err)
 	}
 	h.check(t, "with too little room", s)
@@ -157,7 +157,7 @@ func TestSweep(t *testing.T) {
 		t.Errorf("HasTokens of a token that expired 30 days ago = %v, %v, want false", has, err)
 	}
 	info, err := s.Info(ctx, "many")
-	if want := message.MidAt(clock().Add(-30 * 24 * time.Hour)); err != nil || info != (channel.Info{Since: want}) {
+	if want := message.MidAt(clock().Add(-30 * 24 * time.Hour)); err != nil || info != (store.Info{Since: want}) {
 		t.Errorf("Info of a forgotten key = %+v, %v, want only Since %d", info, err, want)
 	}
 }
@@ -180,11 +180,11 @@ func TestSweepIdempotencyKeys(t *testing.T) {
 	s, last := open(), int64(0)
 	push := func(n int) error {
 		mid := message.NextMid(clock(), last)
-		e := channel.Entry{
+		e := store.Entry{
 			Message: message.Message{Key: "k", Mid: mid, Prev: last, Expires: message.Never, Payload: []byte("x")},
 			IdemKey: fmt.Append(nil, "push ", n),
 		}
-		err := s.Append(t.Context(), []channel.Entry{e})[0]
+		err := s.Append(t.Context(), []store.Entry{e})[0]
 		if err == nil {
 			last = mid
 		}
@@ -195,7 +195,7 @@ func TestSweepIdempotencyKeys(t *testing.T) {
 		if err := push(i); err != nil {
 			t.Fatalf("push %d: %v", i, err)
 		}
-		if err := push(max(0, i-each+1)); !errors.As(err, new(*channel.Duplicate)) {
+		if err := push(max(0, i-each+1)); !errors.As(err, new(*store.DuplicateError)) {
 			t.Fatalf("push %d, repeated within an hour: %v", max(0, i-each+1), err)
 		}
 		now.Add(int64(time.Hour / each))
@@ -277,10 +277,10 @@ func TestSweepWhileAppending(t *testing.T) {
 	}
 }
 
-func appendExpiring(t *testing.T, s channel.Store, key string, mid int64, expires time.Time) {
+func appendExpiring(t *testing.T, s store.Store, key string, mid int64, expires time.Time) {
 	t.Helper()
-	e := channel.Entry{Message: message.Message{Key: key, Mid: mid, Prev: mid - 4, Expires: expires}}
-	if err := s.Append(context.Background(), []channel.Entry{e})[0]; err != nil {
+	e := store.Entry{Message: message.Message{Key: key, Mid: mid, Prev: mid - 4, Expires: expires}}
+	if err := s.Append(context.Background(), []store.Entry{e})[0]; err != nil {
 		t.Fatalf("Append %d to %s: %v", mid, key, err)
 	}
 }
@@ -296,12 +296,12 @@ func TestSweeper(t *testing.T) {
 	})
 }
 
-func mustChain(t *testing.T, s channel.Store, now time.Time, key string, n int, ttl time.Duration) {
+func mustChain(t *testing.T, s store.Store, now time.Time, key string, n int, ttl time.Duration) {
 	t.Helper()
-	entries, last := make([]channel.Entry, n), int64(0)
+	entries, last := make([]store.Entry, n), int64(0)
 	for i := range entries {
 		m := message.Message{Key: key, Mid: message.NextMid(now, last), Prev: last, Expires: now.Add(ttl)}
-		entries[i], last = channel.Entry{Message: m}, m.Mid
+		entries[i], last = store.Entry{Message: m}, m.Mid
 	}
 	for _, err := range s.Append(context.Background(), entries) {
 		if err != nil {
@@ -311,7 +311,7 @@ func mustChain(t *testing.T, s channel.Store, now time.Time, key string, n int, 
 }
 
 // countAll counts the keys, and their messages according to Info.
-func countAll(t *testing.T, s channel.Store) (keys, messages int) {
+func countAll(t *testing.T, s store.Store) (keys, messages int) {
 	t.Helper()
 	ctx := context.Background()
 	for cursor := ""; ; {

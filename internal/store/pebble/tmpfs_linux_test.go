@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"testing"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 	"gopush/internal/store/pebble"
 	"gopush/internal/testenv"
 )
@@ -34,7 +34,7 @@ func TestFullTmpfs(t *testing.T) {
 	fillDisk(t, fill)
 	h.work(t, s, 200)
 	err := h.fail(t, s)
-	if !errors.Is(err, channel.ErrUnavailable) || !errors.Is(err, syscall.ENOSPC) {
+	if !errors.Is(err, store.ErrUnavailable) || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Append on a full disk = %v, want ErrUnavailable because of ENOSPC", err)
 	}
 	if err := s.Healthy(); !errors.Is(err, syscall.ENOSPC) {

@@ -10,7 +10,7 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 )
 
-// PutToken implements channel.Tokens.
+// PutToken implements store.Tokens.
 func (s *Store) PutToken(ctx context.Context, key string, hash [32]byte, lifetime time.Duration, expires time.Time) error {
 	value := tokenValue(lifetime, expires)
 	return s.do(ctx, &op{entries: 1, grows: true, apply: func(c *commit) error {
@@ -30,7 +30,7 @@ func readToken(value []byte) (lifetime time.Duration, expires time.Time, err err
 	return time.Duration(nanos), time.UnixMilli(until), nil
 }
 
-// RenewToken implements channel.Tokens.
+// RenewToken implements store.Tokens.
 func (s *Store) RenewToken(ctx context.Context, key string, hash [32]byte, now time.Time) (bool, error) {
 	found := false
 	err := s.do(ctx, &op{entries: 1, grows: true, apply: func(c *commit) error {
@@ -51,7 +51,7 @@ func (s *Store) RenewToken(ctx context.Context, key string, hash [32]byte, now t
 	return found, nil
 }
 
-// Token implements channel.Tokens.
+// Token implements store.Tokens.
 func (s *Store) Token(ctx context.Context, key string, hash [32]byte) (lifetime time.Duration, expires time.Time, found bool, err error) {
 	in, err := s.reader(ctx)
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *Store) Token(ctx context.Context, key string, hash [32]byte) (lifetime 
 	return lifetime, expires, true, nil
 }
 
-// HasTokens implements channel.Tokens.
+// HasTokens implements store.Tokens.
 func (s *Store) HasTokens(ctx context.Context, key string) (bool, error) {
 	in, err := s.reader(ctx)
 	if err != nil {
@@ -92,7 +92,7 @@ func (s *Store) HasTokens(ctx context.Context, key string) (bool, error) {
 	return false, nil
 }
 
-// DeleteTokens implements channel.Tokens.
+// DeleteTokens implements store.Tokens.
 func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (int, error) {
 	n := 0
 	err := s.do(ctx, &op{entries: max(1, len(hashes)), apply: func(c *commit) (err error) {
@@ -155,7 +155,7 @@ func (c *commit) tokenNames(key string) ([][]byte, error) {
 	return names, iter.Error()
 }
 
-// MidLimit implements channel.Limits.
+// MidLimit implements store.IDLimits.
 func (s *Store) MidLimit(ctx context.Context) (int64, error) {
 	in, err := s.reader(ctx)
 	if err != nil {
@@ -181,7 +181,7 @@ func (s *Store) MidLimit(ctx context.Context) (int64, error) {
 	return highest, nil
 }
 
-// SetMidLimit implements channel.Limits. It is allowed even when disk space is low.
+// SetMidLimit implements store.IDLimits. It is allowed even when disk space is low.
 func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error {
 	return s.do(ctx, &op{entries: 1, apply: func(c *commit) error { return c.setLimit(node, limit) }})
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 // Bounds of one call of append.lua, so that other clients of Redis do not wait long. A single entry
@@ -25,8 +25,8 @@ type part struct {
 	refused bool // an earlier entry was not stored, so the script only looks for duplicates
 }
 
-// Append implements channel.Store.
-func (s *Store) Append(ctx context.Context, entries []channel.Entry) []error {
+// Append implements store.Store.
+func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 	results := make([]error, len(entries))
 	if len(entries) == 0 {
 		return results
@@ -43,7 +43,7 @@ func (s *Store) Append(ctx context.Context, entries []channel.Entry) []error {
 }
 
 // appendFirst stores the first part of each key, and returns the parts that still have to be sent.
-func (s *Store) appendFirst(ctx context.Context, parts []part, entries []channel.Entry, results []error) (rest []part) {
+func (s *Store) appendFirst(ctx context.Context, parts []part, entries []store.Entry, results []error) (rest []part) {
 	first := make([]part, 0, len(parts))
 	of := map[string]int{}
 	for _, p := range parts {
@@ -65,15 +65,15 @@ func (s *Store) appendFirst(ctx context.Context, parts []part, entries []channel
 // follow updates p with err, the result of the last entry of the key's preceding part. If that
 // entry was not stored, all entries of p fail. Only those that still have to be checked for
 // duplicates remain in p.
-func (p *part) follow(err error, entries []channel.Entry, results []error) {
+func (p *part) follow(err error, entries []store.Entry, results []error) {
 	if err == nil {
 		return
 	}
 	p.refused = true
-	result := errors.Join(channel.ErrOrder, errors.New("one before it was not stored"))
+	result := errors.Join(store.ErrOrder, errors.New("one before it was not stored"))
 	known := func(i int) bool { return len(entries[i].IdemKey) > 0 }
-	if d := (*channel.Duplicate)(nil); !errors.As(err, &d) && !errors.Is(err, channel.ErrOrder) {
-		result = fmt.Errorf("%w: one before it failed: %w", channel.ErrUnavailable, err)
+	if d := (*store.DuplicateError)(nil); !errors.As(err, &d) && !errors.Is(err, store.ErrOrder) {
+		result = fmt.Errorf("%w: one before it failed: %w", store.ErrUnavailable, err)
 		known = func(int) bool { return false }
 	}
 	p.entries = slices.DeleteFunc(p.entries, func(i int) bool {
@@ -83,7 +83,7 @@ func (p *part) follow(err error, entries []channel.Entry, results []error) {
 }
 
 // divide groups the entries by key into parts. It keeps the order of each key's entries and parts.
-func divide(entries []channel.Entry) []part {
+func divide(entries []store.Entry) []part {
 	parts, last := make([]part, 0, len(entries)), map[string]int{}
 	for i := range entries {
 		e := &entries[i]
@@ -99,7 +99,7 @@ func divide(entries []channel.Entry) []part {
 }
 
 // appendParts stores parts of different keys in one round trip, and sets their results.
-func (s *Store) appendParts(ctx context.Context, parts []part, entries []channel.Entry, results []error) {
+func (s *Store) appendParts(ctx context.Context, parts []part, entries []store.Entry, results []error) {
 	build := func(parts []part) scriptCall { return s.appendCall(parts, entries) }
 	replies := runMultiKey(ctx, s, parts, countFittingParts, build)
 	for i := range replies {

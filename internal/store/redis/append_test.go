@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"gopush/internal/channel"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
 // firstEntries returns the first entry of each of n keys.
-func firstEntries(n int) (entries []channel.Entry) {
+func firstEntries(n int) (entries []store.Entry) {
 	for i := range n {
 		entries = append(entries, entry(fmt.Sprint("key ", i), 4, 0))
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 // This file writes the arguments of lua/append.lua and reads its reply. The script describes both.
@@ -17,11 +17,11 @@ const (
 )
 
 // appendCall returns the call that stores parts, which belong to different keys.
-func (s *Store) appendCall(parts []part, entries []channel.Entry) scriptCall {
+func (s *Store) appendCall(parts []part, entries []store.Entry) scriptCall {
 	names := make([]string, 0, len(kinds)*len(parts))
 	args := append(make([]string, 0, 4+(partArgs+entryArgs)*len(parts)), s.times()...)
 	args = append(args, strconv.FormatInt(s.maxStored.Load(), 10), strconv.FormatInt(s.window.Load(), 10))
-	owner, ownerText := (*channel.Owner)(nil), ""
+	owner, ownerText := (*store.Owner)(nil), ""
 	for _, p := range parts {
 		if o := entries[p.entries[0]].Owner; o != owner {
 			owner, ownerText = o, formatOwner(o)
@@ -41,9 +41,9 @@ func (s *Store) appendCall(parts []part, entries []channel.Entry) scriptCall {
 	return scriptCall{appendScript, names, args}
 }
 
-func appendEntryArgs(args []string, e *channel.Entry) []string {
+func appendEntryArgs(args []string, e *store.Entry) []string {
 	prev, options := "", ""
-	if e.Prev != channel.AnyPrev {
+	if e.Prev != store.AnyPrev {
 		prev = formatMid(e.Prev)
 	}
 	if len(e.IdemKey) > 0 || e.Trim.Keep != 0 || e.Trim.MinMid > 0 {
@@ -86,17 +86,17 @@ func parseAppended(r *rueidis.RedisMessage) appended {
 }
 
 // setResults sets the results of the entries of p, and the Prev that Redis has chosen.
-func (a appended) setResults(results []error, p *part, entries []channel.Entry) {
+func (a appended) setResults(results []error, p *part, entries []store.Entry) {
 	for n, i := range p.entries {
 		switch e := &entries[i]; {
 		case a.err != nil:
 			results[i] = fmt.Errorf("append to %q: %w", p.key, a.err)
 		case len(a.duplicates) > 0 && a.duplicates[0] == int64(n+1):
-			results[i] = &channel.Duplicate{Mid: a.duplicates[1]}
+			results[i] = &store.DuplicateError{Mid: a.duplicates[1]}
 			a.duplicates = a.duplicates[2:]
 		case n >= a.stored:
-			results[i] = fmt.Errorf("append %d after %d to %q, whose last was %d: %w", e.Mid, e.Prev, p.key, a.last, channel.ErrOrder)
-		case e.Prev == channel.AnyPrev:
+			results[i] = fmt.Errorf("append %d after %d to %q, whose last was %d: %w", e.Mid, e.Prev, p.key, a.last, store.ErrOrder)
+		case e.Prev == store.AnyPrev:
 			e.Prev = a.last
 		}
 	}

@@ -9,8 +9,8 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 var backlogScript = newReader("record", "backlog")
@@ -19,19 +19,20 @@ var backlogScript = newReader("record", "backlog")
 // half as much as one call for each.
 const backlogKeys = 16
 
-// BacklogBatch implements channel.Backlogs. It needs a script, because XRANGE cannot limit bytes.
-func (s *Store) BacklogBatch(ctx context.Context, queries []channel.BacklogQuery) []channel.Result[channel.Backlog] {
-	fit := func(queries []channel.BacklogQuery) int { return min(len(queries), backlogKeys) }
-	results := make([]channel.Result[channel.Backlog], len(queries))
+// BacklogBatch implements store.BacklogBatcher. It needs a script, because XRANGE cannot limit
+// bytes.
+func (s *Store) BacklogBatch(ctx context.Context, queries []store.BacklogQuery) []store.Result[store.Backlog] {
+	fit := func(queries []store.BacklogQuery) int { return min(len(queries), backlogKeys) }
+	results := make([]store.Result[store.Backlog], len(queries))
 	for i, r := range runMultiKey(ctx, s, queries, fit, s.backlogCall) {
 		key := queries[i].Key
-		parse := func(m rueidis.RedisMessage) (channel.Backlog, error) { return s.parseBacklog(key, m) }
+		parse := func(m rueidis.RedisMessage) (store.Backlog, error) { return s.parseBacklog(key, m) }
 		results[i] = parseResult(r, parse, "read", key)
 	}
 	return results
 }
 
-func (s *Store) backlogCall(queries []channel.BacklogQuery) scriptCall {
+func (s *Store) backlogCall(queries []store.BacklogQuery) scriptCall {
 	names := make([]string, 0, 2*len(queries))
 	args := slices.Grow(s.times(), 4*len(queries))
 	for _, q := range queries {
@@ -42,17 +43,17 @@ func (s *Store) backlogCall(queries []channel.BacklogQuery) scriptCall {
 }
 
 // parseBacklog reads the reply of backlog.lua for one key.
-func (s *Store) parseBacklog(key string, reply rueidis.RedisMessage) (channel.Backlog, error) {
+func (s *Store) parseBacklog(key string, reply rueidis.RedisMessage) (store.Backlog, error) {
 	values, err := reply.ToArray()
 	if err != nil {
-		return channel.Backlog{}, fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
+		return store.Backlog{}, fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 	}
 	if len(values) < 2 {
-		return channel.Backlog{}, fmt.Errorf("backlog.lua replied %d values", len(values))
+		return store.Backlog{}, fmt.Errorf("backlog.lua replied %d values", len(values))
 	}
 	last, errLast := values[0].AsInt64()
 	since, errSince := values[1].AsInt64()
-	b := channel.Backlog{Last: last, Since: since, TooLong: len(values) == 2}
+	b := store.Backlog{Last: last, Since: since, TooLong: len(values) == 2}
 	if err := errors.Join(errLast, errSince); err != nil || b.TooLong {
 		return b, err
 	}

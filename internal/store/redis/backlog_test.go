@@ -6,20 +6,20 @@ import (
 	"strings"
 	"testing"
 
-	"gopush/internal/channel"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
 // fillBacklogs stores one message in each of n keys, and returns the queries for them.
-func fillBacklogs(t *testing.T, s *redis.Store, n int) (queries []channel.BacklogQuery) {
+func fillBacklogs(t *testing.T, s *redis.Store, n int) (queries []store.BacklogQuery) {
 	t.Helper()
 	entries := firstEntries(n)
 	if err := errors.Join(s.Append(t.Context(), entries)...); err != nil {
 		t.Fatal(err)
 	}
 	for _, e := range entries {
-		queries = append(queries, channel.BacklogQuery{Key: e.Key, Limit: 10, MaxBytes: 1000})
+		queries = append(queries, store.BacklogQuery{Key: e.Key, Limit: 10, MaxBytes: 1000})
 	}
 	return queries
 }
@@ -33,7 +33,7 @@ func TestDamagedKeyDoesNotFailOtherBacklogs(t *testing.T) {
 	send(t, c, "SET", "gopush:s{key 1}", "not a stream")
 	send(t, c, "SET", "gopush:r{key 3}", "not a record")
 	for i, r := range s.BacklogBatch(t.Context(), queries) {
-		if isDamaged := i%2 == 1; isDamaged != errors.Is(r.Err, channel.ErrUnavailable) || isDamaged != (len(r.Value.Messages) == 0) {
+		if isDamaged := i%2 == 1; isDamaged != errors.Is(r.Err, store.ErrUnavailable) || isDamaged != (len(r.Value.Messages) == 0) {
 			t.Errorf("the backlog of key %d is %+v, want an error: %v", i, r, isDamaged)
 		}
 	}

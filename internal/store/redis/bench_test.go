@@ -9,9 +9,9 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
@@ -23,7 +23,7 @@ import (
 func BenchmarkAppend(b *testing.B) {
 	for _, batch := range []int{1, 64} {
 		b.Run(fmt.Sprintf("append/batch=%d", batch), func(b *testing.B) { benchAppend(b, batch, 1000, nil) })
-		b.Run(fmt.Sprintf("owned/batch=%d", batch), func(b *testing.B) { benchAppend(b, batch, 1000, &channel.Owner{Name: "node-1/0123456789", Epoch: 1}) })
+		b.Run(fmt.Sprintf("owned/batch=%d", batch), func(b *testing.B) { benchAppend(b, batch, 1000, &store.Owner{Name: "node-1/0123456789", Epoch: 1}) })
 		b.Run(fmt.Sprintf("xadd/batch=%d", batch), func(b *testing.B) { benchXADD(b, batch, 1000) })
 	}
 }
@@ -32,7 +32,7 @@ const benchKeys = 1024
 
 // benchAppend claims all keys for owner and appends to them. If owner is nil, ownership is not
 // checked.
-func benchAppend(b *testing.B, batch, most int, owner *channel.Owner) {
+func benchAppend(b *testing.B, batch, most int, owner *store.Owner) {
 	server := redisserver.Start(b)
 	s, err := redis.Open(redis.Config{Addresses: []string{server.Addr}, MaxStoredPerKey: most})
 	if err != nil {
@@ -49,7 +49,7 @@ func benchAppend(b *testing.B, batch, most int, owner *channel.Owner) {
 			b.Fatal(err)
 		}
 	}
-	payload, entries := make([]byte, 200), make([]channel.Entry, batch)
+	payload, entries := make([]byte, 200), make([]store.Entry, batch)
 	cpu, at := startCPU(b, server.Addr), 0
 	for b.Loop() {
 		now := time.Now()

@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 // scriptCall is one call of a script.
@@ -48,7 +48,7 @@ func (s *Store) runKey(ctx context.Context, sc script, key string, args ...strin
 }
 
 // read sends a read-only command for one name, and retries once if the connection broke. The error
-// is Redis's nil reply, or wraps channel.ErrUnavailable.
+// is Redis's nil reply, or wraps store.ErrUnavailable.
 func (s *Store) read(ctx context.Context, name string, build func(b rueidis.Builder, name string) rueidis.Completed) (rueidis.RedisMessage, error) {
 	if err := s.readyFor(ctx, name); err != nil {
 		return rueidis.RedisMessage{}, err
@@ -58,7 +58,7 @@ func (s *Store) read(ctx context.Context, name string, build func(b rueidis.Buil
 		reply, err = s.do(ctx, build(s.client.B(), name))[0].ToMessage()
 	}
 	if err != nil && !rueidis.IsRedisNil(err) {
-		err = fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
+		err = fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 	}
 	return reply, err
 }
@@ -146,13 +146,13 @@ func failAll(n int, err error) []rueidis.RedisResult {
 // is unreachable.
 func (s *Store) ready(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
-		return fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
+		return fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 	}
 	if s.closed.Load() {
 		return errClosed
 	}
 	if err := s.ill.Load(); err != nil && s.gone(*err) {
-		return fmt.Errorf("%w: redis is away: %w", channel.ErrUnavailable, *err)
+		return fmt.Errorf("%w: redis is away: %w", store.ErrUnavailable, *err)
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func (s *Store) readyFor(ctx context.Context, name string) error {
 		return err
 	}
 	if err := s.isOut(name); err != nil {
-		return fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
+		return fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 	}
 	return nil
 }
@@ -176,23 +176,23 @@ func (s *Store) gone(err error) bool {
 	return !answered && !errors.As(err, new(*lonely)) && s.client.Mode() != rueidis.ClientModeCluster
 }
 
-// failed classifies the error of a call. It returns channel.ErrUnavailable if the call certainly
-// had no effect, and otherwise channel.ErrUnknown.
+// failed classifies the error of a call. It returns store.ErrUnavailable if the call certainly
+// had no effect, and otherwise store.ErrUnknown.
 func (s *Store) failed(err error) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, channel.ErrUnavailable):
+	case errors.Is(err, store.ErrUnavailable):
 		return err
 	case s.closed.Load():
-		return fmt.Errorf("%w: the store was closed meanwhile", channel.ErrUnknown)
+		return fmt.Errorf("%w: the store was closed meanwhile", store.ErrUnknown)
 	case refused(err):
 		s.dropReplica(err)
-		return fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
+		return fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("%w: redis did not answer in time", channel.ErrUnknown)
+		return fmt.Errorf("%w: redis did not answer in time", store.ErrUnknown)
 	}
-	return fmt.Errorf("%w: %w", channel.ErrUnknown, err)
+	return fmt.Errorf("%w: %w", store.ErrUnknown, err)
 }
 
 // dropReplica closes all connections if err shows that the server has become a replica.

@@ -11,18 +11,18 @@ import (
 	"gopush/internal/message"
 )
 
-// CreateConsumer implements channel.Groups.
+// CreateConsumer implements store.Groups.
 func (s *Store) CreateConsumer(ctx context.Context, key, group, consumer string) (bool, error) {
 	n, err := s.runCount(ctx, createConsumerScript, "create a consumer in", key, group, consumer, s.mostDevices())
 	return n > 0, err
 }
 
-// DeleteConsumer implements channel.Groups.
+// DeleteConsumer implements store.Groups.
 func (s *Store) DeleteConsumer(ctx context.Context, key, group, consumer string) (pending int, err error) {
 	return s.runCount(ctx, deleteConsumerScript, "delete a consumer of", key, group, consumer)
 }
 
-// Consumers implements channel.Groups.
+// Consumers implements store.Groups.
 func (s *Store) Consumers(ctx context.Context, key, group string) (consumers []message.Consumer, err error) {
 	values, err := s.runGroup(ctx, consumersScript, "consumers of", key, group)
 	if err != nil {
@@ -57,7 +57,7 @@ func parseConsumer(r *rueidis.RedisMessage) (c message.Consumer, seen int64, err
 	return c, seen, err
 }
 
-// Pending implements channel.Groups.
+// Pending implements store.Groups.
 func (s *Store) Pending(ctx context.Context, key, group string) (message.PendingSummary, error) {
 	values, err := s.runGroup(ctx, pendingScript, "pending in", key, group)
 	if err != nil {
@@ -99,7 +99,7 @@ func parseSummary(r *rueidis.RedisMessage) (sum message.PendingSummary, err erro
 	return sum, err
 }
 
-// PendingRange implements channel.Groups.
+// PendingRange implements store.Groups.
 func (s *Store) PendingRange(ctx context.Context, key, group string, f message.PendingFilter) (pending []message.Pending, err error) {
 	values, err := s.runGroup(ctx, pendingRangeScript, "pending in", key, group,
 		formatID(f.From), formatID(f.To), strconv.Itoa(f.Count), f.Consumer, formatMS(f.MinIdle))

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/message"
 )
 
-// ReadGroup implements channel.Groups.
+// ReadGroup implements store.Groups.
 func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.Message, error) {
 	return s.readGroup(ctx, q)
 }
@@ -39,7 +39,7 @@ func parseEntries(key string, entries []rueidis.RedisMessage) (messages []messag
 	return messages, nil
 }
 
-// ReadPending implements channel.Groups.
+// ReadPending implements store.Groups.
 func (s *Store) ReadPending(ctx context.Context, key, group, consumer string, after int64, count, maxBytes int) (found []message.Delivery, err error) {
 	values, err := s.runGroup(ctx, readPendingScript, "read", key, group, consumer, formatID(after), strconv.Itoa(count), strconv.Itoa(maxBytes), s.mostDevices())
 	if err != nil {
@@ -55,7 +55,7 @@ func (s *Store) ReadPending(ctx context.Context, key, group, consumer string, af
 	return found, nil
 }
 
-// Ack implements channel.Groups.
+// Ack implements store.Groups.
 func (s *Store) Ack(ctx context.Context, key, group string, mids ...int64) (int, error) {
 	name := s.name(streamKind, key)
 	if err := s.readyFor(ctx, name); err != nil {
@@ -77,7 +77,7 @@ func (s *Store) Ack(ctx context.Context, key, group string, mids ...int64) (int,
 	return int(n), nil
 }
 
-// Claim implements channel.Groups.
+// Claim implements store.Groups.
 func (s *Store) Claim(ctx context.Context, c message.Claim, mids []int64) ([]message.Message, error) {
 	args := append(s.claimArgs(&c), formatMid(c.Last))
 	for _, mid := range mids {
@@ -102,7 +102,7 @@ func (s *Store) claimArgs(c *message.Claim) []string {
 	}
 }
 
-// AutoClaim implements channel.Groups.
+// AutoClaim implements store.Groups.
 func (s *Store) AutoClaim(ctx context.Context, c message.Claim, from int64, count int) (claimed []message.Message, gone []int64, next int64, err error) {
 	c.Count, c.Force = -1, false
 	args := append(s.claimArgs(&c), formatID(from), strconv.Itoa(count))

@@ -31,10 +31,10 @@
 // and new epochs. ID limits are the exception, because one missing replica would otherwise stop all
 // nodes.
 //
-// Reads of messages that will be emitted also wait (channel.Firm). They include a dummy write,
-// which detects a master that was replaced while it was halted: its replicas no longer acknowledge
-// writes. So a failover loses nothing that was acknowledged or sent to subscribers. Deliveries to
-// groups and reads of history (XRANGE, XREAD) do not wait.
+// Reads of messages that will be emitted also wait (store.DurableReader). They include a dummy
+// write, which detects a master that was replaced while it was halted: its replicas no longer
+// acknowledge writes. So a failover loses nothing that was acknowledged or sent to subscribers.
+// Deliveries to groups and reads of history (XRANGE, XREAD) do not wait.
 //
 // # Expiry and memory
 //

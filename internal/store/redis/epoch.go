@@ -8,12 +8,12 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 func (s *Store) limitsName() string { return s.cfg.Prefix + "midlimits" }
 
-// MidLimit implements channel.Limits.
+// MidLimit implements store.IDLimits.
 func (s *Store) MidLimit(ctx context.Context) (int64, error) {
 	reply, err := s.read(ctx, s.limitsName(), func(b rueidis.Builder, name string) rueidis.Completed { return b.Hvals().Key(name).Build() })
 	if err != nil {
@@ -27,7 +27,7 @@ func (s *Store) MidLimit(ctx context.Context) (int64, error) {
 	return slices.Max(limits), nil
 }
 
-// SetMidLimit implements channel.Limits.
+// SetMidLimit implements store.IDLimits.
 func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error {
 	s.noteLimit(limit)
 	if _, err := s.run(ctx, setLimitScript, []string{s.limitsName()}, node, formatMid(limit)); err != nil {
@@ -40,101 +40,101 @@ func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error
 // can begin an epoch and freeze the limits atomically.
 func (s *Store) epochName() string { return s.cfg.Prefix + "epoch{" + s.limitsName() + "}" }
 
-// BeginEpoch implements channel.Epochs.
+// BeginEpoch implements store.Epochs.
 //
 // Unlike a limit, a new epoch waits for the replicas, both here and when SetLimitIn reports it. If
 // a failover lost the epoch, limits could be raised in the previous one again, beyond the floor of
 // the nodes that had entered the new one. The replicas are also checked beforehand, because an
 // epoch that no node may enter would still lock all nodes out of the previous one.
-func (s *Store) BeginEpoch(ctx context.Context, known int64) (channel.Epoch, error) {
+func (s *Store) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
 	if s.cfg.WaitReplicas > 0 {
 		if _, err := s.firmEpoch(ctx); err != nil {
-			return channel.Epoch{}, fmt.Errorf("begin an epoch after %d: %w", known, err)
+			return store.Epoch{}, fmt.Errorf("begin an epoch after %d: %w", known, err)
 		}
 	}
 	reply, err := s.run(ctx, beginEpochScript, []string{s.limitsName(), s.epochName()}, strconv.FormatInt(known, 10))
 	if err != nil {
-		return channel.Epoch{}, fmt.Errorf("begin an epoch after %d: %w", known, err)
+		return store.Epoch{}, fmt.Errorf("begin an epoch after %d: %w", known, err)
 	}
 	return parseEpoch(reply)
 }
 
-// SetLimitIn implements channel.Epochs. It waits for the replicas only if it returns a later epoch.
-func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+// SetLimitIn implements store.Epochs. It waits for the replicas only if it returns a later epoch.
+func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	s.noteLimit(limit)
 	e, err := s.setLimitIn(ctx, epoch, node, limit)
 	if err == nil && e.Number > epoch && s.cfg.WaitReplicas > 0 {
-		var firm channel.Epoch
+		var firm store.Epoch
 		if firm, err = s.firmEpoch(ctx); err == nil && firm.Number < e.Number {
-			err = fmt.Errorf("%w: epoch %d was lost", channel.ErrUnavailable, e.Number)
+			err = fmt.Errorf("%w: epoch %d was lost", store.ErrUnavailable, e.Number)
 		}
 		e = firm
 	}
 	if err != nil {
-		return channel.Epoch{}, fmt.Errorf("mid limit of %q in epoch %d: %w", node, epoch, err)
+		return store.Epoch{}, fmt.Errorf("mid limit of %q in epoch %d: %w", node, epoch, err)
 	}
 	return e, nil
 }
 
-func (s *Store) setLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+func (s *Store) setLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	reply, err := s.run(ctx, setLimitInScript, []string{s.limitsName(), s.epochName()}, strconv.FormatInt(epoch, 10), node, formatMid(limit))
 	if err != nil {
-		return channel.Epoch{}, err
+		return store.Epoch{}, err
 	}
 	return parseEpoch(reply)
 }
 
 // firmEpoch returns the current epoch once the replicas have it, so that a failover cannot lose it.
 // Its Number is 0 if no epoch has begun.
-func (s *Store) firmEpoch(ctx context.Context) (channel.Epoch, error) {
+func (s *Store) firmEpoch(ctx context.Context) (store.Epoch, error) {
 	reply, err := s.readKept(ctx, s.epochName(), s.client.B().Hmget().Key(s.epochName()).Field("number", "floor").Build())
 	if err != nil {
-		return channel.Epoch{}, err
+		return store.Epoch{}, err
 	}
 	return parseEpoch(reply)
 }
 
 // parseEpoch parses the number and floor of an epoch.
-func parseEpoch(reply rueidis.RedisMessage) (channel.Epoch, error) {
+func parseEpoch(reply rueidis.RedisMessage) (store.Epoch, error) {
 	values, err := reply.AsIntSlice()
 	if err != nil {
-		return channel.Epoch{}, fmt.Errorf("epoch: %w", err)
+		return store.Epoch{}, fmt.Errorf("epoch: %w", err)
 	}
 	if len(values) != 2 {
-		return channel.Epoch{}, fmt.Errorf("epoch: Redis replied %v", values)
+		return store.Epoch{}, fmt.Errorf("epoch: Redis replied %v", values)
 	}
-	return channel.Epoch{Number: values[0], Floor: values[1]}, nil
+	return store.Epoch{Number: values[0], Floor: values[1]}, nil
 }
 
-// Own implements channel.Epochs.
-func (s *Store) Own(ctx context.Context, key string, owner channel.Owner) (channel.Info, error) {
-	r := s.OwnBatch(ctx, []channel.Claim{{Key: key, Owner: owner}})[0]
+// Own implements store.Epochs.
+func (s *Store) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+	r := s.OwnBatch(ctx, []store.Claim{{Key: key, Owner: owner}})[0]
 	return r.Value, r.Err
 }
 
 // parseOwned parses the reply of own.lua.
-func parseOwned(reply rueidis.RedisMessage) (channel.Info, error) {
+func parseOwned(reply rueidis.RedisMessage) (store.Info, error) {
 	values, err := reply.AsIntSlice()
 	if err != nil {
-		return channel.Info{}, err
+		return store.Info{}, err
 	}
 	if err := refusedOwner(values); err != nil {
-		return channel.Info{}, err
+		return store.Info{}, err
 	}
 	return parseInfo(reply)
 }
 
-// refusedOwner returns a *channel.Owned if values is a script's refusal of an owner, and otherwise
-// nil.
+// refusedOwner returns a *store.OwnedError if values is a script's refusal of an owner, and
+// otherwise nil.
 func refusedOwner(values []int64) error {
 	if len(values) == 2 && values[0] == -1 {
-		return &channel.Owned{Epoch: values[1]}
+		return &store.OwnedError{Epoch: values[1]}
 	}
 	return nil
 }
 
 // formatOwner formats o for the scripts. A nil owner is the empty string.
-func formatOwner(o *channel.Owner) string {
+func formatOwner(o *store.Owner) string {
 	if o == nil {
 		return ""
 	}

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
@@ -58,13 +58,13 @@ func (o *owner) append(t *testing.T) {
 	case err == nil:
 		o.sure[e.Mid], o.last = true, e.Mid
 		o.acknowledged.Add(1)
-	case errors.Is(err, channel.ErrUnknown):
+	case errors.Is(err, store.ErrUnknown):
 		o.doubted++
 		o.ask(t)
-	case errors.Is(err, channel.ErrUnavailable):
+	case errors.Is(err, store.ErrUnavailable):
 		o.never[e.Mid] = true
 		wait(time.Millisecond)
-	case errors.Is(err, channel.ErrOrder):
+	case errors.Is(err, store.ErrOrder):
 		o.never[e.Mid] = true
 		o.ask(t) // an append in doubt was stored after the last ask
 	default:
@@ -79,7 +79,7 @@ func (o *owner) ask(t *testing.T) {
 	defer cancel()
 	if info, err := o.s.Info(ctx, o.key); err == nil {
 		o.last = info.Last
-	} else if !errors.Is(err, channel.ErrUnavailable) {
+	} else if !errors.Is(err, store.ErrUnavailable) {
 		t.Errorf("Info of %s: %v", o.key, err)
 	}
 }
@@ -189,10 +189,10 @@ func TestGone(t *testing.T) {
 	eventually(t, "the store says that Redis is away", func() bool { return s.Healthy() != nil })
 	start := time.Now()
 	for range 100 {
-		if err := appendTo(s, entry("k", message.MidAt(time.Now()), 0)); !errors.Is(err, channel.ErrUnavailable) {
+		if err := appendTo(s, entry("k", message.MidAt(time.Now()), 0)); !errors.Is(err, store.ErrUnavailable) {
 			t.Fatalf("Append without a Redis = %v, want ErrUnavailable", err)
 		}
-		if _, err := s.Info(t.Context(), "k"); !errors.Is(err, channel.ErrUnavailable) {
+		if _, err := s.Info(t.Context(), "k"); !errors.Is(err, store.ErrUnavailable) {
 			t.Fatalf("Info without a Redis = %v, want ErrUnavailable", err)
 		}
 	}
@@ -247,7 +247,7 @@ func TestRefused(t *testing.T) {
 				}
 			}
 			err := appendTo(s, entry("new", message.MidAt(time.Now()), 0))
-			if !errors.Is(err, channel.ErrUnavailable) || !strings.Contains(err.Error(), test.want) {
+			if !errors.Is(err, store.ErrUnavailable) || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("Append = %v, want ErrUnavailable and %s", err, test.want)
 			}
 			eventually(t, "the store says why", func() bool { err := s.Healthy(); return err != nil && strings.Contains(err.Error(), test.want) })

@@ -12,9 +12,9 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
@@ -70,14 +70,14 @@ func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 	once := entry("k", mid+message.MidStep, mid)
 	once.IdemKey = []byte("once")
 	own := func(ctx context.Context) error {
-		_, err := s.Own(ctx, "k", channel.Owner{Name: "a", Epoch: 1})
+		_, err := s.Own(ctx, "k", store.Owner{Name: "a", Epoch: 1})
 		return err
 	}
 	calls := []struct {
 		name string
 		call func(ctx context.Context) error
 	}{
-		{"Append", func(ctx context.Context) error { return s.Append(ctx, []channel.Entry{once})[0] }},
+		{"Append", func(ctx context.Context) error { return s.Append(ctx, []store.Entry{once})[0] }},
 		{"CreateGroup", func(ctx context.Context) error { return s.CreateGroup(ctx, "k", "device", 0, false) }},
 		{"CreateConsumer", func(ctx context.Context) error {
 			_, err := s.CreateConsumer(ctx, "k", "device", "app")
@@ -93,7 +93,7 @@ func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 	for _, c := range calls {
 		for _, again := range []string{"", " again, which changes nothing"} {
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-			if err := c.call(ctx); !errors.Is(err, channel.ErrUnknown) {
+			if err := c.call(ctx); !errors.Is(err, store.ErrUnknown) {
 				t.Errorf("%s%s = %v though no replica has what it did, want ErrUnknown", c.name, again, err)
 			}
 			cancel()
@@ -104,7 +104,7 @@ func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 	}
 	replica.Resume()
 	for _, c := range calls {
-		duplicate := (*channel.Duplicate)(nil)
+		duplicate := (*store.DuplicateError)(nil)
 		if err := c.call(t.Context()); err != nil && !errors.As(err, &duplicate) && !errors.Is(err, message.ErrGroupExists) {
 			t.Errorf("%s = %v when the replica is there again", c.name, err)
 		}
@@ -113,7 +113,7 @@ func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 	replica.Pause()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if err := own(ctx); !errors.Is(err, channel.ErrUnknown) {
+	if err := own(ctx); !errors.Is(err, store.ErrUnknown) {
 		t.Errorf("Own = %v by who owns the key already, though no replica says so now, want ErrUnknown", err)
 	}
 	replica.Resume()
@@ -139,7 +139,7 @@ func TestAReadForReleaseNeedsReplicasNow(t *testing.T) {
 	}
 	eventually(t, "the replica has acknowledged all that the master has", func() bool { return acknowledged(t, master.Addr) })
 	replica.Pause()
-	if n, err := read(200 * time.Millisecond); !errors.Is(err, channel.ErrUnavailable) {
+	if n, err := read(200 * time.Millisecond); !errors.Is(err, store.ErrUnavailable) {
 		t.Errorf("RangeFirm while the replica does not answer = %d messages, %v, want ErrUnavailable", n, err)
 	}
 	replica.Resume()
@@ -164,7 +164,7 @@ func TestEpochsAreReplicated(t *testing.T) {
 		return ctx
 	}
 	replica.Pause()
-	if e, err := s.BeginEpoch(soon(), 1); !errors.Is(err, channel.ErrUnavailable) {
+	if e, err := s.BeginEpoch(soon(), 1); !errors.Is(err, store.ErrUnavailable) {
 		t.Errorf("BeginEpoch = %+v, %v though no replica would have it, want ErrUnavailable", e, err)
 	}
 	if e, err := s.SetLimitIn(t.Context(), 1, "n", 1000); err != nil || e.Number != 1 {
@@ -172,17 +172,17 @@ func TestEpochsAreReplicated(t *testing.T) {
 	}
 	// Simulate an epoch that began just as the replica became unreachable.
 	send(t, c, "HSET", "gopush:epoch{gopush:midlimits}", "number", "2", "floor", "0000000000000001000")
-	if e, err := s.SetLimitIn(soon(), 1, "n", 2000); !errors.Is(err, channel.ErrUnavailable) {
+	if e, err := s.SetLimitIn(soon(), 1, "n", 2000); !errors.Is(err, store.ErrUnavailable) {
 		t.Errorf("SetLimitIn = %+v, %v in an earlier epoch than one that no replica has, want ErrUnavailable", e, err)
 	}
 	if e, err := s.SetLimitIn(t.Context(), 2, "m", 2000); err != nil || e.Number != 2 {
 		t.Errorf("SetLimitIn = %+v, %v in the epoch that is, want it in 2, whatever server has it", e, err)
 	}
 	replica.Resume()
-	if e, err := s.SetLimitIn(t.Context(), 1, "n", 3000); err != nil || e != (channel.Epoch{Number: 2, Floor: 1000}) {
+	if e, err := s.SetLimitIn(t.Context(), 1, "n", 3000); err != nil || e != (store.Epoch{Number: 2, Floor: 1000}) {
 		t.Errorf("SetLimitIn = %+v, %v when the replica is there again, want number 2, floor 1000", e, err)
 	}
-	if e, err := s.BeginEpoch(t.Context(), 2); err != nil || e != (channel.Epoch{Number: 3, Floor: 2000}) {
+	if e, err := s.BeginEpoch(t.Context(), 2); err != nil || e != (store.Epoch{Number: 3, Floor: 2000}) {
 		t.Errorf("BeginEpoch = %+v, %v when the replica is there again, want number 3, floor 2000", e, err)
 	}
 }

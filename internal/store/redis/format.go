@@ -43,7 +43,7 @@ func (s *Store) Identity() string {
 	return ""
 }
 
-// Created implements channel.Dated.
+// Created implements store.Dated.
 func (s *Store) Created() int64 {
 	if r := s.record.Load(); r != nil {
 		return r.created

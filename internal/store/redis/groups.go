@@ -98,25 +98,25 @@ func formatBool(b bool) string {
 
 func (s *Store) mostDevices() string { return strconv.FormatInt(s.maxDevices.Load(), 10) }
 
-// CreateGroup implements channel.Groups.
+// CreateGroup implements store.Groups.
 func (s *Store) CreateGroup(ctx context.Context, key, group string, last int64, create bool) error {
 	_, err := s.runGroup(ctx, createGroupScript, "create", key, group, formatPosition(last), formatBool(create), s.mostDevices())
 	return err
 }
 
-// SetGroup implements channel.Groups.
+// SetGroup implements store.Groups.
 func (s *Store) SetGroup(ctx context.Context, key, group string, last int64) error {
 	_, err := s.runGroup(ctx, setGroupScript, "set", key, group, formatPosition(last))
 	return err
 }
 
-// DestroyGroup implements channel.Groups.
+// DestroyGroup implements store.Groups.
 func (s *Store) DestroyGroup(ctx context.Context, key, group string) (bool, error) {
 	n, err := s.runCount(ctx, destroyGroupScript, "destroy", key, group)
 	return n > 0, err
 }
 
-// GroupsOf implements channel.Groups.
+// GroupsOf implements store.Groups.
 func (s *Store) GroupsOf(ctx context.Context, key string) ([]message.Group, error) {
 	values, err := s.runGroup(ctx, groupsOfScript, "list", key, "")
 	if err != nil {

@@ -62,7 +62,7 @@ func (s *Store) askAll(ctx context.Context) error {
 	return cmp.Or(err, s.findLonely())
 }
 
-// Healthy implements channel.Health.
+// Healthy implements store.Health.
 func (s *Store) Healthy() error {
 	if s.closed.Load() {
 		return errClosed

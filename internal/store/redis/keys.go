@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 // The COUNT of a SCAN is the number of requested keys, clamped to this range.
@@ -49,7 +49,7 @@ func parsePlace(s string) (p place, err error) {
 	return p, nil
 }
 
-// Keys implements channel.Store by running SCAN on one server after the other. As with SCAN, a key
+// Keys implements store.Store by running SCAN on one server after the other. As with SCAN, a key
 // that exists throughout is returned at least once, unless the servers change.
 //
 // A page may be empty before the end, or have somewhat more than limit keys, because it is the
@@ -65,12 +65,12 @@ func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (key
 	}
 	servers, err := s.masters(ctx)
 	if err != nil {
-		return nil, "", fmt.Errorf("%w: list keys: %w", channel.ErrUnavailable, err)
+		return nil, "", fmt.Errorf("%w: list keys: %w", store.ErrUnavailable, err)
 	}
 	count := min(max(limit, leastScanned), mostScanned)
 	for range scanCalls {
 		if keys, p, err = s.scan(ctx, servers, p, prefix, count); err != nil {
-			return nil, "", fmt.Errorf("%w: list keys: %w", channel.ErrUnavailable, err)
+			return nil, "", fmt.Errorf("%w: list keys: %w", store.ErrUnavailable, err)
 		}
 		if len(keys) > 0 || p == (place{}) {
 			break
@@ -80,7 +80,7 @@ func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (key
 	return keys, p.String(), nil
 }
 
-// CountKeys implements channel.Store by listing all keys. A key that SCAN returns twice is counted
+// CountKeys implements store.Store by listing all keys. A key that SCAN returns twice is counted
 // twice.
 func (s *Store) CountKeys(ctx context.Context) (n int, err error) {
 	for cursor := ""; ; {

@@ -8,9 +8,9 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/parallel"
+	"gopush/internal/store"
 )
 
 // batchKeys is the most keys that one operation deletes or delivers from in one round trip.
@@ -18,9 +18,9 @@ const batchKeys = 512
 
 var excerptScript = newReader("excerpt")
 
-var _ channel.BatchReader = (*Store)(nil)
+var _ store.MessageBatcher = (*Store)(nil)
 
-// RangeBatch implements channel.BatchReader. Redis applies the limits, so large messages that do
+// RangeBatch implements store.MessageBatcher. Redis applies the limits, so large messages that do
 // not fit are not sent over the network.
 func (s *Store) RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error) {
 	calls, now := make([]scriptCall, len(queries)), strconv.FormatInt(s.nowMS(), 10)
@@ -61,7 +61,7 @@ func parseExcerpt(key string, reply rueidis.RedisMessage) (e message.Excerpt, er
 // errDeliveryTooLarge means that readgroup.lua delivered nothing because of its byte limit.
 var errDeliveryTooLarge = errors.New("the messages exceed the limit")
 
-// ReadGroupBatch implements channel.BatchReader. The Redis client pipelines the concurrent calls.
+// ReadGroupBatch implements store.MessageBatcher. The Redis client pipelines the concurrent calls.
 func (s *Store) ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult {
 	results := make([]message.GroupResult, len(reads))
 	parallel.Each(len(reads), batchKeys, func(i int) error {

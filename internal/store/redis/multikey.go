@@ -8,7 +8,7 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 // runMultiKey runs a script that takes several keys and replies with an array of one value for
@@ -51,9 +51,9 @@ func appendKeyReplies(replies []reply, call *scriptCall, r reply, n int) []reply
 		values, _ = r.Value.ToArray() // any other type of reply has no values
 	}
 	if r.Err == nil && len(values) != n {
-		outcome := channel.ErrUnknown
+		outcome := store.ErrUnknown
 		if call.reads {
-			outcome = channel.ErrUnavailable
+			outcome = store.ErrUnavailable
 		}
 		r.Err = fmt.Errorf("%w: a script replied for %d of %d keys", outcome, len(values), n)
 	}

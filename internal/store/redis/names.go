@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // Each name contains a letter for its kind. kinds lists those of a key's data in the order of KEYS
@@ -45,7 +45,7 @@ func (s *Store) keyOf(kind byte, name string) (key string, ok bool) {
 
 // idemName returns the name for e's idempotency key: a prefix such as "gopush:i{user 7}", followed
 // by 22 characters of its hash. The name expires by itself.
-func (s *Store) idemName(e *channel.Entry) string {
+func (s *Store) idemName(e *store.Entry) string {
 	id := e.IdemName()
 	return s.name(idemKind, e.Key) + base64.RawURLEncoding.EncodeToString(id[:])
 }

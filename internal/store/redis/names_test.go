@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
@@ -74,7 +74,7 @@ func mustRepeat(t *testing.T, s *redis.Store, key string) {
 			e := entry(key, info.Last+message.MidStep, info.Last)
 			e.IdemKey = []byte(idemKey)
 			err = appendTo(s, e)
-			if duplicate := errors.As(err, new(*channel.Duplicate)); duplicate != (again == 1) || err != nil && !duplicate {
+			if duplicate := errors.As(err, new(*store.DuplicateError)); duplicate != (again == 1) || err != nil && !duplicate {
 				t.Errorf("Append %d to %q, time %d: %v", i, key, again, err)
 			}
 		}

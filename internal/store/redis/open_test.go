@@ -11,9 +11,9 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
@@ -50,8 +50,8 @@ func send(t *testing.T, c rueidis.Client, words ...string) string {
 }
 
 // entry returns an entry for key that is kept for an hour.
-func entry(key string, mid, prev int64) channel.Entry {
-	return channel.Entry{Message: message.Message{Key: key, Mid: mid, Prev: prev, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}}
+func entry(key string, mid, prev int64) store.Entry {
+	return store.Entry{Message: message.Message{Key: key, Mid: mid, Prev: prev, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}}
 }
 
 // mustAppend appends the first message of key.
@@ -63,10 +63,10 @@ func mustAppend(t *testing.T, s *redis.Store, key string) {
 }
 
 // appendTo appends e with the default timeout of a push.
-func appendTo(s *redis.Store, e channel.Entry) error {
+func appendTo(s *redis.Store, e store.Entry) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	return s.Append(ctx, []channel.Entry{e})[0]
+	return s.Append(ctx, []store.Entry{e})[0]
 }
 
 func TestOpenRefuses(t *testing.T) {
@@ -187,7 +187,7 @@ func TestForgets(t *testing.T) {
 	e := entry("long", message.MidAt(time.Now()), 0)
 	e.Expires = time.Now().Add(100 * day)
 	early := entry("long", e.Mid+message.MidStep, e.Mid)
-	for i, err := range s.Append(t.Context(), []channel.Entry{e, early}) {
+	for i, err := range s.Append(t.Context(), []store.Entry{e, early}) {
 		if err != nil {
 			t.Fatalf("Append %d: %v", i, err)
 		}
@@ -210,7 +210,7 @@ func TestForgetsOwners(t *testing.T) {
 	const day = 24 * time.Hour
 	own := func(epoch int64, least, most time.Duration) {
 		t.Helper()
-		if _, err := s.Own(t.Context(), "k", channel.Owner{Name: "a", Epoch: epoch}); err != nil {
+		if _, err := s.Own(t.Context(), "k", store.Owner{Name: "a", Epoch: epoch}); err != nil {
 			t.Fatalf("Own: %v", err)
 		}
 		ms, err := c.Do(t.Context(), c.B().Pttl().Key("gopush:o{k}").Build()).AsInt64()
@@ -252,7 +252,7 @@ func TestNames(t *testing.T) {
 	if _, err := s.SetLimitIn(t.Context(), e.Number, "n", 1); err != nil {
 		t.Errorf("SetLimitIn: %v", err)
 	}
-	if _, err := s.Own(t.Context(), "k", channel.Owner{Name: "n", Epoch: e.Number}); err != nil {
+	if _, err := s.Own(t.Context(), "k", store.Owner{Name: "n", Epoch: e.Number}); err != nil {
 		t.Errorf("Own: %v", err)
 	}
 	mustAppend(t, s, "k")

@@ -12,6 +12,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
@@ -48,18 +49,18 @@ type node struct {
 	subscriber subscriber
 }
 
-func startNode(t *testing.T, name string, store channel.Store) *node {
+func startNode(t *testing.T, name string, s store.Store) *node {
 	t.Helper()
-	return startNodeThat(t, true, name, store)
+	return startNodeThat(t, true, name, s)
 }
 
 // startNodeThat starts a node that owns all keys, or relays them.
-func startNodeThat(t *testing.T, owns bool, name string, store channel.Store) *node {
+func startNodeThat(t *testing.T, owns bool, name string, s store.Store) *node {
 	t.Helper()
 	n := new(node)
 	n.owns.Store(owns)
 	hub, err := channel.Open(t.Context(), channel.Config{
-		Store: store, Node: name, Owns: func(string) bool { return n.owns.Load() },
+		Store: s, Node: name, Owns: func(string) bool { return n.owns.Load() },
 	})
 	if err != nil {
 		t.Fatal(err)

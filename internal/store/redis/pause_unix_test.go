@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
@@ -29,18 +29,18 @@ func TestStandsStill(t *testing.T) {
 	for i := range 3 {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		start := time.Now()
-		err := s.Append(ctx, []channel.Entry{entry("k", mid, int64(i))})[0]
-		if took := time.Since(start); took > 400*time.Millisecond || !errors.Is(err, channel.ErrUnknown) && !errors.Is(err, channel.ErrUnavailable) {
+		err := s.Append(ctx, []store.Entry{entry("k", mid, int64(i))})[0]
+		if took := time.Since(start); took > 400*time.Millisecond || !errors.Is(err, store.ErrUnknown) && !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("Append with a deadline of 200 ms = %v after %v", err, took)
 		}
-		if _, err := s.Info(ctx, "k"); !errors.Is(err, channel.ErrUnavailable) {
+		if _, err := s.Info(ctx, "k"); !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("Info = %v, want ErrUnavailable", err)
 		}
 		cancel()
 	}
 	eventually(t, "the store says that Redis is away", func() bool { return s.Healthy() != nil })
 	start := time.Now()
-	if err := appendTo(s, entry("k", mid, 0)); !errors.Is(err, channel.ErrUnavailable) || time.Since(start) > 100*time.Millisecond {
+	if err := appendTo(s, entry("k", mid, 0)); !errors.Is(err, store.ErrUnavailable) || time.Since(start) > 100*time.Millisecond {
 		t.Errorf("Append to a Redis that is known to be away = %v after %v, want ErrUnavailable at once", err, time.Since(start))
 	}
 	server.Resume()
@@ -83,7 +83,7 @@ func TestServerOfClusterStandsStill(t *testing.T) {
 		err := s.Healthy()
 		return err != nil && strings.Contains(err.Error(), cluster.Masters[1].Addr)
 	})
-	entries := make([]channel.Entry, 0, len(keys))
+	entries := make([]store.Entry, 0, len(keys))
 	for _, key := range keys {
 		info, err := s.Info(t.Context(), key)
 		if err == nil {
@@ -96,7 +96,7 @@ func TestServerOfClusterStandsStill(t *testing.T) {
 	defer cancel()
 	start, failed, last := time.Now(), 0, error(nil)
 	for _, err := range s.Append(ctx, entries) {
-		if err != nil && !errors.Is(err, channel.ErrUnavailable) {
+		if err != nil && !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("Append = %v, want ErrUnavailable", err)
 		}
 		if err != nil {

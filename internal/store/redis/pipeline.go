@@ -6,41 +6,41 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
-// InfoBatch implements channel.Batches.
-func (s *Store) InfoBatch(ctx context.Context, keys []string) []channel.Result[channel.Info] {
+// InfoBatch implements store.RecordBatcher.
+func (s *Store) InfoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
 	calls, times := make([]scriptCall, len(keys)), s.times()
 	for i, key := range keys {
 		calls[i] = scriptCall{infoScript, s.names(key), times}
 	}
-	results := make([]channel.Result[channel.Info], len(keys))
+	results := make([]store.Result[store.Info], len(keys))
 	for i, reply := range s.runBatch(ctx, calls) {
 		results[i] = parseResult(reply, parseInfo, "info of", keys[i])
 	}
 	return results
 }
 
-// OwnBatch implements channel.Batches.
-func (s *Store) OwnBatch(ctx context.Context, claims []channel.Claim) []channel.Result[channel.Info] {
+// OwnBatch implements store.RecordBatcher.
+func (s *Store) OwnBatch(ctx context.Context, claims []store.Claim) []store.Result[store.Info] {
 	calls, times := make([]scriptCall, len(claims)), s.times()
 	for i, c := range claims {
 		calls[i] = scriptCall{ownScript, s.names(c.Key), []string{times[0], times[1], formatOwner(&c.Owner)}}
 	}
-	results := make([]channel.Result[channel.Info], len(claims))
+	results := make([]store.Result[store.Info], len(claims))
 	for i, reply := range s.runBatch(ctx, calls) {
 		results[i] = parseResult(reply, parseOwned, "own", claims[i].Key)
 	}
 	return results
 }
 
-// A reply is the outcome of one script call. Its error wraps channel.ErrUnavailable or
-// channel.ErrUnknown.
-type reply = channel.Result[rueidis.RedisMessage]
+// A reply is the outcome of one script call. Its error wraps store.ErrUnavailable or
+// store.ErrUnknown.
+type reply = store.Result[rueidis.RedisMessage]
 
 // parseResult parses a reply. An error names the action and the key.
-func parseResult[T any](r reply, parse func(rueidis.RedisMessage) (T, error), action, key string) (result channel.Result[T]) {
+func parseResult[T any](r reply, parse func(rueidis.RedisMessage) (T, error), action, key string) (result store.Result[T]) {
 	if result.Err = r.Err; r.Err == nil {
 		result.Value, result.Err = parse(r.Value)
 	}
@@ -68,7 +68,7 @@ func (s *Store) runBatch(ctx context.Context, calls []scriptCall) []reply {
 	for i, result := range s.send(ctx, ready) {
 		value, err := result.ToMessage()
 		if err != nil && reads {
-			err = fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
+			err = fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 		}
 		replies[indexes[i]] = reply{Value: value, Err: s.failed(err)}
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // Numbers of entries to request in one XRANGE: initially, and at most.
@@ -19,7 +19,7 @@ const (
 	mostPage  = 512
 )
 
-// Range implements channel.Store. It reads in pages, whose length it adapts to the size of the
+// Range implements store.Store. It reads in pages, whose length it adapts to the size of the
 // messages so far, so that little is transferred beyond maxBytes. The read is not atomic: a message
 // that is removed during it may be missing between two others.
 func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
@@ -27,8 +27,8 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	return r.all(ctx)
 }
 
-// RangeFirm implements channel.Firm. It returns only messages that Config.WaitReplicas replicas
-// have.
+// RangeFirm implements store.DurableReader. It returns only messages that Config.WaitReplicas
+// replicas have.
 func (s *Store) RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
 	r := reading{s: s, key: key, from: max(from, 0), to: math.MaxInt64, maxBytes: maxBytes, firm: s.cfg.WaitReplicas > 0}
 	return r.all(ctx)
@@ -134,24 +134,24 @@ func (r *reading) command(b rueidis.Builder, stream string) rueidis.Completed {
 	return b.Xrange().Key(stream).Start(formatID(r.from)).End(formatID(r.to)).Count(int64(r.page)).Build()
 }
 
-// Info implements channel.Store.
-func (s *Store) Info(ctx context.Context, key string) (channel.Info, error) {
+// Info implements store.Store.
+func (s *Store) Info(ctx context.Context, key string) (store.Info, error) {
 	r := s.InfoBatch(ctx, []string{key})[0]
 	return r.Value, r.Err
 }
 
 // parseInfo parses the reply of info.lua.
-func parseInfo(reply rueidis.RedisMessage) (info channel.Info, err error) {
+func parseInfo(reply rueidis.RedisMessage) (info store.Info, err error) {
 	values, err := reply.AsIntSlice()
 	switch {
 	case err != nil:
 		return info, err
 	case len(values) == 1:
-		return channel.Info{Since: values[0]}, nil
+		return store.Info{Since: values[0]}, nil
 	case len(values) != 6:
 		return info, fmt.Errorf("info.lua replied %d values", len(values))
 	}
-	return channel.Info{
+	return store.Info{
 		Last: values[0], Added: values[1], Since: values[2], Exists: values[3] == 1, Length: int(values[4]), First: values[5],
 	}, nil
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
 	"gopush/internal/store"
 )
 
@@ -50,14 +49,14 @@ type Config struct {
 	MaxDevicesPerKey int
 
 	// IdempotencyWindow is how long idempotency keys are remembered. The default is
-	// channel.IdempotencyWindow.
+	// store.DefaultIdempotencyWindow.
 	IdempotencyWindow time.Duration
 
 	Now func() time.Time // default: time.Now
 	Log *slog.Logger     // default: no logging
 }
 
-// Store implements channel.Store and all its optional interfaces.
+// Store implements store.Store and all its optional interfaces.
 type Store struct {
 	cfg    Config
 	client rueidis.Client
@@ -85,7 +84,7 @@ type Store struct {
 	evictions, policies reminder // used by Open, and then only by watch
 }
 
-var errClosed = fmt.Errorf("%w: the store is closed", channel.ErrUnavailable)
+var errClosed = fmt.Errorf("%w: the store is closed", store.ErrUnavailable)
 
 // Open connects to Redis. If Redis refuses writes at the moment, the store can still be read, and
 // CheckWrites returns the reason. The caller may retry Open unless the error is ErrIncompatible.
@@ -109,7 +108,7 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, client: client, conns: conns, stop: stop, presence: presence{id: rand.Text()}}
 	s.maxStored.Store(int64(cfg.MaxStoredPerKey))
 	s.maxDevices.Store(int64(cfg.MaxDevicesPerKey))
-	s.SetIdempotencyWindow(cmp.Or(cfg.IdempotencyWindow, channel.IdempotencyWindow))
+	s.SetIdempotencyWindow(cmp.Or(cfg.IdempotencyWindow, store.DefaultIdempotencyWindow))
 	if err := s.check(ctx); err != nil {
 		stop()
 		client.Close()
@@ -135,7 +134,7 @@ func (s *Store) SetMaxDevicesPerKey(n int) { s.maxDevices.Store(int64(n)) }
 // SetIdempotencyWindow changes Config.IdempotencyWindow for later appends.
 func (s *Store) SetIdempotencyWindow(d time.Duration) { s.window.Store(d.Milliseconds()) }
 
-// Close implements channel.Store. The data stays in Redis.
+// Close implements store.Store. The data stays in Redis.
 func (s *Store) Close() error {
 	s.stop()
 	s.leave()

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/store/redis"
 	"gopush/internal/store/storetest"
@@ -71,7 +71,7 @@ func TestAppendInParts(t *testing.T) {
 		key    string
 		refuse int // index of the entry that has a wrong Prev
 	}{{"none", n}, {"in the first part", 100}, {"the last of a part", 255}, {"the first of a part", 256}, {"the last", n - 1}} {
-		var entries []channel.Entry
+		var entries []store.Entry
 		last := int64(0)
 		for i := range n {
 			e := entry(test.key, message.NextMid(time.Now(), last), last)
@@ -82,7 +82,7 @@ func TestAppendInParts(t *testing.T) {
 			entries = append(entries, e)
 		}
 		for i, err := range s.Append(t.Context(), entries) {
-			if i < test.refuse && err != nil || i >= test.refuse && !errors.Is(err, channel.ErrOrder) {
+			if i < test.refuse && err != nil || i >= test.refuse && !errors.Is(err, store.ErrOrder) {
 				t.Fatalf("refused %s: entry %d: %v", test.key, i, err)
 			}
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// Delete implements channel.Store.
+// Delete implements store.Store.
 func (s *Store) Delete(ctx context.Context, key string, mids ...int64) (int, error) {
 	ids := make([]string, 0, len(mids))
 	for _, mid := range mids {
@@ -26,7 +26,7 @@ func (s *Store) Delete(ctx context.Context, key string, mids ...int64) (int, err
 
 var deleteKeyScript = newRemover("record", "remove", "deletekey")
 
-// DeleteKeys implements channel.Store. It takes one round trip for each batchKeys keys, and starts
+// DeleteKeys implements store.Store. It takes one round trip for each batchKeys keys, and starts
 // no further batch after an error.
 func (s *Store) DeleteKeys(ctx context.Context, keys []string) (existed int, err error) {
 	for batch := range slices.Chunk(keys, batchKeys) {
@@ -45,7 +45,7 @@ func (s *Store) DeleteKeys(ctx context.Context, keys []string) (existed int, err
 	return existed, nil
 }
 
-// Trim implements channel.Store.
+// Trim implements store.Store.
 func (s *Store) Trim(ctx context.Context, key string, keep int, minMid int64) (int, error) {
 	return s.remove(ctx, "trim", trimScript, key, strconv.Itoa(keep), formatID(minMid))
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// AwaitReplicas implements channel.Replicated.
+// AwaitReplicas implements store.Replicated.
 func (s *Store) AwaitReplicas(ctx context.Context, key string) error {
 	if s.cfg.WaitReplicas == 0 {
 		return nil

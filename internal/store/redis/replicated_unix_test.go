@@ -11,6 +11,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
@@ -48,13 +49,13 @@ func TestResumeOfAnUnknownKeyDeliversOnlyReplicatedMessages(t *testing.T) {
 	eventually(t, "the master has a message that the replica lacks", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
-		s.Append(ctx, []channel.Entry{entry("k", message.MidAt(time.Now().Add(time.Hour)), 0)})
+		s.Append(ctx, []store.Entry{entry("k", message.MidAt(time.Now().Add(time.Hour)), 0)})
 		info, _ := s.Info(t.Context(), "k")
 		return info.Length == 1
 	})
 	for name, resume := range resumes {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
-		if page, err := resume(ctx, "k", 0, true); !errors.Is(err, channel.ErrUnavailable) {
+		if page, err := resume(ctx, "k", 0, true); !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("%s returned %d messages and %v, want ErrUnavailable", name, len(page.Messages), err)
 		}
 		cancel()

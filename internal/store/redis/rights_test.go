@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
@@ -82,7 +82,7 @@ func use(t *testing.T, s *redis.Store) {
 	if err != nil {
 		t.Fatalf("BeginEpoch: %v", err)
 	}
-	if _, err := s.Own(t.Context(), "k", channel.Owner{Name: "n", Epoch: e.Number}); err != nil {
+	if _, err := s.Own(t.Context(), "k", store.Owner{Name: "n", Epoch: e.Number}); err != nil {
 		t.Errorf("Own: %v", err)
 	}
 	for _, key := range []string{"a", "b", "c", "d"} {

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// PutToken implements channel.Tokens.
+// PutToken implements store.Tokens.
 func (s *Store) PutToken(ctx context.Context, key string, hash [32]byte, lifetime time.Duration, expires time.Time) error {
 	_, err := s.run(ctx, putTokenScript, []string{s.name(tokenKind, key)},
 		strconv.FormatInt(s.nowMS(), 10), string(hash[:]), strconv.FormatInt(int64(lifetime), 10), formatTime(expires))
@@ -21,7 +21,7 @@ func (s *Store) PutToken(ctx context.Context, key string, hash [32]byte, lifetim
 	return nil
 }
 
-// RenewToken implements channel.Tokens.
+// RenewToken implements store.Tokens.
 func (s *Store) RenewToken(ctx context.Context, key string, hash [32]byte, now time.Time) (bool, error) {
 	reply, err := s.run(ctx, renewTokenScript, []string{s.name(tokenKind, key)},
 		strconv.FormatInt(s.nowMS(), 10), string(hash[:]), formatTime(now))
@@ -31,7 +31,7 @@ func (s *Store) RenewToken(ctx context.Context, key string, hash [32]byte, now t
 	return reply.AsBool()
 }
 
-// Token implements channel.Tokens.
+// Token implements store.Tokens.
 func (s *Store) Token(ctx context.Context, key string, hash [32]byte) (lifetime time.Duration, expires time.Time, found bool, err error) {
 	reply, err := s.read(ctx, s.name(tokenKind, key), func(b rueidis.Builder, name string) rueidis.Completed {
 		return b.Hget().Key(name).Field(string(hash[:])).Build()
@@ -62,7 +62,7 @@ func parseToken(reply rueidis.RedisMessage) (lifetime time.Duration, expires tim
 	return time.Duration(ns), time.UnixMilli(ms), err
 }
 
-// HasTokens implements channel.Tokens.
+// HasTokens implements store.Tokens.
 func (s *Store) HasTokens(ctx context.Context, key string) (bool, error) {
 	reply, err := s.read(ctx, s.name(tokenKind, key), func(b rueidis.Builder, name string) rueidis.Completed { return b.Exists().Key(name).Build() })
 	if err != nil {
@@ -71,7 +71,7 @@ func (s *Store) HasTokens(ctx context.Context, key string) (bool, error) {
 	return reply.AsBool()
 }
 
-// DeleteTokens implements channel.Tokens.
+// DeleteTokens implements store.Tokens.
 func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (int, error) {
 	name := s.name(tokenKind, key)
 	if err := s.readyFor(ctx, name); err != nil {

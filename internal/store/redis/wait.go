@@ -9,8 +9,8 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
 	"gopush/internal/parallel"
+	"gopush/internal/store"
 )
 
 const (
@@ -215,7 +215,7 @@ func (s *Store) readKept(ctx context.Context, name string, read rueidis.Complete
 	}
 	reply, err := s.doKept(ctx, name, read)[0].ToMessage()
 	if err != nil {
-		err = fmt.Errorf("%w: %w", channel.ErrUnavailable, err)
+		err = fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 	}
 	return reply, err
 }

@@ -12,9 +12,9 @@ import (
 
 	"github.com/redis/rueidis"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis/redisserver"
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 )
 
@@ -43,7 +43,7 @@ func TestWritesToManySlotsShareOneWait(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var keys []string
-	var entries []channel.Entry
+	var entries []store.Entry
 	for i := range 300 {
 		keys = append(keys, fmt.Sprint("k", i))
 		entries = append(entries, entry(keys[i], message.MidAt(time.Now()), 0))

@@ -10,8 +10,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // RunAgreement applies the same random operations to the keys and groups of two stores, and checks
@@ -56,10 +56,10 @@ type agreement struct {
 // such a key.
 func (x *agreement) begin(rt *rapid.T) {
 	ctx, last := context.Background(), int64(0)
-	var entries []channel.Entry
+	var entries []store.Entry
 	for range 5 {
 		x.mid += message.MidStep
-		entries = append(entries, channel.Entry{Message: message.Message{Key: "k", Mid: x.mid, Prev: last, Expires: message.Never, Payload: []byte("0123456789")}})
+		entries = append(entries, store.Entry{Message: message.Message{Key: "k", Mid: x.mid, Prev: last, Expires: message.Never, Payload: []byte("0123456789")}})
 		last = x.mid
 	}
 	x.same(rt, "Append", func(s Store) (any, error) { return nil, errors.Join(s.Append(ctx, entries)...) })
@@ -120,7 +120,7 @@ func (x *agreement) append(rt *rapid.T) {
 	case 1:
 		trim.MinMid = x.drawMid(rt)
 	}
-	var entries []channel.Entry
+	var entries []store.Entry
 	info, err := x.stores[0].Info(context.Background(), key)
 	if err != nil {
 		rt.Fatalf("Info: %v", err)
@@ -128,7 +128,7 @@ func (x *agreement) append(rt *rapid.T) {
 	for range rapid.IntRange(1, 4).Draw(rt, "entries") {
 		x.mid += message.MidStep
 		m := message.Message{Key: key, Mid: x.mid, Prev: info.Last, Expires: message.Never, Payload: []byte("0123456789")}
-		entries = append(entries, channel.Entry{Message: m, Trim: trim})
+		entries = append(entries, store.Entry{Message: m, Trim: trim})
 		info.Last = x.mid
 	}
 	x.same(rt, "Append", func(s Store) (any, error) {

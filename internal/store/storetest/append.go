@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 func appendChains(t *testing.T, open Open) {
@@ -38,12 +38,12 @@ func appendOrder(t *testing.T, open Open) {
 		{"mid is the last", 3, 3},
 		{"mid below the last", 2, 3},
 	} {
-		if err := f.s.Append(f.ctx, []channel.Entry{f.entry("k", c.n, c.prev, time.Hour)})[0]; !errors.Is(err, channel.ErrOrder) {
+		if err := f.s.Append(f.ctx, []store.Entry{f.entry("k", c.n, c.prev, time.Hour)})[0]; !errors.Is(err, store.ErrOrder) {
 			t.Errorf("%s: Append = %v, want ErrOrder", c.name, err)
 		}
 	}
-	got := f.s.Append(f.ctx, []channel.Entry{f.entry("new", 4, 3, time.Hour)})
-	f.wantErrors(got, channel.ErrOrder)
+	got := f.s.Append(f.ctx, []store.Entry{f.entry("new", 4, 3, time.Hour)})
+	f.wantErrors(got, store.ErrOrder)
 	f.wantMids("after refused appends Range", f.all("k"), 0, 1, 2, 3)
 	if keys := f.keys(10); len(keys) != 1 {
 		t.Errorf("Keys = %q, want only k: a refused append leaves no record", keys)
@@ -52,34 +52,34 @@ func appendOrder(t *testing.T, open Open) {
 
 func appendManyKeys(t *testing.T, open Open) {
 	f := start(t, open, 0)
-	var entries []channel.Entry
+	var entries []store.Entry
 	for i := range 100 {
 		entries = append(entries, f.entry(fmt.Sprint("k", i), i, -1, time.Hour))
 	}
 	f.mustAppend(entries...)
 	for _, e := range entries {
-		f.wantSame("Range of "+e.Key, f.all(e.Key), []channel.Entry{e})
+		f.wantSame("Range of "+e.Key, f.all(e.Key), []store.Entry{e})
 	}
 }
 
 func appendOneBadKey(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.mustAppend(f.entry("b", 0, -1, time.Hour))
-	got := f.s.Append(f.ctx, []channel.Entry{
+	got := f.s.Append(f.ctx, []store.Entry{
 		f.entry("a", 1, -1, time.Hour),
 		f.entry("b", 1, -1, time.Hour), // must follow 0
 		f.entry("c", 1, -1, time.Hour),
 		f.entry("b", 2, 1, time.Hour), // follows the one that failed
 		f.entry("a", 2, 1, time.Hour),
 	})
-	f.wantErrors(got, nil, channel.ErrOrder, nil, channel.ErrOrder, nil)
+	f.wantErrors(got, nil, store.ErrOrder, nil, store.ErrOrder, nil)
 	f.wantMids("Range of a", f.all("a"), 1, 2)
 	f.wantMids("Range of b", f.all("b"), 0)
 	f.wantMids("Range of c", f.all("c"), 1)
 
 	// Another writer has stored a message with the same ID as the refused entry.
-	got = f.s.Append(f.ctx, []channel.Entry{f.entry("b", 0, -1, time.Hour), f.entry("b", 1, 0, time.Hour)})
-	f.wantErrors(got, channel.ErrOrder, channel.ErrOrder)
+	got = f.s.Append(f.ctx, []store.Entry{f.entry("b", 0, -1, time.Hour), f.entry("b", 1, 0, time.Hour)})
+	f.wantErrors(got, store.ErrOrder, store.ErrOrder)
 	f.wantMids("Range of b", f.all("b"), 0)
 }
 
@@ -106,7 +106,7 @@ func appendTooLate(t *testing.T, open Open) {
 	ctx, cancel := context.WithCancel(f.ctx)
 	cancel()
 	got := f.s.Append(ctx, f.chain("k", 0, 1, time.Hour))
-	f.wantErrors(got, channel.ErrUnavailable, channel.ErrUnavailable)
+	f.wantErrors(got, store.ErrUnavailable, store.ErrUnavailable)
 	f.mustAppend(f.chain("k", 0, 1, time.Hour)...)
 	if got := f.s.Append(f.ctx, nil); len(got) != 0 {
 		t.Errorf("Append of nothing = %v", got)
@@ -120,7 +120,7 @@ func appendConcurrently(t *testing.T, open Open) {
 	for w := range writers {
 		wg.Go(func() {
 			for _, e := range f.chain(fmt.Sprint("k", w), 0, each-1, time.Hour) {
-				if err := f.s.Append(f.ctx, []channel.Entry{e})[0]; err != nil {
+				if err := f.s.Append(f.ctx, []store.Entry{e})[0]; err != nil {
 					t.Errorf("Append to %s: %v", e.Key, err)
 				}
 				if got, err := f.s.Range(f.ctx, e.Key, e.Mid, e.Mid, false, 0, 0); err != nil || len(got) != 1 {
@@ -144,10 +144,10 @@ func appendRace(t *testing.T, open Open) {
 	for w := range writers {
 		wg.Go(func() {
 			for _, e := range f.chain("k", 0, length-1, time.Hour) {
-				switch err := f.s.Append(f.ctx, []channel.Entry{e})[0]; {
+				switch err := f.s.Append(f.ctx, []store.Entry{e})[0]; {
 				case err == nil:
 					won[w]++
-				case !errors.Is(err, channel.ErrOrder):
+				case !errors.Is(err, store.ErrOrder):
 					t.Errorf("Append = %v, want nil or ErrOrder", err)
 				}
 			}

@@ -6,24 +6,24 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
-// startBacklogs is like start, but skips the test if the store does not implement Backlogs.
+// startBacklogs is like start, but skips the test if the store has no BacklogBatch.
 func startBacklogs(t *testing.T, open Open) *fixture {
 	t.Helper()
 	f := start(t, open, 0)
-	if _, ok := f.s.(channel.Backlogs); !ok {
+	if _, ok := f.s.(store.BacklogBatcher); !ok {
 		t.Skip("the store does not read backlogs")
 	}
 	return f
 }
 
 // backlog reads a backlog, and checks that it agrees with Info.
-func (f *fixture) backlog(key string, after int64, limit, maxBytes int) channel.Backlog {
+func (f *fixture) backlog(key string, after int64, limit, maxBytes int) store.Backlog {
 	f.t.Helper()
-	query := channel.BacklogQuery{Key: key, After: after, Limit: limit, MaxBytes: maxBytes}
-	result := f.s.(channel.Backlogs).BacklogBatch(f.ctx, []channel.BacklogQuery{query})[0]
+	query := store.BacklogQuery{Key: key, After: after, Limit: limit, MaxBytes: maxBytes}
+	result := f.s.(store.BacklogBatcher).BacklogBatch(f.ctx, []store.BacklogQuery{query})[0]
 	b, err := result.Value, result.Err
 	if info := f.info(key); err != nil || b.Last != info.Last || b.Since != info.Since {
 		f.t.Fatalf("Backlog(%q, %d) = %+v, %v, want Last and Since of %+v", key, after, b, err, info)
@@ -70,20 +70,20 @@ func backlogLimits(t *testing.T, open Open) {
 
 func backlogManyKeys(t *testing.T, open Open) {
 	f := startBacklogs(t, open)
-	var queries []channel.BacklogQuery
-	var want [][]channel.Entry
+	var queries []store.BacklogQuery
+	var want [][]store.Entry
 	for i := range 100 {
 		key := fmt.Sprint("k", i)
 		entries := f.chain(key, 0, 1+i%3, time.Hour)
 		f.mustAppend(entries...)
 		queries = append(queries,
-			channel.BacklogQuery{Key: key, Limit: 10, MaxBytes: 1000},
-			channel.BacklogQuery{Key: key, Limit: 1, MaxBytes: 1000},
-			channel.BacklogQuery{Key: key, After: mid(0), Limit: 10, MaxBytes: 1000},
-			channel.BacklogQuery{Key: "unknown " + key, Limit: 10, MaxBytes: 1000})
+			store.BacklogQuery{Key: key, Limit: 10, MaxBytes: 1000},
+			store.BacklogQuery{Key: key, Limit: 1, MaxBytes: 1000},
+			store.BacklogQuery{Key: key, After: mid(0), Limit: 10, MaxBytes: 1000},
+			store.BacklogQuery{Key: "unknown " + key, Limit: 10, MaxBytes: 1000})
 		want = append(want, entries, nil, entries[1:], nil)
 	}
-	results := f.s.(channel.Backlogs).BacklogBatch(f.ctx, queries)
+	results := f.s.(store.BacklogBatcher).BacklogBatch(f.ctx, queries)
 	for i, q := range queries {
 		b, err := results[i].Value, results[i].Err
 		if err != nil || b.TooLong != (q.Limit == 1) || b.Last != f.info(q.Key).Last {

@@ -6,11 +6,11 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
-// RunBatchReader tests the contract of channel.BatchReader, which the stores must implement.
+// RunBatchReader tests the contract of store.MessageBatcher, which the stores must implement.
 func RunBatchReader(t *testing.T, open Open) {
 	for name, test := range map[string]func(*testing.T, Open){
 		"ranges":           rangeBatch,
@@ -53,7 +53,7 @@ func rangeBatch(t *testing.T, open Open) {
 	for _, test := range tests {
 		queries = append(queries, test.query)
 	}
-	excerpts, err := f.s.(channel.BatchReader).RangeBatch(f.ctx, queries)
+	excerpts, err := f.s.(store.MessageBatcher).RangeBatch(f.ctx, queries)
 	f.wantError("RangeBatch", err, nil)
 	for i, test := range tests {
 		what := fmt.Sprintf("RangeBatch(%+v)", test.query)
@@ -71,7 +71,7 @@ func rangeBatchSkipsExpired(t *testing.T, open Open) {
 	f.mustAppend(f.entry("k", 21, 20, time.Hour))
 	f.clock.step(time.Minute)
 	query := message.RangeQuery{Key: "k", To: math.MaxInt64, Limit: 100, MaxBytes: batchBytes(3)}
-	excerpts, err := f.s.(channel.BatchReader).RangeBatch(f.ctx, []message.RangeQuery{query})
+	excerpts, err := f.s.(store.MessageBatcher).RangeBatch(f.ctx, []message.RangeQuery{query})
 	f.wantError("RangeBatch", err, nil)
 	f.wantMids("RangeBatch", excerpts[0].Messages, 0, 21)
 }
@@ -79,7 +79,7 @@ func rangeBatchSkipsExpired(t *testing.T, open Open) {
 func readGroupBatch(t *testing.T, open Open) {
 	f := withGroup(t, open)
 	read := func(count, maxBytes int) message.GroupResult {
-		results := f.s.(channel.BatchReader).ReadGroupBatch(f.ctx, []message.GroupRead{
+		results := f.s.(store.MessageBatcher).ReadGroupBatch(f.ctx, []message.GroupRead{
 			{Key: "unknown", Group: "g", Consumer: "c", MaxBytes: maxBytes},
 			{Key: "k", Group: "g", Consumer: "c", Count: count, MaxBytes: maxBytes},
 		})

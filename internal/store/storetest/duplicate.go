@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 func duplicateTests() map[string]func(*testing.T, Open) {
@@ -33,7 +33,7 @@ func duplicateTests() map[string]func(*testing.T, Open) {
 }
 
 // idem returns an entry with an idempotency key.
-func (f *fixture) idem(idemKey, key string, n, prev int) channel.Entry {
+func (f *fixture) idem(idemKey, key string, n, prev int) store.Entry {
 	e := f.entry(key, n, prev, time.Hour)
 	e.IdemKey = []byte(idemKey)
 	return e
@@ -41,17 +41,17 @@ func (f *fixture) idem(idemKey, key string, n, prev int) channel.Entry {
 
 // wantResults appends entries and checks each result: "" means stored, "order" means ErrOrder, and
 // a number means a duplicate of that message.
-func (f *fixture) wantResults(entries []channel.Entry, want ...string) {
+func (f *fixture) wantResults(entries []store.Entry, want ...string) {
 	f.t.Helper()
 	var got []string
 	for _, err := range f.s.Append(f.ctx, entries) {
-		var d *channel.Duplicate
+		var d *store.DuplicateError
 		switch {
 		case err == nil:
 			got = append(got, "")
 		case errors.As(err, &d):
 			got = append(got, fmt.Sprint((d.Mid-mid(0))/message.MidStep))
-		case errors.Is(err, channel.ErrOrder):
+		case errors.Is(err, store.ErrOrder):
 			got = append(got, "order")
 		default:
 			got = append(got, err.Error())
@@ -64,12 +64,12 @@ func (f *fixture) wantResults(entries []channel.Entry, want ...string) {
 
 func duplicateIsTheFirst(t *testing.T, open Open) {
 	f := start(t, open, 0)
-	f.wantResults([]channel.Entry{f.idem("a", "k", 0, -1)}, "")
-	f.wantResults([]channel.Entry{f.idem("a", "k", 1, 0)}, "0")
-	f.wantResults([]channel.Entry{f.idem("b", "k", 2, 0)}, "")
-	f.wantResults([]channel.Entry{f.entry("k", 3, 2, time.Hour)}, "")
-	f.wantResults([]channel.Entry{f.idem("a", "k", 4, 3)}, "0")
-	f.wantResults([]channel.Entry{f.idem("b", "k", 4, 3)}, "2")
+	f.wantResults([]store.Entry{f.idem("a", "k", 0, -1)}, "")
+	f.wantResults([]store.Entry{f.idem("a", "k", 1, 0)}, "0")
+	f.wantResults([]store.Entry{f.idem("b", "k", 2, 0)}, "")
+	f.wantResults([]store.Entry{f.entry("k", 3, 2, time.Hour)}, "")
+	f.wantResults([]store.Entry{f.idem("a", "k", 4, 3)}, "0")
+	f.wantResults([]store.Entry{f.idem("b", "k", 4, 3)}, "2")
 	f.wantMids("with duplicates Range", f.all("k"), 0, 2, 3)
 	if got := f.info("k"); got.Last != mid(3) || got.Added != 3 || got.Length != 3 {
 		t.Errorf("with duplicates Info = %+v, want three messages, the last one %d", got, mid(3))
@@ -78,7 +78,7 @@ func duplicateIsTheFirst(t *testing.T, open Open) {
 
 func duplicateInOneCall(t *testing.T, open Open) {
 	f := start(t, open, 0)
-	f.wantResults([]channel.Entry{
+	f.wantResults([]store.Entry{
 		f.idem("a", "k", 0, -1),
 		f.idem("a", "l", 0, -1),
 		f.idem("a", "k", 1, 0), // duplicate of the first entry of this call
@@ -87,17 +87,17 @@ func duplicateInOneCall(t *testing.T, open Open) {
 		f.idem("b", "k", 3, 2), // no duplicate, because the previous entry was not stored
 		f.idem("a", "k", 4, 3),
 	}, "", "", "0", "order", "", "order", "0")
-	f.wantResults([]channel.Entry{f.idem("b", "k", 5, 0), f.idem("b", "k", 6, 5)}, "", "5")
+	f.wantResults([]store.Entry{f.idem("b", "k", 5, 0), f.idem("b", "k", 6, 5)}, "", "5")
 	f.wantMids("Range of k", f.all("k"), 0, 5)
 	f.wantMids("Range of l", f.all("l"), 0, 1)
 }
 
 func duplicateWhateverItsPrev(t *testing.T, open Open) {
 	f := start(t, open, 0)
-	f.wantResults([]channel.Entry{f.idem("a", "k", 0, -1), f.idem("b", "k", 1, 0)}, "", "")
-	f.wantResults([]channel.Entry{f.idem("a", "k", 2, -1)}, "0")
-	f.wantResults([]channel.Entry{f.idem("b", "k", 0, -1)}, "1")
-	f.wantResults([]channel.Entry{f.idem("c", "k", 2, 0), f.idem("a", "k", 3, 2), f.entry("k", 4, 1, time.Hour)}, "order", "0", "order")
+	f.wantResults([]store.Entry{f.idem("a", "k", 0, -1), f.idem("b", "k", 1, 0)}, "", "")
+	f.wantResults([]store.Entry{f.idem("a", "k", 2, -1)}, "0")
+	f.wantResults([]store.Entry{f.idem("b", "k", 0, -1)}, "1")
+	f.wantResults([]store.Entry{f.idem("c", "k", 2, 0), f.idem("a", "k", 3, 2), f.entry("k", 4, 1, time.Hour)}, "order", "0", "order")
 	f.wantMids("Range", f.all("k"), 0, 1)
 }
 
@@ -106,7 +106,7 @@ func duplicateOfAnotherKey(t *testing.T, open Open) {
 	keys := []string{"k", "kk", "}k", "k}a", "a", "ka"}
 	for range 2 {
 		for i, key := range keys {
-			e := []channel.Entry{f.idem("a", key, 0, -1)}
+			e := []store.Entry{f.idem("a", key, 0, -1)}
 			if i%2 == 1 {
 				e[0].IdemKey = []byte("}a")
 			}
@@ -122,37 +122,37 @@ func duplicateOfAnotherKey(t *testing.T, open Open) {
 func duplicateAfterTheWindow(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.s.SetIdempotencyWindow(time.Hour)
-	f.wantResults([]channel.Entry{f.idem("a", "k", 0, -1)}, "")
+	f.wantResults([]store.Entry{f.idem("a", "k", 0, -1)}, "")
 	f.clock.step(30 * time.Minute)
-	f.wantResults([]channel.Entry{f.idem("b", "k", 1, 0)}, "")
+	f.wantResults([]store.Entry{f.idem("b", "k", 1, 0)}, "")
 	f.clock.step(30*time.Minute - time.Second)
-	f.wantResults([]channel.Entry{f.idem("a", "k", 2, 1)}, "0") // this does not extend the window
+	f.wantResults([]store.Entry{f.idem("a", "k", 2, 1)}, "0") // this does not extend the window
 	f.clock.step(time.Second)
-	f.wantResults([]channel.Entry{f.idem("a", "k", 2, 1)}, "")
-	f.wantResults([]channel.Entry{f.idem("b", "k", 3, 2)}, "1")
-	f.wantResults([]channel.Entry{f.idem("a", "k", 3, 2)}, "2") // message 2 is the original now
+	f.wantResults([]store.Entry{f.idem("a", "k", 2, 1)}, "")
+	f.wantResults([]store.Entry{f.idem("b", "k", 3, 2)}, "1")
+	f.wantResults([]store.Entry{f.idem("a", "k", 3, 2)}, "2") // message 2 is the original now
 }
 
 func duplicateWindowChanged(t *testing.T, open Open) {
 	f := start(t, open, 0)
-	f.wantResults([]channel.Entry{f.idem("day", "k", 0, -1)}, "")
+	f.wantResults([]store.Entry{f.idem("day", "k", 0, -1)}, "")
 	f.s.SetIdempotencyWindow(48 * time.Hour)
-	f.wantResults([]channel.Entry{f.idem("two days", "k", 1, 0)}, "")
+	f.wantResults([]store.Entry{f.idem("two days", "k", 1, 0)}, "")
 	f.clock.step(24*time.Hour - time.Second)
-	f.wantResults([]channel.Entry{f.idem("day", "k", 2, 1)}, "0")
+	f.wantResults([]store.Entry{f.idem("day", "k", 2, 1)}, "0")
 	f.clock.step(time.Second)
-	f.wantResults([]channel.Entry{f.idem("two days", "k", 2, 1)}, "1")
+	f.wantResults([]store.Entry{f.idem("two days", "k", 2, 1)}, "1")
 	// Each idempotency key keeps the window with which it was stored.
-	f.wantResults([]channel.Entry{f.idem("day", "k", 2, 1)}, "")
+	f.wantResults([]store.Entry{f.idem("day", "k", 2, 1)}, "")
 	f.s.SetIdempotencyWindow(time.Minute)
 	f.clock.step(24 * time.Hour)
-	f.wantResults([]channel.Entry{f.idem("day", "k", 3, 2)}, "2")
-	f.wantResults([]channel.Entry{f.idem("two days", "k", 3, 2)}, "")
+	f.wantResults([]store.Entry{f.idem("day", "k", 3, 2)}, "2")
+	f.wantResults([]store.Entry{f.idem("two days", "k", 3, 2)}, "")
 }
 
 func duplicateOfWhatIsGone(t *testing.T, open Open) {
 	f := start(t, open, 3)
-	f.wantResults([]channel.Entry{f.idem("trimmed", "k", 0, -1), f.idem("deleted", "k", 1, 0), f.idem("capped", "k", 2, 1)}, "", "", "")
+	f.wantResults([]store.Entry{f.idem("trimmed", "k", 0, -1), f.idem("deleted", "k", 1, 0), f.idem("capped", "k", 2, 1)}, "", "", "")
 	n, err := f.s.Trim(f.ctx, "k", 2, 0)
 	f.wantCount("Trim", n, err, 1)
 	n, err = f.s.Delete(f.ctx, "k", mid(1))
@@ -161,11 +161,11 @@ func duplicateOfWhatIsGone(t *testing.T, open Open) {
 	short.Expires = f.clock.Now().Add(time.Second)
 	never := f.idem("never kept", "k", 4, 3)
 	never.Trim.Keep = -1
-	f.wantResults([]channel.Entry{short, never}, "", "")
+	f.wantResults([]store.Entry{short, never}, "", "")
 	f.clock.step(time.Minute)
 	f.mustAppend(f.chain("k", 5, 10, time.Hour)...)
 	for i, idemKey := range []string{"trimmed", "deleted", "capped", "expired", "never kept"} {
-		f.wantResults([]channel.Entry{f.idem(idemKey, "k", 11, 10)}, fmt.Sprint(i))
+		f.wantResults([]store.Entry{f.idem(idemKey, "k", 11, 10)}, fmt.Sprint(i))
 	}
 	f.wantMids("Range", f.all("k"), 8, 9, 10)
 }
@@ -173,37 +173,37 @@ func duplicateOfWhatIsGone(t *testing.T, open Open) {
 // duplicateOfADeletedKey checks that retrying a successful push does not restore a deleted key.
 func duplicateOfADeletedKey(t *testing.T, open Open) {
 	f := start(t, open, 0)
-	f.wantResults([]channel.Entry{f.idem("a", "k", 0, -1), f.idem("b", "k", 1, 0)}, "", "")
+	f.wantResults([]store.Entry{f.idem("a", "k", 0, -1), f.idem("b", "k", 1, 0)}, "", "")
 	n, err := f.s.Delete(f.ctx, "k")
 	f.wantCount("Delete", n, err, 2)
-	f.wantResults([]channel.Entry{f.idem("a", "k", 2, 1), f.idem("b", "k", 3, 2)}, "0", "1")
+	f.wantResults([]store.Entry{f.idem("a", "k", 2, 1), f.idem("b", "k", 3, 2)}, "0", "1")
 	f.wantExists("k", false)
-	f.wantResults([]channel.Entry{f.idem("c", "k", 2, 1)}, "")
-	f.wantResults([]channel.Entry{f.idem("b", "k", 3, 2)}, "1")
+	f.wantResults([]store.Entry{f.idem("c", "k", 2, 1)}, "")
+	f.wantResults([]store.Entry{f.idem("b", "k", 3, 2)}, "1")
 }
 
 // duplicateOfWhatWasRefused checks that the idempotency key of a refused entry is not remembered.
 func duplicateOfWhatWasRefused(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.mustAppend(f.entry("k", 0, -1, time.Hour))
-	f.wantResults([]channel.Entry{f.idem("a", "k", 1, -1)}, "order")
-	f.wantResults([]channel.Entry{f.idem("a", "k", 1, 0)}, "")
-	f.wantResults([]channel.Entry{f.idem("a", "k", 2, 1)}, "1")
+	f.wantResults([]store.Entry{f.idem("a", "k", 1, -1)}, "order")
+	f.wantResults([]store.Entry{f.idem("a", "k", 1, 0)}, "")
+	f.wantResults([]store.Entry{f.idem("a", "k", 2, 1)}, "1")
 }
 
 func duplicateTrimsNothing(t *testing.T, open Open) {
 	f := start(t, open, 0)
-	f.wantResults([]channel.Entry{f.idem("a", "k", 0, -1), f.idem("b", "k", 1, 0)}, "", "")
+	f.wantResults([]store.Entry{f.idem("a", "k", 0, -1), f.idem("b", "k", 1, 0)}, "", "")
 	e := f.idem("a", "k", 2, 1)
 	e.Trim.Keep = 1
-	f.wantResults([]channel.Entry{e}, "0")
+	f.wantResults([]store.Entry{e}, "0")
 	f.wantMids("Range", f.all("k"), 0, 1)
 }
 
 func duplicateMany(t *testing.T, open Open) {
 	f := start(t, open, 10)
 	const n = 3000
-	var entries []channel.Entry
+	var entries []store.Entry
 	for i := range n {
 		key := fmt.Sprint("k", i%7)
 		entries = append(entries, f.idem(fmt.Sprint("idem ", i), key, i, i-7))
@@ -211,8 +211,8 @@ func duplicateMany(t *testing.T, open Open) {
 	f.mustAppend(entries...)
 	f.clock.step(time.Hour)
 	for i := 0; i < n; i += 100 {
-		f.wantResults([]channel.Entry{f.idem(fmt.Sprint("idem ", i), fmt.Sprint("k", i%7), n+7, n)}, fmt.Sprint(i))
-		f.wantResults([]channel.Entry{f.idem(fmt.Sprint("idem ", i), fmt.Sprint("k", (i+1)%7), n+7, n)}, "order")
+		f.wantResults([]store.Entry{f.idem(fmt.Sprint("idem ", i), fmt.Sprint("k", i%7), n+7, n)}, fmt.Sprint(i))
+		f.wantResults([]store.Entry{f.idem(fmt.Sprint("idem ", i), fmt.Sprint("k", (i+1)%7), n+7, n)}, "order")
 	}
 }
 
@@ -221,10 +221,10 @@ func duplicateAnyBytes(t *testing.T, open Open) {
 	long := slices.Repeat([]byte{0xff}, message.MaxIdemKeyBytes)
 	idemKeys := []string{"\x00", "\x00\x00", "{", "}", "\r\n", "ž", string(long), string(long[1:])}
 	for i, idemKey := range idemKeys {
-		f.wantResults([]channel.Entry{f.idem(idemKey, "k", i, i-1)}, "")
+		f.wantResults([]store.Entry{f.idem(idemKey, "k", i, i-1)}, "")
 	}
 	for i, idemKey := range idemKeys {
-		f.wantResults([]channel.Entry{f.idem(idemKey, "k", 20, 7)}, fmt.Sprint(i))
+		f.wantResults([]store.Entry{f.idem(idemKey, "k", 20, 7)}, fmt.Sprint(i))
 	}
 }
 
@@ -279,13 +279,13 @@ func (f *fixture) appendAnyhow(idemKey string, writer int64) (appended, error) {
 		e := f.idem(idemKey, "k", 0, -1)
 		e.Prev = info.Last
 		e.Mid = max(info.Last, mid(0)) + (writer+1)*message.MidStep
-		var d *channel.Duplicate
-		switch err := f.s.Append(f.ctx, []channel.Entry{e})[0]; {
+		var d *store.DuplicateError
+		switch err := f.s.Append(f.ctx, []store.Entry{e})[0]; {
 		case err == nil:
 			return appended{mid: e.Mid, stored: true}, nil
 		case errors.As(err, &d):
 			return appended{mid: d.Mid}, nil
-		case !errors.Is(err, channel.ErrOrder):
+		case !errors.Is(err, store.ErrOrder):
 			return appended{}, err
 		}
 	}
@@ -297,12 +297,12 @@ func duplicateOverDays(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	const steps, window = 40, 6 // one step is four hours
 	for i := range steps {
-		f.wantResults([]channel.Entry{f.idem(fmt.Sprint(i), "k", i, i-1)}, "")
+		f.wantResults([]store.Entry{f.idem(fmt.Sprint(i), "k", i, i-1)}, "")
 		for back := 1; back < window && back <= i; back++ {
-			f.wantResults([]channel.Entry{f.idem(fmt.Sprint(i-back), "k", 1000, i)}, fmt.Sprint(i-back))
+			f.wantResults([]store.Entry{f.idem(fmt.Sprint(i-back), "k", 1000, i)}, fmt.Sprint(i-back))
 		}
 		if i >= window {
-			f.wantResults([]channel.Entry{f.idem(fmt.Sprint(i-window), "k", 1000, 0)}, "order")
+			f.wantResults([]store.Entry{f.idem(fmt.Sprint(i-window), "k", 1000, 0)}, "order")
 		}
 		f.clock.step(4 * time.Hour)
 	}
@@ -313,7 +313,7 @@ func duplicateOverDays(t *testing.T, open Open) {
 func duplicateOfMany(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	const n = 1500
-	var entries []channel.Entry
+	var entries []store.Entry
 	var want []string
 	for i := range n {
 		entries = append(entries, f.idem(fmt.Sprint(i), "k", i, i-1))

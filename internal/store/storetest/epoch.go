@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 func epochTests() map[string]func(*testing.T, Open) {
-	tests := map[string]func(*testing.T, *fixture, channel.Epochs){
+	tests := map[string]func(*testing.T, *fixture, store.Epochs){
 		"epoch/number and floor":               epochFloor,
 		"epoch/limits only in the one that is": epochLimits,
 		"epoch/that was lost":                  epochLost,
@@ -36,7 +36,7 @@ func epochTests() map[string]func(*testing.T, Open) {
 	for name, test := range tests {
 		all[name] = func(t *testing.T, open Open) {
 			f := start(t, open, 0)
-			e, ok := f.s.(channel.Epochs)
+			e, ok := f.s.(store.Epochs)
 			if !ok {
 				t.Skip("nodes do not share this store")
 			}
@@ -46,14 +46,14 @@ func epochTests() map[string]func(*testing.T, Open) {
 	return all
 }
 
-func (f *fixture) wantEpoch(what string, got channel.Epoch, err error, number, floor int64) {
+func (f *fixture) wantEpoch(what string, got store.Epoch, err error, number, floor int64) {
 	f.t.Helper()
-	if want := (channel.Epoch{Number: number, Floor: floor}); err != nil || got != want {
+	if want := (store.Epoch{Number: number, Floor: floor}); err != nil || got != want {
 		f.t.Fatalf("%s = %+v, %v, want %+v", what, got, err, want)
 	}
 }
 
-func epochFloor(_ *testing.T, f *fixture, s channel.Epochs) {
+func epochFloor(_ *testing.T, f *fixture, s store.Epochs) {
 	e, err := s.SetLimitIn(f.ctx, 0, "a", mid(1))
 	f.wantEpoch("SetLimitIn before there is an epoch", e, err, 0, 0)
 	e, err = s.BeginEpoch(f.ctx, 0)
@@ -71,7 +71,7 @@ func epochFloor(_ *testing.T, f *fixture, s channel.Epochs) {
 	f.wantLimit(mid(5))
 }
 
-func epochLimits(t *testing.T, f *fixture, s channel.Epochs) {
+func epochLimits(t *testing.T, f *fixture, s store.Epochs) {
 	for range 3 {
 		if _, err := s.BeginEpoch(f.ctx, 0); err != nil {
 			t.Fatalf("BeginEpoch: %v", err)
@@ -97,7 +97,7 @@ func epochLimits(t *testing.T, f *fixture, s channel.Epochs) {
 
 // epochLost checks that a store begins a new epoch when a node reports one that the store has lost,
 // because the owners may be lost, too. The new floor is not below that node's limit.
-func epochLost(t *testing.T, f *fixture, s channel.Epochs) {
+func epochLost(t *testing.T, f *fixture, s store.Epochs) {
 	if _, err := s.BeginEpoch(f.ctx, 3); err != nil {
 		t.Fatalf("BeginEpoch: %v", err)
 	}
@@ -117,7 +117,7 @@ func epochLost(t *testing.T, f *fixture, s channel.Epochs) {
 }
 
 // epochRace checks that no limit that was set in an epoch is above the floor of the next.
-func epochRace(t *testing.T, f *fixture, s channel.Epochs) {
+func epochRace(t *testing.T, f *fixture, s store.Epochs) {
 	const nodes, epochs = 8, 20
 	highest := make([][epochs + 2]int64, nodes) // highest limit that was set, by node and epoch
 	var wg sync.WaitGroup
@@ -177,7 +177,7 @@ func epochRace(t *testing.T, f *fixture, s channel.Epochs) {
 }
 
 // epochMany checks that concurrent calls of BeginEpoch begin different epochs.
-func epochMany(t *testing.T, f *fixture, s channel.Epochs) {
+func epochMany(t *testing.T, f *fixture, s store.Epochs) {
 	const nodes = 16
 	numbers := make([]int64, nodes)
 	var wg sync.WaitGroup
@@ -199,15 +199,15 @@ func epochMany(t *testing.T, f *fixture, s channel.Epochs) {
 	}
 }
 
-func epochClosed(t *testing.T, f *fixture, s channel.Epochs) {
+func epochClosed(t *testing.T, f *fixture, s store.Epochs) {
 	if err := f.s.Close(); err != nil {
 		t.Fatalf("Close: %v", err)
 	}
 	_, beginErr := s.BeginEpoch(f.ctx, 0)
 	_, limitErr := s.SetLimitIn(f.ctx, 0, "a", mid(1))
-	_, ownErr := s.Own(f.ctx, "k", channel.Owner{Name: "a", Epoch: 1})
+	_, ownErr := s.Own(f.ctx, "k", store.Owner{Name: "a", Epoch: 1})
 	for i, err := range []error{beginErr, limitErr, ownErr} {
-		if !errors.Is(err, channel.ErrUnavailable) {
+		if !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("call %d after Close = %v, want ErrUnavailable", i, err)
 		}
 	}
@@ -215,23 +215,23 @@ func epochClosed(t *testing.T, f *fixture, s channel.Epochs) {
 
 // own claims key for owner and checks the result. refused is the epoch of the expected *Owned, or 0
 // if the claim must succeed.
-func (f *fixture) own(s channel.Epochs, key, owner string, epoch, refused int64) channel.Info {
+func (f *fixture) own(s store.Epochs, key, owner string, epoch, refused int64) store.Info {
 	f.t.Helper()
-	info, err := s.Own(f.ctx, key, channel.Owner{Name: owner, Epoch: epoch})
+	info, err := s.Own(f.ctx, key, store.Owner{Name: owner, Epoch: epoch})
 	f.wantOwned(fmt.Sprintf("Own of %q by %s in %d", key, owner, epoch), err, refused)
 	return info
 }
 
-// wantOwned checks that err is a *channel.Owned with the given epoch, or nil if epoch is 0.
+// wantOwned checks that err is a *store.OwnedError with the given epoch, or nil if epoch is 0.
 func (f *fixture) wantOwned(what string, err error, epoch int64) {
 	f.t.Helper()
-	var owned *channel.Owned
-	if epoch == 0 && err != nil || epoch != 0 && (!errors.As(err, &owned) || owned.Epoch != epoch || !errors.Is(err, channel.ErrUnavailable)) {
+	var owned *store.OwnedError
+	if epoch == 0 && err != nil || epoch != 0 && (!errors.As(err, &owned) || owned.Epoch != epoch || !errors.Is(err, store.ErrUnavailable)) {
 		f.t.Fatalf("%s = %v, want it to be refused by the owner in epoch %d (0: not)", what, err, epoch)
 	}
 }
 
-func ownOne(_ *testing.T, f *fixture, s channel.Epochs) {
+func ownOne(_ *testing.T, f *fixture, s store.Epochs) {
 	f.own(s, "k", "a", 1, 0)
 	f.own(s, "k", "a", 1, 0)
 	f.own(s, "k", "b", 1, 1) // another process in the same epoch
@@ -252,16 +252,16 @@ func ownOne(_ *testing.T, f *fixture, s channel.Epochs) {
 
 // ownAnew checks that a claim in a later generation locks out the earlier appends of the same
 // process, for that key only.
-func ownAnew(_ *testing.T, f *fixture, s channel.Epochs) {
-	generation := func(n int64, entries ...channel.Entry) []channel.Entry {
+func ownAnew(_ *testing.T, f *fixture, s store.Epochs) {
+	generation := func(n int64, entries ...store.Entry) []store.Entry {
 		for i := range entries {
-			entries[i].Owner = &channel.Owner{Name: "a", Epoch: 3, Generation: n}
+			entries[i].Owner = &store.Owner{Name: "a", Epoch: 3, Generation: n}
 		}
 		return entries
 	}
 	own := func(key string, n, refused int64) {
 		f.t.Helper()
-		_, err := s.Own(f.ctx, key, channel.Owner{Name: "a", Epoch: 3, Generation: n})
+		_, err := s.Own(f.ctx, key, store.Owner{Name: "a", Epoch: 3, Generation: n})
 		f.wantOwned(fmt.Sprintf("Own of %q in generation %d", key, n), err, refused)
 	}
 	own("k", 0, 0)
@@ -283,7 +283,7 @@ func ownAnew(_ *testing.T, f *fixture, s channel.Epochs) {
 }
 
 // ownRace checks that exactly one of many concurrent claims in an epoch succeeds.
-func ownRace(t *testing.T, f *fixture, s channel.Epochs) {
+func ownRace(t *testing.T, f *fixture, s store.Epochs) {
 	const nodes = 8
 	for epoch := int64(1); epoch <= 20; epoch++ {
 		var wg sync.WaitGroup
@@ -291,12 +291,12 @@ func ownRace(t *testing.T, f *fixture, s channel.Epochs) {
 		var owners []int
 		for n := range nodes {
 			wg.Go(func() {
-				_, err := s.Own(f.ctx, "k", channel.Owner{Name: fmt.Sprint(n), Epoch: epoch})
+				_, err := s.Own(f.ctx, "k", store.Owner{Name: fmt.Sprint(n), Epoch: epoch})
 				if err == nil {
 					mu.Lock()
 					owners = append(owners, n)
 					mu.Unlock()
-				} else if !errors.As(err, new(*channel.Owned)) {
+				} else if !errors.As(err, new(*store.OwnedError)) {
 					t.Errorf("Own: %v", err)
 				}
 			})
@@ -308,7 +308,7 @@ func ownRace(t *testing.T, f *fixture, s channel.Epochs) {
 	}
 }
 
-func ownInfo(t *testing.T, f *fixture, s channel.Epochs) {
+func ownInfo(t *testing.T, f *fixture, s store.Epochs) {
 	want := f.info("k")
 	if got := f.own(s, "k", "a", 1, 0); got != want || got.Last != 0 || got.Since == 0 {
 		t.Errorf("Own of a key without a record = %+v, want %+v", got, want)
@@ -329,7 +329,7 @@ func ownInfo(t *testing.T, f *fixture, s channel.Epochs) {
 }
 
 // ownDeleted checks that appending to a key, trimming it and deleting it do not change its owner.
-func ownDeleted(t *testing.T, f *fixture, s channel.Epochs) {
+func ownDeleted(t *testing.T, f *fixture, s store.Epochs) {
 	f.own(s, "k", "a", 2, 0)
 	f.mustAppend(f.chain("k", 0, 2, time.Hour)...)
 	f.own(s, "k", "a", 1, 2)
@@ -347,16 +347,16 @@ func ownDeleted(t *testing.T, f *fixture, s channel.Epochs) {
 }
 
 // as sets the Owner of entries.
-func as(name string, epoch int64, entries ...channel.Entry) []channel.Entry {
+func as(name string, epoch int64, entries ...store.Entry) []store.Entry {
 	for i := range entries {
-		entries[i].Owner = &channel.Owner{Name: name, Epoch: epoch}
+		entries[i].Owner = &store.Owner{Name: name, Epoch: epoch}
 	}
 	return entries
 }
 
 // wantAppend appends entries and checks that all are stored or, if refused is not 0, that all fail
 // with an *Owned of that epoch.
-func (f *fixture) wantAppend(entries []channel.Entry, refused int64) {
+func (f *fixture) wantAppend(entries []store.Entry, refused int64) {
 	f.t.Helper()
 	for i, err := range f.s.Append(f.ctx, entries) {
 		e := &entries[i]
@@ -364,7 +364,7 @@ func (f *fixture) wantAppend(entries []channel.Entry, refused int64) {
 	}
 }
 
-func ownerAppends(_ *testing.T, f *fixture, s channel.Epochs) {
+func ownerAppends(_ *testing.T, f *fixture, s store.Epochs) {
 	f.wantAppend(as("a", 1, f.entry("k", 0, -1, time.Hour)), 0) // the key has no owner
 	f.own(s, "k", "b", 1, 0)                                    // so another process can claim it
 	f.wantAppend(as("a", 1, f.entry("k", 1, 0, time.Hour)), 1)
@@ -382,7 +382,7 @@ func ownerAppends(_ *testing.T, f *fixture, s channel.Epochs) {
 
 // ownerShutsOut checks that a key with another owner is refused entirely, and that the other keys
 // of the call are stored.
-func ownerShutsOut(t *testing.T, f *fixture, s channel.Epochs) {
+func ownerShutsOut(t *testing.T, f *fixture, s store.Epochs) {
 	f.own(s, "k", "b", 3, 0)
 	f.own(s, "m", "a", 2, 0)
 	entries := as("a", 2,
@@ -405,7 +405,7 @@ func ownerShutsOut(t *testing.T, f *fixture, s channel.Epochs) {
 }
 
 // ownerDuplicates checks that *Owned takes precedence over *Duplicate and ErrOrder.
-func ownerDuplicates(_ *testing.T, f *fixture, s channel.Epochs) {
+func ownerDuplicates(_ *testing.T, f *fixture, s store.Epochs) {
 	f.wantAppend(as("a", 1, f.idem("first", "k", 0, -1)), 0)
 	f.own(s, "k", "b", 2, 0)
 	f.wantAppend(as("a", 1, f.idem("first", "k", 1, 0), f.entry("k", 1, 0, time.Hour), f.idem("new", "k", 2, 1)), 2)
@@ -416,7 +416,7 @@ func ownerDuplicates(_ *testing.T, f *fixture, s channel.Epochs) {
 }
 
 // ownerLarge checks ownership for calls that are larger than a store's internal batches.
-func ownerLarge(t *testing.T, f *fixture, s channel.Epochs) {
+func ownerLarge(t *testing.T, f *fixture, s store.Epochs) {
 	const n = 700
 	entries := f.chain("k", 0, n-1, time.Hour)
 	for i := range entries {
@@ -448,7 +448,7 @@ func ownerLarge(t *testing.T, f *fixture, s channel.Epochs) {
 // enter begins epoch 3 and makes "a" the owner of the key "e", if the store has epochs.
 func (f *fixture) enter() {
 	f.t.Helper()
-	if s, ok := f.s.(channel.Epochs); ok {
+	if s, ok := f.s.(store.Epochs); ok {
 		e, err := s.BeginEpoch(f.ctx, 2)
 		f.wantEpoch("BeginEpoch", e, err, 3, mid(100))
 		f.own(s, "e", "a", 3, 0)
@@ -458,7 +458,7 @@ func (f *fixture) enter() {
 // wantEntered checks that the epoch and the claim of enter are still in effect.
 func (f *fixture) wantEntered() {
 	f.t.Helper()
-	if s, ok := f.s.(channel.Epochs); ok {
+	if s, ok := f.s.(store.Epochs); ok {
 		e, err := s.SetLimitIn(f.ctx, 2, "a", mid(200))
 		f.wantEpoch("SetLimitIn in an earlier epoch", e, err, 3, mid(100))
 		f.own(s, "e", "b", 3, 3)

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // exists checks that a key exists from its first message until it is deleted as a whole.
@@ -38,7 +38,7 @@ func exists(t *testing.T, open Open) {
 	f.wantCount("Trim of a key that does not exist", n, err, 0)
 	f.wantExists("k", false)
 
-	f.wantErrors(f.s.Append(f.ctx, []channel.Entry{f.entry("k", 3, -1, time.Hour)}), channel.ErrOrder)
+	f.wantErrors(f.s.Append(f.ctx, []store.Entry{f.entry("k", 3, -1, time.Hour)}), store.ErrOrder)
 	f.wantExists("k", false)
 	f.mustAppend(f.entry("k", 3, 2, time.Hour))
 	f.wantExists("k", true)
@@ -81,7 +81,7 @@ func trimWithAppend(t *testing.T, open Open) {
 			e.Trim = c.trim
 			f.mustAppend(e)
 			f.wantMids("after an append with a Trim Range", f.all("k"), c.want...)
-			want := channel.Info{Last: mid(5), Added: 6, Length: len(c.want), Since: f.info("k").Since, Exists: true}
+			want := store.Info{Last: mid(5), Added: 6, Length: len(c.want), Since: f.info("k").Since, Exists: true}
 			if len(c.want) > 0 {
 				want.First = mid(c.want[0])
 			}
@@ -113,6 +113,6 @@ func trimWithAppends(t *testing.T, open Open) {
 	f.wantMids("with a cap of 4 after the last two trimmed nothing Range", f.all("k"), 6, 7, 8, 9)
 	e := f.entry("k", 10, 8, time.Hour)
 	e.Trim.Keep = 1
-	f.wantErrors(f.s.Append(f.ctx, []channel.Entry{e}), channel.ErrOrder)
+	f.wantErrors(f.s.Append(f.ctx, []store.Entry{e}), store.ErrOrder)
 	f.wantMids("after a refused append Range", f.all("k"), 6, 7, 8, 9)
 }

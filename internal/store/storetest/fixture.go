@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // timeout is far longer than any operation takes.
@@ -51,18 +51,18 @@ func mid(n int) int64 { return message.MidAt(t0) + int64(n)*message.MidStep }
 
 // entry returns test message n for key, which expires after ttl. prev is the number of the previous
 // message, or negative if there is none.
-func (f *fixture) entry(key string, n, prev int, ttl time.Duration) channel.Entry {
+func (f *fixture) entry(key string, n, prev int, ttl time.Duration) store.Entry {
 	m := message.Message{Key: key, Mid: mid(n), Expires: f.clock.Now().Add(ttl), GID: n % 2, Form: message.Form(n / 2 % 2)}
 	m.Payload = fmt.Appendf(nil, "payload %d of %s", n, key)
 	if prev >= 0 {
 		m.Prev = mid(prev)
 	}
-	return channel.Entry{Message: m}
+	return store.Entry{Message: m}
 }
 
 // chain returns the entries of key with the numbers from through to, each following the one before.
-func (f *fixture) chain(key string, from, to int, ttl time.Duration) []channel.Entry {
-	var entries []channel.Entry
+func (f *fixture) chain(key string, from, to int, ttl time.Duration) []store.Entry {
+	var entries []store.Entry
 	for n := from; n <= to; n++ {
 		entries = append(entries, f.entry(key, n, n-1, ttl))
 	}
@@ -73,7 +73,7 @@ func (f *fixture) chain(key string, from, to int, ttl time.Duration) []channel.E
 }
 
 // mustAppend appends entries in one call.
-func (f *fixture) mustAppend(entries ...channel.Entry) {
+func (f *fixture) mustAppend(entries ...store.Entry) {
 	f.t.Helper()
 	for i, err := range f.s.Append(f.ctx, entries) {
 		if err != nil {
@@ -122,9 +122,9 @@ func numbers(messages []message.Message) string {
 }
 
 // wantSame checks that got equals the messages of entries, including their payloads.
-func (f *fixture) wantSame(what string, got []message.Message, entries []channel.Entry) {
+func (f *fixture) wantSame(what string, got []message.Message, entries []store.Entry) {
 	f.t.Helper()
-	if !slices.EqualFunc(got, entries, func(m message.Message, e channel.Entry) bool { return same(m, e.Message) }) {
+	if !slices.EqualFunc(got, entries, func(m message.Message, e store.Entry) bool { return same(m, e.Message) }) {
 		f.t.Fatalf("%s = %v, want the messages of %v", what, got, entries)
 	}
 }
@@ -134,7 +134,7 @@ func same(a, b message.Message) bool {
 		a.Expires.Equal(b.Expires) && string(a.Payload) == string(b.Payload)
 }
 
-func (f *fixture) info(key string) channel.Info {
+func (f *fixture) info(key string) store.Info {
 	f.t.Helper()
 	info, err := f.s.Info(f.ctx, key)
 	if err != nil {

@@ -11,7 +11,7 @@ import (
 	"gopush/internal/message"
 )
 
-// groupTests returns the tests for the contract of channel.Groups.
+// groupTests returns the tests for the contract of store.Groups.
 func groupTests() map[string]func(*testing.T, Open) {
 	return map[string]func(*testing.T, Open){
 		"groups/made, moved, destroyed": groupsMade,

@@ -9,8 +9,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // model is a minimal reference implementation of a store.
@@ -89,11 +89,11 @@ func (x *modelTest) living(key string) []message.Message {
 
 // append appends a few entries in one call, some of them with a wrong Prev.
 func (x *modelTest) append(rt *rapid.T) {
-	var entries []channel.Entry
+	var entries []store.Entry
 	var want []error
 	refused := map[string]bool{}
 	for range rapid.IntRange(1, 8).Draw(rt, "entries") {
-		e, k := channel.Entry{Message: message.Message{Key: drawKey(rt)}}, (*modelKey)(nil)
+		e, k := store.Entry{Message: message.Message{Key: drawKey(rt)}}, (*modelKey)(nil)
 		k = x.m.key(e.Key)
 		x.mid += message.MidStep
 		e.Mid, e.Prev = x.mid, k.last
@@ -105,7 +105,7 @@ func (x *modelTest) append(rt *rapid.T) {
 		}
 		if wrong || refused[e.Key] {
 			refused[e.Key] = true
-			entries, want = append(entries, e), append(want, channel.ErrOrder)
+			entries, want = append(entries, e), append(want, store.ErrOrder)
 			continue
 		}
 		k.last = e.Mid

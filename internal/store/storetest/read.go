@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 func rangeBounds(t *testing.T, open Open) {
@@ -93,7 +93,7 @@ func rangeOwned(t *testing.T, open Open) {
 	e := f.entry("k", 0, -1, time.Hour)
 	f.mustAppend(e)
 	clear(f.all("k")[0].Payload)
-	f.wantSame("after the caller wrote into what it got, Range", f.all("k"), []channel.Entry{e})
+	f.wantSame("after the caller wrote into what it got, Range", f.all("k"), []store.Entry{e})
 
 	many := f.chain("many", 0, 40, time.Hour) // enough to span several read buffers of a store
 	for i := range many {
@@ -134,7 +134,7 @@ func infoRecord(t *testing.T, open Open) {
 	if got.Since > mid(0) {
 		t.Errorf("Since = %d, want at most the first mid %d", got.Since, mid(0))
 	}
-	want := channel.Info{First: mid(2), Last: mid(4), Length: 3, Added: 5, Since: got.Since, Exists: true}
+	want := store.Info{First: mid(2), Last: mid(4), Length: 3, Added: 5, Since: got.Since, Exists: true}
 	if got != want {
 		t.Errorf("Info of 5 messages with a cap of 3 = %+v, want %+v", got, want)
 	}
@@ -145,7 +145,7 @@ func infoSince(t *testing.T, open Open) {
 	f := start(t, open, 0)
 	f.clock.step(time.Hour)
 	created := message.MidAt(t0)
-	if got := f.info("k"); got != (channel.Info{Since: created}) {
+	if got := f.info("k"); got != (store.Info{Since: created}) {
 		t.Errorf("Info of an unknown key = %+v, want the zero Info but Since %d, when the store was made", got, created)
 	}
 	f.clock.step(40 * 24 * time.Hour)
@@ -153,7 +153,7 @@ func infoSince(t *testing.T, open Open) {
 	if got := f.info("k").Since; got != horizon {
 		t.Errorf("Since of an unknown key 40 days later = %d, want %d, 30 days ago", got, horizon)
 	}
-	f.mustAppend(channel.Entry{Message: message.Message{Key: "k", Mid: message.MidAt(f.clock.Now()), Expires: message.Never}})
+	f.mustAppend(store.Entry{Message: message.Message{Key: "k", Mid: message.MidAt(f.clock.Now()), Expires: message.Never}})
 	f.clock.step(40 * 24 * time.Hour)
 	if got := f.info("k").Since; got != horizon {
 		t.Errorf("Since of a key with a record = %d, want it to stay at %d", got, horizon)

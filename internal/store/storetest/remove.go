@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 func deleteSome(t *testing.T, open Open) {
@@ -16,7 +16,7 @@ func deleteSome(t *testing.T, open Open) {
 	n, err := f.s.Delete(f.ctx, "k", mid(0), mid(2), mid(2)+1, mid(99), mid(5), mid(5))
 	f.wantCount("Delete of 3 that are there and 2 that are not", n, err, 3)
 	f.wantMids("after Delete Range", f.all("k"), 1, 3, 4)
-	want := channel.Info{First: mid(1), Last: mid(5), Length: 3, Added: 6, Since: f.info("k").Since, Exists: true}
+	want := store.Info{First: mid(1), Last: mid(5), Length: 3, Added: 6, Since: f.info("k").Since, Exists: true}
 	if got := f.info("k"); got != want {
 		t.Errorf("after Delete Info = %+v, want %+v", got, want)
 	}
@@ -36,7 +36,7 @@ func deleteAll(t *testing.T, open Open) {
 	n, err = f.s.Delete(f.ctx, "k")
 	f.wantCount("Delete of 5 living and an expired message", n, err, 5)
 	f.wantMids("after Delete Range", f.all("k"))
-	want := channel.Info{Last: mid(5), Added: 6, Since: f.info("k").Since}
+	want := store.Info{Last: mid(5), Added: 6, Since: f.info("k").Since}
 	if got := f.info("k"); got != want {
 		t.Errorf("after Delete Info = %+v, want %+v", got, want)
 	}

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 // RunReopen tests that a store keeps its data when it is closed and opened again.
@@ -57,14 +57,14 @@ func reopen(t *testing.T, open Open) {
 		if got := f.info("gone").Last; got != mid(0) {
 			t.Errorf("after reopening Last of a key whose messages were deleted = %d, want %d", got, mid(0))
 		}
-		if got, want := f.info("unknown"), (channel.Info{Since: message.MidAt(t0)}); got != want {
+		if got, want := f.info("unknown"), (store.Info{Since: message.MidAt(t0)}); got != want {
 			t.Errorf("after reopening Info of an unknown key = %+v, want %+v", got, want)
 		}
 		if got, want := f.keys(2), []string{"k", "short"}; !slices.Equal(got, want) {
 			t.Errorf("after reopening Keys = %q, want %q", got, want)
 		}
 		f.wantExists("gone", false)
-		f.wantResults([]channel.Entry{f.idem("b", "idem", 2, 1), f.idem("a", "idem", 3, 2)}, "1", "0")
+		f.wantResults([]store.Entry{f.idem("b", "idem", 2, 1), f.idem("a", "idem", 3, 2)}, "1", "0")
 		f.wantGroups("k", message.Group{Name: "g", Last: mid(5), Read: 6, Lag: 1, Consumers: 1, Pending: 2},
 			message.Group{Name: "h", Last: mid(6), Read: -1})
 		f.wantPending("g", pend(3, "c", 1), pend(5, "c", 1))
@@ -73,8 +73,8 @@ func reopen(t *testing.T, open Open) {
 		f.wantLimit(mid(100))
 		f.wantEntered()
 	}
-	got := f.s.Append(f.ctx, []channel.Entry{f.entry("k", 7, 5, time.Hour)})
-	f.wantErrors(got, channel.ErrOrder)
+	got := f.s.Append(f.ctx, []store.Entry{f.entry("k", 7, 5, time.Hour)})
+	f.wantErrors(got, store.ErrOrder)
 	f.mustAppend(f.entry("k", 7, 6, time.Hour))
 	f.wantMids("after reopening and an append Range", f.all("k"), 3, 4, 5, 6, 7)
 }

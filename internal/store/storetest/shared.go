@@ -6,17 +6,17 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 // anyPrev lets the store choose the Prev of e.
-func anyPrev(e channel.Entry) channel.Entry {
-	e.Prev = channel.AnyPrev
+func anyPrev(e store.Entry) store.Entry {
+	e.Prev = store.AnyPrev
 	return e
 }
 
 // appendAnyPrev checks that an entry with AnyPrev follows the key's last message, and only that.
-func appendAnyPrev(t *testing.T, f *fixture, s channel.Epochs) {
+func appendAnyPrev(t *testing.T, f *fixture, s store.Epochs) {
 	f.mustAppend(f.entry("old", 1, -1, time.Hour), f.entry("ahead", 9, -1, time.Hour), f.idem("once", "repeated", 1, -1))
 	f.own(s, "claimed", "b", 1, 0)
 	entries := as("a", 1,
@@ -34,19 +34,19 @@ func appendAnyPrev(t *testing.T, f *fixture, s channel.Epochs) {
 
 // batchesAgree checks that the batch operations, if the store has them, return the same results as
 // the operations for one key.
-func batchesAgree(t *testing.T, f *fixture, s channel.Epochs) {
-	batches, ok := s.(channel.Batches)
+func batchesAgree(t *testing.T, f *fixture, s store.Epochs) {
+	batches, ok := s.(store.RecordBatcher)
 	if !ok {
 		return
 	}
 	var keys []string
-	var claims []channel.Claim
+	var claims []store.Claim
 	for i := range 300 {
 		key := fmt.Sprint("key ", i%200) // some keys occur twice
 		if i < 100 {
 			f.mustAppend(f.entry(key, i, -1, time.Hour))
 		}
-		keys, claims = append(keys, key), append(claims, channel.Claim{Key: key, Owner: channel.Owner{Name: "a", Epoch: 1}})
+		keys, claims = append(keys, key), append(claims, store.Claim{Key: key, Owner: store.Owner{Name: "a", Epoch: 1}})
 	}
 	taken := []string{keys[7], keys[150]}
 	for _, key := range taken {
@@ -54,7 +54,7 @@ func batchesAgree(t *testing.T, f *fixture, s channel.Epochs) {
 	}
 	infos, owns := batches.InfoBatch(f.ctx, keys), batches.OwnBatch(f.ctx, claims)
 	for i, key := range keys {
-		want := channel.Result[channel.Info]{Value: f.info(key)}
+		want := store.Result[store.Info]{Value: f.info(key)}
 		if infos[i] != want {
 			t.Errorf("InfoBatch for %q = %+v, want %+v", key, infos[i], want)
 		}

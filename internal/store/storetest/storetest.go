@@ -13,22 +13,22 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
+	"gopush/internal/store"
 )
 
 // Store is the interface that a store must implement to be tested.
 type Store interface {
-	channel.Store
-	channel.Groups
-	channel.Tokens
-	channel.Limits
+	store.Store
+	store.Groups
+	store.Tokens
+	store.IDLimits
 	// SetMaxStoredPerKey changes Config.MaxStoredPerKey, with effect from a key's next append.
 	SetMaxStoredPerKey(n int)
 	// SetMaxDevicesPerKey limits the groups of a key and the consumers of a group; 0 means no
 	// limit.
 	SetMaxDevicesPerKey(n int)
 	// SetIdempotencyWindow sets the window for later appends. It is initially
-	// channel.IdempotencyWindow.
+	// store.DefaultIdempotencyWindow.
 	SetIdempotencyWindow(d time.Duration)
 }
 
@@ -46,8 +46,8 @@ type Config struct {
 // Open opens the store in cfg.Dir, or an empty store if there is none. The tests close it.
 type Open func(t *testing.T, cfg Config) Store
 
-// Run tests that the stores that open returns keep the contract of channel.Store,
-// channel.Groups, channel.Tokens and channel.Limits, and of channel.Epochs and channel.Backlogs
+// Run tests that the stores that open returns keep the contract of store.Store,
+// store.Groups, store.Tokens and store.IDLimits, and of store.Epochs and store.BacklogBatcher
 // where they have them.
 func Run(t *testing.T, open Open) {
 	tests := groupTests()

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 )
 
 func hash(n byte) [32]byte { return [32]byte{0: n, 31: n} }
@@ -164,7 +164,7 @@ func closed(t *testing.T, open Open) {
 	}
 	for name, call := range map[string]func(context.Context) error{
 		"Append": func(ctx context.Context) error {
-			return f.s.Append(ctx, []channel.Entry{f.entry("k", 1, 0, time.Hour)})[0]
+			return f.s.Append(ctx, []store.Entry{f.entry("k", 1, 0, time.Hour)})[0]
 		},
 		"Range":        func(ctx context.Context) error { _, err := f.s.Range(ctx, "k", 0, 1, false, 0, 0); return err },
 		"Info":         func(ctx context.Context) error { _, err := f.s.Info(ctx, "k"); return err },
@@ -189,7 +189,7 @@ func closed(t *testing.T, open Open) {
 		},
 		"ReadPending": func(ctx context.Context) error { _, err := f.s.ReadPending(ctx, "k", "g", "c", 0, 0, 0); return err },
 	} {
-		if err := call(f.ctx); !errors.Is(err, channel.ErrUnavailable) {
+		if err := call(f.ctx); !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("%s after Close = %v, want ErrUnavailable", name, err)
 		}
 	}
