@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // firstEntries returns the first entry of each of n keys.
@@ -21,10 +21,10 @@ func firstEntries(n int) (entries []store.Entry) {
 
 func TestAppendToManyKeysSharesScriptCalls(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	srv := server.StartRedis(t)
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	mustAppend(t, s, "loads the script")
-	c := raw(t, server.Addr)
+	c := raw(t, srv.Addr)
 	send(t, c, "CONFIG", "RESETSTAT")
 	if err := errors.Join(s.Append(t.Context(), firstEntries(640))...); err != nil {
 		t.Fatal(err)
@@ -38,9 +38,9 @@ func TestAppendToManyKeysSharesScriptCalls(t *testing.T) {
 
 func TestDamagedKeyDoesNotFailOtherKeysOfAnAppend(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
-	c := raw(t, server.Addr)
+	srv := server.StartRedis(t)
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
+	c := raw(t, srv.Addr)
 	send(t, c, "HSET", "gopush:r{key 1}", "wrong", "type")
 	send(t, c, "SET", "gopush:r{key 3}", "not a record")
 	for i, err := range s.Append(t.Context(), firstEntries(5)) {
@@ -54,13 +54,13 @@ func TestDamagedKeyDoesNotFailOtherKeysOfAnAppend(t *testing.T) {
 // Redis Cluster that hides its CLUSTER command behaves in the same way.
 func TestAppendWorksBehindAShardingProxy(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t, "--cluster-enabled", "yes", "--rename-command", "CLUSTER", "HIDDEN")
-	c := raw(t, server.Addr)
+	srv := server.StartRedis(t, "--cluster-enabled", "yes", "--rename-command", "CLUSTER", "HIDDEN")
+	c := raw(t, srv.Addr)
 	send(t, c, "HIDDEN", "ADDSLOTSRANGE", "0", "16383")
 	eventually(t, "the server takes its slots", func() bool {
 		return strings.Contains(send(t, c, "HIDDEN", "INFO"), "cluster_state:ok")
 	})
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	if err := errors.Join(s.Append(t.Context(), firstEntries(100))...); err != nil {
 		t.Error(err)
 	}

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // fillBacklogs stores one message in each of n keys, and returns the queries for them.
@@ -26,10 +26,10 @@ func fillBacklogs(t *testing.T, s *redis.Store, n int) (queries []store.BacklogQ
 
 func TestDamagedKeyDoesNotFailOtherBacklogs(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	srv := server.StartRedis(t)
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	queries := fillBacklogs(t, s, 5)
-	c := raw(t, server.Addr)
+	c := raw(t, srv.Addr)
 	send(t, c, "SET", "gopush:s{key 1}", "not a stream")
 	send(t, c, "SET", "gopush:r{key 3}", "not a record")
 	for i, r := range s.BacklogBatch(t.Context(), queries) {
@@ -43,13 +43,13 @@ func TestDamagedKeyDoesNotFailOtherBacklogs(t *testing.T) {
 // as one. A store that has only read so far detects that, too.
 func TestBacklogsWorkBehindAShardingProxy(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t, "--cluster-enabled", "yes", "--rename-command", "CLUSTER", "HIDDEN")
-	c := raw(t, server.Addr)
+	srv := server.StartRedis(t, "--cluster-enabled", "yes", "--rename-command", "CLUSTER", "HIDDEN")
+	c := raw(t, srv.Addr)
 	send(t, c, "HIDDEN", "ADDSLOTSRANGE", "0", "16383")
 	eventually(t, "the server takes its slots", func() bool {
 		return strings.Contains(send(t, c, "HIDDEN", "INFO"), "cluster_state:ok")
 	})
-	cfg := redis.Config{Addresses: []string{server.Addr}}
+	cfg := redis.Config{Addresses: []string{srv.Addr}}
 	queries := fillBacklogs(t, mustOpen(t, cfg), 40)
 	for i, r := range mustOpen(t, cfg).BacklogBatch(t.Context(), queries) {
 		if r.Err != nil || len(r.Value.Messages) != 1 || r.Value.Messages[0].Key != fmt.Sprint("key ", i) {

@@ -10,9 +10,9 @@ import (
 	"github.com/redis/rueidis"
 
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // BenchmarkAppend stores batches of 200-byte messages, each to a different key, in a Redis without
@@ -33,8 +33,8 @@ const benchKeys = 1024
 // benchAppend claims all keys for owner and appends to them. If owner is nil, ownership is not
 // checked.
 func benchAppend(b *testing.B, batch, most int, owner *store.Owner) {
-	server := redisserver.Start(b)
-	s, err := redis.Open(redis.Config{Addresses: []string{server.Addr}, MaxStoredPerKey: most})
+	srv := server.StartRedis(b)
+	s, err := redis.Open(redis.Config{Addresses: []string{srv.Addr}, MaxStoredPerKey: most})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func benchAppend(b *testing.B, batch, most int, owner *store.Owner) {
 		}
 	}
 	payload, entries := make([]byte, 200), make([]store.Entry, batch)
-	cpu, at := startCPU(b, server.Addr), 0
+	cpu, at := startCPU(b, srv.Addr), 0
 	for b.Loop() {
 		now := time.Now()
 		for i := range entries {
@@ -71,14 +71,14 @@ func benchAppend(b *testing.B, batch, most int, owner *store.Owner) {
 }
 
 func benchXADD(b *testing.B, batch, most int) {
-	server := redisserver.Start(b)
-	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{server.Addr}, DisableCache: true, AlwaysPipelining: true})
+	srv := server.StartRedis(b)
+	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{srv.Addr}, DisableCache: true, AlwaysPipelining: true})
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer c.Close()
 	payload := rueidis.BinaryString(make([]byte, 200))
-	cpu, at := startCPU(b, server.Addr), 0
+	cpu, at := startCPU(b, srv.Addr), 0
 	for b.Loop() {
 		commands := make(rueidis.Commands, batch)
 		for i := range commands {

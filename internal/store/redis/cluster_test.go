@@ -11,22 +11,22 @@ import (
 	"github.com/redis/rueidis"
 
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store/redis"
 	"gopush/internal/store/storetest"
+	"gopush/internal/testkit/server"
 )
 
 func TestStoreInCluster(t *testing.T) {
 	t.Parallel()
-	cluster := redisserver.StartCluster(t, false)
+	cluster := server.StartRedisCluster(t, false)
 	storetest.Run(t, opener(redis.Config{Addresses: cluster.Addrs()}))
 	storetest.RunReopen(t, opener(redis.Config{Addresses: cluster.Addrs()[:1]}))
 }
 
 func TestStoreWithReplica(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t)
-	redisserver.StartReplica(t, master)
+	master := server.StartRedis(t)
+	server.StartRedisReplica(t, master)
 	storetest.Run(t, opener(redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1}))
 }
 
@@ -34,7 +34,7 @@ func TestStoreWithReplica(t *testing.T) {
 // that appends continue afterwards.
 func TestClusterFailover(t *testing.T) {
 	t.Parallel()
-	cluster := redisserver.StartCluster(t, true)
+	cluster := server.StartRedisCluster(t, true)
 	s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: 1})
 	under(t, s, func(owners []*owner) {
 		goOn(t, owners)
@@ -55,7 +55,7 @@ func TestSlotMoves(t *testing.T) {
 	for _, replicas := range []int{0, 1} {
 		t.Run(fmt.Sprint("wait for replicas ", replicas), func(t *testing.T) {
 			t.Parallel()
-			cluster := redisserver.StartCluster(t, replicas > 0)
+			cluster := server.StartRedisCluster(t, replicas > 0)
 			s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: replicas})
 			const slot = 5000 // belongs to the first master
 			keys := keysOf(t, cluster.Addrs(), slot, 15)
@@ -92,7 +92,7 @@ func TestSlotMovesOn(t *testing.T) {
 	for _, replicas := range []int{0, 1} {
 		t.Run(fmt.Sprint("wait for replicas ", replicas), func(t *testing.T) {
 			t.Parallel()
-			cluster := redisserver.StartCluster(t, replicas > 0)
+			cluster := server.StartRedisCluster(t, replicas > 0)
 			s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: replicas})
 			const slot = 5000 // belongs to the first master
 			keys := keysOf(t, cluster.Addrs(), slot, 8)
@@ -132,9 +132,9 @@ func useAll(t *testing.T, s *redis.Store, key string) {
 // until the cluster has moved that key, and then continue.
 func TestSlotMovesWithoutMigrate(t *testing.T) {
 	t.Parallel()
-	cluster := redisserver.StartCluster(t, false)
-	for _, server := range cluster.Masters {
-		send(t, raw(t, server.Addr), "ACL", "SETUSER", "gopush", "on", ">secret", "+@all", "-migrate", "~*")
+	cluster := server.StartRedisCluster(t, false)
+	for _, srv := range cluster.Masters {
+		send(t, raw(t, srv.Addr), "ACL", "SETUSER", "gopush", "on", ">secret", "+@all", "-migrate", "~*")
 	}
 	s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), Username: "gopush", Password: "secret"})
 	const slot = 5000
@@ -179,15 +179,15 @@ func keysOf(t *testing.T, addrs []string, slot uint16, n int) (keys []string) {
 // TestSentinelFailover is like TestClusterFailover for a failover by Sentinels.
 func TestSentinelFailover(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t)
+	master := server.StartRedis(t)
 	for range 2 {
-		redisserver.StartReplica(t, master)
+		server.StartRedisReplica(t, master)
 	}
 	var addrs []string
-	for _, sentinel := range redisserver.StartSentinels(t, master, 3, 2) {
+	for _, sentinel := range server.StartSentinels(t, master, 3, 2) {
 		addrs = append(addrs, sentinel.Addr)
 	}
-	s := mustOpen(t, redis.Config{Addresses: addrs, SentinelMaster: redisserver.MasterName, WaitReplicas: 1})
+	s := mustOpen(t, redis.Config{Addresses: addrs, SentinelMaster: server.SentinelMaster, WaitReplicas: 1})
 	under(t, s, func(owners []*owner) {
 		goOn(t, owners)
 		master.Kill()
@@ -200,14 +200,14 @@ func TestSentinelFailover(t *testing.T) {
 // require a password.
 func TestSentinelPassword(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t)
+	master := server.StartRedis(t)
 	for _, require := range []string{"", "requirepass secret\n"} {
 		host, port, _ := net.SplitHostPort(master.Addr)
 		file := filepath.Join(t.TempDir(), "sentinel.conf")
 		if err := os.WriteFile(file, []byte(require+"sentinel monitor m "+host+" "+port+" 1\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		sentinel := redisserver.Start(t, file, "--sentinel")
+		sentinel := server.StartRedis(t, file, "--sentinel")
 		s := mustOpen(t, redis.Config{Addresses: []string{sentinel.Addr}, SentinelMaster: "m", Password: "secret"})
 		mustAppend(t, s, "k"+require)
 	}

@@ -14,8 +14,8 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // policies are all values of maxmemory-policy.
@@ -32,12 +32,12 @@ func TestFullRedis(t *testing.T) {
 	for _, policy := range policies {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
-			server := redisserver.Start(t)
-			c := raw(t, server.Addr)
+			srv := server.StartRedis(t)
+			c := raw(t, srv.Addr)
 			if err := c.Do(t.Context(), c.B().ConfigSet().ParameterValue().ParameterValue("maxmemory-policy", policy).Build()).Error(); err != nil {
 				t.Skip(err)
 			}
-			fillAndResume(t, []string{server.Addr}, []rueidis.Client{c}, policy)
+			fillAndResume(t, []string{srv.Addr}, []rueidis.Client{c}, policy)
 		})
 	}
 }
@@ -45,7 +45,7 @@ func TestFullRedis(t *testing.T) {
 // TestFullRedisCluster is like TestFullRedis for a cluster in which one master evicts keys.
 func TestFullRedisCluster(t *testing.T) {
 	t.Parallel()
-	cluster := redisserver.StartCluster(t, false)
+	cluster := server.StartRedisCluster(t, false)
 	c := raw(t, cluster.Masters[1].Addr)
 	send(t, c, "CONFIG", "SET", "maxmemory-policy", "allkeys-random")
 	fillAndResume(t, cluster.Addrs(), []rueidis.Client{c}, "allkeys-random")
@@ -179,8 +179,8 @@ func evictOne(t *testing.T, c rueidis.Client) {
 // notice.
 func TestEvictedBeforeTheNextOwner(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t, "--maxmemory-policy", "allkeys-random")
-	cfg, c := redis.Config{Addresses: []string{server.Addr}}, raw(t, server.Addr)
+	srv := server.StartRedis(t, "--maxmemory-policy", "allkeys-random")
+	cfg, c := redis.Config{Addresses: []string{srv.Addr}}, raw(t, srv.Addr)
 	before, next := startNode(t, "a", mustOpen(t, cfg)), startNodeThat(t, false, "b", mustOpen(t, cfg))
 	push := func(n *node) message.Message {
 		t.Helper()
@@ -213,8 +213,8 @@ func TestEvictedBeforeTheNextOwner(t *testing.T) {
 // eviction and then stays there. All nodes agree on it, whenever they started.
 func TestSinceAfterEvictions(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t, "--maxmemory-policy", "volatile-ttl", "--appendonly", "yes")
-	cfg, c := redis.Config{Addresses: []string{server.Addr}}, raw(t, server.Addr)
+	srv := server.StartRedis(t, "--maxmemory-policy", "volatile-ttl", "--appendonly", "yes")
+	cfg, c := redis.Config{Addresses: []string{srv.Addr}}, raw(t, srv.Addr)
 	s := mustOpen(t, cfg)
 	mustAppend(t, s, "k")
 	since := func(s *redis.Store, key string) int64 {
@@ -236,8 +236,8 @@ func TestSinceAfterEvictions(t *testing.T) {
 		{"an eviction", func() { evictOne(t, c) }},
 		{"another eviction", func() { evictOne(t, c) }},
 		{"a restart, before which keys may have been evicted", func() {
-			server.Kill()
-			if err := server.Restart(); err != nil {
+			srv.Kill()
+			if err := srv.Restart(); err != nil {
 				t.Fatal(err)
 			}
 			eventually(t, "the store is healthy", func() bool { return s.Healthy() == nil })
@@ -265,15 +265,15 @@ func TestSinceAfterEvictions(t *testing.T) {
 // memory, causes no gap notices.
 func TestRestartWithRoom(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t, "--maxmemory-policy", "volatile-lru", "--maxmemory", "1gb", "--appendonly", "yes")
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	srv := server.StartRedis(t, "--maxmemory-policy", "volatile-lru", "--maxmemory", "1gb", "--appendonly", "yes")
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	before, err := s.Info(t.Context(), "unknown")
 	if err != nil {
 		t.Fatal(err)
 	}
-	server.Kill()
+	srv.Kill()
 	eventually(t, "the store is ill", func() bool { return s.Healthy() != nil })
-	if err := server.Restart(); err != nil {
+	if err := srv.Restart(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the store is healthy", func() bool { return s.Healthy() == nil })
@@ -286,8 +286,8 @@ func TestRestartWithRoom(t *testing.T) {
 // whichever parts of its data Redis has evicted.
 func TestGroupsAfterEvictions(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s, c := mustOpen(t, redis.Config{Addresses: []string{server.Addr}}), raw(t, server.Addr)
+	srv := server.StartRedis(t)
+	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), raw(t, srv.Addr)
 	for kinds := range 1 << 4 {
 		key, last := fmt.Sprint("key ", kinds), message.MidAt(time.Now())
 		if err := appendTo(s, entry(key, last, 0)); err != nil {

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // An owner appends messages to its own key one at a time, as a node does, and records the results.
@@ -163,14 +163,14 @@ func eventually(t *testing.T, what string, f func() bool) {
 // and that refused messages are not stored.
 func TestKilledUnderLoad(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t, "--appendonly", "yes", "--appendfsync", "always")
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	srv := server.StartRedis(t, "--appendonly", "yes", "--appendfsync", "always")
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	under(t, s, func([]*owner) {
 		for range 3 {
 			wait(300 * time.Millisecond)
-			server.Kill()
+			srv.Kill()
 			wait(100 * time.Millisecond)
-			if err := server.Restart(); err != nil {
+			if err := srv.Restart(); err != nil {
 				t.Fatal(err)
 			}
 			eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })
@@ -182,10 +182,10 @@ func TestKilledUnderLoad(t *testing.T) {
 // TestGone checks that calls fail at once, and the store is unhealthy, while Redis is down.
 func TestGone(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	srv := server.StartRedis(t)
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	mustAppend(t, s, "k")
-	server.Kill()
+	srv.Kill()
 	eventually(t, "the store says that Redis is away", func() bool { return s.Healthy() != nil })
 	start := time.Now()
 	for range 100 {
@@ -204,15 +204,15 @@ func TestGone(t *testing.T) {
 // TestLost checks that Info.Since moves forward when Redis restarts without its data.
 func TestLost(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	srv := server.StartRedis(t)
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	mustAppend(t, s, "k")
 	before, err := s.Info(t.Context(), "k")
 	if err != nil {
 		t.Fatal(err)
 	}
-	server.Kill()
-	if err := server.Restart(); err != nil {
+	srv.Kill()
+	if err := srv.Restart(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "what is known begins anew", func() bool {
@@ -236,11 +236,11 @@ func TestRefused(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			server := redisserver.Start(t)
-			s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+			srv := server.StartRedis(t)
+			s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 			mustAppend(t, s, "k")
-			send(t, raw(t, server.Addr), test.command...)
-			restarted := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+			send(t, raw(t, srv.Addr), test.command...)
+			restarted := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 			for _, s := range []*redis.Store{s, restarted} {
 				if info, err := s.Info(t.Context(), "k"); err != nil || info.Length != 1 {
 					t.Errorf("Info = %+v, %v, want one message: it may be read", info, err)
@@ -258,8 +258,8 @@ func TestRefused(t *testing.T) {
 // TestScriptsForgotten checks that the scripts are sent again after SCRIPT FLUSH.
 func TestScriptsForgotten(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s, c := mustOpen(t, redis.Config{Addresses: []string{server.Addr}}), raw(t, server.Addr)
+	srv := server.StartRedis(t)
+	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), raw(t, srv.Addr)
 	for i := range 3 {
 		send(t, c, "SCRIPT", "FLUSH")
 		mustAppend(t, s, fmt.Sprint(i))

@@ -13,9 +13,9 @@ import (
 	"github.com/redis/rueidis"
 
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // TestWhatMayBeLostIsNotReleased checks that a message is not emitted until the replica has it.
@@ -23,8 +23,8 @@ import (
 // time.
 func TestWhatMayBeLostIsNotReleased(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t)
-	replica := redisserver.StartReplica(t, master)
+	master := server.StartRedis(t)
+	replica := server.StartRedisReplica(t, master)
 	n := startNode(t, "a", mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1}))
 	first := push(t, n, "first")
 	if first.Err != nil {
@@ -60,8 +60,8 @@ func push(t *testing.T, n *node, payload string) message.Receipt {
 // could still lose it.
 func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t)
-	replica := redisserver.StartReplica(t, master)
+	master := server.StartRedis(t)
+	replica := server.StartRedisReplica(t, master)
 	s := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})
 	mid := message.MidAt(time.Now())
 	if err := appendTo(s, entry("k", mid, 0)); err != nil {
@@ -124,8 +124,8 @@ func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 // that was replaced while it was halted, and that lacks the newer messages.
 func TestAReadForReleaseNeedsReplicasNow(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t)
-	replica := redisserver.StartReplica(t, master)
+	master := server.StartRedis(t)
+	replica := server.StartRedisReplica(t, master)
 	s := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})
 	mustAppend(t, s, "k")
 	read := func(limit time.Duration) (int, error) {
@@ -152,8 +152,8 @@ func TestAReadForReleaseNeedsReplicasNow(t *testing.T) {
 // Limits can still be raised in the current epoch without the replica.
 func TestEpochsAreReplicated(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t)
-	replica := redisserver.StartReplica(t, master)
+	master := server.StartRedis(t)
+	replica := server.StartRedisReplica(t, master)
 	s, c := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1}), raw(t, master.Addr)
 	if e, err := s.BeginEpoch(t.Context(), 0); err != nil || e.Number != 1 {
 		t.Fatalf("BeginEpoch = %+v, %v, want number 1", e, err)
@@ -211,13 +211,13 @@ func acknowledged(t *testing.T, addr string) bool {
 // afterwards. Reads work throughout.
 func TestNoReplicaLeft(t *testing.T) {
 	t.Parallel()
-	cluster := redisserver.StartCluster(t, true)
-	master := redisserver.Start(t)
+	cluster := server.StartRedisCluster(t, true)
+	master := server.StartRedis(t)
 	for name, test := range map[string]struct {
 		addrs   []string
-		replica *redisserver.Server
+		replica *server.Server
 	}{
-		"single":  {[]string{master.Addr}, redisserver.StartReplica(t, master)},
+		"single":  {[]string{master.Addr}, server.StartRedisReplica(t, master)},
 		"cluster": {cluster.Addrs(), cluster.Replicas[1]},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -251,8 +251,8 @@ func TestNoReplicaLeft(t *testing.T) {
 // Redis is out of memory.
 func TestRemovesWhileFull(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t)
-	redisserver.StartReplica(t, master)
+	master := server.StartRedis(t)
+	server.StartRedisReplica(t, master)
 	s := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})
 	mustAppend(t, s, "k")
 	if err := s.PutToken(t.Context(), "k", [32]byte{1}, time.Hour, time.Now()); err != nil {

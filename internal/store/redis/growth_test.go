@@ -6,16 +6,16 @@ import (
 	"strconv"
 	"testing"
 
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // TestLimitsOfFormerNodesGo checks that Redis does not keep an ID limit for every former node. A
 // container gets a new name each time it is replaced.
 func TestLimitsOfFormerNodesGo(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	srv := server.StartRedis(t)
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	epoch, err := s.BeginEpoch(t.Context(), 0)
 	if err != nil {
 		t.Fatalf("BeginEpoch: %v", err)
@@ -33,7 +33,7 @@ func TestLimitsOfFormerNodesGo(t *testing.T) {
 			t.Fatalf("set the limit of %s: %v", node, err)
 		}
 	}
-	c := raw(t, server.Addr)
+	c := raw(t, srv.Addr)
 	if nodes, err := c.Do(t.Context(), c.B().Hkeys().Key("gopush:midlimits").Build()).AsStrSlice(); err != nil || !slices.Equal(nodes, []string{"container-99"}) {
 		t.Errorf("after 100 nodes, one after the other, Redis has the limits of %q, %v, want only that of the last", nodes, err)
 	}
@@ -46,8 +46,8 @@ func TestLimitsOfFormerNodesGo(t *testing.T) {
 // even if Redis shrinks its hash table in the meantime.
 func TestKeysWhileOthersAreDeleted(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s, c := mustOpen(t, redis.Config{Addresses: []string{server.Addr}}), raw(t, server.Addr)
+	srv := server.StartRedis(t)
+	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), raw(t, srv.Addr)
 	const keys, others = 300, 20_000
 	var want []string
 	for i := range keys {

@@ -3,15 +3,15 @@ package redis_test
 import (
 	"testing"
 
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // TestIdentity checks that stores have the same ID exactly if they share their data.
 func TestIdentity(t *testing.T) {
 	t.Parallel()
-	server, another := redisserver.Start(t), redisserver.Start(t)
-	cfg := redis.Config{Addresses: []string{server.Addr}}
+	srv, another := server.StartRedis(t), server.StartRedis(t)
+	cfg := redis.Config{Addresses: []string{srv.Addr}}
 	s := mustOpen(t, cfg)
 	id := s.Identity()
 	if id == "" {
@@ -20,13 +20,13 @@ func TestIdentity(t *testing.T) {
 	if got := mustOpen(t, cfg).Identity(); got != id {
 		t.Errorf("Identity() = %q with the same Redis and prefix, want %q", got, id)
 	}
-	if got := mustOpen(t, redis.Config{Addresses: []string{server.Addr}, Prefix: "other:"}).Identity(); got == id || got == "" {
+	if got := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}, Prefix: "other:"}).Identity(); got == id || got == "" {
 		t.Errorf("Identity() = %q with another prefix, want another ID than %q", got, id)
 	}
 	if got := mustOpen(t, redis.Config{Addresses: []string{another.Addr}}).Identity(); got == id || got == "" {
 		t.Errorf("Identity() = %q with another Redis, want another ID than %q", got, id)
 	}
-	send(t, raw(t, server.Addr), "FLUSHALL")
+	send(t, raw(t, srv.Addr), "FLUSHALL")
 	eventually(t, "an emptied Redis has another ID", func() bool { return s.Identity() != id && s.Identity() != "" })
 }
 
@@ -34,11 +34,11 @@ func TestIdentity(t *testing.T) {
 // one as soon as Redis accepts writes.
 func TestIdentityOfThePreviousVersion(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	c := raw(t, server.Addr)
+	srv := server.StartRedis(t)
+	c := raw(t, srv.Addr)
 	send(t, c, "HSET", "gopush:format", "version", "1", "created", "0017979641234567890")
 	send(t, c, "REPLICAOF", "127.0.0.1", "1")
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	if got := s.Identity(); got != "" {
 		t.Errorf("Identity() = %q while there is none in Redis, want none", got)
 	}

@@ -9,19 +9,19 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // A forwarder is a proxy that acts like a DNS name or a virtual address. When its target changes,
 // existing connections stay with the old server.
 type forwarder struct {
 	net.Listener
-	to      atomic.Pointer[redisserver.Server]
+	to      atomic.Pointer[server.Server]
 	running sync.WaitGroup
 }
 
-func startForwarder(t *testing.T, to *redisserver.Server) *forwarder {
+func startForwarder(t *testing.T, to *server.Server) *forwarder {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -45,16 +45,16 @@ func (f *forwarder) run() {
 		}
 		f.running.Go(func() {
 			defer c.Close()
-			server, err := net.Dial("tcp", f.to.Load().Addr)
+			srv, err := net.Dial("tcp", f.to.Load().Addr)
 			if err != nil {
 				return
 			}
-			defer server.Close()
+			defer srv.Close()
 			f.running.Go(func() {
-				_, _ = io.Copy(server, c)
-				server.Close()
+				_, _ = io.Copy(srv, c)
+				srv.Close()
 			})
-			_, _ = io.Copy(c, server)
+			_, _ = io.Copy(c, srv)
 		})
 	}
 }
@@ -66,9 +66,9 @@ func TestNameMoves(t *testing.T) {
 	for _, replicas := range []int{0, 1} {
 		t.Run(fmt.Sprint("wait for replicas ", replicas), func(t *testing.T) {
 			t.Parallel()
-			master := redisserver.Start(t)
+			master := server.StartRedis(t)
 			name := startForwarder(t, master)
-			next, third := redisserver.StartReplica(t, master), redisserver.StartReplica(t, master)
+			next, third := server.StartRedisReplica(t, master), server.StartRedisReplica(t, master)
 			s := mustOpen(t, redis.Config{Addresses: []string{name.Addr().String()}, WaitReplicas: replicas})
 			under(t, s, func(owners []*owner) {
 				goOn(t, owners)

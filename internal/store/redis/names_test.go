@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // TestKeysOfAnyBytes checks that all names of a key are in one slot, whatever braces the key
@@ -18,8 +18,8 @@ func TestKeysOfAnyBytes(t *testing.T) {
 	t.Parallel()
 	keys := []string{"}", "{", "{}", "}{", "}}", "a}b", "a{b}c", "{a}b", "{a}c", "}a", "}a}", "-}a", "-}}a", "-}}a.", "}a.", "a.", " ", "*", "[a]", "ä\U0010ffff"}
 	for name, addrs := range map[string][]string{
-		"single":  {redisserver.Start(t).Addr},
-		"cluster": redisserver.StartCluster(t, false).Addrs(),
+		"single":  {server.StartRedis(t).Addr},
+		"cluster": server.StartRedisCluster(t, false).Addrs(),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -12,9 +12,9 @@ import (
 	"github.com/redis/rueidis"
 
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 func mustOpen(t *testing.T, cfg redis.Config) *redis.Store {
@@ -71,15 +71,15 @@ func appendTo(s *redis.Store, e store.Entry) error {
 
 func TestOpenRefuses(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t, "--requirepass", "secret")
-	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{server.Addr}, Password: "secret", DisableCache: true})
+	srv := server.StartRedis(t, "--requirepass", "secret")
+	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{srv.Addr}, Password: "secret", DisableCache: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	send(t, c, "HSET", "newer:format", "version", "7", "created", "1")
 	send(t, c, "SET", "other:format", "mine")
-	gone, open := redisserver.Start(t), redisserver.Start(t)
+	gone, open := server.StartRedis(t), server.StartRedis(t)
 	gone.Kill()
 	for _, test := range []struct {
 		name  string
@@ -88,13 +88,13 @@ func TestOpenRefuses(t *testing.T) {
 		lasts bool // a retry cannot help
 	}{
 		{"nobody there", redis.Config{Addresses: []string{gone.Addr}}, "connection refused", false},
-		{"no password", redis.Config{Addresses: []string{server.Addr}}, "see redis.username and redis.password", false},
-		{"a wrong password", redis.Config{Addresses: []string{server.Addr}, Password: "no"}, "see redis.username and redis.password", false},
-		{"a newer format", redis.Config{Addresses: []string{server.Addr}, Password: "secret", Prefix: "newer:"}, "has format 7, this gopush knows format 1: use the gopush that wrote it, or another redis.prefix", true},
-		{"another's name", redis.Config{Addresses: []string{server.Addr}, Password: "secret", Prefix: "other:"}, "WRONGTYPE", true},
-		{"several that are no cluster", redis.Config{Addresses: []string{server.Addr, server.Addr}, Password: "secret"}, "several addresses are those of a Redis Cluster", true},
+		{"no password", redis.Config{Addresses: []string{srv.Addr}}, "see redis.username and redis.password", false},
+		{"a wrong password", redis.Config{Addresses: []string{srv.Addr}, Password: "no"}, "see redis.username and redis.password", false},
+		{"a newer format", redis.Config{Addresses: []string{srv.Addr}, Password: "secret", Prefix: "newer:"}, "has format 7, this gopush knows format 1: use the gopush that wrote it, or another redis.prefix", true},
+		{"another's name", redis.Config{Addresses: []string{srv.Addr}, Password: "secret", Prefix: "other:"}, "WRONGTYPE", true},
+		{"several that are no cluster", redis.Config{Addresses: []string{srv.Addr, srv.Addr}, Password: "secret"}, "several addresses are those of a Redis Cluster", true},
 		{"no Sentinel", redis.Config{Addresses: []string{open.Addr}, SentinelMaster: "m"}, `is the master called "m"`, true},
-		{"a prefix with braces", redis.Config{Addresses: []string{server.Addr}, Prefix: "{x}"}, "braces", true},
+		{"a prefix with braces", redis.Config{Addresses: []string{srv.Addr}, Prefix: "{x}"}, "braces", true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
@@ -110,7 +110,7 @@ func TestOpenRefuses(t *testing.T) {
 			}
 		})
 	}
-	mustOpen(t, redis.Config{Addresses: []string{server.Addr}, Password: "secret"})
+	mustOpen(t, redis.Config{Addresses: []string{srv.Addr}, Password: "secret"})
 }
 
 // TestOpenWarns checks that Open logs the Redis settings that can lose acknowledged messages.
@@ -130,8 +130,8 @@ func TestOpenWarns(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			var log bytes.Buffer
-			server := redisserver.Start(t, test.args...)
-			mustOpen(t, redis.Config{Addresses: []string{server.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}).Close()
+			srv := server.StartRedis(t, test.args...)
+			mustOpen(t, redis.Config{Addresses: []string{srv.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}).Close()
 			if got := log.String(); !strings.Contains(got, test.want) || test.want == "" && got != "" {
 				t.Errorf("Open logged %q, want %q", got, test.want)
 			}
@@ -142,8 +142,8 @@ func TestOpenWarns(t *testing.T) {
 // TestForgets checks the TTL of each kind of name.
 func TestForgets(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s, c := mustOpen(t, redis.Config{Addresses: []string{server.Addr}}), raw(t, server.Addr)
+	srv := server.StartRedis(t)
+	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), raw(t, srv.Addr)
 	wantLeft := func(name string, least, most time.Duration) {
 		t.Helper()
 		ms, err := c.Do(t.Context(), c.B().Pttl().Key(name).Build()).AsInt64()
@@ -205,8 +205,8 @@ func TestForgets(t *testing.T) {
 // only in the second half of that week.
 func TestForgetsOwners(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s, c := mustOpen(t, redis.Config{Addresses: []string{server.Addr}}), raw(t, server.Addr)
+	srv := server.StartRedis(t)
+	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), raw(t, srv.Addr)
 	const day = 24 * time.Hour
 	own := func(epoch int64, least, most time.Duration) {
 		t.Helper()
@@ -241,10 +241,10 @@ func TestForgetsOwners(t *testing.T) {
 // TestNames checks that all names begin with the prefix, because a user may be restricted to it.
 func TestNames(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	c := raw(t, server.Addr)
+	srv := server.StartRedis(t)
+	c := raw(t, srv.Addr)
 	send(t, c, "ACL", "SETUSER", "gopush", "on", ">secret", "+@all", "~gopush:*")
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}, Username: "gopush", Password: "secret"})
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}, Username: "gopush", Password: "secret"})
 	e, err := s.BeginEpoch(t.Context(), 0)
 	if err != nil {
 		t.Fatalf("BeginEpoch: %v", err)

@@ -11,9 +11,9 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // subscriber is a sink that records the IDs posted for one key.
@@ -87,8 +87,8 @@ func startNodeThat(t *testing.T, owns bool, name string, s store.Store) *node {
 // acknowledged messages, in the same order.
 func TestTwoOwners(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	cfg := redis.Config{Addresses: []string{server.Addr}}
+	srv := server.StartRedis(t)
+	cfg := redis.Config{Addresses: []string{srv.Addr}}
 	nodes := []*node{startNode(t, "a", mustOpen(t, cfg)), startNode(t, "b", mustOpen(t, cfg))}
 	var mu sync.Mutex
 	acknowledged := map[int64]bool{}
@@ -111,7 +111,7 @@ func TestTwoOwners(t *testing.T) {
 	}
 	pushing.Wait()
 
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	stored, err := s.Range(t.Context(), "k", 0, math.MaxInt64, false, 0, 0)
 	if err != nil {
 		t.Fatal(err)

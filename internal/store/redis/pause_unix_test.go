@@ -11,20 +11,20 @@ import (
 	"time"
 
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // TestStandsStill checks a Redis that accepts connections but does not answer. No call blocks
 // beyond its deadline, and calls fail at once after the health check has noticed.
 func TestStandsStill(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	srv := server.StartRedis(t)
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	mustAppend(t, s, "k")
-	server.Pause()
-	defer server.Resume()
+	srv.Pause()
+	defer srv.Resume()
 	mid := message.MidAt(time.Now())
 	for i := range 3 {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
@@ -43,7 +43,7 @@ func TestStandsStill(t *testing.T) {
 	if err := appendTo(s, entry("k", mid, 0)); !errors.Is(err, store.ErrUnavailable) || time.Since(start) > 100*time.Millisecond {
 		t.Errorf("Append to a Redis that is known to be away = %v after %v, want ErrUnavailable at once", err, time.Since(start))
 	}
-	server.Resume()
+	srv.Resume()
 	eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })
 	mustAppend(t, s, "new")
 }
@@ -52,14 +52,14 @@ func TestStandsStill(t *testing.T) {
 // doubt are stored late.
 func TestStandsStillUnderLoad(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	srv := server.StartRedis(t)
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	under(t, s, func([]*owner) {
 		for _, d := range []time.Duration{100 * time.Millisecond, 2500 * time.Millisecond} {
 			wait(200 * time.Millisecond)
-			server.Pause()
+			srv.Pause()
 			wait(d)
-			server.Resume()
+			srv.Resume()
 			eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })
 		}
 		wait(200 * time.Millisecond)
@@ -70,7 +70,7 @@ func TestStandsStillUnderLoad(t *testing.T) {
 // masters, even within one call.
 func TestServerOfClusterStandsStill(t *testing.T) {
 	t.Parallel()
-	cluster := redisserver.StartCluster(t, false, "--cluster-require-full-coverage", "no")
+	cluster := server.StartRedisCluster(t, false, "--cluster-require-full-coverage", "no")
 	s := mustOpen(t, redis.Config{Addresses: cluster.Addrs()})
 	var keys []string
 	for i := range 30 {

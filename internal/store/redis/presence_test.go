@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 func inCluster(name string) redis.Process {
@@ -50,7 +50,7 @@ func TestNodesOfAClusterKeepOthersOut(t *testing.T) {
 	}{{"in a cluster", inCluster, alone}, {"alone", alone, inCluster}} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			cfg := redis.Config{Addresses: []string{redisserver.Start(t).Addr}}
+			cfg := redis.Config{Addresses: []string{server.StartRedis(t).Addr}}
 			first, second := mustOpen(t, cfg), mustOpen(t, cfg)
 			mustEnter(t, first, test.serving("a"))
 			expectOccupied(t, second, test.coming("b"), "a")
@@ -69,7 +69,7 @@ func TestNodesOfAClusterKeepOthersOut(t *testing.T) {
 // single node can serve as soon as they have closed.
 func TestNodesOfOneClusterEnter(t *testing.T) {
 	t.Parallel()
-	cfg := redis.Config{Addresses: []string{redisserver.Start(t).Addr}}
+	cfg := redis.Config{Addresses: []string{server.StartRedis(t).Addr}}
 	a, b, c := mustOpen(t, cfg), mustOpen(t, cfg), mustOpen(t, cfg)
 	mustEnter(t, a, inCluster("a"))
 	mustEnter(t, b, inCluster("b"))
@@ -85,7 +85,7 @@ func TestNodesOfOneClusterEnter(t *testing.T) {
 // may be replacing the other.
 func TestLoneNodesWarn(t *testing.T) {
 	t.Parallel()
-	cfg := redis.Config{Addresses: []string{redisserver.Start(t).Addr}}
+	cfg := redis.Config{Addresses: []string{server.StartRedis(t).Addr}}
 	a, b := mustOpen(t, cfg), mustOpen(t, cfg)
 	mustEnter(t, a, alone("a"))
 	mustEnter(t, b, alone("b"))
@@ -99,10 +99,10 @@ func TestLoneNodesWarn(t *testing.T) {
 // announcements, which packaging/redis-user.conf allows.
 func TestEnterWithoutRights(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t, userFile)
-	send(t, raw(t, server.Addr), "ACL", "SETUSER", "gopush", "resetkeys", "~gopush:[^n]*")
+	srv := server.StartRedis(t, userFile)
+	send(t, raw(t, srv.Addr), "ACL", "SETUSER", "gopush", "resetkeys", "~gopush:[^n]*")
 	var log bytes.Buffer
-	s := mustOpen(t, asUser(redis.Config{Addresses: []string{server.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
+	s := mustOpen(t, asUser(redis.Config{Addresses: []string{srv.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
 	mustEnter(t, s, alone("a"))
 	s.Close()
 	if said := log.String(); !strings.Contains(said, "cannot find out whether nodes outside its cluster") {

@@ -7,28 +7,28 @@ import (
 	"time"
 
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/store/redis"
 	"gopush/internal/store/storetest"
+	"gopush/internal/testkit/server"
 )
 
 // TestStore runs the contract tests as the restricted user, and checks that the user has neither
 // too few nor too many rights.
 func TestStore(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t, userFile)
+	srv := server.StartRedis(t, userFile)
 	// Allow all keys, because the stores of the tests have other prefixes.
-	send(t, raw(t, server.Addr), "ACL", "SETUSER", "gopush", "allkeys")
-	cfg := asUser(redis.Config{Addresses: []string{server.Addr}})
+	send(t, raw(t, srv.Addr), "ACL", "SETUSER", "gopush", "allkeys")
+	cfg := asUser(redis.Config{Addresses: []string{srv.Addr}})
 	t.Run("contract", func(t *testing.T) {
 		storetest.Run(t, opener(cfg))
 		storetest.RunModel(t, opener(cfg))
 		storetest.RunReopen(t, opener(cfg))
 	})
-	expectNoDenial(t, server)
-	expectUsed(t, server,
+	expectNoDenial(t, srv)
+	expectUsed(t, srv,
 		"role", "asking", // for Sentinels, and for slots that move
 		"wait", "unsubscribe", "punsubscribe", "sunsubscribe", "discard", // for replicas
 		"hkeys",          // when Redis has evicted part of a group
@@ -38,8 +38,8 @@ func TestStore(t *testing.T) {
 // TestAgreesWithMemory checks that the Redis store and the memory store return the same results.
 func TestAgreesWithMemory(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	storetest.RunAgreement(t, openMemory, opener(redis.Config{Addresses: []string{server.Addr}}))
+	srv := server.StartRedis(t)
+	storetest.RunAgreement(t, openMemory, opener(redis.Config{Addresses: []string{srv.Addr}}))
 }
 
 func openMemory(_ *testing.T, cfg storetest.Config) storetest.Store {
@@ -64,8 +64,8 @@ func opener(cfg redis.Config) storetest.Open {
 // key need several script calls.
 func TestAppendInParts(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t)
-	s := mustOpen(t, redis.Config{Addresses: []string{server.Addr}})
+	srv := server.StartRedis(t)
+	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	const n = 600
 	for _, test := range []struct {
 		key    string

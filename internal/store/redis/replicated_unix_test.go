@@ -10,17 +10,17 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // A node that does not know a key must not resume a client with a message that no replica has.
 // Keys without recent messages can be resumed while the replica is missing.
 func TestResumeOfAnUnknownKeyDeliversOnlyReplicatedMessages(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t)
-	replica := redisserver.StartReplica(t, master)
+	master := server.StartRedis(t)
+	replica := server.StartRedisReplica(t, master)
 	s := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})
 	if err := appendTo(s, entry("old", message.MidAt(time.Now().Add(-time.Hour)), 0)); err != nil {
 		t.Fatal(err)

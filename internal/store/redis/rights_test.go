@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // The user of packaging/redis-user.conf.
@@ -39,9 +39,9 @@ func userRules(t *testing.T) []string {
 }
 
 // expectNoDenial fails the test if the server has denied a command because of a missing right.
-func expectNoDenial(t *testing.T, server *redisserver.Server) {
+func expectNoDenial(t *testing.T, srv *server.Server) {
 	t.Helper()
-	c := raw(t, server.Addr)
+	c := raw(t, srv.Addr)
 	denied, err := c.Do(t.Context(), c.B().Arbitrary("ACL", "LOG").Build()).ToArray()
 	if err != nil {
 		t.Fatal(err)
@@ -59,10 +59,10 @@ func expectNoDenial(t *testing.T, server *redisserver.Server) {
 
 // expectUsed fails the test if the user may run a command that the server never received, unless it
 // is listed in others. The file would then allow too much.
-func expectUsed(t *testing.T, server *redisserver.Server, others ...string) {
+func expectUsed(t *testing.T, srv *server.Server, others ...string) {
 	t.Helper()
 	used := map[string]bool{}
-	for _, m := range regexp.MustCompile(`cmdstat_([a-z]+)`).FindAllStringSubmatch(send(t, raw(t, server.Addr), "INFO", "commandstats"), -1) {
+	for _, m := range regexp.MustCompile(`cmdstat_([a-z]+)`).FindAllStringSubmatch(send(t, raw(t, srv.Addr), "INFO", "commandstats"), -1) {
 		used[m[1]] = true
 	}
 	for _, rule := range userRules(t) {
@@ -98,8 +98,8 @@ func use(t *testing.T, s *redis.Store) {
 // TestRightsForReplicas checks that the user has the rights that redis.wait_replicas needs.
 func TestRightsForReplicas(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t, userFile)
-	redisserver.StartReplica(t, master)
+	master := server.StartRedis(t, userFile)
+	server.StartRedisReplica(t, master)
 	use(t, mustOpen(t, asUser(redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})))
 	expectNoDenial(t, master)
 }
@@ -107,13 +107,13 @@ func TestRightsForReplicas(t *testing.T) {
 // TestRightsForClusters checks that the user has the rights that a Redis Cluster needs.
 func TestRightsForClusters(t *testing.T) {
 	t.Parallel()
-	c := redisserver.StartCluster(t, false)
-	for _, server := range c.Masters {
-		send(t, raw(t, server.Addr), append([]string{"ACL", "SETUSER", "gopush"}, userRules(t)...)...)
+	c := server.StartRedisCluster(t, false)
+	for _, srv := range c.Masters {
+		send(t, raw(t, srv.Addr), append([]string{"ACL", "SETUSER", "gopush"}, userRules(t)...)...)
 	}
 	use(t, mustOpen(t, asUser(redis.Config{Addresses: c.Addrs()})))
-	for _, server := range c.Masters {
-		expectNoDenial(t, server)
+	for _, srv := range c.Masters {
+		expectNoDenial(t, srv)
 	}
 }
 
@@ -121,10 +121,10 @@ func TestRightsForClusters(t *testing.T) {
 // as in some managed services, even with an eviction policy.
 func TestWithoutInfo(t *testing.T) {
 	t.Parallel()
-	server := redisserver.Start(t, userFile, "--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru")
-	send(t, raw(t, server.Addr), "ACL", "SETUSER", "gopush", "-info", "-config|get")
+	srv := server.StartRedis(t, userFile, "--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru")
+	send(t, raw(t, srv.Addr), "ACL", "SETUSER", "gopush", "-info", "-config|get")
 	var log bytes.Buffer
-	s := mustOpen(t, asUser(redis.Config{Addresses: []string{server.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
+	s := mustOpen(t, asUser(redis.Config{Addresses: []string{srv.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
 	use(t, s)
 	s.Close()
 	for text, want := range map[string]bool{"allow its user the command INFO": true, "redis does not show its settings": true, "redis refuses commands": false} {
@@ -150,11 +150,11 @@ func TestMissingRightsAreNamed(t *testing.T) {
 	} {
 		t.Run(test.without, func(t *testing.T) {
 			t.Parallel()
-			server := redisserver.Start(t, userFile)
+			srv := server.StartRedis(t, userFile)
 			less := strings.NewReplacer("+", "-").Replace(test.without)
-			send(t, raw(t, server.Addr), append([]string{"ACL", "SETUSER", "gopush"}, strings.Fields(less)...)...)
+			send(t, raw(t, srv.Addr), append([]string{"ACL", "SETUSER", "gopush"}, strings.Fields(less)...)...)
 			var log bytes.Buffer
-			s, err := redis.Open(asUser(redis.Config{Addresses: []string{server.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
+			s, err := redis.Open(asUser(redis.Config{Addresses: []string{srv.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
 			if err == nil {
 				s.Close()
 			} else {

@@ -13,9 +13,9 @@ import (
 	"github.com/redis/rueidis"
 
 	"gopush/internal/message"
-	"gopush/internal/redis/redisserver"
 	"gopush/internal/store"
 	"gopush/internal/store/redis"
+	"gopush/internal/testkit/server"
 )
 
 // infoNumber returns the number that follows prefix in the INFO of a server, or 0.
@@ -38,7 +38,7 @@ func infoNumber(t *testing.T, addr, prefix string) (n int) {
 func TestWritesToManySlotsShareOneWait(t *testing.T) {
 	t.Parallel()
 	// The long timeout prevents a failover on a busy machine.
-	cluster := redisserver.StartCluster(t, true, "--cluster-node-timeout", "60000")
+	cluster := server.StartRedisCluster(t, true, "--cluster-node-timeout", "60000")
 	s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: 1})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -66,8 +66,8 @@ func TestWritesToManySlotsShareOneWait(t *testing.T) {
 
 func TestConcurrentWritesShareWaits(t *testing.T) {
 	t.Parallel()
-	master := redisserver.Start(t)
-	replica := redisserver.StartReplica(t, master)
+	master := server.StartRedis(t)
+	replica := server.StartRedisReplica(t, master)
 	s := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
