@@ -3,16 +3,17 @@ package memory
 import (
 	"cmp"
 	"context"
+	"iter"
 	"slices"
 	"time"
 
 	"gopush/internal/message"
+	"gopush/internal/store/groups"
 )
 
-// group is a consumer group.
+// group is the data of a consumer group. Package groups has the rules that change it.
 type group struct {
-	last      int64                // ID of the last delivered message
-	read      int64                // see message.Group
+	position  groups.Position
 	consumers map[string]time.Time // time of each consumer's last activity, by name
 	pending   []message.Pending    // sorted by ID
 }
@@ -33,39 +34,19 @@ func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, c
 	if r.groups[name] != nil {
 		return message.ErrGroupExists
 	}
-	if s.full(len(r.groups)) {
+	if limit := s.cfg.MaxDevicesPerKey; limit > 0 && len(r.groups) >= limit {
 		return message.ErrTooManyGroups
 	}
 	if r.groups == nil {
 		r.groups = map[string]*group{}
 	}
-	r.groups[name] = &group{last: r.position(last), read: -1, consumers: map[string]time.Time{}}
+	r.groups[name] = &group{position: groups.PositionAt(last, r.info()), consumers: map[string]time.Time{}}
 	if r.number == 0 {
 		s.table.add(r)
 	}
 	s.table.setExists(r, true)
 	r.used = now
 	return nil
-}
-
-// full reports whether n groups or consumers have reached MaxDevicesPerKey.
-func (s *Store) full(n int) bool { return s.cfg.MaxDevicesPerKey > 0 && n >= s.cfg.MaxDevicesPerKey }
-
-// position returns last, or the key's last ID if last is message.LastMid.
-func (r *record) position(last int64) int64 {
-	if last == message.LastMid {
-		return r.last
-	}
-	return last
-}
-
-// SetGroup implements store.Groups.
-func (s *Store) SetGroup(ctx context.Context, key, name string, last int64) error {
-	return s.with(ctx, key, name, func(r *record, g *group, now time.Time) error {
-		g.last, g.read = r.position(last), -1
-		r.used = now
-		return nil
-	})
 }
 
 // DestroyGroup implements store.Groups.
@@ -76,6 +57,31 @@ func (s *Store) DestroyGroup(ctx context.Context, key, name string) (found bool,
 		return nil
 	})
 	return found, err
+}
+
+// GroupsOf implements store.Groups.
+func (s *Store) GroupsOf(ctx context.Context, key string) (found []message.Group, err error) {
+	err = s.withKey(ctx, key, func(r *record, now time.Time) error {
+		for name, g := range r.groups {
+			found = append(found, message.Group{
+				Name: name, Last: g.position.Last, Read: g.position.Read, Lag: r.countAfter(g.position.Last, now),
+				Consumers: len(g.consumers), Pending: len(g.pending),
+			})
+		}
+		slices.SortFunc(found, func(a, b message.Group) int { return cmp.Compare(a.Name, b.Name) })
+		return nil
+	})
+	return found, err
+}
+
+// countAfter counts the unexpired messages with an ID above id.
+func (r *record) countAfter(id int64, now time.Time) (n int64) {
+	for i := len(r.messages) - 1; i >= 0 && r.messages[i].Mid > id; i-- {
+		if r.messages[i].Expires.After(now) {
+			n++
+		}
+	}
+	return n
 }
 
 // withKey calls f with the record of key and the store locked. It returns message.ErrNoKey if the
@@ -92,71 +98,108 @@ func (s *Store) withKey(ctx context.Context, key string, f func(*record, time.Ti
 	return f(r, s.cfg.Now())
 }
 
-// with is like withKey for a group. It returns message.ErrNoGroup if the group does not exist.
-func (s *Store) with(ctx context.Context, key, name string, f func(*record, *group, time.Time) error) error {
+// transact implements groups.Transact. It needs no rollback, because groupTx never fails.
+func (s *Store) transact(ctx context.Context, key, name string, rule func(*groups.Group) error) error {
 	return s.withKey(ctx, key, func(r *record, now time.Time) error {
-		g := r.groups[name]
-		if g == nil {
+		data := r.groups[name]
+		if data == nil {
 			return message.ErrNoGroup
 		}
-		return f(r, g, now)
-	})
-}
-
-// GroupsOf implements store.Groups.
-func (s *Store) GroupsOf(ctx context.Context, key string) (groups []message.Group, err error) {
-	err = s.withKey(ctx, key, func(r *record, now time.Time) error {
-		for name, g := range r.groups {
-			groups = append(groups, message.Group{
-				Name: name, Last: g.last, Read: g.read, Lag: r.lag(g, now), Consumers: len(g.consumers), Pending: len(g.pending),
-			})
+		g := groups.Group{
+			Tx: &groupTx{data, r, now}, Key: r.info(), Now: now, Position: data.position,
+			MaxConsumers: s.cfg.MaxDevicesPerKey, MaxPending: s.cfg.MaxStoredPerKey,
 		}
-		slices.SortFunc(groups, func(a, b message.Group) int { return cmp.Compare(a.Name, b.Name) })
+		if err := rule(&g); err != nil {
+			return err
+		}
+		data.position = g.Position
+		if g.Used {
+			r.used = now
+		}
 		return nil
 	})
-	return groups, err
 }
 
-// lag counts the unexpired messages that g has not delivered.
-func (r *record) lag(g *group, now time.Time) (n int64) {
-	for i := len(r.messages) - 1; i >= 0 && r.messages[i].Mid > g.last; i-- {
-		if r.messages[i].Expires.After(now) {
-			n++
-		}
+// groupTx implements groups.Tx. It is valid while the store is locked.
+type groupTx struct {
+	*group
+	record *record
+	now    time.Time
+}
+
+func (tx *groupTx) Messages(from int64, limit, maxBytes int) ([]message.Message, error) {
+	return collect(tx.record.between(from, tx.record.last, false, tx.now), limit, maxBytes), nil
+}
+
+func (tx *groupTx) Message(id int64) (*message.Message, error) {
+	for m := range tx.record.between(id, id, false, tx.now) {
+		m.Payload = slices.Clone(m.Payload)
+		return &m, nil
 	}
-	return n
+	return nil, nil
 }
 
-// find returns the index of the pending entry mid, or the index at which to insert it.
-func (g *group) find(mid int64) (i int, found bool) {
-	return slices.BinarySearchFunc(g.pending, mid, func(p message.Pending, mid int64) int { return cmp.Compare(p.Mid, mid) })
-}
-
-// put adds the pending entry p, replacing any entry with the same ID.
-func (g *group) put(p message.Pending) {
-	i, found := g.find(p.Mid)
-	if !found {
-		g.pending = slices.Insert(g.pending, i, p)
-	}
-	g.pending[i] = p
-}
-
-// drop removes the pending entry mid and reports whether it existed.
-func (g *group) drop(mid int64) bool {
-	i, found := g.find(mid)
+func (tx *groupTx) Pending(id int64) (p message.Pending, found bool, err error) {
+	i, found := searchPending(tx.pending, id)
 	if found {
-		g.pending = slices.Delete(g.pending, i, i+1)
+		p = tx.pending[i]
 	}
-	return found
+	return p, found, nil
 }
 
-// message returns a deep copy of the message mid, or nil if it is missing or has expired.
-func (r *record) message(mid int64, now time.Time) *message.Message {
-	i := r.from(mid)
-	if i == len(r.messages) || r.messages[i].Mid != mid || !r.messages[i].Expires.After(now) {
-		return nil
+func (tx *groupTx) ScanPending(from int64) iter.Seq2[message.Pending, error] {
+	return func(yield func(message.Pending, error) bool) {
+		first, _ := searchPending(tx.pending, from)
+		for _, p := range tx.pending[first:] {
+			if !yield(p, nil) {
+				return
+			}
+		}
 	}
-	m := r.messages[i]
-	m.Payload = slices.Clone(m.Payload)
-	return &m
+}
+
+func (tx *groupTx) CountPending() (int, error) { return len(tx.pending), nil }
+
+func (tx *groupTx) PutPending(entries ...message.Pending) error {
+	for _, p := range entries {
+		if i, found := searchPending(tx.pending, p.Mid); found {
+			tx.pending[i] = p
+		} else {
+			tx.pending = slices.Insert(tx.pending, i, p)
+		}
+	}
+	return nil
+}
+
+// DropPending moves each remaining entry at most once, however many entries it removes.
+func (tx *groupTx) DropPending(ids ...int64) (int, error) {
+	kept, rest := tx.pending[:0], tx.pending
+	for _, id := range ids {
+		if i, found := searchPending(rest, id); found {
+			kept, rest = append(kept, rest[:i]...), rest[i+1:]
+		}
+	}
+	kept = append(kept, rest...)
+	dropped := tx.pending[len(kept):]
+	clear(dropped)
+	tx.pending = kept
+	return len(dropped), nil
+}
+
+func (tx *groupTx) Consumers() (map[string]time.Time, error) { return tx.consumers, nil }
+
+func (tx *groupTx) PutConsumer(name string, seen time.Time) error {
+	tx.consumers[name] = seen
+	return nil
+}
+
+func (tx *groupTx) DropConsumer(name string) error {
+	delete(tx.consumers, name)
+	return nil
+}
+
+// searchPending returns the index of the entry with the given ID, or the index at which to insert
+// it.
+func searchPending(entries []message.Pending, id int64) (i int, found bool) {
+	return slices.BinarySearchFunc(entries, id, func(p message.Pending, id int64) int { return cmp.Compare(p.Mid, id) })
 }

@@ -17,6 +17,7 @@ import (
 
 	"gopush/internal/message"
 	"gopush/internal/store"
+	"gopush/internal/store/groups"
 )
 
 // remember is how long a key's record is kept after the time of its last ID, its last append, and
@@ -55,6 +56,8 @@ type Config struct {
 
 // Store implements store.Store, store.Groups, store.Tokens and store.Epochs.
 type Store struct {
+	groups.Rules
+
 	cfg     Config
 	created int64 // creation time, as a message ID
 
@@ -99,11 +102,13 @@ func New(cfg Config) *Store {
 		cfg.MaxBytes = defaultMaxBytes
 	}
 	now := cfg.Now()
-	return &Store{
+	s := &Store{
 		cfg: cfg, created: message.MidAt(now), swept: now,
 		table: table{byKey: map[string]*record{}}, tokens: map[string]map[[32]byte]token{}, limits: map[string]int64{},
 		owners: map[string]owned{},
 	}
+	s.Rules = groups.NewRules(s.transact)
+	return s
 }
 
 // Traits implements store.Store.
@@ -225,9 +230,17 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 		return nil, err
 	}
 	defer s.mu.Unlock()
-	var found []message.Message
+	r := s.table.byKey[key]
+	if r == nil {
+		return nil, nil
+	}
+	return collect(r.between(from, to, reverse, s.cfg.Now()), limit, maxBytes), nil
+}
+
+// collect returns deep copies of the first messages, within the limits of Range.
+func collect(messages iter.Seq[message.Message], limit, maxBytes int) (found []message.Message) {
 	bytes := 0
-	for m := range s.between(key, from, to, reverse) {
+	for m := range messages {
 		bytes += len(m.Payload)
 		if limit > 0 && len(found) == limit || maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
 			break
@@ -235,17 +248,12 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 		m.Payload = slices.Clone(m.Payload)
 		found = append(found, m)
 	}
-	return found, nil
+	return found
 }
 
-// between yields the unexpired messages of key with from <= ID <= to.
-func (s *Store) between(key string, from, to int64, reverse bool) iter.Seq[message.Message] {
+// between yields the unexpired messages with from <= ID <= to.
+func (r *record) between(from, to int64, reverse bool, now time.Time) iter.Seq[message.Message] {
 	return func(yield func(message.Message) bool) {
-		r := s.table.byKey[key]
-		if r == nil {
-			return
-		}
-		now := s.cfg.Now()
 		first, end := r.from(from), r.from(to)
 		if end < len(r.messages) && r.messages[end].Mid == to {
 			end++
@@ -277,6 +285,10 @@ func (s *Store) info(key string) store.Info {
 	if r == nil {
 		return store.Info{Since: s.since(s.cfg.Now())}
 	}
+	return r.info()
+}
+
+func (r *record) info() store.Info {
 	info := store.Info{Last: r.last, Length: len(r.messages), Added: r.added, Since: r.since, Exists: r.exists}
 	if len(r.messages) > 0 {
 		info.First = r.messages[0].Mid
