@@ -19,6 +19,9 @@ func RunReopen(t *testing.T, open Open) {
 
 func reopen(t *testing.T, open Open) {
 	f := start(t, open, 5)
+	if traits := f.s.Traits(); !traits.Durable {
+		t.Errorf("Traits = %+v, want Durable for a store that can be reopened", traits)
+	}
 	f.mustAppend(f.chain("k", 0, 6, time.Hour)...)
 	f.mustAppend(f.entry("short", 0, -1, time.Minute))
 	f.mustAppend(f.entry("gone", 0, -1, time.Hour))

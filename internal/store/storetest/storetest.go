@@ -1,10 +1,3 @@
-// Package storetest tests the contract of a store. Every store runs it against its real backend:
-//
-//	func TestStore(t *testing.T) {
-//		storetest.Run(t, func(t *testing.T, cfg storetest.Config) storetest.Store { … })
-//	}
-//
-// Every store should also run RunModel, and RunReopen if its data outlives the process.
 package storetest
 
 import (
@@ -22,6 +15,8 @@ type Store interface {
 	store.Groups
 	store.Tokens
 	store.IDLimits
+
+	Traits() store.Traits
 	// SetMaxStoredPerKey changes Config.MaxStoredPerKey, with effect from a key's next append.
 	SetMaxStoredPerKey(n int)
 	// SetMaxDevicesPerKey limits the groups of a key and the consumers of a group; 0 means no
@@ -95,6 +90,8 @@ func Run(t *testing.T, open Open) {
 		"tokens/renewed while deleted":   tokensRenewedWhileDeleted,
 		"tokens/of similar keys":         tokensSimilarKeys,
 		"limits":                         limits,
+		"traits/consistent":              testTraitsAreConsistent,
+		"traits/shared":                  testSharedData,
 		"close":                          closed,
 	})
 	for name, test := range tests {

@@ -1,0 +1,68 @@
+// Package storetest tests a store against the contract in package store. Every store runs these
+// tests on its real backend, not on a mock.
+//
+// # Testing a new store
+//
+// Write an [Open] function, and pass it to the Run functions. For a store in a package postgres,
+// the file postgres_test.go would contain:
+//
+//	func open(t *testing.T, cfg storetest.Config) storetest.Store {
+//		s, err := postgres.Open(postgres.Config{
+//			URL:             testServerURL,
+//			Schema:          schemaFor(cfg.Dir), // the same Dir must give the same data
+//			MaxStoredPerKey: cfg.MaxStoredPerKey,
+//			Now:             cfg.Now,
+//		})
+//		if err != nil {
+//			t.Fatalf("Open: %v", err)
+//		}
+//		return s
+//	}
+//
+//	func openMemory(_ *testing.T, cfg storetest.Config) storetest.Store {
+//		return memory.New(memory.Config{MaxStoredPerKey: cfg.MaxStoredPerKey, Now: cfg.Now})
+//	}
+//
+//	func TestStore(t *testing.T) {
+//		storetest.Run(t, open)
+//		storetest.RunModel(t, open)
+//		storetest.RunReopen(t, open) // only if Traits().Durable
+//	}
+//
+//	func TestAgreesWithMemory(t *testing.T) {
+//		storetest.RunAgreement(t, openMemory, open)
+//	}
+//
+// A store that implements store.MessageBatcher also calls [RunBatchReader]. Run finds the optional
+// interfaces store.Epochs, store.RecordBatcher and store.BacklogBatcher by itself, and skips the
+// tests of those that the store lacks.
+//
+// Subtests are named after their subject, so a store can be written one subject at a time. Begin
+// with append, range and info, which the other subjects use:
+//
+//	go test ./internal/store/postgres -run 'TestStore/(append|range|info)'
+//	go test ./internal/store/postgres -run TestStore/groups/claim -v
+//
+// RunModel and RunAgreement apply random operations. After a failure they print the shortest
+// sequence that fails, and the flag that repeats it. Use -rapid.checks=1000 for a longer search.
+//
+// # What the tests need from the store
+//
+//   - It implements [Store], which adds groups, tokens, ID limits and three setters to store.Store.
+//   - It takes the time only from Config.Now, never from the system or a database server. That
+//     clock starts on 1 January 2026, stands still, and jumps by up to ten years.
+//   - Stores with different values of Config.Dir have separate data, because the tests run in
+//     parallel. A store on a server derives a schema or a name prefix from Dir.
+//   - If its traits say Shared, it can be open twice with the same Dir.
+//   - It accepts any bytes, including zero bytes, in payloads, idempotency keys, and the names of
+//     groups and consumers. The name of a group or consumer may be empty.
+//   - It removes obsolete records during appends, or has a method Sweep(context.Context) error that
+//     removes them at once.
+//
+// # What the tests leave out
+//
+// The tests do not break the backend. A store needs its own tests for crashes, full disks and lost
+// connections, which show that it returns ErrUnavailable only if nothing was stored. The
+// fault_test.go files of store/pebble and store/redis are examples. store.DurableReader,
+// store.Replicated, store.Dated and store.Health need such tests, too.
+package storetest

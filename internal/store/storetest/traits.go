@@ -1,0 +1,46 @@
+package storetest
+
+import (
+	"testing"
+	"time"
+
+	"gopush/internal/store"
+)
+
+// testTraitsAreConsistent checks that the traits agree with each other and with the interfaces of
+// the store, and that they do not change.
+func testTraitsAreConsistent(t *testing.T, open Open) {
+	f := start(t, open, 0)
+	traits := f.s.Traits()
+	if traits.Label == "" {
+		t.Errorf("Traits = %+v, want a Label", traits)
+	}
+	if traits.Instant && (traits.Shared || traits.Durable) {
+		t.Errorf("Traits = %+v, but a store that waits for a server or a disk is not Instant", traits)
+	}
+	if _, ok := f.s.(store.Epochs); traits.Shared && !ok {
+		t.Errorf("Traits = %+v, but the store does not implement store.Epochs", traits)
+	}
+	f.wantError("Close", f.s.Close(), nil)
+	if got := f.s.Traits(); got != traits {
+		t.Errorf("Traits after Close = %+v, want %+v", got, traits)
+	}
+}
+
+// testSharedData checks that a shared store can be open twice, and that each instance sees the
+// appends of the other one at once.
+func testSharedData(t *testing.T, open Open) {
+	f := start(t, open, 0)
+	if !f.s.Traits().Shared {
+		t.Skip("the store is not shared")
+	}
+	other := *f
+	other.s = open(t, f.cfg)
+	defer other.s.Close()
+
+	f.mustAppend(f.entry("k", 0, -1, time.Hour))
+	other.mustAppend(f.entry("k", 1, 0, time.Hour))
+	f.wantErrors(f.s.Append(f.ctx, []store.Entry{f.entry("k", 2, 0, time.Hour)}), store.ErrOrder)
+	f.wantMids("Range of the first instance", f.all("k"), 0, 1)
+	f.wantMids("Range of the second instance", other.all("k"), 0, 1)
+}
