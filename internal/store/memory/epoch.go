@@ -9,13 +9,13 @@ import (
 	"gopush/internal/store"
 )
 
-// rememberOwner is how long the store keeps the owner of a key.
-const rememberOwner = 7 * 24 * time.Hour
+// ownerRetention is how long the store keeps the owner of a key.
+const ownerRetention = 7 * 24 * time.Hour
 
-// owned is the owner of a key and the time of its claim.
-type owned struct {
+// claim is the owner of a key and the time of its claim.
+type claim struct {
 	store.Owner
-	came time.Time
+	claimedAt time.Time
 }
 
 // BeginEpoch implements store.Epochs.
@@ -24,12 +24,12 @@ func (s *Store) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error
 		return store.Epoch{}, err
 	}
 	defer s.mu.Unlock()
-	s.begin(max(s.epoch.Number, known) + 1)
+	s.beginEpoch(max(s.epoch.Number, known) + 1)
 	return s.epoch, nil
 }
 
-// begin begins an epoch whose floor is not below any current limit.
-func (s *Store) begin(number int64) {
+// beginEpoch begins an epoch whose floor is not below any current limit.
+func (s *Store) beginEpoch(number int64) {
 	s.epoch = store.Epoch{Number: number, Floor: max(s.epoch.Floor, s.highestLimit())}
 }
 
@@ -44,7 +44,7 @@ func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit 
 	}
 	s.setLimit(node, limit)
 	if s.epoch.Number < epoch {
-		s.begin(epoch + 1)
+		s.beginEpoch(epoch + 1)
 	}
 	return s.epoch, nil
 }
@@ -57,23 +57,23 @@ func (s *Store) Own(ctx context.Context, key string, owner store.Owner) (store.I
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
 	s.sweep(now, 1)
-	if err := s.mayOwn(key, &owner); err != nil {
+	if err := s.checkOwner(key, &owner); err != nil {
 		return store.Info{}, fmt.Errorf("own %q: %w", key, err)
 	}
-	s.owners[key] = owned{owner, now}
+	s.owners[key] = claim{owner, now}
 	return s.info(key), nil
 }
 
-// mayOwn returns a *store.OwnedError if the registered owner of key locks out owner.
-func (s *Store) mayOwn(key string, owner *store.Owner) error {
-	has, found := s.owners[key]
-	if found && (has.Epoch > owner.Epoch || has.Epoch == owner.Epoch && (has.Name != owner.Name || has.Generation > owner.Generation)) {
-		return &store.OwnedError{Epoch: has.Epoch}
+// checkOwner returns a *store.OwnedError if the registered owner of key locks out owner.
+func (s *Store) checkOwner(key string, owner *store.Owner) error {
+	current, found := s.owners[key]
+	if found && (current.Epoch > owner.Epoch || current.Epoch == owner.Epoch && (current.Name != owner.Name || current.Generation > owner.Generation)) {
+		return &store.OwnedError{Epoch: current.Epoch}
 	}
 	return nil
 }
 
-// sweepOwners removes the claims that are older than rememberOwner.
+// sweepOwners removes the claims that are older than ownerRetention.
 func (s *Store) sweepOwners(now time.Time) {
-	maps.DeleteFunc(s.owners, func(_ string, o owned) bool { return now.Sub(o.came) >= rememberOwner })
+	maps.DeleteFunc(s.owners, func(_ string, o claim) bool { return now.Sub(o.claimedAt) >= ownerRetention })
 }

@@ -29,7 +29,7 @@ func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, c
 		return message.ErrNoKey
 	}
 	if r == nil {
-		r = &record{key: key, since: s.since(now)}
+		r = &record{key: key, since: s.sinceOfUnknownKey(now)}
 	}
 	if r.groups[name] != nil {
 		return message.ErrGroupExists
@@ -41,11 +41,11 @@ func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, c
 		r.groups = map[string]*group{}
 	}
 	r.groups[name] = &group{position: groups.PositionAt(last, r.info()), consumers: map[string]time.Time{}}
-	if r.number == 0 {
+	if r.seq == 0 {
 		s.table.add(r)
 	}
 	s.table.setExists(r, true)
-	r.used = now
+	r.lastUsed = now
 	return nil
 }
 
@@ -114,7 +114,7 @@ func (s *Store) transact(ctx context.Context, key, name string, rule func(*group
 		}
 		data.position = g.Position
 		if g.Used {
-			r.used = now
+			r.lastUsed = now
 		}
 		return nil
 	})

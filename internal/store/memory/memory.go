@@ -20,22 +20,22 @@ import (
 	"gopush/internal/store/groups"
 )
 
-// remember is how long a key's record is kept after the time of its last ID, its last append, and
+// retention is how long a key's record is kept after the time of its last ID, its last append, and
 // the last use of its groups.
-const remember = 30 * 24 * time.Hour
+const retention = 30 * 24 * time.Hour
 
-// rememberIfFull replaces remember for keys without groups while the store is full. Otherwise the
+// retentionIfFull replaces remember for keys without groups while the store is full. Otherwise the
 // records of empty keys could block new messages for a month.
-const rememberIfFull = time.Hour
+const retentionIfFull = time.Hour
 
-// Each append also sweeps some records: sweepSome plus sweepForEach for each message, or
+// Each append also sweeps some records: sweepPerAppend plus sweepPerMessage for each message, or
 // sweepIfFull if the store is full. So no call takes long, and expired messages are removed as fast
 // as new ones arrive.
 const (
-	sweepSome    = 4
-	sweepForEach = 2
-	sweepIfFull  = 10_000
-	sweepEvery   = time.Minute // interval for sweeping tokens, owners and idempotency keys
+	sweepPerAppend  = 4
+	sweepPerMessage = 2
+	sweepIfFull     = 10_000
+	sweepInterval   = time.Minute // interval for sweeping tokens, owners and idempotency keys
 )
 
 // Config configures a Store. The zero value is valid.
@@ -61,31 +61,31 @@ type Store struct {
 	cfg     Config
 	created int64 // creation time, as a message ID
 
-	mu     sync.Mutex // guards all below
-	closed bool
-	swept  time.Time
-	table  table
-	at     int64 // number of the record that was swept last
-	lost   int64 // highest last ID of all removed records
-	bytes  int64 // sum of sizeOf over all messages
-	known  known
-	tokens map[string]map[[32]byte]token
-	limits map[string]int64 // by node
-	epoch  store.Epoch      // Number is 0 before the first epoch
-	owners map[string]owned // by key
+	mu               sync.Mutex // guards all below
+	closed           bool
+	lastSweep        time.Time
+	table            table
+	sweepPosition    int64 // number of the record that was swept last
+	highestRemovedID int64 // highest last ID of all removed records
+	bytes            int64 // sum of sizeOf over all messages
+	idemKeys         idemKeys
+	tokens           map[string]map[[32]byte]token
+	limits           map[string]int64 // by node
+	epoch            store.Epoch      // Number is 0 before the first epoch
+	owners           map[string]claim // by key
 }
 
 // record contains the messages, groups and counters of a key.
 type record struct {
-	kept
-	key    string
-	number int64 // sequence number in the table; 0 until the record is added
-	last   int64
-	added  int64
-	since  int64
-	exists bool              // see store.Info; table.setExists changes it
-	groups map[string]*group // by name
-	used   time.Time         // time of the last append or the last use of a group
+	messageList
+	key      string
+	seq      int64 // sequence number in the table; 0 until the record is added
+	last     int64
+	added    int64
+	since    int64
+	exists   bool              // see store.Info; table.setExists changes it
+	groups   map[string]*group // by name
+	lastUsed time.Time         // time of the last append or the last use of a group
 }
 
 var errClosed = fmt.Errorf("%w: memory store is closed", store.ErrUnavailable)
@@ -103,9 +103,9 @@ func New(cfg Config) *Store {
 	}
 	now := cfg.Now()
 	s := &Store{
-		cfg: cfg, created: message.MidAt(now), swept: now,
+		cfg: cfg, created: message.MidAt(now), lastSweep: now,
 		table: table{byKey: map[string]*record{}}, tokens: map[string]map[[32]byte]token{}, limits: map[string]int64{},
-		owners: map[string]owned{},
+		owners: map[string]claim{},
 	}
 	s.Rules = groups.NewRules(s.transact)
 	return s
@@ -150,51 +150,51 @@ func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 	defer s.mu.Unlock()
 	now := s.cfg.Now()
 	s.sweep(now, len(entries))
-	refused := map[string]error{}
+	chainErr := map[string]error{}
 	for i := range entries {
 		e := &entries[i]
-		if results[i] = s.append(e, refused[e.Key], now); results[i] != nil && refused[e.Key] == nil {
-			refused[e.Key] = fmt.Errorf("append %d to %q, after one that was not stored: %w", e.Mid, e.Key, store.ErrOrder)
+		if results[i] = s.appendEntry(e, chainErr[e.Key], now); results[i] != nil && chainErr[e.Key] == nil {
+			chainErr[e.Key] = fmt.Errorf("append %d to %q, after one that was not stored: %w", e.Mid, e.Key, store.ErrOrder)
 		}
 	}
 	return results
 }
 
-// append checks the owner and the idempotency key of e, and then stores it. refused is not nil if
-// an earlier entry of the key in this call was not stored.
-func (s *Store) append(e *store.Entry, refused error, now time.Time) error {
+// appendEntry checks the owner and the idempotency key of e, and then stores it. refused is not nil
+// if an earlier entry of the key in this call was not stored.
+func (s *Store) appendEntry(e *store.Entry, chainErr error, now time.Time) error {
 	if e.Owner != nil {
-		if err := s.mayOwn(e.Key, e.Owner); err != nil {
+		if err := s.checkOwner(e.Key, e.Owner); err != nil {
 			return fmt.Errorf("append %d to %q: %w", e.Mid, e.Key, err)
 		}
 	}
 	if len(e.IdemKey) == 0 {
-		return s.put(e, now, refused)
+		return s.putEntry(e, now, chainErr)
 	}
-	id := idemID{e.Key, e.IdemName()}
-	if first := s.known.find(id, now); first != 0 {
+	idem := idemID{e.Key, e.IdemName()}
+	if first := s.idemKeys.find(idem, now); first != 0 {
 		return &store.DuplicateError{Mid: first}
 	}
-	err := s.put(e, now, refused)
+	err := s.putEntry(e, now, chainErr)
 	if err == nil {
-		s.known.add(id, e.Mid, now, s.cfg.IdempotencyWindow)
+		s.idemKeys.add(idem, e.Mid, now, s.cfg.IdempotencyWindow)
 	}
 	return err
 }
 
-// put stores e, which is not a duplicate. If refused is not nil, put returns it instead.
-func (s *Store) put(e *store.Entry, now time.Time, refused error) error {
-	if refused != nil {
-		return refused
+// putEntry stores e, which is not a duplicate. If refused is not nil, put returns it instead.
+func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
+	if chainErr != nil {
+		return chainErr
 	}
-	if err := s.fullError(); err != nil {
+	if err := s.checkSpace(); err != nil {
 		return err
 	}
 	r := s.table.byKey[e.Key]
 	if r == nil {
-		r = &record{key: e.Key, since: s.since(now)}
+		r = &record{key: e.Key, since: s.sinceOfUnknownKey(now)}
 		// the caller may remember a record that the store has removed
-		if e.Prev != store.AnyPrev && e.Prev <= s.lost {
+		if e.Prev != store.AnyPrev && e.Prev <= s.highestRemovedID {
 			r.last = e.Prev
 		}
 	}
@@ -204,7 +204,7 @@ func (s *Store) put(e *store.Entry, now time.Time, refused error) error {
 	if e.Prev == store.AnyPrev {
 		e.Prev = r.last
 	}
-	if r.number == 0 {
+	if r.seq == 0 {
 		s.table.add(r)
 	}
 	before := r.bytes
@@ -212,12 +212,12 @@ func (s *Store) put(e *store.Entry, now time.Time, refused error) error {
 	r.last = e.Mid
 	r.added++
 	s.table.setExists(r, true)
-	r.used = now // the ID may be far in the past, so it cannot serve as the time
+	r.lastUsed = now // the ID may be far in the past, so it cannot serve as the time
 	if s.cfg.MaxStoredPerKey > 0 {
-		r.cap(s.cfg.MaxStoredPerKey, now)
+		r.limitTo(s.cfg.MaxStoredPerKey, now)
 	}
 	if e.Trim.Keep != 0 { // a negative Keep keeps nothing
-		r.cap(max(e.Trim.Keep, 0), now)
+		r.limitTo(max(e.Trim.Keep, 0), now)
 	}
 	r.dropBelow(e.Trim.MinMid)
 	s.bytes += int64(r.bytes - before)
@@ -254,7 +254,7 @@ func collect(messages iter.Seq[message.Message], limit, maxBytes int) (found []m
 // between yields the unexpired messages with from <= ID <= to.
 func (r *record) between(from, to int64, reverse bool, now time.Time) iter.Seq[message.Message] {
 	return func(yield func(message.Message) bool) {
-		first, end := r.from(from), r.from(to)
+		first, end := r.search(from), r.search(to)
 		if end < len(r.messages) && r.messages[end].Mid == to {
 			end++
 		}
@@ -283,7 +283,7 @@ func (s *Store) Info(ctx context.Context, key string) (store.Info, error) {
 func (s *Store) info(key string) store.Info {
 	r := s.table.byKey[key]
 	if r == nil {
-		return store.Info{Since: s.since(s.cfg.Now())}
+		return store.Info{Since: s.sinceOfUnknownKey(s.cfg.Now())}
 	}
 	return r.info()
 }
@@ -297,15 +297,15 @@ func (r *record) info() store.Info {
 }
 
 // Delete implements store.Store.
-func (s *Store) Delete(ctx context.Context, key string, mids ...int64) (int, error) {
+func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
 	return s.remove(ctx, key, func(r *record) {
-		if len(mids) == 0 {
+		if len(ids) == 0 {
 			r.dropAll()
 			s.table.setExists(r, false)
 			r.groups = nil
 			return
 		}
-		r.dropIf(func(m *message.Message) bool { return slices.Contains(mids, m.Mid) })
+		r.dropIf(func(m *message.Message) bool { return slices.Contains(ids, m.Mid) })
 	})
 }
 
@@ -325,9 +325,9 @@ func (s *Store) DeleteKeys(ctx context.Context, keys []string) (existed int, err
 }
 
 // Trim implements store.Store.
-func (s *Store) Trim(ctx context.Context, key string, keep int, minMid int64) (int, error) {
+func (s *Store) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
 	return s.remove(ctx, key, func(r *record) {
-		r.dropBelow(minMid)
+		r.dropBelow(minID)
 		if keep >= 0 {
 			r.dropOldest(keep)
 		}
@@ -353,8 +353,8 @@ func (s *Store) remove(ctx context.Context, key string, f func(*record)) (int, e
 	return before - len(r.messages), nil
 }
 
-// keysSeen is how many records one call of Keys looks at beyond its limit.
-const keysSeen = 1000
+// maxExtraRecords is how many records one call of Keys looks at beyond its limit.
+const maxExtraRecords = 1000
 
 // Keys implements store.Store. Keys are listed in the order in which their records were created.
 // If many keys were deleted, a page may be short or empty.
@@ -363,11 +363,11 @@ func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (key
 		return nil, "", err
 	}
 	defer s.mu.Unlock()
-	number, _ := strconv.ParseInt(cursor, 10, 64)
-	places := s.table.places[s.table.after(number):]
-	for i, p := range places {
-		if len(keys) == limit || i == limit+keysSeen {
-			return keys, strconv.FormatInt(places[i-1].number, 10), nil
+	seq, _ := strconv.ParseInt(cursor, 10, 64)
+	slots := s.table.slots[s.table.indexAfter(seq):]
+	for i, p := range slots {
+		if len(keys) == limit || i == limit+maxExtraRecords {
+			return keys, strconv.FormatInt(slots[i-1].seq, 10), nil
 		}
 		if p.record != nil && p.record.exists && strings.HasPrefix(p.record.key, prefix) {
 			keys = append(keys, p.record.key)
@@ -382,7 +382,7 @@ func (s *Store) CountKeys(ctx context.Context) (int, error) {
 		return 0, err
 	}
 	defer s.mu.Unlock()
-	return s.table.existed, nil
+	return s.table.existing, nil
 }
 
 // Close implements store.Store. It discards all data.
@@ -390,7 +390,7 @@ func (s *Store) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
-	s.table, s.tokens, s.limits, s.owners, s.known = table{}, nil, nil, nil, known{}
+	s.table, s.tokens, s.limits, s.owners, s.idemKeys = table{}, nil, nil, nil, idemKeys{}
 	return nil
 }
 
@@ -407,43 +407,43 @@ func (s *Store) lock(ctx context.Context) error {
 	return nil
 }
 
-// since returns Info.Since for a key without a record.
-func (s *Store) since(now time.Time) int64 {
-	return max(s.created, s.lost, message.MidAt(now.Add(-remember)))
+// sinceOfUnknownKey returns Info.Since for a key without a record.
+func (s *Store) sinceOfUnknownKey(now time.Time) int64 {
+	return max(s.created, s.highestRemovedID, message.MidAt(now.Add(-retention)))
 }
 
 // sweep removes some expired data. appended is the number of messages about to be appended, and
 // scales the amount of work.
 func (s *Store) sweep(now time.Time, appended int) {
-	most := sweepSome + sweepForEach*appended
+	limit := sweepPerAppend + sweepPerMessage*appended
 	if s.size() >= s.cfg.MaxBytes {
-		most = sweepIfFull
+		limit = sweepIfFull
 	}
-	s.sweepRecords(now, most)
-	if now.Sub(s.swept) < sweepEvery {
+	s.sweepRecords(now, limit)
+	if now.Sub(s.lastSweep) < sweepInterval {
 		return
 	}
-	s.swept = now
+	s.lastSweep = now
 	s.sweepTokens(now)
 	s.sweepOwners(now)
-	s.known.turn(now)
+	s.idemKeys.rotate(now)
 }
 
 // sweepRecords sweeps up to most records, continuing where the last sweep ended.
-func (s *Store) sweepRecords(now time.Time, most int) {
-	horizon := message.MidAt(now.Add(-remember))
-	horizonIfFull := horizon
+func (s *Store) sweepRecords(now time.Time, limit int) {
+	cutoff := message.MidAt(now.Add(-retention))
+	cutoffIfFull := cutoff
 	isFull := s.size() >= s.cfg.MaxBytes
 	if isFull {
-		horizonIfFull = message.MidAt(now.Add(-rememberIfFull))
+		cutoffIfFull = message.MidAt(now.Add(-retentionIfFull))
 	}
-	i := s.table.after(s.at)
-	for range min(most, len(s.table.places)) {
-		if i >= len(s.table.places) {
+	i := s.table.indexAfter(s.sweepPosition)
+	for range min(limit, len(s.table.slots)) {
+		if i >= len(s.table.slots) {
 			i = 0
 		}
-		p := s.table.places[i]
-		s.at = p.number
+		p := s.table.slots[i]
+		s.sweepPosition = p.seq
 		i++
 		r := p.record
 		if r == nil {
@@ -452,17 +452,17 @@ func (s *Store) sweepRecords(now time.Time, most int) {
 		before := r.bytes
 		r.dropExpired(now)
 		if isFull && s.cfg.MaxStoredPerKey > 0 { // the limit may have been lowered
-			r.cap(s.cfg.MaxStoredPerKey, now)
+			r.limitTo(s.cfg.MaxStoredPerKey, now)
 		}
 		s.bytes += int64(r.bytes - before)
-		until := horizonIfFull
+		until := cutoffIfFull
 		if len(r.groups) > 0 {
-			until = horizon
+			until = cutoff
 		}
-		if len(r.messages) == 0 && r.last < until && message.MidAt(r.used) < until {
-			s.lost = max(s.lost, r.last)
+		if len(r.messages) == 0 && r.last < until && message.MidAt(r.lastUsed) < until {
+			s.highestRemovedID = max(s.highestRemovedID, r.last)
 			s.table.remove(r)
-			i = s.table.after(s.at)
+			i = s.table.indexAfter(s.sweepPosition)
 		}
 	}
 }

@@ -26,8 +26,9 @@ func TestStore(t *testing.T) {
 	storetest.RunModel(t, open)
 }
 
-// TestForgets checks that old records, owners and tokens are eventually removed.
-func TestForgets(t *testing.T) {
+// TestOldRecordsOwnersAndTokensExpire checks that old records, owners and tokens are eventually
+// removed.
+func TestOldRecordsOwnersAndTokensExpire(t *testing.T) {
 	t.Parallel()
 	ctx, now := context.Background(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := memory.New(memory.Config{Now: func() time.Time { return now }})
@@ -70,27 +71,27 @@ func TestForgets(t *testing.T) {
 	now = now.Add(2 * time.Minute)
 	add("b", message.Never)
 	wantKeys("a", "b", "kept")
-	if has, err := s.HasTokens(ctx, "old"); has || err != nil {
-		t.Errorf("HasTokens of a token that expired 30 days ago = %v, %v, want false", has, err)
+	if current, err := s.HasTokens(ctx, "old"); current || err != nil {
+		t.Errorf("HasTokens of a token that expired 30 days ago = %v, %v, want false", current, err)
 	}
 }
 
 // TestMemoryIsLimited checks that a full store refuses messages with a clear error, uses about
 // MaxBytes of memory, and accepts messages again when others have expired.
 func TestMemoryIsLimited(t *testing.T) {
-	const most = 32 << 20
+	const limit = 32 << 20
 	for name, size := range map[string]int{"small messages": 10, "large messages": 100_000} {
 		t.Run(name, func(t *testing.T) {
 			now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-			s := memory.New(memory.Config{MaxBytes: most, Now: func() time.Time { return now }})
-			before, keys := heap(), 0
+			s := memory.New(memory.Config{MaxBytes: limit, Now: func() time.Time { return now }})
+			before, keys := heapBytes(), 0
 			push := func() error {
 				keys++
 				m := message.Message{Key: fmt.Sprint("user", keys), Mid: message.MidAt(now), Expires: now.Add(time.Minute), Payload: make([]byte, size)}
 				return s.Append(t.Context(), []store.Entry{{Message: m, IdemKey: []byte("x")}})[0]
 			}
 			var err error
-			for err == nil && keys < most {
+			for err == nil && keys < limit {
 				err = push()
 			}
 			if !errors.Is(err, store.ErrUnavailable) || !strings.Contains(err.Error(), "the messages in memory take 32 MiB, which is the limit") {
@@ -99,8 +100,8 @@ func TestMemoryIsLimited(t *testing.T) {
 			if err := s.Healthy(); err == nil {
 				t.Error("Healthy of a full store = nil")
 			}
-			if took := heap() - before; took < most/2 || took > 3*most/2 {
-				t.Errorf("%d messages take %d bytes, want about %d", keys, took, most)
+			if used := heapBytes() - before; used < limit/2 || used > 3*limit/2 {
+				t.Errorf("%d messages take %d bytes, want about %d", keys, used, limit)
 			}
 			now = now.Add(time.Minute)
 			for range 100 {
@@ -116,22 +117,22 @@ func TestMemoryIsLimited(t *testing.T) {
 	}
 }
 
-// TestLowerLimitMakesRoom checks that a full store applies a lower MaxStoredPerKey to all keys. It
-// cannot wait for their next append, because it refuses appends.
-func TestLowerLimitMakesRoom(t *testing.T) {
+// TestLowerLimitFreesFullStore checks that a full store applies a lower MaxStoredPerKey to all
+// keys. It cannot wait for their next append, because it refuses appends.
+func TestLowerLimitFreesFullStore(t *testing.T) {
 	t.Parallel()
 	s := memory.New(memory.Config{MaxBytes: 1 << 20, MaxStoredPerKey: 100})
-	mid := message.MidAt(time.Now())
+	id := message.MidAt(time.Now())
 	push := func(key string, prev int64) error {
-		mid++
-		m := message.Message{Key: key, Mid: mid, Prev: prev, Expires: message.Never, Payload: make([]byte, 10_000)}
+		id++
+		m := message.Message{Key: key, Mid: id, Prev: prev, Expires: message.Never, Payload: make([]byte, 10_000)}
 		return s.Append(t.Context(), []store.Entry{{Message: m}})[0]
 	}
 	for last, i := int64(0), 0; i < 50; i++ {
 		if err := push("quiet", last); err != nil {
 			t.Fatal(err)
 		}
-		last = mid
+		last = id
 	}
 	for i := 0; push(fmt.Sprint("other", i), 0) == nil; i++ {
 	}
@@ -144,10 +145,10 @@ func TestLowerLimitMakesRoom(t *testing.T) {
 	}
 }
 
-// TestAFullStoreForgetsKeys checks that the records of empty keys do not block new messages.
+// TestFullStoreDropsEmptyRecords checks that the records of empty keys do not block new messages.
 // Clients of a dropped key get a gap notice, and a channel that still knows its last ID can go on
 // appending.
-func TestAFullStoreForgetsKeys(t *testing.T) {
+func TestFullStoreDropsEmptyRecords(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := memory.New(memory.Config{MaxBytes: 1 << 20, Now: func() time.Time { return now }})

@@ -21,11 +21,11 @@ func sizeOf(m *message.Message) int { return messageBytes + len(m.Key) + len(m.P
 
 // size returns the approximate memory use of all messages, records and idempotency keys in bytes.
 func (s *Store) size() int64 {
-	return s.bytes + int64(len(s.table.byKey))*recordBytes + int64(s.known.len())*idemBytes
+	return s.bytes + int64(len(s.table.byKey))*recordBytes + int64(s.idemKeys.len())*idemBytes
 }
 
-// fullError returns an error if the store has reached MaxBytes.
-func (s *Store) fullError() error {
+// checkSpace returns an error if the store has reached MaxBytes.
+func (s *Store) checkSpace() error {
 	if s.size() < s.cfg.MaxBytes {
 		return nil
 	}
@@ -41,7 +41,7 @@ func (s *Store) Healthy() error {
 		return errClosed
 	}
 	s.sweep(s.cfg.Now(), 0)
-	return s.fullError()
+	return s.checkSpace()
 }
 
 // Space returns how many bytes the store can still take, and its limit. If the store is more than

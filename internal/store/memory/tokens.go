@@ -77,7 +77,7 @@ func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte
 // sweepTokens removes the tokens that expired more than 30 days ago.
 func (s *Store) sweepTokens(now time.Time) {
 	maps.DeleteFunc(s.tokens, func(_ string, tokens map[[32]byte]token) bool {
-		maps.DeleteFunc(tokens, func(_ [32]byte, t token) bool { return t.expires.Before(now.Add(-remember)) })
+		maps.DeleteFunc(tokens, func(_ [32]byte, t token) bool { return t.expires.Before(now.Add(-retention)) })
 		return len(tokens) == 0
 	})
 }

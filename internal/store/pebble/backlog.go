@@ -36,11 +36,11 @@ type backlog struct {
 	limit  int          // the size of a full chunk
 	writer *chunkWriter // used for one insertion at a time
 
-	mu      sync.Mutex // guards all below
-	open    chunk      // collects writes
-	size    int        // bytes that the open chunk will need in a memtable
-	spare   chunk      // an empty buffer for the next chunk
-	started *attempt   // insertion of the most recently closed chunk; nil if there was none
+	mu            sync.Mutex // guards all below
+	open          chunk      // collects writes
+	size          int        // bytes that the open chunk will need in a memtable
+	spare         chunk      // an empty buffer for the next chunk
+	lastInsertion *insertion // insertion of the most recently closed chunk; nil if there was none
 }
 
 // newBacklog returns the backlog of db, whose memtables have memTableBytes.
@@ -48,14 +48,14 @@ func newBacklog(db *pebbledb.DB, memTableBytes int, fail func(error)) *backlog {
 	return &backlog{db: db, fail: fail, limit: memTableBytes / chunksPerMemTable, writer: newChunkWriter(db)}
 }
 
-// attempt is the insertion of a chunk.
-type attempt struct {
+// insertion is the insertion of a chunk.
+type insertion struct {
 	done chan struct{}
 	err  error // of this chunk or an earlier one; valid after done is closed
 }
 
 // wait waits until this insertion and all earlier ones have ended. If a is nil, it returns at once.
-func (a *attempt) wait(ctx context.Context) error {
+func (a *insertion) wait(ctx context.Context) error {
 	if a == nil {
 		return nil
 	}
@@ -75,7 +75,7 @@ func (a *attempt) wait(ctx context.Context) error {
 // apply makes the writes of batch visible to readers, as db.Apply does. The journal must have the
 // batch already. Only the goroutine that commits may call apply.
 func (b *backlog) apply(batch *pebbledb.Batch) error {
-	messages, canSplit := classify(batch)
+	messages, canSplit := classifyBatch(batch)
 	if messages == 0 {
 		return b.db.Apply(batch, pebbledb.NoSync)
 	}
@@ -91,14 +91,14 @@ func (b *backlog) apply(batch *pebbledb.Batch) error {
 	if messages == int(batch.Count()) {
 		return nil
 	}
-	return b.applyOthers(batch)
+	return b.applyNonMessages(batch)
 }
 
-// classify counts the message writes in batch, and reports whether they may be applied separately
-// from the other writes. That is allowed if batch contains only the kinds of writes that appends
-// make: single messages, records and idempotency keys. Readers rely on the atomicity of all other
-// batches.
-func classify(batch *pebbledb.Batch) (messages int, canSplit bool) {
+// classifyBatch counts the message writes in batch, and reports whether they may be applied
+// separately from the other writes. That is allowed if batch contains only the kinds of writes that
+// appends make: single messages, records and idempotency keys. Readers rely on the atomicity of all
+// other batches.
+func classifyBatch(batch *pebbledb.Batch) (messages int, canSplit bool) {
 	canSplit = true
 	for r := batch.Reader(); len(r) > 0; {
 		kind, name, _, _, _ := r.Next() // a batch that this package has written is well-formed
@@ -119,7 +119,7 @@ func classify(batch *pebbledb.Batch) (messages int, canSplit bool) {
 // add copies the message writes of batch to the open chunk. If that fills the chunk, add starts
 // inserting it into pebble. It then returns the insertion of the previous chunk, which the caller
 // must wait for.
-func (b *backlog) add(batch *pebbledb.Batch) *attempt {
+func (b *backlog) add(batch *pebbledb.Batch) *insertion {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for r := batch.Reader(); len(r) > 0; {
@@ -133,13 +133,13 @@ func (b *backlog) add(batch *pebbledb.Batch) *attempt {
 	if b.size < b.limit {
 		return nil
 	}
-	previous := b.started
-	b.start()
+	previous := b.lastInsertion
+	b.startInsertion()
 	return previous
 }
 
-// applyOthers applies all writes in batch except those of messages.
-func (b *backlog) applyOthers(batch *pebbledb.Batch) error {
+// applyNonMessages applies all writes in batch except those of messages.
+func (b *backlog) applyNonMessages(batch *pebbledb.Batch) error {
 	others := b.db.NewBatch()
 	defer others.Close()
 	for r := batch.Reader(); len(r) > 0; {
@@ -155,7 +155,7 @@ func (b *backlog) applyOthers(batch *pebbledb.Batch) error {
 // drain waits until pebble has the writes of all earlier calls of backlog.apply, or until ctx ends.
 func (b *backlog) drain(ctx context.Context) error {
 	b.mu.Lock()
-	last, isEmpty := b.started, len(b.open) == 0
+	last, isEmpty := b.lastInsertion, len(b.open) == 0
 	b.mu.Unlock()
 	// Wait for the running insertion before closing the open chunk. Otherwise, while pebble stalls,
 	// each reader would close another small chunk.
@@ -164,17 +164,18 @@ func (b *backlog) drain(ctx context.Context) error {
 	}
 	b.mu.Lock()
 	if len(b.open) > 0 {
-		b.start()
+		b.startInsertion()
 	}
-	last = b.started
+	last = b.lastInsertion
 	b.mu.Unlock()
 	return last.wait(ctx)
 }
 
-// start closes the open chunk and inserts it after the previous one. The caller holds b.mu.
-func (b *backlog) start() {
-	c, previous, next := b.open, b.started, &attempt{done: make(chan struct{})}
-	b.open, b.size, b.spare, b.started = b.spare, 0, nil, next
+// startInsertion closes the open chunk and inserts it after the previous one. The caller holds
+// b.mu.
+func (b *backlog) startInsertion() {
+	c, previous, next := b.open, b.lastInsertion, &insertion{done: make(chan struct{})}
+	b.open, b.size, b.spare, b.lastInsertion = b.spare, 0, nil, next
 	go func() {
 		defer close(next.done)
 		if next.err = previous.wait(context.Background()); next.err == nil {

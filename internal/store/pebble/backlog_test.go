@@ -20,14 +20,14 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// rounds appends one message to each of many keys at a time, as a node does under load.
-type rounds struct {
+// roundAppender appends one message to each of many keys at a time, as a node does under load.
+type roundAppender struct {
 	keys []string
-	mids []int64 // one ID per round so far; all keys use the same IDs
+	ids  []int64 // one ID per round so far; all keys use the same IDs
 }
 
-func newRounds(prefix string, keys int) *rounds {
-	r := new(rounds)
+func newRoundAppender(prefix string, keys int) *roundAppender {
+	r := new(roundAppender)
 	for i := range keys {
 		r.keys = append(r.keys, fmt.Sprint(prefix, i))
 	}
@@ -35,32 +35,32 @@ func newRounds(prefix string, keys int) *rounds {
 }
 
 // append appends the next round in one call.
-func (r *rounds) append(t *testing.T, s store.Store) {
+func (r *roundAppender) append(t *testing.T, s store.Store) {
 	t.Helper()
 	prev := int64(0)
-	if len(r.mids) > 0 {
-		prev = r.mids[len(r.mids)-1]
+	if len(r.ids) > 0 {
+		prev = r.ids[len(r.ids)-1]
 	}
-	mid := message.NextMid(time.Now(), prev)
+	id := message.NextMid(time.Now(), prev)
 	entries := make([]store.Entry, len(r.keys))
 	for i, key := range r.keys {
-		entries[i].Message = message.Message{Key: key, Mid: mid, Prev: prev, Expires: message.Never, Payload: []byte(key)}
+		entries[i].Message = message.Message{Key: key, Mid: id, Prev: prev, Expires: message.Never, Payload: []byte(key)}
 	}
 	for i, err := range s.Append(t.Context(), entries) {
 		if err != nil {
-			t.Fatalf("Append to %s in round %d: %v", r.keys[i], len(r.mids), err)
+			t.Fatalf("Append to %s in round %d: %v", r.keys[i], len(r.ids), err)
 		}
 	}
-	r.mids = append(r.mids, mid)
+	r.ids = append(r.ids, id)
 }
 
 // check checks that each key has exactly the messages of the last rounds, at most maxStored.
-func (r *rounds) check(t *testing.T, when string, s store.Store, maxStored int) {
+func (r *roundAppender) check(t *testing.T, when string, s store.Store, maxStored int) {
 	t.Helper()
-	want := r.mids[max(len(r.mids)-maxStored, 0):]
+	want := r.ids[max(len(r.ids)-maxStored, 0):]
 	for _, key := range r.keys {
 		got, err := s.Range(t.Context(), key, 0, math.MaxInt64, false, 0, 0)
-		same := func(m message.Message, mid int64) bool { return m.Mid == mid && string(m.Payload) == key }
+		same := func(m message.Message, id int64) bool { return m.Mid == id && string(m.Payload) == key }
 		if err != nil || !slices.EqualFunc(got, want, same) {
 			t.Fatalf("%s: Range(%s) = %v, %v, want the IDs %v", when, key, got, err, want)
 		}
@@ -78,7 +78,7 @@ func TestAcknowledgedMessagesAreReadable(t *testing.T) {
 			t.Parallel()
 			disk := vfs.NewCrashableMem()
 			cfg := pebble.Config{Dir: "data", FS: disk, MemTableBytes: 128 << 10, MaxStoredPerKey: maxStored}
-			s, r := mustOpen(t, cfg), newRounds("key", 60)
+			s, r := mustOpen(t, cfg), newRoundAppender("key", 60)
 			for range n {
 				r.append(t, s)
 			}
@@ -101,7 +101,7 @@ func TestAcknowledgedMessagesAreReadable(t *testing.T) {
 func TestLastMessageIsReadableDuringAppends(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), MemTableBytes: 128 << 10})
-	r := newRounds("key", 60)
+	r := newRoundAppender("key", 60)
 	r.append(t, s)
 	var readers sync.WaitGroup
 	for _, key := range r.keys[:3] {
@@ -149,15 +149,15 @@ func TestBacklogIsBoundedDuringStall(t *testing.T) {
 		appends, stalled := 0, 0
 		for ; hanging.Load(); appends++ {
 			key := fmt.Sprint("key", appends)
-			mustChain(t, s, time.Now(), key, batch, time.Hour)
+			mustAppendChain(t, s, time.Now(), key, batch, time.Hour)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 			if _, err := s.Range(ctx, key, 0, math.MaxInt64, true, 1, 0); err != nil {
 				stalled++
 			}
 			cancel()
 		}
-		if most := memTableBytes / 2 / batchBytes; stalled == 0 || stalled > most {
-			t.Errorf("%d appends succeeded during the stall, want 1 to %d", stalled, most)
+		if limit := memTableBytes / 2 / batchBytes; stalled == 0 || stalled > limit {
+			t.Errorf("%d appends succeeded during the stall, want 1 to %d", stalled, limit)
 		}
 		for i := range appends {
 			key := fmt.Sprint("key", i)

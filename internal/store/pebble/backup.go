@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	backupPage = 256 << 10 // bytes read at a time; a single entry may exceed it
+	backupPageBytes = 256 << 10 // bytes read at a time; a single entry may exceed it
 
-	// backupRest is the pause after each page of a backup, as a multiple of the time it took to
+	// backupPauseFactor is the pause after each page of a backup, as a multiple of the time it took to
 	// read the page. The pauses leave most of the CPU and the disk to pushes. Under load a page
 	// takes longer to read, so the backup pauses longer.
-	backupRest = 3
-	longRest   = 100 * time.Millisecond // upper limit of a pause
+	backupPauseFactor = 3
+	maxBackupPause    = 100 * time.Millisecond // upper limit of a pause
 )
 
 // The names of all database entries sort between firstName and lastName.
@@ -33,18 +33,18 @@ var (
 // store remains usable meanwhile. After an error, the output is not a valid backup. Its last block
 // then contains the error text, if w still accepted it.
 func (s *Store) Backup(ctx context.Context, w io.Writer) error {
-	m, err := s.freeze(ctx)
+	snap, err := s.takeSnapshot(ctx)
 	if err != nil {
 		return err
 	}
-	defer m.release()
-	isLow := s.newlyLow()
+	defer snap.release()
+	isLow := s.watchLowSpace()
 	out := &entryWriter{blocks: blockWriter{out: w}}
 	if _, err := io.WriteString(w, backupMagic); err != nil {
 		return err
 	}
-	if err = out.blocks.write(blockBegin, m.head.encode()); err == nil {
-		err = m.copyTo(ctx, out, isLow)
+	if err = out.blocks.write(blockBegin, snap.header.encode()); err == nil {
+		err = snap.copyTo(ctx, out, isLow)
 	}
 	if err != nil {
 		_ = out.blocks.write(blockFailed, []byte(err.Error())) // w itself may have failed
@@ -52,109 +52,109 @@ func (s *Store) Backup(ctx context.Context, w io.Writer) error {
 	return err
 }
 
-// newlyLow returns a function that fails if free disk space is low now but was sufficient when
-// newlyLow was called. In that case the backup is probably being written to the store's own disk,
-// and the store would refuse messages until the backup ends.
-func (s *Store) newlyLow() func() error {
-	wasLow := s.low.Load() != nil
+// watchLowSpace returns a function that fails if free disk space is low now but was sufficient when
+// watchLowSpace was called. In that case the backup is probably being written to the store's own
+// disk, and the store would refuse messages until the backup ends.
+func (s *Store) watchLowSpace() func() error {
+	wasLow := s.lowSpaceErr.Load() != nil
 	return func() error {
 		s.checkSpace() // a backup may finish before the next periodic check
-		if low := s.low.Load(); low != nil && !wasLow {
+		if low := s.lowSpaceErr.Load(); low != nil && !wasLow {
 			return fmt.Errorf("the disk of the node became too full for messages, so the backup was given up; write it to another disk: %w", *low)
 		}
 		return nil
 	}
 }
 
-// moment is a snapshot of the store.
-type moment struct {
-	in   *instance
-	head backupHead
-	hot  []record // key records that are missing or outdated in the pebble snapshot
-	size uint64   // estimated size of all tables
+// storeSnapshot is a snapshot of the store.
+type storeSnapshot struct {
+	in     *instance
+	header backupHeader
+	hot    []record // key records that are missing or outdated in the pebble snapshot
+	size   uint64   // estimated size of all tables
 
 	mu       sync.Mutex         // held while snapshot is used
 	snapshot *pebbledb.Snapshot // nil once the snapshot is closed
-	over     chan struct{}      // closed by release
-	keeper   sync.WaitGroup
+	released chan struct{}      // closed by release
+	holder   sync.WaitGroup
 }
 
-// freeze takes a snapshot of the store. The caller must release it.
-func (s *Store) freeze(ctx context.Context) (*moment, error) {
+// takeSnapshot takes a snapshot of the store. The caller must release it.
+func (s *Store) takeSnapshot(ctx context.Context) (*storeSnapshot, error) {
 	// Fail early, because s.turn is held during the whole recovery from a failure.
-	if err := s.trouble(); err != nil {
+	if err := s.failure(); err != nil {
 		return nil, unavailable(err)
 	}
 	select {
-	case s.turn <- struct{}{}:
+	case s.commitLock <- struct{}{}:
 	case <-s.stop:
 		return nil, unavailable(errClosed)
 	case <-ctx.Done():
 		return nil, unavailable(ctx.Err())
 	}
-	in, err := s.reader(ctx)
+	in, err := s.acquireInstance(ctx)
 	if err != nil {
-		<-s.turn
+		<-s.commitLock
 		return nil, err
 	}
 	if err := in.backlog.drain(ctx); err != nil {
-		in.using.RUnlock()
-		<-s.turn
+		in.inUse.RUnlock()
+		<-s.commitLock
 		return nil, unavailable(err)
 	}
-	m := &moment{in: in, snapshot: in.db.NewSnapshot(), hot: in.hot.after(""), over: make(chan struct{})}
-	<-s.turn
-	m.size, _ = in.db.EstimateDiskUsage(firstName, lastName) // only used to report progress
-	m.keeper.Go(m.keep)
-	if err := m.look(s.cfg.Now()); err != nil {
-		m.release()
+	snap := &storeSnapshot{in: in, snapshot: in.db.NewSnapshot(), hot: in.hot.after(""), released: make(chan struct{})}
+	<-s.commitLock
+	snap.size, _ = in.db.EstimateDiskUsage(firstName, lastName) // only used to report progress
+	snap.holder.Go(snap.holdInstance)
+	if err := snap.readHeader(s.cfg.Now()); err != nil {
+		snap.release()
 		return nil, unavailable(err)
 	}
-	return m, nil
+	return snap, nil
 }
 
-// keep holds the instance open for the snapshot. It closes the snapshot and unlocks the instance
-// when m is released or the instance is about to be closed.
-func (m *moment) keep() {
-	defer m.in.using.RUnlock()
+// holdInstance holds the instance open for the snapshot. It closes the snapshot and unlocks the
+// instance when m is released or the instance is about to be closed.
+func (snap *storeSnapshot) holdInstance() {
+	defer snap.in.inUse.RUnlock()
 	select {
-	case <-m.over:
-	case <-m.in.released:
+	case <-snap.released:
+	case <-snap.in.released:
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.snapshot.Close()
-	m.snapshot = nil
+	snap.mu.Lock()
+	defer snap.mu.Unlock()
+	snap.snapshot.Close()
+	snap.snapshot = nil
 }
 
-func (m *moment) release() {
-	close(m.over)
-	m.keeper.Wait()
+func (snap *storeSnapshot) release() {
+	close(snap.released)
+	snap.holder.Wait()
 }
 
-// look fills in m.head, the header of the backup.
-func (m *moment) look(now time.Time) error {
-	m.head = backupHead{format: formatVersion, taken: message.MidAt(now)}
-	return m.read([]byte{limitPrefix}, func(name, value []byte) (more bool, err error) {
+// readHeader fills in m.header, the header of the backup.
+func (snap *storeSnapshot) readHeader(now time.Time) error {
+	snap.header = backupHeader{format: formatVersion, takenAt: message.MidAt(now)}
+	return snap.read([]byte{limitPrefix}, func(name, value []byte) (more bool, err error) {
 		if name[0] != limitPrefix {
 			return false, nil
 		}
 		var limit int64
 		_, err = readVarints(value, &limit)
-		m.head.limit = max(m.head.limit, limit)
+		snap.header.limit = max(snap.header.limit, limit)
 		return true, err
 	})
 }
 
 // read calls the callback for each entry of the snapshot, starting at the given name, until the
 // callback returns false. The callback's arguments are valid only during the call.
-func (m *moment) read(from []byte, do func(name, value []byte) (more bool, err error)) (err error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.snapshot == nil {
+func (snap *storeSnapshot) read(from []byte, do func(name, value []byte) (more bool, err error)) (err error) {
+	snap.mu.Lock()
+	defer snap.mu.Unlock()
+	if snap.snapshot == nil {
 		return errors.New("the store was closed, or opened again after a failure, during the backup: make another one")
 	}
-	iter, err := m.snapshot.NewIter(&pebbledb.IterOptions{LowerBound: from})
+	iter, err := snap.snapshot.NewIter(&pebbledb.IterOptions{LowerBound: from})
 	if err != nil {
 		return err
 	}
@@ -172,40 +172,40 @@ func (m *moment) read(from []byte, do func(name, value []byte) (more bool, err e
 }
 
 // copyTo writes all entries to out. It stops early if isLow returns an error.
-func (m *moment) copyTo(ctx context.Context, out *entryWriter, isLow func() error) error {
+func (snap *storeSnapshot) copyTo(ctx context.Context, out *entryWriter, isLow func() error) error {
 	for next := firstName; next != nil; {
 		began := time.Now()
 		var err error
-		if next, err = m.readPage(next, out); err != nil {
+		if next, err = snap.readPage(next, out); err != nil {
 			return fmt.Errorf("read the store: %w", err)
 		}
-		pause := min(backupRest*time.Since(began), longRest)
+		pause := min(backupPauseFactor*time.Since(began), maxBackupPause)
 		if err := out.flush(); err != nil {
 			return err
 		}
-		if err := errors.Join(rest(ctx, pause), isLow()); err != nil {
+		if err := errors.Join(sleep(ctx, pause), isLow()); err != nil {
 			return err
 		}
 	}
 	// The records that were only in memory are written last, so that a restore overwrites their
 	// outdated versions.
-	for i := range m.hot {
-		out.add(recordKey(m.hot[i].key), m.hot[i].encode(nil))
+	for i := range snap.hot {
+		out.add(recordKey(snap.hot[i].key), snap.hot[i].encode(nil))
 	}
 	if err := out.flush(); err != nil {
 		return err
 	}
-	return out.end()
+	return out.finish()
 }
 
-// readPage adds one page of entries to out. It returns the name at which the next page starts, or
-// nil after the last page. Each page uses a new iterator, because an open iterator prevents the
+// readSweepPage adds one page of entries to out. It returns the name at which the next page starts,
+// or nil after the last page. Each page uses a new iterator, because an open iterator prevents the
 // deletion of compacted files.
-func (m *moment) readPage(from []byte, out *entryWriter) (next []byte, err error) {
-	err = m.read(from, func(name, value []byte) (more bool, err error) {
-		if len(out.page) >= backupPage {
+func (snap *storeSnapshot) readPage(from []byte, out *entryWriter) (next []byte, err error) {
+	err = snap.read(from, func(name, value []byte) (more bool, err error) {
+		if len(out.page) >= backupPageBytes {
 			next = append([]byte{}, name...)
-			out.blocks.percent = m.percentBefore(next)
+			out.blocks.percent = snap.percentBefore(next)
 			return false, nil
 		}
 		if name[0] != formatPrefix && name[0] != journalPrefix { // a restore creates these anew
@@ -218,16 +218,16 @@ func (m *moment) readPage(from []byte, out *entryWriter) (next []byte, err error
 
 // percentBefore estimates the percentage of the store's data that sorts before name. The caller
 // holds m.mu.
-func (m *moment) percentBefore(name []byte) byte {
-	before, err := m.in.db.EstimateDiskUsage(firstName, name)
-	if err != nil || m.size == 0 {
+func (snap *storeSnapshot) percentBefore(name []byte) byte {
+	before, err := snap.in.db.EstimateDiskUsage(firstName, name)
+	if err != nil || snap.size == 0 {
 		return 0
 	}
-	return byte(min(100*before/m.size, 99))
+	return byte(min(100*before/snap.size, 99))
 }
 
-// rest sleeps for the given time, or until ctx ends.
-func rest(ctx context.Context, pause time.Duration) error {
+// sleep sleeps for the given time, or until ctx ends.
+func sleep(ctx context.Context, pause time.Duration) error {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	select {

@@ -36,7 +36,7 @@ func mustBackUp(t testing.TB, s *pebble.Store) *bytes.Buffer {
 
 // Closing the store does not wait for a backup in progress. The incomplete backup contains the
 // reason for its failure.
-func TestAStoreClosesDuringABackup(t *testing.T) {
+func TestCloseAbortsBackup(t *testing.T) {
 	t.Parallel()
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: vfs.NewMem()})
 	if err != nil {
@@ -60,12 +60,12 @@ func TestAStoreClosesDuringABackup(t *testing.T) {
 
 // A backup that fills the store's own disk is aborted, so that pushes are not refused for long. A
 // backup succeeds if the disk was already full when it started.
-func TestABackupDoesNotFillTheDisk(t *testing.T) {
+func TestBackupDoesNotFillTheDisk(t *testing.T) {
 	t.Parallel()
-	disk := &crowded{FS: vfs.NewMem()}
+	disk := &freeSpaceDisk{FS: vfs.NewMem()}
 	disk.free.Store(1000)
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: disk, MinFreeBytes: 1000, Tick: time.Hour})
-	mustChain(t, s, time.Now(), "k", 3, time.Hour)
+	mustAppendChain(t, s, time.Now(), "k", 3, time.Hour)
 	err := s.Backup(t.Context(), writerFunc(func(b []byte) (int, error) {
 		disk.free.Store(999)
 		return len(b), nil
@@ -84,18 +84,18 @@ func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
 // Open must refuse the result of a restore that was killed at any point. Otherwise a node would
 // start with messages missing.
-func TestARestoreIsKilled(t *testing.T) {
+func TestOpenRefusesKilledRestore(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()})
-	mustChain(t, s, time.Now(), "k", 3, time.Hour)
-	disk := &killedDisk{MemFS: vfs.NewCrashableMem()}
+	mustAppendChain(t, s, time.Now(), "k", 3, time.Hour)
+	disk := &snapshotDisk{MemFS: vfs.NewCrashableMem()}
 	if _, err := pebble.Restore(pebble.Config{Dir: "data", FS: disk}, mustBackUp(t, s), noProgress); err != nil {
 		t.Fatal(err)
 	}
-	if len(disk.left) < 10 {
-		t.Fatalf("the restore made %d files, want more", len(disk.left))
+	if len(disk.snapshots) < 10 {
+		t.Fatalf("the restore made %d files, want more", len(disk.snapshots))
 	}
-	for i, left := range disk.left {
+	for i, left := range disk.snapshots {
 		opened, err := pebble.Open(pebble.Config{Dir: "data", FS: left})
 		if err == nil {
 			opened.Close()
@@ -106,17 +106,17 @@ func TestARestoreIsKilled(t *testing.T) {
 	}
 }
 
-// killedDisk takes a snapshot after each file except the lock is created. A snapshot is what a
+// snapshotDisk takes a snapshot after each file except the lock is created. A snapshot is what a
 // process killed at that point would leave.
-type killedDisk struct {
+type snapshotDisk struct {
 	*vfs.MemFS
-	left []vfs.FS
+	snapshots []vfs.FS
 }
 
-func (d *killedDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+func (d *snapshotDisk) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := d.MemFS.Create(name, category)
 	if d.PathBase(name) != "LOCK" {
-		d.left = append(d.left, d.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}))
+		d.snapshots = append(d.snapshots, d.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(1, 1))}))
 	}
 	return file, err
 }
@@ -137,11 +137,11 @@ func (w *closingWriter) Write(p []byte) (int, error) {
 
 // After a restore, new message IDs are above all IDs that clients may hold. The exception is a key
 // whose callers choose low IDs: it can continue with low IDs.
-func TestIDsAfterARestore(t *testing.T) {
+func TestRestoreRaisesIDs(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), Now: func() time.Time { return now }})
-	mustChain(t, s, now, "k", 3, time.Hour)
+	mustAppendChain(t, s, now, "k", 3, time.Hour)
 	named := store.Entry{Message: message.Message{Key: "named", Mid: 8, Expires: message.Never}}
 	if err := errors.Join(s.Append(t.Context(), []store.Entry{named})[0], s.SetMidLimit(t.Context(), "n", message.MidAt(now.Add(time.Hour)))); err != nil {
 		t.Fatal(err)
@@ -152,8 +152,8 @@ func TestIDsAfterARestore(t *testing.T) {
 	if _, err := pebble.Restore(cfg, bytes.NewReader(backup), noProgress); err == nil || !strings.Contains(err.Error(), "set the clock") {
 		t.Errorf("Restore with a clock from before the backup = %v, want that it has to be set", err)
 	}
-	near := pebble.Config{Dir: "data", FS: vfs.NewMem(), Now: func() time.Time { return now.Add(-time.Second) }}
-	if _, err := pebble.Restore(near, bytes.NewReader(backup), noProgress); err != nil {
+	slightlyBehind := pebble.Config{Dir: "data", FS: vfs.NewMem(), Now: func() time.Time { return now.Add(-time.Second) }}
+	if _, err := pebble.Restore(slightlyBehind, bytes.NewReader(backup), noProgress); err != nil {
 		t.Errorf("Restore on a machine whose clock is a second behind = %v", err)
 	}
 	cfg.Now = func() time.Time { return now.Add(time.Minute) }
@@ -173,9 +173,9 @@ func TestIDsAfterARestore(t *testing.T) {
 	}
 }
 
-// framed returns a backup with the given entries, in the block format that
+// frameBackup returns a backup with the given entries, in the block format that
 // internal/store/pebble/backupstream.go describes.
-func framed(entries []byte, count int64) []byte {
+func frameBackup(entries []byte, count int64) []byte {
 	table := crc32.MakeTable(crc32.Castagnoli)
 	b := []byte("gopush backup 1\n")
 	number := uint64(0)
@@ -211,9 +211,9 @@ func FuzzRestore(f *testing.F) {
 	f.Add([]byte("\x03kk\x00\x09\x00\x00\x00\x00\x00\x00\x00\x00\x00"), int64(1), true)
 	f.Add([]byte("\xff\xff\xff\xff\x07m"), int64(1), true) // a length that exceeds the input
 	f.Add([]byte{}, int64(0), true)
-	f.Fuzz(func(t *testing.T, b []byte, count int64, whole bool) {
-		if whole {
-			b = framed(b, count)
+	f.Fuzz(func(t *testing.T, b []byte, count int64, isFramed bool) {
+		if isFramed {
+			b = frameBackup(b, count)
 		}
 		disk := vfs.NewMem()
 		if _, err := pebble.Restore(pebble.Config{Dir: "data", FS: disk}, bytes.NewReader(b), noProgress); err != nil {
@@ -236,17 +236,17 @@ func FuzzRestore(f *testing.F) {
 
 // Before the format of a store is upgraded, a copy is kept. The copy includes writes that are only
 // in the journal.
-func TestAnUpgradeLeavesAWayBack(t *testing.T) {
+func TestUpgradeKeepsCopyOfOldFormat(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewCrashableMem()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: disk})
-	mustChain(t, s, time.Now(), "k", 3, time.Hour)
+	mustAppendChain(t, s, time.Now(), "k", 3, time.Hour)
 	clone := disk.CrashClone(vfs.CrashCloneCfg{})
 	setFormat(t, clone, "data", 3)
 
 	var log bytes.Buffer
 	upgraded := mustOpen(t, pebble.Config{Dir: "data", FS: clone, Log: slog.New(slog.NewTextHandler(&log, nil))})
-	mustChain(t, upgraded, time.Now(), "new", 3, time.Hour)
+	mustAppendChain(t, upgraded, time.Now(), "new", 3, time.Hour)
 	names, err := clone.List("data")
 	at := slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, "format-3-") })
 	if err != nil || at < 0 || !strings.Contains(log.String(), "copy=data/"+names[at]) {
@@ -267,7 +267,7 @@ func TestAnUpgradeLeavesAWayBack(t *testing.T) {
 // setFormat changes the format version of a store, and returns the previous version.
 func setFormat(t *testing.T, disk vfs.FS, dir string, version int64) (before int64) {
 	t.Helper()
-	db, err := pebbledb.Open(dir, &pebbledb.Options{FS: disk, Logger: quiet{}, FormatMajorVersion: pebbledb.FormatTableFormatV6})
+	db, err := pebbledb.Open(dir, &pebbledb.Options{FS: disk, Logger: quietLogger{}, FormatMajorVersion: pebbledb.FormatTableFormatV6})
 	if err != nil {
 		t.Fatal(err)
 	}

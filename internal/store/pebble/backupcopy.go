@@ -6,7 +6,7 @@ import "io"
 // calls progress after each block with the number of bytes copied and the percentage done.
 func CopyBackup(w io.Writer, from io.Reader, progress func(size int64, percent int)) error {
 	r := &blockReader{in: from}
-	if _, err := r.begin(); err != nil {
+	if _, err := r.readHeader(); err != nil {
 		return err
 	}
 	if _, err := io.WriteString(w, backupMagic); err != nil {
@@ -16,7 +16,7 @@ func CopyBackup(w io.Writer, from io.Reader, progress func(size int64, percent i
 		if _, err := w.Write(r.buf); err != nil {
 			return err
 		}
-		progress(r.at, int(r.percent))
+		progress(r.offset, int(r.percent))
 		if kind == blockEnd {
 			return nil
 		}

@@ -14,22 +14,24 @@ import (
 // This file finds out what happened to a backup that cannot be read. The errors never quote the
 // input, apart from an error code, because a wrong file may contain secrets.
 
-// sampleBytes is how many further bytes are read from a backup once it has turned out to be
+// damageSampleBytes is how many further bytes are read from a backup once it has turned out to be
 // invalid. They are examined to find out what damaged it.
-const sampleBytes = 4 << 10
+const damageSampleBytes = 4 << 10
 
-// changedAsText returns the error for a backup that a program has damaged by treating it as text.
-// The argument describes the change.
-func changedAsText(how string) error {
+// errChangedAsText returns the error for a backup that a program has damaged by treating it as
+// text. The argument describes the change.
+func errChangedAsText(change string) error {
 	return fmt.Errorf("the backup is damaged: a program treated it as text, and %s; copy the original again as binary data, "+
-		"without ssh -t, docker -t, FTP's ASCII mode or PowerShell's > and |, or make a new one with gopush backup FILE", how)
+		"without ssh -t, docker -t, FTP's ASCII mode or PowerShell's > and |, or make a new one with gopush backup FILE", change)
 }
 
-func packed(format, command string) error {
+func errPacked(format, command string) error {
 	return fmt.Errorf("this file is compressed or packed with %s: unpack it first, for example with %s", format, command)
 }
 
-func notBackup(what string) error { return fmt.Errorf("this is not a backup of gopush, but %s", what) }
+func errNotBackup(label string) error {
+	return fmt.Errorf("this is not a backup of gopush, but %s", label)
+}
 
 // explainPrefix returns the error for input that begins with a known signature, or nil.
 func explainPrefix(start []byte) error {
@@ -38,28 +40,28 @@ func explainPrefix(start []byte) error {
 		prefix string
 		err    error
 	}{
-		{"\x1f\x8b", packed("gzip", "gzip -dc"+pipe)},
-		{"\x28\xb5\x2f\xfd", packed("zstd", "zstd -dc"+pipe)},
-		{"\xfd7zXZ\x00", packed("xz", "xz -dc"+pipe)},
-		{"BZh", packed("bzip2", "bzip2 -dc"+pipe)},
-		{"\x04\x22\x4d\x18", packed("lz4", "lz4 -dc"+pipe)},
-		{"PK\x03\x04", packed("zip", "unzip FILE")},
-		{"7z\xbc\xaf\x27\x1c", packed("7-Zip", "7z x FILE")},
+		{"\x1f\x8b", errPacked("gzip", "gzip -dc"+pipe)},
+		{"\x28\xb5\x2f\xfd", errPacked("zstd", "zstd -dc"+pipe)},
+		{"\xfd7zXZ\x00", errPacked("xz", "xz -dc"+pipe)},
+		{"BZh", errPacked("bzip2", "bzip2 -dc"+pipe)},
+		{"\x04\x22\x4d\x18", errPacked("lz4", "lz4 -dc"+pipe)},
+		{"PK\x03\x04", errPacked("zip", "unzip FILE")},
+		{"7z\xbc\xaf\x27\x1c", errPacked("7-Zip", "7z x FILE")},
 		{"Z29wdXNoIGJhY2t1cC", errors.New("the backup is encoded as base64: decode it first, for example with base64 -d" + pipe)},
 		{"age-encryption.org/", errors.New("this file is encrypted with age: decrypt it first")},
 		{"-----BEGIN PGP MESSAGE", errors.New("this file is encrypted with PGP: decrypt it first")},
 		{"Salted__", errors.New("this file is encrypted with openssl: decrypt it first")},
-		{"REDIS0", notBackup("a dump of Redis: load it into redis-server")},
-		{"version https://git-lfs", notBackup("a Git LFS pointer: fetch the file with git lfs pull")},
+		{"REDIS0", errNotBackup("a dump of Redis: load it into redis-server")},
+		{"version https://git-lfs", errNotBackup("a Git LFS pointer: fetch the file with git lfs pull")},
 		{"HTTP/", errors.New("this file begins with HTTP headers: download the backup again, without curl's -i")},
-		{"103\r\n111\r\n112\r\n", changedAsText("wrote each byte as a number")},
+		{"103\r\n111\r\n112\r\n", errChangedAsText("wrote each byte as a number")},
 	} {
 		if bytes.HasPrefix(start, []byte(known.prefix)) {
 			return known.err
 		}
 	}
 	if len(start) > 257 && bytes.HasPrefix(start[257:], []byte("ustar")) {
-		return packed("tar", "tar -xf FILE")
+		return errPacked("tar", "tar -xf FILE")
 	}
 	return nil
 }
@@ -75,27 +77,27 @@ func explainStart(start []byte) error {
 	if err := explainPrefix(start); err != nil {
 		return err
 	}
-	text, encoding := withoutEncoding(start)
+	text, encoding := undoEncoding(start)
 	line := firstLine.FindSubmatch(text)
 	switch {
 	case line == nil:
 		return explainOther(text)
 	case encoding != "":
-		return changedAsText(encoding)
+		return errChangedAsText(encoding)
 	case bytes.HasSuffix(line[2], []byte("\r\n")):
-		return changedAsText("changed its line ends from LF to CR LF")
+		return errChangedAsText("changed its line ends from LF to CR LF")
 	case string(line[2]) == "\r":
-		return changedAsText("changed its line ends from LF to CR")
+		return errChangedAsText("changed its line ends from LF to CR")
 	case string(line[2]) != "\n":
-		return changedAsText("removed or replaced its line ends")
+		return errChangedAsText("removed or replaced its line ends")
 	}
 	return fmt.Errorf("a later version of gopush wrote this backup (layout %.9s), or its first line is damaged: restore it with the version that wrote it", line[1])
 }
 
-// withoutEncoding undoes a conversion of the input to UTF-16, UTF-32, or UTF-8 with a byte-order
+// undoEncoding undoes a conversion of the input to UTF-16, UTF-32, or UTF-8 with a byte-order
 // mark, far enough to recover ASCII text. It also returns a description of the conversion, which is
 // empty if it found none.
-func withoutEncoding(start []byte) (text []byte, how string) {
+func undoEncoding(start []byte) (text []byte, change string) {
 	if text, ok := bytes.CutPrefix(start, []byte("\xef\xbb\xbf")); ok {
 		return text, "put a UTF-8 byte-order mark before it"
 	}
@@ -104,12 +106,12 @@ func withoutEncoding(start []byte) (text []byte, how string) {
 	case zeros < 7 || zeros == len(head):
 		return start, ""
 	case zeros > 8:
-		how = "converted it to UTF-32"
+		change = "converted it to UTF-32"
 	default:
-		how = "converted it to UTF-16, as Windows PowerShell does"
+		change = "converted it to UTF-16, as Windows PowerShell does"
 	}
 	// Invalid bytes, such as a byte-order mark, count as U+FFFD.
-	return bytes.TrimLeft(bytes.ReplaceAll(start, []byte{0}, nil), "\ufffd"), how
+	return bytes.TrimLeft(bytes.ReplaceAll(start, []byte{0}, nil), "\ufffd"), change
 }
 
 // explainOther returns the error for input that does not begin as a backup in any encoding.
@@ -119,17 +121,17 @@ func explainOther(text []byte) error {
 	trimmed := bytes.TrimSpace(text)
 	switch at := bytes.Index(text, []byte("gopush backup 1")); {
 	case bytes.HasPrefix(trimmed, []byte("<")):
-		return notBackup("an HTML or XML page, probably an error or login page" + again)
+		return errNotBackup("an HTML or XML page, probably an error or login page" + again)
 	case json.Unmarshal(trimmed, &answer) == nil && errorCode.MatchString(answer.Error.Code):
-		return notBackup("the JSON error " + answer.Error.Code + again)
+		return errNotBackup("the JSON error " + answer.Error.Code + again)
 	case bytes.HasPrefix(trimmed, []byte("{")):
-		return notBackup("JSON, probably an error message" + again)
+		return errNotBackup("JSON, probably an error message" + again)
 	case at > 0:
 		return fmt.Errorf("the backup is damaged: %d other bytes come before it, such as a message of a shell or of ssh; remove them", at)
 	case isZeros(text):
-		return notBackup("zeros: the copy was not finished")
+		return errNotBackup("zeros: the copy was not finished")
 	case isText(text):
-		return notBackup("text, perhaps an error message")
+		return errNotBackup("text, perhaps an error message")
 	}
 	return errors.New("this is not a backup of gopush; if it is compressed or encrypted, unpack it first")
 }
@@ -147,10 +149,10 @@ func isText(b []byte) bool {
 }
 
 // withSample returns a copy of its argument, the bytes that were read last, followed by up to
-// sampleBytes of further input.
+// damageSampleBytes of further input.
 func (r *blockReader) withSample(read []byte) []byte {
 	// An error only makes the sample shorter, so it is ignored.
-	more, _ := io.ReadAll(io.LimitReader(r.in, sampleBytes))
+	more, _ := io.ReadAll(io.LimitReader(r.in, damageSampleBytes))
 	return append(bytes.Clone(read), more...)
 }
 
@@ -159,35 +161,35 @@ func (r *blockReader) withSample(read []byte) []byte {
 // damage, it returns an error that names the cause. Otherwise it returns err.
 func (r *blockReader) explainBlock(read []byte, err error) error {
 	block := r.withSample(read)
-	if len(block) < blockHeader {
+	if len(block) < blockHeaderSize {
 		return err
 	}
 	if r.number == 0 {
 		// An intact first block has zero bytes in its header, and contains timestamps that are not
 		// valid UTF-8. If either is missing, a program has treated the backup as text.
-		const reachesTimes = blockHeader + 16
+		const reachesTimes = blockHeaderSize + 16
 		switch {
 		case len(block) < reachesTimes:
-		case !bytes.Contains(block[:blockHeader], []byte{0}):
-			return changedAsText("removed its zero bytes, as a shell variable does")
+		case !bytes.Contains(block[:blockHeaderSize], []byte{0}):
+			return errChangedAsText("removed its zero bytes, as a shell variable does")
 		case isText(block) && !isZeros(block):
-			return changedAsText("re-encoded the bytes above 127, as PowerShell and editors do")
+			return errChangedAsText("re-encoded the bytes above 127, as PowerShell and editors do")
 		}
 	}
 	if !isHeader(r.number, block) {
 		if isZeros(block) {
-			return fmt.Errorf("%w, and zeros fill the rest", r.cut(r.at-int64(len(read))))
+			return fmt.Errorf("%w, and zeros fill the rest", r.truncatedError(r.offset-int64(len(read))))
 		}
 		return err
 	}
-	contents, length := block[blockHeader:], int(binary.LittleEndian.Uint32(block[2:]))
+	contents, length := block[blockHeaderSize:], int(binary.LittleEndian.Uint32(block[2:]))
 	for end := range contents {
 		if isHeader(r.number+1, contents[end:]) {
 			return explainLength(contents[:end], length, err)
 		}
 	}
-	if len(contents) >= length+blockHeader && isZeros(contents[length:]) {
-		return fmt.Errorf("%w, and zeros fill the rest", r.cut(r.at-int64(len(read)-len(bytes.TrimRight(read, "\x00")))))
+	if len(contents) >= length+blockHeaderSize && isZeros(contents[length:]) {
+		return fmt.Errorf("%w, and zeros fill the rest", r.truncatedError(r.offset-int64(len(read)-len(bytes.TrimRight(read, "\x00")))))
 	}
 	return err
 }
@@ -203,15 +205,16 @@ func explainLength(contents []byte, length int, err error) error {
 	case missing < 0:
 		return fmt.Errorf("the backup is damaged: %d other bytes were inserted into it", -missing)
 	case missing <= lineEnds && bytes.Count(contents, []byte("\r\n")) <= missing:
-		return changedAsText("changed its line ends from CR LF to LF")
+		return errChangedAsText("changed its line ends from CR LF to LF")
 	case !bytes.Contains(contents, []byte("\r")) && missing <= lineEnds+len(contents)/32:
-		return changedAsText("removed its CR bytes, as a conversion of line ends does")
+		return errChangedAsText("removed its CR bytes, as a conversion of line ends does")
 	}
 	return fmt.Errorf("the backup is damaged: %d bytes are missing in its middle", missing)
 }
 
-// explainRest returns the error for a backup that has the given extra bytes after its last block.
-func explainRest(rest []byte) error {
+// explainTrailingBytes returns the error for a backup that has the given extra bytes after its last
+// block.
+func explainTrailingBytes(rest []byte) error {
 	if len(bytes.Trim(rest, "\r\n")) == 0 {
 		return fmt.Errorf("the backup is damaged: a program treated it as text, and added a line end after its end; remove the last %d bytes", len(rest))
 	}

@@ -22,9 +22,9 @@ func asUTF16(order binary.AppendByteOrder, text string) string {
 	return string(b)
 }
 
-func TestChangedBackupsAreNamed(t *testing.T) {
+func TestBackupDamageIsExplained(t *testing.T) {
 	t.Parallel()
-	whole := string(framed([]byte(strings.Repeat("a line of a message\r\nand another\n\xff", 40)), 0))
+	whole := string(frameBackup([]byte(strings.Repeat("a line of a message\r\nand another\n\xff", 40)), 0))
 	var zipped, archived bytes.Buffer
 	z := gzip.NewWriter(&zipped)
 	io.WriteString(z, whole)
@@ -77,7 +77,7 @@ func TestChangedBackupsAreNamed(t *testing.T) {
 }
 
 func FuzzCopyBackup(f *testing.F) {
-	f.Add(framed([]byte("entries\r\n"), 0))
+	f.Add(frameBackup([]byte("entries\r\n"), 0))
 	f.Add([]byte("\xff\xfeg\x00o\x00"))
 	f.Fuzz(func(t *testing.T, input []byte) {
 		var copied bytes.Buffer

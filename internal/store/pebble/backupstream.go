@@ -13,7 +13,7 @@ import (
 // backupMagic is the first line of a backup. Its number is the version of the layout. A sequence of
 // blocks follows:
 //
-//	begin    the backupHead
+//	begin    the backupHeader
 //	data …   the entries, split into blocks at any byte; an entry is a name and a value
 //	         (see keys.go), each preceded by its length
 //	end      the number of entries
@@ -34,25 +34,25 @@ const (
 	blockEnd    = 'e'
 	blockFailed = 'f'
 
-	blockHeader = 1 + 1 + 4 + 4 + 4
-	maxBlock    = 256 << 10 // maximum size of a block's contents
+	blockHeaderSize = 1 + 1 + 4 + 4 + 4
+	maxBlockBytes   = 256 << 10 // maximum size of a block's contents
 )
 
-// backupHead is the content of the first block of a backup.
-type backupHead struct {
-	format int64 // format version of the store
-	taken  int64 // time of the backup, as a message ID
-	limit  int64 // no higher message ID had been assigned at that time
+// backupHeader is the content of the first block of a backup.
+type backupHeader struct {
+	format  int64 // format version of the store
+	takenAt int64 // time of the backup, as a message ID
+	limit   int64 // no higher message ID had been assigned at that time
 }
 
-func (h *backupHead) encode() []byte {
+func (h *backupHeader) encode() []byte {
 	b := binary.AppendVarint(nil, h.format)
-	b = binary.AppendVarint(b, h.taken)
+	b = binary.AppendVarint(b, h.takenAt)
 	return binary.AppendVarint(b, h.limit)
 }
 
-// errCut means that a backup is incomplete.
-var errCut = errors.New("the backup was cut off")
+// errTruncated means that a backup is incomplete.
+var errTruncated = errors.New("the backup was cut off")
 
 // blockWriter writes the blocks of a backup.
 type blockWriter struct {
@@ -62,7 +62,7 @@ type blockWriter struct {
 	buf     []byte
 }
 
-// write writes one block. The contents must not exceed maxBlock bytes.
+// write writes one block. The contents must not exceed maxBlockBytes bytes.
 func (w *blockWriter) write(kind byte, contents []byte) error {
 	b := append(w.buf[:0], kind, w.percent)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(contents)))
@@ -77,60 +77,60 @@ func (w *blockWriter) write(kind byte, contents []byte) error {
 // blockReader reads the blocks of a backup, and detects damage and truncation.
 type blockReader struct {
 	in      io.Reader
-	at      int64  // bytes read so far
+	offset  int64  // bytes read so far
 	number  uint64 // number of the next block
 	percent byte
 	buf     []byte // the last block, with its header
 }
 
-// begin reads backupMagic and the first block, and returns the header of the backup.
-func (r *blockReader) begin() (head backupHead, err error) {
+// readHeader reads backupMagic and the first block, and returns the header of the backup.
+func (r *blockReader) readHeader() (header backupHeader, err error) {
 	magic := make([]byte, len(backupMagic))
 	n, err := io.ReadFull(r.in, magic)
-	switch r.at = int64(n); {
+	switch r.offset = int64(n); {
 	case n == 0 && err == io.EOF:
-		return head, errors.New("the backup is empty")
+		return header, errors.New("the backup is empty")
 	case string(magic[:n]) != backupMagic[:n]:
-		return head, explainStart(r.withSample(magic[:n]))
+		return header, explainStart(r.withSample(magic[:n]))
 	case err != nil:
-		return head, r.failed(err)
+		return header, r.readError(err)
 	}
 	kind, contents, err := r.next()
 	if err != nil {
-		return head, err
+		return header, err
 	}
 	if kind != blockBegin {
-		return head, r.damaged()
+		return header, r.damagedError()
 	}
-	if _, err := readVarints(contents, &head.format, &head.taken, &head.limit); err != nil {
-		return head, r.damaged()
+	if _, err := readVarints(contents, &header.format, &header.takenAt, &header.limit); err != nil {
+		return header, r.damagedError()
 	}
-	return head, nil
+	return header, nil
 }
 
 // next returns the next block. The contents are valid until the following call. A block of kind
 // blockEnd is the last one. An error explains why the backup cannot be used.
 func (r *blockReader) next() (kind byte, contents []byte, err error) {
 	if cap(r.buf) == 0 {
-		r.buf = make([]byte, blockHeader+maxBlock)
+		r.buf = make([]byte, blockHeaderSize+maxBlockBytes)
 	}
-	header := r.buf[:blockHeader]
-	if _, err := r.fill(header); err != nil {
+	header := r.buf[:blockHeaderSize]
+	if _, err := r.readFull(header); err != nil {
 		return 0, nil, err
 	}
 	if !isHeader(r.number, header) {
-		return 0, nil, r.explainBlock(header, r.damaged())
+		return 0, nil, r.explainBlock(header, r.damagedError())
 	}
 	length, sum := binary.LittleEndian.Uint32(header[2:]), binary.LittleEndian.Uint32(header[6:])
-	r.buf = r.buf[:blockHeader+length]
-	contents = r.buf[blockHeader:]
-	if n, err := r.fill(contents); errors.Is(err, errCut) {
-		return 0, nil, r.explainBlock(r.buf[:blockHeader+n], err)
+	r.buf = r.buf[:blockHeaderSize+length]
+	contents = r.buf[blockHeaderSize:]
+	if n, err := r.readFull(contents); errors.Is(err, errTruncated) {
+		return 0, nil, r.explainBlock(r.buf[:blockHeaderSize+n], err)
 	} else if err != nil {
 		return 0, nil, err
 	}
 	if crc32.Checksum(contents, castagnoli) != sum {
-		return 0, nil, r.explainBlock(r.buf, r.damaged())
+		return 0, nil, r.explainBlock(r.buf, r.damagedError())
 	}
 	r.number++
 	r.percent = min(header[1], 100)
@@ -138,53 +138,53 @@ func (r *blockReader) next() (kind byte, contents []byte, err error) {
 	case blockBegin, blockData:
 		return kind, contents, nil
 	case blockEnd:
-		return kind, contents, r.end()
+		return kind, contents, r.checkEOF()
 	case blockFailed:
 		return 0, nil, fmt.Errorf("the node could not finish the backup: %s", contents)
 	}
-	return 0, nil, r.damaged()
+	return 0, nil, r.damagedError()
 }
 
 // isHeader reports whether b begins with an intact header of the block with the given number.
 func isHeader(number uint64, b []byte) bool {
-	return len(b) >= blockHeader && binary.LittleEndian.Uint32(b[2:]) <= maxBlock && binary.LittleEndian.Uint32(b[10:]) == checksum(number, b[:10])
+	return len(b) >= blockHeaderSize && binary.LittleEndian.Uint32(b[2:]) <= maxBlockBytes && binary.LittleEndian.Uint32(b[10:]) == checksum(number, b[:10])
 }
 
-// end checks that no data follows the last block.
-func (r *blockReader) end() error {
+// checkEOF checks that no data follows the last block.
+func (r *blockReader) checkEOF() error {
 	var more [1]byte
 	switch _, err := io.ReadFull(r.in, more[:]); err {
 	case io.EOF:
 		return nil
 	case nil:
-		return explainRest(r.withSample(more[:]))
+		return explainTrailingBytes(r.withSample(more[:]))
 	default:
-		return r.failed(err)
+		return r.readError(err)
 	}
 }
 
-func (r *blockReader) fill(b []byte) (int, error) {
+func (r *blockReader) readFull(b []byte) (int, error) {
 	n, err := io.ReadFull(r.in, b)
-	r.at += int64(n)
+	r.offset += int64(n)
 	if err != nil {
-		return n, r.failed(err)
+		return n, r.readError(err)
 	}
 	return n, nil
 }
 
-func (r *blockReader) damaged() error {
-	return fmt.Errorf("the backup is damaged before byte %d", r.at)
+func (r *blockReader) damagedError() error {
+	return fmt.Errorf("the backup is damaged before byte %d", r.offset)
 }
 
-func (*blockReader) cut(at int64) error {
-	return fmt.Errorf("%w: it ends after %d bytes, before its last block", errCut, at)
+func (*blockReader) truncatedError(at int64) error {
+	return fmt.Errorf("%w: it ends after %d bytes, before its last block", errTruncated, at)
 }
 
-// failed returns the error to report when a read fails with err before the end of the backup. The
-// end of the input means that the backup was cut off.
-func (r *blockReader) failed(err error) error {
+// readError returns the error to report when a read fails with err before the end of the backup.
+// The end of the input means that the backup was cut off.
+func (r *blockReader) readError(err error) error {
 	if err == io.EOF || err == io.ErrUnexpectedEOF {
-		return r.cut(r.at)
+		return r.truncatedError(r.offset)
 	}
 	return fmt.Errorf("read the backup: %w", err)
 }
@@ -209,32 +209,32 @@ func (w *entryWriter) add(name, value []byte) {
 func (w *entryWriter) flush() error {
 	rest := w.page
 	for len(rest) > 0 {
-		n := min(len(rest), maxBlock)
+		n := min(len(rest), maxBlockBytes)
 		if err := w.blocks.write(blockData, rest[:n]); err != nil {
 			return err
 		}
 		rest = rest[n:]
 	}
-	if w.page = w.page[:0]; cap(w.page) > 4*maxBlock { // do not keep the buffer of a large message
+	if w.page = w.page[:0]; cap(w.page) > 4*maxBlockBytes { // do not keep the buffer of a large message
 		w.page = nil
 	}
 	return nil
 }
 
-// end writes the last block.
-func (w *entryWriter) end() error {
+// finish writes the last block.
+func (w *entryWriter) finish() error {
 	w.blocks.percent = 100
 	return w.blocks.write(blockEnd, binary.AppendVarint(nil, w.entries))
 }
 
 // entryReader reads the entries from the data blocks of a backup.
 type entryReader struct {
-	blocks  *blockReader
-	in      *bufio.Reader // buffers this entryReader's own Read method
-	left    []byte        // unread part of the current data block
-	ended   bool
-	entries int64 // number of entries read so far
-	want    int64 // total number of entries, according to the end block
+	blocks      *blockReader
+	in          *bufio.Reader // buffers this entryReader's own Read method
+	unread      []byte        // unread part of the current data block
+	ended       bool
+	entries     int64 // number of entries read so far
+	wantEntries int64 // total number of entries, according to the end block
 }
 
 func newEntryReader(blocks *blockReader) *entryReader {
@@ -246,7 +246,7 @@ func newEntryReader(blocks *blockReader) *entryReader {
 // Read implements io.Reader. It returns the contents of the data blocks, and io.EOF at the end of a
 // complete backup.
 func (r *entryReader) Read(p []byte) (int, error) {
-	for len(r.left) == 0 {
+	for len(r.unread) == 0 {
 		if r.ended {
 			return 0, io.EOF
 		}
@@ -255,18 +255,18 @@ func (r *entryReader) Read(p []byte) (int, error) {
 		case err != nil:
 			return 0, err
 		case kind == blockData:
-			r.left = contents
+			r.unread = contents
 		case kind != blockEnd:
-			return 0, r.blocks.damaged()
+			return 0, r.blocks.damagedError()
 		default:
 			r.ended = true
-			if _, err := readVarints(contents, &r.want); err != nil {
-				return 0, r.blocks.damaged()
+			if _, err := readVarints(contents, &r.wantEntries); err != nil {
+				return 0, r.blocks.damagedError()
 			}
 		}
 	}
-	n := copy(p, r.left)
-	r.left = r.left[n:]
+	n := copy(p, r.unread)
+	r.unread = r.unread[n:]
 	return n, nil
 }
 
@@ -274,10 +274,10 @@ func (r *entryReader) Read(p []byte) (int, error) {
 // io.EOF after the last entry.
 func (r *entryReader) next(name, value []byte) (_, _ []byte, err error) {
 	switch _, err := r.in.Peek(1); {
-	case err == io.EOF && r.entries == r.want:
+	case err == io.EOF && r.entries == r.wantEntries:
 		return name, value, io.EOF
 	case err == io.EOF:
-		return name, value, r.blocks.damaged()
+		return name, value, r.blocks.damagedError()
 	case err != nil:
 		return name, value, err
 	}
@@ -285,7 +285,7 @@ func (r *entryReader) next(name, value []byte) (_, _ []byte, err error) {
 		value, err = r.appendPart(value)
 	}
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = r.blocks.damaged()
+		err = r.blocks.damagedError()
 	}
 	r.entries++
 	return name, value, err
@@ -299,10 +299,10 @@ func (r *entryReader) appendPart(b []byte) ([]byte, error) {
 		return b, err
 	}
 	if length > math.MaxInt32 {
-		return b, r.blocks.damaged()
+		return b, r.blocks.damagedError()
 	}
 	for length > 0 {
-		part := int(min(length, maxBlock))
+		part := int(min(length, maxBlockBytes))
 		from := len(b)
 		b = append(b, make([]byte, part)...)
 		if _, err := io.ReadFull(r.in, b[from:]); err != nil {

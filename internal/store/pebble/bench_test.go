@@ -68,7 +68,7 @@ func publish(b *testing.B, s *pebble.Store, left *atomic.Int64, p, keys, message
 
 // BenchmarkRange reads a page of 100 of a key's 1000 messages.
 func BenchmarkRange(b *testing.B) {
-	s := filled(b, b.TempDir(), 1000, 1)
+	s := openFilled(b, b.TempDir(), 1000, 1)
 	defer s.Close()
 	b.ReportAllocs()
 	for b.Loop() {
@@ -79,10 +79,10 @@ func BenchmarkRange(b *testing.B) {
 	}
 }
 
-// BenchmarkCursor runs 64 clients, each with its own key and consumer group. They read 128-byte
+// BenchmarkGroup runs 64 clients, each with its own key and consumer group. They read 128-byte
 // messages singly or in batches, with or without acknowledging them.
-func BenchmarkCursor(b *testing.B) {
-	const devices = 64
+func BenchmarkGroup(b *testing.B) {
+	const clients = 64
 	for _, c := range []struct {
 		name  string
 		count int
@@ -93,9 +93,9 @@ func BenchmarkCursor(b *testing.B) {
 		{"read and ack 100", 100, true},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			s := filled(b, b.TempDir(), b.N/devices+1, devices)
+			s := openFilled(b, b.TempDir(), b.N/clients+1, clients)
 			defer s.Close()
-			for i := range devices {
+			for i := range clients {
 				if err := s.CreateGroup(b.Context(), keyName(i), "g", 0, false); err != nil {
 					b.Fatal(err)
 				}
@@ -103,7 +103,7 @@ func BenchmarkCursor(b *testing.B) {
 			b.ReportAllocs()
 			b.ResetTimer()
 			var running sync.WaitGroup
-			for i := range devices {
+			for i := range clients {
 				running.Go(func() { consume(b, s, keyName(i), c.count, c.ack) })
 			}
 			running.Wait()
@@ -122,15 +122,15 @@ func consume(b *testing.B, s *pebble.Store, key string, count int, ack bool) {
 			}
 			return
 		}
-		mids := make([]int64, len(found))
+		ids := make([]int64, len(found))
 		for i := range found {
-			mids[i] = found[i].Mid
+			ids[i] = found[i].Mid
 		}
 		if !ack {
 			continue
 		}
-		if n, err := s.Ack(context.Background(), key, "g", mids...); err != nil || n != len(mids) {
-			b.Errorf("Ack = %d, %v, want %d", n, err, len(mids))
+		if n, err := s.Ack(context.Background(), key, "g", ids...); err != nil || n != len(ids) {
+			b.Errorf("Ack = %d, %v, want %d", n, err, len(ids))
 			return
 		}
 	}
@@ -141,10 +141,10 @@ func BenchmarkOpen(b *testing.B) {
 	for _, messages := range []int{10, 1_000_000} {
 		b.Run(fmt.Sprint(messages, " messages"), func(b *testing.B) {
 			dir := b.TempDir()
-			if err := filled(b, dir, 10, messages/10).Close(); err != nil {
+			if err := openFilled(b, dir, 10, messages/10).Close(); err != nil {
 				b.Fatal(err)
 			}
-			before := heap()
+			before := heapBytes()
 			var after uint64
 			for b.Loop() {
 				s, err := pebble.Open(pebble.Config{Dir: dir})
@@ -152,7 +152,7 @@ func BenchmarkOpen(b *testing.B) {
 					b.Fatal(err)
 				}
 				b.StopTimer()
-				after = heap()
+				after = heapBytes()
 				if err := s.Close(); err != nil {
 					b.Fatal(err)
 				}
@@ -163,15 +163,15 @@ func BenchmarkOpen(b *testing.B) {
 	}
 }
 
-func heap() uint64 {
+func heapBytes() uint64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return m.HeapAlloc
 }
 
-// filled returns a store with the given number of keys, and of messages per key.
-func filled(b *testing.B, dir string, messages, keys int) *pebble.Store {
+// openFilled returns a store with the given number of keys, and of messages per key.
+func openFilled(b *testing.B, dir string, messages, keys int) *pebble.Store {
 	b.Helper()
 	s, err := pebble.Open(pebble.Config{Dir: dir})
 	if err != nil {

@@ -42,7 +42,7 @@ func newChunkWriter(db *pebbledb.DB) *chunkWriter {
 
 // insert applies c, sorted by key. The writes to one key keep their order and are applied together.
 func (w *chunkWriter) insert(c chunk) error {
-	w.group(c)
+	w.groupByKey(c)
 	slices.SortFunc(w.runs, func(a, b run) int { return strings.Compare(a.key, b.key) })
 	for i, r := range w.runs {
 		if err := w.addRun(c, r); err != nil {
@@ -70,15 +70,15 @@ func (w *chunkWriter) addRun(c chunk, r run) error {
 	}
 }
 
-// group makes a run for each key in c.
-func (w *chunkWriter) group(c chunk) {
+// groupByKey makes a run for each key in c.
+func (w *chunkWriter) groupByKey(c chunk) {
 	clear(w.byKey)
 	w.runs, w.links = w.runs[:0], w.links[:0]
 	for rest := c; len(rest) > 0; {
 		n := int32(len(w.links))
 		w.links = append(w.links, link{offset: int32(len(c) - len(rest))})
 		_, name, _, _, _ := rest.Next()
-		key := name[:len(name)-midLen]
+		key := name[:len(name)-idLen]
 		if i, found := w.byKey[string(key)]; found {
 			w.links[w.runs[i].last].next, w.runs[i].last = n, n
 			continue

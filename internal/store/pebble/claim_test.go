@@ -14,7 +14,7 @@ import (
 // MaxBytes. It is not claimed a second time, because it is no longer idle.
 func TestClaimCountsRepeatedIDOnce(t *testing.T) {
 	t.Parallel()
-	s, r := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()}), newRounds("key", 1)
+	s, r := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()}), newRoundAppender("key", 1)
 	r.append(t, s)
 	r.append(t, s)
 	key := r.keys[0] // the key is also the payload
@@ -22,7 +22,7 @@ func TestClaimCountsRepeatedIDOnce(t *testing.T) {
 		t.Fatalf("CreateGroup: %v", err)
 	}
 	claim := message.Claim{Key: key, Group: "g", Consumer: "c", Force: true, MinIdle: time.Hour, MaxBytes: 2 * len(key)}
-	got, err := s.Claim(t.Context(), claim, []int64{r.mids[0], r.mids[0], r.mids[1]})
+	got, err := s.Claim(t.Context(), claim, []int64{r.ids[0], r.ids[0], r.ids[1]})
 	if len(got) != 2 || err != nil {
 		t.Errorf("Claim = %v, %v, want both messages", got, err)
 	}

@@ -16,19 +16,19 @@ import (
 // Operations are added to a batch until it reaches one of these limits. A batch has at least one
 // operation.
 const (
-	batchEntries = 1024
-	batchBytes   = 1 << 20
+	maxBatchEntries = 1024
+	maxBatchBytes   = 1 << 20
 )
 
-const cachedRecords = 4096 // maximum size of Store.cache
+const maxCachedRecords = 4096 // maximum size of Store.cache
 
 // op is a write operation that waits to be committed.
 type op struct {
 	entries, bytes int
-	grows          bool // the op enlarges the store, so it is refused when disk space is low
-	// lazy means that the op needs no fsync of its own, unless apply sets commit.durable. A crash
+	needsSpace     bool // the op enlarges the store, so it is refused when disk space is low
+	// noSync means that the op needs no fsync of its own, unless apply sets commit.durable. A crash
 	// may undo it. It still waits for the fsync of other ops in the same or an earlier batch.
-	lazy bool
+	noSync bool
 
 	// apply adds the op's writes to a commit. If that commit is abandoned before anything is
 	// written, apply may be called again with another commit. An error means that stored data could
@@ -47,16 +47,16 @@ func (o *op) take() bool { return o.taken.CompareAndSwap(false, true) }
 // or, if o.lazy is set, when it has been written. It returns store.ErrUnavailable if nothing was
 // written, and otherwise store.ErrUnknown.
 func (s *Store) do(ctx context.Context, o *op) error {
-	if began, err := s.ask(ctx, o); !began {
+	if began, err := s.submit(ctx, o); !began {
 		return err
 	}
 	return fmt.Errorf("%w: %w", store.ErrUnknown, ctx.Err())
 }
 
-// ask passes o to the committer and returns the result. If ctx ends after the commit has started,
-// ask returns began == true, and the result arrives later on o.done.
-func (s *Store) ask(ctx context.Context, o *op) (began bool, err error) {
-	if err := s.refusal(ctx, o.grows); err != nil {
+// submit passes o to the committer and returns the result. If ctx ends after the commit has
+// started, ask returns began == true, and the result arrives later on o.running.
+func (s *Store) submit(ctx context.Context, o *op) (began bool, err error) {
+	if err := s.checkWritable(ctx, o.needsSpace); err != nil {
 		return false, unavailable(err)
 	}
 	o.done = make(chan error, 1)
@@ -78,37 +78,37 @@ func (s *Store) ask(ctx context.Context, o *op) (began bool, err error) {
 	return true, nil
 }
 
-// doHere is like Store.do, with two differences.
+// doInline is like Store.do, with two differences.
 //
-// Once the commit has started, doHere waits for the result even if ctx ends. Otherwise the caller
+// Once the commit has started, doInline waits for the result even if ctx ends. Otherwise the caller
 // could read the key too early and conclude that the write was lost.
 //
-// If no commit is in progress, doHere commits on the calling goroutine. This saves handing o to the
-// committer and back, which costs two goroutine switches and often thread switches.
-func (s *Store) doHere(ctx context.Context, o *op) error {
+// If no commit is in progress, doInline commits on the calling goroutine. This saves handing o to
+// the committer and back, which costs two goroutine switches and often thread switches.
+func (s *Store) doInline(ctx context.Context, o *op) error {
 	select {
-	case s.turn <- struct{}{}:
+	case s.commitLock <- struct{}{}:
 	default:
-		if began, err := s.ask(ctx, o); !began {
+		if began, err := s.submit(ctx, o); !began {
 			return err
 		}
 		return <-o.done
 	}
-	defer func() { <-s.turn }()
-	if err := s.refusal(ctx, o.grows); err != nil {
+	defer func() { <-s.commitLock }()
+	if err := s.checkWritable(ctx, o.needsSpace); err != nil {
 		return unavailable(err)
 	}
 	o.done = make(chan error, 1)
-	s.commit(s.db.Load(), s.gather(o))
+	s.commit(s.db.Load(), s.collectOps(o))
 	return <-o.done
 }
 
-// refusal returns the reason why an op must not be attempted now, or nil.
-func (s *Store) refusal(ctx context.Context, grows bool) error {
-	if low := s.low.Load(); low != nil && grows {
+// checkWritable returns the reason why an op must not be attempted now, or nil.
+func (s *Store) checkWritable(ctx context.Context, needsSpace bool) error {
+	if low := s.lowSpaceErr.Load(); low != nil && needsSpace {
 		return *low
 	}
-	return errors.Join(ctx.Err(), s.trouble())
+	return errors.Join(ctx.Err(), s.failure())
 }
 
 // runCommitter commits the ops sent to s.ops and recovers from failures, until the store is closed.
@@ -117,25 +117,25 @@ func (s *Store) runCommitter() {
 		in := s.db.Load()
 		select {
 		case <-s.stop:
-			s.turn <- struct{}{} // never released, so no commit can follow
+			s.commitLock <- struct{}{} // never released, so no commit can follow
 			s.close()
 			return
 		case <-in.failed:
-			s.turn <- struct{}{}
+			s.commitLock <- struct{}{}
 			if !s.recover(in) {
 				return
 			}
-			<-s.turn
+			<-s.commitLock
 		case o := <-s.ops:
-			s.turn <- struct{}{}
-			s.commit(in, s.gather(o))
-			<-s.turn
+			s.commitLock <- struct{}{}
+			s.commit(in, s.collectOps(o))
+			<-s.commitLock
 		}
 	}
 }
 
-// gather returns o and other waiting ops, up to the batch limits. It skips cancelled ops.
-func (s *Store) gather(o *op) (ops []*op) {
+// collectOps returns o and other waiting ops, up to the batch limits. It skips cancelled ops.
+func (s *Store) collectOps(o *op) (ops []*op) {
 	entries, bytes := 0, 0
 	add := func(o *op) {
 		if o.take() {
@@ -145,7 +145,7 @@ func (s *Store) gather(o *op) (ops []*op) {
 		}
 	}
 	add(o)
-	for entries < batchEntries && bytes < batchBytes {
+	for entries < maxBatchEntries && bytes < maxBatchBytes {
 		select {
 		case o := <-s.ops:
 			add(o)
@@ -163,7 +163,7 @@ func (s *Store) commit(in *instance, ops []*op) {
 	if err != nil {
 		clear(s.cache) // the cache may contain changes that were not written
 	}
-	if errors.Is(err, store.ErrUnavailable) && len(ops) > 1 && in.cause() == nil {
+	if errors.Is(err, store.ErrUnavailable) && len(ops) > 1 && in.failure() == nil {
 		for _, o := range ops {
 			s.commit(in, []*op{o})
 		}
@@ -179,35 +179,35 @@ func (s *Store) write(in *instance, ops []*op) error {
 	if len(ops) == 0 {
 		return nil
 	}
-	c := &commit{in: in, batch: in.db.NewBatch(), cache: s.cache, now: s.cfg.Now(), generations: in.known.all}
+	c := &commit{in: in, batch: in.db.NewBatch(), cache: s.cache, now: s.cfg.Now(), generations: in.generations.all}
 	defer c.close()
 	for _, o := range ops {
-		c.changed = slices.Grow(c.changed, min(o.entries, batchEntries))
+		c.changed = slices.Grow(c.changed, min(o.entries, maxBatchEntries))
 		if err := o.apply(c); err != nil {
 			return unavailable(err)
 		}
-		c.durable = c.durable || !o.lazy
+		c.durable = c.durable || !o.noSync
 	}
 	for _, r := range c.changed {
 		if err := c.putRecord(r); err != nil {
 			return unavailable(err)
 		}
 	}
-	if err := in.cause(); err != nil {
+	if err := in.failure(); err != nil {
 		return unavailable(err)
 	}
 	err := c.commit()
-	if cause := in.cause(); cause != nil {
+	if cause := in.failure(); cause != nil {
 		err = cause // the fence hides write errors from pebble
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", store.ErrUnknown, err)
 	}
-	if c.turned {
-		in.known.set(c.generations)
+	if c.generationsChanged {
+		in.generations.set(c.generations)
 	}
 	in.count.add(c)
-	s.spend(c.batch.Len())
+	s.countWritten(c.batch.Len())
 	if c.durable {
 		s.backoff = 0
 	}
@@ -218,33 +218,33 @@ func (s *Store) write(in *instance, ops []*op) error {
 // commit writes the batch to the journal, and then applies it to the database.
 func (c *commit) commit() error {
 	switch {
-	case c.later != nil:
-		c.in.journal.write(c.durable, c.batch.Repr(), c.later.Repr())
+	case c.hotBatch != nil:
+		c.in.journal.write(c.durable, c.batch.Repr(), c.hotBatch.Repr())
 	case c.batch.Empty():
-		c.turnJournal()
+		c.rotateJournalIfDue()
 		return nil
 	default:
 		c.in.journal.write(c.durable, c.batch.Repr())
 	}
-	if err := c.in.cause(); err != nil {
+	if err := c.in.failure(); err != nil {
 		return err
 	}
 	if err := c.in.backlog.apply(c.batch); err != nil {
 		return err
 	}
-	c.in.hot.put(c.hot, c.forgot)
+	c.in.hot.put(c.hot, c.removedKeys)
 	c.in.lookups.invalidate(c.changed)
-	c.turnJournal()
+	c.rotateJournalIfDue()
 	return nil
 }
 
-func (c *commit) turnJournal() {
-	if !c.in.journal.isDue(c.ends) {
+func (c *commit) rotateJournalIfDue() {
+	if !c.in.journal.needsRotation(c.forceRotation) {
 		return
 	}
 	err := c.in.backlog.drain(context.Background())
 	if err == nil {
-		err = c.in.journal.turn(c.in.db, &c.in.hot, c.ends)
+		err = c.in.journal.rotate(c.in.db, &c.in.hot, c.forceRotation)
 	}
 	if err != nil {
 		c.in.fail(err)
@@ -254,15 +254,15 @@ func (c *commit) turnJournal() {
 // close releases the batches.
 func (c *commit) close() {
 	c.batch.Close()
-	if c.later != nil {
-		c.later.Close()
+	if c.hotBatch != nil {
+		c.hotBatch.Close()
 	}
 }
 
-// trimCache evicts arbitrary records until at most cachedRecords are left.
+// trimCache evicts arbitrary records until at most maxCachedRecords are left.
 func (s *Store) trimCache() {
 	for key := range s.cache {
-		if len(s.cache) <= cachedRecords {
+		if len(s.cache) <= maxCachedRecords {
 			return
 		}
 		delete(s.cache, key)
@@ -271,27 +271,27 @@ func (s *Store) trimCache() {
 
 // commit is a batch of writes that is being built.
 type commit struct {
-	in      *instance
-	batch   *pebbledb.Batch    // replaced by an indexed batch on the first read
-	cache   map[string]*record // Store.cache
-	changed []*record          // records to write, unless commit.forget removes them first
-	forgot  map[string]bool    // keys whose records the batch removes
-	later   *pebbledb.Batch    // batch of records that go only to the journal for now; may be nil
-	hot     []*record          // the records in c.later; see hotRecords
-	written map[string][]byte  // values set by put and delete, by name; nil means deleted
-	ranged  bool               // the batch has a range deletion, which c.written does not reflect
-	durable bool               // the commit needs an fsync
-	counted *counted           // the page of keys that this commit has counted, or nil
-	ends    bool               // start a new journal after this commit, even if it is not full
+	in             *instance
+	batch          *pebbledb.Batch    // replaced by an indexed batch on the first read
+	cache          map[string]*record // Store.cache
+	changed        []*record          // records to write, unless commit.removeRecord removes them first
+	removedKeys    map[string]bool    // keys whose records the batch removes
+	hotBatch       *pebbledb.Batch    // batch of records that go only to the journal for now; may be nil
+	hot            []*record          // the records in c.hotBatch; see hotRecords
+	written        map[string][]byte  // values set by put and delete, by name; nil means deleted
+	hasRangeDelete bool               // the batch has a range deletion, which c.written does not reflect
+	durable        bool               // the commit needs an fsync
+	counted        *countedPage       // the page of keys that this commit has counted, or nil
+	forceRotation  bool               // start a new journal after this commit, even if it is not full
 
-	generations []generation // generations of idempotency keys after this commit
-	turned      bool         // c.generations has changed
-	now         time.Time
+	generations        []generation // generations of idempotency keys after this commit
+	generationsChanged bool         // c.generations has changed
+	now                time.Time
 }
 
-// read returns a reader that sees the database together with the writes of this commit. Most
+// reader returns a reader that sees the database together with the writes of this commit. Most
 // commits read only cached records, so the batch is indexed only when it is first read.
-func (c *commit) read() (pebbledb.Reader, error) {
+func (c *commit) reader() (pebbledb.Reader, error) {
 	if err := c.in.backlog.drain(context.Background()); err != nil {
 		return nil, err
 	}
@@ -312,7 +312,7 @@ func (c *commit) read() (pebbledb.Reader, error) {
 // get returns a copy of the value of the named entry, taking the commit's own writes into account.
 // It returns nil if there is no such entry.
 func (c *commit) get(name []byte) ([]byte, error) {
-	from, err := c.read()
+	from, err := c.reader()
 	if err != nil {
 		return nil, err
 	}
@@ -320,10 +320,10 @@ func (c *commit) get(name []byte) ([]byte, error) {
 }
 
 // lookup is like commit.get, but avoids indexing the batch. It works only for entries that are
-// written solely through the methods put, delete and deleteAllOf. The caller must not modify the
+// written solely through the methods put, delete and deletePrefix. The caller must not modify the
 // value.
 func (c *commit) lookup(name []byte) ([]byte, error) {
-	if c.ranged {
+	if c.hasRangeDelete {
 		return c.get(name)
 	}
 	if value, found := c.written[string(name)]; found {
@@ -334,31 +334,31 @@ func (c *commit) lookup(name []byte) ([]byte, error) {
 
 // put sets the value of name. The commit takes ownership of both slices.
 func (c *commit) put(name, value []byte) error {
-	c.note(name, value)
+	c.recordWrite(name, value)
 	return c.batch.Set(name, value, nil)
 }
 
 // delete removes name.
 func (c *commit) delete(name []byte) error {
-	c.note(name, nil)
+	c.recordWrite(name, nil)
 	return c.batch.Delete(name, nil)
 }
 
-func (c *commit) note(name, value []byte) {
+func (c *commit) recordWrite(name, value []byte) {
 	if c.written == nil {
 		c.written = map[string][]byte{}
 	}
 	c.written[string(name)] = value
 }
 
-// deleteAllOf removes all entries whose names start with prefix.
-func (c *commit) deleteAllOf(prefix []byte) error {
-	c.ranged = true
-	return c.batch.DeleteRange(prefix, after(prefix), nil)
+// deletePrefix removes all entries whose names start with prefix.
+func (c *commit) deletePrefix(prefix []byte) error {
+	c.hasRangeDelete = true
+	return c.batch.DeleteRange(prefix, prefixEnd(prefix), nil)
 }
 
 // record returns the record of key, or a new one if there is none. A caller that modifies the
-// record must pass it to c.change.
+// record must pass it to c.markChanged.
 func (c *commit) record(key string) (*record, error) {
 	if r := c.cache[key]; r != nil {
 		return r, nil
@@ -368,7 +368,7 @@ func (c *commit) record(key string) (*record, error) {
 		return nil, err
 	}
 	if r == nil {
-		return &record{key: key, since: c.in.since(c.now), earliest: never}, nil
+		return &record{key: key, since: c.in.sinceOfUnknownKey(c.now), earliest: never}, nil
 	}
 	c.cache[key] = r
 	return r, nil
@@ -377,7 +377,7 @@ func (c *commit) record(key string) (*record, error) {
 // storedRecord returns the record of key, or nil if there is none. It need not read the batch,
 // because records are added to the batch only at the end of the commit.
 func (c *commit) storedRecord(key string) (*record, error) {
-	if c.forgot[key] {
+	if c.removedKeys[key] {
 		return nil, nil
 	}
 	if hot, found := c.in.hot.get(key); found {
@@ -403,8 +403,8 @@ func (c *commit) storedRecord(key string) (*record, error) {
 	return r, err
 }
 
-// change marks r to be written at the end of the commit.
-func (c *commit) change(r *record) {
+// markChanged marks r to be written at the end of the commit.
+func (c *commit) markChanged(r *record) {
 	if !r.changed {
 		r.changed = true
 		c.cache[r.key] = r
@@ -412,25 +412,25 @@ func (c *commit) change(r *record) {
 	}
 }
 
-// putRecord writes r if it was changed and has not been removed by c.forget.
+// putRecord writes r if it was changed and has not been removed by c.removeRecord.
 func (c *commit) putRecord(r *record) error {
 	if !r.changed {
 		return nil
 	}
 	r.changed = false
-	if !c.in.hot.take(r.key, len(c.hot)) {
+	if !c.in.hot.canHold(r.key, len(c.hot)) {
 		return setRecord(c.batch, r)
 	}
-	if c.later == nil {
-		c.later, c.hot = c.in.db.NewBatch(), make([]*record, 0, len(c.changed))
+	if c.hotBatch == nil {
+		c.hotBatch, c.hot = c.in.db.NewBatch(), make([]*record, 0, len(c.changed))
 	}
 	c.hot = append(c.hot, r)
-	return setRecord(c.later, r)
+	return setRecord(c.hotBatch, r)
 }
 
 // setRecord puts r into batch.
 func setRecord(batch *pebbledb.Batch, r *record) error {
-	var buf [maxRecord]byte
+	var buf [maxRecordBytes]byte
 	value := r.encode(buf[:0])
 	o := batch.SetDeferred(keyedLen(r.key), len(value))
 	appendKeyed(o.Key[:0], recordPrefix, r.key)
@@ -438,14 +438,14 @@ func setRecord(batch *pebbledb.Batch, r *record) error {
 	return o.Finish()
 }
 
-// forget deletes the record r from the database and the cache.
-func (c *commit) forget(r *record) error {
-	c.change(r)
+// removeRecord deletes the record r from the database and the cache.
+func (c *commit) removeRecord(r *record) error {
+	c.markChanged(r)
 	delete(c.cache, r.key)
 	r.changed, r.exists = false, 0
-	if c.forgot == nil {
-		c.forgot = map[string]bool{}
+	if c.removedKeys == nil {
+		c.removedKeys = map[string]bool{}
 	}
-	c.forgot[r.key] = true
+	c.removedKeys[r.key] = true
 	return c.batch.Delete(recordKey(r.key), nil)
 }

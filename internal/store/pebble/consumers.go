@@ -12,24 +12,25 @@ import (
 
 // CreateConsumer implements store.Groups.
 func (s *Store) CreateConsumer(ctx context.Context, key, name, consumer string) (bool, error) {
-	return fromGroup(ctx, s, key, name, &op{grows: true}, func(c *commit, g *group) (created bool, err error) {
+	return doGroupWithResult(ctx, s, key, name, &op{needsSpace: true}, func(c *commit, g *group) (created bool, err error) {
 		value, err := c.lookup(g.consumerKey(consumer))
 		if err != nil || value != nil {
 			return false, err
 		}
-		return true, s.see(c, g, consumer)
+		return true, s.touchConsumer(c, g, consumer)
 	})
 }
 
-// see updates the time at which the consumer was last seen. It creates the consumer if necessary.
-func (s *Store) see(c *commit, g *group, consumer string) error {
+// touchConsumer updates the time at which the consumer was last seen. It creates the consumer if
+// necessary.
+func (s *Store) touchConsumer(c *commit, g *group, consumer string) error {
 	name := g.consumerKey(consumer)
 	value, err := c.lookup(name)
 	if err != nil {
 		return err
 	}
 	if value == nil {
-		if s.full(g.consumers) {
+		if s.isAtGroupLimit(g.consumers) {
 			return message.ErrTooManyGroups
 		}
 		g.consumers++
@@ -38,80 +39,80 @@ func (s *Store) see(c *commit, g *group, consumer string) error {
 	if err := c.put(name, binary.AppendVarint(nil, c.now.UnixMilli())); err != nil {
 		return err
 	}
-	return c.use(g)
+	return c.markUsed(g)
 }
 
-// room returns message.ErrTooManyGroups if the consumer does not exist and the group has reached
-// its limit of consumers.
-func (s *Store) room(c *commit, g *group, consumer string) error {
+// checkConsumerLimit returns message.ErrTooManyGroups if the consumer does not exist and the group
+// has reached its limit of consumers.
+func (s *Store) checkConsumerLimit(c *commit, g *group, consumer string) error {
 	value, err := c.lookup(g.consumerKey(consumer))
-	if err == nil && value == nil && s.full(g.consumers) {
+	if err == nil && value == nil && s.isAtGroupLimit(g.consumers) {
 		return message.ErrTooManyGroups
 	}
 	return err
 }
 
-// given records that n messages were delivered to the consumer. As in Redis 7.0, a consumer that
-// receives no messages is neither created nor marked as seen.
-func (s *Store) given(c *commit, g *group, consumer string, n int) error {
+// recordDelivery records that n messages were delivered to the consumer. As in Redis 7.0, a
+// consumer that receives no messages is neither created nor marked as seen.
+func (s *Store) recordDelivery(c *commit, g *group, consumer string, n int) error {
 	if n == 0 {
-		return c.use(g)
+		return c.markUsed(g)
 	}
-	return s.see(c, g, consumer)
+	return s.touchConsumer(c, g, consumer)
 }
 
 // DeleteConsumer implements store.Groups.
 func (s *Store) DeleteConsumer(ctx context.Context, key, name, consumer string) (int, error) {
-	return fromGroup(ctx, s, key, name, &op{}, func(c *commit, g *group) (int, error) {
+	return doGroupWithResult(ctx, s, key, name, &op{}, func(c *commit, g *group) (int, error) {
 		value, err := c.lookup(g.consumerKey(consumer))
 		if err != nil || value == nil {
 			return 0, err
 		}
-		from, err := c.read()
+		from, err := c.reader()
 		if err != nil {
 			return 0, err
 		}
-		var mids []int64
-		err = g.scan(from, 0, never, func(mid int64, _ pending, who []byte) bool {
-			if string(who) == consumer {
-				mids = append(mids, mid)
+		var ids []int64
+		err = g.scanPending(from, 0, never, func(id int64, _ pendingEntry, name []byte) bool {
+			if string(name) == consumer {
+				ids = append(ids, id)
 			}
 			return true
 		})
 		if err != nil {
 			return 0, err
 		}
-		for _, mid := range mids {
-			if err := c.endPending(g, mid); err != nil {
+		for _, id := range ids {
+			if err := c.dropPending(g, id); err != nil {
 				return 0, err
 			}
 		}
 		g.consumers--
 		g.changed = true
-		return len(mids), c.delete(g.consumerKey(consumer))
+		return len(ids), c.delete(g.consumerKey(consumer))
 	})
 }
 
 // Consumers implements store.Groups.
 func (s *Store) Consumers(ctx context.Context, key, name string) (consumers []message.Consumer, err error) {
 	err = s.readGroup(ctx, key, name, func(in *instance, g *group) error {
-		sum, err := g.sum(in)
+		sum, err := g.summarizePending(in)
 		if err != nil {
 			return err
 		}
-		iter, err := all(in.db, ofGroup(consumerPrefix, key, name))
+		iter, err := newPrefixIter(in.db, groupEntryPrefix(consumerPrefix, key, name))
 		if err != nil {
 			return unavailable(err)
 		}
 		defer iter.Close()
-		begin := len(ofGroup(consumerPrefix, key, name))
+		begin := len(groupEntryPrefix(consumerPrefix, key, name))
 		for ok := iter.First(); ok; ok = iter.Next() {
 			consumer := string(iter.Key()[begin:])
 			var seen int64
 			if _, err := readVarints(iter.Value(), &seen); err != nil {
 				return unavailable(err)
 			}
-			consumers = append(consumers, message.Consumer{Name: consumer, Pending: sum.by[consumer], Seen: time.UnixMilli(seen)})
+			consumers = append(consumers, message.Consumer{Name: consumer, Pending: sum.byConsumer[consumer], Seen: time.UnixMilli(seen)})
 		}
 		if err := iter.Error(); err != nil {
 			return unavailable(err)
@@ -121,22 +122,22 @@ func (s *Store) Consumers(ctx context.Context, key, name string) (consumers []me
 	return consumers, err
 }
 
-// sum summarizes the pending messages of a group.
-type sum struct {
-	n           int
+// pendingSummary summarizes the pending messages of a group.
+type pendingSummary struct {
+	count       int
 	first, last int64
-	by          map[string]int // number of pending messages by consumer
+	byConsumer  map[string]int // number of pending messages by consumer
 }
 
-func (g *group) sum(in *instance) (sum, error) {
-	s := sum{by: map[string]int{}}
-	err := g.scan(in.db, 0, never, func(mid int64, _ pending, consumer []byte) bool {
-		if s.n == 0 {
-			s.first = mid
+func (g *group) summarizePending(in *instance) (pendingSummary, error) {
+	s := pendingSummary{byConsumer: map[string]int{}}
+	err := g.scanPending(in.db, 0, never, func(id int64, _ pendingEntry, consumer []byte) bool {
+		if s.count == 0 {
+			s.first = id
 		}
-		s.last = mid
-		s.n++
-		s.by[string(consumer)]++
+		s.last = id
+		s.count++
+		s.byConsumer[string(consumer)]++
 		return true
 	})
 	if err != nil {
@@ -148,10 +149,10 @@ func (g *group) sum(in *instance) (sum, error) {
 // Pending implements store.Groups.
 func (s *Store) Pending(ctx context.Context, key, name string) (found message.PendingSummary, err error) {
 	err = s.readGroup(ctx, key, name, func(in *instance, g *group) error {
-		sum, err := g.sum(in)
-		found = message.PendingSummary{Count: sum.n, First: sum.first, Last: sum.last}
-		for _, consumer := range slices.Sorted(maps.Keys(sum.by)) {
-			found.Consumers = append(found.Consumers, message.Consumer{Name: consumer, Pending: sum.by[consumer]})
+		sum, err := g.summarizePending(in)
+		found = message.PendingSummary{Count: sum.count, First: sum.first, Last: sum.last}
+		for _, consumer := range slices.Sorted(maps.Keys(sum.byConsumer)) {
+			found.Consumers = append(found.Consumers, message.Consumer{Name: consumer, Pending: sum.byConsumer[consumer]})
 		}
 		return err
 	})
@@ -165,10 +166,10 @@ func (s *Store) PendingRange(ctx context.Context, key, name string, f message.Pe
 		if f.Count <= 0 {
 			return nil
 		}
-		err := g.scan(in.db, f.From, f.To, func(mid int64, p pending, consumer []byte) bool {
-			if (f.Consumer == "" || f.Consumer == string(consumer)) && p.idle(now, f.MinIdle) {
+		err := g.scanPending(in.db, f.From, f.To, func(id int64, p pendingEntry, consumer []byte) bool {
+			if (f.Consumer == "" || f.Consumer == string(consumer)) && p.isIdle(now, f.MinIdle) {
 				found = append(found, message.Pending{
-					Mid: mid, Consumer: string(consumer), Delivered: time.UnixMilli(p.delivered), Count: p.count,
+					Mid: id, Consumer: string(consumer), Delivered: time.UnixMilli(p.delivered), Count: p.count,
 				})
 			}
 			return len(found) < f.Count

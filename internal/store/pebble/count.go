@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// countPage is how many records are counted in one commit.
-const countPage = 1000
+// countPageSize is how many records are counted in one commit.
+const countPageSize = 1000
 
 // keyCount tracks the number of existing keys. After the store is opened, a scan counts the
 // records, one page per commit. Commits adjust the count for the keys that the scan has already
@@ -17,8 +17,8 @@ type keyCount struct {
 	cursor   string       // last key scanned; used by the goroutine that commits
 }
 
-// counted is the result of scanning one page.
-type counted struct {
+// countedPage is the result of scanning one page.
+type countedPage struct {
 	cursor string // the last key of the page
 	keys   int64  // number of its keys that existed before the commit
 	end    bool   // this is the last page
@@ -28,46 +28,46 @@ type counted struct {
 // first. If ctx ends before the count is complete, the next call continues it.
 func (s *Store) CountKeys(ctx context.Context) (int, error) {
 	for {
-		in, err := s.reader(ctx)
+		in, err := s.acquireInstance(ctx)
 		if err != nil {
 			return 0, err
 		}
 		complete := in.count.complete.Load()
 		// Load n after the complete flag, because keyCount.add stores n first.
 		n := in.count.n.Load()
-		in.using.RUnlock()
+		in.inUse.RUnlock()
 		if complete {
 			return int(n), nil
 		}
-		if err := s.countSome(ctx); err != nil {
+		if err := s.countNextPage(ctx); err != nil {
 			return 0, err
 		}
 	}
 }
 
-// hasCounted reports whether there is nothing left to count.
-func (s *Store) hasCounted() bool {
+// isCountComplete reports whether there is nothing left to count.
+func (s *Store) isCountComplete() bool {
 	in := s.db.Load()
 	return in == nil || in.count.complete.Load()
 }
 
-// countSome counts the next page.
-func (s *Store) countSome(ctx context.Context) error {
-	return s.do(ctx, &op{entries: countPage, lazy: true, apply: (*commit).countPage})
+// countNextPage counts the next page.
+func (s *Store) countNextPage(ctx context.Context) error {
+	return s.do(ctx, &op{entries: countPageSize, noSync: true, apply: (*commit).countPage})
 }
 
 func (c *commit) countPage() error {
 	if c.counted != nil || c.in.count.complete.Load() {
 		return nil
 	}
-	page := &counted{cursor: c.in.count.cursor, end: true}
+	page := &countedPage{cursor: c.in.count.cursor, end: true}
 	iter, err := c.in.recordsAfter(page.cursor)
 	if err != nil {
 		return err
 	}
 	defer iter.Close()
 	for seen := 0; iter.next(); seen++ {
-		if seen == countPage {
+		if seen == countPageSize {
 			page.end = false
 			break
 		}
@@ -75,7 +75,7 @@ func (c *commit) countPage() error {
 		page.keys += iter.exists
 	}
 	c.counted = page
-	return iter.problem()
+	return iter.iterError()
 }
 
 // add updates the count after the successful commit c.

@@ -12,23 +12,23 @@ import (
 // in a commit. Other consumers may have taken some of the messages in between. ReadGroup then
 // delivers the remaining ones. If none remain, it tries again and reads more messages in advance.
 func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.Message, error) {
-	for ahead := 1; ; ahead = min(2*ahead, maxAhead) {
+	for ahead := 1; ; ahead = min(2*ahead, maxReadAhead) {
 		found, err := s.tryReadGroup(ctx, &q, ahead)
-		if !errors.Is(err, errMoved) {
+		if !errors.Is(err, errGroupMoved) {
 			return found, err
 		}
 	}
 }
 
-// maxAhead limits the read-ahead when consumers compete for a group, as a multiple of the requested
-// amount.
-const maxAhead = 64
+// maxReadAhead limits the read-ahead when consumers compete for a group, as a multiple of the
+// requested amount.
+const maxReadAhead = 64
 
 func (s *Store) tryReadGroup(ctx context.Context, q *message.GroupRead, ahead int) ([]message.Message, error) {
 	var before int64
 	err := s.readGroup(ctx, q.Key, q.Group, func(in *instance, g *group) error {
 		before = g.last
-		return in.warm(g.consumerKey(q.Consumer))
+		return in.prefetch(g.consumerKey(q.Consumer))
 	})
 	if err != nil {
 		return nil, err
@@ -37,27 +37,27 @@ func (s *Store) tryReadGroup(ctx context.Context, q *message.GroupRead, ahead in
 	if err != nil {
 		return nil, err
 	}
-	return fromGroup(ctx, s, q.Key, q.Group, &op{entries: len(all), lazy: true}, func(c *commit, g *group) ([]message.Message, error) {
+	return doGroupWithResult(ctx, s, q.Key, q.Group, &op{entries: len(all), noSync: true}, func(c *commit, g *group) ([]message.Message, error) {
 		r, err := c.record(q.Key)
 		if err != nil {
 			return nil, err
 		}
-		found := choose(all, g.last, q.Count, q.MaxBytes)
+		found := selectMessages(all, g.last, q.Count, q.MaxBytes)
 		if g.last < before || len(found) == 0 && g.last != before && g.last < r.last {
-			return nil, errMoved
+			return nil, errGroupMoved
 		}
-		if err := s.room(c, g, q.Consumer); err != nil {
+		if err := s.checkConsumerLimit(c, g, q.Consumer); err != nil {
 			return nil, err
 		}
 		if err := s.deliver(c, r, g, q, found); err != nil {
 			return nil, err
 		}
-		return found, s.given(c, g, q.Consumer, len(found))
+		return found, s.recordDelivery(c, g, q.Consumer, len(found))
 	})
 }
 
-// choose returns the messages with ID > after, limited by count and maxBytes.
-func choose(messages []message.Message, after int64, count, maxBytes int) []message.Message {
+// selectMessages returns the messages with ID > after, limited by count and maxBytes.
+func selectMessages(messages []message.Message, after int64, count, maxBytes int) []message.Message {
 	first, bytes := 0, 0
 	for i := range messages {
 		if messages[i].Mid <= after {
@@ -79,26 +79,26 @@ func (s *Store) deliver(c *commit, r *record, g *group, q *message.GroupRead, me
 	}
 	before := g.last
 	g.last, g.changed = messages[len(messages)-1].Mid, true
-	r.countRead(g, before, int64(len(messages)))
+	r.updateReadCount(g, before, int64(len(messages)))
 	if q.NoAck {
 		return nil
 	}
-	p := pending{delivered: c.now.UnixMilli(), count: 1, consumer: q.Consumer}
+	p := pendingEntry{delivered: c.now.UnixMilli(), count: 1, consumer: q.Consumer}
 	for i := range messages {
-		was, err := c.pendingAt(g, messages[i].Mid)
+		existing, err := c.getPending(g, messages[i].Mid)
 		if err != nil {
 			return err
 		}
-		if err := c.putPending(g, messages[i].Mid, &p, was != nil); err != nil {
+		if err := c.putPending(g, messages[i].Mid, &p, existing != nil); err != nil {
 			return err
 		}
 	}
-	return c.forgetPending(r, g, s.maxStored.Load())
+	return c.trimPending(r, g, s.maxStored.Load())
 }
 
-// countRead updates g.read, the number of entries that the group has read, after a delivery of n
-// messages. The argument after is the group's position before that delivery.
-func (r *record) countRead(g *group, after, n int64) {
+// updateReadCount updates g.reader, the number of entries that the group has read, after a delivery
+// of n messages. The argument after is the group's position before that delivery.
+func (r *record) updateReadCount(g *group, after, n int64) {
 	switch {
 	case g.last >= r.last:
 		g.read = r.added
@@ -109,36 +109,36 @@ func (r *record) countRead(g *group, after, n int64) {
 	}
 }
 
-// forgetPending removes pending entries whose messages no longer exist, oldest first, until the
+// trimPending removes pending entries whose messages no longer exist, oldest first, until the
 // number of the group's entries is within the limit given by the argument most.
-func (c *commit) forgetPending(r *record, g *group, most int64) error {
-	excess := g.pending - most
-	if most <= 0 || excess <= 0 {
+func (c *commit) trimPending(r *record, g *group, limit int64) error {
+	excess := g.pending - limit
+	if limit <= 0 || excess <= 0 {
 		return nil
 	}
-	from, err := c.read()
+	from, err := c.reader()
 	if err != nil {
 		return err
 	}
-	var gone []int64
-	var failed error
-	err = g.scan(from, 0, never, func(mid int64, _ pending, _ []byte) bool {
-		living := false
-		if mid >= r.first && r.count > 0 {
+	var missing []int64
+	var readErr error
+	err = g.scanPending(from, 0, never, func(id int64, _ pendingEntry, _ []byte) bool {
+		isUnexpired := false
+		if id >= r.first && r.count > 0 {
 			var expires int64
-			expires, _, living, failed = c.expiry(messageKey(r.key, mid))
-			living = living && expires > c.now.UnixMilli()
+			expires, _, isUnexpired, readErr = c.expiry(messageKey(r.key, id))
+			isUnexpired = isUnexpired && expires > c.now.UnixMilli()
 		}
-		if !living {
-			gone = append(gone, mid)
+		if !isUnexpired {
+			missing = append(missing, id)
 		}
-		return failed == nil && int64(len(gone)) < excess
+		return readErr == nil && int64(len(missing)) < excess
 	})
-	if err := errors.Join(err, failed); err != nil {
+	if err := errors.Join(err, readErr); err != nil {
 		return err
 	}
-	for _, mid := range gone {
-		if err := c.endPending(g, mid); err != nil {
+	for _, id := range missing {
+		if err := c.dropPending(g, id); err != nil {
 			return err
 		}
 	}
@@ -149,39 +149,39 @@ func (c *commit) forgetPending(r *record, g *group, most int64) error {
 func (s *Store) ReadPending(ctx context.Context, key, name, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error) {
 	var read []message.Delivery
 	err := s.readGroup(ctx, key, name, func(in *instance, g *group) (err error) {
-		read, err = in.pendingWith(ctx, g, consumer, after, count, maxBytes, s.cfg.Now().UnixMilli())
+		read, err = in.readPendingOf(ctx, g, consumer, after, count, maxBytes, s.cfg.Now().UnixMilli())
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	return fromGroup(ctx, s, key, name, &op{entries: len(read), lazy: true}, func(c *commit, g *group) ([]message.Delivery, error) {
-		if err := s.see(c, g, consumer); err != nil {
+	return doGroupWithResult(ctx, s, key, name, &op{entries: len(read), noSync: true}, func(c *commit, g *group) ([]message.Delivery, error) {
+		if err := s.touchConsumer(c, g, consumer); err != nil {
 			return nil, err
 		}
-		return c.deliverAgain(g, consumer, read)
+		return c.redeliver(g, consumer, read)
 	})
 }
 
-// pendingWith returns the consumer's pending messages with ID > after.
-func (in *instance) pendingWith(ctx context.Context, g *group, consumer string, after int64, count, maxBytes int, now int64) (found []message.Delivery, err error) {
-	if err := in.warm(g.consumerKey(consumer)); err != nil {
+// readPendingOf returns the consumer's pending messages with ID > after.
+func (in *instance) readPendingOf(ctx context.Context, g *group, consumer string, after int64, count, maxBytes int, now int64) (found []message.Delivery, err error) {
+	if err := in.prefetch(g.consumerKey(consumer)); err != nil {
 		return nil, err
 	}
 	bytes := 0
-	var failed error
-	err = g.scan(in.db, max(after, 0)+1, never, func(mid int64, _ pending, who []byte) bool {
-		if string(who) != consumer {
+	var readErr error
+	err = g.scanPending(in.db, max(after, 0)+1, never, func(id int64, _ pendingEntry, name []byte) bool {
+		if string(name) != consumer {
 			return true
 		}
 		if count > 0 && len(found) == count {
 			return false
 		}
 		var m *message.Message
-		if m, failed = in.message(ctx, g.key, mid, now); failed != nil {
+		if m, readErr = in.message(ctx, g.key, id, now); readErr != nil {
 			return false
 		}
-		d := message.Delivery{Message: message.Message{Key: g.key, Mid: mid}, Gone: m == nil}
+		d := message.Delivery{Message: message.Message{Key: g.key, Mid: id}, Gone: m == nil}
 		if m != nil {
 			d.Message = *m
 		}
@@ -191,17 +191,17 @@ func (in *instance) pendingWith(ctx context.Context, g *group, consumer string, 
 		found = append(found, d)
 		return true
 	})
-	if err := errors.Join(err, failed); err != nil {
+	if err := errors.Join(err, readErr); err != nil {
 		return nil, unavailable(err)
 	}
 	return found, nil
 }
 
-// deliverAgain returns the deliveries that are still pending for the consumer. It updates the
+// redeliver returns the deliveries that are still pending for the consumer. It updates the
 // delivery time and count of those whose messages still exist.
-func (c *commit) deliverAgain(g *group, consumer string, deliveries []message.Delivery) (found []message.Delivery, err error) {
+func (c *commit) redeliver(g *group, consumer string, deliveries []message.Delivery) (found []message.Delivery, err error) {
 	for _, d := range deliveries {
-		p, err := c.pendingAt(g, d.Mid)
+		p, err := c.getPending(g, d.Mid)
 		if err != nil {
 			return nil, err
 		}
@@ -222,19 +222,19 @@ func (c *commit) deliverAgain(g *group, consumer string, deliveries []message.De
 }
 
 // Ack implements store.Groups. It waits for an fsync if it has removed a pending entry.
-func (s *Store) Ack(ctx context.Context, key, name string, mids ...int64) (int, error) {
-	mids = slices.Clone(mids) // the committer may still read the slice after Ack has returned
+func (s *Store) Ack(ctx context.Context, key, name string, ids ...int64) (int, error) {
+	ids = slices.Clone(ids) // the committer may still read the slice after Ack has returned
 	n := 0
 	err := s.readGroup(ctx, key, name, func(in *instance, g *group) error {
-		for _, mid := range mids {
-			if err := in.warm(g.pendingKey(mid)); err != nil {
+		for _, id := range ids {
+			if err := in.prefetch(g.pendingKey(id)); err != nil {
 				return err
 			}
 		}
 		return nil
 	})
 	if err == nil {
-		n, err = fromGroup(ctx, s, key, name, &op{entries: len(mids), lazy: true}, func(c *commit, g *group) (int, error) { return c.ack(g, mids) })
+		n, err = doGroupWithResult(ctx, s, key, name, &op{entries: len(ids), noSync: true}, func(c *commit, g *group) (int, error) { return c.ack(g, ids) })
 	}
 	switch {
 	case errors.Is(err, message.ErrNoKey), errors.Is(err, message.ErrNoGroup):
@@ -246,16 +246,16 @@ func (s *Store) Ack(ctx context.Context, key, name string, mids ...int64) (int, 
 }
 
 // ack durably removes the pending entries for mids from g, and returns how many it removed.
-func (c *commit) ack(g *group, mids []int64) (n int, err error) {
-	for _, mid := range mids {
-		p, err := c.pendingAt(g, mid)
+func (c *commit) ack(g *group, ids []int64) (n int, err error) {
+	for _, id := range ids {
+		p, err := c.getPending(g, id)
 		if err != nil {
 			return 0, err
 		}
 		if p == nil {
 			continue
 		}
-		if err := c.endPending(g, mid); err != nil {
+		if err := c.dropPending(g, id); err != nil {
 			return 0, err
 		}
 		c.durable = true

@@ -19,8 +19,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// faults makes a range of file operations fail.
-type faults struct {
+// faultInjector makes a range of file operations fail.
+type faultInjector struct {
 	kind  func(errorfs.Op) bool // which operations may fail
 	err   error
 	count atomic.Int64 // operations of that kind so far
@@ -28,7 +28,7 @@ type faults struct {
 	to    atomic.Int64 // number of the first operation that succeeds again
 }
 
-func (f *faults) MaybeError(op errorfs.Op) error {
+func (f *faultInjector) MaybeError(op errorfs.Op) error {
 	if !f.kind(op) {
 		return nil
 	}
@@ -38,10 +38,10 @@ func (f *faults) MaybeError(op errorfs.Op) error {
 	return nil
 }
 
-func (f *faults) String() string { return "faults" }
+func (f *faultInjector) String() string { return "faults" }
 
 // heal stops all failures.
-func (f *faults) heal() { f.to.Store(0) }
+func (f *faultInjector) heal() { f.to.Store(0) }
 
 func isWrite(op errorfs.Op) bool {
 	switch op.Kind {
@@ -79,17 +79,17 @@ func isRead(op errorfs.Op) bool {
 	return false
 }
 
-// TestFaults makes the nth file operation and the next few fail, for increasing n until the
-// workload ends before operation n. In every case, no acknowledged message may be lost, no refused
-// message may appear, and the store must recover by itself.
-func TestFaults(t *testing.T) {
+// TestAppendsSurviveDiskErrors makes the nth file operation and the next few fail, for increasing n
+// until the workload ends before operation n. In every case, no acknowledged message may be lost,
+// no refused message may appear, and the store must recover by itself.
+func TestAppendsSurviveDiskErrors(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	for _, c := range []struct {
-		name string
-		kind func(errorfs.Op) bool
-		err  error
-		many int64 // operations that fail in a row
+		name     string
+		kind     func(errorfs.Op) bool
+		err      error
+		failures int64 // operations that fail in a row
 	}{
 		{"ENOSPC on write", isWrite, syscall.ENOSPC, 1},
 		{"ENOSPC on writes", isWrite, syscall.ENOSPC, 20},
@@ -105,10 +105,10 @@ func TestFaults(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := int64(1); ; n += step(n) {
-				f := &faults{kind: c.kind, err: c.err}
+			for n := int64(1); ; n += faultStride(n) {
+				f := &faultInjector{kind: c.kind, err: c.err}
 				f.from.Store(n)
-				f.to.Store(n + c.many)
+				f.to.Store(n + c.failures)
 				t.Run(fmt.Sprint("from ", n), func(t *testing.T) { testFault(t, f) })
 				if f.count.Load() < n {
 					return
@@ -118,13 +118,13 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-// step returns the increment for n. Early operations are tested one by one, and later ones more
-// sparsely.
-func step(n int64) int64 {
+// faultStride returns the increment for n. Early operations are tested one by one, and later ones
+// more sparsely.
+func faultStride(n int64) int64 {
 	return 1 + n*faultGrowth/100
 }
 
-func testFault(t *testing.T, f *faults) {
+func testFault(t *testing.T, f *faultInjector) {
 	disk := vfs.NewMem()
 	cfg := pebble.Config{Dir: "data", FS: errorfs.Wrap(disk, f), MemTableBytes: 64 << 10, CacheBytes: 1 << 20, MaxStoredPerKey: 20}
 	s, err := pebble.Open(cfg)
@@ -135,11 +135,11 @@ func testFault(t *testing.T, f *faults) {
 		}
 	}
 	h := newHistory(20)
-	h.work(t, s, 40)
+	h.appendRounds(t, s, 40)
 	f.heal()
-	h.recover(t, s)
+	h.awaitRecovery(t, s)
 	h.check(t, "after recovery", s)
-	h.work(t, s, 5)
+	h.appendRounds(t, s, 5)
 	if err := s.Close(); err != nil {
 		t.Fatalf("Close: %v", err)
 	}
@@ -155,14 +155,14 @@ func testFault(t *testing.T, f *faults) {
 // reason. The store recovers as soon as there is space.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
-	f := &faults{kind: isChange, err: syscall.ENOSPC}
+	f := &faultInjector{kind: isChange, err: syscall.ENOSPC}
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: errorfs.Wrap(vfs.NewMem(), f), MemTableBytes: 64 << 10})
 	h := newHistory(math.MaxInt)
-	h.work(t, s, 50)
+	h.appendRounds(t, s, 50)
 	f.from.Store(f.count.Load() + 1)
 	f.to.Store(math.MaxInt64)
-	h.work(t, s, 20)
-	err := h.fail(t, s)
+	h.appendRounds(t, s, 20)
+	err := h.tryAppend(t, s)
 	if !errors.Is(err, store.ErrUnavailable) || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Append on a full disk = %v, want ErrUnavailable because of ENOSPC", err)
 	}
@@ -174,9 +174,9 @@ func TestFullDisk(t *testing.T) {
 		h.check(t, "on a full disk", s)
 	}
 	f.heal()
-	h.recover(t, s)
+	h.awaitRecovery(t, s)
 	h.check(t, "after the disk healed", s)
-	h.work(t, s, 10)
+	h.appendRounds(t, s, 10)
 }
 
 // While the disk hangs, the Append in progress waits for it. Later calls wait only until their
@@ -193,13 +193,13 @@ func TestHangingDisk(t *testing.T) {
 	})
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: errorfs.Wrap(vfs.NewMem(), inj)})
 	h := newHistory(math.MaxInt)
-	h.work(t, s, 1)
+	h.appendRounds(t, s, 1)
 	hanging.Store(true)
 	first := make(chan error, 1)
-	go func() { first <- appendFor(s, "first", 200*time.Millisecond) }()
+	go func() { first <- appendWithTimeout(s, "first", 200*time.Millisecond) }()
 	<-hangs
 	for range 2 {
-		if err := appendFor(s, "second", 200*time.Millisecond); !errors.Is(err, store.ErrUnavailable) {
+		if err := appendWithTimeout(s, "second", 200*time.Millisecond); !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("Append behind one whose fsync hangs = %v, want ErrUnavailable", err)
 		}
 	}
@@ -209,13 +209,13 @@ func TestHangingDisk(t *testing.T) {
 	if err := <-first; err != nil {
 		t.Errorf("Append whose fsync has hung = %v, want nil", err)
 	}
-	h.recover(t, s)
+	h.awaitRecovery(t, s)
 	if got, err := s.Range(context.Background(), "second", 0, math.MaxInt64, false, 0, 0); err != nil || len(got) != 0 {
 		t.Errorf("Range of what was taken back = %v, %v, want nothing", got, err)
 	}
 }
 
-func appendFor(s store.Store, key string, d time.Duration) error {
+func appendWithTimeout(s store.Store, key string, d time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
 	e := store.Entry{Message: message.Message{Key: key, Mid: 4, Expires: message.Never}}

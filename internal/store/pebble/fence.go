@@ -27,12 +27,12 @@ import (
 type fence struct {
 	vfs.FS
 
-	logBytes int64         // approximate size of a full journal
-	zeros    []byte        // source buffer for filling journals with zeros
-	failed   chan struct{} // closed by the first failure
-	released chan struct{} // closed by release
+	journalBytes int64         // approximate size of a full journal
+	zeros        []byte        // source buffer for filling journals with zeros
+	failed       chan struct{} // closed by the first failure
+	released     chan struct{} // closed by release
 
-	// syncing is held to replace f.journal, and to sync that file outside of a commit.
+	// syncing is held to replace fence.journal, and to sync that file outside of a commit.
 	syncing sync.Mutex
 	journal vfs.File // synced before a table is created; may be nil; guarded by syncing
 
@@ -44,18 +44,18 @@ type fence struct {
 }
 
 func newFence(disk vfs.FS, logBytes int64) *fence {
-	return &fence{FS: disk, logBytes: logBytes, zeros: make([]byte, 64<<10), failed: make(chan struct{}), released: make(chan struct{}), tables: map[*fencedFile]bool{}}
+	return &fence{FS: disk, journalBytes: logBytes, zeros: make([]byte, 64<<10), failed: make(chan struct{}), released: make(chan struct{}), tables: map[*fencedFile]bool{}}
 }
 
-// cause returns the first failure, nil if there was none.
-func (f *fence) cause() error {
+// failure returns the first failure, nil if there was none.
+func (f *fence) failure() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.err
 }
 
-// readable reports whether the instance can still be read.
-func (f *fence) readable() bool {
+// isReadable reports whether the instance can still be read.
+func (f *fence) isReadable() bool {
 	select {
 	case <-f.released:
 		return false
@@ -64,8 +64,8 @@ func (f *fence) readable() bool {
 	}
 }
 
-// serve switches from the opening phase to the serving phase.
-func (f *fence) serve() {
+// startServing switches from the opening phase to the serving phase.
+func (f *fence) startServing() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.serving = true
@@ -91,18 +91,18 @@ func (f *fence) release() {
 	f.releaseIf(true)
 }
 
-// stall records whether pebble is stalling commits until tables are written. After a failure those
-// writes block, so a stalled commit would wait forever. In that case the fence is released.
-func (f *fence) stall(stalled bool) {
+// setStalled records whether pebble is stalling commits until tables are written. After a failure
+// those writes block, so a stalled commit would wait forever. In that case the fence is released.
+func (f *fence) setStalled(stalled bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.stalled = stalled
 	f.releaseIf(stalled && f.err != nil)
 }
 
-// releaseIf releases the fence if its argument is true. The caller holds f.mu.
-func (f *fence) releaseIf(yes bool) {
-	if yes && f.readable() {
+// releaseIf releases the fence if its argument is true. The caller holds fence.mu.
+func (f *fence) releaseIf(condition bool) {
+	if condition && f.isReadable() {
 		close(f.released)
 	}
 }
@@ -111,24 +111,24 @@ func (f *fence) releaseIf(yes bool) {
 // failed. If the function fails, write marks the instance as failed, so that no later write reaches
 // the disk. It always returns nil, to hide errors from pebble.
 func (f *fence) write(name string, do func() error) error {
-	if f.cause() == nil {
+	if f.failure() == nil {
 		err := do()
 		if err == nil {
 			return nil
 		}
 		f.fail(err)
 	}
-	f.hold(name)
+	f.blockUntilReleased(name)
 	return nil
 }
 
-// hold blocks a failed write until the fence is released. It returns at once while the instance is
-// opening, and for journals and directories.
-func (f *fence) hold(name string) {
+// blockUntilReleased blocks a failed write until the fence is released. It returns at once while
+// the instance is opening, and for journals and directories.
+func (f *fence) blockUntilReleased(name string) {
 	f.mu.Lock()
-	waits := f.serving && name != "" && path.Ext(name) != ".log"
+	blocks := f.serving && name != "" && path.Ext(name) != ".log"
 	f.mu.Unlock()
-	if waits {
+	if blocks {
 		<-f.released
 	}
 }
@@ -142,15 +142,15 @@ func (f *fence) open(name string, do func() (vfs.File, error)) (vfs.File, error)
 		return err
 	})
 	if file == nil {
-		return void{}, nil
+		return discardFile{}, nil
 	}
-	made := &fencedFile{File: file, f: f, name: name}
-	if made.isTable() {
+	fenced := &fencedFile{File: file, fence: f, name: name}
+	if fenced.isTable() {
 		f.mu.Lock()
-		f.tables[made] = true
+		f.tables[fenced] = true
 		f.mu.Unlock()
 	}
-	return made, nil
+	return fenced, nil
 }
 
 // Create creates a file. Before it creates a table, it syncs the journal. Otherwise a power failure
@@ -159,23 +159,24 @@ func (f *fence) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if path.Ext(name) == ".sst" {
 		f.syncJournal()
 	}
-	f.order(name)
+	f.syncBeforeMarker(name)
 	file, err := f.open(name, func() (vfs.File, error) { return f.FS.Create(name, c) })
-	return zeroedAhead(file), err
+	return withZeroFill(file), err
 }
 
-// order syncs the directory if name is a marker file that is about to be created or removed. A
-// marker says which of several files is current. Pebble syncs the directory only after it has
-// created the new marker and removed the old one. If a power failure preserves only the removal, or
-// loses the file that the marker names, the whole database is lost (cockroachdb/pebble#5915).
-func (f *fence) order(name string) {
+// syncBeforeMarker syncs the directory if name is a marker file that is about to be created or
+// removed. A marker says which of several files is current. Pebble syncs the directory only after
+// it has created the new marker and removed the old one. If a power failure preserves only the
+// removal, or loses the file that the marker names, the whole database is lost
+// (cockroachdb/pebble#5915).
+func (f *fence) syncBeforeMarker(name string) {
 	if !strings.HasPrefix(f.PathBase(name), "marker.") {
 		return
 	}
 	_ = f.write(name, func() error { return syncDir(f.FS, f.PathDir(name)) })
 }
 
-// syncJournal syncs the current journal. The caller must check f.cause to learn whether that
+// syncJournal syncs the current journal. The caller must check fence.failure to learn whether that
 // failed.
 func (f *fence) syncJournal() {
 	f.syncing.Lock()
@@ -198,7 +199,7 @@ func (f *fence) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.
 
 func (f *fence) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := f.open(to, func() (vfs.File, error) { return f.FS.ReuseForWrite(from, to, c) })
-	return zeroedAhead(file), err
+	return withZeroFill(file), err
 }
 
 // OpenDir opens a directory. Syncing it does not block after a failure, because a commit that
@@ -208,7 +209,7 @@ func (f *fence) OpenDir(name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &fencedFile{File: dir, f: f}, nil
+	return &fencedFile{File: dir, fence: f}, nil
 }
 
 func (f *fence) Link(from, to string) error {
@@ -222,7 +223,7 @@ func (f *fence) Rename(from, to string) error {
 // Remove removes a file. If the file does not exist, Remove returns that error without failing the
 // instance.
 func (f *fence) Remove(name string) error {
-	f.order(name)
+	f.syncBeforeMarker(name)
 	var missing error
 	f.write(name, func() error {
 		err := f.FS.Remove(name)

@@ -11,20 +11,20 @@ import (
 // fencedFile is a file whose writes go through a fence.
 type fencedFile struct {
 	vfs.File
-	f    *fence
-	name string // empty for a directory
+	fence *fence
+	name  string // empty for a directory
 
-	using   sync.Mutex // held during writes to a table, so that drop cannot run at the same time
+	mu      sync.Mutex // held during writes to a table, so that drop cannot run at the same time
 	dropped bool       // guarded by w.using
 }
 
 func (w *fencedFile) write(do func() error) error {
-	return w.f.write(w.name, func() error {
+	return w.fence.write(w.name, func() error {
 		if !w.isTable() {
 			return do()
 		}
-		w.using.Lock()
-		defer w.using.Unlock()
+		w.mu.Lock()
+		defer w.mu.Unlock()
 		if w.dropped {
 			return nil
 		}
@@ -33,8 +33,8 @@ func (w *fencedFile) write(do func() error) error {
 }
 
 func (w *fencedFile) Write(p []byte) (int, error) {
-	if strings.HasPrefix(w.f.PathBase(w.name), "MANIFEST-") {
-		w.f.keepFinished()
+	if strings.HasPrefix(w.fence.PathBase(w.name), "MANIFEST-") {
+		w.fence.keepFinishedTables()
 	}
 	return len(p), w.write(func() error { _, err := w.File.Write(p); return err })
 }
@@ -55,15 +55,15 @@ func (w *fencedFile) SyncTo(length int64) (full bool, err error) {
 func (w *fencedFile) Stat() (vfs.FileInfo, error) {
 	info, err := w.File.Stat()
 	if err != nil {
-		w.f.fail(err)
-		return empty{}, nil
+		w.fence.fail(err)
+		return emptyFileInfo{}, nil
 	}
 	return info, nil
 }
 
 // Preallocate reserves space. An error does not fail the instance.
 func (w *fencedFile) Preallocate(offset, length int64) error {
-	if w.f.cause() != nil {
+	if w.fence.failure() != nil {
 		return nil
 	}
 	return w.File.Preallocate(offset, length)
@@ -71,30 +71,30 @@ func (w *fencedFile) Preallocate(offset, length int64) error {
 
 // Close closes the file even after a failure, so that the descriptor is released.
 func (w *fencedFile) Close() error {
-	if !w.f.finish(w) {
+	if !w.fence.finishTable(w) {
 		return nil
 	}
 	err := w.File.Close()
 	return w.write(func() error { return err })
 }
 
-// void replaces a file that is created after a failure. It discards all writes.
-type void struct{ vfs.File }
+// discardFile replaces a file that is created after a failure. It discards all writes.
+type discardFile struct{ vfs.File }
 
-func (void) Write(p []byte) (int, error)            { return len(p), nil }
-func (void) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
-func (void) Read([]byte) (int, error)               { return 0, fs.ErrNotExist }
-func (void) ReadAt([]byte, int64) (int, error)      { return 0, fs.ErrNotExist }
-func (void) Stat() (vfs.FileInfo, error)            { return empty{}, nil }
-func (void) Preallocate(_, _ int64) error           { return nil }
-func (void) Prefetch(_, _ int64) error              { return nil }
-func (void) SyncTo(int64) (bool, error)             { return true, nil }
-func (void) SyncData() error                        { return nil }
-func (void) Sync() error                            { return nil }
-func (void) Close() error                           { return nil }
-func (void) Fd() uintptr                            { return vfs.InvalidFd }
+func (discardFile) Write(p []byte) (int, error)            { return len(p), nil }
+func (discardFile) WriteAt(p []byte, _ int64) (int, error) { return len(p), nil }
+func (discardFile) Read([]byte) (int, error)               { return 0, fs.ErrNotExist }
+func (discardFile) ReadAt([]byte, int64) (int, error)      { return 0, fs.ErrNotExist }
+func (discardFile) Stat() (vfs.FileInfo, error)            { return emptyFileInfo{}, nil }
+func (discardFile) Preallocate(_, _ int64) error           { return nil }
+func (discardFile) Prefetch(_, _ int64) error              { return nil }
+func (discardFile) SyncTo(int64) (bool, error)             { return true, nil }
+func (discardFile) SyncData() error                        { return nil }
+func (discardFile) Sync() error                            { return nil }
+func (discardFile) Close() error                           { return nil }
+func (discardFile) Fd() uintptr                            { return vfs.InvalidFd }
 
-// empty describes a void file.
-type empty struct{ vfs.FileInfo }
+// emptyFileInfo describes a void file.
+type emptyFileInfo struct{ vfs.FileInfo }
 
-func (empty) Size() int64 { return 0 }
+func (emptyFileInfo) Size() int64 { return 0 }

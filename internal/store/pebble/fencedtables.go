@@ -10,10 +10,10 @@ import (
 
 func (w *fencedFile) isTable() bool { return path.Ext(w.name) == ".sst" }
 
-// dropUnfinished removes the tables that no manifest refers to, if the instance has failed. A new
-// instance would remove such leftovers itself, but it cannot be opened on a full disk.
-func (f *fence) dropUnfinished() {
-	if f.cause() == nil {
+// dropUnfinishedTables removes the tables that no manifest refers to, if the instance has failed. A
+// new instance would remove such leftovers itself, but it cannot be opened on a full disk.
+func (f *fence) dropUnfinishedTables() {
+	if f.failure() == nil {
 		return
 	}
 	f.mu.Lock()
@@ -27,18 +27,18 @@ func (f *fence) dropUnfinished() {
 
 // drop closes and removes an unreferenced table.
 func (w *fencedFile) drop(isOpen bool) {
-	w.using.Lock()
-	defer w.using.Unlock()
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	w.dropped = true
 	if isOpen {
 		_ = w.File.Close()
 	}
-	_ = w.f.FS.Remove(w.name)
+	_ = w.fence.FS.Remove(w.name)
 }
 
-// finish records that file is completely written. It reports whether the caller must close the
+// finishTable records that file is completely written. It reports whether the caller must close the
 // file, which is not the case for a dropped table.
-func (f *fence) finish(file *fencedFile) bool {
+func (f *fence) finishTable(file *fencedFile) bool {
 	if !file.isTable() {
 		return true
 	}
@@ -51,9 +51,9 @@ func (f *fence) finish(file *fencedFile) bool {
 	return isOpen
 }
 
-// keepFinished protects all completely written tables from dropUnfinished. It is called before each
-// write to a manifest, which may refer to them.
-func (f *fence) keepFinished() {
+// keepFinishedTables protects all completely written tables from dropUnfinishedTables. It is called
+// before each write to a manifest, which may refer to them.
+func (f *fence) keepFinishedTables() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.err == nil {

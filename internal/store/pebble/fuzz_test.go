@@ -16,9 +16,9 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// record wraps arbitrary contents in a valid record of the first journal, as
+// frameJournalRecord wraps arbitrary contents in a valid record of the first journal, as
 // internal/store/pebble/journal.go describes it.
-func record(contents []byte) []byte {
+func frameJournalRecord(contents []byte) []byte {
 	const first = 1
 	table := crc32.MakeTable(crc32.Castagnoli)
 	sum := ^crc32.Update(crc32.Checksum(binary.LittleEndian.AppendUint64(nil, first), table), table, contents)
@@ -34,9 +34,9 @@ func FuzzJournal(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	for mid := int64(4); mid < 40; mid += 4 {
-		m := message.Message{Key: "k", Mid: mid, Prev: mid - 4, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}
-		e := store.Entry{Message: m, IdemKey: []byte{byte(mid)}}
+	for id := int64(4); id < 40; id += 4 {
+		m := message.Message{Key: "k", Mid: id, Prev: id - 4, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}
+		e := store.Entry{Message: m, IdemKey: []byte{byte(id)}}
 		if err := s.Append(f.Context(), []store.Entry{e})[0]; err != nil {
 			f.Fatal(err)
 		}
@@ -59,9 +59,9 @@ func FuzzJournal(f *testing.F) {
 	// declares more entries than it contains
 	f.Add([]byte{14, 0, 0, 0, 0, 0, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0, 0, 0, 0, 0}, true)
 	f.Add([]byte{14, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0}, true)
-	f.Fuzz(func(t *testing.T, b []byte, whole bool) {
-		if whole {
-			b = record(b)
+	f.Fuzz(func(t *testing.T, b []byte, isFramed bool) {
+		if isFramed {
+			b = frameJournalRecord(b)
 		}
 		disk := vfs.NewMem()
 		if err := disk.MkdirAll("data", 0o700); err != nil {

@@ -17,71 +17,71 @@ import (
 type group struct {
 	key, name string
 
-	last      int64 // ID of the last delivered message
-	read      int64 // see message.Group
-	pending   int64 // number of pending entries
-	consumers int64
-	low       int64 // lower bound of the pending IDs; the constant never in a new group
-	top       int64 // upper bound of the pending IDs
-	used      int64 // time of the last use in Unix ms; may be up to usedStep out of date
+	last       int64 // ID of the last delivered message
+	read       int64 // see message.Group
+	pending    int64 // number of pending entries
+	consumers  int64
+	minPending int64 // lower bound of the pending IDs; the constant never in a new group
+	maxPending int64 // upper bound of the pending IDs
+	lastUsed   int64 // time of the last use in Unix ms; may be up to lastUsedPrecision out of date
 
 	changed bool // modified since it was read; not stored
 }
 
-// usedStep is the precision with which the last use of a group is recorded. The recorded time can
-// be that much too early, so the record of the group's key is kept that much longer.
-const usedStep = time.Hour
+// lastUsedPrecision is the precision with which the last use of a group is recorded. The recorded
+// time can be that much too early, so the record of the group's key is kept that much longer.
+const lastUsedPrecision = time.Hour
 
 func (g *group) encode() []byte {
 	var b []byte
-	for _, v := range [...]int64{g.last, g.read, g.pending, g.consumers, g.low, g.top, g.used} {
+	for _, v := range [...]int64{g.last, g.read, g.pending, g.consumers, g.minPending, g.maxPending, g.lastUsed} {
 		b = binary.AppendVarint(b, v)
 	}
 	return b
 }
 
 func (g *group) decode(b []byte) error {
-	_, err := readVarints(b, &g.last, &g.read, &g.pending, &g.consumers, &g.low, &g.top, &g.used)
+	_, err := readVarints(b, &g.last, &g.read, &g.pending, &g.consumers, &g.minPending, &g.maxPending, &g.lastUsed)
 	return err
 }
 
 func groupKey(key, name string) []byte { return append(appendKeyed(nil, groupPrefix, key), name...) }
 
-// ofGroup returns the name prefix that all consumer entries, or all pending entries, of a group
-// share. The argument prefix selects the kind of entry.
-func ofGroup(prefix byte, key, name string) []byte {
-	b := make([]byte, 0, keyedLen(key)+binary.MaxVarintLen16+len(name)+midLen)
+// groupEntryPrefix returns the name prefix that all consumer entries, or all pending entries, of a
+// group share. The argument prefix selects the kind of entry.
+func groupEntryPrefix(prefix byte, key, name string) []byte {
+	b := make([]byte, 0, keyedLen(key)+binary.MaxVarintLen16+len(name)+idLen)
 	b = binary.AppendUvarint(appendKeyed(b, prefix, key), uint64(len(name)))
 	return append(b, name...)
 }
 
 func (g *group) consumerKey(consumer string) []byte {
-	return append(ofGroup(consumerPrefix, g.key, g.name), consumer...)
+	return append(groupEntryPrefix(consumerPrefix, g.key, g.name), consumer...)
 }
 
-func (g *group) pendingKey(mid int64) []byte {
-	return binary.BigEndian.AppendUint64(ofGroup(pendingPrefix, g.key, g.name), uint64(max(mid, 0)))
+func (g *group) pendingKey(id int64) []byte {
+	return binary.BigEndian.AppendUint64(groupEntryPrefix(pendingPrefix, g.key, g.name), uint64(max(id, 0)))
 }
 
-// pending is the entry for a message that was delivered but not acknowledged.
-type pending struct {
+// pendingEntry is the entry for a message that was delivered but not acknowledged.
+type pendingEntry struct {
 	delivered int64 // time of the last delivery, in Unix ms
 	count     int64
 	consumer  string
 }
 
-func (p *pending) encode() []byte {
+func (p *pendingEntry) encode() []byte {
 	b := binary.AppendVarint(make([]byte, 0, 2*binary.MaxVarintLen64+len(p.consumer)), p.delivered)
 	return append(binary.AppendVarint(b, p.count), p.consumer...)
 }
 
 // decode is the inverse of encode. The returned consumer aliases b.
-func (p *pending) decode(b []byte) (consumer []byte, err error) {
+func (p *pendingEntry) decode(b []byte) (consumer []byte, err error) {
 	return readVarints(b, &p.delivered, &p.count)
 }
 
-// idle reports whether p was delivered at least d before now.
-func (p *pending) idle(now time.Time, d time.Duration) bool {
+// isIdle reports whether p was delivered at least d before now.
+func (p *pendingEntry) isIdle(now time.Time, d time.Duration) bool {
 	return d <= 0 || now.Sub(time.UnixMilli(p.delivered)) >= d
 }
 
@@ -92,7 +92,7 @@ func (in *instance) group(key, name string) (*group, error) {
 		return nil, unavailable(err)
 	}
 	if value == nil {
-		return nil, in.missing(key)
+		return nil, in.missingGroupError(key)
 	}
 	g := &group{key: key, name: name}
 	if err := g.decode(value); err != nil {
@@ -101,9 +101,9 @@ func (in *instance) group(key, name string) (*group, error) {
 	return g, nil
 }
 
-// missing returns the error for a group that was not found: message.ErrNoKey if the key does not
-// exist, and otherwise message.ErrNoGroup.
-func (in *instance) missing(key string) error {
+// missingGroupError returns the error for a group that was not found: message.ErrNoKey if the key
+// does not exist, and otherwise message.ErrNoGroup.
+func (in *instance) missingGroupError(key string) error {
 	r, _, err := in.record(key)
 	if err != nil {
 		return err
@@ -117,11 +117,11 @@ func (in *instance) missing(key string) error {
 // readGroup loads a group and passes it to the given function. It returns an error if the group
 // does not exist.
 func (s *Store) readGroup(ctx context.Context, key, name string, read func(*instance, *group) error) error {
-	in, err := s.reader(ctx)
+	in, err := s.acquireInstance(ctx)
 	if err != nil {
 		return err
 	}
-	defer in.using.RUnlock()
+	defer in.inUse.RUnlock()
 	g, err := in.group(key, name)
 	if err != nil {
 		return err
@@ -129,13 +129,13 @@ func (s *Store) readGroup(ctx context.Context, key, name string, read func(*inst
 	return read(in, g)
 }
 
-// scan calls f for each pending entry of g with from <= mid <= to, in ID order, until f returns
-// false. The consumer argument is valid only during the call.
-func (g *group) scan(r pebbledb.Reader, from, to int64, f func(mid int64, p pending, consumer []byte) bool) error {
-	if g.pending == 0 || max(from, g.low) > min(to, g.top) {
+// scanPending calls f for each pending entry of g with from <= mid <= to, in ID order, until f
+// returns false. The consumer argument is valid only during the call.
+func (g *group) scanPending(r pebbledb.Reader, from, to int64, f func(id int64, p pendingEntry, consumer []byte) bool) error {
+	if g.pending == 0 || max(from, g.minPending) > min(to, g.maxPending) {
 		return nil
 	}
-	iter, err := r.NewIter(&pebbledb.IterOptions{LowerBound: g.pendingKey(max(from, g.low)), UpperBound: g.pendingKey(min(to, g.top, math.MaxInt64-1) + 1)})
+	iter, err := r.NewIter(&pebbledb.IterOptions{LowerBound: g.pendingKey(max(from, g.minPending)), UpperBound: g.pendingKey(min(to, g.maxPending, math.MaxInt64-1) + 1)})
 	if err != nil {
 		return err
 	}
@@ -145,25 +145,26 @@ func (g *group) scan(r pebbledb.Reader, from, to int64, f func(mid int64, p pend
 		if err != nil {
 			return err
 		}
-		var p pending
+		var p pendingEntry
 		consumer, err := p.decode(value)
 		if err != nil {
 			return err
 		}
-		if !f(midOf(iter.Key()), p, consumer) {
+		if !f(idOf(iter.Key()), p, consumer) {
 			return nil
 		}
 	}
 	return iter.Error()
 }
 
-// errMoved means that the position of a group changed between reading messages and committing their
-// delivery.
-var errMoved = errors.New("the group moved")
+// errGroupMoved means that the position of a group changed between reading messages and committing
+// their delivery.
+var errGroupMoved = errors.New("the group moved")
 
-// refuses reports whether err is a regular refusal of a group command, as opposed to a read error.
-func refuses(err error) bool {
-	for _, refusal := range []error{message.ErrNoKey, message.ErrNoGroup, message.ErrGroupExists, message.ErrTooManyGroups, errMoved} {
+// isRefusal reports whether err is a regular refusal of a group command, as opposed to a read
+// error.
+func isRefusal(err error) bool {
+	for _, refusal := range []error{message.ErrNoKey, message.ErrNoGroup, message.ErrGroupExists, message.ErrTooManyGroups, errGroupMoved} {
 		if errors.Is(err, refusal) {
 			return true
 		}
@@ -172,14 +173,14 @@ func refuses(err error) bool {
 }
 
 // doRefusable is like Store.do, but o.apply may reject the operation without failing the batch. To
-// do so, o.apply must return an error for which refuses(err) is true, and must not have added
+// do so, o.apply must return an error for which isRefusal(err) is true, and must not have added
 // anything to the commit.
 func (s *Store) doRefusable(ctx context.Context, o *op) error {
 	var refusal error
 	apply := o.apply
 	o.apply = func(c *commit) error {
 		refusal = apply(c)
-		if refuses(refusal) {
+		if isRefusal(refusal) {
 			return nil
 		}
 		err := refusal
@@ -209,9 +210,9 @@ func (s *Store) doGroup(ctx context.Context, key, name string, o *op, f func(*co
 	return s.doRefusable(ctx, o)
 }
 
-// fromGroup is like doGroup, but returns a result from f. After an error it does not read the
-// result, because f may still be running on the committer when ctx ends.
-func fromGroup[T any](ctx context.Context, s *Store, key, name string, o *op, f func(*commit, *group) (T, error)) (T, error) {
+// doGroupWithResult is like doGroup, but returns a result from f. After an error it does not read
+// the result, because f may still be running on the committer when ctx ends.
+func doGroupWithResult[T any](ctx context.Context, s *Store, key, name string, o *op, f func(*commit, *group) (T, error)) (T, error) {
 	var found, none T
 	err := s.doGroup(ctx, key, name, o, func(c *commit, g *group) (err error) {
 		found, err = f(c, g)
@@ -223,20 +224,20 @@ func fromGroup[T any](ctx context.Context, s *Store, key, name string, o *op, f 
 	return found, nil
 }
 
-// group is like instance.group, but also sees the writes of this commit.
+// group is like instance.groupByKey, but also sees the writes of this commit.
 func (c *commit) group(key, name string) (*group, error) {
 	value, err := c.lookup(groupKey(key, name))
 	if err != nil {
 		return nil, err
 	}
 	if value == nil {
-		return nil, c.missing(key)
+		return nil, c.missingGroupError(key)
 	}
 	g := &group{key: key, name: name}
 	return g, g.decode(value)
 }
 
-func (c *commit) missing(key string) error {
+func (c *commit) missingGroupError(key string) error {
 	r, err := c.record(key)
 	if err != nil {
 		return err
@@ -255,32 +256,32 @@ func (c *commit) putGroup(g *group) error {
 	return c.put(groupKey(g.key, g.name), g.encode())
 }
 
-// use records the current time as the last use of g, at most once per usedStep.
-func (c *commit) use(g *group) error {
+// markUsed records the current time as the last use of g, at most once per lastUsedPrecision.
+func (c *commit) markUsed(g *group) error {
 	now := c.now.UnixMilli()
-	if now-g.used < usedStep.Milliseconds() {
+	if now-g.lastUsed < lastUsedPrecision.Milliseconds() {
 		return nil
 	}
-	g.used, g.changed = now, true
+	g.lastUsed, g.changed = now, true
 	r, err := c.record(g.key)
 	if err != nil {
 		return err
 	}
-	r.used = max(r.used, now)
-	c.change(r)
+	r.lastUsed = max(r.lastUsed, now)
+	c.markChanged(r)
 	return nil
 }
 
-// pendingAt returns the pending entry of g for mid, or nil.
-func (c *commit) pendingAt(g *group, mid int64) (*pending, error) {
-	if g.pending == 0 || mid < g.low || mid > g.top {
+// getPending returns the pending entry of g for mid, or nil.
+func (c *commit) getPending(g *group, id int64) (*pendingEntry, error) {
+	if g.pending == 0 || id < g.minPending || id > g.maxPending {
 		return nil, nil
 	}
-	value, err := c.lookup(g.pendingKey(mid))
+	value, err := c.lookup(g.pendingKey(id))
 	if value == nil || err != nil {
 		return nil, err
 	}
-	var p pending
+	var p pendingEntry
 	consumer, err := p.decode(value)
 	p.consumer = string(consumer)
 	return &p, err
@@ -288,24 +289,24 @@ func (c *commit) pendingAt(g *group, mid int64) (*pending, error) {
 
 // putPending stores p as the pending entry of g for the message ID mid. The last argument must be
 // true if such an entry exists already.
-func (c *commit) putPending(g *group, mid int64, p *pending, was bool) error {
-	if !was {
+func (c *commit) putPending(g *group, id int64, p *pendingEntry, exists bool) error {
+	if !exists {
 		if g.pending == 0 {
-			g.low, g.top = never, 0
+			g.minPending, g.maxPending = never, 0
 		}
 		g.pending++
-		g.low, g.top = min(g.low, mid), max(g.top, mid)
+		g.minPending, g.maxPending = min(g.minPending, id), max(g.maxPending, id)
 		g.changed = true
 	}
-	return c.put(g.pendingKey(mid), p.encode())
+	return c.put(g.pendingKey(id), p.encode())
 }
 
-// endPending removes the pending entry of g for mid, which must exist.
-func (c *commit) endPending(g *group, mid int64) error {
+// dropPending removes the pending entry of g for mid, which must exist.
+func (c *commit) dropPending(g *group, id int64) error {
 	g.pending--
-	if mid == g.low {
-		g.low++
+	if id == g.minPending {
+		g.minPending++
 	}
 	g.changed = true
-	return c.delete(g.pendingKey(mid))
+	return c.delete(g.pendingKey(id))
 }

@@ -10,7 +10,7 @@ import (
 
 // CreateGroup implements store.Groups.
 func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, create bool) error {
-	return s.doRefusable(ctx, &op{entries: 1, grows: true, apply: func(c *commit) error {
+	return s.doRefusable(ctx, &op{entries: 1, needsSpace: true, apply: func(c *commit) error {
 		r, err := c.record(key)
 		if err != nil {
 			return err
@@ -24,26 +24,27 @@ func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, c
 			return err
 		case value != nil:
 			return message.ErrGroupExists
-		case s.full(r.groups):
+		case s.isAtGroupLimit(r.groups):
 			return message.ErrTooManyGroups
 		}
-		r.exists, r.used = 1, c.now.UnixMilli()
+		r.exists, r.lastUsed = 1, c.now.UnixMilli()
 		r.groups++
-		c.change(r)
-		g := &group{key: key, name: name, last: r.position(last), read: -1, low: never, used: r.used, changed: true}
+		c.markChanged(r)
+		g := &group{key: key, name: name, last: r.resolvePosition(last), read: -1, minPending: never, lastUsed: r.lastUsed, changed: true}
 		return c.putGroup(g)
 	}})
 }
 
-// full reports whether n has reached the limit of groups per key, or of consumers per group.
-func (s *Store) full(n int64) bool {
-	most := s.maxDevices.Load()
-	return most > 0 && n >= most
+// isAtGroupLimit reports whether n has reached the limit of groups per key, or of consumers per
+// group.
+func (s *Store) isAtGroupLimit(n int64) bool {
+	limit := s.maxGroups.Load()
+	return limit > 0 && n >= limit
 }
 
-// position returns the given ID, except that it replaces message.LastMid by the ID of the key's
-// last message.
-func (r *record) position(last int64) int64 {
+// resolvePosition returns the given ID, except that it replaces message.LastMid by the ID of the
+// key's last message.
+func (r *record) resolvePosition(last int64) int64 {
 	if last == message.LastMid {
 		return r.last
 	}
@@ -57,14 +58,14 @@ func (s *Store) SetGroup(ctx context.Context, key, name string, last int64) erro
 		if err != nil {
 			return err
 		}
-		g.last, g.read, g.changed = r.position(last), -1, true
-		return c.use(g)
+		g.last, g.read, g.changed = r.resolvePosition(last), -1, true
+		return c.markUsed(g)
 	})
 }
 
 // DestroyGroup implements store.Groups.
 func (s *Store) DestroyGroup(ctx context.Context, key, name string) (bool, error) {
-	found := false // the committer may still write this after an error; see fromGroup
+	found := false // the committer may still write this after an error; see doGroupWithResult
 	err := s.doRefusable(ctx, &op{entries: 1, apply: func(c *commit) error {
 		found = false
 		g, err := c.group(key, name)
@@ -80,8 +81,8 @@ func (s *Store) DestroyGroup(ctx context.Context, key, name string) (bool, error
 		}
 		found = true
 		r.groups--
-		c.change(r)
-		return c.destroy(g)
+		c.markChanged(r)
+		return c.destroyGroup(g)
 	}})
 	if err != nil {
 		return false, err
@@ -89,18 +90,18 @@ func (s *Store) DestroyGroup(ctx context.Context, key, name string) (bool, error
 	return found, nil
 }
 
-// destroy removes g with its consumers and pending entries.
-func (c *commit) destroy(g *group) error {
+// destroyGroup removes g with its consumers and pending entries.
+func (c *commit) destroyGroup(g *group) error {
 	if err := c.delete(groupKey(g.key, g.name)); err != nil {
 		return err
 	}
 	if g.consumers > 0 {
-		if err := c.deleteAllOf(ofGroup(consumerPrefix, g.key, g.name)); err != nil {
+		if err := c.deletePrefix(groupEntryPrefix(consumerPrefix, g.key, g.name)); err != nil {
 			return err
 		}
 	}
 	if g.pending > 0 {
-		return c.deleteAllOf(ofGroup(pendingPrefix, g.key, g.name))
+		return c.deletePrefix(groupEntryPrefix(pendingPrefix, g.key, g.name))
 	}
 	return nil
 }
@@ -111,22 +112,22 @@ func (c *commit) destroyGroups(r *record) error {
 		return nil
 	}
 	for _, prefix := range []byte{groupPrefix, consumerPrefix, pendingPrefix} {
-		if err := c.deleteAllOf(appendKeyed(nil, prefix, r.key)); err != nil {
+		if err := c.deletePrefix(appendKeyed(nil, prefix, r.key)); err != nil {
 			return err
 		}
 	}
 	r.groups = 0
-	c.change(r)
+	c.markChanged(r)
 	return nil
 }
 
 // GroupsOf implements store.Groups.
 func (s *Store) GroupsOf(ctx context.Context, key string) ([]message.Group, error) {
-	in, err := s.reader(ctx)
+	in, err := s.acquireInstance(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer in.using.RUnlock()
+	defer in.inUse.RUnlock()
 	r, _, err := in.record(key)
 	if err != nil {
 		return nil, err
@@ -150,7 +151,7 @@ func (in *instance) groupsOf(r *record) ([]message.Group, error) {
 	if r.groups == 0 {
 		return nil, nil
 	}
-	iter, err := all(in.db, appendKeyed(nil, groupPrefix, r.key))
+	iter, err := newPrefixIter(in.db, appendKeyed(nil, groupPrefix, r.key))
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +162,7 @@ func (in *instance) groupsOf(r *record) ([]message.Group, error) {
 		if err := g.decode(iter.Value()); err != nil {
 			return nil, err
 		}
-		_, name := keyOf(iter.Key())
+		_, name := splitName(iter.Key())
 		groups = append(groups, message.Group{
 			Name: string(name), Last: g.last, Read: g.read, Consumers: int(g.consumers), Pending: int(g.pending),
 		})
@@ -183,26 +184,26 @@ func (in *instance) countLags(ctx context.Context, r *record, groups []message.G
 	if err := in.backlog.drain(ctx); err != nil {
 		return err
 	}
-	iter, err := messages(in.db, r.key, max(r.first, order[len(order)-1].Last+1), never)
+	iter, err := newMessageIter(in.db, r.key, max(r.first, order[len(order)-1].Last+1), never)
 	if err != nil {
 		return err
 	}
 	defer iter.Close()
-	living := int64(0)
+	unexpired := int64(0)
 	for ok := iter.Last(); ok; ok = iter.Prev() {
-		for mid := midOf(iter.Key()); len(order) > 0 && order[0].Last >= mid; order = order[1:] {
-			order[0].Lag = living
+		for id := idOf(iter.Key()); len(order) > 0 && order[0].Last >= id; order = order[1:] {
+			order[0].Lag = unexpired
 		}
-		m, err := iterSlot(iter)
+		m, err := iterMeta(iter)
 		if err != nil {
 			return err
 		}
 		if m.expires > now {
-			living++
+			unexpired++
 		}
 	}
 	for _, g := range order {
-		g.Lag = living
+		g.Lag = unexpired
 	}
 	return iter.Error()
 }

@@ -14,13 +14,14 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// ticks is a disk that counts the queries for free space. The sweeper makes one per tick.
-type ticks struct {
+// tickCountingDisk is a disk that counts the queries for free space. The sweeper makes one per
+// tick.
+type tickCountingDisk struct {
 	vfs.FS
 	n atomic.Int64
 }
 
-func (d *ticks) GetDiskUsage(string) (vfs.DiskUsage, error) {
+func (d *tickCountingDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	d.n.Add(1)
 	return vfs.DiskUsage{AvailBytes: 1 << 40}, nil
 }
@@ -44,25 +45,25 @@ func mustFill(t *testing.T, s store.Store, name string, keys int, expires time.T
 
 // The sweeper is idle most of the time in a store with many keys and no expiring messages. The test
 // counts calls of the clock, because each step of a scan reads the time.
-func TestIdleStoreRests(t *testing.T) {
+func TestSweeperPausesInIdleStore(t *testing.T) {
 	t.Parallel()
-	disk, asked := &ticks{FS: vfs.NewMem()}, &atomic.Int64{}
+	disk, clockCalls := &tickCountingDisk{FS: vfs.NewMem()}, &atomic.Int64{}
 	now := func() time.Time {
-		asked.Add(1)
+		clockCalls.Add(1)
 		return time.Now()
 	}
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: disk, Now: now, MinFreeBytes: 1, Tick: 10 * time.Millisecond})
 	mustFill(t, s, "k", 10_000, message.Never)
 	waitUntil(t, "the store asked for the time no more than twice a tick", func() bool {
-		before, began := asked.Load(), disk.n.Load()
+		before, began := clockCalls.Load(), disk.n.Load()
 		waitUntil(t, "20 ticks are over", func() bool { return disk.n.Load() >= began+20 })
-		return asked.Load()-before <= 2*(disk.n.Load()-began)
+		return clockCalls.Load()-before <= 2*(disk.n.Load()-began)
 	})
 }
 
 // The sweeper removes short-lived messages while new ones are appended at full speed, even if the
 // store has many keys without expiring messages.
-func TestShortLivedMessagesGo(t *testing.T) {
+func TestSweeperKeepsUpWithShortLivedMessages(t *testing.T) {
 	skipWithRaceDetector(t)
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), Tick: 20 * time.Millisecond})
 	mustFill(t, s, "idle", 20_000, message.Never)
@@ -72,11 +73,11 @@ func TestShortLivedMessagesGo(t *testing.T) {
 		var entries []store.Entry
 		for i := range last {
 			for range each {
-				mid := message.NextMid(time.Now(), last[i])
+				id := message.NextMid(time.Now(), last[i])
 				entries = append(entries, store.Entry{Message: message.Message{
-					Key: fmt.Sprint("busy", i), Mid: mid, Prev: last[i], Expires: time.Now().Add(time.Millisecond), Payload: make([]byte, 100),
+					Key: fmt.Sprint("busy", i), Mid: id, Prev: last[i], Expires: time.Now().Add(time.Millisecond), Payload: make([]byte, 100),
 				}})
-				last[i] = mid
+				last[i] = id
 			}
 		}
 		for _, err := range s.Append(t.Context(), entries) {
@@ -158,15 +159,15 @@ func TestCountKeys(t *testing.T) {
 	}
 }
 
-// oneSlow is a disk on which the first compaction blocks until the test ends.
-type oneSlow struct {
+// slowCompactionDisk is a disk on which the first compaction blocks until the test ends.
+type slowCompactionDisk struct {
 	vfs.FS
-	merges atomic.Int64 // number of tables that compactions have created
-	end    chan struct{}
+	compactionTables atomic.Int64 // number of tables that compactions have created
+	end              chan struct{}
 }
 
-func (d *oneSlow) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	if c == "pebble-compaction" && d.merges.Add(1) == 1 {
+func (d *slowCompactionDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	if c == "pebble-compaction" && d.compactionTables.Add(1) == 1 {
 		<-d.end
 	}
 	return d.FS.Create(name, c)
@@ -174,21 +175,21 @@ func (d *oneSlow) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error)
 
 // A second compaction starts while the first is slow. Otherwise all appends would eventually wait
 // for the first.
-func TestMergesDoNotWaitForEachOther(t *testing.T) {
+func TestCompactionsRunConcurrently(t *testing.T) {
 	t.Parallel()
-	disk := &oneSlow{FS: vfs.NewMem(), end: make(chan struct{})}
+	disk := &slowCompactionDisk{FS: vfs.NewMem(), end: make(chan struct{})}
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: disk, MemTableBytes: 64 << 10})
 	defer close(disk.end)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	go func() {
 		var err error
-		for mid := int64(4); err == nil && ctx.Err() == nil; mid += 4 {
-			m := message.Message{Key: "k", Mid: mid, Prev: mid - 4, Expires: message.Never, Payload: make([]byte, 8<<10)}
+		for id := int64(4); err == nil && ctx.Err() == nil; id += 4 {
+			m := message.Message{Key: "k", Mid: id, Prev: id - 4, Expires: message.Never, Payload: make([]byte, 8<<10)}
 			err = s.Append(ctx, []store.Entry{{Message: m}})[0]
 		}
 	}()
-	waitUntil(t, "a second merge has begun", func() bool { return disk.merges.Load() > 1 })
+	waitUntil(t, "a second merge has begun", func() bool { return disk.compactionTables.Load() > 1 })
 }
 
 // DeleteKeys deletes keys with all their messages and groups, and does not count keys that do not
@@ -198,7 +199,7 @@ func TestDeleteKeys(t *testing.T) {
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()})
 	const keys = 1000
 	mustFill(t, s, "k", keys, message.Never)
-	mustChain(t, s, time.Now(), "many", 5000, time.Hour)
+	mustAppendChain(t, s, time.Now(), "many", 5000, time.Hour)
 	if err := s.CreateGroup(t.Context(), "many", "g", 0, false); err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 // history records the results of the appends to a store, by key.
 type history struct {
 	maxStored int
-	mid       atomic.Int64
+	id        atomic.Int64
 
 	mu   sync.Mutex // guards keys
 	keys [4]keyHistory
@@ -37,15 +37,16 @@ func newHistory(maxStored int) *history {
 	for i := range h.keys {
 		h.keys[i] = keyHistory{name: fmt.Sprint("key", i), refused: map[int64]error{}}
 	}
-	h.mid.Store(message.MidAt(time.Now()))
+	h.id.Store(message.MidAt(time.Now()))
 	return h
 }
 
 // payload is large enough that a few messages fill a memtable.
 var payload = []byte(strings.Repeat("payload ", 256))
 
-// work runs one writer per key. Each writer appends one message per round, as a channel would.
-func (h *history) work(t *testing.T, s store.Store, rounds int) {
+// appendRounds runs one writer per key. Each writer appends one message per round, as a channel
+// would.
+func (h *history) appendRounds(t *testing.T, s store.Store, rounds int) {
 	var wg sync.WaitGroup
 	for i := range h.keys {
 		wg.Go(func() {
@@ -63,20 +64,20 @@ func (h *history) work(t *testing.T, s store.Store, rounds int) {
 func (h *history) append(k *keyHistory, s store.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	mid := h.mid.Add(message.MidStep)
-	e := store.Entry{Message: message.Message{Key: k.name, Mid: mid, Prev: k.last, Expires: message.Never, Payload: payload}}
+	id := h.id.Add(message.MidStep)
+	e := store.Entry{Message: message.Message{Key: k.name, Mid: id, Prev: k.last, Expires: message.Never, Payload: payload}}
 	err := s.Append(ctx, []store.Entry{e})[0]
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
 	case err == nil:
-		k.last = mid
-		k.acked = append(k.acked, mid)
+		k.last = id
+		k.acked = append(k.acked, id)
 	case errors.Is(err, store.ErrUnavailable):
-		k.refused[mid] = err
+		k.refused[id] = err
 	case errors.Is(err, store.ErrUnknown):
 	case errors.Is(err, store.ErrOrder):
-		k.refused[mid] = err
+		k.refused[id] = err
 		if info, err := s.Info(ctx, k.name); err == nil {
 			k.last = info.Last
 		}
@@ -89,15 +90,15 @@ func (h *history) append(k *keyHistory, s store.Store) error {
 	return nil
 }
 
-// fail appends one message and returns its error.
-func (h *history) fail(t *testing.T, s store.Store) error {
+// tryAppend appends one message and returns its error.
+func (h *history) tryAppend(t *testing.T, s store.Store) error {
 	t.Helper()
-	e := store.Entry{Message: message.Message{Key: "refused", Mid: h.mid.Add(message.MidStep), Expires: message.Never}}
+	e := store.Entry{Message: message.Message{Key: "refused", Mid: h.id.Add(message.MidStep), Expires: message.Never}}
 	return s.Append(context.Background(), []store.Entry{e})[0]
 }
 
-// recover waits until the store takes messages again.
-func (h *history) recover(t *testing.T, s *pebble.Store) {
+// awaitRecovery waits until the store takes messages again.
+func (h *history) awaitRecovery(t *testing.T, s *pebble.Store) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
 		acked := len(h.keys[0].acked)
@@ -131,9 +132,9 @@ func (h *history) check(t *testing.T, when string, s store.Store) {
 
 func (k *keyHistory) check(t *testing.T, when string, got []message.Message, maxStored int) {
 	t.Helper()
-	there := map[int64]bool{}
+	present := map[int64]bool{}
 	for i, m := range got {
-		there[m.Mid] = true
+		present[m.Mid] = true
 		if err := k.refused[m.Mid]; err != nil {
 			t.Errorf("%s: %s has %d, whose Append said %v", when, k.name, m.Mid, err)
 		}
@@ -147,9 +148,9 @@ func (k *keyHistory) check(t *testing.T, when string, got []message.Message, max
 	if len(got) > maxStored {
 		t.Errorf("%s: %s has %d messages, the cap is %d", when, k.name, len(got), maxStored)
 	}
-	for i, mid := range k.acked {
-		if !there[mid] && (len(got) < maxStored || mid > got[0].Mid) {
-			t.Errorf("%s: %s lost %d, acknowledgement %d of %d", when, k.name, mid, i, len(k.acked))
+	for i, id := range k.acked {
+		if !present[id] && (len(got) < maxStored || id > got[0].Mid) {
+			t.Errorf("%s: %s lost %d, acknowledgement %d of %d", when, k.name, id, i, len(k.acked))
 		}
 	}
 }

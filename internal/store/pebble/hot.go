@@ -8,51 +8,51 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 )
 
-// maxHot is the maximum number of records in hotRecords.
-const maxHot = 2048
+// maxHotRecords is the maximum number of records in hotRecords.
+const maxHotRecords = 2048
 
 // hotRecords holds records that are in the journal but are missing or outdated in pebble. Every
 // append changes a record, and inserting it into a memtable would cost about as much as inserting
 // the message. So these records are written to pebble only when the journal ends. Readers must look
 // for a record here first.
 type hotRecords struct {
-	mu sync.RWMutex
-	of map[string]record // by key; written by the goroutine that commits
+	mu    sync.RWMutex
+	byKey map[string]record // by key; written by the goroutine that commits
 }
 
 // get returns the record of key, if it is here.
 func (h *hotRecords) get(key string) (record, bool) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
-	r, found := h.of[key]
+	r, found := h.byKey[key]
 	return r, found
 }
 
-// take reports whether the record of key can be kept in h, because it is there already or there is
-// room for it. The second argument is the number of records that the current commit is already
+// canHold reports whether the record of key can be kept in h, because it is there already or there
+// is room for it. The second argument is the number of records that the current commit is already
 // going to add. Only the goroutine that commits may call take.
-func (h *hotRecords) take(key string, others int) bool {
-	_, found := h.of[key]
-	return found || len(h.of)+others < maxHot
+func (h *hotRecords) canHold(key string, others int) bool {
+	_, found := h.byKey[key]
+	return found || len(h.byKey)+others < maxHotRecords
 }
 
 // put applies a commit: it removes the forgotten records and then stores the changed ones.
-func (h *hotRecords) put(changed []*record, forgotten map[string]bool) {
-	if len(changed) == 0 && len(forgotten) == 0 {
+func (h *hotRecords) put(changed []*record, removed map[string]bool) {
+	if len(changed) == 0 && len(removed) == 0 {
 		return
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.of == nil {
-		h.of = map[string]record{}
+	if h.byKey == nil {
+		h.byKey = map[string]record{}
 	}
-	for key := range forgotten {
-		delete(h.of, key)
+	for key := range removed {
+		delete(h.byKey, key)
 	}
 	for _, r := range changed {
-		of := *r
-		of.oldest = nil
-		h.of[r.key] = of
+		copied := *r
+		copied.oldest = nil
+		h.byKey[r.key] = copied
 	}
 }
 
@@ -61,7 +61,7 @@ func (h *hotRecords) put(changed []*record, forgotten map[string]bool) {
 func (h *hotRecords) writeBack(db *pebbledb.DB) error {
 	batch := db.NewBatch()
 	defer func() { batch.Close() }()
-	for _, r := range h.of {
+	for _, r := range h.byKey {
 		if err := setRecord(batch, &r); err != nil {
 			return err
 		}
@@ -71,14 +71,14 @@ func (h *hotRecords) writeBack(db *pebbledb.DB) error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	clear(h.of)
+	clear(h.byKey)
 	return nil
 }
 
 // after returns the records in h whose keys sort after cursor, in key order.
 func (h *hotRecords) after(cursor string) (all []record) {
 	h.mu.RLock()
-	for key, r := range h.of {
+	for key, r := range h.byKey {
 		if key > cursor {
 			all = append(all, r)
 		}
@@ -103,7 +103,7 @@ type recordIterator struct {
 func (in *instance) recordsAfter(cursor string) (*recordIterator, error) {
 	// Read the records in memory first, so that one that moves to pebble meanwhile is not missed.
 	hot := in.hot.after(cursor)
-	iter, err := in.after(recordPrefix, cursor)
+	iter, err := in.newIterAfter(recordPrefix, cursor)
 	if err != nil {
 		return nil, err
 	}
@@ -114,7 +114,7 @@ func (in *instance) recordsAfter(cursor string) (*recordIterator, error) {
 func (it *recordIterator) next() bool {
 	key := ""
 	if it.inDB {
-		key, _ = keyOf(it.Key())
+		key, _ = splitName(it.Key())
 	}
 	if len(it.hot) > 0 && (!it.inDB || it.hot[0].key <= key) {
 		if it.inDB && it.hot[0].key == key {
@@ -132,8 +132,8 @@ func (it *recordIterator) next() bool {
 	return it.err == nil
 }
 
-// problem returns the error that ended the iteration, if any.
-func (it *recordIterator) problem() error {
+// iterError returns the error that ended the iteration, if any.
+func (it *recordIterator) iterError() error {
 	if it.err != nil {
 		return it.err
 	}

@@ -19,35 +19,35 @@ import (
 // instance is an open pebble database. The store replaces its instance after a failure.
 type instance struct {
 	*fence
-	db       *pebbledb.DB
-	journal  *journal // used by the goroutine that commits
-	hot      hotRecords
-	backlog  *backlog
-	lookups  lookups
-	known    generations
-	count    keyCount
-	removed  atomic.Int64 // estimated bytes removed since the reclaimer last ran
-	unmerged int64        // removed bytes not compacted yet; used only by the reclaimer
-	created  int64        // creation time of the store, as a message ID
+	db          *pebbledb.DB
+	journal     *journal // used by the goroutine that commits
+	hot         hotRecords
+	backlog     *backlog
+	lookups     lookupCache
+	generations generations
+	count       keyCount
+	removed     atomic.Int64 // estimated bytes removed since the reclaimer last ran
+	uncompacted int64        // removed bytes not compacted yet; used only by the reclaimer
+	created     int64        // creation time of the store, as a message ID
 
-	using  sync.RWMutex // read-locked by readers, write-locked by shut
+	inUse  sync.RWMutex // read-locked by readers, write-locked by shut
 	closed bool         // guarded by in.using
 }
 
-// indexBlock is large enough that a table has a single index block instead of a two-level index,
-// which saves one block read.
-const indexBlock = 256 << 10
+// indexBlockBytes is large enough that a table has a single index block instead of a two-level
+// index, which saves one block read.
+const indexBlockBytes = 256 << 10
 
-// mergeDepth is the number of overlapping level-0 tables at which pebble compacts them into the
-// lower levels. Such a compaction rewrites much data. Pebble's default of 2 rewrites more than
+// compactionDepth is the number of overlapping level-0 tables at which pebble compacts them into
+// the lower levels. Such a compaction rewrites much data. Pebble's default of 2 rewrites more than
 // twice as much as a depth of 8, and costs almost 50 % more CPU time per message. The price of a
 // greater depth is slower reads. Looking up the missing record of a new key takes 13 µs, compared
 // with 8 µs at depth 4. Reading a page of messages takes about the same time at both depths.
 //
-// Writers stall when compaction falls behind and the depth reaches stopDepth.
+// Writers stall when compaction falls behind and the depth reaches stallDepth.
 const (
-	mergeDepth = 8
-	stopDepth  = 4 * mergeDepth
+	compactionDepth = 8
+	stallDepth      = 4 * compactionDepth
 )
 
 // maxCompactions is the maximum number of concurrent compactions. Pebble starts the second one when
@@ -55,17 +55,17 @@ const (
 // writers for more than a second.
 const maxCompactions = 2
 
-// journalTables is the approximate size of a journal, in memtables. When a journal ends, the
+// memTablesPerJournal is the approximate size of a journal, in memtables. When a journal ends, the
 // current memtable is flushed even though it is not full.
-const journalTables = 4
+const memTablesPerJournal = 4
 
 // openInstance opens or creates the database in cfg.Dir. The caller must hold the directory's lock
 // and pass it in.
 func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
-	if _, err := cfg.FS.Stat(cfg.FS.PathJoin(cfg.Dir, restoring)); err == nil {
+	if _, err := cfg.FS.Stat(cfg.FS.PathJoin(cfg.Dir, restoreMarker)); err == nil {
 		return nil, fmt.Errorf("open the store in %s: a restore into it did not end: empty it, and restore again", cfg.Dir)
 	}
-	in := &instance{fence: newFence(cfg.FS, journalTables*int64(cfg.MemTableBytes))}
+	in := &instance{fence: newFence(cfg.FS, memTablesPerJournal*int64(cfg.MemTableBytes))}
 	// A huge initial value makes the reclaimer check once for garbage that an earlier process left.
 	in.removed.Store(never / 2)
 	opts := in.options(cfg)
@@ -80,31 +80,31 @@ func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 		err = in.checkFormat(cfg)
 	}
 	if err == nil {
-		in.journal, err = openJournal(in.fence, cfg.Dir, journalTables*int64(cfg.MemTableBytes), db)
+		in.journal, err = openJournal(in.fence, cfg.Dir, memTablesPerJournal*int64(cfg.MemTableBytes), db)
 	}
 	if err == nil {
-		err = in.findKnown()
+		err = in.loadGenerations()
 	}
-	if cause := in.cause(); cause != nil {
+	if cause := in.failure(); cause != nil {
 		err = cause // report the root cause
 	}
 	if err != nil {
-		in.shut()
+		in.close()
 		return nil, fmt.Errorf("open the store in %s: %w", cfg.Dir, err)
 	}
-	in.serve()
+	in.startServing()
 	return in, nil
 }
 
-// findKnown loads the generations of idempotency keys.
-func (in *instance) findKnown() error {
+// loadGenerations loads the generations of idempotency keys.
+func (in *instance) loadGenerations() error {
 	all, err := findGenerations(in.db)
 	if len(all) > 0 && !promise.Memory.IsKept() {
 		last := all[len(all)-1]
 		// Use an empty generation, so that all idempotency keys are forgotten.
 		all = []generation{{number: last.number + 1, window: last.window}}
 	}
-	in.known.set(all)
+	in.generations.set(all)
 	return err
 }
 
@@ -115,17 +115,17 @@ func (in *instance) options(cfg *Config) *pebbledb.Options {
 		DisableWAL:                  true,
 		FormatMajorVersion:          pebbledb.FormatTableFormatV6,
 		MemTableSize:                uint64(cfg.MemTableBytes),
-		MemTableStopWritesThreshold: memTables,
-		L0CompactionThreshold:       2 * mergeDepth, // pebble compacts at half this value
-		L0StopWritesThreshold:       stopDepth,
+		MemTableStopWritesThreshold: maxMemTables,
+		L0CompactionThreshold:       2 * compactionDepth, // pebble compacts at half this value
+		L0StopWritesThreshold:       stallDepth,
 		CompactionConcurrencyRange:  func() (lower, upper int) { return 1, maxCompactions },
 		MaxOpenFiles:                256,
 		Logger:                      logger,
 		EventListener: &pebbledb.EventListener{
 			BackgroundError: func(err error) { logger.Errorf("background: %v", err) },
 			DataCorruption:  func(info pebbledb.DataCorruptionInfo) { logger.Errorf("%s", info) },
-			WriteStallBegin: func(pebbledb.WriteStallBeginInfo) { in.stall(true) },
-			WriteStallEnd:   func() { in.stall(false) },
+			WriteStallBegin: func(pebbledb.WriteStallBeginInfo) { in.setStalled(true) },
+			WriteStallEnd:   func() { in.setStalled(false) },
 		},
 	}
 	// After many deletions, pebble would compact all of level 0 at once. That needs more space than
@@ -133,7 +133,7 @@ func (in *instance) options(cfg *Config) *pebbledb.Options {
 	// instead.
 	opts.Experimental.TombstoneDenseCompactionThreshold = -1
 	for i := range opts.Levels {
-		opts.Levels[i].IndexBlockSize = indexBlock
+		opts.Levels[i].IndexBlockSize = indexBlockBytes
 		// The filter speeds up lookups of new keys, which have no record.
 		opts.Levels[i].FilterPolicy = bloom.FilterPolicy(10)
 	}
@@ -166,7 +166,7 @@ func (in *instance) checkFormat(cfg *Config) error {
 	if _, err = readVarints(rest, &in.created); err != nil || version == formatVersion {
 		return err
 	}
-	if err := in.keepOld(cfg, version); err != nil {
+	if err := in.saveOldFormatCopy(cfg, version); err != nil {
 		return err
 	}
 	return in.setFormat(append(binary.AppendVarint(nil, formatVersion), rest...))
@@ -190,25 +190,25 @@ func (in *instance) checkEmpty() error {
 	return iter.Error()
 }
 
-// use locks the instance for reading and reports whether it succeeded. If so, the caller must call
-// in.using.RUnlock.
-func (in *instance) use() bool {
-	if !in.readable() || !in.using.TryRLock() {
+// tryAcquire locks the instance for reading and reports whether it succeeded. If so, the caller
+// must call in.using.RUnlock.
+func (in *instance) tryAcquire() bool {
+	if !in.isReadable() || !in.inUse.TryRLock() {
 		return false
 	}
 	if in.closed {
-		in.using.RUnlock()
+		in.inUse.RUnlock()
 		return false
 	}
 	return true
 }
 
-// shut waits for the readers and closes the database.
-func (in *instance) shut() error {
-	defer in.dropUnfinished()
+// close waits for the readers and closes the database.
+func (in *instance) close() error {
+	defer in.dropUnfinishedTables()
 	in.release()
-	in.using.Lock()
-	defer in.using.Unlock()
+	in.inUse.Lock()
+	defer in.inUse.Unlock()
 	in.closed = true
 	if in.db == nil {
 		return nil
@@ -240,11 +240,11 @@ type logger struct {
 }
 
 func (l logger) Infof(format string, args ...any) {
-	l.log.Debug("pebble", "message", lazy{format, args})
+	l.log.Debug("pebble", "message", lazyMessage{format, args})
 }
 
 func (l logger) Errorf(format string, args ...any) {
-	l.log.Warn("pebble", "message", lazy{format, args})
+	l.log.Warn("pebble", "message", lazyMessage{format, args})
 }
 
 // Fatalf marks the instance as failed. Pebble does not expect it to return, so the store must check
@@ -253,11 +253,11 @@ func (l logger) Fatalf(format string, args ...any) {
 	l.fence.fail(fmt.Errorf("pebble: "+format, args...))
 }
 
-// lazy is a log message that is formatted only if it is actually logged.
-type lazy struct {
+// lazyMessage is a log message that is formatted only if it is actually logged.
+type lazyMessage struct {
 	format string
 	args   []any
 }
 
-func (l lazy) String() string       { return fmt.Sprintf(l.format, l.args...) }
-func (l lazy) LogValue() slog.Value { return slog.StringValue(l.String()) }
+func (l lazyMessage) String() string       { return fmt.Sprintf(l.format, l.args...) }
+func (l lazyMessage) LogValue() slog.Value { return slog.StringValue(l.String()) }

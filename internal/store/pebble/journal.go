@@ -20,8 +20,8 @@ import (
 // and syncs the journal itself. Open replays the journals into pebble. Replaying a write that is
 // already in a table is harmless, provided that all later writes are replayed too.
 //
-//	commit ─> append a record to journal-N.log and sync ─> memtable
-//	journal-N.log is full ─> write the end mark ─> flush all memtables ─> reuse the file
+//	commit ─> append a record to journal-N.wrapJournal and sync ─> memtable
+//	journal-N.wrapJournal is full ─> write the end mark ─> flush all memtables ─> reuse the file
 //
 // The last write to those memtables is an entry that says that journals up to N are no longer
 // needed. Once that entry is in a table, these journals are never replayed, even if their files
@@ -49,15 +49,15 @@ type sealedJournal struct {
 }
 
 const (
-	recordHeader   = 8
-	batchHeader    = 4
-	maxSpareRecord = 1 << 20 // a longer buffer is not kept
+	recordHeaderSize    = 8
+	batchHeaderSize     = 4
+	maxSpareRecordBytes = 1 << 20 // a longer buffer is not kept
 )
 
 func journalName(number uint64) string { return fmt.Sprintf("journal-%08d.log", number) }
 
-// journals returns the numbers of the journals in dir, in ascending order.
-func (f *fence) journals(dir string) (numbers []uint64, err error) {
+// listJournals returns the numbers of the journals in dir, in ascending order.
+func (f *fence) listJournals(dir string) (numbers []uint64, err error) {
 	names, err := f.List(dir)
 	for _, name := range names {
 		var n uint64
@@ -71,11 +71,11 @@ func (f *fence) journals(dir string) (numbers []uint64, err error) {
 
 // openJournal replays the existing journals into db and starts a new journal.
 func openJournal(disk *fence, dir string, limit int64, db *pebbledb.DB) (*journal, error) {
-	numbers, err := disk.journals(dir)
+	numbers, err := disk.listJournals(dir)
 	if err != nil {
 		return nil, err
 	}
-	needed, err := neededJournals(db)
+	needed, err := firstNeededJournal(db)
 	if err != nil {
 		return nil, err
 	}
@@ -99,8 +99,8 @@ func openJournal(disk *fence, dir string, limit int64, db *pebbledb.DB) (*journa
 	return j, j.create()
 }
 
-// neededJournals returns the number of the first journal that must be replayed.
-func neededJournals(db *pebbledb.DB) (uint64, error) {
+// firstNeededJournal returns the number of the first journal that must be replayed.
+func firstNeededJournal(db *pebbledb.DB) (uint64, error) {
 	value, err := get(db, journalKey())
 	if value == nil || err != nil {
 		return 1, err
@@ -110,9 +110,9 @@ func neededJournals(db *pebbledb.DB) (uint64, error) {
 	return uint64(n), err
 }
 
-// need records in db that a replay must start at journal j.number. The entry takes effect when it
-// is flushed to a table, together with all earlier writes.
-func (j *journal) need(db *pebbledb.DB) error {
+// setFirstNeeded records in db that a replay must start at journal j.number. The entry takes effect
+// when it is flushed to a table, together with all earlier writes.
+func (j *journal) setFirstNeeded(db *pebbledb.DB) error {
 	return db.Set(journalKey(), binary.AppendVarint(nil, int64(j.number)), pebbledb.NoSync)
 }
 
@@ -121,7 +121,7 @@ func (j *journal) retire(db *pebbledb.DB, numbers []uint64) error {
 	if len(numbers) == 0 {
 		return nil
 	}
-	if err := errors.Join(j.need(db), db.Flush(), j.disk.cause()); err != nil {
+	if err := errors.Join(j.setFirstNeeded(db), db.Flush(), j.disk.failure()); err != nil {
 		return err
 	}
 	for _, n := range numbers {
@@ -151,26 +151,26 @@ func (j *journal) replay(number uint64, db *pebbledb.DB) (end bool, err error) {
 		if err != nil || !ok || len(record) == 0 {
 			return ok, err
 		}
-		if err := putRecorded(record, db); err != nil {
+		if err := applyJournalRecord(record, db); err != nil {
 			return false, err
 		}
-		left -= recordHeader + int64(len(record))
+		left -= recordHeaderSize + int64(len(record))
 	}
 }
 
-// putRecorded applies the batches of a journal record to db.
-func putRecorded(record []byte, db *pebbledb.DB) error {
+// applyJournalRecord applies the batches of a journal record to db.
+func applyJournalRecord(record []byte, db *pebbledb.DB) error {
 	for len(record) > 0 {
-		if len(record) < batchHeader {
+		if len(record) < batchHeaderSize {
 			return errCorrupt
 		}
 		size := binary.LittleEndian.Uint32(record)
-		if record = record[batchHeader:]; uint64(size) > uint64(len(record)) {
+		if record = record[batchHeaderSize:]; uint64(size) > uint64(len(record)) {
 			return errCorrupt
 		}
 		batch := db.NewBatch()
 		err := errCorrupt
-		if isBatch(record[:size]) {
+		if isValidBatch(record[:size]) {
 			err = batch.SetRepr(record[:size:size])
 		}
 		if err == nil {
@@ -184,10 +184,10 @@ func putRecorded(record []byte, db *pebbledb.DB) error {
 	return nil
 }
 
-// isBatch reports whether b is a well-formed batch: it has the declared number of entries, and each
-// entry is complete, has a name, and is of a kind that this package writes. Pebble does not check
-// this, and panics or hangs on a malformed batch.
-func isBatch(b []byte) bool {
+// isValidBatch reports whether b is a well-formed batch: it has the declared number of entries, and
+// each entry is complete, has a name, and is of a kind that this package writes. Pebble does not
+// check this, and panics or hangs on a malformed batch.
+func isValidBatch(b []byte) bool {
 	// A batch header holds a sequence number and a count. A length takes at most 5 bytes.
 	const header, longest = 8 + 4, 5
 	if len(b) < header {
@@ -220,15 +220,15 @@ func isBatch(b []byte) bool {
 // argument left is the number of unread bytes in the file. An empty record marks the end of the
 // journal.
 func readRecord(in io.Reader, left int64, number uint64) (record []byte, ok bool, err error) {
-	var header [recordHeader]byte
-	if left < recordHeader {
+	var header [recordHeaderSize]byte
+	if left < recordHeaderSize {
 		return nil, false, nil
 	}
 	if _, err := io.ReadFull(in, header[:]); err != nil {
 		return nil, false, err
 	}
 	size, sum := binary.LittleEndian.Uint32(header[:]), binary.LittleEndian.Uint32(header[4:])
-	if int64(size) > left-recordHeader {
+	if int64(size) > left-recordHeaderSize {
 		return nil, false, nil
 	}
 	record = make([]byte, size)
@@ -249,7 +249,7 @@ func checksum(number uint64, record []byte) uint32 {
 // create starts a new journal. If possible, it reuses the file of a journal that is no longer
 // needed.
 func (j *journal) create() (err error) {
-	free := j.free()
+	free := j.takeFlushed()
 	if len(free) > 0 {
 		j.file, err = j.disk.ReuseForWrite(j.path(free[0]), j.path(j.number), vfs.WriteCategoryUnspecified)
 		free = free[1:]
@@ -272,8 +272,8 @@ func (j *journal) create() (err error) {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// free removes the flushed journals from j.sealed and returns their numbers.
-func (j *journal) free() (numbers []uint64) {
+// takeFlushed removes the flushed journals from j.sealed and returns their numbers.
+func (j *journal) takeFlushed() (numbers []uint64) {
 	for len(j.sealed) > 0 {
 		select {
 		case <-j.sealed[0].flushed:
@@ -286,47 +286,47 @@ func (j *journal) free() (numbers []uint64) {
 	return numbers
 }
 
-// removeFree deletes the files of all flushed journals, instead of keeping one for reuse.
-func (j *journal) removeFree() (err error) {
-	for _, n := range j.free() {
+// removeFlushed deletes the files of all flushed journals, instead of keeping one for reuse.
+func (j *journal) removeFlushed() (err error) {
+	for _, n := range j.takeFlushed() {
 		err = errors.Join(err, j.disk.Remove(j.path(n)))
 	}
 	return err
 }
 
 // write appends one record with the given batches, or the end mark if there are none. The caller
-// must check j.disk.cause to learn whether that failed.
+// must check j.syncCountingDisk.failure to learn whether that failed.
 func (j *journal) write(durable bool, batches ...[]byte) {
-	b := append(j.buf[:0], make([]byte, recordHeader)...)
+	b := append(j.buf[:0], make([]byte, recordHeaderSize)...)
 	for _, batch := range batches {
 		b = binary.LittleEndian.AppendUint32(b, uint32(len(batch)))
 		b = append(b, batch...)
 	}
-	binary.LittleEndian.PutUint32(b, uint32(len(b)-recordHeader))
-	binary.LittleEndian.PutUint32(b[4:], checksum(j.number, b[recordHeader:]))
+	binary.LittleEndian.PutUint32(b, uint32(len(b)-recordHeaderSize))
+	binary.LittleEndian.PutUint32(b[4:], checksum(j.number, b[recordHeaderSize:]))
 	_, _ = j.file.Write(b)
 	if j.size += int64(len(b)); durable && promise.Sync.IsKept() {
 		_ = j.file.SyncData()
 	}
-	if j.buf = b; cap(b) > maxSpareRecord {
+	if j.buf = b; cap(b) > maxSpareRecordBytes {
 		j.buf = nil
 	}
 }
 
-// isDue reports whether a new journal should be started. That is the case if the current one is
-// full. If the argument is true, it is enough that the current one is not empty.
-func (j *journal) isDue(ends bool) bool { return j.size >= j.limit || ends && j.size > 0 }
+// needsRotation reports whether a new journal should be started. That is the case if the current
+// one is full. If the argument is true, it is enough that the current one is not empty.
+func (j *journal) needsRotation(force bool) bool { return j.size >= j.limit || force && j.size > 0 }
 
-// turn ends the current journal and starts the next one. All writes in the journal must already be
-// in db or in the given hotRecords.
-func (j *journal) turn(db *pebbledb.DB, hot *hotRecords, ends bool) error {
+// rotate ends the current journal and starts the next one. All writes in the journal must already
+// be in db or in the given hotRecords.
+func (j *journal) rotate(db *pebbledb.DB, hot *hotRecords, force bool) error {
 	j.write(true)
 	if err := hot.writeBack(db); err != nil {
 		return err
 	}
 	full := sealedJournal{number: j.number}
 	j.number++
-	if err := j.need(db); err != nil {
+	if err := j.setFirstNeeded(db); err != nil {
 		return err
 	}
 	var err error
@@ -340,8 +340,8 @@ func (j *journal) turn(db *pebbledb.DB, hot *hotRecords, ends bool) error {
 	}
 	// The journal was ended early to free disk space. Do not reuse an old file, so that the next
 	// journal starts small.
-	if ends {
-		if err := j.removeFree(); err != nil {
+	if force {
+		if err := j.removeFlushed(); err != nil {
 			return err
 		}
 	}
@@ -354,7 +354,7 @@ func (j *journal) close(db *pebbledb.DB, hot *hotRecords) error {
 	j.disk.syncJournal()
 	j.disk.setJournal(nil)
 	err := j.file.Close()
-	if err != nil || j.disk.cause() != nil {
+	if err != nil || j.disk.failure() != nil {
 		return err
 	}
 	if err := hot.writeBack(db); err != nil {

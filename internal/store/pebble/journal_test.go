@@ -18,8 +18,8 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// journals returns the sorted names of the journal files.
-func journals(t *testing.T, disk vfs.FS) (names []string) {
+// listJournals returns the sorted names of the journal files.
+func listJournals(t *testing.T, disk vfs.FS) (names []string) {
 	t.Helper()
 	all, err := disk.List("data")
 	if err != nil {
@@ -62,15 +62,15 @@ func writeFile(t *testing.T, disk vfs.FS, name string, contents []byte) {
 
 // A journal that was flushed to tables is not replayed, even if its file reappears. Replaying it
 // would undo later writes.
-func TestAJournalThatComesBackIsNotRead(t *testing.T) {
+func TestFlushedJournalIsNotReplayed(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: disk})
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustChain(t, s, time.Now(), "k", 3, time.Hour)
-	names := journals(t, disk)
+	mustAppendChain(t, s, time.Now(), "k", 3, time.Hour)
+	names := listJournals(t, disk)
 	if len(names) != 1 {
 		t.Fatalf("there are the journals %q, want one", names)
 	}
@@ -81,7 +81,7 @@ func TestAJournalThatComesBackIsNotRead(t *testing.T) {
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if names := journals(t, disk); len(names) != 0 {
+	if names := listJournals(t, disk); len(names) != 0 {
 		t.Errorf("a closed store has the journals %q, want none", names)
 	}
 	writeFile(t, disk, names[0], old)
@@ -95,7 +95,7 @@ func TestAJournalThatComesBackIsNotRead(t *testing.T) {
 
 // Invalid data at the end of the last journal is ignored, because a crash may have left it. Any
 // other journal without an end mark is reported as damaged.
-func TestADamagedJournal(t *testing.T) {
+func TestDamagedJournal(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name  string
@@ -113,7 +113,7 @@ func TestADamagedJournal(t *testing.T) {
 			disk := vfs.NewCrashableMem()
 			s := mustOpen(t, pebble.Config{Dir: "data", FS: disk})
 			h := newHistory(math.MaxInt)
-			h.work(t, s, 5)
+			h.appendRounds(t, s, 5)
 			clone := disk.CrashClone(vfs.CrashCloneCfg{})
 			b := readFile(t, clone, "journal-00000001.log")
 			if at := c.at(len(b)); at >= 0 {
@@ -146,18 +146,18 @@ func TestRecordsOfManyKeys(t *testing.T) {
 	s := mustOpen(t, cfg)
 	want := map[string]store.Info{}
 	rng := rand.New(rand.NewPCG(1, 2))
-	mid := message.MidAt(time.Now())
+	id := message.MidAt(time.Now())
 	for range 4 {
 		var entries []store.Entry
 		for _, i := range rng.Perm(keys)[:keys/2] {
 			key := fmt.Sprint("key", i)
-			mid += message.MidStep
-			entries = append(entries, store.Entry{Message: message.Message{Key: key, Mid: mid, Prev: want[key].Last, Expires: message.Never}})
+			id += message.MidStep
+			entries = append(entries, store.Entry{Message: message.Message{Key: key, Mid: id, Prev: want[key].Last, Expires: message.Never}})
 			info := want[key]
 			if info.First == 0 {
-				info.First = mid
+				info.First = id
 			}
-			info.Last, info.Length, info.Added, info.Exists = mid, info.Length+1, info.Added+1, true
+			info.Last, info.Length, info.Added, info.Exists = id, info.Length+1, info.Added+1, true
 			want[key] = info
 		}
 		for _, err := range s.Append(t.Context(), entries) {
@@ -196,13 +196,13 @@ func wantRecords(t *testing.T, when string, s *pebble.Store, want map[string]sto
 
 // Deliveries are not synced, but may still be flushed to a table. A power failure must then keep
 // either all of a delivery or none of it.
-func TestATableHasNothingThatTheJournalHasNot(t *testing.T) {
+func TestUnsyncedDeliveriesAreAtomicAfterCrash(t *testing.T) {
 	skipWithRaceDetector(t)
 	t.Parallel()
 	const messages = 3000
 	disk := vfs.NewCrashableMem()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: disk, MemTableBytes: 64 << 10, MaxStoredPerKey: messages})
-	mustChain(t, s, time.Now(), "k", messages, time.Hour)
+	mustAppendChain(t, s, time.Now(), "k", messages, time.Hour)
 	if err := s.CreateGroup(t.Context(), "k", "g", 0, false); err != nil {
 		t.Fatal(err)
 	}

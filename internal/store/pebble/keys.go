@@ -61,7 +61,7 @@ func recordKey(key string) []byte { return appendKeyed(nil, recordPrefix, key) }
 // appendKeyed appends prefix, key and a zero byte to b, keyedLen(key) bytes in total.
 func appendKeyed(b []byte, prefix byte, key string) []byte {
 	if b == nil {
-		b = make([]byte, 0, keyedLen(key)+midLen)
+		b = make([]byte, 0, keyedLen(key)+idLen)
 	}
 	b = append(b, prefix)
 	b = append(b, key...)
@@ -70,33 +70,33 @@ func appendKeyed(b []byte, prefix byte, key string) []byte {
 
 func keyedLen(key string) int { return 1 + len(key) + 1 }
 
-const midLen = 8
+const idLen = 8
 
-func appendMessageKey(b []byte, key string, mid int64) []byte {
-	return binary.BigEndian.AppendUint64(appendKeyed(b, messagePrefix, key), uint64(max(mid, 0)))
+func appendMessageKey(b []byte, key string, id int64) []byte {
+	return binary.BigEndian.AppendUint64(appendKeyed(b, messagePrefix, key), uint64(max(id, 0)))
 }
 
-func messageKey(key string, mid int64) []byte { return appendMessageKey(nil, key, mid) }
+func messageKey(key string, id int64) []byte { return appendMessageKey(nil, key, id) }
 
 func tokenKey(key string, hash [32]byte) []byte {
 	return append(appendKeyed(nil, tokenPrefix, key), hash[:]...)
 }
 
-// after returns the smallest name that sorts after all names that start with prefix.
-func after(prefix []byte) []byte {
+// prefixEnd returns the smallest name that sorts after all names that start with prefix.
+func prefixEnd(prefix []byte) []byte {
 	end := bytes.TrimRight(prefix, "\xff") // never empty, because every prefix starts with a letter
 	end = bytes.Clone(end)
 	end[len(end)-1]++
 	return end
 }
 
-// keyOf splits a name built with appendKeyed into the key and the bytes after it.
-func keyOf(b []byte) (key string, rest []byte) {
+// splitName splits a name built with appendKeyed into the key and the bytes after it.
+func splitName(b []byte) (key string, rest []byte) {
 	name, rest, _ := bytes.Cut(b[1:], []byte{0})
 	return string(name), rest
 }
 
-func midOf(messageKey []byte) int64 {
+func idOf(messageKey []byte) int64 {
 	return int64(binary.BigEndian.Uint64(messageKey[len(messageKey)-8:]))
 }
 
@@ -112,28 +112,28 @@ type record struct {
 	earliest int64
 	exists   int64 // 1 if the key exists; see store.Info
 	groups   int64 // number of consumer groups
-	// used is the time, in Unix ms, when a consumer group of the key was last used. It keeps the
+	// lastUsed is the time, in Unix ms, when a consumer group of the key was last used. It keeps the
 	// sweeper from removing the record of a key that is still in use. It is updated only once per
-	// usedStep, so it can be that much out of date.
+	// lastUsedPrecision, so it can be that much out of date.
 	//
-	// An append also sets this field if the message ID is more than usedStep in the past. The last
-	// ID alone would then make the key look unused.
-	used int64
+	// An append also sets this field if the message ID is more than lastUsedPrecision in the past. The
+	// last ID alone would then make the key look unused.
+	lastUsed int64
 
 	// The remaining fields are not stored.
-	oldest  []slot // cache of the oldest stored messages
-	changed bool   // the current commit must write the record
-	existed int64  // value of r.exists before the current commit
+	oldest  []messageMeta // cache of the oldest stored messages
+	changed bool          // the current commit must write the record
+	existed int64         // value of r.exists before the current commit
 }
 
-// slot describes a stored message without its payload.
-type slot struct{ mid, expires, size int64 }
+// messageMeta describes a stored message without its payload.
+type messageMeta struct{ id, expires, size int64 }
 
-// maxRecord is the maximum size of an encoded record.
-const maxRecord = 9 * binary.MaxVarintLen64
+// maxRecordBytes is the maximum size of an encoded record.
+const maxRecordBytes = 9 * binary.MaxVarintLen64
 
 func (r *record) encode(b []byte) []byte {
-	for _, v := range [...]int64{r.first, r.last, r.count, r.added, r.since, r.earliest, r.exists, r.groups, r.used} {
+	for _, v := range [...]int64{r.first, r.last, r.count, r.added, r.since, r.earliest, r.exists, r.groups, r.lastUsed} {
 		b = binary.AppendVarint(b, v)
 	}
 	return b
@@ -143,11 +143,11 @@ func (r *record) encode(b []byte) []byte {
 func (r *record) decode(b []byte) error {
 	b, err := readVarints(b, &r.first, &r.last, &r.count, &r.added, &r.since, &r.earliest)
 	if err == nil && len(b) == 0 {
-		r.exists, r.groups, r.used = 1, 0, 0 // format 1
+		r.exists, r.groups, r.lastUsed = 1, 0, 0 // format 1
 		return nil
 	}
 	if err == nil {
-		_, err = readVarints(b, &r.exists, &r.groups, &r.used)
+		_, err = readVarints(b, &r.exists, &r.groups, &r.lastUsed)
 	}
 	return err
 }
@@ -177,11 +177,11 @@ func appendHeader(b []byte, m *message.Message) []byte {
 }
 
 // decodeMessage decodes a stored message. Its payload aliases b.
-func decodeMessage(mid int64, b []byte) (message.Message, error) {
+func decodeMessage(id int64, b []byte) (message.Message, error) {
 	var expires, prev, gid, form int64
 	payload, err := readVarints(b, &expires, &prev, &gid, &form)
 	return message.Message{
-		Mid: mid, Prev: prev, GID: int(gid), Form: message.Form(form),
+		Mid: id, Prev: prev, GID: int(gid), Form: message.Form(form),
 		Expires: time.UnixMilli(expires), Payload: payload,
 	}, err
 }

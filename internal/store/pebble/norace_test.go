@@ -7,7 +7,7 @@ import "testing"
 const (
 	defaultLosses = 200
 	lossesInARow  = 20
-	cursorCrashes = 30
+	groupCrashes  = 30
 	faultGrowth   = 10 // After operation n, the next one to fail is n + 1 + n*faultGrowth/100.
 )
 

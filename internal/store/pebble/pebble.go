@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	// remember is how long the record of a key is kept after its newest message was stored and
+	// retention is how long the record of a key is kept after its newest message was stored and
 	// after its groups were last used.
-	remember  = 30 * 24 * time.Hour
-	memTables = 3 // maximum number of memtables being filled or flushed
+	retention    = 30 * 24 * time.Hour
+	maxMemTables = 3 // maximum number of memtables being filled or flushed
 )
 
 // Config configures a Store. Only Dir is required.
@@ -61,7 +61,7 @@ func (c *Config) setDefaults() {
 		c.IdempotencyWindow = store.DefaultIdempotencyWindow
 	}
 	if c.FS == nil {
-		c.FS = private{vfs.Default}
+		c.FS = privateFS{vfs.Default}
 	}
 	if c.Now == nil {
 		c.Now = time.Now
@@ -77,26 +77,26 @@ type Store struct {
 	cfg  Config
 	lock *pebbledb.Lock
 
-	ops  chan *op      // unbuffered; passes ops to the goroutine that commits
-	turn chan struct{} // the commit lock: send to acquire it, receive to release it
-	stop chan struct{}
-	done sync.WaitGroup // the committer, the sweeper and the reclaimer
-	end  sync.Once
-	err  error // result of Close; set by the committer
+	ops        chan *op      // unbuffered; passes ops to the goroutine that commits
+	commitLock chan struct{} // the commit lock: send to acquire it, receive to release it
+	stop       chan struct{}
+	running    sync.WaitGroup // the committer, the sweeper and the reclaimer
+	closeOnce  sync.Once
+	closeErr   error // result of Close; set by the committer
 
-	db    atomic.Pointer[instance] // nil while the database is closed; set by the committer
-	why   atomic.Pointer[error]    // the reason why s.db is nil
-	low   atomic.Pointer[error]    // non-nil while disk space is low; see checkSpace
-	short shortLived               // expiry times of new messages, for the sweeper
+	db           atomic.Pointer[instance] // nil while the database is closed; set by the committer
+	closedReason atomic.Pointer[error]    // the reason why s.db is nil
+	lowSpaceErr  atomic.Pointer[error]    // non-nil while disk space is low; see checkSpace
+	shortLived   shortLived               // expiry times of new messages, for the sweeper
 
-	maxStored  atomic.Int64 // per key; 0: no limit
-	exceeds    atomic.Bool  // maxStored has changed, so keys may exceed it; see sweeper.mostStored
-	maxDevices atomic.Int64 // groups per key, and consumers per group; 0: no limit
-	window     atomic.Int64 // lifetime of idempotency keys, in ms
+	maxStored    atomic.Int64 // per key; 0: no limit
+	limitChanged atomic.Bool  // maxStored has changed, so keys may exceed it; see sweeper.limitToEnforce
+	maxGroups    atomic.Int64 // groups per key, and consumers per group; 0: no limit
+	idemWindow   atomic.Int64 // lifetime of idempotency keys, in ms
 
-	cache   map[string]*record // records of recently written keys; guarded by s.turn
-	backoff time.Duration      // delay before the next attempt to reopen; guarded by s.turn
-	unseen  int                // bytes written since Store.spend checked free space; guarded by s.turn
+	cache          map[string]*record // records of recently written keys; guarded by s.turn
+	backoff        time.Duration      // delay before the next attempt to reopen; guarded by s.turn
+	uncheckedBytes int                // bytes written since Store.countWritten checked free space; guarded by s.turn
 }
 
 var errClosed = errors.New("the store is closed")
@@ -111,7 +111,7 @@ func Open(cfg Config) (*Store, error) {
 	if err := checkLinks(cfg.Dir); err != nil {
 		return nil, err
 	}
-	if disk, ours := cfg.FS.(private); ours {
+	if disk, isDefault := cfg.FS.(privateFS); isDefault {
 		if err := disk.restrict(cfg.Dir); err != nil {
 			cfg.Log.Warn("other users may be able to read stored messages: let the user that runs gopush own the data folder", "dir", cfg.Dir, "error", err)
 		}
@@ -125,15 +125,15 @@ func Open(cfg Config) (*Store, error) {
 		lock.Close()
 		return nil, err
 	}
-	s := &Store{cfg: cfg, lock: lock, ops: make(chan *op), turn: make(chan struct{}, 1), stop: make(chan struct{}), cache: map[string]*record{}}
+	s := &Store{cfg: cfg, lock: lock, ops: make(chan *op), commitLock: make(chan struct{}, 1), stop: make(chan struct{}), cache: map[string]*record{}}
 	s.db.Store(in)
 	s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
 	s.SetMaxDevicesPerKey(cfg.MaxDevicesPerKey)
 	s.SetIdempotencyWindow(cfg.IdempotencyWindow)
 	s.checkSpace()
-	s.done.Go(s.runCommitter)
-	s.done.Go(s.runSweeper)
-	s.done.Go(s.runReclaimer)
+	s.running.Go(s.runCommitter)
+	s.running.Go(s.runSweeper)
+	s.running.Go(s.runReclaimer)
 	return s, nil
 }
 
@@ -146,59 +146,60 @@ func (*Store) Traits() store.Traits {
 // its next append. If disk space is too low for appends, the sweeper trims it soon.
 func (s *Store) SetMaxStoredPerKey(n int) {
 	s.maxStored.Store(int64(n))
-	s.exceeds.Store(true)
+	s.limitChanged.Store(true)
 }
 
 // SetMaxDevicesPerKey changes Config.MaxDevicesPerKey. Existing groups and consumers are kept even
 // if they exceed n.
-func (s *Store) SetMaxDevicesPerKey(n int) { s.maxDevices.Store(int64(n)) }
+func (s *Store) SetMaxDevicesPerKey(n int) { s.maxGroups.Store(int64(n)) }
 
 // Close rejects new operations, finishes the commit in progress, and waits for the store's
 // goroutines to exit.
 func (s *Store) Close() error {
-	s.end.Do(func() { close(s.stop) })
-	s.done.Wait()
-	return s.err
+	s.closeOnce.Do(func() { close(s.stop) })
+	s.running.Wait()
+	return s.closeErr
 }
 
 // Healthy implements store.Health.
 func (s *Store) Healthy() error {
-	if err := s.trouble(); err != nil {
+	if err := s.failure(); err != nil {
 		return err
 	}
-	if low := s.low.Load(); low != nil {
+	if low := s.lowSpaceErr.Load(); low != nil {
 		return *low
 	}
 	return nil
 }
 
-// trouble returns an error if the store has failed or is closed.
-func (s *Store) trouble() error {
+// failure returns an error if the store has failed or is closed.
+func (s *Store) failure() error {
 	in := s.db.Load()
 	if in == nil {
-		return *s.why.Load()
+		return *s.closedReason.Load()
 	}
-	return in.cause()
+	return in.failure()
 }
 
-// reader returns the current instance, locked for reading. The caller must call in.using.RUnlock.
-func (s *Store) reader(ctx context.Context) (*instance, error) {
+// acquireInstance returns the current instance, locked for reading. The caller must call
+// in.using.RUnlock.
+func (s *Store) acquireInstance(ctx context.Context) (*instance, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, unavailable(err)
 	}
 	in := s.db.Load()
-	if in != nil && in.use() {
+	if in != nil && in.tryAcquire() {
 		return in, nil
 	}
-	if err := s.trouble(); err != nil {
+	if err := s.failure(); err != nil {
 		return nil, unavailable(err)
 	}
 	return nil, unavailable(errors.New("the store is being opened again"))
 }
 
-// since returns the value of Info.Since for a key without a record.
-func (in *instance) since(now time.Time) int64 {
-	return max(in.created, message.MidAt(now.Add(-remember)))
+// sinceOfUnknownKey returns the value of Info.Since for a key without a record.
+func (in *instance) sinceOfUnknownKey(now time.Time) int64 {
+	return max(in.created, message.MidAt(now.Add(-retention)))
 }
 
 // unavailable wraps err in store.ErrUnavailable, which means that nothing was stored or read.
@@ -214,16 +215,16 @@ func makeDir(disk vfs.FS, dir string) error {
 		}
 		return nil
 	}
-	above := disk.PathDir(dir)
-	if above != dir {
-		if err := makeDir(disk, above); err != nil {
+	parent := disk.PathDir(dir)
+	if parent != dir {
+		if err := makeDir(disk, parent); err != nil {
 			return err
 		}
 	}
 	if err := disk.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	return syncDir(disk, above)
+	return syncDir(disk, parent)
 }
 
 // syncDir makes the directory entries of dir durable.

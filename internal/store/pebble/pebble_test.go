@@ -27,7 +27,7 @@ func TestStore(t *testing.T) {
 
 func TestStoreOnDisk(t *testing.T) {
 	t.Parallel()
-	storetest.RunReopen(t, func(t *testing.T, cfg storetest.Config) storetest.Store { return open(t, cfg, nil) })
+	storetest.RunReopen(t, func(t *testing.T, cfg storetest.Config) storetest.Store { return openStore(t, cfg, nil) })
 }
 
 // The pebble store and the memory store return the same results for the same operations.
@@ -42,10 +42,10 @@ func openMemory(_ *testing.T, cfg storetest.Config) storetest.Store {
 
 // openInMemory opens a store that does not outlive the test.
 func openInMemory(t *testing.T, cfg storetest.Config) storetest.Store {
-	return open(t, cfg, vfs.NewMem())
+	return openStore(t, cfg, vfs.NewMem())
 }
 
-func open(t *testing.T, cfg storetest.Config, fs vfs.FS) *pebble.Store {
+func openStore(t *testing.T, cfg storetest.Config, fs vfs.FS) *pebble.Store {
 	t.Helper()
 	s, err := pebble.Open(pebble.Config{Dir: cfg.Dir, MaxStoredPerKey: cfg.MaxStoredPerKey, Now: cfg.Now, FS: fs})
 	if err != nil {
@@ -54,7 +54,7 @@ func open(t *testing.T, cfg storetest.Config, fs vfs.FS) *pebble.Store {
 	return s
 }
 
-func TestOpenRefuses(t *testing.T) {
+func TestOpenExplainsFailure(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name    string
@@ -62,8 +62,8 @@ func TestOpenRefuses(t *testing.T) {
 		want    string
 	}{
 		{"a directory in use", func(t *testing.T, dir string) { mustOpen(t, pebble.Config{Dir: dir}) }, "no other process may use it: stop that one, or use another directory"},
-		{"another format", func(t *testing.T, dir string) { write(t, dir, "f", binary.AppendVarint(nil, 7)) }, "has format 7, this gopush knows formats 1 to 4: use the gopush that wrote it, or another directory"},
-		{"another program's database", func(t *testing.T, dir string) { write(t, dir, "a", nil) }, "not gopush's: use another directory"},
+		{"another format", func(t *testing.T, dir string) { writeRawEntry(t, dir, "f", binary.AppendVarint(nil, 7)) }, "has format 7, this gopush knows formats 1 to 4: use the gopush that wrote it, or another directory"},
+		{"another program's database", func(t *testing.T, dir string) { writeRawEntry(t, dir, "a", nil) }, "not gopush's: use another directory"},
 		{"a file", func(t *testing.T, dir string) {
 			if err := os.WriteFile(dir, nil, 0o600); err != nil {
 				t.Fatal(err)
@@ -82,10 +82,10 @@ func TestOpenRefuses(t *testing.T) {
 	}
 }
 
-// write sets a value in a plain pebble database.
-func write(t *testing.T, dir, key string, value []byte) {
+// writeRawEntry sets a value in a plain pebble database.
+func writeRawEntry(t *testing.T, dir, key string, value []byte) {
 	t.Helper()
-	db, err := pebbledb.Open(dir, &pebbledb.Options{Logger: quiet{}})
+	db, err := pebbledb.Open(dir, &pebbledb.Options{Logger: quietLogger{}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -94,11 +94,11 @@ func write(t *testing.T, dir, key string, value []byte) {
 	}
 }
 
-type quiet struct{}
+type quietLogger struct{}
 
-func (quiet) Infof(string, ...any)              {}
-func (quiet) Errorf(string, ...any)             {}
-func (quiet) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
+func (quietLogger) Infof(string, ...any)              {}
+func (quietLogger) Errorf(string, ...any)             {}
+func (quietLogger) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
 
 // Open upgrades a store of format 1, which has no groups, to the current format.
 func TestUpgrade(t *testing.T) {
@@ -108,7 +108,7 @@ func TestUpgrade(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	mustChain(t, s, time.Now(), "k", 3, time.Hour)
+	mustAppendChain(t, s, time.Now(), "k", 3, time.Hour)
 	want, err := s.Info(t.Context(), "k")
 	if err := errors.Join(err, s.Close()); err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestUpgrade(t *testing.T) {
 // downgrade converts the store in dir to format 1, and returns its previous format.
 func downgrade(t *testing.T, dir string) (version int64) {
 	t.Helper()
-	db, err := pebbledb.Open(dir, &pebbledb.Options{Logger: quiet{}, FormatMajorVersion: pebbledb.FormatTableFormatV6})
+	db, err := pebbledb.Open(dir, &pebbledb.Options{Logger: quietLogger{}, FormatMajorVersion: pebbledb.FormatTableFormatV6})
 	if err != nil {
 		t.Fatal(err)
 	}

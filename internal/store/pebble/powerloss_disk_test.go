@@ -9,76 +9,76 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// crashable is a MemFS that can be cloned during writes. A plain MemFS may deadlock then, because
+// crashableFS is a MemFS that can be cloned during writes. A plain MemFS may deadlock then, because
 // its ReuseForWrite takes a lock twice.
-type crashable struct{ *vfs.MemFS }
+type crashableFS struct{ *vfs.MemFS }
 
-func (c crashable) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
+func (c crashableFS) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := c.Rename(from, to); err != nil {
 		return nil, err
 	}
 	return c.OpenReadWrite(to, category)
 }
 
-// power simulates a power failure at a chosen disk operation, by cloning the disk as the failure
-// would leave it. Later operations continue on the original disk so that the store can shut down
-// normally, but their effects are ignored.
-type power struct {
-	disk    crashable
+// powerFailure simulates a power failure at a chosen disk operation, by cloning the disk as the
+// failure would leave it. Later operations continue on the original disk so that the store can shut
+// down normally, but their effects are ignored.
+type powerFailure struct {
+	disk    crashableFS
 	at      int64        // number of the operation at which the power fails
 	percent int          // percentage of the unsynced data that survives
 	rng     *rand.Rand   // used only by take
 	freeze  func(func()) // runs its argument while no results are being recorded
 
 	failFrom, failTo atomic.Int64 // range of the operations that fail
-	fails            error        // the error of those operations
+	failErr          error        // the error of those operations
 
-	ops  atomic.Int64
-	lost chan struct{} // closed at the power failure
-	left *vfs.MemFS    // the disk after the failure; valid once p.lost is closed
+	ops         atomic.Int64
+	lost        chan struct{} // closed at the power failure
+	crashedDisk *vfs.MemFS    // the disk after the failure; valid once p.lost is closed
 }
 
-// cut returns the file system on which the power failure is simulated.
-func (p *power) cut() vfs.FS { return errorfs.Wrap(p.disk, errorfs.InjectorFunc(p.operation)) }
+// fs returns the file system on which the power failure is simulated.
+func (p *powerFailure) fs() vfs.FS { return errorfs.Wrap(p.disk, errorfs.InjectorFunc(p.onOperation)) }
 
-func (p *power) operation(op errorfs.Op) error {
+func (p *powerFailure) onOperation(op errorfs.Op) error {
 	n := p.ops.Add(1)
 	switch at := p.at; {
 	case n == at:
-		p.take()
+		p.cutPower()
 	case n > at:
 		<-p.lost // wait for the clone, or later removals would end up in it
 	}
-	if n >= p.failFrom.Load() && n < p.failTo.Load() && (isChange(op) || isRead(op)) && !p.gone() {
-		return p.fails
+	if n >= p.failFrom.Load() && n < p.failTo.Load() && (isChange(op) || isRead(op)) && !p.isLost() {
+		return p.failErr
 	}
 	return nil
 }
 
 // failSoon schedules a few failing operations in the near future.
-func (p *power) failSoon(rng *rand.Rand) {
+func (p *powerFailure) failSoon(rng *rand.Rand) {
 	from := p.ops.Load() + 1 + rng.Int64N(500)
 	p.failTo.Store(from + 1 + rng.Int64N(6))
 	p.failFrom.Store(from)
 }
 
-// take simulates the power failure.
-func (p *power) take() {
+// cutPower simulates the power failure.
+func (p *powerFailure) cutPower() {
 	p.freeze(func() {
-		p.left = p.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: p.percent, RNG: p.rng})
-		p.removeSome()
+		p.crashedDisk = p.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: p.percent, RNG: p.rng})
+		p.applySomeRemovals()
 		close(p.lost)
 	})
 }
 
-// takeNow simulates the power failure unless it has already happened.
-func (p *power) takeNow() {
-	if p.at = 0; !p.gone() {
-		p.take()
+// cutPowerNow simulates the power failure unless it has already happened.
+func (p *powerFailure) cutPowerNow() {
+	if p.at = 0; !p.isLost() {
+		p.cutPower()
 	}
 }
 
-func (p *power) gone() bool {
+func (p *powerFailure) isLost() bool {
 	select {
 	case <-p.lost:
 		return true
@@ -87,21 +87,21 @@ func (p *power) gone() bool {
 	}
 }
 
-// removeSome applies some of the unsynced file removals to the cloned disk, because cloning a MemFS
-// undoes all of them.
-func (p *power) removeSome() {
-	there, _ := p.disk.List(dataDir) // empty if the directory does not exist yet
-	left, _ := p.left.List(dataDir)
+// applySomeRemovals applies some of the unsynced file removals to the cloned disk, because cloning
+// a MemFS undoes all of them.
+func (p *powerFailure) applySomeRemovals() {
+	present, _ := p.disk.List(dataDir) // empty if the directory does not exist yet
+	left, _ := p.crashedDisk.List(dataDir)
 	slices.Sort(left)
 	for _, name := range left {
-		if !slices.Contains(there, name) && p.rng.IntN(100) < p.percent {
-			if err := p.left.Remove(p.left.PathJoin(dataDir, name)); err != nil {
+		if !slices.Contains(present, name) && p.rng.IntN(100) < p.percent {
+			if err := p.crashedDisk.Remove(p.crashedDisk.PathJoin(dataDir, name)); err != nil {
 				panic(err)
 			}
 		}
 	}
 	// Make the resulting state durable.
-	if dir, err := p.left.OpenDir(dataDir); err == nil {
+	if dir, err := p.crashedDisk.OpenDir(dataDir); err == nil {
 		_ = dir.Sync()
 		_ = dir.Close()
 	}

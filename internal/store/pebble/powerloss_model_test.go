@@ -19,54 +19,54 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// witness is a model of everything that a machine has acknowledged or emitted, across all its power
-// failures. It is also the sink of the machine's hub.
-type witness struct {
-	t            *testing.T
-	keys         []*knownKey
-	acknowledged atomic.Int64 // number of acknowledged operations
-	highest      atomic.Int64 // highest ID assigned from the clock
-	floor        int64        // value of k.highest at the last power failure
-	sink         channel.SinkID
+// machineModel is a model of everything that a machine has acknowledged or emitted, across all its
+// power failures. It is also the sink of the machine's hub.
+type machineModel struct {
+	t                 *testing.T
+	keys              []*keyModel
+	acknowledged      atomic.Int64 // number of acknowledged operations
+	highest           atomic.Int64 // highest ID assigned from the clock
+	highestBeforeLoss int64        // value of model.highest at the last power failure
+	sink              channel.SinkID
 
 	gate sync.RWMutex // write-locked during a power failure
 	lost bool         // results are no longer recorded; guarded by gate
 }
 
-// knownKey is the model of one key. Its worker performs one operation on it at a time.
-type knownKey struct {
-	name     string
-	number   uint32
-	expiring bool // its messages expire
-	ahead    bool // its pushes may request specific IDs
-	state    keyState
-	doing    *act // the operation in progress
-	pushes   int  // number of pushes started
-	idem     []string
-	heard    bool // the key has a subscriber
+// keyModel is the model of one key. Its worker performs one operation on it at a time.
+type keyModel struct {
+	name         string
+	number       uint32
+	expiring     bool // its messages expire
+	choosesIDs   bool // its pushes may request specific IDs
+	state        keyState
+	inProgress   *operation // the operation in progress
+	pushes       int        // number of pushes started
+	idem         []string
+	isSubscribed bool // the key has a subscriber
 
-	mu    sync.Mutex // guards shown
-	shown []message.Message
+	mu      sync.Mutex // guards shown
+	emitted []message.Message
 }
 
 // keyState is the expected stored state of a key.
 type keyState struct {
-	k        *witness
-	key      *knownKey
-	messages []knownMessage // oldest first
-	last     int64          // last stored ID; -1 if unknown
-	least    int64          // lower bound for the last stored ID, if that ID is unknown
-	seen     int64          // highest ID of an unstored message that a subscriber has received
-	groups   map[string]*knownGroup
-	tokens   map[[32]byte]time.Duration // lifetime by token hash
-	idem     map[string]int64           // message ID by stored idempotency key; 0 if unknown
+	model        *machineModel
+	key          *keyModel
+	messages     []messageModel // oldest first
+	last         int64          // last stored ID; -1 if unknown
+	minLast      int64          // lower bound for the last stored ID, if that ID is unknown
+	lastUnstored int64          // highest ID of an unstored message that a subscriber has received
+	groups       map[string]*groupModel
+	tokens       map[[32]byte]time.Duration // lifetime by token hash
+	idem         map[string]int64           // message ID by stored idempotency key; 0 if unknown
 }
 
-type knownMessage struct {
-	payload string
-	mid     int64 // 0: not known
-	prev    int64 // ID of the previous message, or prevBefore or anyPrev
-	until   int64 // earliest expiry in Unix ns; math.MaxInt64 for never
+type messageModel struct {
+	payload   string
+	id        int64 // 0: not known
+	prev      int64 // ID of the previous message, or prevBefore or anyPrev
+	minExpiry int64 // earliest expiry in Unix ns; math.MaxInt64 for never
 }
 
 const (
@@ -74,51 +74,51 @@ const (
 	anyPrev    = -2 // not known
 )
 
-// pushed describes one push.
-type pushed struct {
-	payload string
-	expire  time.Duration
-	until   int64
-	trim    message.Trim
-	mids    message.Span
-	idem    string // idempotency key; "": none
+// pushModel describes one push.
+type pushModel struct {
+	payload   string
+	expire    time.Duration
+	minExpiry int64
+	trim      message.Trim
+	ids       message.Span
+	idem      string // idempotency key; "": none
 }
 
-type knownGroup struct {
-	start        int64
-	given, acked map[int64]bool
+type groupModel struct {
+	start            int64
+	delivered, acked map[int64]bool
 }
 
-func newKnownGroup(start int64) *knownGroup {
-	return &knownGroup{start: start, given: map[int64]bool{}, acked: map[int64]bool{}}
+func newGroupModel(start int64) *groupModel {
+	return &groupModel{start: start, delivered: map[int64]bool{}, acked: map[int64]bool{}}
 }
 
-func (g *knownGroup) ack(mids []int64) {
-	for _, mid := range mids {
-		delete(g.given, mid)
-		g.acked[mid] = true
+func (g *groupModel) ack(ids []int64) {
+	for _, id := range ids {
+		delete(g.delivered, id)
+		g.acked[id] = true
 	}
 }
 
-func newWitness(t *testing.T) *witness {
-	k := &witness{t: t}
-	for i := range powerWorkers * keysOfWorker {
-		key := &knownKey{name: fmt.Sprint("key", i), number: uint32(i), expiring: i%keysOfWorker == 1, ahead: i%keysOfWorker == 2}
-		key.state = keyState{k: k, key: key, groups: map[string]*knownGroup{}, tokens: map[[32]byte]time.Duration{}, idem: map[string]int64{}}
+func newMachineModel(t *testing.T) *machineModel {
+	k := &machineModel{t: t}
+	for i := range powerWorkers * keysPerWorker {
+		key := &keyModel{name: fmt.Sprint("key", i), number: uint32(i), expiring: i%keysPerWorker == 1, choosesIDs: i%keysPerWorker == 2}
+		key.state = keyState{model: k, key: key, groups: map[string]*groupModel{}, tokens: map[[32]byte]time.Duration{}, idem: map[string]int64{}}
 		k.keys = append(k.keys, key)
 	}
 	return k
 }
 
 // payload returns a unique payload. Some are long, so that a few fill a memtable.
-func (k *knownKey) payload(rng *rand.Rand) string {
+func (k *keyModel) payload(rng *rand.Rand) string {
 	k.pushes++
 	return fmt.Sprint(k.name, " ", k.pushes, " ", strings.Repeat("x", rng.IntN(1<<rng.IntN(13))))
 }
 
-// repeats returns an idempotency key. It often reuses a recent one, so that pushes interrupted by a
-// power failure are retried.
-func (k *knownKey) repeats(rng *rand.Rand) string {
+// nextIdemKey returns an idempotency key. It often reuses a recent one, so that pushes interrupted
+// by a power failure are retried.
+func (k *keyModel) nextIdemKey(rng *rand.Rand) string {
 	if len(k.idem) > 0 && rng.IntN(3) == 0 {
 		return k.idem[len(k.idem)-1-rng.IntN(min(len(k.idem), 20))]
 	}
@@ -127,49 +127,49 @@ func (k *knownKey) repeats(rng *rand.Rand) string {
 }
 
 // begin prepares the model for a run on the disk that the last power failure has left.
-func (k *witness) begin() {
+func (k *machineModel) begin() {
 	k.lost = false
-	k.floor = k.highest.Load()
+	k.highestBeforeLoss = k.highest.Load()
 	for _, key := range k.keys {
-		key.heard = false
+		key.isSubscribed = false
 	}
 }
 
 // freeze calls the given function while no results are being recorded, and then stops recording.
-func (k *witness) freeze(do func()) {
+func (k *machineModel) freeze(do func()) {
 	k.gate.Lock()
 	defer k.gate.Unlock()
 	do()
 	k.lost = true
 }
 
-// starts records that the given operation is in progress on key. After the power failure, it
-// records nothing and returns false.
-func (k *witness) starts(key *knownKey, a *act) bool {
+// beginOperation records that the given operation is in progress on key. After the power failure,
+// it records nothing and returns false.
+func (k *machineModel) beginOperation(key *keyModel, a *operation) bool {
 	k.gate.RLock()
 	defer k.gate.RUnlock()
 	if !k.lost {
-		key.doing = a
+		key.inProgress = a
 	}
 	return !k.lost
 }
 
-// ended applies the result of an operation to the model. After the power failure, it applies
+// endOperation applies the result of an operation to the model. After the power failure, it applies
 // nothing and returns false.
-func (k *witness) ended(key *knownKey, done func(*keyState)) bool {
+func (k *machineModel) endOperation(key *keyModel, done func(*keyState)) bool {
 	k.gate.RLock()
 	defer k.gate.RUnlock()
 	if k.lost {
 		return false
 	}
 	done(&key.state)
-	key.doing = nil
+	key.inProgress = nil
 	k.acknowledged.Add(1)
 	return true
 }
 
 // resolve checks the stored state f and adopts it as the model of key, unless the power has failed.
-func (k *witness) resolve(t *testing.T, clock *steppedClock, key *knownKey, f found) {
+func (k *machineModel) resolve(t *testing.T, clock *steppedClock, key *keyModel, f storedState) {
 	k.gate.RLock()
 	defer k.gate.RUnlock()
 	if !k.lost {
@@ -177,23 +177,23 @@ func (k *witness) resolve(t *testing.T, clock *steppedClock, key *knownKey, f fo
 	}
 }
 
-func (k *witness) attach(hub *channel.Hub) { k.sink = hub.Attach(k) }
+func (k *machineModel) attach(hub *channel.Hub) { k.sink = hub.Attach(k) }
 
-// listen subscribes to key.
-func (k *witness) listen(hub *channel.Hub, key *knownKey) {
-	if key.heard {
+// subscribe subscribes to key.
+func (k *machineModel) subscribe(hub *channel.Hub, key *keyModel) {
+	if key.isSubscribed {
 		return
 	}
-	key.heard = true
+	key.isSubscribed = true
 	if _, _, _, err := hub.Subscribe(k.sink, key.name, key.number); err != nil {
 		k.t.Errorf("Subscribe(%s): %v", key.name, err)
 	}
 }
 
 // Post records an emitted message.
-func (k *witness) Post(_ *channel.Channel, ref uint32, m *message.Message) {
+func (k *machineModel) Post(_ *channel.Channel, ref uint32, m *message.Message) {
 	if !m.Stored() {
-		return // pushLive records unstored messages
+		return // pushUnstored records unstored messages
 	}
 	k.gate.RLock()
 	defer k.gate.RUnlock()
@@ -203,75 +203,75 @@ func (k *witness) Post(_ *channel.Channel, ref uint32, m *message.Message) {
 	key := k.keys[ref]
 	key.mu.Lock()
 	defer key.mu.Unlock()
-	key.shown = append(key.shown, *m)
+	key.emitted = append(key.emitted, *m)
 }
 
-func (k *witness) Kick(*channel.Channel, uint32, []uint64, chan<- int) {}
-func (k *witness) Tear(*channel.Channel, uint32)                       {}
-func (k *witness) Flush()                                              {}
-func (k *witness) Admit()                                              {}
-func (k *witness) Crowded() bool                                       { return false }
+func (k *machineModel) Kick(*channel.Channel, uint32, []uint64, chan<- int) {}
+func (k *machineModel) Tear(*channel.Channel, uint32)                       {}
+func (k *machineModel) Flush()                                              {}
+func (k *machineModel) Admit()                                              {}
+func (k *machineModel) Crowded() bool                                       { return false }
 
-// gave checks and records an ID that was assigned from the clock.
-func (s *keyState) gave(mid int64, what string) {
-	if least := max(s.seen, s.last); mid <= least {
-		s.k.t.Errorf("%s of %s has mid %d, and %d was given before", what, s.key.name, mid, least)
+// checkAssignedID checks and records an ID that was assigned from the clock.
+func (s *keyState) checkAssignedID(id int64, label string) {
+	if minID := max(s.lastUnstored, s.last); id <= minID {
+		s.model.t.Errorf("%s of %s has mid %d, and %d was given before", label, s.key.name, id, minID)
 	}
-	if s.key.ahead {
+	if s.key.choosesIDs {
 		return
 	}
-	if mid <= s.k.floor {
-		s.k.t.Errorf("%s of %s has mid %d, and before the power was lost mids up to %d were given", what, s.key.name, mid, s.k.floor)
+	if id <= s.model.highestBeforeLoss {
+		s.model.t.Errorf("%s of %s has mid %d, and before the power was lost mids up to %d were given", label, s.key.name, id, s.model.highestBeforeLoss)
 	}
-	for highest := s.k.highest.Load(); highest < mid && !s.k.highest.CompareAndSwap(highest, mid); highest = s.k.highest.Load() {
+	for highest := s.model.highest.Load(); highest < id && !s.model.highest.CompareAndSwap(highest, id); highest = s.model.highest.Load() {
 	}
 }
 
 // push appends p to the model, unless it is a duplicate. A mid of 0 means that the ID is unknown.
-func (s *keyState) push(p pushed, mid int64) {
+func (s *keyState) push(p pushModel, id int64) {
 	if p.idem != "" {
-		if _, repeats := s.idem[p.idem]; repeats {
+		if _, isDuplicate := s.idem[p.idem]; isDuplicate {
 			return
 		}
-		s.idem[p.idem] = mid
+		s.idem[p.idem] = id
 	}
-	room := powerCap
+	limit := powerMaxStored
 	if p.trim.Keep > 0 {
-		room = min(room, p.trim.Keep)
+		limit = min(limit, p.trim.Keep)
 	}
-	s.messages = s.messages[max(0, len(s.messages)-room+1):]
-	m := knownMessage{payload: p.payload, mid: mid, prev: s.last, until: p.until}
+	s.messages = s.messages[max(0, len(s.messages)-limit+1):]
+	m := messageModel{payload: p.payload, id: id, prev: s.last, minExpiry: p.minExpiry}
 	if s.last < 0 {
 		m.prev = prevBefore
 	}
 	s.messages = append(s.messages, m)
-	if s.least = max(s.least, s.last+1); mid > 0 {
-		s.least = 0
+	if s.minLast = max(s.minLast, s.last+1); id > 0 {
+		s.minLast = 0
 	}
-	if s.last = mid; mid == 0 {
+	if s.last = id; id == 0 {
 		s.last = -1
 	}
 	s.trim(-1, p.trim.MinMid)
 }
 
-// repeated reports whether p is a duplicate, and checks that the receipt r agrees.
-func (s *keyState) repeated(p pushed, r message.Receipt) bool {
-	first, repeats := s.idem[p.idem]
-	if repeats != r.Duplicate || repeats && first != 0 && first != r.Mid {
-		s.k.t.Errorf("a push to %s with the idempotency key %q, which was stored as %d (%v), is answered with %+v", s.key.name, p.idem, first, repeats, r)
+// checkDuplicate reports whether p is a duplicate, and checks that the receipt r agrees.
+func (s *keyState) checkDuplicate(p pushModel, r message.Receipt) bool {
+	first, isDuplicate := s.idem[p.idem]
+	if isDuplicate != r.Duplicate || isDuplicate && first != 0 && first != r.Mid {
+		s.model.t.Errorf("a push to %s with the idempotency key %q, which was stored as %d (%v), is answered with %+v", s.key.name, p.idem, first, isDuplicate, r)
 	}
-	return repeats
+	return isDuplicate
 }
 
 // trim removes the oldest messages while there are more than keep or their IDs are below minMid.
-func (s *keyState) trim(keep int, minMid int64) {
-	for len(s.messages) > 0 && (keep >= 0 && len(s.messages) > keep || s.messages[0].mid != 0 && s.messages[0].mid < minMid) {
+func (s *keyState) trim(keep int, minID int64) {
+	for len(s.messages) > 0 && (keep >= 0 && len(s.messages) > keep || s.messages[0].id != 0 && s.messages[0].id < minID) {
 		s.messages = s.messages[1:]
 	}
 }
 
-func (s *keyState) delete(mids ...int64) {
-	s.messages = slices.DeleteFunc(slices.Clone(s.messages), func(m knownMessage) bool { return slices.Contains(mids, m.mid) })
+func (s *keyState) delete(ids ...int64) {
+	s.messages = slices.DeleteFunc(slices.Clone(s.messages), func(m messageModel) bool { return slices.Contains(ids, m.id) })
 }
 
 func (s *keyState) clear() {
@@ -284,35 +284,35 @@ func (s *keyState) clone() keyState {
 	c.messages = slices.Clone(s.messages)
 	c.tokens = maps.Clone(s.tokens)
 	c.idem = maps.Clone(s.idem)
-	c.groups = map[string]*knownGroup{}
+	c.groups = map[string]*groupModel{}
 	for name, g := range s.groups {
-		c.groups[name] = &knownGroup{g.start, maps.Clone(g.given), maps.Clone(g.acked)}
+		c.groups[name] = &groupModel{g.start, maps.Clone(g.delivered), maps.Clone(g.acked)}
 	}
 	return c
 }
 
 // candidates returns the possible stored states of the key: the acknowledged state, and that state
 // with some or all of the operation in progress applied.
-func (key *knownKey) candidates() []keyState {
+func (key *keyModel) candidates() []keyState {
 	all := []keyState{key.state.clone()}
-	if key.doing == nil {
+	if key.inProgress == nil {
 		return all
 	}
-	for _, p := range key.doing.push {
+	for _, p := range key.inProgress.push {
 		next := all[len(all)-1].clone()
 		next.push(p, 0)
 		all = append(all, next)
 	}
-	if key.doing.may != nil {
+	if key.inProgress.possibleEffect != nil {
 		next := all[0].clone()
-		key.doing.may(&next)
+		key.inProgress.possibleEffect(&next)
 		all = append(all, next)
 	}
 	return all
 }
 
-// found is the state of a key as read from the store.
-type found struct {
+// storedState is the state of a key as read from the store.
+type storedState struct {
 	messages []message.Message
 	info     message.KeyInfo
 	groups   []message.Group
@@ -321,10 +321,10 @@ type found struct {
 }
 
 // check compares the stored state with the model, and then updates the model to match.
-func (k *witness) check(t *testing.T, clock *steppedClock, s *pebble.Store, hub *channel.Hub) {
+func (k *machineModel) check(t *testing.T, clock *steppedClock, s *pebble.Store, hub *channel.Hub) {
 	t.Helper()
 	for _, key := range k.keys {
-		f, err := find(s, hub, key.name)
+		f, err := readStoredState(s, hub, key.name)
 		if err != nil {
 			t.Errorf("read %s: %v", key.name, err)
 			return
@@ -336,7 +336,7 @@ func (k *witness) check(t *testing.T, clock *steppedClock, s *pebble.Store, hub 
 	}
 }
 
-func find(s *pebble.Store, hub *channel.Hub, key string) (f found, err error) {
+func readStoredState(s *pebble.Store, hub *channel.Hub, key string) (f storedState, err error) {
 	ctx := context.Background()
 	note := func(e error) { err = errors.Join(err, e) }
 	var e error
@@ -356,46 +356,47 @@ func find(s *pebble.Store, hub *channel.Hub, key string) (f found, err error) {
 	}
 	f.tokens = map[[32]byte]time.Duration{}
 	for i := range byte(5) {
-		lifetime, _, there, e := s.Token(ctx, key, [32]byte{i})
+		lifetime, _, present, e := s.Token(ctx, key, [32]byte{i})
 		note(e)
-		if there {
+		if present {
 			f.tokens[[32]byte{i}] = lifetime
 		}
 	}
 	return f, err
 }
 
-func (key *knownKey) check(t *testing.T, clock *steppedClock, f found) {
+func (key *keyModel) check(t *testing.T, clock *steppedClock, f storedState) {
 	t.Helper()
-	var why []string
+	var mismatches []string
 	all := key.candidates()
 	for i := range all {
-		if key.doing != nil && key.doing.push != nil {
+		if key.inProgress != nil && key.inProgress.push != nil {
 			// Try the state with the most pushes first, because expired messages match any state.
 			i = len(all) - 1 - i
 		}
 		c := all[i]
-		err := errors.Join(c.accept(&f, clock.highest.Load()), key.wasShown(i))
+		err := errors.Join(c.accept(&f, clock.highest.Load()), key.checkNotEmitted(i))
 		if err == nil {
-			key.state, key.doing, key.shown = c, nil, nil
+			key.state, key.inProgress, key.emitted = c, nil, nil
 			return
 		}
-		why = append(why, fmt.Sprintf("%d: %v", i, err))
+		mismatches = append(mismatches, fmt.Sprintf("%d: %v", i, err))
 	}
 	name := "nothing"
-	if key.doing != nil {
-		name = key.doing.name
+	if key.inProgress != nil {
+		name = key.inProgress.name
 	}
-	t.Errorf("%s, with %s under way when the power was lost, has what was not done, or has not what was acknowledged:\n%s", key.name, name, strings.Join(why, "\n"))
+	t.Errorf("%s, with %s under way when the power was lost, has what was not done, or has not what was acknowledged:\n%s", key.name, name, strings.Join(mismatches, "\n"))
 }
 
-// wasShown returns an error if any of the pushes in progress, apart from the first n, was emitted.
-func (key *knownKey) wasShown(n int) error {
-	for _, m := range key.shown {
-		if key.doing == nil {
+// checkNotEmitted returns an error if any of the pushes in progress, apart from the first n, was
+// emitted.
+func (key *keyModel) checkNotEmitted(n int) error {
+	for _, m := range key.emitted {
+		if key.inProgress == nil {
 			continue
 		}
-		for i, p := range key.doing.push {
+		for i, p := range key.inProgress.push {
 			if i >= n && p.payload == string(m.Payload) {
 				return fmt.Errorf("%d was shown, and is not stored", m.Mid)
 			}
@@ -406,15 +407,15 @@ func (key *knownKey) wasShown(n int) error {
 
 // accept returns an error if f does not match s. Otherwise it fills in the unknown parts of s from
 // f. The argument highest is the latest time that the clock has ever shown.
-func (s *keyState) accept(f *found, highest int64) error {
+func (s *keyState) accept(f *storedState, highest int64) error {
 	if err := s.acceptMessages(f.messages, highest); err != nil {
 		return err
 	}
 	if !maps.Equal(f.tokens, s.tokens) {
 		return fmt.Errorf("the tokens are %v, want %v", f.tokens, s.tokens)
 	}
-	if s.last >= 0 && f.info.Last != s.last || f.info.Last < s.least {
-		return fmt.Errorf("last is %d, want %d, or at least %d", f.info.Last, s.last, s.least)
+	if s.last >= 0 && f.info.Last != s.last || f.info.Last < s.minLast {
+		return fmt.Errorf("last is %d, want %d, or at least %d", f.info.Last, s.last, s.minLast)
 	}
 	if n := len(f.messages); n > 0 && f.info.Last < f.messages[n-1].Mid {
 		return fmt.Errorf("last is %d, below the message %d", f.info.Last, f.messages[n-1].Mid)
@@ -422,26 +423,26 @@ func (s *keyState) accept(f *found, highest int64) error {
 	if !s.key.expiring && f.info.Stored != len(f.messages) {
 		return fmt.Errorf("the record has %d messages, there are %d", f.info.Stored, len(f.messages))
 	}
-	s.last, s.least = f.info.Last, 0
+	s.last, s.minLast = f.info.Last, 0
 	return s.acceptGroups(f)
 }
 
 func (s *keyState) acceptMessages(got []message.Message, highest int64) error {
-	var there []knownMessage
+	var present []messageModel
 	before := int64(-1) // ID of the preceding message of the model; -1 if it was not found
 	for _, m := range s.messages {
 		if len(got) == 0 || string(got[0].Payload) != m.payload {
-			if m.until > highest {
-				return fmt.Errorf("%.20q (%d) is not there; at its place is %s", m.payload, m.mid, first(got))
+			if m.minExpiry > highest {
+				return fmt.Errorf("%.20q (%d) is not there; at its place is %s", m.payload, m.id, describeFirst(got))
 			}
-			if before = -1; m.mid == 0 {
+			if before = -1; m.id == 0 {
 				m.prev = anyPrev
 			}
-			there = append(there, m) // the message may reappear if the clock is set back
+			present = append(present, m) // the message may reappear if the clock is set back
 			continue
 		}
-		if m.mid != 0 && m.mid != got[0].Mid {
-			return fmt.Errorf("%.20q was %d, and is %d", m.payload, m.mid, got[0].Mid)
+		if m.id != 0 && m.id != got[0].Mid {
+			return fmt.Errorf("%.20q was %d, and is %d", m.payload, m.id, got[0].Mid)
 		}
 		if m.prev == prevBefore {
 			m.prev = before
@@ -449,41 +450,41 @@ func (s *keyState) acceptMessages(got []message.Message, highest int64) error {
 		if m.prev >= 0 && m.prev != got[0].Prev {
 			return fmt.Errorf("%.20q has prev %d, want %d", m.payload, got[0].Prev, m.prev)
 		}
-		m.mid, m.prev, before = got[0].Mid, got[0].Prev, got[0].Mid
-		there = append(there, m)
+		m.id, m.prev, before = got[0].Mid, got[0].Prev, got[0].Mid
+		present = append(present, m)
 		got = got[1:]
 	}
 	if len(got) > 0 {
-		return fmt.Errorf("%s is there", first(got))
+		return fmt.Errorf("%s is there", describeFirst(got))
 	}
-	s.messages = there
+	s.messages = present
 	return nil
 }
 
-func first(messages []message.Message) string {
+func describeFirst(messages []message.Message) string {
 	if len(messages) == 0 {
 		return "nothing"
 	}
 	return fmt.Sprintf("%.20q (%d)", messages[0].Payload, messages[0].Mid)
 }
 
-func (s *keyState) acceptGroups(f *found) error {
+func (s *keyState) acceptGroups(f *storedState) error {
 	if len(f.groups) != len(s.groups) {
 		return fmt.Errorf("it has the groups %+v, want %d", f.groups, len(s.groups))
 	}
 	for _, g := range f.groups {
-		known := s.groups[g.Name]
-		if known == nil {
+		model := s.groups[g.Name]
+		if model == nil {
 			return fmt.Errorf("it has a group %s", g.Name)
 		}
-		if err := known.accept(s, &g, f); err != nil {
+		if err := model.accept(s, &g, f); err != nil {
 			return fmt.Errorf("group %s: %w", g.Name, err)
 		}
 	}
 	return nil
 }
 
-func (known *knownGroup) accept(s *keyState, g *message.Group, f *found) error {
+func (model *groupModel) accept(s *keyState, g *message.Group, f *storedState) error {
 	listed := f.pending[g.Name]
 	if g.Pending != len(listed) {
 		return fmt.Errorf("%d are pending, listed are %d", g.Pending, len(listed))
@@ -492,22 +493,22 @@ func (known *knownGroup) accept(s *keyState, g *message.Group, f *found) error {
 	for _, p := range listed {
 		pending[p.Mid] = true
 		switch {
-		case known.acked[p.Mid]:
+		case model.acked[p.Mid]:
 			return fmt.Errorf("%d was acknowledged, and is pending", p.Mid)
 		case p.Mid > g.Last:
 			return fmt.Errorf("%d is pending, and the group is at %d", p.Mid, g.Last)
 		}
 	}
-	for mid := range known.acked {
-		if mid > g.Last {
-			return fmt.Errorf("%d was acknowledged, and the group is at %d", mid, g.Last)
+	for id := range model.acked {
+		if id > g.Last {
+			return fmt.Errorf("%d was acknowledged, and the group is at %d", id, g.Last)
 		}
 	}
 	for _, m := range s.messages {
-		if !s.key.expiring && m.mid > known.start && m.mid <= g.Last && !known.acked[m.mid] && !pending[m.mid] {
-			return fmt.Errorf("%d is stored, not acknowledged and not pending, and the group is at %d", m.mid, g.Last)
+		if !s.key.expiring && m.id > model.start && m.id <= g.Last && !model.acked[m.id] && !pending[m.id] {
+			return fmt.Errorf("%d is stored, not acknowledged and not pending, and the group is at %d", m.id, g.Last)
 		}
 	}
-	known.given = pending
+	model.delivered = pending
 	return nil
 }

@@ -24,10 +24,10 @@ var (
 )
 
 const (
-	dataDir      = "a/b"
-	powerWorkers = 4
-	keysOfWorker = 3
-	powerCap     = 24 // limit of stored messages per key
+	dataDir        = "a/b"
+	powerWorkers   = 4
+	keysPerWorker  = 3
+	powerMaxStored = 24 // limit of stored messages per key
 )
 
 // TestPowerLosses simulates power failures of a hub and its store at random disk operations: during
@@ -52,11 +52,11 @@ func TestPowerLosses(t *testing.T) {
 						t.Fatalf("at loss %d; again: -run TestPowerLosses -power-losses %d -power-seed %d", n, lossesInARow, seed)
 					}
 				}
-				m.last()
+				m.checkFinalState()
 				total.Add(lossesInARow)
-				opening.Add(int64(m.opening))
-				failing.Add(int64(m.failing))
-				ops.Add(m.k.acknowledged.Load())
+				opening.Add(int64(m.lossesDuringOpen))
+				failing.Add(int64(m.lossesAfterErrors))
+				ops.Add(m.model.acknowledged.Load())
 			})
 		}
 	})
@@ -66,29 +66,29 @@ func TestPowerLosses(t *testing.T) {
 
 // machine is a simulated computer with repeated power failures.
 type machine struct {
-	t       *testing.T
-	rng     *rand.Rand
-	disk    *vfs.MemFS // as the last power failure left it
-	clock   *steppedClock
-	k       *witness
-	number  int // number of the current power failure
-	opening int // power failures that happened during Open
-	failing int // power failures in runs with disk errors
+	t                 *testing.T
+	rng               *rand.Rand
+	disk              *vfs.MemFS // as the last power failure left it
+	clock             *steppedClock
+	model             *machineModel
+	number            int // number of the current power failure
+	lossesDuringOpen  int // power failures that happened during Open
+	lossesAfterErrors int // power failures in runs with disk errors
 }
 
 func newMachine(t *testing.T, seed uint64) *machine {
 	return &machine{
 		t: t, rng: rand.New(rand.NewPCG(seed, 1)), disk: vfs.NewCrashableMem(),
-		clock: newSteppedClock(), k: newWitness(t),
+		clock: newSteppedClock(), model: newMachineModel(t),
 	}
 }
 
 // run opens and checks the store, and runs the workload until the power fails.
 func (m *machine) run() {
-	p := m.power()
+	p := m.schedulePowerFailure()
 	m.clock.step(m.rng)
-	m.k.begin()
-	s := m.open(p.cut())
+	m.model.begin()
+	s := m.open(p.fs())
 	if s == nil {
 		return
 	}
@@ -98,34 +98,34 @@ func (m *machine) run() {
 		return
 	}
 	defer stop()
-	if p.gone() {
-		m.opening++
+	if p.isLost() {
+		m.lossesDuringOpen++
 		return
 	}
-	m.k.check(m.t, m.clock, s, hub)
+	m.model.check(m.t, m.clock, s, hub)
 	if m.t.Failed() {
 		return
 	}
 	m.work(p, s, hub)
 }
 
-// power schedules the next power failure: often during Open, and otherwise later.
-func (m *machine) power() *power {
+// schedulePowerFailure schedules the next power failure: often during Open, and otherwise later.
+func (m *machine) schedulePowerFailure() *powerFailure {
 	at := int64(m.rng.IntN(100))
 	if m.rng.IntN(4) > 0 {
 		at = int64(m.rng.IntN(2500))
 	}
 	percents := []int{0, 50, 100, m.rng.IntN(101)}
-	return &power{
-		disk: crashable{m.disk}, at: at + 1, percent: percents[m.rng.IntN(len(percents))],
-		rng: rand.New(rand.NewPCG(m.rng.Uint64(), 2)), freeze: m.k.freeze, lost: make(chan struct{}),
-		fails: []error{syscall.EIO, syscall.ENOSPC}[m.rng.IntN(2)],
+	return &powerFailure{
+		disk: crashableFS{m.disk}, at: at + 1, percent: percents[m.rng.IntN(len(percents))],
+		rng: rand.New(rand.NewPCG(m.rng.Uint64(), 2)), freeze: m.model.freeze, lost: make(chan struct{}),
+		failErr: []error{syscall.EIO, syscall.ENOSPC}[m.rng.IntN(2)],
 	}
 }
 
 func (m *machine) open(disk vfs.FS) *pebble.Store {
 	s, err := pebble.Open(pebble.Config{
-		Dir: dataDir, FS: disk, MemTableBytes: 64 << 10, MaxStoredPerKey: powerCap, Tick: 5 * time.Millisecond, Now: m.clock.now,
+		Dir: dataDir, FS: disk, MemTableBytes: 64 << 10, MaxStoredPerKey: powerMaxStored, Tick: 5 * time.Millisecond, Now: m.clock.now,
 	})
 	if err != nil {
 		m.t.Errorf("Open: %v", err)
@@ -140,7 +140,7 @@ func (m *machine) openHub(s *pebble.Store) (*channel.Hub, func()) {
 		m.t.Errorf("open a hub: %v", err)
 		return nil, nil
 	}
-	m.k.attach(hub)
+	m.model.attach(hub)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { hub.Run(ctx) })
@@ -151,21 +151,21 @@ func (m *machine) openHub(s *pebble.Store) (*channel.Hub, func()) {
 }
 
 // work runs all workers until the power fails. Occasionally they stop earlier.
-func (m *machine) work(p *power, s *pebble.Store, hub *channel.Hub) {
+func (m *machine) work(p *powerFailure, s *pebble.Store, hub *channel.Hub) {
 	rounds := 1 << 30
 	if m.rng.IntN(5) == 0 {
 		rounds = m.rng.IntN(50)
 	}
 	failing := m.rng.IntN(3) == 0
 	if failing {
-		m.failing++
+		m.lossesAfterErrors++
 		p.failSoon(m.rng)
 	}
 	var workers sync.WaitGroup
 	for i := range powerWorkers {
 		w := &worker{
-			t: m.t, rng: rand.New(rand.NewPCG(m.rng.Uint64(), 3)), keys: m.k.keys[i*keysOfWorker : (i+1)*keysOfWorker],
-			k: m.k, clock: m.clock, store: s, hub: hub, failing: failing,
+			t: m.t, rng: rand.New(rand.NewPCG(m.rng.Uint64(), 3)), keys: m.model.keys[i*keysPerWorker : (i+1)*keysPerWorker],
+			model: m.model, clock: m.clock, store: s, hub: hub, failing: failing,
 		}
 		workers.Go(func() { w.run(p.lost, rounds) })
 	}
@@ -173,24 +173,25 @@ func (m *machine) work(p *power, s *pebble.Store, hub *channel.Hub) {
 }
 
 // close closes the store, and keeps the disk as the power failure has left it.
-func (m *machine) close(p *power, s *pebble.Store) {
+func (m *machine) close(p *powerFailure, s *pebble.Store) {
 	if err := s.Close(); err != nil && p.failTo.Load() == 0 {
 		m.t.Errorf("Close: %v", err)
 	}
-	p.takeNow()
-	m.disk = p.left
+	p.cutPowerNow()
+	m.disk = p.crashedDisk
 }
 
-// last checks the final state twice: after the last power failure, and after a clean shutdown.
-func (m *machine) last() {
+// checkFinalState checks the final state twice: after the last power failure, and after a clean
+// shutdown.
+func (m *machine) checkFinalState() {
 	for range 2 {
-		m.k.begin()
-		s := m.open(crashable{m.disk})
+		m.model.begin()
+		s := m.open(crashableFS{m.disk})
 		if s == nil {
 			return
 		}
 		if hub, stop := m.openHub(s); hub != nil {
-			m.k.check(m.t, m.clock, s, hub)
+			m.model.check(m.t, m.clock, s, hub)
 			stop()
 		}
 		if err := s.Close(); err != nil {

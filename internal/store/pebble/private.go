@@ -10,54 +10,54 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// private wraps the local file system so that only the user that runs gopush can read new files,
+// privateFS wraps the local file system so that only the user that runs gopush can read new files,
 // since they contain messages. By default, pebble makes its files readable by all users.
-type private struct{ vfs.FS }
+type privateFS struct{ vfs.FS }
 
 const (
-	privateDir  = 0o700
-	privateFile = 0o600
+	privateDirMode  = 0o700
+	privateFileMode = 0o600
 )
 
-func (p private) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+func (p privateFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	file, err := p.FS.Create(name, c)
-	hide(name, err)
+	restrictFile(name, err)
 	return file, err
 }
 
-func (p private) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
+func (p privateFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
 	file, err := p.FS.OpenReadWrite(name, c, opts...)
-	hide(name, err)
+	restrictFile(name, err)
 	return file, err
 }
 
-func (p private) Lock(name string) (io.Closer, error) {
+func (p privateFS) Lock(name string) (io.Closer, error) {
 	lock, err := p.FS.Lock(name)
-	hide(name, err)
+	restrictFile(name, err)
 	return lock, err
 }
 
-// hide removes the permissions of other users from the named file. err is the result of opening the
-// file; if it is not nil, hide does nothing. A failure to change the permissions is ignored,
-// because the directory is restricted too, and some file systems have no permissions.
-func hide(name string, err error) {
+// restrictFile removes the permissions of other users from the named file. err is the result of
+// opening the file; if it is not nil, hide does nothing. A failure to change the permissions is
+// ignored, because the directory is restricted too, and some file systems have no permissions.
+func restrictFile(name string, err error) {
 	if err == nil {
-		_ = os.Chmod(name, privateFile)
+		_ = os.Chmod(name, privateFileMode)
 	}
 }
 
 // Unwrap implements vfs.FS.
-func (p private) Unwrap() vfs.FS { return p.FS }
+func (p privateFS) Unwrap() vfs.FS { return p.FS }
 
 // restrict removes the permissions of other users from dir and its files, which an earlier version
 // of gopush may have created.
-func (private) restrict(dir string) error {
-	err := restrictTo(privateDir, dir)
+func (privateFS) restrict(dir string) error {
+	err := restrictTo(privateDirMode, dir)
 	entries, readErr := os.ReadDir(dir)
 	err = errors.Join(err, readErr)
 	for _, e := range entries {
 		if e.Type().IsRegular() {
-			err = errors.Join(err, restrictTo(privateFile, filepath.Join(dir, e.Name())))
+			err = errors.Join(err, restrictTo(privateFileMode, filepath.Join(dir, e.Name())))
 		}
 	}
 	return err

@@ -14,12 +14,12 @@ import (
 
 // Other users of the machine cannot read the store's files, even if an earlier version made them
 // readable.
-func TestOthersCannotRead(t *testing.T) {
+func TestFilesArePrivate(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	cfg := pebble.Config{Dir: dir, MemTableBytes: 64 << 10}
 	s := mustOpen(t, cfg)
-	mustChain(t, s, time.Now(), "k", 5000, time.Hour) // more than fits into one journal
+	mustAppendChain(t, s, time.Now(), "k", 5000, time.Hour) // more than fits into one journal
 	checkModes(t, "a new store", dir)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -41,7 +41,7 @@ func TestOthersCannotRead(t *testing.T) {
 	checkModes(t, "an older store that was opened", dir)
 }
 
-func checkModes(t *testing.T, what, dir string) {
+func checkModes(t *testing.T, label, dir string) {
 	t.Helper()
 	files := 0
 	err := filepath.WalkDir(dir, func(name string, e fs.DirEntry, err error) error {
@@ -56,11 +56,11 @@ func checkModes(t *testing.T, what, dir string) {
 		}
 		// an error means that pebble has removed the file meanwhile
 		if info, err := e.Info(); err == nil && info.Mode().Perm() != want {
-			t.Errorf("%s: %s has mode %o, want %o", what, name, info.Mode().Perm(), want)
+			t.Errorf("%s: %s has mode %o, want %o", label, name, info.Mode().Perm(), want)
 		}
 		return nil
 	})
 	if err != nil || files < 4 {
-		t.Errorf("%s: %d files, %v", what, files, err)
+		t.Errorf("%s: %d files, %v", label, files, err)
 	}
 }

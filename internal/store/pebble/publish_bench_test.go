@@ -26,30 +26,30 @@ import (
 // The variants are: unstored, a store that does nothing, pebble without syncs, and pebble. The
 // metric cpu-µs/op covers the whole process, including the publishers.
 func BenchmarkPublish(b *testing.B) {
-	for _, way := range []struct {
+	for _, variant := range []struct {
 		name   string
 		expire time.Duration
-		open   func(b *testing.B, d *disk) store.Store
+		open   func(b *testing.B, d *syncCountingDisk) store.Store
 	}{
-		{"live", 0, openNowhere},
-		{"stored nowhere", time.Hour, openNowhere},
-		{"stored, not synced", time.Hour, func(b *testing.B, d *disk) store.Store {
-			d.lies = true
+		{"live", 0, openDiscardStore},
+		{"stored nowhere", time.Hour, openDiscardStore},
+		{"stored, not synced", time.Hour, func(b *testing.B, d *syncCountingDisk) store.Store {
+			d.skipsSyncs = true
 			return openOn(b, d)
 		}},
 		{"stored", time.Hour, openOn},
 	} {
 		for _, load := range []struct{ publishers, keys int }{{1, 1}, {64, 64}, {256, 256}, {64, 1}} {
-			b.Run(fmt.Sprintf("%s/%d publishers/%d keys", way.name, load.publishers, load.keys), func(b *testing.B) {
-				d := &disk{FS: vfs.Default}
-				h, s := runHub(b, way.open(b, d))
+			b.Run(fmt.Sprintf("%s/%d publishers/%d keys", variant.name, load.publishers, load.keys), func(b *testing.B) {
+				d := &syncCountingDisk{FS: vfs.Default}
+				h, s := runHub(b, variant.open(b, d))
 				for k := range load.keys {
 					if _, _, _, err := h.Subscribe(s, keyName(k), 1); err != nil {
 						b.Fatal(err)
 					}
 				}
 				pushFrom(b, h, d, load.publishers, func(p, _ int) []message.Push {
-					return []message.Push{{Key: keyName(p % load.keys), Payload: make([]byte, 128), Expire: way.expire}}
+					return []message.Push{{Key: keyName(p % load.keys), Payload: make([]byte, 128), Expire: variant.expire}}
 				})
 			})
 		}
@@ -69,7 +69,7 @@ func BenchmarkPublishMany(b *testing.B) {
 		{"stored, of many keys", time.Hour, 20_000},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			d := &disk{FS: vfs.Default}
+			d := &syncCountingDisk{FS: vfs.Default}
 			h, _ := runHub(b, openOn(b, d))
 			names, payload, from := make([]string, c.keys), make([]byte, 128), 0
 			for i := range names {
@@ -89,7 +89,7 @@ func BenchmarkPublishMany(b *testing.B) {
 
 // pushFrom pushes b.N messages. The function next returns the next pushes of publisher p, given the
 // number of messages left.
-func pushFrom(b *testing.B, h *channel.Hub, d *disk, publishers int, next func(p, left int) []message.Push) {
+func pushFrom(b *testing.B, h *channel.Hub, d *syncCountingDisk, publishers int, next func(p, left int) []message.Push) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	synced, busy, cpu := d.syncs.Load(), d.busy.Load(), processCPU(b)
@@ -129,7 +129,7 @@ func runHub(b *testing.B, s store.Store) (*channel.Hub, channel.SinkID) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	sink := h.Attach(deaf{})
+	sink := h.Attach(nopSink{})
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { h.Run(ctx) })
@@ -141,7 +141,7 @@ func runHub(b *testing.B, s store.Store) (*channel.Hub, channel.SinkID) {
 	return h, sink
 }
 
-func openOn(b *testing.B, d *disk) store.Store {
+func openOn(b *testing.B, d *syncCountingDisk) store.Store {
 	s, err := pebble.Open(pebble.Config{Dir: b.TempDir(), FS: d, MaxStoredPerKey: 1000})
 	if err != nil {
 		b.Fatal(err)
@@ -149,51 +149,53 @@ func openOn(b *testing.B, d *disk) store.Store {
 	return s
 }
 
-// openNowhere returns a store that keeps nothing.
-func openNowhere(*testing.B, *disk) store.Store { return nowhere{memory.New(memory.Config{})} }
+// openDiscardStore returns a store that keeps nothing.
+func openDiscardStore(*testing.B, *syncCountingDisk) store.Store {
+	return discardStore{memory.New(memory.Config{})}
+}
 
-type nowhere struct{ *memory.Store }
+type discardStore struct{ *memory.Store }
 
-func (nowhere) Append(_ context.Context, entries []store.Entry) []error {
+func (discardStore) Append(_ context.Context, entries []store.Entry) []error {
 	return make([]error, len(entries))
 }
 
-// disk counts the syncs of the journal.
-type disk struct {
+// syncCountingDisk counts the syncs of the journal.
+type syncCountingDisk struct {
 	vfs.FS
-	lies  bool // skip the syncs
-	syncs atomic.Int64
-	busy  atomic.Int64 // time spent in syncs, in ns
+	skipsSyncs bool // skip the syncs
+	syncs      atomic.Int64
+	busy       atomic.Int64 // time spent in syncs, in ns
 }
 
-func (d *disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return d.log(name)(d.FS.Create(name, c))
+func (d *syncCountingDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return d.wrapJournal(name)(d.FS.Create(name, c))
 }
 
-func (d *disk) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return d.log(to)(d.FS.ReuseForWrite(from, to, c))
+func (d *syncCountingDisk) ReuseForWrite(from, to string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	return d.wrapJournal(to)(d.FS.ReuseForWrite(from, to, c))
 }
 
-func (d *disk) log(name string) func(vfs.File, error) (vfs.File, error) {
+func (d *syncCountingDisk) wrapJournal(name string) func(vfs.File, error) (vfs.File, error) {
 	return func(f vfs.File, err error) (vfs.File, error) {
 		if err == nil && path.Ext(name) == ".log" {
-			f = &logFile{f, d}
+			f = &journalFile{f, d}
 		}
 		return f, err
 	}
 }
 
-type logFile struct {
+type journalFile struct {
 	vfs.File
-	disk *disk
+	disk *syncCountingDisk
 }
 
-func (f *logFile) Sync() error     { return f.sync(f.File.Sync) }
-func (f *logFile) SyncData() error { return f.sync(f.File.SyncData) }
+func (f *journalFile) Sync() error     { return f.sync(f.File.Sync) }
+func (f *journalFile) SyncData() error { return f.sync(f.File.SyncData) }
 
-func (f *logFile) sync(do func() error) error {
+func (f *journalFile) sync(do func() error) error {
 	f.disk.syncs.Add(1)
-	if f.disk.lies {
+	if f.disk.skipsSyncs {
 		return nil
 	}
 	began := time.Now()

@@ -9,7 +9,7 @@ import "testing"
 const (
 	defaultLosses = 4
 	lossesInARow  = 4
-	cursorCrashes = 8
+	groupCrashes  = 8
 	faultGrowth   = 900
 )
 

@@ -14,11 +14,11 @@ import (
 
 // Range implements store.Store.
 func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	in, err := s.reader(ctx)
+	in, err := s.acquireInstance(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer in.using.RUnlock()
+	defer in.inUse.RUnlock()
 	r, found, err := in.record(key)
 	if err != nil || !found || r.count == 0 || max(from, r.first) > to {
 		return nil, err
@@ -27,7 +27,7 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 		return nil, unavailable(err)
 	}
 	// Start at r.first, because skipping deleted messages is slow.
-	iter, err := messages(in.db, key, max(from, r.first), to)
+	iter, err := newMessageIter(in.db, key, max(from, r.first), to)
 	if err != nil {
 		return nil, unavailable(err)
 	}
@@ -47,14 +47,14 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 // failed write is recorded before its Append returns, so every later call of RangeFirm sees the
 // failure.
 func (s *Store) RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
-	if in := s.db.Load(); in != nil && in.cause() != nil {
-		return nil, unavailable(in.cause())
+	if in := s.db.Load(); in != nil && in.failure() != nil {
+		return nil, unavailable(in.failure())
 	}
 	return s.Range(ctx, key, from, math.MaxInt64, false, 0, maxBytes)
 }
 
-// firstRoom is the initial capacity of the result of Range.
-const firstRoom = 16
+// initialRangeCapacity is the initial capacity of the result of Range.
+const initialRangeCapacity = 16
 
 // collect reads at most limit messages that are not expired.
 func (s *Store) collect(ctx context.Context, iter *pebbledb.Iterator, key string, reverse bool, limit, maxBytes int) ([]message.Message, error) {
@@ -66,11 +66,11 @@ func (s *Store) collect(ctx context.Context, iter *pebbledb.Iterator, key string
 	var payloads arena
 	bytes, now := 0, s.cfg.Now().UnixMilli()
 	for ok := first(); ok && ctx.Err() == nil; ok = next() {
-		m, living, err := iterMessage(iter, now)
+		m, isUnexpired, err := iterMessage(iter, now)
 		if err != nil {
 			return nil, err
 		}
-		if !living {
+		if !isUnexpired {
 			continue
 		}
 		bytes += len(m.Payload)
@@ -78,7 +78,7 @@ func (s *Store) collect(ctx context.Context, iter *pebbledb.Iterator, key string
 			return found, nil
 		}
 		if found == nil {
-			found = make([]message.Message, 0, min(limit, firstRoom))
+			found = make([]message.Message, 0, min(limit, initialRangeCapacity))
 		}
 		m.Key, m.Payload = key, payloads.clone(m.Payload)
 		if found = append(found, m); len(found) == limit {
@@ -94,9 +94,9 @@ func (s *Store) collect(ctx context.Context, iter *pebbledb.Iterator, key string
 // arena copies payloads into a few shared buffers, each twice as large as the previous one.
 type arena []byte
 
-// maxPiece is the maximum size of an arena buffer, except for a single larger payload. It is small
-// because a retained message keeps its whole buffer alive.
-const maxPiece = 8 << 10
+// maxArenaBuffer is the maximum size of an arena buffer, except for a single larger payload. It is
+// small because a retained message keeps its whole buffer alive.
+const maxArenaBuffer = 8 << 10
 
 // clone returns a copy of b, or nil if b is empty.
 func (a *arena) clone(b []byte) []byte {
@@ -104,7 +104,7 @@ func (a *arena) clone(b []byte) []byte {
 		return nil
 	}
 	if cap(*a)-len(*a) < len(b) {
-		*a = make([]byte, 0, max(len(b), min(2*cap(*a), maxPiece)))
+		*a = make([]byte, 0, max(len(b), min(2*cap(*a), maxArenaBuffer)))
 	}
 	begin := len(*a)
 	*a = append(*a, b...)
@@ -113,7 +113,7 @@ func (a *arena) clone(b []byte) []byte {
 
 // iterMessage returns the message at iter and reports whether it is unexpired at now. The payload
 // is valid only until iter moves.
-func iterMessage(iter *pebbledb.Iterator, now int64) (m message.Message, living bool, err error) {
+func iterMessage(iter *pebbledb.Iterator, now int64) (m message.Message, isUnexpired bool, err error) {
 	value, err := iter.ValueAndErr()
 	if err != nil {
 		return m, false, err
@@ -121,30 +121,30 @@ func iterMessage(iter *pebbledb.Iterator, now int64) (m message.Message, living 
 	if expires, err := decodeExpires(value); err != nil || expires <= now {
 		return m, false, err
 	}
-	m, err = decodeMessage(midOf(iter.Key()), value)
+	m, err = decodeMessage(idOf(iter.Key()), value)
 	return m, true, err
 }
 
 // message returns the message mid of key, or nil if it does not exist or has expired.
-func (in *instance) message(ctx context.Context, key string, mid, now int64) (*message.Message, error) {
+func (in *instance) message(ctx context.Context, key string, id, now int64) (*message.Message, error) {
 	if err := in.backlog.drain(ctx); err != nil {
 		return nil, err
 	}
-	value, err := get(in.db, messageKey(key, mid))
+	value, err := get(in.db, messageKey(key, id))
 	if value == nil || err != nil {
 		return nil, err
 	}
 	if expires, err := decodeExpires(value); err != nil || expires <= now {
 		return nil, err
 	}
-	m, err := decodeMessage(mid, value)
+	m, err := decodeMessage(id, value)
 	m.Key = key
 	return &m, err
 }
 
-// warm reads the named entry into the block cache, so that the committer finds it without waiting
-// for the disk.
-func (in *instance) warm(name []byte) error {
+// prefetch reads the named entry into the block cache, so that the committer finds it without
+// waiting for the disk.
+func (in *instance) prefetch(name []byte) error {
 	_, closer, err := in.db.Get(name)
 	if errors.Is(err, pebbledb.ErrNotFound) {
 		return nil
@@ -157,17 +157,17 @@ func (in *instance) warm(name []byte) error {
 
 // Info implements store.Store.
 func (s *Store) Info(ctx context.Context, key string) (store.Info, error) {
-	in, err := s.reader(ctx)
+	in, err := s.acquireInstance(ctx)
 	if err != nil {
 		return store.Info{}, err
 	}
-	defer in.using.RUnlock()
-	r, found, err := in.lookUp(key)
+	defer in.inUse.RUnlock()
+	r, found, err := in.recordWithCaching(key)
 	if err != nil {
 		return store.Info{}, err
 	}
 	if !found {
-		return store.Info{Since: in.since(s.cfg.Now())}, nil
+		return store.Info{Since: in.sinceOfUnknownKey(s.cfg.Now())}, nil
 	}
 	return store.Info{First: r.first, Last: r.last, Length: int(r.count), Added: r.added, Since: r.since, Exists: r.exists == 1}, nil
 }
@@ -191,19 +191,19 @@ func (in *instance) record(key string) (r record, found bool, err error) {
 	return r, true, nil
 }
 
-// keysSeen is how many records one call of Keys examines in addition to its limit. The bound is
-// needed because records of deleted keys remain for 30 days.
-const keysSeen = 1000
+// maxExtraRecords is how many records one call of Keys examines in addition to its limit. The bound
+// is needed because records of deleted keys remain for 30 days.
+const maxExtraRecords = 1000
 
 // Keys implements store.Store. Keys are sorted bytewise. A page may be short or empty if many
 // keys were deleted.
 func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
-	in, err := s.reader(ctx)
+	in, err := s.acquireInstance(ctx)
 	if err != nil {
 		return nil, "", err
 	}
-	defer in.using.RUnlock()
-	iter, err := in.recordsAfter(max(cursor, before(prefix)))
+	defer in.inUse.RUnlock()
+	iter, err := in.recordsAfter(max(cursor, cursorBefore(prefix)))
 	if err != nil {
 		return nil, "", unavailable(err)
 	}
@@ -212,22 +212,22 @@ func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (key
 		if !strings.HasPrefix(iter.key, prefix) {
 			return keys, "", nil
 		}
-		if len(keys) == limit || seen >= limit+keysSeen {
+		if len(keys) == limit || seen >= limit+maxExtraRecords {
 			return keys, cursor, nil
 		}
 		if cursor = iter.key; iter.exists == 1 {
 			keys = append(keys, cursor)
 		}
 	}
-	if err := iter.problem(); err != nil {
+	if err := iter.iterError(); err != nil {
 		return nil, "", unavailable(err)
 	}
 	return keys, "", nil
 }
 
-// before returns a cursor that sorts just before the keys that start with prefix, and after all
-// smaller keys. It cannot be a key itself, because it is not valid UTF-8.
-func before(prefix string) string {
+// cursorBefore returns a cursor that sorts just before the keys that start with prefix, and after
+// all smaller keys. It cannot be a key itself, because it is not valid UTF-8.
+func cursorBefore(prefix string) string {
 	last := len(prefix) - 1
 	if last < 0 || prefix[last] == 0 {
 		return ""
@@ -235,17 +235,17 @@ func before(prefix string) string {
 	return prefix[:last] + string([]byte{prefix[last] - 1, 0xff})
 }
 
-// after returns an iterator over the entries of one kind, which is selected by prefix, for the keys
-// that sort after cursor. An empty cursor selects all keys.
-func (in *instance) after(prefix byte, cursor string) (*pebbledb.Iterator, error) {
+// newIterAfter returns an iterator over the entries of one kind, which is selected by prefix, for
+// the keys that sort after cursor. An empty cursor selects all keys.
+func (in *instance) newIterAfter(prefix byte, cursor string) (*pebbledb.Iterator, error) {
 	lower := []byte{prefix}
 	if cursor != "" {
-		lower = after(appendKeyed(nil, prefix, cursor))
+		lower = prefixEnd(appendKeyed(nil, prefix, cursor))
 	}
-	return in.db.NewIter(&pebbledb.IterOptions{LowerBound: lower, UpperBound: after([]byte{prefix})})
+	return in.db.NewIter(&pebbledb.IterOptions{LowerBound: lower, UpperBound: prefixEnd([]byte{prefix})})
 }
 
-// all returns an iterator over all entries whose names start with prefix.
-func all(r pebbledb.Reader, prefix []byte) (*pebbledb.Iterator, error) {
-	return r.NewIter(&pebbledb.IterOptions{LowerBound: prefix, UpperBound: after(prefix)})
+// newPrefixIter returns an iterator over all entries whose names start with prefix.
+func newPrefixIter(r pebbledb.Reader, prefix []byte) (*pebbledb.Iterator, error) {
+	return r.NewIter(&pebbledb.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(prefix)})
 }

@@ -22,16 +22,16 @@ const probeBytes = 1 << 20
 // closed meanwhile. The failed instance keeps serving reads until a test write to the disk
 // succeeds.
 func (s *Store) recover(in *instance) bool {
-	s.cfg.Log.Error("store failed", "dir", s.cfg.Dir, "error", in.cause())
+	s.cfg.Log.Error("store failed", "dir", s.cfg.Dir, "error", in.failure())
 	for {
-		if !s.wait() {
+		if !s.waitBackoff() {
 			s.close()
 			return false
 		}
 		if in := s.db.Load(); in != nil {
-			in.fence.dropUnfinished()
+			in.fence.dropUnfinishedTables()
 		}
-		err := s.probe()
+		err := s.probeDisk()
 		if err == nil {
 			err = s.reopen()
 		}
@@ -43,9 +43,9 @@ func (s *Store) recover(in *instance) bool {
 	}
 }
 
-// wait sleeps for the current backoff and rejects the ops that arrive meanwhile. It returns false
-// if the store was closed.
-func (s *Store) wait() bool {
+// waitBackoff sleeps for the current backoff and rejects the ops that arrive meanwhile. It returns
+// false if the store was closed.
+func (s *Store) waitBackoff() bool {
 	timer := time.NewTimer(s.backoff)
 	defer timer.Stop()
 	s.backoff = min(max(2*s.backoff, minBackoff), maxBackoff)
@@ -54,7 +54,7 @@ func (s *Store) wait() bool {
 		case <-s.stop:
 			return false
 		case o := <-s.ops:
-			o.done <- unavailable(s.trouble())
+			o.done <- unavailable(s.failure())
 		case <-timer.C:
 			return true
 		}
@@ -64,42 +64,43 @@ func (s *Store) wait() bool {
 // reopen closes the instance, if there still is one, and opens a new one.
 func (s *Store) reopen() error {
 	if in := s.db.Load(); in != nil {
-		s.retire(in.cause())
-		if err := in.shut(); err != nil {
+		s.detachInstance(in.failure())
+		if err := in.close(); err != nil {
 			s.cfg.Log.Debug("failed store closed", "error", err)
 		}
 	}
 	clear(s.cache) // The cache may contain writes that were never synced and are now lost.
 	in, err := openInstance(&s.cfg, s.lock)
 	if err != nil {
-		s.why.Store(&err)
+		s.closedReason.Store(&err)
 		return err
 	}
 	s.db.Store(in)
 	return nil
 }
 
-// retire hides the instance from readers and writers, which get the given error from now on.
-func (s *Store) retire(why error) {
-	s.why.Store(&why)
+// detachInstance hides the instance from readers and writers, which get the given error from now
+// on.
+func (s *Store) detachInstance(reason error) {
+	s.closedReason.Store(&reason)
 	s.db.Store(nil)
 }
 
 // close closes the instance and unlocks the directory.
 func (s *Store) close() {
 	in := s.db.Load()
-	s.retire(errClosed)
+	s.detachInstance(errClosed)
 	if in != nil {
-		failed := in.cause() != nil
-		if err := in.shut(); err != nil && !failed {
-			s.err = err
+		failed := in.failure() != nil
+		if err := in.close(); err != nil && !failed {
+			s.closeErr = err
 		}
 	}
-	s.err = errors.Join(s.err, s.lock.Close())
+	s.closeErr = errors.Join(s.closeErr, s.lock.Close())
 }
 
-// probe tests whether probeBytes can be written to the disk.
-func (s *Store) probe() error {
+// probeDisk tests whether probeBytes can be written to the disk.
+func (s *Store) probeDisk() error {
 	name := s.cfg.FS.PathJoin(s.cfg.Dir, "probe")
 	f, err := s.cfg.FS.Create(name, vfs.WriteCategoryUnspecified)
 	if err != nil {

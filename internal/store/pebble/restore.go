@@ -16,9 +16,9 @@ import (
 	"gopush/internal/message"
 )
 
-// restoring is the name of a file that marks an unfinished restore. Open refuses a directory that
-// contains it.
-const restoring = "RESTORING"
+// restoreMarker is the name of a file that marks an unfinished restore. Open refuses a directory
+// that contains it.
+const restoreMarker = "RESTORING"
 
 // restoreMargin is how far the message IDs of the original node may have been ahead of this
 // machine's clock.
@@ -41,53 +41,53 @@ type Restored struct {
 func Restore(cfg Config, from io.Reader, progress func(percent int)) (done Restored, err error) {
 	cfg.setDefaults()
 	blocks := &blockReader{in: from}
-	head, err := blocks.begin()
+	header, err := blocks.readHeader()
 	if err != nil {
 		return done, err
 	}
-	if head.format < oldestFormat || head.format > formatVersion {
-		return done, fmt.Errorf("the backup is of a store in format %d, this gopush knows formats %d to %d: restore it with the version that wrote it", head.format, oldestFormat, formatVersion)
+	if header.format < oldestFormat || header.format > formatVersion {
+		return done, fmt.Errorf("the backup is of a store in format %d, this gopush knows formats %d to %d: restore it with the version that wrote it", header.format, oldestFormat, formatVersion)
 	}
-	horizon, err := head.horizon(cfg.Now())
+	lowerBound, err := header.idLowerBound(cfg.Now())
 	if err != nil {
 		return done, err
 	}
-	dir, err := claimDir(&cfg)
+	dir, err := lockRestoreDir(&cfg)
 	if err != nil {
 		return done, err
 	}
-	defer func() { err = dir.leave(err) }()
-	r := &restore{horizon: horizon, blocks: blocks, progress: progress}
-	err = r.fill(&cfg, head.format, dir.lock)
-	return Restored{message.MidTime(head.taken), r.entries}, err
+	defer func() { err = dir.finish(err) }()
+	r := &restorer{idLowerBound: lowerBound, blocks: blocks, progress: progress}
+	err = r.createDatabase(&cfg, header.format, dir.lock)
+	return Restored{message.MidTime(header.takenAt), r.entries}, err
 }
 
-// horizon returns a message ID above all IDs that clients may hold if the backup is restored at the
-// given time. It assumes that the original node's ID limit has advanced with the clock since the
-// backup.
-func (h *backupHead) horizon(now time.Time) (int64, error) {
+// idLowerBound returns a message ID above all IDs that clients may hold if the backup is restored
+// at the given time. It assumes that the original node's ID limit has advanced with the clock since
+// the backup.
+func (h *backupHeader) idLowerBound(now time.Time) (int64, error) {
 	margin := int64(restoreMargin / message.MidTick)
 	at := message.MidAt(now)
-	if at < h.taken-margin {
+	if at < h.takenAt-margin {
 		return 0, fmt.Errorf("the clock of this machine says %s, and the backup was made at %s: set the clock, or clients miss messages",
-			now.UTC().Format(time.DateTime), message.MidTime(h.taken).UTC().Format(time.DateTime))
+			now.UTC().Format(time.DateTime), message.MidTime(h.takenAt).UTC().Format(time.DateTime))
 	}
-	at = max(at, h.taken) // tolerate a small clock difference between machines
-	highest := max(at+margin, h.limit+at-h.taken)
+	at = max(at, h.takenAt) // tolerate a small clock difference between machines
+	highest := max(at+margin, h.limit+at-h.takenAt)
 	return (highest + message.MidStep - 1) &^ (message.MidStep - 1), nil
 }
 
-// restore is the state of a restore in progress.
-type restore struct {
-	horizon  int64
-	blocks   *blockReader
-	progress func(percent int)
-	entries  int64
+// restorer is the state of a restore in progress.
+type restorer struct {
+	idLowerBound int64
+	blocks       *blockReader
+	progress     func(percent int)
+	entries      int64
 }
 
-// fill creates the database and copies the backup into it. It writes the format entry last, after
-// all other entries are on disk.
-func (r *restore) fill(cfg *Config, format int64, lock *pebbledb.Lock) error {
+// createDatabase creates the database and copies the backup into it. It writes the format entry
+// last, after all other entries are on disk.
+func (r *restorer) createDatabase(cfg *Config, format int64, lock *pebbledb.Lock) error {
 	in := &instance{fence: newFence(cfg.FS, 0)}
 	opts := in.options(cfg)
 	opts.Lock = lock
@@ -101,16 +101,16 @@ func (r *restore) fill(cfg *Config, format int64, lock *pebbledb.Lock) error {
 		err = r.copyTo(in)
 	}
 	if err == nil {
-		err = db.Set(limitKey(""), binary.AppendVarint(nil, r.horizon), pebbledb.NoSync)
+		err = db.Set(limitKey(""), binary.AppendVarint(nil, r.idLowerBound), pebbledb.NoSync)
 	}
 	if err == nil {
-		err = errors.Join(db.Flush(), in.cause())
+		err = errors.Join(db.Flush(), in.failure())
 	}
 	if err == nil {
-		err = in.setFormat(formatValue(format, r.horizon))
+		err = in.setFormat(formatValue(format, r.idLowerBound))
 	}
-	err = errors.Join(err, in.shut())
-	if cause := in.cause(); cause != nil {
+	err = errors.Join(err, in.close())
+	if cause := in.failure(); cause != nil {
 		err = cause // report the root cause
 	}
 	return err
@@ -121,7 +121,7 @@ func formatValue(version, created int64) []byte {
 }
 
 // copyTo copies all entries.
-func (r *restore) copyTo(in *instance) error {
+func (r *restorer) copyTo(in *instance) error {
 	entries := newEntryReader(r.blocks)
 	for end := false; !end; {
 		batch := in.db.NewBatch()
@@ -129,7 +129,7 @@ func (r *restore) copyTo(in *instance) error {
 		if end, err = r.fillBatch(batch, entries); err == nil {
 			err = in.db.Apply(batch, pebbledb.NoSync)
 		}
-		if err := errors.Join(err, batch.Close(), in.cause()); err != nil {
+		if err := errors.Join(err, batch.Close(), in.failure()); err != nil {
 			return err
 		}
 		r.progress(int(r.blocks.percent))
@@ -138,9 +138,9 @@ func (r *restore) copyTo(in *instance) error {
 }
 
 // fillBatch puts the next entries into batch, and reports whether they were the last.
-func (r *restore) fillBatch(batch *pebbledb.Batch, entries *entryReader) (end bool, err error) {
+func (r *restorer) fillBatch(batch *pebbledb.Batch, entries *entryReader) (end bool, err error) {
 	var name, value []byte
-	for batch.Len() < batchBytes {
+	for batch.Len() < maxBatchBytes {
 		name, value, err = entries.next(name[:0], value[:0])
 		if err == io.EOF {
 			return true, nil
@@ -148,7 +148,7 @@ func (r *restore) fillBatch(batch *pebbledb.Batch, entries *entryReader) (end bo
 		if err != nil {
 			return false, err
 		}
-		if value, err = r.adapt(name, value); err != nil {
+		if value, err = r.adaptEntry(name, value); err != nil {
 			return false, err
 		}
 		if err := batch.Set(name, value, nil); err != nil {
@@ -159,34 +159,34 @@ func (r *restore) fillBatch(batch *pebbledb.Batch, entries *entryReader) (end bo
 	return false, nil
 }
 
-// adapt returns the value that an entry has in the restored store.
-func (r *restore) adapt(name, value []byte) ([]byte, error) {
-	if !isEntry(name) {
+// adaptEntry returns the value that an entry has in the restored store.
+func (r *restorer) adaptEntry(name, value []byte) ([]byte, error) {
+	if !isValidEntryName(name) {
 		return nil, errCorrupt
 	}
 	if name[0] != recordPrefix {
 		return value, nil
 	}
-	var of record
-	if err := of.decode(value); err != nil {
+	var rec record
+	if err := rec.decode(value); err != nil {
 		return nil, err
 	}
-	of.lose(r.horizon)
-	return of.encode(value[:0]), nil
+	rec.markLostUpTo(r.idLowerBound)
+	return rec.encode(value[:0]), nil
 }
 
-// isEntry reports whether name is a valid name for a restored entry. Readers rely on the lengths
-// that it checks.
-func isEntry(name []byte) bool {
+// isValidEntryName reports whether name is a valid name for a restored entry. Readers rely on the
+// lengths that it checks.
+func isValidEntryName(name []byte) bool {
 	if len(name) == 0 {
 		return false
 	}
 	_, rest, _ := bytes.Cut(name, []byte{0})
 	switch name[0] {
 	case messagePrefix:
-		return len(rest) == midLen
+		return len(rest) == idLen
 	case pendingPrefix:
-		return len(rest) > midLen
+		return len(rest) > idLen
 	case tokenPrefix:
 		return len(rest) == sha256.Size
 	case consumerPrefix, groupPrefix, idemPrefix, limitPrefix, recordPrefix:
@@ -195,32 +195,33 @@ func isEntry(name []byte) bool {
 	return false
 }
 
-// lose changes r to show that messages up to mid were stored and no longer exist.
-func (r *record) lose(mid int64) {
-	// A last ID below r.since means that callers choose the IDs of this key. They may continue with
-	// low IDs, so r.last must not be raised. Raising r.since reports the loss instead.
+// markLostUpTo changes r to show that messages up to mid were stored and no longer exist.
+func (r *record) markLostUpTo(id int64) {
+	// A last ID below r.sinceOfUnknownKey means that callers choose the IDs of this key. They may
+	// continue with low IDs, so r.checkFinalState must not be raised. Raising r.sinceOfUnknownKey
+	// reports the loss instead.
 	if 0 < r.last && r.last < r.since {
-		r.since = mid
+		r.since = id
 		return
 	}
-	r.last = max(r.last, mid)
+	r.last = max(r.last, id)
 }
 
-// claimedDir is a locked directory that is being restored into.
-type claimedDir struct {
-	cfg  *Config
-	lock *pebbledb.Lock
-	made bool // claimDir created the directory
+// restoreDir is a locked directory that is being restored into.
+type restoreDir struct {
+	cfg     *Config
+	lock    *pebbledb.Lock
+	created bool // lockRestoreDir created the directory
 }
 
-// ignored lists the names that may exist in a directory that counts as empty: pebble's lock file,
-// and the directory that a new file system has.
-var ignored = []string{"LOCK", "lost+found"}
+// ignoredFiles lists the names that may exist in a directory that counts as empty: pebble's lock
+// file, and the directory that a new file system has.
+var ignoredFiles = []string{"LOCK", "lost+found"}
 
-// claimDir locks cfg.Dir, which must be empty.
-func claimDir(cfg *Config) (*claimedDir, error) {
+// lockRestoreDir locks cfg.Dir, which must be empty.
+func lockRestoreDir(cfg *Config) (*restoreDir, error) {
 	_, err := cfg.FS.Stat(cfg.Dir)
-	d := &claimedDir{cfg: cfg, made: err != nil}
+	d := &restoreDir{cfg: cfg, created: err != nil}
 	if err := makeDir(cfg.FS, cfg.Dir); err != nil {
 		return nil, err
 	}
@@ -228,7 +229,7 @@ func claimDir(cfg *Config) (*claimedDir, error) {
 	if err != nil {
 		return nil, err
 	}
-	isEmpty := !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(ignored, name) })
+	isEmpty := !slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(ignoredFiles, name) })
 	if !isEmpty && !slices.Contains(names, "LOCK") {
 		return nil, errNotEmpty(cfg.Dir)
 	}
@@ -241,15 +242,15 @@ func claimDir(cfg *Config) (*claimedDir, error) {
 	if !isEmpty {
 		return nil, errors.Join(errNotEmpty(cfg.Dir), d.lock.Close())
 	}
-	if disk, ours := cfg.FS.(private); ours {
+	if disk, isDefault := cfg.FS.(privateFS); isDefault {
 		_ = disk.restrict(cfg.Dir) // Open warns if it cannot be done
 	}
-	mark, err := cfg.FS.Create(cfg.FS.PathJoin(cfg.Dir, restoring), vfs.WriteCategoryUnspecified)
+	mark, err := cfg.FS.Create(cfg.FS.PathJoin(cfg.Dir, restoreMarker), vfs.WriteCategoryUnspecified)
 	if err == nil {
 		err = mark.Close()
 	}
 	if err != nil {
-		return nil, d.leave(err)
+		return nil, d.finish(err)
 	}
 	return d, nil
 }
@@ -258,11 +259,11 @@ func errNotEmpty(dir string) error {
 	return fmt.Errorf("%s is not empty: name a new folder, or move the old data away", dir)
 }
 
-// leave ends the restore and unlocks the directory. If err is nil, it removes the restoring marker
+// finish ends the restore and unlocks the directory. If err is nil, it removes the restoring marker
 // so that nodes can open the store. Otherwise it removes everything that the restore created.
-func (d *claimedDir) leave(err error) error {
+func (d *restoreDir) finish(err error) error {
 	if err == nil {
-		err = errors.Join(d.cfg.FS.Remove(d.cfg.FS.PathJoin(d.cfg.Dir, restoring)), syncDir(d.cfg.FS, d.cfg.Dir))
+		err = errors.Join(d.cfg.FS.Remove(d.cfg.FS.PathJoin(d.cfg.Dir, restoreMarker)), syncDir(d.cfg.FS, d.cfg.Dir))
 	}
 	if err == nil {
 		return d.lock.Close()
@@ -275,7 +276,7 @@ func (d *claimedDir) leave(err error) error {
 			_ = d.cfg.FS.RemoveAll(d.cfg.FS.PathJoin(d.cfg.Dir, name))
 		}
 	}
-	if d.made {
+	if d.created {
 		_ = d.cfg.FS.Remove(d.cfg.Dir)
 	}
 	return err

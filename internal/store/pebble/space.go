@@ -20,32 +20,33 @@ func (s *Store) checkSpace() {
 		s.cfg.Log.Debug("free space unknown", "dir", s.cfg.Dir, "error", err)
 		return
 	}
-	was := s.low.Load() != nil
+	wasLow := s.lowSpaceErr.Load() != nil
 	if usage.AvailBytes >= uint64(s.cfg.MinFreeBytes) {
-		s.low.Store(nil)
-		if was {
+		s.lowSpaceErr.Store(nil)
+		if wasLow {
 			s.cfg.Log.Info("store has room again", "dir", s.cfg.Dir, "free", usage.AvailBytes)
 		}
 		return
 	}
 	low := fmt.Errorf("%d bytes free in %s, min_free_bytes is %d: delete messages or other files, or enlarge the disk", usage.AvailBytes, s.cfg.Dir, s.cfg.MinFreeBytes)
-	s.low.Store(&low)
-	if !was {
+	s.lowSpaceErr.Store(&low)
+	if !wasLow {
 		s.cfg.Log.Warn("store refuses messages", "reason", low)
 	}
 }
 
-// looksPerReserve sets how often writes trigger a check of the free disk space: once every
-// MinFreeBytes/looksPerReserve bytes. Writes thus stop before they use up the reserve of
+// checksPerReserve sets how often writes trigger a check of the free disk space: once every
+// MinFreeBytes/checksPerReserve bytes. Writes thus stop before they use up the reserve of
 // MinFreeBytes. The reserve matters because freeing space takes a compaction, which itself needs
 // free space. A completely full disk would stay full.
-const looksPerReserve = 32
+const checksPerReserve = 32
 
-// spend counts written bytes and checks the free space after enough of them. The periodic check
-// alone is not sufficient, because a backend can write more than MinFreeBytes within one tick.
-func (s *Store) spend(bytes int) {
-	if s.unseen += bytes; int64(s.unseen) >= s.cfg.MinFreeBytes/looksPerReserve {
-		s.unseen = 0
+// countWritten counts written bytes and checks the free space after enough of them. The periodic
+// check alone is not sufficient, because a backend can write more than MinFreeBytes within one
+// tick.
+func (s *Store) countWritten(bytes int) {
+	if s.uncheckedBytes += bytes; int64(s.uncheckedBytes) >= s.cfg.MinFreeBytes/checksPerReserve {
+		s.uncheckedBytes = 0
 		s.checkSpace()
 	}
 }
@@ -56,26 +57,26 @@ func (s *Store) spend(bytes int) {
 //
 //	enough was removed ─> flush memtables, end journals ─> much garbage? ─> compact range by range
 const (
-	// reclaimLeast is how many bytes must have been removed before the reclaimer acts, unless disk
+	// minReclaimBytes is how many bytes must have been removed before the reclaimer acts, unless disk
 	// space is low.
-	reclaimLeast = 32 << 20
+	minReclaimBytes = 32 << 20
 
 	// The reclaimer compacts only if at least 1/garbageShare of the table data is garbage, because
 	// a compaction has to rewrite all remaining data. It relies on pebble's estimate of the
 	// garbage, which is sometimes only half of the true amount.
-	garbageShare    = 6
-	garbageShareLow = 32 // replaces garbageShare while disk space is low
+	garbageShare      = 6
+	garbageShareIfLow = 32 // replaces garbageShare while disk space is low
 
-	// reclaimPiece is the approximate number of bytes compacted at a time. The new tables need
+	// reclaimRangeBytes is the approximate number of bytes compacted at a time. The new tables need
 	// space before the old ones are deleted.
-	reclaimPiece = 32 << 20
+	reclaimRangeBytes = 32 << 20
 )
 
 // runReclaimer frees the disk space of removed data, until the store is closed.
 func (s *Store) runReclaimer() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	s.done.Go(func() {
+	s.running.Go(func() {
 		<-s.stop
 		cancel()
 	})
@@ -96,43 +97,43 @@ func (s *Store) runReclaimer() {
 // reclaim frees the space of the data removed since its last run, if that is worthwhile. It polls
 // on tick until pebble has estimated the amount of garbage.
 func (s *Store) reclaim(ctx context.Context, tick <-chan time.Time) error {
-	removed, err := s.enoughRemoved(ctx)
+	removed, err := s.reclaimableBytes(ctx)
 	if err != nil || removed == 0 {
 		return err
 	}
 	if err := s.endJournals(ctx); err != nil {
 		return err
 	}
-	merged := false
-	for known := false; !known; {
+	compacted := false
+	for hasEstimate := false; !hasEstimate; {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-tick:
 		}
-		err := s.with(ctx, func(in *instance) (err error) {
-			known, merged, err = s.compactIfWorthwhile(ctx, in, in.unmerged+removed)
+		err := s.withInstance(ctx, func(in *instance) (err error) {
+			hasEstimate, compacted, err = s.compactIfWorthwhile(ctx, in, in.uncompacted+removed)
 			return err
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return s.with(ctx, func(in *instance) error {
+	return s.withInstance(ctx, func(in *instance) error {
 		in.removed.Add(-removed)
-		if in.unmerged += min(removed, never/4); merged {
-			in.unmerged = 0
+		if in.uncompacted += min(removed, never/4); compacted {
+			in.uncompacted = 0
 		}
 		return nil
 	})
 }
 
-// enoughRemoved returns the number of removed bytes, or 0 if they are too few to consider a
+// reclaimableBytes returns the number of removed bytes, or 0 if they are too few to consider a
 // compaction.
-func (s *Store) enoughRemoved(ctx context.Context) (removed int64, err error) {
-	err = s.with(ctx, func(in *instance) error {
+func (s *Store) reclaimableBytes(ctx context.Context) (removed int64, err error) {
+	err = s.withInstance(ctx, func(in *instance) error {
 		removed = in.removed.Load()
-		if s.low.Load() == nil && (removed < reclaimLeast || removed < in.db.Metrics().Total().TablesSize/garbageShare) {
+		if s.lowSpaceErr.Load() == nil && (removed < minReclaimBytes || removed < in.db.Metrics().Total().TablesSize/garbageShare) {
 			removed = 0
 		}
 		return nil
@@ -140,14 +141,14 @@ func (s *Store) enoughRemoved(ctx context.Context) (removed int64, err error) {
 	return removed, err
 }
 
-// with calls f with the instance locked for reading. f must not wait for a commit, because after a
-// disk failure the committer waits for all readers.
-func (s *Store) with(ctx context.Context, f func(*instance) error) error {
-	in, err := s.reader(ctx)
+// withInstance calls f with the instance locked for reading. f must not wait for a commit, because
+// after a disk failure the committer waits for all readers.
+func (s *Store) withInstance(ctx context.Context, f func(*instance) error) error {
+	in, err := s.acquireInstance(ctx)
 	if err != nil {
 		return err
 	}
-	defer in.using.RUnlock()
+	defer in.inUse.RUnlock()
 	return f(in)
 }
 
@@ -156,14 +157,14 @@ func (s *Store) with(ctx context.Context, f func(*instance) error) error {
 func (s *Store) endJournals(ctx context.Context) error {
 	do := func(apply func(*commit) error) error { return s.do(ctx, &op{entries: 1, apply: apply}) }
 	err := do(func(c *commit) error {
-		c.ends = true
+		c.forceRotation = true
 		return nil
 	})
 	if err == nil {
-		err = s.with(ctx, func(in *instance) error { return in.db.Flush() })
+		err = s.withInstance(ctx, func(in *instance) error { return in.db.Flush() })
 	}
 	if err == nil {
-		err = do(func(c *commit) error { return c.in.journal.removeFree() })
+		err = do(func(c *commit) error { return c.in.journal.removeFlushed() })
 	}
 	return err
 }
@@ -171,22 +172,22 @@ func (s *Store) endJournals(ctx context.Context) error {
 // compactIfWorthwhile compacts all tables if they contain enough garbage. The last argument is the
 // number of bytes removed since the last such compaction. The first result is false if pebble has
 // not finished estimating the garbage. The second reports whether a compaction was run.
-func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed int64) (known, merged bool, err error) {
+func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed int64) (hasEstimate, compacted bool, err error) {
 	m := in.db.Metrics()
 	if !m.Table.InitialStatsCollectionComplete || m.Table.PendingStatsCollectionCount > 0 {
 		return false, false, nil
 	}
 	garbage, all := m.Table.Garbage.PointDeletionsBytesEstimate+m.Table.Garbage.RangeDeletionsBytesEstimate, m.Total().TablesSize
-	share, least := uint64(garbageShare), uint64(reclaimLeast)
-	if s.low.Load() != nil {
-		share, least = garbageShareLow, 1
+	share, minBytes := uint64(garbageShare), uint64(minReclaimBytes)
+	if s.lowSpaceErr.Load() != nil {
+		share, minBytes = garbageShareIfLow, 1
 	}
 	newest := uint64(m.Levels[0].TablesSize)
 	if 2*newest > uint64(all) {
 		garbage += min(uint64(removed), newest) // pebble's estimate omits deletions within level 0
 	}
 	s.cfg.Log.Debug("store looked for removed messages", "removed", garbage, "of", all)
-	if garbage == 0 || garbage*share < uint64(all) || uint64(all) < least {
+	if garbage == 0 || garbage*share < uint64(all) || uint64(all) < minBytes {
 		return true, false, nil
 	}
 	s.cfg.Log.Info("store gives back space", "dir", s.cfg.Dir, "removed", garbage, "of", all)
@@ -195,23 +196,23 @@ func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed i
 
 // compact compacts all tables, one range at a time.
 func (in *instance) compact(ctx context.Context) error {
-	ends, err := in.pieces()
+	force, err := in.compactionRanges()
 	if err != nil {
 		return err
 	}
 	start := firstName
-	for _, end := range ends {
+	for _, end := range force {
 		if err := in.db.Compact(ctx, start, end, false); err != nil {
 			return err
 		}
 		start = append(end, 0) // the smallest name after end
 	}
-	return in.cause()
+	return in.failure()
 }
 
-// pieces divides the tables into ranges of about reclaimPiece bytes, and returns the last name of
-// each range.
-func (in *instance) pieces() (ends [][]byte, err error) {
+// compactionRanges divides the tables into ranges of about reclaimRangeBytes bytes, and returns the
+// last name of each range.
+func (in *instance) compactionRanges() (force [][]byte, err error) {
 	levels, err := in.db.SSTables()
 	if err != nil {
 		return nil, err
@@ -220,10 +221,10 @@ func (in *instance) pieces() (ends [][]byte, err error) {
 	slices.SortFunc(tables, func(a, b pebbledb.SSTableInfo) int { return bytes.Compare(a.Largest.UserKey, b.Largest.UserKey) })
 	size := uint64(0)
 	for _, table := range tables {
-		if size += table.Size; size >= reclaimPiece {
-			ends = append(ends, append([]byte{}, table.Largest.UserKey...))
+		if size += table.Size; size >= reclaimRangeBytes {
+			force = append(force, append([]byte{}, table.Largest.UserKey...))
 			size = 0
 		}
 	}
-	return append(ends, lastName), nil
+	return append(force, lastName), nil
 }

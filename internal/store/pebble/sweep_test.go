@@ -18,24 +18,24 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// crowded is a disk whose free space the test controls.
-type crowded struct {
+// freeSpaceDisk is a disk whose free space the test controls.
+type freeSpaceDisk struct {
 	vfs.FS
 	free atomic.Uint64
 }
 
-func (c *crowded) GetDiskUsage(string) (vfs.DiskUsage, error) {
+func (c *freeSpaceDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{AvailBytes: c.free.Load()}, nil
 }
 
 // When disk space is low, only operations that enlarge the store are refused.
-func TestMinFree(t *testing.T) {
+func TestLowSpaceRefusesOnlyGrowth(t *testing.T) {
 	t.Parallel()
-	disk := &crowded{FS: vfs.NewMem()}
+	disk := &freeSpaceDisk{FS: vfs.NewMem()}
 	disk.free.Store(1000)
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: disk, MinFreeBytes: 1000, Tick: time.Millisecond})
 	h := newHistory(100)
-	h.work(t, s, 3)
+	h.appendRounds(t, s, 3)
 	ctx := context.Background()
 	if err := s.PutToken(ctx, "k", [32]byte{}, time.Hour, time.Now()); err != nil {
 		t.Fatalf("PutToken: %v", err)
@@ -43,7 +43,7 @@ func TestMinFree(t *testing.T) {
 
 	disk.free.Store(999)
 	waitUntil(t, "the store is not healthy", func() bool { return s.Healthy() != nil })
-	err := h.fail(t, s)
+	err := h.tryAppend(t, s)
 	if !errors.Is(err, store.ErrUnavailable) || !strings.Contains(err.Error(), "999 bytes free in data, min_free_bytes is 1000: delete messages") {
 		t.Errorf("Append with too little room = %v, want ErrUnavailable with the numbers", err)
 	}
@@ -66,21 +66,21 @@ func TestMinFree(t *testing.T) {
 
 	disk.free.Store(1000)
 	waitUntil(t, "the store is healthy", func() bool { return s.Healthy() == nil })
-	h.work(t, s, 3)
+	h.appendRounds(t, s, 3)
 }
 
 // A full disk accepts no new messages that would displace old ones. So the sweeper must enforce a
 // lowered MaxStoredPerKey by itself.
 func TestLowerLimitFreesAFullDisk(t *testing.T) {
 	t.Parallel()
-	disk := &crowded{FS: vfs.NewMem()}
+	disk := &freeSpaceDisk{FS: vfs.NewMem()}
 	disk.free.Store(1000)
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: disk, MinFreeBytes: 1000, Tick: time.Millisecond})
 	now := time.Now()
-	mustChain(t, s, now, "few", 3, time.Hour)
-	mustChain(t, s, now, "many", 3000, time.Hour)
-	mustChain(t, s, now, "mostly expired", 100, time.Nanosecond)
-	mustChain(t, s, now, "some", 10, time.Hour)
+	mustAppendChain(t, s, now, "few", 3, time.Hour)
+	mustAppendChain(t, s, now, "many", 3000, time.Hour)
+	mustAppendChain(t, s, now, "mostly expired", 100, time.Nanosecond)
+	mustAppendChain(t, s, now, "some", 10, time.Hour)
 	if err := s.Sweep(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -115,9 +115,9 @@ func TestSweep(t *testing.T) {
 		if i%2 == 0 {
 			ttl = time.Hour
 		}
-		mustChain(t, s, clock(), fmt.Sprint("k", i), 2, ttl)
+		mustAppendChain(t, s, clock(), fmt.Sprint("k", i), 2, ttl)
 	}
-	mustChain(t, s, clock(), "many", many, time.Minute)
+	mustAppendChain(t, s, clock(), "many", many, time.Minute)
 	if err := s.PutToken(ctx, "token", [32]byte{}, time.Minute, clock().Add(time.Minute)); err != nil {
 		t.Fatalf("PutToken: %v", err)
 	}
@@ -179,14 +179,14 @@ func TestSweepIdempotencyKeys(t *testing.T) {
 	}
 	s, last := open(), int64(0)
 	push := func(n int) error {
-		mid := message.NextMid(clock(), last)
+		id := message.NextMid(clock(), last)
 		e := store.Entry{
-			Message: message.Message{Key: "k", Mid: mid, Prev: last, Expires: message.Never, Payload: []byte("x")},
+			Message: message.Message{Key: "k", Mid: id, Prev: last, Expires: message.Never, Payload: []byte("x")},
 			IdemKey: fmt.Append(nil, "push ", n),
 		}
 		err := s.Append(t.Context(), []store.Entry{e})[0]
 		if err == nil {
-			last = mid
+			last = id
 		}
 		return err
 	}
@@ -224,7 +224,7 @@ func TestSweepIdempotencyKeys(t *testing.T) {
 // countPrefix counts the entries of a closed store whose names start with prefix.
 func countPrefix(t *testing.T, fs vfs.FS, dir string, prefix byte) (n int) {
 	t.Helper()
-	db, err := pebbledb.Open(dir, &pebbledb.Options{FS: fs, Logger: quiet{}, FormatMajorVersion: pebbledb.FormatTableFormatV6, ReadOnly: true})
+	db, err := pebbledb.Open(dir, &pebbledb.Options{FS: fs, Logger: quietLogger{}, FormatMajorVersion: pebbledb.FormatTableFormatV6, ReadOnly: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -277,11 +277,11 @@ func TestSweepWhileAppending(t *testing.T) {
 	}
 }
 
-func appendExpiring(t *testing.T, s store.Store, key string, mid int64, expires time.Time) {
+func appendExpiring(t *testing.T, s store.Store, key string, id int64, expires time.Time) {
 	t.Helper()
-	e := store.Entry{Message: message.Message{Key: key, Mid: mid, Prev: mid - 4, Expires: expires}}
+	e := store.Entry{Message: message.Message{Key: key, Mid: id, Prev: id - 4, Expires: expires}}
 	if err := s.Append(context.Background(), []store.Entry{e})[0]; err != nil {
-		t.Fatalf("Append %d to %s: %v", mid, key, err)
+		t.Fatalf("Append %d to %s: %v", id, key, err)
 	}
 }
 
@@ -289,14 +289,14 @@ func appendExpiring(t *testing.T, s store.Store, key string, mid int64, expires 
 func TestSweeper(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), Tick: 10 * time.Millisecond})
-	mustChain(t, s, time.Now(), "k", 3000, time.Millisecond)
+	mustAppendChain(t, s, time.Now(), "k", 3000, time.Millisecond)
 	waitUntil(t, "all expired messages are gone", func() bool {
 		_, messages := countAll(t, s)
 		return messages == 0
 	})
 }
 
-func mustChain(t *testing.T, s store.Store, now time.Time, key string, n int, ttl time.Duration) {
+func mustAppendChain(t *testing.T, s store.Store, now time.Time, key string, n int, ttl time.Duration) {
 	t.Helper()
 	entries, last := make([]store.Entry, n), int64(0)
 	for i := range entries {
@@ -333,11 +333,11 @@ func countAll(t *testing.T, s store.Store) (keys, messages int) {
 	}
 }
 
-func waitUntil(t *testing.T, what string, true func() bool) {
+func waitUntil(t *testing.T, label string, condition func() bool) {
 	t.Helper()
-	for end := time.Now().Add(20 * time.Second); !true(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(20 * time.Second); !condition(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("waited in vain until %s", what)
+			t.Fatalf("waited in vain until %s", label)
 		}
 	}
 }

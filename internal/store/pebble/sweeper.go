@@ -6,37 +6,37 @@ import (
 	"time"
 )
 
-// The sweeper normally works for 1/leastShare of each tick. While its scan is productive, it works
-// for up to 1/mostShare of each tick. A scan is productive if removed items * worthwhile >=
-// examined records; see looked.pays.
+// The sweeper normally works for 1/idleTickDivisor of each tick. While its scan is productive, it
+// works for up to 1/busyTickDivisor of each tick. A scan is productive if removed items *
+// worthwhile >= examined records; see scanCounts.isProductive.
 const (
-	leastShare = 10
-	mostShare  = 2
-	worthwhile = 8
+	idleTickDivisor   = 10
+	busyTickDivisor   = 2
+	recordsPerRemoval = 8
 )
 
-// After a scan, the sweeper pauses until the next message expires, but for at most maxRest.
+// After a scan, the sweeper pauses until the next message expires, but for at most maxSweepPause.
 //
-// After an unproductive scan, the pause also lasts at least restPerRecord for each examined record.
-// Examining a record takes about a microsecond. So if only a few messages expire, the sweeper uses
-// less than 0.5 % of a core, regardless of the number of keys. While disk space is low, this
-// minimum pause is divided by lowHurry.
+// After an unproductive scan, the pause also lasts at least pausePerRecord for each examined
+// record. Examining a record takes about a microsecond. So if only a few messages expire, the
+// sweeper uses less than 0.5 % of a core, regardless of the number of keys. While disk space is
+// low, this minimum pause is divided by lowSpaceSpeedup.
 const (
-	maxRest       = time.Hour
-	restPerRecord = 300 * time.Microsecond
-	lowHurry      = 16
+	maxSweepPause   = time.Hour
+	pausePerRecord  = 300 * time.Microsecond
+	lowSpaceSpeedup = 16
 )
 
-// soon is the time within which a message must expire to count as short-lived. Short-lived messages
-// that are appended during a scan make the sweeper work faster.
-const soon = time.Minute
+// shortLifetime is the time within which a message must expire to count as short-lived. Short-lived
+// messages that are appended during a scan make the sweeper work faster.
+const shortLifetime = time.Minute
 
 // runSweeper checks the free space and removes expired data and old records, until the store is
 // closed.
 func (s *Store) runSweeper() {
 	ticker := time.NewTicker(s.cfg.Tick)
 	defer ticker.Stop()
-	w := sweeper{store: s, budget: s.cfg.Tick / leastShare}
+	w := sweeper{store: s, budget: s.cfg.Tick / idleTickDivisor}
 	for {
 		select {
 		case <-s.stop:
@@ -44,7 +44,7 @@ func (s *Store) runSweeper() {
 		case <-ticker.C:
 		}
 		s.checkSpace()
-		if err := w.work(context.Background()); err != nil {
+		if err := w.runTick(context.Background()); err != nil {
 			s.cfg.Log.Debug("sweep", "error", err)
 		}
 	}
@@ -52,127 +52,127 @@ func (s *Store) runSweeper() {
 
 // sweeper scans the store repeatedly. In its method names, a scan is called a walk.
 type sweeper struct {
-	store   *Store
-	sweep                 // the current or last scan
-	walking bool          // a scan is in progress
-	hurries bool          // the scan is expected to be productive, perhaps only after many keys
-	budget  time.Duration // working time in the next tick
+	store       *Store
+	sweepScan                 // the current or last scan
+	isScanning  bool          // a scan is in progress
+	expectsWork bool          // the scan is expected to be productive, perhaps only after many keys
+	budget      time.Duration // working time in the next tick
 
 	ended time.Time     // when the last scan ended
-	rest  time.Duration // length of the pause after the last scan
+	pause time.Duration // length of the pause after the last scan
 }
 
-// work continues the scan for a part of one tick, unless the sweeper is pausing.
-func (w *sweeper) work(ctx context.Context) error {
-	if err := w.store.sweepKnown(ctx); err != nil || !w.walking && w.rests() {
+// runTick continues the scan for a part of one tick, unless the sweeper is pausing.
+func (w *sweeper) runTick(ctx context.Context) error {
+	if err := w.store.sweepIdemKeys(ctx); err != nil || !w.isScanning && w.isPausing() {
 		return err
 	}
-	if err := w.beginWalk(ctx); err != nil {
+	if err := w.beginScan(ctx); err != nil {
 		return err
 	}
-	before := w.looked
-	done, err := w.walk(ctx, time.Now().Add(w.budget))
-	w.hurries = w.hurries || w.mayPay()
-	if now := (looked{w.seen - before.seen, w.found - before.found}); now.pays() || w.hurries {
-		w.budget = min(2*w.budget, w.store.cfg.Tick/mostShare)
+	before := w.scanCounts
+	done, err := w.continueScan(ctx, time.Now().Add(w.budget))
+	w.expectsWork = w.expectsWork || w.mayBeProductive()
+	if now := (scanCounts{w.examined - before.examined, w.removed - before.removed}); now.isProductive() || w.expectsWork {
+		w.budget = min(2*w.budget, w.store.cfg.Tick/busyTickDivisor)
 	} else {
-		w.budget = w.store.cfg.Tick / leastShare
+		w.budget = w.store.cfg.Tick / idleTickDivisor
 	}
 	if done {
-		w.endWalk()
+		w.endScan()
 	}
 	return err
 }
 
-// walk continues the scan until it is complete or the given time is reached. Before the first scan,
-// it counts the keys.
-func (w *sweeper) walk(ctx context.Context, end time.Time) (done bool, err error) {
+// continueScan continues the scan until it is complete or the given time is reached. Before the
+// first scan, it counts the keys.
+func (w *sweeper) continueScan(ctx context.Context, end time.Time) (done bool, err error) {
 	for !done && err == nil && time.Now().Before(end) {
-		if w.store.hasCounted() {
-			done, err = w.store.sweepPage(ctx, &w.sweep)
+		if w.store.isCountComplete() {
+			done, err = w.store.sweepNextPage(ctx, &w.sweepScan)
 		} else {
-			err = w.store.countSome(ctx)
+			err = w.store.countNextPage(ctx)
 		}
 	}
 	return done, err
 }
 
-// beginWalk starts a scan unless one is in progress. It resets Store.short in a commit, so that
-// every message is either seen by the scan or tracked by Store.short.
-func (w *sweeper) beginWalk(ctx context.Context) error {
-	if w.walking {
+// beginScan starts a scan unless one is in progress. It resets Store.shortLived in a commit, so
+// that every message is either seen by the scan or tracked by Store.shortLived.
+func (w *sweeper) beginScan(ctx context.Context) error {
+	if w.isScanning {
 		return nil
 	}
-	w.hurries = w.pays() || w.mayPay()
-	err := w.store.do(ctx, &op{entries: 1, lazy: true, apply: func(*commit) error {
-		w.store.short.reset(w.store.cfg.Now().Add(soon))
+	w.expectsWork = w.isProductive() || w.mayBeProductive()
+	err := w.store.do(ctx, &op{entries: 1, noSync: true, apply: func(*commit) error {
+		w.store.shortLived.reset(w.store.cfg.Now().Add(shortLifetime))
 		return nil
 	}})
 	if err == nil {
-		w.walking, w.sweep = true, sweep{next: never, most: w.mostStored()}
+		w.isScanning, w.sweepScan = true, sweepScan{nextExpiry: never, maxStored: w.limitToEnforce()}
 	}
 	return err
 }
 
-// mostStored returns how many messages per key the next scan keeps, or 0 for no limit. Normally
+// limitToEnforce returns how many messages per key the next scan keeps, or 0 for no limit. Normally
 // appends enforce a lowered MaxStoredPerKey. A full disk allows no appends, so it would stay full
 // unless the scan enforced the limit.
-func (w *sweeper) mostStored() int64 {
-	if w.store.low.Load() == nil || !w.store.exceeds.Swap(false) {
+func (w *sweeper) limitToEnforce() int64 {
+	if w.store.lowSpaceErr.Load() == nil || !w.store.limitChanged.Swap(false) {
 		return 0
 	}
 	return w.store.maxStored.Load()
 }
 
-func (w *sweeper) endWalk() {
-	w.walking, w.ended, w.rest = false, time.Now(), 0
-	if !w.pays() {
-		w.rest = time.Duration(w.seen) * restPerRecord
+func (w *sweeper) endScan() {
+	w.isScanning, w.ended, w.pause = false, time.Now(), 0
+	if !w.isProductive() {
+		w.pause = time.Duration(w.examined) * pausePerRecord
 	}
-	w.store.short.until.Store(w.store.cfg.Now().Add(w.rest).UnixMilli())
+	w.store.shortLived.threshold.Store(w.store.cfg.Now().Add(w.pause).UnixMilli())
 }
 
-// rests reports whether the sweeper should keep pausing. The pause ends early if enough short-lived
-// messages were appended to make a scan productive.
-func (w *sweeper) rests() bool {
-	rest, rested := w.rest, time.Since(w.ended)
-	if w.store.low.Load() != nil {
-		if w.store.exceeds.Load() {
+// isPausing reports whether the sweeper should keep pausing. The pause ends early if enough
+// short-lived messages were appended to make a scan productive.
+func (w *sweeper) isPausing() bool {
+	pause, paused := w.pause, time.Since(w.ended)
+	if w.store.lowSpaceErr.Load() != nil {
+		if w.store.limitChanged.Load() {
 			return false
 		}
-		rest /= lowHurry
+		pause /= lowSpaceSpeedup
 	}
-	if rested < rest {
-		return !w.mayPay()
+	if paused < pause {
+		return !w.mayBeProductive()
 	}
-	return rested < maxRest && w.store.cfg.Now().UnixMilli() < min(w.next, w.store.short.first.Load())
+	return paused < maxSweepPause && w.store.cfg.Now().UnixMilli() < min(w.nextExpiry, w.store.shortLived.firstExpiry.Load())
 }
 
-// mayPay reports whether enough short-lived messages were appended to make the next scan
+// mayBeProductive reports whether enough short-lived messages were appended to make the next scan
 // productive.
-func (w *sweeper) mayPay() bool {
-	return looked{seen: w.seen, found: int(w.store.short.n.Load())}.pays()
+func (w *sweeper) mayBeProductive() bool {
+	return scanCounts{examined: w.examined, removed: int(w.store.shortLived.n.Load())}.isProductive()
 }
 
 // shortLived summarizes the expiry times of the messages appended since the last scan began. The
 // fields first and n are written by the goroutine that commits.
 type shortLived struct {
-	first atomic.Int64 // earliest expiry, in Unix ms
-	until atomic.Int64 // messages that expire before this time, in Unix ms, are short-lived
-	n     atomic.Int64 // number of short-lived messages
+	firstExpiry atomic.Int64 // earliest expiry, in Unix ms
+	threshold   atomic.Int64 // messages that expire before this time, in Unix ms, are short-lived
+	n           atomic.Int64 // number of short-lived messages
 }
 
 func (s *shortLived) reset(until time.Time) {
-	s.first.Store(never)
-	s.until.Store(until.UnixMilli())
+	s.firstExpiry.Store(never)
+	s.threshold.Store(until.UnixMilli())
 	s.n.Store(0)
 }
 
 func (s *shortLived) add(expires int64) {
-	if expires < s.first.Load() {
-		s.first.Store(expires)
+	if expires < s.firstExpiry.Load() {
+		s.firstExpiry.Store(expires)
 	}
-	if expires < s.until.Load() {
+	if expires < s.threshold.Load() {
 		s.n.Add(1)
 	}
 }

@@ -29,11 +29,11 @@ func TestFullTmpfs(t *testing.T) {
 	cfg := pebble.Config{Dir: filepath.Join(mount, "data"), MemTableBytes: 256 << 10}
 	s := mustOpen(t, cfg)
 	h := newHistory(math.MaxInt)
-	h.work(t, s, 100)
+	h.appendRounds(t, s, 100)
 	fill := filepath.Join(mount, "fill")
 	fillDisk(t, fill)
-	h.work(t, s, 200)
-	err := h.fail(t, s)
+	h.appendRounds(t, s, 200)
+	err := h.tryAppend(t, s)
 	if !errors.Is(err, store.ErrUnavailable) || !errors.Is(err, syscall.ENOSPC) {
 		t.Errorf("Append on a full disk = %v, want ErrUnavailable because of ENOSPC", err)
 	}
@@ -48,9 +48,9 @@ func TestFullTmpfs(t *testing.T) {
 	if err := os.Remove(fill); err != nil {
 		t.Fatal(err)
 	}
-	h.recover(t, s)
+	h.awaitRecovery(t, s)
 	h.check(t, "after room was made", s)
-	h.work(t, s, 10)
+	h.appendRounds(t, s, 10)
 	if err := s.Close(); err != nil {
 		t.Fatalf("Close: %v", err)
 	}

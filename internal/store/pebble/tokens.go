@@ -13,7 +13,7 @@ import (
 // PutToken implements store.Tokens.
 func (s *Store) PutToken(ctx context.Context, key string, hash [32]byte, lifetime time.Duration, expires time.Time) error {
 	value := tokenValue(lifetime, expires)
-	return s.do(ctx, &op{entries: 1, grows: true, apply: func(c *commit) error {
+	return s.do(ctx, &op{entries: 1, needsSpace: true, apply: func(c *commit) error {
 		return c.batch.Set(tokenKey(key, hash), value, nil)
 	}})
 }
@@ -33,7 +33,7 @@ func readToken(value []byte) (lifetime time.Duration, expires time.Time, err err
 // RenewToken implements store.Tokens.
 func (s *Store) RenewToken(ctx context.Context, key string, hash [32]byte, now time.Time) (bool, error) {
 	found := false
-	err := s.do(ctx, &op{entries: 1, grows: true, apply: func(c *commit) error {
+	err := s.do(ctx, &op{entries: 1, needsSpace: true, apply: func(c *commit) error {
 		name := tokenKey(key, hash)
 		value, err := c.get(name)
 		if found = value != nil; !found || err != nil {
@@ -53,11 +53,11 @@ func (s *Store) RenewToken(ctx context.Context, key string, hash [32]byte, now t
 
 // Token implements store.Tokens.
 func (s *Store) Token(ctx context.Context, key string, hash [32]byte) (lifetime time.Duration, expires time.Time, found bool, err error) {
-	in, err := s.reader(ctx)
+	in, err := s.acquireInstance(ctx)
 	if err != nil {
 		return 0, time.Time{}, false, err
 	}
-	defer in.using.RUnlock()
+	defer in.inUse.RUnlock()
 	value, err := get(in.db, tokenKey(key, hash))
 	if err != nil {
 		return 0, time.Time{}, false, unavailable(err)
@@ -73,12 +73,12 @@ func (s *Store) Token(ctx context.Context, key string, hash [32]byte) (lifetime 
 
 // HasTokens implements store.Tokens.
 func (s *Store) HasTokens(ctx context.Context, key string) (bool, error) {
-	in, err := s.reader(ctx)
+	in, err := s.acquireInstance(ctx)
 	if err != nil {
 		return false, err
 	}
-	defer in.using.RUnlock()
-	iter, err := tokens(in.db, key)
+	defer in.inUse.RUnlock()
+	iter, err := newTokenIter(in.db, key)
 	if err != nil {
 		return false, unavailable(err)
 	}
@@ -133,17 +133,17 @@ func (c *commit) deleteAll(names [][]byte) (int, error) {
 	return n, nil
 }
 
-func tokens(r pebbledb.Reader, key string) (*pebbledb.Iterator, error) {
-	return all(r, appendKeyed(nil, tokenPrefix, key))
+func newTokenIter(r pebbledb.Reader, key string) (*pebbledb.Iterator, error) {
+	return newPrefixIter(r, appendKeyed(nil, tokenPrefix, key))
 }
 
 // tokenNames returns the names of the entries for the tokens of key.
 func (c *commit) tokenNames(key string) ([][]byte, error) {
-	from, err := c.read()
+	from, err := c.reader()
 	if err != nil {
 		return nil, err
 	}
-	iter, err := tokens(from, key)
+	iter, err := newTokenIter(from, key)
 	if err != nil {
 		return nil, err
 	}
@@ -157,12 +157,12 @@ func (c *commit) tokenNames(key string) ([][]byte, error) {
 
 // MidLimit implements store.IDLimits.
 func (s *Store) MidLimit(ctx context.Context) (int64, error) {
-	in, err := s.reader(ctx)
+	in, err := s.acquireInstance(ctx)
 	if err != nil {
 		return 0, err
 	}
-	defer in.using.RUnlock()
-	iter, err := in.db.NewIter(&pebbledb.IterOptions{LowerBound: limitKey(""), UpperBound: after(limitKey(""))})
+	defer in.inUse.RUnlock()
+	iter, err := in.db.NewIter(&pebbledb.IterOptions{LowerBound: limitKey(""), UpperBound: prefixEnd(limitKey(""))})
 	if err != nil {
 		return 0, unavailable(err)
 	}
@@ -190,11 +190,11 @@ func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error
 // highest limit matters. Otherwise an entry would remain for every name that the node ever had, and
 // a node in a container often gets a new name.
 func (c *commit) setLimit(node string, limit int64) error {
-	from, err := c.read()
+	from, err := c.reader()
 	if err != nil {
 		return err
 	}
-	iter, err := all(from, limitKey(""))
+	iter, err := newPrefixIter(from, limitKey(""))
 	if err != nil {
 		return err
 	}

@@ -12,17 +12,17 @@ import (
 // Bounds of one call of append.lua, so that other clients of Redis do not wait long. A single entry
 // may have more bytes.
 const (
-	callBytes    = 4 << 20 // of payload
-	callMessages = 256
-	callKeys     = 64
+	maxCallBytes    = 4 << 20 // of payload
+	maxCallMessages = 256
+	maxAppendKeys   = 64
 )
 
 // A part is a run of consecutive entries of one key that one call of append.lua stores.
 type part struct {
-	key     string
-	entries []int // indexes of the entries that Append was called with
-	bytes   int
-	refused bool // an earlier entry was not stored, so the script only looks for duplicates
+	key            string
+	entries        []int // indexes of the entries that Append was called with
+	bytes          int
+	followsRefused bool // an earlier entry was not stored, so the script only looks for duplicates
 }
 
 // Append implements store.Store.
@@ -31,64 +31,66 @@ func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 	if len(entries) == 0 {
 		return results
 	}
-	if err := s.ready(ctx); err != nil {
+	if err := s.checkReady(ctx); err != nil {
 		for i := range results {
 			results[i] = err
 		}
 		return results
 	}
-	for parts := divide(entries); len(parts) > 0; parts = s.appendFirst(ctx, parts, entries, results) {
+	for parts := splitIntoParts(entries); len(parts) > 0; parts = s.appendFirstParts(ctx, parts, entries, results) {
 	}
 	return results
 }
 
-// appendFirst stores the first part of each key, and returns the parts that still have to be sent.
-func (s *Store) appendFirst(ctx context.Context, parts []part, entries []store.Entry, results []error) (rest []part) {
+// appendFirstParts stores the first part of each key, and returns the parts that still have to be
+// sent.
+func (s *Store) appendFirstParts(ctx context.Context, parts []part, entries []store.Entry, results []error) (rest []part) {
 	first := make([]part, 0, len(parts))
-	of := map[string]int{}
+	indexByKey := map[string]int{}
 	for _, p := range parts {
-		if _, found := of[p.key]; found {
+		if _, found := indexByKey[p.key]; found {
 			rest = append(rest, p)
 			continue
 		}
-		of[p.key] = len(first)
+		indexByKey[p.key] = len(first)
 		first = append(first, p)
 	}
 	s.appendParts(ctx, first, entries, results)
 	for i := range rest {
-		before := first[of[rest[i].key]].entries
-		rest[i].follow(results[before[len(before)-1]], entries, results)
+		before := first[indexByKey[rest[i].key]].entries
+		rest[i].applyPreviousResult(results[before[len(before)-1]], entries, results)
 	}
 	return slices.DeleteFunc(rest, func(p part) bool { return len(p.entries) == 0 })
 }
 
-// follow updates p with err, the result of the last entry of the key's preceding part. If that
-// entry was not stored, all entries of p fail. Only those that still have to be checked for
+// applyPreviousResult updates p with err, the result of the last entry of the key's preceding part.
+// If that entry was not stored, all entries of p fail. Only those that still have to be checked for
 // duplicates remain in p.
-func (p *part) follow(err error, entries []store.Entry, results []error) {
+func (p *part) applyPreviousResult(err error, entries []store.Entry, results []error) {
 	if err == nil {
 		return
 	}
-	p.refused = true
+	p.followsRefused = true
 	result := errors.Join(store.ErrOrder, errors.New("one before it was not stored"))
-	known := func(i int) bool { return len(entries[i].IdemKey) > 0 }
+	hasIdemKey := func(i int) bool { return len(entries[i].IdemKey) > 0 }
 	if d := (*store.DuplicateError)(nil); !errors.As(err, &d) && !errors.Is(err, store.ErrOrder) {
 		result = fmt.Errorf("%w: one before it failed: %w", store.ErrUnavailable, err)
-		known = func(int) bool { return false }
+		hasIdemKey = func(int) bool { return false }
 	}
 	p.entries = slices.DeleteFunc(p.entries, func(i int) bool {
 		results[i] = result
-		return !known(i)
+		return !hasIdemKey(i)
 	})
 }
 
-// divide groups the entries by key into parts. It keeps the order of each key's entries and parts.
-func divide(entries []store.Entry) []part {
+// splitIntoParts groups the entries by key into parts. It keeps the order of each key's entries and
+// parts.
+func splitIntoParts(entries []store.Entry) []part {
 	parts, last := make([]part, 0, len(entries)), map[string]int{}
 	for i := range entries {
 		e := &entries[i]
 		at, found := last[e.Key]
-		if !found || len(parts[at].entries) == callMessages || parts[at].bytes+len(e.Payload) > callBytes {
+		if !found || len(parts[at].entries) == maxCallMessages || parts[at].bytes+len(e.Payload) > maxCallBytes {
 			at = len(parts)
 			parts, last[e.Key] = append(parts, part{key: e.Key}), at
 		}
@@ -104,10 +106,10 @@ func (s *Store) appendParts(ctx context.Context, parts []part, entries []store.E
 	replies := runMultiKey(ctx, s, parts, countFittingParts, build)
 	for i := range replies {
 		r := &replies[i]
-		outcome := appended{err: r.Err}
+		outcome := appendOutcome{err: r.Err}
 		if r.Err == nil {
-			outcome = parseAppended(&r.Value)
-			outcome.err = s.failed(outcome.err)
+			outcome = parseAppendOutcome(&r.Value)
+			outcome.err = s.classifyError(outcome.err)
 		}
 		outcome.setResults(results, &parts[i], entries)
 	}
@@ -116,9 +118,9 @@ func (s *Store) appendParts(ctx context.Context, parts []part, entries []store.E
 // countFittingParts returns how many leading parts fit into one call of append.lua, at least one.
 func countFittingParts(parts []part) int {
 	n, bytes, messages := 1, parts[0].bytes, len(parts[0].entries)
-	for ; n < min(callKeys, len(parts)); n++ {
+	for ; n < min(maxAppendKeys, len(parts)); n++ {
 		bytes, messages = bytes+parts[n].bytes, messages+len(parts[n].entries)
-		if bytes > callBytes || messages > callMessages {
+		if bytes > maxCallBytes || messages > maxCallMessages {
 			break
 		}
 	}

@@ -24,7 +24,7 @@ func TestAppendToManyKeysSharesScriptCalls(t *testing.T) {
 	srv := server.StartRedis(t)
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	mustAppend(t, s, "loads the script")
-	c := raw(t, srv.Addr)
+	c := rawClient(t, srv.Addr)
 	send(t, c, "CONFIG", "RESETSTAT")
 	if err := errors.Join(s.Append(t.Context(), firstEntries(640))...); err != nil {
 		t.Fatal(err)
@@ -40,7 +40,7 @@ func TestDamagedKeyDoesNotFailOtherKeysOfAnAppend(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
-	c := raw(t, srv.Addr)
+	c := rawClient(t, srv.Addr)
 	send(t, c, "HSET", "gopush:r{key 1}", "wrong", "type")
 	send(t, c, "SET", "gopush:r{key 3}", "not a record")
 	for i, err := range s.Append(t.Context(), firstEntries(5)) {
@@ -55,7 +55,7 @@ func TestDamagedKeyDoesNotFailOtherKeysOfAnAppend(t *testing.T) {
 func TestAppendWorksBehindAShardingProxy(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--cluster-enabled", "yes", "--rename-command", "CLUSTER", "HIDDEN")
-	c := raw(t, srv.Addr)
+	c := rawClient(t, srv.Addr)
 	send(t, c, "HIDDEN", "ADDSLOTSRANGE", "0", "16383")
 	eventually(t, "the server takes its slots", func() bool {
 		return strings.Contains(send(t, c, "HIDDEN", "INFO"), "cluster_state:ok")

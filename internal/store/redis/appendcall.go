@@ -12,22 +12,22 @@ import (
 // This file writes the arguments of lua/append.lua and reads its reply. The script describes both.
 
 const (
-	partArgs  = 2 // arguments of each key
-	entryArgs = 8 // arguments of each entry
+	argsPerPart  = 2 // arguments of each key
+	argsPerEntry = 8 // arguments of each entry
 )
 
 // appendCall returns the call that stores parts, which belong to different keys.
 func (s *Store) appendCall(parts []part, entries []store.Entry) scriptCall {
 	names := make([]string, 0, len(kinds)*len(parts))
-	args := append(make([]string, 0, 4+(partArgs+entryArgs)*len(parts)), s.times()...)
-	args = append(args, strconv.FormatInt(s.maxStored.Load(), 10), strconv.FormatInt(s.window.Load(), 10))
+	args := append(make([]string, 0, 4+(argsPerPart+argsPerEntry)*len(parts)), s.timeArgs()...)
+	args = append(args, strconv.FormatInt(s.maxStored.Load(), 10), strconv.FormatInt(s.idemWindow.Load(), 10))
 	owner, ownerText := (*store.Owner)(nil), ""
 	for _, p := range parts {
 		if o := entries[p.entries[0]].Owner; o != owner {
 			owner, ownerText = o, formatOwner(o)
 		}
 		count := len(p.entries)
-		if p.refused {
+		if p.followsRefused {
 			count = -count
 		}
 		names, args = s.appendNames(names, p.key), append(args, ownerText, strconv.Itoa(count))
@@ -44,49 +44,49 @@ func (s *Store) appendCall(parts []part, entries []store.Entry) scriptCall {
 func appendEntryArgs(args []string, e *store.Entry) []string {
 	prev, options := "", ""
 	if e.Prev != store.AnyPrev {
-		prev = formatMid(e.Prev)
+		prev = formatID(e.Prev)
 	}
 	if len(e.IdemKey) > 0 || e.Trim.Keep != 0 || e.Trim.MinMid > 0 {
 		options = formatBool(len(e.IdemKey) > 0) + " " + strconv.Itoa(e.Trim.Keep) + " "
 	}
 	if e.Trim.MinMid > 0 {
-		options += formatID(e.Trim.MinMid)
+		options += formatStreamID(e.Trim.MinMid)
 	}
-	return append(args, formatMid(e.Mid), prev, formatTime(e.Expires), strconv.Itoa(e.GID),
-		strconv.Itoa(int(e.Form)), rueidis.BinaryString(e.Payload), formatID(e.Mid), options)
+	return append(args, formatID(e.Mid), prev, formatTime(e.Expires), strconv.Itoa(e.GID),
+		strconv.Itoa(int(e.Form)), rueidis.BinaryString(e.Payload), formatStreamID(e.Mid), options)
 }
 
-// appended is the outcome of a part.
-type appended struct {
+// appendOutcome is the outcome of a part.
+type appendOutcome struct {
 	err        error   // error of all entries; if set, the other fields are not valid
 	stored     int     // the number of entries that are stored, or allStored
 	last       int64   // the key's last ID before the call
 	duplicates []int64 // pairs of an entry's number, from 1, and its original ID
 }
 
-const allStored = callMessages
+const allStored = maxCallMessages
 
-// parseAppended parses the reply for one key.
-func parseAppended(r *rueidis.RedisMessage) appended {
+// parseAppendOutcome parses the reply for one key.
+func parseAppendOutcome(r *rueidis.RedisMessage) appendOutcome {
 	if !r.IsArray() {
 		last, err := r.AsInt64()
-		return appended{err: err, stored: allStored, last: last}
+		return appendOutcome{err: err, stored: allStored, last: last}
 	}
 	values, err := r.AsIntSlice()
 	if err == nil {
-		err = refusedOwner(values)
+		err = parseOwnerRefusal(values)
 	}
 	if err == nil && (len(values) < 2 || len(values)%2 != 0) {
 		err = fmt.Errorf("append.lua replied %v", values)
 	}
 	if err != nil {
-		return appended{err: err}
+		return appendOutcome{err: err}
 	}
-	return appended{stored: int(values[0]), last: values[1], duplicates: values[2:]}
+	return appendOutcome{stored: int(values[0]), last: values[1], duplicates: values[2:]}
 }
 
 // setResults sets the results of the entries of p, and the Prev that Redis has chosen.
-func (a appended) setResults(results []error, p *part, entries []store.Entry) {
+func (a appendOutcome) setResults(results []error, p *part, entries []store.Entry) {
 	for n, i := range p.entries {
 		switch e := &entries[i]; {
 		case a.err != nil:

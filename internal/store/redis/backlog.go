@@ -15,14 +15,14 @@ import (
 
 var backlogScript = newReader("record", "backlog")
 
-// backlogKeys is the most keys in one call of backlog.lua. A call for many keys costs Redis about
-// half as much as one call for each.
-const backlogKeys = 16
+// maxBacklogKeys is the most keys in one call of backlog.lua. A call for many keys costs Redis
+// about half as much as one call for each.
+const maxBacklogKeys = 16
 
 // BacklogBatch implements store.BacklogBatcher. It needs a script, because XRANGE cannot limit
 // bytes.
 func (s *Store) BacklogBatch(ctx context.Context, queries []store.BacklogQuery) []store.Result[store.Backlog] {
-	fit := func(queries []store.BacklogQuery) int { return min(len(queries), backlogKeys) }
+	fit := func(queries []store.BacklogQuery) int { return min(len(queries), maxBacklogKeys) }
 	results := make([]store.Result[store.Backlog], len(queries))
 	for i, r := range runMultiKey(ctx, s, queries, fit, s.backlogCall) {
 		key := queries[i].Key
@@ -34,10 +34,10 @@ func (s *Store) BacklogBatch(ctx context.Context, queries []store.BacklogQuery) 
 
 func (s *Store) backlogCall(queries []store.BacklogQuery) scriptCall {
 	names := make([]string, 0, 2*len(queries))
-	args := slices.Grow(s.times(), 4*len(queries))
+	args := slices.Grow(s.timeArgs(), 4*len(queries))
 	for _, q := range queries {
 		names = append(names, s.name(recordKind, q.Key), s.name(streamKind, q.Key))
-		args = append(args, formatMid(q.After), "("+formatID(q.After), strconv.Itoa(q.Limit), strconv.Itoa(q.MaxBytes))
+		args = append(args, formatID(q.After), "("+formatStreamID(q.After), strconv.Itoa(q.Limit), strconv.Itoa(q.MaxBytes))
 	}
 	return scriptCall{backlogScript, names, args}
 }

@@ -29,7 +29,7 @@ func TestDamagedKeyDoesNotFailOtherBacklogs(t *testing.T) {
 	srv := server.StartRedis(t)
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	queries := fillBacklogs(t, s, 5)
-	c := raw(t, srv.Addr)
+	c := rawClient(t, srv.Addr)
 	send(t, c, "SET", "gopush:s{key 1}", "not a stream")
 	send(t, c, "SET", "gopush:r{key 3}", "not a record")
 	for i, r := range s.BacklogBatch(t.Context(), queries) {
@@ -44,7 +44,7 @@ func TestDamagedKeyDoesNotFailOtherBacklogs(t *testing.T) {
 func TestBacklogsWorkBehindAShardingProxy(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--cluster-enabled", "yes", "--rename-command", "CLUSTER", "HIDDEN")
-	c := raw(t, srv.Addr)
+	c := rawClient(t, srv.Addr)
 	send(t, c, "HIDDEN", "ADDSLOTSRANGE", "0", "16383")
 	eventually(t, "the server takes its slots", func() bool {
 		return strings.Contains(send(t, c, "HIDDEN", "INFO"), "cluster_state:ok")

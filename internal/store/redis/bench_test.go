@@ -32,9 +32,9 @@ const benchKeys = 1024
 
 // benchAppend claims all keys for owner and appends to them. If owner is nil, ownership is not
 // checked.
-func benchAppend(b *testing.B, batch, most int, owner *store.Owner) {
+func benchAppend(b *testing.B, batch, maxStored int, owner *store.Owner) {
 	srv := server.StartRedis(b)
-	s, err := redis.Open(redis.Config{Addresses: []string{srv.Addr}, MaxStoredPerKey: most})
+	s, err := redis.Open(redis.Config{Addresses: []string{srv.Addr}, MaxStoredPerKey: maxStored})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -50,16 +50,16 @@ func benchAppend(b *testing.B, batch, most int, owner *store.Owner) {
 		}
 	}
 	payload, entries := make([]byte, 200), make([]store.Entry, batch)
-	cpu, at := startCPU(b, srv.Addr), 0
+	cpu, at := startCPUMeter(b, srv.Addr), 0
 	for b.Loop() {
 		now := time.Now()
 		for i := range entries {
 			k := at % benchKeys
 			at++
-			mid := message.NextMid(now, last[k])
-			entries[i].Message = message.Message{Key: keys[k], Mid: mid, Prev: last[k], Expires: now.Add(time.Hour), Payload: payload}
+			id := message.NextMid(now, last[k])
+			entries[i].Message = message.Message{Key: keys[k], Mid: id, Prev: last[k], Expires: now.Add(time.Hour), Payload: payload}
 			entries[i].Owner = owner
-			last[k] = mid
+			last[k] = id
 		}
 		for _, err := range s.Append(b.Context(), entries) {
 			if err != nil {
@@ -70,7 +70,7 @@ func benchAppend(b *testing.B, batch, most int, owner *store.Owner) {
 	cpu.report(b, at)
 }
 
-func benchXADD(b *testing.B, batch, most int) {
+func benchXADD(b *testing.B, batch, maxStored int) {
 	srv := server.StartRedis(b)
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{srv.Addr}, DisableCache: true, AlwaysPipelining: true})
 	if err != nil {
@@ -78,13 +78,13 @@ func benchXADD(b *testing.B, batch, most int) {
 	}
 	defer c.Close()
 	payload := rueidis.BinaryString(make([]byte, 200))
-	cpu, at := startCPU(b, srv.Addr), 0
+	cpu, at := startCPUMeter(b, srv.Addr), 0
 	for b.Loop() {
 		commands := make(rueidis.Commands, batch)
 		for i := range commands {
 			name := "key " + strconv.Itoa(at%benchKeys)
 			at++
-			commands[i] = c.B().Xadd().Key(name).Maxlen().Exact().Threshold(strconv.Itoa(most)).Id("*").FieldValue().FieldValue("v", payload).Build()
+			commands[i] = c.B().Xadd().Key(name).Maxlen().Exact().Threshold(strconv.Itoa(maxStored)).Id("*").FieldValue().FieldValue("v", payload).Build()
 		}
 		for _, r := range c.DoMulti(b.Context(), commands...) {
 			if err := r.Error(); err != nil {
@@ -95,25 +95,25 @@ func benchXADD(b *testing.B, batch, most int) {
 	cpu.report(b, at)
 }
 
-// cpu measures the CPU time of a Redis server.
-type cpu struct {
+// cpuMeter measures the CPU time of a Redis server.
+type cpuMeter struct {
 	client rueidis.Client
 	before float64 // in seconds
 }
 
-func startCPU(b *testing.B, addr string) *cpu {
+func startCPUMeter(b *testing.B, addr string) *cpuMeter {
 	b.Helper()
 	client, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true})
 	if err != nil {
 		b.Fatal(err)
 	}
 	b.Cleanup(client.Close)
-	c := &cpu{client: client}
+	c := &cpuMeter{client: client}
 	c.before = c.used(b)
 	return c
 }
 
-func (c *cpu) used(b *testing.B) (seconds float64) {
+func (c *cpuMeter) used(b *testing.B) (seconds float64) {
 	b.Helper()
 	info, err := c.client.Do(b.Context(), c.client.B().Info().Section("cpu").Build()).ToString()
 	if err != nil {
@@ -132,7 +132,7 @@ func (c *cpu) used(b *testing.B) (seconds float64) {
 	return seconds
 }
 
-func (c *cpu) report(b *testing.B, messages int) {
+func (c *cpuMeter) report(b *testing.B, messages int) {
 	b.Helper()
 	b.StopTimer()
 	b.ReportMetric((c.used(b)-c.before)*1e9/float64(messages), "redis-ns/message")

@@ -18,30 +18,30 @@ import (
 // a master. Problems with users, passwords and certificates can also be fixed on the Redis side.
 var ErrIncompatible = errors.New("redis and this gopush do not fit together")
 
-// incompatible makes an error match ErrIncompatible without changing its text.
-type incompatible struct{ error }
+// incompatibleError makes an error match ErrIncompatible without changing its text.
+type incompatibleError struct{ error }
 
-func (e incompatible) Unwrap() error { return e.error }
+func (e incompatibleError) Unwrap() error { return e.error }
 
 // Is implements errors.Is.
-func (incompatible) Is(target error) bool { return target == ErrIncompatible }
+func (incompatibleError) Is(target error) bool { return target == ErrIncompatible }
 
 // CheckWrites returns nil if Redis accepts writes now, and otherwise the reason. With
 // Config.WaitReplicas, enough replicas must acknowledge a write, too.
 func (s *Store) CheckWrites(ctx context.Context) error {
 	err := s.readFormat(ctx)
 	if err == nil && s.cfg.WaitReplicas > 0 {
-		_, err = s.firmEpoch(ctx)
+		_, err = s.replicatedEpoch(ctx)
 	}
 	if err != nil {
-		return whyNot(&s.cfg, s.explain(ctx, err))
+		return describeOpenError(&s.cfg, s.addMissingRights(ctx, err))
 	}
 	return nil
 }
 
-// whyNot adds the Redis addresses and a hint to err, and marks it as incompatible if a retry cannot
-// help.
-func whyNot(cfg *Config, err error) error {
+// describeOpenError adds the Redis addresses and a hint to err, and marks it as incompatible if a
+// retry cannot help.
+func describeOpenError(cfg *Config, err error) error {
 	text := ""
 	if redisErr, ok := rueidis.IsRedisErr(err); ok {
 		text = redisErr.Error()
@@ -49,18 +49,18 @@ func whyNot(cfg *Config, err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("it does not answer: %w", err)
 	}
-	whole := fmt.Errorf("redis at %s: %w%s", strings.Join(cfg.Addresses, ", "), err, hint(cfg, text))
-	if strings.HasPrefix(text, "WRONGTYPE") || strings.HasPrefix(text, "unknown command") || isNoCluster(cfg, text) {
-		return incompatible{whole}
+	described := fmt.Errorf("redis at %s: %w%s", strings.Join(cfg.Addresses, ", "), err, hintFor(cfg, text))
+	if strings.HasPrefix(text, "WRONGTYPE") || strings.HasPrefix(text, "unknown command") || isClusterDisabled(cfg, text) {
+		return incompatibleError{described}
 	}
-	return whole
+	return described
 }
 
-// hint returns advice for the error reply text, which is empty if Redis did not reply.
-func hint(cfg *Config, text string) string {
+// hintFor returns advice for the error reply text, which is empty if Redis did not reply.
+func hintFor(cfg *Config, text string) string {
 	code, _, _ := strings.Cut(text, " ")
 	switch {
-	case isNoCluster(cfg, text):
+	case isClusterDisabled(cfg, text):
 		return " (several addresses are those of a Redis Cluster, or of Sentinels if redis.sentinel_master is set)"
 	case code == "NOAUTH", code == "WRONGPASS":
 		return " (see redis.username and redis.password; what cannot be seen in them counts, such as a space at the end)"
@@ -75,20 +75,21 @@ func hint(cfg *Config, text string) string {
 	return ""
 }
 
-func isNoCluster(cfg *Config, text string) bool {
+func isClusterDisabled(cfg *Config, text string) bool {
 	return len(cfg.Addresses) > 1 && strings.Contains(text, "cluster support disabled")
 }
 
-// check verifies that this Redis can be used, and warns about settings that can lose messages.
-func (s *Store) check(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*askTimeout)
+// checkServer verifies that this Redis can be used, and warns about settings that can lose
+// messages.
+func (s *Store) checkServer(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*probeTimeout)
 	defer cancel()
 	if err := s.checkVersion(ctx); err != nil {
 		return err
 	}
-	s.askMasters(ctx)
-	if err := s.readFormat(ctx); err != nil && !s.readable(ctx, err) {
-		return whyNot(&s.cfg, s.explain(ctx, err))
+	s.refreshMasters(ctx)
+	if err := s.readFormat(ctx); err != nil && !s.tryReadOnly(ctx, err) {
+		return describeOpenError(&s.cfg, s.addMissingRights(ctx, err))
 	}
 	s.checkRights(ctx)
 	for addr, node := range s.client.Nodes() {
@@ -98,20 +99,20 @@ func (s *Store) check(ctx context.Context) error {
 }
 
 func (s *Store) checkVersion(ctx context.Context) error {
-	version, err := s.version(ctx)
+	version, err := s.readVersion(ctx)
 	if err != nil {
-		return whyNot(&s.cfg, err)
+		return describeOpenError(&s.cfg, err)
 	}
 	major, _, _ := strings.Cut(version, ".")
-	if n, err := strconv.Atoi(major); err != nil || n < leastMajor {
-		return incompatible{fmt.Errorf("redis at %s is version %q: gopush needs 7.0 or later", strings.Join(s.cfg.Addresses, ", "), version)}
+	if n, err := strconv.Atoi(major); err != nil || n < minMajorVersion {
+		return incompatibleError{fmt.Errorf("redis at %s is version %q: gopush needs 7.0 or later", strings.Join(s.cfg.Addresses, ", "), version)}
 	}
 	return nil
 }
 
-// version returns the version of Redis. It uses HELLO, which every user may send, and falls back to
-// INFO.
-func (s *Store) version(ctx context.Context) (string, error) {
+// readVersion returns the version of Redis. It uses HELLO, which every user may send, and falls
+// back to INFO.
+func (s *Store) readVersion(ctx context.Context) (string, error) {
 	if hello, err := s.client.Do(ctx, s.client.B().Arbitrary("HELLO").Build()).AsMap(); err == nil {
 		version := hello["version"]
 		return version.ToString()

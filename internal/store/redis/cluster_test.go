@@ -36,21 +36,21 @@ func TestClusterFailover(t *testing.T) {
 	t.Parallel()
 	cluster := server.StartRedisCluster(t, true)
 	s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: 1})
-	under(t, s, func(owners []*owner) {
-		goOn(t, owners)
+	underLoad(t, s, func(writers []*writer) {
+		waitForProgress(t, writers)
 		cluster.Masters[0].Kill()
 		cluster.WaitFailover(0)
 		if err := cluster.Masters[0].Restart(); err != nil { // it rejoins as a replica
 			t.Fatal(err)
 		}
-		goOn(t, owners)
+		waitForProgress(t, writers)
 		eventually(t, "the store is healthy", func() bool { return s.Healthy() == nil })
 	})
 }
 
-// TestSlotMoves checks that appends to all keys of a slot continue while a Redis Cluster moves the
-// slot, even if it stays half moved for a long time.
-func TestSlotMoves(t *testing.T) {
+// TestAppendsContinueWhileSlotMigrates checks that appends to all keys of a slot continue while a
+// Redis Cluster moves the slot, even if it stays half moved for a long time.
+func TestAppendsContinueWhileSlotMigrates(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range []int{0, 1} {
 		t.Run(fmt.Sprint("wait for replicas ", replicas), func(t *testing.T) {
@@ -58,36 +58,36 @@ func TestSlotMoves(t *testing.T) {
 			cluster := server.StartRedisCluster(t, replicas > 0)
 			s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: replicas})
 			const slot = 5000 // belongs to the first master
-			keys := keysOf(t, cluster.Addrs(), slot, 15)
+			keys := keysInSlot(t, cluster.Addrs(), slot, 15)
 			for _, key := range keys {
-				mustRepeat(t, s, key)
+				mustDetectDuplicates(t, s, key)
 			}
-			underKeys(t, s, keys[:6], func(owners []*owner) {
-				for _, way := range [][2]int{{0, 1}, {1, 2}} {
-					goOn(t, owners)
-					cluster.MoveSlot(slot, way[0], way[1], func() {
+			underLoadOn(t, s, keys[:6], func(writers []*writer) {
+				for _, move := range [][2]int{{0, 1}, {1, 2}} {
+					waitForProgress(t, writers)
+					cluster.MoveSlot(slot, move[0], move[1], func() {
 						start := time.Now()
-						goOn(t, owners)
-						for _, o := range owners {
+						waitForProgress(t, writers)
+						for _, o := range writers {
 							if _, err := s.Info(t.Context(), o.key); err != nil {
 								t.Errorf("Info of %q while its slot is half moved: %v", o.key, err)
 							}
 						}
-						for _, key := range keys[len(owners):] {
-							useAll(t, s, key)
+						for _, key := range keys[len(writers):] {
+							exerciseKey(t, s, key)
 						}
 						t.Logf("half moved for %v", time.Since(start))
 					})
 				}
-				goOn(t, owners)
+				waitForProgress(t, writers)
 			})
 		})
 	}
 }
 
-// TestSlotMovesOn checks that the store follows a slot that moves again before the store has
-// refreshed its slot map.
-func TestSlotMovesOn(t *testing.T) {
+// TestStoreFollowsRepeatedSlotMigration checks that the store follows a slot that moves again
+// before the store has refreshed its slot map.
+func TestStoreFollowsRepeatedSlotMigration(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range []int{0, 1} {
 		t.Run(fmt.Sprint("wait for replicas ", replicas), func(t *testing.T) {
@@ -95,14 +95,14 @@ func TestSlotMovesOn(t *testing.T) {
 			cluster := server.StartRedisCluster(t, replicas > 0)
 			s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: replicas})
 			const slot = 5000 // belongs to the first master
-			keys := keysOf(t, cluster.Addrs(), slot, 8)
+			keys := keysInSlot(t, cluster.Addrs(), slot, 8)
 			for _, key := range keys {
-				mustRepeat(t, s, key)
+				mustDetectDuplicates(t, s, key)
 			}
 			for i := range 6 {
 				cluster.MoveSlot(slot, i%3, (i+1)%3, func() {
 					for _, key := range keys {
-						useAll(t, s, key)
+						exerciseKey(t, s, key)
 					}
 				})
 			}
@@ -110,8 +110,8 @@ func TestSlotMovesOn(t *testing.T) {
 	}
 }
 
-// useAll calls several methods that read or write key, and checks that none fails.
-func useAll(t *testing.T, s *redis.Store, key string) {
+// exerciseKey calls several methods that read or write key, and checks that none fails.
+func exerciseKey(t *testing.T, s *redis.Store, key string) {
 	t.Helper()
 	info, err := s.Info(t.Context(), key)
 	if err != nil {
@@ -128,24 +128,24 @@ func useAll(t *testing.T, s *redis.Store, key string) {
 	}
 }
 
-// TestSlotMovesWithoutMigrate checks a user that may not run MIGRATE. Appends to a key are refused
-// until the cluster has moved that key, and then continue.
-func TestSlotMovesWithoutMigrate(t *testing.T) {
+// TestSlotMigrationWithoutMigrateRight checks a user that may not run MIGRATE. Appends to a key are
+// refused until the cluster has moved that key, and then continue.
+func TestSlotMigrationWithoutMigrateRight(t *testing.T) {
 	t.Parallel()
 	cluster := server.StartRedisCluster(t, false)
 	for _, srv := range cluster.Masters {
-		send(t, raw(t, srv.Addr), "ACL", "SETUSER", "gopush", "on", ">secret", "+@all", "-migrate", "~*")
+		send(t, rawClient(t, srv.Addr), "ACL", "SETUSER", "gopush", "on", ">secret", "+@all", "-migrate", "~*")
 	}
 	s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), Username: "gopush", Password: "secret"})
 	const slot = 5000
-	keys := keysOf(t, cluster.Addrs(), slot, 12)
-	underKeys(t, s, keys, func(owners []*owner) {
-		goOn(t, owners)
+	keys := keysInSlot(t, cluster.Addrs(), slot, 12)
+	underLoadOn(t, s, keys, func(writers []*writer) {
+		waitForProgress(t, writers)
 		cluster.MoveSlot(slot, 0, 1, func() {
-			goneOn := func() (n int) {
-				for _, o := range owners {
+			countProgressing := func() (n int) {
+				for _, o := range writers {
 					before := o.acknowledged.Load()
-					for deadline := time.Now().Add(time.Second); time.Now().Before(deadline) && o.acknowledged.Load() == before; wait(time.Millisecond) {
+					for deadline := time.Now().Add(time.Second); time.Now().Before(deadline) && o.acknowledged.Load() == before; sleep(time.Millisecond) {
 					}
 					if o.acknowledged.Load() > before {
 						n++
@@ -153,14 +153,14 @@ func TestSlotMovesWithoutMigrate(t *testing.T) {
 				}
 				return n
 			}
-			eventually(t, "stored pushes to some keys go on", func() bool { return goneOn() > 0 })
+			eventually(t, "stored pushes to some keys go on", func() bool { return countProgressing() > 0 })
 		})
-		goOn(t, owners)
+		waitForProgress(t, writers)
 	})
 }
 
-// keysOf returns n keys of a slot.
-func keysOf(t *testing.T, addrs []string, slot uint16, n int) (keys []string) {
+// keysInSlot returns n keys of a slot.
+func keysInSlot(t *testing.T, addrs []string, slot uint16, n int) (keys []string) {
 	t.Helper()
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: addrs, DisableCache: true})
 	if err != nil {
@@ -188,10 +188,10 @@ func TestSentinelFailover(t *testing.T) {
 		addrs = append(addrs, sentinel.Addr)
 	}
 	s := mustOpen(t, redis.Config{Addresses: addrs, SentinelMaster: server.SentinelMaster, WaitReplicas: 1})
-	under(t, s, func(owners []*owner) {
-		goOn(t, owners)
+	underLoad(t, s, func(writers []*writer) {
+		waitForProgress(t, writers)
 		master.Kill()
-		goOn(t, owners)
+		waitForProgress(t, writers)
 		eventually(t, "the store is healthy", func() bool { return s.Healthy() == nil })
 	})
 }

@@ -7,26 +7,26 @@ import (
 )
 
 const (
-	leastMajor = 7 // oldest supported major version; groups count read entries since 7.0
-	refresh    = 2 * time.Second
-	// connections is the base-2 logarithm of the number of connections to each server. With two, a
+	minMajorVersion         = 7 // oldest supported major version; groups count read entries since 7.0
+	topologyRefreshInterval = 2 * time.Second
+	// connectionsLog2 is the base-2 logarithm of the number of connections to each server. With two, a
 	// large reply does not delay all other calls.
-	connections = 1
+	connectionsLog2 = 1
 )
 
 // connect detects the kind of Redis deployment at the addresses and connects to it. Retries by
 // rueidis are disabled, because only this package knows which calls are safe to repeat.
-func connect(cfg *Config, conns *dialed) (rueidis.Client, error) {
+func connect(cfg *Config, conns *connTracker) (rueidis.Client, error) {
 	o := rueidis.ClientOption{
 		InitAddress: cfg.Addresses, Username: cfg.Username, Password: cfg.Password, TLSConfig: cfg.TLS, ClientName: "gopush",
-		DisableCache: true, DisableRetry: true, AlwaysPipelining: true, PipelineMultiplex: connections, BlockingPoolSize: 2 * waitSlots,
-		ClusterOption: rueidis.ClusterOption{ShardsRefreshInterval: refresh},
+		DisableCache: true, DisableRetry: true, AlwaysPipelining: true, PipelineMultiplex: connectionsLog2, BlockingPoolSize: 2 * maxWaitConns,
+		ClusterOption: rueidis.ClusterOption{ShardsRefreshInterval: topologyRefreshInterval},
 	}
-	o.Dialer.Timeout = askTimeout
+	o.Dialer.Timeout = probeTimeout
 	o.DialCtxFn = conns.dial
 	if cfg.SentinelMaster != "" {
 		o.Sentinel = rueidis.SentinelOption{
-			MasterSet: cfg.SentinelMaster, TLSConfig: cfg.TLS, Dialer: o.Dialer, ClientName: "gopush", TopologyRefreshInterval: refresh,
+			MasterSet: cfg.SentinelMaster, TLSConfig: cfg.TLS, Dialer: o.Dialer, ClientName: "gopush", TopologyRefreshInterval: topologyRefreshInterval,
 			Username: cfg.SentinelUsername, Password: cfg.SentinelPassword,
 		}
 		// A Sentinel without a password accepts any password.
@@ -36,7 +36,7 @@ func connect(cfg *Config, conns *dialed) (rueidis.Client, error) {
 	}
 	client, err := rueidis.NewClient(o)
 	if err != nil {
-		return nil, whyNot(cfg, err)
+		return nil, describeOpenError(cfg, err)
 	}
 	return client, nil
 }

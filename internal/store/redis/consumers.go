@@ -13,13 +13,13 @@ import (
 
 // CreateConsumer implements store.Groups.
 func (s *Store) CreateConsumer(ctx context.Context, key, group, consumer string) (bool, error) {
-	n, err := s.runCount(ctx, createConsumerScript, "create a consumer in", key, group, consumer, s.mostDevices())
+	n, err := s.runGroupCount(ctx, createConsumerScript, "create a consumer in", key, group, consumer, s.maxGroupsArg())
 	return n > 0, err
 }
 
 // DeleteConsumer implements store.Groups.
 func (s *Store) DeleteConsumer(ctx context.Context, key, group, consumer string) (pending int, err error) {
-	return s.runCount(ctx, deleteConsumerScript, "delete a consumer of", key, group, consumer)
+	return s.runGroupCount(ctx, deleteConsumerScript, "delete a consumer of", key, group, consumer)
 }
 
 // Consumers implements store.Groups.
@@ -82,10 +82,10 @@ func parseSummary(r *rueidis.RedisMessage) (sum message.PendingSummary, err erro
 		return sum, err
 	}
 	sum.Count = int(count)
-	if sum.First, err = parseID(&parts[1]); err != nil {
+	if sum.First, err = parseStreamID(&parts[1]); err != nil {
 		return sum, err
 	}
-	if sum.Last, err = parseID(&parts[2]); err != nil {
+	if sum.Last, err = parseStreamID(&parts[2]); err != nil {
 		return sum, err
 	}
 	consumers, err := parts[3].ToArray()
@@ -102,7 +102,7 @@ func parseSummary(r *rueidis.RedisMessage) (sum message.PendingSummary, err erro
 // PendingRange implements store.Groups.
 func (s *Store) PendingRange(ctx context.Context, key, group string, f message.PendingFilter) (pending []message.Pending, err error) {
 	values, err := s.runGroup(ctx, pendingRangeScript, "pending in", key, group,
-		formatID(f.From), formatID(f.To), strconv.Itoa(f.Count), f.Consumer, formatMS(f.MinIdle))
+		formatStreamID(f.From), formatStreamID(f.To), strconv.Itoa(f.Count), f.Consumer, formatMillis(f.MinIdle))
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +116,7 @@ func (s *Store) PendingRange(ctx context.Context, key, group string, f message.P
 	return pending, nil
 }
 
-func formatMS(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
+func formatMillis(d time.Duration) string { return strconv.FormatInt(d.Milliseconds(), 10) }
 
 // parsePending parses a pending entry: ID, consumer, time of delivery and delivery count.
 func parsePending(r *rueidis.RedisMessage) (p message.Pending, err error) {
@@ -124,7 +124,7 @@ func parsePending(r *rueidis.RedisMessage) (p message.Pending, err error) {
 	if err != nil || len(parts) != 4 {
 		return p, fmt.Errorf("nothing pending: %v", err)
 	}
-	if p.Mid, err = parseID(&parts[0]); err != nil {
+	if p.Mid, err = parseStreamID(&parts[0]); err != nil {
 		return p, err
 	}
 	if p.Consumer, err = parts[1].ToString(); err != nil {

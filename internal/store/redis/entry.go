@@ -18,7 +18,7 @@ func parseEntry(key string, e *rueidis.RedisMessage) (m message.Message, err err
 		return m, fmt.Errorf("an entry of %q is no entry of a stream: %v", key, err)
 	}
 	m.Key = key
-	if m.Mid, err = parseID(&parts[0]); err != nil || len(parts) == 1 {
+	if m.Mid, err = parseStreamID(&parts[0]); err != nil || len(parts) == 1 {
 		return m, err
 	}
 	fields, err := parts[1].ToArray()
@@ -33,12 +33,12 @@ func parseEntry(key string, e *rueidis.RedisMessage) (m message.Message, err err
 	return m, nil
 }
 
-func parseID(r *rueidis.RedisMessage) (int64, error) {
-	id, err := r.ToString()
+func parseStreamID(r *rueidis.RedisMessage) (int64, error) {
+	streamID, err := r.ToString()
 	if err != nil {
 		return 0, err
 	}
-	return message.ParseID(id)
+	return message.ParseID(streamID)
 }
 
 func setField(m *message.Message, name, value *rueidis.RedisMessage) error {

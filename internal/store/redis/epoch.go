@@ -23,14 +23,14 @@ func (s *Store) MidLimit(ctx context.Context) (int64, error) {
 	if err != nil || len(limits) == 0 {
 		return 0, err
 	}
-	s.noteLimit(slices.Max(limits))
+	s.raiseKnownLimit(slices.Max(limits))
 	return slices.Max(limits), nil
 }
 
 // SetMidLimit implements store.IDLimits.
 func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error {
-	s.noteLimit(limit)
-	if _, err := s.run(ctx, setLimitScript, []string{s.limitsName()}, node, formatMid(limit)); err != nil {
+	s.raiseKnownLimit(limit)
+	if _, err := s.runScript(ctx, setLimitScript, []string{s.limitsName()}, node, formatID(limit)); err != nil {
 		return fmt.Errorf("mid limit of %q: %w", node, err)
 	}
 	return nil
@@ -48,11 +48,11 @@ func (s *Store) epochName() string { return s.cfg.Prefix + "epoch{" + s.limitsNa
 // epoch that no node may enter would still lock all nodes out of the previous one.
 func (s *Store) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
 	if s.cfg.WaitReplicas > 0 {
-		if _, err := s.firmEpoch(ctx); err != nil {
+		if _, err := s.replicatedEpoch(ctx); err != nil {
 			return store.Epoch{}, fmt.Errorf("begin an epoch after %d: %w", known, err)
 		}
 	}
-	reply, err := s.run(ctx, beginEpochScript, []string{s.limitsName(), s.epochName()}, strconv.FormatInt(known, 10))
+	reply, err := s.runScript(ctx, beginEpochScript, []string{s.limitsName(), s.epochName()}, strconv.FormatInt(known, 10))
 	if err != nil {
 		return store.Epoch{}, fmt.Errorf("begin an epoch after %d: %w", known, err)
 	}
@@ -61,14 +61,14 @@ func (s *Store) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error
 
 // SetLimitIn implements store.Epochs. It waits for the replicas only if it returns a later epoch.
 func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
-	s.noteLimit(limit)
+	s.raiseKnownLimit(limit)
 	e, err := s.setLimitIn(ctx, epoch, node, limit)
 	if err == nil && e.Number > epoch && s.cfg.WaitReplicas > 0 {
-		var firm store.Epoch
-		if firm, err = s.firmEpoch(ctx); err == nil && firm.Number < e.Number {
+		var replicated store.Epoch
+		if replicated, err = s.replicatedEpoch(ctx); err == nil && replicated.Number < e.Number {
 			err = fmt.Errorf("%w: epoch %d was lost", store.ErrUnavailable, e.Number)
 		}
-		e = firm
+		e = replicated
 	}
 	if err != nil {
 		return store.Epoch{}, fmt.Errorf("mid limit of %q in epoch %d: %w", node, epoch, err)
@@ -77,17 +77,17 @@ func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit 
 }
 
 func (s *Store) setLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
-	reply, err := s.run(ctx, setLimitInScript, []string{s.limitsName(), s.epochName()}, strconv.FormatInt(epoch, 10), node, formatMid(limit))
+	reply, err := s.runScript(ctx, setLimitInScript, []string{s.limitsName(), s.epochName()}, strconv.FormatInt(epoch, 10), node, formatID(limit))
 	if err != nil {
 		return store.Epoch{}, err
 	}
 	return parseEpoch(reply)
 }
 
-// firmEpoch returns the current epoch once the replicas have it, so that a failover cannot lose it.
-// Its Number is 0 if no epoch has begun.
-func (s *Store) firmEpoch(ctx context.Context) (store.Epoch, error) {
-	reply, err := s.readKept(ctx, s.epochName(), s.client.B().Hmget().Key(s.epochName()).Field("number", "floor").Build())
+// replicatedEpoch returns the current epoch once the replicas have it, so that a failover cannot
+// lose it. Its Number is 0 if no epoch has begun.
+func (s *Store) replicatedEpoch(ctx context.Context) (store.Epoch, error) {
+	reply, err := s.readDurable(ctx, s.epochName(), s.client.B().Hmget().Key(s.epochName()).Field("number", "floor").Build())
 	if err != nil {
 		return store.Epoch{}, err
 	}
@@ -112,21 +112,21 @@ func (s *Store) Own(ctx context.Context, key string, owner store.Owner) (store.I
 	return r.Value, r.Err
 }
 
-// parseOwned parses the reply of own.lua.
-func parseOwned(reply rueidis.RedisMessage) (store.Info, error) {
+// parseClaimReply parses the reply of own.lua.
+func parseClaimReply(reply rueidis.RedisMessage) (store.Info, error) {
 	values, err := reply.AsIntSlice()
 	if err != nil {
 		return store.Info{}, err
 	}
-	if err := refusedOwner(values); err != nil {
+	if err := parseOwnerRefusal(values); err != nil {
 		return store.Info{}, err
 	}
 	return parseInfo(reply)
 }
 
-// refusedOwner returns a *store.OwnedError if values is a script's refusal of an owner, and
+// parseOwnerRefusal returns a *store.OwnedError if values is a script's refusal of an owner, and
 // otherwise nil.
-func refusedOwner(values []int64) error {
+func parseOwnerRefusal(values []int64) error {
 	if len(values) == 2 && values[0] == -1 {
 		return &store.OwnedError{Epoch: values[1]}
 	}

@@ -20,133 +20,133 @@ import (
 // key has no record. See began in lua/record.lua.
 
 const (
-	// limitJump is how far other nodes may have raised the ID limit since this store last saw it,
-	// including clock differences.
-	limitJump   = 3 * time.Second
-	evictRemind = 10 * time.Minute // pause between warnings of one kind
+	// maxLimitAdvance is how far other nodes may have raised the ID limit since this store last saw
+	// it, including clock differences.
+	maxLimitAdvance = 3 * time.Second
+	warningInterval = 10 * time.Minute // pause between warnings of one kind
 )
 
-// masters contains the state of each master that answers, by address. It is immutable.
-type masters map[string]*masterState
+// masterStates contains the state of each master that answers, by address. It is immutable.
+type masterStates map[string]*masterState
 
-// texts returns the state of each master in the form that the scripts compare.
-func (m masters) texts() []string {
+// formatStates returns the state of each master in the form that the scripts compare.
+func (m masterStates) formatStates() []string {
 	texts := make([]string, 0, len(m))
 	for _, state := range m {
-		if state.run != "" {
+		if state.runID != "" {
 			texts = append(texts, state.String())
 		}
 	}
 	return texts
 }
 
-// compared formats texts for record.masters.
-func (m masters) compared(texts ...string) string {
-	if !m.any((*masterState).evicts) {
+// joinStates formats texts for record.masters.
+func (m masterStates) joinStates(texts ...string) string {
+	if !m.anyMaster((*masterState).hasEvictionPolicy) {
 		return ""
 	}
 	return " " + strings.Join(texts, " ")
 }
 
-// any reports whether the predicate is holds for any master.
-func (m masters) any(is func(*masterState) bool) bool {
+// anyMaster reports whether the predicate is holds for any master.
+func (m masterStates) anyMaster(predicate func(*masterState) bool) bool {
 	for _, state := range m {
-		if is(state) {
+		if predicate(state) {
 			return true
 		}
 	}
 	return false
 }
 
-// evicted returns how many keys the masters have evicted.
-func (m masters) evicted() (n int64) {
+// evictedKeys returns how many keys the masters have evicted.
+func (m masterStates) evictedKeys() (n int64) {
 	for _, state := range m {
 		n += state.evicted
 	}
 	return n
 }
 
-// seen returns the most recent state of the masters.
-func (s *Store) seen() masters {
-	if p := s.known.Load(); p != nil {
+// loadMasters returns the most recent state of the masters.
+func (s *Store) loadMasters() masterStates {
+	if p := s.masterStates.Load(); p != nil {
 		return *p
 	}
 	return nil
 }
 
 // setMasters records the state of the masters, and logs evictions and policies that allow them.
-func (s *Store) setMasters(now masters) {
-	var before masters
-	if p := s.known.Swap(&now); p != nil {
+func (s *Store) setMasters(now masterStates) {
+	var before masterStates
+	if p := s.masterStates.Swap(&now); p != nil {
 		before = *p
 	}
 	for addr, m := range now {
-		was := before[addr]
-		if was != nil && was.run == m.run && was.evicted < m.evicted && s.evictions.due() {
+		previous := before[addr]
+		if previous != nil && previous.runID == m.runID && previous.evicted < m.evicted && s.evictionWarnings.allow() {
 			s.cfg.Log.Error("redis is full and evicts keys: stored messages are lost; clients that resume get a gap notice",
 				"address", addr, "evicted_keys", m.evicted, "maxmemory-policy", m.policy)
 		}
-		if m.policy == "" && s.policies.due() {
+		if m.policy == "" && s.policyWarnings.allow() {
 			s.cfg.Log.Warn("redis does not say whether it evicts stored messages: allow its user the command INFO", "address", addr)
 		}
-		if m.endangers() && s.policies.due() {
+		if m.mayEvict() && s.policyWarnings.allow() {
 			s.cfg.Log.Warn("redis may evict stored messages: set its maxmemory-policy to noeviction", "address", addr, "maxmemory-policy", m.policy)
 		}
 	}
 }
 
-// A reminder limits how often a warning is logged. It is not safe for concurrent use.
-type reminder struct{ next time.Time }
+// A warningLimiter limits how often a warning is logged. It is not safe for concurrent use.
+type warningLimiter struct{ next time.Time }
 
-// due reports whether the warning is to be logged now.
-func (r *reminder) due() bool {
+// allow reports whether the warning is to be logged now.
+func (r *warningLimiter) allow() bool {
 	now := time.Now()
 	if now.Before(r.next) {
 		return false
 	}
-	r.next = now.Add(evictRemind)
+	r.next = now.Add(warningInterval)
 	return true
 }
 
-// record describes since when the data in Redis is complete. It is immutable.
-type record struct {
-	created int64 // when the data in Redis was created, as a message ID
-	evicted int64 // upper bound for the message IDs of evicted keys; 0 if there are none
-	// masters contains the states of the masters for which evicted is valid, each preceded by a
+// dataHistory describes since when the data in Redis is complete. It is immutable.
+type dataHistory struct {
+	created     int64 // when the data in Redis was created, as a message ID
+	evictedUpTo int64 // upper bound for the message IDs of evicted keys; 0 if there are none
+	// masterStates contains the states of the masters for which evicted is valid, each preceded by a
 	// space. It is empty if no master has a policy that evicts keys.
-	masters string
+	masterStates string
 }
 
 // since returns Info.Since for a key without a record.
-func (r *record) since(now time.Time) int64 {
-	return max(r.created, r.evicted, message.MidAt(now.Add(-remember)))
+func (r *dataHistory) since(now time.Time) int64 {
+	return max(r.created, r.evictedUpTo, message.MidAt(now.Add(-retention)))
 }
 
-// format returns since as a script argument. If masters may evict keys, it appends the data that
-// began in lua/record.lua needs to detect an eviction.
-func (r *record) format(s *Store, now time.Time) string {
-	since := formatMid(r.since(now))
-	if r.masters == "" {
+// formatSince returns since as a script argument. If masters may evict keys, it appends the data
+// that began in lua/record.lua needs to detect an eviction.
+func (r *dataHistory) formatSince(s *Store, now time.Time) string {
+	since := formatID(r.since(now))
+	if r.masterStates == "" {
 		return since
 	}
-	return since + formatMid(s.unpassed(now)) + r.masters
+	return since + formatID(s.idUpperBound(now)) + r.masterStates
 }
 
-// noteLimit records that some node may assign IDs up to limit.
-func (s *Store) noteLimit(limit int64) {
-	for before := s.limit.Load(); before < limit && !s.limit.CompareAndSwap(before, limit); before = s.limit.Load() {
+// raiseKnownLimit records that some node may assign IDs up to limit.
+func (s *Store) raiseKnownLimit(limit int64) {
+	for before := s.knownLimit.Load(); before < limit && !s.knownLimit.CompareAndSwap(before, limit); before = s.knownLimit.Load() {
 	}
 }
 
-// unpassed returns an upper bound for the message IDs of all nodes. It may be far ahead of the
+// idUpperBound returns an upper bound for the message IDs of all nodes. It may be far ahead of the
 // clock, because Redis can also evict the ID limits, and each time the nodes continue above all
 // earlier limits.
-func (s *Store) unpassed(now time.Time) int64 {
-	return max(message.MidAt(now), s.limit.Load()) + int64(limitJump/message.MidTick)
+func (s *Store) idUpperBound(now time.Time) int64 {
+	return max(message.MidAt(now), s.knownLimit.Load()) + int64(maxLimitAdvance/message.MidTick)
 }
 
 // MayEvict reports whether a Redis master deletes messages when it is full.
-func (s *Store) MayEvict() bool { return s.seen().any((*masterState).endangers) }
+func (s *Store) MayEvict() bool { return s.loadMasters().anyMaster((*masterState).mayEvict) }
 
 // RegisterMetrics registers the metrics for evictions and foreign nodes.
 func (s *Store) RegisterMetrics(reg prometheus.Registerer) {
@@ -154,7 +154,7 @@ func (s *Store) RegisterMetrics(reg prometheus.Registerer) {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "gopush_redis_evicted_keys",
 			Help: "Keys that the Redis masters have evicted since they started. If this number grows, stored messages are being lost.",
-		}, func() float64 { return float64(s.seen().evicted()) }),
+		}, func() float64 { return float64(s.loadMasters().evictedKeys()) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "gopush_redis_may_evict",
 			Help: "1 if a Redis master is configured to evict keys when its memory is full, otherwise 0. To prevent evictions, set maxmemory-policy to noeviction.",

@@ -18,22 +18,22 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// policies are all values of maxmemory-policy.
-var policies = []string{
+// evictionPolicies are all values of maxmemory-policy.
+var evictionPolicies = []string{
 	"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
 	"allkeys-lrm", "volatile-lrm", // since Redis 8.4
 }
 
-// TestFullRedis checks each eviction policy. A push to a full Redis must be refused, or a resuming
-// client must get its message or a gap notice. Clients resume at random times, including between an
-// eviction and its detection.
-func TestFullRedis(t *testing.T) {
+// TestFullRedisRefusesPushOrReportsGap checks each eviction policy. A push to a full Redis must be
+// refused, or a resuming client must get its message or a gap notice. Clients resume at random
+// times, including between an eviction and its detection.
+func TestFullRedisRefusesPushOrReportsGap(t *testing.T) {
 	t.Parallel()
-	for _, policy := range policies {
+	for _, policy := range evictionPolicies {
 		t.Run(policy, func(t *testing.T) {
 			t.Parallel()
 			srv := server.StartRedis(t)
-			c := raw(t, srv.Addr)
+			c := rawClient(t, srv.Addr)
 			if err := c.Do(t.Context(), c.B().ConfigSet().ParameterValue().ParameterValue("maxmemory-policy", policy).Build()).Error(); err != nil {
 				t.Skip(err)
 			}
@@ -42,11 +42,12 @@ func TestFullRedis(t *testing.T) {
 	}
 }
 
-// TestFullRedisCluster is like TestFullRedis for a cluster in which one master evicts keys.
-func TestFullRedisCluster(t *testing.T) {
+// TestFullClusterRefusesPushOrReportsGap is like TestFullRedisRefusesPushOrReportsGap for a cluster
+// in which one master evicts keys.
+func TestFullClusterRefusesPushOrReportsGap(t *testing.T) {
 	t.Parallel()
 	cluster := server.StartRedisCluster(t, false)
-	c := raw(t, cluster.Masters[1].Addr)
+	c := rawClient(t, cluster.Masters[1].Addr)
 	send(t, c, "CONFIG", "SET", "maxmemory-policy", "allkeys-random")
 	fillAndResume(t, cluster.Addrs(), []rueidis.Client{c}, "allkeys-random")
 }
@@ -55,16 +56,16 @@ func TestFullRedisCluster(t *testing.T) {
 // node.
 func fillAndResume(t *testing.T, addrs []string, servers []rueidis.Client, policy string) {
 	t.Helper()
-	const room = 1 << 19
+	const freeBytes = 1 << 19
 	cfg := redis.Config{Addresses: addrs}
 	pushing := startNode(t, "a", mustOpen(t, cfg))
 	resuming := startNode(t, "b", mustOpen(t, cfg))
 	for _, c := range servers {
-		used, err := strconv.Atoi(infoOf(t, c, "used_memory"))
+		used, err := strconv.Atoi(infoField(t, c, "used_memory"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		send(t, c, "CONFIG", "SET", "maxmemory", strconv.Itoa(used+room))
+		send(t, c, "CONFIG", "SET", "maxmemory", strconv.Itoa(used+freeBytes))
 	}
 	var clients []*resumer
 	for i := range 80 {
@@ -89,7 +90,7 @@ func fillAndResume(t *testing.T, addrs []string, servers []rueidis.Client, polic
 	}
 	evicted := 0
 	for _, c := range servers {
-		n, _ := strconv.Atoi(infoOf(t, c, "evicted_keys"))
+		n, _ := strconv.Atoi(infoField(t, c, "evicted_keys"))
 		evicted += n
 	}
 	for _, c := range servers {
@@ -159,29 +160,29 @@ func wantTTLs(t *testing.T, c rueidis.Client) {
 // evictOne makes Redis evict a key that does not belong to gopush.
 func evictOne(t *testing.T, c rueidis.Client) {
 	t.Helper()
-	before := infoOf(t, c, "evicted_keys")
+	before := infoField(t, c, "evicted_keys")
 	// evicted first under volatile-ttl
 	send(t, c, "SET", "victim", strings.Repeat("x", 1<<20), "EX", "1")
-	used, err := strconv.Atoi(infoOf(t, c, "used_memory"))
+	used, err := strconv.Atoi(infoField(t, c, "used_memory"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	send(t, c, "CONFIG", "SET", "maxmemory", strconv.Itoa(used-1<<19))
 	eventually(t, "a key is evicted", func() bool {
 		send(t, c, "PING")
-		return infoOf(t, c, "evicted_keys") != before
+		return infoField(t, c, "evicted_keys") != before
 	})
 	send(t, c, "CONFIG", "SET", "maxmemory", "0")
 }
 
-// TestEvictedBeforeTheNextOwner lets Redis evict an owner's last message before the next owner has
-// read it. A subscriber of the next owner must be disconnected, so that it resumes and gets a gap
-// notice.
-func TestEvictedBeforeTheNextOwner(t *testing.T) {
+// TestEvictionBeforeOwnerChangeReportsGap lets Redis evict an owner's last message before the next
+// owner has read it. A subscriber of the next owner must be disconnected, so that it resumes and
+// gets a gap notice.
+func TestEvictionBeforeOwnerChangeReportsGap(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--maxmemory-policy", "allkeys-random")
-	cfg, c := redis.Config{Addresses: []string{srv.Addr}}, raw(t, srv.Addr)
-	before, next := startNode(t, "a", mustOpen(t, cfg)), startNodeThat(t, false, "b", mustOpen(t, cfg))
+	cfg, c := redis.Config{Addresses: []string{srv.Addr}}, rawClient(t, srv.Addr)
+	before, next := startNode(t, "a", mustOpen(t, cfg)), startNodeWithRole(t, false, "b", mustOpen(t, cfg))
 	push := func(n *node) message.Message {
 		t.Helper()
 		r := n.hub.Publish(t.Context(), []message.Push{{Key: "k", Expire: time.Hour}})[0]
@@ -214,7 +215,7 @@ func TestEvictedBeforeTheNextOwner(t *testing.T) {
 func TestSinceAfterEvictions(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--maxmemory-policy", "volatile-ttl", "--appendonly", "yes")
-	cfg, c := redis.Config{Addresses: []string{srv.Addr}}, raw(t, srv.Addr)
+	cfg, c := redis.Config{Addresses: []string{srv.Addr}}, rawClient(t, srv.Addr)
 	s := mustOpen(t, cfg)
 	mustAppend(t, s, "k")
 	since := func(s *redis.Store, key string) int64 {
@@ -255,15 +256,15 @@ func TestSinceAfterEvictions(t *testing.T) {
 			first := since(s, "unknown")
 			later := mustOpen(t, cfg)
 			defer later.Close()
-			wait(600 * time.Millisecond)
+			sleep(600 * time.Millisecond)
 			return since(s, "unknown") == first && since(later, "unknown") == first
 		})
 	}
 }
 
-// TestRestartWithRoom checks that restarting a Redis that may evict keys, but has enough free
-// memory, causes no gap notices.
-func TestRestartWithRoom(t *testing.T) {
+// TestRestartWithFreeMemoryCausesNoGap checks that restarting a Redis that may evict keys, but has
+// enough free memory, causes no gap notices.
+func TestRestartWithFreeMemoryCausesNoGap(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--maxmemory-policy", "volatile-lru", "--maxmemory", "1gb", "--appendonly", "yes")
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
@@ -287,7 +288,7 @@ func TestRestartWithRoom(t *testing.T) {
 func TestGroupsAfterEvictions(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
-	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), raw(t, srv.Addr)
+	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), rawClient(t, srv.Addr)
 	for kinds := range 1 << 4 {
 		key, last := fmt.Sprint("key ", kinds), message.MidAt(time.Now())
 		if err := appendTo(s, entry(key, last, 0)); err != nil {
@@ -333,8 +334,8 @@ func TestGroupsAfterEvictions(t *testing.T) {
 	}
 }
 
-// infoOf returns a field of INFO.
-func infoOf(t *testing.T, c rueidis.Client, field string) string {
+// infoField returns a field of INFO.
+func infoField(t *testing.T, c rueidis.Client, field string) string {
 	t.Helper()
 	info := send(t, c, "INFO", "everything")
 	_, rest, _ := strings.Cut(info, "\n"+field+":")

@@ -17,25 +17,25 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// An owner appends messages to its own key one at a time, as a node does, and records the results.
-type owner struct {
+// An writer appends messages to its own key one at a time, as a node does, and records the results.
+type writer struct {
 	s   *redis.Store
 	key string
 
 	acknowledged atomic.Int64
 
-	last    int64
-	sure    map[int64]bool // IDs whose append was acknowledged
-	never   map[int64]bool // IDs whose append was refused
-	doubted int
+	last            int64
+	acknowledgedIDs map[int64]bool // IDs whose append was acknowledged
+	refusedIDs      map[int64]bool // IDs whose append was refused
+	unknownOutcomes int
 }
 
-func newOwner(s *redis.Store, key string) *owner {
-	return &owner{s: s, key: key, sure: map[int64]bool{}, never: map[int64]bool{}}
+func newWriter(s *redis.Store, key string) *writer {
+	return &writer{s: s, key: key, acknowledgedIDs: map[int64]bool{}, refusedIDs: map[int64]bool{}}
 }
 
 // run appends until stop is closed.
-func (o *owner) run(t *testing.T, stop chan struct{}) {
+func (o *writer) run(t *testing.T, stop chan struct{}) {
 	for {
 		select {
 		case <-stop:
@@ -46,7 +46,7 @@ func (o *owner) run(t *testing.T, stop chan struct{}) {
 	}
 }
 
-func (o *owner) append(t *testing.T) {
+func (o *writer) append(t *testing.T) {
 	e := entry(o.key, message.NextMid(time.Now(), o.last), o.last)
 	e.Expires = message.Never
 	start := time.Now()
@@ -56,25 +56,25 @@ func (o *owner) append(t *testing.T) {
 	}
 	switch {
 	case err == nil:
-		o.sure[e.Mid], o.last = true, e.Mid
+		o.acknowledgedIDs[e.Mid], o.last = true, e.Mid
 		o.acknowledged.Add(1)
 	case errors.Is(err, store.ErrUnknown):
-		o.doubted++
-		o.ask(t)
+		o.unknownOutcomes++
+		o.reloadLast(t)
 	case errors.Is(err, store.ErrUnavailable):
-		o.never[e.Mid] = true
-		wait(time.Millisecond)
+		o.refusedIDs[e.Mid] = true
+		sleep(time.Millisecond)
 	case errors.Is(err, store.ErrOrder):
-		o.never[e.Mid] = true
-		o.ask(t) // an append in doubt was stored after the last ask
+		o.refusedIDs[e.Mid] = true
+		o.reloadLast(t) // an append in doubt was stored after the last ask
 	default:
 		t.Errorf("Append to %s: %v", o.key, err)
 	}
 }
 
-// ask reads the key's last ID, as a node does after an unknown outcome. If the append is stored
-// even later, the next one fails with ErrOrder.
-func (o *owner) ask(t *testing.T) {
+// reloadLast reads the key's last ID, as a node does after an unknown outcome. If the append is
+// stored even later, the next one fails with ErrOrder.
+func (o *writer) reloadLast(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
 	if info, err := o.s.Info(ctx, o.key); err == nil {
@@ -85,91 +85,91 @@ func (o *owner) ask(t *testing.T) {
 }
 
 // check compares the stored messages with the recorded results.
-func (o *owner) check(t *testing.T, s *redis.Store) {
+func (o *writer) check(t *testing.T, s *redis.Store) {
 	t.Helper()
 	found, err := s.Range(t.Context(), o.key, 0, math.MaxInt64, false, 0, 0)
 	if err != nil {
 		t.Fatalf("Range of %s: %v", o.key, err)
 	}
-	there, last := map[int64]bool{}, int64(0)
+	stored, last := map[int64]bool{}, int64(0)
 	for _, m := range found {
 		if m.Prev != last {
 			t.Errorf("%s: %d follows %d, its prev is %d", o.key, m.Mid, last, m.Prev)
 		}
-		if o.never[m.Mid] {
+		if o.refusedIDs[m.Mid] {
 			t.Errorf("%s: %d is there, Append said that it is not", o.key, m.Mid)
 		}
-		there[m.Mid], last = true, m.Mid
+		stored[m.Mid], last = true, m.Mid
 	}
-	for mid := range o.sure {
-		if !there[mid] {
-			t.Errorf("%s: %d was acknowledged and is not there", o.key, mid)
+	for id := range o.acknowledgedIDs {
+		if !stored[id] {
+			t.Errorf("%s: %d was acknowledged and is not there", o.key, id)
 		}
 	}
-	t.Logf("%s: %d acknowledged, %d in doubt, %d refused", o.key, len(o.sure), o.doubted, len(o.never))
+	t.Logf("%s: %d acknowledged, %d in doubt, %d refused", o.key, len(o.acknowledgedIDs), o.unknownOutcomes, len(o.refusedIDs))
 }
 
-// under appends to a few keys while f runs, and then checks the stored messages.
-func under(t *testing.T, s *redis.Store, f func(owners []*owner)) {
+// underLoad appends to a few keys while f runs, and then checks the stored messages.
+func underLoad(t *testing.T, s *redis.Store, f func(writers []*writer)) {
 	t.Helper()
-	underKeys(t, s, []string{"k0", "k1", "k2", "k3", "k4", "k5"}, f)
+	underLoadOn(t, s, []string{"k0", "k1", "k2", "k3", "k4", "k5"}, f)
 }
 
-// underKeys is like under for the given keys.
-func underKeys(t *testing.T, s *redis.Store, keys []string, f func(owners []*owner)) {
+// underLoadOn is like under for the given keys.
+func underLoadOn(t *testing.T, s *redis.Store, keys []string, f func(writers []*writer)) {
 	t.Helper()
-	var owners []*owner
+	var writers []*writer
 	var running sync.WaitGroup
 	stop := make(chan struct{})
 	for _, key := range keys {
-		o := newOwner(s, key)
-		owners = append(owners, o)
+		o := newWriter(s, key)
+		writers = append(writers, o)
 		running.Go(func() { o.run(t, stop) })
 	}
-	f(owners)
+	f(writers)
 	close(stop)
 	running.Wait()
-	for _, o := range owners {
+	for _, o := range writers {
 		o.check(t, s)
-		if len(o.sure) == 0 {
+		if len(o.acknowledgedIDs) == 0 {
 			t.Errorf("nothing was stored for %s", o.key)
 		}
 	}
 }
 
-// goOn waits until each owner has completed an append that began after the call.
-func goOn(t *testing.T, owners []*owner) {
+// waitForProgress waits until each owner has completed an append that began after the call.
+func waitForProgress(t *testing.T, writers []*writer) {
 	t.Helper()
-	for _, o := range owners {
+	for _, o := range writers {
 		before := o.acknowledged.Load()
 		eventually(t, "stored pushes to "+o.key+" go on", func() bool { return o.acknowledged.Load() > before+1 })
 	}
 }
 
-// wait sleeps for d, so that the owners make progress.
-func wait(d time.Duration) { <-time.After(d) }
+// sleep sleeps for d, so that the owners make progress.
+func sleep(d time.Duration) { <-time.After(d) }
 
 // eventually waits until f is true.
-func eventually(t *testing.T, what string, f func() bool) {
+func eventually(t *testing.T, label string, f func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !f(); wait(10 * time.Millisecond) {
+	for deadline := time.Now().Add(30 * time.Second); !f(); sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", what)
+			t.Fatalf("never: %s", label)
 		}
 	}
 }
 
-// TestKilledUnderLoad checks that acknowledged messages survive when Redis is killed and restarted,
-// and that refused messages are not stored.
-func TestKilledUnderLoad(t *testing.T) {
+// TestAcknowledgedMessagesSurviveKill checks that acknowledged messages survive when Redis is
+// killed and restarted, and that refused messages are not stored.
+func TestAcknowledgedMessagesSurviveKill(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--appendonly", "yes", "--appendfsync", "always")
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
-	under(t, s, func([]*owner) {
+	underLoad(t, s, func([]*writer) {
 		for range 3 {
-			wait(300 * time.Millisecond)
+			sleep(300 * time.Millisecond)
 			srv.Kill()
-			wait(100 * time.Millisecond)
+			sleep(100 * time.Millisecond)
 			if err := srv.Restart(); err != nil {
 				t.Fatal(err)
 			}
@@ -179,8 +179,9 @@ func TestKilledUnderLoad(t *testing.T) {
 	})
 }
 
-// TestGone checks that calls fail at once, and the store is unhealthy, while Redis is down.
-func TestGone(t *testing.T) {
+// TestCallsFailAtOnceWhileRedisIsDown checks that calls fail at once, and the store is unhealthy,
+// while Redis is down.
+func TestCallsFailAtOnceWhileRedisIsDown(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
@@ -201,8 +202,9 @@ func TestGone(t *testing.T) {
 	}
 }
 
-// TestLost checks that Info.Since moves forward when Redis restarts without its data.
-func TestLost(t *testing.T) {
+// TestDataLossAdvancesSince checks that Info.Since moves forward when Redis restarts without its
+// data.
+func TestDataLossAdvancesSince(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
@@ -221,9 +223,9 @@ func TestLost(t *testing.T) {
 	})
 }
 
-// TestRefused checks that an append that Redis refuses fails with ErrUnavailable and the reason,
-// while reads still work.
-func TestRefused(t *testing.T) {
+// TestRefusedAppendIsUnavailable checks that an append that Redis refuses fails with ErrUnavailable
+// and the reason, while reads still work.
+func TestRefusedAppendIsUnavailable(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name    string
@@ -239,7 +241,7 @@ func TestRefused(t *testing.T) {
 			srv := server.StartRedis(t)
 			s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 			mustAppend(t, s, "k")
-			send(t, raw(t, srv.Addr), test.command...)
+			send(t, rawClient(t, srv.Addr), test.command...)
 			restarted := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 			for _, s := range []*redis.Store{s, restarted} {
 				if info, err := s.Info(t.Context(), "k"); err != nil || info.Length != 1 {
@@ -255,11 +257,11 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// TestScriptsForgotten checks that the scripts are sent again after SCRIPT FLUSH.
-func TestScriptsForgotten(t *testing.T) {
+// TestScriptsAreResentAfterFlush checks that the scripts are sent again after SCRIPT FLUSH.
+func TestScriptsAreResentAfterFlush(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
-	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), raw(t, srv.Addr)
+	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), rawClient(t, srv.Addr)
 	for i := range 3 {
 		send(t, c, "SCRIPT", "FLUSH")
 		mustAppend(t, s, fmt.Sprint(i))

@@ -12,23 +12,23 @@ import (
 	"gopush/internal/message"
 )
 
-const format = 1 // version of the data layout in Redis
+const formatVersion = 1 // version of the data layout in Redis
 
 // readFormat reads the format entry, which says since when the data is complete, and creates it if
 // it is missing. It fails if Redis accepts no writes.
 func (s *Store) readFormat(ctx context.Context) error {
-	known := s.seen()
-	now, texts := s.cfg.Now(), known.texts()
-	args := append([]string{strconv.Itoa(format), formatMid(message.MidAt(now)), rand.Text(), formatMid(s.limit.Load()), formatMid(s.unpassed(now))}, texts...)
-	reply, err := s.runAll(ctx, []scriptCall{{setFormatScript, []string{s.formatName()}, args}})[0].ToMessage()
+	masters := s.loadMasters()
+	now, texts := s.cfg.Now(), masters.formatStates()
+	args := append([]string{strconv.Itoa(formatVersion), formatID(message.MidAt(now)), rand.Text(), formatID(s.knownLimit.Load()), formatID(s.idUpperBound(now))}, texts...)
+	reply, err := s.runPipeline(ctx, []scriptCall{{setFormatScript, []string{s.formatName()}, args}})[0].ToMessage()
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("it did not answer in %v", askTimeout)
+		return fmt.Errorf("it did not answer in %v", probeTimeout)
 	}
 	if err != nil {
 		return err
 	}
-	if err := s.setFormat(reply, known.compared(texts...)); err != nil {
-		return incompatible{err}
+	if err := s.applyFormat(reply, masters.joinStates(texts...)); err != nil {
+		return incompatibleError{err}
 	}
 	return nil
 }
@@ -45,7 +45,7 @@ func (s *Store) Identity() string {
 
 // Created implements store.Dated.
 func (s *Store) Created() int64 {
-	if r := s.record.Load(); r != nil {
+	if r := s.history.Load(); r != nil {
 		return r.created
 	}
 	return 0
@@ -53,45 +53,45 @@ func (s *Store) Created() int64 {
 
 func (s *Store) formatName() string { return s.cfg.Prefix + "format" }
 
-// readable reports whether Redis contains data in gopush's format although it refuses writes with
-// the error why. If so, the store is marked as unhealthy, but can serve reads.
-func (s *Store) readable(ctx context.Context, why error) bool {
-	if _, answered := rueidis.IsRedisErr(why); !answered {
+// tryReadOnly reports whether Redis contains data in gopush's format although it refuses writes
+// with the error why. If so, the store is marked as unhealthy, but can serve reads.
+func (s *Store) tryReadOnly(ctx context.Context, writeErr error) bool {
+	if _, isReply := rueidis.IsRedisErr(writeErr); !isReply {
 		return false
 	}
 	reply, err := s.do(ctx, s.client.B().Hmget().Key(s.formatName()).Field("version", "created", "id", "evicted", "limit").Build())[0].ToMessage()
-	if err != nil || s.setFormat(reply, s.seen().compared("unknown!")) != nil {
+	if err != nil || s.applyFormat(reply, s.loadMasters().joinStates("unknown!")) != nil {
 		return false
 	}
-	s.ill.Store(&why)
-	s.cfg.Log.Error("redis takes no writes, stored pushes are refused", "err", why)
+	s.healthErr.Store(&writeErr)
+	s.cfg.Log.Error("redis takes no writes, stored pushes are refused", "err", writeErr)
 	return true
 }
 
-// setFormat applies the format entry in reply: the version, the time since which the data is
+// applyFormat applies the format entry in reply: the version, the time since which the data is
 // complete, and the identity. Data of the previous release has no identity until a newer store can
 // write one. compared is the value for record.masters.
-func (s *Store) setFormat(reply rueidis.RedisMessage, compared string) error {
+func (s *Store) applyFormat(reply rueidis.RedisMessage, masterStates string) error {
 	values, err := reply.AsStrSlice()
 	if err != nil || len(values) != 5 {
 		return fmt.Errorf("%s is not gopush's (%v): use another redis.prefix", s.formatName(), err)
 	}
-	if values[0] != strconv.Itoa(format) {
+	if values[0] != strconv.Itoa(formatVersion) {
 		return fmt.Errorf("what has the prefix %q has format %s, this gopush knows format %d: use the gopush that wrote it, or another redis.prefix",
-			s.cfg.Prefix, values[0], format)
+			s.cfg.Prefix, values[0], formatVersion)
 	}
-	created, err := parseMid(values[1])
+	created, err := parseID(values[1])
 	if err != nil {
 		return fmt.Errorf("%s is not gopush's: %w", s.formatName(), err)
 	}
-	evicted, errEvicted := parseMid(values[3])
-	limit, errLimit := parseMid(values[4])
+	evicted, errEvicted := parseID(values[3])
+	limit, errLimit := parseID(values[4])
 	if err := errors.Join(errEvicted, errLimit); err != nil {
 		return fmt.Errorf("%s is not gopush's: %w", s.formatName(), err)
 	}
-	s.noteLimit(limit)
+	s.raiseKnownLimit(limit)
 	s.identity.Store(&values[2])
-	if before := s.record.Swap(&record{created, evicted, compared}); before != nil && before.created != created {
+	if before := s.history.Swap(&dataHistory{created, evicted, masterStates}); before != nil && before.created != created {
 		s.cfg.Log.Warn("redis lost what was stored", "since", message.MidTime(created))
 	}
 	return nil

@@ -16,29 +16,29 @@ import (
 
 // runGroup calls a script that begins with group.lua, and returns the values that follow OK in its
 // reply. what names the action for error messages.
-func (s *Store) runGroup(ctx context.Context, sc script, what, key, group string, args ...string) ([]rueidis.RedisMessage, error) {
+func (s *Store) runGroup(ctx context.Context, sc script, action, key, group string, args ...string) ([]rueidis.RedisMessage, error) {
 	args = append([]string{group}, args...)
-	reply, err := s.runKey(ctx, sc, key, args...)
-	if halfEvicted(err) {
-		if _, err = s.runKey(ctx, mendGroupsScript, key); err == nil {
-			reply, err = s.runKey(ctx, sc, key, args...)
+	reply, err := s.runKeyScript(ctx, sc, key, args...)
+	if isPartlyEvicted(err) {
+		if _, err = s.runKeyScript(ctx, repairGroupsScript, key); err == nil {
+			reply, err = s.runKeyScript(ctx, sc, key, args...)
 		}
 	}
 	if err == nil {
 		var values []rueidis.RedisMessage
 		if values, err = reply.ToArray(); err == nil {
-			values, err = checked(values)
+			values, err = parseStatus(values)
 		}
 		if err == nil {
 			return values, nil
 		}
 	}
-	return nil, fmt.Errorf("%s group %q of %q: %w", what, group, key, err)
+	return nil, fmt.Errorf("%s group %q of %q: %w", action, group, key, err)
 }
 
-// halfEvicted reports whether a script failed because Redis has evicted only a part of a key's
+// isPartlyEvicted reports whether a script failed because Redis has evicted only a part of a key's
 // group data: the stream, or the data stored beside it.
-func halfEvicted(err error) bool {
+func isPartlyEvicted(err error) bool {
 	if err == nil {
 		return false
 	}
@@ -46,8 +46,8 @@ func halfEvicted(err error) bool {
 	return strings.Contains(text, "NOGROUP") || strings.Contains(text, "BUSYGROUP") || strings.Contains(text, "no such key")
 }
 
-// checked returns the values after OK, or converts any other status to an error.
-func checked(values []rueidis.RedisMessage) ([]rueidis.RedisMessage, error) {
+// parseStatus returns the values after OK, or converts any other status to an error.
+func parseStatus(values []rueidis.RedisMessage) ([]rueidis.RedisMessage, error) {
 	if len(values) == 0 {
 		return nil, errors.New("an empty reply")
 	}
@@ -71,9 +71,9 @@ func checked(values []rueidis.RedisMessage) ([]rueidis.RedisMessage, error) {
 	return nil, fmt.Errorf("the reply %q", first)
 }
 
-// runCount is like runGroup for a script that returns a number.
-func (s *Store) runCount(ctx context.Context, sc script, what, key, group string, args ...string) (int, error) {
-	values, err := s.runGroup(ctx, sc, what, key, group, args...)
+// runGroupCount is like runGroup for a script that returns a number.
+func (s *Store) runGroupCount(ctx context.Context, sc script, action, key, group string, args ...string) (int, error) {
+	values, err := s.runGroup(ctx, sc, action, key, group, args...)
 	if err != nil {
 		return 0, err
 	}
@@ -82,11 +82,11 @@ func (s *Store) runCount(ctx context.Context, sc script, what, key, group string
 }
 
 // formatPosition formats the position of a group. message.LastMid becomes the empty string.
-func formatPosition(mid int64) string {
-	if mid == message.LastMid {
+func formatPosition(id int64) string {
+	if id == message.LastMid {
 		return ""
 	}
-	return formatMid(mid)
+	return formatID(id)
 }
 
 func formatBool(b bool) string {
@@ -96,11 +96,11 @@ func formatBool(b bool) string {
 	return "0"
 }
 
-func (s *Store) mostDevices() string { return strconv.FormatInt(s.maxDevices.Load(), 10) }
+func (s *Store) maxGroupsArg() string { return strconv.FormatInt(s.maxGroups.Load(), 10) }
 
 // CreateGroup implements store.Groups.
 func (s *Store) CreateGroup(ctx context.Context, key, group string, last int64, create bool) error {
-	_, err := s.runGroup(ctx, createGroupScript, "create", key, group, formatPosition(last), formatBool(create), s.mostDevices())
+	_, err := s.runGroup(ctx, createGroupScript, "create", key, group, formatPosition(last), formatBool(create), s.maxGroupsArg())
 	return err
 }
 
@@ -112,7 +112,7 @@ func (s *Store) SetGroup(ctx context.Context, key, group string, last int64) err
 
 // DestroyGroup implements store.Groups.
 func (s *Store) DestroyGroup(ctx context.Context, key, group string) (bool, error) {
-	n, err := s.runCount(ctx, destroyGroupScript, "destroy", key, group)
+	n, err := s.runGroupCount(ctx, destroyGroupScript, "destroy", key, group)
 	return n > 0, err
 }
 
@@ -138,26 +138,26 @@ func parseGroups(values []rueidis.RedisMessage) ([]message.Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	places, err := values[2].AsStrSlice()
+	fields, err := values[2].AsStrSlice()
 	if err != nil {
 		return nil, err
 	}
-	living, err := parseIDs(&values[3])
+	unexpired, err := parseStreamIDs(&values[3])
 	if err != nil {
 		return nil, err
 	}
-	where := map[string]string{}
-	for i := 0; i+1 < len(places); i += 2 {
-		where[places[i]] = places[i+1]
+	positions := map[string]string{}
+	for i := 0; i+1 < len(fields); i += 2 {
+		positions[fields[i]] = fields[i+1]
 	}
 	var groups []message.Group
 	for i := range infos {
-		g, err := parseGroup(&infos[i], where)
+		g, err := parseGroup(&infos[i], positions)
 		if err != nil {
 			return nil, err
 		}
-		seen, _ := slices.BinarySearch(living, g.Last+1)
-		g.Lag = int64(len(living) - seen)
+		delivered, _ := slices.BinarySearch(unexpired, g.Last+1)
+		g.Lag = int64(len(unexpired) - delivered)
 		groups = append(groups, g)
 	}
 	slices.SortFunc(groups, func(a, b message.Group) int { return cmp.Compare(a.Name, b.Name) })
@@ -166,7 +166,7 @@ func parseGroups(values []rueidis.RedisMessage) ([]message.Group, error) {
 
 // parseGroup parses one group of the reply of XINFO GROUPS. where contains the stored position and
 // counters of each group, by name.
-func parseGroup(info *rueidis.RedisMessage, where map[string]string) (g message.Group, err error) {
+func parseGroup(info *rueidis.RedisMessage, positions map[string]string) (g message.Group, err error) {
 	fields, err := info.ToArray()
 	if err != nil || len(fields) < 6 { // "name", …, "consumers", …, "pending", …
 		return g, fmt.Errorf("no group: %v", err)
@@ -183,29 +183,29 @@ func parseGroup(info *rueidis.RedisMessage, where map[string]string) (g message.
 		return g, err
 	}
 	g.Consumers, g.Pending = int(consumers), int(pending)
-	place := strings.Fields(where[g.Name])
-	if len(place) != 3 {
+	position := strings.Fields(positions[g.Name])
+	if len(position) != 3 {
 		return g, fmt.Errorf("group %q is not gopush's", g.Name)
 	}
-	if g.Last, err = parseMid(place[0]); err != nil {
+	if g.Last, err = parseID(position[0]); err != nil {
 		return g, err
 	}
-	g.Read, err = strconv.ParseInt(place[1], 10, 64)
+	g.Read, err = strconv.ParseInt(position[1], 10, 64)
 	return g, err
 }
 
-// parseIDs converts an array of stream IDs to message IDs.
-func parseIDs(r *rueidis.RedisMessage) (mids []int64, err error) {
+// parseStreamIDs converts an array of stream IDs to message IDs.
+func parseStreamIDs(r *rueidis.RedisMessage) (ids []int64, err error) {
 	values, err := r.ToArray()
 	if err != nil {
 		return nil, err
 	}
 	for i := range values {
-		mid, err := parseID(&values[i])
+		id, err := parseStreamID(&values[i])
 		if err != nil {
 			return nil, err
 		}
-		mids = append(mids, mid)
+		ids = append(ids, id)
 	}
-	return mids, nil
+	return ids, nil
 }

@@ -10,9 +10,9 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// TestLimitsOfFormerNodesGo checks that Redis does not keep an ID limit for every former node. A
-// container gets a new name each time it is replaced.
-func TestLimitsOfFormerNodesGo(t *testing.T) {
+// TestLimitsOfFormerNodesAreRemoved checks that Redis does not keep an ID limit for every former
+// node. A container gets a new name each time it is replaced.
+func TestLimitsOfFormerNodesAreRemoved(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
@@ -33,7 +33,7 @@ func TestLimitsOfFormerNodesGo(t *testing.T) {
 			t.Fatalf("set the limit of %s: %v", node, err)
 		}
 	}
-	c := raw(t, srv.Addr)
+	c := rawClient(t, srv.Addr)
 	if nodes, err := c.Do(t.Context(), c.B().Hkeys().Key("gopush:midlimits").Build()).AsStrSlice(); err != nil || !slices.Equal(nodes, []string{"container-99"}) {
 		t.Errorf("after 100 nodes, one after the other, Redis has the limits of %q, %v, want only that of the last", nodes, err)
 	}
@@ -47,7 +47,7 @@ func TestLimitsOfFormerNodesGo(t *testing.T) {
 func TestKeysWhileOthersAreDeleted(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
-	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), raw(t, srv.Addr)
+	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), rawClient(t, srv.Addr)
 	const keys, others = 300, 20_000
 	var want []string
 	for i := range keys {
@@ -72,13 +72,13 @@ func TestKeysWhileOthersAreDeleted(t *testing.T) {
 		if cursor = next; cursor == "" {
 			break
 		}
-		if gone := min(len(names), others/20); gone > 0 {
+		if count := min(len(names), others/20); count > 0 {
 			command := []string{"DEL"}
-			for i := 0; i < gone; i += 2 {
+			for i := 0; i < count; i += 2 {
 				command = append(command, names[i])
 			}
 			send(t, c, command...)
-			names = names[gone:]
+			names = names[count:]
 		}
 	}
 	if missed := slices.DeleteFunc(want, func(key string) bool { return found[key] }); len(missed) > 0 {

@@ -8,58 +8,58 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// watch checks the health of Redis periodically until ctx ends.
-func (s *Store) watch(ctx context.Context) {
-	tick := time.NewTicker(askEvery)
+// watchHealth checks the health of Redis periodically until ctx ends.
+func (s *Store) watchHealth(ctx context.Context) {
+	tick := time.NewTicker(probeInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			s.ask(ctx)
+			s.checkHealth(ctx)
 		}
 	}
 }
 
-// ask runs one health check, records its result, and logs any change.
-func (s *Store) ask(ctx context.Context) {
-	asking, cancel := context.WithTimeout(ctx, askTimeout)
+// checkHealth runs one health check, records its result, and logs any change.
+func (s *Store) checkHealth(ctx context.Context) {
+	probeCtx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	err := s.askAll(asking)
-	s.dropReplica(err)
-	was := s.ill.Load()
+	err := s.probeServers(probeCtx)
+	s.reconnectIfReplica(err)
+	previous := s.healthErr.Load()
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
-		s.ill.Store(&err)
-		if was == nil {
+		s.healthErr.Store(&err)
+		if previous == nil {
 			s.cfg.Log.Error("redis takes no stored pushes", "err", err)
 		}
-	case was != nil:
-		s.ill.Store(nil)
+	case previous != nil:
+		s.healthErr.Store(nil)
 		s.cfg.Log.Info("redis takes stored pushes again")
 	}
 }
 
-// askAll refreshes the format entry and the state of the masters. It returns an error if some or
-// all stored pushes would be refused.
-func (s *Store) askAll(ctx context.Context) error {
+// probeServers refreshes the format entry and the state of the masters. It returns an error if some
+// or all stored pushes would be refused.
+func (s *Store) probeServers(ctx context.Context) error {
 	if s.client.Mode() != rueidis.ClientModeCluster {
-		s.askMasters(ctx)
-		return cmp.Or(s.readFormat(ctx), s.findLonely())
+		s.refreshMasters(ctx)
+		return cmp.Or(s.readFormat(ctx), s.checkReplicas())
 	}
 	format := make(chan error, 1)
-	if !s.start(func() { format <- s.readFormat(ctx) }) {
+	if !s.startGoroutine(func() { format <- s.readFormat(ctx) }) {
 		return errClosed
 	}
-	out := s.askServers(ctx)
-	s.out.Store(out)
+	out := s.probeCluster(ctx)
+	s.outage.Store(out)
 	err := <-format
 	if out != nil {
 		return out
 	}
-	return cmp.Or(err, s.findLonely())
+	return cmp.Or(err, s.checkReplicas())
 }
 
 // Healthy implements store.Health.
@@ -67,7 +67,7 @@ func (s *Store) Healthy() error {
 	if s.closed.Load() {
 		return errClosed
 	}
-	if err := s.ill.Load(); err != nil {
+	if err := s.healthErr.Load(); err != nil {
 		return *err
 	}
 	return nil

@@ -26,7 +26,7 @@ func TestIdentity(t *testing.T) {
 	if got := mustOpen(t, redis.Config{Addresses: []string{another.Addr}}).Identity(); got == id || got == "" {
 		t.Errorf("Identity() = %q with another Redis, want another ID than %q", got, id)
 	}
-	send(t, raw(t, srv.Addr), "FLUSHALL")
+	send(t, rawClient(t, srv.Addr), "FLUSHALL")
 	eventually(t, "an emptied Redis has another ID", func() bool { return s.Identity() != id && s.Identity() != "" })
 }
 
@@ -35,7 +35,7 @@ func TestIdentity(t *testing.T) {
 func TestIdentityOfThePreviousVersion(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
-	c := raw(t, srv.Addr)
+	c := rawClient(t, srv.Addr)
 	send(t, c, "HSET", "gopush:format", "version", "1", "created", "0017979641234567890")
 	send(t, c, "REPLICAOF", "127.0.0.1", "1")
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})

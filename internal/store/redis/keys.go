@@ -16,35 +16,35 @@ import (
 
 // The COUNT of a SCAN is the number of requested keys, clamped to this range.
 const (
-	leastScanned = 10
-	mostScanned  = 1000
+	minScanCount = 10
+	maxScanCount = 1000
 )
 
-// scanCalls is the most SCAN calls that Keys makes for one page while it finds no key.
-const scanCalls = 64
+// maxScanCalls is the most SCAN calls that Keys makes for one page while it finds no key.
+const maxScanCalls = 64
 
-// place is the cursor of Keys: a server and its SCAN cursor. If servers leave or join during a
+// scanCursor is the cursor of Keys: a server and its SCAN cursor. If servers leave or join during a
 // listing, keys may be missed or repeated.
-type place struct {
+type scanCursor struct {
 	server string
 	cursor uint64
 }
 
-func (p place) String() string {
-	if p == (place{}) {
+func (p scanCursor) String() string {
+	if p == (scanCursor{}) {
 		return ""
 	}
 	return p.server + " " + strconv.FormatUint(p.cursor, 10)
 }
 
-func parsePlace(s string) (p place, err error) {
+func parseScanCursor(s string) (p scanCursor, err error) {
 	if s == "" {
 		return p, nil
 	}
 	server, cursor, _ := strings.Cut(s, " ")
 	p.server = server
 	if p.cursor, err = strconv.ParseUint(cursor, 10, 64); err != nil {
-		return place{}, fmt.Errorf("cursor %q: %w", s, err)
+		return scanCursor{}, fmt.Errorf("cursor %q: %w", s, err)
 	}
 	return p, nil
 }
@@ -56,26 +56,26 @@ func parsePlace(s string) (p place, err error) {
 // whole result of one SCAN. Returning a part now and repeating the SCAN for the rest would miss
 // keys, since Redis may then return different ones.
 func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
-	if err := s.ready(ctx); err != nil {
+	if err := s.checkReady(ctx); err != nil {
 		return nil, "", err
 	}
-	p, err := parsePlace(cursor)
+	p, err := parseScanCursor(cursor)
 	if err != nil {
 		return nil, "", err
 	}
-	servers, err := s.masters(ctx)
+	servers, err := s.listMasters(ctx)
 	if err != nil {
 		return nil, "", fmt.Errorf("%w: list keys: %w", store.ErrUnavailable, err)
 	}
-	count := min(max(limit, leastScanned), mostScanned)
-	for range scanCalls {
+	count := min(max(limit, minScanCount), maxScanCount)
+	for range maxScanCalls {
 		if keys, p, err = s.scan(ctx, servers, p, prefix, count); err != nil {
 			return nil, "", fmt.Errorf("%w: list keys: %w", store.ErrUnavailable, err)
 		}
-		if len(keys) > 0 || p == (place{}) {
+		if len(keys) > 0 || p == (scanCursor{}) {
 			break
 		}
-		count = min(2*count, mostScanned)
+		count = min(2*count, maxScanCount)
 	}
 	return keys, p.String(), nil
 }
@@ -84,7 +84,7 @@ func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (key
 // twice.
 func (s *Store) CountKeys(ctx context.Context) (n int, err error) {
 	for cursor := ""; ; {
-		page, next, err := s.Keys(ctx, "", cursor, mostScanned)
+		page, next, err := s.Keys(ctx, "", cursor, maxScanCount)
 		if err == nil && next != "" {
 			err = ctx.Err()
 		}
@@ -98,8 +98,8 @@ func (s *Store) CountKeys(ctx context.Context) (n int, err error) {
 	}
 }
 
-// masters returns the servers that have keys, by address.
-func (s *Store) masters(ctx context.Context) (map[string]rueidis.Client, error) {
+// listMasters returns the servers that have keys, by address.
+func (s *Store) listMasters(ctx context.Context) (map[string]rueidis.Client, error) {
 	nodes := s.client.Nodes()
 	if s.client.Mode() != rueidis.ClientModeCluster {
 		addrs := slices.Sorted(maps.Keys(nodes))
@@ -120,14 +120,14 @@ func (s *Store) masters(ctx context.Context) (map[string]rueidis.Client, error) 
 
 // scan runs one SCAN of about count names at p. It returns the existing keys that begin with
 // prefix, and the next place.
-func (s *Store) scan(ctx context.Context, servers map[string]rueidis.Client, p place, prefix string, count int) ([]string, place, error) {
+func (s *Store) scan(ctx context.Context, servers map[string]rueidis.Client, p scanCursor, prefix string, count int) ([]string, scanCursor, error) {
 	addrs := slices.Sorted(maps.Keys(servers))
 	at, found := slices.BinarySearch(addrs, p.server)
 	if !found {
-		p = place{}
+		p = scanCursor{}
 	}
 	if at == len(addrs) {
-		return nil, place{}, nil
+		return nil, scanCursor{}, nil
 	}
 	p.server = addrs[at]
 	node := servers[p.server]
@@ -142,18 +142,18 @@ func (s *Store) scan(ctx context.Context, servers map[string]rueidis.Client, p p
 	slices.SortFunc(page.Elements, cmp.Compare[string])
 	names := slices.Compact(page.Elements)
 	if p.cursor = page.Cursor; p.cursor == 0 {
-		p = place{}
+		p = scanCursor{}
 		if at+1 < len(addrs) {
 			p.server = addrs[at+1]
 		}
 	}
-	keys, err := s.existing(ctx, prefix, names)
+	keys, err := s.readExistingKeys(ctx, prefix, names)
 	return keys, p, err
 }
 
-// existing reads the records with the given names, and returns their keys if they exist and begin
-// with prefix.
-func (s *Store) existing(ctx context.Context, prefix string, names []string) (keys []string, err error) {
+// readExistingKeys reads the records with the given names, and returns their keys if they exist and
+// begin with prefix.
+func (s *Store) readExistingKeys(ctx context.Context, prefix string, names []string) (keys []string, err error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -161,27 +161,27 @@ func (s *Store) existing(ctx context.Context, prefix string, names []string) (ke
 	for i, name := range names {
 		commands[i] = s.client.B().Get().Key(name).Build()
 	}
-	now := s.nowMS()
+	now := s.nowMillis()
 	for i, r := range s.do(ctx, commands...) {
 		record, err := r.ToString()
 		if err != nil && !rueidis.IsRedisNil(err) {
 			return nil, err
 		}
-		if key, ok := s.keyOf(recordKind, names[i]); ok && strings.HasPrefix(key, prefix) && exists(record, now) {
+		if key, ok := s.keyOf(recordKind, names[i]); ok && strings.HasPrefix(key, prefix) && recordExists(record, now) {
 			keys = append(keys, key)
 		}
 	}
 	return keys, nil
 }
 
-// exists reports whether record, in the format of record.lua, belongs to a key that exists and has
-// not outlived its retention time.
-func exists(record string, now int64) bool {
+// recordExists reports whether record, in the format of record.lua, belongs to a key that exists
+// and has not outlived its retention time.
+func recordExists(record string, now int64) bool {
 	fields := strings.Fields(record)
 	if len(fields) < 6 {
 		return false
 	}
 	used, _ := strconv.ParseInt(fields[3], 10, 64)
 	expires, _ := strconv.ParseInt(fields[4], 10, 64)
-	return fields[5] == "1" && max(used+rememberUse.Milliseconds(), expires) > now
+	return fields[5] == "1" && max(used+retentionAfterUse.Milliseconds(), expires) > now
 }

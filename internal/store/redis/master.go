@@ -11,33 +11,35 @@ import (
 )
 
 const (
-	runLength = 12 // characters of run_id that are used to tell processes apart
-	mostLag   = 3  // seconds that a replica may be silent; it normally reports every second
+	runIDLength   = 12 // characters of run_id that are used to tell processes apart
+	maxReplicaLag = 3  // seconds that a replica may be silent; it normally reports every second
 )
 
 // masterState contains the fields of a master's INFO that the store uses.
 type masterState struct {
-	run     string // prefix of run_id, which identifies the process
-	evicted int64  // keys evicted since the process started
-	policy  string // maxmemory-policy; empty if unknown
-	used    int64  // used memory in bytes
-	limit   int64  // maxmemory; 0 means no limit
-	machine int64  // memory of the machine in bytes; 0 if unknown
+	runID        string // prefix of run_id, which identifies the process
+	evicted      int64  // keys evicted since the process started
+	policy       string // maxmemory-policy; empty if unknown
+	usedMemory   int64  // used memory in bytes
+	maxMemory    int64  // maxmemory; 0 means no limit
+	systemMemory int64  // memory of the machine in bytes; 0 if unknown
 
 	replicas int // replicas that are online and up to date
 }
 
-// evicts reports whether the server's policy evicts keys when it is full. It ignores maxmemory,
-// which can be set at any time.
-func (m *masterState) evicts() bool { return m.policy != "noeviction" && m.policy != "" }
+// hasEvictionPolicy reports whether the server's policy evicts keys when it is full. It ignores
+// maxmemory, which can be set at any time.
+func (m *masterState) hasEvictionPolicy() bool { return m.policy != "noeviction" && m.policy != "" }
 
-// endangers reports whether the server may evict keys with its current configuration.
-func (m *masterState) endangers() bool { return m.evicts() && (m.limit > 0 || m.evicted > 0) }
+// mayEvict reports whether the server may evict keys with its current configuration.
+func (m *masterState) mayEvict() bool {
+	return m.hasEvictionPolicy() && (m.maxMemory > 0 || m.evicted > 0)
+}
 
 // isNearlyFull reports whether the server may evict keys before the next check. A server that has
 // evicted keys is expected to do so again.
 func (m *masterState) isNearlyFull() bool {
-	return m.evicts() && (m.evicted > 0 || m.limit > 0 && m.used > m.limit/4*3)
+	return m.hasEvictionPolicy() && (m.evicted > 0 || m.maxMemory > 0 && m.usedMemory > m.maxMemory/4*3)
 }
 
 // String formats the state for the scripts as "RUN=EVICTED" followed by a sign. The sign is "!" if
@@ -47,10 +49,10 @@ func (m *masterState) String() string {
 	switch {
 	case m.isNearlyFull():
 		sign = "!"
-	case m.evicts():
+	case m.hasEvictionPolicy():
 		sign = "+"
 	}
-	return m.run + "=" + strconv.FormatInt(m.evicted, 10) + sign
+	return m.runID + "=" + strconv.FormatInt(m.evicted, 10) + sign
 }
 
 // readMaster reads the state of a server. It fails if the server accepts no commands. If the user
@@ -59,21 +61,21 @@ func readMaster(ctx context.Context, server rueidis.Client) (*masterState, error
 	b := server.B()
 	results := server.DoMulti(ctx, b.Ping().Build(), b.Info().Section("server", "stats", "memory", "replication").Build())
 	info, err := results[1].ToString()
-	if _, answered := rueidis.IsRedisErr(err); answered {
+	if _, isReply := rueidis.IsRedisErr(err); isReply {
 		return &masterState{}, results[0].Error()
 	}
 	return parseMaster(info), cmp.Or(results[0].Error(), err)
 }
 
-// askMasters refreshes the state of the masters.
-func (s *Store) askMasters(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+// refreshMasters refreshes the state of the masters.
+func (s *Store) refreshMasters(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if s.client.Mode() == rueidis.ClientModeCluster {
-		s.askServers(ctx)
+		s.probeCluster(ctx)
 		// On an error, readFormat reports the cause.
 	} else if state, err := readMaster(ctx, s.client); err == nil {
-		s.setMasters(masters{strings.Join(s.cfg.Addresses, ", "): state})
+		s.setMasters(masterStates{strings.Join(s.cfg.Addresses, ", "): state})
 	}
 }
 
@@ -84,19 +86,19 @@ func parseMaster(info string) *masterState {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
 		switch name {
 		case "run_id":
-			m.run = value[:min(len(value), runLength)]
+			m.runID = value[:min(len(value), runIDLength)]
 		case "evicted_keys":
 			m.evicted, _ = strconv.ParseInt(value, 10, 64)
 		case "maxmemory":
-			m.limit, _ = strconv.ParseInt(value, 10, 64)
+			m.maxMemory, _ = strconv.ParseInt(value, 10, 64)
 		case "total_system_memory":
-			m.machine, _ = strconv.ParseInt(value, 10, 64)
+			m.systemMemory, _ = strconv.ParseInt(value, 10, 64)
 		case "used_memory":
-			m.used, _ = strconv.ParseInt(value, 10, 64)
+			m.usedMemory, _ = strconv.ParseInt(value, 10, 64)
 		case "maxmemory_policy":
 			m.policy = value
 		default:
-			if strings.HasPrefix(name, "slave") && follows(value) {
+			if strings.HasPrefix(name, "slave") && isReplicaInSync(value) {
 				m.replicas++
 			}
 		}
@@ -104,10 +106,10 @@ func parseMaster(info string) *masterState {
 	return m
 }
 
-// follows reports whether a replica is online and up to date. replica is its line of INFO, such as
-// "ip=10.0.0.7,port=6379,state=online,offset=1234,lag=0".
-func follows(replica string) bool {
-	online, lag := false, mostLag+1
+// isReplicaInSync reports whether a replica is online and up to date. replica is its line of INFO,
+// such as "ip=10.0.0.7,port=6379,state=online,offset=1234,lag=0".
+func isReplicaInSync(replica string) bool {
+	online, lag := false, maxReplicaLag+1
 	for field := range strings.SplitSeq(replica, ",") {
 		switch name, value, _ := strings.Cut(field, "="); name {
 		case "state":
@@ -116,24 +118,24 @@ func follows(replica string) bool {
 			lag, _ = strconv.Atoi(value)
 		}
 	}
-	return online && lag <= mostLag
+	return online && lag <= maxReplicaLag
 }
 
-// lonely is the error for a master that has fewer replicas than Config.WaitReplicas.
-type lonely struct {
+// tooFewReplicasError is the error for a master that has fewer replicas than Config.WaitReplicas.
+type tooFewReplicasError struct {
 	address        string
 	replicas, want int
 }
 
-func (e *lonely) Error() string {
+func (e *tooFewReplicasError) Error() string {
 	return fmt.Sprintf("redis at %s has %d replicas that answer, redis.wait_replicas asks for %d: stored pushes fail", e.address, e.replicas, e.want)
 }
 
-// findLonely returns a *lonely if any master has too few replicas.
-func (s *Store) findLonely() error {
-	for addr, m := range s.seen() {
-		if m.run != "" && m.replicas < s.cfg.WaitReplicas {
-			return &lonely{addr, m.replicas, s.cfg.WaitReplicas}
+// checkReplicas returns a *lonely if any master has too few replicas.
+func (s *Store) checkReplicas() error {
+	for addr, m := range s.loadMasters() {
+		if m.runID != "" && m.replicas < s.cfg.WaitReplicas {
+			return &tooFewReplicasError{addr, m.replicas, s.cfg.WaitReplicas}
 		}
 	}
 	return nil

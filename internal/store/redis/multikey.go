@@ -52,7 +52,7 @@ func appendKeyReplies(replies []reply, call *scriptCall, r reply, n int) []reply
 	}
 	if r.Err == nil && len(values) != n {
 		outcome := store.ErrUnknown
-		if call.reads {
+		if call.isReadOnly {
 			outcome = store.ErrUnavailable
 		}
 		r.Err = fmt.Errorf("%w: a script replied for %d of %d keys", outcome, len(values), n)

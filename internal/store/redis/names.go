@@ -18,7 +18,7 @@ const (
 	streamKind = 's'
 	tokenKind  = 't'
 	idemKind   = 'i'
-	touchKind  = 'w'
+	dummyKind  = 'w'
 )
 
 // name returns the Redis key for one kind of data of key, such as "gopush:r{user 7}". The text in
@@ -74,25 +74,25 @@ func escapeGlob(prefix string) string {
 	return strings.NewReplacer(`\`, `\\`, `*`, `\*`, `?`, `\?`, `[`, `\[`).Replace(prefix)
 }
 
-// formatMid formats a message ID with 19 digits, so that scripts can compare IDs as strings. A
+// formatID formats a message ID with 19 digits, so that scripts can compare IDs as strings. A
 // negative ID becomes 0.
-func formatMid(mid int64) string {
-	digits := strconv.AppendInt(make([]byte, 0, 24), max(mid, 0), 10)
+func formatID(id int64) string {
+	digits := strconv.AppendInt(make([]byte, 0, 24), max(id, 0), 10)
 	return zeros[len(digits):] + string(digits)
 }
 
-const zeros = "0000000000000000000" // padding for formatMid
+const zeros = "0000000000000000000" // padding for formatID
 
-// parseMid parses a message ID, with or without padding. The empty string is 0.
-func parseMid(s string) (int64, error) {
+// parseID parses a message ID, with or without padding. The empty string is 0.
+func parseID(s string) (int64, error) {
 	if s == "" {
 		return 0, nil
 	}
 	return strconv.ParseInt(s, 10, 64)
 }
 
-// formatID formats a message ID as the ID of a stream entry.
-func formatID(mid int64) string { return message.FormatID(max(mid, 0)) }
+// formatStreamID formats a message ID as the ID of a stream entry.
+func formatStreamID(id int64) string { return message.FormatID(max(id, 0)) }
 
 // formatTime formats t in Unix milliseconds, capped at message.Never.
 func formatTime(t time.Time) string {

@@ -28,7 +28,7 @@ func TestKeysOfAnyBytes(t *testing.T) {
 			mustAppend(t, other, "other")
 			for i, key := range keys {
 				mustAppend(t, s, key)
-				mustRepeat(t, s, key)
+				mustDetectDuplicates(t, s, key)
 				if err := s.CreateGroup(t.Context(), key, fmt.Sprint(i), 0, false); err != nil {
 					t.Errorf("CreateGroup of %q: %v", key, err)
 				}
@@ -61,9 +61,10 @@ func TestKeysOfAnyBytes(t *testing.T) {
 	}
 }
 
-// mustRepeat appends several messages twice, and checks that the second append is a duplicate.
-// Their idempotency keys would collide with those of other keys if names were simply concatenated.
-func mustRepeat(t *testing.T, s *redis.Store, key string) {
+// mustDetectDuplicates appends several messages twice, and checks that the second append is a
+// duplicate. Their idempotency keys would collide with those of other keys if names were simply
+// concatenated.
+func mustDetectDuplicates(t *testing.T, s *redis.Store, key string) {
 	t.Helper()
 	for i, idemKey := range []string{"}", "b}", "."} {
 		for again := range 2 {

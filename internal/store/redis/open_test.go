@@ -27,8 +27,8 @@ func mustOpen(t *testing.T, cfg redis.Config) *redis.Store {
 	return s
 }
 
-// raw returns a plain Redis client for the server at addr.
-func raw(t *testing.T, addr string) rueidis.Client {
+// rawClient returns a plain Redis client for the server at addr.
+func rawClient(t *testing.T, addr string) rueidis.Client {
 	t.Helper()
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true, ForceSingleClient: true})
 	if err != nil {
@@ -50,8 +50,8 @@ func send(t *testing.T, c rueidis.Client, words ...string) string {
 }
 
 // entry returns an entry for key that is kept for an hour.
-func entry(key string, mid, prev int64) store.Entry {
-	return store.Entry{Message: message.Message{Key: key, Mid: mid, Prev: prev, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}}
+func entry(key string, id, prev int64) store.Entry {
+	return store.Entry{Message: message.Message{Key: key, Mid: id, Prev: prev, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}}
 }
 
 // mustAppend appends the first message of key.
@@ -69,7 +69,7 @@ func appendTo(s *redis.Store, e store.Entry) error {
 	return s.Append(ctx, []store.Entry{e})[0]
 }
 
-func TestOpenRefuses(t *testing.T) {
+func TestOpenExplainsFailure(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--requirepass", "secret")
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{srv.Addr}, Password: "secret", DisableCache: true})
@@ -79,15 +79,15 @@ func TestOpenRefuses(t *testing.T) {
 	defer c.Close()
 	send(t, c, "HSET", "newer:format", "version", "7", "created", "1")
 	send(t, c, "SET", "other:format", "mine")
-	gone, open := server.StartRedis(t), server.StartRedis(t)
-	gone.Kill()
+	stopped, open := server.StartRedis(t), server.StartRedis(t)
+	stopped.Kill()
 	for _, test := range []struct {
-		name  string
-		cfg   redis.Config
-		want  string
-		lasts bool // a retry cannot help
+		name        string
+		cfg         redis.Config
+		want        string
+		isPermanent bool // a retry cannot help
 	}{
-		{"nobody there", redis.Config{Addresses: []string{gone.Addr}}, "connection refused", false},
+		{"nobody there", redis.Config{Addresses: []string{stopped.Addr}}, "connection refused", false},
 		{"no password", redis.Config{Addresses: []string{srv.Addr}}, "see redis.username and redis.password", false},
 		{"a wrong password", redis.Config{Addresses: []string{srv.Addr}, Password: "no"}, "see redis.username and redis.password", false},
 		{"a newer format", redis.Config{Addresses: []string{srv.Addr}, Password: "secret", Prefix: "newer:"}, "has format 7, this gopush knows format 1: use the gopush that wrote it, or another redis.prefix", true},
@@ -105,16 +105,17 @@ func TestOpenRefuses(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("Open = %v, want it to say %q", err, test.want)
 			}
-			if errors.Is(err, redis.ErrIncompatible) != test.lasts {
-				t.Errorf("Open = %v, is it an ErrIncompatible? want %v", err, test.lasts)
+			if errors.Is(err, redis.ErrIncompatible) != test.isPermanent {
+				t.Errorf("Open = %v, is it an ErrIncompatible? want %v", err, test.isPermanent)
 			}
 		})
 	}
 	mustOpen(t, redis.Config{Addresses: []string{srv.Addr}, Password: "secret"})
 }
 
-// TestOpenWarns checks that Open logs the Redis settings that can lose acknowledged messages.
-func TestOpenWarns(t *testing.T) {
+// TestOpenWarnsAboutUnsafeSettings checks that Open logs the Redis settings that can lose
+// acknowledged messages.
+func TestOpenWarnsAboutUnsafeSettings(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name string
@@ -139,22 +140,22 @@ func TestOpenWarns(t *testing.T) {
 	}
 }
 
-// TestForgets checks the TTL of each kind of name.
-func TestForgets(t *testing.T) {
+// TestOldRecordsOwnersAndTokensExpire checks the TTL of each kind of name.
+func TestEveryNameHasTTL(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
-	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), raw(t, srv.Addr)
-	wantLeft := func(name string, least, most time.Duration) {
+	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), rawClient(t, srv.Addr)
+	wantTTL := func(name string, atLeast, atMost time.Duration) {
 		t.Helper()
 		ms, err := c.Do(t.Context(), c.B().Pttl().Key(name).Build()).AsInt64()
-		if left := time.Duration(ms) * time.Millisecond; err != nil || left < least || left > most {
-			t.Errorf("Redis forgets %s in %v, %v, want %v to %v", name, left, err, least, most)
+		if left := time.Duration(ms) * time.Millisecond; err != nil || left < atLeast || left > atMost {
+			t.Errorf("Redis forgets %s in %v, %v, want %v to %v", name, left, err, atLeast, atMost)
 		}
 	}
 	const day = 24 * time.Hour
 	mustAppend(t, s, "plain")
-	wantLeft("gopush:s{plain}", time.Hour-time.Minute, 2*time.Hour)
-	wantLeft("gopush:r{plain}", 30*day, 32*day)
+	wantTTL("gopush:s{plain}", time.Hour-time.Minute, 2*time.Hour)
+	wantTTL("gopush:r{plain}", 30*day, 32*day)
 
 	mustAppend(t, s, "device")
 	if err := s.CreateGroup(t.Context(), "device", "g", 0, false); err != nil {
@@ -164,7 +165,7 @@ func TestForgets(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, kind := range "rsgc" {
-		wantLeft("gopush:"+string(kind)+"{device}", 30*day-time.Minute, 32*day)
+		wantTTL("gopush:"+string(kind)+"{device}", 30*day-time.Minute, 32*day)
 	}
 
 	once := entry("once", message.MidAt(time.Now()), 0)
@@ -176,13 +177,13 @@ func TestForgets(t *testing.T) {
 	if err != nil || len(names) != 1 || len(names[0]) != len("gopush:i{once}")+22 {
 		t.Fatalf("the idempotency keys are %q, %v", names, err)
 	}
-	wantLeft(names[0], day, day+time.Minute)
+	wantTTL(names[0], day, day+time.Minute)
 	s.SetIdempotencyWindow(time.Minute)
 	once.IdemKey, once.Prev, once.Mid = []byte("b"), once.Mid, once.Mid+message.MidStep
 	if err := appendTo(s, once); err != nil {
 		t.Fatal(err)
 	}
-	wantLeft(names[0], day, day+time.Minute)
+	wantTTL(names[0], day, day+time.Minute)
 
 	e := entry("long", message.MidAt(time.Now()), 0)
 	e.Expires = time.Now().Add(100 * day)
@@ -193,42 +194,42 @@ func TestForgets(t *testing.T) {
 		}
 	}
 	for _, kind := range "rsx" {
-		wantLeft("gopush:"+string(kind)+"{long}", 100*day-time.Minute, 113*day)
+		wantTTL("gopush:"+string(kind)+"{long}", 100*day-time.Minute, 113*day)
 	}
 	if err := s.PutToken(t.Context(), "k", [32]byte{}, time.Hour, time.Now().Add(day)); err != nil {
 		t.Fatal(err)
 	}
-	wantLeft("gopush:t{k}", 31*day-time.Minute, 31*day)
+	wantTTL("gopush:t{k}", 31*day-time.Minute, 31*day)
 }
 
-// TestForgetsOwners checks that a claim expires after a week, and that repeating it renews the TTL
-// only in the second half of that week.
-func TestForgetsOwners(t *testing.T) {
+// TestClaimExpiresAfterAWeek checks that a claim expires after a week, and that repeating it renews
+// the TTL only in the second half of that week.
+func TestClaimExpiresAfterAWeek(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
-	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), raw(t, srv.Addr)
+	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), rawClient(t, srv.Addr)
 	const day = 24 * time.Hour
-	own := func(epoch int64, least, most time.Duration) {
+	own := func(epoch int64, atLeast, atMost time.Duration) {
 		t.Helper()
 		if _, err := s.Own(t.Context(), "k", store.Owner{Name: "a", Epoch: epoch}); err != nil {
 			t.Fatalf("Own: %v", err)
 		}
 		ms, err := c.Do(t.Context(), c.B().Pttl().Key("gopush:o{k}").Build()).AsInt64()
-		if left := time.Duration(ms) * time.Millisecond; err != nil || left < least || left > most {
-			t.Errorf("Redis forgets the owner in %v, %v, want %v to %v", left, err, least, most)
+		if left := time.Duration(ms) * time.Millisecond; err != nil || left < atLeast || left > atMost {
+			t.Errorf("Redis forgets the owner in %v, %v, want %v to %v", left, err, atLeast, atMost)
 		}
 	}
-	forget := func(in time.Duration) {
+	setTTL := func(in time.Duration) {
 		t.Helper()
 		if n, err := c.Do(t.Context(), c.B().Pexpire().Key("gopush:o{k}").Milliseconds(in.Milliseconds()).Build()).AsInt64(); n != 1 || err != nil {
 			t.Fatalf("PEXPIRE = %d, %v", n, err)
 		}
 	}
 	own(1, 7*day-time.Minute, 7*day)
-	forget(4 * day)
+	setTTL(4 * day)
 	own(1, 4*day-time.Minute, 4*day)
 	own(2, 7*day-time.Minute, 7*day)
-	forget(3 * day)
+	setTTL(3 * day)
 	own(2, 7*day-time.Minute, 7*day)
 	if n, err := s.Delete(t.Context(), "k"); n != 0 || err != nil {
 		t.Fatalf("Delete = %d, %v", n, err)
@@ -238,11 +239,12 @@ func TestForgetsOwners(t *testing.T) {
 	}
 }
 
-// TestNames checks that all names begin with the prefix, because a user may be restricted to it.
-func TestNames(t *testing.T) {
+// TestAllNamesHavePrefix checks that all names begin with the prefix, because a user may be
+// restricted to it.
+func TestAllNamesHavePrefix(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
-	c := raw(t, srv.Addr)
+	c := rawClient(t, srv.Addr)
 	send(t, c, "ACL", "SETUSER", "gopush", "on", ">secret", "+@all", "~gopush:*")
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}, Username: "gopush", Password: "secret"})
 	e, err := s.BeginEpoch(t.Context(), 0)
@@ -256,5 +258,5 @@ func TestNames(t *testing.T) {
 		t.Errorf("Own: %v", err)
 	}
 	mustAppend(t, s, "k")
-	mustRepeat(t, s, "k")
+	mustDetectDuplicates(t, s, "k")
 }

@@ -19,14 +19,14 @@ import (
 // subscriber is a sink that records the IDs posted for one key.
 type subscriber struct {
 	mu     sync.Mutex
-	mids   []int64
+	ids    []int64
 	closed atomic.Bool // the hub has disconnected it
 }
 
 func (s *subscriber) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mids = append(s.mids, m.Mid)
+	s.ids = append(s.ids, m.Mid)
 }
 
 func (s *subscriber) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) { closed <- 0 }
@@ -36,10 +36,10 @@ func (s *subscriber) Flush()                        {}
 func (s *subscriber) Admit()                        {}
 func (s *subscriber) Crowded() bool                 { return false }
 
-func (s *subscriber) seen() []int64 {
+func (s *subscriber) received() []int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]int64(nil), s.mids...)
+	return append([]int64(nil), s.ids...)
 }
 
 // A node is a hub with its own store on a shared Redis, and a subscriber of k.
@@ -51,11 +51,11 @@ type node struct {
 
 func startNode(t *testing.T, name string, s store.Store) *node {
 	t.Helper()
-	return startNodeThat(t, true, name, s)
+	return startNodeWithRole(t, true, name, s)
 }
 
-// startNodeThat starts a node that owns all keys, or relays them.
-func startNodeThat(t *testing.T, owns bool, name string, s store.Store) *node {
+// startNodeWithRole starts a node that owns all keys, or relays them.
+func startNodeWithRole(t *testing.T, owns bool, name string, s store.Store) *node {
 	t.Helper()
 	n := new(node)
 	n.owns.Store(owns)
@@ -83,9 +83,9 @@ func startNodeThat(t *testing.T, owns bool, name string, s store.Store) *node {
 	return n
 }
 
-// TestTwoOwners lets two nodes act as the owner of one key. The subscribers of both get all
-// acknowledged messages, in the same order.
-func TestTwoOwners(t *testing.T) {
+// TestTwoOwnersEmitSameOrder lets two nodes act as the owner of one key. The subscribers of both
+// get all acknowledged messages, in the same order.
+func TestTwoOwnersEmitSameOrder(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
 	cfg := redis.Config{Addresses: []string{srv.Addr}}
@@ -133,10 +133,10 @@ func TestTwoOwners(t *testing.T) {
 	}
 	for i, n := range nodes {
 		n.hub.Look("k")
-		eventually(t, "a subscriber has all", func() bool { return len(n.subscriber.seen()) >= len(stored) })
-		for j, mid := range n.subscriber.seen() {
-			if j >= len(stored) || stored[j].Mid != mid {
-				t.Fatalf("the subscriber of node %d got %d as message %d", i, mid, j)
+		eventually(t, "a subscriber has all", func() bool { return len(n.subscriber.received()) >= len(stored) })
+		for j, id := range n.subscriber.received() {
+			if j >= len(stored) || stored[j].Mid != id {
+				t.Fatalf("the subscriber of node %d got %d as message %d", i, id, j)
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 
 // InfoBatch implements store.RecordBatcher.
 func (s *Store) InfoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
-	calls, times := make([]scriptCall, len(keys)), s.times()
+	calls, times := make([]scriptCall, len(keys)), s.timeArgs()
 	for i, key := range keys {
 		calls[i] = scriptCall{infoScript, s.names(key), times}
 	}
@@ -24,13 +24,13 @@ func (s *Store) InfoBatch(ctx context.Context, keys []string) []store.Result[sto
 
 // OwnBatch implements store.RecordBatcher.
 func (s *Store) OwnBatch(ctx context.Context, claims []store.Claim) []store.Result[store.Info] {
-	calls, times := make([]scriptCall, len(claims)), s.times()
+	calls, times := make([]scriptCall, len(claims)), s.timeArgs()
 	for i, c := range claims {
 		calls[i] = scriptCall{ownScript, s.names(c.Key), []string{times[0], times[1], formatOwner(&c.Owner)}}
 	}
 	results := make([]store.Result[store.Info], len(claims))
 	for i, reply := range s.runBatch(ctx, calls) {
-		results[i] = parseResult(reply, parseOwned, "own", claims[i].Key)
+		results[i] = parseResult(reply, parseClaimReply, "own", claims[i].Key)
 	}
 	return results
 }
@@ -57,33 +57,33 @@ func (s *Store) runBatch(ctx context.Context, calls []scriptCall) []reply {
 	replies := make([]reply, len(calls))
 	ready, indexes := make([]scriptCall, 0, len(calls)), make([]int, 0, len(calls))
 	for i := range calls {
-		if replies[i].Err = s.readyFor(ctx, calls[i].names[0]); replies[i].Err == nil {
+		if replies[i].Err = s.checkReadyFor(ctx, calls[i].names[0]); replies[i].Err == nil {
 			ready, indexes = append(ready, calls[i]), append(indexes, i)
 		}
 	}
 	if len(ready) == 0 {
 		return replies
 	}
-	reads := calls[0].reads
+	isReadOnly := calls[0].isReadOnly
 	for i, result := range s.send(ctx, ready) {
 		value, err := result.ToMessage()
-		if err != nil && reads {
+		if err != nil && isReadOnly {
 			err = fmt.Errorf("%w: %w", store.ErrUnavailable, err)
 		}
-		replies[indexes[i]] = reply{Value: value, Err: s.failed(err)}
+		replies[indexes[i]] = reply{Value: value, Err: s.classifyError(err)}
 	}
 	return replies
 }
 
 // send sends calls of one script in the way that the script requires.
 func (s *Store) send(ctx context.Context, calls []scriptCall) []rueidis.RedisResult {
-	if calls[0].kept {
-		return s.runKept(ctx, calls)
+	if calls[0].isDurable {
+		return s.runDurable(ctx, calls)
 	}
-	results := s.runAll(ctx, calls)
+	results := s.runPipeline(ctx, calls)
 	for _, r := range results {
-		if calls[0].reads && broken(ctx, r.Error()) {
-			return s.runAll(ctx, calls)
+		if calls[0].isReadOnly && isConnectionLost(ctx, r.Error()) {
+			return s.runPipeline(ctx, calls)
 		}
 	}
 	return results

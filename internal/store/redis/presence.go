@@ -27,7 +27,7 @@ import (
 // announce nothing. If a node cannot reach Redis for 10 s, others may begin to serve. All of them
 // then serve and log warnings.
 
-const announceEvery = time.Second
+const announceInterval = time.Second
 
 // ErrOccupied is returned by Enter while nodes that cannot serve together with this one use the
 // prefix.
@@ -53,18 +53,18 @@ func (p Process) kind() string {
 
 // presence contains this node's announcement and what it knows about other nodes.
 type presence struct {
-	id      string                    // random; set by Open
-	self    atomic.Pointer[Process]   // nil before Enter and after Close
-	serves  atomic.Bool               // Enter has returned nil
-	foreign atomic.Pointer[[]foreign] // nil if none is known
+	id        string                        // random; set by Open
+	self      atomic.Pointer[Process]       // nil before Enter and after Close
+	isServing atomic.Bool                   // Enter has returned nil
+	foreign   atomic.Pointer[[]foreignNode] // nil if none is known
 
 	announcing sync.Mutex // held during the call to Redis, so that no announcement follows leave
 }
 
-// foreign is a node that uses the same prefix but is not in this node's cluster.
-type foreign struct {
+// foreignNode is a node that uses the same prefix but is not in this node's cluster.
+type foreignNode struct {
 	Process
-	waits bool // the node is waiting and does not serve
+	isWaiting bool // the node is waiting and does not serve
 }
 
 // presenceName returns the name of the announcements. It is in the slot of the ID limits, so that
@@ -75,12 +75,12 @@ func (s *Store) presenceName() string { return s.cfg.Prefix + "nodes{" + s.limit
 // a cluster and a serving node is not, or the reverse. The caller should then try again later. If
 // Redis replies with an error, Enter logs a warning and lets p serve.
 func (s *Store) Enter(ctx context.Context, p Process) error {
-	if s.presence.serves.Load() {
+	if s.presence.isServing.Load() {
 		return nil
 	}
 	s.presence.self.Store(&p)
 	found, err := s.announce(ctx, "asks")
-	if _, answered := rueidis.IsRedisErr(err); answered {
+	if _, isReply := rueidis.IsRedisErr(err); isReply {
 		s.cfg.Log.Warn("this node cannot find out whether nodes outside its cluster use the same redis.prefix", "err", err)
 	} else if err != nil {
 		return fmt.Errorf("look for other nodes: %w", err)
@@ -88,7 +88,7 @@ func (s *Store) Enter(ctx context.Context, p Process) error {
 	if len(found) > 0 {
 		return fmt.Errorf("%w: %w", ErrOccupied, describeConflict(p, found))
 	}
-	s.presence.serves.Store(true)
+	s.presence.isServing.Store(true)
 	return nil
 }
 
@@ -105,7 +105,7 @@ func (s *Store) Conflict() error {
 // ForeignNodes returns how many nodes outside this node's cluster use the same Redis and prefix.
 func (s *Store) ForeignNodes() int { return len(s.foreignNodes()) }
 
-func (s *Store) foreignNodes() []foreign {
+func (s *Store) foreignNodes() []foreignNode {
 	if others := s.presence.foreign.Load(); others != nil {
 		return *others
 	}
@@ -115,7 +115,7 @@ func (s *Store) foreignNodes() []foreign {
 // keepAnnouncing repeats the announcement while this node serves, until ctx ends. It logs when
 // foreign nodes appear or disappear.
 func (s *Store) keepAnnouncing(ctx context.Context) {
-	tick := time.NewTicker(announceEvery)
+	tick := time.NewTicker(announceInterval)
 	defer tick.Stop()
 	for logged := ""; ; {
 		select {
@@ -123,7 +123,7 @@ func (s *Store) keepAnnouncing(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		if !s.presence.serves.Load() {
+		if !s.presence.isServing.Load() {
 			continue
 		}
 		found, err := s.announce(ctx, "serves")
@@ -147,31 +147,33 @@ func (s *Store) keepAnnouncing(ctx context.Context) {
 }
 
 // announce writes the state of this node, and returns the foreign nodes sorted by name.
-func (s *Store) announce(ctx context.Context, state string) ([]foreign, error) {
+func (s *Store) announce(ctx context.Context, state string) ([]foreignNode, error) {
 	s.presence.announcing.Lock()
 	defer s.presence.announcing.Unlock()
 	self := s.presence.self.Load()
 	if self == nil {
 		return nil, errClosed
 	}
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	args := []string{s.presence.id, self.kind(), state, self.Address, self.Name, ""}
 	if self.Listed != nil {
 		args[5] = "static"
 	}
-	texts, err := s.runAll(ctx, []scriptCall{{announceScript, []string{s.presenceName()}, args}})[0].AsStrSlice()
+	texts, err := s.runPipeline(ctx, []scriptCall{{announceScript, []string{s.presenceName()}, args}})[0].AsStrSlice()
 	if err != nil {
 		return nil, err
 	}
-	found := make([]foreign, 0, len(texts))
+	found := make([]foreignNode, 0, len(texts))
 	for _, text := range texts {
 		if fields := strings.SplitN(text, " ", 4); len(fields) == 4 {
-			found = append(found, foreign{Process{Name: fields[3], Address: fields[2], InCluster: fields[0] == "cluster"}, fields[1] == "waits"})
+			found = append(found, foreignNode{Process{Name: fields[3], Address: fields[2], InCluster: fields[0] == "cluster"}, fields[1] == "waits"})
 		}
 	}
-	found = slices.DeleteFunc(found, func(f foreign) bool { return f.InCluster && slices.Contains(self.Listed, f.Name) })
-	slices.SortFunc(found, func(a, b foreign) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address)) })
+	found = slices.DeleteFunc(found, func(f foreignNode) bool { return f.InCluster && slices.Contains(self.Listed, f.Name) })
+	slices.SortFunc(found, func(a, b foreignNode) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Address, b.Address))
+	})
 	return found, nil
 }
 
@@ -183,13 +185,13 @@ func (s *Store) leave() {
 	if self == nil || s.Healthy() != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), askEvery)
+	ctx, cancel := context.WithTimeout(context.Background(), probeInterval)
 	defer cancel()
-	s.runAll(ctx, []scriptCall{{leaveScript, []string{s.presenceName()}, []string{s.presence.id, self.kind()}}})
+	s.runPipeline(ctx, []scriptCall{{leaveScript, []string{s.presenceName()}, []string{s.presence.id, self.kind()}}})
 }
 
 // describeConflict says how self and the others differ, and what to do.
-func describeConflict(self Process, others []foreign) error {
+func describeConflict(self Process, others []foreignNode) error {
 	first := others[0]
 	text := fmt.Sprintf("node %s at %s", first.Name, first.Address)
 	if len(others) > 1 {
@@ -205,7 +207,7 @@ func describeConflict(self Process, others []foreign) error {
 	default:
 		text += " uses the same Redis and redis.prefix, and neither node has cluster.registry: messages arrive late; set it on both, or another redis.prefix"
 	}
-	if first.waits {
+	if first.isWaiting {
 		text += " (until then, that node does not serve)"
 	}
 	return errors.New(text)

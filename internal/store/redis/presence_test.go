@@ -15,7 +15,7 @@ func inCluster(name string) redis.Process {
 	return redis.Process{Name: name, Address: name + ":6970", InCluster: true}
 }
 
-func alone(name string) redis.Process { return redis.Process{Name: name, Address: name + ":6970"} }
+func standalone(name string) redis.Process { return redis.Process{Name: name, Address: name + ":6970"} }
 
 func mustEnter(t *testing.T, s *redis.Store, p redis.Process) {
 	t.Helper()
@@ -24,15 +24,15 @@ func mustEnter(t *testing.T, s *redis.Store, p redis.Process) {
 	}
 }
 
-// expectOccupied fails the test unless p must wait because of the node named by.
-func expectOccupied(t *testing.T, s *redis.Store, p redis.Process, by string) {
+// wantOccupied fails the test unless p must wait because of the node named by.
+func wantOccupied(t *testing.T, s *redis.Store, p redis.Process, by string) {
 	t.Helper()
 	if err := s.Enter(t.Context(), p); !errors.Is(err, redis.ErrOccupied) || !strings.Contains(err.Error(), "node "+by+" at "+by+":6970") {
 		t.Fatalf("Enter(%+v) = %v, want an ErrOccupied that names %s", p, err, by)
 	}
 }
 
-func expectConflict(t *testing.T, s *redis.Store, want string) {
+func wantConflict(t *testing.T, s *redis.Store, want string) {
 	t.Helper()
 	eventually(t, "Conflict() names "+want, func() bool {
 		err := s.Conflict()
@@ -40,27 +40,27 @@ func expectConflict(t *testing.T, s *redis.Store, want string) {
 	})
 }
 
-// TestNodesOfAClusterKeepOthersOut checks that cluster nodes and single nodes exclude each other. A
-// node that restarts can serve again even though nodes of the other kind are waiting.
-func TestNodesOfAClusterKeepOthersOut(t *testing.T) {
+// TestClusterAndStandaloneNodesExcludeEachOther checks that cluster nodes and single nodes exclude
+// each other. A node that restarts can serve again even though nodes of the other kind are waiting.
+func TestClusterAndStandaloneNodesExcludeEachOther(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
-		name            string
-		serving, coming func(string) redis.Process
-	}{{"in a cluster", inCluster, alone}, {"alone", alone, inCluster}} {
+		name             string
+		serving, joining func(string) redis.Process
+	}{{"in a cluster", inCluster, standalone}, {"alone", standalone, inCluster}} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			cfg := redis.Config{Addresses: []string{server.StartRedis(t).Addr}}
 			first, second := mustOpen(t, cfg), mustOpen(t, cfg)
 			mustEnter(t, first, test.serving("a"))
-			expectOccupied(t, second, test.coming("b"), "a")
-			expectConflict(t, first, "node b at b:6970")
+			wantOccupied(t, second, test.joining("b"), "a")
+			wantConflict(t, first, "node b at b:6970")
 			first.Close()
-			expectOccupied(t, second, test.coming("b"), "a")
+			wantOccupied(t, second, test.joining("b"), "a")
 			mustEnter(t, mustOpen(t, cfg), test.serving("a"))
 
 			cfg.Prefix = "other:"
-			mustEnter(t, mustOpen(t, cfg), test.coming("c"))
+			mustEnter(t, mustOpen(t, cfg), test.joining("c"))
 		})
 	}
 }
@@ -75,22 +75,22 @@ func TestNodesOfOneClusterEnter(t *testing.T) {
 	mustEnter(t, b, inCluster("b"))
 	a.Close()
 	b.Close()
-	mustEnter(t, c, alone("c"))
+	mustEnter(t, c, standalone("c"))
 	if err := c.Conflict(); err != nil {
 		t.Errorf("Conflict() = %v, want nil", err)
 	}
 }
 
-// TestLoneNodesWarn checks that two single nodes both serve and report the conflict, because one
-// may be replacing the other.
-func TestLoneNodesWarn(t *testing.T) {
+// TestStandaloneNodesReportConflict checks that two single nodes both serve and report the
+// conflict, because one may be replacing the other.
+func TestStandaloneNodesReportConflict(t *testing.T) {
 	t.Parallel()
 	cfg := redis.Config{Addresses: []string{server.StartRedis(t).Addr}}
 	a, b := mustOpen(t, cfg), mustOpen(t, cfg)
-	mustEnter(t, a, alone("a"))
-	mustEnter(t, b, alone("b"))
-	expectConflict(t, a, "node b at b:6970")
-	expectConflict(t, b, "node a at a:6970")
+	mustEnter(t, a, standalone("a"))
+	mustEnter(t, b, standalone("b"))
+	wantConflict(t, a, "node b at b:6970")
+	wantConflict(t, b, "node a at a:6970")
 	a.Close()
 	eventually(t, "b is the only one", func() bool { return b.Conflict() == nil })
 }
@@ -100,12 +100,12 @@ func TestLoneNodesWarn(t *testing.T) {
 func TestEnterWithoutRights(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, userFile)
-	send(t, raw(t, srv.Addr), "ACL", "SETUSER", "gopush", "resetkeys", "~gopush:[^n]*")
+	send(t, rawClient(t, srv.Addr), "ACL", "SETUSER", "gopush", "resetkeys", "~gopush:[^n]*")
 	var log bytes.Buffer
 	s := mustOpen(t, asUser(redis.Config{Addresses: []string{srv.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
-	mustEnter(t, s, alone("a"))
+	mustEnter(t, s, standalone("a"))
 	s.Close()
-	if said := log.String(); !strings.Contains(said, "cannot find out whether nodes outside its cluster") {
-		t.Errorf("the log has no warning:\n%s", said)
+	if logged := log.String(); !strings.Contains(logged, "cannot find out whether nodes outside its cluster") {
+		t.Errorf("the log has no warning:\n%s", logged)
 	}
 }

@@ -14,66 +14,66 @@ import (
 
 // Numbers of entries to request in one XRANGE: initially, and at most.
 const (
-	firstPage = 32
-	blindPage = 64 // first page with a byte limit, while message sizes are unknown
-	mostPage  = 512
+	firstPageSize              = 32
+	firstPageSizeWithByteLimit = 64 // first page with a byte limit, while message sizes are unknown
+	maxPageSize                = 512
 )
 
 // Range implements store.Store. It reads in pages, whose length it adapts to the size of the
 // messages so far, so that little is transferred beyond maxBytes. The read is not atomic: a message
 // that is removed during it may be missing between two others.
 func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	r := reading{s: s, key: key, from: max(from, 0), to: to, reverse: reverse, limit: limit, maxBytes: maxBytes}
-	return r.all(ctx)
+	r := rangeReader{s: s, key: key, from: max(from, 0), to: to, reverse: reverse, limit: limit, maxBytes: maxBytes}
+	return r.readAll(ctx)
 }
 
 // RangeFirm implements store.DurableReader. It returns only messages that Config.WaitReplicas
 // replicas have.
 func (s *Store) RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
-	r := reading{s: s, key: key, from: max(from, 0), to: math.MaxInt64, maxBytes: maxBytes, firm: s.cfg.WaitReplicas > 0}
-	return r.all(ctx)
+	r := rangeReader{s: s, key: key, from: max(from, 0), to: math.MaxInt64, maxBytes: maxBytes, needsReplicas: s.cfg.WaitReplicas > 0}
+	return r.readAll(ctx)
 }
 
-// all reads pages until the range ends or a limit is reached.
-func (r *reading) all(ctx context.Context) ([]message.Message, error) {
-	r.now, r.page = r.s.cfg.Now(), firstPage
+// readAll reads pages until the range ends or a limit is reached.
+func (r *rangeReader) readAll(ctx context.Context) ([]message.Message, error) {
+	r.now, r.pageSize = r.s.cfg.Now(), firstPageSize
 	if r.limit > 0 {
-		r.page = min(r.limit, mostPage)
+		r.pageSize = min(r.limit, maxPageSize)
 	}
 	if r.maxBytes > 0 {
-		r.page = min(r.page, blindPage)
+		r.pageSize = min(r.pageSize, firstPageSizeWithByteLimit)
 	}
 	for r.from <= r.to && !r.done {
-		if err := r.next(ctx); err != nil {
+		if err := r.readNextPage(ctx); err != nil {
 			return nil, fmt.Errorf("read %q: %w", r.key, err)
 		}
 	}
 	return r.found, nil
 }
 
-// reading is the state of one call of Range.
-type reading struct {
+// rangeReader is the state of one call of Range.
+type rangeReader struct {
 	s               *Store
 	key             string
 	from, to        int64
 	reverse         bool
 	limit, maxBytes int
-	firm            bool
+	needsReplicas   bool
 	now             time.Time
 
-	page  int // number of entries to request next
-	found []message.Message
-	bytes int // payload size of found
-	done  bool
+	pageSize int // number of entries to request next
+	found    []message.Message
+	bytes    int // payload size of found
+	done     bool
 }
 
-// next reads a page.
-func (r *reading) next(ctx context.Context) error {
-	entries, err := r.readPage(ctx)
+// readNextPage reads a page.
+func (r *rangeReader) readNextPage(ctx context.Context) error {
+	entries, err := r.fetchPage(ctx)
 	if err != nil {
 		return err
 	}
-	r.done = len(entries) < r.page
+	r.done = len(entries) < r.pageSize
 	for i := range entries {
 		m, err := parseEntry(r.key, &entries[i])
 		if err != nil {
@@ -84,23 +84,23 @@ func (r *reading) next(ctx context.Context) error {
 		} else {
 			r.from = m.Mid + 1
 		}
-		if m.Expires.After(r.now) && !r.take(&m) {
+		if m.Expires.After(r.now) && !r.add(&m) {
 			r.done = true
 			break
 		}
 	}
-	r.page = min(2*r.page, mostPage)
+	r.pageSize = min(2*r.pageSize, maxPageSize)
 	if r.limit > 0 && r.bytes > 0 {
-		r.page = min(r.limit-len(r.found), mostPage)
+		r.pageSize = min(r.limit-len(r.found), maxPageSize)
 	}
 	if r.maxBytes > 0 && r.bytes > 0 {
-		r.page = max(1, min(r.page, (r.maxBytes-r.bytes)*len(r.found)/r.bytes+1))
+		r.pageSize = max(1, min(r.pageSize, (r.maxBytes-r.bytes)*len(r.found)/r.bytes+1))
 	}
 	return nil
 }
 
-// take adds m to r.found if it fits within the limits, and reports whether it did.
-func (r *reading) take(m *message.Message) bool {
+// add adds m to r.found if it fits within the limits, and reports whether it did.
+func (r *rangeReader) add(m *message.Message) bool {
 	if r.limit > 0 && len(r.found) == r.limit || r.maxBytes > 0 && r.bytes+len(m.Payload) > r.maxBytes && len(r.found) > 0 {
 		return false
 	}
@@ -112,12 +112,12 @@ func (r *reading) take(m *message.Message) bool {
 	return true
 }
 
-// readPage returns at most r.page entries of the stream.
-func (r *reading) readPage(ctx context.Context) ([]rueidis.RedisMessage, error) {
+// fetchPage returns at most r.pageSize entries of the stream.
+func (r *rangeReader) fetchPage(ctx context.Context) ([]rueidis.RedisMessage, error) {
 	stream := r.s.name(streamKind, r.key)
 	reply, err := rueidis.RedisMessage{}, error(nil)
-	if r.firm {
-		reply, err = r.s.readKept(ctx, stream, r.command(r.s.client.B(), stream))
+	if r.needsReplicas {
+		reply, err = r.s.readDurable(ctx, stream, r.command(r.s.client.B(), stream))
 	} else {
 		reply, err = r.s.read(ctx, stream, r.command)
 	}
@@ -127,11 +127,11 @@ func (r *reading) readPage(ctx context.Context) ([]rueidis.RedisMessage, error) 
 	return reply.ToArray()
 }
 
-func (r *reading) command(b rueidis.Builder, stream string) rueidis.Completed {
+func (r *rangeReader) command(b rueidis.Builder, stream string) rueidis.Completed {
 	if r.reverse {
-		return b.Xrevrange().Key(stream).End(formatID(r.to)).Start(formatID(r.from)).Count(int64(r.page)).Build()
+		return b.Xrevrange().Key(stream).End(formatStreamID(r.to)).Start(formatStreamID(r.from)).Count(int64(r.pageSize)).Build()
 	}
-	return b.Xrange().Key(stream).Start(formatID(r.from)).End(formatID(r.to)).Count(int64(r.page)).Build()
+	return b.Xrange().Key(stream).Start(formatStreamID(r.from)).End(formatStreamID(r.to)).Count(int64(r.pageSize)).Build()
 }
 
 // Info implements store.Store.

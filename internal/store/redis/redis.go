@@ -18,12 +18,12 @@ import (
 )
 
 const (
-	// remember is how long a key's record is kept after its newest message and the last use of its
+	// retention is how long a key's record is kept after its newest message and the last use of its
 	// groups.
-	remember    = 30 * 24 * time.Hour
-	rememberUse = remember + time.Hour // must match record.lua
-	askTimeout  = 2 * time.Second      // after this time, Redis counts as unreachable
-	askEvery    = 500 * time.Millisecond
+	retention         = 30 * 24 * time.Hour
+	retentionAfterUse = retention + time.Hour // must match record.lua
+	probeTimeout      = 2 * time.Second       // after this time, Redis counts as unreachable
+	probeInterval     = 500 * time.Millisecond
 )
 
 // Config configures a Store.
@@ -58,30 +58,30 @@ type Config struct {
 
 // Store implements store.Store and all its optional interfaces.
 type Store struct {
-	cfg    Config
-	client rueidis.Client
-	conns  *dialed
-	stop   context.CancelFunc // stops the background goroutines
-	mu     sync.Mutex         // orders start and Close
-	ended  sync.WaitGroup     // background goroutines, including abandoned calls
+	cfg     Config
+	client  rueidis.Client
+	conns   *connTracker
+	stop    context.CancelFunc // stops the background goroutines
+	mu      sync.Mutex         // orders start and Close
+	running sync.WaitGroup     // background goroutines, including abandoned calls
 
-	maxStored  atomic.Int64
-	maxDevices atomic.Int64
-	window     atomic.Int64 // idempotency window in milliseconds
-	record     atomic.Pointer[record]
-	known      atomic.Pointer[masters]
-	limit      atomic.Int64                // highest known ID limit of any node
-	identity   atomic.Pointer[string]      // nil if unknown
-	ill        atomic.Pointer[error]       // error of the last health check, or nil
-	out        atomic.Pointer[outage]      // unreachable part of a Redis Cluster, or nil
-	slots      atomic.Pointer[[]slotRange] // slot map of a Redis Cluster
-	closed     atomic.Bool
-	isSharded  atomic.Bool // a multi-key call failed; see isCrossSlot
+	maxStored    atomic.Int64
+	maxGroups    atomic.Int64
+	idemWindow   atomic.Int64 // idempotency window in milliseconds
+	history      atomic.Pointer[dataHistory]
+	masterStates atomic.Pointer[masterStates]
+	knownLimit   atomic.Int64                // highest known ID limit of any node
+	identity     atomic.Pointer[string]      // nil if unknown
+	healthErr    atomic.Pointer[error]       // error of the last health check, or nil
+	outage       atomic.Pointer[outage]      // unreachable part of a Redis Cluster, or nil
+	slots        atomic.Pointer[[]slotRange] // slot map of a Redis Cluster
+	closed       atomic.Bool
+	isSharded    atomic.Bool // a multi-key call failed; see isCrossSlot
 
-	presence presence
-	waiting  waitQueues
+	presence   presence
+	waitQueues waitQueues
 
-	evictions, policies reminder // used by Open, and then only by watch
+	evictionWarnings, policyWarnings warningLimiter // used by Open, and then only by watch
 }
 
 var errClosed = fmt.Errorf("%w: the store is closed", store.ErrUnavailable)
@@ -91,7 +91,7 @@ var errClosed = fmt.Errorf("%w: the store is closed", store.ErrUnavailable)
 func Open(cfg Config) (*Store, error) {
 	cfg.Prefix = cmp.Or(cfg.Prefix, "gopush:")
 	if strings.ContainsAny(cfg.Prefix, "{}") {
-		return nil, incompatible{fmt.Errorf("prefix %q: braces would put all keys of a Redis Cluster on one server; leave them out", cfg.Prefix)}
+		return nil, incompatibleError{fmt.Errorf("prefix %q: braces would put all keys of a Redis Cluster on one server; leave them out", cfg.Prefix)}
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -99,7 +99,7 @@ func Open(cfg Config) (*Store, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
-	conns := &dialed{}
+	conns := &connTracker{}
 	client, err := connect(&cfg, conns)
 	if err != nil {
 		return nil, err
@@ -107,15 +107,15 @@ func Open(cfg Config) (*Store, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Store{cfg: cfg, client: client, conns: conns, stop: stop, presence: presence{id: rand.Text()}}
 	s.maxStored.Store(int64(cfg.MaxStoredPerKey))
-	s.maxDevices.Store(int64(cfg.MaxDevicesPerKey))
+	s.maxGroups.Store(int64(cfg.MaxDevicesPerKey))
 	s.SetIdempotencyWindow(cmp.Or(cfg.IdempotencyWindow, store.DefaultIdempotencyWindow))
-	if err := s.check(ctx); err != nil {
+	if err := s.checkServer(ctx); err != nil {
 		stop()
 		client.Close()
 		return nil, err
 	}
-	s.ended.Go(func() { s.watch(ctx) })
-	s.ended.Go(func() { s.keepAnnouncing(ctx) })
+	s.running.Go(func() { s.watchHealth(ctx) })
+	s.running.Go(func() { s.keepAnnouncing(ctx) })
 	return s, nil
 }
 
@@ -129,25 +129,25 @@ func (*Store) Traits() store.Traits {
 func (s *Store) SetMaxStoredPerKey(n int) { s.maxStored.Store(int64(n)) }
 
 // SetMaxDevicesPerKey changes Config.MaxDevicesPerKey. Existing groups and consumers stay.
-func (s *Store) SetMaxDevicesPerKey(n int) { s.maxDevices.Store(int64(n)) }
+func (s *Store) SetMaxDevicesPerKey(n int) { s.maxGroups.Store(int64(n)) }
 
 // SetIdempotencyWindow changes Config.IdempotencyWindow for later appends.
-func (s *Store) SetIdempotencyWindow(d time.Duration) { s.window.Store(d.Milliseconds()) }
+func (s *Store) SetIdempotencyWindow(d time.Duration) { s.idemWindow.Store(d.Milliseconds()) }
 
 // Close implements store.Store. The data stays in Redis.
 func (s *Store) Close() error {
 	s.stop()
 	s.leave()
 	s.mu.Lock()
-	was := s.closed.Swap(true)
+	wasClosed := s.closed.Swap(true)
 	s.mu.Unlock()
-	if was {
+	if wasClosed {
 		return nil
 	}
 	s.client.Close()
-	s.ended.Wait()
+	s.running.Wait()
 	return nil
 }
 
-// nowMS returns the current time in Unix milliseconds, as the scripts expect it.
-func (s *Store) nowMS() int64 { return s.cfg.Now().UnixMilli() }
+// nowMillis returns the current time in Unix milliseconds, as the scripts expect it.
+func (s *Store) nowMillis() int64 { return s.cfg.Now().UnixMilli() }

@@ -20,15 +20,15 @@ func TestStore(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, userFile)
 	// Allow all keys, because the stores of the tests have other prefixes.
-	send(t, raw(t, srv.Addr), "ACL", "SETUSER", "gopush", "allkeys")
+	send(t, rawClient(t, srv.Addr), "ACL", "SETUSER", "gopush", "allkeys")
 	cfg := asUser(redis.Config{Addresses: []string{srv.Addr}})
 	t.Run("contract", func(t *testing.T) {
 		storetest.Run(t, opener(cfg))
 		storetest.RunModel(t, opener(cfg))
 		storetest.RunReopen(t, opener(cfg))
 	})
-	expectNoDenial(t, srv)
-	expectUsed(t, srv,
+	wantNoDenial(t, srv)
+	wantRightsUsed(t, srv,
 		"role", "asking", // for Sentinels, and for slots that move
 		"wait", "unsubscribe", "punsubscribe", "sunsubscribe", "discard", // for replicas
 		"hkeys",          // when Redis has evicted part of a group

@@ -11,26 +11,26 @@ import (
 )
 
 // Delete implements store.Store.
-func (s *Store) Delete(ctx context.Context, key string, mids ...int64) (int, error) {
-	ids := make([]string, 0, len(mids))
-	for _, mid := range mids {
-		if mid > 0 {
-			ids = append(ids, formatID(mid))
+func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
+	streamIDs := make([]string, 0, len(ids))
+	for _, id := range ids {
+		if id > 0 {
+			streamIDs = append(streamIDs, formatStreamID(id))
 		}
 	}
-	if len(mids) > 0 && len(ids) == 0 {
-		return 0, s.ready(ctx)
+	if len(ids) > 0 && len(streamIDs) == 0 {
+		return 0, s.checkReady(ctx)
 	}
-	return s.remove(ctx, "delete from", deleteScript, key, ids...)
+	return s.remove(ctx, "delete from", deleteScript, key, streamIDs...)
 }
 
 var deleteKeyScript = newRemover("record", "remove", "deletekey")
 
-// DeleteKeys implements store.Store. It takes one round trip for each batchKeys keys, and starts
+// DeleteKeys implements store.Store. It takes one round trip for each maxBatchKeys keys, and starts
 // no further batch after an error.
 func (s *Store) DeleteKeys(ctx context.Context, keys []string) (existed int, err error) {
-	for batch := range slices.Chunk(keys, batchKeys) {
-		calls, times := make([]scriptCall, len(batch)), s.times()
+	for batch := range slices.Chunk(keys, maxBatchKeys) {
+		calls, times := make([]scriptCall, len(batch)), s.timeArgs()
 		for i, key := range batch {
 			calls[i] = scriptCall{deleteKeyScript, s.names(key), times}
 		}
@@ -46,14 +46,14 @@ func (s *Store) DeleteKeys(ctx context.Context, keys []string) (existed int, err
 }
 
 // Trim implements store.Store.
-func (s *Store) Trim(ctx context.Context, key string, keep int, minMid int64) (int, error) {
-	return s.remove(ctx, "trim", trimScript, key, strconv.Itoa(keep), formatID(minMid))
+func (s *Store) Trim(ctx context.Context, key string, keep int, minID int64) (int, error) {
+	return s.remove(ctx, "trim", trimScript, key, strconv.Itoa(keep), formatStreamID(minID))
 }
 
-func (s *Store) remove(ctx context.Context, what string, sc script, key string, args ...string) (int, error) {
-	reply, err := s.runKey(ctx, sc, key, args...)
+func (s *Store) remove(ctx context.Context, action string, sc script, key string, args ...string) (int, error) {
+	reply, err := s.runKeyScript(ctx, sc, key, args...)
 	if err != nil {
-		return 0, fmt.Errorf("%s %q: %w", what, key, err)
+		return 0, fmt.Errorf("%s %q: %w", action, key, err)
 	}
 	n, err := reply.AsInt64()
 	return int(n), err

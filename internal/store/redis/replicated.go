@@ -12,7 +12,7 @@ func (s *Store) AwaitReplicas(ctx context.Context, key string) error {
 	}
 	// Any read will do. It is sent together with a write and a WAIT.
 	stream := s.name(streamKind, key)
-	if _, err := s.readKept(ctx, stream, s.client.B().Xlen().Key(stream).Build()); err != nil {
+	if _, err := s.readDurable(ctx, stream, s.client.B().Xlen().Key(stream).Build()); err != nil {
 		return fmt.Errorf("wait for the replicas of %q: %w", key, err)
 	}
 	return nil

@@ -32,9 +32,9 @@ func scriptCommands() (commands []string) {
 
 var calledCommand = regexp.MustCompile(`call\('([A-Z]+)'(?:, '([A-Z]+)')?`)
 
-// leastWords is the minimum number of words of each command, including its name, according to
+// commandArity is the minimum number of words of each command, including its name, according to
 // COMMAND INFO.
-var leastWords = map[string]int{
+var commandArity = map[string]int{
 	"DEL": 2, "EVAL": 3, "EVALSHA": 3, "EXISTS": 2, "GET": 2, "HDEL": 3, "HEXISTS": 3, "HGET": 3, "HGETALL": 2, "HKEYS": 2, "HLEN": 2, "HMGET": 3, "HSET": 4,
 	"HSETNX": 4, "HVALS": 2, "PEXPIRE": 3, "PING": 1, "PTTL": 2, "SCAN": 2, "SET": 3, "TIME": 1, "WAIT": 3, "XACK": 4, "XADD": 5, "XCLAIM": 6, "XDEL": 3,
 	"XGROUP CREATE": 5, "XGROUP CREATECONSUMER": 5, "XGROUP DELCONSUMER": 5, "XGROUP DESTROY": 4, "XGROUP SETID": 5, "XINFO CONSUMERS": 4, "XINFO GROUPS": 3,
@@ -46,11 +46,11 @@ var leastWords = map[string]int{
 func (s *Store) missingRights(ctx context.Context) []string {
 	var commands []string
 	for _, c := range append(scriptCommands(), directCommands...) {
-		if least, known := leastWords[c]; known { // other commands are not checked
-			commands = append(commands, fmt.Sprint(c, " ", least))
+		if arity, known := commandArity[c]; known { // other commands are not checked
+			commands = append(commands, fmt.Sprint(c, " ", arity))
 		}
 	}
-	reply := s.runAll(ctx, []scriptCall{{rightsScript, []string{s.formatName()}, commands}})[0]
+	reply := s.runPipeline(ctx, []scriptCall{{rightsScript, []string{s.formatName()}, commands}})[0]
 	missing, err := reply.AsStrSlice()
 	if err != nil {
 		return nil
@@ -58,10 +58,10 @@ func (s *Store) missingRights(ctx context.Context) []string {
 	return missing
 }
 
-// explain adds the user's missing rights to an error reply, because Redis does not say which
-// command of a script was refused.
-func (s *Store) explain(ctx context.Context, err error) error {
-	if _, answered := rueidis.IsRedisErr(err); !answered {
+// addMissingRights adds the user's missing rights to an error reply, because Redis does not say
+// which command of a script was refused.
+func (s *Store) addMissingRights(ctx context.Context, err error) error {
+	if _, isReply := rueidis.IsRedisErr(err); !isReply {
 		return err
 	}
 	if missing := s.missingRights(ctx); len(missing) > 0 {

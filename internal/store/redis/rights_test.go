@@ -38,10 +38,10 @@ func userRules(t *testing.T) []string {
 	return strings.Fields(line)
 }
 
-// expectNoDenial fails the test if the server has denied a command because of a missing right.
-func expectNoDenial(t *testing.T, srv *server.Server) {
+// wantNoDenial fails the test if the server has denied a command because of a missing right.
+func wantNoDenial(t *testing.T, srv *server.Server) {
 	t.Helper()
-	c := raw(t, srv.Addr)
+	c := rawClient(t, srv.Addr)
 	denied, err := c.Do(t.Context(), c.B().Arbitrary("ACL", "LOG").Build()).ToArray()
 	if err != nil {
 		t.Fatal(err)
@@ -57,12 +57,12 @@ func expectNoDenial(t *testing.T, srv *server.Server) {
 	}
 }
 
-// expectUsed fails the test if the user may run a command that the server never received, unless it
-// is listed in others. The file would then allow too much.
-func expectUsed(t *testing.T, srv *server.Server, others ...string) {
+// wantRightsUsed fails the test if the user may run a command that the server never received,
+// unless it is listed in others. The file would then allow too much.
+func wantRightsUsed(t *testing.T, srv *server.Server, others ...string) {
 	t.Helper()
 	used := map[string]bool{}
-	for _, m := range regexp.MustCompile(`cmdstat_([a-z]+)`).FindAllStringSubmatch(send(t, raw(t, srv.Addr), "INFO", "commandstats"), -1) {
+	for _, m := range regexp.MustCompile(`cmdstat_([a-z]+)`).FindAllStringSubmatch(send(t, rawClient(t, srv.Addr), "INFO", "commandstats"), -1) {
 		used[m[1]] = true
 	}
 	for _, rule := range userRules(t) {
@@ -74,10 +74,11 @@ func expectUsed(t *testing.T, srv *server.Server, others ...string) {
 	}
 }
 
-// use exercises the store with presence, epochs, claims, appends to several keys, and a token.
-func use(t *testing.T, s *redis.Store) {
+// exerciseStore exercises the store with presence, epochs, claims, appends to several keys, and a
+// token.
+func exerciseStore(t *testing.T, s *redis.Store) {
 	t.Helper()
-	mustEnter(t, s, alone("n"))
+	mustEnter(t, s, standalone("n"))
 	e, err := s.BeginEpoch(t.Context(), 0)
 	if err != nil {
 		t.Fatalf("BeginEpoch: %v", err)
@@ -87,7 +88,7 @@ func use(t *testing.T, s *redis.Store) {
 	}
 	for _, key := range []string{"a", "b", "c", "d"} {
 		mustAppend(t, s, key)
-		mustRepeat(t, s, key)
+		mustDetectDuplicates(t, s, key)
 	}
 	if err := s.PutToken(t.Context(), "k", [32]byte{}, time.Hour, time.Now().Add(time.Hour)); err != nil {
 		t.Errorf("PutToken: %v", err)
@@ -100,8 +101,8 @@ func TestRightsForReplicas(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t, userFile)
 	server.StartRedisReplica(t, master)
-	use(t, mustOpen(t, asUser(redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})))
-	expectNoDenial(t, master)
+	exerciseStore(t, mustOpen(t, asUser(redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})))
+	wantNoDenial(t, master)
 }
 
 // TestRightsForClusters checks that the user has the rights that a Redis Cluster needs.
@@ -109,27 +110,27 @@ func TestRightsForClusters(t *testing.T) {
 	t.Parallel()
 	c := server.StartRedisCluster(t, false)
 	for _, srv := range c.Masters {
-		send(t, raw(t, srv.Addr), append([]string{"ACL", "SETUSER", "gopush"}, userRules(t)...)...)
+		send(t, rawClient(t, srv.Addr), append([]string{"ACL", "SETUSER", "gopush"}, userRules(t)...)...)
 	}
-	use(t, mustOpen(t, asUser(redis.Config{Addresses: c.Addrs()})))
+	exerciseStore(t, mustOpen(t, asUser(redis.Config{Addresses: c.Addrs()})))
 	for _, srv := range c.Masters {
-		expectNoDenial(t, srv)
+		wantNoDenial(t, srv)
 	}
 }
 
-// TestWithoutInfo checks that the store works and logs hints if INFO and CONFIG GET are forbidden,
-// as in some managed services, even with an eviction policy.
-func TestWithoutInfo(t *testing.T) {
+// TestStoreWorksWithoutInfoCommand checks that the store works and logs hints if INFO and CONFIG
+// GET are forbidden, as in some managed services, even with an eviction policy.
+func TestStoreWorksWithoutInfoCommand(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, userFile, "--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru")
-	send(t, raw(t, srv.Addr), "ACL", "SETUSER", "gopush", "-info", "-config|get")
+	send(t, rawClient(t, srv.Addr), "ACL", "SETUSER", "gopush", "-info", "-config|get")
 	var log bytes.Buffer
 	s := mustOpen(t, asUser(redis.Config{Addresses: []string{srv.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
-	use(t, s)
+	exerciseStore(t, s)
 	s.Close()
 	for text, want := range map[string]bool{"allow its user the command INFO": true, "redis does not show its settings": true, "redis refuses commands": false} {
-		if said := log.String(); strings.Contains(said, text) != want {
-			t.Errorf("the log has %q: %v, want %v\n%s", text, !want, want, said)
+		if logged := log.String(); strings.Contains(logged, text) != want {
+			t.Errorf("the log has %q: %v, want %v\n%s", text, !want, want, logged)
 		}
 	}
 }
@@ -152,7 +153,7 @@ func TestMissingRightsAreNamed(t *testing.T) {
 			t.Parallel()
 			srv := server.StartRedis(t, userFile)
 			less := strings.NewReplacer("+", "-").Replace(test.without)
-			send(t, raw(t, srv.Addr), append([]string{"ACL", "SETUSER", "gopush"}, strings.Fields(less)...)...)
+			send(t, rawClient(t, srv.Addr), append([]string{"ACL", "SETUSER", "gopush"}, strings.Fields(less)...)...)
 			var log bytes.Buffer
 			s, err := redis.Open(asUser(redis.Config{Addresses: []string{srv.Addr}, Log: slog.New(slog.NewTextHandler(&log, nil))}))
 			if err == nil {
@@ -160,8 +161,8 @@ func TestMissingRightsAreNamed(t *testing.T) {
 			} else {
 				log.WriteString(err.Error())
 			}
-			if said := log.String(); (err == nil) != test.opens || !strings.Contains(said, test.want) {
-				t.Errorf("Open without %s = %v and said %s, want %q", test.without, err, said, test.want)
+			if logged := log.String(); (err == nil) != test.opens || !strings.Contains(logged, test.want) {
+				t.Errorf("Open without %s = %v and said %s, want %q", test.without, err, logged, test.want)
 			}
 		})
 	}

@@ -26,16 +26,16 @@ var (
 	trimScript       = newRemover("record", "remove", "trim")
 	putTokenScript   = newWriter("token", "puttoken")
 	renewTokenScript = newWriter("token", "renewtoken")
-	setLimitScript   = newLimit("limits", "setlimit")
-	setLimitInScript = newLimit("epoch", "limits", "setlimitin")
+	setLimitScript   = newLimitWriter("limits", "setlimit")
+	setLimitInScript = newLimitWriter("epoch", "limits", "setlimitin")
 	beginEpochScript = newWriter("epoch", "beginepoch")
 	setFormatScript  = newWriter("setformat")
 	rightsScript     = newReader("rights")
-	touchScript      = newRemover("touch")
-	announceScript   = newPresence("announce")
-	leaveScript      = newPresence("leave")
+	dummyWriteScript = newRemover("touch")
+	announceScript   = newPresenceWriter("announce")
+	leaveScript      = newPresenceWriter("leave")
 
-	mendGroupsScript     = newRemover("record", "mendgroups")
+	repairGroupsScript   = newRemover("record", "mendgroups")
 	createGroupScript    = newWriter("record", "group", "creategroup")
 	setGroupScript       = newRemover("record", "group", "setgroup")
 	destroyGroupScript   = newRemover("record", "group", "destroygroup")
@@ -54,29 +54,29 @@ var (
 // script is a Lua script. Redis caches scripts by their SHA-1 digest.
 type script struct {
 	text, digest string
-	reads        bool // the script only reads
-	kept         bool // its changes must be as durable as an acknowledged message
+	isReadOnly   bool // the script only reads
+	isDurable    bool // its changes must be as durable as an acknowledged message
 }
 
-func newWriter(files ...string) script { return newScript("", false, files).keep() }
+func newWriter(files ...string) script { return newScript("", false, files).durable() }
 
-func newRemover(files ...string) script { return newScript("allow-oom", false, files).keep() }
+func newRemover(files ...string) script { return newScript("allow-oom", false, files).durable() }
 
 func newDelivery(files ...string) script { return newScript("", false, files) }
 
-// newLimit returns a writer that does not wait for replicas. Otherwise all pushes would stop while
-// the server with the ID limits lacks a replica. If a failover loses a limit, a running node writes
-// it again within seconds.
-func newLimit(files ...string) script { return newScript("", false, files) }
+// newLimitWriter returns a writer that does not wait for replicas. Otherwise all pushes would stop
+// while the server with the ID limits lacks a replica. If a failover loses a limit, a running node
+// writes it again within seconds.
+func newLimitWriter(files ...string) script { return newScript("", false, files) }
 
-// newPresence returns a writer that runs even if Redis is out of memory. It does not wait for
+// newPresenceWriter returns a writer that runs even if Redis is out of memory. It does not wait for
 // replicas, because its data is rewritten every second.
-func newPresence(files ...string) script { return newScript("allow-oom", false, files) }
+func newPresenceWriter(files ...string) script { return newScript("allow-oom", false, files) }
 
 func newReader(files ...string) script { return newScript("no-writes", true, files) }
 
-func newScript(flags string, reads bool, files []string) script {
-	text := fmt.Sprintf("#!lua flags=%s\nlocal reads, fenced = %v, %v -- nothing may be written; who appends is compared with the owner and with the last one\n", flags, reads, promise.Order.IsKept())
+func newScript(flags string, isReadOnly bool, files []string) script {
+	text := fmt.Sprintf("#!lua flags=%s\nlocal reads, fenced = %v, %v -- nothing may be written; who appends is compared with the owner and with the last one\n", flags, isReadOnly, promise.Order.IsKept())
 	for _, name := range files {
 		file, err := luaFiles.ReadFile("lua/" + name + ".lua")
 		if err != nil {
@@ -85,10 +85,10 @@ func newScript(flags string, reads bool, files []string) script {
 		text += string(file)
 	}
 	digest := sha1.Sum([]byte(text))
-	return script{text: text, digest: hex.EncodeToString(digest[:]), reads: reads}
+	return script{text: text, digest: hex.EncodeToString(digest[:]), isReadOnly: isReadOnly}
 }
 
-func (sc script) keep() script {
-	sc.kept = true
+func (sc script) durable() script {
+	sc.isDurable = true
 	return sc
 }

@@ -5,18 +5,18 @@ import "cmp"
 // Space returns the free memory and the memory limit of the fullest master, as of the last INFO.
 // The limit is maxmemory, or without one the memory of the server's machine. Both results are 0 if
 // no master has told its limit. Space does not ask Redis.
-func (s *Store) Space() (free, capacity int64) { return s.seen().fullest() }
+func (s *Store) Space() (free, capacity int64) { return s.loadMasters().spaceOfFullest() }
 
-func (m masters) fullest() (free, capacity int64) {
-	least := 2.0 // the smallest share of free memory so far
+func (m masterStates) spaceOfFullest() (free, capacity int64) {
+	minShare := 2.0 // the smallest share of free memory so far
 	for _, state := range m {
-		limit := cmp.Or(state.limit, state.machine)
+		limit := cmp.Or(state.maxMemory, state.systemMemory)
 		if limit <= 0 {
 			continue
 		}
-		left := max(limit-state.used, 0)
-		if share := float64(left) / float64(limit); share < least {
-			least, free, capacity = share, left, limit
+		left := max(limit-state.usedMemory, 0)
+		if share := float64(left) / float64(limit); share < minShare {
+			minShare, free, capacity = share, left, limit
 		}
 	}
 	return free, capacity

@@ -13,8 +13,8 @@ import (
 
 // PutToken implements store.Tokens.
 func (s *Store) PutToken(ctx context.Context, key string, hash [32]byte, lifetime time.Duration, expires time.Time) error {
-	_, err := s.run(ctx, putTokenScript, []string{s.name(tokenKind, key)},
-		strconv.FormatInt(s.nowMS(), 10), string(hash[:]), strconv.FormatInt(int64(lifetime), 10), formatTime(expires))
+	_, err := s.runScript(ctx, putTokenScript, []string{s.name(tokenKind, key)},
+		strconv.FormatInt(s.nowMillis(), 10), string(hash[:]), strconv.FormatInt(int64(lifetime), 10), formatTime(expires))
 	if err != nil {
 		return fmt.Errorf("put a token of %q: %w", key, err)
 	}
@@ -23,8 +23,8 @@ func (s *Store) PutToken(ctx context.Context, key string, hash [32]byte, lifetim
 
 // RenewToken implements store.Tokens.
 func (s *Store) RenewToken(ctx context.Context, key string, hash [32]byte, now time.Time) (bool, error) {
-	reply, err := s.run(ctx, renewTokenScript, []string{s.name(tokenKind, key)},
-		strconv.FormatInt(s.nowMS(), 10), string(hash[:]), formatTime(now))
+	reply, err := s.runScript(ctx, renewTokenScript, []string{s.name(tokenKind, key)},
+		strconv.FormatInt(s.nowMillis(), 10), string(hash[:]), formatTime(now))
 	if err != nil {
 		return false, fmt.Errorf("renew a token of %q: %w", key, err)
 	}
@@ -74,7 +74,7 @@ func (s *Store) HasTokens(ctx context.Context, key string) (bool, error) {
 // DeleteTokens implements store.Tokens.
 func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte) (int, error) {
 	name := s.name(tokenKind, key)
-	if err := s.readyFor(ctx, name); err != nil {
+	if err := s.checkReadyFor(ctx, name); err != nil {
 		return 0, err
 	}
 	commands := rueidis.Commands{s.client.B().Hlen().Key(name).Build(), s.client.B().Del().Key(name).Build()}
@@ -85,10 +85,10 @@ func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte
 		}
 		commands = rueidis.Commands{s.client.B().Hdel().Key(name).Field(slices.Compact(fields)...).Build()}
 	}
-	results := s.doKept(ctx, name, commands...)
+	results := s.doDurable(ctx, name, commands...)
 	for _, r := range results {
 		if err := r.Error(); err != nil {
-			return 0, fmt.Errorf("delete tokens of %q: %w", key, s.failed(err))
+			return 0, fmt.Errorf("delete tokens of %q: %w", key, s.classifyError(err))
 		}
 	}
 	n, err := results[0].AsInt64()

@@ -11,7 +11,7 @@ import (
 // WAIT blocks its connection and covers only the writes of that connection. Concurrent calls that
 // need replicas therefore share a dedicated connection and one WAIT, as in a group commit:
 //
-//	callers ─> queue of their master ─> up to waitSlots senders ─> all commands, SET, WAIT
+//	callers ─> queue of their master ─> up to maxWaitConns senders ─> all commands, SET, WAIT
 
 // waitRequest is a group of commands whose effects must reach the replicas.
 type waitRequest struct {
@@ -21,8 +21,8 @@ type waitRequest struct {
 	ctx  context.Context // of the caller; the request is not sent after it has ended
 	done chan struct{}   // closed when the sender has set the fields below
 
-	results       []rueidis.RedisResult // of the commands
-	touch, waited rueidis.RedisResult   // of the write before WAIT, and of WAIT
+	results                 []rueidis.RedisResult // of the commands
+	dummyResult, waitResult rueidis.RedisResult   // of the write before WAIT, and of WAIT
 }
 
 // waitTarget identifies the requests that can share a connection. It is zero without a Redis
@@ -41,25 +41,25 @@ type waitQueue struct {
 
 // waitQueues holds a queue for each target that has a running sender.
 type waitQueues struct {
-	mu sync.Mutex
-	of map[waitTarget]*waitQueue
+	mu       sync.Mutex
+	byTarget map[waitTarget]*waitQueue
 }
 
 // add queues requests. It reports whether the caller must start another sender.
 func (w *waitQueues) add(target waitTarget, requests []*waitRequest) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	q := w.of[target]
+	q := w.byTarget[target]
 	if q == nil {
-		if w.of == nil {
-			w.of = map[waitTarget]*waitQueue{}
+		if w.byTarget == nil {
+			w.byTarget = map[waitTarget]*waitQueue{}
 		}
 		q = new(waitQueue)
-		w.of[target] = q
+		w.byTarget[target] = q
 	}
 	wasEmpty := len(q.requests) == 0 // otherwise a sender is starting, or all are busy
 	q.requests = append(q.requests, requests...)
-	if !wasEmpty || q.senders == waitSlots {
+	if !wasEmpty || q.senders == maxWaitConns {
 		return false
 	}
 	q.senders++
@@ -70,10 +70,10 @@ func (w *waitQueues) add(target waitTarget, requests []*waitRequest) bool {
 func (w *waitQueues) take(target waitTarget) (requests []*waitRequest) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	q := w.of[target]
+	q := w.byTarget[target]
 	if requests, q.requests = q.requests, nil; len(requests) == 0 {
 		if q.senders--; q.senders == 0 {
-			delete(w.of, target)
+			delete(w.byTarget, target)
 		}
 	}
 	return requests
@@ -92,7 +92,7 @@ func (s *Store) enqueue(ctx context.Context, requests []*waitRequest) {
 		byTarget[target] = append(byTarget[target], r)
 	}
 	for target, requests := range byTarget {
-		if s.waiting.add(target, requests) && !s.start(func() { s.sendQueued(target) }) {
+		if s.waitQueues.add(target, requests) && !s.startGoroutine(func() { s.sendQueued(target) }) {
 			s.sendQueued(target) // The store is closed, so this fails the requests at once.
 		}
 	}
@@ -113,7 +113,7 @@ func (s *Store) targetOf(name string, nodes map[string]rueidis.Client) waitTarge
 
 // sendQueued sends batches of requests until the queue of target is empty.
 func (s *Store) sendQueued(target waitTarget) {
-	for batch := s.waiting.take(target); len(batch) > 0; batch = s.waiting.take(target) {
+	for batch := s.waitQueues.take(target); len(batch) > 0; batch = s.waitQueues.take(target) {
 		s.sendBatch(target, batch)
 	}
 }
@@ -124,7 +124,7 @@ func (s *Store) sendBatch(target waitTarget, batch []*waitRequest) {
 	if target.master != "" {
 		server = s.client.Nodes()[target.master]
 	}
-	live, most := batch[:0], time.Duration(0)
+	sendable, timeout := batch[:0], time.Duration(0)
 	for _, r := range batch {
 		switch {
 		case s.closed.Load():
@@ -135,24 +135,24 @@ func (s *Store) sendBatch(target waitTarget, batch []*waitRequest) {
 			r.fail(rueidis.ErrNoSlot)
 		default:
 			// The longest timeout applies, so that an impatient caller cannot fail the others.
-			live, most = append(live, r), max(most, waitTime(r.ctx))
+			sendable, timeout = append(sendable, r), max(timeout, waitTimeout(r.ctx))
 		}
 	}
-	if len(live) == 0 {
+	if len(sendable) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), max(askTimeout, most+most/(waitShare-1)))
+	ctx, cancel := context.WithTimeout(context.Background(), max(probeTimeout, timeout+timeout/(waitReserveDivisor-1)))
 	defer cancel()
 	client, release := server.Dedicate()
 	defer release() // Releasing takes a round trip, for which the callers do not wait.
-	s.sendWaiting(ctx, client, client.DoMulti, live, most)
-	for _, r := range live {
+	s.sendAndWait(ctx, client, client.DoMulti, sendable, timeout)
+	for _, r := range sendable {
 		close(r.done)
 	}
 }
 
 // fail completes a request that was not sent.
 func (r *waitRequest) fail(err error) {
-	r.results = failAll(len(r.commands), err)
+	r.results = errorResults(len(r.commands), err)
 	close(r.done)
 }

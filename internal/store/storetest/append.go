@@ -13,8 +13,8 @@ import (
 	"gopush/internal/store"
 )
 
-func appendChains(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testAppendOneByOne(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	entries := f.chain("k", 0, 5, time.Hour)
 	entries[3].Expires = message.Never
 	entries[4].Payload = nil
@@ -22,11 +22,11 @@ func appendChains(t *testing.T, open Open) {
 	for _, e := range entries {
 		f.mustAppend(e)
 	}
-	f.wantSame("what was appended one by one", f.all("k"), entries)
+	f.wantEntries("what was appended one by one", f.readAll("k"), entries)
 }
 
-func appendOrder(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testAppendChecksOrder(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	f.mustAppend(f.chain("k", 0, 3, time.Hour)...)
 	for _, c := range []struct {
 		name    string
@@ -44,26 +44,26 @@ func appendOrder(t *testing.T, open Open) {
 	}
 	got := f.s.Append(f.ctx, []store.Entry{f.entry("new", 4, 3, time.Hour)})
 	f.wantErrors(got, store.ErrOrder)
-	f.wantMids("after refused appends Range", f.all("k"), 0, 1, 2, 3)
+	f.wantMessages("after refused appends Range", f.readAll("k"), 0, 1, 2, 3)
 	if keys := f.keys(10); len(keys) != 1 {
 		t.Errorf("Keys = %q, want only k: a refused append leaves no record", keys)
 	}
 }
 
-func appendManyKeys(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testAppendManyKeys(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	var entries []store.Entry
 	for i := range 100 {
 		entries = append(entries, f.entry(fmt.Sprint("k", i), i, -1, time.Hour))
 	}
 	f.mustAppend(entries...)
 	for _, e := range entries {
-		f.wantSame("Range of "+e.Key, f.all(e.Key), []store.Entry{e})
+		f.wantEntries("Range of "+e.Key, f.readAll(e.Key), []store.Entry{e})
 	}
 }
 
-func appendOneBadKey(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testAppendRefusesOnlyBadKey(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	f.mustAppend(f.entry("b", 0, -1, time.Hour))
 	got := f.s.Append(f.ctx, []store.Entry{
 		f.entry("a", 1, -1, time.Hour),
@@ -73,36 +73,36 @@ func appendOneBadKey(t *testing.T, open Open) {
 		f.entry("a", 2, 1, time.Hour),
 	})
 	f.wantErrors(got, nil, store.ErrOrder, nil, store.ErrOrder, nil)
-	f.wantMids("Range of a", f.all("a"), 1, 2)
-	f.wantMids("Range of b", f.all("b"), 0)
-	f.wantMids("Range of c", f.all("c"), 1)
+	f.wantMessages("Range of a", f.readAll("a"), 1, 2)
+	f.wantMessages("Range of b", f.readAll("b"), 0)
+	f.wantMessages("Range of c", f.readAll("c"), 1)
 
 	// Another writer has stored a message with the same ID as the refused entry.
 	got = f.s.Append(f.ctx, []store.Entry{f.entry("b", 0, -1, time.Hour), f.entry("b", 1, 0, time.Hour)})
 	f.wantErrors(got, store.ErrOrder, store.ErrOrder)
-	f.wantMids("Range of b", f.all("b"), 0)
+	f.wantMessages("Range of b", f.readAll("b"), 0)
 }
 
-func appendOneKeyManyTimes(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testAppendManyToOneKey(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	entries := f.chain("k", 0, 299, time.Hour)
 	f.mustAppend(entries[:200]...)
 	f.mustAppend(entries[200:]...)
-	f.wantSame("what was appended at once", f.all("k"), entries)
+	f.wantEntries("what was appended at once", f.readAll("k"), entries)
 }
 
-func appendBig(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testAppendLargePayloads(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	entries := f.chain("k", 0, 4, time.Hour)
 	for i := range entries {
 		entries[i].Payload = bytes.Repeat([]byte{byte(i)}, 1<<20)
 	}
 	f.mustAppend(entries...)
-	f.wantSame("five messages of 1 MiB", f.all("k"), entries)
+	f.wantEntries("five messages of 1 MiB", f.readAll("k"), entries)
 }
 
-func appendTooLate(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testAppendAfterCancel(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	ctx, cancel := context.WithCancel(f.ctx)
 	cancel()
 	got := f.s.Append(ctx, f.chain("k", 0, 1, time.Hour))
@@ -113,8 +113,8 @@ func appendTooLate(t *testing.T, open Open) {
 	}
 }
 
-func appendConcurrently(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testAppendConcurrently(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	const writers, each = 8, 50
 	var wg sync.WaitGroup
 	for w := range writers {
@@ -131,22 +131,23 @@ func appendConcurrently(t *testing.T, open Open) {
 	}
 	wg.Wait()
 	for w := range writers {
-		f.wantSame("all of a writer", f.all(fmt.Sprint("k", w)), f.chain(fmt.Sprint("k", w), 0, each-1, time.Hour))
+		f.wantEntries("all of a writer", f.readAll(fmt.Sprint("k", w)), f.chain(fmt.Sprint("k", w), 0, each-1, time.Hour))
 	}
 }
 
-// appendRace checks that each ID is stored exactly once if several writers append to one key.
-func appendRace(t *testing.T, open Open) {
-	f := start(t, open, 0)
+// testAppendCompetingWriters checks that each ID is stored exactly once if several writers append
+// to one key.
+func testAppendCompetingWriters(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	const writers, length = 8, 100
-	won := make([]int, writers)
+	wins := make([]int, writers)
 	var wg sync.WaitGroup
 	for w := range writers {
 		wg.Go(func() {
 			for _, e := range f.chain("k", 0, length-1, time.Hour) {
 				switch err := f.s.Append(f.ctx, []store.Entry{e})[0]; {
 				case err == nil:
-					won[w]++
+					wins[w]++
 				case !errors.Is(err, store.ErrOrder):
 					t.Errorf("Append = %v, want nil or ErrOrder", err)
 				}
@@ -155,11 +156,11 @@ func appendRace(t *testing.T, open Open) {
 	}
 	wg.Wait()
 	total := 0
-	for _, n := range won {
+	for _, n := range wins {
 		total += n
 	}
 	if total != length {
-		t.Errorf("%d appends of %d mids succeeded (%v by writer), want each once", total, length, won)
+		t.Errorf("%d appends of %d mids succeeded (%v by writer), want each once", total, length, wins)
 	}
-	f.wantSame("after a race Range", f.all("k"), f.chain("k", 0, length-1, time.Hour))
+	f.wantEntries("after a race Range", f.readAll("k"), f.chain("k", 0, length-1, time.Hour))
 }

@@ -9,10 +9,10 @@ import (
 	"gopush/internal/store"
 )
 
-// startBacklogs is like start, but skips the test if the store has no BacklogBatch.
-func startBacklogs(t *testing.T, open Open) *fixture {
+// newBacklogFixture is like start, but skips the test if the store has no BacklogBatch.
+func newBacklogFixture(t *testing.T, open Open) *fixture {
 	t.Helper()
-	f := start(t, open, 0)
+	f := newFixture(t, open, 0)
 	if _, ok := f.s.(store.BacklogBatcher); !ok {
 		t.Skip("the store does not read backlogs")
 	}
@@ -31,15 +31,15 @@ func (f *fixture) backlog(key string, after int64, limit, maxBytes int) store.Ba
 	return b
 }
 
-func backlogMessages(t *testing.T, open Open) {
-	f := startBacklogs(t, open)
+func testBacklogMessages(t *testing.T, open Open) {
+	f := newBacklogFixture(t, open)
 	entries := f.chain("k", 0, 99, time.Hour)
 	f.mustAppend(entries...)
 	for n := range entries {
-		f.wantSame("Backlog", f.backlog("k", mid(n), 100, 1<<20).Messages, entries[n+1:])
+		f.wantEntries("Backlog", f.backlog("k", idOf(n), 100, 1<<20).Messages, entries[n+1:])
 	}
-	f.wantSame("Backlog after 0", f.backlog("k", 0, 100, 1<<20).Messages, entries)
-	f.wantSame("Backlog between IDs", f.backlog("k", mid(97)+1, 100, 1<<20).Messages, entries[98:])
+	f.wantEntries("Backlog after 0", f.backlog("k", 0, 100, 1<<20).Messages, entries)
+	f.wantEntries("Backlog between IDs", f.backlog("k", idOf(97)+1, 100, 1<<20).Messages, entries[98:])
 	for key, after := range map[string]int64{"k": math.MaxInt64, "unknown": 0} {
 		if b := f.backlog(key, after, 100, 1<<20); len(b.Messages) > 0 || b.TooLong {
 			t.Errorf("Backlog(%q, %d) = %+v, want an empty backlog", key, after, b)
@@ -47,8 +47,8 @@ func backlogMessages(t *testing.T, open Open) {
 	}
 }
 
-func backlogLimits(t *testing.T, open Open) {
-	f := startBacklogs(t, open)
+func testBacklogLimits(t *testing.T, open Open) {
+	f := newBacklogFixture(t, open)
 	entries := f.chain("k", 0, 49, time.Hour)
 	for i := range entries {
 		entries[i].Payload = make([]byte, 10)
@@ -61,15 +61,15 @@ func backlogLimits(t *testing.T, open Open) {
 		{48, 1, 10, 1},
 		{48, 1, 9, 0}, // Unlike Range, Backlog makes no exception for a single message.
 	} {
-		b := f.backlog("k", mid(c.after), c.limit, c.maxBytes)
+		b := f.backlog("k", idOf(c.after), c.limit, c.maxBytes)
 		if len(b.Messages) != c.want || b.TooLong != (c.want == 0) {
 			t.Errorf("%+v: got %d messages, TooLong = %v", c, len(b.Messages), b.TooLong)
 		}
 	}
 }
 
-func backlogManyKeys(t *testing.T, open Open) {
-	f := startBacklogs(t, open)
+func testBacklogManyKeys(t *testing.T, open Open) {
+	f := newBacklogFixture(t, open)
 	var queries []store.BacklogQuery
 	var want [][]store.Entry
 	for i := range 100 {
@@ -79,7 +79,7 @@ func backlogManyKeys(t *testing.T, open Open) {
 		queries = append(queries,
 			store.BacklogQuery{Key: key, Limit: 10, MaxBytes: 1000},
 			store.BacklogQuery{Key: key, Limit: 1, MaxBytes: 1000},
-			store.BacklogQuery{Key: key, After: mid(0), Limit: 10, MaxBytes: 1000},
+			store.BacklogQuery{Key: key, After: idOf(0), Limit: 10, MaxBytes: 1000},
 			store.BacklogQuery{Key: "unknown " + key, Limit: 10, MaxBytes: 1000})
 		want = append(want, entries, nil, entries[1:], nil)
 	}
@@ -89,19 +89,19 @@ func backlogManyKeys(t *testing.T, open Open) {
 		if err != nil || b.TooLong != (q.Limit == 1) || b.Last != f.info(q.Key).Last {
 			t.Fatalf("the result for %+v is %+v, %v", q, b, err)
 		}
-		f.wantSame(fmt.Sprintf("the backlog for %+v", q), b.Messages, want[i])
+		f.wantEntries(fmt.Sprintf("the backlog for %+v", q), b.Messages, want[i])
 	}
 }
 
-func backlogRemoved(t *testing.T, open Open) {
-	f := startBacklogs(t, open)
+func testBacklogSkipsRemoved(t *testing.T, open Open) {
+	f := newBacklogFixture(t, open)
 	f.mustAppend(f.entry("k", 0, -1, time.Hour), f.entry("k", 1, 0, time.Second))
 	f.mustAppend(f.chain("k", 2, 3, time.Hour)...)
-	n, err := f.s.Delete(f.ctx, "k", mid(3))
+	n, err := f.s.Delete(f.ctx, "k", idOf(3))
 	f.wantCount("Delete", n, err, 1)
-	f.clock.step(time.Minute)
-	f.wantMids("Backlog", f.backlog("k", 0, 10, 1<<20).Messages, 0, 2)
+	f.clock.advance(time.Minute)
+	f.wantMessages("Backlog", f.backlog("k", 0, 10, 1<<20).Messages, 0, 2)
 	n, err = f.s.Delete(f.ctx, "k")
 	f.wantCount("Delete", n, err, 2)
-	f.wantMids("Backlog of a deleted key", f.backlog("k", 0, 10, 1<<20).Messages)
+	f.wantMessages("Backlog of a deleted key", f.backlog("k", 0, 10, 1<<20).Messages)
 }

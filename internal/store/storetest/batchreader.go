@@ -13,9 +13,9 @@ import (
 // RunBatchReader tests the contract of store.MessageBatcher, which the stores must implement.
 func RunBatchReader(t *testing.T, open Open) {
 	for name, test := range map[string]func(*testing.T, Open){
-		"ranges":           rangeBatch,
-		"expired messages": rangeBatchSkipsExpired,
-		"group deliveries": readGroupBatch,
+		"ranges":           testRangeBatch,
+		"expired messages": testRangeBatchSkipsExpired,
+		"group deliveries": testReadGroupBatch,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -27,8 +27,8 @@ func RunBatchReader(t *testing.T, open Open) {
 // batchBytes returns the size that a batch charges for n of the first ten messages of the key "k".
 func batchBytes(n int) int { return n * (len("payload 0 of k") + message.BatchOverhead) }
 
-func rangeBatch(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testRangeBatch(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	f.mustAppend(f.chain("k", 0, 5, time.Hour)...)
 	f.mustAppend(f.chain("long", 0, 99, time.Hour)...)
 	const end, plenty = math.MaxInt64, 1 << 20
@@ -42,10 +42,10 @@ func rangeBatch(t *testing.T, open Open) {
 		{message.RangeQuery{Key: "k", To: end, Limit: 5, MaxBytes: plenty}, seq(0, 5), false},
 		{message.RangeQuery{Key: "k", To: end, Limit: 10, MaxBytes: batchBytes(3) - 1}, seq(0, 2), false},
 		{message.RangeQuery{Key: "k", To: end, Limit: 10, MaxBytes: batchBytes(1) - 1}, nil, false},
-		{message.RangeQuery{Key: "k", From: mid(2), To: mid(4), Limit: 10, MaxBytes: plenty}, seq(2, 5), true},
-		{message.RangeQuery{Key: "k", From: mid(2), To: mid(4), Reverse: true, Limit: 10, MaxBytes: plenty}, []int{4, 3, 2}, true},
+		{message.RangeQuery{Key: "k", From: idOf(2), To: idOf(4), Limit: 10, MaxBytes: plenty}, seq(2, 5), true},
+		{message.RangeQuery{Key: "k", From: idOf(2), To: idOf(4), Reverse: true, Limit: 10, MaxBytes: plenty}, []int{4, 3, 2}, true},
 		{message.RangeQuery{Key: "k", To: end, Reverse: true, Limit: 1, MaxBytes: plenty}, []int{5}, false},
-		{message.RangeQuery{Key: "k", From: mid(4), To: mid(2), Limit: 10, MaxBytes: plenty}, nil, true},
+		{message.RangeQuery{Key: "k", From: idOf(4), To: idOf(2), Limit: 10, MaxBytes: plenty}, nil, true},
 		{message.RangeQuery{Key: "unknown", To: end, Limit: 10}, nil, true},
 		{message.RangeQuery{Key: "long", To: end, Limit: 100, MaxBytes: plenty}, seq(0, 100), true},
 	}
@@ -56,28 +56,28 @@ func rangeBatch(t *testing.T, open Open) {
 	excerpts, err := f.s.(store.MessageBatcher).RangeBatch(f.ctx, queries)
 	f.wantError("RangeBatch", err, nil)
 	for i, test := range tests {
-		what := fmt.Sprintf("RangeBatch(%+v)", test.query)
-		f.wantMids(what, excerpts[i].Messages, test.want...)
+		label := fmt.Sprintf("RangeBatch(%+v)", test.query)
+		f.wantMessages(label, excerpts[i].Messages, test.want...)
 		if excerpts[i].Complete != test.complete {
-			t.Errorf("%s: Complete = %v, want %v", what, excerpts[i].Complete, test.complete)
+			t.Errorf("%s: Complete = %v, want %v", label, excerpts[i].Complete, test.complete)
 		}
 	}
 }
 
-func rangeBatchSkipsExpired(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testRangeBatchSkipsExpired(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	f.mustAppend(f.entry("k", 0, -1, time.Hour))
 	f.mustAppend(f.chain("k", 1, 20, time.Minute)...)
 	f.mustAppend(f.entry("k", 21, 20, time.Hour))
-	f.clock.step(time.Minute)
+	f.clock.advance(time.Minute)
 	query := message.RangeQuery{Key: "k", To: math.MaxInt64, Limit: 100, MaxBytes: batchBytes(3)}
 	excerpts, err := f.s.(store.MessageBatcher).RangeBatch(f.ctx, []message.RangeQuery{query})
 	f.wantError("RangeBatch", err, nil)
-	f.wantMids("RangeBatch", excerpts[0].Messages, 0, 21)
+	f.wantMessages("RangeBatch", excerpts[0].Messages, 0, 21)
 }
 
-func readGroupBatch(t *testing.T, open Open) {
-	f := withGroup(t, open)
+func testReadGroupBatch(t *testing.T, open Open) {
+	f := newGroupFixture(t, open)
 	read := func(count, maxBytes int) message.GroupResult {
 		results := f.s.(store.MessageBatcher).ReadGroupBatch(f.ctx, []message.GroupRead{
 			{Key: "unknown", Group: "g", Consumer: "c", MaxBytes: maxBytes},
@@ -91,9 +91,9 @@ func readGroupBatch(t *testing.T, open Open) {
 		t.Fatalf("ReadGroupBatch with too few bytes = %+v, want TooLarge and no messages", r)
 	}
 	f.wantPending("g")
-	f.wantMids("ReadGroupBatch of 2", read(2, batchBytes(2)).Messages, 0, 1)
-	f.wantPending("g", pend(0, "c", 1), pend(1, "c", 1))
-	f.wantMids("ReadGroupBatch of the rest", read(0, batchBytes(4)).Messages, seq(2, 6)...)
+	f.wantMessages("ReadGroupBatch of 2", read(2, batchBytes(2)).Messages, 0, 1)
+	f.wantPending("g", pendingEntry(0, "c", 1), pendingEntry(1, "c", 1))
+	f.wantMessages("ReadGroupBatch of the rest", read(0, batchBytes(4)).Messages, seq(2, 6)...)
 	if r := read(0, 1); r.TooLarge || len(r.Messages) > 0 {
 		t.Errorf("ReadGroupBatch without new messages = %+v, want nothing", r)
 	}

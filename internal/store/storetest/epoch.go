@@ -14,28 +14,28 @@ import (
 
 func epochTests() map[string]func(*testing.T, Open) {
 	tests := map[string]func(*testing.T, *fixture, store.Epochs){
-		"epoch/number and floor":               epochFloor,
-		"epoch/limits only in the one that is": epochLimits,
-		"epoch/that was lost":                  epochLost,
-		"epoch/begins while limits move":       epochRace,
-		"epoch/begun by many":                  epochMany,
-		"owner/one at a time":                  ownOne,
-		"owner/anew":                           ownAnew,
-		"owner/by many":                        ownRace,
-		"owner/is told what is stored":         ownInfo,
-		"owner/outlives the key":               ownDeleted,
-		"owner/appends":                        ownerAppends,
-		"owner/shuts out all of a key":         ownerShutsOut,
-		"owner/before duplicates":              ownerDuplicates,
-		"owner/large appends":                  ownerLarge,
-		"epoch/of a closed store":              epochClosed,
-		"append/after any message":             appendAnyPrev,
-		"batches":                              batchesAgree,
+		"epoch/number and floor":               testEpochNumberAndFloor,
+		"epoch/limits only in the one that is": testEpochGuardsLimits,
+		"epoch/that was lost":                  testEpochAfterDataLoss,
+		"epoch/begins while limits move":       testEpochWhileLimitsRise,
+		"epoch/begun by many":                  testEpochBegunConcurrently,
+		"owner/one at a time":                  testOneOwnerPerKey,
+		"owner/anew":                           testOwnerGenerations,
+		"owner/by many":                        testOwnerCompetingClaims,
+		"owner/is told what is stored":         testOwnerClaimReturnsInfo,
+		"owner/outlives the key":               testOwnerOutlivesKey,
+		"owner/appends":                        testOwnerCheckedByAppend,
+		"owner/shuts out all of a key":         testOwnerLocksOutWholeKey,
+		"owner/before duplicates":              testOwnerCheckedBeforeDuplicates,
+		"owner/large appends":                  testOwnerLargeAppends,
+		"epoch/of a closed store":              testEpochAfterClose,
+		"append/after any message":             testAppendAnyPrev,
+		"batches":                              testBatchesAgree,
 	}
 	all := map[string]func(*testing.T, Open){}
 	for name, test := range tests {
 		all[name] = func(t *testing.T, open Open) {
-			f := start(t, open, 0)
+			f := newFixture(t, open, 0)
 			e, ok := f.s.(store.Epochs)
 			if !ok {
 				t.Skip("nodes do not share this store")
@@ -46,32 +46,32 @@ func epochTests() map[string]func(*testing.T, Open) {
 	return all
 }
 
-func (f *fixture) wantEpoch(what string, got store.Epoch, err error, number, floor int64) {
+func (f *fixture) wantEpoch(label string, got store.Epoch, err error, number, floor int64) {
 	f.t.Helper()
 	if want := (store.Epoch{Number: number, Floor: floor}); err != nil || got != want {
-		f.t.Fatalf("%s = %+v, %v, want %+v", what, got, err, want)
+		f.t.Fatalf("%s = %+v, %v, want %+v", label, got, err, want)
 	}
 }
 
-func epochFloor(_ *testing.T, f *fixture, s store.Epochs) {
-	e, err := s.SetLimitIn(f.ctx, 0, "a", mid(1))
+func testEpochNumberAndFloor(_ *testing.T, f *fixture, s store.Epochs) {
+	e, err := s.SetLimitIn(f.ctx, 0, "a", idOf(1))
 	f.wantEpoch("SetLimitIn before there is an epoch", e, err, 0, 0)
 	e, err = s.BeginEpoch(f.ctx, 0)
-	f.wantEpoch("the first BeginEpoch", e, err, 1, mid(1))
+	f.wantEpoch("the first BeginEpoch", e, err, 1, idOf(1))
 	e, err = s.BeginEpoch(f.ctx, 0)
-	f.wantEpoch("BeginEpoch of one who knows none", e, err, 2, mid(1))
-	e, err = s.SetLimitIn(f.ctx, 2, "b", mid(5))
-	f.wantEpoch("SetLimitIn", e, err, 2, mid(1))
-	e, err = s.SetLimitIn(f.ctx, 2, "c", mid(3))
-	f.wantEpoch("SetLimitIn", e, err, 2, mid(1))
+	f.wantEpoch("BeginEpoch of one who knows none", e, err, 2, idOf(1))
+	e, err = s.SetLimitIn(f.ctx, 2, "b", idOf(5))
+	f.wantEpoch("SetLimitIn", e, err, 2, idOf(1))
+	e, err = s.SetLimitIn(f.ctx, 2, "c", idOf(3))
+	f.wantEpoch("SetLimitIn", e, err, 2, idOf(1))
 	e, err = s.BeginEpoch(f.ctx, 2)
-	f.wantEpoch("BeginEpoch", e, err, 3, mid(5))
+	f.wantEpoch("BeginEpoch", e, err, 3, idOf(5))
 	e, err = s.BeginEpoch(f.ctx, 7)
-	f.wantEpoch("BeginEpoch of one who knows a later one", e, err, 8, mid(5))
-	f.wantLimit(mid(5))
+	f.wantEpoch("BeginEpoch of one who knows a later one", e, err, 8, idOf(5))
+	f.wantLimit(idOf(5))
 }
 
-func epochLimits(t *testing.T, f *fixture, s store.Epochs) {
+func testEpochGuardsLimits(t *testing.T, f *fixture, s store.Epochs) {
 	for range 3 {
 		if _, err := s.BeginEpoch(f.ctx, 0); err != nil {
 			t.Fatalf("BeginEpoch: %v", err)
@@ -82,12 +82,12 @@ func epochLimits(t *testing.T, f *fixture, s store.Epochs) {
 		node        string
 		limit, want int64
 	}{
-		{3, "a", mid(100), mid(100)},
-		{3, "a", mid(50), mid(100)},
-		{3, "b", mid(170), mid(170)},
-		{2, "b", mid(200), mid(170)},
-		{0, "new", mid(200), mid(170)},
-		{3, "a", mid(180), mid(180)},
+		{3, "a", idOf(100), idOf(100)},
+		{3, "a", idOf(50), idOf(100)},
+		{3, "b", idOf(170), idOf(170)},
+		{2, "b", idOf(200), idOf(170)},
+		{0, "new", idOf(200), idOf(170)},
+		{3, "a", idOf(180), idOf(180)},
 	} {
 		e, err := s.SetLimitIn(f.ctx, c.epoch, c.node, c.limit)
 		f.wantEpoch(fmt.Sprintf("SetLimitIn(%d, %q, %d)", c.epoch, c.node, c.limit), e, err, 3, 0)
@@ -95,29 +95,31 @@ func epochLimits(t *testing.T, f *fixture, s store.Epochs) {
 	}
 }
 
-// epochLost checks that a store begins a new epoch when a node reports one that the store has lost,
-// because the owners may be lost, too. The new floor is not below that node's limit.
-func epochLost(t *testing.T, f *fixture, s store.Epochs) {
+// testEpochAfterDataLoss checks that a store begins a new epoch when a node reports one that the
+// store has lost, because the owners may be lost, too. The new floor is not below that node's
+// limit.
+func testEpochAfterDataLoss(t *testing.T, f *fixture, s store.Epochs) {
 	if _, err := s.BeginEpoch(f.ctx, 3); err != nil {
 		t.Fatalf("BeginEpoch: %v", err)
 	}
-	e, err := s.SetLimitIn(f.ctx, 4, "a", mid(100))
+	e, err := s.SetLimitIn(f.ctx, 4, "a", idOf(100))
 	f.wantEpoch("SetLimitIn", e, err, 4, 0)
-	e, err = s.SetLimitIn(f.ctx, 6, "b", mid(50))
-	f.wantEpoch("SetLimitIn in one that was lost", e, err, 7, mid(100))
-	e, err = s.SetLimitIn(f.ctx, 4, "a", mid(200))
-	f.wantEpoch("SetLimitIn in one before", e, err, 7, mid(100))
-	f.wantLimit(mid(100))
-	e, err = s.SetLimitIn(f.ctx, 7, "a", mid(150))
-	f.wantEpoch("SetLimitIn", e, err, 7, mid(100))
-	e, err = s.SetLimitIn(f.ctx, 9, "b", mid(300))
-	f.wantEpoch("SetLimitIn of who has the highest limit", e, err, 10, mid(300))
+	e, err = s.SetLimitIn(f.ctx, 6, "b", idOf(50))
+	f.wantEpoch("SetLimitIn in one that was lost", e, err, 7, idOf(100))
+	e, err = s.SetLimitIn(f.ctx, 4, "a", idOf(200))
+	f.wantEpoch("SetLimitIn in one before", e, err, 7, idOf(100))
+	f.wantLimit(idOf(100))
+	e, err = s.SetLimitIn(f.ctx, 7, "a", idOf(150))
+	f.wantEpoch("SetLimitIn", e, err, 7, idOf(100))
+	e, err = s.SetLimitIn(f.ctx, 9, "b", idOf(300))
+	f.wantEpoch("SetLimitIn of who has the highest limit", e, err, 10, idOf(300))
 	e, err = s.BeginEpoch(f.ctx, 9)
-	f.wantEpoch("BeginEpoch", e, err, 11, mid(300))
+	f.wantEpoch("BeginEpoch", e, err, 11, idOf(300))
 }
 
-// epochRace checks that no limit that was set in an epoch is above the floor of the next.
-func epochRace(t *testing.T, f *fixture, s store.Epochs) {
+// testEpochWhileLimitsRise checks that no limit that was set in an epoch is above the floor of the
+// next.
+func testEpochWhileLimitsRise(t *testing.T, f *fixture, s store.Epochs) {
 	const nodes, epochs = 8, 20
 	highest := make([][epochs + 2]int64, nodes) // highest limit that was set, by node and epoch
 	var wg sync.WaitGroup
@@ -176,8 +178,8 @@ func epochRace(t *testing.T, f *fixture, s store.Epochs) {
 	}
 }
 
-// epochMany checks that concurrent calls of BeginEpoch begin different epochs.
-func epochMany(t *testing.T, f *fixture, s store.Epochs) {
+// testEpochBegunConcurrently checks that concurrent calls of BeginEpoch begin different epochs.
+func testEpochBegunConcurrently(t *testing.T, f *fixture, s store.Epochs) {
 	const nodes = 16
 	numbers := make([]int64, nodes)
 	var wg sync.WaitGroup
@@ -199,12 +201,12 @@ func epochMany(t *testing.T, f *fixture, s store.Epochs) {
 	}
 }
 
-func epochClosed(t *testing.T, f *fixture, s store.Epochs) {
+func testEpochAfterClose(t *testing.T, f *fixture, s store.Epochs) {
 	if err := f.s.Close(); err != nil {
 		t.Fatalf("Close: %v", err)
 	}
 	_, beginErr := s.BeginEpoch(f.ctx, 0)
-	_, limitErr := s.SetLimitIn(f.ctx, 0, "a", mid(1))
+	_, limitErr := s.SetLimitIn(f.ctx, 0, "a", idOf(1))
 	_, ownErr := s.Own(f.ctx, "k", store.Owner{Name: "a", Epoch: 1})
 	for i, err := range []error{beginErr, limitErr, ownErr} {
 		if !errors.Is(err, store.ErrUnavailable) {
@@ -213,56 +215,56 @@ func epochClosed(t *testing.T, f *fixture, s store.Epochs) {
 	}
 }
 
-// own claims key for owner and checks the result. refused is the epoch of the expected *Owned, or 0
-// if the claim must succeed.
-func (f *fixture) own(s store.Epochs, key, owner string, epoch, refused int64) store.Info {
+// wantClaim claims key for owner and checks the result. refused is the epoch of the expected
+// *Owned, or 0 if the claim must succeed.
+func (f *fixture) wantClaim(s store.Epochs, key, owner string, epoch, ownerEpoch int64) store.Info {
 	f.t.Helper()
 	info, err := s.Own(f.ctx, key, store.Owner{Name: owner, Epoch: epoch})
-	f.wantOwned(fmt.Sprintf("Own of %q by %s in %d", key, owner, epoch), err, refused)
+	f.wantOwnedError(fmt.Sprintf("Own of %q by %s in %d", key, owner, epoch), err, ownerEpoch)
 	return info
 }
 
-// wantOwned checks that err is a *store.OwnedError with the given epoch, or nil if epoch is 0.
-func (f *fixture) wantOwned(what string, err error, epoch int64) {
+// wantOwnedError checks that err is a *store.OwnedError with the given epoch, or nil if epoch is 0.
+func (f *fixture) wantOwnedError(label string, err error, epoch int64) {
 	f.t.Helper()
 	var owned *store.OwnedError
 	if epoch == 0 && err != nil || epoch != 0 && (!errors.As(err, &owned) || owned.Epoch != epoch || !errors.Is(err, store.ErrUnavailable)) {
-		f.t.Fatalf("%s = %v, want it to be refused by the owner in epoch %d (0: not)", what, err, epoch)
+		f.t.Fatalf("%s = %v, want it to be refused by the owner in epoch %d (0: not)", label, err, epoch)
 	}
 }
 
-func ownOne(_ *testing.T, f *fixture, s store.Epochs) {
-	f.own(s, "k", "a", 1, 0)
-	f.own(s, "k", "a", 1, 0)
-	f.own(s, "k", "b", 1, 1) // another process in the same epoch
-	f.own(s, "l", "b", 1, 0)
-	f.own(s, "k", "b", 2, 0)
-	f.own(s, "k", "a", 1, 2) // an earlier epoch
-	f.own(s, "k", "b", 1, 2) // even of the same process
-	f.own(s, "k", "a", 2, 2)
-	f.own(s, "k", "b", 2, 0)
-	f.own(s, "k", "b", 9, 0)
-	f.own(s, "k", "bb", 9, 9)
-	f.own(s, "k", "a", 10, 0) // epochs are compared as numbers, not as strings
-	f.own(s, "k", "b", 9, 10)
-	f.own(s, "k", "a", 1<<40, 0)
-	f.own(s, "k", "a", 1<<40-1, 1<<40)
-	f.own(s, "l", "a", 1, 1)
+func testOneOwnerPerKey(_ *testing.T, f *fixture, s store.Epochs) {
+	f.wantClaim(s, "k", "a", 1, 0)
+	f.wantClaim(s, "k", "a", 1, 0)
+	f.wantClaim(s, "k", "b", 1, 1) // another process in the same epoch
+	f.wantClaim(s, "l", "b", 1, 0)
+	f.wantClaim(s, "k", "b", 2, 0)
+	f.wantClaim(s, "k", "a", 1, 2) // an earlier epoch
+	f.wantClaim(s, "k", "b", 1, 2) // even of the same process
+	f.wantClaim(s, "k", "a", 2, 2)
+	f.wantClaim(s, "k", "b", 2, 0)
+	f.wantClaim(s, "k", "b", 9, 0)
+	f.wantClaim(s, "k", "bb", 9, 9)
+	f.wantClaim(s, "k", "a", 10, 0) // epochs are compared as numbers, not as strings
+	f.wantClaim(s, "k", "b", 9, 10)
+	f.wantClaim(s, "k", "a", 1<<40, 0)
+	f.wantClaim(s, "k", "a", 1<<40-1, 1<<40)
+	f.wantClaim(s, "l", "a", 1, 1)
 }
 
-// ownAnew checks that a claim in a later generation locks out the earlier appends of the same
-// process, for that key only.
-func ownAnew(_ *testing.T, f *fixture, s store.Epochs) {
+// testOwnerGenerations checks that a claim in a later generation locks out the earlier appends of
+// the same process, for that key only.
+func testOwnerGenerations(_ *testing.T, f *fixture, s store.Epochs) {
 	generation := func(n int64, entries ...store.Entry) []store.Entry {
 		for i := range entries {
 			entries[i].Owner = &store.Owner{Name: "a", Epoch: 3, Generation: n}
 		}
 		return entries
 	}
-	own := func(key string, n, refused int64) {
+	own := func(key string, n, ownerEpoch int64) {
 		f.t.Helper()
 		_, err := s.Own(f.ctx, key, store.Owner{Name: "a", Epoch: 3, Generation: n})
-		f.wantOwned(fmt.Sprintf("Own of %q in generation %d", key, n), err, refused)
+		f.wantOwnedError(fmt.Sprintf("Own of %q in generation %d", key, n), err, ownerEpoch)
 	}
 	own("k", 0, 0)
 	own("l", 0, 0)
@@ -275,15 +277,15 @@ func ownAnew(_ *testing.T, f *fixture, s store.Epochs) {
 	f.wantAppend(generation(10, f.entry("k", 2, 1, time.Hour)), 0)
 	f.wantAppend(generation(11, f.entry("k", 3, 2, time.Hour)), 0)
 	f.wantAppend(generation(0, f.entry("l", 0, -1, time.Hour)), 0)
-	f.own(s, "k", "b", 3, 3)
-	f.own(s, "k", "b", 4, 0) // a later epoch wins over any generation
+	f.wantClaim(s, "k", "b", 3, 3)
+	f.wantClaim(s, "k", "b", 4, 0) // a later epoch wins over any generation
 	f.wantAppend(generation(99, f.entry("k", 4, 3, time.Hour)), 4)
 	own("k", 99, 4)
-	f.wantMids("Range", f.all("k"), 0, 1, 2, 3)
+	f.wantMessages("Range", f.readAll("k"), 0, 1, 2, 3)
 }
 
-// ownRace checks that exactly one of many concurrent claims in an epoch succeeds.
-func ownRace(t *testing.T, f *fixture, s store.Epochs) {
+// testOwnerCompetingClaims checks that exactly one of many concurrent claims in an epoch succeeds.
+func testOwnerCompetingClaims(t *testing.T, f *fixture, s store.Epochs) {
 	const nodes = 8
 	for epoch := int64(1); epoch <= 20; epoch++ {
 		var wg sync.WaitGroup
@@ -308,9 +310,9 @@ func ownRace(t *testing.T, f *fixture, s store.Epochs) {
 	}
 }
 
-func ownInfo(t *testing.T, f *fixture, s store.Epochs) {
+func testOwnerClaimReturnsInfo(t *testing.T, f *fixture, s store.Epochs) {
 	want := f.info("k")
-	if got := f.own(s, "k", "a", 1, 0); got != want || got.Last != 0 || got.Since == 0 {
+	if got := f.wantClaim(s, "k", "a", 1, 0); got != want || got.Last != 0 || got.Since == 0 {
 		t.Errorf("Own of a key without a record = %+v, want %+v", got, want)
 	}
 	if got := f.keys(10); len(got) > 0 {
@@ -322,32 +324,33 @@ func ownInfo(t *testing.T, f *fixture, s store.Epochs) {
 	}
 	want = f.info("k")
 	for _, epoch := range []int64{1, 1, 2} {
-		if got := f.own(s, "k", "a", epoch, 0); got != want || got.First != mid(4) || got.Last != mid(6) || got.Length != 3 || !got.Exists {
+		if got := f.wantClaim(s, "k", "a", epoch, 0); got != want || got.First != idOf(4) || got.Last != idOf(6) || got.Length != 3 || !got.Exists {
 			t.Errorf("Own = %+v, want %+v", got, want)
 		}
 	}
 }
 
-// ownDeleted checks that appending to a key, trimming it and deleting it do not change its owner.
-func ownDeleted(t *testing.T, f *fixture, s store.Epochs) {
-	f.own(s, "k", "a", 2, 0)
+// testOwnerOutlivesKey checks that appending to a key, trimming it and deleting it do not change
+// its owner.
+func testOwnerOutlivesKey(t *testing.T, f *fixture, s store.Epochs) {
+	f.wantClaim(s, "k", "a", 2, 0)
 	f.mustAppend(f.chain("k", 0, 2, time.Hour)...)
-	f.own(s, "k", "a", 1, 2)
+	f.wantClaim(s, "k", "a", 1, 2)
 	n, err := f.s.Trim(f.ctx, "k", 1, 0)
 	f.wantCount("Trim", n, err, 2)
 	n, err = f.s.Delete(f.ctx, "k")
 	f.wantCount("Delete", n, err, 1)
-	f.own(s, "k", "b", 2, 2)
-	f.mustGroup("k", "g", 0, true)
-	f.own(s, "k", "b", 2, 2)
-	f.own(s, "k", "a", 2, 0)
-	if got := f.info("k").Last; got != mid(2) {
-		t.Errorf("Last = %d, want %d", got, mid(2))
+	f.wantClaim(s, "k", "b", 2, 2)
+	f.mustCreateGroup("k", "g", 0, true)
+	f.wantClaim(s, "k", "b", 2, 2)
+	f.wantClaim(s, "k", "a", 2, 0)
+	if got := f.info("k").Last; got != idOf(2) {
+		t.Errorf("Last = %d, want %d", got, idOf(2))
 	}
 }
 
-// as sets the Owner of entries.
-func as(name string, epoch int64, entries ...store.Entry) []store.Entry {
+// withOwner sets the Owner of entries.
+func withOwner(name string, epoch int64, entries ...store.Entry) []store.Entry {
 	for i := range entries {
 		entries[i].Owner = &store.Owner{Name: name, Epoch: epoch}
 	}
@@ -356,67 +359,68 @@ func as(name string, epoch int64, entries ...store.Entry) []store.Entry {
 
 // wantAppend appends entries and checks that all are stored or, if refused is not 0, that all fail
 // with an *Owned of that epoch.
-func (f *fixture) wantAppend(entries []store.Entry, refused int64) {
+func (f *fixture) wantAppend(entries []store.Entry, ownerEpoch int64) {
 	f.t.Helper()
 	for i, err := range f.s.Append(f.ctx, entries) {
 		e := &entries[i]
-		f.wantOwned(fmt.Sprintf("Append of %d, entry %d of %q by %+v", e.Mid, i, e.Key, *e.Owner), err, refused)
+		f.wantOwnedError(fmt.Sprintf("Append of %d, entry %d of %q by %+v", e.Mid, i, e.Key, *e.Owner), err, ownerEpoch)
 	}
 }
 
-func ownerAppends(_ *testing.T, f *fixture, s store.Epochs) {
-	f.wantAppend(as("a", 1, f.entry("k", 0, -1, time.Hour)), 0) // the key has no owner
-	f.own(s, "k", "b", 1, 0)                                    // so another process can claim it
-	f.wantAppend(as("a", 1, f.entry("k", 1, 0, time.Hour)), 1)
-	f.wantAppend(as("b", 1, f.entry("k", 1, 0, time.Hour)), 0)
-	f.wantAppend(as("a", 2, f.entry("k", 2, 1, time.Hour)), 0) // an append is not a claim
-	f.wantAppend(as("b", 1, f.entry("k", 3, 2, time.Hour)), 0)
-	f.own(s, "k", "a", 10, 0)
-	f.wantAppend(as("b", 9, f.entry("k", 4, 3, time.Hour)), 10)
-	f.wantAppend(as("a", 9, f.entry("k", 4, 3, time.Hour)), 10)
-	f.wantAppend(as("b", 10, f.entry("k", 4, 3, time.Hour)), 10)
+func testOwnerCheckedByAppend(_ *testing.T, f *fixture, s store.Epochs) {
+	f.wantAppend(withOwner("a", 1, f.entry("k", 0, -1, time.Hour)), 0) // the key has no owner
+	f.wantClaim(s, "k", "b", 1, 0)                                     // so another process can claim it
+	f.wantAppend(withOwner("a", 1, f.entry("k", 1, 0, time.Hour)), 1)
+	f.wantAppend(withOwner("b", 1, f.entry("k", 1, 0, time.Hour)), 0)
+	f.wantAppend(withOwner("a", 2, f.entry("k", 2, 1, time.Hour)), 0) // an append is not a claim
+	f.wantAppend(withOwner("b", 1, f.entry("k", 3, 2, time.Hour)), 0)
+	f.wantClaim(s, "k", "a", 10, 0)
+	f.wantAppend(withOwner("b", 9, f.entry("k", 4, 3, time.Hour)), 10)
+	f.wantAppend(withOwner("a", 9, f.entry("k", 4, 3, time.Hour)), 10)
+	f.wantAppend(withOwner("b", 10, f.entry("k", 4, 3, time.Hour)), 10)
 	f.mustAppend(f.entry("k", 4, 3, time.Hour)) // an entry without an Owner is not checked
-	f.wantAppend(as("a", 10, f.entry("k", 5, 4, time.Hour), f.entry("k", 6, 5, time.Hour)), 0)
-	f.wantMids("Range", f.all("k"), 0, 1, 2, 3, 4, 5, 6)
+	f.wantAppend(withOwner("a", 10, f.entry("k", 5, 4, time.Hour), f.entry("k", 6, 5, time.Hour)), 0)
+	f.wantMessages("Range", f.readAll("k"), 0, 1, 2, 3, 4, 5, 6)
 }
 
-// ownerShutsOut checks that a key with another owner is refused entirely, and that the other keys
-// of the call are stored.
-func ownerShutsOut(t *testing.T, f *fixture, s store.Epochs) {
-	f.own(s, "k", "b", 3, 0)
-	f.own(s, "m", "a", 2, 0)
-	entries := as("a", 2,
+// testOwnerLocksOutWholeKey checks that a key with another owner is refused entirely, and that the
+// other keys of the call are stored.
+func testOwnerLocksOutWholeKey(t *testing.T, f *fixture, s store.Epochs) {
+	f.wantClaim(s, "k", "b", 3, 0)
+	f.wantClaim(s, "m", "a", 2, 0)
+	entries := withOwner("a", 2,
 		f.entry("j", 0, -1, time.Hour), f.entry("k", 0, -1, time.Hour), f.entry("l", 0, -1, time.Hour), f.entry("k", 1, 0, time.Hour),
 		f.entry("j", 1, 0, time.Hour), f.entry("m", 0, -1, time.Hour), f.entry("k", 2, 1, time.Hour))
 	for i, err := range f.s.Append(f.ctx, entries) {
-		refused := int64(0)
+		ownerEpoch := int64(0)
 		if entries[i].Key == "k" {
-			refused = 3
+			ownerEpoch = 3
 		}
-		f.wantOwned(fmt.Sprint("entry ", i), err, refused)
+		f.wantOwnedError(fmt.Sprint("entry ", i), err, ownerEpoch)
 	}
-	f.wantMids("Range of j", f.all("j"), 0, 1)
-	f.wantMids("Range of k", f.all("k"))
-	f.wantMids("Range of l", f.all("l"), 0)
-	f.wantMids("Range of m", f.all("m"), 0)
+	f.wantMessages("Range of j", f.readAll("j"), 0, 1)
+	f.wantMessages("Range of k", f.readAll("k"))
+	f.wantMessages("Range of l", f.readAll("l"), 0)
+	f.wantMessages("Range of m", f.readAll("m"), 0)
 	if keys := f.keys(10); !slices.Equal(keys, []string{"j", "l", "m"}) {
 		t.Errorf("Keys = %q: what was refused leaves no record", keys)
 	}
 }
 
-// ownerDuplicates checks that *Owned takes precedence over *Duplicate and ErrOrder.
-func ownerDuplicates(_ *testing.T, f *fixture, s store.Epochs) {
-	f.wantAppend(as("a", 1, f.idem("first", "k", 0, -1)), 0)
-	f.own(s, "k", "b", 2, 0)
-	f.wantAppend(as("a", 1, f.idem("first", "k", 1, 0), f.entry("k", 1, 0, time.Hour), f.idem("new", "k", 2, 1)), 2)
-	f.wantAppend(as("a", 1, f.entry("k", 9, 8, time.Hour)), 2) // also has a wrong Prev
-	f.wantResults(as("b", 2, f.idem("first", "k", 1, 0), f.idem("new", "k", 2, 1)), "0", "order")
-	f.wantResults(as("b", 2, f.idem("new", "k", 2, 0)), "")
-	f.wantMids("Range", f.all("k"), 0, 2)
+// testOwnerCheckedBeforeDuplicates checks that *Owned takes precedence over *Duplicate and
+// ErrOrder.
+func testOwnerCheckedBeforeDuplicates(_ *testing.T, f *fixture, s store.Epochs) {
+	f.wantAppend(withOwner("a", 1, f.idemEntry("first", "k", 0, -1)), 0)
+	f.wantClaim(s, "k", "b", 2, 0)
+	f.wantAppend(withOwner("a", 1, f.idemEntry("first", "k", 1, 0), f.entry("k", 1, 0, time.Hour), f.idemEntry("new", "k", 2, 1)), 2)
+	f.wantAppend(withOwner("a", 1, f.entry("k", 9, 8, time.Hour)), 2) // also has a wrong Prev
+	f.wantResults(withOwner("b", 2, f.idemEntry("first", "k", 1, 0), f.idemEntry("new", "k", 2, 1)), "0", "order")
+	f.wantResults(withOwner("b", 2, f.idemEntry("new", "k", 2, 0)), "")
+	f.wantMessages("Range", f.readAll("k"), 0, 2)
 }
 
-// ownerLarge checks ownership for calls that are larger than a store's internal batches.
-func ownerLarge(t *testing.T, f *fixture, s store.Epochs) {
+// testOwnerLargeAppends checks ownership for calls that are larger than a store's internal batches.
+func testOwnerLargeAppends(t *testing.T, f *fixture, s store.Epochs) {
 	const n = 700
 	entries := f.chain("k", 0, n-1, time.Hour)
 	for i := range entries {
@@ -424,15 +428,15 @@ func ownerLarge(t *testing.T, f *fixture, s store.Epochs) {
 			entries[i].IdemKey = fmt.Append(nil, i)
 		}
 	}
-	f.own(s, "k", "b", 5, 0)
-	f.wantAppend(as("a", 4, entries...), 5)
+	f.wantClaim(s, "k", "b", 5, 0)
+	f.wantAppend(withOwner("a", 4, entries...), 5)
 	if got := f.read("k", 0, math.MaxInt64, false, 0, 0); len(got) > 0 {
 		t.Errorf("%d of what was refused are stored", len(got))
 	}
-	f.wantAppend(as("b", 5, entries...), 0)
-	f.wantSame("Range", f.all("k"), entries)
-	f.own(s, "k", "a", 6, 0)
-	f.wantAppend(as("b", 5, entries...), 6)
+	f.wantAppend(withOwner("b", 5, entries...), 0)
+	f.wantEntries("Range", f.readAll("k"), entries)
+	f.wantClaim(s, "k", "a", 6, 0)
+	f.wantAppend(withOwner("b", 5, entries...), 6)
 	results := []string{}
 	for i := range entries {
 		entries[i].Mid, entries[i].Prev = entries[i].Mid+n<<20, entries[i].Prev+n<<20
@@ -442,27 +446,28 @@ func ownerLarge(t *testing.T, f *fixture, s store.Epochs) {
 			results = append(results, "order")
 		}
 	}
-	f.wantResults(as("a", 6, entries...), results...)
+	f.wantResults(withOwner("a", 6, entries...), results...)
 }
 
-// enter begins epoch 3 and makes "a" the owner of the key "e", if the store has epochs.
-func (f *fixture) enter() {
+// beginEpochAndClaim begins epoch 3 and makes "a" the owner of the key "e", if the store has
+// epochs.
+func (f *fixture) beginEpochAndClaim() {
 	f.t.Helper()
 	if s, ok := f.s.(store.Epochs); ok {
 		e, err := s.BeginEpoch(f.ctx, 2)
-		f.wantEpoch("BeginEpoch", e, err, 3, mid(100))
-		f.own(s, "e", "a", 3, 0)
+		f.wantEpoch("BeginEpoch", e, err, 3, idOf(100))
+		f.wantClaim(s, "e", "a", 3, 0)
 	}
 }
 
-// wantEntered checks that the epoch and the claim of enter are still in effect.
-func (f *fixture) wantEntered() {
+// wantEpochAndClaim checks that the epoch and the claim of enter are still in effect.
+func (f *fixture) wantEpochAndClaim() {
 	f.t.Helper()
 	if s, ok := f.s.(store.Epochs); ok {
-		e, err := s.SetLimitIn(f.ctx, 2, "a", mid(200))
-		f.wantEpoch("SetLimitIn in an earlier epoch", e, err, 3, mid(100))
-		f.own(s, "e", "b", 3, 3)
-		f.wantAppend(as("b", 3, f.entry("e", 0, -1, time.Hour)), 3)
-		f.own(s, "e", "a", 3, 0)
+		e, err := s.SetLimitIn(f.ctx, 2, "a", idOf(200))
+		f.wantEpoch("SetLimitIn in an earlier epoch", e, err, 3, idOf(100))
+		f.wantClaim(s, "e", "b", 3, 3)
+		f.wantAppend(withOwner("b", 3, f.entry("e", 0, -1, time.Hour)), 3)
+		f.wantClaim(s, "e", "a", 3, 0)
 	}
 }

@@ -9,30 +9,30 @@ import (
 	"gopush/internal/store"
 )
 
-// exists checks that a key exists from its first message until it is deleted as a whole.
-func exists(t *testing.T, open Open) {
-	f := start(t, open, 0)
+// testExists checks that a key exists from its first message until it is deleted as a whole.
+func testExists(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	f.wantExists("k", false)
 	f.mustAppend(f.entry("k", 0, -1, time.Minute))
 	f.wantExists("k", true)
-	f.clock.step(time.Hour)
+	f.clock.advance(time.Hour)
 	f.mustAppend(f.entry("other", 1, -1, time.Minute))
 	f.wantExists("k", true) // an empty stream still exists
 	f.mustAppend(f.entry("k", 2, 0, time.Hour))
-	n, err := f.s.Delete(f.ctx, "k", mid(2))
+	n, err := f.s.Delete(f.ctx, "k", idOf(2))
 	f.wantCount("Delete of the last message", n, err, 1)
 	f.wantExists("k", true)
 
 	n, err = f.s.Delete(f.ctx, "k")
 	f.wantCount("Delete of all of an empty key", n, err, 0)
 	f.wantExists("k", false)
-	if got := f.info("k"); got.Last != mid(2) || got.Added != 2 {
-		t.Errorf("Info of a key that was deleted whole = %+v, want its last mid %d and 2 added", got, mid(2))
+	if got := f.info("k"); got.Last != idOf(2) || got.Added != 2 {
+		t.Errorf("Info of a key that was deleted whole = %+v, want its last mid %d and 2 added", got, idOf(2))
 	}
 	if got := f.keys(1); !slices.Equal(got, []string{"other"}) {
 		t.Errorf("Keys after k was deleted whole = %q, want only other", got)
 	}
-	n, err = f.s.Delete(f.ctx, "k", mid(2))
+	n, err = f.s.Delete(f.ctx, "k", idOf(2))
 	f.wantCount("Delete of a message of a key that does not exist", n, err, 0)
 	n, err = f.s.Trim(f.ctx, "k", 0, 0)
 	f.wantCount("Trim of a key that does not exist", n, err, 0)
@@ -54,8 +54,8 @@ func (f *fixture) wantExists(key string, want bool) {
 	}
 }
 
-// trimWithAppend checks that the Trim of an entry is applied together with the entry.
-func trimWithAppend(t *testing.T, open Open) {
+// testTrimWithAppend checks that the Trim of an entry is applied together with the entry.
+func testTrimWithAppend(t *testing.T, open Open) {
 	for _, c := range []struct {
 		name string
 		trim message.Trim
@@ -66,53 +66,53 @@ func trimWithAppend(t *testing.T, open Open) {
 		{"keep one", message.Trim{Keep: 1}, []int{5}},
 		{"keep none", message.Trim{Keep: -1}, nil},
 		{"keep as many as there are", message.Trim{Keep: 5}, []int{1, 2, 3, 4, 5}},
-		{"by mid", message.Trim{MinMid: mid(3)}, []int{3, 4, 5}},
-		{"by mid, the new one", message.Trim{MinMid: mid(5)}, []int{5}},
-		{"by mid, all", message.Trim{MinMid: mid(6)}, nil},
-		{"both, mid decides", message.Trim{Keep: 4, MinMid: mid(4)}, []int{4, 5}},
-		{"both, number decides", message.Trim{Keep: 1, MinMid: mid(2)}, []int{5}},
+		{"by mid", message.Trim{MinMid: idOf(3)}, []int{3, 4, 5}},
+		{"by mid, the new one", message.Trim{MinMid: idOf(5)}, []int{5}},
+		{"by mid, all", message.Trim{MinMid: idOf(6)}, nil},
+		{"both, mid decides", message.Trim{Keep: 4, MinMid: idOf(4)}, []int{4, 5}},
+		{"both, number decides", message.Trim{Keep: 1, MinMid: idOf(2)}, []int{5}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := start(t, open, 0)
+			f := newFixture(t, open, 0)
 			f.mustAppend(f.chain("k", 0, 4, time.Hour)...)
-			n, err := f.s.Delete(f.ctx, "k", mid(0))
+			n, err := f.s.Delete(f.ctx, "k", idOf(0))
 			f.wantCount("Delete", n, err, 1)
 			e := f.entry("k", 5, 4, time.Hour)
 			e.Trim = c.trim
 			f.mustAppend(e)
-			f.wantMids("after an append with a Trim Range", f.all("k"), c.want...)
-			want := store.Info{Last: mid(5), Added: 6, Length: len(c.want), Since: f.info("k").Since, Exists: true}
+			f.wantMessages("after an append with a Trim Range", f.readAll("k"), c.want...)
+			want := store.Info{Last: idOf(5), Added: 6, Length: len(c.want), Since: f.info("k").Since, Exists: true}
 			if len(c.want) > 0 {
-				want.First = mid(c.want[0])
+				want.First = idOf(c.want[0])
 			}
 			if got := f.info("k"); got != want {
 				t.Errorf("after an append with a Trim Info = %+v, want %+v", got, want)
 			}
 			f.mustAppend(f.entry("k", 6, 5, time.Hour))
-			f.wantMids("after one more Range", f.all("k"), append(c.want, 6)...)
+			f.wantMessages("after one more Range", f.readAll("k"), append(c.want, 6)...)
 		})
 	}
 }
 
-// trimWithAppends checks that each entry of a call applies its own Trim, and that a refused entry
-// trims nothing.
-func trimWithAppends(t *testing.T, open Open) {
-	f := start(t, open, 4)
+// testTrimWithEachEntry checks that each entry of a call applies its own Trim, and that a refused
+// entry trims nothing.
+func testTrimWithEachEntry(t *testing.T, open Open) {
+	f := newFixture(t, open, 4)
 	f.mustAppend(f.entry("k", 0, -1, time.Hour), f.entry("k", 1, 0, time.Minute))
-	f.clock.step(time.Minute)
+	f.clock.advance(time.Minute)
 	entries := f.chain("k", 2, 9, time.Hour)
 	entries[0].Trim.Keep = 2 // keeps 0 and 2, because 1 has expired
 	f.mustAppend(entries[0])
-	f.wantMids("an expired message goes before a living one: Range", f.all("k"), 0, 2)
+	f.wantMessages("an expired message goes before a living one: Range", f.readAll("k"), 0, 2)
 	for i := range entries {
 		entries[i].Trim.Keep = 3
 	}
 	entries[6].Trim = message.Trim{}
 	entries[7].Trim = message.Trim{}
 	f.mustAppend(entries[1:]...)
-	f.wantMids("with a cap of 4 after the last two trimmed nothing Range", f.all("k"), 6, 7, 8, 9)
+	f.wantMessages("with a cap of 4 after the last two trimmed nothing Range", f.readAll("k"), 6, 7, 8, 9)
 	e := f.entry("k", 10, 8, time.Hour)
 	e.Trim.Keep = 1
 	f.wantErrors(f.s.Append(f.ctx, []store.Entry{e}), store.ErrOrder)
-	f.wantMids("after a refused append Range", f.all("k"), 6, 7, 8, 9)
+	f.wantMessages("after a refused append Range", f.readAll("k"), 6, 7, 8, 9)
 }

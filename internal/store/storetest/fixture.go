@@ -29,14 +29,14 @@ type tester interface {
 type fixture struct {
 	t     tester
 	ctx   context.Context
-	clock *clock
+	clock *fakeClock
 	cfg   Config
 	s     Store
 }
 
-func start(t *testing.T, open Open, maxStored int) *fixture {
+func newFixture(t *testing.T, open Open, maxStored int) *fixture {
 	t.Helper()
-	c := &clock{now: t0}
+	c := &fakeClock{now: startTime}
 	f := &fixture{t: t, clock: c, cfg: Config{MaxStoredPerKey: maxStored, Now: c.Now, Dir: t.TempDir()}}
 	var cancel context.CancelFunc
 	f.ctx, cancel = context.WithTimeout(context.Background(), timeout)
@@ -46,16 +46,16 @@ func start(t *testing.T, open Open, maxStored int) *fixture {
 	return f
 }
 
-// mid returns the ID of test message n. Message 0 has the ID of t0.
-func mid(n int) int64 { return message.MidAt(t0) + int64(n)*message.MidStep }
+// idOf returns the ID of test message n. Message 0 has the ID of t0.
+func idOf(n int) int64 { return message.MidAt(startTime) + int64(n)*message.MidStep }
 
 // entry returns test message n for key, which expires after ttl. prev is the number of the previous
 // message, or negative if there is none.
 func (f *fixture) entry(key string, n, prev int, ttl time.Duration) store.Entry {
-	m := message.Message{Key: key, Mid: mid(n), Expires: f.clock.Now().Add(ttl), GID: n % 2, Form: message.Form(n / 2 % 2)}
+	m := message.Message{Key: key, Mid: idOf(n), Expires: f.clock.Now().Add(ttl), GID: n % 2, Form: message.Form(n / 2 % 2)}
 	m.Payload = fmt.Appendf(nil, "payload %d of %s", n, key)
 	if prev >= 0 {
-		m.Prev = mid(prev)
+		m.Prev = idOf(prev)
 	}
 	return store.Entry{Message: m}
 }
@@ -90,8 +90,8 @@ func (f *fixture) wantErrors(got []error, want ...error) {
 	}
 }
 
-// all returns all unexpired messages of key, oldest first.
-func (f *fixture) all(key string) []message.Message {
+// readAll returns all unexpired messages of key, oldest first.
+func (f *fixture) readAll(key string) []message.Message {
 	f.t.Helper()
 	return f.read(key, 0, math.MaxInt64, false, 0, 0)
 }
@@ -105,31 +105,31 @@ func (f *fixture) read(key string, from, to int64, reverse bool, limit, maxBytes
 	return got
 }
 
-// wantMids checks that got are the messages with the given numbers, in that order.
-func (f *fixture) wantMids(what string, got []message.Message, want ...int) {
+// wantMessages checks that got are the messages with the given numbers, in that order.
+func (f *fixture) wantMessages(label string, got []message.Message, want ...int) {
 	f.t.Helper()
-	if !slices.EqualFunc(got, want, func(m message.Message, n int) bool { return m.Mid == mid(n) }) {
-		f.t.Fatalf("%s = messages %s, want %v", what, numbers(got), want)
+	if !slices.EqualFunc(got, want, func(m message.Message, n int) bool { return m.Mid == idOf(n) }) {
+		f.t.Fatalf("%s = messages %s, want %v", label, formatNumbers(got), want)
 	}
 }
 
-func numbers(messages []message.Message) string {
+func formatNumbers(messages []message.Message) string {
 	var b strings.Builder
 	for _, m := range messages {
-		fmt.Fprintf(&b, " %d", (m.Mid-mid(0))/message.MidStep)
+		fmt.Fprintf(&b, " %d", (m.Mid-idOf(0))/message.MidStep)
 	}
 	return "[" + strings.TrimSpace(b.String()) + "]"
 }
 
-// wantSame checks that got equals the messages of entries, including their payloads.
-func (f *fixture) wantSame(what string, got []message.Message, entries []store.Entry) {
+// wantEntries checks that got equals the messages of entries, including their payloads.
+func (f *fixture) wantEntries(label string, got []message.Message, entries []store.Entry) {
 	f.t.Helper()
-	if !slices.EqualFunc(got, entries, func(m message.Message, e store.Entry) bool { return same(m, e.Message) }) {
-		f.t.Fatalf("%s = %v, want the messages of %v", what, got, entries)
+	if !slices.EqualFunc(got, entries, func(m message.Message, e store.Entry) bool { return equalMessages(m, e.Message) }) {
+		f.t.Fatalf("%s = %v, want the messages of %v", label, got, entries)
 	}
 }
 
-func same(a, b message.Message) bool {
+func equalMessages(a, b message.Message) bool {
 	return a.Mid == b.Mid && a.Prev == b.Prev && a.GID == b.GID && a.Form == b.Form &&
 		a.Expires.Equal(b.Expires) && string(a.Payload) == string(b.Payload)
 }
@@ -144,31 +144,31 @@ func (f *fixture) info(key string) store.Info {
 }
 
 // wantCount checks the results of a method that returns a count.
-func (f *fixture) wantCount(what string, got int, err error, want int) {
+func (f *fixture) wantCount(label string, got int, err error, want int) {
 	f.t.Helper()
 	if err != nil || got != want {
-		f.t.Fatalf("%s = %d, %v, want %d", what, got, err, want)
+		f.t.Fatalf("%s = %d, %v, want %d", label, got, err, want)
 	}
 }
 
-// few is the number of keys by which a page may exceed its limit.
-const few = 100
+// maxPageExcess is the number of keys by which a page may exceed its limit.
+const maxPageExcess = 100
 
 // keys reads all keys in pages of limit and returns them sorted. It also checks CountKeys.
 func (f *fixture) keys(limit int) []string {
 	f.t.Helper()
-	all := f.keysWith("", limit)
-	f.wantCounted(len(all))
+	all := f.keysWithPrefix("", limit)
+	f.wantKeyCount(len(all))
 	return all
 }
 
-// keysWith returns the keys that begin with prefix, read in pages of limit, sorted.
-func (f *fixture) keysWith(prefix string, limit int) []string {
+// keysWithPrefix returns the keys that begin with prefix, read in pages of limit, sorted.
+func (f *fixture) keysWithPrefix(prefix string, limit int) []string {
 	f.t.Helper()
 	var all []string
 	for cursor, pages := "", 0; ; pages++ {
 		keys, next, err := f.s.Keys(f.ctx, prefix, cursor, limit)
-		if err != nil || len(keys) > limit+few || pages > 1000 {
+		if err != nil || len(keys) > limit+maxPageExcess || pages > 1000 {
 			f.t.Fatalf("Keys(%q, %q, %d) = %d keys, next %q, %v on page %d", prefix, cursor, limit, len(keys), next, err, pages)
 		}
 		all = append(all, keys...)
@@ -179,8 +179,8 @@ func (f *fixture) keysWith(prefix string, limit int) []string {
 	}
 }
 
-// wantCounted checks the number of keys.
-func (f *fixture) wantCounted(want int) {
+// wantKeyCount checks the number of keys.
+func (f *fixture) wantKeyCount(want int) {
 	f.t.Helper()
 	if n, err := f.s.CountKeys(f.ctx); n != want || err != nil {
 		f.t.Fatalf("CountKeys = %d, %v, want %d", n, err, want)

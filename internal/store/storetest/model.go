@@ -21,13 +21,13 @@ type modelKey struct {
 	messages    []message.Message // messages that were not removed, sorted by ID
 }
 
-// living returns the newest unexpired messages of key, at most maxStored.
-func (m model) living(key string, now time.Time, maxStored int) []message.Message {
-	living := slices.DeleteFunc(slices.Clone(m.key(key).messages), func(m message.Message) bool { return !m.Expires.After(now) })
-	if maxStored > 0 && len(living) > maxStored {
-		living = living[len(living)-maxStored:]
+// unexpired returns the newest unexpired messages of key, at most maxStored.
+func (m model) unexpired(key string, now time.Time, maxStored int) []message.Message {
+	unexpired := slices.DeleteFunc(slices.Clone(m.key(key).messages), func(m message.Message) bool { return !m.Expires.After(now) })
+	if maxStored > 0 && len(unexpired) > maxStored {
+		unexpired = unexpired[len(unexpired)-maxStored:]
 	}
-	return living
+	return unexpired
 }
 
 func (m model) key(key string) *modelKey {
@@ -38,9 +38,9 @@ func (m model) key(key string) *modelKey {
 }
 
 // remove replaces the messages of key with keep, and returns how many of living that removes.
-func (m model) remove(key string, living, keep []message.Message) int {
+func (m model) remove(key string, unexpired, keep []message.Message) int {
 	m.key(key).messages = keep
-	return len(living) - len(keep)
+	return len(unexpired) - len(keep)
 }
 
 // modelTest applies random operations to a store and to the model.
@@ -48,7 +48,7 @@ type modelTest struct {
 	f     *fixture
 	m     model
 	limit int
-	mid   int64
+	id    int64
 }
 
 // RunModel applies random operations to the stores that open returns, with and without
@@ -56,24 +56,24 @@ type modelTest struct {
 func RunModel(t *testing.T, open Open) {
 	t.Run("model/random operations", func(t *testing.T) {
 		t.Parallel()
-		againstModel(t, open)
+		testAgainstModel(t, open)
 	})
 }
 
-func againstModel(t *testing.T, open Open) {
+func testAgainstModel(t *testing.T, open Open) {
 	rapid.Check(t, func(rt *rapid.T) {
 		maxStored := rapid.SampledFrom([]int{0, 5}).Draw(rt, "cap")
-		c := &clock{now: t0}
+		c := &fakeClock{now: startTime}
 		ctx, cancel := context.WithTimeout(context.Background(), timeout)
 		defer cancel()
 		f := &fixture{t: rt, ctx: ctx, clock: c, cfg: Config{MaxStoredPerKey: maxStored, Now: c.Now, Dir: t.TempDir()}}
 		f.s = open(t, f.cfg)
 		defer f.s.Close()
-		x := &modelTest{f: f, m: model{}, limit: maxStored, mid: mid(0)}
+		x := &modelTest{f: f, m: model{}, limit: maxStored, id: idOf(0)}
 		rt.Repeat(map[string]func(*rapid.T){
 			"":       x.check,
 			"append": x.append,
-			"step":   func(rt *rapid.T) { c.step(time.Duration(rapid.IntRange(1, 20).Draw(rt, "seconds")) * time.Second) },
+			"step":   func(rt *rapid.T) { c.advance(time.Duration(rapid.IntRange(1, 20).Draw(rt, "seconds")) * time.Second) },
 			"delete": x.delete,
 			"trim":   x.trim,
 			"range":  x.read,
@@ -81,10 +81,12 @@ func againstModel(t *testing.T, open Open) {
 	})
 }
 
-func drawKey(rt *rapid.T) string { return rapid.SampledFrom([]string{"a", "b", "aa"}).Draw(rt, "key") }
+func drawModelKey(rt *rapid.T) string {
+	return rapid.SampledFrom([]string{"a", "b", "aa"}).Draw(rt, "key")
+}
 
-func (x *modelTest) living(key string) []message.Message {
-	return x.m.living(key, x.f.clock.Now(), x.limit)
+func (x *modelTest) unexpired(key string) []message.Message {
+	return x.m.unexpired(key, x.f.clock.Now(), x.limit)
 }
 
 // append appends a few entries in one call, some of them with a wrong Prev.
@@ -93,10 +95,10 @@ func (x *modelTest) append(rt *rapid.T) {
 	var want []error
 	refused := map[string]bool{}
 	for range rapid.IntRange(1, 8).Draw(rt, "entries") {
-		e, k := store.Entry{Message: message.Message{Key: drawKey(rt)}}, (*modelKey)(nil)
+		e, k := store.Entry{Message: message.Message{Key: drawModelKey(rt)}}, (*modelKey)(nil)
 		k = x.m.key(e.Key)
-		x.mid += message.MidStep
-		e.Mid, e.Prev = x.mid, k.last
+		x.id += message.MidStep
+		e.Mid, e.Prev = x.id, k.last
 		e.Expires = x.f.clock.Now().Add(time.Duration(rapid.IntRange(1, 60).Draw(rt, "ttl")) * time.Second)
 		e.Payload = rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(rt, "payload")
 		wrong := rapid.IntRange(0, 9).Draw(rt, "wrong") == 0
@@ -115,67 +117,67 @@ func (x *modelTest) append(rt *rapid.T) {
 	}
 	x.f.wantErrors(x.f.s.Append(x.f.ctx, entries), want...)
 	for _, e := range entries {
-		x.m.key(e.Key).messages = x.living(e.Key)
+		x.m.key(e.Key).messages = x.unexpired(e.Key)
 	}
 }
 
 func (x *modelTest) delete(rt *rapid.T) {
-	key := drawKey(rt)
-	living := x.living(key)
-	keep, mids := []message.Message(nil), []int64{x.mid + 1}
-	for _, m := range living {
+	key := drawModelKey(rt)
+	unexpired := x.unexpired(key)
+	keep, ids := []message.Message(nil), []int64{x.id + 1}
+	for _, m := range unexpired {
 		if rapid.Bool().Draw(rt, "delete") {
-			mids = append(mids, m.Mid)
+			ids = append(ids, m.Mid)
 		} else {
 			keep = append(keep, m)
 		}
 	}
 	if len(keep) == 0 {
-		mids = nil
+		ids = nil
 	}
-	n, err := x.f.s.Delete(x.f.ctx, key, mids...)
-	x.f.wantCount("Delete of "+key, n, err, x.m.remove(key, living, keep))
+	n, err := x.f.s.Delete(x.f.ctx, key, ids...)
+	x.f.wantCount("Delete of "+key, n, err, x.m.remove(key, unexpired, keep))
 }
 
 func (x *modelTest) trim(rt *rapid.T) {
-	key := drawKey(rt)
-	living := x.living(key)
-	n := rapid.IntRange(-1, len(living)+1).Draw(rt, "keep")
-	keep, minMid := living, int64(0)
-	if len(living) > 0 {
-		minMid = rapid.SampledFrom(living).Draw(rt, "minMid").Mid - int64(rapid.IntRange(0, 1).Draw(rt, "off"))
+	key := drawModelKey(rt)
+	unexpired := x.unexpired(key)
+	n := rapid.IntRange(-1, len(unexpired)+1).Draw(rt, "keep")
+	keep, minID := unexpired, int64(0)
+	if len(unexpired) > 0 {
+		minID = rapid.SampledFrom(unexpired).Draw(rt, "minMid").Mid - int64(rapid.IntRange(0, 1).Draw(rt, "off"))
 	}
-	keep = slices.DeleteFunc(slices.Clone(keep), func(m message.Message) bool { return m.Mid < minMid })
+	keep = slices.DeleteFunc(slices.Clone(keep), func(m message.Message) bool { return m.Mid < minID })
 	if n >= 0 && len(keep) > n {
 		keep = keep[len(keep)-n:]
 	}
-	got, err := x.f.s.Trim(x.f.ctx, key, n, minMid)
-	x.f.wantCount("Trim of "+key, got, err, x.m.remove(key, living, keep))
+	got, err := x.f.s.Trim(x.f.ctx, key, n, minID)
+	x.f.wantCount("Trim of "+key, got, err, x.m.remove(key, unexpired, keep))
 }
 
 func (x *modelTest) read(rt *rapid.T) {
-	key := drawKey(rt)
+	key := drawModelKey(rt)
 	reverse, limit := rapid.Bool().Draw(rt, "reverse"), rapid.IntRange(0, 4).Draw(rt, "limit")
-	from := rapid.Int64Range(mid(0), x.mid+1).Draw(rt, "from")
-	to := rapid.Int64Range(from, x.mid+1).Draw(rt, "to")
-	want := slices.DeleteFunc(x.living(key), func(m message.Message) bool { return m.Mid < from || m.Mid > to })
+	from := rapid.Int64Range(idOf(0), x.id+1).Draw(rt, "from")
+	to := rapid.Int64Range(from, x.id+1).Draw(rt, "to")
+	want := slices.DeleteFunc(x.unexpired(key), func(m message.Message) bool { return m.Mid < from || m.Mid > to })
 	if reverse {
 		slices.Reverse(want)
 	}
 	if limit > 0 && len(want) > limit {
 		want = want[:limit]
 	}
-	if got := x.f.read(key, from, to, reverse, limit, 0); !slices.EqualFunc(got, want, same) {
-		rt.Fatalf("Range(%q, %d, %d, %v, %d) = %s, want %s", key, from, to, reverse, limit, numbers(got), numbers(want))
+	if got := x.f.read(key, from, to, reverse, limit, 0); !slices.EqualFunc(got, want, equalMessages) {
+		rt.Fatalf("Range(%q, %d, %d, %v, %d) = %s, want %s", key, from, to, reverse, limit, formatNumbers(got), formatNumbers(want))
 	}
 }
 
 // check compares all visible state of the store with the model.
 func (x *modelTest) check(rt *rapid.T) {
 	for _, key := range []string{"a", "b", "aa"} {
-		want := x.living(key)
-		if got := x.f.read(key, 0, math.MaxInt64, false, 0, 0); !slices.EqualFunc(got, want, same) {
-			rt.Fatalf("messages of %q = %s, want %s", key, numbers(got), numbers(want))
+		want := x.unexpired(key)
+		if got := x.f.read(key, 0, math.MaxInt64, false, 0, 0); !slices.EqualFunc(got, want, equalMessages) {
+			rt.Fatalf("messages of %q = %s, want %s", key, formatNumbers(got), formatNumbers(want))
 		}
 		info, k := x.f.info(key), x.m.key(key)
 		if info.Last != k.last || info.Added != k.added || info.Length < len(want) || x.limit > 0 && info.Length > x.limit {

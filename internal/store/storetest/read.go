@@ -10,8 +10,8 @@ import (
 	"gopush/internal/store"
 )
 
-func rangeBounds(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testRangeBounds(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	f.mustAppend(f.chain("k", 0, 4, time.Hour)...)
 	for _, c := range []struct {
 		name     string
@@ -21,29 +21,29 @@ func rangeBounds(t *testing.T, open Open) {
 	}{
 		{"everything", "k", 0, math.MaxInt64, []int{0, 1, 2, 3, 4}},
 		{"all of int64", "k", math.MinInt64, math.MaxInt64, []int{0, 1, 2, 3, 4}},
-		{"bounds are included", "k", mid(1), mid(3), []int{1, 2, 3}},
-		{"between mids", "k", mid(1) + 1, mid(3) - 1, []int{2}},
-		{"one", "k", mid(2), mid(2), []int{2}},
-		{"after the last", "k", mid(4) + 1, math.MaxInt64, nil},
-		{"before the first", "k", 0, mid(0) - 1, nil},
-		{"from above to", "k", mid(3), mid(1), nil},
+		{"bounds are included", "k", idOf(1), idOf(3), []int{1, 2, 3}},
+		{"between mids", "k", idOf(1) + 1, idOf(3) - 1, []int{2}},
+		{"one", "k", idOf(2), idOf(2), []int{2}},
+		{"after the last", "k", idOf(4) + 1, math.MaxInt64, nil},
+		{"before the first", "k", 0, idOf(0) - 1, nil},
+		{"from above to", "k", idOf(3), idOf(1), nil},
 		{"unknown key", "other", 0, math.MaxInt64, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := *f
 			f.t = t
-			f.wantMids("Range", f.read(c.key, c.from, c.to, false, 0, 0), c.want...)
-			var back []int
+			f.wantMessages("Range", f.read(c.key, c.from, c.to, false, 0, 0), c.want...)
+			var reversed []int
 			for _, n := range c.want {
-				back = append([]int{n}, back...)
+				reversed = append([]int{n}, reversed...)
 			}
-			f.wantMids("reverse Range", f.read(c.key, c.from, c.to, true, 0, 0), back...)
+			f.wantMessages("reverse Range", f.read(c.key, c.from, c.to, true, 0, 0), reversed...)
 		})
 	}
 }
 
-func rangeLimits(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testRangeLimits(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	entries := f.chain("k", 0, 4, time.Hour)
 	for i := range entries {
 		entries[i].Payload = make([]byte, 100)
@@ -66,51 +66,51 @@ func rangeLimits(t *testing.T, open Open) {
 		{"limit before bytes", false, 1, 300, []int{0}},
 		{"bytes before limit", false, 3, 200, []int{0, 1}},
 	} {
-		f.wantMids(c.name+": Range", f.read("k", 0, math.MaxInt64, c.reverse, c.limit, c.maxBytes), c.want...)
+		f.wantMessages(c.name+": Range", f.read("k", 0, math.MaxInt64, c.reverse, c.limit, c.maxBytes), c.want...)
 	}
 }
 
-func rangeExpired(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testRangeSkipsExpired(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	f.mustAppend(f.entry("k", 0, -1, time.Hour), f.entry("k", 1, 0, time.Minute), f.entry("k", 2, 1, time.Hour))
 	last := f.entry("k", 3, 2, time.Hour)
 	last.Expires = message.Never
 	f.mustAppend(last)
 
-	f.clock.step(time.Minute - time.Millisecond)
-	f.wantMids("just before expiry Range", f.all("k"), 0, 1, 2, 3)
-	f.clock.step(time.Millisecond)
-	f.wantMids("at expiry Range", f.all("k"), 0, 2, 3)
-	f.wantMids("an expired message takes no room: Range", f.read("k", mid(1), math.MaxInt64, false, 1, 1), 2)
-	f.clock.step(time.Hour)
-	f.wantMids("when all but one expired Range", f.all("k"), 3)
-	f.clock.step(10 * 365 * 24 * time.Hour)
-	f.wantMids("years later Range", f.all("k"), 3)
+	f.clock.advance(time.Minute - time.Millisecond)
+	f.wantMessages("just before expiry Range", f.readAll("k"), 0, 1, 2, 3)
+	f.clock.advance(time.Millisecond)
+	f.wantMessages("at expiry Range", f.readAll("k"), 0, 2, 3)
+	f.wantMessages("an expired message takes no room: Range", f.read("k", idOf(1), math.MaxInt64, false, 1, 1), 2)
+	f.clock.advance(time.Hour)
+	f.wantMessages("when all but one expired Range", f.readAll("k"), 3)
+	f.clock.advance(10 * 365 * 24 * time.Hour)
+	f.wantMessages("years later Range", f.readAll("k"), 3)
 }
 
-func rangeOwned(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testRangeCallerOwnsResult(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	e := f.entry("k", 0, -1, time.Hour)
 	f.mustAppend(e)
-	clear(f.all("k")[0].Payload)
-	f.wantSame("after the caller wrote into what it got, Range", f.all("k"), []store.Entry{e})
+	clear(f.readAll("k")[0].Payload)
+	f.wantEntries("after the caller wrote into what it got, Range", f.readAll("k"), []store.Entry{e})
 
 	many := f.chain("many", 0, 40, time.Hour) // enough to span several read buffers of a store
 	for i := range many {
 		many[i].Payload = bytes.Repeat([]byte{byte(i)}, i)
 	}
 	f.mustAppend(many...)
-	found := f.all("many")
+	found := f.readAll("many")
 	for i := range found {
 		_ = append(found[i].Payload, 0xff)
 	}
-	f.wantSame("after the caller appended to each payload that it got, these", found, many)
+	f.wantEntries("after the caller appended to each payload that it got, these", found, many)
 }
 
-// rangeSimilarKeys checks that keys are kept apart if they are prefixes of each other or differ in
-// unusual bytes.
-func rangeSimilarKeys(t *testing.T, open Open) {
-	f := start(t, open, 3)
+// testRangeSimilarKeys checks that keys are kept apart if they are prefixes of each other or differ
+// in unusual bytes.
+func testRangeSimilarKeys(t *testing.T, open Open) {
+	f := newFixture(t, open, 3)
 	keys := []string{"a", "aa", "a ", "a/", "a\u00ff", "a\U0010ffff", "ab", "b", " ", "ä", "m", "r"}
 	for round := range 2 {
 		for i, key := range keys {
@@ -118,75 +118,76 @@ func rangeSimilarKeys(t *testing.T, open Open) {
 		}
 	}
 	for i, key := range keys {
-		f.wantMids("Range of "+key, f.all(key), i, 100+i)
+		f.wantMessages("Range of "+key, f.readAll(key), i, 100+i)
 	}
 	n, err := f.s.Delete(f.ctx, "a")
 	f.wantCount("Delete of all of a", n, err, 2)
 	for i, key := range keys[1:] {
-		f.wantMids("after the deletion of a's, Range of "+key, f.all(key), i+1, 101+i)
+		f.wantMessages("after the deletion of a's, Range of "+key, f.readAll(key), i+1, 101+i)
 	}
 }
 
-func infoRecord(t *testing.T, open Open) {
-	f := start(t, open, 3)
+func testInfoRecord(t *testing.T, open Open) {
+	f := newFixture(t, open, 3)
 	f.mustAppend(f.chain("k", 0, 4, time.Hour)...)
 	got := f.info("k")
-	if got.Since > mid(0) {
-		t.Errorf("Since = %d, want at most the first mid %d", got.Since, mid(0))
+	if got.Since > idOf(0) {
+		t.Errorf("Since = %d, want at most the first mid %d", got.Since, idOf(0))
 	}
-	want := store.Info{First: mid(2), Last: mid(4), Length: 3, Added: 5, Since: got.Since, Exists: true}
+	want := store.Info{First: idOf(2), Last: idOf(4), Length: 3, Added: 5, Since: got.Since, Exists: true}
 	if got != want {
 		t.Errorf("Info of 5 messages with a cap of 3 = %+v, want %+v", got, want)
 	}
 }
 
-// infoSince checks Info.Since, below which a resuming client may have missed messages.
-func infoSince(t *testing.T, open Open) {
-	f := start(t, open, 0)
-	f.clock.step(time.Hour)
-	created := message.MidAt(t0)
+// testInfoSince checks Info.Since, below which a resuming client may have missed messages.
+func testInfoSince(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
+	f.clock.advance(time.Hour)
+	created := message.MidAt(startTime)
 	if got := f.info("k"); got != (store.Info{Since: created}) {
 		t.Errorf("Info of an unknown key = %+v, want the zero Info but Since %d, when the store was made", got, created)
 	}
-	f.clock.step(40 * 24 * time.Hour)
-	horizon := message.MidAt(f.clock.Now().Add(-30 * 24 * time.Hour))
-	if got := f.info("k").Since; got != horizon {
-		t.Errorf("Since of an unknown key 40 days later = %d, want %d, 30 days ago", got, horizon)
+	f.clock.advance(40 * 24 * time.Hour)
+	cutoff := message.MidAt(f.clock.Now().Add(-30 * 24 * time.Hour))
+	if got := f.info("k").Since; got != cutoff {
+		t.Errorf("Since of an unknown key 40 days later = %d, want %d, 30 days ago", got, cutoff)
 	}
 	f.mustAppend(store.Entry{Message: message.Message{Key: "k", Mid: message.MidAt(f.clock.Now()), Expires: message.Never}})
-	f.clock.step(40 * 24 * time.Hour)
-	if got := f.info("k").Since; got != horizon {
-		t.Errorf("Since of a key with a record = %d, want it to stay at %d", got, horizon)
+	f.clock.advance(40 * 24 * time.Hour)
+	if got := f.info("k").Since; got != cutoff {
+		t.Errorf("Since of a key with a record = %d, want it to stay at %d", got, cutoff)
 	}
 }
 
-// infoOfLongAgo checks that a record is kept for 30 days after an append, even if the message has a
-// much older ID.
-func infoOfLongAgo(t *testing.T, open Open) {
-	f := start(t, open, 0)
+// testInfoOfOldIDs checks that a record is kept for 30 days after an append, even if the message
+// has a much older ID.
+func testInfoOfOldIDs(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	e := f.entry("k", 0, -1, time.Minute)
 	e.Mid = 1
 	f.mustAppend(e)
 	n, err := f.s.Delete(f.ctx, "k", 1)
 	f.wantCount("Delete", n, err, 1)
-	f.clock.step(29 * 24 * time.Hour)
+	f.clock.advance(29 * 24 * time.Hour)
 	f.sweep()
 	if got := f.info("k"); got.Last != 1 || !got.Exists {
 		t.Errorf("Info 29 days after a message with mid 1 = %+v, want its mid to be known, and the key to exist", got)
 	}
-	f.clock.step(2 * 24 * time.Hour)
+	f.clock.advance(2 * 24 * time.Hour)
 	f.sweep()
 	f.wantExists("k", false)
 }
 
-// infoForgotten checks that the last ID is kept for 30 days, even if the messages expire earlier.
-func infoForgotten(t *testing.T, open Open) {
-	f := start(t, open, 0)
+// testInfoKeptFor30Days checks that the last ID is kept for 30 days, even if the messages expire
+// earlier.
+func testInfoKeptFor30Days(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	f.mustAppend(f.chain("k", 0, 1, time.Minute)...)
-	f.clock.step(30*24*time.Hour - time.Minute)
+	f.clock.advance(30*24*time.Hour - time.Minute)
 	f.mustAppend(f.entry("other", 9, -1, time.Hour))
-	if got := f.info("k").Last; got != mid(1) {
-		t.Errorf("Last just before 30 days have passed = %d, want %d", got, mid(1))
+	if got := f.info("k").Last; got != idOf(1) {
+		t.Errorf("Last just before 30 days have passed = %d, want %d", got, idOf(1))
 	}
 	f.mustAppend(f.entry("k", 10, 1, time.Minute))
 }

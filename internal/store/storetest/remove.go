@@ -10,130 +10,130 @@ import (
 	"gopush/internal/store"
 )
 
-func deleteSome(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testDeleteMessages(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	f.mustAppend(f.chain("k", 0, 5, time.Hour)...)
-	n, err := f.s.Delete(f.ctx, "k", mid(0), mid(2), mid(2)+1, mid(99), mid(5), mid(5))
+	n, err := f.s.Delete(f.ctx, "k", idOf(0), idOf(2), idOf(2)+1, idOf(99), idOf(5), idOf(5))
 	f.wantCount("Delete of 3 that are there and 2 that are not", n, err, 3)
-	f.wantMids("after Delete Range", f.all("k"), 1, 3, 4)
-	want := store.Info{First: mid(1), Last: mid(5), Length: 3, Added: 6, Since: f.info("k").Since, Exists: true}
+	f.wantMessages("after Delete Range", f.readAll("k"), 1, 3, 4)
+	want := store.Info{First: idOf(1), Last: idOf(5), Length: 3, Added: 6, Since: f.info("k").Since, Exists: true}
 	if got := f.info("k"); got != want {
 		t.Errorf("after Delete Info = %+v, want %+v", got, want)
 	}
 	f.mustAppend(f.entry("k", 6, 5, time.Hour))
-	if got := f.all("k")[3].Prev; got != mid(5) {
-		t.Errorf("Prev after the deletion of the last = %d, want it not to change: %d", got, mid(5))
+	if got := f.readAll("k")[3].Prev; got != idOf(5) {
+		t.Errorf("Prev after the deletion of the last = %d, want it not to change: %d", got, idOf(5))
 	}
 }
 
-func deleteAll(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testDeleteWholeKey(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	n, err := f.s.Delete(f.ctx, "unknown")
 	f.wantCount("Delete of an unknown key", n, err, 0)
 	f.mustAppend(f.entry("k", 0, -1, time.Minute))
 	f.mustAppend(f.chain("k", 1, 5, time.Hour)...)
-	f.clock.step(time.Minute)
+	f.clock.advance(time.Minute)
 	n, err = f.s.Delete(f.ctx, "k")
 	f.wantCount("Delete of 5 living and an expired message", n, err, 5)
-	f.wantMids("after Delete Range", f.all("k"))
-	want := store.Info{Last: mid(5), Added: 6, Since: f.info("k").Since}
+	f.wantMessages("after Delete Range", f.readAll("k"))
+	want := store.Info{Last: idOf(5), Added: 6, Since: f.info("k").Since}
 	if got := f.info("k"); got != want {
 		t.Errorf("after Delete Info = %+v, want %+v", got, want)
 	}
 	n, err = f.s.Delete(f.ctx, "k")
 	f.wantCount("Delete again", n, err, 0)
 	f.mustAppend(f.entry("k", 6, 5, time.Hour))
-	f.wantMids("after an append Range", f.all("k"), 6)
+	f.wantMessages("after an append Range", f.readAll("k"), 6)
 }
 
-func trim(t *testing.T, open Open) {
+func testTrim(t *testing.T, open Open) {
 	for _, c := range []struct {
-		name   string
-		keep   int
-		minMid int64
-		want   []int
+		name  string
+		keep  int
+		minID int64
+		want  []int
 	}{
 		{"keep some", 2, 0, []int{4, 5}},
 		{"keep none", 0, 0, nil},
 		{"keep more than there are", 9, 0, []int{1, 2, 3, 4, 5}},
 		{"no condition", -1, 0, []int{1, 2, 3, 4, 5}},
-		{"by mid", -1, mid(3), []int{3, 4, 5}},
-		{"by mid, all", -1, mid(9), nil},
-		{"both, mid decides", 4, mid(4), []int{4, 5}},
-		{"both, number decides", 1, mid(2), []int{5}},
+		{"by mid", -1, idOf(3), []int{3, 4, 5}},
+		{"by mid, all", -1, idOf(9), nil},
+		{"both, mid decides", 4, idOf(4), []int{4, 5}},
+		{"both, number decides", 1, idOf(2), []int{5}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f := start(t, open, 0)
+			f := newFixture(t, open, 0)
 			f.mustAppend(f.entry("k", 0, -1, time.Hour), f.entry("k", 1, 0, time.Hour), f.entry("k", 2, 1, time.Minute),
 				f.entry("k", 3, 2, time.Hour), f.entry("k", 4, 3, time.Hour), f.entry("k", 5, 4, time.Hour))
-			n, err := f.s.Delete(f.ctx, "k", mid(0))
+			n, err := f.s.Delete(f.ctx, "k", idOf(0))
 			f.wantCount("Delete", n, err, 1)
-			n, err = f.s.Trim(f.ctx, "k", c.keep, c.minMid)
+			n, err = f.s.Trim(f.ctx, "k", c.keep, c.minID)
 			f.wantCount("Trim", n, err, 5-len(c.want))
-			f.wantMids("after Trim Range", f.all("k"), c.want...)
-			if got := f.info("k"); got.Length != len(c.want) || got.Last != mid(5) || got.Added != 6 {
-				t.Errorf("after Trim Info = %+v, want %d messages of 6 ever, last %d", got, len(c.want), mid(5))
+			f.wantMessages("after Trim Range", f.readAll("k"), c.want...)
+			if got := f.info("k"); got.Length != len(c.want) || got.Last != idOf(5) || got.Added != 6 {
+				t.Errorf("after Trim Info = %+v, want %d messages of 6 ever, last %d", got, len(c.want), idOf(5))
 			}
-			n, err = f.s.Trim(f.ctx, "k", c.keep, c.minMid)
+			n, err = f.s.Trim(f.ctx, "k", c.keep, c.minID)
 			f.wantCount("Trim again", n, err, 0)
 		})
 	}
-	f := start(t, open, 0)
+	f := newFixture(t, open, 0)
 	n, err := f.s.Trim(f.ctx, "unknown", 1, 0)
 	f.wantCount("Trim of an unknown key", n, err, 0)
 	f.mustAppend(f.entry("k", 0, -1, time.Hour), f.entry("k", 1, 0, time.Minute), f.entry("k", 2, 1, time.Hour))
-	f.clock.step(time.Minute)
+	f.clock.advance(time.Minute)
 	n, err = f.s.Trim(f.ctx, "k", 2, 0)
 	f.wantCount("Trim to as many as are alive", n, err, 0)
-	f.wantMids("after Trim Range", f.all("k"), 0, 2)
+	f.wantMessages("after Trim Range", f.readAll("k"), 0, 2)
 }
 
-func capNewest(t *testing.T, open Open) {
-	f := start(t, open, 3)
+func testCapKeepsNewest(t *testing.T, open Open) {
+	f := newFixture(t, open, 3)
 	for n, e := range f.chain("k", 0, 200, time.Hour) {
 		f.mustAppend(e)
 		if n < 2 {
 			continue
 		}
-		f.wantMids("with a cap of 3 Range", f.all("k"), n-2, n-1, n)
-		if got := f.info("k"); got.First != mid(n-2) || got.Length != 3 {
-			t.Fatalf("after %d appends with a cap of 3 Info = %+v, want 3 from %d", n+1, got, mid(n-2))
+		f.wantMessages("with a cap of 3 Range", f.readAll("k"), n-2, n-1, n)
+		if got := f.info("k"); got.First != idOf(n-2) || got.Length != 3 {
+			t.Fatalf("after %d appends with a cap of 3 Info = %+v, want 3 from %d", n+1, got, idOf(n-2))
 		}
 	}
 	f.mustAppend(f.entry("other", 0, -1, time.Hour))
-	f.wantMids("the cap is per key: Range", f.all("k"), 198, 199, 200)
+	f.wantMessages("the cap is per key: Range", f.readAll("k"), 198, 199, 200)
 }
 
-func capExpiredFirst(t *testing.T, open Open) {
-	f := start(t, open, 3)
+func testCapDropsExpiredFirst(t *testing.T, open Open) {
+	f := newFixture(t, open, 3)
 	f.mustAppend(f.entry("k", 0, -1, time.Hour), f.entry("k", 1, 0, time.Minute), f.entry("k", 2, 1, time.Minute))
-	f.clock.step(time.Minute)
+	f.clock.advance(time.Minute)
 	f.mustAppend(f.entry("k", 3, 2, time.Hour))
-	f.wantMids("with a cap of 3 and two expired Range", f.all("k"), 0, 3)
+	f.wantMessages("with a cap of 3 and two expired Range", f.readAll("k"), 0, 3)
 	f.mustAppend(f.entry("k", 4, 3, time.Hour))
-	f.wantMids("with a cap of 3 Range", f.all("k"), 0, 3, 4)
+	f.wantMessages("with a cap of 3 Range", f.readAll("k"), 0, 3, 4)
 	f.mustAppend(f.entry("k", 5, 4, time.Hour))
-	f.wantMids("with a cap of 3 Range", f.all("k"), 3, 4, 5)
+	f.wantMessages("with a cap of 3 Range", f.readAll("k"), 3, 4, 5)
 }
 
-func capAtOnce(t *testing.T, open Open) {
-	f := start(t, open, 3)
+func testCapWithinOneCall(t *testing.T, open Open) {
+	f := newFixture(t, open, 3)
 	f.mustAppend(f.chain("k", 0, 1, time.Hour)...)
 	f.mustAppend(f.chain("k", 2, 9, time.Hour)...)
-	f.wantMids("after 8 in one append with a cap of 3 Range", f.all("k"), 7, 8, 9)
+	f.wantMessages("after 8 in one append with a cap of 3 Range", f.readAll("k"), 7, 8, 9)
 	f.mustAppend(f.entry("k", 10, 9, time.Hour))
-	f.wantMids("after one more Range", f.all("k"), 8, 9, 10)
-	if got := f.info("k"); got.Length != 3 || got.Added != 11 || got.First != mid(8) {
-		t.Errorf("Info = %+v, want 3 of 11 from %d", got, mid(8))
+	f.wantMessages("after one more Range", f.readAll("k"), 8, 9, 10)
+	if got := f.info("k"); got.Length != 3 || got.Added != 11 || got.First != idOf(8) {
+		t.Errorf("Info = %+v, want 3 of 11 from %d", got, idOf(8))
 	}
 }
 
-// capMixed checks that an expired message never displaces an unexpired one, in whatever order the
-// messages expire.
-func capMixed(t *testing.T, open Open) {
-	f := start(t, open, 10)
+// testCapMixedExpiry checks that an expired message never displaces an unexpired one, in whatever
+// order the messages expire.
+func testCapMixedExpiry(t *testing.T, open Open) {
+	f := newFixture(t, open, 10)
 	for n := range 300 {
-		f.clock.step(time.Second)
+		f.clock.advance(time.Second)
 		ttl := time.Duration(n*7919%13+1) * time.Second
 		if n%5 == 0 {
 			ttl = time.Hour
@@ -146,26 +146,26 @@ func capMixed(t *testing.T, open Open) {
 				want = append([]int{i}, want...)
 			}
 		}
-		f.wantMids(fmt.Sprintf("after append %d with a cap of 10 Range", n), f.all("k"), want...)
+		f.wantMessages(fmt.Sprintf("after append %d with a cap of 10 Range", n), f.readAll("k"), want...)
 	}
 }
 
-func capChanged(t *testing.T, open Open) {
-	f := start(t, open, 10)
+func testCapChanged(t *testing.T, open Open) {
+	f := newFixture(t, open, 10)
 	f.mustAppend(f.chain("k", 0, 19, time.Hour)...)
 	f.s.SetMaxStoredPerKey(3)
 	f.mustAppend(f.entry("k", 20, 19, time.Hour))
-	f.wantMids("after a cap of 10 became 3 Range", f.all("k"), 18, 19, 20)
+	f.wantMessages("after a cap of 10 became 3 Range", f.readAll("k"), 18, 19, 20)
 	f.s.SetMaxStoredPerKey(5)
 	f.mustAppend(f.chain("k", 21, 23, time.Hour)...)
-	f.wantMids("after a cap of 3 became 5 Range", f.all("k"), 19, 20, 21, 22, 23)
+	f.wantMessages("after a cap of 3 became 5 Range", f.readAll("k"), 19, 20, 21, 22, 23)
 	f.s.SetMaxStoredPerKey(0)
 	f.mustAppend(f.chain("k", 24, 25, time.Hour)...)
-	f.wantMids("after a cap of 5 was lifted Range", f.all("k"), 19, 20, 21, 22, 23, 24, 25)
+	f.wantMessages("after a cap of 5 was lifted Range", f.readAll("k"), 19, 20, 21, 22, 23, 24, 25)
 }
 
-func keysPages(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testKeysPages(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	if got := f.keys(10); len(got) != 0 {
 		t.Errorf("Keys of an empty store = %q", got)
 	}
@@ -187,9 +187,9 @@ func keysPages(t *testing.T, open Open) {
 	}
 }
 
-// keysOfPrefix checks that Keys lists exactly the keys with a prefix, whatever characters it has.
-func keysOfPrefix(t *testing.T, open Open) {
-	f := start(t, open, 0)
+// testKeysPrefix checks that Keys lists exactly the keys with a prefix, whatever characters it has.
+func testKeysPrefix(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	keys := []string{" ", "-", "-}a", "a", "a*b", "ab", "ab1", "ab2", "abc", "ac", "b", "}", "}a", "}a.", "\u00e4", "\u00e4b", "\U0010ffff"}
 	for _, key := range keys {
 		f.mustAppend(f.chain(key, 0, 1, time.Hour)...)
@@ -197,17 +197,17 @@ func keysOfPrefix(t *testing.T, open Open) {
 	for _, prefix := range append(keys, "", "x", "a[", "ab\x00", "\xc3", "\xff") {
 		want := slices.DeleteFunc(slices.Clone(keys), func(key string) bool { return !strings.HasPrefix(key, prefix) })
 		for _, limit := range []int{1, 3, 100} {
-			if got := f.keysWith(prefix, limit); !slices.Equal(got, want) {
+			if got := f.keysWithPrefix(prefix, limit); !slices.Equal(got, want) {
 				t.Errorf("Keys with prefix %q in pages of %d = %q, want %q", prefix, limit, got, want)
 			}
 		}
 	}
 }
 
-// keysDeletedTogether checks that DeleteKeys deletes as Delete does, and counts the keys that
+// testDeleteKeys checks that DeleteKeys deletes as Delete does, and counts the keys that
 // existed.
-func keysDeletedTogether(t *testing.T, open Open) {
-	f := start(t, open, 0)
+func testDeleteKeys(t *testing.T, open Open) {
+	f := newFixture(t, open, 0)
 	var names []string
 	for i := range 300 {
 		names = append(names, fmt.Sprint("k", i))

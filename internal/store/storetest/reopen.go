@@ -13,12 +13,12 @@ import (
 func RunReopen(t *testing.T, open Open) {
 	t.Run("reopen", func(t *testing.T) {
 		t.Parallel()
-		reopen(t, open)
+		testReopen(t, open)
 	})
 }
 
-func reopen(t *testing.T, open Open) {
-	f := start(t, open, 5)
+func testReopen(t *testing.T, open Open) {
+	f := newFixture(t, open, 5)
 	if traits := f.s.Traits(); !traits.Durable {
 		t.Errorf("Traits = %+v, want Durable for a store that can be reopened", traits)
 	}
@@ -27,57 +27,57 @@ func reopen(t *testing.T, open Open) {
 	f.mustAppend(f.entry("gone", 0, -1, time.Hour))
 	n, err := f.s.Delete(f.ctx, "gone")
 	f.wantCount("Delete", n, err, 1)
-	f.put("k", 1, time.Hour)
-	f.put("k", 2, time.Hour)
-	if err := f.s.SetMidLimit(f.ctx, "a", mid(100)); err != nil {
+	f.putToken("k", 1, time.Hour)
+	f.putToken("k", 2, time.Hour)
+	if err := f.s.SetMidLimit(f.ctx, "a", idOf(100)); err != nil {
 		t.Fatalf("SetMidLimit: %v", err)
 	}
-	n, err = f.s.DeleteTokens(f.ctx, "k", hash(2))
+	n, err = f.s.DeleteTokens(f.ctx, "k", tokenHash(2))
 	f.wantCount("DeleteTokens", n, err, 1)
-	f.mustGroup("k", "g", 0, false)
-	f.mustGroup("k", "h", message.LastMid, false)
+	f.mustCreateGroup("k", "g", 0, false)
+	f.mustCreateGroup("k", "h", message.LastMid, false)
 	f.wantDelivered("g", "c", 4, 2, 3, 4, 5)
-	n, err = f.s.Ack(f.ctx, "k", "g", mid(2), mid(4))
+	n, err = f.s.Ack(f.ctx, "k", "g", idOf(2), idOf(4))
 	f.wantCount("Ack", n, err, 2)
 	seen := f.clock.Now()
-	f.mustAppend(f.idem("a", "idem", 0, -1), f.idem("b", "idem", 1, 0))
+	f.mustAppend(f.idemEntry("a", "idem", 0, -1), f.idemEntry("b", "idem", 1, 0))
 	n, err = f.s.Delete(f.ctx, "idem")
 	f.wantCount("Delete", n, err, 2)
 	before := f.info("k")
-	f.enter()
+	f.beginEpochAndClaim()
 
 	for range 2 {
 		if err := f.s.Close(); err != nil {
 			t.Fatalf("Close: %v", err)
 		}
-		f.clock.step(time.Minute)
+		f.clock.advance(time.Minute)
 		f.s = open(t, f.cfg)
-		f.wantMids("after reopening Range", f.all("k"), 2, 3, 4, 5, 6)
-		f.wantMids("after reopening Range of what expired", f.all("short"))
+		f.wantMessages("after reopening Range", f.readAll("k"), 2, 3, 4, 5, 6)
+		f.wantMessages("after reopening Range of what expired", f.readAll("short"))
 		if got := f.info("k"); got != before {
 			t.Errorf("after reopening Info = %+v, want %+v", got, before)
 		}
-		if got := f.info("gone").Last; got != mid(0) {
-			t.Errorf("after reopening Last of a key whose messages were deleted = %d, want %d", got, mid(0))
+		if got := f.info("gone").Last; got != idOf(0) {
+			t.Errorf("after reopening Last of a key whose messages were deleted = %d, want %d", got, idOf(0))
 		}
-		if got, want := f.info("unknown"), (store.Info{Since: message.MidAt(t0)}); got != want {
+		if got, want := f.info("unknown"), (store.Info{Since: message.MidAt(startTime)}); got != want {
 			t.Errorf("after reopening Info of an unknown key = %+v, want %+v", got, want)
 		}
 		if got, want := f.keys(2), []string{"k", "short"}; !slices.Equal(got, want) {
 			t.Errorf("after reopening Keys = %q, want %q", got, want)
 		}
 		f.wantExists("gone", false)
-		f.wantResults([]store.Entry{f.idem("b", "idem", 2, 1), f.idem("a", "idem", 3, 2)}, "1", "0")
-		f.wantGroups("k", message.Group{Name: "g", Last: mid(5), Read: 6, Lag: 1, Consumers: 1, Pending: 2},
-			message.Group{Name: "h", Last: mid(6), Read: -1})
-		f.wantPending("g", pend(3, "c", 1), pend(5, "c", 1))
+		f.wantResults([]store.Entry{f.idemEntry("b", "idem", 2, 1), f.idemEntry("a", "idem", 3, 2)}, "1", "0")
+		f.wantGroups("k", message.Group{Name: "g", Last: idOf(5), Read: 6, Lag: 1, Consumers: 1, Pending: 2},
+			message.Group{Name: "h", Last: idOf(6), Read: -1})
+		f.wantPending("g", pendingEntry(3, "c", 1), pendingEntry(5, "c", 1))
 		f.wantConsumers("g", message.Consumer{Name: "c", Pending: 2, Seen: seen})
 		f.wantTokens("k", map[byte]time.Duration{1: time.Hour})
-		f.wantLimit(mid(100))
-		f.wantEntered()
+		f.wantLimit(idOf(100))
+		f.wantEpochAndClaim()
 	}
 	got := f.s.Append(f.ctx, []store.Entry{f.entry("k", 7, 5, time.Hour)})
 	f.wantErrors(got, store.ErrOrder)
 	f.mustAppend(f.entry("k", 7, 6, time.Hour))
-	f.wantMids("after reopening and an append Range", f.all("k"), 3, 4, 5, 6, 7)
+	f.wantMessages("after reopening and an append Range", f.readAll("k"), 3, 4, 5, 6, 7)
 }

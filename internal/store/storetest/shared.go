@@ -9,32 +9,33 @@ import (
 	"gopush/internal/store"
 )
 
-// anyPrev lets the store choose the Prev of e.
-func anyPrev(e store.Entry) store.Entry {
+// withAnyPrev lets the store choose the Prev of e.
+func withAnyPrev(e store.Entry) store.Entry {
 	e.Prev = store.AnyPrev
 	return e
 }
 
-// appendAnyPrev checks that an entry with AnyPrev follows the key's last message, and only that.
-func appendAnyPrev(t *testing.T, f *fixture, s store.Epochs) {
-	f.mustAppend(f.entry("old", 1, -1, time.Hour), f.entry("ahead", 9, -1, time.Hour), f.idem("once", "repeated", 1, -1))
-	f.own(s, "claimed", "b", 1, 0)
-	entries := as("a", 1,
-		anyPrev(f.entry("new", 5, -1, time.Hour)), anyPrev(f.entry("old", 5, -1, time.Hour)), f.entry("old", 6, 5, time.Hour),
-		anyPrev(f.entry("ahead", 9, -1, time.Hour)), f.entry("ahead", 10, 9, time.Hour), anyPrev(f.idem("once", "repeated", 5, -1)))
+// testAppendAnyPrev checks that an entry with AnyPrev follows the key's last message, and only
+// that.
+func testAppendAnyPrev(t *testing.T, f *fixture, s store.Epochs) {
+	f.mustAppend(f.entry("old", 1, -1, time.Hour), f.entry("ahead", 9, -1, time.Hour), f.idemEntry("once", "repeated", 1, -1))
+	f.wantClaim(s, "claimed", "b", 1, 0)
+	entries := withOwner("a", 1,
+		withAnyPrev(f.entry("new", 5, -1, time.Hour)), withAnyPrev(f.entry("old", 5, -1, time.Hour)), f.entry("old", 6, 5, time.Hour),
+		withAnyPrev(f.entry("ahead", 9, -1, time.Hour)), f.entry("ahead", 10, 9, time.Hour), withAnyPrev(f.idemEntry("once", "repeated", 5, -1)))
 	f.wantResults(entries, "", "", "", "order", "order", "1")
-	if entries[0].Prev != 0 || entries[1].Prev != mid(1) {
-		t.Errorf("Append set Prev to %d and %d, want 0 and %d", entries[0].Prev, entries[1].Prev, mid(1))
+	if entries[0].Prev != 0 || entries[1].Prev != idOf(1) {
+		t.Errorf("Append set Prev to %d and %d, want 0 and %d", entries[0].Prev, entries[1].Prev, idOf(1))
 	}
-	f.wantSame("Range of a new key", f.all("new"), entries[:1])
-	f.wantSame("Range of an old key", f.all("old")[1:], entries[1:3])
-	f.wantMids("Range of a key that is ahead", f.all("ahead"), 9)
-	f.wantAppend(as("a", 1, anyPrev(f.entry("claimed", 5, -1, time.Hour))), 1)
+	f.wantEntries("Range of a new key", f.readAll("new"), entries[:1])
+	f.wantEntries("Range of an old key", f.readAll("old")[1:], entries[1:3])
+	f.wantMessages("Range of a key that is ahead", f.readAll("ahead"), 9)
+	f.wantAppend(withOwner("a", 1, withAnyPrev(f.entry("claimed", 5, -1, time.Hour))), 1)
 }
 
-// batchesAgree checks that the batch operations, if the store has them, return the same results as
-// the operations for one key.
-func batchesAgree(t *testing.T, f *fixture, s store.Epochs) {
+// testBatchesAgree checks that the batch operations, if the store has them, return the same results
+// as the operations for one key.
+func testBatchesAgree(t *testing.T, f *fixture, s store.Epochs) {
 	batches, ok := s.(store.RecordBatcher)
 	if !ok {
 		return
@@ -50,7 +51,7 @@ func batchesAgree(t *testing.T, f *fixture, s store.Epochs) {
 	}
 	taken := []string{keys[7], keys[150]}
 	for _, key := range taken {
-		f.own(s, key, "b", 2, 0)
+		f.wantClaim(s, key, "b", 2, 0)
 	}
 	infos, owns := batches.InfoBatch(f.ctx, keys), batches.OwnBatch(f.ctx, claims)
 	for i, key := range keys {
@@ -59,10 +60,10 @@ func batchesAgree(t *testing.T, f *fixture, s store.Epochs) {
 			t.Errorf("InfoBatch for %q = %+v, want %+v", key, infos[i], want)
 		}
 		if slices.Contains(taken, key) {
-			f.wantOwned("OwnBatch for "+key, owns[i].Err, 2)
+			f.wantOwnedError("OwnBatch for "+key, owns[i].Err, 2)
 		} else if owns[i] != want {
 			t.Errorf("OwnBatch for %q = %+v, want %+v", key, owns[i], want)
 		}
 	}
-	f.own(s, keys[0], "b", 1, 1)
+	f.wantClaim(s, keys[0], "b", 1, 1)
 }

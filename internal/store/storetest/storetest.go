@@ -49,50 +49,50 @@ func Run(t *testing.T, open Open) {
 	maps.Copy(tests, duplicateTests())
 	maps.Copy(tests, epochTests())
 	maps.Copy(tests, map[string]func(*testing.T, Open){
-		"append/chains":                  appendChains,
-		"append/order":                   appendOrder,
-		"append/many keys":               appendManyKeys,
-		"append/one bad key of many":     appendOneBadKey,
-		"append/one key many times":      appendOneKeyManyTimes,
-		"append/big":                     appendBig,
-		"append/too late":                appendTooLate,
-		"append/concurrently":            appendConcurrently,
-		"append/racing for one key":      appendRace,
-		"range/bounds":                   rangeBounds,
-		"range/limits":                   rangeLimits,
-		"range/expired":                  rangeExpired,
-		"range/caller owns what it gets": rangeOwned,
-		"range/similar keys":             rangeSimilarKeys,
-		"backlog/messages":               backlogMessages,
-		"backlog/strict limits":          backlogLimits,
-		"backlog/expired and deleted":    backlogRemoved,
-		"backlog/many keys":              backlogManyKeys,
-		"info/record":                    infoRecord,
-		"info/since":                     infoSince,
-		"info/forgotten after 30 days":   infoForgotten,
-		"info/mids of long ago":          infoOfLongAgo,
-		"delete/some":                    deleteSome,
-		"delete/all":                     deleteAll,
-		"trim":                           trim,
-		"trim/with an append":            trimWithAppend,
-		"trim/with appends at once":      trimWithAppends,
-		"exists":                         exists,
-		"cap/newest stay":                capNewest,
-		"cap/expired go before living":   capExpiredFirst,
-		"cap/more at once than the cap":  capAtOnce,
-		"cap/expiry in any order":        capMixed,
-		"cap/changed":                    capChanged,
-		"keys/pages":                     keysPages,
-		"keys/prefix":                    keysOfPrefix,
-		"keys/deletedTogether":           keysDeletedTogether,
-		"tokens/put, renew, delete":      tokens,
-		"tokens/renewed":                 tokensRenewed,
-		"tokens/renewed while deleted":   tokensRenewedWhileDeleted,
-		"tokens/of similar keys":         tokensSimilarKeys,
-		"limits":                         limits,
+		"append/chains":                  testAppendOneByOne,
+		"append/order":                   testAppendChecksOrder,
+		"append/many keys":               testAppendManyKeys,
+		"append/one bad key of many":     testAppendRefusesOnlyBadKey,
+		"append/one key many times":      testAppendManyToOneKey,
+		"append/big":                     testAppendLargePayloads,
+		"append/too late":                testAppendAfterCancel,
+		"append/concurrently":            testAppendConcurrently,
+		"append/racing for one key":      testAppendCompetingWriters,
+		"range/bounds":                   testRangeBounds,
+		"range/limits":                   testRangeLimits,
+		"range/expired":                  testRangeSkipsExpired,
+		"range/caller owns what it gets": testRangeCallerOwnsResult,
+		"range/similar keys":             testRangeSimilarKeys,
+		"backlog/messages":               testBacklogMessages,
+		"backlog/strict limits":          testBacklogLimits,
+		"backlog/expired and deleted":    testBacklogSkipsRemoved,
+		"backlog/many keys":              testBacklogManyKeys,
+		"info/record":                    testInfoRecord,
+		"info/since":                     testInfoSince,
+		"info/forgotten after 30 days":   testInfoKeptFor30Days,
+		"info/mids of long ago":          testInfoOfOldIDs,
+		"delete/some":                    testDeleteMessages,
+		"delete/all":                     testDeleteWholeKey,
+		"trim":                           testTrim,
+		"trim/with an append":            testTrimWithAppend,
+		"trim/with appends at once":      testTrimWithEachEntry,
+		"exists":                         testExists,
+		"cap/newest stay":                testCapKeepsNewest,
+		"cap/expired go before living":   testCapDropsExpiredFirst,
+		"cap/more at once than the cap":  testCapWithinOneCall,
+		"cap/expiry in any order":        testCapMixedExpiry,
+		"cap/changed":                    testCapChanged,
+		"keys/pages":                     testKeysPages,
+		"keys/prefix":                    testKeysPrefix,
+		"keys/deletedTogether":           testDeleteKeys,
+		"tokens/put, renew, delete":      testTokens,
+		"tokens/renewed":                 testRenewToken,
+		"tokens/renewed while deleted":   testRenewTokenWhileDeleted,
+		"tokens/of similar keys":         testTokensSimilarKeys,
+		"limits":                         testIDLimits,
 		"traits/consistent":              testTraitsAreConsistent,
 		"traits/shared":                  testSharedData,
-		"close":                          closed,
+		"close":                          testClose,
 	})
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
@@ -102,22 +102,22 @@ func Run(t *testing.T, open Open) {
 	}
 }
 
-// t0 is when every test begins.
-var t0 = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+// startTime is when every test begins.
+var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// clock is a fake clock that advances only when step is called.
-type clock struct {
+// fakeClock is a fake clock that advances only when step is called.
+type fakeClock struct {
 	mu  sync.Mutex
 	now time.Time
 }
 
-func (c *clock) Now() time.Time {
+func (c *fakeClock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.now
 }
 
-func (c *clock) step(d time.Duration) {
+func (c *fakeClock) advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.now = c.now.Add(d)

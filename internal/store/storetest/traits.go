@@ -10,7 +10,7 @@ import (
 // testTraitsAreConsistent checks that the traits agree with each other and with the interfaces of
 // the store, and that they do not change.
 func testTraitsAreConsistent(t *testing.T, open Open) {
-	f := start(t, open, 0)
+	f := newFixture(t, open, 0)
 	traits := f.s.Traits()
 	if traits.Label == "" {
 		t.Errorf("Traits = %+v, want a Label", traits)
@@ -30,7 +30,7 @@ func testTraitsAreConsistent(t *testing.T, open Open) {
 // testSharedData checks that a shared store can be open twice, and that each instance sees the
 // appends of the other one at once.
 func testSharedData(t *testing.T, open Open) {
-	f := start(t, open, 0)
+	f := newFixture(t, open, 0)
 	if !f.s.Traits().Shared {
 		t.Skip("the store is not shared")
 	}
@@ -41,6 +41,6 @@ func testSharedData(t *testing.T, open Open) {
 	f.mustAppend(f.entry("k", 0, -1, time.Hour))
 	other.mustAppend(f.entry("k", 1, 0, time.Hour))
 	f.wantErrors(f.s.Append(f.ctx, []store.Entry{f.entry("k", 2, 0, time.Hour)}), store.ErrOrder)
-	f.wantMids("Range of the first instance", f.all("k"), 0, 1)
-	f.wantMids("Range of the second instance", other.all("k"), 0, 1)
+	f.wantMessages("Range of the first instance", f.readAll("k"), 0, 1)
+	f.wantMessages("Range of the second instance", other.readAll("k"), 0, 1)
 }

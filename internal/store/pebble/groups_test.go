@@ -20,28 +20,28 @@ import (
 	"gopush/internal/testenv"
 )
 
-// device is a simulated client. It pushes to a key, reads the key through a consumer group, and
-// acknowledges some of the messages.
-type device struct {
+// groupClient is a simulated client. It pushes to a key, reads the key through a consumer group,
+// and acknowledges some of the messages.
+type groupClient struct {
 	key  string
 	rng  *rand.Rand
 	last int64 // last stored ID, as far as the client knows
 
-	mu     sync.Mutex     // guards all below
-	stored []int64        // IDs whose Append succeeded
-	tried  map[int64]bool // IDs for which Ack was called; true if it succeeded
+	mu          sync.Mutex     // guards all below
+	stored      []int64        // IDs whose Append succeeded
+	ackAttempts map[int64]bool // IDs for which Ack was called; true if it succeeded
 }
 
-func newDevices(n int) []*device {
-	devices := make([]*device, n)
-	for i := range devices {
-		devices[i] = &device{key: fmt.Sprint("key", i), rng: rand.New(rand.NewPCG(uint64(i), 1)), tried: map[int64]bool{}}
+func newGroupClients(n int) []*groupClient {
+	clients := make([]*groupClient, n)
+	for i := range clients {
+		clients[i] = &groupClient{key: fmt.Sprint("key", i), rng: rand.New(rand.NewPCG(uint64(i), 1)), ackAttempts: map[int64]bool{}}
 	}
-	return devices
+	return clients
 }
 
-// begin creates the client's consumer group.
-func (d *device) begin(t *testing.T, s store.Groups) {
+// createGroup creates the client's consumer group.
+func (d *groupClient) createGroup(t *testing.T, s store.Groups) {
 	t.Helper()
 	if err := s.CreateGroup(t.Context(), d.key, "g", 0, true); err != nil {
 		t.Fatalf("CreateGroup: %v", err)
@@ -49,7 +49,7 @@ func (d *device) begin(t *testing.T, s store.Groups) {
 }
 
 // step pushes one message, and reads and acknowledges a few. It returns only unexpected errors.
-func (d *device) step(s *pebble.Store) error {
+func (d *groupClient) step(s *pebble.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	e := store.Entry{Message: message.Message{Key: d.key, Mid: message.NextMid(time.Now(), d.last), Prev: d.last, Expires: message.Never, Payload: payload}}
@@ -62,16 +62,16 @@ func (d *device) step(s *pebble.Store) error {
 	} else if info, err := s.Info(ctx, d.key); err == nil {
 		d.last = info.Last
 	}
-	if unexpected(err) && !errors.Is(err, store.ErrOrder) {
+	if isUnexpected(err) && !errors.Is(err, store.ErrOrder) {
 		return fmt.Errorf("Append: %w", err)
 	}
 	found, err := s.ReadGroup(ctx, message.GroupRead{Key: d.key, Group: "g", Consumer: "c", Count: d.rng.IntN(3)})
-	if unexpected(err) {
+	if isUnexpected(err) {
 		return fmt.Errorf("ReadGroup: %w", err)
 	}
 	if d.rng.IntN(4) == 0 {
 		again, err := s.ReadPending(ctx, d.key, "g", "c", 0, 3, 0)
-		if unexpected(err) {
+		if isUnexpected(err) {
 			return fmt.Errorf("ReadPending: %w", err)
 		}
 		for _, a := range again {
@@ -82,75 +82,75 @@ func (d *device) step(s *pebble.Store) error {
 }
 
 // ack acknowledges a random subset of the given messages in one call.
-func (d *device) ack(ctx context.Context, s store.Groups, found []message.Message) error {
-	var mids []int64
+func (d *groupClient) ack(ctx context.Context, s store.Groups, found []message.Message) error {
+	var ids []int64
 	d.mu.Lock()
 	for _, m := range found {
-		if d.rng.IntN(3) > 0 && !d.tried[m.Mid] {
-			mids = append(mids, m.Mid)
-			d.tried[m.Mid] = false
+		if d.rng.IntN(3) > 0 && !d.ackAttempts[m.Mid] {
+			ids = append(ids, m.Mid)
+			d.ackAttempts[m.Mid] = false
 		}
 	}
 	d.mu.Unlock()
-	n, err := s.Ack(ctx, d.key, "g", mids...)
-	if unexpected(err) {
+	n, err := s.Ack(ctx, d.key, "g", ids...)
+	if isUnexpected(err) {
 		return fmt.Errorf("Ack: %w", err)
 	}
-	if err != nil || n < len(mids) {
+	if err != nil || n < len(ids) {
 		return nil // a failure may have undone the delivery; it will be repeated
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, mid := range mids {
-		d.tried[mid] = true
+	for _, id := range ids {
+		d.ackAttempts[id] = true
 	}
 	return nil
 }
 
-// unexpected reports whether err is an error that a failing disk does not explain.
-func unexpected(err error) bool {
+// isUnexpected reports whether err is an error that a failing disk does not explain.
+func isUnexpected(err error) bool {
 	return err != nil && (!errors.Is(err, store.ErrUnavailable) && !errors.Is(err, store.ErrUnknown) || errors.Is(err, context.DeadlineExceeded))
 }
 
-// known is a snapshot of what a client has stored and acknowledged.
-type known struct {
-	stored []int64
-	tried  map[int64]bool
+// clientSnapshot is a snapshot of what a client has stored and acknowledged.
+type clientSnapshot struct {
+	stored      []int64
+	ackAttempts map[int64]bool
 }
 
-func (d *device) known() known {
+func (d *groupClient) snapshot() clientSnapshot {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return known{slices.Clone(d.stored), maps.Clone(d.tried)}
+	return clientSnapshot{slices.Clone(d.stored), maps.Clone(d.ackAttempts)}
 }
 
 // check compares the messages that s delivers with two snapshots of d. The operations in the first
 // snapshot were certainly complete when the state of s was captured. Those in the second may have
 // been.
-func (d *device) check(t *testing.T, when string, s *pebble.Store, before, after known) {
+func (d *groupClient) check(t *testing.T, when string, s *pebble.Store, before, after clientSnapshot) {
 	t.Helper()
 	delivered := d.drain(t, when, s)
-	for mid, answered := range before.tried {
-		if answered && delivered[mid] {
-			t.Errorf("%s: %s: %d was acknowledged, and is delivered again", when, d.key, mid)
+	for id, acknowledged := range before.ackAttempts {
+		if acknowledged && delivered[id] {
+			t.Errorf("%s: %s: %d was acknowledged, and is delivered again", when, d.key, id)
 		}
 	}
-	for _, mid := range before.stored {
-		if _, tried := after.tried[mid]; !tried && !delivered[mid] {
-			t.Errorf("%s: %s: %d was stored, was not acknowledged, and is not delivered", when, d.key, mid)
+	for _, id := range before.stored {
+		if _, tried := after.ackAttempts[id]; !tried && !delivered[id] {
+			t.Errorf("%s: %s: %d was stored, was not acknowledged, and is not delivered", when, d.key, id)
 		}
 	}
 }
 
 // drain reads all pending and new messages of d's group, and returns their IDs.
-func (d *device) drain(t *testing.T, when string, s *pebble.Store) map[int64]bool {
+func (d *groupClient) drain(t *testing.T, when string, s *pebble.Store) map[int64]bool {
 	t.Helper()
 	ctx, delivered := context.Background(), map[int64]bool{}
-	add := func(mid int64) {
-		if delivered[mid] {
-			t.Errorf("%s: %s: %d is delivered twice", when, d.key, mid)
+	add := func(id int64) {
+		if delivered[id] {
+			t.Errorf("%s: %s: %d is delivered twice", when, d.key, id)
 		}
-		delivered[mid] = true
+		delivered[id] = true
 	}
 	pending, err := s.ReadPending(ctx, d.key, "g", "c", 0, 0, 0)
 	if err != nil {
@@ -162,11 +162,11 @@ func (d *device) drain(t *testing.T, when string, s *pebble.Store) map[int64]boo
 			t.Errorf("%s: %s: %d is pending, gone %v, with %d bytes", when, d.key, p.Mid, p.Gone, len(p.Payload))
 		}
 	}
-	fresh, err := s.ReadGroup(ctx, message.GroupRead{Key: d.key, Group: "g", Consumer: "c"})
+	undelivered, err := s.ReadGroup(ctx, message.GroupRead{Key: d.key, Group: "g", Consumer: "c"})
 	if err != nil {
 		t.Fatalf("%s: ReadGroup: %v", when, err)
 	}
-	for _, m := range fresh {
+	for _, m := range undelivered {
 		add(m.Mid)
 	}
 	groups, err := s.GroupsOf(ctx, d.key)
@@ -176,18 +176,18 @@ func (d *device) drain(t *testing.T, when string, s *pebble.Store) map[int64]boo
 	return delivered
 }
 
-// TestCursorsAfterCrash simulates power failures at random moments. Acknowledged messages must not
+// TestGroupsAfterCrash simulates power failures at random moments. Acknowledged messages must not
 // be delivered again, and all others must be.
-func TestCursorsAfterCrash(t *testing.T) {
+func TestGroupsAfterCrash(t *testing.T) {
 	t.Parallel()
-	disk := crashable{vfs.NewCrashableMem()}
+	disk := crashableFS{vfs.NewCrashableMem()}
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: disk, MemTableBytes: 64 << 10})
-	devices := newDevices(4)
+	clients := newGroupClients(4)
 	var running sync.WaitGroup
 	stop := make(chan struct{})
 	steps := make(chan struct{}, 1024)
-	for _, d := range devices {
-		d.begin(t, s)
+	for _, d := range clients {
+		d.createGroup(t, s)
 		running.Go(func() {
 			for {
 				select {
@@ -202,26 +202,26 @@ func TestCursorsAfterCrash(t *testing.T) {
 			}
 		})
 	}
-	for i := range cursorCrashes {
+	for i := range groupCrashes {
 		rng := rand.New(rand.NewPCG(uint64(i), 2))
 		for range rng.IntN(60) {
 			<-steps
 		}
-		var before, after []known
-		for _, d := range devices {
-			before = append(before, d.known())
+		var before, after []clientSnapshot
+		for _, d := range clients {
+			before = append(before, d.snapshot())
 		}
 		clone := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50 * (i % 3), RNG: rng})
-		for _, d := range devices {
-			after = append(after, d.known())
+		for _, d := range clients {
+			after = append(after, d.snapshot())
 		}
-		checkCursors(t, clone, devices, before, after)
+		checkGroups(t, clone, clients, before, after)
 	}
 	close(stop)
 	running.Wait()
 }
 
-func checkCursors(t *testing.T, disk vfs.FS, devices []*device, before, after []known) {
+func checkGroups(t *testing.T, disk vfs.FS, clients []*groupClient, before, after []clientSnapshot) {
 	t.Helper()
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: disk})
 	if err != nil {
@@ -229,19 +229,19 @@ func checkCursors(t *testing.T, disk vfs.FS, devices []*device, before, after []
 		return
 	}
 	defer s.Close()
-	for i, d := range devices {
+	for i, d := range clients {
 		d.check(t, "after a crash", s, before[i], after[i])
 	}
 }
 
-// TestCursorFaults makes the nth file operation and the next few fail. No acknowledgement may be
-// lost, and every unacknowledged message must be delivered.
-func TestCursorFaults(t *testing.T) {
+// TestGroupsSurviveDiskErrors makes the nth file operation and the next few fail. No
+// acknowledgement may be lost, and every unacknowledged message must be delivered.
+func TestGroupsSurviveDiskErrors(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		name string
-		kind func(errorfs.Op) bool
-		many int64
+		name     string
+		kind     func(errorfs.Op) bool
+		failures int64
 	}{
 		{"on write", isWrite, 1},
 		{"on writes", isWrite, 20},
@@ -251,9 +251,9 @@ func TestCursorFaults(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			for n := int64(1); ; n += 2 * step(n) {
-				f, reached := &faults{kind: c.kind, err: errorfs.ErrInjected}, false
-				t.Run(fmt.Sprint("from ", n), func(t *testing.T) { reached = testCursorFault(t, f, n, c.many) })
+			for n := int64(1); ; n += 2 * faultStride(n) {
+				f, reached := &faultInjector{kind: c.kind, err: errorfs.ErrInjected}, false
+				t.Run(fmt.Sprint("from ", n), func(t *testing.T) { reached = testGroupFault(t, f, n, c.failures) })
 				if !reached {
 					return
 				}
@@ -262,24 +262,24 @@ func TestCursorFaults(t *testing.T) {
 	}
 }
 
-// testCursorFault creates the groups, and then makes consecutive file operations fail, starting
+// testGroupFault creates the groups, and then makes consecutive file operations fail, starting
 // with the nth. The last argument is their number. It reports whether the workload reached the nth
 // operation.
-func testCursorFault(t *testing.T, f *faults, n, many int64) bool {
+func testGroupFault(t *testing.T, f *faultInjector, n, many int64) bool {
 	disk := vfs.NewMem()
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: errorfs.Wrap(disk, f), MemTableBytes: 64 << 10})
 	if err != nil {
 		t.Fatalf("Open: %v", err)
 	}
-	devices := newDevices(3)
-	for _, d := range devices {
-		d.begin(t, s)
+	clients := newGroupClients(3)
+	for _, d := range clients {
+		d.createGroup(t, s)
 	}
 	begin := f.count.Load()
 	f.from.Store(begin + n)
 	f.to.Store(begin + n + many)
 	var running sync.WaitGroup
-	for _, d := range devices {
+	for _, d := range clients {
 		running.Go(func() {
 			for range 30 {
 				if err := d.step(s); err != nil {
@@ -291,11 +291,11 @@ func testCursorFault(t *testing.T, f *faults, n, many int64) bool {
 	running.Wait()
 	reached := f.count.Load() >= begin+n
 	f.heal()
-	for _, d := range devices {
+	for _, d := range clients {
 		for end := time.Now().Add(20 * time.Second); s.Healthy() != nil && time.Now().Before(end); {
 			time.Sleep(time.Millisecond)
 		}
-		d.check(t, "after recovery", s, d.known(), d.known())
+		d.check(t, "after recovery", s, d.snapshot(), d.snapshot())
 	}
 	if err := s.Close(); err != nil {
 		t.Fatalf("Close: %v", err)
@@ -304,16 +304,16 @@ func testCursorFault(t *testing.T, f *faults, n, many int64) bool {
 		t.Fatalf("Open again: %v", err)
 	}
 	defer s.Close()
-	for _, d := range devices {
-		d.check(t, "after opening again", s, d.known(), d.known())
+	for _, d := range clients {
+		d.check(t, "after opening again", s, d.snapshot(), d.snapshot())
 	}
 	return reached
 }
 
-// TestManyCursors checks that the consumer groups of offline clients use no memory. The heap must
-// grow by less per group than a group's name and counters would need. The test measures the heap,
-// so it does not run in parallel.
-func TestManyCursors(t *testing.T) {
+// TestIdleGroupsUseNoMemory checks that the consumer groups of offline clients use no memory. The
+// heap must grow by less per group than a group's name and counters would need. The test measures
+// the heap, so it does not run in parallel.
+func TestIdleGroupsUseNoMemory(t *testing.T) {
 	testenv.Program(t, "cc") // Without cgo, the caches of Pebble are part of the heap.
 	skipWithRaceDetector(t)
 	const keys, few, many = 500, 2, 12 // The constants few and many are numbers of groups per key.
@@ -325,10 +325,10 @@ func TestManyCursors(t *testing.T) {
 			t.Fatalf("Append: %v", err)
 		}
 	}
-	makeCursors(t, s, keys, 0, few)
-	before := heap()
-	makeCursors(t, s, keys, few, many)
-	after := heap()
+	createGroups(t, s, keys, 0, few)
+	before := heapBytes()
+	createGroups(t, s, keys, few, many)
+	after := heapBytes()
 	const groups = keys * (many - few)
 	if grown := int64(after) - int64(before); grown > 180*groups {
 		t.Errorf("the heap grew by %d bytes with %d groups, each with a consumer and a pending message: %d each", grown, groups, grown/groups)
@@ -341,9 +341,9 @@ func TestManyCursors(t *testing.T) {
 	}
 }
 
-// makeCursors creates the groups with numbers in [from, to) for each key, and reads one message
+// createGroups creates the groups with numbers in [from, to) for each key, and reads one message
 // with each.
-func makeCursors(t *testing.T, s *pebble.Store, keys, from, to int) {
+func createGroups(t *testing.T, s *pebble.Store, keys, from, to int) {
 	t.Helper()
 	var running sync.WaitGroup
 	for n := range 500 {

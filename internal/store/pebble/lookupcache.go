@@ -9,13 +9,14 @@ import (
 // their records again.
 const maxLookups = 4096
 
-// lookups caches the records that Info has recently read from pebble. A node calls Info before it
-// appends to a key that it does not know. The commit then finds the record here, and does not have
-// to search the tables a second time.
+// lookupCache caches the records that Info has recently read from pebble. A node calls Info before
+// it appends to a key that it does not know. The commit then finds the record here, and does not
+// have to search the tables a second time.
 //
-// A reader calls lookups.begin before it reads, and a commit calls lookups.invalidate after it has
-// written. So the cache never returns a record that a commit may have changed since it was read.
-type lookups struct {
+// A reader calls lookupCache.begin before it reads, and a commit calls lookupCache.invalidate after
+// it has written. So the cache never returns a record that a commit may have changed since it was
+// read.
+type lookupCache struct {
 	mu    sync.Mutex
 	byKey map[string]*lookup
 }
@@ -28,7 +29,7 @@ type lookup struct {
 }
 
 // begin registers a lookup of key. The caller sets its result.
-func (l *lookups) begin(key string) *lookup {
+func (l *lookupCache) begin(key string) *lookup {
 	next := new(lookup)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -43,7 +44,7 @@ func (l *lookups) begin(key string) *lookup {
 }
 
 // get returns the finished lookup of key, or nil.
-func (l *lookups) get(key string) *lookup {
+func (l *lookupCache) get(key string) *lookup {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if found := l.byKey[key]; found != nil && found.done.Load() {
@@ -53,7 +54,7 @@ func (l *lookups) get(key string) *lookup {
 }
 
 // invalidate drops the lookups of the records that a commit has changed or removed.
-func (l *lookups) invalidate(changed []*record) {
+func (l *lookupCache) invalidate(changed []*record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, r := range changed {
@@ -61,8 +62,9 @@ func (l *lookups) invalidate(changed []*record) {
 	}
 }
 
-// lookUp is like instance.record, but caches the result for the next commit that needs it.
-func (in *instance) lookUp(key string) (r record, found bool, err error) {
+// recordWithCaching is like instance.record, but caches the result for the next commit
+// that needs it.
+func (in *instance) recordWithCaching(key string) (r record, found bool, err error) {
 	if r, found := in.hot.get(key); found {
 		return r, true, nil
 	}

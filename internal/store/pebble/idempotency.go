@@ -25,29 +25,30 @@ type generation struct {
 	window int64 // lifetime of each idempotency key, in ms
 }
 
-// maxKnown is the approximate size of the entry for an idempotency key, without the message key.
-const maxKnown = 64
+// idemEntryBytes is the approximate size of the entry for an idempotency key, without the message
+// key.
+const idemEntryBytes = 64
 
-// takes reports whether an idempotency key that is stored at the given time, in Unix ms, belongs in
-// g.
-func (g *generation) takes(now, window int64) bool {
+// accepts reports whether an idempotency key that is stored at the given time, in Unix ms, belongs
+// in g.
+func (g *generation) accepts(now, window int64) bool {
 	return g.window == window && g.began-window <= now && now < g.began+window
 }
 
-// over returns the time, in Unix ms, at which all idempotency keys of g have expired.
-func (g *generation) over() int64 { return g.began + 2*g.window }
+// expiresAt returns the time, in Unix ms, at which all idempotency keys of g have expired.
+func (g *generation) expiresAt() int64 { return g.began + 2*g.window }
 
 func (g *generation) prefix() []byte {
 	return binary.BigEndian.AppendUint32([]byte{idemPrefix}, g.number)
 }
 
 // name returns the name of the entry in g for the idempotency key id of key.
-func (g *generation) name(key string, id store.IdemHash) []byte {
-	b := make([]byte, 0, 1+4+len(key)+1+len(id))
+func (g *generation) name(key string, hash store.IdemHash) []byte {
+	b := make([]byte, 0, 1+4+len(key)+1+len(hash))
 	b = binary.BigEndian.AppendUint32(append(b, idemPrefix), g.number)
 	b = append(b, key...)
 	b = append(b, 0)
-	return append(b, id[:]...)
+	return append(b, hash[:]...)
 }
 
 // generations lists the generations of an instance.
@@ -56,16 +57,16 @@ type generations struct {
 	// never modified.
 	all []generation
 	// Unix ms at which the first generation expires; the constant never if there is none
-	next atomic.Int64
+	nextExpiry atomic.Int64
 }
 
 func (g *generations) set(all []generation) {
 	g.all = all
 	next := int64(never)
 	for i := range all {
-		next = min(next, all[i].over())
+		next = min(next, all[i].expiresAt())
 	}
-	g.next.Store(next)
+	g.nextExpiry.Store(next)
 }
 
 // findGenerations reads the list of generations from db.
@@ -75,7 +76,7 @@ func findGenerations(db *pebbledb.DB) (all []generation, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, iter.Close()) }()
-	for ok := iter.First(); ok; ok = iter.SeekGE(after(all[len(all)-1].prefix())) {
+	for ok := iter.First(); ok; ok = iter.SeekGE(prefixEnd(all[len(all)-1].prefix())) {
 		name := iter.Key()
 		if len(name) != 5 {
 			return nil, errCorrupt
@@ -94,14 +95,14 @@ func findGenerations(db *pebbledb.DB) (all []generation, err error) {
 }
 
 // SetIdempotencyWindow changes Config.IdempotencyWindow for messages stored from now on.
-func (s *Store) SetIdempotencyWindow(d time.Duration) { s.window.Store(d.Milliseconds()) }
+func (s *Store) SetIdempotencyWindow(d time.Duration) { s.idemWindow.Store(d.Milliseconds()) }
 
-// firstOf looks up the hashed idempotency key id for the given key. It returns the ID of the
+// findOriginal looks up the hashed idempotency key id for the given key. It returns the ID of the
 // message that was stored with it, or 0 if the idempotency key is new or has expired.
-func (c *commit) firstOf(key string, id store.IdemHash) (mid int64, err error) {
+func (c *commit) findOriginal(key string, hash store.IdemHash) (id int64, err error) {
 	now := c.now.UnixMilli()
 	for i := range slices.Backward(c.generations) {
-		value, err := c.lookup(c.generations[i].name(key, id))
+		value, err := c.lookup(c.generations[i].name(key, hash))
 		if err != nil {
 			return 0, err
 		}
@@ -109,32 +110,32 @@ func (c *commit) firstOf(key string, id store.IdemHash) (mid int64, err error) {
 			continue
 		}
 		expires := int64(0)
-		if _, err := readVarints(value, &mid, &expires); err != nil {
+		if _, err := readVarints(value, &id, &expires); err != nil {
 			return 0, err
 		}
 		if expires > now {
-			return mid, nil
+			return id, nil
 		}
 	}
 	return 0, nil
 }
 
-// know stores id, the hashed idempotency key of e. The argument window is its lifetime in
+// putIdemKey stores id, the hashed idempotency key of e. The argument window is its lifetime in
 // milliseconds.
-func (c *commit) know(e *store.Entry, id store.IdemHash, window int64) error {
-	g, err := c.generation(window)
+func (c *commit) putIdemKey(e *store.Entry, hash store.IdemHash, window int64) error {
+	g, err := c.currentGeneration(window)
 	if err != nil {
 		return err
 	}
 	value := binary.AppendVarint(binary.AppendVarint(nil, e.Mid), c.now.UnixMilli()+window)
-	return c.put(g.name(e.Key, id), value)
+	return c.put(g.name(e.Key, hash), value)
 }
 
-// generation returns the generation for idempotency keys stored now. It starts a new generation if
-// necessary.
-func (c *commit) generation(window int64) (*generation, error) {
+// currentGeneration returns the generation for idempotency keys stored now. It starts a new
+// generation if necessary.
+func (c *commit) currentGeneration(window int64) (*generation, error) {
 	now, n := c.now.UnixMilli(), len(c.generations)
-	if n > 0 && c.generations[n-1].takes(now, window) {
+	if n > 0 && c.generations[n-1].accepts(now, window) {
 		return &c.generations[n-1], nil
 	}
 	g := generation{began: now, window: window}
@@ -142,7 +143,7 @@ func (c *commit) generation(window int64) (*generation, error) {
 		g.number = c.generations[n-1].number + 1
 	}
 	c.generations = append(slices.Clip(c.generations), g)
-	c.turned = true
+	c.generationsChanged = true
 	return &c.generations[n], c.put(g.prefix(), binary.AppendVarint(binary.AppendVarint(nil, g.began), g.window))
 }
 
@@ -150,15 +151,15 @@ func (c *commit) generation(window int64) (*generation, error) {
 func (c *commit) dropGenerations() error {
 	var left []generation
 	for _, g := range c.generations {
-		if g.over() > c.now.UnixMilli() {
+		if g.expiresAt() > c.now.UnixMilli() {
 			left = append(left, g)
 			continue
 		}
-		c.turned = true
-		if err := c.deleteAllOf(g.prefix()); err != nil {
+		c.generationsChanged = true
+		if err := c.deletePrefix(g.prefix()); err != nil {
 			return err
 		}
-		c.in.removed.Add(reclaimLeast) // a rough estimate
+		c.in.removed.Add(minReclaimBytes) // a rough estimate
 	}
 	c.generations = left
 	return nil

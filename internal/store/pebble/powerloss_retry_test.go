@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	repeaters  = 4
-	repeatKeys = 3
+	retryPublishers = 4
+	retryKeys       = 3
 )
 
 // TestPowerLossesAndRepeatedPushes simulates a tenth as many power failures as TestPowerLosses. Its
@@ -35,7 +35,7 @@ func TestPowerLossesAndRepeatedPushes(t *testing.T) {
 			seed := *powerSeed + uint64(i)
 			t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 				t.Parallel()
-				r := newRepeating(t, seed)
+				r := newRetryMachine(t, seed)
 				for range lossesInARow {
 					r.run(false)
 				}
@@ -48,13 +48,13 @@ func TestPowerLossesAndRepeatedPushes(t *testing.T) {
 	t.Logf("%d losses of power; %d pushes were stored, %d repetitions were known", machines*lossesInARow, pushes.Load(), duplicates.Load())
 }
 
-// repeating is a simulated machine with its publishers.
-type repeating struct {
+// retryMachine is a simulated machine with its publishers.
+type retryMachine struct {
 	t       *testing.T
 	rng     *rand.Rand
 	disk    *vfs.MemFS
 	clock   *steppedClock
-	workers [repeaters]*repeater
+	workers [retryPublishers]*retryPublisher
 
 	pushes, duplicates atomic.Int64
 
@@ -62,26 +62,26 @@ type repeating struct {
 	lost bool         // results are no longer recorded; guarded by gate
 }
 
-// repeater is a publisher that pushes a few messages per call, with retries.
-type repeater struct {
-	of     *repeating
-	rng    *rand.Rand
-	name   int
-	number int              // number of the last message created
-	calls  []message.Push   // pushes that are not acknowledged yet
-	told   map[string]int64 // IDs of the acknowledged pushes, by idempotency key
-	keys   [repeatKeys]int  // number of messages per key
+// retryPublisher is a publisher that pushes a few messages per call, with retries.
+type retryPublisher struct {
+	machine     *retryMachine
+	rng         *rand.Rand
+	name        int
+	number      int              // number of the last message created
+	outstanding []message.Push   // pushes that are not acknowledged yet
+	ackedIDs    map[string]int64 // IDs of the acknowledged pushes, by idempotency key
+	keys        [retryKeys]int   // number of messages per key
 }
 
-func newRepeating(t *testing.T, seed uint64) *repeating {
-	r := &repeating{t: t, rng: rand.New(rand.NewPCG(seed, 7)), disk: vfs.NewCrashableMem(), clock: newSteppedClock()}
+func newRetryMachine(t *testing.T, seed uint64) *retryMachine {
+	r := &retryMachine{t: t, rng: rand.New(rand.NewPCG(seed, 7)), disk: vfs.NewCrashableMem(), clock: newSteppedClock()}
 	for i := range r.workers {
-		r.workers[i] = &repeater{of: r, rng: rand.New(rand.NewPCG(seed, uint64(10+i))), name: i, told: map[string]int64{}}
+		r.workers[i] = &retryPublisher{machine: r, rng: rand.New(rand.NewPCG(seed, uint64(10+i))), name: i, ackedIDs: map[string]int64{}}
 	}
 	return r
 }
 
-func (r *repeating) freeze(do func()) {
+func (r *retryMachine) freeze(do func()) {
 	r.gate.Lock()
 	defer r.gate.Unlock()
 	do()
@@ -90,18 +90,18 @@ func (r *repeating) freeze(do func()) {
 
 // run runs the publishers until the power fails. In the last run, it continues until all pushes are
 // acknowledged.
-func (r *repeating) run(last bool) {
+func (r *retryMachine) run(last bool) {
 	r.lost = false
 	r.clock.move(time.Duration(r.rng.Int64N(int64(time.Second))))
-	p := &power{
-		disk: crashable{r.disk}, at: 1 + int64(r.rng.IntN(1500)), percent: r.rng.IntN(101),
+	p := &powerFailure{
+		disk: crashableFS{r.disk}, at: 1 + int64(r.rng.IntN(1500)), percent: r.rng.IntN(101),
 		rng: rand.New(rand.NewPCG(r.rng.Uint64(), 2)), freeze: r.freeze, lost: make(chan struct{}),
 	}
 	if last {
 		p.at = math.MaxInt64
 	}
 	s, err := pebble.Open(pebble.Config{
-		Dir: dataDir, FS: p.cut(), MemTableBytes: 64 << 10, Tick: 5 * time.Millisecond, Now: r.clock.now,
+		Dir: dataDir, FS: p.fs(), MemTableBytes: 64 << 10, Tick: 5 * time.Millisecond, Now: r.clock.now,
 		// The clock advances by less than a minute over all runs, so retries stay within the
 		// window.
 		IdempotencyWindow: time.Minute,
@@ -128,19 +128,19 @@ func (r *repeating) run(last bool) {
 	if err := s.Close(); err != nil {
 		r.t.Errorf("Close: %v", err)
 	}
-	p.takeNow()
-	r.disk = p.left
+	p.cutPowerNow()
+	r.disk = p.crashedDisk
 }
 
 // run pushes until the power fails. In the last run, it only finishes the outstanding pushes.
-func (w *repeater) run(lost <-chan struct{}, hub *channel.Hub, last bool) {
+func (w *retryPublisher) run(lost <-chan struct{}, hub *channel.Hub, last bool) {
 	for {
 		select {
 		case <-lost:
 			return
 		default:
 		}
-		if len(w.calls) == 0 {
+		if len(w.outstanding) == 0 {
 			if last {
 				return
 			}
@@ -151,54 +151,54 @@ func (w *repeater) run(lost <-chan struct{}, hub *channel.Hub, last bool) {
 }
 
 // begin creates the pushes for the next call.
-func (w *repeater) begin() {
+func (w *retryPublisher) begin() {
 	for range 1 + w.rng.IntN(4) {
 		w.number++
-		key := w.rng.IntN(repeatKeys)
+		key := w.rng.IntN(retryKeys)
 		w.keys[key]++
 		name := fmt.Sprintf("%d %06d", w.name, w.number)
 		payload := name + " " + strings.Repeat("x", w.rng.IntN(1<<w.rng.IntN(13)))
-		w.calls = append(w.calls, message.Push{Key: fmt.Sprint("k", key), Payload: []byte(payload), Expire: time.Hour, IdemKey: []byte(name)})
+		w.outstanding = append(w.outstanding, message.Push{Key: fmt.Sprint("k", key), Payload: []byte(payload), Expire: time.Hour, IdemKey: []byte(name)})
 	}
 }
 
-func (w *repeater) push(hub *channel.Hub) {
-	receipts := hub.Publish(context.Background(), w.calls)
-	w.of.gate.RLock()
-	defer w.of.gate.RUnlock()
-	if w.of.lost {
+func (w *retryPublisher) push(hub *channel.Hub) {
+	receipts := hub.Publish(context.Background(), w.outstanding)
+	w.machine.gate.RLock()
+	defer w.machine.gate.RUnlock()
+	if w.machine.lost {
 		return
 	}
 	var left []message.Push
 	for i, r := range receipts {
-		p := w.calls[i]
+		p := w.outstanding[i]
 		if r.Err != nil {
 			left = append(left, p)
 			continue
 		}
 		name := string(p.IdemKey)
-		if mid, again := w.told[name]; again && (mid != r.Mid || !r.Duplicate) {
-			w.of.t.Errorf("%s was stored as %d, and is answered %+v", name, mid, r)
+		if id, again := w.ackedIDs[name]; again && (id != r.Mid || !r.Duplicate) {
+			w.machine.t.Errorf("%s was stored as %d, and is answered %+v", name, id, r)
 		}
-		w.told[name] = r.Mid
+		w.ackedIDs[name] = r.Mid
 		if r.Duplicate {
-			w.of.duplicates.Add(1)
+			w.machine.duplicates.Add(1)
 		}
 	}
 	if w.rng.IntN(8) > 0 { // occasionally act as if the reply was lost
-		w.calls = left
+		w.outstanding = left
 	}
 }
 
 // check verifies the stored messages at the end.
-func (r *repeating) check(s *pebble.Store) {
+func (r *retryMachine) check(s *pebble.Store) {
 	found := map[string]bool{}
-	for key := range repeatKeys {
+	for key := range retryKeys {
 		stored, err := s.Range(context.Background(), fmt.Sprint("k", key), 0, math.MaxInt64, false, 0, 0)
 		if err != nil {
 			r.t.Fatalf("Range: %v", err)
 		}
-		want, last := 0, [repeaters]int{}
+		want, last := 0, [retryPublishers]int{}
 		for _, w := range r.workers {
 			want += w.keys[key]
 		}
@@ -206,15 +206,15 @@ func (r *repeating) check(s *pebble.Store) {
 			r.t.Errorf("k%d has %d messages, want %d", key, len(stored), want)
 		}
 		for _, m := range stored {
-			var of, number int
-			if _, err := fmt.Sscanf(string(m.Payload), "%d %d", &of, &number); err != nil {
+			var publisher, number int
+			if _, err := fmt.Sscanf(string(m.Payload), "%d %d", &publisher, &number); err != nil {
 				r.t.Fatalf("k%d has %.40q", key, m.Payload)
 			}
-			name := fmt.Sprintf("%d %06d", of, number)
-			if found[name] || number <= last[of] || r.workers[of].told[name] != m.Mid {
-				r.t.Errorf("k%d has %s with mid %d behind number %d; it was told as %d; there before: %v", key, name, m.Mid, last[of], r.workers[of].told[name], found[name])
+			name := fmt.Sprintf("%d %06d", publisher, number)
+			if found[name] || number <= last[publisher] || r.workers[publisher].ackedIDs[name] != m.Mid {
+				r.t.Errorf("k%d has %s with mid %d behind number %d; it was told as %d; there before: %v", key, name, m.Mid, last[publisher], r.workers[publisher].ackedIDs[name], found[name])
 			}
-			found[name], last[of] = true, number
+			found[name], last[publisher] = true, number
 		}
 		r.pushes.Add(int64(len(stored)))
 	}

@@ -7,16 +7,16 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// keepOld saves a copy of the store in a subdirectory before the format is upgraded, so that the
-// operator can return to the previous version. Tables are hard-linked, so they need no extra space
-// until the store replaces them.
+// saveOldFormatCopy saves a copy of the store in a subdirectory before the format is upgraded, so
+// that the operator can return to the previous version. Tables are hard-linked, so they need no
+// extra space until the store replaces them.
 //
 // Opening the database has already raised pebble's own format to opts.FormatMajorVersion. A future
 // version that raises that format and must allow a rollback has to do so after the copy, with
 // RatchetFormatMajorVersion.
-func (in *instance) keepOld(cfg *Config, version int64) error {
+func (in *instance) saveOldFormatCopy(cfg *Config, version int64) error {
 	dir := cfg.FS.PathJoin(cfg.Dir, fmt.Sprintf("format-%d-%s", version, cfg.Now().UTC().Format("20060102T150405.000")))
-	err := errors.Join(in.db.Checkpoint(dir), in.cause())
+	err := errors.Join(in.db.Checkpoint(dir), in.failure())
 	if err == nil {
 		err = copyJournals(in.fence, cfg.Dir, dir)
 	}
@@ -31,7 +31,7 @@ func (in *instance) keepOld(cfg *Config, version int64) error {
 // copyJournals copies the journals, which hold the writes that are not in tables yet. Hard links
 // would not work, because journal files are reused.
 func copyJournals(disk *fence, from, to string) error {
-	numbers, err := disk.journals(from)
+	numbers, err := disk.listJournals(from)
 	if err != nil {
 		return err
 	}

@@ -16,20 +16,20 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// TestStandsStill checks a Redis that accepts connections but does not answer. No call blocks
-// beyond its deadline, and calls fail at once after the health check has noticed.
-func TestStandsStill(t *testing.T) {
+// TestCallsKeepDeadlineWhileRedisHangs checks a Redis that accepts connections but does not answer.
+// No call blocks beyond its deadline, and calls fail at once after the health check has noticed.
+func TestCallsKeepDeadlineWhileRedisHangs(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	mustAppend(t, s, "k")
 	srv.Pause()
 	defer srv.Resume()
-	mid := message.MidAt(time.Now())
+	id := message.MidAt(time.Now())
 	for i := range 3 {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		start := time.Now()
-		err := s.Append(ctx, []store.Entry{entry("k", mid, int64(i))})[0]
+		err := s.Append(ctx, []store.Entry{entry("k", id, int64(i))})[0]
 		if took := time.Since(start); took > 400*time.Millisecond || !errors.Is(err, store.ErrUnknown) && !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("Append with a deadline of 200 ms = %v after %v", err, took)
 		}
@@ -40,7 +40,7 @@ func TestStandsStill(t *testing.T) {
 	}
 	eventually(t, "the store says that Redis is away", func() bool { return s.Healthy() != nil })
 	start := time.Now()
-	if err := appendTo(s, entry("k", mid, 0)); !errors.Is(err, store.ErrUnavailable) || time.Since(start) > 100*time.Millisecond {
+	if err := appendTo(s, entry("k", id, 0)); !errors.Is(err, store.ErrUnavailable) || time.Since(start) > 100*time.Millisecond {
 		t.Errorf("Append to a Redis that is known to be away = %v after %v, want ErrUnavailable at once", err, time.Since(start))
 	}
 	srv.Resume()
@@ -48,27 +48,27 @@ func TestStandsStill(t *testing.T) {
 	mustAppend(t, s, "new")
 }
 
-// TestStandsStillUnderLoad checks that the check of Prev keeps messages in order when appends in
-// doubt are stored late.
-func TestStandsStillUnderLoad(t *testing.T) {
+// TestLateAppendsKeepOrderAfterHang checks that the check of Prev keeps messages in order when
+// appends in doubt are stored late.
+func TestLateAppendsKeepOrderAfterHang(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
-	under(t, s, func([]*owner) {
+	underLoad(t, s, func([]*writer) {
 		for _, d := range []time.Duration{100 * time.Millisecond, 2500 * time.Millisecond} {
-			wait(200 * time.Millisecond)
+			sleep(200 * time.Millisecond)
 			srv.Pause()
-			wait(d)
+			sleep(d)
 			srv.Resume()
 			eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })
 		}
-		wait(200 * time.Millisecond)
+		sleep(200 * time.Millisecond)
 	})
 }
 
-// TestServerOfClusterStandsStill checks that a halted master does not delay appends to other
+// TestHangingMasterDoesNotDelayOthers checks that a halted master does not delay appends to other
 // masters, even within one call.
-func TestServerOfClusterStandsStill(t *testing.T) {
+func TestHangingMasterDoesNotDelayOthers(t *testing.T) {
 	t.Parallel()
 	cluster := server.StartRedisCluster(t, false, "--cluster-require-full-coverage", "no")
 	s := mustOpen(t, redis.Config{Addresses: cluster.Addrs()})

@@ -10,14 +10,14 @@ import (
 )
 
 // The store does not follow a symbolic link that another user has planted in the data directory.
-func TestPlantedLinksAreNotFollowed(t *testing.T) {
+func TestSymlinksInDataFolderAreRefused(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"LOCK", "000002.log"} {
-		dir, precious := t.TempDir(), filepath.Join(t.TempDir(), "precious")
-		if err := os.WriteFile(precious, []byte("text"), 0o600); err != nil {
+		dir, target := t.TempDir(), filepath.Join(t.TempDir(), "precious")
+		if err := os.WriteFile(target, []byte("text"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.Symlink(precious, filepath.Join(dir, name)); err != nil {
+		if err := os.Symlink(target, filepath.Join(dir, name)); err != nil {
 			t.Skip(err)
 		}
 		s, err := pebble.Open(pebble.Config{Dir: dir})
@@ -27,7 +27,7 @@ func TestPlantedLinksAreNotFollowed(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), filepath.Join(dir, name)+" is a symbolic link") {
 			t.Errorf("Open with a link %s: %v, want that it is one", name, err)
 		}
-		if text, err := os.ReadFile(precious); string(text) != "text" || err != nil {
+		if text, err := os.ReadFile(target); string(text) != "text" || err != nil {
 			t.Errorf("the file behind the link %s has %q (%v), want it untouched", name, text, err)
 		}
 	}

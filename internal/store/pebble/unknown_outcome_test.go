@@ -20,39 +20,39 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// deaf is a sink that does nothing.
-type deaf struct{}
+// nopSink is a sink that does nothing.
+type nopSink struct{}
 
-func (deaf) Post(*channel.Channel, uint32, *message.Message)     {}
-func (deaf) Kick(*channel.Channel, uint32, []uint64, chan<- int) {}
-func (deaf) Tear(*channel.Channel, uint32)                       {}
-func (deaf) Flush()                                              {}
-func (deaf) Crowded() bool                                       { return false }
-func (deaf) Admit()                                              {}
+func (nopSink) Post(*channel.Channel, uint32, *message.Message)     {}
+func (nopSink) Kick(*channel.Channel, uint32, []uint64, chan<- int) {}
+func (nopSink) Tear(*channel.Channel, uint32)                       {}
+func (nopSink) Flush()                                              {}
+func (nopSink) Crowded() bool                                       { return false }
+func (nopSink) Admit()                                              {}
 
-// listener is a sink that records the IDs of the messages posted to it.
-type listener struct {
-	deaf
-	mu   sync.Mutex
-	mids []int64
+// recordingSink is a sink that records the IDs of the messages posted to it.
+type recordingSink struct {
+	nopSink
+	mu  sync.Mutex
+	ids []int64
 }
 
-func (l *listener) Post(_ *channel.Channel, _ uint32, m *message.Message) {
+func (l *recordingSink) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mids = append(l.mids, m.Mid)
+	l.ids = append(l.ids, m.Mid)
 }
 
-// listenTo runs a hub on s and subscribes a listener to the key "k". It closes s when the test
-// ends. The timeout is channel.Config.StoreTimeout.
-func listenTo(t *testing.T, s store.Store, timeout time.Duration) (*channel.Hub, *listener) {
+// runHubWithSubscriber runs a hub on s and subscribes a listener to the key "k". It closes s when
+// the test ends. The timeout is channel.Config.StoreTimeout.
+func runHubWithSubscriber(t *testing.T, s store.Store, timeout time.Duration) (*channel.Hub, *recordingSink) {
 	t.Helper()
 	hub, err := channel.Open(t.Context(), channel.Config{Store: s, Node: "n", StoreTimeout: timeout})
 	if err != nil {
 		t.Fatal(err)
 	}
-	heard := new(listener)
-	sink := hub.Attach(heard)
+	received := new(recordingSink)
+	sink := hub.Attach(received)
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { hub.Run(ctx) })
@@ -64,33 +64,33 @@ func listenTo(t *testing.T, s store.Store, timeout time.Duration) (*channel.Hub,
 	if _, _, _, err := hub.Subscribe(sink, "k", 1); err != nil {
 		t.Fatal(err)
 	}
-	return hub, heard
+	return hub, received
 }
 
-// gated blocks each sync until the test releases it, as long as its shut flag is set.
-type gated struct {
-	shut   atomic.Bool
-	syncs  chan struct{} // gets a value for each blocked sync
-	letsGo chan struct{} // send to release one sync; close to release all
+// syncGate blocks each sync until the test releases it, as long as its shut flag is set.
+type syncGate struct {
+	isClosed atomic.Bool
+	syncs    chan struct{} // gets a value for each blocked sync
+	release  chan struct{} // send to release one sync; close to release all
 }
 
-func (g *gated) MaybeError(op errorfs.Op) error {
-	if isSync(op) && g.shut.Load() {
+func (g *syncGate) MaybeError(op errorfs.Op) error {
+	if isSync(op) && g.isClosed.Load() {
 		g.syncs <- struct{}{}
-		<-g.letsGo
+		<-g.release
 	}
 	return nil
 }
 
-func (*gated) String() string { return "gated" }
+func (*syncGate) String() string { return "gated" }
 
-// calls is a store that signals the start of each Append.
-type calls struct {
+// signalingStore is a store that signals the start of each Append.
+type signalingStore struct {
 	*pebble.Store
 	began chan struct{}
 }
 
-func (s *calls) Append(ctx context.Context, e []store.Entry) []error {
+func (s *signalingStore) Append(ctx context.Context, e []store.Entry) []error {
 	s.began <- struct{}{}
 	return s.Store.Append(ctx, e)
 }
@@ -98,32 +98,32 @@ func (s *calls) Append(ctx context.Context, e []store.Entry) []error {
 // An append is queued behind one that has timed out. It then starts, and also times out before its
 // sync completes. The hub must not emit later messages meanwhile, because the message may still be
 // stored although it cannot be read yet.
-func TestWhatTheCommitterStillStoresIsNotPassed(t *testing.T) {
+func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	t.Parallel()
-	g := &gated{syncs: make(chan struct{}, 100), letsGo: make(chan struct{})}
+	g := &syncGate{syncs: make(chan struct{}, 100), release: make(chan struct{})}
 	inner, err := pebble.Open(pebble.Config{Dir: "data", FS: errorfs.Wrap(vfs.NewMem(), g)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &calls{Store: inner, began: make(chan struct{}, 100)}
-	hub, heard := listenTo(t, s, 2*time.Second)
-	goOn := sync.OnceFunc(func() {
-		g.shut.Store(false)
-		close(g.letsGo)
+	s := &signalingStore{Store: inner, began: make(chan struct{}, 100)}
+	hub, received := runHubWithSubscriber(t, s, 2*time.Second)
+	openGate := sync.OnceFunc(func() {
+		g.isClosed.Store(false)
+		close(g.release)
 	})
-	t.Cleanup(goOn)
+	t.Cleanup(openGate)
 	push := func(p message.Push) message.Receipt {
 		p.Payload = []byte("p")
 		return hub.Publish(t.Context(), []message.Push{p})[0]
 	}
-	doubted := message.Push{Key: "k", Expire: time.Hour, IdemKey: []byte("once")}
+	uncertain := message.Push{Key: "k", Expire: time.Hour, IdemKey: []byte("once")}
 	for _, key := range []string{"k", "other"} {
 		if r := push(message.Push{Key: key, Expire: time.Hour}); r.Err != nil {
 			t.Fatal(r.Err)
 		}
 		<-s.began
 	}
-	g.shut.Store(true)
+	g.isClosed.Store(true)
 	if r := push(message.Push{Key: "other", Expire: time.Hour}); !errors.Is(r.Err, message.ErrUnknown) {
 		t.Fatalf("the push that has the disk: %v, want %v", r.Err, message.ErrUnknown)
 	}
@@ -131,12 +131,12 @@ func TestWhatTheCommitterStillStoresIsNotPassed(t *testing.T) {
 	<-g.syncs
 	var second message.Receipt
 	var pushing sync.WaitGroup
-	pushing.Go(func() { second = push(doubted) })
+	pushing.Go(func() { second = push(uncertain) })
 	<-s.began
 	// Give the append time to queue up. If it comes too late for that, it commits directly, with
 	// the same result.
 	time.Sleep(100 * time.Millisecond)
-	g.letsGo <- struct{}{}
+	g.release <- struct{}{}
 	<-g.syncs
 	pushing.Wait()
 	if !errors.Is(second.Err, message.ErrUnknown) {
@@ -145,29 +145,29 @@ func TestWhatTheCommitterStillStoresIsNotPassed(t *testing.T) {
 	for range 3 { // while the commit is still in progress
 		push(message.Push{Key: "k"})
 	}
-	goOn()
-	again := push(doubted)
+	openGate()
+	again := push(uncertain)
 	for again.Err != nil && t.Context().Err() == nil {
-		again = push(doubted)
+		again = push(uncertain)
 	}
-	heard.mu.Lock()
-	defer heard.mu.Unlock()
-	if !again.Duplicate || !slices.IsSorted(heard.mids) || !slices.Contains(heard.mids, again.Mid) {
-		t.Errorf("the push that was acknowledged as %d (duplicate: %v) did not come in its place; these did: %d", again.Mid, again.Duplicate, heard.mids)
+	received.mu.Lock()
+	defer received.mu.Unlock()
+	if !again.Duplicate || !slices.IsSorted(received.ids) || !slices.Contains(received.ids, again.Mid) {
+		t.Errorf("the push that was acknowledged as %d (duplicate: %v) did not come in its place; these did: %d", again.Mid, again.Duplicate, received.ids)
 	}
 }
 
 // A push whose sync failed may appear in the store after it is reopened. Until then the hub must
 // not emit later messages, although the failed store is readable and lacks the message. The
 // subscriber must get the message in the end.
-func TestWhatAFailedSyncMayHaveStoredIsNotPassed(t *testing.T) {
+func TestLaterMessagesWaitForOutcomeOfFailedSync(t *testing.T) {
 	t.Parallel()
-	f := &faults{kind: isSync, err: syscall.EIO}
+	f := &faultInjector{kind: isSync, err: syscall.EIO}
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: errorfs.Wrap(vfs.NewMem(), f)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	hub, heard := listenTo(t, s, 0)
+	hub, received := runHubWithSubscriber(t, s, 0)
 	push := func(expire time.Duration, idem string) message.Receipt {
 		p := message.Push{Key: "k", Payload: []byte("p"), Expire: expire}
 		if idem != "" {
@@ -197,16 +197,16 @@ func TestWhatAFailedSyncMayHaveStoredIsNotPassed(t *testing.T) {
 	if last.Err != nil {
 		t.Fatal(last.Err)
 	}
-	heard.mu.Lock()
-	defer heard.mu.Unlock()
+	received.mu.Lock()
+	defer received.mu.Unlock()
 	got := false
-	for i, mid := range heard.mids {
-		if i > 0 && mid <= heard.mids[i-1] {
-			t.Errorf("%d came after %d", mid, heard.mids[i-1])
+	for i, id := range received.ids {
+		if i > 0 && id <= received.ids[i-1] {
+			t.Errorf("%d came after %d", id, received.ids[i-1])
 		}
-		got = got || mid == again.Mid
+		got = got || id == again.Mid
 	}
 	if !got {
-		t.Errorf("the push that was acknowledged as %d did not come; these did: %d", again.Mid, heard.mids)
+		t.Errorf("the push that was acknowledged as %d did not come; these did: %d", again.Mid, received.ids)
 	}
 }

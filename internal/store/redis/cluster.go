@@ -24,39 +24,39 @@ func (o *outage) Error() string {
 
 // slotRange is a range of slots, including first and last, and the address of their master.
 type slotRange struct {
-	first, last int64
-	master      string
-	lost        bool // no server has the slots now, and master had them last
+	first, last  int64
+	master       string
+	isUnassigned bool // no server has the slots now, and master had them last
 }
 
-// askServers checks each master of a Redis Cluster, and returns the outage, or nil if all answer. A
-// promoted replica is noticed once the other servers report it.
-func (s *Store) askServers(ctx context.Context) *outage {
+// probeCluster checks each master of a Redis Cluster, and returns the outage, or nil if all answer.
+// A promoted replica is noticed once the other servers report it.
+func (s *Store) probeCluster(ctx context.Context) *outage {
 	nodes := s.client.Nodes()
 	var mu sync.Mutex
-	var asking sync.WaitGroup
+	var probes sync.WaitGroup
 	var out *outage
-	answered := masters{}
-	ranges := s.slotRanges(ctx, nodes)
+	reachable := masterStates{}
+	ranges := s.readSlotRanges(ctx, nodes)
 	if before := s.slots.Load(); before != nil {
-		ranges = keepLost(ranges, *before)
+		ranges = keepUnassigned(ranges, *before)
 	}
 	s.slots.Store(&ranges)
 	for _, r := range ranges {
 		node, known := nodes[r.master]
-		if !known && !r.lost && !s.knew(r.master) {
+		if !known && !r.isUnassigned && !s.wasProbed(r.master) {
 			continue // a new server; the client library connects at the first redirection
 		}
-		asking.Go(func() {
+		probes.Go(func() {
 			var state *masterState
 			err := errors.New("it failed, as others say")
-			if known && !r.lost {
+			if known && !r.isUnassigned {
 				state, err = readMaster(ctx, node)
 			}
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
-				answered[r.master] = state
+				reachable[r.master] = state
 				return
 			}
 			if out == nil {
@@ -65,21 +65,21 @@ func (s *Store) askServers(ctx context.Context) *outage {
 			out.add(r)
 		})
 	}
-	asking.Wait()
-	s.setMasters(answered)
+	probes.Wait()
+	s.setMasters(reachable)
 	return out
 }
 
-// knew reports whether the last check included master, whether it answered or not. This is needed
-// because the client library forgets a server that the others report as failed.
-func (s *Store) knew(master string) bool {
-	out := s.out.Load()
-	return s.seen()[master] != nil || out != nil && slices.Contains(out.servers, master)
+// wasProbed reports whether the last check included master, whether it answered or not. This is
+// needed because the client library forgets a server that the others report as failed.
+func (s *Store) wasProbed(master string) bool {
+	out := s.outage.Load()
+	return s.loadMasters()[master] != nil || out != nil && slices.Contains(out.servers, master)
 }
 
-// keepLost adds to now the ranges of before that no server has any more. Since Redis 7.2, servers
-// omit the slots of a failed master.
-func keepLost(now, before []slotRange) []slotRange {
+// keepUnassigned adds to now the ranges of before that no server has any more. Since Redis 7.2,
+// servers omit the slots of a failed master.
+func keepUnassigned(now, before []slotRange) []slotRange {
 	var covered [1 << 14]bool
 	for _, r := range now {
 		for slot := max(r.first, 0); slot <= min(r.last, int64(len(covered)-1)); slot++ {
@@ -88,7 +88,7 @@ func keepLost(now, before []slotRange) []slotRange {
 	}
 	for _, r := range before {
 		if r.first >= 0 && r.first < int64(len(covered)) && !covered[r.first] {
-			r.lost = true
+			r.isUnassigned = true
 			now = append(now, r)
 		}
 	}
@@ -104,14 +104,14 @@ func (o *outage) add(r slotRange) {
 	}
 }
 
-// slotRanges asks all servers for the slot map, and returns the first answer.
-func (s *Store) slotRanges(ctx context.Context, nodes map[string]rueidis.Client) []slotRange {
+// readSlotRanges asks all servers for the slot map, and returns the first answer.
+func (s *Store) readSlotRanges(ctx context.Context, nodes map[string]rueidis.Client) []slotRange {
 	answers := make(chan []slotRange, len(nodes))
 	for _, node := range nodes {
-		s.start(func() {
+		s.startGoroutine(func() {
 			// The timeout is independent of ctx, because other calls may wait for the connection
 			// that this one opens.
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askTimeout)
+			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
 			defer cancel()
 			reply, err := node.Do(ctx, node.B().ClusterSlots().Build()).ToArray()
 			if err != nil {
@@ -163,9 +163,10 @@ func (s *Store) slotOf(name string) uint16 {
 	return command.Slot()
 }
 
-// isOut returns the outage as an error if the server that holds name is known to be unreachable.
-func (s *Store) isOut(name string) error {
-	if out := s.out.Load(); out != nil && out.slots[s.slotOf(name)] {
+// checkOutage returns the outage as an error if the server that holds name is known to be
+// unreachable.
+func (s *Store) checkOutage(name string) error {
+	if out := s.outage.Load(); out != nil && out.slots[s.slotOf(name)] {
 		return out
 	}
 	return nil

@@ -13,10 +13,10 @@ import (
 func TestAppendIgnoresOutdatedInfo(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()})
-	r, others := newRounds("key", 200), newRounds("other", 5000)
+	r, others := newRoundAppender("key", 200), newRoundAppender("other", 5000)
 	for range 3 {
 		others.append(t, s)
-		if len(r.mids) < 2 {
+		if len(r.ids) < 2 {
 			for _, key := range r.keys {
 				if _, err := s.Info(t.Context(), key); err != nil {
 					t.Fatalf("Info(%s): %v", key, err)
@@ -25,7 +25,7 @@ func TestAppendIgnoresOutdatedInfo(t *testing.T) {
 		}
 		r.append(t, s)
 	}
-	r.check(t, "after the appends", s, len(r.mids))
+	r.check(t, "after the appends", s, len(r.ids))
 	if n, err := s.CountKeys(t.Context()); n != 5200 || err != nil {
 		t.Errorf("CountKeys = %d, %v, want 5200", n, err)
 	}

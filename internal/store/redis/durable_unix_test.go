@@ -18,10 +18,10 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// TestWhatMayBeLostIsNotReleased checks that a message is not emitted until the replica has it.
-// Otherwise a failover would lose the message, and a retry of its push would deliver it a second
-// time.
-func TestWhatMayBeLostIsNotReleased(t *testing.T) {
+// TestUnreplicatedMessageIsNotEmitted checks that a message is not emitted until the replica has
+// it. Otherwise a failover would lose the message, and a retry of its push would deliver it a
+// second time.
+func TestUnreplicatedMessageIsNotEmitted(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)
 	replica := server.StartRedisReplica(t, master)
@@ -36,7 +36,7 @@ func TestWhatMayBeLostIsNotReleased(t *testing.T) {
 			t.Errorf("push %q was acknowledged, though no replica has it", payload)
 		}
 	}
-	if seen := n.subscriber.seen(); !slices.Equal(seen, []int64{first.Mid}) {
+	if seen := n.subscriber.received(); !slices.Equal(seen, []int64{first.Mid}) {
 		t.Errorf("the subscriber was given %v, want %d alone", seen, first.Mid)
 	}
 	replica.Resume()
@@ -45,7 +45,7 @@ func TestWhatMayBeLostIsNotReleased(t *testing.T) {
 		last = push(t, n, "last")
 		return last.Err == nil
 	})
-	seen := n.subscriber.seen()
+	seen := n.subscriber.received()
 	if len(seen) < 3 || seen[len(seen)-1] != last.Mid || !slices.IsSorted(seen) {
 		t.Errorf("the subscriber was given %v, want in order what was stored and %d as the last", seen, last.Mid)
 	}
@@ -56,18 +56,18 @@ func push(t *testing.T, n *node, payload string) message.Receipt {
 	return n.hub.Publish(t.Context(), []message.Push{{Key: "k", Payload: []byte(payload), Expire: time.Hour}})[0]
 }
 
-// TestWhatIsAcknowledgedIsReplicated checks that no durable write reports success while a failover
+// TestAcknowledgedWritesAreReplicated checks that no durable write reports success while a failover
 // could still lose it.
-func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
+func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)
 	replica := server.StartRedisReplica(t, master)
 	s := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})
-	mid := message.MidAt(time.Now())
-	if err := appendTo(s, entry("k", mid, 0)); err != nil {
+	id := message.MidAt(time.Now())
+	if err := appendTo(s, entry("k", id, 0)); err != nil {
 		t.Fatal(err)
 	}
-	once := entry("k", mid+message.MidStep, mid)
+	once := entry("k", id+message.MidStep, id)
 	once.IdemKey = []byte("once")
 	own := func(ctx context.Context) error {
 		_, err := s.Own(ctx, "k", store.Owner{Name: "a", Epoch: 1})
@@ -83,8 +83,8 @@ func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 			_, err := s.CreateConsumer(ctx, "k", "device", "app")
 			return err
 		}},
-		{"Ack", func(ctx context.Context) error { _, err := s.Ack(ctx, "k", "device", mid); return err }},
-		{"Delete", func(ctx context.Context) error { _, err := s.Delete(ctx, "k", mid); return err }},
+		{"Ack", func(ctx context.Context) error { _, err := s.Ack(ctx, "k", "device", id); return err }},
+		{"Delete", func(ctx context.Context) error { _, err := s.Delete(ctx, "k", id); return err }},
 		{"PutToken", func(ctx context.Context) error { return s.PutToken(ctx, "k", [32]byte{1}, time.Hour, time.Now()) }},
 		{"Own", own},
 		{"DeleteToken", func(ctx context.Context) error { _, err := s.DeleteTokens(ctx, "k", [32]byte{1}); return err }},
@@ -99,7 +99,7 @@ func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 			cancel()
 		}
 	}
-	if err := s.SetMidLimit(t.Context(), "n", mid); err != nil {
+	if err := s.SetMidLimit(t.Context(), "n", id); err != nil {
 		t.Errorf("SetMidLimit = %v: without it no node pushes anything, whatever server has it", err)
 	}
 	replica.Resume()
@@ -109,7 +109,7 @@ func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 			t.Errorf("%s = %v when the replica is there again", c.name, err)
 		}
 	}
-	eventually(t, "the replica has acknowledged all that the master has", func() bool { return acknowledged(t, master.Addr) })
+	eventually(t, "the replica has acknowledged all that the master has", func() bool { return isReplicaCaughtUp(t, master.Addr) })
 	replica.Pause()
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
@@ -119,10 +119,10 @@ func TestWhatIsAcknowledgedIsReplicated(t *testing.T) {
 	replica.Resume()
 }
 
-// TestAReadForReleaseNeedsReplicasNow checks that RangeFirm needs a fresh acknowledgement from the
-// replicas. It is not enough that they once had all data, because that is also true of a master
+// TestDurableReadNeedsFreshAcknowledgement checks that RangeFirm needs a fresh acknowledgement from
+// the replicas. It is not enough that they once had all data, because that is also true of a master
 // that was replaced while it was halted, and that lacks the newer messages.
-func TestAReadForReleaseNeedsReplicasNow(t *testing.T) {
+func TestDurableReadNeedsFreshAcknowledgement(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)
 	replica := server.StartRedisReplica(t, master)
@@ -137,7 +137,7 @@ func TestAReadForReleaseNeedsReplicasNow(t *testing.T) {
 	if n, err := read(20 * time.Second); n != 1 || err != nil {
 		t.Errorf("RangeFirm = %d messages, %v, want 1", n, err)
 	}
-	eventually(t, "the replica has acknowledged all that the master has", func() bool { return acknowledged(t, master.Addr) })
+	eventually(t, "the replica has acknowledged all that the master has", func() bool { return isReplicaCaughtUp(t, master.Addr) })
 	replica.Pause()
 	if n, err := read(200 * time.Millisecond); !errors.Is(err, store.ErrUnavailable) {
 		t.Errorf("RangeFirm while the replica does not answer = %d messages, %v, want ErrUnavailable", n, err)
@@ -154,17 +154,17 @@ func TestEpochsAreReplicated(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)
 	replica := server.StartRedisReplica(t, master)
-	s, c := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1}), raw(t, master.Addr)
+	s, c := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1}), rawClient(t, master.Addr)
 	if e, err := s.BeginEpoch(t.Context(), 0); err != nil || e.Number != 1 {
 		t.Fatalf("BeginEpoch = %+v, %v, want number 1", e, err)
 	}
-	soon := func() context.Context {
+	shortContext := func() context.Context {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		t.Cleanup(cancel)
 		return ctx
 	}
 	replica.Pause()
-	if e, err := s.BeginEpoch(soon(), 1); !errors.Is(err, store.ErrUnavailable) {
+	if e, err := s.BeginEpoch(shortContext(), 1); !errors.Is(err, store.ErrUnavailable) {
 		t.Errorf("BeginEpoch = %+v, %v though no replica would have it, want ErrUnavailable", e, err)
 	}
 	if e, err := s.SetLimitIn(t.Context(), 1, "n", 1000); err != nil || e.Number != 1 {
@@ -172,7 +172,7 @@ func TestEpochsAreReplicated(t *testing.T) {
 	}
 	// Simulate an epoch that began just as the replica became unreachable.
 	send(t, c, "HSET", "gopush:epoch{gopush:midlimits}", "number", "2", "floor", "0000000000000001000")
-	if e, err := s.SetLimitIn(soon(), 1, "n", 2000); !errors.Is(err, store.ErrUnavailable) {
+	if e, err := s.SetLimitIn(shortContext(), 1, "n", 2000); !errors.Is(err, store.ErrUnavailable) {
 		t.Errorf("SetLimitIn = %+v, %v in an earlier epoch than one that no replica has, want ErrUnavailable", e, err)
 	}
 	if e, err := s.SetLimitIn(t.Context(), 2, "m", 2000); err != nil || e.Number != 2 {
@@ -187,8 +187,8 @@ func TestEpochsAreReplicated(t *testing.T) {
 	}
 }
 
-// acknowledged reports whether the master's only replica has acknowledged all its writes.
-func acknowledged(t *testing.T, addr string) bool {
+// isReplicaCaughtUp reports whether the master's only replica has acknowledged all its writes.
+func isReplicaCaughtUp(t *testing.T, addr string) bool {
 	t.Helper()
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{addr}, DisableCache: true})
 	if err != nil {
@@ -207,9 +207,9 @@ func acknowledged(t *testing.T, addr string) bool {
 	return field(",offset=", ",") == field("master_repl_offset:", "\r")
 }
 
-// TestNoReplicaLeft checks that the store is unhealthy while a replica is missing, and recovers
-// afterwards. Reads work throughout.
-func TestNoReplicaLeft(t *testing.T) {
+// TestMissingReplicaMakesStoreUnhealthy checks that the store is unhealthy while a replica is
+// missing, and recovers afterwards. Reads work throughout.
+func TestMissingReplicaMakesStoreUnhealthy(t *testing.T) {
 	t.Parallel()
 	cluster := server.StartRedisCluster(t, true)
 	master := server.StartRedis(t)
@@ -224,7 +224,7 @@ func TestNoReplicaLeft(t *testing.T) {
 			s := mustOpen(t, redis.Config{Addresses: test.addrs, WaitReplicas: 1})
 			mustAppend(t, s, "k")
 			eventually(t, "the store is healthy", func() bool { return s.Healthy() == nil })
-			for what, away := range map[string][2]func(){
+			for label, fault := range map[string][2]func(){
 				"halted": {test.replica.Pause, test.replica.Resume},
 				"killed": {test.replica.Kill, func() {
 					if err := test.replica.Restart(); err != nil {
@@ -232,24 +232,24 @@ func TestNoReplicaLeft(t *testing.T) {
 					}
 				}},
 			} {
-				away[0]()
-				eventually(t, "the store says that a replica is missing after it was "+what, func() bool {
+				fault[0]()
+				eventually(t, "the store says that a replica is missing after it was "+label, func() bool {
 					err := s.Healthy()
 					return err != nil && strings.Contains(err.Error(), "has 0 replicas that answer")
 				})
 				if info, err := s.Info(t.Context(), "k"); err != nil || info.Length != 1 {
 					t.Errorf("Info = %+v, %v without a replica, want one message", info, err)
 				}
-				away[1]()
-				eventually(t, "the store is healthy again after its replica was "+what, func() bool { return s.Healthy() == nil })
+				fault[1]()
+				eventually(t, "the store is healthy again after its replica was "+label, func() bool { return s.Healthy() == nil })
 			}
 		})
 	}
 }
 
-// TestRemovesWhileFull checks that messages and tokens can be deleted, with WaitReplicas, while
-// Redis is out of memory.
-func TestRemovesWhileFull(t *testing.T) {
+// TestDeletionsWorkWhileRedisIsFull checks that messages and tokens can be deleted, with
+// WaitReplicas, while Redis is out of memory.
+func TestDeletionsWorkWhileRedisIsFull(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)
 	server.StartRedisReplica(t, master)
@@ -258,7 +258,7 @@ func TestRemovesWhileFull(t *testing.T) {
 	if err := s.PutToken(t.Context(), "k", [32]byte{1}, time.Hour, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	send(t, raw(t, master.Addr), "CONFIG", "SET", "maxmemory", "1")
+	send(t, rawClient(t, master.Addr), "CONFIG", "SET", "maxmemory", "1")
 	for range 2 {
 		if _, err := s.DeleteTokens(t.Context(), "k", [32]byte{1}); err != nil {
 			t.Errorf("DeleteTokens = %v", err)

@@ -12,6 +12,6 @@ func TestBatchReader(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, userFile)
 	// Allow all keys, because the stores of the tests have other prefixes.
-	send(t, raw(t, srv.Addr), "ACL", "SETUSER", "gopush", "allkeys")
+	send(t, rawClient(t, srv.Addr), "ACL", "SETUSER", "gopush", "allkeys")
 	storetest.RunBatchReader(t, opener(asUser(redis.Config{Addresses: []string{srv.Addr}})))
 }

@@ -14,9 +14,9 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// TestCap checks with random operations that a full key drops expired messages first, and then its
-// oldest.
-func TestCap(t *testing.T) {
+// TestFullKeyDropsExpiredThenOldest checks with random operations that a full key drops expired
+// messages first, and then its oldest.
+func TestFullKeyDropsExpiredThenOldest(t *testing.T) {
 	t.Parallel()
 	const full = 100
 	for _, spread := range []int{0, 10, 1000} { // spread of the message lifetimes, in seconds
@@ -39,9 +39,9 @@ func TestCap(t *testing.T) {
 			model = model[max(0, len(model)-full):]
 			switch rng.IntN(50) {
 			case 0:
-				gone := last - 4*rng.Int64N(2*full)
-				s.Delete(ctx, "k", gone)
-				model = slices.DeleteFunc(model, func(m message.Message) bool { return m.Mid == gone })
+				deleted := last - 4*rng.Int64N(2*full)
+				s.Delete(ctx, "k", deleted)
+				model = slices.DeleteFunc(model, func(m message.Message) bool { return m.Mid == deleted })
 			case 1:
 				keep := rng.IntN(2 * full)
 				s.Trim(ctx, "k", keep, 0)
@@ -51,24 +51,24 @@ func TestCap(t *testing.T) {
 			want := slices.DeleteFunc(slices.Clone(model), expired)
 			got, err := s.Range(ctx, "k", 0, math.MaxInt64, false, 0, 0)
 			if err != nil || !slices.EqualFunc(got, want, func(a, b message.Message) bool { return a.Mid == b.Mid }) {
-				t.Fatalf("lifetimes that differ by %ds: Range = %v, %v, want %v", spread, mids(got), err, mids(want))
+				t.Fatalf("lifetimes that differ by %ds: Range = %v, %v, want %v", spread, idsOf(got), err, idsOf(want))
 			}
 		}
 	}
 }
 
-func mids(messages []message.Message) (mids []int64) {
+func idsOf(messages []message.Message) (ids []int64) {
 	for _, m := range messages {
-		mids = append(mids, m.Mid)
+		ids = append(ids, m.Mid)
 	}
-	return mids
+	return ids
 }
 
-// TestLetsGo checks that the memory of trimmed messages is released.
-func TestLetsGo(t *testing.T) {
+// TestTrimReleasesMemory checks that the memory of trimmed messages is released.
+func TestTrimReleasesMemory(t *testing.T) {
 	ctx, last := context.Background(), int64(0)
 	s := memory.New(memory.Config{})
-	before := heap()
+	before := heapBytes()
 	for range 50_000 {
 		e := store.Entry{Message: message.Message{Key: "k", Mid: last + 4, Prev: last, Expires: message.Never, Payload: make([]byte, 1000)}}
 		if last = e.Mid; last > 4*40_000 {
@@ -78,14 +78,14 @@ func TestLetsGo(t *testing.T) {
 			t.Fatalf("Append: %v", err)
 		}
 	}
-	if grown := heap() - before; grown > 1<<20 {
+	if grown := heapBytes() - before; grown > 1<<20 {
 		t.Errorf("a key with 10 messages of 1000 bytes takes %d bytes", grown)
 	}
 	runtime.KeepAlive(s)
 }
 
-// heap returns how many bytes are in use.
-func heap() int64 {
+// heapBytes returns how many bytes are in use.
+func heapBytes() int64 {
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)

@@ -59,9 +59,9 @@ func (f *forwarder) run() {
 	}
 }
 
-// TestNameMoves checks a failover behind one address, after which the old master still answers as a
-// replica. Appends continue at the new master, and nothing is lost.
-func TestNameMoves(t *testing.T) {
+// TestFailoverBehindOneAddress checks a failover behind one address, after which the old master
+// still answers as a replica. Appends continue at the new master, and nothing is lost.
+func TestFailoverBehindOneAddress(t *testing.T) {
 	t.Parallel()
 	for _, replicas := range []int{0, 1} {
 		t.Run(fmt.Sprint("wait for replicas ", replicas), func(t *testing.T) {
@@ -70,17 +70,17 @@ func TestNameMoves(t *testing.T) {
 			name := startForwarder(t, master)
 			next, third := server.StartRedisReplica(t, master), server.StartRedisReplica(t, master)
 			s := mustOpen(t, redis.Config{Addresses: []string{name.Addr().String()}, WaitReplicas: replicas})
-			under(t, s, func(owners []*owner) {
-				goOn(t, owners)
+			underLoad(t, s, func(writers []*writer) {
+				waitForProgress(t, writers)
 				host, port, _ := net.SplitHostPort(next.Addr)
-				send(t, raw(t, master.Addr), "FAILOVER", "TO", host, port)
-				c := raw(t, next.Addr)
-				eventually(t, "the replica is the master", func() bool { return infoOf(t, c, "role") == "master" })
-				send(t, raw(t, third.Addr), "REPLICAOF", host, port)
-				eventually(t, "the new master has replicas", func() bool { return infoOf(t, c, "connected_slaves") == "2" })
+				send(t, rawClient(t, master.Addr), "FAILOVER", "TO", host, port)
+				c := rawClient(t, next.Addr)
+				eventually(t, "the replica is the master", func() bool { return infoField(t, c, "role") == "master" })
+				send(t, rawClient(t, third.Addr), "REPLICAOF", host, port)
+				eventually(t, "the new master has replicas", func() bool { return infoField(t, c, "connected_slaves") == "2" })
 				name.to.Store(next)
 				start := time.Now()
-				goOn(t, owners)
+				waitForProgress(t, writers)
 				t.Logf("stored pushes go on after %v", time.Since(start))
 				if took := time.Since(start); took > 10*time.Second {
 					t.Errorf("stored pushes went on after %v, want a second or two", took)

@@ -14,7 +14,7 @@ import (
 
 // Appends rarely change the size of a journal file, whether it is new or reused, because that makes
 // the sync much slower.
-func TestLogsGrowAhead(t *testing.T) {
+func TestJournalIsZeroedAhead(t *testing.T) {
 	skipWithRaceDetector(t)
 	t.Parallel()
 	const appends = 2000
@@ -23,8 +23,8 @@ func TestLogsGrowAhead(t *testing.T) {
 	h := newHistory(math.MaxInt)
 	grown, before := 0, int64(0)
 	for range appends {
-		h.work(t, s, 1)
-		if now := logBytes(t, disk); now != before {
+		h.appendRounds(t, s, 1)
+		if now := journalBytes(t, disk); now != before {
 			grown, before = grown+1, now
 		}
 	}
@@ -33,8 +33,8 @@ func TestLogsGrowAhead(t *testing.T) {
 	}
 }
 
-// logBytes returns the total size of the journal files.
-func logBytes(t *testing.T, disk vfs.FS) (bytes int64) {
+// journalBytes returns the total size of the journal files.
+func journalBytes(t *testing.T, disk vfs.FS) (bytes int64) {
 	t.Helper()
 	names, err := disk.List("data")
 	if err != nil {
@@ -52,19 +52,19 @@ func logBytes(t *testing.T, disk vfs.FS) (bytes int64) {
 }
 
 // The store keeps working if there is space for messages but none for zeroing the journal ahead.
-func TestNoRoomAhead(t *testing.T) {
+func TestAppendsWorkIfZeroingFails(t *testing.T) {
 	t.Parallel()
 	tried := false
-	noRoom := errorfs.InjectorFunc(func(op errorfs.Op) error {
+	noSpace := errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind != errorfs.OpFileWriteAt || path.Ext(op.Path) != ".log" {
 			return nil
 		}
 		tried = true
 		return syscall.ENOSPC
 	})
-	s := mustOpen(t, pebble.Config{Dir: "data", FS: errorfs.Wrap(vfs.NewMem(), noRoom)})
+	s := mustOpen(t, pebble.Config{Dir: "data", FS: errorfs.Wrap(vfs.NewMem(), noSpace)})
 	h := newHistory(math.MaxInt)
-	h.work(t, s, 50)
+	h.appendRounds(t, s, 50)
 	if err := s.Healthy(); err != nil || !tried {
 		t.Errorf("Healthy = %v, want nil; a log was to grow ahead: %v", err, tried)
 	}

@@ -13,8 +13,8 @@ import (
 	"gopush/internal/store"
 )
 
-// batchKeys is the most keys that one operation deletes or delivers from in one round trip.
-const batchKeys = 512
+// maxBatchKeys is the most keys that one operation deletes or delivers from in one round trip.
+const maxBatchKeys = 512
 
 var excerptScript = newReader("excerpt")
 
@@ -23,9 +23,9 @@ var _ store.MessageBatcher = (*Store)(nil)
 // RangeBatch implements store.MessageBatcher. Redis applies the limits, so large messages that do
 // not fit are not sent over the network.
 func (s *Store) RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error) {
-	calls, now := make([]scriptCall, len(queries)), strconv.FormatInt(s.nowMS(), 10)
+	calls, now := make([]scriptCall, len(queries)), strconv.FormatInt(s.nowMillis(), 10)
 	for i, q := range queries {
-		start, end := formatID(q.From), formatID(q.To)
+		start, end := formatStreamID(q.From), formatStreamID(q.To)
 		if q.Reverse {
 			start, end = end, start
 		}
@@ -64,7 +64,7 @@ var errDeliveryTooLarge = errors.New("the messages exceed the limit")
 // ReadGroupBatch implements store.MessageBatcher. The Redis client pipelines the concurrent calls.
 func (s *Store) ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult {
 	results := make([]message.GroupResult, len(reads))
-	parallel.Each(len(reads), batchKeys, func(i int) error {
+	parallel.Each(len(reads), maxBatchKeys, func(i int) error {
 		r := &results[i]
 		r.Messages, r.Err = s.readGroup(ctx, reads[i], strconv.Itoa(message.BatchOverhead))
 		if errors.Is(r.Err, errDeliveryTooLarge) {

@@ -1,0 +1,74 @@
+package redis
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"sync"
+	"time"
+)
+
+// connTracker tracks the open connections to Redis. After a failover behind one DNS name or virtual
+// address, the old connections lead to a server that is now a replica. It still answers, so the
+// client library keeps them. They have to be closed so that new ones reach the new master.
+type connTracker struct {
+	mu        sync.Mutex
+	open      map[*trackedConn]struct{}
+	lastReset time.Time // when drop last closed the connections
+}
+
+// minResetInterval is the minimum time between two drops, because the DNS name may point to the
+// replica for a while longer.
+const minResetInterval = 250 * time.Millisecond
+
+// trackedConn is a connection that removes itself from dialed when it is closed.
+type trackedConn struct {
+	net.Conn
+	tracker *connTracker
+}
+
+// Close implements net.Conn.
+func (c *trackedConn) Close() error {
+	c.tracker.mu.Lock()
+	delete(c.tracker.open, c)
+	c.tracker.mu.Unlock()
+	return c.Conn.Close()
+}
+
+// dial opens and tracks a connection for the client library.
+func (d *connTracker) dial(ctx context.Context, addr string, dialer *net.Dialer, cfg *tls.Config) (c net.Conn, err error) {
+	if cfg == nil {
+		c, err = dialer.DialContext(ctx, "tcp", addr)
+	} else {
+		c, err = (&tls.Dialer{NetDialer: dialer, Config: cfg}).DialContext(ctx, "tcp", addr)
+	}
+	if err != nil {
+		return nil, err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.open == nil {
+		d.open = map[*trackedConn]struct{}{}
+	}
+	tracked := &trackedConn{c, d}
+	d.open[tracked] = struct{}{}
+	return tracked, nil
+}
+
+// reset closes all connections, so that the next calls reconnect. It does nothing if the last drop
+// was less than minResetInterval ago.
+func (d *connTracker) reset() {
+	d.mu.Lock()
+	now := time.Now()
+	if now.Sub(d.lastReset) < minResetInterval {
+		d.mu.Unlock()
+		return
+	}
+	d.lastReset = now
+	old := d.open
+	d.open = nil
+	d.mu.Unlock()
+	for c := range old {
+		c.Conn.Close()
+	}
+}

@@ -1,0 +1,237 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redis/rueidis"
+)
+
+// While a Redis Cluster migrates a slot, some names of a key may be on the new server, some on the
+// old one, and some may not exist. Both servers then refuse commands with several names until the
+// whole slot has moved. So the store first migrates the key's existing names itself, as the cluster
+// would. It then calls the script on the new server, declaring only one name and passing the others
+// as arguments.
+//
+//	old server: TRYAGAIN ─> EXISTS for each name ─> MIGRATE ─> new server: ASKING, EVAL
+
+const (
+	migrateTimeout = time.Second // timeout of one MIGRATE
+	// maxRedirections is the most redirections that are followed for a slot. Each server may know only
+	// the server to which it gave the slot.
+	maxRedirections     = 4
+	migrationRetryPause = 10 * time.Millisecond // pause between attempts
+	// maxMigrationWait is how long to wait for the cluster to move a key if the user may not run
+	// MIGRATE. It is short, because all stored pushes of a batch wait for the slowest.
+	maxMigrationWait = 250 * time.Millisecond
+)
+
+// migrationPrelude makes a script take its names from its arguments, and delete them one at a time.
+const migrationPrelude = `
+local all, server = ARGV, redis
+local KEYS, ARGV = {}, {}
+for i = 2, #all do
+  if i <= all[1] + 1 then KEYS[i - 1] = all[i] else ARGV[i - 1 - all[1]] = all[i] end
+end
+local redis = { call = function(command, ...)
+  if command ~= 'DEL' then return server.call(command, ...) end
+  local n = 0
+  for _, name in ipairs({ ... }) do n = n + server.call('DEL', name) end
+  return n
+end }
+`
+
+// isRedirection reports whether a server refused a command because its slot has moved, or is
+// moving.
+func isRedirection(err error) bool {
+	e, ok := rueidis.IsRedisErr(err)
+	if !ok {
+		return false
+	}
+	_, isAsk := e.IsAsk()
+	_, isMoved := e.IsMoved()
+	return isAsk || isMoved || e.IsTryAgain()
+}
+
+// retryRedirected repeats the calls that were refused because their slot is moving, and updates
+// their results. If waits is true, it also waits for the replicas.
+func (s *Store) retryRedirected(ctx context.Context, calls []scriptCall, results []rueidis.RedisResult, needsReplicas bool) {
+	if s.client.Mode() != rueidis.ClientModeCluster {
+		return
+	}
+	var running sync.WaitGroup
+	semaphore := make(chan struct{}, maxWaitConns)
+	for i := range results {
+		if !isRedirection(results[i].Error()) {
+			continue
+		}
+		running.Go(func() {
+			semaphore <- struct{}{}
+			defer func() { <-semaphore }()
+			results[i] = s.runRedirected(ctx, &calls[i], results[i], needsReplicas)
+		})
+	}
+	running.Wait()
+}
+
+// runRedirected calls a script on the server to which its slot is moving. If that server cannot be
+// found in time, it returns refused, the original result.
+func (s *Store) runRedirected(ctx context.Context, call *scriptCall, refusal rueidis.RedisResult, needsReplicas bool) rueidis.RedisResult {
+	names, timeout := call.names, waitTimeout(ctx)
+	if needsReplicas {
+		names = s.withDummyName(names)
+	}
+	return s.runInBackground(ctx, 1, func(ctx context.Context) []rueidis.RedisResult {
+		return s.doAfterMigration(ctx, names, []rueidis.RedisResult{refusal}, func(client rueidis.DedicatedClient) []rueidis.RedisResult {
+			eval := client.B().Arbitrary("EVAL", strings.Replace(call.text, "\n", migrationPrelude, 1), "1").Keys(call.names[0]).
+				Args(strconv.Itoa(len(call.names))).Args(call.names...).Args(call.args...).Build()
+			if needsReplicas {
+				return s.doAndWait(ctx, client, withAsking(client), call.names, []rueidis.Completed{eval}, timeout)
+			}
+			return withAsking(client)(ctx, eval)
+		})
+	})[0]
+}
+
+// withDummyName returns names, which are in one slot, plus the name of the dummy write for that
+// slot.
+func (s *Store) withDummyName(names []string) []string {
+	return append(names[:len(names):len(names)], s.dummyName(names[0]))
+}
+
+// doAfterMigration moves names to one server, and calls do with a connection to that server. It
+// retries if the slot has moved again, and returns refused after maxMigrationWait.
+func (s *Store) doAfterMigration(ctx context.Context, names []string, refusal []rueidis.RedisResult, do func(rueidis.DedicatedClient) []rueidis.RedisResult) []rueidis.RedisResult {
+	for until := time.Now().Add(maxMigrationWait); time.Now().Before(until); {
+		if server := s.migrateNames(ctx, names); server != nil {
+			client, release := server.Dedicate()
+			results := do(client)
+			release()
+			if !isRedirection(results[0].Error()) {
+				return results
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return refusal
+		case <-time.After(migrationRetryPause):
+		}
+	}
+	return refusal
+}
+
+// withAsking returns a sender that precedes each command with ASKING, as a server requires while it
+// imports a slot.
+func withAsking(client rueidis.DedicatedClient) sender {
+	return func(ctx context.Context, commands ...rueidis.Completed) []rueidis.RedisResult {
+		all := make([]rueidis.Completed, 0, 2*len(commands))
+		for _, c := range commands {
+			all = append(all, client.B().Asking().Build(), c)
+		}
+		found := client.DoMulti(ctx, all...)
+		results := make([]rueidis.RedisResult, len(commands))
+		for i := range results {
+			results[i] = found[2*i+1]
+		}
+		return results
+	}
+}
+
+// migrateNames ensures that all existing names, which must share a slot, are on one server, and
+// returns that server. If it returns nil, the caller should try again.
+func (s *Store) migrateNames(ctx context.Context, names []string) rueidis.Client {
+	addr := s.masterOf(names[0])
+	for range maxRedirections {
+		server := s.serverAt(ctx, addr, names[0])
+		if server == nil {
+			return nil
+		}
+		to, done := s.migrateFrom(ctx, server, names)
+		switch {
+		case done && to == "":
+			return server
+		case done:
+			return s.serverAt(ctx, to, names[0])
+		}
+		addr = to
+	}
+	return nil
+}
+
+// masterOf returns the address of the master that had the slot of name at the last health check. If
+// the slot has moved since, that server redirects.
+func (s *Store) masterOf(name string) string {
+	slot := int64(s.slotOf(name))
+	for _, r := range *s.slots.Load() {
+		if r.first <= slot && slot <= r.last {
+			return r.master
+		}
+	}
+	return ""
+}
+
+// serverAt returns the client for the server at addr, or nil. If the server is new, a command for
+// name makes the client library follow the redirection and connect to it.
+func (s *Store) serverAt(ctx context.Context, addr, name string) rueidis.Client {
+	server := s.client.Nodes()[addr]
+	if server == nil && addr != "" {
+		s.client.Do(ctx, s.client.B().Exists().Key(name).Build())
+		server = s.client.Nodes()[addr]
+	}
+	return server
+}
+
+// migrateFrom migrates the names that server still has to the destination of their slot.
+//
+// If there is true, all names are now at the address to, or on server itself if to is empty. If
+// there is false, the slot has moved to the address to, and the caller must ask that server. An
+// empty to then means that server did not answer or the migration failed.
+func (s *Store) migrateFrom(ctx context.Context, server rueidis.Client, names []string) (to string, done bool) {
+	commands := make([]rueidis.Completed, len(names))
+	for i, name := range names {
+		commands[i] = server.B().Exists().Key(name).Build()
+	}
+	var remaining []string
+	for i, r := range server.DoMulti(ctx, commands...) {
+		err := r.Error()
+		if err == nil {
+			if n, _ := r.AsInt64(); n > 0 {
+				remaining = append(remaining, names[i])
+			}
+			continue
+		}
+		e, isReply := rueidis.IsRedisErr(err)
+		if !isReply {
+			return "", false
+		}
+		if addr, isMoved := e.IsMoved(); isMoved {
+			return addr, false
+		}
+		to, _ = e.IsAsk()
+	}
+	if to != "" && len(remaining) > 0 && s.migrate(ctx, server, to, remaining) != nil {
+		return "", false
+	}
+	return to, true
+}
+
+// migrate moves names from one server to another.
+func (s *Store) migrate(ctx context.Context, from rueidis.Client, to string, names []string) error {
+	host, port, err := net.SplitHostPort(to)
+	if err != nil {
+		return fmt.Errorf("move a key to %q: %w", to, err)
+	}
+	args := []string{host, port, "", "0", strconv.FormatInt(migrateTimeout.Milliseconds(), 10)}
+	switch {
+	case s.cfg.Username != "":
+		args = append(args, "AUTH2", s.cfg.Username, s.cfg.Password)
+	case s.cfg.Password != "":
+		args = append(args, "AUTH", s.cfg.Password)
+	}
+	return from.Do(ctx, from.B().Arbitrary("MIGRATE").Args(args...).Args("KEYS").Args(names...).Build()).Error()
+}
