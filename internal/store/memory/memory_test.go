@@ -59,11 +59,11 @@ func TestOldRecordsOwnersAndTokensExpire(t *testing.T) {
 	}
 	now = now.Add(7*24*time.Hour - time.Minute)
 	if err := own("b"); err == nil {
-		t.Error("Own by another one within a week = nil, want an error")
+		t.Error("Own by another process within a week = nil, want an error")
 	}
 	now = now.Add(2 * time.Minute)
 	if err := own("b"); err != nil {
-		t.Errorf("Own by another one after a week = %v", err)
+		t.Errorf("Own by another process after a week = %v", err)
 	}
 	now = now.Add(23*24*time.Hour - time.Minute)
 	add("a", message.Never)
@@ -168,9 +168,9 @@ func TestFullStoreDropsEmptyRecords(t *testing.T) {
 		now = now.Add(time.Hour + time.Minute)
 	}
 	if info, err := s.Info(t.Context(), "user0-0"); err != nil || info.Last != 0 || info.Since < first {
-		t.Errorf("Info of a key that was forgotten = %+v, %v; want no last message, and Since %d or above", info, err, first)
+		t.Errorf("Info of a key whose record was dropped = %+v, %v; want no last message, and Since %d or above", info, err, first)
 	}
 	if err := push("user0-0", first); err != nil {
-		t.Errorf("Append after the last message of a key that was forgotten = %v", err)
+		t.Errorf("Append after the last message of a key whose record was dropped = %v", err)
 	}
 }

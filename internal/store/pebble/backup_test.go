@@ -54,7 +54,7 @@ func TestCloseAbortsBackup(t *testing.T) {
 	}
 	_, err = pebble.Restore(pebble.Config{Dir: "data", FS: vfs.NewMem()}, &w.Buffer, noProgress)
 	if err == nil || !strings.Contains(err.Error(), "the node could not finish the backup: read the store: the store was closed") {
-		t.Errorf("Restore = %v, want why the backup was not finished", err)
+		t.Errorf("Restore = %v, want the reason why the backup failed", err)
 	}
 }
 
@@ -101,7 +101,7 @@ func TestOpenRefusesKilledRestore(t *testing.T) {
 			opened.Close()
 		}
 		if err == nil || !strings.Contains(err.Error(), "a restore into it did not end") {
-			t.Errorf("Open after %d files = %v, want that the restore did not end", i+1, err)
+			t.Errorf("Open after %d files = %v, want an error about the unfinished restore", i+1, err)
 		}
 	}
 }
@@ -150,7 +150,7 @@ func TestRestoreRaisesIDs(t *testing.T) {
 
 	cfg := pebble.Config{Dir: "data", FS: vfs.NewMem(), Now: func() time.Time { return now.Add(-time.Minute) }}
 	if _, err := pebble.Restore(cfg, bytes.NewReader(backup), noProgress); err == nil || !strings.Contains(err.Error(), "set the clock") {
-		t.Errorf("Restore with a clock from before the backup = %v, want that it has to be set", err)
+		t.Errorf("Restore with a clock from before the backup = %v, want an error about the clock", err)
 	}
 	slightlyBehind := pebble.Config{Dir: "data", FS: vfs.NewMem(), Now: func() time.Time { return now.Add(-time.Second) }}
 	if _, err := pebble.Restore(slightlyBehind, bytes.NewReader(backup), noProgress); err != nil {
@@ -164,7 +164,7 @@ func TestRestoreRaisesIDs(t *testing.T) {
 	r := mustOpen(t, cfg)
 	limit, err := r.MidLimit(t.Context())
 	if held := message.MidAt(now.Add(time.Hour + time.Minute)); err != nil || limit < held {
-		t.Errorf("the limit is %d, %v; want at least %d: the lost node may have moved it so far", limit, err, held)
+		t.Errorf("the limit is %d, %v; want at least %d: the original node may have raised it that far", limit, err, held)
 	}
 	for key, want := range map[string]store.Info{"k": {Last: limit}, "named": {Last: 8, Since: limit}, "unknown": {Since: limit}} {
 		if info, err := r.Info(t.Context(), key); err != nil || info.Last != want.Last || info.Since < want.Since {

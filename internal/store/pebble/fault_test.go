@@ -200,7 +200,7 @@ func TestHangingDisk(t *testing.T) {
 	<-hangs
 	for range 2 {
 		if err := appendWithTimeout(s, "second", 200*time.Millisecond); !errors.Is(err, store.ErrUnavailable) {
-			t.Errorf("Append behind one whose fsync hangs = %v, want ErrUnavailable", err)
+			t.Errorf("Append queued behind a hanging fsync = %v, want ErrUnavailable", err)
 		}
 	}
 	h.check(t, "while the disk hangs", s)
@@ -211,7 +211,7 @@ func TestHangingDisk(t *testing.T) {
 	}
 	h.awaitRecovery(t, s)
 	if got, err := s.Range(context.Background(), "second", 0, math.MaxInt64, false, 0, 0); err != nil || len(got) != 0 {
-		t.Errorf("Range of what was taken back = %v, %v, want nothing", got, err)
+		t.Errorf("Range of the cancelled appends = %v, %v, want nothing", got, err)
 	}
 }
 

@@ -350,7 +350,7 @@ func createGroups(t *testing.T, s *pebble.Store, keys, from, to int) {
 		running.Go(func() {
 			for k := n; k < keys; k += 500 {
 				for i := from; i < to; i++ {
-					group := fmt.Sprint("device ", i)
+					group := fmt.Sprint("group ", i)
 					if err := s.CreateGroup(t.Context(), keyName(k), group, 0, false); err != nil {
 						t.Errorf("CreateGroup: %v", err)
 						return

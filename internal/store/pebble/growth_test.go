@@ -117,7 +117,7 @@ func TestKeysAfterDeletions(t *testing.T) {
 	}
 	page, next, err := s.Keys(t.Context(), "", "", 10)
 	if err != nil || len(page) > 0 || next == "" {
-		t.Errorf("Keys after %d deletions = %q, next %q, %v, want an empty page and where to go on", deleted, page, next, err)
+		t.Errorf("Keys after %d deletions = %q, next %q, %v, want an empty page and a cursor", deleted, page, next, err)
 	}
 	if keys, _ := countAll(t, s); keys != left {
 		t.Errorf("%d keys are listed, want %d", keys, left)
@@ -189,7 +189,7 @@ func TestCompactionsRunConcurrently(t *testing.T) {
 			err = s.Append(ctx, []store.Entry{{Message: m}})[0]
 		}
 	}()
-	waitUntil(t, "a second merge has begun", func() bool { return disk.compactionTables.Load() > 1 })
+	waitUntil(t, "a second compaction has begun", func() bool { return disk.compactionTables.Load() > 1 })
 }
 
 // DeleteKeys deletes keys with all their messages and groups, and does not count keys that do not
@@ -217,6 +217,6 @@ func TestDeleteKeys(t *testing.T) {
 		t.Errorf("%d keys with %d messages are left, want 1 with 1", k, m)
 	}
 	if info, err := s.Info(t.Context(), "many"); err != nil || info.Length != 0 || info.Exists || info.Last == 0 {
-		t.Errorf("Info of a deleted key = %+v, %v, want only its last mid", info, err)
+		t.Errorf("Info of a deleted key = %+v, %v, want only its last ID", info, err)
 	}
 }

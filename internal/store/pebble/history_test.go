@@ -85,7 +85,7 @@ func (h *history) append(k *keyHistory, s store.Store) error {
 		return err
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("it hangs: %w", err)
+		return fmt.Errorf("the append hangs: %w", err)
 	}
 	return nil
 }
@@ -136,7 +136,7 @@ func (k *keyHistory) check(t *testing.T, when string, got []message.Message, max
 	for i, m := range got {
 		present[m.Mid] = true
 		if err := k.refused[m.Mid]; err != nil {
-			t.Errorf("%s: %s has %d, whose Append said %v", when, k.name, m.Mid, err)
+			t.Errorf("%s: %s has %d, whose Append failed with %v", when, k.name, m.Mid, err)
 		}
 		if i > 0 && m.Prev != got[i-1].Mid {
 			t.Errorf("%s: %s has %d after %d, but its Prev is %d", when, k.name, m.Mid, got[i-1].Mid, m.Prev)

@@ -72,7 +72,7 @@ func TestFlushedJournalIsNotReplayed(t *testing.T) {
 	mustAppendChain(t, s, time.Now(), "k", 3, time.Hour)
 	names := listJournals(t, disk)
 	if len(names) != 1 {
-		t.Fatalf("there are the journals %q, want one", names)
+		t.Fatalf("the journals are %q, want one", names)
 	}
 	old := readFile(t, disk, names[0])
 	if _, err := s.Delete(t.Context(), "k"); err != nil {
@@ -103,9 +103,9 @@ func TestDamagedJournal(t *testing.T) {
 		after bool               // another journal follows
 		want  string
 	}{
-		{"as it is", func(int) int { return -1 }, false, ""},
+		{"undamaged", func(int) int { return -1 }, false, ""},
 		{"in the zeros at its end", func(size int) int { return size - 100 }, false, ""},
-		{"without an end", func(int) int { return -1 }, true, "damaged"},
+		{"without an end mark", func(int) int { return -1 }, true, "damaged"},
 		{"in the middle", func(int) int { return 5000 }, true, "damaged"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -229,7 +229,7 @@ func TestUnsyncedDeliveriesAreAtomicAfterCrash(t *testing.T) {
 			t.Fatalf("after %d messages were delivered and a crash %d are pending, of which %d are listed, up to %d; the group is at %d", i*10, sum.Count, len(listed), last, groups[0].Last)
 		}
 		if i == messages/10-1 && sum.Count == 0 {
-			t.Fatalf("all %d messages were delivered, which fills several tables, and no delivery is left of a crash: of those in tables something is", messages)
+			t.Fatalf("no delivery of %d survived the crash, although they fill several tables", messages)
 		}
 	}
 }

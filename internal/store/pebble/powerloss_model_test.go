@@ -215,13 +215,13 @@ func (k *machineModel) Crowded() bool                                       { re
 // checkAssignedID checks and records an ID that was assigned from the clock.
 func (s *keyState) checkAssignedID(id int64, label string) {
 	if minID := max(s.lastUnstored, s.last); id <= minID {
-		s.model.t.Errorf("%s of %s has mid %d, and %d was given before", label, s.key.name, id, minID)
+		s.model.t.Errorf("%s of %s has ID %d, but %d was assigned earlier", label, s.key.name, id, minID)
 	}
 	if s.key.choosesIDs {
 		return
 	}
 	if id <= s.model.highestBeforeLoss {
-		s.model.t.Errorf("%s of %s has mid %d, and before the power was lost mids up to %d were given", label, s.key.name, id, s.model.highestBeforeLoss)
+		s.model.t.Errorf("%s of %s has ID %d, but IDs up to %d were assigned before the power failure", label, s.key.name, id, s.model.highestBeforeLoss)
 	}
 	for highest := s.model.highest.Load(); highest < id && !s.model.highest.CompareAndSwap(highest, id); highest = s.model.highest.Load() {
 	}
@@ -258,7 +258,7 @@ func (s *keyState) push(p pushModel, id int64) {
 func (s *keyState) checkDuplicate(p pushModel, r message.Receipt) bool {
 	first, isDuplicate := s.idem[p.idem]
 	if isDuplicate != r.Duplicate || isDuplicate && first != 0 && first != r.Mid {
-		s.model.t.Errorf("a push to %s with the idempotency key %q, which was stored as %d (%v), is answered with %+v", s.key.name, p.idem, first, isDuplicate, r)
+		s.model.t.Errorf("a push to %s with the idempotency key %q, which was stored as %d (%v), got the receipt %+v", s.key.name, p.idem, first, isDuplicate, r)
 	}
 	return isDuplicate
 }
@@ -332,7 +332,7 @@ func (k *machineModel) check(t *testing.T, clock *steppedClock, s *pebble.Store,
 		key.check(t, clock, f)
 	}
 	if limit, err := s.MidLimit(context.Background()); err != nil || limit < k.highest.Load() {
-		t.Errorf("MidLimit = %d, %v, and mids up to %d were given", limit, err, k.highest.Load())
+		t.Errorf("MidLimit = %d, %v, but IDs up to %d were assigned", limit, err, k.highest.Load())
 	}
 }
 
@@ -386,7 +386,7 @@ func (key *keyModel) check(t *testing.T, clock *steppedClock, f storedState) {
 	if key.inProgress != nil {
 		name = key.inProgress.name
 	}
-	t.Errorf("%s, with %s under way when the power was lost, has what was not done, or has not what was acknowledged:\n%s", key.name, name, strings.Join(mismatches, "\n"))
+	t.Errorf("%s, with %s in progress at the power failure, matches no possible state of the model:\n%s", key.name, name, strings.Join(mismatches, "\n"))
 }
 
 // checkNotEmitted returns an error if any of the pushes in progress, apart from the first n, was
@@ -398,7 +398,7 @@ func (key *keyModel) checkNotEmitted(n int) error {
 		}
 		for i, p := range key.inProgress.push {
 			if i >= n && p.payload == string(m.Payload) {
-				return fmt.Errorf("%d was shown, and is not stored", m.Mid)
+				return fmt.Errorf("%d was emitted, but is not stored", m.Mid)
 			}
 		}
 	}
@@ -433,7 +433,7 @@ func (s *keyState) acceptMessages(got []message.Message, highest int64) error {
 	for _, m := range s.messages {
 		if len(got) == 0 || string(got[0].Payload) != m.payload {
 			if m.minExpiry > highest {
-				return fmt.Errorf("%.20q (%d) is not there; at its place is %s", m.payload, m.id, describeFirst(got))
+				return fmt.Errorf("%.20q (%d) is missing; found %s in its place", m.payload, m.id, describeFirst(got))
 			}
 			if before = -1; m.id == 0 {
 				m.prev = anyPrev
@@ -455,7 +455,7 @@ func (s *keyState) acceptMessages(got []message.Message, highest int64) error {
 		got = got[1:]
 	}
 	if len(got) > 0 {
-		return fmt.Errorf("%s is there", describeFirst(got))
+		return fmt.Errorf("unexpected message %s", describeFirst(got))
 	}
 	s.messages = present
 	return nil

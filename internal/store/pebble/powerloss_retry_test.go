@@ -45,7 +45,7 @@ func TestPowerLossesAndRepeatedPushes(t *testing.T) {
 			})
 		}
 	})
-	t.Logf("%d losses of power; %d pushes were stored, %d repetitions were known", machines*lossesInARow, pushes.Load(), duplicates.Load())
+	t.Logf("%d power failures; %d pushes were stored, %d retries were recognized as duplicates", machines*lossesInARow, pushes.Load(), duplicates.Load())
 }
 
 // retryMachine is a simulated machine with its publishers.
@@ -178,7 +178,7 @@ func (w *retryPublisher) push(hub *channel.Hub) {
 		}
 		name := string(p.IdemKey)
 		if id, again := w.ackedIDs[name]; again && (id != r.Mid || !r.Duplicate) {
-			w.machine.t.Errorf("%s was stored as %d, and is answered %+v", name, id, r)
+			w.machine.t.Errorf("%s was stored as %d, but a retry got the receipt %+v", name, id, r)
 		}
 		w.ackedIDs[name] = r.Mid
 		if r.Duplicate {
@@ -212,7 +212,7 @@ func (r *retryMachine) check(s *pebble.Store) {
 			}
 			name := fmt.Sprintf("%d %06d", publisher, number)
 			if found[name] || number <= last[publisher] || r.workers[publisher].ackedIDs[name] != m.Mid {
-				r.t.Errorf("k%d has %s with mid %d behind number %d; it was told as %d; there before: %v", key, name, m.Mid, last[publisher], r.workers[publisher].ackedIDs[name], found[name])
+				r.t.Errorf("k%d has %s with ID %d after number %d; acknowledged as %d; duplicated: %v", key, name, m.Mid, last[publisher], r.workers[publisher].ackedIDs[name], found[name])
 			}
 			found[name], last[publisher] = true, number
 		}

@@ -60,7 +60,7 @@ func TestPowerLosses(t *testing.T) {
 			})
 		}
 	})
-	t.Logf("%d losses of power, %d of them while the store was opened, %d after operations on the disk had failed; %d operations were acknowledged before",
+	t.Logf("%d power failures, %d of them while the store was opened, %d after operations on the disk had failed; %d operations were acknowledged before",
 		total.Load(), opening.Load(), failing.Load(), ops.Load())
 }
 

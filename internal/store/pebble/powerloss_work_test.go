@@ -184,12 +184,12 @@ func firstUnexpectedError(receipts []message.Receipt) error {
 }
 
 func (w *worker) pushUnstored(k *keyModel) *operation {
-	a := &operation{name: "push live only", possibleEffect: func(*keyState) {}}
+	a := &operation{name: "unstored push", possibleEffect: func(*keyState) {}}
 	a.do = func() (func(*keyState), error) {
-		r := w.hub.Publish(context.Background(), []message.Push{{Key: k.name, Payload: []byte("live")}})[0]
+		r := w.hub.Publish(context.Background(), []message.Push{{Key: k.name, Payload: []byte("unstored")}})[0]
 		return func(s *keyState) {
 			if r.Err == nil && r.Subscribers > 0 {
-				s.checkAssignedID(r.Mid, "a live-only message")
+				s.checkAssignedID(r.Mid, "an unstored message")
 				s.lastUnstored = r.Mid
 			}
 		}, r.Err
@@ -282,7 +282,7 @@ func (w *worker) read(k *keyModel) *operation {
 			g := s.groups[name]
 			for _, m := range got {
 				if g.acked[m.Mid] {
-					w.t.Errorf("group %s of %s is given %d again, which it has acknowledged", name, k.name, m.Mid)
+					w.t.Errorf("group %s of %s got %d again after acknowledging it", name, k.name, m.Mid)
 				}
 				g.delivered[m.Mid] = true
 			}

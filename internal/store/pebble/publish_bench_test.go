@@ -31,8 +31,8 @@ func BenchmarkPublish(b *testing.B) {
 		expire time.Duration
 		open   func(b *testing.B, d *syncCountingDisk) store.Store
 	}{
-		{"live", 0, openDiscardStore},
-		{"stored nowhere", time.Hour, openDiscardStore},
+		{"unstored", 0, openDiscardStore},
+		{"stored, discarded", time.Hour, openDiscardStore},
 		{"stored, not synced", time.Hour, func(b *testing.B, d *syncCountingDisk) store.Store {
 			d.skipsSyncs = true
 			return openOn(b, d)
@@ -64,7 +64,7 @@ func BenchmarkPublishMany(b *testing.B) {
 		expire time.Duration
 		keys   int
 	}{
-		{"live", 0, 1000},
+		{"unstored", 0, 1000},
 		{"stored", time.Hour, 1000},
 		{"stored, of many keys", time.Hour, 20_000},
 	} {

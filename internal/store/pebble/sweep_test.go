@@ -45,23 +45,23 @@ func TestLowSpaceRefusesOnlyGrowth(t *testing.T) {
 	waitUntil(t, "the store is not healthy", func() bool { return s.Healthy() != nil })
 	err := h.tryAppend(t, s)
 	if !errors.Is(err, store.ErrUnavailable) || !strings.Contains(err.Error(), "999 bytes free in data, min_free_bytes is 1000: delete messages") {
-		t.Errorf("Append with too little room = %v, want ErrUnavailable with the numbers", err)
+		t.Errorf("Append with low disk space = %v, want ErrUnavailable with the numbers", err)
 	}
 	if err := s.PutToken(ctx, "k", [32]byte{1}, time.Hour, time.Now()); !errors.Is(err, store.ErrUnavailable) {
-		t.Errorf("PutToken with too little room = %v, want ErrUnavailable", err)
+		t.Errorf("PutToken with low disk space = %v, want ErrUnavailable", err)
 	}
-	h.check(t, "with too little room", s)
+	h.check(t, "with low disk space", s)
 	if err := s.SetMidLimit(ctx, "n", 40); err != nil {
-		t.Errorf("SetMidLimit with too little room: %v", err)
+		t.Errorf("SetMidLimit with low disk space: %v", err)
 	}
 	if n, err := s.Delete(ctx, "key0", h.keys[0].acked[0]); n != 1 || err != nil {
-		t.Errorf("Delete with too little room = %d, %v, want 1", n, err)
+		t.Errorf("Delete with low disk space = %d, %v, want 1", n, err)
 	}
 	if n, err := s.Trim(ctx, "key0", 1, 0); n != 1 || err != nil {
-		t.Errorf("Trim with too little room = %d, %v, want 1", n, err)
+		t.Errorf("Trim with low disk space = %d, %v, want 1", n, err)
 	}
 	if n, err := s.DeleteTokens(ctx, "k"); n != 1 || err != nil {
-		t.Errorf("DeleteTokens with too little room = %d, %v, want 1", n, err)
+		t.Errorf("DeleteTokens with low disk space = %d, %v, want 1", n, err)
 	}
 
 	disk.free.Store(1000)
@@ -133,17 +133,17 @@ func TestSweep(t *testing.T) {
 	step(time.Minute)
 	sweep()
 	if k, m := count(); k != keys+1 || m != keys {
-		t.Errorf("after a minute %d keys with %d messages are there, want %d with %d", k, m, keys+1, keys)
+		t.Errorf("after a minute %d keys with %d messages are left, want %d with %d", k, m, keys+1, keys)
 	}
 	step(time.Hour)
 	sweep()
 	if k, m := count(); k != keys+1 || m != 0 {
-		t.Errorf("after an hour %d keys with %d messages are there, want %d with none", k, m, keys+1)
+		t.Errorf("after an hour %d keys with %d messages are left, want %d with none", k, m, keys+1)
 	}
 	step(29 * 24 * time.Hour)
 	sweep()
 	if k, _ := count(); k != keys+1 {
-		t.Errorf("after 29 days %d keys are there, want %d", k, keys+1)
+		t.Errorf("after 29 days %d keys are left, want %d", k, keys+1)
 	}
 	if has, err := s.HasTokens(ctx, "token"); !has || err != nil {
 		t.Errorf("HasTokens of a token that expired 29 days ago = %v, %v, want true", has, err)
@@ -151,14 +151,14 @@ func TestSweep(t *testing.T) {
 	step(24 * time.Hour)
 	sweep()
 	if k, _ := count(); k != 0 {
-		t.Errorf("after 30 days %d keys are there, want none", k)
+		t.Errorf("after 30 days %d keys are left, want none", k)
 	}
 	if has, err := s.HasTokens(ctx, "token"); has || err != nil {
 		t.Errorf("HasTokens of a token that expired 30 days ago = %v, %v, want false", has, err)
 	}
 	info, err := s.Info(ctx, "many")
 	if want := message.MidAt(clock().Add(-30 * 24 * time.Hour)); err != nil || info != (store.Info{Since: want}) {
-		t.Errorf("Info of a forgotten key = %+v, %v, want only Since %d", info, err, want)
+		t.Errorf("Info of a key whose record was removed = %+v, %v, want only Since %d", info, err, want)
 	}
 }
 
@@ -290,7 +290,7 @@ func TestSweeper(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), Tick: 10 * time.Millisecond})
 	mustAppendChain(t, s, time.Now(), "k", 3000, time.Millisecond)
-	waitUntil(t, "all expired messages are gone", func() bool {
+	waitUntil(t, "all expired messages are removed", func() bool {
 		_, messages := countAll(t, s)
 		return messages == 0
 	})
@@ -337,7 +337,7 @@ func waitUntil(t *testing.T, label string, condition func() bool) {
 	t.Helper()
 	for end := time.Now().Add(20 * time.Second); !condition(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("waited in vain until %s", label)
+			t.Fatalf("timed out waiting until %s", label)
 		}
 	}
 }

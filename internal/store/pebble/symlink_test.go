@@ -25,7 +25,7 @@ func TestSymlinksInDataFolderAreRefused(t *testing.T) {
 			s.Close()
 		}
 		if err == nil || !strings.Contains(err.Error(), filepath.Join(dir, name)+" is a symbolic link") {
-			t.Errorf("Open with a link %s: %v, want that it is one", name, err)
+			t.Errorf("Open with a link %s: %v, want an error that names the link", name, err)
 		}
 		if text, err := os.ReadFile(target); string(text) != "text" || err != nil {
 			t.Errorf("the file behind the link %s has %q (%v), want it untouched", name, text, err)

@@ -49,7 +49,7 @@ func TestFullTmpfs(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.awaitRecovery(t, s)
-	h.check(t, "after room was made", s)
+	h.check(t, "after space was freed", s)
 	h.appendRounds(t, s, 10)
 	if err := s.Close(); err != nil {
 		t.Fatalf("Close: %v", err)

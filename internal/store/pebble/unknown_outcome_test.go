@@ -125,7 +125,7 @@ func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	}
 	g.isClosed.Store(true)
 	if r := push(message.Push{Key: "other", Expire: time.Hour}); !errors.Is(r.Err, message.ErrUnknown) {
-		t.Fatalf("the push that has the disk: %v, want %v", r.Err, message.ErrUnknown)
+		t.Fatalf("the push whose sync blocks: %v, want %v", r.Err, message.ErrUnknown)
 	}
 	<-s.began
 	<-g.syncs
@@ -140,7 +140,7 @@ func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	<-g.syncs
 	pushing.Wait()
 	if !errors.Is(second.Err, message.ErrUnknown) {
-		t.Fatalf("the push behind it: %v, want %v", second.Err, message.ErrUnknown)
+		t.Fatalf("the queued push: %v, want %v", second.Err, message.ErrUnknown)
 	}
 	for range 3 { // while the commit is still in progress
 		push(message.Push{Key: "k"})
@@ -153,7 +153,7 @@ func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	received.mu.Lock()
 	defer received.mu.Unlock()
 	if !again.Duplicate || !slices.IsSorted(received.ids) || !slices.Contains(received.ids, again.Mid) {
-		t.Errorf("the push that was acknowledged as %d (duplicate: %v) did not come in its place; these did: %d", again.Mid, again.Duplicate, received.ids)
+		t.Errorf("the push that was acknowledged as %d (duplicate: %v) was not emitted in order; emitted: %d", again.Mid, again.Duplicate, received.ids)
 	}
 }
 
@@ -202,11 +202,11 @@ func TestLaterMessagesWaitForOutcomeOfFailedSync(t *testing.T) {
 	got := false
 	for i, id := range received.ids {
 		if i > 0 && id <= received.ids[i-1] {
-			t.Errorf("%d came after %d", id, received.ids[i-1])
+			t.Errorf("%d was emitted after %d", id, received.ids[i-1])
 		}
 		got = got || id == again.Mid
 	}
 	if !got {
-		t.Errorf("the push that was acknowledged as %d did not come; these did: %d", again.Mid, received.ids)
+		t.Errorf("the push that was acknowledged as %d was not emitted; emitted: %d", again.Mid, received.ids)
 	}
 }

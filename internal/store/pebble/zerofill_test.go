@@ -29,7 +29,7 @@ func TestJournalIsZeroedAhead(t *testing.T) {
 		}
 	}
 	if grown > appends/20 {
-		t.Errorf("%d appends changed the size of logs %d times, want %d at most", appends, grown, appends/20)
+		t.Errorf("%d appends changed the size of the journals %d times, want %d at most", appends, grown, appends/20)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestAppendsWorkIfZeroingFails(t *testing.T) {
 	h := newHistory(math.MaxInt)
 	h.appendRounds(t, s, 50)
 	if err := s.Healthy(); err != nil || !tried {
-		t.Errorf("Healthy = %v, want nil; a log was to grow ahead: %v", err, tried)
+		t.Errorf("Healthy = %v, want nil; zeroing was attempted: %v", err, tried)
 	}
-	h.check(t, "without room ahead", s)
+	h.check(t, "after zeroing failed", s)
 }

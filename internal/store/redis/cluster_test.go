@@ -153,7 +153,7 @@ func TestSlotMigrationWithoutMigrateRight(t *testing.T) {
 				}
 				return n
 			}
-			eventually(t, "stored pushes to some keys go on", func() bool { return countProgressing() > 0 })
+			eventually(t, "appends to some keys succeed", func() bool { return countProgressing() > 0 })
 		})
 		waitForProgress(t, writers)
 	})

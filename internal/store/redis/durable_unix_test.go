@@ -37,7 +37,7 @@ func TestUnreplicatedMessageIsNotEmitted(t *testing.T) {
 		}
 	}
 	if seen := n.subscriber.received(); !slices.Equal(seen, []int64{first.Mid}) {
-		t.Errorf("the subscriber was given %v, want %d alone", seen, first.Mid)
+		t.Errorf("the subscriber received %v, want only %d", seen, first.Mid)
 	}
 	replica.Resume()
 	var last message.Receipt
@@ -47,7 +47,7 @@ func TestUnreplicatedMessageIsNotEmitted(t *testing.T) {
 	})
 	seen := n.subscriber.received()
 	if len(seen) < 3 || seen[len(seen)-1] != last.Mid || !slices.IsSorted(seen) {
-		t.Errorf("the subscriber was given %v, want in order what was stored and %d as the last", seen, last.Mid)
+		t.Errorf("the subscriber received %v, want the stored messages in order, ending with %d", seen, last.Mid)
 	}
 }
 
@@ -78,12 +78,12 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 		call func(ctx context.Context) error
 	}{
 		{"Append", func(ctx context.Context) error { return s.Append(ctx, []store.Entry{once})[0] }},
-		{"CreateGroup", func(ctx context.Context) error { return s.CreateGroup(ctx, "k", "device", 0, false) }},
+		{"CreateGroup", func(ctx context.Context) error { return s.CreateGroup(ctx, "k", "group", 0, false) }},
 		{"CreateConsumer", func(ctx context.Context) error {
-			_, err := s.CreateConsumer(ctx, "k", "device", "app")
+			_, err := s.CreateConsumer(ctx, "k", "group", "app")
 			return err
 		}},
-		{"Ack", func(ctx context.Context) error { _, err := s.Ack(ctx, "k", "device", id); return err }},
+		{"Ack", func(ctx context.Context) error { _, err := s.Ack(ctx, "k", "group", id); return err }},
 		{"Delete", func(ctx context.Context) error { _, err := s.Delete(ctx, "k", id); return err }},
 		{"PutToken", func(ctx context.Context) error { return s.PutToken(ctx, "k", [32]byte{1}, time.Hour, time.Now()) }},
 		{"Own", own},
@@ -94,19 +94,19 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 		for _, again := range []string{"", " again, which changes nothing"} {
 			ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 			if err := c.call(ctx); !errors.Is(err, store.ErrUnknown) {
-				t.Errorf("%s%s = %v though no replica has what it did, want ErrUnknown", c.name, again, err)
+				t.Errorf("%s%s = %v although no replica has the change, want ErrUnknown", c.name, again, err)
 			}
 			cancel()
 		}
 	}
 	if err := s.SetMidLimit(t.Context(), "n", id); err != nil {
-		t.Errorf("SetMidLimit = %v: without it no node pushes anything, whatever server has it", err)
+		t.Errorf("SetMidLimit = %v: limits must not wait for replicas", err)
 	}
 	replica.Resume()
 	for _, c := range calls {
 		duplicate := (*store.DuplicateError)(nil)
 		if err := c.call(t.Context()); err != nil && !errors.As(err, &duplicate) && !errors.Is(err, message.ErrGroupExists) {
-			t.Errorf("%s = %v when the replica is there again", c.name, err)
+			t.Errorf("%s = %v after the replica has resumed", c.name, err)
 		}
 	}
 	eventually(t, "the replica has acknowledged all that the master has", func() bool { return isReplicaCaughtUp(t, master.Addr) })
@@ -114,7 +114,7 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if err := own(ctx); !errors.Is(err, store.ErrUnknown) {
-		t.Errorf("Own = %v by who owns the key already, though no replica says so now, want ErrUnknown", err)
+		t.Errorf("Own = %v for the current owner while the replica does not answer, want ErrUnknown", err)
 	}
 	replica.Resume()
 }
@@ -144,7 +144,7 @@ func TestDurableReadNeedsFreshAcknowledgement(t *testing.T) {
 	}
 	replica.Resume()
 	if n, err := read(20 * time.Second); n != 1 || err != nil {
-		t.Errorf("RangeFirm when it does again = %d messages, %v, want 1", n, err)
+		t.Errorf("RangeFirm after the replica has resumed = %d messages, %v, want 1", n, err)
 	}
 }
 
@@ -168,22 +168,22 @@ func TestEpochsAreReplicated(t *testing.T) {
 		t.Errorf("BeginEpoch = %+v, %v though no replica would have it, want ErrUnavailable", e, err)
 	}
 	if e, err := s.SetLimitIn(t.Context(), 1, "n", 1000); err != nil || e.Number != 1 {
-		t.Errorf("SetLimitIn = %+v, %v, want it in 1: one that nobody could enter was not begun", e, err)
+		t.Errorf("SetLimitIn = %+v, %v, want epoch 1: the failed BeginEpoch must not have begun one", e, err)
 	}
 	// Simulate an epoch that began just as the replica became unreachable.
 	send(t, c, "HSET", "gopush:epoch{gopush:midlimits}", "number", "2", "floor", "0000000000000001000")
 	if e, err := s.SetLimitIn(shortContext(), 1, "n", 2000); !errors.Is(err, store.ErrUnavailable) {
-		t.Errorf("SetLimitIn = %+v, %v in an earlier epoch than one that no replica has, want ErrUnavailable", e, err)
+		t.Errorf("SetLimitIn = %+v, %v while a later epoch is not replicated, want ErrUnavailable", e, err)
 	}
 	if e, err := s.SetLimitIn(t.Context(), 2, "m", 2000); err != nil || e.Number != 2 {
-		t.Errorf("SetLimitIn = %+v, %v in the epoch that is, want it in 2, whatever server has it", e, err)
+		t.Errorf("SetLimitIn = %+v, %v in the current epoch, want epoch 2 without waiting for replicas", e, err)
 	}
 	replica.Resume()
 	if e, err := s.SetLimitIn(t.Context(), 1, "n", 3000); err != nil || e != (store.Epoch{Number: 2, Floor: 1000}) {
-		t.Errorf("SetLimitIn = %+v, %v when the replica is there again, want number 2, floor 1000", e, err)
+		t.Errorf("SetLimitIn = %+v, %v after the replica has resumed, want number 2, floor 1000", e, err)
 	}
 	if e, err := s.BeginEpoch(t.Context(), 2); err != nil || e != (store.Epoch{Number: 3, Floor: 2000}) {
-		t.Errorf("BeginEpoch = %+v, %v when the replica is there again, want number 3, floor 2000", e, err)
+		t.Errorf("BeginEpoch = %+v, %v after the replica has resumed, want number 3, floor 2000", e, err)
 	}
 }
 
@@ -233,7 +233,7 @@ func TestMissingReplicaMakesStoreUnhealthy(t *testing.T) {
 				}},
 			} {
 				fault[0]()
-				eventually(t, "the store says that a replica is missing after it was "+label, func() bool {
+				eventually(t, "the store reports that a replica is missing after it was "+label, func() bool {
 					err := s.Healthy()
 					return err != nil && strings.Contains(err.Error(), "has 0 replicas that answer")
 				})

@@ -152,7 +152,7 @@ func wantTTLs(t *testing.T, c rueidis.Client) {
 	}
 	for _, name := range names {
 		if left, err := c.Do(t.Context(), c.B().Pttl().Key(name).Build()).AsInt64(); err != nil || left == -1 {
-			t.Errorf("Redis never forgets %s, %v", name, err)
+			t.Errorf("%s has no TTL, %v", name, err)
 		}
 	}
 }
@@ -228,7 +228,7 @@ func TestSinceAfterEvictions(t *testing.T) {
 	}
 	begin, known := since(s, "unknown"), since(s, "k")
 	if another := since(mustOpen(t, cfg), "unknown"); another != begin {
-		t.Errorf("a node that comes later knows keys since %d, want %d as the first", another, begin)
+		t.Errorf("Since on a later node = %d, want %d as on the first", another, begin)
 	}
 	for _, step := range []struct {
 		what string
@@ -247,10 +247,10 @@ func TestSinceAfterEvictions(t *testing.T) {
 		before := message.MidAt(time.Now())
 		step.do()
 		if got := since(s, "unknown"); got < before {
-			t.Errorf("after %s unknown keys are known since %d, want after %d", step.what, got, before)
+			t.Errorf("after %s Since of an unknown key = %d, want after %d", step.what, got, before)
 		}
 		if got := since(s, "k"); got != known {
-			t.Errorf("after %s a key with a record is known since %d, want still %d", step.what, got, known)
+			t.Errorf("after %s Since of a key with a record = %d, want still %d", step.what, got, known)
 		}
 		eventually(t, "both nodes notice", func() bool {
 			first := since(s, "unknown")
@@ -273,13 +273,13 @@ func TestRestartWithFreeMemoryCausesNoGap(t *testing.T) {
 		t.Fatal(err)
 	}
 	srv.Kill()
-	eventually(t, "the store is ill", func() bool { return s.Healthy() != nil })
+	eventually(t, "the store is unhealthy", func() bool { return s.Healthy() != nil })
 	if err := srv.Restart(); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the store is healthy", func() bool { return s.Healthy() == nil })
 	if after, err := s.Info(t.Context(), "unknown"); err != nil || after.Since != before.Since {
-		t.Errorf("keys are known since %d, %v; want still %d", after.Since, err, before.Since)
+		t.Errorf("Since = %d, %v; want still %d", after.Since, err, before.Since)
 	}
 }
 

@@ -81,9 +81,9 @@ func TestFailoverBehindOneAddress(t *testing.T) {
 				name.to.Store(next)
 				start := time.Now()
 				waitForProgress(t, writers)
-				t.Logf("stored pushes go on after %v", time.Since(start))
+				t.Logf("appends resumed after %v", time.Since(start))
 				if took := time.Since(start); took > 10*time.Second {
-					t.Errorf("stored pushes went on after %v, want a second or two", took)
+					t.Errorf("appends resumed after %v, want a second or two", took)
 				}
 			})
 			eventually(t, "the store is healthy", func() bool { return s.Healthy() == nil })

@@ -97,16 +97,16 @@ func (o *writer) check(t *testing.T, s *redis.Store) {
 			t.Errorf("%s: %d follows %d, its prev is %d", o.key, m.Mid, last, m.Prev)
 		}
 		if o.refusedIDs[m.Mid] {
-			t.Errorf("%s: %d is there, Append said that it is not", o.key, m.Mid)
+			t.Errorf("%s: %d is stored, although Append refused it", o.key, m.Mid)
 		}
 		stored[m.Mid], last = true, m.Mid
 	}
 	for id := range o.acknowledgedIDs {
 		if !stored[id] {
-			t.Errorf("%s: %d was acknowledged and is not there", o.key, id)
+			t.Errorf("%s: %d was acknowledged, but is not stored", o.key, id)
 		}
 	}
-	t.Logf("%s: %d acknowledged, %d in doubt, %d refused", o.key, len(o.acknowledgedIDs), o.unknownOutcomes, len(o.refusedIDs))
+	t.Logf("%s: %d acknowledged, %d with unknown outcome, %d refused", o.key, len(o.acknowledgedIDs), o.unknownOutcomes, len(o.refusedIDs))
 }
 
 // underLoad appends to a few keys while f runs, and then checks the stored messages.
@@ -142,7 +142,7 @@ func waitForProgress(t *testing.T, writers []*writer) {
 	t.Helper()
 	for _, o := range writers {
 		before := o.acknowledged.Load()
-		eventually(t, "stored pushes to "+o.key+" go on", func() bool { return o.acknowledged.Load() > before+1 })
+		eventually(t, "stored pushes to "+o.key+" succeed", func() bool { return o.acknowledged.Load() > before+1 })
 	}
 }
 
@@ -154,7 +154,7 @@ func eventually(t *testing.T, label string, f func() bool) {
 	t.Helper()
 	for deadline := time.Now().Add(30 * time.Second); !f(); sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("never: %s", label)
+			t.Fatalf("timed out waiting until %s", label)
 		}
 	}
 }
@@ -187,7 +187,7 @@ func TestCallsFailAtOnceWhileRedisIsDown(t *testing.T) {
 	s := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}})
 	mustAppend(t, s, "k")
 	srv.Kill()
-	eventually(t, "the store says that Redis is away", func() bool { return s.Healthy() != nil })
+	eventually(t, "the store reports that Redis is unreachable", func() bool { return s.Healthy() != nil })
 	start := time.Now()
 	for range 100 {
 		if err := appendTo(s, entry("k", message.MidAt(time.Now()), 0)); !errors.Is(err, store.ErrUnavailable) {
@@ -217,7 +217,7 @@ func TestDataLossAdvancesSince(t *testing.T) {
 	if err := srv.Restart(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "what is known begins anew", func() bool {
+	eventually(t, "Since moves past the lost messages", func() bool {
 		info, err := s.Info(t.Context(), "k")
 		return err == nil && info.Last == 0 && info.Since > before.Last
 	})
@@ -252,7 +252,7 @@ func TestRefusedAppendIsUnavailable(t *testing.T) {
 			if !errors.Is(err, store.ErrUnavailable) || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("Append = %v, want ErrUnavailable and %s", err, test.want)
 			}
-			eventually(t, "the store says why", func() bool { err := s.Healthy(); return err != nil && strings.Contains(err.Error(), test.want) })
+			eventually(t, "Healthy returns the reason", func() bool { err := s.Healthy(); return err != nil && strings.Contains(err.Error(), test.want) })
 		})
 	}
 }

@@ -38,10 +38,10 @@ func TestCallsKeepDeadlineWhileRedisHangs(t *testing.T) {
 		}
 		cancel()
 	}
-	eventually(t, "the store says that Redis is away", func() bool { return s.Healthy() != nil })
+	eventually(t, "the store reports that Redis is unreachable", func() bool { return s.Healthy() != nil })
 	start := time.Now()
 	if err := appendTo(s, entry("k", id, 0)); !errors.Is(err, store.ErrUnavailable) || time.Since(start) > 100*time.Millisecond {
-		t.Errorf("Append to a Redis that is known to be away = %v after %v, want ErrUnavailable at once", err, time.Since(start))
+		t.Errorf("Append to a Redis that is known to be unreachable = %v after %v, want ErrUnavailable at once", err, time.Since(start))
 	}
 	srv.Resume()
 	eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })
@@ -79,7 +79,7 @@ func TestHangingMasterDoesNotDelayOthers(t *testing.T) {
 	}
 	cluster.Masters[1].Pause()
 	defer cluster.Masters[1].Resume()
-	eventually(t, "the store says which server is away", func() bool {
+	eventually(t, "Healthy names the unreachable server", func() bool {
 		err := s.Healthy()
 		return err != nil && strings.Contains(err.Error(), cluster.Masters[1].Addr)
 	})

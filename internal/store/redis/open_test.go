@@ -87,12 +87,12 @@ func TestOpenExplainsFailure(t *testing.T) {
 		want        string
 		isPermanent bool // a retry cannot help
 	}{
-		{"nobody there", redis.Config{Addresses: []string{stopped.Addr}}, "connection refused", false},
+		{"no server", redis.Config{Addresses: []string{stopped.Addr}}, "connection refused", false},
 		{"no password", redis.Config{Addresses: []string{srv.Addr}}, "see redis.username and redis.password", false},
 		{"a wrong password", redis.Config{Addresses: []string{srv.Addr}, Password: "no"}, "see redis.username and redis.password", false},
 		{"a newer format", redis.Config{Addresses: []string{srv.Addr}, Password: "secret", Prefix: "newer:"}, "has format 7, this gopush knows format 1: use the gopush that wrote it, or another redis.prefix", true},
-		{"another's name", redis.Config{Addresses: []string{srv.Addr}, Password: "secret", Prefix: "other:"}, "WRONGTYPE", true},
-		{"several that are no cluster", redis.Config{Addresses: []string{srv.Addr, srv.Addr}, Password: "secret"}, "several addresses are those of a Redis Cluster", true},
+		{"a name of another program", redis.Config{Addresses: []string{srv.Addr}, Password: "secret", Prefix: "other:"}, "WRONGTYPE", true},
+		{"several servers without a cluster", redis.Config{Addresses: []string{srv.Addr, srv.Addr}, Password: "secret"}, "several addresses are those of a Redis Cluster", true},
 		{"no Sentinel", redis.Config{Addresses: []string{open.Addr}, SentinelMaster: "m"}, `is the master called "m"`, true},
 		{"a prefix with braces", redis.Config{Addresses: []string{srv.Addr}, Prefix: "{x}"}, "braces", true},
 	} {
@@ -123,8 +123,8 @@ func TestOpenWarnsAboutUnsafeSettings(t *testing.T) {
 		want string
 	}{
 		{"evicts", []string{"--maxmemory", "100mb", "--maxmemory-policy", "allkeys-lru"}, "may evict stored messages"},
-		{"no log", nil, "loses acknowledged messages when it stops"},
-		{"a second", []string{"--appendonly", "yes"}, "may lose acknowledged messages of the last second"},
+		{"no append-only file", nil, "loses acknowledged messages when it stops"},
+		{"fsync every second", []string{"--appendonly", "yes"}, "may lose acknowledged messages of the last second"},
 		{"rewrites without syncing", []string{"--appendonly", "yes", "--appendfsync", "always", "--no-appendfsync-on-rewrite", "yes"}, "set its no-appendfsync-on-rewrite to no"},
 		{"good", []string{"--appendonly", "yes", "--appendfsync", "always", "--maxmemory", "100mb", "--maxmemory-policy", "noeviction"}, ""},
 	} {
@@ -149,7 +149,7 @@ func TestEveryNameHasTTL(t *testing.T) {
 		t.Helper()
 		ms, err := c.Do(t.Context(), c.B().Pttl().Key(name).Build()).AsInt64()
 		if left := time.Duration(ms) * time.Millisecond; err != nil || left < atLeast || left > atMost {
-			t.Errorf("Redis forgets %s in %v, %v, want %v to %v", name, left, err, atLeast, atMost)
+			t.Errorf("the TTL of %s is %v, %v, want %v to %v", name, left, err, atLeast, atMost)
 		}
 	}
 	const day = 24 * time.Hour
@@ -157,15 +157,15 @@ func TestEveryNameHasTTL(t *testing.T) {
 	wantTTL("gopush:s{plain}", time.Hour-time.Minute, 2*time.Hour)
 	wantTTL("gopush:r{plain}", 30*day, 32*day)
 
-	mustAppend(t, s, "device")
-	if err := s.CreateGroup(t.Context(), "device", "g", 0, false); err != nil {
+	mustAppend(t, s, "group")
+	if err := s.CreateGroup(t.Context(), "group", "g", 0, false); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.ReadGroup(t.Context(), message.GroupRead{Key: "device", Group: "g", Consumer: "c"}); err != nil {
+	if _, err := s.ReadGroup(t.Context(), message.GroupRead{Key: "group", Group: "g", Consumer: "c"}); err != nil {
 		t.Fatal(err)
 	}
 	for _, kind := range "rsgc" {
-		wantTTL("gopush:"+string(kind)+"{device}", 30*day-time.Minute, 32*day)
+		wantTTL("gopush:"+string(kind)+"{group}", 30*day-time.Minute, 32*day)
 	}
 
 	once := entry("once", message.MidAt(time.Now()), 0)
@@ -216,7 +216,7 @@ func TestClaimExpiresAfterAWeek(t *testing.T) {
 		}
 		ms, err := c.Do(t.Context(), c.B().Pttl().Key("gopush:o{k}").Build()).AsInt64()
 		if left := time.Duration(ms) * time.Millisecond; err != nil || left < atLeast || left > atMost {
-			t.Errorf("Redis forgets the owner in %v, %v, want %v to %v", left, err, atLeast, atMost)
+			t.Errorf("the TTL of the owner is %v, %v, want %v to %v", left, err, atLeast, atMost)
 		}
 	}
 	setTTL := func(in time.Duration) {

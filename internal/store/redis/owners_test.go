@@ -133,7 +133,7 @@ func TestTwoOwnersEmitSameOrder(t *testing.T) {
 	}
 	for i, n := range nodes {
 		n.hub.Look("k")
-		eventually(t, "a subscriber has all", func() bool { return len(n.subscriber.received()) >= len(stored) })
+		eventually(t, "the subscriber has all messages", func() bool { return len(n.subscriber.received()) >= len(stored) })
 		for j, id := range n.subscriber.received() {
 			if j >= len(stored) || stored[j].Mid != id {
 				t.Fatalf("the subscriber of node %d got %d as message %d", i, id, j)

@@ -162,7 +162,7 @@ func TestMissingRightsAreNamed(t *testing.T) {
 				log.WriteString(err.Error())
 			}
 			if logged := log.String(); (err == nil) != test.opens || !strings.Contains(logged, test.want) {
-				t.Errorf("Open without %s = %v and said %s, want %q", test.without, err, logged, test.want)
+				t.Errorf("Open without %s = %v and logged %s, want %q", test.without, err, logged, test.want)
 			}
 		})
 	}

@@ -28,18 +28,18 @@ func RunAgreement(t *testing.T, one, other Open) {
 		}
 		x.setUp(rt)
 		rt.Repeat(map[string]func(*rapid.T){
-			"":             x.check,
-			"step":         func(rt *rapid.T) { c.advance(time.Duration(rapid.IntRange(1, 5).Draw(rt, "seconds")) * time.Second) },
-			"append":       x.append,
-			"remove":       x.remove,
-			"make":         x.createOrSetGroup,
-			"read":         x.read,
-			"read again":   x.readPending,
-			"acknowledge":  x.ack,
-			"claim":        x.claim,
-			"auto claim":   x.autoClaim,
-			"end":          x.removeGroupOrConsumer,
-			"new consumer": x.createConsumer,
+			"":                         x.check,
+			"advance clock":            func(rt *rapid.T) { c.advance(time.Duration(rapid.IntRange(1, 5).Draw(rt, "seconds")) * time.Second) },
+			"append":                   x.append,
+			"remove":                   x.remove,
+			"create or set group":      x.createOrSetGroup,
+			"read":                     x.read,
+			"read pending":             x.readPending,
+			"acknowledge":              x.ack,
+			"claim":                    x.claim,
+			"auto claim":               x.autoClaim,
+			"remove group or consumer": x.removeGroupOrConsumer,
+			"new consumer":             x.createConsumer,
 		})
 	})
 }
@@ -108,7 +108,7 @@ func (x *agreement) drawID(rt *rapid.T) int64 {
 }
 
 func (x *agreement) drawIDs(rt *rapid.T) (ids []int64) {
-	for range rapid.IntRange(1, 6).Draw(rt, "mids") {
+	for range rapid.IntRange(1, 6).Draw(rt, "IDs") {
 		ids = append(ids, x.drawID(rt))
 	}
 	return ids

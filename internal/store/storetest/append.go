@@ -22,7 +22,7 @@ func testAppendOneByOne(t *testing.T, open Open) {
 	for _, e := range entries {
 		f.mustAppend(e)
 	}
-	f.wantEntries("what was appended one by one", f.readAll("k"), entries)
+	f.wantEntries("Range after single appends", f.readAll("k"), entries)
 }
 
 func testAppendChecksOrder(t *testing.T, open Open) {
@@ -33,10 +33,10 @@ func testAppendChecksOrder(t *testing.T, open Open) {
 		n, prev int
 	}{
 		{"prev behind the last", 4, 2},
-		{"prev none but there is a last", 4, -1},
+		{"prev 0 for a key with messages", 4, -1},
 		{"prev ahead of the last", 5, 4},
-		{"mid is the last", 3, 3},
-		{"mid below the last", 2, 3},
+		{"ID is the last", 3, 3},
+		{"ID below the last", 2, 3},
 	} {
 		if err := f.s.Append(f.ctx, []store.Entry{f.entry("k", c.n, c.prev, time.Hour)})[0]; !errors.Is(err, store.ErrOrder) {
 			t.Errorf("%s: Append = %v, want ErrOrder", c.name, err)
@@ -88,7 +88,7 @@ func testAppendManyToOneKey(t *testing.T, open Open) {
 	entries := f.chain("k", 0, 299, time.Hour)
 	f.mustAppend(entries[:200]...)
 	f.mustAppend(entries[200:]...)
-	f.wantEntries("what was appended at once", f.readAll("k"), entries)
+	f.wantEntries("Range after large appends", f.readAll("k"), entries)
 }
 
 func testAppendLargePayloads(t *testing.T, open Open) {
@@ -131,7 +131,7 @@ func testAppendConcurrently(t *testing.T, open Open) {
 	}
 	wg.Wait()
 	for w := range writers {
-		f.wantEntries("all of a writer", f.readAll(fmt.Sprint("k", w)), f.chain(fmt.Sprint("k", w), 0, each-1, time.Hour))
+		f.wantEntries("Range of a writer's key", f.readAll(fmt.Sprint("k", w)), f.chain(fmt.Sprint("k", w), 0, each-1, time.Hour))
 	}
 }
 
@@ -160,7 +160,7 @@ func testAppendCompetingWriters(t *testing.T, open Open) {
 		total += n
 	}
 	if total != length {
-		t.Errorf("%d appends of %d mids succeeded (%v by writer), want each once", total, length, wins)
+		t.Errorf("%d appends of %d IDs succeeded (%v by writer), want each once", total, length, wins)
 	}
 	f.wantEntries("after a race Range", f.readAll("k"), f.chain("k", 0, length-1, time.Hour))
 }

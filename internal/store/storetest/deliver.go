@@ -92,7 +92,7 @@ func testReadGroup(t *testing.T, open Open) {
 	f.mustCreateGroup("k", "ahead", idOf(8)+1, false)
 	f.wantDelivered("ahead", "a", 0)
 	clear(got[0].Payload)
-	f.wantEntries("after the caller wrote into what it got, Range", f.read("k", idOf(4), idOf(4), false, 0, 0), entries[4:5])
+	f.wantEntries("Range after the caller modified a payload", f.read("k", idOf(4), idOf(4), false, 0, 0), entries[4:5])
 }
 
 func testReadGroupLimits(t *testing.T, open Open) {
@@ -109,7 +109,7 @@ func testReadGroupLimits(t *testing.T, open Open) {
 	}{
 		{"none", 0, 0, []int{0, 1, 2, 3, 4}},
 		{"count", 2, 0, []int{0, 1}},
-		{"count above what is there", 9, 0, []int{0, 1, 2, 3, 4}},
+		{"count above the number of messages", 9, 0, []int{0, 1, 2, 3, 4}},
 		{"bytes, exactly", 0, 300, []int{0, 1, 2}},
 		{"bytes, one short", 0, 299, []int{0, 1}},
 		{"always one", 0, 1, []int{0}},
@@ -157,7 +157,7 @@ func (f *fixture) wantRedelivered(consumer string, after int64, want ...int) {
 	f.wantMessages("ReadPending of "+consumer, messagesOf(got), want...)
 	for _, d := range got {
 		if d.Gone {
-			f.t.Fatalf("ReadPending: %d is gone", d.Mid)
+			f.t.Fatalf("ReadPending: %d is marked as gone", d.Mid)
 		}
 	}
 }
@@ -274,7 +274,7 @@ func testPendingRange(t *testing.T, open Open) {
 	f.mustCreateGroup("k", "empty", 0, false)
 	sum, err := f.s.Pending(f.ctx, "k", "empty")
 	if err != nil || sum.Count != 0 || sum.First != 0 || sum.Last != 0 || len(sum.Consumers) != 0 {
-		t.Errorf("Pending where nothing is = %+v, %v", sum, err)
+		t.Errorf("Pending of a group without entries = %+v, %v", sum, err)
 	}
 }
 
@@ -343,7 +343,7 @@ func testClaimOptions(t *testing.T, open Open) {
 	f.wantPending("g", pendingEntry(0, "b", 2), pendingEntry(1, "b", 1), pendingEntry(4, "b", 1))
 	f.wantClaimed(message.Claim{Consumer: "b", Last: idOf(3)}, nil)
 	if g := f.group("g"); g.Last != idOf(3) || g.Read != 2 {
-		t.Errorf("after a Claim with a last mid the group is %+v, want last %d, read 2", g, idOf(3))
+		t.Errorf("after a Claim with a last ID the group is %+v, want last %d, read 2", g, idOf(3))
 	}
 	f.wantClaimed(message.Claim{Consumer: "b", Last: idOf(2)}, nil)
 	f.wantDelivered("g", "c", 0, 4, 5)
@@ -368,11 +368,11 @@ func testAutoClaim(t *testing.T, open Open) {
 		gone    []int
 		next    int // -1 at the end
 	}{
-		{"gone count", message.Claim{}, 0, 2, []int{0}, []int{1}, 2},
-		{"from there", message.Claim{MinIdle: time.Second}, 2, 2, []int{2}, []int{4}, 5},
+		{"dropped entries count", message.Claim{}, 0, 2, []int{0}, []int{1}, 2},
+		{"continues at next", message.Claim{MinIdle: time.Second}, 2, 2, []int{2}, []int{4}, 5},
 		{"looks at ten times as many", message.Claim{MinIdle: time.Second}, 5, 2, nil, nil, 25},
 		{"to the end", message.Claim{MinIdle: time.Second, JustID: true}, 25, 10, seq(30, 36), nil, -1},
-		{"just as many as there are", message.Claim{}, 30, 6, seq(30, 36), nil, -1},
+		{"count equals the remaining entries", message.Claim{}, 30, 6, seq(30, 36), nil, -1},
 		{"after the end", message.Claim{}, 36, 2, nil, nil, -1},
 	} {
 		c.claim.Key, c.claim.Group, c.claim.Consumer, c.claim.Count = "k", "g", "c", -1

@@ -14,21 +14,21 @@ import (
 
 func duplicateTests() map[string]func(*testing.T, Open) {
 	return map[string]func(*testing.T, Open){
-		"duplicate/is the first":               testDuplicateReturnsOriginalID,
-		"duplicate/in one call":                testDuplicateInOneCall,
-		"duplicate/whatever its prev":          testDuplicateIgnoresPrev,
-		"duplicate/of another key":             testDuplicateIsPerKey,
-		"duplicate/after the window":           testDuplicateAfterWindow,
-		"duplicate/window changed":             testDuplicateWindowChanged,
-		"duplicate/of what is gone":            testDuplicateOfRemovedMessage,
-		"duplicate/of a key that was deleted":  testDuplicateOfDeletedKey,
-		"duplicate/of what was refused":        testDuplicateOfRefusedEntry,
-		"duplicate/trims nothing":              testDuplicateTrimsNothing,
-		"duplicate/many":                       testDuplicateManyIdemKeys,
-		"duplicate/any bytes":                  testDuplicateAnyBytes,
-		"duplicate/concurrently":               testDuplicateConcurrently,
-		"duplicate/over days":                  testDuplicateOverDays,
-		"duplicate/of more than go in a batch": testDuplicateLargeCall,
+		"duplicate/returns the original ID":   testDuplicateReturnsOriginalID,
+		"duplicate/in one call":               testDuplicateInOneCall,
+		"duplicate/ignores prev":              testDuplicateIgnoresPrev,
+		"duplicate/of another key":            testDuplicateIsPerKey,
+		"duplicate/after the window":          testDuplicateAfterWindow,
+		"duplicate/window changed":            testDuplicateWindowChanged,
+		"duplicate/of a removed message":      testDuplicateOfRemovedMessage,
+		"duplicate/of a key that was deleted": testDuplicateOfDeletedKey,
+		"duplicate/of a refused entry":        testDuplicateOfRefusedEntry,
+		"duplicate/trims nothing":             testDuplicateTrimsNothing,
+		"duplicate/many":                      testDuplicateManyIdemKeys,
+		"duplicate/any bytes":                 testDuplicateAnyBytes,
+		"duplicate/concurrently":              testDuplicateConcurrently,
+		"duplicate/over days":                 testDuplicateOverDays,
+		"duplicate/large call":                testDuplicateLargeCall,
 	}
 }
 
@@ -256,11 +256,11 @@ func testDuplicateConcurrently(t *testing.T, open Open) {
 	for w := range writers {
 		total += wins[w]
 		if originalIDs[w] != originalIDs[0] {
-			t.Errorf("writer %d was told the mids %v, another one %v", w, originalIDs[w], originalIDs[0])
+			t.Errorf("writer %d got the IDs %v, another writer %v", w, originalIDs[w], originalIDs[0])
 		}
 	}
 	if got := len(f.readAll("k")); total != rounds || got != rounds {
-		t.Errorf("%d appends were stored, %d messages are there, want %d", total, got, rounds)
+		t.Errorf("%d appends were stored, Range has %d messages, want %d", total, got, rounds)
 	}
 }
 

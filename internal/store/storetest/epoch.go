@@ -15,18 +15,18 @@ import (
 func epochTests() map[string]func(*testing.T, Open) {
 	tests := map[string]func(*testing.T, *fixture, store.Epochs){
 		"epoch/number and floor":               testEpochNumberAndFloor,
-		"epoch/limits only in the one that is": testEpochGuardsLimits,
-		"epoch/that was lost":                  testEpochAfterDataLoss,
-		"epoch/begins while limits move":       testEpochWhileLimitsRise,
-		"epoch/begun by many":                  testEpochBegunConcurrently,
+		"epoch/limits only in the current one": testEpochGuardsLimits,
+		"epoch/after data loss":                testEpochAfterDataLoss,
+		"epoch/begins while limits rise":       testEpochWhileLimitsRise,
+		"epoch/begun concurrently":             testEpochBegunConcurrently,
 		"owner/one at a time":                  testOneOwnerPerKey,
-		"owner/anew":                           testOwnerGenerations,
-		"owner/by many":                        testOwnerCompetingClaims,
-		"owner/is told what is stored":         testOwnerClaimReturnsInfo,
+		"owner/generations":                    testOwnerGenerations,
+		"owner/competing claims":               testOwnerCompetingClaims,
+		"owner/claim returns info":             testOwnerClaimReturnsInfo,
 		"owner/outlives the key":               testOwnerOutlivesKey,
 		"owner/appends":                        testOwnerCheckedByAppend,
-		"owner/shuts out all of a key":         testOwnerLocksOutWholeKey,
-		"owner/before duplicates":              testOwnerCheckedBeforeDuplicates,
+		"owner/locks out a whole key":          testOwnerLocksOutWholeKey,
+		"owner/checked before duplicates":      testOwnerCheckedBeforeDuplicates,
 		"owner/large appends":                  testOwnerLargeAppends,
 		"epoch/of a closed store":              testEpochAfterClose,
 		"append/after any message":             testAppendAnyPrev,
@@ -59,7 +59,7 @@ func testEpochNumberAndFloor(_ *testing.T, f *fixture, s store.Epochs) {
 	e, err = s.BeginEpoch(f.ctx, 0)
 	f.wantEpoch("the first BeginEpoch", e, err, 1, idOf(1))
 	e, err = s.BeginEpoch(f.ctx, 0)
-	f.wantEpoch("BeginEpoch of one who knows none", e, err, 2, idOf(1))
+	f.wantEpoch("BeginEpoch by a node that knows no epoch", e, err, 2, idOf(1))
 	e, err = s.SetLimitIn(f.ctx, 2, "b", idOf(5))
 	f.wantEpoch("SetLimitIn", e, err, 2, idOf(1))
 	e, err = s.SetLimitIn(f.ctx, 2, "c", idOf(3))
@@ -67,7 +67,7 @@ func testEpochNumberAndFloor(_ *testing.T, f *fixture, s store.Epochs) {
 	e, err = s.BeginEpoch(f.ctx, 2)
 	f.wantEpoch("BeginEpoch", e, err, 3, idOf(5))
 	e, err = s.BeginEpoch(f.ctx, 7)
-	f.wantEpoch("BeginEpoch of one who knows a later one", e, err, 8, idOf(5))
+	f.wantEpoch("BeginEpoch by a node that knows a later epoch", e, err, 8, idOf(5))
 	f.wantLimit(idOf(5))
 }
 
@@ -105,14 +105,14 @@ func testEpochAfterDataLoss(t *testing.T, f *fixture, s store.Epochs) {
 	e, err := s.SetLimitIn(f.ctx, 4, "a", idOf(100))
 	f.wantEpoch("SetLimitIn", e, err, 4, 0)
 	e, err = s.SetLimitIn(f.ctx, 6, "b", idOf(50))
-	f.wantEpoch("SetLimitIn in one that was lost", e, err, 7, idOf(100))
+	f.wantEpoch("SetLimitIn in a lost epoch", e, err, 7, idOf(100))
 	e, err = s.SetLimitIn(f.ctx, 4, "a", idOf(200))
-	f.wantEpoch("SetLimitIn in one before", e, err, 7, idOf(100))
+	f.wantEpoch("SetLimitIn in an earlier epoch", e, err, 7, idOf(100))
 	f.wantLimit(idOf(100))
 	e, err = s.SetLimitIn(f.ctx, 7, "a", idOf(150))
 	f.wantEpoch("SetLimitIn", e, err, 7, idOf(100))
 	e, err = s.SetLimitIn(f.ctx, 9, "b", idOf(300))
-	f.wantEpoch("SetLimitIn of who has the highest limit", e, err, 10, idOf(300))
+	f.wantEpoch("SetLimitIn by the node with the highest limit", e, err, 10, idOf(300))
 	e, err = s.BeginEpoch(f.ctx, 9)
 	f.wantEpoch("BeginEpoch", e, err, 11, idOf(300))
 }
@@ -316,7 +316,7 @@ func testOwnerClaimReturnsInfo(t *testing.T, f *fixture, s store.Epochs) {
 		t.Errorf("Own of a key without a record = %+v, want %+v", got, want)
 	}
 	if got := f.keys(10); len(got) > 0 {
-		t.Errorf("Keys = %q: a key is not there because somebody owns it", got)
+		t.Errorf("Keys = %q: a claim must not create the key", got)
 	}
 	f.mustAppend(f.chain("k", 0, 6, time.Hour)...)
 	if _, err := f.s.Trim(f.ctx, "k", 3, 0); err != nil {
@@ -403,7 +403,7 @@ func testOwnerLocksOutWholeKey(t *testing.T, f *fixture, s store.Epochs) {
 	f.wantMessages("Range of l", f.readAll("l"), 0)
 	f.wantMessages("Range of m", f.readAll("m"), 0)
 	if keys := f.keys(10); !slices.Equal(keys, []string{"j", "l", "m"}) {
-		t.Errorf("Keys = %q: what was refused leaves no record", keys)
+		t.Errorf("Keys = %q: a refused entry must leave no record", keys)
 	}
 }
 
@@ -431,7 +431,7 @@ func testOwnerLargeAppends(t *testing.T, f *fixture, s store.Epochs) {
 	f.wantClaim(s, "k", "b", 5, 0)
 	f.wantAppend(withOwner("a", 4, entries...), 5)
 	if got := f.read("k", 0, math.MaxInt64, false, 0, 0); len(got) > 0 {
-		t.Errorf("%d of what was refused are stored", len(got))
+		t.Errorf("%d refused entries are stored", len(got))
 	}
 	f.wantAppend(withOwner("b", 5, entries...), 0)
 	f.wantEntries("Range", f.readAll("k"), entries)

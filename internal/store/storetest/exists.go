@@ -27,7 +27,7 @@ func testExists(t *testing.T, open Open) {
 	f.wantCount("Delete of all of an empty key", n, err, 0)
 	f.wantExists("k", false)
 	if got := f.info("k"); got.Last != idOf(2) || got.Added != 2 {
-		t.Errorf("Info of a key that was deleted whole = %+v, want its last mid %d and 2 added", got, idOf(2))
+		t.Errorf("Info of a key that was deleted whole = %+v, want its last ID %d and 2 added", got, idOf(2))
 	}
 	if got := f.keys(1); !slices.Equal(got, []string{"other"}) {
 		t.Errorf("Keys after k was deleted whole = %q, want only other", got)
@@ -66,10 +66,10 @@ func testTrimWithAppend(t *testing.T, open Open) {
 		{"keep one", message.Trim{Keep: 1}, []int{5}},
 		{"keep none", message.Trim{Keep: -1}, nil},
 		{"keep as many as there are", message.Trim{Keep: 5}, []int{1, 2, 3, 4, 5}},
-		{"by mid", message.Trim{MinMid: idOf(3)}, []int{3, 4, 5}},
-		{"by mid, the new one", message.Trim{MinMid: idOf(5)}, []int{5}},
-		{"by mid, all", message.Trim{MinMid: idOf(6)}, nil},
-		{"both, mid decides", message.Trim{Keep: 4, MinMid: idOf(4)}, []int{4, 5}},
+		{"by ID", message.Trim{MinMid: idOf(3)}, []int{3, 4, 5}},
+		{"by ID, the new one", message.Trim{MinMid: idOf(5)}, []int{5}},
+		{"by ID, all", message.Trim{MinMid: idOf(6)}, nil},
+		{"both, ID decides", message.Trim{Keep: 4, MinMid: idOf(4)}, []int{4, 5}},
 		{"both, number decides", message.Trim{Keep: 1, MinMid: idOf(2)}, []int{5}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -103,7 +103,7 @@ func testTrimWithEachEntry(t *testing.T, open Open) {
 	entries := f.chain("k", 2, 9, time.Hour)
 	entries[0].Trim.Keep = 2 // keeps 0 and 2, because 1 has expired
 	f.mustAppend(entries[0])
-	f.wantMessages("an expired message goes before a living one: Range", f.readAll("k"), 0, 2)
+	f.wantMessages("expired messages are dropped first: Range", f.readAll("k"), 0, 2)
 	for i := range entries {
 		entries[i].Trim.Keep = 3
 	}

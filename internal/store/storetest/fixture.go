@@ -77,7 +77,7 @@ func (f *fixture) mustAppend(entries ...store.Entry) {
 	f.t.Helper()
 	for i, err := range f.s.Append(f.ctx, entries) {
 		if err != nil {
-			f.t.Fatalf("Append: entry %d of %d (mid %d, prev %d, key %q): %v", i, len(entries), entries[i].Mid, entries[i].Prev, entries[i].Key, err)
+			f.t.Fatalf("Append: entry %d of %d (ID %d, prev %d, key %q): %v", i, len(entries), entries[i].Mid, entries[i].Prev, entries[i].Key, err)
 		}
 	}
 }

@@ -14,18 +14,18 @@ import (
 // groupTests returns the tests for the contract of store.Groups.
 func groupTests() map[string]func(*testing.T, Open) {
 	return map[string]func(*testing.T, Open){
-		"groups/made, moved, destroyed": testGroupLifecycle,
-		"groups/what is not there":      testGroupMissing,
-		"groups/bounds":                 testGroupLimits,
+		"groups/create, set, destroy":   testGroupLifecycle,
+		"groups/missing key or group":   testGroupMissing,
+		"groups/limits":                 testGroupLimits,
 		"groups/of similar names":       testGroupSimilarNames,
-		"groups/go with their key":      testGroupDeletedWithKey,
+		"groups/deleted with their key": testGroupDeletedWithKey,
 		"groups/entries read and lag":   testGroupReadCountAndLag,
 		"groups/kept while in use":      testGroupUseKeepsRecord,
 		"groups/pending is bounded":     testPendingIsBounded,
 		"groups/consumers":              testConsumers,
 		"groups/read":                   testReadGroup,
 		"groups/read, limits":           testReadGroupLimits,
-		"groups/read again":             testReadPending,
+		"groups/read pending":           testReadPending,
 		"groups/ack":                    testAck,
 		"groups/pending":                testPendingRange,
 		"groups/claim":                  testClaim,
@@ -59,7 +59,7 @@ func testGroupLifecycle(t *testing.T, open Open) {
 
 	f.wantError("SetGroup", f.s.SetGroup(f.ctx, "k", "g", idOf(0)), nil)
 	f.wantError("SetGroup to the last", f.s.SetGroup(f.ctx, "k", "first", message.LastMid), nil)
-	f.wantError("SetGroup to what is to come", f.s.SetGroup(f.ctx, "k", "last", idOf(99)), nil)
+	f.wantError("SetGroup to a future ID", f.s.SetGroup(f.ctx, "k", "last", idOf(99)), nil)
 	for i, want := range []bool{true, false} {
 		if found, err := f.s.DestroyGroup(f.ctx, "k", ""); found != want || err != nil {
 			t.Errorf("DestroyGroup %d = %v, %v, want %v", i, found, err, want)
@@ -119,7 +119,7 @@ func testGroupLimits(t *testing.T, open Open) {
 		f.mustCreateGroup("k", fmt.Sprint("g", i), 0, false)
 	}
 	f.wantError("CreateGroup of one too many", f.s.CreateGroup(f.ctx, "k", "g3", 0, true), message.ErrTooManyGroups)
-	f.wantError("CreateGroup of one that is there", f.s.CreateGroup(f.ctx, "k", "g1", 0, true), message.ErrGroupExists)
+	f.wantError("CreateGroup of an existing group", f.s.CreateGroup(f.ctx, "k", "g1", 0, true), message.ErrGroupExists)
 	f.mustCreateGroup("other", "g3", 0, true)
 	f.wantDelivered("g0", "c0", 1, 0)
 	f.wantDelivered("g0", "c1", 1, 1)
@@ -283,7 +283,7 @@ func testGroupUseKeepsRecord(t *testing.T, open Open) {
 	f.clock.advance(31 * 24 * time.Hour)
 	f.sweep()
 	f.wantExists("k", false)
-	f.wantError("CreateGroup of a key that was forgotten", f.s.CreateGroup(f.ctx, "k", "h", 0, false), message.ErrNoKey)
+	f.wantError("CreateGroup of a key whose record was removed", f.s.CreateGroup(f.ctx, "k", "h", 0, false), message.ErrNoKey)
 	f.mustCreateGroup("k", "h", 0, true)
 	f.wantGroups("k", message.Group{Name: "h", Read: -1})
 }

@@ -71,12 +71,12 @@ func testAgainstModel(t *testing.T, open Open) {
 		defer f.s.Close()
 		x := &modelTest{f: f, m: model{}, limit: maxStored, id: idOf(0)}
 		rt.Repeat(map[string]func(*rapid.T){
-			"":       x.check,
-			"append": x.append,
-			"step":   func(rt *rapid.T) { c.advance(time.Duration(rapid.IntRange(1, 20).Draw(rt, "seconds")) * time.Second) },
-			"delete": x.delete,
-			"trim":   x.trim,
-			"range":  x.read,
+			"":              x.check,
+			"append":        x.append,
+			"advance clock": func(rt *rapid.T) { c.advance(time.Duration(rapid.IntRange(1, 20).Draw(rt, "seconds")) * time.Second) },
+			"delete":        x.delete,
+			"trim":          x.trim,
+			"range":         x.read,
 		})
 	})
 }
@@ -145,7 +145,7 @@ func (x *modelTest) trim(rt *rapid.T) {
 	n := rapid.IntRange(-1, len(unexpired)+1).Draw(rt, "keep")
 	keep, minID := unexpired, int64(0)
 	if len(unexpired) > 0 {
-		minID = rapid.SampledFrom(unexpired).Draw(rt, "minMid").Mid - int64(rapid.IntRange(0, 1).Draw(rt, "off"))
+		minID = rapid.SampledFrom(unexpired).Draw(rt, "minID").Mid - int64(rapid.IntRange(0, 1).Draw(rt, "off"))
 	}
 	keep = slices.DeleteFunc(slices.Clone(keep), func(m message.Message) bool { return m.Mid < minID })
 	if n >= 0 && len(keep) > n {

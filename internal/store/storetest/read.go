@@ -22,7 +22,7 @@ func testRangeBounds(t *testing.T, open Open) {
 		{"everything", "k", 0, math.MaxInt64, []int{0, 1, 2, 3, 4}},
 		{"all of int64", "k", math.MinInt64, math.MaxInt64, []int{0, 1, 2, 3, 4}},
 		{"bounds are included", "k", idOf(1), idOf(3), []int{1, 2, 3}},
-		{"between mids", "k", idOf(1) + 1, idOf(3) - 1, []int{2}},
+		{"between IDs", "k", idOf(1) + 1, idOf(3) - 1, []int{2}},
 		{"one", "k", idOf(2), idOf(2), []int{2}},
 		{"after the last", "k", idOf(4) + 1, math.MaxInt64, nil},
 		{"before the first", "k", 0, idOf(0) - 1, nil},
@@ -57,7 +57,7 @@ func testRangeLimits(t *testing.T, open Open) {
 	}{
 		{"limit", false, 2, 0, []int{0, 1}},
 		{"limit, reverse", true, 2, 0, []int{4, 3}},
-		{"limit above what is there", false, 9, 0, []int{0, 1, 2, 3, 4}},
+		{"limit above the number of messages", false, 9, 0, []int{0, 1, 2, 3, 4}},
 		{"bytes, exactly", false, 0, 300, []int{0, 1, 2}},
 		{"bytes, one short", false, 0, 299, []int{0, 1}},
 		{"bytes, reverse", true, 0, 299, []int{4, 3}},
@@ -81,7 +81,7 @@ func testRangeSkipsExpired(t *testing.T, open Open) {
 	f.wantMessages("just before expiry Range", f.readAll("k"), 0, 1, 2, 3)
 	f.clock.advance(time.Millisecond)
 	f.wantMessages("at expiry Range", f.readAll("k"), 0, 2, 3)
-	f.wantMessages("an expired message takes no room: Range", f.read("k", idOf(1), math.MaxInt64, false, 1, 1), 2)
+	f.wantMessages("an expired message does not count towards the limits: Range", f.read("k", idOf(1), math.MaxInt64, false, 1, 1), 2)
 	f.clock.advance(time.Hour)
 	f.wantMessages("when all but one expired Range", f.readAll("k"), 3)
 	f.clock.advance(10 * 365 * 24 * time.Hour)
@@ -93,7 +93,7 @@ func testRangeCallerOwnsResult(t *testing.T, open Open) {
 	e := f.entry("k", 0, -1, time.Hour)
 	f.mustAppend(e)
 	clear(f.readAll("k")[0].Payload)
-	f.wantEntries("after the caller wrote into what it got, Range", f.readAll("k"), []store.Entry{e})
+	f.wantEntries("Range after the caller modified a payload", f.readAll("k"), []store.Entry{e})
 
 	many := f.chain("many", 0, 40, time.Hour) // enough to span several read buffers of a store
 	for i := range many {
@@ -104,7 +104,7 @@ func testRangeCallerOwnsResult(t *testing.T, open Open) {
 	for i := range found {
 		_ = append(found[i].Payload, 0xff)
 	}
-	f.wantEntries("after the caller appended to each payload that it got, these", found, many)
+	f.wantEntries("the result after the caller appended to each payload", found, many)
 }
 
 // testRangeSimilarKeys checks that keys are kept apart if they are prefixes of each other or differ
@@ -132,7 +132,7 @@ func testInfoRecord(t *testing.T, open Open) {
 	f.mustAppend(f.chain("k", 0, 4, time.Hour)...)
 	got := f.info("k")
 	if got.Since > idOf(0) {
-		t.Errorf("Since = %d, want at most the first mid %d", got.Since, idOf(0))
+		t.Errorf("Since = %d, want at most the first ID %d", got.Since, idOf(0))
 	}
 	want := store.Info{First: idOf(2), Last: idOf(4), Length: 3, Added: 5, Since: got.Since, Exists: true}
 	if got != want {
@@ -146,7 +146,7 @@ func testInfoSince(t *testing.T, open Open) {
 	f.clock.advance(time.Hour)
 	created := message.MidAt(startTime)
 	if got := f.info("k"); got != (store.Info{Since: created}) {
-		t.Errorf("Info of an unknown key = %+v, want the zero Info but Since %d, when the store was made", got, created)
+		t.Errorf("Info of an unknown key = %+v, want the zero Info but Since %d, the creation time of the store", got, created)
 	}
 	f.clock.advance(40 * 24 * time.Hour)
 	cutoff := message.MidAt(f.clock.Now().Add(-30 * 24 * time.Hour))
@@ -172,7 +172,7 @@ func testInfoOfOldIDs(t *testing.T, open Open) {
 	f.clock.advance(29 * 24 * time.Hour)
 	f.sweep()
 	if got := f.info("k"); got.Last != 1 || !got.Exists {
-		t.Errorf("Info 29 days after a message with mid 1 = %+v, want its mid to be known, and the key to exist", got)
+		t.Errorf("Info 29 days after a message with ID 1 = %+v, want its ID to be known, and the key to exist", got)
 	}
 	f.clock.advance(2 * 24 * time.Hour)
 	f.sweep()

@@ -14,7 +14,7 @@ func testDeleteMessages(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
 	f.mustAppend(f.chain("k", 0, 5, time.Hour)...)
 	n, err := f.s.Delete(f.ctx, "k", idOf(0), idOf(2), idOf(2)+1, idOf(99), idOf(5), idOf(5))
-	f.wantCount("Delete of 3 that are there and 2 that are not", n, err, 3)
+	f.wantCount("Delete of 3 stored and 2 unknown messages", n, err, 3)
 	f.wantMessages("after Delete Range", f.readAll("k"), 1, 3, 4)
 	want := store.Info{First: idOf(1), Last: idOf(5), Length: 3, Added: 6, Since: f.info("k").Since, Exists: true}
 	if got := f.info("k"); got != want {
@@ -34,7 +34,7 @@ func testDeleteWholeKey(t *testing.T, open Open) {
 	f.mustAppend(f.chain("k", 1, 5, time.Hour)...)
 	f.clock.advance(time.Minute)
 	n, err = f.s.Delete(f.ctx, "k")
-	f.wantCount("Delete of 5 living and an expired message", n, err, 5)
+	f.wantCount("Delete of 5 unexpired messages and an expired one", n, err, 5)
 	f.wantMessages("after Delete Range", f.readAll("k"))
 	want := store.Info{Last: idOf(5), Added: 6, Since: f.info("k").Since}
 	if got := f.info("k"); got != want {
@@ -57,9 +57,9 @@ func testTrim(t *testing.T, open Open) {
 		{"keep none", 0, 0, nil},
 		{"keep more than there are", 9, 0, []int{1, 2, 3, 4, 5}},
 		{"no condition", -1, 0, []int{1, 2, 3, 4, 5}},
-		{"by mid", -1, idOf(3), []int{3, 4, 5}},
-		{"by mid, all", -1, idOf(9), nil},
-		{"both, mid decides", 4, idOf(4), []int{4, 5}},
+		{"by ID", -1, idOf(3), []int{3, 4, 5}},
+		{"by ID, all", -1, idOf(9), nil},
+		{"both, ID decides", 4, idOf(4), []int{4, 5}},
 		{"both, number decides", 1, idOf(2), []int{5}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -84,7 +84,7 @@ func testTrim(t *testing.T, open Open) {
 	f.mustAppend(f.entry("k", 0, -1, time.Hour), f.entry("k", 1, 0, time.Minute), f.entry("k", 2, 1, time.Hour))
 	f.clock.advance(time.Minute)
 	n, err = f.s.Trim(f.ctx, "k", 2, 0)
-	f.wantCount("Trim to as many as are alive", n, err, 0)
+	f.wantCount("Trim to the number of unexpired messages", n, err, 0)
 	f.wantMessages("after Trim Range", f.readAll("k"), 0, 2)
 }
 
@@ -223,6 +223,6 @@ func testDeleteKeys(t *testing.T, open Open) {
 		t.Errorf("left are %q, want only the key that was not named", got)
 	}
 	if info, err := f.s.Info(f.ctx, "k7"); err != nil || info.Exists || info.Length != 0 || info.Last == 0 {
-		t.Errorf("Info of a deleted key = %+v, %v, want only its last mid", info, err)
+		t.Errorf("Info of a deleted key = %+v, %v, want only its last ID", info, err)
 	}
 }

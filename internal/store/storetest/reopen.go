@@ -53,7 +53,7 @@ func testReopen(t *testing.T, open Open) {
 		f.clock.advance(time.Minute)
 		f.s = open(t, f.cfg)
 		f.wantMessages("after reopening Range", f.readAll("k"), 2, 3, 4, 5, 6)
-		f.wantMessages("after reopening Range of what expired", f.readAll("short"))
+		f.wantMessages("after reopening Range of an expired message", f.readAll("short"))
 		if got := f.info("k"); got != before {
 			t.Errorf("after reopening Info = %+v, want %+v", got, before)
 		}

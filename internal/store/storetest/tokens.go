@@ -27,7 +27,7 @@ func testTokens(t *testing.T, open Open) {
 	f.wantTokens("k", map[byte]time.Duration{1: 5 * time.Hour, 2: 2 * time.Hour, 3: 3 * time.Hour})
 
 	n, err = f.s.DeleteTokens(f.ctx, "k", tokenHash(2), tokenHash(9), tokenHash(2))
-	f.wantCount("DeleteTokens of one that is there and one that is not", n, err, 1)
+	f.wantCount("DeleteTokens of a stored and an unknown token", n, err, 1)
 	f.wantTokens("k", map[byte]time.Duration{1: 5 * time.Hour, 3: 3 * time.Hour})
 	n, err = f.s.DeleteTokens(f.ctx, "k")
 	f.wantCount("DeleteTokens of all", n, err, 2)
