@@ -30,7 +30,7 @@ type original struct {
 	expires time.Time // end of the idempotency window
 }
 
-// find returns the ID of the original message of id, or 0 if there is none.
+// find returns the ID of the original message of idem, or 0 if there is none.
 func (k *idemKeys) find(idem idemID, now time.Time) int64 {
 	for _, g := range [...]*generation{&k.newer, &k.older} {
 		if f, found := g.originals[idem]; found && f.expires.After(now) {
@@ -40,7 +40,7 @@ func (k *idemKeys) find(idem idemID, now time.Time) int64 {
 	return 0
 }
 
-// add records mid as the original message of id for the duration of window.
+// add records the message id as the original of idem for the duration of window.
 func (k *idemKeys) add(idem idemID, id int64, now time.Time, window time.Duration) {
 	k.rotate(now)
 	expires := now.Add(window)

@@ -24,7 +24,7 @@ import (
 // the last use of its groups.
 const retention = 30 * 24 * time.Hour
 
-// retentionIfFull replaces remember for keys without groups while the store is full. Otherwise the
+// retentionIfFull replaces retention for keys without groups while the store is full. Otherwise the
 // records of empty keys could block new messages for a month.
 const retentionIfFull = time.Hour
 
@@ -160,8 +160,8 @@ func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 	return results
 }
 
-// appendEntry checks the owner and the idempotency key of e, and then stores it. refused is not nil
-// if an earlier entry of the key in this call was not stored.
+// appendEntry checks the owner and the idempotency key of e, and then stores it. chainErr is not
+// nil if an earlier entry of the key in this call was not stored.
 func (s *Store) appendEntry(e *store.Entry, chainErr error, now time.Time) error {
 	if e.Owner != nil {
 		if err := s.checkOwner(e.Key, e.Owner); err != nil {
@@ -182,7 +182,7 @@ func (s *Store) appendEntry(e *store.Entry, chainErr error, now time.Time) error
 	return err
 }
 
-// putEntry stores e, which is not a duplicate. If refused is not nil, put returns it instead.
+// putEntry stores e, which is not a duplicate. If chainErr is not nil, putEntry returns it instead.
 func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
 	if chainErr != nil {
 		return chainErr
@@ -429,7 +429,7 @@ func (s *Store) sweep(now time.Time, appended int) {
 	s.idemKeys.rotate(now)
 }
 
-// sweepRecords sweeps up to most records, continuing where the last sweep ended.
+// sweepRecords sweeps up to limit records, continuing where the last sweep ended.
 func (s *Store) sweepRecords(now time.Time, limit int) {
 	cutoff := message.MidAt(now.Add(-retention))
 	cutoffIfFull := cutoff

@@ -12,13 +12,13 @@ import (
 // oldest take amortized constant time. messages is a window that slides through an array, and is
 // copied back to the start when it reaches the end.
 //
-//	room     |               |          (len 0)
+//	array    |               |          (len 0)
 //	messages |    |a b c d e |
 type messageList struct {
 	messages       []message.Message // sorted by ID
 	array          []message.Message // empty slice at the start of the array of messages
 	hasMixedExpiry bool              // some message may expire before an older one
-	earliest       time.Time         // no message expires before this time; valid only if mixed
+	earliest       time.Time         // no message expires before this time; valid only with hasMixedExpiry
 	bytes          int               // sum of sizeOf over all messages
 }
 
@@ -52,7 +52,7 @@ func (k *messageList) dropAll() { *k = messageList{} }
 // dropOldest drops all messages but the newest keep.
 func (k *messageList) dropOldest(keep int) { k.dropFirst(max(0, len(k.messages)-keep)) }
 
-// dropBelow drops the messages with an ID below mid.
+// dropBelow drops the messages with an ID below id.
 func (k *messageList) dropBelow(id int64) {
 	if len(k.messages) > 0 && k.messages[0].Mid < id {
 		k.dropFirst(k.search(id))
@@ -110,7 +110,7 @@ func (k *messageList) firstExpiry() time.Time {
 	return message.Never
 }
 
-// recomputeExpiry recomputes mixed and earliest.
+// recomputeExpiry recomputes hasMixedExpiry and earliest.
 func (k *messageList) recomputeExpiry() {
 	k.hasMixedExpiry, k.earliest = false, message.Never
 	for i := range k.messages {
@@ -134,7 +134,7 @@ func (k *messageList) limitTo(n int, now time.Time) {
 	}
 }
 
-// search returns the index of the first message with an ID of at least mid.
+// search returns the index of the first message with an ID of at least id.
 func (k *messageList) search(id int64) int {
 	i, _ := slices.BinarySearchFunc(k.messages, id, func(m message.Message, id int64) int { return cmp.Compare(m.Mid, id) })
 	return i

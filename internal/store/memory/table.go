@@ -9,9 +9,9 @@ import (
 // sweep can continue where it stopped without scanning all keys.
 type table struct {
 	byKey      map[string]*record
-	slots      []slot // sorted by number; up to half may belong to removed records
+	slots      []slot // sorted by seq; up to half may belong to removed records
 	lastSeq    int64  // last number assigned
-	emptySlots int    // places without a record
+	emptySlots int    // slots without a record
 	existing   int    // keys that exist, see store.Info
 }
 
@@ -52,7 +52,7 @@ func (t *table) setExists(r *record, exists bool) {
 	}
 }
 
-// indexAfter returns the index of the first place whose number is greater than number.
+// indexAfter returns the index of the first slot whose sequence number is greater than seq.
 func (t *table) indexAfter(seq int64) int {
 	i, _ := slices.BinarySearchFunc(t.slots, seq+1, func(p slot, seq int64) int { return cmp.Compare(p.seq, seq) })
 	return i

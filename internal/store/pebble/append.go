@@ -59,7 +59,7 @@ func (s *Store) appendBatch(ctx context.Context, entries []store.Entry) []error 
 
 // appendEntry adds e to the commit. The first return value is the entry's result. It is non-nil if
 // e is not stored, which has three causes: its idempotency key was stored before, an earlier entry
-// of the key was not stored (the argument refused is then non-nil), or e does not follow the key's
+// of the key was not stored (chainErr is then non-nil), or e does not follow the key's
 // last message. The second return value is an error that fails the whole operation.
 func (s *Store) appendEntry(c *commit, e *store.Entry, chainErr error) (result, err error) {
 	if len(e.IdemKey) == 0 || !promise.Idempotency.IsKept() {

@@ -81,7 +81,7 @@ type storeSnapshot struct {
 
 // takeSnapshot takes a snapshot of the store. The caller must release it.
 func (s *Store) takeSnapshot(ctx context.Context) (*storeSnapshot, error) {
-	// Fail early, because s.turn is held during the whole recovery from a failure.
+	// Fail early, because s.commitLock is held during the whole recovery from a failure.
 	if err := s.failure(); err != nil {
 		return nil, unavailable(err)
 	}
@@ -198,7 +198,7 @@ func (snap *storeSnapshot) copyTo(ctx context.Context, out *entryWriter, isLow f
 	return out.finish()
 }
 
-// readSweepPage adds one page of entries to out. It returns the name at which the next page starts,
+// readPage adds one page of entries to out. It returns the name at which the next page starts,
 // or nil after the last page. Each page uses a new iterator, because an open iterator prevents the
 // deletion of compacted files.
 func (snap *storeSnapshot) readPage(from []byte, out *entryWriter) (next []byte, err error) {

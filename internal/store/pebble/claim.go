@@ -52,7 +52,7 @@ func (s *Store) claimAll(ctx context.Context, claim *message.Claim, all []candid
 	})
 }
 
-// findCandidates reads the claimable messages among mids, up to claim.MaxBytes.
+// findCandidates reads the claimable messages among ids, up to claim.MaxBytes.
 func (in *instance) findCandidates(ctx context.Context, g *group, claim *message.Claim, ids []int64, now time.Time) ([]candidate, error) {
 	if err := in.prefetch(g.consumerKey(claim.Consumer)); err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ type candidateCollector struct {
 	bytes int
 }
 
-// add adds the message with the ID mid and the pending entry p to the candidates, if it has been
+// add adds the message with the given ID and the pending entry p to the candidates, if it has been
 // idle long enough or no longer exists. It returns false if the message would exceed the byte limit
 // of the claim.
 func (f *candidateCollector) add(ctx context.Context, id int64, p *pendingEntry) (fits bool, err error) {

@@ -34,7 +34,7 @@ type op struct {
 	// written, apply may be called again with another commit. An error means that stored data could
 	// not be read.
 	apply func(*commit) error
-	// done is buffered and receives the result. Nil means that the op is durable or, if it is lazy,
+	// done is buffered and receives the result. Nil means that the op is durable or, with noSync,
 	// written.
 	done  chan error
 	taken atomic.Bool // set by the committer, or by the caller to cancel the op
@@ -44,7 +44,7 @@ type op struct {
 func (o *op) take() bool { return o.taken.CompareAndSwap(false, true) }
 
 // do passes o to the committer goroutine and waits for the result. It returns nil when o is durable
-// or, if o.lazy is set, when it has been written. It returns store.ErrUnavailable if nothing was
+// or, if o.noSync is set, when it has been written. It returns store.ErrUnavailable if nothing was
 // written, and otherwise store.ErrUnknown.
 func (s *Store) do(ctx context.Context, o *op) error {
 	if began, err := s.submit(ctx, o); !began {
@@ -54,7 +54,7 @@ func (s *Store) do(ctx context.Context, o *op) error {
 }
 
 // submit passes o to the committer and returns the result. If ctx ends after the commit has
-// started, ask returns began == true, and the result arrives later on o.running.
+// started, submit returns began == true, and the result arrives later on o.done.
 func (s *Store) submit(ctx context.Context, o *op) (began bool, err error) {
 	if err := s.checkWritable(ctx, o.needsSpace); err != nil {
 		return false, unavailable(err)

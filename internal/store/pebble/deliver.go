@@ -96,7 +96,7 @@ func (s *Store) deliver(c *commit, r *record, g *group, q *message.GroupRead, me
 	return c.trimPending(r, g, s.maxStored.Load())
 }
 
-// updateReadCount updates g.reader, the number of entries that the group has read, after a delivery
+// updateReadCount updates g.read, the number of entries that the group has read, after a delivery
 // of n messages. The argument after is the group's position before that delivery.
 func (r *record) updateReadCount(g *group, after, n int64) {
 	switch {
@@ -110,7 +110,7 @@ func (r *record) updateReadCount(g *group, after, n int64) {
 }
 
 // trimPending removes pending entries whose messages no longer exist, oldest first, until the
-// number of the group's entries is within the limit given by the argument most.
+// number of the group's entries is at most limit.
 func (c *commit) trimPending(r *record, g *group, limit int64) error {
 	excess := g.pending - limit
 	if limit <= 0 || excess <= 0 {
@@ -245,7 +245,7 @@ func (s *Store) Ack(ctx context.Context, key, name string, ids ...int64) (int, e
 	return n, nil
 }
 
-// ack durably removes the pending entries for mids from g, and returns how many it removed.
+// ack durably removes the pending entries for ids from g, and returns how many it removed.
 func (c *commit) ack(g *group, ids []int64) (n int, err error) {
 	for _, id := range ids {
 		p, err := c.getPending(g, id)

@@ -2,7 +2,7 @@
 // directory, so the node needs no other service.
 //
 //	Append, Delete, Ack … ─> op ─> batch of waiting ops ─> journal, fsync ─> memtable ─> results
-//	ReadGroup, Claim …    ─> read from pebble ─> lazy op, synced with the next op that is not lazy
+//	ReadGroup, Claim …    ─> read from pebble ─> op without fsync, synced with the next durable op
 //	Range, Info, Token …  ─> read from pebble
 //	sweeper               ─> scans the records, and removes expired data with ops
 //	reclaimer             ─> compacts tables after much data was removed
@@ -13,7 +13,7 @@
 // do not depend on the amount of stored data.
 //
 // In this package, a key is what clients subscribe to, and the key of a pebble entry is called its
-// name. A record holds the metadata of one key. A mid is a message ID.
+// name. A record holds the metadata of one key.
 //
 // # Commits
 //

@@ -17,7 +17,7 @@ import (
 //
 // What happens to the failed write and all later writes depends on the phase:
 //
-//   - Opening: the writes are discarded. The code that opens the instance must check cause.
+//   - Opening: the writes are discarded. The code that opens the instance must check failure.
 //   - Serving: the writes block, so that the instance keeps its data in memory and stays readable.
 //     Only writes to the journal are discarded at once, because a commit waits for them.
 //   - Released: blocked and future writes are discarded, and the instance can be closed.
@@ -32,7 +32,7 @@ type fence struct {
 	failed       chan struct{} // closed by the first failure
 	released     chan struct{} // closed by release
 
-	// syncing is held to replace fence.journal, and to sync that file outside of a commit.
+	// syncing is held to replace f.journal, and to sync that file outside of a commit.
 	syncing sync.Mutex
 	journal vfs.File // synced before a table is created; may be nil; guarded by syncing
 
@@ -100,7 +100,7 @@ func (f *fence) setStalled(stalled bool) {
 	f.releaseIf(stalled && f.err != nil)
 }
 
-// releaseIf releases the fence if its argument is true. The caller holds fence.mu.
+// releaseIf releases the fence if condition is true. The caller holds f.mu.
 func (f *fence) releaseIf(condition bool) {
 	if condition && f.isReadable() {
 		close(f.released)
@@ -176,7 +176,7 @@ func (f *fence) syncBeforeMarker(name string) {
 	_ = f.write(name, func() error { return syncDir(f.FS, f.PathDir(name)) })
 }
 
-// syncJournal syncs the current journal. The caller must check fence.failure to learn whether that
+// syncJournal syncs the current journal. The caller must check f.failure to learn whether that
 // failed.
 func (f *fence) syncJournal() {
 	f.syncing.Lock()

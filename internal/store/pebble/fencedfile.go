@@ -15,7 +15,7 @@ type fencedFile struct {
 	name  string // empty for a directory
 
 	mu      sync.Mutex // held during writes to a table, so that drop cannot run at the same time
-	dropped bool       // guarded by w.using
+	dropped bool       // guarded by w.mu
 }
 
 func (w *fencedFile) write(do func() error) error {
@@ -94,7 +94,7 @@ func (discardFile) Sync() error                            { return nil }
 func (discardFile) Close() error                           { return nil }
 func (discardFile) Fd() uintptr                            { return vfs.InvalidFd }
 
-// emptyFileInfo describes a void file.
+// emptyFileInfo describes a discardFile.
 type emptyFileInfo struct{ vfs.FileInfo }
 
 func (emptyFileInfo) Size() int64 { return 0 }

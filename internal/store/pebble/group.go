@@ -129,7 +129,7 @@ func (s *Store) readGroup(ctx context.Context, key, name string, read func(*inst
 	return read(in, g)
 }
 
-// scanPending calls f for each pending entry of g with from <= mid <= to, in ID order, until f
+// scanPending calls f for each pending entry of g with from <= ID <= to, in ID order, until f
 // returns false. The consumer argument is valid only during the call.
 func (g *group) scanPending(r pebbledb.Reader, from, to int64, f func(id int64, p pendingEntry, consumer []byte) bool) error {
 	if g.pending == 0 || max(from, g.minPending) > min(to, g.maxPending) {
@@ -224,7 +224,7 @@ func doGroupWithResult[T any](ctx context.Context, s *Store, key, name string, o
 	return found, nil
 }
 
-// group is like instance.groupByKey, but also sees the writes of this commit.
+// group is like instance.group, but also sees the writes of this commit.
 func (c *commit) group(key, name string) (*group, error) {
 	value, err := c.lookup(groupKey(key, name))
 	if err != nil {
@@ -272,7 +272,7 @@ func (c *commit) markUsed(g *group) error {
 	return nil
 }
 
-// getPending returns the pending entry of g for mid, or nil.
+// getPending returns the pending entry of g for the message id, or nil.
 func (c *commit) getPending(g *group, id int64) (*pendingEntry, error) {
 	if g.pending == 0 || id < g.minPending || id > g.maxPending {
 		return nil, nil
@@ -287,8 +287,8 @@ func (c *commit) getPending(g *group, id int64) (*pendingEntry, error) {
 	return &p, err
 }
 
-// putPending stores p as the pending entry of g for the message ID mid. The last argument must be
-// true if such an entry exists already.
+// putPending stores p as the pending entry of g for the message id. exists says whether such an
+// entry is stored already.
 func (c *commit) putPending(g *group, id int64, p *pendingEntry, exists bool) error {
 	if !exists {
 		if g.pending == 0 {
@@ -301,7 +301,7 @@ func (c *commit) putPending(g *group, id int64, p *pendingEntry, exists bool) er
 	return c.put(g.pendingKey(id), p.encode())
 }
 
-// dropPending removes the pending entry of g for mid, which must exist.
+// dropPending removes the pending entry of g for the message id, which must exist.
 func (c *commit) dropPending(g *group, id int64) error {
 	g.pending--
 	if id == g.minPending {

@@ -29,14 +29,14 @@ func (h *hotRecords) get(key string) (record, bool) {
 }
 
 // canHold reports whether the record of key can be kept in h, because it is there already or there
-// is room for it. The second argument is the number of records that the current commit is already
-// going to add. Only the goroutine that commits may call take.
+// is room for it. others is the number of records that the current commit is already
+// going to add. Only the goroutine that commits may call canHold.
 func (h *hotRecords) canHold(key string, others int) bool {
 	_, found := h.byKey[key]
 	return found || len(h.byKey)+others < maxHotRecords
 }
 
-// put applies a commit: it removes the forgotten records and then stores the changed ones.
+// put applies a commit: it removes the deleted records and then stores the changed ones.
 func (h *hotRecords) put(changed []*record, removed map[string]bool) {
 	if len(changed) == 0 && len(removed) == 0 {
 		return

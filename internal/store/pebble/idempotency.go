@@ -42,7 +42,7 @@ func (g *generation) prefix() []byte {
 	return binary.BigEndian.AppendUint32([]byte{idemPrefix}, g.number)
 }
 
-// name returns the name of the entry in g for the idempotency key id of key.
+// name returns the name of the entry in g for the hashed idempotency key of key.
 func (g *generation) name(key string, hash store.IdemHash) []byte {
 	b := make([]byte, 0, 1+4+len(key)+1+len(hash))
 	b = binary.BigEndian.AppendUint32(append(b, idemPrefix), g.number)
@@ -97,7 +97,7 @@ func findGenerations(db *pebbledb.DB) (all []generation, err error) {
 // SetIdempotencyWindow changes Config.IdempotencyWindow for messages stored from now on.
 func (s *Store) SetIdempotencyWindow(d time.Duration) { s.idemWindow.Store(d.Milliseconds()) }
 
-// findOriginal looks up the hashed idempotency key id for the given key. It returns the ID of the
+// findOriginal looks up the hashed idempotency key for the given key. It returns the ID of the
 // message that was stored with it, or 0 if the idempotency key is new or has expired.
 func (c *commit) findOriginal(key string, hash store.IdemHash) (id int64, err error) {
 	now := c.now.UnixMilli()
@@ -120,7 +120,7 @@ func (c *commit) findOriginal(key string, hash store.IdemHash) (id int64, err er
 	return 0, nil
 }
 
-// putIdemKey stores id, the hashed idempotency key of e. The argument window is its lifetime in
+// putIdemKey stores hash, the hashed idempotency key of e. The argument window is its lifetime in
 // milliseconds.
 func (c *commit) putIdemKey(e *store.Entry, hash store.IdemHash, window int64) error {
 	g, err := c.currentGeneration(window)

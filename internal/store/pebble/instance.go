@@ -30,8 +30,8 @@ type instance struct {
 	uncompacted int64        // removed bytes not compacted yet; used only by the reclaimer
 	created     int64        // creation time of the store, as a message ID
 
-	inUse  sync.RWMutex // read-locked by readers, write-locked by shut
-	closed bool         // guarded by in.using
+	inUse  sync.RWMutex // read-locked by readers, write-locked by close
+	closed bool         // guarded by in.inUse
 }
 
 // indexBlockBytes is large enough that a table has a single index block instead of a two-level
@@ -191,7 +191,7 @@ func (in *instance) checkEmpty() error {
 }
 
 // tryAcquire locks the instance for reading and reports whether it succeeded. If so, the caller
-// must call in.using.RUnlock.
+// must call in.inUse.RUnlock.
 func (in *instance) tryAcquire() bool {
 	if !in.isReadable() || !in.inUse.TryRLock() {
 		return false
@@ -248,7 +248,7 @@ func (l logger) Errorf(format string, args ...any) {
 }
 
 // Fatalf marks the instance as failed. Pebble does not expect it to return, so the store must check
-// the instance's cause after every commit.
+// the instance's failure method after every commit.
 func (l logger) Fatalf(format string, args ...any) {
 	l.fence.fail(fmt.Errorf("pebble: "+format, args...))
 }

@@ -20,8 +20,8 @@ import (
 // and syncs the journal itself. Open replays the journals into pebble. Replaying a write that is
 // already in a table is harmless, provided that all later writes are replayed too.
 //
-//	commit ─> append a record to journal-N.wrapJournal and sync ─> memtable
-//	journal-N.wrapJournal is full ─> write the end mark ─> flush all memtables ─> reuse the file
+//	commit ─> append a record to journal-N.log and sync ─> memtable
+//	journal-N.log is full ─> write the end mark ─> flush all memtables ─> reuse the file
 //
 // The last write to those memtables is an entry that says that journals up to N are no longer
 // needed. Once that entry is in a table, these journals are never replayed, even if their files
@@ -295,7 +295,7 @@ func (j *journal) removeFlushed() (err error) {
 }
 
 // write appends one record with the given batches, or the end mark if there are none. The caller
-// must check j.syncCountingDisk.failure to learn whether that failed.
+// must check j.disk.failure to learn whether that failed.
 func (j *journal) write(durable bool, batches ...[]byte) {
 	b := append(j.buf[:0], make([]byte, recordHeaderSize)...)
 	for _, batch := range batches {
@@ -314,7 +314,7 @@ func (j *journal) write(durable bool, batches ...[]byte) {
 }
 
 // needsRotation reports whether a new journal should be started. That is the case if the current
-// one is full. If the argument is true, it is enough that the current one is not empty.
+// one is full. If force is true, it is enough that the current one is not empty.
 func (j *journal) needsRotation(force bool) bool { return j.size >= j.limit || force && j.size > 0 }
 
 // rotate ends the current journal and starts the next one. All writes in the journal must already

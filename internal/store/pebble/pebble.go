@@ -94,9 +94,9 @@ type Store struct {
 	maxGroups    atomic.Int64 // groups per key, and consumers per group; 0: no limit
 	idemWindow   atomic.Int64 // lifetime of idempotency keys, in ms
 
-	cache          map[string]*record // records of recently written keys; guarded by s.turn
-	backoff        time.Duration      // delay before the next attempt to reopen; guarded by s.turn
-	uncheckedBytes int                // bytes written since Store.countWritten checked free space; guarded by s.turn
+	cache          map[string]*record // records of recently written keys; guarded by s.commitLock
+	backoff        time.Duration      // delay before the next attempt to reopen; guarded by s.commitLock
+	uncheckedBytes int                // bytes written since Store.countWritten checked free space; guarded by s.commitLock
 }
 
 var errClosed = errors.New("the store is closed")
@@ -182,7 +182,7 @@ func (s *Store) failure() error {
 }
 
 // acquireInstance returns the current instance, locked for reading. The caller must call
-// in.using.RUnlock.
+// in.inUse.RUnlock.
 func (s *Store) acquireInstance(ctx context.Context) (*instance, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, unavailable(err)

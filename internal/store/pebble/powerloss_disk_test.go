@@ -27,7 +27,7 @@ type powerFailure struct {
 	disk    crashableFS
 	at      int64        // number of the operation at which the power fails
 	percent int          // percentage of the unsynced data that survives
-	rng     *rand.Rand   // used only by take
+	rng     *rand.Rand   // used only by cutPower
 	freeze  func(func()) // runs its argument while no results are being recorded
 
 	failFrom, failTo atomic.Int64 // range of the operations that fail

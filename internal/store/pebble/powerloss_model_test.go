@@ -26,7 +26,7 @@ type machineModel struct {
 	keys              []*keyModel
 	acknowledged      atomic.Int64 // number of acknowledged operations
 	highest           atomic.Int64 // highest ID assigned from the clock
-	highestBeforeLoss int64        // value of model.highest at the last power failure
+	highestBeforeLoss int64        // value of highest at the last power failure
 	sink              channel.SinkID
 
 	gate sync.RWMutex // write-locked during a power failure
@@ -227,7 +227,7 @@ func (s *keyState) checkAssignedID(id int64, label string) {
 	}
 }
 
-// push appends p to the model, unless it is a duplicate. A mid of 0 means that the ID is unknown.
+// push appends p to the model, unless it is a duplicate. An id of 0 means that the ID is unknown.
 func (s *keyState) push(p pushModel, id int64) {
 	if p.idem != "" {
 		if _, isDuplicate := s.idem[p.idem]; isDuplicate {
@@ -263,7 +263,7 @@ func (s *keyState) checkDuplicate(p pushModel, r message.Receipt) bool {
 	return isDuplicate
 }
 
-// trim removes the oldest messages while there are more than keep or their IDs are below minMid.
+// trim removes the oldest messages while there are more than keep or their IDs are below minID.
 func (s *keyState) trim(keep int, minID int64) {
 	for len(s.messages) > 0 && (keep >= 0 && len(s.messages) > keep || s.messages[0].id != 0 && s.messages[0].id < minID) {
 		s.messages = s.messages[1:]

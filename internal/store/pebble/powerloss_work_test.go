@@ -91,7 +91,7 @@ func (w *worker) resolveFailure(k *keyModel, a *operation, cause error, lost <-c
 // choose returns a random next operation for k.
 func (w *worker) choose(k *keyModel) *operation {
 	if k.expiring && len(k.state.messages) > powerMaxStored-maxBurst {
-		return w.deleteAll(k) // the model cannot predict which expiring messages the limit drops
+		return w.deleteAll(k) // the model cannot predict which expiring messages MaxStoredPerKey drops
 	}
 	switch n := w.rng.IntN(100); {
 	case n < 55:

@@ -38,8 +38,9 @@ func (p privateFS) Lock(name string) (io.Closer, error) {
 }
 
 // restrictFile removes the permissions of other users from the named file. err is the result of
-// opening the file; if it is not nil, hide does nothing. A failure to change the permissions is
-// ignored, because the directory is restricted too, and some file systems have no permissions.
+// opening the file; if it is not nil, restrictFile does nothing. A failure to change the
+// permissions is ignored, because the directory is restricted too, and some file systems have no
+// permissions.
 func restrictFile(name string, err error) {
 	if err == nil {
 		_ = os.Chmod(name, privateFileMode)

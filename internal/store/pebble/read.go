@@ -125,7 +125,7 @@ func iterMessage(iter *pebbledb.Iterator, now int64) (m message.Message, isUnexp
 	return m, true, err
 }
 
-// message returns the message mid of key, or nil if it does not exist or has expired.
+// message returns the message id of key, or nil if it does not exist or has expired.
 func (in *instance) message(ctx context.Context, key string, id, now int64) (*message.Message, error) {
 	if err := in.backlog.drain(ctx); err != nil {
 		return nil, err

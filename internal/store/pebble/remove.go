@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	oldestCacheSize     = 128  // number of a key's oldest messages that commit.look reads at once
+	oldestCacheSize     = 128  // number of a key's oldest messages that commit.loadOldest reads at once
 	maxRemovedPerOp     = 1024 // messages removed in one op
 	maxDeletedKeysPerOp = 256  // keys deleted in one op
 )
@@ -116,8 +116,8 @@ func (c *commit) markKeyDeleted(key string) error {
 	return c.destroyGroups(r)
 }
 
-// trim removes the oldest messages of key until their number is within the limit named keep and no
-// ID is below minMid. A negative limit allows any number. It returns the number of unexpired
+// trim removes the oldest messages of key until their number is at most keep and no
+// ID is below minID. A negative keep allows any number. It returns the number of unexpired
 // messages that it removed, and whether it must be called again.
 func (c *commit) trim(key string, keep int, minID int64) (unexpired int, more bool, err error) {
 	r, err := c.record(key)
@@ -182,7 +182,8 @@ func (c *commit) deleteMessage(key string, id int64) error {
 	return o.Finish()
 }
 
-// remove removes the messages mids of r's key, and returns how many of them were not expired.
+// remove removes the messages with the given IDs from r's key, and returns how many of them were
+// not expired.
 func (c *commit) remove(r *record, ids []int64) (unexpired int, err error) {
 	for _, id := range ids {
 		expires, size, found, err := c.expiry(messageKey(r.key, id))
@@ -283,13 +284,13 @@ func (c *commit) loadOldest(r *record) error {
 // expiredMessages is the result of findExpired.
 type expiredMessages struct {
 	ids        []int64
-	bytes      int64 // total size of the messages in mids
-	next       int64 // ID of the oldest message not in mids; 0 if there is none
-	isComplete bool  // mids contains all expired messages
+	bytes      int64 // total size of the messages in ids
+	next       int64 // ID of the oldest message not in ids; 0 if there is none
+	isComplete bool  // ids contains all expired messages
 	earliest   int64 // earliest expiry of the other messages; the constant never if there are none
 }
 
-// findExpired collects expired messages, limited in number by the argument most. It advances iter
+// findExpired collects up to limit expired messages. It advances iter
 // from its current position while the names start with prefix. The argument ok says whether iter is
 // at a valid position.
 func findExpired(iter *pebbledb.Iterator, ok bool, prefix []byte, now int64, limit int) (expiredMessages, error) {
@@ -316,7 +317,7 @@ func findExpired(iter *pebbledb.Iterator, ok bool, prefix []byte, now int64, lim
 	return found, iter.Error()
 }
 
-// newMessageIter returns an iterator over the messages of key with from <= mid <= to.
+// newMessageIter returns an iterator over the messages of key with from <= ID <= to.
 func newMessageIter(r pebbledb.Reader, key string, from, to int64) (*pebbledb.Iterator, error) {
 	upper := prefixEnd(appendKeyed(nil, messagePrefix, key))
 	if to < never {

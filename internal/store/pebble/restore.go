@@ -195,10 +195,10 @@ func isValidEntryName(name []byte) bool {
 	return false
 }
 
-// markLostUpTo changes r to show that messages up to mid were stored and no longer exist.
+// markLostUpTo changes r to show that messages up to id were stored and no longer exist.
 func (r *record) markLostUpTo(id int64) {
-	// A last ID below r.sinceOfUnknownKey means that callers choose the IDs of this key. They may
-	// continue with low IDs, so r.checkFinalState must not be raised. Raising r.sinceOfUnknownKey
+	// A last ID below r.since means that callers choose the IDs of this key. They may
+	// continue with low IDs, so r.last must not be raised. Raising r.since
 	// reports the loss instead.
 	if 0 < r.last && r.last < r.since {
 		r.since = id
@@ -259,7 +259,7 @@ func errNotEmpty(dir string) error {
 	return fmt.Errorf("%s is not empty: name a new folder, or move the old data away", dir)
 }
 
-// finish ends the restore and unlocks the directory. If err is nil, it removes the restoring marker
+// finish ends the restore and unlocks the directory. If err is nil, it removes restoreMarker
 // so that nodes can open the store. Otherwise it removes everything that the restore created.
 func (d *restoreDir) finish(err error) error {
 	if err == nil {

@@ -10,7 +10,7 @@ import (
 	pebbledb "github.com/cockroachdb/pebble/v2"
 )
 
-// checkSpace compares the free disk space with MinFreeBytes and updates s.low.
+// checkSpace compares the free disk space with MinFreeBytes and updates s.lowSpaceErr.
 func (s *Store) checkSpace() {
 	if s.cfg.MinFreeBytes == 0 {
 		return

@@ -9,10 +9,10 @@ import (
 	"gopush/internal/message"
 )
 
-// sweepPage is the number of records or tokens that the sweeper examines for one write operation.
-// maxSweptPerPage is the approximate maximum number of messages that this operation removes. The
-// values are high enough for the sweeper to keep up, although its operations queue behind appends.
-// They are low enough to delay appends by a few milliseconds at most.
+// sweepPageSize is the number of records or tokens that the sweeper examines for one write
+// operation. maxSweptPerPage is the approximate maximum number of messages that this operation
+// removes. The values are high enough for the sweeper to keep up, although its operations queue
+// behind appends. They are low enough to delay appends by a few milliseconds at most.
 const (
 	sweepPageSize   = 4000
 	maxSweptPerPage = 4096
@@ -50,13 +50,14 @@ func (l scanCounts) isProductive() bool {
 	return recordsPerRemoval*l.removed >= l.examined && l.removed > 0
 }
 
-// sweepPage is the result of one step of a scan. Its op removes the data that the step found.
+// sweepPage is the result of one step of a scan. Its apply function removes the data that the step
+// found.
 type sweepPage struct {
 	cursor     string // last key that has been examined completely
 	end        bool   // this is the last page
 	nextExpiry int64  // see sweepScan.nextExpiry
 	examined   int    // number of records or tokens examined
-	size       int    // size of op, in entries
+	size       int    // size of the removal, in entries
 	apply      func(*commit) error
 }
 
@@ -112,7 +113,7 @@ type keyRemoval struct {
 }
 
 // findRemovals scans one page of the keys after cursor for data to remove. That is all expired data
-// and, if a key has more messages than the argument most allows, its oldest messages. A limit of 0
+// and, if a key has more than limit messages, its oldest messages. A limit of 0
 // means no limit.
 func (in *instance) findRemovals(ctx context.Context, cursor string, limit int64, now time.Time) (sweepPage, error) {
 	p := sweepPage{cursor: cursor, nextExpiry: never}
@@ -245,7 +246,7 @@ func (c *commit) removeExpired(r *record, d *keyRemoval) error {
 }
 
 // findOldTokens scans one page of the tokens of the keys after cursor. It looks for tokens that
-// expired more than 30 days ago (the constant remember). The tokens of one key are never split
+// expired more than 30 days ago (see retention). The tokens of one key are never split
 // across pages.
 func (in *instance) findOldTokens(cursor string, now time.Time) (sweepPage, error) {
 	p := sweepPage{cursor: cursor, nextExpiry: never}
@@ -274,7 +275,7 @@ func (in *instance) findOldTokens(cursor string, now time.Time) (sweepPage, erro
 	return p, iter.Error()
 }
 
-// sweepTokens deletes the tokens that expired before horizon and were not renewed meanwhile.
+// sweepTokens deletes the tokens that expired before cutoff and were not renewed meanwhile.
 func (c *commit) sweepTokens(names [][]byte, cutoff int64) error {
 	for _, name := range names {
 		expires, _, found, err := c.expiry(name)

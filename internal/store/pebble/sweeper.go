@@ -8,7 +8,7 @@ import (
 
 // The sweeper normally works for 1/idleTickDivisor of each tick. While its scan is productive, it
 // works for up to 1/busyTickDivisor of each tick. A scan is productive if removed items *
-// worthwhile >= examined records; see scanCounts.isProductive.
+// recordsPerRemoval >= examined records; see scanCounts.isProductive.
 const (
 	idleTickDivisor   = 10
 	busyTickDivisor   = 2
@@ -50,7 +50,7 @@ func (s *Store) runSweeper() {
 	}
 }
 
-// sweeper scans the store repeatedly. In its method names, a scan is called a walk.
+// sweeper scans the store repeatedly.
 type sweeper struct {
 	store       *Store
 	sweepScan                 // the current or last scan

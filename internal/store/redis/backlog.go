@@ -15,8 +15,8 @@ import (
 
 var backlogScript = newReader("record", "backlog")
 
-// maxBacklogKeys is the most keys in one call of backlog.lua. A call for many keys costs Redis
-// about half as much as one call for each.
+// maxBacklogKeys is the maximum number of keys in one call of backlog.lua. A call for many keys
+// costs Redis about half as much as one call for each.
 const maxBacklogKeys = 16
 
 // BacklogBatch implements store.BacklogBatcher. It needs a script, because XRANGE cannot limit

@@ -13,7 +13,8 @@ import (
 	"gopush/internal/store"
 )
 
-// maxBatchKeys is the most keys that one operation deletes or delivers from in one round trip.
+// maxBatchKeys is the maximum number of keys that one operation deletes or delivers from in one
+// round trip.
 const maxBatchKeys = 512
 
 var excerptScript = newReader("excerpt")

@@ -159,7 +159,7 @@ func (s *Store) checkReady(ctx context.Context) error {
 	return nil
 }
 
-// checkReadyFor is like ready, and also checks the server that holds name.
+// checkReadyFor is like checkReady, and also checks the server that holds name.
 func (s *Store) checkReadyFor(ctx context.Context, name string) error {
 	if err := s.checkReady(ctx); err != nil {
 		return err

@@ -14,14 +14,14 @@ import (
 type connTracker struct {
 	mu        sync.Mutex
 	open      map[*trackedConn]struct{}
-	lastReset time.Time // when drop last closed the connections
+	lastReset time.Time // when reset last closed the connections
 }
 
-// minResetInterval is the minimum time between two drops, because the DNS name may point to the
+// minResetInterval is the minimum time between two resets, because the DNS name may point to the
 // replica for a while longer.
 const minResetInterval = 250 * time.Millisecond
 
-// trackedConn is a connection that removes itself from dialed when it is closed.
+// trackedConn is a connection that removes itself from its connTracker when it is closed.
 type trackedConn struct {
 	net.Conn
 	tracker *connTracker
@@ -55,7 +55,7 @@ func (d *connTracker) dial(ctx context.Context, addr string, dialer *net.Dialer,
 	return tracked, nil
 }
 
-// reset closes all connections, so that the next calls reconnect. It does nothing if the last drop
+// reset closes all connections, so that the next calls reconnect. It does nothing if the last reset
 // was less than minResetInterval ago.
 func (d *connTracker) reset() {
 	d.mu.Lock()

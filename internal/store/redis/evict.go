@@ -40,7 +40,7 @@ func (m masterStates) formatStates() []string {
 	return texts
 }
 
-// joinStates formats texts for record.masters.
+// joinStates formats texts for dataHistory.masterStates.
 func (m masterStates) joinStates(texts ...string) string {
 	if !m.anyMaster((*masterState).hasEvictionPolicy) {
 		return ""
@@ -48,7 +48,7 @@ func (m masterStates) joinStates(texts ...string) string {
 	return " " + strings.Join(texts, " ")
 }
 
-// anyMaster reports whether the predicate is holds for any master.
+// anyMaster reports whether predicate holds for any master.
 func (m masterStates) anyMaster(predicate func(*masterState) bool) bool {
 	for _, state := range m {
 		if predicate(state) {
@@ -112,8 +112,8 @@ func (r *warningLimiter) allow() bool {
 type dataHistory struct {
 	created     int64 // when the data in Redis was created, as a message ID
 	evictedUpTo int64 // upper bound for the message IDs of evicted keys; 0 if there are none
-	// masterStates contains the states of the masters for which evicted is valid, each preceded by a
-	// space. It is empty if no master has a policy that evicts keys.
+	// masterStates contains the states of the masters for which evictedUpTo is valid, each preceded by
+	// a space. It is empty if no master has a policy that evicts keys.
 	masterStates string
 }
 

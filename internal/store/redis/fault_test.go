@@ -66,7 +66,7 @@ func (o *writer) append(t *testing.T) {
 		sleep(time.Millisecond)
 	case errors.Is(err, store.ErrOrder):
 		o.refusedIDs[e.Mid] = true
-		o.reloadLast(t) // an append in doubt was stored after the last ask
+		o.reloadLast(t) // an append with an unknown outcome was stored late
 	default:
 		t.Errorf("Append to %s: %v", o.key, err)
 	}
@@ -115,7 +115,7 @@ func underLoad(t *testing.T, s *redis.Store, f func(writers []*writer)) {
 	underLoadOn(t, s, []string{"k0", "k1", "k2", "k3", "k4", "k5"}, f)
 }
 
-// underLoadOn is like under for the given keys.
+// underLoadOn is like underLoad for the given keys.
 func underLoadOn(t *testing.T, s *redis.Store, keys []string, f func(writers []*writer)) {
 	t.Helper()
 	var writers []*writer
@@ -137,7 +137,7 @@ func underLoadOn(t *testing.T, s *redis.Store, keys []string, f func(writers []*
 	}
 }
 
-// waitForProgress waits until each owner has completed an append that began after the call.
+// waitForProgress waits until each writer has completed an append that began after the call.
 func waitForProgress(t *testing.T, writers []*writer) {
 	t.Helper()
 	for _, o := range writers {
@@ -146,7 +146,7 @@ func waitForProgress(t *testing.T, writers []*writer) {
 	}
 }
 
-// sleep sleeps for d, so that the owners make progress.
+// sleep sleeps for d, so that the writers make progress.
 func sleep(d time.Duration) { <-time.After(d) }
 
 // eventually waits until f is true.

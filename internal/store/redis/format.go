@@ -54,7 +54,7 @@ func (s *Store) Created() int64 {
 func (s *Store) formatName() string { return s.cfg.Prefix + "format" }
 
 // tryReadOnly reports whether Redis contains data in gopush's format although it refuses writes
-// with the error why. If so, the store is marked as unhealthy, but can serve reads.
+// with the error writeErr. If so, the store is marked as unhealthy, but can serve reads.
 func (s *Store) tryReadOnly(ctx context.Context, writeErr error) bool {
 	if _, isReply := rueidis.IsRedisErr(writeErr); !isReply {
 		return false
@@ -70,7 +70,7 @@ func (s *Store) tryReadOnly(ctx context.Context, writeErr error) bool {
 
 // applyFormat applies the format entry in reply: the version, the time since which the data is
 // complete, and the identity. Data of the previous release has no identity until a newer store can
-// write one. compared is the value for record.masters.
+// write one. masterStates is the value for dataHistory.masterStates.
 func (s *Store) applyFormat(reply rueidis.RedisMessage, masterStates string) error {
 	values, err := reply.AsStrSlice()
 	if err != nil || len(values) != 5 {

@@ -15,7 +15,7 @@ import (
 )
 
 // runGroup calls a script that begins with group.lua, and returns the values that follow OK in its
-// reply. what names the action for error messages.
+// reply. action names the operation for error messages.
 func (s *Store) runGroup(ctx context.Context, sc script, action, key, group string, args ...string) ([]rueidis.RedisMessage, error) {
 	args = append([]string{group}, args...)
 	reply, err := s.runKeyScript(ctx, sc, key, args...)
@@ -164,8 +164,8 @@ func parseGroups(values []rueidis.RedisMessage) ([]message.Group, error) {
 	return groups, nil
 }
 
-// parseGroup parses one group of the reply of XINFO GROUPS. where contains the stored position and
-// counters of each group, by name.
+// parseGroup parses one group of the reply of XINFO GROUPS. positions contains the stored position
+// and counters of each group, by name.
 func parseGroup(info *rueidis.RedisMessage, positions map[string]string) (g message.Group, err error) {
 	fields, err := info.ToArray()
 	if err != nil || len(fields) < 6 { // "name", …, "consumers", …, "pending", …

@@ -49,7 +49,7 @@ func TestCallsKeepDeadlineWhileRedisHangs(t *testing.T) {
 }
 
 // TestLateAppendsKeepOrderAfterHang checks that the check of Prev keeps messages in order when
-// appends in doubt are stored late.
+// appends with an unknown outcome are stored late.
 func TestLateAppendsKeepOrderAfterHang(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)

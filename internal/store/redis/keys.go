@@ -119,7 +119,7 @@ func (s *Store) listMasters(ctx context.Context) (map[string]rueidis.Client, err
 }
 
 // scan runs one SCAN of about count names at p. It returns the existing keys that begin with
-// prefix, and the next place.
+// prefix, and the next cursor.
 func (s *Store) scan(ctx context.Context, servers map[string]rueidis.Client, p scanCursor, prefix string, count int) ([]string, scanCursor, error) {
 	addrs := slices.Sorted(maps.Keys(servers))
 	at, found := slices.BinarySearch(addrs, p.server)
@@ -132,7 +132,7 @@ func (s *Store) scan(ctx context.Context, servers map[string]rueidis.Client, p s
 	p.server = addrs[at]
 	node := servers[p.server]
 	match := escapeGlob(s.cfg.Prefix+string(recordKind)+"{") + "*"
-	if prefix != "" { // The pattern may match too much, so existing checks the prefix again.
+	if prefix != "" { // The pattern may match too much, so readExistingKeys checks the prefix again.
 		match = escapeGlob(strings.TrimSuffix(strings.TrimSuffix(s.name(recordKind, prefix), "."), "}")) + "*"
 	}
 	page, err := node.Do(ctx, node.B().Scan().Cursor(p.cursor).Match(match).Count(int64(count)).Build()).AsScanEntry()

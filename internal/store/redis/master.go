@@ -131,7 +131,7 @@ func (e *tooFewReplicasError) Error() string {
 	return fmt.Sprintf("redis at %s has %d replicas that answer, redis.wait_replicas asks for %d: stored pushes fail", e.address, e.replicas, e.want)
 }
 
-// checkReplicas returns a *lonely if any master has too few replicas.
+// checkReplicas returns a *tooFewReplicasError if any master has too few replicas.
 func (s *Store) checkReplicas() error {
 	for addr, m := range s.loadMasters() {
 		if m.runID != "" && m.replicas < s.cfg.WaitReplicas {

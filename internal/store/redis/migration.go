@@ -59,7 +59,7 @@ func isRedirection(err error) bool {
 }
 
 // retryRedirected repeats the calls that were refused because their slot is moving, and updates
-// their results. If waits is true, it also waits for the replicas.
+// their results. If needsReplicas is true, it also waits for the replicas.
 func (s *Store) retryRedirected(ctx context.Context, calls []scriptCall, results []rueidis.RedisResult, needsReplicas bool) {
 	if s.client.Mode() != rueidis.ClientModeCluster {
 		return
@@ -80,7 +80,7 @@ func (s *Store) retryRedirected(ctx context.Context, calls []scriptCall, results
 }
 
 // runRedirected calls a script on the server to which its slot is moving. If that server cannot be
-// found in time, it returns refused, the original result.
+// found in time, it returns refusal, the original result.
 func (s *Store) runRedirected(ctx context.Context, call *scriptCall, refusal rueidis.RedisResult, needsReplicas bool) rueidis.RedisResult {
 	names, timeout := call.names, waitTimeout(ctx)
 	if needsReplicas {
@@ -105,7 +105,7 @@ func (s *Store) withDummyName(names []string) []string {
 }
 
 // doAfterMigration moves names to one server, and calls do with a connection to that server. It
-// retries if the slot has moved again, and returns refused after maxMigrationWait.
+// retries if the slot has moved again, and returns refusal after maxMigrationWait.
 func (s *Store) doAfterMigration(ctx context.Context, names []string, refusal []rueidis.RedisResult, do func(rueidis.DedicatedClient) []rueidis.RedisResult) []rueidis.RedisResult {
 	for until := time.Now().Add(maxMigrationWait); time.Now().Before(until); {
 		if server := s.migrateNames(ctx, names); server != nil {
@@ -188,9 +188,9 @@ func (s *Store) serverAt(ctx context.Context, addr, name string) rueidis.Client 
 
 // migrateFrom migrates the names that server still has to the destination of their slot.
 //
-// If there is true, all names are now at the address to, or on server itself if to is empty. If
-// there is false, the slot has moved to the address to, and the caller must ask that server. An
-// empty to then means that server did not answer or the migration failed.
+// If done is true, all names are now at the address to, or on server itself if to is empty. If done
+// is false, the slot has moved to the address to, and the caller must ask that server. An empty to
+// then means that server did not answer or the migration failed.
 func (s *Store) migrateFrom(ctx context.Context, server rueidis.Client, names []string) (to string, done bool) {
 	commands := make([]rueidis.Completed, len(names))
 	for i, name := range names {

@@ -62,7 +62,7 @@ type Store struct {
 	client  rueidis.Client
 	conns   *connTracker
 	stop    context.CancelFunc // stops the background goroutines
-	mu      sync.Mutex         // orders start and Close
+	mu      sync.Mutex         // orders startGoroutine and Close
 	running sync.WaitGroup     // background goroutines, including abandoned calls
 
 	maxStored    atomic.Int64
@@ -81,7 +81,7 @@ type Store struct {
 	presence   presence
 	waitQueues waitQueues
 
-	evictionWarnings, policyWarnings warningLimiter // used by Open, and then only by watch
+	evictionWarnings, policyWarnings warningLimiter // used by Open, and then only by watchHealth
 }
 
 var errClosed = fmt.Errorf("%w: the store is closed", store.ErrUnavailable)

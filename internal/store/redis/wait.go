@@ -230,7 +230,8 @@ func waitTimeout(ctx context.Context) time.Duration {
 }
 
 // notReplicatedError is the error for a write that the master has applied but that may still be
-// lost. It does not unwrap, so that refused never mistakes it for a command that was not executed.
+// lost. It does not unwrap, so that isRefusal never mistakes it for a command that was not
+// executed.
 type notReplicatedError struct{ reason error }
 
 func (e notReplicatedError) Error() string { return fmt.Sprintf("not replicated: %v", e.reason) }

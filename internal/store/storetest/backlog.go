@@ -9,7 +9,7 @@ import (
 	"gopush/internal/store"
 )
 
-// newBacklogFixture is like start, but skips the test if the store has no BacklogBatch.
+// newBacklogFixture is like newFixture, but skips the test if the store has no BacklogBatch.
 func newBacklogFixture(t *testing.T, open Open) *fixture {
 	t.Helper()
 	f := newFixture(t, open, 0)

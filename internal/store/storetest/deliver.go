@@ -278,7 +278,8 @@ func testPendingRange(t *testing.T, open Open) {
 	}
 }
 
-// wantClaimed claims mids in group g and checks the result. It fills in defaults for c.
+// wantClaimed claims the given messages in group g and checks the result. It fills in defaults for
+// c.
 func (f *fixture) wantClaimed(c message.Claim, ids []int, want ...int) {
 	f.t.Helper()
 	c.Key, c.Group = "k", "g"

@@ -215,8 +215,8 @@ func testEpochAfterClose(t *testing.T, f *fixture, s store.Epochs) {
 	}
 }
 
-// wantClaim claims key for owner and checks the result. refused is the epoch of the expected
-// *Owned, or 0 if the claim must succeed.
+// wantClaim claims key for owner and checks the result. ownerEpoch is the epoch of the expected
+// *OwnedError, or 0 if the claim must succeed.
 func (f *fixture) wantClaim(s store.Epochs, key, owner string, epoch, ownerEpoch int64) store.Info {
 	f.t.Helper()
 	info, err := s.Own(f.ctx, key, store.Owner{Name: owner, Epoch: epoch})
@@ -357,8 +357,8 @@ func withOwner(name string, epoch int64, entries ...store.Entry) []store.Entry {
 	return entries
 }
 
-// wantAppend appends entries and checks that all are stored or, if refused is not 0, that all fail
-// with an *Owned of that epoch.
+// wantAppend appends entries and checks that all are stored or, if ownerEpoch is not 0, that all
+// fail with an *OwnedError of that epoch.
 func (f *fixture) wantAppend(entries []store.Entry, ownerEpoch int64) {
 	f.t.Helper()
 	for i, err := range f.s.Append(f.ctx, entries) {
@@ -407,8 +407,8 @@ func testOwnerLocksOutWholeKey(t *testing.T, f *fixture, s store.Epochs) {
 	}
 }
 
-// testOwnerCheckedBeforeDuplicates checks that *Owned takes precedence over *Duplicate and
-// ErrOrder.
+// testOwnerCheckedBeforeDuplicates checks that *OwnedError takes precedence over *DuplicateError
+// and ErrOrder.
 func testOwnerCheckedBeforeDuplicates(_ *testing.T, f *fixture, s store.Epochs) {
 	f.wantAppend(withOwner("a", 1, f.idemEntry("first", "k", 0, -1)), 0)
 	f.wantClaim(s, "k", "b", 2, 0)
@@ -460,7 +460,7 @@ func (f *fixture) beginEpochAndClaim() {
 	}
 }
 
-// wantEpochAndClaim checks that the epoch and the claim of enter are still in effect.
+// wantEpochAndClaim checks that the epoch and the claim of beginEpochAndClaim are still in effect.
 func (f *fixture) wantEpochAndClaim() {
 	f.t.Helper()
 	if s, ok := f.s.(store.Epochs); ok {

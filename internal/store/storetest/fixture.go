@@ -46,7 +46,7 @@ func newFixture(t *testing.T, open Open, maxStored int) *fixture {
 	return f
 }
 
-// idOf returns the ID of test message n. Message 0 has the ID of t0.
+// idOf returns the ID of test message n. Message 0 has the ID of startTime.
 func idOf(n int) int64 { return message.MidAt(startTime) + int64(n)*message.MidStep }
 
 // entry returns test message n for key, which expires after ttl. prev is the number of the previous

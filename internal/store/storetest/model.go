@@ -37,7 +37,7 @@ func (m model) key(key string) *modelKey {
 	return m[key]
 }
 
-// remove replaces the messages of key with keep, and returns how many of living that removes.
+// remove replaces the messages of key with keep, and returns how many of unexpired that removes.
 func (m model) remove(key string, unexpired, keep []message.Message) int {
 	m.key(key).messages = keep
 	return len(unexpired) - len(keep)
