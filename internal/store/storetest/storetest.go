@@ -15,8 +15,6 @@ type Store interface {
 	store.Groups
 	store.Tokens
 	store.IDLimits
-
-	Traits() store.Traits
 	// SetMaxStoredPerKey changes Config.MaxStoredPerKey, with effect from a key's next append.
 	SetMaxStoredPerKey(n int)
 	// SetMaxDevicesPerKey limits the groups of a key and the consumers of a group; 0 means no
