@@ -18,9 +18,9 @@ import (
 // shortStallTimeout is the value of Config.StallTimeout in tests that expect missing messages.
 const shortStallTimeout = 300 * time.Millisecond
 
-// loadRun returns the base configuration of the tests: 10 messages, 3 connections and a window of
+// loadConfig returns the base configuration of the tests: 10 messages, 3 connections and a window of
 // 2.
-func loadRun(f *fakeNode) bench.LoadConfig {
+func loadConfig(f *fakeNode) bench.LoadConfig {
 	return bench.LoadConfig{
 		Config:      bench.Config{Subjects: []string{"gopush tcp"}, Target: &f.Target, Runs: 1},
 		Connections: 3, Publishers: 1, Batch: 1, Messages: 10, Size: 60, Window: 2,
@@ -28,7 +28,7 @@ func loadRun(f *fakeNode) bench.LoadConfig {
 }
 
 func broadcast(ctx context.Context, f *fakeNode, more func(*bench.LoadConfig)) (*bench.LoadReport, error) {
-	cfg := loadRun(f)
+	cfg := loadConfig(f)
 	cfg.Shared = true
 	if more != nil {
 		more(&cfg)

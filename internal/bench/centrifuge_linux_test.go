@@ -22,11 +22,11 @@ type pingingServer struct {
 	parser ws.Parser
 
 	mu    sync.Mutex
-	conns []*itemSubscribed
+	conns []*subscriberConn
 }
 
-// itemSubscribed is a subscriber's connection with its unparsed input.
-type itemSubscribed struct {
+// subscriberConn is a subscriber's connection with its unparsed input.
+type subscriberConn struct {
 	net.Conn
 	r    *bufio.Reader
 	read []byte
@@ -61,7 +61,7 @@ func (s *pingingServer) subscribe(w http.ResponseWriter, r *http.Request) {
 		s.t.Errorf("hijack: %v", err)
 		return
 	}
-	c := &itemSubscribed{Conn: conn, r: buffered.Reader}
+	c := &subscriberConn{Conn: conn, r: buffered.Reader}
 	conn.Write(reply)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +73,7 @@ func (s *pingingServer) subscribe(w http.ResponseWriter, r *http.Request) {
 }
 
 // next returns the next text that c sends, or "" if the connection ends. The caller must hold s.mu.
-func (s *pingingServer) next(c *itemSubscribed) string {
+func (s *pingingServer) next(c *subscriberConn) string {
 	for {
 		msg, n, _, err := s.parser.Next(c.read, nil, false)
 		if err != nil {
@@ -93,7 +93,7 @@ func (s *pingingServer) next(c *itemSubscribed) string {
 	}
 }
 
-func (c *itemSubscribed) sendText(text string) {
+func (c *subscriberConn) sendText(text string) {
 	c.Write(ws.AppendFrame(nil, ws.Text, false, []byte(text)))
 }
 

@@ -89,7 +89,7 @@ func TestResumeCountsTheBacklog(t *testing.T) {
 // mixedLoad returns a load of 40 messages to 3 connections. Every 5 ms, one of them disconnects
 // briefly.
 func mixedLoad(f *fakeNode) bench.LoadConfig {
-	cfg := loadRun(f)
+	cfg := loadConfig(f)
 	cfg.Window, cfg.Messages, cfg.Rate, cfg.Expire = 0, 40, 400, 60
 	cfg.Churn, cfg.Away = 200, 10*time.Millisecond
 	return cfg

@@ -16,8 +16,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// streams is a minimal server with XADD, XREAD, XRANGE and XLEN that tests can make misbehave.
-type streams struct {
+// fakeStreams is a minimal server with XADD, XREAD, XRANGE and XLEN that tests can make misbehave.
+type fakeStreams struct {
 	bench.Target
 	t *testing.T
 
@@ -33,9 +33,9 @@ type streams struct {
 	stored   map[string][]string
 }
 
-func newFakeStreams(t *testing.T) *streams {
+func newFakeStreams(t *testing.T) *fakeStreams {
 	t.Helper()
-	s := &streams{
+	s := &fakeStreams{
 		t: t, alterStored: func(_ int, payload string) []string { return []string{payload} },
 		added: map[string]int{}, stored: map[string][]string{},
 	}
@@ -68,7 +68,7 @@ func newFakeStreams(t *testing.T) *streams {
 }
 
 // serve answers commands until the client disconnects.
-func (s *streams) serve(c net.Conn) {
+func (s *fakeStreams) serve(c net.Conn) {
 	defer c.Close()
 	for r := bufio.NewReader(c); ; {
 		var n int
@@ -94,7 +94,7 @@ func (s *streams) serve(c net.Conn) {
 	}
 }
 
-func (s *streams) parseReply(args []string) string {
+func (s *fakeStreams) parseReply(args []string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch strings.Join(args[:1], " ") {
@@ -128,7 +128,7 @@ func indexAfter(id string) (n int) {
 	return n
 }
 
-func (s *streams) entries(key string, from, limit int) string {
+func (s *fakeStreams) entries(key string, from, limit int) string {
 	var b strings.Builder
 	all := s.stored[key][min(from, len(s.stored[key])):]
 	all = all[:min(limit, len(all))]
@@ -200,7 +200,7 @@ func faultyStoreCases() map[string]struct {
 
 // storeConfig returns the base configuration for tests of Stored: one warm-up message for each of 3
 // keys, and then 12 measured messages.
-func storeConfig(s *streams) bench.StoreConfig {
+func storeConfig(s *fakeStreams) bench.StoreConfig {
 	return bench.StoreConfig{
 		Config: bench.Config{Subjects: []string{"gopush streams"}, Target: &s.Target, Runs: 1},
 		Keys:   3, Publishers: 1, Batch: 4, Messages: 12, Size: 60,

@@ -85,7 +85,7 @@ func TestUnicastCountsForEachKey(t *testing.T) {
 			t.Parallel()
 			f := newFakeNode(t)
 			f.alterMessage = tt.change
-			cfg := loadRun(f)
+			cfg := loadConfig(f)
 			if tt.want.Err() != nil {
 				cfg.StallTimeout = shortStallTimeout
 			}
@@ -108,7 +108,7 @@ func TestLatencyCountsFromDueTime(t *testing.T) {
 	t.Parallel()
 	f := newFakeNode(t)
 	f.pushDelay = 20 * time.Millisecond // At 1,000 pushes per second, the last of 10 is 170 ms late.
-	cfg := loadRun(f)
+	cfg := loadConfig(f)
 	cfg.Window, cfg.Rate = 0, 1000
 	report, err := bench.Load(t.Context(), cfg)
 	if err != nil {
@@ -129,7 +129,7 @@ func TestStoredMessagesAreReadBack(t *testing.T) {
 			}
 			return frame
 		}
-		cfg := loadRun(f)
+		cfg := loadConfig(f)
 		cfg.Expire = 60
 		if lost > 0 {
 			cfg.StallTimeout = shortStallTimeout
@@ -155,7 +155,7 @@ func TestLoadReturnsPublisherError(t *testing.T) {
 		refusing := httptest.NewServer(http.NotFoundHandler())
 		t.Cleanup(refusing.Close)
 		f.Admin = refusing.Listener.Addr().String()
-		cfg := loadRun(f)
+		cfg := loadConfig(f)
 		cfg.Pipelined = pipelined
 		if _, err := bench.Load(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "push: 404 Not Found") {
 			t.Errorf("pipelined %v: Load returned %v, want the refusal of a push", pipelined, err)
@@ -167,7 +167,7 @@ func TestLoadReportsUnansweredPushes(t *testing.T) {
 	t.Parallel()
 	f := newFakeNode(t)
 	f.dropsReply = func(n int) bool { return n == 2 }
-	cfg := loadRun(f)
+	cfg := loadConfig(f)
 	cfg.StallTimeout = shortStallTimeout
 	if _, err := bench.Load(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), "nothing comes any more") {
 		t.Errorf("Load returned %v, want an error that delivery stalled", err)
@@ -183,7 +183,7 @@ func TestLoadRejectsMisroutedOrTruncatedMessages(t *testing.T) {
 	} {
 		f := newFakeNode(t)
 		f.alterMessage = func(_, _ int, frame []byte) []byte { return bytes.Replace(frame, []byte(tt.from), []byte(tt.to), 1) }
-		cfg := loadRun(f)
+		cfg := loadConfig(f)
 		cfg.Connections = 1
 		if _, err := bench.Load(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: Load returned %v, want %q", tt.what, err, tt.want)

@@ -11,11 +11,11 @@ import (
 // ExhaustDescriptors returns a kind of fault whose injection fails on this system. Only Linux can
 // change the limits of another process.
 func ExhaustDescriptors() FaultKind {
-	return FaultKind{Name: "descriptors exhausted", New: func(*Topology, *rand.Rand) Fault { return notHere{} }}
+	return FaultKind{Name: "descriptors exhausted", New: func(*Topology, *rand.Rand) Fault { return unsupportedFault{} }}
 }
 
-type notHere struct{}
+type unsupportedFault struct{}
 
-func (notHere) Name() string                 { return "descriptors exhausted" }
-func (notHere) Inject(context.Context) error { return errors.New("this system cannot do so") }
-func (notHere) Heal(context.Context) error   { return nil }
+func (unsupportedFault) Name() string                 { return "descriptors exhausted" }
+func (unsupportedFault) Inject(context.Context) error { return errors.New("this system cannot do so") }
+func (unsupportedFault) Heal(context.Context) error   { return nil }

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	delayDevice = "late0"
+	delayDevice = "delay0"
 	// maximum delayed packets from one host to another; more are dropped, as by a router
 	maxDelayedPackets = 4096
 	maxPacketSize     = 64 << 10
@@ -22,7 +22,7 @@ const (
 // switch. The test process reads them, holds them, and writes them to the TUN device of the
 // destination host.
 //
-//	from: route TO/32 ──> late0 ──> read, queue ──> late0 of TO
+//	from: route TO/32 ──> delay0 ──> read, queue ──> delay0 of TO
 type delayer struct {
 	reading, waiting sync.WaitGroup
 
