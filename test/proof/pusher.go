@@ -20,9 +20,9 @@ type pusher struct {
 	conns      map[*Node]*clientConn // open connections, for the Redis protocol
 	repeatable []*push               // a sample of the acknowledged pushes that have an idempotency key
 
-	nextKey       func() *keyLog // It chooses the key of the next push.
-	maxRepeatable int            // It limits the length of repeatable.
-	maxInterval   time.Duration  // It is the longest pause between two pushes.
+	nextKey       func() *keyLog // chooses the key of the next push.
+	maxRepeatable int            // limits the length of repeatable.
+	maxInterval   time.Duration  // the longest pause between two pushes.
 }
 
 // pushProtocol is a protocol with which pushers push.

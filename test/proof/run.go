@@ -20,11 +20,11 @@ type run struct {
 	loadDone    chan struct{} // closed when the load has ended
 
 	randomSubscribers int            // The first randomSubscribers subscribers come and go at random. Scenarios control the others.
-	scenarioRuns      []*scenarioRun // There is one for each of cfg.Scenarios.
-	listening         sync.WaitGroup // It counts the goroutines of the subscribers.
-	probing           atomic.Bool    // It is set when the probes begin.
+	scenarioRuns      []*scenarioRun // one for each of cfg.Scenarios.
+	listening         sync.WaitGroup // counts the goroutines of the subscribers.
+	probing           atomic.Bool    // set when the probes begin.
 
-	lastColdKey atomic.Pointer[keyLog] // It is the cold key that was used last, or nil.
+	lastColdKey atomic.Pointer[keyLog] // the cold key that was used last, or nil.
 }
 
 func newRun(cfg Config) *run {

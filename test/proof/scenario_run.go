@@ -21,12 +21,12 @@ type scenarioRun struct {
 	subscribers []*subscriber
 	pusher      *pusher
 
-	runCtx context.Context    // It ends with the run. The subscribers stay connected until then.
-	ctx    context.Context    // It ends when a step has failed or the scenario takes too long.
-	cancel context.CancelFunc // It ends ctx.
-	err    error              // It says which step failed.
+	runCtx context.Context    // ends with the run. The subscribers stay connected until then.
+	ctx    context.Context    // ends when a step has failed or the scenario takes too long.
+	cancel context.CancelFunc // ends ctx.
+	err    error              // says which step failed.
 
-	disconnect func() // It closes the connections of all subscribers and waits until they are closed.
+	disconnect func() // closes the connections of all subscribers and waits until they are closed.
 }
 
 // prepareScenarios adds a key and subscribers to the run for each scenario.
