@@ -161,11 +161,11 @@ func randomize(payload []byte, random *rand.ChaCha8) {
 	}
 }
 
-func streams() publisherCodec { return streamWriter{} }
+func newStreamWriter() publisherCodec { return streamWriter{} }
 
 func (g *growRun) fill(ctx context.Context, step *GrowStep) error {
 	start := time.Now()
-	if err := g.pushAll(ctx, streams, growKey, g.keys, step.Keys, g.PerKey); err != nil {
+	if err := g.pushAll(ctx, newStreamWriter, growKey, g.keys, step.Keys, g.PerKey); err != nil {
 		return err
 	}
 	step.PushesPerSecond = float64((step.Keys-g.keys)*g.PerKey) / time.Since(start).Seconds()
@@ -271,7 +271,7 @@ func (g *growRun) measureDelete(ctx context.Context, step *GrowStep) error {
 	// These names sort before all other keys.
 	name := func(i int) string { return fmt.Sprintf("former%07d", i) }
 	deleted := max(g.keys/2/growDeleted, 1) * growDeleted
-	if err := g.pushAll(ctx, streams, name, 0, deleted, 1); err != nil {
+	if err := g.pushAll(ctx, newStreamWriter, name, 0, deleted, 1); err != nil {
 		return err
 	}
 	p, err := g.connect(ctx, streamWriter{})

@@ -78,7 +78,7 @@ func (t *Target) mallocs() (objects float64, err error) {
 
 // meter measures what a server uses from newMeter to read.
 type meter struct {
-	began  time.Time
+	start  time.Time
 	gauges []*gauge // one per process
 }
 
@@ -100,7 +100,7 @@ func newMeter(p *process) (*meter, error) {
 		}
 		m.gauges = append(m.gauges, g)
 	}
-	m.began = time.Now()
+	m.start = time.Now()
 	return m, nil
 }
 
@@ -115,7 +115,7 @@ func (m *meter) read() (sum Cost, err error) {
 
 // readEach returns what each process has used.
 func (m *meter) readEach() (all []Cost, err error) {
-	seconds := time.Since(m.began).Seconds()
+	seconds := time.Since(m.start).Seconds()
 	for _, g := range m.gauges {
 		c, err := g.read()
 		if err != nil {

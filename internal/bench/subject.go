@@ -13,7 +13,7 @@ type subject interface {
 	name() string
 	// start starts the server on free loopback ports and returns when it accepts connections.
 	start(ctx context.Context, opts serverOptions) (*process, error)
-	// subscriberCodec returns the protocol for subscribers of t.
+	// codec returns the protocol for subscribers of t.
 	subscriberCodec(t *Target) subscriberCodec
 	// publisherCodec returns the protocol for one publisher to t. Messages are stored for expire
 	// seconds; 0 means unstored.
@@ -33,7 +33,7 @@ type redisBacked interface {
 	streamOf(key string) string
 }
 
-// subscriberCodec is the subscriber's side of a protocol. It has no per-connection state, so one
+// codec is the subscriber's side of a protocol. It has no per-connection state, so one
 // value serves all connections.
 type subscriberCodec interface {
 	// hello returns what a subscriber of key sends when it is connected.
@@ -43,7 +43,7 @@ type subscriberCodec interface {
 	next(buf []byte) (it item, n int, err error)
 }
 
-// resumer is a subscriberCodec in which a subscriber can ask for what it has missed.
+// resumer is a codec in which a subscriber can ask for what it has missed.
 type resumer interface {
 	// resume returns the request to subscribe to key after message ID id. If id is 0, the
 	// subscriber has seen no message.
@@ -58,7 +58,7 @@ type poller interface {
 	appendPoll(dst []byte, key string, id int64) []byte
 }
 
-// interactiveCodec is a subscriberCodec in which a subscriber must first open the connection, and
+// interactiveCodec is a codec in which a subscriber must first open the connection, and
 // must answer pings. It sends its hello or resume request only after the server has confirmed the
 // connection.
 type interactiveCodec interface {

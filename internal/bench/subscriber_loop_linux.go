@@ -75,7 +75,7 @@ type subscriberLoop struct {
 	wake            *os.File         // eventfd that interrupts epoll_wait
 	servers         []netip.AddrPort // resolved from Servers
 	fallbackServers []netip.AddrPort // resolved from Later
-	subscriberCodec subscriberCodec
+	codec           subscriberCodec
 	poller          poller           // the codec if it implements poller, or nil
 	interactive     interactiveCodec // the codec if it implements interactiveCodec, or nil
 	subscribers     []subscriber     // indexed by the number in their epoll events
@@ -139,7 +139,7 @@ func newSubscriberLoop(p plan) (*subscriberLoop, error) {
 	t, _ := d.(interactiveCodec)
 	return &subscriberLoop{
 		plan: p, clock: clock, epoll: epoll, wake: wake,
-		servers: servers, fallbackServers: fallbackServers, subscriberCodec: d, poller: a, interactive: t,
+		servers: servers, fallbackServers: fallbackServers, codec: d, poller: a, interactive: t,
 		usesTLS: usesTLS(subject), handshakes: make(chan handshakeResult, maxConnecting),
 		stats: newStats(), buf: make([]byte, readBytes), events: make([]unix.EpollEvent, 512),
 	}, nil
@@ -275,10 +275,10 @@ func (s *subscriberLoop) open(i int, due time.Duration) error {
 // been subscribed before.
 func (s *subscriberLoop) subscribeRequest(i int) []byte {
 	c, key := &s.subscribers[i], s.keyOf(s.number(i))
-	if r, ok := s.subscriberCodec.(resumer); ok && c.resumes {
+	if r, ok := s.codec.(resumer); ok && c.resumes {
 		return r.resume(key, c.lastID)
 	}
-	return s.subscriberCodec.hello(key)
+	return s.codec.hello(key)
 }
 
 // bind binds connection i to one of the source addresses 127.0.0.1, 127.0.0.2, …, so that ports do

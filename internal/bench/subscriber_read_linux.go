@@ -122,7 +122,7 @@ func (s *subscriberLoop) handleData(i int, data []byte) error {
 	}
 	now := s.now()
 	for len(data) > 0 {
-		it, n, err := s.subscriberCodec.next(data)
+		it, n, err := s.codec.next(data)
 		if err != nil {
 			return err
 		}

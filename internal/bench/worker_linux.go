@@ -45,7 +45,7 @@ const reportInterval = 100 * time.Millisecond
 
 // worker executes commands on a subscriber loop. All work happens on the goroutine that calls run.
 type worker struct {
-	swarm      *subscriberLoop
+	loop       *subscriberLoop
 	commands   chan command // bounded: the coordinator waits for each command to be done
 	sendReport func(report)
 
@@ -68,19 +68,19 @@ func newWorker(p plan, sendReport func(report)) (*worker, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &worker{swarm: s, commands: make(chan command, 4), sendReport: sendReport}, nil
+	return &worker{loop: s, commands: make(chan command, 4), sendReport: sendReport}, nil
 }
 
 // send gives o to the worker, from any goroutine.
 func (w *worker) send(o command) {
 	w.commands <- o
-	w.swarm.wakeUp()
+	w.loop.wakeUp()
 }
 
 // run works until ctx ends, and closes all connections. It reports its own failure.
 func (w *worker) run(ctx context.Context) {
-	defer w.swarm.close()
-	stop := context.AfterFunc(ctx, w.swarm.wakeUp)
+	defer w.loop.close()
+	stop := context.AfterFunc(ctx, w.loop.wakeUp)
 	defer stop()
 	for ctx.Err() == nil {
 		if err := w.runOnce(); err != nil {
@@ -100,18 +100,18 @@ func (w *worker) runOnce() error {
 	default:
 	}
 	w.churn()
-	if err := w.swarm.openDue(); err != nil {
+	if err := w.loop.openDue(); err != nil {
 		return err
 	}
 	w.report()
-	_, err := w.swarm.poll(w.pollTimeout())
+	_, err := w.loop.poll(w.pollTimeout())
 	return err
 }
 
 // pollTimeout returns how long to wait for input without delaying scheduled work.
 func (w *worker) pollTimeout() time.Duration {
 	const longest, short = 100 * time.Millisecond, time.Millisecond
-	if w.interval > 0 || len(w.swarm.scheduled) > 0 {
+	if w.interval > 0 || len(w.loop.scheduled) > 0 {
 		return short
 	}
 	return longest
@@ -119,7 +119,7 @@ func (w *worker) pollTimeout() time.Duration {
 
 // begin starts to execute o.
 func (w *worker) begin(o command) {
-	s := w.swarm
+	s := w.loop
 	switch o.Do {
 	case actionGrow:
 		s.grow(o.Connections, o.Rate)
@@ -144,12 +144,12 @@ func (w *worker) begin(o command) {
 
 // isDone reports whether the current command is complete.
 func (w *worker) isDone() bool {
-	return w.current.Do != actionGrow && w.current.Do != actionReconnect || w.swarm.isComplete()
+	return w.current.Do != actionGrow && w.current.Do != actionReconnect || w.loop.isComplete()
 }
 
 // churn closes the connections that are due to disconnect and schedules their reconnects.
 func (w *worker) churn() {
-	s := w.swarm
+	s := w.loop
 	for w.interval > 0 && w.due <= s.now() {
 		i := w.next % len(s.subscribers)
 		if c := &s.subscribers[i]; c.subscribedAt > 0 {
@@ -164,7 +164,7 @@ func (w *worker) churn() {
 // report sends the current state to the coordinator if it has changed. Changes that are not urgent
 // are sent at most every reportInterval.
 func (w *worker) report() {
-	s := w.swarm
+	s := w.loop
 	now := report{
 		Done: w.lastReport.Done, Arrived: s.arrived, Through: s.delivered, Moves: s.reconnects,
 		Subscribed: len(s.subscribers) - s.opening - len(s.scheduled),
