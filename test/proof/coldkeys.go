@@ -52,7 +52,7 @@ func (r *run) pushToColdKeys(ctx context.Context) {
 	protocols := pushProtocols()
 	for i := range coldKeyPushers * len(protocols) {
 		p := r.newPusher(len(protocols)*r.cfg.Load.Pushers+i, protocols[i%len(protocols)])
-		p.nextKey, p.maxRepeatable = func() *keyLog { return r.nextColdKey(p.rng) }, coldKeyRepeatable
+		p.nextKey, p.maxRepeatable = func() *keyLog { return r.nextColdKeyFor(p) }, coldKeyRepeatable
 		if p.maxInterval = coldKeyPushInterval; p.protocol.unstoredOnly {
 			p.maxInterval = 25 * coldKeyPushInterval
 		}
@@ -62,8 +62,21 @@ func (r *run) pushToColdKeys(ctx context.Context) {
 	all.Wait()
 }
 
-// nextColdKey chooses the key of a push. It often repeats the key that another pusher or a
-// subscriber has just chosen, so that several requests arrive while the node claims that key.
+// nextColdKeyFor chooses the key of p's next push. A pusher that can store messages prefers a key
+// whose subscriber is connecting. The subscription then arrives while the node appends to a key
+// that it has not claimed.
+func (r *run) nextColdKeyFor(p *pusher) *keyLog {
+	if !p.protocol.unstoredOnly {
+		if key := r.connectingKey.Swap(nil); key != nil {
+			r.lastColdKey.Store(key)
+			return key
+		}
+	}
+	return r.nextColdKey(p.rng)
+}
+
+// nextColdKey chooses the key of a push. It often repeats the key that another pusher has
+// just chosen, so that several requests arrive while the node claims that key.
 func (r *run) nextColdKey(rng *rand.Rand) *keyLog {
 	key := r.lastColdKey.Load()
 	switch n := rng.IntN(10); {

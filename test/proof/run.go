@@ -24,7 +24,8 @@ type run struct {
 	listening         sync.WaitGroup // counts the goroutines of the subscribers.
 	probing           atomic.Bool    // set when the probes begin.
 
-	lastColdKey atomic.Pointer[keyLog] // the cold key that was used last, or nil.
+	lastColdKey   atomic.Pointer[keyLog] // the cold key that was used last, or nil.
+	connectingKey atomic.Pointer[keyLog] // a cold key whose subscriber is connecting, or nil
 }
 
 func newRun(cfg Config) *run {

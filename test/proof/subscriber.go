@@ -88,7 +88,7 @@ func (sub *subscriber) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		sub.waitOffline(ctx, sub.offlineTime())
 		if sub.hasColdKey {
-			sub.r.lastColdKey.Store(sub.key)
+			sub.r.connectingKey.Store(sub.key)
 		}
 		connCtx, cancel := sub.connectionContext(ctx)
 		sub.listen(connCtx)
@@ -248,6 +248,14 @@ func (sub *subscriber) recordMessage(text string, exact bool, id, prev int64) {
 	sub.mu.Unlock()
 	sub.stall.wait()
 	sub.maybeLag()
+}
+
+// checkPrev records a finding if a node has sent a negative prev. The later checks cannot do so,
+// because an event has a prev of -1 if the protocol does not send one.
+func (sub *subscriber) checkPrev(id, prev int64) {
+	if prev < 0 {
+		sub.r.ledger.addFinding(Corrupted, "%v, connection %d: ID %d has the negative prev %d", sub, sub.connNumber, id, prev)
+	}
 }
 
 // identifyPush returns the number of the push that a message belongs to. If the payload is wrong,

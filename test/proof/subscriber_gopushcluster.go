@@ -145,6 +145,7 @@ func (sub *subscriber) recordJSONMessage(text string) error {
 	prev := int64(-1)
 	if m.Prev != nil {
 		prev = *m.Prev
+		sub.checkPrev(m.Mid, prev)
 	}
 	sub.recordMessage(m.Msg, false, m.Mid, prev)
 	return nil

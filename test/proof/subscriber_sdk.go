@@ -32,6 +32,7 @@ func listenSDK(ctx context.Context, sub *subscriber, n *Node) error {
 			}
 		},
 	}, func(m client.Message) error {
+		sub.checkPrev(m.Mid, m.Prev)
 		sub.recordMessage(string(m.Payload), false, m.Mid, m.Prev)
 		return nil
 	})
