@@ -16,7 +16,8 @@ import (
 // timeout is how long anything may take on a busy machine.
 const timeout = 15 * time.Second
 
-// request is a command from a test. Its fields are documented in test/centrifuge_client_test.go.
+// request is a command from a test. Its fields are documented in
+// internal/testkit/centrifuge_sdk.go.
 type request struct {
 	Do, URL                      string
 	Channel, Method, Data, Token string
