@@ -16,17 +16,19 @@ import (
 // the messages that were stored. Under load its batches grow by themselves. A local store has one
 // appender, because two would halve the batches and double the work of the disk.
 //
-//	loaders ─> take ─> build ─> Store.Append ─> settle ─> emit, acknowledge
-//	             ^                                │
-//	             └────────────────────────────────┘ pushes that arrived in the meantime
+//	queue ─> buildKeyBatch ─> Store.Append ─> applyResults ─> emit, acknowledge
+//	  ^                                            │
+//	  └────────────────────────────────────────────┘ pushes that arrived in the meantime
 //
 // Store.Append may block on a disk, and nothing can interrupt that. If the call has not returned by
-// its deadline, another goroutine takes over as the appender; see overdue.
+// its deadline, another goroutine takes over as the appender; see takeOverIfOverdue.
 type appender struct {
-	queue         readyQueue     // channels with pushes to store
-	running       sync.WaitGroup // all appender goroutines, including those blocked in an abandoned append
-	abandoned     atomic.Int32   // abandoned appends that have not returned and may still succeed
-	inlineBuffers sync.Pool      // buffers (*inlineBuffers) for Config.Instant
+	queue   readyQueue     // channels with pushes to store
+	running sync.WaitGroup // all appender goroutines, even those that hang in Append
+	// abandoned counts the calls of Store.Append that are past their deadline and have not
+	// returned. They may still store their messages.
+	abandoned     atomic.Int32
+	inlineBuffers sync.Pool // contains *inlineBuffers; used if Config.Instant is set
 }
 
 // start starts the appender goroutines.
@@ -55,16 +57,18 @@ const sharedAppenders = 8
 const (
 	maxBatchChannels = 1024
 	maxBatchBytes    = 4 << 20 // may be exceeded by one push
-	// how often a push is requeued, for example after ErrOrder, before it fails
+	// maxRequeues is how often a push may go back into its queue, for example after ErrOrder,
+	// before it fails.
 	maxRequeues = 64
 )
 
-// minAppendDivisor guarantees every append at least store_timeout/minAppendDivisor. A push that has
-// less time left fails alone, so that it does not make the whole batch time out.
+// minAppendDivisor sets the minimum time for an append: store_timeout/minAppendDivisor. A push that
+// has less time left before its timeout fails without being appended. Otherwise its deadline would
+// make all pushes of the batch time out.
 const minAppendDivisor = 4
 
-// A batch is the work of one turn of an appender: several channels and all their entries. The
-// appender reuses its batch to avoid allocations.
+// A batch contains the entries of one call of Store.Append, and the channels that they belong to.
+// An appender reuses its batch to avoid allocations.
 type batch struct {
 	keys       []keyBatch
 	entries    []store.Entry
@@ -76,7 +80,7 @@ type batch struct {
 	appendCtx context.Context // context of the append in progress, or nil; guarded by mu
 }
 
-// maxSpareEntries is the largest capacity of entries that a batch keeps between turns.
+// maxSpareEntries is the largest capacity of batch.entries that is kept for the next append.
 const maxSpareEntries = 4096
 
 // begin prepares b for the given number of channels. now is the current time.
@@ -85,8 +89,8 @@ func (b *batch) begin(channels int, now time.Time) {
 	b.oldestPush, b.bytes = now, 0
 }
 
-// reset drops b's references to the messages. If the argument kept is true, the store may still use
-// the entries, so their slice is not reused.
+// reset drops b's references to the messages. If isRetained is true, the store may still use the
+// entries, so their slice is not reused.
 func (b *batch) reset(isRetained bool) {
 	clear(b.keys)
 	b.keys = b.keys[:0]
@@ -100,14 +104,18 @@ func (b *batch) reset(isRetained bool) {
 // keyBatch is the part of a batch that belongs to one channel.
 type keyBatch struct {
 	location
-	// pushes are the pushes taken from the channel's queue. After build, the slice holds only the
-	// pushes to be stored and the unstored pushes that come after the first stored one.
+	// pushes are the pushes taken from the channel's queue. After buildKeyBatch, the slice holds
+	// only the pushes to be stored and the unstored pushes that come after the first stored one.
 	pushes  []*pendingPush
 	entries []store.Entry // one for each stored push, in order; a part of batch.entries
 	results []error       // one for each entry
 
-	isUnclaimed bool // the key was not claimed for this append: see unclaimed.go
-	emitsLater  bool // a loader will read the stored messages from the store and emit them
+	// isUnclaimed means that the node appends without first registering as the key's owner; see
+	// unclaimed.go.
+	isUnclaimed bool
+	// emitsLater means that subscribers may have missed earlier messages. The appender then does
+	// not emit the new messages. A loader reads and emits all of them in order.
+	emitsLater bool
 }
 
 // run stores batches until the hub is closed and no push waits, or until another goroutine
@@ -155,7 +163,9 @@ func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
 	isRetained := slices.ContainsFunc(results, isUnknown) // the store may still use the entries
 	var touched SinkSet
 	var conflicts []location
-	entries := b.entries // the store has set Prev here; w.entries may be in an earlier array
+	// Take the entries from b.entries, where the store has set their Prev. If that slice has grown
+	// while the batch was built, w.entries still points into its old array.
+	entries := b.entries
 	for i := range b.keys {
 		w := &b.keys[i]
 		n := len(w.entries)
@@ -214,7 +224,8 @@ func (a *appender) takeOverIfOverdue(h *Hub, b *batch, ctx context.Context) {
 	if isOverdue {
 		b.appendCtx = nil
 		a.abandoned.Add(1)
-		// This Add cannot race with Wait, because the blocked appender is still counted.
+		// Run cannot have finished waiting for a.running, because the blocked goroutine is still
+		// counted in it. So this Add is safe.
 		a.running.Add(1)
 	}
 	b.mu.Unlock()

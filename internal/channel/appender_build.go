@@ -11,8 +11,8 @@ import (
 )
 
 // buildKeyBatch moves pushes from the queue of w's channel into b and assigns their IDs in order.
-// Unstored messages that come before the first stored one need not wait for the append, so build
-// emits them immediately.
+// Unstored messages that come before the first stored one need not wait for the append, so they are
+// emitted immediately.
 func (a *appender) buildKeyBatch(h *Hub, b *batch, w *keyBatch) (touched SinkSet) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
@@ -45,10 +45,12 @@ func (w *keyBatch) takePushes(b *batch) {
 // Unstored pushes that come before the first entry are emitted immediately. These pushes, and those
 // that fail, are removed from w.
 //
-// A push goes back into the channel's queue, together with all later pushes, if the key must be
-// claimed first, or if the push is unstored and needs a higher ID limit.
+// A push goes back into the channel's queue, together with all later pushes, if this node must
+// first register as the key's owner (claim it), or if the push is unstored and its ID would exceed
+// the ID limit, the highest ID that the node may assign so far.
 func (a *appender) buildEntries(h *Hub, b *batch, w *keyBatch) (touched SinkSet) {
-	now := h.clock.now() // not earlier than the arrival of any push in w
+	// Read the time under the lock, so that it is not before the arrival of any push in w.
+	now := h.clock.now()
 	w.channel.resetEstimatedHighWater()
 	first, prev, newest := len(b.entries), w.channel.lastStored, w.channel.newestID()
 	remaining, overtaken := w.pushes[:0], 0
@@ -126,7 +128,8 @@ func (a *appender) checkStorable(h *Hub, c *Channel, p *pendingPush, now time.Ti
 	switch {
 	case p.failIfSkipped():
 		return false
-	// An unowned key passes this check: it is either appended to without a claim, or loaded first.
+	// The key's last ID is unknown only if the read of the store has failed. A key that this node
+	// has not claimed as its owner is exempt: it needs no last ID, or goes to a loader first.
 	case c.state&(loaded|notClaimed) == 0:
 		p.fail(fmt.Errorf("%w: the key's last message could not be read", store.ErrUnavailable))
 		return false

@@ -23,7 +23,7 @@ type inlineBuffers struct {
 	channels []*Channel
 }
 
-// runInline does the work of the loaders.
+// runInline loads all queued channels in the calling goroutine.
 func (l *loader) runInline(h *Hub, t *inlineBuffers) {
 	for t.channels = l.queue.tryTake(t.channels, 1); len(t.channels) > 0; t.channels = l.queue.tryTake(t.channels, 1) {
 		l.load(h, h.table.locate(t.channels[0]))
@@ -31,7 +31,7 @@ func (l *loader) runInline(h *Hub, t *inlineBuffers) {
 	clear(t.channels)
 }
 
-// runInline does the work of the appender.
+// runInline stores the pushes of all queued channels in the calling goroutine.
 func (a *appender) runInline(h *Hub, t *inlineBuffers) {
 	for t.channels = a.queue.tryTake(t.channels, maxBatchChannels); len(t.channels) > 0; t.channels = a.queue.tryTake(t.channels, maxBatchChannels) {
 		a.processBatch(h, &t.batch, t.channels)

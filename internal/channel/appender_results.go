@@ -20,8 +20,9 @@ func (a *appender) applyResults(h *Hub, w *keyBatch) (touched SinkSet, conflict 
 		a.finishUnclaimed(h, w)
 	}
 	touched, conflict = a.completePushes(h, w)
-	// An append made without claiming the key needs no resolveConflict. Its pushes go to a loader
-	// instead, which claims the key and reads the other node's messages.
+	// If the node has appended without registering as the key's owner, resolveConflict is not
+	// needed. The pushes go to a loader, which registers the node and reads the other node's
+	// messages.
 	if conflict && !w.isUnclaimed {
 		return touched, true
 	}
@@ -44,14 +45,16 @@ func (a *appender) resolveConflict(h *Hub, at location) {
 	h.Flush(touched)
 }
 
-// completePushes applies the results of the append to the pushes of w, in order. The result fenced
-// reports whether another node has appended to the key; the pushes from that point on are then
-// requeued. Pushes that follow a duplicate are requeued, too. So are unstored pushes that follow a
-// message with an unknown outcome, because that message must be emitted first if it turns out to be
-// stored.
+// completePushes applies the results of the append to the pushes of w, in order. conflict reports
+// whether another node has appended to the key.
+//
+// Three kinds of pushes are requeued: those from a conflict on, those that follow a duplicate, and
+// unstored pushes that follow a message with an unknown outcome. In the last case, that message
+// must be emitted first if it turns out to be stored.
 func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflict bool) {
-	var firstErr error          // error of the first failed entry, on which the later entries depend
-	sawDuplicate := false       // an entry was a duplicate, so the later entries have a wrong prev
+	var firstErr error // error of the first failed entry, on which the later entries depend
+	// After a duplicate, the later entries name as their Prev an ID that was never stored.
+	sawDuplicate := false
 	var requeued []*pendingPush // unstored pushes to requeue ahead of all others
 	defer func() { w.requeue(requeued) }()
 	for i, p := range w.pushes {
@@ -133,9 +136,9 @@ func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.
 	return touched
 }
 
-// failEntry fails a push whose entry failed with err. The argument broken is the error of the
-// key's first failed entry in this append, or nil if no earlier entry failed. failEntry returns
-// the value to pass as broken for the next entry.
+// failEntry fails a push whose entry failed with err. firstErr is the error of the key's first
+// failed entry in this append, or nil if no earlier entry failed. failEntry returns the value to
+// pass as firstErr for the next entry.
 func (c *Channel) failEntry(p *pendingPush, err, firstErr error) error {
 	mayBeStored := errors.Is(err, store.ErrUnknown)
 	err = firstError(err, firstErr)
@@ -144,8 +147,7 @@ func (c *Channel) failEntry(p *pendingPush, err, firstErr error) error {
 }
 
 // firstError returns the error to report for an entry that failed with err. If the entry failed
-// only because an earlier entry did, the result is the earlier entry's error, which is passed as
-// broken.
+// only because an earlier entry did, the result is firstErr, the error of that earlier entry.
 func firstError(err, firstErr error) error {
 	if errors.Is(err, store.ErrOrder) && firstErr != nil {
 		return firstErr
@@ -156,7 +158,8 @@ func firstError(err, firstErr error) error {
 	return err
 }
 
-// markUnknown records that the message mid may or may not be stored. The bucket is locked.
+// markUnknown records that the message with the given ID may or may not be stored. The caller holds
+// the bucket's lock.
 func (c *Channel) markUnknown(id int64) {
 	x := c.ensureExtra()
 	if c.lowestUnknownID() == 0 {
@@ -166,8 +169,9 @@ func (c *Channel) markUnknown(id int64) {
 	c.state |= outcomeUnknown
 }
 
-// lowestUnknownID returns a lower bound for the IDs of messages whose append has an unknown
-// outcome. Only IDs above the key's newest known ID count. It returns 0 if there are none.
+// lowestUnknownID returns a lower bound for the IDs of messages that may or may not be stored,
+// because their append has an unknown outcome. It ignores IDs that are not above the key's newest
+// known ID, and returns 0 if no others are left.
 func (c *Channel) lowestUnknownID() int64 {
 	if c.state&outcomeUnknown == 0 || c.extra.unknownIDs.Last <= c.newestID() {
 		return 0
@@ -175,8 +179,8 @@ func (c *Channel) lowestUnknownID() int64 {
 	return max(c.extra.unknownIDs.First, c.newestID()+1)
 }
 
-// failStored fails a stored push with err. The argument maybe means that the message may be in the
-// store. The push is then never reported as skipped, even if an earlier push failed.
+// failStored fails a stored push with err. mayBeStored means that the message may be in the store.
+// The push is then never reported as skipped, even if an earlier push failed.
 func (c *Channel) failStored(p *pendingPush, err error, mayBeStored bool) {
 	if errors.Is(err, store.ErrUnknown) {
 		c.markUnknown(p.id)

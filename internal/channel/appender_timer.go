@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// slackDivisor bounds the reuse of contexts: an append's context may end up to
-// store_timeout/slackDivisor too early.
+// slackDivisor sets how much too early the context of an append may end:
+// store_timeout/slackDivisor. This tolerance lets consecutive appends share one context.
 const slackDivisor = 8
 
-// graceDivisor is the divisor that gives the grace period, store_timeout/grace. An append that has
-// not returned this long after its context has ended is abandoned.
+// graceDivisor sets the grace period: store_timeout/graceDivisor. If an append has not returned
+// this long after its context has ended, the hub stops waiting for it.
 const graceDivisor = 32
 
 // appendTimer reuses one context for consecutive appends, because a new timer for each append would
@@ -21,10 +21,9 @@ type appendTimer struct {
 	overdue *time.Timer // fires one grace period after ctx has ended
 }
 
-// deadline returns the deadline for an append whose oldest push arrived at the given time. slack is
-// how much earlier the append's context may end. The deadline is chosen so that the grace period
-// after it ends when that push has waited for store_timeout. The deadline is zero if the store
-// never blocks.
+// deadline returns the deadline for an append whose oldest push arrived at the time since. It is
+// store_timeout after that time, minus the grace period in which the store may still return. slack
+// is how much earlier the append's context may end. The deadline is zero if the store never blocks.
 func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack time.Duration) {
 	if h.cfg.Instant {
 		return time.Time{}, 0
@@ -33,9 +32,9 @@ func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack 
 	return time.Now().Add(left), h.cfg.StoreTimeout / slackDivisor
 }
 
-// contextUntil returns a context that ends at deadline, or up to slack earlier. One grace period
-// after the context has ended, the callback named over is called with it, unless the context has
-// been replaced or released by then.
+// contextUntil returns a context that ends at deadline, or up to slack earlier. When the duration
+// grace has passed after that, onOverdue is called with the context, unless the context has been
+// replaced or stop was called.
 func (t *appendTimer) contextUntil(deadline time.Time, slack, grace time.Duration, onOverdue func(context.Context)) context.Context {
 	if deadline.IsZero() {
 		return context.Background()

@@ -42,7 +42,7 @@ func (b *batcher[Q, A]) do(ctx context.Context, query Q) (answer A, err error) {
 	b.mu.Lock()
 	b.waiting = append(b.waiting, r)
 	if len(b.waiting)%maxBatchRequests == 1 && b.running < maxBatchCalls {
-		b.running++ // r begins a new batch
+		b.running++ // r begins a new batch, so start a goroutine for it
 		go b.run()
 	}
 	b.mu.Unlock()

@@ -8,13 +8,14 @@ type bucket struct {
 	channels map[uint64]*Channel // by hash of the key; guarded by mu
 	// peak is the largest number of entries that the channels map has had since it was allocated.
 	// It is guarded by mu.
-	peak         int
-	cache        [cachedChannels]cacheEntry // ring of recently used channels; guarded by mu
-	oldest       int                        // index of the entry of kept that is replaced next; guarded by mu
-	pushCounts   pushCounts                 // push counts of the busiest keys; guarded by mu
-	initialState state                      // initial state of a new channel; set at Open, never changed
-	// lastID is an upper bound for the IDs of all unstored messages of keys that have no channel in
-	// this bucket. It is guarded by mu.
+	peak  int
+	cache [cachedChannels]cacheEntry // ring of recently used channels; guarded by mu
+	// oldest is the index of the cache entry that is replaced next. It is guarded by mu.
+	oldest       int
+	pushCounts   pushCounts // push counts of the busiest keys; guarded by mu
+	initialState state      // initial state of a new channel; set at Open, never changed
+	// lastID is at least the ID of every unstored message whose key belongs to this bucket and has
+	// no channel now. Neither the store nor a channel remembers those IDs. It is guarded by mu.
 	lastID int64
 }
 
@@ -84,8 +85,8 @@ func (b *bucket) addToCache(hash uint64, c *Channel) {
 	}
 }
 
-// saveHighWater raises b.lastID to the high-water mark of c (the ID of its last emitted message) if
-// that mark is above the last stored ID. The store has no record of such an ID.
+// saveHighWater makes the bucket remember the ID of the last message that c has emitted, if that
+// message was unstored. The store has no record of the ID, and c is about to be reset or removed.
 func (b *bucket) saveHighWater(c *Channel) {
 	if c.highWater > c.lastStored {
 		b.lastID = max(b.lastID, c.highWater)

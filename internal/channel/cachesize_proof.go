@@ -2,6 +2,6 @@
 
 package channel
 
-// cachedChannels is small in a build for the reliability tests, so that nodes forget and claim keys
-// all the time, even if few pushes get through.
+// cachedChannels is small in the build for the reliability tests. Nodes then drop channels all the
+// time and must load them again, even if few pushes get through.
 const cachedChannels = 1

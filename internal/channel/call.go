@@ -9,11 +9,14 @@ import (
 
 // A call tracks the pushes of one Start or Publish.
 type call struct {
-	stats     *Stats
-	from      SinkSet                 // sinks to flush when a receipt is completed asynchronously
-	done      func([]message.Receipt) // called on asynchronous completion; may be nil
-	finished  sync.WaitGroup          // lets Publish wait for asynchronous completion
-	receipts  []message.Receipt       // one for each push; each written once, with a bucket locked
+	stats *Stats
+	// from contains the caller's sink. That sink is flushed when a push completes after Start has
+	// returned.
+	from SinkSet
+	// done receives the receipts if they are not complete when Start returns. It may be nil.
+	done      func([]message.Receipt)
+	finished  sync.WaitGroup    // lets Publish wait for asynchronous completion
+	receipts  []message.Receipt // one for each push; each written once, with a bucket locked
 	pending   []pendingPush
 	hasQueued bool         // some pushes were queued; used only by the starting goroutine
 	remaining atomic.Int32 // missing receipts, plus one while pushes are being started

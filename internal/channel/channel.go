@@ -33,15 +33,18 @@ type Sink interface {
 	Admit()
 }
 
-// Channel is the node's object for one key. It exists while the key has listeners or work in
-// progress, and may be cached for a while after that. A pattern with subscribers has a Channel,
-// too. The fields are guarded by the lock of the bucket. A Sink uses a Channel only as an identity.
+// Channel is the node's object for one key. It exists while the key has listeners (subscribers,
+// blocking reads and other nodes) or work in progress, and may be cached for a while after that. A
+// pattern with subscribers has a Channel, too. The fields are guarded by the lock of the bucket. A
+// Sink uses a Channel only as an identity.
 type Channel struct {
 	key  string   // never changes
 	next *Channel // next channel in the bucket with the same hash
 
-	highWater  int64 // high-water mark: at least the ID of the last emitted message
-	lastStored int64 // ID of the last stored message; valid if the state has the loaded bit
+	// highWater is the high-water mark: the ID of the last emitted message, or the higher ID at
+	// which the subscribers have started. Only messages above it can still be emitted.
+	highWater  int64
+	lastStored int64 // ID of the last stored message; valid if the state is loaded
 	extra      *extra
 
 	slot  // subscribers of the first sink; unused if count is 0
@@ -55,33 +58,50 @@ type Channel struct {
 type state uint16
 
 const (
-	loaded             state = 1 << iota // Channel.afterAppend is valid
-	scheduled                            // a loader or an appender works on the channel or has it queued
-	hasEmitted                           // a message has been emitted
-	cached                               // the channel is in bucket.delayed
-	outcomeUnknown                       // an append has an unknown outcome; read the store before the next one
-	relayed                              // another node orders the key, and its messages arrive through Feed
-	positioned                           // the relay's Channel.recordEmitted is a position in the owner's order
-	needsSync                            // the store may have messages that were not emitted here
-	feedRestarted                        // the relay's feed has restarted, and had no stored message yet
-	notClaimed                           // the key has not been claimed, so another node may be ordering it
-	appendingUnclaimed                   // an append without a claim is in progress; see unclaimed.go
+	// loaded means that Channel.lastStored is valid.
+	loaded state = 1 << iota
+	// scheduled means that a loader or an appender works on the channel or has it in its queue.
+	scheduled
+	// hasEmitted means that the channel has emitted a message.
+	hasEmitted
+	// cached means that the channel is in bucket.cache.
+	cached
+	// outcomeUnknown means that the node does not know whether an append has stored its messages.
+	// The store must be read before the next append.
+	outcomeUnknown
+	// relayed means that the channel is a relay: another node owns the key, and sends its messages
+	// to Hub.Feed.
+	relayed
+	// positioned means that a relay knows where the owner's messages continue: after
+	// Channel.highWater.
+	positioned
+	// needsSync means that the store may have messages that this channel has not emitted.
+	needsSync
+	// feedRestarted means that the key's owner has begun to send to this relay anew, and has not
+	// sent a stored message since.
+	feedRestarted
+	// notClaimed means that this node has not registered as the key's owner in the shared store, so
+	// another node may be assigning the key's IDs.
+	notClaimed
+	// appendingUnclaimed means that an append is in progress although notClaimed is set; see
+	// unclaimed.go.
+	appendingUnclaimed
 )
 
-// isUpToDate reports whether the channel knows the key's last stored message and is not a relay.
+// isUpToDate reports whether this node owns the key and knows its last stored message for certain.
 func (s state) isUpToDate() bool { return s&(loaded|outcomeUnknown|relayed|needsSync) == loaded }
 
 // canAssignIDs reports whether the channel can assign IDs without asking the store.
 func (s state) canAssignIDs() bool { return s.isUpToDate() && s&notClaimed == 0 }
 
-// withoutPosition is a mask that clears the state bits that describe which messages of the key have
-// been emitted and stored.
+// withoutPosition is a mask. Applied with &, it makes a channel forget which messages of its key
+// have been emitted and stored.
 const withoutPosition = ^(loaded | hasEmitted | outcomeUnknown | positioned | needsSync)
 
 // A slot describes a channel's subscribers in one sink.
 type slot struct {
-	count uint32 // number of listeners
-	ref   uint32 // the sink's name for this set of subscribers
+	count uint32 // number of listeners in the sink; see Channel.listeners
+	ref   uint32 // the number by which the sink identifies the channel
 	sink  SinkID
 }
 
@@ -90,22 +110,33 @@ type extra struct {
 	slots []slot         // slots of all sinks but the first
 	queue []*pendingPush // pushes that wait for a loader or an appender, in order
 
-	blockingReads     int // blocking reads; included in the counts of the slots
-	pins              int // reads of the store that count as listeners, and are in no slot
-	remoteNodes       int // other nodes that follow the key; included in the counts of the slots
-	remoteSubscribers int // subscribers on the following nodes; included in the counts of the slots
+	// blockingReads counts the reads that wait for a message (Hub.Follow). They are included in the
+	// counts of the slots.
+	blockingReads int
+	// pins counts the reads of the store that keep the channel alive; see table.pin. They belong to
+	// no slot.
+	pins int
+	// remoteNodes counts the other nodes to which this node sends the key's messages. They are
+	// included in the counts of the slots.
+	remoteNodes int
+	// remoteSubscribers counts the subscribers on those nodes. They are included in the counts of
+	// the slots.
+	remoteSubscribers int
 
-	// range of the IDs with an unknown outcome; valid while the doubtful bit is set
+	// unknownIDs is the range of the IDs whose messages may or may not be stored. It is valid while
+	// the state has outcomeUnknown.
 	unknownIDs message.Span
 
-	// unclaimedDone is closed when the append without a claim finishes. It is nil if no resume is
-	// waiting for that append.
+	// unclaimedDone is closed when the state appendingUnclaimed ends. It is nil unless a resume is
+	// waiting for that.
 	unclaimedDone chan struct{}
 
-	held           []*message.Message // messages of the feed that cannot be emitted yet, in ID order
-	heldBytes      int                // payload size of held
-	isRetryPending bool               // a timer will start another read of the store
-	mustReadAgain  bool               // the read in progress may have missed messages, and must be repeated
+	// held contains messages from the key's owner that must wait until the channel has read earlier
+	// ones from the store. They are in ID order.
+	held           []*message.Message
+	heldBytes      int  // payload size of held
+	isRetryPending bool // a timer will start another read of the store
+	mustReadAgain  bool // the read in progress may have missed messages, and must be repeated
 }
 
 // Key returns the key of c, or the text of the pattern, which never changes.
@@ -137,7 +168,8 @@ func (c *Channel) freeExtraIfEmpty() {
 	}
 }
 
-// isUnused reports whether c can be forgotten.
+// isUnused reports whether c can be removed: it has no listeners and no work, and does not receive
+// messages from another node.
 func (c *Channel) isUnused() bool { return c.listeners() == 0 && c.isIdle() && c.state&relayed == 0 }
 
 // localSubscribers counts the subscribers that are connections of this node.
@@ -156,7 +188,7 @@ func (c *Channel) allSubscribers() int {
 	return c.receivers() - c.extra.remoteNodes
 }
 
-// receivers counts the subscribers and the other nodes that follow the key.
+// receivers counts the subscribers and the other nodes that receive the key's messages.
 func (c *Channel) receivers() int {
 	if c.extra == nil {
 		return int(c.count)
@@ -164,7 +196,8 @@ func (c *Channel) receivers() int {
 	return c.listeners() - c.extra.blockingReads - c.extra.pins
 }
 
-// listeners counts subscribers, other nodes, blocking reads and pins.
+// listeners counts everything that needs the channel: subscribers, other nodes that receive its
+// messages, blocking reads, and reads of the store that have pinned it.
 func (c *Channel) listeners() int {
 	n := int(c.count)
 	if c.extra != nil {

@@ -24,38 +24,42 @@ const (
 // The ID limit is the highest ID that the node may assign. A new limit lies limitAhead in the
 // future. It is renewed when less than limitRenew remains.
 const (
-	limitAhead   = 10 * time.Second
-	limitRenew   = 5 * time.Second
-	limitReserve = time.Second // range below the limit for keys that are ahead of the clock
+	limitAhead = 10 * time.Second
+	limitRenew = 5 * time.Second
+	// limitReserve is the range of IDs just below the limit that is kept free for keys whose IDs
+	// are ahead of the clock.
+	limitReserve = time.Second
 	limitRetry   = time.Second // pause after a failed renewal
 
-	// A cluster uses shorter distances. In each new epoch, the other nodes start assigning IDs
-	// above this node's limit, so a distant limit would push their IDs far ahead of the clock.
+	// A cluster uses shorter distances. Whenever a key changes its owner, the other nodes continue
+	// above this node's limit (see epoch.go). A distant limit would push their IDs far ahead of the
+	// clock.
 	clusterLimitAhead   = 2 * time.Second
 	clusterLimitRenew   = time.Second
 	clusterLimitReserve = 250 * time.Millisecond
 )
 
-// A idClock assigns message IDs. It assigns none above a limit that it has written to the store
-// beforehand. After a crash, new IDs are therefore above all that clients have seen, even if the
-// system clock is wrong.
+// An idClock assigns message IDs, which are based on the time. It assigns none above the ID limit,
+// a value that it has written to the store beforehand. After a crash, it begins above that limit.
+// New IDs are therefore above all that clients have seen, even if the system clock is wrong.
 type idClock struct {
 	now   func() time.Time
 	node  string
 	store store.IDLimits // nil if the store keeps no limits
 	epoch *epochState    // nil if the store is not shared
 
-	inCluster bool        // other nodes assign IDs, too
-	patterns  *patternSet // shows whether a message to a key without subscribers is received at all
+	inCluster bool // other nodes assign IDs, too
+	// patterns is consulted when no ID is left below the limit; see assignWithoutSubscribers.
+	patterns *patternSet
 
-	// These are limitAhead, limitRenew and limitReserve, or their shared variants, in ID units.
-	// They never change.
+	// ahead, renewAt and reserve are limitAhead, limitRenew and limitReserve, or their cluster
+	// variants, in ID units. They never change.
 	ahead, renewAt, reserve int64
 	// timeout limits a background renewal, because pushes may be waiting for it. It never changes.
 	timeout time.Duration
 
 	floor         atomic.Int64  // lower bound: all assigned IDs are above it
-	floorSetAt    atomic.Int64  // when floor was last set, as an ID
+	floorSetAt    atomic.Int64  // the time at which floor was last set, as an ID
 	mu            chan struct{} // lock for renewals; a channel, so that waiting can be canceled
 	limit         atomic.Int64  // upper bound for assigned IDs
 	renewalFailed atomic.Bool   // the last renewal failed
@@ -87,12 +91,15 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	if epochs, ok := cfg.Store.(store.Epochs); ok && !cfg.Instant {
 		k.epoch = newEpochState(epochs, cfg.StoreTimeout)
 		if limit > 0 {
-			k.noteAbandonedAppend() // an abandoned append of an earlier process may still arrive
+			// A stored limit shows that an earlier process has used the store. One of its appends
+			// may still arrive there.
+			k.noteAbandonedAppend()
 		}
 	}
 	switch {
 	case cfg.Owns == nil && k.epoch != nil:
-		// A new epoch lets this process lock out late appends of an earlier one.
+		// Begin a new epoch, so that the store can refuse appends of an earlier process that arrive
+		// late.
 		return k, k.leaveEpoch(ctx, 0)
 	case cfg.Owns == nil:
 		return k, k.renewLimit(ctx, 0)
@@ -110,7 +117,7 @@ func (k *idClock) clusterUpperBound() int64 {
 	return max(message.MidAt(k.now()), k.floor.Load()) + 2*k.ahead
 }
 
-// ensureLimit raises the limit if necessary, so that IDs up to mid may be assigned. A key's new
+// ensureLimit raises the ID limit if necessary, so that IDs up to id may be assigned. A key's new
 // owner needs this if the previous owner had a higher limit.
 func (k *idClock) ensureLimit(ctx context.Context, id int64) error {
 	if k.isWithinLimit(k.now(), id) {
@@ -119,26 +126,27 @@ func (k *idClock) ensureLimit(ctx context.Context, id int64) error {
 	return k.renewLimit(ctx, id)
 }
 
-// isWithinLimit reports whether IDs up to mid may be assigned at the time now without raising the
+// isWithinLimit reports whether IDs up to id may be assigned at the time now without raising the
 // limit first.
 func (k *idClock) isWithinLimit(now time.Time, id int64) bool {
 	return id <= k.limit.Load() && !k.isLimitStale(now)
 }
 
-// isLimitStale reports whether the limit is so old that new IDs would fall behind the time now.
-// This happens after a period without pushes. A caller that may block should then call reach first.
-// late returns false if the last renewal of the limit failed.
+// isLimitStale reports whether the ID limit is so old that new IDs would fall behind the time now.
+// This happens after a period without pushes. A caller that may block should then call ensureLimit
+// first. The result is false if the last renewal of the limit failed.
 func (k *idClock) isLimitStale(now time.Time) bool {
 	return !k.renewalFailed.Load() && message.MidAt(now) > k.limit.Load()-k.reserve
 }
 
-// renewLimit raises the limit well above both the clock and mid, unless it is high enough already.
+// renewLimit raises the ID limit well above both the current time and id, unless it is high enough
+// already.
 func (k *idClock) renewLimit(ctx context.Context, id int64) error {
 	return k.raiseLimit(ctx, max(message.MidAt(k.now()), k.floor.Load(), id), k.renewAt, k.ahead)
 }
 
-// raiseLimit sets the ID limit to least+ahead. It does nothing if the limit is already least+enough
-// or higher.
+// raiseLimit sets the ID limit to least+ahead. It does nothing if the limit is already at least
+// minMargin above least.
 func (k *idClock) raiseLimit(ctx context.Context, least, minMargin, ahead int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
@@ -186,7 +194,7 @@ func (k *idClock) idAt(now time.Time) int64 {
 	return max(k.idAboveFloor(now), min(message.MidAt(now), k.effectiveLimit()-k.reserve))
 }
 
-// isLagging reports whether the limit keeps new IDs behind the clock.
+// isLagging reports whether new IDs are behind the time now, because the ID limit is too low.
 func (k *idClock) isLagging(now time.Time) bool { return k.idAt(now) < message.MidAt(now) }
 
 // raiseFloor ensures that all later IDs are above floor.
@@ -197,8 +205,10 @@ func (k *idClock) raiseFloor(floor int64) {
 
 // idAboveFloor returns the lowest ID to assign while the floor (the lower bound for IDs) is ahead
 // of the clock. The result starts somewhat above the floor and advances slowly, which leaves unused
-// IDs between consecutive messages. Those IDs are needed when an append has an unknown outcome,
-// because unstored messages must then get IDs below that append's.
+// IDs between consecutive messages.
+//
+// Those IDs are needed if it is unknown whether a message was stored. Unstored messages must then
+// get IDs below that message's.
 func (k *idClock) idAboveFloor(now time.Time) int64 {
 	floor := k.floor.Load()
 	if floor == 0 {
@@ -207,15 +217,15 @@ func (k *idClock) idAboveFloor(now time.Time) int64 {
 	return floor + min(max(message.MidAt(now)-k.floorSetAt.Load(), 0)/floorOffsetDivisor+floorOffsetMin, floorOffsetMax)
 }
 
-// effectiveLimit returns the limit, or the highest possible ID if no limit has been written yet. In
-// that case no ID is assigned until a limit above the clock exists.
+// effectiveLimit returns the ID limit, or the highest possible ID if no limit has been written yet.
+// That is safe, because a limit above the current time is written before the first ID is assigned.
 func (k *idClock) effectiveLimit() int64 {
 	return cmp.Or(k.limit.Load(), math.MaxInt64)
 }
 
-// highestAssigned returns the highest ID that the clock may have assigned. Normally that is the
-// current time as an ID, capped by the ID limit. While the floor is ahead of the current time, or
-// barely behind it, furthest returns the limit itself.
+// highestAssigned returns the highest ID that k may have assigned. Normally that is the current
+// time as an ID, capped by the ID limit. While k.floor, the lower bound for IDs, is ahead of the
+// current time or barely behind it, the result is the limit itself.
 func (k *idClock) highestAssigned() int64 {
 	now := message.MidAt(k.now())
 	if now < k.floor.Load()+floorOffsetMax {
@@ -227,7 +237,8 @@ func (k *idClock) highestAssigned() int64 {
 // nextID returns the ID to assign at the time now, given that the previous ID was last. ok is false
 // if the new ID exceeds the limit.
 func (k *idClock) nextID(now time.Time, last int64) (id int64, ok bool) {
-	id = alignID(max(k.idAt(now), last+message.MidStep)) // k.idAt is above the floor
+	// k.idAt is above k.floor, so the new ID is, too
+	id = alignID(max(k.idAt(now), last+message.MidStep))
 	limit := k.limit.Load()
 	if message.MidAt(now) > limit-k.renewAt {
 		k.requestRenewal()
@@ -235,7 +246,7 @@ func (k *idClock) nextID(now time.Time, last int64) (id int64, ok bool) {
 	return id, id <= limit
 }
 
-// requestRenewal asks run to move the limit. It does not block.
+// requestRenewal asks the goroutine in idClock.run to raise the ID limit. It does not block.
 func (k *idClock) requestRenewal() {
 	select {
 	case k.renew <- struct{}{}:
@@ -243,11 +254,11 @@ func (k *idClock) requestRenewal() {
 	}
 }
 
-// alignID rounds mid down to a multiple of message.MidStep.
+// alignID rounds id down to a multiple of message.MidStep.
 func alignID(id int64) int64 { return id &^ (message.MidStep - 1) }
 
-// run renews the limit on request until ctx ends. Once a day it also invalidates all claims, so
-// that they are repeated before the store forgets them.
+// run renews the ID limit on request until ctx ends. Once a day it also makes all channels register
+// this node as their owner again, because the store forgets such a claim after a week.
 func (k *idClock) run(ctx context.Context) {
 	daily := time.NewTicker(claimInterval)
 	defer daily.Stop()

@@ -14,29 +14,44 @@
 //     keys.
 //
 // The package knows neither sockets nor message formats: a subscriber is a number that a [Sink]
-// understands. To write a store, start at [Store].
+// understands. To write a store, see package [gopush/internal/store].
+//
+// # Parts
+//
+// A [Hub] consists of these parts. Each owns its state, and has files that are named after it.
+//
+//   - The table finds the [Channel] of a key, the node's object for that key. It is divided into
+//     buckets, which are selected by a seeded hash of the key. Each bucket has one lock.
+//   - The clock assigns message IDs (also epoch.go).
+//   - The emitter posts messages to the sinks (also pattern.go).
+//   - The loader brings a channel up to date with the store before its pushes get IDs.
+//   - The appender stores pushes, and acknowledges them.
+//   - The reader reads the store for clients that resume.
+//   - The relay tracker handles keys that other nodes own.
+//   - The limits reject keys, messages and subscribers that exceed a setting.
+//
+// A push begins in publish.go. schedule.go passes its channel between loaders and appenders.
 //
 // # Terms
 //
-// The names in the code are given in parentheses where they differ.
-//
-//   - A channel is the node's object for one key. The hub contains all channels of a node.
-//   - A bucket is a shard of the hub, selected by a seeded hash of the key. It has one lock.
 //   - A sink receives emitted messages for its subscribers. It is an event loop, or the links to
 //     other nodes.
-//   - A message has an ID (mid), and the ID of the key's previous stored message (prev).
-//   - An unstored message (live) has an expiry of 0. It is emitted, but never stored.
-//   - To emit (release) a message is to post it to the sinks that have subscribers of its key.
-//   - The high-water mark (Channel.recordEmitted) is the ID up to which a key has been emitted.
-//   - The start ID (barrier) is where a subscription begins. Messages above it will be posted.
-//     Messages up to it are in the store, or were unstored.
-//   - A listener is a subscriber, a blocking read, another node that follows the key, or a pin that
-//     a resume holds while it reads the store.
+//   - A message has an ID, and the ID of the key's previous stored message (prev).
+//   - An unstored message has an expiry of 0. It is emitted, but never stored.
+//   - To emit a message is to post it to the sinks that have subscribers of its key.
+//   - The high-water mark (Channel.highWater) is the ID up to which a key has been emitted.
+//   - The start ID is where a subscription begins. Messages above it will be posted. Messages up to
+//     it are in the store, or were unstored.
+//   - The ID limit is the highest ID that the node may assign. It is saved in the store.
+//   - A listener is a subscriber, a blocking read, another node that receives the key's messages,
+//     or a pin that a resume holds while it reads the store.
 //   - A relay is a channel whose key another node owns. The feed is the sequence of messages that
 //     the owner sends to it over a link.
+//   - An epoch is a period in which each key of a shared store has at most one owner (epoch.go).
 //   - To claim a key is to register this node as its owner in a shared store. A claim is valid for
-//     one epoch at most (epoch.go).
-//   - An append is in doubt while the node does not know whether the store has applied it.
+//     one epoch at most.
+//   - An append has an unknown outcome while the node does not know whether the store has applied
+//     it. It is abandoned if the node has stopped waiting for it, although it may still arrive.
 //
 // # States of a key
 //
@@ -60,23 +75,23 @@
 // The states and their bits are:
 //
 //   - cold (neither loaded nor relayed): The last stored ID is not known. A push goes to a loader
-//     first, unless it can be appended unclaimed.
-//   - syncing (scheduled for a loader, or behind or doubtful): A loader claims the key if
+//     first, unless it can be appended without a claim.
+//   - syncing (scheduled for a loader, or needsSync or outcomeUnknown): A loader claims the key if
 //     necessary, reads the store, and emits the messages that listeners have not seen. Pushes wait,
 //     and messages of the feed are held back. If the read fails, a channel with listeners tries
 //     again after a second.
-//   - leading (loaded, and none of scheduled, behind, doubtful and relayed): This node orders the
-//     key, and has emitted every stored message that it knows of. An unstored message is emitted at
-//     once.
+//   - leading (loaded, and none of scheduled, needsSync, outcomeUnknown and relayed): This node
+//     orders the key, and has emitted every stored message that it knows of. An unstored message is
+//     emitted at once.
 //   - appending (scheduled for an appender): One append is waiting or in progress. Later pushes
 //     wait for it, including unstored ones.
-//   - following (relayed, and placed once its position is known): Another node orders the key.
-//     Messages arrive through [Hub.Feed] (relay.go).
+//   - following (relayed, and positioned once it is known where the feed continues): Another node
+//     orders the key. Messages arrive through [Hub.Feed] (relay.go).
 //
-// The bit unowned is independent of these states. It means that the key is not claimed in the
-// current epoch, so the next push goes through syncing or is appended unclaimed. A cold channel
-// becomes a relay directly if another node owns its key. A channel that nobody uses is forgotten,
-// unless it is a relay.
+// The bit notClaimed is independent of these states. It means that the key is not claimed in the
+// current epoch, so the next push goes through syncing or is appended without a claim. A cold
+// channel becomes a relay directly if another node owns its key. A channel that nobody uses is
+// removed, unless it is a relay.
 //
 // # Rules that keep messages in order
 //
@@ -88,11 +103,12 @@
 //     it would skip the messages stored in the meantime, and no client would notice.
 //   - Claim, then read, then emit. Only after the claim is the store's answer complete, and only
 //     then may an unstored message get an ID above the last stored one.
-//   - A new epoch causes no store call for a key until its next push. It only sets unowned in every
-//     channel. The same happens once a day, so that the store does not forget the claims.
+//   - A new epoch causes no store call for a key until its next push. It only sets notClaimed in
+//     every channel. The same happens once a day, so that the store does not forget the claims.
 //   - Unstored messages are still emitted while the store is unreachable. In a cluster, this holds
 //     for claimed keys. A single node also does it for other keys, unless an abandoned append may
-//     still reach a shared store. If an append is in doubt, unstored messages get IDs below it.
+//     still reach a shared store. If the outcome of an append is unknown, unstored messages get
+//     IDs below it.
 //   - Never skip a stored message silently. If subscribers have missed one that cannot be posted in
 //     order, they are disconnected. They resume, and get the message or a gap notice.
 //
@@ -109,7 +125,7 @@
 // store never blocks (Config.Instant), the pushing goroutine does the work itself.
 //
 // An appender reads the store only to resolve a conflict with another node. All other reads before
-// an append are made by loaders (load.go), so that no unstored message waits for another key's
+// an append are made by loaders (loader.go), so that no unstored message waits for another key's
 // commit. With a shared store, up to 512 loaders run at a time, and their claims and lookups are
 // combined into batch calls (batcher.go). A stored push to a key without listeners usually needs no
 // loader: it is appended without a claim, in one round trip (unclaimed.go).
@@ -118,7 +134,7 @@
 // the hub reads the key and emits what it finds before any other message of the key. Otherwise a
 // subscriber that had seen a higher ID would never get the message, although a retry of the push
 // would report it as stored. If the store does not answer within StoreTimeout, unstored messages
-// get IDs below that of the message in doubt, or fail if no such ID is left. This lasts until no
+// get IDs below that of that message, or fail if no such ID is left. This lasts until no
 // abandoned append can reach the store any more.
 //
 // Idempotency keys are stored with their message, never in the memory of a node. A push can
@@ -154,7 +170,7 @@
 // limit changes, because one such ID would then move all keys of the bucket ahead, even after a
 // restart. This is safe because the store checks every new ID against the key's last one. For an
 // unstored message of such a key, the limit is raised first, and the bucket remembers the ID when
-// the channel is forgotten.
+// the channel is removed.
 //
 // # Resume
 //
@@ -167,18 +183,18 @@
 // while new messages keep arriving.
 //
 // Most backlogs fit on one page. [Hub.ResumeShort] reads them in one round trip if the store
-// implements [BacklogBatcher] (backlog.go). If the store is [Replicated], a resume waits for the
-// replicas before it returns a message that is less than a minute old and that the channel does not
-// know yet, because a failover could still lose it (replicated.go).
+// implements [store.BacklogBatcher] (reader_backlog.go). If the store is [store.Replicated], a
+// resume waits for the replicas before it returns a message that is less than a minute old and that
+// the channel does not know yet, because a failover could still lose it (reader_replicas.go).
 //
 // An abandoned append may reach the store after messages with higher IDs were emitted. Subscribers
 // have then missed its message. They are disconnected before anything else is posted, and get the
 // message when they resume.
 //
-// # Loading and forgetting channels
+// # Loading and removing channels
 //
 // A channel learns its last stored ID once: at its first stored push, its first resume, or its
-// first push with subscribers. Subscribe never waits for the store. An unused channel is forgotten,
+// first push with subscribers. Subscribe never waits for the store. An unused channel is removed,
 // except that each bucket keeps up to 16 recent ones that know their last ID. Without them, the
 // store would be read for each push to a busy key, which took 15 to 30 % of the CPU time of a push.
 // An unstored push to a key without a channel creates no channel.

@@ -11,9 +11,9 @@ import (
 // is emitted. Only the store detects duplicates, because only the store also knows about pushes
 // with an unknown outcome and pushes made on other nodes.
 //
-// A duplicate is not stored, so the entries after it in the same append have a prev that does not
-// exist. Those entries are built again. If some of them are duplicates too, they keep their place
-// in the queue, but are not sent to the store again.
+// A duplicate is not stored, so the entries after it in the same append name as their previous
+// message an ID that does not exist. Those entries are built again. If some of them are duplicates
+// too, they keep their place in the queue, but are not sent to the store again.
 
 // originalID returns the original ID if err is a *DuplicateError, and otherwise 0.
 func originalID(err error) (original int64) {
@@ -24,7 +24,7 @@ func originalID(err error) (original int64) {
 	return 0
 }
 
-// markDuplicate marks p as a duplicate of the message mid.
+// markDuplicate marks p as a duplicate of the message with the given ID.
 func (p *pendingPush) markDuplicate(id int64) { p.isDuplicate, p.id = true, id }
 
 // acknowledgeDuplicate acknowledges p as a duplicate.
@@ -34,8 +34,8 @@ func (p *pendingPush) acknowledgeDuplicate() {
 }
 
 // requeueFrom requeues w.pushes[i:], and marks the pushes that the store reported as duplicates.
-// The caller has already consumed the result of push i. If that push is a duplicate, the argument
-// first is the ID of the original message. If it must be appended again, first is 0.
+// The caller has already consumed the result of push i. If that push is a duplicate, original is
+// the ID of the original message. If it must be appended again, original is 0.
 func (w *keyBatch) requeueFrom(i int, original int64) {
 	pushes := w.pushes[i:]
 	if original > 0 {

@@ -15,7 +15,7 @@ type emitter struct {
 }
 
 // emit emits m, which was pushed on this node, to the subscribers of its key and of matching
-// patterns, and returns their number. The bucket is locked.
+// patterns, and returns their number. The caller holds the bucket's lock.
 func (e *emitter) emit(c *Channel, m *message.Message) (touched SinkSet, subscribers int) {
 	touched, emitted := e.emitToKey(c, m)
 	if !emitted {
@@ -25,10 +25,10 @@ func (e *emitter) emit(c *Channel, m *message.Message) (touched SinkSet, subscri
 	return touched | posted, c.allSubscribers() + more
 }
 
-// emitToKey emits m to the subscribers of its key, and reports whether it did. It skips a
-// message whose ID is not above the high-water mark. It does not post to pattern subscribers: if m
-// comes from the key's owner or from the store, the node that accepted the push has already done
-// so. The bucket is locked.
+// emitToKey emits m to the subscribers of its key, and reports whether it did. It skips a message
+// whose ID is not above c.highWater, because that would break the order. It does not post to
+// pattern subscribers: if m comes from the key's owner or from the store, the node that accepted
+// the push has already done so. The caller holds the bucket's lock.
 func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, emitted bool) {
 	if m.Stored() {
 		c.lastStored = max(c.lastStored, m.Mid)
@@ -46,8 +46,8 @@ func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, em
 	return touched, true
 }
 
-// emitUnstored emits an unstored message that has its ID, and acknowledges the push. The bucket is
-// locked.
+// emitUnstored emits an unstored message that has its ID, and acknowledges the push. The caller
+// holds the bucket's lock.
 func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 	if p.failIfSkipped() {
 		return 0
@@ -64,9 +64,9 @@ func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 	return touched
 }
 
-// emitToPatterns emits an unstored message to pattern subscribers only. Any subscribers of the key
-// itself arrived after the message. Prev is not set, because pattern subscribers do not resume. The
-// bucket is locked.
+// emitToPatterns emits an unstored message to pattern subscribers only. The key had no subscribers
+// of its own when the message got its ID. Prev is not set, because pattern subscribers do not
+// resume. The caller holds the bucket's lock.
 func (e *emitter) emitToPatterns(p *pendingPush) (touched SinkSet) {
 	subscribers := 0
 	if e.patterns.matches(p.push.Key) {
@@ -95,8 +95,8 @@ func (e *emitter) postPatterns(m *message.Message) (touched SinkSet, subscribers
 	return touched, subscribers
 }
 
-// emitFromStore emits m, which was read from the store. If the argument ours is true, it also posts
-// m to pattern subscribers. The bucket is locked.
+// emitFromStore emits m, which was read from the store. If isOwnAppend is true, this node has
+// stored m, and so must also post it to pattern subscribers. The caller holds the bucket's lock.
 func (e *emitter) emitFromStore(c *Channel, m *message.Message, isOwnAppend bool) (touched SinkSet) {
 	if isOwnAppend {
 		touched, _ = e.emit(c, m)
@@ -106,10 +106,9 @@ func (e *emitter) emitFromStore(c *Channel, m *message.Message, isOwnAppend bool
 	return touched
 }
 
-// emitMissed emits the messages in found, which were read from the store. The argument gone means
-// that the subscribers have missed other messages; they are then disconnected first. The argument
-// ours means that this node appended the messages; they are then also posted to pattern
-// subscribers.
+// emitMissed emits the messages in found, which were read from the store. hasGap means that the
+// subscribers have missed other messages, so they are disconnected first. isOwnAppend means that
+// this node has stored the messages, so they are also posted to pattern subscribers.
 func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, gone bool) (touched SinkSet) {
 	c := at.channel
 	at.bucket.mu.Lock()
@@ -123,8 +122,9 @@ func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, 
 	return touched
 }
 
-// emitSyncPage emits a page of messages that was read from the store. The argument gone means that
-// the subscribers have missed messages; they are then disconnected first.
+// emitSyncPage emits a page of messages that loader.sync has read from the store, merged by ID with
+// the held messages from the key's owner. hasGap means that the subscribers have missed messages,
+// so they are disconnected first.
 func (e *emitter) emitSyncPage(at location, found []message.Message, gone bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -140,10 +140,12 @@ func (e *emitter) emitSyncPage(at location, found []message.Message, gone bool) 
 	return touched
 }
 
-// finishSync finishes a pass over the store: it clears the channel's behind bit and emits the
-// messages that were held back. If another pass was requested in the meantime, it does neither, and
-// its second result is true. The argument last is the key's last ID at the start of the pass. The
-// argument gone has the same meaning as in emitSyncPage.
+// finishSync ends a pass of loader.sync over the store. It marks the channel as up to date, and
+// emits the messages from the key's owner that were held back during the pass. If another pass was
+// requested in the meantime, it does neither, and again is true.
+//
+// last is the key's last ID at the start of the pass. hasGap is as in emitSyncPage, and
+// isConclusive is as in loader.sync.
 func (e *emitter) finishSync(at location, last int64, gone, isConclusive bool) (touched SinkSet, again bool) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -167,13 +169,14 @@ func (e *emitter) finishSync(at location, last int64, gone, isConclusive bool) (
 	return touched | e.emitHeld(c, math.MaxInt64), false
 }
 
-// emitFromFeed emits m unless it is at or below the high-water mark. The bucket is locked.
+// emitFromFeed emits m, which the key's owner has sent, unless the channel is already past its ID.
+// The caller holds the bucket's lock.
 func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet) {
 	if m.Mid <= c.highWater {
 		return 0
 	}
-	// If the condition holds, the subscribers have missed the stored message before m. That message
-	// was stored late, or after this node had read the store.
+	// If m.Prev is new to the channel, the subscribers have missed the stored message before m.
+	// That message reached the store late, or after this node had read the store.
 	if m.Prev > c.highWater || c.state&loaded != 0 && m.Prev > c.lastStored {
 		touched = e.disconnectForGap(c)
 	}
@@ -183,8 +186,8 @@ func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet)
 	return touched | posted
 }
 
-// emitHeld emits the messages that were held back from the feed, as far as their IDs are less
-// than the argument below. The bucket is locked.
+// emitHeld emits the messages from the key's owner that were held back while the store was read. It
+// stops at the first ID that is not less than below. The caller holds the bucket's lock.
 func (e *emitter) emitHeld(c *Channel, below int64) (touched SinkSet) {
 	x := c.extra
 	if x == nil {
@@ -202,7 +205,8 @@ func (e *emitter) emitHeld(c *Channel, below int64) (touched SinkSet) {
 	return touched
 }
 
-// disconnectForGap disconnects the subscribers of c, so that they resume. The bucket is locked.
+// disconnectForGap disconnects the subscribers of c, which have missed a stored message. When they
+// resume, they get that message or a gap notice. The caller holds the bucket's lock.
 func (e *emitter) disconnectForGap(c *Channel) (touched SinkSet) {
 	if c.receivers() == 0 {
 		return 0

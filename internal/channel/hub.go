@@ -52,7 +52,7 @@ func setDefault[T int | time.Duration](v *T, to T) {
 }
 
 // Hub contains all channels of a node. Its state is divided among its parts. A method of a part
-// that calls other parts takes the hub as its first parameter.
+// that calls other parts takes the hub as a parameter.
 type Hub struct {
 	Stats Stats
 
@@ -100,8 +100,8 @@ func (h *Hub) Attach(s Sink) SinkID {
 	return SinkID(len(h.emitter.sinks) - 1)
 }
 
-// Run stores pushes and renews the ID limit until ctx ends. It completes the stored pushes that are
-// in progress before it returns.
+// Run stores pushes and renews the stored limit for message IDs until ctx ends. It completes the
+// stored pushes that are in progress before it returns.
 func (h *Hub) Run(ctx context.Context) {
 	var loaders, wg sync.WaitGroup
 	loaders.Go(func() { h.loader.run(h) })

@@ -25,8 +25,8 @@ func (h *Hub) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, erro
 	return infos, nil
 }
 
-// infoBatch reads the records of many keys. It uses one batch call if the store implements RecordBatcher,
-// and otherwise one call per key.
+// infoBatch reads the records of many keys. It uses one batch call if the store implements
+// RecordBatcher, and otherwise one call per key.
 func (r *reader) infoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
 	if b, ok := r.store.(store.RecordBatcher); ok {
 		return b.InfoBatch(ctx, keys)
@@ -57,7 +57,7 @@ func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse boo
 	return h.cfg.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-// Delete removes stored messages of key, as Store.Delete does. Without mids, it deletes the whole
+// Delete removes stored messages of key, as Store.Delete does. Without ids, it deletes the whole
 // key.
 func (h *Hub) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
 	return h.cfg.Store.Delete(ctx, key, ids...)

@@ -11,10 +11,9 @@ func (h *Hub) Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 	})
 }
 
-// closeSubscribers calls the function closes for each sink with subscribers of key, and returns the
-// total number of connections that the sinks have closed. The function reports whether the sink
-// will send its count on the Go channel that it is given. It is called with the bucket locked, and
-// must not block.
+// closeSubscribers calls closeIn for each sink with subscribers of key, and returns the total
+// number of connections that the sinks have closed. closeIn reports whether the sink will send its
+// count on closed. It is called with the bucket locked, and must not block.
 func (h *Hub) closeSubscribers(ctx context.Context, key string, closeIn func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool) (int, error) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)

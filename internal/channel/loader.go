@@ -9,10 +9,11 @@ import (
 	"gopush/internal/store"
 )
 
-// A loader handles channels that need a store call before their pushes can get IDs. It reads the
-// key's last ID if that is unknown or in doubt, claims the key, and raises the ID limit. It then
-// emits the unstored pushes at the head of the queue, so that they do not wait for the commits of
-// other keys, and passes the rest to an appender.
+// A loader handles channels that need a store call before their pushes can get IDs. As far as
+// necessary, it registers this node as the key's owner (it claims the key), reads the key's last ID
+// and missed messages, and raises the ID limit. It then emits the unstored pushes at the head of
+// the queue, so that they do not wait for the commits of other keys, and passes the rest to an
+// appender.
 type loader struct {
 	queue readyQueue // channels that wait for a loader
 	// claim registers this node as the owner of a key. It is nil if the store has no epochs.
@@ -33,8 +34,8 @@ func (l *loader) init(cfg *Config) {
 // calls are batched, so a loader costs a goroutine and, if it has to read messages, one page.
 const maxSharedLoaders = 512
 
-// run loads the channels in the queue h.loading until the hub is closed. It starts loader
-// goroutines on demand, so an idle node has none.
+// run loads the channels in l.queue until the hub is closed. It starts loader goroutines on demand,
+// so an idle node has none.
 func (l *loader) run(h *Hub) {
 	limit := max(2, runtime.GOMAXPROCS(0)) // a local store is limited by the CPU
 	if h.clock.epoch != nil {
@@ -72,8 +73,9 @@ func (l *loader) load(h *Hub, at location) {
 }
 
 // prepare makes the blocking calls that must precede the assignment of IDs. As far as necessary, it
-// claims the key, reads it from the store, and raises the ID limit. It returns errIDLimit if the
-// limit cannot be raised, and another error if a claim that is needed cannot be completed.
+// registers this node as the key's owner, reads the key from the store, and raises the ID limit. It
+// returns errIDLimit if the limit cannot be raised, and another error if the waiting pushes need
+// the registration and it fails.
 func (l *loader) prepare(h *Hub, at location) (err error) {
 	ctx, cancel := l.contextFor(h, at)
 	defer cancel()
@@ -101,8 +103,8 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	at.bucket.mu.Lock()
 	switch {
 	case owner == nil && !at.channel.needsClaim():
-		// The claim only served to resolve an append with an unknown outcome, so the pushes can go
-		// on without it.
+		// The waiting pushes do not need this node to be the registered owner. If a registration
+		// was tried and failed, it only served to resolve an append with an unknown outcome.
 		err = nil
 	case owner == nil:
 	case syncErr != nil:
@@ -117,8 +119,8 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	return l.reserveIDs(h, ctx, at)
 }
 
-// reserveIDs moves the ID limit if the pushes that wait in the channel need that. It returns
-// errIDLimit if the limit cannot be moved.
+// reserveIDs raises the ID limit, the highest ID that the node may assign, if the channel's waiting
+// pushes need that. It returns errIDLimit if the new limit cannot be stored.
 func (l *loader) reserveIDs(h *Hub, ctx context.Context, at location) error {
 	at.bucket.mu.Lock()
 	waits, need := at.channel.hasWaitingPushes(), int64(0)
@@ -154,11 +156,12 @@ func (l *loader) contextSince(h *Hub, since time.Time) (context.Context, context
 	return context.WithTimeout(context.Background(), h.cfg.StoreTimeout-h.clock.now().Sub(since))
 }
 
-// refresh updates the channel from the store. It reports whether the caller must call sync instead,
-// because the channel has gained a listener in the meantime.
+// refresh updates the channel's last stored ID from the store. It reports whether the caller must
+// also call loader.sync, because a listener has arrived in the meantime and may have missed
+// messages.
 func (l *loader) refresh(h *Hub, ctx context.Context, at location, state state, from int64, isConclusive bool) (mustSync bool) {
 	if state&loaded != 0 {
-		// if this fails, the next append detects any missed message by ErrOrder
+		// If this read fails, the next append reveals any missed message: it fails with ErrOrder.
 		_ = l.readMissed(h, ctx, at, from, isConclusive)
 		return false
 	}
@@ -172,8 +175,8 @@ func (l *loader) refresh(h *Hub, ctx context.Context, at location, state state, 
 }
 
 // noteLastStored records that the store has reported last as the key's last ID. If listeners may
-// have missed messages, it sets the channel's behind bit instead and returns true; the missed
-// messages must then be read with sync. The bucket is locked.
+// have missed messages, it sets needsSync instead and returns true. The caller must then have
+// loader.sync read those messages. The caller holds the bucket's lock.
 func (l *loader) noteLastStored(h *Hub, c *Channel, last int64) (mustSync bool) {
 	switch {
 	case c.state&loaded == 0 || last <= c.lastStored:
@@ -193,7 +196,8 @@ func (l *loader) noteLastStored(h *Hub, c *Channel, last int64) (mustSync bool) 
 }
 
 // markLoaded sets the last stored ID of c and marks c as loaded. Messages up to that ID will not be
-// emitted, so the caller must ensure that no listener still needs them. The bucket is locked.
+// emitted, so the caller must ensure that no listener still needs them. The caller holds the
+// bucket's lock.
 func (c *Channel) markLoaded(last int64) {
 	c.lastStored = last
 	c.highWater = max(c.highWater, last)
@@ -201,18 +205,17 @@ func (c *Channel) markLoaded(last int64) {
 	c.resetEstimatedHighWater()
 }
 
-// resetEstimatedHighWater resets the high-water mark to the last stored ID if c is loaded, has
-// emitted nothing and has no subscribers. The mark of such a channel is only an estimate that was
-// copied from bucket.lastID. Lowering it is safe, because no subscriber has received it as its
-// start ID.
+// resetEstimatedHighWater lowers c.highWater to the last stored ID, if c knows that ID, has emitted
+// nothing and has no subscribers. In such a channel, highWater is only an estimate that was copied
+// from bucket.lastID. Lowering it is safe, because no subscriber has started from it.
 func (c *Channel) resetEstimatedHighWater() {
 	if c.state&(loaded|hasEmitted) == loaded && c.receivers() == 0 {
 		c.highWater = c.lastStored
 	}
 }
 
-// schedule queues c for a loader, unless it is scheduled already. The bucket is locked, and the
-// caller must wake the loaders.
+// schedule queues c for a loader, unless it is scheduled already. The caller holds the bucket's
+// lock, and must wake the loaders.
 func (l *loader) schedule(c *Channel) {
 	if c.state&scheduled == 0 && l.queue.put(c) {
 		c.state |= scheduled

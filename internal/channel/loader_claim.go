@@ -13,8 +13,9 @@ import (
 // be read.
 var errSyncFailed = fmt.Errorf("%w: what another node stored for the key could not be read", store.ErrUnavailable)
 
-// claimKey claims key, beginning new epochs as necessary. After that, the store refuses abandoned
-// appends to the key. own returns the Owner of the claim and the key's record.
+// claimKey registers this node in the store as the owner of key. If another node is registered, it
+// begins a new epoch and tries again. Afterwards, the store refuses late appends to the key.
+// claimKey returns the identity that it has registered, and the key's record.
 func (l *loader) claimKey(h *Hub, ctx context.Context, key string) (*store.Owner, store.Info, error) {
 	for e := h.clock.epoch; ; {
 		owner := e.owner.Load()
@@ -30,17 +31,17 @@ func (l *loader) claimKey(h *Hub, ctx context.Context, key string) (*store.Owner
 		case errors.As(err, &owned):
 			err = h.clock.leaveEpoch(ctx, owned.Epoch)
 		}
-		// Do not wrap err. If it is ErrUnknown, that refers to the claim, and must not make the
-		// outcome of the push look unknown.
+		// Do not wrap err. It may be ErrUnknown, but that refers to the registration. The push
+		// itself was certainly not stored.
 		if err != nil {
 			return nil, store.Info{}, fmt.Errorf("%w: whether this node owns the key could not be settled: %v", store.ErrUnavailable, err)
 		}
 	}
 }
 
-// claimChannel claims the channel's key, and returns the key's last stored ID as last. The caller
-// must then read the messages that other nodes have stored up to that ID. If that read fails, it is
-// retried later.
+// claimChannel registers this node as the owner of the channel's key, and returns the key's last
+// stored ID as last. The caller must then read the messages that other nodes have stored up to that
+// ID. If that read fails, it is retried later.
 func (l *loader) claimChannel(h *Hub, ctx context.Context, at location) (owner *store.Owner, last int64, err error) {
 	owner, info, err := l.claimKey(h, ctx, at.channel.key)
 	if err != nil {
@@ -56,16 +57,18 @@ func (l *loader) claimChannel(h *Hub, ctx context.Context, at location) (owner *
 	return owner, info.Last, nil
 }
 
-// needsClaim reports whether the pushes that wait in c need a claim. The bucket is locked.
+// needsClaim reports whether this node must register as the key's owner before the pushes that wait
+// in c can get IDs. The caller holds the bucket's lock.
 func (c *Channel) needsClaim() bool {
 	return c.state&notClaimed != 0 && c.hasWaitingPushes() && (c.receivers() > 0 || slices.ContainsFunc(c.extra.queue, (*pendingPush).isStored))
 }
 
-// isReadConclusive reports whether the next read of the store is conclusive for c, because no
-// append that this node has abandoned can take effect any more. The argument owner is the identity
-// under which the key has just been claimed, or nil. A new claim makes the store refuse abandoned
-// appends. If c is a relay, the claim by the key's next owner has that effect. The bucket is
-// locked.
+// isReadConclusive reports whether the next read of the store will show for certain what became of
+// c's appends with an unknown outcome. That is so if none of them can take effect any more.
+//
+// A shared store refuses such appends once an owner has registered for the key again. owner is the
+// identity under which this node has just done so, or nil. If another node owns the key, its
+// registration has the same effect. The caller holds the bucket's lock.
 func (l *loader) isReadConclusive(h *Hub, c *Channel, owner *store.Owner) bool {
 	if h.clock.epoch == nil {
 		return h.appender.abandoned.Load() == 0 // a blocked append may still succeed
@@ -73,8 +76,8 @@ func (l *loader) isReadConclusive(h *Hub, c *Channel, owner *store.Owner) bool {
 	return owner != nil || c.state&relayed != 0
 }
 
-// failUnclaimed fails the waiting pushes that need a claim, if err means that the claim has failed.
-// The bucket is locked.
+// failUnclaimed handles the error err of loader.prepare. If this node could not register as the
+// key's owner, it fails the waiting pushes that depend on that. The caller holds the bucket's lock.
 func (l *loader) failUnclaimed(h *Hub, c *Channel, err error) (touched SinkSet) {
 	if err == nil || errors.Is(err, errIDLimit) || !c.needsClaim() {
 		return 0

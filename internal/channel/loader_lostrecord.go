@@ -20,10 +20,10 @@ import (
 // differences.
 const recordLifetime = 29 * 24 * time.Hour
 
-// isRecordLost reports whether the store has lost its record of the last stored message that c
-// knows. The argument since is the key's Info.Since. The argument last is the Prev of the first
-// message in the store that is newer than c.afterAppend or, if there is no such message, the key's
-// last ID. The result is false for a key that never had a stored message. The bucket is locked.
+// isRecordLost reports whether the store has lost its record of c.lastStored, the last stored
+// message that c knows. since is the key's Info.Since. last is what the store now has in place of
+// that message: the Prev of the first newer message or, if there is none, the key's last ID. The
+// result is false for a key that never had a stored message. The caller holds the bucket's lock.
 func (l *loader) isRecordLost(h *Hub, c *Channel, since, last int64) bool {
 	return c.state&loaded != 0 && last < c.lastStored && c.lastStored < since && c.lastStored > message.MidAt(h.clock.now().Add(-recordLifetime))
 }

@@ -8,8 +8,8 @@ import (
 	"gopush/internal/store"
 )
 
-// requestSync schedules a read of the stored messages that c has not emitted. The bucket is locked,
-// and the caller must wake the loaders.
+// requestSync schedules a read of the stored messages that c has not emitted. The caller holds the
+// bucket's lock, and the caller must wake the loaders.
 func (l *loader) requestSync(c *Channel) {
 	c.state |= needsSync
 	if c.state&scheduled != 0 {
@@ -18,19 +18,19 @@ func (l *loader) requestSync(c *Channel) {
 	l.schedule(c)
 }
 
-// mustSync reports whether c needs a call of sync, because other nodes may have stored messages
-// that its listeners have not seen. The bucket is locked.
+// mustSync reports whether loader.sync has to read the store for c, because other nodes may have
+// stored messages that its listeners have not seen. The caller holds the bucket's lock.
 func (l *loader) mustSync(h *Hub, c *Channel) bool {
 	shared := h.cfg.Owns != nil && c.listeners() > 0
 	return c.state&needsSync != 0 || c.state&loaded == 0 && (shared || c.state&relayed != 0)
 }
 
 // sync brings a channel up to date with the store. It reads the stored messages that the channel
-// has not emitted yet, and emits them in ID order, merged with the owner's messages that were held
-// back in the meantime. The channel's behind bit is cleared only if sync succeeds.
+// has not emitted yet, and emits them in ID order. Messages that the key's owner sends in the
+// meantime are held back and merged in. needsSync is cleared only if sync succeeds.
 //
-// The argument final is what Hub.isReadConclusive returned before the read. If it is true, a
-// successful read also resolves any append with an unknown outcome.
+// isConclusive is what isReadConclusive returned before the read. If it is true, a successful read
+// also resolves any append with an unknown outcome.
 func (l *loader) sync(h *Hub, ctx context.Context, at location, isConclusive bool) error {
 	h.Stats.CatchingUp.Add(1)
 	defer h.Stats.CatchingUp.Add(-1)
@@ -43,7 +43,7 @@ func (l *loader) sync(h *Hub, ctx context.Context, at location, isConclusive boo
 	return nil
 }
 
-// syncOnce makes one pass of sync, and reports whether another is needed.
+// syncOnce reads the store to its end for loader.sync, and reports whether that must be repeated.
 func (l *loader) syncOnce(h *Hub, ctx context.Context, at location, isConclusive bool) (again bool, err error) {
 	c := at.channel
 	info, err := h.cfg.Store.Info(ctx, c.key)
@@ -69,8 +69,8 @@ func (l *loader) syncOnce(h *Hub, ctx context.Context, at location, isConclusive
 	}
 }
 
-// readPosition returns the ID after which the store must be read. Stored messages up to it have
-// been emitted, or precede the start IDs of the listeners. The bucket is locked.
+// readPosition returns the ID after which the store must be read. Stored messages up to that ID
+// have been emitted, or are older than all subscriptions. The caller holds the bucket's lock.
 func (c *Channel) readPosition() int64 {
 	if c.state&loaded != 0 {
 		return min(c.lastStored, c.highWater)
@@ -80,12 +80,13 @@ func (c *Channel) readPosition() int64 {
 
 // readMissed emits the stored messages whose ID is greater than the argument from. They were
 // appended by another owner, or by this node in an append with an unknown outcome. If some of them
-// no longer exist, the subscribers are disconnected, and get a gap notice when they resume. The
-// argument final is what Hub.isReadConclusive returned before the read.
+// no longer exist, the subscribers are disconnected, and get a gap notice when they resume.
+// isConclusive is as in loader.sync.
 func (l *loader) readMissed(h *Hub, ctx context.Context, at location, from int64, isConclusive bool) error {
 	c := at.channel
 	at.bucket.mu.Lock()
-	isOwnAppend := c.state&outcomeUnknown != 0 // Messages of this node have not been posted to patterns yet.
+	// If this node has stored the messages, no node has posted them to pattern subscribers yet.
+	isOwnAppend := c.state&outcomeUnknown != 0
 	at.bucket.mu.Unlock()
 	for first, last := true, from; ; first = false {
 		found, err := h.reader.readPage(ctx, c.key, from)
@@ -105,20 +106,19 @@ func (l *loader) readMissed(h *Hub, ctx context.Context, at location, from int64
 			h.Flush(l.finishReadMissed(h, at, info, from, isConclusive))
 			return nil
 		}
-		// That message may have been stored after the page was read, so read again.
+		// The message info.Last may have been stored after the page was read, so read again.
 		last = info.Last
 	}
 }
 
-// finishReadMissed ends a readMissed by adopting infoGate.Last as the channel's last stored ID. The
-// argument found is the ID of the last message that was read.
+// finishReadMissed ends readMissed by adopting info.Last as the channel's last stored ID. found is
+// the ID of the last message that was read.
 //
-// If infoGate.Last is higher than that ID, the newest messages no longer exist. The subscribers are
-// then disconnected, so that Resume reports the gap. infoGate.Last can also be lower, because a
-// failing store may lose an unacknowledged message or forget the key.
+// If info.Last is higher than found, the newest messages no longer exist. The subscribers are then
+// disconnected, so that Resume reports the gap. info.Last can also be lower, because a failing
+// store may lose an unacknowledged message or forget the key.
 //
-// If the argument final is true, the read was conclusive, and the channel's doubtful bit is
-// cleared.
+// If isConclusive is true, the outcome of all earlier appends is now known.
 func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found int64, isConclusive bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -141,9 +141,9 @@ func (at location) missesMessages(found []message.Message, from int64, first boo
 	return hasGap(found, from) || first && at.isBelowHighWater(found)
 }
 
-// isBelowHighWater reports whether the first of the given messages, which are new to the channel,
-// has an ID at or below the high-water mark. Such a message was stored late, and the subscribers
-// have missed it.
+// isBelowHighWater reports whether the channel has already passed the ID of the first message in
+// found, although it has not emitted that message. The message then reached the store late, and the
+// subscribers have missed it.
 func (at location) isBelowHighWater(found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -165,10 +165,12 @@ func hasGap(found []message.Message, from int64) bool {
 const syncRetryDelay = time.Second // pause before a failed read of the store is retried
 
 // retryLater schedules another read of the store for c after a pause. It is called if the last read
-// failed, or could not resolve an append with an unknown outcome. The bucket is locked.
+// failed, or could not resolve an append with an unknown outcome. The caller holds the bucket's
+// lock.
 func (l *loader) retryLater(h *Hub, c *Channel) {
 	switch {
-	case c.listeners() == 0 && c.state&needsSync == 0: // the next push will read the store
+	// without listeners, the read can wait for the next push
+	case c.listeners() == 0 && c.state&needsSync == 0:
 		return
 	case c.listeners() == 0 && c.state&relayed == 0:
 		c.state &^= needsSync | loaded

@@ -25,7 +25,7 @@ type patternSet struct {
 // patternSnapshot is an immutable snapshot of a pattern's subscribers.
 type patternSnapshot struct {
 	channel *Channel
-	slots   []slot // copy of the channel's slots
+	slots   []slot // the sinks that have subscribers, copied from the channel
 	count   int    // total number of subscribers
 }
 
@@ -94,8 +94,8 @@ func (h *Hub) UnsubscribePattern(sink SinkID, c *Channel) {
 	p.replace(list)
 }
 
-// FollowPatternFor is like SubscribePattern for another node. Weigh reports how many subscribers
-// that node has.
+// FollowPatternFor is like SubscribePattern, but subscribes another node. The caller passes that
+// node's number of subscribers to Weigh.
 func (h *Hub) FollowPatternFor(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
 	c, ref, err = h.SubscribePattern(sink, text, spare)
 	if err != nil {
@@ -135,8 +135,8 @@ func (p *patternSet) updateSnapshot(c *Channel) {
 }
 
 // FeedPattern posts m, which another node has emitted, to the local subscribers of the pattern
-// given by text. The argument named but is the sink that leads to the other nodes. That sink is
-// skipped, because those nodes get the message directly.
+// given by text. except is the sink that leads to the other nodes. That sink is skipped, because
+// those nodes get the message directly.
 func (h *Hub) FeedPattern(text string, m *message.Message, except SinkID) (touched SinkSet) {
 	all := h.emitter.patterns.all()
 	i := slices.IndexFunc(all, func(p patternSnapshot) bool { return p.channel.key == text })

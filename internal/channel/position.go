@@ -10,9 +10,9 @@ import (
 // Position returns an ID for the present moment that belongs to no key. All later pushes get higher
 // IDs, so a client without a position can start there.
 //
-// In a cluster, an idle node returns the current time even if its own ID limit is older, because
-// other nodes may be taking pushes. It does not do so while the store is unreachable, because their
-// IDs may then be behind the clock.
+// An idle node does not renew its ID limit, so its own next ID may lie in the past. In a cluster,
+// Position returns the current time nevertheless, because other nodes may be taking pushes. It does
+// not do so while the store is unreachable, because their IDs may then be behind the time, too.
 func (h *Hub) Position() int64 {
 	now := h.clock.now()
 	position := h.clock.idAt(now)
@@ -21,8 +21,8 @@ func (h *Hub) Position() int64 {
 	case h.clock.isLimitStale(now) && h.reader.isStoreHealthy():
 		position = message.MidAt(now)
 	default:
-		// The floor of a new epoch can put this node's IDs ahead of the clock. Other nodes may not
-		// have entered that epoch yet, and still assign lower IDs.
+		// After a change of owners, this node's IDs can be ahead of the time (see epoch.go). Other
+		// nodes may not have noticed the change yet, and still assign lower IDs.
 		position = min(position, message.MidAt(now))
 	}
 	return alignID(position) - message.MidStep
@@ -45,10 +45,10 @@ const maxSkew = time.Second // how far the clocks of nodes may differ
 // differences of up to a second.
 func (h *Hub) Moment() int64 { return message.MidAt(h.clock.now().Add(-maxSkew)) }
 
-// Furthest returns an upper bound for the IDs that this node has assigned to unstored messages. If
-// IDs have fallen behind the clock, this bound is more than one message.MidStep above Position. The
-// reason is that some IDs then lie in the reserved range just below the ID limit, which Position
-// excludes.
+// Furthest returns an upper bound for the IDs that this node has assigned to unstored messages. The
+// bound is normally just above Position. It is further away while the store is unreachable and IDs
+// have fallen behind the clock, because Position then excludes the reserve of IDs below the ID
+// limit.
 func (h *Hub) Furthest() int64 { return h.clock.highestAssigned() }
 
 func (r *reader) isStoreHealthy() bool {

@@ -9,10 +9,11 @@ import (
 	"gopush/internal/store"
 )
 
-// errIDLimit is the error of a push that needs an ID above the limit.
+// errIDLimit is the error of a push that needs an ID above the ID limit, the highest ID that the
+// node may assign until it has stored a new limit.
 var errIDLimit = fmt.Errorf("%w: the mid limit could not be renewed", store.ErrUnavailable)
 
-// errNotClaimed is the error of a push whose key has not been claimed.
+// errNotClaimed is the error of a push if this node is not registered as the owner of its key.
 var errNotClaimed = fmt.Errorf("%w: the node does not own the key", store.ErrUnavailable)
 
 // errNoIDBelowUnknown is the error of an unstored push that cannot get an ID below that of an
@@ -28,9 +29,11 @@ type pendingPush struct {
 	previous *pendingPush     // previous push of the same call to the same key, or nil
 	arrived  time.Time        // arrival time
 	id       int64            // message ID; 0 until it is assigned
-	// the push is unstored and its ID is out of order, so only pattern subscribers get it
+	// isForPatternsOnly means that the push is unstored and its ID would break the key's order.
+	// Only pattern subscribers get the message.
 	isForPatternsOnly bool
-	// the push is a duplicate of the message with the ID mid, and is acknowledged in queue order
+	// isDuplicate means that the push repeats the stored message with the ID id. It stays in the
+	// queue only to be acknowledged in order.
 	isDuplicate bool
 	requeues    int32 // how often the push was requeued, for example after ErrOrder
 }
@@ -117,7 +120,8 @@ func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 	default:
 		c = b.open(hash, p.push.Key)
 		h.enqueue(location{c, hash, b}, p, now)
-		b.releaseIfUnused(hash, c) // c is unused if enqueue failed because the node is stopping
+		// If the node is stopping, enqueue has failed and left c unused.
+		b.releaseIfUnused(hash, c)
 	}
 	return touched
 }

@@ -16,7 +16,8 @@ const (
 	busySlots = 8
 	// busyHalfLife is the interval at which the counts are halved, so that old pushes lose weight.
 	busyHalfLife = 10 * time.Second
-	// onePush is the amount that one push adds to a count. It decays to 1 in 8 halvings.
+	// onePush is the amount that one push adds to a count. It is above 1 so that a single push is
+	// still visible after several halvings.
 	onePush = 1 << 8
 )
 

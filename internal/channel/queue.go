@@ -35,8 +35,8 @@ func (q *readyQueue) requeue(c *Channel) {
 	q.filled.Signal()
 }
 
-// take waits until the queue has channels, and returns them in dst, limited in number by the
-// argument most. It returns none if the queue is closed and empty.
+// take waits until the queue has channels, and returns at most limit of them in dst. It returns
+// none if the queue is closed and empty.
 func (q *readyQueue) take(dst []*Channel, limit int) []*Channel {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -57,8 +57,7 @@ func (q *readyQueue) tryTake(dst []*Channel, limit int) []*Channel {
 	return q.pop(dst, limit)
 }
 
-// pop moves channels from the front of the queue to dst[:0], limited in number by the argument
-// most. The caller holds q.mu.
+// pop moves at most limit channels from the front of the queue to dst[:0]. The caller holds q.mu.
 func (q *readyQueue) pop(dst []*Channel, limit int) []*Channel {
 	n := min(len(q.queue), limit)
 	dst = append(dst[:0], q.queue[:n]...)

@@ -12,7 +12,7 @@ import (
 // resumes has to read, and whether messages are missing. Its fields never change.
 type reader struct {
 	store store.Store
-	// info is store.Info. Concurrent calls are combined if the store implements RecordBatcher.
+	// info calls Store.Info. Concurrent calls are combined if the store implements RecordBatcher.
 	info func(ctx context.Context, key string) (store.Info, error)
 	// backlogs is nil if the store does not implement BacklogBatcher.
 	backlogs *batcher[store.BacklogQuery, store.Backlog]
@@ -48,13 +48,13 @@ type Page struct {
 	Since int64 // Since is the key's Info.Since. It grows when the store loses the key's record.
 }
 
-// Resume returns one page of the stored messages of key with an ID above mid. The caller subscribes
+// Resume returns one page of the stored messages of key with an ID above id. The caller subscribes
 // first. It then calls Resume repeatedly, passing the last ID of the previous page, until Page.Last
 // is true. The pages and the messages posted in the meantime together contain all messages; see
 // "Resume" in the package comment.
 //
-// The argument first must be true if mid is the position that the client sent, because that
-// position may be older than the store's records.
+// The argument first must be true if id is the position that the client sent, because that position
+// may be older than the store's records.
 func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Page, error) {
 	if h.isRemote(key) {
 		if err := h.Load(ctx, key); err != nil {
@@ -77,8 +77,8 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 	return h.reader.finishPage(h, ctx, key, id, last, first, newPage(found, id, upTo, last, since))
 }
 
-// newPage builds a Page from the messages that were found with mid < ID <= upto. The argument last
-// is the ID of the last stored message whose ID is at most upto.
+// newPage builds a Page from the messages that were found with id < ID <= upTo. last is the ID of
+// the last stored message whose ID is at most upTo, and since is the key's Info.Since.
 func newPage(found []message.Message, id, upTo, last, since int64) Page {
 	p := Page{Messages: found, Upto: upTo, Last: len(found) == 0 || found[len(found)-1].Mid >= last, From: last, Since: since}
 	if len(found) > 0 {
@@ -103,15 +103,15 @@ func (r *reader) finishPage(h *Hub, ctx context.Context, key string, id, last in
 }
 
 // cachedBounds returns two IDs that tell a resume how far to read. All messages of key with an ID
-// of at most upto have been posted to subscribers. last is the highest stored ID among them. If
+// of at most upTo have been posted to subscribers. last is the highest stored ID among them. If
 // known is false, last is not valid, and the caller must ask the store.
 //
 // Messages of an append in progress count as not yet posted, even if they are already durable,
 // because earlier unstored messages may still have to be posted before them.
 //
-// The argument stored is the key's last ID, as just read from the store. A channel that is not
-// loaded may adopt this ID, so that it can later detect messages that resumed subscribers have
-// missed.
+// The argument stored is the key's last ID, as just read from the store. A channel that does not
+// know its last ID yet may adopt it. The channel can then detect later if the resumed subscribers
+// have missed a message.
 func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int64, known bool) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
@@ -135,8 +135,8 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	return max(stored, c.highWater), stored, true
 }
 
-// resumeBounds returns the same IDs as Hub.recordEmitted, but makes whatever store calls are needed
-// to determine them. It also returns the key's Info.Since.
+// resumeBounds returns the same IDs as cachedBounds, but makes whatever store calls are needed to
+// determine them. It also returns the key's Info.Since.
 func (r *reader) resumeBounds(h *Hub, ctx context.Context, key string) (upTo, last, since int64, err error) {
 	for {
 		info, err := r.confirmedInfo(h, ctx, key)
@@ -158,11 +158,11 @@ func (r *reader) resumeBounds(h *Hub, ctx context.Context, key string) (upTo, la
 	}
 }
 
-// lastStoredUpTo returns the highest ID, not exceeding upto, that was ever stored for key, even if
+// lastStoredUpTo returns the highest ID, not exceeding upTo, that was ever stored for key, even if
 // that message no longer exists. If the key has newer messages, the ID is taken from the Prev of
 // the first of them. If that message no longer exists, the result known is false.
 //
-// lastStoredUpTo reads the key's record again, because a record read before upto was determined may
+// lastStoredUpTo reads the key's record again, because a record read before upTo was determined may
 // be outdated.
 func (r *reader) lastStoredUpTo(ctx context.Context, key string, upTo int64) (last int64, known bool, err error) {
 	info, err := r.info(ctx, key)
@@ -176,9 +176,9 @@ func (r *reader) lastStoredUpTo(ctx context.Context, key string, upTo int64) (la
 	return above[0].Prev, true, nil
 }
 
-// cacheLastStored sets the channel's last stored ID to the argument last, which was determined for
-// the high-water mark upto. It returns false if the mark has moved or the channel was loaded in the
-// meantime.
+// cacheLastStored sets the channel's last stored ID to last. The caller has determined that ID
+// while the channel's high-water mark was upTo. The result is false, and nothing is set, if the
+// mark has moved or the channel has learned its last ID in the meantime.
 func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -191,10 +191,9 @@ func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	return true
 }
 
-// syncAfterGap handles a relay whose next stored message, the first after the high-water mark upto,
-// no longer exists. It sets the channel's behind bit, so that a loader disconnects the subscribers
-// before it emits later messages. It returns false if the mark has moved in the meantime, or if the
-// channel is not a relay.
+// syncAfterGap is called if the first stored message after the ID upTo no longer exists. If another
+// node owns the key and the channel has emitted exactly up to upTo, it requests a read of the store
+// and returns true. That read disconnects the subscribers before it emits later messages.
 func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
@@ -207,9 +206,9 @@ func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 	return isRelayWithGap
 }
 
-// findGap checks on the first page whether messages after mid are missing at the start or the end
-// of the backlog. Gaps in the middle are visible in the prev of the messages. last is the key's
-// last stored ID, and since is its Info.Since.
+// findGap sets p.Gap if messages after id are missing at the start or the end of the backlog. p is
+// the first page. Clients detect gaps in the middle themselves, by the Prev of each message. last
+// is the key's last stored ID, and since is its Info.Since.
 func (r *reader) findGap(ctx context.Context, key string, id, last, since int64, p *Page) error {
 	switch {
 	case id > 0 && id < since && id != last:

@@ -21,8 +21,8 @@ const maxBacklogMessages = 256
 // has to read it page by page instead.
 var ErrNotShort = errors.New("the backlog cannot be read at once")
 
-// Backlog returns the stored messages of key after mid, if they fit on one page. It returns
-// ErrNotShort if they do not, or if the store does not implement BacklogBatcher.
+// Backlog returns the stored messages of key with an ID above id, if they fit on one page. It
+// returns ErrNotShort if they do not, or if the store does not implement BacklogBatcher.
 func (h *Hub) Backlog(ctx context.Context, key string, id int64) (store.Backlog, error) {
 	if h.reader.backlogs == nil {
 		return store.Backlog{}, ErrNotShort
@@ -67,15 +67,15 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	return h.reader.finishPage(h, ctx, key, id, last, first, p)
 }
 
-// resumeBoundsFrom returns the same IDs as Hub.resumeBounds, but without calling the store. The
+// resumeBoundsFrom returns the same IDs as resumeBounds, but without calling the store. The
 // argument stored is the key's last ID, which the caller has just read from the store. The argument
 // before is a snapshot of the channel from before that read. ok reports whether the read included
-// every stored message with an ID of at most upto.
+// every stored message with an ID of at most upTo.
 func (r *reader) resumeBoundsFrom(h *Hub, key string, stored int64, before snapshot) (upTo, last int64, ok bool) {
 	upTo, last, known := r.cachedBounds(h, key, stored)
 	switch {
-	// The channel knows its high-water mark, but not the last stored ID. This is typical of a
-	// relay.
+	// The channel knows how far it has emitted, but not its last stored ID. This is typical if
+	// another node owns the key.
 	case !known:
 		isUnchanged := before.state&positioned != 0 && before.highWater == upTo
 		return upTo, stored, isUnchanged && stored <= upTo && r.cacheLastStored(h, key, upTo, stored)
@@ -87,9 +87,9 @@ func (r *reader) resumeBoundsFrom(h *Hub, key string, stored int64, before snaps
 	return upTo, last, true
 }
 
-// IsCurrent reports whether a subscriber of key that has all stored messages up to the ID mid will
-// receive all later messages without reading the store. IsCurrent itself never calls the store, and
-// returns false if only the store could tell.
+// IsCurrent reports whether a subscriber of key that has all stored messages up to the given ID
+// will receive all later messages without reading the store. IsCurrent itself never calls the
+// store, and returns false if only the store could tell.
 func (h *Hub) IsCurrent(key string, id int64) bool {
 	s := h.table.snapshotOf(key)
 	return s.knowsLast() && s.lastStored <= id && h.isRemote(key) == (s.state&relayed != 0)

@@ -9,16 +9,18 @@ import (
 // A relay is a channel whose key another node owns. The owner sends the messages that it emits over
 // a link. This is the feed.
 //
-//	Relay ─> Followed ──────────────────────────────> Feed ─> emit
-//	            └─ behind: sync, from the store ──────┘ (the feed is held back meanwhile)
+//	Relay ─> Followed ─> Feed ─> emit
+//	            └─ if messages were missed: loader.sync reads them from the store first
 //
-// Whenever the feed begins, with the same owner or a new one, the owner reports its high-water
-// mark. The relay first reads from the store the messages up to that mark that it has not emitted.
-// It holds back the feed during that time, so that all messages are emitted in ID order. If missed
-// messages no longer exist, the subscribers are disconnected. They resume and get a gap notice.
+// Whenever the feed begins, with the same owner or a new one, the owner reports the ID up to
+// which it has emitted. The relay first reads from the store the messages up to that ID that it has
+// not emitted. It holds back the feed during that time, so that all messages are emitted in ID
+// order. If missed messages no longer exist, the subscribers are disconnected. They resume and get
+// a gap notice.
 
-// Limits for the messages that one channel holds back. Beyond them, the oldest are dropped. Stored
-// messages are then read from the store, and unstored ones are lost.
+// Limits for the messages from the key's owner that a channel holds back while it reads the store.
+// Beyond them, the oldest are dropped. Stored messages are then read from the store, and unstored
+// ones are lost.
 const (
 	maxHeldMessages = 256
 	maxHeldBytes    = 256 << 10
@@ -27,9 +29,9 @@ const (
 // isRemote reports whether another node owns key.
 func (h *Hub) isRemote(key string) bool { return h.cfg.Owns != nil && !h.cfg.Owns(key) }
 
-// becomeRelay makes c a relay without waiting for Reown. If this node may have appended to the key,
-// the key is added to h.strays, so that its new owner is told to read the store. The bucket is
-// locked.
+// becomeRelay makes c a relay, a channel that gets its messages from the key's owner, without
+// waiting for Hub.Reown. If this node may have appended to the key, the key is queued for
+// Hub.Strays, so that the new owner learns of those messages. The caller holds the bucket's lock.
 func (r *relayTracker) becomeRelay(c *Channel) {
 	if c.state&relayed == 0 && c.state&(loaded|hasEmitted) != 0 {
 		r.nonOwnerWrites.add(c.key)
@@ -37,8 +39,8 @@ func (r *relayTracker) becomeRelay(c *Channel) {
 	c.markRelay()
 }
 
-// markRelay makes c a relay. If c is in use, it keeps its high-water mark, because its listeners
-// have seen all messages up to it. The bucket is locked.
+// markRelay records that another node owns the key of c. If c is in use, it keeps c.highWater,
+// because its listeners have seen all messages up to that ID. The caller holds the bucket's lock.
 func (c *Channel) markRelay() {
 	if c.state&relayed != 0 {
 		return
@@ -52,10 +54,10 @@ func (c *Channel) markRelay() {
 	c.highWater, c.lastStored = 0, 0
 }
 
-// prepareListener prepares c for a new listener when another node owns the key: it makes c a relay.
-// If the relay has no position (no valid high-water mark) yet, it starts at Hub.Moment. Messages
-// that are stored before the owner starts sending are read from the store later, when the relay
-// gets its position. The bucket is locked.
+// prepareListener prepares c for a new listener when another node owns the key. If c does not know
+// yet where the owner's messages continue, the listener starts at Hub.Moment, about a second ago.
+// Messages that are stored before the owner starts sending are read from the store later. The
+// caller holds the bucket's lock.
 func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
 	if r.becomeRelay(c); c.state&positioned == 0 && c.listeners() == 0 {
 		// The channel may have emitted messages that this node stored itself. The high-water mark
@@ -65,9 +67,9 @@ func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
 	}
 }
 
-// setPosition gives the relay c its position: the feed continues after mid. If listeners started
-// before mid, the messages in between are read from the store. The bucket is locked, and the caller
-// must wake the loaders.
+// setPosition records that the messages from the key's owner continue after id. If listeners have
+// started before id, the messages in between are read from the store. The caller holds the bucket's
+// lock, and must wake the loaders.
 func (r *relayTracker) setPosition(h *Hub, c *Channel, id int64) {
 	c.state |= positioned
 	switch {
@@ -81,9 +83,9 @@ func (r *relayTracker) setPosition(h *Hub, c *Channel, id int64) {
 	}
 }
 
-// Relay makes the channel of key a relay, which accepts messages from Feed until Unrelay is called.
-// It returns the channel's high-water mark, or 0 if it has no position. If this node has become the
-// key's owner in the meantime, the channel does not become a relay.
+// Relay prepares the channel of key to accept the messages of the key's owner through Feed, until
+// Unrelay is called. It returns the ID up to which the channel has emitted, or 0 if that is not
+// known yet. If this node has become the key's owner in the meantime, the channel stays as it is.
 func (h *Hub) Relay(key string) (highWater int64) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -115,7 +117,8 @@ func (h *Hub) Unrelay(key string) bool {
 	return true
 }
 
-// resetRelay resets a relay without listeners to the state of a new channel. The bucket is locked.
+// resetRelay returns a channel that has relayed the messages of another node to the state of a new
+// channel. The channel must have no listeners. The caller holds the bucket's lock.
 func (at location) resetRelay() {
 	c := at.channel
 	if c.extra != nil {
@@ -127,9 +130,9 @@ func (at location) resetRelay() {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// Placed reports whether a new subscriber of key would be posted all later messages. That is true
-// for a relay that has its position, and for a key of this node whose last stored ID is known for
-// certain.
+// Placed reports whether a new subscriber of key would be posted all later messages. If another
+// node owns the key, this node must know where the owner's messages continue. Otherwise it must
+// know the key's last stored ID for certain.
 func (h *Hub) Placed(key string) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -141,8 +144,8 @@ func (h *Hub) Placed(key string) bool {
 }
 
 // Load reads the last ID of key from the store, unless Placed already reports true for the key.
-// Afterwards, a new subscriber gets a start ID that does not make it skip any message that another
-// node has stored or will store.
+// Afterwards, a new subscriber does not skip any message that another node has stored or will
+// store.
 func (h *Hub) Load(ctx context.Context, key string) error {
 	if h.Placed(key) {
 		return nil
@@ -166,7 +169,7 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 }
 
 // setLastStored records that last is the key's last stored ID, or schedules a read if listeners
-// have missed messages. The bucket is locked, and the caller must wake the loaders.
+// have missed messages. The caller holds the bucket's lock, and must wake the loaders.
 func (r *relayTracker) setLastStored(h *Hub, c *Channel, last int64) {
 	switch {
 	case c.state&relayed != 0:
@@ -183,9 +186,9 @@ func (r *relayTracker) setLastStored(h *Hub, c *Channel, last int64) {
 	}
 }
 
-// Followed tells the hub that the owner of key starts sending the key's messages to this node. upto
-// is the owner's high-water mark, and Feed will deliver the messages with higher IDs. Earlier
-// messages that this node has not emitted are read from the store.
+// Followed tells the hub that the owner of key starts sending the key's messages to this node. upTo
+// is the ID up to which the owner has emitted, and Feed will deliver the messages with higher IDs.
+// Earlier messages that this node has not emitted are read from the store.
 func (h *Hub) Followed(key string, upTo int64) {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
@@ -204,9 +207,9 @@ func (h *Hub) Followed(key string, upTo int64) {
 	h.loader.queue.wake()
 }
 
-// Feed emits m, which the owner of its key has emitted. Messages must be fed in the owner's order.
-// If the channel is not a relay, m is not emitted, but may trigger a read of the store. The caller
-// must pass touched to Flush after one or more calls.
+// Feed emits m, which the owner of its key has emitted and sent to this node. Messages must be
+// passed in the owner's order. Unless Relay was called for the key, m is not emitted, but may
+// trigger a read of the store. The caller must pass touched to Flush after one or more calls.
 func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	at := h.table.lock(m.Key)
 	defer at.bucket.mu.Unlock()
@@ -220,15 +223,16 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 		c.holdBack(m)
 		return 0
 	case m.Prev > c.highWater:
-		// The owner did not feed an earlier stored message, or fed it over a link that broke. That
-		// message must be read before m is emitted.
+		// The stored message before m has not arrived: the owner did not send it, or the link
+		// broke. It must be read from the store before m is emitted.
 		c.holdBack(m)
 		h.loader.requestSync(c)
 		return pushesWaiting
 	case c.state&feedRestarted != 0 && m.Stored() && m.Mid > c.highWater:
 		c.state &^= feedRestarted
-		// A Prev below the last stored ID that this relay knows suggests that the store lost the
-		// key before the new owner read it. Check the store before emitting m.
+		// m is the first stored message since the owner began to send. If m.Prev is below the last
+		// stored ID that this channel knows, the store may have lost the key before the new owner
+		// read it. Check the store before emitting m.
 		if c.state&loaded != 0 && m.Prev < c.lastStored {
 			c.holdBack(m)
 			h.loader.requestSync(c)
@@ -249,8 +253,9 @@ func (r *relayTracker) handleFeedAsOwner(h *Hub, c *Channel, m *message.Message)
 	return pushesWaiting
 }
 
-// holdBack holds back m, and drops the oldest held messages if they exceed the limits. The bucket
-// is locked.
+// holdBack keeps m, a message from the key's owner, until earlier messages have been read from the
+// store. It drops the oldest held messages if they exceed the limits. The caller holds the bucket's
+// lock.
 func (c *Channel) holdBack(m *message.Message) {
 	x := c.ensureExtra()
 	x.held = append(x.held, m)

@@ -7,8 +7,9 @@ import (
 	"sync"
 )
 
-// relayTracker turns channels into relays when another node owns their keys, and back. It also
-// remembers the keys whose owners may not know all messages that this node has stored.
+// relayTracker turns a channel into a relay, which gets its messages from the key's owner, when
+// another node owns the key, and back. It also remembers the keys whose owners may not know all
+// messages that this node has stored.
 type relayTracker struct {
 	recentKeys     recentKeys // keys that this node has recently appended to as their owner
 	nonOwnerWrites keyQueue   // keys that this node appended to although another node owns them
@@ -16,7 +17,7 @@ type relayTracker struct {
 
 // Reown updates all channels after the results of Config.Owns have changed. Keys that this node now
 // owns are read from the store before anything else is emitted. Keys that it no longer owns become
-// relays if they have listeners.
+// relays if they have listeners: they get their messages from the new owner.
 //
 // The first result lists all keys that are now relays. The second lists the keys that this node may
 // have appended to and no longer owns. The caller must tell the new owners of those keys to read
@@ -45,8 +46,9 @@ func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []st
 			case isRemote && c.listeners() > 0:
 				c.markRelay()
 			case !isRemote && c.state&relayed != 0:
-				// While it was a relay, the channel may have cleared its doubtful bit without
-				// claiming the key. So require a new claim.
+				// Require the node to register as the key's owner again. An earlier append of this
+				// node with an unknown outcome may still arrive, and only a new registration makes
+				// the store refuse it.
 				c.state = c.state&^(relayed|positioned) | b.initialState
 				h.loader.requestSync(c)
 			}
@@ -62,7 +64,7 @@ func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []st
 }
 
 // reset resets an unused channel, so that it reads the store before its next push. Another node
-// may have owned the key in the meantime. The bucket is locked.
+// may have owned the key in the meantime. The caller holds the bucket's lock.
 func (at location) reset() {
 	c := at.channel
 	if c.state&relayed != 0 {
@@ -79,7 +81,7 @@ func (at location) reset() {
 // The caller must tell their owners to read the store (Look). Strays returns nil if ctx ends.
 func (h *Hub) Strays(ctx context.Context) []string { return h.relays.nonOwnerWrites.take(ctx) }
 
-// keyQueue is a set of keys that this node has written to without owning them.
+// A keyQueue is a set of keys for which one goroutine can wait.
 type keyQueue struct {
 	mu     sync.Mutex
 	keys   map[string]struct{}

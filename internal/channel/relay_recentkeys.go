@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// recentKeys is the set of keys that this node has recently appended to as their owner. Such a key
-// may already have had a new owner without this node knowing. Reown then reports the key, so that
-// the new owner reads the store. The channels cannot provide this list, because they may have been
-// dropped by then.
+// recentKeys is the set of keys that this node has recently appended to as their owner. The node
+// may learn only later that such a key had already moved to another node. Hub.Reown then reports
+// the key, so that the new owner reads the store. The channels cannot provide this list, because
+// they may have been removed by then.
 type recentKeys struct {
 	mu       sync.Mutex
 	keys     map[string]struct{} // keys of the current period; guarded by mu

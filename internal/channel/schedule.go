@@ -10,7 +10,7 @@ import (
 )
 
 // enqueue adds p to the channel's queue, and schedules the channel for an appender or a loader. The
-// bucket is locked.
+// caller holds the bucket's lock.
 func (h *Hub) enqueue(at location, p *pendingPush, now time.Time) {
 	c := at.channel
 	p.arrived = now
@@ -32,18 +32,22 @@ func (h *Hub) enqueue(at location, p *pendingPush, now time.Time) {
 	}
 }
 
-// canAssignIDs reports whether the channel's pushes can get IDs without a store call. The bucket is
-// locked.
+// canAssignIDs reports whether the channel's pushes can get IDs without a store call. The caller
+// holds the bucket's lock.
 func (h *Hub) canAssignIDs(at location, now time.Time) bool {
 	c := at.channel
 	return (c.state.canAssignIDs() || h.appender.canAppendUnclaimed(h, c)) && h.clock.isWithinLimit(now, at.requiredLimit(now))
 }
 
-// emitLeadingUnstored emits the unstored pushes at the head of the channel's queue. The argument
-// why is the error of the preceding call of prepare, if any. A push that needs a claim or a higher
-// ID limit keeps waiting if there was no such error, and otherwise fails. The bucket is locked.
+// emitLeadingUnstored emits the unstored pushes at the head of the channel's queue. prepareErr is
+// the error of the preceding call of loader.prepare, if any.
+//
+// A push may need a store call first, to register this node as the owner or to raise the ID limit.
+// Such a push keeps waiting if prepareErr is nil, and otherwise fails. The caller holds the
+// bucket's lock.
 func (h *Hub) emitLeadingUnstored(at location, prepareErr error) (touched SinkSet) {
-	now := h.clock.now() // not earlier than the arrival of any waiting push
+	// Read the time under the lock, so that it is not before the arrival of any waiting push.
+	now := h.clock.now()
 	for c := at.channel; c.hasWaitingPushes() && c.extra.queue[0].push.Expire == 0; {
 		p := c.extra.queue[0]
 		err := h.clock.assignUnstored(at.bucket, c, c.newestID(), p, now)
@@ -67,8 +71,8 @@ func (h *Hub) emitLeadingUnstored(at location, prepareErr error) (touched SinkSe
 	return touched
 }
 
-// reschedule passes the channel to a loader or an appender if it has more work, and otherwise frees
-// it. The bucket is locked.
+// reschedule passes the channel to a loader or an appender if it has more work, and otherwise calls
+// unschedule. The caller holds the bucket's lock.
 func (h *Hub) reschedule(at location) (touched SinkSet) {
 	c := at.channel
 	if c.state.isUpToDate() {
@@ -88,8 +92,9 @@ func (h *Hub) reschedule(at location) (touched SinkSet) {
 }
 
 // unschedule ends the work of a loader or an appender on a channel that has no waiting pushes, and
-// clears the channel's scheduled bit. It emits the messages that were held back, and schedules a
-// retry if the store still has to be read. The bucket is locked.
+// clears the channel's scheduled bit. It emits the messages from the key's owner that were held
+// back during that work, and schedules a retry if the store still has to be read. The caller holds
+// the bucket's lock.
 func (h *Hub) unschedule(at location) (touched SinkSet) {
 	c := at.channel
 	c.state &^= scheduled

@@ -11,7 +11,8 @@ import (
 // Stats contains the counters of a hub. Any goroutine may read them.
 type Stats struct {
 	Subscribed, Unsubscribed atomic.Int64 // subscriptions that began and ended
-	// keys that got their first subscriber, and lost their last
+	// Created counts the keys that got their first subscriber, and Deleted those that lost their
+	// last.
 	Created, Deleted atomic.Int64
 
 	Pushed     atomic.Int64 // pushes that were accepted and emitted
@@ -22,13 +23,17 @@ type Stats struct {
 	Unknown    atomic.Int64 // stored pushes with an unknown outcome
 	Skipped    atomic.Int64 // pushes not tried because an earlier one of the call failed
 	Fenced     atomic.Int64 // appends that conflicted with another node's and were retried
-	Disowned   atomic.Int64 // claims that the store refused because the key had another owner
+	// Disowned counts how often the store refused to register this node as the owner of a key,
+	// because another node was registered.
+	Disowned   atomic.Int64
 	Late       atomic.Int64 // messages that were not posted because later ones had been emitted
 	Resumes    atomic.Int64 // subscriptions that read the store from a position
 	Gaps       atomic.Int64 // pages of a resume that reported a gap
 	CatchingUp atomic.Int64 // keys that are now being read for messages of another node
 	Torn       atomic.Int64 // times a key's subscribers were disconnected for a missed message
-	Unresolved atomic.Int64 // unstored messages whose prev could not be read
+	// Unresolved counts the unstored messages that were sent without Prev, because the store could
+	// not be read.
+	Unresolved atomic.Int64
 }
 
 // count adds the outcome of one push.

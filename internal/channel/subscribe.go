@@ -10,9 +10,9 @@ import (
 // ErrSubscribers is returned by Subscribe if the key already has MaxSubscribersPerKey subscribers.
 var ErrSubscribers = errors.New("max_subscribers_per_key reached")
 
-// Subscribe subscribes a connection of sink to key. It never waits for the store. The result
-// barrier is the start ID: all messages with a higher ID will be posted to the sink. All other
-// messages are already in the store, or were unstored.
+// Subscribe subscribes a connection of sink to key. It never waits for the store. All messages with
+// an ID above startID will be posted to the sink. All other messages are already in the store, or
+// were unstored.
 //
 // The result ref is the number that identifies the key when its messages are posted to the sink.
 // For the sink's first subscriber of the key, ref is the argument spare. For later subscribers, it
@@ -49,10 +49,12 @@ func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
 	b.releaseIfUnused(hash, c)
 }
 
-// prepareListener prepares c for a new listener. For the first listener, it sets the high-water
-// mark, which becomes the start ID, so that the listener gets no message that was emitted earlier.
-// In a cluster, a start ID that is too high would hide messages that another node stores. The start
-// ID of a channel that has not been loaded is therefore at most Hub.Moment.
+// prepareListener prepares c for a new listener, such as a subscriber. For the first listener, it
+// sets c.highWater, the ID after which the listener starts, so that the listener gets no message
+// that was emitted earlier.
+//
+// In a cluster, an ID that is too high would hide messages that another node stores. A channel that
+// has not read the store yet therefore starts no later than Hub.Moment.
 func (h *Hub) prepareListener(b *bucket, c *Channel) {
 	switch {
 	case h.isRemote(c.key):
@@ -102,11 +104,10 @@ func (h *Hub) Unfollow(sink SinkID, c *Channel) {
 	b.releaseIfUnused(hash, c)
 }
 
-// FollowFor subscribes another node to key through sink. mid is that node's high-water mark, and
-// later messages get higher IDs. The result named released is this node's high-water mark: all
-// messages with a higher ID will be posted. The other node is not itself counted as a subscriber;
-// use Weigh to report how many subscribers it has. ref and spare have the same meaning as in
-// Subscribe.
+// FollowFor subscribes another node to key through sink. That node has already emitted the key's
+// messages up to id, so later messages get higher IDs. All messages with an ID above the result
+// highWater will be posted. The other node is not itself counted as a subscriber; pass its number
+// of subscribers to Weigh. ref and spare have the same meaning as in Subscribe.
 //
 // FollowFor may block until ctx ends while it reads the store. Each call must be undone by one
 // UnfollowFor.

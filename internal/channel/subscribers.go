@@ -30,8 +30,8 @@ func (h *Hub) OwnSubscribers(key string) int {
 }
 
 // Listening returns two counts for key. subscribers includes the subscribers on other nodes, as
-// reported by Weigh. listeners additionally includes blocking reads, other nodes that follow the
-// key, and reads of the store that keep the channel alive (see pin).
+// reported by Weigh. listeners additionally includes blocking reads, other nodes that receive the
+// key's messages, and reads of the store that keep the channel alive (see table.pin).
 func (h *Hub) Listening(key string) (subscribers, listeners int) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()

@@ -45,7 +45,7 @@ func (t *table) locate(c *Channel) location {
 	return location{c, hash, t.bucketOf(hash)}
 }
 
-// lock locks the bucket of key and returns its place. The caller has to look up the channel.
+// lock locks the bucket of key and returns its location, in which the channel is not set.
 func (t *table) lock(key string) location {
 	hash := t.hash(key)
 	at := location{hash: hash, bucket: t.bucketOf(hash)}
@@ -53,7 +53,8 @@ func (t *table) lock(key string) location {
 	return at
 }
 
-// invalidateClaims marks all channels as unowned, so that their keys are claimed again.
+// invalidateClaims marks all channels as notClaimed. Before its next push, each key then registers
+// this node as its owner again.
 func (t *table) invalidateClaims() {
 	for i := range t.buckets {
 		b := &t.buckets[i]
@@ -83,7 +84,7 @@ func (t *table) snapshotOf(key string) snapshot {
 	return snapshot{}
 }
 
-// knowsLast reports whether the channel is up to date: s.afterAppend is the ID of the last stored
+// knowsLast reports whether the channel is up to date: s.lastStored is the ID of the last stored
 // message that it has emitted, and it will emit all later messages.
 func (s snapshot) knowsLast() bool {
 	isPositionedRelay := s.state&(relayed|positioned) == relayed|positioned

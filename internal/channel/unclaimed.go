@@ -14,31 +14,32 @@ import (
 //
 // A claim is only needed to order unstored messages, which the store does not see. Leaving it out
 // is safe for these reasons:
-//   - The store still refuses the append if another node has claimed the key in this epoch or a
-//     later one, or if the ID is not above the key's last ID. The node then claims the key and
-//     tries again.
-//   - Unstored messages of earlier epochs have IDs below the floor of this epoch, so the new ID is
-//     above them.
+//   - The store still refuses the append if another node has claimed the key in this epoch (see
+//     epoch.go) or a later one, or if the ID is not above the key's last ID. The node then claims
+//     the key and tries again.
+//   - Unstored messages of earlier epochs have IDs below the lower bound of this epoch, so the new
+//     ID is above them.
 //   - If an earlier append of this node has an unknown outcome, its ID is lower than the new one.
 //     So it is either stored first or refused.
 
-// canAppendUnclaimed reports whether the pushes that wait in c can be appended without a claim.
-// The bucket is locked.
+// canAppendUnclaimed reports whether the pushes that wait in c can be appended without first
+// registering this node as the key's owner. The caller holds the bucket's lock.
 func (a *appender) canAppendUnclaimed(h *Hub, c *Channel) bool {
 	return c.state&(notClaimed|outcomeUnknown|relayed|needsSync) == notClaimed &&
 		c.listeners() == 0 && c.hasWaitingPushes() && !slices.ContainsFunc(c.extra.queue, (*pendingPush).needsClaim) &&
 		!h.clock.isChangingEpoch() && !h.isRemote(c.key) && !h.emitter.patterns.matches(c.key)
 }
 
-// needsClaim reports whether p is unstored, chooses its own ID, or has been tried before.
+// needsClaim reports whether p may get its ID only from the key's registered owner. That is so if p
+// is unstored, chooses its own ID, or has been tried before.
 func (p *pendingPush) needsClaim() bool {
 	return !p.isStored() || p.push.Mids != (message.Span{}) || p.requeues > 0
 }
 
-// finishUnclaimed updates the channel with the outcome of w, an append made without claiming the
-// key. A client may have subscribed during the append. If that client could miss a message, the
-// channel's behind bit is set, and a loader emits the messages from the store. The bucket is
-// locked.
+// finishUnclaimed updates the channel with the outcome of w, an append that the node made without
+// being the key's registered owner. A client may have subscribed during the append. If that client
+// could miss a message, the channel is marked as needsSync, and a loader emits the messages from
+// the store. The caller holds the bucket's lock.
 func (a *appender) finishUnclaimed(h *Hub, w *keyBatch) {
 	c := w.channel
 	c.state &^= appendingUnclaimed
@@ -58,9 +59,10 @@ func (a *appender) finishUnclaimed(h *Hub, w *keyBatch) {
 	}
 }
 
-// awaitUnclaimed waits until the unclaimed append to key has ended or ctx is done, and reports
-// whether there was one. A resume must not return the message of that append earlier: the replicas
-// may not have it yet, and a failover could still lose it.
+// awaitUnclaimed reports whether an append to key is in progress for which the node has not
+// registered as the owner. If so, it first waits until that append has ended or ctx is done. A
+// resume must not return the message of that append earlier: the replicas may not have it yet, and
+// a failover could still lose it.
 func (r *reader) awaitUnclaimed(h *Hub, ctx context.Context, key string) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
