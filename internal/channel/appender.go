@@ -197,7 +197,7 @@ func (a *appender) resolveConflicts(h *Hub, conflicts []location) {
 // oldest push of b times out.
 func (b *batch) beginAppend(h *Hub) context.Context {
 	deadline, slack := h.appender.deadline(h, b.oldestPush)
-	ctx := b.timer.contextUntil(deadline, slack, h.cfg.StoreTimeout/graceDivisor, func(ctx context.Context) { h.appender.takeOverIfOverdue(h, b, ctx) })
+	ctx := b.timer.contextUntil(deadline, slack, h.cfg.StoreTimeout/graceDivisor, func(ctx context.Context) { h.appender.takeOverIfOverdue(ctx, h, b) })
 	b.mu.Lock()
 	b.appendCtx = ctx
 	b.mu.Unlock()
@@ -218,7 +218,7 @@ func (b *batch) endAppend(ctx context.Context) bool {
 
 // takeOverIfOverdue takes over b if the append with the context ctx has not returned. It fails the
 // pushes with ErrUnknown, and then continues as the appender.
-func (a *appender) takeOverIfOverdue(h *Hub, b *batch, ctx context.Context) {
+func (a *appender) takeOverIfOverdue(ctx context.Context, h *Hub, b *batch) {
 	b.mu.Lock()
 	isOverdue := b.appendCtx == ctx
 	if isOverdue {

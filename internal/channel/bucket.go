@@ -74,13 +74,13 @@ func (b *bucket) releaseIfUnused(hash uint64, c *Channel) {
 // channel, which is removed from the bucket if it is unused.
 func (b *bucket) addToCache(hash uint64, c *Channel) {
 	c.state |= cached
-	gone := b.cache[b.oldest]
+	evicted := b.cache[b.oldest]
 	b.cache[b.oldest] = cacheEntry{c, hash}
 	b.oldest = (b.oldest + 1) % cachedChannels
-	if gone.channel != nil {
-		gone.channel.state &^= cached
-		if gone.channel.isUnused() {
-			b.remove(gone.hash, gone.channel)
+	if evicted.channel != nil {
+		evicted.channel.state &^= cached
+		if evicted.channel.isUnused() {
+			b.remove(evicted.hash, evicted.channel)
 		}
 	}
 }

@@ -109,11 +109,11 @@ func (e *emitter) emitFromStore(c *Channel, m *message.Message, isOwnAppend bool
 // emitMissed emits the messages in found, which were read from the store. hasGap means that the
 // subscribers have missed other messages, so they are disconnected first. isOwnAppend means that
 // this node has stored the messages, so they are also posted to pattern subscribers.
-func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, gone bool) (touched SinkSet) {
+func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, hasGap bool) (touched SinkSet) {
 	c := at.channel
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
-	if gone {
+	if hasGap {
 		touched = e.disconnectForGap(c)
 	}
 	for i := range found {
@@ -125,11 +125,11 @@ func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, 
 // emitSyncPage emits a page of messages that loader.sync has read from the store, merged by ID with
 // the held messages from the key's owner. hasGap means that the subscribers have missed messages,
 // so they are disconnected first.
-func (e *emitter) emitSyncPage(at location, found []message.Message, gone bool) (touched SinkSet) {
+func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	c := at.channel
-	if gone {
+	if hasGap {
 		touched |= e.disconnectForGap(c)
 	}
 	for i := range found {
@@ -146,11 +146,11 @@ func (e *emitter) emitSyncPage(at location, found []message.Message, gone bool) 
 //
 // last is the key's last ID at the start of the pass. hasGap is as in emitSyncPage, and
 // isConclusive is as in loader.sync.
-func (e *emitter) finishSync(at location, last int64, gone, isConclusive bool) (touched SinkSet, again bool) {
+func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool) (touched SinkSet, again bool) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	c := at.channel
-	if gone {
+	if hasGap {
 		touched |= e.disconnectForGap(c)
 	}
 	c.lastStored = max(c.lastStored, last)

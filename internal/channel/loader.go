@@ -83,22 +83,22 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	needsClaim, needsOnlyIDs := at.channel.needsClaim() || h.clock.needsClaimToResolve(at.channel), h.appender.canAppendUnclaimed(h, at.channel)
 	at.bucket.mu.Unlock()
 	if needsOnlyIDs {
-		return l.reserveIDs(h, ctx, at)
+		return l.reserveIDs(ctx, h, at)
 	}
 	var owner *store.Owner
 	var last int64
 	if needsClaim {
-		owner, last, err = l.claimChannel(h, ctx, at)
+		owner, last, err = l.claimChannel(ctx, h, at)
 	}
 	at.bucket.mu.Lock()
 	state, from, mustSync, isConclusive := at.channel.state, at.channel.lastStored, l.mustSync(h, at.channel), l.isReadConclusive(h, at.channel, owner)
 	at.bucket.mu.Unlock()
 	if !state.isUpToDate() && !mustSync {
-		mustSync = l.refresh(h, ctx, at, state, from, isConclusive)
+		mustSync = l.refresh(ctx, h, at, state, from, isConclusive)
 	}
 	syncErr := error(nil)
 	if mustSync {
-		syncErr = l.sync(h, ctx, at, isConclusive) // a failed read is retried later
+		syncErr = l.sync(ctx, h, at, isConclusive) // a failed read is retried later
 	}
 	at.bucket.mu.Lock()
 	switch {
@@ -116,12 +116,12 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	if err != nil {
 		return err
 	}
-	return l.reserveIDs(h, ctx, at)
+	return l.reserveIDs(ctx, h, at)
 }
 
 // reserveIDs raises the ID limit, the highest ID that the node may assign, if the channel's waiting
 // pushes need that. It returns errIDLimit if the new limit cannot be stored.
-func (l *loader) reserveIDs(h *Hub, ctx context.Context, at location) error {
+func (l *loader) reserveIDs(ctx context.Context, h *Hub, at location) error {
 	at.bucket.mu.Lock()
 	waits, need := at.channel.hasWaitingPushes(), int64(0)
 	if waits {
@@ -159,13 +159,13 @@ func (l *loader) contextSince(h *Hub, since time.Time) (context.Context, context
 // refresh updates the channel's last stored ID from the store. It reports whether the caller must
 // also call loader.sync, because a listener has arrived in the meantime and may have missed
 // messages.
-func (l *loader) refresh(h *Hub, ctx context.Context, at location, state state, from int64, isConclusive bool) (mustSync bool) {
+func (l *loader) refresh(ctx context.Context, h *Hub, at location, state state, from int64, isConclusive bool) (mustSync bool) {
 	if state&loaded != 0 {
 		// If this read fails, the next append reveals any missed message: it fails with ErrOrder.
-		_ = l.readMissed(h, ctx, at, from, isConclusive)
+		_ = l.readMissed(ctx, h, at, from, isConclusive)
 		return false
 	}
-	info, err := h.reader.confirmedInfo(h, ctx, at.channel.key)
+	info, err := h.reader.confirmedInfo(ctx, h, at.channel.key)
 	if err != nil {
 		return false
 	}

@@ -16,7 +16,7 @@ var errSyncFailed = fmt.Errorf("%w: what another node stored for the key could n
 // claimKey registers this node in the store as the owner of key. If another node is registered, it
 // begins a new epoch and tries again. Afterwards, the store refuses late appends to the key.
 // claimKey returns the identity that it has registered, and the key's record.
-func (l *loader) claimKey(h *Hub, ctx context.Context, key string) (*store.Owner, store.Info, error) {
+func (l *loader) claimKey(ctx context.Context, h *Hub, key string) (*store.Owner, store.Info, error) {
 	for e := h.clock.epoch; ; {
 		owner := e.owner.Load()
 		owned, info, err := (*store.OwnedError)(nil), store.Info{}, error(&store.OwnedError{})
@@ -42,8 +42,8 @@ func (l *loader) claimKey(h *Hub, ctx context.Context, key string) (*store.Owner
 // claimChannel registers this node as the owner of the channel's key, and returns the key's last
 // stored ID as last. The caller must then read the messages that other nodes have stored up to that
 // ID. If that read fails, it is retried later.
-func (l *loader) claimChannel(h *Hub, ctx context.Context, at location) (owner *store.Owner, last int64, err error) {
-	owner, info, err := l.claimKey(h, ctx, at.channel.key)
+func (l *loader) claimChannel(ctx context.Context, h *Hub, at location) (owner *store.Owner, last int64, err error) {
+	owner, info, err := l.claimKey(ctx, h, at.channel.key)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -31,12 +31,12 @@ func (l *loader) mustSync(h *Hub, c *Channel) bool {
 //
 // isConclusive is what isReadConclusive returned before the read. If it is true, a successful read
 // also resolves any append with an unknown outcome.
-func (l *loader) sync(h *Hub, ctx context.Context, at location, isConclusive bool) error {
+func (l *loader) sync(ctx context.Context, h *Hub, at location, isConclusive bool) error {
 	h.Stats.CatchingUp.Add(1)
 	defer h.Stats.CatchingUp.Add(-1)
 	for more := true; more; {
 		var err error
-		if more, err = l.syncOnce(h, ctx, at, isConclusive); err != nil {
+		if more, err = l.syncOnce(ctx, h, at, isConclusive); err != nil {
 			return err
 		}
 	}
@@ -44,7 +44,7 @@ func (l *loader) sync(h *Hub, ctx context.Context, at location, isConclusive boo
 }
 
 // syncOnce reads the store to its end for loader.sync, and reports whether that must be repeated.
-func (l *loader) syncOnce(h *Hub, ctx context.Context, at location, isConclusive bool) (again bool, err error) {
+func (l *loader) syncOnce(ctx context.Context, h *Hub, at location, isConclusive bool) (again bool, err error) {
 	c := at.channel
 	info, err := h.cfg.Store.Info(ctx, c.key)
 	if err != nil {
@@ -58,13 +58,13 @@ func (l *loader) syncOnce(h *Hub, ctx context.Context, at location, isConclusive
 		if err != nil {
 			return false, err
 		}
-		gone := at.missesMessages(found, from, first) || first && l.resetIfRecordLost(h, at, info, found)
+		isIncomplete := at.missesMessages(found, from, first) || first && l.resetIfRecordLost(h, at, info, found)
 		if len(found) == 0 {
-			touched, again := h.emitter.finishSync(at, info.Last, gone || info.Last > from, isConclusive)
+			touched, again := h.emitter.finishSync(at, info.Last, isIncomplete || info.Last > from, isConclusive)
 			h.Flush(touched)
 			return again, nil
 		}
-		h.Flush(h.emitter.emitSyncPage(at, found, gone))
+		h.Flush(h.emitter.emitSyncPage(at, found, isIncomplete))
 		from = found[len(found)-1].Mid
 	}
 }
@@ -82,7 +82,7 @@ func (c *Channel) readPosition() int64 {
 // appended by another owner, or by this node in an append with an unknown outcome. If some of them
 // no longer exist, the subscribers are disconnected, and get a gap notice when they resume.
 // isConclusive is as in loader.sync.
-func (l *loader) readMissed(h *Hub, ctx context.Context, at location, from int64, isConclusive bool) error {
+func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64, isConclusive bool) error {
 	c := at.channel
 	at.bucket.mu.Lock()
 	// If this node has stored the messages, no node has posted them to pattern subscribers yet.

@@ -32,11 +32,11 @@ type pushCounts struct {
 // count records a push. If the key has no slot, one push is subtracted from the count of the least
 // busy key instead. Once that count is below one push, the new key takes over the slot. A key with
 // frequent pushes thus gets a slot regardless of the other traffic.
-func (b *pushCounts) count(hash uint64, key string, now time.Time) {
+func (b *pushCounts) count(keySum uint64, key string, now time.Time) {
 	b.decay(now)
 	least := 0
 	for i := range b.hashes {
-		if b.hashes[i] == hash {
+		if b.hashes[i] == keySum {
 			b.pushes[i] += onePush
 			return
 		}
@@ -48,7 +48,7 @@ func (b *pushCounts) count(hash uint64, key string, now time.Time) {
 		b.pushes[least] -= onePush
 		return
 	}
-	b.hashes[least], b.pushes[least], b.keys[least] = hash, onePush, key
+	b.hashes[least], b.pushes[least], b.keys[least] = keySum, onePush, key
 }
 
 // decay halves all counts once for each busyHalfLife interval that has begun since the last

@@ -61,7 +61,7 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 			return Page{}, err
 		}
 	}
-	upTo, last, since, err := h.reader.resumeBounds(h, ctx, key)
+	upTo, last, since, err := h.reader.resumeBounds(ctx, h, key)
 	if err != nil {
 		return Page{}, err
 	}
@@ -74,7 +74,7 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 			return Page{}, err
 		}
 	}
-	return h.reader.finishPage(h, ctx, key, id, last, first, newPage(found, id, upTo, last, since))
+	return h.reader.finishPage(ctx, h, key, id, last, first, newPage(found, id, upTo, last, since))
 }
 
 // newPage builds a Page from the messages that were found with id < ID <= upTo. last is the ID of
@@ -91,7 +91,7 @@ func newPage(found []message.Message, id, upTo, last, since int64) Page {
 
 // finishPage completes the page p and updates the statistics. On the first page of a resume, it
 // also checks for gaps with findGap.
-func (r *reader) finishPage(h *Hub, ctx context.Context, key string, id, last int64, first bool, p Page) (_ Page, err error) {
+func (r *reader) finishPage(ctx context.Context, h *Hub, key string, id, last int64, first bool, p Page) (_ Page, err error) {
 	if first {
 		h.Stats.Resumes.Add(1)
 		err = r.findGap(ctx, key, id, last, p.Since, &p)
@@ -137,14 +137,14 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 
 // resumeBounds returns the same IDs as cachedBounds, but makes whatever store calls are needed to
 // determine them. It also returns the key's Info.Since.
-func (r *reader) resumeBounds(h *Hub, ctx context.Context, key string) (upTo, last, since int64, err error) {
+func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, last, since int64, err error) {
 	for {
-		info, err := r.confirmedInfo(h, ctx, key)
+		info, err := r.confirmedInfo(ctx, h, key)
 		if err != nil {
 			return 0, 0, 0, err
 		}
 		upTo, last, known := r.cachedBounds(h, key, info.Last)
-		if !known && r.awaitUnclaimed(h, ctx, key) {
+		if !known && r.awaitUnclaimed(ctx, h, key) {
 			continue
 		}
 		if !known {

@@ -47,7 +47,7 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	before := h.table.snapshotOf(key)
 	b, err := h.Backlog(ctx, key, id)
 	if err == nil {
-		err = h.reader.confirmLast(h, ctx, key, b.Last)
+		err = h.reader.confirmLast(ctx, h, key, b.Last)
 	}
 	if err != nil {
 		return Page{}, err
@@ -64,7 +64,7 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	if !p.Last {
 		return Page{}, ErrNotShort // The newest message has expired or was deleted.
 	}
-	return h.reader.finishPage(h, ctx, key, id, last, first, p)
+	return h.reader.finishPage(ctx, h, key, id, last, first, p)
 }
 
 // resumeBoundsFrom returns the same IDs as resumeBounds, but without calling the store. The

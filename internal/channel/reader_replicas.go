@@ -16,7 +16,7 @@ const failoverTime = time.Minute
 // confirmLast returns nil if subscribers may get the messages of key up to last, an ID that the
 // store has just returned. It waits for the replicas only if that message is recent and the channel
 // does not know it yet.
-func (r *reader) confirmLast(h *Hub, ctx context.Context, key string, last int64) error {
+func (r *reader) confirmLast(ctx context.Context, h *Hub, key string, last int64) error {
 	backend, ok := r.store.(store.Replicated)
 	if !ok || last < message.MidAt(h.clock.now().Add(-failoverTime)) || last <= h.table.snapshotOf(key).lastStored {
 		return nil
@@ -26,10 +26,10 @@ func (r *reader) confirmLast(h *Hub, ctx context.Context, key string, last int64
 
 // confirmedInfo is like Store.Info, but also calls confirmLast, so that the returned Info.Last is
 // safe to use as the position of subscribers.
-func (r *reader) confirmedInfo(h *Hub, ctx context.Context, key string) (store.Info, error) {
+func (r *reader) confirmedInfo(ctx context.Context, h *Hub, key string) (store.Info, error) {
 	info, err := r.info(ctx, key)
 	if err == nil {
-		err = r.confirmLast(h, ctx, key, info.Last)
+		err = r.confirmLast(ctx, h, key, info.Last)
 	}
 	return info, err
 }

@@ -150,7 +150,7 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	if h.Placed(key) {
 		return nil
 	}
-	info, err := h.reader.confirmedInfo(h, ctx, key)
+	info, err := h.reader.confirmedInfo(ctx, h, key)
 	if err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func (a *appender) finishUnclaimed(h *Hub, w *keyBatch) {
 // registered as the owner. If so, it first waits until that append has ended or ctx is done. A
 // resume must not return the message of that append earlier: the replicas may not have it yet, and
 // a failover could still lose it.
-func (r *reader) awaitUnclaimed(h *Hub, ctx context.Context, key string) bool {
+func (r *reader) awaitUnclaimed(ctx context.Context, h *Hub, key string) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
 	if c == nil || c.state&appendingUnclaimed == 0 {
