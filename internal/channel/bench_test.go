@@ -29,7 +29,7 @@ func BenchmarkPublish(b *testing.B) {
 }
 
 // openWithSubscribers returns a running hub and an unstored push to a key with n subscribers. The
-// key is already loaded.
+// hub has already read the key from the store.
 func openWithSubscribers(tb testing.TB, n int) (*channel.Hub, []message.Push) {
 	tb.Helper()
 	h, _ := openHub(tb, memory.New(memory.Config{}), 0, nil)
@@ -46,7 +46,8 @@ func openWithSubscribers(tb testing.TB, n int) (*channel.Hub, []message.Push) {
 	return h, pushes
 }
 
-// An unstored push allocates only its call and, if the key has subscribers, its message.
+// An unstored push allocates only the object that tracks the call of Publish and, if the key has
+// subscribers, its message.
 func TestUnstoredPushAllocations(t *testing.T) {
 	for n, limit := range map[int]float64{0: 1, 1: 2, 10: 2} {
 		h, pushes := openWithSubscribers(t, n)

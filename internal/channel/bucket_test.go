@@ -10,7 +10,8 @@ func TestBucketCachesFewUnusedChannels(t *testing.T) {
 	t.Parallel()
 	b := &bucket{channels: make(map[uint64]*Channel)}
 	use := func(n int, s state) *Channel {
-		c := b.open(uint64(n%7), fmt.Sprint("k", n)) // hashes collide
+		// Only seven hashes are used, so that keys collide.
+		c := b.open(uint64(n%7), fmt.Sprint("k", n))
 		c.state |= s
 		b.releaseIfUnused(uint64(n%7), c)
 		return c

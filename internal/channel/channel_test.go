@@ -151,8 +151,8 @@ func testIDOrder(t *testing.T, instant bool) {
 	}
 }
 
-// checkChain checks that the IDs of the messages increase, starting above mid, and that each Prev
-// is the ID of the preceding stored message.
+// checkChain checks that the IDs of the messages increase, starting above id, and that each Prev is
+// the ID of the preceding stored message.
 func checkChain(t *testing.T, got []message.Message, id int64) {
 	t.Helper()
 	checkChainFrom(t, got, id, 0)
@@ -207,7 +207,8 @@ func TestAfterAFailureLaterPushesOfTheKeyAreSkipped(t *testing.T) {
 	}
 }
 
-// The high-water mark of a key survives when its last subscriber leaves.
+// After the last subscriber of a key has left, the next subscriber still starts above the key's
+// last emitted message.
 func TestHighWaterMarkOutlivesLastSubscriber(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
@@ -296,9 +297,9 @@ func TestUnknownOutcomeIsResolvedFromStore(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// Only a push that was certainly not stored may be reported as skipped, because the caller would
-// repeat it without precautions. A push in the same append as one with an unknown outcome may be
-// stored, too.
+// A caller repeats a skipped push without an idempotency key, so only a push that was certainly not
+// stored may be reported as skipped. If one push of an append has an unknown outcome, the others
+// may be stored, too.
 func TestPossiblyStoredPushIsNotReportedAsSkipped(t *testing.T) {
 	t.Parallel()
 	s := &appendHookStore{Store: memory.New(memory.Config{})}

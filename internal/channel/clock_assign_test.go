@@ -130,16 +130,19 @@ func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 	}
 	others := func(h *channel.Hub, limit int64) {
 		t.Helper()
-		for i := range 2000 { // several in each bucket
+		for i := range 2000 { // enough keys to put several into each bucket
 			if r := publish(t, h, push(fmt.Sprint(i), "x", time.Duration(i%2)*time.Minute))[0]; r.Err != nil || r.Mid > limit {
 				t.Fatalf("another key: %+v, the clock is at %d", r, clock.id())
 			}
 		}
 	}
-	others(h, clock.id()+message.MidStep*60) // each bucket has about eight of these keys
+	// Each bucket has about eight of these keys, so its IDs move only a few steps ahead of the
+	// clock.
+	others(h, clock.id()+message.MidStep*60)
 
 	again, _ := openHub(t, s, 0, clock.install)
-	others(again, clock.id()+11*10_000_000) // IDs begin above the previous limit
+	// After a restart, IDs begin above the stored ID limit, which is 10 s ahead of the clock.
+	others(again, clock.id()+11*10_000_000)
 	if r := publish(t, again, push("k", "after a restart", time.Minute))[0]; r.Err != nil || r.Mid <= next.Mid {
 		t.Errorf("after a restart: %+v after %d", r, next.Mid)
 	}
@@ -157,7 +160,8 @@ func TestUnstoredIDAheadOfClockIsNotReused(t *testing.T) {
 		t.Fatal(r.Err)
 	}
 	for restarts := range 3 {
-		for range 3 { // the channel is forgotten in between
+		// Each round unsubscribes, so the hub may drop the key's channel in between.
+		for range 3 {
 			c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 			for _, expire := range []time.Duration{time.Minute, 0, 0} {
 				r := publish(t, h, push("k", "x", expire))[0]
@@ -172,8 +176,9 @@ func TestUnstoredIDAheadOfClockIsNotReused(t *testing.T) {
 	}
 }
 
-// If the IDs of a key are above the ID limit and the limit cannot be raised, an unstored push to
-// that key fails instead of waiting forever.
+// A node assigns unstored messages no ID above the limit that it has saved in the store. If a key
+// is ahead of that limit and the limit cannot be raised, an unstored push to the key fails instead
+// of waiting forever.
 func TestUnstoredPushAboveTheLimitFails(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -193,8 +198,8 @@ func TestUnstoredPushAboveTheLimitFails(t *testing.T) {
 	}
 }
 
-// With concurrent unstored, stored and explicit pushes, a subscriber gets all accepted messages in
-// order.
+// With concurrent pushes that are unstored, stored, or ask for an ID, a subscriber gets all
+// accepted messages in order.
 func TestExplicitIDsAreEmittedInOrder(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{MaxStoredPerKey: 1 << 20}), 1, nil)
@@ -247,8 +252,8 @@ func TestPushesAfterIDAheadOfClockGetHigherIDs(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// An unstored message without subscribers does not block a later explicit ID, even if it had to
-// wait in the queue.
+// An unstored message that has no subscribers does not keep a later push from asking for a lower
+// ID, even if the message had to wait in the queue.
 func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
@@ -267,7 +272,7 @@ func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 }
 
 // A client that subscribes during an append gets the remaining messages in ID order. It does not
-// get an unstored message that is followed by a lower explicit ID.
+// get an unstored message if a later push has asked for a lower ID.
 func TestSubscriberDuringAppendGetsMessagesInOrder(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
@@ -301,8 +306,8 @@ func TestSubscriberDuringAppendGetsMessagesInOrder(t *testing.T) {
 	}
 }
 
-// If a bucket has no ID left below the limit, the limit is also raised for an unstored message that
-// only a pattern receives.
+// When all IDs up to the stored ID limit are used, the node raises the limit even for an unstored
+// message that only a pattern subscriber receives.
 func TestLimitIsRaisedForPatternSubscribers(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), memory.New(memory.Config{})

@@ -26,7 +26,8 @@ func (s *frozenLimitStore) SetLimitIn(ctx context.Context, epoch int64, node str
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-// openLaggingOwner returns the owner of all keys, whose ID limit is a minute behind the clock.
+// openLaggingOwner returns a hub that owns all keys. Its ID limit, the highest ID that it may
+// assign, is a minute behind the clock.
 func openLaggingOwner(t *testing.T, backend *frozenLimitStore) (*channel.Hub, *sink) {
 	t.Helper()
 	h, sink := openOwner(t, backend, "owner")
@@ -38,8 +39,9 @@ func openLaggingOwner(t *testing.T, backend *frozenLimitStore) (*channel.Hub, *s
 	return h, sink
 }
 
-// A client that subscribes while neither the store nor the key's owner answers starts at a position
-// that is taken from the clock. It would silently skip a later message with a lower ID.
+// A client that subscribes while neither the store nor the key's owner answers starts at an ID that
+// is taken from the clock. Later stored messages must get higher IDs, or the client would silently
+// skip them.
 func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	t.Parallel()
 	for name, staysFrozen := range map[string]bool{"the store is back": false, "only appends work": true} {
@@ -69,8 +71,8 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	}
 }
 
-// A stored message above the ID limit must not keep the node from renewing the limit, and must not
-// stop the unstored messages of other keys in the meantime.
+// A stored message may get an ID above the node's ID limit. That must not keep the node from
+// renewing the limit, and must not stop the unstored messages of other keys in the meantime.
 func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

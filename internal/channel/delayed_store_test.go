@@ -22,11 +22,13 @@ import (
 
 var lateRuns = flag.Int("late", 96, "how many runs TestAStoreThatIsLate has for each number of nodes")
 
-// lossyStore is a store behind an unreliable network. While its bad flag is set, calls are executed
+// lossyStore is a store behind an unreliable network. While isUnreliable is set, calls are executed
 // late or never, and replies are lost. A caller gives up when its context ends.
 type lossyStore struct {
 	*recordingStore
-	hasReliableEpochs bool // calls for limits and epochs never fail, so that more pushes succeed
+	// hasReliableEpochs means that BeginEpoch and SetLimitIn never fail, so that more pushes
+	// succeed.
+	hasReliableEpochs bool
 
 	mu           sync.Mutex
 	random       *rand.Rand
@@ -146,7 +148,7 @@ func (s *lossyStore) SetLimitIn(ctx context.Context, epoch int64, node string, l
 
 // Store calls are delayed or lost at random, for a single node or for up to three nodes that all
 // act as the key's owner. Subscribers still get every stored message that does not expire, in order
-// and with the right prev.
+// and with the right Prev.
 func TestNoMessageIsLostWithDelayedStoreCalls(t *testing.T) {
 	t.Parallel()
 	for nodes := 1; nodes <= 3; nodes++ {
@@ -264,8 +266,9 @@ func (n *crashingNode) start(t *testing.T, backend *lossyStore, hasSubscribers b
 	n.process.Store(p)
 }
 
-// injectFaults switches the node's network between good and bad for a minute. In between it calls
-// Look or Reown, or crashes and restarts a node that has no permanent subscriber.
+// injectFaults switches the node's network between good and bad for a minute. In between it makes
+// the hub read the key again or check its ownership, or crashes and restarts a node that has no
+// permanent subscriber.
 func (n *crashingNode) injectFaults(t *testing.T) {
 	began := time.Now()
 	for bad := true; time.Since(began) < time.Minute; bad = !bad {

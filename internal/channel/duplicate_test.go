@@ -72,7 +72,7 @@ func TestRepeatedPushGetsOriginalID(t *testing.T) {
 }
 
 // The pushes that follow a duplicate in a call, including unstored ones, are emitted in order and
-// with the right prev.
+// with the right Prev.
 func TestPushesAfterADuplicateAreStored(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
@@ -149,8 +149,8 @@ func TestRetryAfterUnknownOutcomeIsADuplicate(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// If a duplicate's original was stored by another owner and is new to this node, the node emits it
-// before it acknowledges the push.
+// A push repeats a message that another node has stored and that this node has not seen. This node
+// emits the original message before it acknowledges the push.
 func TestDuplicateEmitsOriginalOfAnotherOwner(t *testing.T) {
 	t.Parallel()
 	s := memory.New(memory.Config{})

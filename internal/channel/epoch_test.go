@@ -23,7 +23,7 @@ type faultyStore struct {
 	failRange    atomic.Bool // Range fails
 	failInfo     atomic.Bool // Info fails
 	failAppend   atomic.Bool // Append stores nothing and returns ErrUnknown
-	refuseClaims atomic.Bool // Own returns *Owned
+	refuseClaims atomic.Bool // Own returns *store.OwnedError
 	blockLimits  atomic.Bool // SetLimitIn waits until its context ends
 	isDown       atomic.Bool // all calls but Append fail
 
@@ -102,10 +102,9 @@ func pushAhead(key, payload string, by time.Duration) message.Push {
 	return p
 }
 
-// A node becomes the owner of a key again, and its last append to that key has an unknown outcome.
-// Another node has stored a message in the meantime, which this node cannot read. The node's
-// unstored messages must not hide that message from subscribers, even though unused IDs are left
-// below the ID of its own append.
+// Node a has an append with an unknown outcome. Node b then stores a message for the same key,
+// which a cannot read. An unstored message of a must not get an ID above that of b's message, or
+// subscribers would never get the stored one.
 func TestUnstoredPushDoesNotOvertakeUnreadMessage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -163,7 +162,8 @@ func TestNewOwnerRetriesFailedRead(t *testing.T) {
 	})
 }
 
-// The result of a claim also loads the key, so Info is not called.
+// When a node registers as the owner of a key, the store returns the key's record. No call of Info
+// is needed.
 func TestKeyIsClaimedAndLoadedInOneCall(t *testing.T) {
 	t.Parallel()
 	s := newFaultyStore()
@@ -177,7 +177,8 @@ func TestKeyIsClaimedAndLoadedInOneCall(t *testing.T) {
 	}
 }
 
-// If every claim of a key is refused, the push fails in time, and the node pauses between attempts.
+// If the store always refuses to register the node as a key's owner, the push fails in time, and
+// the node pauses between attempts.
 func TestPushFailsInTimeIfClaimsAreRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -195,7 +196,8 @@ func TestPushFailsInTimeIfClaimsAreRefused(t *testing.T) {
 	})
 }
 
-// Pushes wait while the node changes epochs. They must not fail as if the ID limit were exhausted.
+// While a node changes to a new epoch, it must register again as the owner of its keys, and can
+// assign no IDs. Pushes wait during that time instead of failing.
 func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	t.Parallel()
 	s := newFaultyStore()
@@ -209,7 +211,7 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	}
 	publish(t, a, pushes...)
 	publish(t, a, push("x", "1", time.Hour))
-	publish(t, b, push("x", "2", time.Hour)) // begins the next epoch
+	publish(t, b, push("x", "2", time.Hour)) // b takes x over, which begins the next epoch
 
 	var running sync.WaitGroup
 	answered := make(chan message.Receipt, len(pushes)+2)
@@ -217,7 +219,9 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 		running.Go(func() { answered <- a.Publish(t.Context(), []message.Push{p})[0] })
 	}
 	sink.mu.Lock()
-	start(push("held", "live", 0)) // blocks in Post with its bucket locked
+	// This push blocks in Post with its bucket locked, which keeps a from finishing the change of
+	// epoch.
+	start(push("held", "live", 0))
 	limits := s.limits.Load()
 	start(push("x", "3", time.Hour))
 	for s.limits.Load() == limits {
@@ -255,7 +259,7 @@ func TestHangingRenewalDoesNotBlockPushes(t *testing.T) {
 		publish(t, a, push("k", "", time.Hour))
 		time.Sleep(1200 * time.Millisecond)
 		s.blockLimits.Store(true)
-		publish(t, a, push("k", "", time.Hour)) // triggers a renewal
+		publish(t, a, push("k", "", time.Hour)) // triggers a renewal of the ID limit
 		synctest.Wait()
 		time.Sleep(5 * time.Second)
 		answered := make(chan message.Receipt, 1)
@@ -275,8 +279,8 @@ func TestHangingRenewalDoesNotBlockPushes(t *testing.T) {
 	})
 }
 
-// An unstored message stays within the ID limit, even if its ID is chosen to be below that of an
-// append with an unknown outcome.
+// After an append with an unknown outcome, an unstored message gets an ID below that append's. The
+// ID must also not exceed the limit that the node has saved in the store.
 func TestUnstoredIDBelowUnknownAppendRespectsLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -296,8 +300,7 @@ func TestUnstoredIDBelowUnknownAppendRespectsLimit(t *testing.T) {
 	})
 }
 
-// limitOutageStore is like the leaving store, but also refuses to set ID limits while it is
-// unreachable.
+// limitOutageStore is like outageStore, but also refuses to set ID limits while it is unreachable.
 type limitOutageStore struct{ *outageStore }
 
 func (s limitOutageStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {

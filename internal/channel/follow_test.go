@@ -64,7 +64,7 @@ func TestBlockingReadIsNotCountedAsSubscriber(t *testing.T) {
 		}
 	}
 	counts(0)
-	subscribe(t, h, sinks[0], "k", 2) // in the same sink as the follower
+	subscribe(t, h, sinks[0], "k", 2) // in the same sink as the blocking read
 	counts(1)
 	follow(t, h, sinks[1], "k", 3)
 	counts(1)

@@ -14,7 +14,7 @@ import (
 )
 
 // lateAppendStore is a shared store that returns ErrUnknown for an append of the message "late". It
-// applies that append only when the test calls its land method.
+// applies that append only when the test calls applyDelayed.
 type lateAppendStore struct {
 	*faultyStore
 	delayed atomic.Pointer[[]store.Entry]
@@ -32,7 +32,8 @@ func (s *lateAppendStore) applyDelayed(t *testing.T) error {
 	return s.faultyStore.Append(t.Context(), *s.delayed.Load())[0]
 }
 
-// pushWithUnknownOutcome pushes a message to k whose outcome is unknown.
+// pushWithUnknownOutcome pushes the message "late" to the key "k", and checks that the push fails
+// with ErrUnknown.
 func pushWithUnknownOutcome(t *testing.T, a *channel.Hub, expire time.Duration) {
 	t.Helper()
 	if r := publish(t, a, push("k", "late", expire))[0]; !errors.Is(r.Err, store.ErrUnknown) {
@@ -41,7 +42,7 @@ func pushWithUnknownOutcome(t *testing.T, a *channel.Hub, expire time.Duration) 
 }
 
 // checkLateAppendIsRefused checks that an unstored push succeeds, and that the store then refuses
-// the abandoned append.
+// the append that it has delayed.
 func checkLateAppendIsRefused(t *testing.T, a *channel.Hub, s *lateAppendStore) {
 	t.Helper()
 	if r := publish(t, a, push("k", "live", 0))[0]; r.Err != nil {
@@ -52,9 +53,10 @@ func checkLateAppendIsRefused(t *testing.T, a *channel.Hub, s *lateAppendStore) 
 	}
 }
 
-// Once the hub has read a key and not found the message of an abandoned append, the store must
-// refuse that append. Otherwise the message would be stored after later ones had been emitted. This
-// holds if a subscriber stays connected, and also if the channel is dropped in between.
+// An append with an unknown outcome reaches the store late. If the hub has already read the key and
+// not found the message, the store must refuse that append. Otherwise the message would be stored
+// after later ones had been emitted. This holds if a subscriber stays connected, and also if the
+// channel is dropped in between.
 func TestLateAppendIsRefusedAfterKeyWasRead(t *testing.T) {
 	t.Parallel()
 	for name, listens := range map[string]bool{"with subscriber": true, "channel dropped": false} {
@@ -87,8 +89,8 @@ func TestLateAppendIsRefusedAfterKeyWasRead(t *testing.T) {
 	}
 }
 
-// While the store is unreachable, a key whose last append has an unknown outcome stays claimed.
-// Unstored messages are still delivered, with IDs below that append's.
+// While the store is unreachable, the node remains the owner of a key whose last append has an
+// unknown outcome. Unstored messages are still delivered, with IDs below that append's.
 func TestKeyStaysClaimedDuringOutageAfterUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -116,8 +118,8 @@ func TestKeyStaysClaimedDuringOutageAfterUnknownOutcome(t *testing.T) {
 	})
 }
 
-// Resetting an unused channel must not allow the store to accept an append that was abandoned
-// earlier.
+// The hub resets a channel without subscribers when owners change. The store must still refuse an
+// earlier append with an unknown outcome that arrives late.
 func TestLateAppendIsRefusedAfterChannelReset(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*channel.Hub){
@@ -145,8 +147,9 @@ func TestLateAppendIsRefusedAfterChannelReset(t *testing.T) {
 	}
 }
 
-// A node that regains a key for which it abandoned an append claims the key again, even if nobody
-// pushed to it in the meantime.
+// A node has an append with an unknown outcome, loses the key, and later owns it again. It must
+// register as the owner anew, so that the store refuses that append, even if nobody pushed to the
+// key in the meantime.
 func TestLateAppendIsRefusedAfterKeyIsRegained(t *testing.T) {
 	t.Parallel()
 	for name, hasSubscribers := range map[string]bool{"with subscriber": true, "without subscriber": false} {
@@ -181,8 +184,8 @@ func TestLateAppendIsRefusedAfterKeyIsRegained(t *testing.T) {
 	}
 }
 
-// partialOutageStore is like the tardy store, but Own and Info fail for the key "k" while its gone
-// flag is set.
+// partialOutageStore is like lateAppendStore, but Own and Info fail for the key "k" while isKeyDown
+// is set.
 type partialOutageStore struct {
 	*lateAppendStore
 	isKeyDown atomic.Bool
@@ -250,7 +253,7 @@ func openSingleNode(t *testing.T, backend store.Store) (*channel.Hub, *sink) {
 	return h, sinks[0]
 }
 
-// A single node also makes the store refuse abandoned appends, both its own and those of its
+// A single node also makes the store refuse appends that arrive late, both its own and those of its
 // previous process.
 func TestSingleNodeLocksOutLateAppends(t *testing.T) {
 	t.Parallel()
@@ -283,8 +286,9 @@ func TestSingleNodeLocksOutLateAppends(t *testing.T) {
 	})
 }
 
-// While its store is unreachable, a single node delivers unstored messages even for unclaimed keys,
-// unless an abandoned append may still arrive.
+// While its store is unreachable, a single node delivers unstored messages even for keys of which
+// it is not the registered owner. It stops doing so while an append with an unknown outcome may
+// still arrive.
 func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -320,9 +324,9 @@ func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 	})
 }
 
-// An abandoned append is stored after all, but its message expires before the hub reads it, and
-// Info fails for a while. Later messages must still have it as their prev, and the subscribers are
-// disconnected.
+// An append with an unknown outcome is stored after all, but its message expires before the hub
+// reads it, and Info fails for a while. Later messages must still have that message's ID as their
+// Prev, and the subscribers are disconnected.
 func TestExpiredLateAppendDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -359,7 +363,7 @@ func TestExpiredLateAppendDisconnectsSubscribers(t *testing.T) {
 	})
 }
 
-// checkLateAppend applies the abandoned append and makes the store reachable again. It then checks
+// checkLateAppend applies the delayed append and makes the store reachable again. It then checks
 // that the subscriber of c has received the wanted messages.
 func (s *lateAppendStore) checkLateAppend(t *testing.T, sink *sink, c *channel.Channel, want string) {
 	t.Helper()
@@ -373,8 +377,8 @@ func (s *lateAppendStore) checkLateAppend(t *testing.T, sink *sink, c *channel.C
 	}
 }
 
-// Two appends have an unknown outcome, and a stored message between them resolves the first. The
-// second must be tracked independently of the first.
+// Two appends have an unknown outcome. A message that is stored between them proves that the first
+// has failed. Unstored messages must still get IDs below that of the second.
 func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -398,8 +402,9 @@ func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	})
 }
 
-// A duplicate push stores nothing, so it does not resolve an earlier append with an unknown
-// outcome. An unstored message that follows the duplicate must still get an ID below that append's.
+// A duplicate push stores nothing, so it does not show what became of an earlier append with an
+// unknown outcome. An unstored message that follows the duplicate must still get an ID below that
+// append's.
 func TestDuplicateDoesNotResolveUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -16,8 +16,9 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// evictingStore is a store that loses keys together with their records, as a full Redis does. It
-// stores the message "evicted at once", evicts it at once, and reports an unknown outcome.
+// evictingStore is a store that loses keys together with their records, as a full Redis does. If a
+// message has the payload "evicted at once", the store evicts it right after storing it, and
+// reports an unknown outcome.
 type evictingStore struct {
 	*memory.Store
 	evictedUpTo atomic.Int64 // messages up to this ID are evicted
@@ -81,8 +82,8 @@ func (s *evictingStore) afterEviction(info store.Info) store.Info {
 }
 
 // The owner of a key crashes, and the store evicts its last message before the next owner has read
-// it. A subscriber at the next owner or at a relay must be disconnected, so that it learns of the
-// gap.
+// it. A subscriber at the next owner, or at a node that gets its messages from the next owner, must
+// be disconnected, so that it learns of the gap.
 func TestEvictionDuringOwnerChangeDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	for _, at := range []string{"owner", "relay"} {
@@ -110,7 +111,8 @@ func TestEvictionDuringOwnerChangeDisconnectsSubscribers(t *testing.T) {
 	}
 }
 
-// A message with an unknown outcome was stored, but is evicted before the hub reads it.
+// A message with an unknown outcome was stored, but is evicted before the hub reads it. The
+// subscribers have missed it, and are disconnected.
 func TestEvictionOfUnknownAppendDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, &evictingStore{Store: memory.New(memory.Config{})}, 1, nil)
@@ -152,8 +154,8 @@ func openOwnerAndRelay(t *testing.T) (backend *evictingStore, a, b *member, c *c
 	return backend, a, b, b.subscribe(t, "k")
 }
 
-// While one node keeps ordering a key, an eviction does not disconnect its subscribers or those of
-// its relays, because they have missed nothing.
+// While a key keeps its owner, an eviction disconnects no subscribers on any node, because they
+// have missed nothing.
 func TestEvictionOfDeliveredMessagesKeepsSubscribers(t *testing.T) {
 	t.Parallel()
 	backend, a, b, c := openOwnerAndRelay(t)
@@ -170,7 +172,8 @@ func TestEvictionOfDeliveredMessagesKeepsSubscribers(t *testing.T) {
 	b.sink.wantOpen(t)
 }
 
-// A key that never had a stored message looks like an evicted one, but its subscribers stay.
+// In the store, a key that never had a stored message looks like an evicted one. Its subscribers
+// stay connected nevertheless.
 func TestSubscribersOfAKeyWithoutMessagesStay(t *testing.T) {
 	t.Parallel()
 	backend, a, b, c := openOwnerAndRelay(t)
@@ -186,7 +189,8 @@ func TestSubscribersOfAKeyWithoutMessagesStay(t *testing.T) {
 	b.sink.wantOpen(t)
 }
 
-// A store drops the record of a key a month after its last message. That does not count as a loss.
+// A store may drop the record of a key a month after its last message. The hub does not treat that
+// as a loss of messages, and keeps the subscribers connected.
 func TestExpiryOfOldRecordKeepsSubscribers(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

@@ -17,7 +17,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// model tracks what a node has promised so far, across restarts.
+// model runs a hub, and tracks the messages that each of its readers must get, across restarts.
 type model struct {
 	clock *fakeClock
 	store *memory.Store
@@ -32,9 +32,11 @@ type model struct {
 
 // modelKey is the model's state of a key.
 type modelKey struct {
-	stored          []int64 // IDs of the stored messages
-	newestReceived  int64   // newest ID that any subscriber has received
-	newestInChannel int64   // like k.held, but only since the current channel was created; 0 if none
+	stored         []int64 // IDs of the stored messages
+	newestReceived int64   // newest ID that any subscriber has received
+	// newestInChannel is like newestReceived, but is reset to 0 when the key's last reader leaves
+	// or the hub restarts.
+	newestInChannel int64
 }
 
 func (k *modelKey) last() int64 {
@@ -87,7 +89,7 @@ func (m *model) countReaders(key string, follower bool) (n int) {
 	return n
 }
 
-// addReader adds a subscriber or follower of key.
+// addReader adds a subscriber of key or, if follower is true, a blocking read.
 func (m *model) addReader(t *rapid.T, key string, follower bool) *modelReader {
 	r := &modelReader{key: key, isBlockingRead: follower}
 	var err error
@@ -122,7 +124,7 @@ func (m *model) removeReader(i int) {
 	}
 }
 
-// resume reads the stored messages after mid for r, and checks them.
+// resume reads the stored messages with an ID above id for r, and checks them.
 func (m *model) resume(t *rapid.T, r *modelReader, id int64) {
 	var got []int64
 	for at, first := id, true; ; first = false {

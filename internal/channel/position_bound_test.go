@@ -15,7 +15,8 @@ func TestAssignedIDsDoNotExceedReportedBound(t *testing.T) {
 	clock, backend := newClock(), memory.New(memory.Config{})
 	before, _ := openHub(t, backend, 1, clock.install)
 	publish(t, before, push("k", "before", 0))
-	// The IDs of this second hub start above the ID limit of the first hub.
+	// ^This second hub acts as a restart: its IDs start above the limit that the first hub has
+	// stored.
 	h, sinks := openHub(t, backend, 1, func(c *channel.Config) { clock.install(c) })
 	subscribe(t, h, sinks[0], "k", 1)
 	for i := range 100 {

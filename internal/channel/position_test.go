@@ -24,7 +24,7 @@ func (s *unhealthyStore) Healthy() error {
 	return nil
 }
 
-// The position of an idle node follows the clock, so that a client that starts there does not get
+// Hub.Position of an idle node follows the clock, so that a client that starts there does not get
 // old messages of other nodes.
 func TestPositionOfAnIdleNode(t *testing.T) {
 	t.Parallel()
@@ -48,7 +48,7 @@ func TestPositionOfAnIdleNode(t *testing.T) {
 	}
 }
 
-// Before a cluster node has assigned any ID, its position is the current time, and its first ID is
+// Before a cluster node has assigned any ID, Hub.Position is the current time, and its first ID is
 // above that.
 func TestPositionBeforeTheFirstID(t *testing.T) {
 	t.Parallel()

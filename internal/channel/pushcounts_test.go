@@ -8,7 +8,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// The busiest keys are found among many keys with a single push, and their rates are in proportion.
+// Busiest finds the busy keys among many keys that get only one push, and reports rates in
+// proportion to their pushes.
 func TestBusiest(t *testing.T) {
 	t.Parallel()
 	h, _ := openHub(t, memory.New(memory.Config{}), 1, nil)

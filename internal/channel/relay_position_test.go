@@ -9,9 +9,9 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// A relay that cannot reach the key's owner stores pushes itself. When it later gets a new first
-// subscriber, it must not forget what it has emitted. Otherwise a client that resumes during a push
-// gets no gap notice.
+// A node that cannot reach a key's owner stores the pushes itself. When the key later gets a new
+// first subscriber there, the node must not forget which messages it has emitted. Otherwise a
+// client that resumes during a push gets no gap notice.
 func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 	t.Parallel()
 	var relay *member
@@ -43,8 +43,8 @@ func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 		return r.Mid
 	}
 
-	// A resume during the first push makes the channel learn its last stored ID, but gives it no
-	// position in the owner's order.
+	// A resume during the first push makes the channel learn its last stored ID. The channel still
+	// does not know where the messages of the key's owner continue.
 	c := relay.subscribe(t, "k")
 	whileOwning.Store(true)
 	after.Store(push())

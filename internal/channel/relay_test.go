@@ -95,30 +95,31 @@ func (s *sharedStore) Own(ctx context.Context, key string, owner store.Owner) (s
 	return s.Store.Own(ctx, key, owner)
 }
 
-// member is a hub in a test cluster, whose hubs feed each other without a network.
+// member is a hub in a test cluster. The hubs pass messages to each other without a network.
 type member struct {
 	*channel.Hub
 	name   string
 	owner  atomic.Pointer[string] // owner of all keys, in this member's view
 	sink   *sink                  // sink of its subscribers
-	feeder *feeder                // feeds the member that follows this one
+	feeder *feeder                // sends this member's messages to another member
 	store  *sharedStore
 }
 
-// feeder is a sink that feeds another member, like a link.
+// feeder is a sink that passes its messages to Hub.Feed of another member, like a link between
+// nodes.
 type feeder struct {
 	id     channel.SinkID
 	filled chan struct{} // signals new entries in queue; capacity 1
 
 	mu       sync.Mutex
-	to       *member // receiver of the feed, or nil
-	isPaused bool    // the feed has not begun yet, so posted messages wait
+	to       *member // the receiving member, or nil
+	isPaused bool    // begin has not been called yet, so posted messages wait
 	queue    []feedItem
 }
 
 type feedItem struct {
 	message *message.Message
-	upTo    int64 // if the entry has no message, the feed of the key begins after this ID
+	upTo    int64 // if message is nil: the ID to pass to Hub.Followed
 	key     string
 }
 
@@ -140,7 +141,7 @@ func (f *feeder) Flush() {
 	}
 }
 
-// run feeds until ctx ends.
+// run passes on the queued items until ctx ends.
 func (f *feeder) run(ctx context.Context) {
 	for {
 		select {
@@ -168,15 +169,16 @@ func (f *feeder) run(ctx context.Context) {
 	}
 }
 
-// connect sets the member that receives the messages of f, starting with the next call of
-// f.beginEpoch. A nil member breaks the link.
+// connect sets the member that receives the messages of f, starting with the next call of f.begin.
+// A nil member breaks the link.
 func (f *feeder) connect(to *member) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.to, f.queue, f.isPaused = to, nil, true
 }
 
-// begin starts the feed of key after the ID upto.
+// begin tells the receiving member that the messages of key continue after the ID upTo, and starts
+// to pass them on.
 func (f *feeder) begin(key string, upTo int64) {
 	f.mu.Lock()
 	f.queue = append([]feedItem{{key: key, upTo: upTo}}, f.queue...)
@@ -190,8 +192,8 @@ func openMembers(t *testing.T, backend *sharedStore, names ...string) []*member 
 	return openMembersWith(t, backend, func(*member) {}, names...)
 }
 
-// openMembersWith is like the function members, but calls the given function for each member, so
-// that the test can attach more sinks.
+// openMembersWith is like openMembers, but calls the given function for each member, so that the
+// test can attach more sinks.
 func openMembersWith(t *testing.T, backend *sharedStore, attach func(*member), names ...string) []*member {
 	t.Helper()
 	all := make([]*member, len(names))
@@ -248,7 +250,7 @@ func (m *member) subscribe(t *testing.T, key string) *channel.Channel {
 	return c
 }
 
-// follow makes m a relay of key, which receives the key's messages from the given owner.
+// follow makes m receive the messages of key from the given owner.
 func (m *member) follow(t *testing.T, owner *member, key string) {
 	t.Helper()
 	highWater := m.Relay(key)
@@ -314,8 +316,9 @@ func (m *member) awaitPosition(t *testing.T, key string) {
 	}
 }
 
-// openWithBrokenLink returns the owner of the key "k", a relay, and the relay's channel. The link
-// between the two nodes broke after the relay's subscriber had received the message "1".
+// openWithBrokenLink returns the owner of the key "k", a node that relays the key to a subscriber,
+// and that node's channel. The link between the two nodes broke after the subscriber had received
+// the message "1".
 func openWithBrokenLink(t *testing.T, backend *sharedStore) (owner, relay *member, c *channel.Channel) {
 	t.Helper()
 	all := openMembers(t, backend, "a", "b")
@@ -356,7 +359,8 @@ func TestRelayDisconnectsSubscribersIfMissedMessageIsDeleted(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// The relay also detects a missing message between two that still exist.
+// A node that reads missed messages from the store also detects a deleted message between two that
+// still exist.
 func TestRelayDetectsGapBetweenMissedMessages(t *testing.T) {
 	t.Parallel()
 	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
@@ -371,8 +375,9 @@ func TestRelayDetectsGapBetweenMissedMessages(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// After a relay has read the key's record, a message is stored and deleted without being sent to
-// the relay. The next message reaches the relay before it has finished reading the store.
+// While a node that does not own the key reads the store, the owner stores and deletes a message
+// without sending it. The owner's next message arrives during the read. The node must notice the
+// gap before that message, and disconnect its subscribers.
 func TestRelayDetectsGapBeforeHeldMessage(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -449,7 +454,7 @@ func TestOwnerDisconnectsSubscribersIfMessageOfOtherNodeIsDeleted(t *testing.T) 
 
 func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	t.Parallel()
-	// The store was created an hour ago.
+	// Pretend that the store was created an hour ago, so that it can have old messages.
 	long := func() time.Time { return time.Now().Add(-time.Hour) }
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{Now: long})}, "a", "b")
 	a, b := all[0], all[1]
@@ -479,8 +484,8 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	}
 }
 
-// checkGapUpTo checks that a resume of key after the ID mid reports a gap that extends to the
-// given last ID.
+// checkGapUpTo checks that a resume of key after id reports a gap that extends to the given last
+// ID.
 func (m *member) checkGapUpTo(t *testing.T, key string, id, last int64) {
 	t.Helper()
 	page, err := m.Resume(t.Context(), key, id, true)
@@ -489,7 +494,7 @@ func (m *member) checkGapUpTo(t *testing.T, key string, id, last int64) {
 	}
 }
 
-// A client gets the gap notice whether it resumes at the owner or at a relay.
+// A client gets the gap notice whether it resumes at the key's owner or at another node.
 func TestResumeAtRelayReportsDeletedBacklog(t *testing.T) {
 	t.Parallel()
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
@@ -506,9 +511,9 @@ func TestResumeAtRelayReportsDeletedBacklog(t *testing.T) {
 	}
 }
 
-// A client resumes at a relay that has received nothing from the owner, while the next message is
-// stored but not yet emitted. The resume must report the gap before that message, because nothing
-// that the owner sends will report it.
+// A client resumes at a node that has received nothing from the key's owner, while the next message
+// is stored but not yet emitted. The resume must report the gap before that message, because
+// nothing that the owner sends will report it.
 func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	t.Parallel()
 	for name, movedKeys := range map[string]bool{"all": false, "the last": true} {
@@ -539,8 +544,9 @@ func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	}
 }
 
-// This is like the previous test, but the next message has been deleted, too. The relay cannot
-// determine the gap, so it disconnects the client before it posts that message.
+// A client resumes at a node that does not own the key. Its backlog and the next stored message
+// have both been deleted, so the node cannot tell whether there is a gap. It disconnects the client
+// before it posts that next message.
 func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -570,7 +576,7 @@ func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	}
 }
 
-// A relay stores pushes in place of the owner, and finds that a message of the owner no longer
+// A node stores pushes in place of the key's owner, and finds that a message of the owner no longer
 // exists. Its subscribers are disconnected, and a client that resumes before the next message gets
 // a gap notice.
 func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
@@ -603,7 +609,8 @@ func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// A subscriber of a key that could not be loaded misses no message that another node stores.
+// A client subscribes before the node has read the key from the store. It misses no message that
+// another node stores.
 func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 	t.Parallel()
 	for _, owner := range []int{0, 1} {
@@ -611,7 +618,8 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 		a, b := all[0], all[1]
 		a.owner.Store(&all[owner].name)
 		b.owner.Store(&all[owner].name)
-		for i := range 300 { // advance the IDs of b's buckets
+		// Push to many other keys, so that the buckets of b have recent IDs.
+		for i := range 300 {
 			b.push(t, fmt.Sprint("other", i), "", time.Minute)
 		}
 		c := b.subscribe(t, "k")
@@ -626,8 +634,9 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 	}
 }
 
-// A client subscribes to a relay that has not learned its high-water mark, either from the owner or
-// from the store.
+// A client subscribes at a node that does not own the key, and that has heard nothing about it from
+// the owner or the store. However the node catches up, the client gets the messages that were
+// stored since.
 func TestSubscriberOfRelayWithoutPositionMissesNothing(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]func(a, b *member){
@@ -653,7 +662,7 @@ func TestSubscriberOfRelayWithoutPositionMissesNothing(t *testing.T) {
 }
 
 // A client subscribes while the owner reads the key's last ID, and then another node stores a
-// message.
+// message. The client gets that message.
 func TestSubscriberDuringLoadMissesNothing(t *testing.T) {
 	t.Parallel()
 	asked, answer := make(chan struct{}), make(chan struct{})
@@ -705,7 +714,9 @@ func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	}
 }
 
-// Look is called while the owner's own append is in progress and the key has no listeners.
+// The owner is told that another node has stored a message (Look), while its own append is in
+// progress and the key has no subscribers. A node that subscribes afterwards must start above that
+// message.
 func TestFeedAfterResyncStartsAboveMessageOfOtherNode(t *testing.T) {
 	t.Parallel()
 	stored, back := make(chan struct{}), make(chan struct{})
@@ -718,7 +729,7 @@ func TestFeedAfterResyncStartsAboveMessageOfOtherNode(t *testing.T) {
 	}}
 	all := openMembers(t, backend, "a", "b")
 	a, b := all[0], all[1]
-	a.push(t, "k", "0", time.Minute) // the bucket keeps this channel
+	a.push(t, "k", "0", time.Minute) // makes the hub cache the key's channel
 	pushed := make(chan message.Receipt, 1)
 	go func() {
 		pushed <- a.Publish(context.Background(), []message.Push{{Key: "k", Payload: []byte("1"), Expire: time.Minute}})[0]
@@ -735,8 +746,7 @@ func TestFeedAfterResyncStartsAboveMessageOfOtherNode(t *testing.T) {
 	}
 }
 
-// sharedLimitStore is like the shared store, but also refuses to set ID limits while it is
-// unreachable.
+// sharedLimitStore is like sharedStore, but also refuses to set ID limits while it is unreachable.
 type sharedLimitStore struct{ *sharedStore }
 
 func (s sharedLimitStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
@@ -746,8 +756,8 @@ func (s sharedLimitStore) SetLimitIn(ctx context.Context, epoch int64, node stri
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-// While the store is unreachable, IDs fall behind the clock. A new subscriber's start ID must not
-// be ahead of them.
+// While the store is unreachable, the node cannot raise its ID limit, so IDs fall behind the clock.
+// A new subscriber must not start above them.
 func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 	t.Parallel()
 	for _, from := range []string{"local", "remote"} {
@@ -780,8 +790,8 @@ func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 	}
 }
 
-// While the store is unreachable, a new key cannot be claimed. An unstored push to it fails if the
-// key has subscribers.
+// While the store is unreachable, a node cannot register as the owner of a new key. An unstored
+// push to that key fails if it has subscribers.
 func TestUnstoredPushToUnclaimedKeyFailsDuringOutage(t *testing.T) {
 	t.Parallel()
 	clock, s := newClock(), sharedLimitStore{&sharedStore{Store: memory.New(memory.Config{})}}
@@ -811,14 +821,15 @@ func TestUnstoredPushToUnclaimedKeyFailsDuringOutage(t *testing.T) {
 	}
 }
 
-// The new owner of a key has already assigned IDs to other keys that are higher than the ID of a
-// message that the old owner stores.
+// The old owner of a key stores a message with a lower ID than the new owner has already given to
+// other keys. A subscriber at the new owner still gets that message.
 func TestSubscriberAtNewOwnerGetsMessageOfOldOwner(t *testing.T) {
 	t.Parallel()
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 	a, b := all[0], all[1]
 	b.owner.Store(&b.name)
-	for i := range 2000 { // advance the IDs of all buckets
+	// Push to many other keys, so that all buckets of b have recent IDs.
+	for i := range 2000 {
 		b.push(t, fmt.Sprint("other", i), "", time.Minute)
 	}
 	c := b.subscribe(t, "k")
@@ -850,8 +861,8 @@ type ownerChanger struct {
 	owner int
 }
 
-// agreeOnOwner makes all members agree on the owner and follow it. The owner then reads what the
-// others have stored.
+// agreeOnOwner makes all members agree on the owner and receive its messages. The owner then reads
+// what the others have stored.
 func (r *ownerChanger) agreeOnOwner(t *testing.T) {
 	t.Helper()
 	for i, m := range r.all {
@@ -867,7 +878,7 @@ func (r *ownerChanger) agreeOnOwner(t *testing.T) {
 }
 
 // injectEvent causes a random event. If the chosen event is a store outage, it happens only with
-// the probability 1/away.
+// the probability 1/outageOdds.
 func (r *ownerChanger) injectEvent(t *testing.T, random *rand.Rand, outageOdds int) {
 	t.Helper()
 	switch random.IntN(5) {
@@ -967,8 +978,8 @@ func testDeliveryAcrossOwners(t *testing.T, random *rand.Rand) {
 	t.Logf("%d messages", len(acknowledged))
 }
 
-// If the owner did not send a stored message to the relay, the Prev of the next message reveals
-// that. The relay then first reads the missing message from the store.
+// If the owner did not send a stored message to another node, the Prev of the next message reveals
+// that. The other node then first reads the missing message from the store.
 func TestRelayReadsMessagesMissingFromFeed(t *testing.T) {
 	t.Parallel()
 	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
@@ -981,8 +992,8 @@ func TestRelayReadsMessagesMissingFromFeed(t *testing.T) {
 	}
 }
 
-// A node that does not know yet that it has lost its keys stores messages for more keys than it
-// caches channels for. It must still report all those keys, so that the new owner reads them.
+// A node does not know yet that another node now owns its keys, and stores messages for more keys
+// than it can cache. It must still report all those keys, so that the new owner reads them.
 func TestStaleOwnerReportsKeysWithoutChannels(t *testing.T) {
 	t.Parallel()
 	const keys = 10_000

@@ -14,7 +14,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// pausingStore is like the tardy store, but the test can pause its calls with gates, which are Go
+// pausingStore is like lateAppendStore, but the test can pause its calls with gates, which are Go
 // channels. One gate blocks the next Own before it runs, and the other blocks the next Info before
 // it returns. Closing a gate lets the call continue.
 type pausingStore struct {
@@ -39,7 +39,8 @@ func (s *pausingStore) Info(ctx context.Context, key string) (store.Info, error)
 }
 
 // openRestarted returns a restarted single node. Its previous process stored one message of the key
-// "k", and then abandoned an append. The last result is the ID of the stored message.
+// "k", and then made an append with an unknown outcome. The last result is the ID of the stored
+// message.
 func openRestarted(t *testing.T, backend store.Store) (a *channel.Hub, sink *sink, first int64) {
 	t.Helper()
 	before, _ := openSingleNode(t, backend)
@@ -49,7 +50,7 @@ func openRestarted(t *testing.T, backend store.Store) (a *channel.Hub, sink *sin
 	return a, sink, first
 }
 
-// checkResumeIsEmpty resumes a client at mid and checks that it has missed nothing so far.
+// checkResumeIsEmpty resumes a client after id and checks that it has missed nothing so far.
 func checkResumeIsEmpty(t *testing.T, h *channel.Hub, id int64) {
 	t.Helper()
 	if p, err := h.Resume(t.Context(), "k", id, true); err != nil || !p.Last || len(p.Messages) > 0 {
@@ -66,8 +67,9 @@ func checkDeliveredOrDisconnected(t *testing.T, s *sink, c *channel.Channel, nex
 	}
 }
 
-// A client resumes at a node that has forgotten the key or has just started, and then an abandoned
-// append is stored. The client gets that message, or is disconnected before any later one.
+// A client resumes at a node that has dropped the key's channel or has just started. Then an
+// earlier append with an unknown outcome reaches the store. The client gets that message, or is
+// disconnected before any later one.
 func TestResumedClientLearnsOfLateAppend(t *testing.T) {
 	t.Parallel()
 	for name, starts := range map[string]bool{"channel dropped": false, "started": true} {
@@ -97,8 +99,9 @@ func TestResumedClientLearnsOfLateAppend(t *testing.T) {
 	}
 }
 
-// A client that resumed at a relay is also disconnected if a message is stored late below the
-// relay's position, even if the relay has become the owner by then.
+// A client resumes at a node that does not own the key. Then an earlier append with an unknown
+// outcome reaches the store. The client gets that message or is disconnected, even if its node has
+// become the owner by then.
 func TestClientResumedAtRelayLearnsOfLateAppend(t *testing.T) {
 	t.Parallel()
 	for name, owns := range map[string]bool{"stays relay": false, "becomes owner": true} {
@@ -147,7 +150,8 @@ func TestClientResumedAtRelayLearnsOfLateAppend(t *testing.T) {
 	}
 }
 
-// A client that resumes while the key is being claimed also learns of a late message.
+// A client resumes while the node is registering as the key's owner. Then an earlier append reaches
+// the store late. The client gets that message or is disconnected.
 func TestClientResumedDuringClaimLearnsOfLateAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -170,8 +174,8 @@ func TestClientResumedDuringClaimLearnsOfLateAppend(t *testing.T) {
 	})
 }
 
-// A resume does not report a client as up to date based on an answer of the store that is older
-// than the channel's state.
+// A message is stored and emitted while a resume waits for the store's answer. The resume must not
+// trust that outdated answer and report that the client has missed nothing.
 func TestResumeDoesNotTrustOutdatedRecord(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -196,8 +200,9 @@ func TestResumeDoesNotTrustOutdatedRecord(t *testing.T) {
 	})
 }
 
-// A restarted single node whose store is unreachable must not let unstored messages hide an append
-// that its previous process abandoned.
+// The previous process of a single node has made an append that reaches the store late. While the
+// store is unreachable, the new process must not emit an unstored message that makes clients skip
+// the late one.
 func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -227,8 +232,9 @@ func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 	})
 }
 
-// A node may have stored and emitted messages of a key that it does not own. Its high-water mark
-// does not move back when the owner reports a lower one.
+// A node may have stored and emitted messages of a key that it does not own. If the owner then
+// reports that it has emitted less, the node must not forget those messages, or a resume would miss
+// their deletion.
 func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
 	all := openMembers(t, backend, "a", "b")
@@ -242,7 +248,8 @@ func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 	}
 	c := b.subscribe(t, "k")
 	var once sync.Once
-	// The key is still empty, so this resume loads the relay without giving it a position.
+	// The key is still empty, so this resume teaches the channel its last stored ID, but not where
+	// the owner's messages continue.
 	backend.beforeClaim = func() { once.Do(func() { resume() }) }
 	r := b.push(t, "k", "stored here", time.Minute)
 	b.awaitPosted(t, c, 1)

@@ -27,15 +27,15 @@ type resumingClient struct {
 }
 
 type clientEvent struct {
-	member string    // member of a resume; empty for a message
+	member string    // the node of a resume; empty for a message
 	id     int64     // ID of the message, or position of the resume
-	prev   int64     // prev of the message
+	prev   int64     // Prev of the message
 	gap    bool      // the resume reported a gap
 	upTo   int64     // Upto of the resume's first page
 	since  time.Time // when the resume began
 }
 
-// clientSink has one subscriber at a time.
+// clientSink is the sink of one resumingClient at one member. It collects the posted messages.
 type clientSink struct {
 	id channel.SinkID
 

@@ -67,7 +67,7 @@ func makeUnknown(results []error) []error {
 }
 
 // While appends hang, an unstored push waits only for stored pushes to its own key. It does not
-// wait for other keys of its bucket, even if its key has to be loaded first.
+// wait for other keys of its bucket, even if its key has to be read from the store first.
 func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -90,7 +90,7 @@ func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 			t.Error("the unstored push to the key that is busy did not wait for the append")
 		}
 
-		for i := range 4 * 256 { // several in each bucket
+		for i := range 4 * 256 { // enough keys to put several into each bucket
 			key := fmt.Sprint(i)
 			subscribe(t, h, sinks[0], key, uint32(i+1))
 			for _, payload := range []string{"the store is asked first", "it is not"} {
@@ -109,7 +109,7 @@ func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 }
 
 // An unstored message that follows a stored one with an unknown outcome is posted after it, and has
-// it as its prev. Otherwise a client could not detect that it missed the stored message.
+// its ID as Prev. Otherwise a client could not detect that it missed the stored message.
 func TestUnstoredMessageFollowsUnknownAppend(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]bool{"built together": true, "later": false} {

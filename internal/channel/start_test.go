@@ -54,7 +54,7 @@ func TestStartReturnsImmediateReceipts(t *testing.T) {
 	}
 }
 
-// heldAppendStore is a store whose appends block until the test closes its may channel.
+// heldAppendStore is a store whose appends block until the test closes proceed.
 type heldAppendStore struct {
 	*memory.Store
 	proceed chan struct{}
@@ -112,11 +112,12 @@ func (unreadableStore) Own(context.Context, string, store.Owner) (store.Info, er
 func TestStartReportsFailures(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, unreadableStore{memory.New(memory.Config{})}, 1, nil)
-	subscribe(t, h, sinks[0], "k", 1) // so that the key has to be read first
+	subscribe(t, h, sinks[0], "k", 1) // with a subscriber, the key must be read first
 	l := newAsyncResult(sinks[0])
 	got, posted := h.Start(sinks[0].id, []message.Push{push("k", "a", time.Minute), push("k", "b", time.Minute)}, l.done)
 	h.Flush(posted)
-	if got == nil { // otherwise the pushes failed before Start returned
+	// If got is not nil, the pushes failed before Start returned.
+	if got == nil {
 		got = <-l.receipts
 		<-l.flushed
 	}

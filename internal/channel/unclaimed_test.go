@@ -16,7 +16,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// roundTrip is how long each call of a distant store takes, on the fake clock of synctest.
+// roundTrip is how long each call of a remoteStore takes, on the fake clock of synctest.
 const roundTrip = 5 * time.Millisecond
 
 // remoteStore is a shared store with batch operations that is one round trip away.
@@ -107,8 +107,9 @@ func TestPushesToManyKeysShareRoundTrips(t *testing.T) {
 	}
 }
 
-// A client that subscribes while an unclaimed append is in progress gets that message exactly once
-// and before later ones, also if another client resumes meanwhile or the outcome is unknown.
+// A key without subscribers is appended to before the node has registered as its owner. A client
+// that subscribes during that append gets the message exactly once and before later ones. This also
+// holds if another client resumes meanwhile, or if the outcome is unknown.
 func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 	t.Parallel()
 	hubs := map[string]func(*testing.T, store.Store) (*channel.Hub, *sink){
@@ -156,8 +157,8 @@ func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
 	}
 }
 
-// The store has no record of an unstored message. Only the claim of the node that emitted it tells
-// other nodes that their IDs have to be higher.
+// The store has no record of an unstored message. Another node that appends to the key learns only
+// from the registered owner that its ID has to be higher.
 func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -199,8 +200,8 @@ func TestLateUnclaimedAppendIsRefusedAfterALaterOne(t *testing.T) {
 	})
 }
 
-// A node begins its IDs a little above the limits of the other nodes. Its own first limit must
-// leave room for them, also if another node has only just renewed its limit.
+// A node begins its IDs a little above the ID limits that the other nodes have stored. Its own
+// first limit must leave room for those IDs, even if another node has only just raised its limit.
 func TestNodeThatJoinsRightAfterARenewalCanStore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -215,8 +216,8 @@ func TestNodeThatJoinsRightAfterARenewalCanStore(t *testing.T) {
 	})
 }
 
-// The store sets Prev in the entries of the batch, whose slice may have grown after the entries of
-// the first keys were built.
+// For an entry with AnyPrev, the store sets Prev in the batch's slice. The hub must read it from
+// there, even if the slice has grown after the entries of the first keys were built.
 func TestEveryKeyOfAnUnclaimedBatchLearnsItsPrev(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

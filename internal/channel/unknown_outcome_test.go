@@ -16,7 +16,7 @@ import (
 )
 
 // outageStore is a store that stores the message "unknown" and reports an unknown outcome for it.
-// It is then unreachable until the test clears its away flag.
+// It is then unreachable until the test clears isDown.
 type outageStore struct {
 	*memory.Store
 	isDown atomic.Bool
@@ -163,8 +163,9 @@ type unsharedStore struct {
 	store.IDLimits
 }
 
-// An abandoned append may still succeed until its call returns. Until then, a read that does not
-// find its message proves nothing, so unstored messages keep getting IDs below that message's.
+// An append that has timed out may still succeed until its call returns. Until then, a read that
+// does not find its message proves nothing, so unstored messages keep getting IDs below that
+// message's.
 func TestUnstoredIDsStayBelowBlockedAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// A message ID (mid) is the time in ticks of 100 ns since the Unix epoch, rounded up to a multiple
+// A message ID is the time in ticks of 100 ns since the Unix epoch, rounded up to a multiple
 // of 4. JavaScript numbers are doubles, which represent every such multiple exactly until 2084. IDs
 // increase within a key. Clients should only compare and store them.
 const (
@@ -23,7 +23,7 @@ func MidAt(t time.Time) int64 {
 	return (ticks + MidStep - 1) &^ (MidStep - 1)
 }
 
-// MidTime returns the time that the message ID mid represents.
+// MidTime returns the time that the given message ID represents.
 func MidTime(id int64) time.Time {
 	perSecond := int64(time.Second / MidTick)
 	return time.Unix(id/perSecond, id%perSecond*int64(MidTick))
@@ -35,7 +35,7 @@ func NextMid(now time.Time, last int64) int64 {
 	return max(MidAt(now), (last+MidStep)&^(MidStep-1))
 }
 
-// FormatID formats mid for the HTTP API and for Redis clients as "MS-SEQ". MS is the milliseconds
+// FormatID formats id for the HTTP API and for Redis clients as "MS-SEQ". MS is the milliseconds
 // since the epoch, and SEQ is the remainder, from 0 to 9999. The result works as a Redis stream ID.
 func FormatID(id int64) string { return string(AppendID(make([]byte, 0, 24), id)) }
 
@@ -66,7 +66,7 @@ func ParseMid(s string) (int64, error) {
 	return nearestDouble(id), err
 }
 
-// parseParts parses the two parts of an ID. id is the whole input, for error messages.
+// parseParts parses the two parts of an ID. input is the whole text, for error messages.
 func parseParts(first, second, input string) (int64, error) {
 	ms, err := parseDigits(first, input)
 	if err != nil {
@@ -103,7 +103,7 @@ func MidOf(n uint64) (id int64, ok bool) {
 	return nearestDouble(int64(n)), true
 }
 
-// parseDigits parses decimal digits without a sign or spaces. id is the whole input, for error
+// parseDigits parses decimal digits without a sign or spaces. input is the whole text, for error
 // messages.
 func parseDigits(s, input string) (int64, error) {
 	if s == "" || strings.Trim(s, "0123456789") != "" {

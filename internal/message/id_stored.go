@@ -2,7 +2,7 @@ package message
 
 import "math"
 
-// Seen returns the ID under which a message is stored, given the ID mid with which a client
+// Seen returns the ID under which a message is stored, given the ID with which a client
 // received it. The two differ only if a comet process of gopush-cluster delivered the message. Its
 // IDs need not be multiples of MidStep, and the message is stored under the next multiple.
 //

@@ -13,10 +13,10 @@ import (
 //	{"msg":PAYLOAD,"mid":MID,"gid":GID}
 //	{"msg":PAYLOAD,"mid":MID,"gid":GID,"prev":PREV}    if prev is set
 //
-// PAYLOAD depends only on the payload, its form and old. A payload that is exactly one JSON value
-// is compacted, and any other payload becomes a JSON string. A payload of form Fields becomes the
-// object described at AppendPayload. If old is set, PAYLOAD is always a JSON string that contains
-// the payload or that object.
+// PAYLOAD depends only on the payload, its form and asString. A payload that is exactly one JSON
+// value is compacted, and any other payload becomes a JSON string. A payload of form Fields becomes
+// the object described at AppendPayload. If asString is set, PAYLOAD is always a JSON string that
+// contains the payload or that object.
 //
 // The output is always valid JSON in valid UTF-8. Each byte that is not UTF-8 becomes U+FFFD.
 func (m *Message) AppendJSON(dst []byte, asString, prev bool) []byte {
@@ -45,7 +45,7 @@ func (m *Message) AppendPayload(dst []byte) []byte {
 	return append(dst, m.Payload...)
 }
 
-// AppendMsg appends the payload as a single JSON value, like PAYLOAD in AppendJSON when old is
+// AppendMsg appends the payload as a single JSON value, like PAYLOAD in AppendJSON when asString is
 // false.
 func (m *Message) AppendMsg(dst []byte) []byte { return m.appendPayload(dst, false) }
 
@@ -64,7 +64,7 @@ func (m *Message) appendPayload(dst []byte, asString bool) []byte {
 	return appendValue(dst, m.Payload, m.Text)
 }
 
-// quoteIf replaces dst[start:] with a JSON string of those bytes if old is set.
+// quoteIf replaces dst[start:] with a JSON string of those bytes if asString is set.
 func quoteIf(dst []byte, start int, asString bool) []byte {
 	if !asString {
 		return dst
@@ -92,7 +92,7 @@ func appendObject(dst, payload []byte) ([]byte, error) {
 
 // appendValue appends payload as compact JSON. It removes white space between tokens, and leaves
 // numbers, escapes and repeated members unchanged. If the payload is not a single JSON value, or is
-// nested deeper than 10,000 levels, it is appended as a string. checked means that payload is known
+// nested deeper than 10,000 levels, it is appended as a string. isUTF8 means that payload is known
 // to be UTF-8.
 func appendValue(dst, payload []byte, isUTF8 bool) []byte {
 	if !mayBeJSON(payload) {
@@ -138,7 +138,7 @@ func appendUTF8(dst, text []byte) []byte {
 func AppendKey(dst []byte, key string) []byte { return appendString(dst, []byte(key), true) }
 
 // appendString appends text as a JSON string. It escapes only what RFC 8259 section 7 requires,
-// whereas encoding/json escapes more and cannot append. checked means that text is known to be
+// whereas encoding/json escapes more and cannot append. isUTF8 means that text is known to be
 // UTF-8.
 func appendString(dst, text []byte, isUTF8 bool) []byte {
 	dst = append(dst, '"')

@@ -12,7 +12,7 @@ type Result[T any] struct {
 	Err   error
 }
 
-// RecordBatcher is a shared store that serves many keys in one round trip. The hub combines
+// RecordBatcher is a shared store that serves many keys in one round trip. A node combines
 // concurrent requests into calls of these methods. Each method returns one result for each request,
 // in order, exactly as the method for a single key would. A key may occur more than once, and a
 // request that fails does not affect the others.
@@ -40,7 +40,10 @@ type BacklogQuery struct {
 	Limit, MaxBytes int
 }
 
-// BacklogBatcher is implemented by a remote store that reads many backlogs in one round trip.
+// BacklogBatcher is implemented by a remote store that reads many backlogs in one round trip. A
+// backlog is the messages that a client has missed.
+//
+// Implement it to speed up the moments in which many clients reconnect.
 type BacklogBatcher interface {
 	// BacklogBatch returns one result for each query, in order. A key may occur more than once, and
 	// a query that fails does not affect the others. The caller owns the messages.
@@ -51,6 +54,8 @@ type BacklogBatcher interface {
 // limits are strict, so a caller can divide one memory budget among the keys and read them all at
 // once. It then reads what did not fit with the methods for one key. The keys of a batch are not
 // read at one instant. The caller bounds the size of a batch.
+//
+// Implement it to speed up requests for many keys, such as XREAD, and pipelined Redis commands.
 type MessageBatcher interface {
 	// RangeBatch returns an excerpt for each query, in order. The caller owns the messages.
 	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)

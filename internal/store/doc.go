@@ -1,2 +1,82 @@
-// Package store defines the contract between gopush and the place where it keeps messages.
+// Package store defines the contract between gopush and a store, the place where it keeps messages
+// for clients that are offline. The implementations are in the subdirectories: memory, pebble and
+// redis. Package channel assigns message IDs and decides what to store. A store only checks and
+// keeps what it is given.
+//
+// # Data model
+//
+// A key is the name that clients subscribe to: at most 255 bytes of UTF-8, compared byte by byte.
+// For each key, a store keeps:
+//
+//   - Messages, ordered by ID. An ID is a positive int64 that is based on the time; see
+//     [message.MidAt]. Each message names the ID of the key's previous stored message as its Prev,
+//     which lets clients detect gaps. Payloads are arbitrary bytes.
+//   - A record ([Info]) with the key's last ID and counts. The record outlives the messages, so
+//     that an ID is never used twice and a client can be told that it has missed something.
+//   - The hashes of recent idempotency keys, each with the ID of its message ([IdemHash]).
+//   - Consumer groups ([Groups]) and the hashes of subscribers' tokens ([Tokens]).
+//   - In a shared store, the registered [Owner]: the one node that may append.
+//
+// Apart from keys, a store keeps one ID limit for each node ([IDLimits]), and a shared store keeps
+// the current [Epoch]. In a relational database, each of these items can be a table.
+//
+// Messages leave the store when they expire, when they are trimmed or deleted, and when their key
+// has more than the setting max_stored_per_key allows. The store removes expired data by itself.
+//
+// # Interfaces
+//
+// Every store implements [Store], [IDLimits], [Groups] and [Tokens]. [Traits] describes what kind
+// of store it is. All other interfaces are found by type assertion:
+//
+//	implement         if the store                                 otherwise
+//	Epochs            is shared (required then)                    nodes can lose messages
+//	Dated             is shared                                    a new client may get a gap notice
+//	Health            can tell that appends would fail             it is assumed to be healthy
+//	DurableReader     may read messages that it can still lose     Range is used
+//	Replicated        may lose such messages in a failover         resumes do not wait
+//	RecordBatcher     needs a round trip for each call             one call for each key
+//	BacklogBatcher    needs a round trip for each call             two or more calls for each resume
+//	MessageBatcher    needs a round trip for each call             one call for each key
+//
+// The three batch interfaces affect only speed, and are independent of each other. Begin without
+// them. A database whose reads see only transactions that are as durable as an acknowledged commit
+// needs neither DurableReader nor Replicated.
+//
+// # Errors
+//
+// Callers act on the difference between two errors, so a store must not confuse them:
+//
+//   - [ErrUnavailable] means that nothing was changed. Examples are a refused connection, a full
+//     disk, a transaction that was rolled back, and any read that fails.
+//   - [ErrUnknown] means that a write may have been applied, or may still be applied. An example is
+//     a timeout or a lost connection after COMMIT was sent. If in doubt, return this error.
+//
+// Wrap them with %w to add the cause. [ErrOrder], [DuplicateError] and [OwnedError] are no
+// failures, but regular results of [Store.Append]. An unknown key is an error only for [Groups].
+//
+// # Concurrency and durability
+//
+// All methods must be safe for concurrent use, and should return soon after their context ends. A
+// write must be durable when its method returns without an error, and every later read, on any
+// node, must see it.
+//
+// A node usually has at most one append in progress for each key, but a store cannot rely on that.
+// Another node may append to the same key, and an append that has timed out may arrive much later.
+// So the checks of an entry (idempotency key, owner, Prev) and its write must be one atomic step,
+// for example a transaction that locks the key's record. [Epochs.Own] must take the same lock.
+// Different keys need no common order, and one call of Append may commit them separately.
+//
+// # Adding a store
+//
+//  1. Create a package in this directory. Package memory is the shortest example.
+//  2. Implement [Store], [IDLimits] and [Tokens], and [Epochs] if the store is shared. Take the
+//     clock as a parameter, so that tests can set it.
+//  3. Implement [Groups]. Package [gopush/internal/store/groups] has the rules of consumer groups,
+//     and needs only a transaction on one group from the store.
+//  4. Add the methods for the settings that can be reloaded, which storetest.Store lists, and run
+//     the tests of package [gopush/internal/store/storetest] against the real backend.
+//  5. Add a value to the setting store in package config, with the settings of the new store.
+//  6. Open the store in internal/node/store.go. The interface there also asks for the store's free
+//     space. Elsewhere, the node depends only on Traits and on optional interfaces.
+//  7. Add the package to the table in docs/design.md.
 package store

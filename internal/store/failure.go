@@ -10,9 +10,9 @@ import (
 // store can lose unacknowledged messages in a failover. A store on a failed disk may have
 // additional messages when it is opened again.
 type DurableReader interface {
-	// RangeFirm is like Range for all messages with ID >= from, oldest first. The hub uses it for
-	// messages that it will emit, so they must be as durable as an acknowledged append. If the
-	// store cannot guarantee that, the error is ErrUnavailable.
+	// RangeFirm is like Range for all messages with ID >= from, oldest first. A node uses it for
+	// messages that it will send to subscribers, so they must be as durable as an acknowledged append.
+	// If the store cannot guarantee that, the error is ErrUnavailable.
 	RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error)
 }
 

@@ -13,7 +13,7 @@ import (
 // Entry is a message to be appended to a store.
 //
 // The store must keep the message's Key, Mid, Prev, GID, Form, Expires and Payload. Mid is the
-// message ID, which the hub has assigned. Prev is the ID that the key's last stored message must
+// message ID, which the caller has assigned. Prev is the ID that the key's last stored message must
 // have, 0 for a new key, or [AnyPrev].
 type Entry struct {
 	message.Message
@@ -54,7 +54,7 @@ type Info struct {
 }
 
 // Errors of a store. A store may wrap them. ErrUnavailable and ErrUnknown are the errors of package
-// message, so that callers of the hub see a single set of errors.
+// message, so that they can be passed on to clients unchanged.
 var (
 	// ErrOrder means that an entry was not stored because it does not follow the key's last stored
 	// message. Usually another node has appended to the key.
@@ -92,20 +92,8 @@ func (d *DuplicateError) Error() string { return fmt.Sprintf("already stored as 
 // max_stored_per_key messages, the store removes expired messages first, and then the oldest.
 //
 // A method fails with an error that wraps [ErrUnavailable] if the store cannot be reached or is
-// closed. A write whose outcome is not known fails with [ErrUnknown]. Close may be called more than
-// once.
-//
-// A store can implement further interfaces, which are found by type assertion:
-//
-//   - [IDLimits] keeps message IDs increasing across restarts.
-//   - [Groups] provides consumer groups, and [Tokens] keeps the tokens of subscribers.
-//   - [Epochs] lets several nodes share the store. [Dated] tells them the age of its data.
-//   - [DurableReader] and [Replicated] are for stores whose reads can see messages that may still be lost.
-//   - [RecordBatcher], [BacklogBatcher] and [MessageBatcher] save round trips to a remote store.
-//   - [Health] reports why the store refuses pushes.
-//
-// Package store/storetest tests this contract, and also requires IDLimits, Groups and Tokens.
-// Package store/memory is the shortest implementation.
+// closed. A write whose outcome is not known fails with [ErrUnknown]. The package comment lists the
+// other interfaces that a store must or may implement.
 type Store interface {
 	// Append stores entries durably and returns one error for each, in order:
 	//
@@ -134,7 +122,7 @@ type Store interface {
 	// If ctx ends, Append abandons writes that have not started. It may block beyond the deadline
 	// while a write is in progress, for example on a disk that hangs. A store that does not
 	// implement Epochs must not return while a write may still take effect unnoticed, because the
-	// hub trusts the reads that it makes after Append has returned.
+	// caller trusts the reads that it makes after Append has returned.
 	//
 	// The store may use entries until Append returns, and indefinitely if any result is ErrUnknown.
 	// Neither the store nor the caller modifies the payloads.
@@ -154,14 +142,14 @@ type Store interface {
 	// dropped.
 	Info(ctx context.Context, key string) (Info, error)
 
-	// Delete removes the messages of key that have the IDs mids, and returns how many it removed.
-	// Without mids, it deletes the key as a whole: all messages and groups are removed, and
+	// Delete removes the messages of key that have the IDs ids, and returns how many it removed.
+	// Without ids, it deletes the key as a whole: all messages and groups are removed, and
 	// Info.Exists becomes false. In both cases Info.Last stays unchanged.
-	Delete(ctx context.Context, key string, mids ...int64) (int, error)
+	Delete(ctx context.Context, key string, ids ...int64) (int, error)
 
 	// Trim removes the oldest messages of key until at most keep are left and none has an ID below
-	// minMid. A negative keep allows any number. Trim returns how many messages it removed.
-	Trim(ctx context.Context, key string, keep int, minMid int64) (int, error)
+	// minID. A negative keep allows any number. Trim returns how many messages it removed.
+	Trim(ctx context.Context, key string, keep int, minID int64) (int, error)
 
 	// DeleteKeys deletes each key as a whole, as Delete does, and returns how many of the keys
 	// existed. The keys must be distinct.
@@ -194,6 +182,6 @@ type Traits struct {
 	// Instant means that no method ever waits for a disk or a network. A push is then stored by the
 	// goroutine that has read it, which may be an event loop.
 	Instant bool
-	// Label is the name of the store in reports for operators.
+	// Label names what the store depends on in reports for operators, such as "disk" or "Redis".
 	Label string
 }
