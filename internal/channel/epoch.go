@@ -46,9 +46,9 @@ const (
 	// maxAppendDelay is how long an append may still reach the store after the node has stopped
 	// waiting for it, or after its process has ended. TCP retransmits for about 15 minutes.
 	maxAppendDelay = 20 * time.Minute
-	// firstLimitMargin is the minimum distance between the floor of an epoch (the lower bound of its
-	// IDs) and the first ID limit in it. The distance is small, so that new epochs do not drive IDs
-	// ahead of the clock.
+	// firstLimitMargin is the minimum distance between the floor of an epoch (the lower bound of
+	// its IDs) and the first ID limit in it. The distance is small, so that new epochs do not drive
+	// IDs ahead of the clock.
 	firstLimitMargin = 50 * time.Millisecond
 )
 

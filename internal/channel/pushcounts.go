@@ -76,8 +76,8 @@ type BusyKey struct {
 // Busiest returns at most limit keys, sorted by descending push rate. The hub tracks about 2,000
 // keys.
 func (h *Hub) Busiest(limit int) (all []BusyKey) {
-	// In the long run, a key with r pushes per second has a count of r*busyHalfLife after a halving,
-	// and the count then grows by r each second.
+	// In the long run, a key with r pushes per second has a count of r*busyHalfLife after a
+	// halving, and the count then grows by r each second.
 	now := h.clock.now()
 	since := time.Duration(now.UnixNano()) % busyHalfLife
 	perPush := 1 / (onePush * (busyHalfLife + since).Seconds())

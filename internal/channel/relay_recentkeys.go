@@ -18,8 +18,8 @@ type recentKeys struct {
 
 const (
 	recentPeriod = 15 * time.Second
-	// maxRecentKeys is the maximum number of keys recorded per period. If a key is not recorded, its
-	// new owner finds a missed message only at the next push.
+	// maxRecentKeys is the maximum number of keys recorded per period. If a key is not recorded,
+	// its new owner finds a missed message only at the next push.
 	maxRecentKeys = 1 << 16
 )
 

@@ -16,6 +16,9 @@ type Result[T any] struct {
 // concurrent requests into calls of these methods. Each method returns one result for each request,
 // in order, exactly as the method for a single key would. A key may occur more than once, and a
 // request that fails does not affect the others.
+//
+// Implement it to speed up the first push to each of many keys that have subscribers, as after a
+// restart.
 type RecordBatcher interface {
 	// InfoBatch is Store.Info for many keys.
 	InfoBatch(ctx context.Context, keys []string) []Result[Info]

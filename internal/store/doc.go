@@ -76,7 +76,7 @@
 //  4. Add the methods for the settings that can be reloaded, which storetest.Store lists, and run
 //     the tests of package [gopush/internal/store/storetest] against the real backend.
 //  5. Add a value to the setting store in package config, with the settings of the new store.
-//  6. Open the store in internal/node/store.go. The interface there also asks for the store's free
-//     space. Elsewhere, the node depends only on Traits and on optional interfaces.
+//  6. Open the store in internal/node/store.go. The node also asks for the store's free space, and
+//     for the optional interfaces in internal/node/storage.go, such as backups and metrics.
 //  7. Add the package to the table in docs/design.md.
 package store

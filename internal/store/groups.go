@@ -48,7 +48,7 @@ type Groups interface {
 	// with Gone set, and its delivery count is unchanged. count and maxBytes are limits as in
 	// message.GroupRead.
 	ReadPending(ctx context.Context, key, group, consumer string, after int64, count, maxBytes int) ([]message.Delivery, error)
-	// Ack removes the pending entries with the IDs ids, and returns how many it removed. An
+	// Ack removes the pending entries with the given IDs, and returns how many it removed. An
 	// unknown key or group is not an error.
 	Ack(ctx context.Context, key, group string, ids ...int64) (int, error)
 
@@ -56,7 +56,7 @@ type Groups interface {
 	Pending(ctx context.Context, key, group string) (message.PendingSummary, error)
 	// PendingRange returns the pending entries that match f, ordered by ID.
 	PendingRange(ctx context.Context, key, group string, f message.PendingFilter) ([]message.Pending, error)
-	// Claim transfers the pending entries with the IDs ids to c.Consumer, under the conditions in
+	// Claim transfers the pending entries with the given IDs to c.Consumer, under the conditions in
 	// c, and returns their messages. It removes the entries whose messages no longer exist.
 	Claim(ctx context.Context, c message.Claim, ids []int64) ([]message.Message, error)
 	// AutoClaim is like Claim for at most count pending entries with ID >= from. It examines at

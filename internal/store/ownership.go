@@ -6,8 +6,8 @@ import (
 )
 
 // IDLimits is implemented by a store that keeps the ID limits of nodes. A node writes a limit
-// before it assigns IDs up to that limit, and begins above all limits after a restart. Every store
-// that is shared or outlives the process must implement IDLimits.
+// before it assigns IDs up to that limit, and begins above all limits after a restart. The store
+// only keeps the numbers. It does not compare the IDs of entries with them.
 type IDLimits interface {
 	// MidLimit returns the highest limit that any node has written, or 0 if there is none.
 	MidLimit(ctx context.Context) (int64, error)
@@ -35,9 +35,10 @@ type Epoch struct {
 	Floor int64
 }
 
-// OwnedError is the error for an Owner that may not claim a key or append to it. That is the case
-// if the key's registered owner is another process in the same epoch, the same process in a later
-// generation, or any process in a later epoch. Epoch is the epoch of the registered owner.
+// OwnedError is the error for an Owner that may not claim a key (see [Epochs.Own]) or append to it.
+// That is the case if the key's registered owner is another process in the same epoch, the same
+// process in a later generation, or any process in a later epoch. Epoch is the epoch of the
+// registered owner.
 type OwnedError struct{ Epoch int64 }
 
 func (o *OwnedError) Error() string {
@@ -70,9 +71,9 @@ type Epochs interface {
 	// an epoch after the given one whose Floor is at least that limit.
 	SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (Epoch, error)
 	// Own durably registers owner as the owner of key and, in the same atomic step, reads the key's
-	// Info. It fails with *OwnedError if the registered owner takes precedence; see [OwnedError]. The
-	// store may forget a claim after a week. If the same claim is repeated in the second half of that
-	// week, the store must keep it for another full week.
+	// Info. It fails with *OwnedError if the registered owner takes precedence; see [OwnedError].
+	// The store may forget a claim after a week. If the same claim is repeated in the second half
+	// of that week, the store must keep it for another full week.
 	Own(ctx context.Context, key string, owner Owner) (Info, error)
 }
 

@@ -142,8 +142,8 @@ type Store interface {
 	// dropped.
 	Info(ctx context.Context, key string) (Info, error)
 
-	// Delete removes the messages of key that have the IDs ids, and returns how many it removed.
-	// Without ids, it deletes the key as a whole: all messages and groups are removed, and
+	// Delete removes the messages of key that have the given IDs, and returns how many it removed.
+	// If no ID is given, it deletes the key as a whole: all messages and groups are removed, and
 	// Info.Exists becomes false. In both cases Info.Last stays unchanged.
 	Delete(ctx context.Context, key string, ids ...int64) (int, error)
 
