@@ -38,7 +38,8 @@ func (a *appender) resolveConflict(h *Hub, at location) {
 	at.bucket.mu.Lock()
 	from, isConclusive := at.channel.lastStored, h.loader.isReadConclusive(h, at.channel, nil)
 	at.bucket.mu.Unlock()
-	_ = h.loader.readMissed(ctx, h, at, from, isConclusive) // if this fails, the next append has the same conflict
+	// If this read fails, the next append has the same conflict.
+	_ = h.loader.readMissed(ctx, h, at, from, isConclusive)
 	at.bucket.mu.Lock()
 	touched := h.reschedule(at)
 	at.bucket.mu.Unlock()

@@ -20,8 +20,8 @@ const (
 // on an idle node is sent at once. Under load, a call takes all the requests that are waiting, so
 // throughput does not depend on the round-trip time.
 type batcher[Q, A any] struct {
-	call    func(context.Context, []Q) []store.Result[A] // returns one result for each query, in order
-	timeout time.Duration                                // for requests whose context has no deadline
+	call    func(context.Context, []Q) []store.Result[A] // one result per query, in order
+	timeout time.Duration                                // for requests without a deadline
 
 	mu      sync.Mutex
 	waiting []*request[Q, A] // at most one for each goroutine that has called do; guarded by mu

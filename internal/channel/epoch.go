@@ -64,7 +64,7 @@ type epochState struct {
 	// abandonedUntil is the time, as an ID, until which an append may still reach the store
 	// although no process waits for it any more.
 	abandonedUntil atomic.Int64
-	minInterval    time.Duration // minimum time between two epochs that this node begins; never changes
+	minInterval    time.Duration // between two epochs that this node begins; never changes
 	lastBegun      time.Time     // when this node last began an epoch; guarded by idClock.mu
 }
 

@@ -81,7 +81,7 @@ func TestStartDeliversLaterReceiptsToCallback(t *testing.T) {
 			h, sinks := openHub(t, backend, 1, nil)
 			l := newAsyncResult(sinks[0])
 			got, posted := h.Start(sinks[0].id, row.pushes, l.done)
-			close(backend.proceed) // Unblock the store only now, or Start might complete synchronously.
+			close(backend.proceed) // only now, or Start might complete synchronously
 			if got != nil {
 				t.Fatalf("Start = %+v at once", got)
 			}
