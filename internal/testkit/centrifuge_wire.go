@@ -162,7 +162,7 @@ func (c *ProtobufClient) Next() string {
 	}
 	message, size := protowire.ConsumeBytes(c.rest)
 	if size < 0 {
-		c.t.Fatalf("%q is not a message behind its length", c.rest)
+		c.t.Fatalf("%q is not a length-prefixed message", c.rest)
 	}
 	c.rest = c.rest[size:]
 	return string(message)

@@ -173,7 +173,7 @@ func (c *Cluster) AwaitRing(members ...*Member) {
 func (c *Cluster) AwaitRingOn(m *Member, members ...*Member) {
 	c.T.Helper()
 	if !Poll(func() bool { return c.HasRing(m, members) }) {
-		c.T.Fatalf("%s does not know within %v what nodes there are; it said:\n%s", m.Name, WaitTimeout, m.Stderr)
+		c.T.Fatalf("%s does not have the expected ring within %v; its log:\n%s", m.Name, WaitTimeout, m.Stderr)
 	}
 }
 
@@ -212,7 +212,7 @@ func (m *Member) OwnerOf(key string) (addr string, err error) {
 		Ret  int
 	}
 	if err := json.NewDecoder(resp.Body).Decode(&got); err != nil || got.Ret != 0 || len(got.Data.Server) == 0 {
-		return "", fmt.Errorf("who owns %s: ret %d, %v", key, got.Ret, err)
+		return "", fmt.Errorf("look up the owner of %s: ret %d, %v", key, got.Ret, err)
 	}
 	return got.Data.Server[0], nil
 }
@@ -262,7 +262,7 @@ func (m *Member) Readyz() Response { return DoHTTP(m.Cluster.T, "GET", m.OpsURL(
 func (c *Cluster) ExpectReady(away string) {
 	c.T.Helper()
 	for _, m := range c.Members {
-		Eventually(c.T, fmt.Sprintf("%s is ready, and says that this is away: %q", m.Name, away), func() bool {
+		Eventually(c.T, fmt.Sprintf("%s is ready and reports the outage %q", m.Name, away), func() bool {
 			a := m.Readyz()
 			return a.Status == http.StatusOK && (a.Body == "ok\n" || away != "") && strings.Contains(a.Body, away)
 		})

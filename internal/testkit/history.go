@@ -83,7 +83,7 @@ func (n *Node) expectStored(key string, want []StoredMessage) {
 	for i, w := range want {
 		m := p.Next()
 		if m.ID != w.ID || string(m.Msg) != w.Payload || m.Prev == nil || *m.Prev != prev {
-			n.T.Fatalf("%s: message %d of a resume is %s with mid %d, want %s with mid %d after %d", key, i, m.Msg, m.ID, w.Payload, w.ID, prev)
+			n.T.Fatalf("%s: message %d of a resume is %s with ID %d, want %s with ID %d after %d", key, i, m.Msg, m.ID, w.Payload, w.ID, prev)
 		}
 		prev = w.ID
 	}

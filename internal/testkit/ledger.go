@@ -53,7 +53,7 @@ func (l *Ledger) recordID(key string, id int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if id <= l.LowerBound[key] {
-		l.reusedIDErrors = append(l.reusedIDErrors, fmt.Sprintf("%s: mid %d was given after a restart, and %d before it", key, id, l.LowerBound[key]))
+		l.reusedIDErrors = append(l.reusedIDErrors, fmt.Sprintf("%s: ID %d was assigned after a restart, and %d before it", key, id, l.LowerBound[key]))
 	}
 	l.highestID[key] = max(l.highestID[key], id)
 }
@@ -165,24 +165,24 @@ func (l *Ledger) checkKey(t *testing.T, key string, stored []StoredMessage) {
 	last, lastOf := int64(0), map[int]int{} // by publisher
 	for _, m := range stored {
 		if m.ID <= last {
-			t.Errorf("%s: mid %d stands behind %d", key, m.ID, last)
+			t.Errorf("%s: ID %d is stored after %d", key, m.ID, last)
 		}
 		if !tried[m.Payload] {
-			t.Errorf("%s: %s with mid %d is there twice, or nobody stored it", key, m.Payload, m.ID)
+			t.Errorf("%s: %s with ID %d is duplicated, or was never pushed", key, m.Payload, m.ID)
 		}
 		if want := missing[m.ID]; want != "" && want != m.Payload {
-			t.Errorf("%s: mid %d is %s, acknowledged was %s", key, m.ID, m.Payload, want)
+			t.Errorf("%s: ID %d is %s, want the acknowledged %s", key, m.ID, m.Payload, want)
 		}
 		var publisher, number int
 		if fmt.Sscanf(m.Payload, `"%d %d"`, &publisher, &number); number <= lastOf[publisher] {
-			t.Errorf("%s: %s stands behind number %d of the same publisher", key, m.Payload, lastOf[publisher])
+			t.Errorf("%s: %s is stored after number %d of the same publisher", key, m.Payload, lastOf[publisher])
 		}
 		last, lastOf[publisher] = m.ID, number
 		delete(tried, m.Payload)
 		delete(missing, m.ID)
 	}
 	for id, payload := range missing {
-		t.Errorf("%s: %s was acknowledged with mid %d and is gone", key, payload, id)
+		t.Errorf("%s: %s was acknowledged with ID %d and is missing", key, payload, id)
 	}
 }
 

@@ -136,7 +136,7 @@ func (n *Node) cleanUp() {
 	n.Kill()
 	for _, bug := range []string{"WARNING: DATA RACE", "panic: ", "fatal error: "} {
 		if strings.Contains(n.Stderr.String(), bug) {
-			n.T.Errorf("the node said:\n%s", n.Stderr)
+			n.T.Errorf("the node's log:\n%s", n.Stderr)
 			return
 		}
 	}
@@ -152,7 +152,7 @@ func (n *Node) Stop() error {
 	return err
 }
 
-var errStillRunning = fmt.Errorf("still there %v after SIGTERM", WaitTimeout)
+var errStillRunning = fmt.Errorf("still running %v after SIGTERM", WaitTimeout)
 
 // Terminate is like stop, but returns a timeout as an error, so any goroutine may call it.
 func (n *Node) Terminate() error {

@@ -62,7 +62,7 @@ func (r *Process) Expect(lines ...string) {
 	defer killLater(r.cmd).Stop()
 	for _, want := range lines {
 		if !r.lines.Scan() || WithoutIDs(r.lines.Text()) != want {
-			r.t.Fatalf("%v printed %q, want %q; it says:\n%s", r.cmd, r.lines.Text(), want, r.stderr)
+			r.t.Fatalf("%v printed %q, want %q; stderr:\n%s", r.cmd, r.lines.Text(), want, r.stderr)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func (r *Process) Await(lines ...string) {
 	for _, want := range lines {
 		for {
 			if !r.lines.Scan() {
-				r.t.Fatalf("%v did not print %q, but\n%s\nand says:\n%s", r.cmd, want, strings.Join(seen, "\n"), r.stderr)
+				r.t.Fatalf("%v did not print %q, but\n%s\nstderr:\n%s", r.cmd, want, strings.Join(seen, "\n"), r.stderr)
 			}
 			seen = append(seen, r.lines.Text())
 			if r.lines.Text() == want {
@@ -105,7 +105,7 @@ func (r *Process) AwaitSubstring(text string) {
 			return
 		}
 	}
-	r.t.Errorf("%v has not printed %q; it says:\n%s", r.cmd, text, r.stderr)
+	r.t.Errorf("%v has not printed %q; stderr:\n%s", r.cmd, text, r.stderr)
 }
 
 // SyncBuffer collects the output of a process. It is safe for concurrent use.

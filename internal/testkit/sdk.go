@@ -67,17 +67,17 @@ func (s *SDKSubscriber) Check(t *testing.T, kept map[int64]string) {
 	got, last := map[int64]string{}, int64(0)
 	for _, m := range s.Messages {
 		if m.Mid <= last {
-			t.Errorf("%s: mid %d came behind %d", s.Name, m.Mid, last)
+			t.Errorf("%s: ID %d arrived after %d", s.Name, m.Mid, last)
 		}
 		last, got[m.Mid] = m.Mid, fmt.Sprintf("%q", m.Payload)
 	}
 	for id, payload := range kept {
 		if got[id] != payload {
-			t.Errorf("%s: the message with mid %d came as %q, want %s", s.Name, id, got[id], payload)
+			t.Errorf("%s: the message with ID %d arrived as %q, want %s", s.Name, id, got[id], payload)
 		}
 	}
 	if len(s.Gaps) > 0 {
-		t.Errorf("%s: was told of gaps: %v", s.Name, s.Gaps)
+		t.Errorf("%s: got gap notices: %v", s.Name, s.Gaps)
 	}
 }
 

@@ -80,7 +80,7 @@ func (s *HTTPStream) Next() (m StreamMessage) {
 func (s *HTTPStream) Read(line string, m *StreamMessage) {
 	s.t.Helper()
 	if err := json.Unmarshal([]byte(strings.TrimPrefix(line, "data: ")), m); err != nil {
-		s.t.Fatalf("%q is no message: %v", line, err)
+		s.t.Fatalf("%q is not a message: %v", line, err)
 	}
 }
 

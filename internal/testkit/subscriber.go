@@ -100,7 +100,7 @@ func ExpectResumed(t *testing.T, r Resumer, prev int64, ids ...int64) {
 	for i, id := range ids {
 		m := r.Next()
 		if m.Prev == nil || m.ID != id || *m.Prev != prev {
-			t.Fatalf("message %d has mid %d and prev %v, want mid %d and prev %d", i, m.ID, m.Prev, id, prev)
+			t.Fatalf("message %d has ID %d and prev %v, want ID %d and prev %d", i, m.ID, m.Prev, id, prev)
 		}
 		prev = id
 	}
@@ -112,7 +112,7 @@ func ExpectNoPending(t *testing.T, n *Node, r Resumer, key string) {
 	t.Helper()
 	n.Push(key, `"end"`, "?expire=0")
 	if m := r.Next(); !strings.Contains(string(m.Msg), "end") {
-		t.Fatalf("got %s with mid %d, want nothing before the end", m.Msg, m.ID)
+		t.Fatalf("got %s with ID %d, want nothing before the end", m.Msg, m.ID)
 	}
 }
 

@@ -26,7 +26,7 @@ func TestUnprotectedListenersNeedOptIn(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			args := append([]string{"serve", "--store", "memory"}, tt.args...)
 			if stdout, stderr, code := testkit.RunCommand(t, "", args...); code != 78 || !strings.Contains(stderr, tt.want) || stdout != "" {
-				t.Errorf("gopush %v ended with %d and said %s%s, want 78 and %q", args, code, stdout, stderr, tt.want)
+				t.Errorf("gopush %v ended with %d and printed %s%s, want 78 and %q", args, code, stdout, stderr, tt.want)
 			}
 		})
 	}
@@ -102,12 +102,12 @@ func TestTrustedNetworks(t *testing.T) {
 		header     []string
 		status     int
 	}{
-		{"a legacy path", "/1/admin/push/private?key=k&expire=0", nil, 200},
+		{"a compatible path", "/1/admin/push/private?key=k&expire=0", nil, 200},
 		{"an old path", "/admin/push?key=k&expire=0", nil, 200},
-		{"a legacy path with a wrong key", "/1/admin/push/private?key=k&expire=0", []string{"X-API-Key", "wrong-secret"}, 401},
-		{"a legacy path asked by a page", "/1/admin/push/private?key=k&expire=0", []string{"Origin", "https://evil.example"}, 403},
-		{"a legacy path asked by a form", "/1/admin/push/private?key=k&expire=0", []string{"Sec-Fetch-Site", "cross-site"}, 403},
-		{"a legacy path through a proxy that nobody trusts", "/1/admin/push/private?key=k&expire=0", []string{"X-Forwarded-For", "203.0.113.1"}, 401},
+		{"a compatible path with a wrong key", "/1/admin/push/private?key=k&expire=0", []string{"X-API-Key", "wrong-secret"}, 401},
+		{"a compatible path asked by a page", "/1/admin/push/private?key=k&expire=0", []string{"Origin", "https://evil.example"}, 403},
+		{"a compatible path asked by a form", "/1/admin/push/private?key=k&expire=0", []string{"Sec-Fetch-Site", "cross-site"}, 403},
+		{"a compatible path through a proxy that nobody trusts", "/1/admin/push/private?key=k&expire=0", []string{"X-Forwarded-For", "203.0.113.1"}, 401},
 		{"another path", "/v1/push/k?expire=0", nil, 401},
 	} {
 		if a := testkit.DoHTTP(t, "POST", admin+tt.path, "1", tt.header...); a.Status != tt.status {
@@ -135,7 +135,7 @@ func TestLoopbackListenersRefuseWebPages(t *testing.T) {
 		{"a program, by IPv6", "", []string{"Host", "[::1]:1234"}},
 		{"an allowed host", "", []string{"Host", "push.internal"}},
 		{"a foreign host", "host", []string{"Host", "evil.example"}},
-		{"a foreign host that begins well", "host", []string{"Host", "localhost.evil.example"}},
+		{"a foreign host that begins with localhost", "host", []string{"Host", "localhost.evil.example"}},
 		{"an address of the network", "host", []string{"Host", "192.168.1.1"}},
 		{"a foreign origin", "origin", []string{"Origin", "https://evil.example"}},
 		{"an opaque origin", "origin", []string{"Origin", "null"}},

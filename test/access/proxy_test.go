@@ -100,11 +100,11 @@ func TestClientAddressesBehindHAProxy(t *testing.T) {
 		list := string(rest)
 		for i := range 3 {
 			if !strings.Contains(list, " addr="+from(i)+":") {
-				t.Errorf("CLIENT LIST does not tell of a client from %s:\n%s", from(i), list)
+				t.Errorf("CLIENT LIST does not list a client from %s:\n%s", from(i), list)
 			}
 		}
 		if bad := n.ClosedCount("bad_proxy_header"); bad != 0 {
-			t.Errorf("%v headers are said to be bad", bad)
+			t.Errorf("%v connections were closed for a bad PROXY header", bad)
 		}
 	})
 }
@@ -124,13 +124,13 @@ func TestLimitsOfAnAddressBehindHAProxy(t *testing.T) {
 	for i := range 10 {
 		p, ok := one("203.0.113.7")
 		if ok != (i < 3) {
-			t.Fatalf("connection %d of an address is let in: %v", i, ok)
+			t.Fatalf("connection %d of an address is admitted: %v", i, ok)
 		}
 		in = append(in, p)
 	}
 	p, ok := one("203.0.113.8")
 	if !ok {
-		t.Fatal("another address is not let in")
+		t.Fatal("another address is not admitted")
 	}
 	n.Push("k", `"1"`, "?expire=0")
 	for _, p := range append(in[:3], p) {
@@ -140,7 +140,7 @@ func TestLimitsOfAnAddressBehindHAProxy(t *testing.T) {
 	for _, p := range in[:3] {
 		p.Close()
 	}
-	testkit.Eventually(t, "the address has room again", func() bool {
+	testkit.Eventually(t, "the address can connect again", func() bool {
 		_, ok := one("203.0.113.7")
 		return ok
 	})

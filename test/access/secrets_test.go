@@ -50,7 +50,7 @@ func (d *collectedOutput) expectNoSecrets(secrets ...string) {
 	for where, text := range d.bySource {
 		for _, secret := range secrets {
 			if at := strings.Index(text, secret); at >= 0 {
-				d.t.Errorf("%s tells %s: …%s…", where, secret, text[max(0, at-100):min(len(text), at+len(secret)+20)])
+				d.t.Errorf("%s reveals %s: …%s…", where, secret, text[max(0, at-100):min(len(text), at+len(secret)+20)])
 			}
 		}
 	}
@@ -94,7 +94,7 @@ func TestNoSecretIsRevealed(t *testing.T) {
 	n.Reload("configuration reloaded")
 
 	srv.Kill()
-	testkit.Eventually(t, "a push fails while Redis is away", func() bool { return n.TryPush("k", privatePayload, "?expire=60") != nil })
+	testkit.Eventually(t, "a push fails while Redis is down", func() bool { return n.TryPush("k", privatePayload, "?expire=60") != nil })
 	if err := srv.Restart(); err != nil {
 		t.Fatal(err)
 	}
@@ -131,7 +131,7 @@ func TestNoSecretIsRevealed(t *testing.T) {
 	}
 	for _, where := range []string{"standard error", "/metrics", "/stat?type=config", "CLIENT LIST", "check-config"} {
 		if d.bySource[where] == "" {
-			t.Errorf("nothing was said by %s", where)
+			t.Errorf("no output was collected from %s", where)
 		}
 	}
 	if !strings.Contains(d.bySource["standard error"], "level=DEBUG") {
@@ -165,13 +165,13 @@ func sendSecrets(n *testkit.Node, d *collectedOutput) {
 		d.add("history", testkit.DoHTTP(t, "GET", n.PublicURL("/msg/get?key=k&mid=x&token="+token), "").Body)
 		sub := testkit.Dial(t, n.Public[0])
 		sub.TrySend(testkit.EncodeCommand("sub", "other", "60", token, "1"))
-		d.add("legacy RESP", sub.ReadRest())
+		d.add("subscriber RESP", sub.ReadRest())
 		web := testkit.Dial(t, n.Public[0])
 		web.TrySend(testkit.WSHandshake("other", "&token="+token) + "\x81\x00")
-		d.add("legacy WebSocket", web.ReadRest())
+		d.add("subscriber WebSocket", web.ReadRest())
 		subscriber := testkit.Dial(t, n.Public[0])
 		subscriber.TrySend(testkit.EncodeCommand("AUTH", "other", token) + testkit.EncodeCommand("XRANGE", "k", "-", "+") + testkit.EncodeCommand("CLIENT", "INFO") + testkit.EncodeCommand("QUIT"))
-		d.add("Redis of devices", subscriber.ReadRest())
+		d.add("Redis on a public listener", subscriber.ReadRest())
 	}
 	var nothing int
 	testkit.DialRPC(t, n.Admin[0]).Call("CometRPC.New", &testkit.CometNewArgs{Expire: -1, Key: "k", Token: validToken}, &nothing)

@@ -75,7 +75,7 @@ func TestRemovingCAClosesItsConnections(t *testing.T) {
 				t.Errorf("a request on an old connection of net/http: %d, %v, want it refused", status, err)
 			}
 			if !strings.Contains(n.Stderr.String(), "connections closed whose certificate is not signed by tls_client_ca any more") {
-				t.Error("the log does not tell why connections were closed")
+				t.Error("the log does not say why connections were closed")
 			}
 		})
 	}

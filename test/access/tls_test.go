@@ -30,22 +30,22 @@ func TestChangedCertificatesAreReloaded(t *testing.T) {
 		return n.MetricValue(`gopush_certificate_expiry_seconds{of="public ` + n.Public[1] + `"}`)
 	}
 	if v := left(); v < 3000 || v > 3600 {
-		t.Errorf("the certificate is said to expire in %v s, want nearly 3600", v)
+		t.Errorf("the certificate is reported to expire in %v s, want nearly 3600", v)
 	}
 
 	newCert, newKey := two.Sign("server", 2*time.Hour)
 	rename(t, newKey, key)
-	testkit.Eventually(t, "a word on the key that does not fit", func() bool { return strings.Contains(n.Stderr.String(), "cannot be used") })
+	testkit.Eventually(t, "the mismatched private key is logged", func() bool { return strings.Contains(n.Stderr.String(), "cannot be used") })
 	n.SubscribeTLS(one.Pool)
 	rename(t, newCert, cert)
 	testkit.Eventually(t, "the new certificate", func() bool {
 		return testkit.HasTrustedCertificate(n.Public[1], two.Pool) && testkit.HasTrustedCertificate(n.Ops[1], two.Pool)
 	})
 	if v := left(); v < 7000 {
-		t.Errorf("the new certificate is said to expire in %v s, want nearly 7200", v)
+		t.Errorf("the new certificate is reported to expire in %v s, want nearly 7200", v)
 	}
 	if got := strings.Count(n.Stderr.String(), "cannot be used"); got != 2 {
-		t.Errorf("what cannot be used was logged %d times, want once for each address", got)
+		t.Errorf("the unusable files were logged %d times, want once for each address", got)
 	}
 
 	fresh := n.SubscribeTLS(two.Pool)
@@ -127,9 +127,9 @@ func TestCommandsSendClientCertificates(t *testing.T) {
 	}{
 		{"push", "stored, sent to", "", append([]string{"push", "--addr", "https://" + n.Admin[1], "k", "hi"}, clientCert...)},
 		{"sub", "hi\n", "", append([]string{"sub", "--after", "0", "--count", "1", "--addr", "tls://" + n.Public[1], "k"}, clientCert...)},
-		{"nothing shown", "", "certificate required", []string{"push", "--addr", "https://" + n.Admin[1], "--tls-ca", ours.File, "k", "hi"}},
-		{"nobody trusted", "", "signed by unknown authority", []string{"push", "--addr", "https://" + n.Admin[1], "k", "hi"}},
-		{"half of it", "", "--tls-cert and --tls-key belong together", []string{"push", "--tls-cert", certFile, "k", "hi"}},
+		{"no client certificate", "", "certificate required", []string{"push", "--addr", "https://" + n.Admin[1], "--tls-ca", ours.File, "k", "hi"}},
+		{"untrusted server", "", "signed by unknown authority", []string{"push", "--addr", "https://" + n.Admin[1], "k", "hi"}},
+		{"certificate without key", "", "--tls-cert and --tls-key belong together", []string{"push", "--tls-cert", certFile, "k", "hi"}},
 		{"no certificate", "", "no certificate (PEM) is in", []string{"push", "--tls-ca", "tls_test.go", "k", "hi"}},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), testkit.WaitTimeout)
@@ -283,5 +283,5 @@ func TestClusterLinksWithClientCertificates(t *testing.T) {
 	if m := p.ReadMessage(); !strings.Contains(m, `"msg":"over TLS"`) {
 		t.Errorf("got %s", m)
 	}
-	testkit.Eventually(t, "who shows another certificate is not linked", func() bool { return outsider.Readyz().Status == http.StatusServiceUnavailable })
+	testkit.Eventually(t, "the node with a foreign certificate is not linked", func() bool { return outsider.Readyz().Status == http.StatusServiceUnavailable })
 }

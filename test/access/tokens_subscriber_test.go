@@ -30,7 +30,7 @@ func TestRejectionHidesWhetherKeyHasTokens(t *testing.T) {
 				answers = append(answers, dateHeader.ReplaceAllString(string(answer), ""))
 			}
 			if answers[0] != answers[1] || answers[0] == "" {
-				t.Errorf("%s with a wrong token hears %q of a key that has tokens, and %q of one that has none", what, answers[0], answers[1])
+				t.Errorf("%s with a wrong token gets %q for a key that has tokens, and %q for a key that has none", what, answers[0], answers[1])
 			}
 		}
 	})

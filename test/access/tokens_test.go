@@ -18,7 +18,7 @@ func TestSeveralTokens(t *testing.T) {
 		n.ExpectTokenRejected("k", "any", "-a\r\n")
 		phone, tablet := n.RegisterToken("k", ""), n.RegisterToken("k", `{"lifetime":3600}`)
 		if phone == tablet {
-			t.Fatal("the same token was minted twice")
+			t.Fatal("the same token was issued twice")
 		}
 		chosen := n.RegisterToken("k", `{"token":"chosen & ž"}`)
 		// The same text is a separate token for another key.
@@ -64,7 +64,7 @@ func TestTokensOnDisk(t *testing.T) {
 		}
 		data, err := os.ReadFile(path)
 		if strings.Contains(string(data), kept) || strings.Contains(string(data), gone) {
-			t.Errorf("a token stands in %s", path)
+			t.Errorf("a token appears in %s", path)
 		}
 		return err
 	})
@@ -107,12 +107,12 @@ func TestTokensAreNotRevealed(t *testing.T) {
 	for _, text := range []string{secret, wrong, apiKey} {
 		for where, what := range notified {
 			if strings.Contains(what, text) {
-				t.Errorf("%s stands in %s:\n%s", text, where, what)
+				t.Errorf("%s appears in %s:\n%s", text, where, what)
 			}
 		}
 	}
 	if !strings.Contains(notified["the log"], "level=DEBUG") || !strings.Contains(notified["/stat?type=config"], "backend:***") {
-		t.Errorf("nothing was told at all:\n%s\n%s", notified["the log"], notified["/stat?type=config"])
+		t.Errorf("the log or the configuration lacks the expected output:\n%s\n%s", notified["the log"], notified["/stat?type=config"])
 	}
 }
 

@@ -30,12 +30,12 @@ var callers = []caller{
 	{name: "a program", local: true},
 	{name: "a program at another loopback address", from: "127.0.0.9", local: true},
 	{name: "a balancer's check of health", proxyHeader: "\r\n\r\n\x00\r\nQUIT\n\x20\x00\x00\x00", local: true},
-	{name: "a stranger behind the PROXY protocol", proxyHeader: "PROXY TCP4 203.0.113.7 10.0.0.1 4711 80\r\n"},
+	{name: "a remote client behind the PROXY protocol", proxyHeader: "PROXY TCP4 203.0.113.7 10.0.0.1 4711 80\r\n"},
 	{name: "a claim of loopback by the PROXY protocol", proxyHeader: "PROXY TCP4 127.0.0.5 127.0.0.1 4711 80\r\n"},
 	{name: "a claim of loopback by the PROXY protocol, IPv6", proxyHeader: "PROXY TCP6 ::1 ::1 4711 80\r\n"},
-	{name: "somebody hidden by the PROXY protocol", proxyHeader: "PROXY UNKNOWN\r\n"},
+	{name: "an unknown client behind the PROXY protocol", proxyHeader: "PROXY UNKNOWN\r\n"},
 	{name: "a peer that is not loopback", from: "elsewhere"},
-	{name: "a stranger by X-Forwarded-For", httpHeader: "X-Forwarded-For: 203.0.113.7"},
+	{name: "a remote client by X-Forwarded-For", httpHeader: "X-Forwarded-For: 203.0.113.7"},
 	{name: "a claim of loopback by X-Forwarded-For", httpHeader: "X-Forwarded-For: 127.0.0.1"},
 	{name: "a claim of loopback by Forwarded", httpHeader: "Forwarded: for=127.0.0.1"},
 	{name: "a claim of loopback by X-Real-IP", httpHeader: "X-Real-IP: 127.0.0.1"},
@@ -48,7 +48,7 @@ var callers = []caller{
 
 // These are the possible outcomes for a caller.
 const (
-	admitted   = "let in"
+	admitted   = "admitted"
 	keyMissing = "needs an API key"
 	keyWrong   = "the API key is wrong"
 )

@@ -137,7 +137,7 @@ func expandSeries(t *testing.T, text string) (values []float64) {
 	for part := range strings.FieldsSeq(text) {
 		found := regexp.MustCompile(`^(\d+|_|stale)([+-]\d+)?(?:x(\d+))?$`).FindStringSubmatch(part)
 		if found == nil {
-			t.Fatalf("%q is no series of promtool", part)
+			t.Fatalf("%q is not a promtool series", part)
 		}
 		value, step, count := math.NaN(), 0.0, 0
 		if found[1] != "_" && found[1] != "stale" {

@@ -40,7 +40,7 @@ func TestConnectionListCoversCluster(t *testing.T) {
 	}
 	of2 := c.Members[0].Connections("?node=n2&speaks=tcp", "")
 	if got := of2.Summary(); got != "an2 tcp, bn2 tcp" {
-		t.Errorf("those of n2 are %q", got)
+		t.Errorf("the connections of n2 are %q", got)
 	}
 	if a := testkit.DoHTTP(t, "DELETE", c.Members[2].AdminURL("/v1/connections/"+c.Members[0].Connections("?key=an2", "").Connections[0].ID), ""); a.Body != `{"closed":1}` {
 		t.Errorf("closing one of n2 at n3: %d %s", a.Status, a.Body)

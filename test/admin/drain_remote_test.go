@@ -39,11 +39,11 @@ func TestDrainAnotherNode(t *testing.T) {
 	c.AwaitRing(c.Members...)
 	entries := asked.AuditPage("").Entries
 	if len(entries) != 2 || entries[0].Action != "undo drain" || entries[1].Reason != "a new disk" || !strings.Contains(string(entries[1].Result), `"node":"n3"`) {
-		t.Errorf("the audit log has %+v, want the drain of n3 and that it was taken back", entries)
+		t.Errorf("the audit log has %+v, want the drain of n3 and its cancellation", entries)
 	}
 
 	if a := testkit.DoHTTP(t, "POST", asked.AdminURL("/v1/drain?node=n9"), ""); a.Status != http.StatusNotFound {
-		t.Errorf("draining a node that there is not: %d %s, want 404", a.Status, a.Body)
+		t.Errorf("draining an unknown node: %d %s, want 404", a.Status, a.Body)
 	}
 	other.Kill()
 	if a := testkit.DoHTTP(t, "POST", asked.AdminURL("/v1/drain?node=n3"), ""); a.Status != http.StatusBadGateway && a.Status != http.StatusNotFound {

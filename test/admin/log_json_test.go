@@ -42,7 +42,7 @@ func TestAllOutputIsJSON(t *testing.T) {
 			Ops     []string
 		}
 		if err := json.Unmarshal(lines.Bytes(), &line); err != nil {
-			t.Errorf("a line is no JSON: %s", lines.Text())
+			t.Errorf("a line is not JSON: %s", lines.Text())
 		}
 		counts[line.Message]++
 		if line.Message != "ready" {
@@ -58,7 +58,7 @@ func TestAllOutputIsJSON(t *testing.T) {
 		node.Process.Signal(syscall.SIGTERM)
 	}
 	if err := <-ended; err != nil || counts["ready"] != 1 || counts["stopping"] != 1 {
-		t.Errorf("the node ended with %v and said %v, want one line each: ready, stopping", err, counts)
+		t.Errorf("the node ended with %v and printed %v, want one line each: ready, stopping", err, counts)
 	}
 }
 
@@ -68,7 +68,7 @@ func TestStartupErrorIsJSON(t *testing.T) {
 	for _, wrong := range []string{"--store=tape", "--public=192.0.2.1:1"} {
 		stdout, stderr, code := testkit.RunCommand(t, "", "serve", "--log-format", "json", "--data", t.TempDir(), "--public-without-auth", wrong)
 		if code == 0 || stdout != "" || !json.Valid([]byte(stderr)) {
-			t.Errorf("with %s it ended with %d and said %s%s, want an error in JSON", wrong, code, stdout, stderr)
+			t.Errorf("with %s it ended with %d and printed %s%s, want an error in JSON", wrong, code, stdout, stderr)
 		}
 	}
 }

@@ -19,7 +19,7 @@ import (
 func TestStatusOfANode(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--node", "n1")
-	testkit.Eventually(t, "nobody is connected but this test", func() bool { return n.ExpectStatus("working; n1 serving").Nodes[0].Connections == 0 })
+	testkit.Eventually(t, "the node has no client connections", func() bool { return n.ExpectStatus("working; n1 serving").Nodes[0].Connections == 0 })
 	p := n.Subscribe("k", "", "1", "0")
 	var s testkit.StatusResponse
 	testkit.Eventually(t, "deliveries are measured", func() bool {
@@ -199,5 +199,5 @@ func TestLiveValuesAreLimited(t *testing.T) {
 		t.Errorf("reader %d is answered %d", most+1, got)
 	}
 	open[0].Body.Close()
-	testkit.Eventually(t, "another one is let in", func() bool { return read().StatusCode == http.StatusOK })
+	testkit.Eventually(t, "another reader is admitted", func() bool { return read().StatusCode == http.StatusOK })
 }

@@ -99,6 +99,6 @@ func TestWhyOfCentrifugeClient(t *testing.T) {
 	c.Next("publication", "a")
 	c.Do(testkit.CentrifugeRequest{Do: "disconnect"})
 	n.ExpectWhy("a", later, "delivered")
-	testkit.Eventually(t, "it has gone", func() bool { return len(n.Connections("?key=a", "").Connections) == 0 })
+	testkit.Eventually(t, "the client has disconnected", func() bool { return len(n.Connections("?key=a", "").Connections) == 0 })
 	n.ExpectWhy("a", missed, "waiting", "without the ID of its last message")
 }

@@ -18,7 +18,7 @@ func TestWhyInCluster(t *testing.T) {
 	p.Next()
 	n3.ExpectWhy("k", first, "delivered", "(TCP, n2)")
 	p.Close()
-	testkit.Eventually(t, "the client is gone", func() bool { return len(n2.Connections("?key=k", "").Connections) == 0 })
+	testkit.Eventually(t, "the client has disconnected", func() bool { return len(n2.Connections("?key=k", "").Connections) == 0 })
 	id := n1.PushID("k", "2", "")
 	n3.ExpectWhy("k", id, "waiting")
 	n3.SubscribeFrom("127.0.0.2", "k", "", numericID(t, first)).Next()

@@ -24,7 +24,7 @@ func TestWhyOfRefusedConnectionToken(t *testing.T) {
 
 	alone := n.PushID("alone", `"1"`, "")
 	if got := n.CentrifugeConnectReply(testkit.SignCentrifuge(t, testkit.OtherSecret, "", time.Hour)); !strings.Contains(got, "invalid token") {
-		t.Fatalf("a token of somebody else is answered %s", got)
+		t.Fatalf("a token with the wrong signature is answered %s", got)
 	}
 	n.ExpectWhy("alone", alone, "waiting", "No client has subscribed to this key.", "1 client was refused before it named its keys", "its token was signed with another key or secret", "the same secret")
 
@@ -32,7 +32,7 @@ func TestWhyOfRefusedConnectionToken(t *testing.T) {
 	p.Close()
 	other := n.SubscribeFrom("127.0.0.2", "other", "", "")
 	other.Close()
-	testkit.Eventually(t, "they are gone", func() bool { return len(n.Connections("", "").Connections) == 0 })
+	testkit.Eventually(t, "the clients have disconnected", func() bool { return len(n.Connections("", "").Connections) == 0 })
 	known, elsewhere := n.PushID("known", `"1"`, ""), n.PushID("other", `"1"`, "")
 	n.CentrifugeConnectReply(testkit.SignCentrifuge(t, testkit.JWTSecret, "", -time.Hour))
 	n.ExpectWhy("known", known, "waiting", "a client at its address was refused", "its token had expired")

@@ -44,7 +44,7 @@ func TestWhy(t *testing.T) {
 			p.Next()
 			p.Close()
 			n.ExpectWhy("offline", first, "delivered")
-			testkit.Eventually(t, "the client is gone", func() bool { return len(n.Connections("?key=offline", "").Connections) == 0 })
+			testkit.Eventually(t, "the client has disconnected", func() bool { return len(n.Connections("?key=offline", "").Connections) == 0 })
 			id := n.PushID("offline", "2", "")
 			n.ExpectWhy("offline", id, "waiting", "No client is subscribed", "kept for", "the client closed it")
 			testkit.WaitOut(t, lateDelay)
@@ -53,7 +53,7 @@ func TestWhy(t *testing.T) {
 		},
 		"returned without its last ID": func(t *testing.T, n *testkit.Node) {
 			n.SubscribeFrom("127.0.0.2", "forgetful", "", "").Close()
-			testkit.Eventually(t, "the client is gone", func() bool { return len(n.Connections("?key=forgetful", "").Connections) == 0 })
+			testkit.Eventually(t, "the client has disconnected", func() bool { return len(n.Connections("?key=forgetful", "").Connections) == 0 })
 			id := n.PushID("forgetful", "1", "")
 			n.SubscribeFrom("127.0.0.2", "forgetful", "", "")
 			n.ExpectWhy("forgetful", id, "waiting", "without the ID of its last message", "Make the client send the ID")
@@ -71,7 +71,7 @@ func TestWhy(t *testing.T) {
 			testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/deleted/messages?id="+id), "")
 			n.ExpectWhy("deleted", id, "gone", `It was deleted by "local program"`)
 		},
-		"displaced": func(t *testing.T, n *testkit.Node) {
+		"trimmed": func(t *testing.T, n *testkit.Node) {
 			id := n.PushID("displaced", "0", "")
 			for range 3 {
 				n.Push("displaced", "1", "")
@@ -80,7 +80,7 @@ func TestWhy(t *testing.T) {
 		},
 		"not stored": func(t *testing.T, n *testkit.Node) {
 			n.SubscribeFrom("127.0.0.2", "unstored", "", "").Close()
-			testkit.Eventually(t, "the client is gone", func() bool { return len(n.Connections("?key=unstored", "").Connections) == 0 })
+			testkit.Eventually(t, "the client has disconnected", func() bool { return len(n.Connections("?key=unstored", "").Connections) == 0 })
 			id := n.PushID("unstored", "1", "?expire=0")
 			n.ExpectWhy("unstored", id, "not_stored", "no client was connected")
 		},
@@ -94,7 +94,7 @@ func TestWhy(t *testing.T) {
 		"several clients": func(t *testing.T, n *testkit.Node) {
 			here, away := n.SubscribeFrom("127.0.0.2", "room", "", ""), n.SubscribeFrom("127.0.0.3", "room", "", "")
 			away.Close()
-			testkit.Eventually(t, "one is gone", func() bool { return len(n.Connections("?key=room", "").Connections) == 1 })
+			testkit.Eventually(t, "one client has disconnected", func() bool { return len(n.Connections("?key=room", "").Connections) == 1 })
 			id := n.PushID("room", "1", "")
 			here.Next()
 			n.ExpectWhy("room", id, "waiting", "Received by 1 of 2 clients. Not received by 127.0.0.3:", "(offline)")
@@ -218,7 +218,7 @@ func TestWhyCommand(t *testing.T) {
 			t.Errorf("gopush why %q ends with %d, want %d, and prints\n%s%s\nwant %q", test.args, code, test.code, out, errs, test.want)
 		}
 		if !slices.Contains(test.args, "--json") && strings.ContainsAny(out+errs, "\u202e\u001b") {
-			t.Errorf("gopush why %q steers the terminal: %q", test.args, out+errs)
+			t.Errorf("gopush why %q prints control characters: %q", test.args, out+errs)
 		}
 	}
 }

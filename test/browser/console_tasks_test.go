@@ -223,7 +223,7 @@ func consoleKeyboard(t *testing.T, b *browser) {
 	}
 	for _, want := range []string{"Skip to content", "Connections", "Watch or push", "Delete messages…", "Message ID", "Copy"} {
 		if !seen[want] {
-			t.Errorf("Tab does not come to %q, but to %v", want, seen)
+			t.Errorf("Tab does not reach %q; it reaches %v", want, seen)
 		}
 	}
 }

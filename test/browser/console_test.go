@@ -14,9 +14,9 @@ import (
 func TestConsole(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]func(*testing.T, *browser){
-		"3 a.m.":    consoleShowsProblems,
-		"looks":     consoleLayout,
-		"first day": consoleFirstPush, "support": consoleSupport, "drain": consoleDrain, "sign in": consoleSignIn, "lost": consoleNodeUnreachable, "policy": consolePolicy, "samples": consoleSamples, "phones": consolePhoneSamples,
+		"problems":   consoleShowsProblems,
+		"layout":     consoleLayout,
+		"first push": consoleFirstPush, "support": consoleSupport, "drain": consoleDrain, "sign in": consoleSignIn, "node unreachable": consoleNodeUnreachable, "policy": consolePolicy, "samples": consoleSamples, "phone samples": consolePhoneSamples,
 		"keyboard": consoleKeyboard, "cluster": consoleCluster,
 		"click during a refresh": consoleClickDuringRefresh, "nginx": consoleBehindNginx, "single sign-on": consoleBehindSingleSignOn,
 		"rewritten host": consoleWithRewrittenHost,

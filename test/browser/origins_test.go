@@ -50,7 +50,7 @@ func testLoopbackNodeAllowsOnlyLocalPages(t *testing.T, b *browser) {
 	}{
 		{"by default", nil, []string{"console", "file", "address", "localhost"}},
 		{"allowed", []string{"--allowed-origins", "http://site.example" + port}, []string{"web site"}},
-		{"meant to be open", []string{"--public-without-auth"}, []string{"console", "file", "address", "localhost", "web site"}},
+		{"explicitly open", []string{"--public-without-auth"}, []string{"console", "file", "address", "localhost", "web site"}},
 	} {
 		n := testkit.StartNode(t, tt.flags...)
 		n.Push("hello", `"secret"`, "?expire=60")

@@ -145,7 +145,7 @@ func (p *tab) await(expression string) (value string) {
 		value, err = p.tryEvaluate("String((" + expression + ") || '')")
 		return value != ""
 	}) {
-		p.t.Fatalf("not within %v: %s (error: %v)\nThe page says:\n%s", browserTimeout, expression, err, p.text("body"))
+		p.t.Fatalf("not within %v: %s (error: %v)\nThe page's text:\n%s", browserTimeout, expression, err, p.text("body"))
 	}
 	return value
 }

@@ -49,7 +49,7 @@ func (s *reportingPage) next() string {
 	case text := <-s.reports:
 		return text
 	case <-time.After(browserTimeout):
-		s.t.Fatal("the page tells nothing")
+		s.t.Fatal("the page sent no report")
 		return ""
 	}
 }

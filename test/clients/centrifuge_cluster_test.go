@@ -27,7 +27,7 @@ func TestCentrifugeFallbackOverTwoNodes(t *testing.T) {
 			client.Exercise(s, "two-nodes-"+form)
 			subscribeToMany(client, form)
 			if again := len(client.EventsOf("connecting", "")); again != 3 {
-				t.Errorf("connected %d times, want 3: at first, and twice when it was told to", again)
+				t.Errorf("connected %d times, want 3: at first, and twice on request", again)
 			}
 		})
 	}

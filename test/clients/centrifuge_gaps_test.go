@@ -114,7 +114,7 @@ func TestCentrifugeReplyHasMissedMessages(t *testing.T) {
 	}
 	got = append(got, *c.Next().Push.Pub)
 	if waited := time.Since(asked); waited < 100*time.Millisecond {
-		t.Errorf("the first push came after %v, want it held back behind the answer", waited)
+		t.Errorf("the first push arrived after %v, want it delayed after the reply", waited)
 	}
 	for len(got) < len(ids)-1 {
 		got = append(got, *c.Next().Push.Pub)

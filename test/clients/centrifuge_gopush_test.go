@@ -164,7 +164,7 @@ func TestCentrifugeReportsGapInsideBacklog(t *testing.T) {
 		})
 		c.Do(testkit.CentrifugeRequest{Do: "reconnect"})
 		if got := c.Next("subscribed", key); !got.Recovered {
-			t.Errorf("subscribed as %s, want recovered: the first messages are there", got.Line)
+			t.Errorf("subscribed as %s, want recovered: the first messages still exist", got.Line)
 		}
 		// This repeats if the connection ended before all messages ahead of the gap had arrived.
 		for c.Next("subscribed", key).Recovered {

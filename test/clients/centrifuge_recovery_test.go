@@ -99,20 +99,20 @@ func TestCentrifugeResumesAfterKills(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, c := range clients {
-		testkit.Eventually(t, c.Name+": the last message comes", func() bool {
+		testkit.Eventually(t, c.Name+": the last message arrives", func() bool {
 			got := c.EventsOf("publication", "kills")
 			return len(got) > 0 && got[len(got)-1].Offset == end
 		})
 		got, last := map[int64]string{}, int64(0)
 		for _, e := range c.EventsOf("publication", "kills") {
 			if e.Offset <= last {
-				t.Errorf("%s: the message %d came behind %d", c.Name, e.Offset, last)
+				t.Errorf("%s: the message %d arrived after %d", c.Name, e.Offset, last)
 			}
 			last, got[e.Offset] = e.Offset, e.Data
 		}
 		for id, payload := range l.Stored["kills"] {
 			if got[id] != payload {
-				t.Errorf("%s: the message %d came as %q, want %s", c.Name, id, got[id], payload)
+				t.Errorf("%s: the message %d arrived as %q, want %s", c.Name, id, got[id], payload)
 			}
 		}
 	}

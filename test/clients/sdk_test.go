@@ -42,7 +42,7 @@ func TestSDKResumesAfterKills(t *testing.T) {
 	}
 	end := n.Publisher(t).MustPush("shared", "end")
 	for _, s := range append(subscribers, testkit.SubscribeSDK(ctx, "from the beginning", client.Config{Addr: n.Public[0], Key: "shared", After: "0"})) {
-		testkit.Eventually(t, s.Name+": the last message comes", func() bool { return s.Has(end) })
+		testkit.Eventually(t, s.Name+": the last message arrives", func() bool { return s.Has(end) })
 		s.Check(t, l.Stored["shared"])
 	}
 	stop()
@@ -63,8 +63,8 @@ func TestSDKReportsGaps(t *testing.T) {
 	for i := range 6 {
 		ids = append(ids, p.MustPush("a/b ..", fmt.Sprint(i)))
 	}
-	s := testkit.SubscribeSDK(t.Context(), "a device", client.Config{Addr: n.Public[0], Key: "a/b ..", After: ids[0]})
-	testkit.Eventually(t, "all that is left comes", func() bool { return s.Has(ids[5]) })
+	s := testkit.SubscribeSDK(t.Context(), "a client", client.Config{Addr: n.Public[0], Key: "a/b ..", After: ids[0]})
+	testkit.Eventually(t, "the remaining messages arrive", func() bool { return s.Has(ids[5]) })
 	want := client.Gap{After: ids[0], From: ids[3]}
 	s.Locked(func() {
 		if len(s.Messages) != 3 || !slices.Equal(s.Gaps, []client.Gap{want}) {
@@ -119,7 +119,7 @@ func TestSDKRefusals(t *testing.T) {
 func TestSDKPushAll(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-message-bytes", "1000")
-	s := testkit.SubscribeSDK(t.Context(), "a device", client.Config{Addr: n.Public[0], Key: "k", After: "0"})
+	s := testkit.SubscribeSDK(t.Context(), "a client", client.Config{Addr: n.Public[0], Key: "k", After: "0"})
 	testkit.Eventually(t, "it is connected", func() bool { return n.MetricValue("gopush_subscribers_total") == 1 })
 	results, err := n.Publisher(t).PushAll(t.Context(), []client.Push{
 		{Key: "k", Payload: []byte(`{"a":1}`)},
@@ -143,7 +143,7 @@ func TestSDKPushAll(t *testing.T) {
 			t.Errorf("result %d is %+v, want stored %v and error %q", i, r, want.stored, want.code)
 		}
 	}
-	testkit.Eventually(t, "both messages come", func() bool { return s.Count() == 2 })
+	testkit.Eventually(t, "both messages arrive", func() bool { return s.Count() == 2 })
 	if first, second := s.Messages[0], s.Messages[1]; string(first.Payload) != `{"a":1}` || first.Text || string(second.Payload) != "\x00text" || !second.Text || first.ID != results[0].ID {
 		t.Errorf("got %+v and %+v", first, second)
 	}

@@ -55,7 +55,7 @@ func TestStreamOfEvents(t *testing.T) {
 	}
 	s = testkit.OpenStream(t, n.Public[0], "/v1/sub/k?after=0", append(events, "Last-Event-ID", position)...)
 	if got := s.ReadStart(); got != position {
-		t.Errorf("the stream goes on at %q, want %q", got, position)
+		t.Errorf("the stream resumes at %q, want %q", got, position)
 	}
 	s.ExpectLine("event: gap")
 	if m := s.Next(); !m.Gap || m.Key != "k" || m.First == "" {
@@ -95,7 +95,7 @@ func TestStreamOfSeveralKeys(t *testing.T) {
 		if rand.IntN(20) == 0 {
 			s = testkit.OpenStream(t, n.Public[0], path, "Accept", "text/event-stream", "Last-Event-ID", id)
 			if got := s.ReadStart(); got != id {
-				t.Fatalf("the stream goes on at %q, want %q", got, id)
+				t.Fatalf("the stream resumes at %q, want %q", got, id)
 			}
 		}
 		id = strings.TrimPrefix(s.Line(), "id: ")

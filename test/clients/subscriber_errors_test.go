@@ -91,7 +91,7 @@ func TestSubscribersPerKeyAreLimited(t *testing.T) {
 		first.ReadMessage()
 		second.ReadMessage()
 		first.Close()
-		testkit.Eventually(t, "room for another subscriber", func() bool {
+		testkit.Eventually(t, "another subscriber is admitted", func() bool {
 			p := testkit.Dial(t, n.Public[0])
 			p.Send(testkit.EncodeCommand("sub", "k", "30"))
 			answer, err := p.Reader.ReadString('\n')

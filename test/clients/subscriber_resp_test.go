@@ -48,7 +48,7 @@ func TestSubscribeCommandForms(t *testing.T) {
 					t.Fatalf("got %s, want %s", got, want)
 				}
 				if id%4 != 0 || id <= 0 {
-					t.Fatalf("mid %d, want a positive multiple of 4", id)
+					t.Fatalf("ID %d, want a positive multiple of 4", id)
 				}
 			})
 		}
@@ -148,7 +148,7 @@ func TestHalfClosedConnectionIsClosed(t *testing.T) {
 		early.ExpectEnd("")
 		n.ExpectClosed("peer_closed", 2)
 
-		testkit.Eventually(t, "nobody subscribed", func() bool {
+		testkit.Eventually(t, "the key has no subscribers", func() bool {
 			return strings.Contains(testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/k"), "").Body, `"subscribers":0`)
 		})
 	})
@@ -177,12 +177,12 @@ func TestSubscribersSeeSameOrder(t *testing.T) {
 				ids = append(ids, r.Next().ID)
 			}
 			if !slices.IsSorted(ids) || len(slices.Compact(slices.Clone(ids))) != len(ids) {
-				t.Fatalf("reader %d: mids do not increase: %v", i, ids)
+				t.Fatalf("reader %d: IDs do not increase: %v", i, ids)
 			}
 			if want == nil {
 				want = ids
 			} else if !slices.Equal(ids, want) {
-				t.Errorf("reader %d got the mids %v, the first one %v", i, ids, want)
+				t.Errorf("reader %d got the IDs %v, the first one %v", i, ids, want)
 			}
 		}
 		wg.Wait()

@@ -72,7 +72,7 @@ func TestResumeSkipsUnstoredMessages(t *testing.T) {
 		live := n.PushNumbered("k", 1, "?expire=0")[0]
 		second := n.PushNumbered("k", 1, "?expire=60")[0]
 		if !slices.IsSorted([]int64{first, live, second}) {
-			t.Fatalf("mids %d, %d, %d do not increase", first, live, second)
+			t.Fatalf("IDs %d, %d, %d do not increase", first, live, second)
 		}
 		forEachResumeProtocol(t, n, func(t *testing.T, n *testkit.Node, resume func(string, int64) testkit.Resumer) {
 			testkit.ExpectResumed(t, resume("k", 0), 0, first, second)
@@ -240,6 +240,6 @@ func expectResumeAfterRestart(t *testing.T, n *testkit.Node, ids []int64) {
 	r := n.Subscribe("k", "", "1", strconv.FormatInt(ids[9], 10))
 	n.Push("k", "2", "?expire=60")
 	if m := r.Next(); m.ID <= ids[9] || *m.Prev != ids[9] {
-		t.Errorf("after the restart a message has mid %d and prev %d, want a higher mid and prev %d", m.ID, *m.Prev, ids[9])
+		t.Errorf("after the restart a message has ID %d and prev %d, want a higher ID and prev %d", m.ID, *m.Prev, ids[9])
 	}
 }

@@ -47,14 +47,14 @@ func testLibraryClient(t *testing.T, n *testkit.Node, mode websocket.Compression
 		return string(data)
 	}
 	if got := read(); got != "+h\r\n" {
-		t.Fatalf("greeted with %q", got)
+		t.Fatalf("the first reply is %q", got)
 	}
 	for i, size := range []int{1, 200, 5000, 100_000, 1 << 19} {
 		text := strings.Repeat(fmt.Sprint(i, " and "), size)[:size]
 		n.Push("k", text, "?expire=0")
 		var got struct{ Msg string }
 		if err := json.Unmarshal([]byte(quoteNumbers(read())), &got); err != nil || got.Msg != text {
-			t.Fatalf("message %d of %d bytes came with %d: %v", i, size, len(got.Msg), err)
+			t.Fatalf("message %d of %d bytes arrived with %d: %v", i, size, len(got.Msg), err)
 		}
 		if err := c.Write(ctx, websocket.MessageText, []byte("h")); err != nil {
 			t.Fatal(err)

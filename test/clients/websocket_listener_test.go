@@ -78,7 +78,7 @@ func TestTLS(t *testing.T) {
 	silent := testkit.Dial(t, secure)
 	w := testkit.NewWitness(n)
 
-	t.Run("legacy RESP", func(t *testing.T) {
+	t.Run("subscriber RESP", func(t *testing.T) {
 		p := dialTLS(t)
 		p.SendBytewise(testkit.EncodeCommand("sub", "k", "30", "", "1") + "hh")
 		p.Expect("+h\r\n+h\r\n+h\r\n")
@@ -89,7 +89,7 @@ func TestTLS(t *testing.T) {
 		p.CloseWrite()
 		p.ExpectEnd("")
 	})
-	t.Run("legacy RESP, refused", func(t *testing.T) {
+	t.Run("subscriber RESP, refused", func(t *testing.T) {
 		p := dialTLS(t)
 		p.Send(testkit.EncodeCommand("sub", "k", "29"))
 		p.ExpectEnd("-p\r\n")

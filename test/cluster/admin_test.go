@@ -42,7 +42,7 @@ func TestClusterKick(t *testing.T) {
 		kicker.Push(other, `"here"`, "?expire=0")
 		for _, p := range stay {
 			if m := p.Next(); string(m.Msg) != `"here"` {
-				t.Errorf("who was not kicked got %s", m.Msg)
+				t.Errorf("a subscriber that was not kicked got %s", m.Msg)
 			}
 		}
 	}
@@ -145,12 +145,12 @@ func expectGapReported(m *testkit.Member, key string, ids []string, left int) {
 		var got testkit.SubscriberMessage
 		switch {
 		case err != nil:
-			m.T.Fatalf("a device that resumes on %s: %v", m.Name, err)
+			m.T.Fatalf("a client that resumes on %s: %v", m.Name, err)
 		case strings.HasPrefix(text, "+g "):
 			notified = true
 			continue
 		case json.Unmarshal([]byte(text), &got) != nil || got.Prev == nil:
-			m.T.Fatalf("a device that resumes on %s was told %q", m.Name, text)
+			m.T.Fatalf("a client that resumes on %s got the reply %q", m.Name, text)
 		}
 		notified = notified || *got.Prev > seen
 		seen = got.ID
@@ -160,7 +160,7 @@ func expectGapReported(m *testkit.Member, key string, ids []string, left int) {
 		received++
 	}
 	if !notified || received != left {
-		m.T.Errorf("a device that resumes on %s, where %d of 8 are left, got %d, and was told of what is gone: %t", m.Name, left, received, notified)
+		m.T.Errorf("a client that resumes on %s, where %d of 8 are left, got %d, and was notified of the gap: %t", m.Name, left, received, notified)
 	}
 }
 
@@ -237,7 +237,7 @@ func TestClusterLinksNeedTheSecret(t *testing.T) {
 	ready := outsider.Launch()
 	key := c.KeyOf(outsider)
 	if err := ready(); err != nil {
-		t.Logf("it does not become ready, which is as well: %v", err)
+		t.Logf("the node does not become ready, which is acceptable: %v", err)
 		return
 	}
 	p := c.Members[0].Subscribe(c.KeyOf(c.Members[0]), "", "1")

@@ -67,7 +67,7 @@ func TestClusterRejectsMisconfiguredNodes(t *testing.T) {
 				began := time.Now()
 				defer func() {
 					if t.Failed() {
-						t.Logf("%s said:\n%s\n%s said:\n%s", s.Name, s.Stderr, good[0].Name, good[0].Stderr)
+						t.Logf("output of %s:\n%s\noutput of %s:\n%s", s.Name, s.Stderr, good[0].Name, good[0].Stderr)
 					}
 				}()
 				testkit.Eventually(t, s.problem+": both sides say what differs", func() bool {
@@ -170,7 +170,7 @@ func TestClusterUsesOneStoreInAnyStartOrder(t *testing.T) {
 				there := wrong.TryPush("k", `"there"`, "?expire=60")
 				here := good[0].TryPush("k", `"here"`, "?expire=60")
 				if there == nil && here == nil {
-					t.Error("two stores take pushes")
+					t.Error("two stores accept pushes")
 				}
 				if first && there != nil {
 					t.Errorf("push to the node that was first: %v", there)

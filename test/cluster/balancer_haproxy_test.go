@@ -83,7 +83,7 @@ func (b *checkedBalancer) expectAllUp() {
 	b.t.Helper()
 	for _, s := range b.servers() {
 		if s.status != "UP" || s.downCount != "0" {
-			b.t.Errorf("the balancer says of %s for %s: %s, it was down %s times; want it up all along", s.name, s.proxy, s.status, s.downCount)
+			b.t.Errorf("%s for %s has the status %s and was down %s times, want it always up", s.name, s.proxy, s.status, s.downCount)
 		}
 	}
 }
@@ -175,10 +175,10 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 				b.expectDelivery(key, fmt.Sprintf(`"late %d"`, round), late)
 				a := b.push(key, `"stored"`, 60)
 				if tt.name != "redis" && a.Status != http.StatusOK {
-					t.Errorf("stored push while the registry is away: %d %s", a.Status, a.Body)
+					t.Errorf("stored push while the registry is down: %d %s", a.Status, a.Body)
 				}
 				if tt.name == "redis" && (a.Status != http.StatusServiceUnavailable || a.Header.Get("Retry-After") == "") {
-					t.Errorf("stored push while Redis is away: %d %s, Retry-After %q; want 503, and when to try again", a.Status, a.Body, a.Header.Get("Retry-After"))
+					t.Errorf("stored push while Redis is down: %d %s, Retry-After %q; want 503, and when to try again", a.Status, a.Body, a.Header.Get("Retry-After"))
 				}
 				late.Close()
 			}

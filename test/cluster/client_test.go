@@ -37,8 +37,8 @@ type subscribeProtocol struct {
 // subscribeProtocols returns all protocols for subscribing.
 func subscribeProtocols() []subscribeProtocol {
 	return []subscribeProtocol{
-		{name: "legacy RESP", resumes: true, receive: listenRESP},
-		{name: "legacy WebSocket", resumes: true, receive: listenWebSocket},
+		{name: "subscriber RESP", resumes: true, receive: listenRESP},
+		{name: "subscriber WebSocket", resumes: true, receive: listenWebSocket},
 		{name: "SDK", resumes: true, receive: listenSDK},
 		{name: "SUBSCRIBE", receive: listenSubscribe},
 		{name: "PSUBSCRIBE", admin: true, receive: listenPattern},
@@ -282,11 +282,11 @@ func (d *testClient) readSubscriberProtocol(next func() (string, error)) error {
 				return err
 			}
 			if m.Prev != nil && *m.Prev > d.resumeID() {
-				d.recordGap(fmt.Sprintf("%s with mid %d stands behind %d, the last that came is %d", m.Msg, m.ID, *m.Prev, d.resumeID()))
+				d.recordGap(fmt.Sprintf("%s with ID %d follows %d, but the last received ID is %d", m.Msg, m.ID, *m.Prev, d.resumeID()))
 			}
 			d.recordMessage(string(m.Msg), m.ID)
 		default:
-			return fmt.Errorf("was told %q", text)
+			return fmt.Errorf("got the reply %q", text)
 		}
 	}
 }
@@ -381,7 +381,7 @@ func readArray(r *bufio.Reader) (fields []string, err error) {
 	head := line()
 	count, failed := strconv.Atoi(strings.TrimPrefix(head, "*"))
 	if failed != nil && err == nil {
-		return nil, fmt.Errorf("was told %q", head)
+		return nil, fmt.Errorf("got the reply %q", head)
 	}
 	for range count {
 		field := line()
@@ -391,7 +391,7 @@ func readArray(r *bufio.Reader) (fields []string, err error) {
 		fields = append(fields, field)
 	}
 	if len(fields) == 0 && err == nil {
-		err = errors.New("was told nothing")
+		err = errors.New("got an empty array")
 	}
 	return fields, err
 }

@@ -41,7 +41,7 @@ func TestClusterFirstNodeKeepsKeysAgainstMismatchedNodes(t *testing.T) {
 					return hasLogLine(first, "link refused", differs, "stop it: the others take over 10 s later")
 				})
 				if took := time.Since(began); took > 5*time.Second { // about 1 s on an idle machine
-					t.Errorf("both sides say so after %v, want 5 s at most", took)
+					t.Errorf("both sides log the difference after %v, want 5 s at most", took)
 				}
 			}
 			for i, m := range others {

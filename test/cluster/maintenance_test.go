@@ -37,12 +37,12 @@ func TestMaintenanceUnderLoad(t *testing.T) {
 	o.runPhase("the secret of the cluster is changed", o.rotateSecret)
 	o.runPhase("API keys are changed", o.rotateAPIKeys)
 	o.runPhase("certificates are changed", o.rotateCertificates)
-	o.runPhase("ZooKeeper is away", func() {
+	o.runPhase("ZooKeeper is down", func() {
 		o.registry.Kill()
 		o.runLoadFor(*outageDuration)
 		o.registry.MustRestart()
 	})
-	o.runPhase("Redis is away", func() {
+	o.runPhase("Redis is down", func() {
 		o.c.Store.Kill()
 		o.runLoadFor(*outageDuration)
 		o.c.Store.MustRestart()
@@ -147,7 +147,7 @@ func (o *operations) listenUnstored(ctx context.Context, key int) {
 		Addr: "tls://" + o.front.secure, Key: unstoredKey(key), TLS: &tls.Config{RootCAs: o.trusted, ServerName: "127.0.0.1"},
 	}, func(m client.Message) error {
 		if m.Mid <= last {
-			o.t.Errorf("%s: %s came behind a later message", unstoredKey(key), m.Payload)
+			o.t.Errorf("%s: %s arrived after a later message", unstoredKey(key), m.Payload)
 		}
 		last = m.Mid
 		return nil
@@ -267,7 +267,7 @@ func (o *operations) rotateAPIKeys() {
 	o.reloadAll()
 	for _, m := range o.c.Members {
 		if a := testkit.DoHTTP(o.t, "GET", m.AdminURL("/v1/keys/k"), "", "X-API-Key", firstAPIKey); a.Status != http.StatusUnauthorized {
-			o.t.Errorf("%s takes an API key that was removed: %d", m.Name, a.Status)
+			o.t.Errorf("%s accepts an API key that was removed: %d", m.Name, a.Status)
 		}
 	}
 }

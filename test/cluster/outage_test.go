@@ -38,7 +38,7 @@ func TestClusterSurvivesRegistryOutage(t *testing.T) {
 				load.awaitMore(1)
 				for _, m := range c.Members {
 					if !c.HasRing(m, c.Members) {
-						t.Fatalf("%s does not know all nodes any more, after the registry came back", m.Name)
+						t.Fatalf("%s does not know all nodes any more, after the registry was restarted", m.Name)
 					}
 				}
 			}
@@ -82,7 +82,7 @@ func TestClusterSurvivesStoreOutage(t *testing.T) {
 				for _, key := range keys {
 					began := time.Now()
 					if id, err := m.TryPushID(key, `"p0-0"`, "600"); err == nil {
-						t.Errorf("a stored push to %s on %s was acknowledged with %d while the store is away", key, m.Name, id)
+						t.Errorf("a stored push to %s on %s was acknowledged with %d while the store is down", key, m.Name, id)
 					}
 					if took := time.Since(began); took > bound {
 						t.Errorf("a stored push to %s on %s was refused after %v, want %v at most", key, m.Name, took, bound)
@@ -108,7 +108,7 @@ func TestClusterSurvivesStoreOutage(t *testing.T) {
 			// Earlier messages that a link delivers late may arrive first.
 			for m := fresh.Next(); string(m.Msg) != `"p0-1"`; m = fresh.Next() {
 				if !strings.HasPrefix(string(m.Msg), `"p`) {
-					t.Fatalf("who subscribed while the store was away got %s", m.Msg)
+					t.Fatalf("who subscribed while the store was down got %s", m.Msg)
 				}
 			}
 			a.recordAttempt(keys[0], "p0-1")

@@ -166,7 +166,7 @@ func (a *pushLog) checkClient(t *testing.T, d *testClient, ids map[string]int64)
 	if d.wantsStored {
 		missing := d.missing(a.acknowledged(d.key, d.wantsUnstored))
 		if len(missing) > 0 {
-			t.Errorf("%s: %d of %d acknowledged messages did not come: %.300v", d, len(missing), len(a.acknowledged(d.key, d.wantsUnstored)), missing)
+			t.Errorf("%s: %d of %d acknowledged messages did not arrive: %.300v", d, len(missing), len(a.acknowledged(d.key, d.wantsUnstored)), missing)
 		}
 	}
 	seen, last, lastOf := map[string]bool{}, int64(0), map[int]int{}
@@ -179,11 +179,11 @@ func (a *pushLog) checkClient(t *testing.T, d *testClient, ids map[string]int64)
 		fmt.Sscanf(r.payload, "p%d-%d", &pusher, &number)
 		switch {
 		case !a.attempted[d.key][r.payload]:
-			t.Errorf("%s: %q came, which nobody pushed to %s", d, r.payload, d.key)
+			t.Errorf("%s: %q arrived but was never pushed to %s", d, r.payload, d.key)
 		case seen[r.payload]:
-			t.Errorf("%s: %s came twice, again as message %d, over connection %d", d, r.payload, i, r.connection)
+			t.Errorf("%s: %s arrived twice, again as message %d, over connection %d", d, r.payload, i, r.connection)
 		case acknowledged[r.payload] && number <= lastOf[pusher] && !d.allowsReordering:
-			t.Errorf("%s: %s came behind number %d of the same pusher", d, r.payload, lastOf[pusher])
+			t.Errorf("%s: %s arrived after number %d of the same pusher", d, r.payload, lastOf[pusher])
 		}
 		seen[r.payload] = true
 		// An unacknowledged push may be applied after its pusher has given up, so its order is not
@@ -198,15 +198,15 @@ func (a *pushLog) checkClient(t *testing.T, d *testClient, ids map[string]int64)
 			continue
 		}
 		if r.id <= last && !d.allowsReordering {
-			t.Errorf("%s: %s with mid %d came behind mid %d", d, r.payload, r.id, last)
+			t.Errorf("%s: %s with ID %d arrived after ID %d", d, r.payload, r.id, last)
 		}
 		if known := ids[r.payload]; known != 0 && known != r.id {
-			t.Errorf("%s: %s came with mid %d, others know it as %d", d, r.payload, r.id, known)
+			t.Errorf("%s: %s arrived with ID %d, but other clients saw %d", d, r.payload, r.id, known)
 		}
 		last, ids[r.payload] = r.id, r.id
 	}
 	if gaps := d.reportedGaps(); len(gaps) > 0 && d.wantsStored {
-		t.Errorf("%s: was told of gaps, and nothing was removed: %q", d, gaps)
+		t.Errorf("%s: got gap notices although nothing was removed: %q", d, gaps)
 	}
 }
 
@@ -222,7 +222,7 @@ func (d *testClient) expectStored(t *testing.T, a *pushLog) {
 			continue
 		}
 		if s.ID <= last && len(d.missing(map[string]int64{payload: s.ID})) > 0 {
-			t.Errorf("%s: %s with mid %d is stored, and did not come", d, payload, s.ID)
+			t.Errorf("%s: %s with ID %d is stored, and did not arrive", d, payload, s.ID)
 		}
 	}
 }
@@ -245,7 +245,7 @@ func (a *pushLog) expectStored(t *testing.T, members ...*testkit.Member) {
 		last := int64(0)
 		for _, s := range first {
 			if s.ID <= last {
-				t.Errorf("%s: mid %d is stored behind %d", key, s.ID, last)
+				t.Errorf("%s: ID %d is stored after %d", key, s.ID, last)
 			}
 			last = s.ID
 			delete(missing, strings.Trim(s.Payload, `"`))

@@ -94,7 +94,7 @@ func (r *rollingLoad) end() {
 	r.t.Helper()
 	r.stopPushing()
 	r.pushing.Wait()
-	testkit.Eventually(r.t, "all messages have come", r.isComplete)
+	testkit.Eventually(r.t, "all messages have arrived", r.isComplete)
 	r.stopReceiving()
 	r.receiving.Wait()
 }
@@ -143,7 +143,7 @@ func (d *rollingClient) run(ctx context.Context) {
 		OnGap: func(client.Gap) { d.mu.Lock(); d.gaps++; d.mu.Unlock() },
 	}, func(m client.Message) error { d.recordMessage(m.Mid, string(m.Payload)); return nil })
 	if ctx.Err() == nil {
-		d.r.t.Errorf("a device was refused: %v", err)
+		d.r.t.Errorf("a client was refused: %v", err)
 	}
 }
 
@@ -190,7 +190,7 @@ func (d *rollingClient) recordMessage(id int64, payload string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if err != nil || id <= d.last {
-		d.r.t.Errorf("a device got %q with mid %d after %d", payload, id, d.last)
+		d.r.t.Errorf("a client got %q with ID %d after %d", payload, id, d.last)
 	}
 	d.last = id
 	d.got = append(d.got, number)
@@ -322,7 +322,7 @@ func (r *rollingLoad) checkMessages() {
 		}
 	}
 	for text, n := range r.permanentErrors {
-		r.t.Errorf("%d pushes were refused without a word that they can be tried again: %s", n, text)
+		r.t.Errorf("%d pushes were refused without a retry time: %s", n, text)
 	}
 	r.t.Logf("%d pushes acknowledged, %d attempts repeated; %d deliveries to %d clients, %d lost, %d duplicated, %d out of order, %d gaps; %d reconnects",
 		acknowledged, r.retries, delivered, len(r.clients), lost, duplicated, reordered, gaps, len(r.dials))
@@ -339,7 +339,7 @@ func (r *rollingLoad) checkReconnectRate(took time.Duration, clients, rate int, 
 	r.t.Logf("rolling restart of %d nodes in %.1f s: at most %d reconnects in any second with drain_rate = %d; the test itself was late by %v at worst",
 		len(r.c.Members), took.Seconds(), most, rate, late)
 	if most > testkit.AllowedPerSecond(rate, late) {
-		r.t.Errorf("%d clients came back within one second, want at most %d", most, rate)
+		r.t.Errorf("%d clients reconnected within one second, want at most %d", most, rate)
 	}
 	if len(r.dials) < clients {
 		r.t.Errorf("%d reconnects of %d clients, want one of each at least", len(r.dials), clients)

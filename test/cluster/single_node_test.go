@@ -32,7 +32,7 @@ func TestClusterRejectsNodeWithoutRegistry(t *testing.T) {
 		testkit.Eventually(t, m.Name+" says what differs", func() bool { return hasLogLine(m, "node n2 at ", "without cluster.registry") })
 	}
 	if took := time.Since(began); took > 5*time.Second { // about 1 s on an idle machine
-		t.Errorf("both sides say so after %v, want 5 s at most", took)
+		t.Errorf("both sides log the difference after %v, want 5 s at most", took)
 	}
 	if output := alone.Stderr.String(); !strings.Contains(output, "set cluster.registry here") {
 		t.Errorf("the node without a registry says %s", output)

@@ -39,7 +39,7 @@ func pushAPIs() []pushAPI {
 			}
 			return message.ParseID(got.ID)
 		}},
-		{"v1, live only", false, func(ctx context.Context, p *backendClient, key, payload string) (int64, error) {
+		{"v1, unstored", false, func(ctx context.Context, p *backendClient, key, payload string) (int64, error) {
 			var got struct{ ID string }
 			return 0, p.post(ctx, "/v1/push/"+key+"?expire=0", `"`+payload+`"`, &got)
 		}},
@@ -47,7 +47,7 @@ func pushAPIs() []pushAPI {
 			var got compatPushResponse
 			err := p.post(ctx, "/1/admin/push/private?expire=600&key="+url.QueryEscape(key), `"`+payload+`"`, &got)
 			if err == nil && got.Ret != 0 {
-				err = fmt.Errorf("legacy push: ret %d", got.Ret)
+				err = fmt.Errorf("gopush-cluster-compatible push: ret %d", got.Ret)
 				if got.retryAfter != "" {
 					err = fmt.Errorf("%w: try again later", err)
 				}
@@ -218,7 +218,7 @@ func (tr *traffic) awaitMore(count int64, keys ...string) {
 		if now := remaining(); now < left {
 			left, deadline = now, time.Now().Add(testkit.WaitTimeout)
 		} else if time.Now().After(deadline) {
-			tr.t.Fatalf("not every pusher had %d more pushes to each key acknowledged, and none came closer for %v; they failed with: %.1000v", count, testkit.WaitTimeout, tr.a.failures())
+			tr.t.Fatalf("not every pusher had %d more pushes to each key acknowledged, and there was no progress for %v; they failed with: %.1000v", count, testkit.WaitTimeout, tr.a.failures())
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestClusterReportsWrongSecret(t *testing.T) {
 	}
 	good, outsider := c.Members[:2], c.Members[2]
 	c.AwaitRing(good...)
-	testkit.Eventually(t, "readyz of the node with another secret tells of it", func() bool {
+	testkit.Eventually(t, "readyz of the node with another secret reports the mismatch", func() bool {
 		a := outsider.Readyz()
 		return a.Status == http.StatusServiceUnavailable && strings.Contains(a.Body, "links: ") && strings.Contains(a.Body, "set the same cluster.secret on all nodes")
 	})
@@ -42,7 +42,7 @@ func TestClusterReportsWrongSecret(t *testing.T) {
 		if a := m.Readyz(); a.Status != http.StatusOK {
 			t.Errorf("%s, with the right secret: readyz %d %s", m.Name, a.Status, a.Body)
 		}
-		testkit.Eventually(t, m.Name+" logs whom it refuses", func() bool { return strings.Contains(m.Stderr.String(), "link refused") })
+		testkit.Eventually(t, m.Name+" logs the rejected link", func() bool { return strings.Contains(m.Stderr.String(), "link refused") })
 		testkit.Eventually(t, "the status at "+m.Name+" has the cause", func() bool {
 			output := testkit.DoHTTP(t, "GET", m.AdminURL("/v1/status"), "").Body
 			return strings.Contains(output, outsider.Name+" runs, but cannot be in one cluster with the nodes that answer: ") && strings.Contains(output, "cluster secrets differ")
@@ -65,7 +65,7 @@ func TestClusterDuplicateNameStandsBy(t *testing.T) {
 	first := c.Members[0]
 	second := &testkit.Member{Cluster: c, Name: first.Name, Addrs: testkit.FreeAddresses(t), Proxy: testkit.NewFaultProxy(t, first.Addrs[1])}
 	second.Start()
-	testkit.Eventually(t, "the second process of a name says that it is one", func() bool {
+	testkit.Eventually(t, "the second process of a name reports the duplicate name", func() bool {
 		return strings.Contains(second.Readyz().Body, "registry: another process serves under the name n1")
 	})
 	if output := second.Stderr.String(); !strings.Contains(output, `level=ERROR msg="this node owns no keys"`) {
@@ -74,12 +74,12 @@ func TestClusterDuplicateNameStandsBy(t *testing.T) {
 	c.AwaitRing(c.Members...)
 	key := c.KeyOf(first)
 	p := first.Subscribe(key, "", "1")
-	testkit.Eventually(t, "what is pushed to the second process goes to the first", func() bool { return second.TryPush(key, `"hello"`, "?expire=60") == nil })
+	testkit.Eventually(t, "the second process forwards pushes to the first", func() bool { return second.TryPush(key, `"hello"`, "?expire=60") == nil })
 	if m := p.ReadMessage(); !strings.Contains(m, `"msg":"hello"`) {
 		t.Errorf("got %s", m)
 	}
 	if got := first.Readyz(); got.Status != http.StatusOK {
-		t.Errorf("who has the name: readyz %d %s", got.Status, got.Body)
+		t.Errorf("the first process: readyz %d %s", got.Status, got.Body)
 	}
 	first.Kill()
 	testkit.Eventually(t, "the second process takes the place of the first", func() bool {
@@ -146,7 +146,7 @@ func TestClusterTLS(t *testing.T) {
 	if m := p.ReadMessage(); !strings.Contains(m, `"msg":"over TLS"`) {
 		t.Errorf("got %s", m)
 	}
-	testkit.Eventually(t, "who trusts another authority says whom it does not believe", func() bool {
+	testkit.Eventually(t, "the node with another CA logs the certificate error", func() bool {
 		output := outsider.Stderr.String()
 		return strings.Contains(output, "TLS (cluster.tls = true)") && strings.Contains(output, "certificate signed by unknown authority")
 	})

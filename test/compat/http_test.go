@@ -166,7 +166,7 @@ func TestCompatDelete(t *testing.T) {
 		n.ExpectInfo("a b", 0, 1)
 		testkit.ExpectNoPending(t, n, p, "a%20b")
 		p.Close()
-		testkit.Eventually(t, "the subscriber has gone", func() bool { return n.MetricValue("gopush_keys_subscribed") == 0 })
+		testkit.Eventually(t, "the subscriber has disconnected", func() bool { return n.MetricValue("gopush_keys_subscribed") == 0 })
 	}
 	n.ExpectInfo("other", 2, 0)
 }
@@ -182,10 +182,10 @@ func TestCompatExpire(t *testing.T) {
 		asked := time.Now()
 		gone := len(n.StoredMessagesCompat("k")) == 0
 		if gone && time.Since(begin) < 2*time.Second {
-			t.Errorf("gone %v after a push with expire=2", time.Since(begin))
+			t.Errorf("expired %v after a push with expire=2", time.Since(begin))
 		}
 		if !gone && asked.Sub(pushed) > 3*time.Second {
-			t.Fatalf("still there %v after a push with expire=2", asked.Sub(pushed))
+			t.Fatalf("still stored %v after a push with expire=2", asked.Sub(pushed))
 		}
 		return gone
 	})

@@ -23,16 +23,16 @@ func TestLegacyRPC(t *testing.T) {
 
 		b.ExpectCall("CometRPC.PushPrivate", &testkit.CometPushPrivateArgs{Key: "k", Msg: json.RawMessage(`{"a":1}`), Expire: 60}, &ret, "")
 		if got := subscriber.ReadMessage(); !strings.HasPrefix(got, `{"msg":{"a":1},"mid":`) {
-			t.Errorf("the device got %s", got)
+			t.Errorf("the client got %s", got)
 		}
 		var failed testkit.CometPushPrivatesResp
 		b.ExpectCall("CometRPC.PushPrivates", &testkit.CometPushPrivatesArgs{Keys: []string{"k", "k2", ""}, Msg: json.RawMessage(`"two"`), Expire: 60}, &failed, "")
 		if got := subscriber.ReadMessage(); !strings.HasPrefix(got, `{"msg":"two","mid":`) || len(failed.FKeys) > 0 {
-			t.Errorf("the device got %s, failed were %q", got, failed.FKeys)
+			t.Errorf("the client got %s, failed were %q", got, failed.FKeys)
 		}
 		b.ExpectCall("CometRPC.PushPrivate", &testkit.CometPushPrivateArgs{Key: "k", Msg: json.RawMessage(`no JSON`), Expire: 60}, &ret, "")
 		if got := subscriber.ReadMessage(); !strings.HasPrefix(got, `{"msg":"no JSON","mid":`) {
-			t.Errorf("of a text that is no JSON the device got %s", got)
+			t.Errorf("of a text that is not JSON the client got %s", got)
 		}
 		b.ExpectCall("CometRPC.PushPrivate", &testkit.CometPushPrivateArgs{Key: "k", Msg: nil, Expire: 60}, &ret, "parameter error")
 

@@ -33,7 +33,7 @@ func TestGopushTakesOverFromAGopushCluster(t *testing.T) {
 	o.startComet("comet2")
 	web.awaitNodes(2, "comet1", "comet2", "n1")
 	for _, key := range keysOwnedBy(web, "comet2", 10) {
-		testkit.Eventually(t, "comet2 takes pushes to "+key, func() bool { return web.push(key, `"x"`, 600) == retOK })
+		testkit.Eventually(t, "comet2 accepts pushes to "+key, func() bool { return web.push(key, `"x"`, 600) == retOK })
 	}
 
 	answer, err := http.Get(c.Members[0].PublicURL("/1/msg/get?k=k&m=0"))

@@ -90,7 +90,7 @@ func expectPayloads(t *testing.T, p *testkit.RawConn, want ...string) {
 	for _, msg := range want {
 		var got rpcMessageJSON
 		if text := p.ReadMessage(); json.Unmarshal([]byte(text), &got) != nil || string(got.Msg) != msg {
-			t.Errorf("a device got %s, want %s", text, msg)
+			t.Errorf("a client got %s, want %s", text, msg)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func TestClusterDemoCleansUpAfterInterrupt(t *testing.T) {
 		name, at string // the demo is interrupted after it prints at
 		signal   os.Signal
 	}{
-		{"before the nodes are there", "text: ", os.Interrupt},
+		{"before the nodes start", "text: ", os.Interrupt},
 		{"while a node is down", "kill -9", syscall.SIGTERM},
 	} {
 		t.Run(row.name, func(t *testing.T) {

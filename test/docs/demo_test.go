@@ -56,7 +56,7 @@ func TestDemoDetectsLossWithMemoryStore(t *testing.T) {
 		t.Errorf("lost and delivered are %d and %d, want %d together:\n%s", lost, delivered, 30*100, d.output)
 	}
 	if duplicated := d.row("doubled"); duplicated != 0 {
-		t.Errorf("doubled is %d, want 0: what was acknowledged is not pushed again\n%s", duplicated, d.output)
+		t.Errorf("%d messages are duplicated, want 0: acknowledged messages are not pushed again\n%s", duplicated, d.output)
 	}
 	d.expectNothingLeft()
 }
@@ -67,16 +67,16 @@ func TestDemoCleansUpAfterInterrupt(t *testing.T) {
 		name, at string // the demo is interrupted after it prints at
 		signal   os.Signal
 	}{
-		{"before the devices are there", "node: ", os.Interrupt},
+		{"before the clients connect", "node: ", os.Interrupt},
 		{"while it pushes", "devices: ", os.Interrupt},
-		{"while devices are away", "devices are gone", syscall.SIGTERM},
+		{"while clients are offline", "devices are gone", syscall.SIGTERM},
 		{"while the node is down", "kill -9", os.Interrupt},
 		{"when its terminal is closed", "devices come back", syscall.SIGHUP},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			d := startDemo(t, "--devices", "20", "--rooms", "2", "--rate", "50", writeAwkwardText(t, 100))
-			testkit.Eventually(t, fmt.Sprintf("%q said", row.at), func() bool { return strings.Contains(d.output.String(), row.at) })
+			testkit.Eventually(t, fmt.Sprintf("%q is printed", row.at), func() bool { return strings.Contains(d.output.String(), row.at) })
 			if err := d.cmd.Process.Signal(row.signal); err != nil {
 				t.Fatal(err)
 			}
@@ -136,7 +136,7 @@ func (d *demoRun) wait() int {
 			d.t.Fatal(err)
 		}
 	case <-time.After(3 * testkit.WaitTimeout):
-		d.t.Fatalf("gopush demo: still there after %v:\n%s", 3*testkit.WaitTimeout, d.output)
+		d.t.Fatalf("gopush demo: still running after %v:\n%s", 3*testkit.WaitTimeout, d.output)
 	}
 	return d.cmd.ProcessState.ExitCode()
 }

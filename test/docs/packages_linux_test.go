@@ -52,7 +52,7 @@ func testDeb(t *testing.T, deb string) {
 	m.run("dpkg --install /given/*.deb")
 	m.checkInstalled()
 	if problems := m.run("systemd-analyze verify --man=no gopush.service 2>&1 | grep gopush || true"); problems != "" {
-		t.Errorf("systemd does not like the unit:\n%s", problems)
+		t.Errorf("systemd-analyze finds problems in the unit:\n%s", problems)
 	}
 	m.serveAsUnit()
 

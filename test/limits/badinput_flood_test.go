@@ -93,7 +93,7 @@ func testFloodPastLimit(t *testing.T, n *testkit.Node) {
 	closeAll(conns)
 	w.Check(t)
 	n.Subscribe("k")
-	testkit.Eventually(t, "the flood has gone", func() bool { return n.MetricValue("gopush_connections") < 10 })
+	testkit.Eventually(t, "the flood's connections are closed", func() bool { return n.MetricValue("gopush_connections") < 10 })
 	w.Check(t)
 }
 
@@ -175,7 +175,7 @@ func TestMaxConnections(t *testing.T) {
 		refused := testkit.Dial(t, n.Public[0])
 		refused.ExpectEnd("")
 		closeAll(conns)
-		testkit.Eventually(t, "room for a subscriber", func() bool {
+		testkit.Eventually(t, "a subscriber is admitted", func() bool {
 			p := testkit.Dial(t, n.Public[0])
 			p.TrySend(testkit.EncodeCommand("sub", "k", "30"))
 			answer, _ := p.Reader.ReadString('\n')

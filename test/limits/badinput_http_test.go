@@ -132,7 +132,7 @@ func TestBadRequestHeaders(t *testing.T) {
 		{"two lengths", "POST /1/time/get HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nContent-Length: 2\r\n\r\nx", http.StatusBadRequest},
 		{"a negative length", "POST /1/time/get HTTP/1.1\r\nHost: x\r\nContent-Length: -1\r\n\r\n", http.StatusBadRequest},
 		{"an unknown transfer encoding", "POST /1/time/get HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: x\r\n\r\n", http.StatusNotImplemented},
-		{"a head that is too long", "GET /1/time/get HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("X-Long: "+strings.Repeat("x", 1000)+"\r\n", 80) + "\r\n", http.StatusRequestHeaderFieldsTooLarge},
+		{"headers that are too long", "GET /1/time/get HTTP/1.1\r\nHost: x\r\n" + strings.Repeat("X-Long: "+strings.Repeat("x", 1000)+"\r\n", 80) + "\r\n", http.StatusRequestHeaderFieldsTooLarge},
 	}
 	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
 		w := testkit.NewWitness(n)
@@ -153,7 +153,7 @@ func TestBadRequestHeaders(t *testing.T) {
 		// to the first request of the connection, they do not reach the HTTP server and are not
 		// counted as bad_head.
 		want := float64(2*len(tests) - 1)
-		testkit.Eventually(t, "each bad head is counted", func() bool {
+		testkit.Eventually(t, "each request with bad headers is counted", func() bool {
 			return n.MetricValue(`gopush_http_refused_total{reason="bad_head"}`) == want && n.ClosedCount("too_long") == 2
 		})
 		w.Check(t)

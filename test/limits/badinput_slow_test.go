@@ -50,7 +50,7 @@ func pushUntilSlow(t *testing.T, n *testkit.Node, slow float64) (ids []int64) {
 		n.Push("k", fmt.Sprintf(`"%d %s"`, len(ids), payload), "?expire=600")
 		m := fast.Next()
 		if took := time.Since(pushed); took > maxDeliveryDelay {
-			t.Errorf("message %d came after %v", len(ids), took)
+			t.Errorf("message %d arrived after %v", len(ids), took)
 		}
 		if want := fmt.Sprintf(`"%d x`, len(ids)); !strings.HasPrefix(string(m.Msg), want) {
 			t.Fatalf("got %.20s, want %s…", m.Msg, want)
@@ -80,7 +80,7 @@ func expectRestAfterResume(t *testing.T, n *testkit.Node, slow *testkit.RawConn,
 			break // The connection was closed in the middle of a message.
 		}
 		if m := testkit.ParseMessage(t, string(body[:size])); m.ID != ids[got] {
-			t.Fatalf("message %d has mid %d, want %d", got, m.ID, ids[got])
+			t.Fatalf("message %d has ID %d, want %d", got, m.ID, ids[got])
 		}
 		prev = ids[got]
 		got++

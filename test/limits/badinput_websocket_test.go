@@ -93,7 +93,7 @@ func TestWebSocketHandshakeRefusals(t *testing.T) {
 					t.Errorf("refused with %s %q, want %d", resp.Status, body, tt.status)
 				}
 				if tt.status == http.StatusUpgradeRequired && resp.Header.Get("Sec-WebSocket-Version") != "13" {
-					t.Errorf("426 does not tell Sec-WebSocket-Version: %v", resp.Header)
+					t.Errorf("the response 426 lacks Sec-WebSocket-Version: %v", resp.Header)
 				}
 				p = testkit.Dial(t, n.Public[0])
 				p.RoundTrip("GET /1/time/get HTTP/1.1\r\nHost: x\r\n\r\n")
@@ -119,7 +119,7 @@ func TestWebSocketHeadersTooLong(t *testing.T) {
 		} {
 			p := testkit.Dial(t, n.Public[0])
 			if resp, _ := p.RoundTrip(request); resp.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
-				t.Errorf("a head of %d bytes is answered with %s, want 431", len(request), resp.Status)
+				t.Errorf("headers of %d bytes are answered with %s, want 431", len(request), resp.Status)
 			}
 			p.Close()
 			n.ExpectClosed("too_long", float64(i+1))

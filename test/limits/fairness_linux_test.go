@@ -139,9 +139,9 @@ func TestOneAddressCannotTakeAllConnections(t *testing.T) {
 					t.Fatal(err)
 				}
 				got := floodFromOneAddress(t, addr, 420, tt.says)
-				testkit.Eventually(t, "all strangers have come", func() bool { return got.Load() >= 420 })
+				testkit.Eventually(t, "all flooding clients have connected", func() bool { return got.Load() >= 420 })
 				if with, err := fastestRegularUse(n); err != nil || with > before+maxAddedDelay {
-					t.Errorf("with %d strangers others need %v, before %v; %v", got.Load(), with, before, err)
+					t.Errorf("with %d flooding connections, other clients need %v, before %v; %v", got.Load(), with, before, err)
 				}
 				if got := n.MetricValue("gopush_accept_failures_total"); got > 0 {
 					t.Errorf("accepting failed %v times, want never", got)

@@ -19,8 +19,8 @@ import (
 // These flags set the duration and the random seed of TestHostileConnections. A seed of 0 selects a
 // new seed for each run.
 var (
-	hostileTime = flag.Duration("hostile", 6*time.Second, "how long strangers come in TestHostileConnections")
-	hostileSeed = flag.Uint64("hostileseed", 0, "what they do is made from it; 0: the time")
+	hostileTime = flag.Duration("hostile", 6*time.Second, "how long hostile clients connect in TestHostileConnections")
+	hostileSeed = flag.Uint64("hostileseed", 0, "random seed of TestHostileConnections; 0 selects a new one")
 )
 
 // Hostile clients send random bytes, valid commands in random order, and truncated, spliced and
@@ -48,7 +48,7 @@ func TestHostileConnections(t *testing.T) {
 			expectFootprint(n, before)
 			expectNoBug(n)
 			expectAllAccounted(n)
-			t.Logf("-hostileseed %d: %d hostile connections, %d bytes; %d visits of devices, %d messages", seed, c.came.Load(), c.sent.Load(), c.connections.Load(), c.messages.Load())
+			t.Logf("-hostileseed %d: %d hostile connections, %d bytes; %d regular connections, %d messages", seed, c.came.Load(), c.sent.Load(), c.connections.Load(), c.messages.Load())
 		})
 	}
 }

@@ -67,13 +67,13 @@ func expectBoundedMemory(t *testing.T, do func(n *testkit.Node), flags ...string
 		pushing.Wait()
 		for i := range pushed {
 			if m := live.ReadMessage(); !strings.Contains(m, fmt.Sprintf(`"msg":%d,`, i)) {
-				t.Fatalf("the device that reads got %s, want number %d", m, i)
+				t.Fatalf("the regular subscriber got %s, want number %d", m, i)
 			}
 		}
 		if pushed == 0 {
-			t.Error("nothing was pushed to the device that reads")
+			t.Error("nothing was pushed to the regular subscriber")
 		}
-		t.Logf("%d messages to the device that reads; connections held %.1f MiB at most, the process had %d MiB, then %d at most",
+		t.Logf("%d messages to the regular subscriber; connections held %.1f MiB at most, the process had %d MiB, then %d at most",
 			pushed, held/(1<<20), before>>20, peak>>20)
 		// The limit includes before because the garbage collector lets the heap double.
 		if most := before + 2*memoryBudget + allowedOverhead; peak-before > most {
@@ -118,7 +118,7 @@ func TestPartialInputKeepsWithinTheBudget(t *testing.T) {
 			}
 			io.WriteString(p, first+part) // The node may have closed the connection already.
 		}
-		testkit.Eventually(n.T, "the heaviest are closed", func() bool { return n.ClosedCount("max_memory") >= peers/2 })
+		testkit.Eventually(n.T, "the connections that use the most memory are closed", func() bool { return n.ClosedCount("max_memory") >= peers/2 })
 		testkit.Eventually(n.T, "connections hold no more than the budget", func() bool { return n.MetricValue("gopush_memory_bytes") <= memoryBudget })
 	}, "--max-head-bytes", "64KiB")
 }
@@ -146,13 +146,13 @@ func TestResumesKeepWithinTheBudget(t *testing.T) {
 					}
 				}
 				if err != nil {
-					n.T.Errorf("a device: %v", err)
+					n.T.Errorf("a client: %v", err)
 				}
 			})
 		}
 		reading.Wait()
 		if closed := n.ClosedCount("max_memory"); closed > 0 {
-			n.T.Errorf("%v devices were closed for the budget though they read", closed)
+			n.T.Errorf("%v clients were closed for the budget though they read", closed)
 		}
 	})
 }
@@ -205,7 +205,7 @@ func TestRepliesKeepWithinTheBudget(t *testing.T) {
 				for got := 0; got < messages; {
 					line, err := p.Reader.ReadString('\n')
 					if err != nil {
-						n.T.Errorf("a device has read %d messages: %v", got, err)
+						n.T.Errorf("a client has read %d messages: %v", got, err)
 						return
 					}
 					if line == payload+"\r\n" {
@@ -234,7 +234,7 @@ func TestSubscriptionsKeepWithinTheBudget(t *testing.T) {
 			}
 			go io.Copy(io.Discard, p)
 		}
-		testkit.Eventually(n.T, "the heaviest are closed", func() bool { return n.ClosedCount("max_memory") >= peers/2 })
+		testkit.Eventually(n.T, "the connections that use the most memory are closed", func() bool { return n.ClosedCount("max_memory") >= peers/2 })
 		testkit.Eventually(n.T, "connections hold no more than the budget", func() bool { return n.MetricValue("gopush_memory_bytes") <= memoryBudget })
 	})
 }
@@ -255,7 +255,7 @@ func TestBlockedReadsKeepWithinTheBudget(t *testing.T) {
 			// The node may have closed the connection already.
 			io.WriteString(testkit.Dial(n.T, n.Public[len(n.Public)-1]), testkit.EncodeCommand(words...))
 		}
-		testkit.Eventually(n.T, "the heaviest are closed", func() bool { return n.ClosedCount("max_memory") >= peers/4 })
+		testkit.Eventually(n.T, "the connections that use the most memory are closed", func() bool { return n.ClosedCount("max_memory") >= peers/4 })
 		testkit.Eventually(n.T, "connections hold no more than the budget", func() bool { return n.MetricValue("gopush_memory_bytes") <= memoryBudget })
 	})
 }

@@ -34,11 +34,11 @@ func TestMemoryAfterABurst(t *testing.T) {
 		})
 		peak := n.ResidentMemory()
 		if peak-before < 4<<20 {
-			t.Errorf("%d connections take %d KiB: too little to see it go", 2*half, (peak-before)>>10)
+			t.Errorf("%d connections take %d KiB: too little to measure its release", 2*half, (peak-before)>>10)
 		}
 		closeAll(conns)
-		testkit.Eventually(t, "all have gone", func() bool { return n.MetricValue("gopush_connections") < 10 })
-		testkit.Eventually(t, fmt.Sprintf("most of what lies between %d and %d KiB goes back", before>>10, peak>>10), func() bool {
+		testkit.Eventually(t, "all connections are closed", func() bool { return n.MetricValue("gopush_connections") < 10 })
+		testkit.Eventually(t, fmt.Sprintf("most of the growth from %d to %d KiB is released", before>>10, peak>>10), func() bool {
 			return n.ResidentMemory() < before+(peak-before)/2
 		})
 		t.Logf("memory was %d KiB, then %d, then %d", before>>10, peak>>10, n.ResidentMemory()>>10)

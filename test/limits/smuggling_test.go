@@ -19,7 +19,7 @@ import (
 // smugglingSeed is their random seed; 0 selects a new seed for each run.
 var (
 	smugglingStreams = flag.Int("streams", 300, "connections that TestNoSmuggling compares")
-	smugglingSeed    = flag.Uint64("streamseed", 0, "what they are made from; 0: the time")
+	smugglingSeed    = flag.Uint64("streamseed", 0, "random seed of TestNoSmuggling; 0 selects a new one")
 )
 
 // requestGenerator generates streams of requests, most of which different HTTP parsers could read
@@ -133,7 +133,7 @@ func TestAdminPathsAreOnlyOnAdminListeners(t *testing.T) {
 					for _, more := range []string{"", "X-Original-URL: /v1/push/smuggled\r\nX-Rewrite-URL: /v1/push/smuggled\r\n"} {
 						got := summarizeResponses(t, addr, method+" "+target+" HTTP/1.1\r\nHost: "+n.Admin[0]+"\r\n"+more+"Content-Length: 1\r\n\r\n1")
 						if len(got) != 1 || !strings.HasPrefix(got[0], "4") {
-							t.Errorf("%s %s on %s is answered %q, want that there is none", method, target, addr, got)
+							t.Errorf("%s %s on %s is answered %q, want a 4xx status", method, target, addr, got)
 						}
 					}
 				}
@@ -210,7 +210,7 @@ func TestNoSmuggling(t *testing.T) {
 			stream := s.stream(targets)
 			got, want := summarizeResponses(t, n.Admin[0], stream), summarizeResponses(t, n.Admin[0], before+stream)
 			if len(want) == 0 {
-				t.Fatalf("seed %d, stream %d: net/http does not even answer what is before %q", seed, i, stream)
+				t.Fatalf("seed %d, stream %d: net/http does not answer the request before %q", seed, i, stream)
 			}
 			if want = want[1:]; strings.Join(got, "\n") != strings.Join(want, "\n") {
 				t.Errorf("seed %d, stream %d:\n%q\nis answered\n%s\nby net/http alone\n%s", seed, i, stream, strings.Join(got, "\n"), strings.Join(want, "\n"))
@@ -232,7 +232,7 @@ func TestContentLengthWithChunksEndsConnection(t *testing.T) {
 			const second = "GET /1/time/get HTTP/1.1\r\nHost: localhost\r\n\r\n"
 			answers := summarizeResponses(t, addr, first+fmt.Sprintf(" HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n", 5+len(second))+second)
 			if len(answers) != 1 {
-				t.Errorf("%s: there are the answers %q, want one", first, answers)
+				t.Errorf("%s: got the responses %q, want one", first, answers)
 			}
 		}
 	})

@@ -13,13 +13,13 @@ import (
 )
 
 // soakTime is the duration of the load in TestSoak. "make soak" sets it to minutes.
-var soakTime = flag.Duration("soak", 6*time.Second, "how long peers come and go in TestSoak")
+var soakTime = flag.Duration("soak", 6*time.Second, "duration of the load in TestSoak")
 
 // soakClients is the number of concurrent clients in TestSoak.
-var soakClients = flag.Int("soak-devices", 0, "devices at a time in TestSoak; 0: 100, or 1000 where it takes more than a minute")
+var soakClients = flag.Int("soak-devices", 0, "concurrent clients in TestSoak; 0 means 100, or 1000 for a run of more than a minute")
 
 // soakPause is the longest pause of each participant of TestSoak between two actions.
-var soakPause = flag.Duration("soak-rest", 0, "how long everybody in TestSoak rests at most between two visits or the like: a soak beside other work")
+var soakPause = flag.Duration("soak-rest", 0, "longest pause of a participant of TestSoak between two actions; set it to reduce the load")
 
 // Well-behaved and misbehaving clients connect and disconnect under load. No client may miss a
 // message, or receive one twice or out of order. After all have left, the node's resource use must
@@ -76,7 +76,7 @@ func (s *soak) run(d time.Duration) {
 	for {
 		select {
 		case <-tick.C:
-			s.n.T.Logf("%4.0f s: %d visits, %d messages, %+v", time.Since(began).Seconds(), s.connections.Load(), s.messages.Load(), measureFootprint(s.n))
+			s.n.T.Logf("%4.0f s: %d connections, %d messages, %+v", time.Since(began).Seconds(), s.connections.Load(), s.messages.Load(), measureFootprint(s.n))
 		case <-ended:
 			s.finish()
 			return

@@ -68,7 +68,7 @@ func (s *soak) readStream(ctx context.Context, d *soakClient, last int64) error 
 func (s *soak) checkEntry(d *soakClient, m redis.XMessage) error {
 	id, number, err := parseEntry(m)
 	if err != nil || id <= d.lastID || number != d.lastNumber+1 {
-		return fmt.Errorf("%s got entry %s with %v after message %d with mid %d: %v", d.key, m.ID, m.Values, d.lastNumber, d.lastID, err)
+		return fmt.Errorf("%s got entry %s with %v after message %d with ID %d: %v", d.key, m.ID, m.Values, d.lastNumber, d.lastID, err)
 	}
 	d.lastID, d.lastNumber = id, number
 	s.messages.Add(1)
@@ -166,7 +166,7 @@ func (s *soak) watch(ctx context.Context) error {
 func replyError(ctx context.Context, err error) error {
 	reply := redis.Error(nil)
 	if ctx.Err() == nil && errors.As(err, &reply) && !errors.Is(err, redis.Nil) {
-		return fmt.Errorf("a client of Redis was told: %w", err)
+		return fmt.Errorf("a Redis client got the error reply: %w", err)
 	}
 	return nil
 }

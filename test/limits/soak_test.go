@@ -115,7 +115,7 @@ func (s *soak) check(t *testing.T) {
 		t.Error(p)
 	}
 	if s.connections.Load() == 0 || s.messages.Load() == 0 {
-		t.Errorf("%d visits and %d messages, want many", s.connections.Load(), s.messages.Load())
+		t.Errorf("%d connections and %d messages, want many", s.connections.Load(), s.messages.Load())
 	}
 }
 
@@ -177,11 +177,11 @@ func (s *soak) checkMessage(d *soakClient, text string) error {
 	}
 	var m testkit.SubscriberMessage
 	if err := json.Unmarshal([]byte(text), &m); err != nil {
-		return fmt.Errorf("%s was told %.60q", d.key, text)
+		return fmt.Errorf("%s got the reply %.60q", d.key, text)
 	}
 	number, err := strconv.ParseInt(string(m.Msg), 10, 64)
 	if err != nil || m.ID <= d.lastID || number != d.lastNumber+1 && d.lastNumber > 0 || number != 1 && d.lastNumber == 0 && d.key != broadcastKey {
-		return fmt.Errorf("%s got message %s with mid %d after message %d with mid %d", d.key, m.Msg, m.ID, d.lastNumber, d.lastID)
+		return fmt.Errorf("%s got message %s with ID %d after message %d with ID %d", d.key, m.Msg, m.ID, d.lastNumber, d.lastID)
 	}
 	d.lastID, d.lastNumber = m.ID, number
 	s.messages.Add(1)

@@ -43,10 +43,10 @@ func TestReconnectStormKeepsLatencyLow(t *testing.T) {
 	live.stop()
 	for i, c := range got {
 		if !slices.Equal(c.IDs, want[c.Key]) {
-			t.Errorf("device %d came back with %d messages, %s; want %d; %v were late with their first packet, %v kicked", i, len(c.IDs), c.Err, missed, n.ClosedCount("first_packet_timeout"), n.ClosedCount("kicked"))
+			t.Errorf("client %d resumed with %d messages, %s; want %d; %v were late with their first packet, %v kicked", i, len(c.IDs), c.Err, missed, n.ClosedCount("first_packet_timeout"), n.ClosedCount("kicked"))
 		}
 	}
-	t.Logf("%d devices came back at once and read %d messages in %.1f s; %v waited to join, %v were told to come back later; "+
+	t.Logf("%d clients reconnected at once and read %d messages in %.1f s; %v waited to join, %v were rejected with a retry time; "+
 		"live messages took %v (median) and %v (99 %%) meanwhile, %v and %v before: %.1f and %.1f times as long",
 		clients, clients*missed, took.Seconds(), n.MetricValue("gopush_accepts_paused_total"), n.ClosedCount("busy"),
 		duringStorm.percentile(50), duringStorm.percentile(99), beforeStorm.percentile(50), beforeStorm.percentile(99), ratio(duringStorm.percentile(50), beforeStorm.percentile(50)), ratio(duringStorm.percentile(99), beforeStorm.percentile(99)))
@@ -89,7 +89,7 @@ func reconnectInChild(n *testkit.Node, clients, keys, count int) (got []reconnec
 		err = json.Unmarshal(out, &got)
 	}
 	if err != nil || len(got) != clients {
-		n.T.Fatalf("%d devices came back, %v", len(got), err)
+		n.T.Fatalf("%d clients reconnected, %v", len(got), err)
 	}
 	return got
 }
@@ -128,7 +128,7 @@ func resumeWithRetries(addr, key string, count int) (ids []int64, err error) {
 			return ids, err
 		}
 		var ms int
-		if _, scanErr := fmt.Sscanf(err.Error(), "told +r %d", &ms); scanErr != nil {
+		if _, scanErr := fmt.Sscanf(err.Error(), "got +r %d", &ms); scanErr != nil {
 			return nil, err
 		}
 		time.Sleep(time.Duration(ms) * time.Millisecond)
@@ -146,7 +146,7 @@ func resumeOnce(addr, key string, count int) (ids []int64, err error) {
 	fmt.Fprint(c, testkit.EncodeCommand("sub", key, "60", "", "1", "0"))
 	lines := bufio.NewReader(c)
 	if line, err := lines.ReadString('\n'); line != "+h\r\n" {
-		return nil, fmt.Errorf("told %s(%v)", line, err)
+		return nil, fmt.Errorf("got %s(%v)", line, err)
 	}
 	for len(ids) < count {
 		line, err := lines.ReadBytes('\n')
@@ -244,7 +244,7 @@ func (l *latencyProbe) during(f func()) latencies {
 	all := slices.Clone(l.samples)
 	slices.Sort(all)
 	if len(all) == 0 {
-		l.n.T.Error("no live message came")
+		l.n.T.Error("no live message arrived")
 	}
 	return all
 }

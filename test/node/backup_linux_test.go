@@ -24,7 +24,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-var backupSize = flag.Int("backup", 16, "MiB of messages that TestBackupUnderLoad backs up; from 256 on, it judges how long pushes take meanwhile")
+var backupSize = flag.Int("backup", 16, "MiB of messages that TestBackupUnderLoad backs up; from 256 on, the test also checks push latency")
 
 // pushLoad pushes messages that are numbered by key, at a steady rate.
 type pushLoad struct {
@@ -230,7 +230,7 @@ func TestBackupToAFullDisk(t *testing.T) {
 		{"restore", backUp(n), "--data", filepath.Join(small, "data")},
 	} {
 		if _, stderr, code := testkit.RunCommand(t, "", args...); code != 1 || !strings.Contains(stderr, "no space left on device") {
-			t.Errorf("gopush %v ended with %d and said %q, want 1 and the reason", args, code, stderr)
+			t.Errorf("gopush %v ended with %d and printed %q, want 1 and the reason", args, code, stderr)
 		}
 		if left, err := filepath.Glob(filepath.Join(small, "*")); err != nil || len(left) > 0 {
 			t.Errorf("gopush %s leaves %v", args[0], left)
@@ -289,7 +289,7 @@ func interruptBackup(t *testing.T, command string, backup []byte, sig syscall.Si
 		t.Error(err)
 	}
 	if err := cmd.Wait(); cmd.ProcessState.ExitCode() != 1 || !strings.Contains(output.String(), sig.String()+" signal received") {
-		t.Errorf("the command ended with %v and said %q, want 1 and the signal", err, output.String())
+		t.Errorf("the command ended with %v and printed %q, want 1 and the signal", err, output.String())
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("the command leaves %v, %v", left, err)

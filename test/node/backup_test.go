@@ -24,7 +24,7 @@ func backUp(n *testkit.Node) string {
 	n.T.Helper()
 	file := filepath.Join(n.T.TempDir(), "gopush.backup")
 	if stdout, stderr, code := testkit.RunCommand(n.T, "", "backup", file, "--admin", n.Admin[0]); code != 0 {
-		n.T.Fatalf("gopush backup ended with %d and said %s%s", code, stdout, stderr)
+		n.T.Fatalf("gopush backup ended with %d and printed %s%s", code, stdout, stderr)
 	}
 	return file
 }
@@ -34,7 +34,7 @@ func startRestored(t *testing.T, file string, flags ...string) *testkit.Node {
 	t.Helper()
 	dir := t.TempDir()
 	if stdout, stderr, code := testkit.RunCommand(t, "", "restore", file, "--data", filepath.Join(dir, "data")); code != 0 {
-		t.Fatalf("gopush restore ended with %d and said %s%s", code, stdout, stderr)
+		t.Fatalf("gopush restore ended with %d and printed %s%s", code, stdout, stderr)
 	}
 	return testkit.StartNodeIn(t, dir, flags...)
 }
@@ -112,7 +112,7 @@ var resumeReportsGap = map[string]func(n *testkit.Node, key string, id int64) bo
 	"Go package": func(n *testkit.Node, key string, id int64) (notified bool) {
 		s := testkit.SubscribeSDK(n.T.Context(), "a client", client.Config{Addr: n.Public[0], Key: key, After: message.FormatID(id)})
 		end := n.Publisher(n.T).MustPush(key, "end")
-		testkit.Eventually(n.T, "the message after the restore comes", func() bool { return s.Has(end) })
+		testkit.Eventually(n.T, "the message after the restore arrives", func() bool { return s.Has(end) })
 		s.Locked(func() { notified = len(s.Gaps) > 0 })
 		return notified
 	},
@@ -175,7 +175,7 @@ func TestRestoreCausesGapNotices(t *testing.T) {
 				t.Errorf("the next message has the ID %d, %v; want one above %d, which clients hold", id, err, lost[protocol])
 			}
 			if reportsGap(r, key, id) {
-				t.Error("a client that came back after the restore gets another gap notice")
+				t.Error("a client that reconnected after the restore gets another gap notice")
 			}
 		})
 	}
@@ -231,10 +231,10 @@ func TestDamagedBackupsAreRefused(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "data")
 			_, stderr, code := testkit.RunCommand(t, string(c.file), "restore", "-", "--data", dir)
 			if code != 1 || !strings.Contains(stderr, c.want) {
-				t.Errorf("restore ended with %d and said %q, want 1 and %q", code, stderr, c.want)
+				t.Errorf("restore ended with %d and printed %q, want 1 and %q", code, stderr, c.want)
 			}
 			if _, err := os.Stat(dir); err == nil {
-				t.Error("the folder of the failed restore is still there")
+				t.Error("the folder of the failed restore still exists")
 			}
 		})
 	}
@@ -255,7 +255,7 @@ func TestBackupAndRestoreOverwriteNothing(t *testing.T) {
 		{"not empty", []string{"restore", file, "--data", filepath.Dir(file)}},
 	} {
 		if _, stderr, code := testkit.RunCommand(t, "", c.args...); code != 1 || !strings.Contains(stderr, c.want) {
-			t.Errorf("gopush %v ended with %d and said %q, want 1 and %q", c.args, code, stderr, c.want)
+			t.Errorf("gopush %v ended with %d and printed %q, want 1 and %q", c.args, code, stderr, c.want)
 		}
 	}
 	if left, err := os.ReadDir(filepath.Dir(file)); err != nil || len(left) != 1 {
@@ -267,7 +267,7 @@ func TestBackupAndRestoreOverwriteNothing(t *testing.T) {
 	}
 	dir := t.TempDir()
 	if _, stderr, code := testkit.RunCommand(t, stdout, "restore", "-", "--data", filepath.Join(dir, "data")); code != 0 {
-		t.Errorf("a restore from standard input ended with %d and said %s", code, stderr)
+		t.Errorf("a restore from standard input ended with %d and printed %s", code, stderr)
 	}
 	testkit.StartNodeIn(t, dir).ExpectInfo("k", 1, 0)
 }
@@ -292,10 +292,10 @@ func TestUnsupportedBackupGivesAdvice(t *testing.T) {
 			t.Parallel()
 			n := c.start(t)
 			if _, stderr, code := testkit.RunCommand(t, "", "backup", file, "--admin", n.Admin[0]); code != 1 || !strings.Contains(stderr, c.want) {
-				t.Errorf("gopush backup ended with %d and said %q, want 1 and %q", code, stderr, c.want)
+				t.Errorf("gopush backup ended with %d and printed %q, want 1 and %q", code, stderr, c.want)
 			}
 			if _, stderr, code := testkit.RunCommand(t, "", "backup", file, "--admin", n.Public[0]); code != 1 || !strings.Contains(stderr, "listener") {
-				t.Errorf("at a public listener it ended with %d and said %q", code, stderr)
+				t.Errorf("at a public listener it ended with %d and printed %q", code, stderr)
 			}
 			if a := testkit.DoHTTP(t, http.MethodGet, n.AdminURL("/v1/backup"), ""); a.Status != http.StatusNotFound {
 				t.Errorf("GET /v1/backup answers %d %s, want 404", a.Status, a.Body)

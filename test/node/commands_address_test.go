@@ -66,7 +66,7 @@ func TestCommandsExplainWrongAddress(t *testing.T) {
 					return
 				}
 				if _, stderr, code := testkit.RunCommand(t, "", args...); code != 1 || !strings.Contains(stderr, tt.want) {
-					t.Errorf("gopush %v ended with %d and said %q, want 1 and %q", args, code, stderr, tt.want)
+					t.Errorf("gopush %v ended with %d and printed %q, want 1 and %q", args, code, stderr, tt.want)
 				}
 			})
 			if tt.command == "push" {

@@ -19,7 +19,7 @@ func expectPushCommand(n *testkit.Node, want, stdin string, args ...string) {
 	args = append([]string{"push", "--addr", n.Admin[0]}, args...)
 	stdout, stderr, code := testkit.RunCommand(n.T, stdin, args...)
 	if code != 0 || !regexp.MustCompile(want).MatchString(stdout) {
-		n.T.Fatalf("gopush %v ended with %d and said %s%s, want 0 and %s", args, code, stdout, stderr, want)
+		n.T.Fatalf("gopush %v ended with %d and printed %s%s, want 0 and %s", args, code, stdout, stderr, want)
 	}
 }
 
@@ -92,19 +92,19 @@ func TestPushRefusals(t *testing.T) {
 	n := testkit.StartNode(t, "--max-message-bytes", "10", "--api-keys", "web:a-secret-of-web")
 	stdout, stderr, code := testkit.RunCommand(t, "one\nmuch too long\nthree\n", "push", "--addr", n.Admin[0], "k")
 	if code != 1 || !strings.Contains(stdout, "pushed 2 messages") || !strings.Contains(stderr, "line 2: too_large") {
-		t.Errorf("with a line too long it ended with %d and said\n%s%s", code, stdout, stderr)
+		t.Errorf("with a line too long it ended with %d and printed\n%s%s", code, stdout, stderr)
 	}
 	expectSubCommand(n, "one\nthree\n", "--after", "0", "--count", "2", "k")
 	for name, secret := range map[string]string{"a wrong": "wrong-secret", "a good": "a-secret-of-web"} {
 		i := testkit.StartCommand(t, []string{"GOPUSH_API_KEY=" + secret}, "", "push", "--addr", n.Admin[0], "k", "x")
 		code := i.Wait()
 		if good := name == "a good"; good != (code == 0) || good == strings.Contains(i.Stderr.String(), "api_key_wrong") {
-			t.Errorf("with %s API key it ended with %d and said %s", name, code, i.Stderr)
+			t.Errorf("with %s API key it ended with %d and printed %s", name, code, i.Stderr)
 		}
 	}
 	n.Kill()
 	if stdout, stderr, code := testkit.RunCommand(t, "", "push", "--addr", n.Admin[0], "k", "x"); code != 1 || !strings.Contains(stderr, " serve, or name one with --addr") {
-		t.Errorf("without a node it ended with %d and said %s%s", code, stdout, stderr)
+		t.Errorf("without a node it ended with %d and printed %s%s", code, stdout, stderr)
 	}
 }
 
@@ -129,11 +129,11 @@ func TestSubResumesAfterKill(t *testing.T) {
 		t.Errorf("gopush sub ended with %d and printed\n%s%s", code, sub.Stdout, sub.Stderr)
 	}
 	if !strings.Contains(sub.Stderr.String(), "reconnecting in") {
-		t.Errorf("it did not tell that the connection was lost:\n%s", sub.Stderr)
+		t.Errorf("it did not report that the connection was lost:\n%s", sub.Stderr)
 	}
 	refused := testkit.StartCommand(t, nil, "", "sub", "--addr", n.Public[0], "k")
 	if code := refused.Wait(); code != 1 || !strings.Contains(refused.Stderr.String(), "token refused") {
-		t.Errorf("without its token it ended with %d and said %s", code, refused.Stderr)
+		t.Errorf("without its token it ended with %d and printed %s", code, refused.Stderr)
 	}
 }
 
@@ -143,7 +143,7 @@ func TestSubWithoutANode(t *testing.T) {
 	sub := testkit.StartCommand(t, nil, "", "sub", "--addr", testenv.FreeAddress(t), "k")
 	testkit.Eventually(t, "the subscriber has tried three times", func() bool { return strings.Count(sub.Stderr.String(), "reconnecting in") >= 3 })
 	if output := sub.Stderr.String(); strings.Count(output, "serve, or name one with --addr") != 1 {
-		t.Errorf("it said %s, want once how to start a node", output)
+		t.Errorf("it printed %s, want once how to start a node", output)
 	}
 	if err := sub.Cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -182,7 +182,7 @@ func TestConfigurationPrecedence(t *testing.T) {
 	testkit.WriteFile(t, file, []byte("max_arguments = 7\nmax_keys = 1\n"))
 	for command, want := range map[string]int{"check-config": 2, "serve": 78} {
 		if stdout, stderr, code := testkit.RunCommand(t, "", command, "--config", file); code != want || stdout != "" || !strings.Contains(stderr, "max_keys") {
-			t.Errorf("%s with an unknown setting ended with %d and said %s%s, want %d and its name", command, code, stdout, stderr, want)
+			t.Errorf("%s with an unknown setting ended with %d and printed %s%s, want %d and its name", command, code, stdout, stderr, want)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func expectRejectsWhileFull(t *testing.T, n *testkit.Node, reason string, fill, 
 	d := &diskTest{n: n, subscriber: n.Subscribe("k", "", "1", "0")}
 	for range 20 {
 		if a := d.store(t); a.Status != http.StatusOK {
-			t.Fatalf("refused with room on the disk: %d %s", a.Status, a.Body)
+			t.Fatalf("refused with free space on the disk: %d %s", a.Status, a.Body)
 		}
 	}
 	fill()
@@ -55,14 +55,14 @@ func expectRejectsWhileFull(t *testing.T, n *testkit.Node, reason string, fill, 
 		t.Errorf("refused with %s, want the code unavailable", refused.Body)
 	}
 	if a := testkit.DoHTTP(t, "POST", n.AdminURL("/1/admin/push/private?key=k&expire=600"), "1"); a.Body != `{"ret":65535}` {
-		t.Errorf("the legacy push is answered %d %s, want ret 65535", a.Status, a.Body)
+		t.Errorf("the gopush-cluster-compatible push is answered %d %s, want ret 65535", a.Status, a.Body)
 	}
 	if got := xadd(n, "k", "x"); !strings.HasPrefix(got, "-ERR nothing was done, try again later") {
 		t.Errorf("XADD is answered %q, want an error that says that nothing was done", got)
 	}
 	expectReady(t, n, http.StatusServiceUnavailable, reason)
 	if a := testkit.DoHTTP(t, "GET", n.OpsURL("/livez"), ""); a.Status != http.StatusOK {
-		t.Errorf("/livez answers %d %s, want 200: a restart mends nothing", a.Status, a.Body)
+		t.Errorf("/livez answers %d %s, want 200: a restart would not help", a.Status, a.Body)
 	}
 	n.Push("k", `"live"`, "?expire=0")
 	d.expect(t, `"live"`)

@@ -67,7 +67,7 @@ func TestLowerLimitFreesAFullDisk(t *testing.T) {
 		return testkit.DoHTTP(t, "POST", n.AdminURL(fmt.Sprintf("/v1/push/k%d", key)), string(payload), "Content-Type", "application/octet-stream").Status
 	}
 	push(0)
-	testkit.Eventually(t, "the store has looked for what to remove from what it had at the start", func() bool { return strings.Contains(n.Stderr.String(), "store looked for removed messages") })
+	testkit.Eventually(t, "the store has finished its startup scan for removed messages", func() bool { return strings.Contains(n.Stderr.String(), "store looked for removed messages") })
 	for i := 0; push(i%10) == http.StatusOK; i++ {
 		if i > size<<20/message {
 			t.Fatalf("%d messages of %d bytes were stored on a disk of %d MiB", i, message, size)

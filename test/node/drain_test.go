@@ -28,7 +28,7 @@ func TestDrain(t *testing.T) {
 		backend.Expect("+PONG\r\n")
 
 		if v := n.DrainAndWait(); v.Told != 4 || v.Left != 0 || v.Rate != 1000 {
-			t.Errorf("drained: %+v, want 4 told of 4, at a rate of 1000", v)
+			t.Errorf("drained: %+v, want 4 of 4 notified, at a rate of 1000", v)
 		}
 		old.ExpectEnd("")
 		subscriber.ExpectMatchAndEnd(`^\+r \d+\r\n$`)
@@ -58,7 +58,7 @@ func TestDrain(t *testing.T) {
 		}
 		p := n.Subscribe("k", "", "1", "0")
 		if m := p.Next(); string(m.Msg) != `"stored"` {
-			t.Errorf("after the drain was taken back a device resumed with %s, want what was pushed meanwhile", m.Msg)
+			t.Errorf("after the drain was canceled a client resumed with %s, want what was pushed meanwhile", m.Msg)
 		}
 	})
 }
@@ -137,15 +137,15 @@ func TestDrainKeepsItsRate(t *testing.T) {
 	for i, d := range all {
 		times = append(times, d.at)
 		if len(d.ids) > len(pushed) || !slices.Equal(d.ids, pushed[:len(d.ids)]) {
-			t.Errorf("device %d got %d live-only messages, which are not the first of the %d pushed", i, len(d.ids), len(pushed))
+			t.Errorf("client %d got %d unstored messages, which are not the first of the %d pushed", i, len(d.ids), len(pushed))
 		}
 	}
 	most := testkit.BusiestSecond(times)
 	took := times[len(times)-1].Sub(times[0])
-	t.Logf("%d devices were told to go in %.1f s, at most %d of them in any second, with drain_rate = %d; %d messages were pushed meanwhile",
+	t.Logf("%d clients were disconnected in %.1f s, at most %d of them in any second, with drain_rate = %d; %d messages were pushed meanwhile",
 		clients, took.Seconds(), most, rate, len(pushed))
 	if most := testkit.BusiestSecond(times); most > testkit.AllowedPerSecond(rate, late()) {
-		t.Errorf("%d devices were told to go within one second, want at most %d", most, rate)
+		t.Errorf("%d clients were disconnected within one second, want at most %d", most, rate)
 	}
 }
 

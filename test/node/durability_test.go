@@ -52,7 +52,7 @@ func TestStartupTimeIsIndependentOfStoreSize(t *testing.T) {
 		t.Errorf("a start takes %v after a crash and %v after a stop, want at most %v: an empty node takes %v", crashed, stopped, most, empty)
 	}
 	if a := testkit.DoHTTP(t, "GET", n.OpsURL("/readyz"), ""); a.Status != http.StatusOK {
-		t.Errorf("said that it is ready, and answers %d %s", a.Status, a.Body)
+		t.Errorf("the node announced readiness, but /readyz answers %d %s", a.Status, a.Body)
 	}
 	n.ExpectInfo("key0", each, 0)
 }

@@ -146,7 +146,7 @@ func TestClockJumpsKeepIDsIncreasing(t *testing.T) {
 				t.Fatalf("push with the clock %s ahead: %v", ahead, err)
 			}
 			if m := p.Next(); id <= last || m.ID != id {
-				t.Errorf("with the clock %s ahead mid %d came after %d, and the subscriber got %d", ahead, id, last, m.ID)
+				t.Errorf("with the clock %s ahead ID %d arrived after %d, and the subscriber got %d", ahead, id, last, m.ID)
 			}
 			if last = id; expire != "0" {
 				ids = append(ids, id)
@@ -164,7 +164,7 @@ func TestClockJumpsKeepIDsIncreasing(t *testing.T) {
 	n := b.Restart() // The new process uses the machine's real clock.
 	expectStoredIDs(n, "k", ids...)
 	if id, err := n.TryPushID("k", "1", "600"); err != nil || id <= last {
-		t.Errorf("after a restart mid %d, %v, came after %d", id, err, last)
+		t.Errorf("after a restart ID %d, %v, arrived after %d", id, err, last)
 	}
 }
 
@@ -234,7 +234,7 @@ func TestNodeRecoversFromDescriptorExhaustion(t *testing.T) {
 	limit(was)
 	waiting.Expect("+h\r\n")
 	if lines := strings.Count(n.Stderr.String(), "accept failed"); lines < 1 {
-		t.Errorf("nothing is said of accepts that failed:\n%s", n.Stderr)
+		t.Errorf("the failed accepts are not logged:\n%s", n.Stderr)
 	}
 	testkit.Eventually(t, "a push is stored again", func() bool { return strings.HasPrefix(xadd(n, "stored", payload), "$") })
 	expectReady(t, n, http.StatusOK, "")

@@ -41,13 +41,13 @@ func TestPipelinedRequests(t *testing.T) {
 			}
 			if i == pushes {
 				if got.Deleted != pushes/2 {
-					t.Errorf("%d stored messages were deleted behind %d pushes, want half", got.Deleted, pushes)
+					t.Errorf("%d stored messages were deleted after %d pushes, want half", got.Deleted, pushes)
 				}
 				continue
 			}
 			id, err := message.ParseID(got.ID)
 			if err != nil || id <= last {
-				t.Fatalf("answer %d has the id %s, %v; the one before is mid %d", i, got.ID, err, last)
+				t.Fatalf("answer %d has the id %s, %v; the one before is ID %d", i, got.ID, err, last)
 			}
 			last = id
 		}

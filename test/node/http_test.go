@@ -97,7 +97,7 @@ func TestV1Push(t *testing.T) {
 		{"a text", "hello", "?expire=60", `"hello"`},
 		{"nothing", "", "", `""`},
 		{"bytes", "\x00\xff\xfe", "", `"\u0000��"`},
-		{"live only", "1", "?expire=0", "1"},
+		{"unstored", "1", "?expire=0", "1"},
 		{"kept for ever", "2", "?expire=4294967295", "2"},
 		{"as large as may be", strings.Repeat("x", 1<<20), "", ""},
 	}

@@ -124,7 +124,7 @@ func TestRetryAfterKillIsDuplicate(t *testing.T) {
 		}
 	}
 	if a := testkit.DoHTTP(t, "POST", n.AdminURL("/v1/push/k?expire=0"), "x", "Idempotency-Key", "a"); a.Status != http.StatusBadRequest || !strings.Contains(a.Body, "bad_idempotency_key") {
-		t.Errorf("a live-only push with an idempotency key is answered %d %s", a.Status, a.Body)
+		t.Errorf("an unstored push with an idempotency key is answered %d %s", a.Status, a.Body)
 	}
 }
 
@@ -213,7 +213,7 @@ func (r *retryingPushers) awaitMore(count int) {
 		goal[name] = n + count
 	}
 	r.mu.Unlock()
-	testkit.Eventually(r.t, "all pushers go on", func() bool {
+	testkit.Eventually(r.t, "all pushers make progress", func() bool {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		for name, n := range r.pushed {

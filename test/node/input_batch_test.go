@@ -26,7 +26,7 @@ func TestInputWithOneBadEntry(t *testing.T) {
 	lines := "one\n" + strings.Repeat("x", 2000) + "\nGr\xfc\xdfe\nfour\n"
 	_, output, code := testkit.RunCommand(t, lines, "push", "lines", "--addr", n.Admin[0])
 	if code != 1 || !strings.Contains(output, "line 2: ") || !strings.Contains(output, "line 3: not UTF-8") {
-		t.Errorf("gopush push ended with %d and said %s, want 1 and lines 2 and 3", code, output)
+		t.Errorf("gopush push ended with %d and printed %s, want 1 and lines 2 and 3", code, output)
 	}
 	if got := storedPayloads(n, "lines"); got != `"one" "four"` {
 		t.Errorf("pushed the lines %s, want the first and the last", got)

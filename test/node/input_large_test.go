@@ -84,7 +84,7 @@ func TestInputWithTheWrongScheme(t *testing.T) {
 			defer plain.Close()
 			err = tls.Client(plain, &tls.Config{RootCAs: authority.Pool, ServerName: "127.0.0.1"}).Handshake()
 			if err == nil || !strings.Contains(err.Error(), "does not look like a TLS handshake") {
-				t.Errorf("TLS to the %s port without it: %v, want an answer that is no TLS", kind, err)
+				t.Errorf("TLS to the %s port without it: %v, want a plain-text response", kind, err)
 			}
 			for _, path := range []string{"http://" + addrs[0], "http://" + addrs[1]} {
 				resp, err := http.Head(path + "/1/time/get")

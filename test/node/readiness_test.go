@@ -23,7 +23,7 @@ func TestNodeIsNotReadyBeforeJoining(t *testing.T) {
 	m.Start()
 	a := m.Readyz()
 	if a.Status != http.StatusServiceUnavailable || !strings.HasPrefix(a.Body, "cluster: ") || !strings.Contains(a.Body, "\nregistry: ") {
-		t.Errorf("/readyz of a node that starts while the registry is away: %d %s", a.Status, a.Body)
+		t.Errorf("/readyz of a node that starts while the registry is down: %d %s", a.Status, a.Body)
 	}
 	expectHealthMetrics(m.Node, 0, 1)
 	srv.MustRestart()
@@ -61,9 +61,9 @@ func TestSingleNodeIsReadyWhileRedisIsDown(t *testing.T) {
 	p.ReadMessage()
 	store.Kill()
 	readyz := func() testkit.Response { return testkit.DoHTTP(t, "GET", n.OpsURL("/readyz"), "") }
-	testkit.Eventually(t, "/readyz says that the store is away", func() bool { return strings.Contains(readyz().Body, "store: ") })
+	testkit.Eventually(t, "/readyz says that the store is down", func() bool { return strings.Contains(readyz().Body, "store: ") })
 	if a := readyz(); a.Status != http.StatusOK || !strings.HasPrefix(a.Body, "ok\nstore: ") {
-		t.Errorf("/readyz while Redis is away: %d %s", a.Status, a.Body)
+		t.Errorf("/readyz while Redis is down: %d %s", a.Status, a.Body)
 	}
 	expectHealthMetrics(n, 1, 0)
 	n.Push("k", `"not stored"`, "?expire=0")
@@ -71,10 +71,10 @@ func TestSingleNodeIsReadyWhileRedisIsDown(t *testing.T) {
 		t.Errorf("got %s", m)
 	}
 	if a := testkit.DoHTTP(t, "POST", n.AdminURL("/v1/push/k?expire=60"), "1"); a.Status != http.StatusServiceUnavailable || a.Header.Get("Retry-After") == "" {
-		t.Errorf("a stored push while Redis is away: %d %s", a.Status, a.Body)
+		t.Errorf("a stored push while Redis is down: %d %s", a.Status, a.Body)
 	}
 	store.MustRestart()
-	testkit.Eventually(t, "all is well again", func() bool { return readyz().Body == "ok\n" })
+	testkit.Eventually(t, "the node is healthy again", func() bool { return readyz().Body == "ok\n" })
 	n.Push("k", `"stored"`, "?expire=60")
 }
 
@@ -87,7 +87,7 @@ func TestNodeIsReadyWhileReplicasAreMissing(t *testing.T) {
 	n := testkit.StartNode(t, "--store", "redis", "--redis.address", master.Addr, "--redis.wait-replicas", "1")
 	n.Push("k", `"stored"`, "?expire=60")
 	replica.Kill()
-	testkit.Eventually(t, "/readyz is 200, and says that the store takes no pushes", func() bool {
+	testkit.Eventually(t, "/readyz is 200, and says that the store accepts no pushes", func() bool {
 		a := testkit.DoHTTP(t, "GET", n.OpsURL("/readyz"), "")
 		return a.Status == http.StatusOK && strings.HasPrefix(a.Body, "ok\nstore: ") && strings.Contains(a.Body, "replica")
 	})

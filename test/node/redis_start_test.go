@@ -37,7 +37,7 @@ func TestStartBeforeRedis(t *testing.T) {
 				t.Errorf("/stat of a key = %d %s, want 503", a.Status, a.Body)
 			}
 			if testkit.AcceptsConnections(n.PublicAddr) {
-				t.Error("the public address takes connections that nobody serves")
+				t.Error("the public address accepts connections before the node can serve them")
 			}
 			if err := srv.Restart(); err != nil {
 				t.Fatal(err)
@@ -59,14 +59,14 @@ func TestStartBeforeRedisWithTLS(t *testing.T) {
 	cert, key := ca.Sign("server", time.Hour, net.ParseIP(host))
 	n := testkit.StartWithoutRedis(t, []string{srv.Addr}, "--redis.address", srv.Addr, "--ops", testkit.TLSListener(secured, cert, key, ""))
 	if !testkit.HasTrustedCertificate(secured, ca.Pool) {
-		t.Errorf("%s shows no certificate while the node waits", secured)
+		t.Errorf("%s sends no certificate while the node waits", secured)
 	}
 	if err := srv.Restart(); err != nil {
 		t.Fatal(err)
 	}
 	n.ExpectStart()
 	if !testkit.HasTrustedCertificate(secured, ca.Pool) {
-		t.Errorf("%s shows no certificate when the node is ready", secured)
+		t.Errorf("%s sends no certificate when the node is ready", secured)
 	}
 }
 
@@ -112,7 +112,7 @@ func TestStartWaitsForRedis(t *testing.T) {
 		server.StartRedisReplica(t, srv)
 		n.ExpectStart()
 	})
-	t.Run("its Sentinels are there first", func(t *testing.T) {
+	t.Run("its Sentinels start first", func(t *testing.T) {
 		t.Parallel()
 		master := server.StartRedis(t)
 		sentinel := server.StartSentinels(t, master, 1, 0)[0]
@@ -169,7 +169,7 @@ func TestStartFailsOnPermanentError(t *testing.T) {
 			t.Parallel()
 			_, output, code := testkit.RunCommand(t, "", append([]string{"serve", "--store", "redis", "--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0"}, test.flags...)...)
 			if code != test.code || !strings.Contains(output, test.want) {
-				t.Errorf("gopush serve ended with %d and said %q, want %d and %q", code, output, test.code, test.want)
+				t.Errorf("gopush serve ended with %d and printed %q, want %d and %q", code, output, test.code, test.want)
 			}
 		})
 	}

@@ -42,7 +42,7 @@ func TestRedisWithClientCertificates(t *testing.T) {
 		"--redis.sentinel-username", "finder", "--redis.sentinel-password", "sentinel-password")
 	n.ExpectDelivery("k")
 	if output := n.Stderr.String(); strings.Contains(output, "level=ERROR") || strings.Contains(output, "redis refuses commands") {
-		t.Errorf("the node said:\n%s", output)
+		t.Errorf("the node's log:\n%s", output)
 	}
 	operator := testkit.Dial(t, srv.Addr)
 	operator.Send(testkit.EncodeCommand("AUTH", "master-password") + testkit.EncodeCommand("ACL", "LOG"))

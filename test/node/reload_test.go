@@ -39,7 +39,7 @@ func TestReload(t *testing.T) {
 	write("third:secret-of-third", `max_message_bytes = 70`, `log_level = "loud"`)
 	n.Reload(`msg="configuration not reloaded; the old one stays"`)
 	if output := n.Stderr.String(); !strings.Contains(output, "log_level") || strings.Contains(output, "secret-of") {
-		t.Errorf("the mistake is not told, or a secret is:\n%s", output)
+		t.Errorf("the log lacks the error, or contains a secret:\n%s", output)
 	}
 	// New API keys apply even if other settings are invalid.
 	expectReloaded(n, "secret-of-third", "secret-of-second", 60, "DEBUG", "30")
@@ -180,7 +180,7 @@ func expectReloaded(n *testkit.Node, good, bad string, maxMessage int, level, he
 	p.Send(testkit.EncodeCommand("sub", "k", heartbeat))
 	p.Expect("+h\r\n")
 	p.Close()
-	testkit.Eventually(n.T, "the subscriber has gone", func() bool { return n.MetricValue("gopush_keys_subscribed") == 0 })
+	testkit.Eventually(n.T, "the subscriber has disconnected", func() bool { return n.MetricValue("gopush_keys_subscribed") == 0 })
 }
 
 // SIGHUP reloads the certificates. New connections see the new certificate, and open connections
@@ -196,7 +196,7 @@ func TestReloadCertificate(t *testing.T) {
 	n.Reload(`msg="configuration reloaded"`)
 	fresh := n.SubscribeTLS(second)
 	if _, err := tls.Dial("tcp", n.Public[1], &tls.Config{RootCAs: first}); err == nil {
-		t.Error("the old certificate is still shown")
+		t.Error("the old certificate is still sent")
 	}
 	if err := os.Truncate(key, 10); err != nil {
 		t.Fatal(err)

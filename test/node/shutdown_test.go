@@ -129,7 +129,7 @@ func TestShutdownWhilePushing(t *testing.T) {
 	}
 	for _, id := range l.Acked["a"] {
 		if id <= got[len(got)-1] && !slices.Contains(got, id) {
-			t.Errorf("mid %d was acknowledged, and did not reach the subscriber, who got later ones", id)
+			t.Errorf("ID %d was acknowledged, and did not reach the subscriber, which got later ones", id)
 		}
 	}
 	l.RecordRestart()
@@ -140,7 +140,7 @@ func TestShutdownWhilePushing(t *testing.T) {
 	}
 	id, err := n.TryPushID("a", `"9 999999"`, "600")
 	if err != nil || id <= l.LowerBound["a"] {
-		t.Errorf("a push after the restart got mid %d, %v, want one above %d", id, err, l.LowerBound["a"])
+		t.Errorf("a push after the restart got ID %d, %v, want one above %d", id, err, l.LowerBound["a"])
 	}
 }
 
@@ -171,7 +171,7 @@ func TestSecondNodeWithSameAddressOrDataFails(t *testing.T) {
 			}
 			stdout, stderr, code := testkit.RunCommand(t, "", args...)
 			if code != 1 || !strings.Contains(stderr, tt.want) || strings.Contains(stdout, "ready") {
-				t.Errorf("gopush %v ended with %d and said %s%s, want 1 and %q", args, code, stdout, stderr, tt.want)
+				t.Errorf("gopush %v ended with %d and printed %s%s, want 1 and %q", args, code, stdout, stderr, tt.want)
 			}
 			w.Check(t)
 		})

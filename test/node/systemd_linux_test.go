@@ -31,11 +31,11 @@ func TestSystemdIsNotified(t *testing.T) {
 		}
 		lines := strings.Split(string(datagram[:size]), "\n")
 		if len(lines) != len(want) {
-			t.Fatalf("systemd hears %q, want %q", lines, want)
+			t.Fatalf("systemd receives %q, want %q", lines, want)
 		}
 		for i := range want {
 			if !strings.HasPrefix(lines[i], want[i]) {
-				t.Errorf("systemd hears %q, want %q", lines, want)
+				t.Errorf("systemd receives %q, want %q", lines, want)
 			}
 		}
 	}

@@ -146,13 +146,13 @@ func TestBinaryPayloadArrivesUnchanged(t *testing.T) {
 		"octets": func(key string) string {
 			return testkit.DoHTTP(t, "POST", n.AdminURL("/v1/push/"+key), bytes, "Content-Type", "application/octet-stream").Body
 		},
-		"untold": func(key string) string { return testkit.DoHTTP(t, "POST", n.AdminURL("/v1/push/"+key), bytes).Body },
+		"untyped": func(key string) string { return testkit.DoHTTP(t, "POST", n.AdminURL("/v1/push/"+key), bytes).Body },
 		"XADD": func(key string) string {
 			return client.XAdd(t.Context(), &redis.XAddArgs{Stream: key, Values: []any{"msg", bytes}}).Val()
 		},
 	} {
 		answer := push(name)
-		if warned := strings.Contains(answer, `"warning":"the body is not UTF-8 and has no Content-Type`); warned != (name == "untold") {
+		if warned := strings.Contains(answer, `"warning":"the body is not UTF-8 and has no Content-Type`); warned != (name == "untyped") {
 			t.Errorf("%s: answered %s", name, answer)
 		}
 		if got := firstStoredPayload(n, t, name); got != bytes {
@@ -208,7 +208,7 @@ func subscribeWithLibrary(n *testkit.Node, key string) func() string {
 		return string(data)
 	}
 	if got := read(); got != "+h\r\n" {
-		n.T.Fatalf("greeted with %q", got)
+		n.T.Fatalf("the first reply is %q", got)
 	}
 	return read
 }

@@ -88,7 +88,7 @@ func (g *redisTarget) run(t *testing.T, checks []string, protocol string, argv .
 	defer tooLong.Stop()
 	passed := g.readChecks(stdout, stdin, output)
 	if err := cmd.Wait(); err != nil || !slices.Equal(passed, checks) {
-		t.Errorf("%s: %v\n%s\npassed %v, want %v\n%s said:\n%s", strings.Join(argv, " "), err, output, passed, checks, g.name, g.output())
+		t.Errorf("%s: %v\n%s\npassed %v, want %v\noutput of %s:\n%s", strings.Join(argv, " "), err, output, passed, checks, g.name, g.output())
 	}
 }
 

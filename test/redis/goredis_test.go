@@ -150,18 +150,18 @@ func (g *goRedis) checkToken() {
 	expectErrorText(g.t, "a wrong token", g.connect(g.target.public, subscriberKey, "wrong", "", -1).Ping(g.ctx).Err(), "WRONGPASS")
 	subscriber := g.subscriber()
 	live := g.awaitConfirmations(subscriber.Subscribe(g.ctx, subscriberKey), 1)
-	expectResult(g.t, "PUBLISH to a device", int64(1))(g.Publish(g.ctx, subscriberKey, "live").Result())
+	expectResult(g.t, "PUBLISH to a subscriber", int64(1))(g.Publish(g.ctx, subscriberKey, "live").Result())
 	g.expect(live, subscriberKey, "live")
-	expectResult(g.t, "XGROUP CREATE of a device", "OK")(subscriber.XGroupCreateMkStream(g.ctx, subscriberKey, "cursor", "0").Result())
+	expectResult(g.t, "XGROUP CREATE of a subscriber", "OK")(subscriber.XGroupCreateMkStream(g.ctx, subscriberKey, "cursor", "0").Result())
 	id := g.add(subscriberKey, "stored")
 	stored := []redis.XMessage{{ID: id, Values: map[string]any{"msg": "stored"}}}
 	streams := []redis.XStream{{Stream: subscriberKey, Messages: stored}}
-	expectResult(g.t, "XRANGE of a device", stored)(subscriber.XRange(g.ctx, subscriberKey, "-", "+").Result())
-	expectResult(g.t, "XREAD of a device", streams)(subscriber.XReadStreams(g.ctx, subscriberKey, "0").Result())
-	expectResult(g.t, "XREADGROUP of a device", streams)(subscriber.XReadGroup(g.ctx, &redis.XReadGroupArgs{
+	expectResult(g.t, "XRANGE of a subscriber", stored)(subscriber.XRange(g.ctx, subscriberKey, "-", "+").Result())
+	expectResult(g.t, "XREAD of a subscriber", streams)(subscriber.XReadStreams(g.ctx, subscriberKey, "0").Result())
+	expectResult(g.t, "XREADGROUP of a subscriber", streams)(subscriber.XReadGroup(g.ctx, &redis.XReadGroupArgs{
 		Group: "cursor", Consumer: "me", Streams: []string{subscriberKey, ">"}, Block: -1,
 	}).Result())
-	expectResult(g.t, "XACK of a device", int64(1))(subscriber.XAck(g.ctx, subscriberKey, "cursor", id).Result())
+	expectResult(g.t, "XACK of a subscriber", int64(1))(subscriber.XAck(g.ctx, subscriberKey, "cursor", id).Result())
 	for name, err := range map[string]error{
 		"PUBLISH":             subscriber.Publish(g.ctx, subscriberKey, "x").Err(),
 		"XADD":                subscriber.XAdd(g.ctx, &redis.XAddArgs{Stream: subscriberKey, Values: []string{"msg", "x"}}).Err(),
@@ -171,7 +171,7 @@ func (g *goRedis) checkToken() {
 		"a subscription":      subscriber.Do(g.ctx, "SUBSCRIBE", "other").Err(),
 		"CLIENT LIST, others": noPermOnRedis(g.target, subscriber.ClientList(g.ctx).Err()),
 	} {
-		expectErrorText(g.t, name+" by a device", err, "NOPERM")
+		expectErrorText(g.t, name+" by a subscriber", err, "NOPERM")
 	}
 }
 
@@ -429,7 +429,7 @@ func (g *goRedis) checkReconnect() {
 	messages := g.awaitConfirmations(g.backend("victim").Subscribe(g.ctx, "reconnect:a", "reconnect:b"), 2).Channel()
 	expectReconnect := func(key, why string) {
 		g.t.Helper()
-		testkit.Eventually(g.t, "a message comes after the subscriber was "+why, func() bool {
+		testkit.Eventually(g.t, "a message arrives after the subscriber was "+why, func() bool {
 			g.Publish(g.ctx, key, why)
 			for {
 				select {
@@ -491,5 +491,5 @@ func (g *goRedis) checkGroupAfterRestart() {
 			seen = append(seen, m.ID)
 		}
 	}
-	expectResult(g.t, "what was acknowledged, and what came after it", sent)(seen, nil)
+	expectResult(g.t, "the acknowledged and the later messages", sent)(seen, nil)
 }

@@ -93,7 +93,7 @@ func TestAllProtocolsSeeSameOrder(t *testing.T) {
 			seen[i] = string(legacy.Next().Msg)
 		}
 		expectEachInOrder(t, seen, each)
-		others := map[string]func() string{"legacy WebSocket": func() string { return string(web.Next().Msg) }}
+		others := map[string]func() string{"subscriber WebSocket": func() string { return string(web.Next().Msg) }}
 		for name, s := range subscriptions {
 			others[name] = func() string {
 				m, err := s.ReceiveMessage(ctx)
@@ -106,7 +106,7 @@ func TestAllProtocolsSeeSameOrder(t *testing.T) {
 		for name, next := range others {
 			for i, want := range seen {
 				if got := next(); got != want {
-					t.Fatalf("message %d is %s for %s and %s for legacy RESP", i, got, name, want)
+					t.Fatalf("message %d is %s for %s and %s for the subscriber protocol", i, got, name, want)
 				}
 			}
 		}
@@ -150,7 +150,7 @@ func expectEachInOrder(t *testing.T, seen []string, each int) {
 			}
 		}
 		if !slices.Equal(got, want) {
-			t.Fatalf("pushed by %s came %v, want %v", proxy.name, got, want)
+			t.Fatalf("the messages of %s are %v, want %v", proxy.name, got, want)
 		}
 	}
 }

@@ -392,7 +392,7 @@ func (u *rueidisClient) checkReconnect() {
 	messages := u.listen(c, c.B().Subscribe().Channel("reconnect:a", "reconnect:b").Build())
 	expectReconnect := func(key, why string) {
 		u.t.Helper()
-		testkit.Eventually(u.t, "a message comes after the subscriber was "+why, func() bool {
+		testkit.Eventually(u.t, "a message arrives after the subscriber was "+why, func() bool {
 			u.Do(u.ctx, u.B().Publish().Channel(key).Message(why).Build())
 			for {
 				select {
@@ -439,5 +439,5 @@ func (u *rueidisClient) checkGroupAfterRestart() {
 	// messages or, if the server has forgotten the delivery, as new ones.
 	read("0", 100)
 	read(">", 100)
-	expectResult(u.t, "what was acknowledged, and what came after it", append(sent, more...))(seen, nil)
+	expectResult(u.t, "the acknowledged and the later messages", append(sent, more...))(seen, nil)
 }
