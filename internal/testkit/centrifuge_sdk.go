@@ -29,10 +29,10 @@ type CentrifugeSDK struct {
 // CentrifugeSDKs returns the client programs, which use unmodified SDKs. Each program executes the
 // requests on its standard input and prints events.
 func CentrifugeSDKs() (all []CentrifugeSDK) {
-	for _, form := range []string{"json", "protobuf"} {
+	for _, encoding := range []string{"json", "protobuf"} {
 		all = append(all,
-			CentrifugeSDK{"js-" + form, func(t *testing.T) *exec.Cmd { return centrifugeJSCommand(t, form) }},
-			CentrifugeSDK{"go-" + form, func(t *testing.T) *exec.Cmd { return centrifugeCommand(t, "client", form) }})
+			CentrifugeSDK{"js-" + encoding, func(t *testing.T) *exec.Cmd { return centrifugeJSCommand(t, encoding) }},
+			CentrifugeSDK{"go-" + encoding, func(t *testing.T) *exec.Cmd { return centrifugeCommand(t, "client", encoding) }})
 	}
 	return all
 }
@@ -45,11 +45,11 @@ func CentrifugeSDKNamed(name string) CentrifugeSDK {
 
 // centrifugeJSCommand returns the command that drives centrifuge-js, which "make deps" has
 // installed.
-func centrifugeJSCommand(t *testing.T, form string) *exec.Cmd {
+func centrifugeJSCommand(t *testing.T, encoding string) *exec.Cmd {
 	t.Helper()
 	node := testenv.Program(t, "node")
 	testenv.File(t, "centrifuge-js", "../clients/centrifuge/node_modules/centrifuge")
-	return exec.Command(node, "../clients/centrifuge/node.js", form)
+	return exec.Command(node, "../clients/centrifuge/node.js", encoding)
 }
 
 // CentrifugeRequest is an instruction from a test to a client.

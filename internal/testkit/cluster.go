@@ -130,7 +130,7 @@ func (m *Member) Launch() (ready func() error) {
 		"--cluster.registry", m.Cluster.Registry, "--cluster.session-timeout", SessionTimeout.String(),
 		"--max-stored-per-key", "100000",
 	}, m.Cluster.secretFlags(), m.Cluster.Flags, m.Flags)
-	m.Node, ready = LaunchProgram(m.Cluster.T, m.Cluster.T.TempDir(), []string{cmp.Or(m.Binary, BinaryPath())}, flags...)
+	m.Node, ready = LaunchNode(m.Cluster.T, m.Cluster.T.TempDir(), []string{cmp.Or(m.Binary, BinaryPath())}, flags...)
 	return ready
 }
 

@@ -29,104 +29,104 @@ func NewFaultProxy(t *testing.T, to string) *FaultProxy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	g := &FaultProxy{Ln: ln, target: to, conns: map[net.Conn]bool{}}
-	g.changed = sync.NewCond(&g.mu)
-	g.done.Go(g.accept)
+	p := &FaultProxy{Ln: ln, target: to, conns: map[net.Conn]bool{}}
+	p.changed = sync.NewCond(&p.mu)
+	p.done.Go(p.accept)
 	t.Cleanup(func() {
 		ln.Close()
-		g.Cut()
-		g.done.Wait()
+		p.Cut()
+		p.done.Wait()
 	})
-	return g
+	return p
 }
 
-func (g *FaultProxy) Addr() string { return g.Ln.Addr().String() }
+func (p *FaultProxy) Addr() string { return p.Ln.Addr().String() }
 
 // Hold holds back the data from the server until release is called.
-func (g *FaultProxy) Hold() { g.update(func() { g.held = true }) }
+func (p *FaultProxy) Hold() { p.update(func() { p.held = true }) }
 
 // Cut closes all connections and rejects new ones until release is called.
-func (g *FaultProxy) Cut() {
-	g.update(func() {
-		g.isCut = true
-		for c := range g.conns {
+func (p *FaultProxy) Cut() {
+	p.update(func() {
+		p.isCut = true
+		for c := range p.conns {
 			c.Close()
 		}
 	})
 }
 
 // Drop closes all connections but accepts new ones.
-func (g *FaultProxy) Drop() {
-	g.Cut()
-	g.Release()
+func (p *FaultProxy) Drop() {
+	p.Cut()
+	p.Release()
 }
 
-func (g *FaultProxy) Release() { g.update(func() { g.held, g.isCut = false, false }) }
+func (p *FaultProxy) Release() { p.update(func() { p.held, p.isCut = false, false }) }
 
-func (g *FaultProxy) update(change func()) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (p *FaultProxy) update(change func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	change()
-	g.changed.Broadcast()
+	p.changed.Broadcast()
 }
 
-func (g *FaultProxy) accept() {
+func (p *FaultProxy) accept() {
 	for {
-		c, err := g.Ln.Accept()
+		c, err := p.Ln.Accept()
 		if err != nil {
 			return
 		}
-		g.done.Go(func() { g.serve(c) })
+		p.done.Go(func() { p.serve(c) })
 	}
 }
 
 // serve connects c to the server. When either side closes, it closes the other.
-func (g *FaultProxy) serve(c net.Conn) {
+func (p *FaultProxy) serve(c net.Conn) {
 	defer c.Close()
-	server, err := net.Dial("tcp", g.target)
+	server, err := net.Dial("tcp", p.target)
 	if err != nil {
 		return
 	}
 	defer server.Close()
-	if !g.track(c, server) {
+	if !p.track(c, server) {
 		return
 	}
-	defer g.untrack(c, server)
+	defer p.untrack(c, server)
 	var back sync.WaitGroup
 	back.Go(func() {
-		g.forward(c, server, &g.BytesOut, true)
+		p.forward(c, server, &p.BytesOut, true)
 		c.Close()
 	})
-	g.forward(server, c, &g.bytesIn, false)
+	p.forward(server, c, &p.bytesIn, false)
 	server.Close()
 	back.Wait()
 }
 
-func (g *FaultProxy) track(conns ...net.Conn) bool {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (p *FaultProxy) track(conns ...net.Conn) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for _, c := range conns {
-		g.conns[c] = true
+		p.conns[c] = true
 	}
-	return !g.isCut
+	return !p.isCut
 }
 
-func (g *FaultProxy) untrack(conns ...net.Conn) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
+func (p *FaultProxy) untrack(conns ...net.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for _, c := range conns {
-		delete(g.conns, c)
+		delete(p.conns, c)
 	}
 }
 
 // forward copies data from one connection to the other and counts the bytes. If holds is true, it
 // pauses while the gate is held.
-func (g *FaultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool) {
+func (p *FaultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool) {
 	buf := make([]byte, 64<<10)
 	for {
 		n, err := from.Read(buf)
 		if holds {
-			g.waitWhileHeld()
+			p.waitWhileHeld()
 		}
 		bytes.Add(int64(n))
 		if _, failed := to.Write(buf[:n]); err != nil || failed != nil {
@@ -136,10 +136,10 @@ func (g *FaultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool)
 }
 
 // waitWhileHeld waits while the gate is held.
-func (g *FaultProxy) waitWhileHeld() {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	for g.held && !g.isCut {
-		g.changed.Wait()
+func (p *FaultProxy) waitWhileHeld() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for p.held && !p.isCut {
+		p.changed.Wait()
 	}
 }

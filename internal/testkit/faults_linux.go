@@ -22,35 +22,35 @@ type FaultyNode struct {
 // StartFaultyNode starts a node with fault injection and a store in dir. If promise names a
 // guarantee, such as "sync", the node deliberately violates it. If losesPower is true, data that
 // was not synced is lost when the process ends.
-func StartFaultyNode(t *testing.T, promise, dir string, losesPower bool, flags ...string) FaultyNode {
+func StartFaultyNode(t *testing.T, guarantee, dir string, losesPower bool, flags ...string) FaultyNode {
 	t.Helper()
 	testenv.Slow(t) // It builds a second binary.
 	path := server.FaultBinary(t)
 	socket := filepath.Join(dir, "faults")
-	program := []string{"env", "PROOF_FAULTS=" + socket, "PROOF_BREAKS=" + promise}
+	program := []string{"env", "PROOF_FAULTS=" + socket, "PROOF_BREAKS=" + guarantee}
 	if losesPower {
 		program = append(program, "PROOF_POWER_LOSS=1")
 	}
-	return FaultyNode{StartProgram(t, dir, append(program, path), flags...), socket}
+	return FaultyNode{StartNodeWith(t, dir, append(program, path), flags...), socket}
 }
 
 // Inject sends the node a command that injects or clears a fault. After a "power" command, it waits
 // until the process has ended.
-func (b FaultyNode) Inject(order string) {
-	b.T.Helper()
-	c, err := net.Dial("unix", b.socket)
+func (n FaultyNode) Inject(command string) {
+	n.T.Helper()
+	c, err := net.Dial("unix", n.socket)
 	if err != nil {
-		b.T.Fatal(err)
+		n.T.Fatal(err)
 	}
 	defer c.Close()
 	if err := c.SetDeadline(time.Now().Add(WaitTimeout)); err != nil {
-		b.T.Fatal(err)
+		n.T.Fatal(err)
 	}
-	fmt.Fprintln(c, order)
-	if answer, err := bufio.NewReader(c).ReadString('\n'); answer != "ok\n" && !strings.HasPrefix(order, "power") {
-		b.T.Fatalf("%s: answered %q, %v", order, answer, err)
+	fmt.Fprintln(c, command)
+	if answer, err := bufio.NewReader(c).ReadString('\n'); answer != "ok\n" && !strings.HasPrefix(command, "power") {
+		n.T.Fatalf("%s: answered %q, %v", command, answer, err)
 	}
-	if strings.HasPrefix(order, "power") {
-		<-b.Process.Exited()
+	if strings.HasPrefix(command, "power") {
+		<-n.Process.Exited()
 	}
 }

@@ -39,19 +39,19 @@ func StartNode(t *testing.T, flags ...string) *Node {
 // StartNodeIn is serve with the store in dir.
 func StartNodeIn(t *testing.T, dir string, flags ...string) *Node {
 	t.Helper()
-	return StartProgram(t, dir, []string{BinaryPath()}, flags...)
+	return StartNodeWith(t, dir, []string{BinaryPath()}, flags...)
 }
 
 // StartNodeWithFileLimit is like serve, but limits the number of file descriptors of the process.
 func StartNodeWithFileLimit(t *testing.T, descriptors int, flags ...string) *Node {
 	t.Helper()
 	limited := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, descriptors)
-	return StartProgram(t, t.TempDir(), []string{"sh", "-c", limited, BinaryPath()}, flags...)
+	return StartNodeWith(t, t.TempDir(), []string{"sh", "-c", limited, BinaryPath()}, flags...)
 }
 
-// StartProgram runs program with a store in dir and waits until the node is ready. program is
+// StartNodeWith runs program with a store in dir and waits until the node is ready. program is
 // gopush or a wrapper that executes gopush.
-func StartProgram(t *testing.T, dir string, program []string, flags ...string) *Node {
+func StartNodeWith(t *testing.T, dir string, program []string, flags ...string) *Node {
 	t.Helper()
 	args := []string{
 		"--data", filepath.Join(dir, "data"), "--min-free-bytes", "0",
@@ -63,16 +63,16 @@ func StartProgram(t *testing.T, dir string, program []string, flags ...string) *
 	if !slices.Contains(flags, "--config") {
 		args = append(args, "--store-timeout", WaitTimeout.String(), "--first-packet-timeout", (2 * WaitTimeout).String())
 	}
-	n, ready := LaunchProgram(t, dir, program, append(args, flags...)...)
+	n, ready := LaunchNode(t, dir, program, append(args, flags...)...)
 	if err := ready(); err != nil {
 		t.Fatal(err)
 	}
 	return n
 }
 
-// LaunchProgram is like start, but adds no default flags and does not wait. The returned function
+// LaunchNode is like start, but adds no default flags and does not wait. The returned function
 // waits until the node is ready, or returns an error that says why it is not.
-func LaunchProgram(t *testing.T, dir string, program []string, flags ...string) (n *Node, ready func() error) {
+func LaunchNode(t *testing.T, dir string, program []string, flags ...string) (n *Node, ready func() error) {
 	t.Helper()
 	n = &Node{T: t, Dir: dir, Stderr: new(SyncBuffer)}
 	args := append([]string{"serve"}, flags...)

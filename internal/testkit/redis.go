@@ -36,7 +36,7 @@ func (n *Node) RedisClient(t *testing.T) *redis.Client {
 	return c
 }
 
-func BlockingClient(t *testing.T, n *Node) *redis.Client {
+func NewBlockingClient(t *testing.T, n *Node) *redis.Client {
 	t.Helper()
 	c := redis.NewClient(&redis.Options{Addr: n.Admin[0], ReadTimeout: WaitTimeout, PoolSize: 4})
 	t.Cleanup(func() { c.Close() })
@@ -57,7 +57,7 @@ func StartWithoutRedis(t *testing.T, reasons []string, flags ...string) *Waiting
 	t.Helper()
 	s, ops := &WaitingNode{PublicAddr: testenv.FreeAddress(t)}, testenv.FreeAddress(t)
 	flags = append([]string{"--public", s.PublicAddr, "--admin", "127.0.0.1:0", "--ops", ops, "--store", "redis", "--data", t.TempDir()}, flags...)
-	s.Node, s.ready = LaunchProgram(t, t.TempDir(), []string{BinaryPath()}, flags...)
+	s.Node, s.ready = LaunchNode(t, t.TempDir(), []string{BinaryPath()}, flags...)
 	Eventually(t, "the ops address answers", func() bool { return AcceptsConnections(ops) })
 	s.OpsView = &Node{T: t, Stderr: s.Stderr, Ops: []string{ops}}
 	for _, reason := range reasons {

@@ -55,23 +55,23 @@ func newRPCClient(t *testing.T, p *RawConn) *rpc.Client {
 
 // ExpectCall calls a method and checks that its error text is failure. An empty failure means
 // success.
-func (b RPCClient) ExpectCall(method string, args, reply any, failure string) {
-	b.T.Helper()
+func (c RPCClient) ExpectCall(method string, args, reply any, failure string) {
+	c.T.Helper()
 	got := ""
-	if err := b.Call(method, args, reply); err != nil {
+	if err := c.Call(method, args, reply); err != nil {
 		got = err.Error()
 	}
 	if got != failure {
-		b.T.Fatalf("%s(%v): error %q, want %q", method, args, got, failure)
+		c.T.Fatalf("%s(%v): error %q, want %q", method, args, got, failure)
 	}
 }
 
 // Stored returns the payloads that GetPrivate returns after the given ID, and the ID of the last
 // one.
-func (b RPCClient) Stored(key string, after int64) (msgs string, last int64) {
-	b.T.Helper()
+func (c RPCClient) Stored(key string, after int64) (msgs string, last int64) {
+	c.T.Helper()
 	var reply MessageGetResp
-	b.ExpectCall("MessageRPC.GetPrivate", &MessageGetPrivateArgs{after, key}, &reply, "")
+	c.ExpectCall("MessageRPC.GetPrivate", &MessageGetPrivateArgs{after, key}, &reply, "")
 	for _, m := range reply.Msgs {
 		msgs += string(m.Msg) + " "
 		last = m.MsgId

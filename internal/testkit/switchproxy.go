@@ -25,50 +25,50 @@ func NewSwitchProxy(t *testing.T, to string) *SwitchProxy {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &SwitchProxy{ln: ln}
-	r.Target.Store(&to)
-	r.done.Go(r.accept)
-	t.Cleanup(r.close)
-	return r
+	p := &SwitchProxy{ln: ln}
+	p.Target.Store(&to)
+	p.done.Go(p.accept)
+	t.Cleanup(p.close)
+	return p
 }
 
-func (r *SwitchProxy) Addr() string { return r.ln.Addr().String() }
+func (p *SwitchProxy) Addr() string { return p.ln.Addr().String() }
 
-func (r *SwitchProxy) accept() {
+func (p *SwitchProxy) accept() {
 	for {
-		c, err := r.ln.Accept()
+		c, err := p.ln.Accept()
 		if err != nil {
 			return
 		}
-		r.done.Go(func() { r.serve(c) })
+		p.done.Go(func() { p.serve(c) })
 	}
 }
 
 // serve connects c to the node. When either side closes, it closes the other.
-func (r *SwitchProxy) serve(c net.Conn) {
+func (p *SwitchProxy) serve(c net.Conn) {
 	defer c.Close()
-	n, err := net.Dial("tcp", *r.Target.Load())
+	n, err := net.Dial("tcp", *p.Target.Load())
 	if err != nil {
 		return // No node is running, so the client sees its connection close.
 	}
 	defer n.Close()
 	// A small buffer keeps the unread data of a slow client in the node.
 	_ = n.(*net.TCPConn).SetReadBuffer(64 << 10)
-	r.mu.Lock()
-	r.conns = append(r.conns, c, n)
-	r.mu.Unlock()
-	r.done.Go(func() {
+	p.mu.Lock()
+	p.conns = append(p.conns, c, n)
+	p.mu.Unlock()
+	p.done.Go(func() {
 		_, _ = io.Copy(n, c)
 		n.Close()
 	})
-	_, _ = io.Copy(r.toClient(c), n)
+	_, _ = io.Copy(p.toClient(c), n)
 }
 
 // toClient returns a writer to c that blocks while Reader.Stall is locked.
-func (r *SwitchProxy) toClient(c net.Conn) io.Writer {
+func (p *SwitchProxy) toClient(c net.Conn) io.Writer {
 	return writerFunc(func(b []byte) (int, error) {
-		r.Stall.RLock()
-		defer r.Stall.RUnlock()
+		p.Stall.RLock()
+		defer p.Stall.RUnlock()
 		return c.Write(b)
 	})
 }
@@ -78,18 +78,18 @@ type writerFunc func([]byte) (int, error)
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
 // Cut closes all current connections through the relay.
-func (r *SwitchProxy) Cut() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	for _, c := range r.conns {
+func (p *SwitchProxy) Cut() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range p.conns {
 		c.Close()
 	}
-	r.conns = nil
+	p.conns = nil
 }
 
 // close stops the relay and closes all its connections.
-func (r *SwitchProxy) close() {
-	r.ln.Close()
-	r.Cut()
-	r.done.Wait()
+func (p *SwitchProxy) close() {
+	p.ln.Close()
+	p.Cut()
+	p.done.Wait()
 }

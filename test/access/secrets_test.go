@@ -76,7 +76,7 @@ func TestNoSecretIsRevealed(t *testing.T) {
 		"--public", secure, "--admin", admin, "--node", "n1", "--cluster.registry", "static:n1=" + admin + ",n2=" + testenv.FreeAddress(t),
 		"--advertise-admin", admin, "--store", "redis", "--redis.address", srv.Addr, "--redis.password", redisPassword, "--legacy-rpc", "on",
 	}
-	n, ready := testkit.LaunchProgram(t, dir, []string{testkit.BinaryPath()}, append(flags, "--public", "127.0.0.1:0", "--ops", "127.0.0.1:0")...)
+	n, ready := testkit.LaunchNode(t, dir, []string{testkit.BinaryPath()}, append(flags, "--public", "127.0.0.1:0", "--ops", "127.0.0.1:0")...)
 	if err := ready(); err != nil {
 		t.Fatal(err)
 	}

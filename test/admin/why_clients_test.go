@@ -13,7 +13,7 @@ import (
 func TestWhyOfConsumerGroup(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
-	c, ctx := testkit.BlockingClient(t, n), t.Context()
+	c, ctx := testkit.NewBlockingClient(t, n), t.Context()
 	if err := c.XGroupCreateMkStream(ctx, "k", "mailer", "0").Err(); err != nil {
 		t.Fatal(err)
 	}

@@ -82,15 +82,15 @@ func TestCentrifugeBrowser(t *testing.T) { forEachBrowser(t, testCentrifugeBrows
 
 func testCentrifugeBrowser(t *testing.T, b *browser) {
 	testenv.File(t, "centrifuge-js", "../clients/centrifuge/node_modules/centrifuge")
-	type use struct {
+	type combination struct {
 		s               *testkit.CentrifugeServer
 		form, transport string
 	}
-	var uses []use
+	var uses []combination
 	var encodings []string
 	for _, start := range testkit.CentrifugeServers() {
 		s := start(t, "")
-		for _, u := range []use{{s, "json", "websocket"}, {s, "protobuf", "websocket"}, {s, "json", "http_stream"}, {s, "protobuf", "http_stream"}, {s, "json", "sse"}} {
+		for _, u := range []combination{{s, "json", "websocket"}, {s, "protobuf", "websocket"}, {s, "json", "http_stream"}, {s, "protobuf", "http_stream"}, {s, "json", "sse"}} {
 			uses, encodings = append(uses, u), append(encodings, u.form)
 		}
 	}

@@ -18,14 +18,14 @@ func TestCentrifugeFallbackOverTwoNodes(t *testing.T) {
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: []string{"--rules", "chat:=subscribe:everybody publish:everybody"}})
 	stream, other := c.Members[0], c.Members[1]
 	expectNoSession(other, t, stream.Name, "nobody")
-	for form, transport := range map[string]string{"json": "sse", "protobuf": "http_stream"} {
-		t.Run(form, func(t *testing.T) {
+	for encoding, transport := range map[string]string{"json": "sse", "protobuf": "http_stream"} {
+		t.Run(encoding, func(t *testing.T) {
 			t.Parallel()
-			client := testkit.CentrifugeSDKNamed("js-"+form).Connect(t, testkit.CentrifugeRequest{URL: stream.Addrs[0], Emulation: other.Addrs[0], Transports: []string{transport}})
+			client := testkit.CentrifugeSDKNamed("js-"+encoding).Connect(t, testkit.CentrifugeRequest{URL: stream.Addrs[0], Emulation: other.Addrs[0], Transports: []string{transport}})
 			client.Next("connected", "")
 			s := &testkit.CentrifugeServer{Name: "gopush", Addr: stream.Addrs[0], Push: func(key, data string) error { return other.TryPush(key, data, "?expire=3600") }}
-			client.Exercise(s, "two-nodes-"+form)
-			subscribeToMany(client, form)
+			client.Exercise(s, "two-nodes-"+encoding)
+			subscribeToMany(client, encoding)
 			if again := len(client.EventsOf("connecting", "")); again != 3 {
 				t.Errorf("connected %d times, want 3: at first, and twice on request", again)
 			}

@@ -50,9 +50,9 @@ func TestClusterRejectsMisconfiguredNodes(t *testing.T) {
 			if name == "static" {
 				c.Registry = c.StaticRegistry()
 			}
-			elsewhere := *c
-			elsewhere.Store = testkit.StartStore(t)
-			outsiders[0].Cluster = &elsewhere
+			other := *c
+			other.Store = testkit.StartStore(t)
+			outsiders[0].Cluster = &other
 			for _, m := range good {
 				m.Start()
 			}
@@ -144,9 +144,9 @@ func TestClusterUsesOneStoreInAnyStartOrder(t *testing.T) {
 				t.Parallel()
 				c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry, Idle: true})
 				wrong, good := c.Members[0], c.Members[1:]
-				elsewhere := *c
-				elsewhere.Store = testkit.StartStore(t)
-				wrong.Cluster = &elsewhere
+				other := *c
+				other.Store = testkit.StartStore(t)
+				wrong.Cluster = &other
 				ready := []func() error{wrong.Launch()}
 				if first {
 					if err := ready[0](); err != nil {

@@ -168,7 +168,7 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 			start := stop(c)
 			c.ExpectReady(tt.says)
 			const pause = 100 * time.Millisecond // between rounds
-			for away := time.Now(); time.Since(away) < 3*testkit.SessionTimeout; time.Sleep(pause) {
+			for outage := time.Now(); time.Since(outage) < 3*testkit.SessionTimeout; time.Sleep(pause) {
 				resume()
 				key := keys[round%len(keys)]
 				late := b.subscribe(key)

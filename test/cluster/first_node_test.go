@@ -92,9 +92,9 @@ func TestClusterRejectedNodeDoesNotTakeOver(t *testing.T) {
 			t.Parallel()
 			c := testkit.NewCluster(t, testkit.ClusterConfig{Registry: registry, Idle: true, Nodes: 2})
 			wrong, good := c.Members[0], c.Members[1]
-			elsewhere := *c
-			elsewhere.Store = testkit.StartStore(t)
-			wrong.Cluster = &elsewhere
+			other := *c
+			other.Store = testkit.StartStore(t)
+			wrong.Cluster = &other
 			good.Start()
 			c.AwaitRing(good) // A node prints its greeting after 5 s even if it has not joined yet.
 			good.Push("k", `"kept"`, "?expire=60")

@@ -9,11 +9,11 @@ import (
 
 // startClients starts one client for each key and protocol, and spreads the clients over members. A
 // client that loses its connection reconnects to the next member.
-func startClients(c *testkit.Cluster, protocol []subscribeProtocol, keys []string, members ...*testkit.Member) (all []*testClient) {
+func startClients(c *testkit.Cluster, protocols []subscribeProtocol, keys []string, members ...*testkit.Member) (all []*testClient) {
 	c.T.Helper()
 	turn := 0
 	for _, key := range keys {
-		for _, d := range protocol {
+		for _, d := range protocols {
 			others := append(append([]*testkit.Member{}, members[turn%len(members):]...), members[:turn%len(members)]...)
 			all = append(all, startClient(c, d, key, others[0], others[1:]...))
 			turn++
@@ -23,15 +23,15 @@ func startClients(c *testkit.Cluster, protocol []subscribeProtocol, keys []strin
 }
 
 // splitByFirstNode splits the clients into those that first connected to m and the rest.
-func splitByFirstNode(m *testkit.Member, all []*testClient) (here, elsewhere []*testClient) {
+func splitByFirstNode(m *testkit.Member, all []*testClient) (here, other []*testClient) {
 	for _, d := range all {
 		if d.nodes[0] == m {
 			here = append(here, d)
 		} else {
-			elsewhere = append(elsewhere, d)
+			other = append(other, d)
 		}
 	}
-	return here, elsewhere
+	return here, other
 }
 
 // registries returns a function for each kind of registry. The function sets up the registry and
@@ -77,8 +77,8 @@ func TestClusterKill(t *testing.T) {
 		c.AwaitRing(c.Members...)
 		load.awaitMore(3)
 		load.stop()
-		_, elsewhere := splitByFirstNode(victim, clients)
-		expectNoReconnects(t, elsewhere...)
+		_, other := splitByFirstNode(victim, clients)
+		expectNoReconnects(t, other...)
 		a.expectDelivered(t, clients...)
 		a.expectStored(t, c.Members...)
 	})
@@ -135,8 +135,8 @@ func TestClusterLeave(t *testing.T) {
 		load.awaitMore(10)
 		load.stop()
 		a.expectNoFailures(t)
-		_, elsewhere := splitByFirstNode(leaving, clients)
-		expectNoReconnects(t, elsewhere...)
+		_, other := splitByFirstNode(leaving, clients)
+		expectNoReconnects(t, other...)
 		a.expectDelivered(t, clients...)
 		a.expectStored(t, rest...)
 	})

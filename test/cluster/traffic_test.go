@@ -142,7 +142,7 @@ type traffic struct {
 
 // startTraffic starts the given number of pushers. It assigns the APIs in how and the first nodes
 // in via to them in turn.
-func startTraffic(c *testkit.Cluster, a *pushLog, protocol []pushAPI, pushers int, keys []string, via ...*testkit.Member) *traffic {
+func startTraffic(c *testkit.Cluster, a *pushLog, apis []pushAPI, pushers int, keys []string, via ...*testkit.Member) *traffic {
 	ctx, cancel := context.WithCancel(c.T.Context())
 	tr := &traffic{a: a, t: c.T, cancel: cancel}
 	c.T.Cleanup(tr.stop)
@@ -152,7 +152,7 @@ func startTraffic(c *testkit.Cluster, a *pushLog, protocol []pushAPI, pushers in
 			acks[key] = new(atomic.Int64)
 		}
 		tr.acks = append(tr.acks, acks)
-		number, w := a.newPusherID(), protocol[i%len(protocol)]
+		number, w := a.newPusherID(), apis[i%len(apis)]
 		rotated := append(append([]*testkit.Member{}, via[i%len(via):]...), via[:i%len(via)]...)
 		tr.done.Go(func() { tr.run(ctx, w, number, keys, rotated, acks) })
 	}

@@ -194,7 +194,7 @@ func (p *messageProcesses) watch(o *originals, conn *zk.Conn) {
 			}
 			continue
 		}
-		there := map[string]bool{}
+		present := map[string]bool{}
 		for _, child := range children {
 			var output struct {
 				RPC    []string `json:"rpc"`
@@ -205,11 +205,11 @@ func (p *messageProcesses) watch(o *originals, conn *zk.Conn) {
 				continue
 			}
 			for _, addr := range output.RPC {
-				there[addr] = true
+				present[addr] = true
 				p.add(o, addr, output.Weight)
 			}
 		}
-		p.retain(there)
+		p.retain(present)
 		select {
 		case <-changed:
 		case <-o.ended:
@@ -231,11 +231,11 @@ func (p *messageProcesses) add(o *originals, addr string, weight int) {
 }
 
 // retain forgets the processes whose addresses are not in there. Their connections stay open.
-func (p *messageProcesses) retain(there map[string]bool) {
+func (p *messageProcesses) retain(present map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for addr := range p.known {
-		if !there[addr] {
+		if !present[addr] {
 			delete(p.known, addr)
 		}
 	}

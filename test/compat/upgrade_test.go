@@ -77,10 +77,10 @@ func TestStoredDataSurvivesAChangeOfVersion(t *testing.T) {
 				if store == "redis" {
 					flags = append(flags, "--redis.address", server.StartRedis(t).Addr)
 				}
-				n := testkit.StartProgram(t, dir, []string{from}, flags...)
+				n := testkit.StartNodeWith(t, dir, []string{from}, flags...)
 				stored := storeData(n)
 				n.Kill()
-				n = testkit.StartProgram(t, dir, []string{to}, flags...)
+				n = testkit.StartNodeWith(t, dir, []string{to}, flags...)
 				expectData(n, stored)
 				p := n.Subscribe("k", stored.token, "1", fmt.Sprint(stored.messages[98].ID))
 				if m := p.Next(); m.ID != stored.messages[99].ID {
@@ -93,20 +93,20 @@ func TestStoredDataSurvivesAChangeOfVersion(t *testing.T) {
 
 func TestBackupIsRestoredByAnotherVersion(t *testing.T) {
 	upgradeAndRollback(t, func(t *testing.T, from, to string) {
-		n := testkit.StartProgram(t, t.TempDir(), []string{from}, "--auth", "token")
+		n := testkit.StartNodeWith(t, t.TempDir(), []string{from}, "--auth", "token")
 		stored := storeData(n)
 		dir := t.TempDir()
 		file := filepath.Join(dir, "gopush.backup")
 		// The backup command of either version works with a node of the other one.
 		testkit.RunToEnd(t, exec.Command(to, "backup", file, "--admin", n.Admin[0]))
 		testkit.RunToEnd(t, exec.Command(to, "restore", file, "--data", filepath.Join(dir, "data")))
-		expectData(testkit.StartProgram(t, dir, []string{to}, "--auth", "token"), stored)
+		expectData(testkit.StartNodeWith(t, dir, []string{to}, "--auth", "token"), stored)
 	})
 }
 
 func TestConnectionRecordsSurviveAChangeOfVersion(t *testing.T) {
 	upgradeAndRollback(t, func(t *testing.T, from, to string) {
-		n := testkit.StartProgram(t, t.TempDir(), []string{from})
+		n := testkit.StartNodeWith(t, t.TempDir(), []string{from})
 		p := n.SubscribeFrom("127.0.0.1", "k", "", "")
 		id := n.PushID("k", "1", "")
 		p.Next()
@@ -116,7 +116,7 @@ func TestConnectionRecordsSurviveAChangeOfVersion(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		n = testkit.StartProgram(t, n.Dir, []string{to})
+		n = testkit.StartNodeWith(t, n.Dir, []string{to})
 		a := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/k/connections"), "")
 		for _, want := range []string{p.LocalAddr().String(), "peer_closed", id} {
 			if !strings.Contains(a.Body, `"`+want+`"`) {
@@ -132,7 +132,7 @@ func TestAuditLogSurvivesAChangeOfVersion(t *testing.T) {
 		dir := t.TempDir()
 		var want []string
 		for i, binary := range []string{from, to, from} {
-			n, key := testkit.StartProgram(t, dir, []string{binary}), fmt.Sprint("k", i)
+			n, key := testkit.StartNodeWith(t, dir, []string{binary}), fmt.Sprint("k", i)
 			if a := testkit.DoHTTP(t, "DELETE", n.AdminURL("/v1/keys/"+key+"/messages"), ""); a.Status != http.StatusOK {
 				t.Fatalf("deleting the messages of %s answers %d %s", key, a.Status, a.Body)
 			}
@@ -160,7 +160,7 @@ func TestFirstReleaseIgnoresConnectionRecords(t *testing.T) {
 	})
 	n.Kill()
 
-	n = testkit.StartProgram(t, dir, []string{old})
+	n = testkit.StartNodeWith(t, dir, []string{old})
 	if stored := n.StoredMessages("k"); len(stored) != 10 {
 		t.Errorf("the first release finds %d messages of 10", len(stored))
 	}

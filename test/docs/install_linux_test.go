@@ -38,7 +38,7 @@ func TestInstallFromAClone(t *testing.T) {
 	}
 	installed := filepath.Join(stage, "opt/push/bin/gopush")
 	user := testkit.Terminal{T: t, Dir: t.TempDir()}
-	n := testkit.StartProgram(t, user.Dir, []string{installed})
+	n := testkit.StartNodeWith(t, user.Dir, []string{installed})
 	user.Run(installed, "push", "--addr", n.Admin[0], "hello", "installed")
 	if got := user.Run(installed, "sub", "--addr", n.Public[0], "--after", "0", "--count", "1", "hello"); got != "installed\n" {
 		t.Errorf("gopush sub printed %q, want the pushed message", got)

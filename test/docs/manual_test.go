@@ -39,7 +39,7 @@ func TestDocsStart(t *testing.T) {
 	program.Expect("ID after a crash")
 }
 
-// The push examples of docs/StartProgram.md need only the standard library of their language.
+// The push examples of docs/StartNodeWith.md need only the standard library of their language.
 func TestDocsStartPushes(t *testing.T) {
 	t.Parallel()
 	m := newSandbox(t)

@@ -48,7 +48,7 @@ func TestHostileConnections(t *testing.T) {
 			expectFootprint(n, before)
 			expectNoBug(n)
 			expectAllAccounted(n)
-			t.Logf("-hostileseed %d: %d hostile connections, %d bytes; %d regular connections, %d messages", seed, c.came.Load(), c.sent.Load(), c.connections.Load(), c.messages.Load())
+			t.Logf("-hostileseed %d: %d hostile connections, %d bytes; %d regular connections, %d messages", seed, c.hostileConns.Load(), c.sent.Load(), c.connections.Load(), c.messages.Load())
 		})
 	}
 }
@@ -56,9 +56,9 @@ func TestHostileConnections(t *testing.T) {
 // hostileLoad is a soak test with additional hostile clients.
 type hostileLoad struct {
 	*soak
-	seed       uint64
-	came, sent atomic.Int64
-	rounds     uint64
+	seed               uint64
+	hostileConns, sent atomic.Int64
+	rounds             uint64
 }
 
 // hostileClientCount is the number of concurrent hostile clients.
@@ -133,7 +133,7 @@ func (s *hostileClient) runSession(ctx context.Context) {
 	if err != nil {
 		return // The node may reject hostile clients.
 	}
-	s.came.Add(1)
+	s.hostileConns.Add(1)
 	stop := context.AfterFunc(ctx, func() { p.raw.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	read := make(chan struct{})

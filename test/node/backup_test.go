@@ -285,7 +285,7 @@ func TestUnsupportedBackupGivesAdvice(t *testing.T) {
 			return testkit.StartNode(t, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)
 		}, "redis-cli --rdb"},
 		"first release": {func(t *testing.T) *testkit.Node {
-			return testkit.StartProgram(t, t.TempDir(), []string{server.FirstRelease(t)})
+			return testkit.StartNodeWith(t, t.TempDir(), []string{server.FirstRelease(t)})
 		}, "older version"},
 	} {
 		t.Run(name, func(t *testing.T) {

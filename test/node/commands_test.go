@@ -164,7 +164,7 @@ func TestConfigurationPrecedence(t *testing.T) {
 	if code := check.Wait(); code != 0 {
 		t.Fatalf("check-config ended with %d: %s", code, check.Stderr)
 	}
-	n := testkit.StartProgram(t, t.TempDir(), append(append([]string{"env"}, env...), testkit.BinaryPath()), flags...)
+	n := testkit.StartNodeWith(t, t.TempDir(), append(append([]string{"env"}, env...), testkit.BinaryPath()), flags...)
 	running := n.Stat("config")
 	for name, want := range map[string]float64{
 		"loops": 1, "max_arguments": 7, "max_key_bytes": 88, "max_pending_messages": 999, "max_stored_per_key": 1000,

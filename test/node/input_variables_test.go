@@ -11,7 +11,7 @@ import (
 // ends, or from YAML with one list element per line.
 func TestInputFromContainerEnvironment(t *testing.T) {
 	t.Parallel()
-	n := testkit.StartProgram(t, t.TempDir(), []string{
+	n := testkit.StartNodeWith(t, t.TempDir(), []string{
 		"env", "GOPUSH_API_KEYS=web:secret-of-web\nbilling:secret-of-billing\n", "GOPUSH_API_KEYS_ON_LOOPBACK=\"true\"\r", "GOPUSH_MAX_MESSAGE_BYTES=010\r",
 		"GOPUSH_ADMIN_ORIGINS=https://a.example, https://b.example", testkit.BinaryPath(),
 	})

@@ -73,7 +73,7 @@ func TestBlockedReadGetsTheFirstPush(t *testing.T) {
 				flags = append(flags, "--store", "redis", "--redis.address", testkit.StartStore(t).Addr)
 			}
 			n := testkit.StartNode(t, flags...)
-			reader, pusher := testkit.BlockingClient(t, n), testkit.BlockingClient(t, n)
+			reader, pusher := testkit.NewBlockingClient(t, n), testkit.NewBlockingClient(t, n)
 			for round := range 5 {
 				for _, count := range []int{3, 3000} {
 					var streams []string
@@ -94,7 +94,7 @@ func TestClusterBlockedReadGetsTheFirstPush(t *testing.T) {
 	c := testkit.NewCluster(t, testkit.FaultFreeConfig())
 	var clients []*redis.Client
 	for _, m := range c.Members {
-		clients = append(clients, testkit.BlockingClient(t, m.Node))
+		clients = append(clients, testkit.NewBlockingClient(t, m.Node))
 	}
 	began := time.Now()
 	for round := 0; round < 27 && time.Since(began) < testkit.WaitTimeout; round++ {
