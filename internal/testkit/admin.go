@@ -30,6 +30,7 @@ type StatusResponse struct {
 	Missing []string
 }
 
+// Status returns the response of GET /v1/status.
 func (n *Node) Status() (s StatusResponse) {
 	n.T.Helper()
 	a := DoHTTP(n.T, "GET", n.AdminURL("/v1/status"), "")

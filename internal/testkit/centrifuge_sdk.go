@@ -78,6 +78,7 @@ type CentrifugeRequest struct {
 	Reverse bool                `json:"reverse,omitempty"`
 }
 
+// CentrifugePosition is a position in a channel, from which a client can resume.
 type CentrifugePosition struct {
 	Offset int64  `json:"offset,string"`
 	Epoch  string `json:"epoch"`
@@ -109,7 +110,7 @@ type CentrifugeClient struct {
 
 	mu       sync.Mutex
 	events   []CentrifugeEvent
-	consumed int // how many events next has looked at
+	consumed int // how many events Next has consumed
 }
 
 // Start starts a client without connecting it.
@@ -156,6 +157,7 @@ func (k CentrifugeSDK) Connect(t *testing.T, r CentrifugeRequest) *CentrifugeCli
 	return c
 }
 
+// Read records the events that the client prints to stdout, until stdout ends.
 func (c *CentrifugeClient) Read(stdout io.Reader) {
 	lines := bufio.NewScanner(stdout)
 	lines.Buffer(nil, 16<<20)
@@ -182,6 +184,7 @@ func (c *CentrifugeClient) Tail(count int) string {
 	return b.String()
 }
 
+// Do sends an instruction to the client without waiting for its result.
 func (c *CentrifugeClient) Do(r CentrifugeRequest) {
 	c.T.Helper()
 	line, err := json.Marshal(r)
@@ -279,6 +282,7 @@ func firstDifference(got []CentrifugeEvent, want []string) int {
 	return i
 }
 
+// DataOf returns the data of each event.
 func DataOf(events []CentrifugeEvent) (data []string) {
 	for _, e := range events {
 		data = append(data, e.Data)

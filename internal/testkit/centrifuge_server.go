@@ -31,6 +31,7 @@ func startCentrifugeGopush(t *testing.T, secret string) *CentrifugeServer {
 	return NewCentrifugeServer("gopush", StartNode(t, CentrifugeFlags(secret)...))
 }
 
+// CentrifugeFlags returns the flags that make a node behave as CentrifugeServers describes.
 func CentrifugeFlags(secret string) []string {
 	flags := []string{"--max-stored-per-key", "100000", "--client-publish-rate", "0", "--rules", "chat:=subscribe:everybody publish:everybody"}
 	if secret != "" {
@@ -39,6 +40,7 @@ func CentrifugeFlags(secret string) []string {
 	return flags
 }
 
+// NewCentrifugeServer returns a CentrifugeServer for the running node n.
 func NewCentrifugeServer(name string, n *Node) *CentrifugeServer {
 	return &CentrifugeServer{name, n.Public[0], func(key, data string) error { return n.TryPush(key, data, "?expire=3600") }}
 }

@@ -19,9 +19,10 @@ type WireClient struct {
 	Conn      *websocket.Conn
 	LastID    int
 	unread    []string  // lines of the last frame
-	Connected WireReply // the answer to connect
+	Connected WireReply // the response to connect
 }
 
+// WireReply is a reply or a push of the Centrifuge protocol.
 type WireReply struct {
 	ID        int
 	Error     struct{ Code int }
@@ -38,6 +39,7 @@ type WireReply struct {
 	IsClosed bool // the connection has ended instead
 }
 
+// WireResult is the result of a subscribe or history command.
 type WireResult struct {
 	Offset       int64
 	Recovered    bool
@@ -45,6 +47,7 @@ type WireResult struct {
 	Data         json.RawMessage
 }
 
+// WirePublication is a message and its ID.
 type WirePublication struct {
 	Data   json.RawMessage
 	Offset int64
@@ -70,6 +73,7 @@ func (c *WireClient) Command(name, format string, args ...any) string {
 	return fmt.Sprintf("{\"id\":%d,%q:%s}\n", c.LastID, name, fmt.Sprintf(format, args...))
 }
 
+// Send sends one text frame.
 func (c *WireClient) Send(frame string) {
 	c.T.Helper()
 	if err := c.Conn.Write(c.T.Context(), websocket.MessageText, []byte(frame)); err != nil {
@@ -132,6 +136,8 @@ type ProtobufClient struct {
 	rest []byte            // the unread part of the last frame
 }
 
+// DialProtobuf opens a Centrifuge connection that uses protobuf. The client applies key to every
+// frame that it sends.
 func DialProtobuf(t *testing.T, n *Node, key *strings.Replacer) *ProtobufClient {
 	t.Helper()
 	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.Public[0]+"/connection/websocket", &websocket.DialOptions{Subprotocols: []string{"centrifuge-protobuf"}})
@@ -142,6 +148,7 @@ func DialProtobuf(t *testing.T, n *Node, key *strings.Replacer) *ProtobufClient 
 	return &ProtobufClient{t: t, Conn: conn, key: key}
 }
 
+// Send sends each string as a binary frame.
 func (c *ProtobufClient) Send(frames ...string) {
 	c.t.Helper()
 	for _, frame := range frames {

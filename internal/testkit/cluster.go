@@ -21,13 +21,13 @@ const SessionTimeout = 2 * time.Second
 
 // Cluster is a group of nodes that form one push service, with their own store and registry.
 //
-//	pushers, clients ──> member ── link ──> gate ──> member
+//	pushers, clients ──> member ── link ──> proxy ──> member
 //	                       └──> store: a redis-server;  registry: static, ZooKeeper or etcd
 type Cluster struct {
 	T        *testing.T
 	Store    *server.Server
-	Registry string   // the value of Cluster.Registry; a member's flags may override it
-	config   string   // a file that sets Cluster.secretFlags, so it can be reloaded; "" uses a flag
+	Registry string   // the value of cluster.registry; a member's flags may override it
+	config   string   // a file that sets cluster.secret, so it can be reloaded; "" uses a flag
 	Flags    []string // flags for all members
 	Members  []*Member
 }
@@ -38,7 +38,7 @@ type Member struct {
 	Cluster *Cluster
 	Name    string
 	Binary  string      // "" means the binary under test
-	Proxy   *FaultProxy // other nodes reach this node through the gate
+	Proxy   *FaultProxy // other nodes reach this node through the proxy
 	Flags   []string
 
 	Addrs [3]string // public, admin and ops
@@ -54,7 +54,7 @@ type ClusterConfig struct {
 	Registry func(c *Cluster) string
 	Flags    []string // flags for all nodes; a member's own flags override them
 	Idle     bool     // start no node yet
-	Config   string   // a configuration file that sets Cluster.secretFlags; "" uses a flag
+	Config   string   // a configuration file that sets cluster.secret; "" uses a flag
 }
 
 // FaultFreeConfig configures a cluster for a test in which nothing fails or hangs. Such a test
@@ -108,7 +108,7 @@ func (c *Cluster) Add(name string, flags ...string) *Member {
 }
 
 // StaticRegistry returns a static registry setting that lists all members with the addresses of
-// their gates.
+// their proxies.
 func (c *Cluster) StaticRegistry() string {
 	var nodes []string
 	for _, m := range c.Members {

@@ -30,7 +30,7 @@ func StartCommand(t *testing.T, env []string, stdin string, args ...string) *Inv
 	return i
 }
 
-// Wait returns the exit code. It kills a command that has not ended after patience.
+// Wait returns the exit code. It kills a command that has not ended after WaitTimeout.
 func (i *Invocation) Wait() int {
 	i.t.Helper()
 	timer := time.AfterFunc(WaitTimeout, func() { i.Cmd.Process.Kill() })

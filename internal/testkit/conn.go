@@ -20,6 +20,7 @@ type RawConn struct {
 	Reader *bufio.Reader
 }
 
+// Dial opens a TCP connection that is closed when the test ends.
 func Dial(t *testing.T, addr string) *RawConn {
 	t.Helper()
 	c, err := net.DialTimeout("tcp", addr, WaitTimeout)
@@ -40,12 +41,13 @@ func DialFrom(t *testing.T, from, addr string) *RawConn {
 	return NewConn(t, c)
 }
 
+// DialPublic connects to the node's first public listener.
 func (n *Node) DialPublic() *RawConn {
 	n.T.Helper()
 	return Dial(n.T, n.Public[0])
 }
 
-// NewConn returns a peer that uses c, and closes c when the test ends.
+// NewConn returns a RawConn that uses c, and closes c when the test ends.
 func NewConn(t *testing.T, c net.Conn) *RawConn {
 	t.Cleanup(func() { c.Close() })
 	timed := &deadlineConn{Conn: c}
@@ -62,6 +64,7 @@ func OpenIdleConns(t *testing.T, addr string, count int) []net.Conn {
 	return conns
 }
 
+// AcceptsConnections reports whether a server accepts TCP connections at addr.
 func AcceptsConnections(addr string) bool {
 	c, err := net.DialTimeout("tcp", addr, WaitTimeout)
 	if err == nil {
@@ -70,6 +73,7 @@ func AcceptsConnections(addr string) bool {
 	return err == nil
 }
 
+// Send writes s, and fails the test if the write fails.
 func (p *RawConn) Send(s string) {
 	p.T.Helper()
 	if _, err := io.WriteString(p, s); err != nil {
@@ -130,6 +134,8 @@ func (p *RawConn) ExpectMatch(pattern string, lines int) {
 	}
 }
 
+// ExpectMatchAndEnd reads until the node closes the connection, and checks that the data matches
+// the regular expression pattern.
 func (p *RawConn) ExpectMatchAndEnd(pattern string) {
 	p.T.Helper()
 	got, err := io.ReadAll(p.Reader)
@@ -151,7 +157,7 @@ func (p *RawConn) ReadRest() string {
 	}
 }
 
-// SetReadBuffer sets how many bytes the kernel accepts for a peer that does not read.
+// SetReadBuffer sets how many bytes the kernel accepts for a client that does not read.
 func (p *RawConn) SetReadBuffer(size int) {
 	p.T.Helper()
 	if err := p.Conn.(*deadlineConn).Conn.(*net.TCPConn).SetReadBuffer(size); err != nil {
@@ -159,9 +165,9 @@ func (p *RawConn) SetReadBuffer(size int) {
 	}
 }
 
-// deadlineConn is a connection on which each read and each write may take as long as patience.
-// A single deadline for the whole connection would also limit all that a test does between two
-// reads. A deadline that the test sets replaces this rule.
+// deadlineConn is a connection on which each read and each write may take as long as WaitTimeout. A
+// single deadline for the whole connection would also limit all that a test does between two reads.
+// A deadline that the test sets replaces this rule.
 type deadlineConn struct {
 	net.Conn
 

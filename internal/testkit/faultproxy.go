@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// FaultProxy is a TCP proxy in front of a server. A test can hold it to simulate network delay, or
-// shut it to simulate a partition.
+// FaultProxy is a TCP proxy in front of a server. Hold simulates network delay, and Cut simulates a
+// partition.
 type FaultProxy struct {
 	Ln     net.Listener
 	target string
@@ -16,13 +16,14 @@ type FaultProxy struct {
 	bytesIn, BytesOut atomic.Int64 // bytes sent to the server and received from it
 
 	mu      sync.Mutex
-	changed *sync.Cond // signalled under mu when held or shut changes
+	changed *sync.Cond // signalled under mu when held or isCut changes
 	held    bool       // data from the server is held back
 	isCut   bool
 	conns   map[net.Conn]bool
 	done    sync.WaitGroup
 }
 
+// NewFaultProxy starts a proxy for the server at the address to.
 func NewFaultProxy(t *testing.T, to string) *FaultProxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -40,12 +41,13 @@ func NewFaultProxy(t *testing.T, to string) *FaultProxy {
 	return p
 }
 
+// Addr returns the address on which the proxy listens.
 func (p *FaultProxy) Addr() string { return p.Ln.Addr().String() }
 
-// Hold holds back the data from the server until release is called.
+// Hold holds back the data from the server until Release is called.
 func (p *FaultProxy) Hold() { p.update(func() { p.held = true }) }
 
-// Cut closes all connections and rejects new ones until release is called.
+// Cut closes all connections and rejects new ones until Release is called.
 func (p *FaultProxy) Cut() {
 	p.update(func() {
 		p.isCut = true
@@ -61,6 +63,7 @@ func (p *FaultProxy) Drop() {
 	p.Release()
 }
 
+// Release undoes Hold and Cut.
 func (p *FaultProxy) Release() { p.update(func() { p.held, p.isCut = false, false }) }
 
 func (p *FaultProxy) update(change func()) {
@@ -120,7 +123,7 @@ func (p *FaultProxy) untrack(conns ...net.Conn) {
 }
 
 // forward copies data from one connection to the other and counts the bytes. If holds is true, it
-// pauses while the gate is held.
+// pauses while the proxy is held.
 func (p *FaultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -135,7 +138,7 @@ func (p *FaultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool)
 	}
 }
 
-// waitWhileHeld waits while the gate is held.
+// waitWhileHeld waits while the proxy is held.
 func (p *FaultProxy) waitWhileHeld() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -19,9 +19,9 @@ type FaultyNode struct {
 	socket string
 }
 
-// StartFaultyNode starts a node with fault injection and a store in dir. If promise names a
-// guarantee, such as "sync", the node deliberately violates it. If losesPower is true, data that
-// was not synced is lost when the process ends.
+// StartFaultyNode starts a node with fault injection and a store in dir. If guarantee is set, for
+// example to "sync", the node deliberately violates that guarantee. If losesPower is true, data
+// that was not synced is lost when the process ends.
 func StartFaultyNode(t *testing.T, guarantee, dir string, losesPower bool, flags ...string) FaultyNode {
 	t.Helper()
 	testenv.Slow(t) // It builds a second binary.

@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// WriteFile writes a file that only its owner can read.
 func WriteFile(t *testing.T, name string, data []byte) {
 	t.Helper()
 	if err := os.WriteFile(name, data, 0o600); err != nil {

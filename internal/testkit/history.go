@@ -40,6 +40,7 @@ type HistoryPage struct {
 	Next string
 }
 
+// IDs returns the IDs of the page's messages.
 func (p HistoryPage) IDs() (ids []string) {
 	for _, m := range p.Messages {
 		ids = append(ids, m.ID)

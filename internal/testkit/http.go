@@ -41,11 +41,13 @@ func DoHTTP(t *testing.T, method, url, body string, header ...string) Response {
 	return Response{resp.StatusCode, resp.Header, string(got)}
 }
 
-// HTTPClient returns an HTTP client that times out after patience and does not reuse connections.
+// HTTPClient returns an HTTP client that times out after WaitTimeout and does not reuse
+// connections.
 func HTTPClient() *http.Client {
 	return &http.Client{Timeout: WaitTimeout, Transport: &http.Transport{DisableKeepAlives: true}}
 }
 
+// ParseJSON checks that the response has status 200, and decodes its body.
 func ParseJSON[T any](t *testing.T, a Response) (v T) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(a.Body), &v); err != nil || a.Status != http.StatusOK {
@@ -87,6 +89,8 @@ func (n *Node) RequestHeaders(method, path string, fields ...string) *http.Respo
 	return Dial(n.T, n.Public[0]).RequestHeaders(method, path, fields...)
 }
 
+// RequestHeaders sends a request without a body, and reads the response up to the end of its
+// headers.
 func (p *RawConn) RequestHeaders(method, path string, fields ...string) *http.Response {
 	p.T.Helper()
 	p.TrySend(strings.Join(append([]string{method + " " + path + " HTTP/1.1", "Host: localhost"}, fields...), "\r\n") + "\r\n\r\n")
@@ -97,6 +101,7 @@ func (p *RawConn) RequestHeaders(method, path string, fields ...string) *http.Re
 	return response
 }
 
+// TimeRequest is an HTTP request that every public listener answers.
 const TimeRequest = "GET /1/time/get HTTP/1.1\r\nHost: example.com\r\n\r\n"
 
 // ExpectPlainRequest sends an ordinary HTTP request, and checks that it succeeds and that the
@@ -108,7 +113,7 @@ func (p *RawConn) ExpectPlainRequest() {
 	}
 }
 
-// RoundTrip sends an HTTP request over p and reads the answer.
+// RoundTrip sends an HTTP request over p and reads the response.
 func (p *RawConn) RoundTrip(text string) (*http.Response, string) {
 	p.T.Helper()
 	p.TrySend(text)

@@ -21,10 +21,11 @@ type Ledger struct {
 	Stored         map[string]map[int64]string // by key and ID: the acknowledged stored payloads
 	Acked          map[string][]int64          // by key: the IDs of all acknowledged pushes, stored or not
 	highestID      map[string]int64            // by key: the highest ID that a publisher or subscriber saw
-	LowerBound     map[string]int64            // the value of high when the current node started
-	reusedIDErrors []string                    // error texts for IDs that were not above floor
+	LowerBound     map[string]int64            // the value of highestID when the current node started
+	reusedIDErrors []string                    // error texts for IDs that were not above LowerBound
 }
 
+// NewLedger returns an empty Ledger for pushes to the given keys.
 func NewLedger(keys ...string) *Ledger {
 	l := &Ledger{
 		keys: keys, Acked: map[string][]int64{}, highestID: map[string]int64{}, LowerBound: map[string]int64{},
@@ -64,7 +65,7 @@ func (l *Ledger) Publish(n *Node, publishers, count int) {
 	l.PublishUntil(n, publishers, count, n.Kill)
 }
 
-// PublishUntil is like publish, but calls end to stop the node.
+// PublishUntil is like Publish, but calls end to stop the node.
 func (l *Ledger) PublishUntil(n *Node, publishers, count int, end func()) {
 	l.RecordRestart()
 	var acks atomic.Int64

@@ -29,7 +29,7 @@ func (n *Node) MetricValue(name string) float64 {
 	return SeriesValue(n.T, name, DoHTTP(n.T, "GET", n.OpsURL("/metrics"), "").Body)
 }
 
-// SeriesValue is like count, but reads the given output of /metrics.
+// SeriesValue is like MetricValue, but reads the given output of /metrics.
 func SeriesValue(t *testing.T, name, metrics string) float64 {
 	t.Helper()
 	text := seriesText(name, metrics)

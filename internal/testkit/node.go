@@ -26,23 +26,24 @@ type Node struct {
 	Stderr  *SyncBuffer
 	Process *server.Process
 
-	Public, Admin, Ops []string // addresses it listens on
+	Public, Admin, Ops []string // the addresses of its listeners, by kind
 }
 
 // StartNode starts a node on free ports with a store in a new directory, and waits until it is
-// ready. The node is killed when the test ends. The flags override the defaults of the harness.
+// ready. The node is killed when the test ends. The flags override the defaults of StartNodeWith.
 func StartNode(t *testing.T, flags ...string) *Node {
 	t.Helper()
 	return StartNodeIn(t, t.TempDir(), flags...)
 }
 
-// StartNodeIn is serve with the store in dir.
+// StartNodeIn is like StartNode, but keeps the store in dir.
 func StartNodeIn(t *testing.T, dir string, flags ...string) *Node {
 	t.Helper()
 	return StartNodeWith(t, dir, []string{BinaryPath()}, flags...)
 }
 
-// StartNodeWithFileLimit is like serve, but limits the number of file descriptors of the process.
+// StartNodeWithFileLimit is like StartNode, but limits the number of file descriptors of the
+// process.
 func StartNodeWithFileLimit(t *testing.T, descriptors int, flags ...string) *Node {
 	t.Helper()
 	limited := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, descriptors)
@@ -57,9 +58,9 @@ func StartNodeWith(t *testing.T, dir string, program []string, flags ...string) 
 		"--data", filepath.Join(dir, "data"), "--min-free-bytes", "0",
 		"--public", "127.0.0.1:0", "--admin", "127.0.0.1:0", "--ops", "127.0.0.1:0",
 	}
-	// A busy machine or disk can exceed the default timeouts, so the harness raises them. A test of
-	// one of these timeouts sets that timeout itself. A node with a configuration file does not get
-	// these flags, because they would override the file.
+	// A busy machine or disk can exceed the default timeouts, so these flags raise them. A test of one
+	// of these timeouts sets that timeout itself. A node with a configuration file does not get these
+	// flags, because they would override the file.
 	if !slices.Contains(flags, "--config") {
 		args = append(args, "--store-timeout", WaitTimeout.String(), "--first-packet-timeout", (2 * WaitTimeout).String())
 	}
@@ -70,8 +71,8 @@ func StartNodeWith(t *testing.T, dir string, program []string, flags ...string) 
 	return n
 }
 
-// LaunchNode is like start, but adds no default flags and does not wait. The returned function
-// waits until the node is ready, or returns an error that says why it is not.
+// LaunchNode is like StartNodeWith, but adds no default flags and does not wait. The returned
+// function waits until the node is ready, or returns an error that says why it is not.
 func LaunchNode(t *testing.T, dir string, program []string, flags ...string) (n *Node, ready func() error) {
 	t.Helper()
 	n = &Node{T: t, Dir: dir, Stderr: new(SyncBuffer)}
@@ -154,7 +155,7 @@ func (n *Node) Stop() error {
 
 var errStillRunning = fmt.Errorf("still running %v after SIGTERM", WaitTimeout)
 
-// Terminate is like stop, but returns a timeout as an error, so any goroutine may call it.
+// Terminate is like Stop, but returns a timeout as an error, so any goroutine may call it.
 func (n *Node) Terminate() error {
 	if err := n.Process.Signal(syscall.SIGTERM); err != nil {
 		return err
@@ -174,10 +175,13 @@ func (n *Node) Restart(flags ...string) *Node {
 	return StartNodeIn(n.T, n.Dir, flags...)
 }
 
+// PublicURL returns the URL of path on the first public listener.
 func (n *Node) PublicURL(path string) string { return "http://" + n.Public[0] + path }
 
+// AdminURL returns the URL of path on the first admin listener.
 func (n *Node) AdminURL(path string) string { return "http://" + n.Admin[0] + path }
 
+// OpsURL returns the URL of path on the first ops listener.
 func (n *Node) OpsURL(path string) string { return "http://" + n.Ops[0] + path }
 
 // WithT returns a copy of n that reports failures to the subtest t.
@@ -220,6 +224,7 @@ func (n *Node) Reload(want string) {
 	})
 }
 
+// Drain sends a request for /v1/drain, and checks that the response has the given status.
 func (n *Node) Drain(method string, status int) (v DrainStatus) {
 	n.T.Helper()
 	a := DoHTTP(n.T, method, n.AdminURL("/v1/drain"), "")

@@ -40,6 +40,8 @@ type Process struct {
 	stderr *SyncBuffer // standard error
 }
 
+// StartProcess starts cmd, and kills its process group when the test ends. The caller must have
+// passed cmd to SetProcessGroup.
 func StartProcess(t *testing.T, cmd *exec.Cmd) *Process {
 	t.Helper()
 	r := &Process{t: t, cmd: cmd, stderr: new(SyncBuffer)}
@@ -85,6 +87,7 @@ func (r *Process) Await(lines ...string) {
 	}
 }
 
+// MessageIDPattern matches a message ID in either notation.
 var MessageIDPattern = regexp.MustCompile(`\b(\d{13}-\d{1,4}|\d{17})\b`)
 
 // WithoutIDs replaces each message ID in text with "ID".

@@ -41,6 +41,8 @@ type DocumentedProxy struct {
 	Logs func() string // returns everything that the proxy has logged
 }
 
+// StartDocumentedNginx runs the manual's nginx configuration, without TLS, in front of the address
+// node.
 func StartDocumentedNginx(t *testing.T, node string) DocumentedProxy {
 	t.Helper()
 	dir, addr := t.TempDir(), testenv.FreeAddress(t)
@@ -76,6 +78,7 @@ func RunNginx(t *testing.T, dir, site, addr string) {
 	runProxy(t, exec.Command(program, "-e", filepath.Join(dir, "main.log"), "-c", file), addr)
 }
 
+// StartDocumentedHAProxy is like StartDocumentedNginx, but runs HAProxy.
 func StartDocumentedHAProxy(t *testing.T, node string) DocumentedProxy {
 	t.Helper()
 	addr := testenv.FreeAddress(t)

@@ -19,7 +19,7 @@ func (n *Node) Push(key, payload, query string) {
 	}
 }
 
-// TryPush is like push, but returns an error, so any goroutine may call it.
+// TryPush is like Push, but returns an error, so any goroutine may call it.
 func (n *Node) TryPush(key, payload, query string) error {
 	resp, err := http.Post(n.AdminURL("/v1/push/"+key+query), "", strings.NewReader(payload))
 	if err != nil {

@@ -29,13 +29,15 @@ func (n *Node) AskRedis(args ...string) string {
 	return reply
 }
 
-// newPusherRedisClient returns a Redis client for the admin listener.
+// RedisClient returns a Redis client for the admin listener.
 func (n *Node) RedisClient(t *testing.T) *redis.Client {
 	c := redis.NewClient(&redis.Options{Addr: n.Admin[0]})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
 
+// NewBlockingClient returns a Redis client for the admin listener that can wait for a blocking
+// read.
 func NewBlockingClient(t *testing.T, n *Node) *redis.Client {
 	t.Helper()
 	c := redis.NewClient(&redis.Options{Addr: n.Admin[0], ReadTimeout: WaitTimeout, PoolSize: 4})

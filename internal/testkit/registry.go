@@ -12,20 +12,22 @@ type RegistryServer struct {
 	scheme string
 }
 
-// Setting returns the value of Cluster.Registry that selects this server.
+// Setting returns the value of cluster.registry that selects this server.
 func (s *RegistryServer) Setting() string { return s.scheme + "://" + s.Addr + "/test" }
 
-// SettingThrough returns the value of Cluster.Registry for a node that reaches the server through
+// SettingThrough returns the value of cluster.registry for a node that reaches the server through
 // g.
 func (s *RegistryServer) SettingThrough(g *FaultProxy) string {
 	return s.scheme + "://" + g.Addr() + "/test"
 }
 
+// StartZooKeeper starts a ZooKeeper server as the registry of a cluster.
 func StartZooKeeper(t *testing.T) *RegistryServer {
 	t.Helper()
 	return &RegistryServer{server.StartZooKeeper(t), "zookeeper"}
 }
 
+// StartEtcd starts an etcd server as the registry of a cluster.
 func StartEtcd(t *testing.T) *RegistryServer {
 	t.Helper()
 	return &RegistryServer{server.StartEtcd(t), "etcd"}

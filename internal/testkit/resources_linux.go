@@ -31,8 +31,8 @@ func (n *Node) ResidentMemory() int {
 	return kib << 10
 }
 
-// DialSmallBuffer connects a peer with a small receive buffer, so little data fits in its socket if
-// it does not read.
+// DialSmallBuffer opens a connection with a small receive buffer, so little data fits in its socket
+// if it does not read.
 func DialSmallBuffer(t *testing.T, addr string) *RawConn {
 	t.Helper()
 	d := net.Dialer{Timeout: WaitTimeout, Control: func(_, _ string, c syscall.RawConn) error {

@@ -41,6 +41,7 @@ type RPCClient struct {
 	*rpc.Client
 }
 
+// DialRPC opens a net/rpc connection to the admin listener at addr.
 func DialRPC(t *testing.T, addr string) RPCClient {
 	t.Helper()
 	return RPCClient{t, newRPCClient(t, Dial(t, addr))}

@@ -39,6 +39,7 @@ func SubscribeSDK(ctx context.Context, name string, cfg client.Config) *SDKSubsc
 	return s
 }
 
+// Locked calls f while no callback can change the subscriber's fields.
 func (s *SDKSubscriber) Locked(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -87,6 +88,7 @@ type SDKPublisher struct {
 	*client.Publisher
 }
 
+// Publisher returns a publisher of the Go package that pushes to n.
 func (n *Node) Publisher(t *testing.T) SDKPublisher {
 	t.Helper()
 	p, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + n.Admin[0], APIKey: "secret-of-sdk"})

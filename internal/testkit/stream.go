@@ -10,6 +10,7 @@ import (
 	"time"
 )
 
+// EventStreamType is the media type of Server-Sent Events.
 const EventStreamType = "text/event-stream"
 
 // HTTPStream is a response of GET /v1/sub that is read line by line.
@@ -70,6 +71,7 @@ func (s *HTTPStream) Line() string {
 	return ""
 }
 
+// Next reads and decodes the next message.
 func (s *HTTPStream) Next() (m StreamMessage) {
 	s.t.Helper()
 	s.Read(s.Line(), &m)
@@ -84,6 +86,7 @@ func (s *HTTPStream) Read(line string, m *StreamMessage) {
 	}
 }
 
+// Expect checks that the next message has the given key and payload, and returns its ID.
 func (s *HTTPStream) Expect(key, msg string) (id string) {
 	s.t.Helper()
 	m := s.Next()
@@ -93,6 +96,7 @@ func (s *HTTPStream) Expect(key, msg string) (id string) {
 	return m.ID
 }
 
+// ExpectLine checks that the next line that is not empty is want.
 func (s *HTTPStream) ExpectLine(want string) {
 	s.t.Helper()
 	if got := s.Line(); got != want {
@@ -113,6 +117,7 @@ func (s *HTTPStream) ReadStart() (id string) {
 	return id
 }
 
+// ExpectEnd checks that the stream has no further message.
 func (s *HTTPStream) ExpectEnd() {
 	s.t.Helper()
 	if s.Lines.Scan() && s.Lines.Text() != "" {

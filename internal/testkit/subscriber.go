@@ -17,6 +17,7 @@ type SubscriberMessage struct {
 	Prev *int64          `json:"prev"`
 }
 
+// ParseMessage decodes a message of the subscriber protocol.
 func ParseMessage(t *testing.T, text string) SubscriberMessage {
 	t.Helper()
 	var m SubscriberMessage
@@ -88,12 +89,13 @@ type Resumer interface {
 	Next() SubscriberMessage
 }
 
+// ExpectText is the same as Expect. It makes RawConn a Resumer.
 func (p *RawConn) ExpectText(want string) {
 	p.T.Helper()
 	p.Expect(want)
 }
 
-// ExpectResumed checks that the next messages have the IDs mids. The field prev must be the
+// ExpectResumed checks that the next messages have the given IDs. The field prev must be the
 // argument prev in the first message, and the preceding ID in each later one.
 func ExpectResumed(t *testing.T, r Resumer, prev int64, ids ...int64) {
 	t.Helper()
@@ -134,9 +136,10 @@ type Witness struct {
 	n    *Node
 	conn *RawConn
 	seen int
-	Push func(payload string) // pushes to the witness's key; nil means Node.startTraffic
+	Push func(payload string) // pushes to the witness's key; nil means Node.Push
 }
 
+// NewWitness subscribes a Witness to the key "witness".
 func NewWitness(n *Node) *Witness {
 	n.T.Helper()
 	return &Witness{n: n, conn: n.Subscribe("witness", "", "1")}

@@ -19,6 +19,7 @@ type SwitchProxy struct {
 	done  sync.WaitGroup
 }
 
+// NewSwitchProxy starts a proxy for the node at the address to.
 func NewSwitchProxy(t *testing.T, to string) *SwitchProxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -32,6 +33,7 @@ func NewSwitchProxy(t *testing.T, to string) *SwitchProxy {
 	return p
 }
 
+// Addr returns the address on which the proxy listens.
 func (p *SwitchProxy) Addr() string { return p.ln.Addr().String() }
 
 func (p *SwitchProxy) accept() {
@@ -64,7 +66,7 @@ func (p *SwitchProxy) serve(c net.Conn) {
 	_, _ = io.Copy(p.toClient(c), n)
 }
 
-// toClient returns a writer to c that blocks while Reader.Stall is locked.
+// toClient returns a writer to c that blocks while p.Stall is locked.
 func (p *SwitchProxy) toClient(c net.Conn) io.Writer {
 	return writerFunc(func(b []byte) (int, error) {
 		p.Stall.RLock()

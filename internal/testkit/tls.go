@@ -27,6 +27,7 @@ type Authority struct {
 	Pool *x509.CertPool
 }
 
+// NewAuthority creates a certificate authority that is valid for an hour.
 func NewAuthority(t *testing.T, name string) *Authority {
 	t.Helper()
 	a := &Authority{t: t, dir: t.TempDir(), Pool: x509.NewCertPool()}

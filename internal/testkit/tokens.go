@@ -10,6 +10,7 @@ import (
 	signer "github.com/golang-jwt/jwt/v5"
 )
 
+// JWTSecret is the HMAC secret with which tests sign valid JWTs.
 const JWTSecret = "a secret of tests for JWTs"
 
 // SignCentrifuge returns a token for user 42. It is a subscription token for channel or, if channel
@@ -30,6 +31,7 @@ func SignCentrifuge(t *testing.T, secret, channel string, lifetime time.Duration
 	return token
 }
 
+// OtherSecret is an HMAC secret that no node knows.
 const OtherSecret = "a secret of another backend"
 
 // These are the secrets of the test's API keys, named after their rights.
@@ -56,6 +58,7 @@ type TokenConns struct {
 	web  []*WSConn
 }
 
+// OpenTokenConns subscribes to key with token, twice over RESP and twice over WebSocket.
 func (n *Node) OpenTokenConns(key, token string) (c TokenConns) {
 	n.T.Helper()
 	for range 2 {
@@ -80,6 +83,7 @@ func (c TokenConns) ExpectOpen(t *testing.T, want string) {
 	}
 }
 
+// ExpectClosed checks that the node has closed every connection.
 func (c TokenConns) ExpectClosed() {
 	for i := range c.resp {
 		c.resp[i].ExpectEnd("")

@@ -10,7 +10,7 @@ import (
 // tests do not use it to judge speed.
 const WaitTimeout = 20 * time.Second
 
-// Eventually waits until ok returns true, and fails the test if that takes longer than patience.
+// Eventually waits until ok returns true, and fails the test if that takes longer than WaitTimeout.
 func Eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
 	if !Poll(ok) {
@@ -18,9 +18,9 @@ func Eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// Poll calls ok until it returns true or patience has passed, and reports whether it returned true.
-// The pause between calls grows, because most calls make HTTP requests and would take processor
-// time from the operation that the test is waiting for.
+// Poll calls ok until it returns true or WaitTimeout has passed, and reports whether it returned
+// true. The pause between calls grows, because most calls make HTTP requests and would take
+// processor time from the operation that the test is waiting for.
 func Poll(ok func() bool) bool {
 	pause := 4 * time.Millisecond
 	for deadline := time.Now().Add(WaitTimeout); !ok(); time.Sleep(pause) {
@@ -32,7 +32,7 @@ func Poll(ok func() bool) bool {
 	return true
 }
 
-// TimeoutContext returns a context that times out after patience.
+// TimeoutContext returns a context that times out after WaitTimeout.
 func TimeoutContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)

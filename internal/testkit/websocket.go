@@ -54,7 +54,7 @@ func (n *Node) Upgrade(key, more string, headers ...string) *WSConn {
 	return p.ReadUpgrade()
 }
 
-// ReadUpgrade reads the answer to a handshake.
+// ReadUpgrade reads the response to a handshake.
 func (p *RawConn) ReadUpgrade() *WSConn {
 	p.T.Helper()
 	resp, err := http.ReadResponse(p.Reader, nil)
@@ -94,6 +94,7 @@ func mask(payload string) string {
 	return string(b)
 }
 
+// FrameMask is the masking key of all frames that the tests send.
 const FrameMask = "\x12\x34\xab\xcd"
 
 // FrameHeader returns the header of a masked frame with the given payload length.
@@ -159,6 +160,7 @@ func (p *WSConn) ExpectFrame(wantFirst byte, want string) {
 	}
 }
 
+// ExpectText checks that the next frame is a text frame with the payload want.
 func (p *WSConn) ExpectText(want string) {
 	p.T.Helper()
 	p.ExpectFrame(FinBit|OpText, want)
@@ -189,6 +191,7 @@ func (p *WSConn) ReadMessage() string {
 	return payload
 }
 
+// Next reads and parses the next message.
 func (p *WSConn) Next() SubscriberMessage {
 	p.T.Helper()
 	return ParseMessage(p.T, p.ReadMessage())

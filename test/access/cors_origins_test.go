@@ -19,7 +19,7 @@ func TestAllowedOriginsCanReadResponses(t *testing.T) {
 	}{
 		{n.PublicURL("/1/msg/get?k=k&m=0"), "GET", shop, 200, shop},
 		{n.PublicURL("/1/msg/get?k=k&m=0"), "OPTIONS", shop, 204, shop},
-		// The page may read the reason, but gets no message.
+		// This origin may read the error, but gets no message.
 		{n.PublicURL("/1/msg/get?k=k&m=0"), "GET", office, 403, office},
 		{n.PublicURL("/2/server/get?k=k&p=1"), "GET", shop, 200, shop},
 		{n.PublicURL("/1/time/get"), "GET", shop, 200, shop},

@@ -261,7 +261,8 @@ func TestCausesOfRefusedJWTs(t *testing.T) {
 	}
 }
 
-// Identity providers put all groups of a user into the token.
+// Every protocol accepts a very long JWT. Identity providers create such tokens by listing all
+// groups of a user.
 func TestLongJWTs(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory", "--auth=token", "--jwt.hmac-secret", testkit.JWTSecret)
@@ -308,7 +309,8 @@ func TestMarkersLimitRules(t *testing.T) {
 	}
 }
 
-// Without keys for JWTs there are no users, so a # in a key of an open node reserves nothing.
+// A # in a key normally restricts the key to the users that follow it. A node that cannot verify
+// JWTs has no users, so it treats # as an ordinary character.
 func TestHashSignsAreOrdinaryWithoutUsers(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory")
@@ -317,7 +319,8 @@ func TestHashSignsAreOrdinaryWithoutUsers(t *testing.T) {
 	}
 }
 
-// An empty JWK Set and an empty file for the old secret withdraw the keys that they replace.
+// If the key file is replaced with an empty JWK Set, or the old secret's file is emptied, tokens
+// that were signed with those keys stop working.
 func TestEmptiedKeyFilesWithdrawTheirKeys(t *testing.T) {
 	t.Parallel()
 	key := newSigningKey(t)

@@ -74,7 +74,7 @@ func scrapeMetrics(n *testkit.Node) scrape {
 	if err != nil || clock < float64(began.Unix()) || clock > float64(time.Now().Unix()+1) {
 		n.T.Errorf("gopush_time_seconds is %v (%v), want the time", clock, err)
 	}
-	delete(s, "gopush_time_seconds") // The function recorded substitutes a simulated clock.
+	delete(s, "gopush_time_seconds") // The function recordedHistory substitutes a simulated clock.
 	return s
 }
 

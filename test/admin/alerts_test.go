@@ -131,7 +131,7 @@ func TestAlertsStayQuiet(t *testing.T) {
 		of    seriesHistory
 	}{
 		"nodes are restarted one after the other": {"1h", mergeHistories(
-			seriesHistory{ // drained, down, joining
+			seriesHistory{ // the node drains, is down, and joins again
 				"up": "1x10 0x1 1x60", "gopush_ready": "1x8 0x1 stale _x1 0x1 1x58", "gopush_draining": "0x8 1x1 stale _x1 0x60",
 				"gopush_store_healthy": "1x10 stale _x1 1x60", "gopush_cluster_links_healthy": "1x10 stale _x1 1x3 0x3 1x50",
 			}.withInstance("n1"),

@@ -44,7 +44,7 @@ func TestKeysCommandListsIdleKeysAfterBusyOnes(t *testing.T) {
 	for _, key := range []string{"a", "b", "c"} {
 		n.Push(key, "1", "")
 	}
-	n = n.Restart() // the rates are forgotten
+	n = n.Restart() // the restart resets the push rates
 	n.Subscribe("d")
 	for range 5 {
 		n.Push("b", "1", "")

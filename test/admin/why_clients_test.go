@@ -37,7 +37,7 @@ func TestWhyOfStoppedProgram(t *testing.T) {
 	n := testkit.StartNode(t, "--min-heartbeat", "1s")
 	killed := n.SubscribeFrom("127.0.0.2", "killed", "", "")
 	id := n.PushID("killed", "1", "")
-	// The node cannot know better yet.
+	// The node cannot know yet that the program will not read the message.
 	n.ExpectWhy("killed", id, "delivered", "its machine has acknowledged")
 	killed.Close() // The unread message is lost, as when the system kills a program.
 	n.ExpectWhy("killed", id, "unconfirmed", "The client program stopped")

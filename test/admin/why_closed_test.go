@@ -6,7 +6,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// If an administrator disconnected the client, or revoked its token, the answer says who and why.
+// If an administrator disconnected the client, or revoked its token, the response says who and why.
 func TestWhyOfDisconnectedClient(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token")

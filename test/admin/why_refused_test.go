@@ -8,7 +8,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// A Centrifuge client whose connection token is rejected has not named its keys yet. The answer
+// A Centrifuge client whose connection token is rejected has not named its keys yet. The response
 // reports as much as the node knows.
 func TestWhyOfRefusedConnectionToken(t *testing.T) {
 	t.Parallel()
@@ -44,7 +44,7 @@ func TestWhyOfRefusedConnectionToken(t *testing.T) {
 	n.ExpectWhy("known", known, "waiting", "a client at its address was refused", "its token had expired")
 }
 
-// The answer names the problem with a token as precisely as the node knows it.
+// The response names the problem with a token as precisely as the node knows it.
 func TestWhyOfRefusedToken(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token", "--jwt.hmac-secret", testkit.JWTSecret, "--rules", "closed=subscribe:nobody")

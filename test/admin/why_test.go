@@ -130,7 +130,7 @@ func TestWhyOfLostNetwork(t *testing.T) {
 	n.ExpectWhy("k", id, "late", "It was sent at once, but the client had lost its network", "not acknowledged: the last", "received it, acknowledged")
 }
 
-// A client whose token was revoked is refused, and the answer says so.
+// A client whose token was revoked is refused, and the response says so.
 func TestWhyOfRevokedToken(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token")
@@ -150,7 +150,7 @@ func TestWhyOfRevokedToken(t *testing.T) {
 	n.ExpectWhy("k", id, "late", "When it returned, it was refused")
 }
 
-// A client that stops reading is closed, and the answer says why.
+// A client that stops reading is closed, and the response says why.
 func TestWhyOfSlowReader(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-pending-bytes", "1MiB")
@@ -251,7 +251,7 @@ func TestPastConnectionsOfKey(t *testing.T) {
 	})
 }
 
-// Behind a proxy only the proxy has acknowledged a message, and the answer says so.
+// Behind a proxy only the proxy has acknowledged a message, and the response says so.
 func TestWhyBehindProxy(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--trusted-proxies", "127.0.0.1/32")

@@ -131,7 +131,7 @@ func firefoxPreferences() jsonObject {
 		"browser.safebrowsing.phishing.enabled":           false,
 		"browser.safebrowsing.provider.mozilla.updateURL": "",
 		"browser.newtabpage.enabled":                      false,
-		"ui.useOverlayScrollbars":                         1, // as on phones, they take no space
+		"ui.useOverlayScrollbars":                         1, // scrollbars take no space, as on phones
 		"ui.prefersReducedMotion":                         1,
 		// Drawing in software takes much processor time.
 		"layout.frame_rate": 10,
@@ -178,8 +178,8 @@ func (b *browser) start(launch launcher) error {
 	return b.call("session.new", jsonObject{"capabilities": jsonObject{"alwaysMatch": capabilities}}, nil)
 }
 
-// pollBrowser is like poll, but waits for up to browserTimeout instead of patience, because the
-// shared browser can be slow. It reports whether ok returned true in time.
+// pollBrowser is like testkit.Poll, but waits for up to browserTimeout instead of WaitTimeout,
+// because the shared browser can be slow. It reports whether ok returned true in time.
 func pollBrowser(ok func() bool) bool {
 	for deadline := time.Now().Add(browserTimeout); !ok(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {

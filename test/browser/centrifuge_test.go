@@ -13,8 +13,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// centrifugePage serves clients/centrifuge/reportingPage.html and holds the clients that run in
-// that page.
+// centrifugePage serves clients/centrifuge/page.html and holds the clients that run in that page.
 type centrifugePage struct {
 	requests chan string // sent to the page, which passes them on to its clients
 	clients  []*testkit.CentrifugeClient
@@ -22,7 +21,7 @@ type centrifugePage struct {
 }
 
 // browseCentrifuge opens a page in a browser, with one centrifuge-js client for each encoding in
-// forms ("json" or "protobuf").
+// encodings ("json" or "protobuf").
 func browseCentrifuge(t *testing.T, b *browser, encodings []string) []*testkit.CentrifugeClient {
 	t.Helper()
 	p := &centrifugePage{requests: make(chan string, 100)}

@@ -36,7 +36,7 @@ func consoleSamples(t *testing.T, b *browser) {
 	p.awaitText(".inbox", "Listening")
 
 	dir, here := t.TempDir(), testkit.Terminal{T: t}
-	// Build within this module. gomodule_test.go covers a separate module.
+	// Build within this module. TestGoPackageFromAGitHost covers a separate module.
 	build := func(name, code string) string {
 		program := filepath.Join(dir, name)
 		testkit.WriteFile(t, program+".go", []byte(code))

@@ -6,7 +6,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// newConsoleTab returns an empty tab that records what expectClean checks.
+// newConsoleTab returns an empty tab that records the requests and policy violations that
+// expectClean checks.
 func (b *browser) newConsoleTab(t *testing.T) *tab {
 	t.Helper()
 	p := b.newTab(t)
@@ -43,8 +44,8 @@ func (p *tab) awaitScreen() {
 	p.await(`document.querySelector("main:not([aria-busy])").children.length > 0`)
 }
 
-// subscribeWithoutHeartbeats is like subscribe, but the client needs no heartbeat for an hour. A
-// browser on a busy machine may take longer than the usual minute.
+// subscribeWithoutHeartbeats is like Node.Subscribe, but the client needs no heartbeat for an hour.
+// A browser on a busy machine may take longer than the usual minute.
 func subscribeWithoutHeartbeats(n *testkit.Node, key string, more ...string) *testkit.RawConn {
 	n.T.Helper()
 	p := testkit.Dial(n.T, n.Public[0])

@@ -47,7 +47,7 @@ func consoleShowsProblems(t *testing.T, b *browser) {
 	p.await(`!document.querySelector("dialog").open`)
 	p.expectClicks(1)
 	p.openConsole(console + "/#/key/user-42")
-	// The message has not arrived at that client.
+	// The client at 192.0.2.60 has not received the message, and its timeline must show that.
 	p.await(`[...document.querySelectorAll(".lanes .who")].find(who => who.innerText === "192.0.2.60:4000").nextSibling.querySelector(".mark.lost")`)
 	p.expectClean(console)
 }

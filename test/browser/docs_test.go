@@ -29,7 +29,7 @@ func TestDocsReadmeInABrowser(t *testing.T) {
 		n := testkit.StartNode(t)
 		n.Push("hello", "stored while nobody was connected", "")
 		n.Push("hello", `{"text":"hi"}`, "")
-		p := b.browse(t, "http://"+n.Ops[0]+"/readyz") // the page that the README names
+		p := b.browse(t, "http://"+n.Ops[0]+"/readyz") // the README tells users to open this page
 		p.paste(withAddress(t, testkit.DocsBlock(t, "README.md", "js receive"), n.Public[0]))
 		p.expectPrinted("stored while nobody was connected", `{"text":"hi"}`)
 		n.Push("hello", "to the page", "")

@@ -89,7 +89,7 @@ func TestDNSRebindingIsRejected(t *testing.T) {
 		n.Push("k", `"secret"`, "?expire=60")
 		_, port, _ := strings.Cut(n.Public[0], ":")
 		for host, reads := range map[string]bool{
-			// The last two hosts occur behind a proxy.
+			// A proxy sends a foreign host name without a port, or with its own port.
 			n.Public[0]: true, "localhost:" + port: true, "site.example": true, "site.example:1": true,
 			"site.example:" + port: false, "10.0.0.1:" + port: false,
 		} {

@@ -54,7 +54,7 @@ func (s *reportingPage) next() string {
 	}
 }
 
-// ExpectMessages checks that the page receives the given messages in order.
+// expectMessages checks that the page receives the given messages in order.
 func (s *reportingPage) expectMessages(msgs ...string) {
 	s.t.Helper()
 	for _, want := range msgs {

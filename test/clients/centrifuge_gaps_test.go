@@ -87,7 +87,8 @@ func TestCentrifugeEmptyKeyHasPosition(t *testing.T) {
 	}
 }
 
-// A client whose position is in the future is notified, and then gets every new message.
+// A client that resumes at a position in the future gets a gap notice, and then gets every new
+// message.
 func TestCentrifugePositionInTheFutureIsReplaced(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory")
@@ -100,7 +101,8 @@ func TestCentrifugePositionInTheFutureIsReplaced(t *testing.T) {
 	c.ExpectPush("k", "1")
 }
 
-// The first missed messages are part of the answer, and the others cannot overtake it.
+// The reply to subscribe contains the first missed messages. The remaining ones are sent after that
+// reply, never before it.
 func TestCentrifugeReplyHasMissedMessages(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory")
@@ -128,7 +130,7 @@ func TestCentrifugeReplyHasMissedMessages(t *testing.T) {
 	c.ExpectPush("k", "1")
 }
 
-// Answers with missed messages stay below 1 MiB, even if JSON makes each byte six times as long.
+// Replies with missed messages stay below 1 MiB, even if JSON makes each byte six times as long.
 func TestCentrifugeRepliesFitIntoOneMiB(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory")
@@ -149,7 +151,7 @@ func TestCentrifugeRepliesFitIntoOneMiB(t *testing.T) {
 	}
 }
 
-// An answer to history has all messages that were asked for, or it is an error.
+// The reply to a history command either has all requested messages or is an error.
 func TestCentrifugeHistoryIsNeverCutShort(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory", "--max-stored-per-key", "2000")

@@ -57,7 +57,8 @@ func TestCentrifugeSDKsFollowRefreshedChannels(t *testing.T) {
 	})
 }
 
-// The data of an entry of the claim subs reaches the client.
+// If the claim "subs" of a connection token has data for a channel, the client receives that data
+// when it connects.
 func TestCentrifugeSubsHaveData(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory", "--jwt.hmac-secret", testkit.JWTSecret)

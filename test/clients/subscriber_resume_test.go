@@ -150,7 +150,7 @@ func TestResumeReportsExpiredMessages(t *testing.T) {
 		for _, key := range []string{"part", "all"} {
 			testkit.Eventually(t, "the messages of "+key+" expire", func() bool {
 				stored := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/"+key+"/messages"), "").Body
-				// 2 for the key "part", 0 for the key "all"
+				// The expression is 2 for the key "part" and 0 for the key "all".
 				return strings.Count(stored, `"id"`) == 2*len(key)%6
 			})
 		}

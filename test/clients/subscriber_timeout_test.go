@@ -16,8 +16,8 @@ import (
 // early.
 const closeTolerance = 8 * time.Second
 
-// expectEndAt reads until the node closes the connection. That must happen between due and due+late
-// after begin.
+// expectEndAt reads until the node closes the connection. That must happen between due and
+// due+closeTolerance after begin.
 func expectEndAt(p *testkit.RawConn, begin time.Time, due time.Duration, want string) {
 	p.T.Helper()
 	p.ExpectEnd(want)
@@ -26,7 +26,7 @@ func expectEndAt(p *testkit.RawConn, begin time.Time, due time.Duration, want st
 	}
 }
 
-// slowSender is a peer that sends its text byte by byte.
+// slowSender is a client that sends its text byte by byte.
 type slowSender struct {
 	*testkit.RawConn
 	text string

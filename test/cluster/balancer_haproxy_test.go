@@ -103,7 +103,7 @@ func (b *checkedBalancer) push(key, payload string, expire int) testkit.Response
 	return testkit.DoHTTP(b.t, "POST", fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.pushAddr, key, expire), payload)
 }
 
-// ExpectDelivery pushes an unstored message through the balancer and waits until each subscriber
+// expectDelivery pushes an unstored message through the balancer and waits until each subscriber
 // has received it. It skips earlier messages.
 func (b *checkedBalancer) expectDelivery(key, payload string, subscribers ...*testkit.RawConn) {
 	b.t.Helper()
@@ -268,7 +268,7 @@ func TestRollingRestartBehindBalancerCausesNoErrors(t *testing.T) {
 	t.Logf("%d pushes and %d connections during three restarts", done[0].Load(), done[1].Load())
 }
 
-// TryPush is like push, but returns an error, so any goroutine may call it.
+// tryPush is like push, but returns an error, so any goroutine may call it.
 func (b *checkedBalancer) tryPush(backend *http.Client, key string, expire int) error {
 	resp, err := backend.Post(fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.pushAddr, key, expire), "", strings.NewReader("1"))
 	if err != nil {

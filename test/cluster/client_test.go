@@ -24,8 +24,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// subscribeProtocol is a protocol with which a test client subscribes. Its listen function connects
-// to a node and reads messages until the connection ends.
+// subscribeProtocol is a protocol with which a test client subscribes. Its receive function
+// connects to a node and reads messages until the connection ends.
 type subscribeProtocol struct {
 	name       string
 	resumes    bool // the client asks for missed messages
@@ -94,7 +94,7 @@ func startClient(c *testkit.Cluster, protocol subscribeProtocol, key string, at 
 	return d
 }
 
-// launchClient is like listen, but does not wait for the subscription.
+// launchClient is like startClient, but does not wait for the subscription.
 func launchClient(c *testkit.Cluster, protocol subscribeProtocol, key string, at *testkit.Member, others ...*testkit.Member) *testClient {
 	d := &testClient{
 		subscribeProtocol: protocol, key: key, nodes: append([]*testkit.Member{at}, others...), wantsStored: protocol.resumes, wantsUnstored: false,

@@ -35,7 +35,7 @@ func splitByFirstNode(m *testkit.Member, all []*testClient) (here, other []*test
 }
 
 // registries returns a function for each kind of registry. The function sets up the registry and
-// returns the value for Cluster.Registry.
+// returns the value for cluster.registry.
 func registries() map[string]func(*testkit.Cluster) string {
 	return map[string]func(*testkit.Cluster) string{
 		"static":    (*testkit.Cluster).StaticRegistry,

@@ -158,8 +158,8 @@ func (a *pushLog) expectDelivered(t *testing.T, clients ...*testClient) {
 	}
 }
 
-// checkClient verifies the messages of one stopped client. mids holds the known IDs of the payloads
-// of the client's key, and check adds the IDs that this client received.
+// checkClient verifies the messages of one stopped client. ids holds the known IDs of the payloads
+// of the client's key, and checkClient adds the IDs that this client received.
 func (a *pushLog) checkClient(t *testing.T, d *testClient, ids map[string]int64) {
 	t.Helper()
 	got := d.messages()

@@ -184,7 +184,7 @@ func (d *rollingClient) connectOnce(ctx context.Context, addr string) {
 }
 
 // recordMessage records a message and checks that its ID is higher than the previous one. The order
-// of the numbers is checked later by account.
+// of the numbers is checked later by checkMessages.
 func (d *rollingClient) recordMessage(id int64, payload string) {
 	number, err := strconv.Atoi(payload)
 	d.mu.Lock()
@@ -331,7 +331,7 @@ func (r *rollingLoad) checkMessages() {
 	}
 }
 
-// checkReconnectRate calls account and checks the rate at which the clients reconnected.
+// checkReconnectRate calls checkMessages and checks the rate at which the clients reconnected.
 func (r *rollingLoad) checkReconnectRate(took time.Duration, clients, rate int, late time.Duration) {
 	r.t.Helper()
 	r.checkMessages()

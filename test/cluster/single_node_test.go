@@ -14,7 +14,7 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// A node uses the Redis of a cluster but was started without Cluster.Registry, so messages pushed
+// A node uses the Redis of a cluster but was started without cluster.registry, so messages pushed
 // to it would arrive late. It must not serve, and both sides must log the difference within 5 s.
 // The cluster keeps working.
 func TestClusterRejectsNodeWithoutRegistry(t *testing.T) {
@@ -55,7 +55,7 @@ func TestClusterRejectsNodeWithoutRegistry(t *testing.T) {
 }
 
 // A single node is turned into the first node of a cluster. The other nodes wait until it has
-// restarted with Cluster.Registry.
+// restarted with cluster.registry.
 func TestSingleNodeBecomesCluster(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Idle: true})

@@ -102,7 +102,7 @@ func (p *backendClient) close() {
 	p.redis.Close()
 }
 
-// post posts body and decodes the answer.
+// post posts body and decodes the response.
 func (p *backendClient) post(ctx context.Context, path, body string, answer any) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.addr+path, strings.NewReader(body))
 	if err != nil {
@@ -140,7 +140,7 @@ type traffic struct {
 	acks   []map[string]*atomic.Int64 // acknowledged pushes, by pusher and key
 }
 
-// startTraffic starts the given number of pushers. It assigns the APIs in how and the first nodes
+// startTraffic starts the given number of pushers. It assigns the APIs in apis and the first nodes
 // in via to them in turn.
 func startTraffic(c *testkit.Cluster, a *pushLog, apis []pushAPI, pushers int, keys []string, via ...*testkit.Member) *traffic {
 	ctx, cancel := context.WithCancel(c.T.Context())
@@ -213,7 +213,7 @@ func (tr *traffic) awaitMore(count int64, keys ...string) {
 		}
 		return sum
 	}
-	// Patience limits the time without progress, because the total time depends on the machine.
+	// WaitTimeout limits the time without progress, because the total time depends on the machine.
 	for left, deadline := remaining(), time.Now().Add(testkit.WaitTimeout); left > 0; time.Sleep(2 * time.Millisecond) {
 		if now := remaining(); now < left {
 			left, deadline = now, time.Now().Add(testkit.WaitTimeout)

@@ -118,8 +118,8 @@ func TestClusterGracefulRestartLogsNoWarning(t *testing.T) {
 	}
 }
 
-// With Cluster.tls, nodes link only over TLS, and only to nodes whose certificate is signed by
-// Cluster.tls_ca.
+// With cluster.tls, nodes link only over TLS, and only to nodes whose certificate is signed by
+// cluster.tls_ca.
 func TestClusterTLS(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Idle: true})

@@ -56,7 +56,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// PushAll pushes to random keys until ended is closed. It retries a failed push with a new payload.
+// pushAll pushes to random keys until ended is closed. It retries a failed push with a new payload.
 func (l *originalLoad) pushAll(pusher int, ended <-chan struct{}) {
 	for i := 0; !isClosed(ended); i++ {
 		key, expire := l.keys[rand.IntN(len(l.keys))], uint(3600)

@@ -41,14 +41,14 @@ type (
 	SaveArgs struct {
 		Key    string
 		Msg    json.RawMessage
-		MsgId  int64 //nolint:revive,staticcheck // as there
+		MsgId  int64 //nolint:revive,staticcheck // the name in gopush-cluster
 		Expire uint
 	}
 	// SaveManyArgs is a request to store a message for several keys.
 	SaveManyArgs struct {
 		Keys   []string
 		Msg    json.RawMessage
-		MsgId  int64 //nolint:revive,staticcheck // as there
+		MsgId  int64 //nolint:revive,staticcheck // the name in gopush-cluster
 		Expire uint
 	}
 	// SaveManyReply lists the keys that failed.
@@ -230,7 +230,7 @@ func (p *messageProcesses) add(o *originals, addr string, weight int) {
 	}
 }
 
-// retain forgets the processes whose addresses are not in there. Their connections stay open.
+// retain forgets the processes whose addresses are not in present. Their connections stay open.
 func (p *messageProcesses) retain(present map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -36,7 +36,7 @@ func TestClusterDemoCleansUpAfterInterrupt(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
 	for _, row := range []struct {
-		name, at string // the demo is interrupted after it prints at
+		name, at string // the demo is interrupted once it has printed the text in at
 		signal   os.Signal
 	}{
 		{"before the nodes start", "text: ", os.Interrupt},

@@ -64,7 +64,7 @@ func TestDemoDetectsLossWithMemoryStore(t *testing.T) {
 func TestDemoCleansUpAfterInterrupt(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
-		name, at string // the demo is interrupted after it prints at
+		name, at string // the demo is interrupted once it has printed the text in at
 		signal   os.Signal
 	}{
 		{"before the clients connect", "node: ", os.Interrupt},
@@ -94,7 +94,7 @@ type demoRun struct {
 	cmd    *exec.Cmd
 	output *testkit.SyncBuffer // standard output and standard error
 	tmp    string              // its directory for temporary files
-	exited chan error          // receives the result of Cmd.Wait
+	exited chan error          // receives the result of cmd.Wait
 }
 
 func startDemo(t *testing.T, args ...string) *demoRun {

@@ -39,7 +39,7 @@ func TestDocsStart(t *testing.T) {
 	program.Expect("ID after a crash")
 }
 
-// The push examples of docs/StartNodeWith.md need only the standard library of their language.
+// The push examples of docs/start.md need only the standard library of their language.
 func TestDocsStartPushes(t *testing.T) {
 	t.Parallel()
 	m := newSandbox(t)
@@ -70,7 +70,7 @@ func TestDocsTokens(t *testing.T) {
 	subscriber.Expect("for the user")
 }
 
-// TestDocsClusterTry runs the single-machine cluster of docs/Cluster.md.
+// TestDocsClusterTry runs the single-machine cluster of docs/cluster.md.
 func TestDocsClusterTry(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
@@ -80,7 +80,7 @@ func TestDocsClusterTry(t *testing.T) {
 	}
 }
 
-// TestDocsClusterNodes runs the cluster of docs/Cluster.md that has one machine per node.
+// TestDocsClusterNodes runs the cluster of docs/cluster.md that has one machine per node.
 func TestDocsClusterNodes(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")

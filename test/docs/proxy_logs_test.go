@@ -17,7 +17,8 @@ func TestDocsProxyLogs(t *testing.T) {
 			n := testkit.StartNode(t, "--auth", "token", "--trusted-proxies", "127.0.0.2/32")
 			token := n.RegisterToken("k", "")
 			proxy := run(t, n.Public[0])
-			// Without an ID, the command first requests the server's time.
+			// If --after is empty, gopush sub first requests the server's time, which the proxy must forward
+			// too.
 			for _, after := range []string{"0", ""} {
 				sub := testkit.StartCommand(t, []string{"GOPUSH_TOKEN=" + token}, "", "sub", "--addr", "ws://"+proxy.Addr, "--after", after, "--count", "1", "k")
 				sub.AwaitStderr(`subscribed to "k"`)

@@ -36,7 +36,8 @@ func TestDocsHAProxy(t *testing.T) {
 	subscriber.Expect("through the proxy")
 }
 
-// Browsers open only six EventSources to a host that does not speak HTTP/2.
+// The manual's proxies must offer HTTP/2, because without it browsers open only six EventSources
+// per host.
 func TestDocsProxiesSpeakHTTP2(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

@@ -61,7 +61,7 @@ func pushUntilSlow(t *testing.T, n *testkit.Node, slow float64) (ids []int64) {
 }
 
 // expectRestAfterResume reads the messages that were sent to slow before it was closed, and then
-// resumes. It checks that the two connections together deliver all of mids.
+// resumes. It checks that the two connections together deliver all of ids.
 func expectRestAfterResume(t *testing.T, n *testkit.Node, slow *testkit.RawConn, ids []int64) {
 	t.Helper()
 	slow.SetDeadline(time.Now().Add(testkit.WaitTimeout))

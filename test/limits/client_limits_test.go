@@ -82,7 +82,7 @@ func (c *publishingClient) ask(frame string) commandResult {
 			if reply.ID != 0 {
 				return reply.Error
 			}
-			_ = c.conn.Write(c.t.Context(), websocket.MessageText, []byte("{}")) // it was a ping
+			_ = c.conn.Write(c.t.Context(), websocket.MessageText, []byte("{}")) // the frame was a ping, which needs a pong
 		}
 	}
 }
@@ -125,7 +125,7 @@ func TestClientPublishesAreLimitedByUserOrAddress(t *testing.T) {
 		last = connectPublisher(t, n, c.user, &websocket.DialOptions{HTTPHeader: http.Header{"X-Forwarded-For": {c.address}}})
 		last.expectPublish("chat/"+c.user+c.address, largest, c.want)
 	}
-	last.expectPublish("chat/large", largest+1, invalidCommand) // permanent errors come first
+	last.expectPublish("chat/large", largest+1, invalidCommand) // a permanent error takes precedence over the rate limit
 	last.expectPublish("other", largest, commandResult{Code: 103})
 	if got := n.MetricValue(`gopush_client_writes_refused_total{limit="client_publish_bytes"}`); got != 3 {
 		t.Errorf("%v refusals are counted, want 3", got)
@@ -259,7 +259,8 @@ func TestBlockingReadCountsAsSubscriptions(t *testing.T) {
 	p.Expect("*-1\r\n-ERR max_subscriptions_per_connection reached")
 }
 
-// The answers to the batch are much larger than max_pending_bytes and the socket buffers together.
+// A client sends so many commands in one frame that the replies exceed max_pending_bytes and the
+// socket buffers. The node must wait for the client to read, instead of closing it as slow.
 func TestBatchWaitsForClientToReadReplies(t *testing.T) {
 	t.Parallel()
 	const count = 100_000

@@ -69,8 +69,8 @@ func timeRegularUse(n *testkit.Node, turn int) (time.Duration, error) {
 	return time.Since(began), ask("GET", n.OpsURL("/readyz"), "", "")
 }
 
-// fastestRegularUse calls others several times and returns the shortest duration. A busy machine
-// slows only some attempts, whereas an exhausted resource slows all of them.
+// fastestRegularUse calls timeRegularUse several times and returns the shortest duration. A busy
+// machine slows only some attempts, whereas an exhausted resource slows all of them.
 func fastestRegularUse(n *testkit.Node) (best time.Duration, err error) {
 	best = testkit.WaitTimeout
 	for i := range 5 {
@@ -85,8 +85,7 @@ func fastestRegularUse(n *testkit.Node) (best time.Duration, err error) {
 }
 
 // floodFromOneAddress keeps count connections open from floodAddress until the test ends. Each
-// sends the text says, and is reopened if the node closes it. The result counts the connections
-// made.
+// sends text, and is reopened if the node closes it. The result counts the connections made.
 func floodFromOneAddress(t *testing.T, addr string, count int, text string) (got *atomic.Int64) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())

@@ -99,7 +99,8 @@ func TestReloadRaisesTheLimitOfHeaders(t *testing.T) {
 	}
 }
 
-// Incomplete headers count against max_memory_bytes in a later request of a connection, too.
+// Incomplete headers count against max_memory_bytes even if the connection has served a request
+// before.
 func TestPartialHeadersOfLaterRequestsKeepWithinTheBudget(t *testing.T) {
 	t.Parallel()
 	const peers, memory = 100, 16 << 20

@@ -75,7 +75,7 @@ func expectBoundedMemory(t *testing.T, do func(n *testkit.Node), flags ...string
 		}
 		t.Logf("%d messages to the regular subscriber; connections held %.1f MiB at most, the process had %d MiB, then %d at most",
 			pushed, held/(1<<20), before>>20, peak>>20)
-		// The limit includes before because the garbage collector lets the heap double.
+		// The limit includes the initial memory use because the garbage collector lets the heap double.
 		if most := before + 2*memoryBudget + allowedOverhead; peak-before > most {
 			t.Errorf("the process grew by %d MiB, want at most %d", (peak-before)>>20, most>>20)
 		}

@@ -84,8 +84,8 @@ func (s *soak) broadcast(ctx context.Context) error {
 	return nil
 }
 
-// flood pushes large messages to the key floodKey, more than the socket buffers of the clients in
-// stare can hold.
+// flood pushes large messages to the key floodKey, more than the socket buffers of the clients of
+// subscribeAndStall can hold.
 func (s *soak) flood(ctx context.Context) error {
 	for large := strings.Repeat("x", 512<<10); ctx.Err() == nil; testkit.SleepContext(ctx, 100*time.Millisecond) {
 		if err := s.n.TryPush(floodKey, large, "?expire=0"); err != nil {

@@ -94,7 +94,7 @@ func reconnectInChild(n *testkit.Node, clients, keys, count int) (got []reconnec
 	return got
 }
 
-// reconnectMain is the main function of the child process that comeBack starts.
+// reconnectMain is the main function of the child process that reconnectInChild starts.
 func reconnectMain(setting string) (exitCode int) {
 	var addr string
 	var clients, keys, count int

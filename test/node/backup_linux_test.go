@@ -81,7 +81,7 @@ func (l *pushLoad) schedule() {
 func (l *pushLoad) push(key int) {
 	url := l.n.AdminURL(fmt.Sprintf("/v1/push/load%d?expire=600", key))
 	for due := range l.due {
-		// Only this goroutine changes l.Acked[keyFromName].
+		// Only this goroutine changes l.acked[key].
 		err := l.pushOne(url, strconv.Itoa(l.acked[key]))
 		l.mu.Lock()
 		l.latencies = append(l.latencies, time.Since(due))

@@ -76,7 +76,7 @@ func TestRestoreRecoversAllData(t *testing.T) {
 }
 
 // resumeReportsGap has a function for each protocol. The function resumes key after the message ID
-// mid and reports whether the client receives a gap notice before anything else.
+// id and reports whether the client receives a gap notice before anything else.
 var resumeReportsGap = map[string]func(n *testkit.Node, key string, id int64) bool{
 	"RESP": func(n *testkit.Node, key string, id int64) bool {
 		p := n.Subscribe(key, "", "1", strconv.FormatInt(id, 10))
@@ -162,8 +162,8 @@ func TestRestoreCausesGapNotices(t *testing.T) {
 			if !reportsGap(r, key, lost[protocol]) {
 				t.Error("a client that is ahead of the restored data gets no gap notice")
 			}
-			// The function for the Go package has just stored a message, so this check would need
-			// another key.
+			// The Go package is skipped here: its check above stored a new message, which changed the key's
+			// position.
 			if protocol != "Go package" && !reportsGap(r, key, saved[protocol]) {
 				t.Error("a client that has all of the restored data, and may have missed what is lost, gets no gap notice")
 			}

@@ -139,7 +139,7 @@ func (d *diskTest) check(t *testing.T, n *testkit.Node) {
 	}
 }
 
-// ExpectReady checks the answer of /readyz.
+// expectReady checks the response of /readyz.
 func expectReady(t *testing.T, n *testkit.Node, status int, reason string) {
 	t.Helper()
 	if a := testkit.DoHTTP(t, "GET", n.OpsURL("/readyz"), ""); a.Status != status || !strings.Contains(a.Body, reason) {

@@ -263,7 +263,7 @@ func orZero(after string) string {
 	return after
 }
 
-// sliceOrReverse returns all[from:to], or all[Target:from] reversed if from is greater than to.
+// sliceOrReverse returns all[from:to], or all[to:from] reversed if from is greater than to.
 func sliceOrReverse(all []string, from, to int) (some []string) {
 	for ; from < to; from++ {
 		some = append(some, all[from])

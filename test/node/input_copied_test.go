@@ -25,7 +25,7 @@ func TestInputWithCopiedQuotesAndSpaces(t *testing.T) {
 		{apiKey, "", []string{"push", "k", `{"text":"hello"}`}},
 		// PowerShell removes the inner quotes.
 		{apiKey, "the message is not JSON", []string{"push", "k", `{text:hello}`}},
-		// Cmd.exe also keeps the single quotes.
+		// cmd.exe also keeps the single quotes.
 		{apiKey, "the message is not JSON", []string{"push", "k", `'{text:hello}'`}},
 		{apiKey, "the message is not JSON", []string{"push", "k", `{“text”:“hello”}`}},
 		{`GOPUSH_API_KEY="secret-of-web"`, "api_key_wrong", []string{"push", "k", "hi"}},

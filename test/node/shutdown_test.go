@@ -16,7 +16,7 @@ import (
 // After SIGTERM, the node sends a slow subscriber its pending messages before it disconnects it.
 func TestShutdownFlushesPendingMessages(t *testing.T) {
 	testkit.ForEachEngine(t, []string{"--max-pending-bytes", "64MiB", "--shutdown-timeout", "20s"}, func(t *testing.T, n *testkit.Node) {
-		// more than the socket buffers hold for a peer that does not read
+		// more than the socket buffers hold for a client that does not read
 		const count, size = 16, 512 << 10
 		p, web, quick := n.Subscribe("k", "", "1"), n.SubscribeWS("k", "&ver=1"), n.SubscribeWS("other", "")
 		pushLarge(n, "k", count, size)

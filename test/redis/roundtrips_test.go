@@ -25,7 +25,7 @@ type replyProxy struct {
 	hold     sync.RWMutex // locked while replies are held back
 }
 
-// startBehindReplyProxy starts a node that reaches its Redis through a gate.
+// startBehindReplyProxy starts a node that reaches its Redis through a replyProxy.
 func startBehindReplyProxy(t *testing.T, flags ...string) (*testkit.Node, *replyProxy) {
 	t.Helper()
 	store := server.StartRedis(t)
@@ -111,7 +111,8 @@ func TestCommandsArePipelinedToSharedStore(t *testing.T) {
 		c.Expect(test.want)
 	}
 
-	// The memory of the node is enough for only two replies of the largest size.
+	// The node's memory budget fits only two replies of the largest size. Small reads on many
+	// connections must still reach Redis together.
 	var readers []*testkit.RawConn
 	for range n {
 		readers = append(readers, testkit.Dial(t, node.Admin[0]))
@@ -241,8 +242,8 @@ func TestPipelinedCommandsOfOneKeyKeepTheirOrder(t *testing.T) {
 	c.Expect(repeatNumbered(50, "+OK\r\n:1\r\n-ERR wrong number of arguments for 'xlen' command\r\n:1\r\n:0\r\n"))
 }
 
-// Each revocation asks the other nodes to close connections. A node used to refuse such a question
-// while it was answering 32 others.
+// Each revocation asks the other nodes to close connections. A node must not refuse such a request
+// just because it is answering many others.
 func TestManyRevocationsAtOnceInACluster(t *testing.T) {
 	t.Parallel()
 	cfg := testkit.FaultFreeConfig()

@@ -86,8 +86,8 @@ func (u *rueidisClient) command(c rueidis.Client, line string) rueidis.Completed
 	return c.B().Arbitrary(words...).Build()
 }
 
-// expectReply sends a command through c and fails the test unless the reply, formatted by flat, is
-// want.
+// expectReply sends a command through c and fails the test unless the reply, formatted by
+// formatReply, is want.
 func (u *rueidisClient) expectReply(c rueidis.Client, line, want string) {
 	u.t.Helper()
 	m, err := c.Do(u.ctx, u.command(c, line)).ToMessage()
@@ -196,7 +196,7 @@ func (u *rueidisClient) add(key string, msg any) (id string) {
 	return id
 }
 
-// addAll pushes count numbers. It returns their IDs, and the entries in the format of flat.
+// addAll pushes count numbers. It returns their IDs, and the entries in the format of formatReply.
 func (u *rueidisClient) addAll(key string, count int) (ids, entries []string) {
 	u.t.Helper()
 	for i := range count {
@@ -207,7 +207,7 @@ func (u *rueidisClient) addAll(key string, count int) (ids, entries []string) {
 	return ids, entries
 }
 
-// formatList formats elements as flat formats an array.
+// formatList formats elements as formatReply formats an array.
 func formatList(elements ...string) string { return "[" + strings.Join(elements, " ") + "]" }
 
 func formatStream(key string, entries ...string) string {
