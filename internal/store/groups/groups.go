@@ -49,8 +49,9 @@ import (
 //   - if rule returns nil, save Group.Position, apply Group.Used, and commit;
 //   - otherwise roll back, and return the error of rule.
 //
-// A rule that refuses a request has not written anything. So a store whose Tx never fails needs no
-// rollback. Errors of the storage must wrap store.ErrUnavailable or store.ErrUnknown.
+// A rule does not keep the Group. A rule that refuses a request has not written anything. So a
+// store whose Tx never fails needs no rollback. Errors of the storage must wrap
+// store.ErrUnavailable or store.ErrUnknown.
 type Transact func(ctx context.Context, key, group string, rule func(*Group) error) error
 
 // Group is a consumer group during one transaction.

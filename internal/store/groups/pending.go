@@ -81,6 +81,11 @@ func (g *Group) trimPending() error {
 	if err != nil || count <= g.MaxPending {
 		return err
 	}
+	return g.dropOrphans(count - g.MaxPending)
+}
+
+// dropOrphans drops the oldest pending entries whose messages no longer exist, at most limit.
+func (g *Group) dropOrphans(limit int) error {
 	var ids []int64
 	for p, err := range g.Tx.ScanPending(0) {
 		if err != nil {
@@ -93,10 +98,10 @@ func (g *Group) trimPending() error {
 		if m != nil {
 			continue
 		}
-		if ids = append(ids, p.Mid); count-len(ids) == g.MaxPending {
+		if ids = append(ids, p.Mid); len(ids) == limit {
 			break
 		}
 	}
-	_, err = g.Tx.DropPending(ids...)
+	_, err := g.Tx.DropPending(ids...)
 	return err
 }

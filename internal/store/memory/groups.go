@@ -105,11 +105,14 @@ func (s *Store) transact(ctx context.Context, key, name string, rule func(*group
 		if data == nil {
 			return message.ErrNoGroup
 		}
-		g := groups.Group{
-			Tx: &groupTx{data, r, now}, Key: r.info(), Now: now, Position: data.position,
+		g := &s.txGroup
+		defer func() { s.tx = groupTx{} }() // so that a deleted key is not kept in memory
+		s.tx = groupTx{data, r, now}
+		*g = groups.Group{
+			Tx: &s.tx, Key: r.info(), Now: now, Position: data.position,
 			MaxConsumers: s.cfg.MaxDevicesPerKey, MaxPending: s.cfg.MaxStoredPerKey,
 		}
-		if err := rule(&g); err != nil {
+		if err := rule(g); err != nil {
 			return err
 		}
 		data.position = g.Position

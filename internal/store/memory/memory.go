@@ -73,6 +73,10 @@ type Store struct {
 	limits           map[string]int64 // by node
 	epoch            store.Epoch      // Number is 0 before the first epoch
 	owners           map[string]claim // by key
+
+	// The arguments of the running rule. They are fields so that transact does not allocate.
+	tx      groupTx
+	txGroup groups.Group
 }
 
 // record contains the messages, groups and counters of a key.
