@@ -16,8 +16,8 @@ import (
 const (
 	backupPageBytes = 256 << 10 // bytes read at a time; a single entry may exceed it
 
-	// backupPauseFactor is the pause after each page of a backup, as a multiple of the time it took to
-	// read the page. The pauses leave most of the CPU and the disk to pushes. Under load a page
+	// backupPauseFactor is the pause after each page of a backup, as a multiple of the time it took
+	// to read the page. The pauses leave most of the CPU and the disk to pushes. Under load a page
 	// takes longer to read, so the backup pauses longer.
 	backupPauseFactor = 3
 	maxBackupPause    = 100 * time.Millisecond // upper limit of a pause

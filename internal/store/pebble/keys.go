@@ -112,12 +112,12 @@ type record struct {
 	earliest int64
 	exists   int64 // 1 if the key exists; see store.Info
 	groups   int64 // number of consumer groups
-	// lastUsed is the time, in Unix ms, when a consumer group of the key was last used. It keeps the
-	// sweeper from removing the record of a key that is still in use. It is updated only once per
-	// lastUsedPrecision, so it can be that much out of date.
+	// lastUsed is the time, in Unix ms, when a consumer group of the key was last used. It keeps
+	// the sweeper from removing the record of a key that is still in use. It is updated only once
+	// per lastUsedPrecision, so it can be that much out of date.
 	//
-	// An append also sets this field if the message ID is more than lastUsedPrecision in the past. The
-	// last ID alone would then make the key look unused.
+	// An append also sets this field if the message ID is more than lastUsedPrecision in the past.
+	// The last ID alone would then make the key look unused.
 	lastUsed int64
 
 	// The remaining fields are not stored.

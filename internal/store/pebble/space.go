@@ -57,8 +57,8 @@ func (s *Store) countWritten(bytes int) {
 //
 //	enough was removed ─> flush memtables, end journals ─> much garbage? ─> compact range by range
 const (
-	// minReclaimBytes is how many bytes must have been removed before the reclaimer acts, unless disk
-	// space is low.
+	// minReclaimBytes is how many bytes must have been removed before the reclaimer acts, unless
+	// disk space is low.
 	minReclaimBytes = 32 << 20
 
 	// The reclaimer compacts only if at least 1/garbageShare of the table data is garbage, because

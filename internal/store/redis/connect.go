@@ -9,8 +9,8 @@ import (
 const (
 	minMajorVersion         = 7 // oldest supported major version; groups count read entries since 7.0
 	topologyRefreshInterval = 2 * time.Second
-	// connectionsLog2 is the base-2 logarithm of the number of connections to each server. With two, a
-	// large reply does not delay all other calls.
+	// connectionsLog2 is the base-2 logarithm of the number of connections to each server. With
+	// two, a large reply does not delay all other calls.
 	connectionsLog2 = 1
 )
 

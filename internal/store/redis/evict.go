@@ -112,8 +112,8 @@ func (r *warningLimiter) allow() bool {
 type dataHistory struct {
 	created     int64 // when the data in Redis was created, as a message ID
 	evictedUpTo int64 // upper bound for the message IDs of evicted keys; 0 if there are none
-	// masterStates contains the states of the masters for which evictedUpTo is valid, each preceded by
-	// a space. It is empty if no master has a policy that evicts keys.
+	// masterStates contains the states of the masters for which evictedUpTo is valid, each preceded
+	// by a space. It is empty if no master has a policy that evicts keys.
 	masterStates string
 }
 

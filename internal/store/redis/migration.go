@@ -22,8 +22,8 @@ import (
 
 const (
 	migrateTimeout = time.Second // timeout of one MIGRATE
-	// maxRedirections is the most redirections that are followed for a slot. Each server may know only
-	// the server to which it gave the slot.
+	// maxRedirections is the most redirections that are followed for a slot. Each server may know
+	// only the server to which it gave the slot.
 	maxRedirections     = 4
 	migrationRetryPause = 10 * time.Millisecond // pause between attempts
 	// maxMigrationWait is how long to wait for the cluster to move a key if the user may not run
