@@ -36,7 +36,7 @@ type WireReply struct {
 		Unsubscribe *struct{ Code int }
 	}
 
-	IsClosed bool // the connection has ended instead
+	IsClosed bool // the connection ended before a reply arrived
 }
 
 // WireResult is the result of a subscribe or history command.

@@ -42,7 +42,7 @@ type Member struct {
 	Flags   []string
 
 	Addrs [3]string // public, admin and ops
-	data  string    // the directory for its connection records; set by launch
+	data  string    // the directory for its connection records; set by Launch
 }
 
 // ClusterSecret is the secret with which the nodes of a test authenticate each other.

@@ -172,7 +172,7 @@ type deadlineConn struct {
 	net.Conn
 
 	mu                    sync.Mutex
-	fixedRead, fixedWrite bool // the test has set the deadline
+	fixedRead, fixedWrite bool // whether the test has set its own read or write deadline
 }
 
 func (c *deadlineConn) Read(p []byte) (int, error) {

@@ -15,8 +15,8 @@
 // The main entry points are:
 //
 //   - Nodes: [StartNode], [ForEachEngine] and [NewCluster].
-//   - Clients: [DoHTTP], [Dial], [Node.Subscribe], [Node.SubscribeWS], [OpenStream], [SubscribeSDK],
-//     [CentrifugeSDKs] and [RunCommand].
+//   - Clients: [DoHTTP], [Dial], [Node.Subscribe], [Node.SubscribeWS], [OpenStream],
+//     [SubscribeSDK], [CentrifugeSDKs] and [RunCommand].
 //   - Network faults and proxies: [NewFaultProxy], [NewSwitchProxy], [RunHAProxy] and [RunNginx].
 //   - Waiting: [Eventually].
 //

@@ -49,7 +49,7 @@ func NewBlockingClient(t *testing.T, n *Node) *redis.Client {
 type WaitingNode struct {
 	*Node
 	ready      func() error
-	PublicAddr string // its public address
+	PublicAddr string // the address of the public listener
 	OpsView    *Node  // the same process, as operators reach it before it is ready
 }
 

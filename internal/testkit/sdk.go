@@ -18,7 +18,7 @@ type SDKSubscriber struct {
 	Messages  []client.Message
 	Connected int
 	Gaps      []client.Gap
-	Err       error // the result of Subscribe; valid once ended is closed
+	Err       error // the result of Subscribe; valid once Ended is closed
 	Ended     chan struct{}
 }
 

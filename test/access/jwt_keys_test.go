@@ -95,7 +95,7 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 	url, publish := startKeySetServer(t, old, kept)
 	inline := func(keys string) string { return fmt.Sprintf("jwt.public_key = %q\n", keys) }
 	for name, tt := range map[string]struct {
-		before, after string // the configuration
+		before, after string // the configuration file before and after the reload
 		ended, stays  sign
 	}{
 		"public key": {inline(old.pem() + kept.pem()), inline(kept.pem()), old.sign, kept.sign},

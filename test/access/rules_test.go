@@ -18,7 +18,7 @@ func TestRulesOfKeys(t *testing.T) {
 	t.Parallel()
 	const all = "subscribe publish history"
 	for _, tt := range []struct {
-		rights                   string // of the rule
+		rights                   string // the rights that the rule for the key grants
 		anybody, user, withToken string
 	}{
 		{"subscribe:nobody publish:nobody history:nobody", "", "", ""},

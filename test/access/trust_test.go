@@ -22,7 +22,7 @@ type caller struct {
 	from        string // the source IP; "" means 127.0.0.1
 	proxyHeader string // a PROXY protocol header
 	httpHeader  string // an HTTP header line
-	local       bool   // it is a local program that does not forward for anybody
+	local       bool   // the caller is a local program, and not a proxy
 }
 
 // The node in these tests trusts 127.0.0.1 as a proxy, but not 127.0.0.9.
@@ -57,9 +57,9 @@ const (
 // needs admin access, with the API key secret unless that is "", and returns the outcome.
 type adminProtocol struct {
 	name    string
-	ops     bool // it is used on ops listeners
+	ops     bool // the protocol is used on ops listeners
 	http    bool // its requests have HTTP headers
-	keyless bool // it cannot carry an API key
+	keyless bool // the protocol cannot carry an API key
 	ask     func(p *testkit.RawConn, secret, field string) string
 }
 

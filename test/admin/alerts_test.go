@@ -218,7 +218,7 @@ func (h seriesHistory) expect(t *testing.T, queries ...promQuery) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	tests, err := json.Marshal(map[string]any{ // JSON is YAML, too
+	tests, err := json.Marshal(map[string]any{ // promtool reads YAML, of which JSON is a subset.
 		"rule_files": []string{rules}, "evaluation_interval": every,
 		"tests": []any{map[string]any{"interval": "1m", "input_series": inputs, "promql_expr_test": queries}},
 	})

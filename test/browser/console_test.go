@@ -34,7 +34,7 @@ func consoleShowsProblems(t *testing.T, b *browser) {
 		p.awaitText("main", want)
 	}
 	p.expectClicks(0)
-	p.click("See the clients") // the slow clients of n3
+	p.click("See the clients") // This link leads to the slow clients of n3.
 	p.awaitText("h1", "Connections")
 	p.await(`document.querySelector("[aria-label='All nodes']").value === "n3"`)
 	p.expectClicks(1)
@@ -42,7 +42,7 @@ func consoleShowsProblems(t *testing.T, b *browser) {
 	p.click("Drain n3")
 	p.awaitText("dialog", "137,204 connections will be asked to reconnect")
 	p.press("Enter")
-	p.await(`document.querySelector("dialog").open`) // Enter in the field does not confirm
+	p.await(`document.querySelector("dialog").open`) // Pressing Enter must not confirm the drain.
 	p.press("Escape")
 	p.await(`!document.querySelector("dialog").open`)
 	p.expectClicks(1)

@@ -22,7 +22,7 @@ type tab struct {
 	clicks  int
 
 	mu       sync.Mutex // guards the fields below
-	requests []string   // URLs, if the tab has subscribed to them
+	requests []string   // the requested URLs; recorded only in a console tab
 	errors   []string   // uncaught exceptions, and the output of console.error
 	printed  []string   // the output of console.log that expectPrinted has not taken yet
 }

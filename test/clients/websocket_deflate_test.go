@@ -41,7 +41,7 @@ func TestDeflateNegotiation(t *testing.T) {
 	const accepted = "permessage-deflate; server_no_context_takeover; client_no_context_takeover"
 	tests := []struct{ offer, want string }{
 		{"permessage-deflate", accepted},
-		{"permessage-deflate; client_max_window_bits", accepted}, // Chromium, Firefox
+		{"permessage-deflate; client_max_window_bits", accepted}, // Chromium and Firefox send this offer.
 		{"permessage-deflate; client_max_window_bits=10; client_no_context_takeover; server_no_context_takeover", accepted},
 		{"x-webkit-deflate-frame, permessage-deflate", accepted},
 		{"permessage-deflate; server_max_window_bits=15", accepted + "; server_max_window_bits=15"},

@@ -95,7 +95,7 @@ func TestClusterDeletesOnAllNodes(t *testing.T) {
 		for j, remove := range []struct {
 			name string
 			args func(key string, ids []string) []any
-			left int // messages that remain of the eight
+			left int // how many of the eight pushed messages remain
 		}{
 			{"XDEL", func(key string, ids []string) []any { return []any{"XDEL", key, ids[0], ids[1]} }, 6},
 			{"XTRIM", func(key string, _ []string) []any { return []any{"XTRIM", key, "MAXLEN", "3"} }, 3},

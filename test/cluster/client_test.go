@@ -57,8 +57,8 @@ func resumingProtocols() []subscribeProtocol {
 type testClient struct {
 	subscribeProtocol
 	key              string
-	wantsStored      bool // it must receive all acknowledged stored messages
-	wantsUnstored    bool // it must also receive the unstored messages
+	wantsStored      bool // the client must receive all acknowledged stored messages
+	wantsUnstored    bool // the client must also receive the unstored messages
 	allowsReordering bool // messages may come out of order
 
 	cancel          context.CancelFunc
@@ -462,7 +462,7 @@ func listenGroup(ctx context.Context, d *testClient, addr string) error {
 			return err
 		}
 		if len(ids) == 0 {
-			from = ">" // nothing is pending
+			from = ">" // No message is pending, so read new ones.
 			continue
 		}
 		if err := c.XAck(ctx, d.key, d.group(), ids...).Err(); err != nil {

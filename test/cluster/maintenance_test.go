@@ -72,8 +72,8 @@ type operations struct {
 	worstStall func() time.Duration
 
 	outages [operationKeys]outage // failures of unstored pushes, by key
-	trusted *x509.CertPool        // the first certificate and the next one
-	next    string                // the directory of the next certificate
+	trusted *x509.CertPool        // trusts the certificates before and after the rotation
+	next    string                // the directory of the replacement certificate
 }
 
 const (

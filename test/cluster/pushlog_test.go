@@ -20,7 +20,7 @@ type pushLog struct {
 	// stored maps a key to its acknowledged stored payloads, and these to their message IDs. An ID
 	// is 0 if the response did not include it.
 	stored   map[string]map[string]int64
-	unstored map[string]map[string]int64 // the same for unstored messages
+	unstored map[string]map[string]int64 // like stored, but for unstored messages
 	failed   map[string]int              // the number of failed pushes, by error text
 
 	// allowOvertaking allows unstored messages to overtake a push with an unknown outcome. That push

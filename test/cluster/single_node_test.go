@@ -111,7 +111,7 @@ func awaitForeignNodeCheck(n *testkit.Node, store *server.Server) {
 	testkit.Eventually(n.T, "the node has looked for others", func() bool {
 		entries, err := c.HVals(n.T.Context(), "gopush:nodes{gopush:midlimits}").Result()
 		return err == nil && slices.ContainsFunc(entries, func(text string) bool {
-			var seen, began int64 // ms
+			var seen, began int64 // the times of the last check and of the start, in milliseconds
 			_, err := fmt.Sscan(text, &seen, &began)
 			return err == nil && strings.Contains(text, n.Admin[0]) && seen-began > 1500
 		})

@@ -106,7 +106,7 @@ func TestRemoteLegacyRPCNeedsTrustedNetwork(t *testing.T) {
 		t.Run(tt.networks, func(t *testing.T) {
 			t.Parallel()
 			n := testkit.StartNode(t, "--legacy-rpc", "on", "--admin", "0.0.0.0:0", "--api-keys", "a:0123456789abcdef0123456789abcdef", "--trusted-networks", tt.networks)
-			beyond := n.Admin[len(n.Admin)-1] // the first one is on loopback
+			beyond := n.Admin[len(n.Admin)-1] // The first admin listener is on loopback.
 			_, port, err := net.SplitHostPort(beyond)
 			if err != nil {
 				t.Fatal(err)

@@ -29,7 +29,7 @@ func cpuTime(n *testkit.Node) time.Duration {
 	}
 	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')'):]))
 	ticks := 0
-	for _, field := range fields[12:14] { // user, system
+	for _, field := range fields[12:14] { // These fields are the user time and the system time.
 		v, err := strconv.Atoi(field)
 		if err != nil {
 			n.T.Fatal(err)

@@ -20,7 +20,7 @@ func TestOversizedCommandOverHTTPGetsReply(t *testing.T) {
 	defer stream.Body.Close()
 	lines := bufio.NewScanner(stream.Body)
 	next := func() string {
-		for lines.Scan() && lines.Text() == "{}" { // a ping
+		for lines.Scan() && lines.Text() == "{}" { // Skip the pings.
 		}
 		return lines.Text()
 	}

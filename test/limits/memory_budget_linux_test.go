@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	memoryBudget = 16 << 20 // max_memory_bytes; this is its minimum
+	memoryBudget = 16 << 20 // the lowest allowed value of max_memory_bytes
 	// allowedOverhead is how much the process may grow in addition to twice the budget. It covers the
 	// inboxes (8 MiB of payload per event loop), the bodies of pushes, and the store.
 	allowedOverhead = 64 << 20
@@ -138,7 +138,7 @@ func TestResumesKeepWithinTheBudget(t *testing.T) {
 			p.SetDeadline(time.Now().Add(4 * testkit.WaitTimeout))
 			reading.Go(func() {
 				p.TrySend(testkit.EncodeCommand("sub", "backlog", "3600", "", "1", "0"))
-				_, err := p.Reader.ReadString('\n') // +h
+				_, err := p.Reader.ReadString('\n') // Skip the confirmation, +h.
 				for got := 0; err == nil && got < messages; {
 					var line string
 					if line, err = p.Reader.ReadString('\n'); strings.HasPrefix(line, `{"msg"`) {

@@ -31,7 +31,7 @@ type soak struct {
 	connections, messages atomic.Int64
 
 	mu       sync.Mutex
-	problems []string // guarded by mu; the first few
+	problems []string // the first 20 errors; guarded by mu
 }
 
 // These are the keys of a soak other than the clients' own keys.

@@ -17,7 +17,7 @@ import (
 func TestDeletingMessagesFreesFullDisk(t *testing.T) {
 	t.Parallel()
 	// With a reserve below 64 MiB, the store can fill the disk completely, and then cannot delete.
-	const size, free, message, keep = 232, 64, 100_000, 3 // one in every keep keys is kept
+	const size, free, message, keep = 232, 64, 100_000, 3 // Every third key is kept.
 	dir := testkit.MountSmallDisk(t, size)
 	n := testkit.StartNodeIn(t, dir, "--min-free-bytes", fmt.Sprint(free<<20))
 	payload := make([]byte, message) // filled with random bytes, which do not compress

@@ -215,7 +215,7 @@ func TestV1History(t *testing.T) {
 	}
 	tests := []struct {
 		query    string
-		from, to int // slice bounds in all; from > to means reverse order
+		from, to int // the expected range of the IDs; reversed if from > to
 	}{
 		{"", 0, 25},
 		{"limit=3", 0, 3},
