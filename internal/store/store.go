@@ -12,8 +12,8 @@ import (
 
 // Entry is a message to be appended to a store.
 //
-// The store must keep the message's Key, Mid, Prev, GID, Form, Expires and Payload. Mid is the
-// message ID, which the caller has assigned. Prev is the ID that the key's last stored message must
+// The store must keep the message's Key, Mid, Prev, GID, Form, Expires and Payload. The caller
+// has assigned the message ID. Prev is the ID that the key's last stored message must
 // have, 0 for a new key, or [AnyPrev].
 type Entry struct {
 	message.Message
