@@ -78,8 +78,8 @@ func (e *Entry) IdemName() IdemHash {
 // DefaultIdempotencyWindow is the default time for which a store remembers an idempotency key.
 const DefaultIdempotencyWindow = 24 * time.Hour
 
-// DuplicateError is the result of Append for an entry whose idempotency key was stored before. Mid
-// is the ID of the original message.
+// DuplicateError is the result of Append for an entry whose idempotency key was stored before. It
+// has the ID of the original message.
 type DuplicateError struct{ Mid int64 }
 
 func (d *DuplicateError) Error() string { return fmt.Sprintf("already stored as %d", d.Mid) }
