@@ -53,7 +53,7 @@ func (l *loop) findCertificates(ln *Listener, found chan<- []peerCertificates) {
 // tlsConn returns the TLS connection of c after its handshake, or nil.
 func (c *conn) tlsConn() *tls.Conn {
 	if c.flags&secured != 0 { // During the handshake, crypto/tls would block the loop.
-		return c.aux.secure.conn
+		return c.aux.secure.TLS()
 	}
 	if c.aux == nil || c.aux.net == nil {
 		return nil

@@ -3,7 +3,8 @@ package gateway
 import (
 	"bytes"
 	"slices"
-	"syscall"
+
+	"gopush/internal/gateway/poll"
 )
 
 // A loop collects the writes of one turn in a batch, because the engine may be able to send them
@@ -26,29 +27,17 @@ const maxBatch = slice
 const maxCopied = 16 << 10
 
 // sending is one send of a batch.
-type sending struct {
-	bytes []byte // must not be changed until it has been sent
-	// frames owns the buffer of the field bytes and may reuse it after the send. It is nil if the
-	// buffer never changes.
-	frames   *frames
-	conn     uint32 // index of the connection in the loop
-	fd       int32
-	copied   bool  // the field bytes is a private copy
-	messages int32 // number of messages whose last byte is in this send
-	result   int32 // bytes written, or a negated errno; set by sendAll
-	after    int64 // see chunk.after
-}
+type sending = poll.Send[sendInfo]
 
-// outcome returns the number of bytes sent. A full socket is not an error.
-func (s *sending) outcome() (n int, err error) {
-	switch errno := syscall.Errno(-s.result); {
-	case s.result >= 0:
-		return int(s.result), nil
-	case errno == syscall.EAGAIN || errno == syscall.EINTR:
-		return 0, nil
-	default:
-		return 0, errno
-	}
+// sendInfo is what a loop needs to know to handle the result of a send.
+type sendInfo struct {
+	// frames owns the buffer of the send and may reuse it afterwards. It is nil if the buffer never
+	// changes.
+	frames   *frames
+	after    int64  // see chunk.after
+	conn     uint32 // index of the connection in the loop
+	messages int32  // number of messages whose last byte is in this send
+	copied   bool   // the bytes of the send are a private copy
 }
 
 // send sends b to c, after any output that is already pending. The bytes are written with the
@@ -93,7 +82,7 @@ func (l *loop) sendPlain(c *conn, b []byte, messages int, f *frames) {
 func (l *loop) enterBatch(c *conn, b []byte, messages int, f *frames) {
 	c.flags |= batched
 	c.place = uint16(len(l.batch))
-	l.batch = append(l.batch, sending{bytes: b, frames: f, conn: c.index, fd: c.fd, messages: int32(messages), after: l.reached(c)})
+	l.batch = append(l.batch, sending{Bytes: b, FD: c.fd, Meta: sendInfo{frames: f, conn: c.index, messages: int32(messages), after: l.reached(c)}})
 	if len(l.batch) == maxBatch {
 		l.sendBatch()
 	}
@@ -106,14 +95,14 @@ func (l *loop) copied(c *conn, b []byte, messages int) bool {
 		return false
 	}
 	s := &l.batch[c.place]
-	if len(s.bytes)+len(b) > maxCopied {
+	if len(s.Bytes)+len(b) > maxCopied {
 		return false
 	}
-	if !s.copied {
-		s.bytes, s.frames, s.copied = slices.Clip(s.bytes), nil, true
+	if !s.Meta.copied {
+		s.Bytes, s.Meta.frames, s.Meta.copied = slices.Clip(s.Bytes), nil, true
 	}
-	s.bytes = append(s.bytes, b...)
-	s.messages += int32(messages)
+	s.Bytes = append(s.Bytes, b...)
+	s.Meta.messages += int32(messages)
 	return true
 }
 
@@ -143,15 +132,15 @@ func (l *loop) sendBatch() {
 
 // sent handles the result of s. It queues any bytes that the socket did not accept.
 func (l *loop) sent(s *sending) {
-	c := l.conns.at(s.conn)
+	c := l.conns.At(s.Meta.conn)
 	c.flags &^= batched
-	n, err := s.outcome()
+	n, err := s.Outcome()
 	switch {
 	case c.hasEnded():
 	case err != nil:
-		l.closeWithout(c, Failed, len(s.bytes))
-	case n < len(s.bytes):
-		l.wait(c, chunk{bytes: s.bytes[n:], messages: s.messages, after: s.after}, s.frames)
+		l.closeWithout(c, Failed, len(s.Bytes))
+	case n < len(s.Bytes):
+		l.wait(c, chunk{bytes: s.Bytes[n:], messages: s.Meta.messages, after: s.Meta.after}, s.Meta.frames)
 	}
 }
 

@@ -31,7 +31,7 @@ func (v *void) expect(n int) <-chan time.Time {
 
 func (v *void) sendAll(sends []sending) {
 	for i := range sends {
-		sends[i].result = int32(len(sends[i].bytes))
+		sends[i].Result = int32(len(sends[i].Bytes))
 		if v.writes++; v.writes == v.wanted.Load() {
 			v.came <- time.Now()
 		}

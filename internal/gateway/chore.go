@@ -36,13 +36,13 @@ const looksATurn = 16 * slice
 func (l *loop) through(f func(*conn) (used int), done func()) {
 	next := uint32(1)
 	l.begin(func(budget int) bool {
-		for looks := looksATurn; next <= l.conns.top && looks > 0 && budget > 0; looks-- {
+		for looks := looksATurn; next <= l.conns.Top() && looks > 0 && budget > 0; looks-- {
 			c := l.living(next)
 			if next++; c != nil {
 				budget -= f(c)
 			}
 		}
-		if next <= l.conns.top {
+		if next <= l.conns.Top() {
 			return true
 		}
 		done()

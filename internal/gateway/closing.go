@@ -139,14 +139,14 @@ func (l *loop) kick(ch *channel.Channel, ref uint32, tags []uint64, closed chan<
 // closeThose calls the function "end" for each connection in the subscriber set with index ref. It
 // then calls "done" with the number of connections for which "end" returned true.
 func (l *loop) closeThose(ch *channel.Channel, ref uint32, end func(*conn) bool, done func(n int)) {
-	at, last, closed := uint32(1), l.conns.top, 0
+	at, last, closed := uint32(1), l.conns.Top(), 0
 	l.begin(func(budget int) bool {
 		for ; budget > 0; budget-- {
 			if at = l.group(ch, ref).next(at); at == 0 || at > last {
 				done(closed)
 				return false
 			}
-			if c := l.conns.at(at); !c.hasEnded() && end(c) {
+			if c := l.conns.At(at); !c.hasEnded() && end(c) {
 				closed++
 			}
 			at++

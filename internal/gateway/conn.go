@@ -1,6 +1,10 @@
 package gateway
 
-import "gopush/internal/wire/ws"
+import (
+	"gopush/internal/gateway/budget"
+	"gopush/internal/gateway/tlsconn"
+	"gopush/internal/wire/ws"
+)
 
 // conn is one connection of a loop. It is kept small because there are very many connections and
 // nearly all are idle. State that few connections need at a time is behind the pointer fields "out"
@@ -82,15 +86,15 @@ func (c *conn) kind() Kind { return Kind(c.flags >> kindShift) }
 
 // aux holds the state that only a few connections need at a time.
 type aux struct {
-	net      *netConn     // does the I/O if the connection uses the net.Conn engine
-	part     *ws.Assembly // the fragments of a WebSocket message so far
-	resume   *resume      // list of the subscriptions that are catching up
-	progress *progress    // its requests in progress
-	latest   *latest      // messages kept back by the policy SlowLatest
-	weight   weight       // memory accounting of the connection
-	secure   *secure      // TLS state with the epoll engine
-	wait     *waiting     // the current or last blocking read
-	state    any          // see Session.SetState
+	net      *netConn       // does the I/O if the connection uses the net.Conn engine
+	part     *ws.Assembly   // the fragments of a WebSocket message so far
+	resume   *resume        // list of the subscriptions that are catching up
+	progress *progress      // its requests in progress
+	latest   *latest        // messages kept back by the policy SlowLatest
+	weight   budget.Account // memory accounting of the connection
+	secure   *tlsconn.Conn  // TLS state with the epoll engine
+	wait     *waiting       // the current or last blocking read
+	state    any            // see Session.SetState
 
 	subscriptions *subscriptions // all subscriptions except the first
 }

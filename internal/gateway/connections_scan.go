@@ -157,7 +157,7 @@ func (p *scanPart) work(l *loop, done chan<- *scanPart) (more bool) {
 func (p *scanPart) begin(l *loop) {
 	p.begun = true
 	if p.isHeavy = !slices.ContainsFunc(p.scan.searches, func(s Search) bool { return !s.Slow }); p.isHeavy {
-		p.heavy = slices.Concat(l.scales.classes[:]...)
+		p.heavy = l.scales.IDs()
 	}
 }
 
@@ -171,7 +171,7 @@ func (p *scanPart) look(l *loop) bool {
 		}
 		return len(few) > 0
 	}
-	last := min(p.next+scanStep-1, l.conns.top)
+	last := min(p.next+scanStep-1, l.conns.Top())
 	if p.next > last {
 		return false
 	}

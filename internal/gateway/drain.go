@@ -167,7 +167,7 @@ func (l *loop) countSubscribers(found chan<- int) {
 // tellSome disconnects up to "quota" subscribers and then signals the channel "told".
 func (l *loop) tellSome(quota int, hint time.Duration, told chan<- struct{}) {
 	l.begin(func(budget int) bool {
-		for looks := looksATurn; l.drainAt <= l.conns.top && looks > 0 && quota > 0 && budget > 0; looks-- {
+		for looks := looksATurn; l.drainAt <= l.conns.Top() && looks > 0 && quota > 0 && budget > 0; looks-- {
 			if c := l.living(l.drainAt); c != nil && l.isClient(c) {
 				l.tellToGo(c, hint)
 				quota--
@@ -175,7 +175,7 @@ func (l *loop) tellSome(quota int, hint time.Duration, told chan<- struct{}) {
 			}
 			l.drainAt++
 		}
-		if quota > 0 && l.drainAt <= l.conns.top {
+		if quota > 0 && l.drainAt <= l.conns.Top() {
 			return true
 		}
 		told <- struct{}{}
@@ -204,7 +204,7 @@ func (l *loop) tellToGo(c *conn, hint time.Duration) {
 // resumes.
 func (l *loop) catchUp(c *conn) {
 	for s := range c.subscriptions() {
-		if w := l.groups.at(s.ref).walk; w != nil && s.how&lively != 0 && c.resumeOf(s.ref) == nil {
+		if w := l.groups.At(s.ref).walk; w != nil && s.how&lively != 0 && c.resumeOf(s.ref) == nil {
 			l.sendPosted(c, s, w)
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"gopush/internal/gateway/poll"
 )
 
 // With the epoll engine, a loop watches its sockets itself, and reads and writes them without
@@ -49,7 +51,7 @@ type epoll struct {
 	ticked  bool               // a tick has passed since the last dispatch
 	look    func(uintptr) bool // calls poll; the callback for raw.Read
 
-	ring  *ring // io_uring for sending; if nil, each send is a system call
+	ring  *poll.Ring[sendInfo] // io_uring for sending; if nil, each send is a system call
 	log   *slog.Logger
 	rings *atomic.Int64 // number of loops that use an io_uring; shared by all loops
 
@@ -106,7 +108,7 @@ func (e *epoll) wait(block bool) {
 
 // poll looks for events without waiting.
 func (e *epoll) poll() bool {
-	e.found = happened(e.fd, e.events[:])
+	e.found = poll.Events(e.fd, e.events[:])
 	return e.found > 0
 }
 
@@ -160,7 +162,7 @@ func (e *epoll) openRing(engine Engine) (err error) {
 	if engine != EngineAuto && engine != EngineRing {
 		return nil
 	}
-	if e.ring, err = openRing(maxBatch); err == nil {
+	if e.ring, err = poll.OpenRing[sendInfo](maxBatch); err == nil {
 		e.rings.Add(1)
 		return nil
 	}
@@ -176,7 +178,7 @@ func (e *epoll) openRing(engine Engine) (err error) {
 func (e *epoll) end() {
 	e.file.Close()
 	if e.ring != nil {
-		e.ring.close()
+		e.ring.Close()
 	}
 	e.ringing.Lock()
 	defer e.ringing.Unlock()
@@ -214,7 +216,7 @@ func (l *loop) socketReady(c *conn, e *epoll, events uint32) {
 		}
 		return
 	}
-	n, err := receive(c.fd, l.buf[:readAtOnce(c)])
+	n, err := poll.Receive(c.fd, l.buf[:readAtOnce(c)])
 	switch {
 	case err == unix.EAGAIN || err == unix.EINTR:
 	case err != nil:
@@ -241,21 +243,21 @@ func readAtOnce(c *conn) int {
 // several sends.
 func (e *epoll) sendAll(sends []sending) {
 	if e.ring != nil && len(sends) > 1 {
-		n, err := e.ring.send(sends)
+		n, err := e.ring.Send(sends)
 		if err != nil {
 			e.ringFailed(err)
 		}
 		sends = sends[n:]
 	}
 	for i := range sends {
-		sends[i].result = sendOne(sends[i].fd, sends[i].bytes)
+		sends[i].Result = poll.SendOne(sends[i].FD, sends[i].Bytes)
 	}
 }
 
 // ringFailed closes the io_uring and falls back to one system call per send.
 func (e *epoll) ringFailed(err error) {
 	e.log.Warn("io_uring failed: sends leave one by one from now on", "err", err)
-	e.ring.close()
+	e.ring.Close()
 	e.ring = nil
 	e.rings.Add(-1)
 }
@@ -308,7 +310,7 @@ func (e *epoll) close(_ *loop, c *conn) { unix.Close(int(c.fd)) }
 func (e *epoll) detach(l *loop, c *conn) (nc net.Conn, err error) {
 	e.control(unix.EPOLL_CTL_DEL, int(c.fd), 0, c.id)
 	f := os.NewFile(uintptr(c.fd), "socket")
-	err = l.g.spare.copying(f, func() (err error) {
+	err = l.g.spare.Replace(f, func() (err error) {
 		nc, err = net.FileConn(f)
 		return err
 	})
@@ -363,9 +365,9 @@ func (e *epoll) keepAlive(c *conn) {
 	unix.SetsockoptInt(int(c.fd), unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
 }
 
-func (e *epoll) unacknowledged(c *conn) int { return unacknowledged(c.fd) }
+func (e *epoll) unacknowledged(c *conn) int { return poll.Unacknowledged(c.fd) }
 
-func (e *epoll) peerAddr(c *conn) netip.AddrPort { return peerAddress(c.fd) }
+func (e *epoll) peerAddr(c *conn) netip.AddrPort { return poll.PeerAddr(c.fd) }
 
 // takeDescriptor takes the socket of nc out of Go's poller and returns its descriptor. It returns
 // -1 if nc is not a plain TCP connection or the epoll engine is not in use.
@@ -374,7 +376,7 @@ func (g *Gateway) takeDescriptor(nc net.Conn) (fd int, err error) {
 	if !ok || !g.usesEpoll() {
 		return -1, nil
 	}
-	err = g.spare.copying(tcp, func() (err error) {
+	err = g.spare.Replace(tcp, func() (err error) {
 		fd, err = duplicate(tcp)
 		return err
 	})

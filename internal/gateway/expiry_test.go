@@ -8,6 +8,7 @@ import (
 
 	"gopush/internal/auth"
 	"gopush/internal/channel"
+	"gopush/internal/gateway/slab"
 	"gopush/internal/message"
 	"gopush/internal/redis"
 	"gopush/internal/store/memory"
@@ -233,7 +234,7 @@ func TestHashesOfTokensGoWithTheirConnections(t *testing.T) {
 	f := newTokenLoop(t)
 	f.register("k", time.Hour)
 	var all []tokenClient
-	for range 2*slabChunk + 10 {
+	for range 2*slab.ChunkSize + 10 {
 		all = append(all, f.connect(legacySub))
 	}
 	f.mu.Lock()

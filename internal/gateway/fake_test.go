@@ -27,13 +27,13 @@ func (e *fakeEngine) sendAll(sends []sending) {
 	for i := range sends {
 		s := &sends[i]
 		switch {
-		case e.fails[s.fd]:
-			s.result = -int32(syscall.EPIPE)
-		case e.full[s.fd]:
-			s.result = -int32(syscall.EAGAIN)
+		case e.fails[s.FD]:
+			s.Result = -int32(syscall.EPIPE)
+		case e.full[s.FD]:
+			s.Result = -int32(syscall.EAGAIN)
 		default:
-			e.took(s.fd, s.bytes)
-			s.result = int32(len(s.bytes))
+			e.took(s.FD, s.Bytes)
+			s.Result = int32(len(s.Bytes))
 		}
 	}
 }
@@ -269,7 +269,7 @@ func (f *fanout) read() bool {
 func (f *fanout) deliver() {
 	for f.turn(); f.loop.delivering(); f.turn() {
 		for _, ref := range f.loop.resting {
-			if m := f.loop.groups.at(ref).many; m != nil {
+			if m := f.loop.groups.At(ref).many; m != nil {
 				m.rested = time.Time{}
 			}
 		}
@@ -320,7 +320,7 @@ func (f *fanout) check() {
 	for _, k := range f.keys.keys {
 		used += min(k.count, 1)
 	}
-	if n := f.loop.groups.inUse(); n != used || len(f.loop.walks) != 0 {
+	if n := f.loop.groups.InUse(); n != used || len(f.loop.walks) != 0 {
 		f.fatal("%d groups are in use and %d walked, want %d and 0", n, len(f.loop.walks), used)
 	}
 }

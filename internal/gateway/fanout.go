@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/gateway/budget"
+	"gopush/internal/gateway/slab"
 	"gopush/internal/message"
 )
 
@@ -14,6 +16,14 @@ type group struct {
 	one     uint32           // index of the only connection if group.many is nil; 0 if empty
 	many    *members         // all connections, when there are several
 	walk    *walk            // the fan-out pass; nil if no messages are pending
+}
+
+// members holds the connections of a subscriber set that has more than one.
+type members struct {
+	slab.Set
+	// rested is the earliest start of the subscriber set's next fan-out pass. It is stored here
+	// because sets with a single subscriber do not need it.
+	rested time.Time
 }
 
 // walk is a fan-out pass. It delivers messages to a subscriber set in portions, visiting the
@@ -36,14 +46,14 @@ type frames struct {
 	variant variant
 	prefix  Prefixed // nil unless the encoding has a prefix for each connection
 	bytes   []byte
-	starts  []int // where the frame of each message begins
-	held    *held // memory accounting for the buffer while output queues refer to it; otherwise nil
+	starts  []int          // where the frame of each message begins
+	held    *budget.Shared // memory accounting for the buffer while output queues refer to it; otherwise nil
 }
 
 // hold records that an output queue refers to f.bytes, so that the buffer is not reused.
-func (f *frames) hold() *held {
+func (f *frames) hold() *budget.Shared {
 	if f.held == nil {
-		f.held = &held{size: cap(f.bytes)}
+		f.held = &budget.Shared{Size: cap(f.bytes)}
 	}
 	return f.held
 }
@@ -66,7 +76,7 @@ func (g *group) next(from uint32) uint32 {
 	case g == nil:
 		return 0
 	case g.many != nil:
-		return g.many.next(from)
+		return g.many.Next(from)
 	case g.one >= from:
 		return g.one
 	}
@@ -77,11 +87,11 @@ func (g *group) next(from uint32) uint32 {
 func (g *group) join(index uint32) {
 	switch {
 	case g.many != nil:
-		g.many.add(index)
+		g.many.Add(index)
 	case g.one != 0:
 		g.many = new(members)
-		g.many.add(g.one)
-		g.many.add(index)
+		g.many.Add(g.one)
+		g.many.Add(index)
 		g.one = 0
 	default:
 		g.one = index
@@ -94,8 +104,8 @@ func (g *group) leave(index uint32) {
 		g.one = 0
 		return
 	}
-	if g.many.remove(index); g.many.size == 1 {
-		g.one, g.many = g.many.next(1), nil
+	if g.many.Remove(index); g.many.Len() == 1 {
+		g.one, g.many = g.many.Next(1), nil
 	}
 }
 
@@ -144,7 +154,7 @@ func (l *loop) round(budget int) int {
 	n, kept := 0, len(l.walks)
 	for ; n < kept && budget > 0; n++ {
 		ref := l.walks[n]
-		g := l.groups.at(ref)
+		g := l.groups.At(ref)
 		budget -= l.step(ref, g, min(budget, slice/4))
 		if g.walk.at > 0 {
 			l.walks = append(l.walks, ref)
@@ -175,7 +185,7 @@ func (l *loop) step(ref uint32, g *group, budget int) (n int) {
 	}
 	for index := g.next(w.at); n < budget && index != 0; index = g.next(w.at) {
 		w.at = index + 1
-		l.deliver(l.conns.at(index), ref, g, w)
+		l.deliver(l.conns.At(index), ref, g, w)
 		n++
 	}
 	if g.next(w.at) == 0 {
@@ -265,7 +275,7 @@ const maxSpareWalks = 256
 // group returns the subscriber set with index ref if that set still belongs to the channel c. It
 // returns nil if all subscribers have left.
 func (l *loop) group(c *channel.Channel, ref uint32) *group {
-	if g := l.groups.find(ref); g != nil && g.channel == c {
+	if g := l.groups.Find(ref); g != nil && g.channel == c {
 		return g
 	}
 	return nil
@@ -276,7 +286,7 @@ func (l *loop) group(c *channel.Channel, ref uint32) *group {
 // the reservation does not keep a high chunk of the slab allocated.
 func (l *loop) freeGroup(ref uint32, g *group) {
 	*g = group{}
-	l.groups.give(max(ref, l.fresh))
+	l.groups.Free(max(ref, l.fresh))
 	l.fresh = min(ref, l.fresh)
 }
 
@@ -372,5 +382,5 @@ func (l *loop) appendFrame(dst []byte, c *conn, s *subscription, m *message.Mess
 	if p, ok := l.g.encodings.at(s.encoding).(Prefixed); ok {
 		dst = p.AppendPrefix(dst, Session{l, c})
 	}
-	return l.appendMessage(dst, c.variantOf(s), l.groups.at(s.ref).channel, m)
+	return l.appendMessage(dst, c.variantOf(s), l.groups.At(s.ref).channel, m)
 }

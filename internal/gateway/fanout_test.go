@@ -26,7 +26,7 @@ func TestEveryConnectionGetsWhatIsPostedAfterItJoined(t *testing.T) {
 				f.loop.forgetEnded()
 				k := key.Draw(t, "key")
 				for _, c := range f.living() {
-					if c.first.ref != 0 && f.loop.groups.at(c.first.ref).channel == f.keys.keys[k].channel {
+					if c.first.ref != 0 && f.loop.groups.At(c.first.ref).channel == f.keys.keys[k].channel {
 						f.loop.hangUp(c, PeerClosed)
 					}
 				}

@@ -12,6 +12,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/fair"
+	"gopush/internal/gateway/poll"
 	"gopush/internal/message"
 	"gopush/internal/records"
 	"gopush/internal/trust"
@@ -200,7 +201,6 @@ type Gateway struct {
 	replies replies       // memory budget for the replies of read commands
 	checks  chan struct{} // semaphore with one value for each key that is being checked
 
-	tlsBuffers  tlsBuffers // set by New, never changed
 	handshakes  *pool
 	calculating *fair.Room // one slot for each handshake that is using the CPU
 
@@ -211,7 +211,7 @@ type Gateway struct {
 	samples   samples
 	hoarder   atomic.Pointer[hoarder]
 	scans     scans
-	spare     spareDescriptor
+	spare     poll.SpareDescriptor
 	naming    func(p Protocol, webSocket bool) string // see NameProtocols; set before Run
 	unproven  replaceable                             // connections without a credential
 	shaking   [numKinds]replaceable                   // TLS handshakes in progress
@@ -250,11 +250,11 @@ func New(cfg Config) (*Gateway, error) {
 	if cfg.Backlogs != nil {
 		workers = &pool{most: networkWorkers, linger: networkLinger}
 	}
-	g := &Gateway{cfg: cfg, pool: workers, checks: make(chan struct{}, workers.most), replies: replies{readers: cfg.Readers}, handshakes: newPool(int(numKinds) * cfg.MaxHandshakes), tlsBuffers: findTLSBuffers(), calculating: fair.NewRoom(int64(runtime.GOMAXPROCS(0))), scans: scans{turn: make(chan struct{}, 1)}}
+	g := &Gateway{cfg: cfg, pool: workers, checks: make(chan struct{}, workers.most), replies: replies{readers: cfg.Readers}, handshakes: newPool(int(numKinds) * cfg.MaxHandshakes), calculating: fair.NewRoom(int64(runtime.GOMAXPROCS(0))), scans: scans{turn: make(chan struct{}, 1)}}
 	for kind := range g.shaking {
 		g.shaking[kind].most = cfg.MaxHandshakes
 	}
-	g.spare.keep()
+	g.spare.Reserve()
 	g.SetLimits(cfg.Limits)
 	for range loopCount(cfg.Loops) {
 		l, err := newLoop(g)
@@ -277,7 +277,7 @@ func (g *Gateway) SetLimits(limits Limits) {
 		return
 	}
 	for _, l := range g.loops {
-		l.inbox.put(item{do: func(l *loop) { l.scales.look = true }})
+		l.inbox.put(item{do: func(l *loop) { l.recheck = true }})
 		l.poll.wake()
 	}
 }
@@ -349,7 +349,7 @@ func (g *Gateway) closeLoops() {
 	for _, l := range g.loops {
 		l.poll.end()
 	}
-	g.spare.end()
+	g.spare.Close()
 }
 
 // lightest returns the loop with the fewest connections.

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"gopush/internal/fair"
+	"gopush/internal/gateway/tlsconn"
 	"gopush/internal/trust"
 )
 
@@ -66,7 +67,7 @@ func (l *loop) handOver(c *conn, unread []byte) {
 		l.g.Stats.HandedToHTTP.Add(1)
 		l.g.unproven.leave(o.seat)
 		o.seat = nil
-		h := &handed{begun: begun{nc, bytes.Clone(unread)}, g: l.g, origin: o, caller: from, socket: socketOf(nc)}
+		h := &handed{begun: begun{nc, bytes.Clone(unread)}, g: l.g, origin: o, caller: from, socket: tlsconn.Socket(nc)}
 		h.enterUnproven()
 		ln.push(h)
 	}
@@ -82,7 +83,7 @@ func (l *loop) detach(c *conn) (net.Conn, origin, trust.Caller) {
 	from := l.caller(c)
 	nc, err := l.engine(c).detach(l, c)
 	if err == nil && c.flags&secured != 0 {
-		nc = c.aux.secure.detach(nc, c.out.rest())
+		nc = c.aux.secure.Detach(nc, c.out.rest())
 		c.aux.secure = nil
 		c.flags &^= secured
 	}
@@ -188,9 +189,9 @@ func (ln *Listener) takeBack(w http.ResponseWriter, o origin, begin func(*loop, 
 // adopt adds nc to a loop and calls the function "begin" on that loop. The connection must already
 // be counted as open.
 func (g *Gateway) adopt(from *Listener, nc net.Conn, o origin, begin func(*loop, *conn)) {
-	l, s := g.lightest(), secureOf(nc)
+	l, s := g.lightest(), tlsconn.Detached(nc)
 	if s != nil {
-		nc = s.away.Conn
+		nc = tlsconn.Socket(nc)
 	}
 	fd, err := g.takeDescriptor(nc)
 	switch {

@@ -3,19 +3,15 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
-	"encoding/binary"
-	"errors"
-	"io"
-	"net"
-	"sync"
 
 	"gopush/internal/fair"
+	"gopush/internal/gateway/tlsconn"
 )
 
 // A TLS handshake blocks while it waits for the peer, so it runs on a goroutine. The goroutine
 // starts when the peer's first record is complete, so a client that sends nothing costs none.
 //
-//	socket ─> loop ─> give ─> handshake.read ─> crypto/tls ─> out ─> loop ─> socket
+//	socket ─> loop ─> FeedHandshake ─> crypto/tls ─> Flight ─> loop ─> socket
 //
 // The handshake pool limits how many handshakes are in progress. Only as many compute at once as
 // there are processors, so that they do not delay the loops.
@@ -27,51 +23,19 @@ const maxHandshakes = 4096
 // maxHandshakeBytes limits the input that is buffered for a handshake.
 const maxHandshakeBytes = 64 << 10
 
-// handshakeSize is the approximate memory use of a handshake in bytes, including its goroutine.
-const handshakeSize = 32 << 10
-
-// handshake is the state of a connection during its TLS handshake.
+// handshake is a TLS handshake in progress. It implements tlsconn.Driver.
 type handshake struct {
 	loop   *loop
 	id     id // the connection
 	from   fair.Address
 	others *replaceable // all handshakes in progress on listeners of the same kind
 	place  *seat        // this handshake's entry in the field "others"
-	// output to send when the goroutine next waits; owned by the goroutine, then by the loop
-	out []byte
-
-	mu   sync.Mutex
-	came sync.Cond
-	// input from the peer; guarded by mu, and owned by the loop after the goroutine ends
-	in      []byte
-	ended   bool // the peer has closed its side; guarded by mu
-	aborted bool // guarded by mu
-}
-
-// errNoTLS means that a client sent something other than TLS to a TLS port.
-var errNoTLS = errors.New("the first bytes are no TLS")
-
-// beginsTLS reports whether b contains a complete first TLS record. It returns errNoTLS if b cannot
-// be the start of a TLS connection.
-func beginsTLS(b []byte) (whole bool, err error) {
-	const typeHandshake, maxRecord = 22, 16 << 10
-	if b[0] != typeHandshake || len(b) > 1 && b[1] != 3 {
-		return false, errNoTLS
-	}
-	if len(b) < recordHead {
-		return false, nil
-	}
-	size := int(binary.BigEndian.Uint16(b[3:]))
-	if size > maxRecord {
-		return false, errNoTLS
-	}
-	return len(b) >= recordHead+size, nil
 }
 
 // shake handles input of c during the TLS handshake, and returns the number of bytes consumed.
 func (l *loop) shake(c *conn, b []byte) int {
 	if c.speaksTLS() == nil {
-		whole, err := beginsTLS(b)
+		whole, err := tlsconn.HasFirstRecord(b)
 		if err != nil {
 			l.refusePlain(c, b)
 			return 0
@@ -84,7 +48,7 @@ func (l *loop) shake(c *conn, b []byte) int {
 			return 0
 		}
 	}
-	if waiting := c.aux.secure.shaking.give(b); waiting > maxHandshakeBytes {
+	if waiting := c.aux.secure.FeedHandshake(b); waiting > maxHandshakeBytes {
 		l.read(c, false)
 	}
 	return len(b)
@@ -95,12 +59,10 @@ func (l *loop) shake(c *conn, b []byte) int {
 func (l *loop) beginHandshake(c *conn) bool {
 	h := &handshake{loop: l, id: c.id, from: l.address(c), others: &l.g.shaking[c.kind()]}
 	h.place = h.others.enter(h.from, h.giveUp)
-	h.came.L = &h.mu
-	s := &secure{out: l, shaking: h}
-	s.conn = tls.Server(s, l.g.all()[c.from].tls)
+	s := tlsconn.Server(l.g.all()[c.from].tls, &l.sealed.bytes)
 	c.more().secure = s
 	l.weigh(c)
-	if l.g.handshakes.run(func() { h.do(s.conn) }) {
+	if l.g.handshakes.run(func() { h.do(s) }) {
 		return true
 	}
 	h.others.leave(h.place)
@@ -117,80 +79,22 @@ func (h *handshake) giveUp() {
 }
 
 // do performs the handshake and reports the result to the loop.
-func (h *handshake) do(conn *tls.Conn) {
-	h.calculate()
-	err := conn.Handshake()
+func (h *handshake) do(conn *tlsconn.Conn) {
+	h.Resume()
+	out, err := conn.Handshake(h)
 	h.rest()
 	h.others.leave(h.place)
-	h.loop.do(func(l *loop) { l.shaken(h, err) })
+	h.loop.do(func(l *loop) { l.shaken(h.id, out, err) })
 }
 
-// give appends b to the input of the handshake, and returns the number of buffered bytes.
-func (h *handshake) give(b []byte) int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.in = append(h.in, b...)
-	h.came.Signal()
-	return len(h.in)
-}
-
-// end notifies the handshake that the peer has closed its side.
-func (h *handshake) end() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.ended = true
-	h.came.Signal()
-}
-
-// abort stops the handshake because its connection has been closed.
-func (h *handshake) abort() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.aborted = true
-	h.came.Signal()
-}
-
-// read reads for crypto/tls, in the goroutine of the handshake.
-func (h *handshake) read(s *secure, p []byte) (int, error) {
-	if !h.has() {
-		h.wait()
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	switch {
-	case h.aborted:
-		return 0, net.ErrClosed
-	case len(h.in) == 0: // The peer has closed its side.
-		return 0, io.EOF
-	}
-	n := s.records.take(p, h.in)
-	h.in = h.in[n:]
-	return n, nil
-}
-
-func (h *handshake) has() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return len(h.in) > 0 || h.ended || h.aborted
-}
-
-// wait sends the pending output and waits for input from the peer. It gives up its CPU slot
-// meanwhile.
-func (h *handshake) wait() {
+// Flight releases the CPU slot and sends the output of the handshake, which now waits for the peer.
+func (h *handshake) Flight(out []byte) {
 	h.rest()
-	out := h.out
-	h.out = nil
 	h.loop.do(func(l *loop) { l.sendHandshake(h.id, out) })
-	h.mu.Lock()
-	for len(h.in) == 0 && !h.ended && !h.aborted {
-		h.came.Wait()
-	}
-	h.mu.Unlock()
-	h.calculate()
 }
 
-// calculate waits for a CPU slot. Client addresses take turns.
-func (h *handshake) calculate() {
+// Resume waits for a CPU slot. Client addresses take turns.
+func (h *handshake) Resume() {
 	g := h.loop.g
 	g.joining.begin(h.from)
 	// Take cannot fail, because the context never ends.
@@ -215,22 +119,22 @@ func (l *loop) sendHandshake(id id, out []byte) {
 }
 
 // shaken continues with a connection whose handshake has finished or failed.
-func (l *loop) shaken(h *handshake, err error) {
-	if l.sendHandshake(h.id, h.out); err != nil {
-		if c := l.find(h.id); c != nil && c.state == handshaking {
+func (l *loop) shaken(id id, out []byte, err error) {
+	if l.sendHandshake(id, out); err != nil {
+		if c := l.find(id); c != nil && c.state == handshaking {
 			c.aux.secure = nil // Release the TLS state, so that c uses no memory while it lingers.
 			l.weigh(c)
 			l.handshakeFailed(c, err)
 		}
 		return
 	}
-	c := l.find(h.id)
+	c := l.find(id)
 	if c == nil || c.state != handshaking {
 		return
 	}
 	s := c.aux.secure
-	s.shaking, s.unread, s.ended = nil, h.in, h.ended
-	l.g.countHandshake(s.conn)
+	s.FinishHandshake()
+	l.g.countHandshake(s.TLS())
 	c.flags |= secured
 	if c.state = sniffing; c.kind() == Public {
 		c.state = arriving
@@ -249,7 +153,7 @@ func (g *Gateway) countHandshake(conn *tls.Conn) {
 // abortHandshake ends the goroutine of c's handshake, if it has one.
 func (l *loop) abortHandshake(c *conn) {
 	if s := c.speaksTLS(); s != nil {
-		s.shaking.abort()
+		s.AbortHandshake()
 	}
 }
 

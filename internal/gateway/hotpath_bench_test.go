@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"gopush/internal/channel"
+	"gopush/internal/gateway/slab"
 	"gopush/internal/message"
 	"gopush/internal/store/memory"
 )
@@ -130,7 +131,7 @@ func (l *loop) delivery(n int) func() {
 	for range n {
 		c = l.dial(subCommand("everybody"))
 	}
-	ch, ref := l.groups.at(c.first.ref).channel, c.first.ref
+	ch, ref := l.groups.At(c.first.ref).channel, c.first.ref
 	// The ID is above all that the hub has emitted.
 	m := &message.Message{Mid: 1 << 60, Payload: payload128}
 	return func() {
@@ -172,10 +173,10 @@ func BenchmarkResume(b *testing.B) {
 func BenchmarkWheel(b *testing.B) {
 	const connections, heartbeat = 1_000_000, 300
 	var w wheel
-	var conns slab[conn]
+	var conns slab.Slab[conn]
 	for range connections {
-		i := conns.take()
-		c := conns.at(i)
+		i := conns.Alloc()
+		c := conns.At(i)
 		c.index = i
 		w.set(&conns, c, 1+i*7919%heartbeat)
 	}

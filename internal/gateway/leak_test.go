@@ -180,10 +180,10 @@ func checkEmpty(t *testing.T, l *loop) {
 	})
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if n := l.conns.inUse(); n != 0 {
+	if n := l.conns.InUse(); n != 0 {
 		t.Errorf("%d connections are in use, want 0", n)
 	}
-	if n := l.groups.inUse(); n != 1 {
+	if n := l.groups.InUse(); n != 1 {
 		t.Errorf("%d groups are in use, want 1, the fresh one", n)
 	}
 	if l.wheel.slots != [wheelSlots]uint32{} {

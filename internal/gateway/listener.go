@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"gopush/internal/gateway/poll"
 	"gopush/internal/trust"
 )
 
@@ -41,7 +42,7 @@ const maxListeners = 256
 func ListenConfig(kind Kind) *net.ListenConfig {
 	lc := new(net.ListenConfig)
 	if kind == Public {
-		lc.Control = limitUnsent
+		lc.Control = poll.LimitUnsent
 		// By default, Go listens with multipath TCP. Plain TCP connections that are accepted from
 		// such a socket do not inherit its limit on unsent bytes, so multipath TCP is turned off.
 		// Clients that offer it fall back to TCP.

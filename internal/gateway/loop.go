@@ -13,6 +13,9 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/fair"
+	"gopush/internal/gateway/budget"
+	"gopush/internal/gateway/slab"
+	"gopush/internal/gateway/tlsconn"
 	"gopush/internal/message"
 	"gopush/internal/wire/ws"
 )
@@ -43,12 +46,12 @@ type loop struct {
 	load  atomic.Int64 // number of connections; written by the holder of mu, read by anyone
 
 	mu    sync.Mutex // guards all below, and every connection
-	conns slab[conn]
+	conns slab.Slab[conn]
 	// added is the id.gen of the newest connection. It starts at a random value, so that connection
 	// numbers from before a restart are not reused.
 	added      uint32
 	over       []uint32 // connections that have ended and are not removed yet
-	groups     slab[group]
+	groups     slab.Slab[group]
 	fresh      uint32      // an unused subscriber set, reserved for the next new key
 	walks      []uint32    // subscriber sets with messages to deliver, in rotation
 	resting    []uint32    // subscriber sets that pause before their next pass; see rest.go
@@ -68,7 +71,8 @@ type loop struct {
 	wheel    wheel
 	tokens   tokenHashes
 	expiring expiring
-	scales   scales
+	scales   budget.Ledger
+	recheck  bool
 	// by connection index; only for connections that have a non-zero origin
 	origins map[uint32]origin
 	hungry  hungry
@@ -120,9 +124,9 @@ func loopCount(n int) int {
 }
 
 func newLoop(g *Gateway) (*loop, error) {
-	l := &loop{g: g, start: time.Now(), added: rand.Uint32(), lines: make(map[lineName]*line), buf: make([]byte, readBuffer), opened: make([]byte, maxPlain)}
+	l := &loop{g: g, start: time.Now(), added: rand.Uint32(), lines: make(map[lineName]*line), buf: make([]byte, readBuffer), opened: make([]byte, tlsconn.MaxPlaintext)}
 	l.inbox.init()
-	l.fresh = l.groups.take()
+	l.fresh = l.groups.Alloc()
 	var err error
 	if l.poll, err = newPoller(&g.cfg, &g.Stats.Rings); err == nil {
 		l.alarm = time.AfterFunc(tick, l.poll.wake)
@@ -290,7 +294,7 @@ func (l *loop) find(id id) *conn {
 
 // living returns the connection at index, or nil if there is none, or it has ended.
 func (l *loop) living(index uint32) *conn {
-	if c := l.conns.find(index); c != nil && c.state != free && !c.hasEnded() {
+	if c := l.conns.Find(index); c != nil && c.state != free && !c.hasEnded() {
 		return c
 	}
 	return nil
@@ -298,7 +302,7 @@ func (l *loop) living(index uint32) *conn {
 
 // remembered is like find, but also returns a connection that has ended and is not removed yet.
 func (l *loop) remembered(id id) *conn {
-	if c := l.conns.find(id.index); c != nil && c.gen == id.gen {
+	if c := l.conns.Find(id.index); c != nil && c.gen == id.gen {
 		return c
 	}
 	return nil
@@ -306,7 +310,7 @@ func (l *loop) remembered(id id) *conn {
 
 // each calls f for every connection. f may close the connection.
 func (l *loop) each(f func(*conn)) {
-	for i := uint32(1); i <= l.conns.top; i++ {
+	for i := uint32(1); i <= l.conns.Top(); i++ {
 		if c := l.living(i); c != nil {
 			f(c)
 		}
@@ -322,8 +326,8 @@ func (l *loop) closeAll() {
 // add creates a connection that came from the given listener. The connection starts in the state
 // "sniffing", with FirstPacketTimeout as its deadline.
 func (l *loop) add(from *Listener, fd int32) *conn {
-	index := l.conns.take()
-	c := l.conns.at(index)
+	index := l.conns.Alloc()
+	c := l.conns.At(index)
 	l.added++
 	*c = conn{id: id{index: index, gen: l.added}, fd: fd, state: sniffing, flags: flags(from.kind) << kindShift, from: from.number, heard: l.seconds(), since: l.seconds()}
 	l.load.Add(1)
@@ -363,7 +367,7 @@ func (l *loop) retire(c *conn) {
 // connection.
 func (l *loop) forgetEnded() {
 	for i := 0; i < len(l.over); i++ { // Sending the batch may end more connections.
-		c := l.conns.at(l.over[i])
+		c := l.conns.At(l.over[i])
 		l.settle(c)
 		if c.flags&givenAway == 0 {
 			l.closeSocket(c)
@@ -410,7 +414,7 @@ func (l *loop) forget(c *conn) {
 	l.tokens.forget(c)
 	index := c.index
 	*c = conn{}
-	l.conns.give(index)
+	l.conns.Free(index)
 	l.load.Add(-1)
 	l.tellLeft()
 }
@@ -426,7 +430,7 @@ func (l *loop) keyOf(c *conn) string {
 	if c.first.ref == 0 {
 		return ""
 	}
-	return l.groups.at(c.first.ref).channel.Key()
+	return l.groups.At(c.first.ref).channel.Key()
 }
 
 // expired handles a connection that the timing wheel has taken out because a token check or its

@@ -4,6 +4,8 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+
+	"gopush/internal/gateway/budget"
 )
 
 // queue holds the output that a connection's socket has not accepted yet. The byte slices may be
@@ -25,12 +27,12 @@ type queue struct {
 type chunk struct {
 	bytes    []byte
 	messages int32
-	own      uint32 // bytes of memory that only this chunk uses
-	of       *held  // the shared buffer that contains the bytes; nil if they are not shared
-	after    int64  // ID of the last message that precedes this chunk
+	own      uint32         // bytes of memory that only this chunk uses
+	of       *budget.Shared // the shared buffer that contains the bytes; nil if they are not shared
+	after    int64          // ID of the last message that precedes this chunk
 }
 
-func (q *queue) put(s *scales, c chunk) {
+func (q *queue) put(s *budget.Ledger, c chunk) {
 	q.chunks = append(q.chunks, c)
 	q.messages += int(c.messages)
 	if c.messages > 0 {
@@ -38,19 +40,19 @@ func (q *queue) put(s *scales, c chunk) {
 	}
 	if q.own += int(c.own); c.of != nil {
 		q.shared += len(c.bytes)
-		s.hold(c.of)
+		s.Hold(c.of)
 	}
 }
 
 // letGo subtracts the unwritten part of the chunk c from the totals of q.
-func (q *queue) letGo(s *scales, c *chunk) {
+func (q *queue) letGo(s *budget.Ledger, c *chunk) {
 	q.messages -= int(c.messages)
 	if c.messages > 0 {
 		q.bytes -= len(c.bytes)
 	}
 	if q.own -= int(c.own); c.of != nil {
 		q.shared -= len(c.bytes)
-		s.release(c.of)
+		s.Release(c.of)
 	}
 }
 
@@ -72,7 +74,7 @@ func (q *queue) lend(most int) (bufs net.Buffers) {
 }
 
 // written removes the first n bytes from q and reports whether any are left.
-func (q *queue) written(s *scales, n int) (left bool) {
+func (q *queue) written(s *budget.Ledger, n int) (left bool) {
 	whole := 0
 	for n > 0 {
 		c := &q.chunks[whole]
@@ -100,7 +102,7 @@ func (q *queue) cut(c *chunk, n int) {
 }
 
 // forget discards all output in q.
-func (q *queue) forget(s *scales) {
+func (q *queue) forget(s *budget.Ledger) {
 	for i := range q.chunks {
 		q.letGo(s, &q.chunks[i])
 	}

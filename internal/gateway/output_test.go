@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"gopush/internal/gateway/budget"
 )
 
 // In this model test, a queue must return its bytes in order and count them correctly. Chunks
@@ -14,8 +16,8 @@ func TestAQueueCountsWhatWaits(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var q queue
-		var s scales
-		frames := &held{size: 100}
+		var s budget.Ledger
+		frames := &budget.Shared{Size: 100}
 		var want []chunk
 		t.Repeat(map[string]func(*rapid.T){
 			"put": func(t *rapid.T) {
@@ -60,11 +62,11 @@ func TestAQueueCountsWhatWaits(t *testing.T) {
 					}
 					if own += int(c.own); c.of != nil {
 						shared += len(c.bytes)
-						total = int64(c.of.size)
+						total = int64(c.of.Size)
 					}
 				}
-				if q.own != own || q.shared != shared || s.total != total {
-					t.Fatalf("it holds %d bytes alone and %d with others, who hold %d; want %d, %d and %d", q.own, q.shared, s.total, own, shared, total)
+				if q.own != own || q.shared != shared || s.Total() != total {
+					t.Fatalf("it holds %d bytes alone and %d with others, who hold %d; want %d, %d and %d", q.own, q.shared, s.Total(), own, shared, total)
 				}
 				if got := allBytes(q.chunks); !bytes.Equal(got, allBytes(want)) || q.bytes != size || q.messages != messages {
 					t.Fatalf("%q waits, %d bytes and %d messages count; want %q, %d and %d",

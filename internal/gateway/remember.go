@@ -151,7 +151,7 @@ func (l *loop) reportLeft(c *conn, s *subscription, why Reason) {
 }
 
 func (l *loop) positionOf(c *conn, s *subscription) records.Position {
-	return records.Position{Key: l.groups.at(s.ref).channel.Key(), Sent: s.seen, Confirmed: l.confirmed(c)}
+	return records.Position{Key: l.groups.At(s.ref).channel.Key(), Sent: s.seen, Confirmed: l.confirmed(c)}
 }
 
 // confirmed returns Record.Confirmed for c's only subscription. It returns 0 if c has several
@@ -184,7 +184,7 @@ func (l *loop) endOf(c *conn, why Reason, lost int) records.End {
 func (l *loop) underWay(c *conn, lost int) (unsent, unacknowledged int) {
 	unsent = lost + c.out.length()
 	if c.flags&batched != 0 {
-		unsent += len(l.batch[c.place].bytes)
+		unsent += len(l.batch[c.place].Bytes)
 	}
 	if unacknowledged = l.engine(c).unacknowledged(c); unacknowledged >= 0 {
 		unacknowledged += unsent

@@ -52,7 +52,7 @@ func (l *loop) rise() {
 	resting := l.resting
 	l.resting = l.resting[:0]
 	for _, ref := range resting {
-		l.setOut(ref, l.groups.at(ref))
+		l.setOut(ref, l.groups.At(ref))
 	}
 }
 

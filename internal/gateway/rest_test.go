@@ -28,7 +28,7 @@ func resting(t *testing.T, until time.Time) *fanout {
 	f.join("a", -1)
 	f.join("b", -1)
 	f.deliver()
-	f.loop.groups.at(f.keys.keys["a"].ref).many.rested = until
+	f.loop.groups.At(f.keys.keys["a"].ref).many.rested = until
 	return f
 }
 
@@ -48,7 +48,7 @@ func TestMessagesForAGroupThatRestsLeaveJoinedWhenItHasRested(t *testing.T) {
 	if writes[1] != 0 || writes[2] != 0 || writes[3] != 1 {
 		t.Errorf("while group a rests there were %v writes, want one to connection 3 only", writes)
 	}
-	f.loop.groups.at(f.keys.keys["a"].ref).many.rested = time.Now()
+	f.loop.groups.At(f.keys.keys["a"].ref).many.rested = time.Now()
 	f.settle()
 	if writes[1] != 1 || writes[2] != 1 {
 		t.Errorf("when it has rested there were %v writes, want one to each", writes)

@@ -120,7 +120,7 @@ func (l *loop) readMissed(c *conn) {
 // subscribing.
 func (l *loop) isCurrent(r *resume) bool {
 	backlogs := l.g.cfg.Backlogs
-	return r.isAnswered && backlogs != nil && backlogs.IsCurrent(l.groups.at(r.ref).channel.Key(), r.position)
+	return r.isAnswered && backlogs != nil && backlogs.IsCurrent(l.groups.At(r.ref).channel.Key(), r.position)
 }
 
 // skipRead finishes the catch-up r without reading the store, by giving it an empty last page. This
@@ -140,8 +140,8 @@ func (l *loop) skipRead(c *conn, r *resume) {
 func (l *loop) readPage(c *conn, r *resume) {
 	r.reading, r.isAnswered = true, false
 	l.weigh(c)
-	l.scales.publish() // Publish now, because other loops check the memory budget too.
-	key, position, first := l.groups.at(r.ref).channel.Key(), r.position, !r.begun
+	l.scales.Publish() // Publish now, because other loops check the memory budget too.
+	key, position, first := l.groups.At(r.ref).channel.Key(), r.position, !r.begun
 	var page channel.Page
 	var err error
 	short := l.g.cfg.Backlogs != nil && !r.isLong
@@ -179,7 +179,7 @@ func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 	r.reading = false
 	defer l.weigh(c)
 	if err != nil {
-		l.g.cfg.Log.Debug("resume failed", "peer", l.peer(c), "key", l.groups.at(r.ref).channel.Key(), "err", err)
+		l.g.cfg.Log.Debug("resume failed", "peer", l.peer(c), "key", l.groups.At(r.ref).channel.Key(), "err", err)
 		l.dismiss(c, ResumeFailed, 0)
 		return
 	}
@@ -278,7 +278,7 @@ func (l *loop) appendMissed(out []byte, c *conn, s *subscription, m *message.Mes
 // holdPosted buffers the messages that are still in the fan-out pass of r's subscriber set. They
 // may have been posted before the page was read, so they may belong before messages of the page.
 func (l *loop) holdPosted(c *conn, r *resume) {
-	if w := l.groups.at(r.ref).walk; w != nil {
+	if w := l.groups.At(r.ref).walk; w != nil {
 		l.hold(c, r, w.now)
 		l.hold(c, r, w.later)
 	}

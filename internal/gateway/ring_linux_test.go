@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"gopush/internal/gateway/poll"
 )
 
 // newTestEpoll returns a poller for the given engine. It skips the test if the engine is io_uring
@@ -52,7 +54,7 @@ func TestABatchIsAnsweredSocketBySocket(t *testing.T) {
 			e := newTestEpoll(t, engine)
 			ours, peers := sockets(t, 4)
 			big := bytes.Repeat([]byte("big"), 1<<20)
-			for sendOne(int32(ours[2]), big) > 0 {
+			for poll.SendOne(int32(ours[2]), big) > 0 {
 				continue
 			}
 			// Shut the socket down instead of closing it, or the cleanup could close a reused
@@ -60,22 +62,22 @@ func TestABatchIsAnsweredSocketBySocket(t *testing.T) {
 			unix.Shutdown(peers[3], unix.SHUT_RDWR)
 			small := []byte("small")
 			sends := []sending{
-				{fd: int32(ours[0]), bytes: small},
-				{fd: int32(ours[1]), bytes: big},
-				{fd: int32(ours[2]), bytes: small},
-				{fd: int32(ours[3]), bytes: small},
-				{fd: -1, bytes: small},
+				{FD: int32(ours[0]), Bytes: small},
+				{FD: int32(ours[1]), Bytes: big},
+				{FD: int32(ours[2]), Bytes: small},
+				{FD: int32(ours[3]), Bytes: small},
+				{FD: -1, Bytes: small},
 			}
 			// Later rounds check that the ring continues at the right position.
 			for round := range 3 {
 				e.sendAll(sends)
-				part := round == 0 && sends[1].result > 0 && int(sends[1].result) < len(big)
-				full := round > 0 && sends[1].result == -int32(unix.EAGAIN)
+				part := round == 0 && sends[1].Result > 0 && int(sends[1].Result) < len(big)
+				full := round > 0 && sends[1].Result == -int32(unix.EAGAIN)
 				if !part && !full {
-					t.Errorf("round %d: a socket that takes a part answered %d of %d", round, sends[1].result, len(big))
+					t.Errorf("round %d: a socket that takes a part answered %d of %d", round, sends[1].Result, len(big))
 				}
 				for i, want := range map[int]int32{0: 5, 2: -int32(unix.EAGAIN), 3: -int32(unix.EPIPE), 4: -int32(unix.EBADF)} {
-					if got := sends[i].result; got != want {
+					if got := sends[i].Result; got != want {
 						t.Errorf("round %d: send %d answered %d, want %d", round, i, got, want)
 					}
 				}
@@ -95,10 +97,9 @@ func TestSendsGoOnWithoutARingThatFailed(t *testing.T) {
 	ours, peers := sockets(t, maxBatch)
 	sends := make([]sending, maxBatch)
 	for i := range sends {
-		sends[i] = sending{fd: int32(ours[i]), bytes: []byte{byte(i)}}
+		sends[i] = sending{FD: int32(ours[i]), Bytes: []byte{byte(i)}}
 	}
-	unix.Close(e.ring.fd)
-	e.ring.fd = -1
+	e.ring.Close()
 	e.sendAll(sends)
 	if n := e.rings.Load(); e.ring != nil || n != 0 {
 		t.Errorf("the ring is still in use, and %d are counted", n)
@@ -111,24 +112,10 @@ func TestSendsGoOnWithoutARingThatFailed(t *testing.T) {
 	}
 }
 
-// Send buffers must escape to the heap, because a stack may move after the kernel has got their
-// addresses.
-func TestNothingIsSentFromAStack(t *testing.T) {
-	e := newTestEpoll(t, EngineRing)
-	ours, _ := sockets(t, 2)
-	n := testing.AllocsPerRun(1, func() {
-		var b [8]byte
-		e.ring.send([]sending{{fd: int32(ours[0]), bytes: b[:]}, {fd: int32(ours[1]), bytes: b[:]}})
-	})
-	if n < 2 {
-		t.Errorf("%v allocations, want one of the bytes and one of the sends", n)
-	}
-}
-
 func TestABatchIsSentWithoutAllocations(t *testing.T) {
 	e := newTestEpoll(t, EngineRing)
 	ours, _ := sockets(t, 2)
-	sends := []sending{{fd: int32(ours[0]), bytes: []byte("1")}, {fd: int32(ours[1]), bytes: []byte("1")}}
+	sends := []sending{{FD: int32(ours[0]), Bytes: []byte("1")}, {FD: int32(ours[1]), Bytes: []byte("1")}}
 	if n := testing.AllocsPerRun(100, func() { e.sendAll(sends) }); n != 0 {
 		t.Errorf("%v allocations for a batch, want none", n)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/fair"
+	"gopush/internal/gateway/budget"
 	"gopush/internal/message"
 )
 
@@ -57,7 +58,7 @@ func (l *loop) hasRoom(r *resume) bool { return l.resumesMayUse(r.nextPage()) }
 // resumesMayUse reports whether the memory budget allows catch-ups to use the given number of
 // additional bytes.
 func (l *loop) resumesMayUse(size int) bool {
-	held := l.g.Held() - l.scales.held.Load() + l.scales.total
+	held := l.g.Held() + l.scales.Growth()
 	return held+int64(size) <= l.g.roomForResumes() || held == 0
 }
 
@@ -180,7 +181,7 @@ func (h *hoarder) exists() bool { return h != nil && h.loop != nil }
 func (h *hoarder) giveUp(size int, done func()) {
 	h.loop.inbox.put(item{do: func(l *loop) {
 		l.closeHeaviestOf(h.from, size)
-		l.scales.publish()
+		l.scales.Publish()
 		done()
 	}})
 	h.loop.poll.wake()
@@ -198,7 +199,7 @@ const (
 func (g *Gateway) findHoarder() *hoarder {
 	h := g.hoarder.Load()
 	if h == nil || time.Since(h.found) > hoarderLasts {
-		heaviest := g.heaviest(with)
+		heaviest := g.heaviest(budget.Proven)
 		heaviest.inbox.put(item{do: (*loop).lookForHoarder})
 		heaviest.poll.wake()
 		return nil
@@ -241,7 +242,7 @@ func (l *loop) closeHeaviestOf(from fair.Address, size int) {
 		if heaviest == nil {
 			return
 		}
-		size -= int(heaviest.aux.weight.bytes)
+		size -= heaviest.aux.weight.Bytes()
 		l.g.tellShed(l, heaviest)
 		l.close(heaviest, Memory)
 		l.forgetEnded()
@@ -251,11 +252,9 @@ func (l *loop) closeHeaviestOf(from fair.Address, size int) {
 // eachHeavy calls f for the connections that use memory, largest first, until f returns false. It
 // skips connections that have neither sent a credential nor subscribed.
 func (l *loop) eachHeavy(f func(c *conn, from fair.Address) (more bool)) {
-	for class := l.scales.top(with); class > 0; class-- {
-		for _, index := range l.scales.classes[class] {
-			if c := l.conns.at(index); !f(c, l.address(c)) {
-				return
-			}
+	for index := range l.scales.Descending(budget.Proven) {
+		if c := l.conns.At(index); !f(c, l.address(c)) {
+			return
 		}
 	}
 }

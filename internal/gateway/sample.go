@@ -91,10 +91,10 @@ func (l *loop) closeOneOf(from fair.Address) {
 // anyPublic picks a random slot and returns its connection. It returns nil if the slot does not
 // hold a connection to a public listener.
 func (l *loop) anyPublic() *conn {
-	if l.conns.top == 0 {
+	if l.conns.Top() == 0 {
 		return nil
 	}
-	c := l.living(1 + rand.Uint32N(l.conns.top))
+	c := l.living(1 + rand.Uint32N(l.conns.Top()))
 	if c == nil || c.kind() != Public {
 		return nil
 	}

@@ -4,6 +4,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"net/http"
+
+	"gopush/internal/gateway/tlsconn"
 )
 
 // A client that uses https:// on a port without TLS, or http:// on a port with TLS, immediately
@@ -34,7 +36,7 @@ func (l *loop) refusePlain(c *conn, b []byte) {
 	if answer := refusalInPlain(b[0]); answer != nil {
 		l.send(c, answer, 0)
 	}
-	l.handshakeFailed(c, errNoTLS)
+	l.handshakeFailed(c, tlsconn.ErrNotTLS)
 }
 
 // answerPlain is like refusePlain for a connection of the engine "net". The argument is the error

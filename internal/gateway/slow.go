@@ -134,7 +134,7 @@ func (l *loop) keepLatest(c *conn, ref uint32, v variant, m *message.Message) bo
 	if len(q.of) > 0 && (len(q.of) >= limits.MaxPendingMessages || q.bytes+len(m.Payload) > limits.MaxPendingBytes) {
 		return false
 	}
-	q.of[ref] = latestMessage{m, l.groups.at(ref).channel, v}
+	q.of[ref] = latestMessage{m, l.groups.At(ref).channel, v}
 	q.bytes += len(m.Payload)
 	l.weigh(c)
 	return true

@@ -55,11 +55,7 @@ func (g *Gateway) Waiting(ctx context.Context) int {
 	sum := 0
 	for _, l := range g.loops {
 		n, _ := ask(ctx, l, func(l *loop, found chan<- int) {
-			n := 0
-			for _, class := range l.scales.classes {
-				n += len(class)
-			}
-			found <- n
+			found <- l.scales.Len()
 		})
 		sum += n
 	}

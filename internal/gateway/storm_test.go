@@ -312,8 +312,8 @@ func (s *storm) wantNothingLeft() {
 	for _, l := range s.loops {
 		checkEmpty(s.t, l)
 		l.mu.Lock()
-		if l.scales.total != 0 || l.scales.filled != [4]uint64{} || len(l.origins) != 0 || l.calls.inProgress != 0 {
-			s.t.Errorf("left: %d bytes, classes %x, %d origins, %d calls", l.scales.total, l.scales.filled, len(l.origins), l.calls.inProgress)
+		if l.scales.Total() != 0 || l.scales.Len() != 0 || len(l.origins) != 0 || l.calls.inProgress != 0 {
+			s.t.Errorf("left: %d bytes, %d accounts, %d origins, %d calls", l.scales.Total(), l.scales.Len(), len(l.origins), l.calls.inProgress)
 		}
 		l.mu.Unlock()
 	}

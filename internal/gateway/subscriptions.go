@@ -114,7 +114,7 @@ func (c *conn) subscribes() bool { return c.first.ref != 0 || len(c.further()) >
 
 // nameOf returns the key or pattern of the subscriber set ref.
 func (l *loop) nameOf(ref uint32) subscriptionName {
-	ch := l.groups.at(ref).channel
+	ch := l.groups.At(ref).channel
 	return subscriptionName{ch.Key(), ch.Pattern()}
 }
 
@@ -260,7 +260,7 @@ func (l *loop) askHub(name string, h how) (ch *channel.Channel, ref uint32, barr
 
 // part removes the reasons h from the subscription s of c, and removes s if no reason is left.
 func (l *loop) part(c *conn, s *subscription, h how) {
-	ch := l.groups.at(s.ref).channel
+	ch := l.groups.At(s.ref).channel
 	keys, before := l.g.cfg.Keys, s.how
 	s.how &^= h
 	gone := func(k how) bool { return before&k != 0 && s.how&k == 0 }
@@ -309,10 +309,10 @@ func (l *loop) unsubscribe(c *conn) {
 // the loop's first subscriber of the channel, that index is the reserved one, l.fresh, and enter
 // reserves another.
 func (l *loop) enter(c *conn, ch *channel.Channel, ref uint32) {
-	g := l.groups.at(ref)
+	g := l.groups.At(ref)
 	if ref == l.fresh {
 		g.channel = ch
-		l.fresh = l.groups.take()
+		l.fresh = l.groups.Alloc()
 	}
 	g.join(c.index)
 }
@@ -324,7 +324,7 @@ func (l *loop) leave(c *conn, ref uint32) {
 		c.aux.takeResume(r)
 		l.weigh(c)
 	}
-	g := l.groups.at(ref)
+	g := l.groups.At(ref)
 	if g.leave(c.index); !g.empty() {
 		return
 	}

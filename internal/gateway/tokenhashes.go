@@ -1,13 +1,17 @@
 package gateway
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"gopush/internal/gateway/slab"
+)
 
 // tokenHashes stores, by connection index, the token hash of each connection's first subscription.
 // It omits the first bytes of the hash, which are already in subscription.tag. It is separate from
 // conn because only nodes that require tokens need it.
 type tokenHashes struct {
-	chunks []*[slabChunk][hashRest]byte // nil for a chunk without used entries
-	used   []uint16                     // number of used entries in each chunk
+	chunks []*[slab.ChunkSize][hashRest]byte // nil for a chunk without used entries
+	used   []uint16                          // number of used entries in each chunk
 }
 
 const (
@@ -19,21 +23,21 @@ const (
 // first bytes of the hash.
 func (t *tokenHashes) remember(c *conn, hash [32]byte) {
 	t.forget(c)
-	chunk := int(c.index / slabChunk)
+	chunk := int(c.index / slab.ChunkSize)
 	for chunk >= len(t.chunks) {
 		t.chunks, t.used = append(t.chunks, nil), append(t.used, 0)
 	}
 	if t.chunks[chunk] == nil {
-		t.chunks[chunk] = new([slabChunk][hashRest]byte)
+		t.chunks[chunk] = new([slab.ChunkSize][hashRest]byte)
 	}
 	c.flags |= expires
 	t.used[chunk]++
-	t.chunks[chunk][c.index%slabChunk] = [hashRest]byte(hash[hashTag:])
+	t.chunks[chunk][c.index%slab.ChunkSize] = [hashRest]byte(hash[hashTag:])
 }
 
 // of returns the token hash that remember stored for c.
 func (t *tokenHashes) of(c *conn) [32]byte {
-	return hashWith(c.first.tag, &t.chunks[c.index/slabChunk][c.index%slabChunk])
+	return hashWith(c.first.tag, &t.chunks[c.index/slab.ChunkSize][c.index%slab.ChunkSize])
 }
 
 func hashWith(tag uint64, rest *[hashRest]byte) (hash [32]byte) {
@@ -48,7 +52,7 @@ func (t *tokenHashes) forget(c *conn) {
 		return
 	}
 	c.flags &^= expires
-	chunk := c.index / slabChunk
+	chunk := c.index / slab.ChunkSize
 	if t.used[chunk]--; t.used[chunk] == 0 {
 		t.chunks[chunk] = nil
 	}

@@ -176,7 +176,7 @@ func (w *randomWaits) end(seed uint64) {
 		w.mu.Unlock()
 	}
 	w.turn()
-	if len(w.lines) > 0 || len(w.deadlines) > 0 || w.groups.inUse() != 1 || w.loop.conns.inUse() > 0 || w.g.Stats.Blocked.Load() != 0 {
-		w.t.Fatalf("seed %d: %d lines, %d deadlines, %d groups and %d connections are left", seed, len(w.lines), len(w.deadlines), w.groups.inUse()-1, w.loop.conns.inUse())
+	if len(w.lines) > 0 || len(w.deadlines) > 0 || w.groups.InUse() != 1 || w.loop.conns.InUse() > 0 || w.g.Stats.Blocked.Load() != 0 {
+		w.t.Fatalf("seed %d: %d lines, %d deadlines, %d groups and %d connections are left", seed, len(w.lines), len(w.deadlines), w.groups.InUse()-1, w.loop.conns.InUse())
 	}
 }

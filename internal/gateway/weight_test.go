@@ -1,57 +1,57 @@
 package gateway
 
 import (
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"gopush/internal/gateway/budget"
 )
 
 // checkScales compares the memory accounting of l with what its connections really use.
 func checkScales(l *loop, fatal func(format string, args ...any)) {
 	l.forgetEnded()
-	total, without, on, seen := int64(0), int64(0), 0, make(map[*held]int)
+	total, unproven, refs := int64(0), int64(0), make(map[*budget.Shared]int)
+	var tracked []uint32
 	l.each(func(c *conn) {
 		n := c.holds()
 		total += int64(n)
+		if c.flags&isUnproven != 0 {
+			unproven += int64(n)
+		}
 		if c.out != nil {
 			for _, ch := range c.out.chunks {
 				if ch.of != nil {
-					seen[ch.of]++
+					refs[ch.of]++
 				}
 			}
 			n += c.out.shared
 		}
-		w := weight{}
+		class := uint8(0)
 		if c.aux != nil {
-			w = c.aux.weight
+			class = c.aux.weight.Class()
 		}
-		class := classOf(n)
-		if class > 0 && c.flags&isUnproven != 0 {
-			class += numClasses
-			without += int64(c.holds())
+		if class != budget.ClassOf(n) {
+			fatal("a connection that uses %d bytes is in class %d, want %d", n, class, budget.ClassOf(n))
 		}
-		if w.class != class {
-			fatal("a connection that holds %d bytes is in class %d, want %d", n, w.class, class)
-		}
-		if w.class > 0 {
-			if on++; l.scales.classes[w.class][w.place] != c.index {
-				fatal("connection %d is not at its place of class %d", c.index, w.class)
-			}
+		if class > 0 {
+			tracked = append(tracked, c.index)
 		}
 	})
-	for h, refs := range seen {
-		if total += int64(h.size); h.refs != refs {
-			fatal("%d connections share some bytes, %d are said to", refs, h.refs)
+	for shared, n := range refs {
+		if total += int64(shared.Size); shared.Refs() != n {
+			fatal("a shared buffer has %d references, want %d", shared.Refs(), n)
 		}
 	}
-	for _, class := range l.scales.classes {
-		on -= len(class)
+	if got := slices.Sorted(slices.Values(l.scales.IDs())); !slices.Equal(got, tracked) {
+		fatal("the ledger tracks the connections %v, want %v", got, tracked)
 	}
-	if without != l.scales.without {
-		fatal("%d bytes are said to be held without a credential, %d are", l.scales.without, without)
+	if l.scales.Unproven() != unproven {
+		fatal("the ledger has %d bytes of unproven connections, want %d", l.scales.Unproven(), unproven)
 	}
-	if total != l.scales.total || on != 0 {
-		fatal("%d bytes are said to be held, %d are; %d too few on the scales", l.scales.total, total, on)
+	if l.scales.Total() != total {
+		fatal("the ledger has %d bytes, want %d", l.scales.Total(), total)
 	}
 }
 
@@ -107,7 +107,7 @@ func TestTheHeaviestGoFirst(t *testing.T) {
 				weights := make(map[int32]uint8)
 				for _, c := range f.living() {
 					if c.aux != nil {
-						weights[c.fd] = c.aux.weight.class
+						weights[c.fd] = c.aux.weight.Class()
 					}
 				}
 				f.loop.keepWithin(slice)
@@ -121,7 +121,7 @@ func TestTheHeaviestGoFirst(t *testing.T) {
 						t.Fatalf("connection %d of class %d is closed, and one of class %d is not", fd, class, heaviest)
 					}
 				}
-				if held := f.loop.scales.total; held > limits.MaxMemory {
+				if held := f.loop.scales.Total(); held > limits.MaxMemory {
 					t.Fatalf("%d bytes are held, more than %d", held, limits.MaxMemory)
 				}
 			},
@@ -152,7 +152,7 @@ func TestTheHeaviestGoFirstInAnotherLoop(t *testing.T) {
 	hold(b, 1<<10)
 	hold(a, 1<<10)
 	hold(a, 2<<10)
-	b.loop.scales.publish()
+	b.loop.scales.Publish()
 	if a.loop.keepWithin(slice); len(a.living()) != 2 || len(b.living()) != 2 {
 		t.Fatalf("%d and %d connections are left, want 2 and 2: the other loop is to close one", len(a.living()), len(b.living()))
 	}
@@ -162,22 +162,6 @@ func TestTheHeaviestGoFirstInAnotherLoop(t *testing.T) {
 	}
 	if got := g.Stats.Closed[Memory].Load(); got != 1 {
 		t.Errorf("%d are counted as closed, want 1", got)
-	}
-}
-
-// A larger size never has a lower class.
-func TestClassesAreInOrder(t *testing.T) {
-	t.Parallel()
-	last := uint8(0)
-	for n := 0; n < 1<<20; n++ {
-		class := classOf(n)
-		if class < last || n > 0 && class == 0 {
-			t.Fatalf("%d bytes are of class %d, fewer of %d", n, class, last)
-		}
-		last = class
-	}
-	if got := classOf(1<<32 - 1); got != numClasses-1 {
-		t.Errorf("4 GiB are of class %d, want %d", got, numClasses-1)
 	}
 }
 
@@ -253,7 +237,7 @@ func TestTheBoundIsKeptOverTurns(t *testing.T) {
 			c.in = &buffer{data: in}
 			f.loop.weigh(c)
 		}
-		f.loop.scales.publish()
+		f.loop.scales.Publish()
 	}
 	steps := []struct {
 		what  string
@@ -309,8 +293,8 @@ func TestMemoryOfConnectionsWithoutACredential(t *testing.T) {
 			if without := len(f.living()); !tt.stays && without != 4 {
 				t.Errorf("%d connections are left, want 4", without)
 			}
-			if f.loop.scales.total > limits.MaxMemory {
-				t.Errorf("%d bytes are held, more than %d", f.loop.scales.total, limits.MaxMemory)
+			if f.loop.scales.Total() > limits.MaxMemory {
+				t.Errorf("%d bytes are held, more than %d", f.loop.scales.Total(), limits.MaxMemory)
 			}
 		})
 	}

@@ -1,5 +1,7 @@
 package gateway
 
+import "gopush/internal/gateway/slab"
+
 // timer is a connection's entry in its loop's timing wheel. Times are seconds since the loop
 // started.
 type timer struct {
@@ -28,16 +30,16 @@ type wheel struct {
 const wheelSlots = 512
 
 // set sets the deadline of c.
-func (w *wheel) set(conns *slab[conn], c *conn, deadline uint32) {
+func (w *wheel) set(conns *slab.Slab[conn], c *conn, deadline uint32) {
 	c.deadline = deadline
 	w.place(conns, c)
 }
 
 // remove clears the deadline of c.
-func (w *wheel) remove(conns *slab[conn], c *conn) { w.set(conns, c, 0) }
+func (w *wheel) remove(conns *slab.Slab[conn], c *conn) { w.set(conns, c, 0) }
 
 // setLook schedules the check of c's tokens for the given second. A value of 0 cancels the check.
-func (w *wheel) setLook(conns *slab[conn], c *conn, at uint32) {
+func (w *wheel) setLook(conns *slab.Slab[conn], c *conn, at uint32) {
 	c.look = at
 	w.place(conns, c)
 }
@@ -57,7 +59,7 @@ func (w *wheel) take(at *uint32) bool {
 }
 
 // place moves c to the slot of its due time, unless it is already in that slot or an earlier one.
-func (w *wheel) place(conns *slab[conn], c *conn) {
+func (w *wheel) place(conns *slab.Slab[conn], c *conn) {
 	due := c.due()
 	if due != 0 && c.slotTime != 0 && c.slotTime <= due {
 		return
@@ -68,26 +70,26 @@ func (w *wheel) place(conns *slab[conn], c *conn) {
 	}
 }
 
-func (w *wheel) insert(conns *slab[conn], c *conn, due uint32) {
+func (w *wheel) insert(conns *slab.Slab[conn], c *conn, due uint32) {
 	c.slotTime = min(max(due, w.now+1), w.now+wheelSlots-1)
 	slot := &w.slots[c.slotTime%wheelSlots]
 	if c.next, c.prev = *slot, 0; c.next != 0 {
-		conns.at(c.next).prev = c.index
+		conns.At(c.next).prev = c.index
 	}
 	*slot = c.index
 }
 
-func (w *wheel) takeOut(conns *slab[conn], c *conn) {
+func (w *wheel) takeOut(conns *slab.Slab[conn], c *conn) {
 	if c.slotTime == 0 {
 		return
 	}
 	if c.prev != 0 {
-		conns.at(c.prev).next = c.next
+		conns.At(c.prev).next = c.next
 	} else {
 		w.slots[c.slotTime%wheelSlots] = c.next
 	}
 	if c.next != 0 {
-		conns.at(c.next).prev = c.prev
+		conns.At(c.next).prev = c.prev
 	}
 	c.slotTime = 0
 }
@@ -95,13 +97,13 @@ func (w *wheel) takeOut(conns *slab[conn], c *conn) {
 // advance moves the wheel to the second "now". It takes each connection that is due out of the
 // wheel and passes it to the function "expired". The budget limits how many connections it visits.
 // It reports whether any are left.
-func (w *wheel) advance(conns *slab[conn], now uint32, budget int, expired func(*conn)) (more bool) {
+func (w *wheel) advance(conns *slab.Slab[conn], now uint32, budget int, expired func(*conn)) (more bool) {
 	for {
 		for slot := &w.slots[w.now%wheelSlots]; *slot != 0; budget-- {
 			if budget == 0 {
 				return true
 			}
-			c := conns.at(*slot)
+			c := conns.At(*slot)
 			w.takeOut(conns, c)
 			if due := c.due(); due > w.now {
 				w.insert(conns, c, due)

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"gopush/internal/gateway/slab"
 )
 
 // In this model test, a connection must expire exactly at its latest deadline, and its tokens must
@@ -13,11 +15,11 @@ func TestAConnectionExpiresInTheSecondOfItsLastDeadline(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var w wheel
-		var conns slab[conn]
+		var conns slab.Slab[conn]
 		var all []*conn
 		for range rapid.IntRange(1, 8).Draw(t, "connections") {
-			i := conns.take()
-			c := conns.at(i)
+			i := conns.Alloc()
+			c := conns.At(i)
 			c.index = i
 			all = append(all, c)
 		}
@@ -82,9 +84,9 @@ func TestAConnectionExpiresInTheSecondOfItsLastDeadline(t *testing.T) {
 func TestADeadlineThatMovesOnTouchesNoSlot(t *testing.T) {
 	t.Parallel()
 	var w wheel
-	var conns slab[conn]
-	i := conns.take()
-	c := conns.at(i)
+	var conns slab.Slab[conn]
+	i := conns.Alloc()
+	c := conns.At(i)
 	c.index = i
 	w.set(&conns, c, 35)
 	before := w.slots
@@ -105,10 +107,10 @@ func TestADeadlineThatMovesOnTouchesNoSlot(t *testing.T) {
 func TestExpiredMaySetAgain(t *testing.T) {
 	t.Parallel()
 	var w wheel
-	var conns slab[conn]
+	var conns slab.Slab[conn]
 	for range 3 {
-		i := conns.take()
-		c := conns.at(i)
+		i := conns.Alloc()
+		c := conns.At(i)
 		c.index = i
 		w.set(&conns, c, 5)
 	}
@@ -127,17 +129,17 @@ func TestExpiredMaySetAgain(t *testing.T) {
 func TestExpiredMayRemoveOthers(t *testing.T) {
 	t.Parallel()
 	var w wheel
-	var conns slab[conn]
+	var conns slab.Slab[conn]
 	for range 4 {
-		i := conns.take()
-		c := conns.at(i)
+		i := conns.Alloc()
+		c := conns.At(i)
 		c.index = i
 		w.set(&conns, c, 5)
 	}
 	expired := 0
 	w.advance(&conns, 5, 10, func(c *conn) {
 		if expired++; c.next != 0 && expired == 1 {
-			w.remove(&conns, conns.at(c.next))
+			w.remove(&conns, conns.At(c.next))
 		}
 	})
 	if expired != 3 {
@@ -151,10 +153,10 @@ func TestManyExpireInSlices(t *testing.T) {
 	t.Parallel()
 	const connections, budget = 1000, 300
 	var w wheel
-	var conns slab[conn]
+	var conns slab.Slab[conn]
 	for range connections {
-		i := conns.take()
-		c := conns.at(i)
+		i := conns.Alloc()
+		c := conns.At(i)
 		c.index = i
 		w.set(&conns, c, 5)
 	}

@@ -1,4 +1,4 @@
-package gateway
+package poll
 
 import (
 	"encoding/binary"
@@ -14,9 +14,9 @@ import (
 // sendFlags make a send non-blocking and suppress SIGPIPE.
 const sendFlags = unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL
 
-// sendOne sends as much of b as the socket accepts without blocking. It returns the number of bytes
+// SendOne sends as much of b as the socket accepts without blocking. It returns the number of bytes
 // sent, or a negated errno.
-func sendOne(fd int32, b []byte) int32 {
+func SendOne(fd int32, b []byte) int32 {
 	n, _, errno := unix.RawSyscall6(unix.SYS_SENDTO, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), sendFlags, 0, 0)
 	if errno != 0 {
 		return -int32(errno)
@@ -24,8 +24,8 @@ func sendOne(fd int32, b []byte) int32 {
 	return int32(n)
 }
 
-// receive reads into b without blocking. A result of 0 bytes without an error means end of file.
-func receive(fd int32, b []byte) (int, error) {
+// Receive reads into b without blocking. A result of 0 bytes without an error means end of file.
+func Receive(fd int32, b []byte) (int, error) {
 	n, _, errno := unix.RawSyscall6(unix.SYS_RECVFROM, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)), unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 {
 		return 0, errno
@@ -33,9 +33,9 @@ func receive(fd int32, b []byte) (int, error) {
 	return int(n), nil
 }
 
-// happened fills events from the epoll descriptor fd without blocking, and returns the number of
+// Events fills events from the epoll descriptor fd without blocking, and returns the number of
 // events.
-func happened(fd int, events []unix.EpollEvent) int {
+func Events(fd int, events []unix.EpollEvent) int {
 	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(events))), uintptr(len(events)), 0, 0, 0)
 	if errno != 0 {
 		return 0
@@ -43,9 +43,9 @@ func happened(fd int, events []unix.EpollEvent) int {
 	return int(n)
 }
 
-// unacknowledged returns how many bytes written to the socket the peer has not acknowledged, or -1
+// Unacknowledged returns how many bytes written to the socket the peer has not acknowledged, or -1
 // if that is not known. It also works after the connection has failed.
-func unacknowledged(fd int32) int {
+func Unacknowledged(fd int32) int {
 	var n int32
 	_, _, errno := unix.RawSyscall(unix.SYS_IOCTL, uintptr(fd), unix.SIOCOUTQ, uintptr(unsafe.Pointer(&n)))
 	if errno != 0 {
@@ -54,25 +54,25 @@ func unacknowledged(fd int32) int {
 	return int(n)
 }
 
-// peerAddress returns the remote address of a socket. The result is invalid if the socket is no
+// PeerAddr returns the remote address of a socket. The result is invalid if the socket is no
 // longer connected.
-func peerAddress(fd int32) netip.AddrPort {
-	var at struct { // covers both sockaddr_in and sockaddr_in6
+func PeerAddr(fd int32) netip.AddrPort {
+	var addr struct { // covers both sockaddr_in and sockaddr_in6
 		family uint16
 		port   [2]byte
-		four   [4]byte // the IPv4 address; for IPv6, the unused flow information
-		six    [16]byte
+		ipv4   [4]byte // the IPv4 address; for IPv6, the unused flow information
+		ipv6   [16]byte
 		scope  uint32
 	}
-	size := uint32(unsafe.Sizeof(at))
-	_, _, errno := unix.RawSyscall(unix.SYS_GETPEERNAME, uintptr(fd), uintptr(unsafe.Pointer(&at)), uintptr(unsafe.Pointer(&size)))
-	port := binary.BigEndian.Uint16(at.port[:])
+	size := uint32(unsafe.Sizeof(addr))
+	_, _, errno := unix.RawSyscall(unix.SYS_GETPEERNAME, uintptr(fd), uintptr(unsafe.Pointer(&addr)), uintptr(unsafe.Pointer(&size)))
+	port := binary.BigEndian.Uint16(addr.port[:])
 	switch {
 	case errno != 0:
-	case at.family == unix.AF_INET:
-		return netip.AddrPortFrom(netip.AddrFrom4(at.four), port)
-	case at.family == unix.AF_INET6:
-		return netip.AddrPortFrom(netip.AddrFrom16(at.six), port)
+	case addr.family == unix.AF_INET:
+		return netip.AddrPortFrom(netip.AddrFrom4(addr.ipv4), port)
+	case addr.family == unix.AF_INET6:
+		return netip.AddrPortFrom(netip.AddrFrom16(addr.ipv6), port)
 	}
 	return netip.AddrPort{}
 }

@@ -1,35 +1,36 @@
-package gateway
+package poll
 
 import (
 	"errors"
 	"fmt"
+	"os"
 	"sync/atomic"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
 
-// ring is an io_uring that sends to many sockets in one system call. It is used only for
+// Ring is an io_uring that sends to many sockets in one system call. It is used only for
 // non-blocking sends. Each send completes before the call returns, so the ring is empty between
 // calls, and the buffers need not outlive a call. A ring is not safe for concurrent use, but it is
 // not tied to a thread.
 //
 // The layout of the memory shared with the kernel follows io_uring_setup(2) and linux/io_uring.h.
-type ring struct {
+type Ring[T any] struct {
 	fd      int
 	shared  []byte // the indexes of both queues, and the completions
 	entries []byte // the submission queue entries
 
-	submitted *uint32 // tail of the submission queue; written by this process
-	taken     *uint32 // head of the submission queue; written by the kernel
-	done      *uint32 // tail of the completion queue; written by the kernel
-	seen      *uint32 // head of the completion queue; written by this process
-	sqes      []sqe   // the length is a power of two
-	cqes      []cqe   // the length is a power of two
+	sqTail *uint32 // tail of the submission queue; written by this process
+	sqHead *uint32 // head of the submission queue; written by the kernel
+	cqTail *uint32 // tail of the completion queue; written by the kernel
+	cqHead *uint32 // head of the completion queue; written by this process
+	sqes   []sqe   // the length is a power of two
+	cqes   []cqe   // the length is a power of two
 
 	// sending holds the current sends. Storing them here forces their buffers onto the heap, which
 	// is necessary because a stack may move while the kernel reads from it.
-	sending []sending
+	sending []Send[T]
 }
 
 // sqe is struct io_uring_sqe, a submission queue entry.
@@ -88,28 +89,28 @@ const (
 // errRing means that the kernel's io_uring lacks a required feature or behavior.
 var errRing = errors.New("io_uring does not do what it should")
 
-// openRing creates and tests a ring. The size is the maximum number of sends at a time, and must be
+// OpenRing creates and tests a ring. The size is the maximum number of sends at a time, and must be
 // a power of two.
-func openRing(size uint32) (*ring, error) {
+func OpenRing[T any](size uint32) (*Ring[T], error) {
 	var p ringParams
 	fd, _, errno := unix.Syscall(unix.SYS_IO_URING_SETUP, uintptr(size), uintptr(unsafe.Pointer(&p)), 0)
 	if errno != 0 {
 		return nil, fmt.Errorf("io_uring_setup: %w", errno)
 	}
-	r := &ring{fd: int(fd)}
-	err := r.share(&p)
+	r := &Ring[T]{fd: int(fd)}
+	err := r.mapMemory(&p)
 	if err == nil {
 		err = r.probe()
 	}
 	if err != nil {
-		r.close()
+		r.Close()
 		return nil, err
 	}
 	return r, nil
 }
 
-// share maps the memory that is shared with the kernel.
-func (r *ring) share(p *ringParams) (err error) {
+// mapMemory maps the memory that is shared with the kernel.
+func (r *Ring[T]) mapMemory(p *ringParams) (err error) {
 	if need := uint32(featSingleMmap | featNoDrop); p.features&need != need {
 		return errRing
 	}
@@ -121,8 +122,8 @@ func (r *ring) share(p *ringParams) (err error) {
 	if r.entries, err = unix.Mmap(r.fd, offSQEs, int(unsafe.Sizeof(sqe{}))*int(p.sqEntries), prot, flags); err != nil {
 		return fmt.Errorf("mmap of io_uring: %w", err)
 	}
-	r.taken, r.submitted = sharedAt[uint32](r.shared, p.sq.head), sharedAt[uint32](r.shared, p.sq.tail)
-	r.seen, r.done = sharedAt[uint32](r.shared, p.cq.head), sharedAt[uint32](r.shared, p.cq.tail)
+	r.sqHead, r.sqTail = sharedAt[uint32](r.shared, p.sq.head), sharedAt[uint32](r.shared, p.sq.tail)
+	r.cqHead, r.cqTail = sharedAt[uint32](r.shared, p.cq.head), sharedAt[uint32](r.shared, p.cq.tail)
 	r.sqes = unsafe.Slice(sharedAt[sqe](r.entries, 0), p.sqEntries)
 	r.cqes = unsafe.Slice(sharedAt[cqe](r.shared, p.cq.cqes), p.cqEntries)
 	order := unsafe.Slice(sharedAt[uint32](r.shared, p.sq.array), p.sqEntries)
@@ -135,50 +136,57 @@ func (r *ring) share(p *ringParams) (err error) {
 // sharedAt returns a pointer to the T at offset in the shared memory b.
 func sharedAt[T any](b []byte, offset uint32) *T { return (*T)(unsafe.Pointer(&b[offset])) }
 
-func (r *ring) close() {
+// Close releases the ring. Further calls of Send fail, and further calls of Close do nothing.
+func (r *Ring[T]) Close() {
 	if r.entries != nil {
 		unix.Munmap(r.entries)
 	}
 	if r.shared != nil {
 		unix.Munmap(r.shared)
 	}
-	unix.Close(r.fd)
+	if r.fd >= 0 {
+		unix.Close(r.fd)
+	}
+	*r = Ring[T]{fd: -1}
 }
 
-// send performs the sends, which must fit into the ring, and sets the result of each. After an
+// Send performs the sends, which must fit into the ring, and sets the result of each. After an
 // error, sends[n:] have not been attempted and the ring is unusable.
-func (r *ring) send(sends []sending) (n int, err error) {
+func (r *Ring[T]) Send(sends []Send[T]) (n int, err error) {
+	if r.shared == nil {
+		return 0, os.ErrClosed
+	}
 	r.sending = sends
 	defer func() { r.sending = nil }()
-	tail := *r.submitted
+	tail := *r.sqTail
 	for i := range sends {
 		s := &sends[i]
-		s.result = -int32(unix.EIO) // overwritten by the completion
+		s.Result = -int32(unix.EIO) // overwritten by the completion
 		r.sqes[tail&uint32(len(r.sqes)-1)] = sqe{
-			opcode: opSend, fd: s.fd, addr: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(s.bytes)))), len: uint32(len(s.bytes)),
+			opcode: opSend, fd: s.FD, addr: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(s.Bytes)))), len: uint32(len(s.Bytes)),
 			msgFlags: sendFlags, userData: uint64(i),
 		}
 		tail++
 	}
-	atomic.StoreUint32(r.submitted, tail)
+	atomic.StoreUint32(r.sqTail, tail)
 	for got, tries := 0, 0; got < len(sends); tries++ {
 		err := r.enter(len(sends)-n, len(sends)-got)
-		n = len(sends) - int(tail-atomic.LoadUint32(r.taken))
+		n = len(sends) - int(tail-atomic.LoadUint32(r.sqHead))
 		got += r.reap(sends)
-		if err != nil || tries == maxTries {
+		if err != nil || tries == maxSubmitAttempts {
 			return n, errors.Join(err, errRing)
 		}
 	}
 	return n, nil
 }
 
-// maxTries limits how often the same sends are submitted again. The kernel accepts them at once
+// maxSubmitAttempts limits how often the same sends are submitted again. The kernel accepts them at once
 // unless it is out of memory.
-const maxTries = 100
+const maxSubmitAttempts = 100
 
 // enter calls io_uring_enter with the number of entries to submit and the number of completions to
 // wait for.
-func (r *ring) enter(submit, complete int) error {
+func (r *Ring[T]) enter(submit, complete int) error {
 	_, _, errno := unix.RawSyscall6(unix.SYS_IO_URING_ENTER, uintptr(r.fd), uintptr(submit), uintptr(complete), enterGetEvents, 0, 0)
 	switch errno {
 	case 0, unix.EINTR, unix.EAGAIN, unix.EBUSY:
@@ -188,19 +196,19 @@ func (r *ring) enter(submit, complete int) error {
 }
 
 // reap copies the results of new completions to sends, and returns their number.
-func (r *ring) reap(sends []sending) (n int) {
-	head, tail := *r.seen, atomic.LoadUint32(r.done)
+func (r *Ring[T]) reap(sends []Send[T]) (n int) {
+	head, tail := *r.cqHead, atomic.LoadUint32(r.cqTail)
 	for ; head != tail; head++ {
 		c := &r.cqes[head&uint32(len(r.cqes)-1)]
-		sends[c.userData].result = c.res
+		sends[c.userData].Result = c.res
 		n++
 	}
-	atomic.StoreUint32(r.seen, head)
+	atomic.StoreUint32(r.cqHead, head)
 	return n
 }
 
 // probe checks that sends complete immediately, both on a socket with free space and on a full one.
-func (r *ring) probe() error {
+func (r *Ring[T]) probe() error {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("socketpair: %w", err)
@@ -208,15 +216,15 @@ func (r *ring) probe() error {
 	defer unix.Close(pair[0])
 	defer unix.Close(pair[1])
 	full := make([]byte, 64<<10)
-	for sendOne(int32(pair[1]), full) > 0 {
+	for SendOne(int32(pair[1]), full) > 0 {
 		continue
 	}
-	sends := []sending{{fd: int32(pair[0]), bytes: full[:1]}, {fd: int32(pair[1]), bytes: full}}
-	if _, err := r.send(sends); err != nil {
+	sends := []Send[T]{{FD: int32(pair[0]), Bytes: full[:1]}, {FD: int32(pair[1]), Bytes: full}}
+	if _, err := r.Send(sends); err != nil {
 		return err
 	}
-	if sends[0].result != 1 || sends[1].result != -int32(unix.EAGAIN) {
-		return fmt.Errorf("%w: sends answered %d and %d", errRing, sends[0].result, sends[1].result)
+	if sends[0].Result != 1 || sends[1].Result != -int32(unix.EAGAIN) {
+		return fmt.Errorf("%w: sends answered %d and %d", errRing, sends[0].Result, sends[1].Result)
 	}
 	return nil
 }

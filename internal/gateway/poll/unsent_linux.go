@@ -1,4 +1,4 @@
-package gateway
+package poll
 
 import (
 	"syscall"
@@ -12,8 +12,8 @@ import (
 // maxUnsent, so fast links stay fast.
 const maxUnsent = 256 << 10
 
-// limitUnsent sets maxUnsent on a listening socket, from which accepted sockets inherit it.
-func limitUnsent(_, _ string, socket syscall.RawConn) error {
+// LimitUnsent sets maxUnsent on a listening socket, from which accepted sockets inherit it.
+func LimitUnsent(_, _ string, socket syscall.RawConn) error {
 	return socket.Control(func(fd uintptr) {
 		// Some sandboxes lack the option. The node works without it.
 		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, maxUnsent)

@@ -1,4 +1,4 @@
-package gateway
+package tlsconn
 
 import (
 	"bytes"
@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// However a stream of records is split, tlsRecords.take never crosses the end of a header or
+// However a stream of records is split, recordTracker.copyNext never crosses the end of a header or
 // record, and loses nothing.
-func TestRecordsAreGivenAwayOneByOne(t *testing.T) {
+func TestCopyStopsAtRecordBoundaries(t *testing.T) {
 	t.Parallel()
 	for range 200 {
 		var stream []byte
@@ -21,30 +21,30 @@ func TestRecordsAreGivenAwayOneByOne(t *testing.T) {
 			stream = append(stream, body...)
 			ends[len(stream)] = true
 		}
-		var given, passing tlsRecords
+		var copied, advanced recordTracker
 		dst := make([]byte, 1+rand.IntN(1<<15))
 		for at := 0; at < len(stream); {
 			src := stream[at:min(len(stream), at+1+rand.IntN(1<<12))]
-			n := given.take(dst, src)
+			n := copied.copyNext(dst, src)
 			if n == 0 || !bytes.Equal(dst[:n], src[:n]) {
-				t.Fatalf("take at %d of %d gave %d bytes of %d", at, len(stream), n, len(src))
+				t.Fatalf("copyNext at %d of %d gave %d bytes of %d", at, len(stream), n, len(src))
 			}
 			for between := at + 1; between < at+n; between++ {
 				if ends[between] {
-					t.Fatalf("take at %d gave %d bytes, over the end of a head or record at %d", at, n, between)
+					t.Fatalf("copyNext at %d gave %d bytes, over the end of a head or record at %d", at, n, between)
 				}
 			}
-			passing.pass(src[:n])
-			if at += n; given != passing {
-				t.Fatalf("at %d: %+v where bytes pass, %+v where they are given", at, passing, given)
+			advanced.advance(src[:n])
+			if at += n; copied != advanced {
+				t.Fatalf("at %d: %+v after advance, %+v after copyNext", at, advanced, copied)
 			}
 		}
 	}
 }
 
-// Once beginsTLS has rejected its input or found a complete record, more input does not change the
+// Once HasFirstRecord has rejected its input or found a complete record, more input does not change the
 // result.
-func FuzzBeginsTLS(f *testing.F) {
+func FuzzHasFirstRecord(f *testing.F) {
 	for _, b := range []string{"\x16\x03\x01\x00\x02ab", "\x16\x03\x01\x00", "GET / HTTP/1.1\r\n", "*1\r\n", "\x16\x03\x03\xff\xffa", "\x16"} {
 		f.Add([]byte(b))
 	}
@@ -52,12 +52,12 @@ func FuzzBeginsTLS(f *testing.F) {
 		if len(b) == 0 {
 			return
 		}
-		whole, err := beginsTLS(b)
+		whole, err := HasFirstRecord(b)
 		if err != nil && whole {
-			t.Fatalf("beginsTLS(%q) = true, %v", b, err)
+			t.Fatalf("HasFirstRecord(%q) = true, %v", b, err)
 		}
-		if more, moreErr := beginsTLS(append(bytes.Clone(b), 1, 2, 3)); whole && !more || err != nil && moreErr == nil {
-			t.Fatalf("beginsTLS(%q) = %v, %v; with more %v, %v", b, whole, err, more, moreErr)
+		if more, moreErr := HasFirstRecord(append(bytes.Clone(b), 1, 2, 3)); whole && !more || err != nil && moreErr == nil {
+			t.Fatalf("HasFirstRecord(%q) = %v, %v; with more %v, %v", b, whole, err, more, moreErr)
 		}
 	})
 }

@@ -1,0 +1,73 @@
+package tlsconn
+
+import (
+	"encoding/binary"
+	"errors"
+)
+
+// headerSize is the length of a TLS record header: type, version and length (RFC 8446 section 5.1).
+const headerSize = 5
+
+// recordTracker tracks the record boundaries in a TLS stream.
+type recordTracker struct {
+	header      [headerSize]byte // header of the current record
+	headerBytes uint8            // bytes received of an incomplete header
+	left        uint16           // bytes remaining in the body of the current record
+}
+
+// size returns the length of the current record's body, or 0 while its header is incomplete.
+func (r *recordTracker) size() uint16 {
+	if r.headerBytes > 0 {
+		return 0
+	}
+	return binary.BigEndian.Uint16(r.header[3:])
+}
+
+// copyNext copies from src to dst, stopping at the end of the current header or record. It returns the
+// number of bytes copied.
+func (r *recordTracker) copyNext(dst, src []byte) int {
+	n := int(r.left)
+	if n == 0 {
+		n = headerSize - int(r.headerBytes)
+	}
+	n = copy(dst, src[:min(n, len(src))])
+	r.advance(dst[:n])
+	return n
+}
+
+// advance advances the position in the stream past b.
+func (r *recordTracker) advance(b []byte) {
+	for len(b) > 0 {
+		if r.left > 0 {
+			n := min(int(r.left), len(b))
+			r.left -= uint16(n)
+			b = b[n:]
+			continue
+		}
+		n := copy(r.header[r.headerBytes:], b)
+		b = b[n:]
+		if r.headerBytes += uint8(n); r.headerBytes == headerSize {
+			r.headerBytes, r.left = 0, binary.BigEndian.Uint16(r.header[3:])
+		}
+	}
+}
+
+// ErrNotTLS means that a client sent something other than TLS to a TLS port.
+var ErrNotTLS = errors.New("the first bytes are no TLS")
+
+// HasFirstRecord reports whether b contains a complete first TLS record. It returns ErrNotTLS if b cannot
+// be the start of a TLS connection.
+func HasFirstRecord(b []byte) (whole bool, err error) {
+	const typeHandshake, maxRecord = 22, 16 << 10
+	if b[0] != typeHandshake || len(b) > 1 && b[1] != 3 {
+		return false, ErrNotTLS
+	}
+	if len(b) < headerSize {
+		return false, nil
+	}
+	size := int(binary.BigEndian.Uint16(b[3:]))
+	if size > maxRecord {
+		return false, ErrNotTLS
+	}
+	return len(b) >= headerSize+size, nil
+}

@@ -1,0 +1,133 @@
+package tlsconn
+
+import (
+	"crypto/ed25519"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"math/big"
+	"net"
+	"testing"
+)
+
+// wire connects a client of crypto/tls to a Conn. It is the client's socket and the server's Driver.
+type wire struct {
+	net.Conn // nil; the client calls only Read and Write
+	server   *Conn
+	flights  chan []byte
+	in       []byte // from the server, not read yet
+	out      []byte // from the client, after the handshake
+	finished bool   // the client has finished its handshake
+}
+
+func (w *wire) Flight(out []byte) { w.flights <- out }
+func (w *wire) Resume()           {}
+
+func (w *wire) Read(p []byte) (int, error) {
+	for len(w.in) == 0 {
+		w.in = <-w.flights
+	}
+	n := copy(p, w.in)
+	w.in = w.in[n:]
+	return n, nil
+}
+
+func (w *wire) Write(p []byte) (int, error) {
+	if w.finished {
+		w.out = append(w.out, p...)
+	} else {
+		w.server.FeedHandshake(p)
+	}
+	return len(p), nil
+}
+
+// connect performs a handshake. The server then writes to the input of the client.
+func connect(t *testing.T) (*wire, *tls.Conn) {
+	t.Helper()
+	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+	cert, err := x509.CreateCertificate(nil, &x509.Certificate{SerialNumber: big.NewInt(1)}, &x509.Certificate{}, key.Public(), key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &wire{flights: make(chan []byte, 16)}
+	w.server = Server(&tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}}, &w.in)
+	done := make(chan error)
+	go func() {
+		last, err := w.server.Handshake(w)
+		w.flights <- last
+		done <- err
+	}()
+	client := tls.Client(w, &tls.Config{InsecureSkipVerify: true})
+	if err := errors.Join(client.Handshake(), <-done); err != nil {
+		t.Fatal(err)
+	}
+	for len(w.flights) > 0 {
+		w.in = append(w.in, <-w.flights...)
+	}
+	w.finished = true
+	w.server.FinishHandshake()
+	return w, client
+}
+
+func TestDecryptContinuesWithinRecord(t *testing.T) {
+	t.Parallel()
+	w, client := connect(t)
+	io.WriteString(client, "hello, ")
+	io.WriteString(client, "world")
+	got, buf := "", make([]byte, MaxPlaintext)
+	for _, b := range w.out {
+		w.server.Receive([]byte{b})
+		n, err := w.server.Decrypt(buf)
+		if err != nil && err != ErrNoInput {
+			t.Fatalf("Decrypt after %q: %v", got, err)
+		}
+		got += string(buf[:n])
+		w.server.Suspend()
+	}
+	if got != "hello, world" || w.server.Size() != 0 {
+		t.Errorf("decrypted %q, and Size() = %d; want both records and 0", got, w.server.Size())
+	}
+}
+
+func TestEncryptAppendsToOutput(t *testing.T) {
+	t.Parallel()
+	w, client := connect(t)
+	if err := w.server.Encrypt([]byte("hello")); err != nil {
+		t.Fatal(err)
+	}
+	w.server.CloseWrite()
+	if got, err := io.ReadAll(client); string(got) != "hello" || err != nil {
+		t.Errorf("the client read %q, %v, want hello and the close alert", got, err)
+	}
+}
+
+func TestDetachKeepsUnreadAndUnsentBytes(t *testing.T) {
+	t.Parallel()
+	w, client := connect(t)
+	io.WriteString(client, "hello")
+	w.server.Receive(w.out)
+	nc := w.server.Detach(w, []byte("unsent"))
+	if Detached(nc) != w.server || Socket(nc) != net.Conn(w) {
+		t.Error("Detached and Socket do not return the parts of the detached connection")
+	}
+	got := make([]byte, 5)
+	if _, err := io.ReadFull(nc, got); string(got) != "hello" {
+		t.Errorf("the detached connection read %q, %v, want hello", got, err)
+	}
+	if unsent := w.server.Attach(&w.in); string(unsent) != "unsent" {
+		t.Errorf("Attach = %q, want the unsent bytes", unsent)
+	}
+}
+
+func TestAbortEndsWaitingHandshake(t *testing.T) {
+	t.Parallel()
+	w := &wire{server: Server(new(tls.Config), nil), flights: make(chan []byte)}
+	go func() {
+		<-w.flights
+		w.server.AbortHandshake()
+	}()
+	if _, err := w.server.Handshake(w); !errors.Is(err, net.ErrClosed) {
+		t.Errorf("Handshake = %v, want net.ErrClosed", err)
+	}
+}
