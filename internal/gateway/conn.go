@@ -44,7 +44,7 @@ const (
 	free        state = iota // the slot is unused
 	announced                // a PROXY header may come first
 	arriving                 // a connection to a public listener that has sent nothing yet
-	queued                   // waits for admission and is not read; see joining.go
+	queued                   // waits for admission and is not read; see setup_admission.go
 	handshaking              // the TLS handshake is in progress
 	sniffing                 // the protocol is not known
 	inHead                   // the protocol is not known, and the input may be HTTP headers
@@ -61,7 +61,7 @@ const (
 	batched                      // has an entry in the loop's batch
 	paused                       // reading is paused
 	secured                      // the TLS handshake has finished; see aux.secure
-	isUnproven                   // may be closed in favor of a new connection; see unproven.go
+	isUnproven                   // may be closed in favor of a new connection; see peers_unproven.go
 	ended                        // no more I/O; the loop removes it before the turn ends
 	givenAway                    // the socket was handed over to net/http or hijacked
 

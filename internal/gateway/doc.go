@@ -11,9 +11,9 @@
 //
 // Input enters through socketReady (engine_epoll_linux.go) or gotNet (engine_net.go). The file
 // node/protocols.go decides which listener serves which protocols. To follow a pushed message, read
-// Post and drain (loop.go), enqueue, walk and deliver (fanout.go), and send (batch.go). To follow a
-// request, read session (input.go), match (match.go), requests (requests.go) and subscribe
-// (subscribe.go).
+// Post and drain (loop.go), enqueue, walk and deliver (fanout.go), and send (sender.go). To follow a
+// request, read session (loop_input.go), match (setup.go), requests (requests.go) and subscribe
+// (subscriptions_join.go).
 //
 // The package guarantees:
 //
@@ -126,7 +126,7 @@
 // counted as lost. Pages and buffered messages are merged by ID.
 //
 // Every gap is reported to the protocol. A protocol that can report gaps only in the answer to a
-// subscription gets the first page before that answer (firstpage.go).
+// subscription gets the first page before that answer (catchup_firstpage.go).
 //
 // Each subscription of a connection resumes separately. They take turns, one page each, while the
 // connection's other keys stay live. The limits on read-ahead and on buffered messages apply to all
@@ -167,7 +167,7 @@
 //
 // Catch-ups leave a quarter of the memory budget free, and wait for memory before they read a page.
 // If no catch-up obtains memory for 5 s, the largest connections are closed. Replies of read
-// commands and pages may use a quarter of the budget while they are being read (pages.go). With an
+// commands and pages may use a quarter of the budget while they are being read (catchup_pages.go). With an
 // embedded store, twice as many commands read at once as there are processors. Request bodies in
 // net/http have an additional quarter, and each body counts as twice its length. The process uses
 // at most twice the limit, since the garbage collector leaves as much garbage as there is live

@@ -3,8 +3,6 @@ package gateway
 import (
 	"context"
 	"time"
-
-	"gopush/internal/message"
 )
 
 // A draining node sends disconnect notices to its subscribers at a limited rate, across all loops.
@@ -198,33 +196,27 @@ func (l *loop) tellToGo(c *conn, hint time.Duration) {
 	l.dismiss(c, Draining, hint)
 }
 
-// catchUp sends c the messages that fan-out passes have not delivered to it yet. They must be sent
-// now, because nothing can follow the disconnect notice. Subscriptions that are still reading
-// missed messages from the store are skipped. The client gets their remaining messages when it
-// resumes.
-func (l *loop) catchUp(c *conn) {
-	for s := range c.subscriptions() {
-		if w := l.groups.At(s.ref).walk; w != nil && s.how&lively != 0 && c.resumeOf(s.ref) == nil {
-			l.sendPosted(c, s, w)
+// drainAll delivers the messages that have already been posted and then disconnects every client.
+// It signals the channel "left" when all connections are closed. After the call, the loop drops new
+// messages and refuses new subscriptions.
+func (l *loop) drainAll(left chan<- struct{}) {
+	l.draining, l.leaving, l.calls.stopped = true, left, true
+	l.begin(func(int) bool {
+		if l.delivering() {
+			return true
 		}
-	}
+		l.through(func(c *conn) int {
+			l.dismiss(c, Shutdown, 0)
+			return 1
+		}, l.tellLeft)
+		return false
+	})
 }
 
-// sendPosted sends c the messages of w that it has not received yet.
-func (l *loop) sendPosted(c *conn, s *subscription, w *walk) {
-	var out []byte
-	n := 0
-	for _, messages := range [][]*message.Message{w.now, w.later} {
-		for _, m := range messages {
-			if m.Mid > s.seen {
-				s.seen = m.Mid
-				out = l.appendFrame(out, c, s, m)
-				n++
-			}
-		}
-	}
-	if n > 0 {
-		l.delivered += int64(n)
-		l.send(c, out, n)
+// tellLeft notifies the caller of drainAll if the loop has no connections left.
+func (l *loop) tellLeft() {
+	if l.leaving != nil && l.load.Load() == 0 {
+		l.leaving <- struct{}{}
+		l.leaving = nil
 	}
 }

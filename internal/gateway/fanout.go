@@ -6,25 +6,8 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/gateway/budget"
-	"gopush/internal/gateway/slab"
 	"gopush/internal/message"
 )
-
-// group is a subscriber set: the connections of one loop that subscribe to one channel.
-type group struct {
-	channel *channel.Channel // nil if the group is unused
-	one     uint32           // index of the only connection if group.many is nil; 0 if empty
-	many    *members         // all connections, when there are several
-	walk    *walk            // the fan-out pass; nil if no messages are pending
-}
-
-// members holds the connections of a subscriber set that has more than one.
-type members struct {
-	slab.Set
-	// rested is the earliest start of the subscriber set's next fan-out pass. It is stored here
-	// because sets with a single subscriber do not need it.
-	rested time.Time
-}
 
 // walk is a fan-out pass. It delivers messages to a subscriber set in portions, visiting the
 // connections in memory order. Messages that are posted meanwhile are sent together in the next
@@ -66,48 +49,6 @@ const (
 	joinBytes    = 64 << 10
 	joinMessages = 256
 )
-
-func (g *group) empty() bool { return g.one == 0 && g.many == nil }
-
-// next returns the lowest connection index in g that is not below the index "from". It returns 0 if
-// there is no such index or g is nil.
-func (g *group) next(from uint32) uint32 {
-	switch {
-	case g == nil:
-		return 0
-	case g.many != nil:
-		return g.many.Next(from)
-	case g.one >= from:
-		return g.one
-	}
-	return 0
-}
-
-// join adds a connection to the group.
-func (g *group) join(index uint32) {
-	switch {
-	case g.many != nil:
-		g.many.Add(index)
-	case g.one != 0:
-		g.many = new(members)
-		g.many.Add(g.one)
-		g.many.Add(index)
-		g.one = 0
-	default:
-		g.one = index
-	}
-}
-
-// leave removes a connection from the group.
-func (g *group) leave(index uint32) {
-	if g.many == nil {
-		g.one = 0
-		return
-	}
-	if g.many.Remove(index); g.many.Len() == 1 {
-		g.one, g.many = g.many.Next(1), nil
-	}
-}
 
 // enqueue adds a posted message to the next fan-out pass of its subscriber set.
 func (l *loop) enqueue(it *item) {
@@ -272,24 +213,6 @@ func (l *loop) recycle() {
 // maxSpareWalks limits the fan-out passes that are kept for reuse after a burst to many keys.
 const maxSpareWalks = 256
 
-// group returns the subscriber set with index ref if that set still belongs to the channel c. It
-// returns nil if all subscribers have left.
-func (l *loop) group(c *channel.Channel, ref uint32) *group {
-	if g := l.groups.Find(ref); g != nil && g.channel == c {
-		return g
-	}
-	return nil
-}
-
-// freeGroup frees the subscriber set g, which has index ref. The loop always keeps one index,
-// l.fresh, reserved for its next set. Of ref and l.fresh, freeGroup keeps the lower one, so that
-// the reservation does not keep a high chunk of the slab allocated.
-func (l *loop) freeGroup(ref uint32, g *group) {
-	*g = group{}
-	l.groups.Free(max(ref, l.fresh))
-	l.fresh = min(ref, l.fresh)
-}
-
 // deliver sends the current messages of w to c, or buffers them if the subscription is catching up.
 func (l *loop) deliver(c *conn, ref uint32, g *group, w *walk) {
 	s, r := l.subscriptionIn(c, ref), c.resumeOf(ref)
@@ -377,10 +300,33 @@ func (l *loop) sendPrefixed(c *conn, s *subscription, g *group, w *walk, f *fram
 // sizeOfPosition is the approximate size, in bytes, of one key's position in a prefix.
 const sizeOfPosition = 24
 
-// appendFrame encodes m for c alone and appends it to dst.
-func (l *loop) appendFrame(dst []byte, c *conn, s *subscription, m *message.Message) []byte {
-	if p, ok := l.g.encodings.at(s.encoding).(Prefixed); ok {
-		dst = p.AppendPrefix(dst, Session{l, c})
+// catchUp sends c the messages that fan-out passes have not delivered to it yet. They must be sent
+// now, because nothing can follow the disconnect notice. Subscriptions that are still reading
+// missed messages from the store are skipped. The client gets their remaining messages when it
+// resumes.
+func (l *loop) catchUp(c *conn) {
+	for s := range c.subscriptions() {
+		if w := l.groups.At(s.ref).walk; w != nil && s.how&lively != 0 && c.resumeOf(s.ref) == nil {
+			l.sendPosted(c, s, w)
+		}
 	}
-	return l.appendMessage(dst, c.variantOf(s), l.groups.At(s.ref).channel, m)
+}
+
+// sendPosted sends c the messages of w that it has not received yet.
+func (l *loop) sendPosted(c *conn, s *subscription, w *walk) {
+	var out []byte
+	n := 0
+	for _, messages := range [][]*message.Message{w.now, w.later} {
+		for _, m := range messages {
+			if m.Mid > s.seen {
+				s.seen = m.Mid
+				out = l.appendFrame(out, c, s, m)
+				n++
+			}
+		}
+	}
+	if n > 0 {
+		l.delivered += int64(n)
+		l.send(c, out, n)
+	}
 }

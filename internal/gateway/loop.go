@@ -2,11 +2,8 @@ package gateway
 
 import (
 	"context"
-	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"runtime"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -54,7 +51,7 @@ type loop struct {
 	groups     slab.Slab[group]
 	fresh      uint32      // an unused subscriber set, reserved for the next new key
 	walks      []uint32    // subscriber sets with messages to deliver, in rotation
-	resting    []uint32    // subscriber sets that pause before their next pass; see rest.go
+	resting    []uint32    // subscriber sets that pause before their next pass; see fanout_pause.go
 	alarm      *time.Timer // wakes the loop at alarmAt; see wakeAt
 	alarmAt    time.Time
 	ended      []*walk // finished passes whose frames may still be in the batch
@@ -96,24 +93,6 @@ type loop struct {
 	draining   bool               // connections are being dismissed, and new messages are dropped
 	leaving    chan<- struct{}    // notified when the last connection is closed; may be nil
 	closed     bool               // new connections are closed immediately
-}
-
-// poller waits for the events of a loop: activity on the sockets that it watches, if any, and calls
-// of its wake method. It also does the I/O on those sockets.
-type poller interface {
-	engine
-	// wait returns when there is an event or at the next tick. If the argument "block" is false, it
-	// returns immediately.
-	wait(block bool)
-	// sendAll performs the sends and sets their results. It does not check that the sockets are
-	// ones that it watches.
-	sendAll(sends []sending)
-	// dispatch handles the events that the wait method has found. The caller holds the loop's lock.
-	dispatch(*loop)
-	// wake interrupts the current or the next call of wait. Any goroutine may call it.
-	wake()
-	// end releases the poller's resources. Only wake may be called afterwards.
-	end()
 }
 
 func loopCount(n int) int {
@@ -187,71 +166,6 @@ func (l *loop) in(d time.Duration) uint32 {
 	return uint32((time.Since(l.start) + d + tick - 1) / tick)
 }
 
-// Post implements channel.Sink.
-func (l *loop) Post(c *channel.Channel, ref uint32, m *message.Message) {
-	l.inbox.putMessage(c, ref, m)
-}
-
-// Kick implements channel.Sink.
-func (l *loop) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<- int) {
-	l.inbox.put(item{do: func(l *loop) { l.kick(c, ref, tags, closed) }})
-}
-
-// Tear implements channel.Sink.
-func (l *loop) Tear(c *channel.Channel, ref uint32) {
-	l.inbox.put(item{do: func(l *loop) {
-		l.closeThose(c, ref, func(c *conn) bool {
-			if l.subscriptionIn(c, ref).how&^marks != follows {
-				l.dismiss(c, Kicked, 0)
-			}
-			return true
-		}, func(int) {})
-	}})
-}
-
-// Crowded implements channel.Sink.
-func (l *loop) Crowded() bool { return l.inbox.crowded() }
-
-// Admit implements channel.Sink.
-func (l *loop) Admit() { l.inbox.admit() }
-
-// Flush implements channel.Sink. If the loop's lock is free, the caller does the work itself, so
-// that a single message needs no wake-up. Otherwise the holder of the lock checks the inbox again
-// after unlocking.
-func (l *loop) Flush() {
-	for range publisherRounds {
-		if l.inbox.waiting.Load() == 0 || !l.mu.TryLock() {
-			return
-		}
-		if more := l.help(); more {
-			break
-		}
-	}
-	l.poll.wake()
-}
-
-// help does some of the loop's work on the caller's goroutine and reports whether more is left. The
-// caller must hold l.mu, which help unlocks.
-func (l *loop) help() (more bool) {
-	defer crash()
-	l.drain()
-	more = l.walk(publisherWrites) || l.hasMore()
-	more = l.keepWithin(publisherWrites) || more
-	l.mu.Unlock()
-	return more
-}
-
-// crash, when deferred, terminates the process if the caller panics. Publishers run on goroutines
-// of net/http, which recovers panics. Without crash, the loop would stay locked forever with no
-// sign of the cause.
-func crash() {
-	if v := recover(); v != nil {
-		stack := debug.Stack()
-		go func() { panic(fmt.Sprintf("%v in an event loop\n\n%s", v, stack)) }()
-		select {}
-	}
-}
-
 // do queues f to be run under the loop's lock. If the lock is free, f may run before do returns.
 func (l *loop) do(f func(*loop)) {
 	l.inbox.put(item{do: f})
@@ -317,12 +231,6 @@ func (l *loop) each(f func(*conn)) {
 	}
 }
 
-// closeAll closes all connections, and makes the loop close new ones immediately.
-func (l *loop) closeAll() {
-	l.closed = true
-	l.each(func(c *conn) { l.close(c, Shutdown) })
-}
-
 // add creates a connection that came from the given listener. The connection starts in the state
 // "sniffing", with FirstPacketTimeout as its deadline.
 func (l *loop) add(from *Listener, fd int32) *conn {
@@ -335,145 +243,10 @@ func (l *loop) add(from *Listener, fd int32) *conn {
 	return c
 }
 
-// close ends c immediately and discards its pending output. Stored messages stay in the store.
-func (l *loop) close(c *conn, why Reason) {
-	if c.hasEnded() {
-		return
-	}
-	if c.why == 0 { // If c was already closing, it keeps the first reason.
-		c.why = why
-	}
-	l.reportEnd(c, c.why, 0)
-	if c.why != Failed {
-		l.goodbye(c)
-	}
-	l.retire(c)
-}
-
-// retire marks c as ended. The loop removes c only later, at the latest when the turn ends, so the
-// running code can still use c.
-func (l *loop) retire(c *conn) {
-	if c.hasEnded() {
-		return
-	}
-	if p := c.inProgress(); p != nil && p.errand != nil {
-		p.errand.Store(nil)
-	}
-	c.flags |= ended
-	l.over = append(l.over, c.index)
-}
-
-// forgetEnded removes the connections that have ended. No code up the call stack may be using any
-// connection.
-func (l *loop) forgetEnded() {
-	for i := 0; i < len(l.over); i++ { // Sending the batch may end more connections.
-		c := l.conns.At(l.over[i])
-		l.settle(c)
-		if c.flags&givenAway == 0 {
-			l.closeSocket(c)
-		}
-		l.forget(c)
-	}
-	l.over = l.over[:0]
-}
-
-// closeSocket closes the socket of c, which has ended.
-func (l *loop) closeSocket(c *conn) {
-	l.g.Stats.Closed[c.why].Add(1)
-	switch {
-	case c.why == Slow:
-		bytes, messages := c.out.waits()
-		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peer(c), "key", l.keyOf(c), "pending_bytes", bytes, "pending_messages", messages)
-	// In the states flushing and lingering, loop.finish has already logged the close.
-	case c.state != flushing && c.state != lingering:
-		l.debugClose(c, c.why)
-	}
-	if p := c.inProgress(); p != nil {
-		l.abandon(p)
-	}
-	if c.state == handshaking {
-		l.abortHandshake(c)
-	}
-	l.engine(c).close(l, c)
-	l.g.open.Add(-1)
-}
-
-// forget removes c from the loop. Its socket must have been closed or handed over.
-func (l *loop) forget(c *conn) {
-	if c.protocol != 0 {
-		l.g.speaking[c.protocol].Add(-1)
-	}
-	l.unsubscribe(c)
-	c.look = 0
-	l.wheel.remove(&l.conns, c)
-	l.unweigh(c)
-	if len(l.origins) > 0 {
-		o := l.takeOrigin(c)
-		l.g.discount(&o)
-	}
-	l.tokens.forget(c)
-	index := c.index
-	*c = conn{}
-	l.conns.Free(index)
-	l.load.Add(-1)
-	l.tellLeft()
-}
-
-func (l *loop) debugClose(c *conn, why Reason) {
-	if log := l.g.cfg.Log; log.Enabled(context.Background(), slog.LevelDebug) {
-		log.Debug("connection closed", "reason", why.String(), "peer", l.peer(c), "key", l.keyOf(c))
-	}
-}
-
-// keyOf returns the key of c's first subscription, or "" if there is none.
-func (l *loop) keyOf(c *conn) string {
-	if c.first.ref == 0 {
-		return ""
-	}
-	return l.groups.At(c.first.ref).channel.Key()
-}
-
-// expired handles a connection that the timing wheel has taken out because a token check or its
-// deadline is due. It then puts c back into the wheel.
-func (l *loop) expired(c *conn) {
-	if l.wheel.takeLook(c) {
-		l.lookAtTokens(c)
-	}
-	if l.wheel.takeDeadline(c) {
-		l.closeSilent(c)
-	}
-	l.wheel.place(&l.conns, c)
-}
-
-// tooLate returns the reason for closing c when it has sent nothing in time.
-func (l *loop) tooLate(c *conn) Reason {
-	if l.g.all()[c.from].speaks() == handshaking {
-		return HandshakeFailed
-	}
-	return FirstPacketTimeout
-}
-
-// closeSilent handles the deadline of c. Depending on the state, it closes c, extends the deadline,
-// or notifies the protocol.
-func (l *loop) closeSilent(c *conn) {
-	switch c.state {
-	case handshaking:
-		l.close(c, HandshakeFailed)
-	case queued:
-		// The client waits for admission, which is the node's fault, so extend the deadline.
-		l.wheel.set(&l.conns, c, l.in(l.g.limits.Load().FirstPacketTimeout))
-	case arriving:
-		l.close(c, l.tooLate(c))
-	case announced, sniffing, inHead:
-		l.close(c, FirstPacketTimeout)
-	case flushing, lingering:
-		l.close(c, Lingered)
-	case open:
-		// The request has arrived and waits for a turn, so the client is not at fault.
-		if p := c.inProgress(); p != nil && p.waits {
-			l.wheel.set(&l.conns, c, l.in(tick))
-			return
-		}
-		l.due(c)
+// wakeAt makes sure that the loop runs a turn no later than the given time.
+func (l *loop) wakeAt(at time.Time) {
+	if now := time.Now(); l.alarmAt.Before(now) || at.Before(l.alarmAt) {
+		l.alarmAt = at
+		l.alarm.Reset(at.Sub(now))
 	}
 }

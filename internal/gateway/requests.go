@@ -92,8 +92,6 @@ func (l *loop) speak(c *conn, p Protocol) {
 	l.g.speaking[c.protocol].Add(1)
 }
 
-func (l *loop) protocolOf(c *conn) Protocol { return l.g.protocols.at(c.protocol) }
-
 // serve handles the requests in b that may start now, and returns the number of bytes consumed.
 func (l *loop) serve(c *conn, b []byte) (used int) {
 	if c.flags&isWebSocket != 0 {
@@ -271,17 +269,6 @@ func behindPost(b []byte) []byte {
 		b = b[1:]
 	}
 	return b
-}
-
-// read resumes reading from c if the argument is true, and pauses reading otherwise.
-func (l *loop) read(c *conn, on bool) {
-	if on != (c.flags&paused == 0) && !c.hasEnded() {
-		c.flags ^= paused
-		l.engine(c).read(c)
-		if on {
-			l.decryptAgain(c)
-		}
-	}
 }
 
 // noMore handles the end of c's input. Pushes that have been received are still applied and

@@ -304,31 +304,3 @@ func (l *loop) unsubscribe(c *conn) {
 	l.weigh(c)
 	c.tidy()
 }
-
-// enter adds c to the subscriber set with the index ref, which the channel.Hub returned. If c is
-// the loop's first subscriber of the channel, that index is the reserved one, l.fresh, and enter
-// reserves another.
-func (l *loop) enter(c *conn, ch *channel.Channel, ref uint32) {
-	g := l.groups.At(ref)
-	if ref == l.fresh {
-		g.channel = ch
-		l.fresh = l.groups.Alloc()
-	}
-	g.join(c.index)
-}
-
-// leave removes c from the subscriber set ref.
-func (l *loop) leave(c *conn, ref uint32) {
-	l.forgetLatest(c, ref, false)
-	if r := c.resumeOf(ref); r != nil {
-		c.aux.takeResume(r)
-		l.weigh(c)
-	}
-	g := l.groups.At(ref)
-	if g.leave(c.index); !g.empty() {
-		return
-	}
-	if g.channel = nil; g.walk == nil {
-		l.freeGroup(ref, g)
-	}
-}

@@ -62,19 +62,6 @@ func (c *conn) tlsConn() *tls.Conn {
 	return conn
 }
 
-// closeAllOf closes the connections in ids, a few in each turn.
-func (l *loop) closeAllOf(ids []id, why Reason) {
-	l.begin(func(budget int) bool {
-		for ; len(ids) > 0 && budget > 0; budget-- {
-			if c := l.find(ids[0]); c != nil {
-				l.dismiss(c, why, 0)
-			}
-			ids = ids[1:]
-		}
-		return len(ids) > 0
-	})
-}
-
 // PeerCertificates returns the certificate chain that the client sent, its own certificate first. c
 // must have been returned by Listener.Accept.
 func PeerCertificates(c net.Conn) []*x509.Certificate {

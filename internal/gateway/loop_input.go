@@ -117,3 +117,40 @@ func (l *loop) session(c *conn, b []byte) int {
 	}
 	return 0
 }
+
+// comes processes bytes that were read from c's socket, decrypting them if necessary. It does not
+// retain b.
+func (l *loop) comes(c *conn, b []byte) {
+	if c.flags&secured != 0 {
+		l.decrypt(c, b)
+	} else {
+		l.input(c, b)
+	}
+}
+
+// comesNoMore handles the end of input on c's socket.
+func (l *loop) comesNoMore(c *conn) {
+	switch s := c.speaksTLS(); {
+	case s == nil || c.closing():
+		l.noMore(c)
+	case s.InHandshake():
+		s.ReceiveEOF()
+		l.read(c, false)
+	default:
+		s.ReceiveEOF()
+		l.decrypt(c, nil)
+	}
+}
+
+// read resumes reading from c if the argument is true, and pauses reading otherwise.
+func (l *loop) read(c *conn, on bool) {
+	if on != (c.flags&paused == 0) && !c.hasEnded() {
+		c.flags ^= paused
+		l.engine(c).read(c)
+		if on {
+			l.decryptAgain(c)
+		}
+	}
+}
+
+func (l *loop) protocolOf(c *conn) Protocol { return l.g.protocols.at(c.protocol) }

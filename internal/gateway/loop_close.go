@@ -1,6 +1,8 @@
 package gateway
 
 import (
+	"context"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -19,12 +21,6 @@ const (
 	lingerTimeout = 2 * time.Second
 	lingerMost    = 20 * time.Second
 )
-
-// refuseHTTP answers an HTTP request with the refusal r and closes c.
-func (l *loop) refuseHTTP(c *conn, r *Refusal) {
-	l.send(c, r.answer().Response(), 1)
-	l.finish(c, r.why)
-}
 
 // dismiss closes c once its requests in progress have been answered. The client gets a disconnect
 // notice with the reason and the retry time. A retry time of 0 means unknown.
@@ -67,15 +63,6 @@ func (l *loop) sayBye(c *conn, why Reason, retry time.Duration, detail string) {
 	if len(bye) > 0 {
 		l.send(c, bye, 1)
 	}
-}
-
-// Public returns the name of the reason as clients see it. It hides KeyUnknown, because a client
-// without a token must not learn whether a key has tokens.
-func (why Reason) Public() string {
-	if why == KeyUnknown {
-		why = TokenRefused
-	}
-	return why.String()
 }
 
 // finish closes c gracefully. It lets the pending output be written, and then calls linger.
@@ -155,27 +142,126 @@ func (l *loop) closeThose(ch *channel.Channel, ref uint32, end func(*conn) bool,
 	})
 }
 
-// drainAll delivers the messages that have already been posted and then disconnects every client.
-// It signals the channel "left" when all connections are closed. After the call, the loop drops new
-// messages and refuses new subscriptions.
-func (l *loop) drainAll(left chan<- struct{}) {
-	l.draining, l.leaving, l.calls.stopped = true, left, true
-	l.begin(func(int) bool {
-		if l.delivering() {
-			return true
-		}
-		l.through(func(c *conn) int {
-			l.dismiss(c, Shutdown, 0)
-			return 1
-		}, l.tellLeft)
-		return false
-	})
+// closeAll closes all connections, and makes the loop close new ones immediately.
+func (l *loop) closeAll() {
+	l.closed = true
+	l.each(func(c *conn) { l.close(c, Shutdown) })
 }
 
-// tellLeft notifies the caller of drainAll if the loop has no connections left.
-func (l *loop) tellLeft() {
-	if l.leaving != nil && l.load.Load() == 0 {
-		l.leaving <- struct{}{}
-		l.leaving = nil
+// close ends c immediately and discards its pending output. Stored messages stay in the store.
+func (l *loop) close(c *conn, why Reason) {
+	if c.hasEnded() {
+		return
 	}
+	if c.why == 0 { // If c was already closing, it keeps the first reason.
+		c.why = why
+	}
+	l.reportEnd(c, c.why, 0)
+	if c.why != Failed {
+		l.goodbye(c)
+	}
+	l.retire(c)
+}
+
+// retire marks c as ended. The loop removes c only later, at the latest when the turn ends, so the
+// running code can still use c.
+func (l *loop) retire(c *conn) {
+	if c.hasEnded() {
+		return
+	}
+	if p := c.inProgress(); p != nil && p.errand != nil {
+		p.errand.Store(nil)
+	}
+	c.flags |= ended
+	l.over = append(l.over, c.index)
+}
+
+// forgetEnded removes the connections that have ended. No code up the call stack may be using any
+// connection.
+func (l *loop) forgetEnded() {
+	for i := 0; i < len(l.over); i++ { // Sending the batch may end more connections.
+		c := l.conns.At(l.over[i])
+		l.settle(c)
+		if c.flags&givenAway == 0 {
+			l.closeSocket(c)
+		}
+		l.forget(c)
+	}
+	l.over = l.over[:0]
+}
+
+// closeSocket closes the socket of c, which has ended.
+func (l *loop) closeSocket(c *conn) {
+	l.g.Stats.Closed[c.why].Add(1)
+	switch {
+	case c.why == Slow:
+		bytes, messages := c.out.waits()
+		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peer(c), "key", l.keyOf(c), "pending_bytes", bytes, "pending_messages", messages)
+	// In the states flushing and lingering, loop.finish has already logged the close.
+	case c.state != flushing && c.state != lingering:
+		l.debugClose(c, c.why)
+	}
+	if p := c.inProgress(); p != nil {
+		l.abandon(p)
+	}
+	if c.state == handshaking {
+		l.abortHandshake(c)
+	}
+	l.engine(c).close(l, c)
+	l.g.open.Add(-1)
+}
+
+// forget removes c from the loop. Its socket must have been closed or handed over.
+func (l *loop) forget(c *conn) {
+	if c.protocol != 0 {
+		l.g.speaking[c.protocol].Add(-1)
+	}
+	l.unsubscribe(c)
+	c.look = 0
+	l.wheel.remove(&l.conns, c)
+	l.unweigh(c)
+	if len(l.origins) > 0 {
+		o := l.takeOrigin(c)
+		l.g.discount(&o)
+	}
+	l.tokens.forget(c)
+	index := c.index
+	*c = conn{}
+	l.conns.Free(index)
+	l.load.Add(-1)
+	l.tellLeft()
+}
+
+func (l *loop) debugClose(c *conn, why Reason) {
+	if log := l.g.cfg.Log; log.Enabled(context.Background(), slog.LevelDebug) {
+		log.Debug("connection closed", "reason", why.String(), "peer", l.peer(c), "key", l.keyOf(c))
+	}
+}
+
+// keyOf returns the key of c's first subscription, or "" if there is none.
+func (l *loop) keyOf(c *conn) string {
+	if c.first.ref == 0 {
+		return ""
+	}
+	return l.groups.At(c.first.ref).channel.Key()
+}
+
+// closeWithout closes c immediately. The argument "lost" is the number of output bytes that were
+// discarded without being queued, and is reported to package records.
+func (l *loop) closeWithout(c *conn, why Reason, lost int) {
+	l.reportEnd(c, why, lost)
+	l.close(c, why)
+}
+
+// closeAllOf closes the connections in ids, a few in each turn.
+func (l *loop) closeAllOf(ids []id, why Reason) {
+	l.begin(func(budget int) bool {
+		for ; len(ids) > 0 && budget > 0; budget-- {
+			if c := l.find(ids[0]); c != nil {
+				l.dismiss(c, why, 0)
+			}
+			ids = ids[1:]
+		}
+		return len(ids) > 0
+	})
 }

@@ -120,3 +120,11 @@ func (s Session) EncodeKey(key string, encoding func(ways Way) Encoding) {
 		sub.encoding = s.l.g.encodings.number(encoding(Way(ways)))
 	}
 }
+
+// appendFrame encodes m for c alone and appends it to dst.
+func (l *loop) appendFrame(dst []byte, c *conn, s *subscription, m *message.Message) []byte {
+	if p, ok := l.g.encodings.at(s.encoding).(Prefixed); ok {
+		dst = p.AppendPrefix(dst, Session{l, c})
+	}
+	return l.appendMessage(dst, c.variantOf(s), l.groups.At(s.ref).channel, m)
+}

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"net"
-	"net/netip"
 	"slices"
 
 	"gopush/internal/gateway/budget"
@@ -128,45 +127,6 @@ func (q *queue) rest() (all []byte) {
 	return all
 }
 
-// engine does the I/O of connections. The two implementations, epoll and netConn, differ only in
-// how they read, write and wake the loop.
-type engine interface {
-	// read pauses or resumes reading from c, depending on whether c has the flag "paused".
-	read(c *conn)
-	// flush writes c.out, now or when the socket is writable, and reports progress to loop.written.
-	flush(l *loop, c *conn)
-	// shutdown closes the writing side of the socket.
-	shutdown(l *loop, c *conn)
-	// close closes the socket. The loop removes c next.
-	close(l *loop, c *conn)
-	// detach takes the socket out of the engine and returns it. The caller must then end c.
-	detach(l *loop, c *conn) (net.Conn, error)
-	// keepAlive enables TCP keep-alive, to detect a dead peer on a connection without heartbeats.
-	keepAlive(c *conn)
-	// unacknowledged returns how many bytes written to c's socket the peer has not acknowledged, or
-	// -1 if that is not known.
-	unacknowledged(c *conn) int
-	// peerAddr returns the remote address of the socket. The result is invalid if the address is
-	// not known, or no longer known.
-	peerAddr(c *conn) netip.AddrPort
-}
-
-// engine returns the engine that does the I/O of c.
-func (l *loop) engine(c *conn) engine {
-	if c.fd < 0 {
-		return c.aux.net
-	}
-	return l.poll
-}
-
-// overfull reports whether adding the given numbers of bytes and messages to c's queue would exceed
-// the limits on pending output. A queue without pending messages accepts any single message.
-func (l *loop) overfull(c *conn, bytes, messages int) bool {
-	limits := l.g.limits.Load()
-	return messages > 0 && c.out.messages > 0 &&
-		(c.out.bytes+bytes > limits.MaxPendingBytes || c.out.messages+messages > limits.MaxPendingMessages)
-}
-
 // written is called by the engine when it has written n bytes of c.out, or when writing has failed
 // with err.
 func (l *loop) written(c *conn, n int, err error) {
@@ -201,4 +161,22 @@ func (l *loop) written(c *conn, n int, err error) {
 	if p := c.inProgress(); p != nil {
 		l.goesOn(c, p)
 	}
+}
+
+// size returns the bytes of memory that the output in q uses. q may be nil.
+func (q *queue) size() int {
+	if q == nil {
+		return 0
+	}
+	return q.own + q.shared
+}
+
+// length returns how many bytes wait in q, which may be nil.
+func (q *queue) length() (n int) {
+	if q != nil {
+		for i := range q.chunks {
+			n += len(q.chunks[i].bytes)
+		}
+	}
+	return n
 }

@@ -217,14 +217,6 @@ func (r *scanResult) rank(l *loop, c *conn) int64 {
 	return int64(c.out.size())
 }
 
-// size returns the bytes of memory that the output in q uses. q may be nil.
-func (q *queue) size() int {
-	if q == nil {
-		return 0
-	}
-	return q.own + q.shared
-}
-
 // fits reports whether c matches s. The most expensive condition is checked last.
 func (l *loop) fits(c *conn, s *Search) bool {
 	return (!s.Slow || c.out != nil) &&

@@ -1,10 +1,6 @@
 package gateway
 
-import (
-	"time"
-
-	"gopush/internal/fair"
-)
+import "time"
 
 // A connection is unproven until it sends a credential, or subscribes on a node that requires none.
 // When max_connections is reached, each new connection, on any listener, replaces an unproven one.
@@ -88,11 +84,3 @@ func (l *loop) prove(c *conn) {
 
 // Prove removes c from the unproven connections, because its peer has sent a valid credential.
 func (c *handed) Prove() { c.g.unproven.leave(c.seat) }
-
-// address returns the client address under which c counts towards per-address limits.
-func (l *loop) address(c *conn) fair.Address {
-	if o, ok := l.origins[c.index]; ok && o.client != (fair.Address{}) {
-		return o.client
-	}
-	return fair.AddressOf(l.peerAddr(c).Addr())
-}

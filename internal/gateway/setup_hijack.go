@@ -34,3 +34,12 @@ func (c *begun) CloseWrite() error {
 	}
 	return errors.ErrUnsupported
 }
+
+// guest is a hijacked connection that a proxy has forwarded.
+type guest struct {
+	net.Conn
+	origin origin
+}
+
+// RemoteAddr returns the address of the client behind the proxy.
+func (c *guest) RemoteAddr() net.Addr { return c.origin.remote(c.Conn) }

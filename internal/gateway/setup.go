@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"gopush/internal/trust"
+	"gopush/internal/wire/proxy"
 )
 
 // The gateway detects a client's protocol from its first bytes:
@@ -132,4 +133,44 @@ func MatchCommand(name string) func(first []byte) Match {
 		}
 		return Yes
 	}
+}
+
+// introduce parses the PROXY header that a trusted proxy may send first on c, and returns its size.
+func (l *loop) introduce(c *conn, b []byte) int {
+	h, err := proxy.Parse(b)
+	switch {
+	case err == proxy.ErrNone && !l.g.limits.Load().RequireProxyHeader:
+		c.state = l.g.all()[c.from].begins()
+	case err != nil:
+		l.g.cfg.Log.Debug("no good PROXY protocol header", "peer", l.peer(c), "err", err)
+		l.g.logRefusal(BadProxyHeader, l.peer(c))
+		l.close(c, BadProxyHeader)
+	case h.Size == 0:
+	default:
+		o, why := l.g.originOf(c.kind(), &h)
+		before := l.takeOrigin(c)
+		l.g.discount(&before)
+		l.enterUnproven(c, &o)
+		l.setOrigin(c, o)
+		if c.state = l.g.all()[c.from].begins(); why != 0 {
+			l.close(c, why)
+		}
+	}
+	return h.Size
+}
+
+// begins returns the initial state of a connection to ln, after any PROXY header.
+func (ln *Listener) begins() state {
+	if ln.kind == Public {
+		return arriving
+	}
+	return ln.speaks()
+}
+
+// speaks returns the state of a connection to ln once it has been admitted.
+func (ln *Listener) speaks() state {
+	if ln.tls != nil && ln.g.usesEpoll() {
+		return handshaking
+	}
+	return sniffing
 }

@@ -31,14 +31,6 @@ func (l *loop) setOut(ref uint32, g *group) {
 	l.resting = append(l.resting, ref)
 }
 
-// wakeAt makes sure that the loop runs a turn no later than the given time.
-func (l *loop) wakeAt(at time.Time) {
-	if now := time.Now(); l.alarmAt.Before(now) || at.Before(l.alarmAt) {
-		l.alarmAt = at
-		l.alarm.Reset(at.Sub(now))
-	}
-}
-
 // passed starts the pause of g after a fan-out pass, if g has several subscribers.
 func (l *loop) passed(g *group) {
 	if g.many != nil {

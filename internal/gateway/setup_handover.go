@@ -219,11 +219,3 @@ func (g *Gateway) adopt(from *Listener, nc net.Conn, o origin, begin func(*loop,
 		})
 	}
 }
-
-// take adds the socket fd to l as a connection, or nc if fd is negative. It returns nil on failure.
-func (l *loop) take(from *Listener, fd int, nc net.Conn) *conn {
-	if fd >= 0 {
-		return l.addEpoll(from, fd)
-	}
-	return l.addNet(from, nc)
-}

@@ -208,23 +208,6 @@ func (l *loop) record(c *conn, key string) records.Record {
 	return r
 }
 
-// length returns how many bytes wait in q, which may be nil.
-func (q *queue) length() (n int) {
-	if q != nil {
-		for i := range q.chunks {
-			n += len(q.chunks[i].bytes)
-		}
-	}
-	return n
-}
-
-// closeWithout closes c immediately. The argument "lost" is the number of output bytes that were
-// discarded without being queued, and is reported to package records.
-func (l *loop) closeWithout(c *conn, why Reason, lost int) {
-	l.reportEnd(c, why, lost)
-	l.close(c, why)
-}
-
 // ReportRefusal tells package records that the client was refused because of its token, and logs
 // err at the debug level. The slice "keys" lists the keys that the token names. It is empty if the
 // keys that the client wanted are not known.

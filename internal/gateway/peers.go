@@ -20,7 +20,7 @@ import (
 //	WebSocket handshake from a trusted proxy ─> X-Forwarded-For or Forwarded ─> limits
 //
 // A loop stores the origin only for connections that are forwarded, that have not sent a credential
-// yet (unproven.go), or that count towards the limits of their address.
+// yet (peers_unproven.go), or that count towards the limits of their address.
 
 // origin records where a connection comes from.
 type origin struct {
@@ -135,46 +135,6 @@ func unmapped(a netip.AddrPort) netip.AddrPort {
 	return netip.AddrPortFrom(a.Addr().Unmap().WithZone(""), a.Port())
 }
 
-// introduce parses the PROXY header that a trusted proxy may send first on c, and returns its size.
-func (l *loop) introduce(c *conn, b []byte) int {
-	h, err := proxy.Parse(b)
-	switch {
-	case err == proxy.ErrNone && !l.g.limits.Load().RequireProxyHeader:
-		c.state = l.g.all()[c.from].begins()
-	case err != nil:
-		l.g.cfg.Log.Debug("no good PROXY protocol header", "peer", l.peer(c), "err", err)
-		l.g.logRefusal(BadProxyHeader, l.peer(c))
-		l.close(c, BadProxyHeader)
-	case h.Size == 0:
-	default:
-		o, why := l.g.originOf(c.kind(), &h)
-		before := l.takeOrigin(c)
-		l.g.discount(&before)
-		l.enterUnproven(c, &o)
-		l.setOrigin(c, o)
-		if c.state = l.g.all()[c.from].begins(); why != 0 {
-			l.close(c, why)
-		}
-	}
-	return h.Size
-}
-
-// begins returns the initial state of a connection to ln, after any PROXY header.
-func (ln *Listener) begins() state {
-	if ln.kind == Public {
-		return arriving
-	}
-	return ln.speaks()
-}
-
-// speaks returns the state of a connection to ln once it has been admitted.
-func (ln *Listener) speaks() state {
-	if ln.tls != nil && ln.g.usesEpoll() {
-		return handshaking
-	}
-	return sniffing
-}
-
 // originOf returns the origin that the PROXY header h reports, and the reason if the connection is
 // refused.
 func (g *Gateway) originOf(kind Kind, h *proxy.Header) (o origin, why Reason) {
@@ -210,15 +170,6 @@ func (g *Gateway) forwardedFor(r *http.Request, peer netip.Addr) (o origin, refu
 	return o, nil
 }
 
-// guest is a hijacked connection that a proxy has forwarded.
-type guest struct {
-	net.Conn
-	origin origin
-}
-
-// RemoteAddr returns the address of the client behind the proxy.
-func (c *guest) RemoteAddr() net.Addr { return c.origin.remote(c.Conn) }
-
 // remote returns the client address of nc, whose origin is o.
 func (o *origin) remote(nc net.Conn) net.Addr {
 	if !o.forwarded {
@@ -235,3 +186,11 @@ type unknownAddr struct{}
 
 func (unknownAddr) Network() string { return "tcp" }
 func (unknownAddr) String() string  { return "unknown" }
+
+// address returns the client address under which c counts towards per-address limits.
+func (l *loop) address(c *conn) fair.Address {
+	if o, ok := l.origins[c.index]; ok && o.client != (fair.Address{}) {
+		return o.client
+	}
+	return fair.AddressOf(l.peerAddr(c).Addr())
+}

@@ -61,3 +61,9 @@ func badHandshake(err error) *Refusal {
 	errors.As(err, &answer)
 	return refusal(answer.Status, BadHandshake, answer.Reason)
 }
+
+// refuseHTTP answers an HTTP request with the refusal r and closes c.
+func (l *loop) refuseHTTP(c *conn, r *Refusal) {
+	l.send(c, r.answer().Response(), 1)
+	l.finish(c, r.why)
+}

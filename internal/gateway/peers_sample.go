@@ -9,7 +9,7 @@ import (
 )
 
 // When max_connections is reached and no connection without a credential can be closed (see
-// unproven.go), an address with many connections loses one in favor of an address with few.
+// peers_unproven.go), an address with many connections loses one in favor of an address with few.
 // Connections are not counted per address for this, since that would cost memory for each
 // connection. Instead, the counts are estimated from a random sample while the node is full.
 

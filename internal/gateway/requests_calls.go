@@ -445,3 +445,10 @@ func (l *loop) admitCrowd() {
 	}
 	l.calls.crowd = l.calls.crowd[:0]
 }
+
+// sendLong immediately sends c a reply that is too long for the loop's shared answer buffer. The
+// caller must not change reply afterwards.
+func (l *loop) sendLong(c *conn, reply []byte) {
+	l.send(c, reply, l.countsFor(c))
+	l.settle(c)
+}

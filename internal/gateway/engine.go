@@ -1,0 +1,63 @@
+package gateway
+
+import (
+	"net"
+	"net/netip"
+)
+
+// engine does the I/O of connections. The two implementations, epoll and netConn, differ only in
+// how they read, write and wake the loop.
+type engine interface {
+	// read pauses or resumes reading from c, depending on whether c has the flag "paused".
+	read(c *conn)
+	// flush writes c.out, now or when the socket is writable, and reports progress to loop.written.
+	flush(l *loop, c *conn)
+	// shutdown closes the writing side of the socket.
+	shutdown(l *loop, c *conn)
+	// close closes the socket. The loop removes c next.
+	close(l *loop, c *conn)
+	// detach takes the socket out of the engine and returns it. The caller must then end c.
+	detach(l *loop, c *conn) (net.Conn, error)
+	// keepAlive enables TCP keep-alive, to detect a dead peer on a connection without heartbeats.
+	keepAlive(c *conn)
+	// unacknowledged returns how many bytes written to c's socket the peer has not acknowledged, or
+	// -1 if that is not known.
+	unacknowledged(c *conn) int
+	// peerAddr returns the remote address of the socket. The result is invalid if the address is
+	// not known, or no longer known.
+	peerAddr(c *conn) netip.AddrPort
+}
+
+// poller waits for the events of a loop: activity on the sockets that it watches, if any, and calls
+// of its wake method. It also does the I/O on those sockets.
+type poller interface {
+	engine
+	// wait returns when there is an event or at the next tick. If the argument "block" is false, it
+	// returns immediately.
+	wait(block bool)
+	// sendAll performs the sends and sets their results. It does not check that the sockets are
+	// ones that it watches.
+	sendAll(sends []sending)
+	// dispatch handles the events that the wait method has found. The caller holds the loop's lock.
+	dispatch(*loop)
+	// wake interrupts the current or the next call of wait. Any goroutine may call it.
+	wake()
+	// end releases the poller's resources. Only wake may be called afterwards.
+	end()
+}
+
+// engine returns the engine that does the I/O of c.
+func (l *loop) engine(c *conn) engine {
+	if c.fd < 0 {
+		return c.aux.net
+	}
+	return l.poll
+}
+
+// take adds the socket fd to l as a connection, or nc if fd is negative. It returns nil on failure.
+func (l *loop) take(from *Listener, fd int, nc net.Conn) *conn {
+	if fd >= 0 {
+		return l.addEpoll(from, fd)
+	}
+	return l.addNet(from, nc)
+}

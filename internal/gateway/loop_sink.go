@@ -1,0 +1,87 @@
+package gateway
+
+import (
+	"fmt"
+	"runtime/debug"
+
+	"gopush/internal/channel"
+	"gopush/internal/message"
+)
+
+// Post implements channel.Sink.
+func (l *loop) Post(c *channel.Channel, ref uint32, m *message.Message) {
+	l.inbox.putMessage(c, ref, m)
+}
+
+// Kick implements channel.Sink.
+func (l *loop) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<- int) {
+	l.inbox.put(item{do: func(l *loop) { l.kick(c, ref, tags, closed) }})
+}
+
+// Tear implements channel.Sink.
+func (l *loop) Tear(c *channel.Channel, ref uint32) {
+	l.inbox.put(item{do: func(l *loop) {
+		l.closeThose(c, ref, func(c *conn) bool {
+			if l.subscriptionIn(c, ref).how&^marks != follows {
+				l.dismiss(c, Kicked, 0)
+			}
+			return true
+		}, func(int) {})
+	}})
+}
+
+// SendAway implements channel.Away.
+func (l *loop) SendAway(ch *channel.Channel, ref uint32, closed chan<- int) {
+	l.inbox.put(item{do: func(l *loop) {
+		l.closeThose(ch, ref, func(c *conn) bool {
+			if s := l.subscriptionIn(c, ref); s.how&relayed != 0 || s.how&lively == 0 {
+				return false
+			}
+			l.dismiss(c, WrongNode, 0)
+			return true
+		}, func(n int) { closed <- n })
+	}})
+}
+
+// Crowded implements channel.Sink.
+func (l *loop) Crowded() bool { return l.inbox.crowded() }
+
+// Admit implements channel.Sink.
+func (l *loop) Admit() { l.inbox.admit() }
+
+// Flush implements channel.Sink. If the loop's lock is free, the caller does the work itself, so
+// that a single message needs no wake-up. Otherwise the holder of the lock checks the inbox again
+// after unlocking.
+func (l *loop) Flush() {
+	for range publisherRounds {
+		if l.inbox.waiting.Load() == 0 || !l.mu.TryLock() {
+			return
+		}
+		if more := l.help(); more {
+			break
+		}
+	}
+	l.poll.wake()
+}
+
+// help does some of the loop's work on the caller's goroutine and reports whether more is left. The
+// caller must hold l.mu, which help unlocks.
+func (l *loop) help() (more bool) {
+	defer crash()
+	l.drain()
+	more = l.walk(publisherWrites) || l.hasMore()
+	more = l.keepWithin(publisherWrites) || more
+	l.mu.Unlock()
+	return more
+}
+
+// crash, when deferred, terminates the process if the caller panics. Publishers run on goroutines
+// of net/http, which recovers panics. Without crash, the loop would stay locked forever with no
+// sign of the cause.
+func crash() {
+	if v := recover(); v != nil {
+		stack := debug.Stack()
+		go func() { panic(fmt.Sprintf("%v in an event loop\n\n%s", v, stack)) }()
+		select {}
+	}
+}

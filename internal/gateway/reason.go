@@ -1,0 +1,68 @@
+package gateway
+
+// Reason is why a connection was closed or refused. Each has its own label in the metrics.
+type Reason uint8
+
+const (
+	PeerClosed         Reason = iota + 1 // the peer closed or half-closed
+	Failed                               // reading or writing failed: reset, unreachable
+	Slow                                 // max_pending_bytes or max_pending_messages exceeded
+	Memory                               // max_memory_bytes exceeded; this connection used the most
+	HeartbeatTimeout                     // silent for heartbeat + 5 s
+	FirstPacketTimeout                   // no whole first command within first_packet_timeout
+	BadCommand                           // malformed or unknown command, bad argument
+	BadHandshake                         // WebSocket handshake refused
+	BadFrame                             // WebSocket protocol error
+	BadHeartbeat                         // something other than a heartbeat from a subscriber
+	TooLong                              // input exceeded max_command_bytes or max_head_bytes
+	OriginRefused                        // the origin is not in allowed_origins
+	TokenRefused                         // token wrong, empty or expired
+	KeyUnknown                           // tokens are required and the key has none
+	SubscriberLimit                      // max_subscribers_per_key
+	WrongNode                            // another node owns the key, and relay = off
+	AuthFailed                           // the token check failed, or too many are queued
+	ResumeFailed                         // the missed messages could not be read
+	MaxConnections                       // max_connections
+	AddressLimit                         // max_connections_per_address
+	AddressRate                          // max_handshakes_per_address
+	BadProxyHeader                       // missing or bad client address from a trusted proxy
+	HandshakeFailed                      // the TLS handshake failed
+	Kicked                               // closed on request, or its token or API key was revoked
+	Draining                             // disconnected or rejected because the node is draining
+	Busy                                 // max_joining is reached, and the wait would be too long
+	Shutdown                             // the node stops
+	HTTPTimeout                          // an HTTP publisher sent no complete request in time
+	CommandTimeout                       // a Redis command or authentication came too late
+	Lingered                             // while closing, the peer did not read in time
+	numReasons
+)
+
+var reasonNames = [numReasons]string{
+	PeerClosed: "peer_closed", Failed: "failed", Slow: "slow", Memory: "max_memory", HeartbeatTimeout: "heartbeat_timeout",
+	FirstPacketTimeout: "first_packet_timeout", BadCommand: "bad_command", BadHandshake: "bad_handshake",
+	BadFrame: "bad_frame", BadHeartbeat: "bad_heartbeat", TooLong: "too_long", OriginRefused: "origin_refused",
+	TokenRefused: "token_refused", KeyUnknown: "key_unknown", SubscriberLimit: "max_subscribers_per_key",
+	WrongNode: "wrong_node", AuthFailed: "auth_failed", ResumeFailed: "resume_failed", MaxConnections: "max_connections",
+	AddressLimit: "max_connections_per_address", AddressRate: "max_handshakes_per_address", BadProxyHeader: "bad_proxy_header",
+	HandshakeFailed: "tls_handshake_failed", Kicked: "kicked", Draining: "draining", Busy: "busy", Shutdown: "shutdown", HTTPTimeout: "http_timeout", CommandTimeout: "command_timeout", Lingered: "lingered",
+}
+
+func (r Reason) String() string { return reasonNames[r] }
+
+// Public returns the name of the reason as clients see it. It hides KeyUnknown, because a client
+// without a token must not learn whether a key has tokens.
+func (why Reason) Public() string {
+	if why == KeyUnknown {
+		why = TokenRefused
+	}
+	return why.String()
+}
+
+// Reasons returns all reasons, for metrics.
+func Reasons() []Reason {
+	all := make([]Reason, 0, numReasons-1)
+	for r := Reason(1); r < numReasons; r++ {
+		all = append(all, r)
+	}
+	return all
+}

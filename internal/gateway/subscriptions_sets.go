@@ -1,0 +1,112 @@
+package gateway
+
+import (
+	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/gateway/slab"
+)
+
+// group is a subscriber set: the connections of one loop that subscribe to one channel.
+type group struct {
+	channel *channel.Channel // nil if the group is unused
+	one     uint32           // index of the only connection if group.many is nil; 0 if empty
+	many    *members         // all connections, when there are several
+	walk    *walk            // the fan-out pass; nil if no messages are pending
+}
+
+// members holds the connections of a subscriber set that has more than one.
+type members struct {
+	slab.Set
+	// rested is the earliest start of the subscriber set's next fan-out pass. It is stored here
+	// because sets with a single subscriber do not need it.
+	rested time.Time
+}
+
+func (g *group) empty() bool { return g.one == 0 && g.many == nil }
+
+// next returns the lowest connection index in g that is not below the index "from". It returns 0 if
+// there is no such index or g is nil.
+func (g *group) next(from uint32) uint32 {
+	switch {
+	case g == nil:
+		return 0
+	case g.many != nil:
+		return g.many.Next(from)
+	case g.one >= from:
+		return g.one
+	}
+	return 0
+}
+
+// join adds a connection to the group.
+func (g *group) join(index uint32) {
+	switch {
+	case g.many != nil:
+		g.many.Add(index)
+	case g.one != 0:
+		g.many = new(members)
+		g.many.Add(g.one)
+		g.many.Add(index)
+		g.one = 0
+	default:
+		g.one = index
+	}
+}
+
+// leave removes a connection from the group.
+func (g *group) leave(index uint32) {
+	if g.many == nil {
+		g.one = 0
+		return
+	}
+	if g.many.Remove(index); g.many.Len() == 1 {
+		g.one, g.many = g.many.Next(1), nil
+	}
+}
+
+// group returns the subscriber set with index ref if that set still belongs to the channel c. It
+// returns nil if all subscribers have left.
+func (l *loop) group(c *channel.Channel, ref uint32) *group {
+	if g := l.groups.Find(ref); g != nil && g.channel == c {
+		return g
+	}
+	return nil
+}
+
+// freeGroup frees the subscriber set g, which has index ref. The loop always keeps one index,
+// l.fresh, reserved for its next set. Of ref and l.fresh, freeGroup keeps the lower one, so that
+// the reservation does not keep a high chunk of the slab allocated.
+func (l *loop) freeGroup(ref uint32, g *group) {
+	*g = group{}
+	l.groups.Free(max(ref, l.fresh))
+	l.fresh = min(ref, l.fresh)
+}
+
+// enter adds c to the subscriber set with the index ref, which the channel.Hub returned. If c is
+// the loop's first subscriber of the channel, that index is the reserved one, l.fresh, and enter
+// reserves another.
+func (l *loop) enter(c *conn, ch *channel.Channel, ref uint32) {
+	g := l.groups.At(ref)
+	if ref == l.fresh {
+		g.channel = ch
+		l.fresh = l.groups.Alloc()
+	}
+	g.join(c.index)
+}
+
+// leave removes c from the subscriber set ref.
+func (l *loop) leave(c *conn, ref uint32) {
+	l.forgetLatest(c, ref, false)
+	if r := c.resumeOf(ref); r != nil {
+		c.aux.takeResume(r)
+		l.weigh(c)
+	}
+	g := l.groups.At(ref)
+	if g.leave(c.index); !g.empty() {
+		return
+	}
+	if g.channel = nil; g.walk == nil {
+		l.freeGroup(ref, g)
+	}
+}
