@@ -20,6 +20,18 @@ import (
 // After the reply, the connection keeps following the keys for a while. Most readers then ask for
 // the next messages, and such a read can block without querying the store.
 
+// blockedReads is the part of a loop that serves blocking reads. It owns their timeouts and the
+// queues of consumer groups. The read of one connection is in its aux.wait.
+type blockedReads struct {
+	deadlines deadlines
+	groups    map[lineName]*line // see blockedreads_groups.go
+	found     []*message.Message // scratch space for the messages that end a read
+	reply     []byte             // scratch space for a reply
+}
+
+// Init prepares br for use.
+func (br *blockedReads) Init() { br.groups = make(map[lineName]*line) }
+
 // Wait describes a blocking read, which waits for stored messages of some keys.
 type Wait struct {
 	Keys   []string       // without duplicates
@@ -69,7 +81,7 @@ type waiting struct {
 	late bool
 
 	until time.Time // the deadline; zero if there is none
-	place int       // index in loop.deadlines; -1 if not in it
+	place int       // index in blockedReads.deadlines; -1 if not in it
 }
 
 type waitState uint8
@@ -89,8 +101,8 @@ func (wt *waiting) holds() int {
 	return wt.Size
 }
 
-// become sets the state of wt and updates Stats.Blocked.
-func (l *loop) become(wt *waiting, s waitState) {
+// setState sets the state of wt and updates Stats.Blocked.
+func (br *blockedReads) setState(l *loop, wt *waiting, s waitState) {
 	switch waits := s != follower; {
 	case waits && wt.state == follower:
 		l.g.Stats.Blocked.Add(1)
@@ -100,39 +112,39 @@ func (l *loop) become(wt *waiting, s waitState) {
 	wt.state = s
 }
 
-// beginWait starts the blocking read w on c.
-func (l *loop) beginWait(c *conn, w *Wait) {
-	l.calls.effort += effortOfPush + len(w.Keys)*effortOfName
+// Start starts the blocking read w on c.
+func (br *blockedReads) Start(l *loop, c *conn, w *Wait) {
+	l.requests.AddEffort(effortOfPush + len(w.Keys)*effortOfName)
 	c.startProgress().busy = true
-	if l.waitsAgain(c, w) {
+	if br.continuesPrevious(l, c, w) {
 		for i := range w.Passes {
-			l.keepPass(c, l.subscriptionTo(c, subscriptionName{name: w.Keys[i]}), w.Passes[i])
+			l.tokens.KeepPass(l, c, l.subs.ByName(c, subscriptionName{name: w.Keys[i]}), w.Passes[i])
 		}
-		l.block(c.aux.wait)
+		br.block(l, c.aux.wait)
 		return
 	}
-	l.endFollowing(c)
+	br.Unfollow(l, c)
 	wt := &waiting{Wait: w, conn: c.id, positions: positions{after: slices.Clone(w.After)}, place: -1}
 	c.more().wait = wt
-	uptodate, isBehind, err := l.follow(c, wt)
+	uptodate, isBehind, err := br.follow(l, c, wt)
 	switch {
 	case uptodate:
-		l.block(wt)
+		br.block(l, wt)
 	case err == nil && !isBehind && l.g.cfg.Backlogs != nil && len(w.Keys) == 1:
-		l.lookAtEnd(c, wt)
+		br.queryLastID(l, c, wt)
 	case err == nil:
-		l.look(c, wt)
+		br.query(l, c, wt)
 	default:
 		c.aux.progress.busy = false
-		if l.endFollowing(c); !w.Mute {
-			l.calls.answers = w.Fail(l.calls.answers, err)
+		if br.Unfollow(l, c); !w.Mute {
+			l.requests.Answers = w.Fail(l.requests.Answers, err)
 		}
 	}
 }
 
-// waitsAgain reports whether w continues directly after the previous reply: it has the same keys
+// continuesPrevious reports whether w continues directly after the previous reply: it has the same keys
 // and positions, and nothing was stored since. If so, w takes over the state of the previous read.
-func (l *loop) waitsAgain(c *conn, w *Wait) bool {
+func (br *blockedReads) continuesPrevious(l *loop, c *conn, w *Wait) bool {
 	wt := c.waits()
 	if wt == nil || wt.news || w.Append == nil || wt.Append == nil || !slices.Equal(w.Keys, wt.Keys) {
 		return false
@@ -140,7 +152,7 @@ func (l *loop) waitsAgain(c *conn, w *Wait) bool {
 	for i, after := range w.After {
 		switch {
 		// An undelivered message may belong to this key and have been pushed before the read.
-		case after == message.LastMid && l.hasUndelivered():
+		case after == message.LastMid && br.hasUndelivered(l):
 			return false
 		case after != wt.after[i] && after != message.LastMid:
 			return false
@@ -152,23 +164,25 @@ func (l *loop) waitsAgain(c *conn, w *Wait) bool {
 
 // hasUndelivered reports whether messages that were posted to this loop have not been delivered to
 // its connections yet.
-func (l *loop) hasUndelivered() bool { return l.inbox.waiting.Load() > 0 || l.delivering() }
+func (br *blockedReads) hasUndelivered(l *loop) bool {
+	return l.inbox.waiting.Load() > 0 || l.fanout.IsDelivering()
+}
 
 // follow subscribes c to the stored messages of wt's keys. The result "uptodate" reports whether it
 // is certain that none of the wanted messages is stored yet. The result isBehind reports whether
 // Wait.Try has to be called in any case, so that asking the store only for the keys' last IDs would
 // not help.
-func (l *loop) follow(c *conn, wt *waiting) (uptodate, isBehind bool, err error) {
+func (br *blockedReads) follow(l *loop, c *conn, wt *waiting) (uptodate, isBehind bool, err error) {
 	uptodate = wt.Append != nil && !wt.RepeatsKey
 	isBehind = !uptodate
 	for i, key := range wt.Keys {
-		s, last, known, err := l.join(c, subscriptionName{name: key}, follows)
+		s, last, known, err := l.subs.Add(l, c, subscriptionName{name: key}, follows)
 		if err != nil {
 			return false, false, err
 		}
 		s.nth = uint16(i)
 		if wt.Passes != nil {
-			l.keepPass(c, s, wt.Passes[i])
+			l.tokens.KeepPass(l, c, s, wt.Passes[i])
 		}
 		if wt.Append == nil {
 			continue
@@ -182,38 +196,38 @@ func (l *loop) follow(c *conn, wt *waiting) (uptodate, isBehind bool, err error)
 	return uptodate, isBehind, nil
 }
 
-// endFollowing ends the blocking read of c, if any, and stops following its keys.
-func (l *loop) endFollowing(c *conn) {
+// Unfollow ends the blocking read of c, if any, and stops following its keys.
+func (br *blockedReads) Unfollow(l *loop, c *conn) {
 	wt := c.waits()
 	if wt == nil {
 		return
 	}
-	l.noDeadline(wt)
-	l.become(wt, follower)
+	br.clearDeadline(wt)
+	br.setState(l, wt, follower)
 	if wt.Group != "" {
-		l.leaveLine(c, wt, true)
+		br.leaveGroupQueues(l, c, wt, true)
 	}
 	c.aux.wait = nil
-	l.partAll(c, follows)
+	l.subs.RemoveAll(l, c, follows)
 	wt.Wait = nil // Free the Wait, because a query of the store may keep wt alive for a long time.
 }
 
-// look starts a query of the store for wt. If a message is stored meanwhile, the query is repeated.
+// query starts a query of the store for wt. If a message is stored meanwhile, the query is repeated.
 // look sends nothing, because the caller may be in the middle of a batch.
-func (l *loop) look(c *conn, wt *waiting) { l.lookWith(c, wt, wt.Short != nil) }
+func (br *blockedReads) query(l *loop, c *conn, wt *waiting) { br.queryWith(l, c, wt, wt.Short != nil) }
 
-// lookWith is like loop.look. It queries the store with Wait.Short if the argument "short" is true,
+// queryWith is like blockedReads.query. It queries the store with Wait.Short if the argument "short" is true,
 // and with Wait.Try otherwise.
-func (l *loop) lookWith(c *conn, wt *waiting, short bool) {
-	l.become(wt, looking)
+func (br *blockedReads) queryWith(l *loop, c *conn, wt *waiting, short bool) {
+	br.setState(l, wt, looking)
 	wt.news = false
-	l.setDeadline(wt)
+	br.setDeadline(l, wt)
 	try, tryShort, fail, after := wt.Try, wt.Short, wt.Fail, slices.Clone(wt.after)
 	room := roomFor(wt.MaxReply)
 	if short {
 		room = min(room, roomFor(ShortReply))
 	}
-	l.fetch(wt.conn, c.startProgress(), room, func(ctx context.Context) joined {
+	l.jobs.RunRead(l, wt.conn, c.startProgress(), room, func(ctx context.Context) joined {
 		reply, found, ok := []byte(nil), false, true
 		if short {
 			reply, found, ok = tryShort(ctx, nil, after)
@@ -222,43 +236,43 @@ func (l *loop) lookWith(c *conn, wt *waiting, short bool) {
 		}
 		return joined{func(l *loop) {
 			if ok {
-				l.looked(wt, reply, found, after)
+				l.blockedReads.handleResult(l, wt, reply, found, after)
 			} else if c := l.find(wt.conn); c != nil && c.waits() == wt && wt.state == looking {
-				l.lookWith(c, wt, false)
+				l.blockedReads.queryWith(l, c, wt, false)
 			}
 			l.g.endReply(room)
 		}, len(reply) / effortJoinBytes}
 	}, func(l *loop) {
-		l.looked(wt, fail(nil, errBusy), true, nil)
+		l.blockedReads.handleResult(l, wt, fail(nil, errBusy), true, nil)
 		l.g.endReply(room)
 	})
 }
 
-// lookAtEnd is like look for a read of one key, but first asks only for the key's last ID. That
+// queryLastID is like look for a read of one key, but first asks only for the key's last ID. That
 // needs no memory for a reply, and is enough for a reader that has seen all messages.
-func (l *loop) lookAtEnd(c *conn, wt *waiting) {
-	l.become(wt, looking)
-	l.setDeadline(wt)
+func (br *blockedReads) queryLastID(l *loop, c *conn, wt *waiting) {
+	br.setState(l, wt, looking)
+	br.setDeadline(l, wt)
 	key, after, fail := wt.Keys[0], wt.after[0], wt.Fail
-	l.fetch(wt.conn, c.startProgress(), 0, func(ctx context.Context) joined {
+	l.jobs.RunRead(l, wt.conn, c.startProgress(), 0, func(ctx context.Context) joined {
 		info, err := l.g.cfg.Backlogs.Info(ctx, key)
 		return joined{then: func(l *loop) {
 			switch c := l.find(wt.conn); {
 			case c == nil || c.waits() != wt || wt.state != looking:
 			case err == nil && (after == message.LastMid || info.Last <= after):
-				l.looked(wt, nil, false, []int64{info.Last})
+				l.blockedReads.handleResult(l, wt, nil, false, []int64{info.Last})
 			default: // On an error too, because Wait.Try builds the error reply.
-				l.look(c, wt)
+				l.blockedReads.query(l, c, wt)
 			}
 		}}
-	}, func(l *loop) { l.looked(wt, fail(nil, errBusy), true, nil) })
+	}, func(l *loop) { l.blockedReads.handleResult(l, wt, fail(nil, errBusy), true, nil) })
 }
 
 // errBusy is the error for a request when too many others are waiting for the store.
 var errBusy = errors.Join(message.ErrUnavailable, errors.New("too many commands wait: try again later"))
 
-// looked handles the result of a query of the store.
-func (l *loop) looked(wt *waiting, reply []byte, found bool, after []int64) {
+// handleResult handles the result of a query of the store.
+func (br *blockedReads) handleResult(l *loop, wt *waiting, reply []byte, found bool, after []int64) {
 	c := l.find(wt.conn)
 	if c == nil || c.waits() != wt || wt.state != looking {
 		return
@@ -269,47 +283,47 @@ func (l *loop) looked(wt *waiting, reply []byte, found bool, after []int64) {
 	switch {
 	case found:
 		wt.news = true // The gateway does not know which messages the reply contains.
-		l.answerWait(c, wt, reply, true)
+		br.Answer(l, c, wt, reply, true)
 	case wt.news:
-		l.look(c, wt)
+		br.query(l, c, wt)
 	case wt.late:
-		l.answerWait(c, wt, wt.None, false)
+		br.Answer(l, c, wt, wt.None, false)
 	default:
-		l.block(wt)
+		br.block(l, wt)
 		if wt.Group != "" {
-			l.standInLine(c, wt)
-			l.foundNothing(c, wt)
+			br.enterGroupQueues(c, wt)
+			br.handleEmptyResult(l, c, wt)
 		}
 	}
 }
 
 // block makes wt wait for a stored message or for its deadline.
-func (l *loop) block(wt *waiting) {
-	l.become(wt, blocked)
-	l.setDeadline(wt)
+func (br *blockedReads) block(l *loop, wt *waiting) {
+	br.setState(l, wt, blocked)
+	br.setDeadline(l, wt)
 }
 
-// stored notifies the blocking read of c of new messages. They were posted to the subscriber set
+// Notify notifies the blocking read of c of new messages. They were posted to the subscriber set
 // with index ref, which belongs to the key Wait.Keys[nth].
-func (l *loop) stored(c *conn, ref uint32, nth int, messages []*message.Message) {
+func (br *blockedReads) Notify(l *loop, c *conn, ref uint32, nth int, messages []*message.Message) {
 	wt := c.aux.wait
 	after := int64(0)
 	if wt.Append != nil {
 		after = wt.positions.of(nth, messages)
 	}
-	l.found = storedAfter(l.found[:0], messages, after)
+	br.found = storedAfter(br.found[:0], messages, after)
 	switch {
-	case len(l.found) == 0:
+	case len(br.found) == 0:
 	case wt.state != blocked:
 		wt.news = true
 	case wt.Append == nil:
-		l.storedInLine(ref, wt, l.found[len(l.found)-1].Mid)
-	case !chained(l.found, after):
-		l.look(c, wt)
+		br.notifyGroup(l, ref, wt, br.found[len(br.found)-1].Mid)
+	case !chained(br.found, after):
+		br.query(l, c, wt)
 	default:
-		l.answerFound(c, wt, nth)
+		br.answerFound(l, c, wt, nth)
 	}
-	clear(l.found)
+	clear(br.found)
 }
 
 // storedAfter appends to dst the messages that are stored and have an ID above mid.
@@ -337,65 +351,65 @@ func chained(messages []*message.Message, mid int64) bool {
 	return true
 }
 
-// answerFound replies with l.found, the new messages of the nth key.
-func (l *loop) answerFound(c *conn, wt *waiting, nth int) {
-	l.reply = wt.Wait.Append(l.reply[:0], nth, l.found)
-	wt.after[nth] = l.found[len(l.found)-1].Mid
-	l.answerWait(c, wt, l.reply, true)
-	if cap(l.reply) > maxSpareAnswers {
-		l.reply = nil
+// answerFound replies with br.found, the new messages of the nth key.
+func (br *blockedReads) answerFound(l *loop, c *conn, wt *waiting, nth int) {
+	br.reply = wt.Wait.Append(br.reply[:0], nth, br.found)
+	wt.after[nth] = br.found[len(br.found)-1].Mid
+	br.Answer(l, c, wt, br.reply, true)
+	if cap(br.reply) > maxSpareAnswers {
+		br.reply = nil
 	}
 }
 
-// answerWait ends the blocking read of c and sends the reply, which is copied unless it is long.
+// Answer ends the blocking read of c and sends the reply, which is copied unless it is long.
 // The argument "found" is true if the reply contains messages. The connection keeps following the
 // keys.
-func (l *loop) answerWait(c *conn, wt *waiting, reply []byte, found bool) {
-	l.noDeadline(wt)
+func (br *blockedReads) Answer(l *loop, c *conn, wt *waiting, reply []byte, found bool) {
+	br.clearDeadline(wt)
 	wt.late = false
-	l.become(wt, follower)
+	br.setState(l, wt, follower)
 	if wt.Group != "" {
-		l.leaveLine(c, wt, found)
+		br.leaveGroupQueues(l, c, wt, found)
 	}
 	p := c.startProgress()
 	p.busy = false
 	switch {
 	case wt.Mute:
 	case len(reply) > maxSpareAnswers:
-		l.sendLong(c, l.framed(c, reply, 0))
+		l.requests.SendLong(l, c, l.encoder.Frame(c, reply, 0))
 	default:
-		from := len(l.calls.answers)
-		l.calls.answers = l.framed(c, append(l.calls.answers, reply...), from)
-		l.sendAnswers(c, from)
+		from := len(l.requests.Answers)
+		l.requests.Answers = l.encoder.Frame(c, append(l.requests.Answers, reply...), from)
+		l.requests.SendAnswers(l, c, from)
 	}
 	if c.in != nil || p.rest != nil {
-		l.goesOn(c, p)
+		l.requests.Schedule(c, p)
 	} else {
-		l.arrange(c, nil)
+		l.requests.UpdateConn(l, c, nil)
 	}
 }
 
 // setDeadline starts the timeout of wt, unless it has none or it has already been started.
-func (l *loop) setDeadline(wt *waiting) {
+func (br *blockedReads) setDeadline(l *loop, wt *waiting) {
 	if wt.Block == 0 || wt.place >= 0 || wt.late {
 		return
 	}
 	wt.until = time.Now().Add(wt.Block)
-	heap.Push(&l.deadlines, wt)
-	l.wakeAt(l.deadlines[0].until)
+	heap.Push(&br.deadlines, wt)
+	l.wakeAt(br.deadlines[0].until)
 }
 
-func (l *loop) noDeadline(wt *waiting) {
+func (br *blockedReads) clearDeadline(wt *waiting) {
 	if wt.place >= 0 {
-		heap.Remove(&l.deadlines, wt.place)
+		heap.Remove(&br.deadlines, wt.place)
 	}
 }
 
-// endWaits answers the blocking reads that have timed out. The budget limits their number. It
+// Expire answers the blocking reads that have timed out. The budget limits their number. It
 // reports whether more are due.
-func (l *loop) endWaits(budget int) (more bool) {
-	for ; len(l.deadlines) > 0; budget-- {
-		wt := l.deadlines[0]
+func (br *blockedReads) Expire(l *loop, budget int) (more bool) {
+	for ; len(br.deadlines) > 0; budget-- {
+		wt := br.deadlines[0]
 		if time.Now().Before(wt.until) {
 			l.wakeAt(wt.until)
 			return false
@@ -403,11 +417,11 @@ func (l *loop) endWaits(budget int) (more bool) {
 		if budget == 0 {
 			return true
 		}
-		l.noDeadline(wt)
+		br.clearDeadline(wt)
 		if wt.state == looking {
 			wt.late = true
 		} else if c := l.find(wt.conn); c != nil {
-			l.answerWait(c, wt, wt.None, false)
+			br.Answer(l, c, wt, wt.None, false)
 		}
 	}
 	return false
@@ -418,6 +432,7 @@ type deadlines []*waiting
 
 func (d deadlines) Len() int           { return len(d) }
 func (d deadlines) Less(i, j int) bool { return d[i].until.Before(d[j].until) }
+
 func (d deadlines) Swap(i, j int) {
 	d[i], d[j] = d[j], d[i]
 	d[i].place, d[j].place = i, j

@@ -20,18 +20,18 @@ type lineName struct {
 	group string
 }
 
-// standInLine appends wt to the queue of its consumer group for each of its keys, unless it is
+// enterGroupQueues appends wt to the queue of its consumer group for each of its keys, unless it is
 // already there.
-func (l *loop) standInLine(c *conn, wt *waiting) {
+func (br *blockedReads) enterGroupQueues(c *conn, wt *waiting) {
 	for s := range c.subscriptions() {
 		if s.how&follows == 0 {
 			continue
 		}
 		name := lineName{s.ref, wt.Group}
-		ln := l.lines[name]
+		ln := br.groups[name]
 		if ln == nil {
 			ln = new(line)
-			l.lines[name] = ln
+			br.groups[name] = ln
 		}
 		if !slices.Contains(ln.waits, wt) {
 			ln.waits = append(ln.waits, wt)
@@ -39,16 +39,16 @@ func (l *loop) standInLine(c *conn, wt *waiting) {
 	}
 }
 
-// leaveLine removes the blocking read wt from its queues. The argument "more" says that the store
+// leaveGroupQueues removes the blocking read wt from its queues. The argument "more" says that the store
 // may have further messages. If it is true and wt was querying the store, the next read in the
 // queue queries the store.
-func (l *loop) leaveLine(c *conn, wt *waiting, more bool) {
+func (br *blockedReads) leaveGroupQueues(l *loop, c *conn, wt *waiting, more bool) {
 	for s := range c.subscriptions() {
 		if s.how&follows == 0 {
 			continue
 		}
 		name := lineName{s.ref, wt.Group}
-		ln := l.lines[name]
+		ln := br.groups[name]
 		if ln == nil {
 			continue
 		}
@@ -60,29 +60,29 @@ func (l *loop) leaveLine(c *conn, wt *waiting, more bool) {
 			ln.more = ln.more || more
 		}
 		if len(ln.waits) == 0 {
-			delete(l.lines, name)
+			delete(br.groups, name)
 		} else if ln.looking == nil && ln.more {
-			l.lookFirst(ln)
+			br.queryFirst(l, ln)
 		}
 	}
 }
 
-// lookFirst makes the first read in ln query the store.
-func (l *loop) lookFirst(ln *line) {
+// queryFirst makes the first read in ln query the store.
+func (br *blockedReads) queryFirst(l *loop, ln *line) {
 	wt := ln.waits[0]
 	ln.looking, ln.more = wt, false
 	if wt.state == blocked {
-		l.look(l.remembered(wt.conn), wt)
+		br.query(l, l.findOrEnded(wt.conn), wt)
 	} else {
 		// The read is already querying for another of its keys, and will query again.
 		wt.news = true
 	}
 }
 
-// storedInLine reports a newly stored message, with the ID mid, to a queue of blocking reads. The
+// notifyGroup reports a newly stored message, with the ID mid, to a queue of blocking reads. The
 // queue is the one for wt's consumer group and the subscriber set with index ref.
-func (l *loop) storedInLine(ref uint32, wt *waiting, mid int64) {
-	ln := l.lines[lineName{ref, wt.Group}]
+func (br *blockedReads) notifyGroup(l *loop, ref uint32, wt *waiting, mid int64) {
+	ln := br.groups[lineName{ref, wt.Group}]
 	if ln == nil || mid <= ln.upto {
 		return
 	}
@@ -91,19 +91,19 @@ func (l *loop) storedInLine(ref uint32, wt *waiting, mid int64) {
 		ln.more = true
 		return
 	}
-	l.lookFirst(ln)
+	br.queryFirst(l, ln)
 }
 
-// foundNothing records that wt's query of the store found nothing. The first read of a queue
+// handleEmptyResult records that wt's query of the store found nothing. The first read of a queue
 // queries again only if a message was stored meanwhile.
-func (l *loop) foundNothing(c *conn, wt *waiting) {
+func (br *blockedReads) handleEmptyResult(l *loop, c *conn, wt *waiting) {
 	for s := range c.subscriptions() {
-		ln := l.lines[lineName{s.ref, wt.Group}]
+		ln := br.groups[lineName{s.ref, wt.Group}]
 		if s.how&follows == 0 || ln == nil || ln.looking != wt {
 			continue
 		}
 		if ln.looking = nil; ln.more {
-			l.lookFirst(ln)
+			br.queryFirst(l, ln)
 		}
 	}
 }

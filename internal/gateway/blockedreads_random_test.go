@@ -60,8 +60,8 @@ func (w *randomWaits) act() {
 		w.timeIsUp()
 	case 12, 13, 14, 15:
 		w.mu.Lock()
-		w.drain()
-		w.walk(1)
+		w.drainInbox()
+		w.fanout.Run(w.loop, 1)
 		w.mu.Unlock()
 	case 11:
 		if w.narrow && w.rand.IntN(4) > 0 {
@@ -176,7 +176,7 @@ func (w *randomWaits) end(seed uint64) {
 		w.mu.Unlock()
 	}
 	w.turn()
-	if len(w.lines) > 0 || len(w.deadlines) > 0 || w.groups.InUse() != 1 || w.loop.conns.InUse() > 0 || w.g.Stats.Blocked.Load() != 0 {
-		w.t.Fatalf("seed %d: %d lines, %d deadlines, %d groups and %d connections are left", seed, len(w.lines), len(w.deadlines), w.groups.InUse()-1, w.loop.conns.InUse())
+	if len(w.blockedReads.groups) > 0 || len(w.blockedReads.deadlines) > 0 || w.subs.sets.InUse() != 1 || w.loop.conns.InUse() > 0 || w.g.Stats.Blocked.Load() != 0 {
+		w.t.Fatalf("seed %d: %d lines, %d deadlines, %d groups and %d connections are left", seed, len(w.blockedReads.groups), len(w.blockedReads.deadlines), w.subs.sets.InUse()-1, w.loop.conns.InUse())
 	}
 }

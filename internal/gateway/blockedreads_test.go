@@ -85,15 +85,15 @@ func (f *redisLoop) turn() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for {
-		f.newTurn()
-		f.drain()
-		f.endWaits(slice)
-		f.walk(slice)
-		f.letIn(effortJoinsATurn)
-		f.work(slice)
-		f.sendBatch()
-		f.forgetEnded()
-		if !f.hasMore() && !f.delivering() && f.inbox.waiting.Load() == 0 {
+		f.requests.NewTurn()
+		f.drainInbox()
+		f.blockedReads.Expire(f.loop, slice)
+		f.fanout.Run(f.loop, slice)
+		f.jobs.ApplyResults(f.loop, effortJoinsATurn)
+		f.runTasks(slice)
+		f.sender.Flush(f.loop)
+		f.removeEnded()
+		if !f.hasWork() && !f.fanout.IsDelivering() && f.inbox.waiting.Load() == 0 {
 			return
 		}
 	}
@@ -151,7 +151,7 @@ func (f *redisLoop) push(key, payload string) string {
 
 // timeIsUp makes all blocking reads with a timeout expire.
 func (f *redisLoop) timeIsUp() {
-	for _, wt := range f.deadlines {
+	for _, wt := range f.blockedReads.deadlines {
 		wt.until = time.Time{}
 	}
 	f.turn()
@@ -241,9 +241,9 @@ func TestWhoWaitsForAGroupIsToldThatThereAreTooMany(t *testing.T) {
 	f.g.pool.stopped = true
 	f.mu.Lock()
 	f.engine.fails[all[0].fd] = true
-	f.send(all[0], []byte("fails"), 0)
-	f.send(subscriber, []byte("once"), 0)
-	f.sendBatch()
+	f.sender.Send(f.loop, all[0], []byte("fails"), 0)
+	f.sender.Send(f.loop, subscriber, []byte("once"), 0)
+	f.sender.Flush(f.loop)
 	f.mu.Unlock()
 	f.turn()
 	f.want(subscriber, "once")
@@ -275,7 +275,7 @@ func TestAReadDoesNotWaitForAPeerThatSendsNoMore(t *testing.T) {
 	f.say(c, "XREAD BLOCK 0 STREAMS k $", "PING")
 	f.blocking()
 	f.mu.Lock()
-	f.noMore(c)
+	f.requests.EndInput(f.loop, c)
 	f.mu.Unlock()
 	if f.find(id) != nil {
 		t.Error("the connection is still there")
@@ -292,7 +292,7 @@ func TestNobodyWaitsForWorkOfAConnectionThatHasGone(t *testing.T) {
 	f.mu.Lock()
 	f.hangUp(c, Kicked)
 	idle := make(chan struct{}, 1)
-	f.endPushes(idle)
+	f.requests.EndPushes(idle)
 	f.mu.Unlock()
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
@@ -304,7 +304,7 @@ func TestNobodyWaitsForWorkOfAConnectionThatHasGone(t *testing.T) {
 	<-ended
 	f.turn()
 	if len(idle) == 0 {
-		t.Errorf("%d calls are said to be under way", f.calls.inProgress)
+		t.Errorf("%d calls are said to be under way", f.requests.inProgress)
 	}
 }
 

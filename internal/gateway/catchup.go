@@ -12,6 +12,17 @@ import (
 	"gopush/internal/promise"
 )
 
+// catchUps is the part of a loop that reads missed messages from the store and sends them to
+// subscribers. It owns the queue of catch-ups that wait for memory. The catch-ups of one connection
+// are in its aux.resume.
+type catchUps struct {
+	waiting    fair.Queue[id] // connections that wait for memory; see catchup_memory.go
+	progressed time.Time      // when the queue last made progress, or stopped being empty
+}
+
+// HasWaiting reports whether any catch-up waits for memory.
+func (cu *catchUps) HasWaiting() bool { return cu.waiting.Len() > 0 }
+
 // resume is the state of a subscription that is catching up, that is, reading missed messages from
 // the store.
 //
@@ -55,17 +66,17 @@ const (
 	heldBytes    = 256 << 10
 )
 
-// resumeAt starts the catch-up of s, a new subscription of c. The catch-up reads the messages whose
+// Start starts the catch-up of s, a new subscription of c. The catch-up reads the messages whose
 // IDs are above the given position. If no message can have had that ID yet, the client gets a gap
 // notice and then the messages that are pushed from now on.
-func (l *loop) resumeAt(c *conn, s *subscription, position int64) *resume {
+func (cu *catchUps) Start(l *loop, c *conn, s *subscription, position int64) *resume {
 	r := &resume{ref: s.ref, position: position}
 	if position > max(s.seen, l.g.cfg.Keys.Furthest()) {
 		r.position, r.beyond = s.seen, true
 	}
 	s.seen = r.position
 	c.more().addResume(r)
-	l.weigh(c)
+	l.memory.Update(c)
 	return r
 }
 
@@ -98,54 +109,54 @@ func (c *conn) resumeOf(ref uint32) *resume {
 	return r
 }
 
-// readMissed starts reading the next page for c, unless a read is in progress or the previous page
+// Advance starts reading the next page for c, unless a read is in progress or the previous page
 // has not been written.
-func (l *loop) readMissed(c *conn) {
+func (cu *catchUps) Advance(l *loop, c *conn) {
 	r := c.resuming()
 	if r == nil || r.reading || r.hungry || !c.readsOn() || c.closing() || r.isDelayed() {
 		return
 	}
 	switch {
-	case l.isCurrent(r):
-		l.skipRead(c, r)
-	case l.hasRoom(r):
-		l.readPage(c, r)
+	case cu.isCurrent(l, r):
+		cu.skipRead(l, c, r)
+	case cu.hasMemoryForNext(l, r):
+		cu.readPage(l, c, r)
 	default:
-		l.waitForRoom(c, r)
+		cu.waitForMemory(l, c, r)
 	}
 }
 
 // isCurrent reports whether r has nothing left to read. That is so if the answer to the
 // subscription contained all missed messages, and nothing was stored between reading them and
 // subscribing.
-func (l *loop) isCurrent(r *resume) bool {
+func (cu *catchUps) isCurrent(l *loop, r *resume) bool {
 	backlogs := l.g.cfg.Backlogs
-	return r.isAnswered && backlogs != nil && backlogs.IsCurrent(l.groups.At(r.ref).channel.Key(), r.position)
+	return r.isAnswered && backlogs != nil && backlogs.IsCurrent(l.subs.Set(r.ref).channel.Key(), r.position)
 }
 
 // skipRead finishes the catch-up r without reading the store, by giving it an empty last page. This
 // step is queued, because the answer to the subscription may not have been sent yet. The step is so
 // short that it needs no fair queuing, so it is not queued under the client's address.
-func (l *loop) skipRead(c *conn, r *resume) {
+func (cu *catchUps) skipRead(l *loop, c *conn, r *resume) {
 	r.reading, r.isAnswered = true, false
 	id := c.id
-	l.joins.Add(fair.Address{}, joined{func(l *loop) {
+	l.jobs.QueueResult(fair.Address{}, joined{func(l *loop) {
 		if c := l.find(id); c != nil && c.resuming() == r {
-			l.missed(c, r, channel.Page{Last: true, Since: r.since}, nil)
+			l.catchUp.sendPage(l, c, r, channel.Page{Last: true, Since: r.since}, nil)
 		}
 	}, 1})
 }
 
 // readPage starts reading the next page of r in the pool.
-func (l *loop) readPage(c *conn, r *resume) {
+func (cu *catchUps) readPage(l *loop, c *conn, r *resume) {
 	r.reading, r.isAnswered = true, false
-	l.weigh(c)
-	l.scales.Publish() // Publish now, because other loops check the memory budget too.
-	key, position, first := l.groups.At(r.ref).channel.Key(), r.position, !r.begun
+	l.memory.Update(c)
+	l.memory.Ledger.Publish() // Publish now, because other loops check the memory budget too.
+	key, position, first := l.subs.Set(r.ref).channel.Key(), r.position, !r.begun
 	var page channel.Page
 	var err error
 	short := l.g.cfg.Backlogs != nil && !r.isLong
-	l.readPages(c, l.g.roomForPage(short), func() (size int) {
+	cu.readInPool(l, c, l.g.roomForPage(short), func() (size int) {
 		page, err = l.g.readPage(key, position, first, short)
 		return sizeOf(page.Messages)
 	}, func(c *conn, done bool) {
@@ -153,13 +164,13 @@ func (l *loop) readPage(c *conn, r *resume) {
 		case c.resuming() != r:
 		case errors.Is(err, channel.ErrNotShort):
 			r.isLong = true
-			l.readPage(c, r)
+			cu.readPage(l, c, r)
 		case done:
-			l.missed(c, r, page, err)
+			cu.sendPage(l, c, r, page, err)
 		default:
 			p := c.startProgress()
 			p.why = ResumeFailed
-			l.goesOn(c, p) // Do not close c immediately, because an answer may still be pending.
+			l.requests.Schedule(c, p) // Do not close c immediately, because an answer may still be pending.
 		}
 	})
 }
@@ -174,30 +185,30 @@ func (c *conn) readsOn() bool {
 	return c.out == nil || len(c.further()) > 0 && c.out.own+c.out.shared < maxAhead
 }
 
-// missed sends a page to c, and makes the subscription live if it has caught up.
-func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
+// sendPage sends a page to c, and makes the subscription live if it has caught up.
+func (cu *catchUps) sendPage(l *loop, c *conn, r *resume, page channel.Page, err error) {
 	r.reading = false
-	defer l.weigh(c)
+	defer l.memory.Update(c)
 	if err != nil {
-		l.g.cfg.Log.Debug("resume failed", "peer", l.peer(c), "key", l.groups.At(r.ref).channel.Key(), "err", err)
-		l.dismiss(c, ResumeFailed, 0)
+		l.g.cfg.Log.Debug("resume failed", "peer", l.peers.AddrText(l, c), "key", l.subs.Set(r.ref).channel.Key(), "err", err)
+		l.disconnect(c, ResumeFailed, 0)
 		return
 	}
-	if !l.hasRoomFor(c, r, &page) {
-		l.waitForRoom(c, r) // The page is read again when memory is free.
+	if !cu.mayKeepPage(l, c, r, &page) {
+		cu.waitForMemory(l, c, r) // The page is read again when memory is free.
 		return
 	}
-	s := l.subscriptionIn(c, r.ref)
+	s := l.subs.BySet(c, r.ref)
 	before := s.seen
-	l.holdPosted(c, r)
-	out, stays := l.appendPage(nil, c, s, r, &page)
+	cu.bufferPosted(l, c, r)
+	out, stays := cu.appendPage(l, nil, c, s, r, &page)
 	if !stays {
-		l.closeWithout(c, Slow, len(out))
+		l.closeDiscarding(c, Slow, len(out))
 		return
 	}
 	live := page.Last && r.lost <= r.position
 	if live {
-		out = l.appendHeld(out, c, s, r, math.MaxInt64)
+		out = cu.appendBuffered(l, out, c, s, r, math.MaxInt64)
 		if promise.Live.IsKept() {
 			c.aux.takeResume(r)
 		}
@@ -206,33 +217,33 @@ func (l *loop) missed(c *conn, r *resume, page channel.Page, err error) {
 		c.aux.addResume(r)
 	}
 	if r.page = l.g.capPage(cap(out)); len(out) > 0 {
-		l.setBefore(c, s, before)
-		l.send(c, out, 0) // The page size and the limits on buffered messages bound this output.
-		l.before = 0
+		l.sender.SetPosition(c, s, before)
+		l.sender.Send(l, c, out, 0) // The page size and the limits on buffered messages bound this output.
+		l.sender.ClearPosition()
 	}
 	if c.resuming() != nil && (promise.Live.IsKept() || !live) {
-		l.settle(c)
-		l.readMissed(c)
+		l.sender.FlushConn(l, c)
+		cu.Advance(l, c)
 	}
 }
 
 // appendPage encodes the messages of a page, merged with the buffered messages between them, and
 // appends them to the output. The result "stays" is false if the protocol wants c closed because of
 // a gap.
-func (l *loop) appendPage(out []byte, c *conn, s *subscription, r *resume, page *channel.Page) (_ []byte, stays bool) {
+func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r *resume, page *channel.Page) (_ []byte, stays bool) {
 	stays = true
 	hasGap := r.startsWithGap(page)
 	if promise.Gaps.IsKept() && hasGap {
-		out, stays = l.appendGap(out, c, s, Gap{First: page.From})
+		out, stays = cu.appendGap(l, out, c, s, Gap{First: page.From})
 	}
 	r.begun, r.beyond, r.since = true, false, page.Since
 	for i := range page.Messages {
 		m := &page.Messages[i]
 		if promise.Gaps.IsKept() && stays && m.Prev > max(r.position, r.covered) && (i > 0 || !hasGap) {
-			out, stays = l.appendGap(out, c, s, Gap{First: m.Mid, Within: true})
+			out, stays = cu.appendGap(l, out, c, s, Gap{First: m.Mid, Within: true})
 		}
-		out = l.appendHeld(out, c, s, r, m.Mid)
-		out = l.appendMissed(out, c, s, m)
+		out = cu.appendBuffered(l, out, c, s, r, m.Mid)
+		out = cu.appendMissed(l, out, c, s, m)
 		r.position = m.Mid
 	}
 	if page.Last {
@@ -248,46 +259,46 @@ func (r *resume) startsWithGap(page *channel.Page) bool {
 }
 
 // appendGap appends the protocol's gap notice for c.
-func (l *loop) appendGap(dst []byte, c *conn, s *subscription, gap Gap) ([]byte, bool) {
+func (cu *catchUps) appendGap(l *loop, dst []byte, c *conn, s *subscription, gap Gap) ([]byte, bool) {
 	from := len(dst)
-	gap.Key = l.nameOf(s.ref).name
+	gap.Key = l.subs.NameOf(s.ref).name
 	dst, stays := l.protocolOf(c).Gap(Session{l, c}, dst, gap)
-	return l.framed(c, dst, from), stays
+	return l.encoder.Frame(c, dst, from), stays
 }
 
-// appendHeld appends the buffered messages with an ID below mid, and removes them from the buffer.
-func (l *loop) appendHeld(out []byte, c *conn, s *subscription, r *resume, mid int64) []byte {
+// appendBuffered appends the buffered messages with an ID below mid, and removes them from the buffer.
+func (cu *catchUps) appendBuffered(l *loop, out []byte, c *conn, s *subscription, r *resume, mid int64) []byte {
 	n := 0
 	for ; n < len(r.held) && r.held[n].Mid < mid; n++ {
-		out = l.appendMissed(out, c, s, r.held[n])
+		out = cu.appendMissed(l, out, c, s, r.held[n])
 		r.bytes -= len(r.held[n].Payload)
 	}
 	r.held = slices.Delete(r.held, 0, n)
 	return out
 }
 
-func (l *loop) appendMissed(out []byte, c *conn, s *subscription, m *message.Message) []byte {
+func (cu *catchUps) appendMissed(l *loop, out []byte, c *conn, s *subscription, m *message.Message) []byte {
 	if promise.Once.IsKept() && m.Mid <= s.seen {
 		return out
 	}
 	s.seen = m.Mid
 	l.g.Stats.Resent.Add(1)
-	return l.appendFrame(out, c, s, m)
+	return l.encoder.AppendFor(l, out, c, s, m)
 }
 
-// holdPosted buffers the messages that are still in the fan-out pass of r's subscriber set. They
+// bufferPosted buffers the messages that are still in the fan-out pass of r's subscriber set. They
 // may have been posted before the page was read, so they may belong before messages of the page.
-func (l *loop) holdPosted(c *conn, r *resume) {
-	if w := l.groups.At(r.ref).walk; w != nil {
-		l.hold(c, r, w.now)
-		l.hold(c, r, w.later)
+func (cu *catchUps) bufferPosted(l *loop, c *conn, r *resume) {
+	if w := l.subs.Set(r.ref).walk; w != nil {
+		cu.Buffer(l, c, r, w.now)
+		cu.Buffer(l, c, r, w.later)
 	}
 }
 
-// hold buffers new messages until the missed messages before them have been read. It skips messages
-// that were buffered before, because the fan-out pass delivers again the messages that holdPosted
+// Buffer buffers new messages until the missed messages before them have been read. It skips messages
+// that were buffered before, because the fan-out pass delivers again the messages that bufferPosted
 // has added.
-func (l *loop) hold(c *conn, r *resume, messages []*message.Message) {
+func (cu *catchUps) Buffer(l *loop, c *conn, r *resume, messages []*message.Message) {
 	for _, m := range messages {
 		if m.Mid > r.newest {
 			r.newest = m.Mid
@@ -300,7 +311,7 @@ func (l *loop) hold(c *conn, r *resume, messages []*message.Message) {
 		if messages <= heldMessages && (bytes <= heldBytes || len(most.held) == 1) {
 			return
 		}
-		l.dropHeld(c, most)
+		cu.dropOldest(l, c, most)
 	}
 }
 
@@ -317,7 +328,7 @@ func (c *conn) held() (most *resume, messages, bytes int) {
 	return most, messages, bytes
 }
 
-func (l *loop) dropHeld(c *conn, r *resume) {
+func (cu *catchUps) dropOldest(l *loop, c *conn, r *resume) {
 	dropped := r.held[0]
 	r.held = slices.Delete(r.held, 0, 1)
 	r.bytes -= len(dropped.Payload)

@@ -47,13 +47,13 @@ func needsFirstPage(j Join) bool { return j.Why == 0 && j.Check && !j.first.isRe
 
 func needsLongRead(j Join) bool { return j.first.isLong && needsFirstPage(j) }
 
-// readFirstPages reads the first page of missed messages for each Join that needs one. It then
-// continues subscribing c by calling loop.checked.
-func (l *loop) readFirstPages(c *conn, joins []Join) {
+// ReadFirstPages reads the first page of missed messages for each Join that needs one. It then
+// continues subscribing c by calling subscriptions.ContinueAfterCheck.
+func (cu *catchUps) ReadFirstPages(l *loop, c *conn, joins []Join) {
 	c.startProgress().busy = true
-	from := l.address(c)
+	from := l.peers.Address(l, c)
 	short := l.g.cfg.Backlogs != nil && !slices.ContainsFunc(joins, needsLongRead)
-	l.readPages(c, l.g.roomForPage(short), func() (size int) {
+	cu.readInPool(l, c, l.g.roomForPage(short), func() (size int) {
 		l.g.readFirstPages(from, joins, short)
 		if slices.ContainsFunc(joins, needsLongRead) {
 			dropFirstPages(joins)
@@ -69,7 +69,7 @@ func (l *loop) readFirstPages(c *conn, joins []Join) {
 			}
 		}
 		if c.state == open {
-			l.checked(c, joins)
+			l.subs.ContinueAfterCheck(l, c, joins)
 		}
 	})
 }
@@ -147,33 +147,33 @@ func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int
 	}
 }
 
-// resumeChecked starts the catch-up of s, a new subscription of c whose first page has been read.
-func (l *loop) resumeChecked(c *conn, s *subscription, j *Join) {
+// StartAfterFirstPage starts the catch-up of s, a new subscription of c whose first page has been read.
+func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Join) {
 	emitted, position := max(s.seen, j.first.upto), j.After
 	if j.Gone || position == 0 {
 		position = max(position, j.first.start)
 	}
-	r := l.resumeAt(c, s, position)
+	r := cu.Start(l, c, s, position)
 	j.Gone = j.Gone || r.beyond
 	r.begun, r.beyond, r.since = true, false, j.first.since
 	if j.Gone {
 		r.covered = emitted
 	}
 	j.Missed, j.More = j.first.messages, j.first.hasMore
-	if l.settle(c); len(j.Missed) > 0 && (c.out != nil || !l.resumesMayUse(sizeOf(j.Missed))) {
+	if l.sender.FlushConn(l, c); len(j.Missed) > 0 && (c.out != nil || !cu.MayUse(l, sizeOf(j.Missed))) {
 		j.Missed, j.More = nil, true // The messages are read again when the client can take them.
 	}
 	r.isAnswered, r.isLong = !j.More, j.More && j.first.isLong
 }
 
-// skipAnswered advances the subscriptions of c past the messages in Join.Missed, because the answer
+// SkipAnswered advances the subscriptions of c past the messages in Join.Missed, because the answer
 // to the subscribe request already contains them.
-func (l *loop) skipAnswered(c *conn, joins []Join) {
+func (cu *catchUps) SkipAnswered(l *loop, c *conn, joins []Join) {
 	for j := range slices.Values(joins) {
 		if len(j.Missed) == 0 {
 			continue
 		}
-		if s := l.subscriptionTo(c, subscriptionName{name: j.Key}); s != nil {
+		if s := l.subs.ByName(c, subscriptionName{name: j.Key}); s != nil {
 			s.seen = j.Missed[len(j.Missed)-1].Mid
 			c.resumeOf(s.ref).position = s.seen
 			l.g.Stats.Resent.Add(int64(len(j.Missed)))
@@ -184,8 +184,8 @@ func (l *loop) skipAnswered(c *conn, joins []Join) {
 // Delay holds back the messages of key for d, so that they do not overtake the answer in a client
 // that handles answers on another thread. Protocol.Joined may call it for a Join with Resume.
 func (s Session) Delay(key string, d time.Duration) {
-	if sub := s.l.subscriptionTo(s.c, subscriptionName{name: key}); sub != nil {
-		s.l.delay(s.c, s.c.resumeOf(sub.ref), d)
+	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
+		s.l.catchUp.delay(s.l, s.c, s.c.resumeOf(sub.ref), d)
 	}
 }
 
@@ -193,17 +193,17 @@ func (s Session) Delay(key string, d time.Duration) {
 func (s Session) Hasten(d time.Duration) {
 	for r := s.c.resuming(); r != nil; r = r.next {
 		if r.isDelayed() && time.Until(r.earliest) > d {
-			s.l.delay(s.c, r, d)
+			s.l.catchUp.delay(s.l, s.c, r, d)
 		}
 	}
 }
 
-func (l *loop) delay(c *conn, r *resume, d time.Duration) {
+func (cu *catchUps) delay(l *loop, c *conn, r *resume, d time.Duration) {
 	id := c.id
 	r.earliest = time.Now().Add(d)
 	l.after(d, func(l *loop) {
 		if c := l.find(id); c != nil {
-			l.readMissed(c)
+			l.catchUp.Advance(l, c)
 		}
 	})
 }

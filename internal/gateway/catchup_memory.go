@@ -26,12 +26,6 @@ const (
 	resumesShare = 4 // catch-ups leave 1/resumesShare of max_memory_bytes free
 )
 
-// hungry is the queue of catch-ups that are waiting for memory.
-type hungry struct {
-	line  fair.Queue[id]
-	since time.Time // when the queue last made progress, or stopped being empty
-}
-
 // size returns the bytes of memory that r uses, including the reservation for a page being read.
 func (r *resume) size() (n int) {
 	n = int(unsafe.Sizeof(*r)) + r.bytes + cap(r.held)*int(unsafe.Sizeof((*message.Message)(nil)))
@@ -51,131 +45,130 @@ func (g *Gateway) roomForResumes() int64 {
 	return most - most/resumesShare
 }
 
-// hasRoom reports whether the memory budget allows reading the next page of r.
-func (l *loop) hasRoom(r *resume) bool { return l.resumesMayUse(r.nextPage()) }
+// hasMemoryForNext reports whether the memory budget allows reading the next page of r.
+func (cu *catchUps) hasMemoryForNext(l *loop, r *resume) bool { return cu.MayUse(l, r.nextPage()) }
 
-// resumesMayUse reports whether the memory budget allows catch-ups to use the given number of
+// MayUse reports whether the memory budget allows catch-ups to use the given number of
 // additional bytes.
-func (l *loop) resumesMayUse(size int) bool {
-	held := l.g.Held() + l.scales.Growth()
+func (cu *catchUps) MayUse(l *loop, size int) bool {
+	held := l.g.Held() + l.memory.Ledger.Growth()
 	return held+int64(size) <= l.g.roomForResumes() || held == 0
 }
 
-// hasRoomFor reports whether the memory budget allows c to keep a page that has just been read. The
+// mayKeepPage reports whether the memory budget allows c to keep a page that has just been read. The
 // size of a page is known only after the read. If the page is larger than the memory that r had
 // reserved, r reserves the larger size from now on.
-func (l *loop) hasRoomFor(c *conn, r *resume, page *channel.Page) bool {
+func (cu *catchUps) mayKeepPage(l *loop, c *conn, r *resume, page *channel.Page) bool {
 	size := l.g.capPage(sizeOf(page.Messages))
 	if size <= r.nextPage() {
 		return true
 	}
 	r.page = size
-	l.weigh(c)
-	return l.hasRoom(r)
+	l.memory.Update(c)
+	return cu.hasMemoryForNext(l, r)
 }
 
 // capPage limits a page size to half of the memory budget for catch-ups, so that a catch-up with a
 // huge page does not wait forever for memory.
 func (g *Gateway) capPage(size int) int { return int(min(int64(size), g.roomForResumes()/2)) }
 
-// waitForRoom queues the catch-up r of c until there is memory for its next page.
-func (l *loop) waitForRoom(c *conn, r *resume) {
+// waitForMemory queues the catch-up r of c until there is memory for its next page.
+func (cu *catchUps) waitForMemory(l *loop, c *conn, r *resume) {
 	r.hungry = true
-	h := &l.hungry
-	if h.line.Len() == 0 {
-		h.since = time.Now()
+
+	if cu.waiting.Len() == 0 {
+		cu.progressed = time.Now()
 	}
-	h.line.Add(l.address(c), c.id)
+	cu.waiting.Add(l.peers.Address(l, c), c.id)
 	l.g.Stats.Hungry.Add(1)
-	if h.line.Len() > 2*int(l.load.Load()) {
-		l.forgetGone()
+	if cu.waiting.Len() > 2*int(l.load.Load()) {
+		cu.pruneWaiting(l)
 	}
 }
 
-// resumeHungry continues the queued catch-ups for which there is memory. The budget limits their
-// number. If no catch-up has obtained memory for the duration hungerLimit, resumeHungry closes
+// ContinueWaiting continues the queued catch-ups for which there is memory. The budget limits their
+// number. If no catch-up has obtained memory for the duration hungerLimit, ContinueWaiting closes
 // connections to free some. It reports whether there is more to do in the next turn.
-func (l *loop) resumeHungry(budget int) (more bool) {
-	h := &l.hungry
+func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 	fed := 0
 	for ; fed < budget; fed++ {
-		id, ok := l.nextHungry()
+		id, ok := cu.nextWaiting(l)
 		if !ok {
 			break
 		}
-		l.feed(id)
+		cu.continueOne(l, id)
 	}
 	switch {
-	case h.line.Len() == 0:
+	case cu.waiting.Len() == 0:
 		return false
 	case fed == budget:
 		return true
 	case fed > 0:
-		h.since = time.Now()
-	case time.Since(h.since) <= hungerLimit:
+		cu.progressed = time.Now()
+	case time.Since(cu.progressed) <= hungerLimit:
 	// One address uses nearly all memory, so close only its connections. The other clients do read
 	// their output.
 	case l.g.hoarder.Load().exists():
 		l.g.hoarder.Load().giveUp(pageReserve, func() {})
 	default:
-		more = l.shed(l.g.roomForResumes()-pageReserve, budget)
+		more = l.memory.CloseLargest(l, l.g.roomForResumes()-pageReserve, budget)
 	}
 	l.wakeAt(time.Now().Add(hungerLook))
 	return more
 }
 
-// feed continues a catch-up that has been taken from the queue of catch-ups waiting for memory.
-func (l *loop) feed(id id) {
+// continueOne continues a catch-up that has been taken from the queue of catch-ups waiting for memory.
+func (cu *catchUps) continueOne(l *loop, id id) {
 	l.g.Stats.Hungry.Add(-1)
-	if c := l.waits(id); c != nil {
+	if c := cu.findWaiting(l, id); c != nil {
 		// If c has pending output, the page is read when that output has been written.
 		if c.aux.resume.hungry = false; c.out == nil {
-			l.readPage(c, c.aux.resume)
+			cu.readPage(l, c, c.aux.resume)
 		}
 	}
 }
 
-// nextHungry takes the next catch-up from the queue if there is memory for it, and reports whether
+// nextWaiting takes the next catch-up from the queue if there is memory for it, and reports whether
 // it did.
 //
-// If memory is short because one address uses nearly all of it, nextHungry instead takes a catch-up
+// If memory is short because one address uses nearly all of it, nextWaiting instead takes a catch-up
 // of another address and returns false. That catch-up continues by itself once connections of the
 // first address have been closed.
-func (l *loop) nextHungry() (next id, ok bool) {
-	first, ok := l.hungry.line.First()
+func (cu *catchUps) nextWaiting(l *loop) (next id, ok bool) {
+	first, ok := cu.waiting.First()
 	if !ok {
 		return next, false
 	}
-	if c := l.waits(first); c == nil || l.hasRoom(c.aux.resume) {
-		return l.hungry.line.Next()
+	if c := cu.findWaiting(l, first); c == nil || cu.hasMemoryForNext(l, c.aux.resume) {
+		return cu.waiting.Next()
 	}
 	h := l.g.findHoarder()
 	if h == nil {
 		return next, false
 	}
-	next, ok = l.hungry.line.NextThat(func(a fair.Address, _ id) bool { return a != h.from })
-	c := l.waits(next)
+	next, ok = cu.waiting.NextThat(func(a fair.Address, _ id) bool { return a != h.from })
+	c := cu.findWaiting(l, next)
 	if !ok || c == nil {
 		return next, ok
 	}
 	h.giveUp(c.aux.resume.nextPage(), func() {
-		l.inbox.put(item{do: func(l *loop) { l.feed(next) }})
+		l.inbox.put(item{do: func(l *loop) { l.catchUp.continueOne(l, next) }})
 		l.poll.wake()
 	})
 	return next, false
 }
 
-// waits returns the connection with id if it is still waiting for memory, and nil otherwise.
-func (l *loop) waits(id id) *conn {
+// findWaiting returns the connection with id if it is still waiting for memory, and nil otherwise.
+func (cu *catchUps) findWaiting(l *loop, id id) *conn {
 	if c := l.find(id); c != nil && c.resuming() != nil && c.resuming().hungry {
 		return c
 	}
 	return nil
 }
 
-// forgetGone removes connections that no longer wait for memory from the queue.
-func (l *loop) forgetGone() {
-	before := l.hungry.line.Len()
-	l.hungry.line.Keep(func(id id) bool { return l.waits(id) != nil })
-	l.g.Stats.Hungry.Add(int64(l.hungry.line.Len() - before))
+// pruneWaiting removes connections that no longer wait for memory from the queue.
+func (cu *catchUps) pruneWaiting(l *loop) {
+	before := cu.waiting.Len()
+	cu.waiting.Keep(func(id id) bool { return cu.findWaiting(l, id) != nil })
+	l.g.Stats.Hungry.Add(int64(cu.waiting.Len() - before))
 }

@@ -21,12 +21,12 @@ import (
 // answer to a subscription.
 const maxShort = maxAnswered / maxEscaped
 
-// readPages reads missed messages on behalf of c. It waits until the number of bytes in "reserved"
+// readInPool reads missed messages on behalf of c. It waits until the number of bytes in "reserved"
 // is free, and then runs the function "read" in the worker pool. That function returns the size of
 // the messages that it keeps. Afterwards the loop calls the function "then", unless c has been
 // closed. Its argument "done" is false if the pool was too busy to run "read".
-func (l *loop) readPages(c *conn, reserved int64, read func() (size int), then func(c *conn, done bool)) {
-	g, id, from := l.g, c.id, l.address(c)
+func (cu *catchUps) readInPool(l *loop, c *conn, reserved int64, read func() (size int), then func(c *conn, done bool)) {
+	g, id, from := l.g, c.id, l.peers.Address(l, c)
 	finish := func(size int, done bool) {
 		kept := min(int64(size), reserved)
 		g.joining.end(from)
@@ -39,7 +39,7 @@ func (l *loop) readPages(c *conn, reserved int64, read func() (size int), then f
 			}
 		}, effortToJoin + size/effortJoinBytes}
 		g.replies.release(1, reserved-kept, g.roomForReplies())
-		l.do(func(l *loop) { l.joins.Add(from, result) })
+		l.do(func(l *loop) { l.jobs.QueueResult(from, result) })
 	}
 	g.joining.begin(from)
 	g.replies.begin(from, reserved, g.roomForReplies(), func() {

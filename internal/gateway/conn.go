@@ -67,7 +67,7 @@ const (
 
 	isWebSocket // requests and messages are WebSocket messages
 	deflates    // permessage-deflate was negotiated
-	expires     // the token of its first subscription expires; the hash is in loop.tokens
+	expires     // the token of its first subscription expires; the hash is in tokenChecker.hashes
 	mayHandOver // its next request may be handed over to net/http
 	listens     // its client sends only heartbeats, or nothing
 
@@ -96,7 +96,7 @@ type aux struct {
 	wait     *waiting       // the current or last blocking read
 	state    any            // see Session.SetState
 
-	subscriptions *subscriptions // all subscriptions except the first
+	subscriptions *extraSubscriptions // all subscriptions except the first
 }
 
 func (c *conn) more() *aux {

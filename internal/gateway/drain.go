@@ -12,6 +12,17 @@ import (
 //
 // Connections that are not subscribers, such as backends, stay open until Dismiss.
 
+// drainer is the part of a loop that disconnects clients when the node drains or shuts down. It
+// owns the progress of both.
+type drainer struct {
+	next         uint32          // index of the next connection that a drain visits
+	shuttingDown bool            // all clients are being disconnected, and new messages are dropped
+	emptied      chan<- struct{} // notified when the last connection is closed; may be nil
+}
+
+// IsShuttingDown reports whether DisconnectAll has been called.
+func (dr *drainer) IsShuttingDown() bool { return dr.shuttingDown }
+
 // DrainPlan configures how Drain disconnects subscribers.
 type DrainPlan struct {
 	Rate     int           // maximum number of disconnects in any second
@@ -66,7 +77,7 @@ func (p *pacer) sum() (n int) {
 // count counts the remaining subscribers, and makes each loop start over at its first connection.
 func (p *pacer) count(ctx context.Context) (n int) {
 	for i, l := range p.g.loops {
-		found, ok := ask(ctx, l, (*loop).countSubscribers)
+		found, ok := ask(ctx, l, func(l *loop, found chan<- int) { l.drain.countSubscribers(l, found) })
 		if !ok {
 			return 0
 		}
@@ -95,7 +106,7 @@ func (p *pacer) tell(ctx context.Context) bool {
 	for i, quota := range p.share(batch) {
 		if quota > 0 {
 			asked++
-			p.g.loops[i].do(func(l *loop) { l.tellSome(quota, p.plan.Hint, told) })
+			p.g.loops[i].do(func(l *loop) { l.drain.disconnectSome(l, quota, p.plan.Hint, told) })
 		}
 	}
 	for range asked {
@@ -151,29 +162,29 @@ func (p *pacer) share(batch int) (quotas []int) {
 
 // countSubscribers counts the connections that a drain must disconnect, and sends the count on the
 // channel "found". It also makes the drain start over at the loop's first connection.
-func (l *loop) countSubscribers(found chan<- int) {
-	l.drainAt = 1
+func (dr *drainer) countSubscribers(l *loop, found chan<- int) {
+	dr.next = 1
 	n := 0
-	l.through(func(c *conn) int {
-		if l.isClient(c) {
+	l.visitConns(func(c *conn) int {
+		if dr.mustDisconnect(c) {
 			n++
 		}
 		return 0
 	}, func() { found <- n })
 }
 
-// tellSome disconnects up to "quota" subscribers and then signals the channel "told".
-func (l *loop) tellSome(quota int, hint time.Duration, told chan<- struct{}) {
-	l.begin(func(budget int) bool {
-		for looks := looksATurn; l.drainAt <= l.conns.Top() && looks > 0 && quota > 0 && budget > 0; looks-- {
-			if c := l.living(l.drainAt); c != nil && l.isClient(c) {
-				l.tellToGo(c, hint)
+// disconnectSome disconnects up to "quota" subscribers and then signals the channel "told".
+func (dr *drainer) disconnectSome(l *loop, quota int, hint time.Duration, told chan<- struct{}) {
+	l.startTask(func(budget int) bool {
+		for looks := looksATurn; dr.next <= l.conns.Top() && looks > 0 && quota > 0 && budget > 0; looks-- {
+			if c := l.connAt(dr.next); c != nil && dr.mustDisconnect(c) {
+				dr.disconnect(l, c, hint)
 				quota--
 				budget--
 			}
-			l.drainAt++
+			dr.next++
 		}
-		if quota > 0 && l.drainAt <= l.conns.Top() {
+		if quota > 0 && dr.next <= l.conns.Top() {
 			return true
 		}
 		told <- struct{}{}
@@ -181,42 +192,43 @@ func (l *loop) tellSome(quota int, hint time.Duration, told chan<- struct{}) {
 	})
 }
 
-// isClient reports whether a drain must disconnect c. That applies to open connections of public
+// mustDisconnect reports whether a drain must disconnect c. That applies to open connections of public
 // listeners, and to any other connection with a subscription or blocking read.
-func (l *loop) isClient(c *conn) bool {
+func (dr *drainer) mustDisconnect(c *conn) bool {
 	p := c.inProgress()
 	return c.state == open && (p == nil || p.why == 0) && (c.kind() == Public || c.subscribes())
 }
 
-// tellToGo sends c its pending messages and a disconnect notice. If the protocol supports retry
+// disconnect sends c its pending messages and a disconnect notice. If the protocol supports retry
 // times, the notice contains the duration "hint".
-func (l *loop) tellToGo(c *conn, hint time.Duration) {
+func (dr *drainer) disconnect(l *loop, c *conn, hint time.Duration) {
 	l.g.Stats.Told.Add(1)
-	l.catchUp(c)
-	l.dismiss(c, Draining, hint)
+	l.fanout.FlushTo(l, c)
+	l.disconnect(c, Draining, hint)
 }
 
-// drainAll delivers the messages that have already been posted and then disconnects every client.
+// DisconnectAll delivers the messages that have already been posted and then disconnects every client.
 // It signals the channel "left" when all connections are closed. After the call, the loop drops new
 // messages and refuses new subscriptions.
-func (l *loop) drainAll(left chan<- struct{}) {
-	l.draining, l.leaving, l.calls.stopped = true, left, true
-	l.begin(func(int) bool {
-		if l.delivering() {
+func (dr *drainer) DisconnectAll(l *loop, left chan<- struct{}) {
+	dr.shuttingDown, dr.emptied = true, left
+	l.requests.Stop()
+	l.startTask(func(int) bool {
+		if l.fanout.IsDelivering() {
 			return true
 		}
-		l.through(func(c *conn) int {
-			l.dismiss(c, Shutdown, 0)
+		l.visitConns(func(c *conn) int {
+			l.disconnect(c, Shutdown, 0)
 			return 1
-		}, l.tellLeft)
+		}, func() { dr.NotifyIfEmpty(l) })
 		return false
 	})
 }
 
-// tellLeft notifies the caller of drainAll if the loop has no connections left.
-func (l *loop) tellLeft() {
-	if l.leaving != nil && l.load.Load() == 0 {
-		l.leaving <- struct{}{}
-		l.leaving = nil
+// NotifyIfEmpty notifies the caller of DisconnectAll if the loop has no connections left.
+func (dr *drainer) NotifyIfEmpty(l *loop) {
+	if dr.emptied != nil && l.load.Load() == 0 {
+		dr.emptied <- struct{}{}
+		dr.emptied = nil
 	}
 }

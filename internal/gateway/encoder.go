@@ -9,6 +9,14 @@ import (
 	"gopush/internal/wire/ws"
 )
 
+// encoder is the part of a loop that turns messages and answers into the bytes on the wire. It owns
+// the compressor and the scratch buffers.
+type encoder struct {
+	deflater   ws.Deflater
+	payload    []byte // scratch space for the payload of a frame
+	compressed []byte // scratch space for a compressed payload
+}
+
 // Encoding is the format in which subscribers receive messages. All subscriptions with an equal
 // Encoding share the encoded bytes of a message.
 type Encoding interface {
@@ -65,21 +73,21 @@ func (c *conn) variantOf(s *subscription) variant {
 	return variant(s.encoding) | variant(c.flags&framing)
 }
 
-// appendMessage appends m, a message of ch, encoded and framed for the variant v.
-func (l *loop) appendMessage(dst []byte, v variant, ch *channel.Channel, m *message.Message) []byte {
+// AppendMessage appends m, a message of ch, encoded and framed for the variant v.
+func (en *encoder) AppendMessage(l *loop, dst []byte, v variant, ch *channel.Channel, m *message.Message) []byte {
 	e := l.g.encodings.at(uint8(v))
 	if flags(v)&isWebSocket == 0 {
 		return e.Append(dst, ch.Key(), m)
 	}
-	l.plain = e.Append(l.plain[:0], ch.Key(), m)
-	payload, compressed := l.plain, false
+	en.payload = e.Append(en.payload[:0], ch.Key(), m)
+	payload, compressed := en.payload, false
 	if flags(v)&deflates != 0 {
-		if l.packed = l.deflater.Append(l.packed[:0], l.plain); len(l.packed) < len(l.plain) {
-			payload, compressed = l.packed, true
+		if en.compressed = en.deflater.Append(en.compressed[:0], en.payload); len(en.compressed) < len(en.payload) {
+			payload, compressed = en.compressed, true
 		}
 	}
 	dst = ws.AppendFrame(dst, opOf(flags(v)), compressed, payload)
-	l.plain, l.packed = spare(l.plain), spare(l.packed)
+	en.payload, en.compressed = spare(en.payload), spare(en.compressed)
 	return dst
 }
 
@@ -93,13 +101,13 @@ func spare(b []byte) []byte {
 	return b
 }
 
-// framed wraps b[from:] in a WebSocket frame if c is a WebSocket, and returns the updated b.
-func (l *loop) framed(c *conn, b []byte, from int) []byte {
+// Frame wraps b[from:] in a WebSocket frame if c is a WebSocket, and returns the updated b.
+func (en *encoder) Frame(c *conn, b []byte, from int) []byte {
 	if c.flags&isWebSocket == 0 || len(b) == from {
 		return b
 	}
-	l.plain = append(l.plain[:0], b[from:]...)
-	return ws.AppendFrame(b[:from], opOf(c.flags), false, l.plain)
+	en.payload = append(en.payload[:0], b[from:]...)
+	return ws.AppendFrame(b[:from], opOf(c.flags), false, en.payload)
 }
 
 func opOf(f flags) ws.Op {
@@ -112,7 +120,7 @@ func opOf(f flags) ws.Op {
 // EncodeKey is like Encode, but changes only the subscription to key. It does nothing if the client
 // has not subscribed to key.
 func (s Session) EncodeKey(key string, encoding func(ways Way) Encoding) {
-	sub := s.l.subscriptionTo(s.c, subscriptionName{name: key})
+	sub := s.l.subs.ByName(s.c, subscriptionName{name: key})
 	if sub == nil {
 		return
 	}
@@ -121,10 +129,10 @@ func (s Session) EncodeKey(key string, encoding func(ways Way) Encoding) {
 	}
 }
 
-// appendFrame encodes m for c alone and appends it to dst.
-func (l *loop) appendFrame(dst []byte, c *conn, s *subscription, m *message.Message) []byte {
+// AppendFor encodes m for c alone and appends it to dst.
+func (en *encoder) AppendFor(l *loop, dst []byte, c *conn, s *subscription, m *message.Message) []byte {
 	if p, ok := l.g.encodings.at(s.encoding).(Prefixed); ok {
 		dst = p.AppendPrefix(dst, Session{l, c})
 	}
-	return l.appendMessage(dst, c.variantOf(s), l.groups.At(s.ref).channel, m)
+	return en.AppendMessage(l, dst, c.variantOf(s), l.subs.Set(s.ref).channel, m)
 }

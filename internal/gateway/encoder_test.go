@@ -25,7 +25,7 @@ func TestMessagesOfAWebSocketAreFrames(t *testing.T) {
 		{isWebSocket | deflates, "q", false},
 	} {
 		m := &message.Message{Mid: 4, Payload: []byte(tt.payload)}
-		frame := l.appendMessage(nil, number|variant(tt.flags), new(channel.Channel), m)
+		frame := l.encoder.AppendMessage(l, nil, number|variant(tt.flags), new(channel.Channel), m)
 		if got := frame[0]&0x40 != 0; got != tt.compressed {
 			t.Errorf("the frame of %.10q is compressed: %v, want %v", tt.payload, got, tt.compressed)
 		}

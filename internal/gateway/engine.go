@@ -10,7 +10,7 @@ import (
 type engine interface {
 	// read pauses or resumes reading from c, depending on whether c has the flag "paused".
 	read(c *conn)
-	// flush writes c.out, now or when the socket is writable, and reports progress to loop.written.
+	// flush writes c.out, now or when the socket is writable, and reports progress to sender.HandleWritten.
 	flush(l *loop, c *conn)
 	// shutdown closes the writing side of the socket.
 	shutdown(l *loop, c *conn)
@@ -23,7 +23,7 @@ type engine interface {
 	// unacknowledged returns how many bytes written to c's socket the peer has not acknowledged, or
 	// -1 if that is not known.
 	unacknowledged(c *conn) int
-	// peerAddr returns the remote address of the socket. The result is invalid if the address is
+	// AddrPort returns the remote address of the socket. The result is invalid if the address is
 	// not known, or no longer known.
 	peerAddr(c *conn) netip.AddrPort
 }
@@ -54,8 +54,8 @@ func (l *loop) engine(c *conn) engine {
 	return l.poll
 }
 
-// take adds the socket fd to l as a connection, or nc if fd is negative. It returns nil on failure.
-func (l *loop) take(from *Listener, fd int, nc net.Conn) *conn {
+// addSocket adds the socket fd to l as a connection, or nc if fd is negative. It returns nil on failure.
+func (l *loop) addSocket(from *Listener, fd int, nc net.Conn) *conn {
 	if fd >= 0 {
 		return l.addEpoll(from, fd)
 	}

@@ -150,8 +150,8 @@ func (s *epollListener) begin(l *loop, fd int, o origin, first state) {
 		if c.state = first; first == sniffing {
 			c.state = s.begins()
 		}
-		l.enterUnproven(c, &o)
-		l.setOrigin(c, o)
+		l.peers.AddUnproven(l, c, &o)
+		l.peers.SetOrigin(c, o)
 	} else {
 		s.g.discount(&o)
 	}

@@ -123,8 +123,8 @@ func (e *epoll) dispatch(l *loop) {
 		ev := &e.events[i]
 		if ev.Fd != 0 {
 			if c := l.find(id{uint32(ev.Fd), uint32(ev.Pad)}); c != nil {
-				l.socketReady(c, e, ev.Events)
-				l.keepGrowing()
+				l.handleSocketEvents(c, e, ev.Events)
+				l.memory.EnforceIfGrown(l)
 			}
 		} else if ev.Pad != 0 {
 			e.accept(l, e.listeners[uint32(ev.Pad)])
@@ -201,9 +201,9 @@ func (l *loop) addEpoll(from *Listener, fd int) *conn {
 	return c
 }
 
-// socketReady handles epoll events for c. It writes pending output if the socket is writable, and
+// handleSocketEvents handles epoll events for c. It writes pending output if the socket is writable, and
 // then reads once.
-func (l *loop) socketReady(c *conn, e *epoll, events uint32) {
+func (l *loop) handleSocketEvents(c *conn, e *epoll, events uint32) {
 	if events&unix.EPOLLOUT != 0 && c.out != nil {
 		e.writeOut(l, c)
 	}
@@ -222,11 +222,11 @@ func (l *loop) socketReady(c *conn, e *epoll, events uint32) {
 	case err != nil:
 		l.close(c, Failed)
 	case n == 0:
-		l.comesNoMore(c)
+		l.handleEOF(c)
 	case c.state == lingering:
-		l.ignore(c)
+		l.extendLinger(c)
 	default:
-		l.comes(c, l.buf[:n])
+		l.handleRead(c, l.buf[:n])
 	}
 }
 
@@ -297,15 +297,14 @@ func (e *epoll) writeOut(l *loop, c *conn) {
 	if err == unix.EAGAIN || err == unix.EINTR {
 		return
 	}
-	if l.written(c, n, err); c.out == nil && !c.hasEnded() {
+	if l.sender.HandleWritten(l, c, n, err); c.out == nil && !c.hasEnded() {
 		c.flags &^= watched
 		e.rewatch(c)
 	}
 }
 
 func (e *epoll) shutdown(_ *loop, c *conn) { unix.Shutdown(int(c.fd), unix.SHUT_WR) }
-
-func (e *epoll) close(_ *loop, c *conn) { unix.Close(int(c.fd)) }
+func (e *epoll) close(_ *loop, c *conn)    { unix.Close(int(c.fd)) }
 
 func (e *epoll) detach(l *loop, c *conn) (nc net.Conn, err error) {
 	e.control(unix.EPOLL_CTL_DEL, int(c.fd), 0, c.id)
@@ -365,8 +364,7 @@ func (e *epoll) keepAlive(c *conn) {
 	unix.SetsockoptInt(int(c.fd), unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
 }
 
-func (e *epoll) unacknowledged(c *conn) int { return poll.Unacknowledged(c.fd) }
-
+func (e *epoll) unacknowledged(c *conn) int      { return poll.Unacknowledged(c.fd) }
 func (e *epoll) peerAddr(c *conn) netip.AddrPort { return poll.PeerAddr(c.fd) }
 
 // takeDescriptor takes the socket of nc out of Go's poller and returns its descriptor. It returns

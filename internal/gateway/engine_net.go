@@ -172,8 +172,8 @@ func (g *Gateway) adoptNew(ln *Listener, nc net.Conn, o origin, first state) {
 			if c.state = first; first == sniffing {
 				c.state = ln.begins()
 			}
-			l.enterUnproven(c, &o)
-			l.setOrigin(c, o)
+			l.peers.AddUnproven(l, c, &o)
+			l.peers.SetOrigin(c, o)
 		} else {
 			g.discount(&o)
 		}
@@ -222,7 +222,7 @@ func (n *netConn) serve(l *loop) {
 	for {
 		k, err := n.nc.Read(buf)
 		l.do(func(l *loop) {
-			l.gotNet(n, buf[:k], err)
+			l.handleNetRead(n, buf[:k], err)
 			n.letGo(l)
 		})
 		if ended := <-n.taken; ended || err != nil {
@@ -253,7 +253,7 @@ func (n *netConn) release() {
 	}
 }
 
-func (l *loop) gotNet(n *netConn, data []byte, err error) {
+func (l *loop) handleNetRead(n *netConn, data []byte, err error) {
 	c := l.find(n.id)
 	if n.ended || c == nil {
 		n.ended = true
@@ -262,7 +262,7 @@ func (l *loop) gotNet(n *netConn, data []byte, err error) {
 	switch {
 	case len(data) == 0:
 	case c.state == lingering:
-		l.ignore(c)
+		l.extendLinger(c)
 	default:
 		if l.input(c, data); n.ended {
 			return
@@ -273,7 +273,7 @@ func (l *loop) gotNet(n *netConn, data []byte, err error) {
 	// A writer is still running. c starts lingering when it is done.
 	case readReason(err) == PeerClosed && c.state == flushing:
 	case readReason(err) == PeerClosed:
-		l.noMore(c)
+		l.requests.EndInput(l, c)
 	default:
 		l.close(c, Failed)
 	}
@@ -296,17 +296,17 @@ func (n *netConn) flush(l *loop, c *conn) {
 	bufs := c.out.lend(netWrite)
 	l.g.wg.Go(func() {
 		k, err := bufs.WriteTo(n.nc)
-		l.do(func(l *loop) { l.wroteNet(n, int(k), err) })
+		l.do(func(l *loop) { l.handleNetWrite(n, int(k), err) })
 	})
 }
 
-func (l *loop) wroteNet(n *netConn, k int, err error) {
+func (l *loop) handleNetWrite(n *netConn, k int, err error) {
 	n.writing = false
 	c := l.find(n.id)
 	if c == nil || n.ended {
 		return
 	}
-	if l.written(c, k, err); !n.ended && c.out != nil {
+	if l.sender.HandleWritten(l, c, k, err); !n.ended && c.out != nil {
 		n.flush(l, c)
 	}
 }

@@ -33,8 +33,7 @@ func (d *doorbell) wait(block bool) {
 }
 
 func (d *doorbell) sendAll([]sending) {}
-
-func (d *doorbell) dispatch(*loop) {}
+func (d *doorbell) dispatch(*loop)    {}
 
 func (d *doorbell) wake() {
 	select {
@@ -52,5 +51,4 @@ func (g *Gateway) listenEpoll(*Listener, net.Listener) (func(), error) {
 func endVanishedNet(net.Conn) {}
 
 func (g *Gateway) takeDescriptor(net.Conn) (int, error) { return -1, nil }
-
-func (l *loop) addEpoll(*Listener, int) *conn { return nil }
+func (l *loop) addEpoll(*Listener, int) *conn           { return nil }

@@ -50,7 +50,7 @@ func (e *fakeEngine) peerAddr(*conn) netip.AddrPort { return netip.MustParseAddr
 // hangUp closes c and removes it from the loop.
 func (l *loop) hangUp(c *conn, why Reason) {
 	l.close(c, why)
-	l.forgetEnded()
+	l.removeEnded()
 }
 
 // room makes c's socket writable and writes its pending output.
@@ -64,8 +64,8 @@ func (e *fakeEngine) room(l *loop, c *conn) {
 		e.took(c.fd, ch.bytes)
 		n += len(ch.bytes)
 	}
-	l.written(c, n, nil)
-	l.sendBatch()
+	l.sender.HandleWritten(l, c, n, nil)
+	l.sender.Flush(l)
 }
 
 // fakeKeys implements Keys without a hub. The test posts the messages itself.
@@ -169,8 +169,8 @@ type reader struct {
 	seen    int64 // ID of the last message received, or the ID that it resumed from
 }
 
-// fanout is a loop with a fake engine and fake keys, together with its readers.
-type fanout struct {
+// fakeLoop is a loop with a fake engine and fake keys, together with its readers.
+type fakeLoop struct {
 	loop    *loop
 	keys    *fakeKeys
 	engine  *fakeEngine
@@ -179,8 +179,8 @@ type fanout struct {
 	fatal   func(format string, args ...any)
 }
 
-func newFanout(fatal func(format string, args ...any), keys ...string) *fanout {
-	f := &fanout{keys: &fakeKeys{keys: make(map[string]*fakeKey), during: func() {}}, readers: make(map[int32]*reader), fatal: fatal}
+func newFakeLoop(fatal func(format string, args ...any), keys ...string) *fakeLoop {
+	f := &fakeLoop{keys: &fakeKeys{keys: make(map[string]*fakeKey), during: func() {}}, readers: make(map[int32]*reader), fatal: fatal}
 	for _, key := range keys {
 		f.keys.keys[key] = &fakeKey{channel: new(channel.Channel), needed: make(map[int64]bool)}
 	}
@@ -202,7 +202,7 @@ func newFanout(fatal func(format string, args ...any), keys ...string) *fanout {
 var midOf = regexp.MustCompile(`"mid":(\d+)`)
 
 // took checks that the output b for a connection has no duplicated, reordered or skipped message.
-func (f *fanout) took(fd int32, b []byte) {
+func (f *fakeLoop) took(fd int32, b []byte) {
 	r := f.readers[fd]
 	for _, m := range midOf.FindAllSubmatch(b, -1) {
 		mid, _ := strconv.ParseInt(string(m[1]), 10, 64)
@@ -215,7 +215,7 @@ func (f *fanout) took(fd int32, b []byte) {
 
 // missing returns the first message ID that r should have received but has not, or 0 if there is
 // none. It considers only IDs below the argument "upto".
-func (f *fanout) missing(r *reader, upto int64) int64 {
+func (f *fakeLoop) missing(r *reader, upto int64) int64 {
 	dropped := f.loop.g.Stats.DroppedLive.Load()+f.loop.g.Stats.DroppedSlow.Load() > 0
 	for mid := r.seen + message.MidStep; mid < upto; mid += message.MidStep {
 		stored, known := f.keys.keys[r.key].needed[mid]
@@ -228,7 +228,7 @@ func (f *fanout) missing(r *reader, upto int64) int64 {
 
 // join adds a connection that subscribes to key. If mid is not negative, the connection resumes
 // after that message ID.
-func (f *fanout) join(key string, mid int64) {
+func (f *fakeLoop) join(key string, mid int64) {
 	f.fds++
 	c := f.loop.add(&Listener{}, f.fds)
 	last := f.keys.keys[key].last
@@ -236,12 +236,12 @@ func (f *fanout) join(key string, mid int64) {
 	if mid >= 0 {
 		f.readers[f.fds].seen = mid
 	}
-	f.loop.newTurn()
+	f.loop.requests.NewTurn()
 	f.loop.subscribeTo(c, key, mid)
 }
 
 // living returns the connections that are not closed.
-func (f *fanout) living() (all []*conn) {
+func (f *fakeLoop) living() (all []*conn) {
 	for fd := int32(1); fd <= f.fds; fd++ {
 		if c := f.loop.find(f.readers[fd].id); c != nil {
 			all = append(all, c)
@@ -252,7 +252,7 @@ func (f *fanout) living() (all []*conn) {
 
 // read runs one job of the pool and reports whether there was one. The job's result stays in the
 // inbox.
-func (f *fanout) read() bool {
+func (f *fakeLoop) read() bool {
 	p := f.loop.g.pool
 	if len(p.jobs) == 0 {
 		return false
@@ -266,10 +266,10 @@ func (f *fanout) read() bool {
 }
 
 // deliver delivers all pending messages, skipping the pauses between fan-out passes.
-func (f *fanout) deliver() {
-	for f.turn(); f.loop.delivering(); f.turn() {
-		for _, ref := range f.loop.resting {
-			if m := f.loop.groups.At(ref).many; m != nil {
+func (f *fakeLoop) deliver() {
+	for f.turn(); f.loop.fanout.IsDelivering(); f.turn() {
+		for _, ref := range f.loop.fanout.paused {
+			if m := f.loop.subs.sets.At(ref).many; m != nil {
 				m.rested = time.Time{}
 			}
 		}
@@ -277,18 +277,18 @@ func (f *fanout) deliver() {
 }
 
 // turn delivers the pending messages of the subscriber sets that are not pausing.
-func (f *fanout) turn() {
-	f.loop.drain()
-	f.loop.letIn(math.MaxInt)
-	for f.loop.walk(slice) {
+func (f *fakeLoop) turn() {
+	f.loop.drainInbox()
+	f.loop.jobs.ApplyResults(f.loop, math.MaxInt)
+	for f.loop.fanout.Run(f.loop, slice) {
 		continue
 	}
-	f.loop.forgetEnded()
+	f.loop.removeEnded()
 }
 
 // settle makes all sockets writable and runs all work to completion. It then checks that each
 // connection got its messages and that nothing has leaked.
-func (f *fanout) settle() {
+func (f *fakeLoop) settle() {
 	for range 10000 {
 		f.deliver()
 		for _, c := range f.living() {
@@ -302,7 +302,7 @@ func (f *fanout) settle() {
 	f.fatal("the resumes do not end")
 }
 
-func (f *fanout) check() {
+func (f *fakeLoop) check() {
 	checkScales(f.loop, f.fatal)
 	for _, c := range f.living() {
 		r := f.readers[c.fd]
@@ -316,11 +316,11 @@ func (f *fanout) check() {
 	if n := f.loop.inbox.bytes.Load(); n != 0 {
 		f.fatal("%d bytes are said to wait when all is delivered", n)
 	}
-	used := 1 // loop.fresh is always allocated
+	used := 1 // subscriptions.reserved is always allocated
 	for _, k := range f.keys.keys {
 		used += min(k.count, 1)
 	}
-	if n := f.loop.groups.InUse(); n != used || len(f.loop.walks) != 0 {
-		f.fatal("%d groups are in use and %d walked, want %d and 0", n, len(f.loop.walks), used)
+	if n := f.loop.subs.sets.InUse(); n != used || len(f.loop.fanout.active) != 0 {
+		f.fatal("%d groups are in use and %d walked, want %d and 0", n, len(f.loop.fanout.active), used)
 	}
 }

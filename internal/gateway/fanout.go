@@ -9,6 +9,24 @@ import (
 	"gopush/internal/message"
 )
 
+// A pushed message reaches its subscribers in these steps:
+//
+//	channel.Hub ─> loop.Post ─> inbox ─> Enqueue ─> Run ─> deliver ─> sender.SendFrames ─> socket
+//	               (loop_sink.go)        (this file)                  (sender.go)
+
+// fanout is the part of a loop that delivers posted messages to subscriber sets. It owns the
+// fan-out passes and decides when they run.
+type fanout struct {
+	active    []uint32 // subscriber sets with messages to deliver, in rotation
+	paused    []uint32 // subscriber sets that pause before their next pass; see fanout_pause.go
+	finished  []*walk  // passes whose frames may still be in the batch
+	spare     []*walk
+	delivered int64 // deliveries not yet added to Stats
+}
+
+// HasWork reports whether a fan-out pass can continue now.
+func (fo *fanout) HasWork() bool { return len(fo.active) > 0 }
+
 // walk is a fan-out pass. It delivers messages to a subscriber set in portions, visiting the
 // connections in memory order. Messages that are posted meanwhile are sent together in the next
 // pass, with one write per connection.
@@ -50,74 +68,74 @@ const (
 	joinMessages = 256
 )
 
-// enqueue adds a posted message to the next fan-out pass of its subscriber set.
-func (l *loop) enqueue(it *item) {
-	g := l.group(it.channel, it.ref)
-	if g == nil || l.draining {
+// Enqueue adds a posted message to the next fan-out pass of its subscriber set.
+func (fo *fanout) Enqueue(l *loop, it *item) {
+	g := l.subs.FindSet(it.channel, it.ref)
+	if g == nil || l.drain.IsShuttingDown() {
 		// All subscribers have left since the message was posted, or the loop is shutting down.
 		l.inbox.delivered(cost(it.message))
 		return
 	}
 	if g.walk == nil {
-		g.walk = l.newWalk()
-		l.setOut(it.ref, g)
+		g.walk = fo.newPass()
+		fo.schedule(l, it.ref, g)
 	}
 	g.walk.later = append(g.walk.later, it.message)
 }
 
-func (l *loop) newWalk() *walk {
-	if n := len(l.spareWalks); n > 0 {
-		w := l.spareWalks[n-1]
-		l.spareWalks = l.spareWalks[:n-1]
+func (fo *fanout) newPass() *walk {
+	if n := len(fo.spare); n > 0 {
+		w := fo.spare[n-1]
+		fo.spare = fo.spare[:n-1]
 		return w
 	}
 	return new(walk)
 }
 
-// walk continues the fan-out passes in rotation, until it has made about as many writes as the
+// Run continues the fan-out passes in rotation, until it has made about as many writes as the
 // budget allows. It reports whether any passes are unfinished.
-func (l *loop) walk(budget int) (more bool) {
-	l.rise()
-	for budget > 0 && len(l.walks) > 0 {
-		budget = l.round(budget)
+func (fo *fanout) Run(l *loop, budget int) (more bool) {
+	fo.endPauses(l)
+	for budget > 0 && len(fo.active) > 0 {
+		budget = fo.runRound(l, budget)
 	}
-	l.sendBatch()
+	l.sender.Flush(l)
 	l.inbox.timing.end(&l.g.Stats.Latencies)
-	if l.delivered > 0 {
-		l.g.Stats.Delivered.Add(l.delivered)
-		l.delivered = 0
+	if fo.delivered > 0 {
+		l.g.Stats.Delivered.Add(fo.delivered)
+		fo.delivered = 0
 	}
-	return len(l.walks) > 0
+	return len(fo.active) > 0
 }
 
-// round advances each fan-out pass once while the budget lasts, and returns the remaining budget.
-func (l *loop) round(budget int) int {
-	n, kept := 0, len(l.walks)
+// runRound advances each fan-out pass once while the budget lasts, and returns the remaining budget.
+func (fo *fanout) runRound(l *loop, budget int) int {
+	n, kept := 0, len(fo.active)
 	for ; n < kept && budget > 0; n++ {
-		ref := l.walks[n]
-		g := l.groups.At(ref)
-		budget -= l.step(ref, g, min(budget, slice/4))
+		ref := fo.active[n]
+		g := l.subs.Set(ref)
+		budget -= fo.advancePass(l, ref, g, min(budget, slice/4))
 		if g.walk.at > 0 {
-			l.walks = append(l.walks, ref)
+			fo.active = append(fo.active, ref)
 			continue
 		}
-		if l.passed(g); len(g.walk.later) > 0 {
-			l.setOut(ref, g)
+		if fo.startPause(g); len(g.walk.later) > 0 {
+			fo.schedule(l, ref, g)
 		} else {
-			l.endWalk(ref, g)
+			fo.endPass(l, ref, g)
 		}
 	}
-	l.walks = slices.Delete(l.walks, 0, n)
+	fo.active = slices.Delete(fo.active, 0, n)
 	return budget
 }
 
-// step delivers the current messages to the next connections of g, as many as the budget allows. It
+// advancePass delivers the current messages to the next connections of g, as many as the budget allows. It
 // returns the number of connections visited, but at least 1.
-func (l *loop) step(ref uint32, g *group, budget int) (n int) {
+func (fo *fanout) advancePass(l *loop, ref uint32, g *group, budget int) (n int) {
 	w := g.walk
 	if w.at == 0 {
 		if len(w.now) > 0 {
-			l.sendBatch() // The batch may still refer to the frames of w.
+			l.sender.Flush(l) // The batch may still refer to the frames of w.
 		}
 		w.next(&l.inbox)
 		if w.at = 1; g.many != nil {
@@ -126,7 +144,7 @@ func (l *loop) step(ref uint32, g *group, budget int) (n int) {
 	}
 	for index := g.next(w.at); n < budget && index != 0; index = g.next(w.at) {
 		w.at = index + 1
-		l.deliver(l.conns.At(index), ref, g, w)
+		fo.deliver(l, l.conns.At(index), ref, g, w)
 		n++
 	}
 	if g.next(w.at) == 0 {
@@ -187,53 +205,53 @@ func (f *frames) reset(most int) {
 	f.bytes, f.starts = f.bytes[:0], f.starts[:0]
 }
 
-// endWalk ends the fan-out pass of the subscriber set g. The pass is kept until the current batch
+// endPass ends the fan-out pass of the subscriber set g. The pass is kept until the current batch
 // has been sent, because the batch may refer to its buffers, and is then reused. If g has no
-// subscribers left, endWalk frees g.
-func (l *loop) endWalk(ref uint32, g *group) {
-	l.ended = append(l.ended, g.walk)
+// subscribers left, endPass frees g.
+func (fo *fanout) endPass(l *loop, ref uint32, g *group) {
+	fo.finished = append(fo.finished, g.walk)
 	g.walk = nil
 	if g.empty() {
-		l.freeGroup(ref, g)
+		l.subs.FreeSet(ref, g)
 	}
 }
 
-// recycle keeps finished fan-out passes for reuse. The batch must not refer to any of their frames.
-func (l *loop) recycle() {
-	for _, w := range l.ended {
+// Recycle keeps finished fan-out passes for reuse. The batch must not refer to any of their frames.
+func (fo *fanout) Recycle(l *loop) {
+	for _, w := range fo.finished {
 		w.finish(&l.inbox)
-		if len(l.spareWalks) < maxSpareWalks && cap(w.later) <= maxSpareItems {
-			l.spareWalks = append(l.spareWalks, w)
+		if len(fo.spare) < maxSpareWalks && cap(w.later) <= maxSpareItems {
+			fo.spare = append(fo.spare, w)
 		}
 	}
-	clear(l.ended)
-	l.ended = l.ended[:0]
+	clear(fo.finished)
+	fo.finished = fo.finished[:0]
 }
 
 // maxSpareWalks limits the fan-out passes that are kept for reuse after a burst to many keys.
 const maxSpareWalks = 256
 
 // deliver sends the current messages of w to c, or buffers them if the subscription is catching up.
-func (l *loop) deliver(c *conn, ref uint32, g *group, w *walk) {
-	s, r := l.subscriptionIn(c, ref), c.resumeOf(ref)
+func (fo *fanout) deliver(l *loop, c *conn, ref uint32, g *group, w *walk) {
+	s, r := l.subs.BySet(c, ref), c.resumeOf(ref)
 	switch {
 	case c.closing() || s == nil:
 		return
 	case r != nil:
-		l.hold(c, r, w.now)
-		l.weigh(c)
+		l.catchUp.Buffer(l, c, r, w.now)
+		l.memory.Update(c)
 	case s.how&pattern != 0:
-		l.sendWalk(c, s, g, w, 0, 0)
+		fo.sendPass(l, c, s, g, w, 0, 0)
 	case s.how&lively != 0:
-		l.deliverSince(c, s, g, w)
+		fo.deliverUnseen(l, c, s, g, w)
 	}
 	if s.how&follows != 0 {
-		l.stored(c, ref, int(s.nth), w.now)
+		l.blockedReads.Notify(l, c, ref, int(s.nth), w.now)
 	}
 }
 
-// deliverSince sends c those messages of w that the subscription s has not seen.
-func (l *loop) deliverSince(c *conn, s *subscription, g *group, w *walk) {
+// deliverUnseen sends c those messages of w that the subscription s has not seen.
+func (fo *fanout) deliverUnseen(l *loop, c *conn, s *subscription, g *group, w *walk) {
 	first := 0
 	for first < len(w.now) && w.now[first].Mid <= s.seen {
 		first++
@@ -243,48 +261,48 @@ func (l *loop) deliverSince(c *conn, s *subscription, g *group, w *walk) {
 	}
 	before := s.seen
 	s.seen = w.now[len(w.now)-1].Mid
-	l.setBefore(c, s, before)
-	l.sendWalk(c, s, g, w, first, before)
-	l.before = 0
+	l.sender.SetPosition(c, s, before)
+	fo.sendPass(l, c, s, g, w, first, before)
+	l.sender.ClearPosition()
 }
 
-// sendWalk sends w.now[first:] to c. The argument "before" is the message ID up to which c already
+// sendPass sends w.now[first:] to c. The argument "before" is the message ID up to which c already
 // has all stored messages.
-func (l *loop) sendWalk(c *conn, s *subscription, g *group, w *walk, first int, before int64) {
+func (fo *fanout) sendPass(l *loop, c *conn, s *subscription, g *group, w *walk, first int, before int64) {
 	f := w.framesOf(c.variantOf(s))
 	if len(f.starts) == 0 {
-		l.encode(f, g.channel, w.now)
+		fo.encode(l, f, g.channel, w.now)
 	}
 	if f.prefix != nil {
-		l.sendPrefixed(c, s, g, w, f, first, before)
+		fo.sendPrefixed(l, c, s, g, w, f, first, before)
 		return
 	}
 	if c.out != nil || c.flags&batched != 0 {
-		if p := l.policyOf(g); p != SlowClose {
-			if l.settle(c); c.out != nil {
-				l.sendSlowly(c, s, p, w, f, first, before)
+		if p := fo.policyOf(l, g); p != SlowClose {
+			if l.sender.FlushConn(l, c); c.out != nil {
+				fo.applyPolicy(l, c, s, p, w, f, first, before)
 				return
 			}
 		}
 	}
-	l.delivered += int64(len(w.now) - first)
-	l.sendFrames(c, f.bytes[f.starts[first]:], len(w.now)-first, f)
+	fo.delivered += int64(len(w.now) - first)
+	l.sender.SendFrames(l, c, f.bytes[f.starts[first]:], len(w.now)-first, f)
 }
 
-func (l *loop) encode(f *frames, ch *channel.Channel, messages []*message.Message) {
+func (fo *fanout) encode(l *loop, f *frames, ch *channel.Channel, messages []*message.Message) {
 	f.prefix, _ = l.g.encodings.at(uint8(f.variant)).(Prefixed)
 	for _, m := range messages {
 		f.starts = append(f.starts, len(f.bytes))
-		f.bytes = l.appendMessage(f.bytes, f.variant, ch, m)
+		f.bytes = l.encoder.AppendMessage(l, f.bytes, f.variant, ch, m)
 	}
 }
 
-// sendPrefixed is like sendWalk, but puts the connection's own prefix before each message.
-func (l *loop) sendPrefixed(c *conn, s *subscription, g *group, w *walk, f *frames, first int, before int64) {
-	if (c.out != nil || c.flags&batched != 0) && l.policyOf(g) != SlowClose {
+// sendPrefixed is like sendPass, but puts the connection's own prefix before each message.
+func (fo *fanout) sendPrefixed(l *loop, c *conn, s *subscription, g *group, w *walk, f *frames, first int, before int64) {
+	if (c.out != nil || c.flags&batched != 0) && fo.policyOf(l, g) != SlowClose {
 		size := len(f.bytes) - f.starts[first] + (len(w.now)-first)*c.count()*sizeOfPosition
-		if l.settle(c); c.out != nil && l.overfull(c, size, len(w.now)-first) {
-			l.fallBehind(c, s, before, w.now[first:])
+		if l.sender.FlushConn(l, c); c.out != nil && l.sender.ExceedsLimits(l, c, size, len(w.now)-first) {
+			fo.switchToCatchUp(l, c, s, before, w.now[first:])
 			return
 		}
 	}
@@ -293,40 +311,40 @@ func (l *loop) sendPrefixed(c *conn, s *subscription, g *group, w *walk, f *fram
 		s.seen = w.now[i].Mid
 		out = append(f.prefix.AppendPrefix(out, Session{l, c}), f.frame(i)...)
 	}
-	l.delivered += int64(len(w.now) - first)
-	l.send(c, out, len(w.now)-first)
+	fo.delivered += int64(len(w.now) - first)
+	l.sender.Send(l, c, out, len(w.now)-first)
 }
 
 // sizeOfPosition is the approximate size, in bytes, of one key's position in a prefix.
 const sizeOfPosition = 24
 
-// catchUp sends c the messages that fan-out passes have not delivered to it yet. They must be sent
+// FlushTo sends c the messages that fan-out passes have not delivered to it yet. They must be sent
 // now, because nothing can follow the disconnect notice. Subscriptions that are still reading
 // missed messages from the store are skipped. The client gets their remaining messages when it
 // resumes.
-func (l *loop) catchUp(c *conn) {
+func (fo *fanout) FlushTo(l *loop, c *conn) {
 	for s := range c.subscriptions() {
-		if w := l.groups.At(s.ref).walk; w != nil && s.how&lively != 0 && c.resumeOf(s.ref) == nil {
-			l.sendPosted(c, s, w)
+		if w := l.subs.Set(s.ref).walk; w != nil && s.how&lively != 0 && c.resumeOf(s.ref) == nil {
+			fo.sendPosted(l, c, s, w)
 		}
 	}
 }
 
 // sendPosted sends c the messages of w that it has not received yet.
-func (l *loop) sendPosted(c *conn, s *subscription, w *walk) {
+func (fo *fanout) sendPosted(l *loop, c *conn, s *subscription, w *walk) {
 	var out []byte
 	n := 0
 	for _, messages := range [][]*message.Message{w.now, w.later} {
 		for _, m := range messages {
 			if m.Mid > s.seen {
 				s.seen = m.Mid
-				out = l.appendFrame(out, c, s, m)
+				out = l.encoder.AppendFor(l, out, c, s, m)
 				n++
 			}
 		}
 	}
 	if n > 0 {
-		l.delivered += int64(n)
-		l.send(c, out, n)
+		fo.delivered += int64(n)
+		l.sender.Send(l, c, out, n)
 	}
 }

@@ -11,7 +11,7 @@ import (
 func TestASlowConnectionDelaysNoOther(t *testing.T) {
 	t.Parallel()
 	const connections, messages = 100, 20
-	f := newFanout(t.Fatalf, "a", "b")
+	f := newFakeLoop(t.Fatalf, "a", "b")
 	for range connections {
 		f.join("a", -1)
 	}
@@ -42,7 +42,7 @@ func TestASlowConnectionDelaysNoOther(t *testing.T) {
 func TestABroadcastGoesOutInSlices(t *testing.T) {
 	t.Parallel()
 	const connections = 5000
-	f := newFanout(t.Fatalf, "a", "b")
+	f := newFakeLoop(t.Fatalf, "a", "b")
 	writes := 0
 	for range connections {
 		f.join("a", -1)
@@ -62,8 +62,8 @@ func TestABroadcastGoesOutInSlices(t *testing.T) {
 		t.Errorf("a publisher did %d writes, want at most %d", writes, publisherWrites)
 	}
 	f.keys.post("b", false)
-	f.loop.drain()
-	for before := writes; f.loop.walk(slice); before = writes {
+	f.loop.drainInbox()
+	for before := writes; f.loop.fanout.Run(f.loop, slice); before = writes {
 		if n := writes - before; n > slice {
 			t.Fatalf("a turn of the loop did %d writes, want at most %d", n, slice)
 		}

@@ -21,32 +21,32 @@ func restAfter(took time.Duration) time.Duration {
 	return min(took/restShare, restMost)
 }
 
-// setOut schedules the fan-out pass of g to start now, or when g's pause is over.
-func (l *loop) setOut(ref uint32, g *group) {
-	if g.many == nil || l.draining || !time.Now().Before(g.many.rested) {
-		l.walks = append(l.walks, ref)
+// schedule schedules the fan-out pass of g to start now, or when g's pause is over.
+func (fo *fanout) schedule(l *loop, ref uint32, g *group) {
+	if g.many == nil || l.drain.IsShuttingDown() || !time.Now().Before(g.many.rested) {
+		fo.active = append(fo.active, ref)
 		return
 	}
 	l.wakeAt(g.many.rested)
-	l.resting = append(l.resting, ref)
+	fo.paused = append(fo.paused, ref)
 }
 
-// passed starts the pause of g after a fan-out pass, if g has several subscribers.
-func (l *loop) passed(g *group) {
+// startPause starts the pause of g after a fan-out pass, if g has several subscribers.
+func (fo *fanout) startPause(g *group) {
 	if g.many != nil {
 		now := time.Now()
 		g.many.rested = now.Add(restAfter(now.Sub(g.walk.began)))
 	}
 }
 
-// rise starts the fan-out passes of the subscriber sets whose pause is over.
-func (l *loop) rise() {
-	resting := l.resting
-	l.resting = l.resting[:0]
+// endPauses starts the fan-out passes of the subscriber sets whose pause is over.
+func (fo *fanout) endPauses(l *loop) {
+	resting := fo.paused
+	fo.paused = fo.paused[:0]
 	for _, ref := range resting {
-		l.setOut(ref, l.groups.At(ref))
+		fo.schedule(l, ref, l.subs.Set(ref))
 	}
 }
 
-// delivering reports whether any fan-out pass is running or waiting to start.
-func (l *loop) delivering() bool { return len(l.walks) > 0 || len(l.resting) > 0 }
+// IsDelivering reports whether any fan-out pass is running or waiting to start.
+func (fo *fanout) IsDelivering() bool { return len(fo.active) > 0 || len(fo.paused) > 0 }

@@ -21,14 +21,14 @@ func TestAGroupRestsForAShareOfAWalk(t *testing.T) {
 	}
 }
 
-// resting returns a fanout in which the two subscribers of key "a" pause until the given time.
-func resting(t *testing.T, until time.Time) *fanout {
-	f := newFanout(t.Fatalf, "a", "b")
+// resting returns a fakeLoop in which the two subscribers of key "a" pause until the given time.
+func resting(t *testing.T, until time.Time) *fakeLoop {
+	f := newFakeLoop(t.Fatalf, "a", "b")
 	f.join("a", -1)
 	f.join("a", -1)
 	f.join("b", -1)
 	f.deliver()
-	f.loop.groups.At(f.keys.keys["a"].ref).many.rested = until
+	f.loop.subs.sets.At(f.keys.keys["a"].ref).many.rested = until
 	return f
 }
 
@@ -48,7 +48,7 @@ func TestMessagesForAGroupThatRestsLeaveJoinedWhenItHasRested(t *testing.T) {
 	if writes[1] != 0 || writes[2] != 0 || writes[3] != 1 {
 		t.Errorf("while group a rests there were %v writes, want one to connection 3 only", writes)
 	}
-	f.loop.groups.At(f.keys.keys["a"].ref).many.rested = time.Now()
+	f.loop.subs.sets.At(f.keys.keys["a"].ref).many.rested = time.Now()
 	f.settle()
 	if writes[1] != 1 || writes[2] != 1 {
 		t.Errorf("when it has rested there were %v writes, want one to each", writes)
@@ -60,7 +60,7 @@ func TestALoopThatDrainsLetsNobodyRest(t *testing.T) {
 	f := resting(t, time.Now().Add(time.Hour))
 	f.keys.post("a", true)
 	f.turn()
-	f.loop.drainAll(make(chan struct{}, 1))
+	f.loop.drain.DisconnectAll(f.loop, make(chan struct{}, 1))
 	f.turn()
 	for fd := int32(1); fd <= 2; fd++ {
 		if got, want := f.readers[fd].seen, f.keys.keys["a"].last; got != want {

@@ -36,7 +36,7 @@ type SlowConsumers struct {
 }
 
 // policyOf returns the policy with the longest prefix that matches the key or pattern of g.
-func (l *loop) policyOf(g *group) (p SlowPolicy) {
+func (fo *fanout) policyOf(l *loop, g *group) (p SlowPolicy) {
 	longest := -1
 	for _, s := range l.g.limits.Load().SlowConsumers {
 		if len(s.Prefix) > longest && strings.HasPrefix(g.channel.Key(), s.Prefix) {
@@ -64,36 +64,36 @@ const sizeOfLatest = 64
 
 func (q *latest) size() int { return q.bytes + sizeOfLatest*len(q.of) }
 
-// sendSlowly applies the policy p to w.now[first:] for a connection with pending output. The
+// applyPolicy applies the policy p to w.now[first:] for a connection with pending output. The
 // argument "before" is the message ID up to which c already has all stored messages.
-func (l *loop) sendSlowly(c *conn, s *subscription, p SlowPolicy, w *walk, f *frames, first int, before int64) {
+func (fo *fanout) applyPolicy(l *loop, c *conn, s *subscription, p SlowPolicy, w *walk, f *frames, first int, before int64) {
 	newest := len(w.now) - 1
 	if p == SlowLatest {
-		l.forgetLatest(c, s.ref, true)
+		fo.DiscardLatest(l, c, s.ref, true)
 	}
 	for i := first; i <= newest; i++ {
 		m, b := w.now[i], f.frame(i)
-		full := c.out != nil && l.overfull(c, len(b), 1)
+		full := c.out != nil && l.sender.ExceedsLimits(l, c, len(b), 1)
 		switch {
 		case full && m.Stored():
-			l.fallBehind(c, s, before, w.now[i:])
+			fo.switchToCatchUp(l, c, s, before, w.now[i:])
 			return
 		case p == SlowLatest && !m.Stored() && c.out != nil:
-			if i < newest || !l.keepLatest(c, s.ref, f.variant, m) {
-				l.skip(c)
+			if i < newest || !fo.keepLatest(l, c, s.ref, f.variant, m) {
+				fo.countDropped(l, c)
 			}
 		case full:
-			l.skip(c)
+			fo.countDropped(l, c)
 		default:
-			l.delivered++
-			l.sendFrames(c, b, 1, f)
+			fo.delivered++
+			l.sender.SendFrames(l, c, b, 1, f)
 		}
 		before = m.Mid
 	}
 }
 
-// skip counts an unstored message that c does not get.
-func (l *loop) skip(c *conn) {
+// countDropped counts an unstored message that c does not get.
+func (fo *fanout) countDropped(l *loop, c *conn) {
 	l.g.Stats.DroppedSlow.Add(1)
 	c.remembered |= hasSkipped
 }
@@ -106,26 +106,26 @@ func (f *frames) frame(i int) []byte {
 	return f.bytes[f.starts[i]:]
 }
 
-// fallBehind switches s to catch-up because messages[0] does not fit into c's queue. That message
+// switchToCatchUp switches s to catch-up because messages[0] does not fit into c's queue. That message
 // and the following ones are then read from the store. If s subscribes to a pattern, which cannot
 // be read from the store, c is closed instead.
-func (l *loop) fallBehind(c *conn, s *subscription, before int64, messages []*message.Message) {
+func (fo *fanout) switchToCatchUp(l *loop, c *conn, s *subscription, before int64, messages []*message.Message) {
 	if c.state != open || s.how&pattern != 0 {
 		l.close(c, Slow)
 		return
 	}
-	l.forgetLatest(c, s.ref, true)
+	fo.DiscardLatest(l, c, s.ref, true)
 	r := &resume{ref: s.ref, position: before, behind: true}
 	c.more().addResume(r)
 	s.seen = before
 	l.g.Stats.FellBehind.Add(1)
-	l.hold(c, r, messages)
-	l.weigh(c)
+	l.catchUp.Buffer(l, c, r, messages)
+	l.memory.Update(c)
 }
 
 // keepLatest keeps m outside c's queue as the newest message of the subscriber set ref. It returns
 // false if that would exceed the limits on pending output.
-func (l *loop) keepLatest(c *conn, ref uint32, v variant, m *message.Message) bool {
+func (fo *fanout) keepLatest(l *loop, c *conn, ref uint32, v variant, m *message.Message) bool {
 	limits, q := l.g.limits.Load(), c.more().latest
 	if q == nil {
 		q = &latest{of: make(map[uint32]latestMessage, 1)}
@@ -134,16 +134,16 @@ func (l *loop) keepLatest(c *conn, ref uint32, v variant, m *message.Message) bo
 	if len(q.of) > 0 && (len(q.of) >= limits.MaxPendingMessages || q.bytes+len(m.Payload) > limits.MaxPendingBytes) {
 		return false
 	}
-	q.of[ref] = latestMessage{m, l.groups.At(ref).channel, v}
+	q.of[ref] = latestMessage{m, l.subs.Set(ref).channel, v}
 	q.bytes += len(m.Payload)
-	l.weigh(c)
+	l.memory.Update(c)
 	return true
 }
 
-// forgetLatest discards the message that keepLatest kept for the subscriber set with index ref,
+// DiscardLatest discards the message that keepLatest kept for the subscriber set with index ref,
 // because a newer message has arrived or the subscription has ended. If the argument "dropped" is
 // true, the message is counted as dropped.
-func (l *loop) forgetLatest(c *conn, ref uint32, dropped bool) {
+func (fo *fanout) DiscardLatest(l *loop, c *conn, ref uint32, dropped bool) {
 	if c.aux == nil || c.aux.latest == nil {
 		return
 	}
@@ -153,28 +153,28 @@ func (l *loop) forgetLatest(c *conn, ref uint32, dropped bool) {
 		return
 	}
 	if dropped {
-		l.skip(c)
+		fo.countDropped(l, c)
 	}
 	q.bytes -= len(m.Payload)
 	if delete(q.of, ref); len(q.of) == 0 {
 		c.aux.latest = nil
 	}
-	l.weigh(c)
+	l.memory.Update(c)
 }
 
-// sendLatest sends the messages that keepLatest kept. It is called when c's queue has become empty.
-func (l *loop) sendLatest(c *conn) {
+// SendLatest sends the messages that keepLatest kept. It is called when c's queue has become empty.
+func (fo *fanout) SendLatest(l *loop, c *conn) {
 	if c.aux == nil || c.aux.latest == nil {
 		return
 	}
 	q := c.aux.latest
 	c.aux.latest = nil
-	l.weigh(c)
+	l.memory.Update(c)
 	var out []byte
 	for _, ref := range slices.Sorted(maps.Keys(q.of)) {
 		m := q.of[ref]
-		out = l.appendMessage(out, m.variant, m.channel, m.Message)
+		out = l.encoder.AppendMessage(l, out, m.variant, m.channel, m.Message)
 	}
-	l.delivered += int64(len(q.of))
-	l.send(c, out, len(q.of))
+	fo.delivered += int64(len(q.of))
+	l.sender.Send(l, c, out, len(q.of))
 }

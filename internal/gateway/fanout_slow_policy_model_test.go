@@ -22,7 +22,7 @@ func TestSlowConnectionsMissNothingThatIsStored(t *testing.T) {
 }
 
 func slowModel(t *rapid.T, policy SlowPolicy) {
-	f := newFanout(t.Fatalf, "o")
+	f := newFakeLoop(t.Fatalf, "o")
 	f.loop.g.loops = []*loop{f.loop}
 	limits := *f.loop.g.limits.Load()
 	limits.SlowConsumers = []SlowConsumers{{Prefix: "other", Policy: SlowClose}, {Policy: policy}}

@@ -15,7 +15,7 @@ import (
 func TestEveryConnectionGetsWhatIsPostedAfterItJoined(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		f := newFanout(t.Fatalf, "a", "b", "c")
+		f := newFakeLoop(t.Fatalf, "a", "b", "c")
 		key := rapid.SampledFrom([]string{"a", "a", "a", "b", "c"})
 		join := func(t *rapid.T) { f.join(key.Draw(t, "key"), -1) }
 		post := func(t *rapid.T) { f.keys.post(key.Draw(t, "key"), false) }
@@ -23,10 +23,10 @@ func TestEveryConnectionGetsWhatIsPostedAfterItJoined(t *testing.T) {
 			"join": join, "join too": join, "post": post, "post too": post,
 			// All subscribers of a key leave, and the key may get a new channel.
 			"empty": func(t *rapid.T) {
-				f.loop.forgetEnded()
+				f.loop.removeEnded()
 				k := key.Draw(t, "key")
 				for _, c := range f.living() {
-					if c.first.ref != 0 && f.loop.groups.At(c.first.ref).channel == f.keys.keys[k].channel {
+					if c.first.ref != 0 && f.loop.subs.sets.At(c.first.ref).channel == f.keys.keys[k].channel {
 						f.loop.hangUp(c, PeerClosed)
 					}
 				}
@@ -46,7 +46,7 @@ func TestEveryConnectionGetsWhatIsPostedAfterItJoined(t *testing.T) {
 func TestWhoResumesMissesNothing(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		f := newFanout(t.Fatalf, "o")
+		f := newFakeLoop(t.Fatalf, "o")
 		k := f.keys.keys["o"]
 		post := func(t *rapid.T) { f.keys.post("o", rapid.Bool().Draw(t, "stored")) }
 		read := func(*rapid.T) { f.read() }
@@ -73,7 +73,7 @@ func TestWhoResumesMissesNothing(t *testing.T) {
 }
 
 // burst posts some messages, and perhaps delivers them.
-func (f *fanout) burst(t *rapid.T, most int) {
+func (f *fakeLoop) burst(t *rapid.T, most int) {
 	for i := range rapid.IntRange(1, most).Draw(t, "messages") {
 		f.keys.post("o", i%3 > 0)
 	}
@@ -83,7 +83,7 @@ func (f *fanout) burst(t *rapid.T, most int) {
 }
 
 // with adds to the given map the actions that all model tests share, and returns the map.
-func (f *fanout) with(actions map[string]func(*rapid.T)) map[string]func(*rapid.T) {
+func (f *fakeLoop) with(actions map[string]func(*rapid.T)) map[string]func(*rapid.T) {
 	to := func(what func(c *conn)) func(*rapid.T) {
 		return func(t *rapid.T) {
 			if all := f.living(); len(all) > 0 {
@@ -95,14 +95,14 @@ func (f *fanout) with(actions map[string]func(*rapid.T)) map[string]func(*rapid.
 	actions["fail"] = to(func(c *conn) { f.engine.fails[c.fd] = true })
 	actions["full"] = to(func(c *conn) { f.engine.full[c.fd] = true })
 	actions["room"] = to(func(c *conn) { f.engine.room(f.loop, c) })
-	actions["drain"] = func(*rapid.T) { f.loop.drain() }
-	actions["walk"] = func(t *rapid.T) { f.loop.walk(rapid.IntRange(1, 5).Draw(t, "budget")) }
+	actions["drain"] = func(*rapid.T) { f.loop.drainInbox() }
+	actions["walk"] = func(t *rapid.T) { f.loop.fanout.Run(f.loop, rapid.IntRange(1, 5).Draw(t, "budget")) }
 	return actions
 }
 
 func TestDeliveringToManyAllocatesForTheMessageOnly(t *testing.T) {
 	const connections, runs = 1000, 100
-	f := newFanout(t.Fatalf, "a")
+	f := newFakeLoop(t.Fatalf, "a")
 	f.engine.took = func(int32, []byte) {}
 	for range connections {
 		f.join("a", -1)
@@ -127,7 +127,7 @@ func TestDeliveringToManyAllocatesForTheMessageOnly(t *testing.T) {
 // client must still get all of them, from the store.
 func TestWhatOverflowsWhileAPageIsReadIsReadAgain(t *testing.T) {
 	t.Parallel()
-	f := newFanout(t.Fatalf, "o")
+	f := newFakeLoop(t.Fatalf, "o")
 	f.join("o", 0)
 	f.keys.during = func() {
 		for range heldMessages * 2 {

@@ -277,7 +277,7 @@ func (g *Gateway) SetLimits(limits Limits) {
 		return
 	}
 	for _, l := range g.loops {
-		l.inbox.put(item{do: func(l *loop) { l.recheck = true }})
+		l.inbox.put(item{do: func(l *loop) { l.memory.RequestCheck() }})
 		l.poll.wake()
 	}
 }
@@ -317,13 +317,13 @@ func (g *Gateway) StopAccepting() {
 // EndPushes stops the event loops from starting new pushes. It returns when the pushes in progress
 // have been answered and their messages posted, or when ctx ends.
 func (g *Gateway) EndPushes(ctx context.Context) {
-	g.await(ctx, func(l *loop, idle chan<- struct{}) { l.endPushes(idle) })
+	g.await(ctx, func(l *loop, idle chan<- struct{}) { l.requests.EndPushes(idle) })
 }
 
 // Dismiss sends every connection its pending output and then a disconnect notice in its protocol.
 // No new messages are delivered. It returns when all connections are closed or ctx ends.
 func (g *Gateway) Dismiss(ctx context.Context) {
-	g.await(ctx, func(l *loop, left chan<- struct{}) { l.drainAll(left) })
+	g.await(ctx, func(l *loop, left chan<- struct{}) { l.drain.DisconnectAll(l, left) })
 }
 
 // await runs the function "do" on every loop. It returns when each loop has signaled the channel

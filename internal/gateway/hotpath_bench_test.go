@@ -34,11 +34,11 @@ func newBenchLoop(tb testing.TB) (*loop, *channel.Hub) {
 
 // dial adds a connection and passes it the given bytes as its first input.
 func (l *loop) dial(hello []byte) *conn {
-	l.newTurn()
+	l.requests.NewTurn()
 	c := l.add(&Listener{}, 7)
 	l.g.open.Add(1)
 	l.input(c, hello)
-	l.sendBatch()
+	l.sender.Flush(l)
 	return c
 }
 
@@ -86,9 +86,9 @@ func (l *loop) beating(greeting func(string) []byte, beat string) func() {
 	c, in := l.dial(greeting("user0000001")), []byte(beat)
 	return func() {
 		copy(in, beat) // WebSocket payloads are unmasked in place
-		l.newTurn()
+		l.requests.NewTurn()
 		l.input(c, in)
-		l.sendBatch()
+		l.sender.Flush(l)
 	}
 }
 
@@ -131,14 +131,14 @@ func (l *loop) delivery(n int) func() {
 	for range n {
 		c = l.dial(subCommand("everybody"))
 	}
-	ch, ref := l.groups.At(c.first.ref).channel, c.first.ref
+	ch, ref := l.subs.sets.At(c.first.ref).channel, c.first.ref
 	// The ID is above all that the hub has emitted.
 	m := &message.Message{Mid: 1 << 60, Payload: payload128}
 	return func() {
 		m.Mid += message.MidStep
 		l.Post(ch, ref, m)
-		l.drain()
-		for l.walk(slice) {
+		l.drainInbox()
+		for l.fanout.Run(l, slice) {
 			continue
 		}
 	}
@@ -198,7 +198,7 @@ func TestHotPathsDoNotAllocate(t *testing.T) {
 		"a heartbeat over WebSocket":      l.beating(upgradeRequest, beats["ws"]),
 		"a message through an inbox":      func() { in.pass(m) },
 		"a message to 1000 connections":   l.delivery(1000),
-		"a second of 1000 connections":    func() { l.wheel.advance(&l.conns, l.wheel.now+1, slice, l.expired) },
+		"a second of 1000 connections":    func() { l.wheel.advance(&l.conns, l.wheel.now+1, slice, l.handleDue) },
 		"a turn with nothing to do in it": func() { l.turn() },
 	} {
 		run()

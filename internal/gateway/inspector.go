@@ -17,6 +17,10 @@ import (
 //	Find ─> scan ─┬─> loop: a portion per turn ─> best matches ─> descriptions ─┬─> merge
 //	              └─> loop …                                                    ┘
 
+// inspector is the part of a loop that describes connections to operators: in searches, and in the
+// reports to package records. It owns only the report flags of each connection, conn.remembered.
+type inspector struct{}
+
 // Connection describes an open connection.
 type Connection struct {
 	Place
@@ -105,8 +109,8 @@ func (g *Gateway) Disconnect(ctx context.Context, number uint64) (keys []string,
 			keys <- nil
 			return
 		}
-		keys <- l.firstKeys(c)
-		l.dismiss(c, Kicked, 0)
+		keys <- l.inspector.firstKeys(l, c)
+		l.disconnect(c, Kicked, 0)
 	})
 	if !ok {
 		return nil, ctx.Err()

@@ -31,26 +31,25 @@ const (
 )
 
 // recordID returns the number by which package records knows c.
-func (l *loop) recordID(c *conn) uint64 { return uint64(l.id)<<32 | uint64(c.gen) }
+func (ins *inspector) recordID(l *loop, c *conn) uint64 { return uint64(l.id)<<32 | uint64(c.gen) }
 
-// recordOf returns what package records keeps of c.
-func (l *loop) recordOf(c *conn) records.Connection {
-	o := l.origins[c.index]
-	return records.Connection{ID: l.recordID(c), Address: l.peerAddr(c), Proxied: o.forwarded, Speaks: l.speech(c)}
+// connectionOf returns what package records keeps of c.
+func (ins *inspector) connectionOf(l *loop, c *conn) records.Connection {
+	return records.Connection{ID: ins.recordID(l, c), Address: l.peers.AddrPort(l, c), Proxied: l.peers.IsForwarded(c), Speaks: ins.protocolName(l, c)}
 }
 
-// debugRefusals logs each refused subscription at the debug level.
-func (l *loop) debugRefusals(c *conn, joins []Join) {
+// LogRefusals logs each refused subscription at the debug level.
+func (ins *inspector) LogRefusals(l *loop, c *conn, joins []Join) {
 	log := l.g.cfg.Log
 	for i := range joins {
 		if j := &joins[i]; j.Why != 0 && log.Enabled(context.Background(), slog.LevelDebug) {
-			log.Debug("subscription refused", "reason", j.Why.String(), "peer", l.peer(c), "key", j.Key, "err", j.Err)
+			log.Debug("subscription refused", "reason", j.Why.String(), "peer", l.peers.AddrText(l, c), "key", j.Key, "err", j.Err)
 		}
 	}
 }
 
-// reportJoins reports the results of joins to package records.
-func (l *loop) reportJoins(c *conn, joins []Join) {
+// ReportJoins reports the results of joins to package records.
+func (ins *inspector) ReportJoins(l *loop, c *conn, joins []Join) {
 	if len(joins) > 0 && joins[0].Watch {
 		c.remembered |= isWatching
 		return
@@ -72,21 +71,21 @@ func (l *loop) reportJoins(c *conn, joins []Join) {
 			continue
 		}
 		if known.ID == 0 {
-			known = l.recordOf(c)
+			known = ins.connectionOf(l, c)
 		}
 		if j.Why != 0 {
 			r.Refuse(refusalOf(j, known.Address, known.Speaks, j.Why))
 			continue
 		}
-		l.reportJoin(c, &known, j, count)
+		ins.reportJoin(l, c, &known, j, count)
 		count++
 	}
 }
 
 // reportJoin reports the successful subscription j of c to package records. The argument "before"
 // is the number of subscriptions that c already had.
-func (l *loop) reportJoin(c *conn, known *records.Connection, j *Join, before int) {
-	r, s := l.g.cfg.Records, l.subscriptionTo(c, subscriptionName{j.Key, j.Way == Pattern})
+func (ins *inspector) reportJoin(l *loop, c *conn, known *records.Connection, j *Join, before int) {
+	r, s := l.g.cfg.Records, l.subs.ByName(c, subscriptionName{j.Key, j.Way == Pattern})
 	if s == nil || s.how&recorded != 0 {
 		return
 	}
@@ -112,19 +111,19 @@ func (l *loop) reportJoin(c *conn, known *records.Connection, j *Join, before in
 	r.BeginFurther(known.ID, &to)
 }
 
-// reportEnd reports the end of all of c's subscriptions to package records, unless that has been
+// ReportEnd reports the end of all of c's subscriptions to package records, unless that has been
 // done. The reason is 0 if c stays open. The argument "lost" is the number of bytes for c that were
 // discarded without being queued.
 //
-// reportEnd must be called before the disconnect notice is sent, so that the count of
+// ReportEnd must be called before the disconnect notice is sent, so that the count of
 // unacknowledged bytes does not include the notice.
-func (l *loop) reportEnd(c *conn, why Reason, lost int) {
+func (ins *inspector) ReportEnd(l *loop, c *conn, why Reason, lost int) {
 	if l.g.cfg.Records == nil || c.first.how&recorded == 0 && c.remembered&isShared == 0 {
 		return
 	}
-	r, how := l.g.cfg.Records, l.endOf(c, why, lost)
+	r, how := l.g.cfg.Records, ins.endOf(l, c, why, lost)
 	if c.remembered&isShared == 0 {
-		r.End(l.recordID(c), &how, l.positionOf(c, &c.first))
+		r.End(ins.recordID(l, c), &how, ins.positionOf(l, c, &c.first))
 		c.first.how &^= recorded
 		c.remembered = 0
 		return
@@ -132,43 +131,43 @@ func (l *loop) reportEnd(c *conn, why Reason, lost int) {
 	var at []records.Position
 	for s := range c.subscriptions() {
 		if s.how&recorded != 0 && len(at) < maxRecorded {
-			at = append(at, l.positionOf(c, s))
+			at = append(at, ins.positionOf(l, c, s))
 		}
 		s.how &^= recorded
 	}
-	r.EndAll(l.recordID(c), &how, at)
+	r.EndAll(ins.recordID(l, c), &how, at)
 	c.remembered = 0
 }
 
-// reportLeft reports to package records that the subscription s ends while c stays open.
-func (l *loop) reportLeft(c *conn, s *subscription, why Reason) {
+// ReportLeft reports to package records that the subscription s ends while c stays open.
+func (ins *inspector) ReportLeft(l *loop, c *conn, s *subscription, why Reason) {
 	if s.how&recorded == 0 {
 		return
 	}
-	how := l.endOf(c, why, 0)
-	l.g.cfg.Records.End(l.recordID(c), &how, l.positionOf(c, s))
+	how := ins.endOf(l, c, why, 0)
+	l.g.cfg.Records.End(ins.recordID(l, c), &how, ins.positionOf(l, c, s))
 	s.how &^= recorded
 }
 
-func (l *loop) positionOf(c *conn, s *subscription) records.Position {
-	return records.Position{Key: l.groups.At(s.ref).channel.Key(), Sent: s.seen, Confirmed: l.confirmed(c)}
+func (ins *inspector) positionOf(l *loop, c *conn, s *subscription) records.Position {
+	return records.Position{Key: l.subs.Set(s.ref).channel.Key(), Sent: s.seen, Confirmed: ins.confirmed(l, c)}
 }
 
 // confirmed returns Record.Confirmed for c's only subscription. It returns 0 if c has several
 // subscriptions or its protocol has no acknowledgements.
-func (l *loop) confirmed(c *conn) int64 {
+func (ins *inspector) confirmed(l *loop, c *conn) int64 {
 	if p, ok := l.protocolOf(c).(Confirming); ok && len(c.further()) == 0 {
 		return p.Confirmed(Session{l, c})
 	}
 	return 0
 }
 
-func (l *loop) endOf(c *conn, why Reason, lost int) records.End {
+func (ins *inspector) endOf(l *loop, c *conn, why Reason, lost int) records.End {
 	reason := records.Unsubscribed
 	if why != 0 {
 		reason = why.String()
 	}
-	unsent, unacknowledged := l.underWay(c, lost)
+	unsent, unacknowledged := ins.bytesInTransit(l, c, lost)
 	end := records.End{
 		Reason: reason, Lasted: time.Duration(l.seconds()-c.since) * tick, Unsent: unsent, Unacknowledged: unacknowledged, Skipped: c.remembered&hasSkipped != 0,
 	}
@@ -178,32 +177,29 @@ func (l *loop) endOf(c *conn, why Reason, lost int) records.End {
 	return end
 }
 
-// underWay returns how many bytes for c have not been written to the socket, and how many the
+// bytesInTransit returns how many bytes for c have not been written to the socket, and how many the
 // client's machine has not acknowledged. The second number includes the first, and is -1 if it is
 // not known.
-func (l *loop) underWay(c *conn, lost int) (unsent, unacknowledged int) {
-	unsent = lost + c.out.length()
-	if c.flags&batched != 0 {
-		unsent += len(l.batch[c.place].Bytes)
-	}
+func (ins *inspector) bytesInTransit(l *loop, c *conn, lost int) (unsent, unacknowledged int) {
+	unsent = lost + l.sender.Unsent(c)
 	if unacknowledged = l.engine(c).unacknowledged(c); unacknowledged >= 0 {
 		unacknowledged += unsent
 	}
 	return unsent, unacknowledged
 }
 
-// record returns the current state of c's subscription to key. It omits the fields that only
+// currentRecord returns the current state of c's subscription to key. It omits the fields that only
 // package records knows.
-func (l *loop) record(c *conn, key string) records.Record {
-	known := l.recordOf(c)
+func (ins *inspector) currentRecord(l *loop, c *conn, key string) records.Record {
+	known := ins.connectionOf(l, c)
 	r := records.Record{
 		Connection: known.ID, Address: known.Address, Proxied: known.Proxied, Speaks: known.Speaks, Open: true,
 		Began: l.start.Add(time.Duration(c.since) * tick).UTC(), After: records.AfterUnknown, Skipped: c.remembered&hasSkipped != 0,
 	}
-	r.Unsent, r.Unacknowledged = l.underWay(c, 0)
+	r.Unsent, r.Unacknowledged = ins.bytesInTransit(l, c, 0)
 	// The subscription may have ended since the scan found c.
-	if s := l.subscriptionTo(c, subscriptionName{name: key}); s != nil {
-		r.Sent, r.Token, r.Confirmed = s.seen, uint32(s.tag>>32), l.confirmed(c)
+	if s := l.subs.ByName(c, subscriptionName{name: key}); s != nil {
+		r.Sent, r.Token, r.Confirmed = s.seen, uint32(s.tag>>32), ins.confirmed(l, c)
 	}
 	return r
 }
@@ -213,7 +209,7 @@ func (l *loop) record(c *conn, key string) records.Record {
 // keys that the client wanted are not known.
 func (s Session) ReportRefusal(keys []string, token string, why Reason, err error) {
 	if log := s.l.g.cfg.Log; log.Enabled(context.Background(), slog.LevelDebug) {
-		log.Debug("token refused", "reason", why.String(), "peer", s.l.peer(s.c), "err", err)
+		log.Debug("token refused", "reason", why.String(), "peer", s.l.peers.AddrText(s.l, s.c), "err", err)
 	}
 	r := s.l.g.cfg.Records
 	if r == nil {
@@ -222,7 +218,7 @@ func (s Session) ReportRefusal(keys []string, token string, why Reason, err erro
 	if len(keys) == 0 {
 		keys = []string{""}
 	}
-	known := s.l.recordOf(s.c)
+	known := s.l.inspector.connectionOf(s.l, s.c)
 	for _, key := range keys[:min(len(keys), maxRecorded)] {
 		r.Refuse(refusalOf(&Join{Key: key, Token: token, Err: err}, known.Address, known.Speaks, why))
 	}

@@ -84,7 +84,7 @@ func (g *Gateway) scan(sc *scan) {
 	for i, l := range g.loops {
 		p := newScanPart(sc, i, g.all())
 		l.do(func(l *loop) {
-			l.begin(func(int) bool { return p.work(l, parts) })
+			l.startTask(func(int) bool { return p.work(l, parts) })
 		})
 	}
 	found := make([][][]Connection, len(sc.searches)) // by search, then by loop
@@ -157,7 +157,7 @@ func (p *scanPart) work(l *loop, done chan<- *scanPart) (more bool) {
 func (p *scanPart) begin(l *loop) {
 	p.begun = true
 	if p.isHeavy = !slices.ContainsFunc(p.scan.searches, func(s Search) bool { return !s.Slow }); p.isHeavy {
-		p.heavy = l.scales.IDs()
+		p.heavy = l.memory.Ledger.IDs()
 	}
 }
 
@@ -183,7 +183,7 @@ func (p *scanPart) look(l *loop) bool {
 
 // consider offers the connection at index, if there is one, to each search.
 func (p *scanPart) consider(l *loop, index uint32) {
-	c := l.living(index)
+	c := l.connAt(index)
 	if c == nil || c.closing() {
 		return
 	}
@@ -195,7 +195,7 @@ func (p *scanPart) consider(l *loop, index uint32) {
 // consider adds c to the best matches if it qualifies.
 func (r *scanResult) consider(l *loop, c *conn, nth int) {
 	place := Place{r.rank(l, c), numberOf(nth, c.id)}
-	if place.Compare(r.After) <= 0 || place.Compare(r.last) >= 0 || !l.fits(c, r.Search) {
+	if place.Compare(r.After) <= 0 || place.Compare(r.last) >= 0 || !l.inspector.matches(l, c, r.Search) {
 		return
 	}
 	if r.best = append(r.best, place); len(r.best) == 2*r.Limit {
@@ -217,20 +217,20 @@ func (r *scanResult) rank(l *loop, c *conn) int64 {
 	return int64(c.out.size())
 }
 
-// fits reports whether c matches s. The most expensive condition is checked last.
-func (l *loop) fits(c *conn, s *Search) bool {
+// matches reports whether c matches s. The most expensive condition is checked last.
+func (ins *inspector) matches(l *loop, c *conn, s *Search) bool {
 	return (!s.Slow || c.out != nil) &&
-		(s.Speaks == "" || l.speech(c) == s.Speaks) &&
-		(s.Key == "" || l.subscriptionTo(c, subscriptionName{name: s.Key}) != nil) &&
-		(!s.Network.IsValid() && s.Port == 0 || s.comesFrom(l.peerAddr(c)))
+		(s.Speaks == "" || ins.protocolName(l, c) == s.Speaks) &&
+		(s.Key == "" || l.subs.ByName(c, subscriptionName{name: s.Key}) != nil) &&
+		(!s.Network.IsValid() && s.Port == 0 || s.comesFrom(l.peers.AddrPort(l, c)))
 }
 
 func (s *Search) comesFrom(a netip.AddrPort) bool {
 	return (!s.Network.IsValid() || s.Network.Contains(a.Addr())) && (s.Port == 0 || s.Port == a.Port())
 }
 
-// speech returns the name of c's protocol, or "" if it is not known.
-func (l *loop) speech(c *conn) string {
+// protocolName returns the name of c's protocol, or "" if it is not known.
+func (ins *inspector) protocolName(l *loop, c *conn) string {
 	if c.protocol == 0 || l.g.naming == nil {
 		return ""
 	}
@@ -259,7 +259,7 @@ func (p *scanPart) describe(l *loop) bool {
 			}
 			found := p.connection(l, c, place)
 			if r.Key != "" && c.remembered&isWatching == 0 {
-				found.Record = l.record(c, r.Key)
+				found.Record = l.inspector.currentRecord(l, c, r.Key)
 			}
 			r.described = append(r.described, found)
 		}
@@ -269,10 +269,10 @@ func (p *scanPart) describe(l *loop) bool {
 }
 
 // firstKeys returns the first keys and patterns that c subscribes to, never nil.
-func (l *loop) firstKeys(c *conn) []string {
+func (ins *inspector) firstKeys(l *loop, c *conn) []string {
 	keys := []string{}
 	for s := range c.subscriptions() {
-		if keys = append(keys, l.nameOf(s.ref).name); len(keys) == maxKeysFound {
+		if keys = append(keys, l.subs.NameOf(s.ref).name); len(keys) == maxKeysFound {
 			break
 		}
 	}
@@ -282,9 +282,9 @@ func (l *loop) firstKeys(c *conn) []string {
 func (p *scanPart) connection(l *loop, c *conn, at Place) Connection {
 	_, messages := c.out.waits()
 	found := Connection{
-		Place: at, Address: l.peer(c), Speaks: l.speech(c), TLS: p.listeners[c.from].tls != nil,
+		Place: at, Address: l.peers.AddrText(l, c), Speaks: l.inspector.protocolName(l, c), TLS: p.listeners[c.from].tls != nil,
 		Connected: l.start.Add(time.Duration(c.since) * tick), Subscriptions: c.count(),
-		Bytes: c.out.size(), Messages: messages, Keys: l.firstKeys(c),
+		Bytes: c.out.size(), Messages: messages, Keys: l.inspector.firstKeys(l, c),
 	}
 	if c.out != nil && len(c.out.chunks) > 0 {
 		found.Sent = c.out.chunks[0].after

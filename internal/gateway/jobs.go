@@ -8,6 +8,21 @@ import (
 	"gopush/internal/fair"
 )
 
+// jobs is the part of a loop that runs blocking work in the worker pool and brings the results back
+// to the loop. It owns the queue of results, of which only a limited number is applied per turn.
+type jobs struct {
+	results fair.Queue[joined]
+	// shortSince is the time since which long replies have been waiting for memory. It is zero if
+	// the last long reply found enough memory.
+	shortSince time.Time
+}
+
+// QueueResult queues the result of a job for a client with the given address.
+func (jb *jobs) QueueResult(from fair.Address, result joined) { jb.results.Add(from, result) }
+
+// HasWork reports whether results wait for the next turn.
+func (jb *jobs) HasWork() bool { return jb.results.Len() > 0 }
+
 // joined is the result of a pool job for a client: a function that the loop must run.
 type joined struct {
 	then   func(*loop)
@@ -22,16 +37,16 @@ const (
 	effortJoinsATurn = 64
 )
 
-// admit runs the function "work" in the worker pool as part of c's connection setup. That function
+// RunSetup runs the function "work" in the worker pool as part of c's connection setup. That function
 // returns a callback, which the loop runs in a turn whose budget (effortJoinsATurn) is not used up.
 // admit returns false if the pool's queue is full.
-func (l *loop) admit(c *conn, work func() joined) bool {
-	from := l.address(c)
+func (jb *jobs) RunSetup(l *loop, c *conn, work func() joined) bool {
+	from := l.peers.Address(l, c)
 	l.g.joining.begin(from)
 	queued := l.g.pool.runFor(from, func() {
 		done := work()
 		l.g.joining.end(from)
-		l.do(func(l *loop) { l.joins.Add(from, done) })
+		l.do(func(l *loop) { l.jobs.results.Add(from, done) })
 	})
 	if !queued {
 		l.g.joining.end(from)
@@ -39,11 +54,11 @@ func (l *loop) admit(c *conn, work func() joined) bool {
 	return queued
 }
 
-// letIn runs the callbacks of finished pool jobs until their total effort reaches the budget.
+// ApplyResults runs the callbacks of finished pool jobs until their total effort reaches the budget.
 // Client addresses take turns.
-func (l *loop) letIn(budget int) {
+func (jb *jobs) ApplyResults(l *loop, budget int) {
 	for budget > 0 {
-		next, ok := l.joins.Next()
+		next, ok := jb.results.Next()
 		if !ok {
 			return
 		}
@@ -59,7 +74,7 @@ type errand struct {
 	atomic.Pointer[func(context.Context) joined]
 }
 
-// fetch reserves "size" bytes for a reply and runs the function "work" in the worker pool. The loop
+// RunRead reserves "size" bytes for a reply and runs the function "work" in the worker pool. The loop
 // then runs the callback that "work" returns. A size of 0 means a short reply that needs no
 // reservation. The argument p is the request state of the connection.
 //
@@ -67,10 +82,10 @@ type errand struct {
 // function "refused" instead. A read for an ended connection must not run: it could assign messages
 // to that consumer, and the other consumers of its group would not get them. Both callbacks arrive
 // through the inbox, and must release the reservation.
-func (l *loop) fetch(conn id, p *progress, size int64, work func(context.Context) joined, refused func(*loop)) {
+func (jb *jobs) RunRead(l *loop, conn id, p *progress, size int64, work func(context.Context) joined, refused func(*loop)) {
 	var from fair.Address
 	if c := l.find(conn); c != nil {
-		from = l.address(c)
+		from = l.peers.Address(l, c)
 	}
 	e := new(errand)
 	e.Store(&work)
@@ -85,7 +100,7 @@ func (l *loop) fetch(conn id, p *progress, size int64, work func(context.Context
 		}
 		ctx, cancel := context.WithTimeout(context.Background(), l.g.cfg.StoreTimeout)
 		defer cancel()
-		l.hand(from, (*work)(ctx))
+		jb.postResult(l, from, (*work)(ctx))
 	}
 	begin := func() {
 		if !l.g.pool.runFor(from, run) {
@@ -99,29 +114,29 @@ func (l *loop) fetch(conn id, p *progress, size int64, work func(context.Context
 	}
 }
 
-// hand passes the result of a pool job to the loop. A short reply is handled immediately. A long
+// postResult passes the result of a pool job to the loop. A short reply is handled immediately. A long
 // reply is queued under the client's address, so that only a few are sent per turn.
-func (l *loop) hand(from fair.Address, done joined) {
+func (jb *jobs) postResult(l *loop, from fair.Address, done joined) {
 	if done.effort < longReply/effortJoinBytes {
 		l.do(done.then)
 	} else {
-		l.do(func(l *loop) { l.queueLong(from, done) })
+		l.do(func(l *loop) { l.jobs.queueLongReply(from, done) })
 	}
 }
 
-// queueLong sends a long reply once the memory budget has space for it. Without this wait, replies
+// queueLongReply sends a long reply once the memory budget has space for it. Without this wait, replies
 // could be built faster than their clients read them, and these clients would be closed. If memory
 // stays short for replyPatience, replies stop waiting, and the largest connections are closed.
-func (l *loop) queueLong(from fair.Address, done joined) {
-	l.joins.Add(from, joined{func(l *loop) {
+func (jb *jobs) queueLongReply(from fair.Address, done joined) {
+	jb.results.Add(from, joined{func(l *loop) {
 		switch {
-		case l.resumesMayUse(done.effort * effortJoinBytes):
-			l.shortSince = time.Time{}
-		case l.shortSince.IsZero():
-			l.shortSince = time.Now()
+		case l.catchUp.MayUse(l, done.effort*effortJoinBytes):
+			l.jobs.shortSince = time.Time{}
+		case l.jobs.shortSince.IsZero():
+			l.jobs.shortSince = time.Now()
 			fallthrough
-		case time.Since(l.shortSince) < replyPatience:
-			l.after(joinLook, func(l *loop) { l.queueLong(from, done) })
+		case time.Since(l.jobs.shortSince) < replyPatience:
+			l.after(joinLook, func(l *loop) { l.jobs.queueLongReply(from, done) })
 			return
 		}
 		done.then(l)

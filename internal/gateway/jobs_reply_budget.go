@@ -14,7 +14,7 @@ import (
 // because only a few are sent per turn.
 //
 //	request ─> reserve ─> pool: read, encode ─┬─ short ───────────────────┬─> answer, release
-//	                                          └─ long: queue in loop.joins ┘
+//	                                          └─ long: queue in jobs.results ┘
 
 const (
 	repliesShare = 4         // replies may use 1/repliesShare of max_memory_bytes

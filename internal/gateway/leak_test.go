@@ -176,14 +176,14 @@ func checkEmpty(t *testing.T, l *loop) {
 	eventually(t, "messages to deliver", func() (int, bool) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return len(l.walks), len(l.walks) == 0 && l.inbox.bytes.Load() == 0
+		return len(l.fanout.active), len(l.fanout.active) == 0 && l.inbox.bytes.Load() == 0
 	})
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if n := l.conns.InUse(); n != 0 {
 		t.Errorf("%d connections are in use, want 0", n)
 	}
-	if n := l.groups.InUse(); n != 1 {
+	if n := l.subs.sets.InUse(); n != 1 {
 		t.Errorf("%d groups are in use, want 1, the fresh one", n)
 	}
 	if l.wheel.slots != [wheelSlots]uint32{} {

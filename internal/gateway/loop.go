@@ -9,12 +9,7 @@ import (
 	"time"
 
 	"gopush/internal/channel"
-	"gopush/internal/fair"
-	"gopush/internal/gateway/budget"
 	"gopush/internal/gateway/slab"
-	"gopush/internal/gateway/tlsconn"
-	"gopush/internal/message"
-	"gopush/internal/wire/ws"
 )
 
 // Limits on the work in one turn (iteration) of a loop. They bound how long other work has to wait.
@@ -34,6 +29,9 @@ const tick = time.Second
 // loop is an event loop and owns its connections. Only the holder of mu may access them. That is
 // either the loop's own goroutine, or a publisher that found mu unlocked and delivers its message
 // itself.
+//
+// The loop itself runs turns, reads input, keeps deadlines, and adds and closes connections.
+// Everything else is done by its parts, which the package comment lists.
 type loop struct {
 	g     *Gateway
 	id    channel.SinkID // set by New
@@ -46,53 +44,36 @@ type loop struct {
 	conns slab.Slab[conn]
 	// added is the id.gen of the newest connection. It starts at a random value, so that connection
 	// numbers from before a restart are not reused.
-	added      uint32
-	over       []uint32 // connections that have ended and are not removed yet
-	groups     slab.Slab[group]
-	fresh      uint32      // an unused subscriber set, reserved for the next new key
-	walks      []uint32    // subscriber sets with messages to deliver, in rotation
-	resting    []uint32    // subscriber sets that pause before their next pass; see fanout_pause.go
-	alarm      *time.Timer // wakes the loop at alarmAt; see wakeAt
-	alarmAt    time.Time
-	ended      []*walk // finished passes whose frames may still be in the batch
-	spareWalks []*walk
-	batch      []sending
-	sealed     frames // ciphertext that is in the batch
-	opened     []byte // buffer for decrypted input
-	behind     []id   // TLS connections with buffered input to decrypt
-	chores     []chore
-	joins      fair.Queue[joined] // results of pool jobs that wait for a turn
-	delivered  int64              // deliveries not yet added to Stats
-	// ID of the client's last message before the current send, or 0; see loop.reached
-	before   int64
-	wheel    wheel
-	tokens   tokenHashes
-	expiring expiring
-	scales   budget.Ledger
-	recheck  bool
-	// by connection index; only for connections that have a non-zero origin
-	origins map[uint32]origin
-	hungry  hungry
-	// shortSince is the time since which long replies have been waiting for memory. It is zero if
-	// the last long reply found enough memory.
-	shortSince time.Time
-	arrived    fair.Queue[id] // connections that wait for admission
-	buf        []byte         // read buffer
-	parser     ws.Parser
-	deflater   ws.Deflater
-	plain      []byte             // scratch space for the payload of a frame
-	packed     []byte             // scratch space for a compressed payload
-	calls      calls              // request state shared by all connections
-	asked      Step               // scratch space for the current request
-	scratch    [256]any           // Step.Scratch, by the number of the protocol
-	found      []*message.Message // scratch space for the messages that end a blocking read
-	reply      []byte             // scratch space for the reply to a blocking read
-	lines      map[lineName]*line // queues of blocking reads for consumer groups
-	deadlines  deadlines          // timeouts of blocking reads
-	drainAt    uint32             // index of the next connection that a drain visits
-	draining   bool               // connections are being dismissed, and new messages are dropped
-	leaving    chan<- struct{}    // notified when the last connection is closed; may be nil
-	closed     bool               // new connections are closed immediately
+	added   uint32
+	over    []uint32    // connections that have ended and are not removed yet
+	closed  bool        // new connections are closed immediately
+	alarm   *time.Timer // wakes the loop at alarmAt; see wakeAt
+	alarmAt time.Time
+	chores  []chore
+	buf     []byte // read buffer
+	wheel   wheel
+
+	parts
+}
+
+// parts holds the parts of a loop. The code of a part is in the files whose names begin with the
+// name of its field. Other files use only the capitalized methods and fields of the part.
+type parts struct {
+	inspector    inspector
+	fanout       fanout
+	sender       sender
+	subs         subscriptions
+	encoder      encoder
+	memory       memoryGuard
+	setup        setup
+	peers        peers
+	tls          tlsSessions
+	tokens       tokenChecker
+	catchUp      catchUps
+	blockedReads blockedReads
+	jobs         jobs
+	drain        drainer
+	requests     requests
 }
 
 func loopCount(n int) int {
@@ -103,9 +84,11 @@ func loopCount(n int) int {
 }
 
 func newLoop(g *Gateway) (*loop, error) {
-	l := &loop{g: g, start: time.Now(), added: rand.Uint32(), lines: make(map[lineName]*line), buf: make([]byte, readBuffer), opened: make([]byte, tlsconn.MaxPlaintext)}
+	l := &loop{g: g, start: time.Now(), added: rand.Uint32(), buf: make([]byte, readBuffer)}
 	l.inbox.init()
-	l.fresh = l.groups.Alloc()
+	l.tls.Init()
+	l.subs.Init()
+	l.blockedReads.Init()
 	var err error
 	if l.poll, err = newPoller(&g.cfg, &g.Stats.Rings); err == nil {
 		l.alarm = time.AfterFunc(tick, l.poll.wake)
@@ -135,34 +118,34 @@ func (l *loop) turn() (busy bool) {
 	// read in the next turn, so a later time could close a client that was on time.
 	looked := l.seconds()
 	l.mu.Lock()
-	l.newTurn()
-	l.goOn() // Postponed requests come before new ones.
-	l.decryptMore()
-	l.letArrive()
+	l.requests.NewTurn()
+	l.requests.ContinueScheduled(l) // Postponed requests come before new ones.
+	l.tls.DecryptPending(l)
+	l.setup.AdmitWaiting(l)
 	l.poll.dispatch(l)
-	l.drain()
-	late := l.endWaits(slice)
-	l.walk(slice)
-	l.letIn(effortJoinsATurn)
-	l.work(slice)
-	busy = l.wheel.advance(&l.conns, looked, slice, l.expired)
-	l.sendBatch()
-	heavy := l.keepWithin(slice)
-	busy = busy || late || heavy || len(l.walks) > 0 || l.hasMore()
+	l.drainInbox()
+	late := l.blockedReads.Expire(l, slice)
+	l.fanout.Run(l, slice)
+	l.jobs.ApplyResults(l, effortJoinsATurn)
+	l.runTasks(slice)
+	busy = l.wheel.advance(&l.conns, looked, slice, l.handleDue)
+	l.sender.Flush(l)
+	heavy := l.memory.Enforce(l, slice)
+	busy = busy || late || heavy || l.fanout.HasWork() || l.hasWork()
 	l.mu.Unlock()
 	return busy || l.inbox.waiting.Load() > 0
 }
 
-// hasMore reports whether work other than fan-out passes is waiting for the next turn.
-func (l *loop) hasMore() bool {
-	return len(l.chores) > 0 || l.joins.Len() > 0 || len(l.calls.ready) > 0 || len(l.calls.later) > 0 || len(l.behind) > 0
+// hasWork reports whether work other than fan-out passes is waiting for the next turn.
+func (l *loop) hasWork() bool {
+	return len(l.chores) > 0 || l.jobs.HasWork() || l.requests.HasWork() || l.tls.HasWork()
 }
 
 // seconds returns the whole seconds since the loop was created. Deadlines use this clock.
 func (l *loop) seconds() uint32 { return uint32(time.Since(l.start) / tick) }
 
-// in returns the value that loop.seconds will have after the duration d, rounded up.
-func (l *loop) in(d time.Duration) uint32 {
+// deadlineIn returns the value that loop.seconds will have after the duration d, rounded up.
+func (l *loop) deadlineIn(d time.Duration) uint32 {
 	return uint32((time.Since(l.start) + d + tick - 1) / tick)
 }
 
@@ -180,52 +163,52 @@ func (l *loop) after(d time.Duration, f func(*loop)) {
 	})
 }
 
-// drain empties the inbox. It queues messages for fan-out, runs the queued functions, and answers
+// drainInbox empties the inbox. It queues messages for fan-out, runs the queued functions, and answers
 // finished pushes.
-func (l *loop) drain() {
-	for l.inbox.waiting.Load() > 0 || l.goOn() {
+func (l *loop) drainInbox() {
+	for l.inbox.waiting.Load() > 0 || l.requests.ContinueScheduled(l) {
 		items := l.inbox.take()
 		for i := range items {
 			if it := &items[i]; it.do != nil {
 				it.do(l)
-				l.keepGrowing()
+				l.memory.EnforceIfGrown(l)
 			} else {
-				l.enqueue(it)
+				l.fanout.Enqueue(l, it)
 			}
 		}
 		l.inbox.giveBack(items)
 	}
-	l.flushPosted()
+	l.requests.FlushPosted(l)
 }
 
 // find returns the connection with the given id, or nil if that connection has ended.
 func (l *loop) find(id id) *conn {
-	if c := l.living(id.index); c != nil && c.gen == id.gen {
+	if c := l.connAt(id.index); c != nil && c.gen == id.gen {
 		return c
 	}
 	return nil
 }
 
-// living returns the connection at index, or nil if there is none, or it has ended.
-func (l *loop) living(index uint32) *conn {
+// connAt returns the connection at index, or nil if there is none, or it has ended.
+func (l *loop) connAt(index uint32) *conn {
 	if c := l.conns.Find(index); c != nil && c.state != free && !c.hasEnded() {
 		return c
 	}
 	return nil
 }
 
-// remembered is like find, but also returns a connection that has ended and is not removed yet.
-func (l *loop) remembered(id id) *conn {
+// findOrEnded is like find, but also returns a connection that has ended and is not removed yet.
+func (l *loop) findOrEnded(id id) *conn {
 	if c := l.conns.Find(id.index); c != nil && c.gen == id.gen {
 		return c
 	}
 	return nil
 }
 
-// each calls f for every connection. f may close the connection.
-func (l *loop) each(f func(*conn)) {
+// eachConn calls f for every connection. f may close the connection.
+func (l *loop) eachConn(f func(*conn)) {
 	for i := uint32(1); i <= l.conns.Top(); i++ {
-		if c := l.living(i); c != nil {
+		if c := l.connAt(i); c != nil {
 			f(c)
 		}
 	}
@@ -239,7 +222,7 @@ func (l *loop) add(from *Listener, fd int32) *conn {
 	l.added++
 	*c = conn{id: id{index: index, gen: l.added}, fd: fd, state: sniffing, flags: flags(from.kind) << kindShift, from: from.number, heard: l.seconds(), since: l.seconds()}
 	l.load.Add(1)
-	l.wheel.set(&l.conns, c, l.in(l.g.limits.Load().FirstPacketTimeout))
+	l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))
 	return c
 }
 

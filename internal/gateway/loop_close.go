@@ -22,9 +22,9 @@ const (
 	lingerMost    = 20 * time.Second
 )
 
-// dismiss closes c once its requests in progress have been answered. The client gets a disconnect
+// disconnect closes c once its requests in progress have been answered. The client gets a disconnect
 // notice with the reason and the retry time. A retry time of 0 means unknown.
-func (l *loop) dismiss(c *conn, why Reason, retry time.Duration) {
+func (l *loop) disconnect(c *conn, why Reason, retry time.Duration) {
 	switch {
 	case c.closing():
 		return
@@ -32,27 +32,27 @@ func (l *loop) dismiss(c *conn, why Reason, retry time.Duration) {
 		l.close(c, why)
 		return
 	case c.state != open:
-		l.finish(c, why)
+		l.closeGracefully(c, why)
 		return
 	}
 	if p := c.inProgress(); p != nil {
 		p.why, p.retry = why, retry
-		if l.read(c, !p.ended && len(p.calls) == 0); len(p.calls) > 0 {
+		if l.setReading(c, !p.ended && len(p.calls) == 0); len(p.calls) > 0 {
 			return
 		}
 	}
-	l.sayBye(c, why, retry, "")
-	l.finish(c, why)
+	l.sendDisconnectNotice(c, why, retry, "")
+	l.closeGracefully(c, why)
 }
 
-// sayBye sends the disconnect notice to c, unless it has already been sent.
-func (l *loop) sayBye(c *conn, why Reason, retry time.Duration, detail string) {
+// sendDisconnectNotice sends the disconnect notice to c, unless it has already been sent.
+func (l *loop) sendDisconnectNotice(c *conn, why Reason, retry time.Duration, detail string) {
 	if c.flags&saidBye != 0 {
 		return
 	}
-	l.reportEnd(c, why, 0)
+	l.inspector.ReportEnd(l, c, why, 0)
 	c.flags |= saidBye
-	bye := l.framed(c, l.protocolOf(c).Bye(Session{l, c}, nil, why, retry), 0)
+	bye := l.encoder.Frame(c, l.protocolOf(c).Bye(Session{l, c}, nil, why, retry), 0)
 	if c.flags&isWebSocket != 0 {
 		code, text := l.protocolOf(c).(WebSocket).Closing(Session{l, c}, why)
 		if code == 0 {
@@ -61,47 +61,47 @@ func (l *loop) sayBye(c *conn, why Reason, retry time.Duration, detail string) {
 		bye = ws.AppendClose(bye, code, text)
 	}
 	if len(bye) > 0 {
-		l.send(c, bye, 1)
+		l.sender.Send(l, c, bye, 1)
 	}
 }
 
-// finish closes c gracefully. It lets the pending output be written, and then calls linger.
-func (l *loop) finish(c *conn, why Reason) {
-	l.reportEnd(c, why, 0)
-	if l.settle(c); c.closing() {
+// closeGracefully closes c gracefully. It lets the pending output be written, and then calls linger.
+func (l *loop) closeGracefully(c *conn, why Reason) {
+	l.inspector.ReportEnd(l, c, why, 0)
+	if l.sender.FlushConn(l, c); c.closing() {
 		return
 	}
 	c.why = why
-	l.debugClose(c, why) // Log before unsubscribing, while the key is still known.
-	l.unsubscribe(c)
+	l.logClose(c, why) // Log before unsubscribing, while the key is still known.
+	l.subs.UnsubscribeAll(l, c)
 	if c.out == nil {
 		l.linger(c)
 		return
 	}
 	c.state = flushing
-	l.wheel.set(&l.conns, c, l.in(flushTimeout))
+	l.wheel.set(&l.conns, c, l.deadlineIn(flushTimeout))
 }
 
 // linger shuts down the writing side of c and waits briefly for the peer to close.
 func (l *loop) linger(c *conn) {
 	// If the TLS close alert had to be queued, linger is called again once the alert has been
 	// written.
-	if l.goodbye(c); c.out != nil {
+	if l.sender.SendCloseAlert(l, c); c.out != nil {
 		c.state = flushing
-		l.wheel.set(&l.conns, c, l.in(flushTimeout))
+		l.wheel.set(&l.conns, c, l.deadlineIn(flushTimeout))
 		return
 	}
 	c.state = lingering
 	c.heard = l.seconds()
 	l.engine(c).shutdown(l, c)
-	l.wheel.set(&l.conns, c, l.in(lingerTimeout))
+	l.wheel.set(&l.conns, c, l.deadlineIn(lingerTimeout))
 }
 
-// ignore is called when input of a lingering connection is discarded. It extends the connection's
+// extendLinger is called when input of a lingering connection is discarded. It extends the connection's
 // deadline, up to lingerMost, so that the peer can still read the last output.
-func (l *loop) ignore(c *conn) {
+func (l *loop) extendLinger(c *conn) {
 	if l.seconds()-c.heard < uint32(lingerMost/tick) {
-		l.wheel.set(&l.conns, c, l.in(lingerTimeout))
+		l.wheel.set(&l.conns, c, l.deadlineIn(lingerTimeout))
 	}
 }
 
@@ -109,27 +109,27 @@ func (l *loop) ignore(c *conn) {
 // instead ends only the subscriptions whose token has one of these tags. It sends the number of
 // affected connections on the channel "closed".
 func (l *loop) kick(ch *channel.Channel, ref uint32, tags []uint64, closed chan<- int) {
-	l.closeThose(ch, ref, func(c *conn) bool {
-		s := l.subscriptionIn(c, ref)
+	l.closeSubscribers(ch, ref, func(c *conn) bool {
+		s := l.subs.BySet(c, ref)
 		switch {
 		case len(tags) == 0:
-			l.dismiss(c, Kicked, 0)
+			l.disconnect(c, Kicked, 0)
 		case !slices.Contains(tags, s.tag):
 			return false
 		default:
-			l.endSubscription(c, s, Kicked)
+			l.subs.End(l, c, s, Kicked)
 		}
 		return true
 	}, func(n int) { closed <- n })
 }
 
-// closeThose calls the function "end" for each connection in the subscriber set with index ref. It
+// closeSubscribers calls the function "end" for each connection in the subscriber set with index ref. It
 // then calls "done" with the number of connections for which "end" returned true.
-func (l *loop) closeThose(ch *channel.Channel, ref uint32, end func(*conn) bool, done func(n int)) {
+func (l *loop) closeSubscribers(ch *channel.Channel, ref uint32, end func(*conn) bool, done func(n int)) {
 	at, last, closed := uint32(1), l.conns.Top(), 0
-	l.begin(func(budget int) bool {
+	l.startTask(func(budget int) bool {
 		for ; budget > 0; budget-- {
-			if at = l.group(ch, ref).next(at); at == 0 || at > last {
+			if at = l.subs.FindSet(ch, ref).next(at); at == 0 || at > last {
 				done(closed)
 				return false
 			}
@@ -145,7 +145,7 @@ func (l *loop) closeThose(ch *channel.Channel, ref uint32, end func(*conn) bool,
 // closeAll closes all connections, and makes the loop close new ones immediately.
 func (l *loop) closeAll() {
 	l.closed = true
-	l.each(func(c *conn) { l.close(c, Shutdown) })
+	l.eachConn(func(c *conn) { l.close(c, Shutdown) })
 }
 
 // close ends c immediately and discards its pending output. Stored messages stay in the store.
@@ -156,16 +156,16 @@ func (l *loop) close(c *conn, why Reason) {
 	if c.why == 0 { // If c was already closing, it keeps the first reason.
 		c.why = why
 	}
-	l.reportEnd(c, c.why, 0)
+	l.inspector.ReportEnd(l, c, c.why, 0)
 	if c.why != Failed {
-		l.goodbye(c)
+		l.sender.SendCloseAlert(l, c)
 	}
-	l.retire(c)
+	l.markEnded(c)
 }
 
-// retire marks c as ended. The loop removes c only later, at the latest when the turn ends, so the
+// markEnded marks c as ended. The loop removes c only later, at the latest when the turn ends, so the
 // running code can still use c.
-func (l *loop) retire(c *conn) {
+func (l *loop) markEnded(c *conn) {
 	if c.hasEnded() {
 		return
 	}
@@ -176,16 +176,16 @@ func (l *loop) retire(c *conn) {
 	l.over = append(l.over, c.index)
 }
 
-// forgetEnded removes the connections that have ended. No code up the call stack may be using any
+// removeEnded removes the connections that have ended. No code up the call stack may be using any
 // connection.
-func (l *loop) forgetEnded() {
+func (l *loop) removeEnded() {
 	for i := 0; i < len(l.over); i++ { // Sending the batch may end more connections.
 		c := l.conns.At(l.over[i])
-		l.settle(c)
+		l.sender.FlushConn(l, c)
 		if c.flags&givenAway == 0 {
 			l.closeSocket(c)
 		}
-		l.forget(c)
+		l.remove(c)
 	}
 	l.over = l.over[:0]
 }
@@ -196,69 +196,66 @@ func (l *loop) closeSocket(c *conn) {
 	switch {
 	case c.why == Slow:
 		bytes, messages := c.out.waits()
-		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peer(c), "key", l.keyOf(c), "pending_bytes", bytes, "pending_messages", messages)
-	// In the states flushing and lingering, loop.finish has already logged the close.
+		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peers.AddrText(l, c), "key", l.firstKey(c), "pending_bytes", bytes, "pending_messages", messages)
+	// In the states flushing and lingering, loop.closeGracefully has already logged the close.
 	case c.state != flushing && c.state != lingering:
-		l.debugClose(c, c.why)
+		l.logClose(c, c.why)
 	}
 	if p := c.inProgress(); p != nil {
-		l.abandon(p)
+		l.requests.Abandon(l, p)
 	}
 	if c.state == handshaking {
-		l.abortHandshake(c)
+		l.tls.AbortHandshake(c)
 	}
 	l.engine(c).close(l, c)
 	l.g.open.Add(-1)
 }
 
-// forget removes c from the loop. Its socket must have been closed or handed over.
-func (l *loop) forget(c *conn) {
+// remove removes c from the loop. Its socket must have been closed or handed over.
+func (l *loop) remove(c *conn) {
 	if c.protocol != 0 {
 		l.g.speaking[c.protocol].Add(-1)
 	}
-	l.unsubscribe(c)
+	l.subs.UnsubscribeAll(l, c)
 	c.look = 0
 	l.wheel.remove(&l.conns, c)
-	l.unweigh(c)
-	if len(l.origins) > 0 {
-		o := l.takeOrigin(c)
-		l.g.discount(&o)
-	}
-	l.tokens.forget(c)
+	l.memory.Remove(c)
+	l.peers.RemoveOrigin(l, c)
+	l.tokens.RemoveFirstHash(c)
 	index := c.index
 	*c = conn{}
 	l.conns.Free(index)
 	l.load.Add(-1)
-	l.tellLeft()
+	l.drain.NotifyIfEmpty(l)
 }
 
-func (l *loop) debugClose(c *conn, why Reason) {
+func (l *loop) logClose(c *conn, why Reason) {
 	if log := l.g.cfg.Log; log.Enabled(context.Background(), slog.LevelDebug) {
-		log.Debug("connection closed", "reason", why.String(), "peer", l.peer(c), "key", l.keyOf(c))
+		log.Debug("connection closed", "reason", why.String(), "peer", l.peers.AddrText(l, c), "key", l.firstKey(c))
 	}
 }
 
-// keyOf returns the key of c's first subscription, or "" if there is none.
-func (l *loop) keyOf(c *conn) string {
+// firstKey returns the key of c's first subscription, or "" if there is none.
+func (l *loop) firstKey(c *conn) string {
 	if c.first.ref == 0 {
 		return ""
 	}
-	return l.groups.At(c.first.ref).channel.Key()
+	return l.subs.Set(c.first.ref).channel.Key()
 }
 
-// closeWithout closes c immediately. The argument "lost" is the number of output bytes that were
+// closeDiscarding closes c immediately. The argument "lost" is the number of output bytes that were
 // discarded without being queued, and is reported to package records.
-func (l *loop) closeWithout(c *conn, why Reason, lost int) {
-	l.reportEnd(c, why, lost)
+func (l *loop) closeDiscarding(c *conn, why Reason, lost int) {
+	l.inspector.ReportEnd(l, c, why, lost)
 	l.close(c, why)
 }
 
-// closeAllOf closes the connections in ids, a few in each turn.
-func (l *loop) closeAllOf(ids []id, why Reason) {
-	l.begin(func(budget int) bool {
+// disconnectEach closes the connections in ids, a few in each turn.
+func (l *loop) disconnectEach(ids []id, why Reason) {
+	l.startTask(func(budget int) bool {
 		for ; len(ids) > 0 && budget > 0; budget-- {
 			if c := l.find(ids[0]); c != nil {
-				l.dismiss(c, why, 0)
+				l.disconnect(c, why, 0)
 			}
 			ids = ids[1:]
 		}

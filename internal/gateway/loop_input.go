@@ -46,7 +46,7 @@ func (l *loop) input(c *conn, data []byte) {
 		data = kept.bytes()
 	}
 	used := 0
-	if !l.awaitsEndOfHead(c, data, before) {
+	if !l.awaitsEndOfHeaders(c, data, before) {
 		used = l.consume(c, data)
 	}
 	switch rest := data[used:]; {
@@ -58,7 +58,7 @@ func (l *loop) input(c *conn, data []byte) {
 		c.in = newBuffer(rest)
 	}
 	if c.in != nil || kept != nil {
-		l.weigh(c)
+		l.memory.Update(c)
 	}
 }
 
@@ -66,11 +66,11 @@ func (l *loop) input(c *conn, data []byte) {
 // the start each time more input arrives.
 const shortHead = 1 << 10
 
-// awaitsEndOfHead reports whether b still holds incomplete HTTP request headers that are within the
+// awaitsEndOfHeaders reports whether b still holds incomplete HTTP request headers that are within the
 // size limit. The caller has already found b[:known] to be incomplete. Only the new bytes are
 // searched for the end, so that long headers that arrive byte by byte are not searched again and
 // again.
-func (l *loop) awaitsEndOfHead(c *conn, b []byte, known int) bool {
+func (l *loop) awaitsEndOfHeaders(c *conn, b []byte, known int) bool {
 	if c.state != inHead || known <= shortHead || len(b) > l.g.limits.Load().MaxHeadBytes {
 		return false
 	}
@@ -87,7 +87,7 @@ func (l *loop) awaitsEndOfHead(c *conn, b []byte, known int) bool {
 func (l *loop) consume(c *conn, b []byte) (used int) {
 	for used < len(b) && !c.hasEnded() {
 		before := c.state
-		n := l.session(c, b[used:])
+		n := l.dispatchInput(c, b[used:])
 		if used += n; n == 0 && c.state == before && !c.hasEnded() {
 			return used
 		}
@@ -95,60 +95,60 @@ func (l *loop) consume(c *conn, b []byte) (used int) {
 	return len(b)
 }
 
-// session processes the start of b according to c's state, and returns the number of bytes
+// dispatchInput processes the start of b according to c's state, and returns the number of bytes
 // consumed. If it consumes nothing and does not change the state, more input is needed.
-func (l *loop) session(c *conn, b []byte) int {
+func (l *loop) dispatchInput(c *conn, b []byte) int {
 	switch c.state {
 	case announced:
-		return l.introduce(c, b)
+		return l.setup.ReadProxyHeader(l, c, b)
 	case arriving:
-		l.arrive(c)
+		l.setup.AdmitOrQueue(l, c)
 	case queued:
 	case handshaking:
-		return l.shake(c, b)
+		return l.tls.FeedHandshake(l, c, b)
 	case sniffing:
-		l.sniff(c, b)
+		l.setup.Sniff(l, c, b)
 	case inHead:
-		return l.head(c, b)
+		return l.setup.ReadHeaders(l, c, b)
 	case open:
-		return l.serve(c, b)
+		return l.requests.Serve(l, c, b)
 	default: // flushing, lingering
 		return len(b)
 	}
 	return 0
 }
 
-// comes processes bytes that were read from c's socket, decrypting them if necessary. It does not
+// handleRead processes bytes that were read from c's socket, decrypting them if necessary. It does not
 // retain b.
-func (l *loop) comes(c *conn, b []byte) {
+func (l *loop) handleRead(c *conn, b []byte) {
 	if c.flags&secured != 0 {
-		l.decrypt(c, b)
+		l.tls.Decrypt(l, c, b)
 	} else {
 		l.input(c, b)
 	}
 }
 
-// comesNoMore handles the end of input on c's socket.
-func (l *loop) comesNoMore(c *conn) {
+// handleEOF handles the end of input on c's socket.
+func (l *loop) handleEOF(c *conn) {
 	switch s := c.speaksTLS(); {
 	case s == nil || c.closing():
-		l.noMore(c)
+		l.requests.EndInput(l, c)
 	case s.InHandshake():
 		s.ReceiveEOF()
-		l.read(c, false)
+		l.setReading(c, false)
 	default:
 		s.ReceiveEOF()
-		l.decrypt(c, nil)
+		l.tls.Decrypt(l, c, nil)
 	}
 }
 
-// read resumes reading from c if the argument is true, and pauses reading otherwise.
-func (l *loop) read(c *conn, on bool) {
+// setReading resumes reading from c if the argument is true, and pauses reading otherwise.
+func (l *loop) setReading(c *conn, on bool) {
 	if on != (c.flags&paused == 0) && !c.hasEnded() {
 		c.flags ^= paused
 		l.engine(c).read(c)
 		if on {
-			l.decryptAgain(c)
+			l.tls.ScheduleDecrypt(c)
 		}
 	}
 }

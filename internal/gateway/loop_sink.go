@@ -21,9 +21,9 @@ func (l *loop) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<-
 // Tear implements channel.Sink.
 func (l *loop) Tear(c *channel.Channel, ref uint32) {
 	l.inbox.put(item{do: func(l *loop) {
-		l.closeThose(c, ref, func(c *conn) bool {
-			if l.subscriptionIn(c, ref).how&^marks != follows {
-				l.dismiss(c, Kicked, 0)
+		l.closeSubscribers(c, ref, func(c *conn) bool {
+			if l.subs.BySet(c, ref).how&^marks != follows {
+				l.disconnect(c, Kicked, 0)
 			}
 			return true
 		}, func(int) {})
@@ -33,11 +33,11 @@ func (l *loop) Tear(c *channel.Channel, ref uint32) {
 // SendAway implements channel.Away.
 func (l *loop) SendAway(ch *channel.Channel, ref uint32, closed chan<- int) {
 	l.inbox.put(item{do: func(l *loop) {
-		l.closeThose(ch, ref, func(c *conn) bool {
-			if s := l.subscriptionIn(c, ref); s.how&relayed != 0 || s.how&lively == 0 {
+		l.closeSubscribers(ch, ref, func(c *conn) bool {
+			if s := l.subs.BySet(c, ref); s.how&relayed != 0 || s.how&lively == 0 {
 				return false
 			}
-			l.dismiss(c, WrongNode, 0)
+			l.disconnect(c, WrongNode, 0)
 			return true
 		}, func(n int) { closed <- n })
 	}})
@@ -57,20 +57,20 @@ func (l *loop) Flush() {
 		if l.inbox.waiting.Load() == 0 || !l.mu.TryLock() {
 			return
 		}
-		if more := l.help(); more {
+		if more := l.workOnCaller(); more {
 			break
 		}
 	}
 	l.poll.wake()
 }
 
-// help does some of the loop's work on the caller's goroutine and reports whether more is left. The
+// workOnCaller does some of the loop's work on the caller's goroutine and reports whether more is left. The
 // caller must hold l.mu, which help unlocks.
-func (l *loop) help() (more bool) {
+func (l *loop) workOnCaller() (more bool) {
 	defer crash()
-	l.drain()
-	more = l.walk(publisherWrites) || l.hasMore()
-	more = l.keepWithin(publisherWrites) || more
+	l.drainInbox()
+	more = l.fanout.Run(l, publisherWrites) || l.hasWork()
+	more = l.memory.Enforce(l, publisherWrites) || more
 	l.mu.Unlock()
 	return more
 }

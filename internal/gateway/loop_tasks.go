@@ -10,16 +10,16 @@ import (
 // how many connections one call handles. The call reports whether any connections are left.
 type chore func(budget int) (more bool)
 
-// begin starts the chore c. It runs the first portion, of up to publisherWrites connections,
+// startTask starts the chore c. It runs the first portion, of up to publisherWrites connections,
 // immediately, and leaves the rest to later turns.
-func (l *loop) begin(c chore) {
+func (l *loop) startTask(c chore) {
 	if c(publisherWrites) {
 		l.chores = append(l.chores, c)
 	}
 }
 
-// work runs the next portion of each chore. The chores share the budget equally.
-func (l *loop) work(budget int) {
+// runTasks runs the next portion of each chore. The chores share the budget equally.
+func (l *loop) runTasks(budget int) {
 	chores := l.chores
 	l.chores = nil // A chore may begin other chores.
 	share := budget / max(len(chores), 1)
@@ -31,13 +31,13 @@ func (l *loop) work(budget int) {
 // that need no work.
 const looksATurn = 16 * slice
 
-// through calls f for each connection, over several turns if necessary, and then calls done. The
+// visitConns calls f for each connection, over several turns if necessary, and then calls done. The
 // function f returns how much of the turn's budget it has used.
-func (l *loop) through(f func(*conn) (used int), done func()) {
+func (l *loop) visitConns(f func(*conn) (used int), done func()) {
 	next := uint32(1)
-	l.begin(func(budget int) bool {
+	l.startTask(func(budget int) bool {
 		for looks := looksATurn; next <= l.conns.Top() && looks > 0 && budget > 0; looks-- {
-			c := l.living(next)
+			c := l.connAt(next)
 			if next++; c != nil {
 				budget -= f(c)
 			}

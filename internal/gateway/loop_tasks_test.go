@@ -18,16 +18,16 @@ func TestManyAreClosedInSlices(t *testing.T) {
 	t.Parallel()
 	const connections = 5000
 	kicked, left := make(chan int, 1), make(chan struct{}, 1)
-	for name, closeMany := range map[string]func(f *fanout){
-		"kick": func(f *fanout) {
+	for name, closeMany := range map[string]func(f *fakeLoop){
+		"kick": func(f *fakeLoop) {
 			k := f.keys.keys["a"]
 			f.loop.Kick(k.channel, k.ref, nil, kicked)
 		},
-		"drain": func(f *fanout) { f.loop.do(func(l *loop) { l.drainAll(left) }) },
+		"drain": func(f *fakeLoop) { f.loop.do(func(l *loop) { l.drain.DisconnectAll(l, left) }) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newFanout(t.Fatalf, "a")
+			f := newFakeLoop(t.Fatalf, "a")
 			for range connections {
 				f.join("a", -1)
 			}
@@ -46,7 +46,7 @@ func TestManyAreClosedInSlices(t *testing.T) {
 				t.Errorf("who asked closed %d, want at most %d", before, publisherWrites)
 			}
 			for turns := 0; before < connections; turns++ {
-				f.loop.work(slice)
+				f.loop.runTasks(slice)
 				n := told()
 				if n == before || n > before+slice {
 					t.Fatalf("turn %d closed %d, want 1 to %d", turns, n-before, slice)
@@ -70,7 +70,7 @@ func TestManyAreClosedInSlices(t *testing.T) {
 func TestAKickEndsWhileConnectionsComeAndGo(t *testing.T) {
 	t.Parallel()
 	const connections = 100
-	f := newFanout(t.Fatalf, "a")
+	f := newFakeLoop(t.Fatalf, "a")
 	for range connections {
 		f.join("a", -1)
 	}
@@ -83,7 +83,7 @@ func TestAKickEndsWhileConnectionsComeAndGo(t *testing.T) {
 		if c := first[i]; c.first.ref != 0 {
 			f.loop.hangUp(c, PeerClosed)
 		}
-		f.loop.work(3)
+		f.loop.runTasks(3)
 		if i == connections-1 {
 			t.Fatal("the kick does not end")
 		}
@@ -100,17 +100,17 @@ func TestAKickEndsWhileConnectionsComeAndGo(t *testing.T) {
 func TestADrainComesAfterWhatWasPosted(t *testing.T) {
 	t.Parallel()
 	const connections = 2 * slice
-	f := newFanout(t.Fatalf, "a")
+	f := newFakeLoop(t.Fatalf, "a")
 	for range connections {
 		f.join("a", -1)
 	}
 	f.keys.post("a", false)
-	f.loop.do(func(l *loop) { l.drainAll(make(chan struct{}, 1)) })
+	f.loop.do(func(l *loop) { l.drain.DisconnectAll(l, make(chan struct{}, 1)) })
 	f.keys.post("a", false)
 	f.join("a", -1)
 	for len(f.loop.chores) > 0 {
 		f.deliver()
-		f.loop.work(slice)
+		f.loop.runTasks(slice)
 	}
 	for fd, r := range f.readers {
 		if late := fd > connections; !late && r.seen != message.MidStep || f.loop.find(r.id).state != lingering {
@@ -125,8 +125,10 @@ func TestOthersAreServedWhileManyAreClosed(t *testing.T) {
 	t.Parallel()
 	for _, engine := range engineRows(t)[:3] {
 		for name, closeMany := range map[string]func(*channel.Hub, *loop){
-			"kick":  func(hub *channel.Hub, _ *loop) { hub.Kick(gone(), "a") },
-			"drain": func(_ *channel.Hub, l *loop) { l.do(func(l *loop) { l.drainAll(make(chan struct{}, 1)) }) },
+			"kick": func(hub *channel.Hub, _ *loop) { hub.Kick(gone(), "a") },
+			"drain": func(_ *channel.Hub, l *loop) {
+				l.do(func(l *loop) { l.drain.DisconnectAll(l, make(chan struct{}, 1)) })
+			},
 		} {
 			t.Run(engine.name+" "+name, func(t *testing.T) {
 				t.Parallel()
@@ -183,7 +185,7 @@ func subscriber(t *testing.T, pair func() (ours, peer net.Conn), g *Gateway, ln 
 	peer.SetDeadline(time.Now().Add(10 * time.Second))
 	g.open.Add(1)
 	g.adopt(ln, ours, origin{}, func(l *loop, c *conn) {
-		l.newTurn()
+		l.requests.NewTurn()
 		l.subscribeTo(c, key, -1)
 	})
 	answered := make(chan error, 1)

@@ -41,7 +41,7 @@ func (s *stalling) dispatch(l *loop) {
 // However long a turn takes, no connection times out before its socket has been polled.
 func TestALongTurnClosesNobody(t *testing.T) {
 	t.Parallel()
-	f := newFanout(t.Fatalf)
+	f := newFakeLoop(t.Fatalf)
 	s := &stalling{poller: f.engine}
 	f.loop.poll = s
 	if f.loop.turn(); s.made.state != sniffing {

@@ -23,6 +23,20 @@ import (
 // its own accounting, and publishes its total and its highest class once per turn. No state that
 // loops share is written while messages are delivered.
 
+// memoryGuard is the part of a loop that enforces max_memory_bytes. It owns the loop's ledger, and
+// the account of each connection, aux.weight.
+type memoryGuard struct {
+	// Ledger may be read and published by other parts. Output queues hold their shared buffers in
+	// it. Only Update and Remove change the accounts.
+	Ledger budget.Ledger
+	// recheck forces a check of the limit even if the total is unchanged. It is set if more
+	// connections remain to be closed, or if the limit has changed.
+	recheck bool
+}
+
+// RequestCheck makes the next call of Enforce check the limit, which has changed.
+func (mg *memoryGuard) RequestCheck() { mg.recheck = true }
+
 // withoutShare limits connections without a credential to 1/withoutShare of the memory budget when
 // memory is short.
 const withoutShare = 8
@@ -70,8 +84,8 @@ func (c *conn) holds() (n int) {
 	return n
 }
 
-// weigh updates the memory accounting of c. Call it whenever the memory use of c may have changed.
-func (l *loop) weigh(c *conn) {
+// Update updates the memory accounting of c. Call it whenever the memory use of c may have changed.
+func (mg *memoryGuard) Update(c *conn) {
 	n, shared := c.holds(), 0
 	if n > 0 && c.out != nil {
 		shared = c.out.shared
@@ -83,17 +97,17 @@ func (l *loop) weigh(c *conn) {
 	if c.flags&isUnproven != 0 {
 		kind = budget.Unproven
 	}
-	l.scales.Set(&c.more().weight, c.index, kind, n, shared)
+	mg.Ledger.Set(&c.more().weight, c.index, kind, n, shared)
 	c.tidy()
 }
 
-// unweigh removes c and all its memory from the accounting, before c is removed from the loop.
-func (l *loop) unweigh(c *conn) {
+// Remove removes c and all its memory from the accounting, before c is removed from the loop.
+func (mg *memoryGuard) Remove(c *conn) {
 	if c.out != nil {
-		c.out.forget(&l.scales)
+		c.out.forget(&mg.Ledger)
 	}
 	if c.aux != nil {
-		l.scales.Remove(&c.aux.weight)
+		mg.Ledger.Remove(&c.aux.weight)
 	}
 }
 
@@ -102,9 +116,9 @@ func (l *loop) unweigh(c *conn) {
 func (g *Gateway) firstToGo(most int64) (whose budget.Kind) {
 	var sum int64
 	for _, l := range g.loops {
-		sum += l.scales.PublishedUnproven()
+		sum += l.memory.Ledger.PublishedUnproven()
 	}
-	if sum > most/withoutShare || g.heaviest(budget.Proven).scales.PublishedTop(budget.Proven) == 0 {
+	if sum > most/withoutShare || g.heaviest(budget.Proven).memory.Ledger.PublishedTop(budget.Proven) == 0 {
 		return budget.Unproven
 	}
 	return budget.Proven
@@ -113,7 +127,7 @@ func (g *Gateway) firstToGo(most int64) (whose budget.Kind) {
 // Held returns the bytes of memory that all connections use.
 func (g *Gateway) Held() (sum int64) {
 	for _, l := range g.loops {
-		sum += l.scales.PublishedTotal()
+		sum += l.memory.Ledger.PublishedTotal()
 	}
 	return sum + g.largeHeadBytes.Load()
 }
@@ -126,19 +140,19 @@ func (g *Gateway) maxMemory() int64 {
 	return 1 << 62
 }
 
-// keepWithin finishes a turn. It removes ended connections, closes others if the memory budget is
+// Enforce finishes a turn. It removes ended connections, closes others if the memory budget is
 // exceeded, and continues catch-ups that were waiting for memory. It reports whether there is more
 // to do. No code up the call stack may be using any connection.
-func (l *loop) keepWithin(budget int) (more bool) {
-	l.forgetEnded() // This frees their memory.
-	changed := l.scales.Publish() || l.recheck
-	if l.recheck = false; changed && l.g.Held() > l.g.maxMemory() {
-		more = l.shed(l.g.maxMemory(), budget)
+func (mg *memoryGuard) Enforce(l *loop, budget int) (more bool) {
+	l.removeEnded() // This frees their memory.
+	changed := mg.Ledger.Publish() || mg.recheck
+	if mg.recheck = false; changed && l.g.Held() > l.g.maxMemory() {
+		more = mg.CloseLargest(l, l.g.maxMemory(), budget)
 	}
-	if l.hungry.line.Len() > 0 {
-		more = l.resumeHungry(budget) || more
+	if l.catchUp.HasWaiting() {
+		more = l.catchUp.ContinueWaiting(l, budget) || more
 	}
-	l.forgetEnded()
+	l.removeEnded()
 	return more
 }
 
@@ -146,39 +160,39 @@ func (l *loop) keepWithin(budget int) (more bool) {
 // middle of a turn.
 const growthStep = 1 << 20
 
-// keepGrowing enforces the memory limit in the middle of a turn, after growth by more than
+// EnforceIfGrown enforces the memory limit in the middle of a turn, after growth by more than
 // growthStep. Checking at the end of the turn is not enough with the net engine. Its reader
 // goroutines post more input as soon as the loop has taken the previous piece, so a turn can last
 // as long as they keep reading.
-func (l *loop) keepGrowing() {
-	if l.scales.Growth() > growthStep {
-		l.keepWithin(slice)
+func (mg *memoryGuard) EnforceIfGrown(l *loop) {
+	if mg.Ledger.Growth() > growthStep {
+		mg.Enforce(l, slice)
 	}
 }
 
-// shed closes the largest connections until the total memory use is at most the number of bytes in
+// CloseLargest closes the largest connections until the total memory use is at most the number of bytes in
 // "most". The budget limits how many it closes in one call. If another loop has a larger
 // connection, shed continues on that loop. It reports whether this loop must continue in its next
 // turn.
-func (l *loop) shed(most int64, budget int) (more bool) {
-	for l.scales.Publish(); l.g.Held() > most; l.scales.Publish() {
+func (mg *memoryGuard) CloseLargest(l *loop, most int64, budget int) (more bool) {
+	for mg.Ledger.Publish(); l.g.Held() > most; mg.Ledger.Publish() {
 		whose := l.g.firstToGo(most)
-		top, other := l.scales.Top(whose), l.g.heaviest(whose)
+		top, other := mg.Ledger.Top(whose), l.g.heaviest(whose)
 		switch {
-		case top < other.scales.PublishedTop(whose):
-			other.inbox.put(item{do: func(l *loop) { l.shed(most, budget) }})
+		case top < other.memory.Ledger.PublishedTop(whose):
+			other.inbox.put(item{do: func(l *loop) { l.memory.CloseLargest(l, most, budget) }})
 			other.poll.wake()
 			return false
 		case top == 0:
 			return false
 		case budget == 0:
-			l.recheck = true
+			mg.recheck = true
 			return true
 		}
-		c := l.conns.At(l.scales.Largest(whose))
+		c := l.conns.At(mg.Ledger.Largest(whose))
 		l.g.tellShed(l, c)
 		l.close(c, Memory)
-		l.forgetEnded()
+		l.removeEnded()
 		budget--
 	}
 	return false
@@ -188,7 +202,7 @@ func (l *loop) shed(most int64, budget int) (more bool) {
 // with a credential or those without one.
 func (g *Gateway) heaviest(whose budget.Kind) *loop {
 	return slices.MaxFunc(g.loops, func(a, b *loop) int {
-		return int(a.scales.PublishedTop(whose) - b.scales.PublishedTop(whose))
+		return int(a.memory.Ledger.PublishedTop(whose) - b.memory.Ledger.PublishedTop(whose))
 	})
 }
 
@@ -198,6 +212,6 @@ func (g *Gateway) tellShed(l *loop, c *conn) {
 	if g.shedding.isDue() {
 		g.cfg.Log.Warn("connections hold more than max_memory_bytes: those that hold most are closed",
 			"max_memory_bytes", g.limits.Load().MaxMemory, "held", g.Held(), "closed", g.Stats.Closed[Memory].Load()+1,
-			"peer", l.peer(c), "key", l.keyOf(c), "bytes", c.aux.weight.Bytes())
+			"peer", l.peers.AddrText(l, c), "key", l.firstKey(c), "bytes", c.aux.weight.Bytes())
 	}
 }

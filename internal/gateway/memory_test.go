@@ -11,10 +11,10 @@ import (
 
 // checkScales compares the memory accounting of l with what its connections really use.
 func checkScales(l *loop, fatal func(format string, args ...any)) {
-	l.forgetEnded()
+	l.removeEnded()
 	total, unproven, refs := int64(0), int64(0), make(map[*budget.Shared]int)
 	var tracked []uint32
-	l.each(func(c *conn) {
+	l.eachConn(func(c *conn) {
 		n := c.holds()
 		total += int64(n)
 		if c.flags&isUnproven != 0 {
@@ -44,14 +44,14 @@ func checkScales(l *loop, fatal func(format string, args ...any)) {
 			fatal("a shared buffer has %d references, want %d", shared.Refs(), n)
 		}
 	}
-	if got := slices.Sorted(slices.Values(l.scales.IDs())); !slices.Equal(got, tracked) {
+	if got := slices.Sorted(slices.Values(l.memory.Ledger.IDs())); !slices.Equal(got, tracked) {
 		fatal("the ledger tracks the connections %v, want %v", got, tracked)
 	}
-	if l.scales.Unproven() != unproven {
-		fatal("the ledger has %d bytes of unproven connections, want %d", l.scales.Unproven(), unproven)
+	if l.memory.Ledger.Unproven() != unproven {
+		fatal("the ledger has %d bytes of unproven connections, want %d", l.memory.Ledger.Unproven(), unproven)
 	}
-	if l.scales.Total() != total {
-		fatal("the ledger has %d bytes, want %d", l.scales.Total(), total)
+	if l.memory.Ledger.Total() != total {
+		fatal("the ledger has %d bytes, want %d", l.memory.Ledger.Total(), total)
 	}
 }
 
@@ -60,7 +60,7 @@ func checkScales(l *loop, fatal func(format string, args ...any)) {
 func TestTheHeaviestGoFirst(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		f := newFanout(t.Fatalf, "o", "b")
+		f := newFakeLoop(t.Fatalf, "o", "b")
 		g := f.loop.g
 		g.loops = []*loop{f.loop}
 		limits := *g.limits.Load()
@@ -90,7 +90,7 @@ func TestTheHeaviestGoFirst(t *testing.T) {
 					c := rapid.SampledFrom(all).Draw(t, "who")
 					in := make([]byte, rapid.IntRange(0, 20000).Draw(t, "bytes"))
 					c.in = &buffer{data: in}
-					f.loop.weigh(c)
+					f.loop.memory.Update(c)
 				}
 			},
 			"post": func(t *rapid.T) {
@@ -99,8 +99,8 @@ func TestTheHeaviestGoFirst(t *testing.T) {
 			},
 			"fat": func(t *rapid.T) {
 				if all := f.living(); len(all) > 0 {
-					f.loop.send(rapid.SampledFrom(all).Draw(t, "who"), big, 0)
-					f.loop.sendBatch()
+					f.loop.sender.Send(f.loop, rapid.SampledFrom(all).Draw(t, "who"), big, 0)
+					f.loop.sender.Flush(f.loop)
 				}
 			},
 			"turn": func(t *rapid.T) {
@@ -110,7 +110,7 @@ func TestTheHeaviestGoFirst(t *testing.T) {
 						weights[c.fd] = c.aux.weight.Class()
 					}
 				}
-				f.loop.keepWithin(slice)
+				f.loop.memory.Enforce(f.loop, slice)
 				heaviest := uint8(0)
 				for _, c := range f.living() {
 					heaviest = max(heaviest, weights[c.fd])
@@ -121,7 +121,7 @@ func TestTheHeaviestGoFirst(t *testing.T) {
 						t.Fatalf("connection %d of class %d is closed, and one of class %d is not", fd, class, heaviest)
 					}
 				}
-				if held := f.loop.scales.Total(); held > limits.MaxMemory {
+				if held := f.loop.memory.Ledger.Total(); held > limits.MaxMemory {
 					t.Fatalf("%d bytes are held, more than %d", held, limits.MaxMemory)
 				}
 			},
@@ -133,30 +133,30 @@ func TestTheHeaviestGoFirst(t *testing.T) {
 // If the largest connection is on another loop, that loop closes it.
 func TestTheHeaviestGoFirstInAnotherLoop(t *testing.T) {
 	t.Parallel()
-	a, b := newFanout(t.Fatalf, "k"), newFanout(t.Fatalf, "k")
+	a, b := newFakeLoop(t.Fatalf, "k"), newFakeLoop(t.Fatalf, "k")
 	g := a.loop.g
 	b.loop.g = g
 	g.loops = []*loop{a.loop, b.loop}
 	limits := *g.limits.Load()
 	limits.MaxMemory = 10 << 10
 	g.SetLimits(limits)
-	hold := func(f *fanout, n int) *conn {
+	hold := func(f *fakeLoop, n int) *conn {
 		f.join("k", -1)
 		c := f.living()[len(f.living())-1]
 		in := make([]byte, n)
 		c.in = &buffer{data: in}
-		f.loop.weigh(c)
+		f.loop.memory.Update(c)
 		return c
 	}
 	hold(b, 8<<10)
 	hold(b, 1<<10)
 	hold(a, 1<<10)
 	hold(a, 2<<10)
-	b.loop.scales.Publish()
-	if a.loop.keepWithin(slice); len(a.living()) != 2 || len(b.living()) != 2 {
+	b.loop.memory.Ledger.Publish()
+	if a.loop.memory.Enforce(a.loop, slice); len(a.living()) != 2 || len(b.living()) != 2 {
 		t.Fatalf("%d and %d connections are left, want 2 and 2: the other loop is to close one", len(a.living()), len(b.living()))
 	}
-	b.loop.drain()
+	b.loop.drainInbox()
 	if len(a.living()) != 2 || len(b.living()) != 1 {
 		t.Errorf("%d and %d connections are left, want 2 and 1", len(a.living()), len(b.living()))
 	}
@@ -168,7 +168,7 @@ func TestTheHeaviestGoFirstInAnotherLoop(t *testing.T) {
 // Catch-ups wait for memory, and continue when earlier ones release theirs.
 func TestResumesWaitForRoom(t *testing.T) {
 	t.Parallel()
-	f := newFanout(t.Fatalf, "o")
+	f := newFakeLoop(t.Fatalf, "o")
 	f.loop.g.loops = []*loop{f.loop}
 	limits := *f.loop.g.limits.Load()
 	limits.MaxMemory = 4 * pageReserve
@@ -191,7 +191,7 @@ func TestResumesWaitForRoom(t *testing.T) {
 			break
 		}
 		f.deliver()
-		f.loop.keepWithin(slice)
+		f.loop.memory.Enforce(f.loop, slice)
 		if len(f.loop.g.pool.jobs) > 3 {
 			t.Fatalf("%d pages are read at a time", len(f.loop.g.pool.jobs))
 		}
@@ -209,7 +209,7 @@ func TestResumesWaitForRoom(t *testing.T) {
 // else changes between turns.
 func TestTheBoundIsKeptOverTurns(t *testing.T) {
 	t.Parallel()
-	a, b := newFanout(t.Fatalf, "k"), newFanout(t.Fatalf, "k")
+	a, b := newFakeLoop(t.Fatalf, "k"), newFakeLoop(t.Fatalf, "k")
 	g := a.loop.g
 	b.loop.g = g
 	g.loops = []*loop{a.loop, b.loop}
@@ -222,22 +222,22 @@ func TestTheBoundIsKeptOverTurns(t *testing.T) {
 	turns := func() {
 		for more := true; more; {
 			more = false
-			for _, f := range []*fanout{a, b} {
-				f.loop.drain()
-				more = f.loop.keepWithin(3) || more
+			for _, f := range []*fakeLoop{a, b} {
+				f.loop.drainInbox()
+				more = f.loop.memory.Enforce(f.loop, 3) || more
 			}
 		}
 	}
-	for _, f := range []*fanout{a, b} {
+	for _, f := range []*fakeLoop{a, b} {
 		for range n {
 			f.join("k", -1)
 		}
 		for i, c := range f.living() {
 			in := make([]byte, each+i)
 			c.in = &buffer{data: in}
-			f.loop.weigh(c)
+			f.loop.memory.Update(c)
 		}
-		f.loop.scales.Publish()
+		f.loop.memory.Ledger.Publish()
 	}
 	steps := []struct {
 		what  string
@@ -268,7 +268,7 @@ func TestMemoryOfConnectionsWithoutACredential(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			f := newFanout(t.Fatalf, "k")
+			f := newFakeLoop(t.Fatalf, "k")
 			g := f.loop.g
 			g.loops = []*loop{f.loop}
 			limits := *g.limits.Load()
@@ -279,22 +279,22 @@ func TestMemoryOfConnectionsWithoutACredential(t *testing.T) {
 				c := f.living()[len(f.living())-1]
 				in := make([]byte, n)
 				c.in, c.flags = &buffer{data: in}, c.flags|flags
-				f.loop.weigh(c)
+				f.loop.memory.Update(c)
 				return c.id
 			}
 			subscriber := hold(tt.subscriber, 0)
 			for range 4 {
 				hold(tt.without, isUnproven)
 			}
-			f.loop.keepWithin(slice)
+			f.loop.memory.Enforce(f.loop, slice)
 			if stays := f.loop.find(subscriber) != nil; stays != tt.stays {
 				t.Errorf("the subscriber stays: %v, want %v; %d connections are left", stays, tt.stays, len(f.living()))
 			}
 			if without := len(f.living()); !tt.stays && without != 4 {
 				t.Errorf("%d connections are left, want 4", without)
 			}
-			if f.loop.scales.Total() > limits.MaxMemory {
-				t.Errorf("%d bytes are held, more than %d", f.loop.scales.Total(), limits.MaxMemory)
+			if f.loop.memory.Ledger.Total() > limits.MaxMemory {
+				t.Errorf("%d bytes are held, more than %d", f.loop.memory.Ledger.Total(), limits.MaxMemory)
 			}
 		})
 	}

@@ -21,15 +21,15 @@ func (h *hoarder) exists() bool { return h != nil && h.loop != nil }
 // calls the function "done", which must not block.
 func (h *hoarder) giveUp(size int, done func()) {
 	h.loop.inbox.put(item{do: func(l *loop) {
-		l.closeHeaviestOf(h.from, size)
-		l.scales.Publish()
+		l.memory.closeLargestOf(l, h.from, size)
+		l.memory.Ledger.Publish()
 		done()
 	}})
 	h.loop.poll.wake()
 }
 
 const (
-	hoarderLasts = 100 * time.Millisecond // how long the result of lookForHoarder is valid
+	hoarderLasts = 100 * time.Millisecond // how long the result of searchTopAddress is valid
 	// heaviestLooked is how many of the largest connections are examined. An address that has three
 	// quarters of them is taken to use nearly all of the memory.
 	heaviestLooked = 32
@@ -41,7 +41,7 @@ func (g *Gateway) findHoarder() *hoarder {
 	h := g.hoarder.Load()
 	if h == nil || time.Since(h.found) > hoarderLasts {
 		heaviest := g.heaviest(budget.Proven)
-		heaviest.inbox.put(item{do: (*loop).lookForHoarder})
+		heaviest.inbox.put(item{do: func(l *loop) { l.memory.searchTopAddress(l) }})
 		heaviest.poll.wake()
 		return nil
 	}
@@ -51,11 +51,11 @@ func (g *Gateway) findHoarder() *hoarder {
 	return h
 }
 
-// lookForHoarder checks whether one address has most of the loop's largest connections, and stores
+// searchTopAddress checks whether one address has most of the loop's largest connections, and stores
 // the result in Gateway.hoarder.
-func (l *loop) lookForHoarder() {
+func (mg *memoryGuard) searchTopAddress(l *loop) {
 	h, counts, looked := &hoarder{found: time.Now()}, make(map[fair.Address]int), 0
-	l.eachHeavy(func(_ *conn, from fair.Address) (more bool) {
+	mg.eachLargest(l, func(_ *conn, from fair.Address) (more bool) {
 		if counts[from]++; counts[from] > counts[h.from] {
 			h.from = from
 		}
@@ -68,12 +68,12 @@ func (l *loop) lookForHoarder() {
 	l.g.hoarder.Store(h)
 }
 
-// closeHeaviestOf closes the largest connections of the given address until "size" bytes are freed.
-func (l *loop) closeHeaviestOf(from fair.Address, size int) {
+// closeLargestOf closes the largest connections of the given address until "size" bytes are freed.
+func (mg *memoryGuard) closeLargestOf(l *loop, from fair.Address, size int) {
 	for size > 0 {
 		var heaviest *conn
 		looked := 0
-		l.eachHeavy(func(c *conn, a fair.Address) (more bool) {
+		mg.eachLargest(l, func(c *conn, a fair.Address) (more bool) {
 			if a == from {
 				heaviest = c
 			}
@@ -86,15 +86,15 @@ func (l *loop) closeHeaviestOf(from fair.Address, size int) {
 		size -= heaviest.aux.weight.Bytes()
 		l.g.tellShed(l, heaviest)
 		l.close(heaviest, Memory)
-		l.forgetEnded()
+		l.removeEnded()
 	}
 }
 
-// eachHeavy calls f for the connections that use memory, largest first, until f returns false. It
+// eachLargest calls f for the connections that use memory, largest first, until f returns false. It
 // skips connections that have neither sent a credential nor subscribed.
-func (l *loop) eachHeavy(f func(c *conn, from fair.Address) (more bool)) {
-	for index := range l.scales.Descending(budget.Proven) {
-		if c := l.conns.At(index); !f(c, l.address(c)) {
+func (mg *memoryGuard) eachLargest(l *loop, f func(c *conn, from fair.Address) (more bool)) {
+	for index := range mg.Ledger.Descending(budget.Proven) {
+		if c := l.conns.At(index); !f(c, l.peers.Address(l, c)) {
 			return
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // each would add noticeably to the cost of delivery. A message ID is a timestamp, so it shows
 // whether a sample is due without reading the clock:
 //
-//	step finishes a pass ─> choose, by ID ─> sendBatch ─> end reads the clock ─> Latencies
+//	step finishes a pass ─> choose, by ID ─> Flush ─> end reads the clock ─> Latencies
 
 // timeEvery is the time between two messages that a loop measures, as a difference of IDs.
 const timeEvery = int64(5 * time.Millisecond / message.MidTick)

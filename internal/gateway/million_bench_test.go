@@ -55,7 +55,7 @@ func TestAnIdleConnectionCostsLittleHeap(t *testing.T) {
 	}
 	done := make(chan bool)
 	s.loop.do(func(l *loop) {
-		l.each(func(c *conn) { l.keepPass(c, &c.first, message.Pass{Hash: [32]byte{1}, Again: time.Hour}) })
+		l.eachConn(func(c *conn) { l.tokens.KeepPass(l, c, &c.first, message.Pass{Hash: [32]byte{1}, Again: time.Hour}) })
 		close(done)
 	})
 	<-done

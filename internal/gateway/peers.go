@@ -22,6 +22,15 @@ import (
 // A loop stores the origin only for connections that are forwarded, that have not sent a credential
 // yet (peers_unproven.go), or that count towards the limits of their address.
 
+// peers is the part of a loop that knows where connections come from, and whether they have sent a
+// credential. It owns their origins.
+type peers struct {
+	origins map[uint32]origin // by connection index; only for connections with a non-zero origin
+}
+
+// IsForwarded reports whether a proxy forwards c for a client.
+func (ps *peers) IsForwarded(c *conn) bool { return ps.origins[c.index].forwarded }
+
 // origin records where a connection comes from.
 type origin struct {
 	// the forwarded address; invalid if the connection is direct or the address is unknown
@@ -88,44 +97,44 @@ func (g *Gateway) discount(o *origin) {
 	o.seat = nil
 }
 
-// setOrigin stores the origin of c, unless it holds no information.
-func (l *loop) setOrigin(c *conn, o origin) {
+// SetOrigin stores the origin of c, unless it holds no information.
+func (ps *peers) SetOrigin(c *conn, o origin) {
 	if !o.counted && o.seat == nil {
 		o.client = fair.Address{}
 	}
 	if o == (origin{}) {
 		return
 	}
-	if l.origins == nil {
-		l.origins = make(map[uint32]origin)
+	if ps.origins == nil {
+		ps.origins = make(map[uint32]origin)
 	}
-	l.origins[c.index] = o
+	ps.origins[c.index] = o
 }
 
-// takeOrigin removes the origin of c from the loop and returns it. The connection still counts
+// TakeOrigin removes the origin of c from the loop and returns it. The connection still counts
 // towards the limits of its address until Gateway.discount is called.
-func (l *loop) takeOrigin(c *conn) origin {
-	if len(l.origins) == 0 {
+func (ps *peers) TakeOrigin(c *conn) origin {
+	if len(ps.origins) == 0 {
 		return origin{}
 	}
-	o := l.origins[c.index]
-	if delete(l.origins, c.index); len(l.origins) == 0 {
-		l.origins = nil // Drop the map, because Go maps never shrink.
+	o := ps.origins[c.index]
+	if delete(ps.origins, c.index); len(ps.origins) == 0 {
+		ps.origins = nil // Drop the map, because Go maps never shrink.
 	}
 	return o
 }
 
-// peer returns the address that c comes from, for logs and clients.
-func (l *loop) peer(c *conn) string {
-	if a := l.peerAddr(c); a.IsValid() {
+// AddrText returns the address that c comes from, for logs and clients.
+func (ps *peers) AddrText(l *loop, c *conn) string {
+	if a := ps.AddrPort(l, c); a.IsValid() {
 		return a.String()
 	}
 	return "unknown"
 }
 
-// peerAddr returns the address of c's client. The result is invalid if the address is not known.
-func (l *loop) peerAddr(c *conn) netip.AddrPort {
-	if o, ok := l.origins[c.index]; ok && (o.forwarded || o.addr.IsValid()) {
+// AddrPort returns the address of c's client. The result is invalid if the address is not known.
+func (ps *peers) AddrPort(l *loop, c *conn) netip.AddrPort {
+	if o, ok := ps.origins[c.index]; ok && (o.forwarded || o.addr.IsValid()) {
 		return unmapped(o.addr)
 	}
 	return unmapped(l.engine(c).peerAddr(c))
@@ -187,10 +196,18 @@ type unknownAddr struct{}
 func (unknownAddr) Network() string { return "tcp" }
 func (unknownAddr) String() string  { return "unknown" }
 
-// address returns the client address under which c counts towards per-address limits.
-func (l *loop) address(c *conn) fair.Address {
-	if o, ok := l.origins[c.index]; ok && o.client != (fair.Address{}) {
+// Address returns the client address under which c counts towards per-address limits.
+func (ps *peers) Address(l *loop, c *conn) fair.Address {
+	if o, ok := ps.origins[c.index]; ok && o.client != (fair.Address{}) {
 		return o.client
 	}
-	return fair.AddressOf(l.peerAddr(c).Addr())
+	return fair.AddressOf(ps.AddrPort(l, c).Addr())
+}
+
+// RemoveOrigin removes the origin of c, which no longer counts towards the limits of its address.
+func (ps *peers) RemoveOrigin(l *loop, c *conn) {
+	if len(ps.origins) > 0 {
+		o := ps.TakeOrigin(c)
+		l.g.discount(&o)
+	}
 }

@@ -48,14 +48,14 @@ func (s *sample) takesFrom(newcomer fair.Address) (fair.Address, bool) {
 func (g *Gateway) makeRoomFor(newcomer fair.Address) bool {
 	last := g.samples.last.Load()
 	if (last == nil || time.Since(last.taken) > sampleEvery) && g.samples.taking.CompareAndSwap(false, true) {
-		g.loops[rand.IntN(len(g.loops))].do((*loop).takeSample)
+		g.loops[rand.IntN(len(g.loops))].do(func(l *loop) { l.peers.takeSample(l) })
 	}
 	from, ok := last.takesFrom(newcomer)
 	if ok {
 		g.leaving.Add(1)
 		g.loops[rand.IntN(len(g.loops))].do(func(l *loop) {
-			l.closeOneOf(from)
-			l.forgetEnded()
+			l.peers.closeRandomOf(l, from)
+			l.removeEnded()
 			l.g.leaving.Add(-1)
 		})
 	}
@@ -63,11 +63,11 @@ func (g *Gateway) makeRoomFor(newcomer fair.Address) bool {
 }
 
 // takeSample counts the addresses of randomly chosen connections and stores the result.
-func (l *loop) takeSample() {
+func (ps *peers) takeSample(l *loop) {
 	s := &sample{taken: time.Now(), counts: make(map[fair.Address]int)}
 	for range sampleSize {
-		if c := l.anyPublic(); c != nil {
-			from := l.address(c)
+		if c := ps.randomPublicConn(l); c != nil {
+			from := ps.Address(l, c)
 			if s.counts[from]++; s.counts[from] > s.counts[s.most] {
 				s.most = from
 			}
@@ -77,24 +77,24 @@ func (l *loop) takeSample() {
 	l.g.samples.taking.Store(false)
 }
 
-// closeOneOf closes a random connection of the given address, if it finds one within triesToFind
+// closeRandomOf closes a random connection of the given address, if it finds one within triesToFind
 // random picks.
-func (l *loop) closeOneOf(from fair.Address) {
+func (ps *peers) closeRandomOf(l *loop, from fair.Address) {
 	for range triesToFind {
-		if c := l.anyPublic(); c != nil && l.address(c) == from {
+		if c := ps.randomPublicConn(l); c != nil && ps.Address(l, c) == from {
 			l.close(c, MaxConnections)
 			return
 		}
 	}
 }
 
-// anyPublic picks a random slot and returns its connection. It returns nil if the slot does not
+// randomPublicConn picks a random slot and returns its connection. It returns nil if the slot does not
 // hold a connection to a public listener.
-func (l *loop) anyPublic() *conn {
+func (ps *peers) randomPublicConn(l *loop) *conn {
 	if l.conns.Top() == 0 {
 		return nil
 	}
-	c := l.living(1 + rand.Uint32N(l.conns.Top()))
+	c := l.connAt(1 + rand.Uint32N(l.conns.Top()))
 	if c == nil || c.kind() != Public {
 		return nil
 	}

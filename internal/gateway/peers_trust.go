@@ -11,11 +11,11 @@ import (
 // callers need an API key.
 func (ln *Listener) TrustLocal(rule *trust.Rule) { ln.local.Store(rule) }
 
-// caller returns the trust information about the peer of c. All protocols get it from here and do
+// Caller returns the trust information about the peer of c. All protocols get it from here and do
 // not make trust decisions of their own.
-func (l *loop) caller(c *conn) trust.Caller { return l.judge(c).At(l.peer(c)) }
+func (ps *peers) Caller(l *loop, c *conn) trust.Caller { return ps.judge(l, c).At(ps.AddrText(l, c)) }
 
-func (l *loop) judge(c *conn) trust.Caller {
+func (ps *peers) judge(l *loop, c *conn) trust.Caller {
 	ln := l.g.all()[c.from]
 	rule := ln.local.Load()
 	if rule == nil {
@@ -26,10 +26,10 @@ func (l *loop) judge(c *conn) trust.Caller {
 	if at == nil || !peer.IsValid() {
 		return trust.Caller{}
 	}
-	return rule.Judge(trust.Connection{Listener: at.AddrPort().Addr(), Peer: peer.Addr(), Forwarded: l.origins[c.index].forwarded})
+	return rule.Judge(trust.Connection{Listener: at.AddrPort().Addr(), Peer: peer.Addr(), Forwarded: ps.origins[c.index].forwarded})
 }
 
 // Address returns the address under which the client counts towards per-address limits: its IPv4
 // address or its IPv6 /64 network. Behind a trusted proxy, the address is the one that the proxy
 // has forwarded.
-func (s Session) Address() fair.Address { return s.l.address(s.c) }
+func (s Session) Address() fair.Address { return s.l.peers.Address(s.l, s.c) }

@@ -40,9 +40,9 @@ func (g *Gateway) hasRoom() bool {
 	return true
 }
 
-// enterUnproven registers c, whose origin is o, as unproven. Until it is proven, it may be closed
+// AddUnproven registers c, whose origin is o, as unproven. Until it is proven, it may be closed
 // in favor of a new connection.
-func (l *loop) enterUnproven(c *conn, o *origin) {
+func (ps *peers) AddUnproven(l *loop, c *conn, o *origin) {
 	id := c.id
 	c.flags |= isUnproven
 	o.seat = l.g.unproven.enter(o.client, func() {
@@ -50,7 +50,7 @@ func (l *loop) enterUnproven(c *conn, o *origin) {
 			if c := l.find(id); c != nil && c.flags&isUnproven != 0 {
 				l.close(c, MaxConnections)
 			}
-			l.forgetEnded()
+			l.removeEnded()
 			l.g.leaving.Add(-1)
 		})
 	})
@@ -69,17 +69,17 @@ func (c *handed) enterUnproven() {
 	})
 }
 
-// prove removes c from the unproven connections.
-func (l *loop) prove(c *conn) {
+// Prove removes c from the unproven connections.
+func (ps *peers) Prove(l *loop, c *conn) {
 	if c.flags&isUnproven == 0 {
 		return
 	}
 	c.flags &^= isUnproven
-	o := l.takeOrigin(c)
+	o := ps.TakeOrigin(c)
 	l.g.unproven.leave(o.seat)
 	o.seat = nil
-	l.setOrigin(c, o)
-	l.weigh(c)
+	ps.SetOrigin(c, o)
+	l.memory.Update(c)
 }
 
 // Prove removes c from the unproven connections, because its peer has sent a valid credential.

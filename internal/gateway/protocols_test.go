@@ -97,6 +97,6 @@ func (l *loop) subscribeTo(c *conn, key string, after int64) {
 	for _, w := range words {
 		command += fmt.Sprintf("$%d\r\n%s\r\n", len(w), w)
 	}
-	l.speak(c, Protocols.Subscribers)
+	l.requests.SetProtocol(l, c, Protocols.Subscribers)
 	l.input(c, []byte(command))
 }

@@ -3,6 +3,7 @@ package gateway
 import (
 	"time"
 
+	"gopush/internal/channel"
 	"gopush/internal/wire/ws"
 )
 
@@ -11,6 +12,45 @@ import (
 //
 //	input ─> requests ─> Protocol.Read ─┬─ answered at once ───────┬─> answers, in order,
 //	                                    └─ a call, answered later ─┘   in one write
+
+// requests is the part of a loop that passes input to protocols, starts the requests, and answers
+// them in order. It owns the buffers for answers and the lists of connections that wait to
+// continue. The requests of one connection are in its aux.progress.
+type requests struct {
+	// Answers holds the answers that are being built. Another part may note its length, append to
+	// it, and then pass that length to SendAnswers.
+	Answers []byte
+	batched frames // answers that are in the sender's batch
+
+	step    Step     // scratch space for the current request
+	scratch [256]any // Step.Scratch, by the number of the protocol
+	parser  ws.Parser
+
+	posted    channel.SinkSet // event loops that were given new messages and need a flush
+	ready     []id            // connections to continue before the turn ends
+	postponed []id            // connections whose next request waits for a later turn, in order
+	effort    int             // work that requests have caused in this turn; see effortATurn
+
+	spare      []*call
+	inProgress int             // number of calls in progress on all connections
+	stopped    bool            // no new calls are started
+	idle       chan<- struct{} // notified when no call is in progress; may be nil
+
+	inboxWaiters []id // connections that wait for space in the inboxes
+	admitting    bool // a pool worker is waiting for space in the inboxes
+}
+
+// HasWork reports whether connections are scheduled to continue.
+func (rq *requests) HasWork() bool { return len(rq.ready) > 0 || len(rq.postponed) > 0 }
+
+// AddEffort counts work that a request has caused towards the limit of this turn.
+func (rq *requests) AddEffort(effort int) { rq.effort += effort }
+
+// RecycleAnswers reuses the buffer of the batched answers. The batch must have been sent.
+func (rq *requests) RecycleAnswers() { rq.batched.reset(maxSpareAnswers) }
+
+// Stop keeps further calls from starting.
+func (rq *requests) Stop() { rq.stopped = true }
 
 // Limits on the requests in progress on one connection. The last request that starts may exceed
 // them. When a limit is reached, the connection starts no more requests and is not read until its
@@ -86,18 +126,18 @@ func (p *progress) isNothing() bool {
 		p.unsent.count == 0
 }
 
-// speak sets the protocol of c to p and marks c as open.
-func (l *loop) speak(c *conn, p Protocol) {
+// SetProtocol sets the protocol of c to p and marks c as open.
+func (rq *requests) SetProtocol(l *loop, c *conn, p Protocol) {
 	c.state, c.protocol = open, l.g.protocols.number(p)
 	l.g.speaking[c.protocol].Add(1)
 }
 
-// serve handles the requests in b that may start now, and returns the number of bytes consumed.
-func (l *loop) serve(c *conn, b []byte) (used int) {
+// Serve handles the requests in b that may start now, and returns the number of bytes consumed.
+func (rq *requests) Serve(l *loop, c *conn, b []byte) (used int) {
 	if c.flags&isWebSocket != 0 {
-		return l.frame(c, b)
+		return rq.readFrame(l, c, b)
 	}
-	return l.requests(c, b)
+	return rq.startRequests(l, c, b)
 }
 
 // next says how to continue after a request has been parsed.
@@ -109,28 +149,28 @@ const (
 	later                  // try the same request again when the work that it waits for is done
 )
 
-// requests handles the requests in b that may start now, and returns the number of bytes consumed.
+// startRequests handles the requests in b that may start now, and returns the number of bytes consumed.
 // The input must not contain WebSocket framing.
-func (l *loop) requests(c *conn, b []byte) (used int) {
-	from, next := len(l.calls.answers), goOn
+func (rq *requests) startRequests(l *loop, c *conn, b []byte) (used int) {
+	from, next := len(rq.Answers), goOn
 	// Run at least once, because a WebSocket message may be empty.
-	for begun := false; next == goOn && (used < len(b) || !begun) && l.mayBegin(c) && !l.waitsForTurn(c); begun = true {
+	for begun := false; next == goOn && (used < len(b) || !begun) && rq.mayStart(l, c) && !rq.waitsForTurn(c); begun = true {
 		n := 0
-		n, next = l.request(c, b[used:])
+		n, next = rq.startRequest(l, c, b[used:])
 		used += n
 	}
 	if next == incomplete {
 		c.startProgress().partial = true
 	}
-	l.sendAnswers(c, from)
-	l.arrange(c, b[used:])
+	rq.SendAnswers(l, c, from)
+	rq.UpdateConn(l, c, b[used:])
 	return used
 }
 
-// request handles the request at the start of b as far as is possible now, and returns its length.
-func (l *loop) request(c *conn, b []byte) (n int, next next) {
-	from, do := len(l.calls.answers), &l.asked
-	*do = Step{Reply: l.calls.answers, Scratch: l.scratch[c.protocol]}
+// startRequest handles the request at the start of b as far as is possible now, and returns its length.
+func (rq *requests) startRequest(l *loop, c *conn, b []byte) (n int, next next) {
+	from, do := len(rq.Answers), &rq.step
+	*do = Step{Reply: rq.Answers, Scratch: rq.scratch[c.protocol]}
 	n = l.protocolOf(c).Read(Session{l, c}, b, do)
 	next = goOn
 	switch {
@@ -146,26 +186,26 @@ func (l *loop) request(c *conn, b []byte) (n int, next next) {
 			p.scan = Scan{}
 		}
 	}
-	l.carryOut(c, do, n, from)
+	rq.performStep(l, c, do, n, from)
 	return n, next
 }
 
-// carryOut performs the Step of a request of n bytes. The immediate answer to the request starts at
+// performStep performs the Step of a request of n bytes. The immediate answer to the request starts at
 // do.Reply[from].
-func (l *loop) carryOut(c *conn, do *Step, n, from int) {
-	l.calls.answers, l.scratch[c.protocol] = do.Reply, do.Scratch
-	l.calls.effort += 1 + (len(l.calls.answers)-from)/effortBytes
-	l.answerInTurn(c, n, from)
-	l.calls.answers = l.framed(c, l.calls.answers, from)
+func (rq *requests) performStep(l *loop, c *conn, do *Step, n, from int) {
+	rq.Answers, rq.scratch[c.protocol] = do.Reply, do.Scratch
+	rq.effort += 1 + (len(rq.Answers)-from)/effortBytes
+	rq.keepAnswerOrder(l, c, n, from)
+	rq.Answers = l.encoder.Frame(c, rq.Answers, from)
 	switch {
 	case do.Push != nil:
-		l.push(c, do, n)
+		rq.startPushes(l, c, do, n)
 	case do.Work != nil:
-		l.beginWork(c, do, n)
+		rq.queueWork(l, c, do, n)
 	case do.Join != nil:
-		l.subscribe(c, do.Join)
+		l.subs.Subscribe(l, c, do.Join)
 	case do.Wait != nil:
-		l.beginWait(c, do.Wait)
+		l.blockedReads.Start(l, c, do.Wait)
 	}
 	if do.HandOver {
 		c.startProgress().handsOver = true
@@ -177,19 +217,19 @@ func (l *loop) carryOut(c *conn, do *Step, n, from int) {
 	*do = Step{}
 }
 
-// mayBegin reports whether the next request of c may start now. If not, the loop continues c by
+// mayStart reports whether the next request of c may start now. If not, the loop continues c by
 // itself once the request may start.
-func (l *loop) mayBegin(c *conn) bool {
+func (rq *requests) mayStart(l *loop, c *conn) bool {
 	if c.state != open || c.hasEnded() {
 		return false
 	}
-	if c.out != nil && (c.flags&listens == 0 || l.hasManyUnsentAnswers(c)) {
+	if c.out != nil && (c.flags&listens == 0 || rq.hasManyUnsentAnswers(l, c)) {
 		c.startProgress() // c continues when its answers have been written.
 		return false
 	}
 	p := c.inProgress()
 	if p == nil {
-		if !l.calls.stopped || c.flags&listens != 0 {
+		if !rq.stopped || c.flags&listens != 0 {
 			return true
 		}
 		p = c.startProgress()
@@ -200,34 +240,34 @@ func (l *loop) mayBegin(c *conn) bool {
 	case p.pushes <= maxPushesInProgress/2 && p.bytes <= maxBytesInProgress/2:
 		p.full = false
 	}
-	return !p.full && !p.busy && !p.handsOver && l.whyEnd(c, p) == 0
+	return !p.full && !p.busy && !p.handsOver && rq.closeReason(c, p) == 0
 }
 
-// whyEnd returns the reason for closing c once its requests are answered, or 0 if c stays open.
-func (l *loop) whyEnd(c *conn, p *progress) Reason {
-	if p.why == 0 && l.calls.stopped && c.flags&listens == 0 {
+// closeReason returns the reason for closing c once its requests are answered, or 0 if c stays open.
+func (rq *requests) closeReason(c *conn, p *progress) Reason {
+	if p.why == 0 && rq.stopped && c.flags&listens == 0 {
 		return Shutdown
 	}
 	return p.why
 }
 
-// arrange decides whether c is closed, handed over to net/http, paused or read further. The
+// UpdateConn decides whether c is closed, handed over to net/http, paused or read further. The
 // argument "rest" is the input that has not been consumed.
-func (l *loop) arrange(c *conn, rest []byte) {
+func (rq *requests) UpdateConn(l *loop, c *conn, rest []byte) {
 	p := c.inProgress()
-	if p == nil || c.state != open || len(p.calls) == 0 && l.leaves(c, p, rest) {
+	if p == nil || c.state != open || len(p.calls) == 0 && rq.closeOrHandOver(l, c, p, rest) {
 		return
 	}
-	if l.weigh(c); c.flags&mayHandOver != 0 {
+	if l.memory.Update(c); c.flags&mayHandOver != 0 {
 		// Pause reading while a buffered request could start. That request may hand the connection
 		// over to net/http, and no read may be in progress during a handover.
-		l.read(c, !p.ended && (len(rest) == 0 || p.partial) && l.mayBegin(c) && !l.waitsForRoom(c))
+		l.setReading(c, !p.ended && (len(rest) == 0 || p.partial) && rq.mayStart(l, c) && !rq.WaitsForInbox(l, c))
 	} else {
 		// Keep reading while requests wait, to notice when the peer disconnects.
-		l.read(c, !p.ended && (p.partial || len(rest) < maxUnread))
+		l.setReading(c, !p.ended && (p.partial || len(rest) < maxUnread))
 	}
 	if wt := c.waits(); c.deadline == 0 && wt != nil && wt.state == follower {
-		l.wheel.set(&l.conns, c, l.in(followOn))
+		l.wheel.set(&l.conns, c, l.deadlineIn(followOn))
 	}
 	if c.flags&listens != 0 && p.isNothing() {
 		c.aux.progress = nil
@@ -235,27 +275,27 @@ func (l *loop) arrange(c *conn, rest []byte) {
 	}
 }
 
-// leaves closes c or hands it over to net/http if that is due, and reports whether it did. c must
+// closeOrHandOver closes c or hands it over to net/http if that is due, and reports whether it did. c must
 // have no calls in progress.
-func (l *loop) leaves(c *conn, p *progress, rest []byte) bool {
-	why := l.whyEnd(c, p)
+func (rq *requests) closeOrHandOver(l *loop, c *conn, p *progress, rest []byte) bool {
+	why := rq.closeReason(c, p)
 	if why == 0 && !p.handsOver && !p.ended {
 		// Do not send the batch, so that the answers of several connections are sent together.
 		return false
 	}
-	switch l.settle(c); {
+	switch l.sender.FlushConn(l, c); {
 	case why == Slow:
 		l.close(c, Slow)
 	case why != 0:
-		l.read(c, !p.ended)
-		l.sayBye(c, why, p.retry, p.detail)
-		l.finish(c, why)
+		l.setReading(c, !p.ended)
+		l.sendDisconnectNotice(c, why, p.retry, p.detail)
+		l.closeGracefully(c, why)
 	case c.out != nil:
 		return false // c continues when its output has been written.
 	case p.ended && (len(rest) == 0 || c.flags&mayHandOver == 0 && (p.partial || p.busy)):
 		l.close(c, PeerClosed)
 	case p.handsOver, p.partial && p.ended:
-		l.handOver(c, behindPost(rest))
+		l.setup.HandOver(l, c, behindPost(rest))
 	default:
 		return false
 	}
@@ -271,9 +311,9 @@ func behindPost(b []byte) []byte {
 	return b
 }
 
-// noMore handles the end of c's input. Pushes that have been received are still applied and
+// EndInput handles the end of c's input. Pushes that have been received are still applied and
 // answered.
-func (l *loop) noMore(c *conn) {
+func (rq *requests) EndInput(l *loop, c *conn) {
 	p := c.inProgress()
 	if c.state != open || p == nil && c.flags&listens != 0 {
 		l.close(c, PeerClosed)
@@ -281,32 +321,32 @@ func (l *loop) noMore(c *conn) {
 	}
 	p = c.startProgress()
 	p.ended = true
-	l.proceed(c, p)
+	rq.continueConn(l, c, p)
 }
 
-// due calls Protocol.Due when the time set with Session.SetDue has elapsed.
-func (l *loop) due(c *conn) {
+// CallDue calls Protocol.Due when the time set with Session.SetDue has elapsed.
+func (rq *requests) CallDue(l *loop, c *conn) {
 	if wt := c.waits(); wt != nil && wt.state == follower {
-		l.endFollowing(c)
+		l.blockedReads.Unfollow(l, c)
 	}
-	from, do := len(l.calls.answers), &l.asked
-	*do = Step{Reply: l.calls.answers, Scratch: l.scratch[c.protocol]}
+	from, do := len(rq.Answers), &rq.step
+	*do = Step{Reply: rq.Answers, Scratch: rq.scratch[c.protocol]}
 	l.protocolOf(c).Due(Session{l, c}, do)
-	l.carryOut(c, do, 0, from)
-	l.sendAnswers(c, from)
+	rq.performStep(l, c, do, 0, from)
+	rq.SendAnswers(l, c, from)
 	switch p := c.inProgress(); {
 	case p == nil:
 	case p.why != 0:
-		l.arrange(c, nil)
+		rq.UpdateConn(l, c, nil)
 	case p.crowded: // The inboxes may have space again without a notification.
-		l.goesOn(c, p)
+		rq.Schedule(c, p)
 	}
 }
 
-// frame processes the WebSocket frame at the start of b and returns its length.
-func (l *loop) frame(c *conn, b []byte) int {
-	if !l.mayBegin(c) || !l.finishMessage(c) {
-		l.arrange(c, b)
+// readFrame processes the WebSocket frame at the start of b and returns its length.
+func (rq *requests) readFrame(l *loop, c *conn, b []byte) int {
+	if !rq.mayStart(l, c) || !rq.finishMessage(l, c) {
+		rq.UpdateConn(l, c, b)
 		return 0
 	}
 	var part *ws.Assembly
@@ -314,17 +354,17 @@ func (l *loop) frame(c *conn, b []byte) int {
 		part = c.aux.part
 	}
 	protocol := l.protocolOf(c).(WebSocket)
-	l.parser.MaxMessage = protocol.MaxMessage(l.g.limits.Load())
-	_, l.parser.KeepStart = protocol.(Batching)
-	msg, n, part, err := l.parser.Next(b, part, c.flags&deflates != 0)
+	rq.parser.MaxMessage = protocol.MaxMessage(l.g.limits.Load())
+	_, rq.parser.KeepStart = protocol.(Batching)
+	msg, n, part, err := rq.parser.Next(b, part, c.flags&deflates != 0)
 	if err != nil {
-		l.frameError(c, err)
+		rq.handleFrameError(l, c, err)
 		return len(b)
 	}
 	if n > 0 {
-		l.keepPart(c, part)
-		l.received(c, msg)
-		l.calls.effort += max(len(msg.Payload)-n, 0) / effortInflatedBytes
+		rq.keepFragments(l, c, part)
+		rq.handleMessage(l, c, msg)
+		rq.effort += max(len(msg.Payload)-n, 0) / effortInflatedBytes
 	}
 	return n
 }

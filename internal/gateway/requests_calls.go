@@ -5,26 +5,8 @@ import (
 	"context"
 	"slices"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 )
-
-// calls holds the request state that all connections of a loop share.
-type calls struct {
-	answers    []byte          // answers being built; sendBatch does not reset them
-	leaving    frames          // answers that are in the batch
-	posted     channel.SinkSet // event loops that were given new messages and need a flush
-	ready      []id            // connections to continue before the turn ends
-	later      []id            // connections whose next request waits for a later turn, in order
-	effort     int             // work that requests have caused in this turn; see effortATurn
-	spare      []*call
-	inProgress int             // number of calls in progress on all connections
-	stopped    bool            // no new calls are started
-	idle       chan<- struct{} // notified when no call is in progress; may be nil
-
-	crowd     []id // connections that wait for space in the inboxes
-	admitting bool // a pool worker is waiting for space in the inboxes
-}
 
 // Effort is a unit for the work that requests cause. Counting bytes would not do, because a short
 // request can cause much work. Once the effort in one turn reaches effortATurn, the loop starts no
@@ -79,10 +61,10 @@ type shortWork func(ctx context.Context, dst []byte) (reply []byte, ok bool)
 
 // newCall returns an unused call. The function in the field call.told may be passed to other
 // goroutines.
-func (l *loop) newCall() *call {
-	if n := len(l.calls.spare); n > 0 {
-		call := l.calls.spare[n-1]
-		l.calls.spare = l.calls.spare[:n-1]
+func (rq *requests) newCall(l *loop) *call {
+	if n := len(rq.spare); n > 0 {
+		call := rq.spare[n-1]
+		rq.spare = rq.spare[:n-1]
 		return call
 	}
 	call := &call{loop: l}
@@ -93,22 +75,22 @@ func (l *loop) newCall() *call {
 // calledAgain returns the value to which c is reset for reuse.
 func calledAgain(c *call) call { return call{loop: c.loop, told: c.told, came: c.came} }
 
-// giveBack keeps a call for reuse. The function call.told must not be called afterwards.
-func (l *loop) giveBack(call *call) {
+// recycleCall keeps a call for reuse. The function call.told must not be called afterwards.
+func (rq *requests) recycleCall(call *call) {
 	*call = calledAgain(call)
-	if len(l.calls.spare) < maxSpareCalls {
-		l.calls.spare = append(l.calls.spare, call)
+	if len(rq.spare) < maxSpareCalls {
+		rq.spare = append(rq.spare, call)
 	}
 }
 
-// putInProgress adds a call to the end of c's calls in progress. The call is answered when it and
+// addCall adds a call to the end of c's calls in progress. The call is answered when it and
 // all earlier calls are done.
-func (l *loop) putInProgress(c *conn, call *call) {
+func (rq *requests) addCall(c *conn, call *call) {
 	p := c.startProgress()
 	p.calls = append(p.calls, call)
 	p.pushes += call.pushes
 	p.bytes += call.bytes
-	l.calls.inProgress++
+	rq.inProgress++
 }
 
 // tell passes the receipts to the loop through its inbox. It may be called from any goroutine. The
@@ -121,17 +103,17 @@ func (call *call) tell(receipts []message.Receipt) {
 // take marks the call as done, so that it is answered in request order.
 func (call *call) take(l *loop) {
 	call.done = true
-	switch c := l.remembered(call.conn); {
+	switch c := l.findOrEnded(call.conn); {
 	case c == nil:
 		call.append(nil, true) // The answer is discarded, but building it updates counters.
-		l.end(call)
-	case !c.hasEnded(): // If c has ended, loop.abandon releases the call.
-		l.came(c, call)
+		l.requests.endCall(l, call)
+	case !c.hasEnded(): // If c has ended, requests.Abandon releases the call.
+		l.requests.handleDone(l, c, call)
 	}
 }
 
-// came handles a call of c that is done. If it is the oldest call, c is scheduled to continue.
-func (l *loop) came(c *conn, call *call) {
+// handleDone handles a call of c that is done. If it is the oldest call, c is scheduled to continue.
+func (rq *requests) handleDone(l *loop, c *conn, call *call) {
 	p := c.aux.progress
 	if call.alone {
 		p.busy = false
@@ -140,7 +122,7 @@ func (l *loop) came(c *conn, call *call) {
 		call.then(Session{l, c})
 	}
 	if p.calls[0] == call {
-		l.goesOn(c, p)
+		rq.Schedule(c, p)
 	}
 }
 
@@ -152,203 +134,203 @@ func (call *call) append(dst []byte, last bool) []byte {
 	return call.answer(dst, call.receipts, last)
 }
 
-// abandon releases the calls of a closed connection that were only waiting for earlier calls,
+// Abandon releases the calls of a closed connection that were only waiting for earlier calls,
 // either to be answered or to start. A call that is still running is released later, by call.take.
-func (l *loop) abandon(p *progress) {
+func (rq *requests) Abandon(l *loop, p *progress) {
 	for _, call := range p.calls {
 		if call.done || call.work != nil {
 			call.append(nil, true) // The answer is discarded, but building it updates counters.
-			l.end(call)
+			rq.endCall(l, call)
 		}
 	}
 }
 
-// end releases a call that was in progress, and the memory reserved for its reply.
-func (l *loop) end(call *call) {
+// endCall releases a call that was in progress, and the memory reserved for its reply.
+func (rq *requests) endCall(l *loop, call *call) {
 	l.g.endReply(call.room)
-	l.giveBack(call)
-	l.calls.inProgress--
-	l.tellIdle()
+	rq.recycleCall(call)
+	rq.inProgress--
+	rq.notifyIdle()
 }
 
-// endPushes stops the loop from starting pushes. It signals the channel "idle" when all calls in
+// EndPushes stops the loop from starting pushes. It signals the channel "idle" when all calls in
 // progress have been answered.
-func (l *loop) endPushes(idle chan<- struct{}) {
-	l.calls.stopped, l.calls.idle = true, idle
-	l.tellIdle()
+func (rq *requests) EndPushes(idle chan<- struct{}) {
+	rq.stopped, rq.idle = true, idle
+	rq.notifyIdle()
 }
 
-func (l *loop) tellIdle() {
-	if l.calls.idle != nil && l.calls.inProgress == 0 {
-		l.calls.idle <- struct{}{}
-		l.calls.idle = nil
+func (rq *requests) notifyIdle() {
+	if rq.idle != nil && rq.inProgress == 0 {
+		rq.idle <- struct{}{}
+		rq.idle = nil
 	}
 }
 
-// goesOn schedules c to be continued before the current turn ends.
-func (l *loop) goesOn(c *conn, p *progress) {
+// Schedule schedules c to be continued before the current turn ends.
+func (rq *requests) Schedule(c *conn, p *progress) {
 	if !p.ready {
 		p.ready = true
-		l.calls.ready = append(l.calls.ready, c.id)
+		rq.ready = append(rq.ready, c.id)
 	}
 }
 
-// newTurn resets the count of work done in this turn, so that requests can start again.
-func (l *loop) newTurn() { l.calls.effort = 0 }
+// NewTurn resets the count of work done in this turn, so that requests can start again.
+func (rq *requests) NewTurn() { rq.effort = 0 }
 
 // waitsForTurn reports whether requests have already caused as much work as one turn allows
 // (effortATurn). If so, it schedules c for a later turn.
-func (l *loop) waitsForTurn(c *conn) bool {
-	if l.calls.effort < effortATurn {
+func (rq *requests) waitsForTurn(c *conn) bool {
+	if rq.effort < effortATurn {
 		return false
 	}
 	if p := c.startProgress(); !p.waits {
 		p.waits = true
-		l.calls.later = append(l.calls.later, c.id)
+		rq.postponed = append(rq.postponed, c.id)
 	}
 	return true
 }
 
-// goOn continues the scheduled connections and reports whether there were any.
-func (l *loop) goOn() bool {
-	ready := l.calls.ready
+// ContinueScheduled continues the scheduled connections and reports whether there were any.
+func (rq *requests) ContinueScheduled(l *loop) bool {
+	ready := rq.ready
 	for _, id := range ready {
 		if c := l.find(id); c != nil && c.state == open && c.inProgress() != nil {
-			l.proceed(c, c.aux.progress)
+			rq.continueConn(l, c, c.aux.progress)
 		}
 	}
-	l.calls.ready = slices.Delete(l.calls.ready, 0, len(ready))
+	rq.ready = slices.Delete(rq.ready, 0, len(ready))
 	n := 0
-	for ; n < len(l.calls.later) && l.calls.effort < effortATurn; n++ {
-		if c := l.find(l.calls.later[n]); c != nil && c.state == open && c.inProgress() != nil {
+	for ; n < len(rq.postponed) && rq.effort < effortATurn; n++ {
+		if c := l.find(rq.postponed[n]); c != nil && c.state == open && c.inProgress() != nil {
 			c.aux.progress.waits = false
-			l.proceed(c, c.aux.progress)
+			rq.continueConn(l, c, c.aux.progress)
 		}
 	}
-	l.calls.later = slices.Delete(l.calls.later, 0, n)
+	rq.postponed = slices.Delete(rq.postponed, 0, n)
 	return len(ready)+n > 0
 }
 
-// proceed sends the answers of c's finished calls in order, and then processes c's buffered input.
-func (l *loop) proceed(c *conn, p *progress) {
+// continueConn sends the answers of c's finished calls in order, and then processes c's buffered input.
+func (rq *requests) continueConn(l *loop, c *conn, p *progress) {
 	p.ready = false
 	if c.out == nil {
 		p.unsent = unsentAnswers{}
 	}
-	from := len(l.calls.answers)
+	from := len(rq.Answers)
 	// A long reply is always the last of the finished calls, because no other request starts while
 	// a call reads from the store.
 	n, long := 0, []byte(nil)
 	for ; n < len(p.calls) && p.calls[n].done; n++ {
 		call := p.calls[n]
-		last := l.whyEnd(c, p) != 0 && n == len(p.calls)-1
+		last := rq.closeReason(c, p) != 0 && n == len(p.calls)-1
 		if len(call.reply) > maxSpareAnswers {
-			long = l.framed(c, call.reply, 0)
+			long = l.encoder.Frame(c, call.reply, 0)
 		} else {
-			at := len(l.calls.answers)
-			l.calls.answers = l.framed(c, call.append(l.calls.answers, last), at)
+			at := len(rq.Answers)
+			rq.Answers = l.encoder.Frame(c, call.append(rq.Answers, last), at)
 		}
 		p.pushes -= call.pushes
 		p.bytes -= call.bytes
-		l.end(call)
+		rq.endCall(l, call)
 	}
 	if p.calls = slices.Delete(p.calls, 0, n); len(p.calls) > 0 && p.calls[0].work != nil {
-		l.beginHead(p)
+		rq.startOldestWork(l, p)
 	}
-	l.sendAnswers(c, from)
+	rq.SendAnswers(l, c, from)
 	if long != nil {
-		l.sendLong(c, long)
+		rq.SendLong(l, c, long)
 	}
 	if p.rest != nil {
-		l.finishMessage(c)
+		rq.finishMessage(l, c)
 	}
 	if c.in != nil {
 		l.input(c, nil)
 	} else {
-		l.arrange(c, nil)
+		rq.UpdateConn(l, c, nil)
 	}
 }
 
-// answerInTurn keeps answers in request order. If earlier calls of c are in progress, it moves the
-// immediate answer, l.calls.answers[from:], into a call that waits behind them. The request had n
+// keepAnswerOrder keeps answers in request order. If earlier calls of c are in progress, it moves the
+// immediate answer, rq.Answers[from:], into a call that waits behind them. The request had n
 // bytes.
-func (l *loop) answerInTurn(c *conn, n, from int) {
-	reply := l.calls.answers[from:]
+func (rq *requests) keepAnswerOrder(l *loop, c *conn, n, from int) {
+	reply := rq.Answers[from:]
 	if p := c.inProgress(); p == nil || len(p.calls) == 0 || len(reply) == 0 {
 		return
 	}
-	call := l.newCall()
+	call := rq.newCall(l)
 	call.conn, call.pushes, call.bytes, call.done = c.id, 1, n, true
 	call.reply = bytes.Clone(reply)
-	l.calls.answers = l.calls.answers[:from]
-	l.putInProgress(c, call)
+	rq.Answers = rq.Answers[:from]
+	rq.addCall(c, call)
 }
 
-// push begins the pushes of a request of n bytes.
-func (l *loop) push(c *conn, do *Step, n int) {
-	l.calls.effort += len(do.Push) * effortOfPush
-	call, pushes := l.newCall(), do.Push
+// startPushes begins the pushes of a request of n bytes.
+func (rq *requests) startPushes(l *loop, c *conn, do *Step, n int) {
+	rq.effort += len(do.Push) * effortOfPush
+	call, pushes := rq.newCall(l), do.Push
 	if len(pushes) == 1 { // Copy the push, because the caller reuses its slice.
 		call.one[0] = pushes[0]
 		pushes = call.one[:]
 	}
 	receipts, posted := l.g.cfg.Keys.Start(l.id, pushes, call.told)
-	l.calls.posted |= posted
+	rq.posted |= posted
 	if p := c.inProgress(); receipts != nil && (p == nil || len(p.calls) == 0) {
 		if do.Answer != nil {
-			from := len(l.calls.answers)
-			l.calls.answers = l.framed(c, do.Answer(l.calls.answers, receipts, false), from)
+			from := len(rq.Answers)
+			rq.Answers = l.encoder.Frame(c, do.Answer(rq.Answers, receipts, false), from)
 		}
-		l.giveBack(call)
+		rq.recycleCall(call)
 		return
 	}
 	call.conn, call.answer, call.pushes, call.bytes = c.id, do.Answer, len(pushes), n
 	if receipts != nil {
 		call.receipts, call.done = receipts, true
 	}
-	l.putInProgress(c, call)
+	rq.addCall(c, call)
 }
 
-// beginWork schedules do.Work, which may block, to run in the pool. No other request of c starts
+// queueWork schedules do.Work, which may block, to run in the pool. No other request of c starts
 // until it has finished.
-func (l *loop) beginWork(c *conn, do *Step, n int) {
-	l.calls.effort += effortOfPush
-	call := l.newCall()
+func (rq *requests) queueWork(l *loop, c *conn, do *Step, n int) {
+	rq.effort += effortOfPush
+	call := rq.newCall(l)
 	call.conn, call.bytes, call.alone, call.again = c.id, n, true, n == 0
 	call.work, call.room, call.busy = do.Work, roomFor(do.MaxReply), do.Busy
 	call.short = do.Short
-	l.putInProgress(c, call)
+	rq.addCall(c, call)
 	p := c.aux.progress
 	if p.busy = true; p.calls[0] == call {
-		l.beginHead(p)
+		rq.startOldestWork(l, p)
 	}
 }
 
-// beginHead submits the work of the oldest call in p to the worker pool.
-func (l *loop) beginHead(p *progress) {
+// startOldestWork submits the work of the oldest call in p to the worker pool.
+func (rq *requests) startOldestWork(l *loop, p *progress) {
 	call := p.calls[0]
 	if call.short != nil {
-		l.beginShort(p, call)
+		rq.startShortWork(l, p, call)
 		return
 	}
 	work := call.work
 	call.work = nil
-	l.fetch(call.conn, p, call.room, func(ctx context.Context) joined {
+	l.jobs.RunRead(l, call.conn, p, call.room, func(ctx context.Context) joined {
 		reply, then := work(ctx, nil)
 		return joined{func(l *loop) {
 			call.reply, call.then = reply, then
 			call.take(l)
 		}, len(reply) / effortJoinBytes}
-	}, func(l *loop) { l.refuseCall(p, call) })
+	}, func(l *loop) { l.requests.refuseCall(l, p, call) })
 }
 
-// beginShort runs call.short, a quick attempt that needs little memory. If the attempt gives no
-// answer, beginShort starts call.work. The memory reserved for the attempt is released before the
+// startShortWork runs call.short, a quick attempt that needs little memory. If the attempt gives no
+// answer, startShortWork starts call.work. The memory reserved for the attempt is released before the
 // call waits for the larger reservation that call.work needs.
-func (l *loop) beginShort(p *progress, call *call) {
+func (rq *requests) startShortWork(l *loop, p *progress, call *call) {
 	short, work, room := call.short, call.work, call.room
 	call.short, call.work, call.room = nil, nil, roomFor(ShortReply)
-	l.fetch(call.conn, p, call.room, func(ctx context.Context) joined {
+	l.jobs.RunRead(l, call.conn, p, call.room, func(ctx context.Context) joined {
 		reply, ok := short(ctx, nil)
 		return joined{func(l *loop) {
 			if ok || l.find(call.conn) == nil {
@@ -358,13 +340,13 @@ func (l *loop) beginShort(p *progress, call *call) {
 			}
 			l.g.endReply(call.room)
 			call.work, call.room = work, room
-			l.beginHead(p)
+			l.requests.startOldestWork(l, p)
 		}, len(reply) / effortJoinBytes}
-	}, func(l *loop) { l.refuseCall(p, call) })
+	}, func(l *loop) { l.requests.refuseCall(l, p, call) })
 }
 
 // refuseCall answers a call whose work the pool has rejected.
-func (l *loop) refuseCall(p *progress, call *call) {
+func (rq *requests) refuseCall(l *loop, p *progress, call *call) {
 	if call.again {
 		p.why = AuthFailed // Close the connection, or the request would be answered twice.
 	}
@@ -372,83 +354,83 @@ func (l *loop) refuseCall(p *progress, call *call) {
 	call.take(l)
 }
 
-// sendAnswers sends l.calls.answers[from:] to c. Two things bound the size of the answers: the
-// limits on requests in progress, and mayBegin, which holds back further requests while answers are
+// SendAnswers sends rq.Answers[from:] to c. Two things bound the size of the answers: the
+// limits on requests in progress, and mayStart, which holds back further requests while answers are
 // unsent.
-func (l *loop) sendAnswers(c *conn, from int) {
-	answers, leaving := l.calls.answers[from:], &l.calls.leaving
+func (rq *requests) SendAnswers(l *loop, c *conn, from int) {
+	answers, leaving := rq.Answers[from:], &rq.batched
 	switch {
 	case len(answers) == 0:
 	// Copy, so that a few queued bytes do not keep the answers of the whole turn alive.
 	case c.out != nil || c.flags&batched != 0:
-		l.send(c, bytes.Clone(answers), l.countsFor(c))
-		l.countUnsentAnswers(c, len(answers))
+		l.sender.Send(l, c, bytes.Clone(answers), rq.answerCount(c))
+		rq.countUnsentAnswers(l, c, len(answers))
 	default:
 		at := len(leaving.bytes)
 		leaving.bytes = append(leaving.bytes, answers...)
-		if l.sendFrames(c, leaving.bytes[at:], 0, leaving); len(leaving.bytes) > maxAnswers {
-			l.sendBatch()
+		if l.sender.SendFrames(l, c, leaving.bytes[at:], 0, leaving); len(leaving.bytes) > maxAnswers {
+			l.sender.Flush(l)
 		}
 	}
-	if l.calls.answers = l.calls.answers[:from]; cap(l.calls.answers) > maxSpareAnswers && from == 0 {
-		l.calls.answers = nil
+	if rq.Answers = rq.Answers[:from]; cap(rq.Answers) > maxSpareAnswers && from == 0 {
+		rq.Answers = nil
 	}
 }
 
-// countsFor returns how much a queued answer adds to c's count of pending messages. A connection
+// answerCount returns how much a queued answer adds to c's count of pending messages. A connection
 // with the flag "listens" is read even while it has pending output. Its answers must therefore
 // count as messages, or nothing would limit them.
-func (*loop) countsFor(c *conn) int {
+func (rq *requests) answerCount(c *conn) int {
 	if c.flags&listens != 0 {
 		return 1
 	}
 	return 0
 }
 
-// flushPosted triggers delivery on the event loops to which requests have posted messages. It may
+// FlushPosted triggers delivery on the event loops to which requests have posted messages. It may
 // do the work of other loops while it holds the lock of l. That cannot deadlock, because a loop
 // never waits for another loop's lock.
-func (l *loop) flushPosted() {
-	if posted := l.calls.posted; posted != 0 {
-		l.calls.posted = 0
+func (rq *requests) FlushPosted(l *loop) {
+	if posted := rq.posted; posted != 0 {
+		rq.posted = 0
 		l.g.cfg.Keys.Flush(posted)
 	}
 }
 
-// waitsForRoom reports whether the inboxes are too full for another push. If so, c is continued
+// WaitsForInbox reports whether the inboxes are too full for another push. If so, c is continued
 // when they have space again.
-func (l *loop) waitsForRoom(c *conn) bool {
+func (rq *requests) WaitsForInbox(l *loop, c *conn) bool {
 	keys := l.g.cfg.Keys
 	if !keys.Crowded() {
 		return false
 	}
 	if p := c.startProgress(); !p.crowded {
 		p.crowded = true
-		l.calls.crowd = append(l.calls.crowd, c.id)
+		rq.inboxWaiters = append(rq.inboxWaiters, c.id)
 	}
-	if !l.calls.admitting {
-		l.calls.admitting = l.g.pool.run(func() {
+	if !rq.admitting {
+		rq.admitting = l.g.pool.run(func() {
 			keys.Admit()
-			l.do((*loop).admitCrowd)
+			l.do(func(l *loop) { l.requests.continueInboxWaiters(l) })
 		})
 	}
 	return true
 }
 
-func (l *loop) admitCrowd() {
-	l.calls.admitting = false
-	for _, id := range l.calls.crowd {
+func (rq *requests) continueInboxWaiters(l *loop) {
+	rq.admitting = false
+	for _, id := range rq.inboxWaiters {
 		if c := l.find(id); c != nil && c.inProgress() != nil {
 			c.aux.progress.crowded = false
-			l.goesOn(c, c.aux.progress)
+			rq.Schedule(c, c.aux.progress)
 		}
 	}
-	l.calls.crowd = l.calls.crowd[:0]
+	rq.inboxWaiters = rq.inboxWaiters[:0]
 }
 
-// sendLong immediately sends c a reply that is too long for the loop's shared answer buffer. The
+// SendLong immediately sends c a reply that is too long for the loop's shared answer buffer. The
 // caller must not change reply afterwards.
-func (l *loop) sendLong(c *conn, reply []byte) {
-	l.send(c, reply, l.countsFor(c))
-	l.settle(c)
+func (rq *requests) SendLong(l *loop, c *conn, reply []byte) {
+	l.sender.Send(l, c, reply, rq.answerCount(c))
+	l.sender.FlushConn(l, c)
 }

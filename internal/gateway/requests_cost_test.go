@@ -54,7 +54,7 @@ func TestWaitingRequestsAreNotCopiedAgainAndAgain(t *testing.T) {
 		p, protocol := newPublisher(t), new(waitingLines)
 		p.keys.late = func() bool { return true }
 		p.conn().flags |= c.flags
-		p.loop.speak(p.conn(), protocol)
+		p.loop.requests.SetProtocol(p.loop, p.conn(), protocol)
 		p.feed(string(c.in))
 		p.settle()
 		if protocol.lines != count || protocol.moved > 3*len(lines) {

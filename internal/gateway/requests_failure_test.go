@@ -26,8 +26,8 @@ func TestASocketMayFailWithinAnyRequest(t *testing.T) {
 		f.turn()
 		f.blocking()
 		f.mu.Lock()
-		if n := f.conns.InUse(); n != 1 || f.calls.inProgress != 0 {
-			t.Errorf("after %q on a socket that fails %d connections are left, want 1; %d calls are under way", commands, n, f.calls.inProgress)
+		if n := f.conns.InUse(); n != 1 || f.requests.inProgress != 0 {
+			t.Errorf("after %q on a socket that fails %d connections are left, want 1; %d calls are under way", commands, n, f.requests.inProgress)
 		}
 		checkScales(f.loop, t.Fatalf)
 		f.mu.Unlock()

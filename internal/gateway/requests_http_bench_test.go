@@ -38,10 +38,10 @@ func publishing(tb testing.TB, payload []byte, pipelined int) func() {
 		"Content-Length: %d\r\nContent-Type: application/json\r\nAccept-Encoding: gzip\r\n\r\n%s", len(payload), payload)
 	in := bytes.Repeat(one, pipelined)
 	return func() {
-		l.newTurn()
+		l.requests.NewTurn()
 		l.input(c, in)
-		l.drain()
-		for l.walk(slice) {
+		l.drainInbox()
+		for l.fanout.Run(l, slice) {
 			continue
 		}
 	}

@@ -128,10 +128,10 @@ func (p *publisher) conn() *conn { return p.loop.find(p.id) }
 func (p *publisher) turn() {
 	p.loop.mu.Lock()
 	defer p.loop.mu.Unlock()
-	p.loop.newTurn()
-	p.loop.drain()
-	p.loop.sendBatch()
-	p.loop.forgetEnded()
+	p.loop.requests.NewTurn()
+	p.loop.drainInbox()
+	p.loop.sender.Flush(p.loop)
+	p.loop.removeEnded()
 }
 
 // feed passes b to the connection unless it is paused or closed, and returns the number of bytes
@@ -184,9 +184,9 @@ func (p *publisher) settle() {
 	}
 }
 
-// requests returns random requests and the expected answers. If the argument is true, it appends
+// randomRequests returns random requests and the expected answers. If the argument is true, it appends
 // requests that must go to net/http.
-func requests(other bool) (sent, answers string) {
+func randomRequests(other bool) (sent, answers string) {
 	for i := range rand.IntN(200) {
 		path := fmt.Sprint("/", i)
 		if rand.IntN(20) == 0 {
@@ -211,7 +211,7 @@ func TestPushesAgainstAModel(t *testing.T) {
 		lateness := rand.IntN(4)
 		p.keys.late = func() bool { return rand.IntN(4) < lateness }
 		other := rand.IntN(2) == 0
-		sent, want := requests(other)
+		sent, want := randomRequests(other)
 		fed := 0
 		for range 400 {
 			switch rand.IntN(8) {
@@ -270,7 +270,7 @@ func (p *publisher) check(t *testing.T, want string) {
 // checkEnd checks the state of the connection after all requests have been answered.
 func (p *publisher) checkEnd(t *testing.T, other bool, fed string) {
 	t.Helper()
-	if n := p.loop.calls.inProgress; n != 0 {
+	if n := p.loop.requests.inProgress; n != 0 {
 		t.Fatalf("%d calls are under way when all is answered", n)
 	}
 	if !other {
@@ -278,8 +278,8 @@ func (p *publisher) checkEnd(t *testing.T, other bool, fed string) {
 		if c == nil || c.flags&paused != 0 {
 			t.Fatalf("the connection is not read any more")
 		}
-		p.loop.noMore(c)
-		p.loop.forgetEnded()
+		p.loop.requests.EndInput(p.loop, c)
+		p.loop.removeEnded()
 		if !p.engine.closed {
 			t.Fatal("the peer has closed, and the connection is open")
 		}
@@ -337,9 +337,9 @@ func TestTheLastAnswersOfAConnectionThatPushes(t *testing.T) {
 		end  func(*publisher)
 		want string
 	}{
-		{"the peer has sent all", func(p *publisher) { p.loop.noMore(p.conn()) }, "/1\n/2\n/3\n"},
-		{"pushes end", func(p *publisher) { p.loop.endPushes(make(chan struct{}, 1)) }, "/1\n/2\n/3 last\n"},
-		{"the node drains", func(p *publisher) { p.loop.drainAll(make(chan struct{}, 1)) }, "/1\n/2\n/3 last\n"},
+		{"the peer has sent all", func(p *publisher) { p.loop.requests.EndInput(p.loop, p.conn()) }, "/1\n/2\n/3\n"},
+		{"pushes end", func(p *publisher) { p.loop.requests.EndPushes(make(chan struct{}, 1)) }, "/1\n/2\n/3 last\n"},
+		{"the node drains", func(p *publisher) { p.loop.drain.DisconnectAll(p.loop, make(chan struct{}, 1)) }, "/1\n/2\n/3 last\n"},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -369,7 +369,7 @@ func TestPushesOutliveTheirConnection(t *testing.T) {
 	p.answer(1) // The answer to the second request waits for the answer to the first.
 	p.turn()
 	p.loop.hangUp(p.conn(), Failed)
-	if p.loop.endPushes(idle); len(idle) != 0 {
+	if p.loop.requests.EndPushes(idle); len(idle) != 0 {
 		t.Error("pushes are said to have ended while two are under way")
 	}
 	p.answer(1)
@@ -411,7 +411,7 @@ func TestDeadlinesOfAConnectionThatPushes(t *testing.T) {
 			c := p.conn()
 			p.loop.wheel.remove(&p.loop.conns, c)
 			p.loop.start = p.loop.start.Add(-time.Hour)
-			p.loop.closeSilent(c)
+			p.loop.handleDeadline(c)
 			why := c.why
 			if p.engine.closed {
 				why = Slow
@@ -447,7 +447,7 @@ func TestATurnBeginsOnlySomePushes(t *testing.T) {
 	p := newPublisher(t)
 	const requests = 20 // of 100 pushes each
 	p.feed(strings.Repeat(request("/many", 0), requests))
-	p.loop.sendBatch()
+	p.loop.sender.Flush(p.loop)
 	for turns, seen := 1, 0; ; turns++ {
 		begun := strings.Count(p.got.String(), "\n") * 100
 		if n := begun - seen; n > effortATurn/effortOfPush+100 || n == 0 && turns > 1 {

@@ -3,6 +3,7 @@ package gateway
 import (
 	"errors"
 	"fmt"
+	"net/http"
 	"time"
 
 	"gopush/internal/wire/ws"
@@ -10,41 +11,41 @@ import (
 
 // finishMessage processes the remaining requests of a partly processed WebSocket message, and
 // reports whether none are left.
-func (l *loop) finishMessage(c *conn) bool {
+func (rq *requests) finishMessage(l *loop, c *conn) bool {
 	p := c.inProgress()
 	if p == nil || p.rest == nil {
 		return true
 	}
 	rest := p.rest
 	p.rest = nil
-	rest.used += l.requests(c, rest.bytes())
+	rest.used += rq.startRequests(l, c, rest.bytes())
 	if len(rest.bytes()) == 0 || c.state != open || c.hasEnded() {
-		l.weigh(c)
+		l.memory.Update(c)
 		return true
 	}
 	c.startProgress().rest = rest
-	l.weigh(c)
+	l.memory.Update(c)
 	return false
 }
 
-// message processes the requests in a complete WebSocket message, and keeps those that cannot start
+// startMessage processes the requests in a complete WebSocket message, and keeps those that cannot start
 // yet.
-func (l *loop) message(c *conn, payload []byte) {
-	if used := l.requests(c, payload); used < len(payload) && c.state == open && !c.hasEnded() {
+func (rq *requests) startMessage(l *loop, c *conn, payload []byte) {
+	if used := rq.startRequests(l, c, payload); used < len(payload) && c.state == open && !c.hasEnded() {
 		c.startProgress().rest = newBuffer(payload[used:])
-		l.weigh(c)
+		l.memory.Update(c)
 	}
 }
 
-// keepPart stores the fragments of an incomplete message with c. If the argument "part" is nil, it
+// keepFragments stores the fragments of an incomplete message with c. If the argument "part" is nil, it
 // releases the stored fragments.
-func (l *loop) keepPart(c *conn, part *ws.Assembly) {
+func (rq *requests) keepFragments(l *loop, c *conn, part *ws.Assembly) {
 	if part != nil {
 		c.more().part = part
-		l.weigh(c)
+		l.memory.Update(c)
 	} else if c.aux != nil && c.aux.part != nil {
 		c.aux.part = nil
-		l.weigh(c)
+		l.memory.Update(c)
 		c.tidy()
 	}
 }
@@ -66,7 +67,7 @@ type unsentAnswers struct{ count, bytes int }
 
 // countUnsentAnswers counts an answer of n bytes if it had to be queued for c instead of being
 // written at once. It counts only for Batching protocols.
-func (l *loop) countUnsentAnswers(c *conn, n int) {
+func (rq *requests) countUnsentAnswers(l *loop, c *conn, n int) {
 	if _, batches := l.protocolOf(c).(Batching); batches && c.out != nil && !c.closing() {
 		p := c.startProgress()
 		p.unsent.count++
@@ -77,13 +78,13 @@ func (l *loop) countUnsentAnswers(c *conn, n int) {
 // hasManyUnsentAnswers reports whether the requests of c have to wait until its output queue is
 // empty. One WebSocket message can ask for more answers than the queue holds. Without this wait,
 // the client would be closed as slow.
-func (l *loop) hasManyUnsentAnswers(c *conn) bool {
+func (rq *requests) hasManyUnsentAnswers(l *loop, c *conn) bool {
 	p, limits := c.inProgress(), l.g.limits.Load()
 	return p != nil && (p.unsent.count > limits.MaxPendingMessages/2 || p.unsent.bytes > limits.MaxPendingBytes/2)
 }
 
-// frameError closes c, whose client has sent a bad frame.
-func (l *loop) frameError(c *conn, err error) {
+// handleFrameError closes c, whose client has sent a bad frame.
+func (rq *requests) handleFrameError(l *loop, c *conn, err error) {
 	closing := &ws.CloseError{Code: ws.CloseInternal}
 	errors.As(err, &closing)
 	code, reason := closing.Code, closing.Reason
@@ -92,20 +93,20 @@ func (l *loop) frameError(c *conn, err error) {
 	if own, _ := l.protocolOf(c).(WebSocket).Closing(Session{l, c}, BadFrame); own != 0 && !isFinal {
 		code = own
 	}
-	l.closeWS(c, code, reason, BadFrame)
+	rq.closeWebSocket(l, c, code, reason, BadFrame)
 }
 
-// received handles a complete message or a control frame.
-func (l *loop) received(c *conn, msg ws.Message) {
+// handleMessage handles a complete message or a control frame.
+func (rq *requests) handleMessage(l *loop, c *conn, msg ws.Message) {
 	switch msg.Op {
 	case ws.Continuation: // consumed, but no message is whole yet
 	case ws.Close:
-		l.closeWS(c, echoCode(msg.Code), "", PeerClosed)
+		rq.closeWebSocket(l, c, echoCode(msg.Code), "", PeerClosed)
 	case ws.Pong:
 	case ws.Ping:
-		l.send(c, ws.AppendFrame(nil, ws.Pong, false, msg.Payload), 1)
+		l.sender.Send(l, c, ws.AppendFrame(nil, ws.Pong, false, msg.Payload), 1)
 	default:
-		l.message(c, msg.Payload)
+		rq.startMessage(l, c, msg.Payload)
 	}
 }
 
@@ -118,14 +119,14 @@ func echoCode(code int) int {
 	return code
 }
 
-// closeWS sends a WebSocket close frame, unless one was already sent, and closes c gracefully.
-func (l *loop) closeWS(c *conn, code int, reason string, why Reason) {
-	l.reportEnd(c, why, 0)
+// closeWebSocket sends a WebSocket close frame, unless one was already sent, and closes c gracefully.
+func (rq *requests) closeWebSocket(l *loop, c *conn, code int, reason string, why Reason) {
+	l.inspector.ReportEnd(l, c, why, 0)
 	if c.flags&saidBye == 0 {
 		c.flags |= saidBye
-		l.send(c, ws.AppendClose(nil, code, reason), 1)
+		l.sender.Send(l, c, ws.AppendClose(nil, code, reason), 1)
 	}
-	l.finish(c, why)
+	l.closeGracefully(c, why)
 }
 
 // closeCode is the WebSocket code for a reason to close.
@@ -155,4 +156,14 @@ func closeReason(why Reason, retry time.Duration, detail string) string {
 		return why.String() + ": " + detail
 	}
 	return why.Public()
+}
+
+// CallOpened lets the protocol p handle what the WebSocket handshake r of c requests.
+func (rq *requests) CallOpened(l *loop, c *conn, p WebSocket, r *http.Request) {
+	from, do := len(rq.Answers), &rq.step
+	*do = Step{Reply: rq.Answers, Scratch: rq.scratch[c.protocol]}
+	p.Opened(Session{l, c}, r, do)
+	rq.performStep(l, c, do, 0, from)
+	rq.SendAnswers(l, c, from)
+	rq.UpdateConn(l, c, nil)
 }

@@ -16,6 +16,23 @@ import (
 // A connection has at most one entry in the batch, and while it has one, its output queue is empty.
 // Further output for the connection is appended to a copy of that entry, up to maxCopied bytes.
 
+// sender is the part of a loop that writes to sockets. It owns the batch and the ciphertext in it,
+// and the output queue of each connection, conn.out.
+type sender struct {
+	batch      []sending
+	ciphertext frames // encrypted output that is in the batch
+	position   int64  // ID of the client's last message before the current send, or 0
+}
+
+// Unsent returns how many bytes for c are in the batch or in its output queue.
+func (sn *sender) Unsent(c *conn) int {
+	n := c.out.length()
+	if c.flags&batched != 0 {
+		n += len(sn.batch[c.place].Bytes)
+	}
+	return n
+}
+
 // maxBatch is the maximum number of sends in a batch. It equals the number of writes allowed in one
 // turn of the loop. It is no larger because a batch keeps a processor in the kernel for some
 // milliseconds. Compared with a baseline program in C, a broadcast to 10,000 subscribers cost 0.96
@@ -40,61 +57,63 @@ type sendInfo struct {
 	copied   bool   // the bytes of the send are a private copy
 }
 
-// send sends b to c, after any output that is already pending. The bytes are written with the
+// Send sends b to c, after any output that is already pending. The bytes are written with the
 // current batch, and the caller must not change them afterwards. If c has ended, they are
 // discarded.
 //
 // The argument "messages" is the number of messages whose last byte is in b. If that number is 0, b
 // does not count towards the limits on pending output, and the caller must limit such output
 // itself.
-func (l *loop) send(c *conn, b []byte, messages int) { l.sendFrames(c, b, messages, nil) }
+func (sn *sender) Send(l *loop, c *conn, b []byte, messages int) {
+	sn.SendFrames(l, c, b, messages, nil)
+}
 
-// sendFrames is like send for bytes that belong to f. If they have to be queued, f is marked as
+// SendFrames is like send for bytes that belong to f. If they have to be queued, f is marked as
 // held, so that its buffer is not reused.
-func (l *loop) sendFrames(c *conn, b []byte, messages int, f *frames) {
+func (sn *sender) SendFrames(l *loop, c *conn, b []byte, messages int, f *frames) {
 	switch {
 	case c.hasEnded():
 	case c.flags&secured != 0:
-		l.seal(c, b, messages)
+		sn.encryptAndSend(l, c, b, messages)
 	default:
-		l.sendPlain(c, b, messages, f)
+		sn.sendPlain(l, c, b, messages, f)
 	}
 }
 
 // sendPlain sends b without encrypting it.
-func (l *loop) sendPlain(c *conn, b []byte, messages int, f *frames) {
-	if l.copied(c, b, messages) {
+func (sn *sender) sendPlain(l *loop, c *conn, b []byte, messages int, f *frames) {
+	if sn.mergeIntoBatch(c, b, messages) {
 		return
 	}
-	l.settle(c)
+	sn.FlushConn(l, c)
 	switch {
 	case c.hasEnded():
-	case c.out != nil && l.overfull(c, len(b), messages):
-		l.closeWithout(c, Slow, len(b))
+	case c.out != nil && sn.ExceedsLimits(l, c, len(b), messages):
+		l.closeDiscarding(c, Slow, len(b))
 	case c.out != nil || c.fd < 0:
-		l.wait(c, chunk{bytes: b, messages: int32(messages), after: l.reached(c)}, f)
+		sn.enqueue(l, c, chunk{bytes: b, messages: int32(messages), after: sn.positionOf(c)}, f)
 	default:
-		l.enterBatch(c, b, messages, f)
+		sn.addToBatch(l, c, b, messages, f)
 	}
 }
 
-// enterBatch adds b to the batch, which must not have an entry for c yet.
-func (l *loop) enterBatch(c *conn, b []byte, messages int, f *frames) {
+// addToBatch adds b to the batch, which must not have an entry for c yet.
+func (sn *sender) addToBatch(l *loop, c *conn, b []byte, messages int, f *frames) {
 	c.flags |= batched
-	c.place = uint16(len(l.batch))
-	l.batch = append(l.batch, sending{Bytes: b, FD: c.fd, Meta: sendInfo{frames: f, conn: c.index, messages: int32(messages), after: l.reached(c)}})
-	if len(l.batch) == maxBatch {
-		l.sendBatch()
+	c.place = uint16(len(sn.batch))
+	sn.batch = append(sn.batch, sending{Bytes: b, FD: c.fd, Meta: sendInfo{frames: f, conn: c.index, messages: int32(messages), after: sn.positionOf(c)}})
+	if len(sn.batch) == maxBatch {
+		sn.Flush(l)
 	}
 }
 
-// copied appends b to a copy of c's entry in the batch, and reports whether it did. It fails if c
+// mergeIntoBatch appends b to a copy of c's entry in the batch, and reports whether it did. It fails if c
 // has no entry or the entry would exceed maxCopied.
-func (l *loop) copied(c *conn, b []byte, messages int) bool {
+func (sn *sender) mergeIntoBatch(c *conn, b []byte, messages int) bool {
 	if c.flags&batched == 0 {
 		return false
 	}
-	s := &l.batch[c.place]
+	s := &sn.batch[c.place]
 	if len(s.Bytes)+len(b) > maxCopied {
 		return false
 	}
@@ -106,76 +125,79 @@ func (l *loop) copied(c *conn, b []byte, messages int) bool {
 	return true
 }
 
-// settle sends the batch if the batch has an entry for c, so that the caller's next action on c
+// FlushConn sends the batch if the batch has an entry for c, so that the caller's next action on c
 // happens after that write. If the write fails, c has ended when settle returns.
-func (l *loop) settle(c *conn) {
+func (sn *sender) FlushConn(l *loop, c *conn) {
 	if c.flags&batched != 0 {
-		l.sendBatch()
+		sn.Flush(l)
 	}
 }
 
-// sendBatch sends the batch, and then recycles the buffers and finished fan-out passes that the
+// Flush sends the batch, and then recycles the buffers and finished fan-out passes that the
 // batch referred to.
-func (l *loop) sendBatch() {
-	if len(l.batch) > 0 {
-		l.poll.sendAll(l.batch)
-		for i := range l.batch {
-			l.sent(&l.batch[i])
+func (sn *sender) Flush(l *loop) {
+	if len(sn.batch) > 0 {
+		l.poll.sendAll(sn.batch)
+		for i := range sn.batch {
+			sn.handleResult(l, &sn.batch[i])
 		}
-		clear(l.batch)
-		l.batch = l.batch[:0]
+		clear(sn.batch)
+		sn.batch = sn.batch[:0]
 	}
-	l.calls.leaving.reset(maxSpareAnswers)
-	l.sealed.reset(maxSpareSealed)
-	l.recycle()
+	l.requests.RecycleAnswers()
+	sn.ciphertext.reset(maxSpareSealed)
+	l.fanout.Recycle(l)
 }
 
-// sent handles the result of s. It queues any bytes that the socket did not accept.
-func (l *loop) sent(s *sending) {
+// handleResult handles the result of s. It queues any bytes that the socket did not accept.
+func (sn *sender) handleResult(l *loop, s *sending) {
 	c := l.conns.At(s.Meta.conn)
 	c.flags &^= batched
 	n, err := s.Outcome()
 	switch {
 	case c.hasEnded():
 	case err != nil:
-		l.closeWithout(c, Failed, len(s.Bytes))
+		l.closeDiscarding(c, Failed, len(s.Bytes))
 	case n < len(s.Bytes):
-		l.wait(c, chunk{bytes: s.Bytes[n:], messages: s.Meta.messages, after: s.Meta.after}, s.Meta.frames)
+		sn.enqueue(l, c, chunk{bytes: s.Bytes[n:], messages: s.Meta.messages, after: s.Meta.after}, s.Meta.frames)
 	}
 }
 
-// reached returns the ID of the last message that c got before the messages that are now being sent
+// positionOf returns the ID of the last message that c got before the messages that are now being sent
 // to it.
-func (l *loop) reached(c *conn) int64 {
-	if l.before != 0 {
-		return l.before
+func (sn *sender) positionOf(c *conn) int64 {
+	if sn.position != 0 {
+		return sn.position
 	}
 	return c.first.seen
 }
 
-// setBefore is called before messages of the subscription s are sent to c. The argument "before" is
-// the ID of the last message of s that c already has. The caller must reset l.before to 0 after
+// SetPosition is called before messages of the subscription s are sent to c. The argument "before" is
+// the ID of the last message of s that c already has. The caller must call ClearPosition after
 // sending.
-func (l *loop) setBefore(c *conn, s *subscription, before int64) {
-	l.before = max(before, beforeAll)
+func (sn *sender) SetPosition(c *conn, s *subscription, before int64) {
+	sn.position = max(before, beforeAll)
 	if s != &c.first {
-		l.before = max(l.before, c.first.seen)
+		sn.position = max(sn.position, c.first.seen)
 	}
 }
+
+// ClearPosition undoes SetPosition.
+func (sn *sender) ClearPosition() { sn.position = 0 }
 
 // beforeAll is a message ID below those of all messages.
 const beforeAll = 1
 
-// wait appends a chunk to c's output queue. If f is not nil, f owns the chunk's bytes.
-func (l *loop) wait(c *conn, piece chunk, f *frames) {
+// enqueue appends a chunk to c's output queue. If f is not nil, f owns the chunk's bytes.
+func (sn *sender) enqueue(l *loop, c *conn, piece chunk, f *frames) {
 	if c.out == nil {
 		c.out = &queue{moved: l.seconds()}
 		if c.state == open && c.flags&(listens|isUnproven) == 0 {
 			// The client must read some of its answers within this time.
-			l.wheel.set(&l.conns, c, l.in(l.g.cfg.IdleTimeout))
+			l.wheel.set(&l.conns, c, l.deadlineIn(l.g.cfg.IdleTimeout))
 		}
 	}
-	if f == &l.sealed { // Copy, so that a few bytes do not keep the shared ciphertext buffer alive.
+	if f == &sn.ciphertext { // Copy, so that a few bytes do not keep the shared ciphertext buffer alive.
 		piece.bytes, f = bytes.Clone(piece.bytes), nil
 	}
 	if f != nil {
@@ -183,7 +205,7 @@ func (l *loop) wait(c *conn, piece chunk, f *frames) {
 	} else {
 		piece.own = uint32(cap(piece.bytes))
 	}
-	c.out.put(&l.scales, piece)
-	l.weigh(c)
+	c.out.put(&l.memory.Ledger, piece)
+	l.memory.Update(c)
 	l.engine(c).flush(l, c)
 }

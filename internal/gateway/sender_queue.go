@@ -127,39 +127,39 @@ func (q *queue) rest() (all []byte) {
 	return all
 }
 
-// written is called by the engine when it has written n bytes of c.out, or when writing has failed
+// HandleWritten is called by the engine when it has written n bytes of c.out, or when writing has failed
 // with err.
-func (l *loop) written(c *conn, n int, err error) {
+func (sn *sender) HandleWritten(l *loop, c *conn, n int, err error) {
 	if err != nil {
 		l.close(c, Failed)
 		return
 	}
-	left := c.out.written(&l.scales, n)
+	left := c.out.written(&l.memory.Ledger, n)
 	if n > 0 {
 		c.out.moved = l.seconds()
 	}
 	if !left {
 		c.out = nil
 	}
-	l.weigh(c)
+	l.memory.Update(c)
 	if left {
 		if n > 0 {
 			if c.state == flushing {
-				l.wheel.set(&l.conns, c, l.in(flushTimeout))
+				l.wheel.set(&l.conns, c, l.deadlineIn(flushTimeout))
 			}
-			l.readMissed(c)
+			l.catchUp.Advance(l, c)
 		}
 		return
 	}
-	l.sendLatest(c)
+	l.fanout.SendLatest(l, c)
 	switch {
 	case c.state == flushing:
 		l.linger(c)
 	case c.resuming() != nil:
-		l.readMissed(c)
+		l.catchUp.Advance(l, c)
 	}
 	if p := c.inProgress(); p != nil {
-		l.goesOn(c, p)
+		l.requests.Schedule(c, p)
 	}
 }
 

@@ -2,79 +2,82 @@ package gateway
 
 import "bytes"
 
-// Limits on loop.sealed, the ciphertext buffer that all connections of a loop share.
+// Limits on sender.ciphertext, the ciphertext buffer that all connections of a loop share.
 const (
 	maxSealed      = 256 << 10 // bytes at which the batch is sent
 	maxSpareSealed = 2 * maxSealed
 )
 
-// seal encrypts b and sends it to c. It is the form of loop.send for TLS connections.
-func (l *loop) seal(c *conn, b []byte, messages int) {
-	if len(l.sealed.bytes) >= maxSealed {
-		l.sendBatch()
+// encryptAndSend encrypts b and sends it to c. It is the form of sender.Send for TLS connections.
+func (sn *sender) encryptAndSend(l *loop, c *conn, b []byte, messages int) {
+	if len(sn.ciphertext.bytes) >= maxSealed {
+		sn.Flush(l)
 	}
 	switch {
 	case c.hasEnded():
 		return
-	case c.out != nil && l.overfull(c, len(b), messages):
-		l.closeWithout(c, Slow, len(b))
+	case c.out != nil && sn.ExceedsLimits(l, c, len(b), messages):
+		l.closeDiscarding(c, Slow, len(b))
 		return
 	}
-	from := len(l.sealed.bytes)
+	from := len(sn.ciphertext.bytes)
 	if err := c.aux.secure.Encrypt(b); err != nil {
-		l.sealed.bytes = l.sealed.bytes[:from]
-		l.closeWithout(c, Failed, len(b))
+		sn.ciphertext.bytes = sn.ciphertext.bytes[:from]
+		l.closeDiscarding(c, Failed, len(b))
 		return
 	}
-	l.sendFrom(c, from, messages)
+	sn.sendCiphertext(l, c, from, messages)
 }
 
-// sealedLast reports whether the last entry of the batch belongs to c and is at the end of
-// l.sealed.
-func (l *loop) sealedLast(c *conn) bool {
-	last := &l.batch[len(l.batch)-1]
-	return last.Meta.conn == c.index && last.Meta.frames == &l.sealed
+// ownsLastCiphertext reports whether the last entry of the batch belongs to c and is at the end of
+// sn.ciphertext.
+func (sn *sender) ownsLastCiphertext(c *conn) bool {
+	last := &sn.batch[len(sn.batch)-1]
+	return last.Meta.conn == c.index && last.Meta.frames == &sn.ciphertext
 }
 
-// sendFrom sends the ciphertext l.sealed.bytes[from:] to c, after any output that the batch already
+// sendCiphertext sends the ciphertext sn.ciphertext.bytes[from:] to c, after any output that the batch already
 // has for c.
-func (l *loop) sendFrom(c *conn, from, messages int) {
-	b := l.sealed.bytes[from:]
+func (sn *sender) sendCiphertext(l *loop, c *conn, from, messages int) {
+	b := sn.ciphertext.bytes[from:]
 	switch {
 	case c.out != nil:
-		l.wait(c, chunk{bytes: bytes.Clone(b), messages: int32(messages), after: l.reached(c)}, nil)
-		l.sealed.bytes = l.sealed.bytes[:from]
-	case c.flags&batched != 0 && l.sealedLast(c):
-		last := &l.batch[len(l.batch)-1]
-		last.Bytes = l.sealed.bytes[from-len(last.Bytes):]
+		sn.enqueue(l, c, chunk{bytes: bytes.Clone(b), messages: int32(messages), after: sn.positionOf(c)}, nil)
+		sn.ciphertext.bytes = sn.ciphertext.bytes[:from]
+	case c.flags&batched != 0 && sn.ownsLastCiphertext(c):
+		last := &sn.batch[len(sn.batch)-1]
+		last.Bytes = sn.ciphertext.bytes[from-len(last.Bytes):]
 		last.Meta.messages += int32(messages)
-	case l.copied(c, b, messages):
-		l.sealed.bytes = l.sealed.bytes[:from]
-	case c.flags&batched != 0: // The batch must be sent first, which resets l.sealed.
+	case sn.mergeIntoBatch(c, b, messages):
+		sn.ciphertext.bytes = sn.ciphertext.bytes[:from]
+	case c.flags&batched != 0: // The batch must be sent first, which resets sn.ciphertext.
 		b = bytes.Clone(b)
-		l.settle(c)
-		l.sendPlain(c, b, messages, nil)
+		sn.FlushConn(l, c)
+		sn.sendPlain(l, c, b, messages, nil)
 	default:
-		l.enterBatch(c, b, messages, &l.sealed)
+		sn.addToBatch(l, c, b, messages, &sn.ciphertext)
 	}
 }
 
-// sendSealed sends l.sealed.bytes[from:], which crypto/tls wrote on its own, such as alerts and
+// SendTLSControl sends sn.ciphertext.bytes[from:], which crypto/tls wrote on its own, such as alerts and
 // answers to key updates.
-func (l *loop) sendSealed(c *conn, from int) {
-	if own := bytes.Clone(l.sealed.bytes[from:]); len(own) > 0 {
-		l.sealed.bytes = l.sealed.bytes[:from]
-		l.sendPlain(c, own, 1, nil)
+func (sn *sender) SendTLSControl(l *loop, c *conn, from int) {
+	if own := bytes.Clone(sn.ciphertext.bytes[from:]); len(own) > 0 {
+		sn.ciphertext.bytes = sn.ciphertext.bytes[:from]
+		sn.sendPlain(l, c, own, 1, nil)
 	}
 }
 
-// goodbye sends the TLS close alert, if c uses TLS and has no pending output.
-func (l *loop) goodbye(c *conn) {
+// SendCloseAlert sends the TLS close alert, if c uses TLS and has no pending output.
+func (sn *sender) SendCloseAlert(l *loop, c *conn) {
 	if c.flags&secured == 0 || c.out != nil {
 		return
 	}
-	from := len(l.sealed.bytes)
+	from := len(sn.ciphertext.bytes)
 	c.aux.secure.CloseWrite()
-	l.sendSealed(c, from)
-	l.settle(c)
+	sn.SendTLSControl(l, c, from)
+	sn.FlushConn(l, c)
 }
+
+// Ciphertext returns the buffer to which the TLS connections of the loop append their output.
+func (sn *sender) Ciphertext() *[]byte { return &sn.ciphertext.bytes }

@@ -60,10 +60,10 @@ func (s Session) ReadTimeout() time.Duration { return s.l.g.cfg.ReadTimeout }
 func (s Session) IdleTimeout() time.Duration { return s.l.g.cfg.IdleTimeout }
 
 // Caller returns the listener's trust information about the client.
-func (s Session) Caller() trust.Caller { return s.l.caller(s.c) }
+func (s Session) Caller() trust.Caller { return s.l.peers.Caller(s.l, s.c) }
 
 // Peer returns the client's address, "IP:PORT".
-func (s Session) Peer() string { return s.l.peer(s.c) }
+func (s Session) Peer() string { return s.l.peers.AddrText(s.l, s.c) }
 
 // Local returns the address of the listener.
 func (s Session) Local() string { return s.l.g.all()[s.c.from].addr.String() }
@@ -79,13 +79,13 @@ func (s Session) SetDue(d time.Duration) {
 	if d == 0 {
 		s.l.wheel.remove(&s.l.conns, s.c)
 	} else {
-		s.l.wheel.set(&s.l.conns, s.c, s.l.in(d))
+		s.l.wheel.set(&s.l.conns, s.c, s.l.deadlineIn(d))
 	}
 }
 
 // Prove records that the client has sent a valid credential. When max_connections is reached,
 // connections without a credential are closed first.
-func (s Session) Prove() { s.l.prove(s.c) }
+func (s Session) Prove() { s.l.peers.Prove(s.l, s.c) }
 
 // IsProven reports whether Prove was called, or the client has subscribed.
 func (s Session) IsProven() bool { return s.c.flags&isUnproven == 0 }
@@ -103,7 +103,7 @@ func (s Session) KeepAlive() { s.l.engine(s.c).keepAlive(s.c) }
 // Refused returns the retry time and the reason if clients from this address cannot subscribe now.
 // The reason is 0 if they can.
 func (s Session) Refused() (retry time.Duration, why Reason) {
-	return s.l.g.unwelcome(s.l.address(s.c))
+	return s.l.g.unwelcome(s.l.peers.Address(s.l, s.c))
 }
 
 // Draining reports whether the node rejects new subscriptions because it is draining. If so, it
@@ -129,7 +129,7 @@ func (s Session) IsPartial() bool {
 
 // HasRoom reports whether the inboxes of the event loops have space for another push. If not,
 // Protocol.Read must set Step.Later. Read then gets the request again when there is space.
-func (s Session) HasRoom() bool { return !s.l.waitsForRoom(s.c) }
+func (s Session) HasRoom() bool { return !s.l.requests.WaitsForInbox(s.l, s.c) }
 
 // Unread returns for how long the client has read none of its pending output, or 0 if no output is
 // pending.
@@ -147,7 +147,7 @@ func (s Session) Subscriptions() int { return s.c.count() }
 func (s Session) Names(way Way) (names []string) {
 	for sub := range s.c.subscriptions() {
 		if sub.how&how(way) != 0 {
-			names = append(names, s.l.nameOf(sub.ref).name)
+			names = append(names, s.l.subs.NameOf(sub.ref).name)
 		}
 	}
 	return names
@@ -156,44 +156,44 @@ func (s Session) Names(way Way) (names []string) {
 // Unsubscribe ends the client's subscription of the given kind to a key or pattern, and reports
 // whether there was such a subscription.
 func (s Session) Unsubscribe(name string, way Way) bool {
-	s.l.calls.effort += effortOfName
-	sub := s.l.subscriptionTo(s.c, subscriptionName{name, way == Pattern})
+	s.l.requests.AddEffort(effortOfName)
+	sub := s.l.subs.ByName(s.c, subscriptionName{name, way == Pattern})
 	if sub == nil || sub.how&how(way) == 0 {
 		return false
 	}
 	if sub.how&lively&^how(way) == 0 {
-		s.l.reportLeft(s.c, sub, 0)
+		s.l.inspector.ReportLeft(s.l, s.c, sub, 0)
 	}
-	s.l.part(s.c, sub, how(way))
-	s.l.weigh(s.c)
-	s.l.readMissed(s.c) // The catch-up of another subscription may be next.
+	s.l.subs.Remove(s.l, s.c, sub, how(way))
+	s.l.memory.Update(s.c)
+	s.l.catchUp.Advance(s.l, s.c) // The catch-up of another subscription may be next.
 	return true
 }
 
 // Admit replaces the token of the client's subscription to key. The argument "pass" is the result
 // of checking the new token, and determines when the subscription expires.
 func (s Session) Admit(key string, pass message.Pass) {
-	if sub := s.l.subscriptionTo(s.c, subscriptionName{name: key}); sub != nil {
-		s.l.keepPass(s.c, sub, pass)
+	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
+		s.l.tokens.KeepPass(s.l, s.c, sub, pass)
 	}
 }
 
 // Subscribes reports whether the client has a subscription of the given kind to a key or pattern.
 func (s Session) Subscribes(name string, way Way) bool {
-	sub := s.l.subscriptionTo(s.c, subscriptionName{name, way == Pattern})
+	sub := s.l.subs.ByName(s.c, subscriptionName{name, way == Pattern})
 	return sub != nil && sub.how&how(way) != 0
 }
 
 // HasToken reports whether the client subscribes to key with a token.
 func (s Session) HasToken(key string) bool {
-	sub := s.l.subscriptionTo(s.c, subscriptionName{name: key})
+	sub := s.l.subs.ByName(s.c, subscriptionName{name: key})
 	return sub != nil && sub.tag != 0
 }
 
 // UnsubscribeAll ends all subscriptions of the client and its blocking read, if any.
 func (s Session) UnsubscribeAll() {
-	s.l.reportEnd(s.c, 0, 0)
-	s.l.unsubscribe(s.c)
+	s.l.inspector.ReportEnd(s.l, s.c, 0, 0)
+	s.l.subs.UnsubscribeAll(s.l, s.c)
 }
 
 // Encode changes the encoding of all subscriptions. For each key or pattern, it calls the function
@@ -235,19 +235,19 @@ func (s Session) Disconnect() { s.Close(Kicked) }
 
 // Close closes the connection when its requests in progress are answered. It is for the callback
 // of Gateway.Visit. The methods of a Protocol set Step.Close instead.
-func (s Session) Close(why Reason) { s.l.dismiss(s.c, why, 0) }
+func (s Session) Close(why Reason) { s.l.disconnect(s.c, why, 0) }
 
 // End ends the subscription to key, and notifies the client through Protocol.Ended. It is for the
 // callback of Gateway.Visit.
 func (s Session) End(key string, why Reason) {
-	if sub := s.l.subscriptionTo(s.c, subscriptionName{name: key}); sub != nil && !s.c.closing() {
-		s.l.endSubscription(s.c, sub, why)
+	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil && !s.c.closing() {
+		s.l.subs.End(s.l, s.c, sub, why)
 	}
 }
 
 // Ref returns the Join.Ref with which the client subscribed to key, or 0 if it has not subscribed.
 func (s Session) Ref(key string) uint16 {
-	if sub := s.l.subscriptionTo(s.c, subscriptionName{name: key}); sub != nil {
+	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
 		return sub.nth
 	}
 	return 0
@@ -260,7 +260,7 @@ func (g *Gateway) Visit(p Protocol, f func(Session) (more bool)) {
 	for _, l := range g.loops {
 		more, _ := ask(context.Background(), l, func(l *loop, answer chan<- bool) {
 			more := true
-			l.through(func(c *conn) int {
+			l.visitConns(func(c *conn) int {
 				if !more || c.state != open || c.protocol != number {
 					return 0
 				}

@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync/atomic"
 
+	"gopush/internal/fair"
 	"gopush/internal/trust"
 	"gopush/internal/wire/proxy"
 )
@@ -16,6 +17,13 @@ import (
 //	                         ├─ a plain request that a protocol matches ─> that protocol
 //	                         └─ any other request ─> net/http
 //	anything else ───────────> the first protocol of the listener that matches
+
+// setup is the part of a loop that takes a new connection to the point where it has a protocol:
+// PROXY header, admission, protocol detection and WebSocket handshake. It also moves connections to
+// and from net/http. It owns the queue of connections that wait for admission.
+type setup struct {
+	waiting fair.Queue[id]
+}
 
 // Match says whether a protocol is the one that a client speaks.
 type Match uint8
@@ -58,17 +66,17 @@ func (ln *Listener) Serve(s Service) {
 	}
 }
 
-// offered returns the services of c's listener.
-func (l *loop) offered(c *conn) []Service {
+// services returns the services of c's listener.
+func (st *setup) services(l *loop, c *conn) []Service {
 	if all := l.g.all()[c.from].services.Load(); all != nil {
 		return *all
 	}
 	return nil
 }
 
-// match detects the protocol of c, whose first bytes are not HTTP.
-func (l *loop) match(c *conn, b []byte) {
-	for _, s := range l.offered(c) {
+// matchProtocol detects the protocol of c, whose first bytes are not HTTP.
+func (st *setup) matchProtocol(l *loop, c *conn, b []byte) {
+	for _, s := range st.services(l, c) {
 		if s.Requests {
 			continue
 		}
@@ -78,20 +86,20 @@ func (l *loop) match(c *conn, b []byte) {
 				return
 			}
 		case Yes:
-			l.begins(c, s, b)
+			st.startService(l, c, s, b)
 			return
 		}
 	}
-	l.finish(c, BadCommand)
+	l.closeGracefully(c, BadCommand)
 }
 
-// begins switches c to the protocol of the service s, or passes c to s.Hijack if that is set.
-func (l *loop) begins(c *conn, s Service, b []byte) {
+// startService switches c to the protocol of the service s, or passes c to s.Hijack if that is set.
+func (st *setup) startService(l *loop, c *conn, s Service, b []byte) {
 	if s.Hijack == nil {
-		l.speak(c, s.Protocol)
+		l.requests.SetProtocol(l, c, s.Protocol)
 		return
 	}
-	nc, o, from := l.detach(c)
+	nc, o, from := st.detach(l, c)
 	if nc == nil {
 		return
 	}
@@ -106,11 +114,11 @@ func (l *loop) begins(c *conn, s Service, b []byte) {
 
 // matchRequest switches c to a protocol that accepts the HTTP request in b, and reports whether
 // there is one. The request headers must be complete.
-func (l *loop) matchRequest(c *conn, b []byte) bool {
-	for _, s := range l.offered(c) {
+func (st *setup) matchRequest(l *loop, c *conn, b []byte) bool {
+	for _, s := range st.services(l, c) {
 		if s.Requests && s.Match(b) == Yes {
 			c.flags |= mayHandOver
-			l.speak(c, s.Protocol)
+			l.requests.SetProtocol(l, c, s.Protocol)
 			return true
 		}
 	}
@@ -135,23 +143,23 @@ func MatchCommand(name string) func(first []byte) Match {
 	}
 }
 
-// introduce parses the PROXY header that a trusted proxy may send first on c, and returns its size.
-func (l *loop) introduce(c *conn, b []byte) int {
+// ReadProxyHeader parses the PROXY header that a trusted proxy may send first on c, and returns its size.
+func (st *setup) ReadProxyHeader(l *loop, c *conn, b []byte) int {
 	h, err := proxy.Parse(b)
 	switch {
 	case err == proxy.ErrNone && !l.g.limits.Load().RequireProxyHeader:
 		c.state = l.g.all()[c.from].begins()
 	case err != nil:
-		l.g.cfg.Log.Debug("no good PROXY protocol header", "peer", l.peer(c), "err", err)
-		l.g.logRefusal(BadProxyHeader, l.peer(c))
+		l.g.cfg.Log.Debug("no good PROXY protocol header", "peer", l.peers.AddrText(l, c), "err", err)
+		l.g.logRefusal(BadProxyHeader, l.peers.AddrText(l, c))
 		l.close(c, BadProxyHeader)
 	case h.Size == 0:
 	default:
 		o, why := l.g.originOf(c.kind(), &h)
-		before := l.takeOrigin(c)
+		before := l.peers.TakeOrigin(c)
 		l.g.discount(&before)
-		l.enterUnproven(c, &o)
-		l.setOrigin(c, o)
+		l.peers.AddUnproven(l, c, &o)
+		l.peers.SetOrigin(c, o)
 		if c.state = l.g.all()[c.from].begins(); why != 0 {
 			l.close(c, why)
 		}

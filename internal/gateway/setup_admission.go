@@ -27,7 +27,7 @@ type joining struct {
 	most     int                  // max_joining; 0 means no limit. mu guards all fields.
 	of       map[fair.Address]int // jobs in progress for each address
 	underWay int                  // total number of jobs in progress
-	taken    int                  // like underWay, but at most max_joining for each address
+	taken    int                  // like bytesInTransit, but at most max_joining for each address
 	ended    int64
 
 	// The field "since" is the start of the current measuring interval. The field "before" is the
@@ -145,59 +145,59 @@ const (
 	joinsAtATurn = 16 // maximum number of queued connections admitted in one turn
 )
 
-// arrive admits or queues c, whose first bytes have arrived.
-func (l *loop) arrive(c *conn) {
-	from := l.address(c)
-	if !l.arrived.Has(from) && !l.g.mustWait(from) {
-		c.state = l.speaksFirst(c)
+// AdmitOrQueue admits or queues c, whose first bytes have arrived.
+func (st *setup) AdmitOrQueue(l *loop, c *conn) {
+	from := l.peers.Address(l, c)
+	if !st.waiting.Has(from) && !l.g.mustWait(from) {
+		c.state = st.stateAfterAdmission(l, c)
 		return
 	}
 	l.g.Stats.JoinsWaited.Add(1)
 	c.state = queued
-	l.read(c, false)
-	l.arrived.Add(from, c.id)
-	if l.arrived.Len() > 2*int(l.load.Load()) {
-		l.arrived.Keep(func(id id) bool { return l.find(id) != nil })
+	l.setReading(c, false)
+	st.waiting.Add(from, c.id)
+	if st.waiting.Len() > 2*int(l.load.Load()) {
+		st.waiting.Keep(func(id id) bool { return l.find(id) != nil })
 	}
 	l.wakeAt(time.Now().Add(joinLook))
 }
 
-// speaksFirst returns the state in which c continues after admission. A TLS connection passes
+// stateAfterAdmission returns the state in which c continues after admission. A TLS connection passes
 // admission twice: before its handshake and before its first request.
-func (l *loop) speaksFirst(c *conn) state {
+func (st *setup) stateAfterAdmission(l *loop, c *conn) state {
 	if c.flags&secured != 0 {
 		return sniffing
 	}
 	return l.g.all()[c.from].speaks()
 }
 
-// letArrive admits some of the queued connections.
-func (l *loop) letArrive() {
-	if l.arrived.Len() == 0 {
+// AdmitWaiting admits some of the queued connections.
+func (st *setup) AdmitWaiting(l *loop) {
+	if st.waiting.Len() == 0 {
 		return
 	}
 	next := time.Now()
 	for range joinsAtATurn {
-		id, ok := l.arrived.NextThat(func(from fair.Address, id id) bool { return l.find(id) == nil || !l.g.mustWait(from) })
+		id, ok := st.waiting.NextThat(func(from fair.Address, id id) bool { return l.find(id) == nil || !l.g.mustWait(from) })
 		if !ok {
 			next = next.Add(joinLook)
 			break
 		}
 		if c := l.find(id); c != nil {
-			c.state = l.speaksFirst(c)
-			l.wheel.set(&l.conns, c, l.in(l.g.limits.Load().FirstPacketTimeout))
+			c.state = st.stateAfterAdmission(l, c)
+			l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))
 			if c.state == handshaking {
-				l.read(c, true)
+				l.setReading(c, true)
 			}
 			l.input(c, nil)
 			// Resume reading only now. Processing the input may have handed the connection over to
 			// net/http, and no read may be in progress during a handover.
 			if c.inProgress() == nil {
-				l.read(c, true)
+				l.setReading(c, true)
 			}
 		}
 	}
-	if l.arrived.Len() > 0 {
+	if st.waiting.Len() > 0 {
 		l.wakeAt(next)
 	}
 }

@@ -22,7 +22,7 @@ type handed struct {
 	g      *Gateway
 	origin origin // counts towards the limits of its address until the connection is closed
 	caller trust.Caller
-	// socket is the connection below TLS. handOver sets this field and the next, and they never
+	// socket is the connection below TLS. HandOver sets this field and the next, and they never
 	// change.
 	socket net.Conn
 	seat   *seat // entry in Gateway.unproven
@@ -59,11 +59,11 @@ func (c *handed) Caller() trust.Caller { return c.caller }
 // RemoteAddr returns the address that the connection comes from.
 func (c *handed) RemoteAddr() net.Addr { return c.origin.remote(c.Conn) }
 
-// handOver gives c's socket to net/http, together with the input that has been read but not
+// HandOver gives c's socket to net/http, together with the input that has been read but not
 // consumed.
-func (l *loop) handOver(c *conn, unread []byte) {
+func (st *setup) HandOver(l *loop, c *conn, unread []byte) {
 	ln := l.g.all()[c.from]
-	if nc, o, from := l.detach(c); nc != nil {
+	if nc, o, from := st.detach(l, c); nc != nil {
 		l.g.Stats.HandedToHTTP.Add(1)
 		l.g.unproven.leave(o.seat)
 		o.seat = nil
@@ -76,20 +76,20 @@ func (l *loop) handOver(c *conn, unread []byte) {
 // detach takes c's socket out of the loop. It returns a nil connection if the socket has failed.
 // The returned origin still counts towards the limits of its address. This is the only way for a
 // socket to leave a loop, so that every receiver also gets the trust information.
-func (l *loop) detach(c *conn) (net.Conn, origin, trust.Caller) {
-	if l.settle(c); c.hasEnded() {
+func (st *setup) detach(l *loop, c *conn) (net.Conn, origin, trust.Caller) {
+	if l.sender.FlushConn(l, c); c.hasEnded() {
 		return nil, origin{}, trust.Caller{}
 	}
-	from := l.caller(c)
+	from := l.peers.Caller(l, c)
 	nc, err := l.engine(c).detach(l, c)
 	if err == nil && c.flags&secured != 0 {
 		nc = c.aux.secure.Detach(nc, c.out.rest())
 		c.aux.secure = nil
 		c.flags &^= secured
 	}
-	o := l.takeOrigin(c)
+	o := l.peers.TakeOrigin(c)
 	c.flags |= givenAway
-	l.retire(c)
+	l.markEnded(c)
 	if err != nil {
 		l.g.open.Add(-1)
 		l.g.Stats.Closed[Failed].Add(1)
@@ -120,7 +120,7 @@ func (ln *Listener) WebSocket(path string) http.Handler {
 		}
 		// net/http owns r again when the handler returns.
 		handshake := r.Clone(context.Background())
-		if err := ln.takeBack(w, o, func(l *loop, c *conn) { l.upgraded(c, ln.webSocketAt(path), reply, deflate, handshake) }); err != nil {
+		if err := ln.takeBack(w, o, func(l *loop, c *conn) { l.setup.openWebSocket(l, c, ln.webSocketAt(path), reply, deflate, handshake) }); err != nil {
 			g.discount(&o)
 			g.cfg.Log.Debug("handshake not taken over", "peer", r.RemoteAddr, "key", r.URL.Query().Get("key"), "err", err)
 		}
@@ -204,17 +204,17 @@ func (g *Gateway) adopt(from *Listener, nc net.Conn, o origin, begin func(*loop,
 		g.wg.Add(1)
 		l.do(func(l *loop) {
 			defer g.wg.Done()
-			c := l.take(from, fd, nc)
+			c := l.addSocket(from, fd, nc)
 			if c == nil {
 				g.discount(&o)
 				return
 			}
-			l.setOrigin(c, o)
+			l.peers.SetOrigin(c, o)
 			if s != nil {
-				l.attach(c, s)
+				l.tls.Attach(l, c, s)
 			}
 			if begin(l, c); s != nil {
-				l.decrypt(c, nil)
+				l.tls.Decrypt(l, c, nil)
 			}
 		})
 	}

@@ -10,50 +10,50 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// sniff starts protocol detection by looking at the first byte of c's input.
-func (l *loop) sniff(c *conn, b []byte) {
+// Sniff starts protocol detection by looking at the first byte of c's input.
+func (st *setup) Sniff(l *loop, c *conn, b []byte) {
 	switch {
 	case isUpper(b[0]):
 		c.state = inHead
 	case b[0] == tlsHandshake:
-		l.refuseHTTP(c, errPlainPort)
+		st.refuseHTTP(l, c, errPlainPort)
 	default:
-		l.match(c, b)
+		st.matchProtocol(l, c, b)
 	}
 }
 
-// head waits until the HTTP request headers in b are complete, and then routes the request. If b
+// ReadHeaders waits until the HTTP request headers in b are complete, and then routes the request. If b
 // turns out not to be HTTP, it tries the other protocols. It returns the number of bytes consumed.
-func (l *loop) head(c *conn, b []byte) int {
+func (st *setup) ReadHeaders(l *loop, c *conn, b []byte) int {
 	line, _, whole := bytes.Cut(b, []byte("\n"))
 	if whole && !isRequestLine(line) {
-		l.match(c, b)
+		st.matchProtocol(l, c, b)
 		return 0
 	}
 	size := headSize(b)
 	most := l.g.limits.Load().MaxHeadBytes
 	if size > most || (size == 0 && len(b) > most) {
-		l.headTooLong(c, whole, b)
+		st.refuseLongHeaders(l, c, whole, b)
 		return 0
 	}
 	switch {
 	case size == 0:
 	case c.kind() == Public && mentionsWebSocket(b[:size]):
-		return l.handshake(c, b, size)
-	case l.matchRequest(c, b):
+		return st.serveUpgrade(l, c, b, size)
+	case st.matchRequest(l, c, b):
 	default:
-		l.handOver(c, b)
+		st.HandOver(l, c, b)
 	}
 	return 0
 }
 
-func (l *loop) headTooLong(c *conn, isHTTP bool, b []byte) {
+func (st *setup) refuseLongHeaders(l *loop, c *conn, isHTTP bool, b []byte) {
 	if !isHTTP {
-		l.match(c, b)
+		st.matchProtocol(l, c, b)
 		return
 	}
-	l.g.logRefusal(TooLong, l.peer(c))
-	l.refuseHTTP(c, errHead)
+	l.g.logRefusal(TooLong, l.peers.AddrText(l, c))
+	st.refuseHTTP(l, c, errHead)
 }
 
 // isRequestLine reports whether line ends with " HTTP/1.0" or " HTTP/1.1".
@@ -87,34 +87,34 @@ func mentionsWebSocket(head []byte) bool {
 	return bytes.Contains(bytes.ToLower(head), []byte("websocket"))
 }
 
-// handshake serves a WebSocket handshake; other requests go to net/http.
-func (l *loop) handshake(c *conn, b []byte, size int) int {
+// serveUpgrade serves a WebSocket handshake; other requests go to net/http.
+func (st *setup) serveUpgrade(l *loop, c *conn, b []byte, size int) int {
 	r, err := http.ReadRequest(bufio.NewReaderSize(bytes.NewReader(b[:size]), size))
 	if err != nil || r.Method != http.MethodGet || r.Header.Get("Upgrade") == "" {
-		l.handOver(c, b)
+		st.HandOver(l, c, b)
 		return 0
 	}
 	p := l.g.all()[c.from].webSocketAt(r.URL.Path)
 	if p == nil {
-		l.handOver(c, b)
+		st.HandOver(l, c, b)
 		return 0
 	}
-	if hint, why := l.g.unwelcome(l.address(c)); why != 0 {
-		l.refuseHTTP(c, comeBack(hint, why))
+	if hint, why := l.g.unwelcome(l.peers.Address(l, c)); why != 0 {
+		st.refuseHTTP(l, c, comeBack(hint, why))
 		return size
 	}
-	reply, deflate, refused := l.g.acceptWS(r, p, func() trust.Caller { return l.caller(c) })
+	reply, deflate, refused := l.g.acceptWS(r, p, func() trust.Caller { return l.peers.Caller(l, c) })
 	if refused != nil {
 		if refused.why == OriginRefused {
-			l.g.logRefusedOrigin(r, l.peer(c))
+			l.g.logRefusedOrigin(r, l.peers.AddrText(l, c))
 		} else {
-			l.g.logRefusal(refused.why, l.peer(c))
+			l.g.logRefusal(refused.why, l.peers.AddrText(l, c))
 		}
-		l.refuseHTTP(c, refused)
+		st.refuseHTTP(l, c, refused)
 		return size
 	}
-	if l.forwarded(c, r) {
-		l.upgraded(c, p, reply, deflate, r)
+	if st.applyForwardedFor(l, c, r) {
+		st.openWebSocket(l, c, p, reply, deflate, r)
 	}
 	return size
 }
@@ -150,38 +150,33 @@ func (ln *Listener) webSocketAt(path string) WebSocket {
 	return nil
 }
 
-// upgraded makes c a WebSocket connection, and answers its handshake r.
-func (l *loop) upgraded(c *conn, p WebSocket, reply []byte, deflate bool, r *http.Request) {
+// openWebSocket makes c a WebSocket connection, and answers its handshake r.
+func (st *setup) openWebSocket(l *loop, c *conn, p WebSocket, reply []byte, deflate bool, r *http.Request) {
 	if c.flags |= isWebSocket; deflate {
 		c.flags |= deflates
 	}
-	l.speak(c, p)
-	l.send(c, reply, 0)
-	from, do := len(l.calls.answers), &l.asked
-	*do = Step{Reply: l.calls.answers, Scratch: l.scratch[c.protocol]}
-	p.Opened(Session{l, c}, r, do)
-	l.carryOut(c, do, 0, from)
-	l.sendAnswers(c, from)
-	l.arrange(c, nil)
+	l.requests.SetProtocol(l, c, p)
+	l.sender.Send(l, c, reply, 0)
+	l.requests.CallOpened(l, c, p, r)
 }
 
-// forwarded sets the client address of c from the headers of the handshake r, if a trusted proxy
+// applyForwardedFor sets the client address of c from the headers of the handshake r, if a trusted proxy
 // sent r. It returns false if it has refused c, either because these headers are invalid or because
 // the forwarded address is over its limits.
-func (l *loop) forwarded(c *conn, r *http.Request) bool {
+func (st *setup) applyForwardedFor(l *loop, c *conn, r *http.Request) bool {
 	if len(l.g.limits.Load().TrustedProxies) == 0 {
 		return true
 	}
-	o, refused := l.g.forwardedFor(r, l.peerAddr(c).Addr())
+	o, refused := l.g.forwardedFor(r, l.peers.AddrPort(l, c).Addr())
 	if refused != nil {
-		l.refuseHTTP(c, refused)
+		st.refuseHTTP(l, c, refused)
 		return false
 	}
 	if o != (origin{}) {
-		before := l.takeOrigin(c)
+		before := l.peers.TakeOrigin(c)
 		l.g.discount(&before)
-		l.enterUnproven(c, &o)
-		l.setOrigin(c, o)
+		l.peers.AddUnproven(l, c, &o)
+		l.peers.SetOrigin(c, o)
 	}
 	return true
 }

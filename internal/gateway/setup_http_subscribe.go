@@ -25,7 +25,7 @@ func (ln *Listener) Subscribe(w http.ResponseWriter, r *http.Request, p Protocol
 			joins = checked
 		}
 		return err
-	}, func(l *loop, c *conn) { l.beginWith(c, p, state, joins) })
+	}, func(l *loop, c *conn) { l.setup.startSubscriber(l, c, p, state, joins) })
 	if refusal := (*Refusal)(nil); errors.As(err, &refusal) {
 		ln.g.reportRefusal(ln.g.clientOf(r), p, joins, refusal.why)
 	}
@@ -61,10 +61,10 @@ func (ln *Listener) Open(w http.ResponseWriter, r *http.Request, p Protocol, sta
 		}
 		return nil
 	}, func(l *loop, c *conn) {
-		l.speak(c, p)
+		l.requests.SetProtocol(l, c, p)
 		c.more().state = state
 		l.engine(c).keepAlive(c)
-		l.send(c, head, 0)
+		l.sender.Send(l, c, head, 0)
 		l.input(c, first)
 	})
 }
@@ -126,14 +126,14 @@ func (ln *Listener) addressOf(r *http.Request, o *origin) fair.Address {
 	return fair.AddressOf(requestPeer(r))
 }
 
-// beginWith sets the protocol and state of c, and subscribes it.
-func (l *loop) beginWith(c *conn, p Protocol, state any, joins []Join) {
-	l.speak(c, p)
+// startSubscriber sets the protocol and state of c, and subscribes it.
+func (st *setup) startSubscriber(l *loop, c *conn, p Protocol, state any, joins []Join) {
+	l.requests.SetProtocol(l, c, p)
 	c.more().state = state
-	from := len(l.calls.answers)
-	l.checkFirst(c, joins)
-	l.sendAnswers(c, from)
-	l.arrange(c, nil)
+	from := len(l.requests.Answers)
+	l.subs.CheckAndJoin(l, c, joins)
+	l.requests.SendAnswers(l, c, from)
+	l.requests.UpdateConn(l, c, nil)
 }
 
 // checkAll checks the token of each Join, and makes the node start receiving the messages of each
@@ -192,7 +192,7 @@ func (g *Gateway) Feed(ctx context.Context, number uint64, isClient func(state a
 		c := l.find(id)
 		isThere := c != nil && c.state == open && isClient(Session{l, c}.State())
 		if isThere && c.unread() > 0 && c.unread()+len(b) > l.g.limits.Load().MaxPendingBytes {
-			l.dismiss(c, Memory, 0)
+			l.disconnect(c, Memory, 0)
 		} else if isThere {
 			l.input(c, b)
 		}

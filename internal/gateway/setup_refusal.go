@@ -63,7 +63,7 @@ func badHandshake(err error) *Refusal {
 }
 
 // refuseHTTP answers an HTTP request with the refusal r and closes c.
-func (l *loop) refuseHTTP(c *conn, r *Refusal) {
-	l.send(c, r.answer().Response(), 1)
-	l.finish(c, r.why)
+func (st *setup) refuseHTTP(l *loop, c *conn, r *Refusal) {
+	l.sender.Send(l, c, r.answer().Response(), 1)
+	l.closeGracefully(c, r.why)
 }

@@ -55,7 +55,7 @@ func (g *Gateway) Waiting(ctx context.Context) int {
 	sum := 0
 	for _, l := range g.loops {
 		n, _ := ask(ctx, l, func(l *loop, found chan<- int) {
-			found <- l.scales.Len()
+			found <- l.memory.Ledger.Len()
 		})
 		sum += n
 	}

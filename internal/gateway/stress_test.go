@@ -312,8 +312,8 @@ func (s *storm) wantNothingLeft() {
 	for _, l := range s.loops {
 		checkEmpty(s.t, l)
 		l.mu.Lock()
-		if l.scales.Total() != 0 || l.scales.Len() != 0 || len(l.origins) != 0 || l.calls.inProgress != 0 {
-			s.t.Errorf("left: %d bytes, %d accounts, %d origins, %d calls", l.scales.Total(), l.scales.Len(), len(l.origins), l.calls.inProgress)
+		if l.memory.Ledger.Total() != 0 || l.memory.Ledger.Len() != 0 || len(l.peers.origins) != 0 || l.requests.inProgress != 0 {
+			s.t.Errorf("left: %d bytes, %d accounts, %d origins, %d calls", l.memory.Ledger.Total(), l.memory.Ledger.Len(), len(l.peers.origins), l.requests.inProgress)
 		}
 		l.mu.Unlock()
 	}

@@ -5,12 +5,26 @@ import (
 	"unsafe"
 
 	"gopush/internal/channel"
+	"gopush/internal/gateway/slab"
 )
 
 // A connection is a member of the subscriber set of each key or pattern that it subscribes to. It
 // is a member only once, even if it has several reasons. For example, a Redis client may have two
 // kinds of subscription to a key (see Way), and also follow the key for a blocking read. The first
 // subscription is stored in the conn itself, since most connections have no other.
+
+// subscriptions is the part of a loop that starts and ends subscriptions. It owns the subscriber
+// sets, and the subscriptions that are stored in each connection.
+type subscriptions struct {
+	sets     slab.Slab[group]
+	reserved uint32 // an unused subscriber set, reserved for the next new key
+}
+
+// Init prepares ss for use.
+func (ss *subscriptions) Init() { ss.reserved = ss.sets.Alloc() }
+
+// Set returns the subscriber set with index ref, which must be in use.
+func (ss *subscriptions) Set(ref uint32) *group { return ss.sets.At(ref) }
 
 // Way is a kind of subscription to a key or pattern. A client may use several kinds at once, and
 // still gets each message once.
@@ -55,8 +69,8 @@ type subscriptionName struct {
 	pattern bool
 }
 
-// subscriptions holds all subscriptions of a connection except the first.
-type subscriptions struct {
+// extraSubscriptions holds all subscriptions of a connection except the first.
+type extraSubscriptions struct {
 	list []subscription // never empty
 	// rests holds, for each entry of the list, the bytes of its token's hash that follow the tag.
 	// It is nil if no token expires.
@@ -71,7 +85,7 @@ const fewSubscriptions = 16
 
 // holds returns the bytes that s counts towards the memory limit. A list with at most
 // fewSubscriptions entries counts as 0.
-func (s *subscriptions) holds() int {
+func (s *extraSubscriptions) holds() int {
 	if len(s.list) <= fewSubscriptions {
 		return 0
 	}
@@ -112,15 +126,15 @@ func (c *conn) count() int {
 // subscribes reports whether c has any subscription.
 func (c *conn) subscribes() bool { return c.first.ref != 0 || len(c.further()) > 0 }
 
-// nameOf returns the key or pattern of the subscriber set ref.
-func (l *loop) nameOf(ref uint32) subscriptionName {
-	ch := l.groups.At(ref).channel
+// NameOf returns the key or pattern of the subscriber set ref.
+func (ss *subscriptions) NameOf(ref uint32) subscriptionName {
+	ch := ss.sets.At(ref).channel
 	return subscriptionName{ch.Key(), ch.Pattern()}
 }
 
-// subscriptionTo returns c's subscription to name, or nil.
-func (l *loop) subscriptionTo(c *conn, name subscriptionName) *subscription {
-	if c.first.ref != 0 && l.nameOf(c.first.ref) == name {
+// ByName returns c's subscription to name, or nil.
+func (ss *subscriptions) ByName(c *conn, name subscriptionName) *subscription {
+	if c.first.ref != 0 && ss.NameOf(c.first.ref) == name {
 		return &c.first
 	}
 	list := c.further()
@@ -131,21 +145,21 @@ func (l *loop) subscriptionTo(c *conn, name subscriptionName) *subscription {
 		return nil
 	}
 	for i := range list {
-		if l.nameOf(list[i].ref) == name {
+		if ss.NameOf(list[i].ref) == name {
 			return &list[i]
 		}
 	}
 	return nil
 }
 
-// subscriptionIn returns c's subscription in the subscriber set ref, or nil.
-func (l *loop) subscriptionIn(c *conn, ref uint32) *subscription {
+// BySet returns c's subscription in the subscriber set ref, or nil.
+func (ss *subscriptions) BySet(c *conn, ref uint32) *subscription {
 	if c.first.ref == ref {
 		return &c.first
 	}
 	list := c.further()
 	if len(list) > fewSubscriptions {
-		return l.subscriptionTo(c, l.nameOf(ref))
+		return ss.ByName(c, ss.NameOf(ref))
 	}
 	for i := range list {
 		if list[i].ref == ref {
@@ -155,47 +169,47 @@ func (l *loop) subscriptionIn(c *conn, ref uint32) *subscription {
 	return nil
 }
 
-// put adds the subscription s to c and returns a pointer to the stored copy.
-func (l *loop) put(c *conn, s subscription) *subscription {
+// insert adds the subscription s to c and returns a pointer to the stored copy.
+func (ss *subscriptions) insert(c *conn, s subscription) *subscription {
 	if c.first.ref == 0 {
 		c.first = s
 		return &c.first
 	}
 	all := c.more().subscriptions
 	if all == nil {
-		all = new(subscriptions)
+		all = new(extraSubscriptions)
 		c.aux.subscriptions = all
 	}
 	all.list = append(all.list, s)
 	if all.rests != nil {
 		all.rests = append(all.rests, [hashRest]byte{})
 	}
-	all.named += len(l.nameOf(s.ref).name)
+	all.named += len(ss.NameOf(s.ref).name)
 	switch {
 	case all.index != nil:
-		all.index[l.nameOf(s.ref)] = len(all.list) - 1
+		all.index[ss.NameOf(s.ref)] = len(all.list) - 1
 	case len(all.list) > fewSubscriptions:
 		all.index = make(map[subscriptionName]int, 2*fewSubscriptions)
 		for i := range all.list {
-			all.index[l.nameOf(all.list[i].ref)] = i
+			all.index[ss.NameOf(all.list[i].ref)] = i
 		}
 	}
 	return &all.list[len(all.list)-1]
 }
 
-// takeOut removes s from c, which is about to leave the subscriber set. The last subscription in
+// delete removes s from c, which is about to leave the subscriber set. The last subscription in
 // the list moves to the position of s.
-func (l *loop) takeOut(c *conn, s *subscription) {
+func (ss *subscriptions) delete(l *loop, c *conn, s *subscription) {
 	if s == &c.first {
-		l.tokens.forget(c)
+		l.tokens.RemoveFirstHash(c)
 		c.first = subscription{}
 		return
 	}
 	all := c.aux.subscriptions
-	name, last := l.nameOf(s.ref), &all.list[len(all.list)-1]
+	name, last := ss.NameOf(s.ref), &all.list[len(all.list)-1]
 	all.named -= len(name.name)
 	if all.index != nil {
-		all.index[l.nameOf(last.ref)] = all.index[name]
+		all.index[ss.NameOf(last.ref)] = all.index[name]
 		delete(all.index, name)
 	}
 	if n := len(all.rests) - 1; n >= 0 {
@@ -211,21 +225,21 @@ func (l *loop) takeOut(c *conn, s *subscription) {
 	}
 }
 
-// join adds the reason h to c's subscription to the given key or pattern, and creates the
+// Add adds the reason h to c's subscription to the given key or pattern, and creates the
 // subscription if necessary. The results "last" and "known" come from channel.Hub.Follow.
-func (l *loop) join(c *conn, name subscriptionName, h how) (s *subscription, last int64, known bool, err error) {
-	s = l.subscriptionTo(c, name)
+func (ss *subscriptions) Add(l *loop, c *conn, name subscriptionName, h how) (s *subscription, last int64, known bool, err error) {
+	s = ss.ByName(c, name)
 	if s != nil && s.how&sameKind(h) != 0 {
 		s.how |= h
 		return s, 0, false, nil
 	}
-	ch, ref, barrier, last, known, err := l.askHub(name.name, h)
+	ch, ref, barrier, last, known, err := ss.subscribeAtHub(l, name.name, h)
 	if err != nil {
 		return nil, 0, false, err
 	}
 	if s == nil {
-		l.enter(c, ch, ref)
-		s = l.put(c, subscription{ref: ref})
+		ss.enterSet(c, ch, ref)
+		s = ss.insert(c, subscription{ref: ref})
 	}
 	s.how |= h
 	if h&lively != 0 {
@@ -243,24 +257,24 @@ func sameKind(h how) how {
 	return h
 }
 
-// askHub subscribes the loop to a key or pattern at the channel.Hub, with the method that the
+// subscribeAtHub subscribes the loop to a key or pattern at the channel.Hub, with the method that the
 // reason h requires.
-func (l *loop) askHub(name string, h how) (ch *channel.Channel, ref uint32, barrier, last int64, known bool, err error) {
+func (ss *subscriptions) subscribeAtHub(l *loop, name string, h how) (ch *channel.Channel, ref uint32, barrier, last int64, known bool, err error) {
 	keys := l.g.cfg.Keys
 	switch {
 	case h&follows != 0:
-		ch, ref, last, known, err = keys.Follow(l.id, name, l.fresh)
+		ch, ref, last, known, err = keys.Follow(l.id, name, ss.reserved)
 	case h&pattern != 0:
-		ch, ref, err = keys.SubscribePattern(l.id, name, l.fresh)
+		ch, ref, err = keys.SubscribePattern(l.id, name, ss.reserved)
 	default:
-		ch, ref, barrier, err = keys.Subscribe(l.id, name, l.fresh)
+		ch, ref, barrier, err = keys.Subscribe(l.id, name, ss.reserved)
 	}
 	return ch, ref, barrier, last, known, err
 }
 
-// part removes the reasons h from the subscription s of c, and removes s if no reason is left.
-func (l *loop) part(c *conn, s *subscription, h how) {
-	ch := l.groups.At(s.ref).channel
+// Remove removes the reasons h from the subscription s of c, and removes s if no reason is left.
+func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, h how) {
+	ch := ss.sets.At(s.ref).channel
 	keys, before := l.g.cfg.Keys, s.how
 	s.how &^= h
 	gone := func(k how) bool { return before&k != 0 && s.how&k == 0 }
@@ -275,20 +289,20 @@ func (l *loop) part(c *conn, s *subscription, h how) {
 	}
 	if s.how&^marks == 0 {
 		ref := s.ref
-		l.takeOut(c, s)
-		l.leave(c, ref)
+		ss.delete(l, c, s)
+		ss.leaveSet(l, c, ref)
 	}
 }
 
-// partAll removes the reasons h from all subscriptions of c.
-func (l *loop) partAll(c *conn, h how) {
+// RemoveAll removes the reasons h from all subscriptions of c.
+func (ss *subscriptions) RemoveAll(l *loop, c *conn, h how) {
 	for i := len(c.further()) - 1; i >= 0; i-- {
 		if s := &c.further()[i]; s.how&h != 0 {
-			l.part(c, s, h)
+			ss.Remove(l, c, s, h)
 		}
 	}
 	if c.first.how&h != 0 {
-		l.part(c, &c.first, h)
+		ss.Remove(l, c, &c.first, h)
 	}
 }
 
@@ -297,10 +311,10 @@ func indexOf(list []subscription, s *subscription) int {
 	return int((uintptr(unsafe.Pointer(s)) - uintptr(unsafe.Pointer(&list[0]))) / unsafe.Sizeof(*s))
 }
 
-// unsubscribe ends all subscriptions of c and its blocking read, if any.
-func (l *loop) unsubscribe(c *conn) {
-	l.endFollowing(c)
-	l.partAll(c, always)
-	l.weigh(c)
+// UnsubscribeAll ends all subscriptions of c and its blocking read, if any.
+func (ss *subscriptions) UnsubscribeAll(l *loop, c *conn) {
+	l.blockedReads.Unfollow(l, c)
+	ss.RemoveAll(l, c, always)
+	l.memory.Update(c)
 	c.tidy()
 }

@@ -64,61 +64,61 @@ func (j *Join) Admit(pass message.Pass) { j.pass, j.admitted = pass, true }
 // so that no further check is needed.
 func (j *Join) Received() { j.checked = true }
 
-// subscribe subscribes c and answers the client, either now or when the checks are done.
-func (l *loop) subscribe(c *conn, joins []Join) {
-	l.calls.effort += len(joins) * effortOfName
+// Subscribe subscribes c and answers the client, either now or when the checks are done.
+func (ss *subscriptions) Subscribe(l *loop, c *conn, joins []Join) {
+	l.requests.AddEffort(len(joins) * effortOfName)
 	if c.kind() == Public && !c.subscribes() {
-		if retry, why := l.g.unwelcome(l.address(c)); why != 0 {
-			l.refuseAll(c, joins, why, retry)
+		if retry, why := l.g.unwelcome(l.peers.Address(l, c)); why != 0 {
+			ss.refuseAll(l, c, joins, why, retry)
 			return
 		}
 	}
-	l.checkFirst(c, joins)
+	ss.CheckAndJoin(l, c, joins)
 }
 
-// checkFirst starts any token checks and store reads that the requested subscriptions still need.
+// CheckAndJoin starts any token checks and store reads that the requested subscriptions still need.
 // If none are needed, it subscribes c.
-func (l *loop) checkFirst(c *conn, joins []Join) {
+func (ss *subscriptions) CheckAndJoin(l *loop, c *conn, joins []Join) {
 	switch {
-	case !l.areChecked(joins):
-		l.checkInPool(c, joins)
+	case !ss.areChecked(l, joins):
+		ss.checkInPool(l, c, joins)
 	case slices.ContainsFunc(joins, needsFirstPage):
-		l.readFirstPages(c, joins)
+		l.catchUp.ReadFirstPages(l, c, joins)
 	default:
-		l.enterAll(c, joins)
+		ss.joinAll(l, c, joins)
 	}
 }
 
 // checkInPool runs the checks of the requested subscriptions in the worker pool, because they may
-// block. The loop then continues with loop.checked.
-func (l *loop) checkInPool(c *conn, joins []Join) {
+// block. The loop then continues with subscriptions.ContinueAfterCheck.
+func (ss *subscriptions) checkInPool(l *loop, c *conn, joins []Join) {
 	c.startProgress().busy = true
-	id, from := c.id, l.address(c)
-	queued := l.admit(c, func() joined {
+	id, from := c.id, l.peers.Address(l, c)
+	queued := l.jobs.RunSetup(l, c, func() joined {
 		l.g.check(from, joins)
 		return joined{func(l *loop) {
 			if c := l.find(id); c != nil && c.state == open {
-				l.checked(c, joins)
+				l.subs.ContinueAfterCheck(l, c, joins)
 			}
 		}, effortToJoin * len(joins)}
 	})
 	if !queued {
 		c.startProgress().busy = false
-		l.refuseAll(c, joins, AuthFailed, 0)
+		ss.refuseAll(l, c, joins, AuthFailed, 0)
 	}
 }
 
-// checked continues subscribing c after the token checks or store reads have finished.
-func (l *loop) checked(c *conn, joins []Join) {
+// ContinueAfterCheck continues subscribing c after the token checks or store reads have finished.
+func (ss *subscriptions) ContinueAfterCheck(l *loop, c *conn, joins []Join) {
 	c.startProgress().busy = false
-	from := len(l.calls.answers)
-	l.checkFirst(c, joins) // If any token was revoked meanwhile, this checks the tokens again.
-	l.sendAnswers(c, from)
-	l.goesOn(c, c.startProgress())
+	from := len(l.requests.Answers)
+	ss.CheckAndJoin(l, c, joins) // If any token was revoked meanwhile, this checks the tokens again.
+	l.requests.SendAnswers(l, c, from)
+	l.requests.Schedule(c, c.startProgress())
 }
 
 // areChecked reports whether the requested subscriptions need no further checks.
-func (l *loop) areChecked(joins []Join) bool {
+func (ss *subscriptions) areChecked(l *loop, joins []Join) bool {
 	found := 1 + l.g.revocations()
 	for i := range joins {
 		switch j := &joins[i]; {
@@ -133,46 +133,46 @@ func (l *loop) areChecked(joins []Join) bool {
 }
 
 // refuseAll refuses all joins with the same reason and retry time.
-func (l *loop) refuseAll(c *conn, joins []Join, why Reason, retry time.Duration) {
+func (ss *subscriptions) refuseAll(l *loop, c *conn, joins []Join, why Reason, retry time.Duration) {
 	for i := range joins {
 		joins[i].Why, joins[i].Retry = why, retry
 	}
-	l.answerJoins(c, joins)
+	ss.answerJoins(l, c, joins)
 }
 
-// enterAll makes the requested subscriptions that have passed their checks, and answers the client.
-func (l *loop) enterAll(c *conn, joins []Join) {
-	if l.draining {
-		l.refuseAll(c, joins, Shutdown, 0)
+// joinAll makes the requested subscriptions that have passed their checks, and answers the client.
+func (ss *subscriptions) joinAll(l *loop, c *conn, joins []Join) {
+	if l.drain.IsShuttingDown() {
+		ss.refuseAll(l, c, joins, Shutdown, 0)
 		return
 	}
 	if a := l.g.away.Load(); a != nil {
-		l.refuseAll(c, joins, Draining, a.hint())
+		ss.refuseAll(l, c, joins, Draining, a.hint())
 		return
 	}
 	had := c.subscribes()
 	for i := range joins {
 		if j := &joins[i]; j.Why == 0 {
-			l.enterOne(c, j)
+			ss.joinOne(l, c, j)
 		}
 	}
 	if !had && c.subscribes() {
 		l.g.Stats.Subscribed.Add(1)
-		l.prove(c)
+		l.peers.Prove(l, c)
 	}
-	l.answerJoins(c, joins)
-	l.weigh(c)
-	l.readMissed(c)
+	ss.answerJoins(l, c, joins)
+	l.memory.Update(c)
+	l.catchUp.Advance(l, c)
 }
 
-func (l *loop) enterOne(c *conn, j *Join) {
+func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 	way, name := how(max(j.Way, Live)), subscriptionName{j.Key, j.Way == Pattern}
-	s := l.subscriptionTo(c, name)
+	s := ss.ByName(c, name)
 	if j.Again = s != nil && s.how&way != 0; j.Again {
-		l.keepPass(c, s, j.pass)
+		l.tokens.KeepPass(l, c, s, j.pass)
 		return
 	}
-	s, _, _, err := l.join(c, name, way)
+	s, _, _, err := ss.Add(l, c, name, way)
 	if err != nil {
 		j.Why, j.Err = SubscriberLimit, err
 		return
@@ -183,26 +183,26 @@ func (l *loop) enterOne(c *conn, j *Join) {
 	if j.Relay {
 		s.how |= relayed
 	}
-	l.keepPass(c, s, j.pass)
+	l.tokens.KeepPass(l, c, s, j.pass)
 	switch {
 	case j.Check:
-		l.resumeChecked(c, s, j)
+		l.catchUp.StartAfterFirstPage(l, c, s, j)
 	case j.Now:
-		l.resumeAt(c, s, min(j.After, max(s.seen, l.g.cfg.Keys.Furthest())))
+		l.catchUp.Start(l, c, s, min(j.After, max(s.seen, l.g.cfg.Keys.Furthest())))
 	case j.Resume:
-		j.Gone = l.resumeAt(c, s, j.After).beyond
+		j.Gone = l.catchUp.Start(l, c, s, j.After).beyond
 	}
 	j.From = s.seen
 }
 
 // answerJoins answers the client of c, and closes c if its protocol wants that.
-func (l *loop) answerJoins(c *conn, joins []Join) {
-	l.debugRefusals(c, joins)
-	l.reportJoins(c, joins)
-	from := len(l.calls.answers)
-	answer, stays := l.protocolOf(c).Joined(Session{l, c}, l.calls.answers, joins)
-	if l.calls.answers = l.framed(c, answer, from); stays {
-		l.skipAnswered(c, joins)
+func (ss *subscriptions) answerJoins(l *loop, c *conn, joins []Join) {
+	l.inspector.LogRefusals(l, c, joins)
+	l.inspector.ReportJoins(l, c, joins)
+	from := len(l.requests.Answers)
+	answer, stays := l.protocolOf(c).Joined(Session{l, c}, l.requests.Answers, joins)
+	if l.requests.Answers = l.encoder.Frame(c, answer, from); stays {
+		l.catchUp.SkipAnswered(l, c, joins)
 		return
 	}
 	p := c.startProgress()
@@ -328,30 +328,30 @@ func isRefusal(err error) bool {
 	return errors.Is(err, message.ErrToken) || errors.Is(err, message.ErrUnknownKey)
 }
 
-// endSubscription ends the subscription s of c and notifies the client. It closes c if the protocol
+// End ends the subscription s of c and notifies the client. It closes c if the protocol
 // asks for that.
-func (l *loop) endSubscription(c *conn, s *subscription, why Reason) {
-	name := l.nameOf(s.ref)
+func (ss *subscriptions) End(l *loop, c *conn, s *subscription, why Reason) {
+	name := ss.NameOf(s.ref)
 	if wt := c.waits(); wt != nil && s.how&follows != 0 {
 		if wt.state == follower {
-			l.endFollowing(c)
+			l.blockedReads.Unfollow(l, c)
 		} else {
-			l.answerWait(c, wt, wt.Fail(nil, message.ErrToken), false)
+			l.blockedReads.Answer(l, c, wt, wt.Fail(nil, message.ErrToken), false)
 		}
-		if c.state != open || l.subscriptionTo(c, name) == nil {
+		if c.state != open || ss.ByName(c, name) == nil {
 			return // Nothing is left to end.
 		}
 	}
 	notice, stays := l.protocolOf(c).Ended(Session{l, c}, nil, name.name, why)
 	if len(notice) > 0 {
-		l.send(c, l.framed(c, notice, 0), 1)
+		l.sender.Send(l, c, l.encoder.Frame(c, notice, 0), 1)
 	}
 	if !stays {
-		l.dismiss(c, why, 0)
+		l.disconnect(c, why, 0)
 		return
 	}
-	s = l.subscriptionTo(c, name)
-	l.reportLeft(c, s, why)
-	l.part(c, s, always)
-	l.readMissed(c)
+	s = ss.ByName(c, name)
+	l.inspector.ReportLeft(l, c, s, why)
+	ss.Remove(l, c, s, always)
+	l.catchUp.Advance(l, c)
 }

@@ -113,8 +113,8 @@ func runStreams(t *testing.T, seed uint64) {
 				} else {
 					f.subscribeAll(c, plain{}, joins...)
 				}
-				f.sendBatch()
-				f.forgetEnded()
+				f.sender.Flush(f.loop)
+				f.removeEnded()
 			})
 		case op <= 4:
 			hold := r.IntN(3) == 0
@@ -141,7 +141,7 @@ func runStreams(t *testing.T, seed uint64) {
 		case op == 6 && len(l) > 0:
 			s := l[r.IntN(len(l))]
 			say("room %d", s.c.fd)
-			locked(func() { f.engine.room(f.loop, s.c); f.forgetEnded() })
+			locked(func() { f.engine.room(f.loop, s.c); f.removeEnded() })
 		case op == 7:
 			say("turn")
 			f.turn()
@@ -162,9 +162,9 @@ func runStreams(t *testing.T, seed uint64) {
 			say("end %d %s", s.c.fd, key)
 			s.ended[key] = true
 			locked(func() {
-				f.endSubscription(s.c, f.subscriptionTo(s.c, subscriptionName{name: key}), TokenRefused)
-				f.sendBatch()
-				f.forgetEnded()
+				f.subs.End(f.loop, s.c, f.subs.ByName(s.c, subscriptionName{name: key}), TokenRefused)
+				f.sender.Flush(f.loop)
+				f.removeEnded()
 			})
 		}
 		check(false)
@@ -177,7 +177,7 @@ func runStreams(t *testing.T, seed uint64) {
 	for range 300 {
 		f.turn()
 		for _, s := range alive() {
-			locked(func() { f.engine.room(f.loop, s.c); f.forgetEnded() })
+			locked(func() { f.engine.room(f.loop, s.c); f.removeEnded() })
 		}
 		f.blocking()
 	}

@@ -65,48 +65,48 @@ func (g *group) leave(index uint32) {
 	}
 }
 
-// group returns the subscriber set with index ref if that set still belongs to the channel c. It
+// FindSet returns the subscriber set with index ref if that set still belongs to the channel c. It
 // returns nil if all subscribers have left.
-func (l *loop) group(c *channel.Channel, ref uint32) *group {
-	if g := l.groups.Find(ref); g != nil && g.channel == c {
+func (ss *subscriptions) FindSet(c *channel.Channel, ref uint32) *group {
+	if g := ss.sets.Find(ref); g != nil && g.channel == c {
 		return g
 	}
 	return nil
 }
 
-// freeGroup frees the subscriber set g, which has index ref. The loop always keeps one index,
-// l.fresh, reserved for its next set. Of ref and l.fresh, freeGroup keeps the lower one, so that
+// FreeSet frees the subscriber set g, which has index ref. The loop always keeps one index,
+// ss.reserved, reserved for its next set. Of ref and ss.reserved, FreeSet keeps the lower one, so that
 // the reservation does not keep a high chunk of the slab allocated.
-func (l *loop) freeGroup(ref uint32, g *group) {
+func (ss *subscriptions) FreeSet(ref uint32, g *group) {
 	*g = group{}
-	l.groups.Free(max(ref, l.fresh))
-	l.fresh = min(ref, l.fresh)
+	ss.sets.Free(max(ref, ss.reserved))
+	ss.reserved = min(ref, ss.reserved)
 }
 
-// enter adds c to the subscriber set with the index ref, which the channel.Hub returned. If c is
-// the loop's first subscriber of the channel, that index is the reserved one, l.fresh, and enter
+// enterSet adds c to the subscriber set with the index ref, which the channel.Hub returned. If c is
+// the loop's first subscriber of the channel, that index is the reserved one, ss.reserved, and enter
 // reserves another.
-func (l *loop) enter(c *conn, ch *channel.Channel, ref uint32) {
-	g := l.groups.At(ref)
-	if ref == l.fresh {
+func (ss *subscriptions) enterSet(c *conn, ch *channel.Channel, ref uint32) {
+	g := ss.sets.At(ref)
+	if ref == ss.reserved {
 		g.channel = ch
-		l.fresh = l.groups.Alloc()
+		ss.reserved = ss.sets.Alloc()
 	}
 	g.join(c.index)
 }
 
-// leave removes c from the subscriber set ref.
-func (l *loop) leave(c *conn, ref uint32) {
-	l.forgetLatest(c, ref, false)
+// leaveSet removes c from the subscriber set ref.
+func (ss *subscriptions) leaveSet(l *loop, c *conn, ref uint32) {
+	l.fanout.DiscardLatest(l, c, ref, false)
 	if r := c.resumeOf(ref); r != nil {
 		c.aux.takeResume(r)
-		l.weigh(c)
+		l.memory.Update(c)
 	}
-	g := l.groups.At(ref)
+	g := ss.sets.At(ref)
 	if g.leave(c.index); !g.empty() {
 		return
 	}
 	if g.channel = nil; g.walk == nil {
-		l.freeGroup(ref, g)
+		ss.FreeSet(ref, g)
 	}
 }

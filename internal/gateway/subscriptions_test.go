@@ -14,6 +14,7 @@ import (
 type plainProtocol struct{}
 
 func (plainProtocol) Read(_ Session, in []byte, _ *Step) int { return len(in) }
+
 func (plainProtocol) Joined(_ Session, dst []byte, _ []Join) ([]byte, bool) {
 	return dst, true
 }
@@ -26,6 +27,7 @@ func (plainProtocol) Ended(s Session, dst []byte, key string, why Reason) ([]byt
 	s.Positions(*s.State().(*[]int64))
 	return fmt.Appendf(dst, "E %s %s\n", key, why), s.Subscriptions() > 1
 }
+
 func (plainProtocol) Due(Session, *Step)                                          {}
 func (plainProtocol) Bye(_ Session, dst []byte, _ Reason, _ time.Duration) []byte { return dst }
 
@@ -52,7 +54,7 @@ func (l *loop) subscribeAll(c *conn, e Encoding, joins ...Join) {
 	for i := range joins {
 		joins[i].Encoding, joins[i].Ref, joins[i].Resume = e, uint16(i), true
 	}
-	l.beginWith(c, plainProtocol{}, &at, joins)
+	l.setup.startSubscriber(l, c, plainProtocol{}, &at, joins)
 }
 
 // The last position of a key is still sent after its subscription has ended, because a reconnecting
@@ -68,7 +70,7 @@ func TestPositionsOfKeysThatHaveEnded(t *testing.T) {
 	f.blocking()
 	f.turn()
 	f.mu.Lock()
-	f.endSubscription(c, f.subscriptionTo(c, subscriptionName{name: "c"}), TokenRefused)
+	f.subs.End(f.loop, c, f.subs.ByName(c, subscriptionName{name: "c"}), TokenRefused)
 	f.mu.Unlock()
 	f.turn()
 	f.got[c.fd].Reset()
@@ -94,14 +96,14 @@ func TestNobodyGoesForWhatAnEndedConnectionHeld(t *testing.T) {
 	f.say(b, "PING")
 	f.engine.full[a.fd], f.engine.full[b.fd] = true, true
 	f.mu.Lock()
-	f.send(a, make([]byte, 120<<10), 1)
-	f.send(b, make([]byte, 170<<10), 1)
-	f.sendBatch()
-	f.keepWithin(slice)
-	f.send(b, make([]byte, 30<<10), 1) // The total is now 320 KiB.
-	f.close(a, PeerClosed)             // It drops to 200 KiB when a is removed.
-	f.keepWithin(slice)                // loop.turn ends with this call.
-	f.forgetEnded()
+	f.sender.Send(f.loop, a, make([]byte, 120<<10), 1)
+	f.sender.Send(f.loop, b, make([]byte, 170<<10), 1)
+	f.sender.Flush(f.loop)
+	f.memory.Enforce(f.loop, slice)
+	f.sender.Send(f.loop, b, make([]byte, 30<<10), 1) // The total is now 320 KiB.
+	f.close(a, PeerClosed)                            // It drops to 200 KiB when a is removed.
+	f.memory.Enforce(f.loop, slice)                   // loop.turn ends with this call.
+	f.removeEnded()
 	f.mu.Unlock()
 	if f.find(b.id) == nil || b.state == free {
 		t.Error("b was closed for the memory of a, which had ended")

@@ -10,12 +10,25 @@ import (
 //
 //	socket ─> decrypt ─> input
 
-// attach makes c continue the TLS session s, which had been detached from a loop.
-func (l *loop) attach(c *conn, s *tlsconn.Conn) {
-	unsent := s.Attach(&l.sealed.bytes)
+// tlsSessions is the part of a loop that runs TLS handshakes and decrypts input. It owns the buffer
+// for plaintext. Output is encrypted by the sender (sender_tls.go).
+type tlsSessions struct {
+	plaintext []byte // buffer for decrypted input
+	pending   []id   // connections with buffered input to decrypt
+}
+
+// Init prepares ts for use.
+func (ts *tlsSessions) Init() { ts.plaintext = make([]byte, tlsconn.MaxPlaintext) }
+
+// HasWork reports whether buffered input waits for the next turn.
+func (ts *tlsSessions) HasWork() bool { return len(ts.pending) > 0 }
+
+// Attach makes c continue the TLS session s, which had been detached from a loop.
+func (ts *tlsSessions) Attach(l *loop, c *conn, s *tlsconn.Conn) {
+	unsent := s.Attach(l.sender.Ciphertext())
 	c.more().secure = s
 	if len(unsent) > 0 {
-		l.send(c, unsent, 0)
+		l.sender.Send(l, c, unsent, 0)
 	}
 	c.flags |= secured
 }
@@ -29,58 +42,58 @@ func (c *conn) speaksTLS() *tlsconn.Conn {
 	return c.aux.secure
 }
 
-// decrypt decrypts b and any buffered ciphertext of c, and processes the plaintext. It does not
+// Decrypt decrypts b and any buffered ciphertext of c, and processes the plaintext. It does not
 // retain b.
-func (l *loop) decrypt(c *conn, b []byte) {
+func (ts *tlsSessions) Decrypt(l *loop, c *conn, b []byte) {
 	if c.closing() {
 		return
 	}
 	s := c.aux.secure
 	s.Receive(b)
 	for c.flags&paused == 0 && !c.closing() {
-		from := len(l.sealed.bytes)
-		n, err := s.Decrypt(l.opened)
-		l.sendSealed(c, from)
+		from := len(*l.sender.Ciphertext())
+		n, err := s.Decrypt(ts.plaintext)
+		l.sender.SendTLSControl(l, c, from)
 		if n > 0 {
-			l.input(c, l.opened[:n])
+			l.input(c, ts.plaintext[:n])
 		}
 		if c.hasEnded() {
 			return // The connection, and with it s, may have been handed over to another goroutine.
 		}
 		if err != nil {
-			l.readFailed(c, err)
+			ts.handleDecryptError(l, c, err)
 			break
 		}
 	}
 	s.Suspend()
-	l.weigh(c)
+	l.memory.Update(c)
 }
 
-// readFailed handles an error from Decrypt, which may only mean that the input is used up.
-func (l *loop) readFailed(c *conn, err error) {
+// handleDecryptError handles an error from Decrypt, which may only mean that the input is used up.
+func (ts *tlsSessions) handleDecryptError(l *loop, c *conn, err error) {
 	switch {
 	case err == tlsconn.ErrNoInput:
 	case err == io.EOF:
-		l.noMore(c)
+		l.requests.EndInput(l, c)
 	default:
 		l.close(c, Failed)
 	}
 }
 
-// decryptAgain schedules the decryption of c's buffered input after reading has been resumed.
-func (l *loop) decryptAgain(c *conn) {
+// ScheduleDecrypt schedules the decryption of c's buffered input after reading has been resumed.
+func (ts *tlsSessions) ScheduleDecrypt(c *conn) {
 	if c.flags&secured != 0 && c.aux.secure.HasBuffered() {
-		l.behind = append(l.behind, c.id)
+		ts.pending = append(ts.pending, c.id)
 	}
 }
 
-// decryptMore decrypts the buffered input of the connections that decryptAgain has scheduled.
-func (l *loop) decryptMore() {
-	behind := l.behind
-	l.behind = nil
+// DecryptPending decrypts the buffered input of the connections that ScheduleDecrypt has scheduled.
+func (ts *tlsSessions) DecryptPending(l *loop) {
+	behind := ts.pending
+	ts.pending = nil
 	for _, id := range behind {
 		if c := l.find(id); c != nil && c.flags&paused == 0 {
-			l.decrypt(c, nil)
+			ts.Decrypt(l, c, nil)
 		}
 	}
 }

@@ -20,7 +20,7 @@ type peerCertificates struct {
 // not run on a loop.
 func (g *Gateway) EndUntrusted(ctx context.Context, ln *Listener, trusts func(chain []*x509.Certificate) bool) (closed int) {
 	for _, l := range g.loops {
-		all, ok := ask(ctx, l, func(l *loop, found chan<- []peerCertificates) { l.findCertificates(ln, found) })
+		all, ok := ask(ctx, l, func(l *loop, found chan<- []peerCertificates) { l.tls.findCertificates(l, ln, found) })
 		if !ok {
 			return closed
 		}
@@ -31,16 +31,16 @@ func (g *Gateway) EndUntrusted(ctx context.Context, ln *Listener, trusts func(ch
 			}
 		}
 		closed += len(ended)
-		l.do(func(l *loop) { l.closeAllOf(ended, Kicked) })
+		l.do(func(l *loop) { l.disconnectEach(ended, Kicked) })
 	}
 	return closed
 }
 
 // findCertificates collects the certificate chains of the clients of ln and sends them on the
 // channel "found". This may take several turns of the loop.
-func (l *loop) findCertificates(ln *Listener, found chan<- []peerCertificates) {
+func (ts *tlsSessions) findCertificates(l *loop, ln *Listener, found chan<- []peerCertificates) {
 	var all []peerCertificates
-	l.through(func(c *conn) int {
+	l.visitConns(func(c *conn) int {
 		conn := c.tlsConn()
 		if c.from != ln.number || conn == nil {
 			return 0

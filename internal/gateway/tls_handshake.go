@@ -32,36 +32,36 @@ type handshake struct {
 	place  *seat        // this handshake's entry in the field "others"
 }
 
-// shake handles input of c during the TLS handshake, and returns the number of bytes consumed.
-func (l *loop) shake(c *conn, b []byte) int {
+// FeedHandshake handles input of c during the TLS handshake, and returns the number of bytes consumed.
+func (ts *tlsSessions) FeedHandshake(l *loop, c *conn, b []byte) int {
 	if c.speaksTLS() == nil {
 		whole, err := tlsconn.HasFirstRecord(b)
 		if err != nil {
-			l.refusePlain(c, b)
+			ts.refusePlaintext(l, c, b)
 			return 0
 		}
 		if !whole {
 			return 0
 		}
-		if !l.beginHandshake(c) {
+		if !ts.startHandshake(l, c) {
 			l.close(c, HandshakeFailed)
 			return 0
 		}
 	}
 	if waiting := c.aux.secure.FeedHandshake(b); waiting > maxHandshakeBytes {
-		l.read(c, false)
+		l.setReading(c, false)
 	}
 	return len(b)
 }
 
-// beginHandshake starts the TLS handshake of c. It returns false if too many handshakes are
+// startHandshake starts the TLS handshake of c. It returns false if too many handshakes are
 // waiting.
-func (l *loop) beginHandshake(c *conn) bool {
-	h := &handshake{loop: l, id: c.id, from: l.address(c), others: &l.g.shaking[c.kind()]}
+func (ts *tlsSessions) startHandshake(l *loop, c *conn) bool {
+	h := &handshake{loop: l, id: c.id, from: l.peers.Address(l, c), others: &l.g.shaking[c.kind()]}
 	h.place = h.others.enter(h.from, h.giveUp)
-	s := tlsconn.Server(l.g.all()[c.from].tls, &l.sealed.bytes)
+	s := tlsconn.Server(l.g.all()[c.from].tls, l.sender.Ciphertext())
 	c.more().secure = s
-	l.weigh(c)
+	l.memory.Update(c)
 	if l.g.handshakes.run(func() { h.do(s) }) {
 		return true
 	}
@@ -84,13 +84,13 @@ func (h *handshake) do(conn *tlsconn.Conn) {
 	out, err := conn.Handshake(h)
 	h.rest()
 	h.others.leave(h.place)
-	h.loop.do(func(l *loop) { l.shaken(h.id, out, err) })
+	h.loop.do(func(l *loop) { l.tls.finishHandshake(l, h.id, out, err) })
 }
 
 // Flight releases the CPU slot and sends the output of the handshake, which now waits for the peer.
 func (h *handshake) Flight(out []byte) {
 	h.rest()
-	h.loop.do(func(l *loop) { l.sendHandshake(h.id, out) })
+	h.loop.do(func(l *loop) { l.tls.sendFlight(l, h.id, out) })
 }
 
 // Resume waits for a CPU slot. Client addresses take turns.
@@ -105,26 +105,26 @@ func (h *handshake) Resume() {
 // rest releases the CPU slot.
 func (h *handshake) rest() { h.loop.g.calculating.Give(h.from, 1) }
 
-// sendHandshake sends the output of a TLS handshake to the connection. It also resumes reading from
+// sendFlight sends the output of a TLS handshake to the connection. It also resumes reading from
 // the connection, because the handshake needs more input.
-func (l *loop) sendHandshake(id id, out []byte) {
+func (ts *tlsSessions) sendFlight(l *loop, id id, out []byte) {
 	c := l.find(id)
 	if c == nil || c.state != handshaking {
 		return
 	}
 	if len(out) > 0 {
-		l.send(c, out, 0)
+		l.sender.Send(l, c, out, 0)
 	}
-	l.read(c, true)
+	l.setReading(c, true)
 }
 
-// shaken continues with a connection whose handshake has finished or failed.
-func (l *loop) shaken(id id, out []byte, err error) {
-	if l.sendHandshake(id, out); err != nil {
+// finishHandshake continues with a connection whose handshake has finished or failed.
+func (ts *tlsSessions) finishHandshake(l *loop, id id, out []byte, err error) {
+	if ts.sendFlight(l, id, out); err != nil {
 		if c := l.find(id); c != nil && c.state == handshaking {
 			c.aux.secure = nil // Release the TLS state, so that c uses no memory while it lingers.
-			l.weigh(c)
-			l.handshakeFailed(c, err)
+			l.memory.Update(c)
+			ts.failHandshake(l, c, err)
 		}
 		return
 	}
@@ -139,8 +139,8 @@ func (l *loop) shaken(id id, out []byte, err error) {
 	if c.state = sniffing; c.kind() == Public {
 		c.state = arriving
 	}
-	l.wheel.set(&l.conns, c, l.in(l.g.limits.Load().FirstPacketTimeout))
-	l.decrypt(c, nil)
+	l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))
+	ts.Decrypt(l, c, nil)
 }
 
 func (g *Gateway) countHandshake(conn *tls.Conn) {
@@ -150,15 +150,15 @@ func (g *Gateway) countHandshake(conn *tls.Conn) {
 	}
 }
 
-// abortHandshake ends the goroutine of c's handshake, if it has one.
-func (l *loop) abortHandshake(c *conn) {
+// AbortHandshake ends the goroutine of c's handshake, if it has one.
+func (ts *tlsSessions) AbortHandshake(c *conn) {
 	if s := c.speaksTLS(); s != nil {
 		s.AbortHandshake()
 	}
 }
 
-// handshakeFailed closes c. Any alert from crypto/tls has already been sent.
-func (l *loop) handshakeFailed(c *conn, err error) {
-	l.g.cfg.Log.Debug("TLS handshake failed", "peer", l.peer(c), "err", err)
-	l.finish(c, HandshakeFailed)
+// failHandshake closes c. Any alert from crypto/tls has already been sent.
+func (ts *tlsSessions) failHandshake(l *loop, c *conn, err error) {
+	l.g.cfg.Log.Debug("TLS handshake failed", "peer", l.peers.AddrText(l, c), "err", err)
+	l.closeGracefully(c, HandshakeFailed)
 }

@@ -31,15 +31,15 @@ func refusalInPlain(first byte) []byte {
 	return nil
 }
 
-// refusePlain answers a client that does not use TLS on a port with TLS.
-func (l *loop) refusePlain(c *conn, b []byte) {
+// refusePlaintext answers a client that does not use TLS on a port with TLS.
+func (ts *tlsSessions) refusePlaintext(l *loop, c *conn, b []byte) {
 	if answer := refusalInPlain(b[0]); answer != nil {
-		l.send(c, answer, 0)
+		l.sender.Send(l, c, answer, 0)
 	}
-	l.handshakeFailed(c, tlsconn.ErrNotTLS)
+	ts.failHandshake(l, c, tlsconn.ErrNotTLS)
 }
 
-// answerPlain is like refusePlain for a connection of the engine "net". The argument is the error
+// answerPlain is like refusePlaintext for a connection of the engine "net". The argument is the error
 // with which the TLS handshake failed.
 func answerPlain(err error) {
 	if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {

@@ -12,12 +12,20 @@ import (
 // node being notified. Each successful check returns a message.Pass, which says when the next check
 // is due. The timing wheel keeps that time for each connection, next to the connection's deadline.
 //
-//	wheel ─> lookAtTokens ─> pool: Extend ─┬─ valid: schedule the next check
+//	wheel ─> QueueCheck ─> pool: Extend ─┬─ valid: schedule the next check
 //	                                       ├─ invalid: notify the client, end the subscription
 //	                                       └─ unknown: check again soon
 //
 // Only the store knows whether a token was used elsewhere. So no subscription is ended while the
 // store does not answer.
+
+// tokenChecker is the part of a loop that checks tokens again and ends the subscriptions whose
+// tokens are no longer valid. It owns the hashes of the tokens and the queue of due checks.
+type tokenChecker struct {
+	hashes  tokenHashes
+	waiting []id // connections that wait until fewer checks are in progress
+	running int  // number of checks in progress
+}
 
 const (
 	maxLooks  = 16              // concurrent checks per loop; leaves workers for other jobs
@@ -28,47 +36,40 @@ const (
 // proportion if the pool has more than poolWorkers workers.
 func (g *Gateway) looksAtOnce() int { return max(maxLooks, maxLooks*g.pool.most/poolWorkers) }
 
-// expiring tracks the connections of a loop whose tokens are due for a check.
-type expiring struct {
-	waits []id // connections that wait until fewer checks are in progress
-	looks int  // number of checks in progress
-}
-
-// keepPass stores the result of a token check in s, a subscription of c, so that s ends when the
+// KeepPass stores the result of a token check in s, a subscription of c, so that s ends when the
 // token expires or is revoked.
-func (l *loop) keepPass(c *conn, s *subscription, pass message.Pass) {
+func (tc *tokenChecker) KeepPass(l *loop, c *conn, s *subscription, pass message.Pass) {
 	if s.tag = pass.Tag(); pass.Again == 0 {
-		l.forgetHash(c, s)
+		tc.removeHash(c, s)
 		return
 	}
-	l.keepHash(c, s, pass.Hash)
-	l.lookWithin(c, pass.Again)
+	tc.keepHash(c, s, pass.Hash)
+	tc.checkWithin(l, c, pass.Again)
 }
 
-// lookWithin schedules a check of c's tokens after d, unless an earlier one is scheduled.
-func (l *loop) lookWithin(c *conn, d time.Duration) {
-	if at := l.in(d); c.look == 0 || at < c.look {
+// checkWithin schedules a check of c's tokens after d, unless an earlier one is scheduled.
+func (tc *tokenChecker) checkWithin(l *loop, c *conn, d time.Duration) {
+	if at := l.deadlineIn(d); c.look == 0 || at < c.look {
 		l.wheel.setLook(&l.conns, c, at)
 	}
 }
 
-// lookAtTokens queues a check of those tokens of c that can expire.
-func (l *loop) lookAtTokens(c *conn) {
-	l.expiring.waits = append(l.expiring.waits, c.id)
-	l.beginLooks()
+// QueueCheck queues a check of those tokens of c that can expire.
+func (tc *tokenChecker) QueueCheck(l *loop, c *conn) {
+	tc.waiting = append(tc.waiting, c.id)
+	tc.startChecks(l)
 }
 
-// beginLooks starts queued checks, up to the limit on concurrent checks.
-func (l *loop) beginLooks() {
-	e := &l.expiring
-	for len(e.waits) > 0 && e.looks < l.g.looksAtOnce() {
-		if c := l.find(e.waits[0]); c != nil && !c.closing() {
-			l.beginLook(c)
+// startChecks starts queued checks, up to the limit on concurrent checks.
+func (tc *tokenChecker) startChecks(l *loop) {
+	for len(tc.waiting) > 0 && tc.running < l.g.looksAtOnce() {
+		if c := l.find(tc.waiting[0]); c != nil && !c.closing() {
+			tc.startCheck(l, c)
 		}
-		e.waits = e.waits[1:]
+		tc.waiting = tc.waiting[1:]
 	}
-	if len(e.waits) == 0 {
-		e.waits = nil
+	if len(tc.waiting) == 0 {
+		tc.waiting = nil
 	}
 }
 
@@ -79,35 +80,35 @@ type look struct {
 	err  error
 }
 
-func (l *loop) beginLook(c *conn) {
-	id, from, looks, idle := c.id, l.address(c), l.tokensOf(c), Session{l, c}.Idle()+tick // rounded up
+func (tc *tokenChecker) startCheck(l *loop, c *conn) {
+	id, from, looks, idle := c.id, l.peers.Address(l, c), tc.expiringTokens(l, c), Session{l, c}.Idle()+tick // rounded up
 	if len(looks) == 0 {
 		return
 	}
-	l.expiring.looks++
+	tc.running++
 	queued := l.g.pool.run(func() {
 		for i := range looks {
 			l.g.extend(&looks[i], idle)
 		}
-		end := joined{func(l *loop) { l.endLook(id, looks) }, effortToJoin}
+		end := joined{func(l *loop) { l.tokens.applyChecks(l, id, looks) }, effortToJoin}
 		l.do(func(l *loop) {
-			l.expiring.looks--
-			l.beginLooks()
-			l.joins.Add(from, end)
+			l.tokens.running--
+			l.tokens.startChecks(l)
+			l.jobs.QueueResult(from, end)
 		})
 	})
 	if !queued {
-		l.expiring.looks--
-		l.lookWithin(c, lookAgain)
+		tc.running--
+		tc.checkWithin(l, c, lookAgain)
 	}
 }
 
-// tokensOf returns a check for each of c's tokens that can expire. Checking all of them together is
+// expiringTokens returns a check for each of c's tokens that can expire. Checking all of them together is
 // cheaper than storing a due time for each token.
-func (l *loop) tokensOf(c *conn) (all []look) {
+func (tc *tokenChecker) expiringTokens(l *loop, c *conn) (all []look) {
 	for s := range c.subscriptions() {
-		if hash, ok := l.hashOf(c, s); ok {
-			all = append(all, look{name: l.nameOf(s.ref), pass: message.Pass{Hash: hash}})
+		if hash, ok := tc.hashOf(c, s); ok {
+			all = append(all, look{name: l.subs.NameOf(s.ref), pass: message.Pass{Hash: hash}})
 		}
 	}
 	return all
@@ -123,27 +124,27 @@ func (g *Gateway) extend(k *look, idle time.Duration) {
 	}
 }
 
-// endLook applies the results of checks. It ends the subscriptions whose tokens are no longer
+// applyChecks applies the results of checks. It ends the subscriptions whose tokens are no longer
 // valid, and schedules the next check for the others.
-func (l *loop) endLook(id id, looks []look) {
+func (tc *tokenChecker) applyChecks(l *loop, id id, looks []look) {
 	for i := range looks {
 		c, k := l.find(id), &looks[i]
 		if c == nil || c.closing() {
 			return
 		}
-		s := l.subscriptionTo(c, k.name)
+		s := l.subs.ByName(c, k.name)
 		switch {
 		// The subscription has ended or got another token meanwhile.
 		case s == nil || s.tag != message.TagOf(k.pass.Hash):
 		case k.err == nil:
 			if k.pass.Again > 0 {
-				l.lookWithin(c, k.pass.Again)
+				tc.checkWithin(l, c, k.pass.Again)
 			}
 		case isRefusal(k.err):
-			l.endSubscription(c, s, refusedFor(k.err))
+			l.subs.End(l, c, s, refusedFor(k.err))
 		default:
-			l.g.cfg.Log.Debug("token not looked at again", "peer", l.peer(c), "key", k.name.name, "err", k.err)
-			l.lookWithin(c, lookAgain)
+			l.g.cfg.Log.Debug("token not looked at again", "peer", l.peers.AddrText(l, c), "key", k.name.name, "err", k.err)
+			tc.checkWithin(l, c, lookAgain)
 		}
 	}
 }
@@ -155,9 +156,9 @@ func (g *Gateway) EndWithdrawn(ctx context.Context, isWithdrawn func(tag uint64)
 	for _, l := range g.loops {
 		n, _ := ask(ctx, l, func(l *loop, done chan<- int) {
 			n := 0
-			l.through(func(c *conn) int {
+			l.visitConns(func(c *conn) int {
 				work := c.count()
-				n += l.endWithdrawn(c, isWithdrawn)
+				n += l.tokens.endRevoked(l, c, isWithdrawn)
 				return work
 			}, func() { done <- n })
 		})
@@ -166,15 +167,15 @@ func (g *Gateway) EndWithdrawn(ctx context.Context, isWithdrawn func(tag uint64)
 	return ended
 }
 
-func (l *loop) endWithdrawn(c *conn, isWithdrawn func(tag uint64) bool) int {
+func (tc *tokenChecker) endRevoked(l *loop, c *conn, isWithdrawn func(tag uint64) bool) int {
 	var withdrawn []look
 	for s := range c.subscriptions() {
 		if s.tag != 0 && isWithdrawn(s.tag) {
 			pass := message.Pass{Hash: hashWith(s.tag, new([hashRest]byte))}
-			withdrawn = append(withdrawn, look{name: l.nameOf(s.ref), pass: pass, err: message.ErrToken})
+			withdrawn = append(withdrawn, look{name: l.subs.NameOf(s.ref), pass: pass, err: message.ErrToken})
 		}
 	}
-	l.endLook(c.id, withdrawn)
+	tc.applyChecks(l, c.id, withdrawn)
 	return len(withdrawn)
 }
 

@@ -60,9 +60,9 @@ func (t *tokenHashes) forget(c *conn) {
 
 // keepHash stores the token hash of the subscription s of c. The tag of s must equal the first
 // bytes of the hash.
-func (l *loop) keepHash(c *conn, s *subscription, hash [32]byte) {
+func (tc *tokenChecker) keepHash(c *conn, s *subscription, hash [32]byte) {
 	if s == &c.first {
-		l.tokens.remember(c, hash)
+		tc.hashes.remember(c, hash)
 		return
 	}
 	all := c.aux.subscriptions
@@ -72,10 +72,10 @@ func (l *loop) keepHash(c *conn, s *subscription, hash [32]byte) {
 	all.rests[indexOf(all.list, s)] = [hashRest]byte(hash[hashTag:])
 }
 
-// forgetHash removes the token hash of the subscription s of c, which no longer expires.
-func (l *loop) forgetHash(c *conn, s *subscription) {
+// removeHash removes the token hash of the subscription s of c, which no longer expires.
+func (tc *tokenChecker) removeHash(c *conn, s *subscription) {
 	if s == &c.first {
-		l.tokens.forget(c)
+		tc.hashes.forget(c)
 	} else if all := c.aux.subscriptions; all.rests != nil {
 		all.rests[indexOf(all.list, s)] = [hashRest]byte{}
 	}
@@ -83,12 +83,12 @@ func (l *loop) forgetHash(c *conn, s *subscription) {
 
 // hashOf returns the token hash of the subscription s of c. The result ok is false if s has no
 // token that expires.
-func (l *loop) hashOf(c *conn, s *subscription) (hash [32]byte, ok bool) {
+func (tc *tokenChecker) hashOf(c *conn, s *subscription) (hash [32]byte, ok bool) {
 	if s == &c.first {
 		if c.flags&expires == 0 {
 			return hash, false
 		}
-		return l.tokens.of(c), true
+		return tc.hashes.of(c), true
 	}
 	if all := c.aux.subscriptions; all.rests != nil {
 		rest := &all.rests[indexOf(all.list, s)]
@@ -96,3 +96,6 @@ func (l *loop) hashOf(c *conn, s *subscription) (hash [32]byte, ok bool) {
 	}
 	return hash, false
 }
+
+// RemoveFirstHash removes the token hash of c's first subscription, if there is one.
+func (tc *tokenChecker) RemoveFirstHash(c *conn) { tc.hashes.forget(c) }

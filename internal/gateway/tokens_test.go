@@ -76,7 +76,7 @@ func (f *tokenLoop) pass(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		f.now, f.start = f.now.Add(time.Second), f.start.Add(-time.Second)
 		f.mu.Lock()
-		for f.wheel.advance(&f.conns, f.seconds(), slice, f.expired) {
+		for f.wheel.advance(&f.conns, f.seconds(), slice, f.handleDue) {
 			continue
 		}
 		f.mu.Unlock()
@@ -215,7 +215,7 @@ func TestFewTokensAreLookedAtAtOnce(t *testing.T) {
 	}
 	f.now, f.start = f.now.Add(4*time.Second), f.start.Add(-4*time.Second)
 	f.mu.Lock()
-	for f.wheel.advance(&f.conns, f.seconds(), slice, f.expired) {
+	for f.wheel.advance(&f.conns, f.seconds(), slice, f.handleDue) {
 		continue
 	}
 	f.mu.Unlock()
@@ -223,8 +223,8 @@ func TestFewTokensAreLookedAtAtOnce(t *testing.T) {
 		t.Errorf("%d looks at once, want %d", n, maxLooks)
 	}
 	f.blocking()
-	if n := f.hub.Subscribers("k"); n != 0 || f.expiring.looks != 0 || len(f.expiring.waits) != 0 {
-		t.Errorf("%d of %d still subscribe; %d looks are in progress, %d wait", n, connections, f.expiring.looks, len(f.expiring.waits))
+	if n := f.hub.Subscribers("k"); n != 0 || f.loop.tokens.running != 0 || len(f.loop.tokens.waiting) != 0 {
+		t.Errorf("%d of %d still subscribe; %d looks are in progress, %d wait", n, connections, f.loop.tokens.running, len(f.loop.tokens.waiting))
 	}
 }
 
@@ -242,7 +242,7 @@ func TestHashesOfTokensGoWithTheirConnections(t *testing.T) {
 		f.hangUp(c.conn, PeerClosed)
 	}
 	f.mu.Unlock()
-	for i, chunk := range f.loop.tokens.chunks {
+	for i, chunk := range f.loop.tokens.hashes.chunks {
 		if chunk != nil {
 			t.Errorf("chunk %d is left", i)
 		}

@@ -1,0 +1,59 @@
+package gateway
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+)
+
+// The compiler cannot keep the parts of a loop apart, because they are in one package.
+func TestPartsUseOnlyExportedNamesOfOtherParts(t *testing.T) {
+	t.Parallel()
+	names, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	files := token.NewFileSet()
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(files, name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			member, ok := node.(*ast.SelectorExpr)
+			if !ok || member.Sel.IsExported() {
+				continue
+			}
+			if part := partOf(member.X); !strings.HasPrefix(name, strings.ToLower(part)) {
+				t.Errorf("%v: %s is private to the part %s", files.Position(member.Pos()), member.Sel.Name, part)
+			}
+		}
+	}
+}
+
+// partOf returns the name of the part that an expression such as l.sender or s.l.sender selects. It
+// returns "" for other expressions.
+func partOf(e ast.Expr) string {
+	field, ok := e.(*ast.SelectorExpr)
+	if !ok {
+		return ""
+	}
+	owner := field.X
+	if nested, ok := owner.(*ast.SelectorExpr); ok {
+		owner = nested.Sel
+	}
+	if id, ok := owner.(*ast.Ident); !ok || id.Name != "l" && id.Name != "loop" {
+		return ""
+	}
+	if _, ok := reflect.TypeFor[parts]().FieldByName(field.Sel.Name); !ok {
+		return ""
+	}
+	return field.Sel.Name
+}
