@@ -178,6 +178,7 @@ type Config struct {
 	// allowed.
 	Origins func(origin string, from trust.Caller) bool
 
+	Observer     Observer       // is notified of subscriptions that set Join.Member; may be nil
 	Records      *records.Store // keeps the history of connections; may be nil
 	StoreTimeout time.Duration  // timeout for store calls, such as reading missed messages
 	ReadTimeout  time.Duration  // time for a push request to arrive completely; 0 means 1 minute

@@ -55,11 +55,12 @@ type how uint8
 const (
 	lively   = how(Live | Shard) // pushed messages are delivered
 	pattern  = how(Pattern)
+	observed = how(1 << 4) // its start was reported to the Observer, and its end must be too
 	recorded = how(1 << 5) // its start was reported to package records, and its end must be too
 	relayed  = how(1 << 6) // it stays when another node owns the key
 	follows  = how(1 << 7) // a stored message may end a blocking read
 	always   = ^how(0)
-	marks    = recorded | relayed // flags that do not keep a subscription alive
+	marks    = observed | recorded | relayed // flags that do not keep a subscription alive
 )
 
 // subscriptionName identifies a key or a pattern. A connection has at most one subscription per
@@ -287,6 +288,7 @@ func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, h how) {
 	if gone(follows) {
 		keys.Unfollow(l.id, ch)
 	}
+	ss.unobserve(l, c, s)
 	if s.how&^marks == 0 {
 		ref := s.ref
 		ss.delete(l, c, s)

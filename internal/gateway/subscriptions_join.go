@@ -26,6 +26,8 @@ type Join struct {
 	Way      Way    // 0 means Live
 	Encoding Encoding
 	Ref      uint16 // chosen by the protocol; the index that Session.Positions uses
+	// Member describes the client to Config.Observer. If it is nil, the subscription is not observed.
+	Member []byte
 
 	Resume bool  // the client gets all stored messages with an ID above After
 	After  int64 // see Resume
@@ -170,6 +172,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 	s := ss.ByName(c, name)
 	if j.Again = s != nil && s.how&way != 0; j.Again {
 		l.tokens.KeepPass(l, c, s, j.pass)
+		ss.observe(l, c, s, j)
 		return
 	}
 	s, _, _, err := ss.Add(l, c, name, way)
@@ -184,6 +187,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 		s.how |= relayed
 	}
 	l.tokens.KeepPass(l, c, s, j.pass)
+	ss.observe(l, c, s, j)
 	switch {
 	case j.Check:
 		l.catchUp.StartAfterFirstPage(l, c, s, j)

@@ -1,0 +1,181 @@
+package gateway
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"gopush/internal/channel"
+	"gopush/internal/message"
+)
+
+// eventLog is an Observer that records its calls.
+type eventLog []string
+
+func (e *eventLog) Joined(conn uint64, key string, member []byte) {
+	*e = append(*e, fmt.Sprintf("%d joined %s as %s", conn, key, member))
+}
+
+func (e *eventLog) Left(conn uint64, key string) {
+	*e = append(*e, fmt.Sprintf("%d left %s", conn, key))
+}
+
+// observedClient is a connection to a loop that has an Observer.
+type observedClient struct {
+	*redisLoop
+	session Session
+	number  uint64
+	events  eventLog
+}
+
+func newObservedClient(t *testing.T) *observedClient {
+	f := &observedClient{redisLoop: newRedisLoop(t)}
+	f.g.loops, f.g.cfg.Observer = []*loop{f.loop}, &f.events
+	f.session = Session{f.loop, f.dial()}
+	f.number = f.session.Number()
+	f.setup.startSubscriber(f.loop, f.session.c, plainProtocol{}, new([]int64{0}), nil)
+	return f
+}
+
+// run calls do as the loop would, and then lets the loop finish all resulting work.
+func (f *observedClient) run(do func()) {
+	f.mu.Lock()
+	do()
+	f.mu.Unlock()
+	f.turn()
+	f.blocking()
+}
+
+func (f *observedClient) join(j Join) {
+	j.Encoding = plain{}
+	f.run(func() { f.subs.Subscribe(f.loop, f.session.c, []Join{j}) })
+}
+
+// wantEvents checks the calls of the Observer since the last check.
+func (f *observedClient) wantEvents(want ...string) {
+	f.t.Helper()
+	for i := range want {
+		want[i] = fmt.Sprint(f.number, " ", want[i])
+	}
+	if !slices.Equal(f.events, want) {
+		f.t.Errorf("the observer got %q, want %q", f.events, want)
+	}
+	f.events = nil
+}
+
+// subscriptionEndings returns all ways in which a subscription to the key "k" can end.
+func subscriptionEndings() map[string]func(f *observedClient, l *loop, c *conn) {
+	set := func(l *loop, c *conn) (*channel.Channel, uint32) {
+		ref := l.subs.ByName(c, subscriptionName{name: "k"}).ref
+		return l.subs.Set(ref).channel, ref
+	}
+	pass := message.Pass{Hash: [32]byte{1}, Again: time.Hour}
+	return map[string]func(f *observedClient, l *loop, c *conn){
+		"unsubscribe":      func(f *observedClient, _ *loop, _ *conn) { f.session.Unsubscribe("k", Live) },
+		"unsubscribe all":  func(f *observedClient, _ *loop, _ *conn) { f.session.UnsubscribeAll() },
+		"end by protocol":  func(f *observedClient, _ *loop, _ *conn) { f.session.End("k", Kicked) },
+		"close by request": func(f *observedClient, _ *loop, _ *conn) { f.session.Disconnect() },
+		"end of input":     func(_ *observedClient, l *loop, c *conn) { l.handleEOF(c) },
+		"write failure": func(f *observedClient, l *loop, c *conn) {
+			f.engine.fails[c.fd] = true
+			f.push("k", "x")
+		},
+		"slow client": func(f *observedClient, l *loop, c *conn) {
+			f.engine.full[c.fd] = true
+			for range 2 {
+				l.sender.Send(l, c, make([]byte, testLimits().MaxPendingBytes), 1)
+			}
+		},
+		"memory limit": func(_ *observedClient, l *loop, c *conn) {
+			limits := testLimits()
+			limits.MaxMemory = 1 << 10
+			l.g.SetLimits(limits)
+			c.in = newBuffer(make([]byte, 2<<10))
+			l.memory.Update(c)
+			l.memory.Enforce(l, slice)
+		},
+		"kick": func(_ *observedClient, l *loop, c *conn) {
+			ch, ref := set(l, c)
+			l.Kick(ch, ref, nil, make(chan int, 1))
+		},
+		"kick by token": func(f *observedClient, l *loop, c *conn) {
+			f.session.Admit("k", pass)
+			ch, ref := set(l, c)
+			l.Kick(ch, ref, []uint64{pass.Tag()}, make(chan int, 1))
+		},
+		"token expiry": func(f *observedClient, l *loop, c *conn) {
+			f.session.Admit("k", pass)
+			l.g.cfg.Extend = func(context.Context, string, message.Pass, time.Duration) (message.Pass, error) {
+				return message.Pass{}, message.ErrToken
+			}
+			l.tokens.QueueCheck(l, c)
+		},
+		"token revocation": func(f *observedClient, l *loop, c *conn) {
+			f.session.Admit("k", pass)
+			l.tokens.endRevoked(l, c, func(uint64) bool { return true })
+		},
+		"lost messages": func(_ *observedClient, l *loop, c *conn) { l.Tear(set(l, c)) },
+		"key moved": func(_ *observedClient, l *loop, c *conn) {
+			ch, ref := set(l, c)
+			l.SendAway(ch, ref, make(chan int, 1))
+		},
+		"drain":    func(_ *observedClient, l *loop, c *conn) { l.drain.disconnect(l, c, 0) },
+		"shutdown": func(_ *observedClient, l *loop, _ *conn) { l.drain.DisconnectAll(l, make(chan struct{}, 1)) },
+		"stop":     func(_ *observedClient, l *loop, _ *conn) { l.closeAll() },
+		"handover": func(_ *observedClient, l *loop, c *conn) {
+			l.poll = &pushEngine{fakeEngine: *l.poll.(*fakeEngine)}
+			l.setup.detach(l, c)
+		},
+	}
+}
+
+func TestEveryEndOfSubscriptionCallsLeftOnce(t *testing.T) {
+	t.Parallel()
+	for name, end := range subscriptionEndings() {
+		// The first subscription of a connection is stored differently from the others.
+		for _, isFirst := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s, first=%v", name, isFirst), func(t *testing.T) {
+				f := newObservedClient(t)
+				if !isFirst {
+					f.join(Join{Key: "unobserved"})
+				}
+				f.join(Join{Key: "k", Member: []byte("ann")})
+				f.wantEvents("joined k as ann")
+				f.run(func() { end(f, f.loop, f.session.c) })
+				f.wantEvents("left k")
+				f.run(f.closeAll)
+				f.wantEvents()
+			})
+		}
+	}
+}
+
+func TestObserverSeesKeyOnceForAllKindsOfSubscription(t *testing.T) {
+	t.Parallel()
+	f := newObservedClient(t)
+	for _, way := range []Way{Live, Live, Shard} {
+		f.join(Join{Key: "k", Way: way, Member: []byte("ann")})
+	}
+	f.wantEvents("joined k as ann")
+	f.run(func() { f.session.Unsubscribe("k", Live) })
+	f.wantEvents()
+
+	// A blocking read that follows the key does not keep the client present.
+	f.run(func() { f.blockedReads.follow(f.loop, f.session.c, &waiting{Wait: &Wait{Keys: []string{"k"}}}) })
+	f.run(func() { f.session.Unsubscribe("k", Shard) })
+	f.wantEvents("left k")
+	f.join(Join{Key: "k", Member: []byte("bob")})
+	f.run(f.closeAll)
+	f.wantEvents("joined k as bob", "left k")
+}
+
+func TestObserverIgnoresPatternsAndRefusedSubscriptions(t *testing.T) {
+	t.Parallel()
+	f := newObservedClient(t)
+	f.join(Join{Key: "k*", Way: Pattern, Member: []byte("ann")})
+	f.join(Join{Key: "k", Secret: true, Token: "wrong", Member: []byte("ann")})
+	f.run(f.closeAll)
+	f.wantEvents()
+}
