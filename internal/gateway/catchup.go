@@ -52,7 +52,6 @@ type resume struct {
 	beyond   bool               // the client sent an ID that no message can have had yet
 	hungry   bool               // waits for memory to read the next page
 	page     int                // encoded size of the last page, used as the estimate for the next
-	behind   bool               // a live subscription switched to catch-up for being slow
 
 	isLong     bool // the backlog is too long for Backlogs.ResumeShort, which is not tried again
 	isAnswered bool // the answer to the subscription contained all messages stored until then

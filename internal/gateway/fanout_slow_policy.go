@@ -115,7 +115,7 @@ func (fo *fanout) switchToCatchUp(l *loop, c *conn, s *subscription, before int6
 		return
 	}
 	fo.DiscardLatest(l, c, s.ref, true)
-	r := &resume{ref: s.ref, position: before, behind: true}
+	r := &resume{ref: s.ref, position: before}
 	c.more().addResume(r)
 	s.seen = before
 	l.g.Stats.FellBehind.Add(1)

@@ -75,6 +75,9 @@ func (g *Gateway) NameProtocols(name func(p Protocol, webSocket bool) string) { 
 // links of other nodes are not included. Find returns ErrBusy if the event loops do not finish the
 // scan in time, or if too many different searches are waiting.
 func (g *Gateway) Find(ctx context.Context, s Search) ([]Connection, error) {
+	if s.Limit < 1 {
+		return nil, nil
+	}
 	if s.After == (Place{}) {
 		s.After.Rank = math.MaxInt64
 	}

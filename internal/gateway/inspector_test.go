@@ -168,3 +168,14 @@ func TestSearchesAtTheSameTime(t *testing.T) {
 	}
 	asking.Wait()
 }
+
+func TestFindWithLimitBelowOneFindsNothing(t *testing.T) {
+	t.Parallel()
+	g := start(t, gateway.EngineAuto, nil)
+	connect(t, g, "k")
+	for _, limit := range []int{0, -1} {
+		if found := g.find(t, gateway.Search{Limit: limit}); len(found) != 0 {
+			t.Errorf("Find with limit %d = %+v, want nothing", limit, found)
+		}
+	}
+}

@@ -57,11 +57,13 @@ func (ts *tlsSessions) Decrypt(l *loop, c *conn, b []byte) {
 		if n > 0 {
 			l.input(c, ts.plaintext[:n])
 		}
+		if err != nil && !c.hasEnded() {
+			ts.handleDecryptError(l, c, err)
+		}
 		if c.hasEnded() {
 			return // The connection, and with it s, may have been handed over to another goroutine.
 		}
 		if err != nil {
-			ts.handleDecryptError(l, c, err)
 			break
 		}
 	}

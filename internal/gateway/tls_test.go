@@ -99,7 +99,7 @@ func wantBytes(t *testing.T, r io.Reader, want string) {
 }
 
 // Clients send heartbeats in randomly split records while messages of random sizes are pushed to
-// them. Every message must arrive once and in order.
+// them. Every message must arrive once and in order, and every heartbeat must be answered.
 func TestTLSAgainstAModel(t *testing.T) {
 	g, addr := startTLS(t, func(cfg *gateway.Config) { cfg.Limits.MaxPendingMessages, cfg.Limits.MaxPendingBytes = 1<<20, 1<<30 })
 	versions(t, func(t *testing.T, client *tls.Config) {
@@ -119,18 +119,22 @@ func TestTLSAgainstAModel(t *testing.T) {
 					t.Errorf("subscribed with %q, %v", line, err)
 					return
 				}
+				const heartbeats = 1<<15 + 1000
 				beats := 0
 				running.Go(func() {
+					left := heartbeats
 					for range 50 {
-						io.WriteString(c, strings.Repeat("h", 1+rand.IntN(20)))
+						n := 1 + rand.IntN(20)
+						io.WriteString(c, strings.Repeat("h", n))
+						left -= n
 					}
-					io.WriteString(c, strings.Repeat("h", 1<<15)) // spans several records
+					io.WriteString(c, strings.Repeat("h", left)) // spans several records
 				})
-				for next := 0; next < messages; {
+				for next := 0; next < messages || beats < heartbeats; {
 					line, err := r.ReadString('\n')
 					switch {
 					case err != nil:
-						t.Errorf("after %d messages: %v", next, err)
+						t.Errorf("after %d messages and %d heartbeats: %v", next, beats, err)
 						return
 					case line == "+h\r\n":
 						beats++
