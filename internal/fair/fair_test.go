@@ -21,11 +21,11 @@ func TestAddresses(t *testing.T) {
 	same := func(a, b string) bool { return fair.AddressOfPeer(a) == fair.AddressOfPeer(b) }
 	switch {
 	case !same("1.2.3.4:5", "[::ffff:1.2.3.4]:6"):
-		t.Error("an IPv4 address in an IPv6 one is another address, want the same")
+		t.Error("an IPv4-mapped IPv6 address differs from its IPv4 address, want the same")
 	case !same("[2001:db8::1]:5", "[2001:db8::2]:6"):
-		t.Error("two of one /64 are two addresses, want one")
+		t.Error("two addresses of one /64 count as two, want one")
 	case same("[2001:db8::1]:5", "[2001:db8:0:1::1]:6"), same("1.2.3.4:5", "1.2.3.5:5"), same("1.2.3.4:5", "unknown"):
-		t.Error("different addresses are one")
+		t.Error("different addresses count as one")
 	}
 }
 
@@ -53,12 +53,12 @@ func TestAddressesTakeTurns(t *testing.T) {
 		got = append(got, item)
 	}
 	if want := []int{10, 20, 30, 11, 21, 12, 13, 14}; !slices.Equal(got, want) {
-		t.Errorf("items come as %v, want %v", got, want)
+		t.Errorf("the order of the items is %v, want %v", got, want)
 	}
 }
 
 // Keep removes the rejected items and preserves the order of the others.
-func TestAQueueKeepsSome(t *testing.T) {
+func TestKeepRemovesRejectedItems(t *testing.T) {
 	t.Parallel()
 	var q fair.Queue[int]
 	for i := range 4 {
@@ -75,7 +75,7 @@ func TestAQueueKeepsSome(t *testing.T) {
 
 // GiveUp removes the oldest item of the address with the most items. In a tie, it removes the
 // oldest item of those addresses.
-func TestTheAddressThatHasMostGivesUp(t *testing.T) {
+func TestEvictTakesFromLargestAddress(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		type entry struct {
@@ -97,17 +97,17 @@ func TestTheAddressThatHasMostGivesUp(t *testing.T) {
 				}
 				i := rapid.IntRange(0, len(all)-1).Draw(t, "which")
 				if !c.Remove(all[i].place) || c.Remove(all[i].place) {
-					t.Fatal("Remove does not tell whether an item was there")
+					t.Fatal("Remove does not report whether the item was in the set")
 				}
 				all = slices.Delete(all, i, i+1)
 			},
-			"give up": func(t *rapid.T) {
-				count, most := map[byte]int{}, 0
+			"evict": func(t *rapid.T) {
+				count, largest := map[byte]int{}, 0
 				for _, e := range all {
 					count[e.from]++
-					most = max(most, count[e.from])
+					largest = max(largest, count[e.from])
 				}
-				i := slices.IndexFunc(all, func(e entry) bool { return count[e.from] == most })
+				i := slices.IndexFunc(all, func(e entry) bool { return count[e.from] == largest })
 				got, ok := c.GiveUp()
 				if ok != (i >= 0) {
 					t.Fatalf("GiveUp = %v with %d items", ok, len(all))
@@ -116,13 +116,13 @@ func TestTheAddressThatHasMostGivesUp(t *testing.T) {
 					return
 				}
 				if want := all[i].place.Item; got != want {
-					t.Fatalf("%d is given up, want %d, of %v", got, want, count)
+					t.Fatalf("%d is evicted, want %d, of %v", got, want, count)
 				}
 				all = slices.Delete(all, i, i+1)
 			},
 			"": func(t *rapid.T) {
 				if c.Len() != len(all) {
-					t.Fatalf("%d are in the crowd, want %d", c.Len(), len(all))
+					t.Fatalf("%d are in the set, want %d", c.Len(), len(all))
 				}
 			},
 		})
@@ -131,7 +131,7 @@ func TestTheAddressThatHasMostGivesUp(t *testing.T) {
 
 // Even if one address takes and keeps the whole budget, large and small requests of other addresses
 // succeed immediately.
-func TestOneAddressDoesNotTakeTheRoomOfOthers(t *testing.T) {
+func TestBudgetHasReserveForOtherAddresses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := fair.NewRoom(100)
@@ -146,14 +146,14 @@ func TestOneAddressDoesNotTakeTheRoomOfOthers(t *testing.T) {
 			}
 		}
 		if take(1, 1) == nil {
-			t.Error("an address gets more than all there is")
+			t.Error("an address gets more than the whole budget")
 		}
 		began := time.Now()
 		if err := take(2, 10); err != nil || time.Since(began) > 0 {
-			t.Errorf("another one waits %v: %v", time.Since(began), err)
+			t.Errorf("another address waits %v: %v", time.Since(began), err)
 		}
 		if err := take(3, 100); err != nil || time.Since(began) > 0 {
-			t.Errorf("another one that needs much waits %v: %v", time.Since(began), err)
+			t.Errorf("an address with a large request waits %v: %v", time.Since(began), err)
 		}
 		waits := make(chan error)
 		go func() { waits <- r.Take(t.Context(), from(1), 10) }()
@@ -162,14 +162,14 @@ func TestOneAddressDoesNotTakeTheRoomOfOthers(t *testing.T) {
 		r.Give(from(2), 10)
 		r.Give(from(1), 10)
 		if err := <-waits; err != nil {
-			t.Errorf("when there is room: %v", err)
+			t.Errorf("after the budget was released: %v", err)
 		}
 	})
 }
 
 // The whole budget is available again after everything is returned, even if waiting requests were
 // cancelled.
-func TestRoomIsThereAgain(t *testing.T) {
+func TestBudgetIsRestoredAfterCancellations(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := fair.NewRoom(8)

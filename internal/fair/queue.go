@@ -44,10 +44,10 @@ func (q *Queue[T]) Next() (item T, ok bool) {
 
 // NextThat calls is with the oldest item of each address in turn, and removes and returns the first
 // item that it accepts. It returns false if there is none.
-func (q *Queue[T]) NextThat(is func(from Address, item T) bool) (item T, ok bool) {
+func (q *Queue[T]) NextThat(accept func(from Address, item T) bool) (item T, ok bool) {
 	for i, from := range q.turns {
 		items := q.waiting[from]
-		if !is(from, items[0]) {
+		if !accept(from, items[0]) {
 			continue
 		}
 		item = items[0]
@@ -66,10 +66,10 @@ func (q *Queue[T]) NextOf(from Address) (item T, ok bool) {
 }
 
 // Keep removes all items for which the function returns false.
-func (q *Queue[T]) Keep(is func(item T) bool) {
+func (q *Queue[T]) Keep(accept func(item T) bool) {
 	q.size = 0
 	q.turns = slices.DeleteFunc(q.turns, func(from Address) bool {
-		items := slices.DeleteFunc(q.waiting[from], func(item T) bool { return !is(item) })
+		items := slices.DeleteFunc(q.waiting[from], func(item T) bool { return !accept(item) })
 		q.waiting[from] = items
 		if q.size += len(items); len(items) == 0 {
 			delete(q.waiting, from)

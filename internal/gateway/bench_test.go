@@ -11,66 +11,69 @@ import (
 // payload128 is a typical payload: 128 bytes of JSON.
 var payload128 = []byte(`{"text":"` + strings.Repeat("x", 117) + `"}`)
 
-// void is a poller without sockets. Its connections accept all output at once and send nothing.
-type void struct {
+// nullPoller is a poller without sockets. Its connections accept all output at once and send
+// nothing.
+type nullPoller struct {
 	poller
-	bell   chan struct{}
-	writes int64          // number of writes so far; owned by the loop
-	wanted atomic.Int64   // the number of writes to wait for
-	came   chan time.Time // receives the time at which the wanted number of writes was reached
+	wakeups chan struct{}
+	writes  int64          // number of writes so far; owned by the loop
+	wanted  atomic.Int64   // the number of writes to wait for
+	reached chan time.Time // receives the time at which the wanted number of writes was reached
 }
 
-func newVoid() *void { return &void{bell: make(chan struct{}, 1), came: make(chan time.Time, 1)} }
+func newNullPoller() *nullPoller {
+	return &nullPoller{wakeups: make(chan struct{}, 1), reached: make(chan time.Time, 1)}
+}
 
 // expect returns a channel that receives the time at which n more writes have been done. All writes
 // must be announced with expect before they happen, and only one goroutine may call it.
-func (v *void) expect(n int) <-chan time.Time {
+func (v *nullPoller) expect(n int) <-chan time.Time {
 	v.wanted.Add(int64(n))
-	return v.came
+	return v.reached
 }
 
-func (v *void) sendAll(sends []sending) {
+func (v *nullPoller) sendAll(sends []batchEntry) {
 	for i := range sends {
 		sends[i].Result = int32(len(sends[i].Bytes))
 		if v.writes++; v.writes == v.wanted.Load() {
-			v.came <- time.Now()
+			v.reached <- time.Now()
 		}
 	}
 }
 
-func (v *void) wait(block bool) {
+func (v *nullPoller) wait(block bool) {
 	if !block {
 		return
 	}
 	select {
-	case <-v.bell:
+	case <-v.wakeups:
 	case <-time.After(tick):
 	}
 }
 
-func (v *void) wake() {
+func (v *nullPoller) wake() {
 	select {
-	case v.bell <- struct{}{}:
+	case v.wakeups <- struct{}{}:
 	default:
 	}
 }
 
-func (v *void) dispatch(*loop)                {}
-func (v *void) end()                          {}
-func (v *void) shutdown(*loop, *conn)         {}
-func (v *void) close(*loop, *conn)            {}
-func (v *void) unacknowledged(*conn) int      { return -1 }
-func (v *void) peerAddr(*conn) netip.AddrPort { return netip.MustParseAddrPort("127.0.0.1:5") }
+func (v *nullPoller) dispatch(*loop)                {}
+func (v *nullPoller) end()                          {}
+func (v *nullPoller) shutdown(*loop, *conn)         {}
+func (v *nullPoller) close(*loop, *conn)            {}
+func (v *nullPoller) unacknowledged(*conn) int      { return -1 }
+func (v *nullPoller) peerAddr(*conn) netip.AddrPort { return netip.MustParseAddrPort("127.0.0.1:5") }
 
-// newVoidGateway returns a gateway with one loop that uses a void poller. It does not start the
+// newNullGateway returns a gateway with one loop that uses a void poller. It does not start the
 // gateway.
-func newVoidGateway(tb testing.TB, keys Keys) (*Gateway, *void) {
+func newNullGateway(tb testing.TB, keys Keys) (*Gateway, *nullPoller) {
 	tb.Helper()
 	g, err := New(Config{Keys: keys, Loops: 1, StoreTimeout: 2 * time.Second, Limits: testLimits()})
 	if err != nil {
 		tb.Fatal(err)
 	}
-	v, l := newVoid(), g.loops[0]
+	v, l := newNullPoller(), g.loops[0]
 	ln := &Listener{g: g, stop: func() {}}
 	ln.serveSubscribers()
 	g.listeners = []*Listener{ln}

@@ -24,13 +24,13 @@ import (
 // queues of consumer groups. The read of one connection is in its aux.wait.
 type blockedReads struct {
 	deadlines deadlines
-	groups    map[lineName]*line // see blockedreads_groups.go
-	found     []*message.Message // scratch space for the messages that end a read
-	reply     []byte             // scratch space for a reply
+	groups    map[groupQueueKey]*groupQueue // see blockedreads_groups.go
+	found     []*message.Message            // scratch space for the messages that end a read
+	reply     []byte                        // scratch space for a reply
 }
 
 // Init prepares br for use.
-func (br *blockedReads) Init() { br.groups = make(map[lineName]*line) }
+func (br *blockedReads) Init() { br.groups = make(map[groupQueueKey]*groupQueue) }
 
 // Wait describes a blocking read, which waits for stored messages of some keys.
 type Wait struct {
@@ -66,87 +66,88 @@ type Wait struct {
 	MaxReply int // see Step.MaxReply
 }
 
-// followOn is how long a connection keeps following keys after its blocking read has ended.
-const followOn = 10 * time.Second
+// followAfterRead is how long a connection keeps following keys after its blocking read has ended.
+const followAfterRead = 10 * time.Second
 
-// waiting is the state of a connection's current or last blocking read.
-type waiting struct {
+// blockedRead is the state of a connection's current or last blocking read.
+type blockedRead struct {
 	*Wait
 	conn  id
-	state waitState
+	state readState
 	positions
-	news bool // a message was stored since the last query of the store, or since the reply
-	// late is set if the timeout elapsed during a query of the store. The query must finish first,
+	hasNewMessages bool // a message was stored since the last query of the store, or since the reply
+	// timedOut is set if the timeout elapsed during a query of the store. The query must finish first,
 	// because it may assign messages to the consumer.
-	late bool
+	timedOut bool
 
-	until time.Time // the deadline; zero if there is none
-	place int       // index in blockedReads.deadlines; -1 if not in it
+	deadline  time.Time // the deadline; zero if there is none
+	heapIndex int       // index in blockedReads.deadlines; -1 if not in it
 }
 
-type waitState uint8
+type readState uint8
 
 const (
-	follower waitState = iota // no read is in progress, but the keys are still followed
-	looking                   // the store is being queried
+	following readState = iota // no read is in progress, but the keys are still followed
+	querying                   // the store is being queried
 	blocked
 )
 
-// holds returns the bytes that wt counts towards the memory limit. A size up to fewWaiting counts
-// as 0.
-func (wt *waiting) holds() int {
-	if wt.Size <= fewWaiting {
+// memory returns the bytes that wt counts towards the memory limit. A size up to smallWaitSize
+// counts as 0.
+func (read *blockedRead) memory() int {
+	if read.Size <= smallWaitSize {
 		return 0
 	}
-	return wt.Size
+	return read.Size
 }
 
 // setState sets the state of wt and updates Stats.Blocked.
-func (br *blockedReads) setState(l *loop, wt *waiting, s waitState) {
-	switch waits := s != follower; {
-	case waits && wt.state == follower:
+func (br *blockedReads) setState(l *loop, read *blockedRead, s readState) {
+	switch waits := s != following; {
+	case waits && read.state == following:
 		l.g.Stats.Blocked.Add(1)
-	case !waits && wt.state != follower:
+	case !waits && read.state != following:
 		l.g.Stats.Blocked.Add(-1)
 	}
-	wt.state = s
+	read.state = s
 }
 
 // Start starts the blocking read w on c.
 func (br *blockedReads) Start(l *loop, c *conn, w *Wait) {
-	l.requests.AddEffort(effortOfPush + len(w.Keys)*effortOfName)
-	c.startProgress().busy = true
+	l.requests.AddEffort(effortPerPush + len(w.Keys)*effortPerName)
+	c.ensureRequestState().exclusive = true
 	if br.continuesPrevious(l, c, w) {
 		for i := range w.Passes {
 			l.tokens.KeepPass(l, c, l.subs.ByName(c, subscriptionName{name: w.Keys[i]}), w.Passes[i])
 		}
-		br.block(l, c.aux.wait)
+		br.block(l, c.aux.blockedRead)
 		return
 	}
 	br.Unfollow(l, c)
-	wt := &waiting{Wait: w, conn: c.id, positions: positions{after: slices.Clone(w.After)}, place: -1}
-	c.more().wait = wt
-	uptodate, isBehind, err := br.follow(l, c, wt)
+	read := &blockedRead{Wait: w, conn: c.id, positions: positions{after: slices.Clone(w.After)}, heapIndex: -1}
+	c.ensureAux().blockedRead = read
+	upToDate, isBehind, err := br.follow(l, c, read)
 	switch {
-	case uptodate:
-		br.block(l, wt)
+	case upToDate:
+		br.block(l, read)
 	case err == nil && !isBehind && l.g.cfg.Backlogs != nil && len(w.Keys) == 1:
-		br.queryLastID(l, c, wt)
+		br.queryLastID(l, c, read)
 	case err == nil:
-		br.query(l, c, wt)
+		br.query(l, c, read)
 	default:
-		c.aux.progress.busy = false
+		c.aux.requests.exclusive = false
 		if br.Unfollow(l, c); !w.Mute {
 			l.requests.Answers = w.Fail(l.requests.Answers, err)
 		}
 	}
 }
 
-// continuesPrevious reports whether w continues directly after the previous reply: it has the same keys
-// and positions, and nothing was stored since. If so, w takes over the state of the previous read.
+// continuesPrevious reports whether w continues directly after the previous reply: it has the same
+// keys and positions, and nothing was stored since. If so, w takes over the state of the previous
+// read.
 func (br *blockedReads) continuesPrevious(l *loop, c *conn, w *Wait) bool {
-	wt := c.waits()
-	if wt == nil || wt.news || w.Append == nil || wt.Append == nil || !slices.Equal(w.Keys, wt.Keys) {
+	read := c.blockedRead()
+	if read == nil || read.hasNewMessages || w.Append == nil || read.Append == nil || !slices.Equal(w.Keys, read.Keys) {
 		return false
 	}
 	for i, after := range w.After {
@@ -154,11 +155,11 @@ func (br *blockedReads) continuesPrevious(l *loop, c *conn, w *Wait) bool {
 		// An undelivered message may belong to this key and have been pushed before the read.
 		case after == message.LastMid && br.hasUndelivered(l):
 			return false
-		case after != wt.after[i] && after != message.LastMid:
+		case after != read.after[i] && after != message.LastMid:
 			return false
 		}
 	}
-	wt.Wait = w
+	read.Wait = w
 	return true
 }
 
@@ -172,190 +173,192 @@ func (br *blockedReads) hasUndelivered(l *loop) bool {
 // is certain that none of the wanted messages is stored yet. The result isBehind reports whether
 // Wait.Try has to be called in any case, so that asking the store only for the keys' last IDs would
 // not help.
-func (br *blockedReads) follow(l *loop, c *conn, wt *waiting) (uptodate, isBehind bool, err error) {
-	uptodate = wt.Append != nil && !wt.RepeatsKey
-	isBehind = !uptodate
-	for i, key := range wt.Keys {
+func (br *blockedReads) follow(l *loop, c *conn, read *blockedRead) (upToDate, isBehind bool, err error) {
+	upToDate = read.Append != nil && !read.RepeatsKey
+	isBehind = !upToDate
+	for i, key := range read.Keys {
 		s, last, known, err := l.subs.Add(l, c, subscriptionName{name: key}, follows)
 		if err != nil {
 			return false, false, err
 		}
-		s.nth = uint16(i)
-		if wt.Passes != nil {
-			l.tokens.KeepPass(l, c, s, wt.Passes[i])
+		s.keyIndex = uint16(i)
+		if read.Passes != nil {
+			l.tokens.KeepPass(l, c, s, read.Passes[i])
 		}
-		if wt.Append == nil {
+		if read.Append == nil {
 			continue
 		}
-		if wt.after[i] == message.LastMid {
-			wt.positions.begin(i, last, known)
+		if read.after[i] == message.LastMid {
+			read.positions.startAtEnd(i, last, known)
 		}
-		uptodate = uptodate && known && last <= wt.after[i]
-		isBehind = isBehind || known && last > wt.after[i]
+		upToDate = upToDate && known && last <= read.after[i]
+		isBehind = isBehind || known && last > read.after[i]
 	}
-	return uptodate, isBehind, nil
+	return upToDate, isBehind, nil
 }
 
 // Unfollow ends the blocking read of c, if any, and stops following its keys.
 func (br *blockedReads) Unfollow(l *loop, c *conn) {
-	wt := c.waits()
-	if wt == nil {
+	read := c.blockedRead()
+	if read == nil {
 		return
 	}
-	br.clearDeadline(wt)
-	br.setState(l, wt, follower)
-	if wt.Group != "" {
-		br.leaveGroupQueues(l, c, wt, true)
+	br.clearDeadline(read)
+	br.setState(l, read, following)
+	if read.Group != "" {
+		br.leaveGroupQueues(l, c, read, true)
 	}
-	c.aux.wait = nil
+	c.aux.blockedRead = nil
 	l.subs.RemoveAll(l, c, follows)
-	wt.Wait = nil // Free the Wait, because a query of the store may keep wt alive for a long time.
+	read.Wait = nil // Free the Wait, because a query of the store may keep wt alive for a long time.
 }
 
-// query starts a query of the store for wt. If a message is stored meanwhile, the query is repeated.
-// look sends nothing, because the caller may be in the middle of a batch.
-func (br *blockedReads) query(l *loop, c *conn, wt *waiting) { br.queryWith(l, c, wt, wt.Short != nil) }
+// query starts a query of the store for wt. If a message is stored meanwhile, the query is
+// repeated. look sends nothing, because the caller may be in the middle of a batch.
+func (br *blockedReads) query(l *loop, c *conn, read *blockedRead) {
+	br.queryWith(l, c, read, read.Short != nil)
+}
 
-// queryWith is like blockedReads.query. It queries the store with Wait.Short if the argument "short" is true,
-// and with Wait.Try otherwise.
-func (br *blockedReads) queryWith(l *loop, c *conn, wt *waiting, short bool) {
-	br.setState(l, wt, looking)
-	wt.news = false
-	br.setDeadline(l, wt)
-	try, tryShort, fail, after := wt.Try, wt.Short, wt.Fail, slices.Clone(wt.after)
-	room := roomFor(wt.MaxReply)
+// queryWith is like blockedReads.query. It queries the store with Wait.Short if the argument
+// "short" is true, and with Wait.Try otherwise.
+func (br *blockedReads) queryWith(l *loop, c *conn, read *blockedRead, short bool) {
+	br.setState(l, read, querying)
+	read.hasNewMessages = false
+	br.setDeadline(l, read)
+	try, tryShort, fail, after := read.Try, read.Short, read.Fail, slices.Clone(read.after)
+	reserved := reservationFor(read.MaxReply)
 	if short {
-		room = min(room, roomFor(ShortReply))
+		reserved = min(reserved, reservationFor(ShortReply))
 	}
-	l.jobs.RunRead(l, wt.conn, c.startProgress(), room, func(ctx context.Context) joined {
+	l.jobs.RunRead(l, read.conn, c.ensureRequestState(), reserved, func(ctx context.Context) jobResult {
 		reply, found, ok := []byte(nil), false, true
 		if short {
 			reply, found, ok = tryShort(ctx, nil, after)
 		} else {
 			reply, found = try(ctx, nil, after)
 		}
-		return joined{func(l *loop) {
+		return jobResult{func(l *loop) {
 			if ok {
-				l.blockedReads.handleResult(l, wt, reply, found, after)
-			} else if c := l.find(wt.conn); c != nil && c.waits() == wt && wt.state == looking {
-				l.blockedReads.queryWith(l, c, wt, false)
+				l.blockedReads.handleResult(l, read, reply, found, after)
+			} else if c := l.find(read.conn); c != nil && c.blockedRead() == read && read.state == querying {
+				l.blockedReads.queryWith(l, c, read, false)
 			}
-			l.g.endReply(room)
-		}, len(reply) / effortJoinBytes}
+			l.g.releaseReply(reserved)
+		}, len(reply) / resultBytesPerEffort}
 	}, func(l *loop) {
-		l.blockedReads.handleResult(l, wt, fail(nil, errBusy), true, nil)
-		l.g.endReply(room)
+		l.blockedReads.handleResult(l, read, fail(nil, errBusy), true, nil)
+		l.g.releaseReply(reserved)
 	})
 }
 
 // queryLastID is like look for a read of one key, but first asks only for the key's last ID. That
 // needs no memory for a reply, and is enough for a reader that has seen all messages.
-func (br *blockedReads) queryLastID(l *loop, c *conn, wt *waiting) {
-	br.setState(l, wt, looking)
-	br.setDeadline(l, wt)
-	key, after, fail := wt.Keys[0], wt.after[0], wt.Fail
-	l.jobs.RunRead(l, wt.conn, c.startProgress(), 0, func(ctx context.Context) joined {
+func (br *blockedReads) queryLastID(l *loop, c *conn, read *blockedRead) {
+	br.setState(l, read, querying)
+	br.setDeadline(l, read)
+	key, after, fail := read.Keys[0], read.after[0], read.Fail
+	l.jobs.RunRead(l, read.conn, c.ensureRequestState(), 0, func(ctx context.Context) jobResult {
 		info, err := l.g.cfg.Backlogs.Info(ctx, key)
-		return joined{then: func(l *loop) {
-			switch c := l.find(wt.conn); {
-			case c == nil || c.waits() != wt || wt.state != looking:
+		return jobResult{apply: func(l *loop) {
+			switch c := l.find(read.conn); {
+			case c == nil || c.blockedRead() != read || read.state != querying:
 			case err == nil && (after == message.LastMid || info.Last <= after):
-				l.blockedReads.handleResult(l, wt, nil, false, []int64{info.Last})
+				l.blockedReads.handleResult(l, read, nil, false, []int64{info.Last})
 			default: // On an error too, because Wait.Try builds the error reply.
-				l.blockedReads.query(l, c, wt)
+				l.blockedReads.query(l, c, read)
 			}
 		}}
-	}, func(l *loop) { l.blockedReads.handleResult(l, wt, fail(nil, errBusy), true, nil) })
+	}, func(l *loop) { l.blockedReads.handleResult(l, read, fail(nil, errBusy), true, nil) })
 }
 
 // errBusy is the error for a request when too many others are waiting for the store.
 var errBusy = errors.Join(message.ErrUnavailable, errors.New("too many commands wait: try again later"))
 
 // handleResult handles the result of a query of the store.
-func (br *blockedReads) handleResult(l *loop, wt *waiting, reply []byte, found bool, after []int64) {
-	c := l.find(wt.conn)
-	if c == nil || c.waits() != wt || wt.state != looking {
+func (br *blockedReads) handleResult(l *loop, read *blockedRead, reply []byte, found bool, after []int64) {
+	c := l.find(read.conn)
+	if c == nil || c.blockedRead() != read || read.state != querying {
 		return
 	}
 	if !found {
-		wt.positions.answered(after)
+		read.positions.applyStoreResult(after)
 	}
 	switch {
 	case found:
-		wt.news = true // The gateway does not know which messages the reply contains.
-		br.Answer(l, c, wt, reply, true)
-	case wt.news:
-		br.query(l, c, wt)
-	case wt.late:
-		br.Answer(l, c, wt, wt.None, false)
+		read.hasNewMessages = true // The gateway does not know which messages the reply contains.
+		br.Answer(l, c, read, reply, true)
+	case read.hasNewMessages:
+		br.query(l, c, read)
+	case read.timedOut:
+		br.Answer(l, c, read, read.None, false)
 	default:
-		br.block(l, wt)
-		if wt.Group != "" {
-			br.enterGroupQueues(c, wt)
-			br.handleEmptyResult(l, c, wt)
+		br.block(l, read)
+		if read.Group != "" {
+			br.enterGroupQueues(c, read)
+			br.handleEmptyResult(l, c, read)
 		}
 	}
 }
 
 // block makes wt wait for a stored message or for its deadline.
-func (br *blockedReads) block(l *loop, wt *waiting) {
-	br.setState(l, wt, blocked)
-	br.setDeadline(l, wt)
+func (br *blockedReads) block(l *loop, read *blockedRead) {
+	br.setState(l, read, blocked)
+	br.setDeadline(l, read)
 }
 
 // Notify notifies the blocking read of c of new messages. They were posted to the subscriber set
-// with index ref, which belongs to the key Wait.Keys[nth].
-func (br *blockedReads) Notify(l *loop, c *conn, ref uint32, nth int, messages []*message.Message) {
-	wt := c.aux.wait
+// with index ref, which belongs to the key Wait.Keys[keyIndex].
+func (br *blockedReads) Notify(l *loop, c *conn, ref uint32, keyIndex int, messages []*message.Message) {
+	read := c.aux.blockedRead
 	after := int64(0)
-	if wt.Append != nil {
-		after = wt.positions.of(nth, messages)
+	if read.Append != nil {
+		after = read.positions.resolve(keyIndex, messages)
 	}
 	br.found = storedAfter(br.found[:0], messages, after)
 	switch {
 	case len(br.found) == 0:
-	case wt.state != blocked:
-		wt.news = true
-	case wt.Append == nil:
-		br.notifyGroup(l, ref, wt, br.found[len(br.found)-1].Mid)
-	case !chained(br.found, after):
-		br.query(l, c, wt)
+	case read.state != blocked:
+		read.hasNewMessages = true
+	case read.Append == nil:
+		br.notifyGroup(l, ref, read, br.found[len(br.found)-1].Mid)
+	case !isContiguous(br.found, after):
+		br.query(l, c, read)
 	default:
-		br.answerFound(l, c, wt, nth)
+		br.answerFound(l, c, read, keyIndex)
 	}
 	clear(br.found)
 }
 
 // storedAfter appends to dst the messages that are stored and have an ID above mid.
-func storedAfter(dst, messages []*message.Message, mid int64) []*message.Message {
+func storedAfter(dst, messages []*message.Message, messageID int64) []*message.Message {
 	for _, m := range messages {
-		if m.Stored() && m.Mid > mid {
+		if m.Stored() && m.Mid > messageID {
 			dst = append(dst, m)
 		}
 	}
 	return dst
 }
 
-// chained reports whether the given messages are all the messages that were stored after the ID
-// mid, judging by their Prev fields.
+// isContiguous reports whether the given messages are all the messages that were stored after the
+// ID mid, judging by their Prev fields.
 //
 // A stored message can be missing, because it is not always posted to the loops. That happens if
 // its write is confirmed only after an unstored message with a higher ID has been emitted.
-func chained(messages []*message.Message, mid int64) bool {
+func isContiguous(messages []*message.Message, messageID int64) bool {
 	for _, m := range messages {
-		if m.Prev > mid {
+		if m.Prev > messageID {
 			return false
 		}
-		mid = m.Mid
+		messageID = m.Mid
 	}
 	return true
 }
 
 // answerFound replies with br.found, the new messages of the nth key.
-func (br *blockedReads) answerFound(l *loop, c *conn, wt *waiting, nth int) {
-	br.reply = wt.Wait.Append(br.reply[:0], nth, br.found)
-	wt.after[nth] = br.found[len(br.found)-1].Mid
-	br.Answer(l, c, wt, br.reply, true)
+func (br *blockedReads) answerFound(l *loop, c *conn, read *blockedRead, keyIndex int) {
+	br.reply = read.Wait.Append(br.reply[:0], keyIndex, br.found)
+	read.after[keyIndex] = br.found[len(br.found)-1].Mid
+	br.Answer(l, c, read, br.reply, true)
 	if cap(br.reply) > maxSpareAnswers {
 		br.reply = nil
 	}
@@ -364,17 +367,17 @@ func (br *blockedReads) answerFound(l *loop, c *conn, wt *waiting, nth int) {
 // Answer ends the blocking read of c and sends the reply, which is copied unless it is long.
 // The argument "found" is true if the reply contains messages. The connection keeps following the
 // keys.
-func (br *blockedReads) Answer(l *loop, c *conn, wt *waiting, reply []byte, found bool) {
-	br.clearDeadline(wt)
-	wt.late = false
-	br.setState(l, wt, follower)
-	if wt.Group != "" {
-		br.leaveGroupQueues(l, c, wt, found)
+func (br *blockedReads) Answer(l *loop, c *conn, read *blockedRead, reply []byte, found bool) {
+	br.clearDeadline(read)
+	read.timedOut = false
+	br.setState(l, read, following)
+	if read.Group != "" {
+		br.leaveGroupQueues(l, c, read, found)
 	}
-	p := c.startProgress()
-	p.busy = false
+	p := c.ensureRequestState()
+	p.exclusive = false
 	switch {
-	case wt.Mute:
+	case read.Mute:
 	case len(reply) > maxSpareAnswers:
 		l.requests.SendLong(l, c, l.encoder.Frame(c, reply, 0))
 	default:
@@ -390,18 +393,18 @@ func (br *blockedReads) Answer(l *loop, c *conn, wt *waiting, reply []byte, foun
 }
 
 // setDeadline starts the timeout of wt, unless it has none or it has already been started.
-func (br *blockedReads) setDeadline(l *loop, wt *waiting) {
-	if wt.Block == 0 || wt.place >= 0 || wt.late {
+func (br *blockedReads) setDeadline(l *loop, read *blockedRead) {
+	if read.Block == 0 || read.heapIndex >= 0 || read.timedOut {
 		return
 	}
-	wt.until = time.Now().Add(wt.Block)
-	heap.Push(&br.deadlines, wt)
-	l.wakeAt(br.deadlines[0].until)
+	read.deadline = time.Now().Add(read.Block)
+	heap.Push(&br.deadlines, read)
+	l.wakeAt(br.deadlines[0].deadline)
 }
 
-func (br *blockedReads) clearDeadline(wt *waiting) {
-	if wt.place >= 0 {
-		heap.Remove(&br.deadlines, wt.place)
+func (br *blockedReads) clearDeadline(read *blockedRead) {
+	if read.heapIndex >= 0 {
+		heap.Remove(&br.deadlines, read.heapIndex)
 	}
 }
 
@@ -409,48 +412,48 @@ func (br *blockedReads) clearDeadline(wt *waiting) {
 // reports whether more are due.
 func (br *blockedReads) Expire(l *loop, budget int) (more bool) {
 	for ; len(br.deadlines) > 0; budget-- {
-		wt := br.deadlines[0]
-		if time.Now().Before(wt.until) {
-			l.wakeAt(wt.until)
+		read := br.deadlines[0]
+		if time.Now().Before(read.deadline) {
+			l.wakeAt(read.deadline)
 			return false
 		}
 		if budget == 0 {
 			return true
 		}
-		br.clearDeadline(wt)
-		if wt.state == looking {
-			wt.late = true
-		} else if c := l.find(wt.conn); c != nil {
-			br.Answer(l, c, wt, wt.None, false)
+		br.clearDeadline(read)
+		if read.state == querying {
+			read.timedOut = true
+		} else if c := l.find(read.conn); c != nil {
+			br.Answer(l, c, read, read.None, false)
 		}
 	}
 	return false
 }
 
 // deadlines is a heap of blocking reads, ordered by deadline.
-type deadlines []*waiting
+type deadlines []*blockedRead
 
 func (d deadlines) Len() int           { return len(d) }
-func (d deadlines) Less(i, j int) bool { return d[i].until.Before(d[j].until) }
+func (d deadlines) Less(i, j int) bool { return d[i].deadline.Before(d[j].deadline) }
 
 func (d deadlines) Swap(i, j int) {
 	d[i], d[j] = d[j], d[i]
-	d[i].place, d[j].place = i, j
+	d[i].heapIndex, d[j].heapIndex = i, j
 }
 
 // Push implements heap.Interface.
 func (d *deadlines) Push(x any) {
-	wt := x.(*waiting)
-	wt.place = len(*d)
-	*d = append(*d, wt)
+	read := x.(*blockedRead)
+	read.heapIndex = len(*d)
+	*d = append(*d, read)
 }
 
 // Pop implements heap.Interface.
 func (d *deadlines) Pop() any {
 	last := len(*d) - 1
-	wt := (*d)[last]
+	read := (*d)[last]
 	(*d)[last] = nil
 	*d = (*d)[:last]
-	wt.place = -1
-	return wt
+	read.heapIndex = -1
+	return read
 }

@@ -27,32 +27,32 @@ type positions struct {
 	since []int64
 }
 
-// settled is the value in positions.since for a key whose position is certain.
-const settled = -1
+// positionKnown is the value in positions.connectedAt for a key whose position is certain.
+const positionKnown = -1
 
-// begin records that the read of the ith key starts at the end of the stream. If "known" is true,
-// the ID "last" is that end. Otherwise the store has to be asked, and posted messages with IDs
-// above "last" are new.
-func (p *positions) begin(i int, last int64, known bool) {
+// startAtEnd records that the read of the ith key starts at the end of the stream. If "known" is
+// true, the ID "last" is that end. Otherwise the store has to be asked, and posted messages with
+// IDs above "last" are new.
+func (p *positions) startAtEnd(i int, last int64, known bool) {
 	if known {
 		p.after[i] = last
 		return
 	}
 	if p.since == nil {
-		p.since = slices.Repeat([]int64{settled}, len(p.after))
+		p.since = slices.Repeat([]int64{positionKnown}, len(p.after))
 	}
 	p.since[i] = last
 }
 
-// of returns the position of the ith key. If the position is not certain yet, the first new stored
-// message among the posted ones determines it.
-func (p *positions) of(i int, posted []*message.Message) int64 {
-	if p.since == nil || p.since[i] == settled {
+// resolve returns the position of the ith key. If the position is not certain yet, the first new
+// stored message among the posted ones determines it.
+func (p *positions) resolve(i int, posted []*message.Message) int64 {
+	if p.since == nil || p.since[i] == positionKnown {
 		return p.after[i]
 	}
 	for _, m := range posted {
 		if m.Stored() && m.Mid > p.since[i] {
-			p.since[i] = settled
+			p.since[i] = positionKnown
 			if p.after[i] == message.LastMid || p.after[i] > m.Prev {
 				p.after[i] = m.Prev
 			}
@@ -62,9 +62,9 @@ func (p *positions) of(i int, posted []*message.Message) int64 {
 	return p.after[i]
 }
 
-// answered applies the positions that the store returned. Positions derived from messages that were
-// posted meanwhile take precedence.
-func (p *positions) answered(after []int64) {
+// applyStoreResult applies the positions that the store returned. Positions derived from messages
+// that were posted meanwhile take precedence.
+func (p *positions) applyStoreResult(after []int64) {
 	for i := range p.after {
 		if p.after[i] == message.LastMid {
 			p.after[i] = after[i]

@@ -15,33 +15,33 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// momentStore is a store that calls a hook before and after each read, and after each append. At
+// hookStore is a store that calls a hook before and after each read, and after each append. At
 // these moments a test can push a message or let a blocking read query the store.
-type momentStore struct {
+type hookStore struct {
 	*memory.Store
-	at func()
+	hook func()
 }
 
-func (s *momentStore) Info(ctx context.Context, key string) (channel.Info, error) {
-	s.at()
-	defer s.at()
+func (s *hookStore) Info(ctx context.Context, key string) (channel.Info, error) {
+	s.hook()
+	defer s.hook()
 	return s.Store.Info(ctx, key)
 }
 
-func (s *momentStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	s.at()
-	defer s.at()
+func (s *hookStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+	s.hook()
+	defer s.hook()
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-func (s *momentStore) Append(ctx context.Context, entries []channel.Entry) []error {
-	defer s.at() // The message is stored but not posted yet.
+func (s *hookStore) Append(ctx context.Context, entries []channel.Entry) []error {
+	defer s.hook() // The message is stored but not posted yet.
 	return s.Store.Append(ctx, entries)
 }
 
-// moments tests a client that starts a blocking read, with a message that is pushed at a random
+// pushRace tests a client that starts a blocking read, with a message that is pushed at a random
 // moment afterwards.
-type moments struct {
+type pushRace struct {
 	*redisLoop
 	rand *rand.Rand
 	keys []string
@@ -54,9 +54,9 @@ type moments struct {
 	id      string // ID of the message; "" before the push
 }
 
-func newMoments(t *testing.T, seed uint64, keys int) *moments {
-	m := &moments{rand: rand.New(rand.NewPCG(seed, 0)), left: -1}
-	store := &momentStore{at: func() { m.pass() }}
+func newPushRace(t *testing.T, seed uint64, keys int) *pushRace {
+	m := &pushRace{rand: rand.New(rand.NewPCG(seed, 0)), left: -1}
+	store := &hookStore{hook: func() { m.onStoreCall() }}
 	m.redisLoop = newRedisLoopWith(t, func(hub *channel.Config, cfg *redis.Config) {
 		store.Store = hub.Store.(*memory.Store)
 		hub.Store, cfg.Groups = store, store
@@ -70,20 +70,20 @@ func newMoments(t *testing.T, seed uint64, keys int) *moments {
 	return m
 }
 
-// pass is the hook of momentStore. It counts down to the chosen moment and then pushes the message.
-// If it is called during that push, it may let the blocking read query the store.
-func (m *moments) pass() {
+// onStoreCall is the hook of hookStore. It counts down to the chosen moment and then pushes the
+// message. If it is called during that push, it may let the blocking read query the store.
+func (m *pushRace) onStoreCall() {
 	switch {
 	case m.left == 0:
 		m.pushNow()
 	case m.left > 0:
 		m.left--
 	case m.pushing && m.rand.IntN(2) == 0:
-		m.lookNow()
+		m.runJobsNow()
 	}
 }
 
-func (m *moments) pushNow() {
+func (m *pushRace) pushNow() {
 	m.left, m.pushing = -1, true
 	if m.deletes && m.rand.IntN(4) == 0 {
 		if _, err := m.hub.Delete(m.t.Context(), m.key); err != nil {
@@ -94,8 +94,8 @@ func (m *moments) pushNow() {
 	m.pushing = false
 }
 
-// lookNow runs the queued pool jobs immediately, in the middle of another operation.
-func (m *moments) lookNow() {
+// runJobsNow runs the queued pool jobs immediately, in the middle of another operation.
+func (m *pushRace) runJobsNow() {
 	p := m.g.pool
 	for jobs := p.jobs; len(jobs) > 0; jobs = jobs[1:] {
 		p.jobs = jobs[1:]
@@ -105,7 +105,7 @@ func (m *moments) lookNow() {
 
 // fill stores messages for some keys, some with IDs ahead of the clock. The node knows the last ID
 // of only some of these keys.
-func (m *moments) fill() {
+func (m *pushRace) fill() {
 	for _, key := range m.keys {
 		switch m.rand.IntN(5) {
 		case 0:
@@ -119,43 +119,43 @@ func (m *moments) fill() {
 }
 
 // putUnseen stores a message that the node does not know of.
-func (m *moments) putUnseen(key string, mid int64) {
-	old := channel.Entry{Message: message.Message{Key: key, Mid: mid, Expires: time.Now().Add(time.Hour), Payload: []byte("old")}}
+func (m *pushRace) putUnseen(key string, messageID int64) {
+	old := channel.Entry{Message: message.Message{Key: key, Mid: messageID, Expires: time.Now().Add(time.Hour), Payload: []byte("old")}}
 	if err := m.store.Append(m.t.Context(), []channel.Entry{old})[0]; err != nil {
 		m.t.Fatal(err)
 	}
 }
 
-// ask starts a blocking read of all keys on c, and sometimes names one key twice.
-func (m *moments) ask(c *conn, command, id string) {
+// startRead starts a blocking read of all keys on c, and sometimes names one key twice.
+func (m *pushRace) startRead(c *conn, cmd, id string) {
 	m.t.Helper()
 	keys := m.keys
 	if id == "$" && m.rand.IntN(8) == 0 {
 		keys = append(slices.Clone(keys), keys[0])
 	}
 	m.mu.Lock()
-	m.input(c, []byte(commands(command+" BLOCK 0 STREAMS "+strings.Join(keys, " ")+strings.Repeat(" "+id, len(keys)))))
+	m.input(c, []byte(commands(cmd+" BLOCK 0 STREAMS "+strings.Join(keys, " ")+strings.Repeat(" "+id, len(keys)))))
 	m.mu.Unlock()
 	if n := m.g.Stats.Blocked.Load(); n != 1 {
-		m.t.Fatalf("%s: %d clients are blocked, want 1", command, n)
+		m.t.Fatalf("%s: %d clients are blocked, want 1", cmd, n)
 	}
 }
 
 // pushAtSomeMoment pushes to one of the keys while c waits, and checks that c gets exactly that
 // message.
-func (m *moments) pushAtSomeMoment(c *conn, what string) {
+func (m *pushRace) pushAtSomeMoment(c *conn, what string) {
 	m.t.Helper()
 	m.id, m.key, m.left = "", m.keys[m.rand.IntN(len(m.keys))], m.rand.IntN(2*len(m.keys)+2)
 	m.turn()
 	if m.rand.IntN(4) == 0 { // Push before or during the query of the store.
 		m.pushNow()
 	}
-	m.blocking()
+	m.runJobs()
 	if m.id == "" { // The chosen moment never came, and the client is now blocked.
 		m.pushNow()
 	}
 	m.turn()
-	m.blocking()
+	m.runJobs()
 	want := fmt.Sprintf("*1\r\n*2\r\n$%d\r\n%s\r\n*1\r\n*2\r\n$%d\r\n%s\r\n*2\r\n$3\r\nmsg\r\n$3\r\nnew\r\n", len(m.key), m.key, len(m.id), m.id)
 	if got := m.got[c.fd].String(); got != want {
 		m.t.Fatalf("%s: of %d streams, %s was pushed to: the client that waits got %q, want %q", what, len(m.keys), m.key, got, want)
@@ -166,45 +166,45 @@ func (m *moments) pushAtSomeMoment(c *conn, what string) {
 // Once a client counts as blocked, it gets the next message that is pushed, and no older message.
 // That holds for any moment of the push and any of the streams, whether or not the node knows their
 // last IDs.
-func TestABlockedReadGetsWhatIsPushedAtAnyMoment(t *testing.T) {
+func TestBlockedReadGetsConcurrentPush(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(400) {
-		m := newMoments(t, seed, 1+int(seed%5))
+		m := newPushRace(t, seed, 1+int(seed%5))
 		m.fill()
 		m.deletes = true
 		c := m.dial()
 		for range 3 {
-			m.ask(c, "XREAD", "$")
+			m.startRead(c, "XREAD", "$")
 			m.pushAtSomeMoment(c, fmt.Sprint("seed ", seed))
 		}
 	}
 }
 
 // A blocking read with the ID + on empty streams gets a message that is pushed at any moment.
-func TestABlockedReadOfTheLastMessageMissesNothing(t *testing.T) {
+func TestBlockedReadOfLastMessageMissesNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
-		m, c := newMoments(t, seed, 1+int(seed%5)), (*conn)(nil)
+		m, c := newPushRace(t, seed, 1+int(seed%5)), (*conn)(nil)
 		c = m.dial()
-		m.ask(c, "XREAD", "+")
+		m.startRead(c, "XREAD", "+")
 		m.pushAtSomeMoment(c, fmt.Sprint("seed ", seed))
 	}
 }
 
 // A blocked consumer of a group gets a message that is pushed at any moment.
-func TestABlockedReadOfAGroupMissesNothing(t *testing.T) {
+func TestBlockedGroupReadMissesNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
-		m := newMoments(t, seed, 1+int(seed%5))
+		m := newPushRace(t, seed, 1+int(seed%5))
 		m.fill()
 		c := m.dial()
 		for _, key := range m.keys {
-			m.say(c, "XGROUP CREATE "+key+" g $ MKSTREAM")
-			m.blocking()
+			m.send(c, "XGROUP CREATE "+key+" g $ MKSTREAM")
+			m.runJobs()
 			m.want(c, "+OK\r\n")
 		}
 		for range 3 {
-			m.ask(c, "XREADGROUP GROUP g c", ">")
+			m.startRead(c, "XREADGROUP GROUP g c", ">")
 			m.pushAtSomeMoment(c, fmt.Sprint("seed ", seed))
 		}
 	}
@@ -212,31 +212,31 @@ func TestABlockedReadOfAGroupMissesNothing(t *testing.T) {
 
 // A blocking read of thousands of streams, whose query takes long, gets a message that is pushed at
 // any moment.
-func TestABlockedReadOfThousandsOfStreamsMissesNothing(t *testing.T) {
+func TestBlockedReadOfManyStreamsMissesNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(5) {
-		m := newMoments(t, seed, 3000)
+		m := newPushRace(t, seed, 3000)
 		m.fill()
 		c := m.dial()
-		m.ask(c, "XREAD", "$")
+		m.startRead(c, "XREAD", "$")
 		m.pushAtSomeMoment(c, fmt.Sprint("seed ", seed))
 	}
 }
 
 // A blocking read for new messages times out, and the client starts another. The second read must
 // not get a message that was pushed between the two.
-func TestAnotherBlockedReadGetsOnlyWhatIsNew(t *testing.T) {
+func TestNextBlockedReadGetsOnlyNewMessages(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
-		m := newMoments(t, seed, 1+int(seed%5))
+		m := newPushRace(t, seed, 1+int(seed%5))
 		m.fill()
 		c := m.dial()
-		m.say(c, "XREAD BLOCK 60000 STREAMS "+strings.Join(m.keys, " ")+strings.Repeat(" $", len(m.keys)))
+		m.send(c, "XREAD BLOCK 60000 STREAMS "+strings.Join(m.keys, " ")+strings.Repeat(" $", len(m.keys)))
 		if m.rand.IntN(2) == 0 {
-			m.blocking()
+			m.runJobs()
 		}
-		m.timeIsUp()
-		m.blocking()
+		m.expireReads()
+		m.runJobs()
 		m.want(c, "*-1\r\n")
 		between := m.keys[m.rand.IntN(len(m.keys))]
 		m.mu.Lock() // The loop is busy, and sees the message only later.
@@ -245,7 +245,7 @@ func TestAnotherBlockedReadGetsOnlyWhatIsNew(t *testing.T) {
 		if m.rand.IntN(2) == 0 {
 			m.turn()
 		}
-		m.ask(c, "XREAD", "$")
+		m.startRead(c, "XREAD", "$")
 		m.pushAtSomeMoment(c, fmt.Sprint("seed ", seed, ", ", between, " was pushed to before"))
 	}
 }

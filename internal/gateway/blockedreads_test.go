@@ -62,7 +62,7 @@ func newRedisLoopWith(t *testing.T, set func(*channel.Config, *redis.Config)) *r
 		t.Fatal(err)
 	}
 	f.poll.end()
-	f.engine = &fakeEngine{full: make(map[int32]bool), fails: make(map[int32]bool), took: func(fd int32, b []byte) { f.got[fd].Write(b) }}
+	f.engine = &fakeEngine{full: make(map[int32]bool), fails: make(map[int32]bool), onWrite: func(fd int32, b []byte) { f.got[fd].Write(b) }}
 	f.poll = f.engine
 	f.id = hub.Attach(f.loop)
 	cfg.Keys = hub
@@ -87,10 +87,10 @@ func (f *redisLoop) turn() {
 	for {
 		f.requests.NewTurn()
 		f.drainInbox()
-		f.blockedReads.Expire(f.loop, slice)
-		f.fanout.Run(f.loop, slice)
-		f.jobs.ApplyResults(f.loop, effortJoinsATurn)
-		f.runTasks(slice)
+		f.blockedReads.Expire(f.loop, turnBudget)
+		f.fanout.Run(f.loop, turnBudget)
+		f.jobs.ApplyResults(f.loop, maxResultEffortPerTurn)
+		f.runTasks(turnBudget)
 		f.sender.Flush(f.loop)
 		f.removeEnded()
 		if !f.hasWork() && !f.fanout.IsDelivering() && f.inbox.waiting.Load() == 0 {
@@ -99,8 +99,8 @@ func (f *redisLoop) turn() {
 	}
 }
 
-// say sends commands on c and runs a turn.
-func (f *redisLoop) say(c *conn, lines ...string) {
+// send sends commands on c and runs a turn.
+func (f *redisLoop) send(c *conn, lines ...string) {
 	f.mu.Lock()
 	f.input(c, []byte(commands(lines...)))
 	f.mu.Unlock()
@@ -120,8 +120,8 @@ func commands(lines ...string) string {
 	return b.String()
 }
 
-// blocking runs pool jobs until none is left.
-func (f *redisLoop) blocking() {
+// runJobs runs pool jobs until none is left.
+func (f *redisLoop) runJobs() {
 	for p := f.g.pool; len(p.jobs) > 0; {
 		job := p.jobs[0]
 		p.jobs = p.jobs[1:]
@@ -149,33 +149,33 @@ func (f *redisLoop) push(key, payload string) string {
 	return message.FormatID(r.Mid)
 }
 
-// timeIsUp makes all blocking reads with a timeout expire.
-func (f *redisLoop) timeIsUp() {
-	for _, wt := range f.blockedReads.deadlines {
-		wt.until = time.Time{}
+// expireReads makes all blocking reads with a timeout expire.
+func (f *redisLoop) expireReads() {
+	for _, read := range f.blockedReads.deadlines {
+		read.deadline = time.Time{}
 	}
 	f.turn()
 }
 
 // A read that times out during its query of the store is answered after the query. The next read
 // gets its full timeout, and waits for messages after the last ID that the query found.
-func TestAReadAfterOneThatWasLateWaits(t *testing.T) {
+func TestReadAfterTimedOutQueryBlocks(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
 	c := f.dial()
-	f.say(c, "XREAD BLOCK 60000 STREAMS k $")
-	f.timeIsUp()
+	f.send(c, "XREAD BLOCK 60000 STREAMS k $")
+	f.expireReads()
 	f.want(c, "")
-	f.blocking()
+	f.runJobs()
 	f.want(c, "*-1\r\n")
 
-	f.say(c, "XREAD BLOCK 60000 STREAMS k $")
-	f.blocking()
-	f.timeIsUp()
+	f.send(c, "XREAD BLOCK 60000 STREAMS k $")
+	f.runJobs()
+	f.expireReads()
 	f.want(c, "*-1\r\n")
 
-	f.say(c, "XREAD BLOCK 60000 STREAMS k $")
-	f.blocking()
+	f.send(c, "XREAD BLOCK 60000 STREAMS k $")
+	f.runJobs()
 	id := f.push("k", "x")
 	f.turn()
 	f.want(c, fmt.Sprintf("*1\r\n*2\r\n$1\r\nk\r\n*1\r\n*2\r\n$%d\r\n%s\r\n*2\r\n$3\r\nmsg\r\n$1\r\nx\r\n", len(id), id))
@@ -184,14 +184,14 @@ func TestAReadAfterOneThatWasLateWaits(t *testing.T) {
 // Another node stores a message whose ID is below that of an unstored message, so the stored
 // message is never posted to the loops. A blocking read must get it as soon as the Prev field of
 // the next message reveals it.
-func TestAWaitingReadGetsWhatWasStoredUnseen(t *testing.T) {
+func TestBlockedReadGetsUnpostedMessage(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
 	first := f.push("k", "first")
 	c, subscriber := f.dial(), f.dial()
-	f.say(subscriber, "SUBSCRIBE k")
-	f.say(c, "XREAD BLOCK 60000 STREAMS k "+first)
-	f.blocking()
+	f.send(subscriber, "SUBSCRIBE k")
+	f.send(c, "XREAD BLOCK 60000 STREAMS k "+first)
+	f.runJobs()
 	f.want(c, "")
 
 	last, err := message.ParseID(first)
@@ -207,7 +207,7 @@ func TestAWaitingReadGetsWhatWasStoredUnseen(t *testing.T) {
 	f.hub.Publish(t.Context(), []message.Push{{Key: "k", Payload: []byte("live only")}})
 	second := f.push("k", "second")
 	f.turn()
-	f.blocking()
+	f.runJobs()
 	want := "*1\r\n*2\r\n$1\r\nk\r\n*2\r\n"
 	for _, m := range []struct{ id, payload string }{{message.FormatID(unseen.Mid), "unseen"}, {second, "second"}} {
 		want += fmt.Sprintf("*2\r\n$%d\r\n%s\r\n*2\r\n$3\r\nmsg\r\n$%d\r\n%s\r\n", len(m.id), m.id, len(m.payload), m.payload)
@@ -217,7 +217,7 @@ func TestAWaitingReadGetsWhatWasStoredUnseen(t *testing.T) {
 
 // If the pool rejects jobs, each queued consumer of a group gets exactly one error. That also holds
 // if the consumer ahead of it fails while a batch is being sent.
-func TestWhoWaitsForAGroupIsToldThatThereAreTooMany(t *testing.T) {
+func TestFullPoolFailsEachGroupReadOnce(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
 	var all []*conn
@@ -225,16 +225,16 @@ func TestWhoWaitsForAGroupIsToldThatThereAreTooMany(t *testing.T) {
 		c := f.dial()
 		all = append(all, c)
 		if i == 0 {
-			f.say(c, "XGROUP CREATE k g $ MKSTREAM")
-			f.blocking()
+			f.send(c, "XGROUP CREATE k g $ MKSTREAM")
+			f.runJobs()
 			f.want(c, "+OK\r\n")
 		}
-		f.say(c, fmt.Sprintf("XREADGROUP GROUP g c%d BLOCK 0 STREAMS k >", i))
-		f.blocking()
+		f.send(c, fmt.Sprintf("XREADGROUP GROUP g c%d BLOCK 0 STREAMS k >", i))
+		f.runJobs()
 		f.want(c, "")
 	}
 	subscriber := f.dial()
-	f.say(subscriber, "SUBSCRIBE live")
+	f.send(subscriber, "SUBSCRIBE live")
 	f.got[subscriber.fd].Reset()
 	f.push("k", "x")
 	f.turn() // The first consumer starts its query.
@@ -255,25 +255,25 @@ func TestWhoWaitsForAGroupIsToldThatThereAreTooMany(t *testing.T) {
 }
 
 // After CLIENT REPLY OFF, a client does not get the error of a failed blocking read either.
-func TestAMutedReadThatCannotWaitRepliesNothing(t *testing.T) {
+func TestFailedMutedReadSendsNoReply(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
 	c := f.dial()
-	f.say(c, "CLIENT REPLY OFF")
+	f.send(c, "CLIENT REPLY OFF")
 	f.g.pool.stopped = true
-	f.say(c, "XREAD BLOCK 0 STREAMS k $", "CLIENT REPLY ON")
+	f.send(c, "XREAD BLOCK 0 STREAMS k $", "CLIENT REPLY ON")
 	f.want(c, "+OK\r\n")
 }
 
 // A client that closes its side during a blocking read is disconnected, even if it has sent further
 // commands.
-func TestAReadDoesNotWaitForAPeerThatSendsNoMore(t *testing.T) {
+func TestHalfCloseEndsBlockedRead(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
 	c := f.dial()
 	id := c.id
-	f.say(c, "XREAD BLOCK 0 STREAMS k $", "PING")
-	f.blocking()
+	f.send(c, "XREAD BLOCK 0 STREAMS k $", "PING")
+	f.runJobs()
 	f.mu.Lock()
 	f.requests.EndInput(f.loop, c)
 	f.mu.Unlock()
@@ -284,13 +284,13 @@ func TestAReadDoesNotWaitForAPeerThatSendsNoMore(t *testing.T) {
 
 // Work that is queued behind a push is dropped when its connection closes, so that a stopping node
 // does not wait for it.
-func TestNobodyWaitsForWorkOfAConnectionThatHasGone(t *testing.T) {
+func TestCloseDropsQueuedWork(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoopWith(t, func(cfg *channel.Config, _ *redis.Config) { cfg.Instant = false })
 	c := f.dial()
-	f.say(c, "XADD k * msg a", "XADD k NOMKSTREAM * msg b")
+	f.send(c, "XADD k * msg a", "XADD k NOMKSTREAM * msg b")
 	f.mu.Lock()
-	f.hangUp(c, Kicked)
+	f.closeNow(c, Kicked)
 	idle := make(chan struct{}, 1)
 	f.requests.EndPushes(idle)
 	f.mu.Unlock()
@@ -304,12 +304,12 @@ func TestNobodyWaitsForWorkOfAConnectionThatHasGone(t *testing.T) {
 	<-ended
 	f.turn()
 	if len(idle) == 0 {
-		t.Errorf("%d calls are said to be under way", f.requests.inProgress)
+		t.Errorf("%d calls are counted as in progress", f.requests.inProgress)
 	}
 }
 
 // A command that needs another token check is answered exactly once if the pool rejects the check.
-func TestACommandThatCannotBeCheckedIsAnsweredOnce(t *testing.T) {
+func TestRejectedTokenCheckIsAnsweredOnce(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
 	f := newRedisLoopWith(t, func(_ *channel.Config, cfg *redis.Config) {
@@ -321,12 +321,12 @@ func TestACommandThatCannotBeCheckedIsAnsweredOnce(t *testing.T) {
 	})
 	f.ln.kind = Public
 	c := f.dial()
-	f.say(c, "AUTH k token")
-	f.blocking()
+	f.send(c, "AUTH k token")
+	f.runJobs()
 	f.want(c, "+OK\r\n")
 	now = now.Add(24 * time.Hour)
 	f.g.pool.stopped = true
-	f.say(c, "SUBSCRIBE k")
+	f.send(c, "SUBSCRIBE k")
 	if got := f.got[c.fd].String(); !strings.HasPrefix(got, "-") || strings.Count(got, "\r\n") != 1 || c.state == open {
 		t.Errorf("got %q, want one error, and the end", got)
 	}
@@ -334,7 +334,7 @@ func TestACommandThatCannotBeCheckedIsAnsweredOnce(t *testing.T) {
 
 // A check may find that a token is revoked before the revocation has closed the token's
 // connections. The subscriber must then be closed, so that it gets no more messages of the key.
-func TestWhoseTokenIsNoGoodAnyMoreIsClosed(t *testing.T) {
+func TestFailedRecheckClosesSubscriber(t *testing.T) {
 	t.Parallel()
 	now, good := time.Now(), true
 	f := newRedisLoopWith(t, func(_ *channel.Config, cfg *redis.Config) {
@@ -350,14 +350,14 @@ func TestWhoseTokenIsNoGoodAnyMoreIsClosed(t *testing.T) {
 	f.ln.kind = Public
 	subscriber, reader := f.dial(), f.dial()
 	for _, c := range []*conn{subscriber, reader} {
-		f.say(c, "HELLO 3", "AUTH k token")
-		f.blocking()
+		f.send(c, "HELLO 3", "AUTH k token")
+		f.runJobs()
 	}
-	f.say(subscriber, "SUBSCRIBE k")
+	f.send(subscriber, "SUBSCRIBE k")
 	now, good = now.Add(24*time.Hour), false
 	for _, c := range []*conn{subscriber, reader} {
-		f.say(c, "XLEN k")
-		f.blocking()
+		f.send(c, "XLEN k")
+		f.runJobs()
 	}
 	if subscriber.state != lingering || reader.state != open {
 		t.Errorf("the subscriber is in state %d, the reader in state %d, want them closed and served", subscriber.state, reader.state)

@@ -23,7 +23,7 @@ type catchUps struct {
 // HasWaiting reports whether any catch-up waits for memory.
 func (cu *catchUps) HasWaiting() bool { return cu.waiting.Len() > 0 }
 
-// resume is the state of a subscription that is catching up, that is, reading missed messages from
+// catchUp is the state of a subscription that is catching up, that is, reading missed messages from
 // the store.
 //
 // The connection is already subscribed, and new messages are buffered in the field "held", within
@@ -34,24 +34,24 @@ func (cu *catchUps) HasWaiting() bool { return cu.waiting.Len() > 0 }
 // to the last emitted message, and no later stored message was dropped from the buffer. The
 // buffered messages then follow the last page without a gap. The client always sees IDs in order,
 // because pages and buffered messages are merged, and a message that is in both is sent once.
-type resume struct {
-	ref      uint32  // the subscriber set
-	next     *resume // the next catch-up of the same connection, in the order of their turns
-	position int64   // all stored messages up to this ID have been queued or no longer exist
-	// lost is the ID of the last stored message that was dropped from the buffer. That message must
-	// be read from the store.
-	lost     int64
-	held     []*message.Message // buffered new messages, sorted by ID
-	newest   int64              // ID of the last message ever added to the buffer
-	bytes    int                // payload size of the buffered messages
-	reading  bool               // a page is being read
-	begun    bool               // the first page has been read
-	since    int64              // Page.Since of the last page
-	covered  int64              // the subscription's answer reported a gap up to this ID
-	earliest time.Time          // no page is read before this time; see Session.Delay
-	beyond   bool               // the client sent an ID that no message can have had yet
-	hungry   bool               // waits for memory to read the next page
-	page     int                // encoded size of the last page, used as the estimate for the next
+type catchUp struct {
+	ref      uint32   // the subscriber set
+	next     *catchUp // the next catch-up of the same connection, in the order of their turns
+	position int64    // all stored messages up to this ID have been queued or no longer exist
+	// lastDropped is the ID of the last stored message that was dropped from the buffer. That message
+	// must be read from the store.
+	lastDropped    int64
+	buffered       []*message.Message // buffered new messages, sorted by ID
+	newest         int64              // ID of the last message ever added to the buffer
+	bytes          int                // payload size of the buffered messages
+	reading        bool               // a page is being read
+	started        bool               // the first page has been read
+	since          int64              // Page.Since of the last page
+	covered        int64              // the subscription's answer reported a gap up to this ID
+	earliest       time.Time          // no page is read before this time; see Session.Delay
+	isFutureID     bool               // the client sent an ID that no message can have had yet
+	waitsForMemory bool               // waits for memory to read the next page
+	pageSize       int                // encoded size of the last page, used as the estimate for the next
 
 	isLong     bool // the backlog is too long for Backlogs.ResumeShort, which is not tried again
 	isAnswered bool // the answer to the subscription contained all messages stored until then
@@ -61,36 +61,36 @@ type resume struct {
 // oldest are dropped. Stored messages are then read from the store instead, and unstored messages
 // are lost and counted.
 const (
-	heldMessages = 256
-	heldBytes    = 256 << 10
+	maxBufferedMessages = 256
+	maxBufferedBytes    = 256 << 10
 )
 
 // Start starts the catch-up of s, a new subscription of c. The catch-up reads the messages whose
 // IDs are above the given position. If no message can have had that ID yet, the client gets a gap
 // notice and then the messages that are pushed from now on.
-func (cu *catchUps) Start(l *loop, c *conn, s *subscription, position int64) *resume {
-	r := &resume{ref: s.ref, position: position}
+func (cu *catchUps) Start(l *loop, c *conn, s *subscription, position int64) *catchUp {
+	r := &catchUp{ref: s.ref, position: position}
 	if position > max(s.seen, l.g.cfg.Keys.Furthest()) {
-		r.position, r.beyond = s.seen, true
+		r.position, r.isFutureID = s.seen, true
 	}
 	s.seen = r.position
-	c.more().addResume(r)
+	c.ensureAux().addCatchUp(r)
 	l.memory.Update(c)
 	return r
 }
 
-// addResume appends r to the connection's list of catch-ups.
-func (a *aux) addResume(r *resume) {
-	at := &a.resume
+// addCatchUp appends r to the connection's list of catch-ups.
+func (a *aux) addCatchUp(r *catchUp) {
+	at := &a.catchUp
 	for *at != nil {
 		at = &(*at).next
 	}
 	*at = r
 }
 
-// takeResume removes r from the connection's list of catch-ups.
-func (a *aux) takeResume(r *resume) {
-	for at := &a.resume; *at != nil; at = &(*at).next {
+// removeCatchUp removes r from the connection's list of catch-ups.
+func (a *aux) removeCatchUp(r *catchUp) {
+	for at := &a.catchUp; *at != nil; at = &(*at).next {
 		if *at == r {
 			*at, r.next = r.next, nil
 			return
@@ -98,10 +98,10 @@ func (a *aux) takeResume(r *resume) {
 	}
 }
 
-// resumeOf returns the catch-up of c for the subscriber set ref, or nil if that subscription is
+// catchUpOf returns the catch-up of c for the subscriber set ref, or nil if that subscription is
 // live.
-func (c *conn) resumeOf(ref uint32) *resume {
-	r := c.resuming()
+func (c *conn) catchUpOf(ref uint32) *catchUp {
+	r := c.firstCatchUp()
 	for r != nil && r.ref != ref {
 		r = r.next
 	}
@@ -111,8 +111,8 @@ func (c *conn) resumeOf(ref uint32) *resume {
 // Advance starts reading the next page for c, unless a read is in progress or the previous page
 // has not been written.
 func (cu *catchUps) Advance(l *loop, c *conn) {
-	r := c.resuming()
-	if r == nil || r.reading || r.hungry || !c.readsOn() || c.closing() || r.isDelayed() {
+	r := c.firstCatchUp()
+	if r == nil || r.reading || r.waitsForMemory || !c.mayReadNextPage() || c.isClosing() || r.isDelayed() {
 		return
 	}
 	switch {
@@ -128,7 +128,7 @@ func (cu *catchUps) Advance(l *loop, c *conn) {
 // isCurrent reports whether r has nothing left to read. That is so if the answer to the
 // subscription contained all missed messages, and nothing was stored between reading them and
 // subscribing.
-func (cu *catchUps) isCurrent(l *loop, r *resume) bool {
+func (cu *catchUps) isCurrent(l *loop, r *catchUp) bool {
 	backlogs := l.g.cfg.Backlogs
 	return r.isAnswered && backlogs != nil && backlogs.IsCurrent(l.subs.Set(r.ref).channel.Key(), r.position)
 }
@@ -136,56 +136,56 @@ func (cu *catchUps) isCurrent(l *loop, r *resume) bool {
 // skipRead finishes the catch-up r without reading the store, by giving it an empty last page. This
 // step is queued, because the answer to the subscription may not have been sent yet. The step is so
 // short that it needs no fair queuing, so it is not queued under the client's address.
-func (cu *catchUps) skipRead(l *loop, c *conn, r *resume) {
+func (cu *catchUps) skipRead(l *loop, c *conn, r *catchUp) {
 	r.reading, r.isAnswered = true, false
 	id := c.id
-	l.jobs.QueueResult(fair.Address{}, joined{func(l *loop) {
-		if c := l.find(id); c != nil && c.resuming() == r {
+	l.jobs.QueueResult(fair.Address{}, jobResult{func(l *loop) {
+		if c := l.find(id); c != nil && c.firstCatchUp() == r {
 			l.catchUp.sendPage(l, c, r, channel.Page{Last: true, Since: r.since}, nil)
 		}
 	}, 1})
 }
 
 // readPage starts reading the next page of r in the pool.
-func (cu *catchUps) readPage(l *loop, c *conn, r *resume) {
+func (cu *catchUps) readPage(l *loop, c *conn, r *catchUp) {
 	r.reading, r.isAnswered = true, false
 	l.memory.Update(c)
 	l.memory.Ledger.Publish() // Publish now, because other loops check the memory budget too.
-	key, position, first := l.subs.Set(r.ref).channel.Key(), r.position, !r.begun
+	key, position, first := l.subs.Set(r.ref).channel.Key(), r.position, !r.started
 	var page channel.Page
 	var err error
 	short := l.g.cfg.Backlogs != nil && !r.isLong
-	cu.readInPool(l, c, l.g.roomForPage(short), func() (size int) {
+	cu.readInPool(l, c, l.g.pageReservation(short), func() (size int) {
 		page, err = l.g.readPage(key, position, first, short)
 		return sizeOf(page.Messages)
 	}, func(c *conn, done bool) {
 		switch {
-		case c.resuming() != r:
+		case c.firstCatchUp() != r:
 		case errors.Is(err, channel.ErrNotShort):
 			r.isLong = true
 			cu.readPage(l, c, r)
 		case done:
 			cu.sendPage(l, c, r, page, err)
 		default:
-			p := c.startProgress()
+			p := c.ensureRequestState()
 			p.why = ResumeFailed
 			l.requests.Schedule(c, p) // Do not close c immediately, because an answer may still be pending.
 		}
 	})
 }
 
-// maxAhead applies to connections with several subscriptions. Their next page may be read while
+// maxReadAhead applies to connections with several subscriptions. Their next page may be read while
 // fewer than this many bytes of output are pending. Waiting for an empty queue could take forever,
 // because live subscriptions may keep filling it.
-const maxAhead = 64 << 10
+const maxReadAhead = 64 << 10
 
-// readsOn reports whether c has little enough pending output to read its next page.
-func (c *conn) readsOn() bool {
-	return c.out == nil || len(c.further()) > 0 && c.out.own+c.out.shared < maxAhead
+// mayReadNextPage reports whether c has little enough pending output to read its next page.
+func (c *conn) mayReadNextPage() bool {
+	return c.out == nil || len(c.extraSubscriptions()) > 0 && c.out.own+c.out.shared < maxReadAhead
 }
 
 // sendPage sends a page to c, and makes the subscription live if it has caught up.
-func (cu *catchUps) sendPage(l *loop, c *conn, r *resume, page channel.Page, err error) {
+func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, err error) {
 	r.reading = false
 	defer l.memory.Update(c)
 	if err != nil {
@@ -205,22 +205,22 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *resume, page channel.Page, err
 		l.closeDiscarding(c, Slow, len(out))
 		return
 	}
-	live := page.Last && r.lost <= r.position
+	live := page.Last && r.lastDropped <= r.position
 	if live {
 		out = cu.appendBuffered(l, out, c, s, r, math.MaxInt64)
 		if promise.Live.IsKept() {
-			c.aux.takeResume(r)
+			c.aux.removeCatchUp(r)
 		}
 	} else if r.next != nil {
-		c.aux.takeResume(r)
-		c.aux.addResume(r)
+		c.aux.removeCatchUp(r)
+		c.aux.addCatchUp(r)
 	}
-	if r.page = l.g.capPage(cap(out)); len(out) > 0 {
+	if r.pageSize = l.g.capPage(cap(out)); len(out) > 0 {
 		l.sender.SetPosition(c, s, before)
 		l.sender.Send(l, c, out, 0) // The page size and the limits on buffered messages bound this output.
 		l.sender.ClearPosition()
 	}
-	if c.resuming() != nil && (promise.Live.IsKept() || !live) {
+	if c.firstCatchUp() != nil && (promise.Live.IsKept() || !live) {
 		l.sender.FlushConn(l, c)
 		cu.Advance(l, c)
 	}
@@ -229,13 +229,13 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *resume, page channel.Page, err
 // appendPage encodes the messages of a page, merged with the buffered messages between them, and
 // appends them to the output. The result "stays" is false if the protocol wants c closed because of
 // a gap.
-func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r *resume, page *channel.Page) (_ []byte, stays bool) {
+func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r *catchUp, page *channel.Page) (_ []byte, stays bool) {
 	stays = true
 	hasGap := r.startsWithGap(page)
 	if promise.Gaps.IsKept() && hasGap {
 		out, stays = cu.appendGap(l, out, c, s, Gap{First: page.From})
 	}
-	r.begun, r.beyond, r.since = true, false, page.Since
+	r.started, r.isFutureID, r.since = true, false, page.Since
 	for i := range page.Messages {
 		m := &page.Messages[i]
 		if promise.Gaps.IsKept() && stays && m.Prev > max(r.position, r.covered) && (i > 0 || !hasGap) {
@@ -252,9 +252,9 @@ func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r 
 }
 
 // startsWithGap reports whether the client needs a gap notice before the messages of page.
-func (r *resume) startsWithGap(page *channel.Page) bool {
-	isForgotten := r.begun && r.since <= r.position && r.position < page.Since
-	return r.beyond || isForgotten || page.Gap && (r.covered == 0 || page.From > r.covered)
+func (r *catchUp) startsWithGap(page *channel.Page) bool {
+	hasExpired := r.started && r.since <= r.position && r.position < page.Since
+	return r.isFutureID || hasExpired || page.Gap && (r.covered == 0 || page.From > r.covered)
 }
 
 // appendGap appends the protocol's gap notice for c.
@@ -265,14 +265,15 @@ func (cu *catchUps) appendGap(l *loop, dst []byte, c *conn, s *subscription, gap
 	return l.encoder.Frame(c, dst, from), stays
 }
 
-// appendBuffered appends the buffered messages with an ID below mid, and removes them from the buffer.
-func (cu *catchUps) appendBuffered(l *loop, out []byte, c *conn, s *subscription, r *resume, mid int64) []byte {
+// appendBuffered appends the buffered messages with an ID below mid, and removes them from the
+// buffer.
+func (cu *catchUps) appendBuffered(l *loop, out []byte, c *conn, s *subscription, r *catchUp, messageID int64) []byte {
 	n := 0
-	for ; n < len(r.held) && r.held[n].Mid < mid; n++ {
-		out = cu.appendMissed(l, out, c, s, r.held[n])
-		r.bytes -= len(r.held[n].Payload)
+	for ; n < len(r.buffered) && r.buffered[n].Mid < messageID; n++ {
+		out = cu.appendMissed(l, out, c, s, r.buffered[n])
+		r.bytes -= len(r.buffered[n].Payload)
 	}
-	r.held = slices.Delete(r.held, 0, n)
+	r.buffered = slices.Delete(r.buffered, 0, n)
 	return out
 }
 
@@ -287,54 +288,54 @@ func (cu *catchUps) appendMissed(l *loop, out []byte, c *conn, s *subscription, 
 
 // bufferPosted buffers the messages that are still in the fan-out pass of r's subscriber set. They
 // may have been posted before the page was read, so they may belong before messages of the page.
-func (cu *catchUps) bufferPosted(l *loop, c *conn, r *resume) {
-	if w := l.subs.Set(r.ref).walk; w != nil {
-		cu.Buffer(l, c, r, w.now)
-		cu.Buffer(l, c, r, w.later)
+func (cu *catchUps) bufferPosted(l *loop, c *conn, r *catchUp) {
+	if w := l.subs.Set(r.ref).pass; w != nil {
+		cu.Buffer(l, c, r, w.current)
+		cu.Buffer(l, c, r, w.pending)
 	}
 }
 
-// Buffer buffers new messages until the missed messages before them have been read. It skips messages
-// that were buffered before, because the fan-out pass delivers again the messages that bufferPosted
-// has added.
-func (cu *catchUps) Buffer(l *loop, c *conn, r *resume, messages []*message.Message) {
+// Buffer buffers new messages until the missed messages before them have been read. It skips
+// messages that were buffered before, because the fan-out pass delivers again the messages that
+// bufferPosted has added.
+func (cu *catchUps) Buffer(l *loop, c *conn, r *catchUp, messages []*message.Message) {
 	for _, m := range messages {
 		if m.Mid > r.newest {
 			r.newest = m.Mid
 			r.bytes += len(m.Payload)
-			r.held = append(r.held, m)
+			r.buffered = append(r.buffered, m)
 		}
 	}
 	for {
-		most, messages, bytes := c.held()
-		if messages <= heldMessages && (bytes <= heldBytes || len(most.held) == 1) {
+		largest, messages, bytes := c.bufferedTotals()
+		if messages <= maxBufferedMessages && (bytes <= maxBufferedBytes || len(largest.buffered) == 1) {
 			return
 		}
-		cu.dropOldest(l, c, most)
+		cu.dropOldest(l, c, largest)
 	}
 }
 
-// held returns the catch-up of c that has the most buffered messages. It also returns the number
-// and the payload size of the buffered messages of all of c's catch-ups.
-func (c *conn) held() (most *resume, messages, bytes int) {
-	for r := c.resuming(); r != nil; r = r.next {
-		messages += len(r.held)
+// bufferedTotals returns the catch-up of c that has the most buffered messages. It also returns the
+// number and the payload size of the buffered messages of all of c's catch-ups.
+func (c *conn) bufferedTotals() (largest *catchUp, messages, bytes int) {
+	for r := c.firstCatchUp(); r != nil; r = r.next {
+		messages += len(r.buffered)
 		bytes += r.bytes
-		if most == nil || len(r.held) > len(most.held) {
-			most = r
+		if largest == nil || len(r.buffered) > len(largest.buffered) {
+			largest = r
 		}
 	}
-	return most, messages, bytes
+	return largest, messages, bytes
 }
 
-func (cu *catchUps) dropOldest(l *loop, c *conn, r *resume) {
-	dropped := r.held[0]
-	r.held = slices.Delete(r.held, 0, 1)
+func (cu *catchUps) dropOldest(l *loop, c *conn, r *catchUp) {
+	dropped := r.buffered[0]
+	r.buffered = slices.Delete(r.buffered, 0, 1)
 	r.bytes -= len(dropped.Payload)
 	if dropped.Stored() {
-		r.lost = dropped.Mid
+		r.lastDropped = dropped.Mid
 	} else {
 		l.g.Stats.DroppedLive.Add(1)
-		c.remembered |= hasSkipped
+		c.reportFlags |= hasSkipped
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// gated is a store whose calls block until the test releases them.
-type gated struct {
+// gatedStore is a store whose calls block until the test releases them.
+type gatedStore struct {
 	*memory.Store
 	beforeRange chan struct{} // if not nil, each read first waits for a value from this channel
 	// If afterAppend is not nil, each append stores its entries and then blocks until the channel
@@ -24,7 +24,7 @@ type gated struct {
 	ranged      chan struct{} // signaled, without blocking, after each read
 }
 
-func (s *gated) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
+func (s *gatedStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	if s.beforeRange != nil {
 		<-s.beforeRange
 	}
@@ -36,7 +36,7 @@ func (s *gated) Range(ctx context.Context, key string, from, to int64, reverse b
 	return found, err
 }
 
-func (s *gated) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *gatedStore) Append(ctx context.Context, entries []channel.Entry) []error {
 	results := s.Store.Append(ctx, entries)
 	if s.afterAppend != nil {
 		select {
@@ -48,7 +48,7 @@ func (s *gated) Append(ctx context.Context, entries []channel.Entry) []error {
 	return results
 }
 
-func texts(t *testing.T, d *device, n int) (got []string) {
+func readTexts(t *testing.T, d *subscriberConn, n int) (got []string) {
 	t.Helper()
 	for range n {
 		_, _, text, _, err := d.next()
@@ -60,7 +60,7 @@ func texts(t *testing.T, d *device, n int) (got []string) {
 	return got
 }
 
-func expect(t *testing.T, what string, got []string, want ...string) {
+func wantTexts(t *testing.T, what string, got []string, want ...string) {
 	t.Helper()
 	if fmt.Sprint(got) != fmt.Sprint(want) {
 		t.Errorf("%s: got %.80q, want %q", what, got, want)
@@ -69,10 +69,10 @@ func expect(t *testing.T, what string, got []string, want ...string) {
 
 // An unstored message is pushed between two stored ones. A client resumes after the stored messages
 // have been written, but before any of the three is emitted. The client must get all three.
-func TestALiveMessageAmongStoredOnesReachesADeviceThatResumes(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		s := &gated{Store: memory.New(memory.Config{}), appended: make(chan struct{}, 1), ranged: make(chan struct{}, 1)}
-		g := startOver(t, engine, s, nil)
+func TestResumeGetsUnstoredMessageBetweenStoredOnes(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		s := &gatedStore{Store: memory.New(memory.Config{}), appended: make(chan struct{}, 1), ranged: make(chan struct{}, 1)}
+		g := startWithStore(t, engine, s, nil)
 		// Without this message, the resume would not read the store.
 		g.push(t, "k", `"first"`, time.Hour)
 		s.afterAppend = make(chan struct{})
@@ -94,16 +94,16 @@ func TestALiveMessageAmongStoredOnesReachesADeviceThatResumes(t *testing.T) {
 		// The blocked append covers all three pushes, unless it began before the last two arrived.
 		close(s.afterAppend)
 		<-pushed
-		expect(t, "the device", texts(t, d, 4), "first", "stored", "live", "stored too")
+		wantTexts(t, "the client", readTexts(t, d, 4), "first", "stored", "live", "stored too")
 	})
 }
 
 // Messages overflow the catch-up buffer during a read, and are deleted from the store before the
 // next read. The client must still get later messages.
-func TestADeviceGoesOnAfterWhatItMissedWasDeleted(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		s := &gated{Store: memory.New(memory.Config{}), beforeRange: make(chan struct{})}
-		g := startOver(t, engine, s, func(c *gateway.Config) { c.Loops = 1 })
+func TestResumeContinuesAfterBacklogIsDeleted(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		s := &gatedStore{Store: memory.New(memory.Config{}), beforeRange: make(chan struct{})}
+		g := startWithStore(t, engine, s, func(c *gateway.Config) { c.Loops = 1 })
 		d, err := subscribe(g.addr, "k", 0)
 		if err != nil {
 			t.Fatal(err)
@@ -120,7 +120,7 @@ func TestADeviceGoesOnAfterWhatItMissedWasDeleted(t *testing.T) {
 		for {
 			_, _, text, _, err := d.next()
 			if err != nil {
-				t.Fatalf("the live message did not come: %v", err)
+				t.Fatalf("the live message did not arrive: %v", err)
 			}
 			if text == "live" {
 				return
@@ -129,21 +129,21 @@ func TestADeviceGoesOnAfterWhatItMissedWasDeleted(t *testing.T) {
 	})
 }
 
-// bigBacklog makes a client resume with a backlog that far exceeds max_pending_bytes: one message
-// that its socket cannot take at once, followed by the given number of small ones.
-func bigBacklog(t *testing.T, engine gateway.Engine, small int) (*server, *device, string) {
+// resumeBigBacklog makes a client resume with a backlog that far exceeds max_pending_bytes: one
+// message that its socket cannot take at once, followed by the given number of small ones.
+func resumeBigBacklog(t *testing.T, engine gateway.Engine, small int) (*server, *subscriberConn, string) {
 	t.Helper()
-	g := startOver(t, engine, memory.New(memory.Config{}), func(c *gateway.Config) {
+	g := startWithStore(t, engine, memory.New(memory.Config{}), func(c *gateway.Config) {
 		c.Limits.MaxPendingBytes = 4 << 10
 		c.Loops = 1
 	})
 	g.hub.SetLimits(255, 64<<20, 0)
-	big := strings.Repeat("x", 2*gateway.NarrowTakes)
+	big := strings.Repeat("x", 2*gateway.SmallBufferBytes)
 	g.push(t, "k", `"`+big+`"`, time.Hour)
 	for range small {
 		g.push(t, "k", `"small"`, time.Hour)
 	}
-	d, err := subscribeNarrow(g.addr, "k", 0)
+	d, err := subscribeSmallBuffers(g.addr, "k", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -154,22 +154,22 @@ func bigBacklog(t *testing.T, engine gateway.Engine, small int) (*server, *devic
 	return g, d, big
 }
 
-func TestABacklogIsNotSlow(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		g, d, big := bigBacklog(t, engine, 0)
+func TestLargeBacklogDoesNotCloseClient(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g, d, big := resumeBigBacklog(t, engine, 0)
 		for i := range 5 {
 			g.push(t, "k", fmt.Sprintf(`"live %d"`, i), 0)
 		}
-		expect(t, "the device", texts(t, d, 6), big, "live 0", "live 1", "live 2", "live 3", "live 4")
+		wantTexts(t, "the client", readTexts(t, d, 6), big, "live 0", "live 1", "live 2", "live 3", "live 4")
 	})
 }
 
 // A client that resumes and sends heartbeats but never reads is closed like any other slow client.
-func TestADeviceThatResumesAndNeverReadsIsSlow(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		g, d, _ := bigBacklog(t, engine, 1)
+func TestResumingClientThatNeverReadsIsClosed(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g, d, _ := resumeBigBacklog(t, engine, 1)
 		beats := []byte(strings.Repeat("h", 1000))
-		d.SetWriteDeadline(time.Now().Add(patience))
+		d.SetWriteDeadline(time.Now().Add(timeout))
 		for sent := 0; sent < 64<<20 && g.Stats.Closed[gateway.Slow].Load() == 0; sent += len(beats) {
 			if _, err := d.Write(beats); err != nil {
 				break

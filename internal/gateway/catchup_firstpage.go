@@ -23,9 +23,9 @@ import (
 // new gap.
 
 const (
-	// maxAnswered limits the encoded size of Join.Missed for all keys of a request, because some
+	// maxAnswerBytes limits the encoded size of Join.Missed for all keys of a request, because some
 	// clients accept frames of only 1 MiB.
-	maxAnswered = 768 << 10
+	maxAnswerBytes = 768 << 10
 	// maxEscaped is the most bytes that one byte of payload needs when it is encoded.
 	maxEscaped = 6
 	// maxEnvelope is the maximum overhead, in bytes, of an encoded message of Join.Missed.
@@ -50,10 +50,10 @@ func needsLongRead(j Join) bool { return j.first.isLong && needsFirstPage(j) }
 // ReadFirstPages reads the first page of missed messages for each Join that needs one. It then
 // continues subscribing c by calling subscriptions.ContinueAfterCheck.
 func (cu *catchUps) ReadFirstPages(l *loop, c *conn, joins []Join) {
-	c.startProgress().busy = true
+	c.ensureRequestState().exclusive = true
 	from := l.peers.Address(l, c)
 	short := l.g.cfg.Backlogs != nil && !slices.ContainsFunc(joins, needsLongRead)
-	cu.readInPool(l, c, l.g.roomForPage(short), func() (size int) {
+	cu.readInPool(l, c, l.g.pageReservation(short), func() (size int) {
 		l.g.readFirstPages(from, joins, short)
 		if slices.ContainsFunc(joins, needsLongRead) {
 			dropFirstPages(joins)
@@ -97,10 +97,10 @@ func (g *Gateway) readFirstPages(from fair.Address, joins []Join, short bool) {
 		}
 	}
 	var others sync.WaitGroup
-	size := g.roomForPage(short)
-	for n := 1; n < min(maxChecks, len(joins)) && g.replies.tryBegin(size, g.roomForReplies()); n++ {
+	size := g.pageReservation(short)
+	for n := 1; n < min(maxChecks, len(joins)) && g.replyBudget.tryReserve(size, g.replyMemoryLimit()); n++ {
 		others.Go(func() {
-			defer g.endReply(size)
+			defer g.releaseReply(size)
 			read()
 		})
 	}
@@ -140,22 +140,23 @@ func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int
 	j.first.hasMore = true
 	switch {
 	case j.Gone: // Clients ignore the messages in an answer that reports a gap.
-	case answered.Add(size) > maxAnswered:
+	case answered.Add(size) > maxAnswerBytes:
 		answered.Add(-size)
 	default:
 		j.first.messages, j.first.hasMore = page.Messages, !page.Last
 	}
 }
 
-// StartAfterFirstPage starts the catch-up of s, a new subscription of c whose first page has been read.
+// StartAfterFirstPage starts the catch-up of s, a new subscription of c whose first page has been
+// read.
 func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Join) {
 	emitted, position := max(s.seen, j.first.upto), j.After
 	if j.Gone || position == 0 {
 		position = max(position, j.first.start)
 	}
 	r := cu.Start(l, c, s, position)
-	j.Gone = j.Gone || r.beyond
-	r.begun, r.beyond, r.since = true, false, j.first.since
+	j.Gone = j.Gone || r.isFutureID
+	r.started, r.isFutureID, r.since = true, false, j.first.since
 	if j.Gone {
 		r.covered = emitted
 	}
@@ -175,7 +176,7 @@ func (cu *catchUps) SkipAnswered(l *loop, c *conn, joins []Join) {
 		}
 		if s := l.subs.ByName(c, subscriptionName{name: j.Key}); s != nil {
 			s.seen = j.Missed[len(j.Missed)-1].Mid
-			c.resumeOf(s.ref).position = s.seen
+			c.catchUpOf(s.ref).position = s.seen
 			l.g.Stats.Resent.Add(int64(len(j.Missed)))
 		}
 	}
@@ -185,20 +186,20 @@ func (cu *catchUps) SkipAnswered(l *loop, c *conn, joins []Join) {
 // that handles answers on another thread. Protocol.Joined may call it for a Join with Resume.
 func (s Session) Delay(key string, d time.Duration) {
 	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
-		s.l.catchUp.delay(s.l, s.c, s.c.resumeOf(sub.ref), d)
+		s.l.catchUp.delay(s.l, s.c, s.c.catchUpOf(sub.ref), d)
 	}
 }
 
 // Hasten shortens each delay that Delay has set on the connection, so that it ends within d.
 func (s Session) Hasten(d time.Duration) {
-	for r := s.c.resuming(); r != nil; r = r.next {
+	for r := s.c.firstCatchUp(); r != nil; r = r.next {
 		if r.isDelayed() && time.Until(r.earliest) > d {
 			s.l.catchUp.delay(s.l, s.c, r, d)
 		}
 	}
 }
 
-func (cu *catchUps) delay(l *loop, c *conn, r *resume, d time.Duration) {
+func (cu *catchUps) delay(l *loop, c *conn, r *catchUp, d time.Duration) {
 	id := c.id
 	r.earliest = time.Now().Add(d)
 	l.after(d, func(l *loop) {
@@ -208,4 +209,4 @@ func (cu *catchUps) delay(l *loop, c *conn, r *resume, d time.Duration) {
 	})
 }
 
-func (r *resume) isDelayed() bool { return !r.earliest.IsZero() && time.Now().Before(r.earliest) }
+func (r *catchUp) isDelayed() bool { return !r.earliest.IsZero() && time.Now().Before(r.earliest) }

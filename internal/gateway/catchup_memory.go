@@ -15,83 +15,83 @@ import (
 //
 // If one address uses nearly all of the memory, its connections are closed immediately in favor of
 // other addresses. Otherwise, if no queued catch-up has obtained memory for the duration
-// hungerLimit, the largest connections are closed until memory is free.
+// maxMemoryWait, the largest connections are closed until memory is free.
 
 const (
 	// pageReserve is the minimum number of bytes reserved for a page that is being read. Package
 	// channel reads 64 KiB of payload for a page.
-	pageReserve  = 80 << 10
-	hungerLook   = 20 * time.Millisecond
-	hungerLimit  = 5 * time.Second
-	resumesShare = 4 // catch-ups leave 1/resumesShare of max_memory_bytes free
+	pageReserve        = 80 << 10
+	memoryPollInterval = 20 * time.Millisecond
+	maxMemoryWait      = 5 * time.Second
+	liveReserveDivisor = 4 // catch-ups leave 1/liveReserveDivisor of max_memory_bytes free
 )
 
 // size returns the bytes of memory that r uses, including the reservation for a page being read.
-func (r *resume) size() (n int) {
-	n = int(unsafe.Sizeof(*r)) + r.bytes + cap(r.held)*int(unsafe.Sizeof((*message.Message)(nil)))
+func (r *catchUp) size() (n int) {
+	n = int(unsafe.Sizeof(*r)) + r.bytes + cap(r.buffered)*int(unsafe.Sizeof((*message.Message)(nil)))
 	if r.reading {
-		n += r.nextPage()
+		n += r.nextPageSize()
 	}
 	return n
 }
 
-// nextPage returns the estimated size of r's next page in bytes.
-func (r *resume) nextPage() int { return max(r.page, pageReserve) }
+// nextPageSize returns the estimated size of r's next page in bytes.
+func (r *catchUp) nextPageSize() int { return max(r.pageSize, pageReserve) }
 
-// roomForResumes returns the memory budget for catch-ups, in bytes. Another page may be read only
-// if the memory use of all connections stays within it.
-func (g *Gateway) roomForResumes() int64 {
-	most := g.maxMemory()
-	return most - most/resumesShare
+// catchUpMemoryLimit returns the memory budget for catch-ups, in bytes. Another page may be read
+// only if the memory use of all connections stays within it.
+func (g *Gateway) catchUpMemoryLimit() int64 {
+	limit := g.maxMemory()
+	return limit - limit/liveReserveDivisor
 }
 
 // hasMemoryForNext reports whether the memory budget allows reading the next page of r.
-func (cu *catchUps) hasMemoryForNext(l *loop, r *resume) bool { return cu.MayUse(l, r.nextPage()) }
+func (cu *catchUps) hasMemoryForNext(l *loop, r *catchUp) bool { return cu.MayUse(l, r.nextPageSize()) }
 
 // MayUse reports whether the memory budget allows catch-ups to use the given number of
 // additional bytes.
 func (cu *catchUps) MayUse(l *loop, size int) bool {
-	held := l.g.Held() + l.memory.Ledger.Growth()
-	return held+int64(size) <= l.g.roomForResumes() || held == 0
+	used := l.g.Held() + l.memory.Ledger.Growth()
+	return used+int64(size) <= l.g.catchUpMemoryLimit() || used == 0
 }
 
-// mayKeepPage reports whether the memory budget allows c to keep a page that has just been read. The
-// size of a page is known only after the read. If the page is larger than the memory that r had
+// mayKeepPage reports whether the memory budget allows c to keep a page that has just been read.
+// The size of a page is known only after the read. If the page is larger than the memory that r had
 // reserved, r reserves the larger size from now on.
-func (cu *catchUps) mayKeepPage(l *loop, c *conn, r *resume, page *channel.Page) bool {
+func (cu *catchUps) mayKeepPage(l *loop, c *conn, r *catchUp, page *channel.Page) bool {
 	size := l.g.capPage(sizeOf(page.Messages))
-	if size <= r.nextPage() {
+	if size <= r.nextPageSize() {
 		return true
 	}
-	r.page = size
+	r.pageSize = size
 	l.memory.Update(c)
 	return cu.hasMemoryForNext(l, r)
 }
 
 // capPage limits a page size to half of the memory budget for catch-ups, so that a catch-up with a
 // huge page does not wait forever for memory.
-func (g *Gateway) capPage(size int) int { return int(min(int64(size), g.roomForResumes()/2)) }
+func (g *Gateway) capPage(size int) int { return int(min(int64(size), g.catchUpMemoryLimit()/2)) }
 
 // waitForMemory queues the catch-up r of c until there is memory for its next page.
-func (cu *catchUps) waitForMemory(l *loop, c *conn, r *resume) {
-	r.hungry = true
+func (cu *catchUps) waitForMemory(l *loop, c *conn, r *catchUp) {
+	r.waitsForMemory = true
 
 	if cu.waiting.Len() == 0 {
 		cu.progressed = time.Now()
 	}
 	cu.waiting.Add(l.peers.Address(l, c), c.id)
-	l.g.Stats.Hungry.Add(1)
+	l.g.Stats.WaitingForMemory.Add(1)
 	if cu.waiting.Len() > 2*int(l.load.Load()) {
 		cu.pruneWaiting(l)
 	}
 }
 
 // ContinueWaiting continues the queued catch-ups for which there is memory. The budget limits their
-// number. If no catch-up has obtained memory for the duration hungerLimit, ContinueWaiting closes
+// number. If no catch-up has obtained memory for the duration maxMemoryWait, ContinueWaiting closes
 // connections to free some. It reports whether there is more to do in the next turn.
 func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
-	fed := 0
-	for ; fed < budget; fed++ {
+	continued := 0
+	for ; continued < budget; continued++ {
 		id, ok := cu.nextWaiting(l)
 		if !ok {
 			break
@@ -101,29 +101,30 @@ func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 	switch {
 	case cu.waiting.Len() == 0:
 		return false
-	case fed == budget:
+	case continued == budget:
 		return true
-	case fed > 0:
+	case continued > 0:
 		cu.progressed = time.Now()
-	case time.Since(cu.progressed) <= hungerLimit:
+	case time.Since(cu.progressed) <= maxMemoryWait:
 	// One address uses nearly all memory, so close only its connections. The other clients do read
 	// their output.
-	case l.g.hoarder.Load().exists():
-		l.g.hoarder.Load().giveUp(pageReserve, func() {})
+	case l.g.topAddress.Load().exists():
+		l.g.topAddress.Load().free(pageReserve, func() {})
 	default:
-		more = l.memory.CloseLargest(l, l.g.roomForResumes()-pageReserve, budget)
+		more = l.memory.CloseLargest(l, l.g.catchUpMemoryLimit()-pageReserve, budget)
 	}
-	l.wakeAt(time.Now().Add(hungerLook))
+	l.wakeAt(time.Now().Add(memoryPollInterval))
 	return more
 }
 
-// continueOne continues a catch-up that has been taken from the queue of catch-ups waiting for memory.
+// continueOne continues a catch-up that has been taken from the queue of catch-ups waiting for
+// memory.
 func (cu *catchUps) continueOne(l *loop, id id) {
-	l.g.Stats.Hungry.Add(-1)
+	l.g.Stats.WaitingForMemory.Add(-1)
 	if c := cu.findWaiting(l, id); c != nil {
 		// If c has pending output, the page is read when that output has been written.
-		if c.aux.resume.hungry = false; c.out == nil {
-			cu.readPage(l, c, c.aux.resume)
+		if c.aux.catchUp.waitsForMemory = false; c.out == nil {
+			cu.readPage(l, c, c.aux.catchUp)
 		}
 	}
 }
@@ -131,28 +132,28 @@ func (cu *catchUps) continueOne(l *loop, id id) {
 // nextWaiting takes the next catch-up from the queue if there is memory for it, and reports whether
 // it did.
 //
-// If memory is short because one address uses nearly all of it, nextWaiting instead takes a catch-up
-// of another address and returns false. That catch-up continues by itself once connections of the
-// first address have been closed.
+// If memory is short because one address uses nearly all of it, nextWaiting instead takes a
+// catch-up of another address and returns false. That catch-up continues by itself once connections
+// of the first address have been closed.
 func (cu *catchUps) nextWaiting(l *loop) (next id, ok bool) {
 	first, ok := cu.waiting.First()
 	if !ok {
 		return next, false
 	}
-	if c := cu.findWaiting(l, first); c == nil || cu.hasMemoryForNext(l, c.aux.resume) {
+	if c := cu.findWaiting(l, first); c == nil || cu.hasMemoryForNext(l, c.aux.catchUp) {
 		return cu.waiting.Next()
 	}
-	h := l.g.findHoarder()
-	if h == nil {
+	top := l.g.findTopAddress()
+	if top == nil {
 		return next, false
 	}
-	next, ok = cu.waiting.NextThat(func(a fair.Address, _ id) bool { return a != h.from })
+	next, ok = cu.waiting.NextThat(func(a fair.Address, _ id) bool { return a != top.from })
 	c := cu.findWaiting(l, next)
 	if !ok || c == nil {
 		return next, ok
 	}
-	h.giveUp(c.aux.resume.nextPage(), func() {
-		l.inbox.put(item{do: func(l *loop) { l.catchUp.continueOne(l, next) }})
+	top.free(c.aux.catchUp.nextPageSize(), func() {
+		l.inbox.put(inboxItem{do: func(l *loop) { l.catchUp.continueOne(l, next) }})
 		l.poll.wake()
 	})
 	return next, false
@@ -160,7 +161,7 @@ func (cu *catchUps) nextWaiting(l *loop) (next id, ok bool) {
 
 // findWaiting returns the connection with id if it is still waiting for memory, and nil otherwise.
 func (cu *catchUps) findWaiting(l *loop, id id) *conn {
-	if c := l.find(id); c != nil && c.resuming() != nil && c.resuming().hungry {
+	if c := l.find(id); c != nil && c.firstCatchUp() != nil && c.firstCatchUp().waitsForMemory {
 		return c
 	}
 	return nil
@@ -170,5 +171,5 @@ func (cu *catchUps) findWaiting(l *loop, id id) *conn {
 func (cu *catchUps) pruneWaiting(l *loop) {
 	before := cu.waiting.Len()
 	cu.waiting.Keep(func(id id) bool { return cu.findWaiting(l, id) != nil })
-	l.g.Stats.Hungry.Add(int64(cu.waiting.Len() - before))
+	l.g.Stats.WaitingForMemory.Add(int64(cu.waiting.Len() - before))
 }

@@ -17,9 +17,9 @@ import (
 // network. So a shared store is first asked for a short backlog: a read with a strict size limit
 // (channel.Hub.ResumeShort).
 
-// maxShort is an upper bound, in bytes, for a short backlog and for the missed messages in the
-// answer to a subscription.
-const maxShort = maxAnswered / maxEscaped
+// maxShortBacklog is an upper bound, in bytes, for a short backlog and for the missed messages in
+// the answer to a subscription.
+const maxShortBacklog = maxAnswerBytes / maxEscaped
 
 // readInPool reads missed messages on behalf of c. It waits until the number of bytes in "reserved"
 // is free, and then runs the function "read" in the worker pool. That function returns the size of
@@ -29,32 +29,32 @@ func (cu *catchUps) readInPool(l *loop, c *conn, reserved int64, read func() (si
 	g, id, from := l.g, c.id, l.peers.Address(l, c)
 	finish := func(size int, done bool) {
 		kept := min(int64(size), reserved)
-		g.joining.end(from)
-		result := joined{func(l *loop) {
+		g.admission.end(from)
+		result := jobResult{func(l *loop) {
 			if kept > 0 {
-				g.replies.release(0, kept, g.roomForReplies())
+				g.replyBudget.release(0, kept, g.replyMemoryLimit())
 			}
 			if c := l.find(id); c != nil {
 				then(c, done)
 			}
-		}, effortToJoin + size/effortJoinBytes}
-		g.replies.release(1, reserved-kept, g.roomForReplies())
+		}, effortPerResult + size/resultBytesPerEffort}
+		g.replyBudget.release(1, reserved-kept, g.replyMemoryLimit())
 		l.do(func(l *loop) { l.jobs.QueueResult(from, result) })
 	}
-	g.joining.begin(from)
-	g.replies.begin(from, reserved, g.roomForReplies(), func() {
+	g.admission.begin(from)
+	g.replyBudget.reserve(from, reserved, g.replyMemoryLimit(), func() {
 		if !g.pool.runFor(from, func() { finish(read(), true) }) {
 			finish(0, false)
 		}
 	})
 }
 
-// roomForPage returns the bytes that the read of one page may need.
-func (g *Gateway) roomForPage(short bool) int64 {
+// pageReservation returns the bytes that the read of one page may need.
+func (g *Gateway) pageReservation(short bool) int64 {
 	if short {
-		return roomFor(maxShort)
+		return reservationFor(maxShortBacklog)
 	}
-	return roomFor(max(g.limits.Load().MaxMessageBytes, maxShort))
+	return reservationFor(max(g.limits.Load().MaxMessageBytes, maxShortBacklog))
 }
 
 // readPage reads a page of the key's stored messages whose IDs are above the given position. It may

@@ -13,9 +13,9 @@ import (
 
 // Clients connect and disconnect while stored and unstored messages are pushed. None may miss a
 // stored message, see a message twice or out of order, or get a false gap notice.
-func TestResumeHasNoGapAndNoDouble(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		const devices, pushers, each = 6, 4, 40
+func TestResumeHasNoGapOrDuplicate(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		const clients, pushers, each = 6, 4, 40
 		g := start(t, engine, nil)
 		first := g.push(t, "k", `"begin"`, time.Hour)
 
@@ -37,7 +37,7 @@ func TestResumeHasNoGapAndNoDouble(t *testing.T) {
 				}
 			})
 		}
-		for range devices {
+		for range clients {
 			receiving.Go(func() {
 				seen, err := follow(g.addr, first.Mid)
 				if err != nil {
@@ -54,29 +54,29 @@ func TestResumeHasNoGapAndNoDouble(t *testing.T) {
 }
 
 // follow receives messages until "end". It reconnects and resumes at random points.
-func follow(addr string, mid int64) (seen []string, err error) {
-	stored := mid
+func follow(addr string, messageID int64) (seen []string, err error) {
+	stored := messageID
 	// maximum number of messages before the client reconnects
-	patience := []int{3, 30, 300}[rand.IntN(3)]
+	maxMessages := []int{3, 30, 300}[rand.IntN(3)]
 	for {
-		d, err := subscribe(addr, "k", mid)
+		d, err := subscribe(addr, "k", messageID)
 		if err != nil {
 			return seen, err
 		}
-		for range 1 + rand.IntN(patience) {
+		for range 1 + rand.IntN(maxMessages) {
 			m, prev, text, gap, err := d.next()
 			switch {
 			case err != nil:
 				d.Close()
 				return seen, err
 			case gap:
-				return seen, fmt.Errorf("told of a gap after %d", mid)
-			case m <= mid:
-				return seen, fmt.Errorf("mid %d after %d", m, mid)
-			case prev > mid && prev != stored:
+				return seen, fmt.Errorf("unexpected gap notice after %d", messageID)
+			case m <= messageID:
+				return seen, fmt.Errorf("ID %d after %d", m, messageID)
+			case prev > messageID && prev != stored:
 				return seen, fmt.Errorf("message %d has prev %d, the last stored one seen is %d", m, prev, stored)
 			}
-			if mid = m; strings.Contains(text, "true") {
+			if messageID = m; strings.Contains(text, "true") {
 				stored = m
 			}
 			if text == "end" {

@@ -10,24 +10,24 @@ import (
 // nearly all are idle. State that few connections need at a time is behind the pointer fields "out"
 // and "aux". All fields are owned by the loop.
 type conn struct {
-	id               // identifies the connection within the loop
-	fd         int32 // socket of the epoll engine; -1 if aux.net does the I/O
-	state      state
-	from       uint8  // the listener's number
-	protocol   uint8  // the protocol's number; 0: not known yet
-	why        Reason // why it is being closed; 0 if it is not
-	flags      flags
-	place      uint16  // index in the loop's batch, if the flag "batched" is set
-	look       uint32  // second at which its tokens must be checked again; 0 means never
-	heard      uint32  // second at which its client sent the last request
-	period     uint32  // for use by the protocol; see Session.SetPeriod
-	since      uint32  // second at which it connected
-	timer              // entry in the timing wheel
-	remembered         // what has been reported to package records
-	in         *buffer // incomplete or postponed input; may be nil
-	out        *queue  // output that could not be written at once; may be nil
-	aux        *aux    // rarely needed state; may be nil
-	first      subscription
+	id                 // identifies the connection within the loop
+	fd           int32 // socket of the epoll engine; -1 if aux.net does the I/O
+	state        state
+	listener     uint8  // the listener's number
+	protocol     uint8  // the protocol's number; 0: not known yet
+	why          Reason // why it is being closed; 0 if it is not
+	flags        flags
+	batchIndex   uint16       // index in the loop's batch, if the flag "batched" is set
+	tokenCheckAt uint32       // second at which its tokens must be checked again; 0 means never
+	lastRequest  uint32       // second at which its client sent the last request
+	period       uint32       // for use by the protocol; see Session.SetPeriod
+	connectedAt  uint32       // second at which it connected
+	timer                     // entry in the timing wheel
+	reportFlags               // what has been reported to package records
+	in           *buffer      // incomplete or postponed input; may be nil
+	out          *outputQueue // output that could not be written at once; may be nil
+	aux          *aux         // rarely needed state; may be nil
+	first        subscription
 }
 
 // id identifies a connection within its loop. The id of a closed connection does not match a later
@@ -41,35 +41,35 @@ type id struct {
 type state uint8
 
 const (
-	free        state = iota // the slot is unused
-	announced                // a PROXY header may come first
-	arriving                 // a connection to a public listener that has sent nothing yet
-	queued                   // waits for admission and is not read; see setup_admission.go
-	handshaking              // the TLS handshake is in progress
-	sniffing                 // the protocol is not known
-	inHead                   // the protocol is not known, and the input may be HTTP headers
-	open                     // the input is requests of its protocol
-	flushing                 // closing: the output queue is still being written
-	lingering                // closing: waits for the peer to close, and discards input
+	free               state = iota // the slot is unused
+	expectsProxyHeader              // a PROXY header may come first
+	expectsFirstBytes               // a connection to a public listener that has sent nothing yet
+	awaitsAdmission                 // waits for admission and is not read; see setup_admission.go
+	handshaking                     // the TLS handshake is in progress
+	sniffing                        // the protocol is not known
+	inHeaders                       // the protocol is not known, and the input may be HTTP headers
+	open                            // the input is requests of its protocol
+	flushing                        // closing: the output queue is still being written
+	lingering                       // closing: waits for the peer to close, and discards input
 )
 
 type flags uint16
 
 const (
-	watched    flags = 1 << iota // epoll reports when the socket is writable
-	saidBye                      // the disconnect notice has been sent
-	batched                      // has an entry in the loop's batch
-	paused                       // reading is paused
-	secured                      // the TLS handshake has finished; see aux.secure
-	isUnproven                   // may be closed in favor of a new connection; see peers_unproven.go
-	ended                        // no more I/O; the loop removes it before the turn ends
-	givenAway                    // the socket was handed over to net/http or hijacked
+	watchesWritable flags = 1 << iota // epoll reports when the socket is writable
+	noticeSent                        // the disconnect notice has been sent
+	batched                           // has an entry in the loop's batch
+	paused                            // reading is paused
+	isEncrypted                       // the TLS handshake has finished; see aux.tls
+	isUnproven                        // may be closed in favor of a new connection; see peers_unproven.go
+	ended                             // no more I/O; the loop removes it before the turn ends
+	detached                          // the socket was handed over to net/http or hijacked
 
-	isWebSocket // requests and messages are WebSocket messages
-	deflates    // permessage-deflate was negotiated
-	expires     // the token of its first subscription expires; the hash is in tokenChecker.hashes
-	mayHandOver // its next request may be handed over to net/http
-	listens     // its client sends only heartbeats, or nothing
+	isWebSocket  // requests and messages are WebSocket messages
+	deflates     // permessage-deflate was negotiated
+	tokenExpires // the token of its first subscription expires; the hash is in tokenChecker.hashes
+	mayHandOver  // its next request may be handed over to net/http
+	listensOnly  // its client sends only heartbeats, or nothing
 
 	isBinary // messages are sent as binary frames
 
@@ -86,50 +86,50 @@ func (c *conn) kind() Kind { return Kind(c.flags >> kindShift) }
 
 // aux holds the state that only a few connections need at a time.
 type aux struct {
-	net      *netConn       // does the I/O if the connection uses the net.Conn engine
-	part     *ws.Assembly   // the fragments of a WebSocket message so far
-	resume   *resume        // list of the subscriptions that are catching up
-	progress *progress      // its requests in progress
-	latest   *latest        // messages kept back by the policy SlowLatest
-	weight   budget.Account // memory accounting of the connection
-	secure   *tlsconn.Conn  // TLS state with the epoll engine
-	wait     *waiting       // the current or last blocking read
-	state    any            // see Session.SetState
+	net         *netConn        // does the I/O if the connection uses the net.Conn engine
+	fragments   *ws.Assembly    // the fragments of a WebSocket message so far
+	catchUp     *catchUp        // list of the subscriptions that are catching up
+	requests    *requestState   // its requests in progress
+	latest      *latestMessages // messages kept back by the policy SlowLatest
+	account     budget.Account  // memory accounting of the connection
+	tls         *tlsconn.Conn   // TLS state with the epoll engine
+	blockedRead *blockedRead    // the current or last blocking read
+	state       any             // see Session.SetState
 
 	subscriptions *extraSubscriptions // all subscriptions except the first
 }
 
-func (c *conn) more() *aux {
+func (c *conn) ensureAux() *aux {
 	if c.aux == nil {
 		c.aux = new(aux)
 	}
 	return c.aux
 }
 
-// tidy releases c.aux if it is empty.
-func (c *conn) tidy() {
+// releaseAux releases c.aux if it is empty.
+func (c *conn) releaseAux() {
 	if c.aux != nil && *c.aux == (aux{}) {
 		c.aux = nil
 	}
 }
 
-func (c *conn) resuming() *resume {
+func (c *conn) firstCatchUp() *catchUp {
 	if c.aux == nil {
 		return nil
 	}
-	return c.aux.resume
+	return c.aux.catchUp
 }
 
-// waits returns the current or last blocking read of c, or nil.
-func (c *conn) waits() *waiting {
+// blockedRead returns the current or last blocking read of c, or nil.
+func (c *conn) blockedRead() *blockedRead {
 	if c.aux == nil {
 		return nil
 	}
-	return c.aux.wait
+	return c.aux.blockedRead
 }
 
-// closing reports whether c is being closed, so that no new output may be sent to it.
-func (c *conn) closing() bool {
+// isClosing reports whether c is being closed, so that no new output may be sent to it.
+func (c *conn) isClosing() bool {
 	return c.flags&ended != 0 || c.state == flushing || c.state == lingering || c.state == free
 }
 

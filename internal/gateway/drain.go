@@ -36,13 +36,13 @@ type DrainPlan struct {
 }
 
 const (
-	paceTicks = 20 // maximum number of rounds of disconnects per second
-	// paceSlack is the factor by which disconnects run slower than the allowed rate. The margin is
+	maxRoundsPerSecond = 20 // maximum number of rounds of disconnects per second
+	// rateMargin is the factor by which disconnects run slower than the allowed rate. The margin is
 	// needed because notices that are delayed in transit reach the clients closer together.
-	paceSlack = 1.1
-	// paceHaste is the factor by which disconnects run faster than the deadline requires. The
+	rateMargin = 1.1
+	// deadlineMargin is the factor by which disconnects run faster than the deadline requires. The
 	// margin is needed because timers and loops run late.
-	paceHaste = 1.2
+	deadlineMargin = 1.2
 )
 
 // Drain sends every subscriber a disconnect notice in the subscriber's protocol, at the rate that
@@ -52,7 +52,7 @@ func (g *Gateway) Drain(ctx context.Context, plan DrainPlan) {
 	p := &pacer{g: g, plan: plan, rate: max(plan.Rate, 1), left: make([]int, len(g.loops))}
 	for p.count(ctx) > 0 {
 		for p.sum() > 0 {
-			if !p.tell(ctx) {
+			if !p.runRound(ctx) {
 				return
 			}
 		}
@@ -77,49 +77,49 @@ func (p *pacer) sum() (n int) {
 // count counts the remaining subscribers, and makes each loop start over at its first connection.
 func (p *pacer) count(ctx context.Context) (n int) {
 	for i, l := range p.g.loops {
-		found, ok := ask(ctx, l, func(l *loop, found chan<- int) { l.drain.countSubscribers(l, found) })
+		found, ok := askLoop(ctx, l, func(l *loop, found chan<- int) { l.drain.countSubscribers(l, found) })
 		if !ok {
 			return 0
 		}
 		p.left[i] = found
 		n += found
 	}
-	p.progress()
+	p.reportProgress()
 	return n
 }
 
-func (p *pacer) progress() {
+func (p *pacer) reportProgress() {
 	if p.plan.Progress != nil {
 		p.plan.Progress(p.sum(), p.rate)
 	}
 }
 
-// tell disconnects the next few subscribers and then pauses until the next round is due. It returns
-// false if ctx has ended.
-func (p *pacer) tell(ctx context.Context) bool {
-	if p.needed() > p.rate && p.count(ctx) > 0 {
-		p.rate = max(p.rate, p.needed())
+// runRound disconnects the next few subscribers and then pauses until the next round is due. It
+// returns false if ctx has ended.
+func (p *pacer) runRound(ctx context.Context) bool {
+	if p.neededRate() > p.rate && p.count(ctx) > 0 {
+		p.rate = max(p.rate, p.neededRate())
 	}
-	batch := max(p.rate/paceTicks, 1)
-	told := make(chan struct{}, len(p.g.loops))
+	batch := max(p.rate/maxRoundsPerSecond, 1)
+	done := make(chan struct{}, len(p.g.loops))
 	asked := 0
-	for i, quota := range p.share(batch) {
+	for i, quota := range p.divide(batch) {
 		if quota > 0 {
 			asked++
-			p.g.loops[i].do(func(l *loop) { l.drain.disconnectSome(l, quota, p.plan.Hint, told) })
+			p.g.loops[i].do(func(l *loop) { l.drain.disconnectSome(l, quota, p.plan.Hint, done) })
 		}
 	}
 	for range asked {
 		select {
-		case <-told:
+		case <-done:
 		case <-ctx.Done():
 			return false
 		}
 	}
-	p.progress()
+	p.reportProgress()
 	// The pause starts after the last disconnect, and lost time is never made up. So no second
 	// exceeds the rate.
-	pause := time.NewTimer(time.Duration(float64(batch) * paceSlack / float64(p.rate) * float64(time.Second)))
+	pause := time.NewTimer(time.Duration(float64(batch) * rateMargin / float64(p.rate) * float64(time.Second)))
 	defer pause.Stop()
 	select {
 	case <-pause.C:
@@ -129,32 +129,32 @@ func (p *pacer) tell(ctx context.Context) bool {
 	}
 }
 
-// needed returns the rate that is necessary to disconnect all subscribers by the deadline.
-func (p *pacer) needed() int {
+// neededRate returns the rate that is necessary to disconnect all subscribers by the deadline.
+func (p *pacer) neededRate() int {
 	if p.plan.Deadline.IsZero() {
 		return 0
 	}
-	rest := max(time.Until(p.plan.Deadline), time.Second/paceTicks)
-	return int(float64(p.sum())*paceHaste/rest.Seconds()) + 1
+	rest := max(time.Until(p.plan.Deadline), time.Second/maxRoundsPerSecond)
+	return int(float64(p.sum())*deadlineMargin/rest.Seconds()) + 1
 }
 
-// share divides a number of disconnects, "batch", among the loops that have the most subscribers
+// divide divides a number of disconnects, "batch", among the loops that have the most subscribers
 // left. It returns the number for each loop, and subtracts these numbers from p.left.
-func (p *pacer) share(batch int) (quotas []int) {
+func (p *pacer) divide(batch int) (quotas []int) {
 	quotas = make([]int, len(p.left))
 	for batch > 0 {
-		most := 0
+		fullest := 0
 		for i := range p.left {
-			if p.left[i] > p.left[most] {
-				most = i
+			if p.left[i] > p.left[fullest] {
+				fullest = i
 			}
 		}
-		n := min(p.left[most], max(batch/len(p.left), 1))
+		n := min(p.left[fullest], max(batch/len(p.left), 1))
 		if n == 0 {
 			break
 		}
-		quotas[most] += n
-		p.left[most] -= n
+		quotas[fullest] += n
+		p.left[fullest] -= n
 		batch -= n
 	}
 	return quotas
@@ -174,11 +174,11 @@ func (dr *drainer) countSubscribers(l *loop, found chan<- int) {
 }
 
 // disconnectSome disconnects up to "quota" subscribers and then signals the channel "told".
-func (dr *drainer) disconnectSome(l *loop, quota int, hint time.Duration, told chan<- struct{}) {
+func (dr *drainer) disconnectSome(l *loop, quota int, retry time.Duration, done chan<- struct{}) {
 	l.startTask(func(budget int) bool {
-		for looks := looksATurn; dr.next <= l.conns.Top() && looks > 0 && quota > 0 && budget > 0; looks-- {
+		for remaining := maxVisitsPerTurn; dr.next <= l.conns.Top() && remaining > 0 && quota > 0 && budget > 0; remaining-- {
 			if c := l.connAt(dr.next); c != nil && dr.mustDisconnect(c) {
-				dr.disconnect(l, c, hint)
+				dr.disconnect(l, c, retry)
 				quota--
 				budget--
 			}
@@ -187,29 +187,29 @@ func (dr *drainer) disconnectSome(l *loop, quota int, hint time.Duration, told c
 		if quota > 0 && dr.next <= l.conns.Top() {
 			return true
 		}
-		told <- struct{}{}
+		done <- struct{}{}
 		return false
 	})
 }
 
-// mustDisconnect reports whether a drain must disconnect c. That applies to open connections of public
-// listeners, and to any other connection with a subscription or blocking read.
+// mustDisconnect reports whether a drain must disconnect c. That applies to open connections of
+// public listeners, and to any other connection with a subscription or blocking read.
 func (dr *drainer) mustDisconnect(c *conn) bool {
-	p := c.inProgress()
-	return c.state == open && (p == nil || p.why == 0) && (c.kind() == Public || c.subscribes())
+	p := c.requestState()
+	return c.state == open && (p == nil || p.why == 0) && (c.kind() == Public || c.hasSubscriptions())
 }
 
 // disconnect sends c its pending messages and a disconnect notice. If the protocol supports retry
 // times, the notice contains the duration "hint".
-func (dr *drainer) disconnect(l *loop, c *conn, hint time.Duration) {
+func (dr *drainer) disconnect(l *loop, c *conn, retry time.Duration) {
 	l.g.Stats.Told.Add(1)
 	l.fanout.FlushTo(l, c)
-	l.disconnect(c, Draining, hint)
+	l.disconnect(c, Draining, retry)
 }
 
-// DisconnectAll delivers the messages that have already been posted and then disconnects every client.
-// It signals the channel "left" when all connections are closed. After the call, the loop drops new
-// messages and refuses new subscriptions.
+// DisconnectAll delivers the messages that have already been posted and then disconnects every
+// client. It signals the channel "left" when all connections are closed. After the call, the loop
+// drops new messages and refuses new subscriptions.
 func (dr *drainer) DisconnectAll(l *loop, left chan<- struct{}) {
 	dr.shuttingDown, dr.emptied = true, left
 	l.requests.Stop()

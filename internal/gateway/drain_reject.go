@@ -18,22 +18,22 @@ type Away struct {
 	Spread time.Duration
 }
 
-func (a *Away) hint() time.Duration {
+func (a *Away) retryTime() time.Duration {
 	return max(time.Until(a.Until), 0) + rand.N(max(a.Spread, 1))
 }
 
 // TurnAway makes the gateway reject new subscribers. The argument a determines their retry time. If
 // a is nil, the gateway accepts new subscribers again. Existing subscribers stay connected.
-func (g *Gateway) TurnAway(a *Away) { g.away.Store(a) }
+func (g *Gateway) TurnAway(a *Away) { g.rejection.Store(a) }
 
-// unwelcome returns the retry time and the reason if clients from an address cannot subscribe now.
-// The reason is 0 if they can.
-func (g *Gateway) unwelcome(from fair.Address) (hint time.Duration, why Reason) {
-	if a := g.away.Load(); a != nil {
-		return a.hint(), Draining
+// rejectionFor returns the retry time and the reason if clients from an address cannot subscribe
+// now. The reason is 0 if they can.
+func (g *Gateway) rejectionFor(from fair.Address) (retry time.Duration, why Reason) {
+	if a := g.rejection.Load(); a != nil {
+		return a.retryTime(), Draining
 	}
-	if _, hint := g.crowd(from); hint > 0 {
-		return hint, Busy
+	if _, retry := g.admissionState(from); retry > 0 {
+		return retry, Busy
 	}
 	return 0, 0
 }

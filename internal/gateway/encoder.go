@@ -87,21 +87,21 @@ func (en *encoder) AppendMessage(l *loop, dst []byte, v variant, ch *channel.Cha
 		}
 	}
 	dst = ws.AppendFrame(dst, opOf(flags(v)), compressed, payload)
-	en.payload, en.compressed = spare(en.payload), spare(en.compressed)
+	en.payload, en.compressed = keepIfSmall(en.payload), keepIfSmall(en.compressed)
 	return dst
 }
 
-// maxSpareFrames is the largest scratch buffer, in bytes, that a loop keeps for the next message.
-const maxSpareFrames = 64 << 10
+// maxSpareScratch is the largest scratch buffer, in bytes, that a loop keeps for the next message.
+const maxSpareScratch = 64 << 10
 
-func spare(b []byte) []byte {
-	if cap(b) > maxSpareFrames {
+func keepIfSmall(b []byte) []byte {
+	if cap(b) > maxSpareScratch {
 		return nil
 	}
 	return b
 }
 
-// Frame wraps b[from:] in a WebSocket frame if c is a WebSocket, and returns the updated b.
+// Frame wraps b[listener:] in a WebSocket frame if c is a WebSocket, and returns the updated b.
 func (en *encoder) Frame(c *conn, b []byte, from int) []byte {
 	if c.flags&isWebSocket == 0 || len(b) == from {
 		return b
@@ -124,7 +124,7 @@ func (s Session) EncodeKey(key string, encoding func(ways Way) Encoding) {
 	if sub == nil {
 		return
 	}
-	if ways := sub.how &^ (marks | follows); ways != 0 {
+	if ways := sub.kinds &^ (markFlags | follows); ways != 0 {
 		sub.encoding = s.l.g.encodings.number(encoding(Way(ways)))
 	}
 }

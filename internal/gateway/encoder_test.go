@@ -11,7 +11,7 @@ import (
 
 // A WebSocket client gets each message as one frame. The frame is compressed if compression was
 // negotiated and makes the message shorter.
-func TestMessagesOfAWebSocketAreFrames(t *testing.T) {
+func TestWebSocketMessageIsOneFrame(t *testing.T) {
 	t.Parallel()
 	l, _ := newBenchLoop(t)
 	number := variant(l.g.encodings.number(Encoding(plain{})))

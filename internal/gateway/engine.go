@@ -8,9 +8,10 @@ import (
 // engine does the I/O of connections. The two implementations, epoll and netConn, differ only in
 // how they read, write and wake the loop.
 type engine interface {
-	// read pauses or resumes reading from c, depending on whether c has the flag "paused".
-	read(c *conn)
-	// flush writes c.out, now or when the socket is writable, and reports progress to sender.HandleWritten.
+	// updateReading pauses or resumes reading from c, depending on whether c has the flag "paused".
+	updateReading(c *conn)
+	// flush writes c.out, now or when the socket is writable, and reports progress to
+	// sender.HandleWritten.
 	flush(l *loop, c *conn)
 	// shutdown closes the writing side of the socket.
 	shutdown(l *loop, c *conn)
@@ -37,7 +38,7 @@ type poller interface {
 	wait(block bool)
 	// sendAll performs the sends and sets their results. It does not check that the sockets are
 	// ones that it watches.
-	sendAll(sends []sending)
+	sendAll(sends []batchEntry)
 	// dispatch handles the events that the wait method has found. The caller holds the loop's lock.
 	dispatch(*loop)
 	// wake interrupts the current or the next call of wait. Any goroutine may call it.
@@ -54,7 +55,8 @@ func (l *loop) engine(c *conn) engine {
 	return l.poll
 }
 
-// addSocket adds the socket fd to l as a connection, or nc if fd is negative. It returns nil on failure.
+// addSocket adds the socket fd to l as a connection, or nc if fd is negative. It returns nil on
+// failure.
 func (l *loop) addSocket(from *Listener, fd int, nc net.Conn) *conn {
 	if fd >= 0 {
 		return l.addEpoll(from, fd)

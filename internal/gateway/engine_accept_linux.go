@@ -40,7 +40,7 @@ func (g *Gateway) listenEpoll(ln *Listener, socket net.Listener) (stop func(), e
 	for _, l := range g.loops {
 		l.do(func(l *loop) { l.poll.(*epoll).listen(s) })
 	}
-	return s.unlisten, nil
+	return s.stop, nil
 }
 
 func (e *epoll) listen(s *epollListener) {
@@ -50,14 +50,14 @@ func (e *epoll) listen(s *epollListener) {
 
 func (e *epoll) watch(s *epollListener) {
 	if err := e.control(unix.EPOLL_CTL_ADD, s.fd, unix.EPOLLIN|unix.EPOLLEXCLUSIVE, id{gen: s.event}); err != nil {
-		s.g.acceptFailed(err)
-		e.resting = append(e.resting, s)
+		s.g.reportAcceptFailure(err)
+		e.suspended = append(e.suspended, s)
 	}
 }
 
-// unlisten stops accepting connections. Each loop stops watching the socket before the last one
+// stop stops accepting connections. Each loop stops watching the socket before the last one
 // closes it, so that no loop accepts on a descriptor number that has been reused.
-func (s *epollListener) unlisten() {
+func (s *epollListener) stop() {
 	for _, l := range s.g.loops {
 		l.do(func(l *loop) { l.poll.(*epoll).unlisten(s) })
 	}
@@ -66,9 +66,9 @@ func (s *epollListener) unlisten() {
 func (e *epoll) unlisten(s *epollListener) {
 	e.control(unix.EPOLL_CTL_DEL, s.fd, 0, id{})
 	delete(e.listeners, s.event)
-	for i, r := range e.resting {
+	for i, r := range e.suspended {
 		if r == s {
-			e.resting = append(e.resting[:i], e.resting[i+1:]...)
+			e.suspended = append(e.suspended[:i], e.suspended[i+1:]...)
 			break
 		}
 	}
@@ -77,12 +77,12 @@ func (e *epoll) unlisten(s *epollListener) {
 	}
 }
 
-// resume adds the suspended listeners back to the epoll set.
-func (e *epoll) resume() {
+// resumeListeners adds the suspended listeners back to the epoll set.
+func (e *epoll) resumeListeners() {
 	e.paused = false
-	resting := e.resting
-	e.resting = nil
-	for _, s := range resting {
+	paused := e.suspended
+	e.suspended = nil
+	for _, s := range paused {
 		e.watch(s)
 	}
 }
@@ -102,15 +102,15 @@ func (e *epoll) accept(l *loop, s *epollListener) {
 		fd, from, err := unix.Accept4(s.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 		switch {
 		case err == nil:
-			endVanished(fd)
-			s.place(l, fd, from)
+			setUserTimeout(fd)
+			s.assign(l, fd, from)
 		case err == unix.EAGAIN:
 			return
 		case err == unix.EINTR || err == unix.ECONNABORTED:
 		default:
-			s.g.acceptFailed(err)
+			s.g.reportAcceptFailure(err)
 			e.control(unix.EPOLL_CTL_DEL, s.fd, 0, id{})
-			e.resting = append(e.resting, s)
+			e.suspended = append(e.suspended, s)
 			return
 		}
 	}
@@ -119,41 +119,41 @@ func (e *epoll) accept(l *loop, s *epollListener) {
 // pauseAccepting suspends s for acceptPause. See Gateway.mayAccept.
 func (e *epoll) pauseAccepting(l *loop, s *epollListener) {
 	e.control(unix.EPOLL_CTL_DEL, s.fd, 0, id{})
-	e.resting = append(e.resting, s)
+	e.suspended = append(e.suspended, s)
 	e.paused = true
 	l.wakeAt(time.Now().Add(acceptPause))
 }
 
-// place gives an accepted socket to the loop with the fewest connections. On a tie it prefers l.
-func (s *epollListener) place(l *loop, fd int, from unix.Sockaddr) {
-	o, first, ok := s.g.receive(s.kind, addrPortOf(from))
+// assign gives an accepted socket to the loop with the fewest connections. On a tie it prefers l.
+func (s *epollListener) assign(l *loop, fd int, from unix.Sockaddr) {
+	o, first, ok := s.g.admitAccepted(s.kind, addrPortOf(from))
 	if !ok {
 		unix.Close(fd)
 		return
 	}
-	best := s.g.lightest()
+	best := s.g.leastLoadedLoop()
 	if best.load.Load() >= l.load.Load() {
-		s.begin(l, fd, o, first)
+		s.addTo(l, fd, o, first)
 		return
 	}
-	s.g.placing.Add(1)
+	s.g.assigning.Add(1)
 	best.do(func(l *loop) {
-		s.begin(l, fd, o, first)
-		l.g.placing.Add(-1)
+		s.addTo(l, fd, o, first)
+		l.g.assigning.Add(-1)
 	})
 }
 
-// begin adds the socket fd to l as a connection with origin o. The argument "first" is the
+// addTo adds the socket fd to l as a connection with origin o. The argument "first" is the
 // connection's initial state.
-func (s *epollListener) begin(l *loop, fd int, o origin, first state) {
+func (s *epollListener) addTo(l *loop, fd int, o origin, first state) {
 	if c := l.addEpoll(s.Listener, fd); c != nil {
 		if c.state = first; first == sniffing {
-			c.state = s.begins()
+			c.state = s.initialState()
 		}
 		l.peers.AddUnproven(l, c, &o)
 		l.peers.SetOrigin(c, o)
 	} else {
-		s.g.discount(&o)
+		s.g.uncount(&o)
 	}
 }
 

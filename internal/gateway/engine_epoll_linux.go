@@ -37,26 +37,26 @@ type epoll struct {
 	raw  syscall.RawConn // raw access to file
 	fd   int             // the same descriptor
 
-	rung    atomic.Bool // the eventfd has been written to and not read yet
-	ringing sync.Mutex  // prevents writing to the eventfd while it is being closed
-	bell    int         // eventfd that wakes the loop; -1 after it is closed
+	wakePending atomic.Bool // the eventfd has been written to and not read yet
+	wakeMu      sync.Mutex  // prevents writing to the eventfd while it is being closed
+	wakeFD      int         // eventfd that wakes the loop; -1 after it is closed
 
-	events [maxEvents]unix.EpollEvent
-	found  int // number of valid entries in events
-	// resting holds the listeners that are suspended from the epoll set: until the next tick if
+	events    [maxEvents]unix.EpollEvent
+	numEvents int // number of valid entries in events
+	// suspended holds the listeners that are suspended from the epoll set: until the next tick if
 	// accepting failed, or briefly if Gateway.mayAccept returned false.
-	resting []*epollListener
-	paused  bool               // some listeners are suspended because of Gateway.mayAccept
-	next    time.Time          // the next tick
-	ticked  bool               // a tick has passed since the last dispatch
-	look    func(uintptr) bool // calls poll; the callback for raw.Read
+	suspended []*epollListener
+	paused    bool               // some listeners are suspended because of Gateway.mayAccept
+	nextTick  time.Time          // the next tick
+	ticked    bool               // a tick has passed since the last dispatch
+	pollFunc  func(uintptr) bool // calls poll; the callback for raw.Read
 
 	ring  *poll.Ring[sendInfo] // io_uring for sending; if nil, each send is a system call
 	log   *slog.Logger
 	rings *atomic.Int64 // number of loops that use an io_uring; shared by all loops
 
 	listeners map[uint32]*epollListener // the map key is epollListener.event
-	iovecs    [][]byte                  // scratch space for writeOut
+	iovecs    [][]byte                  // scratch space for writeQueue
 }
 
 func newPoller(cfg *Config, rings *atomic.Int64) (poller, error) {
@@ -68,15 +68,15 @@ func newPoller(cfg *Config, rings *atomic.Int64) (poller, error) {
 		unix.Close(fd)
 		return nil, err
 	}
-	bell, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
+	wakeFD, err := unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK)
 	if err != nil {
 		unix.Close(fd)
 		return nil, fmt.Errorf("eventfd: %w", err)
 	}
-	e := &epoll{fd: fd, bell: bell, file: os.NewFile(uintptr(fd), "epoll"), listeners: make(map[uint32]*epollListener), log: cfg.Log, rings: rings}
-	e.look = func(uintptr) bool { return e.poll() }
+	e := &epoll{fd: fd, wakeFD: wakeFD, file: os.NewFile(uintptr(fd), "epoll"), listeners: make(map[uint32]*epollListener), log: cfg.Log, rings: rings}
+	e.pollFunc = func(uintptr) bool { return e.poll() }
 	if e.raw, err = e.file.SyscallConn(); err == nil {
-		err = e.control(unix.EPOLL_CTL_ADD, bell, unix.EPOLLIN, id{})
+		err = e.control(unix.EPOLL_CTL_ADD, wakeFD, unix.EPOLLIN, id{})
 	}
 	if err == nil {
 		err = e.openRing(cfg.Engine)
@@ -95,31 +95,31 @@ func (e *epoll) control(op, fd int, events uint32, id id) error {
 }
 
 func (e *epoll) wait(block bool) {
-	if now := time.Now(); !now.Before(e.next) {
-		e.next, e.ticked, block = now.Add(tick), true, false
-		e.file.SetReadDeadline(e.next)
+	if now := time.Now(); !now.Before(e.nextTick) {
+		e.nextTick, e.ticked, block = now.Add(tick), true, false
+		e.file.SetReadDeadline(e.nextTick)
 	}
 	if !block {
 		e.poll()
 		return
 	}
-	_ = e.raw.Read(e.look) // The only possible error is the deadline, which is the next tick.
+	_ = e.raw.Read(e.pollFunc) // The only possible error is the deadline, which is the next tick.
 }
 
 // poll looks for events without waiting.
 func (e *epoll) poll() bool {
-	e.found = poll.Events(e.fd, e.events[:])
-	return e.found > 0
+	e.numEvents = poll.Events(e.fd, e.events[:])
+	return e.numEvents > 0
 }
 
 func (e *epoll) dispatch(l *loop) {
 	if e.ticked || e.paused && l.g.mayAccept() {
 		e.ticked = false
-		e.resume()
+		e.resumeListeners()
 	} else if e.paused {
 		l.wakeAt(time.Now().Add(acceptPause))
 	}
-	for i := range e.found {
+	for i := range e.numEvents {
 		ev := &e.events[i]
 		if ev.Fd != 0 {
 			if c := l.find(id{uint32(ev.Fd), uint32(ev.Pad)}); c != nil {
@@ -129,31 +129,31 @@ func (e *epoll) dispatch(l *loop) {
 		} else if ev.Pad != 0 {
 			e.accept(l, e.listeners[uint32(ev.Pad)])
 		} else {
-			e.silence()
+			e.clearWakeup()
 		}
 	}
-	e.found = 0
+	e.numEvents = 0
 }
 
 func (e *epoll) wake() {
-	if e.rung.Swap(true) {
+	if e.wakePending.Swap(true) {
 		return
 	}
-	e.ringing.Lock()
-	defer e.ringing.Unlock()
-	if e.bell >= 0 {
-		unix.Write(e.bell, []byte{1, 0, 0, 0, 0, 0, 0, 0})
+	e.wakeMu.Lock()
+	defer e.wakeMu.Unlock()
+	if e.wakeFD >= 0 {
+		unix.Write(e.wakeFD, []byte{1, 0, 0, 0, 0, 0, 0, 0})
 	}
 }
 
-// silence reads the eventfd and only then clears e.rung. In the opposite order, the read could
-// consume a new wake-up while e.rung stays set, and no goroutine would ever wake the loop again. A
-// call of wake that finds e.rung still set is not lost, because the loop checks its inbox
-// afterwards.
-func (e *epoll) silence() {
+// clearWakeup reads the eventfd and only then clears e.wakePending. In the opposite order, the read
+// could consume a new wake-up while e.wakePending stays set, and no goroutine would ever wake the
+// loop again. A call of wake that finds e.wakePending still set is not lost, because the loop
+// checks its inbox afterwards.
+func (e *epoll) clearWakeup() {
 	var count [8]byte
-	unix.Read(e.bell, count[:])
-	e.rung.Store(false)
+	unix.Read(e.wakeFD, count[:])
+	e.wakePending.Store(false)
 }
 
 // openRing sets up an io_uring for sending. If the kernel does not allow it, that is an error only
@@ -173,17 +173,17 @@ func (e *epoll) openRing(engine Engine) (err error) {
 	return nil
 }
 
-// end closes the descriptors. It holds e.ringing while it closes the eventfd, so that wake cannot
+// end closes the descriptors. It holds e.wakeMu while it closes the eventfd, so that wake cannot
 // write to a descriptor number that has been reused.
 func (e *epoll) end() {
 	e.file.Close()
 	if e.ring != nil {
 		e.ring.Close()
 	}
-	e.ringing.Lock()
-	defer e.ringing.Unlock()
-	unix.Close(e.bell)
-	e.bell = -1
+	e.wakeMu.Lock()
+	defer e.wakeMu.Unlock()
+	unix.Close(e.wakeFD)
+	e.wakeFD = -1
 }
 
 // addEpoll adds fd to l as a connection. fd must be a non-blocking socket that is already counted
@@ -201,11 +201,11 @@ func (l *loop) addEpoll(from *Listener, fd int) *conn {
 	return c
 }
 
-// handleSocketEvents handles epoll events for c. It writes pending output if the socket is writable, and
-// then reads once.
+// handleSocketEvents handles epoll events for c. It writes pending output if the socket is
+// writable, and then reads once.
 func (l *loop) handleSocketEvents(c *conn, e *epoll, events uint32) {
 	if events&unix.EPOLLOUT != 0 && c.out != nil {
-		e.writeOut(l, c)
+		e.writeQueue(l, c)
 	}
 	if events&^unix.EPOLLOUT == 0 || c.hasEnded() {
 		return
@@ -216,7 +216,7 @@ func (l *loop) handleSocketEvents(c *conn, e *epoll, events uint32) {
 		}
 		return
 	}
-	n, err := poll.Receive(c.fd, l.buf[:readAtOnce(c)])
+	n, err := poll.Receive(c.fd, l.readBuf[:readSize(c)])
 	switch {
 	case err == unix.EAGAIN || err == unix.EINTR:
 	case err != nil:
@@ -226,26 +226,26 @@ func (l *loop) handleSocketEvents(c *conn, e *epoll, events uint32) {
 	case c.state == lingering:
 		l.extendLinger(c)
 	default:
-		l.handleRead(c, l.buf[:n])
+		l.handleRead(c, l.readBuf[:n])
 	}
 }
 
-// readAtOnce returns how many bytes are read from c in one turn. The requests in them are handled
+// readSize returns how many bytes are read from c in one turn. The requests in them are handled
 // in the same turn.
-func readAtOnce(c *conn) int {
-	if c.state == open && c.flags&listens == 0 || c.flags&secured != 0 {
-		return pushBuffer
+func readSize(c *conn) int {
+	if c.state == open && c.flags&listensOnly == 0 || c.flags&isEncrypted != 0 {
+		return pushReadSize
 	}
-	return readBuffer
+	return readBufferSize
 }
 
 // sendAll performs the sends of a batch. It uses the io_uring if the loop has one and the batch has
 // several sends.
-func (e *epoll) sendAll(sends []sending) {
+func (e *epoll) sendAll(sends []batchEntry) {
 	if e.ring != nil && len(sends) > 1 {
 		n, err := e.ring.Send(sends)
 		if err != nil {
-			e.ringFailed(err)
+			e.dropRing(err)
 		}
 		sends = sends[n:]
 	}
@@ -254,8 +254,8 @@ func (e *epoll) sendAll(sends []sending) {
 	}
 }
 
-// ringFailed closes the io_uring and falls back to one system call per send.
-func (e *epoll) ringFailed(err error) {
+// dropRing closes the io_uring and falls back to one system call per send.
+func (e *epoll) dropRing(err error) {
 	e.log.Warn("io_uring failed: sends leave one by one from now on", "err", err)
 	e.ring.Close()
 	e.ring = nil
@@ -265,29 +265,29 @@ func (e *epoll) ringFailed(err error) {
 // flush asks epoll to report when c's socket becomes writable, so that the output queue c.out can
 // be written then.
 func (e *epoll) flush(l *loop, c *conn) {
-	if c.flags&watched == 0 {
-		c.flags |= watched
-		e.rewatch(c)
+	if c.flags&watchesWritable == 0 {
+		c.flags |= watchesWritable
+		e.updateEvents(c)
 	}
 }
 
-func (e *epoll) read(c *conn) { e.rewatch(c) }
+func (e *epoll) updateReading(c *conn) { e.updateEvents(c) }
 
-// rewatch updates the epoll events of c to match its flags. It cannot fail, because the socket is
-// in the epoll set.
-func (e *epoll) rewatch(c *conn) {
+// updateEvents updates the epoll events of c to match its flags. It cannot fail, because the socket
+// is in the epoll set.
+func (e *epoll) updateEvents(c *conn) {
 	var events uint32
 	if c.flags&paused == 0 {
 		events |= unix.EPOLLIN
 	}
-	if c.flags&watched != 0 {
+	if c.flags&watchesWritable != 0 {
 		events |= unix.EPOLLOUT
 	}
 	e.control(unix.EPOLL_CTL_MOD, int(c.fd), events, c.id)
 }
 
-// writeOut writes as much of c's output queue as the socket accepts.
-func (e *epoll) writeOut(l *loop, c *conn) {
+// writeQueue writes as much of c's output queue as the socket accepts.
+func (e *epoll) writeQueue(l *loop, c *conn) {
 	e.iovecs = e.iovecs[:0]
 	for i := range c.out.chunks[:min(len(c.out.chunks), maxIovecs)] {
 		e.iovecs = append(e.iovecs, c.out.chunks[i].bytes)
@@ -298,8 +298,8 @@ func (e *epoll) writeOut(l *loop, c *conn) {
 		return
 	}
 	if l.sender.HandleWritten(l, c, n, err); c.out == nil && !c.hasEnded() {
-		c.flags &^= watched
-		e.rewatch(c)
+		c.flags &^= watchesWritable
+		e.updateEvents(c)
 	}
 }
 
@@ -318,14 +318,14 @@ func (e *epoll) detach(l *loop, c *conn) (nc net.Conn, err error) {
 	}
 	if nc.RemoteAddr() == nil {
 		nc.Close()
-		return nil, errGone
+		return nil, errPeerReset
 	}
 	return nc, nil
 }
 
-// errGone means that a connection cannot be handed over because its peer has reset it. Such a
+// errPeerReset means that a connection cannot be handed over because its peer has reset it. Such a
 // socket has no remote address, and the receivers rely on having one.
-var errGone = errors.New("the peer has gone")
+var errPeerReset = errors.New("the peer has gone")
 
 // TCP keep-alive settings: the idle time before the first probe, the time between probes, and the
 // number of probes.
@@ -334,23 +334,23 @@ const (
 	keepAliveInterval = 30  // seconds
 	keepAliveProbes   = 4
 
-	// vanishedAfter is how long sent data may stay unacknowledged. The kernel sends no keep-alive
+	// userTimeout is how long sent data may stay unacknowledged. The kernel sends no keep-alive
 	// probes in that state, and by default would retransmit for 16 minutes.
-	vanishedAfter = keepAliveIdle + keepAliveProbes*keepAliveInterval // seconds
+	userTimeout = keepAliveIdle + keepAliveProbes*keepAliveInterval // seconds
 )
 
-// endVanished makes the kernel close the connection if sent data stays unacknowledged for
-// vanishedAfter seconds. Setting this socket option fails for multipath TCP, on the listening
+// setUserTimeout makes the kernel close the connection if sent data stays unacknowledged for
+// userTimeout seconds. Setting this socket option fails for multipath TCP, on the listening
 // socket too. Such connections rely on heartbeats and timeouts.
-func endVanished(fd int) {
-	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, vanishedAfter*1000)
+func setUserTimeout(fd int) {
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, userTimeout*1000)
 }
 
-// endVanishedNet is endVanished for the engine "net".
-func endVanishedNet(nc net.Conn) {
+// setUserTimeoutNet is setUserTimeout for the engine "net".
+func setUserTimeoutNet(nc net.Conn) {
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
-			_ = raw.Control(func(fd uintptr) { endVanished(int(fd)) })
+			_ = raw.Control(func(fd uintptr) { setUserTimeout(int(fd)) })
 		}
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// However calls of epoll.wake and epoll.silence interleave, a later call of epoll.wake still wakes
-// the loop.
-func TestABellThatWasSilencedRingsAgain(t *testing.T) {
+// However calls of epoll.wake and epoll.clearWakeup interleave, a later call of epoll.wake still
+// wakes the loop.
+func TestWakeupIsNeverLost(t *testing.T) {
 	t.Parallel()
 	p, err := newPoller(new(Config), new(atomic.Int64))
 	if err != nil {
@@ -24,18 +24,18 @@ func TestABellThatWasSilencedRingsAgain(t *testing.T) {
 	defer p.end()
 	e := p.(*epoll)
 	for round := range 200 {
-		var ringing sync.WaitGroup
+		var wakers sync.WaitGroup
 		for range 2 {
-			ringing.Go(func() {
+			wakers.Go(func() {
 				for range 50 {
 					e.wake()
 				}
 			})
 		}
 		for range 50 {
-			e.silence()
+			e.clearWakeup()
 		}
-		ringing.Wait()
+		wakers.Wait()
 		if e.wake(); !e.poll() {
 			t.Fatalf("round %d: the loop was not woken, and never will be", round)
 		}
@@ -44,10 +44,10 @@ func TestABellThatWasSilencedRingsAgain(t *testing.T) {
 
 // A large burst of pushes from one connection is spread over several turns of the loop, so that
 // other connections are served in between.
-func TestOneTurnReadsALittleOfWhoPushes(t *testing.T) {
+func TestTurnLimitsInputOfPublisher(t *testing.T) {
 	t.Parallel()
 	g, _, _ := newTestGateway(t, EngineEpoll)
-	defer g.Run(gone())
+	defer g.Run(canceledContext())
 	ln, err := g.ListenAll(t.Context(), Admin, "127.0.0.1:0", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -72,8 +72,8 @@ func TestOneTurnReadsALittleOfWhoPushes(t *testing.T) {
 	}
 	for fmt.Fprint(c, strings.Repeat(push, 1000)); requests.Load() <= 1000; {
 		before := requests.Load()
-		if turn(); requests.Load()-before > 1+pushBuffer/int64(len(push)) {
-			t.Fatalf("one turn carried out %d requests of %d bytes", requests.Load()-before, len(push))
+		if turn(); requests.Load()-before > 1+pushReadSize/int64(len(push)) {
+			t.Fatalf("one turn started %d requests of %d bytes", requests.Load()-before, len(push))
 		}
 	}
 }

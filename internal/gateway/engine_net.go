@@ -20,7 +20,7 @@ import (
 const (
 	netReadBuffer = 4 << 10 // bytes that the reader of a connection reads at a time
 	// bytes that a writer goroutine writes before it reports progress to the loop
-	netWrite = 256 << 10
+	netWriteSize = 256 << 10
 )
 
 // acceptRetry is the pause after a failed accept. It avoids a busy loop while the listener keeps
@@ -32,10 +32,10 @@ type netConn struct {
 	nc net.Conn
 	id id // set by addNet before the reader starts, never changed
 	// tells the reader that the loop has processed its data; true means stop reading
-	taken   chan bool
-	held    bool // the reader is blocked because reading is paused; owned by the loop
-	writing bool // a writer goroutine is running; owned by the loop
-	ended   bool // nc has been closed or handed over; owned by the loop
+	processed chan bool
+	blocked   bool // the reader is blocked because reading is paused; owned by the loop
+	writing   bool // a writer goroutine is running; owned by the loop
+	ended     bool // nc has been closed or handed over; owned by the loop
 }
 
 // listenNet accepts connections from socket until stop is called.
@@ -50,7 +50,7 @@ func (g *Gateway) listenNet(ln *Listener, socket net.Listener, tlsConfig *tls.Co
 
 func (g *Gateway) acceptNet(ctx context.Context, ln *Listener, socket net.Listener, tlsConfig *tls.Config) {
 	for {
-		if !g.awaitRoom(ctx) {
+		if !g.awaitAccept(ctx) {
 			return
 		}
 		nc, err := socket.Accept()
@@ -61,22 +61,22 @@ func (g *Gateway) acceptNet(ctx context.Context, ln *Listener, socket net.Listen
 			}
 			return
 		case err != nil:
-			g.acceptFailed(err)
+			g.reportAcceptFailure(err)
 			select {
 			case <-ctx.Done():
 			case <-time.After(acceptRetry):
 			}
 		default:
-			endVanishedNet(nc)
-			g.placeNet(ctx, ln, nc, tlsConfig)
+			setUserTimeoutNet(nc)
+			g.admitNet(ctx, ln, nc, tlsConfig)
 		}
 	}
 }
 
-// placeNet gives an accepted connection to a loop if the limits allow it. With TLS, it does so
+// admitNet gives an accepted connection to a loop if the limits allow it. With TLS, it does so
 // after the handshake.
-func (g *Gateway) placeNet(ctx context.Context, ln *Listener, nc net.Conn, tlsConfig *tls.Config) {
-	o, first, ok := g.receive(ln.kind, remoteAddrPort(nc))
+func (g *Gateway) admitNet(ctx context.Context, ln *Listener, nc net.Conn, tlsConfig *tls.Config) {
+	o, first, ok := g.admitAccepted(ln.kind, remoteAddrPort(nc))
 	switch {
 	case !ok:
 		nc.Close()
@@ -102,41 +102,41 @@ func remoteAddrPort(nc net.Conn) netip.AddrPort {
 func (g *Gateway) handshakeTLS(ctx context.Context, ln *Listener, plain net.Conn, tlsConfig *tls.Config, o origin, first state) {
 	ctx, cancel := context.WithTimeout(ctx, g.limits.Load().FirstPacketTimeout)
 	defer cancel()
-	if first == announced {
+	if first == expectsProxyHeader {
 		var why Reason
-		if plain, o, why = g.awaitIntroduction(ctx, ln.kind, plain); why != 0 {
-			g.giveUp(plain, &o, why)
+		if plain, o, why = g.readProxyHeader(ctx, ln.kind, plain); why != 0 {
+			g.closeUnassigned(plain, &o, why)
 			return
 		}
 	}
-	closes := func() { plain.Close() }
-	defer g.shaking[ln.kind].leave(g.shaking[ln.kind].enter(o.client, closes))
-	defer g.unproven.leave(g.unproven.enter(o.client, func() {
-		closes()
-		g.leaving.Add(-1)
+	closeConn := func() { plain.Close() }
+	defer g.activeHandshakes[ln.kind].remove(g.activeHandshakes[ln.kind].add(o.client, closeConn))
+	defer g.unproven.remove(g.unproven.add(o.client, func() {
+		closeConn()
+		g.evicting.Add(-1)
 	}))
 	nc := tls.Server(plain, tlsConfig)
 	if err := nc.HandshakeContext(ctx); err != nil {
 		g.cfg.Log.Debug("TLS handshake failed", "peer", o.remote(plain), "err", err)
-		answerPlain(err)
-		g.giveUp(nc, &o, HandshakeFailed)
+		refusePlaintextNet(err)
+		g.closeUnassigned(nc, &o, HandshakeFailed)
 		return
 	}
 	g.countHandshake(nc)
 	g.adoptNew(ln, nc, o, sniffing)
 }
 
-// giveUp closes a connection that does not belong to a loop yet.
-func (g *Gateway) giveUp(nc net.Conn, o *origin, why Reason) {
+// closeUnassigned closes a connection that does not belong to a loop yet.
+func (g *Gateway) closeUnassigned(nc net.Conn, o *origin, why Reason) {
 	nc.Close()
 	g.open.Add(-1)
 	g.Stats.Closed[why].Add(1)
-	g.discount(o)
+	g.uncount(o)
 }
 
-// awaitIntroduction reads the PROXY header that a trusted proxy may send first. The returned
+// readProxyHeader reads the PROXY header that a trusted proxy may send first. The returned
 // connection continues after the header.
-func (g *Gateway) awaitIntroduction(ctx context.Context, kind Kind, nc net.Conn) (_ net.Conn, o origin, why Reason) {
+func (g *Gateway) readProxyHeader(ctx context.Context, kind Kind, nc net.Conn) (_ net.Conn, o origin, why Reason) {
 	defer context.AfterFunc(ctx, func() { nc.SetReadDeadline(time.Now()) })()
 	var b []byte
 	for {
@@ -163,25 +163,25 @@ func (g *Gateway) awaitIntroduction(ctx context.Context, kind Kind, nc net.Conn)
 // adoptNew adds nc, with origin o, to the loop with the fewest connections. The argument "first" is
 // the connection's initial state.
 func (g *Gateway) adoptNew(ln *Listener, nc net.Conn, o origin, first state) {
-	g.placing.Add(1)
+	g.assigning.Add(1)
 	g.wg.Add(1)
-	g.lightest().do(func(l *loop) {
+	g.leastLoadedLoop().do(func(l *loop) {
 		defer g.wg.Done()
-		defer g.placing.Add(-1)
+		defer g.assigning.Add(-1)
 		if c := l.addNet(ln, nc); c != nil {
 			if c.state = first; first == sniffing {
-				c.state = ln.begins()
+				c.state = ln.initialState()
 			}
 			l.peers.AddUnproven(l, c, &o)
 			l.peers.SetOrigin(c, o)
 		} else {
-			g.discount(&o)
+			g.uncount(&o)
 		}
 	})
 }
 
-// awaitRoom waits until another connection may be accepted. It returns false if ctx ends first.
-func (g *Gateway) awaitRoom(ctx context.Context) bool {
+// awaitAccept waits until another connection may be accepted. It returns false if ctx ends first.
+func (g *Gateway) awaitAccept(ctx context.Context) bool {
 	for !g.mayAccept() {
 		select {
 		case <-ctx.Done():
@@ -192,8 +192,8 @@ func (g *Gateway) awaitRoom(ctx context.Context) bool {
 	return true
 }
 
-// acceptFailed counts an accept that failed and logs it at most once a second.
-func (g *Gateway) acceptFailed(err error) {
+// reportAcceptFailure counts an accept that failed and logs it at most once a second.
+func (g *Gateway) reportAcceptFailure(err error) {
 	g.Stats.AcceptFailed.Add(1)
 	if g.acceptFailures.isDue() {
 		g.cfg.Log.Error("accept failed: connections wait until it works; raise the descriptor limit or lower max_connections",
@@ -204,8 +204,8 @@ func (g *Gateway) acceptFailed(err error) {
 // addNet adds nc to l as a connection and starts its reader. It returns nil if the loop is closed.
 func (l *loop) addNet(from *Listener, nc net.Conn) *conn {
 	c := l.add(from, -1)
-	n := &netConn{nc: nc, id: c.id, taken: make(chan bool, 1)}
-	c.more().net = n
+	n := &netConn{nc: nc, id: c.id, processed: make(chan bool, 1)}
+	c.ensureAux().net = n
 	l.g.wg.Add(1) // Done is called when nc is closed or handed over.
 	if l.closed {
 		l.close(c, Shutdown)
@@ -223,33 +223,33 @@ func (n *netConn) serve(l *loop) {
 		k, err := n.nc.Read(buf)
 		l.do(func(l *loop) {
 			l.handleNetRead(n, buf[:k], err)
-			n.letGo(l)
+			n.continueReader(l)
 		})
-		if ended := <-n.taken; ended || err != nil {
+		if ended := <-n.processed; ended || err != nil {
 			return
 		}
 	}
 }
 
-// letGo lets the reader continue, unless reading is paused.
-func (n *netConn) letGo(l *loop) {
+// continueReader lets the reader continue, unless reading is paused.
+func (n *netConn) continueReader(l *loop) {
 	c := l.find(n.id)
-	if n.held = !n.ended && c != nil && c.flags&paused != 0; !n.held {
-		n.taken <- n.ended
+	if n.blocked = !n.ended && c != nil && c.flags&paused != 0; !n.blocked {
+		n.processed <- n.ended
 	}
 }
 
-func (n *netConn) read(c *conn) {
-	if n.held && c.flags&paused == 0 {
-		n.release()
+func (n *netConn) updateReading(c *conn) {
+	if n.blocked && c.flags&paused == 0 {
+		n.unblockReader()
 	}
 }
 
-// release unblocks the reader if it is blocked.
-func (n *netConn) release() {
-	if n.held {
-		n.held = false
-		n.taken <- n.ended
+// unblockReader unblocks the reader if it is blocked.
+func (n *netConn) unblockReader() {
+	if n.blocked {
+		n.blocked = false
+		n.processed <- n.ended
 	}
 }
 
@@ -293,7 +293,7 @@ func (n *netConn) flush(l *loop, c *conn) {
 		return
 	}
 	n.writing = true
-	bufs := c.out.lend(netWrite)
+	bufs := c.out.takeForWriter(netWriteSize)
 	l.g.wg.Go(func() {
 		k, err := bufs.WriteTo(n.nc)
 		l.do(func(l *loop) { l.handleNetWrite(n, int(k), err) })
@@ -321,7 +321,7 @@ func (n *netConn) shutdown(l *loop, _ *conn) {
 
 func (n *netConn) close(l *loop, _ *conn) {
 	n.ended = true
-	n.release()
+	n.unblockReader()
 	go func() {
 		defer l.g.wg.Done()
 		n.nc.Close()
@@ -332,7 +332,7 @@ func (n *netConn) close(l *loop, _ *conn) {
 // waits for the loop. The reader then exits without reading again.
 func (n *netConn) detach(l *loop, _ *conn) (net.Conn, error) {
 	n.ended = true
-	n.release()
+	n.unblockReader()
 	l.g.wg.Done()
 	return n.nc, nil
 }

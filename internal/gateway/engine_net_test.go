@@ -16,7 +16,7 @@ import (
 // With the net.Conn engine, every write takes a while. Bytes that are being written must not count
 // as pending. Otherwise a fast reader would be closed as slow whenever a second message arrives
 // during a write.
-func TestWhatIsBeingWrittenDoesNotWait(t *testing.T) {
+func TestBytesBeingWrittenAreNotPending(t *testing.T) {
 	t.Parallel()
 	g, hub, ln := newTestGateway(t, EngineNet)
 	limits := *g.limits.Load()

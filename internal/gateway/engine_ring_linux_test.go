@@ -46,7 +46,7 @@ func sockets(t *testing.T, n int) (ours, peers []int) {
 
 // io_uring and sendto give the same result for each kind of socket: one that accepts everything,
 // one that accepts a part, a full one, one whose peer has shut down, and an invalid descriptor.
-func TestABatchIsAnsweredSocketBySocket(t *testing.T) {
+func TestBatchHasResultForEachSocket(t *testing.T) {
 	t.Parallel()
 	for name, engine := range map[string]Engine{"io_uring": EngineRing, "epoll": EngineEpoll} {
 		t.Run(name, func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestABatchIsAnsweredSocketBySocket(t *testing.T) {
 			// descriptor number.
 			unix.Shutdown(peers[3], unix.SHUT_RDWR)
 			small := []byte("small")
-			sends := []sending{
+			sends := []batchEntry{
 				{FD: int32(ours[0]), Bytes: small},
 				{FD: int32(ours[1]), Bytes: big},
 				{FD: int32(ours[2]), Bytes: small},
@@ -91,13 +91,13 @@ func TestABatchIsAnsweredSocketBySocket(t *testing.T) {
 }
 
 // If the ring fails while the node is running, no output is lost.
-func TestSendsGoOnWithoutARingThatFailed(t *testing.T) {
+func TestSendsFallBackAfterRingFailure(t *testing.T) {
 	t.Parallel()
 	e := newTestEpoll(t, EngineRing)
 	ours, peers := sockets(t, maxBatch)
-	sends := make([]sending, maxBatch)
+	sends := make([]batchEntry, maxBatch)
 	for i := range sends {
-		sends[i] = sending{FD: int32(ours[i]), Bytes: []byte{byte(i)}}
+		sends[i] = batchEntry{FD: int32(ours[i]), Bytes: []byte{byte(i)}}
 	}
 	e.ring.Close()
 	e.sendAll(sends)
@@ -112,10 +112,10 @@ func TestSendsGoOnWithoutARingThatFailed(t *testing.T) {
 	}
 }
 
-func TestABatchIsSentWithoutAllocations(t *testing.T) {
+func TestBatchDoesNotAllocate(t *testing.T) {
 	e := newTestEpoll(t, EngineRing)
 	ours, _ := sockets(t, 2)
-	sends := []sending{{FD: int32(ours[0]), Bytes: []byte("1")}, {FD: int32(ours[1]), Bytes: []byte("1")}}
+	sends := []batchEntry{{FD: int32(ours[0]), Bytes: []byte("1")}, {FD: int32(ours[1]), Bytes: []byte("1")}}
 	if n := testing.AllocsPerRun(100, func() { e.sendAll(sends) }); n != 0 {
 		t.Errorf("%v allocations for a batch, want none", n)
 	}

@@ -16,7 +16,7 @@ func TestEveryAcceptedSocketHasAUserTimeout(t *testing.T) {
 	t.Parallel()
 	for _, engine := range []Engine{EngineEpoll, EngineNet} {
 		g, _, _ := newTestGateway(t, engine)
-		defer g.Run(gone())
+		defer g.Run(canceledContext())
 		ln, err := g.Listen(t.Context(), Public, "127.0.0.1:0", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -32,8 +32,8 @@ func TestEveryAcceptedSocketHasAUserTimeout(t *testing.T) {
 				g.loops[0].turn()
 			}
 		})
-		if got, err := unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); got != vanishedAfter*1000 || err != nil {
-			t.Errorf("engine %v: TCP_USER_TIMEOUT = %d ms, %v, want %d", engine, got, err, vanishedAfter*1000)
+		if got, err := unix.GetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT); got != userTimeout*1000 || err != nil {
+			t.Errorf("engine %v: TCP_USER_TIMEOUT = %d ms, %v, want %d", engine, got, err, userTimeout*1000)
 		}
 	}
 }

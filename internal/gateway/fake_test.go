@@ -18,12 +18,12 @@ import (
 // fakeEngine is a poller whose sockets accept, block or fail as the test specifies.
 type fakeEngine struct {
 	poller
-	full  map[int32]bool           // descriptors that accept no output
-	fails map[int32]bool           // descriptors whose writes fail
-	took  func(fd int32, b []byte) // called with all accepted output
+	full    map[int32]bool           // descriptors that accept no output
+	fails   map[int32]bool           // descriptors whose writes fail
+	onWrite func(fd int32, b []byte) // called with all accepted output
 }
 
-func (e *fakeEngine) sendAll(sends []sending) {
+func (e *fakeEngine) sendAll(sends []batchEntry) {
 	for i := range sends {
 		s := &sends[i]
 		switch {
@@ -32,14 +32,14 @@ func (e *fakeEngine) sendAll(sends []sending) {
 		case e.full[s.FD]:
 			s.Result = -int32(syscall.EAGAIN)
 		default:
-			e.took(s.FD, s.Bytes)
+			e.onWrite(s.FD, s.Bytes)
 			s.Result = int32(len(s.Bytes))
 		}
 	}
 }
 
 func (e *fakeEngine) wake()                         {}
-func (e *fakeEngine) read(*conn)                    {}
+func (e *fakeEngine) updateReading(*conn)           {}
 func (e *fakeEngine) flush(*loop, *conn)            {}
 func (e *fakeEngine) shutdown(*loop, *conn)         {}
 func (e *fakeEngine) close(*loop, *conn)            {}
@@ -47,21 +47,21 @@ func (e *fakeEngine) keepAlive(*conn)               {}
 func (e *fakeEngine) unacknowledged(*conn) int      { return -1 }
 func (e *fakeEngine) peerAddr(*conn) netip.AddrPort { return netip.MustParseAddrPort("127.0.0.1:5") }
 
-// hangUp closes c and removes it from the loop.
-func (l *loop) hangUp(c *conn, why Reason) {
+// closeNow closes c and removes it from the loop.
+func (l *loop) closeNow(c *conn, why Reason) {
 	l.close(c, why)
 	l.removeEnded()
 }
 
-// room makes c's socket writable and writes its pending output.
-func (e *fakeEngine) room(l *loop, c *conn) {
+// makeWritable makes c's socket writable and writes its pending output.
+func (e *fakeEngine) makeWritable(l *loop, c *conn) {
 	e.full[c.fd] = false
 	if c.out == nil {
 		return
 	}
 	n := 0
 	for _, ch := range c.out.chunks {
-		e.took(c.fd, ch.bytes)
+		e.onWrite(c.fd, ch.bytes)
 		n += len(ch.bytes)
 	}
 	l.sender.HandleWritten(l, c, n, nil)
@@ -70,10 +70,10 @@ func (e *fakeEngine) room(l *loop, c *conn) {
 
 // fakeKeys implements Keys without a hub. The test posts the messages itself.
 type fakeKeys struct {
-	Keys   // nil; the other methods are never called
-	sink   channel.Sink
-	keys   map[string]*fakeKey
-	during func() // called after a page has been read and before it is returned
+	Keys      // nil; the other methods are never called
+	sink      channel.Sink
+	keys      map[string]*fakeKey
+	afterRead func() // called after a page has been read and before it is returned
 }
 
 type fakeKey struct {
@@ -115,20 +115,20 @@ func (k *fakeKeys) Furthest() int64  { return 0 }
 func (k *fakeKeys) Near(string) bool { return true }
 
 func (k *fakeKeys) Start(channel.SinkID, []message.Push, func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
-	panic("nobody pushes")
+	panic("unexpected push")
 }
 
 func (k *fakeKeys) Flush(channel.SinkSet) {}
 func (k *fakeKeys) Crowded() bool         { return false }
 func (k *fakeKeys) Admit()                {}
 
-func (k *fakeKeys) Resume(_ context.Context, key string, mid int64, _ bool) (channel.Page, error) {
+func (k *fakeKeys) Resume(_ context.Context, key string, messageID int64, _ bool) (channel.Page, error) {
 	// A Channel made by a test has no key. Only subscribers of "o" resume.
 	f := k.keys[cmp.Or(key, "o")]
 	p := channel.Page{Upto: f.last, Last: true}
-	defer k.during()
+	defer k.afterRead()
 	for _, m := range f.stored {
-		if m.Mid <= mid {
+		if m.Mid <= messageID {
 			continue
 		}
 		if len(p.Messages) == pageMessages {
@@ -165,7 +165,7 @@ func (f *fakeKey) delete() {
 type reader struct {
 	id      id
 	key     string
-	barrier int64 // the start ID; unstored messages up to it are not expected
+	startID int64 // the start ID; unstored messages up to it are not expected
 	seen    int64 // ID of the last message received, or the ID that it resumed from
 }
 
@@ -180,7 +180,7 @@ type fakeLoop struct {
 }
 
 func newFakeLoop(fatal func(format string, args ...any), keys ...string) *fakeLoop {
-	f := &fakeLoop{keys: &fakeKeys{keys: make(map[string]*fakeKey), during: func() {}}, readers: make(map[int32]*reader), fatal: fatal}
+	f := &fakeLoop{keys: &fakeKeys{keys: make(map[string]*fakeKey), afterRead: func() {}}, readers: make(map[int32]*reader), fatal: fatal}
 	for _, key := range keys {
 		f.keys.keys[key] = &fakeKey{channel: new(channel.Channel), needed: make(map[int64]bool)}
 	}
@@ -193,23 +193,24 @@ func newFakeLoop(fatal func(format string, args ...any), keys ...string) *fakeLo
 		fatal("newLoop: %v", err)
 	}
 	f.loop.poll.end()
-	f.engine = &fakeEngine{full: make(map[int32]bool), fails: make(map[int32]bool), took: f.took}
+	f.engine = &fakeEngine{full: make(map[int32]bool), fails: make(map[int32]bool), onWrite: f.checkOutput}
 	f.loop.poll = f.engine
 	f.keys.Attach(f.loop)
 	return f
 }
 
-var midOf = regexp.MustCompile(`"mid":(\d+)`)
+var idPattern = regexp.MustCompile(`"mid":(\d+)`)
 
-// took checks that the output b for a connection has no duplicated, reordered or skipped message.
-func (f *fakeLoop) took(fd int32, b []byte) {
+// checkOutput checks that the output b for a connection has no duplicated, reordered or skipped
+// message.
+func (f *fakeLoop) checkOutput(fd int32, b []byte) {
 	r := f.readers[fd]
-	for _, m := range midOf.FindAllSubmatch(b, -1) {
-		mid, _ := strconv.ParseInt(string(m[1]), 10, 64)
-		if missed := f.missing(r, mid); mid <= r.seen || missed != 0 {
-			f.fatal("connection %d of key %q got %d after %d, and not %d", fd, r.key, mid, r.seen, missed)
+	for _, m := range idPattern.FindAllSubmatch(b, -1) {
+		messageID, _ := strconv.ParseInt(string(m[1]), 10, 64)
+		if missed := f.missing(r, messageID); messageID <= r.seen || missed != 0 {
+			f.fatal("connection %d of key %q got %d after %d, and not %d", fd, r.key, messageID, r.seen, missed)
 		}
-		r.seen = mid
+		r.seen = messageID
 	}
 }
 
@@ -217,10 +218,10 @@ func (f *fakeLoop) took(fd int32, b []byte) {
 // none. It considers only IDs below the argument "upto".
 func (f *fakeLoop) missing(r *reader, upto int64) int64 {
 	dropped := f.loop.g.Stats.DroppedLive.Load()+f.loop.g.Stats.DroppedSlow.Load() > 0
-	for mid := r.seen + message.MidStep; mid < upto; mid += message.MidStep {
-		stored, known := f.keys.keys[r.key].needed[mid]
-		if stored || known && mid > r.barrier && !dropped {
-			return mid
+	for messageID := r.seen + message.MidStep; messageID < upto; messageID += message.MidStep {
+		stored, known := f.keys.keys[r.key].needed[messageID]
+		if stored || known && messageID > r.startID && !dropped {
+			return messageID
 		}
 	}
 	return 0
@@ -228,20 +229,20 @@ func (f *fakeLoop) missing(r *reader, upto int64) int64 {
 
 // join adds a connection that subscribes to key. If mid is not negative, the connection resumes
 // after that message ID.
-func (f *fakeLoop) join(key string, mid int64) {
+func (f *fakeLoop) join(key string, messageID int64) {
 	f.fds++
 	c := f.loop.add(&Listener{}, f.fds)
 	last := f.keys.keys[key].last
-	f.readers[f.fds] = &reader{id: c.id, key: key, barrier: last, seen: last}
-	if mid >= 0 {
-		f.readers[f.fds].seen = mid
+	f.readers[f.fds] = &reader{id: c.id, key: key, startID: last, seen: last}
+	if messageID >= 0 {
+		f.readers[f.fds].seen = messageID
 	}
 	f.loop.requests.NewTurn()
-	f.loop.subscribeTo(c, key, mid)
+	f.loop.subscribeTo(c, key, messageID)
 }
 
-// living returns the connections that are not closed.
-func (f *fakeLoop) living() (all []*conn) {
+// openConns returns the connections that are not closed.
+func (f *fakeLoop) openConns() (all []*conn) {
 	for fd := int32(1); fd <= f.fds; fd++ {
 		if c := f.loop.find(f.readers[fd].id); c != nil {
 			all = append(all, c)
@@ -250,9 +251,9 @@ func (f *fakeLoop) living() (all []*conn) {
 	return all
 }
 
-// read runs one job of the pool and reports whether there was one. The job's result stays in the
+// runJob runs one job of the pool and reports whether there was one. The job's result stays in the
 // inbox.
-func (f *fakeLoop) read() bool {
+func (f *fakeLoop) runJob() bool {
 	p := f.loop.g.pool
 	if len(p.jobs) == 0 {
 		return false
@@ -270,7 +271,7 @@ func (f *fakeLoop) deliver() {
 	for f.turn(); f.loop.fanout.IsDelivering(); f.turn() {
 		for _, ref := range f.loop.fanout.paused {
 			if m := f.loop.subs.sets.At(ref).many; m != nil {
-				m.rested = time.Time{}
+				m.pausedUntil = time.Time{}
 			}
 		}
 	}
@@ -280,21 +281,21 @@ func (f *fakeLoop) deliver() {
 func (f *fakeLoop) turn() {
 	f.loop.drainInbox()
 	f.loop.jobs.ApplyResults(f.loop, math.MaxInt)
-	for f.loop.fanout.Run(f.loop, slice) {
+	for f.loop.fanout.Run(f.loop, turnBudget) {
 		continue
 	}
 	f.loop.removeEnded()
 }
 
-// settle makes all sockets writable and runs all work to completion. It then checks that each
+// runUntilIdle makes all sockets writable and runs all work to completion. It then checks that each
 // connection got its messages and that nothing has leaked.
-func (f *fakeLoop) settle() {
+func (f *fakeLoop) runUntilIdle() {
 	for range 10000 {
 		f.deliver()
-		for _, c := range f.living() {
-			f.engine.room(f.loop, c)
+		for _, c := range f.openConns() {
+			f.engine.makeWritable(f.loop, c)
 		}
-		if !f.read() && f.loop.inbox.waiting.Load() == 0 {
+		if !f.runJob() && f.loop.inbox.waiting.Load() == 0 {
 			f.check()
 			return
 		}
@@ -303,24 +304,24 @@ func (f *fakeLoop) settle() {
 }
 
 func (f *fakeLoop) check() {
-	checkScales(f.loop, f.fatal)
-	for _, c := range f.living() {
+	checkLedger(f.loop, f.fatal)
+	for _, c := range f.openConns() {
 		r := f.readers[c.fd]
-		if mid := f.missing(r, f.keys.keys[r.key].last+1); mid != 0 && !f.engine.fails[c.fd] {
-			f.fatal("connection %d of key %q has seen messages up to %d, and needs %d", c.fd, r.key, r.seen, mid)
+		if messageID := f.missing(r, f.keys.keys[r.key].last+1); messageID != 0 && !f.engine.fails[c.fd] {
+			f.fatal("connection %d of key %q has seen messages up to %d, and needs %d", c.fd, r.key, r.seen, messageID)
 		}
-		if c.resuming() != nil && !f.engine.fails[c.fd] {
+		if c.firstCatchUp() != nil && !f.engine.fails[c.fd] {
 			f.fatal("connection %d still resumes", c.fd)
 		}
 	}
 	if n := f.loop.inbox.bytes.Load(); n != 0 {
-		f.fatal("%d bytes are said to wait when all is delivered", n)
+		f.fatal("%d bytes are counted as pending after all deliveries", n)
 	}
 	used := 1 // subscriptions.reserved is always allocated
 	for _, k := range f.keys.keys {
 		used += min(k.count, 1)
 	}
 	if n := f.loop.subs.sets.InUse(); n != used || len(f.loop.fanout.active) != 0 {
-		f.fatal("%d groups are in use and %d walked, want %d and 0", n, len(f.loop.fanout.active), used)
+		f.fatal("%d subscriber sets are in use and %d passes are active, want %d and 0", n, len(f.loop.fanout.active), used)
 	}
 }

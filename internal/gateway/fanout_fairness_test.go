@@ -8,7 +8,7 @@ import (
 
 // One of 100 connections reads nothing. It is closed as slow when it reaches the limit, and the
 // others get every message without delay.
-func TestASlowConnectionDelaysNoOther(t *testing.T) {
+func TestSlowConnectionDelaysNoOther(t *testing.T) {
 	t.Parallel()
 	const connections, messages = 100, 20
 	f := newFakeLoop(t.Fatalf, "a", "b")
@@ -16,30 +16,30 @@ func TestASlowConnectionDelaysNoOther(t *testing.T) {
 		f.join("a", -1)
 	}
 	f.deliver() // sends the answers to the subscriptions
-	slow := f.living()[connections/2]
+	slow := f.openConns()[connections/2]
 	f.engine.full[slow.fd] = true
-	fd, most := slow.fd, f.loop.g.limits.Load().MaxPendingMessages
+	fd, limit := slow.fd, f.loop.g.limits.Load().MaxPendingMessages
 	for i := range messages {
 		f.keys.post("a", false)
 		f.deliver()
-		for _, c := range f.living() {
+		for _, c := range f.openConns() {
 			if r := f.readers[c.fd]; c.fd != fd && r.seen != f.keys.keys["a"].last {
 				t.Fatalf("after message %d a connection had messages up to %d, want %d", i, r.seen, f.keys.keys["a"].last)
 			}
 		}
-		if c := f.loop.find(f.readers[fd].id); (c != nil) != (i < most) || c != nil && c.out.messages != i+1 {
-			t.Fatalf("after message %d the slow connection is %+v, the bound is %d messages", i, c, most)
+		if c := f.loop.find(f.readers[fd].id); (c != nil) != (i < limit) || c != nil && c.out.messages != i+1 {
+			t.Fatalf("after message %d the slow connection is %+v, the bound is %d messages", i, c, limit)
 		}
 	}
-	if n := f.loop.g.Stats.Closed[Slow].Load(); n != 1 || len(f.living()) != connections-1 {
-		t.Errorf("%d were closed as slow and %d are left, want 1 and %d", n, len(f.living()), connections-1)
+	if n := f.loop.g.Stats.Closed[Slow].Load(); n != 1 || len(f.openConns()) != connections-1 {
+		t.Errorf("%d were closed as slow and %d are left, want 1 and %d", n, len(f.openConns()), connections-1)
 	}
 }
 
 // A broadcast to very many subscribers is sent in portions, and the loop polls its sockets after
 // each portion. The publisher does only a few writes itself. A message of another key does not wait
 // for the end of the broadcast.
-func TestABroadcastGoesOutInSlices(t *testing.T) {
+func TestBroadcastSpansTurns(t *testing.T) {
 	t.Parallel()
 	const connections = 5000
 	f := newFakeLoop(t.Fatalf, "a", "b")
@@ -50,10 +50,10 @@ func TestABroadcastGoesOutInSlices(t *testing.T) {
 	f.join("b", -1)
 	f.deliver()
 	other := f.readers[f.fds]
-	took := f.engine.took
-	f.engine.took = func(fd int32, b []byte) {
+	onWrite := f.engine.onWrite
+	f.engine.onWrite = func(fd int32, b []byte) {
 		writes++
-		took(fd, b)
+		onWrite(fd, b)
 	}
 
 	f.keys.post("a", false)
@@ -63,9 +63,9 @@ func TestABroadcastGoesOutInSlices(t *testing.T) {
 	}
 	f.keys.post("b", false)
 	f.loop.drainInbox()
-	for before := writes; f.loop.fanout.Run(f.loop, slice); before = writes {
-		if n := writes - before; n > slice {
-			t.Fatalf("a turn of the loop did %d writes, want at most %d", n, slice)
+	for before := writes; f.loop.fanout.Run(f.loop, turnBudget); before = writes {
+		if n := writes - before; n > turnBudget {
+			t.Fatalf("a turn of the loop did %d writes, want at most %d", n, turnBudget)
 		}
 		if other.seen != message.MidStep {
 			t.Fatalf("the message of the other key waits after %d writes", writes)

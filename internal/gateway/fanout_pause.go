@@ -8,42 +8,42 @@ import "time"
 // writes per message. A message that arrives after an idle period never waits.
 
 const (
-	restShare = 8                    // the pause is 1/restShare of the duration of the pass
-	restFrom  = time.Millisecond     // shortest pass that is followed by a pause
-	restMost  = 5 * time.Millisecond // longest pause
+	pauseDivisor    = 8                    // the pause is 1/pauseDivisor of the duration of the pass
+	minPassForPause = time.Millisecond     // shortest pass that is followed by a pause
+	maxPause        = 5 * time.Millisecond // longest pause
 )
 
-// restAfter returns how long to pause after a fan-out pass of the given duration.
-func restAfter(took time.Duration) time.Duration {
-	if took < restFrom {
+// pauseAfter returns how long to pause after a fan-out pass of the given duration.
+func pauseAfter(elapsed time.Duration) time.Duration {
+	if elapsed < minPassForPause {
 		return 0
 	}
-	return min(took/restShare, restMost)
+	return min(elapsed/pauseDivisor, maxPause)
 }
 
 // schedule schedules the fan-out pass of g to start now, or when g's pause is over.
-func (fo *fanout) schedule(l *loop, ref uint32, g *group) {
-	if g.many == nil || l.drain.IsShuttingDown() || !time.Now().Before(g.many.rested) {
+func (fo *fanout) schedule(l *loop, ref uint32, set *subscriberSet) {
+	if set.many == nil || l.drain.IsShuttingDown() || !time.Now().Before(set.many.pausedUntil) {
 		fo.active = append(fo.active, ref)
 		return
 	}
-	l.wakeAt(g.many.rested)
+	l.wakeAt(set.many.pausedUntil)
 	fo.paused = append(fo.paused, ref)
 }
 
 // startPause starts the pause of g after a fan-out pass, if g has several subscribers.
-func (fo *fanout) startPause(g *group) {
-	if g.many != nil {
+func (fo *fanout) startPause(set *subscriberSet) {
+	if set.many != nil {
 		now := time.Now()
-		g.many.rested = now.Add(restAfter(now.Sub(g.walk.began)))
+		set.many.pausedUntil = now.Add(pauseAfter(now.Sub(set.pass.started)))
 	}
 }
 
 // endPauses starts the fan-out passes of the subscriber sets whose pause is over.
 func (fo *fanout) endPauses(l *loop) {
-	resting := fo.paused
+	paused := fo.paused
 	fo.paused = fo.paused[:0]
-	for _, ref := range resting {
+	for _, ref := range paused {
 		fo.schedule(l, ref, l.subs.Set(ref))
 	}
 }

@@ -36,20 +36,20 @@ type SlowConsumers struct {
 }
 
 // policyOf returns the policy with the longest prefix that matches the key or pattern of g.
-func (fo *fanout) policyOf(l *loop, g *group) (p SlowPolicy) {
+func (fo *fanout) policyOf(l *loop, set *subscriberSet) (p SlowPolicy) {
 	longest := -1
 	for _, s := range l.g.limits.Load().SlowConsumers {
-		if len(s.Prefix) > longest && strings.HasPrefix(g.channel.Key(), s.Prefix) {
+		if len(s.Prefix) > longest && strings.HasPrefix(set.channel.Key(), s.Prefix) {
 			longest, p = len(s.Prefix), s.Policy
 		}
 	}
 	return p
 }
 
-// latest holds unstored messages outside a connection's output queue, at most one per subscriber
-// set.
-type latest struct {
-	of    map[uint32]latestMessage // by subscriber set
+// latestMessages holds unstored messages outside a connection's output queue, at most one per
+// subscriber set.
+type latestMessages struct {
+	bySet map[uint32]latestMessage // by subscriber set
 	bytes int                      // total payload size
 }
 
@@ -62,21 +62,21 @@ type latestMessage struct {
 // sizeOfLatest is the approximate overhead of one entry of latest, in bytes.
 const sizeOfLatest = 64
 
-func (q *latest) size() int { return q.bytes + sizeOfLatest*len(q.of) }
+func (q *latestMessages) size() int { return q.bytes + sizeOfLatest*len(q.bySet) }
 
 // applyPolicy applies the policy p to w.now[first:] for a connection with pending output. The
 // argument "before" is the message ID up to which c already has all stored messages.
-func (fo *fanout) applyPolicy(l *loop, c *conn, s *subscription, p SlowPolicy, w *walk, f *frames, first int, before int64) {
-	newest := len(w.now) - 1
+func (fo *fanout) applyPolicy(l *loop, c *conn, s *subscription, p SlowPolicy, pass *fanoutPass, f *frames, first int, before int64) {
+	newest := len(pass.current) - 1
 	if p == SlowLatest {
 		fo.DiscardLatest(l, c, s.ref, true)
 	}
 	for i := first; i <= newest; i++ {
-		m, b := w.now[i], f.frame(i)
+		m, b := pass.current[i], f.frame(i)
 		full := c.out != nil && l.sender.ExceedsLimits(l, c, len(b), 1)
 		switch {
 		case full && m.Stored():
-			fo.switchToCatchUp(l, c, s, before, w.now[i:])
+			fo.switchToCatchUp(l, c, s, before, pass.current[i:])
 			return
 		case p == SlowLatest && !m.Stored() && c.out != nil:
 			if i < newest || !fo.keepLatest(l, c, s.ref, f.variant, m) {
@@ -95,7 +95,7 @@ func (fo *fanout) applyPolicy(l *loop, c *conn, s *subscription, p SlowPolicy, w
 // countDropped counts an unstored message that c does not get.
 func (fo *fanout) countDropped(l *loop, c *conn) {
 	l.g.Stats.DroppedSlow.Add(1)
-	c.remembered |= hasSkipped
+	c.reportFlags |= hasSkipped
 }
 
 // frame returns the frame of the ith message.
@@ -106,17 +106,17 @@ func (f *frames) frame(i int) []byte {
 	return f.bytes[f.starts[i]:]
 }
 
-// switchToCatchUp switches s to catch-up because messages[0] does not fit into c's queue. That message
-// and the following ones are then read from the store. If s subscribes to a pattern, which cannot
-// be read from the store, c is closed instead.
+// switchToCatchUp switches s to catch-up because messages[0] does not fit into c's queue. That
+// message and the following ones are then read from the store. If s subscribes to a pattern, which
+// cannot be read from the store, c is closed instead.
 func (fo *fanout) switchToCatchUp(l *loop, c *conn, s *subscription, before int64, messages []*message.Message) {
-	if c.state != open || s.how&pattern != 0 {
+	if c.state != open || s.kinds&pattern != 0 {
 		l.close(c, Slow)
 		return
 	}
 	fo.DiscardLatest(l, c, s.ref, true)
-	r := &resume{ref: s.ref, position: before}
-	c.more().addResume(r)
+	r := &catchUp{ref: s.ref, position: before}
+	c.ensureAux().addCatchUp(r)
 	s.seen = before
 	l.g.Stats.FellBehind.Add(1)
 	l.catchUp.Buffer(l, c, r, messages)
@@ -126,15 +126,15 @@ func (fo *fanout) switchToCatchUp(l *loop, c *conn, s *subscription, before int6
 // keepLatest keeps m outside c's queue as the newest message of the subscriber set ref. It returns
 // false if that would exceed the limits on pending output.
 func (fo *fanout) keepLatest(l *loop, c *conn, ref uint32, v variant, m *message.Message) bool {
-	limits, q := l.g.limits.Load(), c.more().latest
+	limits, q := l.g.limits.Load(), c.ensureAux().latest
 	if q == nil {
-		q = &latest{of: make(map[uint32]latestMessage, 1)}
+		q = &latestMessages{bySet: make(map[uint32]latestMessage, 1)}
 		c.aux.latest = q
 	}
-	if len(q.of) > 0 && (len(q.of) >= limits.MaxPendingMessages || q.bytes+len(m.Payload) > limits.MaxPendingBytes) {
+	if len(q.bySet) > 0 && (len(q.bySet) >= limits.MaxPendingMessages || q.bytes+len(m.Payload) > limits.MaxPendingBytes) {
 		return false
 	}
-	q.of[ref] = latestMessage{m, l.subs.Set(ref).channel, v}
+	q.bySet[ref] = latestMessage{m, l.subs.Set(ref).channel, v}
 	q.bytes += len(m.Payload)
 	l.memory.Update(c)
 	return true
@@ -148,7 +148,7 @@ func (fo *fanout) DiscardLatest(l *loop, c *conn, ref uint32, dropped bool) {
 		return
 	}
 	q := c.aux.latest
-	m, waits := q.of[ref]
+	m, waits := q.bySet[ref]
 	if !waits {
 		return
 	}
@@ -156,7 +156,7 @@ func (fo *fanout) DiscardLatest(l *loop, c *conn, ref uint32, dropped bool) {
 		fo.countDropped(l, c)
 	}
 	q.bytes -= len(m.Payload)
-	if delete(q.of, ref); len(q.of) == 0 {
+	if delete(q.bySet, ref); len(q.bySet) == 0 {
 		c.aux.latest = nil
 	}
 	l.memory.Update(c)
@@ -171,10 +171,10 @@ func (fo *fanout) SendLatest(l *loop, c *conn) {
 	c.aux.latest = nil
 	l.memory.Update(c)
 	var out []byte
-	for _, ref := range slices.Sorted(maps.Keys(q.of)) {
-		m := q.of[ref]
+	for _, ref := range slices.Sorted(maps.Keys(q.bySet)) {
+		m := q.bySet[ref]
 		out = l.encoder.AppendMessage(l, out, m.variant, m.channel, m.Message)
 	}
-	fo.delivered += int64(len(q.of))
-	l.sender.Send(l, c, out, len(q.of))
+	fo.delivered += int64(len(q.bySet))
+	l.sender.Send(l, c, out, len(q.bySet))
 }

@@ -11,7 +11,7 @@ import (
 // In this model test, connections read or stall at random. None may get a message twice or out of
 // order, miss a stored message, or be closed as slow. With the policy SlowLatest, each must end
 // with the newest message.
-func TestSlowConnectionsMissNothingThatIsStored(t *testing.T) {
+func TestSlowConnectionsMissNoStoredMessage(t *testing.T) {
 	t.Parallel()
 	for name, policy := range map[string]SlowPolicy{"drop": SlowDrop, "latest": SlowLatest} {
 		t.Run(name, func(t *testing.T) {
@@ -29,8 +29,8 @@ func slowModel(t *rapid.T, policy SlowPolicy) {
 	f.loop.g.SetLimits(limits)
 	k := f.keys.keys["o"]
 	post := func(t *rapid.T) { f.keys.post("o", rapid.IntRange(0, 3).Draw(t, "stored") == 0) }
-	read := func(*rapid.T) { f.read() }
-	t.Repeat(f.with(map[string]func(*rapid.T){
+	read := func(*rapid.T) { f.runJob() }
+	t.Repeat(f.withCommonActions(map[string]func(*rapid.T){
 		"post": post, "post too": post, "post again": post, "read": read,
 		"deliver": func(*rapid.T) { f.deliver() },
 		"join":    func(*rapid.T) { f.join("o", -1) },
@@ -38,17 +38,17 @@ func slowModel(t *rapid.T, policy SlowPolicy) {
 			f.join("o", message.MidStep*rapid.Int64Range(0, k.last/message.MidStep).Draw(t, "mid"))
 		},
 		"burst": func(t *rapid.T) { f.burst(t, 10) },
-		"check": func(t *rapid.T) { checkScales(f.loop, t.Fatalf) },
+		"check": func(t *rapid.T) { checkLedger(f.loop, t.Fatalf) },
 	}))
-	f.settle()
+	f.runUntilIdle()
 	if n := f.loop.g.Stats.Closed[Slow].Load(); n > 0 {
 		t.Fatalf("%d connections are closed as slow", n)
 	}
 	if policy != SlowLatest || f.loop.g.Stats.DroppedLive.Load() > 0 {
 		return
 	}
-	for _, c := range f.living() {
-		if r := f.readers[c.fd]; r.seen != k.last && !f.engine.fails[c.fd] && r.barrier != k.last {
+	for _, c := range f.openConns() {
+		if r := f.readers[c.fd]; r.seen != k.last && !f.engine.fails[c.fd] && r.startID != k.last {
 			t.Fatalf("connection %d ends with %d, and the newest is %d", c.fd, r.seen, k.last)
 		}
 	}

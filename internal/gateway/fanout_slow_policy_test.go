@@ -11,9 +11,9 @@ import (
 	"gopush/internal/gateway"
 )
 
-// sparing starts a gateway with three policies for slow clients: SlowDrop for the key prefix "d",
-// SlowLatest for "l", and SlowClose for "lc".
-func sparing(t *testing.T, engine gateway.Engine) *server {
+// startWithPolicies starts a gateway with three policies for slow clients: SlowDrop for the key
+// prefix "d", SlowLatest for "l", and SlowClose for "lc".
+func startWithPolicies(t *testing.T, engine gateway.Engine) *server {
 	return start(t, engine, func(cfg *gateway.Config) {
 		cfg.Limits.MaxPendingBytes = slowPending
 		cfg.Limits.SlowConsumers = []gateway.SlowConsumers{{Prefix: "d", Policy: gateway.SlowDrop}, {Prefix: "l", Policy: gateway.SlowLatest}, {Prefix: "lc", Policy: gateway.SlowClose}}
@@ -21,27 +21,27 @@ func sparing(t *testing.T, engine gateway.Engine) *server {
 }
 
 // slowMessages is a number of 32 KiB messages that exceeds slowPending plus the socket buffers of a
-// client that uses gateway.Narrow.
-const slowMessages = 2 * (gateway.NarrowTakes + slowPending) / (32 << 10) / 3 * 3
+// client that uses gateway.SmallBuffers.
+const slowMessages = 2 * (gateway.SmallBufferBytes + slowPending) / (32 << 10) / 3 * 3
 
 const slowPending = 256 << 10
 
 // A subscriber stops reading for a while. Unless the policy of its key is SlowClose, it stays
 // connected and gets all stored messages, once and in order. With SlowLatest, it also ends with the
 // newest message.
-func TestWhatASlowReaderSees(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestSlowPoliciesForSubscriber(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		for _, key := range []string{"d", "l", "lc", "x"} {
 			t.Run(key, func(t *testing.T) {
 				t.Parallel()
-				seesSlowly(t, sparing(t, engine), key)
+				checkSlowReader(t, startWithPolicies(t, engine), key)
 			})
 		}
 	})
 }
 
-func seesSlowly(t *testing.T, g *server, key string) {
-	d, err := subscribeNarrow(g.addr, key, -1)
+func checkSlowReader(t *testing.T, g *server, key string) {
+	d, err := subscribeSmallBuffers(g.addr, key, -1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,33 +65,33 @@ func seesSlowly(t *testing.T, g *server, key string) {
 		awaitCount(t, "connections closed as slow", 1, g.Stats.Closed[gateway.Slow].Load)
 		return
 	}
-	awaitCount(t, "messages left out for who does not read", 1, func() int64 { return g.Stats.DroppedSlow.Load() + g.Stats.FellBehind.Load() })
+	awaitCount(t, "messages dropped for the slow client", 1, func() int64 { return g.Stats.DroppedSlow.Load() + g.Stats.FellBehind.Load() })
 	got, seen := 0, int64(0)
 	for seen < last || len(needed) > 0 {
-		mid, _, _, _, err := d.next()
+		messageID, _, _, _, err := d.next()
 		if err != nil {
 			t.Fatalf("after %d messages, %d stored ones missing: %v", got, len(needed), err)
 		}
-		if mid <= seen {
-			t.Fatalf("message %d came after %d", mid, seen)
+		if messageID <= seen {
+			t.Fatalf("message %d arrived after %d", messageID, seen)
 		}
-		if seen, got = mid, got+1; key[0] == 'd' && len(needed) == 1 && needed[mid] {
-			last = mid // The unstored messages after the last stored one may all be dropped.
+		if seen, got = messageID, got+1; key[0] == 'd' && len(needed) == 1 && needed[messageID] {
+			last = messageID // The unstored messages after the last stored one may all be dropped.
 		}
-		delete(needed, mid)
+		delete(needed, messageID)
 	}
 	if got == messages {
-		t.Errorf("nothing was left out of %d KiB that nobody read", messages*len(filler)>>10)
+		t.Errorf("no message was dropped from %d KiB of unread output", messages*len(filler)>>10)
 	}
 	// The subscriber is live again.
 	for try := 0; ; try++ {
 		r := g.push(t, key, `"again"`, time.Hour)
 		for seen < r.Mid {
-			mid, _, _, _, err := d.next()
+			messageID, _, _, _, err := d.next()
 			if err != nil {
 				t.Fatal(err)
 			}
-			seen = mid
+			seen = messageID
 		}
 		if seen == r.Mid {
 			return
@@ -102,22 +102,22 @@ func seesSlowly(t *testing.T, g *server, key string) {
 // A Redis client stops reading for a while. With the policy SlowLatest, it then gets the newest
 // message of each of its keys. With SlowDrop, it gets stored messages from the store when it reads
 // again.
-func TestWhatASlowRedisClientSees(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestSlowPoliciesForRedisClient(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
 		limits := gateway.Limits{
 			MaxKeyBytes: 255, MaxCommandBytes: [3]int{64 << 10, 64 << 10}, MaxHeadBytes: 8 << 10, MaxArguments: 1024, MaxConnections: 1000,
-			MaxPendingBytes: slowPending, MaxPendingMessages: 1024, FirstPacketTimeout: patience,
+			MaxPendingBytes: slowPending, MaxPendingMessages: 1024, FirstPacketTimeout: timeout,
 			SlowConsumers: []gateway.SlowConsumers{{Prefix: "l", Policy: gateway.SlowLatest}, {Prefix: "d", Policy: gateway.SlowDrop}},
 		}
 		g.SetLimits(limits)
 		open := func(keys ...string) (*bufio.Reader, net.Conn) {
-			c, err := (&net.Dialer{Control: gateway.Narrow}).Dial("tcp", g.addr)
+			c, err := (&net.Dialer{Control: gateway.SmallBuffers}).Dial("tcp", g.addr)
 			if err != nil {
 				t.Fatal(err)
 			}
 			t.Cleanup(func() { c.Close() })
-			c.SetDeadline(time.Now().Add(patience))
+			c.SetDeadline(time.Now().Add(timeout))
 			fmt.Fprintf(c, "SUBSCRIBE %s\r\n", strings.Join(keys, " "))
 			r := bufio.NewReader(c)
 			for range 6 * len(keys) {
@@ -135,20 +135,20 @@ func TestWhatASlowRedisClientSees(t *testing.T) {
 		last := map[string]int{"l1": -1, "l2": -1, "l3": -1}
 		got := 0
 		for last["l1"] < slowMessages-3 || last["l2"] < slowMessages-2 || last["l3"] < slowMessages-1 {
-			key, text, err := published(newest)
+			key, text, err := readPublished(newest)
 			if err != nil {
 				t.Fatalf("after %v: %v", last, err)
 			}
 			n := -1
 			fmt.Sscanf(text, `"%d `, &n)
 			if n <= last[key] {
-				t.Fatalf("%s: %d came after %d", key, n, last[key])
+				t.Fatalf("%s: %d arrived after %d", key, n, last[key])
 			}
 			last[key] = n
 			got++
 		}
 		if got == slowMessages {
-			t.Errorf("nothing was left out")
+			t.Errorf("no message was dropped")
 		}
 		for key, expire := range map[string]time.Duration{"d1": 0, "d2": time.Hour} {
 			r, _ := open(key)
@@ -160,7 +160,7 @@ func TestWhatASlowRedisClientSees(t *testing.T) {
 			var err error
 			for ; err == nil && n <= 2*slowMessages; n++ {
 				var text string
-				if _, text, err = published(r); text == `"end"` {
+				if _, text, err = readPublished(r); text == `"end"` {
 					break
 				}
 				// The end marker may have been dropped. Push it again, now that the queue is
@@ -176,8 +176,8 @@ func TestWhatASlowRedisClientSees(t *testing.T) {
 	})
 }
 
-// published reads a message of pub/sub over RESP2.
-func published(r *bufio.Reader) (key, text string, err error) {
+// readPublished reads a message of pub/sub over RESP2.
+func readPublished(r *bufio.Reader) (key, text string, err error) {
 	for i := range 7 {
 		line, err := r.ReadString('\n')
 		if err != nil {
@@ -195,10 +195,10 @@ func published(r *bufio.Reader) (key, text string, err error) {
 
 // A subscriber has switched to catch-up, and its messages are deleted before it reads them. It is
 // closed if it would not understand a gap notice.
-func TestWhoFellBehindWhatIsGoneIsClosed(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		g := sparing(t, engine)
-		d, err := subscribeNarrow(g.addr, "d", -1)
+func TestGapDuringCatchUpClosesSlowClient(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g := startWithPolicies(t, engine)
+		d, err := subscribeSmallBuffers(g.addr, "d", -1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -208,7 +208,7 @@ func TestWhoFellBehindWhatIsGoneIsClosed(t *testing.T) {
 		for n := 0; n < slowMessages || g.Stats.FellBehind.Load() == 0; n++ {
 			pushed++
 			if g.push(t, "d", filler, time.Hour); n > 2000 {
-				t.Fatal("it never fell behind")
+				t.Fatal("the subscriber never switched to catch-up")
 			}
 		}
 		if _, err := g.hub.Delete(t.Context(), "d"); err != nil {
@@ -216,14 +216,14 @@ func TestWhoFellBehindWhatIsGoneIsClosed(t *testing.T) {
 		}
 		last := g.push(t, "d", `"after"`, time.Hour)
 		for got := 1; err == nil; got++ {
-			var mid int64
-			switch mid, _, _, _, err = d.next(); {
-			case err != nil || mid != last.Mid:
+			var messageID int64
+			switch messageID, _, _, _, err = d.next(); {
+			case err != nil || messageID != last.Mid:
 			case got == pushed:
 				// The catch-up had already read everything, or the socket buffers held it all.
 				return
 			default:
-				t.Fatalf("it has what came after a gap that it was not told of: %d of %d messages", got, pushed)
+				t.Fatalf("the client got a message after an unreported gap: %d of %d messages", got, pushed)
 			}
 		}
 		if got := g.Stats.Closed[gateway.Slow].Load(); got != 1 {

@@ -12,22 +12,22 @@ import (
 // In this model test, connections join, leave, fail and block while messages are being delivered.
 // Each must get all messages posted after it joined, once and in order, for as long as it is
 // connected.
-func TestEveryConnectionGetsWhatIsPostedAfterItJoined(t *testing.T) {
+func TestSubscribersGetAllLaterMessages(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFakeLoop(t.Fatalf, "a", "b", "c")
 		key := rapid.SampledFrom([]string{"a", "a", "a", "b", "c"})
 		join := func(t *rapid.T) { f.join(key.Draw(t, "key"), -1) }
 		post := func(t *rapid.T) { f.keys.post(key.Draw(t, "key"), false) }
-		t.Repeat(f.with(map[string]func(*rapid.T){
+		t.Repeat(f.withCommonActions(map[string]func(*rapid.T){
 			"join": join, "join too": join, "post": post, "post too": post,
 			// All subscribers of a key leave, and the key may get a new channel.
 			"empty": func(t *rapid.T) {
 				f.loop.removeEnded()
 				k := key.Draw(t, "key")
-				for _, c := range f.living() {
+				for _, c := range f.openConns() {
 					if c.first.ref != 0 && f.loop.subs.sets.At(c.first.ref).channel == f.keys.keys[k].channel {
-						f.loop.hangUp(c, PeerClosed)
+						f.loop.closeNow(c, PeerClosed)
 					}
 				}
 				if rapid.Bool().Draw(t, "forgotten") {
@@ -35,7 +35,7 @@ func TestEveryConnectionGetsWhatIsPostedAfterItJoined(t *testing.T) {
 				}
 			},
 		}))
-		f.settle()
+		f.runUntilIdle()
 	})
 }
 
@@ -43,18 +43,18 @@ func TestEveryConnectionGetsWhatIsPostedAfterItJoined(t *testing.T) {
 // are deleted, and pages are read. Each must get all stored messages after its resume ID and all
 // new messages, once and in order. There is only one key, because a channel made by a test has no
 // name.
-func TestWhoResumesMissesNothing(t *testing.T) {
+func TestResumeMissesNoMessage(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFakeLoop(t.Fatalf, "o")
 		k := f.keys.keys["o"]
 		post := func(t *rapid.T) { f.keys.post("o", rapid.Bool().Draw(t, "stored")) }
-		read := func(*rapid.T) { f.read() }
+		read := func(*rapid.T) { f.runJob() }
 		burst := 10 // messages; if a burst exceeds the catch-up buffer, unstored messages are lost
 		if rapid.Bool().Draw(t, "bursts overflow") {
-			burst = heldMessages * 3 / 2
+			burst = maxBufferedMessages * 3 / 2
 		}
-		t.Repeat(f.with(map[string]func(*rapid.T){
+		t.Repeat(f.withCommonActions(map[string]func(*rapid.T){
 			"post": post, "post too": post, "read": read, "read too": read,
 			"join": func(*rapid.T) { f.join("o", -1) },
 			"resume": func(t *rapid.T) {
@@ -62,19 +62,19 @@ func TestWhoResumesMissesNothing(t *testing.T) {
 			},
 			"burst": func(t *rapid.T) { f.burst(t, burst) },
 			"read in a burst": func(t *rapid.T) {
-				f.keys.during = func() { f.burst(t, burst) }
-				f.read()
-				f.keys.during = func() {}
+				f.keys.afterRead = func() { f.burst(t, burst) }
+				f.runJob()
+				f.keys.afterRead = func() {}
 			},
 			"delete": func(*rapid.T) { k.delete() },
 		}))
-		f.settle()
+		f.runUntilIdle()
 	})
 }
 
 // burst posts some messages, and perhaps delivers them.
-func (f *fakeLoop) burst(t *rapid.T, most int) {
-	for i := range rapid.IntRange(1, most).Draw(t, "messages") {
+func (f *fakeLoop) burst(t *rapid.T, limit int) {
+	for i := range rapid.IntRange(1, limit).Draw(t, "messages") {
 		f.keys.post("o", i%3 > 0)
 	}
 	if rapid.Bool().Draw(t, "delivered") {
@@ -82,28 +82,29 @@ func (f *fakeLoop) burst(t *rapid.T, most int) {
 	}
 }
 
-// with adds to the given map the actions that all model tests share, and returns the map.
-func (f *fakeLoop) with(actions map[string]func(*rapid.T)) map[string]func(*rapid.T) {
+// withCommonActions adds to the given map the actions that all model tests share, and returns the
+// map.
+func (f *fakeLoop) withCommonActions(actions map[string]func(*rapid.T)) map[string]func(*rapid.T) {
 	to := func(what func(c *conn)) func(*rapid.T) {
 		return func(t *rapid.T) {
-			if all := f.living(); len(all) > 0 {
+			if all := f.openConns(); len(all) > 0 {
 				what(rapid.SampledFrom(all).Draw(t, "connection"))
 			}
 		}
 	}
-	actions["leave"] = to(func(c *conn) { f.loop.hangUp(c, PeerClosed) })
+	actions["leave"] = to(func(c *conn) { f.loop.closeNow(c, PeerClosed) })
 	actions["fail"] = to(func(c *conn) { f.engine.fails[c.fd] = true })
 	actions["full"] = to(func(c *conn) { f.engine.full[c.fd] = true })
-	actions["room"] = to(func(c *conn) { f.engine.room(f.loop, c) })
+	actions["make writable"] = to(func(c *conn) { f.engine.makeWritable(f.loop, c) })
 	actions["drain"] = func(*rapid.T) { f.loop.drainInbox() }
-	actions["walk"] = func(t *rapid.T) { f.loop.fanout.Run(f.loop, rapid.IntRange(1, 5).Draw(t, "budget")) }
+	actions["fan out"] = func(t *rapid.T) { f.loop.fanout.Run(f.loop, rapid.IntRange(1, 5).Draw(t, "budget")) }
 	return actions
 }
 
-func TestDeliveringToManyAllocatesForTheMessageOnly(t *testing.T) {
+func TestFanoutDoesNotAllocate(t *testing.T) {
 	const connections, runs = 1000, 100
 	f := newFakeLoop(t.Fatalf, "a")
-	f.engine.took = func(int32, []byte) {}
+	f.engine.onWrite = func(int32, []byte) {}
 	for range connections {
 		f.join("a", -1)
 	}
@@ -125,20 +126,20 @@ func TestDeliveringToManyAllocatesForTheMessageOnly(t *testing.T) {
 
 // While the last page is being read, more messages are posted than the catch-up buffer holds. The
 // client must still get all of them, from the store.
-func TestWhatOverflowsWhileAPageIsReadIsReadAgain(t *testing.T) {
+func TestCatchUpRereadsOverflowedMessages(t *testing.T) {
 	t.Parallel()
 	f := newFakeLoop(t.Fatalf, "o")
 	f.join("o", 0)
-	f.keys.during = func() {
-		for range heldMessages * 2 {
+	f.keys.afterRead = func() {
+		for range maxBufferedMessages * 2 {
 			f.keys.post("o", true)
 		}
 		f.deliver()
 	}
-	f.read()
-	f.keys.during = func() {}
-	f.settle()
+	f.runJob()
+	f.keys.afterRead = func() {}
+	f.runUntilIdle()
 	if got, want := f.readers[1].seen, f.keys.keys["o"].last; got != want {
-		t.Errorf("the device got messages up to %d, want %d", got, want)
+		t.Errorf("the client got messages up to %d, want %d", got, want)
 	}
 }

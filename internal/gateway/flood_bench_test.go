@@ -22,7 +22,7 @@ const (
 		"X-Content-Type-Options: nosniff\r\nDate: Mon, 23 Nov 2026 00:00:00 GMT\r\n\r\n{}"
 )
 
-func takeFlood(*http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
+func floodPusher(*http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
 	pushes := []message.Push{{Key: "k", Payload: []byte("hello")}}
 	return pushes, func(dst []byte, _ []message.Receipt, _ bool) []byte { return append(dst, floodAnswer...) }
 }
@@ -55,7 +55,7 @@ func BenchmarkFlood(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			ln.ServePushes(func(trust.Caller, string) gateway.Pusher { return takeFlood })
+			ln.ServePushes(func(trust.Caller, string) gateway.Pusher { return floodPusher })
 			d, err := subscribe(g.addr, "away", -1)
 			if err != nil {
 				b.Fatal(err)
@@ -84,11 +84,11 @@ func BenchmarkFlood(b *testing.B) {
 }
 
 // heartbeat sends a heartbeat on d and returns how long the answer takes.
-func heartbeat(b *testing.B, d *device) time.Duration {
-	began := time.Now()
+func heartbeat(b *testing.B, d *subscriberConn) time.Duration {
+	start := time.Now()
 	io.WriteString(d, "h")
 	if _, err := d.r.ReadString('\n'); err != nil {
 		b.Fatal(err)
 	}
-	return time.Since(began)
+	return time.Since(start)
 }

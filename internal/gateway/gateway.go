@@ -44,9 +44,9 @@ const (
 // implements it.
 type Keys interface {
 	Attach(channel.Sink) channel.SinkID
-	Subscribe(sink channel.SinkID, key string, spare uint32) (c *channel.Channel, ref uint32, barrier int64, err error)
+	Subscribe(sink channel.SinkID, key string, spare uint32) (c *channel.Channel, ref uint32, startID int64, err error)
 	Unsubscribe(sink channel.SinkID, c *channel.Channel)
-	Resume(ctx context.Context, key string, mid int64, first bool) (channel.Page, error)
+	Resume(ctx context.Context, key string, messageID int64, first bool) (channel.Page, error)
 	Follow(sink channel.SinkID, key string, spare uint32) (c *channel.Channel, ref uint32, last int64, known bool, err error)
 	Unfollow(sink channel.SinkID, c *channel.Channel)
 	SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (c *channel.Channel, ref uint32, err error)
@@ -78,8 +78,8 @@ type Keys interface {
 // *channel.Hub implements the interface and documents the methods.
 type Backlogs interface {
 	Info(ctx context.Context, key string) (message.KeyInfo, error)
-	ResumeShort(ctx context.Context, key string, mid int64, first bool) (channel.Page, error)
-	IsCurrent(key string, mid int64) bool
+	ResumeShort(ctx context.Context, key string, messageID int64, first bool) (channel.Page, error)
+	IsCurrent(key string, messageID int64) bool
 }
 
 // Limits bounds the resources that connections may use. The fields are named after the settings.
@@ -192,47 +192,47 @@ type Config struct {
 type Gateway struct {
 	Stats Stats
 
-	cfg    Config // set by New and never changed; the current limits are in the next field
-	limits atomic.Pointer[Limits]
-	away   atomic.Pointer[Away] // nil while new subscribers are accepted
+	cfg       Config // set by New and never changed; the current limits are in the next field
+	limits    atomic.Pointer[Limits]
+	rejection atomic.Pointer[Away] // nil while new subscribers are accepted
 
-	joining joining
-	loops   []*loop
-	pool    *pool
-	replies replies       // memory budget for the replies of read commands
-	checks  chan struct{} // semaphore with one value for each key that is being checked
+	admission   admission
+	loops       []*loop
+	pool        *pool
+	replyBudget replyBudget   // memory budget for the replies of read commands
+	checks      chan struct{} // semaphore with one value for each key that is being checked
 
-	handshakes  *pool
-	calculating *fair.Room // one slot for each handshake that is using the CPU
+	handshakePool  *pool
+	handshakeSlots *fair.Room // one slot for each handshake that is using the CPU
 
-	protocols registry[Protocol]
-	encodings registry[Encoding]
-	speaking  [256]atomic.Int64 // connections, by the number of their protocol
-	addresses addresses
-	samples   samples
-	hoarder   atomic.Pointer[hoarder]
-	scans     scans
-	spare     poll.SpareDescriptor
-	naming    func(p Protocol, webSocket bool) string // see NameProtocols; set before Run
-	unproven  replaceable                             // connections without a credential
-	shaking   [numKinds]replaceable                   // TLS handshakes in progress
+	protocols        registry[Protocol]
+	encodings        registry[Encoding]
+	connsByProtocol  [256]atomic.Int64 // connections, by the number of their protocol
+	addresses        addressCounts
+	samples          samples
+	topAddress       atomic.Pointer[topAddress]
+	scans            scans
+	spare            poll.SpareDescriptor
+	protocolName     func(p Protocol, webSocket bool) string // see NameProtocols; set before Run
+	unproven         evictionSet                             // connections without a credential
+	activeHandshakes [numKinds]evictionSet                   // TLS handshakes in progress
 
-	open    atomic.Int64 // connections, those handed to net/http included
-	leaving atomic.Int64 // open connections that are about to be closed in favor of new ones
-	placing atomic.Int64 // connections that are accepted but not in a loop yet
+	open      atomic.Int64 // connections, those handed to net/http included
+	evicting  atomic.Int64 // open connections that are about to be closed in favor of new ones
+	assigning atomic.Int64 // connections that are accepted but not in a loop yet
 	// counts goroutines and connections of the net.Conn engine, and connections on their way to a
 	// loop
 	wg sync.WaitGroup
 
 	// These limit the logging of events that clients can cause repeatedly to once a second.
-	acceptFailures, shedding, failedChecks everySecond
+	acceptFailures, memoryCloses, failedChecks everySecond
 
 	// refusalLogged holds the time at which logRefusal last logged each reason, in Unix
 	// nanoseconds.
 	refusalLogged [numReasons]atomic.Int64
 
-	largeHeads     replaceable  // connections of net/http whose current request has large headers
-	largeHeadBytes atomic.Int64 // the memory that those headers take
+	largeHeaders     evictionSet  // connections of net/http whose current request has large headers
+	largeHeaderBytes atomic.Int64 // the memory that those headers take
 
 	mu        sync.Mutex
 	listeners []*Listener // by number; guarded by mu
@@ -249,11 +249,11 @@ func New(cfg Config) (*Gateway, error) {
 	cfg.IdleTimeout = cmp.Or(cfg.IdleTimeout, 2*time.Minute)
 	workers := newPool(poolWorkers)
 	if cfg.Backlogs != nil {
-		workers = &pool{most: networkWorkers, linger: networkLinger}
+		workers = &pool{maxWorkers: networkWorkers, linger: networkLinger}
 	}
-	g := &Gateway{cfg: cfg, pool: workers, checks: make(chan struct{}, workers.most), replies: replies{readers: cfg.Readers}, handshakes: newPool(int(numKinds) * cfg.MaxHandshakes), calculating: fair.NewRoom(int64(runtime.GOMAXPROCS(0))), scans: scans{turn: make(chan struct{}, 1)}}
-	for kind := range g.shaking {
-		g.shaking[kind].most = cfg.MaxHandshakes
+	g := &Gateway{cfg: cfg, pool: workers, checks: make(chan struct{}, workers.maxWorkers), replyBudget: replyBudget{maxReaders: cfg.Readers}, handshakePool: newPool(int(numKinds) * cfg.MaxHandshakes), handshakeSlots: fair.NewRoom(int64(runtime.GOMAXPROCS(0))), scans: scans{running: make(chan struct{}, 1)}}
+	for kind := range g.activeHandshakes {
+		g.activeHandshakes[kind].limit = cfg.MaxHandshakes
 	}
 	g.spare.Reserve()
 	g.SetLimits(cfg.Limits)
@@ -273,12 +273,12 @@ func New(cfg Config) (*Gateway, error) {
 // future operations.
 func (g *Gateway) SetLimits(limits Limits) {
 	before := g.limits.Swap(&limits)
-	g.joining.limit(limits.MaxJoining)
+	g.admission.setLimit(limits.MaxJoining)
 	if before == nil || before.MaxMemory == limits.MaxMemory {
 		return
 	}
 	for _, l := range g.loops {
-		l.inbox.put(item{do: func(l *loop) { l.memory.RequestCheck() }})
+		l.inbox.put(inboxItem{do: func(l *loop) { l.memory.RequestCheck() }})
 		l.poll.wake()
 	}
 }
@@ -298,11 +298,11 @@ func (g *Gateway) Run(ctx context.Context) {
 	}
 	// The loops stop last, because all other goroutines report their results to them.
 	g.wg.Wait()
-	g.handshakes.stop()
+	g.handshakePool.stop()
 	g.pool.stop()
 	stop()
 	wg.Wait()
-	for _, ln := range g.all() {
+	for _, ln := range g.allListeners() {
 		ln.Close()
 	}
 	g.closeLoops()
@@ -310,7 +310,7 @@ func (g *Gateway) Run(ctx context.Context) {
 
 // StopAccepting closes all listening sockets. Existing connections stay open.
 func (g *Gateway) StopAccepting() {
-	for _, ln := range g.all() {
+	for _, ln := range g.allListeners() {
 		ln.stopOnce.Do(ln.stop)
 	}
 }
@@ -318,18 +318,18 @@ func (g *Gateway) StopAccepting() {
 // EndPushes stops the event loops from starting new pushes. It returns when the pushes in progress
 // have been answered and their messages posted, or when ctx ends.
 func (g *Gateway) EndPushes(ctx context.Context) {
-	g.await(ctx, func(l *loop, idle chan<- struct{}) { l.requests.EndPushes(idle) })
+	g.runOnAllLoops(ctx, func(l *loop, idle chan<- struct{}) { l.requests.EndPushes(idle) })
 }
 
 // Dismiss sends every connection its pending output and then a disconnect notice in its protocol.
 // No new messages are delivered. It returns when all connections are closed or ctx ends.
 func (g *Gateway) Dismiss(ctx context.Context) {
-	g.await(ctx, func(l *loop, left chan<- struct{}) { l.drain.DisconnectAll(l, left) })
+	g.runOnAllLoops(ctx, func(l *loop, left chan<- struct{}) { l.drain.DisconnectAll(l, left) })
 }
 
-// await runs the function "do" on every loop. It returns when each loop has signaled the channel
-// "done", or when ctx ends.
-func (g *Gateway) await(ctx context.Context, do func(l *loop, done chan<- struct{})) {
+// runOnAllLoops runs the function "do" on every loop. It returns when each loop has signaled the
+// channel "done", or when ctx ends.
+func (g *Gateway) runOnAllLoops(ctx context.Context, do func(l *loop, done chan<- struct{})) {
 	done := make(chan struct{}, len(g.loops))
 	for _, l := range g.loops {
 		l.do(func(l *loop) { do(l, done) })
@@ -353,8 +353,8 @@ func (g *Gateway) closeLoops() {
 	g.spare.Close()
 }
 
-// lightest returns the loop with the fewest connections.
-func (g *Gateway) lightest() *loop {
+// leastLoadedLoop returns the loop with the fewest connections.
+func (g *Gateway) leastLoadedLoop() *loop {
 	best := g.loops[0]
 	for _, l := range g.loops[1:] {
 		if l.load.Load() < best.load.Load() {
@@ -369,7 +369,7 @@ func (g *Gateway) lightest() *loop {
 // that clients cannot lock them out.
 func (g *Gateway) admit(kind Kind, from fair.Address) bool {
 	g.Stats.Accepted.Add(1)
-	if g.open.Add(1); g.hasRoom() || kind != Public || g.makeRoomFor(from) {
+	if g.open.Add(1); g.fitsMaxConnections() || kind != Public || g.evictFor(from) {
 		return true
 	}
 	g.open.Add(-1)

@@ -20,7 +20,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-const patience = 20 * time.Second
+const timeout = 20 * time.Second
 
 // server is a running gateway with a hub over a memory store.
 type server struct {
@@ -32,10 +32,10 @@ type server struct {
 // start starts a gateway that listens on a free port and ends with the test.
 func start(t testing.TB, engine gateway.Engine, set func(*gateway.Config)) *server {
 	t.Helper()
-	return startOver(t, engine, memory.New(memory.Config{}), set)
+	return startWithStore(t, engine, memory.New(memory.Config{}), set)
 }
 
-func startOver(t testing.TB, engine gateway.Engine, store channel.Store, set func(*gateway.Config)) *server {
+func startWithStore(t testing.TB, engine gateway.Engine, store channel.Store, set func(*gateway.Config)) *server {
 	t.Helper()
 	hub, err := channel.Open(t.Context(), channel.Config{Store: store, Node: "n", StoreTimeout: time.Minute})
 	if err != nil {
@@ -77,40 +77,40 @@ func (g *server) push(t *testing.T, key, payload string, expire time.Duration) m
 	return r
 }
 
-// device is a client of the subscriber protocol over RESP.
-type device struct {
+// subscriberConn is a client of the subscriber protocol over RESP.
+type subscriberConn struct {
 	net.Conn
 	r *bufio.Reader
 }
 
 // subscribe connects a subscriber of key. If mid is not negative, the subscriber resumes after that
 // message ID.
-func subscribe(addr, key string, mid int64) (*device, error) {
-	return subscribeOver(net.Dialer{}, addr, key, mid)
+func subscribe(addr, key string, messageID int64) (*subscriberConn, error) {
+	return subscribeWith(net.Dialer{}, addr, key, messageID)
 }
 
-// subscribeNarrow is like subscribe, but with small socket buffers. They hold less than
-// gateway.NarrowTakes bytes if the client does not read.
-func subscribeNarrow(addr, key string, mid int64) (*device, error) {
-	return subscribeOver(net.Dialer{Control: gateway.Narrow}, addr, key, mid)
+// subscribeSmallBuffers is like subscribe, but with small socket buffers. They hold less than
+// gateway.SmallBufferBytes bytes if the client does not read.
+func subscribeSmallBuffers(addr, key string, messageID int64) (*subscriberConn, error) {
+	return subscribeWith(net.Dialer{Control: gateway.SmallBuffers}, addr, key, messageID)
 }
 
-func subscribeOver(dialer net.Dialer, addr, key string, mid int64) (*device, error) {
-	dialer.Timeout = patience
+func subscribeWith(dialer net.Dialer, addr, key string, messageID int64) (*subscriberConn, error) {
+	dialer.Timeout = timeout
 	c, err := dialer.Dial("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(timeout))
 	args := []string{"sub", key, "60", "", "1"}
-	if mid >= 0 {
-		args = append(args, fmt.Sprint(mid))
+	if messageID >= 0 {
+		args = append(args, fmt.Sprint(messageID))
 	}
 	fmt.Fprintf(c, "*%d\r\n", len(args))
 	for _, a := range args {
 		fmt.Fprintf(c, "$%d\r\n%s\r\n", len(a), a)
 	}
-	d := &device{c, bufio.NewReader(c)}
+	d := &subscriberConn{c, bufio.NewReader(c)}
 	if line, err := d.r.ReadString('\n'); line != "+h\r\n" {
 		c.Close()
 		return nil, fmt.Errorf("subscribe: got %q, %v", line, err)
@@ -122,7 +122,7 @@ var errNoMessage = errors.New("no error")
 
 // next returns the ID, previous ID and text of the next message. The result "gap" reports whether a
 // gap notice preceded the message.
-func (d *device) next() (mid, prev int64, text string, gap bool, err error) {
+func (d *subscriberConn) next() (messageID, prev int64, text string, gap bool, err error) {
 	head, err := d.r.ReadString('\n')
 	if strings.HasPrefix(head, "+g ") {
 		gap = true
@@ -146,8 +146,8 @@ func (d *device) next() (mid, prev int64, text string, gap bool, err error) {
 	return m.Mid, m.Prev, m.Msg, gap, nil
 }
 
-// engines runs the given test with each I/O engine, and once over TLS.
-func engines(t *testing.T, test func(*testing.T, gateway.Engine)) {
+// forEachEngine runs the given test with each I/O engine, and once over TLS.
+func forEachEngine(t *testing.T, test func(*testing.T, gateway.Engine)) {
 	for name, engine := range map[string]gateway.Engine{"io_uring": gateway.EngineRing, "epoll": gateway.EngineEpoll, "net": gateway.EngineNet, "tls": overTLS} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -27,7 +27,7 @@ func newBenchLoop(tb testing.TB) (*loop, *channel.Hub) {
 	ended := make(chan struct{})
 	go func() { hub.Run(ctx); close(ended) }()
 	tb.Cleanup(func() { cancel(); <-ended })
-	g, _ := newVoidGateway(tb, hub)
+	g, _ := newNullGateway(tb, hub)
 	g.pool = newPool(0)
 	return g.loops[0], hub
 }
@@ -47,21 +47,21 @@ func upgradeRequest(key string) []byte {
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n", key)
 }
 
-// greetings holds, for each protocol, a function that builds a subscription request.
-var greetings = map[string]func(key string) []byte{"resp": subCommand, "ws": upgradeRequest}
+// subscribeRequests holds, for each protocol, a function that builds a subscription request.
+var subscribeRequests = map[string]func(key string) []byte{"resp": subCommand, "ws": upgradeRequest}
 
-// beats holds the heartbeat of each protocol.
-var beats = map[string]string{"resp": "h", "ws": "\x81\x81\x00\x00\x00\x00h"}
+// heartbeats holds the heartbeat of each protocol.
+var heartbeats = map[string]string{"resp": "h", "ws": "\x81\x81\x00\x00\x00\x00h"}
 
 // A client connects, subscribes and disconnects.
 func BenchmarkSubscribe(b *testing.B) {
-	for name, greeting := range greetings {
+	for name, request := range subscribeRequests {
 		b.Run(name, func(b *testing.B) {
 			l, _ := newBenchLoop(b)
-			hello := greeting("user0000001")
+			hello := request("user0000001")
 			b.ReportAllocs()
 			for b.Loop() {
-				l.hangUp(l.dial(hello), PeerClosed)
+				l.closeNow(l.dial(hello), PeerClosed)
 			}
 		})
 	}
@@ -69,10 +69,10 @@ func BenchmarkSubscribe(b *testing.B) {
 
 // The loop receives a heartbeat and answers it.
 func BenchmarkHeartbeat(b *testing.B) {
-	for name, beat := range beats {
+	for name, beat := range heartbeats {
 		b.Run(name, func(b *testing.B) {
 			l, _ := newBenchLoop(b)
-			run := l.beating(greetings[name], beat)
+			run := l.prepareHeartbeat(subscribeRequests[name], beat)
 			b.ReportAllocs()
 			for b.Loop() {
 				run()
@@ -81,9 +81,9 @@ func BenchmarkHeartbeat(b *testing.B) {
 	}
 }
 
-// beating adds a connection and returns a function that sends one heartbeat on it.
-func (l *loop) beating(greeting func(string) []byte, beat string) func() {
-	c, in := l.dial(greeting("user0000001")), []byte(beat)
+// prepareHeartbeat adds a connection and returns a function that sends one heartbeat on it.
+func (l *loop) prepareHeartbeat(request func(string) []byte, beat string) func() {
+	c, in := l.dial(request("user0000001")), []byte(beat)
 	return func() {
 		copy(in, beat) // WebSocket payloads are unmasked in place
 		l.requests.NewTurn()
@@ -99,15 +99,15 @@ func BenchmarkInbox(b *testing.B) {
 	m := &message.Message{Payload: payload128}
 	b.ReportAllocs()
 	for b.Loop() {
-		in.pass(m)
+		in.putAndTake(m)
 	}
 }
 
-// pass puts a message into the inbox and takes it out again.
-func (b *inbox) pass(m *message.Message) {
+// putAndTake puts a message into the inbox and takes it out again.
+func (b *inbox) putAndTake(m *message.Message) {
 	b.putMessage(nil, 1, m)
-	b.giveBack(b.take())
-	b.delivered(cost(m))
+	b.recycle(b.take())
+	b.release(inboxCost(m))
 }
 
 // A message is delivered to 1 or 1000 subscribers of a key.
@@ -115,7 +115,7 @@ func BenchmarkDeliver(b *testing.B) {
 	for _, n := range []int{1, 1000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			l, _ := newBenchLoop(b)
-			run := l.delivery(n)
+			run := l.prepareDelivery(n)
 			b.ReportAllocs()
 			for b.Loop() {
 				run()
@@ -125,8 +125,8 @@ func BenchmarkDeliver(b *testing.B) {
 	}
 }
 
-// delivery adds n subscribers and returns a function that delivers one message to them.
-func (l *loop) delivery(n int) func() {
+// prepareDelivery adds n subscribers and returns a function that delivers one message to them.
+func (l *loop) prepareDelivery(n int) func() {
 	var c *conn
 	for range n {
 		c = l.dial(subCommand("everybody"))
@@ -138,7 +138,7 @@ func (l *loop) delivery(n int) func() {
 		m.Mid += message.MidStep
 		l.Post(ch, ref, m)
 		l.drainInbox()
-		for l.fanout.Run(l, slice) {
+		for l.fanout.Run(l, turnBudget) {
 			continue
 		}
 	}
@@ -158,10 +158,10 @@ func BenchmarkResume(b *testing.B) {
 				c := l.dial(hello)
 				// Run the pool job, which reads the page and passes it to the loop.
 				l.g.pool.next(nil)()
-				if c.resuming() != nil {
-					b.Fatal("the device is not live")
+				if c.firstCatchUp() != nil {
+					b.Fatal("the client is not live")
 				}
-				l.hangUp(c, PeerClosed)
+				l.closeNow(c, PeerClosed)
 			}
 		})
 	}
@@ -194,11 +194,11 @@ func TestHotPathsDoNotAllocate(t *testing.T) {
 	in.init()
 	m := &message.Message{Payload: payload128}
 	for name, run := range map[string]func(){
-		"a heartbeat over RESP":           l.beating(subCommand, beats["resp"]),
-		"a heartbeat over WebSocket":      l.beating(upgradeRequest, beats["ws"]),
-		"a message through an inbox":      func() { in.pass(m) },
-		"a message to 1000 connections":   l.delivery(1000),
-		"a second of 1000 connections":    func() { l.wheel.advance(&l.conns, l.wheel.now+1, slice, l.handleDue) },
+		"a heartbeat over RESP":           l.prepareHeartbeat(subCommand, heartbeats["resp"]),
+		"a heartbeat over WebSocket":      l.prepareHeartbeat(upgradeRequest, heartbeats["ws"]),
+		"a message through an inbox":      func() { in.putAndTake(m) },
+		"a message to 1000 connections":   l.prepareDelivery(1000),
+		"a second of 1000 connections":    func() { l.wheel.advance(&l.conns, l.wheel.now+1, turnBudget, l.handleDue) },
 		"a turn with nothing to do in it": func() { l.turn() },
 	} {
 		run()

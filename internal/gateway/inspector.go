@@ -18,7 +18,7 @@ import (
 //	              └─> loop …                                                    ┘
 
 // inspector is the part of a loop that describes connections to operators: in searches, and in the
-// reports to package records. It owns only the report flags of each connection, conn.remembered.
+// reports to package records. It owns only the report flags of each connection, conn.reportFlags.
 type inspector struct{}
 
 // Connection describes an open connection.
@@ -69,7 +69,7 @@ const MaxFound = 1001
 
 // NameProtocols sets the function that names protocols for Connection.Speaks. It must be called
 // before Run.
-func (g *Gateway) NameProtocols(name func(p Protocol, webSocket bool) string) { g.naming = name }
+func (g *Gateway) NameProtocols(name func(p Protocol, webSocket bool) string) { g.protocolName = name }
 
 // Find returns the connections that match s, sorted by Place. Connections that net/http serves and
 // links of other nodes are not included. Find returns ErrBusy if the event loops do not finish the
@@ -82,33 +82,33 @@ func (g *Gateway) Find(ctx context.Context, s Search) ([]Connection, error) {
 		s.After.Rank = math.MaxInt64
 	}
 	s.Limit = min(s.Limit, MaxFound)
-	sc, nth := g.scans.join(s)
+	sc, searchIndex := g.scans.add(s)
 	if sc == nil {
 		return nil, ErrBusy
 	}
 	select {
-	case g.scans.turn <- struct{}{}:
-		if g.scans.begin(sc) {
+	case g.scans.running <- struct{}{}:
+		if g.scans.start(sc) {
 			g.scan(sc)
 		}
-		<-g.scans.turn
-	case <-sc.ended:
+		<-g.scans.running
+	case <-sc.done:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	return sc.found[nth], sc.err
+	return sc.found[searchIndex], sc.err
 }
 
 // Disconnect closes the connection with the given Place.Number on behalf of an operator. It returns
 // the first few keys that the connection subscribed to, or nil if there is no such connection.
 func (g *Gateway) Disconnect(ctx context.Context, number uint64) (keys []string, err error) {
-	nth, id := parseNumber(number)
-	if nth >= len(g.loops) {
+	loopIndex, id := parseNumber(number)
+	if loopIndex >= len(g.loops) {
 		return nil, nil
 	}
-	keys, ok := ask(ctx, g.loops[nth], func(l *loop, keys chan<- []string) {
+	keys, ok := askLoop(ctx, g.loops[loopIndex], func(l *loop, keys chan<- []string) {
 		c := l.find(id)
-		if c == nil || c.closing() {
+		if c == nil || c.isClosing() {
 			keys <- nil
 			return
 		}
@@ -130,11 +130,11 @@ const (
 )
 
 // numberOf returns the Place.Number of a connection, given the index of its loop and its id.
-func numberOf(nth int, id id) uint64 {
-	return uint64(nth)<<loopShift | uint64(id.index)<<indexShift | uint64(id.gen)
+func numberOf(loopIndex int, id id) uint64 {
+	return uint64(loopIndex)<<loopShift | uint64(id.index)<<indexShift | uint64(id.gen)
 }
 
-func parseNumber(number uint64) (nth int, _ id) {
+func parseNumber(number uint64) (loopIndex int, _ id) {
 	return int(number >> loopShift), id{index: uint32(number >> indexShift & maxIndex), gen: uint32(number)}
 }
 

@@ -9,7 +9,7 @@ import (
 // sockets.
 func BenchmarkFind(b *testing.B) {
 	for _, n := range []int{20_000, 100_000} {
-		s := newCrowd(b, n, func(i int) string { return fmt.Sprintf("user%07d", i) })
+		s := newManyConns(b, n, func(i int) string { return fmt.Sprintf("user%07d", i) })
 		for name, search := range map[string]Search{"slowest first": {Limit: 101}, "newest first": {Limit: 101, Newest: true}, "by key": {Limit: 101, Key: "user0000007"}} {
 			b.Run(fmt.Sprintf("%d/%s", n, name), func(b *testing.B) {
 				for b.Loop() {

@@ -15,17 +15,17 @@ import (
 // subscribing. Operators can then find out later why a client did not get a message. Nothing is
 // recorded per message.
 
-// remembered is a set of flags that track what has been reported to package records about a
+// reportFlags is a set of flags that track what has been reported to package records about a
 // connection.
-type remembered uint8
+type reportFlags uint8
 
 const (
 	// isShared means that package records has one entry for the connection itself, which the
 	// connection's keys share.
-	isShared   remembered = 1 << iota
-	hasOthers             // it has subscriptions that are not recorded individually
-	hasSkipped            // unstored messages were dropped, and that is not reported yet
-	isWatching            // the client is an administrator who only observes a key; see Join.Watch
+	isShared   reportFlags = 1 << iota
+	hasOthers              // it has subscriptions that are not recorded individually
+	hasSkipped             // unstored messages were dropped, and that is not reported yet
+	isWatching             // the client is an administrator who only observes a key; see Join.Watch
 	// maximum number of a connection's keys that are recorded individually
 	maxRecorded = records.MaxPositions
 )
@@ -51,64 +51,64 @@ func (ins *inspector) LogRefusals(l *loop, c *conn, joins []Join) {
 // ReportJoins reports the results of joins to package records.
 func (ins *inspector) ReportJoins(l *loop, c *conn, joins []Join) {
 	if len(joins) > 0 && joins[0].Watch {
-		c.remembered |= isWatching
+		c.reportFlags |= isWatching
 		return
 	}
 	r := l.g.cfg.Records
 	if r == nil {
 		return
 	}
-	count := c.count()
+	count := c.numSubscriptions()
 	for i := range joins {
 		if j := &joins[i]; j.Why == 0 && !j.Again {
 			count--
 		}
 	}
-	known := records.Connection{}
+	info := records.Connection{}
 	for i := range joins {
 		j := &joins[i]
 		if j.Why == 0 && j.Again {
 			continue
 		}
-		if known.ID == 0 {
-			known = ins.connectionOf(l, c)
+		if info.ID == 0 {
+			info = ins.connectionOf(l, c)
 		}
 		if j.Why != 0 {
-			r.Refuse(refusalOf(j, known.Address, known.Speaks, j.Why))
+			r.Refuse(refusalOf(j, info.Address, info.Speaks, j.Why))
 			continue
 		}
-		ins.reportJoin(l, c, &known, j, count)
+		ins.reportJoin(l, c, &info, j, count)
 		count++
 	}
 }
 
 // reportJoin reports the successful subscription j of c to package records. The argument "before"
 // is the number of subscriptions that c already had.
-func (ins *inspector) reportJoin(l *loop, c *conn, known *records.Connection, j *Join, before int) {
+func (ins *inspector) reportJoin(l *loop, c *conn, info *records.Connection, j *Join, before int) {
 	r, s := l.g.cfg.Records, l.subs.ByName(c, subscriptionName{j.Key, j.Way == Pattern})
-	if s == nil || s.how&recorded != 0 {
+	if s == nil || s.kinds&recorded != 0 {
 		return
 	}
-	to := records.Subscription{Key: j.Key, Token: uint32(s.tag >> 32), Resumed: j.Resume && !j.Now, From: s.seen}
+	sub := records.Subscription{Key: j.Key, Token: uint32(s.tag >> 32), Resumed: j.Resume && !j.Now, From: s.seen}
 	isOther := j.Way == Pattern || before >= maxRecorded
 	if isOther {
-		if c.remembered&hasOthers != 0 {
+		if c.reportFlags&hasOthers != 0 {
 			return
 		}
-		c.remembered |= hasOthers
-		to = records.Subscription{Token: to.Token}
+		c.reportFlags |= hasOthers
+		sub = records.Subscription{Token: sub.Token}
 	} else {
-		s.how |= recorded
+		s.kinds |= recorded
 	}
-	if c.remembered&isShared == 0 {
-		if before == 0 && c.count() == 1 && !isOther {
-			r.Begin(known, &to)
+	if c.reportFlags&isShared == 0 {
+		if before == 0 && c.numSubscriptions() == 1 && !isOther {
+			r.Begin(info, &sub)
 			return
 		}
-		r.Share(known, to.Token)
-		c.remembered |= isShared
+		r.Share(info, sub.Token)
+		c.reportFlags |= isShared
 	}
-	r.BeginFurther(known.ID, &to)
+	r.BeginFurther(info.ID, &sub)
 }
 
 // ReportEnd reports the end of all of c's subscriptions to package records, unless that has been
@@ -118,35 +118,35 @@ func (ins *inspector) reportJoin(l *loop, c *conn, known *records.Connection, j 
 // ReportEnd must be called before the disconnect notice is sent, so that the count of
 // unacknowledged bytes does not include the notice.
 func (ins *inspector) ReportEnd(l *loop, c *conn, why Reason, lost int) {
-	if l.g.cfg.Records == nil || c.first.how&recorded == 0 && c.remembered&isShared == 0 {
+	if l.g.cfg.Records == nil || c.first.kinds&recorded == 0 && c.reportFlags&isShared == 0 {
 		return
 	}
-	r, how := l.g.cfg.Records, ins.endOf(l, c, why, lost)
-	if c.remembered&isShared == 0 {
-		r.End(ins.recordID(l, c), &how, ins.positionOf(l, c, &c.first))
-		c.first.how &^= recorded
-		c.remembered = 0
+	r, end := l.g.cfg.Records, ins.endOf(l, c, why, lost)
+	if c.reportFlags&isShared == 0 {
+		r.End(ins.recordID(l, c), &end, ins.positionOf(l, c, &c.first))
+		c.first.kinds &^= recorded
+		c.reportFlags = 0
 		return
 	}
 	var at []records.Position
 	for s := range c.subscriptions() {
-		if s.how&recorded != 0 && len(at) < maxRecorded {
+		if s.kinds&recorded != 0 && len(at) < maxRecorded {
 			at = append(at, ins.positionOf(l, c, s))
 		}
-		s.how &^= recorded
+		s.kinds &^= recorded
 	}
-	r.EndAll(ins.recordID(l, c), &how, at)
-	c.remembered = 0
+	r.EndAll(ins.recordID(l, c), &end, at)
+	c.reportFlags = 0
 }
 
 // ReportLeft reports to package records that the subscription s ends while c stays open.
 func (ins *inspector) ReportLeft(l *loop, c *conn, s *subscription, why Reason) {
-	if s.how&recorded == 0 {
+	if s.kinds&recorded == 0 {
 		return
 	}
-	how := ins.endOf(l, c, why, 0)
-	l.g.cfg.Records.End(ins.recordID(l, c), &how, ins.positionOf(l, c, s))
-	s.how &^= recorded
+	end := ins.endOf(l, c, why, 0)
+	l.g.cfg.Records.End(ins.recordID(l, c), &end, ins.positionOf(l, c, s))
+	s.kinds &^= recorded
 }
 
 func (ins *inspector) positionOf(l *loop, c *conn, s *subscription) records.Position {
@@ -156,7 +156,7 @@ func (ins *inspector) positionOf(l *loop, c *conn, s *subscription) records.Posi
 // confirmed returns Record.Confirmed for c's only subscription. It returns 0 if c has several
 // subscriptions or its protocol has no acknowledgements.
 func (ins *inspector) confirmed(l *loop, c *conn) int64 {
-	if p, ok := l.protocolOf(c).(Confirming); ok && len(c.further()) == 0 {
+	if p, ok := l.protocolOf(c).(Confirming); ok && len(c.extraSubscriptions()) == 0 {
 		return p.Confirmed(Session{l, c})
 	}
 	return 0
@@ -169,7 +169,7 @@ func (ins *inspector) endOf(l *loop, c *conn, why Reason, lost int) records.End 
 	}
 	unsent, unacknowledged := ins.bytesInTransit(l, c, lost)
 	end := records.End{
-		Reason: reason, Lasted: time.Duration(l.seconds()-c.since) * tick, Unsent: unsent, Unacknowledged: unacknowledged, Skipped: c.remembered&hasSkipped != 0,
+		Reason: reason, Lasted: time.Duration(l.seconds()-c.connectedAt) * tick, Unsent: unsent, Unacknowledged: unacknowledged, Skipped: c.reportFlags&hasSkipped != 0,
 	}
 	if why == HeartbeatTimeout {
 		end.Silent = Session{l, c}.Idle()
@@ -191,10 +191,10 @@ func (ins *inspector) bytesInTransit(l *loop, c *conn, lost int) (unsent, unackn
 // currentRecord returns the current state of c's subscription to key. It omits the fields that only
 // package records knows.
 func (ins *inspector) currentRecord(l *loop, c *conn, key string) records.Record {
-	known := ins.connectionOf(l, c)
+	info := ins.connectionOf(l, c)
 	r := records.Record{
-		Connection: known.ID, Address: known.Address, Proxied: known.Proxied, Speaks: known.Speaks, Open: true,
-		Began: l.start.Add(time.Duration(c.since) * tick).UTC(), After: records.AfterUnknown, Skipped: c.remembered&hasSkipped != 0,
+		Connection: info.ID, Address: info.Address, Proxied: info.Proxied, Speaks: info.Speaks, Open: true,
+		Began: l.start.Add(time.Duration(c.connectedAt) * tick).UTC(), After: records.AfterUnknown, Skipped: c.reportFlags&hasSkipped != 0,
 	}
 	r.Unsent, r.Unacknowledged = ins.bytesInTransit(l, c, 0)
 	// The subscription may have ended since the scan found c.
@@ -218,18 +218,18 @@ func (s Session) ReportRefusal(keys []string, token string, why Reason, err erro
 	if len(keys) == 0 {
 		keys = []string{""}
 	}
-	known := s.l.inspector.connectionOf(s.l, s.c)
+	info := s.l.inspector.connectionOf(s.l, s.c)
 	for _, key := range keys[:min(len(keys), maxRecorded)] {
-		r.Refuse(refusalOf(&Join{Key: key, Token: token, Err: err}, known.Address, known.Speaks, why))
+		r.Refuse(refusalOf(&Join{Key: key, Token: token, Err: err}, info.Address, info.Speaks, why))
 	}
 }
 
 // reportRefusal logs and records that a client was refused before its connection was handed to an
 // event loop. If some of the joins have their own reason in Join.Why, only those joins are logged.
 func (g *Gateway) reportRefusal(from netip.AddrPort, p Protocol, joins []Join, why Reason) {
-	speaks := ""
-	if g.naming != nil {
-		speaks = g.naming(p, false)
+	protocol := ""
+	if g.protocolName != nil {
+		protocol = g.protocolName(p, false)
 	}
 	checked := slices.ContainsFunc(joins, func(j Join) bool { return j.Why != 0 })
 	for i := range joins {
@@ -239,12 +239,12 @@ func (g *Gateway) reportRefusal(from netip.AddrPort, p Protocol, joins []Join, w
 			g.cfg.Log.Debug("subscription refused", "reason", reason.String(), "peer", from, "key", j.Key, "err", j.Err)
 		}
 		if g.cfg.Records != nil {
-			g.cfg.Records.Refuse(refusalOf(j, from, speaks, reason))
+			g.cfg.Records.Refuse(refusalOf(j, from, protocol, reason))
 		}
 	}
 }
 
 // refusalOf describes a refused subscription for package records.
-func refusalOf(j *Join, from netip.AddrPort, speaks string, why Reason) *records.Refusal {
-	return &records.Refusal{Key: j.Key, Address: from, Speaks: speaks, Token: j.Token, Reason: why.String(), Err: j.Err}
+func refusalOf(j *Join, from netip.AddrPort, protocol string, why Reason) *records.Refusal {
+	return &records.Refusal{Key: j.Key, Address: from, Speaks: protocol, Token: j.Token, Reason: why.String(), Err: j.Err}
 }

@@ -14,12 +14,12 @@ import (
 var ErrBusy = errors.New("the node is busy: try again later")
 
 const (
-	scanTime = 2 * time.Second // a scan that takes longer is abandoned
-	// scanSlice is how long a scan occupies a loop at a time. The clock is read only after every
+	scanTimeout = 2 * time.Second // a scan that takes longer is abandoned
+	// scanTimePerTurn is how long a scan occupies a loop at a time. The clock is read only after every
 	// few connections, so a portion takes a little longer, but less than 1 ms.
-	scanSlice   = 400 * time.Microsecond
-	scanStep    = 32 // connections between two readings of the clock
-	maxSearches = 64 // different searches per scan; further callers get ErrBusy
+	scanTimePerTurn = 400 * time.Microsecond
+	scanStep        = 32 // connections between two readings of the clock
+	maxSearches     = 64 // different searches per scan; further callers get ErrBusy
 
 	maxKeysFound = 3 // maximum length of Connection.Keys
 )
@@ -27,7 +27,7 @@ const (
 // scans runs one scan at a time. The caller that starts a scan runs it for all searches that have
 // been submitted by then.
 type scans struct {
-	turn chan struct{} // holds a value while a scan runs
+	running chan struct{} // holds a value while a scan runs
 
 	mu   sync.Mutex
 	next *scan // the scan that has not started yet; guarded by mu
@@ -35,25 +35,25 @@ type scans struct {
 
 // scan is one pass over all connections.
 type scan struct {
-	searches []Search // guarded by scans.mu until it has begun, never changed after that
-	givenUp  atomic.Bool
-	ended    chan struct{} // closed when the fields below are set
+	searches  []Search // guarded by scans.mu until it has begun, never changed after that
+	abandoned atomic.Bool
+	done      chan struct{} // closed when the fields below are set
 
 	found [][]Connection // the results of each search
 	err   error
 }
 
-// join adds a search to the next scan. It returns that scan and the index of the search in
+// add adds a search to the next scan. It returns that scan and the index of the search in
 // sc.searches. It returns nil if the scan already has maxSearches searches.
-func (s *scans) join(search Search) (sc *scan, nth int) {
+func (s *scans) add(search Search) (sc *scan, index int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.next == nil {
-		s.next = &scan{ended: make(chan struct{})}
+		s.next = &scan{done: make(chan struct{})}
 	}
 	sc = s.next
-	if nth = slices.Index(sc.searches, search); nth >= 0 {
-		return sc, nth
+	if index = slices.Index(sc.searches, search); index >= 0 {
+		return sc, index
 	}
 	if len(sc.searches) == maxSearches {
 		return nil, 0
@@ -62,9 +62,9 @@ func (s *scans) join(search Search) (sc *scan, nth int) {
 	return sc, len(sc.searches) - 1
 }
 
-// begin marks sc as started, so that no more searches join it. It returns false if sc has already
+// start marks sc as started, so that no more searches join it. It returns false if sc has already
 // been started.
-func (s *scans) begin(sc *scan) bool {
+func (s *scans) start(sc *scan) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.next != sc {
@@ -76,15 +76,15 @@ func (s *scans) begin(sc *scan) bool {
 
 // scan looks through the connections of all loops.
 func (g *Gateway) scan(sc *scan) {
-	defer close(sc.ended)
+	defer close(sc.done)
 	// The caller's context is not used, because other callers wait for the scan too.
-	ctx, cancel := context.WithTimeout(context.Background(), scanTime)
+	ctx, cancel := context.WithTimeout(context.Background(), scanTimeout)
 	defer cancel()
-	parts := make(chan *scanPart, len(g.loops))
+	parts := make(chan *loopScan, len(g.loops))
 	for i, l := range g.loops {
-		p := newScanPart(sc, i, g.all())
+		p := newLoopScan(sc, i, g.allListeners())
 		l.do(func(l *loop) {
-			l.startTask(func(int) bool { return p.work(l, parts) })
+			l.startTask(func(int) bool { return p.advance(l, parts) })
 		})
 	}
 	found := make([][][]Connection, len(sc.searches)) // by search, then by loop
@@ -95,7 +95,7 @@ func (g *Gateway) scan(sc *scan) {
 				found[i] = append(found[i], p.results[i].described)
 			}
 		case <-ctx.Done():
-			sc.givenUp.Store(true)
+			sc.abandoned.Store(true)
 			sc.found, sc.err = make([][]Connection, len(sc.searches)), ErrBusy
 			return
 		}
@@ -105,18 +105,18 @@ func (g *Gateway) scan(sc *scan) {
 	}
 }
 
-// scanPart is the part of a scan that runs in one loop. The loop owns it until it is done.
-type scanPart struct {
-	scan      *scan
-	loop      int // number of the loop
-	listeners []*Listener
-	next      uint32 // the next connection to look at
-	heavy     []uint32
-	// isHeavy is set if all searches ask for slow connections. The scan then visits only the
+// loopScan is the part of a scan that runs in one loop. The loop owns it until it is done.
+type loopScan struct {
+	scan       *scan
+	loop       int // number of the loop
+	listeners  []*Listener
+	next       uint32 // the next connection to look at
+	candidates []uint32
+	// onlySlow is set if all searches ask for slow connections. The scan then visits only the
 	// connections that use memory, which the field heavy lists.
-	isHeavy bool
-	begun   bool
-	results []scanResult
+	onlySlow bool
+	started  bool
+	results  []scanResult
 }
 
 // scanResult holds the best matches of one search in one loop.
@@ -127,25 +127,25 @@ type scanResult struct {
 	described []Connection
 }
 
-func newScanPart(sc *scan, nth int, listeners []*Listener) *scanPart {
-	p := &scanPart{scan: sc, loop: nth, listeners: listeners, next: 1}
+func newLoopScan(sc *scan, loopIndex int, listeners []*Listener) *loopScan {
+	p := &loopScan{scan: sc, loop: loopIndex, listeners: listeners, next: 1}
 	for i := range sc.searches {
 		p.results = append(p.results, scanResult{Search: &sc.searches[i], last: Place{Rank: -1}})
 	}
 	return p
 }
 
-// work continues the scan for the duration scanSlice and reports whether there is more to do. When
-// p is finished, work sends p on the channel "done".
-func (p *scanPart) work(l *loop, done chan<- *scanPart) (more bool) {
-	if p.scan.givenUp.Load() {
+// advance continues the scan for the duration scanTimePerTurn and reports whether there is more to
+// do. When p is finished, work sends p on the channel "done".
+func (p *loopScan) advance(l *loop, done chan<- *loopScan) (more bool) {
+	if p.scan.abandoned.Load() {
 		return false
 	}
-	if !p.begun {
-		p.begin(l)
+	if !p.started {
+		p.start(l)
 	}
-	for began := time.Now(); time.Since(began) < scanSlice; {
-		if !p.look(l) && !p.describe(l) {
+	for start := time.Now(); time.Since(start) < scanTimePerTurn; {
+		if !p.visitNext(l) && !p.describe(l) {
 			done <- p
 			return false
 		}
@@ -153,23 +153,23 @@ func (p *scanPart) work(l *loop, done chan<- *scanPart) (more bool) {
 	return true
 }
 
-// begin chooses the connections to look at.
-func (p *scanPart) begin(l *loop) {
-	p.begun = true
-	if p.isHeavy = !slices.ContainsFunc(p.scan.searches, func(s Search) bool { return !s.Slow }); p.isHeavy {
-		p.heavy = l.memory.Ledger.IDs()
+// start chooses the connections to look at.
+func (p *loopScan) start(l *loop) {
+	p.started = true
+	if p.onlySlow = !slices.ContainsFunc(p.scan.searches, func(s Search) bool { return !s.Slow }); p.onlySlow {
+		p.candidates = l.memory.Ledger.IDs()
 	}
 }
 
-// look visits the next few connections and reports whether there were any.
-func (p *scanPart) look(l *loop) bool {
-	if p.isHeavy {
-		few := p.heavy[:min(len(p.heavy), scanStep)]
-		p.heavy = p.heavy[len(few):]
-		for _, index := range few {
+// visitNext visits the next few connections and reports whether there were any.
+func (p *loopScan) visitNext(l *loop) bool {
+	if p.onlySlow {
+		batch := p.candidates[:min(len(p.candidates), scanStep)]
+		p.candidates = p.candidates[len(batch):]
+		for _, index := range batch {
 			p.consider(l, index)
 		}
-		return len(few) > 0
+		return len(batch) > 0
 	}
 	last := min(p.next+scanStep-1, l.conns.Top())
 	if p.next > last {
@@ -182,9 +182,9 @@ func (p *scanPart) look(l *loop) bool {
 }
 
 // consider offers the connection at index, if there is one, to each search.
-func (p *scanPart) consider(l *loop, index uint32) {
+func (p *loopScan) consider(l *loop, index uint32) {
 	c := l.connAt(index)
-	if c == nil || c.closing() {
+	if c == nil || c.isClosing() {
 		return
 	}
 	for i := range p.results {
@@ -193,8 +193,8 @@ func (p *scanPart) consider(l *loop, index uint32) {
 }
 
 // consider adds c to the best matches if it qualifies.
-func (r *scanResult) consider(l *loop, c *conn, nth int) {
-	place := Place{r.rank(l, c), numberOf(nth, c.id)}
+func (r *scanResult) consider(l *loop, c *conn, loopIndex int) {
+	place := Place{r.rank(l, c), numberOf(loopIndex, c.id)}
 	if place.Compare(r.After) <= 0 || place.Compare(r.last) >= 0 || !l.inspector.matches(l, c, r.Search) {
 		return
 	}
@@ -212,9 +212,9 @@ func (r *scanResult) trim() {
 
 func (r *scanResult) rank(l *loop, c *conn) int64 {
 	if r.Newest {
-		return l.start.Unix() + int64(c.since)
+		return l.start.Unix() + int64(c.connectedAt)
 	}
-	return int64(c.out.size())
+	return int64(c.out.memory())
 }
 
 // matches reports whether c matches s. The most expensive condition is checked last.
@@ -222,24 +222,24 @@ func (ins *inspector) matches(l *loop, c *conn, s *Search) bool {
 	return (!s.Slow || c.out != nil) &&
 		(s.Speaks == "" || ins.protocolName(l, c) == s.Speaks) &&
 		(s.Key == "" || l.subs.ByName(c, subscriptionName{name: s.Key}) != nil) &&
-		(!s.Network.IsValid() && s.Port == 0 || s.comesFrom(l.peers.AddrPort(l, c)))
+		(!s.Network.IsValid() && s.Port == 0 || s.matchesAddress(l.peers.AddrPort(l, c)))
 }
 
-func (s *Search) comesFrom(a netip.AddrPort) bool {
+func (s *Search) matchesAddress(a netip.AddrPort) bool {
 	return (!s.Network.IsValid() || s.Network.Contains(a.Addr())) && (s.Port == 0 || s.Port == a.Port())
 }
 
 // protocolName returns the name of c's protocol, or "" if it is not known.
 func (ins *inspector) protocolName(l *loop, c *conn) string {
-	if c.protocol == 0 || l.g.naming == nil {
+	if c.protocol == 0 || l.g.protocolName == nil {
 		return ""
 	}
-	return l.g.naming(l.protocolOf(c), c.flags&isWebSocket != 0)
+	return l.g.protocolName(l.protocolOf(c), c.flags&isWebSocket != 0)
 }
 
 // describe builds the Connection values for the next few matches, and reports whether any matches
 // were left.
-func (p *scanPart) describe(l *loop) bool {
+func (p *loopScan) describe(l *loop) bool {
 	for i := range p.results {
 		r := &p.results[i]
 		if r.described == nil {
@@ -249,16 +249,16 @@ func (p *scanPart) describe(l *loop) bool {
 		if len(r.best) == 0 {
 			continue
 		}
-		few := r.best[:min(len(r.best), scanStep)]
-		r.best = r.best[len(few):]
-		for _, place := range few {
+		batch := r.best[:min(len(r.best), scanStep)]
+		r.best = r.best[len(batch):]
+		for _, place := range batch {
 			_, id := parseNumber(place.Number)
 			c := l.find(id)
 			if c == nil {
 				continue
 			}
 			found := p.connection(l, c, place)
-			if r.Key != "" && c.remembered&isWatching == 0 {
+			if r.Key != "" && c.reportFlags&isWatching == 0 {
 				found.Record = l.inspector.currentRecord(l, c, r.Key)
 			}
 			r.described = append(r.described, found)
@@ -279,12 +279,12 @@ func (ins *inspector) firstKeys(l *loop, c *conn) []string {
 	return keys
 }
 
-func (p *scanPart) connection(l *loop, c *conn, at Place) Connection {
-	_, messages := c.out.waits()
+func (p *loopScan) connection(l *loop, c *conn, at Place) Connection {
+	_, messages := c.out.pending()
 	found := Connection{
-		Place: at, Address: l.peers.AddrText(l, c), Speaks: l.inspector.protocolName(l, c), TLS: p.listeners[c.from].tls != nil,
-		Connected: l.start.Add(time.Duration(c.since) * tick), Subscriptions: c.count(),
-		Bytes: c.out.size(), Messages: messages, Keys: l.inspector.firstKeys(l, c),
+		Place: at, Address: l.peers.AddrText(l, c), Speaks: l.inspector.protocolName(l, c), TLS: p.listeners[c.listener].tls != nil,
+		Connected: l.start.Add(time.Duration(c.connectedAt) * tick), Subscriptions: c.numSubscriptions(),
+		Bytes: c.out.memory(), Messages: messages, Keys: l.inspector.firstKeys(l, c),
 	}
 	if c.out != nil && len(c.out.chunks) > 0 {
 		found.Sent = c.out.chunks[0].after
@@ -293,7 +293,7 @@ func (p *scanPart) connection(l *loop, c *conn, at Place) Connection {
 			found.Sent = max(found.Sent, s.seen)
 		}
 	}
-	if found.Sent <= beforeAll {
+	if found.Sent <= lowestID {
 		found.Sent = 0
 	}
 	return found

@@ -32,7 +32,7 @@ func keysOf(found []gateway.Connection) string {
 	return strings.Join(all, " ")
 }
 
-func connect(t *testing.T, g *server, key string) *device {
+func connect(t *testing.T, g *server, key string) *subscriberConn {
 	t.Helper()
 	d, err := subscribe(g.addr, key, -1)
 	if err != nil {
@@ -43,16 +43,16 @@ func connect(t *testing.T, g *server, key string) *device {
 }
 
 // Connections are found by key and address, in pages without gaps, and can be closed.
-func TestConnectionsAreFound(t *testing.T) {
+func TestFindAndDisconnect(t *testing.T) {
 	t.Parallel()
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		before := time.Now().Add(-2 * time.Second)
 		g := start(t, engine, nil)
 		var want []string
-		devices := map[string]*device{}
+		clients := map[string]*subscriberConn{}
 		for i := range 100 {
 			key := fmt.Sprintf("key%02d", i)
-			want, devices[key] = append(want, key), connect(t, g, key)
+			want, clients[key] = append(want, key), connect(t, g, key)
 		}
 		var pages []gateway.Connection
 		for _, newest := range []bool{false, true} {
@@ -86,7 +86,7 @@ func TestConnectionsAreFound(t *testing.T) {
 			"network": {Network: netip.MustParsePrefix("192.0.2.0/24"), Limit: 9},
 		} {
 			if got := g.find(t, s); len(got) != 0 {
-				t.Errorf("by a %s that nobody has there is %+v", name, got)
+				t.Errorf("a search by an unused %s finds %+v", name, got)
 			}
 		}
 
@@ -95,7 +95,7 @@ func TestConnectionsAreFound(t *testing.T) {
 			if want != slices.Equal(keys, c.Keys) || err != nil {
 				t.Errorf("Disconnect = %v, %v, want that it was there: %v", keys, err, want)
 			}
-			io.Copy(io.Discard, devices[c.Keys[0]]) // Wait until the connection is closed.
+			io.Copy(io.Discard, clients[c.Keys[0]]) // Wait until the connection is closed.
 		}
 		if got := g.find(t, gateway.Search{Key: c.Keys[0], Limit: 9}); len(got) != 0 {
 			t.Errorf("a closed connection is found: %+v", got)
@@ -104,21 +104,21 @@ func TestConnectionsAreFound(t *testing.T) {
 }
 
 // The slowest client is listed first, with the ID of the last message that was written to it.
-func TestSlowConnectionsComeFirst(t *testing.T) {
+func TestFindListsSlowConnectionsFirst(t *testing.T) {
 	t.Parallel()
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := start(t, engine, func(cfg *gateway.Config) { cfg.Limits.MaxPendingBytes = 64 << 20 })
 		for range 20 {
 			connect(t, g, "idle")
 		}
-		slow, err := subscribeNarrow(g.addr, "slow", -1)
+		slow, err := subscribeSmallBuffers(g.addr, "slow", -1)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer slow.Close()
 		var ids []int64
-		payload := strings.Repeat("x", gateway.NarrowTakes/4)
-		for range 4 + 4*(1<<20)/gateway.NarrowTakes { // 1 MiB more than the socket buffers hold
+		payload := strings.Repeat("x", gateway.SmallBufferBytes/4)
+		for range 4 + 4*(1<<20)/gateway.SmallBufferBytes { // 1 MiB more than the socket buffers hold
 			ids = append(ids, g.push(t, "slow", payload, time.Minute).Mid)
 		}
 		awaitCount(t, "bytes that wait", 1<<20, func() int64 { return int64(g.find(t, gateway.Search{Key: "slow", Limit: 1})[0].Bytes) })
@@ -139,7 +139,7 @@ func TestSlowConnectionsComeFirst(t *testing.T) {
 		}
 		var now gateway.Connection
 		// The gateway may notice the end of the write a moment later than the client.
-		for end := time.Now().Add(patience); time.Now().Before(end); {
+		for end := time.Now().Add(timeout); time.Now().Before(end); {
 			if now = g.find(t, gateway.Search{Key: "slow", Limit: 1})[0]; now.Bytes == 0 {
 				break
 			}
@@ -151,22 +151,22 @@ func TestSlowConnectionsComeFirst(t *testing.T) {
 }
 
 // Concurrent searches share a scan, and each gets its own result.
-func TestSearchesAtTheSameTime(t *testing.T) {
+func TestConcurrentSearches(t *testing.T) {
 	t.Parallel()
 	g := start(t, gateway.EngineAuto, nil)
 	for i := range 50 {
 		connect(t, g, fmt.Sprintf("key%d", i))
 	}
-	var asking sync.WaitGroup
+	var searches sync.WaitGroup
 	for i := range 200 {
-		asking.Go(func() {
+		searches.Go(func() {
 			key := fmt.Sprintf("key%d", i%50)
 			if found, err := g.Find(t.Context(), gateway.Search{Key: key, Limit: 2}); err != nil || keysOf(found) != key {
 				t.Errorf("Find(%q) = %+v, %v", key, found, err)
 			}
 		})
 	}
-	asking.Wait()
+	searches.Wait()
 }
 
 func TestFindWithLimitBelowOneFindsNothing(t *testing.T) {

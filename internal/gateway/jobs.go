@@ -11,51 +11,51 @@ import (
 // jobs is the part of a loop that runs blocking work in the worker pool and brings the results back
 // to the loop. It owns the queue of results, of which only a limited number is applied per turn.
 type jobs struct {
-	results fair.Queue[joined]
+	results fair.Queue[jobResult]
 	// shortSince is the time since which long replies have been waiting for memory. It is zero if
 	// the last long reply found enough memory.
 	shortSince time.Time
 }
 
 // QueueResult queues the result of a job for a client with the given address.
-func (jb *jobs) QueueResult(from fair.Address, result joined) { jb.results.Add(from, result) }
+func (jb *jobs) QueueResult(from fair.Address, result jobResult) { jb.results.Add(from, result) }
 
 // HasWork reports whether results wait for the next turn.
 func (jb *jobs) HasWork() bool { return jb.results.Len() > 0 }
 
-// joined is the result of a pool job for a client: a function that the loop must run.
-type joined struct {
-	then   func(*loop)
-	effort int // cost of running the function, in the unit of effortJoinsATurn
+// jobResult is the result of a pool job for a client: a function that the loop must run.
+type jobResult struct {
+	apply  func(*loop)
+	effort int // cost of running the function, in the unit of maxResultEffortPerTurn
 }
 
 // Effort is a unit for the work that a loop does for connection setup. The budget of one turn,
-// effortJoinsATurn, corresponds to a few hundred microseconds.
+// maxResultEffortPerTurn, corresponds to a few hundred microseconds.
 const (
-	effortToJoin     = 4
-	effortJoinBytes  = 1 << 10 // bytes of missed messages per unit of effort
-	effortJoinsATurn = 64
+	effortPerResult        = 4
+	resultBytesPerEffort   = 1 << 10 // bytes of missed messages per unit of effort
+	maxResultEffortPerTurn = 64
 )
 
-// RunSetup runs the function "work" in the worker pool as part of c's connection setup. That function
-// returns a callback, which the loop runs in a turn whose budget (effortJoinsATurn) is not used up.
-// admit returns false if the pool's queue is full.
-func (jb *jobs) RunSetup(l *loop, c *conn, work func() joined) bool {
+// RunSetup runs the function "work" in the worker pool as part of c's connection setup. That
+// function returns a callback, which the loop runs in a turn whose budget (maxResultEffortPerTurn)
+// is not used up. admit returns false if the pool's queue is full.
+func (jb *jobs) RunSetup(l *loop, c *conn, work func() jobResult) bool {
 	from := l.peers.Address(l, c)
-	l.g.joining.begin(from)
+	l.g.admission.begin(from)
 	queued := l.g.pool.runFor(from, func() {
 		done := work()
-		l.g.joining.end(from)
+		l.g.admission.end(from)
 		l.do(func(l *loop) { l.jobs.results.Add(from, done) })
 	})
 	if !queued {
-		l.g.joining.end(from)
+		l.g.admission.end(from)
 	}
 	return queued
 }
 
-// ApplyResults runs the callbacks of finished pool jobs until their total effort reaches the budget.
-// Client addresses take turns.
+// ApplyResults runs the callbacks of finished pool jobs until their total effort reaches the
+// budget. Client addresses take turns.
 func (jb *jobs) ApplyResults(l *loop, budget int) {
 	for budget > 0 {
 		next, ok := jb.results.Next()
@@ -63,34 +63,34 @@ func (jb *jobs) ApplyResults(l *loop, budget int) {
 			return
 		}
 		budget -= next.effort
-		next.then(l)
+		next.apply(l)
 	}
 }
 
-// errand holds a connection's job while it waits for memory or for a worker. The pointer is nil
+// pendingJob holds a connection's job while it waits for memory or for a worker. The pointer is nil
 // once a worker has taken the job. It is also cleared when the connection ends, which frees the
 // memory that the job refers to.
-type errand struct {
-	atomic.Pointer[func(context.Context) joined]
+type pendingJob struct {
+	atomic.Pointer[func(context.Context) jobResult]
 }
 
-// RunRead reserves "size" bytes for a reply and runs the function "work" in the worker pool. The loop
-// then runs the callback that "work" returns. A size of 0 means a short reply that needs no
+// RunRead reserves "size" bytes for a reply and runs the function "work" in the worker pool. The
+// loop then runs the callback that "work" returns. A size of 0 means a short reply that needs no
 // reservation. The argument p is the request state of the connection.
 //
 // If the pool's queue is full, or if the connection has ended before the read, the loop calls the
 // function "refused" instead. A read for an ended connection must not run: it could assign messages
 // to that consumer, and the other consumers of its group would not get them. Both callbacks arrive
 // through the inbox, and must release the reservation.
-func (jb *jobs) RunRead(l *loop, conn id, p *progress, size int64, work func(context.Context) joined, refused func(*loop)) {
+func (jb *jobs) RunRead(l *loop, conn id, p *requestState, size int64, work func(context.Context) jobResult, refused func(*loop)) {
 	var from fair.Address
 	if c := l.find(conn); c != nil {
 		from = l.peers.Address(l, c)
 	}
-	e := new(errand)
+	e := new(pendingJob)
 	e.Store(&work)
 	if size > 0 {
-		p.errand = e
+		p.job = e
 	}
 	run := func() {
 		work := e.Swap(nil)
@@ -110,35 +110,36 @@ func (jb *jobs) RunRead(l *loop, conn id, p *progress, size int64, work func(con
 	if size == 0 {
 		begin()
 	} else {
-		l.g.replies.begin(from, size, l.g.roomForReplies(), begin)
+		l.g.replyBudget.reserve(from, size, l.g.replyMemoryLimit(), begin)
 	}
 }
 
-// postResult passes the result of a pool job to the loop. A short reply is handled immediately. A long
-// reply is queued under the client's address, so that only a few are sent per turn.
-func (jb *jobs) postResult(l *loop, from fair.Address, done joined) {
-	if done.effort < longReply/effortJoinBytes {
-		l.do(done.then)
+// postResult passes the result of a pool job to the loop. A short reply is handled immediately. A
+// long reply is queued under the client's address, so that only a few are sent per turn.
+func (jb *jobs) postResult(l *loop, from fair.Address, done jobResult) {
+	if done.effort < longReply/resultBytesPerEffort {
+		l.do(done.apply)
 	} else {
 		l.do(func(l *loop) { l.jobs.queueLongReply(from, done) })
 	}
 }
 
-// queueLongReply sends a long reply once the memory budget has space for it. Without this wait, replies
-// could be built faster than their clients read them, and these clients would be closed. If memory
-// stays short for replyPatience, replies stop waiting, and the largest connections are closed.
-func (jb *jobs) queueLongReply(from fair.Address, done joined) {
-	jb.results.Add(from, joined{func(l *loop) {
+// queueLongReply sends a long reply once the memory budget has space for it. Without this wait,
+// replies could be built faster than their clients read them, and these clients would be closed. If
+// memory stays short for maxReplyWait, replies stop waiting, and the largest connections are
+// closed.
+func (jb *jobs) queueLongReply(from fair.Address, done jobResult) {
+	jb.results.Add(from, jobResult{func(l *loop) {
 		switch {
-		case l.catchUp.MayUse(l, done.effort*effortJoinBytes):
+		case l.catchUp.MayUse(l, done.effort*resultBytesPerEffort):
 			l.jobs.shortSince = time.Time{}
 		case l.jobs.shortSince.IsZero():
 			l.jobs.shortSince = time.Now()
 			fallthrough
-		case time.Since(l.jobs.shortSince) < replyPatience:
-			l.after(joinLook, func(l *loop) { l.jobs.queueLongReply(from, done) })
+		case time.Since(l.jobs.shortSince) < maxReplyWait:
+			l.after(admissionPollInterval, func(l *loop) { l.jobs.queueLongReply(from, done) })
 			return
 		}
-		done.then(l)
+		done.apply(l)
 	}, done.effort})
 }

@@ -9,9 +9,9 @@ import (
 
 const (
 	poolWorkers = 96 // maximum number of concurrent jobs, for all loops together
-	// poolQueue is the maximum number of queued jobs. Further clients are disconnected and must
+	// maxQueuedJobs is the maximum number of queued jobs. Further clients are disconnected and must
 	// retry.
-	poolQueue = 1 << 16
+	maxQueuedJobs = 1 << 16
 
 	// networkWorkers replaces poolWorkers if the store is reached over a network. Workers then
 	// mostly wait for answers, and the store's client sends their calls together. With a round trip
@@ -29,9 +29,9 @@ const (
 //	runFor ─┬─ the address uses less than its share ─> jobs ─> workers
 //	        └─ later ─ when one of its jobs has ended ──^
 type pool struct {
-	most   int           // maximum number of workers; never changed
-	linger time.Duration // for how long idle workers stay; set before the first job
-	wg     sync.WaitGroup
+	maxWorkers int           // maximum number of workers; never changed
+	linger     time.Duration // for how long idle workers stay; set before the first job
+	wg         sync.WaitGroup
 
 	mu      sync.Mutex
 	jobs    []func() // guarded by mu
@@ -43,15 +43,15 @@ type pool struct {
 
 	// shares counts, for each address, its jobs that are running or queued in p.jobs. It is guarded
 	// by mu.
-	shares map[fair.Address]int
-	later  fair.Queue[func()] // jobs of addresses that have used up their share; guarded by mu
+	shares    map[fair.Address]int
+	postponed fair.Queue[func()] // jobs of addresses that have used up their share; guarded by mu
 }
 
-func newPool(most int) *pool { return &pool{most: most} }
+func newPool(limit int) *pool { return &pool{maxWorkers: limit} }
 
-// share returns how many workers one address may use. The remaining workers are left for other
-// addresses, so that slow jobs of one address never delay the others.
-func (p *pool) share() int { return max(p.most*2/3, 1) }
+// maxPerAddress returns how many workers one address may use. The remaining workers are left for
+// other addresses, so that slow jobs of one address never delay the others.
+func (p *pool) maxPerAddress() int { return max(p.maxWorkers*2/3, 1) }
 
 // run queues job for a worker, and starts a worker if necessary. It returns false if the queue is
 // full or p has been stopped. The job does not run in that case.
@@ -63,7 +63,7 @@ func (p *pool) run(job func()) bool {
 
 // add is like run, but the caller must hold mu.
 func (p *pool) add(job func()) bool {
-	if p.stopped || len(p.jobs)+p.later.Len() >= poolQueue {
+	if p.stopped || len(p.jobs)+p.postponed.Len() >= maxQueuedJobs {
 		return false
 	}
 	if n := len(p.idle) - 1; n >= 0 {
@@ -72,7 +72,7 @@ func (p *pool) add(job func()) bool {
 		return true
 	}
 	p.jobs = append(p.jobs, job)
-	if p.running < p.most {
+	if p.running < p.maxWorkers {
 		p.running++
 		p.wg.Go(p.work)
 	}
@@ -84,12 +84,12 @@ func (p *pool) add(job func()) bool {
 func (p *pool) runFor(from fair.Address, job func()) bool {
 	shared := func() {
 		job()
-		p.ended(from)
+		p.finishJobOf(from)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.shares[from] >= p.share() && !p.stopped && len(p.jobs)+p.later.Len() < poolQueue {
-		p.later.Add(from, shared)
+	if p.shares[from] >= p.maxPerAddress() && !p.stopped && len(p.jobs)+p.postponed.Len() < maxQueuedJobs {
+		p.postponed.Add(from, shared)
 		return true
 	}
 	if !p.add(shared) {
@@ -102,12 +102,12 @@ func (p *pool) runFor(from fair.Address, job func()) bool {
 	return true
 }
 
-// ended is called when a job of an address has finished. It queues the next postponed job of that
-// address.
-func (p *pool) ended(from fair.Address) {
+// finishJobOf is called when a job of an address has finished. It queues the next postponed job of
+// that address.
+func (p *pool) finishJobOf(from fair.Address) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if next, ok := p.later.NextOf(from); ok {
+	if next, ok := p.postponed.NextOf(from); ok {
 		p.jobs = append(p.jobs, next) // The calling worker will pick it up.
 		return
 	}
@@ -149,15 +149,15 @@ func (p *pool) next(wake chan func()) func() {
 	}
 	if !p.reaping {
 		p.reaping = true
-		time.AfterFunc(p.linger, p.endIdle)
+		time.AfterFunc(p.linger, p.stopIdleWorkers)
 	}
 	p.idle = append(p.idle, wake)
 	p.mu.Unlock()
 	return <-wake
 }
 
-// endIdle makes the idle workers exit.
-func (p *pool) endIdle() {
+// stopIdleWorkers makes the idle workers exit.
+func (p *pool) stopIdleWorkers() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, wake := range p.idle {
@@ -177,8 +177,8 @@ func (p *pool) workers() int64 {
 // stop discards the queued jobs and waits for the running ones to finish.
 func (p *pool) stop() {
 	p.mu.Lock()
-	p.stopped, p.jobs, p.later = true, nil, fair.Queue[func()]{}
+	p.stopped, p.jobs, p.postponed = true, nil, fair.Queue[func()]{}
 	p.mu.Unlock()
-	p.endIdle()
+	p.stopIdleWorkers()
 	p.wg.Wait()
 }

@@ -11,12 +11,12 @@ import (
 	"gopush/internal/fair"
 )
 
-func TestThePoolRunsNoMoreThanItsWorkersAtOnce(t *testing.T) {
+func TestPoolLimitsConcurrentJobs(t *testing.T) {
 	t.Parallel()
-	const most, jobs = 3, 50
-	p := newPool(most)
+	const limit, jobs = 3, 50
+	p := newPool(limit)
 	var now, peak, done atomic.Int64
-	began := make(chan struct{}, jobs)
+	started := make(chan struct{}, jobs)
 	gate := make(chan struct{})
 	var all sync.WaitGroup
 	all.Add(jobs)
@@ -24,43 +24,43 @@ func TestThePoolRunsNoMoreThanItsWorkersAtOnce(t *testing.T) {
 		p.run(func() {
 			defer all.Done()
 			peak.Store(max(peak.Load(), now.Add(1)))
-			began <- struct{}{}
+			started <- struct{}{}
 			<-gate
 			now.Add(-1)
 			done.Add(1)
 		})
 	}
-	for range most {
-		<-began
+	for range limit {
+		<-started
 	}
-	if n := len(began); n != 0 || now.Load() != most {
-		t.Errorf("%d jobs run at once, want %d", now.Load(), most)
+	if n := len(started); n != 0 || now.Load() != limit {
+		t.Errorf("%d jobs run at once, want %d", now.Load(), limit)
 	}
 	close(gate)
 	all.Wait()
 	p.stop()
-	if done.Load() != jobs || peak.Load() > most {
-		t.Errorf("%d of %d jobs were run, at most %d at once, want %d", done.Load(), jobs, peak.Load(), most)
+	if done.Load() != jobs || peak.Load() > limit {
+		t.Errorf("%d of %d jobs were run, at most %d at once, want %d", done.Load(), jobs, peak.Load(), limit)
 	}
 }
 
-func TestAPoolThatIsFullOrStoppedTakesNothing(t *testing.T) {
+func TestFullOrStoppedPoolRejectsJobs(t *testing.T) {
 	t.Parallel()
 	p := newPool(1)
-	began, gate := make(chan struct{}), make(chan struct{})
+	started, gate := make(chan struct{}), make(chan struct{})
 	p.run(func() {
-		close(began)
+		close(started)
 		<-gate
 	})
-	<-began
+	<-started
 	ran := new(atomic.Int64)
-	for i := range poolQueue {
+	for i := range maxQueuedJobs {
 		if !p.run(func() { ran.Add(1) }) {
 			t.Fatalf("job %d was refused", i)
 		}
 	}
 	if p.run(func() {}) {
-		t.Errorf("a job was taken with %d waiting", poolQueue)
+		t.Errorf("a job was taken with %d waiting", maxQueuedJobs)
 	}
 	stopped := make(chan struct{})
 	go func() {
@@ -79,7 +79,7 @@ func TestAPoolThatIsFullOrStoppedTakesNothing(t *testing.T) {
 
 // However many slow jobs one address has, the jobs of another address run at once. In the end all
 // jobs have run and the pool has no state left of them.
-func TestSlowJobsOfOneAddressHoldUpNoOther(t *testing.T) {
+func TestSlowJobsOfOneAddressDelayNoOther(t *testing.T) {
 	t.Parallel()
 	p := newPool(poolWorkers)
 	defer p.stop()
@@ -101,8 +101,8 @@ func TestSlowJobsOfOneAddressHoldUpNoOther(t *testing.T) {
 	close(gate)
 	slow.Wait()
 	p.stop()
-	if p.shares != nil || p.later.Len() != 0 {
-		t.Errorf("%v have shares, %d jobs wait, when all have run", p.shares, p.later.Len())
+	if p.shares != nil || p.postponed.Len() != 0 {
+		t.Errorf("%v have shares, %d jobs wait, when all have run", p.shares, p.postponed.Len())
 	}
 }
 
@@ -115,7 +115,7 @@ func isStopped(p *pool) bool {
 func TestIdleWorkersAreReusedAndThenEnd(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		p := &pool{most: networkWorkers, linger: networkLinger}
+		p := &pool{maxWorkers: networkWorkers, linger: networkLinger}
 		ran := 0
 		for range 3 {
 			for range 10 {

@@ -9,41 +9,41 @@ import (
 
 // A message that is assigned to one consumer of a group is not available to the others. So no read
 // may run for a consumer that has disconnected.
-func TestNothingIsReadForWhoHasGone(t *testing.T) {
+func TestNoGroupReadForClosedConnection(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
 	first, second := f.dial(), f.dial()
-	f.say(first, "XGROUP CREATE k g 0 MKSTREAM")
-	f.blocking()
+	f.send(first, "XGROUP CREATE k g 0 MKSTREAM")
+	f.runJobs()
 	f.want(first, "+OK\r\n")
 	id := f.push("k", "x")
-	f.say(first, "XREADGROUP GROUP g one NOACK STREAMS k >")
+	f.send(first, "XREADGROUP GROUP g one NOACK STREAMS k >")
 	f.mu.Lock()
-	f.hangUp(first, PeerClosed)
+	f.closeNow(first, PeerClosed)
 	f.mu.Unlock()
-	f.blocking()
-	f.say(second, "XREADGROUP GROUP g two NOACK STREAMS k >")
-	f.blocking()
+	f.runJobs()
+	f.send(second, "XREADGROUP GROUP g two NOACK STREAMS k >")
+	f.runJobs()
 	if got := f.got[second.fd].String(); !strings.Contains(got, id) {
 		t.Errorf("the next consumer got %q, want message %s", got, id)
 	}
-	if f.g.replies.taken != 0 {
-		t.Errorf("%d bytes are taken for replies when all are answered", f.g.replies.taken)
+	if f.g.replyBudget.reserved != 0 {
+		t.Errorf("%d bytes are taken for replies when all are answered", f.g.replyBudget.reserved)
 	}
 }
 
 // Replies start in order while the memory budget allows it. If no memory is reserved, a reply of
 // any size may start.
-func TestRoomForReplies(t *testing.T) {
+func TestReplyBudgetStartsRepliesInOrder(t *testing.T) {
 	t.Parallel()
-	const most = 10
-	var r replies
-	begun := ""
-	begin := func(name string, size int64) { r.begin(fair.Address{}, size, most, func() { begun += name }) }
+	const limit = 10
+	var r replyBudget
+	started := ""
+	begin := func(name string, size int64) { r.reserve(fair.Address{}, size, limit, func() { started += name }) }
 	want := func(now string) {
 		t.Helper()
-		if begun != now {
-			t.Errorf("%q have begun, want %q", begun, now)
+		if started != now {
+			t.Errorf("%q have begun, want %q", started, now)
 		}
 	}
 	begin("a", 4)
@@ -51,47 +51,47 @@ func TestRoomForReplies(t *testing.T) {
 	begin("c", 100)
 	begin("d", 1)
 	want("ab")
-	r.end(4, most)
+	r.finish(4, limit)
 	want("ab")
-	r.end(6, most)
+	r.finish(6, limit)
 	want("abc")
-	r.end(100, most)
+	r.finish(100, limit)
 	want("abcd")
-	if r.end(1, most); r.taken != 0 || r.line.Len() != 0 {
-		t.Errorf("%d bytes are taken, and %d wait", r.taken, r.line.Len())
+	if r.finish(1, limit); r.reserved != 0 || r.waiting.Len() != 0 {
+		t.Errorf("%d bytes are taken, and %d wait", r.reserved, r.waiting.Len())
 	}
 }
 
 // One address has many replies queued. A reply for a second address waits for only one of them.
 func TestRepliesTakeTurns(t *testing.T) {
 	t.Parallel()
-	var r replies
-	begun := ""
+	var r replyBudget
+	started := ""
 	begin := func(from byte, name string) {
-		r.begin(fair.Address{from}, 1, 1, func() { begun += name })
+		r.reserve(fair.Address{from}, 1, 1, func() { started += name })
 	}
 	for range 5 {
 		begin(1, "a")
 	}
 	begin(2, "b")
 	for range 3 {
-		r.end(1, 1)
+		r.finish(1, 1)
 	}
-	if begun != "aaba" {
-		t.Errorf("%q have begun, want aaba", begun)
+	if started != "aaba" {
+		t.Errorf("%q have begun, want aaba", started)
 	}
 }
 
 // A long reply and the short replies around it are sent in the order of their requests.
-func TestALongReplyStaysInOrder(t *testing.T) {
+func TestLongReplyStaysInOrder(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
 	c := f.dial()
 	long := strings.Repeat("x", 2*maxSpareAnswers)
 	id := f.push("k", long)
-	f.say(c, "PING", "XRANGE k - +", "PING", "XREAD BLOCK 0 STREAMS k 0", "PING")
+	f.send(c, "PING", "XRANGE k - +", "PING", "XREAD BLOCK 0 STREAMS k 0", "PING")
 	for range 4 {
-		f.blocking()
+		f.runJobs()
 		f.turn()
 	}
 	got := f.got[c.fd].String()

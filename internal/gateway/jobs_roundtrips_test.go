@@ -16,7 +16,7 @@ import (
 
 // concurrentClients exceeds two limits that must not apply to a shared store. One is the number of
 // workers for a local store. The other is the number of reads that fit into the memory budget of
-// startDistant if each reserves enough for a large message.
+// startGated if each reserves enough for a large message.
 const concurrentClients = 200
 
 // gate holds calls until concurrentClients of them are in progress.
@@ -33,7 +33,7 @@ func (g *gate) pass() {
 	}
 	select {
 	case <-g.open:
-	case <-time.After(patience):
+	case <-time.After(timeout):
 	}
 }
 
@@ -41,40 +41,40 @@ func (g *gate) await(t *testing.T) {
 	t.Helper()
 	select {
 	case <-g.open:
-	case <-time.After(patience / 2):
+	case <-time.After(timeout / 2):
 		t.Fatalf("%d calls are in progress, want %d", g.calls.Load(), concurrentClients)
 	}
 }
 
-// distant is a hub whose short reads wait at a gate. It finds every backlog too long.
-type distant struct {
+// gatedHub is a hub whose short reads wait at a gate. It finds every backlog too long.
+type gatedHub struct {
 	*channel.Hub
 	*gate
 }
 
-func (d distant) ResumeShort(context.Context, string, int64, bool) (channel.Page, error) {
+func (d gatedHub) ResumeShort(context.Context, string, int64, bool) (channel.Page, error) {
 	d.pass()
 	return channel.Page{}, channel.ErrNotShort
 }
 
-func (d distant) Info(ctx context.Context, key string) (message.KeyInfo, error) {
+func (d gatedHub) Info(ctx context.Context, key string) (message.KeyInfo, error) {
 	d.pass()
 	return d.Hub.Info(ctx, key)
 }
 
-func startDistant(t *testing.T, held *gate) *server {
+func startGated(t *testing.T, calls *gate) *server {
 	t.Helper()
 	return start(t, gateway.EngineAuto, func(c *gateway.Config) {
-		c.Backlogs = distant{c.Keys.(*channel.Hub), held}
+		c.Backlogs = gatedHub{c.Keys.(*channel.Hub), calls}
 		c.Limits.MaxMemory, c.Limits.MaxMessageBytes = 256<<20, 1<<20
 	})
 }
 
 func TestResumesShareRoundTrips(t *testing.T) {
 	t.Parallel()
-	held := newGate()
-	g := startDistant(t, held)
-	var clients []*device
+	calls := newGate()
+	g := startGated(t, calls)
+	var clients []*subscriberConn
 	for i := range concurrentClients {
 		key := fmt.Sprint("k", i)
 		g.push(t, key, fmt.Sprintf("%q", key), time.Hour)
@@ -85,19 +85,19 @@ func TestResumesShareRoundTrips(t *testing.T) {
 		defer d.Close()
 		clients = append(clients, d)
 	}
-	held.await(t)
+	calls.await(t)
 	for i, d := range clients {
-		expect(t, "the backlog", texts(t, d, 1), fmt.Sprint("k", i))
+		wantTexts(t, "the backlog", readTexts(t, d, 1), fmt.Sprint("k", i))
 	}
 }
 
 func TestTokenChecksShareRoundTrips(t *testing.T) {
 	t.Parallel()
-	held := newGate()
+	calls := newGate()
 	g := start(t, gateway.EngineAuto, func(c *gateway.Config) {
 		c.Backlogs = c.Keys.(*channel.Hub)
 		c.Authorize = func(context.Context, string, string) (message.Pass, error) {
-			held.pass()
+			calls.pass()
 			return message.Pass{}, nil
 		}
 	})
@@ -111,7 +111,7 @@ func TestTokenChecksShareRoundTrips(t *testing.T) {
 			results <- err
 		}()
 	}
-	held.await(t)
+	calls.await(t)
 	for range concurrentClients {
 		if err := <-results; err != nil {
 			t.Error(err)
@@ -121,8 +121,8 @@ func TestTokenChecksShareRoundTrips(t *testing.T) {
 
 func TestBlockingReadsShareRoundTrips(t *testing.T) {
 	t.Parallel()
-	held := newGate()
-	g := &redisGateway{server: startDistant(t, held)}
+	calls := newGate()
+	g := &redisGateway{server: startGated(t, calls)}
 	ln, addr := listenAs(t, g.Gateway, gateway.EngineAuto, gateway.Admin)
 	ln.TrustLocal(new(trust.Rule))
 	ln.ServeRedis(redis.New(redis.Config{
@@ -138,7 +138,7 @@ func TestBlockingReadsShareRoundTrips(t *testing.T) {
 		fmt.Fprintf(c, "XREAD BLOCK 0 STREAMS k%d %s\r\n", i, []string{"$", "0"}[i%2])
 		clients = append(clients, c)
 	}
-	held.await(t)
+	calls.await(t)
 	for i, c := range clients {
 		g.push(t, fmt.Sprint("k", i), "new", time.Hour)
 		if line, err := c.r.ReadString('\n'); line != "*1\r\n" {

@@ -24,44 +24,44 @@ import (
 	"gopush/internal/message"
 )
 
-// visitor is the client's end of a connection, with access to the TCP socket underneath any TLS.
-type visitor struct {
+// rawClient is the client's end of a connection, with access to the TCP socket underneath any TLS.
+type rawClient struct {
 	net.Conn
 	socket *net.TCPConn
 }
 
-// visits returns good and bad client behaviors. Each runs on its own connection.
-func visits() map[string]func(c visitor, key string) {
-	return map[string]func(c visitor, key string){
-		"goes away":                  func(c visitor, key string) {},
-		"talks nonsense on the wire": func(c visitor, key string) { fmt.Fprint(c.socket, "*3\r\n\x00"); wait(c) },
-		"says nothing to TLS":        func(c visitor, key string) { c.socket.CloseWrite(); wait(c) },
-		"talks nonsense":             func(c visitor, key string) { fmt.Fprint(c, "\x00\xff*3\r\n"); wait(c) },
-		"begins and leaves": func(c visitor, key string) {
+// clientBehaviors returns good and bad client behaviors. Each runs on its own connection.
+func clientBehaviors() map[string]func(c rawClient, key string) {
+	return map[string]func(c rawClient, key string){
+		"disconnects":             func(c rawClient, key string) {},
+		"sends garbage below TLS": func(c rawClient, key string) { fmt.Fprint(c.socket, "*3\r\n\x00"); wait(c) },
+		"half-closes before TLS":  func(c rawClient, key string) { c.socket.CloseWrite(); wait(c) },
+		"sends garbage":           func(c rawClient, key string) { fmt.Fprint(c, "\x00\xff*3\r\n"); wait(c) },
+		"begins and leaves": func(c rawClient, key string) {
 			fmt.Fprint(c, "*3\r\n$3\r\nsub\r\n$9\r\nk")
 		},
-		"subscribes and resets": func(c visitor, key string) {
+		"subscribes and resets": func(c rawClient, key string) {
 			subscribe(c, key, "")
 			c.socket.SetLinger(0)
 		},
-		"resumes and never reads": func(c visitor, key string) { subscribe(c, key, "0") },
-		"half-closes": func(c visitor, key string) {
+		"resumes and never reads": func(c rawClient, key string) { subscribe(c, key, "0") },
+		"half-closes": func(c rawClient, key string) {
 			subscribe(c, key, "0")
 			c.Conn.(interface{ CloseWrite() error }).CloseWrite()
 			io.Copy(io.Discard, c)
 		},
-		"sends a wrong heartbeat": func(c visitor, key string) {
+		"sends a wrong heartbeat": func(c rawClient, key string) {
 			subscribe(c, key, "")
 			fmt.Fprint(c, "hhx")
 			io.Copy(io.Discard, c)
 		},
-		"asks over HTTP": func(c visitor, key string) { get(c, "/") },
-		"upgrades": func(c visitor, key string) {
+		"asks over HTTP": func(c rawClient, key string) { get(c, "/") },
+		"upgrades": func(c rawClient, key string) {
 			upgrade(c, key)
 			c.Write([]byte{0x81, 0x81, 0, 0, 0, 0, 'h'})
 			wait(c)
 		},
-		"upgrades a kept-alive connection": func(c visitor, key string) {
+		"upgrades a kept-alive connection": func(c rawClient, key string) {
 			get(c, "/")
 			upgrade(c, key)
 			c.Write([]byte{0x88, 0x80, 0, 0, 0, 0})
@@ -70,8 +70,8 @@ func visits() map[string]func(c visitor, key string) {
 	}
 }
 
-func subscribe(c net.Conn, key, mid string) {
-	fmt.Fprintf(c, "*6\r\n$3\r\nsub\r\n$%d\r\n%s\r\n$2\r\n60\r\n$0\r\n\r\n$1\r\n1\r\n$%d\r\n%s\r\n", len(key), key, len(mid), mid)
+func subscribe(c net.Conn, key, messageID string) {
+	fmt.Fprintf(c, "*6\r\n$3\r\nsub\r\n$%d\r\n%s\r\n$2\r\n60\r\n$0\r\n\r\n$1\r\n1\r\n$%d\r\n%s\r\n", len(key), key, len(messageID), messageID)
 	wait(c)
 }
 
@@ -94,20 +94,20 @@ func wait(c net.Conn) { c.Read(make([]byte, 512)) }
 
 // Whatever clients do, they leave nothing behind after they disconnect: no slot in a loop, no
 // goroutine and no descriptor.
-func TestNothingIsLeftOfConnections(t *testing.T) {
+func TestClosedConnectionsLeakNothing(t *testing.T) {
 	for _, tt := range engineRows(t) {
 		t.Run(tt.name, func(t *testing.T) {
 			goroutines, files := runtime.NumGoroutine(), openFiles(t)
-			visitAll(t, tt.engine, tt.tls)
+			runAllBehaviors(t, tt.engine, tt.tls)
 			eventually(t, "goroutines", func() (int, bool) { n := runtime.NumGoroutine(); return n, n <= goroutines })
 			eventually(t, "open files", func() (int, bool) { n := openFiles(t); return n, n <= files })
 		})
 	}
 }
 
-// visitAll runs a gateway and tries all client behaviors from the function visits against it. Many
-// clients run at once, while messages are pushed.
-func visitAll(t *testing.T, engine Engine, secure *tls.Config) {
+// runAllBehaviors runs a gateway and tries all client behaviors from the function visits against
+// it. Many clients run at once, while messages are pushed.
+func runAllBehaviors(t *testing.T, engine Engine, secure *tls.Config) {
 	g, hub, ln := newTestGateway(t, engine)
 	if secure != nil {
 		var err error
@@ -120,26 +120,26 @@ func visitAll(t *testing.T, engine Engine, secure *tls.Config) {
 	mux.Handle("/sub", ln.WebSocket("/sub"))
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) { io.WriteString(w, "hello") })
 	server := http.Server{Handler: mux}
-	var running, visiting sync.WaitGroup
+	var running, clients sync.WaitGroup
 	running.Go(func() { hub.Run(ctx) })
 	running.Go(func() { g.Run(ctx) })
 	running.Go(func() { server.Serve(ln) })
 
 	for range 8 {
-		visiting.Go(func() {
+		clients.Go(func() {
 			for range 2 {
-				for name, visit := range visits() {
+				for name, behave := range clientBehaviors() {
 					c, err := net.DialTimeout("tcp", ln.Addr().String(), 10*time.Second)
 					if err != nil {
 						t.Errorf("%s: %v", name, err)
 						return
 					}
-					v := visitor{c, c.(*net.TCPConn)}
+					v := rawClient{c, c.(*net.TCPConn)}
 					if secure != nil {
 						v.Conn = tls.Client(c, &tls.Config{InsecureSkipVerify: true})
 					}
 					v.SetDeadline(time.Now().Add(10 * time.Second))
-					visit(v, fmt.Sprint("k", rand.IntN(3)))
+					behave(v, fmt.Sprint("k", rand.IntN(3)))
 					v.Close()
 				}
 			}
@@ -147,7 +147,7 @@ func visitAll(t *testing.T, engine Engine, secure *tls.Config) {
 	}
 	stop := make(chan struct{})
 	running.Go(func() { pushUntil(hub, stop) })
-	visiting.Wait()
+	clients.Wait()
 	close(stop)
 	eventually(t, "connections", func() (int, bool) { n := g.Connections(); return n, n == 0 })
 	checkEmpty(t, g.loops[0])
@@ -184,10 +184,10 @@ func checkEmpty(t *testing.T, l *loop) {
 		t.Errorf("%d connections are in use, want 0", n)
 	}
 	if n := l.subs.sets.InUse(); n != 1 {
-		t.Errorf("%d groups are in use, want 1, the fresh one", n)
+		t.Errorf("%d subscriber sets are in use, want only the reserved one", n)
 	}
 	if l.wheel.slots != [wheelSlots]uint32{} {
-		t.Error("somebody is left in the wheel")
+		t.Error("a connection is left in the wheel")
 	}
 }
 

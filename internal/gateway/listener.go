@@ -16,26 +16,26 @@ import (
 // http.Server: Accept returns the connections that turned out to speak plain HTTP. The queue of
 // these connections is bounded by max_connections.
 type Listener struct {
-	g        *Gateway
-	kind     Kind
-	number   uint8 // index in g.listeners
-	addr     net.Addr
-	tls      *tls.Config // nil without TLS; set by ListenOn and never changed
-	stop     func()      // stops accepting, but leaves connections open
-	stopOnce sync.Once
-	local    atomic.Pointer[trust.Rule] // if nil, no caller is trusted; see TrustLocal
+	g         *Gateway
+	kind      Kind
+	number    uint8 // index in g.listeners
+	addr      net.Addr
+	tls       *tls.Config // nil without TLS; set by ListenOn and never changed
+	stop      func()      // stops accepting, but leaves connections open
+	stopOnce  sync.Once
+	trustRule atomic.Pointer[trust.Rule] // if nil, no caller is trusted; see TrustLocal
 
 	services   atomic.Pointer[[]Service]
 	webSockets atomic.Pointer[map[string]WebSocket] // by path
 
-	mu     sync.Mutex
-	filled sync.Cond
-	queue  []net.Conn // guarded by mu
-	closed bool       // guarded by mu
+	mu       sync.Mutex
+	nonEmpty sync.Cond
+	queue    []net.Conn // guarded by mu
+	closed   bool       // guarded by mu
 }
 
 // maxListeners is the maximum number of listeners. A connection stores its listener's number in one
-// byte, conn.from.
+// byte, conn.listener.
 const maxListeners = 256
 
 // ListenConfig returns the options for a socket that is given to ListenOn.
@@ -65,8 +65,8 @@ func (g *Gateway) Listen(ctx context.Context, kind Kind, addr string, tlsConfig 
 // the socket.
 func (g *Gateway) ListenOn(kind Kind, socket net.Listener, tlsConfig *tls.Config) (*Listener, error) {
 	ln := &Listener{g: g, kind: kind, addr: socket.Addr(), tls: tlsConfig, stop: func() {}}
-	ln.filled.L = &ln.mu
-	if err := g.number(ln); err != nil {
+	ln.nonEmpty.L = &ln.mu
+	if err := g.addListener(ln); err != nil {
 		socket.Close()
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (g *Gateway) ListenOn(kind Kind, socket net.Listener, tlsConfig *tls.Config
 	return ln, nil
 }
 
-func (g *Gateway) number(ln *Listener) error {
+func (g *Gateway) addListener(ln *Listener) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if len(g.listeners) == maxListeners {
@@ -93,7 +93,7 @@ func (g *Gateway) number(ln *Listener) error {
 	return nil
 }
 
-func (g *Gateway) all() []*Listener {
+func (g *Gateway) allListeners() []*Listener {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.listeners[:len(g.listeners):len(g.listeners)]
@@ -102,8 +102,8 @@ func (g *Gateway) all() []*Listener {
 // Addr returns the address that ln is bound to.
 func (ln *Listener) Addr() net.Addr { return ln.addr }
 
-// push queues c for Accept, or closes c if ln is closed.
-func (ln *Listener) push(c net.Conn) {
+// enqueue queues c for Accept, or closes c if ln is closed.
+func (ln *Listener) enqueue(c net.Conn) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 	if ln.closed {
@@ -111,7 +111,7 @@ func (ln *Listener) push(c net.Conn) {
 		return
 	}
 	ln.queue = append(ln.queue, c)
-	ln.filled.Signal()
+	ln.nonEmpty.Signal()
 }
 
 // Accept returns the next connection that speaks HTTP, or net.ErrClosed.
@@ -119,7 +119,7 @@ func (ln *Listener) Accept() (net.Conn, error) {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 	for len(ln.queue) == 0 && !ln.closed {
-		ln.filled.Wait()
+		ln.nonEmpty.Wait()
 	}
 	if len(ln.queue) == 0 {
 		return nil, net.ErrClosed
@@ -136,7 +136,7 @@ func (ln *Listener) Close() error {
 	ln.mu.Lock()
 	defer ln.mu.Unlock()
 	ln.closed = true
-	ln.filled.Broadcast()
+	ln.nonEmpty.Broadcast()
 	return nil
 }
 

@@ -14,11 +14,11 @@ import (
 
 // Limits on the work in one turn (iteration) of a loop. They bound how long other work has to wait.
 const (
-	readBuffer = 64 << 10
-	// pushBuffer is how many bytes are read at a time from a connection that pushes. It is smaller
-	// than readBuffer because pushes cause much more work per byte.
-	pushBuffer      = 16 << 10
-	slice           = 512 // fan-out writes before the loop polls its sockets again
+	readBufferSize = 64 << 10
+	// pushReadSize is how many bytes are read at a time from a connection that pushes. It is smaller
+	// than readBufferSize because pushes cause much more work per byte.
+	pushReadSize    = 16 << 10
+	turnBudget      = 512 // fan-out writes before the loop polls its sockets again
 	publisherRounds = 2   // times that a publisher drains the inbox before it wakes the loop
 	publisherWrites = 16  // writes that a publisher does itself before it wakes the loop
 )
@@ -42,15 +42,15 @@ type loop struct {
 
 	mu    sync.Mutex // guards all below, and every connection
 	conns slab.Slab[conn]
-	// added is the id.gen of the newest connection. It starts at a random value, so that connection
+	// lastGen is the id.gen of the newest connection. It starts at a random value, so that connection
 	// numbers from before a restart are not reused.
-	added   uint32
-	over    []uint32    // connections that have ended and are not removed yet
+	lastGen uint32
+	ended   []uint32    // connections that have ended and are not removed yet
 	closed  bool        // new connections are closed immediately
 	alarm   *time.Timer // wakes the loop at alarmAt; see wakeAt
 	alarmAt time.Time
-	chores  []chore
-	buf     []byte // read buffer
+	tasks   []task
+	readBuf []byte // read buffer
 	wheel   wheel
 
 	parts
@@ -84,7 +84,7 @@ func loopCount(n int) int {
 }
 
 func newLoop(g *Gateway) (*loop, error) {
-	l := &loop{g: g, start: time.Now(), added: rand.Uint32(), buf: make([]byte, readBuffer)}
+	l := &loop{g: g, start: time.Now(), lastGen: rand.Uint32(), readBuf: make([]byte, readBufferSize)}
 	l.inbox.init()
 	l.tls.Init()
 	l.subs.Init()
@@ -116,7 +116,7 @@ func (l *loop) run(ctx context.Context) {
 func (l *loop) turn() (busy bool) {
 	// Compare deadlines with the time at the start of the turn. Input that arrives later is only
 	// read in the next turn, so a later time could close a client that was on time.
-	looked := l.seconds()
+	turnStart := l.seconds()
 	l.mu.Lock()
 	l.requests.NewTurn()
 	l.requests.ContinueScheduled(l) // Postponed requests come before new ones.
@@ -124,21 +124,21 @@ func (l *loop) turn() (busy bool) {
 	l.setup.AdmitWaiting(l)
 	l.poll.dispatch(l)
 	l.drainInbox()
-	late := l.blockedReads.Expire(l, slice)
-	l.fanout.Run(l, slice)
-	l.jobs.ApplyResults(l, effortJoinsATurn)
-	l.runTasks(slice)
-	busy = l.wheel.advance(&l.conns, looked, slice, l.handleDue)
+	timeoutsLeft := l.blockedReads.Expire(l, turnBudget)
+	l.fanout.Run(l, turnBudget)
+	l.jobs.ApplyResults(l, maxResultEffortPerTurn)
+	l.runTasks(turnBudget)
+	busy = l.wheel.advance(&l.conns, turnStart, turnBudget, l.handleDue)
 	l.sender.Flush(l)
-	heavy := l.memory.Enforce(l, slice)
-	busy = busy || late || heavy || l.fanout.HasWork() || l.hasWork()
+	overBudget := l.memory.Enforce(l, turnBudget)
+	busy = busy || timeoutsLeft || overBudget || l.fanout.HasWork() || l.hasWork()
 	l.mu.Unlock()
 	return busy || l.inbox.waiting.Load() > 0
 }
 
 // hasWork reports whether work other than fan-out passes is waiting for the next turn.
 func (l *loop) hasWork() bool {
-	return len(l.chores) > 0 || l.jobs.HasWork() || l.requests.HasWork() || l.tls.HasWork()
+	return len(l.tasks) > 0 || l.jobs.HasWork() || l.requests.HasWork() || l.tls.HasWork()
 }
 
 // seconds returns the whole seconds since the loop was created. Deadlines use this clock.
@@ -151,20 +151,20 @@ func (l *loop) deadlineIn(d time.Duration) uint32 {
 
 // do queues f to be run under the loop's lock. If the lock is free, f may run before do returns.
 func (l *loop) do(f func(*loop)) {
-	l.inbox.put(item{do: f})
+	l.inbox.put(inboxItem{do: f})
 	l.Flush()
 }
 
 // after runs f on the loop when d has passed.
 func (l *loop) after(d time.Duration, f func(*loop)) {
 	time.AfterFunc(d, func() {
-		l.inbox.put(item{do: f})
+		l.inbox.put(inboxItem{do: f})
 		l.poll.wake()
 	})
 }
 
-// drainInbox empties the inbox. It queues messages for fan-out, runs the queued functions, and answers
-// finished pushes.
+// drainInbox empties the inbox. It queues messages for fan-out, runs the queued functions, and
+// answers finished pushes.
 func (l *loop) drainInbox() {
 	for l.inbox.waiting.Load() > 0 || l.requests.ContinueScheduled(l) {
 		items := l.inbox.take()
@@ -176,7 +176,7 @@ func (l *loop) drainInbox() {
 				l.fanout.Enqueue(l, it)
 			}
 		}
-		l.inbox.giveBack(items)
+		l.inbox.recycle(items)
 	}
 	l.requests.FlushPosted(l)
 }
@@ -219,8 +219,8 @@ func (l *loop) eachConn(f func(*conn)) {
 func (l *loop) add(from *Listener, fd int32) *conn {
 	index := l.conns.Alloc()
 	c := l.conns.At(index)
-	l.added++
-	*c = conn{id: id{index: index, gen: l.added}, fd: fd, state: sniffing, flags: flags(from.kind) << kindShift, from: from.number, heard: l.seconds(), since: l.seconds()}
+	l.lastGen++
+	*c = conn{id: id{index: index, gen: l.lastGen}, fd: fd, state: sniffing, flags: flags(from.kind) << kindShift, listener: from.number, lastRequest: l.seconds(), connectedAt: l.seconds()}
 	l.load.Add(1)
 	l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))
 	return c

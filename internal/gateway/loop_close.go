@@ -14,19 +14,19 @@ import (
 // flushTimeout. After that, the peer must close its side within lingerTimeout.
 //
 // Many clients read no answer until they have sent the whole request. The second wait is therefore
-// extended while input arrives, up to lingerMost, so that a client can see why its oversized
+// extended while input arrives, up to maxLinger, so that a client can see why its oversized
 // request was refused.
 const (
 	flushTimeout  = 5 * time.Second
 	lingerTimeout = 2 * time.Second
-	lingerMost    = 20 * time.Second
+	maxLinger     = 20 * time.Second
 )
 
-// disconnect closes c once its requests in progress have been answered. The client gets a disconnect
-// notice with the reason and the retry time. A retry time of 0 means unknown.
+// disconnect closes c once its requests in progress have been answered. The client gets a
+// disconnect notice with the reason and the retry time. A retry time of 0 means unknown.
 func (l *loop) disconnect(c *conn, why Reason, retry time.Duration) {
 	switch {
-	case c.closing():
+	case c.isClosing():
 		return
 	case c.state == handshaking:
 		l.close(c, why)
@@ -35,9 +35,9 @@ func (l *loop) disconnect(c *conn, why Reason, retry time.Duration) {
 		l.closeGracefully(c, why)
 		return
 	}
-	if p := c.inProgress(); p != nil {
+	if p := c.requestState(); p != nil {
 		p.why, p.retry = why, retry
-		if l.setReading(c, !p.ended && len(p.calls) == 0); len(p.calls) > 0 {
+		if l.setReading(c, !p.inputEnded && len(p.calls) == 0); len(p.calls) > 0 {
 			return
 		}
 	}
@@ -47,28 +47,29 @@ func (l *loop) disconnect(c *conn, why Reason, retry time.Duration) {
 
 // sendDisconnectNotice sends the disconnect notice to c, unless it has already been sent.
 func (l *loop) sendDisconnectNotice(c *conn, why Reason, retry time.Duration, detail string) {
-	if c.flags&saidBye != 0 {
+	if c.flags&noticeSent != 0 {
 		return
 	}
 	l.inspector.ReportEnd(l, c, why, 0)
-	c.flags |= saidBye
-	bye := l.encoder.Frame(c, l.protocolOf(c).Bye(Session{l, c}, nil, why, retry), 0)
+	c.flags |= noticeSent
+	notice := l.encoder.Frame(c, l.protocolOf(c).Bye(Session{l, c}, nil, why, retry), 0)
 	if c.flags&isWebSocket != 0 {
 		code, text := l.protocolOf(c).(WebSocket).Closing(Session{l, c}, why)
 		if code == 0 {
 			code, text = closeCode(why), closeReason(why, retry, detail)
 		}
-		bye = ws.AppendClose(bye, code, text)
+		notice = ws.AppendClose(notice, code, text)
 	}
-	if len(bye) > 0 {
-		l.sender.Send(l, c, bye, 1)
+	if len(notice) > 0 {
+		l.sender.Send(l, c, notice, 1)
 	}
 }
 
-// closeGracefully closes c gracefully. It lets the pending output be written, and then calls linger.
+// closeGracefully closes c gracefully. It lets the pending output be written, and then calls
+// linger.
 func (l *loop) closeGracefully(c *conn, why Reason) {
 	l.inspector.ReportEnd(l, c, why, 0)
-	if l.sender.FlushConn(l, c); c.closing() {
+	if l.sender.FlushConn(l, c); c.isClosing() {
 		return
 	}
 	c.why = why
@@ -92,15 +93,15 @@ func (l *loop) linger(c *conn) {
 		return
 	}
 	c.state = lingering
-	c.heard = l.seconds()
+	c.lastRequest = l.seconds()
 	l.engine(c).shutdown(l, c)
 	l.wheel.set(&l.conns, c, l.deadlineIn(lingerTimeout))
 }
 
-// extendLinger is called when input of a lingering connection is discarded. It extends the connection's
-// deadline, up to lingerMost, so that the peer can still read the last output.
+// extendLinger is called when input of a lingering connection is discarded. It extends the
+// connection's deadline, up to maxLinger, so that the peer can still read the last output.
 func (l *loop) extendLinger(c *conn) {
-	if l.seconds()-c.heard < uint32(lingerMost/tick) {
+	if l.seconds()-c.lastRequest < uint32(maxLinger/tick) {
 		l.wheel.set(&l.conns, c, l.deadlineIn(lingerTimeout))
 	}
 }
@@ -123,8 +124,8 @@ func (l *loop) kick(ch *channel.Channel, ref uint32, tags []uint64, closed chan<
 	}, func(n int) { closed <- n })
 }
 
-// closeSubscribers calls the function "end" for each connection in the subscriber set with index ref. It
-// then calls "done" with the number of connections for which "end" returned true.
+// closeSubscribers calls the function "end" for each connection in the subscriber set with index
+// ref. It then calls "done" with the number of connections for which "end" returned true.
 func (l *loop) closeSubscribers(ch *channel.Channel, ref uint32, end func(*conn) bool, done func(n int)) {
 	at, last, closed := uint32(1), l.conns.Top(), 0
 	l.startTask(func(budget int) bool {
@@ -163,31 +164,31 @@ func (l *loop) close(c *conn, why Reason) {
 	l.markEnded(c)
 }
 
-// markEnded marks c as ended. The loop removes c only later, at the latest when the turn ends, so the
-// running code can still use c.
+// markEnded marks c as ended. The loop removes c only later, at the latest when the turn ends, so
+// the running code can still use c.
 func (l *loop) markEnded(c *conn) {
 	if c.hasEnded() {
 		return
 	}
-	if p := c.inProgress(); p != nil && p.errand != nil {
-		p.errand.Store(nil)
+	if p := c.requestState(); p != nil && p.job != nil {
+		p.job.Store(nil)
 	}
 	c.flags |= ended
-	l.over = append(l.over, c.index)
+	l.ended = append(l.ended, c.index)
 }
 
 // removeEnded removes the connections that have ended. No code up the call stack may be using any
 // connection.
 func (l *loop) removeEnded() {
-	for i := 0; i < len(l.over); i++ { // Sending the batch may end more connections.
-		c := l.conns.At(l.over[i])
+	for i := 0; i < len(l.ended); i++ { // Sending the batch may end more connections.
+		c := l.conns.At(l.ended[i])
 		l.sender.FlushConn(l, c)
-		if c.flags&givenAway == 0 {
+		if c.flags&detached == 0 {
 			l.closeSocket(c)
 		}
 		l.remove(c)
 	}
-	l.over = l.over[:0]
+	l.ended = l.ended[:0]
 }
 
 // closeSocket closes the socket of c, which has ended.
@@ -195,13 +196,13 @@ func (l *loop) closeSocket(c *conn) {
 	l.g.Stats.Closed[c.why].Add(1)
 	switch {
 	case c.why == Slow:
-		bytes, messages := c.out.waits()
+		bytes, messages := c.out.pending()
 		l.g.cfg.Log.Info("closed a slow connection", "peer", l.peers.AddrText(l, c), "key", l.firstKey(c), "pending_bytes", bytes, "pending_messages", messages)
 	// In the states flushing and lingering, loop.closeGracefully has already logged the close.
 	case c.state != flushing && c.state != lingering:
 		l.logClose(c, c.why)
 	}
-	if p := c.inProgress(); p != nil {
+	if p := c.requestState(); p != nil {
 		l.requests.Abandon(l, p)
 	}
 	if c.state == handshaking {
@@ -214,10 +215,10 @@ func (l *loop) closeSocket(c *conn) {
 // remove removes c from the loop. Its socket must have been closed or handed over.
 func (l *loop) remove(c *conn) {
 	if c.protocol != 0 {
-		l.g.speaking[c.protocol].Add(-1)
+		l.g.connsByProtocol[c.protocol].Add(-1)
 	}
 	l.subs.UnsubscribeAll(l, c)
-	c.look = 0
+	c.tokenCheckAt = 0
 	l.wheel.remove(&l.conns, c)
 	l.memory.Remove(c)
 	l.peers.RemoveOrigin(l, c)

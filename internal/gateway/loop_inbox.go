@@ -13,9 +13,9 @@ import (
 // exceed the limit by one message.
 const inboxBytes = 8 << 20
 
-// item is a task for the holder of the loop's lock: either a message to deliver or a function to
-// run.
-type item struct {
+// inboxItem is a task for the holder of the loop's lock: either a message to deliver or a function
+// to run.
+type inboxItem struct {
 	channel *channel.Channel
 	message *message.Message
 	ref     uint32
@@ -24,20 +24,20 @@ type item struct {
 
 // inbox is the FIFO queue through which other goroutines pass work to a loop.
 type inbox struct {
-	mu    sync.Mutex
-	room  sync.Cond
-	items []item // guarded by mu
-	spare []item // the slice that was drained last, for the next turn; guarded by mu
+	mu      sync.Mutex
+	notFull sync.Cond
+	items   []inboxItem // guarded by mu
+	spare   []inboxItem // the slice that was drained last, for the next turn; guarded by mu
 
 	waiting atomic.Int64 // number of items; written under mu, read by anyone
 	bytes   atomic.Int64 // size of the undelivered messages, as computed by the function cost
 
-	timing timing // samples delivery latency; owned by the holder of the loop's lock
+	sampler latencySampler // samples delivery latency; owned by the holder of the loop's lock
 }
 
-func (b *inbox) init() { b.room.L = &b.mu }
+func (b *inbox) init() { b.notFull.L = &b.mu }
 
-func (b *inbox) put(it item) {
+func (b *inbox) put(it inboxItem) {
 	b.mu.Lock()
 	b.items = append(b.items, it)
 	b.waiting.Add(1)
@@ -45,12 +45,12 @@ func (b *inbox) put(it item) {
 }
 
 func (b *inbox) putMessage(c *channel.Channel, ref uint32, m *message.Message) {
-	b.bytes.Add(cost(m))
-	b.put(item{channel: c, ref: ref, message: m})
+	b.bytes.Add(inboxCost(m))
+	b.put(inboxItem{channel: c, ref: ref, message: m})
 }
 
-// take returns all items and empties the inbox. The caller owns the slice until it calls giveBack.
-func (b *inbox) take() []item {
+// take returns all items and empties the inbox. The caller owns the slice until it calls recycle.
+func (b *inbox) take() []inboxItem {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	items := b.items
@@ -59,8 +59,8 @@ func (b *inbox) take() []item {
 	return items
 }
 
-// giveBack keeps a slice that inbox.take has returned, so that the inbox can reuse it.
-func (b *inbox) giveBack(items []item) {
+// recycle keeps a slice that inbox.take has returned, so that the inbox can reuse it.
+func (b *inbox) recycle(items []inboxItem) {
 	clear(items)
 	b.mu.Lock()
 	if cap(items) <= maxSpareItems {
@@ -72,31 +72,31 @@ func (b *inbox) giveBack(items []item) {
 // maxSpareItems is the largest capacity of a slice that is kept for reuse after a burst.
 const maxSpareItems = 4096
 
-// delivered subtracts the given number of bytes from the size of the inbox. It wakes waiting
+// release subtracts the given number of bytes from the size of the inbox. It wakes waiting
 // publishers if the inbox is no longer full.
-func (b *inbox) delivered(bytes int64) {
+func (b *inbox) release(bytes int64) {
 	if now := b.bytes.Add(-bytes); now <= inboxBytes && now+bytes > inboxBytes {
 		b.mu.Lock()
-		b.room.Broadcast()
+		b.notFull.Broadcast()
 		b.mu.Unlock()
 	}
 }
 
-// crowded reports whether the undelivered messages exceed inboxBytes.
-func (b *inbox) crowded() bool { return b.bytes.Load() > inboxBytes }
+// isFull reports whether the undelivered messages exceed inboxBytes.
+func (b *inbox) isFull() bool { return b.bytes.Load() > inboxBytes }
 
-// admit blocks while the undelivered messages exceed inboxBytes.
-func (b *inbox) admit() {
-	if !b.crowded() {
+// awaitSpace blocks while the undelivered messages exceed inboxBytes.
+func (b *inbox) awaitSpace() {
+	if !b.isFull() {
 		return
 	}
 	b.mu.Lock()
-	for b.crowded() {
-		b.room.Wait()
+	for b.isFull() {
+		b.notFull.Wait()
 	}
 	b.mu.Unlock()
 }
 
-// cost returns the bytes that an undelivered message counts for: its payload plus an estimated
+// inboxCost returns the bytes that an undelivered message counts for: its payload plus an estimated
 // overhead.
-func cost(m *message.Message) int64 { return int64(len(m.Payload)) + 64 }
+func inboxCost(m *message.Message) int64 { return int64(len(m.Payload)) + 64 }

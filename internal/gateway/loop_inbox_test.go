@@ -16,7 +16,7 @@ func TestPublishersWaitWhileTheInboxIsFull(t *testing.T) {
 		m := &message.Message{Payload: make([]byte, 1<<20)}
 		posted := 0
 		for b.bytes.Load() <= inboxBytes {
-			b.admit()
+			b.awaitSpace()
 			b.putMessage(nil, 0, m)
 			posted++
 		}
@@ -24,7 +24,7 @@ func TestPublishersWaitWhileTheInboxIsFull(t *testing.T) {
 		in := make(chan struct{}, 3)
 		for range cap(in) {
 			admitted.Go(func() {
-				b.admit()
+				b.awaitSpace()
 				in <- struct{}{}
 			})
 		}
@@ -39,17 +39,17 @@ func TestPublishersWaitWhileTheInboxIsFull(t *testing.T) {
 		if len(in) != 0 {
 			t.Error("publishers were admitted when the messages were taken, not when they were delivered")
 		}
-		b.delivered(cost(m))
+		b.release(inboxCost(m))
 		synctest.Wait()
 		if len(in) != cap(in) {
-			t.Errorf("%d publishers were admitted when there was room, want all %d", len(in), cap(in))
+			t.Errorf("%d publishers were admitted after space was freed, want all %d", len(in), cap(in))
 		}
 		admitted.Wait()
 	})
 }
 
 // Items are taken exactly once and in order, also when the inbox reuses its slices.
-func TestItemsLeaveTheInboxInOrder(t *testing.T) {
+func TestInboxKeepsOrder(t *testing.T) {
 	t.Parallel()
 	var b inbox
 	b.init()
@@ -58,7 +58,7 @@ func TestItemsLeaveTheInboxInOrder(t *testing.T) {
 	for round := range 50 {
 		for range round % 7 {
 			n := put
-			b.put(item{do: func(*loop) { got = append(got, n) }})
+			b.put(inboxItem{do: func(*loop) { got = append(got, n) }})
 			put++
 		}
 		if n := b.waiting.Load(); n != int64(put-want) {
@@ -71,9 +71,9 @@ func TestItemsLeaveTheInboxInOrder(t *testing.T) {
 		for _, it := range items {
 			it.do(nil)
 		}
-		b.giveBack(items)
+		b.recycle(items)
 		if want = put; len(items) > 0 && items[0].do != nil {
-			t.Fatalf("round %d: what was given back still holds on to an item", round)
+			t.Fatalf("round %d: the recycled slice still refers to an item", round)
 		}
 	}
 	for i, n := range got {

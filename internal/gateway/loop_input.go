@@ -62,16 +62,16 @@ func (l *loop) input(c *conn, data []byte) {
 	}
 }
 
-// shortHead is the size, in bytes, up to which incomplete HTTP request headers are searched from
+// shortHeaders is the size, in bytes, up to which incomplete HTTP request headers are searched from
 // the start each time more input arrives.
-const shortHead = 1 << 10
+const shortHeaders = 1 << 10
 
-// awaitsEndOfHeaders reports whether b still holds incomplete HTTP request headers that are within the
-// size limit. The caller has already found b[:known] to be incomplete. Only the new bytes are
+// awaitsEndOfHeaders reports whether b still holds incomplete HTTP request headers that are within
+// the size limit. The caller has already found b[:known] to be incomplete. Only the new bytes are
 // searched for the end, so that long headers that arrive byte by byte are not searched again and
 // again.
 func (l *loop) awaitsEndOfHeaders(c *conn, b []byte, known int) bool {
-	if c.state != inHead || known <= shortHead || len(b) > l.g.limits.Load().MaxHeadBytes {
+	if c.state != inHeaders || known <= shortHeaders || len(b) > l.g.limits.Load().MaxHeadBytes {
 		return false
 	}
 	const emptyLine = len("\n\r\n")
@@ -80,7 +80,7 @@ func (l *loop) awaitsEndOfHeaders(c *conn, b []byte, known int) bool {
 	}
 	// If the first line ends now, the input may turn out not to be HTTP.
 	endsFirstLine := bytes.LastIndexByte(b[:known], '\n') < 0
-	return !endsFirstLine && headSize(b[known-emptyLine:]) == 0
+	return !endsFirstLine && headersSize(b[known-emptyLine:]) == 0
 }
 
 // consume processes b request by request and returns the number of bytes consumed.
@@ -99,16 +99,16 @@ func (l *loop) consume(c *conn, b []byte) (used int) {
 // consumed. If it consumes nothing and does not change the state, more input is needed.
 func (l *loop) dispatchInput(c *conn, b []byte) int {
 	switch c.state {
-	case announced:
+	case expectsProxyHeader:
 		return l.setup.ReadProxyHeader(l, c, b)
-	case arriving:
+	case expectsFirstBytes:
 		l.setup.AdmitOrQueue(l, c)
-	case queued:
+	case awaitsAdmission:
 	case handshaking:
 		return l.tls.FeedHandshake(l, c, b)
 	case sniffing:
 		l.setup.Sniff(l, c, b)
-	case inHead:
+	case inHeaders:
 		return l.setup.ReadHeaders(l, c, b)
 	case open:
 		return l.requests.Serve(l, c, b)
@@ -118,10 +118,10 @@ func (l *loop) dispatchInput(c *conn, b []byte) int {
 	return 0
 }
 
-// handleRead processes bytes that were read from c's socket, decrypting them if necessary. It does not
-// retain b.
+// handleRead processes bytes that were read from c's socket, decrypting them if necessary. It does
+// not retain b.
 func (l *loop) handleRead(c *conn, b []byte) {
-	if c.flags&secured != 0 {
+	if c.flags&isEncrypted != 0 {
 		l.tls.Decrypt(l, c, b)
 	} else {
 		l.input(c, b)
@@ -130,8 +130,8 @@ func (l *loop) handleRead(c *conn, b []byte) {
 
 // handleEOF handles the end of input on c's socket.
 func (l *loop) handleEOF(c *conn) {
-	switch s := c.speaksTLS(); {
-	case s == nil || c.closing():
+	switch s := c.tlsState(); {
+	case s == nil || c.isClosing():
 		l.requests.EndInput(l, c)
 	case s.InHandshake():
 		s.ReceiveEOF()
@@ -146,7 +146,7 @@ func (l *loop) handleEOF(c *conn) {
 func (l *loop) setReading(c *conn, on bool) {
 	if on != (c.flags&paused == 0) && !c.hasEnded() {
 		c.flags ^= paused
-		l.engine(c).read(c)
+		l.engine(c).updateReading(c)
 		if on {
 			l.tls.ScheduleDecrypt(c)
 		}

@@ -15,14 +15,14 @@ func (l *loop) Post(c *channel.Channel, ref uint32, m *message.Message) {
 
 // Kick implements channel.Sink.
 func (l *loop) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<- int) {
-	l.inbox.put(item{do: func(l *loop) { l.kick(c, ref, tags, closed) }})
+	l.inbox.put(inboxItem{do: func(l *loop) { l.kick(c, ref, tags, closed) }})
 }
 
 // Tear implements channel.Sink.
 func (l *loop) Tear(c *channel.Channel, ref uint32) {
-	l.inbox.put(item{do: func(l *loop) {
+	l.inbox.put(inboxItem{do: func(l *loop) {
 		l.closeSubscribers(c, ref, func(c *conn) bool {
-			if l.subs.BySet(c, ref).how&^marks != follows {
+			if l.subs.BySet(c, ref).kinds&^markFlags != follows {
 				l.disconnect(c, Kicked, 0)
 			}
 			return true
@@ -32,9 +32,9 @@ func (l *loop) Tear(c *channel.Channel, ref uint32) {
 
 // SendAway implements channel.Away.
 func (l *loop) SendAway(ch *channel.Channel, ref uint32, closed chan<- int) {
-	l.inbox.put(item{do: func(l *loop) {
+	l.inbox.put(inboxItem{do: func(l *loop) {
 		l.closeSubscribers(ch, ref, func(c *conn) bool {
-			if s := l.subs.BySet(c, ref); s.how&relayed != 0 || s.how&lively == 0 {
+			if s := l.subs.BySet(c, ref); s.kinds&relayed != 0 || s.kinds&liveKinds == 0 {
 				return false
 			}
 			l.disconnect(c, WrongNode, 0)
@@ -44,10 +44,10 @@ func (l *loop) SendAway(ch *channel.Channel, ref uint32, closed chan<- int) {
 }
 
 // Crowded implements channel.Sink.
-func (l *loop) Crowded() bool { return l.inbox.crowded() }
+func (l *loop) Crowded() bool { return l.inbox.isFull() }
 
 // Admit implements channel.Sink.
-func (l *loop) Admit() { l.inbox.admit() }
+func (l *loop) Admit() { l.inbox.awaitSpace() }
 
 // Flush implements channel.Sink. If the loop's lock is free, the caller does the work itself, so
 // that a single message needs no wake-up. Otherwise the holder of the lock checks the inbox again
@@ -64,10 +64,10 @@ func (l *loop) Flush() {
 	l.poll.wake()
 }
 
-// workOnCaller does some of the loop's work on the caller's goroutine and reports whether more is left. The
-// caller must hold l.mu, which help unlocks.
+// workOnCaller does some of the loop's work on the caller's goroutine and reports whether more is
+// left. The caller must hold l.mu, which help unlocks.
 func (l *loop) workOnCaller() (more bool) {
-	defer crash()
+	defer crashOnPanic()
 	l.drainInbox()
 	more = l.fanout.Run(l, publisherWrites) || l.hasWork()
 	more = l.memory.Enforce(l, publisherWrites) || more
@@ -75,10 +75,10 @@ func (l *loop) workOnCaller() (more bool) {
 	return more
 }
 
-// crash, when deferred, terminates the process if the caller panics. Publishers run on goroutines
-// of net/http, which recovers panics. Without crash, the loop would stay locked forever with no
-// sign of the cause.
-func crash() {
+// crashOnPanic, when deferred, terminates the process if the caller panics. Publishers run on
+// goroutines of net/http, which recovers panics. Without crash, the loop would stay locked forever
+// with no sign of the cause.
+func crashOnPanic() {
 	if v := recover(); v != nil {
 		stack := debug.Stack()
 		go func() { panic(fmt.Sprintf("%v in an event loop\n\n%s", v, stack)) }()

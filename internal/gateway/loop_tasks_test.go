@@ -14,7 +14,7 @@ import (
 )
 
 // A kick or a drain closes very many connections in portions, and reaches all of them.
-func TestManyAreClosedInSlices(t *testing.T) {
+func TestMassCloseSpansTurns(t *testing.T) {
 	t.Parallel()
 	const connections = 5000
 	kicked, left := make(chan int, 1), make(chan struct{}, 1)
@@ -31,8 +31,8 @@ func TestManyAreClosedInSlices(t *testing.T) {
 			for range connections {
 				f.join("a", -1)
 			}
-			told := func() (n int) {
-				for _, c := range f.living() {
+			countClosed := func() (n int) {
+				for _, c := range f.openConns() {
 					if c.state == lingering {
 						n++
 					}
@@ -41,47 +41,47 @@ func TestManyAreClosedInSlices(t *testing.T) {
 			}
 			closeMany(f)
 			f.loop.Flush()
-			before := told()
+			before := countClosed()
 			if before > publisherWrites {
-				t.Errorf("who asked closed %d, want at most %d", before, publisherWrites)
+				t.Errorf("the caller closed %d, want at most %d", before, publisherWrites)
 			}
 			for turns := 0; before < connections; turns++ {
-				f.loop.runTasks(slice)
-				n := told()
-				if n == before || n > before+slice {
-					t.Fatalf("turn %d closed %d, want 1 to %d", turns, n-before, slice)
+				f.loop.runTasks(turnBudget)
+				n := countClosed()
+				if n == before || n > before+turnBudget {
+					t.Fatalf("turn %d closed %d, want 1 to %d", turns, n-before, turnBudget)
 				}
 				before = n
 			}
-			if len(f.loop.chores) != 0 || f.keys.keys["a"].count != 0 {
-				t.Errorf("%d chores and %d subscribers are left, want none", len(f.loop.chores), f.keys.keys["a"].count)
+			if len(f.loop.tasks) != 0 || f.keys.keys["a"].count != 0 {
+				t.Errorf("%d tasks and %d subscribers are left, want none", len(f.loop.tasks), f.keys.keys["a"].count)
 			}
 		})
 	}
 	t.Cleanup(func() {
 		if n := <-kicked; n != connections {
-			t.Errorf("%d were said to be kicked, want %d", n, connections)
+			t.Errorf("the kick reported %d connections, want %d", n, connections)
 		}
 	})
 }
 
 // Connections join, leave and reuse slots while the subscribers of their key are being
 // disconnected. All connections that existed at the start must be closed, and the kick must end.
-func TestAKickEndsWhileConnectionsComeAndGo(t *testing.T) {
+func TestKickFinishesDespiteNewConnections(t *testing.T) {
 	t.Parallel()
 	const connections = 100
 	f := newFakeLoop(t.Fatalf, "a")
 	for range connections {
 		f.join("a", -1)
 	}
-	first := f.living()
+	first := f.openConns()
 	k := f.keys.keys["a"]
 	closed := make(chan int, 1)
 	f.loop.kick(k.channel, k.ref, nil, closed)
-	for i := 0; len(f.loop.chores) > 0; i++ {
+	for i := 0; len(f.loop.tasks) > 0; i++ {
 		f.join("a", -1)
 		if c := first[i]; c.first.ref != 0 {
-			f.loop.hangUp(c, PeerClosed)
+			f.loop.closeNow(c, PeerClosed)
 		}
 		f.loop.runTasks(3)
 		if i == connections-1 {
@@ -97,9 +97,9 @@ func TestAKickEndsWhileConnectionsComeAndGo(t *testing.T) {
 
 // A draining loop delivers the messages that were posted before the drain, and accepts no more
 // subscribers.
-func TestADrainComesAfterWhatWasPosted(t *testing.T) {
+func TestShutdownDeliversPostedMessagesFirst(t *testing.T) {
 	t.Parallel()
-	const connections = 2 * slice
+	const connections = 2 * turnBudget
 	f := newFakeLoop(t.Fatalf, "a")
 	for range connections {
 		f.join("a", -1)
@@ -108,24 +108,24 @@ func TestADrainComesAfterWhatWasPosted(t *testing.T) {
 	f.loop.do(func(l *loop) { l.drain.DisconnectAll(l, make(chan struct{}, 1)) })
 	f.keys.post("a", false)
 	f.join("a", -1)
-	for len(f.loop.chores) > 0 {
+	for len(f.loop.tasks) > 0 {
 		f.deliver()
-		f.loop.runTasks(slice)
+		f.loop.runTasks(turnBudget)
 	}
 	for fd, r := range f.readers {
 		if late := fd > connections; !late && r.seen != message.MidStep || f.loop.find(r.id).state != lingering {
-			t.Fatalf("connection %d has seen messages up to %d, want the first; it is %+v, want it told to go", fd, r.seen, f.loop.find(r.id))
+			t.Fatalf("connection %d has seen messages up to %d, want the first; it is %+v, want it disconnected", fd, r.seen, f.loop.find(r.id))
 		}
 	}
 }
 
 // While very many connections are being closed, another one is still served. The test uses real
 // sockets and runs the loop turn by turn.
-func TestOthersAreServedWhileManyAreClosed(t *testing.T) {
+func TestMassCloseDoesNotBlockHeartbeats(t *testing.T) {
 	t.Parallel()
 	for _, engine := range engineRows(t)[:3] {
 		for name, closeMany := range map[string]func(*channel.Hub, *loop){
-			"kick": func(hub *channel.Hub, _ *loop) { hub.Kick(gone(), "a") },
+			"kick": func(hub *channel.Hub, _ *loop) { hub.Kick(canceledContext(), "a") },
 			"drain": func(_ *channel.Hub, l *loop) {
 				l.do(func(l *loop) { l.drain.DisconnectAll(l, make(chan struct{}, 1)) })
 			},
@@ -133,13 +133,13 @@ func TestOthersAreServedWhileManyAreClosed(t *testing.T) {
 			t.Run(engine.name+" "+name, func(t *testing.T) {
 				t.Parallel()
 				g, hub, ln := newTestGateway(t, engine.engine)
-				t.Cleanup(func() { g.Run(gone()) })
+				t.Cleanup(func() { g.Run(canceledContext()) })
 				l := g.loops[0]
 				pair := socketPairs(t)
-				for range 2*slice + 100 {
-					subscriber(t, pair, g, ln, "a")
+				for range 2*turnBudget + 100 {
+					addSubscriber(t, pair, g, ln, "a")
 				}
-				other := subscriber(t, pair, g, ln, "other")
+				other := addSubscriber(t, pair, g, ln, "other")
 				closeMany(hub, l)
 				l.turn()
 
@@ -147,14 +147,14 @@ func TestOthersAreServedWhileManyAreClosed(t *testing.T) {
 				l.poll.wait(false)
 				l.turn()
 				answered := make(chan struct{})
-				var looking sync.WaitGroup
+				var flusher sync.WaitGroup
 				// Process the inbox, as a running loop would when input arrives.
-				looking.Go(func() {
+				flusher.Go(func() {
 					for ; !isClosed(answered); time.Sleep(time.Millisecond) {
 						l.Flush()
 					}
 				})
-				defer looking.Wait()
+				defer flusher.Wait()
 				defer close(answered)
 				answer := make([]byte, len(wire.TextHeartbeat))
 				if _, err := io.ReadFull(other, answer); err != nil || string(answer) != wire.TextHeartbeat {
@@ -162,7 +162,7 @@ func TestOthersAreServedWhileManyAreClosed(t *testing.T) {
 				}
 				l.mu.Lock()
 				defer l.mu.Unlock()
-				if len(l.chores) == 0 {
+				if len(l.tasks) == 0 {
 					t.Error("all were closed before the heartbeat was answered")
 				}
 			})
@@ -170,16 +170,16 @@ func TestOthersAreServedWhileManyAreClosed(t *testing.T) {
 	}
 }
 
-// gone returns a context that has ended.
-func gone() context.Context {
+// canceledContext returns a context that has ended.
+func canceledContext() context.Context {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	return ctx
 }
 
-// subscriber adds a connection to g that subscribes to key, and returns the client's end. It needs
-// no running loop.
-func subscriber(t *testing.T, pair func() (ours, peer net.Conn), g *Gateway, ln *Listener, key string) net.Conn {
+// addSubscriber adds a connection to g that subscribes to key, and returns the client's end. It
+// needs no running loop.
+func addSubscriber(t *testing.T, pair func() (ours, peer net.Conn), g *Gateway, ln *Listener, key string) net.Conn {
 	t.Helper()
 	ours, peer := pair()
 	peer.SetDeadline(time.Now().Add(10 * time.Second))

@@ -24,14 +24,14 @@ func TestLoopCount(t *testing.T) {
 	}
 }
 
-// stalling is a poller that adds a connection in the first turn and makes that turn appear to take
-// an hour.
-type stalling struct {
+// stallingPoller is a poller that adds a connection in the first turn and makes that turn appear to
+// take an hour.
+type stallingPoller struct {
 	poller
 	made *conn
 }
 
-func (s *stalling) dispatch(l *loop) {
+func (s *stallingPoller) dispatch(l *loop) {
 	if s.made == nil {
 		s.made = l.add(&Listener{}, 1)
 		l.start = l.start.Add(-time.Hour)
@@ -39,13 +39,13 @@ func (s *stalling) dispatch(l *loop) {
 }
 
 // However long a turn takes, no connection times out before its socket has been polled.
-func TestALongTurnClosesNobody(t *testing.T) {
+func TestLongTurnCausesNoTimeout(t *testing.T) {
 	t.Parallel()
 	f := newFakeLoop(t.Fatalf)
-	s := &stalling{poller: f.engine}
+	s := &stallingPoller{poller: f.engine}
 	f.loop.poll = s
 	if f.loop.turn(); s.made.state != sniffing {
-		t.Error("a connection is closed at the end of the turn that it came in")
+		t.Error("a connection is closed at the end of the turn in which it was added")
 	}
 	for f.loop.turn() {
 		continue
@@ -57,20 +57,20 @@ func TestALongTurnClosesNobody(t *testing.T) {
 
 // A goroutine that finds the loop locked leaves its work in the inbox. That work must be done even
 // if the loop is about to end.
-func TestALoopEndsWhenAllThatWasPostedIsDone(t *testing.T) {
+func TestLoopEmptiesInboxBeforeEnding(t *testing.T) {
 	t.Parallel()
 	g, _, _ := newTestGateway(t, EngineAuto)
-	defer g.Run(gone())
+	defer g.Run(canceledContext())
 	l, done := g.loops[0], false
-	l.inbox.put(item{do: func(*loop) { done = true }})
-	if l.run(gone()); !done {
-		t.Error("the loop ended before what was posted was done")
+	l.inbox.put(inboxItem{do: func(*loop) { done = true }})
+	if l.run(canceledContext()); !done {
+		t.Error("the loop ended before it had emptied its inbox")
 	}
 }
 
 // A panic while a publisher does the loop's work ends the process. If net/http recovered it, the
 // loop would stay locked forever.
-func TestAPanicInALoopEndsTheProcess(t *testing.T) {
+func TestPanicInLoopEndsProcess(t *testing.T) {
 	const child = "GOPUSH_TEST_PANIC"
 	if os.Getenv(child) != "" {
 		g, _, _ := newTestGateway(t, EngineAuto)
@@ -85,6 +85,6 @@ func TestAPanicInALoopEndsTheProcess(t *testing.T) {
 	cmd.Env = append(os.Environ(), child+"=1")
 	out, err := cmd.CombinedOutput()
 	if err == nil || !bytes.Contains(out, []byte("panic: a bug in an event loop")) {
-		t.Errorf("the process ended with %v and told:\n%s\nwant it to end with a panic", err, out)
+		t.Errorf("the process ended with %v and printed:\n%s\nwant it to end with a panic", err, out)
 	}
 }

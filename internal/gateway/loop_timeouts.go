@@ -3,41 +3,41 @@ package gateway
 // handleDue handles a connection that the timing wheel has taken out because a token check or its
 // deadline is due. It then puts c back into the wheel.
 func (l *loop) handleDue(c *conn) {
-	if l.wheel.takeLook(c) {
+	if l.wheel.takeTokenCheck(c) {
 		l.tokens.QueueCheck(l, c)
 	}
 	if l.wheel.takeDeadline(c) {
 		l.handleDeadline(c)
 	}
-	l.wheel.place(&l.conns, c)
+	l.wheel.reschedule(&l.conns, c)
 }
 
 // timeoutReason returns the reason for closing c when it has sent nothing in time.
 func (l *loop) timeoutReason(c *conn) Reason {
-	if l.g.all()[c.from].speaks() == handshaking {
+	if l.g.allListeners()[c.listener].admittedState() == handshaking {
 		return HandshakeFailed
 	}
 	return FirstPacketTimeout
 }
 
-// handleDeadline handles the deadline of c. Depending on the state, it closes c, extends the deadline,
-// or notifies the protocol.
+// handleDeadline handles the deadline of c. Depending on the state, it closes c, extends the
+// deadline, or notifies the protocol.
 func (l *loop) handleDeadline(c *conn) {
 	switch c.state {
 	case handshaking:
 		l.close(c, HandshakeFailed)
-	case queued:
+	case awaitsAdmission:
 		// The client waits for admission, which is the node's fault, so extend the deadline.
 		l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))
-	case arriving:
+	case expectsFirstBytes:
 		l.close(c, l.timeoutReason(c))
-	case announced, sniffing, inHead:
+	case expectsProxyHeader, sniffing, inHeaders:
 		l.close(c, FirstPacketTimeout)
 	case flushing, lingering:
 		l.close(c, Lingered)
 	case open:
 		// The request has arrived and waits for a turn, so the client is not at fault.
-		if p := c.inProgress(); p != nil && p.waits {
+		if p := c.requestState(); p != nil && p.postponed {
 			l.wheel.set(&l.conns, c, l.deadlineIn(tick))
 			return
 		}

@@ -11,16 +11,16 @@ import (
 
 // More clients subscribe at once than one turn serves, and the loop then gets no processor for
 // longer than first_packet_timeout. Their requests arrived in time, so all must be served.
-func TestSlowNodeBlamesNoClient(t *testing.T) {
+func TestStalledLoopCausesNoTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const n = 5 * effortATurn / effortOfName
+		const n = 5 * maxEffortPerTurn / effortPerName
 		hub, err := channel.Open(t.Context(), channel.Config{Store: memory.New(memory.Config{}), Node: "n"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		g, v := newVoidGateway(t, hub)
-		greeted, l := v.expect(n), g.loops[0]
+		g, v := newNullGateway(t, hub)
+		subscribed, l := v.expect(n), g.loops[0]
 		l.do(func(l *loop) {
 			for i := range n {
 				l.input(l.add(g.listeners[0], int32(i)), subCommand("k"))
@@ -31,9 +31,9 @@ func TestSlowNodeBlamesNoClient(t *testing.T) {
 			continue
 		}
 		select {
-		case <-greeted:
+		case <-subscribed:
 		default:
-			t.Errorf("of %d clients %d were greeted", n, v.writes)
+			t.Errorf("of %d clients %d were subscribed", n, v.writes)
 		}
 	})
 }

@@ -10,10 +10,10 @@ type timer struct {
 	next, prev uint32 // indexes of its neighbors in the slot; 0 if none
 }
 
-// due returns the earlier of c's deadline and its next token check, or 0 if it has neither.
-func (c *conn) due() uint32 {
-	if c.look != 0 && (c.deadline == 0 || c.look < c.deadline) {
-		return c.look
+// nextDue returns the earlier of c's deadline and its next token check, or 0 if it has neither.
+func (c *conn) nextDue() uint32 {
+	if c.tokenCheckAt != 0 && (c.deadline == 0 || c.tokenCheckAt < c.deadline) {
+		return c.tokenCheckAt
 	}
 	return c.deadline
 }
@@ -32,23 +32,24 @@ const wheelSlots = 512
 // set sets the deadline of c.
 func (w *wheel) set(conns *slab.Slab[conn], c *conn, deadline uint32) {
 	c.deadline = deadline
-	w.place(conns, c)
+	w.reschedule(conns, c)
 }
 
 // remove clears the deadline of c.
 func (w *wheel) remove(conns *slab.Slab[conn], c *conn) { w.set(conns, c, 0) }
 
-// setLook schedules the check of c's tokens for the given second. A value of 0 cancels the check.
-func (w *wheel) setLook(conns *slab.Slab[conn], c *conn, at uint32) {
-	c.look = at
-	w.place(conns, c)
+// setTokenCheck schedules the check of c's tokens for the given second. A value of 0 cancels the
+// check.
+func (w *wheel) setTokenCheck(conns *slab.Slab[conn], c *conn, at uint32) {
+	c.tokenCheckAt = at
+	w.reschedule(conns, c)
 }
 
 // takeDeadline reports whether c's deadline has been reached, and clears it if so.
 func (w *wheel) takeDeadline(c *conn) bool { return w.take(&c.deadline) }
 
-// takeLook reports whether c's token check is due, and clears it if so.
-func (w *wheel) takeLook(c *conn) bool { return w.take(&c.look) }
+// takeTokenCheck reports whether c's token check is due, and clears it if so.
+func (w *wheel) takeTokenCheck(c *conn) bool { return w.take(&c.tokenCheckAt) }
 
 func (w *wheel) take(at *uint32) bool {
 	if *at == 0 || *at > w.now {
@@ -58,13 +59,14 @@ func (w *wheel) take(at *uint32) bool {
 	return true
 }
 
-// place moves c to the slot of its due time, unless it is already in that slot or an earlier one.
-func (w *wheel) place(conns *slab.Slab[conn], c *conn) {
-	due := c.due()
+// reschedule moves c to the slot of its due time, unless it is already in that slot or an earlier
+// one.
+func (w *wheel) reschedule(conns *slab.Slab[conn], c *conn) {
+	due := c.nextDue()
 	if due != 0 && c.slotTime != 0 && c.slotTime <= due {
 		return
 	}
-	w.takeOut(conns, c)
+	w.unlink(conns, c)
 	if due != 0 {
 		w.insert(conns, c, due)
 	}
@@ -79,7 +81,7 @@ func (w *wheel) insert(conns *slab.Slab[conn], c *conn, due uint32) {
 	*slot = c.index
 }
 
-func (w *wheel) takeOut(conns *slab.Slab[conn], c *conn) {
+func (w *wheel) unlink(conns *slab.Slab[conn], c *conn) {
 	if c.slotTime == 0 {
 		return
 	}
@@ -104,8 +106,8 @@ func (w *wheel) advance(conns *slab.Slab[conn], now uint32, budget int, expired 
 				return true
 			}
 			c := conns.At(*slot)
-			w.takeOut(conns, c)
-			if due := c.due(); due > w.now {
+			w.unlink(conns, c)
+			if due := c.nextDue(); due > w.now {
 				w.insert(conns, c, due)
 			} else {
 				expired(c)

@@ -11,7 +11,7 @@ import (
 
 // In this model test, a connection must expire exactly at its latest deadline, and its tokens must
 // be checked exactly at the time that was set last.
-func TestAConnectionExpiresInTheSecondOfItsLastDeadline(t *testing.T) {
+func TestWheelMatchesModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var w wheel
@@ -23,7 +23,7 @@ func TestAConnectionExpiresInTheSecondOfItsLastDeadline(t *testing.T) {
 			c.index = i
 			all = append(all, c)
 		}
-		due, looks := make(map[*conn]uint32), make(map[*conn]uint32)
+		due, checks := make(map[*conn]uint32), make(map[*conn]uint32)
 		now := uint32(0)
 		t.Repeat(map[string]func(*rapid.T){
 			"set": func(t *rapid.T) {
@@ -32,14 +32,14 @@ func TestAConnectionExpiresInTheSecondOfItsLastDeadline(t *testing.T) {
 				due[c] = now + after
 				w.set(&conns, c, now+after)
 			},
-			"set look": func(t *rapid.T) {
+			"set token check": func(t *rapid.T) {
 				c := rapid.SampledFrom(all).Draw(t, "connection")
 				after := rapid.SampledFrom([]uint32{0, 1, 2, 5, 35, 511, 512, 3000}).Draw(t, "after")
-				if delete(looks, c); after > 0 {
-					looks[c] = now + after
+				if delete(checks, c); after > 0 {
+					checks[c] = now + after
 					after += now
 				}
-				w.setLook(&conns, c, after)
+				w.setTokenCheck(&conns, c, after)
 			},
 			"remove": func(t *rapid.T) {
 				c := rapid.SampledFrom(all).Draw(t, "connection")
@@ -49,7 +49,7 @@ func TestAConnectionExpiresInTheSecondOfItsLastDeadline(t *testing.T) {
 			"advance": func(t *rapid.T) {
 				next := now + rapid.SampledFrom([]uint32{0, 1, 3, 40, 600}).Draw(t, "seconds")
 				var want, got []uint32
-				for kind, times := range []map[*conn]uint32{due, looks} {
+				for kind, times := range []map[*conn]uint32{due, checks} {
 					for c, at := range times {
 						if at <= next {
 							want = append(want, at*100+c.index*10+uint32(kind))
@@ -61,10 +61,10 @@ func TestAConnectionExpiresInTheSecondOfItsLastDeadline(t *testing.T) {
 					if w.takeDeadline(c) {
 						got = append(got, w.now*100+c.index*10)
 					}
-					if w.takeLook(c) {
+					if w.takeTokenCheck(c) {
 						got = append(got, w.now*100+c.index*10+1)
 					}
-					w.place(&conns, c)
+					w.reschedule(&conns, c)
 				}
 				budget := rapid.IntRange(1, 10).Draw(t, "budget")
 				for w.advance(&conns, next, budget, expired) {
@@ -73,7 +73,7 @@ func TestAConnectionExpiresInTheSecondOfItsLastDeadline(t *testing.T) {
 				slices.Sort(want)
 				slices.Sort(got)
 				if now = next; !slices.Equal(got, want) {
-					t.Fatalf("until %d s came %v, want %v: second, connection, 0 for its deadline or 1 for its tokens", next, got, want)
+					t.Fatalf("until %d s the events were %v, want %v (digits: second, connection, 0 for a deadline or 1 for a token check)", next, got, want)
 				}
 			},
 		})
@@ -81,7 +81,7 @@ func TestAConnectionExpiresInTheSecondOfItsLastDeadline(t *testing.T) {
 }
 
 // Postponing a deadline, as a heartbeat does, does not change the slots of the wheel.
-func TestADeadlineThatMovesOnTouchesNoSlot(t *testing.T) {
+func TestPostponingDeadlineChangesNoSlot(t *testing.T) {
 	t.Parallel()
 	var w wheel
 	var conns slab.Slab[conn]
@@ -104,7 +104,7 @@ func TestADeadlineThatMovesOnTouchesNoSlot(t *testing.T) {
 
 // The callback of wheel.advance may set a new deadline. It is not called for that connection again
 // until the new deadline.
-func TestExpiredMaySetAgain(t *testing.T) {
+func TestWheelCallbackMaySetDeadline(t *testing.T) {
 	t.Parallel()
 	var w wheel
 	var conns slab.Slab[conn]
@@ -126,7 +126,7 @@ func TestExpiredMaySetAgain(t *testing.T) {
 }
 
 // The callback of wheel.advance may remove other connections, including the next one in the slot.
-func TestExpiredMayRemoveOthers(t *testing.T) {
+func TestWheelCallbackMayRemoveOthers(t *testing.T) {
 	t.Parallel()
 	var w wheel
 	var conns slab.Slab[conn]
@@ -149,7 +149,7 @@ func TestExpiredMayRemoveOthers(t *testing.T) {
 
 // If very many connections expire in the same second, one call of wheel.advance handles only as
 // many as its budget allows.
-func TestManyExpireInSlices(t *testing.T) {
+func TestWheelKeepsToBudget(t *testing.T) {
 	t.Parallel()
 	const connections, budget = 1000, 300
 	var w wheel

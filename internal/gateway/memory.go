@@ -37,22 +37,22 @@ type memoryGuard struct {
 // RequestCheck makes the next call of Enforce check the limit, which has changed.
 func (mg *memoryGuard) RequestCheck() { mg.recheck = true }
 
-// withoutShare limits connections without a credential to 1/withoutShare of the memory budget when
-// memory is short.
-const withoutShare = 8
+// unprovenDivisor limits connections without a credential to 1/unprovenDivisor of the memory budget
+// when memory is short.
+const unprovenDivisor = 8
 
 // Approximate sizes of small allocations, in bytes.
 const (
-	sizeOfQueue = int(unsafe.Sizeof(queue{}))
+	sizeOfQueue = int(unsafe.Sizeof(outputQueue{}))
 	sizeOfChunk = int(unsafe.Sizeof(chunk{}))
 	sizeOfInput = int(unsafe.Sizeof(buffer{}))
 
-	fewWaiting         = 1 << 10 // size up to which a blocking read is not counted
+	smallWaitSize      = 1 << 10 // size up to which a blocking read is not counted
 	sizeOfSubscription = 256     // includes a channel with no other subscriber, but not the name
 )
 
-// holds returns the bytes of memory that only c uses. It counts capacity, not length.
-func (c *conn) holds() (n int) {
+// memory returns the bytes of memory that only c uses. It counts capacity, not length.
+func (c *conn) memory() (n int) {
 	n = c.in.size()
 	if c.out != nil {
 		n += sizeOfQueue + sizeOfChunk*cap(c.out.chunks) + c.out.own
@@ -60,65 +60,65 @@ func (c *conn) holds() (n int) {
 	if c.aux == nil {
 		return n
 	}
-	if c.aux.part != nil {
-		n += c.aux.part.Size()
+	if c.aux.fragments != nil {
+		n += c.aux.fragments.Size()
 	}
-	for r := c.aux.resume; r != nil; r = r.next {
+	for r := c.aux.catchUp; r != nil; r = r.next {
 		n += r.size()
 	}
 	if c.aux.latest != nil {
 		n += c.aux.latest.size()
 	}
-	if c.aux.progress != nil {
-		n += c.aux.progress.bytes + c.aux.progress.rest.size()
+	if c.aux.requests != nil {
+		n += c.aux.requests.bytes + c.aux.requests.rest.size()
 	}
-	if c.aux.wait != nil {
-		n += c.aux.wait.holds()
+	if c.aux.blockedRead != nil {
+		n += c.aux.blockedRead.memory()
 	}
 	if c.aux.subscriptions != nil {
-		n += c.aux.subscriptions.holds()
+		n += c.aux.subscriptions.memory()
 	}
-	if c.aux.secure != nil {
-		n += c.aux.secure.Size()
+	if c.aux.tls != nil {
+		n += c.aux.tls.Size()
 	}
 	return n
 }
 
 // Update updates the memory accounting of c. Call it whenever the memory use of c may have changed.
 func (mg *memoryGuard) Update(c *conn) {
-	n, shared := c.holds(), 0
+	n, shared := c.memory(), 0
 	if n > 0 && c.out != nil {
 		shared = c.out.shared
 	}
-	if n == 0 && (c.aux == nil || c.aux.weight.Class() == 0) {
+	if n == 0 && (c.aux == nil || c.aux.account.Class() == 0) {
 		return
 	}
 	kind := budget.Proven
 	if c.flags&isUnproven != 0 {
 		kind = budget.Unproven
 	}
-	mg.Ledger.Set(&c.more().weight, c.index, kind, n, shared)
-	c.tidy()
+	mg.Ledger.Set(&c.ensureAux().account, c.index, kind, n, shared)
+	c.releaseAux()
 }
 
 // Remove removes c and all its memory from the accounting, before c is removed from the loop.
 func (mg *memoryGuard) Remove(c *conn) {
 	if c.out != nil {
-		c.out.forget(&mg.Ledger)
+		c.out.discard(&mg.Ledger)
 	}
 	if c.aux != nil {
-		mg.Ledger.Remove(&c.aux.weight)
+		mg.Ledger.Remove(&c.aux.account)
 	}
 }
 
-// firstToGo returns which kind of connection to close first: those with a credential or those
+// kindToClose returns which kind of connection to close first: those with a credential or those
 // without one. The argument "most" is the total memory use to get down to, in bytes.
-func (g *Gateway) firstToGo(most int64) (whose budget.Kind) {
+func (g *Gateway) kindToClose(limit int64) (kind budget.Kind) {
 	var sum int64
 	for _, l := range g.loops {
 		sum += l.memory.Ledger.PublishedUnproven()
 	}
-	if sum > most/withoutShare || g.heaviest(budget.Proven).memory.Ledger.PublishedTop(budget.Proven) == 0 {
+	if sum > limit/unprovenDivisor || g.loopWithLargest(budget.Proven).memory.Ledger.PublishedTop(budget.Proven) == 0 {
 		return budget.Unproven
 	}
 	return budget.Proven
@@ -129,13 +129,13 @@ func (g *Gateway) Held() (sum int64) {
 	for _, l := range g.loops {
 		sum += l.memory.Ledger.PublishedTotal()
 	}
-	return sum + g.largeHeadBytes.Load()
+	return sum + g.largeHeaderBytes.Load()
 }
 
 // maxMemory returns the memory budget of all connections in bytes.
 func (g *Gateway) maxMemory() int64 {
-	if most := g.limits.Load().MaxMemory; most > 0 {
-		return most
+	if limit := g.limits.Load().MaxMemory; limit > 0 {
+		return limit
 	}
 	return 1 << 62
 }
@@ -166,21 +166,21 @@ const growthStep = 1 << 20
 // as long as they keep reading.
 func (mg *memoryGuard) EnforceIfGrown(l *loop) {
 	if mg.Ledger.Growth() > growthStep {
-		mg.Enforce(l, slice)
+		mg.Enforce(l, turnBudget)
 	}
 }
 
-// CloseLargest closes the largest connections until the total memory use is at most the number of bytes in
-// "most". The budget limits how many it closes in one call. If another loop has a larger
+// CloseLargest closes the largest connections until the total memory use is at most the number of
+// bytes in "most". The budget limits how many it closes in one call. If another loop has a larger
 // connection, shed continues on that loop. It reports whether this loop must continue in its next
 // turn.
-func (mg *memoryGuard) CloseLargest(l *loop, most int64, budget int) (more bool) {
-	for mg.Ledger.Publish(); l.g.Held() > most; mg.Ledger.Publish() {
-		whose := l.g.firstToGo(most)
-		top, other := mg.Ledger.Top(whose), l.g.heaviest(whose)
+func (mg *memoryGuard) CloseLargest(l *loop, limit int64, budget int) (more bool) {
+	for mg.Ledger.Publish(); l.g.Held() > limit; mg.Ledger.Publish() {
+		kind := l.g.kindToClose(limit)
+		top, other := mg.Ledger.Top(kind), l.g.loopWithLargest(kind)
 		switch {
-		case top < other.memory.Ledger.PublishedTop(whose):
-			other.inbox.put(item{do: func(l *loop) { l.memory.CloseLargest(l, most, budget) }})
+		case top < other.memory.Ledger.PublishedTop(kind):
+			other.inbox.put(inboxItem{do: func(l *loop) { l.memory.CloseLargest(l, limit, budget) }})
 			other.poll.wake()
 			return false
 		case top == 0:
@@ -189,8 +189,8 @@ func (mg *memoryGuard) CloseLargest(l *loop, most int64, budget int) (more bool)
 			mg.recheck = true
 			return true
 		}
-		c := l.conns.At(mg.Ledger.Largest(whose))
-		l.g.tellShed(l, c)
+		c := l.conns.At(mg.Ledger.Largest(kind))
+		l.g.logMemoryClose(l, c)
 		l.close(c, Memory)
 		l.removeEnded()
 		budget--
@@ -198,20 +198,20 @@ func (mg *memoryGuard) CloseLargest(l *loop, most int64, budget int) (more bool)
 	return false
 }
 
-// heaviest returns the loop that has the largest connection. The argument selects the connections
-// with a credential or those without one.
-func (g *Gateway) heaviest(whose budget.Kind) *loop {
+// loopWithLargest returns the loop that has the largest connection. The argument selects the
+// connections with a credential or those without one.
+func (g *Gateway) loopWithLargest(kind budget.Kind) *loop {
 	return slices.MaxFunc(g.loops, func(a, b *loop) int {
-		return int(a.memory.Ledger.PublishedTop(whose) - b.memory.Ledger.PublishedTop(whose))
+		return int(a.memory.Ledger.PublishedTop(kind) - b.memory.Ledger.PublishedTop(kind))
 	})
 }
 
-// tellShed logs that c is closed for lack of memory, with the number of such closes so far. It logs
-// at most once a second.
-func (g *Gateway) tellShed(l *loop, c *conn) {
-	if g.shedding.isDue() {
+// logMemoryClose logs that c is closed for lack of memory, with the number of such closes so far.
+// It logs at most once a second.
+func (g *Gateway) logMemoryClose(l *loop, c *conn) {
+	if g.memoryCloses.isDue() {
 		g.cfg.Log.Warn("connections hold more than max_memory_bytes: those that hold most are closed",
 			"max_memory_bytes", g.limits.Load().MaxMemory, "held", g.Held(), "closed", g.Stats.Closed[Memory].Load()+1,
-			"peer", l.peers.AddrText(l, c), "key", l.firstKey(c), "bytes", c.aux.weight.Bytes())
+			"peer", l.peers.AddrText(l, c), "key", l.firstKey(c), "bytes", c.aux.account.Bytes())
 	}
 }

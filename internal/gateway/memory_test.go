@@ -9,28 +9,28 @@ import (
 	"gopush/internal/gateway/budget"
 )
 
-// checkScales compares the memory accounting of l with what its connections really use.
-func checkScales(l *loop, fatal func(format string, args ...any)) {
+// checkLedger compares the memory accounting of l with what its connections really use.
+func checkLedger(l *loop, fatal func(format string, args ...any)) {
 	l.removeEnded()
 	total, unproven, refs := int64(0), int64(0), make(map[*budget.Shared]int)
 	var tracked []uint32
 	l.eachConn(func(c *conn) {
-		n := c.holds()
+		n := c.memory()
 		total += int64(n)
 		if c.flags&isUnproven != 0 {
 			unproven += int64(n)
 		}
 		if c.out != nil {
 			for _, ch := range c.out.chunks {
-				if ch.of != nil {
-					refs[ch.of]++
+				if ch.shared != nil {
+					refs[ch.shared]++
 				}
 			}
 			n += c.out.shared
 		}
 		class := uint8(0)
 		if c.aux != nil {
-			class = c.aux.weight.Class()
+			class = c.aux.account.Class()
 		}
 		if class != budget.ClassOf(n) {
 			fatal("a connection that uses %d bytes is in class %d, want %d", n, class, budget.ClassOf(n))
@@ -57,7 +57,7 @@ func checkScales(l *loop, fatal func(format string, args ...any)) {
 
 // Whatever connections do, the accounting is correct, and the limit is enforced by closing the
 // largest connections.
-func TestTheHeaviestGoFirst(t *testing.T) {
+func TestLargestConnectionsAreClosedFirst(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		f := newFakeLoop(t.Fatalf, "o", "b")
@@ -74,20 +74,20 @@ func TestTheHeaviestGoFirst(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"join":   func(t *rapid.T) { f.join(rapid.SampledFrom([]string{"o", "b"}).Draw(t, "key"), -1) },
 			"resume": func(*rapid.T) { f.join("o", 0) },
-			"read":   func(*rapid.T) { f.read(); f.deliver() },
+			"read":   func(*rapid.T) { f.runJob(); f.deliver() },
 			"stall": func(t *rapid.T) {
-				if all := f.living(); len(all) > 0 {
-					f.engine.full[rapid.SampledFrom(all).Draw(t, "who").fd] = true
+				if all := f.openConns(); len(all) > 0 {
+					f.engine.full[rapid.SampledFrom(all).Draw(t, "connection").fd] = true
 				}
 			},
-			"room": func(t *rapid.T) {
-				if all := f.living(); len(all) > 0 {
-					f.engine.room(f.loop, rapid.SampledFrom(all).Draw(t, "who"))
+			"make writable": func(t *rapid.T) {
+				if all := f.openConns(); len(all) > 0 {
+					f.engine.makeWritable(f.loop, rapid.SampledFrom(all).Draw(t, "connection"))
 				}
 			},
 			"input": func(t *rapid.T) {
-				if all := f.living(); len(all) > 0 {
-					c := rapid.SampledFrom(all).Draw(t, "who")
+				if all := f.openConns(); len(all) > 0 {
+					c := rapid.SampledFrom(all).Draw(t, "connection")
 					in := make([]byte, rapid.IntRange(0, 20000).Draw(t, "bytes"))
 					c.in = &buffer{data: in}
 					f.loop.memory.Update(c)
@@ -97,41 +97,41 @@ func TestTheHeaviestGoFirst(t *testing.T) {
 				f.keys.post(rapid.SampledFrom([]string{"o", "b"}).Draw(t, "key"), rapid.Bool().Draw(t, "stored"))
 				f.deliver()
 			},
-			"fat": func(t *rapid.T) {
-				if all := f.living(); len(all) > 0 {
-					f.loop.sender.Send(f.loop, rapid.SampledFrom(all).Draw(t, "who"), big, 0)
+			"send large": func(t *rapid.T) {
+				if all := f.openConns(); len(all) > 0 {
+					f.loop.sender.Send(f.loop, rapid.SampledFrom(all).Draw(t, "connection"), big, 0)
 					f.loop.sender.Flush(f.loop)
 				}
 			},
 			"turn": func(t *rapid.T) {
-				weights := make(map[int32]uint8)
-				for _, c := range f.living() {
+				classes := make(map[int32]uint8)
+				for _, c := range f.openConns() {
 					if c.aux != nil {
-						weights[c.fd] = c.aux.weight.Class()
+						classes[c.fd] = c.aux.account.Class()
 					}
 				}
-				f.loop.memory.Enforce(f.loop, slice)
-				heaviest := uint8(0)
-				for _, c := range f.living() {
-					heaviest = max(heaviest, weights[c.fd])
-					delete(weights, c.fd)
+				f.loop.memory.Enforce(f.loop, turnBudget)
+				largest := uint8(0)
+				for _, c := range f.openConns() {
+					largest = max(largest, classes[c.fd])
+					delete(classes, c.fd)
 				}
-				for fd, class := range weights {
-					if class < heaviest {
-						t.Fatalf("connection %d of class %d is closed, and one of class %d is not", fd, class, heaviest)
+				for fd, class := range classes {
+					if class < largest {
+						t.Fatalf("connection %d of class %d is closed, and one of class %d is not", fd, class, largest)
 					}
 				}
-				if held := f.loop.memory.Ledger.Total(); held > limits.MaxMemory {
-					t.Fatalf("%d bytes are held, more than %d", held, limits.MaxMemory)
+				if used := f.loop.memory.Ledger.Total(); used > limits.MaxMemory {
+					t.Fatalf("%d bytes are used, more than %d", used, limits.MaxMemory)
 				}
 			},
-			"": func(t *rapid.T) { checkScales(f.loop, t.Fatalf) },
+			"": func(t *rapid.T) { checkLedger(f.loop, t.Fatalf) },
 		})
 	})
 }
 
 // If the largest connection is on another loop, that loop closes it.
-func TestTheHeaviestGoFirstInAnotherLoop(t *testing.T) {
+func TestLargestConnectionOfAnotherLoopIsClosed(t *testing.T) {
 	t.Parallel()
 	a, b := newFakeLoop(t.Fatalf, "k"), newFakeLoop(t.Fatalf, "k")
 	g := a.loop.g
@@ -142,7 +142,7 @@ func TestTheHeaviestGoFirstInAnotherLoop(t *testing.T) {
 	g.SetLimits(limits)
 	hold := func(f *fakeLoop, n int) *conn {
 		f.join("k", -1)
-		c := f.living()[len(f.living())-1]
+		c := f.openConns()[len(f.openConns())-1]
 		in := make([]byte, n)
 		c.in = &buffer{data: in}
 		f.loop.memory.Update(c)
@@ -153,12 +153,12 @@ func TestTheHeaviestGoFirstInAnotherLoop(t *testing.T) {
 	hold(a, 1<<10)
 	hold(a, 2<<10)
 	b.loop.memory.Ledger.Publish()
-	if a.loop.memory.Enforce(a.loop, slice); len(a.living()) != 2 || len(b.living()) != 2 {
-		t.Fatalf("%d and %d connections are left, want 2 and 2: the other loop is to close one", len(a.living()), len(b.living()))
+	if a.loop.memory.Enforce(a.loop, turnBudget); len(a.openConns()) != 2 || len(b.openConns()) != 2 {
+		t.Fatalf("%d and %d connections are left, want 2 and 2: the other loop is to close one", len(a.openConns()), len(b.openConns()))
 	}
 	b.loop.drainInbox()
-	if len(a.living()) != 2 || len(b.living()) != 1 {
-		t.Errorf("%d and %d connections are left, want 2 and 1", len(a.living()), len(b.living()))
+	if len(a.openConns()) != 2 || len(b.openConns()) != 1 {
+		t.Errorf("%d and %d connections are left, want 2 and 1", len(a.openConns()), len(b.openConns()))
 	}
 	if got := g.Stats.Closed[Memory].Load(); got != 1 {
 		t.Errorf("%d are counted as closed, want 1", got)
@@ -166,7 +166,7 @@ func TestTheHeaviestGoFirstInAnotherLoop(t *testing.T) {
 }
 
 // Catch-ups wait for memory, and continue when earlier ones release theirs.
-func TestResumesWaitForRoom(t *testing.T) {
+func TestCatchUpsWaitForMemory(t *testing.T) {
 	t.Parallel()
 	f := newFakeLoop(t.Fatalf, "o")
 	f.loop.g.loops = []*loop{f.loop}
@@ -183,38 +183,38 @@ func TestResumesWaitForRoom(t *testing.T) {
 	if reads := len(f.loop.g.pool.jobs); reads == 0 || reads > 3 {
 		t.Fatalf("%d pages are read at a time, want 1 to 3", reads)
 	}
-	if got := f.loop.g.Stats.Hungry.Load(); got < 17 {
-		t.Errorf("%d wait for room, want 17 or more", got)
+	if got := f.loop.g.Stats.WaitingForMemory.Load(); got < 17 {
+		t.Errorf("%d wait for memory, want 17 or more", got)
 	}
 	for range 1000 {
-		if !f.read() {
+		if !f.runJob() {
 			break
 		}
 		f.deliver()
-		f.loop.memory.Enforce(f.loop, slice)
+		f.loop.memory.Enforce(f.loop, turnBudget)
 		if len(f.loop.g.pool.jobs) > 3 {
 			t.Fatalf("%d pages are read at a time", len(f.loop.g.pool.jobs))
 		}
 	}
-	f.settle()
-	if got := f.loop.g.Stats.Hungry.Load(); got != 0 {
-		t.Errorf("%d wait for room when all have got theirs", got)
+	f.runUntilIdle()
+	if got := f.loop.g.Stats.WaitingForMemory.Load(); got != 0 {
+		t.Errorf("%d wait for memory after all catch-ups have ended", got)
 	}
-	if got := len(f.living()); got != 20 {
+	if got := len(f.openConns()); got != 20 {
 		t.Errorf("%d connections are left, want 20", got)
 	}
 }
 
 // Loops keep closing connections over several turns until the memory limit is met, even if nothing
 // else changes between turns.
-func TestTheBoundIsKeptOverTurns(t *testing.T) {
+func TestMemoryLimitIsEnforcedOverTurns(t *testing.T) {
 	t.Parallel()
 	a, b := newFakeLoop(t.Fatalf, "k"), newFakeLoop(t.Fatalf, "k")
 	g := a.loop.g
 	b.loop.g = g
 	g.loops = []*loop{a.loop, b.loop}
-	const each, n, most = 1 << 10, 50, 20 << 10
-	limit := func(bytes int64) {
+	const each, n, limit = 1 << 10, 50, 20 << 10
+	setLimit := func(bytes int64) {
 		limits := *g.limits.Load()
 		limits.MaxMemory = bytes
 		g.SetLimits(limits)
@@ -232,7 +232,7 @@ func TestTheBoundIsKeptOverTurns(t *testing.T) {
 		for range n {
 			f.join("k", -1)
 		}
-		for i, c := range f.living() {
+		for i, c := range f.openConns() {
 			in := make([]byte, each+i)
 			c.in = &buffer{data: in}
 			f.loop.memory.Update(c)
@@ -242,19 +242,19 @@ func TestTheBoundIsKeptOverTurns(t *testing.T) {
 	steps := []struct {
 		what  string
 		bytes int64
-	}{{"when it was passed", most}, {"when it was lowered", most / 2}}
+	}{{"when it was passed", limit}, {"when it was lowered", limit / 2}}
 	for _, s := range steps {
-		limit(s.bytes)
+		setLimit(s.bytes)
 		turns()
-		if held := g.Held(); held > s.bytes || held < s.bytes/2 {
-			t.Errorf("%d bytes are held %s, want at most %d, and not much less", held, s.what, s.bytes)
+		if used := g.Held(); used > s.bytes || used < s.bytes/2 {
+			t.Errorf("%d bytes are used %s, want at most %d, and not much less", used, s.what, s.bytes)
 		}
 	}
 }
 
 // Connections without a credential are closed first if they use much memory. They stay open if
 // other connections are the ones that use much memory.
-func TestMemoryOfConnectionsWithoutACredential(t *testing.T) {
+func TestUnprovenConnectionsHaveSmallMemoryShare(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
@@ -263,8 +263,8 @@ func TestMemoryOfConnectionsWithoutACredential(t *testing.T) {
 		subscriber, without int
 		stays               bool
 	}{
-		{"they hold much", 6 << 10, 2 << 10, true},
-		{"they hold little", 12 << 10, 200, false},
+		{"they use much memory", 6 << 10, 2 << 10, true},
+		{"they use little memory", 12 << 10, 200, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -276,7 +276,7 @@ func TestMemoryOfConnectionsWithoutACredential(t *testing.T) {
 			g.SetLimits(limits)
 			hold := func(n int, flags flags) id {
 				f.join("k", -1)
-				c := f.living()[len(f.living())-1]
+				c := f.openConns()[len(f.openConns())-1]
 				in := make([]byte, n)
 				c.in, c.flags = &buffer{data: in}, c.flags|flags
 				f.loop.memory.Update(c)
@@ -286,15 +286,15 @@ func TestMemoryOfConnectionsWithoutACredential(t *testing.T) {
 			for range 4 {
 				hold(tt.without, isUnproven)
 			}
-			f.loop.memory.Enforce(f.loop, slice)
+			f.loop.memory.Enforce(f.loop, turnBudget)
 			if stays := f.loop.find(subscriber) != nil; stays != tt.stays {
-				t.Errorf("the subscriber stays: %v, want %v; %d connections are left", stays, tt.stays, len(f.living()))
+				t.Errorf("the subscriber stays: %v, want %v; %d connections are left", stays, tt.stays, len(f.openConns()))
 			}
-			if without := len(f.living()); !tt.stays && without != 4 {
-				t.Errorf("%d connections are left, want 4", without)
+			if unproven := len(f.openConns()); !tt.stays && unproven != 4 {
+				t.Errorf("%d connections are left, want 4", unproven)
 			}
 			if f.loop.memory.Ledger.Total() > limits.MaxMemory {
-				t.Errorf("%d bytes are held, more than %d", f.loop.memory.Ledger.Total(), limits.MaxMemory)
+				t.Errorf("%d bytes are used, more than %d", f.loop.memory.Ledger.Total(), limits.MaxMemory)
 			}
 		})
 	}

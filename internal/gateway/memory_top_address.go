@@ -7,85 +7,85 @@ import (
 	"gopush/internal/gateway/budget"
 )
 
-// hoarder is an address that uses nearly all of the memory budget. Some of its connections are
+// topAddress is an address that uses nearly all of the memory budget. Some of its connections are
 // closed for each page that other addresses need.
-type hoarder struct {
-	from  fair.Address
-	loop  *loop // the loop with its largest connections; nil if there is no such address
-	found time.Time
+type topAddress struct {
+	from     fair.Address
+	loop     *loop // the loop with its largest connections; nil if there is no such address
+	searched time.Time
 }
 
-func (h *hoarder) exists() bool { return h != nil && h.loop != nil }
+func (top *topAddress) exists() bool { return top != nil && top.loop != nil }
 
-// giveUp asynchronously closes connections of the address h until "size" bytes are freed. It then
+// free asynchronously closes connections of the address h until "size" bytes are freed. It then
 // calls the function "done", which must not block.
-func (h *hoarder) giveUp(size int, done func()) {
-	h.loop.inbox.put(item{do: func(l *loop) {
-		l.memory.closeLargestOf(l, h.from, size)
+func (top *topAddress) free(size int, done func()) {
+	top.loop.inbox.put(inboxItem{do: func(l *loop) {
+		l.memory.closeLargestOf(l, top.from, size)
 		l.memory.Ledger.Publish()
 		done()
 	}})
-	h.loop.poll.wake()
+	top.loop.poll.wake()
 }
 
 const (
-	hoarderLasts = 100 * time.Millisecond // how long the result of searchTopAddress is valid
-	// heaviestLooked is how many of the largest connections are examined. An address that has three
+	topAddressLifetime = 100 * time.Millisecond // how long the result of searchTopAddress is valid
+	// largestExamined is how many of the largest connections are examined. An address that has three
 	// quarters of them is taken to use nearly all of the memory.
-	heaviestLooked = 32
+	largestExamined = 32
 )
 
-// findHoarder returns the address that uses nearly all of the memory. It returns nil if there is
+// findTopAddress returns the address that uses nearly all of the memory. It returns nil if there is
 // none, or if the last result is too old, in which case it starts a new search.
-func (g *Gateway) findHoarder() *hoarder {
-	h := g.hoarder.Load()
-	if h == nil || time.Since(h.found) > hoarderLasts {
-		heaviest := g.heaviest(budget.Proven)
-		heaviest.inbox.put(item{do: func(l *loop) { l.memory.searchTopAddress(l) }})
-		heaviest.poll.wake()
+func (g *Gateway) findTopAddress() *topAddress {
+	top := g.topAddress.Load()
+	if top == nil || time.Since(top.searched) > topAddressLifetime {
+		largest := g.loopWithLargest(budget.Proven)
+		largest.inbox.put(inboxItem{do: func(l *loop) { l.memory.searchTopAddress(l) }})
+		largest.poll.wake()
 		return nil
 	}
-	if !h.exists() {
+	if !top.exists() {
 		return nil
 	}
-	return h
+	return top
 }
 
-// searchTopAddress checks whether one address has most of the loop's largest connections, and stores
-// the result in Gateway.hoarder.
+// searchTopAddress checks whether one address has most of the loop's largest connections, and
+// stores the result in Gateway.topAddress.
 func (mg *memoryGuard) searchTopAddress(l *loop) {
-	h, counts, looked := &hoarder{found: time.Now()}, make(map[fair.Address]int), 0
+	top, counts, examined := &topAddress{searched: time.Now()}, make(map[fair.Address]int), 0
 	mg.eachLargest(l, func(_ *conn, from fair.Address) (more bool) {
-		if counts[from]++; counts[from] > counts[h.from] {
-			h.from = from
+		if counts[from]++; counts[from] > counts[top.from] {
+			top.from = from
 		}
-		looked++
-		return looked < heaviestLooked
+		examined++
+		return examined < largestExamined
 	})
-	if looked > 0 && counts[h.from]*4 >= looked*3 {
-		h.loop = l
+	if examined > 0 && counts[top.from]*4 >= examined*3 {
+		top.loop = l
 	}
-	l.g.hoarder.Store(h)
+	l.g.topAddress.Store(top)
 }
 
 // closeLargestOf closes the largest connections of the given address until "size" bytes are freed.
 func (mg *memoryGuard) closeLargestOf(l *loop, from fair.Address, size int) {
 	for size > 0 {
-		var heaviest *conn
-		looked := 0
+		var largest *conn
+		examined := 0
 		mg.eachLargest(l, func(c *conn, a fair.Address) (more bool) {
 			if a == from {
-				heaviest = c
+				largest = c
 			}
-			looked++
-			return heaviest == nil && looked < heaviestLooked
+			examined++
+			return largest == nil && examined < largestExamined
 		})
-		if heaviest == nil {
+		if largest == nil {
 			return
 		}
-		size -= heaviest.aux.weight.Bytes()
-		l.g.tellShed(l, heaviest)
-		l.close(heaviest, Memory)
+		size -= largest.aux.account.Bytes()
+		l.g.logMemoryClose(l, largest)
+		l.close(largest, Memory)
 		l.removeEnded()
 	}
 }

@@ -16,29 +16,30 @@ import (
 //
 //	step finishes a pass ─> choose, by ID ─> Flush ─> end reads the clock ─> Latencies
 
-// timeEvery is the time between two messages that a loop measures, as a difference of IDs.
-const timeEvery = int64(5 * time.Millisecond / message.MidTick)
+// latencySampleInterval is the time between two messages that a loop measures, as a difference of
+// IDs.
+const latencySampleInterval = int64(5 * time.Millisecond / message.MidTick)
 
-// timing chooses the messages that a loop measures. The holder of the loop's lock owns it.
-type timing struct {
-	last int64 // ID of the message that was measured last
-	now  int64 // ID of the message to measure after the batch is sent; 0 if none
+// latencySampler chooses the messages that a loop measures. The holder of the loop's lock owns it.
+type latencySampler struct {
+	last    int64 // ID of the message that was measured last
+	pending int64 // ID of the message to measure after the batch is sent; 0 if none
 }
 
 // choose selects m for measurement if a sample is due. IDs can also go backwards, because messages
 // come from other nodes too, whose clocks may be behind.
-func (t *timing) choose(m *message.Message) {
-	if since := m.Mid - t.last; since >= timeEvery || since <= -timeEvery {
-		t.last, t.now = m.Mid, m.Mid
+func (t *latencySampler) choose(m *message.Message) {
+	if since := m.Mid - t.last; since >= latencySampleInterval || since <= -latencySampleInterval {
+		t.last, t.pending = m.Mid, m.Mid
 	}
 }
 
-// end records in s the latency of the message that timing.choose selected, if any. It must be
+// record records in s the latency of the message that timing.choose selected, if any. It must be
 // called after the message has been sent.
-func (t *timing) end(s *Latencies) {
-	if t.now != 0 {
-		s.add(time.Since(message.MidTime(t.now)))
-		t.now = 0
+func (t *latencySampler) record(s *Latencies) {
+	if t.pending != 0 {
+		s.add(time.Since(message.MidTime(t.pending)))
+		t.pending = 0
 	}
 }
 
@@ -66,11 +67,11 @@ type Latencies struct {
 	sum    atomic.Int64                         // nanoseconds
 }
 
-func (s *Latencies) add(took time.Duration) {
-	took = max(took, 0) // The clocks of nodes differ, and a clock may be set back.
-	bucket, _ := slices.BinarySearch(latencyBounds[:], (took + time.Microsecond - 1).Microseconds())
+func (s *Latencies) add(elapsed time.Duration) {
+	elapsed = max(elapsed, 0) // The clocks of nodes differ, and a clock may be set back.
+	bucket, _ := slices.BinarySearch(latencyBounds[:], (elapsed + time.Microsecond - 1).Microseconds())
 	s.counts[bucket].Add(1)
-	s.sum.Add(int64(took))
+	s.sum.Add(int64(elapsed))
 }
 
 // Counts appends the number of messages in each bucket to dst and returns the result.
@@ -83,8 +84,8 @@ func (s *Latencies) Counts(dst []int64) []int64 {
 
 // deliverySeconds exports Latencies as a Prometheus histogram.
 type deliverySeconds struct {
-	of   *Latencies
-	desc *prometheus.Desc
+	latencies *Latencies
+	desc      *prometheus.Desc
 }
 
 func newDeliverySeconds(of *Latencies) deliverySeconds {
@@ -98,10 +99,10 @@ func (d deliverySeconds) Describe(descs chan<- *prometheus.Desc) { descs <- d.de
 // Collect implements prometheus.Collector.
 func (d deliverySeconds) Collect(metrics chan<- prometheus.Metric) {
 	count, buckets := uint64(0), make(map[float64]uint64, len(latencyBounds))
-	for i, n := range d.of.Counts(nil) {
+	for i, n := range d.latencies.Counts(nil) {
 		if count += uint64(n); i < len(latencyBounds) {
 			buckets[float64(latencyBounds[i])/1e6] = count
 		}
 	}
-	metrics <- prometheus.MustNewConstHistogram(d.desc, count, time.Duration(d.of.sum.Load()).Seconds(), buckets)
+	metrics <- prometheus.MustNewConstHistogram(d.desc, count, time.Duration(d.latencies.sum.Load()).Seconds(), buckets)
 }

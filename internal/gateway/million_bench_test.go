@@ -30,7 +30,7 @@ func BenchmarkMillion(b *testing.B) {
 		n = 100_000
 	}
 	b.Run("own keys", func(b *testing.B) {
-		s := newCrowd(b, n, func(i int) string { return fmt.Sprintf("user%07d", i) })
+		s := newManyConns(b, n, func(i int) string { return fmt.Sprintf("user%07d", i) })
 		b.Run("collect", s.benchCollect)
 		b.Run("push", func(b *testing.B) { s.benchPush(b) })
 		b.Run("push while collecting", func(b *testing.B) {
@@ -39,7 +39,7 @@ func BenchmarkMillion(b *testing.B) {
 		})
 	})
 	b.Run("one key", func(b *testing.B) {
-		s := newCrowd(b, n, func(int) string { return "everybody" })
+		s := newManyConns(b, n, func(int) string { return "everybody" })
 		b.Run("collect", s.benchCollect)
 		b.Run("broadcast", s.benchBroadcast)
 	})
@@ -47,9 +47,9 @@ func BenchmarkMillion(b *testing.B) {
 
 // An idle connection with a key of its own uses no more heap than the package comment promises.
 // That includes its slot in the loop, its channel, its key and its map entry.
-func TestAnIdleConnectionCostsLittleHeap(t *testing.T) {
+func TestIdleConnectionHeapSize(t *testing.T) {
 	const n = 30_000 // Maps grow by doubling, and this number is just after a growth step.
-	s := newCrowd(t, n, func(i int) string { return fmt.Sprintf("user%07d", i) })
+	s := newManyConns(t, n, func(i int) string { return fmt.Sprintf("user%07d", i) })
 	if got := s.heapPerConn(); got > 271 {
 		t.Errorf("each of %d connections takes %.0f bytes of heap, want at most 271", n, got)
 	}
@@ -64,36 +64,36 @@ func TestAnIdleConnectionCostsLittleHeap(t *testing.T) {
 	}
 }
 
-// crowd is very many connections of a running gateway, without sockets.
-type crowd struct {
+// manyConns is very many connections of a running gateway, without sockets.
+type manyConns struct {
 	hub    *channel.Hub
-	void   *void
+	poller *nullPoller
 	loop   *loop
 	n      int
 	key    func(i int) string // returns the key that connection i subscribes to
 	before uint64             // bytes of live heap without the connections
 }
 
-// newCrowd adds n connections. Connection i subscribes to key(i) with a real client request. They
-// are closed when the test ends.
-func newCrowd(tb testing.TB, n int, key func(i int) string) *crowd {
+// newManyConns adds n connections. Connection i subscribes to key(i) with a real client request.
+// They are closed when the test ends.
+func newManyConns(tb testing.TB, n int, key func(i int) string) *manyConns {
 	tb.Helper()
 	hub, err := channel.Open(tb.Context(), channel.Config{Store: memory.New(memory.Config{}), Node: "n"})
 	if err != nil {
 		tb.Fatal(err)
 	}
-	g, v := newVoidGateway(tb, hub)
-	s := &crowd{hub: hub, void: v, loop: g.loops[0], n: n, key: key, before: liveHeap()}
+	g, v := newNullGateway(tb, hub)
+	s := &manyConns{hub: hub, poller: v, loop: g.loops[0], n: n, key: key, before: liveHeap()}
 	tb.Cleanup(runBoth(hub, g))
-	greeted := v.expect(n)
-	for from := 0; from < n; from += slice {
+	subscribed := v.expect(n)
+	for from := 0; from < n; from += turnBudget {
 		g.loops[0].do(func(l *loop) {
-			for i := from; i < min(from+slice, n); i++ {
+			for i := from; i < min(from+turnBudget, n); i++ {
 				l.input(l.add(&Listener{}, int32(i)), subCommand(key(i)))
 			}
 		})
 	}
-	<-greeted
+	<-subscribed
 	return s
 }
 
@@ -116,12 +116,12 @@ func runBoth(hub *channel.Hub, g *Gateway) (stop func()) {
 }
 
 // heapPerConn returns the bytes of live heap for each connection.
-func (s *crowd) heapPerConn() float64 {
+func (s *manyConns) heapPerConn() float64 {
 	return (float64(liveHeap()) - float64(s.before)) / float64(s.n)
 }
 
 // benchCollect measures one garbage collection.
-func (s *crowd) benchCollect(b *testing.B) {
+func (s *manyConns) benchCollect(b *testing.B) {
 	before := readGC()
 	for b.Loop() {
 		runtime.GC()
@@ -134,23 +134,23 @@ func (s *crowd) benchCollect(b *testing.B) {
 
 // benchPush measures the time from Publish to the write, for sequential pushes to one subscriber
 // each. It yields the processor between pushes.
-func (s *crowd) benchPush(b *testing.B) {
+func (s *manyConns) benchPush(b *testing.B) {
 	const hot = 10_000 // number of keys that are pushed to, spread evenly and warmed up first
 	key := func(i int) string { return s.key(i * 7919 % s.n) }
 	for i := range hot {
 		s.push(key(i))
 	}
-	took := hdrhistogram.New(1, int64(time.Minute), 3)
+	latencies := hdrhistogram.New(1, int64(time.Minute), 3)
 	for b.Loop() {
 		next := time.Now().Add(pushPause)
-		took.RecordValue(int64(s.push(key(rand.IntN(hot)))))
+		latencies.RecordValue(int64(s.push(key(rand.IntN(hot)))))
 		for time.Now().Before(next) {
 			runtime.Gosched()
 		}
 	}
 	b.ReportMetric(0, "ns/op") // ns/op is meaningless here
 	for name, percent := range map[string]float64{"p50-µs": 50, "p99-µs": 99, "max-µs": 100} {
-		b.ReportMetric(float64(took.ValueAtPercentile(percent))/1e3, name)
+		b.ReportMetric(float64(latencies.ValueAtPercentile(percent))/1e3, name)
 	}
 }
 
@@ -159,23 +159,23 @@ const pushPause = 100 * time.Microsecond
 
 // push pushes an unstored message to a key with one subscriber, and returns the time until it was
 // written.
-func (s *crowd) push(key string) time.Duration {
-	written := s.void.expect(1)
-	began := time.Now()
+func (s *manyConns) push(key string) time.Duration {
+	written := s.poller.expect(1)
+	start := time.Now()
 	s.hub.Publish(context.Background(), []message.Push{{Key: key, Payload: payload128}})
-	return (<-written).Sub(began)
+	return (<-written).Sub(start)
 }
 
 // benchBroadcast measures the delivery of one message to all connections after an idle period.
-func (s *crowd) benchBroadcast(b *testing.B) {
+func (s *manyConns) benchBroadcast(b *testing.B) {
 	b.ReportAllocs()
 	push := []message.Push{{Key: s.key(0), Payload: payload128}}
 	for b.Loop() {
-		written := s.void.expect(s.n)
+		written := s.poller.expect(s.n)
 		s.hub.Publish(context.Background(), push)
 		<-written
 		b.StopTimer()
-		time.Sleep(restMost)
+		time.Sleep(maxPause)
 		b.StartTimer()
 	}
 	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(s.n), "ns/delivery")

@@ -35,10 +35,10 @@ func (ps *peers) IsForwarded(c *conn) bool { return ps.origins[c.index].forwarde
 type origin struct {
 	// the forwarded address; invalid if the connection is direct or the address is unknown
 	addr      netip.AddrPort
-	forwarded bool         // a proxy forwards the connection for a client
-	counted   bool         // the connection is counted in Gateway.addresses
-	client    fair.Address // kept while the connection is counted or unproven
-	seat      *seat        // entry in Gateway.unproven; nil if the connection is proven
+	forwarded bool           // a proxy forwards the connection for a client
+	counted   bool           // the connection is counted in Gateway.addressCounts
+	client    fair.Address   // kept while the connection is counted or unproven
+	entry     *evictionEntry // entry in Gateway.unproven; nil if the connection is proven
 }
 
 // trustsProxy reports whether a peer with the given address is trusted to report client addresses.
@@ -46,17 +46,17 @@ func (l *Limits) trustsProxy(a netip.Addr) bool {
 	return slices.ContainsFunc(l.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// receive applies the connection limits to a connection that was just accepted from the given
+// admitAccepted applies the connection limits to a connection that was just accepted from the given
 // address. It returns the origin and the initial state, and reports whether the connection is
 // admitted.
-func (g *Gateway) receive(kind Kind, from netip.AddrPort) (o origin, s state, ok bool) {
+func (g *Gateway) admitAccepted(kind Kind, from netip.AddrPort) (o origin, s state, ok bool) {
 	limits := g.limits.Load()
 	if limits.trustsProxy(from.Addr()) {
 		o.client = fair.AddressOf(from.Addr())
 		if ok = g.admit(kind, o.client); !ok {
 			g.logRefusal(MaxConnections, from.String())
 		}
-		return o, announced, ok
+		return o, expectsProxyHeader, ok
 	}
 	if why := g.countAddress(&o, kind, from.Addr()); why != 0 {
 		g.Stats.Accepted.Add(1)
@@ -65,7 +65,7 @@ func (g *Gateway) receive(kind Kind, from netip.AddrPort) (o origin, s state, ok
 	}
 	if ok = g.admit(kind, o.client); !ok {
 		g.logRefusal(MaxConnections, from.String())
-		g.discount(&o)
+		g.uncount(&o)
 	}
 	return o, sniffing, ok
 }
@@ -79,27 +79,27 @@ func (g *Gateway) countAddress(o *origin, kind Kind, a netip.Addr) Reason {
 	if kind != Public || !a.IsValid() || a.IsLoopback() || limits.MaxPerAddress == 0 && limits.MaxHandshakesPerAddress == 0 || limits.trustsProxy(a) {
 		return 0
 	}
-	why := g.addresses.enter(o.client, limits.MaxPerAddress, limits.MaxHandshakesPerAddress, time.Now())
+	why := g.addresses.add(o.client, limits.MaxPerAddress, limits.MaxHandshakesPerAddress, time.Now())
 	if o.counted = why == 0; !o.counted {
 		g.logRefusal(why, a.String())
 	}
 	return why
 }
 
-// discount removes a connection with origin o from the per-address counts and from the unproven
+// uncount removes a connection with origin o from the per-address counts and from the unproven
 // connections.
-func (g *Gateway) discount(o *origin) {
+func (g *Gateway) uncount(o *origin) {
 	if o.counted {
-		g.addresses.leave(o.client)
+		g.addresses.remove(o.client)
 		o.counted = false
 	}
-	g.unproven.leave(o.seat)
-	o.seat = nil
+	g.unproven.remove(o.entry)
+	o.entry = nil
 }
 
 // SetOrigin stores the origin of c, unless it holds no information.
 func (ps *peers) SetOrigin(c *conn, o origin) {
-	if !o.counted && o.seat == nil {
+	if !o.counted && o.entry == nil {
 		o.client = fair.Address{}
 	}
 	if o == (origin{}) {
@@ -112,7 +112,7 @@ func (ps *peers) SetOrigin(c *conn, o origin) {
 }
 
 // TakeOrigin removes the origin of c from the loop and returns it. The connection still counts
-// towards the limits of its address until Gateway.discount is called.
+// towards the limits of its address until Gateway.uncount is called.
 func (ps *peers) TakeOrigin(c *conn) origin {
 	if len(ps.origins) == 0 {
 		return origin{}
@@ -174,7 +174,7 @@ func (g *Gateway) forwardedFor(r *http.Request, peer netip.Addr) (o origin, refu
 		o.addr = netip.AddrPortFrom(client, 0)
 	}
 	if why := g.countAddress(&o, Public, client); why != 0 {
-		return o, tooMany(why)
+		return o, tooManyConnections(why)
 	}
 	return o, nil
 }
@@ -208,6 +208,6 @@ func (ps *peers) Address(l *loop, c *conn) fair.Address {
 func (ps *peers) RemoveOrigin(l *loop, c *conn) {
 	if len(ps.origins) > 0 {
 		o := ps.TakeOrigin(c)
-		l.g.discount(&o)
+		l.g.uncount(&o)
 	}
 }

@@ -11,14 +11,14 @@ import (
 // Connections that are replaced by new ones are closed late if their loop or goroutine is waiting
 // for a processor. However many clients connect meanwhile, the node must not use up its
 // descriptors.
-func TestConnectionsThatAreNotClosedYetAreFew(t *testing.T) {
+func TestPendingEvictionsAreBounded(t *testing.T) {
 	t.Parallel()
 	for name, engine := range map[string]Engine{"auto": EngineAuto, "net": EngineNet} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const most = 2 * fewUnproven
+			const limit = 2 * toleratedUnproven
 			limits := testLimits()
-			limits.MaxConnections, limits.FirstPacketTimeout = most, time.Hour
+			limits.MaxConnections, limits.FirstPacketTimeout = limit, time.Hour
 			g, err := New(Config{Keys: &fakeKeys{}, Loops: 2, Engine: engine, Limits: limits})
 			if err != nil {
 				t.Fatal(err)
@@ -34,7 +34,7 @@ func TestConnectionsThatAreNotClosedYetAreFew(t *testing.T) {
 				stop()
 				running.Wait()
 			})
-			come := func(n int) {
+			connect := func(n int) {
 				for range n {
 					c, err := net.Dial("tcp", ln.Addr().String())
 					if err != nil {
@@ -43,16 +43,16 @@ func TestConnectionsThatAreNotClosedYetAreFew(t *testing.T) {
 					t.Cleanup(func() { c.Close() })
 				}
 			}
-			come(most)
-			eventually(t, "connections that are missing", func() (int, bool) { n := most - g.Connections(); return n, n == 0 })
+			connect(limit)
+			eventually(t, "connections that are missing", func() (int, bool) { n := limit - g.Connections(); return n, n == 0 })
 			g.loops[1].mu.Lock() // Simulate a loop that is waiting for a processor.
-			come(4 * most)
-			eventually(t, "connections between loops", func() (int, bool) { return int(g.leaving.Load() + g.placing.Load()), !g.mayAccept() })
-			if got, bound := g.Connections(), most+maxBetween+len(g.loops); got > bound {
+			connect(4 * limit)
+			eventually(t, "connections between loops", func() (int, bool) { return int(g.evicting.Load() + g.assigning.Load()), !g.mayAccept() })
+			if got, bound := g.Connections(), limit+maxInTransition+len(g.loops); got > bound {
 				t.Errorf("%d connections are open, want at most %d", got, bound)
 			}
 			g.loops[1].mu.Unlock()
-			eventually(t, "connections between loops", func() (int, bool) { n := int(g.leaving.Load() + g.placing.Load()); return n, n == 0 })
+			eventually(t, "connections between loops", func() (int, bool) { n := int(g.evicting.Load() + g.assigning.Load()); return n, n == 0 })
 		})
 	}
 }

@@ -19,14 +19,14 @@ import (
 // An address that exhausts a shared resource must not delay other addresses. In these tests, the
 // clients that exhaust the resource connect from 127.0.0.2, and the others from 127.0.0.1.
 const (
-	crowded      = "127.0.0.2"
-	atMostLonger = time.Second // the extra delay that other clients may see
+	greedyAddress = "127.0.0.2"
+	maxExtraDelay = time.Second // the extra delay that other clients may see
 )
 
-// subscription returns the command that subscribes to key with the given token, and resumes after
+// subscribeCommand returns the command that subscribes to key with the given token, and resumes after
 // the message ID mid.
-func subscription(key, token string, mid int) string {
-	args := []string{"sub", key, "60", token, "1", fmt.Sprint(mid)}
+func subscribeCommand(key, token string, messageID int) string {
+	args := []string{"sub", key, "60", token, "1", fmt.Sprint(messageID)}
 	text := fmt.Sprintf("*%d\r\n", len(args))
 	for _, a := range args {
 		text += fmt.Sprintf("$%d\r\n%s\r\n", len(a), a)
@@ -37,7 +37,7 @@ func subscription(key, token string, mid int) string {
 // awaitCount waits until the function "count" returns at least the wanted value.
 func awaitCount(t *testing.T, what string, want int64, count func() int64) {
 	t.Helper()
-	for end := time.Now().Add(patience); count() < want; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(timeout); count() < want; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%s: %d, want %d", what, count(), want)
 		}
@@ -46,14 +46,14 @@ func awaitCount(t *testing.T, what string, want int64, count func() int64) {
 
 // More than max_joining token checks of one address hang. Clients from another address must not be
 // delayed.
-func TestOneAddressThatJoinsKeepsNoOtherWaiting(t *testing.T) {
+func TestSlowChecksOfOneAddressDelayNoOther(t *testing.T) {
 	t.Parallel()
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		const most = 8
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		const limit = 8
 		var checking atomic.Int64
 		end := make(chan struct{})
 		g := start(t, engine, func(cfg *gateway.Config) {
-			cfg.Limits.MaxJoining, cfg.Limits.JoiningWait, cfg.Limits.FirstPacketTimeout = most, time.Hour, time.Hour
+			cfg.Limits.MaxJoining, cfg.Limits.JoiningWait, cfg.Limits.FirstPacketTimeout = limit, time.Hour, time.Hour
 			cfg.Revocations = func() uint64 { return 0 }
 			cfg.Authorize = func(_ context.Context, _, token string) (message.Pass, error) {
 				if token == "slow" {
@@ -64,14 +64,14 @@ func TestOneAddressThatJoinsKeepsNoOtherWaiting(t *testing.T) {
 			}
 		})
 		t.Cleanup(func() { close(end) })
-		for range 3 * most {
-			io.WriteString(dialFrom(t, crowded, g.addr), subscription("k", "slow", 0))
+		for range 3 * limit {
+			io.WriteString(dialFrom(t, greedyAddress, g.addr), subscribeCommand("k", "slow", 0))
 		}
-		awaitCount(t, "checks of the crowd", most, checking.Load)
+		awaitCount(t, "token checks of the greedy address", limit, checking.Load)
 		for i := range 5 {
-			began := time.Now()
-			if answer, err := comer(g.addr, i%2 == 0); answer != "in" || time.Since(began) > atMostLonger {
-				t.Fatalf("another client is answered %q, %v after %v", answer, err, time.Since(began))
+			start := time.Now()
+			if answer, err := trySubscribe(g.addr, i%2 == 0); answer != "in" || time.Since(start) > maxExtraDelay {
+				t.Fatalf("another client is answered %q, %v after %v", answer, err, time.Since(start))
 			}
 		}
 	})
@@ -80,7 +80,7 @@ func TestOneAddressThatJoinsKeepsNoOtherWaiting(t *testing.T) {
 // Clients of one address request a backlog and do not read it, which uses up the memory for
 // catch-ups. Other clients must still get their backlogs. The test does not run in parallel, so
 // that the store reads for the first address finish in time.
-func TestOneAddressThatDoesNotReadKeepsNoOtherWaiting(t *testing.T) {
+func TestUnreadBacklogsOfOneAddressDelayNoOther(t *testing.T) {
 	g := start(t, gateway.EngineAuto, func(cfg *gateway.Config) {
 		cfg.Limits.MaxMemory, cfg.Limits.MaxPendingBytes = 4<<20, 4<<20
 	})
@@ -92,41 +92,41 @@ func TestOneAddressThatDoesNotReadKeepsNoOtherWaiting(t *testing.T) {
 	for i := range keys {
 		key := fmt.Sprint("big", i)
 		g.push(t, key, text(i*(50<<10)), time.Hour)
-		for range 4 + 2*gateway.NarrowTakes/(256<<10) { // more than the sockets buffer
+		for range 4 + 2*gateway.SmallBufferBytes/(256<<10) { // more than the sockets buffer
 			g.push(t, key, text(256<<10), time.Hour)
 		}
 	}
 	for range missed {
 		g.push(t, "k", text(256<<10), time.Hour)
 	}
-	before := g.catchUp(t, missed)
+	before := g.timeCatchUp(t, missed)
 	for i := range 8 * keys {
-		c := dialWith(t, net.Dialer{Control: gateway.Narrow}, crowded, g.addr)
-		io.WriteString(c, subscription(fmt.Sprint("big", i%keys), "", 0))
+		c := dialWith(t, net.Dialer{Control: gateway.SmallBuffers}, greedyAddress, g.addr)
+		io.WriteString(c, subscribeCommand(fmt.Sprint("big", i%keys), "", 0))
 	}
 	sent, since := int64(0), time.Now()
-	awaitCount(t, "resumes that wait for memory, while nobody reads", 3, func() int64 {
+	awaitCount(t, "catch-ups that wait for memory while no client reads", 3, func() int64 {
 		if now := g.Stats.Resent.Load(); now != sent {
 			sent, since = now, time.Now()
 		}
 		if time.Since(since) < 100*time.Millisecond {
 			return 0
 		}
-		return g.Stats.Hungry.Load()
+		return g.Stats.WaitingForMemory.Load()
 	})
-	if took := g.catchUp(t, missed); took > before+atMostLonger {
-		t.Errorf("another client has what it missed after %v, before %v", took, before)
+	if elapsed := g.timeCatchUp(t, missed); elapsed > before+maxExtraDelay {
+		t.Errorf("another client gets its missed messages after %v, before %v", elapsed, before)
 	}
 }
 
-// catchUp returns the shortest time, of several tries, that a client needs to get its missed
+// timeCatchUp returns the shortest time, of several tries, that a client needs to get its missed
 // messages. The minimum is used because a busy machine slows down only some tries, whereas an
 // address that uses up the memory slows down all of them.
-func (g *server) catchUp(t *testing.T, missed int) time.Duration {
+func (g *server) timeCatchUp(t *testing.T, missed int) time.Duration {
 	t.Helper()
-	best := patience
+	best := timeout
 	for range 5 {
-		began := time.Now()
+		start := time.Now()
 		d, err := subscribe(g.addr, "k", 0)
 		if err != nil {
 			t.Fatal(err)
@@ -144,7 +144,7 @@ func (g *server) catchUp(t *testing.T, missed int) time.Duration {
 		// because a page that is larger than estimated briefly makes the client the largest
 		// connection.
 		case err == nil:
-			best = min(best, time.Since(began))
+			best = min(best, time.Since(start))
 		}
 	}
 	return best

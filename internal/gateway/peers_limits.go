@@ -7,9 +7,9 @@ import (
 	"gopush/internal/fair"
 )
 
-// addresses counts, for each client address, the open connections and the connections made in the
-// current second. An address for which both are zero has no entry.
-type addresses struct {
+// addressCounts counts, for each client address, the open connections and the connections made in
+// the current second. An address for which both are zero has no entry.
+type addressCounts struct {
 	mu     sync.Mutex
 	open   map[fair.Address]uint32 // guarded by mu, like all fields below
 	recent map[fair.Address]uint32 // connections made in the current second
@@ -20,10 +20,10 @@ type addresses struct {
 // rate-limited.
 const maxRecent = 1 << 16
 
-// enter counts a new connection from the address k and returns 0, or returns the reason for
+// add counts a new connection from the address k and returns 0, or returns the reason for
 // refusing the connection. The argument "most" limits the open connections of k, and "rate" limits
 // its new connections per second. For both, 0 means no limit.
-func (a *addresses) enter(k fair.Address, most, rate int, now time.Time) Reason {
+func (a *addressCounts) add(k fair.Address, limit, rate int, now time.Time) Reason {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.open == nil {
@@ -32,19 +32,19 @@ func (a *addresses) enter(k fair.Address, most, rate int, now time.Time) Reason 
 	if second := now.Unix(); second != a.second {
 		a.recent, a.second = nil, second
 	}
-	if rate > 0 && !a.came(k, uint32(rate)) {
+	if rate > 0 && !a.countRecent(k, uint32(rate)) {
 		return AddressRate
 	}
-	if most > 0 && a.open[k] >= uint32(most) {
+	if limit > 0 && a.open[k] >= uint32(limit) {
 		return AddressLimit
 	}
 	a.open[k]++
 	return 0
 }
 
-// came counts a connection from the address k in the current second. It returns false if k has
-// already made "rate" connections in this second.
-func (a *addresses) came(k fair.Address, rate uint32) bool {
+// countRecent counts a connection from the address k in the current second. It returns false if k
+// has already made "rate" connections in this second.
+func (a *addressCounts) countRecent(k fair.Address, rate uint32) bool {
 	if a.recent == nil {
 		a.recent = make(map[fair.Address]uint32)
 	}
@@ -58,9 +58,9 @@ func (a *addresses) came(k fair.Address, rate uint32) bool {
 	return true
 }
 
-// leave records that a connection from the address k has been closed. The connection must have been
-// counted by enter.
-func (a *addresses) leave(k fair.Address) {
+// remove records that a connection from the address k has been closed. The connection must have
+// been counted by enter.
+func (a *addressCounts) remove(k fair.Address) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.open[k]--; a.open[k] > 0 {
@@ -71,8 +71,8 @@ func (a *addresses) leave(k fair.Address) {
 	}
 }
 
-// known returns how many addresses have connections.
-func (a *addresses) known() int64 {
+// size returns how many addresses have connections.
+func (a *addressCounts) size() int64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return int64(len(a.open))

@@ -12,11 +12,11 @@ import (
 )
 
 // Admission decisions match a model, and an address without connections leaves no entry behind.
-func TestAddressesAgainstAModel(t *testing.T) {
+func TestAddressLimitsMatchModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		var a addresses
-		most, rate := rapid.IntRange(0, 3).Draw(t, "most"), rapid.IntRange(0, 3).Draw(t, "rate")
+		var a addressCounts
+		limit, rate := rapid.IntRange(0, 3).Draw(t, "most"), rapid.IntRange(0, 3).Draw(t, "rate")
 		open, recent, now := make(map[string]int), make(map[string]int), time.Unix(1000, 0)
 		pick := rapid.SampledFrom([]string{"1.2.3.4", "1.2.3.5", "::ffff:1.2.3.4", "2001:db8::1", "2001:db8::2", "2001:db8:0:1::1"})
 		same := map[string]string{"::ffff:1.2.3.4": "1.2.3.4", "2001:db8::2": "2001:db8::1"}
@@ -35,7 +35,7 @@ func TestAddressesAgainstAModel(t *testing.T) {
 				switch {
 				case rate > 0 && recent[text] >= rate:
 					want = AddressRate
-				case most > 0 && open[text] >= most:
+				case limit > 0 && open[text] >= limit:
 					want = AddressLimit
 				}
 				if want != AddressRate {
@@ -44,13 +44,13 @@ func TestAddressesAgainstAModel(t *testing.T) {
 				if want == 0 {
 					open[text]++
 				}
-				if got := a.enter(k, most, rate, now); got != want {
+				if got := a.add(k, limit, rate, now); got != want {
 					t.Fatalf("enter %s: %v, want %v", text, got, want)
 				}
 			},
 			"leave": func(t *rapid.T) {
 				if text, k := draw(t); open[text] > 0 {
-					if a.leave(k); open[text] == 1 {
+					if a.remove(k); open[text] == 1 {
 						delete(open, text)
 					} else {
 						open[text]--
@@ -62,8 +62,8 @@ func TestAddressesAgainstAModel(t *testing.T) {
 				clear(recent)
 			},
 			"": func(t *rapid.T) {
-				if a.known() != int64(len(open)) {
-					t.Fatalf("%d addresses are known, want %d", a.known(), len(open))
+				if a.size() != int64(len(open)) {
+					t.Fatalf("%d addresses are known, want %d", a.size(), len(open))
 				}
 			},
 		})
@@ -71,21 +71,21 @@ func TestAddressesAgainstAModel(t *testing.T) {
 }
 
 // Clients from very many addresses do not make the table grow without bound.
-func TestStrangersDoNotMakeTheTableGrow(t *testing.T) {
+func TestAddressTableIsBounded(t *testing.T) {
 	t.Parallel()
-	var a addresses
+	var a addressCounts
 	now := time.Unix(1000, 0)
 	for i := range 3 * maxRecent {
 		k := fair.AddressOf(netip.MustParseAddr(fmt.Sprintf("2001:db8:%x:%x::1", i>>16, i&0xffff)))
-		if why := a.enter(k, 5, 1, now); why != 0 {
+		if why := a.add(k, 5, 1, now); why != 0 {
 			t.Fatalf("address %d is refused: %v", i, why)
 		}
-		a.leave(k)
+		a.remove(k)
 	}
 	if len(a.recent) > maxRecent || len(a.open) != 0 {
 		t.Errorf("%d recent and %d open addresses are known, want at most %d and none", len(a.recent), len(a.open), maxRecent)
 	}
-	if a.enter(fair.Address{}, 0, 1, now.Add(time.Second)); len(a.recent) != 1 {
+	if a.add(fair.Address{}, 0, 1, now.Add(time.Second)); len(a.recent) != 1 {
 		t.Errorf("%d addresses are known in the next second, want 1", len(a.recent))
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"gopush/internal/gateway"
 )
 
-// trusting starts a gateway that trusts loopback addresses as proxies.
-func trusting(t *testing.T, engine gateway.Engine, set func(*gateway.Limits)) *server {
+// startTrustingProxies starts a gateway that trusts loopback addresses as proxies.
+func startTrustingProxies(t *testing.T, engine gateway.Engine, set func(*gateway.Limits)) *server {
 	t.Helper()
 	return start(t, engine, func(cfg *gateway.Config) {
 		cfg.Limits.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
@@ -26,9 +26,9 @@ func trusting(t *testing.T, engine gateway.Engine, set func(*gateway.Limits)) *s
 	})
 }
 
-// bare runs the given test with each I/O engine. It omits the TLS relay, because a PROXY header
-// must precede TLS.
-func bare(t *testing.T, test func(*testing.T, gateway.Engine)) {
+// forEachPlainEngine runs the given test with each I/O engine. It omits the TLS relay, because a
+// PROXY header must precede TLS.
+func forEachPlainEngine(t *testing.T, test func(*testing.T, gateway.Engine)) {
 	for name, engine := range map[string]gateway.Engine{"io_uring": gateway.EngineRing, "epoll": gateway.EngineEpoll, "net": gateway.EngineNet} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -37,8 +37,8 @@ func bare(t *testing.T, test func(*testing.T, gateway.Engine)) {
 	}
 }
 
-// headers maps PROXY headers to the client addresses that they result in.
-var headers = map[string]string{
+// proxyHeaders maps PROXY headers to the client addresses that they result in.
+var proxyHeaders = map[string]string{
 	"PROXY TCP4 203.0.113.7 10.0.0.1 4711 80\r\n":                                                        "203.0.113.7:4711",
 	"PROXY TCP6 2001:db8::7 2001:db8::1 4711 80\r\n":                                                     "[2001:db8::7]:4711",
 	"\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x0f\xcb\x00\x71\x07\x0a\x00\x00\x01\x12\x67\x00\x50\x04\x00\x00": "203.0.113.7:4711",
@@ -49,23 +49,23 @@ var headers = map[string]string{
 
 // A PROXY header sets the client address, wherever its bytes are split and whether or not TLS
 // follows.
-func TestWhereAConnectionComesFrom(t *testing.T) {
+func TestProxyHeaderSetsClientAddress(t *testing.T) {
 	both := func(t *testing.T, engine gateway.Engine) {
 		for _, secure := range []*tls.Config{nil, selfSigned(t)} {
-			whereFrom(t, engine, secure)
+			checkProxyHeaders(t, engine, secure)
 		}
 	}
-	bare(t, both)
+	forEachPlainEngine(t, both)
 }
 
-func whereFrom(t *testing.T, engine gateway.Engine, secure *tls.Config) {
-	g, links, _ := startHost(t, engine, secure)
+func checkProxyHeaders(t *testing.T, engine gateway.Engine, secure *tls.Config) {
+	g, links, _ := startHijacking(t, engine, secure)
 	g.SetLimits(gateway.Limits{
 		MaxKeyBytes: 255, MaxCommandBytes: [3]int{64 << 10, 64 << 10}, MaxHeadBytes: 8 << 10, MaxArguments: 100, MaxConnections: 1000,
-		MaxPendingBytes: 1 << 20, MaxPendingMessages: 1024, FirstPacketTimeout: patience,
+		MaxPendingBytes: 1 << 20, MaxPendingMessages: 1024, FirstPacketTimeout: timeout,
 		TrustedProxies: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")},
 	})
-	for header, want := range headers {
+	for header, want := range proxyHeaders {
 		for _, cut := range []int{0, 1, len(header) / 2, len(header) - 1} {
 			if cut < 0 || cut > 0 && header == "" {
 				continue
@@ -75,7 +75,7 @@ func whereFrom(t *testing.T, engine gateway.Engine, secure *tls.Config) {
 				t.Fatal(err)
 			}
 			defer c.Close()
-			c.SetDeadline(time.Now().Add(patience))
+			c.SetDeadline(time.Now().Add(timeout))
 			fmt.Fprint(c, header[:cut])
 			time.Sleep(time.Millisecond)
 			peer := c
@@ -87,17 +87,17 @@ func whereFrom(t *testing.T, engine gateway.Engine, secure *tls.Config) {
 				fmt.Fprint(c, header[cut:]+"*1\r\n$11\r\nGOPUSH.LINK\r\n")
 			}
 			select {
-			case guest := <-links:
-				got := guest.RemoteAddr().String()
+			case hijacked := <-links:
+				got := hijacked.RemoteAddr().String()
 				if got != want && !(want == "127.0.0.1" && strings.HasPrefix(got, want)) {
 					t.Errorf("%q, cut after %d: comes from %s, want %s", header, cut, got, want)
 				}
-				if local := guest.from.Local(); local != (want == "127.0.0.1") {
+				if local := hijacked.from.Local(); local != (want == "127.0.0.1") {
 					t.Errorf("%q: comes from a local program: %v", header, local)
 				}
-				guest.Close()
-			case <-time.After(patience):
-				t.Fatalf("%q, cut after %d: nobody came", header, cut)
+				hijacked.Close()
+			case <-time.After(timeout):
+				t.Fatalf("%q, cut after %d: no connection was hijacked", header, cut)
 			}
 		}
 	}
@@ -105,8 +105,8 @@ func whereFrom(t *testing.T, engine gateway.Engine, secure *tls.Config) {
 
 // If a PROXY header is required, a missing or malformed one closes the connection and is counted.
 func TestBadProxyHeaders(t *testing.T) {
-	bare(t, func(t *testing.T, engine gateway.Engine) {
-		g := trusting(t, engine, func(l *gateway.Limits) { l.RequireProxyHeader = true })
+	forEachPlainEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g := startTrustingProxies(t, engine, func(l *gateway.Limits) { l.RequireProxyHeader = true })
 		bad := []string{
 			"*3\r\n$3\r\nsub\r\n$1\r\nk\r\n$2\r\n60\r\n", "PROXY TCP4 1.2.3.4 1.2.3.4 1 99999\r\n", "GET / HTTP/1.1\r\n\r\n", "PROXX",
 			"\r\n\r\n\x00\r\nQUIT\n\x21\x11\x00\x01x",
@@ -117,7 +117,7 @@ func TestBadProxyHeaders(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer c.Close()
-			c.SetDeadline(time.Now().Add(patience))
+			c.SetDeadline(time.Now().Add(timeout))
 			fmt.Fprint(c, first)
 			if answer, err := io.ReadAll(c); len(answer) > 0 {
 				t.Errorf("%q is answered with %q, %v", first, answer, err)
@@ -132,8 +132,8 @@ func TestBadProxyHeaders(t *testing.T) {
 // Bad PROXY headers also close connections to a TLS port. So does sending nothing at all, as a load
 // balancer's health check does.
 func TestBadProxyHeadersBeforeTLS(t *testing.T) {
-	bare(t, func(t *testing.T, engine gateway.Engine) {
-		g := trusting(t, engine, func(l *gateway.Limits) {
+	forEachPlainEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g := startTrustingProxies(t, engine, func(l *gateway.Limits) {
 			l.RequireProxyHeader, l.FirstPacketTimeout = true, 100*time.Millisecond
 		})
 		ln, err := g.ListenAll(t.Context(), gateway.Public, "127.0.0.1:0", selfSigned(t))
@@ -141,14 +141,14 @@ func TestBadProxyHeadersBeforeTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, first := range []string{"PROXY TCP4 1.2.3.4 1.2.3.4 1 99999\r\n", "\x16\x03\x01", "PROXY ", ""} {
-			for _, closes := range []bool{false, true} {
+			for _, closeConn := range []bool{false, true} {
 				c, err := net.Dial("tcp", ln.Addr().String())
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer c.Close()
-				c.SetDeadline(time.Now().Add(patience))
-				if fmt.Fprint(c, first); closes {
+				c.SetDeadline(time.Now().Add(timeout))
+				if fmt.Fprint(c, first); closeConn {
 					c.(*net.TCPConn).CloseWrite()
 				}
 				if answer, err := io.ReadAll(c); len(answer) > 0 {
@@ -156,7 +156,7 @@ func TestBadProxyHeadersBeforeTLS(t *testing.T) {
 				}
 			}
 		}
-		for deadline := time.Now().Add(patience); g.Connections() > 0; time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(timeout); g.Connections() > 0; time.Sleep(time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("%d connections are counted that are closed", g.Connections())
 			}
@@ -165,15 +165,15 @@ func TestBadProxyHeadersBeforeTLS(t *testing.T) {
 }
 
 // A PROXY header is not accepted from a peer that is not a trusted proxy.
-func TestStrangersDoNotSayWhereTheyComeFrom(t *testing.T) {
-	bare(t, func(t *testing.T, engine gateway.Engine) {
-		g := trusting(t, engine, func(l *gateway.Limits) { l.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")} })
+func TestProxyHeaderOfUntrustedPeerIsRefused(t *testing.T) {
+	forEachPlainEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g := startTrustingProxies(t, engine, func(l *gateway.Limits) { l.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("10.0.0.0/8")} })
 		c, err := net.Dial("tcp", g.addr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		c.SetDeadline(time.Now().Add(patience))
+		c.SetDeadline(time.Now().Add(timeout))
 		fmt.Fprint(c, "PROXY TCP4 203.0.113.7 10.0.0.1 4711 80\r\n*3\r\n$3\r\nsub\r\n$1\r\nk\r\n$2\r\n60\r\n")
 		if answer, _ := io.ReadAll(c); string(answer) != "-p\r\n" {
 			t.Errorf("answer %q, want -p", answer)
@@ -181,19 +181,20 @@ func TestStrangersDoNotSayWhereTheyComeFrom(t *testing.T) {
 	})
 }
 
-// via connects a subscriber and sends a PROXY header with the given source as the client address.
-func via(addr, source string) (*device, error) {
+// subscribeViaProxy connects a subscriber and sends a PROXY header with the given source as the
+// client address.
+func subscribeViaProxy(addr, source string) (*subscriberConn, error) {
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(timeout))
 	family := "TCP4"
 	if strings.Contains(source, ":") {
 		family = "TCP6"
 	}
 	fmt.Fprintf(c, "PROXY %s %s %[2]s 4711 80\r\n*3\r\n$3\r\nsub\r\n$1\r\nk\r\n$2\r\n60\r\n", family, source)
-	d := &device{c, bufio.NewReader(c)}
+	d := &subscriberConn{c, bufio.NewReader(c)}
 	if line, err := d.r.ReadString('\n'); line != "+h\r\n" {
 		c.Close()
 		return nil, fmt.Errorf("got %q, %w", line, err)
@@ -203,9 +204,9 @@ func via(addr, source string) (*device, error) {
 
 // Each address has its own connection limit, and closed connections do not count.
 func TestConnectionsOfAnAddressHaveALimit(t *testing.T) {
-	bare(t, func(t *testing.T, engine gateway.Engine) {
-		g := trusting(t, engine, func(l *gateway.Limits) { l.MaxPerAddress = 2 })
-		var first *device
+	forEachPlainEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g := startTrustingProxies(t, engine, func(l *gateway.Limits) { l.MaxPerAddress = 2 })
+		var first *subscriberConn
 		for i, c := range []struct {
 			source string
 			in     bool
@@ -222,7 +223,7 @@ func TestConnectionsOfAnAddressHaveALimit(t *testing.T) {
 			{"127.0.0.1", true},
 			{"127.0.0.1", true},
 		} {
-			d, err := via(g.addr, c.source)
+			d, err := subscribeViaProxy(g.addr, c.source)
 			if (err == nil) != c.in {
 				t.Fatalf("connection %d from %s: %v, want it in: %v", i, c.source, err, c.in)
 			}
@@ -237,14 +238,14 @@ func TestConnectionsOfAnAddressHaveALimit(t *testing.T) {
 			t.Errorf("%d are counted as refused, want 2", got)
 		}
 		first.Close()
-		for deadline := time.Now().Add(patience); ; {
-			d, err := via(g.addr, "203.0.113.7")
+		for deadline := time.Now().Add(timeout); ; {
+			d, err := subscribeViaProxy(g.addr, "203.0.113.7")
 			if err == nil {
 				d.Close()
 				break
 			}
 			if time.Now().After(deadline) {
-				t.Fatalf("after one has gone: %v", err)
+				t.Fatalf("after a connection was closed: %v", err)
 			}
 		}
 	})
@@ -253,8 +254,8 @@ func TestConnectionsOfAnAddressHaveALimit(t *testing.T) {
 // For WebSockets, the limit applies to the address in the proxy's forwarding headers, whether a
 // loop or net/http reads the handshake. Refused clients get an HTTP error.
 func TestWebSocketsOfAnAddressHaveALimit(t *testing.T) {
-	bare(t, func(t *testing.T, engine gateway.Engine) {
-		g := trusting(t, engine, func(l *gateway.Limits) { l.MaxPerAddress = 2 })
+	forEachPlainEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g := startTrustingProxies(t, engine, func(l *gateway.Limits) { l.MaxPerAddress = 2 })
 		ln, err := g.ListenAll(t.Context(), gateway.Public, "127.0.0.1:0", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -271,7 +272,7 @@ func TestWebSocketsOfAnAddressHaveALimit(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.SetDeadline(time.Now().Add(patience))
+			c.SetDeadline(time.Now().Add(timeout))
 			r := bufio.NewReader(c)
 			if kept {
 				fmt.Fprint(c, "GET /who HTTP/1.1\r\nHost: h\r\n\r\n")
@@ -314,8 +315,8 @@ func TestWebSocketsOfAnAddressHaveALimit(t *testing.T) {
 // A connection that net/http serves counts until it is closed, and has the address that the proxy
 // reported.
 func TestPlainHTTPCountsForItsAddress(t *testing.T) {
-	bare(t, func(t *testing.T, engine gateway.Engine) {
-		g := trusting(t, engine, func(l *gateway.Limits) { l.MaxPerAddress = 1 })
+	forEachPlainEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g := startTrustingProxies(t, engine, func(l *gateway.Limits) { l.MaxPerAddress = 1 })
 		ln, err := g.ListenAll(t.Context(), gateway.Public, "127.0.0.1:0", nil)
 		if err != nil {
 			t.Fatal(err)
@@ -328,7 +329,7 @@ func TestPlainHTTPCountsForItsAddress(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.SetDeadline(time.Now().Add(patience))
+			c.SetDeadline(time.Now().Add(timeout))
 			fmt.Fprint(c, "PROXY TCP4 203.0.113.7 10.0.0.1 4711 80\r\nGET / HTTP/1.1\r\nHost: h\r\n\r\n")
 			answer, err := http.ReadResponse(bufio.NewReader(c), nil)
 			if err != nil {
@@ -343,16 +344,16 @@ func TestPlainHTTPCountsForItsAddress(t *testing.T) {
 		}
 		second, got := ask()
 		if second.Close(); got != "" {
-			t.Errorf("a second connection is let in")
+			t.Errorf("a second connection is admitted")
 		}
 		first.Close()
-		for deadline := time.Now().Add(patience); ; {
+		for deadline := time.Now().Add(timeout); ; {
 			c, got := ask()
 			if c.Close(); got != "" {
 				break
 			}
 			if time.Now().After(deadline) {
-				t.Fatal("no other connection is let in after the first has gone")
+				t.Fatal("no other connection is admitted after the first was closed")
 			}
 		}
 	})

@@ -14,17 +14,17 @@ import (
 // connection. Instead, the counts are estimated from a random sample while the node is full.
 
 const (
-	sampleSize  = 128
-	sampleEvery = 200 * time.Millisecond
-	manyOfAll   = 8 // an address with 1/manyOfAll of the connections may lose some
-	triesToFind = 8 * manyOfAll
+	sampleSize      = 128
+	sampleInterval  = 200 * time.Millisecond
+	dominantDivisor = 8 // an address with 1/dominantDivisor of the connections may lose some
+	maxRandomPicks  = 8 * dominantDivisor
 )
 
 // sample holds the number of connections per address among sampleSize random picks.
 type sample struct {
 	taken  time.Time
 	counts map[fair.Address]int
-	most   fair.Address // the address with the highest count
+	top    fair.Address // the address with the highest count
 }
 
 // samples holds the latest sample.
@@ -33,30 +33,30 @@ type samples struct {
 	taking atomic.Bool
 }
 
-// takesFrom returns the address that must lose a connection in favor of a new connection from the
+// victimFor returns the address that must lose a connection in favor of a new connection from the
 // given address. It reports whether any address must lose one.
-func (s *sample) takesFrom(newcomer fair.Address) (fair.Address, bool) {
+func (s *sample) victimFor(newAddr fair.Address) (fair.Address, bool) {
 	if s == nil {
 		return fair.Address{}, false
 	}
-	many := s.counts[s.most]
-	return s.most, many >= sampleSize/manyOfAll && 2*s.counts[newcomer] < many
+	many := s.counts[s.top]
+	return s.top, many >= sampleSize/dominantDivisor && 2*s.counts[newAddr] < many
 }
 
-// makeRoomFor makes room for a new connection from the given address, by closing a connection of an
+// evictFor makes room for a new connection from the given address, by closing a connection of an
 // address that has many. It reports whether there is such an address.
-func (g *Gateway) makeRoomFor(newcomer fair.Address) bool {
+func (g *Gateway) evictFor(newAddr fair.Address) bool {
 	last := g.samples.last.Load()
-	if (last == nil || time.Since(last.taken) > sampleEvery) && g.samples.taking.CompareAndSwap(false, true) {
+	if (last == nil || time.Since(last.taken) > sampleInterval) && g.samples.taking.CompareAndSwap(false, true) {
 		g.loops[rand.IntN(len(g.loops))].do(func(l *loop) { l.peers.takeSample(l) })
 	}
-	from, ok := last.takesFrom(newcomer)
+	from, ok := last.victimFor(newAddr)
 	if ok {
-		g.leaving.Add(1)
+		g.evicting.Add(1)
 		g.loops[rand.IntN(len(g.loops))].do(func(l *loop) {
 			l.peers.closeRandomOf(l, from)
 			l.removeEnded()
-			l.g.leaving.Add(-1)
+			l.g.evicting.Add(-1)
 		})
 	}
 	return ok
@@ -68,8 +68,8 @@ func (ps *peers) takeSample(l *loop) {
 	for range sampleSize {
 		if c := ps.randomPublicConn(l); c != nil {
 			from := ps.Address(l, c)
-			if s.counts[from]++; s.counts[from] > s.counts[s.most] {
-				s.most = from
+			if s.counts[from]++; s.counts[from] > s.counts[s.top] {
+				s.top = from
 			}
 		}
 	}
@@ -77,10 +77,10 @@ func (ps *peers) takeSample(l *loop) {
 	l.g.samples.taking.Store(false)
 }
 
-// closeRandomOf closes a random connection of the given address, if it finds one within triesToFind
-// random picks.
+// closeRandomOf closes a random connection of the given address, if it finds one within
+// maxRandomPicks random picks.
 func (ps *peers) closeRandomOf(l *loop, from fair.Address) {
-	for range triesToFind {
+	for range maxRandomPicks {
 		if c := ps.randomPublicConn(l); c != nil && ps.Address(l, c) == from {
 			l.close(c, MaxConnections)
 			return
@@ -88,8 +88,8 @@ func (ps *peers) closeRandomOf(l *loop, from fair.Address) {
 	}
 }
 
-// randomPublicConn picks a random slot and returns its connection. It returns nil if the slot does not
-// hold a connection to a public listener.
+// randomPublicConn picks a random slot and returns its connection. It returns nil if the slot does
+// not hold a connection to a public listener.
 func (ps *peers) randomPublicConn(l *loop) *conn {
 	if l.conns.Top() == 0 {
 		return nil

@@ -9,15 +9,17 @@ import (
 
 // TrustLocal sets the rule that decides which callers of ln need no API key. Without a rule, all
 // callers need an API key.
-func (ln *Listener) TrustLocal(rule *trust.Rule) { ln.local.Store(rule) }
+func (ln *Listener) TrustLocal(rule *trust.Rule) { ln.trustRule.Store(rule) }
 
 // Caller returns the trust information about the peer of c. All protocols get it from here and do
 // not make trust decisions of their own.
-func (ps *peers) Caller(l *loop, c *conn) trust.Caller { return ps.judge(l, c).At(ps.AddrText(l, c)) }
+func (ps *peers) Caller(l *loop, c *conn) trust.Caller {
+	return ps.applyTrustRule(l, c).At(ps.AddrText(l, c))
+}
 
-func (ps *peers) judge(l *loop, c *conn) trust.Caller {
-	ln := l.g.all()[c.from]
-	rule := ln.local.Load()
+func (ps *peers) applyTrustRule(l *loop, c *conn) trust.Caller {
+	ln := l.g.allListeners()[c.listener]
+	rule := ln.trustRule.Load()
 	if rule == nil {
 		return trust.Caller{}
 	}

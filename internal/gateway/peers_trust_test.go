@@ -11,11 +11,11 @@ import (
 
 // Code that receives a connection also gets the trust.Caller, so that it makes no trust decision of
 // its own. A protocol gets the Caller from its Session, and Service.Hijack gets it with the socket.
-func TestEveryConnectionComesWithItsCaller(t *testing.T) {
+func TestEveryConnectionHasTrustInformation(t *testing.T) {
 	t.Parallel()
 	caller := reflect.TypeFor[trust.Caller]()
 	if m, ok := reflect.TypeFor[gateway.Session]().MethodByName("Caller"); !ok || m.Type.Out(0) != caller {
-		t.Error("a Session does not tell the caller")
+		t.Error("Session has no method that returns the caller")
 	}
 	for field := range reflect.TypeFor[gateway.Service]().Fields() {
 		if field.Type.Kind() != reflect.Func {

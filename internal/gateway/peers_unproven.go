@@ -10,33 +10,33 @@ import "time"
 //	accept ─> unproven ─┬─ subscribes, sends an API key or token, or may push ─> proven
 //	                    └─ closed in favor of a newer connection
 
-// fewUnproven is the number of unproven connections that are always tolerated. On a node full of
-// proven connections, this allowance keeps clients that connect at the same time from replacing
+// toleratedUnproven is the number of unproven connections that are always tolerated. On a node full
+// of proven connections, this allowance keeps clients that connect at the same time from replacing
 // each other.
-const fewUnproven = 32
+const toleratedUnproven = 32
 
-// maxBetween limits the connections in transition. These are connections that are about to be
+// maxInTransition limits the connections in transition. These are connections that are about to be
 // closed in favor of others, and accepted connections that cannot be replaced because they are not
 // in a loop yet. Each holds a descriptor while it waits for a loop or goroutine to be scheduled.
 // Without a limit, a burst of connections would use up all descriptors.
-const maxBetween = 32
+const maxInTransition = 32
 
-// acceptPause is how long accepting pauses when maxBetween is reached.
+// acceptPause is how long accepting pauses when maxInTransition is reached.
 const acceptPause = 5 * time.Millisecond
 
 // mayAccept reports whether another connection may be accepted now.
-func (g *Gateway) mayAccept() bool { return g.leaving.Load()+g.placing.Load() < maxBetween }
+func (g *Gateway) mayAccept() bool { return g.evicting.Load()+g.assigning.Load() < maxInTransition }
 
-// hasRoom reports whether a new connection, which is already counted as open, fits within
-// max_connections. If necessary, it closes an unproven connection in its favor.
-func (g *Gateway) hasRoom() bool {
-	if g.open.Load()-g.leaving.Load() <= int64(g.limits.Load().MaxConnections) {
+// fitsMaxConnections reports whether a new connection, which is already counted as open, fits
+// within max_connections. If necessary, it closes an unproven connection in its favor.
+func (g *Gateway) fitsMaxConnections() bool {
+	if g.open.Load()-g.evicting.Load() <= int64(g.limits.Load().MaxConnections) {
 		return true
 	}
-	if !g.unproven.makeRoom(fewUnproven) {
+	if !g.unproven.evictAbove(toleratedUnproven) {
 		return false
 	}
-	g.leaving.Add(1)
+	g.evicting.Add(1)
 	return true
 }
 
@@ -45,26 +45,26 @@ func (g *Gateway) hasRoom() bool {
 func (ps *peers) AddUnproven(l *loop, c *conn, o *origin) {
 	id := c.id
 	c.flags |= isUnproven
-	o.seat = l.g.unproven.enter(o.client, func() {
+	o.entry = l.g.unproven.add(o.client, func() {
 		l.do(func(l *loop) {
 			if c := l.find(id); c != nil && c.flags&isUnproven != 0 {
 				l.close(c, MaxConnections)
 			}
 			l.removeEnded()
-			l.g.leaving.Add(-1)
+			l.g.evicting.Add(-1)
 		})
 	})
 }
 
-// enterUnproven registers c as unproven. Until it is proven, it may be closed in favor of a new
+// addUnproven registers c as unproven. Until it is proven, it may be closed in favor of a new
 // connection.
-func (c *handed) enterUnproven() {
-	c.seat = c.g.unproven.enter(c.origin.client, func() {
+func (c *httpConn) addUnproven() {
+	c.entry = c.g.unproven.add(c.origin.client, func() {
 		go func() {
 			// Close the socket first, so that sending the TLS close alert cannot block.
 			c.socket.Close()
 			c.Close()
-			c.g.leaving.Add(-1)
+			c.g.evicting.Add(-1)
 		}()
 	})
 }
@@ -76,11 +76,11 @@ func (ps *peers) Prove(l *loop, c *conn) {
 	}
 	c.flags &^= isUnproven
 	o := ps.TakeOrigin(c)
-	l.g.unproven.leave(o.seat)
-	o.seat = nil
+	l.g.unproven.remove(o.entry)
+	o.entry = nil
 	ps.SetOrigin(c, o)
 	l.memory.Update(c)
 }
 
 // Prove removes c from the unproven connections, because its peer has sent a valid credential.
-func (c *handed) Prove() { c.g.unproven.leave(c.seat) }
+func (c *httpConn) Prove() { c.g.unproven.remove(c.entry) }

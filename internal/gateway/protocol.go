@@ -89,7 +89,7 @@ type Step struct {
 }
 
 // ShortReply is the most bytes of payload that Step.Short may read.
-const ShortReply = maxShort
+const ShortReply = maxShortBacklog
 
 // Gap describes a place in a key's history where messages have expired or been deleted.
 type Gap struct {

@@ -93,10 +93,10 @@ func (l *loop) subscribeTo(c *conn, key string, after int64) {
 	if after >= 0 {
 		words = append(words, fmt.Sprint(after))
 	}
-	command := fmt.Sprintf("*%d\r\n", len(words))
+	cmd := fmt.Sprintf("*%d\r\n", len(words))
 	for _, w := range words {
-		command += fmt.Sprintf("$%d\r\n%s\r\n", len(w), w)
+		cmd += fmt.Sprintf("$%d\r\n%s\r\n", len(w), w)
 	}
 	l.requests.SetProtocol(l, c, Protocols.Subscribers)
-	l.input(c, []byte(command))
+	l.input(c, []byte(cmd))
 }

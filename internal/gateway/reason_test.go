@@ -9,7 +9,7 @@ import (
 )
 
 // The reference documents every close reason, because browsers and metrics show them.
-func TestEveryReasonIsInTheManual(t *testing.T) {
+func TestEveryReasonIsDocumented(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../docs/reference/protocol.md")
 	if err != nil {

@@ -16,10 +16,10 @@ import (
 	"gopush/internal/gateway"
 )
 
-// everything is a RESP3 client that randomly combines subscriptions, blocking reads and pipelines,
-// and checks what it receives. One publisher pushes the numbered messages of a key in order, so a
-// subscriber must see consecutive numbers. The messages with even numbers are stored.
-type everything struct {
+// randomClient is a RESP3 client that randomly combines subscriptions, blocking reads and
+// pipelines, and checks what it receives. One publisher pushes the numbered messages of a key in
+// order, so a subscriber must see consecutive numbers. The messages with even numbers are stored.
+type randomClient struct {
 	net.Conn
 	r    *bufio.Reader
 	rand *rand.Rand
@@ -38,17 +38,17 @@ const (
 
 func randomKey(r *rand.Rand) string { return fmt.Sprint("k", r.IntN(randomKeys)) }
 
-func dialEverything(addr string, seed uint64) (*everything, error) {
+func dialRandomClient(addr string, seed uint64) (*randomClient, error) {
 	nc, err := net.Dial("tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	nc.SetDeadline(time.Now().Add(patience))
-	e := &everything{
+	nc.SetDeadline(time.Now().Add(timeout))
+	e := &randomClient{
 		Conn: nc, r: bufio.NewReader(nc), rand: rand.New(rand.NewPCG(seed, 0)),
 		seen: make(map[string]int), read: make(map[string]int), last: make(map[string]string),
 	}
-	_, err = e.ask("HELLO", "3")
+	_, err = e.do("HELLO", "3")
 	return e, err
 }
 
@@ -59,7 +59,7 @@ type value struct {
 	parts []value
 }
 
-func (e *everything) value() (v value, err error) {
+func (e *randomClient) value() (v value, err error) {
 	line, err := e.r.ReadString('\n')
 	if err != nil {
 		return v, err
@@ -90,30 +90,30 @@ func (e *everything) value() (v value, err error) {
 	return v, nil
 }
 
-// ask sends a command and returns its reply. For SUBSCRIBE and similar commands, that is one
+// do sends a command and returns its reply. For SUBSCRIBE and similar commands, that is one
 // confirmation.
-func (e *everything) ask(words ...string) (value, error) {
-	if _, err := io.WriteString(e, command(words...)); err != nil {
+func (e *randomClient) do(words ...string) (value, error) {
+	if _, err := io.WriteString(e, encodeCommand(words...)); err != nil {
 		return value{}, err
 	}
 	return e.reply()
 }
 
 // reply checks incoming messages until a reply arrives, and returns that reply.
-func (e *everything) reply() (value, error) {
+func (e *randomClient) reply() (value, error) {
 	for {
 		v, err := e.value()
 		if err != nil || v.kind != '>' || strings.HasSuffix(v.parts[0].text, "subscribe") {
 			return v, err
 		}
-		if err := e.delivered(v.parts); err != nil {
+		if err := e.checkDelivery(v.parts); err != nil {
 			return v, err
 		}
 	}
 }
 
-// delivered checks that a received message belongs to a subscription and has the next number.
-func (e *everything) delivered(parts []value) error {
+// checkDelivery checks that a received message belongs to a subscription and has the next number.
+func (e *randomClient) checkDelivery(parts []value) error {
 	kind, key, text := parts[0].text, parts[len(parts)-2].text, parts[len(parts)-1].text
 	n, err := strconv.Atoi(text)
 	if err != nil {
@@ -128,34 +128,34 @@ func (e *everything) delivered(parts []value) error {
 }
 
 // step runs a random command and checks the result.
-func (e *everything) step() error {
+func (e *randomClient) step() error {
 	key := randomKey(e.rand)
 	switch e.rand.IntN(9) {
 	case 0, 1:
-		return e.change("", "", key)
+		return e.toggle("", "", key)
 	case 2:
-		return e.change("s", "", key)
+		return e.toggle("s", "", key)
 	case 3:
-		return e.change("p", "*", key)
+		return e.toggle("p", "*", key)
 	case 4, 5:
-		return e.readOn(key)
+		return e.readNext(key)
 	case 6:
 		return e.readMany()
 	default:
-		return e.echoes()
+		return e.sendPipeline()
 	}
 }
 
-// change toggles a subscription. A client that uses both SUBSCRIBE and SSUBSCRIBE for a key gets
+// toggle toggles a subscription. A client that uses both SUBSCRIBE and SSUBSCRIBE for a key gets
 // its messages in the form of SUBSCRIBE.
-func (e *everything) change(kind, star, key string) error {
+func (e *randomClient) toggle(kind, star, key string) error {
 	verb, on := "subscribe", false
 	if _, on = e.seen[kind+key]; on {
 		verb = "unsubscribe"
 	} else {
 		e.seen[kind+key] = -1
 	}
-	_, err := e.ask(kind+verb, key+star)
+	_, err := e.do(kind+verb, key+star)
 	if on {
 		delete(e.seen, kind+key)
 	}
@@ -165,23 +165,23 @@ func (e *everything) change(kind, star, key string) error {
 	return err
 }
 
-// readOn reads the next messages of key with a blocking XREAD.
-func (e *everything) readOn(key string) error {
+// readNext reads the next messages of key with a blocking XREAD.
+func (e *randomClient) readNext(key string) error {
 	block := []string{"1", "3", "20"}[e.rand.IntN(3)]
 	count := fmt.Sprint(1 + e.rand.IntN(50))
 	last := e.last[key]
 	if last == "" {
 		last = "0"
 	}
-	v, err := e.ask("XREAD", "COUNT", count, "BLOCK", block, "STREAMS", key, last)
+	v, err := e.do("XREAD", "COUNT", count, "BLOCK", block, "STREAMS", key, last)
 	if err != nil {
 		return err
 	}
-	return e.entries(v)
+	return e.checkEntries(v)
 }
 
 // readMany makes a blocking XREAD of all keys.
-func (e *everything) readMany() error {
+func (e *randomClient) readMany() error {
 	words := []string{"XREAD", "BLOCK", "5", "STREAMS"}
 	var ids []string
 	for i := range randomKeys {
@@ -193,15 +193,15 @@ func (e *everything) readMany() error {
 			ids = append(ids, "0")
 		}
 	}
-	v, err := e.ask(append(words, ids...)...)
+	v, err := e.do(append(words, ids...)...)
 	if err != nil {
 		return err
 	}
-	return e.entries(v)
+	return e.checkEntries(v)
 }
 
-// entries checks that a reply to XREAD has the next stored messages of each key.
-func (e *everything) entries(v value) error {
+// checkEntries checks that a reply to XREAD has the next stored messages of each key.
+func (e *randomClient) checkEntries(v value) error {
 	if v.kind == '_' {
 		return nil
 	}
@@ -225,14 +225,14 @@ func (e *everything) entries(v value) error {
 	return nil
 }
 
-// echoes sends a pipeline of commands and checks the order of the replies.
-func (e *everything) echoes() error {
+// sendPipeline sends a pipeline of commands and checks the order of the replies.
+func (e *randomClient) sendPipeline() error {
 	var b strings.Builder
 	n := 1 + e.rand.IntN(20)
 	for i := range n {
-		b.WriteString(command("ECHO", fmt.Sprint(e.echo+i)))
-		b.WriteString(command("PUBLISH", "nobody", "x"))
-		b.WriteString(command("XLEN", "nobody"))
+		b.WriteString(encodeCommand("ECHO", fmt.Sprint(e.echo+i)))
+		b.WriteString(encodeCommand("PUBLISH", "nobody", "x"))
+		b.WriteString(encodeCommand("XLEN", "nobody"))
 	}
 	if _, err := io.WriteString(e, b.String()); err != nil {
 		return err
@@ -251,8 +251,8 @@ func (e *everything) echoes() error {
 // Connections that subscribe in every way, block and send pipelines, all at once, see every message
 // once and in order. Meanwhile other connections are killed or disconnect in the middle of a
 // command.
-func TestWhateverAConnectionDoesAtOnce(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestRandomRedisCommandsKeepMessageOrder(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
 		var publishers, others sync.WaitGroup
 		done := make(chan struct{})
@@ -261,7 +261,7 @@ func TestWhateverAConnectionDoesAtOnce(t *testing.T) {
 			publishers.Go(func() { pushNumbers(c, fmt.Sprint("k", i)) })
 		}
 		for i := range 10 {
-			others.Go(func() { doEverything(t, g, done, uint64(i), i < 6) })
+			others.Go(func() { runRandomClient(t, g, done, uint64(i), i < 6) })
 		}
 		publishers.Wait()
 		close(done)
@@ -276,9 +276,9 @@ func pushNumbers(c *redisClient, key string) {
 		some := min(1+rand.IntN(8), randomMessages-n)
 		for i := n; i < n+some; i++ {
 			if i%2 == 0 {
-				b.WriteString(command("XADD", key, "*", "msg", fmt.Sprint(i)))
+				b.WriteString(encodeCommand("XADD", key, "*", "msg", fmt.Sprint(i)))
 			} else {
-				b.WriteString(command("PUBLISH", key, fmt.Sprint(i)))
+				b.WriteString(encodeCommand("PUBLISH", key, fmt.Sprint(i)))
 			}
 		}
 		if _, err := io.WriteString(c, b.String()); err != nil {
@@ -292,11 +292,11 @@ func pushNumbers(c *redisClient, key string) {
 	}
 }
 
-// doEverything runs random commands until the channel "done" is closed. Unless the argument "stays"
-// is true, it often disconnects or kills its connection and opens a new one.
-func doEverything(t *testing.T, g *redisGateway, done <-chan struct{}, seed uint64, stays bool) {
+// runRandomClient runs random commands until the channel "done" is closed. Unless the argument
+// "stays" is true, it often disconnects or kills its connection and opens a new one.
+func runRandomClient(t *testing.T, g *redisGateway, done <-chan struct{}, seed uint64, stays bool) {
 	for round := uint64(0); ; round++ {
-		e, err := dialEverything(g.addr, seed<<32|round)
+		e, err := dialRandomClient(g.addr, seed<<32|round)
 		if err != nil {
 			t.Error(err)
 			return
@@ -323,18 +323,18 @@ func doEverything(t *testing.T, g *redisGateway, done <-chan struct{}, seed uint
 }
 
 // leave disconnects without waiting for the replies to its last commands.
-func (e *everything) leave(t *testing.T) {
+func (e *randomClient) leave(t *testing.T) {
 	defer e.Close()
-	id, err := e.ask("CLIENT", "ID")
+	id, err := e.do("CLIENT", "ID")
 	if err != nil {
 		t.Error(err)
 		return
 	}
 	switch e.rand.IntN(4) {
 	case 0:
-		io.WriteString(e, command("XREAD", "BLOCK", "0", "STREAMS", "k0", "k1", "$", "$"))
+		io.WriteString(e, encodeCommand("XREAD", "BLOCK", "0", "STREAMS", "k0", "k1", "$", "$"))
 	case 1:
-		io.WriteString(e, command("CLIENT", "KILL", "ID", id.text, "SKIPME", "no"))
+		io.WriteString(e, encodeCommand("CLIENT", "KILL", "ID", id.text, "SKIPME", "no"))
 		for err == nil {
 			_, err = e.value()
 		}
@@ -342,10 +342,10 @@ func (e *everything) leave(t *testing.T) {
 			t.Errorf("after CLIENT KILL: %v", err)
 		}
 	case 2:
-		io.WriteString(e, command("XADD", "other", "*", "msg", "x")+command("XADD", "other", "NOMKSTREAM", "*", "msg", "y"))
+		io.WriteString(e, encodeCommand("XADD", "other", "*", "msg", "x")+encodeCommand("XADD", "other", "NOMKSTREAM", "*", "msg", "y"))
 		e.Conn.(*net.TCPConn).SetLinger(0)
 	case 3:
-		io.WriteString(e, command("XREADGROUP", "GROUP", "no", "c", "BLOCK", "0", "STREAMS", "k0", ">")+command("XLEN", "k0")+"*2\r\n$4\r\nECHO\r\n")
+		io.WriteString(e, encodeCommand("XREADGROUP", "GROUP", "no", "c", "BLOCK", "0", "STREAMS", "k0", ">")+encodeCommand("XLEN", "k0")+"*2\r\n$4\r\nECHO\r\n")
 		e.Conn.(*net.TCPConn).CloseWrite()
 	}
 }

@@ -30,13 +30,13 @@ type redisGateway struct {
 	reads atomic.Int64 // number of ReadGroup calls
 }
 
-// counted counts the calls of ReadGroup.
-type counted struct {
+// countingGroups counts the calls of ReadGroup.
+type countingGroups struct {
 	redis.Groups
 	reads *atomic.Int64
 }
 
-func (c counted) ReadGroup(ctx context.Context, r message.GroupRead) ([]message.Message, error) {
+func (c countingGroups) ReadGroup(ctx context.Context, r message.GroupRead) ([]message.Message, error) {
 	c.reads.Add(1)
 	return c.Groups.ReadGroup(ctx, r)
 }
@@ -49,10 +49,10 @@ func startRedis(t *testing.T, engine gateway.Engine) *redisGateway {
 func startRedisWith(t *testing.T, engine gateway.Engine, set func(*redis.Config)) *redisGateway {
 	t.Helper()
 	store := memory.New(memory.Config{})
-	g := &redisGateway{server: startOver(t, engine, store, nil)}
+	g := &redisGateway{server: startWithStore(t, engine, store, nil)}
 	ln, addr := listenAs(t, g.Gateway, engine, gateway.Admin)
 	cfg := redis.Config{
-		Keys: g.hub, Groups: counted{store, &g.reads}, Now: time.Now,
+		Keys: g.hub, Groups: countingGroups{store, &g.reads}, Now: time.Now,
 		Limits: func() redis.Limits {
 			return redis.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
 		},
@@ -79,12 +79,12 @@ func (g *redisGateway) dial(t *testing.T) *redisClient {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(patience))
+	nc.SetDeadline(time.Now().Add(timeout))
 	return &redisClient{nc, bufio.NewReader(nc), t}
 }
 
-// command returns the bytes of a command.
-func command(words ...string) string {
+// encodeCommand returns the bytes of a command.
+func encodeCommand(words ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(words))
 	for _, w := range words {
@@ -95,7 +95,7 @@ func command(words ...string) string {
 
 func (c *redisClient) send(words ...string) {
 	c.t.Helper()
-	if _, err := io.WriteString(c, command(words...)); err != nil {
+	if _, err := io.WriteString(c, encodeCommand(words...)); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -161,14 +161,14 @@ func (c *redisClient) do(words ...string) string {
 // The commands of a pipeline are answered in order, however the bytes are split. That holds for a
 // mix of commands that are answered at once, that push, that wait for the store, and that run in
 // the pool.
-func TestAPipelineIsAnsweredInOrder(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestPipelineIsAnsweredInOrder(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
 		c := g.dial(t)
 		var sent strings.Builder
 		var want []string
 		add := func(reply string, words ...string) {
-			sent.WriteString(command(words...))
+			sent.WriteString(encodeCommand(words...))
 			want = append(want, reply)
 		}
 		lengths := make(map[string]int)
@@ -204,8 +204,8 @@ func TestAPipelineIsAnsweredInOrder(t *testing.T) {
 }
 
 // One connection subscribes to many keys, and sees all that is pushed to each, in order.
-func TestAConnectionSubscribesToManyKeys(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestSubscribeToManyKeys(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		const keys, each = 60, 5
 		g := startRedis(t, engine)
 		c := g.dial(t)
@@ -229,19 +229,19 @@ func TestAConnectionSubscribesToManyKeys(t *testing.T) {
 			next[key]++
 		}
 		for i := range keys {
-			c.want1(fmt.Sprintf("[unsubscribe k%d %d]", i, keys-i-1), "UNSUBSCRIBE", fmt.Sprint("k", i))
+			c.wantReply(fmt.Sprintf("[unsubscribe k%d %d]", i, keys-i-1), "UNSUBSCRIBE", fmt.Sprint("k", i))
 		}
 		if got := g.dial(t).do("PUBLISH", "k7", "nobody"); got != "0" {
-			t.Errorf("PUBLISH after all have gone: %q, want 0", got)
+			t.Errorf("PUBLISH after all have unsubscribed: %q, want 0", got)
 		}
-		c.want1("PONG", "PING")
+		c.wantReply("PONG", "PING")
 	})
 }
 
 // Every key and pattern counts towards the limit, including the first. Repeating a subscription
 // does not count.
 func TestSubscriptionsOfAConnectionHaveALimit(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		const refusal = "ERR max_subscriptions_per_connection reached: use another connection, or raise the setting"
 		g := startRedis(t, engine)
 		g.SetLimits(gateway.Limits{
@@ -249,18 +249,18 @@ func TestSubscriptionsOfAConnectionHaveALimit(t *testing.T) {
 			FirstPacketTimeout: time.Minute,
 		})
 		c := g.dial(t)
-		c.want1("[subscribe a 1]", "SUBSCRIBE", "a")
-		c.want1("[subscribe b 2]", "SUBSCRIBE", "b")
-		c.want1("[subscribe b 2]", "SUBSCRIBE", "b")
-		c.want1(refusal, "SUBSCRIBE", "c")
-		c.want1(refusal, "PSUBSCRIBE", "*")
-		c.want1("[unsubscribe a 1]", "UNSUBSCRIBE", "a")
-		c.want1("[psubscribe * 2]", "PSUBSCRIBE", "*")
+		c.wantReply("[subscribe a 1]", "SUBSCRIBE", "a")
+		c.wantReply("[subscribe b 2]", "SUBSCRIBE", "b")
+		c.wantReply("[subscribe b 2]", "SUBSCRIBE", "b")
+		c.wantReply(refusal, "SUBSCRIBE", "c")
+		c.wantReply(refusal, "PSUBSCRIBE", "*")
+		c.wantReply("[unsubscribe a 1]", "UNSUBSCRIBE", "a")
+		c.wantReply("[psubscribe * 2]", "PSUBSCRIBE", "*")
 	})
 }
 
-// want1 sends a command and checks that it gets the given reply.
-func (c *redisClient) want1(reply string, words ...string) {
+// wantReply sends a command and checks that it gets the given reply.
+func (c *redisClient) wantReply(reply string, words ...string) {
 	c.t.Helper()
 	if got := c.do(words...); got != reply {
 		c.t.Fatalf("%q: %q, want %q", words, got, reply)
@@ -269,44 +269,44 @@ func (c *redisClient) want1(reply string, words ...string) {
 
 // A RESP3 client can run other commands on a subscribed connection, including blocking reads of the
 // keys that it subscribes to.
-func TestAConnectionSubscribesInEveryWayAtOnce(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestSubscriptionKindsCombine(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
 		c, other := g.dial(t), g.dial(t)
 		c.send("HELLO", "3")
 		c.reply()
-		c.want1("[subscribe k 1]", "SUBSCRIBE", "k")
-		c.want1("[ssubscribe k 1]", "SSUBSCRIBE", "k")
-		c.want1("[psubscribe k* 2]", "PSUBSCRIBE", "k*")
+		c.wantReply("[subscribe k 1]", "SUBSCRIBE", "k")
+		c.wantReply("[ssubscribe k 1]", "SSUBSCRIBE", "k")
+		c.wantReply("[psubscribe k* 2]", "PSUBSCRIBE", "k*")
 		c.send("XREAD", "BLOCK", "0", "STREAMS", "k", "0")
 		id := other.do("XADD", "k", "*", "msg", "a")
-		came := []string{c.reply(), c.reply(), c.reply()}
-		slices.Sort(came)
-		if want := []string{"[k [[" + id + " [msg a]]]]", "[message k a]", "[pmessage k* k a]"}; !slices.Equal(came, want) {
-			t.Fatalf("came %q, want %q", came, want)
+		got := []string{c.reply(), c.reply(), c.reply()}
+		slices.Sort(got)
+		if want := []string{"[k [[" + id + " [msg a]]]]", "[message k a]", "[pmessage k* k a]"}; !slices.Equal(got, want) {
+			t.Fatalf("got %q, want %q", got, want)
 		}
-		other.want1("2", "PUBLISH", "k", "b")
+		other.wantReply("2", "PUBLISH", "k", "b")
 		c.want("[message k b]", "[pmessage k* k b]")
-		c.want1("[unsubscribe k 1]", "UNSUBSCRIBE", "k")
-		other.want1("2", "PUBLISH", "k", "c")
+		c.wantReply("[unsubscribe k 1]", "UNSUBSCRIBE", "k")
+		other.wantReply("2", "PUBLISH", "k", "c")
 		c.want("[smessage k c]", "[pmessage k* k c]")
-		c.want1("[sunsubscribe k 0]", "SUNSUBSCRIBE")
-		c.want1("[punsubscribe k* 0]", "PUNSUBSCRIBE")
-		other.want1("0", "PUBLISH", "k", "d")
-		c.want1("RESET", "RESET")
+		c.wantReply("[sunsubscribe k 0]", "SUNSUBSCRIBE")
+		c.wantReply("[punsubscribe k* 0]", "PUNSUBSCRIBE")
+		other.wantReply("0", "PUBLISH", "k", "d")
+		c.wantReply("RESET", "RESET")
 	})
 }
 
 // A blocking read ends with a stored message, a timeout, or the end of its connection. Consecutive
 // reads miss no message.
-func TestReadsThatWait(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestBlockingReads(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
 		c, other := g.dial(t), g.dial(t)
-		began := time.Now()
-		c.want1("nil", "XREAD", "BLOCK", "30", "STREAMS", "a", "b", "$", "$")
-		if took := time.Since(began); took < 30*time.Millisecond {
-			t.Errorf("time was up after %v, want 30ms", took)
+		start := time.Now()
+		c.wantReply("nil", "XREAD", "BLOCK", "30", "STREAMS", "a", "b", "$", "$")
+		if elapsed := time.Since(start); elapsed < 30*time.Millisecond {
+			t.Errorf("time was up after %v, want 30ms", elapsed)
 		}
 		go func() {
 			for i := range 50 {
@@ -335,16 +335,16 @@ func TestReadsThatWait(t *testing.T) {
 		}
 		c.send("XREAD", "BLOCK", "0", "STREAMS", "a", "$")
 		c.Close()
-		other.want1("0", "PUBLISH", "a", "x")
+		other.wantReply("0", "PUBLISH", "a", "x")
 	})
 }
 
 // Each message goes to exactly one of the waiting consumers of a group.
-func TestConsumersOfAGroupShareWhatComes(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestGroupConsumersShareMessages(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		const consumers, messages = 5, 100
 		g := startRedis(t, engine)
-		g.dial(t).want1("OK", "XGROUP", "CREATE", "k", "g", "$", "MKSTREAM")
+		g.dial(t).wantReply("OK", "XGROUP", "CREATE", "k", "g", "$", "MKSTREAM")
 		got := make(chan string, messages)
 		var all sync.WaitGroup
 		for i := range consumers {
@@ -368,7 +368,7 @@ func TestConsumersOfAGroupShareWhatComes(t *testing.T) {
 		for range messages {
 			reply := <-got
 			if seen[reply] {
-				t.Errorf("%q came twice", reply)
+				t.Errorf("%q arrived twice", reply)
 			}
 			seen[reply] = true
 		}
@@ -378,13 +378,13 @@ func TestConsumersOfAGroupShareWhatComes(t *testing.T) {
 
 // CLIENT LIST and CLIENT KILL see other connections, and killing a connection ends its blocking
 // read.
-func TestClientsAreVisitedAndKilled(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestClientListAndKill(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
 		c, other := g.dial(t), g.dial(t)
 		c.do("HELLO", "3") // Only a WebSocket gets a close frame, not a RESP3 client.
 		id := c.do("CLIENT", "ID")
-		c.want1("OK", "CLIENT", "SETNAME", "victim")
+		c.wantReply("OK", "CLIENT", "SETNAME", "victim")
 		c.send("XREAD", "BLOCK", "0", "STREAMS", "k", "$")
 		list := ""
 		for !strings.Contains(list, "flags=b") {
@@ -396,21 +396,21 @@ func TestClientsAreVisitedAndKilled(t *testing.T) {
 		if !strings.Contains(list, "id="+id) || !strings.Contains(list, "name=victim") || strings.Count(list, "\n") != 2 {
 			t.Errorf("CLIENT LIST shows %q, want two with the victim, %s", list, id)
 		}
-		other.want1("1", "CLIENT", "KILL", "ID", id)
+		other.wantReply("1", "CLIENT", "KILL", "ID", id)
 		if _, err := c.r.ReadByte(); err != io.EOF {
 			t.Errorf("read of one that was killed: %v, want EOF", err)
 		}
 		if n := g.Stats.Blocked.Load(); n != 0 {
 			t.Errorf("%d connections are blocked after all were closed, want 0", n)
 		}
-		other.want1("0", "CLIENT", "KILL", "ID", id)
+		other.wantReply("0", "CLIENT", "KILL", "ID", id)
 	})
 }
 
 // A message that is posted between two reads is part of the second, even if the first was answered
 // from the store.
-func TestAReaderMissesNothingBetweenReads(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestReaderMissesNothingBetweenReads(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		const messages = 300
 		g := startRedis(t, engine)
 		c := g.dial(t)
@@ -437,8 +437,8 @@ func TestAReaderMissesNothingBetweenReads(t *testing.T) {
 
 // If a client is tricked into sending an HTTP request to a Redis port, it is disconnected before
 // the rest of the request can run as commands.
-func TestAHeadIsNoCommand(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestHTTPRequestDoesNotRunAsCommands(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
 		for _, sent := range []string{"PING\r\nPOST / HTTP/1.1\r\nPUBLISH k v\r\n", "PING\r\nHost: example.com\r\nPUBLISH k v\r\n"} {
 			c := g.dial(t)
@@ -451,11 +451,11 @@ func TestAHeadIsNoCommand(t *testing.T) {
 }
 
 // One message wakes only one of the waiting consumers of a group.
-func TestAMessageOfAGroupWakesOne(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestMessageWakesOneGroupConsumer(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		const consumers, messages = 40, 20
 		g := startRedis(t, engine)
-		g.dial(t).want1("OK", "XGROUP", "CREATE", "k", "g", "$", "MKSTREAM")
+		g.dial(t).wantReply("OK", "XGROUP", "CREATE", "k", "g", "$", "MKSTREAM")
 		got := make(chan string)
 		for i := range consumers {
 			c := g.dial(t)
@@ -475,15 +475,15 @@ func TestAMessageOfAGroupWakesOne(t *testing.T) {
 			<-got
 		}
 		if n := g.reads.Load(); n > 5*messages {
-			t.Errorf("%d messages had the store looked into %d times, want about two each for each loop", messages, n)
+			t.Errorf("%d messages caused %d reads of the store, want about two per message and loop", messages, n)
 		}
 	})
 }
 
 // After CLIENT REPLY OFF, a client gets no replies, whether immediate or delayed, but still gets
 // the messages of its subscriptions.
-func TestWhoWantsNoRepliesGetsDeliveries(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestReplyOffStillDeliversMessages(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
 		c := g.dial(t)
 		c.send("HELLO", "3")
@@ -509,36 +509,36 @@ func TestWhoWantsNoRepliesGetsDeliveries(t *testing.T) {
 }
 
 // A stopping node disconnects blocked readers and subscribers without waiting for them.
-func TestReadsThatWaitDoNotHoldTheEndUp(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestBlockingReadsDoNotDelayShutdown(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
 		var all []*redisClient
 		for range 4 {
 			reader, subscriber := g.dial(t), g.dial(t)
 			reader.send("XREAD", "BLOCK", "0", "STREAMS", "k", "$")
 			reader.send("XADD", "k", "*", "msg", "never")
-			subscriber.want1("[subscribe k 1]", "SUBSCRIBE", "k")
+			subscriber.wantReply("[subscribe k 1]", "SUBSCRIBE", "k")
 			all = append(all, reader, subscriber)
 		}
 		for g.Stats.Blocked.Load() < 4 {
 			runtime.Gosched()
 		}
-		var gone sync.WaitGroup
+		var closed sync.WaitGroup
 		for _, c := range all {
-			gone.Go(func() {
+			closed.Go(func() {
 				if b, err := io.ReadAll(c.r); err != nil || len(b) > 0 {
-					t.Errorf("%q, %v came, want the end", b, err)
+					t.Errorf("read %q, %v, want the end", b, err)
 				}
 				c.Close()
 			})
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		g.EndPushes(ctx)
 		g.Dismiss(ctx)
 		if ctx.Err() != nil {
 			t.Error("the connections did not go")
 		}
-		gone.Wait()
+		closed.Wait()
 	})
 }

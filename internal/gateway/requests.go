@@ -29,7 +29,7 @@ type requests struct {
 	posted    channel.SinkSet // event loops that were given new messages and need a flush
 	ready     []id            // connections to continue before the turn ends
 	postponed []id            // connections whose next request waits for a later turn, in order
-	effort    int             // work that requests have caused in this turn; see effortATurn
+	effort    int             // work that requests have caused in this turn; see maxEffortPerTurn
 
 	spare      []*call
 	inProgress int             // number of calls in progress on all connections
@@ -57,25 +57,25 @@ func (rq *requests) Stop() { rq.stopped = true }
 // load is down to half of the limits.
 const (
 	maxPushesInProgress = 1024
-	maxBytesInProgress  = 256 << 10  // total size of the requests
-	maxUnread           = pushBuffer // bytes of buffered requests that cannot start yet
+	maxBytesInProgress  = 256 << 10    // total size of the requests
+	maxUnread           = pushReadSize // bytes of buffered requests that cannot start yet
 )
 
-// progress is the state of a connection's requests in progress. Most connections have no such
+// requestState is the state of a connection's requests in progress. Most connections have no such
 // requests, and then this struct is not allocated.
-type progress struct {
+type requestState struct {
 	calls  []*call // in the order of their requests
 	pushes int     // number of pushes in calls
 	bytes  int     // size of the requests in calls
 
-	full      bool // a limit was reached, and the load is not yet down to half of it
-	crowded   bool // waits for space in the inboxes
-	busy      bool // a request is running that no other may overlap
-	ready     bool // scheduled to continue before the turn ends
-	waits     bool // the next request waits because this turn's work limit is reached
-	partial   bool // the next request is incomplete
-	handsOver bool // the next request is for net/http
-	ended     bool // the peer has closed its side
+	full          bool // a limit was reached, and the load is not yet down to half of it
+	waitsForInbox bool // waits for space in the inboxes
+	exclusive     bool // a request is running that no other may overlap
+	scheduled     bool // scheduled to continue before the turn ends
+	postponed     bool // the next request waits because this turn's work limit is reached
+	partial       bool // the next request is incomplete
+	handsOver     bool // the next request is for net/http
+	inputEnded    bool // the peer has closed its side
 
 	why    Reason        // if not 0, the connection is closed once all requests are answered
 	retry  time.Duration // retry time for the disconnect notice
@@ -84,7 +84,7 @@ type progress struct {
 	unsent unsentAnswers // only for Batching protocols
 	scan   Scan          // parsing progress of the incomplete request
 	rest   *buffer       // the unprocessed requests of a WebSocket message
-	errand *errand       // the last job that reserved memory for a reply; may be nil
+	job    *pendingJob   // the last job that reserved memory for a reply; may be nil
 }
 
 // Scan is where a protocol saves how far it has parsed an incomplete request.
@@ -101,35 +101,35 @@ func (s Session) Scan(in []byte) *Scan {
 	if len(in) < longRequest || !s.IsPartial() {
 		return nil
 	}
-	return &s.c.aux.progress.scan
+	return &s.c.aux.requests.scan
 }
 
-// inProgress returns the state of c's requests in progress, or nil if c has no such state.
-func (c *conn) inProgress() *progress {
+// requestState returns the state of c's requests in progress, or nil if c has no such state.
+func (c *conn) requestState() *requestState {
 	if c.aux == nil {
 		return nil
 	}
-	return c.aux.progress
+	return c.aux.requests
 }
 
-func (c *conn) startProgress() *progress {
-	a := c.more()
-	if a.progress == nil {
-		a.progress = new(progress)
+func (c *conn) ensureRequestState() *requestState {
+	a := c.ensureAux()
+	if a.requests == nil {
+		a.requests = new(requestState)
 	}
-	return a.progress
+	return a.requests
 }
 
-// isNothing reports whether p holds no state and can be released.
-func (p *progress) isNothing() bool {
-	return len(p.calls) == 0 && !p.crowded && !p.busy && !p.ready && !p.waits && !p.partial && !p.handsOver && !p.ended && p.why == 0 && p.rest == nil &&
+// isEmpty reports whether p holds no state and can be released.
+func (p *requestState) isEmpty() bool {
+	return len(p.calls) == 0 && !p.waitsForInbox && !p.exclusive && !p.scheduled && !p.postponed && !p.partial && !p.handsOver && !p.inputEnded && p.why == 0 && p.rest == nil &&
 		p.unsent.count == 0
 }
 
 // SetProtocol sets the protocol of c to p and marks c as open.
 func (rq *requests) SetProtocol(l *loop, c *conn, p Protocol) {
 	c.state, c.protocol = open, l.g.protocols.number(p)
-	l.g.speaking[c.protocol].Add(1)
+	l.g.connsByProtocol[c.protocol].Add(1)
 }
 
 // Serve handles the requests in b that may start now, and returns the number of bytes consumed.
@@ -140,49 +140,50 @@ func (rq *requests) Serve(l *loop, c *conn, b []byte) (used int) {
 	return rq.startRequests(l, c, b)
 }
 
-// next says how to continue after a request has been parsed.
-type next uint8
+// nextAction says how to continue after a request has been parsed.
+type nextAction uint8
 
 const (
-	goOn       next = iota // continue with the next request
-	incomplete             // wait for more input
-	later                  // try the same request again when the work that it waits for is done
+	continueNow    nextAction = iota // continue with the next request
+	needInput                        // wait for more input
+	retryAfterWork                   // try the same request again when the work that it waits for is done
 )
 
-// startRequests handles the requests in b that may start now, and returns the number of bytes consumed.
-// The input must not contain WebSocket framing.
+// startRequests handles the requests in b that may start now, and returns the number of bytes
+// consumed. The input must not contain WebSocket framing.
 func (rq *requests) startRequests(l *loop, c *conn, b []byte) (used int) {
-	from, next := len(rq.Answers), goOn
+	from, next := len(rq.Answers), continueNow
 	// Run at least once, because a WebSocket message may be empty.
-	for begun := false; next == goOn && (used < len(b) || !begun) && rq.mayStart(l, c) && !rq.waitsForTurn(c); begun = true {
+	for started := false; next == continueNow && (used < len(b) || !started) && rq.mayStart(l, c) && !rq.waitsForTurn(c); started = true {
 		n := 0
 		n, next = rq.startRequest(l, c, b[used:])
 		used += n
 	}
-	if next == incomplete {
-		c.startProgress().partial = true
+	if next == needInput {
+		c.ensureRequestState().partial = true
 	}
 	rq.SendAnswers(l, c, from)
 	rq.UpdateConn(l, c, b[used:])
 	return used
 }
 
-// startRequest handles the request at the start of b as far as is possible now, and returns its length.
-func (rq *requests) startRequest(l *loop, c *conn, b []byte) (n int, next next) {
+// startRequest handles the request at the start of b as far as is possible now, and returns its
+// length.
+func (rq *requests) startRequest(l *loop, c *conn, b []byte) (n int, next nextAction) {
 	from, do := len(rq.Answers), &rq.step
 	*do = Step{Reply: rq.Answers, Scratch: rq.scratch[c.protocol]}
 	n = l.protocolOf(c).Read(Session{l, c}, b, do)
-	next = goOn
+	next = continueNow
 	switch {
 	case n > 0:
-		c.heard = l.seconds()
+		c.lastRequest = l.seconds()
 	case do.Later || do.HandOver || do.Work != nil || do.Close != 0:
-		next = later
+		next = retryAfterWork
 	default:
-		next = incomplete
+		next = needInput
 	}
-	if p := c.inProgress(); p != nil {
-		if p.partial = next == incomplete; !p.partial {
+	if p := c.requestState(); p != nil {
+		if p.partial = next == needInput; !p.partial {
 			p.scan = Scan{}
 		}
 	}
@@ -190,11 +191,11 @@ func (rq *requests) startRequest(l *loop, c *conn, b []byte) (n int, next next) 
 	return n, next
 }
 
-// performStep performs the Step of a request of n bytes. The immediate answer to the request starts at
-// do.Reply[from].
+// performStep performs the Step of a request of n bytes. The immediate answer to the request starts
+// at run.Reply[listener].
 func (rq *requests) performStep(l *loop, c *conn, do *Step, n, from int) {
 	rq.Answers, rq.scratch[c.protocol] = do.Reply, do.Scratch
-	rq.effort += 1 + (len(rq.Answers)-from)/effortBytes
+	rq.effort += 1 + (len(rq.Answers)-from)/answerBytesPerEffort
 	rq.keepAnswerOrder(l, c, n, from)
 	rq.Answers = l.encoder.Frame(c, rq.Answers, from)
 	switch {
@@ -208,10 +209,10 @@ func (rq *requests) performStep(l *loop, c *conn, do *Step, n, from int) {
 		l.blockedReads.Start(l, c, do.Wait)
 	}
 	if do.HandOver {
-		c.startProgress().handsOver = true
+		c.ensureRequestState().handsOver = true
 	}
 	if do.Close != 0 {
-		p := c.startProgress()
+		p := c.ensureRequestState()
 		p.why, p.detail = do.Close, do.Detail
 	}
 	*do = Step{}
@@ -223,16 +224,16 @@ func (rq *requests) mayStart(l *loop, c *conn) bool {
 	if c.state != open || c.hasEnded() {
 		return false
 	}
-	if c.out != nil && (c.flags&listens == 0 || rq.hasManyUnsentAnswers(l, c)) {
-		c.startProgress() // c continues when its answers have been written.
+	if c.out != nil && (c.flags&listensOnly == 0 || rq.hasManyUnsentAnswers(l, c)) {
+		c.ensureRequestState() // c continues when its answers have been written.
 		return false
 	}
-	p := c.inProgress()
+	p := c.requestState()
 	if p == nil {
-		if !rq.stopped || c.flags&listens != 0 {
+		if !rq.stopped || c.flags&listensOnly != 0 {
 			return true
 		}
-		p = c.startProgress()
+		p = c.ensureRequestState()
 	}
 	switch {
 	case p.pushes >= maxPushesInProgress || p.bytes >= maxBytesInProgress:
@@ -240,12 +241,13 @@ func (rq *requests) mayStart(l *loop, c *conn) bool {
 	case p.pushes <= maxPushesInProgress/2 && p.bytes <= maxBytesInProgress/2:
 		p.full = false
 	}
-	return !p.full && !p.busy && !p.handsOver && rq.closeReason(c, p) == 0
+	return !p.full && !p.exclusive && !p.handsOver && rq.closeReason(c, p) == 0
 }
 
-// closeReason returns the reason for closing c once its requests are answered, or 0 if c stays open.
-func (rq *requests) closeReason(c *conn, p *progress) Reason {
-	if p.why == 0 && rq.stopped && c.flags&listens == 0 {
+// closeReason returns the reason for closing c once its requests are answered, or 0 if c stays
+// open.
+func (rq *requests) closeReason(c *conn, p *requestState) Reason {
+	if p.why == 0 && rq.stopped && c.flags&listensOnly == 0 {
 		return Shutdown
 	}
 	return p.why
@@ -254,32 +256,32 @@ func (rq *requests) closeReason(c *conn, p *progress) Reason {
 // UpdateConn decides whether c is closed, handed over to net/http, paused or read further. The
 // argument "rest" is the input that has not been consumed.
 func (rq *requests) UpdateConn(l *loop, c *conn, rest []byte) {
-	p := c.inProgress()
+	p := c.requestState()
 	if p == nil || c.state != open || len(p.calls) == 0 && rq.closeOrHandOver(l, c, p, rest) {
 		return
 	}
 	if l.memory.Update(c); c.flags&mayHandOver != 0 {
 		// Pause reading while a buffered request could start. That request may hand the connection
 		// over to net/http, and no read may be in progress during a handover.
-		l.setReading(c, !p.ended && (len(rest) == 0 || p.partial) && rq.mayStart(l, c) && !rq.WaitsForInbox(l, c))
+		l.setReading(c, !p.inputEnded && (len(rest) == 0 || p.partial) && rq.mayStart(l, c) && !rq.WaitsForInbox(l, c))
 	} else {
 		// Keep reading while requests wait, to notice when the peer disconnects.
-		l.setReading(c, !p.ended && (p.partial || len(rest) < maxUnread))
+		l.setReading(c, !p.inputEnded && (p.partial || len(rest) < maxUnread))
 	}
-	if wt := c.waits(); c.deadline == 0 && wt != nil && wt.state == follower {
-		l.wheel.set(&l.conns, c, l.deadlineIn(followOn))
+	if read := c.blockedRead(); c.deadline == 0 && read != nil && read.state == following {
+		l.wheel.set(&l.conns, c, l.deadlineIn(followAfterRead))
 	}
-	if c.flags&listens != 0 && p.isNothing() {
-		c.aux.progress = nil
-		c.tidy()
+	if c.flags&listensOnly != 0 && p.isEmpty() {
+		c.aux.requests = nil
+		c.releaseAux()
 	}
 }
 
-// closeOrHandOver closes c or hands it over to net/http if that is due, and reports whether it did. c must
-// have no calls in progress.
-func (rq *requests) closeOrHandOver(l *loop, c *conn, p *progress, rest []byte) bool {
+// closeOrHandOver closes c or hands it over to net/http if that is due, and reports whether it did.
+// c must have no calls in progress.
+func (rq *requests) closeOrHandOver(l *loop, c *conn, p *requestState, rest []byte) bool {
 	why := rq.closeReason(c, p)
-	if why == 0 && !p.handsOver && !p.ended {
+	if why == 0 && !p.handsOver && !p.inputEnded {
 		// Do not send the batch, so that the answers of several connections are sent together.
 		return false
 	}
@@ -287,24 +289,24 @@ func (rq *requests) closeOrHandOver(l *loop, c *conn, p *progress, rest []byte) 
 	case why == Slow:
 		l.close(c, Slow)
 	case why != 0:
-		l.setReading(c, !p.ended)
+		l.setReading(c, !p.inputEnded)
 		l.sendDisconnectNotice(c, why, p.retry, p.detail)
 		l.closeGracefully(c, why)
 	case c.out != nil:
 		return false // c continues when its output has been written.
-	case p.ended && (len(rest) == 0 || c.flags&mayHandOver == 0 && (p.partial || p.busy)):
+	case p.inputEnded && (len(rest) == 0 || c.flags&mayHandOver == 0 && (p.partial || p.exclusive)):
 		l.close(c, PeerClosed)
-	case p.handsOver, p.partial && p.ended:
-		l.setup.HandOver(l, c, behindPost(rest))
+	case p.handsOver, p.partial && p.inputEnded:
+		l.setup.HandOver(l, c, trimPostNewlines(rest))
 	default:
 		return false
 	}
 	return true
 }
 
-// behindPost returns b without the line endings that some clients send after the body of a POST.
-// Package net/http also skips up to four such bytes, but only if it has read the POST itself.
-func behindPost(b []byte) []byte {
+// trimPostNewlines returns b without the line endings that some clients send after the body of a
+// POST. Package net/http also skips up to four such bytes, but only if it has read the POST itself.
+func trimPostNewlines(b []byte) []byte {
 	for n := 0; n < 4 && len(b) > 0 && (b[0] == '\r' || b[0] == '\n'); n++ {
 		b = b[1:]
 	}
@@ -314,19 +316,19 @@ func behindPost(b []byte) []byte {
 // EndInput handles the end of c's input. Pushes that have been received are still applied and
 // answered.
 func (rq *requests) EndInput(l *loop, c *conn) {
-	p := c.inProgress()
-	if c.state != open || p == nil && c.flags&listens != 0 {
+	p := c.requestState()
+	if c.state != open || p == nil && c.flags&listensOnly != 0 {
 		l.close(c, PeerClosed)
 		return
 	}
-	p = c.startProgress()
-	p.ended = true
+	p = c.ensureRequestState()
+	p.inputEnded = true
 	rq.continueConn(l, c, p)
 }
 
 // CallDue calls Protocol.Due when the time set with Session.SetDue has elapsed.
 func (rq *requests) CallDue(l *loop, c *conn) {
-	if wt := c.waits(); wt != nil && wt.state == follower {
+	if read := c.blockedRead(); read != nil && read.state == following {
 		l.blockedReads.Unfollow(l, c)
 	}
 	from, do := len(rq.Answers), &rq.step
@@ -334,11 +336,11 @@ func (rq *requests) CallDue(l *loop, c *conn) {
 	l.protocolOf(c).Due(Session{l, c}, do)
 	rq.performStep(l, c, do, 0, from)
 	rq.SendAnswers(l, c, from)
-	switch p := c.inProgress(); {
+	switch p := c.requestState(); {
 	case p == nil:
 	case p.why != 0:
 		rq.UpdateConn(l, c, nil)
-	case p.crowded: // The inboxes may have space again without a notification.
+	case p.waitsForInbox: // The inboxes may have space again without a notification.
 		rq.Schedule(c, p)
 	}
 }
@@ -351,7 +353,7 @@ func (rq *requests) readFrame(l *loop, c *conn, b []byte) int {
 	}
 	var part *ws.Assembly
 	if c.aux != nil {
-		part = c.aux.part
+		part = c.aux.fragments
 	}
 	protocol := l.protocolOf(c).(WebSocket)
 	rq.parser.MaxMessage = protocol.MaxMessage(l.g.limits.Load())
@@ -364,7 +366,7 @@ func (rq *requests) readFrame(l *loop, c *conn, b []byte) int {
 	if n > 0 {
 		rq.keepFragments(l, c, part)
 		rq.handleMessage(l, c, msg)
-		rq.effort += max(len(msg.Payload)-n, 0) / effortInflatedBytes
+		rq.effort += max(len(msg.Payload)-n, 0) / inflatedBytesPerEffort
 	}
 	return n
 }

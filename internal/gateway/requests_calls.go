@@ -9,17 +9,17 @@ import (
 )
 
 // Effort is a unit for the work that requests cause. Counting bytes would not do, because a short
-// request can cause much work. Once the effort in one turn reaches effortATurn, the loop starts no
-// further requests in that turn, so that its other connections are served too.
+// request can cause much work. Once the effort in one turn reaches maxEffortPerTurn, the loop
+// starts no further requests in that turn, so that its other connections are served too.
 const (
-	effortATurn  = 256 * effortOfPush
-	effortOfPush = 8
-	effortOfName = 4  // effort of subscribing to, or unsubscribing from, one key or pattern
-	effortBytes  = 64 // this many bytes of immediate answers cost one unit of effort
+	maxEffortPerTurn     = 256 * effortPerPush
+	effortPerPush        = 8
+	effortPerName        = 4  // effort of subscribing to, or unsubscribing from, one key or pattern
+	answerBytesPerEffort = 64 // this many bytes of immediate answers cost one unit of effort
 
 	// A WebSocket message can be larger than its last frame, for example after decompression. Each
-	// effortInflatedBytes of the difference cost one unit of effort.
-	effortInflatedBytes = 256
+	// inflatedBytesPerEffort of the difference cost one unit of effort.
+	inflatedBytesPerEffort = 256
 )
 
 // Limits on the memory that is kept for reuse after a burst.
@@ -33,24 +33,24 @@ type call struct {
 	loop *loop // set by newCall and never changed, like the fields "told" and "came"
 	conn id
 	// answer builds the answer. If it is nil, the field reply is the answer, which may be empty.
-	answer func(dst []byte, receipts []message.Receipt, last bool) []byte
-	pushes int
-	bytes  int   // size of the request
-	room   int64 // bytes reserved for the reply in Gateway.replies; 0 for a short reply
-	alone  bool  // no other request of the connection starts while this call runs
-	again  bool  // the request is read again after this call, and answered then
-	done   bool  // the result is available in the field receipts or reply
+	answer    func(dst []byte, receipts []message.Receipt, last bool) []byte
+	pushes    int
+	bytes     int   // size of the request
+	reserved  int64 // bytes reserved for the reply in Gateway.replyBudget; 0 for a short reply
+	exclusive bool  // no other request of the connection starts while this call runs
+	rereads   bool  // the request is read again after this call, and answered then
+	done      bool  // the result is available in the field receipts or reply
 
 	// The loop owns the fields "receipts", "reply" and "then" once the field "done" is set.
-	receipts []message.Receipt
-	reply    []byte
-	then     func(Session)           // called by the loop when the call is done; may be nil
-	one      [1]message.Push         // storage for a request with a single push
-	work     work                    // runs when all earlier calls have been answered
-	short    shortWork               // tried before call.work; nil if absent or already tried
-	busy     []byte                  // the reply if the pool's queue is full
-	told     func([]message.Receipt) // the method value call.tell, allocated once
-	came     func(*loop)             // the method value call.take, allocated once
+	receipts         []message.Receipt
+	reply            []byte
+	callback         func(Session)           // called by the loop when the call is done; may be nil
+	singlePush       [1]message.Push         // storage for a request with a single push
+	work             work                    // runs when all earlier calls have been answered
+	short            shortWork               // tried before call.advance; nil if absent or already tried
+	busyReply        []byte                  // the reply if the pool's queue is full
+	postReceiptsFunc func([]message.Receipt) // the method value call.tell, allocated once
+	completeFunc     func(*loop)             // the method value call.take, allocated once
 }
 
 // work builds a reply on a goroutine that may block. See Step.Work.
@@ -59,8 +59,8 @@ type work func(ctx context.Context, dst []byte) (reply []byte, then func(Session
 // shortWork is the type of Step.Short, a quick attempt to build a reply with little memory.
 type shortWork func(ctx context.Context, dst []byte) (reply []byte, ok bool)
 
-// newCall returns an unused call. The function in the field call.told may be passed to other
-// goroutines.
+// newCall returns an unused call. The function in the field call.postReceiptsFunc may be passed to
+// other goroutines.
 func (rq *requests) newCall(l *loop) *call {
 	if n := len(rq.spare); n > 0 {
 		call := rq.spare[n-1]
@@ -68,16 +68,19 @@ func (rq *requests) newCall(l *loop) *call {
 		return call
 	}
 	call := &call{loop: l}
-	call.told, call.came = call.tell, call.take
+	call.postReceiptsFunc, call.completeFunc = call.postReceipts, call.complete
 	return call
 }
 
-// calledAgain returns the value to which c is reset for reuse.
-func calledAgain(c *call) call { return call{loop: c.loop, told: c.told, came: c.came} }
+// resetCall returns the value to which c is reset for reuse.
+func resetCall(c *call) call {
+	return call{loop: c.loop, postReceiptsFunc: c.postReceiptsFunc, completeFunc: c.completeFunc}
+}
 
-// recycleCall keeps a call for reuse. The function call.told must not be called afterwards.
+// recycleCall keeps a call for reuse. The function call.postReceiptsFunc must not be called
+// afterwards.
 func (rq *requests) recycleCall(call *call) {
-	*call = calledAgain(call)
+	*call = resetCall(call)
 	if len(rq.spare) < maxSpareCalls {
 		rq.spare = append(rq.spare, call)
 	}
@@ -86,48 +89,49 @@ func (rq *requests) recycleCall(call *call) {
 // addCall adds a call to the end of c's calls in progress. The call is answered when it and
 // all earlier calls are done.
 func (rq *requests) addCall(c *conn, call *call) {
-	p := c.startProgress()
+	p := c.ensureRequestState()
 	p.calls = append(p.calls, call)
 	p.pushes += call.pushes
 	p.bytes += call.bytes
 	rq.inProgress++
 }
 
-// tell passes the receipts to the loop through its inbox. It may be called from any goroutine. The
-// caller must flush the loop afterwards.
-func (call *call) tell(receipts []message.Receipt) {
+// postReceipts passes the receipts to the loop through its inbox. It may be called from any
+// goroutine. The caller must flush the loop afterwards.
+func (call *call) postReceipts(receipts []message.Receipt) {
 	call.receipts = receipts
-	call.loop.inbox.put(item{do: call.came})
+	call.loop.inbox.put(inboxItem{do: call.completeFunc})
 }
 
-// take marks the call as done, so that it is answered in request order.
-func (call *call) take(l *loop) {
+// complete marks the call as done, so that it is answered in request order.
+func (call *call) complete(l *loop) {
 	call.done = true
 	switch c := l.findOrEnded(call.conn); {
 	case c == nil:
-		call.append(nil, true) // The answer is discarded, but building it updates counters.
+		call.appendAnswer(nil, true) // The answer is discarded, but building it updates counters.
 		l.requests.endCall(l, call)
 	case !c.hasEnded(): // If c has ended, requests.Abandon releases the call.
 		l.requests.handleDone(l, c, call)
 	}
 }
 
-// handleDone handles a call of c that is done. If it is the oldest call, c is scheduled to continue.
+// handleDone handles a call of c that is done. If it is the oldest call, c is scheduled to
+// continue.
 func (rq *requests) handleDone(l *loop, c *conn, call *call) {
-	p := c.aux.progress
-	if call.alone {
-		p.busy = false
+	p := c.aux.requests
+	if call.exclusive {
+		p.exclusive = false
 	}
-	if call.then != nil {
-		call.then(Session{l, c})
+	if call.callback != nil {
+		call.callback(Session{l, c})
 	}
 	if p.calls[0] == call {
 		rq.Schedule(c, p)
 	}
 }
 
-// append appends the answer of the call to dst.
-func (call *call) append(dst []byte, last bool) []byte {
+// appendAnswer appends the answer of the call to dst.
+func (call *call) appendAnswer(dst []byte, last bool) []byte {
 	if call.answer == nil {
 		return append(dst, call.reply...)
 	}
@@ -136,10 +140,10 @@ func (call *call) append(dst []byte, last bool) []byte {
 
 // Abandon releases the calls of a closed connection that were only waiting for earlier calls,
 // either to be answered or to start. A call that is still running is released later, by call.take.
-func (rq *requests) Abandon(l *loop, p *progress) {
+func (rq *requests) Abandon(l *loop, p *requestState) {
 	for _, call := range p.calls {
 		if call.done || call.work != nil {
-			call.append(nil, true) // The answer is discarded, but building it updates counters.
+			call.appendAnswer(nil, true) // The answer is discarded, but building it updates counters.
 			rq.endCall(l, call)
 		}
 	}
@@ -147,7 +151,7 @@ func (rq *requests) Abandon(l *loop, p *progress) {
 
 // endCall releases a call that was in progress, and the memory reserved for its reply.
 func (rq *requests) endCall(l *loop, call *call) {
-	l.g.endReply(call.room)
+	l.g.releaseReply(call.reserved)
 	rq.recycleCall(call)
 	rq.inProgress--
 	rq.notifyIdle()
@@ -168,9 +172,9 @@ func (rq *requests) notifyIdle() {
 }
 
 // Schedule schedules c to be continued before the current turn ends.
-func (rq *requests) Schedule(c *conn, p *progress) {
-	if !p.ready {
-		p.ready = true
+func (rq *requests) Schedule(c *conn, p *requestState) {
+	if !p.scheduled {
+		p.scheduled = true
 		rq.ready = append(rq.ready, c.id)
 	}
 }
@@ -179,13 +183,13 @@ func (rq *requests) Schedule(c *conn, p *progress) {
 func (rq *requests) NewTurn() { rq.effort = 0 }
 
 // waitsForTurn reports whether requests have already caused as much work as one turn allows
-// (effortATurn). If so, it schedules c for a later turn.
+// (maxEffortPerTurn). If so, it schedules c for a later turn.
 func (rq *requests) waitsForTurn(c *conn) bool {
-	if rq.effort < effortATurn {
+	if rq.effort < maxEffortPerTurn {
 		return false
 	}
-	if p := c.startProgress(); !p.waits {
-		p.waits = true
+	if p := c.ensureRequestState(); !p.postponed {
+		p.postponed = true
 		rq.postponed = append(rq.postponed, c.id)
 	}
 	return true
@@ -195,25 +199,26 @@ func (rq *requests) waitsForTurn(c *conn) bool {
 func (rq *requests) ContinueScheduled(l *loop) bool {
 	ready := rq.ready
 	for _, id := range ready {
-		if c := l.find(id); c != nil && c.state == open && c.inProgress() != nil {
-			rq.continueConn(l, c, c.aux.progress)
+		if c := l.find(id); c != nil && c.state == open && c.requestState() != nil {
+			rq.continueConn(l, c, c.aux.requests)
 		}
 	}
 	rq.ready = slices.Delete(rq.ready, 0, len(ready))
 	n := 0
-	for ; n < len(rq.postponed) && rq.effort < effortATurn; n++ {
-		if c := l.find(rq.postponed[n]); c != nil && c.state == open && c.inProgress() != nil {
-			c.aux.progress.waits = false
-			rq.continueConn(l, c, c.aux.progress)
+	for ; n < len(rq.postponed) && rq.effort < maxEffortPerTurn; n++ {
+		if c := l.find(rq.postponed[n]); c != nil && c.state == open && c.requestState() != nil {
+			c.aux.requests.postponed = false
+			rq.continueConn(l, c, c.aux.requests)
 		}
 	}
 	rq.postponed = slices.Delete(rq.postponed, 0, n)
 	return len(ready)+n > 0
 }
 
-// continueConn sends the answers of c's finished calls in order, and then processes c's buffered input.
-func (rq *requests) continueConn(l *loop, c *conn, p *progress) {
-	p.ready = false
+// continueConn sends the answers of c's finished calls in order, and then processes c's buffered
+// input.
+func (rq *requests) continueConn(l *loop, c *conn, p *requestState) {
+	p.scheduled = false
 	if c.out == nil {
 		p.unsent = unsentAnswers{}
 	}
@@ -228,7 +233,7 @@ func (rq *requests) continueConn(l *loop, c *conn, p *progress) {
 			long = l.encoder.Frame(c, call.reply, 0)
 		} else {
 			at := len(rq.Answers)
-			rq.Answers = l.encoder.Frame(c, call.append(rq.Answers, last), at)
+			rq.Answers = l.encoder.Frame(c, call.appendAnswer(rq.Answers, last), at)
 		}
 		p.pushes -= call.pushes
 		p.bytes -= call.bytes
@@ -251,12 +256,12 @@ func (rq *requests) continueConn(l *loop, c *conn, p *progress) {
 	}
 }
 
-// keepAnswerOrder keeps answers in request order. If earlier calls of c are in progress, it moves the
-// immediate answer, rq.Answers[from:], into a call that waits behind them. The request had n
-// bytes.
+// keepAnswerOrder keeps answers in request order. If earlier calls of c are in progress, it moves
+// the immediate answer, rq.Answers[listener:], into a call that waits behind them. The request had
+// n bytes.
 func (rq *requests) keepAnswerOrder(l *loop, c *conn, n, from int) {
 	reply := rq.Answers[from:]
-	if p := c.inProgress(); p == nil || len(p.calls) == 0 || len(reply) == 0 {
+	if p := c.requestState(); p == nil || len(p.calls) == 0 || len(reply) == 0 {
 		return
 	}
 	call := rq.newCall(l)
@@ -268,15 +273,15 @@ func (rq *requests) keepAnswerOrder(l *loop, c *conn, n, from int) {
 
 // startPushes begins the pushes of a request of n bytes.
 func (rq *requests) startPushes(l *loop, c *conn, do *Step, n int) {
-	rq.effort += len(do.Push) * effortOfPush
+	rq.effort += len(do.Push) * effortPerPush
 	call, pushes := rq.newCall(l), do.Push
 	if len(pushes) == 1 { // Copy the push, because the caller reuses its slice.
-		call.one[0] = pushes[0]
-		pushes = call.one[:]
+		call.singlePush[0] = pushes[0]
+		pushes = call.singlePush[:]
 	}
-	receipts, posted := l.g.cfg.Keys.Start(l.id, pushes, call.told)
+	receipts, posted := l.g.cfg.Keys.Start(l.id, pushes, call.postReceiptsFunc)
 	rq.posted |= posted
-	if p := c.inProgress(); receipts != nil && (p == nil || len(p.calls) == 0) {
+	if p := c.requestState(); receipts != nil && (p == nil || len(p.calls) == 0) {
 		if do.Answer != nil {
 			from := len(rq.Answers)
 			rq.Answers = l.encoder.Frame(c, do.Answer(rq.Answers, receipts, false), from)
@@ -291,23 +296,23 @@ func (rq *requests) startPushes(l *loop, c *conn, do *Step, n int) {
 	rq.addCall(c, call)
 }
 
-// queueWork schedules do.Work, which may block, to run in the pool. No other request of c starts
+// queueWork schedules run.Work, which may block, to run in the pool. No other request of c starts
 // until it has finished.
 func (rq *requests) queueWork(l *loop, c *conn, do *Step, n int) {
-	rq.effort += effortOfPush
+	rq.effort += effortPerPush
 	call := rq.newCall(l)
-	call.conn, call.bytes, call.alone, call.again = c.id, n, true, n == 0
-	call.work, call.room, call.busy = do.Work, roomFor(do.MaxReply), do.Busy
+	call.conn, call.bytes, call.exclusive, call.rereads = c.id, n, true, n == 0
+	call.work, call.reserved, call.busyReply = do.Work, reservationFor(do.MaxReply), do.Busy
 	call.short = do.Short
 	rq.addCall(c, call)
-	p := c.aux.progress
-	if p.busy = true; p.calls[0] == call {
+	p := c.aux.requests
+	if p.exclusive = true; p.calls[0] == call {
 		rq.startOldestWork(l, p)
 	}
 }
 
 // startOldestWork submits the work of the oldest call in p to the worker pool.
-func (rq *requests) startOldestWork(l *loop, p *progress) {
+func (rq *requests) startOldestWork(l *loop, p *requestState) {
 	call := p.calls[0]
 	if call.short != nil {
 		rq.startShortWork(l, p, call)
@@ -315,46 +320,46 @@ func (rq *requests) startOldestWork(l *loop, p *progress) {
 	}
 	work := call.work
 	call.work = nil
-	l.jobs.RunRead(l, call.conn, p, call.room, func(ctx context.Context) joined {
+	l.jobs.RunRead(l, call.conn, p, call.reserved, func(ctx context.Context) jobResult {
 		reply, then := work(ctx, nil)
-		return joined{func(l *loop) {
-			call.reply, call.then = reply, then
-			call.take(l)
-		}, len(reply) / effortJoinBytes}
+		return jobResult{func(l *loop) {
+			call.reply, call.callback = reply, then
+			call.complete(l)
+		}, len(reply) / resultBytesPerEffort}
 	}, func(l *loop) { l.requests.refuseCall(l, p, call) })
 }
 
 // startShortWork runs call.short, a quick attempt that needs little memory. If the attempt gives no
-// answer, startShortWork starts call.work. The memory reserved for the attempt is released before the
-// call waits for the larger reservation that call.work needs.
-func (rq *requests) startShortWork(l *loop, p *progress, call *call) {
-	short, work, room := call.short, call.work, call.room
-	call.short, call.work, call.room = nil, nil, roomFor(ShortReply)
-	l.jobs.RunRead(l, call.conn, p, call.room, func(ctx context.Context) joined {
+// answer, startShortWork starts call.advance. The memory reserved for the attempt is released
+// before the call waits for the larger reservation that call.advance needs.
+func (rq *requests) startShortWork(l *loop, p *requestState, call *call) {
+	short, work, reserved := call.short, call.work, call.reserved
+	call.short, call.work, call.reserved = nil, nil, reservationFor(ShortReply)
+	l.jobs.RunRead(l, call.conn, p, call.reserved, func(ctx context.Context) jobResult {
 		reply, ok := short(ctx, nil)
-		return joined{func(l *loop) {
+		return jobResult{func(l *loop) {
 			if ok || l.find(call.conn) == nil {
 				call.reply = reply
-				call.take(l)
+				call.complete(l)
 				return
 			}
-			l.g.endReply(call.room)
-			call.work, call.room = work, room
+			l.g.releaseReply(call.reserved)
+			call.work, call.reserved = work, reserved
 			l.requests.startOldestWork(l, p)
-		}, len(reply) / effortJoinBytes}
+		}, len(reply) / resultBytesPerEffort}
 	}, func(l *loop) { l.requests.refuseCall(l, p, call) })
 }
 
 // refuseCall answers a call whose work the pool has rejected.
-func (rq *requests) refuseCall(l *loop, p *progress, call *call) {
-	if call.again {
+func (rq *requests) refuseCall(l *loop, p *requestState, call *call) {
+	if call.rereads {
 		p.why = AuthFailed // Close the connection, or the request would be answered twice.
 	}
-	call.reply = call.busy
-	call.take(l)
+	call.reply = call.busyReply
+	call.complete(l)
 }
 
-// SendAnswers sends rq.Answers[from:] to c. Two things bound the size of the answers: the
+// SendAnswers sends rq.Answers[listener:] to c. Two things bound the size of the answers: the
 // limits on requests in progress, and mayStart, which holds back further requests while answers are
 // unsent.
 func (rq *requests) SendAnswers(l *loop, c *conn, from int) {
@@ -368,7 +373,7 @@ func (rq *requests) SendAnswers(l *loop, c *conn, from int) {
 	default:
 		at := len(leaving.bytes)
 		leaving.bytes = append(leaving.bytes, answers...)
-		if l.sender.SendFrames(l, c, leaving.bytes[at:], 0, leaving); len(leaving.bytes) > maxAnswers {
+		if l.sender.SendFrames(l, c, leaving.bytes[at:], 0, leaving); len(leaving.bytes) > maxBatchedAnswers {
 			l.sender.Flush(l)
 		}
 	}
@@ -381,7 +386,7 @@ func (rq *requests) SendAnswers(l *loop, c *conn, from int) {
 // with the flag "listens" is read even while it has pending output. Its answers must therefore
 // count as messages, or nothing would limit them.
 func (rq *requests) answerCount(c *conn) int {
-	if c.flags&listens != 0 {
+	if c.flags&listensOnly != 0 {
 		return 1
 	}
 	return 0
@@ -404,8 +409,8 @@ func (rq *requests) WaitsForInbox(l *loop, c *conn) bool {
 	if !keys.Crowded() {
 		return false
 	}
-	if p := c.startProgress(); !p.crowded {
-		p.crowded = true
+	if p := c.ensureRequestState(); !p.waitsForInbox {
+		p.waitsForInbox = true
 		rq.inboxWaiters = append(rq.inboxWaiters, c.id)
 	}
 	if !rq.admitting {
@@ -420,9 +425,9 @@ func (rq *requests) WaitsForInbox(l *loop, c *conn) bool {
 func (rq *requests) continueInboxWaiters(l *loop) {
 	rq.admitting = false
 	for _, id := range rq.inboxWaiters {
-		if c := l.find(id); c != nil && c.inProgress() != nil {
-			c.aux.progress.crowded = false
-			rq.Schedule(c, c.aux.progress)
+		if c := l.find(id); c != nil && c.requestState() != nil {
+			c.aux.requests.waitsForInbox = false
+			rq.Schedule(c, c.aux.requests)
 		}
 	}
 	rq.inboxWaiters = rq.inboxWaiters[:0]

@@ -4,7 +4,7 @@ import "testing"
 
 // A socket may fail in the middle of any request. The connection's calls in progress must then end
 // without leaking anything, and other connections must still be served.
-func TestASocketMayFailWithinAnyRequest(t *testing.T) {
+func TestSocketFailureDuringRequestLeaksNothing(t *testing.T) {
 	t.Parallel()
 	for _, commands := range [][]string{
 		{"PING", "PING"},
@@ -18,36 +18,36 @@ func TestASocketMayFailWithinAnyRequest(t *testing.T) {
 	} {
 		f := newRedisLoop(t)
 		first, failing := f.dial(), f.dial()
-		f.say(first, "SUBSCRIBE a")
+		f.send(first, "SUBSCRIBE a")
 		f.engine.fails[failing.fd] = true
-		f.say(failing, commands...)
-		f.blocking()
+		f.send(failing, commands...)
+		f.runJobs()
 		f.push("a", "x") // This also answers blocking reads.
 		f.turn()
-		f.blocking()
+		f.runJobs()
 		f.mu.Lock()
 		if n := f.conns.InUse(); n != 1 || f.requests.inProgress != 0 {
-			t.Errorf("after %q on a socket that fails %d connections are left, want 1; %d calls are under way", commands, n, f.requests.inProgress)
+			t.Errorf("after %q on a socket that fails %d connections are left, want 1; %d calls are in progress", commands, n, f.requests.inProgress)
 		}
-		checkScales(f.loop, t.Fatalf)
+		checkLedger(f.loop, t.Fatalf)
 		f.mu.Unlock()
 	}
 }
 
 // Messages of many keys for one connection are sent in one write, in order.
-func TestMessagesOfManyKeysLeaveTogether(t *testing.T) {
+func TestMessagesOfManyKeysShareOneWrite(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
 	c, other := f.dial(), f.dial()
-	f.say(c, "SUBSCRIBE a b c d e")
-	f.say(other, "SUBSCRIBE e d c b a")
-	f.blocking()
-	writes, took := 0, f.engine.took
-	f.engine.took = func(fd int32, b []byte) {
+	f.send(c, "SUBSCRIBE a b c d e")
+	f.send(other, "SUBSCRIBE e d c b a")
+	f.runJobs()
+	writes, onWrite := 0, f.engine.onWrite
+	f.engine.onWrite = func(fd int32, b []byte) {
 		if fd == c.fd {
 			writes++
 		}
-		took(fd, b)
+		onWrite(fd, b)
 	}
 	f.got[c.fd].Reset()
 	f.mu.Lock() // so that all are posted before any is delivered

@@ -15,11 +15,11 @@ import (
 // chinese128 is a payload with non-ASCII text that has the same length as payload128.
 var chinese128 = []byte(`{"from":"李雷","text":"` + strings.Repeat("今天天气很好", 5) + `","n":123456}`)
 
-// publishing adds a publisher and a subscriber of the same key to one loop, and returns a function.
-// That function passes unstored pushes of the payload to the publisher's connection in a single
-// read, and runs the loop until they are delivered. The argument "pipelined" is the number of
-// pushes.
-func publishing(tb testing.TB, payload []byte, pipelined int) func() {
+// preparePush adds a publisher and a subscriber of the same key to one loop, and returns a
+// function. That function passes unstored pushes of the payload to the publisher's connection in a
+// single read, and runs the loop until they are delivered. The argument "pipelined" is the number
+// of pushes.
+func preparePush(tb testing.TB, payload []byte, pipelined int) func() {
 	tb.Helper()
 	l, hub := newBenchLoop(tb)
 	l.mu.Lock() // Keep the hub's goroutines out of the loop, too.
@@ -41,7 +41,7 @@ func publishing(tb testing.TB, payload []byte, pipelined int) func() {
 		l.requests.NewTurn()
 		l.input(c, in)
 		l.drainInbox()
-		for l.fanout.Run(l, slice) {
+		for l.fanout.Run(l, turnBudget) {
 			continue
 		}
 	}
@@ -52,7 +52,7 @@ func BenchmarkPush(b *testing.B) {
 	for text, payload := range map[string][]byte{"ASCII": payload128, "Chinese": chinese128} {
 		for _, pipelined := range []int{1, 16} {
 			b.Run(fmt.Sprint(text, ", ", pipelined, " in a read"), func(b *testing.B) {
-				run := publishing(b, payload, pipelined)
+				run := preparePush(b, payload, pipelined)
 				b.ReportAllocs()
 				for b.Loop() {
 					run()
@@ -65,8 +65,8 @@ func BenchmarkPush(b *testing.B) {
 
 // A push may allocate six times: for the key, the payload, the slice of pushes, the answer
 // function, the call and the message. Delivering and answering allocate nothing.
-func TestAPushAllocatesLittle(t *testing.T) {
-	run := publishing(t, payload128, 1)
+func TestPushAllocations(t *testing.T) {
+	run := preparePush(t, payload128, 1)
 	run()
 	if n := testing.AllocsPerRun(1000, run); n > 6 {
 		t.Errorf("%v allocations, want at most 6", n)

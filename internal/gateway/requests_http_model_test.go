@@ -20,10 +20,10 @@ import (
 // pushKeys implements Keys. It accepts pushes and completes them when the test decides.
 type pushKeys struct {
 	fakeKeys
-	late    func() bool // whether the next call has to wait
-	waiting []lateCall
-	crowded bool
-	asked   func() // called at the start of Crowded; may be nil
+	late      func() bool // whether the next call has to wait
+	waiting   []lateCall
+	crowded   bool
+	onCrowded func() // called at the start of Crowded; may be nil
 }
 
 type lateCall struct {
@@ -40,8 +40,8 @@ func (k *pushKeys) Start(_ channel.SinkID, pushes []message.Push, done func([]me
 }
 
 func (k *pushKeys) Crowded() bool {
-	if k.asked != nil {
-		k.asked()
+	if k.onCrowded != nil {
+		k.onCrowded()
 	}
 	return k.crowded
 }
@@ -76,7 +76,7 @@ const publisherFD = 7
 func newPublisher(t *testing.T) *publisher {
 	t.Helper()
 	p := &publisher{keys: &pushKeys{late: func() bool { return false }}, ln: &Listener{kind: Admin}}
-	p.ln.filled.L = &p.ln.mu
+	p.ln.nonEmpty.L = &p.ln.mu
 	g := &Gateway{
 		cfg:  Config{Keys: p.keys, Log: slog.New(slog.DiscardHandler), IdleTimeout: time.Minute, ReadTimeout: time.Minute},
 		pool: newPool(0), checks: make(chan struct{}, 1), listeners: []*Listener{p.ln},
@@ -84,20 +84,20 @@ func newPublisher(t *testing.T) *publisher {
 	g.SetLimits(testLimits())
 	p.ln.g = g
 	p.ln.serveSubscribers()
-	p.ln.ServePushes(func(trust.Caller, string) Pusher { return judge })
+	p.ln.ServePushes(func(trust.Caller, string) Pusher { return pathPusher })
 	l, err := newLoop(g)
 	if err != nil {
 		t.Fatal(err)
 	}
 	l.poll.end()
 	p.engine = &pushEngine{fakeEngine: fakeEngine{full: make(map[int32]bool), fails: make(map[int32]bool)}}
-	p.engine.took = func(_ int32, b []byte) { p.got.Write(b) }
+	p.engine.onWrite = func(_ int32, b []byte) { p.got.Write(b) }
 	l.poll, p.loop = p.engine, l
 	p.id = l.add(p.ln, publisherFD).id
 	return p
 }
 
-func judge(r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
+func pathPusher(r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
 	path := string(r.Path)
 	pushes := 1
 	switch {
@@ -152,11 +152,11 @@ func (p *publisher) answer(i int) {
 	call.done(make([]message.Receipt, call.pushes))
 }
 
-// room makes the socket writable and writes its pending output.
-func (p *publisher) room() {
+// makeWritable makes the socket writable and writes its pending output.
+func (p *publisher) makeWritable() {
 	p.engine.full[publisherFD] = false
 	if c := p.conn(); c != nil {
-		p.engine.room(p.loop, c)
+		p.engine.makeWritable(p.loop, c)
 	}
 }
 
@@ -172,20 +172,20 @@ func (p *publisher) admit() {
 	}
 }
 
-// settle runs all pending work to completion.
-func (p *publisher) settle() {
+// runUntilIdle runs all pending work to completion.
+func (p *publisher) runUntilIdle() {
 	for again := true; again; again = len(p.keys.waiting) > 0 {
 		for len(p.keys.waiting) > 0 {
 			p.answer(len(p.keys.waiting) - 1)
 		}
-		p.room()
+		p.makeWritable()
 		p.admit()
 		p.turn()
 	}
 }
 
-// randomRequests returns random requests and the expected answers. If the argument is true, it appends
-// requests that must go to net/http.
+// randomRequests returns random requests and the expected answers. If the argument is true, it
+// appends requests that must go to net/http.
 func randomRequests(other bool) (sent, answers string) {
 	for i := range rand.IntN(200) {
 		path := fmt.Sprint("/", i)
@@ -204,7 +204,7 @@ func randomRequests(other bool) (sent, answers string) {
 // However the input is split, pushes are delayed, or buffers are full, each request is answered
 // once and in order, and the work in progress stays bounded. net/http gets the first request that a
 // loop cannot serve, after all earlier ones are answered.
-func TestPushesAgainstAModel(t *testing.T) {
+func TestPushesMatchModel(t *testing.T) {
 	t.Parallel()
 	for range 100 {
 		p := newPublisher(t)
@@ -212,11 +212,11 @@ func TestPushesAgainstAModel(t *testing.T) {
 		p.keys.late = func() bool { return rand.IntN(4) < lateness }
 		other := rand.IntN(2) == 0
 		sent, want := randomRequests(other)
-		fed := 0
+		continued := 0
 		for range 400 {
 			switch rand.IntN(8) {
 			case 0, 1, 2:
-				fed += p.feed(sent[fed:min(len(sent), fed+1+rand.IntN(8000))])
+				continued += p.feed(sent[continued:min(len(sent), continued+1+rand.IntN(8000))])
 			case 3:
 				if n := len(p.keys.waiting); n > 0 {
 					p.answer(rand.IntN(n))
@@ -225,7 +225,7 @@ func TestPushesAgainstAModel(t *testing.T) {
 				p.turn()
 			case 6:
 				if p.engine.full[publisherFD] = rand.IntN(2) == 0; !p.engine.full[publisherFD] {
-					p.room()
+					p.makeWritable()
 				}
 			case 7:
 				if p.keys.crowded = rand.IntN(2) == 0; !p.keys.crowded {
@@ -234,15 +234,15 @@ func TestPushesAgainstAModel(t *testing.T) {
 			}
 			p.check(t, want)
 		}
-		p.settle()
-		for tries := 0; fed < len(sent) && p.conn() != nil && tries < 1000; tries++ {
-			fed += p.feed(sent[fed:min(len(sent), fed+8000)])
-			p.settle()
+		p.runUntilIdle()
+		for tries := 0; continued < len(sent) && p.conn() != nil && tries < 1000; tries++ {
+			continued += p.feed(sent[continued:min(len(sent), continued+8000)])
+			p.runUntilIdle()
 		}
 		if p.got.String() != want {
 			t.Fatalf("answers %q, want %q", p.got.String(), want)
 		}
-		p.checkEnd(t, other, sent[:fed])
+		p.checkEnd(t, other, sent[:continued])
 	}
 }
 
@@ -252,26 +252,26 @@ func (p *publisher) check(t *testing.T, want string) {
 		t.Fatalf("answers %q, want %q", got, want)
 	}
 	c := p.conn()
-	if c == nil || c.state != open || c.inProgress() == nil {
+	if c == nil || c.state != open || c.requestState() == nil {
 		return
 	}
 	sum := 0
-	for _, call := range c.aux.progress.calls {
+	for _, call := range c.aux.requests.calls {
 		sum += call.pushes
 	}
-	if s := c.aux.progress; sum != s.pushes || sum > maxPushesInProgress+100 || s.bytes > maxBytesInProgress+4000 {
-		t.Fatalf("%d pushes of %d bytes are under way, and said to be %d", sum, s.bytes, s.pushes)
+	if s := c.aux.requests; sum != s.pushes || sum > maxPushesInProgress+100 || s.bytes > maxBytesInProgress+4000 {
+		t.Fatalf("%d pushes of %d bytes are in progress, but the counter is %d", sum, s.bytes, s.pushes)
 	}
-	if c.unread() > readBuffer {
+	if c.unread() > readBufferSize {
 		t.Fatalf("%d bytes of input are kept", c.unread())
 	}
 }
 
 // checkEnd checks the state of the connection after all requests have been answered.
-func (p *publisher) checkEnd(t *testing.T, other bool, fed string) {
+func (p *publisher) checkEnd(t *testing.T, other bool, continued string) {
 	t.Helper()
 	if n := p.loop.requests.inProgress; n != 0 {
-		t.Fatalf("%d calls are under way when all is answered", n)
+		t.Fatalf("%d calls are in progress when all is answered", n)
 	}
 	if !other {
 		c := p.conn()
@@ -290,13 +290,13 @@ func (p *publisher) checkEnd(t *testing.T, other bool, fed string) {
 		t.Fatal(err)
 	}
 	unread, _ := io.ReadAll(nc)
-	if want := fed[strings.Index(fed, "POST /other"):]; string(unread) != want {
+	if want := continued[strings.Index(continued, "POST /other"):]; string(unread) != want {
 		t.Fatalf("net/http gets %q, want %q", unread, want)
 	}
 }
 
 // Requests are answered correctly wherever their bytes are split into two reads.
-func TestARequestThatPushesIsCutAnywhere(t *testing.T) {
+func TestPushRequestMayBeSplitAnywhere(t *testing.T) {
 	t.Parallel()
 	sent, want := request("/1", 10)+request("/2", 0)+request("/3", 5), "/1\n/2\n/3\n"
 	for i := range sent {
@@ -310,13 +310,13 @@ func TestARequestThatPushesIsCutAnywhere(t *testing.T) {
 	}
 }
 
-func TestAnswersOfOneReadLeaveInOneWrite(t *testing.T) {
+func TestAnswersToOneReadShareOneWrite(t *testing.T) {
 	t.Parallel()
 	p, writes := newPublisher(t), 0
-	p.engine.took = func(_ int32, b []byte) { writes++ }
+	p.engine.onWrite = func(_ int32, b []byte) { writes++ }
 	p.feed(strings.Repeat(request("/1", 10), 50))
 	if p.turn(); writes != 1 {
-		t.Errorf("answers to what needs not wait: %d writes, want 1", writes)
+		t.Errorf("immediate answers: %d writes, want 1", writes)
 	}
 	p.keys.late = func() bool { return true }
 	p.feed(strings.Repeat(request("/1", 10), 50))
@@ -324,13 +324,13 @@ func TestAnswersOfOneReadLeaveInOneWrite(t *testing.T) {
 		p.answer(0)
 	}
 	if p.turn(); writes != 2 {
-		t.Errorf("answers to what had to wait: %d writes, want 1", writes-1)
+		t.Errorf("delayed answers: %d writes, want 1", writes-1)
 	}
 }
 
 // Received pushes are applied and answered when the client closes its side or the node stops. Only
 // in the second case is the final answer marked as the last.
-func TestTheLastAnswersOfAConnectionThatPushes(t *testing.T) {
+func TestPushesAreAnsweredBeforeClose(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name string
@@ -368,9 +368,9 @@ func TestPushesOutliveTheirConnection(t *testing.T) {
 	p.feed(request("/1", 10) + request("/2", 10) + request("/3", 10))
 	p.answer(1) // The answer to the second request waits for the answer to the first.
 	p.turn()
-	p.loop.hangUp(p.conn(), Failed)
+	p.loop.closeNow(p.conn(), Failed)
 	if p.loop.requests.EndPushes(idle); len(idle) != 0 {
-		t.Error("pushes are said to have ended while two are under way")
+		t.Error("the end of pushes is reported while two are in progress")
 	}
 	p.answer(1)
 	p.answer(0)
@@ -379,7 +379,7 @@ func TestPushesOutliveTheirConnection(t *testing.T) {
 	}
 }
 
-func TestDeadlinesOfAConnectionThatPushes(t *testing.T) {
+func TestPublisherDeadlines(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name string
@@ -388,11 +388,11 @@ func TestDeadlinesOfAConnectionThatPushes(t *testing.T) {
 	}{
 		{"idle", func(*publisher) {}, HTTPTimeout},
 		{"half a request", func(p *publisher) { p.feed("POST /") }, HTTPTimeout},
-		{"a push under way", func(p *publisher) {
+		{"a push in progress", func(p *publisher) {
 			p.keys.late = func() bool { return true }
 			p.feed(request("/2", 0))
 		}, 0},
-		{"no room", func(p *publisher) {
+		{"inboxes are full", func(p *publisher) {
 			p.keys.crowded = true
 			p.feed(request("/2", 0))
 		}, 0},
@@ -424,7 +424,7 @@ func TestDeadlinesOfAConnectionThatPushes(t *testing.T) {
 }
 
 // Bytes that trickle in do not extend the deadline of a request.
-func TestADripDoesNotKeepAConnection(t *testing.T) {
+func TestTricklingInputDoesNotExtendDeadline(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t)
 	p.feed(request("/1", 0) + "P")
@@ -442,21 +442,21 @@ func TestADripDoesNotKeepAConnection(t *testing.T) {
 
 // A few bytes of input can ask for very many pushes. One turn of the loop starts only some of them,
 // and later turns start the rest.
-func TestATurnBeginsOnlySomePushes(t *testing.T) {
+func TestTurnLimitsPushes(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t)
 	const requests = 20 // of 100 pushes each
 	p.feed(strings.Repeat(request("/many", 0), requests))
 	p.loop.sender.Flush(p.loop)
 	for turns, seen := 1, 0; ; turns++ {
-		begun := strings.Count(p.got.String(), "\n") * 100
-		if n := begun - seen; n > effortATurn/effortOfPush+100 || n == 0 && turns > 1 {
-			t.Fatalf("turn %d began %d pushes, want some and at most %d", turns, n, effortATurn/effortOfPush+100)
+		started := strings.Count(p.got.String(), "\n") * 100
+		if n := started - seen; n > maxEffortPerTurn/effortPerPush+100 || n == 0 && turns > 1 {
+			t.Fatalf("turn %d began %d pushes, want some and at most %d", turns, n, maxEffortPerTurn/effortPerPush+100)
 		}
-		if begun == requests*100 {
+		if started == requests*100 {
 			return
 		}
-		seen = begun
+		seen = started
 		p.turn()
 	}
 }
@@ -464,12 +464,12 @@ func TestATurnBeginsOnlySomePushes(t *testing.T) {
 // The inboxes are full when a buffered request is due, but have space again when the loop decides
 // whether to keep reading. The loop must not read, because the buffered request may have to be
 // handed over to net/http.
-func TestNothingIsReadBehindWhatWaits(t *testing.T) {
+func TestReadingPausesWhileRequestWaits(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t)
 	p.feed(request("/1", 0))
 	asked := 0
-	p.keys.asked = func() {
+	p.keys.onCrowded = func() {
 		asked++
 		p.keys.crowded = asked == 1
 	}
@@ -488,23 +488,23 @@ type greedyEngine struct {
 }
 
 func (e *greedyEngine) dispatch(l *loop) {
-	l.input(e.greedy, []byte(strings.Repeat(request("/many", 0), effortATurn/effortOfPush/100+1)))
+	l.input(e.greedy, []byte(strings.Repeat(request("/many", 0), maxEffortPerTurn/effortPerPush/100+1)))
 	if e.turns++; e.turns == 1 {
 		l.input(e.modest, []byte(request("/modest", 0)))
 	}
 }
 
 // A connection that was postponed in one turn is served first in the next, ahead of new requests.
-func TestWhoWaitsForATurnIsNotOvertaken(t *testing.T) {
+func TestPostponedRequestIsServedFirst(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t)
 	e := &greedyEngine{pushEngine: p.engine, greedy: p.conn(), modest: p.loop.add(p.ln, publisherFD+1)}
 	p.loop.poll = e
 	p.loop.turn()
 	if strings.Contains(p.got.String(), "/modest") {
-		t.Fatal("there was room for all: the test tests nothing")
+		t.Fatal("the first turn served all requests, so the test checks nothing")
 	}
 	if p.loop.turn(); !strings.Contains(p.got.String(), "/modest") {
-		t.Errorf("the second turn answered %q, and not who had waited for it", p.got.String())
+		t.Errorf("the second turn answered %q, but not the postponed request", p.got.String())
 	}
 }

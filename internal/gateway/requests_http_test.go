@@ -19,10 +19,10 @@ import (
 	"gopush/internal/web"
 )
 
-// failing is a store whose appends report errors for the keys "away" and "late".
-type failing struct{ *memory.Store }
+// failingStore is a store whose appends report errors for the keys "away" and "late".
+type failingStore struct{ *memory.Store }
 
-func (f failing) Append(ctx context.Context, entries []channel.Entry) []error {
+func (f failingStore) Append(ctx context.Context, entries []channel.Entry) []error {
 	errs := f.Store.Append(ctx, entries)
 	for i := range entries {
 		switch entries[i].Key {
@@ -45,7 +45,7 @@ type admin struct {
 // pushes. Otherwise net/http does.
 func startAdmin(t *testing.T, engine gateway.Engine, inLoops bool, set func(*gateway.Config)) *admin {
 	t.Helper()
-	g := startOver(t, engine, failing{memory.New(memory.Config{})}, set)
+	g := startWithStore(t, engine, failingStore{memory.New(memory.Config{})}, set)
 	ln, addr := listenAs(t, g.Gateway, engine, gateway.Admin)
 	h := web.Admin(web.Config{Keys: g.hub, Settings: func() *web.Settings {
 		return &web.Settings{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, DefaultExpire: time.Hour}
@@ -54,7 +54,7 @@ func startAdmin(t *testing.T, engine gateway.Engine, inLoops bool, set func(*gat
 	if inLoops {
 		ln.ServePushes(h.Pushes)
 	}
-	server := &http.Server{Handler: h, ReadHeaderTimeout: patience, ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+	server := &http.Server{Handler: h, ReadHeaderTimeout: timeout, ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 		return trust.NewContext(ctx, trust.Of(c))
 	}}
 	done := make(chan struct{})
@@ -77,7 +77,7 @@ func (a *admin) exchange(t *testing.T, pieces ...string) string {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(timeout))
 	for _, piece := range pieces {
 		if _, err := io.WriteString(c, piece); err != nil {
 			break // The request was refused, and the answer says why.
@@ -91,10 +91,10 @@ func (a *admin) exchange(t *testing.T, pieces ...string) string {
 	return string(answers)
 }
 
-// passing matches the parts of a response that vary between runs: dates, IDs and lengths.
-var passing = regexp.MustCompile(`Date: [^\r]*|"id":"\d{13}-\d{1,4}"|Content-Length: \d+`)
+// variableParts matches the parts of a response that vary between runs: dates, IDs and lengths.
+var variableParts = regexp.MustCompile(`Date: [^\r]*|"id":"\d{13}-\d{1,4}"|Content-Length: \d+`)
 
-func timeless(answers string) string { return passing.ReplaceAllString(answers, "-") }
+func maskVariableParts(answers string) string { return variableParts.ReplaceAllString(answers, "-") }
 
 // post returns a POST request in the strictest form of HTTP/1.1, with the given extra header
 // fields.
@@ -152,9 +152,9 @@ func lastRequests() []string {
 // Any mix of plain pushes, other requests and incomplete requests gets the same answers and pushes
 // the same messages, whether the loops or net/http serve the plain pushes.
 func TestLoopsAnswerAsNetHTTPDoes(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		loops, plain := startAdmin(t, engine, true, nil), startAdmin(t, engine, false, nil)
-		ears := []*device{listen(t, loops, "k"), listen(t, plain, "k")}
+		subscribers := []*subscriberConn{listen(t, loops, "k"), listen(t, plain, "k")}
 		plainOnes, others, last := plainPushes(), otherRequests(), lastRequests()
 		for range 50 {
 			var sent []string
@@ -166,11 +166,11 @@ func TestLoopsAnswerAsNetHTTPDoes(t *testing.T) {
 			}
 			sent = append(sent, last[rand.IntN(len(last))])
 			all := strings.Join(sent, "")
-			got, want := loops.exchange(t, cut(all)...), plain.exchange(t, all)
-			if timeless(got) != timeless(want) {
+			got, want := loops.exchange(t, splitRandomly(all)...), plain.exchange(t, all)
+			if maskVariableParts(got) != maskVariableParts(want) {
 				t.Fatalf("%q\nloops answer    %q\nnet/http answers %q", sent, got, want)
 			}
-			got, want = heard(t, loops, ears[0]), heard(t, plain, ears[1])
+			got, want = receivedMessages(t, loops, subscribers[0]), receivedMessages(t, plain, subscribers[1])
 			if got != want {
 				t.Fatalf("%q\nloops push    %s\nnet/http pushes %s", sent, got, want)
 			}
@@ -181,8 +181,8 @@ func TestLoopsAnswerAsNetHTTPDoes(t *testing.T) {
 	})
 }
 
-// cut splits b into pieces of random length.
-func cut(b string) (pieces []string) {
+// splitRandomly splits b into pieces of random length.
+func splitRandomly(b string) (pieces []string) {
 	for len(b) > 0 {
 		n := min(len(b), 1+rand.IntN(1+rand.IntN(2000)))
 		pieces, b = append(pieces, b[:n]), b[n:]
@@ -190,7 +190,7 @@ func cut(b string) (pieces []string) {
 	return pieces
 }
 
-func listen(t *testing.T, a *admin, key string) *device {
+func listen(t *testing.T, a *admin, key string) *subscriberConn {
 	t.Helper()
 	d, err := subscribe(a.addr, key, -1)
 	if err != nil {
@@ -200,12 +200,12 @@ func listen(t *testing.T, a *admin, key string) *device {
 	return d
 }
 
-// heard returns the messages that d has received so far.
-func heard(t *testing.T, a *admin, d *device) string {
+// receivedMessages returns the messages that d has received so far.
+func receivedMessages(t *testing.T, a *admin, d *subscriberConn) string {
 	t.Helper()
 	a.push(t, "k", `"end"`, 0)
 	var all []string
-	d.SetDeadline(time.Now().Add(patience))
+	d.SetDeadline(time.Now().Add(timeout))
 	for {
 		head, err := d.r.ReadString('\n')
 		if err != nil {
@@ -228,10 +228,10 @@ func heard(t *testing.T, a *admin, d *device) string {
 // Pipelined pushes of one connection, stored and unstored, reach subscribers in order, even on
 // different loops.
 func TestPipelinedPushesKeepTheirOrder(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		const pushes = 2000 // The limit below lets all of them be pending for the subscribers.
 		a := startAdmin(t, engine, true, func(cfg *gateway.Config) { cfg.Limits.MaxPendingMessages = pushes })
-		ears := []*device{listen(t, a, "k"), listen(t, a, "k")}
+		subscribers := []*subscriberConn{listen(t, a, "k"), listen(t, a, "k")}
 		var all strings.Builder
 		for i := range pushes {
 			all.WriteString(post(fmt.Sprintf("/v1/push/k?expire=%d", i%3), fmt.Sprint(`"`, i, `"`)))
@@ -239,7 +239,7 @@ func TestPipelinedPushesKeepTheirOrder(t *testing.T) {
 		if got := strings.Count(a.exchange(t, all.String()), "HTTP/1.1 200 OK"); got != pushes {
 			t.Errorf("%d pushes were answered, want %d", got, pushes)
 		}
-		for _, d := range ears {
+		for _, d := range subscribers {
 			for i := range pushes {
 				if _, _, text, _, err := d.next(); text != fmt.Sprint(i) {
 					t.Fatalf("message %d is %q, %v", i, text, err)
@@ -251,15 +251,15 @@ func TestPipelinedPushesKeepTheirOrder(t *testing.T) {
 
 // A publisher that does not read its answers uses limited memory, is eventually closed, and delays
 // no other publisher.
-func TestAPublisherThatDoesNotRead(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestPublisherThatNeverReadsIsClosed(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		a := startAdmin(t, engine, true, func(cfg *gateway.Config) { cfg.IdleTimeout = time.Second })
-		c, err := (&net.Dialer{Control: gateway.Narrow}).Dial("tcp", a.pushAddr)
+		c, err := (&net.Dialer{Control: gateway.SmallBuffers}).Dial("tcp", a.pushAddr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		c.SetDeadline(time.Now().Add(patience))
+		c.SetDeadline(time.Now().Add(timeout))
 		request := strings.Repeat(post("/v1/push/k?expire=0", "x"), 100)
 		for err == nil {
 			_, err = io.WriteString(c, request)
@@ -273,22 +273,22 @@ func TestAPublisherThatDoesNotRead(t *testing.T) {
 	})
 }
 
-func TestAPublisherThatIsSilent(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestSilentPublisherTimesOut(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		a := startAdmin(t, engine, true, func(cfg *gateway.Config) { cfg.IdleTimeout, cfg.ReadTimeout = time.Second, time.Second })
 		for _, sent := range []string{"", "POST /v1/pu"} {
 			c, err := net.Dial("tcp", a.pushAddr)
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.SetDeadline(time.Now().Add(patience))
+			c.SetDeadline(time.Now().Add(timeout))
 			io.WriteString(c, post("/v1/push/k?expire=0", "x")+sent)
 			if got, err := io.ReadAll(c); err != nil || strings.Count(string(got), "HTTP/1.1 ") != 1 {
 				t.Errorf("after a push and %q: %q, %v; want one answer and the end", sent, got, err)
 			}
 			c.Close()
 		}
-		eventuallyGone(t, a.server)
+		awaitNoConnections(t, a.server)
 		if got := a.Stats.Closed[gateway.HTTPTimeout].Load(); got != 2 {
 			t.Errorf("%d connections were closed for it, want 2", got)
 		}
@@ -296,21 +296,21 @@ func TestAPublisherThatIsSilent(t *testing.T) {
 }
 
 // After EndPushes, further pushes are not answered, and the publisher's connection is closed.
-func TestPublishersWhenTheNodeStops(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestEndPushesClosesPublishers(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		a := startAdmin(t, engine, true, nil)
 		c, err := net.Dial("tcp", a.pushAddr)
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		c.SetDeadline(time.Now().Add(patience))
+		c.SetDeadline(time.Now().Add(timeout))
 		io.WriteString(c, post("/v1/push/k?expire=60", "x"))
 		first := make([]byte, len("HTTP/1.1 200 OK"))
 		if _, err := io.ReadFull(c, first); err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		a.EndPushes(ctx)
 		io.WriteString(c, post("/v1/push/k?expire=60", "too late"))

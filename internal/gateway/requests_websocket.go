@@ -12,7 +12,7 @@ import (
 // finishMessage processes the remaining requests of a partly processed WebSocket message, and
 // reports whether none are left.
 func (rq *requests) finishMessage(l *loop, c *conn) bool {
-	p := c.inProgress()
+	p := c.requestState()
 	if p == nil || p.rest == nil {
 		return true
 	}
@@ -23,30 +23,30 @@ func (rq *requests) finishMessage(l *loop, c *conn) bool {
 		l.memory.Update(c)
 		return true
 	}
-	c.startProgress().rest = rest
+	c.ensureRequestState().rest = rest
 	l.memory.Update(c)
 	return false
 }
 
-// startMessage processes the requests in a complete WebSocket message, and keeps those that cannot start
-// yet.
+// startMessage processes the requests in a complete WebSocket message, and keeps those that cannot
+// start yet.
 func (rq *requests) startMessage(l *loop, c *conn, payload []byte) {
 	if used := rq.startRequests(l, c, payload); used < len(payload) && c.state == open && !c.hasEnded() {
-		c.startProgress().rest = newBuffer(payload[used:])
+		c.ensureRequestState().rest = newBuffer(payload[used:])
 		l.memory.Update(c)
 	}
 }
 
-// keepFragments stores the fragments of an incomplete message with c. If the argument "part" is nil, it
-// releases the stored fragments.
+// keepFragments stores the fragments of an incomplete message with c. If the argument "part" is
+// nil, it releases the stored fragments.
 func (rq *requests) keepFragments(l *loop, c *conn, part *ws.Assembly) {
 	if part != nil {
-		c.more().part = part
+		c.ensureAux().fragments = part
 		l.memory.Update(c)
-	} else if c.aux != nil && c.aux.part != nil {
-		c.aux.part = nil
+	} else if c.aux != nil && c.aux.fragments != nil {
+		c.aux.fragments = nil
 		l.memory.Update(c)
-		c.tidy()
+		c.releaseAux()
 	}
 }
 
@@ -68,8 +68,8 @@ type unsentAnswers struct{ count, bytes int }
 // countUnsentAnswers counts an answer of n bytes if it had to be queued for c instead of being
 // written at once. It counts only for Batching protocols.
 func (rq *requests) countUnsentAnswers(l *loop, c *conn, n int) {
-	if _, batches := l.protocolOf(c).(Batching); batches && c.out != nil && !c.closing() {
-		p := c.startProgress()
+	if _, batches := l.protocolOf(c).(Batching); batches && c.out != nil && !c.isClosing() {
+		p := c.ensureRequestState()
 		p.unsent.count++
 		p.unsent.bytes += n
 	}
@@ -79,7 +79,7 @@ func (rq *requests) countUnsentAnswers(l *loop, c *conn, n int) {
 // empty. One WebSocket message can ask for more answers than the queue holds. Without this wait,
 // the client would be closed as slow.
 func (rq *requests) hasManyUnsentAnswers(l *loop, c *conn) bool {
-	p, limits := c.inProgress(), l.g.limits.Load()
+	p, limits := c.requestState(), l.g.limits.Load()
 	return p != nil && (p.unsent.count > limits.MaxPendingMessages/2 || p.unsent.bytes > limits.MaxPendingBytes/2)
 }
 
@@ -119,11 +119,12 @@ func echoCode(code int) int {
 	return code
 }
 
-// closeWebSocket sends a WebSocket close frame, unless one was already sent, and closes c gracefully.
+// closeWebSocket sends a WebSocket close frame, unless one was already sent, and closes c
+// gracefully.
 func (rq *requests) closeWebSocket(l *loop, c *conn, code int, reason string, why Reason) {
 	l.inspector.ReportEnd(l, c, why, 0)
-	if c.flags&saidBye == 0 {
-		c.flags |= saidBye
+	if c.flags&noticeSent == 0 {
+		c.flags |= noticeSent
 		l.sender.Send(l, c, ws.AppendClose(nil, code, reason), 1)
 	}
 	l.closeGracefully(c, why)

@@ -14,21 +14,21 @@ import (
 //	               └─ the socket is full ─> the connection's output queue
 //
 // A connection has at most one entry in the batch, and while it has one, its output queue is empty.
-// Further output for the connection is appended to a copy of that entry, up to maxCopied bytes.
+// Further output for the connection is appended to a copy of that entry, up to maxMerged bytes.
 
 // sender is the part of a loop that writes to sockets. It owns the batch and the ciphertext in it,
 // and the output queue of each connection, conn.out.
 type sender struct {
-	batch      []sending
+	batch      []batchEntry
 	ciphertext frames // encrypted output that is in the batch
 	position   int64  // ID of the client's last message before the current send, or 0
 }
 
 // Unsent returns how many bytes for c are in the batch or in its output queue.
 func (sn *sender) Unsent(c *conn) int {
-	n := c.out.length()
+	n := c.out.unsentBytes()
 	if c.flags&batched != 0 {
-		n += len(sn.batch[c.place].Bytes)
+		n += len(sn.batch[c.batchIndex].Bytes)
 	}
 	return n
 }
@@ -37,14 +37,14 @@ func (sn *sender) Unsent(c *conn) int {
 // turn of the loop. It is no larger because a batch keeps a processor in the kernel for some
 // milliseconds. Compared with a baseline program in C, a broadcast to 10,000 subscribers cost 0.96
 // times as much with batches of 64, 0.90 with 256, and 0.87 with 512.
-const maxBatch = slice
+const maxBatch = turnBudget
 
-// maxCopied is the maximum number of bytes that are merged into one connection's batch entry. If
+// maxMerged is the maximum number of bytes that are merged into one connection's batch entry. If
 // more would be needed, the batch is sent first.
-const maxCopied = 16 << 10
+const maxMerged = 16 << 10
 
-// sending is one send of a batch.
-type sending = poll.Send[sendInfo]
+// batchEntry is one send of a batch.
+type batchEntry = poll.Send[sendInfo]
 
 // sendInfo is what a loop needs to know to handle the result of a send.
 type sendInfo struct {
@@ -73,7 +73,7 @@ func (sn *sender) Send(l *loop, c *conn, b []byte, messages int) {
 func (sn *sender) SendFrames(l *loop, c *conn, b []byte, messages int, f *frames) {
 	switch {
 	case c.hasEnded():
-	case c.flags&secured != 0:
+	case c.flags&isEncrypted != 0:
 		sn.encryptAndSend(l, c, b, messages)
 	default:
 		sn.sendPlain(l, c, b, messages, f)
@@ -100,21 +100,21 @@ func (sn *sender) sendPlain(l *loop, c *conn, b []byte, messages int, f *frames)
 // addToBatch adds b to the batch, which must not have an entry for c yet.
 func (sn *sender) addToBatch(l *loop, c *conn, b []byte, messages int, f *frames) {
 	c.flags |= batched
-	c.place = uint16(len(sn.batch))
-	sn.batch = append(sn.batch, sending{Bytes: b, FD: c.fd, Meta: sendInfo{frames: f, conn: c.index, messages: int32(messages), after: sn.positionOf(c)}})
+	c.batchIndex = uint16(len(sn.batch))
+	sn.batch = append(sn.batch, batchEntry{Bytes: b, FD: c.fd, Meta: sendInfo{frames: f, conn: c.index, messages: int32(messages), after: sn.positionOf(c)}})
 	if len(sn.batch) == maxBatch {
 		sn.Flush(l)
 	}
 }
 
-// mergeIntoBatch appends b to a copy of c's entry in the batch, and reports whether it did. It fails if c
-// has no entry or the entry would exceed maxCopied.
+// mergeIntoBatch appends b to a copy of c's entry in the batch, and reports whether it did. It
+// fails if c has no entry or the entry would exceed maxMerged.
 func (sn *sender) mergeIntoBatch(c *conn, b []byte, messages int) bool {
 	if c.flags&batched == 0 {
 		return false
 	}
-	s := &sn.batch[c.place]
-	if len(s.Bytes)+len(b) > maxCopied {
+	s := &sn.batch[c.batchIndex]
+	if len(s.Bytes)+len(b) > maxMerged {
 		return false
 	}
 	if !s.Meta.copied {
@@ -145,12 +145,12 @@ func (sn *sender) Flush(l *loop) {
 		sn.batch = sn.batch[:0]
 	}
 	l.requests.RecycleAnswers()
-	sn.ciphertext.reset(maxSpareSealed)
+	sn.ciphertext.reset(maxSpareCiphertext)
 	l.fanout.Recycle(l)
 }
 
 // handleResult handles the result of s. It queues any bytes that the socket did not accept.
-func (sn *sender) handleResult(l *loop, s *sending) {
+func (sn *sender) handleResult(l *loop, s *batchEntry) {
 	c := l.conns.At(s.Meta.conn)
 	c.flags &^= batched
 	n, err := s.Outcome()
@@ -163,8 +163,8 @@ func (sn *sender) handleResult(l *loop, s *sending) {
 	}
 }
 
-// positionOf returns the ID of the last message that c got before the messages that are now being sent
-// to it.
+// positionOf returns the ID of the last message that c got before the messages that are now being
+// sent to it.
 func (sn *sender) positionOf(c *conn) int64 {
 	if sn.position != 0 {
 		return sn.position
@@ -172,11 +172,11 @@ func (sn *sender) positionOf(c *conn) int64 {
 	return c.first.seen
 }
 
-// SetPosition is called before messages of the subscription s are sent to c. The argument "before" is
-// the ID of the last message of s that c already has. The caller must call ClearPosition after
+// SetPosition is called before messages of the subscription s are sent to c. The argument "before"
+// is the ID of the last message of s that c already has. The caller must call ClearPosition after
 // sending.
 func (sn *sender) SetPosition(c *conn, s *subscription, before int64) {
-	sn.position = max(before, beforeAll)
+	sn.position = max(before, lowestID)
 	if s != &c.first {
 		sn.position = max(sn.position, c.first.seen)
 	}
@@ -185,14 +185,14 @@ func (sn *sender) SetPosition(c *conn, s *subscription, before int64) {
 // ClearPosition undoes SetPosition.
 func (sn *sender) ClearPosition() { sn.position = 0 }
 
-// beforeAll is a message ID below those of all messages.
-const beforeAll = 1
+// lowestID is a message ID below those of all messages.
+const lowestID = 1
 
 // enqueue appends a chunk to c's output queue. If f is not nil, f owns the chunk's bytes.
 func (sn *sender) enqueue(l *loop, c *conn, piece chunk, f *frames) {
 	if c.out == nil {
-		c.out = &queue{moved: l.seconds()}
-		if c.state == open && c.flags&(listens|isUnproven) == 0 {
+		c.out = &outputQueue{lastWrite: l.seconds()}
+		if c.state == open && c.flags&(listensOnly|isUnproven) == 0 {
 			// The client must read some of its answers within this time.
 			l.wheel.set(&l.conns, c, l.deadlineIn(l.g.cfg.IdleTimeout))
 		}
@@ -201,11 +201,11 @@ func (sn *sender) enqueue(l *loop, c *conn, piece chunk, f *frames) {
 		piece.bytes, f = bytes.Clone(piece.bytes), nil
 	}
 	if f != nil {
-		piece.of = f.hold()
+		piece.shared = f.hold()
 	} else {
 		piece.own = uint32(cap(piece.bytes))
 	}
-	c.out.put(&l.memory.Ledger, piece)
+	c.out.push(&l.memory.Ledger, piece)
 	l.memory.Update(c)
 	l.engine(c).flush(l, c)
 }

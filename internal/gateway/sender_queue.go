@@ -7,14 +7,14 @@ import (
 	"gopush/internal/gateway/budget"
 )
 
-// queue holds the output that a connection's socket has not accepted yet. The byte slices may be
-// shared with other connections and must never be changed.
-type queue struct {
+// outputQueue holds the output that a connection's socket has not accepted yet. The byte slices may
+// be shared with other connections and must never be changed.
+type outputQueue struct {
 	chunks   []chunk // never empty
 	messages int     // number of pending messages in chunks
 	bytes    int     // size of the chunks that contain messages
 
-	moved uint32 // second at which the socket last accepted some of the output
+	lastWrite uint32 // second at which the socket last accepted some of the output
 
 	own    int // bytes of memory that only this queue uses
 	shared int // bytes that other queues may refer to as well
@@ -27,98 +27,98 @@ type chunk struct {
 	bytes    []byte
 	messages int32
 	own      uint32         // bytes of memory that only this chunk uses
-	of       *budget.Shared // the shared buffer that contains the bytes; nil if they are not shared
+	shared   *budget.Shared // the shared buffer that contains the bytes; nil if they are not shared
 	after    int64          // ID of the last message that precedes this chunk
 }
 
-func (q *queue) put(s *budget.Ledger, c chunk) {
+func (q *outputQueue) push(s *budget.Ledger, c chunk) {
 	q.chunks = append(q.chunks, c)
 	q.messages += int(c.messages)
 	if c.messages > 0 {
 		q.bytes += len(c.bytes)
 	}
-	if q.own += int(c.own); c.of != nil {
+	if q.own += int(c.own); c.shared != nil {
 		q.shared += len(c.bytes)
-		s.Hold(c.of)
+		s.Hold(c.shared)
 	}
 }
 
-// letGo subtracts the unwritten part of the chunk c from the totals of q.
-func (q *queue) letGo(s *budget.Ledger, c *chunk) {
+// subtract subtracts the unwritten part of the chunk c from the totals of q.
+func (q *outputQueue) subtract(s *budget.Ledger, c *chunk) {
 	q.messages -= int(c.messages)
 	if c.messages > 0 {
 		q.bytes -= len(c.bytes)
 	}
-	if q.own -= int(c.own); c.of != nil {
+	if q.own -= int(c.own); c.shared != nil {
 		q.shared -= len(c.bytes)
-		s.Release(c.of)
+		s.Release(c.shared)
 	}
 }
 
-// lend returns bytes from the front of q for a writer goroutine. The argument "most" limits their
-// number. The chunks that contain these bytes no longer count as pending.
-func (q *queue) lend(most int) (bufs net.Buffers) {
-	for i := 0; i < len(q.chunks) && most > 0; i++ {
+// takeForWriter returns bytes from the front of q for a writer goroutine. The argument "most"
+// limits their number. The chunks that contain these bytes no longer count as pending.
+func (q *outputQueue) takeForWriter(limit int) (bufs net.Buffers) {
+	for i := 0; i < len(q.chunks) && limit > 0; i++ {
 		c := &q.chunks[i]
 		if c.messages > 0 {
 			q.bytes -= len(c.bytes)
 			q.messages -= int(c.messages)
 			c.messages = 0
 		}
-		n := min(most, len(c.bytes))
+		n := min(limit, len(c.bytes))
 		bufs = append(bufs, c.bytes[:n])
-		most -= n
+		limit -= n
 	}
 	return bufs
 }
 
-// written removes the first n bytes from q and reports whether any are left.
-func (q *queue) written(s *budget.Ledger, n int) (left bool) {
-	whole := 0
+// consume removes the first n bytes from q and reports whether any are left.
+func (q *outputQueue) consume(s *budget.Ledger, n int) (left bool) {
+	finished := 0
 	for n > 0 {
-		c := &q.chunks[whole]
+		c := &q.chunks[finished]
 		if n < len(c.bytes) {
-			q.cut(c, n)
+			q.trimChunk(c, n)
 			break
 		}
-		q.letGo(s, c)
+		q.subtract(s, c)
 		n -= len(c.bytes)
-		whole++
+		finished++
 	}
-	q.chunks = slices.Delete(q.chunks, 0, whole)
+	q.chunks = slices.Delete(q.chunks, 0, finished)
 	return len(q.chunks) > 0
 }
 
-// cut removes the first n bytes of c. n must be less than the length of c.
-func (q *queue) cut(c *chunk, n int) {
+// trimChunk removes the first n bytes of c. n must be less than the length of c.
+func (q *outputQueue) trimChunk(c *chunk, n int) {
 	if c.messages > 0 {
 		q.bytes -= n
 	}
-	if c.of != nil {
+	if c.shared != nil {
 		q.shared -= n
 	}
 	c.bytes = c.bytes[n:]
 }
 
-// forget discards all output in q.
-func (q *queue) forget(s *budget.Ledger) {
+// discard discards all output in q.
+func (q *outputQueue) discard(s *budget.Ledger) {
 	for i := range q.chunks {
-		q.letGo(s, &q.chunks[i])
+		q.subtract(s, &q.chunks[i])
 	}
 	q.chunks = nil
 }
 
-// waits returns the pending bytes and messages in q. q may be nil, because a subscriber that
+// pending returns the pending bytes and messages in q. q may be nil, because a subscriber that
 // switched to catch-up can be closed as slow without pending output.
-func (q *queue) waits() (bytes, messages int) {
+func (q *outputQueue) pending() (bytes, messages int) {
 	if q == nil {
 		return 0, 0
 	}
 	return q.bytes, q.messages
 }
 
-// rest returns all bytes of q as one slice.
-func (q *queue) rest() (all []byte) {
+// concat returns all bytes of q as one slice.
+func (q *outputQueue) concat() (all []byte) {
 	if q != nil {
 		for i := range q.chunks {
 			all = append(all, q.chunks[i].bytes...)
@@ -127,16 +127,16 @@ func (q *queue) rest() (all []byte) {
 	return all
 }
 
-// HandleWritten is called by the engine when it has written n bytes of c.out, or when writing has failed
-// with err.
+// HandleWritten is called by the engine when it has written n bytes of c.out, or when writing has
+// failed with err.
 func (sn *sender) HandleWritten(l *loop, c *conn, n int, err error) {
 	if err != nil {
 		l.close(c, Failed)
 		return
 	}
-	left := c.out.written(&l.memory.Ledger, n)
+	left := c.out.consume(&l.memory.Ledger, n)
 	if n > 0 {
-		c.out.moved = l.seconds()
+		c.out.lastWrite = l.seconds()
 	}
 	if !left {
 		c.out = nil
@@ -155,24 +155,24 @@ func (sn *sender) HandleWritten(l *loop, c *conn, n int, err error) {
 	switch {
 	case c.state == flushing:
 		l.linger(c)
-	case c.resuming() != nil:
+	case c.firstCatchUp() != nil:
 		l.catchUp.Advance(l, c)
 	}
-	if p := c.inProgress(); p != nil {
+	if p := c.requestState(); p != nil {
 		l.requests.Schedule(c, p)
 	}
 }
 
-// size returns the bytes of memory that the output in q uses. q may be nil.
-func (q *queue) size() int {
+// memory returns the bytes of memory that the output in q uses. q may be nil.
+func (q *outputQueue) memory() int {
 	if q == nil {
 		return 0
 	}
 	return q.own + q.shared
 }
 
-// length returns how many bytes wait in q, which may be nil.
-func (q *queue) length() (n int) {
+// unsentBytes returns how many bytes wait in q, which may be nil.
+func (q *outputQueue) unsentBytes() (n int) {
 	if q != nil {
 		for i := range q.chunks {
 			n += len(q.chunks[i].bytes)

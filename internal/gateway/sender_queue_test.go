@@ -12,10 +12,10 @@ import (
 
 // In this model test, a queue must return its bytes in order and count them correctly. Chunks
 // without messages and chunks that are being written do not count as pending.
-func TestAQueueCountsWhatWaits(t *testing.T) {
+func TestOutputQueueMatchesModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		var q queue
+		var q outputQueue
 		var s budget.Ledger
 		frames := &budget.Shared{Size: 100}
 		var want []chunk
@@ -25,26 +25,26 @@ func TestAQueueCountsWhatWaits(t *testing.T) {
 				messages := rapid.IntRange(0, 3).Draw(t, "messages")
 				c := chunk{bytes: b, messages: int32(messages), own: uint32(cap(b))}
 				if rapid.Bool().Draw(t, "shared") {
-					c.own, c.of = 0, frames
+					c.own, c.shared = 0, frames
 				}
-				q.put(&s, c)
+				q.push(&s, c)
 				want = append(want, c)
 			},
 			"lend": func(t *rapid.T) {
-				most := rapid.IntRange(0, 30).Draw(t, "most")
-				got, waits := slices.Concat(q.lend(most)...), allBytes(want)
-				if !bytes.Equal(got, waits[:min(most, len(waits))]) {
-					t.Fatalf("lend(%d) of %q = %q", most, waits, got)
+				limit := rapid.IntRange(0, 30).Draw(t, "most")
+				got, waits := slices.Concat(q.takeForWriter(limit)...), allBytes(want)
+				if !bytes.Equal(got, waits[:min(limit, len(waits))]) {
+					t.Fatalf("lend(%d) of %q = %q", limit, waits, got)
 				}
-				for i := 0; i < len(want) && most > 0; i++ {
+				for i := 0; i < len(want) && limit > 0; i++ {
 					want[i].messages = 0
-					most -= len(want[i].bytes)
+					limit -= len(want[i].bytes)
 				}
 			},
 			"written": func(t *rapid.T) {
 				all := allBytes(want)
 				n := rapid.IntRange(0, len(all)).Draw(t, "n")
-				if left := q.written(&s, n); left != (n < len(all)) {
+				if left := q.consume(&s, n); left != (n < len(all)) {
 					t.Fatalf("written(%d) of %d bytes: left = %v", n, len(all), left)
 				}
 				for ; len(want) > 0 && n >= len(want[0].bytes); want = want[1:] {
@@ -60,13 +60,13 @@ func TestAQueueCountsWhatWaits(t *testing.T) {
 					if messages += int(c.messages); c.messages > 0 {
 						size += len(c.bytes)
 					}
-					if own += int(c.own); c.of != nil {
+					if own += int(c.own); c.shared != nil {
 						shared += len(c.bytes)
-						total = int64(c.of.Size)
+						total = int64(c.shared.Size)
 					}
 				}
 				if q.own != own || q.shared != shared || s.Total() != total {
-					t.Fatalf("it holds %d bytes alone and %d with others, who hold %d; want %d, %d and %d", q.own, q.shared, s.Total(), own, shared, total)
+					t.Fatalf("the queue has %d own and %d shared bytes, and the ledger %d; want %d, %d and %d", q.own, q.shared, s.Total(), own, shared, total)
 				}
 				if got := allBytes(q.chunks); !bytes.Equal(got, allBytes(want)) || q.bytes != size || q.messages != messages {
 					t.Fatalf("%q waits, %d bytes and %d messages count; want %q, %d and %d",

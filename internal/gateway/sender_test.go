@@ -13,19 +13,21 @@ import (
 	"gopush/internal/gateway"
 )
 
-// slowly is a client connection that reads little at a time, so that the gateway's writes are
+// slowReader is a client connection that reads little at a time, so that the gateway's writes are
 // partial.
-type slowly struct{ net.Conn }
+type slowReader struct{ net.Conn }
 
-func (c slowly) Read(p []byte) (int, error) { return c.Conn.Read(p[:min(len(p), 1+rand.IntN(16<<10))]) }
+func (c slowReader) Read(p []byte) (int, error) {
+	return c.Conn.Read(p[:min(len(p), 1+rand.IntN(16<<10))])
+}
 
 // subscribeSlowly subscribes a client with small reads and small socket buffers.
-func subscribeSlowly(addr string) (*device, error) {
-	d, err := subscribeNarrow(addr, "k", -1)
+func subscribeSlowly(addr string) (*subscriberConn, error) {
+	d, err := subscribeSmallBuffers(addr, "k", -1)
 	if err != nil {
 		return nil, err
 	}
-	d.Conn = slowly{d.Conn}
+	d.Conn = slowReader{d.Conn}
 	d.r.Reset(d.Conn)
 	return d, nil
 }
@@ -35,9 +37,9 @@ func textOf(i int) string { return strings.Repeat(fmt.Sprintf("%03d;", i), 10<<1
 
 // Some sockets accept only parts of writes, and some are reset during the broadcast. The remaining
 // clients get every message, complete and in order.
-func TestABroadcastGetsThroughWhateverSocketsDo(t *testing.T) {
+func TestBroadcastSurvivesPartialWritesAndResets(t *testing.T) {
 	const slow, leaving, messages = 6, 6, 15
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := start(t, engine, func(c *gateway.Config) { c.Limits.MaxPendingBytes = 1 << 30 })
 		var reading sync.WaitGroup
 		for i := range slow + leaving {
@@ -63,13 +65,13 @@ func TestABroadcastGetsThroughWhateverSocketsDo(t *testing.T) {
 			g.push(t, "k", `"`+textOf(i)+`"`, 0)
 		}
 		reading.Wait()
-		eventuallyGone(t, g)
+		awaitNoConnections(t, g)
 	})
 }
 
 // A client that never reads is closed at the limit and delays no other client.
-func TestWhoNeverReadsIsClosedAndDelaysNobody(t *testing.T) {
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+func TestClientThatNeverReadsIsClosedAsSlow(t *testing.T) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := start(t, engine, func(c *gateway.Config) { c.Limits.MaxPendingBytes = 64 << 10 })
 		silent, err := subscribeSlowly(g.addr)
 		if err != nil {
@@ -93,10 +95,10 @@ func TestWhoNeverReadsIsClosedAndDelaysNobody(t *testing.T) {
 	})
 }
 
-// eventuallyGone waits until no connection is open.
-func eventuallyGone(t *testing.T, g *server) {
+// awaitNoConnections waits until no connection is open.
+func awaitNoConnections(t *testing.T, g *server) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	for g.Connections() > 0 {
 		select {

@@ -4,13 +4,13 @@ import "bytes"
 
 // Limits on sender.ciphertext, the ciphertext buffer that all connections of a loop share.
 const (
-	maxSealed      = 256 << 10 // bytes at which the batch is sent
-	maxSpareSealed = 2 * maxSealed
+	maxCiphertext      = 256 << 10 // bytes at which the batch is sent
+	maxSpareCiphertext = 2 * maxCiphertext
 )
 
 // encryptAndSend encrypts b and sends it to c. It is the form of sender.Send for TLS connections.
 func (sn *sender) encryptAndSend(l *loop, c *conn, b []byte, messages int) {
-	if len(sn.ciphertext.bytes) >= maxSealed {
+	if len(sn.ciphertext.bytes) >= maxCiphertext {
 		sn.Flush(l)
 	}
 	switch {
@@ -21,7 +21,7 @@ func (sn *sender) encryptAndSend(l *loop, c *conn, b []byte, messages int) {
 		return
 	}
 	from := len(sn.ciphertext.bytes)
-	if err := c.aux.secure.Encrypt(b); err != nil {
+	if err := c.aux.tls.Encrypt(b); err != nil {
 		sn.ciphertext.bytes = sn.ciphertext.bytes[:from]
 		l.closeDiscarding(c, Failed, len(b))
 		return
@@ -36,8 +36,8 @@ func (sn *sender) ownsLastCiphertext(c *conn) bool {
 	return last.Meta.conn == c.index && last.Meta.frames == &sn.ciphertext
 }
 
-// sendCiphertext sends the ciphertext sn.ciphertext.bytes[from:] to c, after any output that the batch already
-// has for c.
+// sendCiphertext sends the ciphertext sn.ciphertext.bytes[listener:] to c, after any output that
+// the batch already has for c.
 func (sn *sender) sendCiphertext(l *loop, c *conn, from, messages int) {
 	b := sn.ciphertext.bytes[from:]
 	switch {
@@ -59,8 +59,8 @@ func (sn *sender) sendCiphertext(l *loop, c *conn, from, messages int) {
 	}
 }
 
-// SendTLSControl sends sn.ciphertext.bytes[from:], which crypto/tls wrote on its own, such as alerts and
-// answers to key updates.
+// SendTLSControl sends sn.ciphertext.bytes[listener:], which crypto/tls wrote on its own, such as
+// alerts and answers to key updates.
 func (sn *sender) SendTLSControl(l *loop, c *conn, from int) {
 	if own := bytes.Clone(sn.ciphertext.bytes[from:]); len(own) > 0 {
 		sn.ciphertext.bytes = sn.ciphertext.bytes[:from]
@@ -70,11 +70,11 @@ func (sn *sender) SendTLSControl(l *loop, c *conn, from int) {
 
 // SendCloseAlert sends the TLS close alert, if c uses TLS and has no pending output.
 func (sn *sender) SendCloseAlert(l *loop, c *conn) {
-	if c.flags&secured == 0 || c.out != nil {
+	if c.flags&isEncrypted == 0 || c.out != nil {
 		return
 	}
 	from := len(sn.ciphertext.bytes)
-	c.aux.secure.CloseWrite()
+	c.aux.tls.CloseWrite()
 	sn.SendTLSControl(l, c, from)
 	sn.FlushConn(l, c)
 }

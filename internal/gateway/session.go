@@ -26,8 +26,8 @@ func (s Session) State() any {
 
 // SetState stores protocol-specific state with the connection. The value must be a pointer or nil.
 func (s Session) SetState(state any) {
-	s.c.more().state = state
-	s.c.tidy()
+	s.c.ensureAux().state = state
+	s.c.releaseAux()
 }
 
 // Period returns the value last passed to SetPeriod.
@@ -66,13 +66,13 @@ func (s Session) Caller() trust.Caller { return s.l.peers.Caller(s.l, s.c) }
 func (s Session) Peer() string { return s.l.peers.AddrText(s.l, s.c) }
 
 // Local returns the address of the listener.
-func (s Session) Local() string { return s.l.g.all()[s.c.from].addr.String() }
+func (s Session) Local() string { return s.l.g.allListeners()[s.c.listener].addr.String() }
 
 // Now returns the number of seconds since the event loop started.
 func (s Session) Now() uint32 { return s.l.seconds() }
 
 // Idle returns how long ago the client sent its last request.
-func (s Session) Idle() time.Duration { return time.Duration(s.l.seconds()-s.c.heard) * tick }
+func (s Session) Idle() time.Duration { return time.Duration(s.l.seconds()-s.c.lastRequest) * tick }
 
 // SetDue schedules a call of Protocol.Due after d. If d is 0, it cancels the call.
 func (s Session) SetDue(d time.Duration) {
@@ -92,10 +92,10 @@ func (s Session) IsProven() bool { return s.c.flags&isUnproven == 0 }
 
 // Listen declares that the client sends only heartbeats, or nothing, from now on. The gateway then
 // keeps reading the connection even while output is pending.
-func (s Session) Listen() { s.c.flags |= listens }
+func (s Session) Listen() { s.c.flags |= listensOnly }
 
 // Heard resets the idle time, as if the client had just sent a request.
-func (s Session) Heard() { s.c.heard = s.l.seconds() }
+func (s Session) Heard() { s.c.lastRequest = s.l.seconds() }
 
 // KeepAlive enables TCP keep-alive, so that protocols without heartbeats detect dead clients.
 func (s Session) KeepAlive() { s.l.engine(s.c).keepAlive(s.c) }
@@ -103,27 +103,27 @@ func (s Session) KeepAlive() { s.l.engine(s.c).keepAlive(s.c) }
 // Refused returns the retry time and the reason if clients from this address cannot subscribe now.
 // The reason is 0 if they can.
 func (s Session) Refused() (retry time.Duration, why Reason) {
-	return s.l.g.unwelcome(s.l.peers.Address(s.l, s.c))
+	return s.l.g.rejectionFor(s.l.peers.Address(s.l, s.c))
 }
 
 // Draining reports whether the node rejects new subscriptions because it is draining. If so, it
 // also returns the retry time.
 func (s Session) Draining() (retry time.Duration, yes bool) {
-	if a := s.l.g.away.Load(); a != nil {
-		return a.hint(), true
+	if a := s.l.g.rejection.Load(); a != nil {
+		return a.retryTime(), true
 	}
 	return 0, false
 }
 
 // IsBusy reports whether requests are in progress that have not been answered.
 func (s Session) IsBusy() bool {
-	p := s.c.inProgress()
-	return p != nil && (len(p.calls) > 0 || p.busy || p.crowded)
+	p := s.c.requestState()
+	return p != nil && (len(p.calls) > 0 || p.exclusive || p.waitsForInbox)
 }
 
 // IsPartial reports whether only a part of the next request has arrived.
 func (s Session) IsPartial() bool {
-	p := s.c.inProgress()
+	p := s.c.requestState()
 	return p != nil && p.partial
 }
 
@@ -137,16 +137,16 @@ func (s Session) Unread() time.Duration {
 	if s.c.out == nil {
 		return 0
 	}
-	return max(time.Duration(s.l.seconds()-s.c.out.moved)*tick, 1)
+	return max(time.Duration(s.l.seconds()-s.c.out.lastWrite)*tick, 1)
 }
 
 // Subscriptions returns how many keys and patterns the client subscribes to.
-func (s Session) Subscriptions() int { return s.c.count() }
+func (s Session) Subscriptions() int { return s.c.numSubscriptions() }
 
 // Names returns the keys or patterns that the client subscribes to in the given way.
 func (s Session) Names(way Way) (names []string) {
 	for sub := range s.c.subscriptions() {
-		if sub.how&how(way) != 0 {
+		if sub.kinds&kindSet(way) != 0 {
 			names = append(names, s.l.subs.NameOf(sub.ref).name)
 		}
 	}
@@ -156,15 +156,15 @@ func (s Session) Names(way Way) (names []string) {
 // Unsubscribe ends the client's subscription of the given kind to a key or pattern, and reports
 // whether there was such a subscription.
 func (s Session) Unsubscribe(name string, way Way) bool {
-	s.l.requests.AddEffort(effortOfName)
+	s.l.requests.AddEffort(effortPerName)
 	sub := s.l.subs.ByName(s.c, subscriptionName{name, way == Pattern})
-	if sub == nil || sub.how&how(way) == 0 {
+	if sub == nil || sub.kinds&kindSet(way) == 0 {
 		return false
 	}
-	if sub.how&lively&^how(way) == 0 {
+	if sub.kinds&liveKinds&^kindSet(way) == 0 {
 		s.l.inspector.ReportLeft(s.l, s.c, sub, 0)
 	}
-	s.l.subs.Remove(s.l, s.c, sub, how(way))
+	s.l.subs.Remove(s.l, s.c, sub, kindSet(way))
 	s.l.memory.Update(s.c)
 	s.l.catchUp.Advance(s.l, s.c) // The catch-up of another subscription may be next.
 	return true
@@ -181,7 +181,7 @@ func (s Session) Admit(key string, pass message.Pass) {
 // Subscribes reports whether the client has a subscription of the given kind to a key or pattern.
 func (s Session) Subscribes(name string, way Way) bool {
 	sub := s.l.subs.ByName(s.c, subscriptionName{name, way == Pattern})
-	return sub != nil && sub.how&how(way) != 0
+	return sub != nil && sub.kinds&kindSet(way) != 0
 }
 
 // HasToken reports whether the client subscribes to key with a token.
@@ -201,7 +201,7 @@ func (s Session) UnsubscribeAll() {
 // subscription that the client has to that key or pattern.
 func (s Session) Encode(encoding func(ways Way) Encoding) {
 	for sub := range s.c.subscriptions() {
-		if ways := sub.how &^ (marks | follows); ways != 0 {
+		if ways := sub.kinds &^ (markFlags | follows); ways != 0 {
 			sub.encoding = s.l.g.encodings.number(encoding(Way(ways)))
 		}
 	}
@@ -211,14 +211,14 @@ func (s Session) Encode(encoding func(ways Way) Encoding) {
 // position is a message ID: all messages up to it have been sent or are not meant for the client.
 func (s Session) Positions(at []int64) {
 	for sub := range s.c.subscriptions() {
-		at[sub.nth] = sub.seen
+		at[sub.keyIndex] = sub.seen
 	}
 }
 
 // Position returns the position of the client's only subscription, as Positions does. It returns 0
 // if the client has no subscription or several.
 func (s Session) Position() int64 {
-	if s.c.first.ref == 0 || len(s.c.further()) > 0 {
+	if s.c.first.ref == 0 || len(s.c.extraSubscriptions()) > 0 {
 		return 0
 	}
 	return s.c.first.seen
@@ -226,8 +226,8 @@ func (s Session) Position() int64 {
 
 // IsWaiting reports whether a blocking read (Step.Wait) is in progress.
 func (s Session) IsWaiting() bool {
-	w := s.c.waits()
-	return w != nil && w.state != follower
+	w := s.c.blockedRead()
+	return w != nil && w.state != following
 }
 
 // Disconnect closes the connection on behalf of an operator.
@@ -240,7 +240,7 @@ func (s Session) Close(why Reason) { s.l.disconnect(s.c, why, 0) }
 // End ends the subscription to key, and notifies the client through Protocol.Ended. It is for the
 // callback of Gateway.Visit.
 func (s Session) End(key string, why Reason) {
-	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil && !s.c.closing() {
+	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil && !s.c.isClosing() {
 		s.l.subs.End(s.l, s.c, sub, why)
 	}
 }
@@ -248,7 +248,7 @@ func (s Session) End(key string, why Reason) {
 // Ref returns the Join.Ref with which the client subscribed to key, or 0 if it has not subscribed.
 func (s Session) Ref(key string) uint16 {
 	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
-		return sub.nth
+		return sub.keyIndex
 	}
 	return 0
 }
@@ -258,7 +258,7 @@ func (s Session) Ref(key string) uint16 {
 func (g *Gateway) Visit(p Protocol, f func(Session) (more bool)) {
 	number := g.protocols.number(p)
 	for _, l := range g.loops {
-		more, _ := ask(context.Background(), l, func(l *loop, answer chan<- bool) {
+		more, _ := askLoop(context.Background(), l, func(l *loop, answer chan<- bool) {
 			more := true
 			l.visitConns(func(c *conn) int {
 				if !more || c.state != open || c.protocol != number {
@@ -278,4 +278,4 @@ func (g *Gateway) Visit(p Protocol, f func(Session) (more bool)) {
 func (g *Gateway) Limits() *Limits { return g.limits.Load() }
 
 // Speaking returns how many connections speak p.
-func (g *Gateway) Speaking(p Protocol) int64 { return g.speaking[g.protocols.number(p)].Load() }
+func (g *Gateway) Speaking(p Protocol) int64 { return g.connsByProtocol[g.protocols.number(p)].Load() }

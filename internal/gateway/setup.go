@@ -68,7 +68,7 @@ func (ln *Listener) Serve(s Service) {
 
 // services returns the services of c's listener.
 func (st *setup) services(l *loop, c *conn) []Service {
-	if all := l.g.all()[c.from].services.Load(); all != nil {
+	if all := l.g.allListeners()[c.listener].services.Load(); all != nil {
 		return *all
 	}
 	return nil
@@ -103,9 +103,9 @@ func (st *setup) startService(l *loop, c *conn, s Service, b []byte) {
 	if nc == nil {
 		return
 	}
-	l.g.discount(&o)
+	l.g.uncount(&o)
 	if o.forwarded {
-		nc = &guest{nc, o}
+		nc = &forwardedConn{nc, o}
 	}
 	l.g.open.Add(-1)
 	s.Count.Add(1)
@@ -131,10 +131,10 @@ func MatchCommand(name string) func(first []byte) Match {
 	const longestCount = len("*1000000000\r\n")
 	want := fmt.Appendf(nil, "$%d\r\n%s\r\n", len(name), name)
 	return func(first []byte) Match {
-		_, rest, whole := bytes.Cut(first, []byte("\r\n"))
+		_, rest, complete := bytes.Cut(first, []byte("\r\n"))
 		n := min(len(rest), len(want))
 		switch {
-		case first[0] != '*' || !whole && len(first) > longestCount || !bytes.EqualFold(rest[:n], want[:n]):
+		case first[0] != '*' || !complete && len(first) > longestCount || !bytes.EqualFold(rest[:n], want[:n]):
 			return No
 		case n < len(want):
 			return NeedMore
@@ -143,12 +143,13 @@ func MatchCommand(name string) func(first []byte) Match {
 	}
 }
 
-// ReadProxyHeader parses the PROXY header that a trusted proxy may send first on c, and returns its size.
+// ReadProxyHeader parses the PROXY header that a trusted proxy may send first on c, and returns its
+// size.
 func (st *setup) ReadProxyHeader(l *loop, c *conn, b []byte) int {
 	h, err := proxy.Parse(b)
 	switch {
 	case err == proxy.ErrNone && !l.g.limits.Load().RequireProxyHeader:
-		c.state = l.g.all()[c.from].begins()
+		c.state = l.g.allListeners()[c.listener].initialState()
 	case err != nil:
 		l.g.cfg.Log.Debug("no good PROXY protocol header", "peer", l.peers.AddrText(l, c), "err", err)
 		l.g.logRefusal(BadProxyHeader, l.peers.AddrText(l, c))
@@ -157,26 +158,26 @@ func (st *setup) ReadProxyHeader(l *loop, c *conn, b []byte) int {
 	default:
 		o, why := l.g.originOf(c.kind(), &h)
 		before := l.peers.TakeOrigin(c)
-		l.g.discount(&before)
+		l.g.uncount(&before)
 		l.peers.AddUnproven(l, c, &o)
 		l.peers.SetOrigin(c, o)
-		if c.state = l.g.all()[c.from].begins(); why != 0 {
+		if c.state = l.g.allListeners()[c.listener].initialState(); why != 0 {
 			l.close(c, why)
 		}
 	}
 	return h.Size
 }
 
-// begins returns the initial state of a connection to ln, after any PROXY header.
-func (ln *Listener) begins() state {
+// initialState returns the initial state of a connection to ln, after any PROXY header.
+func (ln *Listener) initialState() state {
 	if ln.kind == Public {
-		return arriving
+		return expectsFirstBytes
 	}
-	return ln.speaks()
+	return ln.admittedState()
 }
 
-// speaks returns the state of a connection to ln once it has been admitted.
-func (ln *Listener) speaks() state {
+// admittedState returns the state of a connection to ln once it has been admitted.
+func (ln *Listener) admittedState() state {
 	if ln.tls != nil && ln.g.usesEpoll() {
 		return handshaking
 	}

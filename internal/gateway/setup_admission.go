@@ -21,128 +21,128 @@ import (
 // the limit may be exceeded by a quarter, but only by addresses that use less than a quarter of it.
 // A client that connects and sends nothing does not count.
 
-// joining counts the connection setup jobs in progress on all loops.
-type joining struct {
-	mu       sync.Mutex
-	most     int                  // max_joining; 0 means no limit. mu guards all fields.
-	of       map[fair.Address]int // jobs in progress for each address
-	underWay int                  // total number of jobs in progress
-	taken    int                  // like bytesInTransit, but at most max_joining for each address
-	ended    int64
+// admission counts the connection setup jobs in progress on all loops.
+type admission struct {
+	mu         sync.Mutex
+	limit      int                  // max_joining; 0 means no limit. mu guards all fields.
+	byAddress  map[fair.Address]int // jobs in progress for each address
+	inProgress int                  // total number of jobs in progress
+	capped     int                  // like bytesInTransit, but at most max_joining for each address
+	finished   int64
 
 	// The field "since" is the start of the current measuring interval. The field "before" is the
 	// number of jobs that had ended by then.
-	since  time.Time
-	before int64
-	rate   float64 // jobs finished per second; 0 if unknown
+	since          time.Time
+	finishedBefore int64
+	rate           float64 // jobs finished per second; 0 if unknown
 }
 
 const (
-	joinsEvery = 200 * time.Millisecond // shortest interval over which the rate is measured
-	// joinsForget is the longest measuring interval that is used. A longer interval is discarded,
+	minRateInterval = 200 * time.Millisecond // shortest interval over which the rate is measured
+	// maxRateInterval is the longest measuring interval that is used. A longer interval is discarded,
 	// because the node was not overloaded during it.
-	joinsForget = 2 * time.Second
-	maxJoinHint = 30 * time.Second
+	maxRateInterval   = 2 * time.Second
+	maxAdmissionRetry = 30 * time.Second
 )
 
-// limit sets the maximum number of jobs in progress.
-func (j *joining) limit(most int) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.most, j.taken = most, 0
-	for _, n := range j.of {
-		j.taken += min(n, most)
+// setLimit sets the maximum number of jobs in progress.
+func (a *admission) setLimit(limit int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.limit, a.capped = limit, 0
+	for _, n := range a.byAddress {
+		a.capped += min(n, limit)
 	}
 }
 
-func (j *joining) begin(from fair.Address) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if j.of == nil {
-		j.of = make(map[fair.Address]int)
+func (a *admission) begin(from fair.Address) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.byAddress == nil {
+		a.byAddress = make(map[fair.Address]int)
 	}
-	j.underWay++
-	if j.of[from]++; j.of[from] <= j.most {
-		j.taken++
+	a.inProgress++
+	if a.byAddress[from]++; a.byAddress[from] <= a.limit {
+		a.capped++
 	}
 }
 
-func (j *joining) end(from fair.Address) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.ended++
-	j.underWay--
-	if j.of[from] <= j.most {
-		j.taken--
+func (a *admission) end(from fair.Address) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.finished++
+	a.inProgress--
+	if a.byAddress[from] <= a.limit {
+		a.capped--
 	}
-	if j.of[from]--; j.of[from] > 0 {
+	if a.byAddress[from]--; a.byAddress[from] > 0 {
 		return
 	}
-	if delete(j.of, from); len(j.of) == 0 {
-		j.of = nil // maps do not shrink
+	if delete(a.byAddress, from); len(a.byAddress) == 0 {
+		a.byAddress = nil // maps do not shrink
 	}
 }
 
 // size returns the number of jobs in progress.
-func (j *joining) size() int64 {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return int64(j.underWay)
+func (a *admission) size() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return int64(a.inProgress)
 }
 
 // isFull reports whether new jobs for an address have to wait.
-func (j *joining) isFull(from fair.Address) bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	extra := max(j.most/4, 1)
-	return j.most > 0 && j.taken >= j.most && (j.of[from] >= extra || j.taken >= j.most+extra)
+func (a *admission) isFull(from fair.Address) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	extra := max(a.limit/4, 1)
+	return a.limit > 0 && a.capped >= a.limit && (a.byAddress[from] >= extra || a.capped >= a.limit+extra)
 }
 
-// wait estimates from the recent rate how long the jobs in progress will take. It returns 0 if the
-// rate is not known.
-func (j *joining) wait(now time.Time) time.Duration {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	switch past := now.Sub(j.since); {
-	case past > joinsForget:
-		j.since, j.before, j.rate = now, j.ended, 0
-	case past >= joinsEvery:
-		rate := float64(j.ended-j.before) / past.Seconds()
-		if j.rate > 0 {
-			rate = (rate + j.rate) / 2
+// estimateWait estimates from the recent rate how long the jobs in progress will take. It returns 0
+// if the rate is not known.
+func (a *admission) estimateWait(now time.Time) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch past := now.Sub(a.since); {
+	case past > maxRateInterval:
+		a.since, a.finishedBefore, a.rate = now, a.finished, 0
+	case past >= minRateInterval:
+		rate := float64(a.finished-a.finishedBefore) / past.Seconds()
+		if a.rate > 0 {
+			rate = (rate + a.rate) / 2
 		}
-		j.since, j.before, j.rate = now, j.ended, max(rate, 0.1)
+		a.since, a.finishedBefore, a.rate = now, a.finished, max(rate, 0.1)
 	}
-	if j.rate == 0 {
+	if a.rate == 0 {
 		return 0
 	}
-	return time.Duration(float64(j.underWay) / j.rate * float64(time.Second))
+	return time.Duration(float64(a.inProgress) / a.rate * float64(time.Second))
 }
 
-// crowd reports whether new clients from an address have to wait for admission. If the wait would
-// be too long, it also returns a retry time.
-func (g *Gateway) crowd(from fair.Address) (full bool, hint time.Duration) {
-	if !g.joining.isFull(from) {
+// admissionState reports whether new clients from an address have to wait for admission. If the
+// wait would be too long, it also returns a retry time.
+func (g *Gateway) admissionState(from fair.Address) (full bool, retry time.Duration) {
+	if !g.admission.isFull(from) {
 		return false, 0
 	}
-	if wait := g.joining.wait(time.Now()); wait > g.limits.Load().JoiningWait {
-		hint = min(wait, maxJoinHint)
-		hint += rand.N(hint)
+	if wait := g.admission.estimateWait(time.Now()); wait > g.limits.Load().JoiningWait {
+		retry = min(wait, maxAdmissionRetry)
+		retry += rand.N(retry)
 	}
-	return true, hint
+	return true, retry
 }
 
 // mustWait reports whether a new connection from an address has to be queued, instead of being
 // served or rejected now.
 func (g *Gateway) mustWait(from fair.Address) bool {
-	full, hint := g.crowd(from)
-	return full && hint == 0
+	full, retry := g.admissionState(from)
+	return full && retry == 0
 }
 
 const (
 	// how often a loop checks whether queued connections can be admitted
-	joinLook     = 5 * time.Millisecond
-	joinsAtATurn = 16 // maximum number of queued connections admitted in one turn
+	admissionPollInterval = 5 * time.Millisecond
+	maxAdmissionsPerTurn  = 16 // maximum number of queued connections admitted in one turn
 )
 
 // AdmitOrQueue admits or queues c, whose first bytes have arrived.
@@ -153,22 +153,22 @@ func (st *setup) AdmitOrQueue(l *loop, c *conn) {
 		return
 	}
 	l.g.Stats.JoinsWaited.Add(1)
-	c.state = queued
+	c.state = awaitsAdmission
 	l.setReading(c, false)
 	st.waiting.Add(from, c.id)
 	if st.waiting.Len() > 2*int(l.load.Load()) {
 		st.waiting.Keep(func(id id) bool { return l.find(id) != nil })
 	}
-	l.wakeAt(time.Now().Add(joinLook))
+	l.wakeAt(time.Now().Add(admissionPollInterval))
 }
 
-// stateAfterAdmission returns the state in which c continues after admission. A TLS connection passes
-// admission twice: before its handshake and before its first request.
+// stateAfterAdmission returns the state in which c continues after admission. A TLS connection
+// passes admission twice: before its handshake and before its first request.
 func (st *setup) stateAfterAdmission(l *loop, c *conn) state {
-	if c.flags&secured != 0 {
+	if c.flags&isEncrypted != 0 {
 		return sniffing
 	}
-	return l.g.all()[c.from].speaks()
+	return l.g.allListeners()[c.listener].admittedState()
 }
 
 // AdmitWaiting admits some of the queued connections.
@@ -177,10 +177,10 @@ func (st *setup) AdmitWaiting(l *loop) {
 		return
 	}
 	next := time.Now()
-	for range joinsAtATurn {
+	for range maxAdmissionsPerTurn {
 		id, ok := st.waiting.NextThat(func(from fair.Address, id id) bool { return l.find(id) == nil || !l.g.mustWait(from) })
 		if !ok {
-			next = next.Add(joinLook)
+			next = next.Add(admissionPollInterval)
 			break
 		}
 		if c := l.find(id); c != nil {
@@ -192,7 +192,7 @@ func (st *setup) AdmitWaiting(l *loop) {
 			l.input(c, nil)
 			// Resume reading only now. Processing the input may have handed the connection over to
 			// net/http, and no read may be in progress during a handover.
-			if c.inProgress() == nil {
+			if c.requestState() == nil {
 				l.setReading(c, true)
 			}
 		}

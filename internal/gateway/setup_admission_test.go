@@ -18,15 +18,16 @@ import (
 	"gopush/internal/message"
 )
 
-// comer connects and subscribes to the key "k". It uses WebSocket if the argument "web" is true,
-// and RESP otherwise. It returns "in" on success, and otherwise the answer with the retry time.
-func comer(addr string, web bool) (answer string, err error) {
-	c, err := net.DialTimeout("tcp", addr, patience)
+// trySubscribe connects and subscribes to the key "k". It uses WebSocket if the argument "web" is
+// true, and RESP otherwise. It returns "in" on success, and otherwise the answer with the retry
+// time.
+func trySubscribe(addr string, web bool) (answer string, err error) {
+	c, err := net.DialTimeout("tcp", addr, timeout)
 	if err != nil {
 		return "", err
 	}
 	defer c.Close()
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(timeout))
 	r := bufio.NewReader(c)
 	if !web {
 		io.WriteString(c, "*6\r\n$3\r\nsub\r\n$1\r\nk\r\n$2\r\n60\r\n$1\r\nt\r\n$1\r\n1\r\n$1\r\n0\r\n")
@@ -51,7 +52,7 @@ func comer(addr string, web bool) (answer string, err error) {
 // checks in the counter "worst".
 func checkSlowly(cfg *gateway.Config, worst *atomic.Int64) {
 	var checking atomic.Int64
-	cfg.Limits.FirstPacketTimeout = patience // Avoid timeouts on a slow machine.
+	cfg.Limits.FirstPacketTimeout = timeout // Avoid timeouts on a slow machine.
 	cfg.Revocations = func() uint64 { return 0 }
 	cfg.Authorize = func(context.Context, string, string) (message.Pass, error) {
 		now := checking.Add(1)
@@ -63,29 +64,29 @@ func checkSlowly(cfg *gateway.Config, worst *atomic.Int64) {
 	}
 }
 
-// storm starts the given number of clients, which retry until they are admitted. It returns how
+// connectMany starts the given number of clients, which retry until they are admitted. It returns how
 // many rejections with a retry time there were over WebSocket and over RESP.
-func storm(t *testing.T, addr string, comers int) (webs, resps int64) {
+func connectMany(t *testing.T, addr string, count int) (webs, resps int64) {
 	t.Helper()
-	var coming sync.WaitGroup
-	var told [2]atomic.Int64
+	var clients sync.WaitGroup
+	var rejected [2]atomic.Int64
 	arriving := time.NewTicker(time.Millisecond)
 	defer arriving.Stop()
-	for i := range comers {
+	for i := range count {
 		<-arriving.C
 		web := i%2 == 0
-		coming.Go(func() {
+		clients.Go(func() {
 			pause := 100 * time.Millisecond
 			for answer := ""; answer != "in"; time.Sleep(rand.N(pause)) {
 				// Back off, because a machine that is busy rejecting clients admits none.
 				pause = min(2*pause, 2*time.Second)
 				var err error
-				switch answer, err = comer(addr, web); {
+				switch answer, err = trySubscribe(addr, web); {
 				case answer == "in":
 				case web && strings.HasPrefix(answer, "503 Service Unavailable ") && !strings.HasSuffix(answer, " "):
-					told[0].Add(1)
+					rejected[0].Add(1)
 				case !web && strings.HasPrefix(answer, "+r "):
-					told[1].Add(1)
+					rejected[1].Add(1)
 				default:
 					t.Errorf("answered %q, %v", answer, err)
 					return
@@ -93,56 +94,56 @@ func storm(t *testing.T, addr string, comers int) (webs, resps int64) {
 			}
 		})
 	}
-	coming.Wait()
-	return told[0].Load(), told[1].Load()
+	clients.Wait()
+	return rejected[0].Load(), rejected[1].Load()
 }
 
 // When connection setup is slow, at most max_joining clients are being set up at once. The others
 // wait.
-func TestAStormWaitsToJoin(t *testing.T) {
+func TestAdmissionLimitQueuesClients(t *testing.T) {
 	t.Parallel()
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		var worst atomic.Int64
 		g := start(t, engine, func(cfg *gateway.Config) {
 			cfg.Limits.MaxJoining, cfg.Limits.JoiningWait = 4, time.Hour
 			checkSlowly(cfg, &worst)
 		})
-		webs, resps := storm(t, g.addr, 100)
-		t.Logf("100 were let in, at most %d at a time; %d waited", worst.Load(), g.Stats.JoinsWaited.Load())
+		webs, resps := connectMany(t, g.addr, 100)
+		t.Logf("100 were admitted, at most %d at a time; %d waited", worst.Load(), g.Stats.JoinsWaited.Load())
 		if g.Stats.JoinsWaited.Load() == 0 || webs+resps > 0 {
-			t.Errorf("%d waited, %d were told to come back, want some and none", g.Stats.JoinsWaited.Load(), webs+resps)
+			t.Errorf("%d waited, %d got a retry time, want some and none", g.Stats.JoinsWaited.Load(), webs+resps)
 		}
 		// Loops that check the limit at the same time may each admit a client.
 		if worst.Load() > 8 {
-			t.Errorf("%d joined at a time, though max_joining is 4", worst.Load())
+			t.Errorf("%d were set up at a time, though max_joining is 4", worst.Load())
 		}
 	})
 }
 
 // If the wait would be too long, clients are rejected with a retry time, and are eventually
 // admitted.
-func TestAStormIsToldWhenToComeBack(t *testing.T) {
+func TestLongAdmissionWaitGivesRetryTime(t *testing.T) {
 	t.Parallel()
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		var worst atomic.Int64
 		g := start(t, engine, func(cfg *gateway.Config) {
 			cfg.Limits.MaxJoining, cfg.Limits.JoiningWait = 2, 10*time.Millisecond
 			checkSlowly(cfg, &worst)
 		})
-		webs, resps := storm(t, g.addr, 100)
+		webs, resps := connectMany(t, g.addr, 100)
 		counted := func() int64 { return g.Stats.Closed[gateway.Busy].Load() }
-		for end := time.Now().Add(patience); counted() < webs+resps && time.Now().Before(end); time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(timeout); counted() < webs+resps && time.Now().Before(end); time.Sleep(time.Millisecond) {
 			// A rejection is counted only when its connection is closed.
 		}
-		t.Logf("100 were let in, at most %d at a time; %d were told to come back over WebSocket, %d over RESP", worst.Load(), webs, resps)
+		t.Logf("100 were admitted, at most %d at a time; %d got a retry time over WebSocket, %d over RESP", worst.Load(), webs, resps)
 		if webs == 0 || resps == 0 || counted() < webs+resps {
-			t.Errorf("%d were told to come back over WebSocket, %d over RESP, %d counted; want some, and all counted", webs, resps, counted())
+			t.Errorf("%d got a retry time over WebSocket, %d over RESP, %d counted; want some, and all counted", webs, resps, counted())
 		}
 	})
 }
 
 // Connections that have not sent a complete request do not keep other clients out.
-func TestTheSilentDoNotCountAsJoining(t *testing.T) {
+func TestSilentConnectionsDoNotBlockAdmission(t *testing.T) {
 	t.Parallel()
 	g := start(t, gateway.EngineAuto, func(cfg *gateway.Config) { cfg.Limits.MaxJoining, cfg.Limits.JoiningWait = 1, time.Hour })
 	for range 20 {
@@ -153,7 +154,7 @@ func TestTheSilentDoNotCountAsJoining(t *testing.T) {
 		defer c.Close()
 		fmt.Fprint(c, "*")
 	}
-	if answer, err := comer(g.addr, false); answer != "in" {
+	if answer, err := trySubscribe(g.addr, false); answer != "in" {
 		t.Errorf("answered %q, %v, want to be in", answer, err)
 	}
 }

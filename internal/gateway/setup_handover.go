@@ -16,60 +16,60 @@ import (
 	"gopush/internal/trust"
 )
 
-// handed is a connection that a loop has handed over to net/http.
-type handed struct {
-	begun
+// httpConn is a connection that a loop has handed over to net/http.
+type httpConn struct {
+	prefixedConn
 	g      *Gateway
 	origin origin // counts towards the limits of its address until the connection is closed
 	caller trust.Caller
 	// socket is the connection below TLS. HandOver sets this field and the next, and they never
 	// change.
-	socket net.Conn
-	seat   *seat // entry in Gateway.unproven
-	ended  sync.Once
-	head   headMeter
+	socket    net.Conn
+	entry     *evictionEntry // entry in Gateway.unproven
+	closeOnce sync.Once
+	headers   headerMeter
 
 	written atomic.Int64 // bytes
 }
 
-func (c *handed) Write(p []byte) (int, error) {
+func (c *httpConn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
 	c.written.Add(int64(n))
 	return n, err
 }
 
 // Written returns the number of bytes written since the connection was handed over to net/http.
-func (c *handed) Written() int64 { return c.written.Load() }
+func (c *httpConn) Written() int64 { return c.written.Load() }
 
 // Close closes the connection and only then stops counting it as open. Sending the TLS close alert
 // may block, and the descriptor is in use until then.
-func (c *handed) Close() (err error) {
-	c.ended.Do(func() {
+func (c *httpConn) Close() (err error) {
+	c.closeOnce.Do(func() {
 		err = c.Conn.Close()
 		c.g.open.Add(-1)
-		c.g.discount(&c.origin)
+		c.g.uncount(&c.origin)
 		c.Prove()
 	})
 	return err
 }
 
 // Caller returns the listener's trust information about the peer. See trust.Of.
-func (c *handed) Caller() trust.Caller { return c.caller }
+func (c *httpConn) Caller() trust.Caller { return c.caller }
 
 // RemoteAddr returns the address that the connection comes from.
-func (c *handed) RemoteAddr() net.Addr { return c.origin.remote(c.Conn) }
+func (c *httpConn) RemoteAddr() net.Addr { return c.origin.remote(c.Conn) }
 
 // HandOver gives c's socket to net/http, together with the input that has been read but not
 // consumed.
 func (st *setup) HandOver(l *loop, c *conn, unread []byte) {
-	ln := l.g.all()[c.from]
+	ln := l.g.allListeners()[c.listener]
 	if nc, o, from := st.detach(l, c); nc != nil {
 		l.g.Stats.HandedToHTTP.Add(1)
-		l.g.unproven.leave(o.seat)
-		o.seat = nil
-		h := &handed{begun: begun{nc, bytes.Clone(unread)}, g: l.g, origin: o, caller: from, socket: tlsconn.Socket(nc)}
-		h.enterUnproven()
-		ln.push(h)
+		l.g.unproven.remove(o.entry)
+		o.entry = nil
+		h := &httpConn{prefixedConn: prefixedConn{nc, bytes.Clone(unread)}, g: l.g, origin: o, caller: from, socket: tlsconn.Socket(nc)}
+		h.addUnproven()
+		ln.enqueue(h)
 	}
 }
 
@@ -82,18 +82,18 @@ func (st *setup) detach(l *loop, c *conn) (net.Conn, origin, trust.Caller) {
 	}
 	from := l.peers.Caller(l, c)
 	nc, err := l.engine(c).detach(l, c)
-	if err == nil && c.flags&secured != 0 {
-		nc = c.aux.secure.Detach(nc, c.out.rest())
-		c.aux.secure = nil
-		c.flags &^= secured
+	if err == nil && c.flags&isEncrypted != 0 {
+		nc = c.aux.tls.Detach(nc, c.out.concat())
+		c.aux.tls = nil
+		c.flags &^= isEncrypted
 	}
 	o := l.peers.TakeOrigin(c)
-	c.flags |= givenAway
+	c.flags |= detached
 	l.markEnded(c)
 	if err != nil {
 		l.g.open.Add(-1)
 		l.g.Stats.Closed[Failed].Add(1)
-		l.g.discount(&o)
+		l.g.uncount(&o)
 		return nil, origin{}, trust.Caller{}
 	}
 	return nc, o, from
@@ -104,11 +104,11 @@ func (st *setup) detach(l *loop, c *conn) (net.Conn, origin, trust.Caller) {
 func (ln *Listener) WebSocket(path string) http.Handler {
 	g := ln.g
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if hint, why := g.unwelcome(fair.AddressOf(requestPeer(r))); why != 0 {
-			g.refuseRequest(w, r, comeBack(hint, why))
+		if retry, why := g.rejectionFor(fair.AddressOf(requestPeer(r))); why != 0 {
+			g.refuseRequest(w, r, retryLater(retry, why))
 			return
 		}
-		reply, deflate, refused := g.acceptWS(r, ln.webSocketAt(path), func() trust.Caller { return trust.FromContext(r.Context()) })
+		reply, deflate, refused := g.acceptWebSocket(r, ln.webSocketAt(path), func() trust.Caller { return trust.FromContext(r.Context()) })
 		if refused != nil {
 			g.refuseRequest(w, r, refused)
 			return
@@ -120,8 +120,8 @@ func (ln *Listener) WebSocket(path string) http.Handler {
 		}
 		// net/http owns r again when the handler returns.
 		handshake := r.Clone(context.Background())
-		if err := ln.takeBack(w, o, func(l *loop, c *conn) { l.setup.openWebSocket(l, c, ln.webSocketAt(path), reply, deflate, handshake) }); err != nil {
-			g.discount(&o)
+		if err := ln.moveToLoop(w, o, func(l *loop, c *conn) { l.setup.openWebSocket(l, c, ln.webSocketAt(path), reply, deflate, handshake) }); err != nil {
+			g.uncount(&o)
 			g.cfg.Log.Debug("handshake not taken over", "peer", r.RemoteAddr, "key", r.URL.Query().Get("key"), "err", err)
 		}
 	})
@@ -153,9 +153,9 @@ func requestPeer(r *http.Request) netip.Addr {
 	return unmapped(a).Addr()
 }
 
-// takeBack hijacks the connection from net/http, moves it to a loop, and calls the function "begin"
-// on that loop. If o is not zero, o replaces the origin of the connection.
-func (ln *Listener) takeBack(w http.ResponseWriter, o origin, begin func(*loop, *conn)) error {
+// moveToLoop hijacks the connection from net/http, moves it to a loop, and calls the function
+// "begin" on that loop. If o is not zero, o replaces the origin of the connection.
+func (ln *Listener) moveToLoop(w http.ResponseWriter, o origin, begin func(*loop, *conn)) error {
 	hijacker, ok := w.(http.Hijacker)
 	if !ok {
 		return errors.ErrUnsupported
@@ -165,9 +165,9 @@ func (ln *Listener) takeBack(w http.ResponseWriter, o origin, begin func(*loop, 
 		return err
 	}
 	unread, _ := io.ReadAll(io.LimitReader(buffered.Reader, int64(buffered.Reader.Buffered())))
-	if h, ok := nc.(*handed); ok {
+	if h, ok := nc.(*httpConn); ok {
 		taken := false
-		if h.ended.Do(func() { taken = true }); !taken {
+		if h.closeOnce.Do(func() { taken = true }); !taken {
 			return net.ErrClosed // It was closed in favor of a new connection.
 		}
 		unread = append(unread, bytes.Clone(h.unread)...)
@@ -176,7 +176,7 @@ func (ln *Listener) takeBack(w http.ResponseWriter, o origin, begin func(*loop, 
 		if o == (origin{}) {
 			o = h.origin
 		} else {
-			ln.g.discount(&h.origin)
+			ln.g.uncount(&h.origin)
 		}
 	}
 	ln.g.adopt(ln, nc, o, func(l *loop, c *conn) {
@@ -189,7 +189,7 @@ func (ln *Listener) takeBack(w http.ResponseWriter, o origin, begin func(*loop, 
 // adopt adds nc to a loop and calls the function "begin" on that loop. The connection must already
 // be counted as open.
 func (g *Gateway) adopt(from *Listener, nc net.Conn, o origin, begin func(*loop, *conn)) {
-	l, s := g.lightest(), tlsconn.Detached(nc)
+	l, s := g.leastLoadedLoop(), tlsconn.Detached(nc)
 	if s != nil {
 		nc = tlsconn.Socket(nc)
 	}
@@ -199,14 +199,14 @@ func (g *Gateway) adopt(from *Listener, nc net.Conn, o origin, begin func(*loop,
 		nc.Close()
 		g.open.Add(-1)
 		g.Stats.Closed[Failed].Add(1)
-		g.discount(&o)
+		g.uncount(&o)
 	default:
 		g.wg.Add(1)
 		l.do(func(l *loop) {
 			defer g.wg.Done()
 			c := l.addSocket(from, fd, nc)
 			if c == nil {
-				g.discount(&o)
+				g.uncount(&o)
 				return
 			}
 			l.peers.SetOrigin(c, o)

@@ -13,90 +13,90 @@ import (
 // max_memory_bytes themselves.
 
 const (
-	// headLineWeight is about how many bytes net/http needs for a header field besides its text.
-	headLineWeight = 100
-	// smallHeadWeight is the memory, in bytes, up to which request headers count as part of the
+	// headerFieldOverhead is about how many bytes net/http needs for a header field besides its text.
+	headerFieldOverhead = 100
+	// smallHeaderMemory is the memory, in bytes, up to which request headers count as part of the
 	// usual cost of a connection and are not tracked.
-	smallHeadWeight = 8 << 10
-	// headLinger is how long a client may go on sending after its headers were refused. Closing
+	smallHeaderMemory = 8 << 10
+	// headerLinger is how long a client may go on sending after its headers were refused. Closing
 	// earlier would reset the connection, and the client might not see the response.
-	headLinger = 500 * time.Millisecond
+	headerLinger = 500 * time.Millisecond
 )
 
-// headMeter measures the headers of the current request of a connection that net/http serves. The
+// headerMeter measures the headers of the current request of a connection that net/http serves. The
 // field "reading" is shared between goroutines. Only the connection's goroutine uses the other
 // fields.
-type headMeter struct {
+type headerMeter struct {
 	reading atomic.Bool // net/http is reading the headers
 	refused bool
-	size    int   // bytes read
-	weight  int   // bytes of memory
-	counted int   // the part of weight that is in Gateway.largeHeadBytes
-	seat    *seat // the connection's entry in Gateway.largeHeads
+	size    int            // bytes read
+	memory  int            // bytes of memory
+	counted int            // the part of weight that is in Gateway.largeHeaderBytes
+	entry   *evictionEntry // the connection's entry in Gateway.largeHeaders
 }
 
 // SetHTTPState must be called from http.Server.ConnState. net/http reports StateActive when it has
 // read the headers of a request.
-func (c *handed) SetHTTPState(state http.ConnState) {
-	h := &c.head
+func (c *httpConn) SetHTTPState(state http.ConnState) {
+	h := &c.headers
 	h.reading.Store(state == http.StateNew || state == http.StateIdle)
 	if state == http.StateActive {
 		return // the headers stay in memory until the request ends
 	}
-	if h.seat != nil {
-		c.g.largeHeads.leave(h.seat)
-		c.g.largeHeadBytes.Add(int64(-h.counted))
+	if h.entry != nil {
+		c.g.largeHeaders.remove(h.entry)
+		c.g.largeHeaderBytes.Add(int64(-h.counted))
 	}
-	h.size, h.weight, h.counted, h.seat = 0, 0, 0, nil
+	h.size, h.memory, h.counted, h.entry = 0, 0, 0, nil
 }
 
 // Read reads for net/http. It ends the connection if the headers of a request are too long.
-func (c *handed) Read(p []byte) (int, error) {
-	if !c.head.reading.Load() {
-		return c.begun.Read(p)
+func (c *httpConn) Read(p []byte) (int, error) {
+	if !c.headers.reading.Load() {
+		return c.prefixedConn.Read(p)
 	}
-	if c.head.size >= c.g.limits.Load().MaxHeadBytes {
-		c.refuseHead()
+	if c.headers.size >= c.g.limits.Load().MaxHeadBytes {
+		c.refuseHeaders()
 		return 0, io.EOF
 	}
-	n, err := c.begun.Read(p)
-	c.weighHead(p[:n])
+	n, err := c.prefixedConn.Read(p)
+	c.countHeaders(p[:n])
 	return n, err
 }
 
-// weighHead counts a piece of the request headers towards the memory that connections use. If large
-// headers exceed their share of the memory budget, weighHead closes one connection. It finds the
-// client address that has the most requests with large headers, and closes the connection of the
-// oldest such request.
-func (c *handed) weighHead(part []byte) {
-	h, g := &c.head, c.g
+// countHeaders counts a piece of the request headers towards the memory that connections use. If
+// large headers exceed their share of the memory budget, countHeaders closes one connection. It
+// finds the client address that has the most requests with large headers, and closes the connection
+// of the oldest such request.
+func (c *httpConn) countHeaders(part []byte) {
+	h, g := &c.headers, c.g
 	h.size += len(part)
-	h.weight += len(part) + headLineWeight*bytes.Count(part, []byte("\n"))
-	if h.weight <= smallHeadWeight {
+	h.memory += len(part) + headerFieldOverhead*bytes.Count(part, []byte("\n"))
+	if h.memory <= smallHeaderMemory {
 		return
 	}
-	if h.seat == nil {
-		h.seat = g.largeHeads.enter(c.origin.client, func() { c.socket.Close() })
+	if h.entry == nil {
+		h.entry = g.largeHeaders.add(c.origin.client, func() { c.socket.Close() })
 	}
-	total := g.largeHeadBytes.Add(int64(h.weight - h.counted))
-	h.counted = h.weight
-	if total > g.maxMemory()/withoutShare && g.largeHeads.makeRoom(1) {
+	total := g.largeHeaderBytes.Add(int64(h.memory - h.counted))
+	h.counted = h.memory
+	if total > g.maxMemory()/unprovenDivisor && g.largeHeaders.evictAbove(1) {
 		g.Stats.Closed[Memory].Add(1)
 		g.logRefusal(Memory, c.RemoteAddr().String())
 	}
 }
 
-// refuseHead answers headers that are too long. net/http may call Read again afterwards.
-func (c *handed) refuseHead() {
-	if c.head.refused {
+// refuseHeaders answers headers that are too long. net/http may call Read again afterwards.
+func (c *httpConn) refuseHeaders() {
+	if c.headers.refused {
 		return
 	}
-	c.head.refused = true
+	c.headers.refused = true
 	c.g.Stats.Closed[TooLong].Add(1)
 	c.g.logRefusal(TooLong, c.RemoteAddr().String())
 	// Errors do not matter, because the connection is closed next.
-	_ = c.SetDeadline(time.Now().Add(headLinger))
-	_, _ = c.Write(errHead.answer().Response())
+	_ = c.SetDeadline(time.Now().Add(headerLinger))
+	_, _ = c.Write(errHeadersTooLong.answer().Response())
 	_ = c.CloseWrite()
 	_, _ = io.Copy(io.Discard, c.Conn)
 }

@@ -5,18 +5,18 @@ import (
 	"net"
 )
 
-// begun is a connection from which some bytes have already been read. Its Read method returns those
-// bytes first.
-type begun struct {
+// prefixedConn is a connection from which some bytes have already been read. Its Read method
+// returns those bytes first.
+type prefixedConn struct {
 	net.Conn
 	unread []byte // owned by the reader
 }
 
 // Begun returns a connection whose Read method first returns the bytes in the slice "unread" and
 // then reads from conn. Begun takes ownership of the slice.
-func Begun(conn net.Conn, unread []byte) net.Conn { return &begun{conn, unread} }
+func Begun(conn net.Conn, unread []byte) net.Conn { return &prefixedConn{conn, unread} }
 
-func (c *begun) Read(p []byte) (int, error) {
+func (c *prefixedConn) Read(p []byte) (int, error) {
 	if len(c.unread) == 0 {
 		return c.Conn.Read(p)
 	}
@@ -28,18 +28,18 @@ func (c *begun) Read(p []byte) (int, error) {
 }
 
 // CloseWrite shuts down the writing side of the connection, for a graceful close.
-func (c *begun) CloseWrite() error {
+func (c *prefixedConn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}
 	return errors.ErrUnsupported
 }
 
-// guest is a hijacked connection that a proxy has forwarded.
-type guest struct {
+// forwardedConn is a hijacked connection that a proxy has forwarded.
+type forwardedConn struct {
 	net.Conn
 	origin origin
 }
 
 // RemoteAddr returns the address of the client behind the proxy.
-func (c *guest) RemoteAddr() net.Addr { return c.origin.remote(c.Conn) }
+func (c *forwardedConn) RemoteAddr() net.Addr { return c.origin.remote(c.Conn) }

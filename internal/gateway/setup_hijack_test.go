@@ -22,16 +22,16 @@ import (
 	"gopush/internal/trust"
 )
 
-// guest is a hijacked connection.
-type guest struct {
+// hijackedConn is a hijacked connection.
+type hijackedConn struct {
 	net.Conn
 	unread []byte
 	from   trust.Caller
 }
 
-// startHost starts a gateway whose admin listener hijacks links and RPC connections. The listener
-// uses TLS if a TLS configuration is given.
-func startHost(t *testing.T, engine gateway.Engine, secure *tls.Config) (g *redisGateway, links, rpc chan guest) {
+// startHijacking starts a gateway whose admin listener hijacks links and RPC connections. The
+// listener uses TLS if a TLS configuration is given.
+func startHijacking(t *testing.T, engine gateway.Engine, secure *tls.Config) (g *redisGateway, links, rpc chan hijackedConn) {
 	t.Helper()
 	g = startRedis(t, engine)
 	ln, err := g.ListenAll(t.Context(), gateway.Admin, "127.0.0.1:0", secure)
@@ -39,16 +39,16 @@ func startHost(t *testing.T, engine gateway.Engine, secure *tls.Config) (g *redi
 		t.Fatal(err)
 	}
 	g.addr = ln.Addr().String()
-	links, rpc = make(chan guest, 1), make(chan guest, 1)
+	links, rpc = make(chan hijackedConn, 1), make(chan hijackedConn, 1)
 	ln.TrustLocal(new(trust.Rule))
 	ln.ServeRedis(redis.New(redis.Config{Now: time.Now, Limits: func() redis.Limits { return redis.Limits{} }}))
 	ln.ServeFirst(gateway.Service{
 		Match: gateway.MatchCommand("GOPUSH.LINK"), Count: &g.Stats.HandedToLinks,
-		Hijack: func(c net.Conn, unread []byte, from trust.Caller) { links <- guest{c, unread, from} },
+		Hijack: func(c net.Conn, unread []byte, from trust.Caller) { links <- hijackedConn{c, unread, from} },
 	})
 	ln.ServeFirst(gateway.Service{
 		Match: isRPC, Count: &g.Stats.HandedToRPC,
-		Hijack: func(c net.Conn, unread []byte, from trust.Caller) { rpc <- guest{c, unread, from} },
+		Hijack: func(c net.Conn, unread []byte, from trust.Caller) { rpc <- hijackedConn{c, unread, from} },
 	})
 	return g, links, rpc
 }
@@ -65,9 +65,9 @@ func isRPC(b []byte) gateway.Match {
 	return gateway.No
 }
 
-// hosts runs the given test with each I/O engine, and with TLS.
-func hosts(t *testing.T, test func(t *testing.T, engine gateway.Engine, secure *tls.Config)) {
-	engines(t, func(t *testing.T, engine gateway.Engine) { test(t, engine, nil) })
+// forEachEngineAndTLS runs the given test with each I/O engine, and with TLS.
+func forEachEngineAndTLS(t *testing.T, test func(t *testing.T, engine gateway.Engine, secure *tls.Config)) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) { test(t, engine, nil) })
 	t.Run("tls", func(t *testing.T) {
 		t.Parallel()
 		test(t, gateway.EngineAuto, selfSigned(t))
@@ -89,8 +89,8 @@ func selfSigned(t testing.TB) *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{cert}, PrivateKey: key}}}
 }
 
-// dialHost connects to addr. It uses TLS if the argument "secure" is true.
-func dialHost(t *testing.T, addr string, secure bool) net.Conn {
+// dialAdmin connects to addr. It uses TLS if the argument "secure" is true.
+func dialAdmin(t *testing.T, addr string, secure bool) net.Conn {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -100,106 +100,106 @@ func dialHost(t *testing.T, addr string, secure bool) net.Conn {
 		c = tls.Client(c, &tls.Config{InsecureSkipVerify: true})
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(timeout))
 	return c
 }
 
-// wantGuest checks that a connection is hijacked, that the hijacker can read the whole text from
+// wantHijacked checks that a connection is hijacked, that the hijacker can read the whole text from
 // it, and that the peer gets what the hijacker writes.
-func wantGuest(t *testing.T, guests chan guest, peer net.Conn, text string) {
+func wantHijacked(t *testing.T, hijacked chan hijackedConn, peer net.Conn, text string) {
 	t.Helper()
-	var g guest
+	var g hijackedConn
 	select {
-	case g = <-guests:
-	case <-time.After(patience):
-		t.Fatal("nobody was given away")
+	case g = <-hijacked:
+	case <-time.After(timeout):
+		t.Fatal("no connection was hijacked")
 	}
 	defer g.Close()
-	g.SetDeadline(time.Now().Add(patience))
+	g.SetDeadline(time.Now().Add(timeout))
 	rest := make([]byte, len(text)-len(g.unread))
 	if _, err := io.ReadFull(g, rest); err != nil || string(g.unread)+string(rest) != text {
-		t.Errorf("the guest has %q and then %q, %v; want %q", g.unread, rest, err, text)
+		t.Errorf("the hijackedConn has %q and then %q, %v; want %q", g.unread, rest, err, text)
 	}
 	fmt.Fprint(g, "welcome\n")
 	if line, err := bufio.NewReader(peer).ReadString('\n'); line != "welcome\n" {
-		t.Errorf("the guest was told %q, %v", line, err)
+		t.Errorf("the hijackedConn was told %q, %v", line, err)
 	}
 }
 
-func TestLinksAreGivenAway(t *testing.T) {
+func TestLinksAreHijacked(t *testing.T) {
 	t.Parallel()
-	hosts(t, func(t *testing.T, engine gateway.Engine, secure *tls.Config) {
-		g, links, _ := startHost(t, engine, secure)
+	forEachEngineAndTLS(t, func(t *testing.T, engine gateway.Engine, secure *tls.Config) {
+		g, links, _ := startHijacking(t, engine, secure)
 		for _, text := range []string{
-			command("GOPUSH.LINK"),
-			command("gopush.Link", "1", "name") + command("PING") + strings.Repeat("x", 100_000),
+			encodeCommand("GOPUSH.LINK"),
+			encodeCommand("gopush.Link", "1", "name") + encodeCommand("PING") + strings.Repeat("x", 100_000),
 		} {
-			peer := dialHost(t, g.addr, secure != nil)
+			peer := dialAdmin(t, g.addr, secure != nil)
 			go io.WriteString(peer, text)
-			wantGuest(t, links, peer, text)
+			wantHijacked(t, links, peer, text)
 		}
-		eventuallyGone(t, g.server)
+		awaitNoConnections(t, g.server)
 		if n := g.Stats.HandedToLinks.Load(); n != 2 {
 			t.Errorf("%d links are counted, want 2", n)
 		}
 	})
 }
 
-func TestRPCIsGivenAway(t *testing.T) {
+func TestRPCIsHijacked(t *testing.T) {
 	t.Parallel()
-	hosts(t, func(t *testing.T, engine gateway.Engine, secure *tls.Config) {
-		g, _, rpc := startHost(t, engine, secure)
-		peer := dialHost(t, g.addr, secure != nil)
+	forEachEngineAndTLS(t, func(t *testing.T, engine gateway.Engine, secure *tls.Config) {
+		g, _, rpc := startHijacking(t, engine, secure)
+		peer := dialAdmin(t, g.addr, secure != nil)
 		const text = "/rpc and more"
 		go io.WriteString(peer, text)
-		wantGuest(t, rpc, peer, text)
-		eventuallyGone(t, g.server)
+		wantHijacked(t, rpc, peer, text)
+		awaitNoConnections(t, g.server)
 		if n := g.Stats.HandedToRPC.Load(); n != 1 {
 			t.Errorf("%d connections of RPC are counted, want 1", n)
 		}
 	})
 }
 
-// TestGuestsAreToldWhereverTheirBytesAreCut checks that a connection is hijacked wherever its first
+// TestHijackMatchesSplitInput checks that a connection is hijacked wherever its first
 // bytes are split into two writes.
-func TestGuestsAreToldWhereverTheirBytesAreCut(t *testing.T) {
+func TestHijackMatchesSplitInput(t *testing.T) {
 	t.Parallel()
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		g, links, rpc := startHost(t, engine, nil)
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g, links, rpc := startHijacking(t, engine, nil)
 		for _, row := range []struct {
 			text   string
-			guests chan guest
-		}{{command("GOPUSH.LINK", "1") + "more", links}, {"/rpc more", rpc}} {
+			guests chan hijackedConn
+		}{{encodeCommand("GOPUSH.LINK", "1") + "more", links}, {"/rpc more", rpc}} {
 			for cut := 1; cut < len(row.text); cut++ {
 				before := g.Stats.Accepted.Load()
-				peer := dialHost(t, g.addr, false)
+				peer := dialAdmin(t, g.addr, false)
 				io.WriteString(peer, row.text[:cut])
 				for g.Stats.Accepted.Load() == before {
 					time.Sleep(time.Millisecond)
 				}
 				go io.WriteString(peer, row.text[cut:])
-				wantGuest(t, row.guests, peer, row.text)
+				wantHijacked(t, row.guests, peer, row.text)
 			}
 		}
 	})
 }
 
-func TestOnlyGuestsAreGivenAway(t *testing.T) {
+func TestOtherConnectionsAreNotHijacked(t *testing.T) {
 	t.Parallel()
 	const unknown = "-ERR unknown command 'gopush.link', with args beginning with: \r\n"
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		g, links, rpc := startHost(t, engine, nil)
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g, links, rpc := startHijacking(t, engine, nil)
 		plain := startRedis(t, engine)
 		for _, row := range []struct{ name, addr, text, want string }{
-			{"not the first command", g.addr, command("PING") + command("gopush.link"), "+PONG\r\n" + unknown},
+			{"not the first command", g.addr, encodeCommand("PING") + encodeCommand("gopush.link"), "+PONG\r\n" + unknown},
 			{"in one line", g.addr, "gopush.link\r\n", unknown},
 			{"not RPC after all", g.addr, "/rpq\r\n", "-ERR unknown command '/rpq', with args beginning with: \r\n"},
-			{"public", g.server.addr, command("GOPUSH.LINK"), "-p\r\n"},
+			{"public", g.server.addr, encodeCommand("GOPUSH.LINK"), "-p\r\n"},
 			{"public RPC", g.server.addr, "/rpc", "-p\r\n"},
-			{"nobody takes links", plain.addr, command("gopush.link"), unknown},
-			{"nobody takes RPC", plain.addr, "/rpc\r\n", "-ERR unknown command '/rpc', with args beginning with: \r\n"},
+			{"no service for links", plain.addr, encodeCommand("gopush.link"), unknown},
+			{"no service for RPC", plain.addr, "/rpc\r\n", "-ERR unknown command '/rpc', with args beginning with: \r\n"},
 		} {
-			peer := dialHost(t, row.addr, false)
+			peer := dialAdmin(t, row.addr, false)
 			io.WriteString(peer, row.text)
 			got := make([]byte, len(row.want))
 			if n, err := io.ReadFull(peer, got); string(got[:n]) != row.want {
@@ -207,23 +207,23 @@ func TestOnlyGuestsAreGivenAway(t *testing.T) {
 			}
 		}
 		if len(links)+len(rpc) > 0 {
-			t.Errorf("%d and %d were given away", len(links), len(rpc))
+			t.Errorf("%d and %d were hijacked", len(links), len(rpc))
 		}
 	})
 }
 
 // A connection that its peer has reset is not handed to a hijacker, which could not apply trust
 // rules without an address.
-func TestNobodyGetsAPeerThatHasGone(t *testing.T) {
+func TestResetConnectionIsNotHijacked(t *testing.T) {
 	t.Parallel()
-	hosts(t, func(t *testing.T, engine gateway.Engine, secure *tls.Config) {
+	forEachEngineAndTLS(t, func(t *testing.T, engine gateway.Engine, secure *tls.Config) {
 		var given sync.WaitGroup
 		stop := make(chan struct{})
 		t.Cleanup(func() { // runs after the gateway has stopped
 			close(stop)
 			given.Wait()
 		})
-		g, _, rpc := startHost(t, engine, secure)
+		g, _, rpc := startHijacking(t, engine, secure)
 		given.Go(func() {
 			for {
 				select {
@@ -231,14 +231,14 @@ func TestNobodyGetsAPeerThatHasGone(t *testing.T) {
 					return
 				case c := <-rpc:
 					if c.RemoteAddr() == nil {
-						t.Error("a connection without an address was given away")
+						t.Error("a connection without an address was hijacked")
 					}
 					c.Close()
 				}
 			}
 		})
 		for range 300 {
-			c := dialHost(t, g.addr, secure != nil)
+			c := dialAdmin(t, g.addr, secure != nil)
 			io.WriteString(c, "/rpc")
 			if plain, ok := c.(*net.TCPConn); ok {
 				plain.SetLinger(0) // Close then resets the connection.
@@ -248,9 +248,9 @@ func TestNobodyGetsAPeerThatHasGone(t *testing.T) {
 		accounted := func() bool {
 			return g.Stats.HandedToRPC.Load()+g.Stats.Closed[gateway.Failed].Load()+g.Stats.Closed[gateway.PeerClosed].Load() >= 300
 		}
-		for end := time.Now().Add(patience); !accounted(); time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(timeout); !accounted(); time.Sleep(time.Millisecond) {
 			if time.Now().After(end) {
-				t.Fatal("not all connections were given away or closed")
+				t.Fatal("not all connections were hijacked or closed")
 			}
 		}
 	})

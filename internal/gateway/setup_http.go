@@ -14,7 +14,7 @@ import (
 func (st *setup) Sniff(l *loop, c *conn, b []byte) {
 	switch {
 	case isUpper(b[0]):
-		c.state = inHead
+		c.state = inHeaders
 	case b[0] == tlsHandshake:
 		st.refuseHTTP(l, c, errPlainPort)
 	default:
@@ -22,24 +22,25 @@ func (st *setup) Sniff(l *loop, c *conn, b []byte) {
 	}
 }
 
-// ReadHeaders waits until the HTTP request headers in b are complete, and then routes the request. If b
-// turns out not to be HTTP, it tries the other protocols. It returns the number of bytes consumed.
+// ReadHeaders waits until the HTTP request headers in b are complete, and then routes the request.
+// If b turns out not to be HTTP, it tries the other protocols. It returns the number of bytes
+// consumed.
 func (st *setup) ReadHeaders(l *loop, c *conn, b []byte) int {
-	line, _, whole := bytes.Cut(b, []byte("\n"))
-	if whole && !isRequestLine(line) {
+	line, _, complete := bytes.Cut(b, []byte("\n"))
+	if complete && !isRequestLine(line) {
 		st.matchProtocol(l, c, b)
 		return 0
 	}
-	size := headSize(b)
-	most := l.g.limits.Load().MaxHeadBytes
-	if size > most || (size == 0 && len(b) > most) {
-		st.refuseLongHeaders(l, c, whole, b)
+	size := headersSize(b)
+	limit := l.g.limits.Load().MaxHeadBytes
+	if size > limit || (size == 0 && len(b) > limit) {
+		st.refuseLongHeaders(l, c, complete, b)
 		return 0
 	}
 	switch {
 	case size == 0:
 	case c.kind() == Public && mentionsWebSocket(b[:size]):
-		return st.serveUpgrade(l, c, b, size)
+		return st.serveWebSocketHandshake(l, c, b, size)
 	case st.matchRequest(l, c, b):
 	default:
 		st.HandOver(l, c, b)
@@ -53,7 +54,7 @@ func (st *setup) refuseLongHeaders(l *loop, c *conn, isHTTP bool, b []byte) {
 		return
 	}
 	l.g.logRefusal(TooLong, l.peers.AddrText(l, c))
-	st.refuseHTTP(l, c, errHead)
+	st.refuseHTTP(l, c, errHeadersTooLong)
 }
 
 // isRequestLine reports whether line ends with " HTTP/1.0" or " HTTP/1.1".
@@ -63,9 +64,9 @@ func isRequestLine(line []byte) bool {
 	return n > 0 && bytes.HasSuffix(line[:n], []byte(" HTTP/1.")) && (line[n] == '0' || line[n] == '1')
 }
 
-// headSize returns the length of the HTTP request headers at the start of b, including the empty
+// headersSize returns the length of the HTTP request headers at the start of b, including the empty
 // line, or 0 if they are incomplete. Like net/http, it accepts a bare LF as a line ending.
-func headSize(b []byte) int {
+func headersSize(b []byte) int {
 	for at := 0; ; {
 		i := bytes.IndexByte(b[at:], '\n')
 		if i < 0 {
@@ -87,23 +88,23 @@ func mentionsWebSocket(head []byte) bool {
 	return bytes.Contains(bytes.ToLower(head), []byte("websocket"))
 }
 
-// serveUpgrade serves a WebSocket handshake; other requests go to net/http.
-func (st *setup) serveUpgrade(l *loop, c *conn, b []byte, size int) int {
+// serveWebSocketHandshake serves a WebSocket handshake; other requests go to net/http.
+func (st *setup) serveWebSocketHandshake(l *loop, c *conn, b []byte, size int) int {
 	r, err := http.ReadRequest(bufio.NewReaderSize(bytes.NewReader(b[:size]), size))
 	if err != nil || r.Method != http.MethodGet || r.Header.Get("Upgrade") == "" {
 		st.HandOver(l, c, b)
 		return 0
 	}
-	p := l.g.all()[c.from].webSocketAt(r.URL.Path)
+	p := l.g.allListeners()[c.listener].webSocketAt(r.URL.Path)
 	if p == nil {
 		st.HandOver(l, c, b)
 		return 0
 	}
-	if hint, why := l.g.unwelcome(l.peers.Address(l, c)); why != 0 {
-		st.refuseHTTP(l, c, comeBack(hint, why))
+	if retry, why := l.g.rejectionFor(l.peers.Address(l, c)); why != 0 {
+		st.refuseHTTP(l, c, retryLater(retry, why))
 		return size
 	}
-	reply, deflate, refused := l.g.acceptWS(r, p, func() trust.Caller { return l.peers.Caller(l, c) })
+	reply, deflate, refused := l.g.acceptWebSocket(r, p, func() trust.Caller { return l.peers.Caller(l, c) })
 	if refused != nil {
 		if refused.why == OriginRefused {
 			l.g.logRefusedOrigin(r, l.peers.AddrText(l, c))
@@ -160,9 +161,9 @@ func (st *setup) openWebSocket(l *loop, c *conn, p WebSocket, reply []byte, defl
 	l.requests.CallOpened(l, c, p, r)
 }
 
-// applyForwardedFor sets the client address of c from the headers of the handshake r, if a trusted proxy
-// sent r. It returns false if it has refused c, either because these headers are invalid or because
-// the forwarded address is over its limits.
+// applyForwardedFor sets the client address of c from the headers of the handshake r, if a trusted
+// proxy sent r. It returns false if it has refused c, either because these headers are invalid or
+// because the forwarded address is over its limits.
 func (st *setup) applyForwardedFor(l *loop, c *conn, r *http.Request) bool {
 	if len(l.g.limits.Load().TrustedProxies) == 0 {
 		return true
@@ -174,17 +175,17 @@ func (st *setup) applyForwardedFor(l *loop, c *conn, r *http.Request) bool {
 	}
 	if o != (origin{}) {
 		before := l.peers.TakeOrigin(c)
-		l.g.discount(&before)
+		l.g.uncount(&before)
 		l.peers.AddUnproven(l, c, &o)
 		l.peers.SetOrigin(c, o)
 	}
 	return true
 }
 
-// acceptWS checks the WebSocket handshake r and returns the reply or a refusal. The argument "from"
-// is a function that returns the trust information about the client that sent r.
-func (g *Gateway) acceptWS(r *http.Request, p WebSocket, from func() trust.Caller) (reply []byte, deflate bool, refused *Refusal) {
-	if !g.allowsPage(r, from) {
+// acceptWebSocket checks the WebSocket handshake r and returns the reply or a refusal. The argument
+// "from" is a function that returns the trust information about the client that sent r.
+func (g *Gateway) acceptWebSocket(r *http.Request, p WebSocket, from func() trust.Caller) (reply []byte, deflate bool, refused *Refusal) {
+	if !g.allowsOrigin(r, from) {
 		return nil, false, errOrigin
 	}
 	reply, deflate, err := ws.Accept(r, p.Subprotocol(r))
@@ -194,10 +195,10 @@ func (g *Gateway) acceptWS(r *http.Request, p WebSocket, from func() trust.Calle
 	return reply, deflate, nil
 }
 
-// allowsPage reports whether the web page that sent r may subscribe. A request without an Origin
+// allowsOrigin reports whether the web page that sent r may subscribe. A request without an Origin
 // header is always allowed. The argument "from" is a function that returns the trust information
 // about the client that sent r.
-func (g *Gateway) allowsPage(r *http.Request, from func() trust.Caller) bool {
+func (g *Gateway) allowsOrigin(r *http.Request, from func() trust.Caller) bool {
 	origin := r.Header.Get("Origin")
 	return origin == "" || g.cfg.Origins == nil || g.cfg.Origins(origin, from().Behind(r.Header))
 }

@@ -19,7 +19,7 @@ import (
 // On success, the connection belongs to the gateway. Otherwise the error is a *Refusal, or means
 // that the client has disconnected.
 func (ln *Listener) Subscribe(w http.ResponseWriter, r *http.Request, p Protocol, state any, joins []Join) error {
-	err := ln.begin(w, r, func(from fair.Address) error {
+	err := ln.takeOver(w, r, func(from fair.Address) error {
 		checked, err := ln.g.checkAll(r.Context(), from, joins)
 		if checked != nil {
 			joins = checked
@@ -55,32 +55,33 @@ func (g *Gateway) clientOf(r *http.Request) netip.AddrPort {
 // "head" as the start of the response, and passes the bytes in "first" to p as the client's first
 // request. It returns the same errors as Subscribe.
 func (ln *Listener) Open(w http.ResponseWriter, r *http.Request, p Protocol, state any, head, first []byte) error {
-	return ln.begin(w, r, func(from fair.Address) error {
-		if hint, why := ln.g.unwelcome(from); why != 0 {
-			return comeBack(hint, why)
+	return ln.takeOver(w, r, func(from fair.Address) error {
+		if retry, why := ln.g.rejectionFor(from); why != 0 {
+			return retryLater(retry, why)
 		}
 		return nil
 	}, func(l *loop, c *conn) {
 		l.requests.SetProtocol(l, c, p)
-		c.more().state = state
+		c.ensureAux().state = state
 		l.engine(c).keepAlive(c)
 		l.sender.Send(l, c, head, 0)
 		l.input(c, first)
 	})
 }
 
-// begin moves the connection of r from net/http to a loop, and calls the function argument "begin"
-// on that loop. It does so only if the client may connect and the function "check" returns nil.
-func (ln *Listener) begin(w http.ResponseWriter, r *http.Request, check func(from fair.Address) error, begin func(*loop, *conn)) error {
-	o, err := ln.judge(r)
+// takeOver moves the connection of r from net/http to a loop, and calls the function argument
+// "begin" on that loop. It does so only if the client may connect and the function "check" returns
+// nil.
+func (ln *Listener) takeOver(w http.ResponseWriter, r *http.Request, check func(from fair.Address) error, begin func(*loop, *conn)) error {
+	o, err := ln.checkClient(r)
 	if err == nil {
 		err = check(ln.addressOf(r, &o))
 	}
 	if err == nil {
-		err = ln.takeBack(w, o, begin)
+		err = ln.moveToLoop(w, o, begin)
 	}
 	if err != nil {
-		ln.g.discount(&o)
+		ln.g.uncount(&o)
 	}
 	if refusal := (*Refusal)(nil); errors.As(err, &refusal) {
 		ln.g.Stats.Closed[refusal.why].Add(1)
@@ -104,9 +105,9 @@ func StreamHead(h http.Header, contentType string) []byte {
 	return b.Bytes()
 }
 
-// judge returns the client address information (origin) of r, or an error if the client may not
-// connect.
-func (ln *Listener) judge(r *http.Request) (o origin, err error) {
+// checkClient returns the client address information (origin) of r, or an error if the client may
+// not connect.
+func (ln *Listener) checkClient(r *http.Request) (o origin, err error) {
 	if err := ln.g.CheckOrigin(r); err != nil {
 		return o, err
 	}
@@ -129,7 +130,7 @@ func (ln *Listener) addressOf(r *http.Request, o *origin) fair.Address {
 // startSubscriber sets the protocol and state of c, and subscribes it.
 func (st *setup) startSubscriber(l *loop, c *conn, p Protocol, state any, joins []Join) {
 	l.requests.SetProtocol(l, c, p)
-	c.more().state = state
+	c.ensureAux().state = state
 	from := len(l.requests.Answers)
 	l.subs.CheckAndJoin(l, c, joins)
 	l.requests.SendAnswers(l, c, from)
@@ -139,20 +140,20 @@ func (st *setup) startSubscriber(l *loop, c *conn, p Protocol, state any, joins 
 // checkAll checks the token of each Join, and makes the node start receiving the messages of each
 // key. It blocks until that is done or ctx ends.
 func (g *Gateway) checkAll(ctx context.Context, from fair.Address, joins []Join) ([]Join, error) {
-	if hint, why := g.unwelcome(from); why != 0 {
-		return nil, comeBack(hint, why)
+	if retry, why := g.rejectionFor(from); why != 0 {
+		return nil, retryLater(retry, why)
 	}
 	done := make(chan []Join, 1)
-	g.joining.begin(from)
+	g.admission.begin(from)
 	queued := g.pool.runFor(from, func() {
-		defer g.joining.end(from)
+		defer g.admission.end(from)
 		// Work on a copy, because the caller may have returned.
 		checked := append([]Join(nil), joins...)
-		g.check(from, checked)
+		g.checkJoins(from, checked)
 		done <- checked
 	})
 	if !queued {
-		g.joining.end(from)
+		g.admission.end(from)
 		return nil, &Refusal{http.StatusServiceUnavailable, "busy", "too many requests wait, try again later", time.Second, AuthFailed}
 	}
 	select {
@@ -184,19 +185,19 @@ func refusalOfAny(joins []Join) error {
 // Session.State and must confirm that the connection belongs to the sender of b. Feed reports
 // whether it found such a connection.
 func (g *Gateway) Feed(ctx context.Context, number uint64, isClient func(state any) bool, b []byte) (found bool) {
-	nth, id := parseNumber(number)
-	if nth >= len(g.loops) {
+	loopIndex, id := parseNumber(number)
+	if loopIndex >= len(g.loops) {
 		return false
 	}
-	found, _ = ask(ctx, g.loops[nth], func(l *loop, found chan<- bool) {
+	found, _ = askLoop(ctx, g.loops[loopIndex], func(l *loop, found chan<- bool) {
 		c := l.find(id)
-		isThere := c != nil && c.state == open && isClient(Session{l, c}.State())
-		if isThere && c.unread() > 0 && c.unread()+len(b) > l.g.limits.Load().MaxPendingBytes {
+		exists := c != nil && c.state == open && isClient(Session{l, c}.State())
+		if exists && c.unread() > 0 && c.unread()+len(b) > l.g.limits.Load().MaxPendingBytes {
 			l.disconnect(c, Memory, 0)
-		} else if isThere {
+		} else if exists {
 			l.input(c, b)
 		}
-		found <- isThere
+		found <- exists
 	})
 	return found
 }

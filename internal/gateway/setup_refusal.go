@@ -33,33 +33,33 @@ func (r *Refusal) answer() *ws.HandshakeError {
 	return &ws.HandshakeError{Status: r.Status, Reason: r.Text, RetryAfter: r.RetryAfter}
 }
 
-func refusal(status int, why Reason, text string) *Refusal {
+func newRefusal(status int, why Reason, text string) *Refusal {
 	return &Refusal{Status: status, Code: why.String(), Text: text, why: why}
 }
 
 var (
-	errOrigin    = &Refusal{http.StatusForbidden, "origin", "pages of this Origin may not subscribe here: add it to the setting allowed_origins", 0, OriginRefused}
-	errForwarded = refusal(http.StatusBadRequest, BadProxyHeader, proxy.ErrDisagree.Error())
-	errHead      = refusal(http.StatusRequestHeaderFieldsTooLarge, TooLong, "the request head is longer than max_head_bytes")
+	errOrigin         = &Refusal{http.StatusForbidden, "origin", "pages of this Origin may not subscribe here: add it to the setting allowed_origins", 0, OriginRefused}
+	errForwarded      = newRefusal(http.StatusBadRequest, BadProxyHeader, proxy.ErrDisagree.Error())
+	errHeadersTooLong = newRefusal(http.StatusRequestHeaderFieldsTooLarge, TooLong, "the request head is longer than max_head_bytes")
 )
 
 // addressRetry is the retry time for a client whose address has too many connections.
 const addressRetry = 30 * time.Second
 
-func tooMany(why Reason) *Refusal {
+func tooManyConnections(why Reason) *Refusal {
 	return &Refusal{http.StatusTooManyRequests, why.String(), "too many connections from this address: " + why.String(), addressRetry, why}
 }
 
-// comeBack returns a refusal that tells the client to try again after the duration "hint".
-func comeBack(hint time.Duration, why Reason) *Refusal {
-	return &Refusal{http.StatusServiceUnavailable, why.String(), fmt.Sprintf("the node is %v, retry-after-ms=%d", why, hint.Milliseconds()), hint, why}
+// retryLater returns a refusal that tells the client to try again after the duration "hint".
+func retryLater(retry time.Duration, why Reason) *Refusal {
+	return &Refusal{http.StatusServiceUnavailable, why.String(), fmt.Sprintf("the node is %v, retry-after-ms=%d", why, retry.Milliseconds()), retry, why}
 }
 
 // badHandshake returns the refusal for an invalid WebSocket handshake.
 func badHandshake(err error) *Refusal {
 	answer := &ws.HandshakeError{Status: http.StatusBadRequest, Reason: err.Error()}
 	errors.As(err, &answer)
-	return refusal(answer.Status, BadHandshake, answer.Reason)
+	return newRefusal(answer.Status, BadHandshake, answer.Reason)
 }
 
 // refuseHTTP answers an HTTP request with the refusal r and closes c.

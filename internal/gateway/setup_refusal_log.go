@@ -61,7 +61,7 @@ func (g *Gateway) logRefusedOrigin(r *http.Request, peer string) {
 // CheckOrigin returns a *Refusal if r comes from a web page that is not allowed to use a public
 // listener.
 func (g *Gateway) CheckOrigin(r *http.Request) error {
-	if g.allowsPage(r, func() trust.Caller { return trust.FromContext(r.Context()) }) {
+	if g.allowsOrigin(r, func() trust.Caller { return trust.FromContext(r.Context()) }) {
 		return nil
 	}
 	g.LogRefusedOrigin(r)

@@ -19,23 +19,23 @@ func dialFrom(t *testing.T, from, to string) net.Conn {
 
 func dialWith(t *testing.T, dialer net.Dialer, from, to string) net.Conn {
 	t.Helper()
-	dialer.LocalAddr, dialer.Timeout = &net.TCPAddr{IP: net.ParseIP(from)}, patience
+	dialer.LocalAddr, dialer.Timeout = &net.TCPAddr{IP: net.ParseIP(from)}, timeout
 	c, err := dialer.Dial("tcp", to)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(timeout))
 	return c
 }
 
-// stalling is a connection that sends only its first write, so a TLS handshake on it stalls.
-type stalling struct {
+// stallingConn is a connection that sends only its first write, so a TLS handshake on it stalls.
+type stallingConn struct {
 	net.Conn
 	began bool
 }
 
-func (s *stalling) Write(p []byte) (int, error) {
+func (s *stallingConn) Write(p []byte) (int, error) {
 	if s.began {
 		return len(p), nil
 	}
@@ -45,22 +45,22 @@ func (s *stalling) Write(p []byte) (int, error) {
 
 // Stalled handshakes that reach the limit lock out no one: neither other addresses, nor the same
 // address, nor backends.
-func TestStalledHandshakesKeepNobodyOut(t *testing.T) {
+func TestStalledHandshakesBlockNoClient(t *testing.T) {
 	t.Parallel()
 	for name, engine := range map[string]gateway.Engine{"auto": gateway.EngineAuto, "net": gateway.EngineNet} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			const most = 8
+			const limit = 8
 			g := start(t, engine, func(cfg *gateway.Config) {
-				cfg.MaxHandshakes, cfg.Limits.FirstPacketTimeout = most, time.Hour
+				cfg.MaxHandshakes, cfg.Limits.FirstPacketTimeout = limit, time.Hour
 			})
 			for _, kind := range []gateway.Kind{gateway.Public, gateway.Admin} {
 				ln, err := g.ListenAll(t.Context(), kind, "127.0.0.1:0", selfSigned(t))
 				if err != nil {
 					t.Fatal(err)
 				}
-				for range 4 * most {
-					c := tls.Client(&stalling{Conn: dialFrom(t, "127.0.0.2", ln.Addr().String())}, &tls.Config{InsecureSkipVerify: true})
+				for range 4 * limit {
+					c := tls.Client(&stallingConn{Conn: dialFrom(t, "127.0.0.2", ln.Addr().String())}, &tls.Config{InsecureSkipVerify: true})
 					if err := c.Handshake(); err != nil {
 						t.Fatalf("the peer that stalls has no answer: %v", err)
 					}
@@ -79,9 +79,9 @@ func TestStalledHandshakesKeepNobodyOut(t *testing.T) {
 }
 
 // A backend must send its API key within first_packet_timeout, whatever else it sends.
-func TestBackendsShowTheirKeyInTime(t *testing.T) {
+func TestBackendMustSendAPIKeyInTime(t *testing.T) {
 	t.Parallel()
-	engines(t, func(t *testing.T, engine gateway.Engine) {
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := start(t, engine, func(cfg *gateway.Config) { cfg.Limits.FirstPacketTimeout = time.Second })
 		ln, addr := listenAs(t, g.Gateway, engine, gateway.Admin)
 		ln.ServeRedis(redis.New(redis.Config{
@@ -100,15 +100,15 @@ func TestBackendsShowTheirKeyInTime(t *testing.T) {
 				time.Sleep(50 * time.Millisecond)
 			}
 		}()
-		began := time.Now()
+		start := time.Now()
 		io.Copy(io.Discard, c)
 		c.Close()
 		closed := func() int64 { return g.Stats.Closed[gateway.CommandTimeout].Load() }
-		for end := time.Now().Add(patience); closed() == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(timeout); closed() == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
 			// The close is counted only when the peer has disconnected.
 		}
 		if closed() != 1 {
-			t.Errorf("after %v %d connections were closed for being late, want 1", time.Since(began), closed())
+			t.Errorf("after %v %d connections were closed for being late, want 1", time.Since(start), closed())
 		}
 	})
 }

@@ -68,7 +68,7 @@ func socketPairs(t *testing.T) (pair func() (ours, peers net.Conn)) {
 
 // A handshake may finish, or net/http may hand a connection back, after the loops have ended. Such
 // a connection must be closed.
-func TestAConnectionThatComesAfterTheEndIsClosed(t *testing.T) {
+func TestConnectionAddedAfterShutdownIsClosed(t *testing.T) {
 	t.Parallel()
 	for name, engine := range map[string]Engine{"epoll": EngineEpoll, "net": EngineNet} {
 		t.Run(name, func(t *testing.T) {
@@ -94,15 +94,15 @@ func TestAConnectionThatComesAfterTheEndIsClosed(t *testing.T) {
 	}
 }
 
-// silent is a connection that is at end of file and takes a while to close.
-type silent struct {
+// slowClosingConn is a connection that is at end of file and takes a while to close.
+type slowClosingConn struct {
 	net.Conn
 	closing func()
 }
 
-func (silent) Read([]byte) (int, error) { return 0, io.EOF }
+func (slowClosingConn) Read([]byte) (int, error) { return 0, io.EOF }
 
-func (c silent) Close() error {
+func (c slowClosingConn) Close() error {
 	c.closing()
 	return c.Conn.Close()
 }
@@ -127,9 +127,9 @@ func TestRunEndsWhenEachConnectionIsClosed(t *testing.T) {
 		}
 	}
 	g.open.Add(1)
-	g.adopt(ln, silent{ours, closing}, origin{}, func(l *loop, c *conn) {
+	g.adopt(ln, slowClosingConn{ours, closing}, origin{}, func(l *loop, c *conn) {
 		c.state = flushing
-		eventually(t, "ends of what the client sends", func() (int, bool) { return 1, l.inbox.waiting.Load() > 0 })
+		eventually(t, "unreported ends of input", func() (int, bool) { return 1, l.inbox.waiting.Load() > 0 })
 	})
 	busy := make(chan struct{})
 	go g.loops[0].do(func(*loop) {
@@ -146,7 +146,7 @@ func TestRunEndsWhenEachConnectionIsClosed(t *testing.T) {
 }
 
 // A gateway and all its goroutines stop even while clients keep connecting and subscribing.
-func TestRunEndsWhileConnectionsCome(t *testing.T) {
+func TestRunEndsWhileClientsConnect(t *testing.T) {
 	t.Parallel()
 	for _, tt := range engineRows(t) {
 		t.Run(tt.name, func(t *testing.T) {
@@ -160,18 +160,18 @@ func TestRunEndsWhileConnectionsCome(t *testing.T) {
 					}
 				}
 				ctx, cancel := context.WithCancel(t.Context())
-				var running, coming sync.WaitGroup
+				var running, clients sync.WaitGroup
 				running.Go(func() { g.Run(ctx) })
 				for range 4 {
-					coming.Go(func() { comeUntil(ctx, ln.Addr().String(), tt.tls != nil) })
+					clients.Go(func() { connectUntil(ctx, ln.Addr().String(), tt.tls != nil) })
 				}
-				eventually(t, "connections that have not come", func() (int, bool) {
+				eventually(t, "connections that are not accepted yet", func() (int, bool) {
 					n := 20 - int(g.Stats.Accepted.Load())
 					return n, n <= 0
 				})
 				cancel()
 				running.Wait()
-				coming.Wait()
+				clients.Wait()
 				if n := g.Connections(); n != 0 {
 					t.Errorf("%d connections are open after Run, want 0", n)
 				}
@@ -180,8 +180,8 @@ func TestRunEndsWhileConnectionsCome(t *testing.T) {
 	}
 }
 
-// comeUntil makes connections that subscribe, and leaves them open, until ctx ends.
-func comeUntil(ctx context.Context, addr string, secure bool) {
+// connectUntil makes connections that subscribe, and leaves them open, until ctx ends.
+func connectUntil(ctx context.Context, addr string, secure bool) {
 	for ctx.Err() == nil {
 		c, err := net.DialTimeout("tcp", addr, 10*time.Second)
 		if err != nil {

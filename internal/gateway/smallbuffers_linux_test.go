@@ -2,14 +2,14 @@ package gateway
 
 import "syscall"
 
-// NarrowTakes is the maximum number of bytes that the sockets between a gateway and a Narrow client
-// buffer, even with a TLS relay in between.
-const NarrowTakes = 512 << 10
+// SmallBufferBytes is the maximum number of bytes that the sockets between a gateway and a Narrow
+// client buffer, even with a TLS relay in between.
+const SmallBufferBytes = 512 << 10
 
-// Narrow is a net.Dialer.Control function that keeps socket buffers small. It limits the client's
-// receive buffer, and also the segment size, on which the size of the gateway's send buffer
-// depends.
-func Narrow(_, _ string, c syscall.RawConn) error {
+// SmallBuffers is a net.Dialer.Control function that keeps socket buffers small. It limits the
+// client's receive buffer, and also the segment size, on which the size of the gateway's send
+// buffer depends.
+func SmallBuffers(_, _ string, c syscall.RawConn) error {
 	return c.Control(func(fd uintptr) {
 		syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 8<<10)
 		syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, syscall.TCP_MAXSEG, 1000)

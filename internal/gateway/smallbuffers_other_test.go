@@ -4,6 +4,6 @@ package gateway
 
 import "syscall"
 
-const NarrowTakes = 12 << 20
+const SmallBufferBytes = 12 << 20
 
-func Narrow(string, string, syscall.RawConn) error { return nil }
+func SmallBuffers(string, string, syscall.RawConn) error { return nil }

@@ -26,7 +26,7 @@ type Stats struct {
 
 	Blocked atomic.Int64 // current number of connections in a blocking read
 
-	Hungry            atomic.Int64 // current number of catch-ups that wait for memory
+	WaitingForMemory  atomic.Int64 // current number of catch-ups that wait for memory
 	Handshakes        atomic.Int64 // successful TLS handshakes
 	HandshakesResumed atomic.Int64 // successful TLS handshakes that resumed a session
 
@@ -54,7 +54,7 @@ func (g *Gateway) MaxMemory() int64 { return g.maxMemory() }
 func (g *Gateway) Waiting(ctx context.Context) int {
 	sum := 0
 	for _, l := range g.loops {
-		n, _ := ask(ctx, l, func(l *loop, found chan<- int) {
+		n, _ := askLoop(ctx, l, func(l *loop, found chan<- int) {
 			found <- l.memory.Ledger.Len()
 		})
 		sum += n

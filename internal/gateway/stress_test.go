@@ -22,8 +22,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// storm is a gateway that uses all kinds of connection accounting at once, with tight limits.
-type storm struct {
+// stressGateway is a gateway that uses all kinds of connection accounting at once, with tight limits.
+type stressGateway struct {
 	*Gateway
 	t      *testing.T
 	hub    *channel.Hub
@@ -31,10 +31,10 @@ type storm struct {
 	secure bool
 }
 
-// stormKeys has two keys for each slow-consumer policy. The keys that end in 2 get trimmed.
-var stormKeys = []string{"d1", "d2", "l1", "l2", "x1", "x2"}
+// stressKeys has two keys for each slow-consumer policy. The keys that end in 2 get trimmed.
+var stressKeys = []string{"d1", "d2", "l1", "l2", "x1", "x2"}
 
-func startStorm(t *testing.T, row engineRow) *storm {
+func startStress(t *testing.T, row engineRow) *stressGateway {
 	t.Helper()
 	store := memory.New(memory.Config{})
 	hub, err := channel.Open(t.Context(), channel.Config{Store: store, Node: "n"})
@@ -82,21 +82,21 @@ func startStorm(t *testing.T, row engineRow) *storm {
 		cancel()
 		running.Wait()
 	})
-	return &storm{g, t, hub, ln.Addr().String(), row.tls != nil}
+	return &stressGateway{g, t, hub, ln.Addr().String(), row.tls != nil}
 }
 
 // dial connects, usually with a PROXY header that names one of a few client addresses.
-func (s *storm) dial(narrow bool) (visitor, bool) {
+func (s *stressGateway) dial(smallBuffers bool) (rawClient, bool) {
 	dialer := net.Dialer{Timeout: 10 * time.Second}
-	if narrow {
-		dialer.Control = Narrow
+	if smallBuffers {
+		dialer.Control = SmallBuffers
 	}
 	c, err := dialer.Dial("tcp", s.addr)
 	if err != nil {
 		s.t.Error(err)
-		return visitor{}, false
+		return rawClient{}, false
 	}
-	v := visitor{c, c.(*net.TCPConn)}
+	v := rawClient{c, c.(*net.TCPConn)}
 	v.SetDeadline(time.Now().Add(time.Minute))
 	switch rand.IntN(8) {
 	case 0:
@@ -116,40 +116,40 @@ func (s *storm) dial(narrow bool) (visitor, bool) {
 	return v, true
 }
 
-const slowly = "reads slowly"
+const slowReader = "reads slowly"
 
-// acts returns the client behaviors from the function visits, and some more.
-func (s *storm) acts() map[string]func(visitor, string) {
-	acts := visits()
-	acts["reads"] = func(c visitor, key string) { s.follow(c, key, 0) }
-	acts[slowly] = func(c visitor, key string) { s.follow(c, key, rand.N(500*time.Millisecond)) }
-	acts["sends half a handshake"] = func(c visitor, key string) { fmt.Fprint(c.socket, "\x16\x03\x01\x00\x05abc") }
-	acts["subscribes to many over Redis"] = func(c visitor, key string) {
-		fmt.Fprintf(c, "*3\r\n$9\r\nSUBSCRIBE\r\n$2\r\n%s\r\n$2\r\n%s\r\n", key, stormKeys[rand.IntN(len(stormKeys))])
+// behaviors returns the client behaviors from the function visits, and some more.
+func (s *stressGateway) behaviors() map[string]func(rawClient, string) {
+	behaviors := clientBehaviors()
+	behaviors["reads"] = func(c rawClient, key string) { s.follow(c, key, 0) }
+	behaviors[slowReader] = func(c rawClient, key string) { s.follow(c, key, rand.N(500*time.Millisecond)) }
+	behaviors["sends half a handshake"] = func(c rawClient, key string) { fmt.Fprint(c.socket, "\x16\x03\x01\x00\x05abc") }
+	behaviors["subscribes to many over Redis"] = func(c rawClient, key string) {
+		fmt.Fprintf(c, "*3\r\n$9\r\nSUBSCRIBE\r\n$2\r\n%s\r\n$2\r\n%s\r\n", key, stressKeys[rand.IntN(len(stressKeys))])
 		time.Sleep(rand.N(50 * time.Millisecond))
 		io.CopyN(io.Discard, c, rand.Int64N(100<<10))
 	}
-	acts["waits over Redis"] = func(c visitor, key string) {
+	behaviors["waits over Redis"] = func(c rawClient, key string) {
 		fmt.Fprintf(c, "*6\r\n$5\r\nXREAD\r\n$5\r\nBLOCK\r\n$2\r\n50\r\n$7\r\nSTREAMS\r\n$2\r\n%s\r\n$1\r\n$\r\n", key)
 		wait(c)
 	}
-	return acts
+	return behaviors
 }
 
 // follow resumes and reads for a while, with pauses. It checks that IDs increase and that gaps are
 // announced.
-func (s *storm) follow(c visitor, key string, pause time.Duration) {
+func (s *stressGateway) follow(c rawClient, key string, pause time.Duration) {
 	after := int64(0)
 	if newest, err := s.hub.Range(context.Background(), key, 0, 1<<62, true, 1, 0); err == nil && len(newest) > 0 && rand.IntN(2) == 0 {
 		after = newest[0].Mid
 	}
-	mid := fmt.Sprint(after)
-	fmt.Fprintf(c, "*6\r\n$3\r\nsub\r\n$%d\r\n%s\r\n$2\r\n60\r\n$0\r\n\r\n$1\r\n1\r\n$%d\r\n%s\r\n", len(key), key, len(mid), mid)
+	messageID := fmt.Sprint(after)
+	fmt.Fprintf(c, "*6\r\n$3\r\nsub\r\n$%d\r\n%s\r\n$2\r\n60\r\n$0\r\n\r\n$1\r\n1\r\n$%d\r\n%s\r\n", len(key), key, len(messageID), messageID)
 	if rand.IntN(8) == 0 {
 		c.socket.CloseWrite()
 	}
 	r := bufio.NewReaderSize(c, 4<<10)
-	last, told, until := after, after == 0, time.Now().Add(800*time.Millisecond)
+	last, gapReported, until := after, after == 0, time.Now().Add(800*time.Millisecond)
 	for time.Now().Before(until) {
 		if pause > 0 && rand.IntN(3) == 0 {
 			time.Sleep(pause)
@@ -160,7 +160,7 @@ func (s *storm) follow(c visitor, key string, pause time.Duration) {
 		}
 		switch {
 		case strings.HasPrefix(line, "+g "):
-			told = true
+			gapReported = true
 		case strings.HasPrefix(line, "$"):
 			var n int
 			fmt.Sscanf(line, "$%d", &n)
@@ -174,20 +174,20 @@ func (s *storm) follow(c visitor, key string, pause time.Duration) {
 				return
 			}
 			if m.Mid <= last {
-				s.t.Errorf("%s: %d came after %d", key, m.Mid, last)
+				s.t.Errorf("%s: %d arrived after %d", key, m.Mid, last)
 			}
 			// For trimmed keys, the client may have to detect a gap from the message's Prev field.
-			if m.Prev > last && !told && key[1] != '2' {
-				s.t.Errorf("%s after %d: %d came, before which was %d, after %d", key, after, m.Mid, m.Prev, last)
+			if m.Prev > last && !gapReported && key[1] != '2' {
+				s.t.Errorf("%s after %d: got %d with the previous ID %d, after %d", key, after, m.Mid, m.Prev, last)
 			}
-			last, told = m.Mid, false
+			last, gapReported = m.Mid, false
 		}
 	}
 }
 
-// drains repeatedly drains the gateway, reopens it and changes its memory limit, until the channel
-// "stop" is closed.
-func (s *storm) drains(stop chan struct{}) {
+// drainUntil repeatedly drains the gateway, reopens it and changes its memory limit, until the
+// channel "stop" is closed.
+func (s *stressGateway) drainUntil(stop chan struct{}) {
 	for {
 		ctx, cancel := context.WithTimeout(context.Background(), rand.N(100*time.Millisecond))
 		s.TurnAway(&Away{Spread: time.Millisecond})
@@ -205,15 +205,15 @@ func (s *storm) drains(stop chan struct{}) {
 	}
 }
 
-// pushes pushes messages of all sizes and trims some keys, until the channel "stop" is closed.
-func (s *storm) pushes(stop chan struct{}) {
+// pushUntil pushes messages of all sizes and trims some keys, until the channel "stop" is closed.
+func (s *stressGateway) pushUntil(stop chan struct{}) {
 	for i := 0; ; i++ {
 		select {
 		case <-stop:
 			return
 		default:
 		}
-		key := stormKeys[rand.IntN(len(stormKeys))]
+		key := stressKeys[rand.IntN(len(stressKeys))]
 		n := 1
 		if rand.IntN(50) == 0 {
 			n = 100
@@ -230,8 +230,8 @@ func (s *storm) pushes(stop chan struct{}) {
 	}
 }
 
-// accounts checks the memory accounting repeatedly, until the channel "stop" is closed.
-func (s *storm) accounts(stop chan struct{}) {
+// checkMemoryUntil checks the memory accounting repeatedly, until the channel "stop" is closed.
+func (s *stressGateway) checkMemoryUntil(stop chan struct{}) {
 	for wrong := false; !wrong; time.Sleep(5 * time.Millisecond) {
 		select {
 		case <-stop:
@@ -240,7 +240,7 @@ func (s *storm) accounts(stop chan struct{}) {
 		}
 		for _, l := range s.loops {
 			l.mu.Lock()
-			checkScales(l, func(format string, args ...any) {
+			checkLedger(l, func(format string, args ...any) {
 				s.t.Errorf(format, args...)
 				wrong = true
 			})
@@ -251,30 +251,30 @@ func (s *storm) accounts(stop chan struct{}) {
 
 // Under any mix of events, no counter drifts, no message is duplicated or reordered, and no gap
 // goes unreported.
-func TestWhateverComesTogether(t *testing.T) {
+func TestStressKeepsOrderAndCounters(t *testing.T) {
 	for _, row := range engineRows(t) {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			s := startStorm(t, row)
-			var running, visiting sync.WaitGroup
+			s := startStress(t, row)
+			var running, clients sync.WaitGroup
 			stop := make(chan struct{})
-			for _, f := range []func(chan struct{}){s.drains, s.pushes, s.accounts} {
+			for _, f := range []func(chan struct{}){s.drainUntil, s.pushUntil, s.checkMemoryUntil} {
 				running.Go(func() { f(stop) })
 			}
-			began := time.Now()
+			start := time.Now()
 			over := func() bool {
-				took := time.Since(began)
-				return took > 3*time.Second || took > time.Second && s.hasSeenAll()
+				elapsed := time.Since(start)
+				return elapsed > 3*time.Second || elapsed > time.Second && s.hasSeenAll()
 			}
 			for range 24 {
-				visiting.Go(func() {
+				clients.Go(func() {
 					for !over() {
-						for name, act := range s.acts() { // in any order
-							c, ok := s.dial(name == slowly)
+						for name, behave := range s.behaviors() { // in any order
+							c, ok := s.dial(name == slowReader)
 							if !ok {
 								return
 							}
-							act(c, stormKeys[rand.IntN(len(stormKeys))])
+							behave(c, stressKeys[rand.IntN(len(stressKeys))])
 							if rand.IntN(4) == 0 {
 								c.socket.SetLinger(0)
 							}
@@ -286,11 +286,11 @@ func TestWhateverComesTogether(t *testing.T) {
 					}
 				})
 			}
-			visiting.Wait()
+			clients.Wait()
 			close(stop)
 			running.Wait()
 			s.wantNothingLeft()
-			t.Logf("%d accepted, %d told to go, %d fell behind, %d over memory, %d busy", s.Stats.Accepted.Load(), s.Stats.Told.Load(),
+			t.Logf("%d accepted, %d drained, %d switched to catch-up, %d over memory, %d busy", s.Stats.Accepted.Load(), s.Stats.Told.Load(),
 				s.Stats.FellBehind.Load(), s.Stats.Closed[Memory].Load(), s.Stats.Closed[Busy].Load())
 		})
 	}
@@ -298,16 +298,16 @@ func TestWhateverComesTogether(t *testing.T) {
 
 // hasSeenAll reports whether the test has caused each of these events: a disconnect by a drain, a
 // switch to catch-up, a close for lack of memory, and a rejection by a busy node.
-func (s *storm) hasSeenAll() bool {
+func (s *stressGateway) hasSeenAll() bool {
 	return s.Stats.Told.Load() > 0 && s.Stats.FellBehind.Load() > 0 && s.Stats.Closed[Memory].Load() > 0 && s.Stats.Closed[Busy].Load() > 0
 }
 
-func (s *storm) wantNothingLeft() {
+func (s *stressGateway) wantNothingLeft() {
 	s.t.Helper()
 	eventually(s.t, "connections", func() (int, bool) { n := s.Connections(); return n, n == 0 })
-	eventually(s.t, "joining", func() (int, bool) { n := int(s.joining.size()); return n, n == 0 })
-	eventually(s.t, "handshakes", func() (int, bool) { n := int(s.handshakes.workers()); return n, n == 0 })
-	eventually(s.t, "addresses", func() (int, bool) { n := int(s.addresses.known()); return n, n == 0 })
+	eventually(s.t, "joining", func() (int, bool) { n := int(s.admission.size()); return n, n == 0 })
+	eventually(s.t, "handshakes", func() (int, bool) { n := int(s.handshakePool.workers()); return n, n == 0 })
+	eventually(s.t, "addresses", func() (int, bool) { n := int(s.addresses.size()); return n, n == 0 })
 	eventually(s.t, "bytes", func() (int, bool) { n := int(s.Held()); return n, n == 0 })
 	for _, l := range s.loops {
 		checkEmpty(s.t, l)
@@ -317,9 +317,9 @@ func (s *storm) wantNothingLeft() {
 		}
 		l.mu.Unlock()
 	}
-	eventually(s.t, "resumes that wait", func() (int, bool) { n := int(s.Stats.Hungry.Load()); return n, n == 0 })
-	for i := range s.speaking {
-		if n := s.speaking[i].Load(); n != 0 {
+	eventually(s.t, "resumes that wait", func() (int, bool) { n := int(s.Stats.WaitingForMemory.Load()); return n, n == 0 })
+	for i := range s.connsByProtocol {
+		if n := s.connsByProtocol[i].Load(); n != 0 {
 			s.t.Errorf("%d clients of protocol %d are left", n, i)
 		}
 	}

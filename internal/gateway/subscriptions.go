@@ -16,7 +16,7 @@ import (
 // subscriptions is the part of a loop that starts and ends subscriptions. It owns the subscriber
 // sets, and the subscriptions that are stored in each connection.
 type subscriptions struct {
-	sets     slab.Slab[group]
+	sets     slab.Slab[subscriberSet]
 	reserved uint32 // an unused subscriber set, reserved for the next new key
 }
 
@@ -24,7 +24,7 @@ type subscriptions struct {
 func (ss *subscriptions) Init() { ss.reserved = ss.sets.Alloc() }
 
 // Set returns the subscriber set with index ref, which must be in use.
-func (ss *subscriptions) Set(ref uint32) *group { return ss.sets.At(ref) }
+func (ss *subscriptions) Set(ref uint32) *subscriberSet { return ss.sets.At(ref) }
 
 // Way is a kind of subscription to a key or pattern. A client may use several kinds at once, and
 // still gets each message once.
@@ -43,24 +43,24 @@ type subscription struct {
 	seen     int64
 	tag      uint64 // first 8 bytes of the token's hash; 0 without a token
 	ref      uint32 // the subscriber set; 0 if the subscription is unused
-	nth      uint16 // Join.Ref, or the index in Wait.Keys if the connection follows the key
-	how      how
+	keyIndex uint16 // Join.Ref, or the index in Wait.Keys if the connection follows the key
+	kinds    kindSet
 	encoding uint8 // the number of its Encoding
 }
 
-// how is a bit set of the reasons for a subscription: the Way bits and the bit "follows". It also
-// holds the flags in "marks", which are not reasons.
-type how uint8
+// kindSet is a bit set of the reasons for a subscription: the Way bits and the bit "follows". It
+// also holds the flags in "marks", which are not reasons.
+type kindSet uint8
 
 const (
-	lively   = how(Live | Shard) // pushed messages are delivered
-	pattern  = how(Pattern)
-	observed = how(1 << 4) // its start was reported to the Observer, and its end must be too
-	recorded = how(1 << 5) // its start was reported to package records, and its end must be too
-	relayed  = how(1 << 6) // it stays when another node owns the key
-	follows  = how(1 << 7) // a stored message may end a blocking read
-	always   = ^how(0)
-	marks    = observed | recorded | relayed // flags that do not keep a subscription alive
+	liveKinds = kindSet(Live | Shard) // pushed messages are delivered
+	pattern   = kindSet(Pattern)
+	observed  = kindSet(1 << 4) // its start was reported to the Observer, and its end must be too
+	recorded  = kindSet(1 << 5) // its start was reported to package records, and its end must be too
+	relayed   = kindSet(1 << 6) // it stays when another node owns the key
+	follows   = kindSet(1 << 7) // a stored message may end a blocking read
+	allKinds  = ^kindSet(0)
+	markFlags = observed | recorded | relayed // flags that do not keep a subscription alive
 )
 
 // subscriptionName identifies a key or a pattern. A connection has at most one subscription per
@@ -73,28 +73,28 @@ type subscriptionName struct {
 // extraSubscriptions holds all subscriptions of a connection except the first.
 type extraSubscriptions struct {
 	list []subscription // never empty
-	// rests holds, for each entry of the list, the bytes of its token's hash that follow the tag.
+	// hashRests holds, for each entry of the list, the bytes of its token's hash that follow the tag.
 	// It is nil if no token expires.
-	rests [][hashRest]byte
-	// positions in the list; nil unless the list is longer than fewSubscriptions
-	index map[subscriptionName]int
-	named int // total length of the names in bytes
+	hashRests [][hashRestSize]byte
+	// positions in the list; nil unless the list is longer than maxLinearSearch
+	index     map[subscriptionName]int
+	nameBytes int // total length of the names in bytes
 }
 
-// fewSubscriptions is the number of subscriptions up to which a linear search is used.
-const fewSubscriptions = 16
+// maxLinearSearch is the number of subscriptions up to which a linear search is used.
+const maxLinearSearch = 16
 
-// holds returns the bytes that s counts towards the memory limit. A list with at most
-// fewSubscriptions entries counts as 0.
-func (s *extraSubscriptions) holds() int {
-	if len(s.list) <= fewSubscriptions {
+// memory returns the bytes that s counts towards the memory limit. A list with at most
+// maxLinearSearch entries counts as 0.
+func (s *extraSubscriptions) memory() int {
+	if len(s.list) <= maxLinearSearch {
 		return 0
 	}
-	return sizeOfSubscription*len(s.list) + s.named
+	return sizeOfSubscription*len(s.list) + s.nameBytes
 }
 
-// further returns the subscriptions of c besides its first.
-func (c *conn) further() []subscription {
+// extraSubscriptions returns the subscriptions of c besides its first.
+func (c *conn) extraSubscriptions() []subscription {
 	if c.aux == nil || c.aux.subscriptions == nil {
 		return nil
 	}
@@ -108,7 +108,7 @@ func (c *conn) subscriptions() iter.Seq[*subscription] {
 		if c.first.ref != 0 && !yield(&c.first) {
 			return
 		}
-		for i := range c.further() {
+		for i := range c.extraSubscriptions() {
 			if !yield(&c.aux.subscriptions.list[i]) {
 				return
 			}
@@ -116,16 +116,16 @@ func (c *conn) subscriptions() iter.Seq[*subscription] {
 	}
 }
 
-// count returns how many subscriptions c has.
-func (c *conn) count() int {
+// numSubscriptions returns how many subscriptions c has.
+func (c *conn) numSubscriptions() int {
 	if c.first.ref != 0 {
-		return 1 + len(c.further())
+		return 1 + len(c.extraSubscriptions())
 	}
-	return len(c.further())
+	return len(c.extraSubscriptions())
 }
 
-// subscribes reports whether c has any subscription.
-func (c *conn) subscribes() bool { return c.first.ref != 0 || len(c.further()) > 0 }
+// hasSubscriptions reports whether c has any subscription.
+func (c *conn) hasSubscriptions() bool { return c.first.ref != 0 || len(c.extraSubscriptions()) > 0 }
 
 // NameOf returns the key or pattern of the subscriber set ref.
 func (ss *subscriptions) NameOf(ref uint32) subscriptionName {
@@ -138,8 +138,8 @@ func (ss *subscriptions) ByName(c *conn, name subscriptionName) *subscription {
 	if c.first.ref != 0 && ss.NameOf(c.first.ref) == name {
 		return &c.first
 	}
-	list := c.further()
-	if len(list) > fewSubscriptions {
+	list := c.extraSubscriptions()
+	if len(list) > maxLinearSearch {
 		if i, ok := c.aux.subscriptions.index[name]; ok {
 			return &list[i]
 		}
@@ -158,8 +158,8 @@ func (ss *subscriptions) BySet(c *conn, ref uint32) *subscription {
 	if c.first.ref == ref {
 		return &c.first
 	}
-	list := c.further()
-	if len(list) > fewSubscriptions {
+	list := c.extraSubscriptions()
+	if len(list) > maxLinearSearch {
 		return ss.ByName(c, ss.NameOf(ref))
 	}
 	for i := range list {
@@ -176,21 +176,21 @@ func (ss *subscriptions) insert(c *conn, s subscription) *subscription {
 		c.first = s
 		return &c.first
 	}
-	all := c.more().subscriptions
+	all := c.ensureAux().subscriptions
 	if all == nil {
 		all = new(extraSubscriptions)
 		c.aux.subscriptions = all
 	}
 	all.list = append(all.list, s)
-	if all.rests != nil {
-		all.rests = append(all.rests, [hashRest]byte{})
+	if all.hashRests != nil {
+		all.hashRests = append(all.hashRests, [hashRestSize]byte{})
 	}
-	all.named += len(ss.NameOf(s.ref).name)
+	all.nameBytes += len(ss.NameOf(s.ref).name)
 	switch {
 	case all.index != nil:
 		all.index[ss.NameOf(s.ref)] = len(all.list) - 1
-	case len(all.list) > fewSubscriptions:
-		all.index = make(map[subscriptionName]int, 2*fewSubscriptions)
+	case len(all.list) > maxLinearSearch:
+		all.index = make(map[subscriptionName]int, 2*maxLinearSearch)
 		for i := range all.list {
 			all.index[ss.NameOf(all.list[i].ref)] = i
 		}
@@ -208,17 +208,17 @@ func (ss *subscriptions) delete(l *loop, c *conn, s *subscription) {
 	}
 	all := c.aux.subscriptions
 	name, last := ss.NameOf(s.ref), &all.list[len(all.list)-1]
-	all.named -= len(name.name)
+	all.nameBytes -= len(name.name)
 	if all.index != nil {
 		all.index[ss.NameOf(last.ref)] = all.index[name]
 		delete(all.index, name)
 	}
-	if n := len(all.rests) - 1; n >= 0 {
-		all.rests[indexOf(all.list, s)] = all.rests[n]
-		all.rests = all.rests[:n]
+	if n := len(all.hashRests) - 1; n >= 0 {
+		all.hashRests[indexOf(all.list, s)] = all.hashRests[n]
+		all.hashRests = all.hashRests[:n]
 	}
 	*s = *last
-	if all.list = all.list[:len(all.list)-1]; len(all.list) <= fewSubscriptions {
+	if all.list = all.list[:len(all.list)-1]; len(all.list) <= maxLinearSearch {
 		all.index = nil
 	}
 	if len(all.list) == 0 {
@@ -228,13 +228,13 @@ func (ss *subscriptions) delete(l *loop, c *conn, s *subscription) {
 
 // Add adds the reason h to c's subscription to the given key or pattern, and creates the
 // subscription if necessary. The results "last" and "known" come from channel.Hub.Follow.
-func (ss *subscriptions) Add(l *loop, c *conn, name subscriptionName, h how) (s *subscription, last int64, known bool, err error) {
+func (ss *subscriptions) Add(l *loop, c *conn, name subscriptionName, kinds kindSet) (s *subscription, last int64, known bool, err error) {
 	s = ss.ByName(c, name)
-	if s != nil && s.how&sameKind(h) != 0 {
-		s.how |= h
+	if s != nil && s.kinds&hubKinds(kinds) != 0 {
+		s.kinds |= kinds
 		return s, 0, false, nil
 	}
-	ch, ref, barrier, last, known, err := ss.subscribeAtHub(l, name.name, h)
+	ch, ref, startID, last, known, err := ss.subscribeAtHub(l, name.name, kinds)
 	if err != nil {
 		return nil, 0, false, err
 	}
@@ -242,54 +242,54 @@ func (ss *subscriptions) Add(l *loop, c *conn, name subscriptionName, h how) (s 
 		ss.enterSet(c, ch, ref)
 		s = ss.insert(c, subscription{ref: ref})
 	}
-	s.how |= h
-	if h&lively != 0 {
-		s.seen = barrier
+	s.kinds |= kinds
+	if kinds&liveKinds != 0 {
+		s.seen = startID
 	}
 	return s, last, known, nil
 }
 
-// sameKind returns the reasons for which the loop subscribes at the channel.Hub only once, together
+// hubKinds returns the reasons for which the loop subscribes at the channel.Hub only once, together
 // with h. Live and Shard belong together, and every other reason stands alone.
-func sameKind(h how) how {
-	if h&lively != 0 {
-		return lively
+func hubKinds(kinds kindSet) kindSet {
+	if kinds&liveKinds != 0 {
+		return liveKinds
 	}
-	return h
+	return kinds
 }
 
-// subscribeAtHub subscribes the loop to a key or pattern at the channel.Hub, with the method that the
-// reason h requires.
-func (ss *subscriptions) subscribeAtHub(l *loop, name string, h how) (ch *channel.Channel, ref uint32, barrier, last int64, known bool, err error) {
+// subscribeAtHub subscribes the loop to a key or pattern at the channel.Hub, with the method that
+// the reason h requires.
+func (ss *subscriptions) subscribeAtHub(l *loop, name string, kinds kindSet) (ch *channel.Channel, ref uint32, startID, last int64, known bool, err error) {
 	keys := l.g.cfg.Keys
 	switch {
-	case h&follows != 0:
+	case kinds&follows != 0:
 		ch, ref, last, known, err = keys.Follow(l.id, name, ss.reserved)
-	case h&pattern != 0:
+	case kinds&pattern != 0:
 		ch, ref, err = keys.SubscribePattern(l.id, name, ss.reserved)
 	default:
-		ch, ref, barrier, err = keys.Subscribe(l.id, name, ss.reserved)
+		ch, ref, startID, err = keys.Subscribe(l.id, name, ss.reserved)
 	}
-	return ch, ref, barrier, last, known, err
+	return ch, ref, startID, last, known, err
 }
 
 // Remove removes the reasons h from the subscription s of c, and removes s if no reason is left.
-func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, h how) {
+func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, kinds kindSet) {
 	ch := ss.sets.At(s.ref).channel
-	keys, before := l.g.cfg.Keys, s.how
-	s.how &^= h
-	gone := func(k how) bool { return before&k != 0 && s.how&k == 0 }
-	if gone(lively) {
+	keys, before := l.g.cfg.Keys, s.kinds
+	s.kinds &^= kinds
+	removed := func(k kindSet) bool { return before&k != 0 && s.kinds&k == 0 }
+	if removed(liveKinds) {
 		keys.Unsubscribe(l.id, ch)
 	}
-	if gone(pattern) {
+	if removed(pattern) {
 		keys.UnsubscribePattern(l.id, ch)
 	}
-	if gone(follows) {
+	if removed(follows) {
 		keys.Unfollow(l.id, ch)
 	}
 	ss.unobserve(l, c, s)
-	if s.how&^marks == 0 {
+	if s.kinds&^markFlags == 0 {
 		ref := s.ref
 		ss.delete(l, c, s)
 		ss.leaveSet(l, c, ref)
@@ -297,14 +297,14 @@ func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, h how) {
 }
 
 // RemoveAll removes the reasons h from all subscriptions of c.
-func (ss *subscriptions) RemoveAll(l *loop, c *conn, h how) {
-	for i := len(c.further()) - 1; i >= 0; i-- {
-		if s := &c.further()[i]; s.how&h != 0 {
-			ss.Remove(l, c, s, h)
+func (ss *subscriptions) RemoveAll(l *loop, c *conn, kinds kindSet) {
+	for i := len(c.extraSubscriptions()) - 1; i >= 0; i-- {
+		if s := &c.extraSubscriptions()[i]; s.kinds&kinds != 0 {
+			ss.Remove(l, c, s, kinds)
 		}
 	}
-	if c.first.how&h != 0 {
-		ss.Remove(l, c, &c.first, h)
+	if c.first.kinds&kinds != 0 {
+		ss.Remove(l, c, &c.first, kinds)
 	}
 }
 
@@ -316,7 +316,7 @@ func indexOf(list []subscription, s *subscription) int {
 // UnsubscribeAll ends all subscriptions of c and its blocking read, if any.
 func (ss *subscriptions) UnsubscribeAll(l *loop, c *conn) {
 	l.blockedReads.Unfollow(l, c)
-	ss.RemoveAll(l, c, always)
+	ss.RemoveAll(l, c, allKinds)
 	l.memory.Update(c)
-	c.tidy()
+	c.releaseAux()
 }

@@ -53,9 +53,9 @@ type Join struct {
 	pass     message.Pass
 	admitted bool // the token is valid and j.pass is its result, or no token is needed
 	checked  bool // all checks have been made
-	// found is 1 plus the value of Config.Revocations at the time of the token check. It is 0 if
+	// revocations is 1 plus the value of Config.Revocations at the time of the token check. It is 0 if
 	// the protocol checked the token.
-	found uint64
+	revocations uint64
 }
 
 // Admit tells the gateway to skip the token check, because no token is needed or the protocol has
@@ -68,9 +68,9 @@ func (j *Join) Received() { j.checked = true }
 
 // Subscribe subscribes c and answers the client, either now or when the checks are done.
 func (ss *subscriptions) Subscribe(l *loop, c *conn, joins []Join) {
-	l.requests.AddEffort(len(joins) * effortOfName)
-	if c.kind() == Public && !c.subscribes() {
-		if retry, why := l.g.unwelcome(l.peers.Address(l, c)); why != 0 {
+	l.requests.AddEffort(len(joins) * effortPerName)
+	if c.kind() == Public && !c.hasSubscriptions() {
+		if retry, why := l.g.rejectionFor(l.peers.Address(l, c)); why != 0 {
 			ss.refuseAll(l, c, joins, why, retry)
 			return
 		}
@@ -94,29 +94,29 @@ func (ss *subscriptions) CheckAndJoin(l *loop, c *conn, joins []Join) {
 // checkInPool runs the checks of the requested subscriptions in the worker pool, because they may
 // block. The loop then continues with subscriptions.ContinueAfterCheck.
 func (ss *subscriptions) checkInPool(l *loop, c *conn, joins []Join) {
-	c.startProgress().busy = true
+	c.ensureRequestState().exclusive = true
 	id, from := c.id, l.peers.Address(l, c)
-	queued := l.jobs.RunSetup(l, c, func() joined {
-		l.g.check(from, joins)
-		return joined{func(l *loop) {
+	queued := l.jobs.RunSetup(l, c, func() jobResult {
+		l.g.checkJoins(from, joins)
+		return jobResult{func(l *loop) {
 			if c := l.find(id); c != nil && c.state == open {
 				l.subs.ContinueAfterCheck(l, c, joins)
 			}
-		}, effortToJoin * len(joins)}
+		}, effortPerResult * len(joins)}
 	})
 	if !queued {
-		c.startProgress().busy = false
+		c.ensureRequestState().exclusive = false
 		ss.refuseAll(l, c, joins, AuthFailed, 0)
 	}
 }
 
 // ContinueAfterCheck continues subscribing c after the token checks or store reads have finished.
 func (ss *subscriptions) ContinueAfterCheck(l *loop, c *conn, joins []Join) {
-	c.startProgress().busy = false
+	c.ensureRequestState().exclusive = false
 	from := len(l.requests.Answers)
 	ss.CheckAndJoin(l, c, joins) // If any token was revoked meanwhile, this checks the tokens again.
 	l.requests.SendAnswers(l, c, from)
-	l.requests.Schedule(c, c.startProgress())
+	l.requests.Schedule(c, c.ensureRequestState())
 }
 
 // areChecked reports whether the requested subscriptions need no further checks.
@@ -125,7 +125,7 @@ func (ss *subscriptions) areChecked(l *loop, joins []Join) bool {
 	for i := range joins {
 		switch j := &joins[i]; {
 		case j.Why != 0:
-		case j.checked && j.found != 0 && j.found != found:
+		case j.checked && j.revocations != 0 && j.revocations != found:
 			return false
 		case !j.checked && (!j.admitted && (l.g.cfg.Authorize != nil || j.Secret) || j.Way != Pattern && !l.g.cfg.Keys.Near(j.Key)):
 			return false
@@ -148,17 +148,17 @@ func (ss *subscriptions) joinAll(l *loop, c *conn, joins []Join) {
 		ss.refuseAll(l, c, joins, Shutdown, 0)
 		return
 	}
-	if a := l.g.away.Load(); a != nil {
-		ss.refuseAll(l, c, joins, Draining, a.hint())
+	if a := l.g.rejection.Load(); a != nil {
+		ss.refuseAll(l, c, joins, Draining, a.retryTime())
 		return
 	}
-	had := c.subscribes()
+	had := c.hasSubscriptions()
 	for i := range joins {
 		if j := &joins[i]; j.Why == 0 {
 			ss.joinOne(l, c, j)
 		}
 	}
-	if !had && c.subscribes() {
+	if !had && c.hasSubscriptions() {
 		l.g.Stats.Subscribed.Add(1)
 		l.peers.Prove(l, c)
 	}
@@ -168,9 +168,9 @@ func (ss *subscriptions) joinAll(l *loop, c *conn, joins []Join) {
 }
 
 func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
-	way, name := how(max(j.Way, Live)), subscriptionName{j.Key, j.Way == Pattern}
+	way, name := kindSet(max(j.Way, Live)), subscriptionName{j.Key, j.Way == Pattern}
 	s := ss.ByName(c, name)
-	if j.Again = s != nil && s.how&way != 0; j.Again {
+	if j.Again = s != nil && s.kinds&way != 0; j.Again {
 		l.tokens.KeepPass(l, c, s, j.pass)
 		ss.observe(l, c, s, j)
 		return
@@ -180,11 +180,11 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 		j.Why, j.Err = SubscriberLimit, err
 		return
 	}
-	if s.encoding = l.g.encodings.number(j.Encoding); s.how&follows == 0 {
-		s.nth = j.Ref
+	if s.encoding = l.g.encodings.number(j.Encoding); s.kinds&follows == 0 {
+		s.keyIndex = j.Ref
 	}
 	if j.Relay {
-		s.how |= relayed
+		s.kinds |= relayed
 	}
 	l.tokens.KeepPass(l, c, s, j.pass)
 	ss.observe(l, c, s, j)
@@ -194,7 +194,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 	case j.Now:
 		l.catchUp.Start(l, c, s, min(j.After, max(s.seen, l.g.cfg.Keys.Furthest())))
 	case j.Resume:
-		j.Gone = l.catchUp.Start(l, c, s, j.After).beyond
+		j.Gone = l.catchUp.Start(l, c, s, j.After).isFutureID
 	}
 	j.From = s.seen
 }
@@ -209,7 +209,7 @@ func (ss *subscriptions) answerJoins(l *loop, c *conn, joins []Join) {
 		l.catchUp.SkipAnswered(l, c, joins)
 		return
 	}
-	p := c.startProgress()
+	p := c.ensureRequestState()
 	for i := range joins {
 		if j := &joins[i]; j.Why != 0 {
 			p.why, p.retry = j.Why, j.Retry
@@ -222,9 +222,9 @@ func (ss *subscriptions) answerJoins(l *loop, c *conn, joins []Join) {
 // checked if other requests use the same workers.
 const maxChecks = 32
 
-// check makes all checks that the requested subscriptions need. Each step may block for up to
+// checkJoins makes all checks that the requested subscriptions need. Each step may block for up to
 // store_timeout.
-func (g *Gateway) check(from fair.Address, joins []Join) {
+func (g *Gateway) checkJoins(from fair.Address, joins []Join) {
 	if len(joins) == 1 {
 		g.checkOne(from, &joins[0])
 		return
@@ -253,10 +253,10 @@ func (g *Gateway) checkOne(from fair.Address, j *Join) {
 	defer func() { <-g.checks }()
 	err := g.authorize(j)
 	if err == nil && j.Way != Pattern && !g.cfg.Keys.Near(j.Key) {
-		if err = g.approach(j.Key); err == nil && j.found != 0 && 1+g.revocations() != j.found {
-			// A token was revoked while Gateway.approach was running, so check this token again.
+		if err = g.startReceiving(j.Key); err == nil && j.revocations != 0 && 1+g.revocations() != j.revocations {
+			// A token was revoked while Gateway.startReceiving was running, so check this token again.
 			// Doing so here, instead of in another pool job, keeps the number of jobs small however
-			// long Gateway.approach takes.
+			// long Gateway.startReceiving takes.
 			err = g.authorize(j)
 		}
 	}
@@ -271,13 +271,13 @@ func (g *Gateway) checkOne(from fair.Address, j *Join) {
 		j.Why = WrongNode
 	default:
 		j.Why = AuthFailed
-		g.checkFailed(from, j.Key, err)
+		g.logCheckFailure(from, j.Key, err)
 	}
 }
 
-// checkFailed logs that the check of a subscription to key has failed. It logs at most once a
+// logCheckFailure logs that the check of a subscription to key has failed. It logs at most once a
 // second, because clients can cause such failures.
-func (g *Gateway) checkFailed(from fair.Address, key string, err error) {
+func (g *Gateway) logCheckFailure(from fair.Address, key string, err error) {
 	if g.failedChecks.isDue() {
 		g.cfg.Log.Warn("token not checked", "peer", from, "key", key, "err", err)
 	}
@@ -288,7 +288,7 @@ func (g *Gateway) authorize(j *Join) (err error) {
 	check := g.cfg.Authorize
 	if check == nil && j.Secret {
 		if check = g.cfg.AuthorizeToken; check == nil {
-			check = noToken
+			check = refuseToken
 		}
 	}
 	if check == nil || j.admitted {
@@ -296,13 +296,13 @@ func (g *Gateway) authorize(j *Join) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.StoreTimeout)
 	defer cancel()
-	j.found = 1 + g.revocations()
+	j.revocations = 1 + g.revocations()
 	j.pass, err = check(ctx, j.Key, j.Token)
 	return err
 }
 
-// noToken is the default for Config.AuthorizeToken. It refuses every token.
-func noToken(context.Context, string, string) (message.Pass, error) {
+// refuseToken is the default for Config.AuthorizeToken. It refuses every token.
+func refuseToken(context.Context, string, string) (message.Pass, error) {
 	return message.Pass{}, message.ErrToken
 }
 
@@ -314,9 +314,9 @@ func (g *Gateway) revocations() uint64 {
 	return g.cfg.Revocations()
 }
 
-// approach makes the node start receiving the messages of key. It returns an error only if the
-// subscriber must be refused. A delay in receiving is not an error.
-func (g *Gateway) approach(key string) error {
+// startReceiving makes the node start receiving the messages of key. It returns an error only if
+// the subscriber must be refused. A delay in receiving is not an error.
+func (g *Gateway) startReceiving(key string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.StoreTimeout)
 	defer cancel()
 	err := g.cfg.Keys.Approach(ctx, key)
@@ -336,11 +336,11 @@ func isRefusal(err error) bool {
 // asks for that.
 func (ss *subscriptions) End(l *loop, c *conn, s *subscription, why Reason) {
 	name := ss.NameOf(s.ref)
-	if wt := c.waits(); wt != nil && s.how&follows != 0 {
-		if wt.state == follower {
+	if read := c.blockedRead(); read != nil && s.kinds&follows != 0 {
+		if read.state == following {
 			l.blockedReads.Unfollow(l, c)
 		} else {
-			l.blockedReads.Answer(l, c, wt, wt.Fail(nil, message.ErrToken), false)
+			l.blockedReads.Answer(l, c, read, read.Fail(nil, message.ErrToken), false)
 		}
 		if c.state != open || ss.ByName(c, name) == nil {
 			return // Nothing is left to end.
@@ -356,6 +356,6 @@ func (ss *subscriptions) End(l *loop, c *conn, s *subscription, why Reason) {
 	}
 	s = ss.ByName(c, name)
 	l.inspector.ReportLeft(l, c, s, why)
-	ss.Remove(l, c, s, always)
+	ss.Remove(l, c, s, allKinds)
 	l.catchUp.Advance(l, c)
 }

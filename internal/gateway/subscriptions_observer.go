@@ -23,8 +23,8 @@ type Observer interface {
 // observe reports the subscription s of c to the Observer, if the request j asks for that and s has
 // not been reported yet.
 func (ss *subscriptions) observe(l *loop, c *conn, s *subscription, j *Join) {
-	if o := l.g.cfg.Observer; o != nil && j.Member != nil && j.Way != Pattern && s.how&observed == 0 {
-		s.how |= observed
+	if o := l.g.cfg.Observer; o != nil && j.Member != nil && j.Way != Pattern && s.kinds&observed == 0 {
+		s.kinds |= observed
 		o.Joined(Session{l, c}.Number(), j.Key, j.Member)
 	}
 }
@@ -32,8 +32,8 @@ func (ss *subscriptions) observe(l *loop, c *conn, s *subscription, j *Join) {
 // unobserve reports the end of the subscription s of c to the Observer, if s was reported and no
 // longer receives pushed messages. A blocking read may still keep s in its subscriber set.
 func (ss *subscriptions) unobserve(l *loop, c *conn, s *subscription) {
-	if s.how&observed != 0 && s.how&lively == 0 {
-		s.how &^= observed
+	if s.kinds&observed != 0 && s.kinds&liveKinds == 0 {
+		s.kinds &^= observed
 		l.g.cfg.Observer.Left(Session{l, c}.Number(), ss.NameOf(s.ref).name)
 	}
 }

@@ -45,7 +45,7 @@ func (f *observedClient) run(do func()) {
 	do()
 	f.mu.Unlock()
 	f.turn()
-	f.blocking()
+	f.runJobs()
 }
 
 func (f *observedClient) join(j Join) {
@@ -94,7 +94,7 @@ func subscriptionEndings() map[string]func(f *observedClient, l *loop, c *conn) 
 			l.g.SetLimits(limits)
 			c.in = newBuffer(make([]byte, 2<<10))
 			l.memory.Update(c)
-			l.memory.Enforce(l, slice)
+			l.memory.Enforce(l, turnBudget)
 		},
 		"kick": func(_ *observedClient, l *loop, c *conn) {
 			ch, ref := set(l, c)
@@ -163,7 +163,7 @@ func TestObserverSeesKeyOnceForAllKindsOfSubscription(t *testing.T) {
 	f.wantEvents()
 
 	// A blocking read that follows the key does not keep the client present.
-	f.run(func() { f.blockedReads.follow(f.loop, f.session.c, &waiting{Wait: &Wait{Keys: []string{"k"}}}) })
+	f.run(func() { f.blockedReads.follow(f.loop, f.session.c, &blockedRead{Wait: &Wait{Keys: []string{"k"}}}) })
 	f.run(func() { f.session.Unsubscribe("k", Shard) })
 	f.wantEvents("left k")
 	f.join(Join{Key: "k", Member: []byte("bob")})

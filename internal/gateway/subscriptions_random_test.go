@@ -23,7 +23,7 @@ type modelStream struct {
 
 // Whatever happens to connections that subscribe to several keys, each gets every stored message of
 // each key once and in order, until that subscription ends.
-func TestStreamsMissNothingThatIsStored(t *testing.T) {
+func TestStreamsMissNoStoredMessage(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
 		runStreams(t, seed)
@@ -45,7 +45,7 @@ func runStreams(t *testing.T, seed uint64) {
 	pushed := map[string][]int64{}
 	var all []*modelStream
 	log := []string{}
-	say := func(format string, a ...any) { log = append(log, fmt.Sprintf(format, a...)) }
+	logf := func(format string, a ...any) { log = append(log, fmt.Sprintf(format, a...)) }
 	alive := func() (l []*modelStream) {
 		for _, s := range all {
 			if f.find(s.id) != nil && s.c.state == open {
@@ -64,27 +64,27 @@ func runStreams(t *testing.T, seed uint64) {
 			for _, line := range strings.Split(buf.String(), "\n") {
 				if words := strings.SplitN(line, " ", 4); len(words) == 4 && words[0] == "M" {
 					key := words[1]
-					mid, err := strconv.ParseInt(words[2], 10, 64)
+					messageID, err := strconv.ParseInt(words[2], 10, 64)
 					if err != nil {
 						t.Fatal(err)
 					}
-					if mid <= s.seen[key] {
+					if messageID <= s.seen[key] {
 						t.Errorf("seed %d: again or out of order: %s after %d", seed, line, s.seen[key])
 					}
 					for _, m := range pushed[key] {
-						if m > s.seen[key] && m < mid {
-							t.Errorf("seed %d: lost %d of %s before %d", seed, m, key, mid)
+						if m > s.seen[key] && m < messageID {
+							t.Errorf("seed %d: lost %d of %s before %d", seed, m, key, messageID)
 							break
 						}
 					}
-					s.seen[key] = mid
+					s.seen[key] = messageID
 				}
 			}
 			buf.Reset()
 			if final && f.find(s.id) != nil && s.c.state == open {
 				for _, key := range s.keys {
 					if l := pushed[key]; !s.ended[key] && len(l) > 0 && l[len(l)-1] > s.seen[key] {
-						t.Errorf("seed %d: fd %d: %s stays at %d, want %d; resuming %+v", seed, s.c.fd, key, s.seen[key], l[len(l)-1], s.c.resuming())
+						t.Errorf("seed %d: fd %d: %s stays at %d, want %d; resuming %+v", seed, s.c.fd, key, s.seen[key], l[len(l)-1], s.c.firstCatchUp())
 					}
 				}
 			}
@@ -106,7 +106,7 @@ func runStreams(t *testing.T, seed uint64) {
 				joins = append(joins, Join{Key: key, After: after})
 			}
 			all = append(all, s)
-			say("stream fd %d %v pos %v", c.fd, joins, s.pos)
+			logf("stream fd %d %v pos %v", c.fd, joins, s.pos)
 			locked(func() {
 				if s.pos {
 					f.subscribeAll(c, positioned{}, joins...)
@@ -124,33 +124,33 @@ func runStreams(t *testing.T, seed uint64) {
 			for range 1 + r.IntN(6) {
 				key := names[r.IntN(4)]
 				id := f.push(key, strings.Repeat("x", 1+r.IntN(3)*r.IntN(9000)))
-				mid, err := message.ParseID(id)
+				messageID, err := message.ParseID(id)
 				if err != nil {
 					t.Fatal(err)
 				}
-				pushed[key] = append(pushed[key], mid)
-				say("push %s %d", key, mid)
+				pushed[key] = append(pushed[key], messageID)
+				logf("push %s %d", key, messageID)
 			}
 			if hold {
 				f.mu.Unlock()
 			}
 		case op == 5 && len(l) > 0:
 			s := l[r.IntN(len(l))]
-			say("full %d", s.c.fd)
+			logf("full %d", s.c.fd)
 			f.engine.full[s.c.fd] = true
 		case op == 6 && len(l) > 0:
 			s := l[r.IntN(len(l))]
-			say("room %d", s.c.fd)
-			locked(func() { f.engine.room(f.loop, s.c); f.removeEnded() })
+			logf("room %d", s.c.fd)
+			locked(func() { f.engine.makeWritable(f.loop, s.c); f.removeEnded() })
 		case op == 7:
-			say("turn")
+			logf("turn")
 			f.turn()
 		case op == 8:
 			p := f.g.pool
 			if len(p.jobs) > 0 {
 				job := p.jobs[0]
 				p.jobs = p.jobs[1:]
-				say("job")
+				logf("job")
 				job()
 			}
 		case op == 9 && len(l) > 0 && r.IntN(3) == 0:
@@ -159,7 +159,7 @@ func runStreams(t *testing.T, seed uint64) {
 			if s.ended[key] {
 				break
 			}
-			say("end %d %s", s.c.fd, key)
+			logf("end %d %s", s.c.fd, key)
 			s.ended[key] = true
 			locked(func() {
 				f.subs.End(f.loop, s.c, f.subs.ByName(s.c, subscriptionName{name: key}), TokenRefused)
@@ -168,7 +168,7 @@ func runStreams(t *testing.T, seed uint64) {
 			})
 		}
 		check(false)
-		locked(func() { checkScales(f.loop, t.Errorf) })
+		locked(func() { checkLedger(f.loop, t.Errorf) })
 		if t.Failed() {
 			t.Log(strings.Join(log, "\n"))
 			return
@@ -177,9 +177,9 @@ func runStreams(t *testing.T, seed uint64) {
 	for range 300 {
 		f.turn()
 		for _, s := range alive() {
-			locked(func() { f.engine.room(f.loop, s.c); f.removeEnded() })
+			locked(func() { f.engine.makeWritable(f.loop, s.c); f.removeEnded() })
 		}
-		f.blocking()
+		f.runJobs()
 	}
 	f.turn()
 	check(true)

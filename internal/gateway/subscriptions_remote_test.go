@@ -17,26 +17,26 @@ import (
 	"gopush/internal/redis"
 )
 
-// far is a hub for which every key except "near" is remote. Its Approach method sends the key on
-// the channel "asked" and returns the next value from the channel "answer".
-type far struct {
+// remoteHub is a hub for which every key except "near" is remote. Its Approach method sends the key
+// on the channel "asked" and returns the next value from the channel "answer".
+type remoteHub struct {
 	*channel.Hub
-	asked      chan string
-	answer     chan error
-	approached atomic.Int64
+	asked  chan string
+	answer chan error
+	calls  atomic.Int64
 }
 
-func (f *far) Near(key string) bool { return key == "near" }
+func (f *remoteHub) Near(key string) bool { return key == "near" }
 
-func (f *far) Approach(_ context.Context, key string) error {
-	f.approached.Add(1)
+func (f *remoteHub) Approach(_ context.Context, key string) error {
+	f.calls.Add(1)
 	f.asked <- key
 	return <-f.answer
 }
 
-func startFar(t *testing.T, engine gateway.Engine, set func(*gateway.Config)) (*server, *far) {
+func startRemote(t *testing.T, engine gateway.Engine, set func(*gateway.Config)) (*server, *remoteHub) {
 	t.Helper()
-	f := &far{asked: make(chan string, 16), answer: make(chan error, 16)}
+	f := &remoteHub{asked: make(chan string, 16), answer: make(chan error, 16)}
 	g := start(t, engine, func(cfg *gateway.Config) {
 		f.Hub = cfg.Keys.(*channel.Hub)
 		cfg.Keys = f
@@ -55,7 +55,7 @@ func send(t *testing.T, addr, text string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(timeout))
 	if _, err := io.WriteString(c, text); err != nil {
 		t.Fatal(err)
 	}
@@ -77,47 +77,47 @@ func webSocket(key string) string {
 		"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n"
 }
 
-func TestAFarKeyIsApproachedBeforeSomebodySubscribes(t *testing.T) {
+func TestSubscribeWaitsUntilRemoteKeyIsReceived(t *testing.T) {
 	t.Parallel()
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		g, f := startFar(t, engine, nil)
-		c := send(t, g.addr, command("sub", "k", "60")+"hh")
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g, f := startRemote(t, engine, nil)
+		c := send(t, g.addr, encodeCommand("sub", "k", "60")+"hh")
 		if key := <-f.asked; key != "k" {
-			t.Errorf("approached %q, want k", key)
+			t.Errorf("started receiving %q, want k", key)
 		}
 		if n := g.hub.Subscribers("k"); n != 0 {
-			t.Errorf("%d subscribe before the key is near", n)
+			t.Errorf("%d subscribe before the node receives the key", n)
 		}
 		f.answer <- nil
 		wantText(t, c, "+h\r\n+h\r\n+h\r\n")
 
-		near := send(t, g.addr, command("sub", "near", "60"))
-		wantText(t, near, "+h\r\n")
-		if n := f.approached.Load(); n != 1 {
-			t.Errorf("%d keys were approached, want 1", n)
+		local := send(t, g.addr, encodeCommand("sub", "near", "60"))
+		wantText(t, local, "+h\r\n")
+		if n := f.calls.Load(); n != 1 {
+			t.Errorf("the node started receiving %d keys, want 1", n)
 		}
 	})
 }
 
-func TestWhoseKeyIsNotNearYetSubscribesAllTheSame(t *testing.T) {
+func TestSubscribeSucceedsWithoutLinkToOwner(t *testing.T) {
 	t.Parallel()
-	g, f := startFar(t, gateway.EngineAuto, nil)
+	g, f := startRemote(t, gateway.EngineAuto, nil)
 	f.answer <- errors.New("no link")
-	wantText(t, send(t, g.addr, command("sub", "k", "60")), "+h\r\n")
+	wantText(t, send(t, g.addr, encodeCommand("sub", "k", "60")), "+h\r\n")
 	if n := g.hub.Subscribers("k"); n != 1 {
 		t.Errorf("%d subscribe, want 1", n)
 	}
 }
 
-func TestWhoIsWrongHereIsRefused(t *testing.T) {
+func TestSubscribeOnWrongNodeIsRefused(t *testing.T) {
 	t.Parallel()
-	wrong := fmt.Errorf("approach: %w", &message.WrongNode{Key: "k", TCP: "h:1"})
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		g, f := startFar(t, engine, nil)
+	wrong := fmt.Errorf("start receiving: %w", &message.WrongNode{Key: "k", TCP: "h:1"})
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		g, f := startRemote(t, engine, nil)
 		f.answer <- wrong
-		legacy := send(t, g.addr, command("sub", "k", "60"))
-		if got, _ := io.ReadAll(legacy); string(got) != "-n\r\n" {
-			t.Errorf("legacy RESP was answered %q, want -n", got)
+		tcpClient := send(t, g.addr, encodeCommand("sub", "k", "60"))
+		if got, _ := io.ReadAll(tcpClient); string(got) != "-n\r\n" {
+			t.Errorf("the TCP subscriber was answered %q, want -n", got)
 		}
 		f.answer <- wrong
 		browser := send(t, g.addr, webSocket("k"))
@@ -126,16 +126,16 @@ func TestWhoIsWrongHereIsRefused(t *testing.T) {
 		if want := "\x81\x04-n\r\n\x88\x0c\x03\xf0wrong_node"; frames != want {
 			t.Errorf("WebSocket was answered %q, want %q", frames, want)
 		}
-		legacy.Close()
+		tcpClient.Close()
 		browser.Close()
-		eventuallyGone(t, g)
+		awaitNoConnections(t, g)
 		if n := g.Stats.Closed[gateway.WrongNode].Load(); n != 2 {
-			t.Errorf("%d are counted as wrong here, want 2", n)
+			t.Errorf("%d are counted as wrong_node, want 2", n)
 		}
 	})
 }
 
-func TestOnlyGoodTokensApproach(t *testing.T) {
+func TestInvalidTokenDoesNotStartReceiving(t *testing.T) {
 	t.Parallel()
 	var revoked atomic.Uint64
 	good := func(cfg *gateway.Config) {
@@ -147,54 +147,54 @@ func TestOnlyGoodTokensApproach(t *testing.T) {
 			return message.Pass{Hash: [32]byte{1}}, nil
 		}
 	}
-	g, f := startFar(t, gateway.EngineAuto, good)
-	wantText(t, send(t, g.addr, command("sub", "k", "60", "bad")), "-a\r\n")
-	if n := f.approached.Load(); n != 0 {
-		t.Errorf("%d keys were approached for a bad token", n)
+	g, f := startRemote(t, gateway.EngineAuto, good)
+	wantText(t, send(t, g.addr, encodeCommand("sub", "k", "60", "bad")), "-a\r\n")
+	if n := f.calls.Load(); n != 0 {
+		t.Errorf("the node started receiving %d keys for a bad token", n)
 	}
-	c := send(t, g.addr, command("sub", "k", "60", "good"))
+	c := send(t, g.addr, encodeCommand("sub", "k", "60", "good"))
 	<-f.asked
 	revoked.Add(1) // The client has not subscribed yet, so a kick would not find it.
 	f.answer <- nil
 	wantText(t, c, "-a\r\n")
 }
 
-func TestWhoLeavesWhileAKeyIsApproachedLeavesNothing(t *testing.T) {
+func TestDisconnectDuringRemoteSubscribeLeaksNothing(t *testing.T) {
 	t.Parallel()
-	g, f := startFar(t, gateway.EngineAuto, nil)
-	c := send(t, g.addr, command("sub", "k", "60"))
+	g, f := startRemote(t, gateway.EngineAuto, nil)
+	c := send(t, g.addr, encodeCommand("sub", "k", "60"))
 	<-f.asked
 	c.Close()
-	eventuallyGone(t, g)
+	awaitNoConnections(t, g)
 	f.answer <- nil
 	f.answer <- nil
-	wantText(t, send(t, g.addr, command("sub", "k", "60")), "+h\r\n")
+	wantText(t, send(t, g.addr, encodeCommand("sub", "k", "60")), "+h\r\n")
 	if n := g.hub.Subscribers("k"); n != 1 {
 		t.Errorf("%d subscribe, want 1", n)
 	}
 }
 
-func TestRedisApproachesWhatItListensTo(t *testing.T) {
+func TestRedisCommandsWaitForRemoteKeys(t *testing.T) {
 	t.Parallel()
-	engines(t, func(t *testing.T, engine gateway.Engine) {
-		f := &far{asked: make(chan string, 16), answer: make(chan error, 16)}
+	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
+		f := &remoteHub{asked: make(chan string, 16), answer: make(chan error, 16)}
 		g := startRedisWith(t, engine, func(cfg *redis.Config) {
 			f.Hub = cfg.Keys.(*channel.Hub)
 			cfg.Far = f
 		})
 		c := g.dial(t)
 		// PING must wait for SUBSCRIBE.
-		io.WriteString(c, command("SUBSCRIBE", "k", "near")+command("PING"))
+		io.WriteString(c, encodeCommand("SUBSCRIBE", "k", "near")+encodeCommand("PING"))
 		<-f.asked
 		if n := g.hub.Subscribers("near"); n != 0 {
-			t.Errorf("%d subscribe before all keys are near", n)
+			t.Errorf("%d subscribe before the node receives all keys", n)
 		}
 		f.answer <- errors.New("no link")
 		c.want("[subscribe k 1]", "[subscribe near 2]", "[pong ]")
 
 		c = g.dial(t)
 		f.answer <- &message.WrongNode{Key: "foo", Admin: "h:1"}
-		io.WriteString(c, command("XREAD", "BLOCK", "0", "STREAMS", "foo", "$")+command("PING"))
+		io.WriteString(c, encodeCommand("XREAD", "BLOCK", "0", "STREAMS", "foo", "$")+encodeCommand("PING"))
 		c.want("MOVED 12182 h:1", "PONG")
 	})
 }

@@ -59,7 +59,7 @@ func (l *loop) subscribeAll(c *conn, e Encoding, joins ...Join) {
 
 // The last position of a key is still sent after its subscription has ended, because a reconnecting
 // client sends a position for each key of its request.
-func TestPositionsOfKeysThatHaveEnded(t *testing.T) {
+func TestEndedSubscriptionKeepsPosition(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
 	c := f.dial()
@@ -67,7 +67,7 @@ func TestPositionsOfKeysThatHaveEnded(t *testing.T) {
 	f.mu.Lock()
 	f.subscribeAll(c, positioned{}, Join{Key: "a", After: now}, Join{Key: "b", After: now}, Join{Key: "c", After: now})
 	f.mu.Unlock()
-	f.blocking()
+	f.runJobs()
 	f.turn()
 	f.mu.Lock()
 	f.subs.End(f.loop, c, f.subs.ByName(c, subscriptionName{name: "c"}), TokenRefused)
@@ -84,7 +84,7 @@ func TestPositionsOfKeysThatHaveEnded(t *testing.T) {
 
 // The memory of a connection that has ended is freed before another connection is closed for lack
 // of memory.
-func TestNobodyGoesForWhatAnEndedConnectionHeld(t *testing.T) {
+func TestEndedConnectionIsFreedBeforeOthersClose(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
 	f.g.loops = []*loop{f.loop}
@@ -92,17 +92,17 @@ func TestNobodyGoesForWhatAnEndedConnectionHeld(t *testing.T) {
 	limits.MaxMemory, limits.MaxPendingBytes, limits.MaxPendingMessages = 300<<10, 10<<20, 1000
 	f.g.limits.Store(&limits)
 	a, b := f.dial(), f.dial()
-	f.say(a, "PING")
-	f.say(b, "PING")
+	f.send(a, "PING")
+	f.send(b, "PING")
 	f.engine.full[a.fd], f.engine.full[b.fd] = true, true
 	f.mu.Lock()
 	f.sender.Send(f.loop, a, make([]byte, 120<<10), 1)
 	f.sender.Send(f.loop, b, make([]byte, 170<<10), 1)
 	f.sender.Flush(f.loop)
-	f.memory.Enforce(f.loop, slice)
+	f.memory.Enforce(f.loop, turnBudget)
 	f.sender.Send(f.loop, b, make([]byte, 30<<10), 1) // The total is now 320 KiB.
 	f.close(a, PeerClosed)                            // It drops to 200 KiB when a is removed.
-	f.memory.Enforce(f.loop, slice)                   // loop.turn ends with this call.
+	f.memory.Enforce(f.loop, turnBudget)              // loop.running ends with this call.
 	f.removeEnded()
 	f.mu.Unlock()
 	if f.find(b.id) == nil || b.state == free {
@@ -118,8 +118,8 @@ func TestLongRepliesOfOneTurnAreNotMixed(t *testing.T) {
 	a, b := f.dial(), f.dial()
 	f.push("a", strings.Repeat("a", 20<<10))
 	f.push("b", strings.Repeat("b", 21<<10))
-	f.say(a, "XRANGE a - +", "PING")
-	f.say(b, "XRANGE b - +", "PING")
+	f.send(a, "XRANGE a - +", "PING")
+	f.send(b, "XRANGE b - +", "PING")
 	f.mu.Lock() // the loop is busy meanwhile
 	for p := f.g.pool; len(p.jobs) > 0; {
 		job := p.jobs[0]

@@ -26,31 +26,31 @@ func (ts *tlsSessions) HasWork() bool { return len(ts.pending) > 0 }
 // Attach makes c continue the TLS session s, which had been detached from a loop.
 func (ts *tlsSessions) Attach(l *loop, c *conn, s *tlsconn.Conn) {
 	unsent := s.Attach(l.sender.Ciphertext())
-	c.more().secure = s
+	c.ensureAux().tls = s
 	if len(unsent) > 0 {
 		l.sender.Send(l, c, unsent, 0)
 	}
-	c.flags |= secured
+	c.flags |= isEncrypted
 }
 
-// speaksTLS returns the TLS state of c. It returns nil if c does not use TLS or its handshake has
+// tlsState returns the TLS state of c. It returns nil if c does not use TLS or its handshake has
 // not started.
-func (c *conn) speaksTLS() *tlsconn.Conn {
+func (c *conn) tlsState() *tlsconn.Conn {
 	if c.aux == nil {
 		return nil
 	}
-	return c.aux.secure
+	return c.aux.tls
 }
 
 // Decrypt decrypts b and any buffered ciphertext of c, and processes the plaintext. It does not
 // retain b.
 func (ts *tlsSessions) Decrypt(l *loop, c *conn, b []byte) {
-	if c.closing() {
+	if c.isClosing() {
 		return
 	}
-	s := c.aux.secure
+	s := c.aux.tls
 	s.Receive(b)
-	for c.flags&paused == 0 && !c.closing() {
+	for c.flags&paused == 0 && !c.isClosing() {
 		from := len(*l.sender.Ciphertext())
 		n, err := s.Decrypt(ts.plaintext)
 		l.sender.SendTLSControl(l, c, from)
@@ -84,16 +84,16 @@ func (ts *tlsSessions) handleDecryptError(l *loop, c *conn, err error) {
 
 // ScheduleDecrypt schedules the decryption of c's buffered input after reading has been resumed.
 func (ts *tlsSessions) ScheduleDecrypt(c *conn) {
-	if c.flags&secured != 0 && c.aux.secure.HasBuffered() {
+	if c.flags&isEncrypted != 0 && c.aux.tls.HasBuffered() {
 		ts.pending = append(ts.pending, c.id)
 	}
 }
 
 // DecryptPending decrypts the buffered input of the connections that ScheduleDecrypt has scheduled.
 func (ts *tlsSessions) DecryptPending(l *loop) {
-	behind := ts.pending
+	pending := ts.pending
 	ts.pending = nil
-	for _, id := range behind {
+	for _, id := range pending {
 		if c := l.find(id); c != nil && c.flags&paused == 0 {
 			ts.Decrypt(l, c, nil)
 		}

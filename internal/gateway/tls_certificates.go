@@ -20,7 +20,7 @@ type peerCertificates struct {
 // not run on a loop.
 func (g *Gateway) EndUntrusted(ctx context.Context, ln *Listener, trusts func(chain []*x509.Certificate) bool) (closed int) {
 	for _, l := range g.loops {
-		all, ok := ask(ctx, l, func(l *loop, found chan<- []peerCertificates) { l.tls.findCertificates(l, ln, found) })
+		all, ok := askLoop(ctx, l, func(l *loop, found chan<- []peerCertificates) { l.tls.findCertificates(l, ln, found) })
 		if !ok {
 			return closed
 		}
@@ -42,7 +42,7 @@ func (ts *tlsSessions) findCertificates(l *loop, ln *Listener, found chan<- []pe
 	var all []peerCertificates
 	l.visitConns(func(c *conn) int {
 		conn := c.tlsConn()
-		if c.from != ln.number || conn == nil {
+		if c.listener != ln.number || conn == nil {
 			return 0
 		}
 		all = append(all, peerCertificates{c.id, conn.ConnectionState().PeerCertificates})
@@ -52,8 +52,8 @@ func (ts *tlsSessions) findCertificates(l *loop, ln *Listener, found chan<- []pe
 
 // tlsConn returns the TLS connection of c after its handshake, or nil.
 func (c *conn) tlsConn() *tls.Conn {
-	if c.flags&secured != 0 { // During the handshake, crypto/tls would block the loop.
-		return c.aux.secure.TLS()
+	if c.flags&isEncrypted != 0 { // During the handshake, crypto/tls would block the loop.
+		return c.aux.tls.TLS()
 	}
 	if c.aux == nil || c.aux.net == nil {
 		return nil
@@ -65,7 +65,7 @@ func (c *conn) tlsConn() *tls.Conn {
 // PeerCertificates returns the certificate chain that the client sent, its own certificate first. c
 // must have been returned by Listener.Accept.
 func PeerCertificates(c net.Conn) []*x509.Certificate {
-	if h, ok := c.(*handed); ok {
+	if h, ok := c.(*httpConn); ok {
 		c = h.Conn
 	}
 	if conn, ok := c.(*tls.Conn); ok {

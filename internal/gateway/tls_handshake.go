@@ -28,19 +28,20 @@ type handshake struct {
 	loop   *loop
 	id     id // the connection
 	from   fair.Address
-	others *replaceable // all handshakes in progress on listeners of the same kind
-	place  *seat        // this handshake's entry in the field "others"
+	active *evictionSet   // all handshakes in progress on listeners of the same kind
+	entry  *evictionEntry // this handshake's entry in the field "others"
 }
 
-// FeedHandshake handles input of c during the TLS handshake, and returns the number of bytes consumed.
+// FeedHandshake handles input of c during the TLS handshake, and returns the number of bytes
+// consumed.
 func (ts *tlsSessions) FeedHandshake(l *loop, c *conn, b []byte) int {
-	if c.speaksTLS() == nil {
-		whole, err := tlsconn.HasFirstRecord(b)
+	if c.tlsState() == nil {
+		complete, err := tlsconn.HasFirstRecord(b)
 		if err != nil {
 			ts.refusePlaintext(l, c, b)
 			return 0
 		}
-		if !whole {
+		if !complete {
 			return 0
 		}
 		if !ts.startHandshake(l, c) {
@@ -48,7 +49,7 @@ func (ts *tlsSessions) FeedHandshake(l *loop, c *conn, b []byte) int {
 			return 0
 		}
 	}
-	if waiting := c.aux.secure.FeedHandshake(b); waiting > maxHandshakeBytes {
+	if waiting := c.aux.tls.FeedHandshake(b); waiting > maxHandshakeBytes {
 		l.setReading(c, false)
 	}
 	return len(b)
@@ -57,20 +58,20 @@ func (ts *tlsSessions) FeedHandshake(l *loop, c *conn, b []byte) int {
 // startHandshake starts the TLS handshake of c. It returns false if too many handshakes are
 // waiting.
 func (ts *tlsSessions) startHandshake(l *loop, c *conn) bool {
-	h := &handshake{loop: l, id: c.id, from: l.peers.Address(l, c), others: &l.g.shaking[c.kind()]}
-	h.place = h.others.enter(h.from, h.giveUp)
-	s := tlsconn.Server(l.g.all()[c.from].tls, l.sender.Ciphertext())
-	c.more().secure = s
+	h := &handshake{loop: l, id: c.id, from: l.peers.Address(l, c), active: &l.g.activeHandshakes[c.kind()]}
+	h.entry = h.active.add(h.from, h.evict)
+	s := tlsconn.Server(l.g.allListeners()[c.listener].tls, l.sender.Ciphertext())
+	c.ensureAux().tls = s
 	l.memory.Update(c)
-	if l.g.handshakes.run(func() { h.do(s) }) {
+	if l.g.handshakePool.run(func() { h.run(s) }) {
 		return true
 	}
-	h.others.leave(h.place)
+	h.active.remove(h.entry)
 	return false
 }
 
-// giveUp closes the connection of h in favor of a newer handshake.
-func (h *handshake) giveUp() {
+// evict closes the connection of h in favor of a newer handshake.
+func (h *handshake) evict() {
 	h.loop.do(func(l *loop) {
 		if c := l.find(h.id); c != nil && c.state == handshaking {
 			l.close(c, HandshakeFailed)
@@ -78,32 +79,32 @@ func (h *handshake) giveUp() {
 	})
 }
 
-// do performs the handshake and reports the result to the loop.
-func (h *handshake) do(conn *tlsconn.Conn) {
+// run performs the handshake and reports the result to the loop.
+func (h *handshake) run(conn *tlsconn.Conn) {
 	h.Resume()
 	out, err := conn.Handshake(h)
-	h.rest()
-	h.others.leave(h.place)
+	h.releaseSlot()
+	h.active.remove(h.entry)
 	h.loop.do(func(l *loop) { l.tls.finishHandshake(l, h.id, out, err) })
 }
 
 // Flight releases the CPU slot and sends the output of the handshake, which now waits for the peer.
 func (h *handshake) Flight(out []byte) {
-	h.rest()
+	h.releaseSlot()
 	h.loop.do(func(l *loop) { l.tls.sendFlight(l, h.id, out) })
 }
 
 // Resume waits for a CPU slot. Client addresses take turns.
 func (h *handshake) Resume() {
 	g := h.loop.g
-	g.joining.begin(h.from)
+	g.admission.begin(h.from)
 	// Take cannot fail, because the context never ends.
-	_ = g.calculating.Take(context.Background(), h.from, 1)
-	g.joining.end(h.from)
+	_ = g.handshakeSlots.Take(context.Background(), h.from, 1)
+	g.admission.end(h.from)
 }
 
-// rest releases the CPU slot.
-func (h *handshake) rest() { h.loop.g.calculating.Give(h.from, 1) }
+// releaseSlot releases the CPU slot.
+func (h *handshake) releaseSlot() { h.loop.g.handshakeSlots.Give(h.from, 1) }
 
 // sendFlight sends the output of a TLS handshake to the connection. It also resumes reading from
 // the connection, because the handshake needs more input.
@@ -122,7 +123,7 @@ func (ts *tlsSessions) sendFlight(l *loop, id id, out []byte) {
 func (ts *tlsSessions) finishHandshake(l *loop, id id, out []byte, err error) {
 	if ts.sendFlight(l, id, out); err != nil {
 		if c := l.find(id); c != nil && c.state == handshaking {
-			c.aux.secure = nil // Release the TLS state, so that c uses no memory while it lingers.
+			c.aux.tls = nil // Release the TLS state, so that c uses no memory while it lingers.
 			l.memory.Update(c)
 			ts.failHandshake(l, c, err)
 		}
@@ -132,12 +133,12 @@ func (ts *tlsSessions) finishHandshake(l *loop, id id, out []byte, err error) {
 	if c == nil || c.state != handshaking {
 		return
 	}
-	s := c.aux.secure
+	s := c.aux.tls
 	s.FinishHandshake()
 	l.g.countHandshake(s.TLS())
-	c.flags |= secured
+	c.flags |= isEncrypted
 	if c.state = sniffing; c.kind() == Public {
-		c.state = arriving
+		c.state = expectsFirstBytes
 	}
 	l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))
 	ts.Decrypt(l, c, nil)
@@ -152,7 +153,7 @@ func (g *Gateway) countHandshake(conn *tls.Conn) {
 
 // AbortHandshake ends the goroutine of c's handshake, if it has one.
 func (ts *tlsSessions) AbortHandshake(c *conn) {
-	if s := c.speaksTLS(); s != nil {
+	if s := c.tlsState(); s != nil {
 		s.AbortHandshake()
 	}
 }

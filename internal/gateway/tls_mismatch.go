@@ -15,13 +15,13 @@ import (
 const tlsHandshake = 22 // the first byte of a TLS connection: RFC 8446, section 5.1
 
 var (
-	errPlainPort = refusal(http.StatusBadRequest, BadHandshake, "this port does not use TLS: connect with http://, ws:// or tcp://")
-	errTLSPort   = refusal(http.StatusBadRequest, BadHandshake, "this port uses TLS: connect with https://, wss:// or tls://")
+	errPlainPort = newRefusal(http.StatusBadRequest, BadHandshake, "this port does not use TLS: connect with http://, ws:// or tcp://")
+	errTLSPort   = newRefusal(http.StatusBadRequest, BadHandshake, "this port uses TLS: connect with https://, wss:// or tls://")
 )
 
-// refusalInPlain returns the answer for a client that does not use TLS on a TLS port, based on the
-// first byte that it sent. It returns nil unless the client speaks HTTP or RESP.
-func refusalInPlain(first byte) []byte {
+// plaintextRefusal returns the answer for a client that does not use TLS on a TLS port, based on
+// the first byte that it sent. It returns nil unless the client speaks HTTP or RESP.
+func plaintextRefusal(first byte) []byte {
 	switch {
 	case isUpper(first):
 		return errTLSPort.answer().Response()
@@ -33,18 +33,18 @@ func refusalInPlain(first byte) []byte {
 
 // refusePlaintext answers a client that does not use TLS on a port with TLS.
 func (ts *tlsSessions) refusePlaintext(l *loop, c *conn, b []byte) {
-	if answer := refusalInPlain(b[0]); answer != nil {
+	if answer := plaintextRefusal(b[0]); answer != nil {
 		l.sender.Send(l, c, answer, 0)
 	}
 	ts.failHandshake(l, c, tlsconn.ErrNotTLS)
 }
 
-// answerPlain is like refusePlaintext for a connection of the engine "net". The argument is the error
-// with which the TLS handshake failed.
-func answerPlain(err error) {
+// refusePlaintextNet is like refusePlaintext for a connection of the engine "net". The argument is
+// the error with which the TLS handshake failed.
+func refusePlaintextNet(err error) {
 	if plain, ok := errors.AsType[tls.RecordHeaderError](err); ok && plain.Conn != nil {
 		// Errors do not matter, because the connection is closed next.
-		_, _ = plain.Conn.Write(refusalInPlain(plain.RecordHeader[0]))
+		_, _ = plain.Conn.Write(plaintextRefusal(plain.RecordHeader[0]))
 	}
 }
 

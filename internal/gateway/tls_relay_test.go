@@ -64,9 +64,9 @@ func relayTLS(t testing.TB, addr string, secure *tls.Config) string {
 func relay(c *net.TCPConn, addr string, secure *tls.Config) {
 	defer c.Close()
 	c.SetWriteBuffer(16 << 10) // A small buffer keeps unread output pending in the gateway.
-	dialer := net.Dialer{Control: gateway.Narrow}
+	dialer := net.Dialer{Control: gateway.SmallBuffers}
 	// Keep the source address, which tests use to tell clients apart.
-	if from := c.RemoteAddr().(*net.TCPAddr).IP; from.String() == crowded {
+	if from := c.RemoteAddr().(*net.TCPAddr).IP; from.String() == greedyAddress {
 		dialer.LocalAddr = &net.TCPAddr{IP: from}
 	}
 	socket, err := dialer.Dial("tcp", addr)
@@ -74,31 +74,31 @@ func relay(c *net.TCPConn, addr string, secure *tls.Config) {
 		return
 	}
 	defer socket.Close()
-	far := tls.Client(chopped{socket}, secure)
-	if far.Handshake() != nil {
+	upstream := tls.Client(randomPieceConn{socket}, secure)
+	if upstream.Handshake() != nil {
 		return
 	}
 	var back sync.WaitGroup
 	back.Go(func() {
-		if _, err := io.Copy(c, far); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
+		if _, err := io.Copy(c, upstream); err != nil && !errors.Is(err, io.ErrUnexpectedEOF) {
 			c.SetLinger(0)
 			socket.Close()
 			c.Close()
 		}
 		c.CloseWrite()
 	})
-	if _, err := io.Copy(far, c); err != nil { // c may never read its remaining output.
+	if _, err := io.Copy(upstream, c); err != nil { // c may never read its remaining output.
 		socket.Close()
 		c.SetWriteDeadline(time.Now().Add(time.Second))
 	}
-	far.CloseWrite()
+	upstream.CloseWrite()
 	back.Wait()
 }
 
-// chopped is a connection that splits each write into pieces of random size.
-type chopped struct{ net.Conn }
+// randomPieceConn is a connection that splits each write into pieces of random size.
+type randomPieceConn struct{ net.Conn }
 
-func (c chopped) Write(p []byte) (n int, err error) {
+func (c randomPieceConn) Write(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		piece := len(p) - n
 		if rand.IntN(2) == 0 {

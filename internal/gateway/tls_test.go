@@ -29,8 +29,8 @@ func startTLS(t *testing.T, set func(*gateway.Config)) (g *server, addr string) 
 	return g, ln.Addr().String()
 }
 
-// versions runs the given test with each supported version of TLS.
-func versions(t *testing.T, test func(t *testing.T, client *tls.Config)) {
+// forEachTLSVersion runs the given test with each supported version of TLS.
+func forEachTLSVersion(t *testing.T, test func(t *testing.T, client *tls.Config)) {
 	for name, version := range map[string]uint16{"1.2": tls.VersionTLS12, "1.3": tls.VersionTLS13} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -39,13 +39,13 @@ func versions(t *testing.T, test func(t *testing.T, client *tls.Config)) {
 	}
 }
 
-// pieces is a connection that splits each write into pieces of a fixed size.
-type pieces struct {
+// fixedPieceConn is a connection that splits each write into pieces of a fixed size.
+type fixedPieceConn struct {
 	net.Conn
 	size int
 }
 
-func (c pieces) Write(p []byte) (n int, err error) {
+func (c fixedPieceConn) Write(p []byte) (n int, err error) {
 	for n < len(p) && err == nil {
 		k := 0
 		k, err = c.Conn.Write(p[n:min(n+c.size, len(p))])
@@ -61,20 +61,20 @@ func dialTCP(t *testing.T, addr string) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	c.SetDeadline(time.Now().Add(patience))
+	c.SetDeadline(time.Now().Add(timeout))
 	return c
 }
 
 const subK = "*5\r\n$3\r\nsub\r\n$1\r\nk\r\n$2\r\n60\r\n$0\r\n\r\n$1\r\n1\r\n"
 
 // The handshake and later records work when they arrive byte by byte or in pieces of any size.
-func TestTLSThatComesInPieces(t *testing.T) {
+func TestTLSInputMayBeSplitAnywhere(t *testing.T) {
 	g, addr := startTLS(t, nil)
-	versions(t, func(t *testing.T, client *tls.Config) {
+	forEachTLSVersion(t, func(t *testing.T, client *tls.Config) {
 		// Use one key per TLS version, because the versions run in parallel.
 		key := t.Name()[len(t.Name())-1:]
 		for _, size := range []int{1, 2, 5, 6, 37, 1 << 20} {
-			c := tls.Client(pieces{dialTCP(t, addr), size}, client)
+			c := tls.Client(fixedPieceConn{dialTCP(t, addr), size}, client)
 			// one record per byte
 			for _, b := range []byte(strings.Replace(subK, "\nk", "\n"+key, 1)) {
 				if _, err := c.Write([]byte{b}); err != nil {
@@ -100,17 +100,17 @@ func wantBytes(t *testing.T, r io.Reader, want string) {
 
 // Clients send heartbeats in randomly split records while messages of random sizes are pushed to
 // them. Every message must arrive once and in order, and every heartbeat must be answered.
-func TestTLSAgainstAModel(t *testing.T) {
+func TestTLSMatchesModel(t *testing.T) {
 	g, addr := startTLS(t, func(cfg *gateway.Config) { cfg.Limits.MaxPendingMessages, cfg.Limits.MaxPendingBytes = 1<<20, 1<<30 })
-	versions(t, func(t *testing.T, client *tls.Config) {
-		const devices, messages = 5, 300
+	forEachTLSVersion(t, func(t *testing.T, client *tls.Config) {
+		const clients, messages = 5, 300
 		key := "k" + t.Name()[len(t.Name())-1:]
 		var running sync.WaitGroup
 		var ready sync.WaitGroup
-		ready.Add(devices)
-		for range devices {
+		ready.Add(clients)
+		for range clients {
 			running.Go(func() {
-				c := tls.Client(chopped{dialTCP(t, addr)}, client)
+				c := tls.Client(randomPieceConn{dialTCP(t, addr)}, client)
 				defer c.Close()
 				io.WriteString(c, strings.Replace(subK, "$1\r\nk", "$2\r\n"+key, 1))
 				r := bufio.NewReaderSize(c, 1+rand.IntN(1<<16))
@@ -179,7 +179,7 @@ func TestGarbageOverTLS(t *testing.T) {
 }
 
 func sendGarbage(t *testing.T, c net.Conn, round int) {
-	damaged := &damaging{Conn: c, after: rand.IntN(6), version: uint16(tls.VersionTLS12 + round%2)}
+	damaged := &corruptingConn{Conn: c, after: rand.IntN(6), version: uint16(tls.VersionTLS12 + round%2)}
 	if round%3 == 0 {
 		io.WriteString(c, randomBytes(1+rand.IntN(400)))
 	} else {
@@ -207,14 +207,14 @@ func randomBytes(n int) string {
 	return string(b)
 }
 
-// damaging is a connection that changes a bit, or adds or drops a byte, in one of its writes.
-type damaging struct {
+// corruptingConn is a connection that changes a bit, or adds or drops a byte, in one of its writes.
+type corruptingConn struct {
 	net.Conn
 	after   int // number of writes before the damaged one
 	version uint16
 }
 
-func (c *damaging) Write(p []byte) (int, error) {
+func (c *corruptingConn) Write(p []byte) (int, error) {
 	if c.after--; c.after == -1 {
 		b := bytes.Clone(p)
 		switch at := rand.IntN(len(b)); rand.IntN(3) {
@@ -238,7 +238,7 @@ func isTimeout(err error) bool {
 
 func eventuallyConnections(t *testing.T, g *server, want int) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); g.Connections() != want; time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(timeout); g.Connections() != want; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d connections are open, want %d", g.Connections(), want)
 		}
@@ -247,7 +247,7 @@ func eventuallyConnections(t *testing.T, g *server, want int) {
 
 // A client that sends nothing or stalls in the handshake is closed after the timeout and leaves
 // nothing behind.
-func TestAHandshakeThatStops(t *testing.T) {
+func TestStalledHandshakeTimesOut(t *testing.T) {
 	g, addr := startTLS(t, func(cfg *gateway.Config) { cfg.Limits.FirstPacketTimeout = time.Second })
 	hello := clientHello(t)
 	sent := []string{"", hello[:3], hello[:len(hello)-1], hello}
@@ -259,7 +259,7 @@ func TestAHandshakeThatStops(t *testing.T) {
 	}
 	for i, c := range all {
 		if _, err := io.Copy(io.Discard, c); err != nil && isTimeout(err) {
-			t.Errorf("who sent %d bytes of the handshake was not closed", len(sent[i]))
+			t.Errorf("a client that sent %d bytes of the handshake was not closed", len(sent[i]))
 		}
 	}
 	eventuallyConnections(t, g, 0)
@@ -270,9 +270,9 @@ func TestAHandshakeThatStops(t *testing.T) {
 
 // clientHello returns the first bytes that a TLS client sends.
 func clientHello(t *testing.T) string {
-	ours, theirs := net.Pipe()
-	go tls.Client(theirs, &tls.Config{InsecureSkipVerify: true}).Handshake()
-	defer theirs.Close()
+	ours, client := net.Pipe()
+	go tls.Client(client, &tls.Config{InsecureSkipVerify: true}).Handshake()
+	defer client.Close()
 	defer ours.Close()
 	b := make([]byte, 16<<10)
 	n, err := ours.Read(b)
@@ -283,7 +283,7 @@ func clientHello(t *testing.T) string {
 }
 
 // A graceful close ends with the TLS alert close_notify.
-func TestGoodbyeOverTLS(t *testing.T) {
+func TestGracefulCloseSendsTLSAlert(t *testing.T) {
 	g, addr := startTLS(t, nil)
 	for name, end := range map[string]func(c *tls.Conn){
 		"refused": func(c *tls.Conn) { io.WriteString(c, "*1\r\n$3\r\nfoo\r\n") },
@@ -298,7 +298,7 @@ func TestGoodbyeOverTLS(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			seen := &seeing{Conn: dialTCP(t, addr)}
+			seen := &recordingConn{Conn: dialTCP(t, addr)}
 			// In TLS 1.2, alerts are recognizable on the wire.
 			c := tls.Client(seen, &tls.Config{InsecureSkipVerify: true, MaxVersion: tls.VersionTLS12})
 			end(c)
@@ -313,20 +313,20 @@ func TestGoodbyeOverTLS(t *testing.T) {
 	}
 }
 
-// seeing is a connection that remembers what it read.
-type seeing struct {
+// recordingConn is a connection that remembers what it read.
+type recordingConn struct {
 	net.Conn
 	all []byte
 }
 
-func (c *seeing) Read(p []byte) (int, error) {
+func (c *recordingConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.all = append(c.all, p[:n]...)
 	return n, err
 }
 
 // An idle TLS connection has no goroutine.
-func TestAnIdleTLSConnectionHasNoGoroutine(t *testing.T) {
+func TestIdleTLSConnectionHasNoGoroutine(t *testing.T) {
 	const connections = 200
 	g, addr := startTLS(t, nil)
 	before := runtime.NumGoroutine()
@@ -335,7 +335,7 @@ func TestAnIdleTLSConnectionHasNoGoroutine(t *testing.T) {
 		io.WriteString(c, subK)
 		wantBytes(t, c, "+h\r\n")
 	}
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeout)
 	for n := runtime.NumGoroutine(); n > before+connections/4; n = runtime.NumGoroutine() {
 		if time.Now().After(deadline) {
 			t.Fatalf("%d goroutines for %d connections, and %d before them", n, connections, before)
@@ -350,7 +350,7 @@ func TestAnIdleTLSConnectionHasNoGoroutine(t *testing.T) {
 // A client that reconnects resumes its TLS session.
 func TestSessionsAreResumed(t *testing.T) {
 	g, addr := startTLS(t, nil)
-	versions(t, func(t *testing.T, client *tls.Config) {
+	forEachTLSVersion(t, func(t *testing.T, client *tls.Config) {
 		client.ClientSessionCache = tls.NewLRUClientSessionCache(1)
 		for i := range 2 {
 			c := tls.Client(dialTCP(t, addr), client)
@@ -371,9 +371,9 @@ func TestSessionsAreResumed(t *testing.T) {
 
 // A client that sends its request and closes its side while the server is still finishing the
 // handshake gets its answer.
-func TestTheEndMayComeWithTheHandshake(t *testing.T) {
+func TestHalfCloseDuringHandshakeIsAnswered(t *testing.T) {
 	_, addr := startTLS(t, nil)
-	versions(t, func(t *testing.T, client *tls.Config) {
+	forEachTLSVersion(t, func(t *testing.T, client *tls.Config) {
 		var rounds sync.WaitGroup
 		for range 100 {
 			socket := dialTCP(t, addr)

@@ -28,13 +28,15 @@ type tokenChecker struct {
 }
 
 const (
-	maxLooks  = 16              // concurrent checks per loop; leaves workers for other jobs
-	lookAgain = 5 * time.Second // delay after a check that failed
+	maxTokenChecks  = 16              // concurrent checks per loop; leaves workers for other jobs
+	tokenRetryDelay = 5 * time.Second // delay after a check that failed
 )
 
-// looksAtOnce returns how many token checks a loop may run at once. That is maxLooks, scaled up in
-// proportion if the pool has more than poolWorkers workers.
-func (g *Gateway) looksAtOnce() int { return max(maxLooks, maxLooks*g.pool.most/poolWorkers) }
+// maxTokenChecksPerLoop returns how many token checks a loop may run at once. That is
+// maxTokenChecks, scaled up in proportion if the pool has more than poolWorkers workers.
+func (g *Gateway) maxTokenChecksPerLoop() int {
+	return max(maxTokenChecks, maxTokenChecks*g.pool.maxWorkers/poolWorkers)
+}
 
 // KeepPass stores the result of a token check in s, a subscription of c, so that s ends when the
 // token expires or is revoked.
@@ -49,8 +51,8 @@ func (tc *tokenChecker) KeepPass(l *loop, c *conn, s *subscription, pass message
 
 // checkWithin schedules a check of c's tokens after d, unless an earlier one is scheduled.
 func (tc *tokenChecker) checkWithin(l *loop, c *conn, d time.Duration) {
-	if at := l.deadlineIn(d); c.look == 0 || at < c.look {
-		l.wheel.setLook(&l.conns, c, at)
+	if at := l.deadlineIn(d); c.tokenCheckAt == 0 || at < c.tokenCheckAt {
+		l.wheel.setTokenCheck(&l.conns, c, at)
 	}
 }
 
@@ -62,8 +64,8 @@ func (tc *tokenChecker) QueueCheck(l *loop, c *conn) {
 
 // startChecks starts queued checks, up to the limit on concurrent checks.
 func (tc *tokenChecker) startChecks(l *loop) {
-	for len(tc.waiting) > 0 && tc.running < l.g.looksAtOnce() {
-		if c := l.find(tc.waiting[0]); c != nil && !c.closing() {
+	for len(tc.waiting) > 0 && tc.running < l.g.maxTokenChecksPerLoop() {
+		if c := l.find(tc.waiting[0]); c != nil && !c.isClosing() {
 			tc.startCheck(l, c)
 		}
 		tc.waiting = tc.waiting[1:]
@@ -73,24 +75,24 @@ func (tc *tokenChecker) startChecks(l *loop) {
 	}
 }
 
-// look is one check of a subscription's token, with its result.
-type look struct {
+// tokenCheck is one check of a subscription's token, with its result.
+type tokenCheck struct {
 	name subscriptionName
 	pass message.Pass
 	err  error
 }
 
 func (tc *tokenChecker) startCheck(l *loop, c *conn) {
-	id, from, looks, idle := c.id, l.peers.Address(l, c), tc.expiringTokens(l, c), Session{l, c}.Idle()+tick // rounded up
-	if len(looks) == 0 {
+	id, from, checks, idle := c.id, l.peers.Address(l, c), tc.expiringTokens(l, c), Session{l, c}.Idle()+tick // rounded up
+	if len(checks) == 0 {
 		return
 	}
 	tc.running++
 	queued := l.g.pool.run(func() {
-		for i := range looks {
-			l.g.extend(&looks[i], idle)
+		for i := range checks {
+			l.g.recheckToken(&checks[i], idle)
 		}
-		end := joined{func(l *loop) { l.tokens.applyChecks(l, id, looks) }, effortToJoin}
+		end := jobResult{func(l *loop) { l.tokens.applyChecks(l, id, checks) }, effortPerResult}
 		l.do(func(l *loop) {
 			l.tokens.running--
 			l.tokens.startChecks(l)
@@ -99,23 +101,23 @@ func (tc *tokenChecker) startCheck(l *loop, c *conn) {
 	})
 	if !queued {
 		tc.running--
-		tc.checkWithin(l, c, lookAgain)
+		tc.checkWithin(l, c, tokenRetryDelay)
 	}
 }
 
-// expiringTokens returns a check for each of c's tokens that can expire. Checking all of them together is
-// cheaper than storing a due time for each token.
-func (tc *tokenChecker) expiringTokens(l *loop, c *conn) (all []look) {
+// expiringTokens returns a check for each of c's tokens that can expire. Checking all of them
+// together is cheaper than storing a due time for each token.
+func (tc *tokenChecker) expiringTokens(l *loop, c *conn) (all []tokenCheck) {
 	for s := range c.subscriptions() {
 		if hash, ok := tc.hashOf(c, s); ok {
-			all = append(all, look{name: l.subs.NameOf(s.ref), pass: message.Pass{Hash: hash}})
+			all = append(all, tokenCheck{name: l.subs.NameOf(s.ref), pass: message.Pass{Hash: hash}})
 		}
 	}
 	return all
 }
 
-// extend checks a token again. It may block for up to store_timeout.
-func (g *Gateway) extend(k *look, idle time.Duration) {
+// recheckToken checks a token again. It may block for up to store_timeout.
+func (g *Gateway) recheckToken(k *tokenCheck, idle time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.StoreTimeout)
 	defer cancel()
 	pass, err := g.cfg.Extend(ctx, k.name.name, k.pass, idle)
@@ -126,10 +128,10 @@ func (g *Gateway) extend(k *look, idle time.Duration) {
 
 // applyChecks applies the results of checks. It ends the subscriptions whose tokens are no longer
 // valid, and schedules the next check for the others.
-func (tc *tokenChecker) applyChecks(l *loop, id id, looks []look) {
-	for i := range looks {
-		c, k := l.find(id), &looks[i]
-		if c == nil || c.closing() {
+func (tc *tokenChecker) applyChecks(l *loop, id id, checks []tokenCheck) {
+	for i := range checks {
+		c, k := l.find(id), &checks[i]
+		if c == nil || c.isClosing() {
 			return
 		}
 		s := l.subs.ByName(c, k.name)
@@ -141,10 +143,10 @@ func (tc *tokenChecker) applyChecks(l *loop, id id, looks []look) {
 				tc.checkWithin(l, c, k.pass.Again)
 			}
 		case isRefusal(k.err):
-			l.subs.End(l, c, s, refusedFor(k.err))
+			l.subs.End(l, c, s, refusalReason(k.err))
 		default:
 			l.g.cfg.Log.Debug("token not looked at again", "peer", l.peers.AddrText(l, c), "key", k.name.name, "err", k.err)
-			tc.checkWithin(l, c, lookAgain)
+			tc.checkWithin(l, c, tokenRetryDelay)
 		}
 	}
 }
@@ -152,13 +154,13 @@ func (tc *tokenChecker) applyChecks(l *loop, id id, looks []look) {
 // EndWithdrawn calls isWithdrawn with the tag of each subscription's token, and ends the
 // subscriptions for which it returns true. It returns the number of ended subscriptions. The event
 // loops call isWithdrawn, so that function must not block.
-func (g *Gateway) EndWithdrawn(ctx context.Context, isWithdrawn func(tag uint64) bool) (ended int) {
+func (g *Gateway) EndWithdrawn(ctx context.Context, isRevoked func(tag uint64) bool) (ended int) {
 	for _, l := range g.loops {
-		n, _ := ask(ctx, l, func(l *loop, done chan<- int) {
+		n, _ := askLoop(ctx, l, func(l *loop, done chan<- int) {
 			n := 0
 			l.visitConns(func(c *conn) int {
-				work := c.count()
-				n += l.tokens.endRevoked(l, c, isWithdrawn)
+				work := c.numSubscriptions()
+				n += l.tokens.endRevoked(l, c, isRevoked)
 				return work
 			}, func() { done <- n })
 		})
@@ -167,20 +169,20 @@ func (g *Gateway) EndWithdrawn(ctx context.Context, isWithdrawn func(tag uint64)
 	return ended
 }
 
-func (tc *tokenChecker) endRevoked(l *loop, c *conn, isWithdrawn func(tag uint64) bool) int {
-	var withdrawn []look
+func (tc *tokenChecker) endRevoked(l *loop, c *conn, isRevoked func(tag uint64) bool) int {
+	var revoked []tokenCheck
 	for s := range c.subscriptions() {
-		if s.tag != 0 && isWithdrawn(s.tag) {
-			pass := message.Pass{Hash: hashWith(s.tag, new([hashRest]byte))}
-			withdrawn = append(withdrawn, look{name: l.subs.NameOf(s.ref), pass: pass, err: message.ErrToken})
+		if s.tag != 0 && isRevoked(s.tag) {
+			pass := message.Pass{Hash: joinHash(s.tag, new([hashRestSize]byte))}
+			revoked = append(revoked, tokenCheck{name: l.subs.NameOf(s.ref), pass: pass, err: message.ErrToken})
 		}
 	}
-	tc.applyChecks(l, c.id, withdrawn)
-	return len(withdrawn)
+	tc.applyChecks(l, c.id, revoked)
+	return len(revoked)
 }
 
-// refusedFor returns the Reason for an error that rejects a token.
-func refusedFor(err error) Reason {
+// refusalReason returns the Reason for an error that rejects a token.
+func refusalReason(err error) Reason {
 	if errors.Is(err, message.ErrUnknownKey) {
 		return KeyUnknown
 	}

@@ -10,48 +10,48 @@ import (
 // It omits the first bytes of the hash, which are already in subscription.tag. It is separate from
 // conn because only nodes that require tokens need it.
 type tokenHashes struct {
-	chunks []*[slab.ChunkSize][hashRest]byte // nil for a chunk without used entries
-	used   []uint16                          // number of used entries in each chunk
+	chunks []*[slab.ChunkSize][hashRestSize]byte // nil for a chunk without used entries
+	used   []uint16                              // number of used entries in each chunk
 }
 
 const (
-	hashTag  = 8 // leading bytes of a hash that form the tag
-	hashRest = 32 - hashTag
+	hashTagSize  = 8 // leading bytes of a hash that form the tag
+	hashRestSize = 32 - hashTagSize
 )
 
-// remember stores the token hash of c's first subscription. The subscription's tag must equal the
+// set stores the token hash of c's first subscription. The subscription's tag must equal the
 // first bytes of the hash.
-func (t *tokenHashes) remember(c *conn, hash [32]byte) {
-	t.forget(c)
+func (t *tokenHashes) set(c *conn, hash [32]byte) {
+	t.remove(c)
 	chunk := int(c.index / slab.ChunkSize)
 	for chunk >= len(t.chunks) {
 		t.chunks, t.used = append(t.chunks, nil), append(t.used, 0)
 	}
 	if t.chunks[chunk] == nil {
-		t.chunks[chunk] = new([slab.ChunkSize][hashRest]byte)
+		t.chunks[chunk] = new([slab.ChunkSize][hashRestSize]byte)
 	}
-	c.flags |= expires
+	c.flags |= tokenExpires
 	t.used[chunk]++
-	t.chunks[chunk][c.index%slab.ChunkSize] = [hashRest]byte(hash[hashTag:])
+	t.chunks[chunk][c.index%slab.ChunkSize] = [hashRestSize]byte(hash[hashTagSize:])
 }
 
-// of returns the token hash that remember stored for c.
-func (t *tokenHashes) of(c *conn) [32]byte {
-	return hashWith(c.first.tag, &t.chunks[c.index/slab.ChunkSize][c.index%slab.ChunkSize])
+// get returns the token hash that remember stored for c.
+func (t *tokenHashes) get(c *conn) [32]byte {
+	return joinHash(c.first.tag, &t.chunks[c.index/slab.ChunkSize][c.index%slab.ChunkSize])
 }
 
-func hashWith(tag uint64, rest *[hashRest]byte) (hash [32]byte) {
+func joinHash(tag uint64, rest *[hashRestSize]byte) (hash [32]byte) {
 	binary.BigEndian.PutUint64(hash[:], tag)
-	copy(hash[hashTag:], rest[:])
+	copy(hash[hashTagSize:], rest[:])
 	return hash
 }
 
-// forget removes the token hash of c, if there is one.
-func (t *tokenHashes) forget(c *conn) {
-	if c.flags&expires == 0 {
+// remove removes the token hash of c, if there is one.
+func (t *tokenHashes) remove(c *conn) {
+	if c.flags&tokenExpires == 0 {
 		return
 	}
-	c.flags &^= expires
+	c.flags &^= tokenExpires
 	chunk := c.index / slab.ChunkSize
 	if t.used[chunk]--; t.used[chunk] == 0 {
 		t.chunks[chunk] = nil
@@ -62,22 +62,22 @@ func (t *tokenHashes) forget(c *conn) {
 // bytes of the hash.
 func (tc *tokenChecker) keepHash(c *conn, s *subscription, hash [32]byte) {
 	if s == &c.first {
-		tc.hashes.remember(c, hash)
+		tc.hashes.set(c, hash)
 		return
 	}
 	all := c.aux.subscriptions
-	if all.rests == nil {
-		all.rests = make([][hashRest]byte, len(all.list))
+	if all.hashRests == nil {
+		all.hashRests = make([][hashRestSize]byte, len(all.list))
 	}
-	all.rests[indexOf(all.list, s)] = [hashRest]byte(hash[hashTag:])
+	all.hashRests[indexOf(all.list, s)] = [hashRestSize]byte(hash[hashTagSize:])
 }
 
 // removeHash removes the token hash of the subscription s of c, which no longer expires.
 func (tc *tokenChecker) removeHash(c *conn, s *subscription) {
 	if s == &c.first {
-		tc.hashes.forget(c)
-	} else if all := c.aux.subscriptions; all.rests != nil {
-		all.rests[indexOf(all.list, s)] = [hashRest]byte{}
+		tc.hashes.remove(c)
+	} else if all := c.aux.subscriptions; all.hashRests != nil {
+		all.hashRests[indexOf(all.list, s)] = [hashRestSize]byte{}
 	}
 }
 
@@ -85,17 +85,17 @@ func (tc *tokenChecker) removeHash(c *conn, s *subscription) {
 // token that expires.
 func (tc *tokenChecker) hashOf(c *conn, s *subscription) (hash [32]byte, ok bool) {
 	if s == &c.first {
-		if c.flags&expires == 0 {
+		if c.flags&tokenExpires == 0 {
 			return hash, false
 		}
-		return tc.hashes.of(c), true
+		return tc.hashes.get(c), true
 	}
-	if all := c.aux.subscriptions; all.rests != nil {
-		rest := &all.rests[indexOf(all.list, s)]
-		return hashWith(s.tag, rest), *rest != [hashRest]byte{}
+	if all := c.aux.subscriptions; all.hashRests != nil {
+		rest := &all.hashRests[indexOf(all.list, s)]
+		return joinHash(s.tag, rest), *rest != [hashRestSize]byte{}
 	}
 	return hash, false
 }
 
 // RemoveFirstHash removes the token hash of c's first subscription, if there is one.
-func (tc *tokenChecker) RemoveFirstHash(c *conn) { tc.hashes.forget(c) }
+func (tc *tokenChecker) RemoveFirstHash(c *conn) { tc.hashes.remove(c) }

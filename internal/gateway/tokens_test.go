@@ -61,8 +61,8 @@ func (f *tokenLoop) connect(lines ...string) tokenClient {
 	f.t.Helper()
 	c := f.dial()
 	for _, line := range lines {
-		f.say(c, line)
-		f.blocking()
+		f.send(c, line)
+		f.runJobs()
 	}
 	if got := f.got[c.fd].String(); strings.HasPrefix(got, "-") {
 		f.t.Fatalf("%q was answered %q", lines, got)
@@ -71,30 +71,30 @@ func (f *tokenLoop) connect(lines ...string) tokenClient {
 	return tokenClient{c, c.fd}
 }
 
-// pass advances the clocks by d, one second at a time, and runs the loop after each second.
-func (f *tokenLoop) pass(d time.Duration) {
+// advanceClock advances the clocks by d, one second at a time, and runs the loop after each second.
+func (f *tokenLoop) advanceClock(d time.Duration) {
 	for ; d > 0; d -= time.Second {
 		f.now, f.start = f.now.Add(time.Second), f.start.Add(-time.Second)
 		f.mu.Lock()
-		for f.wheel.advance(&f.conns, f.seconds(), slice, f.handleDue) {
+		for f.wheel.advance(&f.conns, f.seconds(), turnBudget, f.handleDue) {
 			continue
 		}
 		f.mu.Unlock()
 		f.turn()
-		f.blocking()
+		f.runJobs()
 	}
 }
 
 func (f *tokenLoop) wantOpen(c tokenClient, when string) {
 	f.t.Helper()
-	if c.closing() {
+	if c.isClosing() {
 		f.t.Fatalf("closed %s, after %q", when, f.got[c.fd])
 	}
 }
 
 func (f *tokenLoop) wantEnd(c tokenClient, word string) {
 	f.t.Helper()
-	if !c.closing() || c.state != free && c.why != TokenRefused {
+	if !c.isClosing() || c.state != free && c.why != TokenRefused {
 		f.t.Errorf("in state %d because of %v, want the end because of the token", c.state, c.why)
 	}
 	if got := f.got[c.fd].String(); got != word {
@@ -103,20 +103,20 @@ func (f *tokenLoop) wantEnd(c tokenClient, word string) {
 }
 
 const (
-	legacySub = "sub k 3600 token"
-	noAccess  = "-NOPERM this user has no permissions to access one of the keys used as arguments\r\n"
+	subWithToken = "sub k 3600 token"
+	noAccess     = "-NOPERM this user has no permissions to access one of the keys used as arguments\r\n"
 )
 
 // When a token expires, each kind of client gets the notice of its protocol, if the protocol has
 // one.
-func TestASubscriptionEndsWithItsToken(t *testing.T) {
+func TestSubscriptionEndsWhenTokenExpires(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name  string
 		lines []string
 		word  string
 	}{
-		{"legacy", []string{legacySub}, "-a\r\n"},
+		{"subscriber protocol", []string{subWithToken}, "-a\r\n"},
 		{"SUBSCRIBE", []string{"AUTH k token", "SUBSCRIBE k"}, ""},
 		{"SSUBSCRIBE", []string{"HELLO 3 AUTH k token", "SSUBSCRIBE k"}, ""},
 		{"XREAD", []string{"AUTH k token", "XREAD BLOCK 0 STREAMS k $"}, noAccess},
@@ -128,9 +128,9 @@ func TestASubscriptionEndsWithItsToken(t *testing.T) {
 				f := newTokenLoop(t)
 				f.register("k", lifetime)
 				c := f.connect(row.lines...)
-				f.pass(lifetime - time.Second)
+				f.advanceClock(lifetime - time.Second)
 				f.wantOpen(c, "before its token expired")
-				f.pass(3 * time.Second)
+				f.advanceClock(3 * time.Second)
 				f.wantEnd(c, row.word)
 				if n := f.hub.Subscribers("k"); n != 0 {
 					t.Errorf("%d still subscribe", n)
@@ -140,13 +140,13 @@ func TestASubscriptionEndsWithItsToken(t *testing.T) {
 	}
 }
 
-func TestATokenLivesWhileItsClientSendsSomething(t *testing.T) {
+func TestClientActivityExtendsToken(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		name, beat string
 		lines      []string
 	}{
-		{"legacy", "h", []string{legacySub}},
+		{"subscriber protocol", "h", []string{subWithToken}},
 		{"SUBSCRIBE", commands("PING"), []string{"AUTH k token", "SUBSCRIBE k"}},
 	} {
 		t.Run(row.name, func(t *testing.T) {
@@ -155,7 +155,7 @@ func TestATokenLivesWhileItsClientSendsSomething(t *testing.T) {
 			f.register("k", time.Minute)
 			c := f.connect(row.lines...)
 			for range 20 {
-				f.pass(45 * time.Second)
+				f.advanceClock(45 * time.Second)
 				f.wantOpen(c, "while it was used")
 				f.mu.Lock()
 				f.input(c.conn, []byte(row.beat))
@@ -163,83 +163,83 @@ func TestATokenLivesWhileItsClientSendsSomething(t *testing.T) {
 				f.turn()
 			}
 			if _, err := f.tokens.Check(t.Context(), "k", "token"); err != nil {
-				t.Errorf("the token is no good for a client that comes back: %v", err)
+				t.Errorf("the token is invalid for a reconnecting client: %v", err)
 			}
-			f.pass(63 * time.Second)
-			if !c.closing() {
+			f.advanceClock(63 * time.Second)
+			if !c.isClosing() {
 				t.Error("open a minute after the last use")
 			}
 		})
 	}
 }
 
-func TestNobodyIsClosedWhileTheStoreDoesNotAnswer(t *testing.T) {
+func TestStoreOutageEndsNoSubscription(t *testing.T) {
 	t.Parallel()
 	f := newTokenLoop(t)
 	f.register("k", time.Minute)
-	all := []tokenClient{f.connect(legacySub), f.connect("AUTH k token", "SUBSCRIBE k")}
+	all := []tokenClient{f.connect(subWithToken), f.connect("AUTH k token", "SUBSCRIBE k")}
 	f.fail = message.ErrUnavailable
-	f.pass(2 * time.Minute)
+	f.advanceClock(2 * time.Minute)
 	for _, c := range all {
-		f.wantOpen(c, "while the store was away")
+		f.wantOpen(c, "while the store was unavailable")
 	}
 	f.fail = nil
-	f.pass(lookAgain + time.Second)
+	f.advanceClock(tokenRetryDelay + time.Second)
 	f.wantEnd(all[0], "-a\r\n")
 	f.wantEnd(all[1], "")
 }
 
 // A connection with tokens for several keys stays open if it does not subscribe to the key whose
 // token expires.
-func TestOtherKeysStayOpen(t *testing.T) {
+func TestExpiryOfUnusedTokenKeepsConnection(t *testing.T) {
 	t.Parallel()
 	f := newTokenLoop(t)
 	f.register("k", time.Minute)
 	f.register("l", time.Hour)
 	c := f.connect("AUTH k token", "AUTH l token", "SUBSCRIBE l")
-	f.pass(2 * time.Minute)
+	f.advanceClock(2 * time.Minute)
 	f.wantOpen(c, "for a token that it does not need")
-	f.pass(time.Hour)
+	f.advanceClock(time.Hour)
 	f.wantEnd(c, "")
 }
 
 // When very many tokens expire at once, only a few are checked at a time, so that the pool stays
 // available for other jobs.
-func TestFewTokensAreLookedAtAtOnce(t *testing.T) {
+func TestConcurrentTokenChecksAreLimited(t *testing.T) {
 	t.Parallel()
 	const connections = 300
 	f := newTokenLoop(t)
 	f.register("k", 2*time.Second)
 	for range connections {
-		f.connect(legacySub)
+		f.connect(subWithToken)
 	}
 	f.now, f.start = f.now.Add(4*time.Second), f.start.Add(-4*time.Second)
 	f.mu.Lock()
-	for f.wheel.advance(&f.conns, f.seconds(), slice, f.handleDue) {
+	for f.wheel.advance(&f.conns, f.seconds(), turnBudget, f.handleDue) {
 		continue
 	}
 	f.mu.Unlock()
-	if n := len(f.g.pool.jobs); n != maxLooks {
-		t.Errorf("%d looks at once, want %d", n, maxLooks)
+	if n := len(f.g.pool.jobs); n != maxTokenChecks {
+		t.Errorf("%d checks at once, want %d", n, maxTokenChecks)
 	}
-	f.blocking()
+	f.runJobs()
 	if n := f.hub.Subscribers("k"); n != 0 || f.loop.tokens.running != 0 || len(f.loop.tokens.waiting) != 0 {
-		t.Errorf("%d of %d still subscribe; %d looks are in progress, %d wait", n, connections, f.loop.tokens.running, len(f.loop.tokens.waiting))
+		t.Errorf("%d of %d still subscribe; %d checks are in progress, %d wait", n, connections, f.loop.tokens.running, len(f.loop.tokens.waiting))
 	}
 }
 
 // Token hashes are freed when their connections close.
-func TestHashesOfTokensGoWithTheirConnections(t *testing.T) {
+func TestTokenHashesAreFreedOnClose(t *testing.T) {
 	t.Parallel()
 	f := newTokenLoop(t)
 	f.register("k", time.Hour)
 	var all []tokenClient
 	for range 2*slab.ChunkSize + 10 {
-		all = append(all, f.connect(legacySub))
+		all = append(all, f.connect(subWithToken))
 	}
 	f.mu.Lock()
 	for _, c := range all {
-		f.hangUp(c.conn, PeerClosed)
+		f.closeNow(c.conn, PeerClosed)
 	}
 	f.mu.Unlock()
 	for i, chunk := range f.loop.tokens.hashes.chunks {

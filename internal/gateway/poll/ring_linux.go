@@ -28,9 +28,9 @@ type Ring[T any] struct {
 	sqes   []sqe   // the length is a power of two
 	cqes   []cqe   // the length is a power of two
 
-	// sending holds the current sends. Storing them here forces their buffers onto the heap, which
+	// inFlight holds the current sends. Storing them here forces their buffers onto the heap, which
 	// is necessary because a stack may move while the kernel reads from it.
-	sending []Send[T]
+	inFlight []Send[T]
 }
 
 // sqe is struct io_uring_sqe, a submission queue entry.
@@ -156,8 +156,8 @@ func (r *Ring[T]) Send(sends []Send[T]) (n int, err error) {
 	if r.shared == nil {
 		return 0, os.ErrClosed
 	}
-	r.sending = sends
-	defer func() { r.sending = nil }()
+	r.inFlight = sends
+	defer func() { r.inFlight = nil }()
 	tail := *r.sqTail
 	for i := range sends {
 		s := &sends[i]
@@ -180,8 +180,8 @@ func (r *Ring[T]) Send(sends []Send[T]) (n int, err error) {
 	return n, nil
 }
 
-// maxSubmitAttempts limits how often the same sends are submitted again. The kernel accepts them at once
-// unless it is out of memory.
+// maxSubmitAttempts limits how often the same sends are submitted again. The kernel accepts them at
+// once unless it is out of memory.
 const maxSubmitAttempts = 100
 
 // enter calls io_uring_enter with the number of entries to submit and the number of completions to

@@ -9,41 +9,41 @@ import (
 // budget. An additional quarter is reserved for addresses that use less than a quarter, so an
 // address that takes and keeps everything does not block the others.
 type Room struct {
-	most int64 // set by NewRoom, never changed
+	limit int64 // set by NewRoom, never changed
 
-	mu    sync.Mutex
-	taken int64 // this and the following fields are guarded by mu
-	of    map[Address]int64
-	line  Queue[*request]
+	mu        sync.Mutex
+	used      int64 // this and the following fields are guarded by mu
+	byAddress map[Address]int64
+	waiting   Queue[*request]
 }
 
 // request is a waiting call of Take.
 type request struct {
-	size    int64
-	granted chan struct{} // closed when the request is granted
-	gone    bool          // the caller has stopped waiting
+	size     int64
+	granted  chan struct{} // closed when the request is granted
+	canceled bool          // the caller has stopped waiting
 }
 
-// spare sets the size of the reserve, which is 1/spare of the budget.
-const spare = 4
+// reserveDivisor sets the size of the reserve, which is 1/spare of the budget.
+const reserveDivisor = 4
 
 // NewRoom returns a Room with a budget of most.
-func NewRoom(most int64) *Room { return &Room{most: most, of: make(map[Address]int64)} }
+func NewRoom(limit int64) *Room { return &Room{limit: limit, byAddress: make(map[Address]int64)} }
 
 // Most returns the budget, which is the most that one address may hold.
-func (r *Room) Most() int64 { return r.most }
+func (r *Room) Most() int64 { return r.limit }
 
 // Take waits until it can take size from the budget for an address, or returns the error of ctx.
 // size must not exceed Most. The caller must return it with Give.
 func (r *Room) Take(ctx context.Context, from Address, size int64) error {
 	r.mu.Lock()
-	if !r.line.Has(from) && r.fits(from, size) {
+	if !r.waiting.Has(from) && r.fits(from, size) {
 		r.take(from, size)
 		r.mu.Unlock()
 		return nil
 	}
 	w := &request{size: size, granted: make(chan struct{})}
-	r.line.Add(from, w)
+	r.waiting.Add(from, w)
 	r.mu.Unlock()
 	select {
 	case <-w.granted:
@@ -56,7 +56,7 @@ func (r *Room) Take(ctx context.Context, from Address, size int64) error {
 	case <-w.granted:
 		return nil
 	default:
-		w.gone = true
+		w.canceled = true
 		r.grant() // requests queued after this one may fit now
 		return ctx.Err()
 	}
@@ -66,42 +66,42 @@ func (r *Room) Take(ctx context.Context, from Address, size int64) error {
 func (r *Room) Give(from Address, size int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.taken -= size
-	if r.of[from] -= size; r.of[from] == 0 {
-		delete(r.of, from)
+	r.used -= size
+	if r.byAddress[from] -= size; r.byAddress[from] == 0 {
+		delete(r.byAddress, from)
 	}
 	r.grant()
 }
 
 // fits reports whether an address may take size now. The caller must hold r.mu.
 func (r *Room) fits(from Address, size int64) bool {
-	has, extra := r.of[from], r.most/spare
+	has, extra := r.byAddress[from], r.limit/reserveDivisor
 	switch {
-	case r.taken+size <= r.most:
+	case r.used+size <= r.limit:
 		return true
 	case has == 0:
-		return r.taken < r.most+extra // even if size exceeds the remaining reserve
+		return r.used < r.limit+extra // even if size exceeds the remaining reserve
 	}
-	return has+size <= extra && r.taken+size <= r.most+extra
+	return has+size <= extra && r.used+size <= r.limit+extra
 }
 
 func (r *Room) take(from Address, size int64) {
-	r.taken += size
-	r.of[from] += size
+	r.used += size
+	r.byAddress[from] += size
 }
 
 // grant grants all waiting requests that fit. The caller must hold r.mu.
 func (r *Room) grant() {
 	for {
 		var of Address
-		w, ok := r.line.NextThat(func(from Address, w *request) bool {
+		w, ok := r.waiting.NextThat(func(from Address, w *request) bool {
 			of = from
-			return w.gone || r.fits(from, w.size)
+			return w.canceled || r.fits(from, w.size)
 		})
 		switch {
 		case !ok:
 			return
-		case !w.gone:
+		case !w.canceled:
 			r.take(of, w.size)
 			close(w.granted)
 		}

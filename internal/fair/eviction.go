@@ -8,22 +8,22 @@ import "container/heap"
 //
 // The zero value is an empty Crowd. It is not safe for concurrent use.
 type Crowd[T any] struct {
-	members map[Address]*member[T]
-	order   byCount[T]
-	entered uint64
-	size    int
+	byAddress map[Address]*addressItems[T]
+	order     byCount[T]
+	added     uint64
+	size      int
 }
 
 // Place is the entry of an item in a Crowd.
 type Place[T any] struct {
 	Item       T
-	of         *member[T] // nil after the item was removed
-	prev, next *Place[T]  // older and newer item of the same address
-	number     uint64     // sequence number in the order of Add
+	owner      *addressItems[T] // nil after the item was removed
+	prev, next *Place[T]        // older and newer item of the same address
+	number     uint64           // sequence number in the order of Add
 }
 
-// member is an address that has items in a crowd.
-type member[T any] struct {
+// addressItems is an address that has items in a crowd.
+type addressItems[T any] struct {
 	from           Address
 	count          int
 	oldest, newest *Place[T]
@@ -35,29 +35,29 @@ func (c *Crowd[T]) Len() int { return c.size }
 
 // Add adds an item of an address, and returns its entry for Remove.
 func (c *Crowd[T]) Add(from Address, item T) *Place[T] {
-	if c.members == nil {
-		c.members = make(map[Address]*member[T])
+	if c.byAddress == nil {
+		c.byAddress = make(map[Address]*addressItems[T])
 	}
-	c.entered++
-	p := &Place[T]{Item: item, number: c.entered}
-	m := c.members[from]
+	c.added++
+	p := &Place[T]{Item: item, number: c.added}
+	m := c.byAddress[from]
 	if m == nil {
-		m = &member[T]{from: from, count: 1, oldest: p, newest: p}
-		c.members[from] = m
+		m = &addressItems[T]{from: from, count: 1, oldest: p, newest: p}
+		c.byAddress[from] = m
 		heap.Push(&c.order, m)
 	} else {
 		p.prev, m.newest.next, m.newest = m.newest, p, p
 		m.count++
 		heap.Fix(&c.order, m.index)
 	}
-	p.of = m
+	p.owner = m
 	c.size++
 	return p
 }
 
 // Remove takes p out of the crowd, and reports whether it was there.
 func (c *Crowd[T]) Remove(p *Place[T]) bool {
-	m := p.of
+	m := p.owner
 	if m == nil {
 		return false
 	}
@@ -71,15 +71,15 @@ func (c *Crowd[T]) Remove(p *Place[T]) bool {
 	} else {
 		m.newest = p.prev
 	}
-	p.of, p.prev, p.next = nil, nil, nil
+	p.owner, p.prev, p.next = nil, nil, nil
 	c.size--
 	if m.count--; m.count > 0 {
 		heap.Fix(&c.order, m.index)
 		return true
 	}
 	heap.Remove(&c.order, m.index)
-	if delete(c.members, m.from); c.size == 0 {
-		c.members, c.order = nil, nil // maps do not shrink
+	if delete(c.byAddress, m.from); c.size == 0 {
+		c.byAddress, c.order = nil, nil // maps do not shrink
 	}
 	return true
 }
@@ -97,14 +97,14 @@ func (c *Crowd[T]) GiveUp() (item T, ok bool) {
 
 // From returns the address of the item, or false if the item was removed.
 func (p *Place[T]) From() (from Address, ok bool) {
-	if p.of == nil {
+	if p.owner == nil {
 		return from, false
 	}
-	return p.of.from, true
+	return p.owner.from, true
 }
 
 // byCount is a heap of addresses, with the one that has the most items first.
-type byCount[T any] []*member[T]
+type byCount[T any] []*addressItems[T]
 
 func (b byCount[T]) Len() int { return len(b) }
 
@@ -121,8 +121,8 @@ func (b byCount[T]) Swap(i, j int) {
 }
 
 func (b *byCount[T]) Push(m any) {
-	m.(*member[T]).index = len(*b)
-	*b = append(*b, m.(*member[T]))
+	m.(*addressItems[T]).index = len(*b)
+	*b = append(*b, m.(*addressItems[T]))
 }
 
 func (b *byCount[T]) Pop() any {
