@@ -27,7 +27,7 @@ type request struct {
 // reserveDivisor sets the size of the reserve, which is 1/spare of the budget.
 const reserveDivisor = 4
 
-// NewRoom returns a Room with a budget of most.
+// NewRoom returns a Room with the given limit.
 func NewRoom(limit int64) *Room { return &Room{limit: limit, byAddress: make(map[Address]int64)} }
 
 // Most returns the budget, which is the most that one address may hold.

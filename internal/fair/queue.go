@@ -42,8 +42,8 @@ func (q *Queue[T]) Next() (item T, ok bool) {
 	return q.NextThat(func(Address, T) bool { return true })
 }
 
-// NextThat calls is with the oldest item of each address in turn, and removes and returns the first
-// item that it accepts. It returns false if there is none.
+// NextThat calls the function "accept" with the oldest item of each address in turn, and removes
+// and returns the first item that it accepts. It returns false if there is none.
 func (q *Queue[T]) NextThat(accept func(from Address, item T) bool) (item T, ok bool) {
 	for i, from := range q.turns {
 		items := q.waiting[from]

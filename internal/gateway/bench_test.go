@@ -65,7 +65,7 @@ func (v *nullPoller) close(*loop, *conn)            {}
 func (v *nullPoller) unacknowledged(*conn) int      { return -1 }
 func (v *nullPoller) peerAddr(*conn) netip.AddrPort { return netip.MustParseAddrPort("127.0.0.1:5") }
 
-// newNullGateway returns a gateway with one loop that uses a void poller. It does not start the
+// newNullGateway returns a gateway with one loop that uses a nullPoller. It does not start the
 // gateway.
 func newNullGateway(tb testing.TB, keys Keys) (*Gateway, *nullPoller) {
 	tb.Helper()

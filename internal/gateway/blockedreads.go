@@ -21,7 +21,7 @@ import (
 // the next messages, and such a read can block without querying the store.
 
 // blockedReads is the part of a loop that serves blocking reads. It owns their timeouts and the
-// queues of consumer groups. The read of one connection is in its aux.wait.
+// queues of consumer groups. The read of one connection is in its aux.blockedRead.
 type blockedReads struct {
 	deadlines deadlines
 	groups    map[groupQueueKey]*groupQueue // see blockedreads_groups.go
@@ -92,8 +92,8 @@ const (
 	blocked
 )
 
-// memory returns the bytes that wt counts towards the memory limit. A size up to smallWaitSize
-// counts as 0.
+// memory returns the bytes that the read counts towards the memory limit. A size up to
+// smallWaitSize counts as 0.
 func (read *blockedRead) memory() int {
 	if read.Size <= smallWaitSize {
 		return 0
@@ -101,7 +101,7 @@ func (read *blockedRead) memory() int {
 	return read.Size
 }
 
-// setState sets the state of wt and updates Stats.Blocked.
+// setState sets the state of the read and updates Stats.Blocked.
 func (br *blockedReads) setState(l *loop, read *blockedRead, s readState) {
 	switch waits := s != following; {
 	case waits && read.state == following:
@@ -169,10 +169,10 @@ func (br *blockedReads) hasUndelivered(l *loop) bool {
 	return l.inbox.waiting.Load() > 0 || l.fanout.IsDelivering()
 }
 
-// follow subscribes c to the stored messages of wt's keys. The result "uptodate" reports whether it
-// is certain that none of the wanted messages is stored yet. The result isBehind reports whether
-// Wait.Try has to be called in any case, so that asking the store only for the keys' last IDs would
-// not help.
+// follow subscribes c to the stored messages of the read's keys. The result upToDate reports
+// whether it is certain that none of the wanted messages is stored yet. The result isBehind reports
+// whether Wait.Try has to be called in any case, so that asking the store only for the keys' last
+// IDs would not help.
 func (br *blockedReads) follow(l *loop, c *conn, read *blockedRead) (upToDate, isBehind bool, err error) {
 	upToDate = read.Append != nil && !read.RepeatsKey
 	isBehind = !upToDate
@@ -210,11 +210,11 @@ func (br *blockedReads) Unfollow(l *loop, c *conn) {
 	}
 	c.aux.blockedRead = nil
 	l.subs.RemoveAll(l, c, follows)
-	read.Wait = nil // Free the Wait, because a query of the store may keep wt alive for a long time.
+	read.Wait = nil // Free the Wait, because a query of the store may keep the read alive for a long time.
 }
 
-// query starts a query of the store for wt. If a message is stored meanwhile, the query is
-// repeated. look sends nothing, because the caller may be in the middle of a batch.
+// query starts a query of the store for the read. If a message is stored meanwhile, the query is
+// repeated. It sends nothing, because the caller may be in the middle of a batch.
 func (br *blockedReads) query(l *loop, c *conn, read *blockedRead) {
 	br.queryWith(l, c, read, read.Short != nil)
 }
@@ -251,7 +251,7 @@ func (br *blockedReads) queryWith(l *loop, c *conn, read *blockedRead, short boo
 	})
 }
 
-// queryLastID is like look for a read of one key, but first asks only for the key's last ID. That
+// queryLastID is like query for a read of one key, but first asks only for the key's last ID. That
 // needs no memory for a reply, and is enough for a reader that has seen all messages.
 func (br *blockedReads) queryLastID(l *loop, c *conn, read *blockedRead) {
 	br.setState(l, read, querying)
@@ -300,7 +300,7 @@ func (br *blockedReads) handleResult(l *loop, read *blockedRead, reply []byte, f
 	}
 }
 
-// block makes wt wait for a stored message or for its deadline.
+// block makes the read wait for a stored message or for its deadline.
 func (br *blockedReads) block(l *loop, read *blockedRead) {
 	br.setState(l, read, blocked)
 	br.setDeadline(l, read)
@@ -329,7 +329,7 @@ func (br *blockedReads) Notify(l *loop, c *conn, ref uint32, keyIndex int, messa
 	clear(br.found)
 }
 
-// storedAfter appends to dst the messages that are stored and have an ID above mid.
+// storedAfter appends to dst the messages that are stored and have an ID above messageID.
 func storedAfter(dst, messages []*message.Message, messageID int64) []*message.Message {
 	for _, m := range messages {
 		if m.Stored() && m.Mid > messageID {
@@ -340,7 +340,7 @@ func storedAfter(dst, messages []*message.Message, messageID int64) []*message.M
 }
 
 // isContiguous reports whether the given messages are all the messages that were stored after the
-// ID mid, judging by their Prev fields.
+// ID messageID, judging by their Prev fields.
 //
 // A stored message can be missing, because it is not always posted to the loops. That happens if
 // its write is confirmed only after an unstored message with a higher ID has been emitted.
@@ -354,7 +354,7 @@ func isContiguous(messages []*message.Message, messageID int64) bool {
 	return true
 }
 
-// answerFound replies with br.found, the new messages of the nth key.
+// answerFound replies with br.found, the new messages of the key Wait.Keys[keyIndex].
 func (br *blockedReads) answerFound(l *loop, c *conn, read *blockedRead, keyIndex int) {
 	br.reply = read.Wait.Append(br.reply[:0], keyIndex, br.found)
 	read.after[keyIndex] = br.found[len(br.found)-1].Mid
@@ -392,7 +392,7 @@ func (br *blockedReads) Answer(l *loop, c *conn, read *blockedRead, reply []byte
 	}
 }
 
-// setDeadline starts the timeout of wt, unless it has none or it has already been started.
+// setDeadline starts the timeout of the read, unless it has none or it has already been started.
 func (br *blockedReads) setDeadline(l *loop, read *blockedRead) {
 	if read.Block == 0 || read.heapIndex >= 0 || read.timedOut {
 		return

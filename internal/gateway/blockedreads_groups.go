@@ -14,15 +14,15 @@ type groupQueue struct {
 	more     bool           // the store may have more messages, so the next read must query it
 }
 
-// groupQueueKey identifies a line by the subscriber set of the key and the name of the consumer
-// group.
+// groupQueueKey identifies a groupQueue by the subscriber set of the key and the name of the
+// consumer group.
 type groupQueueKey struct {
 	ref   uint32
 	group string
 }
 
-// enterGroupQueues appends wt to the queue of its consumer group for each of its keys, unless it is
-// already there.
+// enterGroupQueues appends the read to the queue of its consumer group for each of its keys, unless
+// it is already there.
 func (br *blockedReads) enterGroupQueues(c *conn, read *blockedRead) {
 	for s := range c.subscriptions() {
 		if s.kinds&follows == 0 {
@@ -40,9 +40,9 @@ func (br *blockedReads) enterGroupQueues(c *conn, read *blockedRead) {
 	}
 }
 
-// leaveGroupQueues removes the blocking read wt from its queues. The argument "more" says that the
-// store may have further messages. If it is true and wt was querying the store, the next read in
-// the queue queries the store.
+// leaveGroupQueues removes the blocking read from its queues. The argument "more" says that the
+// store may have further messages. If it is true and the read was querying the store, the next read
+// in the queue queries the store.
 func (br *blockedReads) leaveGroupQueues(l *loop, c *conn, read *blockedRead, more bool) {
 	for s := range c.subscriptions() {
 		if s.kinds&follows == 0 {
@@ -68,7 +68,7 @@ func (br *blockedReads) leaveGroupQueues(l *loop, c *conn, read *blockedRead, mo
 	}
 }
 
-// queryFirst makes the first read in ln query the store.
+// queryFirst makes the first read of the queue query the store.
 func (br *blockedReads) queryFirst(l *loop, queue *groupQueue) {
 	read := queue.reads[0]
 	queue.querying, queue.more = read, false
@@ -80,8 +80,8 @@ func (br *blockedReads) queryFirst(l *loop, queue *groupQueue) {
 	}
 }
 
-// notifyGroup reports a newly stored message, with the ID mid, to a queue of blocking reads. The
-// queue is the one for wt's consumer group and the subscriber set with index ref.
+// notifyGroup reports a newly stored message, with the ID messageID, to a queue of blocking reads.
+// The queue is the one for the read's consumer group and the subscriber set with index ref.
 func (br *blockedReads) notifyGroup(l *loop, ref uint32, read *blockedRead, messageID int64) {
 	queue := br.groups[groupQueueKey{ref, read.Group}]
 	if queue == nil || messageID <= queue.newestID {
@@ -95,8 +95,8 @@ func (br *blockedReads) notifyGroup(l *loop, ref uint32, read *blockedRead, mess
 	br.queryFirst(l, queue)
 }
 
-// handleEmptyResult records that wt's query of the store found nothing. The first read of a queue
-// queries again only if a message was stored meanwhile.
+// handleEmptyResult records that the read's query of the store found nothing. The first read of a
+// queue queries again only if a message was stored meanwhile.
 func (br *blockedReads) handleEmptyResult(l *loop, c *conn, read *blockedRead) {
 	for s := range c.subscriptions() {
 		queue := br.groups[groupQueueKey{s.ref, read.Group}]

@@ -23,11 +23,11 @@ type positions struct {
 	after []int64 // an entry is message.LastMid until the store has answered
 	// since is used for the keys whose end is requested from the store. For each of them, it holds
 	// the last ID that this node knew when the read began. The other entries have the value
-	// "settled". The slice is nil if the store was not asked for any key.
+	// positionKnown. The slice is nil if the store was not asked for any key.
 	since []int64
 }
 
-// positionKnown is the value in positions.connectedAt for a key whose position is certain.
+// positionKnown is the value in positions.since for a key whose position is certain.
 const positionKnown = -1
 
 // startAtEnd records that the read of the ith key starts at the end of the stream. If "known" is

@@ -146,7 +146,8 @@ func (w *randomReads) check(seed uint64) {
 	}
 }
 
-// undelivered returns a positive number if the ith key of wt has messages that wt should get.
+// undelivered returns a positive number if the ith key of the read has messages that the read
+// should get.
 func (w *randomReads) undelivered(read *blockedRead, i int) (n int64) {
 	if read.Group == "" {
 		info, err := w.hub.Info(w.t.Context(), read.Keys[i])

@@ -14,7 +14,7 @@ import (
 
 // catchUps is the part of a loop that reads missed messages from the store and sends them to
 // subscribers. It owns the queue of catch-ups that wait for memory. The catch-ups of one connection
-// are in its aux.resume.
+// are in its aux.catchUp.
 type catchUps struct {
 	waiting    fair.Queue[id] // connections that wait for memory; see catchup_memory.go
 	progressed time.Time      // when the queue last made progress, or stopped being empty
@@ -26,9 +26,9 @@ func (cu *catchUps) HasWaiting() bool { return cu.waiting.Len() > 0 }
 // catchUp is the state of a subscription that is catching up, that is, reading missed messages from
 // the store.
 //
-// The connection is already subscribed, and new messages are buffered in the field "held", within
-// limits. The store is read page by page, each page after the previous one has been written. If
-// several subscriptions of a connection are catching up, they take turns, one page each.
+// The connection is already subscribed, and new messages are buffered in the field "buffered",
+// within limits. The store is read page by page, each page after the previous one has been written.
+// If several subscriptions of a connection are catching up, they take turns, one page each.
 //
 // The subscription switches to live delivery when two conditions hold: the store has been read up
 // to the last emitted message, and no later stored message was dropped from the buffer. The
@@ -65,7 +65,7 @@ const (
 	maxBufferedBytes    = 256 << 10
 )
 
-// Start starts the catch-up of s, a new subscription of c. The catch-up reads the messages whose
+// Start begins the catch-up of s, a new subscription of c. The catch-up reads the messages whose
 // IDs are above the given position. If no message can have had that ID yet, the client gets a gap
 // notice and then the messages that are pushed from now on.
 func (cu *catchUps) Start(l *loop, c *conn, s *subscription, position int64) *catchUp {
@@ -265,8 +265,8 @@ func (cu *catchUps) appendGap(l *loop, dst []byte, c *conn, s *subscription, gap
 	return l.encoder.Frame(c, dst, from), stays
 }
 
-// appendBuffered appends the buffered messages with an ID below mid, and removes them from the
-// buffer.
+// appendBuffered appends the buffered messages with an ID below messageID, and removes them from
+// the buffer.
 func (cu *catchUps) appendBuffered(l *loop, out []byte, c *conn, s *subscription, r *catchUp, messageID int64) []byte {
 	n := 0
 	for ; n < len(r.buffered) && r.buffered[n].Mid < messageID; n++ {
@@ -295,7 +295,7 @@ func (cu *catchUps) bufferPosted(l *loop, c *conn, r *catchUp) {
 	}
 }
 
-// Buffer buffers new messages until the missed messages before them have been read. It skips
+// Buffer keeps new messages until the missed messages before them have been read. It skips
 // messages that were buffered before, because the fan-out pass delivers again the messages that
 // bufferPosted has added.
 func (cu *catchUps) Buffer(l *loop, c *conn, r *catchUp, messages []*message.Message) {

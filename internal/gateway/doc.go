@@ -9,12 +9,6 @@
 //
 //	channel.Post ─> inbox of the loop ─> fan-out pass ─> one write per connection
 //
-// Input enters through socketReady (engine_epoll_linux.go) or gotNet (engine_net.go). The file
-// node/protocols.go decides which listener serves which protocols. To follow a pushed message, read
-// Post and drain (loop.go), enqueue, walk and deliver (fanout.go), and send (sender.go). To follow a
-// request, read session (loop_input.go), match (setup.go), requests (requests.go) and subscribe
-// (subscriptions_join.go).
-//
 // The package guarantees:
 //
 //   - A connection gets the messages of a key in the order of their IDs, each at most once. If it
@@ -26,15 +20,48 @@
 // The package does not know about stores, clusters or credentials. Functions in [Config] check
 // tokens, and the packages in internal/protocol define the formats of requests and messages.
 //
+// # Where things are
+//
+// A loop does little itself. Its work is divided among parts, each a struct that owns its state. A
+// part's code is in the files whose names begin with its name, and other files use only its
+// capitalized methods. All parts run under the loop's lock.
+//
+//	loop*.go          turns, the inbox, input, deadlines, and closing connections
+//	engine*.go        socket I/O, with epoll or with net.Conn
+//	setup*.go         admission, protocol detection, WebSocket handshakes, handover to net/http
+//	peers*.go         client addresses, their limits, and connections without a credential
+//	tls*.go           TLS handshakes and decryption
+//	requests*.go      starting requests and answering them in order
+//	subscriptions*.go subscribing and unsubscribing, subscriber sets, the [Observer]
+//	tokens*.go        ending subscriptions whose tokens have expired
+//	catchup*.go       sending missed messages from the store
+//	blockedreads*.go  reads that wait for new messages, such as XREAD BLOCK
+//	fanout*.go        delivering a pushed message to its subscribers
+//	encoder.go        encoding and framing messages
+//	sender*.go        batched writes, output queues, encryption, and closing slow clients
+//	memory*.go        enforcing max_memory_bytes
+//	jobs*.go          blocking work in the worker pool
+//	drain*.go         disconnecting clients when the node drains or stops
+//	inspector*.go     describing connections to operators
+//
+// Four packages below this one hold code that needs no connection: poll (system calls and
+// io_uring), tlsconn (TLS without a goroutine), budget (memory accounting) and slab (storage by
+// index).
+//
+// To follow a request, read loop_input.go, setup.go and requests.go. To follow a pushed message,
+// start at the top of fanout.go. The file sender_slow_clients.go lists the reasons for which a
+// client is closed as slow, and reason.go lists all other reasons for closing. Package node decides
+// which listener serves which protocols.
+//
 // # Terms
 //
 //	loop            an event loop with its connections
 //	turn            one iteration of a loop
-//	subscriber set  the connections of one loop that subscribe to one key (type group)
-//	fan-out pass    the delivery of some messages to a subscriber set (type walk)
+//	subscriber set  the connections of one loop that subscribe to one key (type subscriberSet)
+//	fan-out pass    the delivery of some messages to a subscriber set (type fanoutPass)
 //	batch           the writes that a loop is about to make to several sockets
 //	pool            goroutines for work that may block, such as store reads and token checks
-//	catch-up        reading the messages that a subscriber missed from the store (type resume)
+//	catch-up        reading the messages that a subscriber missed from the store (type catchUp)
 //	unproven        a connection that has neither sent a credential nor subscribed
 //
 // # Closing a connection
@@ -52,7 +79,7 @@
 // messages are sent together. The loops share one listening socket per address, so that a second
 // process cannot listen on that address unnoticed. A new connection goes to the loop with the
 // fewest connections. With engine = net, and on systems other than Linux, a goroutine reads each
-// connection and posts the bytes to its loop. The session code is the same.
+// connection and posts the bytes to its loop. All other code is the same.
 //
 // A loop waits for its epoll descriptor in Go's own poller. Compared with a thread that blocks in
 // epoll_wait, that needs half the context switches and 5 to 25 % less CPU time. System calls that
@@ -167,12 +194,12 @@
 //
 // Catch-ups leave a quarter of the memory budget free, and wait for memory before they read a page.
 // If no catch-up obtains memory for 5 s, the largest connections are closed. Replies of read
-// commands and pages may use a quarter of the budget while they are being read (catchup_pages.go). With an
-// embedded store, twice as many commands read at once as there are processors. Request bodies in
-// net/http have an additional quarter, and each body counts as twice its length. The process uses
-// at most twice the limit, since the garbage collector leaves as much garbage as there is live
-// memory. Idle connections, the caches of the store, and the inboxes (8 MiB of payload per loop)
-// come on top of that.
+// commands and pages may use a quarter of the budget while they are being read (catchup_pages.go).
+// With an embedded store, twice as many commands read at once as there are processors. Request
+// bodies in net/http have an additional quarter, and each body counts as twice its length. The
+// process uses at most twice the limit, since the garbage collector leaves as much garbage as there
+// is live memory. Idle connections, the caches of the store, and the inboxes (8 MiB of payload per
+// loop) come on top of that.
 //
 // # Draining
 //
@@ -197,12 +224,13 @@
 //
 // # TLS
 //
-// Package crypto/tls runs between the socket and the session, without a goroutine. It reads the
+// Package crypto/tls runs between the socket and the protocol, without a goroutine. It reads the
 // ciphertext that the loop has received. When the ciphertext is used up, crypto/tls gets a
 // temporary net.Error. It does not remember such an error, so the next read continues, even within
 // a record. Output is encrypted into a buffer of the loop and sent with the batch, so pending
 // output is ciphertext. A turn decrypts at most 16 KiB per connection. An idle connection has no
-// buffers, because those of crypto/tls are released through its unexported fields (release.go).
+// buffers, because those of crypto/tls are released through its unexported fields (package
+// tlsconn).
 //
 // Only the handshake cannot be interrupted, so it has a goroutine, with at most 4,096 at a time.
 // The goroutine starts when the client's first record is complete, so clients that send nothing

@@ -138,7 +138,7 @@ func (p *pacer) neededRate() int {
 	return int(float64(p.sum())*deadlineMargin/rest.Seconds()) + 1
 }
 
-// divide divides a number of disconnects, "batch", among the loops that have the most subscribers
+// divide splits a number of disconnects, "batch", among the loops that have the most subscribers
 // left. It returns the number for each loop, and subtracts these numbers from p.left.
 func (p *pacer) divide(batch int) (quotas []int) {
 	quotas = make([]int, len(p.left))
@@ -173,7 +173,7 @@ func (dr *drainer) countSubscribers(l *loop, found chan<- int) {
 	}, func() { found <- n })
 }
 
-// disconnectSome disconnects up to "quota" subscribers and then signals the channel "told".
+// disconnectSome disconnects up to "quota" subscribers and then signals the channel "done".
 func (dr *drainer) disconnectSome(l *loop, quota int, retry time.Duration, done chan<- struct{}) {
 	l.startTask(func(budget int) bool {
 		for remaining := maxVisitsPerTurn; dr.next <= l.conns.Top() && remaining > 0 && quota > 0 && budget > 0; remaining-- {
@@ -200,7 +200,7 @@ func (dr *drainer) mustDisconnect(c *conn) bool {
 }
 
 // disconnect sends c its pending messages and a disconnect notice. If the protocol supports retry
-// times, the notice contains the duration "hint".
+// times, the notice contains the duration "retry".
 func (dr *drainer) disconnect(l *loop, c *conn, retry time.Duration) {
 	l.g.Stats.Told.Add(1)
 	l.fanout.FlushTo(l, c)

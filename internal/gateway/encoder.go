@@ -101,7 +101,7 @@ func keepIfSmall(b []byte) []byte {
 	return b
 }
 
-// Frame wraps b[listener:] in a WebSocket frame if c is a WebSocket, and returns the updated b.
+// Frame wraps b[from:] in a WebSocket frame if c is a WebSocket, and returns the updated b.
 func (en *encoder) Frame(c *conn, b []byte, from int) []byte {
 	if c.flags&isWebSocket == 0 || len(b) == from {
 		return b

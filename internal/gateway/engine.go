@@ -24,7 +24,7 @@ type engine interface {
 	// unacknowledged returns how many bytes written to c's socket the peer has not acknowledged, or
 	// -1 if that is not known.
 	unacknowledged(c *conn) int
-	// AddrPort returns the remote address of the socket. The result is invalid if the address is
+	// peerAddr returns the remote address of the socket. The result is invalid if the address is
 	// not known, or no longer known.
 	peerAddr(c *conn) netip.AddrPort
 }

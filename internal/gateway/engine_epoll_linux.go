@@ -89,7 +89,7 @@ func newPoller(cfg *Config, rings *atomic.Int64) (poller, error) {
 }
 
 // control calls epoll_ctl. Events for fd will carry id, which normally identifies a connection. If
-// id.index is 0, id.gen is the number of a listener, or 0 for the eventfd e.bell.
+// id.index is 0, id.gen is the number of a listener, or 0 for the eventfd e.wakeFD.
 func (e *epoll) control(op, fd int, events uint32, id id) error {
 	return unix.EpollCtl(e.fd, op, fd, &unix.EpollEvent{Events: events, Fd: int32(id.index), Pad: int32(id.gen)})
 }
@@ -346,7 +346,7 @@ func setUserTimeout(fd int) {
 	_ = unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, userTimeout*1000)
 }
 
-// setUserTimeoutNet is setUserTimeout for the engine "net".
+// setUserTimeoutNet is like setUserTimeout for the engine "net".
 func setUserTimeoutNet(nc net.Conn) {
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {

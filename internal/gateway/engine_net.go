@@ -19,7 +19,7 @@ import (
 
 const (
 	netReadBuffer = 4 << 10 // bytes that the reader of a connection reads at a time
-	// bytes that a writer goroutine writes before it reports progress to the loop
+	// netWriteSize is how many bytes a writer goroutine writes before it reports to the loop.
 	netWriteSize = 256 << 10
 )
 
@@ -31,7 +31,7 @@ const acceptRetry = 100 * time.Millisecond
 type netConn struct {
 	nc net.Conn
 	id id // set by addNet before the reader starts, never changed
-	// tells the reader that the loop has processed its data; true means stop reading
+	// processed tells the reader that the loop has handled its data. True means stop reading.
 	processed chan bool
 	blocked   bool // the reader is blocked because reading is paused; owned by the loop
 	writing   bool // a writer goroutine is running; owned by the loop

@@ -13,7 +13,7 @@ const haveEpoll = false
 
 // channelPoller is the poller of a loop whose connections are all net.Conns.
 type channelPoller struct {
-	netConn // only satisfies the interface; no connection uses the doorbell as its engine
+	netConn // only satisfies the interface; no connection uses the poller as its engine
 	wakeups chan struct{}
 	ticker  *time.Ticker
 }

@@ -227,8 +227,8 @@ func (f *fakeLoop) missing(r *reader, upto int64) int64 {
 	return 0
 }
 
-// join adds a connection that subscribes to key. If mid is not negative, the connection resumes
-// after that message ID.
+// join adds a connection that subscribes to key. If messageID is not negative, the connection
+// resumes after that message ID.
 func (f *fakeLoop) join(key string, messageID int64) {
 	f.fds++
 	c := f.loop.add(&Listener{}, f.fds)

@@ -27,13 +27,13 @@ type fanout struct {
 // HasWork reports whether a fan-out pass can continue now.
 func (fo *fanout) HasWork() bool { return len(fo.active) > 0 }
 
-// fanoutPass is a fan-out pass. It delivers messages to a subscriber set in portions, visiting the
+// fanoutPass delivers messages to a subscriber set in portions, visiting the
 // connections in memory order. Messages that are posted meanwhile are sent together in the next
 // pass, with one write per connection.
 //
 // It does not matter whether a pass visits a connection that subscribes while the pass runs. A
-// subscriber gets only messages above its start ID, and the messages of the pass are not above that
-// ID.
+// subscriber gets only messages that are newer than its subscription, and the messages of the pass
+// are older.
 type fanoutPass struct {
 	current   []*message.Message // messages of the current pass
 	pending   []*message.Message // messages for the next pass
@@ -130,13 +130,13 @@ func (fo *fanout) runRound(l *loop, budget int) int {
 	return budget
 }
 
-// advancePass delivers the current messages to the next connections of g, as many as the budget
-// allows. It returns the number of connections visited, but at least 1.
+// advancePass delivers the current messages to the next connections of the set, as many as the
+// budget allows. It returns the number of connections visited, but at least 1.
 func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget int) (n int) {
 	pass := set.pass
 	if pass.nextIndex == 0 {
 		if len(pass.current) > 0 {
-			l.sender.Flush(l) // The batch may still refer to the frames of w.
+			l.sender.Flush(l) // The batch may still refer to the frames of the pass.
 		}
 		pass.takePending(&l.inbox)
 		if pass.nextIndex = 1; set.many != nil {
@@ -155,7 +155,7 @@ func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget in
 	return max(n, 1)
 }
 
-// takePending finishes the current messages and takes the next ones from w.later, up to
+// takePending finishes the current messages and takes the next ones from pass.pending, up to
 // maxPassMessages and about maxPassBytes.
 func (pass *fanoutPass) takePending(b *inbox) {
 	pass.finish(b)
@@ -184,8 +184,8 @@ func (pass *fanoutPass) finish(b *inbox) {
 	}
 }
 
-// framesOf returns the frames of w for the variant v. They are empty if the messages have not been
-// encoded for v yet.
+// framesOf returns the frames of the pass for the variant v. They are empty if the messages have
+// not been encoded for v yet.
 func (pass *fanoutPass) framesOf(v variant) *frames {
 	for _, f := range pass.frames {
 		if f.variant == v {
@@ -198,7 +198,7 @@ func (pass *fanoutPass) framesOf(v variant) *frames {
 }
 
 // reset empties f after its frames have been sent or queued. It keeps the buffer for reuse, unless
-// an output queue refers to the buffer or its capacity in bytes exceeds the argument "most".
+// an output queue refers to the buffer or its capacity in bytes exceeds the argument "limit".
 func (f *frames) reset(limit int) {
 	if f.shared != nil || cap(f.bytes) > limit {
 		f.bytes, f.shared = nil, nil
@@ -206,9 +206,9 @@ func (f *frames) reset(limit int) {
 	f.bytes, f.starts = f.bytes[:0], f.starts[:0]
 }
 
-// endPass ends the fan-out pass of the subscriber set g. The pass is kept until the current batch
-// has been sent, because the batch may refer to its buffers, and is then reused. If g has no
-// subscribers left, endPass frees g.
+// endPass ends the fan-out pass of the subscriber set. The pass is kept until the current batch
+// has been sent, because the batch may refer to its buffers, and is then reused. If the set has no
+// subscribers left, endPass frees the set.
 func (fo *fanout) endPass(l *loop, ref uint32, set *subscriberSet) {
 	fo.finished = append(fo.finished, set.pass)
 	set.pass = nil
@@ -232,7 +232,8 @@ func (fo *fanout) Recycle(l *loop) {
 // maxSparePasses limits the fan-out passes that are kept for reuse after a burst to many keys.
 const maxSparePasses = 256
 
-// deliver sends the current messages of w to c, or buffers them if the subscription is catching up.
+// deliver sends the current messages of the pass to c, or buffers them if the subscription is
+// catching up.
 func (fo *fanout) deliver(l *loop, c *conn, ref uint32, set *subscriberSet, pass *fanoutPass) {
 	s, r := l.subs.BySet(c, ref), c.catchUpOf(ref)
 	switch {
@@ -251,7 +252,7 @@ func (fo *fanout) deliver(l *loop, c *conn, ref uint32, set *subscriberSet, pass
 	}
 }
 
-// deliverUnseen sends c those messages of w that the subscription s has not seen.
+// deliverUnseen sends c those messages of the pass that the subscription s has not seen.
 func (fo *fanout) deliverUnseen(l *loop, c *conn, s *subscription, set *subscriberSet, pass *fanoutPass) {
 	first := 0
 	for first < len(pass.current) && pass.current[first].Mid <= s.seen {
@@ -267,8 +268,8 @@ func (fo *fanout) deliverUnseen(l *loop, c *conn, s *subscription, set *subscrib
 	l.sender.ClearPosition()
 }
 
-// sendPass sends w.now[first:] to c. The argument "before" is the message ID up to which c already
-// has all stored messages.
+// sendPass sends pass.current[first:] to c. The argument "before" is the message ID up to which c
+// already has all stored messages.
 func (fo *fanout) sendPass(l *loop, c *conn, s *subscription, set *subscriberSet, pass *fanoutPass, first int, before int64) {
 	f := pass.framesOf(c.variantOf(s))
 	if len(f.starts) == 0 {
@@ -319,10 +320,10 @@ func (fo *fanout) sendPrefixed(l *loop, c *conn, s *subscription, set *subscribe
 // sizeOfPosition is the approximate size, in bytes, of one key's position in a prefix.
 const sizeOfPosition = 24
 
-// FlushTo sends c the messages that fan-out passes have not delivered to it yet. They must be sent
-// now, because nothing can follow the disconnect notice. Subscriptions that are still reading
-// missed messages from the store are skipped. The client gets their remaining messages when it
-// resumes.
+// FlushTo sends c the messages that fan-out passes have not delivered to it yet. A drain calls it
+// before the disconnect notice, because nothing can follow that notice. Subscriptions that are
+// still reading missed messages from the store are skipped. The client gets their remaining
+// messages when it resumes.
 func (fo *fanout) FlushTo(l *loop, c *conn) {
 	for s := range c.subscriptions() {
 		if pass := l.subs.Set(s.ref).pass; pass != nil && s.kinds&liveKinds != 0 && c.catchUpOf(s.ref) == nil {
@@ -331,7 +332,7 @@ func (fo *fanout) FlushTo(l *loop, c *conn) {
 	}
 }
 
-// sendPosted sends c the messages of w that it has not received yet.
+// sendPosted sends c the messages of the pass that it has not received yet.
 func (fo *fanout) sendPosted(l *loop, c *conn, s *subscription, pass *fanoutPass) {
 	var out []byte
 	n := 0

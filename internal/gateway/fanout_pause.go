@@ -21,7 +21,7 @@ func pauseAfter(elapsed time.Duration) time.Duration {
 	return min(elapsed/pauseDivisor, maxPause)
 }
 
-// schedule schedules the fan-out pass of g to start now, or when g's pause is over.
+// schedule lets the fan-out pass of the set start now, or when the set's pause is over.
 func (fo *fanout) schedule(l *loop, ref uint32, set *subscriberSet) {
 	if set.many == nil || l.drain.IsShuttingDown() || !time.Now().Before(set.many.pausedUntil) {
 		fo.active = append(fo.active, ref)
@@ -31,7 +31,7 @@ func (fo *fanout) schedule(l *loop, ref uint32, set *subscriberSet) {
 	fo.paused = append(fo.paused, ref)
 }
 
-// startPause starts the pause of g after a fan-out pass, if g has several subscribers.
+// startPause starts the pause of the set after a fan-out pass, if the set has several subscribers.
 func (fo *fanout) startPause(set *subscriberSet) {
 	if set.many != nil {
 		now := time.Now()

@@ -35,7 +35,7 @@ type SlowConsumers struct {
 	Policy SlowPolicy
 }
 
-// policyOf returns the policy with the longest prefix that matches the key or pattern of g.
+// policyOf returns the policy with the longest prefix that matches the key or pattern of the set.
 func (fo *fanout) policyOf(l *loop, set *subscriberSet) (p SlowPolicy) {
 	longest := -1
 	for _, s := range l.g.limits.Load().SlowConsumers {
@@ -59,13 +59,13 @@ type latestMessage struct {
 	variant variant
 }
 
-// sizeOfLatest is the approximate overhead of one entry of latest, in bytes.
+// sizeOfLatest is the approximate overhead of one entry of latestMessages, in bytes.
 const sizeOfLatest = 64
 
 func (q *latestMessages) size() int { return q.bytes + sizeOfLatest*len(q.bySet) }
 
-// applyPolicy applies the policy p to w.now[first:] for a connection with pending output. The
-// argument "before" is the message ID up to which c already has all stored messages.
+// applyPolicy applies the policy p to pass.current[first:] for a connection with pending output.
+// The argument "before" is the message ID up to which c already has all stored messages.
 func (fo *fanout) applyPolicy(l *loop, c *conn, s *subscription, p SlowPolicy, pass *fanoutPass, f *frames, first int, before int64) {
 	newest := len(pass.current) - 1
 	if p == SlowLatest {

@@ -83,8 +83,8 @@ type subscriberConn struct {
 	r *bufio.Reader
 }
 
-// subscribe connects a subscriber of key. If mid is not negative, the subscriber resumes after that
-// message ID.
+// subscribe connects a subscriber of key. If messageID is not negative, the subscriber resumes
+// after that message ID.
 func subscribe(addr, key string, messageID int64) (*subscriberConn, error) {
 	return subscribeWith(net.Dialer{}, addr, key, messageID)
 }

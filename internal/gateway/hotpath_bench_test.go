@@ -15,7 +15,7 @@ import (
 // This file has a benchmark for each hot path of a loop. No loop goroutine runs. The benchmark acts
 // as the holder of the loop's lock.
 
-// newBenchLoop returns a loop with a void poller and a running hub. The pool has no workers, so its
+// newBenchLoop returns a loop with a nullPoller and a running hub. The pool has no workers, so its
 // jobs stay in g.pool.jobs.
 func newBenchLoop(tb testing.TB) (*loop, *channel.Hub) {
 	tb.Helper()

@@ -32,7 +32,8 @@ type Connection struct {
 	Subscriptions int       // total number of subscriptions
 	Bytes         int       // memory used by output that waits for the client to read
 	Messages      int       // pending messages, not counting those of a catch-up
-	// ID of the newest message, of any key, known to be written to the socket; 0 if none
+	// Sent is the ID of the newest message, of any key, that is known to be written to the socket. It
+	// is 0 if there is none.
 	Sent int64
 
 	// Record is the current state of the subscription to Search.Key, if that is set.
@@ -52,7 +53,7 @@ func (p Place) Compare(q Place) int {
 	return cmp.Or(cmp.Compare(q.Rank, p.Rank), cmp.Compare(p.Number, q.Number))
 }
 
-// Search says which connections to find. Its zero value finds none: set Limit.
+// Search says which connections to find. It finds none if Limit is below 1.
 type Search struct {
 	Key     string       // a key that they subscribe to; "" matches any
 	Network netip.Prefix // the client's network; an invalid prefix matches any

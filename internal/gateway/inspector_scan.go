@@ -113,7 +113,7 @@ type loopScan struct {
 	next       uint32 // the next connection to look at
 	candidates []uint32
 	// onlySlow is set if all searches ask for slow connections. The scan then visits only the
-	// connections that use memory, which the field heavy lists.
+	// connections that use memory, which the field candidates lists.
 	onlySlow bool
 	started  bool
 	results  []scanResult
@@ -136,7 +136,7 @@ func newLoopScan(sc *scan, loopIndex int, listeners []*Listener) *loopScan {
 }
 
 // advance continues the scan for the duration scanTimePerTurn and reports whether there is more to
-// do. When p is finished, work sends p on the channel "done".
+// do. When p is finished, advance sends p on the channel "done".
 func (p *loopScan) advance(l *loop, done chan<- *loopScan) (more bool) {
 	if p.scan.abandoned.Load() {
 		return false

@@ -39,7 +39,7 @@ const (
 
 // RunSetup runs the function "work" in the worker pool as part of c's connection setup. That
 // function returns a callback, which the loop runs in a turn whose budget (maxResultEffortPerTurn)
-// is not used up. admit returns false if the pool's queue is full.
+// is not used up. RunSetup returns false if the pool's queue is full.
 func (jb *jobs) RunSetup(l *loop, c *conn, work func() jobResult) bool {
 	from := l.peers.Address(l, c)
 	l.g.admission.begin(from)

@@ -27,7 +27,7 @@ const (
 // pool runs jobs that would block a loop, such as store reads and token checks.
 //
 //	runFor ─┬─ the address uses less than its share ─> jobs ─> workers
-//	        └─ later ─ when one of its jobs has ended ──^
+//	        └─ postponed ─ one of its jobs has ended ───^
 type pool struct {
 	maxWorkers int           // maximum number of workers; never changed
 	linger     time.Duration // for how long idle workers stay; set before the first job

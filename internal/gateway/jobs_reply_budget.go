@@ -13,7 +13,7 @@ import (
 // queued, without delaying other kinds of work. Long replies do not delay other work either,
 // because only a few are sent per turn.
 //
-//	request ─> reserve ─> pool: read, encode ─┬─ short ───────────────────┬─> answer, release
+//	request ─> reserve ─> pool: read, encode ─┬─ short ──────────────────────┬─> answer, release
 //	                                          └─ long: queue in jobs.results ┘
 
 const (
@@ -39,9 +39,9 @@ type waitingReply struct {
 	start func()
 }
 
-// reserve reserves "size" bytes and then calls f. The argument "most" is the total budget in bytes.
-// If the bytes are free and no other reply is queued, f is called immediately. Otherwise f is
-// queued, and client addresses take turns. The caller must release the bytes with r.end.
+// reserve reserves "size" bytes and then calls f. The argument "limit" is the total budget in
+// bytes. If the bytes are free and no other reply is queued, f is called immediately. Otherwise f
+// is queued, and client addresses take turns. The caller must release the bytes with r.finish.
 func (r *replyBudget) reserve(from fair.Address, size, limit int64, f func()) {
 	r.mu.Lock()
 	if r.waiting.Len() > 0 || !r.reserveLocked(size, limit) {
@@ -52,7 +52,7 @@ func (r *replyBudget) reserve(from fair.Address, size, limit int64, f func()) {
 	f()
 }
 
-// tryReserve is like r.begin, but does not wait. It reports whether it has reserved the bytes.
+// tryReserve is like r.reserve, but does not wait. It reports whether it has reserved the bytes.
 func (r *replyBudget) tryReserve(size, limit int64) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -60,8 +60,8 @@ func (r *replyBudget) tryReserve(size, limit int64) bool {
 }
 
 // reserveLocked reserves "size" bytes and reports whether it did. It fails if the limit on
-// concurrent reads is reached, or if the reserved total would exceed the budget "most". The size is
-// not checked if nothing is reserved yet. The caller must hold r.mu.
+// concurrent reads is reached, or if the reserved total would exceed the budget "limit". The size
+// is not checked if nothing is reserved yet. The caller must hold r.mu.
 func (r *replyBudget) reserveLocked(size, limit int64) bool {
 	if r.reserved > 0 && r.reserved+size > limit || r.running > 0 && r.running == r.maxReaders {
 		return false

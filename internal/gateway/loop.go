@@ -18,7 +18,7 @@ const (
 	// pushReadSize is how many bytes are read at a time from a connection that pushes. It is smaller
 	// than readBufferSize because pushes cause much more work per byte.
 	pushReadSize    = 16 << 10
-	turnBudget      = 512 // fan-out writes before the loop polls its sockets again
+	turnBudget      = 512 // writes or other steps of one kind before the loop polls again
 	publisherRounds = 2   // times that a publisher drains the inbox before it wakes the loop
 	publisherWrites = 16  // writes that a publisher does itself before it wakes the loop
 )

@@ -65,7 +65,7 @@ func (l *loop) sendDisconnectNotice(c *conn, why Reason, retry time.Duration, de
 	}
 }
 
-// closeGracefully closes c gracefully. It lets the pending output be written, and then calls
+// closeGracefully ends the subscriptions of c, lets the pending output be written, and then calls
 // linger.
 func (l *loop) closeGracefully(c *conn, why Reason) {
 	l.inspector.ReportEnd(l, c, why, 0)

@@ -30,7 +30,7 @@ type inbox struct {
 	spare   []inboxItem // the slice that was drained last, for the next turn; guarded by mu
 
 	waiting atomic.Int64 // number of items; written under mu, read by anyone
-	bytes   atomic.Int64 // size of the undelivered messages, as computed by the function cost
+	bytes   atomic.Int64 // size of the undelivered messages, as computed by inboxCost
 
 	sampler latencySampler // samples delivery latency; owned by the holder of the loop's lock
 }

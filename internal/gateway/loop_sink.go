@@ -18,7 +18,8 @@ func (l *loop) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<-
 	l.inbox.put(inboxItem{do: func(l *loop) { l.kick(c, ref, tags, closed) }})
 }
 
-// Tear implements channel.Sink.
+// Tear implements channel.Sink. It disconnects the subscribers of the channel, so that they resume.
+// Connections that only have a blocking read on the key stay open.
 func (l *loop) Tear(c *channel.Channel, ref uint32) {
 	l.inbox.put(inboxItem{do: func(l *loop) {
 		l.closeSubscribers(c, ref, func(c *conn) bool {
@@ -30,7 +31,8 @@ func (l *loop) Tear(c *channel.Channel, ref uint32) {
 	}})
 }
 
-// SendAway implements channel.Away.
+// SendAway implements channel.Away. It disconnects the subscribers of a key that another node now
+// owns, except for those that subscribed with Join.Relay.
 func (l *loop) SendAway(ch *channel.Channel, ref uint32, closed chan<- int) {
 	l.inbox.put(inboxItem{do: func(l *loop) {
 		l.closeSubscribers(ch, ref, func(c *conn) bool {
@@ -65,7 +67,7 @@ func (l *loop) Flush() {
 }
 
 // workOnCaller does some of the loop's work on the caller's goroutine and reports whether more is
-// left. The caller must hold l.mu, which help unlocks.
+// left. The caller must hold l.mu, which workOnCaller unlocks.
 func (l *loop) workOnCaller() (more bool) {
 	defer crashOnPanic()
 	l.drainInbox()
@@ -76,8 +78,8 @@ func (l *loop) workOnCaller() (more bool) {
 }
 
 // crashOnPanic, when deferred, terminates the process if the caller panics. Publishers run on
-// goroutines of net/http, which recovers panics. Without crash, the loop would stay locked forever
-// with no sign of the cause.
+// goroutines of net/http, which recovers panics. Without this function, the loop would stay locked
+// forever with no sign of the cause.
 func crashOnPanic() {
 	if v := recover(); v != nil {
 		stack := debug.Stack()

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// task is a task that involves many connections. It runs in portions, one per turn of the loop, so
+// task is work that involves many connections. It runs in portions, one per turn of the loop, so
 // that other connections are served in between. The argument "budget", which is at least 1, limits
 // how many connections one call handles. The call reports whether any connections are left.
 type task func(budget int) (more bool)
 
-// startTask starts the chore c. It runs the first portion, of up to publisherWrites connections,
+// startTask starts the task c. It runs the first portion, of up to publisherWrites connections,
 // immediately, and leaves the rest to later turns.
 func (l *loop) startTask(c task) {
 	if c(publisherWrites) {
@@ -18,16 +18,16 @@ func (l *loop) startTask(c task) {
 	}
 }
 
-// runTasks runs the next portion of each chore. The chores share the budget equally.
+// runTasks runs the next portion of each task. The tasks share the budget equally.
 func (l *loop) runTasks(budget int) {
 	tasks := l.tasks
-	l.tasks = nil // A chore may begin other chores.
+	l.tasks = nil // A task may begin other tasks.
 	share := budget / max(len(tasks), 1)
 	tasks = slices.DeleteFunc(tasks, func(c task) bool { return !c(max(share, 1)) })
 	l.tasks = append(tasks, l.tasks...)
 }
 
-// maxVisitsPerTurn is the maximum number of connections that a chore visits in one turn, including
+// maxVisitsPerTurn is the maximum number of connections that a task visits in one turn, including
 // those that need no work.
 const maxVisitsPerTurn = 16 * turnBudget
 

@@ -16,15 +16,15 @@ import (
 // eighth of the limit. So they cannot displace subscribers, and connecting clients are not closed
 // because of memory that slow subscribers use.
 //
-//	memory use changes ─> weigh: update the loop's total and the connection's size class
-//	the turn ends ─> publish ─> if above the limit, shed, starting with the highest class
+//	memory use changes ─> Update: change the loop's total and the connection's size class
+//	the turn ends ─> Enforce: publish the total ─> above the limit? ─> CloseLargest
 //
 // Only connections that use memory are tracked, so an idle one costs nothing here. Each loop does
 // its own accounting, and publishes its total and its highest class once per turn. No state that
 // loops share is written while messages are delivered.
 
 // memoryGuard is the part of a loop that enforces max_memory_bytes. It owns the loop's ledger, and
-// the account of each connection, aux.weight.
+// the account of each connection, aux.account.
 type memoryGuard struct {
 	// Ledger may be read and published by other parts. Output queues hold their shared buffers in
 	// it. Only Update and Remove change the accounts.
@@ -84,7 +84,8 @@ func (c *conn) memory() (n int) {
 	return n
 }
 
-// Update updates the memory accounting of c. Call it whenever the memory use of c may have changed.
+// Update records the current memory use of c. Call it whenever the memory use of c may have
+// changed.
 func (mg *memoryGuard) Update(c *conn) {
 	n, shared := c.memory(), 0
 	if n > 0 && c.out != nil {
@@ -101,7 +102,7 @@ func (mg *memoryGuard) Update(c *conn) {
 	c.releaseAux()
 }
 
-// Remove removes c and all its memory from the accounting, before c is removed from the loop.
+// Remove takes c and all its memory out of the accounting, before c is removed from the loop.
 func (mg *memoryGuard) Remove(c *conn) {
 	if c.out != nil {
 		c.out.discard(&mg.Ledger)
@@ -112,7 +113,7 @@ func (mg *memoryGuard) Remove(c *conn) {
 }
 
 // kindToClose returns which kind of connection to close first: those with a credential or those
-// without one. The argument "most" is the total memory use to get down to, in bytes.
+// without one. The argument "limit" is the total memory use to get down to, in bytes.
 func (g *Gateway) kindToClose(limit int64) (kind budget.Kind) {
 	var sum int64
 	for _, l := range g.loops {
@@ -171,9 +172,9 @@ func (mg *memoryGuard) EnforceIfGrown(l *loop) {
 }
 
 // CloseLargest closes the largest connections until the total memory use is at most the number of
-// bytes in "most". The budget limits how many it closes in one call. If another loop has a larger
-// connection, shed continues on that loop. It reports whether this loop must continue in its next
-// turn.
+// bytes in "limit". The budget limits how many it closes in one call. If another loop has a larger
+// connection, CloseLargest continues on that loop. It reports whether this loop must continue in
+// its next turn.
 func (mg *memoryGuard) CloseLargest(l *loop, limit int64, budget int) (more bool) {
 	for mg.Ledger.Publish(); l.g.Held() > limit; mg.Ledger.Publish() {
 		kind := l.g.kindToClose(limit)

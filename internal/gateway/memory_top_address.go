@@ -17,7 +17,7 @@ type topAddress struct {
 
 func (top *topAddress) exists() bool { return top != nil && top.loop != nil }
 
-// free asynchronously closes connections of the address h until "size" bytes are freed. It then
+// free asynchronously closes connections of the address until "size" bytes are freed. It then
 // calls the function "done", which must not block.
 func (top *topAddress) free(size int, done func()) {
 	top.loop.inbox.put(inboxItem{do: func(l *loop) {

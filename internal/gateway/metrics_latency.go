@@ -14,7 +14,7 @@ import (
 // each would add noticeably to the cost of delivery. A message ID is a timestamp, so it shows
 // whether a sample is due without reading the clock:
 //
-//	step finishes a pass ─> choose, by ID ─> Flush ─> end reads the clock ─> Latencies
+//	a pass ends ─> choose, by ID ─> the batch is sent ─> record reads the clock ─> Latencies
 
 // latencySampleInterval is the time between two messages that a loop measures, as a difference of
 // IDs.
@@ -34,7 +34,7 @@ func (t *latencySampler) choose(m *message.Message) {
 	}
 }
 
-// record records in s the latency of the message that timing.choose selected, if any. It must be
+// record adds to s the latency of the message that choose selected, if any. It must be
 // called after the message has been sent.
 func (t *latencySampler) record(s *Latencies) {
 	if t.pending != 0 {

@@ -36,7 +36,7 @@ type origin struct {
 	// the forwarded address; invalid if the connection is direct or the address is unknown
 	addr      netip.AddrPort
 	forwarded bool           // a proxy forwards the connection for a client
-	counted   bool           // the connection is counted in Gateway.addressCounts
+	counted   bool           // the connection is counted in Gateway.addresses
 	client    fair.Address   // kept while the connection is counted or unproven
 	entry     *evictionEntry // entry in Gateway.unproven; nil if the connection is proven
 }

@@ -18,11 +18,11 @@ type evictionSet struct {
 	conns fair.Crowd[func()] // each function closes its connection without blocking
 }
 
-// evictionEntry is the entry of a connection in a replaceable.
+// evictionEntry is the entry of a connection in an evictionSet.
 type evictionEntry = fair.Place[func()]
 
 // add adds a connection from the given address. The function argument must close that connection.
-// The caller must later pass the returned entry to r.remove.
+// The caller must later pass the returned entry to remove.
 func (s *evictionSet) add(from fair.Address, closeConn func()) *evictionEntry {
 	if s.limit > 0 {
 		s.evictAbove(s.limit - 1)
@@ -32,7 +32,7 @@ func (s *evictionSet) add(from fair.Address, closeConn func()) *evictionEntry {
 	return s.conns.Add(from, closeConn)
 }
 
-// remove removes a connection from r. It does nothing if s is nil.
+// remove removes a connection from the set. It does nothing if the entry is nil.
 func (s *evictionSet) remove(entry *evictionEntry) {
 	if entry == nil {
 		return
@@ -42,8 +42,8 @@ func (s *evictionSet) remove(entry *evictionEntry) {
 	s.conns.Remove(entry)
 }
 
-// evictAbove closes one connection if the number of connections in r exceeds the argument "few". It
-// reports whether it closed one.
+// evictAbove closes one connection if the number of connections in the set exceeds the given size.
+// It reports whether it closed one.
 func (s *evictionSet) evictAbove(size int) bool {
 	s.mu.Lock()
 	if s.conns.Len() <= size {
@@ -57,7 +57,7 @@ func (s *evictionSet) evictAbove(size int) bool {
 	return true
 }
 
-// size returns the number of connections in r.
+// size returns the number of connections in the set.
 func (s *evictionSet) size() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -23,8 +23,8 @@ const (
 	maxExtraDelay = time.Second // the extra delay that other clients may see
 )
 
-// subscribeCommand returns the command that subscribes to key with the given token, and resumes after
-// the message ID mid.
+// subscribeCommand returns the command that subscribes to key with the given token, and resumes
+// after messageID.
 func subscribeCommand(key, token string, messageID int) string {
 	args := []string{"sub", key, "60", token, "1", fmt.Sprint(messageID)}
 	text := fmt.Sprintf("*%d\r\n", len(args))

@@ -21,7 +21,7 @@ type addressCounts struct {
 const maxRecent = 1 << 16
 
 // add counts a new connection from the address k and returns 0, or returns the reason for
-// refusing the connection. The argument "most" limits the open connections of k, and "rate" limits
+// refusing the connection. The argument "limit" limits the open connections of k, and "rate" limits
 // its new connections per second. For both, 0 means no limit.
 func (a *addressCounts) add(k fair.Address, limit, rate int, now time.Time) Reason {
 	a.mu.Lock()
@@ -59,7 +59,7 @@ func (a *addressCounts) countRecent(k fair.Address, rate uint32) bool {
 }
 
 // remove records that a connection from the address k has been closed. The connection must have
-// been counted by enter.
+// been counted by add.
 func (a *addressCounts) remove(k fair.Address) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 
 // requests is the part of a loop that passes input to protocols, starts the requests, and answers
 // them in order. It owns the buffers for answers and the lists of connections that wait to
-// continue. The requests of one connection are in its aux.progress.
+// continue. The requests of one connection are in its aux.requests.
 type requests struct {
 	// Answers holds the answers that are being built. Another part may note its length, append to
 	// it, and then pass that length to SendAnswers.
@@ -192,7 +192,7 @@ func (rq *requests) startRequest(l *loop, c *conn, b []byte) (n int, next nextAc
 }
 
 // performStep performs the Step of a request of n bytes. The immediate answer to the request starts
-// at run.Reply[listener].
+// at do.Reply[from].
 func (rq *requests) performStep(l *loop, c *conn, do *Step, n, from int) {
 	rq.Answers, rq.scratch[c.protocol] = do.Reply, do.Scratch
 	rq.effort += 1 + (len(rq.Answers)-from)/answerBytesPerEffort

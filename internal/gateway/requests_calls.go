@@ -30,7 +30,7 @@ const (
 
 // call is a request in progress.
 type call struct {
-	loop *loop // set by newCall and never changed, like the fields "told" and "came"
+	loop *loop // set by newCall and never changed, like the fields postReceiptsFunc and completeFunc
 	conn id
 	// answer builds the answer. If it is nil, the field reply is the answer, which may be empty.
 	answer    func(dst []byte, receipts []message.Receipt, last bool) []byte
@@ -41,16 +41,16 @@ type call struct {
 	rereads   bool  // the request is read again after this call, and answered then
 	done      bool  // the result is available in the field receipts or reply
 
-	// The loop owns the fields "receipts", "reply" and "then" once the field "done" is set.
+	// The loop owns the fields "receipts", "reply" and "callback" once the field "done" is set.
 	receipts         []message.Receipt
 	reply            []byte
 	callback         func(Session)           // called by the loop when the call is done; may be nil
 	singlePush       [1]message.Push         // storage for a request with a single push
 	work             work                    // runs when all earlier calls have been answered
-	short            shortWork               // tried before call.advance; nil if absent or already tried
+	short            shortWork               // tried before call.work; nil if absent or already tried
 	busyReply        []byte                  // the reply if the pool's queue is full
-	postReceiptsFunc func([]message.Receipt) // the method value call.tell, allocated once
-	completeFunc     func(*loop)             // the method value call.take, allocated once
+	postReceiptsFunc func([]message.Receipt) // the method value call.postReceipts, allocated once
+	completeFunc     func(*loop)             // the method value call.complete, allocated once
 }
 
 // work builds a reply on a goroutine that may block. See Step.Work.
@@ -139,7 +139,8 @@ func (call *call) appendAnswer(dst []byte, last bool) []byte {
 }
 
 // Abandon releases the calls of a closed connection that were only waiting for earlier calls,
-// either to be answered or to start. A call that is still running is released later, by call.take.
+// either to be answered or to start. A call that is still running is released later, by
+// call.complete.
 func (rq *requests) Abandon(l *loop, p *requestState) {
 	for _, call := range p.calls {
 		if call.done || call.work != nil {
@@ -171,7 +172,7 @@ func (rq *requests) notifyIdle() {
 	}
 }
 
-// Schedule schedules c to be continued before the current turn ends.
+// Schedule makes the loop continue the requests of c before the current turn ends.
 func (rq *requests) Schedule(c *conn, p *requestState) {
 	if !p.scheduled {
 		p.scheduled = true
@@ -257,7 +258,7 @@ func (rq *requests) continueConn(l *loop, c *conn, p *requestState) {
 }
 
 // keepAnswerOrder keeps answers in request order. If earlier calls of c are in progress, it moves
-// the immediate answer, rq.Answers[listener:], into a call that waits behind them. The request had
+// the immediate answer, rq.Answers[from:], into a call that waits behind them. The request had
 // n bytes.
 func (rq *requests) keepAnswerOrder(l *loop, c *conn, n, from int) {
 	reply := rq.Answers[from:]
@@ -296,7 +297,7 @@ func (rq *requests) startPushes(l *loop, c *conn, do *Step, n int) {
 	rq.addCall(c, call)
 }
 
-// queueWork schedules run.Work, which may block, to run in the pool. No other request of c starts
+// queueWork schedules do.Work, which may block, to run in the pool. No other request of c starts
 // until it has finished.
 func (rq *requests) queueWork(l *loop, c *conn, do *Step, n int) {
 	rq.effort += effortPerPush
@@ -330,8 +331,8 @@ func (rq *requests) startOldestWork(l *loop, p *requestState) {
 }
 
 // startShortWork runs call.short, a quick attempt that needs little memory. If the attempt gives no
-// answer, startShortWork starts call.advance. The memory reserved for the attempt is released
-// before the call waits for the larger reservation that call.advance needs.
+// answer, startShortWork starts call.work. The memory reserved for the attempt is released
+// before the call waits for the larger reservation that call.work needs.
 func (rq *requests) startShortWork(l *loop, p *requestState, call *call) {
 	short, work, reserved := call.short, call.work, call.reserved
 	call.short, call.work, call.reserved = nil, nil, reservationFor(ShortReply)
@@ -359,7 +360,7 @@ func (rq *requests) refuseCall(l *loop, p *requestState, call *call) {
 	call.complete(l)
 }
 
-// SendAnswers sends rq.Answers[listener:] to c. Two things bound the size of the answers: the
+// SendAnswers sends rq.Answers[from:] to c. Two things bound the size of the answers: the
 // limits on requests in progress, and mayStart, which holds back further requests while answers are
 // unsent.
 func (rq *requests) SendAnswers(l *loop, c *conn, from int) {
@@ -383,7 +384,7 @@ func (rq *requests) SendAnswers(l *loop, c *conn, from int) {
 }
 
 // answerCount returns how much a queued answer adds to c's count of pending messages. A connection
-// with the flag "listens" is read even while it has pending output. Its answers must therefore
+// with the flag listensOnly is read even while it has pending output. Its answers must therefore
 // count as messages, or nothing would limit them.
 func (rq *requests) answerCount(c *conn) int {
 	if c.flags&listensOnly != 0 {

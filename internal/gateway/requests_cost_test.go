@@ -32,11 +32,11 @@ func (p *serialPushProtocol) Read(s Session, in []byte, do *Step) int {
 	return bytes.IndexByte(in, '\n') + 1
 }
 
-func (*serialPushProtocol) Due(Session, *Step) {}
+func (*serialPushProtocol) Due(Session, *Step)                                          {}
 func (*serialPushProtocol) Bye(_ Session, dst []byte, _ Reason, _ time.Duration) []byte { return dst }
 
-func (*serialPushProtocol) Subprotocol(*http.Request) string     { return "" }
-func (*serialPushProtocol) Opened(Session, *http.Request, *Step) {}
+func (*serialPushProtocol) Subprotocol(*http.Request) string                { return "" }
+func (*serialPushProtocol) Opened(Session, *http.Request, *Step)            {}
 func (*serialPushProtocol) Closing(Session, Reason) (code int, text string) { return 0, "" }
 
 func (*serialPushProtocol) MaxMessage(*Limits) int { return 1 << 20 }

@@ -10,7 +10,7 @@ import (
 // A loop collects the writes of one turn in a batch, because the engine may be able to send them
 // with fewer system calls than one per socket.
 //
-//	send ─> batch ─┬─ batch is full, turn ends, or order requires it ─> sendAll ─> sent
+//	Send ─> batch ─┬─ batch is full, turn ends, or order requires it ─> Flush ─> socket
 //	               └─ the socket is full ─> the connection's output queue
 //
 // A connection has at most one entry in the batch, and while it has one, its output queue is empty.
@@ -21,7 +21,7 @@ import (
 type sender struct {
 	batch      []batchEntry
 	ciphertext frames // encrypted output that is in the batch
-	position   int64  // ID of the client's last message before the current send, or 0
+	position   int64  // ID of the client's last message before this send, or 0; see SetPosition
 }
 
 // Unsent returns how many bytes for c are in the batch or in its output queue.
@@ -68,7 +68,7 @@ func (sn *sender) Send(l *loop, c *conn, b []byte, messages int) {
 	sn.SendFrames(l, c, b, messages, nil)
 }
 
-// SendFrames is like send for bytes that belong to f. If they have to be queued, f is marked as
+// SendFrames is like Send for bytes that belong to f. If they have to be queued, f is marked as
 // held, so that its buffer is not reused.
 func (sn *sender) SendFrames(l *loop, c *conn, b []byte, messages int, f *frames) {
 	switch {
@@ -126,7 +126,7 @@ func (sn *sender) mergeIntoBatch(c *conn, b []byte, messages int) bool {
 }
 
 // FlushConn sends the batch if the batch has an entry for c, so that the caller's next action on c
-// happens after that write. If the write fails, c has ended when settle returns.
+// happens after that write. If the write fails, c has ended when FlushConn returns.
 func (sn *sender) FlushConn(l *loop, c *conn) {
 	if c.flags&batched != 0 {
 		sn.Flush(l)
@@ -172,9 +172,9 @@ func (sn *sender) positionOf(c *conn) int64 {
 	return c.first.seen
 }
 
-// SetPosition is called before messages of the subscription s are sent to c. The argument "before"
-// is the ID of the last message of s that c already has. The caller must call ClearPosition after
-// sending.
+// SetPosition is called before messages of the subscription s are sent to c, so that operators can
+// see which message a slow client got last (Connection.Sent). The argument "before" is the ID of
+// the last message of s that c already has. The caller must call ClearPosition after sending.
 func (sn *sender) SetPosition(c *conn, s *subscription, before int64) {
 	sn.position = max(before, lowestID)
 	if s != &c.first {

@@ -43,7 +43,7 @@ func (q *outputQueue) push(s *budget.Ledger, c chunk) {
 	}
 }
 
-// subtract subtracts the unwritten part of the chunk c from the totals of q.
+// subtract removes the unwritten part of the chunk c from the totals of q.
 func (q *outputQueue) subtract(s *budget.Ledger, c *chunk) {
 	q.messages -= int(c.messages)
 	if c.messages > 0 {
@@ -55,7 +55,7 @@ func (q *outputQueue) subtract(s *budget.Ledger, c *chunk) {
 	}
 }
 
-// takeForWriter returns bytes from the front of q for a writer goroutine. The argument "most"
+// takeForWriter returns bytes from the front of q for a writer goroutine. The argument "limit"
 // limits their number. The chunks that contain these bytes no longer count as pending.
 func (q *outputQueue) takeForWriter(limit int) (bufs net.Buffers) {
 	for i := 0; i < len(q.chunks) && limit > 0; i++ {
@@ -100,7 +100,7 @@ func (q *outputQueue) trimChunk(c *chunk, n int) {
 	c.bytes = c.bytes[n:]
 }
 
-// discard discards all output in q.
+// discard drops all output in q.
 func (q *outputQueue) discard(s *budget.Ledger) {
 	for i := range q.chunks {
 		q.subtract(s, &q.chunks[i])

@@ -36,7 +36,7 @@ func (sn *sender) ownsLastCiphertext(c *conn) bool {
 	return last.Meta.conn == c.index && last.Meta.frames == &sn.ciphertext
 }
 
-// sendCiphertext sends the ciphertext sn.ciphertext.bytes[listener:] to c, after any output that
+// sendCiphertext sends the ciphertext sn.ciphertext.bytes[from:] to c, after any output that
 // the batch already has for c.
 func (sn *sender) sendCiphertext(l *loop, c *conn, from, messages int) {
 	b := sn.ciphertext.bytes[from:]
@@ -59,7 +59,7 @@ func (sn *sender) sendCiphertext(l *loop, c *conn, from, messages int) {
 	}
 }
 
-// SendTLSControl sends sn.ciphertext.bytes[listener:], which crypto/tls wrote on its own, such as
+// SendTLSControl sends sn.ciphertext.bytes[from:], which crypto/tls wrote on its own, such as
 // alerts and answers to key updates.
 func (sn *sender) SendTLSControl(l *loop, c *conn, from int) {
 	if own := bytes.Clone(sn.ciphertext.bytes[from:]); len(own) > 0 {

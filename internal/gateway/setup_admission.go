@@ -27,11 +27,11 @@ type admission struct {
 	limit      int                  // max_joining; 0 means no limit. mu guards all fields.
 	byAddress  map[fair.Address]int // jobs in progress for each address
 	inProgress int                  // total number of jobs in progress
-	capped     int                  // like bytesInTransit, but at most max_joining for each address
+	capped     int                  // like inProgress, but at most max_joining for each address
 	finished   int64
 
-	// The field "since" is the start of the current measuring interval. The field "before" is the
-	// number of jobs that had ended by then.
+	// The field "since" is the start of the current measuring interval. The field finishedBefore is
+	// the number of jobs that had ended by then.
 	since          time.Time
 	finishedBefore int64
 	rate           float64 // jobs finished per second; 0 if unknown
@@ -140,7 +140,7 @@ func (g *Gateway) mustWait(from fair.Address) bool {
 }
 
 const (
-	// how often a loop checks whether queued connections can be admitted
+	// admissionPollInterval is how often a loop checks whether queued connections can be admitted.
 	admissionPollInterval = 5 * time.Millisecond
 	maxAdmissionsPerTurn  = 16 // maximum number of queued connections admitted in one turn
 )

@@ -64,8 +64,8 @@ func checkSlowly(cfg *gateway.Config, worst *atomic.Int64) {
 	}
 }
 
-// connectMany starts the given number of clients, which retry until they are admitted. It returns how
-// many rejections with a retry time there were over WebSocket and over RESP.
+// connectMany starts the given number of clients, which retry until they are admitted. It returns
+// how many rejections with a retry time there were over WebSocket and over RESP.
 func connectMany(t *testing.T, addr string, count int) (webs, resps int64) {
 	t.Helper()
 	var clients sync.WaitGroup

@@ -31,7 +31,7 @@ type headerMeter struct {
 	refused bool
 	size    int            // bytes read
 	memory  int            // bytes of memory
-	counted int            // the part of weight that is in Gateway.largeHeaderBytes
+	counted int            // the part of the field "memory" that is in Gateway.largeHeaderBytes
 	entry   *evictionEntry // the connection's entry in Gateway.largeHeaders
 }
 

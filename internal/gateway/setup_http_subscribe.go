@@ -119,7 +119,7 @@ func (ln *Listener) checkClient(r *http.Request) (o origin, err error) {
 }
 
 // addressOf returns the address under which the client of r counts towards per-address limits. The
-// argument o is the origin that Listener.judge returned for r.
+// argument o is the origin that Listener.checkClient returned for r.
 func (ln *Listener) addressOf(r *http.Request, o *origin) fair.Address {
 	if o.client != (fair.Address{}) {
 		return o.client

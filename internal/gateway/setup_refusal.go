@@ -50,7 +50,7 @@ func tooManyConnections(why Reason) *Refusal {
 	return &Refusal{http.StatusTooManyRequests, why.String(), "too many connections from this address: " + why.String(), addressRetry, why}
 }
 
-// retryLater returns a refusal that tells the client to try again after the duration "hint".
+// retryLater returns a refusal that tells the client to try again after the duration "retry".
 func retryLater(retry time.Duration, why Reason) *Refusal {
 	return &Refusal{http.StatusServiceUnavailable, why.String(), fmt.Sprintf("the node is %v, retry-after-ms=%d", why, retry.Milliseconds()), retry, why}
 }

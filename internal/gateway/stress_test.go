@@ -22,7 +22,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// stressGateway is a gateway that uses all kinds of connection accounting at once, with tight limits.
+// stressGateway is a gateway that uses all kinds of connection accounting at once, with tight
+// limits.
 type stressGateway struct {
 	*Gateway
 	t      *testing.T

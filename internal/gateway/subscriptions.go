@@ -9,9 +9,9 @@ import (
 )
 
 // A connection is a member of the subscriber set of each key or pattern that it subscribes to. It
-// is a member only once, even if it has several reasons. For example, a Redis client may have two
-// kinds of subscription to a key (see Way), and also follow the key for a blocking read. The first
-// subscription is stored in the conn itself, since most connections have no other.
+// is a member only once, even if it subscribes in several ways. For example, a Redis client may
+// have two kinds of subscription to a key (see Way), and also follow the key for a blocking read.
+// The first subscription is stored in the conn itself, since most connections have no other.
 
 // subscriptions is the part of a loop that starts and ends subscriptions. It owns the subscriber
 // sets, and the subscriptions that are stored in each connection.
@@ -48,8 +48,8 @@ type subscription struct {
 	encoding uint8 // the number of its Encoding
 }
 
-// kindSet is a bit set of the reasons for a subscription: the Way bits and the bit "follows". It
-// also holds the flags in "marks", which are not reasons.
+// kindSet is a bit set of the kinds of a subscription: the Way bits, and the bit "follows" for a
+// blocking read. It also holds the flags in markFlags, which are not kinds.
 type kindSet uint8
 
 const (
@@ -226,7 +226,7 @@ func (ss *subscriptions) delete(l *loop, c *conn, s *subscription) {
 	}
 }
 
-// Add adds the reason h to c's subscription to the given key or pattern, and creates the
+// Add adds the given kinds to c's subscription to the given key or pattern, and creates the
 // subscription if necessary. The results "last" and "known" come from channel.Hub.Follow.
 func (ss *subscriptions) Add(l *loop, c *conn, name subscriptionName, kinds kindSet) (s *subscription, last int64, known bool, err error) {
 	s = ss.ByName(c, name)
@@ -249,8 +249,8 @@ func (ss *subscriptions) Add(l *loop, c *conn, name subscriptionName, kinds kind
 	return s, last, known, nil
 }
 
-// hubKinds returns the reasons for which the loop subscribes at the channel.Hub only once, together
-// with h. Live and Shard belong together, and every other reason stands alone.
+// hubKinds returns the kinds that share one subscription at the channel.Hub with the given ones.
+// Live and Shard share one, and every other kind has its own.
 func hubKinds(kinds kindSet) kindSet {
 	if kinds&liveKinds != 0 {
 		return liveKinds
@@ -259,7 +259,7 @@ func hubKinds(kinds kindSet) kindSet {
 }
 
 // subscribeAtHub subscribes the loop to a key or pattern at the channel.Hub, with the method that
-// the reason h requires.
+// the given kinds require.
 func (ss *subscriptions) subscribeAtHub(l *loop, name string, kinds kindSet) (ch *channel.Channel, ref uint32, startID, last int64, known bool, err error) {
 	keys := l.g.cfg.Keys
 	switch {
@@ -273,7 +273,7 @@ func (ss *subscriptions) subscribeAtHub(l *loop, name string, kinds kindSet) (ch
 	return ch, ref, startID, last, known, err
 }
 
-// Remove removes the reasons h from the subscription s of c, and removes s if no reason is left.
+// Remove removes the given kinds from the subscription s of c, and removes s if no kind is left.
 func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, kinds kindSet) {
 	ch := ss.sets.At(s.ref).channel
 	keys, before := l.g.cfg.Keys, s.kinds
@@ -296,7 +296,7 @@ func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, kinds kindSet
 	}
 }
 
-// RemoveAll removes the reasons h from all subscriptions of c.
+// RemoveAll removes the given kinds from all subscriptions of c.
 func (ss *subscriptions) RemoveAll(l *loop, c *conn, kinds kindSet) {
 	for i := len(c.extraSubscriptions()) - 1; i >= 0; i-- {
 		if s := &c.extraSubscriptions()[i]; s.kinds&kinds != 0 {

@@ -15,8 +15,8 @@ import (
 // Before a client subscribes, its tokens are checked, and the node starts receiving the messages of
 // the keys. Both steps may block, so one pool job does them for all keys of a request.
 //
-//	Step.Join ─> subscribe ─┬─ nothing to check ─────────────────┬─> enter ─> Protocol.Joined
-//	                        └─ pool: Authorize ─> Keys.Approach ─┘              └─> catch-up
+//	Step.Join ─> Subscribe ─┬─ nothing to check ─────────────────┬─> joinAll ─> Protocol.Joined
+//	                        └─ pool: Authorize ─> Keys.Approach ─┘                  └─> catch-up
 
 // Join is a subscription that a client asks for.
 type Join struct {

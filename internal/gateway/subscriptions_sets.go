@@ -7,9 +7,9 @@ import (
 	"gopush/internal/gateway/slab"
 )
 
-// subscriberSet is a subscriber set: the connections of one loop that subscribe to one channel.
+// subscriberSet holds the connections of one loop that subscribe to one channel.
 type subscriberSet struct {
-	channel *channel.Channel // nil if the group is unused
+	channel *channel.Channel // nil if the set is unused
 	only    uint32           // index of the only connection if subscriberSet.many is nil; 0 if empty
 	many    *members         // all connections, when there are several
 	pass    *fanoutPass      // the fan-out pass; nil if no messages are pending
@@ -25,8 +25,8 @@ type members struct {
 
 func (set *subscriberSet) isEmpty() bool { return set.only == 0 && set.many == nil }
 
-// next returns the lowest connection index in g that is not below the index "from". It returns 0 if
-// there is no such index or g is nil.
+// next returns the lowest connection index in the set that is not below the index "from". It
+// returns 0 if there is no such index or the set is nil.
 func (set *subscriberSet) next(from uint32) uint32 {
 	switch {
 	case set == nil:
@@ -39,7 +39,7 @@ func (set *subscriberSet) next(from uint32) uint32 {
 	return 0
 }
 
-// add adds a connection to the group.
+// add adds a connection to the set.
 func (set *subscriberSet) add(index uint32) {
 	switch {
 	case set.many != nil:
@@ -54,7 +54,7 @@ func (set *subscriberSet) add(index uint32) {
 	}
 }
 
-// remove removes a connection from the group.
+// remove removes a connection from the set.
 func (set *subscriberSet) remove(index uint32) {
 	if set.many == nil {
 		set.only = 0
@@ -74,7 +74,7 @@ func (ss *subscriptions) FindSet(c *channel.Channel, ref uint32) *subscriberSet 
 	return nil
 }
 
-// FreeSet frees the subscriber set g, which has index ref. The loop always keeps one index,
+// FreeSet frees the subscriber set with index ref. The loop always keeps one index,
 // ss.reserved, reserved for its next set. Of ref and ss.reserved, FreeSet keeps the lower one, so
 // that the reservation does not keep a high chunk of the slab allocated.
 func (ss *subscriptions) FreeSet(ref uint32, set *subscriberSet) {
@@ -85,7 +85,7 @@ func (ss *subscriptions) FreeSet(ref uint32, set *subscriberSet) {
 
 // enterSet adds c to the subscriber set with the index ref, which the channel.Hub returned. If c is
 // the loop's first subscriber of the channel, that index is the reserved one, ss.reserved, and
-// enter reserves another.
+// enterSet reserves another.
 func (ss *subscriptions) enterSet(c *conn, ch *channel.Channel, ref uint32) {
 	set := ss.sets.At(ref)
 	if ref == ss.reserved {

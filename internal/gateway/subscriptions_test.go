@@ -102,7 +102,7 @@ func TestEndedConnectionIsFreedBeforeOthersClose(t *testing.T) {
 	f.memory.Enforce(f.loop, turnBudget)
 	f.sender.Send(f.loop, b, make([]byte, 30<<10), 1) // The total is now 320 KiB.
 	f.close(a, PeerClosed)                            // It drops to 200 KiB when a is removed.
-	f.memory.Enforce(f.loop, turnBudget)              // loop.running ends with this call.
+	f.memory.Enforce(f.loop, turnBudget)              // loop.turn ends with this call.
 	f.removeEnded()
 	f.mu.Unlock()
 	if f.find(b.id) == nil || b.state == free {

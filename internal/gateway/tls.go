@@ -8,7 +8,7 @@ import (
 
 // With the epoll engine, package tlsconn decrypts between the socket and the protocol:
 //
-//	socket ─> decrypt ─> input
+//	socket ─> Decrypt ─> loop.input ─> protocol
 
 // tlsSessions is the part of a loop that runs TLS handshakes and decrypts input. It owns the buffer
 // for plaintext. Output is encrypted by the sender (sender_tls.go).
@@ -71,7 +71,8 @@ func (ts *tlsSessions) Decrypt(l *loop, c *conn, b []byte) {
 	l.memory.Update(c)
 }
 
-// handleDecryptError handles an error from Decrypt, which may only mean that the input is used up.
+// handleDecryptError handles an error from tlsconn.Conn.Decrypt, which may only mean that the input
+// is used up.
 func (ts *tlsSessions) handleDecryptError(l *loop, c *conn, err error) {
 	switch {
 	case err == tlsconn.ErrNoInput:

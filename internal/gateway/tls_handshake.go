@@ -29,7 +29,7 @@ type handshake struct {
 	id     id // the connection
 	from   fair.Address
 	active *evictionSet   // all handshakes in progress on listeners of the same kind
-	entry  *evictionEntry // this handshake's entry in the field "others"
+	entry  *evictionEntry // this handshake's entry in the field "active"
 }
 
 // FeedHandshake handles input of c during the TLS handshake, and returns the number of bytes

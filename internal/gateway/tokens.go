@@ -13,8 +13,8 @@ import (
 // is due. The timing wheel keeps that time for each connection, next to the connection's deadline.
 //
 //	wheel ─> QueueCheck ─> pool: Extend ─┬─ valid: schedule the next check
-//	                                       ├─ invalid: notify the client, end the subscription
-//	                                       └─ unknown: check again soon
+//	                                     ├─ invalid: notify the client, end the subscription
+//	                                     └─ unknown: check again soon
 //
 // Only the store knows whether a token was used elsewhere. So no subscription is ended while the
 // store does not answer.
@@ -151,9 +151,9 @@ func (tc *tokenChecker) applyChecks(l *loop, id id, checks []tokenCheck) {
 	}
 }
 
-// EndWithdrawn calls isWithdrawn with the tag of each subscription's token, and ends the
+// EndWithdrawn calls isRevoked with the tag of each subscription's token, and ends the
 // subscriptions for which it returns true. It returns the number of ended subscriptions. The event
-// loops call isWithdrawn, so that function must not block.
+// loops call isRevoked, so that function must not block.
 func (g *Gateway) EndWithdrawn(ctx context.Context, isRevoked func(tag uint64) bool) (ended int) {
 	for _, l := range g.loops {
 		n, _ := askLoop(ctx, l, func(l *loop, done chan<- int) {

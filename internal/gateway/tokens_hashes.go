@@ -35,7 +35,7 @@ func (t *tokenHashes) set(c *conn, hash [32]byte) {
 	t.chunks[chunk][c.index%slab.ChunkSize] = [hashRestSize]byte(hash[hashTagSize:])
 }
 
-// get returns the token hash that remember stored for c.
+// get returns the token hash that the method set stored for c.
 func (t *tokenHashes) get(c *conn) [32]byte {
 	return joinHash(c.first.tag, &t.chunks[c.index/slab.ChunkSize][c.index%slab.ChunkSize])
 }

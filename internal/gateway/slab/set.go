@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Set is a set of indexes into a Slab. The zero value is empty. Iterating in ascending order visits the slab in memory
-// order, regardless of the order in which members were added and removed.
+// Set is a set of indexes into a Slab. The zero value is empty. Iterating in ascending order visits
+// the slab in memory order, regardless of the order in which members were added and removed.
 type Set struct {
 	blocks []block // sorted by number; none is empty
 	size   int

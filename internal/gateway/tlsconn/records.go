@@ -23,8 +23,8 @@ func (r *recordTracker) size() uint16 {
 	return binary.BigEndian.Uint16(r.header[3:])
 }
 
-// copyNext copies from src to dst, stopping at the end of the current header or record. It returns the
-// number of bytes copied.
+// copyNext copies from src to dst, stopping at the end of the current header or record. It returns
+// the number of bytes copied.
 func (r *recordTracker) copyNext(dst, src []byte) int {
 	n := int(r.left)
 	if n == 0 {
@@ -55,8 +55,8 @@ func (r *recordTracker) advance(b []byte) {
 // ErrNotTLS means that a client sent something other than TLS to a TLS port.
 var ErrNotTLS = errors.New("the first bytes are no TLS")
 
-// HasFirstRecord reports whether b contains a complete first TLS record. It returns ErrNotTLS if b cannot
-// be the start of a TLS connection.
+// HasFirstRecord reports whether b contains a complete first TLS record. It returns ErrNotTLS if b
+// cannot be the start of a TLS connection.
 func HasFirstRecord(b []byte) (whole bool, err error) {
 	const typeHandshake, maxRecord = 22, 16 << 10
 	if b[0] != typeHandshake || len(b) > 1 && b[1] != 3 {

@@ -42,8 +42,8 @@ func TestCopyStopsAtRecordBoundaries(t *testing.T) {
 	}
 }
 
-// Once HasFirstRecord has rejected its input or found a complete record, more input does not change the
-// result.
+// Once HasFirstRecord has rejected its input or found a complete record, more input does not change
+// the result.
 func FuzzHasFirstRecord(f *testing.F) {
 	for _, b := range []string{"\x16\x03\x01\x00\x02ab", "\x16\x03\x01\x00", "GET / HTTP/1.1\r\n", "*1\r\n", "\x16\x03\x03\xff\xffa", "\x16"} {
 		f.Add([]byte(b))

@@ -1,6 +1,7 @@
 // Package tlsconn runs the server side of crypto/tls for an event loop. A connection has no
 // goroutine after its handshake, and no buffers while it is idle. The package does no I/O: the
-// caller passes in the ciphertext that it has read, and sends what is appended to its output buffer.
+// caller passes in the ciphertext that it has read, and sends what is appended to its output
+// buffer.
 //
 //	socket ─> Receive ─> Decrypt ─> plaintext
 //	plaintext ─> Encrypt ─> the caller's output buffer ─> socket
@@ -72,7 +73,8 @@ func (c *Conn) ReceiveEOF() {
 }
 
 // Decrypt reads plaintext into p, like io.Reader. It returns ErrNoInput if it needs more
-// ciphertext. It may append to the output buffer, for example an alert or the answer to a key update.
+// ciphertext. It may append to the output buffer, for example an alert or the answer to a key
+// update.
 func (c *Conn) Decrypt(p []byte) (int, error) {
 	n, err := c.tls.Read(p)
 	if err != nil {

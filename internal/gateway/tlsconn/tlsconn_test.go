@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// wire connects a client of crypto/tls to a Conn. It is the client's socket and the server's Driver.
+// wire connects a client of crypto/tls to a Conn. It is the client's socket and the server's
+// Driver.
 type wire struct {
 	net.Conn // nil; the client calls only Read and Write
 	server   *Conn

@@ -15,8 +15,8 @@ type detachedSocket struct {
 	unsent []byte // pending ciphertext, sent before the next write
 }
 
-// noInputError is the error that Read returns when no input is available. It is temporary, so crypto/tls
-// allows further reads.
+// noInputError is the error that Read returns when no input is available. It is temporary, so
+// crypto/tls allows further reads.
 type noInputError struct{}
 
 func (noInputError) Error() string { return "no input is available" }
