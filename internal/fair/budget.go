@@ -94,7 +94,7 @@ func (r *Room) take(from Address, size int64) {
 func (r *Room) grant() {
 	for {
 		var of Address
-		w, ok := r.waiting.NextThat(func(from Address, w *request) bool {
+		w, ok := r.waiting.NextFunc(func(from Address, w *request) bool {
 			of = from
 			return w.canceled || r.fits(from, w.size)
 		})

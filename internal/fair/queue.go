@@ -39,12 +39,12 @@ func (q *Queue[T]) First() (item T, ok bool) {
 
 // Next removes and returns the next item, or false if the queue is empty.
 func (q *Queue[T]) Next() (item T, ok bool) {
-	return q.NextThat(func(Address, T) bool { return true })
+	return q.NextFunc(func(Address, T) bool { return true })
 }
 
-// NextThat calls the function "accept" with the oldest item of each address in turn, and removes
+// NextFunc calls the function "accept" with the oldest item of each address in turn, and removes
 // and returns the first item that it accepts. It returns false if there is none.
-func (q *Queue[T]) NextThat(accept func(from Address, item T) bool) (item T, ok bool) {
+func (q *Queue[T]) NextFunc(accept func(from Address, item T) bool) (item T, ok bool) {
 	for i, from := range q.turns {
 		items := q.waiting[from]
 		if !accept(from, items[0]) {
@@ -62,7 +62,7 @@ func (q *Queue[T]) NextOf(from Address) (item T, ok bool) {
 	if !q.Has(from) {
 		return item, false
 	}
-	return q.NextThat(func(a Address, _ T) bool { return a == from })
+	return q.NextFunc(func(a Address, _ T) bool { return a == from })
 }
 
 // Keep removes all items for which the function returns false.

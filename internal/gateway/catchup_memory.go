@@ -147,7 +147,7 @@ func (cu *catchUps) nextWaiting(l *loop) (next id, ok bool) {
 	if top == nil {
 		return next, false
 	}
-	next, ok = cu.waiting.NextThat(func(a fair.Address, _ id) bool { return a != top.from })
+	next, ok = cu.waiting.NextFunc(func(a fair.Address, _ id) bool { return a != top.from })
 	c := cu.findWaiting(l, next)
 	if !ok || c == nil {
 		return next, ok

@@ -118,7 +118,7 @@ func (fo *fanout) switchToCatchUp(l *loop, c *conn, s *subscription, before int6
 	r := &catchUp{ref: s.ref, position: before}
 	c.ensureAux().addCatchUp(r)
 	s.seen = before
-	l.g.Stats.FellBehind.Add(1)
+	l.g.Stats.SwitchedToCatchUp.Add(1)
 	l.catchUp.Buffer(l, c, r, messages)
 	l.memory.Update(c)
 }

@@ -65,7 +65,7 @@ func checkSlowReader(t *testing.T, g *server, key string) {
 		awaitCount(t, "connections closed as slow", 1, g.Stats.Closed[gateway.Slow].Load)
 		return
 	}
-	awaitCount(t, "messages dropped for the slow client", 1, func() int64 { return g.Stats.DroppedSlow.Load() + g.Stats.FellBehind.Load() })
+	awaitCount(t, "messages dropped for the slow client", 1, func() int64 { return g.Stats.DroppedSlow.Load() + g.Stats.SwitchedToCatchUp.Load() })
 	got, seen := 0, int64(0)
 	for seen < last || len(needed) > 0 {
 		messageID, _, _, _, err := d.next()
@@ -205,7 +205,7 @@ func TestGapDuringCatchUpClosesSlowClient(t *testing.T) {
 		defer d.Close()
 		filler := fmt.Sprintf("%q", strings.Repeat("x", 32<<10))
 		pushed := 1
-		for n := 0; n < slowMessages || g.Stats.FellBehind.Load() == 0; n++ {
+		for n := 0; n < slowMessages || g.Stats.SwitchedToCatchUp.Load() == 0; n++ {
 			pushed++
 			if g.push(t, "d", filler, time.Hour); n > 2000 {
 				t.Fatal("the subscriber never switched to catch-up")

@@ -11,7 +11,7 @@ func (g *Gateway) Register(reg prometheus.Registerer) {
 	s := &g.Stats
 	counter(reg, "gopush_connections_accepted_total", "Connections accepted.", nil, &s.Accepted)
 	counter(reg, "gopush_accept_failures_total", "Connections that could not be accepted because the node ran out of file descriptors or memory.", nil, &s.AcceptFailed)
-	counter(reg, "gopush_accepts_paused_total", "New connections that waited because max_joining was reached.", nil, &s.JoinsWaited)
+	counter(reg, "gopush_accepts_paused_total", "New connections that waited because max_joining was reached.", nil, &s.AdmissionWaits)
 	counter(reg, "gopush_connections_http_total", "Connections that an event loop handed over to Go's HTTP server (net/http).", nil, &s.HandedToHTTP)
 	counter(reg, "gopush_connections_links_total", "Accepted connections that were identified as links from other nodes of the cluster.", nil, &s.HandedToLinks)
 	counter(reg, "gopush_connections_rpc_total", "Connections that used the net/rpc protocol of gopush-cluster.", nil, &s.HandedToRPC)
@@ -22,7 +22,7 @@ func (g *Gateway) Register(reg prometheus.Registerer) {
 	counter(reg, "gopush_deliveries_total", "Messages queued for connected subscribers at the time of the push. A message counts once per subscriber.", nil, &s.Delivered)
 	counter(reg, "gopush_deliveries_resumed_total", "Missed messages that were queued for subscribers when they resumed.", nil, &s.Resent)
 	counter(reg, "gopush_dropped_slow_total", "Unstored messages dropped for slow connections because of a policy in slow_consumers.", nil, &s.DroppedSlow)
-	counter(reg, "gopush_fell_behind_total", "Times a slow subscriber was switched from live delivery to reading its remaining messages from the store.", nil, &s.FellBehind)
+	counter(reg, "gopush_fell_behind_total", "Times a slow subscriber was switched from live delivery to reading its remaining messages from the store.", nil, &s.SwitchedToCatchUp)
 	counter(reg, "gopush_dropped_live_total", "Unstored messages dropped for subscribers that were catching up.", nil, &s.DroppedLive)
 	reg.MustRegister(newDeliverySeconds(&s.Latencies))
 	for _, r := range Reasons() {

@@ -152,7 +152,7 @@ func (st *setup) AdmitOrQueue(l *loop, c *conn) {
 		c.state = st.stateAfterAdmission(l, c)
 		return
 	}
-	l.g.Stats.JoinsWaited.Add(1)
+	l.g.Stats.AdmissionWaits.Add(1)
 	c.state = awaitsAdmission
 	l.setReading(c, false)
 	st.waiting.Add(from, c.id)
@@ -178,7 +178,7 @@ func (st *setup) AdmitWaiting(l *loop) {
 	}
 	next := time.Now()
 	for range maxAdmissionsPerTurn {
-		id, ok := st.waiting.NextThat(func(from fair.Address, id id) bool { return l.find(id) == nil || !l.g.mustWait(from) })
+		id, ok := st.waiting.NextFunc(func(from fair.Address, id id) bool { return l.find(id) == nil || !l.g.mustWait(from) })
 		if !ok {
 			next = next.Add(admissionPollInterval)
 			break

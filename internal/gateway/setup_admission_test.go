@@ -109,9 +109,9 @@ func TestAdmissionLimitQueuesClients(t *testing.T) {
 			checkSlowly(cfg, &worst)
 		})
 		webs, resps := connectMany(t, g.addr, 100)
-		t.Logf("100 were admitted, at most %d at a time; %d waited", worst.Load(), g.Stats.JoinsWaited.Load())
-		if g.Stats.JoinsWaited.Load() == 0 || webs+resps > 0 {
-			t.Errorf("%d waited, %d got a retry time, want some and none", g.Stats.JoinsWaited.Load(), webs+resps)
+		t.Logf("100 were admitted, at most %d at a time; %d waited", worst.Load(), g.Stats.AdmissionWaits.Load())
+		if g.Stats.AdmissionWaits.Load() == 0 || webs+resps > 0 {
+			t.Errorf("%d waited, %d got a retry time, want some and none", g.Stats.AdmissionWaits.Load(), webs+resps)
 		}
 		// Loops that check the limit at the same time may each admit a client.
 		if worst.Load() > 8 {

@@ -7,20 +7,20 @@ import (
 
 // Stats holds the counters of a gateway. The loops write them, and any goroutine may read them.
 type Stats struct {
-	Accepted      atomic.Int64 // connections
-	JoinsWaited   atomic.Int64 // new connections that waited because max_joining was reached
-	AcceptFailed  atomic.Int64 // accepts that failed for lack of descriptors or memory
-	HandedToHTTP  atomic.Int64 // connections that turned out to speak plain HTTP
-	HandedToLinks atomic.Int64 // connections that turned out to be links of other nodes
-	HandedToRPC   atomic.Int64 // connections that turned out to speak net/rpc
-	Subscribed    atomic.Int64 // connections that became subscribers
-	Told          atomic.Int64 // connections that a drain disconnected
-	Heartbeats    atomic.Int64 // heartbeats answered
-	Delivered     atomic.Int64 // live messages written to or queued for connections
-	Resent        atomic.Int64 // missed messages written to or queued for connections
-	DroppedSlow   atomic.Int64 // unstored messages dropped for slow connections
-	FellBehind    atomic.Int64 // times that a slow connection switched to catch-up
-	DroppedLive   atomic.Int64 // unstored messages dropped for connections during catch-up
+	Accepted          atomic.Int64 // connections
+	AdmissionWaits    atomic.Int64 // new connections that waited because max_joining was reached
+	AcceptFailed      atomic.Int64 // accepts that failed for lack of descriptors or memory
+	HandedToHTTP      atomic.Int64 // connections that turned out to speak plain HTTP
+	HandedToLinks     atomic.Int64 // connections that turned out to be links of other nodes
+	HandedToRPC       atomic.Int64 // connections that turned out to speak net/rpc
+	Subscribed        atomic.Int64 // connections that became subscribers
+	Told              atomic.Int64 // connections that a drain disconnected
+	Heartbeats        atomic.Int64 // heartbeats answered
+	Delivered         atomic.Int64 // live messages written to or queued for connections
+	Resent            atomic.Int64 // missed messages written to or queued for connections
+	DroppedSlow       atomic.Int64 // unstored messages dropped for slow connections
+	SwitchedToCatchUp atomic.Int64 // times that a slow connection switched to catch-up
+	DroppedLive       atomic.Int64 // unstored messages dropped for connections during catch-up
 
 	PushRequests atomic.Int64 // requests over HTTP that loops served themselves
 

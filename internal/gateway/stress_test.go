@@ -292,7 +292,7 @@ func TestStressKeepsOrderAndCounters(t *testing.T) {
 			running.Wait()
 			s.wantNothingLeft()
 			t.Logf("%d accepted, %d drained, %d switched to catch-up, %d over memory, %d busy", s.Stats.Accepted.Load(), s.Stats.Told.Load(),
-				s.Stats.FellBehind.Load(), s.Stats.Closed[Memory].Load(), s.Stats.Closed[Busy].Load())
+				s.Stats.SwitchedToCatchUp.Load(), s.Stats.Closed[Memory].Load(), s.Stats.Closed[Busy].Load())
 		})
 	}
 }
@@ -300,7 +300,7 @@ func TestStressKeepsOrderAndCounters(t *testing.T) {
 // hasSeenAll reports whether the test has caused each of these events: a disconnect by a drain, a
 // switch to catch-up, a close for lack of memory, and a rejection by a busy node.
 func (s *stressGateway) hasSeenAll() bool {
-	return s.Stats.Told.Load() > 0 && s.Stats.FellBehind.Load() > 0 && s.Stats.Closed[Memory].Load() > 0 && s.Stats.Closed[Busy].Load() > 0
+	return s.Stats.Told.Load() > 0 && s.Stats.SwitchedToCatchUp.Load() > 0 && s.Stats.Closed[Memory].Load() > 0 && s.Stats.Closed[Busy].Load() > 0
 }
 
 func (s *stressGateway) wantNothingLeft() {
