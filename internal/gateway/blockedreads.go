@@ -210,7 +210,8 @@ func (br *blockedReads) Unfollow(l *loop, c *conn) {
 	}
 	c.aux.blockedRead = nil
 	l.subs.RemoveAll(l, c, follows)
-	read.Wait = nil // Free the Wait, because a query of the store may keep the read alive for a long time.
+	// Free the Wait, because a query of the store may keep the read alive for a long time.
+	read.Wait = nil
 }
 
 // query starts a query of the store for the read. If a message is stored meanwhile, the query is

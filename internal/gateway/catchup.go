@@ -51,7 +51,8 @@ type catchUp struct {
 	earliest       time.Time          // no page is read before this time; see Session.Delay
 	isFutureID     bool               // the client sent an ID that no message can have had yet
 	waitsForMemory bool               // waits for memory to read the next page
-	pageSize       int                // encoded size of the last page, used as the estimate for the next
+	// encoded size of the last page, used as the estimate for the next
+	pageSize int
 
 	isLong     bool // the backlog is too long for Backlogs.ResumeShort, which is not tried again
 	isAnswered bool // the answer to the subscription contained all messages stored until then
@@ -217,7 +218,8 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 	}
 	if r.pageSize = l.g.capPage(cap(out)); len(out) > 0 {
 		l.sender.SetPosition(c, s, before)
-		l.sender.Send(l, c, out, 0) // The page size and the limits on buffered messages bound this output.
+		// The page size and the limits on buffered messages bound this output.
+		l.sender.Send(l, c, out, 0)
 		l.sender.ClearPosition()
 	}
 	if c.firstCatchUp() != nil && (promise.Live.IsKept() || !live) {

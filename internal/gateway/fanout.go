@@ -47,8 +47,9 @@ type frames struct {
 	variant variant
 	prefix  Prefixed // nil unless the encoding has a prefix for each connection
 	bytes   []byte
-	starts  []int          // where the frame of each message begins
-	shared  *budget.Shared // memory accounting for the buffer while output queues refer to it; otherwise nil
+	starts  []int // where the frame of each message begins
+	// memory accounting for the buffer while output queues refer to it; otherwise nil
+	shared *budget.Shared
 }
 
 // hold records that an output queue refers to f.bytes, so that the buffer is not reused.

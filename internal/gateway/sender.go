@@ -197,7 +197,8 @@ func (sn *sender) enqueue(l *loop, c *conn, piece chunk, f *frames) {
 			l.wheel.set(&l.conns, c, l.deadlineIn(l.g.cfg.IdleTimeout))
 		}
 	}
-	if f == &sn.ciphertext { // Copy, so that a few bytes do not keep the shared ciphertext buffer alive.
+	if f == &sn.ciphertext {
+		// Copy, so that a few bytes do not keep the shared ciphertext buffer alive.
 		piece.bytes, f = bytes.Clone(piece.bytes), nil
 	}
 	if f != nil {

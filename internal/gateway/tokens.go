@@ -83,7 +83,8 @@ type tokenCheck struct {
 }
 
 func (tc *tokenChecker) startCheck(l *loop, c *conn) {
-	id, from, checks, idle := c.id, l.peers.Address(l, c), tc.expiringTokens(l, c), Session{l, c}.Idle()+tick // rounded up
+	// The idle time is rounded up.
+	id, from, checks, idle := c.id, l.peers.Address(l, c), tc.expiringTokens(l, c), Session{l, c}.Idle()+tick
 	if len(checks) == 0 {
 		return
 	}
