@@ -51,7 +51,7 @@ type catchUp struct {
 	earliest       time.Time          // no page is read before this time; see Session.Delay
 	isFutureID     bool               // the client sent an ID that no message can have had yet
 	waitsForMemory bool               // waits for memory to read the next page
-	// encoded size of the last page, used as the estimate for the next
+	// pageSize is the encoded size of the last page, used as the estimate for the next.
 	pageSize int
 
 	isLong     bool // the backlog is too long for Backlogs.ResumeShort, which is not tried again

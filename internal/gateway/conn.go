@@ -61,10 +61,9 @@ const (
 	batched                           // has an entry in the loop's batch
 	paused                            // reading is paused
 	isEncrypted                       // the TLS handshake has finished; see aux.tls
-	// may be closed in favor of a new connection; see peers_unproven.go
-	isUnproven
-	ended    // no more I/O; the loop removes it before the turn ends
-	detached // the socket was handed over to net/http or hijacked
+	isUnproven                        // has sent no credential; see peers_unproven.go
+	ended                             // no more I/O; the loop removes it before the turn ends
+	detached                          // the socket was handed over to net/http or hijacked
 
 	isWebSocket  // requests and messages are WebSocket messages
 	deflates     // permessage-deflate was negotiated

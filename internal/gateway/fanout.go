@@ -48,7 +48,7 @@ type frames struct {
 	prefix  Prefixed // nil unless the encoding has a prefix for each connection
 	bytes   []byte
 	starts  []int // where the frame of each message begins
-	// memory accounting for the buffer while output queues refer to it; otherwise nil
+	// shared accounts for the buffer while output queues refer to it, and is nil otherwise.
 	shared *budget.Shared
 }
 

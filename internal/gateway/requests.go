@@ -144,10 +144,9 @@ func (rq *requests) Serve(l *loop, c *conn, b []byte) (used int) {
 type nextAction uint8
 
 const (
-	continueNow nextAction = iota // continue with the next request
-	needInput                     // wait for more input
-	// try the same request again when the work that it waits for is done
-	retryAfterWork
+	continueNow    nextAction = iota // continue with the next request
+	needInput                        // wait for more input
+	retryAfterWork                   // read the request again after the work that it waits for
 )
 
 // startRequests handles the requests in b that may start now, and returns the number of bytes

@@ -288,7 +288,9 @@ func (ss *subscriptions) Remove(l *loop, c *conn, s *subscription, kinds kindSet
 	if removed(follows) {
 		keys.Unfollow(l.id, ch)
 	}
-	ss.unobserve(l, c, s)
+	if before&observed != 0 && removed(liveKinds) {
+		ss.unobserve(l, c, s)
+	}
 	if s.kinds&^markFlags == 0 {
 		ref := s.ref
 		ss.delete(l, c, s)

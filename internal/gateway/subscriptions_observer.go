@@ -29,11 +29,9 @@ func (ss *subscriptions) observe(l *loop, c *conn, s *subscription, j *Join) {
 	}
 }
 
-// unobserve reports the end of the subscription s of c to the Observer, if s was reported and no
-// longer receives pushed messages. A blocking read may still keep s in its subscriber set.
+// unobserve reports to the Observer that the observed subscription s of c no longer receives pushed
+// messages. A blocking read may still keep s in its subscriber set.
 func (ss *subscriptions) unobserve(l *loop, c *conn, s *subscription) {
-	if s.kinds&observed != 0 && s.kinds&liveKinds == 0 {
-		s.kinds &^= observed
-		l.g.cfg.Observer.Left(Session{l, c}.Number(), ss.NameOf(s.ref).name)
-	}
+	s.kinds &^= observed
+	l.g.cfg.Observer.Left(Session{l, c}.Number(), ss.NameOf(s.ref).name)
 }

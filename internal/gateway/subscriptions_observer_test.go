@@ -71,7 +71,7 @@ func subscriptionEndings() map[string]func(f *observedClient, l *loop, c *conn) 
 		ref := l.subs.ByName(c, subscriptionName{name: "k"}).ref
 		return l.subs.Set(ref).channel, ref
 	}
-	pass := message.Pass{Hash: [32]byte{1}, Again: time.Hour}
+	pass := message.Pass{Hash: [32]byte{0: 1, 31: 1}, Again: time.Hour}
 	return map[string]func(f *observedClient, l *loop, c *conn){
 		"unsubscribe":      func(f *observedClient, _ *loop, _ *conn) { f.session.Unsubscribe("k", Live) },
 		"unsubscribe all":  func(f *observedClient, _ *loop, _ *conn) { f.session.UnsubscribeAll() },
