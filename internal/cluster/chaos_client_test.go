@@ -11,6 +11,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -21,9 +22,9 @@ type flakyStore struct {
 	unavailable atomic.Bool
 }
 
-var errStoreDown = fmt.Errorf("%w: injected outage", channel.ErrUnavailable)
+var errStoreDown = fmt.Errorf("%w: injected outage", store.ErrUnavailable)
 
-func (f *flakyStore) Append(ctx context.Context, entries []channel.Entry) []error {
+func (f *flakyStore) Append(ctx context.Context, entries []store.Entry) []error {
 	if !f.unavailable.Load() {
 		return f.Store.Append(ctx, entries)
 	}
@@ -35,7 +36,7 @@ func (f *flakyStore) Append(ctx context.Context, entries []channel.Entry) []erro
 		}
 		fallthrough
 	case 1:
-		reason = fmt.Errorf("%w: no answer", channel.ErrUnknown)
+		reason = fmt.Errorf("%w: no answer", store.ErrUnknown)
 	}
 	for i := range results {
 		results[i] = reason
@@ -50,9 +51,9 @@ func (f *flakyStore) Range(ctx context.Context, key string, from, to int64, reve
 	return f.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-func (f *flakyStore) Info(ctx context.Context, key string) (channel.Info, error) {
+func (f *flakyStore) Info(ctx context.Context, key string) (store.Info, error) {
 	if f.unavailable.Load() {
-		return channel.Info{}, errStoreDown
+		return store.Info{}, errStoreDown
 	}
 	return f.Store.Info(ctx, key)
 }
@@ -64,9 +65,9 @@ func (f *flakyStore) MidLimit(ctx context.Context) (int64, error) {
 	return f.Store.MidLimit(ctx)
 }
 
-func (f *flakyStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (channel.Epoch, error) {
+func (f *flakyStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	if f.unavailable.Load() {
-		return channel.Epoch{}, errStoreDown
+		return store.Epoch{}, errStoreDown
 	}
 	return f.Store.SetLimitIn(ctx, epoch, node, limit)
 }

@@ -17,6 +17,7 @@ import (
 	"gopush/internal/cluster/link"
 	"gopush/internal/message"
 	"gopush/internal/ring"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -117,9 +118,9 @@ type node struct {
 	kill     func()
 }
 
-func (b *fakeRegistry) start(t *testing.T, store channel.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
+func (b *fakeRegistry) start(t *testing.T, shared store.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
 	t.Helper()
-	return b.startAt(t, listen(t), store, name, configure, clients...)
+	return b.startAt(t, listen(t), shared, name, configure, clients...)
 }
 
 func listen(t *testing.T) net.Listener {
@@ -132,9 +133,9 @@ func listen(t *testing.T) net.Listener {
 }
 
 // startAt is like start, but uses an existing listener.
-func (b *fakeRegistry) startAt(t *testing.T, ln net.Listener, store channel.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
+func (b *fakeRegistry) startAt(t *testing.T, ln net.Listener, shared store.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
 	t.Helper()
-	n := b.startWithoutJoin(t, ln, store, name, configure, clients...)
+	n := b.startWithoutJoin(t, ln, shared, name, configure, clients...)
 	if err := n.Join(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -142,7 +143,7 @@ func (b *fakeRegistry) startAt(t *testing.T, ln net.Listener, store channel.Stor
 }
 
 // startWithoutJoin is like startAt, but does not call Join.
-func (b *fakeRegistry) startWithoutJoin(t *testing.T, ln net.Listener, store channel.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
+func (b *fakeRegistry) startWithoutJoin(t *testing.T, ln net.Listener, shared store.Store, name string, configure func(*cluster.Config), clients ...*clientSink) *node {
 	t.Helper()
 	n := &node{
 		name: name, listener: ln, sink: newSink(),
@@ -164,7 +165,7 @@ func (b *fakeRegistry) startWithoutJoin(t *testing.T, ln net.Listener, store cha
 	}
 	n.Cluster = cluster.New(cfg)
 	var err error
-	n.hub, err = channel.Open(t.Context(), channel.Config{Store: store, Node: name, Owns: n.Owns, StoreTimeout: max(cfg.StoreTimeout, time.Second)})
+	n.hub, err = channel.Open(t.Context(), channel.Config{Store: shared, Node: name, Owns: n.Owns, StoreTimeout: max(cfg.StoreTimeout, time.Second)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -573,7 +574,7 @@ type delayedStore struct{ *memory.Store }
 
 func (s delayedStore) delay() { time.Sleep(time.Duration(rand.IntN(3)) * time.Millisecond) }
 
-func (s delayedStore) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s delayedStore) Append(ctx context.Context, entries []store.Entry) []error {
 	s.delay()
 	defer s.delay()
 	return s.Store.Append(ctx, entries)
@@ -585,7 +586,7 @@ func (s delayedStore) Range(ctx context.Context, key string, from, to int64, rev
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-func (s delayedStore) Info(ctx context.Context, key string) (channel.Info, error) {
+func (s delayedStore) Info(ctx context.Context, key string) (store.Info, error) {
 	s.delay()
 	defer s.delay()
 	return s.Store.Info(ctx, key)

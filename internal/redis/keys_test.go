@@ -9,27 +9,27 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/store/pebble"
 )
 
-// store is a node's store, in memory or on disk.
-type store interface {
-	channel.Store
-	channel.Groups
+// groupStore is a node's store, in memory or on disk.
+type groupStore interface {
+	store.Store
+	store.Groups
 }
 
-// keySpec adds Publish to a store. It stands in for a hub without subscribers.
-type keySpec struct {
-	store
+// storeKeys adds Publish to a store. It stands in for a hub without subscribers.
+type storeKeys struct {
+	groupStore
 	mu  sync.Mutex // one push at a time
 	now func() time.Time
 }
 
-func (k *keySpec) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
+func (k *storeKeys) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	receipts := make([]message.Receipt, len(pushes))
@@ -39,8 +39,8 @@ func (k *keySpec) Publish(ctx context.Context, pushes []message.Push) []message.
 	return receipts
 }
 
-func (k *keySpec) push(ctx context.Context, p *message.Push) message.Receipt {
-	info, err := k.store.Info(ctx, p.Key)
+func (k *storeKeys) push(ctx context.Context, p *message.Push) message.Receipt {
+	info, err := k.groupStore.Info(ctx, p.Key)
 	if err != nil {
 		return message.Receipt{Err: err}
 	}
@@ -56,17 +56,17 @@ func (k *keySpec) push(ctx context.Context, p *message.Push) message.Receipt {
 			return message.Receipt{Err: message.ErrMidAhead}
 		}
 	}
-	e := channel.Entry{
+	e := store.Entry{
 		Message: message.Message{Key: p.Key, Mid: msgID, Prev: info.Last, Expires: message.Never, Form: p.Form, Payload: p.Payload},
 		Trim:    p.Trim,
 	}
 	if p.Expire < 1<<62 {
 		e.Expires = k.now().Add(p.Expire)
 	}
-	return message.Receipt{Mid: msgID, Stored: true, Err: k.Append(ctx, []channel.Entry{e})[0]}
+	return message.Receipt{Mid: msgID, Stored: true, Err: k.Append(ctx, []store.Entry{e})[0]}
 }
 
-func (k *keySpec) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
+func (k *storeKeys) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
 	infos := make([]message.KeyInfo, len(keys))
 	for i, key := range keys {
 		var err error
@@ -77,23 +77,24 @@ func (k *keySpec) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, 
 	return infos, nil
 }
 
-func (k *keySpec) Info(ctx context.Context, key string) (message.KeyInfo, error) {
-	info, err := k.store.Info(ctx, key)
+func (k *storeKeys) Info(ctx context.Context, key string) (message.KeyInfo, error) {
+	info, err := k.groupStore.Info(ctx, key)
 	return message.KeyInfo{Last: info.Last, Stored: info.Length, First: info.First, Added: info.Added, Exists: info.Exists}, err
 }
 
-func (k *keySpec) CountSubscribers(_ context.Context, keys []string) ([]int, error) {
+func (k *storeKeys) CountSubscribers(_ context.Context, keys []string) ([]int, error) {
 	return make([]int, len(keys)), nil
 }
-func (k *keySpec) FindSubscribed(context.Context, string, int) ([]string, error) { return nil, nil }
-func (k *keySpec) CountPatterns(context.Context) (int, error)                    { return 0, nil }
+
+func (k *storeKeys) FindSubscribed(context.Context, string, int) ([]string, error) { return nil, nil }
+func (k *storeKeys) CountPatterns(context.Context) (int, error)                    { return 0, nil }
 
 // client is a connection with its own server.
 type client struct {
 	t       *testing.T
 	server  *redis.Server
 	session *redis.Session
-	keys    *keySpec
+	keys    *storeKeys
 	now     time.Time
 	limits  redis.Limits
 	step    redis.Step
@@ -111,7 +112,7 @@ func newClientWithTrust(t *testing.T, trust redis.Trust) *client {
 	t.Helper()
 	c := &client{t: t, now: startTime, limits: redis.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [2]int{1 << 20, 64 << 20}}}
 	now := func() time.Time { return c.now }
-	c.keys = &keySpec{store: memory.New(memory.Config{MaxStoredPerKey: 1000, Now: now}), now: now}
+	c.keys = &storeKeys{groupStore: memory.New(memory.Config{MaxStoredPerKey: 1000, Now: now}), now: now}
 	c.server = redis.New(redis.Config{
 		Keys: c.keys, Groups: c.keys, Now: now,
 		Limits: func() redis.Limits { return c.limits },
@@ -130,7 +131,7 @@ func (c *client) usePebble() {
 		c.t.Fatal(err)
 	}
 	c.t.Cleanup(func() { s.Close() })
-	c.keys.store = s
+	c.keys.groupStore = s
 }
 
 // args splits line into words. The word "" stands for an empty argument.

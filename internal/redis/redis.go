@@ -42,7 +42,7 @@ type Keys interface {
 	CountPatterns(ctx context.Context) (int, error)
 }
 
-// Batches reads many keys of a shared store in one round trip. channel.BatchReader describes the
+// Batches reads many keys of a shared store in one round trip. store.MessageBatcher describes the
 // methods.
 type Batches interface {
 	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
@@ -60,7 +60,7 @@ type Far interface {
 	Approach(ctx context.Context, key string) error
 }
 
-// Groups stores consumer groups. The stores implement it, and channel.Groups documents the methods.
+// Groups stores consumer groups. The stores implement it, and store.Groups documents the methods.
 // All methods may block.
 type Groups interface {
 	CreateGroup(ctx context.Context, key, group string, last int64, create bool) error

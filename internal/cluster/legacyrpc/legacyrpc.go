@@ -37,7 +37,7 @@ type Keys interface {
 }
 
 // Excerpts reads the start of a range from a shared store, and reports in the same round trip
-// whether the range has more messages. channel.BatchReader describes the method.
+// whether the range has more messages. store.MessageBatcher describes the method.
 type Excerpts interface {
 	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
 }
