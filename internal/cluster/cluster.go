@@ -83,7 +83,7 @@ type Cluster struct {
 	firstOwned       chan struct{}         // closed when this node first owns keys
 	relays           relayTable
 	patterns         patternSet
-	foreignWrites    foreignWrites
+	nonOwnerWrites   nonOwnerWrites
 	cometKeysChanged wakeSignal
 	dirtySinks       atomic.Uint64 // set of sinks that received messages and need a flush
 
@@ -107,7 +107,7 @@ func New(cfg Config) *Cluster {
 	c.rejectsForwarded.Store(true)
 	c.admission.firstReport, c.admission.reachErrors = make(chan struct{}), map[string]string{}
 	c.relays.init()
-	c.foreignWrites.keys = map[string]notification{}
+	c.nonOwnerWrites.keys = map[string]notification{}
 	c.patterns.followed = map[string]*followedPattern{}
 	return c
 }
@@ -137,7 +137,7 @@ func (c *Cluster) Run(ctx context.Context) {
 	c.links.SetPeers(c.linkPeers())
 	wg.Go(func() { c.cfg.Registry.Run(ctx, func(nodes []Node) { c.handleRegistryReport(ctx, nodes) }) })
 	wg.Go(func() { c.watchSettings(ctx) })
-	wg.Go(func() { c.watchForeignWrites(ctx) })
+	wg.Go(func() { c.watchNonOwnerWrites(ctx) })
 	wg.Go(func() { c.watchNameConflict(ctx) })
 	wg.Go(func() { c.removeIdleRelays(ctx) })
 	wg.Go(func() { c.evictCometSubscribers(ctx) })

@@ -127,7 +127,7 @@ func (n *node) storeLocally(t *testing.T, key, payload string) {
 
 // A node stores a forwarded push for a key that another node owns, while the link to that owner is
 // down. The owner's subscriber must get the message once the link is up again.
-func TestForeignWriteIsReportedAfterReconnect(t *testing.T) {
+func TestNonOwnerWriteIsReportedAfterReconnect(t *testing.T) {
 	t.Parallel()
 	_, _, nodes, w := startWithFaultyDialer(t)
 	key := ownedKeys(nodes)[2]
@@ -166,7 +166,7 @@ func TestMessageOfOldOwnerReachesNewOwner(t *testing.T) {
 
 // A node with an outdated ring stores a message and notifies the key's former owner. When it learns
 // of the new owner, it must notify that node too.
-func TestForeignWriteIsReportedToNewOwner(t *testing.T) {
+func TestNonOwnerWriteIsReportedToNewOwner(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil)}
@@ -183,7 +183,7 @@ func TestForeignWriteIsReportedToNewOwner(t *testing.T) {
 	third.subscribe(t, key)
 	nodes[0].subscribe(t, key)
 	nodes[0].storeLocally(t, key, "1")
-	waitFor(t, "the former owner was notified", func() bool { return nodes[0].Stats.ForeignWrites.Load() == 1 })
+	waitFor(t, "the former owner was notified", func() bool { return nodes[0].Stats.NonOwnerWrites.Load() == 1 })
 	nodes[0].registry.setReporting(true)
 	third.wantPayloads(t, key, "1")
 }

@@ -29,7 +29,7 @@ func (c linkHandler) Up(l *link.Link, h link.Hello) {
 	case c.linkUp <- struct{}{}:
 	default:
 	}
-	c.resendForeignWrites(l.Name())
+	c.resendNonOwnerWrites(l.Name())
 }
 
 // Down implements link.Handler.

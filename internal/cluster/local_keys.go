@@ -82,8 +82,8 @@ func (o localKeys) Revoked(key string, tags []uint64) {
 	}
 }
 
-// OwnSubscribed implements link.Keys.
-func (o localKeys) OwnSubscribed(pattern string, limit int) []string {
+// LocalSubscribed implements link.Keys.
+func (o localKeys) LocalSubscribed(pattern string, limit int) []string {
 	return o.Hub.Subscribed(pattern, limit)
 }
 

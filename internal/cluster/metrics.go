@@ -12,11 +12,11 @@ import (
 
 // Stats holds the cluster's counters. It is safe for concurrent use.
 type Stats struct {
-	RingChanges   atomic.Int64 // how often the nodes changed
-	ForeignWrites atomic.Int64 // keys that this node appended to without owning them
+	RingChanges    atomic.Int64 // how often the nodes changed
+	NonOwnerWrites atomic.Int64 // keys that this node appended to without owning them
 	// keys in Strays whose owner was not notified because the queue was full
-	ForeignWritesUnreported atomic.Int64
-	Relays                  atomic.Int64 // keys that are relayed now
+	NonOwnerWritesUnreported atomic.Int64
+	Relays                   atomic.Int64 // keys that are relayed now
 	// repeated requests for a key's messages, after a change of owner or link
 	Refollowed atomic.Int64
 	Refused    atomic.Int64 // requests for a key's messages that the owner refused
@@ -39,8 +39,8 @@ func (c *Cluster) Register(reg prometheus.Registerer) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, value))
 	}
 	counter("gopush_cluster_ring_changes_total", "Changes of the cluster's hash ring: a node joined, left or changed its weight.", &c.Stats.RingChanges)
-	counter("gopush_cluster_stale_forwards_total", "Keys for which this node stored messages although another node owned the key. This node then notifies the owner.", &c.Stats.ForeignWrites)
-	counter("gopush_cluster_stale_forwards_untold_total", "Keys in gopush_cluster_stale_forwards_total whose owner was not notified, because the queue of notifications was full.", &c.Stats.ForeignWritesUnreported)
+	counter("gopush_cluster_stale_forwards_total", "Keys for which this node stored messages although another node owned the key. This node then notifies the owner.", &c.Stats.NonOwnerWrites)
+	counter("gopush_cluster_stale_forwards_untold_total", "Keys in gopush_cluster_stale_forwards_total whose owner was not notified, because the queue of notifications was full.", &c.Stats.NonOwnerWritesUnreported)
 	counter("gopush_cluster_refollows_total", "Times this node subscribed again to a relayed key, at a new owner or over a new link.", &c.Stats.Refollowed)
 	counter("gopush_cluster_follows_refused_total", "Times the owner of a key refused this node's request to receive the key's messages for its subscribers.", &c.Stats.Refused)
 	gauge("gopush_cluster_nodes", "Nodes in the cluster's hash ring, as this node sees it.", func() float64 { return float64(len(c.Nodes())) })

@@ -8,7 +8,7 @@ import (
 
 // A pattern's subscriber receives a message exactly once, even if a node stored it without owning
 // the key.
-func TestPatternReceivesForeignWriteOnce(t *testing.T) {
+func TestPatternReceivesNonOwnerWriteOnce(t *testing.T) {
 	t.Parallel()
 	_, _, nodes := startThreeNodes(t)
 	key := ownedKeys(nodes)[2]

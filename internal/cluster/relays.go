@@ -191,7 +191,7 @@ func (c *Cluster) removeIdleRelays(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-tick.C:
-			c.expireForeignWrites(now)
+			c.expireNonOwnerWrites(now)
 			v := c.view.Load()
 			c.relays.each(func(s *relayShard, key string, r *relay) {
 				if !r.idleSince.IsZero() && now.Sub(r.idleSince) > relayIdleTimeout && c.hub.Unrelay(key) {

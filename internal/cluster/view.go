@@ -117,8 +117,8 @@ func (c *Cluster) replaceView(before, v *view) {
 	c.links.SetPeers(c.linkPeers(v.peers))
 	relayed, left := c.hub.Reown()
 	c.relayKeys(relayed)
-	c.reportForeignWrites(left)
-	c.resendForeignWrites("")
+	c.reportNonOwnerWrites(left)
+	c.resendNonOwnerWrites("")
 	c.removeOwnedRelays()
 	c.cometKeysChanged.wake()
 }

@@ -102,9 +102,9 @@ type Keys interface {
 	Revoked(key string, tags []uint64)
 	// OwnSubscribers returns how many of this node's own connections subscribe to key.
 	OwnSubscribers(key string) int
-	// OwnSubscribed returns up to limit keys that match pattern and that this node's own
+	// LocalSubscribed returns up to limit keys that match pattern and that this node's own
 	// connections subscribe to. A limit of 0 means no limit.
-	OwnSubscribed(pattern string, limit int) []string
+	LocalSubscribed(pattern string, limit int) []string
 	// CheckReachable returns an error if this node cannot reach the process that h describes.
 	CheckReachable(ctx context.Context, h Hello) error
 	// FeedClient delivers commands to the local client with the given session, and reports whether

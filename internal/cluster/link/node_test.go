@@ -104,7 +104,7 @@ func (k *fakeKeys) Revoked(key string, tags []uint64) {
 
 func (k *fakeKeys) OwnSubscribers(key string) int { return k.Subscribers(key) }
 
-func (k *fakeKeys) OwnSubscribed(pattern string, limit int) []string {
+func (k *fakeKeys) LocalSubscribed(pattern string, limit int) []string {
 	return k.Subscribed(pattern, limit)
 }
 

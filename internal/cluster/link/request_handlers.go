@@ -57,7 +57,7 @@ func (a *acceptedConn) requestHandler(name string, words []string) func(context.
 		if err != nil {
 			return nil
 		}
-		return func(context.Context) ([]string, error) { return keys.OwnSubscribed(words[1], limit), nil }
+		return func(context.Context) ([]string, error) { return keys.LocalSubscribed(words[1], limit), nil }
 	case name == "REACH" && len(words) == 1:
 		peer := a.peer
 		return func(ctx context.Context) ([]string, error) {

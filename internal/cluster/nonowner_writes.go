@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// foreignWriteRetention is how long a key is remembered after its owner was notified. If the link
+// nonOwnerWriteRetention is how long a key is remembered after its owner was notified. If the link
 // is re-established within this time, the owner is notified again, because the old connection may
 // have broken before the notification was written.
-const foreignWriteRetention = 5 * time.Second
+const nonOwnerWriteRetention = 5 * time.Second
 
-// maxForeignWrites limits the number of keys that are remembered while their owners cannot be
+// maxNonOwnerWrites limits the number of keys that are remembered while their owners cannot be
 // notified. Beyond the limit, owners are not notified. They then find the stored messages at the
 // next push to the key, or subscribers get the messages when they resume.
-const maxForeignWrites = 1 << 16
+const maxNonOwnerWrites = 1 << 16
 
-// foreignWrites holds the keys for which this node stored messages although another node owns them.
-// A key is kept until its owner has been notified.
-type foreignWrites struct {
+// nonOwnerWrites holds the keys for which this node stored messages although another node owns
+// them. A key is kept until its owner has been notified.
+type nonOwnerWrites struct {
 	mu   sync.Mutex
 	keys map[string]notification
 }
@@ -30,43 +30,43 @@ type notification struct {
 	sentAt time.Time
 }
 
-// reportForeignWrites notifies the owners of the given keys that this node has stored messages for
+// reportNonOwnerWrites notifies the owners of the given keys that this node has stored messages for
 // them, so that the owners read these messages from the store. An unreachable owner is notified
 // when its link comes up.
-func (c *Cluster) reportForeignWrites(keys []string) {
+func (c *Cluster) reportNonOwnerWrites(keys []string) {
 	if len(keys) == 0 {
 		return
 	}
-	c.foreignWrites.mu.Lock()
-	defer c.foreignWrites.mu.Unlock()
+	c.nonOwnerWrites.mu.Lock()
+	defer c.nonOwnerWrites.mu.Unlock()
 	for _, key := range keys {
-		if len(c.foreignWrites.keys) < maxForeignWrites {
-			c.foreignWrites.keys[key] = notification{}
+		if len(c.nonOwnerWrites.keys) < maxNonOwnerWrites {
+			c.nonOwnerWrites.keys[key] = notification{}
 		} else {
-			c.Stats.ForeignWritesUnreported.Add(1)
+			c.Stats.NonOwnerWritesUnreported.Add(1)
 		}
 	}
 	c.notifyOwners("")
 }
 
-// resendForeignWrites sends the pending notifications to the owners of keys. It also repeats the
+// resendNonOwnerWrites sends the pending notifications to the owners of keys. It also repeats the
 // recent notifications to the named node, whose link has just come up.
-func (c *Cluster) resendForeignWrites(name string) {
-	c.foreignWrites.mu.Lock()
-	defer c.foreignWrites.mu.Unlock()
+func (c *Cluster) resendNonOwnerWrites(name string) {
+	c.nonOwnerWrites.mu.Lock()
+	defer c.nonOwnerWrites.mu.Unlock()
 	c.notifyOwners(name)
 }
 
 // notifyOwners sends the pending notifications to the owners of keys. If the argument is the name
 // of a node, the notifications already sent to that node are repeated. The caller must hold
-// foreignWrites.mu.
+// nonOwnerWrites.mu.
 func (c *Cluster) notifyOwners(repeatFor string) {
 	v, now := c.view.Load(), time.Now()
 	keysByOwner := map[string][]string{}
-	for key, t := range c.foreignWrites.keys {
+	for key, t := range c.nonOwnerWrites.keys {
 		switch owner := v.owner(key); {
 		case v.owns(key): // this node owns the key for now, and reads it from the store itself
-			c.foreignWrites.keys[key] = notification{owner, now}
+			c.nonOwnerWrites.keys[key] = notification{owner, now}
 		case t.owner != owner || owner == repeatFor:
 			keysByOwner[owner] = append(keysByOwner[owner], key)
 		}
@@ -78,34 +78,34 @@ func (c *Cluster) notifyOwners(repeatFor string) {
 		}
 		l.NotifyStored(keys...)
 		for _, key := range keys {
-			c.foreignWrites.keys[key] = notification{owner, now}
+			c.nonOwnerWrites.keys[key] = notification{owner, now}
 		}
 	}
 }
 
-// expireForeignWrites forgets keys whose owner was notified more than foreignWriteRetention ago
+// expireNonOwnerWrites forgets keys whose owner was notified more than nonOwnerWriteRetention ago
 // over a link that is still up.
-func (c *Cluster) expireForeignWrites(now time.Time) {
-	c.foreignWrites.mu.Lock()
-	defer c.foreignWrites.mu.Unlock()
+func (c *Cluster) expireNonOwnerWrites(now time.Time) {
+	c.nonOwnerWrites.mu.Lock()
+	defer c.nonOwnerWrites.mu.Unlock()
 	v := c.view.Load()
-	for key, t := range c.foreignWrites.keys {
+	for key, t := range c.nonOwnerWrites.keys {
 		l := v.links[v.owner(key)]
 		switch {
 		case t.owner == "":
 		case !v.owns(key) && (l == nil || !l.Up()):
-			c.foreignWrites.keys[key] = notification{}
-		case now.Sub(t.sentAt) > foreignWriteRetention:
-			delete(c.foreignWrites.keys, key)
+			c.nonOwnerWrites.keys[key] = notification{}
+		case now.Sub(t.sentAt) > nonOwnerWriteRetention:
+			delete(c.nonOwnerWrites.keys, key)
 		}
 	}
 }
 
-// watchForeignWrites notifies the owners of keys that this node appends to without owning them. It
+// watchNonOwnerWrites notifies the owners of keys that this node appends to without owning them. It
 // runs until ctx ends.
-func (c *Cluster) watchForeignWrites(ctx context.Context) {
+func (c *Cluster) watchNonOwnerWrites(ctx context.Context) {
 	for keys := c.hub.Strays(ctx); len(keys) > 0; keys = c.hub.Strays(ctx) {
-		c.Stats.ForeignWrites.Add(int64(len(keys)))
-		c.reportForeignWrites(keys)
+		c.Stats.NonOwnerWrites.Add(int64(len(keys)))
+		c.reportNonOwnerWrites(keys)
 	}
 }
