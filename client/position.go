@@ -30,7 +30,7 @@ func (s *subscription) initPosition(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("ask %s for its time: %w", s.addr().host, err)
 	}
-	s.lastID, s.hasPosition = now&^(message.MidStep-1)-message.MidStep, true
+	s.lastID, s.hasPosition = now&^(message.IDStep-1)-message.IDStep, true
 	return nil
 }
 
@@ -58,7 +58,7 @@ func (s *subscription) serverTime(conn net.Conn) (int64, error) {
 	if err := json.NewDecoder(body).Decode(&response); err != nil {
 		return 0, fmt.Errorf("%w: time: %w", errProtocol, err)
 	}
-	if response.Ret != 0 || response.Data.TimeID < message.MidStep {
+	if response.Ret != 0 || response.Data.TimeID < message.IDStep {
 		return 0, fmt.Errorf("%w: time %d, ret %d", errProtocol, response.Data.TimeID, response.Ret)
 	}
 	return response.Data.TimeID, nil

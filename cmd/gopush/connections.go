@@ -102,7 +102,7 @@ func formatMessageAge(id string, now time.Time) string {
 	if err != nil {
 		return "-"
 	}
-	return formatAge(now.Sub(message.MidTime(numericID))) + " ago"
+	return formatAge(now.Sub(message.IDTime(numericID))) + " ago"
 }
 
 // formatAge formats a duration for people, such as "2 h 5 min".

@@ -69,7 +69,7 @@ func (c *whyCmd) Run(ctx context.Context, app *kong.Kong, line commandLine) erro
 	}
 	if all, isList := response.(*outcomes); err == nil && !printed && isList && len(all.Messages) == 0 {
 		// Ask about an arbitrary message, because that response lists similar keys.
-		q.Set("id", message.FormatID(message.MidAt(time.Now())))
+		q.Set("id", message.FormatID(message.IDAt(time.Now())))
 		other := new(explanation)
 		if _, err = c.query(ctx, app, line, "/v1/why?"+q.Encode(), other); err == nil && len(other.Similar) > 0 {
 			fmt.Fprintln(app.Stderr, "gopush: similar keys are "+escapeCell(strings.Join(other.Similar, ", ")))
@@ -131,7 +131,7 @@ func (o *outcomes) print(out, errs io.Writer) error {
 	for _, m := range o.Messages {
 		at := ""
 		if id, err := message.ParseID(m.ID); err == nil {
-			at = formatTime(message.MidTime(id), time.Now())
+			at = formatTime(message.IDTime(id), time.Now())
 		}
 		fmt.Fprintln(table, strings.Join([]string{escapeCell(m.ID), at, escapeCell(m.Outcome), escapeCell(m.Text)}, "\t"))
 	}

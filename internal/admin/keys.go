@@ -112,7 +112,7 @@ func (d *keyDirectory) answerLocal(_ context.Context, q nodeKeyQuery) (activity 
 			rates[k.Key] = k.Rate
 		}
 		for _, key := range q.Keys {
-			activity = append(activity, keyActivity{Key: key, Subscribers: d.hub.OwnSubscribers(key), Pushes: rates[key]})
+			activity = append(activity, keyActivity{Key: key, Subscribers: d.hub.LocalSubscribers(key), Pushes: rates[key]})
 		}
 	case q.Busiest:
 		for _, k := range busiest {

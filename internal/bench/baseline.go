@@ -49,7 +49,7 @@ func (b *baselinePublisher) appendPushes(dst []byte, batch []push) (out []byte, 
 	start := len(dst)
 	dst = append(dst, 0, 0, 0, 0)
 	for _, p := range batch {
-		b.lastID = message.NextMid(time.Now(), b.lastID)
+		b.lastID = message.NextID(time.Now(), b.lastID)
 		dst = wire.Variant(0).Append(dst, "", &message.Message{Mid: b.lastID, Payload: p.payload})
 	}
 	binary.LittleEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))

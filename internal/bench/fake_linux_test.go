@@ -212,7 +212,7 @@ func (f *fakeNode) push(key string, payload []byte, stored bool) (n int) {
 	defer f.mu.Unlock()
 	n = f.pushed[key]
 	f.pushed[key]++
-	f.mid += message.MidStep
+	f.mid += message.IDStep
 	m := message.Message{Mid: f.mid, Payload: payload}
 	for i, c := range f.subscribers[key] {
 		if out := f.alterMessage(i, n, frameOf(f.protocol, &m)); out != nil {

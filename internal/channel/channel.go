@@ -19,18 +19,18 @@ type Sink interface {
 	// whose token has one of the tags. The sink later sends the number of closed connections on the
 	// buffered channel named closed. Kick is called under the same rules as Post.
 	Kick(ch *Channel, ref uint32, tags []uint64, closed chan<- int)
-	// Tear asks the sink to disconnect the subscribers of ch, because they have missed a stored
+	// DisconnectForGap asks the sink to disconnect the subscribers of ch, because they have missed a stored
 	// message. They then resume, and get the message or a gap notice. Connections in a blocking
-	// read stay open, because they read the store themselves when the next message arrives. Tear is
+	// read stay open, because they read the store themselves when the next message arrives. DisconnectForGap is
 	// called under the same rules as Post.
-	Tear(ch *Channel, ref uint32)
+	DisconnectForGap(ch *Channel, ref uint32)
 	// Flush starts the delivery of the queued messages. It is called without locks, after one or
 	// more calls of Post.
 	Flush()
-	// Crowded reports whether the queue of posted messages is full.
-	Crowded() bool
-	// Admit blocks until the queue has room. Publishers call it for back pressure.
-	Admit()
+	// IsFull reports whether the queue of posted messages is full.
+	IsFull() bool
+	// AwaitRoom blocks until the queue has room. Publishers call it for back pressure.
+	AwaitRoom()
 }
 
 // Channel is the node's object for one key. It exists while the key has listeners (subscribers,

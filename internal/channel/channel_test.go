@@ -49,7 +49,9 @@ func (s *sink) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<-
 	closed <- 1
 }
 
-func (s *sink) Tear(c *channel.Channel, ref uint32) { s.Kick(c, ref, nil, make(chan int, 1)) }
+func (s *sink) DisconnectForGap(c *channel.Channel, ref uint32) {
+	s.Kick(c, ref, nil, make(chan int, 1))
+}
 
 func (s *sink) Flush() {
 	if s.onFlush != nil {
@@ -57,8 +59,8 @@ func (s *sink) Flush() {
 	}
 }
 
-func (s *sink) Admit()        {}
-func (s *sink) Crowded() bool { return false }
+func (s *sink) AwaitRoom()   {}
+func (s *sink) IsFull() bool { return false }
 
 func (s *sink) postedTo(c *channel.Channel) []message.Message {
 	s.mu.Lock()
@@ -161,7 +163,7 @@ func checkChain(t *testing.T, got []message.Message, id int64) {
 func checkChainFrom(t *testing.T, got []message.Message, id, stored int64) {
 	t.Helper()
 	for i, m := range got {
-		if m.Mid <= id || m.Mid%message.MidStep != 0 {
+		if m.Mid <= id || m.Mid%message.IDStep != 0 {
 			t.Fatalf("message %d has ID %d after %d", i, m.Mid, id)
 		}
 		if m.Prev != stored {
@@ -228,8 +230,8 @@ func TestSubscribersAreLimited(t *testing.T) {
 	h, sinks := openHub(t, memory.New(memory.Config{}), 2, func(c *channel.Config) { c.MaxSubscribersPerKey = 2 })
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	subscribe(t, h, sinks[1], "k", 1)
-	if _, _, _, err := h.Subscribe(sinks[1].id, "k", 2); !errors.Is(err, channel.ErrSubscribers) {
-		t.Errorf("third subscriber: %v, want %v", err, channel.ErrSubscribers)
+	if _, _, _, err := h.Subscribe(sinks[1].id, "k", 2); !errors.Is(err, channel.ErrTooManySubscribers) {
+		t.Errorf("third subscriber: %v, want %v", err, channel.ErrTooManySubscribers)
 	}
 	h.Unsubscribe(sinks[0].id, c)
 	if _, ref, _ := subscribe(t, h, sinks[1], "k", 2); ref != 1 {
@@ -466,8 +468,8 @@ func TestIDsKeepUpWithTheClock(t *testing.T) {
 		now = now.Add(time.Hour)
 		mu.Unlock()
 		r := publish(t, h, push(fmt.Sprint(i), "x", expire))[0]
-		if r.Err != nil || r.Mid < message.MidAt(now) {
-			t.Errorf("expire %v: receipt %+v at %d", expire, r, message.MidAt(now))
+		if r.Err != nil || r.Mid < message.IDAt(now) {
+			t.Errorf("expire %v: receipt %+v at %d", expire, r, message.IDAt(now))
 		}
 	}
 }
@@ -498,8 +500,8 @@ func TestIDsStayBelowTheLimitWhileItCannotBeRenewed(t *testing.T) {
 		if p := h.Position(); p >= publish(t, h, push(fmt.Sprint("fresh", now), "live", 0))[0].Mid {
 			t.Fatalf("Position() = %d is not below the ID of the next push", p)
 		}
-		if furthest := h.Furthest(); last > furthest {
-			t.Fatalf("Furthest() = %d, and an unstored message has ID %d", furthest, last)
+		if furthest := h.HighestID(); last > furthest {
+			t.Fatalf("HighestID() = %d, and an unstored message has ID %d", furthest, last)
 		}
 	}
 }
@@ -562,7 +564,7 @@ func TestResumeWithoutBacklogReadsNoMessages(t *testing.T) {
 	unstored := publish(t, h, push("k", "live", 0))[0].Mid
 	for _, id := range []int64{last, unstored} {
 		p, err := h.Resume(t.Context(), "k", id, true)
-		if err != nil || len(p.Messages) != 0 || !p.Last || p.Gap || p.Upto > id || s.ranges != 0 {
+		if err != nil || len(p.Messages) != 0 || !p.Last || p.Gap || p.UpTo > id || s.ranges != 0 {
 			t.Errorf("Resume after %d = %+v, %v, reading messages %d times; want nothing, and no read", id, p, err, s.ranges)
 		}
 	}

@@ -16,9 +16,9 @@ import (
 // restart. During that time, IDs start at floor+floorOffsetMin, advance at 1/floorOffsetDivisor of
 // the speed of the clock, and stop at floor+floorOffsetMax. See idClock.idAboveFloor.
 const (
-	floorOffsetMin     = int64(5 * time.Millisecond / message.MidTick)
+	floorOffsetMin     = int64(5 * time.Millisecond / message.IDTick)
 	floorOffsetDivisor = 64
-	floorOffsetMax     = int64(35 * time.Millisecond / message.MidTick)
+	floorOffsetMax     = int64(35 * time.Millisecond / message.IDTick)
 )
 
 // The ID limit is the highest ID that the node may assign. A new limit lies limitAhead in the
@@ -83,7 +83,7 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 		return k, nil
 	}
 	k.store = limits
-	limit, err := limits.MidLimit(ctx)
+	limit, err := limits.IDLimit(ctx)
 	if err != nil {
 		return k, err
 	}
@@ -107,14 +107,14 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	// In a cluster, the first limit is not set ahead of the clock, because other nodes start their
 	// IDs above it. This limit still leaves some IDs for the first pushes if the store becomes
 	// unreachable. If the write fails, the node starts without a limit.
-	_ = k.raiseLimit(ctx, max(limit, message.MidAt(k.now())), 0, 0)
+	_ = k.raiseLimit(ctx, max(limit, message.IDAt(k.now())), 0, 0)
 	return k, nil
 }
 
 // clusterUpperBound returns an upper bound for the IDs of any node whose clock is close to this
 // one.
 func (k *idClock) clusterUpperBound() int64 {
-	return max(message.MidAt(k.now()), k.floor.Load()) + 2*k.ahead
+	return max(message.IDAt(k.now()), k.floor.Load()) + 2*k.ahead
 }
 
 // ensureLimit raises the ID limit if necessary, so that IDs up to id may be assigned. A key's new
@@ -136,13 +136,13 @@ func (k *idClock) isWithinLimit(now time.Time, id int64) bool {
 // This happens after a period without pushes. A caller that may block should then call ensureLimit
 // first. The result is false if the last renewal of the limit failed.
 func (k *idClock) isLimitStale(now time.Time) bool {
-	return !k.renewalFailed.Load() && message.MidAt(now) > k.limit.Load()-k.reserve
+	return !k.renewalFailed.Load() && message.IDAt(now) > k.limit.Load()-k.reserve
 }
 
 // renewLimit raises the ID limit well above both the current time and id, unless it is high enough
 // already.
 func (k *idClock) renewLimit(ctx context.Context, id int64) error {
-	return k.raiseLimit(ctx, max(message.MidAt(k.now()), k.floor.Load(), id), k.renewAt, k.ahead)
+	return k.raiseLimit(ctx, max(message.IDAt(k.now()), k.floor.Load(), id), k.renewAt, k.ahead)
 }
 
 // raiseLimit sets the ID limit to least+ahead. It does nothing if the limit is already at least
@@ -176,7 +176,7 @@ func (k *idClock) storeLimit(ctx context.Context, limit int64) error {
 	if k.epoch != nil {
 		return k.storeLimitInEpoch(ctx, store.Epoch{Number: k.epoch.owner.Load().Epoch}, limit)
 	}
-	if err := k.store.SetMidLimit(ctx, k.node, limit); err != nil {
+	if err := k.store.SetIDLimit(ctx, k.node, limit); err != nil {
 		return err
 	}
 	k.limit.Store(limit)
@@ -184,22 +184,22 @@ func (k *idClock) storeLimit(ctx context.Context, limit int64) error {
 }
 
 // idsIn converts d to a difference of message IDs.
-func idsIn(d time.Duration) int64 { return int64(d / message.MidTick) }
+func idsIn(d time.Duration) int64 { return int64(d / message.IDTick) }
 
 // idAt converts the time now to a message ID. The result stays k.reserve below the ID limit, which
 // leaves IDs for keys that are ahead of the clock. If the limit cannot be raised because the store
 // fails, IDs fall behind the clock instead of passing the limit: their order matters more than
 // their time.
 func (k *idClock) idAt(now time.Time) int64 {
-	return max(k.idAboveFloor(now), min(message.MidAt(now), k.effectiveLimit()-k.reserve))
+	return max(k.idAboveFloor(now), min(message.IDAt(now), k.effectiveLimit()-k.reserve))
 }
 
 // isLagging reports whether new IDs are behind the time now, because the ID limit is too low.
-func (k *idClock) isLagging(now time.Time) bool { return k.idAt(now) < message.MidAt(now) }
+func (k *idClock) isLagging(now time.Time) bool { return k.idAt(now) < message.IDAt(now) }
 
 // raiseFloor ensures that all later IDs are above floor.
 func (k *idClock) raiseFloor(floor int64) {
-	k.floorSetAt.Store(message.MidAt(k.now()))
+	k.floorSetAt.Store(message.IDAt(k.now()))
 	k.floor.Store(max(k.floor.Load(), floor))
 }
 
@@ -214,7 +214,7 @@ func (k *idClock) idAboveFloor(now time.Time) int64 {
 	if floor == 0 {
 		return 0
 	}
-	return floor + min(max(message.MidAt(now)-k.floorSetAt.Load(), 0)/floorOffsetDivisor+floorOffsetMin, floorOffsetMax)
+	return floor + min(max(message.IDAt(now)-k.floorSetAt.Load(), 0)/floorOffsetDivisor+floorOffsetMin, floorOffsetMax)
 }
 
 // effectiveLimit returns the ID limit, or the highest possible ID if no limit has been written yet.
@@ -227,7 +227,7 @@ func (k *idClock) effectiveLimit() int64 {
 // time as an ID, capped by the ID limit. While k.floor, the lower bound for IDs, is ahead of the
 // current time or barely behind it, the result is the limit itself.
 func (k *idClock) highestAssigned() int64 {
-	now := message.MidAt(k.now())
+	now := message.IDAt(k.now())
 	if now < k.floor.Load()+floorOffsetMax {
 		return k.effectiveLimit()
 	}
@@ -238,9 +238,9 @@ func (k *idClock) highestAssigned() int64 {
 // if the new ID exceeds the limit.
 func (k *idClock) nextID(now time.Time, last int64) (id int64, ok bool) {
 	// k.idAt is above k.floor, so the new ID is, too
-	id = alignID(max(k.idAt(now), last+message.MidStep))
+	id = alignID(max(k.idAt(now), last+message.IDStep))
 	limit := k.limit.Load()
-	if message.MidAt(now) > limit-k.renewAt {
+	if message.IDAt(now) > limit-k.renewAt {
 		k.requestRenewal()
 	}
 	return id, id <= limit
@@ -254,8 +254,8 @@ func (k *idClock) requestRenewal() {
 	}
 }
 
-// alignID rounds id down to a multiple of message.MidStep.
-func alignID(id int64) int64 { return id &^ (message.MidStep - 1) }
+// alignID rounds id down to a multiple of message.IDStep.
+func alignID(id int64) int64 { return id &^ (message.IDStep - 1) }
 
 // run renews the ID limit on request until ctx ends. Once a day it also makes all channels register
 // this node as their owner again, because the store forgets such a claim after a week.

@@ -29,7 +29,7 @@ import (
 const (
 	maxIDAhead = time.Hour // how far an explicit ID may be ahead of the clock
 	// maxExactID is the ID above which a float64, and thus JavaScript, represents only multiples of
-	// message.MidStep exactly.
+	// message.IDStep exactly.
 	maxExactID = 1 << 53
 )
 
@@ -37,7 +37,7 @@ const (
 func (c *Channel) newestID() int64 { return max(c.highWater, c.lastStored) }
 
 // assign assigns p an ID above newest, the highest ID of its key. It fails with errIDLimit if the
-// ID limit must be raised first, and with message.ErrMid or message.ErrMidAhead if an explicit ID
+// ID limit must be raised first, and with message.ErrIDTooLow or message.ErrIDAhead if an explicit ID
 // is not acceptable. The caller holds the bucket's lock.
 func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time) error {
 	if p.push.Mids != (message.Span{}) {
@@ -45,11 +45,11 @@ func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time)
 	}
 	if p.isStored() && k.inCluster && k.isLagging(now) {
 		// The ID limit keeps new IDs behind the time. But subscribers on other nodes may have
-		// started at an ID that they took from the time (Hub.Moment), and would skip a lower one.
+		// started at an ID that they took from the time (Hub.RecentID), and would skip a lower one.
 		// So the message gets the time as its ID, even beyond the limit. That is safe, because the
 		// store remembers the ID.
 		k.requestRenewal()
-		return k.assignAfter(max(newest, b.lastID, message.MidAt(now)), p)
+		return k.assignAfter(max(newest, b.lastID, message.IDAt(now)), p)
 	}
 	if newest > b.lastID && newest > k.idAt(now) {
 		return k.assignAfter(newest, p)
@@ -108,7 +108,7 @@ func (k *idClock) assignClaimed(b *bucket, c *Channel, newest int64, p *pendingP
 // assignBelow returns errNoIDBelowUnknown: the message may turn out to be stored, and a subscriber
 // that had seen a higher ID would never get it.
 func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
-	if alignID(newest+message.MidStep) >= unknownID {
+	if alignID(newest+message.IDStep) >= unknownID {
 		return errNoIDBelowUnknown
 	}
 	return k.assignAfter(newest, p)
@@ -129,7 +129,7 @@ func hideOvertaken(waiting []*pendingPush, id int64) {
 // assignAfter assigns p the ID after newest, which may be ahead of the clock. For an unstored push,
 // it fails with errIDLimit if that ID exceeds the node's ID limit.
 func (k *idClock) assignAfter(newest int64, p *pendingPush) error {
-	id := alignID(newest + message.MidStep)
+	id := alignID(newest + message.IDStep)
 	if p.push.Expire == 0 && id > k.limit.Load() {
 		return errIDLimit
 	}
@@ -141,20 +141,20 @@ func (k *idClock) assignAfter(newest int64, p *pendingPush) error {
 func (p *pendingPush) assignExplicit(newest int64, now time.Time) error {
 	id := max(p.push.Mids.First, newest+1)
 	if id > maxExactID {
-		id = alignID(id + message.MidStep - 1)
+		id = alignID(id + message.IDStep - 1)
 	}
 	switch {
 	case id > p.push.Mids.Last:
-		return fmt.Errorf("%w, which is %s", message.ErrMid, message.FormatID(newest))
+		return fmt.Errorf("%w, which is %s", message.ErrIDTooLow, message.FormatID(newest))
 	case id > maxExplicitID(now):
-		return fmt.Errorf("%w: %s, more than %v", message.ErrMidAhead, message.FormatID(id), maxIDAhead)
+		return fmt.Errorf("%w: %s, more than %v", message.ErrIDAhead, message.FormatID(id), maxIDAhead)
 	}
 	p.id = id
 	return nil
 }
 
 // maxExplicitID returns the highest ID that a push may request.
-func maxExplicitID(now time.Time) int64 { return message.MidAt(now.Add(maxIDAhead)) }
+func maxExplicitID(now time.Time) int64 { return message.IDAt(now.Add(maxIDAhead)) }
 
 // requiredLimit returns the lowest ID limit that lets all waiting pushes of the channel get an ID.
 // It considers only the IDs that were assigned or requested, not the current time. The caller holds
@@ -163,8 +163,8 @@ func (at location) requiredLimit(now time.Time) int64 {
 	need, keyID, limit := at.bucket.lastID, at.channel.newestID(), maxExplicitID(now)
 	hasSubscribers := at.channel.receivers() > 0
 	for _, p := range at.channel.extra.queue {
-		need += message.MidStep
-		keyID = max(keyID+message.MidStep, min(p.push.Mids.Last, limit))
+		need += message.IDStep
+		keyID = max(keyID+message.IDStep, min(p.push.Mids.Last, limit))
 		if p.push.Expire == 0 && hasSubscribers {
 			need = max(need, keyID)
 		}

@@ -35,7 +35,7 @@ func newClock() *fakeClock {
 }
 
 func (c *fakeClock) now() time.Time           { return time.Unix(0, c.nanos.Load()) }
-func (c *fakeClock) id() int64                { return message.MidAt(c.now()) }
+func (c *fakeClock) id() int64                { return message.IDAt(c.now()) }
 func (c *fakeClock) advance(by time.Duration) { c.nanos.Add(int64(by)) }
 func (c *fakeClock) install(cfg *channel.Config) {
 	cfg.Now = c.now
@@ -56,16 +56,16 @@ func TestExplicitIDs(t *testing.T) {
 		err         error
 	}{
 		{"far behind the clock, the first of its key", streamID(1, 1), streamID(1, 1), streamID(1, 1), nil},
-		{"the same again", streamID(1, 1), streamID(1, 1), 0, message.ErrMid},
+		{"the same again", streamID(1, 1), streamID(1, 1), 0, message.ErrIDTooLow},
 		{"the next one", streamID(1, 2), streamID(1, 2), streamID(1, 2), nil},
 		{"the next of its millisecond", streamID(1, 0), streamID(1, 9999), streamID(1, 3), nil},
-		{"one below", streamID(0, 5), streamID(0, 5), 0, message.ErrMid},
+		{"one below", streamID(0, 5), streamID(0, 5), 0, message.ErrIDTooLow},
 		{"the first of a millisecond", streamID(2, 0), streamID(2, 9999), streamID(2, 0), nil},
 		{"the last of a millisecond", streamID(2, 9999), streamID(2, 9999), streamID(2, 9999), nil},
-		{"a millisecond without a free one", streamID(2, 0), streamID(2, 9999), 0, message.ErrMid},
+		{"a millisecond without a free one", streamID(2, 0), streamID(2, 9999), 0, message.ErrIDTooLow},
 		{"the first of this millisecond", streamID(nowMS, 0), streamID(nowMS, 9999), streamID(nowMS, 0), nil},
 		{"the second is exact in a double", streamID(nowMS, 0), streamID(nowMS, 9999), streamID(nowMS, 4), nil},
-		{"too far ahead", ahead, ahead, 0, message.ErrMidAhead},
+		{"too far ahead", ahead, ahead, 0, message.ErrIDAhead},
 		{"as far ahead as may be", streamID(nowMS, 0) + 36_000_000_000, streamID(nowMS, 0) + 36_000_000_000, streamID(nowMS, 0) + 36_000_000_000, nil},
 	} {
 		r := publish(t, h, explicitPush("k", "x", row.first, row.last))[0]
@@ -99,8 +99,8 @@ func TestExplicitIDBelowHighWaterMarkIsRefused(t *testing.T) {
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, clock.install)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	unstored := publish(t, h, push("k", "live", 0))[0].Mid
-	if r := publish(t, h, explicitPush("k", "x", unstored-4, unstored-4))[0]; !errors.Is(r.Err, message.ErrMid) {
-		t.Errorf("below an unstored message: %+v, want %v", r, message.ErrMid)
+	if r := publish(t, h, explicitPush("k", "x", unstored-4, unstored-4))[0]; !errors.Is(r.Err, message.ErrIDTooLow) {
+		t.Errorf("below an unstored message: %+v, want %v", r, message.ErrIDTooLow)
 	}
 	if r := publish(t, h, explicitPush("k", "x", unstored+4, unstored+4))[0]; r.Err != nil || r.Subscribers != 1 {
 		t.Errorf("above it: %+v", r)
@@ -108,8 +108,8 @@ func TestExplicitIDBelowHighWaterMarkIsRefused(t *testing.T) {
 	if got := sinks[0].postedTo(c); len(got) != 2 || got[1].Mid != unstored+4 {
 		t.Errorf("posted %+v", got)
 	}
-	if r := publish(t, h, message.Push{Key: "k", Mids: message.Span{First: unstored + 8, Last: unstored + 8}})[0]; !errors.Is(r.Err, message.ErrMid) {
-		t.Errorf("unstored push: %+v, want %v", r, message.ErrMid)
+	if r := publish(t, h, message.Push{Key: "k", Mids: message.Span{First: unstored + 8, Last: unstored + 8}})[0]; !errors.Is(r.Err, message.ErrIDTooLow) {
+		t.Errorf("unstored push: %+v, want %v", r, message.ErrIDTooLow)
 	}
 }
 
@@ -138,7 +138,7 @@ func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 	}
 	// Each bucket has about eight of these keys, so its IDs move only a few steps ahead of the
 	// clock.
-	others(h, clock.id()+message.MidStep*60)
+	others(h, clock.id()+message.IDStep*60)
 
 	again, _ := openHub(t, s, 0, clock.install)
 	// After a restart, IDs begin above the stored ID limit, which is 10 s ahead of the clock.
@@ -211,13 +211,13 @@ func TestExplicitIDsAreEmittedInOrder(t *testing.T) {
 			for i := range 150 {
 				one := push("k", fmt.Sprint(p, i), time.Duration(p%3)*time.Minute)
 				if p%3 == 2 {
-					from := message.MidAt(time.Now()) + int64(i%40-20)*10_000
+					from := message.IDAt(time.Now()) + int64(i%40-20)*10_000
 					one.Mids = message.Span{First: from, Last: from + 10_000}
 				}
 				switch r := publish(t, h, one)[0]; {
 				case r.Err == nil:
 					accepted.Add(1)
-				case one.Mids == (message.Span{}) || !errors.Is(r.Err, message.ErrMid):
+				case one.Mids == (message.Span{}) || !errors.Is(r.Err, message.ErrIDTooLow):
 					t.Errorf("push of %+v: %v", one.Mids, r.Err)
 				}
 			}
@@ -241,8 +241,8 @@ func TestPushesAfterIDAheadOfClockGetHigherIDs(t *testing.T) {
 	ahead := clock.id() + 36_000_000_000
 	r := publish(t, h, explicitPush("k", "1", ahead-8, ahead-8), push("k", "2", 0), explicitPush("k", "3", ahead-8, ahead), push("k", "4", time.Minute))
 	for i := range r {
-		if r[i].Err != nil || r[i].Mid != ahead-8+int64(i)*message.MidStep {
-			t.Errorf("receipt %d: %+v, want ID %d", i, r[i], ahead-8+int64(i)*message.MidStep)
+		if r[i].Err != nil || r[i].Mid != ahead-8+int64(i)*message.IDStep {
+			t.Errorf("receipt %d: %+v, want ID %d", i, r[i], ahead-8+int64(i)*message.IDStep)
 		}
 	}
 	got := sinks[0].postedTo(c)
@@ -312,16 +312,16 @@ func TestLimitIsRaisedForPatternSubscribers(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), memory.New(memory.Config{})
 	h, sinks := openHub(t, backend, 1, clock.install)
-	limit, err := backend.MidLimit(t.Context())
+	limit, err := backend.IDLimit(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	last := limit &^ (message.MidStep - 1)
+	last := limit &^ (message.IDStep - 1)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	p, _ := subscribePattern(t, h, sinks[0], "k*", 2)
-	publish(t, h, explicitPush("k", "stored", last-message.MidStep, last-message.MidStep))
+	publish(t, h, explicitPush("k", "stored", last-message.IDStep, last-message.IDStep))
 	if r := publish(t, h, push("k", "live", 0))[0]; r.Mid != last {
-		t.Fatalf("an unstored message behind %d: %+v, want the last ID below the limit", last-message.MidStep, r)
+		t.Fatalf("an unstored message behind %d: %+v, want the last ID below the limit", last-message.IDStep, r)
 	}
 	h.Unsubscribe(sinks[0].id, c)
 	if r := publish(t, h, push("k", "more", 0))[0]; r.Err != nil || r.Mid <= last {

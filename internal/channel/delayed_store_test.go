@@ -128,8 +128,8 @@ func (s *lossyStore) Info(ctx context.Context, key string) (store.Info, error) {
 	return callWithResult(ctx, s, func(ctx context.Context) (store.Info, error) { return s.Store.Info(ctx, key) })
 }
 
-func (s *lossyStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
-	return callWithResult(ctx, s, func(ctx context.Context) (store.Info, error) { return s.Store.Own(ctx, key, owner) })
+func (s *lossyStore) ClaimKey(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+	return callWithResult(ctx, s, func(ctx context.Context) (store.Info, error) { return s.Store.ClaimKey(ctx, key, owner) })
 }
 
 func (s *lossyStore) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
@@ -279,7 +279,7 @@ func (n *crashingNode) injectFaults(t *testing.T) {
 		case 0:
 			p.hub.Look("k")
 		case 1:
-			p.hub.Reown()
+			p.hub.UpdateOwnership()
 		default:
 			if p.channel == nil {
 				n.start(t, p.crash(), false)

@@ -213,7 +213,7 @@ func (e *emitter) disconnectForGap(c *Channel) (touched SinkSet) {
 	}
 	e.stats.Torn.Add(1)
 	c.eachSlot(func(s slot) {
-		e.sinks[s.sink].Tear(c, s.ref)
+		e.sinks[s.sink].DisconnectForGap(c, s.ref)
 		touched.add(s.sink)
 	})
 	return touched

@@ -100,7 +100,7 @@ func (k *idClock) storeLimitInEpoch(ctx context.Context, epoch store.Epoch, limi
 func (k *idClock) firstLimit(epoch store.Epoch) int64 {
 	// When the node has just started, its own lower bound can be higher than the epoch's.
 	floor := max(epoch.Floor, k.floor.Load())
-	return max(k.limit.Load(), floor+idsIn(firstLimitMargin), message.MidAt(k.now())+k.ahead)
+	return max(k.limit.Load(), floor+idsIn(firstLimitMargin), message.IDAt(k.now())+k.ahead)
 }
 
 // wasLimitLost reports whether the store had lost this node's ID limit when the given epoch began.
@@ -150,7 +150,7 @@ func (k *idClock) advanceGeneration(owner *store.Owner) {
 // noteAbandonedAppend records that an append, for which no process waits any more, may still be on
 // its way to the store.
 func (k *idClock) noteAbandonedAppend() {
-	k.epoch.abandonedUntil.Store(message.MidAt(k.now().Add(maxAppendDelay)))
+	k.epoch.abandonedUntil.Store(message.IDAt(k.now().Add(maxAppendDelay)))
 }
 
 // leaveEpoch moves this node to a newer epoch after the store has refused to register it as the
@@ -225,7 +225,7 @@ func (k *idClock) currentOwner() *store.Owner {
 // cluster, and no append with an unknown outcome can still arrive. While the store is unreachable,
 // the node may then emit unstored messages even for keys of which it is not the registered owner.
 func (k *idClock) isSoleWriter() bool {
-	return !k.inCluster && message.MidAt(k.now()) >= k.epoch.abandonedUntil.Load()
+	return !k.inCluster && message.IDAt(k.now()) >= k.epoch.abandonedUntil.Load()
 }
 
 // needsClaimToResolve reports whether c has an append with an unknown outcome, and the node must

@@ -23,7 +23,7 @@ type faultyStore struct {
 	failRange    atomic.Bool // Range fails
 	failInfo     atomic.Bool // Info fails
 	failAppend   atomic.Bool // Append stores nothing and returns ErrUnknown
-	refuseClaims atomic.Bool // Own returns *store.OwnedError
+	refuseClaims atomic.Bool // ClaimKey returns *store.OwnedError
 	blockLimits  atomic.Bool // SetLimitIn waits until its context ends
 	isDown       atomic.Bool // all calls but Append fail
 
@@ -53,7 +53,7 @@ func (s *faultyStore) Info(ctx context.Context, key string) (store.Info, error) 
 	return s.Store.Info(ctx, key)
 }
 
-func (s *faultyStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+func (s *faultyStore) ClaimKey(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	s.claims.Add(1)
 	if s.isDown.Load() {
 		return store.Info{}, store.ErrUnavailable
@@ -61,7 +61,7 @@ func (s *faultyStore) Own(ctx context.Context, key string, owner store.Owner) (s
 	if s.refuseClaims.Load() {
 		return store.Info{}, &store.OwnedError{Epoch: owner.Epoch}
 	}
-	return s.Store.Own(ctx, key, owner)
+	return s.Store.ClaimKey(ctx, key, owner)
 }
 
 func (s *faultyStore) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
@@ -97,7 +97,7 @@ func openOwner(t *testing.T, backend store.Store, name string) (*channel.Hub, *s
 
 // pushAhead returns a push that asks for an ID ahead of the clock.
 func pushAhead(key, payload string, by time.Duration) message.Push {
-	p, id := push(key, payload, time.Hour), message.MidAt(time.Now().Add(by))
+	p, id := push(key, payload, time.Hour), message.IDAt(time.Now().Add(by))
 	p.Mids = message.Span{First: id, Last: id + 1000}
 	return p
 }
@@ -290,7 +290,7 @@ func TestUnstoredIDBelowUnknownAppendRespectsLimit(t *testing.T) {
 		publish(t, h, pushAhead("k", "first", 30*time.Minute))
 		publish(t, h, pushAhead("k", "unknown", 40*time.Minute))
 		r := publish(t, h, push("k", "live", 0))[0]
-		limit, err := s.MidLimit(t.Context())
+		limit, err := s.IDLimit(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

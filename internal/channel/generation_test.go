@@ -123,7 +123,7 @@ func TestKeyStaysClaimedDuringOutageAfterUnknownOutcome(t *testing.T) {
 func TestLateAppendIsRefusedAfterChannelReset(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*channel.Hub){
-		"the ring changes":   func(h *channel.Hub) { h.Reown() },
+		"the ring changes":   func(h *channel.Hub) { h.UpdateOwnership() },
 		"others have stored": func(h *channel.Hub) { h.Look("k") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -167,13 +167,13 @@ func TestLateAppendIsRefusedAfterKeyIsRegained(t *testing.T) {
 				publish(t, a, push("k", "1", time.Hour))
 				pushWithUnknownOutcome(t, a, time.Hour)
 				isRemote.Store(true)
-				a.Reown()
+				a.UpdateOwnership()
 				a.Relay("k")
 				a.Followed("k", (*s.delayed.Load())[0].Prev)
 				a.Look("k")
 				time.Sleep(2 * time.Second)
 				isRemote.Store(false)
-				a.Reown()
+				a.UpdateOwnership()
 				if !hasSubscribers {
 					subscribe(t, a, sinks[0], "k", 1)
 				}
@@ -184,18 +184,18 @@ func TestLateAppendIsRefusedAfterKeyIsRegained(t *testing.T) {
 	}
 }
 
-// partialOutageStore is like lateAppendStore, but Own and Info fail for the key "k" while isKeyDown
+// partialOutageStore is like lateAppendStore, but ClaimKey and Info fail for the key "k" while isKeyDown
 // is set.
 type partialOutageStore struct {
 	*lateAppendStore
 	isKeyDown atomic.Bool
 }
 
-func (s *partialOutageStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+func (s *partialOutageStore) ClaimKey(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	if key == "k" && s.isKeyDown.Load() {
 		return store.Info{}, store.ErrUnavailable
 	}
-	return s.lateAppendStore.Own(ctx, key, owner)
+	return s.lateAppendStore.ClaimKey(ctx, key, owner)
 }
 
 func (s *partialOutageStore) Info(ctx context.Context, key string) (store.Info, error) {

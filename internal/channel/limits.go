@@ -27,7 +27,7 @@ func (l *limits) checkPush(p *message.Push) error {
 		return err
 	}
 	if p.Mids != (message.Span{}) && p.Expire == 0 {
-		return fmt.Errorf("%w: only what is stored may have one of its own", message.ErrMid)
+		return fmt.Errorf("%w: only what is stored may have one of its own", message.ErrIDTooLow)
 	}
 	if len(p.IdemKey) > 0 {
 		if err := checkIdemKey(p); err != nil {

@@ -24,9 +24,9 @@ func (l *loader) init(cfg *Config) {
 	l.queue.init()
 	switch s := cfg.Store.(type) {
 	case store.RecordBatcher:
-		l.claim = (&batcher[store.Claim, store.Info]{call: s.OwnBatch, timeout: cfg.StoreTimeout}).do
+		l.claim = (&batcher[store.Claim, store.Info]{call: s.ClaimKeyBatch, timeout: cfg.StoreTimeout}).do
 	case store.Epochs:
-		l.claim = func(ctx context.Context, c store.Claim) (store.Info, error) { return s.Own(ctx, c.Key, c.Owner) }
+		l.claim = func(ctx context.Context, c store.Claim) (store.Info, error) { return s.ClaimKey(ctx, c.Key, c.Owner) }
 	}
 }
 

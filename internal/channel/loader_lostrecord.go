@@ -25,7 +25,7 @@ const recordLifetime = 29 * 24 * time.Hour
 // that message: the Prev of the first newer message or, if there is none, the key's last ID. The
 // result is false for a key that never had a stored message. The caller holds the bucket's lock.
 func (l *loader) isRecordLost(h *Hub, c *Channel, since, last int64) bool {
-	return c.state&loaded != 0 && last < c.lastStored && c.lastStored < since && c.lastStored > message.MidAt(h.clock.now().Add(-recordLifetime))
+	return c.state&loaded != 0 && last < c.lastStored && c.lastStored < since && c.lastStored > message.IDAt(h.clock.now().Add(-recordLifetime))
 }
 
 // resetIfRecordLost reports whether the store has lost the record of the channel's key. If so, it

@@ -67,8 +67,8 @@ func (s *evictingStore) Info(ctx context.Context, key string) (store.Info, error
 	return s.afterEviction(info), err
 }
 
-func (s *evictingStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
-	info, err := s.Store.Own(ctx, key, owner)
+func (s *evictingStore) ClaimKey(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+	info, err := s.Store.ClaimKey(ctx, key, owner)
 	return s.afterEviction(info), err
 }
 
@@ -99,7 +99,7 @@ func TestEvictionDuringOwnerChangeDisconnectsSubscribers(t *testing.T) {
 				b.follow(t, next, "k")
 			}
 			b.owner.Store(&next.name)
-			b.Reown()
+			b.UpdateOwnership()
 			if r := next.push(t, "k", "2", time.Minute); r.Err != nil {
 				t.Fatal(r.Err)
 			}
@@ -181,7 +181,7 @@ func TestSubscribersOfAKeyWithoutMessagesStay(t *testing.T) {
 	b.awaitPosted(t, c, 1)
 	backend.evictedUpTo.Store(a.push(t, "another key", "1", time.Minute).Mid)
 	b.owner.Store(&b.name)
-	b.Reown()
+	b.UpdateOwnership()
 	if r := b.push(t, "k", "1", time.Minute); r.Err != nil {
 		t.Fatal(r.Err)
 	}
@@ -207,7 +207,7 @@ func TestExpiryOfOldRecordKeepsSubscribers(t *testing.T) {
 					t.Fatal(r.Err)
 				}
 				time.Sleep(time.Duration(test.days) * 24 * time.Hour)
-				backend.evictedUpTo.Store(message.MidAt(time.Now()))
+				backend.evictedUpTo.Store(message.IDAt(time.Now()))
 				h.Look("k")
 				synctest.Wait()
 				if closed := len(sinks[0].postedBeforeKick) > 0; closed != test.closed {

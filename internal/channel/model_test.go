@@ -136,7 +136,7 @@ func (m *model) resume(t *rapid.T, r *modelReader, id int64) {
 			got = append(got, msg.Mid)
 			at = msg.Mid
 		}
-		r.resumedUpTo = max(r.resumedUpTo, p.Upto)
+		r.resumedUpTo = max(r.resumedUpTo, p.UpTo)
 		if p.Last {
 			break
 		}
@@ -160,9 +160,9 @@ func (m *model) push(t *rapid.T, p message.Push) {
 	switch {
 	case r.Err != nil && !asked:
 		t.Fatalf("push to %s: %v", p.Key, r.Err)
-	case errors.Is(r.Err, message.ErrMid) && subscribers == 0 && p.Mids.Last > max(k.last(), k.newestInChannel)+message.MidStep:
+	case errors.Is(r.Err, message.ErrIDTooLow) && subscribers == 0 && p.Mids.Last > max(k.last(), k.newestInChannel)+message.IDStep:
 		t.Fatalf("push to %s of %+v: %v; the last stored ID is %d, and no subscriber has a higher one", p.Key, p.Mids, r.Err, k.last())
-	case r.Err != nil && !errors.Is(r.Err, message.ErrMid) && !errors.Is(r.Err, message.ErrMidAhead):
+	case r.Err != nil && !errors.Is(r.Err, message.ErrIDTooLow) && !errors.Is(r.Err, message.ErrIDAhead):
 		t.Fatalf("push to %s of %+v: %v", p.Key, p.Mids, r.Err)
 	case r.Err != nil:
 		return
@@ -225,7 +225,7 @@ func (m *model) randomIDRange(t *rapid.T, k *modelKey) message.Span {
 	base := rapid.SampledFrom([]int64{0, k.last(), k.newestReceived, m.clock.id(), m.clock.id() + 35_999_990_000}).Draw(t, "base")
 	first := max(1, base+rapid.Int64Range(-20_000, 20_000).Draw(t, "offset"))
 	if first > 1<<53 {
-		first &^= message.MidStep - 1
+		first &^= message.IDStep - 1
 	}
 	return message.Span{First: first, Last: first + rapid.SampledFrom([]int64{0, 9999}).Draw(t, "length")}
 }

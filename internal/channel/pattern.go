@@ -10,8 +10,8 @@ import (
 	"gopush/internal/message"
 )
 
-// ErrPatterns is returned by SubscribePattern if a new pattern would exceed Config.MaxPatterns.
-var ErrPatterns = errors.New("max_patterns reached")
+// ErrTooManyPatterns is returned by SubscribePattern if a new pattern would exceed Config.MaxPatterns.
+var ErrTooManyPatterns = errors.New("max_patterns reached")
 
 // patternSet is the set of patterns that have subscribers. Each emitted message is matched against
 // them with only its bucket locked. The list is therefore immutable, and every change replaces it.
@@ -68,7 +68,7 @@ func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Chann
 	i := slices.IndexFunc(list, func(p patternSnapshot) bool { return p.channel.key == text })
 	if i < 0 {
 		if i = len(list); i >= p.maxPatterns {
-			return nil, 0, fmt.Errorf("%w: %d", ErrPatterns, p.maxPatterns)
+			return nil, 0, fmt.Errorf("%w: %d", ErrTooManyPatterns, p.maxPatterns)
 		}
 		list = append(list, patternSnapshot{channel: &Channel{key: text, isPattern: true}})
 	}
@@ -94,9 +94,9 @@ func (h *Hub) UnsubscribePattern(sink SinkID, c *Channel) {
 	p.replace(list)
 }
 
-// FollowPatternFor is like SubscribePattern, but subscribes another node. The caller passes that
-// node's number of subscribers to Weigh.
-func (h *Hub) FollowPatternFor(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
+// SubscribeNodePattern is like SubscribePattern, but subscribes another node. The caller passes that
+// node's number of subscribers to SetRemoteSubscribers.
+func (h *Hub) SubscribeNodePattern(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
 	c, ref, err = h.SubscribePattern(sink, text, spare)
 	if err != nil {
 		return nil, 0, err
@@ -109,8 +109,8 @@ func (h *Hub) FollowPatternFor(sink SinkID, text string, spare uint32) (c *Chann
 	return c, ref, nil
 }
 
-// UnfollowPatternFor undoes one FollowPatternFor of sink.
-func (h *Hub) UnfollowPatternFor(sink SinkID, c *Channel) {
+// UnsubscribeNodePattern undoes one SubscribeNodePattern of sink.
+func (h *Hub) UnsubscribeNodePattern(sink SinkID, c *Channel) {
 	p := &h.emitter.patterns
 	p.mu.Lock()
 	c.extra.remoteNodes--

@@ -86,8 +86,8 @@ func TestPatternsAreLimited(t *testing.T) {
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, func(c *channel.Config) { c.MaxPatterns, c.MaxKeyBytes = 2, 3 })
 	first, _ := subscribePattern(t, h, sinks[0], "a", 1)
 	subscribePattern(t, h, sinks[0], "b", 2)
-	if _, _, err := h.SubscribePattern(sinks[0].id, "c", 3); !errors.Is(err, channel.ErrPatterns) {
-		t.Errorf("a third pattern: %v, want %v", err, channel.ErrPatterns)
+	if _, _, err := h.SubscribePattern(sinks[0].id, "c", 3); !errors.Is(err, channel.ErrTooManyPatterns) {
+		t.Errorf("a third pattern: %v, want %v", err, channel.ErrTooManyPatterns)
 	}
 	subscribePattern(t, h, sinks[0], "b", 3)
 	if _, _, err := h.SubscribePattern(sinks[0].id, "long", 3); !errors.Is(err, message.ErrKey) {

@@ -19,13 +19,13 @@ func (h *Hub) Position() int64 {
 	switch {
 	case h.cfg.Owns == nil:
 	case h.clock.isLimitStale(now) && h.reader.isStoreHealthy():
-		position = message.MidAt(now)
+		position = message.IDAt(now)
 	default:
 		// After a change of owners, this node's IDs can be ahead of the time (see epoch.go). Other
 		// nodes may not have noticed the change yet, and still assign lower IDs.
-		position = min(position, message.MidAt(now))
+		position = min(position, message.IDAt(now))
 	}
-	return alignID(position) - message.MidStep
+	return alignID(position) - message.IDStep
 }
 
 // SharedPosition is like Position, but returns an earlier position to allow for other nodes whose
@@ -41,15 +41,15 @@ func (h *Hub) SharedPosition() int64 {
 
 const maxSkew = time.Second // how far the clocks of nodes may differ
 
-// Moment returns an ID that is below those of all later pushes on any node. It allows for clock
+// RecentID returns an ID that is below those of all later pushes on any node. It allows for clock
 // differences of up to a second.
-func (h *Hub) Moment() int64 { return message.MidAt(h.clock.now().Add(-maxSkew)) }
+func (h *Hub) Moment() int64 { return message.IDAt(h.clock.now().Add(-maxSkew)) }
 
-// Furthest returns an upper bound for the IDs that this node has assigned to unstored messages. The
+// HighestID returns an upper bound for the IDs that this node has assigned to unstored messages. The
 // bound is normally just above Position. It is further away while the store is unreachable and IDs
 // have fallen behind the clock, because Position then excludes the reserve of IDs below the ID
 // limit.
-func (h *Hub) Furthest() int64 { return h.clock.highestAssigned() }
+func (h *Hub) HighestID() int64 { return h.clock.highestAssigned() }
 
 func (r *reader) isStoreHealthy() bool {
 	s, ok := r.store.(store.Health)

@@ -34,12 +34,12 @@ func TestPositionOfAnIdleNode(t *testing.T) {
 		publish(t, h, push("k", "before", time.Minute))
 		clock.advance(time.Hour)
 		backend.isDown.Store(true)
-		if position := h.Position(); position >= clock.id()-message.MidAt(time.Unix(1, 0)) {
+		if position := h.Position(); position >= clock.id()-message.IDAt(time.Unix(1, 0)) {
 			t.Errorf("Position = %d while the store is down: IDs of other nodes fall behind the clock", position)
 		}
 		backend.isDown.Store(false)
 		position := h.Position()
-		if old := clock.id() - message.MidAt(time.Unix(1, 0)); position < old {
+		if old := clock.id() - message.IDAt(time.Unix(1, 0)); position < old {
 			t.Errorf("after an hour without a push Position = %d, want at least %d, a second ago", position, old)
 		}
 		if r := publish(t, h, push("k", "after", expire))[0]; r.Err != nil || r.Mid <= position {
@@ -53,7 +53,7 @@ func TestPositionOfAnIdleNode(t *testing.T) {
 func TestPositionBeforeTheFirstID(t *testing.T) {
 	t.Parallel()
 	h, _ := openHub(t, memory.New(memory.Config{}), 1, func(c *channel.Config) { c.Owns = func(string) bool { return true } })
-	before := message.MidAt(time.Now().Add(-time.Second))
+	before := message.IDAt(time.Now().Add(-time.Second))
 	position := h.Position()
 	if r := publish(t, h, push("k", "first", time.Minute))[0]; r.Err != nil || position < before || r.Mid <= position {
 		t.Errorf("Position = %d, want at least %d and below the first ID, %d (%v)", position, before, r.Mid, r.Err)

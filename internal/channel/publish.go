@@ -43,10 +43,10 @@ type pendingPush struct {
 // to the same key are emitted in the given order. If one fails, the later pushes to that key are
 // skipped.
 //
-// Publish first waits until the sinks have room (Admit), and then takes at most about twice
+// Publish first waits until the sinks have room (AwaitRoom), and then takes at most about twice
 // store_timeout. It ignores ctx, so that the caller learns the outcome of every push.
 func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Receipt {
-	h.Admit()
+	h.AwaitRoom()
 	c := newCall(&h.Stats, len(pushes), 0, nil)
 	h.Flush(h.startPushes(c, pushes))
 	if !c.finishStarting() {
@@ -63,7 +63,7 @@ func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Rece
 // loop's sink. done may run on any goroutine, even before Start returns, and with a lock held. It
 // must neither block nor call the hub.
 //
-// The caller must check Crowded before Start. After one or more calls, it must pass the returned
+// The caller must check IsFull before Start. After one or more calls, it must pass the returned
 // SinkSet to Flush; storing begins only then. The pushes must not be modified until the receipts
 // arrive.
 func (h *Hub) Start(from SinkID, pushes []message.Push, done func([]message.Receipt)) (receipts []message.Receipt, posted SinkSet) {

@@ -38,9 +38,9 @@ const pageMessages = 1024
 // Page is a part of the messages that a resuming subscriber has missed.
 type Page struct {
 	Messages []message.Message // oldest first
-	// Upto is an ID up to which all messages have been emitted. The page has no message above it.
-	Upto int64
-	Last bool // the page reaches the last stored message up to Upto
+	// UpTo is an ID up to which all messages have been emitted. The page has no message above it.
+	UpTo int64
+	Last bool // the page reaches the last stored message up to UpTo
 	Gap  bool // some messages after the requested position no longer exist
 	// From is meaningful if Gap is true. It is the first ID that is still available or, if no
 	// message is available, the key's last ID.
@@ -80,7 +80,7 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 // newPage builds a Page from the messages that were found with id < ID <= upTo. last is the ID of
 // the last stored message whose ID is at most upTo, and since is the key's Info.Since.
 func newPage(found []message.Message, id, upTo, last, since int64) Page {
-	p := Page{Messages: found, Upto: upTo, Last: len(found) == 0 || found[len(found)-1].Mid >= last, From: last, Since: since}
+	p := Page{Messages: found, UpTo: upTo, Last: len(found) == 0 || found[len(found)-1].Mid >= last, From: last, Since: since}
 	if len(found) > 0 {
 		p.From = found[0].Mid
 	} else {
@@ -216,7 +216,7 @@ func (r *reader) findGap(ctx context.Context, key string, id, last, since int64,
 	case len(p.Messages) > 0 && p.Messages[0].Prev > id:
 		p.Gap = true
 	case !p.Last:
-		newest, err := r.store.Range(ctx, key, id+1, p.Upto, true, 1, 0)
+		newest, err := r.store.Range(ctx, key, id+1, p.UpTo, true, 1, 0)
 		if err != nil {
 			return err
 		}
@@ -227,10 +227,10 @@ func (r *reader) findGap(ctx context.Context, key string, id, last, since int64,
 }
 
 // readPage reads one page of the messages of key whose ID is greater than the argument after. The
-// messages are meant to be emitted, so it uses RangeFirm if the store has that method.
+// messages are meant to be emitted, so it uses RangeDurable if the store has that method.
 func (r *reader) readPage(ctx context.Context, key string, after int64) ([]message.Message, error) {
 	if s, ok := r.store.(store.DurableReader); ok {
-		return s.RangeFirm(ctx, key, after+1, pageBytes)
+		return s.RangeDurable(ctx, key, after+1, pageBytes)
 	}
 	return r.store.Range(ctx, key, after+1, math.MaxInt64, false, 0, pageBytes)
 }

@@ -18,7 +18,7 @@ const failoverTime = time.Minute
 // does not know it yet.
 func (r *reader) confirmLast(ctx context.Context, h *Hub, key string, last int64) error {
 	backend, ok := r.store.(store.Replicated)
-	if !ok || last < message.MidAt(h.clock.now().Add(-failoverTime)) || last <= h.table.snapshotOf(key).lastStored {
+	if !ok || last < message.IDAt(h.clock.now().Add(-failoverTime)) || last <= h.table.snapshotOf(key).lastStored {
 		return nil
 	}
 	return backend.AwaitReplicas(ctx, key)

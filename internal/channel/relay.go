@@ -9,7 +9,7 @@ import (
 // A relay is a channel whose key another node owns. The owner sends the messages that it emits over
 // a link. This is the feed.
 //
-//	Relay ─> Followed ─> Feed ─> emit
+//	StartRelay ─> BeginFeed ─> Feed ─> emit
 //	            └─ if messages were missed: loader.sync reads them from the store first
 //
 // Whenever the feed begins, with the same owner or a new one, the owner reports the ID up to
@@ -30,8 +30,8 @@ const (
 func (h *Hub) isRemote(key string) bool { return h.cfg.Owns != nil && !h.cfg.Owns(key) }
 
 // becomeRelay makes c a relay, a channel that gets its messages from the key's owner, without
-// waiting for Hub.Reown. If this node may have appended to the key, the key is queued for
-// Hub.Strays, so that the new owner learns of those messages. The caller holds the bucket's lock.
+// waiting for Hub.UpdateOwnership. If this node may have appended to the key, the key is queued for
+// Hub.AwaitNonOwnerWrites, so that the new owner learns of those messages. The caller holds the bucket's lock.
 func (r *relayTracker) becomeRelay(c *Channel) {
 	if c.state&relayed == 0 && c.state&(loaded|hasEmitted) != 0 {
 		r.nonOwnerWrites.add(c.key)
@@ -55,7 +55,7 @@ func (c *Channel) markRelay() {
 }
 
 // prepareListener prepares c for a new listener when another node owns the key. If c does not know
-// yet where the owner's messages continue, the listener starts at Hub.Moment, about a second ago.
+// yet where the owner's messages continue, the listener starts at Hub.RecentID, about a second ago.
 // Messages that are stored before the owner starts sending are read from the store later. The
 // caller holds the bucket's lock.
 func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
@@ -83,8 +83,8 @@ func (r *relayTracker) setPosition(h *Hub, c *Channel, id int64) {
 	}
 }
 
-// Relay prepares the channel of key to accept the messages of the key's owner through Feed, until
-// Unrelay is called. It returns the ID up to which the channel has emitted, or 0 if that is not
+// StartRelay prepares the channel of key to accept the messages of the key's owner through Feed, until
+// StopRelay is called. It returns the ID up to which the channel has emitted, or 0 if that is not
 // known yet. If this node has become the key's owner in the meantime, the channel stays as it is.
 func (h *Hub) Relay(key string) (highWater int64) {
 	at := h.table.lock(key)
@@ -100,9 +100,9 @@ func (h *Hub) Relay(key string) (highWater int64) {
 	return highWater
 }
 
-// Unrelay undoes Relay and returns true. If key has listeners or work in progress, it does nothing
+// StopRelay undoes StartRelay and returns true. If key has listeners or work in progress, it does nothing
 // and returns false.
-func (h *Hub) Unrelay(key string) bool {
+func (h *Hub) StopRelay(key string) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	c := at.bucket.find(at.hash, key)
@@ -130,7 +130,7 @@ func (at location) resetRelay() {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// Placed reports whether a new subscriber of key would be posted all later messages. If another
+// HasPosition reports whether a new subscriber of key would be posted all later messages. If another
 // node owns the key, this node must know where the owner's messages continue. Otherwise it must
 // know the key's last stored ID for certain.
 func (h *Hub) Placed(key string) bool {
@@ -143,7 +143,7 @@ func (h *Hub) Placed(key string) bool {
 	return c != nil && c.state.isUpToDate()
 }
 
-// Load reads the last ID of key from the store, unless Placed already reports true for the key.
+// Load reads the last ID of key from the store, unless HasPosition already reports true for the key.
 // Afterwards, a new subscriber does not skip any message that another node has stored or will
 // store.
 func (h *Hub) Load(ctx context.Context, key string) error {
@@ -186,7 +186,7 @@ func (r *relayTracker) setLastStored(h *Hub, c *Channel, last int64) {
 	}
 }
 
-// Followed tells the hub that the owner of key starts sending the key's messages to this node. upTo
+// BeginFeed tells the hub that the owner of key starts sending the key's messages to this node. upTo
 // is the ID up to which the owner has emitted, and Feed will deliver the messages with higher IDs.
 // Earlier messages that this node has not emitted are read from the store.
 func (h *Hub) Followed(key string, upTo int64) {
@@ -208,7 +208,7 @@ func (h *Hub) Followed(key string, upTo int64) {
 }
 
 // Feed emits m, which the owner of its key has emitted and sent to this node. Messages must be
-// passed in the owner's order. Unless Relay was called for the key, m is not emitted, but may
+// passed in the owner's order. Unless StartRelay was called for the key, m is not emitted, but may
 // trigger a read of the store. The caller must pass touched to Flush after one or more calls.
 func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	at := h.table.lock(m.Key)
@@ -271,7 +271,7 @@ func (c *Channel) holdBack(m *message.Message) {
 	}
 }
 
-// Look tells the hub that another node may have stored messages for key. The hub reads the store
+// Resync tells the hub that another node may have stored messages for key. The hub reads the store
 // now if the channel is in use, and otherwise before its next use.
 func (h *Hub) Look(key string) {
 	at := h.table.lock(key)

@@ -11,7 +11,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// Strays reports every key that the hub has appended to without owning it, and does not return an
+// AwaitNonOwnerWrites reports every key that the hub has appended to without owning it, and does not return an
 // empty result before its context ends.
 func TestAllNonOwnerWritesAreReported(t *testing.T) {
 	t.Parallel()
@@ -32,7 +32,7 @@ func TestAllNonOwnerWritesAreReported(t *testing.T) {
 	})
 	reported := map[string]bool{}
 	for len(reported) < keys {
-		found := b.Strays(ctx)
+		found := b.AwaitNonOwnerWrites(ctx)
 		if len(found) == 0 {
 			t.Fatalf("got an empty result after %d of %d keys: %v", len(reported), keys, ctx.Err())
 		}

@@ -27,8 +27,8 @@ type Store interface {
 type sharedStore struct {
 	Store
 	isDown            atomic.Bool
-	beforeInfoOrClaim func() // if set, called before Info and Own
-	beforeClaim       func() // if set, called before Own
+	beforeInfoOrClaim func() // if set, called before Info and ClaimKey
+	beforeClaim       func() // if set, called before ClaimKey
 	beforeRange       func() // if set, called before Range
 	afterAppend       func() // if set, called after Append has stored
 }
@@ -82,7 +82,7 @@ func (s *sharedStore) SetLimitIn(ctx context.Context, epoch int64, node string, 
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-func (s *sharedStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+func (s *sharedStore) ClaimKey(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	if s.isDown.Load() {
 		return store.Info{}, store.ErrUnavailable
 	}
@@ -92,7 +92,7 @@ func (s *sharedStore) Own(ctx context.Context, key string, owner store.Owner) (s
 	if s.beforeClaim != nil {
 		s.beforeClaim()
 	}
-	return s.Store.Own(ctx, key, owner)
+	return s.Store.ClaimKey(ctx, key, owner)
 }
 
 // member is a hub in a test cluster. The hubs pass messages to each other without a network.
@@ -119,7 +119,7 @@ type feeder struct {
 
 type feedItem struct {
 	message *message.Message
-	upTo    int64 // if message is nil: the ID to pass to Hub.Followed
+	upTo    int64 // if message is nil: the ID to pass to Hub.BeginFeed
 	key     string
 }
 
@@ -130,9 +130,9 @@ func (f *feeder) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 }
 
 func (f *feeder) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) { closed <- 0 }
-func (f *feeder) Tear(*channel.Channel, uint32)                                    {}
-func (f *feeder) Admit()                                                           {}
-func (f *feeder) Crowded() bool                                                    { return false }
+func (f *feeder) DisconnectForGap(*channel.Channel, uint32)                        {}
+func (f *feeder) AwaitRoom()                                                       {}
+func (f *feeder) IsFull() bool                                                     { return false }
 
 func (f *feeder) Flush() {
 	select {
@@ -231,7 +231,7 @@ func (m *member) push(t *testing.T, key, payload string, expire time.Duration) m
 // pushAgo stores a message as if it had been pushed a while ago.
 func (m *member) pushAgo(t *testing.T, key, payload string, ago time.Duration) message.Receipt {
 	t.Helper()
-	id := message.MidAt(time.Now().Add(-ago))
+	id := message.IDAt(time.Now().Add(-ago))
 	r := m.Publish(t.Context(), []message.Push{
 		{Key: key, Payload: []byte(payload), Expire: time.Minute, Mids: message.Span{First: id, Last: id + 1000}},
 	})[0]
@@ -255,7 +255,7 @@ func (m *member) follow(t *testing.T, owner *member, key string) {
 	t.Helper()
 	highWater := m.Relay(key)
 	owner.feeder.connect(m)
-	_, _, upTo, err := owner.FollowFor(t.Context(), owner.feeder.id, key, highWater, 1)
+	_, _, upTo, err := owner.SubscribeNode(t.Context(), owner.feeder.id, key, highWater, 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -469,7 +469,7 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	b.follow(t, a, "k")
 	a.push(t, "k", "4", time.Minute)
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
-		got, last := textOf(page.Messages), max(first.Mid, page.Upto)
+		got, last := textOf(page.Messages), max(first.Mid, page.UpTo)
 		for _, m := range b.sink.postedTo(c) {
 			if m.Mid > last {
 				got, last = got+string(m.Payload), m.Mid
@@ -642,7 +642,7 @@ func TestSubscriberOfRelayWithoutPositionMissesNothing(t *testing.T) {
 	for name, begin := range map[string]func(a, b *member){
 		"followed":   func(a, b *member) { b.follow(t, a, "k") },
 		"loaded":     func(_, b *member) { _ = b.Load(t.Context(), "k") },
-		"taken over": func(_, b *member) { b.owner.Store(&b.name); b.Reown() },
+		"taken over": func(_, b *member) { b.owner.Store(&b.name); b.UpdateOwnership() },
 		"pushed to":  func(_, b *member) { b.push(t, "k", "", time.Minute) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -693,7 +693,7 @@ func TestSubscriberDuringLoadMissesNothing(t *testing.T) {
 	}
 }
 
-// The owner of a key has changed, and a client subscribes before Reown reaches that key. The hub
+// The owner of a key has changed, and a client subscribes before UpdateOwnership reaches that key. The hub
 // must still report the key, so that the new owner reads the store: it may not know this node's
 // last message.
 func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
@@ -703,18 +703,18 @@ func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	a.push(t, "k", "1", time.Minute)
 	a.owner.Store(&b.name)
 	a.subscribe(t, "k")
-	_, movedKeys := a.Reown()
+	_, movedKeys := a.UpdateOwnership()
 	if len(movedKeys) == 0 {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		movedKeys = a.Strays(ctx)
+		movedKeys = a.AwaitNonOwnerWrites(ctx)
 	}
 	if len(movedKeys) != 1 || movedKeys[0] != "k" {
 		t.Errorf("the reported keys are %q, want k", movedKeys)
 	}
 }
 
-// The owner is told that another node has stored a message (Look), while its own append is in
+// The owner is told that another node has stored a message (Resync), while its own append is in
 // progress and the key has no subscribers. A node that subscribes afterwards must start above that
 // message.
 func TestFeedAfterResyncStartsAboveMessageOfOtherNode(t *testing.T) {
@@ -741,7 +741,7 @@ func TestFeedAfterResyncStartsAboveMessageOfOtherNode(t *testing.T) {
 	if r := <-pushed; r.Err != nil || foreign.Err != nil {
 		t.Fatal(r.Err, foreign.Err)
 	}
-	if _, _, upTo, err := a.FollowFor(t.Context(), a.feeder.id, "k", 0, 1); err != nil || upTo < foreign.Mid {
+	if _, _, upTo, err := a.SubscribeNode(t.Context(), a.feeder.id, "k", 0, 1); err != nil || upTo < foreign.Mid {
 		t.Errorf("the feed starts after %d, %v; a message was stored as %d", upTo, err, foreign.Mid)
 	}
 }
@@ -777,7 +777,7 @@ func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 			if from == "remote" {
 				relay, there := hub(false)
 				subscribe(t, relay, there, "k", 1)
-				owner.FollowFor(t.Context(), at.id, "k", relay.Relay("k"), 1)
+				owner.SubscribeNode(t.Context(), at.id, "k", relay.Relay("k"), 1)
 			} else {
 				subscribe(t, owner, at, "k", 1)
 			}
@@ -867,7 +867,7 @@ func (r *ownerChanger) agreeOnOwner(t *testing.T) {
 	t.Helper()
 	for i, m := range r.all {
 		m.owner.Store(&r.all[r.owner].name)
-		_, movedKeys := m.Reown()
+		_, movedKeys := m.UpdateOwnership()
 		if i != r.owner {
 			m.follow(t, r.all[r.owner], "k")
 			for _, key := range movedKeys {
@@ -890,7 +890,7 @@ func (r *ownerChanger) injectEvent(t *testing.T, random *rand.Rand, outageOdds i
 		r.owner = 1 - r.owner
 		m := r.all[random.IntN(2)]
 		m.owner.Store(&r.all[r.owner].name)
-		m.Reown()
+		m.UpdateOwnership()
 	case 3:
 		r.agreeOnOwner(t)
 	case 4:
@@ -946,7 +946,7 @@ func testDeliveryAcrossOwners(t *testing.T, random *rand.Rand) {
 	awaitCtx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	for i, m := range all {
-		for _, key := range m.Strays(awaitCtx) {
+		for _, key := range m.AwaitNonOwnerWrites(awaitCtx) {
 			all[1-i].Look(key)
 		}
 	}
@@ -1015,7 +1015,7 @@ func TestStaleOwnerReportsKeysWithoutChannels(t *testing.T) {
 		}
 	}
 	a.owner.Store(&b.name)
-	_, movedKeys := a.Reown()
+	_, movedKeys := a.UpdateOwnership()
 	reported := map[string]bool{}
 	for _, key := range movedKeys {
 		reported[key] = true

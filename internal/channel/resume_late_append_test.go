@@ -15,7 +15,7 @@ import (
 )
 
 // pausingStore is like lateAppendStore, but the test can pause its calls with gates, which are Go
-// channels. One gate blocks the next Own before it runs, and the other blocks the next Info before
+// channels. One gate blocks the next ClaimKey before it runs, and the other blocks the next Info before
 // it returns. Closing a gate lets the call continue.
 type pausingStore struct {
 	*lateAppendStore
@@ -28,9 +28,9 @@ func waitAtGate(gate *atomic.Pointer[chan struct{}]) {
 	}
 }
 
-func (s *pausingStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+func (s *pausingStore) ClaimKey(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	waitAtGate(&s.claimGate)
-	return s.lateAppendStore.Own(ctx, key, owner)
+	return s.lateAppendStore.ClaimKey(ctx, key, owner)
 }
 
 func (s *pausingStore) Info(ctx context.Context, key string) (store.Info, error) {
@@ -121,7 +121,7 @@ func TestClientResumedAtRelayLearnsOfLateAppend(t *testing.T) {
 					c.Node, c.StoreTimeout, c.Owns = "b", time.Second, func(string) bool { return bOwns.Load() }
 				})
 				subscribe(t, a, atA[0], "k", 1)
-				link, _, upTo, err := a.FollowFor(t.Context(), atA[1].id, "k", b.Relay("k"), 1)
+				link, _, upTo, err := a.SubscribeNode(t.Context(), atA[1].id, "k", b.Relay("k"), 1)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -134,7 +134,7 @@ func TestClientResumedAtRelayLearnsOfLateAppend(t *testing.T) {
 				pushed := a
 				if owns {
 					bOwns.Store(true)
-					b.Reown()
+					b.UpdateOwnership()
 					pushed = b
 				}
 				if r := publish(t, pushed, push("k", "next", time.Hour))[0]; r.Err != nil {

@@ -31,7 +31,7 @@ type clientEvent struct {
 	id     int64     // ID of the message, or position of the resume
 	prev   int64     // Prev of the message
 	gap    bool      // the resume reported a gap
-	upTo   int64     // Upto of the resume's first page
+	upTo   int64     // UpTo of the resume's first page
 	since  time.Time // when the resume began
 }
 
@@ -58,10 +58,13 @@ func (s *clientSink) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<
 	s.closed = true
 	closed <- 1
 }
-func (s *clientSink) Tear(c *channel.Channel, ref uint32) { s.Kick(c, ref, nil, make(chan int, 1)) }
-func (s *clientSink) Flush()                              {}
-func (s *clientSink) Admit()                              {}
-func (s *clientSink) Crowded() bool                       { return false }
+
+func (s *clientSink) DisconnectForGap(c *channel.Channel, ref uint32) {
+	s.Kick(c, ref, nil, make(chan int, 1))
+}
+func (s *clientSink) Flush()       {}
+func (s *clientSink) AwaitRoom()   {}
+func (s *clientSink) IsFull() bool { return false }
 
 func (s *clientSink) take() (posted []message.Message, closed bool) {
 	s.mu.Lock()
@@ -98,7 +101,7 @@ func (d *resumingClient) connect(ctx context.Context, at int, limit time.Duratio
 			return
 		}
 		if first {
-			d.events = append(d.events, clientEvent{member: m.name, id: d.position, gap: page.Gap, upTo: page.Upto, since: began})
+			d.events = append(d.events, clientEvent{member: m.name, id: d.position, gap: page.Gap, upTo: page.UpTo, since: began})
 		} else if page.Gap {
 			d.events[len(d.events)-1].gap = true
 		}

@@ -5,12 +5,12 @@ import "context"
 // The methods in this file are the single-node versions of methods of package cluster. The cluster
 // versions may block and fail; these do neither.
 
-// Near reports whether this node receives every new message of the key. On a single node it always
+// Receiving reports whether this node receives every new message of the key. On a single node it always
 // does.
-func (h *Hub) Near(string) bool { return true }
+func (h *Hub) Receiving(string) bool { return true }
 
-// Approach makes this node receive the messages of the key. On a single node it does nothing.
-func (h *Hub) Approach(context.Context, string) error { return nil }
+// StartReceiving makes this node receive the messages of the key. On a single node it does nothing.
+func (h *Hub) StartReceiving(context.Context, string) error { return nil }
 
 // CountSubscribers returns how many connections subscribe to each of keys, as Subscribers does.
 func (h *Hub) CountSubscribers(_ context.Context, keys []string) ([]int, error) {

@@ -24,20 +24,20 @@ func (h *Hub) Flush(set SinkSet) {
 	}
 }
 
-// Crowded reports whether the queue of any sink is full. A publisher must then wait, either in
-// Admit or by checking again later.
-func (h *Hub) Crowded() bool {
+// IsFull reports whether the queue of any sink is full. A publisher must then wait, either in
+// AwaitRoom or by checking again later.
+func (h *Hub) IsFull() bool {
 	for _, s := range h.emitter.sinks {
-		if s.Crowded() {
+		if s.IsFull() {
 			return true
 		}
 	}
 	return false
 }
 
-// Admit waits until each sink in turn has room in its queue.
-func (h *Hub) Admit() {
+// AwaitRoom waits until each sink in turn has room in its queue.
+func (h *Hub) AwaitRoom() {
 	for _, s := range h.emitter.sinks {
-		s.Admit()
+		s.AwaitRoom()
 	}
 }

@@ -97,14 +97,14 @@ func TestStartDeliversLaterReceiptsToCallback(t *testing.T) {
 	}
 }
 
-// unreadableStore is a store whose Info and Own always fail.
+// unreadableStore is a store whose Info and ClaimKey always fail.
 type unreadableStore struct{ *memory.Store }
 
 func (unreadableStore) Info(context.Context, string) (store.Info, error) {
 	return store.Info{}, store.ErrUnavailable
 }
 
-func (unreadableStore) Own(context.Context, string, store.Owner) (store.Info, error) {
+func (unreadableStore) ClaimKey(context.Context, string, store.Owner) (store.Info, error) {
 	return store.Info{}, store.ErrUnavailable
 }
 

@@ -7,8 +7,8 @@ import (
 	"gopush/internal/message"
 )
 
-// ErrSubscribers is returned by Subscribe if the key already has MaxSubscribersPerKey subscribers.
-var ErrSubscribers = errors.New("max_subscribers_per_key reached")
+// ErrTooManySubscribers is returned by Subscribe if the key already has MaxSubscribersPerKey subscribers.
+var ErrTooManySubscribers = errors.New("max_subscribers_per_key reached")
 
 // Subscribe subscribes a connection of sink to key. It never waits for the store. All messages with
 // an ID above startID will be posted to the sink. All other messages are already in the store, or
@@ -24,7 +24,7 @@ func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref 
 	defer b.mu.Unlock()
 	c = b.open(hash, key)
 	if limit := h.limits.maxSubscribers.Load(); limit > 0 && int64(c.localSubscribers()) >= limit {
-		return nil, 0, 0, ErrSubscribers
+		return nil, 0, 0, ErrTooManySubscribers
 	}
 	h.prepareListener(b, c)
 	h.Stats.Subscribed.Add(1)
@@ -54,7 +54,7 @@ func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
 // that was emitted earlier.
 //
 // In a cluster, an ID that is too high would hide messages that another node stores. A channel that
-// has not read the store yet therefore starts no later than Hub.Moment.
+// has not read the store yet therefore starts no later than Hub.RecentID.
 func (h *Hub) prepareListener(b *bucket, c *Channel) {
 	switch {
 	case h.isRemote(c.key):
@@ -104,14 +104,14 @@ func (h *Hub) Unfollow(sink SinkID, c *Channel) {
 	b.releaseIfUnused(hash, c)
 }
 
-// FollowFor subscribes another node to key through sink. That node has already emitted the key's
+// SubscribeNode subscribes another node to key through sink. That node has already emitted the key's
 // messages up to id, so later messages get higher IDs. All messages with an ID above the result
 // highWater will be posted. The other node is not itself counted as a subscriber; pass its number
-// of subscribers to Weigh. ref and spare have the same meaning as in Subscribe.
+// of subscribers to SetRemoteSubscribers. ref and spare have the same meaning as in Subscribe.
 //
-// FollowFor may block until ctx ends while it reads the store. Each call must be undone by one
-// UnfollowFor.
-func (h *Hub) FollowFor(ctx context.Context, sink SinkID, key string, id int64, spare uint32) (c *Channel, ref uint32, highWater int64, err error) {
+// SubscribeNode may block until ctx ends while it reads the store. Each call must be undone by one
+// UnsubscribeNode.
+func (h *Hub) SubscribeNode(ctx context.Context, sink SinkID, key string, id int64, spare uint32) (c *Channel, ref uint32, highWater int64, err error) {
 	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
 		return nil, 0, 0, err
 	}
@@ -132,8 +132,8 @@ func (h *Hub) FollowFor(ctx context.Context, sink SinkID, key string, id int64, 
 	return c, ref, highWater, nil
 }
 
-// UnfollowFor undoes one FollowFor of sink.
-func (h *Hub) UnfollowFor(sink SinkID, c *Channel) {
+// UnsubscribeNode undoes one SubscribeNode of sink.
+func (h *Hub) UnsubscribeNode(sink SinkID, c *Channel) {
 	at := h.table.lock(c.key)
 	defer at.bucket.mu.Unlock()
 	c.extra.remoteNodes--
@@ -141,9 +141,9 @@ func (h *Hub) UnfollowFor(sink SinkID, c *Channel) {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// Weigh sets the total number of connections on other nodes that subscribe to c through sink. c may
+// SetRemoteSubscribers sets the total number of connections on other nodes that subscribe to c through sink. c may
 // belong to a key or a pattern.
-func (h *Hub) Weigh(sink SinkID, c *Channel, n int) {
+func (h *Hub) SetRemoteSubscribers(sink SinkID, c *Channel, n int) {
 	if c.isPattern {
 		h.emitter.patterns.setRemoteSubscribers(sink, c, n)
 		return

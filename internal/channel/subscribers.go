@@ -19,8 +19,8 @@ func (h *Hub) Subscribers(key string) int {
 	return 0
 }
 
-// OwnSubscribers returns how many connections of this node subscribe to key.
-func (h *Hub) OwnSubscribers(key string) int {
+// LocalSubscribers returns how many connections of this node subscribe to key.
+func (h *Hub) LocalSubscribers(key string) int {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	if c := at.bucket.find(at.hash, key); c != nil {
@@ -29,8 +29,8 @@ func (h *Hub) OwnSubscribers(key string) int {
 	return 0
 }
 
-// Listening returns two counts for key. subscribers includes the subscribers on other nodes, as
-// reported by Weigh. listeners additionally includes blocking reads, other nodes that receive the
+// CountListeners returns two counts for key. subscribers includes the subscribers on other nodes, as
+// reported by SetRemoteSubscribers. listeners additionally includes blocking reads, other nodes that receive the
 // key's messages, and reads of the store that keep the channel alive (see table.pin).
 func (h *Hub) Listening(key string) (subscribers, listeners int) {
 	at := h.table.lock(key)

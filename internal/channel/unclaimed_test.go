@@ -44,11 +44,11 @@ func (s *remoteStore) InfoBatch(ctx context.Context, keys []string) []store.Resu
 	return results
 }
 
-func (s *remoteStore) OwnBatch(ctx context.Context, claims []store.Claim) []store.Result[store.Info] {
+func (s *remoteStore) ClaimKeyBatch(ctx context.Context, claims []store.Claim) []store.Result[store.Info] {
 	s.waitRoundTrip()
 	results := make([]store.Result[store.Info], len(claims))
 	for i, c := range claims {
-		results[i].Value, results[i].Err = s.Own(ctx, c.Key, c.Owner)
+		results[i].Value, results[i].Err = s.ClaimKey(ctx, c.Key, c.Owner)
 	}
 	return results
 }

@@ -41,11 +41,11 @@ func (s *outageStore) Info(ctx context.Context, key string) (store.Info, error) 
 	return s.Store.Info(ctx, key)
 }
 
-func (s *outageStore) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+func (s *outageStore) ClaimKey(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	if s.isDown.Load() {
 		return store.Info{}, store.ErrUnavailable
 	}
-	return s.Store.Own(ctx, key, owner)
+	return s.Store.ClaimKey(ctx, key, owner)
 }
 
 func (s *outageStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {

@@ -58,11 +58,11 @@ func (f *flakyStore) Info(ctx context.Context, key string) (store.Info, error) {
 	return f.Store.Info(ctx, key)
 }
 
-func (f *flakyStore) MidLimit(ctx context.Context) (int64, error) {
+func (f *flakyStore) IDLimit(ctx context.Context) (int64, error) {
 	if f.unavailable.Load() {
 		return 0, errStoreDown
 	}
-	return f.Store.MidLimit(ctx)
+	return f.Store.IDLimit(ctx)
 }
 
 func (f *flakyStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
@@ -97,11 +97,13 @@ func (s *clientSink) Kick(c *channel.Channel, _ uint32, _ []uint64, closed chan<
 	closed <- len(s.sessions[c.Key()])
 }
 
-func (s *clientSink) Tear(c *channel.Channel, ref uint32) { s.Kick(c, ref, nil, make(chan int, 1)) }
+func (s *clientSink) DisconnectForGap(c *channel.Channel, ref uint32) {
+	s.Kick(c, ref, nil, make(chan int, 1))
+}
 
-func (s *clientSink) Flush()        {}
-func (s *clientSink) Admit()        {}
-func (s *clientSink) Crowded() bool { return false }
+func (s *clientSink) Flush()       {}
+func (s *clientSink) AwaitRoom()   {}
+func (s *clientSink) IsFull() bool { return false }
 
 // chaosSession is one connection of a simulated client.
 type chaosSession struct {
@@ -230,10 +232,10 @@ func (d *chaosClient) run(stop, end <-chan struct{}) {
 
 func (d *chaosClient) connect() (*chaosSession, int64, bool) {
 	n := d.chaos.randomNode()
-	if !n.Near(d.key) {
+	if !n.Receiving(d.key) {
 		ctx, cancel := context.WithTimeout(d.chaos.t.Context(), 300*time.Millisecond)
 		defer cancel()
-		_ = n.Approach(ctx, d.key) // subscribe even if Approach times out
+		_ = n.StartReceiving(ctx, d.key) // subscribe even if StartReceiving times out
 	}
 	if rand.IntN(3) == 0 { // give the ring time to change before Subscribe
 		time.Sleep(time.Duration(rand.IntN(60)) * time.Millisecond)

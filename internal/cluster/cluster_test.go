@@ -257,11 +257,13 @@ func (s *sink) Kick(c *channel.Channel, _ uint32, _ []uint64, closed chan<- int)
 	closed <- 1
 }
 
-func (s *sink) Tear(c *channel.Channel, ref uint32) { s.Kick(c, ref, nil, make(chan int, 1)) }
+func (s *sink) DisconnectForGap(c *channel.Channel, ref uint32) {
+	s.Kick(c, ref, nil, make(chan int, 1))
+}
 
-func (s *sink) Flush()        {}
-func (s *sink) Admit()        {}
-func (s *sink) Crowded() bool { return false }
+func (s *sink) Flush()       {}
+func (s *sink) AwaitRoom()   {}
+func (s *sink) IsFull() bool { return false }
 
 func (s *sink) messages(key string) []message.Message {
 	s.mu.Lock()
@@ -272,8 +274,8 @@ func (s *sink) messages(key string) []message.Message {
 // subscribe subscribes to key as a connection does.
 func (n *node) subscribe(t *testing.T, key string) *channel.Channel {
 	t.Helper()
-	if !n.Near(key) {
-		if err := n.Approach(t.Context(), key); err != nil {
+	if !n.Receiving(key) {
+		if err := n.StartReceiving(t.Context(), key); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -555,14 +557,14 @@ func TestSubscribersAreRedirectedWithoutRelaying(t *testing.T) {
 	nodes := []*node{b.start(t, store, "n1", refuse), b.start(t, store, "n2", refuse)}
 	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	key := ownedKeys(nodes)[1]
-	if nodes[0].Near(key) {
+	if nodes[0].Receiving(key) {
 		t.Fatal("the node is receiving a key of another node")
 	}
 	var wrong *message.WrongNode
-	if err := nodes[0].Approach(t.Context(), key); !asWrongNode(err, &wrong) || wrong.Admin != nodes[1].listener.Addr().String() {
+	if err := nodes[0].StartReceiving(t.Context(), key); !asWrongNode(err, &wrong) || wrong.Admin != nodes[1].listener.Addr().String() {
 		t.Errorf("starting to receive it: %v", err)
 	}
-	if err := nodes[1].Approach(t.Context(), key); err != nil || !nodes[1].Near(key) {
+	if err := nodes[1].StartReceiving(t.Context(), key); err != nil || !nodes[1].Receiving(key) {
 		t.Errorf("at its owner: %v", err)
 	}
 }

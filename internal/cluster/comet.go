@@ -63,7 +63,7 @@ func (c *Cluster) evictCometSubscribers(ctx context.Context) {
 			if !c.view.Load().belongsToComet(key) {
 				continue
 			}
-			n, err := c.hub.SendAway(ctx, key)
+			n, err := c.hub.DisconnectMoved(ctx, key)
 			if err != nil {
 				return // ctx has ended
 			}
@@ -79,7 +79,7 @@ func (c *Cluster) evictCometSubscribers(ctx context.Context) {
 }
 
 // Subscribe is like Cluster.Subscribe. If the key has moved to a comet process of gopush-cluster
-// since the call to Approach, its subscribers are closed in the background.
+// since the call to StartReceiving, its subscribers are closed in the background.
 func (g Gateway) Subscribe(sink channel.SinkID, key string, spare uint32) (ch *channel.Channel, ref uint32, startID int64, err error) {
 	ch, ref, startID, err = g.Cluster.Subscribe(sink, key, spare)
 	if err == nil && g.view.Load().belongsToComet(key) {

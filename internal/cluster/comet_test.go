@@ -86,17 +86,17 @@ func TestSubscribersAreRedirectedToCometProcess(t *testing.T) {
 			t.Fatalf("Owner(%q) = %q, %t; want %q", key, assigned.Name, ok, n.Ring().Owner(key))
 		}
 		g := cluster.Gateway{Cluster: n.Cluster}
-		wrong, refused := errors.AsType[*message.WrongNode](g.Approach(t.Context(), key))
+		wrong, refused := errors.AsType[*message.WrongNode](g.StartReceiving(t.Context(), key))
 		switch {
-		case refused != assigned.Legacy, g.Near(key) == assigned.Legacy:
-			t.Errorf("%q belongs to %s: refused %t, receiving %t", key, assigned.Name, refused, g.Near(key))
+		case refused != assigned.Legacy, g.Receiving(key) == assigned.Legacy:
+			t.Errorf("%q belongs to %s: refused %t, receiving %t", key, assigned.Name, refused, g.Receiving(key))
 		case refused && wrong.TCP != "127.0.0.1:2":
 			t.Errorf("subscribers of %q are sent to %q, want 127.0.0.1:2", key, wrong.TCP)
 		}
 	}
 	b.unregister("comet1")
 	waitFor(t, "n1 is alone", func() bool { return len(n.Nodes()) == 1 })
-	if g := (cluster.Gateway{Cluster: n.Cluster}); g.Approach(t.Context(), "key1") != nil {
+	if g := (cluster.Gateway{Cluster: n.Cluster}); g.StartReceiving(t.Context(), "key1") != nil {
 		t.Error("a node that is alone refuses a subscriber")
 	}
 	if keysByNode["n1"] == 0 || keysByNode["comet1"] == 0 {
@@ -131,8 +131,8 @@ func TestSubscribersAreClosedWhenKeyMovesToCometProcess(t *testing.T) {
 	}
 }
 
-// SendAway implements channel.Away.
-func (s *sink) SendAway(c *channel.Channel, ref uint32, closed chan<- int) {
+// DisconnectMoved implements channel.Away.
+func (s *sink) DisconnectMoved(c *channel.Channel, ref uint32, closed chan<- int) {
 	s.Kick(c, ref, nil, closed)
 }
 

@@ -14,26 +14,26 @@ type Gateway struct{ *Cluster }
 // maxAhead is how far the message IDs of another node may be ahead of this node's clock.
 const maxAhead = time.Minute
 
-// Furthest returns an upper bound for the message IDs that any node has assigned so far. The bound
+// HighestID returns an upper bound for the message IDs that any node has assigned so far. The bound
 // must cover all nodes, because a subscriber may resume with an ID that another node assigned.
-func (g Gateway) Furthest() int64 {
-	return max(g.hub.Furthest(), message.MidAt(g.cfg.Now().Add(maxAhead)))
+func (g Gateway) HighestID() int64 {
+	return max(g.hub.HighestID(), message.IDAt(g.cfg.Now().Add(maxAhead)))
 }
 
-// Near is like Cluster.Near, but returns false if the subscribers of key belong to a comet process
+// Receiving is like Cluster.Receiving, but returns false if the subscribers of key belong to a comet process
 // of gopush-cluster.
-func (g Gateway) Near(key string) bool {
-	return !g.view.Load().belongsToComet(key) && g.Cluster.Near(key)
+func (g Gateway) Receiving(key string) bool {
+	return !g.view.Load().belongsToComet(key) && g.Cluster.Receiving(key)
 }
 
-// Approach is like Cluster.Approach, but returns a *message.WrongNode if the subscribers of key
+// StartReceiving is like Cluster.StartReceiving, but returns a *message.WrongNode if the subscribers of key
 // belong to a comet process of gopush-cluster.
-func (g Gateway) Approach(ctx context.Context, key string) error {
+func (g Gateway) StartReceiving(ctx context.Context, key string) error {
 	g.awaitRoutable(ctx)
 	v := g.view.Load()
 	if v.belongsToComet(key) {
 		home, _ := findNode(v.nodes, v.subscriberNode(key))
 		return &message.WrongNode{Key: key, TCP: firstAddr(home.TCP), Admin: firstAddr(home.Admin)}
 	}
-	return g.Cluster.Approach(ctx, key)
+	return g.Cluster.StartReceiving(ctx, key)
 }

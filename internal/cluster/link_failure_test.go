@@ -197,7 +197,7 @@ func TestSubscribeWhileOwnerHangsLosesNoMessage(t *testing.T) {
 	w.freeze(nodes[2])
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	if err := nodes[0].Approach(ctx, key); err == nil {
+	if err := nodes[0].StartReceiving(ctx, key); err == nil {
 		t.Fatal("started to receive a key whose owner hangs")
 	}
 	if _, _, _, err := nodes[0].Subscribe(nodes[0].sink.id, key, 1); err != nil {
@@ -261,7 +261,7 @@ func TestRingChangeEndsRelaysOfOwnedKeys(t *testing.T) {
 	for g := range 4 {
 		for i := range 50 {
 			key := fmt.Sprint("key", g, " ", i)
-			waitFor(t, key+" is received by its owner", func() bool { n.Approach(t.Context(), key); return n.Near(key) })
+			waitFor(t, key+" is received by its owner", func() bool { n.StartReceiving(t.Context(), key); return n.Receiving(key) })
 		}
 	}
 }
@@ -321,7 +321,7 @@ func TestStaticNodeReturnsToRingAfterOutage(t *testing.T) {
 	waitFor(t, "n1 has n3 in its ring again", func() bool { return len(nodes[0].Nodes()) == 3 })
 }
 
-// The key moves to another node after Near has returned true and before Subscribe is called. The
+// The key moves to another node after Receiving has returned true and before Subscribe is called. The
 // subscriber must still receive every later message, however late the new owner starts to send.
 func TestSubscribeDuringOwnerChangeLosesNoMessage(t *testing.T) {
 	t.Parallel()
@@ -330,7 +330,7 @@ func TestSubscribeDuringOwnerChangeLosesNoMessage(t *testing.T) {
 	nodes := []*node{b.start(t, store, "n1", w.install), b.start(t, store, "n2", nil)}
 	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	key := ownedKeys(nodes)[0]
-	if err := nodes[0].Approach(t.Context(), key); err != nil || !nodes[0].Near(key) {
+	if err := nodes[0].StartReceiving(t.Context(), key); err != nil || !nodes[0].Receiving(key) {
 		t.Fatal("the owner is not receiving its key", err)
 	}
 	nodes[0].registry.remove() // n1 relays from now on

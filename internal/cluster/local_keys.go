@@ -60,12 +60,12 @@ func (o localKeys) FeedClient(ctx context.Context, session, commands []byte) boo
 
 // SubscribePattern implements link.Keys.
 func (o localKeys) SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (c *channel.Channel, ref uint32, err error) {
-	return o.FollowPatternFor(sink, pattern, spare)
+	return o.SubscribeNodePattern(sink, pattern, spare)
 }
 
 // UnsubscribePattern implements link.Keys.
 func (o localKeys) UnsubscribePattern(sink channel.SinkID, c *channel.Channel) {
-	o.UnfollowPatternFor(sink, c)
+	o.UnsubscribeNodePattern(sink, c)
 }
 
 // ReadStored implements link.Keys.

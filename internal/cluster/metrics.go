@@ -14,7 +14,7 @@ import (
 type Stats struct {
 	RingChanges    atomic.Int64 // how often the nodes changed
 	NonOwnerWrites atomic.Int64 // keys that this node appended to without owning them
-	// keys in Strays whose owner was not notified because the queue was full
+	// keys in AwaitNonOwnerWrites whose owner was not notified because the queue was full
 	NonOwnerWritesUnreported atomic.Int64
 	Relays                   atomic.Int64 // keys that are relayed now
 	// repeated requests for a key's messages, after a change of owner or link
@@ -93,7 +93,7 @@ type worstLag struct {
 // record records the delay of a relayed message. The arguments are the name of the sending node,
 // the message ID, and the time of arrival.
 func (s *lagStats) record(name string, id int64, now time.Time) {
-	lag := max(0, now.Sub(message.MidTime(id)))
+	lag := max(0, now.Sub(message.IDTime(id)))
 	if s.seconds != nil {
 		s.seconds.Observe(lag.Seconds())
 	}

@@ -104,7 +104,7 @@ func (c *Cluster) expireNonOwnerWrites(now time.Time) {
 // watchNonOwnerWrites notifies the owners of keys that this node appends to without owning them. It
 // runs until ctx ends.
 func (c *Cluster) watchNonOwnerWrites(ctx context.Context) {
-	for keys := c.hub.Strays(ctx); len(keys) > 0; keys = c.hub.Strays(ctx) {
+	for keys := c.hub.AwaitNonOwnerWrites(ctx); len(keys) > 0; keys = c.hub.AwaitNonOwnerWrites(ctx) {
 		c.Stats.NonOwnerWrites.Add(int64(len(keys)))
 		c.reportNonOwnerWrites(keys)
 	}

@@ -16,7 +16,7 @@ func (c *Cluster) Publish(ctx context.Context, pushes []message.Push) []message.
 	if c.view.Load().ownsAll(pushes) {
 		return c.hub.Publish(ctx, pushes)
 	}
-	c.hub.Admit()
+	c.hub.AwaitRoom()
 	flushCaller := make(chan []message.Receipt, 1)
 	receipts, posted := c.startPushes(0, false, pushes, func(r []message.Receipt) { flushCaller <- r })
 	c.hub.Flush(posted)

@@ -194,7 +194,7 @@ func (c *Cluster) removeIdleRelays(ctx context.Context) {
 			c.expireNonOwnerWrites(now)
 			v := c.view.Load()
 			c.relays.each(func(s *relayShard, key string, r *relay) {
-				if !r.idleSince.IsZero() && now.Sub(r.idleSince) > relayIdleTimeout && c.hub.Unrelay(key) {
+				if !r.idleSince.IsZero() && now.Sub(r.idleSince) > relayIdleTimeout && c.hub.StopRelay(key) {
 					c.removeRelay(v, s, key, r)
 				}
 			})

@@ -9,9 +9,9 @@ import (
 	"gopush/internal/message"
 )
 
-// Near reports whether this node already receives every new message of key, whichever node it is
-// pushed on. If so, a connection may subscribe immediately. Otherwise, call Approach first.
-func (c *Cluster) Near(key string) bool {
+// Receiving reports whether this node already receives every new message of key, whichever node it is
+// pushed on. If so, a connection may subscribe immediately. Otherwise, call StartReceiving first.
+func (c *Cluster) Receiving(key string) bool {
 	v := c.view.Load()
 	if v.owns(key) {
 		return c.hub.Placed(key)
@@ -32,11 +32,11 @@ func (c *Cluster) Near(key string) bool {
 	return true
 }
 
-// Approach makes this node start receiving the new messages of key. It may block until ctx ends. It
+// StartReceiving makes this node start receiving the new messages of key. It may block until ctx ends. It
 // returns a *message.WrongNode if another node owns key and relaying is off. After any other error,
-// the caller may still subscribe. However, until Near returns true, stored messages then arrive
+// the caller may still subscribe. However, until Receiving returns true, stored messages then arrive
 // late and unstored ones are lost.
-func (c *Cluster) Approach(ctx context.Context, key string) error {
+func (c *Cluster) StartReceiving(ctx context.Context, key string) error {
 	if c.Owns(key) {
 		return c.hub.Load(ctx, key)
 	}
@@ -123,8 +123,8 @@ func (c *Cluster) Attach(s channel.Sink) channel.SinkID { return c.hub.Attach(s)
 // Flush calls channel.Hub.Flush.
 func (c *Cluster) Flush(posted channel.SinkSet) { c.hub.Flush(posted) }
 
-// Crowded calls channel.Hub.Crowded.
-func (c *Cluster) Crowded() bool { return c.hub.Crowded() }
+// IsFull calls channel.Hub.IsFull.
+func (c *Cluster) IsFull() bool { return c.hub.IsFull() }
 
-// Admit calls channel.Hub.Admit.
-func (c *Cluster) Admit() { c.hub.Admit() }
+// AwaitRoom calls channel.Hub.AwaitRoom.
+func (c *Cluster) AwaitRoom() { c.hub.AwaitRoom() }

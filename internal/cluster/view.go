@@ -115,7 +115,7 @@ func (c *Cluster) replaceView(before, v *view) {
 	c.view.Store(v)
 	c.signalFirstOwned(v)
 	c.links.SetPeers(c.linkPeers(v.peers))
-	relayed, left := c.hub.Reown()
+	relayed, left := c.hub.UpdateOwnership()
 	c.relayKeys(relayed)
 	c.reportNonOwnerWrites(left)
 	c.resendNonOwnerWrites("")

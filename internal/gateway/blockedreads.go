@@ -37,13 +37,13 @@ type Wait struct {
 	Keys   []string       // without duplicates
 	Passes []message.Pass // the result of the token check for each key; nil if no tokens are needed
 	// After holds, for each key, the ID after which messages are wanted. An entry may be
-	// message.LastMid until Try has resolved it. After is nil for a consumer group.
+	// message.LastID until Try has resolved it. After is nil for a consumer group.
 	After []int64
 	Group string        // consumer group, in which only one reader gets each message; "" for none
 	Block time.Duration // timeout; 0 means none
 
 	// Try queries the store, and appends the answer if there already is one. It may block. The
-	// argument "after" is a copy of the field After. In that copy, Try must replace message.LastMid
+	// argument "after" is a copy of the field After. In that copy, Try must replace message.LastID
 	// with the actual ID.
 	Try func(ctx context.Context, dst []byte, after []int64) (answer []byte, found bool)
 	// Short is tried before Try and needs less memory, like Step.Short. If Short returns false for
@@ -153,9 +153,9 @@ func (br *blockedReads) continuesPrevious(l *loop, c *conn, w *Wait) bool {
 	for i, after := range w.After {
 		switch {
 		// An undelivered message may belong to this key and have been pushed before the read.
-		case after == message.LastMid && br.hasUndelivered(l):
+		case after == message.LastID && br.hasUndelivered(l):
 			return false
-		case after != read.after[i] && after != message.LastMid:
+		case after != read.after[i] && after != message.LastID:
 			return false
 		}
 	}
@@ -188,7 +188,7 @@ func (br *blockedReads) follow(l *loop, c *conn, read *blockedRead) (upToDate, i
 		if read.Append == nil {
 			continue
 		}
-		if read.after[i] == message.LastMid {
+		if read.after[i] == message.LastID {
 			read.positions.startAtEnd(i, last, known)
 		}
 		upToDate = upToDate && known && last <= read.after[i]
@@ -263,7 +263,7 @@ func (br *blockedReads) queryLastID(l *loop, c *conn, read *blockedRead) {
 		return jobResult{apply: func(l *loop) {
 			switch c := l.find(read.conn); {
 			case c == nil || c.blockedRead() != read || read.state != querying:
-			case err == nil && (after == message.LastMid || info.Last <= after):
+			case err == nil && (after == message.LastID || info.Last <= after):
 				l.blockedReads.handleResult(l, read, nil, false, []int64{info.Last})
 			default: // On an error too, because Wait.Try builds the error reply.
 				l.blockedReads.query(l, c, read)

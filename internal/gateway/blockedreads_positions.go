@@ -20,7 +20,7 @@ import (
 // positions holds, for each key of a blocking read, the ID above which messages are new. It is
 // owned by the loop.
 type positions struct {
-	after []int64 // an entry is message.LastMid until the store has answered
+	after []int64 // an entry is message.LastID until the store has answered
 	// since is used for the keys whose end is requested from the store. For each of them, it holds
 	// the last ID that this node knew when the read began. The other entries have the value
 	// positionKnown. The slice is nil if the store was not asked for any key.
@@ -53,7 +53,7 @@ func (p *positions) resolve(i int, posted []*message.Message) int64 {
 	for _, m := range posted {
 		if m.Stored() && m.Mid > p.since[i] {
 			p.since[i] = positionKnown
-			if p.after[i] == message.LastMid || p.after[i] > m.Prev {
+			if p.after[i] == message.LastID || p.after[i] > m.Prev {
 				p.after[i] = m.Prev
 			}
 			break
@@ -66,7 +66,7 @@ func (p *positions) resolve(i int, posted []*message.Message) int64 {
 // that were posted meanwhile take precedence.
 func (p *positions) applyStoreResult(after []int64) {
 	for i := range p.after {
-		if p.after[i] == message.LastMid {
+		if p.after[i] == message.LastID {
 			p.after[i] = after[i]
 		}
 	}

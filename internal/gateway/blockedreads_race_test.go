@@ -12,6 +12,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -22,7 +23,7 @@ type hookStore struct {
 	hook func()
 }
 
-func (s *hookStore) Info(ctx context.Context, key string) (channel.Info, error) {
+func (s *hookStore) Info(ctx context.Context, key string) (store.Info, error) {
 	s.hook()
 	defer s.hook()
 	return s.Store.Info(ctx, key)
@@ -34,7 +35,7 @@ func (s *hookStore) Range(ctx context.Context, key string, from, to int64, rever
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-func (s *hookStore) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *hookStore) Append(ctx context.Context, entries []store.Entry) []error {
 	defer s.hook() // The message is stored but not posted yet.
 	return s.Store.Append(ctx, entries)
 }
@@ -111,17 +112,17 @@ func (m *pushRace) fill() {
 		case 0:
 			m.push(key, "old")
 		case 1:
-			m.putUnseen(key, 4*message.MidStep)
+			m.putUnseen(key, 4*message.IDStep)
 		case 2:
-			m.putUnseen(key, message.MidAt(time.Now().Add(time.Minute)))
+			m.putUnseen(key, message.IDAt(time.Now().Add(time.Minute)))
 		}
 	}
 }
 
 // putUnseen stores a message that the node does not know of.
 func (m *pushRace) putUnseen(key string, messageID int64) {
-	old := channel.Entry{Message: message.Message{Key: key, Mid: messageID, Expires: time.Now().Add(time.Hour), Payload: []byte("old")}}
-	if err := m.store.Append(m.t.Context(), []channel.Entry{old})[0]; err != nil {
+	old := store.Entry{Message: message.Message{Key: key, Mid: messageID, Expires: time.Now().Add(time.Hour), Payload: []byte("old")}}
+	if err := m.store.Append(m.t.Context(), []store.Entry{old})[0]; err != nil {
 		m.t.Fatal(err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/message"
 	"gopush/internal/redis"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/trust"
 )
@@ -198,10 +199,10 @@ func TestBlockedReadGetsUnpostedMessage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	unseen := channel.Entry{Message: message.Message{
-		Key: "k", Mid: last + message.MidStep, Prev: last, Expires: time.Now().Add(time.Hour), Payload: []byte("unseen"),
+	unseen := store.Entry{Message: message.Message{
+		Key: "k", Mid: last + message.IDStep, Prev: last, Expires: time.Now().Add(time.Hour), Payload: []byte("unseen"),
 	}}
-	if err := f.store.Append(t.Context(), []channel.Entry{unseen})[0]; err != nil {
+	if err := f.store.Append(t.Context(), []store.Entry{unseen})[0]; err != nil {
 		t.Fatal(err)
 	}
 	f.hub.Publish(t.Context(), []message.Push{{Key: "k", Payload: []byte("live only")}})

@@ -71,7 +71,7 @@ const (
 // notice and then the messages that are pushed from now on.
 func (cu *catchUps) Start(l *loop, c *conn, s *subscription, position int64) *catchUp {
 	r := &catchUp{ref: s.ref, position: position}
-	if position > max(s.seen, l.g.cfg.Keys.Furthest()) {
+	if position > max(s.seen, l.g.cfg.Keys.HighestID()) {
 		r.position, r.isFutureID = s.seen, true
 	}
 	s.seen = r.position
@@ -248,7 +248,7 @@ func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r 
 		r.position = m.Mid
 	}
 	if page.Last {
-		r.position = max(r.position, page.Upto)
+		r.position = max(r.position, page.UpTo)
 	}
 	return out, stays
 }

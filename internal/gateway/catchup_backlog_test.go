@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -36,7 +36,7 @@ func (s *gatedStore) Range(ctx context.Context, key string, from, to int64, reve
 	return found, err
 }
 
-func (s *gatedStore) Append(ctx context.Context, entries []channel.Entry) []error {
+func (s *gatedStore) Append(ctx context.Context, entries []store.Entry) []error {
 	results := s.Store.Append(ctx, entries)
 	if s.afterAppend != nil {
 		select {

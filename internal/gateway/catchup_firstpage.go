@@ -39,7 +39,7 @@ type firstPage struct {
 	hasMore  bool              // the store has missed messages beyond those in the next field
 	messages []message.Message // nil if they are too large for the answer
 	start    int64             // an ID below the page's messages and above earlier lost ones
-	upto     int64             // Page.Upto
+	upto     int64             // Page.UpTo
 	since    int64             // Page.Since
 }
 
@@ -125,7 +125,7 @@ func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int
 		return
 	}
 	j.Gone = page.Gap
-	j.first = firstPage{isRead: true, isLong: j.first.isLong, start: page.From, upto: page.Upto, since: page.Since}
+	j.first = firstPage{isRead: true, isLong: j.first.isLong, start: page.From, upto: page.UpTo, since: page.Since}
 	if len(page.Messages) == 0 {
 		return
 	}
@@ -136,7 +136,7 @@ func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int
 		size += int64(maxEnvelope + maxEscaped*len(m.Payload))
 	}
 	oldest := &page.Messages[0]
-	j.first.start = max(oldest.Prev, (oldest.Mid-1)&^(message.MidStep-1))
+	j.first.start = max(oldest.Prev, (oldest.Mid-1)&^(message.IDStep-1))
 	j.first.hasMore = true
 	switch {
 	case j.Gone: // Clients ignore the messages in an answer that reports a gap.

@@ -111,21 +111,21 @@ func (k *fakeKeys) Unsubscribe(_ channel.SinkID, c *channel.Channel) {
 	}
 }
 
-func (k *fakeKeys) Furthest() int64  { return 0 }
-func (k *fakeKeys) Near(string) bool { return true }
+func (k *fakeKeys) HighestID() int64      { return 0 }
+func (k *fakeKeys) Receiving(string) bool { return true }
 
 func (k *fakeKeys) Start(channel.SinkID, []message.Push, func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
 	panic("unexpected push")
 }
 
 func (k *fakeKeys) Flush(channel.SinkSet) {}
-func (k *fakeKeys) Crowded() bool         { return false }
-func (k *fakeKeys) Admit()                {}
+func (k *fakeKeys) IsFull() bool          { return false }
+func (k *fakeKeys) AwaitRoom()            {}
 
 func (k *fakeKeys) Resume(_ context.Context, key string, messageID int64, _ bool) (channel.Page, error) {
 	// A Channel made by a test has no key. Only subscribers of "o" resume.
 	f := k.keys[cmp.Or(key, "o")]
-	p := channel.Page{Upto: f.last, Last: true}
+	p := channel.Page{UpTo: f.last, Last: true}
 	defer k.afterRead()
 	for _, m := range f.stored {
 		if m.Mid <= messageID {
@@ -142,7 +142,7 @@ func (k *fakeKeys) Resume(_ context.Context, key string, messageID int64, _ bool
 
 func (k *fakeKeys) post(key string, stored bool) {
 	f := k.keys[key]
-	f.last += message.MidStep
+	f.last += message.IDStep
 	m := message.Message{Mid: f.last, Payload: []byte("1")}
 	if f.needed[m.Mid] = stored; stored {
 		m.Expires = message.Never
@@ -218,7 +218,7 @@ func (f *fakeLoop) checkOutput(fd int32, b []byte) {
 // none. It considers only IDs below the argument "upto".
 func (f *fakeLoop) missing(r *reader, upto int64) int64 {
 	dropped := f.loop.g.Stats.DroppedLive.Load()+f.loop.g.Stats.DroppedSlow.Load() > 0
-	for messageID := r.seen + message.MidStep; messageID < upto; messageID += message.MidStep {
+	for messageID := r.seen + message.IDStep; messageID < upto; messageID += message.IDStep {
 		stored, known := f.keys.keys[r.key].needed[messageID]
 		if stored || known && messageID > r.startID && !dropped {
 			return messageID

@@ -67,7 +67,7 @@ func TestBroadcastSpansTurns(t *testing.T) {
 		if n := writes - before; n > turnBudget {
 			t.Fatalf("a turn of the loop did %d writes, want at most %d", n, turnBudget)
 		}
-		if other.seen != message.MidStep {
+		if other.seen != message.IDStep {
 			t.Fatalf("the message of the other key waits after %d writes", writes)
 		}
 	}

@@ -35,7 +35,7 @@ func slowModel(t *rapid.T, policy SlowPolicy) {
 		"deliver": func(*rapid.T) { f.deliver() },
 		"join":    func(*rapid.T) { f.join("o", -1) },
 		"resume": func(t *rapid.T) {
-			f.join("o", message.MidStep*rapid.Int64Range(0, k.last/message.MidStep).Draw(t, "mid"))
+			f.join("o", message.IDStep*rapid.Int64Range(0, k.last/message.IDStep).Draw(t, "mid"))
 		},
 		"burst": func(t *rapid.T) { f.burst(t, 10) },
 		"check": func(t *rapid.T) { checkLedger(f.loop, t.Fatalf) },

@@ -58,7 +58,7 @@ func TestResumeMissesNoMessage(t *testing.T) {
 			"post": post, "post too": post, "read": read, "read too": read,
 			"join": func(*rapid.T) { f.join("o", -1) },
 			"resume": func(t *rapid.T) {
-				f.join("o", message.MidStep*rapid.Int64Range(0, k.last/message.MidStep).Draw(t, "mid"))
+				f.join("o", message.IDStep*rapid.Int64Range(0, k.last/message.IDStep).Draw(t, "mid"))
 			},
 			"burst": func(t *rapid.T) { f.burst(t, burst) },
 			"read in a burst": func(t *rapid.T) {
@@ -111,7 +111,7 @@ func TestFanoutDoesNotAllocate(t *testing.T) {
 	m := &message.Message{Payload: []byte("1")}
 	k := f.keys.keys["a"]
 	run := func() {
-		m.Mid += message.MidStep
+		m.Mid += message.IDStep
 		f.loop.Post(k.channel, k.ref, m)
 		f.deliver()
 	}

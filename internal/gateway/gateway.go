@@ -51,27 +51,27 @@ type Keys interface {
 	Unfollow(sink channel.SinkID, c *channel.Channel)
 	SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (c *channel.Channel, ref uint32, err error)
 	UnsubscribePattern(sink channel.SinkID, c *channel.Channel)
-	Furthest() int64 // current upper bound for the IDs of unstored messages
+	HighestID() int64 // current upper bound for the IDs of unstored messages
 
-	// Near reports whether this node already receives every new message of key, whichever node it
+	// Receiving reports whether this node already receives every new message of key, whichever node it
 	// is pushed on. If so, a subscriber gets everything that is pushed after Subscribe or Follow
-	// returns. Near does not block.
+	// returns. Receiving does not block.
 	//
-	// If Near returns false, Approach makes the node start receiving the key's messages. If no
-	// client then subscribes, the node stops again after a while. Approach may block, and it takes
+	// If Receiving returns false, StartReceiving makes the node start receiving the key's messages. If no
+	// client then subscribes, the node stops again after a while. StartReceiving may block, and it takes
 	// effect even if ctx has ended. It returns a *message.WrongNode if clients must not subscribe
 	// on this node. Any other error says why the node is not receiving yet. The node will then
 	// start later, without a gap.
-	Near(key string) bool
-	Approach(ctx context.Context, key string) error
+	Receiving(key string) bool
+	StartReceiving(ctx context.Context, key string) error
 
 	// Start begins pushes without blocking, and Flush delivers the messages that Start has posted.
-	// Crowded reports whether the inboxes are too full for more pushes, and Admit waits until they
+	// IsFull reports whether the inboxes are too full for more pushes, and AwaitRoom waits until they
 	// are not. See channel.Hub for details.
 	Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet)
 	Flush(posted channel.SinkSet)
-	Crowded() bool
-	Admit()
+	IsFull() bool
+	AwaitRoom()
 }
 
 // Backlogs reads short backlogs (the messages that a subscriber has missed) from a shared store.

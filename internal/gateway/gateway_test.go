@@ -17,6 +17,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
 
@@ -35,9 +36,9 @@ func start(t testing.TB, engine gateway.Engine, set func(*gateway.Config)) *serv
 	return startWithStore(t, engine, memory.New(memory.Config{}), set)
 }
 
-func startWithStore(t testing.TB, engine gateway.Engine, store channel.Store, set func(*gateway.Config)) *server {
+func startWithStore(t testing.TB, engine gateway.Engine, backend store.Store, set func(*gateway.Config)) *server {
 	t.Helper()
-	hub, err := channel.Open(t.Context(), channel.Config{Store: store, Node: "n", StoreTimeout: time.Minute})
+	hub, err := channel.Open(t.Context(), channel.Config{Store: backend, Node: "n", StoreTimeout: time.Minute})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -135,7 +135,7 @@ func (l *loop) prepareDelivery(n int) func() {
 	// The ID is above all that the hub has emitted.
 	m := &message.Message{Mid: 1 << 60, Payload: payload128}
 	return func() {
-		m.Mid += message.MidStep
+		m.Mid += message.IDStep
 		l.Post(ch, ref, m)
 		l.drainInbox()
 		for l.fanout.Run(l, turnBudget) {

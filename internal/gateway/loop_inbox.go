@@ -9,7 +9,7 @@ import (
 )
 
 // inboxBytes limits the payload that waits in a loop's inbox and fan-out passes. Above it,
-// publishers wait in Admit until the loop has caught up. A publisher that is already admitted may
+// publishers wait in AwaitRoom until the loop has caught up. A publisher that is already admitted may
 // exceed the limit by one message.
 const inboxBytes = 8 << 20
 

@@ -18,9 +18,9 @@ func (l *loop) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<-
 	l.inbox.put(inboxItem{do: func(l *loop) { l.kick(c, ref, tags, closed) }})
 }
 
-// Tear implements channel.Sink. It disconnects the subscribers of the channel, so that they resume.
+// DisconnectForGap implements channel.Sink. It disconnects the subscribers of the channel, so that they resume.
 // Connections that only have a blocking read on the key stay open.
-func (l *loop) Tear(c *channel.Channel, ref uint32) {
+func (l *loop) DisconnectForGap(c *channel.Channel, ref uint32) {
 	l.inbox.put(inboxItem{do: func(l *loop) {
 		l.closeSubscribers(c, ref, func(c *conn) bool {
 			if l.subs.BySet(c, ref).kinds&^markFlags != follows {
@@ -31,9 +31,9 @@ func (l *loop) Tear(c *channel.Channel, ref uint32) {
 	}})
 }
 
-// SendAway implements channel.Away. It disconnects the subscribers of a key that another node now
+// DisconnectMoved implements channel.Away. It disconnects the subscribers of a key that another node now
 // owns, except for those that subscribed with Join.Relay.
-func (l *loop) SendAway(ch *channel.Channel, ref uint32, closed chan<- int) {
+func (l *loop) DisconnectMoved(ch *channel.Channel, ref uint32, closed chan<- int) {
 	l.inbox.put(inboxItem{do: func(l *loop) {
 		l.closeSubscribers(ch, ref, func(c *conn) bool {
 			if s := l.subs.BySet(c, ref); s.kinds&relayed != 0 || s.kinds&liveKinds == 0 {
@@ -45,11 +45,11 @@ func (l *loop) SendAway(ch *channel.Channel, ref uint32, closed chan<- int) {
 	}})
 }
 
-// Crowded implements channel.Sink.
-func (l *loop) Crowded() bool { return l.inbox.isFull() }
+// IsFull implements channel.Sink.
+func (l *loop) IsFull() bool { return l.inbox.isFull() }
 
-// Admit implements channel.Sink.
-func (l *loop) Admit() { l.inbox.awaitSpace() }
+// AwaitRoom implements channel.Sink.
+func (l *loop) AwaitRoom() { l.inbox.awaitSpace() }
 
 // Flush implements channel.Sink. If the loop's lock is free, the caller does the work itself, so
 // that a single message needs no wake-up. Otherwise the holder of the lock checks the inbox again

@@ -113,7 +113,7 @@ func TestShutdownDeliversPostedMessagesFirst(t *testing.T) {
 		f.loop.runTasks(turnBudget)
 	}
 	for fd, r := range f.readers {
-		if late := fd > connections; !late && r.seen != message.MidStep || f.loop.find(r.id).state != lingering {
+		if late := fd > connections; !late && r.seen != message.IDStep || f.loop.find(r.id).state != lingering {
 			t.Fatalf("connection %d has seen messages up to %d, want the first; it is %+v, want it disconnected", fd, r.seen, f.loop.find(r.id))
 		}
 	}

@@ -18,7 +18,7 @@ import (
 
 // latencySampleInterval is the time between two messages that a loop measures, as a difference of
 // IDs.
-const latencySampleInterval = int64(5 * time.Millisecond / message.MidTick)
+const latencySampleInterval = int64(5 * time.Millisecond / message.IDTick)
 
 // latencySampler chooses the messages that a loop measures. The holder of the loop's lock owns it.
 type latencySampler struct {
@@ -38,7 +38,7 @@ func (t *latencySampler) choose(m *message.Message) {
 // called after the message has been sent.
 func (t *latencySampler) record(s *Latencies) {
 	if t.pending != 0 {
-		s.add(time.Since(message.MidTime(t.pending)))
+		s.add(time.Since(message.IDTime(t.pending)))
 		t.pending = 0
 	}
 }

@@ -407,7 +407,7 @@ func (rq *requests) FlushPosted(l *loop) {
 // when they have space again.
 func (rq *requests) WaitsForInbox(l *loop, c *conn) bool {
 	keys := l.g.cfg.Keys
-	if !keys.Crowded() {
+	if !keys.IsFull() {
 		return false
 	}
 	if p := c.ensureRequestState(); !p.waitsForInbox {
@@ -416,7 +416,7 @@ func (rq *requests) WaitsForInbox(l *loop, c *conn) bool {
 	}
 	if !rq.admitting {
 		rq.admitting = l.g.pool.run(func() {
-			keys.Admit()
+			keys.AwaitRoom()
 			l.do(func(l *loop) { l.requests.continueInboxWaiters(l) })
 		})
 	}

@@ -23,7 +23,7 @@ type pushKeys struct {
 	late      func() bool // whether the next call has to wait
 	waiting   []lateCall
 	crowded   bool
-	onCrowded func() // called at the start of Crowded; may be nil
+	onCrowded func() // called at the start of IsFull; may be nil
 }
 
 type lateCall struct {
@@ -39,7 +39,7 @@ func (k *pushKeys) Start(_ channel.SinkID, pushes []message.Push, done func([]me
 	return make([]message.Receipt, len(pushes)), 0
 }
 
-func (k *pushKeys) Crowded() bool {
+func (k *pushKeys) IsFull() bool {
 	if k.onCrowded != nil {
 		k.onCrowded()
 	}

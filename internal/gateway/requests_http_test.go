@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/channel"
 	"gopush/internal/gateway"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/trust"
 	"gopush/internal/web"
@@ -22,14 +22,14 @@ import (
 // failingStore is a store whose appends report errors for the keys "away" and "late".
 type failingStore struct{ *memory.Store }
 
-func (f failingStore) Append(ctx context.Context, entries []channel.Entry) []error {
+func (f failingStore) Append(ctx context.Context, entries []store.Entry) []error {
 	errs := f.Store.Append(ctx, entries)
 	for i := range entries {
 		switch entries[i].Key {
 		case "away":
-			errs[i] = channel.ErrUnavailable
+			errs[i] = store.ErrUnavailable
 		case "late":
-			errs[i] = channel.ErrUnknown
+			errs[i] = store.ErrUnknown
 		}
 	}
 	return errs

@@ -16,7 +16,7 @@ import (
 // the keys. Both steps may block, so one pool job does them for all keys of a request.
 //
 //	Step.Join ─> Subscribe ─┬─ nothing to check ─────────────────┬─> joinAll ─> Protocol.Joined
-//	                        └─ pool: Authorize ─> Keys.Approach ─┘                  └─> catch-up
+//	                        └─ pool: Authorize ─> Keys.StartReceiving ─┘                  └─> catch-up
 
 // Join is a subscription that a client asks for.
 type Join struct {
@@ -127,7 +127,7 @@ func (ss *subscriptions) areChecked(l *loop, joins []Join) bool {
 		case j.Why != 0:
 		case j.checked && j.revocations != 0 && j.revocations != found:
 			return false
-		case !j.checked && (!j.admitted && (l.g.cfg.Authorize != nil || j.Secret) || j.Way != Pattern && !l.g.cfg.Keys.Near(j.Key)):
+		case !j.checked && (!j.admitted && (l.g.cfg.Authorize != nil || j.Secret) || j.Way != Pattern && !l.g.cfg.Keys.Receiving(j.Key)):
 			return false
 		}
 	}
@@ -192,7 +192,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 	case j.Check:
 		l.catchUp.StartAfterFirstPage(l, c, s, j)
 	case j.Now:
-		l.catchUp.Start(l, c, s, min(j.After, max(s.seen, l.g.cfg.Keys.Furthest())))
+		l.catchUp.Start(l, c, s, min(j.After, max(s.seen, l.g.cfg.Keys.HighestID())))
 	case j.Resume:
 		j.Gone = l.catchUp.Start(l, c, s, j.After).isFutureID
 	}
@@ -252,7 +252,7 @@ func (g *Gateway) checkOne(from fair.Address, j *Join) {
 	g.checks <- struct{}{}
 	defer func() { <-g.checks }()
 	err := g.authorize(j)
-	if err == nil && j.Way != Pattern && !g.cfg.Keys.Near(j.Key) {
+	if err == nil && j.Way != Pattern && !g.cfg.Keys.Receiving(j.Key) {
 		if err = g.startReceiving(j.Key); err == nil && j.revocations != 0 && 1+g.revocations() != j.revocations {
 			// A token was revoked while Gateway.startReceiving was running, so check this token again.
 			// Doing so here, instead of in another pool job, keeps the number of jobs small however
@@ -319,7 +319,7 @@ func (g *Gateway) revocations() uint64 {
 func (g *Gateway) startReceiving(key string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), g.cfg.StoreTimeout)
 	defer cancel()
-	err := g.cfg.Keys.Approach(ctx, key)
+	err := g.cfg.Keys.StartReceiving(ctx, key)
 	if err == nil || errors.Is(err, message.ErrWrongNode) {
 		return err
 	}

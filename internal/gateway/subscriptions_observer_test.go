@@ -116,10 +116,10 @@ func subscriptionEndings() map[string]func(f *observedClient, l *loop, c *conn) 
 			f.session.Admit("k", pass)
 			l.tokens.endRevoked(l, c, func(uint64) bool { return true })
 		},
-		"lost messages": func(_ *observedClient, l *loop, c *conn) { l.Tear(set(l, c)) },
+		"lost messages": func(_ *observedClient, l *loop, c *conn) { l.DisconnectForGap(set(l, c)) },
 		"key moved": func(_ *observedClient, l *loop, c *conn) {
 			ch, ref := set(l, c)
-			l.SendAway(ch, ref, make(chan int, 1))
+			l.DisconnectMoved(ch, ref, make(chan int, 1))
 		},
 		"drain":    func(_ *observedClient, l *loop, c *conn) { l.drain.disconnect(l, c, 0) },
 		"shutdown": func(_ *observedClient, l *loop, _ *conn) { l.drain.DisconnectAll(l, make(chan struct{}, 1)) },

@@ -17,7 +17,7 @@ import (
 	"gopush/internal/redis"
 )
 
-// remoteHub is a hub for which every key except "near" is remote. Its Approach method sends the key
+// remoteHub is a hub for which every key except "near" is remote. Its StartReceiving method sends the key
 // on the channel "asked" and returns the next value from the channel "answer".
 type remoteHub struct {
 	*channel.Hub
@@ -26,9 +26,9 @@ type remoteHub struct {
 	calls  atomic.Int64
 }
 
-func (f *remoteHub) Near(key string) bool { return key == "near" }
+func (f *remoteHub) Receiving(key string) bool { return key == "near" }
 
-func (f *remoteHub) Approach(_ context.Context, key string) error {
+func (f *remoteHub) StartReceiving(_ context.Context, key string) error {
 	f.calls.Add(1)
 	f.asked <- key
 	return <-f.answer

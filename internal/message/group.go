@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// LastMid can be passed as a position, and means the ID of the key's last stored message.
-const LastMid = -1
+// LastID can be passed as a position, and means the ID of the key's last stored message.
+const LastID = -1
 
 // Errors of commands about consumer groups.
 var (
@@ -55,7 +55,7 @@ type PendingSummary struct {
 
 // Delivery is a message that a group gives to a consumer.
 type Delivery struct {
-	Message      // only Mid is set if Gone is true
+	Message      // only ID is set if Gone is true
 	Gone    bool // the message is pending, but no longer stored
 }
 

@@ -12,27 +12,27 @@ import (
 // of 4. JavaScript numbers are doubles, which represent every such multiple exactly until 2084. IDs
 // increase within a key. Clients should only compare and store them.
 const (
-	MidStep  = 4
-	MidTick  = 100 * time.Nanosecond
-	idsPerMS = int64(time.Millisecond / MidTick)
+	IDStep   = 4
+	IDTick   = 100 * time.Nanosecond
+	idsPerMS = int64(time.Millisecond / IDTick)
 )
 
-// MidAt returns the lowest message ID whose time is not before t.
-func MidAt(t time.Time) int64 {
-	ticks := t.Unix()*int64(time.Second/MidTick) + int64(t.Nanosecond())/int64(MidTick)
-	return (ticks + MidStep - 1) &^ (MidStep - 1)
+// IDAt returns the lowest message ID whose time is not before t.
+func IDAt(t time.Time) int64 {
+	ticks := t.Unix()*int64(time.Second/IDTick) + int64(t.Nanosecond())/int64(IDTick)
+	return (ticks + IDStep - 1) &^ (IDStep - 1)
 }
 
-// MidTime returns the time that the given message ID represents.
-func MidTime(id int64) time.Time {
-	perSecond := int64(time.Second / MidTick)
-	return time.Unix(id/perSecond, id%perSecond*int64(MidTick))
+// IDTime returns the time that the given message ID represents.
+func IDTime(id int64) time.Time {
+	perSecond := int64(time.Second / IDTick)
+	return time.Unix(id/perSecond, id%perSecond*int64(IDTick))
 }
 
-// NextMid returns the ID for a message that is accepted at now, if the key's last ID is last. It is
-// the lowest multiple of MidStep that is above last and not before now.
-func NextMid(now time.Time, last int64) int64 {
-	return max(MidAt(now), (last+MidStep)&^(MidStep-1))
+// NextID returns the ID for a message that is accepted at now, if the key's last ID is last. It is
+// the lowest multiple of IDStep that is above last and not before now.
+func NextID(now time.Time, last int64) int64 {
+	return max(IDAt(now), (last+IDStep)&^(IDStep-1))
 }
 
 // FormatID formats id for the HTTP API and for Redis clients as "MS-SEQ". MS is the milliseconds
@@ -51,14 +51,14 @@ func AppendID(dst []byte, id int64) []byte {
 // the sequence 0.
 func ParseID(s string) (int64, error) {
 	if len(s) >= 16 || strings.Contains(s, "-") {
-		return ParseMid(s)
+		return ParseWholeID(s)
 	}
 	return parseParts(s, "0", s)
 }
 
-// ParseMid parses an ID from a subscriber. It is like ParseID, but treats every number as a whole
+// ParseWholeID parses an ID from a subscriber. It is like ParseID, but treats every number as a whole
 // ID, even a short one.
-func ParseMid(s string) (int64, error) {
+func ParseWholeID(s string) (int64, error) {
 	if ms, seq, found := strings.Cut(s, "-"); found {
 		return parseParts(ms, seq, s)
 	}
@@ -87,16 +87,16 @@ func parseParts(first, second, input string) (int64, error) {
 // pads with a zero: 18014398509481992 becomes 18014398509481990. A client that resumed from that
 // number would get its last message again.
 func nearestDouble(n int64) int64 {
-	if 1<<54 < n && n < 1<<55 && n%10 == 0 && n%MidStep != 0 {
+	if 1<<54 < n && n < 1<<55 && n%10 == 0 && n%IDStep != 0 {
 		return int64(float64(n))
 	}
 	return n
 }
 
-// MidOf returns the message ID that a Redis client means by the number n, or false if n is not a
+// IDFromNumber returns the message ID that a Redis client means by the number n, or false if n is not a
 // whole ID but milliseconds. Milliseconds stay below 1e16 until the year 318857, and IDs have been
 // above 1e16 since 2001.
-func MidOf(n uint64) (id int64, ok bool) {
+func IDFromNumber(n uint64) (id int64, ok bool) {
 	if n < 1e16 || n > math.MaxInt64 {
 		return 0, false
 	}

@@ -12,10 +12,10 @@ import (
 func TestParseIDRoundedByJavaScript(t *testing.T) {
 	t.Parallel()
 	for _, first := range []int64{17979642194297236, 1<<54 - 400, 1 << 54, 1<<55 - 400} {
-		for id := first; id < first+400; id += message.MidStep {
+		for id := first; id < first+400; id += message.IDStep {
 			text := strconv.FormatFloat(float64(id), 'f', -1, 64)
-			if got, err := message.ParseMid(text); got != id || err != nil {
-				t.Errorf("ParseMid(%q) = %d, %v, want %d", text, got, err, id)
+			if got, err := message.ParseWholeID(text); got != id || err != nil {
+				t.Errorf("ParseWholeID(%q) = %d, %v, want %d", text, got, err, id)
 			}
 		}
 	}

@@ -6,13 +6,13 @@ import (
 	"gopush/internal/message"
 )
 
-// ParseID and ParseMid accept both forms of an ID. A short number means milliseconds to ParseID and
-// a whole ID to ParseMid.
+// ParseID and ParseWholeID accept both forms of an ID. A short number means milliseconds to ParseID and
+// a whole ID to ParseWholeID.
 func TestIDsAreReadInBothForms(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		in               string
-		id, subscriberID int64 // results of ParseID and ParseMid; -1 means an error
+		id, subscriberID int64 // results of ParseID and ParseWholeID; -1 means an error
 	}{
 		{"1797964219429-7236", 17979642194297236, 17979642194297236},
 		{"17979642194297236", 17979642194297236, 17979642194297236},
@@ -38,7 +38,7 @@ func TestIDsAreReadInBothForms(t *testing.T) {
 		for name, parse := range map[string]struct {
 			read func(string) (int64, error)
 			want int64
-		}{"ParseID": {message.ParseID, tt.id}, "ParseMid": {message.ParseMid, tt.subscriberID}} {
+		}{"ParseID": {message.ParseID, tt.id}, "ParseWholeID": {message.ParseWholeID, tt.subscriberID}} {
 			got, err := parse.read(tt.in)
 			if (err != nil) != (parse.want < 0) || err == nil && got != parse.want {
 				t.Errorf("%s(%q) = %d, %v, want %d", name, tt.in, got, err, parse.want)

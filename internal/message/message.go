@@ -28,7 +28,7 @@ const (
 // store, and then shared by everything that sends it. Do not change it or its payload.
 type Message struct {
 	Key     string    // the key that it was pushed to
-	Mid     int64     // message ID; strictly increasing within a key, see NextMid
+	Mid     int64     // message ID; strictly increasing within a key, see NextID
 	Prev    int64     // ID of the key's previous stored message; 0 if none
 	GID     int       // Private or Public
 	Expires time.Time // when the stored message expires; zero if it is unstored
@@ -61,20 +61,20 @@ type Push struct {
 // MaxIdemKeyBytes is the maximum length of an idempotency key.
 const MaxIdemKeyBytes = 255
 
-// Span is the inclusive range of message IDs from First to Last. The zero value means all IDs.
+// IDRange is the inclusive range of message IDs from First to Last. The zero value means all IDs.
 type Span struct{ First, Last int64 }
 
 // Trim selects the oldest stored messages of a key for removal.
 type Trim struct {
-	Keep   int   // if positive, keep this many; -1 removes all, even the new message
-	MinMid int64 // remove the messages with a lower ID
+	Keep  int   // if positive, keep this many; -1 removes all, even the new message
+	MinID int64 // remove the messages with a lower ID
 }
 
 // Receipt is the result of a Push.
 type Receipt struct {
 	Mid    int64 // the message ID; meaningless if Err is set
 	Stored bool  // durable: it survives kill -9
-	// Duplicate means that a push with the same idempotency key was stored before. Mid is the ID of
+	// Duplicate means that a push with the same idempotency key was stored before. ID is the ID of
 	// that push, and this push had no effect.
 	Duplicate   bool
 	Subscribers int   // number of connections that the message was posted to
@@ -100,10 +100,10 @@ var (
 	// ErrIdemKey means that the idempotency key is too long, or belongs to an unstored message and
 	// so cannot be remembered.
 	ErrIdemKey = errors.New("bad idempotency key")
-	// ErrMid means that no ID in Push.Mids is above the key's last ID.
-	ErrMid = errors.New("mid not above the last one")
-	// ErrMidAhead means that the requested ID is too far ahead of the clock.
-	ErrMidAhead = errors.New("mid too far ahead of the clock")
+	// ErrIDTooLow means that no ID in Push.IDs is above the key's last ID.
+	ErrIDTooLow = errors.New("mid not above the last one")
+	// ErrIDAhead means that the requested ID is too far ahead of the clock.
+	ErrIDAhead = errors.New("mid too far ahead of the clock")
 	// ErrUnavailable means that the store cannot be written or read now. Nothing was stored, and
 	// the caller may try again later.
 	ErrUnavailable = errors.New("store unavailable")

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Pass is what a connection retains of its client's valid token. It does not reveal the token. The
+// VerifiedToken is what a connection retains of its client's valid token. It does not reveal the token. The
 // zero value means no token.
 type Pass struct {
 	Hash  [32]byte      // identifies the token in the store

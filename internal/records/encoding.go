@@ -100,7 +100,7 @@ func (e *entry) decodeID(distance int64) int64 {
 	return distance + idAt(e.at)
 }
 
-func idAt(ms int64) int64 { return ms * int64(time.Millisecond/message.MidTick) }
+func idAt(ms int64) int64 { return ms * int64(time.Millisecond/message.IDTick) }
 
 // appendPosition adds the ID of the last message of a key that was sent before the connection
 // ended.

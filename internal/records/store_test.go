@@ -127,7 +127,7 @@ func TestBeginAndEndAreRecorded(t *testing.T) {
 			c := newClock()
 			s := startStore(t, records.Config{Dir: dir, Now: c.Now})
 			began := c.advance(time.Minute)
-			id := message.MidAt(began)
+			id := message.IDAt(began)
 			s.Begin(&records.Connection{ID: 7<<32 | 9, Address: addrIPv4, Proxied: true, Speaks: "websocket"}, &records.Subscription{Key: "a", Token: 0xcafe, Resumed: true, From: id})
 			first := records.Record{
 				Connection: 7<<32 | 9, Address: addrIPv4, Proxied: true, Speaks: "websocket", Token: 0xcafe, Began: began, After: id, Unacknowledged: -1,
@@ -166,7 +166,7 @@ func TestConnectionWithSeveralKeysHasPositionForEach(t *testing.T) {
 	c := newClock()
 	s := startStore(t, records.Config{Dir: t.TempDir(), Now: c.Now})
 	began := c.advance(time.Minute)
-	id := message.MidAt(began)
+	id := message.IDAt(began)
 	client := records.Connection{ID: 5, Address: addrIPv4, Speaks: "centrifuge"}
 	s.Begin(&client, &records.Subscription{Key: "a", From: id})
 	s.Share(&client, 6)
@@ -205,7 +205,7 @@ func TestConnectionIDsReusedAfterRestartAreKeptApart(t *testing.T) {
 	t.Parallel()
 	c, dir := newClock(), t.TempDir()
 	began := c.advance(time.Minute)
-	id := message.MidAt(began)
+	id := message.IDAt(began)
 	connect := func(s *testStore, from netip.AddrPort) {
 		client := records.Connection{ID: 5, Address: from, Speaks: "centrifuge"}
 		s.Share(&client, 0)
@@ -273,7 +273,7 @@ func TestOldestRecordsAreRemovedFirst(t *testing.T) {
 	start := c.Now()
 	for i := range uint64(50) {
 		for j := range uint64(5000) {
-			s.Begin(&records.Connection{ID: i*5000 + j, Address: addrIPv6, Speaks: "tcp"}, &records.Subscription{Key: fmt.Sprint("k", j%100), From: message.MidAt(c.Now())})
+			s.Begin(&records.Connection{ID: i*5000 + j, Address: addrIPv6, Speaks: "tcp"}, &records.Subscription{Key: fmt.Sprint("k", j%100), From: message.IDAt(c.Now())})
 		}
 		c.advance(time.Second)
 		s.query("") // flushes the pending entries

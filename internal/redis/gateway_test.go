@@ -362,10 +362,10 @@ func (g *gateway) Post(ch *channel.Channel, _ uint32, m *message.Message) {
 }
 
 func (g *gateway) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) { closed <- 0 }
-func (g *gateway) Tear(*channel.Channel, uint32)                                    {}
+func (g *gateway) DisconnectForGap(*channel.Channel, uint32)                        {}
 func (g *gateway) Flush()                                                           {}
-func (g *gateway) Crowded() bool                                                    { return false }
-func (g *gateway) Admit()                                                           {}
+func (g *gateway) IsFull() bool                                                     { return false }
+func (g *gateway) AwaitRoom()                                                       {}
 
 // VisitClients is called by a command, so g is already locked.
 func (g *gateway) VisitClients(_ context.Context, visit func(*redis.Client) bool) {

@@ -126,7 +126,7 @@ func (c *call) parseGroupOptions(set bool) (p groupOptions, early string) {
 func (p *groupOptions) parseLastID(arg []byte, set bool) {
 	switch text := string(arg); {
 	case text == "$":
-		p.last = message.LastMid
+		p.last = message.LastID
 	case set && text == "-":
 		p.last = 0
 	case set && text == "+":

@@ -44,16 +44,16 @@ func (k *storeKeys) push(ctx context.Context, p *message.Push) message.Receipt {
 	if err != nil {
 		return message.Receipt{Err: err}
 	}
-	msgID := message.NextMid(k.now(), info.Last)
+	msgID := message.NextID(k.now(), info.Last)
 	if p.Mids != (message.Span{}) {
 		if msgID = p.Mids.First; msgID <= info.Last {
-			msgID = message.NextMid(time.Unix(0, 0), info.Last)
+			msgID = message.NextID(time.Unix(0, 0), info.Last)
 		}
 		switch {
 		case msgID > p.Mids.Last:
-			return message.Receipt{Err: message.ErrMid}
-		case message.MidTime(msgID).After(k.now().Add(time.Hour)):
-			return message.Receipt{Err: message.ErrMidAhead}
+			return message.Receipt{Err: message.ErrIDTooLow}
+		case message.IDTime(msgID).After(k.now().Add(time.Hour)):
+			return message.Receipt{Err: message.ErrIDAhead}
 		}
 	}
 	e := store.Entry{

@@ -52,12 +52,12 @@ type Batches interface {
 // Far gives access to keys that other nodes own. This node must start receiving such a key before a
 // client subscribes to it or blocks on it.
 type Far interface {
-	// Near reports whether this node already receives every new message of key. It does not block.
-	Near(key string) bool
-	// Approach starts receiving the messages of key. It may block, and it starts even if ctx has
+	// Receiving reports whether this node already receives every new message of key. It does not block.
+	Receiving(key string) bool
+	// StartReceiving starts receiving the messages of key. It may block, and it starts even if ctx has
 	// ended. A *message.WrongNode error means that clients must not subscribe to key on this node.
 	// Any other error means that the node is not receiving yet; it will do so later, without a gap.
-	Approach(ctx context.Context, key string) error
+	StartReceiving(ctx context.Context, key string) error
 }
 
 // Groups stores consumer groups. The stores implement it, and store.Groups documents the methods.
@@ -162,7 +162,7 @@ type Step struct {
 // began, until Try returns a reply.
 type BlockingRead struct {
 	Keys []string // Keys are the keys to wait for, without duplicates.
-	// After holds, for each key, the ID after which to read. An element may be message.LastMid
+	// After holds, for each key, the ID after which to read. An element may be message.LastID
 	// until Try has resolved it. After is nil for a consumer group.
 	After []int64
 	// Group is the consumer group, or "" for XREAD. Each message of a group goes to only one of the
@@ -174,7 +174,7 @@ type BlockingRead struct {
 	RepeatsKey bool
 
 	// Try looks for messages and appends the reply if it finds any. It may block. The argument
-	// after is a copy of After, in which Try replaces message.LastMid with the actual ID.
+	// after is a copy of After, in which Try replaces message.LastID with the actual ID.
 	Try func(ctx context.Context, dst []byte, after []int64) (reply []byte, found bool)
 	// TrySmall is like Try, but reads at most maxBytes. If that is not enough, ok is false and nothing
 	// was delivered. Short is nil if there is no such way to read.

@@ -14,7 +14,7 @@ import (
 // receiving the key's messages. The command first returns a Check step that does this. The command
 // is then repeated, and runs whether or not the node is receiving the keys by then.
 
-// maxConcurrentStarts is the maximum number of concurrent Far.Approach calls for one command.
+// maxConcurrentStarts is the maximum number of concurrent Far.StartReceiving calls for one command.
 const maxConcurrentStarts = 32
 
 // ensureReceiving replaces a subscription or a blocking read with a Check step if this node is not
@@ -58,7 +58,7 @@ func (c *call) scheduleStartReceiving() {
 // keysNotReceived returns the keys of c that this node is not receiving yet.
 func (c *call) keysNotReceived(remote Far) (keys []string) {
 	for _, name := range c.step.Names {
-		if key := string(name); !remote.Near(key) {
+		if key := string(name); !remote.Receiving(key) {
 			keys = append(keys, key)
 		}
 	}
@@ -66,7 +66,7 @@ func (c *call) keysNotReceived(remote Far) (keys []string) {
 		return keys
 	}
 	for _, key := range c.step.Wait.Keys {
-		if !remote.Near(key) {
+		if !remote.Receiving(key) {
 			keys = append(keys, key)
 		}
 	}
@@ -84,7 +84,7 @@ func startReceivingAll(ctx context.Context, remote Far, keys []string) *message.
 	for range min(maxConcurrentStarts, len(keys)) {
 		wg.Go(func() {
 			for i := next.Add(1); i <= int64(len(keys)) && redirect.Load() == nil; i = next.Add(1) {
-				if wrong, ok := errors.AsType[*message.WrongNode](remote.Approach(ctx, keys[i-1])); ok {
+				if wrong, ok := errors.AsType[*message.WrongNode](remote.StartReceiving(ctx, keys[i-1])); ok {
 					redirect.Store(wrong)
 				}
 			}

@@ -13,23 +13,23 @@ import (
 	"gopush/internal/redis"
 )
 
-// fakeRemote is a redis.Far whose keys are remote until Approach succeeds for them.
+// fakeRemote is a redis.Far whose keys are remote until StartReceiving succeeds for them.
 type fakeRemote struct {
 	mu                sync.Mutex
 	receiving         map[string]bool
-	started           []string // the keys passed to Approach
-	err               error    // if set, Approach returns it and changes nothing
-	onStart           func()   // called during Approach
-	active, maxActive int      // current and maximum number of concurrent Approach calls
+	started           []string // the keys passed to StartReceiving
+	err               error    // if set, StartReceiving returns it and changes nothing
+	onStart           func()   // called during StartReceiving
+	active, maxActive int      // current and maximum number of concurrent StartReceiving calls
 }
 
-func (f *fakeRemote) Near(key string) bool {
+func (f *fakeRemote) Receiving(key string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.receiving[key]
 }
 
-func (f *fakeRemote) Approach(_ context.Context, key string) error {
+func (f *fakeRemote) StartReceiving(_ context.Context, key string) error {
 	f.mu.Lock()
 	f.started = append(f.started, key)
 	f.active++
@@ -47,7 +47,7 @@ func (f *fakeRemote) Approach(_ context.Context, key string) error {
 	return f.err
 }
 
-// wantStarted checks which keys were passed to Approach since the previous call.
+// wantStarted checks which keys were passed to StartReceiving since the previous call.
 func (f *fakeRemote) wantStarted(t *testing.T, want ...string) {
 	t.Helper()
 	slices.Sort(f.started)
@@ -70,7 +70,7 @@ func TestListeningStartsReceivingRemoteKeys(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
 		line string
-		want []string // the keys passed to Approach
+		want []string // the keys passed to StartReceiving
 	}{
 		{"SUBSCRIBE near", nil},
 		{"SUBSCRIBE a near b", []string{"a", "b"}},

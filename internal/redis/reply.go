@@ -110,7 +110,7 @@ func (r *reply) errorReply(err error) { r.error(errorText(err)) }
 // addresses, because any client may see the reply. Those details belong in the node's log.
 func errorText(err error) string {
 	switch {
-	case errors.Is(err, message.ErrMid):
+	case errors.Is(err, message.ErrIDTooLow):
 		return "ERR The ID specified in XADD is equal or smaller than the target stream top item"
 	case errors.Is(err, message.ErrToken), errors.Is(err, message.ErrUnknownKey):
 		return "NOPERM this user has no permissions to access one of the keys used as arguments"

@@ -134,7 +134,7 @@ func (a *xaddOptions) parseID(arg []byte) (problem string) {
 		a.ids = message.Span{First: max(first, 1), Last: first + seqsPerMilli - 1}
 		return ""
 	}
-	if first > 1<<53 && first%message.MidStep != 0 {
+	if first > 1<<53 && first%message.IDStep != 0 {
 		return "ERR The ID specified in XADD has a sequence that is no multiple of 4, as those of today are"
 	}
 	a.ids = message.Span{First: first, Last: first}
@@ -163,7 +163,7 @@ func appendXADDReply(dst []byte, receipts []message.Receipt, _ bool) []byte {
 	switch err := receipts[0].Err; {
 	case err == nil:
 		r.id(receipts[0].Mid)
-	case errors.Is(err, message.ErrMidAhead):
+	case errors.Is(err, message.ErrIDAhead):
 		r.error(textIDAhead)
 	default:
 		r.errorReply(err)

@@ -39,7 +39,7 @@ func parseID(arg []byte, defaultSeq uint64) (id streamID, anySeq, ok bool) {
 	if id.ms, ok = parseUint(head); !ok {
 		return id, false, false
 	}
-	msgID, isWhole := message.MidOf(id.ms)
+	msgID, isWhole := message.IDFromNumber(id.ms)
 	switch {
 	case !found && isWhole:
 		id = streamID{uint64(msgID) / seqsPerMilli, uint64(msgID) % seqsPerMilli}

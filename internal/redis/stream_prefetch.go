@@ -22,7 +22,7 @@ func (p *prefetched) within(count, maxBytes int) ([]message.Message, bool) {
 }
 
 // prefetch reads streams in one batch, which holds at most maxBytes. It resolves the positions in
-// at that are message.LastMid. at has an element for each stream, as streamRead.read takes it.
+// at that are message.LastID. at has an element for each stream, as streamRead.read takes it.
 func (l *streamRead) prefetch(ctx context.Context, streams []streamPosition, at []*int64, maxBytes int) ([]prefetched, error) {
 	var (
 		all              = make([]prefetched, len(streams))
@@ -41,8 +41,8 @@ func (l *streamRead) prefetch(ctx context.Context, streams []streamPosition, at 
 		switch {
 		case p.newest && after == 0:
 			q.Reverse, q.Limit = true, 1
-		case after == message.LastMid || after == math.MaxInt64:
-			if all[i].Complete = true; after == message.LastMid && at[i] != nil {
+		case after == message.LastID || after == math.MaxInt64:
+			if all[i].Complete = true; after == message.LastID && at[i] != nil {
 				keys, resolved = append(keys, p.key), append(resolved, i)
 			}
 			continue

@@ -58,7 +58,7 @@ type streamRead struct {
 // streamPosition says where to start reading a stream.
 type streamPosition struct {
 	key      string
-	after    int64 // read after this ID; message.LastMid means only future messages
+	after    int64 // read after this ID; message.LastID means only future messages
 	newest   bool  // read the newest existing message; after is then 0
 	repeated bool  // the key is a repeat; a blocking read uses only its first position
 }
@@ -71,7 +71,7 @@ func (l *streamRead) parsePositions(o readOptions) (problem string) {
 		p.key = string(key)
 		switch string(o.ids[i]) {
 		case "$":
-			p.after = message.LastMid
+			p.after = message.LastID
 		case "+":
 			p.newest = true
 		case ">":
@@ -96,7 +96,7 @@ type streamMessages struct {
 // reply reads the streams and reports whether it wrote a reply, which may be an error.
 //
 // If after is not nil, it holds the start position of each distinct key. reply resolves two kinds
-// of element to the key's last ID: message.LastMid, and 0 if the newest message was requested but
+// of element to the key's last ID: message.LastID, and 0 if the newest message was requested but
 // the key has none.
 func (l *streamRead) reply(ctx context.Context, r *reply, after []int64) bool {
 	return r.readResult(l.find(ctx, after, 0))
@@ -192,7 +192,7 @@ func (l *streamRead) read(ctx context.Context, p *streamPosition, at *int64, cou
 		if err != nil || len(messages) > 0 || at == nil {
 			return messages, err
 		}
-	case after != message.LastMid:
+	case after != message.LastID:
 		if after == math.MaxInt64 {
 			return nil, nil
 		}

@@ -32,8 +32,8 @@ func TestXADDIsAPush(t *testing.T) {
 		{"XADD k maxlen 3 expire 3153600000 * msg m", message.Push{Payload: []byte("m"), Expire: 3153600000 * time.Second, Trim: message.Trim{Keep: 3}}},
 		{"XADD k MAXLEN 0 * msg m", message.Push{Payload: []byte("m"), Expire: never, Trim: message.Trim{Keep: -1}}},
 		{"XADD k MAXLEN ~ 9 LIMIT 5 * msg m", message.Push{Payload: []byte("m"), Expire: never, Trim: message.Trim{Keep: 9}}},
-		{"XADD k MINID 7 * msg m", message.Push{Payload: []byte("m"), Expire: never, Trim: message.Trim{MinMid: 70000}}},
-		{"XADD k MINID = 7-10000 * msg m", message.Push{Payload: []byte("m"), Expire: never, Trim: message.Trim{MinMid: 80000}}},
+		{"XADD k MINID 7 * msg m", message.Push{Payload: []byte("m"), Expire: never, Trim: message.Trim{MinID: 70000}}},
+		{"XADD k MINID = 7-10000 * msg m", message.Push{Payload: []byte("m"), Expire: never, Trim: message.Trim{MinID: 80000}}},
 		{"XADD k 0-1 msg m", message.Push{Payload: []byte("m"), Expire: never, Mids: message.Span{First: 1, Last: 1}}},
 		{"XADD k 0-* msg m", message.Push{Payload: []byte("m"), Expire: never, Mids: message.Span{First: 1, Last: 9999}}},
 		{"XADD k 7-* msg m", message.Push{Payload: []byte("m"), Expire: never, Mids: message.Span{First: 70000, Last: 79999}}},
@@ -175,8 +175,8 @@ func TestXADDReportsPushErrors(t *testing.T) {
 		err  error
 		want string
 	}{
-		{fmt.Errorf("k: %w", message.ErrMid), "-ERR The ID specified in XADD is equal or smaller than the target stream top item\r\n"},
-		{fmt.Errorf("k: %w", message.ErrMidAhead), "-ERR The ID specified in XADD is more than an hour ahead of the clock\r\n"},
+		{fmt.Errorf("k: %w", message.ErrIDTooLow), "-ERR The ID specified in XADD is equal or smaller than the target stream top item\r\n"},
+		{fmt.Errorf("k: %w", message.ErrIDAhead), "-ERR The ID specified in XADD is more than an hour ahead of the clock\r\n"},
 		{fmt.Errorf("%w: max_message_bytes is 5", message.ErrTooLarge), "-ERR message too large: max_message_bytes is 5\r\n"},
 		{errors.New("two\r\nlines"), "-ERR two  lines\r\n"},
 	} {
@@ -334,7 +334,7 @@ func TestBlockedXREADResolvesPositions(t *testing.T) {
 	c.want("XADD k 5-1 msg old", bulk("5-1"))
 	c.want("XADD l 6-1 msg old", bulk("6-1"))
 	c.want("XDEL l 6-1", ":1\r\n")
-	w, after := c.wait("XREAD BLOCK 1500 COUNT 2 STREAMS k l none k m $ + $ $ 7-20000", message.LastMid, 0, message.LastMid, 79999)
+	w, after := c.wait("XREAD BLOCK 1500 COUNT 2 STREAMS k l none k m $ + $ $ 7-20000", message.LastID, 0, message.LastID, 79999)
 	if want := []string{"k", "l", "none", "m"}; !slices.Equal(w.Keys, want) || w.Block != 1500*time.Millisecond || string(w.TimeoutReply) != "*-1\r\n" {
 		t.Errorf("waits %v for %v, then replies %q, want %v", w.Block, w.Keys, w.TimeoutReply, want)
 	}
@@ -365,7 +365,7 @@ func TestBlockedXREADInRESP3(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
 	c.switchToRESP3()
-	w, _ := c.wait("XREAD BLOCK 0 STREAMS k $", message.LastMid)
+	w, _ := c.wait("XREAD BLOCK 0 STREAMS k $", message.LastID)
 	if w.Block != 0 || string(w.TimeoutReply) != "_\r\n" {
 		t.Errorf("waits %v, then replies %q", w.Block, w.TimeoutReply)
 	}
@@ -379,7 +379,7 @@ func TestBlockedXREADLimitsAppendedMessages(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
 	c.limits.MaxReplyBytes[1] = 10
-	w, _ := c.wait("XREAD BLOCK 0 STREAMS k $", message.LastMid)
+	w, _ := c.wait("XREAD BLOCK 0 STREAMS k $", message.LastID)
 	six, twelve := bytes.Repeat([]byte("x"), 6), bytes.Repeat([]byte("y"), 12)
 	for _, tt := range []struct {
 		payloads [][]byte

@@ -100,7 +100,7 @@ func (t *trimOptions) pushTrim() message.Trim {
 	case !t.given:
 		return message.Trim{}
 	case t.keep < 0:
-		return message.Trim{MinMid: t.minID}
+		return message.Trim{MinID: t.minID}
 	case t.keep == 0:
 		return message.Trim{Keep: -1}
 	}

@@ -22,8 +22,8 @@ type Result[T any] struct {
 type RecordBatcher interface {
 	// InfoBatch is Store.Info for many keys.
 	InfoBatch(ctx context.Context, keys []string) []Result[Info]
-	// OwnBatch is Epochs.Own for many keys.
-	OwnBatch(ctx context.Context, claims []Claim) []Result[Info]
+	// ClaimKeyBatch is Epochs.ClaimKey for many keys.
+	ClaimKeyBatch(ctx context.Context, claims []Claim) []Result[Info]
 }
 
 // Backlog is a snapshot of a key's record and of its messages after some ID.

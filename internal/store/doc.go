@@ -9,7 +9,7 @@
 // For each key, a store keeps:
 //
 //   - Messages, ordered by ID. An ID is a positive int64 that is based on the time; see
-//     [message.MidAt]. Each message names the ID of the key's previous stored message as its Prev,
+//     [message.IDAt]. Each message names the ID of the key's previous stored message as its Prev,
 //     which lets clients detect gaps. Payloads are arbitrary bytes.
 //   - A record ([Info]) with the key's last ID and counts. The record outlives the messages, so
 //     that an ID is never used twice and a client can be told that it has missed something.
@@ -63,7 +63,7 @@
 // A node usually has at most one append in progress for each key, but a store cannot rely on that.
 // Another node may append to the same key, and an append that has timed out may arrive much later.
 // So the checks of an entry (idempotency key, owner, Prev) and its write must be one atomic step,
-// for example a transaction that locks the key's record. [Epochs.Own] must take the same lock.
+// for example a transaction that locks the key's record. [Epochs.ClaimKey] must take the same lock.
 // Different keys need no common order, and one call of Append may commit them separately.
 //
 // # Adding a store

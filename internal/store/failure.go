@@ -10,10 +10,10 @@ import (
 // store can lose unacknowledged messages in a failover. A store on a failed disk may have
 // additional messages when it is opened again.
 type DurableReader interface {
-	// RangeFirm is like Range for all messages with ID >= from, oldest first. A node uses it for
+	// RangeDurable is like Range for all messages with ID >= from, oldest first. A node uses it for
 	// messages that it will send to subscribers, so they must be as durable as an acknowledged
 	// append. If the store cannot guarantee that, the error is ErrUnavailable.
-	RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error)
+	RangeDurable(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error)
 }
 
 // Replicated is a store whose reads may return messages that its replicas do not have yet. A

@@ -24,12 +24,12 @@ import (
 // get more than max_devices_per_key groups, or a group more consumers than that. This includes
 // consumers that a read or claim creates implicitly.
 type Groups interface {
-	// CreateGroup creates a group whose position is the message ID given as last. message.LastMid
+	// CreateGroup creates a group whose position is the message ID given as last. message.LastID
 	// stands for the key's last ID. If the key does not exist, it is created if the argument create
 	// is true; otherwise the error is message.ErrNoKey. If the group exists, the error is
 	// message.ErrGroupExists.
 	CreateGroup(ctx context.Context, key, group string, last int64, create bool) error
-	// SetGroup sets the position of a group to last. message.LastMid stands for the key's last ID.
+	// SetGroup sets the position of a group to last. message.LastID stands for the key's last ID.
 	SetGroup(ctx context.Context, key, group string, last int64) error
 	// DestroyGroup removes a group and reports whether it existed. The key must exist.
 	DestroyGroup(ctx context.Context, key, group string) (bool, error)

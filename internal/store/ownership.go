@@ -9,11 +9,11 @@ import (
 // before it assigns IDs up to that limit, and begins above all limits after a restart. The store
 // only keeps the numbers. It does not compare the IDs of entries with them.
 type IDLimits interface {
-	// MidLimit returns the highest limit that any node has written, or 0 if there is none.
-	MidLimit(ctx context.Context) (int64, error)
-	// SetMidLimit stores the limit of node durably. It ignores a limit that is lower than the
+	// IDLimit returns the highest limit that any node has written, or 0 if there is none.
+	IDLimit(ctx context.Context) (int64, error)
+	// SetIDLimit stores the limit of node durably. It ignores a limit that is lower than the
 	// node's previous one.
-	SetMidLimit(ctx context.Context, node string, limit int64) error
+	SetIDLimit(ctx context.Context, node string, limit int64) error
 }
 
 // Owner identifies a process that orders the messages of keys during an epoch.
@@ -35,7 +35,7 @@ type Epoch struct {
 	Floor int64
 }
 
-// OwnedError is the error for an Owner that may not claim a key (see [Epochs.Own]) or append to it.
+// OwnedError is the error for an Owner that may not claim a key (see [Epochs.ClaimKey]) or append to it.
 // That is the case if the key's registered owner is another process in the same epoch, the same
 // process in a later generation, or any process in a later epoch. Epoch is the epoch of the
 // registered owner.
@@ -65,16 +65,16 @@ type Epochs interface {
 	// and than the number of every earlier epoch. Its Floor is at least the previous Floor, and at
 	// least every stored limit.
 	BeginEpoch(ctx context.Context, known int64) (Epoch, error)
-	// SetLimitIn is like SetMidLimit for a node that is in the given epoch, and returns the store's
+	// SetLimitIn is like SetIDLimit for a node that is in the given epoch, and returns the store's
 	// current epoch. If the current epoch is later than the given one, the limit is not set. If the
 	// current epoch is earlier, the store has lost data. The store then sets the limit, and begins
 	// an epoch after the given one whose Floor is at least that limit.
 	SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (Epoch, error)
-	// Own durably registers owner as the owner of key and, in the same atomic step, reads the key's
+	// ClaimKey durably registers owner as the owner of key and, in the same atomic step, reads the key's
 	// Info. It fails with *OwnedError if the registered owner takes precedence; see [OwnedError].
 	// The store may forget a claim after a week. If the same claim is repeated in the second half
 	// of that week, the store must keep it for another full week.
-	Own(ctx context.Context, key string, owner Owner) (Info, error)
+	ClaimKey(ctx context.Context, key string, owner Owner) (Info, error)
 }
 
 // A Claim asks the store to make Owner the owner of Key.

@@ -12,7 +12,7 @@ import (
 
 // Entry is a message to be appended to a store.
 //
-// The store must keep the message's Key, Mid, Prev, GID, Form, Expires and Payload. The caller
+// The store must keep the message's Key, ID, Prev, GID, Form, Expires and Payload. The caller
 // has assigned the message ID. Prev is the ID that the key's last stored message must
 // have, 0 for a new key, or [AnyPrev].
 type Entry struct {
@@ -69,8 +69,8 @@ var (
 // hash. A long idempotency key thus costs no more than a short one.
 type IdemHash [16]byte
 
-// IdemName returns the hash of e.IdemKey, which must not be empty.
-func (e *Entry) IdemName() IdemHash {
+// IdemHash returns the hash of e.IdemKey, which must not be empty.
+func (e *Entry) IdemHash() IdemHash {
 	sum := sha256.Sum256(e.IdemKey)
 	return IdemHash(sum[:16])
 }
@@ -100,7 +100,7 @@ type Store interface {
 	//   - nil: the entry is stored.
 	//   - *DuplicateError: an entry with the same idempotency key was stored before.
 	//   - *OwnedError: the entry's Owner may not write to the key; see [Epochs].
-	//   - ErrOrder: Prev is not the ID of the key's last stored message (Info.Last), or Mid is not
+	//   - ErrOrder: Prev is not the ID of the key's last stored message (Info.Last), or ID is not
 	//     above that ID.
 	//   - ErrUnavailable: the entry was not stored.
 	//   - ErrUnknown: the entry may or may not be stored.

@@ -112,10 +112,10 @@ func (l *legacyAPI) getMessages(_ http.ResponseWriter, r *http.Request) (legacyD
 	return h, nil
 }
 
-// parseLastID parses an ID like message.ParseMid. It also accepts a signed number, as
+// parseLastID parses an ID like message.ParseWholeID. It also accepts a signed number, as
 // gopush-cluster does.
 func parseLastID(s string) (int64, error) {
-	if id, err := message.ParseMid(s); err == nil {
+	if id, err := message.ParseWholeID(s); err == nil {
 		return id, nil
 	}
 	return strconv.ParseInt(s, 10, 64)

@@ -48,7 +48,7 @@ func IsSub(args [][]byte) bool {
 }
 
 // ParseSub parses the command "sub KEY HEARTBEAT [TOKEN] [VERSION] [MID]". An empty optional
-// argument counts as absent. MID may have either form that message.ParseMid accepts. The result
+// argument counts as absent. MID may have either form that message.ParseWholeID accepts. The result
 // shares no memory with args. The caller should answer any error with TextParam.
 func ParseSub(args [][]byte, lim Limits) (Sub, error) {
 	if !IsSub(args) {
@@ -102,7 +102,7 @@ func parseResumeID(s string) (int64, error) {
 	if s == "" {
 		return 0, nil
 	}
-	id, err := message.ParseMid(s)
+	id, err := message.ParseWholeID(s)
 	if err != nil {
 		return 0, fmt.Errorf("mid: %w", err)
 	}

@@ -29,7 +29,7 @@ func TestEventsKeepAnUnknownPositionUntilTheGapNotice(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
 	n.Push("a", "1", "")
-	unknown := message.FormatID(message.MidAt(time.Now().Add(24 * time.Hour)))
+	unknown := message.FormatID(message.IDAt(time.Now().Add(24 * time.Hour)))
 	s := testkit.OpenStream(t, n.Public[0], "/v1/sub?key=a&key=b", "Accept", testkit.EventStreamType, "Last-Event-ID", "0-0,"+unknown)
 	if got := s.ReadStart(); got != "0-0,"+unknown {
 		t.Fatalf("the stream starts at %s, want the requested position 0-0,%s", got, unknown)

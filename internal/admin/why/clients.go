@@ -51,7 +51,7 @@ func (c *client) addConnection(r *records.Record, resumesPrevious bool) {
 	case r.GoneBy.IsZero():
 		c.maxPossibleID = math.MaxInt64
 	default:
-		c.maxPossibleID = max(c.maxPossibleID, message.MidAt(r.GoneBy))
+		c.maxPossibleID = max(c.maxPossibleID, message.IDAt(r.GoneBy))
 	}
 }
 
@@ -306,7 +306,7 @@ func mayBeDead(r *records.Record) bool {
 // mayHaveReceived reports whether the client may have received the message id on the connection r.
 func mayHaveReceived(r *records.Record, id int64) bool {
 	if wasKilled(r) {
-		return r.GoneBy.IsZero() || !message.MidTime(id).After(r.GoneBy)
+		return r.GoneBy.IsZero() || !message.IDTime(id).After(r.GoneBy)
 	}
 	return id <= r.Sent
 }

@@ -141,7 +141,7 @@ func (f *Facts) describeProgress(m *target, d *delivery, r *records.Record) stri
 func (f *Facts) neighborEvents(m *target) (all []Event) {
 	at := f.searchStored(m.id)
 	for _, other := range f.Stored[max(0, at-3):min(len(f.Stored), at+3)] {
-		all = append(all, Event{message.MidTime(other.ID), "", "another message was pushed: " + message.FormatID(other.ID)})
+		all = append(all, Event{message.IDTime(other.ID), "", "another message was pushed: " + message.FormatID(other.ID)})
 	}
 	return all
 }

@@ -93,7 +93,7 @@ func (w *model) closeDeadConnections() {
 }
 
 func (w *model) push(isStored bool) {
-	id := message.MidAt(w.now)
+	id := message.IDAt(w.now)
 	w.pushed = append(w.pushed, id)
 	if isStored {
 		w.facts.Stored = append(w.facts.Stored, why.Message{ID: id, Prev: w.facts.Last, Bytes: messageSize - 20, CompressedBytes: messageSize / 2, Expires: w.now.Add(time.Hour * 99)})
@@ -200,7 +200,7 @@ func (w *model) removeMessage() {
 
 // findClientWithout returns a client that should have the message but does not, or nil.
 func (w *model) findClientWithout(id int64) *modelClient {
-	pushed, expected, has := message.MidTime(id), 0, 0
+	pushed, expected, has := message.IDTime(id), 0, 0
 	var lacking *modelClient
 	for _, c := range w.clients {
 		if c.has[id] {
@@ -271,7 +271,7 @@ func TestDeliveredIsNeverReportedWrongly(t *testing.T) {
 
 func (w *model) firstPushedID() int64 {
 	if len(w.pushed) == 0 {
-		return message.MidAt(w.now)
+		return message.IDAt(w.now)
 	}
 	return w.pushed[0]
 }
@@ -282,7 +282,7 @@ func (w *model) String() (text string) {
 	}
 	for _, l := range w.connections {
 		text += fmt.Sprintf("client %d: %s %s token %d from %d (after %d) to %d, gone by %d %q, sent %d, unacknowledged %d\n",
-			l.client.index, l.Node, l.Address, l.Token, message.MidAt(l.Began), l.After, message.MidAt(l.Ended), message.MidAt(l.GoneBy), l.Reason, l.Sent, l.Unacknowledged)
+			l.client.index, l.Node, l.Address, l.Token, message.IDAt(l.Began), l.After, message.IDAt(l.Ended), message.IDAt(l.GoneBy), l.Reason, l.Sent, l.Unacknowledged)
 	}
 	return text
 }

@@ -140,7 +140,7 @@ func (m *target) wasPushedBefore(r *records.Record) bool {
 
 // findTarget returns what is known about the message id.
 func (f *Facts) findTarget(id int64) *target {
-	m := &target{id: id, pushed: message.MidTime(id)}
+	m := &target{id: id, pushed: message.IDTime(id)}
 	at := f.searchStored(id)
 	if m.later = f.Stored[at:]; len(m.later) > 0 && m.later[0].ID == id {
 		m.stored, m.later = &m.later[0], m.later[1:]
@@ -188,7 +188,7 @@ func (f *Facts) wasLastSent(id int64) bool {
 
 // findDeletion returns a deletion that may have removed the message id, or nil.
 func (f *Facts) findDeletion(id int64) *Deletion {
-	pushed := message.MidTime(id)
+	pushed := message.IDTime(id)
 	for i := range f.Deletions {
 		d := &f.Deletions[i]
 		if d.Time.After(pushed) && (len(d.IDs) == 0 || slices.Contains(d.IDs, id)) {

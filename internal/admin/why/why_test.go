@@ -13,9 +13,9 @@ import (
 
 var (
 	noon = time.Date(2026, 12, 24, 12, 0, 0, 0, time.UTC)
-	m1   = message.MidAt(noon)
-	m0   = message.MidAt(noon.Add(-time.Hour))
-	m2   = message.MidAt(noon.Add(time.Minute))
+	m1   = message.IDAt(noon)
+	m0   = message.IDAt(noon.Add(-time.Hour))
+	m2   = message.IDAt(noon.Add(time.Minute))
 )
 
 func afterNoon(d time.Duration) time.Time { return noon.Add(d) }
@@ -280,7 +280,7 @@ func BenchmarkExplainAll(b *testing.B) {
 		f.Records = append(f.Records, newRecord(-time.Duration(i)*time.Second, func(r *records.Record) {
 			r.Address = netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, byte(i % 9), byte(i % 250)}), 1)
 			setEnded(r, -time.Duration(i-5)*time.Second, "peer_closed")
-			r.Sent = message.MidAt(r.Ended)
+			r.Sent = message.IDAt(r.Ended)
 		}))
 	}
 	for b.Loop() {

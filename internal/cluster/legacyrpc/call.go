@@ -72,7 +72,7 @@ func outcomeOf(err error) string {
 
 // isCallerError reports whether err is the caller's fault rather than a failure of the node.
 func isCallerError(err error) bool {
-	callerErrors := []error{errParam, errToken, errNode, message.ErrTooLarge, message.ErrMid, message.ErrMidAhead}
+	callerErrors := []error{errParam, errToken, errNode, message.ErrTooLarge, message.ErrIDTooLow, message.ErrIDAhead}
 	return slices.ContainsFunc(callerErrors, func(callerErr error) bool { return errors.Is(err, callerErr) })
 }
 
@@ -118,7 +118,7 @@ func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (fa
 		for i, receipt := range receipts {
 			switch {
 			case receipt.Err == nil:
-			case p.Mids != message.Span{} && (errors.Is(receipt.Err, message.ErrMid) || errors.Is(receipt.Err, message.ErrMidAhead)):
+			case p.Mids != message.Span{} && (errors.Is(receipt.Err, message.ErrIDTooLow) || errors.Is(receipt.Err, message.ErrIDAhead)):
 				rejected = append(rejected, chunk[i])
 			default:
 				failed, reason = append(failed, chunk[i]), receipt.Err

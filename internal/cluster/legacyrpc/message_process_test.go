@@ -108,7 +108,7 @@ func TestMessagesAreSharedWithMessageProcess(t *testing.T) {
 			return []string{unused, addr}
 		}
 	}).dial(t)
-	before := message.MidAt(time.Now()) - 3 // not a multiple of 4, like the IDs of comet processes
+	before := message.IDAt(time.Now()) - 3 // not a multiple of 4, like the IDs of comet processes
 	var ret int
 	call(t, process, "MessageRPC.SavePrivate", &MessageSavePrivateArgs{Key: "k", Msg: []byte(`"before"`), MsgId: before, Expire: 60}, &ret, "")
 	call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte(`"one"`), Expire: 60}, &ret, "")
@@ -167,7 +167,7 @@ func TestResumeWithRoundedIDSkipsDeliveredMessage(t *testing.T) {
 	t.Parallel()
 	c := start(t, nil).dial(t)
 	var ret int
-	seen := message.MidAt(time.Now()) + 1
+	seen := message.IDAt(time.Now()) + 1
 	for i, msg := range []string{"1", "2"} {
 		call(t, c, "MessageRPC.SavePrivate", &MessageSavePrivateArgs{Key: "k", Msg: []byte(msg), MsgId: seen + int64(i)*100, Expire: 60}, &ret, "")
 	}

@@ -46,18 +46,18 @@ func (m *messageService) SavePrivates(args *MessageSavePrivatesArgs, reply *Mess
 }
 
 // idRange returns the range of IDs allowed for a message whose caller requests the given ID. The
-// IDs of gopush are multiples of message.MidStep, but those of gopush-cluster need not be. The
+// IDs of gopush are multiples of message.IDStep, but those of gopush-cluster need not be. The
 // range therefore includes the first multiple that is at least id. If id is 0, any ID is allowed.
 func (s *Server) idRange(id int64) message.Span {
 	if id == 0 {
 		return message.Span{}
 	}
-	if id%message.MidStep != 0 {
+	if id%message.IDStep != 0 {
 		s.roundedID.Store(true)
 	}
 	// Cap the ID to avoid an overflow. The capped ID is still far ahead of any clock.
-	id = min(id, math.MaxInt64-2*message.MidStep)
-	return message.Span{First: id, Last: id + message.MidStep - 1}
+	id = min(id, math.MaxInt64-2*message.IDStep)
+	return message.Span{First: id, Last: id + message.IDStep - 1}
 }
 
 // Seen converts id, the ID with which a client received a message, to the ID under which the

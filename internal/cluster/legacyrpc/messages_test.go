@@ -135,7 +135,7 @@ func TestGetPrivateRepliesShareMemoryLimit(t *testing.T) {
 func TestSavePrivate(t *testing.T) {
 	t.Parallel()
 	c := start(t, nil).dial(t)
-	now := message.MidAt(time.Now())
+	now := message.IDAt(time.Now())
 	var ret int
 	save := func(msg string, id int64, failure string) {
 		t.Helper()
@@ -162,12 +162,12 @@ func TestSavePrivate(t *testing.T) {
 	if msgs, _ := getStored(t, c, "k0", 0); msgs != nil {
 		t.Errorf("stored with Expire 0: %q", msgs)
 	}
-	for _, ahead := range []int64{message.MidAt(time.Now().Add(2 * time.Hour)), math.MaxInt64} {
+	for _, ahead := range []int64{message.IDAt(time.Now().Add(2 * time.Hour)), math.MaxInt64} {
 		args := &MessageSavePrivateArgs{Key: "k", Msg: []byte("1"), MsgId: ahead, Expire: 60}
 		// as from a process whose clock is wrong
 		call(t, c, "MessageRPC.SavePrivate", args, &ret, "")
 	}
-	if msgs, ids := getStored(t, c, "k", 0); len(msgs) != 7 || ids[6] >= message.MidAt(time.Now().Add(time.Hour)) {
+	if msgs, ids := getStored(t, c, "k", 0); len(msgs) != 7 || ids[6] >= message.IDAt(time.Now().Add(time.Hour)) {
 		t.Errorf("stored: %q %d, want seven, with current IDs", msgs, ids)
 	}
 }
@@ -176,7 +176,7 @@ func TestSavePrivates(t *testing.T) {
 	t.Parallel()
 	n := start(t, nil)
 	c := n.dial(t)
-	now := message.MidAt(time.Now())
+	now := message.IDAt(time.Now())
 	n.Hub.Publish(t.Context(), []message.Push{{Key: "b", Payload: []byte("0"), Expire: time.Minute, Mids: message.Span{First: now + 400, Last: now + 400}}})
 	args := MessageSavePrivatesArgs{Keys: []string{"a", "b", "b", "", "\x00"}, Msg: []byte(`"m"`), MsgId: now, Expire: 60}
 	var reply MessageSavePrivatesResp

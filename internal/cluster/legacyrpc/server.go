@@ -18,7 +18,7 @@ type Server struct {
 	historyBytes     atomic.Int64 // payload bytes held by all pending GetPrivate replies
 	messageProcesses messageProcessClient
 	// roundedID is set once a caller has requested a message ID that is not a multiple of
-	// message.MidStep, as comet processes of gopush-cluster do.
+	// message.IDStep, as comet processes of gopush-cluster do.
 	roundedID atomic.Bool
 
 	mu     sync.Mutex

@@ -39,11 +39,11 @@ func errorCodes() [12]errorCode {
 		{"TOOLARGE", message.ErrTooLarge},
 		{"KEY", message.ErrKey},
 		{"IDEM", message.ErrIdemKey},
-		{"MIDAHEAD", message.ErrMidAhead},
-		{"MID", message.ErrMid},
+		{"MIDAHEAD", message.ErrIDAhead},
+		{"MID", message.ErrIDTooLow},
 		{"WRONGNODE", message.ErrWrongNode},
-		{"SUBSCRIBERS", channel.ErrSubscribers},
-		{"PATTERNS", channel.ErrPatterns},
+		{"SUBSCRIBERS", channel.ErrTooManySubscribers},
+		{"PATTERNS", channel.ErrTooManyPatterns},
 		{"ERR", nil},
 	}
 }

@@ -20,10 +20,10 @@ func (idleSink) Post(*channel.Channel, uint32, *message.Message) {}
 func (idleSink) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) {
 	closed <- 0
 }
-func (idleSink) Tear(*channel.Channel, uint32) {}
-func (idleSink) Flush()                        {}
-func (idleSink) Crowded() bool                 { return false }
-func (idleSink) Admit()                        {}
+func (idleSink) DisconnectForGap(*channel.Channel, uint32) {}
+func (idleSink) Flush()                                    {}
+func (idleSink) IsFull() bool                              { return false }
+func (idleSink) AwaitRoom()                                {}
 
 func TestFollowDeliversAllEmittedMessages(t *testing.T) {
 	t.Parallel()

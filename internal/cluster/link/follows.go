@@ -212,7 +212,7 @@ func (s *sink) subscribe(ctx context.Context, f followTarget, id int64, ref uint
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.links.cfg.StoreTimeout)
 	defer cancel()
-	return keys.FollowFor(ctx, s.id, f.name, id, ref)
+	return keys.SubscribeNode(ctx, s.id, f.name, id, ref)
 }
 
 // unsubscribe undoes one call of subscribe.
@@ -220,7 +220,7 @@ func (s *sink) unsubscribe(ch *channel.Channel) {
 	if ch.Pattern() {
 		s.links.cfg.Keys.UnsubscribePattern(s.id, ch)
 	} else {
-		s.links.cfg.Keys.UnfollowFor(s.id, ch)
+		s.links.cfg.Keys.UnsubscribeNode(s.id, ch)
 	}
 }
 
@@ -300,5 +300,5 @@ func (s *sink) updateRemoteCount(g *followerSet, ch *channel.Channel) {
 	s.mu.Lock()
 	n := g.totalSubscribers()
 	s.mu.Unlock()
-	s.links.cfg.Keys.Weigh(s.id, ch, n)
+	s.links.cfg.Keys.SetRemoteSubscribers(s.id, ch, n)
 }

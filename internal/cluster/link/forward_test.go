@@ -19,7 +19,7 @@ import (
 func TestPublishForwardsAllPushFields(t *testing.T) {
 	t.Parallel()
 	_, two, to := startPair(t, nil)
-	id := message.MidAt(time.Now().Add(time.Minute))
+	id := message.IDAt(time.Now().Add(time.Minute))
 	big := bytes.Repeat([]byte("big "), 100<<10)
 	tests := []struct {
 		name string
@@ -77,7 +77,7 @@ func TestPublishAnswersEachPushWithItsError(t *testing.T) {
 	}{
 		{"none", nil, nil},
 		{"a bad key", []message.Push{ok, {Key: "\n"}, ok}, []error{nil, message.ErrKey, nil}},
-		{"an ID in the past", []message.Push{{Key: "k", Expire: time.Hour, Mids: past}, ok}, []error{message.ErrMid, message.ErrSkipped}},
+		{"an ID in the past", []message.Push{{Key: "k", Expire: time.Hour, Mids: past}, ok}, []error{message.ErrIDTooLow, message.ErrSkipped}},
 		{"too large", []message.Push{{Key: "k", Payload: make([]byte, 2<<20)}}, []error{message.ErrTooLarge}},
 		{"a long key", []message.Push{{Key: strings.Repeat("k", 40<<10)}}, []error{message.ErrTooLarge}},
 	}

@@ -46,9 +46,9 @@ type forwardedCall struct {
 // overloaded, it first waits until they have capacity.
 func (a *acceptedConn) startCall(c *forwardedCall) {
 	keys := a.links.cfg.Keys
-	if keys.Crowded() {
+	if keys.IsFull() {
 		a.flush()
-		keys.Admit()
+		keys.AwaitRoom()
 	}
 	a.links.Stats.ForwardedIn.Add(int64(len(c.pushes)))
 	receipts, posted := keys.Start(a.sink.id, c.pushes, c.sendReceipts)
@@ -120,6 +120,6 @@ func parsePush(args [][]byte) (p message.Push, more, ok bool) {
 		}
 	}
 	p.Expire, p.Form, p.GID = time.Duration(v[0]), message.Form(v[1]), int(v[2])
-	p.Mids, p.Trim = message.Span{First: v[5], Last: v[6]}, message.Trim{Keep: int(v[7]), MinMid: v[8]}
+	p.Mids, p.Trim = message.Span{First: v[5], Last: v[6]}, message.Trim{Keep: int(v[7]), MinID: v[8]}
 	return p, v[3] != 0, v[0] >= 0 && v[1]>>8 == 0
 }

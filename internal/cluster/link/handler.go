@@ -61,36 +61,36 @@ type Handler interface {
 type Keys interface {
 	Attach(s channel.Sink) channel.SinkID
 
-	// Start, Flush, Crowded and Admit behave as in channel.Hub. The pushes were forwarded to this
+	// Start, Flush, IsFull and AwaitRoom behave as in channel.Hub. The pushes were forwarded to this
 	// node, which applies them whether or not it owns their keys.
 	Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet)
 	Flush(posted channel.SinkSet)
-	Crowded() bool
-	Admit()
+	IsFull() bool
+	AwaitRoom()
 
-	// FollowFor subscribes sink to key on behalf of another node. The argument id is the last
+	// SubscribeNode subscribes sink to key on behalf of another node. The argument id is the last
 	// message ID of key that the other node has emitted. The argument "spare" and the result "ref"
 	// are as in channel.Hub.Subscribe.
 	//
 	// The result lastEmitted is a message ID. All messages with a higher ID will be posted to sink,
-	// possibly before FollowFor returns. All earlier messages are already in the store, or were
+	// possibly before SubscribeNode returns. All earlier messages are already in the store, or were
 	// unstored.
 	//
-	// FollowFor may block until ctx ends, in order to read the store. Its error may wrap an error
+	// SubscribeNode may block until ctx ends, in order to read the store. Its error may wrap an error
 	// of package message or channel.
 	//
-	// Each call must be undone by one call of UnfollowFor. The subscription does not count as a
-	// subscriber; use Weigh to set the number of subscribers on the other nodes.
-	FollowFor(ctx context.Context, sink channel.SinkID, key string, id int64, spare uint32) (c *channel.Channel, ref uint32, lastEmitted int64, err error)
-	// UnfollowFor undoes one call of FollowFor.
-	UnfollowFor(sink channel.SinkID, c *channel.Channel)
+	// Each call must be undone by one call of UnsubscribeNode. The subscription does not count as a
+	// subscriber; use SetRemoteSubscribers to set the number of subscribers on the other nodes.
+	SubscribeNode(ctx context.Context, sink channel.SinkID, key string, id int64, spare uint32) (c *channel.Channel, ref uint32, lastEmitted int64, err error)
+	// UnsubscribeNode undoes one call of SubscribeNode.
+	UnsubscribeNode(sink channel.SinkID, c *channel.Channel)
 	// SubscribePattern and UnsubscribePattern behave as in channel.Hub. They are called once for
 	// each node that follows the pattern.
 	SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (c *channel.Channel, ref uint32, err error)
 	UnsubscribePattern(sink channel.SinkID, c *channel.Channel)
-	// Weigh sets the total number of connections on other nodes that subscribe through sink to the
+	// SetRemoteSubscribers sets the total number of connections on other nodes that subscribe through sink to the
 	// channel c, which may belong to a key or a pattern.
-	Weigh(sink channel.SinkID, c *channel.Channel, n int)
+	SetRemoteSubscribers(sink channel.SinkID, c *channel.Channel, n int)
 
 	// Kick closes this node's own connections that subscribe to key, and returns their number. See
 	// channel.Hub.Kick.
@@ -100,8 +100,8 @@ type Keys interface {
 	// Revoked is called when tokens of key were deleted: the tokens with the given tags, or all
 	// tokens if tags is empty. It does not block.
 	Revoked(key string, tags []uint64)
-	// OwnSubscribers returns how many of this node's own connections subscribe to key.
-	OwnSubscribers(key string) int
+	// LocalSubscribers returns how many of this node's own connections subscribe to key.
+	LocalSubscribers(key string) int
 	// LocalSubscribed returns up to limit keys that match pattern and that this node's own
 	// connections subscribe to. A limit of 0 means no limit.
 	LocalSubscribed(pattern string, limit int) []string

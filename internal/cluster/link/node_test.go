@@ -57,7 +57,7 @@ func (k *fakeKeys) setMute(mute bool) {
 	k.mute = mute
 }
 
-func (k *fakeKeys) FollowFor(_ context.Context, sink channel.SinkID, key string, _ int64, spare uint32) (*channel.Channel, uint32, int64, error) {
+func (k *fakeKeys) SubscribeNode(_ context.Context, sink channel.SinkID, key string, _ int64, spare uint32) (*channel.Channel, uint32, int64, error) {
 	k.mu.Lock()
 	before := k.beforeFollow
 	k.mu.Unlock()
@@ -69,9 +69,9 @@ func (k *fakeKeys) FollowFor(_ context.Context, sink channel.SinkID, key string,
 	return k.Subscribe(sink, key, spare)
 }
 
-func (k *fakeKeys) UnfollowFor(sink channel.SinkID, c *channel.Channel) { k.Unsubscribe(sink, c) }
+func (k *fakeKeys) UnsubscribeNode(sink channel.SinkID, c *channel.Channel) { k.Unsubscribe(sink, c) }
 
-func (k *fakeKeys) Weigh(_ channel.SinkID, c *channel.Channel, n int) {
+func (k *fakeKeys) SetRemoteSubscribers(_ channel.SinkID, c *channel.Channel, n int) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.remoteCounts[c.Key()] = n
@@ -102,7 +102,7 @@ func (k *fakeKeys) Revoked(key string, tags []uint64) {
 	k.revoked = append(k.revoked, fmt.Sprint(key, tags))
 }
 
-func (k *fakeKeys) OwnSubscribers(key string) int { return k.Subscribers(key) }
+func (k *fakeKeys) LocalSubscribers(key string) int { return k.Subscribers(key) }
 
 func (k *fakeKeys) LocalSubscribed(pattern string, limit int) []string {
 	return k.Subscribed(pattern, limit)

@@ -22,7 +22,7 @@ func (d *dialledConn) addPush(p *message.Push, more bool) {
 // countOptions returns how many words of a PUSH follow the payload.
 func countOptions(p *message.Push, more bool) int {
 	switch {
-	case p.Trim.MinMid != 0:
+	case p.Trim.MinID != 0:
 		return 9
 	case p.Trim.Keep != 0:
 		return 8
@@ -51,7 +51,7 @@ func appendOptions(b []byte, p *message.Push, more bool, n int) []byte {
 	if more {
 		moreFlag = 1
 	}
-	for i, v := range [...]int64{int64(p.Expire), int64(p.Form), int64(p.GID), moreFlag, 0, p.Mids.First, p.Mids.Last, int64(p.Trim.Keep), p.Trim.MinMid} {
+	for i, v := range [...]int64{int64(p.Expire), int64(p.Form), int64(p.GID), moreFlag, 0, p.Mids.First, p.Mids.Last, int64(p.Trim.Keep), p.Trim.MinID} {
 		switch {
 		case i == n:
 			return b

@@ -48,7 +48,7 @@ func (a *acceptedConn) requestHandler(name string, words []string) func(context.
 	case name == "SUBSCRIBERS" && len(words) >= 1:
 		return func(context.Context) (counts []string, err error) {
 			for _, key := range words[1:] {
-				counts = append(counts, strconv.Itoa(keys.OwnSubscribers(key)))
+				counts = append(counts, strconv.Itoa(keys.LocalSubscribers(key)))
 			}
 			return counts, nil
 		}

@@ -121,16 +121,16 @@ func (s *sink) dropMember(ref uint32, g *followerSet, i int) {
 // Kick implements channel.Sink. It closes nothing, because each node kicks its own subscribers.
 func (s *sink) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) { closed <- 0 }
 
-// Tear implements channel.Sink. It closes nothing, because other nodes detect a gap from the Prev
+// DisconnectForGap implements channel.Sink. It closes nothing, because other nodes detect a gap from the Prev
 // field of the messages.
-func (s *sink) Tear(*channel.Channel, uint32) {}
+func (s *sink) DisconnectForGap(*channel.Channel, uint32) {}
 
-// Crowded implements channel.Sink. It always returns false, so a slow peer never slows down pushes.
+// IsFull implements channel.Sink. It always returns false, so a slow peer never slows down pushes.
 // Instead, a link with a full queue stops following the affected keys.
-func (s *sink) Crowded() bool { return false }
+func (s *sink) IsFull() bool { return false }
 
-// Admit implements channel.Sink. It never blocks.
-func (s *sink) Admit() {}
+// AwaitRoom implements channel.Sink. It never blocks.
+func (s *sink) AwaitRoom() {}
 
 // markDirty marks q as needing a flush.
 func (s *sink) markDirty(q *queue) {

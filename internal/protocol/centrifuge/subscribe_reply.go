@@ -107,7 +107,7 @@ const positionMargin = 24 * time.Hour
 // position is not the current time, because the clock of the node that assigns the key's IDs may be
 // behind.
 func (p *Protocol) earliestPosition() int64 {
-	return max(p.startPosition, p.cfg.Keys.Position()-int64(positionMargin/message.MidTick))
+	return max(p.startPosition, p.cfg.Keys.Position()-int64(positionMargin/message.IDTick))
 }
 
 // Gap closes the connection, because only the answer to a subscription can report a gap. The

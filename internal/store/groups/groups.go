@@ -82,9 +82,9 @@ type Position struct {
 }
 
 // PositionAt returns the position of a group that is created at, or moved to, the message ID last.
-// message.LastMid stands for the last ID of key.
+// message.LastID stands for the last ID of key.
 func PositionAt(last int64, key store.Info) Position {
-	if last == message.LastMid {
+	if last == message.LastID {
 		last = key.Last
 	}
 	return Position{Last: last, Read: -1}

@@ -49,8 +49,8 @@ func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit 
 	return s.epoch, nil
 }
 
-// Own implements store.Epochs.
-func (s *Store) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+// ClaimKey implements store.Epochs.
+func (s *Store) ClaimKey(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
 	if err := s.lock(ctx); err != nil {
 		return store.Info{}, err
 	}

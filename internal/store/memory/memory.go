@@ -107,7 +107,7 @@ func New(cfg Config) *Store {
 	}
 	now := cfg.Now()
 	s := &Store{
-		cfg: cfg, created: message.MidAt(now), lastSweep: now,
+		cfg: cfg, created: message.IDAt(now), lastSweep: now,
 		table: table{byKey: map[string]*record{}}, tokens: map[string]map[[32]byte]token{}, limits: map[string]int64{},
 		owners: map[string]claim{},
 	}
@@ -175,7 +175,7 @@ func (s *Store) appendEntry(e *store.Entry, chainErr error, now time.Time) error
 	if len(e.IdemKey) == 0 {
 		return s.putEntry(e, now, chainErr)
 	}
-	idem := idemID{e.Key, e.IdemName()}
+	idem := idemID{e.Key, e.IdemHash()}
 	if first := s.idemKeys.find(idem, now); first != 0 {
 		return &store.DuplicateError{Mid: first}
 	}
@@ -223,7 +223,7 @@ func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
 	if e.Trim.Keep != 0 { // a negative Keep keeps nothing
 		r.limitTo(max(e.Trim.Keep, 0), now)
 	}
-	r.dropBelow(e.Trim.MinMid)
+	r.dropBelow(e.Trim.MinID)
 	s.bytes += int64(r.bytes - before)
 	return nil
 }
@@ -413,7 +413,7 @@ func (s *Store) lock(ctx context.Context) error {
 
 // sinceOfUnknownKey returns Info.Since for a key without a record.
 func (s *Store) sinceOfUnknownKey(now time.Time) int64 {
-	return max(s.created, s.highestRemovedID, message.MidAt(now.Add(-retention)))
+	return max(s.created, s.highestRemovedID, message.IDAt(now.Add(-retention)))
 }
 
 // sweep removes some expired data. appended is the number of messages about to be appended, and
@@ -435,11 +435,11 @@ func (s *Store) sweep(now time.Time, appended int) {
 
 // sweepRecords sweeps up to limit records, continuing where the last sweep ended.
 func (s *Store) sweepRecords(now time.Time, limit int) {
-	cutoff := message.MidAt(now.Add(-retention))
+	cutoff := message.IDAt(now.Add(-retention))
 	cutoffIfFull := cutoff
 	isFull := s.size() >= s.cfg.MaxBytes
 	if isFull {
-		cutoffIfFull = message.MidAt(now.Add(-retentionIfFull))
+		cutoffIfFull = message.IDAt(now.Add(-retentionIfFull))
 	}
 	i := s.table.indexAfter(s.sweepPosition)
 	for range min(limit, len(s.table.slots)) {
@@ -463,7 +463,7 @@ func (s *Store) sweepRecords(now time.Time, limit int) {
 		if len(r.groups) > 0 {
 			until = cutoff
 		}
-		if len(r.messages) == 0 && r.last < until && message.MidAt(r.lastUsed) < until {
+		if len(r.messages) == 0 && r.last < until && message.IDAt(r.lastUsed) < until {
 			s.highestRemovedID = max(s.highestRemovedID, r.last)
 			s.table.remove(r)
 			i = s.table.indexAfter(s.sweepPosition)

@@ -33,7 +33,7 @@ func TestOldRecordsOwnersAndTokensExpire(t *testing.T) {
 	ctx, now := context.Background(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := memory.New(memory.Config{Now: func() time.Time { return now }})
 	add := func(key string, expires time.Time) {
-		e := store.Entry{Message: message.Message{Key: key, Mid: message.MidAt(now), Expires: expires}}
+		e := store.Entry{Message: message.Message{Key: key, Mid: message.IDAt(now), Expires: expires}}
 		if err := s.Append(ctx, []store.Entry{e})[0]; err != nil {
 			t.Fatalf("Append to %s: %v", key, err)
 		}
@@ -51,19 +51,19 @@ func TestOldRecordsOwnersAndTokensExpire(t *testing.T) {
 		t.Fatalf("PutToken: %v", err)
 	}
 	own := func(name string) error {
-		_, err := s.Own(ctx, "owned", store.Owner{Name: name, Epoch: 1})
+		_, err := s.ClaimKey(ctx, "owned", store.Owner{Name: name, Epoch: 1})
 		return err
 	}
 	if err := own("a"); err != nil {
-		t.Fatalf("Own: %v", err)
+		t.Fatalf("ClaimKey: %v", err)
 	}
 	now = now.Add(7*24*time.Hour - time.Minute)
 	if err := own("b"); err == nil {
-		t.Error("Own by another process within a week = nil, want an error")
+		t.Error("ClaimKey by another process within a week = nil, want an error")
 	}
 	now = now.Add(2 * time.Minute)
 	if err := own("b"); err != nil {
-		t.Errorf("Own by another process after a week = %v", err)
+		t.Errorf("ClaimKey by another process after a week = %v", err)
 	}
 	now = now.Add(23*24*time.Hour - time.Minute)
 	add("a", message.Never)
@@ -87,7 +87,7 @@ func TestMemoryIsLimited(t *testing.T) {
 			before, keys := heapBytes(), 0
 			push := func() error {
 				keys++
-				m := message.Message{Key: fmt.Sprint("user", keys), Mid: message.MidAt(now), Expires: now.Add(time.Minute), Payload: make([]byte, size)}
+				m := message.Message{Key: fmt.Sprint("user", keys), Mid: message.IDAt(now), Expires: now.Add(time.Minute), Payload: make([]byte, size)}
 				return s.Append(t.Context(), []store.Entry{{Message: m, IdemKey: []byte("x")}})[0]
 			}
 			var err error
@@ -122,7 +122,7 @@ func TestMemoryIsLimited(t *testing.T) {
 func TestLowerLimitFreesFullStore(t *testing.T) {
 	t.Parallel()
 	s := memory.New(memory.Config{MaxBytes: 1 << 20, MaxStoredPerKey: 100})
-	id := message.MidAt(time.Now())
+	id := message.IDAt(time.Now())
 	push := func(key string, prev int64) error {
 		id++
 		m := message.Message{Key: key, Mid: id, Prev: prev, Expires: message.Never, Payload: make([]byte, 10_000)}
@@ -153,10 +153,10 @@ func TestFullStoreDropsEmptyRecords(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := memory.New(memory.Config{MaxBytes: 1 << 20, Now: func() time.Time { return now }})
 	push := func(key string, prev int64) error {
-		m := message.Message{Key: key, Mid: message.MidAt(now), Prev: prev, Expires: now.Add(time.Minute)}
+		m := message.Message{Key: key, Mid: message.IDAt(now), Prev: prev, Expires: now.Add(time.Minute)}
 		return s.Append(t.Context(), []store.Entry{{Message: m}})[0]
 	}
-	first := message.MidAt(now)
+	first := message.IDAt(now)
 	for hour := range 24 {
 		keys := 0
 		for push(fmt.Sprint("user", hour, "-", keys), 0) == nil {

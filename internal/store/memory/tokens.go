@@ -82,8 +82,8 @@ func (s *Store) sweepTokens(now time.Time) {
 	})
 }
 
-// MidLimit implements store.IDLimits.
-func (s *Store) MidLimit(ctx context.Context) (int64, error) {
+// IDLimit implements store.IDLimits.
+func (s *Store) IDLimit(ctx context.Context) (int64, error) {
 	if err := s.lock(ctx); err != nil {
 		return 0, err
 	}
@@ -98,8 +98,8 @@ func (s *Store) highestLimit() (highest int64) {
 	return highest
 }
 
-// SetMidLimit implements store.IDLimits.
-func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error {
+// SetIDLimit implements store.IDLimits.
+func (s *Store) SetIDLimit(ctx context.Context, node string, limit int64) error {
 	if err := s.lock(ctx); err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func (s *Store) appendEntry(c *commit, e *store.Entry, chainErr error) (result, 
 	if len(e.IdemKey) == 0 || !promise.Idempotency.IsKept() {
 		return s.putEntry(c, e, chainErr)
 	}
-	hash := e.IdemName()
+	hash := e.IdemHash()
 	first, err := c.findOriginal(e.Key, hash)
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 	r.exists = 1
 	// A record is kept for 30 days after the time of its last ID. A caller may choose an old ID, so
 	// in that case the time of the append is recorded too.
-	if e.Mid < message.MidAt(c.now.Add(-lastUsedPrecision)) {
+	if e.Mid < message.IDAt(c.now.Add(-lastUsedPrecision)) {
 		r.lastUsed = c.now.UnixMilli()
 	}
 	r.earliest = min(r.earliest, e.Expires.UnixMilli())
@@ -128,7 +128,7 @@ func messageLimit(maxStored, keep int64) int64 {
 // dropBelow removes up to maxDroppedPerAppend messages that e.Trim excludes, possibly including e
 // itself. A positive e.Trim.Keep has already been applied by enforceLimit.
 func (c *commit) dropBelow(r *record, e *store.Entry) error {
-	below := e.Trim.MinMid
+	below := e.Trim.MinID
 	if e.Trim.Keep < 0 {
 		below = never
 	}

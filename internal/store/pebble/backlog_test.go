@@ -41,7 +41,7 @@ func (r *roundAppender) append(t *testing.T, s store.Store) {
 	if len(r.ids) > 0 {
 		prev = r.ids[len(r.ids)-1]
 	}
-	id := message.NextMid(time.Now(), prev)
+	id := message.NextID(time.Now(), prev)
 	entries := make([]store.Entry, len(r.keys))
 	for i, key := range r.keys {
 		entries[i].Message = message.Message{Key: key, Mid: id, Prev: prev, Expires: message.Never, Payload: []byte(key)}

@@ -134,7 +134,7 @@ func (snap *storeSnapshot) release() {
 
 // readHeader fills in m.header, the header of the backup.
 func (snap *storeSnapshot) readHeader(now time.Time) error {
-	snap.header = backupHeader{format: formatVersion, takenAt: message.MidAt(now)}
+	snap.header = backupHeader{format: formatVersion, takenAt: message.IDAt(now)}
 	return snap.read([]byte{limitPrefix}, func(name, value []byte) (more bool, err error) {
 		if name[0] != limitPrefix {
 			return false, nil

@@ -143,7 +143,7 @@ func TestRestoreRaisesIDs(t *testing.T) {
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem(), Now: func() time.Time { return now }})
 	mustAppendChain(t, s, now, "k", 3, time.Hour)
 	named := store.Entry{Message: message.Message{Key: "named", Mid: 8, Expires: message.Never}}
-	if err := errors.Join(s.Append(t.Context(), []store.Entry{named})[0], s.SetMidLimit(t.Context(), "n", message.MidAt(now.Add(time.Hour)))); err != nil {
+	if err := errors.Join(s.Append(t.Context(), []store.Entry{named})[0], s.SetIDLimit(t.Context(), "n", message.IDAt(now.Add(time.Hour)))); err != nil {
 		t.Fatal(err)
 	}
 	backup := mustBackUp(t, s).Bytes()
@@ -162,8 +162,8 @@ func TestRestoreRaisesIDs(t *testing.T) {
 		t.Fatalf("Restore = %+v, %v", done, err)
 	}
 	r := mustOpen(t, cfg)
-	limit, err := r.MidLimit(t.Context())
-	if held := message.MidAt(now.Add(time.Hour + time.Minute)); err != nil || limit < held {
+	limit, err := r.IDLimit(t.Context())
+	if held := message.IDAt(now.Add(time.Hour + time.Minute)); err != nil || limit < held {
 		t.Errorf("the limit is %d, %v; want at least %d: the original node may have raised it that far", limit, err, held)
 	}
 	for key, want := range map[string]store.Info{"k": {Last: limit}, "named": {Last: 8, Since: limit}, "unknown": {Since: limit}} {

@@ -42,10 +42,10 @@ func (s *Store) isAtGroupLimit(n int64) bool {
 	return limit > 0 && n >= limit
 }
 
-// resolvePosition returns the given ID, except that it replaces message.LastMid by the ID of the
+// resolvePosition returns the given ID, except that it replaces message.LastID by the ID of the
 // key's last message.
 func (r *record) resolvePosition(last int64) int64 {
-	if last == message.LastMid {
+	if last == message.LastID {
 		return r.last
 	}
 	return last

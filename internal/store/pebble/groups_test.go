@@ -52,7 +52,7 @@ func (d *groupClient) createGroup(t *testing.T, s store.Groups) {
 func (d *groupClient) step(s *pebble.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	e := store.Entry{Message: message.Message{Key: d.key, Mid: message.NextMid(time.Now(), d.last), Prev: d.last, Expires: message.Never, Payload: payload}}
+	e := store.Entry{Message: message.Message{Key: d.key, Mid: message.NextID(time.Now(), d.last), Prev: d.last, Expires: message.Never, Payload: payload}}
 	err := s.Append(ctx, []store.Entry{e})[0]
 	if err == nil {
 		d.mu.Lock()

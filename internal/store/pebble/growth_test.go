@@ -73,7 +73,7 @@ func TestSweeperKeepsUpWithShortLivedMessages(t *testing.T) {
 		var entries []store.Entry
 		for i := range last {
 			for range each {
-				id := message.NextMid(time.Now(), last[i])
+				id := message.NextID(time.Now(), last[i])
 				entries = append(entries, store.Entry{Message: message.Message{
 					Key: fmt.Sprint("busy", i), Mid: id, Prev: last[i], Expires: time.Now().Add(time.Millisecond), Payload: make([]byte, 100),
 				}})

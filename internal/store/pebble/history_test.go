@@ -37,7 +37,7 @@ func newHistory(maxStored int) *history {
 	for i := range h.keys {
 		h.keys[i] = keyHistory{name: fmt.Sprint("key", i), refused: map[int64]error{}}
 	}
-	h.id.Store(message.MidAt(time.Now()))
+	h.id.Store(message.IDAt(time.Now()))
 	return h
 }
 
@@ -64,7 +64,7 @@ func (h *history) appendRounds(t *testing.T, s store.Store, rounds int) {
 func (h *history) append(k *keyHistory, s store.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	id := h.id.Add(message.MidStep)
+	id := h.id.Add(message.IDStep)
 	e := store.Entry{Message: message.Message{Key: k.name, Mid: id, Prev: k.last, Expires: message.Never, Payload: payload}}
 	err := s.Append(ctx, []store.Entry{e})[0]
 	h.mu.Lock()
@@ -93,7 +93,7 @@ func (h *history) append(k *keyHistory, s store.Store) error {
 // tryAppend appends one message and returns its error.
 func (h *history) tryAppend(t *testing.T, s store.Store) error {
 	t.Helper()
-	e := store.Entry{Message: message.Message{Key: "refused", Mid: h.id.Add(message.MidStep), Expires: message.Never}}
+	e := store.Entry{Message: message.Message{Key: "refused", Mid: h.id.Add(message.IDStep), Expires: message.Never}}
 	return s.Append(context.Background(), []store.Entry{e})[0]
 }
 

@@ -149,7 +149,7 @@ func (in *instance) checkFormat(cfg *Config) error {
 		if err := in.checkEmpty(); err != nil {
 			return err
 		}
-		value = formatValue(formatVersion, message.MidAt(cfg.Now()))
+		value = formatValue(formatVersion, message.IDAt(cfg.Now()))
 		err = in.setFormat(value)
 	}
 	if err != nil {

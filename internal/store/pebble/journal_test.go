@@ -146,12 +146,12 @@ func TestRecordsOfManyKeys(t *testing.T) {
 	s := mustOpen(t, cfg)
 	want := map[string]store.Info{}
 	rng := rand.New(rand.NewPCG(1, 2))
-	id := message.MidAt(time.Now())
+	id := message.IDAt(time.Now())
 	for range 4 {
 		var entries []store.Entry
 		for _, i := range rng.Perm(keys)[:keys/2] {
 			key := fmt.Sprint("key", i)
-			id += message.MidStep
+			id += message.IDStep
 			entries = append(entries, store.Entry{Message: message.Message{Key: key, Mid: id, Prev: want[key].Last, Expires: message.Never}})
 			info := want[key]
 			if info.First == 0 {

@@ -199,7 +199,7 @@ func (s *Store) acquireInstance(ctx context.Context) (*instance, error) {
 
 // sinceOfUnknownKey returns the value of Info.Since for a key without a record.
 func (in *instance) sinceOfUnknownKey(now time.Time) int64 {
-	return max(in.created, message.MidAt(now.Add(-retention)))
+	return max(in.created, message.IDAt(now.Add(-retention)))
 }
 
 // unavailable wraps err in store.ErrUnavailable, which means that nothing was stored or read.

@@ -207,10 +207,10 @@ func (k *machineModel) Post(_ *channel.Channel, ref uint32, m *message.Message) 
 }
 
 func (k *machineModel) Kick(*channel.Channel, uint32, []uint64, chan<- int) {}
-func (k *machineModel) Tear(*channel.Channel, uint32)                       {}
+func (k *machineModel) DisconnectForGap(*channel.Channel, uint32)           {}
 func (k *machineModel) Flush()                                              {}
-func (k *machineModel) Admit()                                              {}
-func (k *machineModel) Crowded() bool                                       { return false }
+func (k *machineModel) AwaitRoom()                                          {}
+func (k *machineModel) IsFull() bool                                        { return false }
 
 // checkAssignedID checks and records an ID that was assigned from the clock.
 func (s *keyState) checkAssignedID(id int64, label string) {
@@ -251,7 +251,7 @@ func (s *keyState) push(p pushModel, id int64) {
 	if s.last = id; id == 0 {
 		s.last = -1
 	}
-	s.trim(-1, p.trim.MinMid)
+	s.trim(-1, p.trim.MinID)
 }
 
 // checkDuplicate reports whether p is a duplicate, and checks that the receipt r agrees.
@@ -331,8 +331,8 @@ func (k *machineModel) check(t *testing.T, clock *steppedClock, s *pebble.Store,
 		}
 		key.check(t, clock, f)
 	}
-	if limit, err := s.MidLimit(context.Background()); err != nil || limit < k.highest.Load() {
-		t.Errorf("MidLimit = %d, %v, but IDs up to %d were assigned", limit, err, k.highest.Load())
+	if limit, err := s.IDLimit(context.Background()); err != nil || limit < k.highest.Load() {
+		t.Errorf("IDLimit = %d, %v, but IDs up to %d were assigned", limit, err, k.highest.Load())
 	}
 }
 

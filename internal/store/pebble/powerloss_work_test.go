@@ -142,10 +142,10 @@ func (w *worker) push(k *keyModel) *operation {
 		case w.rng.IntN(10) == 0:
 			p.trim.Keep = 1 + w.rng.IntN(powerMaxStored)
 		case w.rng.IntN(10) == 0 && len(k.state.messages) > 0:
-			p.trim.MinMid = k.state.messages[w.rng.IntN(len(k.state.messages))].id
+			p.trim.MinID = k.state.messages[w.rng.IntN(len(k.state.messages))].id
 		}
 		if k.choosesIDs && w.rng.IntN(10) == 0 {
-			p.ids = message.Span{First: message.MidAt(w.clock.now().Add(time.Duration(w.rng.Int64N(int64(30 * time.Minute))))), Last: 1 << 62}
+			p.ids = message.Span{First: message.IDAt(w.clock.now().Add(time.Duration(w.rng.Int64N(int64(30 * time.Minute))))), Last: 1 << 62}
 		}
 		if !k.expiring && w.rng.IntN(4) == 0 {
 			p.idem = k.nextIdemKey(w.rng)
@@ -176,7 +176,7 @@ func (w *worker) push(k *keyModel) *operation {
 // firstUnexpectedError returns the first unexpected error in receipts.
 func firstUnexpectedError(receipts []message.Receipt) error {
 	for _, r := range receipts {
-		if r.Err != nil && !errors.Is(r.Err, message.ErrMidAhead) && !errors.Is(r.Err, message.ErrSkipped) {
+		if r.Err != nil && !errors.Is(r.Err, message.ErrIDAhead) && !errors.Is(r.Err, message.ErrSkipped) {
 			return r.Err
 		}
 	}

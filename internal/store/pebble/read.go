@@ -42,11 +42,11 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	return got, nil
 }
 
-// RangeFirm implements store.DurableReader. It refuses to read after a disk failure, because the
+// RangeDurable implements store.DurableReader. It refuses to read after a disk failure, because the
 // journal may then hold unacknowledged messages that appear only when the store is reopened. A
-// failed write is recorded before its Append returns, so every later call of RangeFirm sees the
+// failed write is recorded before its Append returns, so every later call of RangeDurable sees the
 // failure.
-func (s *Store) RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
+func (s *Store) RangeDurable(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
 	if in := s.db.Load(); in != nil && in.failure() != nil {
 		return nil, unavailable(in.failure())
 	}

@@ -59,22 +59,22 @@ func Restore(cfg Config, from io.Reader, progress func(percent int)) (done Resto
 	defer func() { err = dir.finish(err) }()
 	r := &restorer{idLowerBound: lowerBound, blocks: blocks, progress: progress}
 	err = r.createDatabase(&cfg, header.format, dir.lock)
-	return Restored{message.MidTime(header.takenAt), r.entries}, err
+	return Restored{message.IDTime(header.takenAt), r.entries}, err
 }
 
 // idLowerBound returns a message ID above all IDs that clients may hold if the backup is restored
 // at the given time. It assumes that the original node's ID limit has advanced with the clock since
 // the backup.
 func (h *backupHeader) idLowerBound(now time.Time) (int64, error) {
-	margin := int64(restoreMargin / message.MidTick)
-	at := message.MidAt(now)
+	margin := int64(restoreMargin / message.IDTick)
+	at := message.IDAt(now)
 	if at < h.takenAt-margin {
 		return 0, fmt.Errorf("the clock of this machine says %s, and the backup was made at %s: set the clock, or clients miss messages",
-			now.UTC().Format(time.DateTime), message.MidTime(h.takenAt).UTC().Format(time.DateTime))
+			now.UTC().Format(time.DateTime), message.IDTime(h.takenAt).UTC().Format(time.DateTime))
 	}
 	at = max(at, h.takenAt) // tolerate a small clock difference between machines
 	highest := max(at+margin, h.limit+at-h.takenAt)
-	return (highest + message.MidStep - 1) &^ (message.MidStep - 1), nil
+	return (highest + message.IDStep - 1) &^ (message.IDStep - 1), nil
 }
 
 // restorer is the state of a restore in progress.

@@ -183,7 +183,7 @@ func (r *record) findRemoval(messages *pebbledb.Iterator, limit int64, now time.
 
 // isObsolete reports whether the record is empty and old enough to be removed.
 func (r *record) isObsolete(now time.Time) bool {
-	return r.count == 0 && r.last < message.MidAt(now.Add(-retention)) && r.lastUsed < now.Add(-retention-lastUsedPrecision).UnixMilli()
+	return r.count == 0 && r.last < message.IDAt(now.Add(-retention)) && r.lastUsed < now.Add(-retention-lastUsedPrecision).UnixMilli()
 }
 
 // sweep removes the data that a scan has found, allowing for changes since the scan.

@@ -51,8 +51,8 @@ func TestLowSpaceRefusesOnlyGrowth(t *testing.T) {
 		t.Errorf("PutToken with low disk space = %v, want ErrUnavailable", err)
 	}
 	h.check(t, "with low disk space", s)
-	if err := s.SetMidLimit(ctx, "n", 40); err != nil {
-		t.Errorf("SetMidLimit with low disk space: %v", err)
+	if err := s.SetIDLimit(ctx, "n", 40); err != nil {
+		t.Errorf("SetIDLimit with low disk space: %v", err)
 	}
 	if n, err := s.Delete(ctx, "key0", h.keys[0].acked[0]); n != 1 || err != nil {
 		t.Errorf("Delete with low disk space = %d, %v, want 1", n, err)
@@ -157,7 +157,7 @@ func TestSweep(t *testing.T) {
 		t.Errorf("HasTokens of a token that expired 30 days ago = %v, %v, want false", has, err)
 	}
 	info, err := s.Info(ctx, "many")
-	if want := message.MidAt(clock().Add(-30 * 24 * time.Hour)); err != nil || info != (store.Info{Since: want}) {
+	if want := message.IDAt(clock().Add(-30 * 24 * time.Hour)); err != nil || info != (store.Info{Since: want}) {
 		t.Errorf("Info of a key whose record was removed = %+v, %v, want only Since %d", info, err, want)
 	}
 }
@@ -179,7 +179,7 @@ func TestSweepIdempotencyKeys(t *testing.T) {
 	}
 	s, last := open(), int64(0)
 	push := func(n int) error {
-		id := message.NextMid(clock(), last)
+		id := message.NextID(clock(), last)
 		e := store.Entry{
 			Message: message.Message{Key: "k", Mid: id, Prev: last, Expires: message.Never, Payload: []byte("x")},
 			IdemKey: fmt.Append(nil, "push ", n),
@@ -300,7 +300,7 @@ func mustAppendChain(t *testing.T, s store.Store, now time.Time, key string, n i
 	t.Helper()
 	entries, last := make([]store.Entry, n), int64(0)
 	for i := range entries {
-		m := message.Message{Key: key, Mid: message.NextMid(now, last), Prev: last, Expires: now.Add(ttl)}
+		m := message.Message{Key: key, Mid: message.NextID(now, last), Prev: last, Expires: now.Add(ttl)}
 		entries[i], last = store.Entry{Message: m}, m.Mid
 	}
 	for _, err := range s.Append(context.Background(), entries) {

@@ -155,8 +155,8 @@ func (c *commit) tokenNames(key string) ([][]byte, error) {
 	return names, iter.Error()
 }
 
-// MidLimit implements store.IDLimits.
-func (s *Store) MidLimit(ctx context.Context) (int64, error) {
+// IDLimit implements store.IDLimits.
+func (s *Store) IDLimit(ctx context.Context) (int64, error) {
 	in, err := s.acquireInstance(ctx)
 	if err != nil {
 		return 0, err
@@ -181,8 +181,8 @@ func (s *Store) MidLimit(ctx context.Context) (int64, error) {
 	return highest, nil
 }
 
-// SetMidLimit implements store.IDLimits. It is allowed even when disk space is low.
-func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error {
+// SetIDLimit implements store.IDLimits. It is allowed even when disk space is low.
+func (s *Store) SetIDLimit(ctx context.Context, node string, limit int64) error {
 	return s.do(ctx, &op{entries: 1, apply: func(c *commit) error { return c.setLimit(node, limit) }})
 }
 

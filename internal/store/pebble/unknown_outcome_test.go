@@ -25,10 +25,10 @@ type nopSink struct{}
 
 func (nopSink) Post(*channel.Channel, uint32, *message.Message)     {}
 func (nopSink) Kick(*channel.Channel, uint32, []uint64, chan<- int) {}
-func (nopSink) Tear(*channel.Channel, uint32)                       {}
+func (nopSink) DisconnectForGap(*channel.Channel, uint32)           {}
 func (nopSink) Flush()                                              {}
-func (nopSink) Crowded() bool                                       { return false }
-func (nopSink) Admit()                                              {}
+func (nopSink) IsFull() bool                                        { return false }
+func (nopSink) AwaitRoom()                                          {}
 
 // recordingSink is a sink that records the IDs of the messages posted to it.
 type recordingSink struct {

@@ -46,11 +46,11 @@ func appendEntryArgs(args []string, e *store.Entry) []string {
 	if e.Prev != store.AnyPrev {
 		prev = formatID(e.Prev)
 	}
-	if len(e.IdemKey) > 0 || e.Trim.Keep != 0 || e.Trim.MinMid > 0 {
+	if len(e.IdemKey) > 0 || e.Trim.Keep != 0 || e.Trim.MinID > 0 {
 		options = formatBool(len(e.IdemKey) > 0) + " " + strconv.Itoa(e.Trim.Keep) + " "
 	}
-	if e.Trim.MinMid > 0 {
-		options += formatStreamID(e.Trim.MinMid)
+	if e.Trim.MinID > 0 {
+		options += formatStreamID(e.Trim.MinID)
 	}
 	return append(args, formatID(e.Mid), prev, formatTime(e.Expires), strconv.Itoa(e.GID),
 		strconv.Itoa(int(e.Form)), rueidis.BinaryString(e.Payload), formatStreamID(e.Mid), options)

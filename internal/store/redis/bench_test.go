@@ -45,7 +45,7 @@ func benchAppend(b *testing.B, batch, maxStored int, owner *store.Owner) {
 		if owner == nil {
 			continue
 		}
-		if _, err := s.Own(b.Context(), keys[i], *owner); err != nil {
+		if _, err := s.ClaimKey(b.Context(), keys[i], *owner); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -56,7 +56,7 @@ func benchAppend(b *testing.B, batch, maxStored int, owner *store.Owner) {
 		for i := range entries {
 			k := at % benchKeys
 			at++
-			id := message.NextMid(now, last[k])
+			id := message.NextID(now, last[k])
 			entries[i].Message = message.Message{Key: keys[k], Mid: id, Prev: last[k], Expires: now.Add(time.Hour), Payload: payload}
 			entries[i].Owner = owner
 			last[k] = id

@@ -117,14 +117,14 @@ func exerciseKey(t *testing.T, s *redis.Store, key string) {
 	if err != nil {
 		t.Errorf("Info of %q while its slot is half moved: %v", key, err)
 	}
-	if err := appendTo(s, entry(key, message.NextMid(time.Now(), info.Last), info.Last)); err != nil {
+	if err := appendTo(s, entry(key, message.NextID(time.Now(), info.Last), info.Last)); err != nil {
 		t.Errorf("Append to %q while its slot is half moved: %v", key, err)
 	}
 	if err := s.PutToken(t.Context(), key, [32]byte{1}, time.Hour, time.Now()); err != nil {
 		t.Errorf("PutToken of %q while its slot is half moved: %v", key, err)
 	}
-	if found, err := s.RangeFirm(t.Context(), key, 1, 0); err != nil || len(found) < 4 {
-		t.Errorf("RangeFirm of %q while its slot is half moved = %d messages, %v", key, len(found), err)
+	if found, err := s.RangeDurable(t.Context(), key, 1, 0); err != nil || len(found) < 4 {
+		t.Errorf("RangeDurable of %q while its slot is half moved = %d messages, %v", key, len(found), err)
 	}
 }
 

@@ -63,14 +63,14 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 	master := server.StartRedis(t)
 	replica := server.StartRedisReplica(t, master)
 	s := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})
-	id := message.MidAt(time.Now())
+	id := message.IDAt(time.Now())
 	if err := appendTo(s, entry("k", id, 0)); err != nil {
 		t.Fatal(err)
 	}
-	once := entry("k", id+message.MidStep, id)
+	once := entry("k", id+message.IDStep, id)
 	once.IdemKey = []byte("once")
 	own := func(ctx context.Context) error {
-		_, err := s.Own(ctx, "k", store.Owner{Name: "a", Epoch: 1})
+		_, err := s.ClaimKey(ctx, "k", store.Owner{Name: "a", Epoch: 1})
 		return err
 	}
 	calls := []struct {
@@ -86,7 +86,7 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 		{"Ack", func(ctx context.Context) error { _, err := s.Ack(ctx, "k", "group", id); return err }},
 		{"Delete", func(ctx context.Context) error { _, err := s.Delete(ctx, "k", id); return err }},
 		{"PutToken", func(ctx context.Context) error { return s.PutToken(ctx, "k", [32]byte{1}, time.Hour, time.Now()) }},
-		{"Own", own},
+		{"ClaimKey", own},
 		{"DeleteToken", func(ctx context.Context) error { _, err := s.DeleteTokens(ctx, "k", [32]byte{1}); return err }},
 	}
 	replica.Pause()
@@ -99,8 +99,8 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 			cancel()
 		}
 	}
-	if err := s.SetMidLimit(t.Context(), "n", id); err != nil {
-		t.Errorf("SetMidLimit = %v: limits must not wait for replicas", err)
+	if err := s.SetIDLimit(t.Context(), "n", id); err != nil {
+		t.Errorf("SetIDLimit = %v: limits must not wait for replicas", err)
 	}
 	replica.Resume()
 	for _, c := range calls {
@@ -114,12 +114,12 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if err := own(ctx); !errors.Is(err, store.ErrUnknown) {
-		t.Errorf("Own = %v for the current owner while the replica does not answer, want ErrUnknown", err)
+		t.Errorf("ClaimKey = %v for the current owner while the replica does not answer, want ErrUnknown", err)
 	}
 	replica.Resume()
 }
 
-// TestDurableReadNeedsFreshAcknowledgement checks that RangeFirm needs a fresh acknowledgement from
+// TestDurableReadNeedsFreshAcknowledgement checks that RangeDurable needs a fresh acknowledgement from
 // the replicas. It is not enough that they once had all data, because that is also true of a master
 // that was replaced while it was halted, and that lacks the newer messages.
 func TestDurableReadNeedsFreshAcknowledgement(t *testing.T) {
@@ -131,20 +131,20 @@ func TestDurableReadNeedsFreshAcknowledgement(t *testing.T) {
 	read := func(limit time.Duration) (int, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), limit)
 		defer cancel()
-		found, err := s.RangeFirm(ctx, "k", 1, 0)
+		found, err := s.RangeDurable(ctx, "k", 1, 0)
 		return len(found), err
 	}
 	if n, err := read(20 * time.Second); n != 1 || err != nil {
-		t.Errorf("RangeFirm = %d messages, %v, want 1", n, err)
+		t.Errorf("RangeDurable = %d messages, %v, want 1", n, err)
 	}
 	eventually(t, "the replica has acknowledged all that the master has", func() bool { return isReplicaCaughtUp(t, master.Addr) })
 	replica.Pause()
 	if n, err := read(200 * time.Millisecond); !errors.Is(err, store.ErrUnavailable) {
-		t.Errorf("RangeFirm while the replica does not answer = %d messages, %v, want ErrUnavailable", n, err)
+		t.Errorf("RangeDurable while the replica does not answer = %d messages, %v, want ErrUnavailable", n, err)
 	}
 	replica.Resume()
 	if n, err := read(20 * time.Second); n != 1 || err != nil {
-		t.Errorf("RangeFirm after the replica has resumed = %d messages, %v, want 1", n, err)
+		t.Errorf("RangeDurable after the replica has resumed = %d messages, %v, want 1", n, err)
 	}
 }
 

@@ -13,8 +13,8 @@ import (
 
 func (s *Store) limitsName() string { return s.cfg.Prefix + "midlimits" }
 
-// MidLimit implements store.IDLimits.
-func (s *Store) MidLimit(ctx context.Context) (int64, error) {
+// IDLimit implements store.IDLimits.
+func (s *Store) IDLimit(ctx context.Context) (int64, error) {
 	reply, err := s.read(ctx, s.limitsName(), func(b rueidis.Builder, name string) rueidis.Completed { return b.Hvals().Key(name).Build() })
 	if err != nil {
 		return 0, fmt.Errorf("mid limits: %w", err)
@@ -27,8 +27,8 @@ func (s *Store) MidLimit(ctx context.Context) (int64, error) {
 	return slices.Max(limits), nil
 }
 
-// SetMidLimit implements store.IDLimits.
-func (s *Store) SetMidLimit(ctx context.Context, node string, limit int64) error {
+// SetIDLimit implements store.IDLimits.
+func (s *Store) SetIDLimit(ctx context.Context, node string, limit int64) error {
 	s.raiseKnownLimit(limit)
 	if _, err := s.runScript(ctx, setLimitScript, []string{s.limitsName()}, node, formatID(limit)); err != nil {
 		return fmt.Errorf("mid limit of %q: %w", node, err)
@@ -106,9 +106,9 @@ func parseEpoch(reply rueidis.RedisMessage) (store.Epoch, error) {
 	return store.Epoch{Number: values[0], Floor: values[1]}, nil
 }
 
-// Own implements store.Epochs.
-func (s *Store) Own(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
-	r := s.OwnBatch(ctx, []store.Claim{{Key: key, Owner: owner}})[0]
+// ClaimKey implements store.Epochs.
+func (s *Store) ClaimKey(ctx context.Context, key string, owner store.Owner) (store.Info, error) {
+	r := s.ClaimKeyBatch(ctx, []store.Claim{{Key: key, Owner: owner}})[0]
 	return r.Value, r.Err
 }
 

@@ -119,7 +119,7 @@ type dataHistory struct {
 
 // since returns Info.Since for a key without a record.
 func (r *dataHistory) since(now time.Time) int64 {
-	return max(r.created, r.evictedUpTo, message.MidAt(now.Add(-retention)))
+	return max(r.created, r.evictedUpTo, message.IDAt(now.Add(-retention)))
 }
 
 // formatSince returns since as a script argument. If masters may evict keys, it appends the data
@@ -142,7 +142,7 @@ func (s *Store) raiseKnownLimit(limit int64) {
 // clock, because Redis can also evict the ID limits, and each time the nodes continue above all
 // earlier limits.
 func (s *Store) idUpperBound(now time.Time) int64 {
-	return max(message.MidAt(now), s.knownLimit.Load()) + int64(maxLimitAdvance/message.MidTick)
+	return max(message.IDAt(now), s.knownLimit.Load()) + int64(maxLimitAdvance/message.IDTick)
 }
 
 // MayEvict reports whether a Redis master deletes messages when it is full.

@@ -201,7 +201,7 @@ func TestEvictionBeforeOwnerChangeReportsGap(t *testing.T) {
 	})
 	send(t, c, "CONFIG", "SET", "maxmemory", "0")
 	next.owns.Store(true)
-	next.hub.Reown()
+	next.hub.UpdateOwnership()
 	eventually(t, "the subscriber is closed", next.subscriber.closed.Load)
 	page, err := next.hub.Resume(t.Context(), "k", first.Mid, true)
 	if err != nil || !page.Gap {
@@ -244,7 +244,7 @@ func TestSinceAfterEvictions(t *testing.T) {
 			eventually(t, "the store is healthy", func() bool { return s.Healthy() == nil })
 		}},
 	} {
-		before := message.MidAt(time.Now())
+		before := message.IDAt(time.Now())
 		step.do()
 		if got := since(s, "unknown"); got < before {
 			t.Errorf("after %s Since of an unknown key = %d, want after %d", step.what, got, before)
@@ -290,7 +290,7 @@ func TestGroupsAfterEvictions(t *testing.T) {
 	srv := server.StartRedis(t)
 	s, c := mustOpen(t, redis.Config{Addresses: []string{srv.Addr}}), rawClient(t, srv.Addr)
 	for kinds := range 1 << 4 {
-		key, last := fmt.Sprint("key ", kinds), message.MidAt(time.Now())
+		key, last := fmt.Sprint("key ", kinds), message.IDAt(time.Now())
 		if err := appendTo(s, entry(key, last, 0)); err != nil {
 			t.Fatal(err)
 		}
@@ -313,7 +313,7 @@ func TestGroupsAfterEvictions(t *testing.T) {
 		}
 		_, err := s.Consumers(t.Context(), key, "g")
 		if errors.Is(err, message.ErrNoGroup) || errors.Is(err, message.ErrNoKey) {
-			err = s.CreateGroup(t.Context(), key, "g", message.LastMid, true)
+			err = s.CreateGroup(t.Context(), key, "g", message.LastID, true)
 		}
 		if err != nil {
 			t.Errorf("after %q were evicted: %v", evicted, err)
@@ -322,7 +322,7 @@ func TestGroupsAfterEvictions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := appendTo(s, entry(key, last+message.MidStep, info.Last)); err != nil {
+		if err := appendTo(s, entry(key, last+message.IDStep, info.Last)); err != nil {
 			t.Fatal(err)
 		}
 		if n, err := read(); n != 1 || err != nil {

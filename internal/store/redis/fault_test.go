@@ -47,7 +47,7 @@ func (o *writer) run(t *testing.T, stop chan struct{}) {
 }
 
 func (o *writer) append(t *testing.T) {
-	e := entry(o.key, message.NextMid(time.Now(), o.last), o.last)
+	e := entry(o.key, message.NextID(time.Now(), o.last), o.last)
 	e.Expires = message.Never
 	start := time.Now()
 	err := appendTo(o.s, e)
@@ -190,7 +190,7 @@ func TestCallsFailAtOnceWhileRedisIsDown(t *testing.T) {
 	eventually(t, "the store reports that Redis is unreachable", func() bool { return s.Healthy() != nil })
 	start := time.Now()
 	for range 100 {
-		if err := appendTo(s, entry("k", message.MidAt(time.Now()), 0)); !errors.Is(err, store.ErrUnavailable) {
+		if err := appendTo(s, entry("k", message.IDAt(time.Now()), 0)); !errors.Is(err, store.ErrUnavailable) {
 			t.Fatalf("Append without a Redis = %v, want ErrUnavailable", err)
 		}
 		if _, err := s.Info(t.Context(), "k"); !errors.Is(err, store.ErrUnavailable) {
@@ -248,7 +248,7 @@ func TestRefusedAppendIsUnavailable(t *testing.T) {
 					t.Errorf("Info = %+v, %v, want one message: it may be read", info, err)
 				}
 			}
-			err := appendTo(s, entry("new", message.MidAt(time.Now()), 0))
+			err := appendTo(s, entry("new", message.IDAt(time.Now()), 0))
 			if !errors.Is(err, store.ErrUnavailable) || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("Append = %v, want ErrUnavailable and %s", err, test.want)
 			}

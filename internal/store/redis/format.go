@@ -19,7 +19,7 @@ const formatVersion = 1 // version of the data layout in Redis
 func (s *Store) readFormat(ctx context.Context) error {
 	masters := s.loadMasters()
 	now, texts := s.cfg.Now(), masters.formatStates()
-	args := append([]string{strconv.Itoa(formatVersion), formatID(message.MidAt(now)), rand.Text(), formatID(s.knownLimit.Load()), formatID(s.idUpperBound(now))}, texts...)
+	args := append([]string{strconv.Itoa(formatVersion), formatID(message.IDAt(now)), rand.Text(), formatID(s.knownLimit.Load()), formatID(s.idUpperBound(now))}, texts...)
 	reply, err := s.runPipeline(ctx, []scriptCall{{setFormatScript, []string{s.formatName()}, args}})[0].ToMessage()
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("it did not answer in %v", probeTimeout)
@@ -92,7 +92,7 @@ func (s *Store) applyFormat(reply rueidis.RedisMessage, masterStates string) err
 	s.raiseKnownLimit(limit)
 	s.identity.Store(&values[2])
 	if before := s.history.Swap(&dataHistory{created, evicted, masterStates}); before != nil && before.created != created {
-		s.cfg.Log.Warn("redis lost what was stored", "since", message.MidTime(created))
+		s.cfg.Log.Warn("redis lost what was stored", "since", message.IDTime(created))
 	}
 	return nil
 }

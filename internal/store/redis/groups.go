@@ -81,9 +81,9 @@ func (s *Store) runGroupCount(ctx context.Context, sc script, action, key, group
 	return int(n), err
 }
 
-// formatPosition formats the position of a group. message.LastMid becomes the empty string.
+// formatPosition formats the position of a group. message.LastID becomes the empty string.
 func formatPosition(id int64) string {
-	if id == message.LastMid {
+	if id == message.LastID {
 		return ""
 	}
 	return formatID(id)

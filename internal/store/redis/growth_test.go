@@ -25,7 +25,7 @@ func TestLimitsOfFormerNodesAreRemoved(t *testing.T) {
 		limit += 1000
 		node := fmt.Sprint("container-", i)
 		if i%2 == 0 {
-			err = s.SetMidLimit(t.Context(), node, limit)
+			err = s.SetIDLimit(t.Context(), node, limit)
 		} else {
 			_, err = s.SetLimitIn(t.Context(), epoch.Number, node, limit)
 		}
@@ -37,8 +37,8 @@ func TestLimitsOfFormerNodesAreRemoved(t *testing.T) {
 	if nodes, err := c.Do(t.Context(), c.B().Hkeys().Key("gopush:midlimits").Build()).AsStrSlice(); err != nil || !slices.Equal(nodes, []string{"container-99"}) {
 		t.Errorf("after 100 nodes, one after the other, Redis has the limits of %q, %v, want only that of the last", nodes, err)
 	}
-	if got, err := s.MidLimit(t.Context()); got != limit || err != nil {
-		t.Errorf("MidLimit = %d, %v, want %d", got, err, limit)
+	if got, err := s.IDLimit(t.Context()); got != limit || err != nil {
+		t.Errorf("IDLimit = %d, %v, want %d", got, err, limit)
 	}
 }
 

@@ -25,7 +25,7 @@ func TestCallsKeepDeadlineWhileRedisHangs(t *testing.T) {
 	mustAppend(t, s, "k")
 	srv.Pause()
 	defer srv.Resume()
-	id := message.MidAt(time.Now())
+	id := message.IDAt(time.Now())
 	for i := range 3 {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		start := time.Now()
@@ -87,9 +87,9 @@ func TestHangingMasterDoesNotDelayOthers(t *testing.T) {
 	for _, key := range keys {
 		info, err := s.Info(t.Context(), key)
 		if err == nil {
-			entries = append(entries, entry(key, message.NextMid(time.Now(), info.Last), info.Last))
+			entries = append(entries, entry(key, message.NextID(time.Now(), info.Last), info.Last))
 		} else {
-			entries = append(entries, entry(key, message.MidAt(time.Now()), 0))
+			entries = append(entries, entry(key, message.IDAt(time.Now()), 0))
 		}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
@@ -110,6 +110,6 @@ func TestHangingMasterDoesNotDelayOthers(t *testing.T) {
 	cluster.Masters[1].Resume()
 	eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })
 	for i := range keys { // the servers learn of the recovery one after the other
-		eventually(t, "new keys are stored", func() bool { return appendTo(s, entry(fmt.Sprint("new", i), message.MidAt(time.Now()), 0)) == nil })
+		eventually(t, "new keys are stored", func() bool { return appendTo(s, entry(fmt.Sprint("new", i), message.IDAt(time.Now()), 0)) == nil })
 	}
 }

@@ -46,7 +46,7 @@ func (s *Store) keyOf(kind byte, name string) (key string, ok bool) {
 // idemName returns the name for e's idempotency key: a prefix such as "gopush:i{user 7}", followed
 // by 22 characters of its hash. The name expires by itself.
 func (s *Store) idemName(e *store.Entry) string {
-	id := e.IdemName()
+	id := e.IdemHash()
 	return s.name(idemKind, e.Key) + base64.RawURLEncoding.EncodeToString(id[:])
 }
 

@@ -72,7 +72,7 @@ func mustDetectDuplicates(t *testing.T, s *redis.Store, key string) {
 			if err != nil {
 				t.Fatalf("Info of %q: %v", key, err)
 			}
-			e := entry(key, info.Last+message.MidStep, info.Last)
+			e := entry(key, info.Last+message.IDStep, info.Last)
 			e.IdemKey = []byte(idemKey)
 			err = appendTo(s, e)
 			if duplicate := errors.As(err, new(*store.DuplicateError)); duplicate != (again == 1) || err != nil && !duplicate {

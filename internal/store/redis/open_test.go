@@ -57,7 +57,7 @@ func entry(key string, id, prev int64) store.Entry {
 // mustAppend appends the first message of key.
 func mustAppend(t *testing.T, s *redis.Store, key string) {
 	t.Helper()
-	if err := appendTo(s, entry(key, message.MidAt(time.Now()), 0)); err != nil {
+	if err := appendTo(s, entry(key, message.IDAt(time.Now()), 0)); err != nil {
 		t.Fatalf("Append to %q: %v", key, err)
 	}
 }
@@ -168,7 +168,7 @@ func TestEveryNameHasTTL(t *testing.T) {
 		wantTTL("gopush:"+string(kind)+"{group}", 30*day-time.Minute, 32*day)
 	}
 
-	once := entry("once", message.MidAt(time.Now()), 0)
+	once := entry("once", message.IDAt(time.Now()), 0)
 	once.IdemKey = []byte("a long idempotency key, of which Redis has a hash")
 	if err := appendTo(s, once); err != nil {
 		t.Fatal(err)
@@ -179,15 +179,15 @@ func TestEveryNameHasTTL(t *testing.T) {
 	}
 	wantTTL(names[0], day, day+time.Minute)
 	s.SetIdempotencyWindow(time.Minute)
-	once.IdemKey, once.Prev, once.Mid = []byte("b"), once.Mid, once.Mid+message.MidStep
+	once.IdemKey, once.Prev, once.Mid = []byte("b"), once.Mid, once.Mid+message.IDStep
 	if err := appendTo(s, once); err != nil {
 		t.Fatal(err)
 	}
 	wantTTL(names[0], day, day+time.Minute)
 
-	e := entry("long", message.MidAt(time.Now()), 0)
+	e := entry("long", message.IDAt(time.Now()), 0)
 	e.Expires = time.Now().Add(100 * day)
-	early := entry("long", e.Mid+message.MidStep, e.Mid)
+	early := entry("long", e.Mid+message.IDStep, e.Mid)
 	for i, err := range s.Append(t.Context(), []store.Entry{e, early}) {
 		if err != nil {
 			t.Fatalf("Append %d: %v", i, err)
@@ -211,8 +211,8 @@ func TestClaimExpiresAfterAWeek(t *testing.T) {
 	const day = 24 * time.Hour
 	own := func(epoch int64, atLeast, atMost time.Duration) {
 		t.Helper()
-		if _, err := s.Own(t.Context(), "k", store.Owner{Name: "a", Epoch: epoch}); err != nil {
-			t.Fatalf("Own: %v", err)
+		if _, err := s.ClaimKey(t.Context(), "k", store.Owner{Name: "a", Epoch: epoch}); err != nil {
+			t.Fatalf("ClaimKey: %v", err)
 		}
 		ms, err := c.Do(t.Context(), c.B().Pttl().Key("gopush:o{k}").Build()).AsInt64()
 		if left := time.Duration(ms) * time.Millisecond; err != nil || left < atLeast || left > atMost {
@@ -254,8 +254,8 @@ func TestAllNamesHavePrefix(t *testing.T) {
 	if _, err := s.SetLimitIn(t.Context(), e.Number, "n", 1); err != nil {
 		t.Errorf("SetLimitIn: %v", err)
 	}
-	if _, err := s.Own(t.Context(), "k", store.Owner{Name: "n", Epoch: e.Number}); err != nil {
-		t.Errorf("Own: %v", err)
+	if _, err := s.ClaimKey(t.Context(), "k", store.Owner{Name: "n", Epoch: e.Number}); err != nil {
+		t.Errorf("ClaimKey: %v", err)
 	}
 	mustAppend(t, s, "k")
 	mustDetectDuplicates(t, s, "k")

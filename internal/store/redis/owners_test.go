@@ -31,10 +31,10 @@ func (s *subscriber) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 
 func (s *subscriber) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) { closed <- 0 }
 
-func (s *subscriber) Tear(*channel.Channel, uint32) { s.closed.Store(true) }
-func (s *subscriber) Flush()                        {}
-func (s *subscriber) Admit()                        {}
-func (s *subscriber) Crowded() bool                 { return false }
+func (s *subscriber) DisconnectForGap(*channel.Channel, uint32) { s.closed.Store(true) }
+func (s *subscriber) Flush()                                    {}
+func (s *subscriber) AwaitRoom()                                {}
+func (s *subscriber) IsFull() bool                              { return false }
 
 func (s *subscriber) received() []int64 {
 	s.mu.Lock()

@@ -22,8 +22,8 @@ func (s *Store) InfoBatch(ctx context.Context, keys []string) []store.Result[sto
 	return results
 }
 
-// OwnBatch implements store.RecordBatcher.
-func (s *Store) OwnBatch(ctx context.Context, claims []store.Claim) []store.Result[store.Info] {
+// ClaimKeyBatch implements store.RecordBatcher.
+func (s *Store) ClaimKeyBatch(ctx context.Context, claims []store.Claim) []store.Result[store.Info] {
 	calls, times := make([]scriptCall, len(claims)), s.timeArgs()
 	for i, c := range claims {
 		calls[i] = scriptCall{ownScript, s.names(c.Key), []string{times[0], times[1], formatOwner(&c.Owner)}}

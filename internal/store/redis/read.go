@@ -27,9 +27,9 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	return r.readAll(ctx)
 }
 
-// RangeFirm implements store.DurableReader. It returns only messages that Config.WaitReplicas
+// RangeDurable implements store.DurableReader. It returns only messages that Config.WaitReplicas
 // replicas have.
-func (s *Store) RangeFirm(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
+func (s *Store) RangeDurable(ctx context.Context, key string, from int64, maxBytes int) ([]message.Message, error) {
 	r := rangeReader{s: s, key: key, from: max(from, 0), to: math.MaxInt64, maxBytes: maxBytes, needsReplicas: s.cfg.WaitReplicas > 0}
 	return r.readAll(ctx)
 }

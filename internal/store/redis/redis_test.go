@@ -74,7 +74,7 @@ func TestAppendInParts(t *testing.T) {
 		var entries []store.Entry
 		last := int64(0)
 		for i := range n {
-			e := entry(test.key, message.NextMid(time.Now(), last), last)
+			e := entry(test.key, message.NextID(time.Now(), last), last)
 			last = e.Mid
 			if i == test.refuse {
 				e.Prev++

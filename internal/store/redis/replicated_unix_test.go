@@ -22,7 +22,7 @@ func TestResumeOfAnUnknownKeyDeliversOnlyReplicatedMessages(t *testing.T) {
 	master := server.StartRedis(t)
 	replica := server.StartRedisReplica(t, master)
 	s := mustOpen(t, redis.Config{Addresses: []string{master.Addr}, WaitReplicas: 1})
-	if err := appendTo(s, entry("old", message.MidAt(time.Now().Add(-time.Hour)), 0)); err != nil {
+	if err := appendTo(s, entry("old", message.IDAt(time.Now().Add(-time.Hour)), 0)); err != nil {
 		t.Fatal(err)
 	}
 	type resume func(context.Context, string, int64, bool) (channel.Page, error)
@@ -49,7 +49,7 @@ func TestResumeOfAnUnknownKeyDeliversOnlyReplicatedMessages(t *testing.T) {
 	eventually(t, "the master has a message that the replica lacks", func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
-		s.Append(ctx, []store.Entry{entry("k", message.MidAt(time.Now().Add(time.Hour)), 0)})
+		s.Append(ctx, []store.Entry{entry("k", message.IDAt(time.Now().Add(time.Hour)), 0)})
 		info, _ := s.Info(t.Context(), "k")
 		return info.Length == 1
 	})

@@ -83,8 +83,8 @@ func exerciseStore(t *testing.T, s *redis.Store) {
 	if err != nil {
 		t.Fatalf("BeginEpoch: %v", err)
 	}
-	if _, err := s.Own(t.Context(), "k", store.Owner{Name: "n", Epoch: e.Number}); err != nil {
-		t.Errorf("Own: %v", err)
+	if _, err := s.ClaimKey(t.Context(), "k", store.Owner{Name: "n", Epoch: e.Number}); err != nil {
+		t.Errorf("ClaimKey: %v", err)
 	}
 	for _, key := range []string{"a", "b", "c", "d"} {
 		mustAppend(t, s, key)

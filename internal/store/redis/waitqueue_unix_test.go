@@ -46,7 +46,7 @@ func TestWritesToManySlotsShareOneWait(t *testing.T) {
 	var entries []store.Entry
 	for i := range 300 {
 		keys = append(keys, fmt.Sprint("k", i))
-		entries = append(entries, entry(keys[i], message.MidAt(time.Now()), 0))
+		entries = append(entries, entry(keys[i], message.IDAt(time.Now()), 0))
 	}
 	for i, err := range s.Append(ctx, entries) {
 		if err != nil {

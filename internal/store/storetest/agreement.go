@@ -19,7 +19,7 @@ import (
 func RunAgreement(t *testing.T, one, other Open) {
 	rapid.Check(t, func(rt *rapid.T) {
 		c := &fakeClock{now: startTime}
-		x := &agreement{id: message.MidAt(c.Now()), clock: func() time.Time { return c.Now().Local() }}
+		x := &agreement{id: message.IDAt(c.Now()), clock: func() time.Time { return c.Now().Local() }}
 		for i, open := range []Open{one, other} {
 			s := open(t, Config{Dir: t.TempDir(), MaxStoredPerKey: 6, Now: x.clock})
 			defer s.Close()
@@ -58,7 +58,7 @@ func (x *agreement) setUp(rt *rapid.T) {
 	ctx, last := context.Background(), int64(0)
 	var entries []store.Entry
 	for range 5 {
-		x.id += message.MidStep
+		x.id += message.IDStep
 		entries = append(entries, store.Entry{Message: message.Message{Key: "k", Mid: x.id, Prev: last, Expires: message.Never, Payload: []byte("0123456789")}})
 		last = x.id
 	}
@@ -104,7 +104,7 @@ func drawConsumer(rt *rapid.T) string     { return drawString(rt, "consumer", "a
 
 // drawID returns a recently assigned ID, or one that has not been used.
 func (x *agreement) drawID(rt *rapid.T) int64 {
-	return max(0, x.id-int64(rapid.IntRange(-1, 20).Draw(rt, "back"))*message.MidStep)
+	return max(0, x.id-int64(rapid.IntRange(-1, 20).Draw(rt, "back"))*message.IDStep)
 }
 
 func (x *agreement) drawIDs(rt *rapid.T) (ids []int64) {
@@ -120,7 +120,7 @@ func (x *agreement) append(rt *rapid.T) {
 	case 0:
 		trim.Keep = rapid.IntRange(-1, 4).Draw(rt, "keep")
 	case 1:
-		trim.MinMid = x.drawID(rt)
+		trim.MinID = x.drawID(rt)
 	}
 	var entries []store.Entry
 	info, err := x.stores[0].Info(context.Background(), key)
@@ -128,7 +128,7 @@ func (x *agreement) append(rt *rapid.T) {
 		rt.Fatalf("Info: %v", err)
 	}
 	for range rapid.IntRange(1, 4).Draw(rt, "entries") {
-		x.id += message.MidStep
+		x.id += message.IDStep
 		m := message.Message{Key: key, Mid: x.id, Prev: info.Last, Expires: message.Never, Payload: []byte("0123456789")}
 		entries = append(entries, store.Entry{Message: m, Trim: trim})
 		info.Last = x.id
@@ -148,7 +148,7 @@ func (x *agreement) remove(rt *rapid.T) {
 
 func (x *agreement) createOrSetGroup(rt *rapid.T) {
 	key, group, last := drawAgreementKey(rt), drawGroup(rt), x.drawID(rt)
-	last = rapid.SampledFrom([]int64{0, last, message.LastMid}).Draw(rt, "last")
+	last = rapid.SampledFrom([]int64{0, last, message.LastID}).Draw(rt, "last")
 	create, move := rapid.Bool().Draw(rt, "create"), rapid.IntRange(0, 3).Draw(rt, "move") == 0
 	x.compare(rt, "CreateGroup or SetGroup", func(s Store) (any, error) {
 		if move {

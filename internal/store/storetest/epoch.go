@@ -148,10 +148,10 @@ func testEpochWhileLimitsRise(t *testing.T, f *fixture, s store.Epochs) {
 	}
 	floors := [epochs + 2]int64{}
 	for known := range int64(epochs) {
-		before, err := s.MidLimit(f.ctx)
+		before, err := s.IDLimit(f.ctx)
 		// wait until limits have moved in this epoch
 		for now := before; err == nil && now < before+nodes; {
-			now, err = s.MidLimit(f.ctx)
+			now, err = s.IDLimit(f.ctx)
 		}
 		e, err2 := s.BeginEpoch(f.ctx, known)
 		if err = errors.Join(err, err2); err != nil || e.Number != known+1 {
@@ -207,7 +207,7 @@ func testEpochAfterClose(t *testing.T, f *fixture, s store.Epochs) {
 	}
 	_, beginErr := s.BeginEpoch(f.ctx, 0)
 	_, limitErr := s.SetLimitIn(f.ctx, 0, "a", idOf(1))
-	_, ownErr := s.Own(f.ctx, "k", store.Owner{Name: "a", Epoch: 1})
+	_, ownErr := s.ClaimKey(f.ctx, "k", store.Owner{Name: "a", Epoch: 1})
 	for i, err := range []error{beginErr, limitErr, ownErr} {
 		if !errors.Is(err, store.ErrUnavailable) {
 			t.Errorf("call %d after Close = %v, want ErrUnavailable", i, err)
@@ -219,8 +219,8 @@ func testEpochAfterClose(t *testing.T, f *fixture, s store.Epochs) {
 // *OwnedError, or 0 if the claim must succeed.
 func (f *fixture) wantClaim(s store.Epochs, key, owner string, epoch, ownerEpoch int64) store.Info {
 	f.t.Helper()
-	info, err := s.Own(f.ctx, key, store.Owner{Name: owner, Epoch: epoch})
-	f.wantOwnedError(fmt.Sprintf("Own of %q by %s in %d", key, owner, epoch), err, ownerEpoch)
+	info, err := s.ClaimKey(f.ctx, key, store.Owner{Name: owner, Epoch: epoch})
+	f.wantOwnedError(fmt.Sprintf("ClaimKey of %q by %s in %d", key, owner, epoch), err, ownerEpoch)
 	return info
 }
 
@@ -263,8 +263,8 @@ func testOwnerGenerations(_ *testing.T, f *fixture, s store.Epochs) {
 	}
 	own := func(key string, n, ownerEpoch int64) {
 		f.t.Helper()
-		_, err := s.Own(f.ctx, key, store.Owner{Name: "a", Epoch: 3, Generation: n})
-		f.wantOwnedError(fmt.Sprintf("Own of %q in generation %d", key, n), err, ownerEpoch)
+		_, err := s.ClaimKey(f.ctx, key, store.Owner{Name: "a", Epoch: 3, Generation: n})
+		f.wantOwnedError(fmt.Sprintf("ClaimKey of %q in generation %d", key, n), err, ownerEpoch)
 	}
 	own("k", 0, 0)
 	own("l", 0, 0)
@@ -293,13 +293,13 @@ func testOwnerCompetingClaims(t *testing.T, f *fixture, s store.Epochs) {
 		var owners []int
 		for n := range nodes {
 			wg.Go(func() {
-				_, err := s.Own(f.ctx, "k", store.Owner{Name: fmt.Sprint(n), Epoch: epoch})
+				_, err := s.ClaimKey(f.ctx, "k", store.Owner{Name: fmt.Sprint(n), Epoch: epoch})
 				if err == nil {
 					mu.Lock()
 					owners = append(owners, n)
 					mu.Unlock()
 				} else if !errors.As(err, new(*store.OwnedError)) {
-					t.Errorf("Own: %v", err)
+					t.Errorf("ClaimKey: %v", err)
 				}
 			})
 		}
@@ -313,7 +313,7 @@ func testOwnerCompetingClaims(t *testing.T, f *fixture, s store.Epochs) {
 func testOwnerClaimReturnsInfo(t *testing.T, f *fixture, s store.Epochs) {
 	want := f.info("k")
 	if got := f.wantClaim(s, "k", "a", 1, 0); got != want || got.Last != 0 || got.Since == 0 {
-		t.Errorf("Own of a key without a record = %+v, want %+v", got, want)
+		t.Errorf("ClaimKey of a key without a record = %+v, want %+v", got, want)
 	}
 	if got := f.keys(10); len(got) > 0 {
 		t.Errorf("Keys = %q: a claim must not create the key", got)
@@ -325,7 +325,7 @@ func testOwnerClaimReturnsInfo(t *testing.T, f *fixture, s store.Epochs) {
 	want = f.info("k")
 	for _, epoch := range []int64{1, 1, 2} {
 		if got := f.wantClaim(s, "k", "a", epoch, 0); got != want || got.First != idOf(4) || got.Last != idOf(6) || got.Length != 3 || !got.Exists {
-			t.Errorf("Own = %+v, want %+v", got, want)
+			t.Errorf("ClaimKey = %+v, want %+v", got, want)
 		}
 	}
 }

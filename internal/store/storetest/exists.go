@@ -66,11 +66,11 @@ func testTrimWithAppend(t *testing.T, open Open) {
 		{"keep one", message.Trim{Keep: 1}, []int{5}},
 		{"keep none", message.Trim{Keep: -1}, nil},
 		{"keep as many as there are", message.Trim{Keep: 5}, []int{1, 2, 3, 4, 5}},
-		{"by ID", message.Trim{MinMid: idOf(3)}, []int{3, 4, 5}},
-		{"by ID, the new one", message.Trim{MinMid: idOf(5)}, []int{5}},
-		{"by ID, all", message.Trim{MinMid: idOf(6)}, nil},
-		{"both, ID decides", message.Trim{Keep: 4, MinMid: idOf(4)}, []int{4, 5}},
-		{"both, number decides", message.Trim{Keep: 1, MinMid: idOf(2)}, []int{5}},
+		{"by ID", message.Trim{MinID: idOf(3)}, []int{3, 4, 5}},
+		{"by ID, the new one", message.Trim{MinID: idOf(5)}, []int{5}},
+		{"by ID, all", message.Trim{MinID: idOf(6)}, nil},
+		{"both, ID decides", message.Trim{Keep: 4, MinID: idOf(4)}, []int{4, 5}},
+		{"both, number decides", message.Trim{Keep: 1, MinID: idOf(2)}, []int{5}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := newFixture(t, open, 0)

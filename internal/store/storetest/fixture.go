@@ -47,7 +47,7 @@ func newFixture(t *testing.T, open Open, maxStored int) *fixture {
 }
 
 // idOf returns the ID of test message n. Message 0 has the ID of startTime.
-func idOf(n int) int64 { return message.MidAt(startTime) + int64(n)*message.MidStep }
+func idOf(n int) int64 { return message.IDAt(startTime) + int64(n)*message.IDStep }
 
 // entry returns test message n for key, which expires after ttl. prev is the number of the previous
 // message, or negative if there is none.
@@ -116,7 +116,7 @@ func (f *fixture) wantMessages(label string, got []message.Message, want ...int)
 func formatNumbers(messages []message.Message) string {
 	var b strings.Builder
 	for _, m := range messages {
-		fmt.Fprintf(&b, " %d", (m.Mid-idOf(0))/message.MidStep)
+		fmt.Fprintf(&b, " %d", (m.Mid-idOf(0))/message.IDStep)
 	}
 	return "[" + strings.TrimSpace(b.String()) + "]"
 }

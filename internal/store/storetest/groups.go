@@ -40,7 +40,7 @@ func testGroupLifecycle(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
 	f.wantError("CreateGroup of an unknown key", f.s.CreateGroup(f.ctx, "k", "g", 0, false), message.ErrNoKey)
 	f.wantExists("k", false)
-	f.mustCreateGroup("k", "g", message.LastMid, true)
+	f.mustCreateGroup("k", "g", message.LastID, true)
 	f.wantExists("k", true)
 	f.wantGroups("k", message.Group{Name: "g", Read: -1})
 	if got := f.info("k"); got.Last != 0 || got.Added != 0 || got.Length != 0 || got.First != 0 {
@@ -48,7 +48,7 @@ func testGroupLifecycle(t *testing.T, open Open) {
 	}
 	f.mustAppend(f.chain("k", 0, 3, time.Hour)...)
 	f.wantError("CreateGroup again", f.s.CreateGroup(f.ctx, "k", "g", 0, true), message.ErrGroupExists)
-	f.mustCreateGroup("k", "last", message.LastMid, false)
+	f.mustCreateGroup("k", "last", message.LastID, false)
 	f.mustCreateGroup("k", "first", 0, true)
 	f.mustCreateGroup("k", "", idOf(1)+1, false)
 	f.wantGroups("k",
@@ -58,7 +58,7 @@ func testGroupLifecycle(t *testing.T, open Open) {
 		message.Group{Name: "last", Last: idOf(3), Read: -1})
 
 	f.wantError("SetGroup", f.s.SetGroup(f.ctx, "k", "g", idOf(0)), nil)
-	f.wantError("SetGroup to the last", f.s.SetGroup(f.ctx, "k", "first", message.LastMid), nil)
+	f.wantError("SetGroup to the last", f.s.SetGroup(f.ctx, "k", "first", message.LastID), nil)
 	f.wantError("SetGroup to a future ID", f.s.SetGroup(f.ctx, "k", "last", idOf(99)), nil)
 	for i, want := range []bool{true, false} {
 		if found, err := f.s.DestroyGroup(f.ctx, "k", ""); found != want || err != nil {
@@ -234,7 +234,7 @@ func testGroupReadCountAndLag(t *testing.T, open Open) {
 	f.mustAppend(f.chain("k", 0, 5, time.Hour)...)
 	f.mustCreateGroup("k", "first", 0, false)
 	f.mustCreateGroup("k", "middle", idOf(1), false)
-	f.mustCreateGroup("k", "last", message.LastMid, false)
+	f.mustCreateGroup("k", "last", message.LastID, false)
 	want := func(first, middle, last message.Group) {
 		t.Helper()
 		first.Name, middle.Name, last.Name = "first", "middle", "last"

@@ -97,13 +97,13 @@ func (x *modelTest) append(rt *rapid.T) {
 	for range rapid.IntRange(1, 8).Draw(rt, "entries") {
 		e, k := store.Entry{Message: message.Message{Key: drawModelKey(rt)}}, (*modelKey)(nil)
 		k = x.m.key(e.Key)
-		x.id += message.MidStep
+		x.id += message.IDStep
 		e.Mid, e.Prev = x.id, k.last
 		e.Expires = x.f.clock.Now().Add(time.Duration(rapid.IntRange(1, 60).Draw(rt, "ttl")) * time.Second)
 		e.Payload = rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(rt, "payload")
 		wrong := rapid.IntRange(0, 9).Draw(rt, "wrong") == 0
 		if wrong {
-			e.Prev += message.MidStep
+			e.Prev += message.IDStep
 		}
 		if wrong || refused[e.Key] {
 			refused[e.Key] = true

@@ -144,16 +144,16 @@ func testInfoRecord(t *testing.T, open Open) {
 func testInfoSince(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
 	f.clock.advance(time.Hour)
-	created := message.MidAt(startTime)
+	created := message.IDAt(startTime)
 	if got := f.info("k"); got != (store.Info{Since: created}) {
 		t.Errorf("Info of an unknown key = %+v, want the zero Info but Since %d, the creation time of the store", got, created)
 	}
 	f.clock.advance(40 * 24 * time.Hour)
-	cutoff := message.MidAt(f.clock.Now().Add(-30 * 24 * time.Hour))
+	cutoff := message.IDAt(f.clock.Now().Add(-30 * 24 * time.Hour))
 	if got := f.info("k").Since; got != cutoff {
 		t.Errorf("Since of an unknown key 40 days later = %d, want %d, 30 days ago", got, cutoff)
 	}
-	f.mustAppend(store.Entry{Message: message.Message{Key: "k", Mid: message.MidAt(f.clock.Now()), Expires: message.Never}})
+	f.mustAppend(store.Entry{Message: message.Message{Key: "k", Mid: message.IDAt(f.clock.Now()), Expires: message.Never}})
 	f.clock.advance(40 * 24 * time.Hour)
 	if got := f.info("k").Since; got != cutoff {
 		t.Errorf("Since of a key with a record = %d, want it to stay at %d", got, cutoff)

@@ -29,13 +29,13 @@ func testReopen(t *testing.T, open Open) {
 	f.wantCount("Delete", n, err, 1)
 	f.putToken("k", 1, time.Hour)
 	f.putToken("k", 2, time.Hour)
-	if err := f.s.SetMidLimit(f.ctx, "a", idOf(100)); err != nil {
-		t.Fatalf("SetMidLimit: %v", err)
+	if err := f.s.SetIDLimit(f.ctx, "a", idOf(100)); err != nil {
+		t.Fatalf("SetIDLimit: %v", err)
 	}
 	n, err = f.s.DeleteTokens(f.ctx, "k", tokenHash(2))
 	f.wantCount("DeleteTokens", n, err, 1)
 	f.mustCreateGroup("k", "g", 0, false)
-	f.mustCreateGroup("k", "h", message.LastMid, false)
+	f.mustCreateGroup("k", "h", message.LastID, false)
 	f.wantDelivered("g", "c", 4, 2, 3, 4, 5)
 	n, err = f.s.Ack(f.ctx, "k", "g", idOf(2), idOf(4))
 	f.wantCount("Ack", n, err, 2)
@@ -60,7 +60,7 @@ func testReopen(t *testing.T, open Open) {
 		if got := f.info("gone").Last; got != idOf(0) {
 			t.Errorf("after reopening Last of a key whose messages were deleted = %d, want %d", got, idOf(0))
 		}
-		if got, want := f.info("unknown"), (store.Info{Since: message.MidAt(startTime)}); got != want {
+		if got, want := f.info("unknown"), (store.Info{Since: message.IDAt(startTime)}); got != want {
 			t.Errorf("after reopening Info of an unknown key = %+v, want %+v", got, want)
 		}
 		if got, want := f.keys(2), []string{"k", "short"}; !slices.Equal(got, want) {

@@ -53,16 +53,16 @@ func testBatchesAgree(t *testing.T, f *fixture, s store.Epochs) {
 	for _, key := range taken {
 		f.wantClaim(s, key, "b", 2, 0)
 	}
-	infos, owns := batches.InfoBatch(f.ctx, keys), batches.OwnBatch(f.ctx, claims)
+	infos, owns := batches.InfoBatch(f.ctx, keys), batches.ClaimKeyBatch(f.ctx, claims)
 	for i, key := range keys {
 		want := store.Result[store.Info]{Value: f.info(key)}
 		if infos[i] != want {
 			t.Errorf("InfoBatch for %q = %+v, want %+v", key, infos[i], want)
 		}
 		if slices.Contains(taken, key) {
-			f.wantOwnedError("OwnBatch for "+key, owns[i].Err, 2)
+			f.wantOwnedError("ClaimKeyBatch for "+key, owns[i].Err, 2)
 		} else if owns[i] != want {
-			t.Errorf("OwnBatch for %q = %+v, want %+v", key, owns[i], want)
+			t.Errorf("ClaimKeyBatch for %q = %+v, want %+v", key, owns[i], want)
 		}
 	}
 	f.wantClaim(s, keys[0], "b", 1, 1)

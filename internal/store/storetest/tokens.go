@@ -139,8 +139,8 @@ func testIDLimits(t *testing.T, open Open) {
 		{"b", idOf(170), idOf(170)},
 		{"a", idOf(150), idOf(170)},
 	} {
-		if err := f.s.SetMidLimit(f.ctx, c.node, c.limit); err != nil {
-			t.Fatalf("SetMidLimit(%q, %d): %v", c.node, c.limit, err)
+		if err := f.s.SetIDLimit(f.ctx, c.node, c.limit); err != nil {
+			t.Fatalf("SetIDLimit(%q, %d): %v", c.node, c.limit, err)
 		}
 		f.wantLimit(c.want)
 	}
@@ -148,8 +148,8 @@ func testIDLimits(t *testing.T, open Open) {
 
 func (f *fixture) wantLimit(want int64) {
 	f.t.Helper()
-	if got, err := f.s.MidLimit(f.ctx); err != nil || got != want {
-		f.t.Fatalf("MidLimit = %d, %v, want %d", got, err, want)
+	if got, err := f.s.IDLimit(f.ctx); err != nil || got != want {
+		f.t.Fatalf("IDLimit = %d, %v, want %d", got, err, want)
 	}
 }
 
@@ -181,8 +181,8 @@ func testClose(t *testing.T, open Open) {
 		"Token":        func(ctx context.Context) error { _, _, _, err := f.s.Token(ctx, "k", tokenHash(1)); return err },
 		"HasTokens":    func(ctx context.Context) error { _, err := f.s.HasTokens(ctx, "k"); return err },
 		"DeleteTokens": func(ctx context.Context) error { _, err := f.s.DeleteTokens(ctx, "k"); return err },
-		"MidLimit":     func(ctx context.Context) error { _, err := f.s.MidLimit(ctx); return err },
-		"SetMidLimit":  func(ctx context.Context) error { return f.s.SetMidLimit(ctx, "a", 1) },
+		"IDLimit":      func(ctx context.Context) error { _, err := f.s.IDLimit(ctx); return err },
+		"SetIDLimit":   func(ctx context.Context) error { return f.s.SetIDLimit(ctx, "a", 1) },
 		"CreateGroup":  func(ctx context.Context) error { return f.s.CreateGroup(ctx, "k", "h", 0, true) },
 		"GroupsOf":     func(ctx context.Context) error { _, err := f.s.GroupsOf(ctx, "k"); return err },
 		"Ack":          func(ctx context.Context) error { _, err := f.s.Ack(ctx, "k", "g", idOf(0)); return err },
