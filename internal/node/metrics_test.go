@@ -15,7 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/config"
-	"gopush/internal/redis/redisserver"
+	"gopush/internal/testkit/server"
 )
 
 var update = flag.Bool("update", false, "rewrite the page of metrics")
@@ -43,7 +43,7 @@ func TestMetricsReferenceIsUpToDate(t *testing.T) {
 // The nodes are not running.
 func openNodesOfAllKinds(t *testing.T) []*Node {
 	t.Helper()
-	member := openNode(t, "--data="+t.TempDir(), "--auth=token", "--legacy-rpc=on", "--node=n1", "--store=redis", "--redis.address="+redisserver.Start(t).Addr,
+	member := openNode(t, "--data="+t.TempDir(), "--auth=token", "--legacy-rpc=on", "--node=n1", "--store=redis", "--redis.address="+server.StartRedis(t).Addr,
 		"--cluster.registry=static:n1=127.0.0.1:6970", "--cluster.secret=0123456789abcdef")
 	c := &certificate{name: "public"}
 	c.current.Store(&tlsFiles{expires: time.Now().Add(365 * 24 * time.Hour)})

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gopush/internal/redis/redistest"
+	"gopush/internal/testkit/redistest"
 )
 
 // Random scripts must get the same replies as from a real redis-server, except for the differences

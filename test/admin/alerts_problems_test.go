@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"gopush/internal/health"
+	"gopush/internal/admin/health"
 )
 
 // undetectableAlerts returns the alerts whose conditions a node cannot detect by itself, each with

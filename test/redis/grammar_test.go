@@ -6,8 +6,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gopush/internal/redis/redistest"
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/redistest"
 )
 
 // grammarPieces are valid and invalid fragments that the test combines into random input.

@@ -6,8 +6,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"gopush/internal/redis/redistest"
 	"gopush/internal/testkit"
+	"gopush/internal/testkit/redistest"
 )
 
 // For random command sequences, a node replies like a real redis-server, except for the differences

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"gopush/internal/redis/redistest"
+	"gopush/internal/testkit/redistest"
 	"gopush/internal/wire/resp"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
-	"gopush/internal/redis/redistest"
+	"gopush/internal/testkit/redistest"
 )
 
 // The comparison must report no false differences: two redis-servers always agree.
