@@ -3,13 +3,13 @@ package cluster_test
 import (
 	"gopush/internal/cluster"
 	"gopush/internal/gateway"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/web"
 )
 
 var (
 	_ gateway.Keys = cluster.Gateway{}
-	_ redis.Keys   = (*cluster.Cluster)(nil)
-	_ redis.Far    = (*cluster.Cluster)(nil)
+	_ command.Keys = (*cluster.Cluster)(nil)
+	_ command.Far  = (*cluster.Cluster)(nil)
 	_ web.Keys     = (*cluster.Cluster)(nil)
 )

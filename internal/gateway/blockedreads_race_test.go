@@ -11,7 +11,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 )
@@ -58,7 +58,7 @@ type pushRace struct {
 func newPushRace(t *testing.T, seed uint64, keys int) *pushRace {
 	m := &pushRace{rand: rand.New(rand.NewPCG(seed, 0)), left: -1}
 	store := &hookStore{hook: func() { m.onStoreCall() }}
-	m.redisLoop = newRedisLoopWith(t, func(hub *channel.Config, cfg *redis.Config) {
+	m.redisLoop = newRedisLoopWith(t, func(hub *channel.Config, cfg *command.Config) {
 		store.Store = hub.Store.(*memory.Store)
 		hub.Store, cfg.Groups = store, store
 	})

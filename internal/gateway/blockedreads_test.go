@@ -12,7 +12,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/trust"
@@ -31,19 +31,19 @@ type redisLoop struct {
 }
 
 func newRedisLoop(t *testing.T) *redisLoop {
-	return newRedisLoopWith(t, func(*channel.Config, *redis.Config) {})
+	return newRedisLoopWith(t, func(*channel.Config, *command.Config) {})
 }
 
-func newRedisLoopWith(t *testing.T, set func(*channel.Config, *redis.Config)) *redisLoop {
+func newRedisLoopWith(t *testing.T, set func(*channel.Config, *command.Config)) *redisLoop {
 	t.Helper()
 	store := memory.New(memory.Config{})
 	hubCfg := channel.Config{Store: store, Node: "n", Instant: true}
-	cfg := redis.Config{
+	cfg := command.Config{
 		Groups: store, Now: time.Now,
-		Limits: func() redis.Limits {
-			return redis.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
+		Limits: func() command.Limits {
+			return command.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
 		},
-		Facts: func() redis.Facts { return redis.Facts{} },
+		Facts: func() command.Facts { return command.Facts{} },
 	}
 	set(&hubCfg, &cfg)
 	hub, err := channel.Open(t.Context(), hubCfg)
@@ -69,7 +69,7 @@ func newRedisLoopWith(t *testing.T, set func(*channel.Config, *redis.Config)) *r
 	cfg.Keys = hub
 	f.ln.g = g
 	f.ln.serveSubscribers()
-	f.ln.ServeRedis(redis.New(cfg))
+	f.ln.ServeRedis(command.New(cfg))
 	f.ln.TrustLocal(new(trust.Rule))
 	return f
 }
@@ -287,7 +287,7 @@ func TestHalfCloseEndsBlockedRead(t *testing.T) {
 // does not wait for it.
 func TestCloseDropsQueuedWork(t *testing.T) {
 	t.Parallel()
-	f := newRedisLoopWith(t, func(cfg *channel.Config, _ *redis.Config) { cfg.Instant = false })
+	f := newRedisLoopWith(t, func(cfg *channel.Config, _ *command.Config) { cfg.Instant = false })
 	c := f.dial()
 	f.send(c, "XADD k * msg a", "XADD k NOMKSTREAM * msg b")
 	f.mu.Lock()
@@ -313,7 +313,7 @@ func TestCloseDropsQueuedWork(t *testing.T) {
 func TestRejectedTokenCheckIsAnsweredOnce(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	f := newRedisLoopWith(t, func(_ *channel.Config, cfg *redis.Config) {
+	f := newRedisLoopWith(t, func(_ *channel.Config, cfg *command.Config) {
 		cfg.Now = func() time.Time { return now }
 		cfg.Authorize = func(context.Context, string, string) (message.Pass, error) {
 			return message.Pass{Hash: [32]byte{1}}, nil
@@ -338,7 +338,7 @@ func TestRejectedTokenCheckIsAnsweredOnce(t *testing.T) {
 func TestFailedRecheckClosesSubscriber(t *testing.T) {
 	t.Parallel()
 	now, good := time.Now(), true
-	f := newRedisLoopWith(t, func(_ *channel.Config, cfg *redis.Config) {
+	f := newRedisLoopWith(t, func(_ *channel.Config, cfg *command.Config) {
 		cfg.Now = func() time.Time { return now }
 		cfg.Revocations = func() uint64 { return 0 }
 		cfg.Authorize = func(context.Context, string, string) (message.Pass, error) {

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/trust"
 )
 
@@ -125,10 +125,10 @@ func TestBlockingReadsShareRoundTrips(t *testing.T) {
 	g := &redisGateway{server: startGated(t, calls)}
 	ln, addr := listenAs(t, g.Gateway, gateway.EngineAuto, gateway.Admin)
 	ln.TrustLocal(new(trust.Rule))
-	ln.ServeRedis(redis.New(redis.Config{
-		Keys: g.hub, Now: time.Now, Facts: func() redis.Facts { return redis.Facts{} },
-		Limits: func() redis.Limits {
-			return redis.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
+	ln.ServeRedis(command.New(command.Config{
+		Keys: g.hub, Now: time.Now, Facts: func() command.Facts { return command.Facts{} },
+		Limits: func() command.Limits {
+			return command.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
 		},
 	}))
 	g.addr = addr

@@ -8,13 +8,13 @@ import (
 	"gopush/internal/gateway"
 	"gopush/internal/protocol/gopushcluster"
 	"gopush/internal/protocol/httppush"
-	commands "gopush/internal/protocol/redis"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis"
+	"gopush/internal/protocol/redis/command"
 )
 
 func TestMain(m *testing.M) {
 	gateway.Protocols.Subscribers = gopushcluster.Protocol{Heartbeats: new(atomic.Int64)}
-	gateway.Protocols.Redis = func(g *gateway.Gateway, s *redis.Server) gateway.RedisProtocol { return commands.New(g, s) }
+	gateway.Protocols.Redis = func(g *gateway.Gateway, s *command.Server) gateway.RedisProtocol { return redis.New(g, s) }
 	gateway.Protocols.Push = func(p gateway.Pushers, n *atomic.Int64) gateway.PushProtocol {
 		return &httppush.Protocol{Pushers: p, Requests: n}
 	}

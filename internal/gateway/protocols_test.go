@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"gopush/internal/message"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/trust"
 	"gopush/internal/wire/http1"
 )
@@ -19,14 +19,14 @@ var Protocols struct {
 		WebSocket
 		Match([]byte) Match
 	}
-	Redis func(*Gateway, *redis.Server) RedisProtocol
+	Redis func(*Gateway, *command.Server) RedisProtocol
 	Push  func(Pushers, *atomic.Int64) PushProtocol
 }
 
 // RedisProtocol is the protocol that package protocol/redis implements.
 type RedisProtocol interface {
 	Protocol
-	redis.Clients
+	command.Clients
 	Match([]byte) Match
 	MatchAny([]byte) Match
 }
@@ -68,7 +68,7 @@ func (ln *Listener) ServeFirst(s Service) {
 }
 
 // ServeRedis makes ln serve Redis commands.
-func (ln *Listener) ServeRedis(s *redis.Server) RedisProtocol {
+func (ln *Listener) ServeRedis(s *command.Server) RedisProtocol {
 	p := Protocols.Redis(ln.g, s)
 	s.SetClients(p)
 	ln.ServeFirst(Service{Protocol: p, Match: func(first []byte) Match {

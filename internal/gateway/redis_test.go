@@ -18,7 +18,7 @@ import (
 
 	"gopush/internal/gateway"
 	"gopush/internal/message"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/store/memory"
 	"gopush/internal/trust"
 )
@@ -32,7 +32,7 @@ type redisGateway struct {
 
 // countingGroups counts the calls of ReadGroup.
 type countingGroups struct {
-	redis.Groups
+	command.Groups
 	reads *atomic.Int64
 }
 
@@ -43,24 +43,24 @@ func (c countingGroups) ReadGroup(ctx context.Context, r message.GroupRead) ([]m
 
 func startRedis(t *testing.T, engine gateway.Engine) *redisGateway {
 	t.Helper()
-	return startRedisWith(t, engine, func(*redis.Config) {})
+	return startRedisWith(t, engine, func(*command.Config) {})
 }
 
-func startRedisWith(t *testing.T, engine gateway.Engine, set func(*redis.Config)) *redisGateway {
+func startRedisWith(t *testing.T, engine gateway.Engine, set func(*command.Config)) *redisGateway {
 	t.Helper()
 	store := memory.New(memory.Config{})
 	g := &redisGateway{server: startWithStore(t, engine, store, nil)}
 	ln, addr := listenAs(t, g.Gateway, engine, gateway.Admin)
-	cfg := redis.Config{
+	cfg := command.Config{
 		Keys: g.hub, Groups: countingGroups{store, &g.reads}, Now: time.Now,
-		Limits: func() redis.Limits {
-			return redis.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
+		Limits: func() command.Limits {
+			return command.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
 		},
-		Facts: func() redis.Facts { return redis.Facts{} },
+		Facts: func() command.Facts { return command.Facts{} },
 	}
 	set(&cfg)
 	ln.TrustLocal(new(trust.Rule))
-	ln.ServeRedis(redis.New(cfg))
+	ln.ServeRedis(command.New(cfg))
 	g.addr = addr
 	return g
 }

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"gopush/internal/gateway"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/trust"
 )
 
@@ -41,7 +41,7 @@ func startHijacking(t *testing.T, engine gateway.Engine, secure *tls.Config) (g 
 	g.addr = ln.Addr().String()
 	links, rpc = make(chan hijackedConn, 1), make(chan hijackedConn, 1)
 	ln.TrustLocal(new(trust.Rule))
-	ln.ServeRedis(redis.New(redis.Config{Now: time.Now, Limits: func() redis.Limits { return redis.Limits{} }}))
+	ln.ServeRedis(command.New(command.Config{Now: time.Now, Limits: func() command.Limits { return command.Limits{} }}))
 	ln.ServeFirst(gateway.Service{
 		Match: gateway.MatchCommand("GOPUSH.LINK"), Count: &g.Stats.HandedToLinks,
 		Hijack: func(c net.Conn, unread []byte, from trust.Caller) { links <- hijackedConn{c, unread, from} },

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"gopush/internal/gateway"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 )
 
 // dialFrom connects from an address of this machine.
@@ -84,10 +84,10 @@ func TestBackendMustSendAPIKeyInTime(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := start(t, engine, func(cfg *gateway.Config) { cfg.Limits.FirstPacketTimeout = time.Second })
 		ln, addr := listenAs(t, g.Gateway, engine, gateway.Admin)
-		ln.ServeRedis(redis.New(redis.Config{
+		ln.ServeRedis(command.New(command.Config{
 			Keys: g.hub, Now: time.Now,
 			APIKey: func(string, string) bool { return false },
-			Limits: func() redis.Limits { return redis.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20} },
+			Limits: func() command.Limits { return command.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20} },
 		}))
 		c := dialFrom(t, "127.0.0.1", addr)
 		go func() {

@@ -18,7 +18,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/message"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/store/memory"
 )
 
@@ -63,10 +63,10 @@ func startStress(t *testing.T, row engineRow) *stressGateway {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ln.ServeRedis(redis.New(redis.Config{
-		Keys: hub, Groups: store, Now: time.Now, Facts: func() redis.Facts { return redis.Facts{} },
-		Limits: func() redis.Limits {
-			return redis.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
+	ln.ServeRedis(command.New(command.Config{
+		Keys: hub, Groups: store, Now: time.Now, Facts: func() command.Facts { return command.Facts{} },
+		Limits: func() command.Limits {
+			return command.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
 		},
 	}))
 	ctx, cancel := context.WithCancel(context.Background())

@@ -14,7 +14,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 )
 
 // remoteHub is a hub for which every key except "near" is remote. Its StartReceiving method sends the key
@@ -178,7 +178,7 @@ func TestRedisCommandsWaitForRemoteKeys(t *testing.T) {
 	t.Parallel()
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		f := &remoteHub{asked: make(chan string, 16), answer: make(chan error, 16)}
-		g := startRedisWith(t, engine, func(cfg *redis.Config) {
+		g := startRedisWith(t, engine, func(cfg *command.Config) {
 			f.Hub = cfg.Keys.(*channel.Hub)
 			cfg.Far = f
 		})

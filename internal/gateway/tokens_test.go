@@ -10,7 +10,7 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/gateway/slab"
 	"gopush/internal/message"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/store/memory"
 )
 
@@ -27,7 +27,7 @@ func newTokenLoop(t *testing.T) *tokenLoop {
 	f := &tokenLoop{now: time.Now()}
 	clock := func() time.Time { return f.now }
 	f.tokens = auth.NewTokens(memory.New(memory.Config{Now: clock}), clock)
-	f.redisLoop = newRedisLoopWith(t, func(_ *channel.Config, cfg *redis.Config) {
+	f.redisLoop = newRedisLoopWith(t, func(_ *channel.Config, cfg *command.Config) {
 		cfg.Now, cfg.Authorize, cfg.Revocations = clock, f.tokens.Admit, f.tokens.Revocations
 	})
 	f.ln.kind = Public

@@ -36,10 +36,10 @@ import (
 	"gopush/internal/config"
 	"gopush/internal/gateway"
 	"gopush/internal/protocol/centrifuge"
-	commands "gopush/internal/protocol/redis"
+	"gopush/internal/protocol/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/quota"
 	"gopush/internal/records"
-	"gopush/internal/redis"
 	"gopush/internal/web"
 )
 
@@ -71,8 +71,8 @@ type Node struct {
 	tokens        *auth.Tokens   // nil if auth = none
 	records       *records.Store // nil if records_keep = 0
 	quota         *quota.Limiter // limits what clients write to the store
-	redis         *redis.Server
-	redisProtocol *commands.Protocol // connects redis to the gateway
+	redis         *command.Server
+	redisProtocol *redis.Protocol // connects redis to the gateway
 	centrifuge    *centrifuge.Protocol
 	rpc           *legacyrpc.Server // nil if legacy_rpc = off
 	admin         *admin.Admin
@@ -88,7 +88,7 @@ type task func(ctx context.Context)
 // keyService is the interface through which backends access keys. The hub implements it for one
 // node, and the cluster for all nodes.
 type keyService interface {
-	redis.Keys
+	command.Keys
 	web.Keys
 }
 
@@ -138,8 +138,8 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 	}
 	n.audit = openAuditLog(auditDir, n.name, n.log)
 	n.quota = n.openQuota()
-	n.redis = redis.New(n.redisConfig())
-	n.redisProtocol = commands.New(n.gateway, n.redis)
+	n.redis = command.New(n.redisConfig())
+	n.redisProtocol = redis.New(n.gateway, n.redis)
 	n.redis.SetClients(n.redisProtocol)
 	n.openRPC(cfg)
 	n.openCentrifuge()

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/protocol/centrifuge"
 	"gopush/internal/protocol/gopushcluster"
 	"gopush/internal/protocol/httppush"
-	commands "gopush/internal/protocol/redis"
+	"gopush/internal/protocol/redis"
 	"gopush/internal/trust"
 	"gopush/internal/web"
 )
@@ -89,7 +89,7 @@ func protocolName(p gateway.Protocol, webSocket bool) string {
 		return "tcp"
 	case *centrifuge.Protocol:
 		return "centrifuge"
-	case *commands.Protocol:
+	case *redis.Protocol:
 		return "redis"
 	case *httppush.Protocol:
 		return "http"

@@ -10,19 +10,19 @@ import (
 	"gopush/internal/channel"
 	"gopush/internal/gateway"
 	"gopush/internal/message"
-	commands "gopush/internal/protocol/redis"
+	"gopush/internal/protocol/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/records"
-	"gopush/internal/redis"
 )
 
 // Redis commands access keys through the hub, and connections through the gateway's Redis protocol.
 var (
-	_ redis.Keys    = (*channel.Hub)(nil)
-	_ redis.Clients = (*commands.Protocol)(nil)
+	_ command.Keys    = (*channel.Hub)(nil)
+	_ command.Clients = (*redis.Protocol)(nil)
 )
 
-func (n *Node) redisConfig() redis.Config {
-	rc := redis.Config{
+func (n *Node) redisConfig() command.Config {
+	rc := command.Config{
 		Keys: n.keys, Groups: n.storage.store, Batches: n.storage.batcher(), APIKey: n.settings.isAPIKey, APIKeyHash: n.settings.isAPIKeyHash, APIKeys: func() any { return n.settings.web.Load() },
 		Rights: n.settings.apiKey, Log: partLogger(n.log, "redis"), Record: n.audit.record, Limits: n.settings.redisLimits, Facts: n.redisInfo, Now: n.faults.now(),
 		AdmitGroupWrite: n.quota.AdmitGroupWrite,
@@ -37,9 +37,9 @@ func (n *Node) redisConfig() redis.Config {
 }
 
 // redisInfo returns the node's data for the INFO command.
-func (n *Node) redisInfo() redis.Facts {
+func (n *Node) redisInfo() command.Facts {
 	g, h := &n.gateway.Stats, &n.hub.Stats
-	f := redis.Facts{
+	f := command.Facts{
 		Version: Version, Node: n.name, Started: n.started,
 		Connections: n.gateway.Connections(), Blocked: g.Blocked.Load(), Subscribers: h.Subscribed.Load() - h.Unsubscribed.Load(),
 		Accepted: g.Accepted.Load(), Pushed: h.Pushed.Load(), Stored: h.Stored.Load(),

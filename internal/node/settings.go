@@ -11,8 +11,8 @@ import (
 	"gopush/internal/auth"
 	"gopush/internal/cluster/legacyrpc"
 	"gopush/internal/config"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/quota"
-	"gopush/internal/redis"
 	"gopush/internal/trust"
 	"gopush/internal/web"
 )
@@ -53,7 +53,7 @@ func (s *settings) use(cfg *config.Config) {
 func (s *settings) rules() auth.Rules { return *s.clientRules.Load() }
 
 // apiKey returns the API key whose secret has the given SHA-256 hash, or nil if there is none.
-func (s *settings) apiKey(hash [sha256.Size]byte) redis.APIKey {
+func (s *settings) apiKey(hash [sha256.Size]byte) command.APIKey {
 	if key := s.web.Load().APIKeys.FindHash(hash); key != nil {
 		return key
 	}
@@ -76,10 +76,10 @@ func (s *settings) isAPIKeyHash(name string, hash [sha256.Size]byte) bool {
 // limit on a public one.
 const adminReplyFactor = 16
 
-func (s *settings) redisLimits() redis.Limits {
+func (s *settings) redisLimits() command.Limits {
 	cfg := s.config()
 	limit := int(cfg.MaxPendingBytes)
-	return redis.Limits{
+	return command.Limits{
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
 		MaxReplyBytes: [...]int{limit, adminReplyFactor * limit},
 	}

@@ -14,9 +14,9 @@ type LegacyMessages interface {
 	// StoredBeside returns the messages of key after the given ID, oldest first. Some may be copies
 	// of this node's messages, with the same IDs.
 	StoredBeside(ctx context.Context, key string, after int64) ([]message.Message, error)
-	// Seen converts id, the ID with which a client received a message, to the ID under which the
+	// StoredID converts id, the ID with which a client received a message, to the ID under which the
 	// message is stored.
-	Seen(id int64) int64
+	StoredID(id int64) int64
 	// RemoveBeside deletes the messages that those processes have stored for key.
 	RemoveBeside(ctx context.Context, key string) error
 }

@@ -103,7 +103,7 @@ func (l *legacyAPI) getMessages(_ http.ResponseWriter, r *http.Request) (legacyD
 		}
 	}
 	if l.cfg.LegacyMessages != nil {
-		id = l.cfg.LegacyMessages.Seen(id)
+		id = l.cfg.LegacyMessages.StoredID(id)
 	}
 	h, err := readHistory(r.Context(), l.listener, l.identifyCaller(r).address(), key, id, l.oldFormat)
 	if h == nil || err != nil {

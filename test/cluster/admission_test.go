@@ -135,7 +135,7 @@ func (s outsider) expectRejected(t *testing.T, key string) {
 // A node with a different store starts before the others or together with them. The two stores
 // never accept pushes at the same time. If the wrong node was first, the others stay out, say why,
 // and join by themselves after it stops. If all start together, either side may win.
-// cluster.TestMajorityWinsWhereAllStart covers that case in detail.
+// cluster.TestMajorityWinsWhenNodesStartTogether covers that case in detail.
 func TestClusterUsesOneStoreInAnyStartOrder(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {

@@ -60,10 +60,10 @@ func (s *Server) idRange(id int64) message.Span {
 	return message.Span{First: id, Last: id + message.IDStep - 1}
 }
 
-// Seen converts id, the ID with which a client received a message, to the ID under which the
+// StoredID converts id, the ID with which a client received a message, to the ID under which the
 // message is stored. The two IDs differ only if comet processes of gopush-cluster can deliver
 // messages, or if a comet process has called this server.
-func (s *Server) Seen(id int64) int64 {
+func (s *Server) StoredID(id int64) int64 {
 	if s.cfg.Comets || s.roundedID.Load() {
 		return message.Seen(id)
 	}
@@ -79,7 +79,7 @@ func (m *messageService) GetPrivate(args *MessageGetPrivateArgs, reply *MessageG
 		if err := m.s.checkKey(args.Key); err != nil {
 			return err
 		}
-		err := m.s.readAll(ctx, args.Key, m.s.Seen(args.MsgId), reply)
+		err := m.s.readAll(ctx, args.Key, m.s.StoredID(args.MsgId), reply)
 		if err != nil {
 			m.s.historyBytes.Add(-reply.payloadBytes) // an error response does not contain the reply
 		}

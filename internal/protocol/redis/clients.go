@@ -7,20 +7,20 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"gopush/internal/gateway"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 )
 
-// VisitClients implements redis.Clients. It visits one event loop after another, a few connections
-// per iteration of the loop.
-func (p *Protocol) VisitClients(_ context.Context, visit func(*redis.Client) (more bool)) {
+// VisitClients implements command.Clients. It visits one event loop after another, a few
+// connections per iteration of the loop.
+func (p *Protocol) VisitClients(_ context.Context, visit func(*command.Client) (more bool)) {
 	p.gateway.Visit(p, func(s gateway.Session) bool {
 		client, ok := describeClient(s)
 		return !ok || visit(&client)
 	})
 }
 
-// KillClients implements redis.Clients.
-func (p *Protocol) KillClients(_ context.Context, match func(*redis.Client) bool) (killed int) {
+// KillClients implements command.Clients.
+func (p *Protocol) KillClients(_ context.Context, match func(*command.Client) bool) (killed int) {
 	p.gateway.Visit(p, func(s gateway.Session) bool {
 		if client, ok := describeClient(s); ok && match(&client) {
 			killed++
@@ -33,12 +33,12 @@ func (p *Protocol) KillClients(_ context.Context, match func(*redis.Client) bool
 
 // describeClient describes a connection. It returns false if the connection has not sent a command
 // yet.
-func describeClient(s gateway.Session) (redis.Client, bool) {
+func describeClient(s gateway.Session) (command.Client, bool) {
 	c, _ := s.State().(*client)
 	if c == nil {
-		return redis.Client{}, false
+		return command.Client{}, false
 	}
-	return redis.Client{
+	return command.Client{
 		ID: c.ID(), Session: c.Session, Subscriptions: c.Subscriptions, Addr: s.Peer(), LAddr: s.Local(),
 		Age: time.Duration(s.Now()-c.connectedAt) * time.Second, Idle: s.Idle(), Blocked: s.IsWaiting(),
 	}, true

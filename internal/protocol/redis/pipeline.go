@@ -4,13 +4,13 @@ import (
 	"context"
 
 	"gopush/internal/gateway"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/wire/resp"
 )
 
 // fillPipeline adds the complete commands at the start of in to pipeline, as far as it accepts
 // them.
-func fillPipeline(pipeline *redis.Pipeline, in []byte, limits resp.Limits, inline bool) {
+func fillPipeline(pipeline *command.Pipeline, in []byte, limits resp.Limits, inline bool) {
 	var args [][]byte
 	for len(in) > 0 {
 		var n int
@@ -25,7 +25,7 @@ func fillPipeline(pipeline *redis.Pipeline, in []byte, limits resp.Limits, inlin
 
 // runPipeline tells the gateway to run pipeline. The requests stay in the input until it has run,
 // because some of them may have to be repeated. Session.SkipFinished then consumes the others.
-func (p *Protocol) runPipeline(c *client, pipeline *redis.Pipeline, do *gateway.Step) {
+func (p *Protocol) runPipeline(c *client, pipeline *command.Pipeline, do *gateway.Step) {
 	do.MaxReply, do.Busy = pipeline.MaxBytes(), p.busyReply
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {
 		return pipeline.Run(ctx, dst), func(gateway.Session) { c.SetPipeline(pipeline) }

@@ -1,8 +1,8 @@
-// Package redis connects Redis clients to the gateway. Package gopush/internal/redis interprets
-// each command, and this package translates the result into a step for the gateway.
+// Package redis connects Redis clients to the gateway. Package command interprets each
+// command, and this package translates the result into a step for the gateway.
 //
-//	bytes ─> resp.ParseRequest ─> redis.Server.Command ─┬─ a reply
-//	                                                    └─ redis.Step ─> gateway.Step
+//	bytes ─> resp.ParseRequest ─> command.Server.Command ─┬─ a reply
+//	                                                      └─ command.Step ─> gateway.Step
 //
 // A step is a push, a subscription, a wait for messages, or work that may block.
 package redis
@@ -14,21 +14,21 @@ import (
 
 	"gopush/internal/gateway"
 	"gopush/internal/message"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/wire"
 	"gopush/internal/wire/resp"
 )
 
-// Protocol serves the connections of a gateway that speak Redis. It implements redis.Clients.
+// Protocol serves the connections of a gateway that speak Redis. It implements command.Clients.
 type Protocol struct {
 	gateway   *gateway.Gateway
-	server    *redis.Server
+	server    *command.Server
 	busyReply []byte       // the reply when too many commands are waiting
 	lastID    atomic.Int64 // the last assigned connection ID
 }
 
 // New returns the protocol for connections of g.
-func New(g *gateway.Gateway, s *redis.Server) *Protocol {
+func New(g *gateway.Gateway, s *command.Server) *Protocol {
 	busy := errors.Join(message.ErrUnavailable, errors.New("too many commands wait: try again later"))
 	return &Protocol{gateway: g, server: s, busyReply: s.AppendError(nil, busy)}
 }
@@ -56,16 +56,16 @@ func (p *Protocol) Match(first []byte) gateway.Match {
 
 // client is the state of a connection.
 type client struct {
-	*redis.Session
+	*command.Session
 	connectedAt uint32 // the value of gateway.Session.Now at the first command
-	format      redis.MessageFormat
+	format      command.MessageFormat
 	mute        bool // suppresses the error replies of failed subscriptions
 }
 
 // scratch holds buffers that all commands of an event loop reuse.
 type scratch struct {
 	args [][]byte
-	step redis.Step
+	step command.Step
 	push [1]message.Push
 }
 
@@ -98,7 +98,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		return n
 	}
 	defer clear(args)
-	if redis.IsPush(args[0]) && !s.HasRoom() || !redis.IsPush(args[0]) && s.IsBusy() {
+	if command.IsPush(args[0]) && !s.HasRoom() || !command.IsPush(args[0]) && s.IsBusy() {
 		do.Later = true
 		return 0
 	}
@@ -115,7 +115,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 	}
 	p.applyStep(s, c, sc, do)
 	p.resetDeadline(s, c)
-	if sc.step.Kind == redis.Check {
+	if sc.step.Kind == command.Check {
 		return 0
 	}
 	return n
@@ -131,7 +131,7 @@ func (p *Protocol) newClient(s gateway.Session, do *gateway.Step) *client {
 		}
 	}
 	admin := s.Kind() == gateway.Admin
-	c := &client{Session: p.server.NewSession(p.lastID.Add(1), redis.Trust{Admin: admin, From: s.Caller()}), connectedAt: s.Now()}
+	c := &client{Session: p.server.NewSession(p.lastID.Add(1), command.Trust{Admin: admin, From: s.Caller()}), connectedAt: s.Now()}
 	s.SetState(c)
 	s.KeepAlive()
 	return c

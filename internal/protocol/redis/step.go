@@ -10,40 +10,40 @@ import (
 
 	"gopush/internal/gateway"
 	"gopush/internal/message"
-	"gopush/internal/redis"
+	"gopush/internal/protocol/redis/command"
 	"gopush/internal/wire/resp"
 )
 
 // applyStep translates the step of a command into a step for the gateway.
 func (p *Protocol) applyStep(s gateway.Session, c *client, sc *scratch, do *gateway.Step) {
 	switch step := &sc.step; step.Kind {
-	case redis.Done:
+	case command.Done:
 		c.updateEncoding(s)
-	case redis.Close:
+	case command.Close:
 		do.Close = gateway.PeerClosed
-	case redis.Push:
+	case command.Push:
 		sc.push[0] = step.Push
 		if do.Push = sc.push[:]; !step.Mute {
 			do.Answer = step.Answer
 		}
-	case redis.Work, redis.Check:
+	case command.Work, command.Check:
 		p.scheduleWork(c, step, do)
-	case redis.Subscribe:
+	case command.Subscribe:
 		p.subscribe(s, c, step, do)
-	case redis.Unsubscribe:
+	case command.Unsubscribe:
 		unsubscribe(s, c, step, do)
-	case redis.Reset:
+	case command.Reset:
 		s.UnsubscribeAll()
-		c.Subscriptions = redis.Subscriptions{}
+		c.Subscriptions = command.Subscriptions{}
 		c.updateEncoding(s)
-	case redis.Wait:
+	case command.Wait:
 		p.wait(s, c, step, do)
 	}
 }
 
 // scheduleWork tells the gateway to run a command on a goroutine that may block.
-func (p *Protocol) scheduleWork(c *client, step *redis.Step, do *gateway.Step) {
-	work, mute, isCheck := step.Work, step.Mute, step.Kind == redis.Check
+func (p *Protocol) scheduleWork(c *client, step *command.Step, do *gateway.Step) {
+	work, mute, isCheck := step.Work, step.Mute, step.Kind == command.Check
 	do.MaxReply, do.Busy = step.MaxReplyBytes, p.busyReply
 	if mute {
 		do.Busy = nil
@@ -89,7 +89,7 @@ func (c *client) hasRevokedSubscription(s gateway.Session) bool {
 // updateEncoding updates the encoding of the subscriptions if the session's delivery format has
 // changed.
 func (c *client) updateEncoding(s gateway.Session) {
-	if format := c.MessageFormat(redis.Channel); format != c.format {
+	if format := c.MessageFormat(command.Channel); format != c.format {
 		c.format = format
 		s.Encode(c.encoding)
 	}
@@ -99,36 +99,36 @@ func (c *client) updateEncoding(s gateway.Session) {
 func (c *client) encoding(ways gateway.Way) gateway.Encoding {
 	switch ways {
 	case gateway.Pattern:
-		return c.MessageFormat(redis.Pattern)
+		return c.MessageFormat(command.Pattern)
 	case gateway.Shard:
-		return c.MessageFormat(redis.Shard)
+		return c.MessageFormat(command.Shard)
 	}
-	return c.MessageFormat(redis.Channel) // also for a key with two kinds of subscription
+	return c.MessageFormat(command.Channel) // also for a key with two kinds of subscription
 }
 
 // toGatewayKind converts a kind of subscription to the gateway's type for it.
-func toGatewayKind(kind redis.SubscriptionKind) gateway.Way {
+func toGatewayKind(kind command.SubscriptionKind) gateway.Way {
 	switch kind {
-	case redis.Shard:
+	case command.Shard:
 		return gateway.Shard
-	case redis.Pattern:
+	case command.Pattern:
 		return gateway.Pattern
 	}
 	return gateway.Live
 }
 
-func toCommandKind(way gateway.Way) redis.SubscriptionKind {
+func toCommandKind(way gateway.Way) command.SubscriptionKind {
 	switch way {
 	case gateway.Shard:
-		return redis.Shard
+		return command.Shard
 	case gateway.Pattern:
-		return redis.Pattern
+		return command.Pattern
 	}
-	return redis.Channel
+	return command.Channel
 }
 
 // subscribe executes SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE.
-func (p *Protocol) subscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
+func (p *Protocol) subscribe(s gateway.Session, c *client, step *command.Step, do *gateway.Step) {
 	way, limit := toGatewayKind(step.SubscriptionKind), s.Limits().MaxSubscriptions
 	count := int(c.Subscriptions.Channels + c.Subscriptions.Shards + c.Subscriptions.Patterns)
 	c.mute = step.Mute
@@ -184,19 +184,19 @@ func appendTryAgain(dst []byte, retry time.Duration, reason gateway.Reason) []by
 }
 
 // subscriptionCounter returns a pointer to the counter for subscriptions of the given kind.
-func (c *client) subscriptionCounter(kind redis.SubscriptionKind) *int32 {
+func (c *client) subscriptionCounter(kind command.SubscriptionKind) *int32 {
 	n := &c.Subscriptions
 	switch kind {
-	case redis.Shard:
+	case command.Shard:
 		return &n.Shards
-	case redis.Pattern:
+	case command.Pattern:
 		return &n.Patterns
 	}
 	return &n.Channels
 }
 
 // unsubscribe executes UNSUBSCRIBE, SUNSUBSCRIBE and PUNSUBSCRIBE.
-func unsubscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
+func unsubscribe(s gateway.Session, c *client, step *command.Step, do *gateway.Step) {
 	names, way := step.Names, toGatewayKind(step.SubscriptionKind)
 	hasBothKinds := c.Subscriptions.Shards > 0 && c.Subscriptions.Channels > 0
 	if len(names) == 0 && *c.subscriptionCounter(step.SubscriptionKind) > 0 {
@@ -219,7 +219,7 @@ func unsubscribe(s gateway.Session, c *client, step *redis.Step, do *gateway.Ste
 }
 
 // wait executes a blocking read.
-func (p *Protocol) wait(s gateway.Session, c *client, step *redis.Step, do *gateway.Step) {
+func (p *Protocol) wait(s gateway.Session, c *client, step *command.Step, do *gateway.Step) {
 	if retry, draining := s.Draining(); draining {
 		if !step.Mute {
 			do.Reply = appendTryAgain(do.Reply, retry, gateway.Draining)

@@ -1,0 +1,117 @@
+package command
+
+import (
+	"context"
+	"strings"
+
+	"gopush/internal/message"
+)
+
+// call is a command that is being executed. The embedded reply is sent if the command needs no
+// further step. A call is valid only until Server.Command returns, so work that runs later must
+// copy what it needs and must not capture the call.
+type call struct {
+	reply
+	server  *Server
+	session *Session
+	command *definition // the command or subcommand that args name
+	args    [][]byte    // includes the command and subcommand names; owned by the caller
+	step    *Step
+}
+
+// arityError writes Redis's error for a wrong number of arguments.
+func (c *call) arityError() {
+	c.errorf("ERR wrong number of arguments for '%s' command", c.command.fullName)
+}
+
+// syntaxError writes Redis's error for invalid options.
+func (c *call) syntaxError() { c.error("ERR syntax error") }
+
+// limits returns the node's current limits.
+func (c *call) limits() Limits { return c.server.cfg.Limits() }
+
+// maxReplyBytes returns the maximum payload of one reply to this session. It also declares, through
+// reserveMemory, that the command may need that much memory.
+func (c *call) maxReplyBytes() int {
+	limit := c.limits().MaxReplyBytes
+	if c.session.is(admin) {
+		return c.reserveMemory(limit[1])
+	}
+	return c.reserveMemory(limit[0])
+}
+
+// reserveMemory declares that the command reads keys and holds up to limit bytes in memory, and
+// returns limit. Such a command waits for the memory budget and for earlier reads.
+func (c *call) reserveMemory(limit int) int {
+	c.step.MaxReplyBytes = limit
+	return limit
+}
+
+// entryBytes is the approximate overhead of one message in a reply, in bytes.
+const entryBytes = 128
+
+// limitReservation lowers the command's declared memory use for a reply of at most count messages.
+// A count of 0 means no limit.
+func (c *call) limitReservation(count int) {
+	entrySize := c.limits().MaxMessageBytes + entryBytes
+	if count > 0 && count < c.step.MaxReplyBytes/entrySize {
+		c.step.MaxReplyBytes = count * entrySize
+	}
+}
+
+// maxEntries returns the maximum number of messages in a reply of maxBytes. The limit applies even
+// if the payloads are empty.
+func maxEntries(maxBytes int) int { return max(maxBytes/entryBytes, 1) }
+
+// limitCount returns count, or limit if that is lower. A count of 0 means unlimited and yields
+// limit.
+func limitCount(count, limit int) int {
+	if count == 0 {
+		return limit
+	}
+	return min(count, limit)
+}
+
+// schedule schedules f to build the reply on a goroutine that may block. f must not use c or
+// c.args, which belong to the caller.
+func (c *call) schedule(f func(ctx context.Context, r *reply)) {
+	c.scheduleThen(func(ctx context.Context, r *reply) func(*Session) {
+		f(ctx, r)
+		return nil
+	})
+}
+
+// scheduleThen is like schedule, but f may return a function that updates the session afterwards.
+func (c *call) scheduleThen(f func(ctx context.Context, r *reply) func(*Session)) {
+	isRESP3, stats := c.resp3, &c.server.Stats
+	c.step.Kind = Work
+	c.step.Work = func(ctx context.Context, dst []byte) ([]byte, func(*Session)) {
+		r := reply{dst: dst, resp3: isRESP3}
+		then := f(ctx, &r)
+		stats.countReply(r.dst[len(dst):])
+		return r.dst, then
+	}
+}
+
+// schedulePush schedules the push p. The function answer builds the reply from the receipt, and
+// should not be a closure.
+func (c *call) schedulePush(p message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte) {
+	c.step.Kind, c.step.Push, c.step.Answer = Push, p, answer
+}
+
+// scheduleWait schedules the blocking read w. It adds the arguments to w.Size, because the read
+// retains data for each of them.
+func (c *call) scheduleWait(w *BlockingRead) {
+	for _, arg := range c.args {
+		w.Size += len(arg) + argumentOverheadBytes
+	}
+	w.MaxReplyBytes = c.step.MaxReplyBytes
+	c.step.Kind, c.step.Wait = Wait, w
+}
+
+const argumentOverheadBytes = 64 // overhead per argument in bytes: a string header and a position
+
+// equalFold reports whether arg equals word, ignoring case.
+func equalFold(arg []byte, word string) bool {
+	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
+}

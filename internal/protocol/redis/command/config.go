@@ -1,0 +1,80 @@
+package command
+
+import (
+	"context"
+	"crypto/sha256"
+	"log/slog"
+	"time"
+
+	"gopush/internal/auditlog"
+	"gopush/internal/message"
+	"gopush/internal/trust"
+)
+
+// Trust describes the origin of a connection, which determines what the connection may do.
+type Trust struct {
+	Admin bool         // admin listener: may push, delete and list other clients
+	From  trust.Caller // determines whether admin access needs an API key
+}
+
+// Config holds the dependencies of a Server.
+type Config struct {
+	Keys    Keys
+	Far     Far     // nil if every key is local
+	Groups  Groups  // nil if the store has no consumer groups
+	Batches Batches // nil for an in-process store, which gains nothing from overlapping calls
+	Clients Clients // may be set later, before the first command
+
+	// Authorize checks a client's token for key. It may block. An error that wraps
+	// message.ErrUnknownKey or message.ErrToken means that the token is refused. Any other error
+	// means that the check failed. If Authorize is nil, all clients may access every key.
+	Authorize   func(ctx context.Context, key, token string) (message.Pass, error)
+	Revocations func() uint64 // changes with every revocation; required with Authorize
+
+	// APIKey reports whether secret belongs to the API key with the given name, or to any API key
+	// if name is "" or "default". It does not block.
+	APIKey func(name, secret string) bool
+	// APIKeyHash is like APIKey, but takes the SHA-256 of the secret. It is used to check
+	// authenticated admins again when the result of APIKeys changes. If it is nil, they must
+	// authenticate again.
+	APIKeyHash func(name string, hash [sha256.Size]byte) bool
+	// APIKeys returns a comparable value that changes whenever the API keys may have changed.
+	APIKeys func() (generation any)
+	// Rights returns the API key whose secret has the given SHA-256, or nil. It does not block. If
+	// the field is nil, API keys have all rights.
+	Rights func(hash [sha256.Size]byte) APIKey
+	Log    *slog.Logger            // logs destructive admin commands; may be nil
+	Record func(a auditlog.Action) // adds destructive admin commands to the audit log; may be nil
+
+	// AdmitGroupWrite returns an error while clients of public listeners may not add consumer
+	// groups, consumers or pending entries to the store. It does not block. If the field is nil,
+	// these writes are always allowed.
+	AdmitGroupWrite func() error
+
+	Limits func() Limits
+	Facts  func() Facts // for INFO and CONFIG GET
+	Now    func() time.Time
+}
+
+// Limits holds the values of the settings with the same names.
+type Limits struct {
+	MaxKeyBytes     int
+	MaxMessageBytes int
+	MaxReplyBytes   [2]int // payload limit per reply: [0] for public, [1] for admin connections
+}
+
+// Facts holds the values for INFO that do not come from Keys or Clients.
+type Facts struct {
+	Version     string // the version of gopush
+	Node        string
+	Started     time.Time
+	Addr        string // address of the first listener
+	Connections int    // open connections of all protocols
+	Blocked     int64  // connections that wait in a blocking read
+	Subscribers int64  // number of subscriptions
+	Commands    int64
+	Accepted    int64
+	Pushed      int64
+	Stored      int64
+	Durable     bool // stored messages survive kill -9
+}

@@ -1,0 +1,307 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"gopush/internal/message"
+	"gopush/internal/parallel"
+)
+
+// xreadgroup implements
+//
+//	XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK]
+//	           STREAMS key [key ...] id [id ...]
+func xreadgroup(c *call) {
+	o, problem := parseReadOptions(c.args, true)
+	if problem != "" {
+		c.error(problem)
+		return
+	}
+	groups, ok := c.groupStore(o.group, o.consumer)
+	if !ok {
+		return
+	}
+	l := &groupRead{
+		groups: groups, batches: c.server.cfg.Batches, maxConcurrentCalls: c.server.maxConcurrentCalls(), maxBytes: c.maxReplyBytes(),
+		read: message.GroupRead{Group: string(o.group), Consumer: string(o.consumer), Count: o.count, NoAck: o.noAck},
+	}
+	c.limitReservation(min(o.count, l.maxBytes) * len(o.keys))
+	l.parsePositions(o)
+	if o.blocks && l.readsOnlyNew() {
+		c.scheduleWait(l.blockingRead(o, c))
+		return
+	}
+	if len(l.streams) == 1 && l.readsOnlyNew() {
+		c.setSmallRead(1, func(ctx context.Context, r *reply, maxBytes int) bool {
+			found, ok := l.trySmallRead(ctx, r, maxBytes)
+			if ok && !found {
+				r.nullArray()
+			}
+			return ok
+		})
+	}
+	c.schedule(func(ctx context.Context, r *reply) {
+		if !l.reply(ctx, r) {
+			r.nullArray()
+		}
+	})
+}
+
+// groupRead is a parsed XREADGROUP command.
+type groupRead struct {
+	groups             Groups
+	batches            Batches // may be nil
+	maxConcurrentCalls int
+	read               message.GroupRead // template; Key and MaxBytes are set for each stream
+	streams            []groupPosition
+	maxBytes           int    // payload limit for all streams together
+	problem            string // the error for the ID of the last element of streams, or ""
+}
+
+// groupPosition selects what to read from one stream: undelivered messages if fresh is set, and
+// otherwise the pending messages with an ID above after.
+type groupPosition struct {
+	key     string
+	onlyNew bool
+	after   int64
+}
+
+// parsePositions parses the keys and IDs, and stops after the first invalid ID.
+func (l *groupRead) parsePositions(o readOptions) {
+	for i, key := range o.keys {
+		p := groupPosition{key: string(key)}
+		switch string(o.ids[i]) {
+		case ">":
+			p.onlyNew = true
+		case "$":
+			l.problem = "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by " +
+				"specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set."
+		default:
+			id, ok := parseOneID(o.ids[i])
+			if !ok {
+				l.problem = textBadID
+			}
+			p.onlyNew = id == maxStreamID() // Redis represents > internally as the highest ID.
+			p.after = id.position()
+		}
+		l.streams = append(l.streams, p)
+		if l.problem != "" {
+			return
+		}
+	}
+}
+
+// readsOnlyNew reports whether the command is valid and asks only for undelivered messages.
+func (l *groupRead) readsOnlyNew() bool {
+	for _, p := range l.streams {
+		if !p.onlyNew {
+			return false
+		}
+	}
+	return l.problem == ""
+}
+
+// blockingRead returns the blocking read for the command.
+func (l *groupRead) blockingRead(o readOptions, c *call) *BlockingRead {
+	w := &BlockingRead{Group: l.read.Group, Block: o.block, TimeoutReply: timeoutReply(c.resp3), Keys: make([]string, 0, len(l.streams))}
+	seen := newKeySet(len(l.streams))
+	for _, p := range l.streams {
+		if !seen.addOrSeen(p.key) {
+			w.Keys = append(w.Keys, p.key)
+		}
+	}
+	isRESP3, stats := c.resp3, &c.server.Stats
+	w.Try = func(ctx context.Context, dst []byte, _ []int64) ([]byte, bool) {
+		r := reply{dst: dst, resp3: isRESP3}
+		ok := l.reply(ctx, &r)
+		stats.countReply(r.dst[len(dst):])
+		return r.dst, ok
+	}
+	if l.batches != nil && len(l.streams) == 1 {
+		w.TrySmall = func(ctx context.Context, dst []byte, _ []int64, maxBytes int) ([]byte, bool, bool) {
+			r := reply{dst: dst, resp3: isRESP3}
+			found, ok := l.trySmallRead(ctx, &r, maxBytes)
+			stats.countReply(r.dst[len(dst):])
+			return r.dst, found, ok
+		}
+	}
+	return w
+}
+
+// reply reads the streams and reports whether it wrote a reply, which may be an error. A request
+// for pending messages always gets a reply, even if there are none.
+func (l *groupRead) reply(ctx context.Context, r *reply) bool {
+	if len(l.streams) > 1 || l.problem != "" {
+		if !l.checkGroups(ctx, r) {
+			return true
+		}
+	}
+	return r.groupReadResult(l.deliver(ctx))
+}
+
+// trySmallRead is like reply for the new messages of the only stream. If they exceed maxBytes, it
+// delivers nothing and ok is false.
+func (l *groupRead) trySmallRead(ctx context.Context, r *reply, maxBytes int) (found, ok bool) {
+	result := l.readBatch(ctx, maxBytes)[0]
+	if result.TooLarge {
+		return false, false
+	}
+	var all []groupReadResult
+	if len(result.Messages) > 0 {
+		all = append(all, groupReadResult{key: l.streams[0].key, undelivered: result.Messages})
+	}
+	return r.groupReadResult(all, l.wrapNoGroup(l.streams[0].key, result.Err)), true
+}
+
+// groupReadResult writes the result of groupRead.deliver, and reports whether it wrote a reply.
+func (r *reply) groupReadResult(all []groupReadResult, err error) bool {
+	switch {
+	case len(all) > 0: // Delivered messages must be returned even if a later read failed.
+	case errors.As(err, new(*noGroupError)):
+		r.error(err.Error())
+		return true
+	case err != nil:
+		r.errorReply(err)
+		return true
+	default:
+		return false
+	}
+	r.streamsHeader(len(all))
+	for _, d := range all {
+		r.streamHeader(d.key)
+		d.writeEntries(r)
+	}
+	return true
+}
+
+// noGroupError is the error of a read whose group is missing.
+type noGroupError struct{ key, group string }
+
+func (e *noGroupError) Error() string {
+	return "NOGROUP No such key '" + e.key + "' or consumer group '" + e.group + "' in XREADGROUP with GROUP option"
+}
+
+// checkGroups reports whether all groups exist and all IDs are valid. It runs before anything is
+// delivered, and writes an error reply on failure.
+func (l *groupRead) checkGroups(ctx context.Context, r *reply) bool {
+	errs := make([]error, len(l.streams))
+	parallel.Each(len(l.streams), l.maxConcurrentCalls, func(i int) error {
+		g := groupRef{groups: l.groups, key: l.streams[i].key, group: l.read.Group}
+		errs[i] = l.wrapNoGroup(g.key, g.checkExists(ctx))
+		return errs[i]
+	})
+	if err := cmp.Or(errs...); err != nil {
+		r.groupReadResult(nil, err)
+		return false
+	}
+	if l.problem != "" {
+		r.error(l.problem)
+		return false
+	}
+	return true
+}
+
+// groupReadResult holds the messages that were read from one stream.
+type groupReadResult struct {
+	key         string
+	undelivered []message.Message
+	pending     []message.Delivery // if fresh is nil
+}
+
+// writeEntries writes the messages as an array. A pending message that no longer exists has null in
+// place of its fields.
+func (d *groupReadResult) writeEntries(r *reply) {
+	if d.undelivered != nil {
+		r.entries(d.undelivered)
+		return
+	}
+	r.array(len(d.pending))
+	for i := range d.pending {
+		p := &d.pending[i]
+		if !p.Gone {
+			r.entry(&p.Message)
+			continue
+		}
+		r.array(2)
+		r.id(p.Mid)
+		r.nullArray()
+	}
+}
+
+// wrapNoGroup returns a *noGroupError if err means that key or its group is missing, and otherwise
+// err.
+func (l *groupRead) wrapNoGroup(key string, err error) error {
+	if isMissing(err) {
+		return &noGroupError{key, l.read.Group}
+	}
+	return err
+}
+
+// readBatch delivers the new messages of all streams, each of which gets an equal part of maxBytes.
+func (l *groupRead) readBatch(ctx context.Context, maxBytes int) []message.GroupResult {
+	reads := make([]message.GroupRead, len(l.streams))
+	for i, p := range l.streams {
+		reads[i] = l.read
+		reads[i].Key, reads[i].MaxBytes = p.key, max(maxBytes/len(reads), 1)
+	}
+	return l.batches.ReadGroupBatch(ctx, reads)
+}
+
+// canBatch reports whether the command asks a shared store for new messages of different streams.
+func (l *groupRead) canBatch() bool {
+	if l.batches == nil || len(l.streams) < 2 || !l.readsOnlyNew() {
+		return false
+	}
+	seen := newKeySet(len(l.streams))
+	return !slices.ContainsFunc(l.streams, func(p groupPosition) bool { return seen.addOrSeen(p.key) })
+}
+
+// deliver reads the streams in one batch if it can. It reads the remaining streams one by one,
+// until one fails or the reply is full. It returns all that was delivered, also with an error.
+func (l *groupRead) deliver(ctx context.Context) (all []groupReadResult, err error) {
+	bytesLeft, left := l.maxBytes, maxEntries(l.maxBytes)
+	var batch []message.GroupResult
+	if l.canBatch() {
+		batch = l.readBatch(ctx, bytesLeft)
+	}
+	for i, result := range batch {
+		bytesLeft, left = bytesLeft-payloadSize(result.Messages), left-len(result.Messages)
+		err = cmp.Or(err, l.wrapNoGroup(l.streams[i].key, result.Err))
+	}
+	for i, p := range l.streams {
+		d := groupReadResult{key: p.key}
+		switch {
+		case batch != nil && !batch[i].TooLarge:
+			d.undelivered = batch[i].Messages
+		case err != nil || bytesLeft <= 0 || left <= 0:
+			continue
+		default:
+			if d, err = l.readOne(ctx, p, limitCount(l.read.Count, left), bytesLeft); err != nil {
+				continue
+			}
+			bytesLeft, left = bytesLeft-payloadSize(d.undelivered), left-len(d.undelivered)-len(d.pending)
+			for i := range d.pending {
+				bytesLeft -= len(d.pending[i].Payload)
+			}
+		}
+		if !p.onlyNew || len(d.undelivered) > 0 {
+			all = append(all, d)
+		}
+	}
+	return all, err
+}
+
+// readOne delivers at most count messages and maxBytes of one stream.
+func (l *groupRead) readOne(ctx context.Context, p groupPosition, count, maxBytes int) (d groupReadResult, err error) {
+	if d.key = p.key; p.onlyNew {
+		read := l.read
+		read.Key, read.Count, read.MaxBytes = p.key, count, maxBytes
+		d.undelivered, err = l.groups.ReadGroup(ctx, read)
+	} else {
+		d.pending, err = l.groups.ReadPending(ctx, p.key, l.read.Group, l.read.Consumer, p.after, count, maxBytes)
+	}
+	return d, l.wrapNoGroup(p.key, err)
+}

@@ -1,0 +1,191 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"gopush/internal/message"
+	"gopush/internal/parallel"
+)
+
+// keyring holds the keys that a session has opened with tokens, sorted by key.
+type keyring []openedKey
+
+// openedKey is a key that a session may read.
+type openedKey struct {
+	key, token string
+	pass       message.Pass
+	recheckAt  time.Time // when pass must be checked again; zero means never
+	lastCheck  tokenCheck
+	checkErr   error // error of the last check; reported once, to the next command
+}
+
+// tokenCheck records when a token was last found valid.
+type tokenCheck struct {
+	at          time.Time
+	revocations uint64 // the value of Config.Revocations at that time
+}
+
+const (
+	// maxOpenKeys is how many keys a session may open.
+	maxOpenKeys = 1024
+	// tokenCheckLifetime is how long a successful token check is trusted, provided that no token is
+	// revoked.
+	tokenCheckLifetime = 60 * time.Second
+)
+
+var errTooManyOpenKeys = errors.New("too many keys opened on this connection: use another one")
+
+// find returns the index of key, or the index at which it would be inserted.
+func (k keyring) find(key string) (at int, found bool) {
+	return slices.BinarySearchFunc(k, key, func(o openedKey, key string) int { return cmp.Compare(o.key, key) })
+}
+
+// findBytes is like find, but does not allocate a string for key.
+func (k keyring) findBytes(key []byte) (at int, found bool) {
+	return slices.BinarySearchFunc(k, key, func(o openedKey, key []byte) int {
+		switch {
+		case o.key < string(key):
+			return -1
+		case o.key > string(key):
+			return 1
+		}
+		return 0
+	})
+}
+
+// put adds o, or replaces the entry with the same key.
+func (k *keyring) put(o openedKey) {
+	at, found := k.find(o.key)
+	if found {
+		(*k)[at] = o
+		return
+	}
+	*k = slices.Insert(*k, at, o)
+}
+
+// remove withdraws the session's access to key.
+func (k *keyring) remove(key string) {
+	if at, found := k.find(key); found {
+		*k = slices.Delete(*k, at, at+1)
+	}
+}
+
+// checkOpened reports whether the session has opened key. If not, it writes an error reply. If the
+// key is open but its token must be checked again, checkOpened adds the entry to stale.
+func (c *call) checkOpened(key []byte, stale *[]openedKey) bool {
+	ring := c.session.keyring()
+	at, found := ring.findBytes(key)
+	if !found {
+		c.error(c.noPermissionText())
+		return false
+	}
+	o := &ring[at]
+	if err := o.checkErr; err != nil {
+		o.checkErr = nil
+		c.errorReply(err)
+		return false
+	}
+	if c.server.needsRecheck(o) {
+		*stale = append(*stale, *o)
+	}
+	return true
+}
+
+// noPermissionText returns the error text for a key that the session has not opened.
+func (c *call) noPermissionText() string {
+	if c.command.rights.has(keysAreChannels) {
+		return textNoChannel
+	}
+	return textNoKey
+}
+
+// needsRecheck reports whether the token of o must be checked again before a command uses the key.
+func (s *Server) needsRecheck(o *openedKey) bool {
+	return s.cfg.Now().Sub(o.lastCheck.at) >= tokenCheckLifetime || s.cfg.Revocations() != o.lastCheck.revocations || s.isRecheckDue(o)
+}
+
+// scheduleTokenCheck schedules a Check step that verifies the tokens in stale again.
+func (c *call) scheduleTokenCheck(stale []openedKey) {
+	server := c.server
+	c.step.Kind = Check
+	c.step.Work = func(ctx context.Context, dst []byte) ([]byte, func(*Session)) {
+		parallel.Each(len(stale), server.maxConcurrentCalls(), func(i int) error {
+			server.authorize(ctx, &stale[i])
+			return nil
+		})
+		return dst, func(s *Session) { s.applyTokenChecks(stale) }
+	}
+}
+
+// authorize checks the token of o and stores the result in o.
+func (s *Server) authorize(ctx context.Context, o *openedKey) {
+	o.lastCheck = tokenCheck{at: s.cfg.Now(), revocations: s.cfg.Revocations()}
+	o.pass, o.checkErr = s.cfg.Authorize(ctx, o.key, o.token)
+	s.setRecheckTime(o)
+}
+
+// applyTokenChecks applies the results of call.scheduleTokenCheck to the session's keyring.
+func (s *Session) applyTokenChecks(results []openedKey) {
+	ring := &s.ensureExtra().keyring
+	for _, o := range results {
+		switch {
+		case o.checkErr == nil:
+			ring.put(o)
+		case isTokenRefused(o.checkErr):
+			ring.remove(o.key)
+		default:
+			o.lastCheck = tokenCheck{}
+			ring.put(o)
+		}
+	}
+}
+
+// isTokenRefused reports whether err means that a token is invalid, as opposed to a failure to
+// check it.
+func isTokenRefused(err error) bool {
+	return errors.Is(err, message.ErrToken) || errors.Is(err, message.ErrUnknownKey)
+}
+
+// Tag returns the tag of the token with which s opened key, or 0 if s sent no token for it.
+func (s *Session) Tag(key string) uint64 {
+	ring := s.keyring()
+	if at, found := ring.find(key); found {
+		return ring[at].pass.Tag()
+	}
+	return 0
+}
+
+// NeedsTokens reports whether s must open a key with a token before reading it.
+func (s *Session) NeedsTokens() bool { return s.is(needsTokens) }
+
+// HasOpened reports whether s may read key, according to the last check. A key is closed again when
+// a check finds that its token is no longer valid.
+func (s *Session) HasOpened(key string) bool {
+	_, found := s.keyring().find(key)
+	return found || !s.is(needsTokens)
+}
+
+func (s *Session) keyring() keyring {
+	if s.extra == nil {
+		return nil
+	}
+	return s.extra.keyring
+}
+
+// Pass returns the pass with which c may read key. It is the zero Pass if c needs no token.
+func (s *Server) Pass(c *Session, key string) message.Pass {
+	ring := c.keyring()
+	at, found := ring.find(key)
+	if !found {
+		return message.Pass{}
+	}
+	pass := ring[at].pass
+	if recheckAt := ring[at].recheckAt; !recheckAt.IsZero() {
+		pass.Again = max(recheckAt.Sub(s.cfg.Now()), 1)
+	}
+	return pass
+}

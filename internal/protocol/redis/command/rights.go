@@ -1,0 +1,91 @@
+package command
+
+import (
+	"crypto/sha256"
+	"strings"
+)
+
+// APIKey is the API key with which an admin has authenticated. *auth.APIKey implements it.
+type APIKey interface {
+	String() string // returns the API key's name
+	// May returns nil if the API key has the right, which is "read", "push" or "admin". Otherwise
+	// it returns an error that explains the refusal.
+	May(right string) error
+}
+
+// The rights of API keys.
+const (
+	readRight  = "read"  // commands that reveal no payload and change nothing
+	pushRight  = "push"  // XADD, PUBLISH, SPUBLISH
+	adminRight = "admin" // everything else
+)
+
+const (
+	// readCommands lists the commands that need only the read right.
+	readCommands = `info time config|get exists type ttl pttl scan dbsize memory|usage xlen xpending xinfo|groups xinfo|consumers
+pubsub|channels pubsub|shardchannels pubsub|numsub pubsub|shardnumsub pubsub|numpat client|list`
+
+	// unrestrictedCommands lists the commands that every API key may use. They concern only the
+	// connection or the command table.
+	unrestrictedCommands = `auth hello quit reset ping echo select role unsubscribe sunsubscribe punsubscribe client|id client|getname client|setname client|setinfo
+client|info client|reply client|no-touch client|no-evict client|capa client|getredir command command|count command|docs command|info command|list command|getkeys`
+)
+
+// requiredRight returns the right that an API key needs for a command, or "" if it needs none. A
+// command that is in no list needs the admin right, so that new commands are restricted by default.
+func requiredRight(c *definition) string {
+	switch {
+	case c.rights.has(hidden), c.name == "help", containsWord(unrestrictedCommands, c.fullName):
+		return ""
+	case IsPush([]byte(c.fullName)):
+		return pushRight
+	case containsWord(readCommands, c.fullName):
+		return readRight
+	}
+	return adminRight
+}
+
+// containsWord reports whether name is one of the words of list.
+func containsWord(list, name string) bool {
+	for word := range strings.FieldsSeq(list) {
+		if word == name {
+			return true
+		}
+	}
+	return false
+}
+
+// checkRight reports whether the session has the given right. If not, it writes an error reply.
+// Only sessions with an API key can lack a right.
+func (c *call) checkRight(right string) bool {
+	if right == "" || !c.session.is(apiKey) || c.session.extra.apiKey.key == nil {
+		return true
+	}
+	err := c.session.extra.apiKey.key.May(right)
+	if err != nil {
+		c.error("NOPERM " + err.Error())
+	}
+	return err == nil
+}
+
+// findAPIKey returns the API key whose secret has the given SHA-256. A nil result means that no
+// restrictions apply.
+func (s *Server) findAPIKey(hash [sha256.Size]byte) APIKey {
+	if s.cfg.Rights == nil {
+		return nil
+	}
+	return s.cfg.Rights(hash)
+}
+
+// lostRight reports whether the API key now lacks a right that before had.
+func lostRight(before, now APIKey) bool {
+	if before == nil || now == nil {
+		return before != now
+	}
+	for _, right := range []string{readRight, pushRight, adminRight} {
+		if before.May(right) == nil && now.May(right) != nil {
+			return true
+		}
+	}
+	return false
+}

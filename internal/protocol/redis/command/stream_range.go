@@ -1,0 +1,175 @@
+package command
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"gopush/internal/message"
+)
+
+// xrange is XRANGE key start end [COUNT count].
+func xrange(c *call) { c.readRange(2, 3, false) }
+
+// xrevrange is XREVRANGE key end start [COUNT count].
+func xrevrange(c *call) { c.readRange(3, 2, true) }
+
+// readRange implements XRANGE and XREVRANGE. start and end are the indexes of the arguments with
+// the lower and the upper bound.
+func (c *call) readRange(start, end int, reverse bool) {
+	from, problem := parseFrom(c.args[start])
+	if problem != "" {
+		c.error(problem)
+		return
+	}
+	to, problem := parseTo(c.args[end])
+	if problem != "" {
+		c.error(problem)
+		return
+	}
+	count, counted := 0, false
+	for rest := c.args[4:]; len(rest) > 0; rest = rest[2:] {
+		if len(rest) < 2 || !equalFold(rest[0], "count") {
+			c.syntaxError()
+			return
+		}
+		if count, counted = parseCount(rest[1]); !counted {
+			c.error(textNoNumber)
+			return
+		}
+	}
+	key, store, maxBytes := string(c.args[1]), c.server.cfg.Keys, c.maxReplyBytes()
+	if counted && count == 0 {
+		c.replyToZeroCount(key)
+		return
+	}
+	c.limitReservation(count)
+	batches := c.server.cfg.Batches
+	c.setSmallRead(1, func(ctx context.Context, r *reply, maxBytes int) bool {
+		q := message.RangeQuery{Key: key, From: from, To: to, Reverse: reverse, Limit: limitCount(count, smallReadMessages), MaxBytes: maxBytes}
+		switch found, err := batches.RangeBatch(ctx, []message.RangeQuery{q}); {
+		case err != nil:
+			r.errorReply(err)
+		case found[0].Complete || count > 0 && len(found[0].Messages) == count:
+			r.entries(found[0].Messages)
+		default:
+			return false
+		}
+		return true
+	})
+	c.schedule(func(ctx context.Context, r *reply) {
+		q := rangeQuery{key: key, from: from, to: to, reverse: reverse, count: count, maxBytes: maxBytes}
+		messages, err := q.read(ctx, store)
+		if err != nil {
+			r.errorReply(err)
+			return
+		}
+		r.entries(messages)
+	})
+}
+
+// replyToZeroCount writes Redis's reply for COUNT 0: null if the key exists, and an empty array
+// otherwise.
+func (c *call) replyToZeroCount(key string) {
+	store := c.server.cfg.Keys
+	c.schedule(func(ctx context.Context, r *reply) {
+		info, err := keyInfo(ctx, store, key)
+		switch {
+		case err != nil:
+			r.errorReply(err)
+		case info.Exists:
+			r.nullArray()
+		default:
+			r.array(0)
+		}
+	})
+}
+
+// rangeQuery is a query for the messages of a key within a range of IDs. It is limited to count
+// messages and maxBytes of payload.
+type rangeQuery struct {
+	key      string
+	from, to int64
+	reverse  bool
+	count    int // 0: no limit
+	maxBytes int
+}
+
+// read returns the requested messages, or an error if they do not fit into one reply.
+func (q *rangeQuery) read(ctx context.Context, store Keys) ([]message.Message, error) {
+	messages, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, limitCount(q.count, maxEntries(q.maxBytes)), q.maxBytes)
+	if n := len(messages); err == nil && n > 0 && (q.count == 0 || n < q.count) {
+		var more bool
+		if more, err = q.hasMore(ctx, store, messages[n-1].Mid); more {
+			err = tooLargeError(q.maxBytes)
+		}
+	}
+	return messages, err
+}
+
+// hasMore reports whether the range has further messages beyond the ID last.
+func (q *rangeQuery) hasMore(ctx context.Context, store Keys, last int64) (bool, error) {
+	from, to := q.from, q.to
+	switch {
+	case last == math.MaxInt64, q.reverse && last <= from, !q.reverse && last >= to:
+		return false, nil
+	case q.reverse:
+		to = last - 1
+	default:
+		from = last + 1
+	}
+	messages, err := store.Range(ctx, q.key, from, to, q.reverse, 1, 1)
+	return len(messages) > 0, err
+}
+
+// xlen is XLEN key.
+func xlen(c *call) {
+	key, store := string(c.args[1]), c.server.cfg.Keys
+	c.schedule(func(ctx context.Context, r *reply) {
+		info, err := keyInfo(ctx, store, key)
+		r.intOrError(info.Stored, err)
+	})
+}
+
+// xdel is XDEL key id [id ...].
+func xdel(c *call) {
+	key, store := string(c.args[1]), c.server.cfg.Keys
+	ids, ok := parseMessageIDs(c.args[2:])
+	c.schedule(func(ctx context.Context, r *reply) {
+		switch {
+		case !ok:
+			info, err := keyInfo(ctx, store, key)
+			if err == nil && info.Exists {
+				r.error(textBadID)
+				return
+			}
+			r.intOrError(0, err)
+		case len(ids) == 0: // Delete without IDs would delete all messages.
+			r.int(0)
+		default:
+			r.intOrError(store.Delete(ctx, key, ids...))
+		}
+	})
+}
+
+// parseMessageIDs parses args as IDs and returns the distinct message IDs, sorted. It omits IDs
+// that no message can have.
+func parseMessageIDs(args [][]byte) (ids []int64, ok bool) {
+	ids = make([]int64, 0, len(args))
+	for _, arg := range args {
+		id, ok := parseOneID(arg)
+		if !ok {
+			return nil, false
+		}
+		if msgID, ok := id.messageID(); ok {
+			ids = append(ids, msgID)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), true
+}
+
+// xsetid rejects XSETID, because message IDs must never move backwards or ahead of the clock.
+func xsetid(c *call) {
+	c.error("ERR XSETID is not supported: ids follow the clock, and only XADD with an id moves a stream's last one")
+}

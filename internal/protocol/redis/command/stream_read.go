@@ -1,0 +1,208 @@
+package command
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"gopush/internal/message"
+)
+
+// xread is XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...].
+func xread(c *call) {
+	o, problem := parseReadOptions(c.args, false)
+	if problem != "" {
+		c.error(problem)
+		return
+	}
+	l := &streamRead{store: c.server.cfg.Keys, batches: c.server.cfg.Batches, count: o.count, maxBytes: c.maxReplyBytes()}
+	if o.count <= math.MaxInt/len(o.keys) { // a larger count is no limit
+		c.limitReservation(o.count * len(o.keys))
+	}
+	if problem := l.parsePositions(o); problem != "" {
+		c.error(problem)
+		return
+	}
+	if o.blocks {
+		c.scheduleWait(l.blockingRead(o, c))
+		return
+	}
+	c.setSmallRead(len(l.streams), func(ctx context.Context, r *reply, maxBytes int) bool {
+		all, err := l.find(ctx, nil, maxBytes)
+		if err == errNeedsMemory {
+			return false
+		}
+		if !r.readResult(all, err) {
+			r.nullArray()
+		}
+		return true
+	})
+	c.schedule(func(ctx context.Context, r *reply) {
+		if !l.reply(ctx, r, nil) {
+			r.nullArray()
+		}
+	})
+}
+
+// streamRead is a parsed XREAD command.
+type streamRead struct {
+	store    Keys
+	batches  Batches // may be nil
+	streams  []streamPosition
+	count    int // limit per stream; 0 means none
+	maxBytes int // payload limit for all streams together
+}
+
+// streamPosition says where to start reading a stream.
+type streamPosition struct {
+	key      string
+	after    int64 // read after this ID; message.LastID means only future messages
+	newest   bool  // read the newest existing message; after is then 0
+	repeated bool  // the key is a repeat; a blocking read uses only its first position
+}
+
+// parsePositions parses the keys and IDs.
+func (l *streamRead) parsePositions(o readOptions) (problem string) {
+	l.streams = make([]streamPosition, len(o.keys))
+	for i, key := range o.keys {
+		p := &l.streams[i]
+		p.key = string(key)
+		switch string(o.ids[i]) {
+		case "$":
+			p.after = message.LastID
+		case "+":
+			p.newest = true
+		case ">":
+			return "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
+		default:
+			id, ok := parseOneID(o.ids[i])
+			if !ok {
+				return textBadID
+			}
+			p.after = id.floor()
+		}
+	}
+	return ""
+}
+
+// streamMessages holds the messages that were read from one stream.
+type streamMessages struct {
+	key      string
+	messages []message.Message
+}
+
+// reply reads the streams and reports whether it wrote a reply, which may be an error.
+//
+// If after is not nil, it holds the start position of each distinct key. reply resolves two kinds
+// of element to the key's last ID: message.LastID, and 0 if the newest message was requested but
+// the key has none.
+func (l *streamRead) reply(ctx context.Context, r *reply, after []int64) bool {
+	return r.readResult(l.find(ctx, after, 0))
+}
+
+// errNeedsMemory means that the messages of an XREAD do not fit a small budget.
+var errNeedsMemory = errors.New("the messages exceed the budget")
+
+// find returns the messages for reply. If budget is above 0, find reads only batches of that many
+// bytes, and returns errNeedsMemory if they are not enough.
+func (l *streamRead) find(ctx context.Context, after []int64, budget int) (all []streamMessages, err error) {
+	at := make([]*int64, len(l.streams))
+	for i, p := range l.streams {
+		if after != nil && !p.repeated {
+			at[i], after = &after[0], after[1:]
+		}
+	}
+	var batch []prefetched
+	bytesLeft, left := l.maxBytes, maxEntries(l.maxBytes)
+	for i := range l.streams {
+		if bytesLeft <= 0 || left <= 0 {
+			if slices.ContainsFunc(l.streams[i:], func(p streamPosition) bool { return p.newest }) {
+				// Another call would not continue here, and the stream would look empty.
+				return nil, fmt.Errorf("the reply has more than %d bytes, ask for the last messages of fewer streams", l.maxBytes)
+			}
+			break
+		}
+		if i%maxKeysPerBatch == 0 && l.batches != nil && (budget > 0 || len(l.streams) > 1) {
+			end, maxBytes := min(i+maxKeysPerBatch, len(l.streams)), bytesLeft
+			if budget > 0 {
+				maxBytes = budget / len(l.streams) * (end - i)
+			}
+			if batch, err = l.prefetch(ctx, l.streams[i:end], at[i:end], maxBytes); err != nil {
+				return nil, err
+			}
+		}
+		messages, known, count := []message.Message(nil), false, limitCount(l.count, left)
+		if batch != nil {
+			messages, known = batch[i%maxKeysPerBatch].within(count, bytesLeft)
+		}
+		if !known && budget > 0 {
+			return nil, errNeedsMemory
+		} else if !known {
+			if messages, err = l.read(ctx, &l.streams[i], at[i], count, bytesLeft); err != nil {
+				return nil, err
+			}
+		}
+		if len(messages) > 0 {
+			all = append(all, streamMessages{key: l.streams[i].key, messages: messages})
+			bytesLeft, left = bytesLeft-payloadSize(messages), left-len(messages)
+		}
+	}
+	return all, nil
+}
+
+// readResult writes the result of streamRead.find, and reports whether there was a message or an
+// error.
+func (r *reply) readResult(all []streamMessages, err error) bool {
+	if err != nil {
+		r.errorReply(err)
+		return true
+	}
+	if len(all) == 0 {
+		return false
+	}
+	r.streamsHeader(len(all))
+	for _, f := range all {
+		r.streamHeader(f.key)
+		r.entries(f.messages)
+	}
+	return true
+}
+
+// payloadSize returns the total payload size of messages, in bytes.
+func payloadSize(messages []message.Message) int {
+	n := 0
+	for i := range messages {
+		n += len(messages[i].Payload)
+	}
+	return n
+}
+
+// read returns the requested messages of one stream, limited to count messages and maxBytes. at is
+// nil, or points to the stream's element of the slice after that streamRead.reply describes.
+func (l *streamRead) read(ctx context.Context, p *streamPosition, at *int64, count, maxBytes int) ([]message.Message, error) {
+	after := p.after
+	if at != nil {
+		after = *at
+	}
+	switch {
+	case p.newest && after == 0:
+		messages, err := l.store.Range(ctx, p.key, 0, math.MaxInt64, true, 1, maxBytes)
+		if err != nil || len(messages) > 0 || at == nil {
+			return messages, err
+		}
+	case after != message.LastID:
+		if after == math.MaxInt64 {
+			return nil, nil
+		}
+		return l.store.Range(ctx, p.key, after+1, math.MaxInt64, false, count, maxBytes)
+	case at == nil:
+		return nil, nil
+	}
+	info, err := keyInfo(ctx, l.store, p.key)
+	if err == nil {
+		*at = info.Last
+	}
+	return nil, err
+}

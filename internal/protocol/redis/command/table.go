@@ -1,0 +1,132 @@
+package command
+
+// definition is an entry of the table of commands.
+type definition struct {
+	name       string // in lower case; for a subcommand, without the parent's name
+	arity      int    // argument count including the names; -n means at least n
+	flags      string // space-separated flags for COMMAND INFO
+	categories string // space-separated ACL categories, without the @
+	keys       keySpec
+	rights     accessFlags
+
+	run         func(*call)
+	subcommands []definition // if set, run is usually nil
+	docs        commandDoc
+
+	// The remaining fields are set by table.add. full is the qualified name, such as "client|list".
+	fullName string
+	number   uint16 // position in Server.numbered, counted from 1
+	right    string // the right that an API key needs, or ""
+	byName   table  // the subcommands by name
+
+	destructive bool // the command is destructive, and is logged
+	pipelined   bool // the command can be part of a Pipeline
+}
+
+// commandDoc holds the fields that COMMAND DOCS returns.
+type commandDoc struct{ summary, since, group string }
+
+// keySpec describes which arguments of a command are keys. Before the command runs, each key is
+// checked for validity and for the client's access to it.
+type keySpec struct {
+	// The command name is argument 0. A negative last counts from the end. If first is 0, the
+	// command has no keys.
+	first, last, step int
+	// find is set for commands whose key positions depend on the arguments. It returns 0 for first
+	// if there are no keys or the syntax is invalid.
+	find func(args [][]byte) (first, last, step int)
+}
+
+// accessFlags is a set of flags that control which connections may use a command, and how it is
+// checked.
+type accessFlags uint8
+
+const (
+	adminOnly        accessFlags = 1 << iota // allowed only on admin listeners
+	beforeAuth                               // allowed before authentication
+	inSubscriberMode                         // allowed in RESP2 subscriber mode
+	keysAreChannels                          // errors call the keys channels; COMMAND GETKEYS omits them
+	skipKeyChecks                            // the keys are not checked for validity or access
+	hidden                                   // exists only to return an error; COMMAND omits it
+	growsGroups                              // may store a consumer group, a consumer or pending entries
+)
+
+// has reports whether r includes all of the given flags.
+func (r accessFlags) has(flags accessFlags) bool { return r&flags == flags }
+
+// oneKey describes a command whose first argument is its only key.
+func oneKey() keySpec { return keySpec{first: 1, last: 1, step: 1} }
+
+// subKey describes a subcommand whose first argument is its only key.
+func subKey() keySpec { return keySpec{first: 2, last: 2, step: 1} }
+
+// table maps lower-case names to commands.
+type table map[string]*definition
+
+// maxCommandNameBytes is the length of the longest name of a command or subcommand.
+const maxCommandNameBytes = 32
+
+// newTable returns the table of all commands, and a list of all commands and subcommands in the
+// order of their numbers.
+func newTable() (table, []*definition) {
+	t, numbered := table{}, []*definition(nil)
+	for _, commands := range [][]definition{
+		connectionCommands(), clientCommands(), commandCommands(), adminCommands(), pubsubCommands(), keyCommands(),
+		streamCommands(), consumerGroupCommands(), refusedCommands(),
+	} {
+		numbered = t.add(numbered, commands, "")
+	}
+	return t, numbered
+}
+
+// add inserts commands into t and sets their derived fields. It appends them and their subcommands
+// to numbered, and returns the result.
+func (t table) add(numbered []*definition, commands []definition, parent string) []*definition {
+	for i := range commands {
+		c := &commands[i]
+		t[c.name] = c
+		numbered = append(numbered, c)
+		c.fullName, c.number = parent+c.name, uint16(len(numbered))
+		c.right, c.destructive = requiredRight(c), containsWord(destructiveCommands, c.fullName)
+		c.pipelined = containsWord(pipelinedCommands, c.fullName)
+		if c.subcommands != nil {
+			c.byName = make(table, len(c.subcommands))
+			numbered = c.byName.add(numbered, c.subcommands, c.name+"|")
+		}
+	}
+	return numbered
+}
+
+// find returns the command with the given name, ignoring case, or nil.
+func (t table) find(name []byte) *definition {
+	if len(name) > maxCommandNameBytes {
+		return nil
+	}
+	var lower [maxCommandNameBytes]byte
+	for i, b := range name {
+		if 'A' <= b && b <= 'Z' {
+			b += 'a' - 'A'
+		}
+		lower[i] = b
+	}
+	return t[string(lower[:len(name)])]
+}
+
+// acceptsArgCount reports whether the command accepts n arguments.
+func (c *definition) acceptsArgCount(n int) bool { return n == c.arity || c.arity < 0 && n >= -c.arity }
+
+// keyRange returns the indexes of the keys in args: first, first+step and so on, up to but not
+// including end.
+func (c *definition) keyRange(args [][]byte) (first, end, step int) {
+	k := c.keys
+	if k.find != nil {
+		k.first, k.last, k.step = k.find(args)
+	}
+	switch {
+	case k.first == 0:
+		return 0, 0, 1
+	case k.last < 0:
+		k.last += len(args)
+	}
+	return k.first, min(k.last+1, len(args)), k.step
+}

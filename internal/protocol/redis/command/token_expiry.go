@@ -1,0 +1,15 @@
+package command
+
+import "time"
+
+// setRecheckTime records when o.pass must be checked again.
+func (s *Server) setRecheckTime(o *openedKey) {
+	o.recheckAt = time.Time{}
+	if o.pass.Again > 0 {
+		o.recheckAt = s.cfg.Now().Add(o.pass.Again)
+	}
+}
+
+func (s *Server) isRecheckDue(o *openedKey) bool {
+	return !o.recheckAt.IsZero() && !s.cfg.Now().Before(o.recheckAt)
+}
