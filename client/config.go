@@ -36,7 +36,7 @@ type Config struct {
 	// Publisher.CreateToken creates tokens.
 	Token string
 	// After is the ID of the last message that was handled; delivery begins after it. It is
-	// Message.ID, or Message.Mid in decimal. If After is empty, delivery begins now. If it is "0",
+	// Message.ID, or Message.ID in decimal. If After is empty, delivery begins now. If it is "0",
 	// delivery begins with the oldest message that the server still has.
 	After string
 	// Heartbeat is the time between heartbeats, in whole seconds from 30 s to 24 h. Zero means 30

@@ -473,7 +473,7 @@ func TestPayloads(t *testing.T) {
 func TestFieldsAreAnObject(t *testing.T) {
 	t.Parallel()
 	payload := message.AppendFields(nil, [][]byte{[]byte("b"), []byte(`"1"`), []byte("a"), nil, []byte("b"), []byte("2")})
-	m := message.Message{Key: "k", Mid: 17000000000000004, Prev: 8, Form: message.Fields, Payload: payload}
+	m := message.Message{Key: "k", ID: 17000000000000004, Prev: 8, Form: message.Fields, Payload: payload}
 	synctest.Test(t, func(t *testing.T) {
 		cfg := newConfig(t, script{func(p *peer) { p.wantSub(0); p.send("+h\r\n" + string(wire.Prev.Append(nil, "", &m))); p.drain() }})
 		client.Subscribe(t.Context(), cfg, func(m client.Message) error {

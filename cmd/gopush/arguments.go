@@ -85,7 +85,7 @@ func (line commandLine) checkUTF8() error {
 // warnIfKeyMistyped prints a warning if key contains characters that are probably unintended. The
 // key is still used unchanged, because such characters are valid.
 func warnIfKeyMistyped(stderr io.Writer, key string) {
-	problem := charset.Mistyped(key)
+	problem := charset.DescribeMistyped(key)
 	if err := charset.CheckSecret(key); problem == "" && err != nil {
 		problem = err.Error()
 	}

@@ -118,5 +118,5 @@ type benchWorkerCmd struct{}
 
 // Run executes the commands that the parent process sends on standard input.
 func (*benchWorkerCmd) Run(ctx context.Context, app *kong.Kong) error {
-	return bench.Work(ctx, os.Stdin, app.Stdout)
+	return bench.RunWorker(ctx, os.Stdin, app.Stdout)
 }

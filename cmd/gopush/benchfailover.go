@@ -54,7 +54,7 @@ func (b *benchFailoverCmd) Run(ctx context.Context, app *kong.Kong) error {
 		return err
 	}
 	report, err := bench.Failover(ctx, bench.FailoverConfig{
-		Config: cfg, Registries: b.Registry, Ends: b.End, Session: time.Duration(b.SessionTimeout),
+		Config: cfg, Registries: b.Registry, StopMethods: b.End, Session: time.Duration(b.SessionTimeout),
 		Connections: b.Connections, Publishers: b.Publishers, Size: b.Size,
 	})
 	done()

@@ -33,7 +33,7 @@ func (*benchKeysCmd) Help() string {
 
 // Validate checks the flags. It is called by kong.
 func (b *benchKeysCmd) Validate() error {
-	if b.Store != bench.AsItComes && b.Store != bench.InRedis {
+	if b.Store != bench.DefaultStore && b.Store != bench.InRedis {
 		return fmt.Errorf("--store=%s: this load always stores in Redis; gopush bench store measures the other stores", b.Store)
 	}
 	b.Store = bench.InRedis

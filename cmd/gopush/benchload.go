@@ -195,7 +195,7 @@ func (b *benchMixedCmd) Run(ctx context.Context, app *kong.Kong) error {
 	}
 	c := bench.LoadConfig{
 		Config: cfg, Connections: b.Connections, Publishers: b.Publishers, Expire: b.Expire,
-		Rate: b.Rate, Churn: b.Churn, Away: b.Away,
+		Rate: b.Rate, Churn: b.Churn, OfflineTime: b.Away,
 	}
 	const seconds = 10
 	b.applyTo(&c, int(seconds*b.Rate))

@@ -118,7 +118,7 @@ func (s *serveCmd) reload(ctx context.Context, line commandLine, n *node.Node, l
 // the API keys of next if they could be read, so that a removed API key does not stay valid because
 // of an unrelated mistake.
 func (s *serveCmd) keepOldConfig(next *serveCmd, n *node.Node, log *slog.Logger, err error) {
-	n.KeepOld(err)
+	n.ReportReloadFailure(err)
 	if updated, differs := s.Config.WithAPIKeys(next.Config); differs && next.HasValidAPIKeys() {
 		s.Config = updated
 		n.SetAPIKeys(updated)

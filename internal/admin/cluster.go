@@ -190,7 +190,7 @@ func (m liveCluster) View(ctx context.Context) ClusterView {
 	if r := m.Cluster.Ring(); r != nil {
 		shares = r.Shares()
 	}
-	nodes, follows := m.Cluster.Nodes(), m.Cluster.Follows()
+	nodes, follows := m.Cluster.Nodes(), m.Cluster.RelayCounts()
 	v.Nodes = make([]ClusterNode, len(nodes))
 	var wg sync.WaitGroup
 	for i, node := range nodes {

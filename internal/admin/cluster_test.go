@@ -123,7 +123,7 @@ func clusterRoutes(source clusterSource) web.Config {
 // fromLoopback returns the handler of an admin listener whose callers are local programs.
 func fromLoopback(cfg web.Config) http.Handler {
 	h, loopback := web.Admin(cfg), netip.MustParseAddr("127.0.0.1")
-	local := new(trust.Rule).Judge(trust.Connection{Listener: loopback, Peer: loopback})
+	local := new(trust.Rule).Classify(trust.Connection{Listener: loopback, Peer: loopback})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r.WithContext(trust.NewContext(r.Context(), local)))
 	})

@@ -182,7 +182,7 @@ func (l *rankedConnection) cursor() connectionCursor { return connectionCursor{l
 // listLocal returns the matching connections of this node. It returns up to q.Limit+1, so that the
 // caller can tell whether there are more.
 func (c *connections) listLocal(ctx context.Context, q connectionQuery) (all []rankedConnection, err error) {
-	s := gateway.Search{Key: q.Key, Network: q.Network, Port: q.Port, Speaks: q.Protocol, Slow: q.Slow, Newest: q.Newest, Limit: q.Limit + 1}
+	s := gateway.Search{Key: q.Key, Network: q.Network, Port: q.Port, Protocol: q.Protocol, Slow: q.Slow, Newest: q.Newest, Limit: q.Limit + 1}
 	if q.After != "" {
 		after, ok := parseCursor(q.After)
 		if !ok {
@@ -203,7 +203,7 @@ func (c *connections) listLocal(ctx context.Context, q connectionQuery) (all []r
 func (c *connections) describe(f *gateway.Connection) rankedConnection {
 	at := connectionCursor{f.Place, c.self}
 	row := Connection{
-		ID: at.id(), Node: c.self, Address: f.Address, Protocol: f.Speaks, TLS: f.TLS, Connected: f.Connected.UTC().Truncate(1e9),
+		ID: at.id(), Node: c.self, Address: f.Address, Protocol: f.Protocol, TLS: f.TLS, Connected: f.Connected.UTC().Truncate(1e9),
 		Keys: append([]string{}, f.Keys...), Subscriptions: f.Subscriptions, QueuedBytes: f.Bytes, QueuedMessages: f.Messages,
 	}
 	if f.Sent != 0 {

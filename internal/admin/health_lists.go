@@ -18,7 +18,7 @@ const ringSettleTime = 5 * time.Second
 
 // listReport is what a node with a static registry tells other nodes about its list.
 type listReport struct {
-	Entries  string    `json:"entries"`            // as cluster.Cluster.List returns them
+	Entries  string    `json:"entries"`            // as cluster.Cluster.StaticList returns them
 	Unlisted []string  `json:"unlisted,omitempty"` // running nodes that the node refuses
 	Changed  time.Time `json:"changed"`            // when the node's ring or Unlisted last changed
 	Settled  bool      `json:"settled"`            // Changed is at least ringSettleTime ago
@@ -31,7 +31,7 @@ type listTracker struct {
 }
 
 func (w *listTracker) update(now time.Time, cfg *Config) listReport {
-	r := listReport{Entries: cfg.Cluster.List(), Changed: w.last.Changed}
+	r := listReport{Entries: cfg.Cluster.StaticList(), Changed: w.last.Changed}
 	if r.Entries == "" {
 		return listReport{}
 	}

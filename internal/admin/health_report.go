@@ -86,7 +86,7 @@ func (o *reporter) report(now time.Time, t *health.Totals) nodeReport {
 	}
 	s := o.cfg.Monitor.Status()
 	s.Name, s.MemoryBytes = o.cfg.Name, processMemory()
-	s.QueuedBytes, s.QueuedMaxBytes = o.cfg.Gateway.Held(), o.cfg.Gateway.MaxMemory()
+	s.QueuedBytes, s.QueuedMaxBytes = o.cfg.Gateway.MemoryUsed(), o.cfg.Gateway.MaxMemory()
 	s.Connections = t.Connections
 	s.Pushes, s.Deliveries = roundToTenth(float64(t.Pushes-o.lastTotals.Pushes)/seconds), roundToTenth(float64(t.Deliveries-o.lastTotals.Deliveries)/seconds)
 	s.CPU = math.Round(100*(cpu-o.lastCPU).Seconds()/seconds) / 100

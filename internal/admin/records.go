@@ -70,7 +70,7 @@ func (r *connectionRecords) findLocal(ctx context.Context, q recordQuery) ([]key
 	answer := keyRecords{Since: time.Now().UTC()}
 	if r.store != nil {
 		isOpen := func(connection uint64) bool { return open.byID[connection] != nil }
-		if answer.Records, answer.Since, err = r.store.Of(ctx, q.Key, q.Limit, isOpen); err != nil {
+		if answer.Records, answer.Since, err = r.store.Find(ctx, q.Key, q.Limit, isOpen); err != nil {
 			return nil, fmt.Errorf("%w: %w", message.ErrUnavailable, err)
 		}
 	}
@@ -136,7 +136,7 @@ func (o *openConnections) readNextPage(ctx context.Context, g *gateway.Gateway) 
 
 // lacks reports whether r belongs to a connection that may be open but has not been found.
 func (o *openConnections) lacks(r *records.Record) bool {
-	return o.byID[r.Connection] == nil && r.Connection != 0 && r.Refused == 0 && !r.Perhaps && r.Ended.IsZero() && r.GoneBy.IsZero()
+	return o.byID[r.Connection] == nil && r.Connection != 0 && r.Refused == 0 && !r.IsKeyUncertain && r.Ended.IsZero() && r.KilledBefore.IsZero()
 }
 
 // Records returns up to limit records of the connections that subscribed to key on any node, newest

@@ -62,7 +62,7 @@ func (e *explainer) listPastConnections(ctx context.Context, key string, limit i
 	}
 	list = PastConnections{Connections: []PastConnection{}, More: more, Since: since.UTC(), Missing: append([]string{}, missing...)}
 	for i := range found {
-		if found[i].Refused > 0 && found[i].Perhaps {
+		if found[i].Refused > 0 && found[i].IsKeyUncertain {
 			continue // most of these clients wanted other keys
 		}
 		list.Connections = append(list.Connections, describeRecord(&found[i], f.AcknowledgedUpTo(&found[i])))
@@ -72,7 +72,7 @@ func (e *explainer) listPastConnections(ctx context.Context, key string, limit i
 
 func describeRecord(r *records.Record, acknowledged int64) PastConnection {
 	c := PastConnection{
-		Node: r.Node, Protocol: r.Speaks, Connected: r.Began.UTC(), Reason: r.Reason, Refused: r.Refused,
+		Node: r.Node, Protocol: r.Protocol, Connected: r.Began.UTC(), Reason: r.Reason, Refused: r.Refused,
 		ResumedAfter: formatOptionalID(r.After), SentUpTo: formatOptionalID(r.Sent), AcknowledgedUpTo: formatOptionalID(acknowledged), ConfirmedUpTo: formatOptionalID(r.Confirmed),
 	}
 	if r.Address.IsValid() {
@@ -80,8 +80,8 @@ func describeRecord(r *records.Record, acknowledged int64) PastConnection {
 	}
 	if !r.Open {
 		end := r.Ended.UTC()
-		if c.Ended = &end; r.Ended.IsZero() { // the node was killed, at the latest at GoneBy
-			end, c.Reason = r.GoneBy.UTC(), "killed"
+		if c.Ended = &end; r.Ended.IsZero() { // the node was killed, at the latest at KilledBefore
+			end, c.Reason = r.KilledBefore.UTC(), "killed"
 		}
 	}
 	return c

@@ -71,7 +71,7 @@ func (e *explainer) addDisconnectCauses(ctx context.Context, key string, all []r
 			distance := entry.Time.Sub(all[i].Ended).Abs()
 			if (isRevoked || entry.Action == "disconnect clients" || entry.Action == "disconnect a client") && distance < nearest {
 				nearest = distance
-				all[i].Closing = &records.Closing{By: entry.By, Reason: entry.Reason, IsRevoked: isRevoked}
+				all[i].ClosedBy = &records.AdminClose{By: entry.By, Reason: entry.Reason, IsRevoked: isRevoked}
 			}
 		}
 	}

@@ -42,7 +42,7 @@ func convertMessages(found []message.Message, connections []records.Record) []wh
 	var deflater ws.Deflater
 	for i := range found {
 		m := &found[i]
-		all[i] = why.Message{ID: m.Mid, Prev: m.Prev, Expires: m.Expires}
+		all[i] = why.Message{ID: m.ID, Prev: m.Prev, Expires: m.Expires}
 		if isNeeded {
 			all[i].Bytes, all[i].CompressedBytes = minWireSizes(m, &deflater)
 		}

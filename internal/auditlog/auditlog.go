@@ -10,9 +10,9 @@ import "log/slog"
 // Action is a destructive operation by an administrator, such as deleting messages, revoking tokens
 // or closing connections.
 type Action struct {
-	By       string // name of the API key; see trust.Administrator
+	By       string // name of the API key; see trust.AdministratorName
 	Address  string // caller's address as "IP:PORT"; empty if unknown
-	What     string // for example "delete messages"
+	Name     string // for example "delete messages"
 	Keys     []string
 	Messages []string // IDs of the affected messages of a key; empty means all
 	Reason   string   // reason that the administrator gave
@@ -24,7 +24,7 @@ const maxLoggedKeys = 100
 
 // Log writes the action to log as one line.
 func (a Action) Log(log *slog.Logger) {
-	attributes := []any{"action", a.What}
+	attributes := []any{"action", a.Name}
 	if len(a.Keys) > 0 {
 		attributes = append(attributes, "keys", a.Keys[:min(len(a.Keys), maxLoggedKeys)])
 	}

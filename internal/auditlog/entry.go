@@ -64,7 +64,7 @@ func (a *Action) toEntry() Entry {
 		result, _ = json.Marshal(truncate(fmt.Sprint(a.Result), maxResultBytes))
 	}
 	return Entry{
-		By: a.By, Address: a.Address, Action: a.What, Reason: truncate(a.Reason, MaxReasonBytes), Result: result,
+		By: a.By, Address: a.Address, Action: a.Name, Reason: truncate(a.Reason, MaxReasonBytes), Result: result,
 		Keys: slices.Clone(a.Keys[:min(len(a.Keys), maxEntryKeys)]), More: max(0, len(a.Keys)-maxEntryKeys),
 		Messages: slices.Clone(a.Messages[:min(len(a.Messages), maxEntryKeys)]),
 	}

@@ -39,7 +39,7 @@ func TestJournalIsBounded(t *testing.T) {
 	for w := range 4 {
 		wg.Go(func() {
 			for i := w; i < actions; i += 4 {
-				if err := j.Add(auditlog.Action{What: "delete", Keys: []string{fmt.Sprint(i)}}); err != nil {
+				if err := j.Add(auditlog.Action{Name: "delete", Keys: []string{fmt.Sprint(i)}}); err != nil {
 					t.Error(err)
 				}
 			}
@@ -80,7 +80,7 @@ func TestJournalOpensDamagedFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := openJournal(t, dir).Add(auditlog.Action{What: "delete", Result: 1}); err != nil {
+		if err := openJournal(t, dir).Add(auditlog.Action{Name: "delete", Result: 1}); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 		if found := find(t, openJournal(t, dir), "", 9); len(found) != 1 || found[0].Action != "delete" || string(found[0].Result) != "1" {
@@ -98,7 +98,7 @@ func TestJournalWorksInMemoryIfDirectoryIsUnusable(t *testing.T) {
 	}
 	j := new(auditlog.Journal)
 	_ = j.Open(file, "n1")
-	if err := j.Add(auditlog.Action{What: "delete"}); err == nil {
+	if err := j.Add(auditlog.Action{Name: "delete"}); err == nil {
 		t.Error("Add = nil, want an error because the file cannot be written")
 	}
 	if found := find(t, j, "", 9); len(found) != 1 {
@@ -115,7 +115,7 @@ func TestJournalTruncatesEntries(t *testing.T) {
 		keys[i] = fmt.Sprint("key", i)
 	}
 	long := strings.Repeat("\u00e9", 5000)
-	if err := j.Add(auditlog.Action{What: "del", Keys: keys, Reason: long, Result: long}); err != nil {
+	if err := j.Add(auditlog.Action{Name: "del", Keys: keys, Reason: long, Result: long}); err != nil {
 		t.Fatal(err)
 	}
 	e := find(t, j, "key19", 1)[0]
@@ -136,7 +136,7 @@ func TestOpenAndAddMayRunConcurrently(t *testing.T) {
 				if err := j.Open("", "n1"); err != nil {
 					t.Error(err)
 				}
-				if err := j.Add(auditlog.Action{What: "delete"}); err != nil {
+				if err := j.Add(auditlog.Action{Name: "delete"}); err != nil {
 					t.Error(err)
 				}
 			}

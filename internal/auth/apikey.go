@@ -24,9 +24,9 @@ type APIKey struct {
 // String returns the name.
 func (k *APIKey) String() string { return k.Name }
 
-// May returns nil if k has the given right. Otherwise it returns an error that names the missing
-// right and the settings whose API keys have it.
-func (k *APIKey) May(right string) error {
+// CheckRight returns nil if k has the given right. Otherwise it returns an error that names the
+// missing right and the settings whose API keys have it.
+func (k *APIKey) CheckRight(right string) error {
 	if slices.Contains(k.Rights, right) {
 		return nil
 	}

@@ -55,7 +55,7 @@ func TestRightsOfAPIKeys(t *testing.T) {
 	} {
 		key := keys.Find(secret)
 		for _, right := range []string{auth.Read, auth.Push, auth.Admin} {
-			err := key.May(right)
+			err := key.CheckRight(right)
 			if want := slices.Contains(rights, right); (err == nil) != want {
 				t.Errorf("%v with the rights %v: May(%q) = %v", key, rights, right, err)
 			}

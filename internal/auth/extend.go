@@ -43,7 +43,7 @@ func (l lifespan) untilNextCheck(now time.Time) time.Duration {
 //
 // Extend fails like Admit. After message.ErrToken or message.ErrUnknownKey, the caller must close
 // the connection. After any other error, it is unknown whether the token is valid.
-func (t *Tokens) Extend(ctx context.Context, key string, pass message.Pass, idle time.Duration) (message.Pass, error) {
+func (t *Tokens) Extend(ctx context.Context, key string, pass message.VerifiedToken, idle time.Duration) (message.VerifiedToken, error) {
 	if _, isJWT := jwtExpiry(pass); isJWT {
 		return t.jwt.Extend(ctx, key, pass, idle)
 	}
@@ -53,21 +53,21 @@ func (t *Tokens) Extend(ctx context.Context, key string, pass message.Pass, idle
 	renewed := expires.Add(-lifetime)
 	switch {
 	case err != nil:
-		return message.Pass{}, fmt.Errorf("look at a token of %q again: %w", key, err)
+		return message.VerifiedToken{}, fmt.Errorf("look at a token of %q again: %w", key, err)
 	case !found:
-		return message.Pass{}, t.notFoundError(ctx, key)
+		return message.VerifiedToken{}, t.notFoundError(ctx, key)
 	case now.Before(used.Add(lifetime)) && (used.Sub(renewed) > lifetime/renewDivisor || !now.Before(expires)):
 		renewed = used
 		err = t.renew(ctx, key, pass.Hash, used)
 	case !now.Before(expires):
-		return message.Pass{}, message.ErrToken
+		return message.VerifiedToken{}, message.ErrToken
 	}
 	if errors.Is(err, message.ErrToken) {
-		return message.Pass{}, err
+		return message.VerifiedToken{}, err
 	}
 	if err != nil {
 		t.renewErrors.Add(1)
 	}
-	pass.Again = newLifespan(lifetime, renewed).untilNextCheck(now)
+	pass.RecheckIn = newLifespan(lifetime, renewed).untilNextCheck(now)
 	return pass, nil
 }

@@ -14,7 +14,7 @@ type connection struct {
 	t      *testing.T
 	tokens *auth.Tokens
 	clock  *fakeClock
-	pass   message.Pass
+	pass   message.VerifiedToken
 	used   time.Time // when the client last sent something
 }
 
@@ -33,7 +33,7 @@ func (c *connection) runUntilClosed(pause time.Duration, times int) time.Duratio
 	c.t.Helper()
 	start, next := c.clock.Now(), c.clock.Now().Add(pause)
 	for checks := 0; checks < 1000; checks++ {
-		at := c.clock.Now().Add(c.pass.Again)
+		at := c.clock.Now().Add(c.pass.RecheckIn)
 		for times > 0 && next.Before(at) {
 			c.used, next = next, next.Add(pause)
 			times--
@@ -89,7 +89,7 @@ func TestTokenInUseStaysValidAtOtherNodes(t *testing.T) {
 	register(t, b, "k", "a", time.Hour)
 	conn := connect(t, a, c, "a")
 	for range 10 {
-		c.advance(conn.pass.Again)
+		c.advance(conn.pass.RecheckIn)
 		pass, err := a.Extend(t.Context(), "k", conn.pass, time.Minute)
 		if err != nil {
 			t.Fatalf("Extend: %v", err)

@@ -30,24 +30,24 @@ const (
 
 // Admit checks a subscription token for key and returns a pass. It returns the same errors as
 // Connection. It does not check the token's user; the protocol may do that.
-func (j *JWT) Admit(ctx context.Context, key, token string) (message.Pass, error) {
+func (j *JWT) Admit(ctx context.Context, key, token string) (message.VerifiedToken, error) {
 	switch {
 	case token == "":
-		return message.Pass{}, message.ErrToken
+		return message.VerifiedToken{}, message.ErrToken
 	case !j.Enabled():
-		return message.Pass{}, withDetail(ErrNoKey, "jwt.hmac_secret, jwt.public_key and jwt.jwks_url are not set")
+		return message.VerifiedToken{}, withDetail(ErrNoKey, "jwt.hmac_secret, jwt.public_key and jwt.jwks_url are not set")
 	}
 	s, err := j.Subscription(ctx, token)
 	switch {
 	case err != nil:
-		return message.Pass{}, err
+		return message.VerifiedToken{}, err
 	case s.Key != key:
-		return message.Pass{}, withDetail(ErrOtherKey, "its claim channel is %q", s.Key)
+		return message.VerifiedToken{}, withDetail(ErrOtherKey, "its claim channel is %q", s.Key)
 	}
 	hash := sha256.Sum256([]byte(token))
 	binary.BigEndian.PutUint32(hash[passSignerOffset:], uint32(s.Signer))
 	if s.Expires.IsZero() {
-		return message.Pass{Hash: hash}, nil
+		return message.VerifiedToken{Hash: hash}, nil
 	}
 	return jwtPass(hash, s.Expires, j.now()), nil
 }
@@ -59,33 +59,33 @@ func (j *JWT) Admit(ctx context.Context, key, token string) (message.Pass, error
 func (j *JWT) IsWithdrawn(tag uint64) bool { return j.signers.isWithdrawn(Signer(uint32(tag))) }
 
 // jwtPass returns the pass for a token with the given digest. expires must be later than now.
-func jwtPass(digest [sha256.Size]byte, expires, now time.Time) message.Pass {
+func jwtPass(digest [sha256.Size]byte, expires, now time.Time) message.VerifiedToken {
 	binary.BigEndian.PutUint64(digest[passExpiresOffset:], uint64(expires.Unix()))
 	checksum := sha256.Sum256(digest[:passSealOffset])
 	copy(digest[passSealOffset:], checksum[:])
-	return message.Pass{Hash: digest, Again: min(expires.Sub(now), MaxLifetime)}
+	return message.VerifiedToken{Hash: digest, RecheckIn: min(expires.Sub(now), MaxLifetime)}
 }
 
 // Extend returns a new pass for a connection that got pass from Admit. Once the token has expired,
 // it fails with ErrExpired.
-func (j *JWT) Extend(_ context.Context, _ string, pass message.Pass, _ time.Duration) (message.Pass, error) {
+func (j *JWT) Extend(_ context.Context, _ string, pass message.VerifiedToken, _ time.Duration) (message.VerifiedToken, error) {
 	expires, ok := jwtExpiry(pass)
 	if !ok {
-		return message.Pass{}, message.ErrToken
+		return message.VerifiedToken{}, message.ErrToken
 	}
 	now := j.now()
 	switch {
 	case !now.Before(expires):
-		return message.Pass{}, ErrExpired
+		return message.VerifiedToken{}, ErrExpired
 	case j.IsWithdrawn(pass.Tag()):
-		return message.Pass{}, ErrWithdrawn
+		return message.VerifiedToken{}, ErrWithdrawn
 	}
 	return jwtPass(pass.Hash, expires, now), nil
 }
 
 // jwtExpiry returns when the token of pass expires. ok is false if the token is not a JWT or never
 // expires.
-func jwtExpiry(pass message.Pass) (expires time.Time, ok bool) {
+func jwtExpiry(pass message.VerifiedToken) (expires time.Time, ok bool) {
 	checksum := sha256.Sum256(pass.Hash[:passSealOffset])
 	if [passSealOffset]byte(checksum[:]) != [passSealOffset]byte(pass.Hash[passSealOffset:]) {
 		return time.Time{}, false
@@ -99,7 +99,7 @@ func (t *Tokens) AcceptJWTs(j *JWT) { t.jwt = j }
 
 // admitJWT checks a token that looks like a JWT. If the token is not a valid JWT, admitJWT also
 // looks it up in the store, because operators can register any text as a token.
-func (t *Tokens) admitJWT(ctx context.Context, key, token string) (message.Pass, error) {
+func (t *Tokens) admitJWT(ctx context.Context, key, token string) (message.VerifiedToken, error) {
 	pass, err := t.jwt.Admit(ctx, key, token)
 	if err == nil || len(token) > MaxTokenBytes {
 		return pass, err
@@ -107,7 +107,7 @@ func (t *Tokens) admitJWT(ctx context.Context, key, token string) (message.Pass,
 	registered, other := t.admitRegistered(ctx, key, token)
 	isUnknown := errors.Is(other, message.ErrToken) && !errors.Is(other, ErrExpired) || errors.Is(other, message.ErrUnknownKey)
 	if _, isJWT := t.jwt.Peek(token); isUnknown && (isJWT || t.jwt.Enabled()) {
-		return message.Pass{}, err // The JWT error is more specific.
+		return message.VerifiedToken{}, err // The JWT error is more specific.
 	}
 	return registered, other
 }

@@ -26,7 +26,7 @@ func TestSubscriptionTokenIsValidForItsKeyOnly(t *testing.T) {
 	wantCheck(t, tokens, "k", signHMAC(t, `{"sub":"42","channels":["k"]}`), message.ErrToken)
 	wantCheck(t, tokens, "k", signHMAC(t, `{"channel":"k","exp":1}`), auth.ErrExpired)
 	wantCheck(t, tokens, "k", token+"0", message.ErrToken)
-	if pass, err := tokens.Admit(t.Context(), "k", token); err != nil || pass.Tag() == 0 || pass.Again != 0 {
+	if pass, err := tokens.Admit(t.Context(), "k", token); err != nil || pass.Tag() == 0 || pass.RecheckIn != 0 {
 		t.Errorf("Admit = %+v, %v, want a pass that needs no further check", pass, err)
 	}
 	if n := s.writeCount(); n != 0 {
@@ -61,12 +61,12 @@ func TestConnectionEndsWhenJWTExpires(t *testing.T) {
 	token := signHMAC(t, `{"channel":"k","exp":1767229200}`)
 	s.readErr = message.ErrUnavailable // A JWT must not need the store.
 	conn := connect(t, tokens, c, token)
-	if got := conn.pass.Again; got != time.Hour {
+	if got := conn.pass.RecheckIn; got != time.Hour {
 		t.Errorf("the token is checked again after %v, want its lifetime, 1h", got)
 	}
 	c.advance(10 * time.Minute)
 	pass, err := tokens.Extend(t.Context(), "k", conn.pass, 0)
-	if err != nil || pass.Again != 50*time.Minute || pass.Hash != conn.pass.Hash {
+	if err != nil || pass.RecheckIn != 50*time.Minute || pass.Hash != conn.pass.Hash {
 		t.Errorf("Extend after 10 minutes = %+v, %v, want the same pass for 50 minutes", pass, err)
 	}
 	conn.pass = pass
@@ -94,7 +94,7 @@ func TestJWTsWithoutRegisteredTokens(t *testing.T) {
 	if _, err := j.Extend(t.Context(), "k", pass, 0); err != nil {
 		t.Errorf("Extend: %v", err)
 	}
-	if _, err := j.Extend(t.Context(), "k", message.Pass{Hash: [32]byte{1}}, 0); !errors.Is(err, message.ErrToken) {
+	if _, err := j.Extend(t.Context(), "k", message.VerifiedToken{Hash: [32]byte{1}}, 0); !errors.Is(err, message.ErrToken) {
 		t.Errorf("Extend of another token's pass = %v, want ErrToken", err)
 	}
 }

@@ -5,26 +5,26 @@ import (
 	"strings"
 )
 
-// Who is a class of clients that may perform an action on a key.
-type Who uint8
+// ClientClass is a class of clients that may perform an action on a key.
+type ClientClass uint8
 
 const (
-	Nobody  Who = iota // no client, only backends
-	Invited            // clients with a token for the key
-	Users              // clients with a connection token that names a user
+	Nobody       ClientClass = iota // no client, only backends
+	TokenHolders                    // clients with a token for the key
+	Users                           // clients with a connection token that names a user
 	Everybody
 )
 
-// Has reports whether a client belongs to w. user is the user in the client's connection token, or
-// "" if there is none. hasToken is true if the client has sent a token for the key.
-func (w Who) Has(user string, hasToken bool) bool {
-	return w == Everybody || w == Users && user != "" || w == Invited && hasToken
+// Includes reports whether a client belongs to w. user is the user in the client's connection
+// token, or "" if there is none. hasToken is true if the client has sent a token for the key.
+func (w ClientClass) Includes(user string, hasToken bool) bool {
+	return w == Everybody || w == Users && user != "" || w == TokenHolders && hasToken
 }
 
 // Rule says what clients may do with the keys that begin with Prefix.
 type Rule struct {
 	Prefix                      string
-	Subscribe, Publish, History Who
+	Subscribe, Publish, History ClientClass
 
 	// IgnoreMarkers means that "$" and "#" have no special meaning in these keys. See ForUser.
 	IgnoreMarkers bool
@@ -32,7 +32,7 @@ type Rule struct {
 
 // UsesToken reports whether a token for the key gives a client additional rights.
 func (r Rule) UsesToken() bool {
-	return r.Subscribe == Invited || r.Publish == Invited || r.History == Invited
+	return r.Subscribe == TokenHolders || r.Publish == TokenHolders || r.History == TokenHolders
 }
 
 // Rules are the access rules for clients of the Centrifuge protocol. The rule with the longest
@@ -60,9 +60,9 @@ func (r Rules) For(key string) (found Rule) {
 func (r Rules) ForUser(key, user string) Rule {
 	rule := r.For(key)
 	if !rule.IgnoreMarkers && rule.excludes(key, user) {
-		rule.Subscribe = min(rule.Subscribe, Invited)
-		rule.Publish = min(rule.Publish, Invited)
-		rule.History = min(rule.History, Invited)
+		rule.Subscribe = min(rule.Subscribe, TokenHolders)
+		rule.Publish = min(rule.Publish, TokenHolders)
+		rule.History = min(rule.History, TokenHolders)
 	}
 	return rule
 }
@@ -84,9 +84,9 @@ func (r Rule) excludes(key, user string) bool {
 	return true
 }
 
-// Else combines r with fallback rules. In the result, others apply only to keys that no rule of r
-// matches.
-func (r Rules) Else(others Rules) Rules {
+// WithFallback combines r with fallback rules. In the result, others apply only to keys that no
+// rule of r matches.
+func (r Rules) WithFallback(others Rules) Rules {
 	all := slices.Clone(r)
 	for _, other := range others {
 		isCovered := func(rule Rule) bool { return strings.HasPrefix(other.Prefix, rule.Prefix) }
@@ -103,7 +103,7 @@ const privatePrefix = "$"
 // DefaultRules returns the rules for keys that no configured rule matches. auth is the value of the
 // setting auth, "none" or "token". The default rules allow no client to publish.
 func DefaultRules(auth string) Rules {
-	private := Rule{Subscribe: Invited, History: Invited}
+	private := Rule{Subscribe: TokenHolders, History: TokenHolders}
 	if auth != "none" {
 		return Rules{private}
 	}

@@ -8,7 +8,7 @@ import (
 
 const (
 	nobody    = auth.Nobody
-	withToken = auth.Invited
+	withToken = auth.TokenHolders
 	users     = auth.Users
 	everybody = auth.Everybody
 )
@@ -65,7 +65,7 @@ func TestDefaultsAreForKeysWithoutARule(t *testing.T) {
 	defaults := auth.DefaultRules("none")
 	for _, tt := range []struct {
 		name, prefix, key string
-		want              auth.Who
+		want              auth.ClientClass
 	}{
 		{"rule for all keys", "", "$a", nobody},
 		{"rule for the same prefix", "$", "$a", nobody},
@@ -73,7 +73,7 @@ func TestDefaultsAreForKeysWithoutARule(t *testing.T) {
 		{"rule for a longer prefix that matches", "$a", "$a", nobody},
 		{"rule for other keys", "chat/", "news", everybody},
 	} {
-		rules := auth.Rules{{Prefix: tt.prefix}}.Else(defaults)
+		rules := auth.Rules{{Prefix: tt.prefix}}.WithFallback(defaults)
 		if got := rules.For(tt.key).Subscribe; got != tt.want {
 			t.Errorf("%s: For(%q).Subscribe = %d, want %d", tt.name, tt.key, got, tt.want)
 		}
@@ -88,15 +88,15 @@ func TestClientClassMembership(t *testing.T) {
 	for _, tt := range []struct {
 		user    string
 		invited bool
-		want    map[auth.Who]bool
+		want    map[auth.ClientClass]bool
 	}{
-		{"", false, map[auth.Who]bool{everybody: true}},
-		{"", true, map[auth.Who]bool{everybody: true, withToken: true}},
-		{"42", false, map[auth.Who]bool{everybody: true, users: true}},
-		{"42", true, map[auth.Who]bool{everybody: true, users: true, withToken: true}},
+		{"", false, map[auth.ClientClass]bool{everybody: true}},
+		{"", true, map[auth.ClientClass]bool{everybody: true, withToken: true}},
+		{"42", false, map[auth.ClientClass]bool{everybody: true, users: true}},
+		{"42", true, map[auth.ClientClass]bool{everybody: true, users: true, withToken: true}},
 	} {
-		for _, class := range []auth.Who{nobody, withToken, users, everybody} {
-			if got := class.Has(tt.user, tt.invited); got != tt.want[class] {
+		for _, class := range []auth.ClientClass{nobody, withToken, users, everybody} {
+			if got := class.Includes(tt.user, tt.invited); got != tt.want[class] {
 				t.Errorf("Who(%d).Has(%q, %v) = %v, want %v", class, tt.user, tt.invited, got, tt.want[class])
 			}
 		}

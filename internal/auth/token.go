@@ -145,41 +145,41 @@ func (t *Tokens) LogChecks(log *slog.Logger) { t.log = log }
 // A Tokens from NewSharedTokens may accept a token for up to CacheTime after another node revoked
 // it, unless Forget is called. Refusals always come from the store, never from the cache. A
 // connection stays open for as long as Extend allows, unless it is kicked.
-func (t *Tokens) Admit(ctx context.Context, key, token string) (message.Pass, error) {
+func (t *Tokens) Admit(ctx context.Context, key, token string) (message.VerifiedToken, error) {
 	if t.jwt != nil && LooksLikeJWT(token) {
 		return t.admitJWT(ctx, key, token)
 	}
 	return t.admitRegistered(ctx, key, token)
 }
 
-func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (message.Pass, error) {
+func (t *Tokens) admitRegistered(ctx context.Context, key, token string) (message.VerifiedToken, error) {
 	hash, now, revocations := hashOf(key, token), t.now(), t.cache.revocations.Load()
 	if recheckIn, isCached := t.cache.lookup(key, hash, now); isCached {
 		t.cachedChecks.Add(1)
-		return message.Pass{Hash: hash, Again: recheckIn}, nil
+		return message.VerifiedToken{Hash: hash, RecheckIn: recheckIn}, nil
 	}
 	lifetime, expires, found, err := t.store.Token(ctx, key, hash)
 	renewed := expires.Add(-lifetime)
 	switch {
 	case err != nil:
-		return message.Pass{}, fmt.Errorf("check a token of %q: %w", key, err)
+		return message.VerifiedToken{}, fmt.Errorf("check a token of %q: %w", key, err)
 	case !found:
-		return message.Pass{}, t.notFoundError(ctx, key)
+		return message.VerifiedToken{}, t.notFoundError(ctx, key)
 	case !now.Before(expires):
-		return message.Pass{}, ErrExpired
+		return message.VerifiedToken{}, ErrExpired
 	case now.Sub(renewed) > lifetime/renewDivisor:
 		renewed, err = now, t.renew(ctx, key, hash, now)
 	}
 	span := newLifespan(lifetime, renewed)
 	switch {
 	case errors.Is(err, message.ErrToken):
-		return message.Pass{}, err
+		return message.VerifiedToken{}, err
 	case err != nil:
 		t.renewErrors.Add(1)
 	default:
 		t.cache.put(key, cachedToken{hash, earlier(now.Add(CacheTime), renewed.Add(lifetime/renewDivisor)), span}, revocations, now)
 	}
-	return message.Pass{Hash: hash, Again: span.untilNextCheck(now)}, nil
+	return message.VerifiedToken{Hash: hash, RecheckIn: span.untilNextCheck(now)}, nil
 }
 
 func earlier(a, b time.Time) time.Time {

@@ -50,7 +50,7 @@ func (b *baselinePublisher) appendPushes(dst []byte, batch []push) (out []byte, 
 	dst = append(dst, 0, 0, 0, 0)
 	for _, p := range batch {
 		b.lastID = message.NextID(time.Now(), b.lastID)
-		dst = wire.Variant(0).Append(dst, "", &message.Message{Mid: b.lastID, Payload: p.payload})
+		dst = wire.Variant(0).Append(dst, "", &message.Message{ID: b.lastID, Payload: p.payload})
 	}
 	binary.LittleEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
 	return dst, 1

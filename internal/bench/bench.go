@@ -103,8 +103,8 @@ type Store string
 
 // The stores.
 const (
-	AsItComes Store = "default" // the server's default: disk for gopush, memory for redis-server
-	Memory    Store = "memory"  // lost when the process ends
-	Disk      Store = "disk"    // synced to disk
-	InRedis   Store = "redis"   // in a new redis-server without persistence
+	DefaultStore Store = "default" // the server's default: disk for gopush, memory for redis-server
+	Memory       Store = "memory"  // lost when the process ends
+	Disk         Store = "disk"    // synced to disk
+	InRedis      Store = "redis"   // in a new redis-server without persistence
 )

@@ -18,8 +18,8 @@ import (
 // shortStallTimeout is the value of Config.StallTimeout in tests that expect missing messages.
 const shortStallTimeout = 300 * time.Millisecond
 
-// loadConfig returns the base configuration of the tests: 10 messages, 3 connections and a window of
-// 2.
+// loadConfig returns the base configuration of the tests: 10 messages, 3 connections and a window
+// of 2.
 func loadConfig(f *fakeNode) bench.LoadConfig {
 	return bench.LoadConfig{
 		Config:      bench.Config{Subjects: []string{"gopush tcp"}, Target: &f.Target, Runs: 1},

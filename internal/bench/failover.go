@@ -10,7 +10,7 @@ import (
 type FailoverConfig struct {
 	Config
 	Registries  []string      // "static", "zookeeper" and "etcd", in turn
-	Ends        []string      // ways to stop the node, measured in turn: "kill" and "term"
+	StopMethods []string      // ways to stop the node, measured in turn: "kill" and "term"
 	Connections int           // clients on the node to stop, each with a key that this node owns
 	Publishers  int           // publishers on another node, each with one push in flight
 	Size        int           // payload size in bytes, at least MinPayload

@@ -20,7 +20,7 @@ func Failover(ctx context.Context, cfg FailoverConfig) (*FailoverReport, error) 
 	report := &FailoverReport{Connections: cfg.Connections, Publishers: cfg.Publishers, Session: cfg.Session.Seconds()}
 	for i := range max(1, cfg.Runs) {
 		for _, registry := range cfg.Registries {
-			for _, end := range cfg.Ends {
+			for _, end := range cfg.StopMethods {
 				f := failoverRun{cfg: &cfg, registry: registry, end: end}
 				run, err := f.run(ctx, fmt.Sprintf("%s, %s, run %d of %d", end, registry, i+1, max(1, cfg.Runs)))
 				if err != nil {

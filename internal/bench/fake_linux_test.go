@@ -170,7 +170,7 @@ func (f *fakeNode) add(key, id string, c net.Conn, v wire.Variant) {
 		f.t.Errorf("resume after %q: %v", id, err)
 	}
 	for n, m := range f.stored[key] {
-		if m.Mid > after {
+		if m.ID > after {
 			c.Write(f.alterResumed(n, frameOf(v|wire.Prev, &m)))
 		}
 	}
@@ -213,7 +213,7 @@ func (f *fakeNode) push(key string, payload []byte, stored bool) (n int) {
 	n = f.pushed[key]
 	f.pushed[key]++
 	f.mid += message.IDStep
-	m := message.Message{Mid: f.mid, Payload: payload}
+	m := message.Message{ID: f.mid, Payload: payload}
 	for i, c := range f.subscribers[key] {
 		if out := f.alterMessage(i, n, frameOf(f.protocol, &m)); out != nil {
 			c.Write(out)

@@ -22,9 +22,9 @@ type LoadConfig struct {
 	Random      bool // keys are chosen at random instead of in turn
 	Window      int  // maximum number of messages in flight; 0 means no limit
 	// messages per second, on a fixed schedule; 0 means as fast as Window allows
-	Rate  float64
-	Churn float64       // connections per second that disconnect and later resume; 0 means none
-	Away  time.Duration // how long those connections stay offline
+	Rate        float64
+	Churn       float64       // connections per second that disconnect and later resume; 0 means none
+	OfflineTime time.Duration // how long those connections stay offline
 	// Stalled is how many of the connections subscribe but never read. Each run is made first
 	// without and then with stalled connections. This requires Shared and a gopush node.
 	Stalled int
@@ -94,7 +94,7 @@ func (cfg *LoadConfig) report(runs []LoadRun) *LoadReport {
 	r := &LoadReport{
 		Connections: cfg.Connections, Keys: cfg.keyCount(), Publishers: cfg.Publishers, Pipelined: cfg.Pipelined,
 		Batch: cfg.Batch, Messages: cfg.Messages, Size: cfg.Size, Expire: cfg.Expire, Window: cfg.Window,
-		Rate: cfg.Rate, Churn: cfg.Churn, AwaySeconds: cfg.Away.Seconds(), Stalled: cfg.Stalled,
+		Rate: cfg.Rate, Churn: cfg.Churn, AwaySeconds: cfg.OfflineTime.Seconds(), Stalled: cfg.Stalled,
 		Runs: runs,
 	}
 	setBaselineRatios(runs)

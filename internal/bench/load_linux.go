@@ -136,7 +136,7 @@ func (l *loadRun) resetStats(ctx context.Context) error {
 	if l.cfg.Churn == 0 {
 		return nil
 	}
-	return l.coordinator.execute(ctx, command{Do: actionChurn, Rate: l.cfg.Churn, Away: l.cfg.Away})
+	return l.coordinator.execute(ctx, command{Do: actionChurn, Rate: l.cfg.Churn, Away: l.cfg.OfflineTime})
 }
 
 // finish returns the final tally. It first sends a last message to every connection, so that no

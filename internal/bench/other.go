@@ -32,5 +32,5 @@ func Keys(context.Context, KeysConfig) (*KeysReport, error) { return nil, errUns
 // error.
 func Failover(context.Context, FailoverConfig) (*FailoverReport, error) { return nil, errUnsupportedOS }
 
-// Work runs a worker for a measurement. On this system it returns an error.
-func Work(context.Context, io.Reader, io.Writer) error { return errUnsupportedOS }
+// RunWorker runs a worker for a measurement. On this system it returns an error.
+func RunWorker(context.Context, io.Reader, io.Writer) error { return errUnsupportedOS }

@@ -91,7 +91,7 @@ func TestResumeCountsTheBacklog(t *testing.T) {
 func mixedLoad(f *fakeNode) bench.LoadConfig {
 	cfg := loadConfig(f)
 	cfg.Window, cfg.Messages, cfg.Rate, cfg.Expire = 0, 40, 400, 60
-	cfg.Churn, cfg.Away = 200, 10*time.Millisecond
+	cfg.Churn, cfg.OfflineTime = 200, 10*time.Millisecond
 	return cfg
 }
 

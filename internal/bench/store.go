@@ -44,7 +44,7 @@ type StoreRun struct {
 // WriteTable writes the report as a human-readable table.
 func (r *StoreReport) WriteTable(w io.Writer) error {
 	fmt.Fprintf(w, "%s of %d bytes to %s, %d under way (%s, %d each), store: %s\n", plural(r.Messages, "message"), r.Size,
-		plural(r.Keys, "key"), r.Publishers*r.Batch, plural(r.Publishers, "publisher"), r.Batch, cmp.Or(r.Store, AsItComes))
+		plural(r.Keys, "key"), r.Publishers*r.Batch, plural(r.Publishers, "publisher"), r.Batch, cmp.Or(r.Store, DefaultStore))
 	columns := []column[StoreRun]{
 		{"pushes/s", "%.0f", func(run StoreRun) float64 { return run.PushesPerSecond }},
 		{"µs CPU/push", "%.2f", func(run StoreRun) float64 { return run.CPUPerPush }},

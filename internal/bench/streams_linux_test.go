@@ -294,7 +294,7 @@ func TestBlockedReadersCountMessages(t *testing.T) {
 func TestStoredWithRedis(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
-	for _, where := range []bench.Store{bench.AsItComes, bench.Memory, bench.Disk} {
+	for _, where := range []bench.Store{bench.DefaultStore, bench.Memory, bench.Disk} {
 		report, err := bench.Stored(t.Context(), bench.StoreConfig{
 			Config: bench.Config{Subjects: []string{"redis streams"}, Store: where},
 			Keys:   10, Publishers: 3, Batch: 8, Messages: 500, Size: 60,

@@ -92,9 +92,9 @@ func (c *childWorker) close() error {
 	return c.process.Wait()
 }
 
-// Work runs a worker for a measurement that another process controls. It reads commands from in,
-// writes reports to out, and returns when in ends.
-func Work(ctx context.Context, in io.Reader, out io.Writer) error {
+// RunWorker runs a worker for a measurement that another process controls. It reads commands from
+// in, writes reports to out, and returns when in ends.
+func RunWorker(ctx context.Context, in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	decoder := gob.NewDecoder(in)

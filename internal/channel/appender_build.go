@@ -76,7 +76,7 @@ func (a *appender) buildEntries(h *Hub, b *batch, w *keyBatch) (touched SinkSet)
 		if p.push.Expire > 0 || w.channel.receivers() > 0 {
 			newest = max(newest, p.id)
 		}
-		if err == nil && p.push.Mids != (message.Span{}) {
+		if err == nil && p.push.IDs != (message.IDRange{}) {
 			hideOvertaken(remaining[overtaken:], p.id)
 			overtaken = len(remaining)
 		}
@@ -115,7 +115,7 @@ func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner) {
 	b.entries = append(b.entries, store.Entry{
 		IdemKey: p.push.IdemKey, Trim: p.push.Trim, Owner: owner,
 		Message: message.Message{
-			Key: p.push.Key, Mid: p.id, Prev: prev, GID: p.push.GID, Expires: p.expires(), Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload,
+			Key: p.push.Key, ID: p.id, Prev: prev, GID: p.push.GID, Expires: p.expires(), Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload,
 		},
 	})
 	if p.arrived.Before(b.oldestPush) {

@@ -32,7 +32,7 @@ func (a *appender) applyResults(h *Hub, w *keyBatch) (touched SinkSet, conflict 
 // resolveConflict emits the messages that another node has stored for the channel's key, and then
 // lets the waiting pushes go on.
 func (a *appender) resolveConflict(h *Hub, at location) {
-	h.Stats.Fenced.Add(1)
+	h.Stats.Conflicts.Add(1)
 	ctx, cancel := h.loader.contextFor(h, at)
 	defer cancel()
 	at.bucket.mu.Lock()
@@ -124,7 +124,7 @@ func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.
 		h.relays.recentKeys.add(c.key, p.arrived)
 	}
 	if w.emitsLater {
-		p.acknowledge(e.Mid, true, c.allSubscribers())
+		p.acknowledge(e.ID, true, c.allSubscribers())
 		return 0
 	}
 	m := &e.Message
@@ -133,7 +133,7 @@ func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.
 		m = &posted
 	}
 	touched, subscribers := h.emitter.emit(c, m)
-	p.acknowledge(m.Mid, true, subscribers)
+	p.acknowledge(m.ID, true, subscribers)
 	return touched
 }
 
@@ -164,7 +164,7 @@ func firstError(err, firstErr error) error {
 func (c *Channel) markUnknown(id int64) {
 	x := c.ensureExtra()
 	if c.lowestUnknownID() == 0 {
-		x.unknownIDs = message.Span{First: id, Last: id}
+		x.unknownIDs = message.IDRange{First: id, Last: id}
 	}
 	x.unknownIDs.First, x.unknownIDs.Last = min(x.unknownIDs.First, id), max(x.unknownIDs.Last, id)
 	c.state |= outcomeUnknown

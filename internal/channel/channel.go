@@ -19,10 +19,10 @@ type Sink interface {
 	// whose token has one of the tags. The sink later sends the number of closed connections on the
 	// buffered channel named closed. Kick is called under the same rules as Post.
 	Kick(ch *Channel, ref uint32, tags []uint64, closed chan<- int)
-	// DisconnectForGap asks the sink to disconnect the subscribers of ch, because they have missed a stored
-	// message. They then resume, and get the message or a gap notice. Connections in a blocking
-	// read stay open, because they read the store themselves when the next message arrives. DisconnectForGap is
-	// called under the same rules as Post.
+	// DisconnectForGap asks the sink to disconnect the subscribers of ch, because they have missed a
+	// stored message. They then resume, and get the message or a gap notice. Connections in a blocking
+	// read stay open, because they read the store themselves when the next message arrives.
+	// DisconnectForGap is called under the same rules as Post.
 	DisconnectForGap(ch *Channel, ref uint32)
 	// Flush starts the delivery of the queued messages. It is called without locks, after one or
 	// more calls of Post.
@@ -125,7 +125,7 @@ type extra struct {
 
 	// unknownIDs is the range of the IDs whose messages may or may not be stored. It is valid while
 	// the state has outcomeUnknown.
-	unknownIDs message.Span
+	unknownIDs message.IDRange
 
 	// unclaimedDone is closed when the state appendingUnclaimed ends. It is nil unless a resume is
 	// waiting for that.
@@ -142,9 +142,9 @@ type extra struct {
 // Key returns the key of c, or the text of the pattern, which never changes.
 func (c *Channel) Key() string { return c.key }
 
-// Pattern reports whether c belongs to a pattern, which never changes. The messages posted for such
-// a channel are those of the matching keys.
-func (c *Channel) Pattern() bool { return c.isPattern }
+// IsPattern reports whether c belongs to a pattern, which never changes. The messages posted for
+// such a channel are those of the matching keys.
+func (c *Channel) IsPattern() bool { return c.isPattern }
 
 // ensureExtra returns c.extra, and allocates it if necessary.
 func (c *Channel) ensureExtra() *extra {

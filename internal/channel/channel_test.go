@@ -135,10 +135,10 @@ func testIDOrder(t *testing.T, instant bool) {
 			for i := range each {
 				expire := time.Duration(rand.IntN(2)) * time.Minute
 				r := publish(t, h, push("k", fmt.Sprint(p, i), expire))[0]
-				if r.Err != nil || r.Mid <= last || r.Stored != (expire > 0) || r.Subscribers != 2 {
+				if r.Err != nil || r.ID <= last || r.Stored != (expire > 0) || r.Subscribers != 2 {
 					t.Errorf("publisher %d, push %d: receipt %+v after ID %d", p, i, r, last)
 				}
-				last = r.Mid
+				last = r.ID
 			}
 		})
 	}
@@ -163,14 +163,14 @@ func checkChain(t *testing.T, got []message.Message, id int64) {
 func checkChainFrom(t *testing.T, got []message.Message, id, stored int64) {
 	t.Helper()
 	for i, m := range got {
-		if m.Mid <= id || m.Mid%message.IDStep != 0 {
-			t.Fatalf("message %d has ID %d after %d", i, m.Mid, id)
+		if m.ID <= id || m.ID%message.IDStep != 0 {
+			t.Fatalf("message %d has ID %d after %d", i, m.ID, id)
 		}
 		if m.Prev != stored {
 			t.Fatalf("message %d has prev %d, the last stored ID is %d", i, m.Prev, stored)
 		}
-		if id = m.Mid; m.Stored() {
-			stored = m.Mid
+		if id = m.ID; m.Stored() {
+			stored = m.ID
 		}
 	}
 }
@@ -220,8 +220,8 @@ func TestHighWaterMarkOutlivesLastSubscriber(t *testing.T) {
 	if n := h.Stats.Created.Load() - h.Stats.Deleted.Load(); n != 0 {
 		t.Errorf("%d keys subscribed, want 0", n)
 	}
-	if _, _, startID := subscribe(t, h, sinks[0], "k", 2); startID < r.Mid {
-		t.Errorf("start ID %d after ID %d", startID, r.Mid)
+	if _, _, startID := subscribe(t, h, sinks[0], "k", 2); startID < r.ID {
+		t.Errorf("start ID %d after ID %d", startID, r.ID)
 	}
 }
 
@@ -443,10 +443,10 @@ func TestIDsIncreaseAcrossRestartsAndClockSteps(t *testing.T) {
 		// The messages are unstored, so that the store has no record of them.
 		for range 10 {
 			r := publish(t, h, push("k", "live", 0))[0]
-			if r.Err != nil || r.Mid <= last {
+			if r.Err != nil || r.ID <= last {
 				t.Fatalf("after a clock step of %v: receipt %+v, the last ID was %d", step, r, last)
 			}
-			last = r.Mid
+			last = r.ID
 		}
 	}
 }
@@ -468,7 +468,7 @@ func TestIDsKeepUpWithTheClock(t *testing.T) {
 		now = now.Add(time.Hour)
 		mu.Unlock()
 		r := publish(t, h, push(fmt.Sprint(i), "x", expire))[0]
-		if r.Err != nil || r.Mid < message.IDAt(now) {
+		if r.Err != nil || r.ID < message.IDAt(now) {
 			t.Errorf("expire %v: receipt %+v at %d", expire, r, message.IDAt(now))
 		}
 	}
@@ -493,11 +493,11 @@ func TestIDsStayBelowTheLimitWhileItCannotBeRenewed(t *testing.T) {
 		now = now.Add(time.Minute)
 		mu.Unlock()
 		r := publish(t, h, push("k", "live", 0))[0]
-		if r.Err != nil || r.Mid <= last || r.Mid > s.limit.Load() {
+		if r.Err != nil || r.ID <= last || r.ID > s.limit.Load() {
 			t.Fatalf("receipt %+v after ID %d, the limit is %d", r, last, s.limit.Load())
 		}
-		last = r.Mid
-		if p := h.Position(); p >= publish(t, h, push(fmt.Sprint("fresh", now), "live", 0))[0].Mid {
+		last = r.ID
+		if p := h.Position(); p >= publish(t, h, push(fmt.Sprint("fresh", now), "live", 0))[0].ID {
 			t.Fatalf("Position() = %d is not below the ID of the next push", p)
 		}
 		if furthest := h.HighestID(); last > furthest {
@@ -512,7 +512,7 @@ func TestResumeReportsGaps(t *testing.T) {
 	h, _ := openHub(t, s, 1, nil)
 	var ids []int64
 	for i := range 5 {
-		ids = append(ids, publish(t, h, push("k", fmt.Sprint(i), time.Minute))[0].Mid)
+		ids = append(ids, publish(t, h, push("k", fmt.Sprint(i), time.Minute))[0].ID)
 	}
 	resume := func(id int64) channel.Page {
 		t.Helper()
@@ -560,8 +560,8 @@ func TestResumeWithoutBacklogReadsNoMessages(t *testing.T) {
 	s := &rangeCountingStore{Store: memory.New(memory.Config{})}
 	h, sinks := openHub(t, s, 1, nil)
 	subscribe(t, h, sinks[0], "k", 1)
-	last := publish(t, h, push("k", "stored", time.Minute))[0].Mid
-	unstored := publish(t, h, push("k", "live", 0))[0].Mid
+	last := publish(t, h, push("k", "stored", time.Minute))[0].ID
+	unstored := publish(t, h, push("k", "live", 0))[0].ID
 	for _, id := range []int64{last, unstored} {
 		p, err := h.Resume(t.Context(), "k", id, true)
 		if err != nil || len(p.Messages) != 0 || !p.Last || p.Gap || p.UpTo > id || s.ranges != 0 {
@@ -610,9 +610,9 @@ func TestStoreMayLoseUnacknowledgedMessage(t *testing.T) {
 	if r := publish(t, h, push("k", "next", time.Minute))[0]; r.Err != nil {
 		t.Fatalf("a push after the store has recovered: %v", r.Err)
 	}
-	got, err := s.Store.Range(t.Context(), "k", kept.Mid+1, math.MaxInt64, false, 0, 0)
-	if err != nil || len(got) != 1 || got[0].Prev != kept.Mid {
-		t.Errorf("stored after %d: %+v, %v; want one with that prev", kept.Mid, got, err)
+	got, err := s.Store.Range(t.Context(), "k", kept.ID+1, math.MaxInt64, false, 0, 0)
+	if err != nil || len(got) != 1 || got[0].Prev != kept.ID {
+		t.Errorf("stored after %d: %+v, %v; want one with that prev", kept.ID, got, err)
 	}
 }
 
@@ -623,7 +623,7 @@ type phantomStore struct {
 }
 
 func (l *phantomStore) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
-	if len(l.phantom) > 0 && l.phantom[0].Mid >= from {
+	if len(l.phantom) > 0 && l.phantom[0].ID >= from {
 		return l.phantom, nil
 	}
 	return l.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
@@ -632,7 +632,7 @@ func (l *phantomStore) Range(ctx context.Context, key string, from, to int64, re
 func (l *phantomStore) Info(ctx context.Context, key string) (store.Info, error) {
 	info, err := l.Store.Info(ctx, key)
 	if len(l.phantom) > 0 {
-		info.Last = l.phantom[0].Mid
+		info.Last = l.phantom[0].ID
 	}
 	return info, err
 }

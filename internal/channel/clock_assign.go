@@ -37,10 +37,10 @@ const (
 func (c *Channel) newestID() int64 { return max(c.highWater, c.lastStored) }
 
 // assign assigns p an ID above newest, the highest ID of its key. It fails with errIDLimit if the
-// ID limit must be raised first, and with message.ErrIDTooLow or message.ErrIDAhead if an explicit ID
-// is not acceptable. The caller holds the bucket's lock.
+// ID limit must be raised first, and with message.ErrIDTooLow or message.ErrIDAhead if an explicit
+// ID is not acceptable. The caller holds the bucket's lock.
 func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time) error {
-	if p.push.Mids != (message.Span{}) {
+	if p.push.IDs != (message.IDRange{}) {
 		return p.assignExplicit(newest, now)
 	}
 	if p.isStored() && k.inCluster && k.isLagging(now) {
@@ -139,12 +139,12 @@ func (k *idClock) assignAfter(newest int64, p *pendingPush) error {
 
 // assignExplicit assigns p the lowest ID in its requested range that is above newest.
 func (p *pendingPush) assignExplicit(newest int64, now time.Time) error {
-	id := max(p.push.Mids.First, newest+1)
+	id := max(p.push.IDs.First, newest+1)
 	if id > maxExactID {
 		id = alignID(id + message.IDStep - 1)
 	}
 	switch {
-	case id > p.push.Mids.Last:
+	case id > p.push.IDs.Last:
 		return fmt.Errorf("%w, which is %s", message.ErrIDTooLow, message.FormatID(newest))
 	case id > maxExplicitID(now):
 		return fmt.Errorf("%w: %s, more than %v", message.ErrIDAhead, message.FormatID(id), maxIDAhead)
@@ -164,7 +164,7 @@ func (at location) requiredLimit(now time.Time) int64 {
 	hasSubscribers := at.channel.receivers() > 0
 	for _, p := range at.channel.extra.queue {
 		need += message.IDStep
-		keyID = max(keyID+message.IDStep, min(p.push.Mids.Last, limit))
+		keyID = max(keyID+message.IDStep, min(p.push.IDs.Last, limit))
 		if p.push.Expire == 0 && hasSubscribers {
 			need = max(need, keyID)
 		}

@@ -21,7 +21,7 @@ func streamID(ms, seq int64) int64 { return ms*10_000 + seq }
 // explicitPush returns a push that asks for an ID between first and last.
 func explicitPush(key, payload string, first, last int64) message.Push {
 	p := push(key, payload, time.Minute)
-	p.Mids = message.Span{First: first, Last: last}
+	p.IDs = message.IDRange{First: first, Last: last}
 	return p
 }
 
@@ -69,7 +69,7 @@ func TestExplicitIDs(t *testing.T) {
 		{"as far ahead as may be", streamID(nowMS, 0) + 36_000_000_000, streamID(nowMS, 0) + 36_000_000_000, streamID(nowMS, 0) + 36_000_000_000, nil},
 	} {
 		r := publish(t, h, explicitPush("k", "x", row.first, row.last))[0]
-		if !errors.Is(r.Err, row.err) || r.Err == nil && (r.Mid != row.want || !r.Stored) {
+		if !errors.Is(r.Err, row.err) || r.Err == nil && (r.ID != row.want || !r.Stored) {
 			t.Errorf("%s: %+v, want %d, %v", row.name, r, row.want, row.err)
 		}
 	}
@@ -86,10 +86,10 @@ func checkStoredChain(t *testing.T, h *channel.Hub, key string, count int, poste
 	}
 	last := int64(0)
 	for i, m := range stored {
-		if m.Prev != last || posted[i].Mid != m.Mid {
-			t.Errorf("message %d has ID %d and prev %d; posted ID %d after %d", i, m.Mid, m.Prev, posted[i].Mid, last)
+		if m.Prev != last || posted[i].ID != m.ID {
+			t.Errorf("message %d has ID %d and prev %d; posted ID %d after %d", i, m.ID, m.Prev, posted[i].ID, last)
 		}
-		last = m.Mid
+		last = m.ID
 	}
 }
 
@@ -98,17 +98,17 @@ func TestExplicitIDBelowHighWaterMarkIsRefused(t *testing.T) {
 	clock := newClock()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, clock.install)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
-	unstored := publish(t, h, push("k", "live", 0))[0].Mid
+	unstored := publish(t, h, push("k", "live", 0))[0].ID
 	if r := publish(t, h, explicitPush("k", "x", unstored-4, unstored-4))[0]; !errors.Is(r.Err, message.ErrIDTooLow) {
 		t.Errorf("below an unstored message: %+v, want %v", r, message.ErrIDTooLow)
 	}
 	if r := publish(t, h, explicitPush("k", "x", unstored+4, unstored+4))[0]; r.Err != nil || r.Subscribers != 1 {
 		t.Errorf("above it: %+v", r)
 	}
-	if got := sinks[0].postedTo(c); len(got) != 2 || got[1].Mid != unstored+4 {
+	if got := sinks[0].postedTo(c); len(got) != 2 || got[1].ID != unstored+4 {
 		t.Errorf("posted %+v", got)
 	}
-	if r := publish(t, h, message.Push{Key: "k", Mids: message.Span{First: unstored + 8, Last: unstored + 8}})[0]; !errors.Is(r.Err, message.ErrIDTooLow) {
+	if r := publish(t, h, message.Push{Key: "k", IDs: message.IDRange{First: unstored + 8, Last: unstored + 8}})[0]; !errors.Is(r.Err, message.ErrIDTooLow) {
 		t.Errorf("unstored push: %+v, want %v", r, message.ErrIDTooLow)
 	}
 }
@@ -125,13 +125,13 @@ func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 		t.Fatal(r.Err)
 	}
 	next := publish(t, h, push("k", "next", time.Minute))[0]
-	if next.Err != nil || next.Mid <= ahead {
+	if next.Err != nil || next.ID <= ahead {
 		t.Errorf("the next push of the key: %+v after %d", next, ahead)
 	}
 	others := func(h *channel.Hub, limit int64) {
 		t.Helper()
 		for i := range 2000 { // enough keys to put several into each bucket
-			if r := publish(t, h, push(fmt.Sprint(i), "x", time.Duration(i%2)*time.Minute))[0]; r.Err != nil || r.Mid > limit {
+			if r := publish(t, h, push(fmt.Sprint(i), "x", time.Duration(i%2)*time.Minute))[0]; r.Err != nil || r.ID > limit {
 				t.Fatalf("another key: %+v, the clock is at %d", r, clock.id())
 			}
 		}
@@ -143,8 +143,8 @@ func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 	again, _ := openHub(t, s, 0, clock.install)
 	// After a restart, IDs begin above the stored ID limit, which is 10 s ahead of the clock.
 	others(again, clock.id()+11*10_000_000)
-	if r := publish(t, again, push("k", "after a restart", time.Minute))[0]; r.Err != nil || r.Mid <= next.Mid {
-		t.Errorf("after a restart: %+v after %d", r, next.Mid)
+	if r := publish(t, again, push("k", "after a restart", time.Minute))[0]; r.Err != nil || r.ID <= next.ID {
+		t.Errorf("after a restart: %+v after %d", r, next.ID)
 	}
 }
 
@@ -165,10 +165,10 @@ func TestUnstoredIDAheadOfClockIsNotReused(t *testing.T) {
 			c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 			for _, expire := range []time.Duration{time.Minute, 0, 0} {
 				r := publish(t, h, push("k", "x", expire))[0]
-				if r.Err != nil || r.Mid <= last || r.Subscribers != 1 {
+				if r.Err != nil || r.ID <= last || r.Subscribers != 1 {
 					t.Fatalf("after %d restarts: %+v after ID %d", restarts, r, last)
 				}
-				last = r.Mid
+				last = r.ID
 			}
 			h.Unsubscribe(sinks[0].id, c)
 		}
@@ -188,12 +188,12 @@ func TestUnstoredPushAboveTheLimitFails(t *testing.T) {
 	subscribe(t, h, sinks[0], "k", 1)
 	ahead := clock.id() + 36_000_000_000
 	r := publish(t, h, explicitPush("k", "ahead", ahead, ahead), push("k", "next", time.Minute), push("k", "live", 0), push("k", "skipped", time.Minute))
-	if r[0].Err != nil || r[1].Err != nil || r[1].Mid <= ahead || !errors.Is(r[2].Err, message.ErrUnavailable) || !errors.Is(r[3].Err, message.ErrSkipped) {
+	if r[0].Err != nil || r[1].Err != nil || r[1].ID <= ahead || !errors.Is(r[2].Err, message.ErrUnavailable) || !errors.Is(r[3].Err, message.ErrSkipped) {
 		t.Errorf("receipts %+v", r)
 	}
 	s.fail.Store(false)
 	r = publish(t, h, push("k", "live", 0), push("k", "stored", time.Minute))
-	if r[0].Err != nil || r[1].Err != nil || r[1].Mid <= r[0].Mid {
+	if r[0].Err != nil || r[1].Err != nil || r[1].ID <= r[0].ID {
 		t.Errorf("when the limit can be moved: %+v", r)
 	}
 }
@@ -212,13 +212,13 @@ func TestExplicitIDsAreEmittedInOrder(t *testing.T) {
 				one := push("k", fmt.Sprint(p, i), time.Duration(p%3)*time.Minute)
 				if p%3 == 2 {
 					from := message.IDAt(time.Now()) + int64(i%40-20)*10_000
-					one.Mids = message.Span{First: from, Last: from + 10_000}
+					one.IDs = message.IDRange{First: from, Last: from + 10_000}
 				}
 				switch r := publish(t, h, one)[0]; {
 				case r.Err == nil:
 					accepted.Add(1)
-				case one.Mids == (message.Span{}) || !errors.Is(r.Err, message.ErrIDTooLow):
-					t.Errorf("push of %+v: %v", one.Mids, r.Err)
+				case one.IDs == (message.IDRange{}) || !errors.Is(r.Err, message.ErrIDTooLow):
+					t.Errorf("push of %+v: %v", one.IDs, r.Err)
 				}
 			}
 		})
@@ -241,7 +241,7 @@ func TestPushesAfterIDAheadOfClockGetHigherIDs(t *testing.T) {
 	ahead := clock.id() + 36_000_000_000
 	r := publish(t, h, explicitPush("k", "1", ahead-8, ahead-8), push("k", "2", 0), explicitPush("k", "3", ahead-8, ahead), push("k", "4", time.Minute))
 	for i := range r {
-		if r[i].Err != nil || r[i].Mid != ahead-8+int64(i)*message.IDStep {
+		if r[i].Err != nil || r[i].ID != ahead-8+int64(i)*message.IDStep {
 			t.Errorf("receipt %d: %+v, want ID %d", i, r[i], ahead-8+int64(i)*message.IDStep)
 		}
 	}
@@ -298,8 +298,8 @@ func TestSubscriberDuringAppendGetsMessagesInOrder(t *testing.T) {
 				s.answer <- keepResults
 				wg.Wait()
 				got := sinks[0].postedTo(c)
-				if payloads(got) != row.want || got[0].Mid <= startID {
-					t.Errorf("posted %q, the first with ID %d after start ID %d; want %q", payloads(got), got[0].Mid, startID, row.want)
+				if payloads(got) != row.want || got[0].ID <= startID {
+					t.Errorf("posted %q, the first with ID %d after start ID %d; want %q", payloads(got), got[0].ID, startID, row.want)
 				}
 			})
 		})
@@ -320,11 +320,11 @@ func TestLimitIsRaisedForPatternSubscribers(t *testing.T) {
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	p, _ := subscribePattern(t, h, sinks[0], "k*", 2)
 	publish(t, h, explicitPush("k", "stored", last-message.IDStep, last-message.IDStep))
-	if r := publish(t, h, push("k", "live", 0))[0]; r.Mid != last {
+	if r := publish(t, h, push("k", "live", 0))[0]; r.ID != last {
 		t.Fatalf("an unstored message behind %d: %+v, want the last ID below the limit", last-message.IDStep, r)
 	}
 	h.Unsubscribe(sinks[0].id, c)
-	if r := publish(t, h, push("k", "more", 0))[0]; r.Err != nil || r.Mid <= last {
+	if r := publish(t, h, push("k", "more", 0))[0]; r.Err != nil || r.ID <= last {
 		t.Errorf("the next one: %+v, want an ID above %d", r, last)
 	}
 	if got := payloads(sinks[0].postedTo(p)); got != "stored live more" {

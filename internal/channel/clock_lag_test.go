@@ -60,11 +60,11 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 
 				last := max(start, position)
 				for _, r := range publish(t, h, push("k", "1", time.Hour), push("k", "2", time.Hour)) {
-					if r.Err != nil || r.Mid <= last {
+					if r.Err != nil || r.ID <= last {
 						t.Errorf("a stored push returned %+v, want an ID above %d (start ID %d, position %d)",
 							r, last, start, position)
 					}
-					last = max(last, r.Mid)
+					last = max(last, r.ID)
 				}
 			})
 		})

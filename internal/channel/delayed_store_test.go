@@ -178,9 +178,9 @@ func (s *recordingStore) Append(ctx context.Context, entries []store.Entry) []er
 	results := s.Store.Append(ctx, entries)
 	for i, err := range results {
 		if err == nil {
-			s.ids = append(s.ids, entries[i].Mid)
+			s.ids = append(s.ids, entries[i].ID)
 			if time.Until(entries[i].Expires) > time.Minute {
-				s.lastingIDs = append(s.lastingIDs, entries[i].Mid)
+				s.lastingIDs = append(s.lastingIDs, entries[i].ID)
 			}
 		}
 	}
@@ -232,7 +232,7 @@ func testDelayedCalls(t *testing.T, numNodes int, seed uint64) {
 		}
 	}
 	for i := range nodes {
-		nodes[i].process.Load().hub.Look("k")
+		nodes[i].process.Load().hub.Resync("k")
 	}
 	time.Sleep(20 * time.Second)
 	close(ended)
@@ -277,7 +277,7 @@ func (n *crashingNode) injectFaults(t *testing.T) {
 		time.Sleep(p.store.randomDuration(5 * time.Second))
 		switch p.store.randomDuration(4) {
 		case 0:
-			p.hub.Look("k")
+			p.hub.Resync("k")
 		case 1:
 			p.hub.UpdateOwnership()
 		default:
@@ -332,8 +332,8 @@ type roamingClient struct {
 }
 
 func (d *roamingClient) receive(m *message.Message) {
-	if m.Mid > d.last {
-		d.last, d.received[m.Mid] = m.Mid, true
+	if m.ID > d.last {
+		d.last, d.received[m.ID] = m.ID, true
 	}
 }
 
@@ -405,19 +405,19 @@ func (p *process) check(t *testing.T, stored, lasting []int64) {
 	slices.Sort(stored)
 	seen := p.sink.postedTo(p.channel)
 	for i, m := range seen {
-		if i > 0 && m.Mid <= seen[i-1].Mid {
-			t.Errorf("%d %q comes after %d", m.Mid, m.Payload, seen[i-1].Mid)
+		if i > 0 && m.ID <= seen[i-1].ID {
+			t.Errorf("%d %q comes after %d", m.ID, m.Payload, seen[i-1].ID)
 		}
 		prev := int64(0)
-		if at, _ := slices.BinarySearch(stored, m.Mid); at > 0 {
+		if at, _ := slices.BinarySearch(stored, m.ID); at > 0 {
 			prev = stored[at-1]
 		}
 		if m.Prev != prev {
-			t.Errorf("%d %q has prev %d, want %d", m.Mid, m.Payload, m.Prev, prev)
+			t.Errorf("%d %q has prev %d, want %d", m.ID, m.Payload, m.Prev, prev)
 		}
 	}
 	for _, id := range lasting {
-		at, found := slices.BinarySearchFunc(seen, id, func(m message.Message, id int64) int { return cmp.Compare(m.Mid, id) })
+		at, found := slices.BinarySearchFunc(seen, id, func(m message.Message, id int64) int { return cmp.Compare(m.ID, id) })
 		if !found && id > p.startID {
 			t.Errorf("%d is stored, and was not posted after %d others", id, at)
 		}

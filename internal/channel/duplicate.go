@@ -19,7 +19,7 @@ import (
 func originalID(err error) (original int64) {
 	var d *store.DuplicateError
 	if err != nil && errors.As(err, &d) {
-		return d.Mid
+		return d.ID
 	}
 	return 0
 }
@@ -29,7 +29,7 @@ func (p *pendingPush) markDuplicate(id int64) { p.isDuplicate, p.id = true, id }
 
 // acknowledgeDuplicate acknowledges p as a duplicate.
 func (p *pendingPush) acknowledgeDuplicate() {
-	*p.receipt = message.Receipt{Mid: p.id, Stored: true, Duplicate: true}
+	*p.receipt = message.Receipt{ID: p.id, Stored: true, Duplicate: true}
 	p.call.completeOne()
 }
 

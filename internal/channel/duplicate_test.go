@@ -28,7 +28,7 @@ func idempotentPush(idemKey, key, payload string) message.Push {
 func formatReceipts(receipts []message.Receipt, firsts ...int64) string {
 	var all []string
 	for _, r := range receipts {
-		one := fmt.Sprint(slices.Index(firsts, r.Mid))
+		one := fmt.Sprint(slices.Index(firsts, r.ID))
 		switch {
 		case r.Err != nil:
 			one = r.Err.Error()
@@ -52,7 +52,7 @@ func TestRepeatedPushGetsOriginalID(t *testing.T) {
 				t.Fatalf("the first receipt is %+v", first)
 			}
 			again := publish(t, h, idempotentPush("a", "k", "another"))[0]
-			if want := (message.Receipt{Mid: first.Mid, Stored: true, Duplicate: true}); again != want {
+			if want := (message.Receipt{ID: first.ID, Stored: true, Duplicate: true}); again != want {
 				t.Errorf("the receipt of a repeated push = %+v, want %+v", again, want)
 			}
 			if other := publish(t, h, idempotentPush("a", "l", "other"))[0]; other.Err != nil || other.Duplicate {
@@ -87,7 +87,7 @@ func TestPushesAfterADuplicateAreStored(t *testing.T) {
 		if string(m.Payload) != fmt.Sprint(i) {
 			t.Errorf("message %d is %q", i, m.Payload)
 		}
-		posted = append(posted, m.Mid)
+		posted = append(posted, m.ID)
 	}
 	want := "0, 1, 2, 0 again, 3, 4, 1 again, 5, 6, 4 again, 7, 8, 2 again"
 	if got := formatReceipts(all, posted...); got != want || len(posted) != 9 {
@@ -143,7 +143,7 @@ func TestRetryAfterUnknownOutcomeIsADuplicate(t *testing.T) {
 	}
 	again := publish(t, h, idempotentPush("a", "k", "0"), idempotentPush("b", "k", "1"))
 	got := sinks[0].postedTo(c)
-	if len(got) != 2 || formatReceipts(again, got[0].Mid, got[1].Mid) != "0 again, 1" {
+	if len(got) != 2 || formatReceipts(again, got[0].ID, got[1].ID) != "0 again, 1" {
 		t.Fatalf("%+v, posted %v: want the first message, found in the store, and the second", again, got)
 	}
 	checkChain(t, got, startID)
@@ -163,7 +163,7 @@ func TestDuplicateEmitsOriginalOfAnotherOwner(t *testing.T) {
 	first := publish(t, one, idempotentPush("a", "k", "1"))[0]
 	again := publish(t, h, idempotentPush("a", "k", "1"), idempotentPush("b", "k", "2"))
 	got := sinks[0].postedTo(c)
-	if first.Err != nil || len(got) != 3 || again[0].Mid != first.Mid || !again[0].Duplicate || again[1].Mid != got[2].Mid {
+	if first.Err != nil || len(got) != 3 || again[0].ID != first.ID || !again[0].Duplicate || again[1].ID != got[2].ID {
 		t.Fatalf("%+v, then %+v, posted %v", first, again, got)
 	}
 	checkChain(t, got, startID)
@@ -195,7 +195,7 @@ func TestConcurrentPushesWithOneKeyAreStoredOnce(t *testing.T) {
 			if !receipts[i][r].Duplicate {
 				stored++
 			}
-			if receipts[i][r].Err != nil || receipts[i][r].Mid != receipts[0][r].Mid {
+			if receipts[i][r].Err != nil || receipts[i][r].ID != receipts[0][r].ID {
 				t.Errorf("push %d: %+v and %+v", r, receipts[i][r], receipts[0][r])
 			}
 		}
@@ -305,7 +305,7 @@ func pushUntilAcknowledged(t *testing.T, hubs []*channel.Hub, pusher, call int, 
 			switch {
 			case r.Err != nil:
 				left = append(left, pushes[i])
-			case r.Mid == 0 || !r.Stored:
+			case r.ID == 0 || !r.Stored:
 				t.Errorf("receipt %+v", r)
 			}
 		}
@@ -335,9 +335,9 @@ func checkStoredOnce(t *testing.T, key string, found []message.Message, pushers 
 			last[pusher] = name
 		}
 		if m.Prev != prev {
-			t.Errorf("%s has %d after %d with prev %d", key, m.Mid, prev, m.Prev)
+			t.Errorf("%s has %d after %d with prev %d", key, m.ID, prev, m.Prev)
 		}
-		prev = m.Mid
+		prev = m.ID
 	}
 }
 
@@ -347,10 +347,10 @@ func checkPosted(t *testing.T, got []message.Message) {
 	seen := map[string]bool{}
 	last := int64(0)
 	for _, m := range got {
-		if m.Mid <= last || seen[string(m.Payload)] && !strings.HasPrefix(string(m.Payload), "wakes") {
-			t.Errorf("%q with ID %d is posted after %d", m.Payload, m.Mid, last)
+		if m.ID <= last || seen[string(m.Payload)] && !strings.HasPrefix(string(m.Payload), "wakes") {
+			t.Errorf("%q with ID %d is posted after %d", m.Payload, m.ID, last)
 		}
 		seen[string(m.Payload)] = true
-		last = m.Mid
+		last = m.ID
 	}
 }

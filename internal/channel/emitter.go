@@ -31,13 +31,13 @@ func (e *emitter) emit(c *Channel, m *message.Message) (touched SinkSet, subscri
 // the push has already done so. The caller holds the bucket's lock.
 func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, emitted bool) {
 	if m.Stored() {
-		c.lastStored = max(c.lastStored, m.Mid)
+		c.lastStored = max(c.lastStored, m.ID)
 	}
-	if m.Mid <= c.highWater {
+	if m.ID <= c.highWater {
 		e.stats.Late.Add(1)
 		return 0, false
 	}
-	c.highWater = m.Mid
+	c.highWater = m.ID
 	c.state |= hasEmitted
 	c.eachSlot(func(s slot) {
 		e.sinks[s.sink].Post(c, s.ref, m)
@@ -56,11 +56,11 @@ func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 		return e.emitToPatterns(p)
 	}
 	if c.state&loaded == 0 {
-		e.stats.Unresolved.Add(1) // the store cannot be read, but the message is still delivered
+		e.stats.PrevUnknown.Add(1) // the store cannot be read, but the message is still delivered
 	}
-	m := &message.Message{Key: p.push.Key, Mid: p.id, Prev: c.lastStored, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
+	m := &message.Message{Key: p.push.Key, ID: p.id, Prev: c.lastStored, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
 	touched, subscribers := e.emit(c, m)
-	p.acknowledge(m.Mid, false, subscribers)
+	p.acknowledge(m.ID, false, subscribers)
 	return touched
 }
 
@@ -70,7 +70,7 @@ func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 func (e *emitter) emitToPatterns(p *pendingPush) (touched SinkSet) {
 	subscribers := 0
 	if e.patterns.matches(p.push.Key) {
-		m := &message.Message{Key: p.push.Key, Mid: p.id, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
+		m := &message.Message{Key: p.push.Key, ID: p.id, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
 		touched, subscribers = e.postPatterns(m)
 	}
 	p.acknowledge(p.id, false, subscribers)
@@ -133,7 +133,7 @@ func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool
 		touched |= e.disconnectForGap(c)
 	}
 	for i := range found {
-		touched |= e.emitHeld(c, found[i].Mid)
+		touched |= e.emitHeld(c, found[i].ID)
 		posted, _ := e.emitToKey(c, &found[i])
 		touched |= posted
 	}
@@ -172,7 +172,7 @@ func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool)
 // emitFromFeed emits m, which the key's owner has sent, unless the channel is already past its ID.
 // The caller holds the bucket's lock.
 func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet) {
-	if m.Mid <= c.highWater {
+	if m.ID <= c.highWater {
 		return 0
 	}
 	// If m.Prev is new to the channel, the subscribers have missed the stored message before m.
@@ -193,7 +193,7 @@ func (e *emitter) emitHeld(c *Channel, below int64) (touched SinkSet) {
 	if x == nil {
 		return 0
 	}
-	for len(x.held) > 0 && x.held[0].Mid < below {
+	for len(x.held) > 0 && x.held[0].ID < below {
 		m := x.held[0]
 		x.held[0] = nil
 		x.held, x.heldBytes = x.held[1:], x.heldBytes-len(m.Payload)
@@ -211,7 +211,7 @@ func (e *emitter) disconnectForGap(c *Channel) (touched SinkSet) {
 	if c.receivers() == 0 {
 		return 0
 	}
-	e.stats.Torn.Add(1)
+	e.stats.GapDisconnects.Add(1)
 	c.eachSlot(func(s slot) {
 		e.sinks[s.sink].DisconnectForGap(c, s.ref)
 		touched.add(s.sink)

@@ -98,7 +98,7 @@ func openOwner(t *testing.T, backend store.Store, name string) (*channel.Hub, *s
 // pushAhead returns a push that asks for an ID ahead of the clock.
 func pushAhead(key, payload string, by time.Duration) message.Push {
 	p, id := push(key, payload, time.Hour), message.IDAt(time.Now().Add(by))
-	p.Mids = message.Span{First: id, Last: id + 1000}
+	p.IDs = message.IDRange{First: id, Last: id + 1000}
 	return p
 }
 
@@ -294,8 +294,8 @@ func TestUnstoredIDBelowUnknownAppendRespectsLimit(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if r.Err == nil && r.Mid > limit {
-			t.Errorf("an unstored message has ID %d, and the limit is %d", r.Mid, limit)
+		if r.Err == nil && r.ID > limit {
+			t.Errorf("an unstored message has ID %d, and the limit is %d", r.ID, limit)
 		}
 	})
 }

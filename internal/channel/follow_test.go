@@ -20,7 +20,7 @@ func follow(t *testing.T, h *channel.Hub, s *sink, key string, spare uint32) (c 
 func TestBlockingReadGetsStoredMessages(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 2, nil)
-	before := publish(t, h, push("k", "before", time.Minute))[0].Mid
+	before := publish(t, h, push("k", "before", time.Minute))[0].ID
 	if _, _, known := follow(t, h, sinks[0], "other", 2); known {
 		t.Error("Follow knows the last ID of a key that was not loaded")
 	}
@@ -28,15 +28,15 @@ func TestBlockingReadGetsStoredMessages(t *testing.T) {
 	if !known || last != before {
 		t.Errorf("Follow knows the last ID of a key that was just pushed to: %v, %d, want %d", known, last, before)
 	}
-	if r := publish(t, h, push("k", "live", 0))[0]; r.Err != nil || r.Subscribers != 0 || r.Mid <= before {
+	if r := publish(t, h, push("k", "live", 0))[0]; r.Err != nil || r.Subscribers != 0 || r.ID <= before {
 		t.Errorf("an unstored push to a key that is only followed: %+v", r)
 	}
 	stored := publish(t, h, push("k", "stored", time.Minute))[0]
 	if stored.Err != nil || stored.Subscribers != 0 {
 		t.Errorf("a stored push to a key that is only followed: %+v", stored)
 	}
-	if again, last, known := follow(t, h, sinks[1], "k", 1); again != c || last != stored.Mid || !known {
-		t.Errorf("Follow = %v, last %d, known %v; want the same channel, %d, true", again == c, last, known, stored.Mid)
+	if again, last, known := follow(t, h, sinks[1], "k", 1); again != c || last != stored.ID || !known {
+		t.Errorf("Follow = %v, last %d, known %v; want the same channel, %d, true", again == c, last, known, stored.ID)
 	}
 	if got := payloads(sinks[0].postedTo(c)); got != "stored" {
 		t.Errorf("the follower was posted %q", got)

@@ -124,7 +124,7 @@ func TestLateAppendIsRefusedAfterChannelReset(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*channel.Hub){
 		"the ring changes":   func(h *channel.Hub) { h.UpdateOwnership() },
-		"others have stored": func(h *channel.Hub) { h.Look("k") },
+		"others have stored": func(h *channel.Hub) { h.Resync("k") },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -168,9 +168,9 @@ func TestLateAppendIsRefusedAfterKeyIsRegained(t *testing.T) {
 				pushWithUnknownOutcome(t, a, time.Hour)
 				isRemote.Store(true)
 				a.UpdateOwnership()
-				a.Relay("k")
-				a.Followed("k", (*s.delayed.Load())[0].Prev)
-				a.Look("k")
+				a.StartRelay("k")
+				a.BeginFeed("k", (*s.delayed.Load())[0].Prev)
+				a.Resync("k")
 				time.Sleep(2 * time.Second)
 				isRemote.Store(false)
 				a.UpdateOwnership()
@@ -184,8 +184,8 @@ func TestLateAppendIsRefusedAfterKeyIsRegained(t *testing.T) {
 	}
 }
 
-// partialOutageStore is like lateAppendStore, but ClaimKey and Info fail for the key "k" while isKeyDown
-// is set.
+// partialOutageStore is like lateAppendStore, but ClaimKey and Info fail for the key "k" while
+// isKeyDown is set.
 type partialOutageStore struct {
 	*lateAppendStore
 	isKeyDown atomic.Bool
@@ -349,13 +349,13 @@ func TestExpiredLateAppendDisconnectsSubscribers(t *testing.T) {
 		publish(t, a, push("k", "live", 0))
 		last := startID
 		for _, m := range sink.postedTo(c) {
-			if late := (*s.delayed.Load())[0].Mid; m.Mid > late && m.Prev < late {
-				t.Errorf("message %d has prev %d, and %d is stored", m.Mid, m.Prev, late)
+			if late := (*s.delayed.Load())[0].ID; m.ID > late && m.Prev < late {
+				t.Errorf("message %d has prev %d, and %d is stored", m.ID, m.Prev, late)
 			}
-			if m.Mid <= last {
-				t.Errorf("message %d comes after %d", m.Mid, last)
+			if m.ID <= last {
+				t.Errorf("message %d comes after %d", m.ID, last)
 			}
-			last = m.Mid
+			last = m.ID
 		}
 		if len(sink.kicked) == 0 {
 			t.Error("the subscriber was not disconnected, although it missed an expired message")

@@ -19,7 +19,8 @@ type Config struct {
 	Node    string
 
 	// Owns reports whether this node orders the messages of key. If Owns is nil, the node orders
-	// all keys. Call Hub.UpdateOwnership whenever the answers change. Owns is called often, with locks held.
+	// all keys. Call Hub.UpdateOwnership whenever the answers change. Owns is called often, with locks
+	// held.
 	Owns func(key string) bool
 
 	MaxKeyBytes          int           // default: message.MaxKeyBytes

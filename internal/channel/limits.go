@@ -26,7 +26,7 @@ func (l *limits) checkPush(p *message.Push) error {
 	if err := message.CheckKey(p.Key, int(l.maxKeyBytes.Load())); err != nil {
 		return err
 	}
-	if p.Mids != (message.Span{}) && p.Expire == 0 {
+	if p.IDs != (message.IDRange{}) && p.Expire == 0 {
 		return fmt.Errorf("%w: only what is stored may have one of its own", message.ErrIDTooLow)
 	}
 	if len(p.IdemKey) > 0 {

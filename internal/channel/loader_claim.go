@@ -22,7 +22,7 @@ func (l *loader) claimKey(ctx context.Context, h *Hub, key string) (*store.Owner
 		owned, info, err := (*store.OwnedError)(nil), store.Info{}, error(&store.OwnedError{})
 		if owner.Epoch > 0 {
 			if info, err = l.claim(ctx, store.Claim{Key: key, Owner: *owner}); errors.As(err, &owned) {
-				h.Stats.Disowned.Add(1)
+				h.Stats.ClaimsRefused.Add(1)
 			}
 		}
 		switch {

@@ -37,7 +37,7 @@ func (s *evictingStore) Append(ctx context.Context, entries []store.Entry) []err
 	}
 	results := s.Store.Append(ctx, entries)
 	if string(entries[0].Payload) == "evicted at once" {
-		s.evictedUpTo.Store(entries[0].Mid)
+		s.evictedUpTo.Store(entries[0].ID)
 		return repeatError(entries, store.ErrUnknown)
 	}
 	return results
@@ -92,7 +92,7 @@ func TestEvictionDuringOwnerChangeDisconnectsSubscribers(t *testing.T) {
 			backend := &evictingStore{Store: memory.New(memory.Config{})}
 			third := openMembers(t, &sharedStore{Store: backend}, "c")[0]
 			a, b, c := openWithBrokenLink(t, &sharedStore{Store: backend})
-			backend.evictedUpTo.Store(a.push(t, "k", "gone", time.Minute).Mid)
+			backend.evictedUpTo.Store(a.push(t, "k", "gone", time.Minute).ID)
 			next := b
 			if at == "relay" {
 				next = third
@@ -166,7 +166,7 @@ func TestEvictionOfDeliveredMessagesKeepsSubscribers(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 		b.awaitPosted(t, c, i+1)
-		backend.evictedUpTo.Store(r.Mid + 1) // the eviction happens just after the push
+		backend.evictedUpTo.Store(r.ID + 1) // the eviction happens just after the push
 	}
 	a.sink.wantOpen(t)
 	b.sink.wantOpen(t)
@@ -179,7 +179,7 @@ func TestSubscribersOfAKeyWithoutMessagesStay(t *testing.T) {
 	backend, a, b, c := openOwnerAndRelay(t)
 	a.push(t, "k", "live", 0)
 	b.awaitPosted(t, c, 1)
-	backend.evictedUpTo.Store(a.push(t, "another key", "1", time.Minute).Mid)
+	backend.evictedUpTo.Store(a.push(t, "another key", "1", time.Minute).ID)
 	b.owner.Store(&b.name)
 	b.UpdateOwnership()
 	if r := b.push(t, "k", "1", time.Minute); r.Err != nil {
@@ -208,7 +208,7 @@ func TestExpiryOfOldRecordKeepsSubscribers(t *testing.T) {
 				}
 				time.Sleep(time.Duration(test.days) * 24 * time.Hour)
 				backend.evictedUpTo.Store(message.IDAt(time.Now()))
-				h.Look("k")
+				h.Resync("k")
 				synctest.Wait()
 				if closed := len(sinks[0].postedBeforeKick) > 0; closed != test.closed {
 					t.Errorf("the subscriber was closed: %v, want %v", closed, test.closed)

@@ -65,7 +65,7 @@ func (l *loader) syncOnce(ctx context.Context, h *Hub, at location, isConclusive
 			return again, nil
 		}
 		h.Flush(h.emitter.emitSyncPage(at, found, isIncomplete))
-		from = found[len(found)-1].Mid
+		from = found[len(found)-1].ID
 	}
 }
 
@@ -95,7 +95,7 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 		}
 		h.Flush(h.emitter.emitMissed(at, found, isOwnAppend, at.missesMessages(found, from, first)))
 		if len(found) > 0 {
-			from = found[len(found)-1].Mid
+			from = found[len(found)-1].ID
 			continue
 		}
 		info, err := h.reader.info(ctx, c.key)
@@ -147,7 +147,7 @@ func (at location) missesMessages(found []message.Message, from int64, first boo
 func (at location) isBelowHighWater(found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
-	return len(found) > 0 && found[0].Mid <= at.channel.highWater
+	return len(found) > 0 && found[0].ID <= at.channel.highWater
 }
 
 // hasGap reports whether a message is missing before or between the given messages, which should
@@ -157,7 +157,7 @@ func hasGap(found []message.Message, from int64) bool {
 		if found[i].Prev > from {
 			return true
 		}
-		from = found[i].Mid
+		from = found[i].ID
 	}
 	return false
 }

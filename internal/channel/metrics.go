@@ -22,11 +22,11 @@ func (s *Stats) Register(reg prometheus.Registerer) {
 	registerCounter(reg, "gopush_unsubscriptions_total", "Subscriptions that ended.", nil, &s.Unsubscribed)
 	registerCounter(reg, "gopush_resumes_total", "Subscriptions that read missed messages from the store.", nil, &s.Resumes)
 	registerCounter(reg, "gopush_resume_gaps_total", "Gap notices sent to clients. A gap notice tells a client that some of the messages it missed are no longer stored.", nil, &s.Gaps)
-	registerCounter(reg, "gopush_appends_fenced_total", "Writes that the store refused because another node had written to the same key. The node retried each of these writes.", nil, &s.Fenced)
-	registerCounter(reg, "gopush_keys_disowned_total", "Times this node took over a key for which the store recorded another node as the owner.", nil, &s.Disowned)
+	registerCounter(reg, "gopush_appends_fenced_total", "Writes that the store refused because another node had written to the same key. The node retried each of these writes.", nil, &s.Conflicts)
+	registerCounter(reg, "gopush_keys_disowned_total", "Times this node took over a key for which the store recorded another node as the owner.", nil, &s.ClaimsRefused)
 	registerCounter(reg, "gopush_messages_late_total", "Messages that were found in the store after newer messages had already been sent. These late messages were not sent to connected subscribers.", nil, &s.Late)
-	registerCounter(reg, "gopush_cluster_relay_gaps_total", "Times a stored message of a relayed key did not reach this node. The node disconnected the key's subscribers, so that they resume from the store.", nil, &s.Torn)
-	registerCounter(reg, "gopush_prev_unknown_total", "Unstored messages sent while the ID of the key's last stored message could not be read.", nil, &s.Unresolved)
+	registerCounter(reg, "gopush_cluster_relay_gaps_total", "Times a stored message of a relayed key did not reach this node. The node disconnected the key's subscribers, so that they resume from the store.", nil, &s.GapDisconnects)
+	registerCounter(reg, "gopush_prev_unknown_total", "Unstored messages sent while the ID of the key's last stored message could not be read.", nil, &s.PrevUnknown)
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "gopush_keys_subscribed", Help: "Keys with at least one subscriber.",
 	}, func() float64 { return float64(s.Created.Load() - s.Deleted.Load()) }))

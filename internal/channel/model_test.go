@@ -133,8 +133,8 @@ func (m *model) resume(t *rapid.T, r *modelReader, id int64) {
 			t.Fatal(err)
 		}
 		for _, msg := range p.Messages {
-			got = append(got, msg.Mid)
-			at = msg.Mid
+			got = append(got, msg.ID)
+			at = msg.ID
 		}
 		r.resumedUpTo = max(r.resumedUpTo, p.UpTo)
 		if p.Last {
@@ -156,25 +156,25 @@ func (m *model) resume(t *rapid.T, r *modelReader, id int64) {
 func (m *model) push(t *rapid.T, p message.Push) {
 	k, now, subscribers := m.keys[p.Key], m.clock.id(), m.countReaders(p.Key, false)
 	r := m.hub.Publish(context.Background(), []message.Push{p})[0]
-	asked := p.Mids != (message.Span{})
+	asked := p.IDs != (message.IDRange{})
 	switch {
 	case r.Err != nil && !asked:
 		t.Fatalf("push to %s: %v", p.Key, r.Err)
-	case errors.Is(r.Err, message.ErrIDTooLow) && subscribers == 0 && p.Mids.Last > max(k.last(), k.newestInChannel)+message.IDStep:
-		t.Fatalf("push to %s of %+v: %v; the last stored ID is %d, and no subscriber has a higher one", p.Key, p.Mids, r.Err, k.last())
+	case errors.Is(r.Err, message.ErrIDTooLow) && subscribers == 0 && p.IDs.Last > max(k.last(), k.newestInChannel)+message.IDStep:
+		t.Fatalf("push to %s of %+v: %v; the last stored ID is %d, and no subscriber has a higher one", p.Key, p.IDs, r.Err, k.last())
 	case r.Err != nil && !errors.Is(r.Err, message.ErrIDTooLow) && !errors.Is(r.Err, message.ErrIDAhead):
-		t.Fatalf("push to %s of %+v: %v", p.Key, p.Mids, r.Err)
+		t.Fatalf("push to %s of %+v: %v", p.Key, p.IDs, r.Err)
 	case r.Err != nil:
 		return
-	case asked && (r.Mid < p.Mids.First || r.Mid > p.Mids.Last || r.Mid > now+36_000_000_000):
-		t.Fatalf("push to %s of %+v got ID %d; the clock is at %d", p.Key, p.Mids, r.Mid, now)
-	case r.Stored && r.Mid <= k.last(), !asked && r.Mid <= k.newestReceived && (r.Stored || subscribers > 0), r.Stored && r.Mid <= k.newestInChannel:
-		t.Fatalf("push to %s (%+v) got ID %d; last stored %d, last received %d", p.Key, p.Mids, r.Mid, k.last(), k.newestReceived)
+	case asked && (r.ID < p.IDs.First || r.ID > p.IDs.Last || r.ID > now+36_000_000_000):
+		t.Fatalf("push to %s of %+v got ID %d; the clock is at %d", p.Key, p.IDs, r.ID, now)
+	case r.Stored && r.ID <= k.last(), !asked && r.ID <= k.newestReceived && (r.Stored || subscribers > 0), r.Stored && r.ID <= k.newestInChannel:
+		t.Fatalf("push to %s (%+v) got ID %d; last stored %d, last received %d", p.Key, p.IDs, r.ID, k.last(), k.newestReceived)
 	}
 	want := subscribers
 	if m.pattern != nil {
 		want++
-		m.pattern.want = append(m.pattern.want, r.Mid)
+		m.pattern.want = append(m.pattern.want, r.ID)
 	}
 	if r.Subscribers != want || r.Stored != (p.Expire > 0) {
 		t.Fatalf("push to %s: %+v, want %d subscribers", p.Key, r, want)
@@ -184,19 +184,19 @@ func (m *model) push(t *rapid.T, p message.Push) {
 
 func (m *model) recordEmitted(t *rapid.T, k *modelKey, key string, r message.Receipt, subscribers int) {
 	if r.Stored {
-		k.stored = append(k.stored, r.Mid)
+		k.stored = append(k.stored, r.ID)
 	}
 	if subscribers > 0 {
-		k.newestReceived, k.newestInChannel = max(k.newestReceived, r.Mid), r.Mid
+		k.newestReceived, k.newestInChannel = max(k.newestReceived, r.ID), r.ID
 	}
 	for _, reader := range m.readers {
 		if reader.key != key || (reader.isBlockingRead && !r.Stored) {
 			continue
 		}
-		if r.Mid <= reader.resumedUpTo {
-			t.Fatalf("push to %s got ID %d, a resume had read up to %d", key, r.Mid, reader.resumedUpTo)
+		if r.ID <= reader.resumedUpTo {
+			t.Fatalf("push to %s got ID %d, a resume had read up to %d", key, r.ID, reader.resumedUpTo)
 		}
-		reader.want = append(reader.want, r.Mid)
+		reader.want = append(reader.want, r.ID)
 	}
 }
 
@@ -209,8 +209,8 @@ func (m *model) check(t *rapid.T) {
 	for _, r := range readers {
 		var got []int64
 		for _, msg := range m.sink.postedTo(r.channel)[r.from:] {
-			if msg.Mid > r.startID && (!r.isBlockingRead || msg.Stored()) {
-				got = append(got, msg.Mid)
+			if msg.ID > r.startID && (!r.isBlockingRead || msg.Stored()) {
+				got = append(got, msg.ID)
 			}
 		}
 		if !slices.Equal(got, r.want) || (r.key != "" && !slices.IsSorted(got)) {
@@ -221,13 +221,13 @@ func (m *model) check(t *rapid.T) {
 
 // randomIDRange chooses a random range of IDs for a push to ask for. The range lies near zero, near
 // the key's IDs, near the clock, or an hour ahead of the clock.
-func (m *model) randomIDRange(t *rapid.T, k *modelKey) message.Span {
+func (m *model) randomIDRange(t *rapid.T, k *modelKey) message.IDRange {
 	base := rapid.SampledFrom([]int64{0, k.last(), k.newestReceived, m.clock.id(), m.clock.id() + 35_999_990_000}).Draw(t, "base")
 	first := max(1, base+rapid.Int64Range(-20_000, 20_000).Draw(t, "offset"))
 	if first > 1<<53 {
 		first &^= message.IDStep - 1
 	}
-	return message.Span{First: first, Last: first + rapid.SampledFrom([]int64{0, 9999}).Draw(t, "length")}
+	return message.IDRange{First: first, Last: first + rapid.SampledFrom([]int64{0, 9999}).Draw(t, "length")}
 }
 
 func TestHubAgreesWithModel(t *testing.T) {
@@ -247,7 +247,7 @@ func TestHubAgreesWithModel(t *testing.T) {
 		}
 		asked := func(t *rapid.T) {
 			k := key()
-			m.push(t, message.Push{Key: k, Expire: math.MaxInt64, Mids: m.randomIDRange(t, m.keys[k])})
+			m.push(t, message.Push{Key: k, Expire: math.MaxInt64, IDs: m.randomIDRange(t, m.keys[k])})
 		}
 		t.Repeat(map[string]func(*rapid.T){
 			"":               m.check,

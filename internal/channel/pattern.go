@@ -10,7 +10,8 @@ import (
 	"gopush/internal/message"
 )
 
-// ErrTooManyPatterns is returned by SubscribePattern if a new pattern would exceed Config.MaxPatterns.
+// ErrTooManyPatterns is returned by SubscribePattern if a new pattern would exceed
+// Config.MaxPatterns.
 var ErrTooManyPatterns = errors.New("max_patterns reached")
 
 // patternSet is the set of patterns that have subscribers. Each emitted message is matched against
@@ -55,7 +56,7 @@ func (c *Channel) patternSnapshot() patternSnapshot {
 
 // SubscribePattern subscribes a connection of sink to all keys that match the pattern text (see
 // message.Match). Messages that are emitted after it returns are posted with the pattern's own
-// channel (see Channel.Pattern), in order for each key. A sink may therefore get one message
+// channel (see Channel.IsPattern), in order for each key. A sink may therefore get one message
 // through several channels. ref and spare are as in Subscribe.
 func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
 	if limit := int(h.limits.maxKeyBytes.Load()); len(text) > limit {
@@ -94,8 +95,8 @@ func (h *Hub) UnsubscribePattern(sink SinkID, c *Channel) {
 	p.replace(list)
 }
 
-// SubscribeNodePattern is like SubscribePattern, but subscribes another node. The caller passes that
-// node's number of subscribers to SetRemoteSubscribers.
+// SubscribeNodePattern is like SubscribePattern, but subscribes another node. The caller passes
+// that node's number of subscribers to SetRemoteSubscribers.
 func (h *Hub) SubscribeNodePattern(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
 	c, ref, err = h.SubscribePattern(sink, text, spare)
 	if err != nil {

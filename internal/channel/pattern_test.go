@@ -41,8 +41,8 @@ func TestPatternGetsMessagesOfMatchingKeys(t *testing.T) {
 	}
 	pb, _ := subscribePattern(t, h, sinks[1], "?1", 9)
 	key, _, _ := subscribe(t, h, sinks[1], "b1", 10)
-	if !pa.Pattern() || pa.Key() != "a*" || key.Pattern() || h.Patterns() != 2 {
-		t.Errorf("Pattern() = %v, Key() = %q, of a key %v; %d patterns, want 2", pa.Pattern(), pa.Key(), key.Pattern(), h.Patterns())
+	if !pa.IsPattern() || pa.Key() != "a*" || key.IsPattern() || h.Patterns() != 2 {
+		t.Errorf("Pattern() = %v, Key() = %q, of a key %v; %d patterns, want 2", pa.IsPattern(), pa.Key(), key.IsPattern(), h.Patterns())
 	}
 
 	for _, row := range []struct {
@@ -141,10 +141,10 @@ func TestPatternMissesNothingWhileSubscriptionsChange(t *testing.T) {
 	}
 	last := make(map[string]int64)
 	for _, m := range got {
-		if m.Mid <= last[m.Key] {
-			t.Fatalf("ID %d of key %s after %d", m.Mid, m.Key, last[m.Key])
+		if m.ID <= last[m.Key] {
+			t.Fatalf("ID %d of key %s after %d", m.ID, m.Key, last[m.Key])
 		}
-		last[m.Key] = m.Mid
+		last[m.Key] = m.ID
 	}
 }
 

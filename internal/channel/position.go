@@ -32,7 +32,7 @@ func (h *Hub) Position() int64 {
 // clocks are behind. That allowance never reaches back before the creation of the store, because a
 // client that resumed from such a position would get a gap notice.
 func (h *Hub) SharedPosition() int64 {
-	moment := h.Moment()
+	moment := h.RecentID()
 	if s, ok := h.cfg.Store.(store.Dated); ok {
 		moment = max(moment, s.Created())
 	}
@@ -43,11 +43,11 @@ const maxSkew = time.Second // how far the clocks of nodes may differ
 
 // RecentID returns an ID that is below those of all later pushes on any node. It allows for clock
 // differences of up to a second.
-func (h *Hub) Moment() int64 { return message.IDAt(h.clock.now().Add(-maxSkew)) }
+func (h *Hub) RecentID() int64 { return message.IDAt(h.clock.now().Add(-maxSkew)) }
 
-// HighestID returns an upper bound for the IDs that this node has assigned to unstored messages. The
-// bound is normally just above Position. It is further away while the store is unreachable and IDs
-// have fallen behind the clock, because Position then excludes the reserve of IDs below the ID
+// HighestID returns an upper bound for the IDs that this node has assigned to unstored messages.
+// The bound is normally just above Position. It is further away while the store is unreachable and
+// IDs have fallen behind the clock, because Position then excludes the reserve of IDs below the ID
 // limit.
 func (h *Hub) HighestID() int64 { return h.clock.highestAssigned() }
 

@@ -21,8 +21,8 @@ func TestAssignedIDsDoNotExceedReportedBound(t *testing.T) {
 	subscribe(t, h, sinks[0], "k", 1)
 	for i := range 100 {
 		r := publish(t, h, push("k", "x", 0))[0]
-		if r.Err != nil || r.Mid > h.HighestID() {
-			t.Fatalf("push %d has ID %d, %v; the reported bound is %d", i, r.Mid, r.Err, h.HighestID())
+		if r.Err != nil || r.ID > h.HighestID() {
+			t.Fatalf("push %d has ID %d, %v; the reported bound is %d", i, r.ID, r.Err, h.HighestID())
 		}
 		clock.advance(150 * time.Millisecond)
 	}

@@ -42,8 +42,8 @@ func TestPositionOfAnIdleNode(t *testing.T) {
 		if old := clock.id() - message.IDAt(time.Unix(1, 0)); position < old {
 			t.Errorf("after an hour without a push Position = %d, want at least %d, a second ago", position, old)
 		}
-		if r := publish(t, h, push("k", "after", expire))[0]; r.Err != nil || r.Mid <= position {
-			t.Errorf("Position = %d, and the next ID %d (%v)", position, r.Mid, r.Err)
+		if r := publish(t, h, push("k", "after", expire))[0]; r.Err != nil || r.ID <= position {
+			t.Errorf("Position = %d, and the next ID %d (%v)", position, r.ID, r.Err)
 		}
 	}
 }
@@ -55,7 +55,7 @@ func TestPositionBeforeTheFirstID(t *testing.T) {
 	h, _ := openHub(t, memory.New(memory.Config{}), 1, func(c *channel.Config) { c.Owns = func(string) bool { return true } })
 	before := message.IDAt(time.Now().Add(-time.Second))
 	position := h.Position()
-	if r := publish(t, h, push("k", "first", time.Minute))[0]; r.Err != nil || position < before || r.Mid <= position {
-		t.Errorf("Position = %d, want at least %d and below the first ID, %d (%v)", position, before, r.Mid, r.Err)
+	if r := publish(t, h, push("k", "first", time.Minute))[0]; r.Err != nil || position < before || r.ID <= position {
+		t.Errorf("Position = %d, want at least %d and below the first ID, %d (%v)", position, before, r.ID, r.Err)
 	}
 }

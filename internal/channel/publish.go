@@ -146,7 +146,7 @@ func (p *pendingPush) fail(err error) {
 }
 
 func (p *pendingPush) acknowledge(id int64, stored bool, subscribers int) {
-	*p.receipt = message.Receipt{Mid: id, Stored: stored, Subscribers: subscribers}
+	*p.receipt = message.Receipt{ID: id, Stored: stored, Subscribers: subscribers}
 	p.call.completeOne()
 }
 

@@ -80,9 +80,9 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 // newPage builds a Page from the messages that were found with id < ID <= upTo. last is the ID of
 // the last stored message whose ID is at most upTo, and since is the key's Info.Since.
 func newPage(found []message.Message, id, upTo, last, since int64) Page {
-	p := Page{Messages: found, UpTo: upTo, Last: len(found) == 0 || found[len(found)-1].Mid >= last, From: last, Since: since}
+	p := Page{Messages: found, UpTo: upTo, Last: len(found) == 0 || found[len(found)-1].ID >= last, From: last, Since: since}
 	if len(found) > 0 {
-		p.From = found[0].Mid
+		p.From = found[0].ID
 	} else {
 		p.Gap = last > id
 	}
@@ -220,8 +220,8 @@ func (r *reader) findGap(ctx context.Context, key string, id, last, since int64,
 		if err != nil {
 			return err
 		}
-		p.Gap = len(newest) == 0 || newest[0].Mid < last
-		p.Last = len(newest) == 0 || newest[0].Mid <= p.Messages[len(p.Messages)-1].Mid
+		p.Gap = len(newest) == 0 || newest[0].ID < last
+		p.Last = len(newest) == 0 || newest[0].ID <= p.Messages[len(p.Messages)-1].ID
 	}
 	return nil
 }

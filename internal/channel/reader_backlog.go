@@ -59,7 +59,7 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	if last <= id {
 		upTo = last
 	}
-	found := slices.DeleteFunc(b.Messages, func(m message.Message) bool { return m.Mid > upTo })
+	found := slices.DeleteFunc(b.Messages, func(m message.Message) bool { return m.ID > upTo })
 	p := newPage(found, id, upTo, last, b.Since)
 	if !p.Last {
 		return Page{}, ErrNotShort // The newest message has expired or was deleted.

@@ -64,8 +64,8 @@ func TestResumeShortAgreesWithResume(t *testing.T) {
 		for range random.IntN(6) {
 			payload := strings.Repeat("x", []int{1, 1, 1, 40 << 10}[random.IntN(4)])
 			r := publish(t, h, push(key, payload, time.Duration(random.IntN(4))*time.Hour))[0]
-			if positions = append(positions, r.Mid); random.IntN(4) == 0 {
-				_, _ = h.Delete(t.Context(), key, r.Mid)
+			if positions = append(positions, r.ID); random.IntN(4) == 0 {
+				_, _ = h.Delete(t.Context(), key, r.ID)
 			}
 		}
 		for _, position := range positions {
@@ -95,7 +95,7 @@ func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()
 	earlier, _ := openHub(t, backend, 1, nil)
-	last := publish(t, earlier, push("k", "1", time.Hour))[0].Mid
+	last := publish(t, earlier, push("k", "1", time.Hour))[0].ID
 	h, _ := openHub(t, backend, 1, nil)
 	if h.IsCurrent("k", last) {
 		t.Error("IsCurrent is true before the store was read")
@@ -140,7 +140,7 @@ func TestResumeShortOfBusyKey(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()
 	h, sinks := openHub(t, backend, 1, nil)
-	first := publish(t, h, push("k", "1", time.Hour))[0].Mid
+	first := publish(t, h, push("k", "1", time.Hour))[0].ID
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 	pushMore := func() { publish(t, h, push("k", "2", time.Hour)) }
 	backend.afterRead.Store(&pushMore)
@@ -154,11 +154,11 @@ func TestResumeShortAtRelay(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()
 	owner, _ := openHub(t, backend, 1, nil)
-	last := publish(t, owner, push("k", "1", time.Hour))[0].Mid
+	last := publish(t, owner, push("k", "1", time.Hour))[0].ID
 	relay, _ := openHub(t, backend, 1, func(c *channel.Config) { c.Node, c.Owns = "relay", func(string) bool { return false } })
 	for _, key := range []string{"k", "behind"} {
-		relay.Relay(key)
-		relay.Followed(key, last)
+		relay.StartRelay(key)
+		relay.BeginFeed(key, last)
 	}
 	backend.calls.Store(0)
 	p, err := relay.ResumeShort(t.Context(), "k", 0, true)

@@ -31,7 +31,8 @@ func (h *Hub) isRemote(key string) bool { return h.cfg.Owns != nil && !h.cfg.Own
 
 // becomeRelay makes c a relay, a channel that gets its messages from the key's owner, without
 // waiting for Hub.UpdateOwnership. If this node may have appended to the key, the key is queued for
-// Hub.AwaitNonOwnerWrites, so that the new owner learns of those messages. The caller holds the bucket's lock.
+// Hub.AwaitNonOwnerWrites, so that the new owner learns of those messages. The caller holds the
+// bucket's lock.
 func (r *relayTracker) becomeRelay(c *Channel) {
 	if c.state&relayed == 0 && c.state&(loaded|hasEmitted) != 0 {
 		r.nonOwnerWrites.add(c.key)
@@ -63,7 +64,7 @@ func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
 		// The channel may have emitted messages that this node stored itself. The high-water mark
 		// must not move back before these messages, or a resume would not detect that they are
 		// missing.
-		c.highWater = max(h.Moment(), min(c.lastStored, c.highWater))
+		c.highWater = max(h.RecentID(), min(c.lastStored, c.highWater))
 	}
 }
 
@@ -83,10 +84,11 @@ func (r *relayTracker) setPosition(h *Hub, c *Channel, id int64) {
 	}
 }
 
-// StartRelay prepares the channel of key to accept the messages of the key's owner through Feed, until
-// StopRelay is called. It returns the ID up to which the channel has emitted, or 0 if that is not
-// known yet. If this node has become the key's owner in the meantime, the channel stays as it is.
-func (h *Hub) Relay(key string) (highWater int64) {
+// StartRelay prepares the channel of key to accept the messages of the key's owner through Feed,
+// until StopRelay is called. It returns the ID up to which the channel has emitted, or 0 if that is
+// not known yet. If this node has become the key's owner in the meantime, the channel stays as it
+// is.
+func (h *Hub) StartRelay(key string) (highWater int64) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	at.channel = at.bucket.open(at.hash, key)
@@ -100,8 +102,8 @@ func (h *Hub) Relay(key string) (highWater int64) {
 	return highWater
 }
 
-// StopRelay undoes StartRelay and returns true. If key has listeners or work in progress, it does nothing
-// and returns false.
+// StopRelay undoes StartRelay and returns true. If key has listeners or work in progress, it does
+// nothing and returns false.
 func (h *Hub) StopRelay(key string) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -130,10 +132,10 @@ func (at location) resetRelay() {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// HasPosition reports whether a new subscriber of key would be posted all later messages. If another
-// node owns the key, this node must know where the owner's messages continue. Otherwise it must
-// know the key's last stored ID for certain.
-func (h *Hub) Placed(key string) bool {
+// HasPosition reports whether a new subscriber of key would be posted all later messages. If
+// another node owns the key, this node must know where the owner's messages continue. Otherwise it
+// must know the key's last stored ID for certain.
+func (h *Hub) HasPosition(key string) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	c := at.bucket.find(at.hash, key)
@@ -143,11 +145,11 @@ func (h *Hub) Placed(key string) bool {
 	return c != nil && c.state.isUpToDate()
 }
 
-// Load reads the last ID of key from the store, unless HasPosition already reports true for the key.
-// Afterwards, a new subscriber does not skip any message that another node has stored or will
+// Load reads the last ID of key from the store, unless HasPosition already reports true for the
+// key. Afterwards, a new subscriber does not skip any message that another node has stored or will
 // store.
 func (h *Hub) Load(ctx context.Context, key string) error {
-	if h.Placed(key) {
+	if h.HasPosition(key) {
 		return nil
 	}
 	info, err := h.reader.confirmedInfo(ctx, h, key)
@@ -186,10 +188,10 @@ func (r *relayTracker) setLastStored(h *Hub, c *Channel, last int64) {
 	}
 }
 
-// BeginFeed tells the hub that the owner of key starts sending the key's messages to this node. upTo
-// is the ID up to which the owner has emitted, and Feed will deliver the messages with higher IDs.
-// Earlier messages that this node has not emitted are read from the store.
-func (h *Hub) Followed(key string, upTo int64) {
+// BeginFeed tells the hub that the owner of key starts sending the key's messages to this node.
+// upTo is the ID up to which the owner has emitted, and Feed will deliver the messages with higher
+// IDs. Earlier messages that this node has not emitted are read from the store.
+func (h *Hub) BeginFeed(key string, upTo int64) {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
 	if c == nil || c.state&relayed == 0 {
@@ -228,7 +230,7 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 		c.holdBack(m)
 		h.loader.requestSync(c)
 		return pushesWaiting
-	case c.state&feedRestarted != 0 && m.Stored() && m.Mid > c.highWater:
+	case c.state&feedRestarted != 0 && m.Stored() && m.ID > c.highWater:
 		c.state &^= feedRestarted
 		// m is the first stored message since the owner began to send. If m.Prev is below the last
 		// stored ID that this channel knows, the store may have lost the key before the new owner
@@ -246,7 +248,7 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 // happens if another node also considers itself the owner. If listeners need the message, it is
 // read from the store.
 func (r *relayTracker) handleFeedAsOwner(h *Hub, c *Channel, m *message.Message) SinkSet {
-	if m.Mid <= c.newestID() || !m.Stored() || c.listeners() == 0 {
+	if m.ID <= c.newestID() || !m.Stored() || c.listeners() == 0 {
 		return 0
 	}
 	h.loader.requestSync(c)
@@ -273,7 +275,7 @@ func (c *Channel) holdBack(m *message.Message) {
 
 // Resync tells the hub that another node may have stored messages for key. The hub reads the store
 // now if the channel is in use, and otherwise before its next use.
-func (h *Hub) Look(key string) {
+func (h *Hub) Resync(key string) {
 	at := h.table.lock(key)
 	at.channel = at.bucket.find(at.hash, key)
 	switch c := at.channel; {

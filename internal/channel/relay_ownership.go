@@ -15,9 +15,9 @@ type relayTracker struct {
 	nonOwnerWrites keyQueue   // keys that this node appended to although another node owns them
 }
 
-// UpdateOwnership updates all channels after the results of Config.Owns have changed. Keys that this node now
-// owns are read from the store before anything else is emitted. Keys that it no longer owns become
-// relays if they have listeners: they get their messages from the new owner.
+// UpdateOwnership updates all channels after the results of Config.Owns have changed. Keys that
+// this node now owns are read from the store before anything else is emitted. Keys that it no
+// longer owns become relays if they have listeners: they get their messages from the new owner.
 //
 // The first result lists all keys that are now relays. The second lists the keys that this node may
 // have appended to and no longer owns. The caller must tell the new owners of those keys to read
@@ -77,8 +77,9 @@ func (at location) reset() {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// AwaitNonOwnerWrites waits until this node has appended to keys that another node owns, and returns those keys.
-// The caller must tell their owners to read the store (Resync). AwaitNonOwnerWrites returns nil if ctx ends.
+// AwaitNonOwnerWrites waits until this node has appended to keys that another node owns, and
+// returns those keys. The caller must tell their owners to read the store (Resync).
+// AwaitNonOwnerWrites returns nil if ctx ends.
 func (h *Hub) AwaitNonOwnerWrites(ctx context.Context) []string {
 	return h.relays.nonOwnerWrites.take(ctx)
 }

@@ -40,7 +40,7 @@ func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}
-		return r.Mid
+		return r.ID
 	}
 
 	// A resume during the first push makes the channel learn its last stored ID. The channel still

@@ -6,9 +6,9 @@ import (
 )
 
 // recentKeys is the set of keys that this node has recently appended to as their owner. The node
-// may learn only later that such a key had already moved to another node. Hub.UpdateOwnership then reports
-// the key, so that the new owner reads the store. The channels cannot provide this list, because
-// they may have been removed by then.
+// may learn only later that such a key had already moved to another node. Hub.UpdateOwnership then
+// reports the key, so that the new owner reads the store. The channels cannot provide this list,
+// because they may have been removed by then.
 type recentKeys struct {
 	mu       sync.Mutex
 	keys     map[string]struct{} // keys of the current period; guarded by mu

@@ -163,7 +163,7 @@ func (f *feeder) run(ctx context.Context) {
 			case m.message != nil:
 				to.Flush(to.Feed(m.message))
 			default:
-				to.Followed(m.key, m.upTo)
+				to.BeginFeed(m.key, m.upTo)
 			}
 		}
 	}
@@ -233,7 +233,7 @@ func (m *member) pushAgo(t *testing.T, key, payload string, ago time.Duration) m
 	t.Helper()
 	id := message.IDAt(time.Now().Add(-ago))
 	r := m.Publish(t.Context(), []message.Push{
-		{Key: key, Payload: []byte(payload), Expire: time.Minute, Mids: message.Span{First: id, Last: id + 1000}},
+		{Key: key, Payload: []byte(payload), Expire: time.Minute, IDs: message.IDRange{First: id, Last: id + 1000}},
 	})[0]
 	if r.Err != nil {
 		t.Fatal(r.Err)
@@ -253,7 +253,7 @@ func (m *member) subscribe(t *testing.T, key string) *channel.Channel {
 // follow makes m receive the messages of key from the given owner.
 func (m *member) follow(t *testing.T, owner *member, key string) {
 	t.Helper()
-	highWater := m.Relay(key)
+	highWater := m.StartRelay(key)
 	owner.feeder.connect(m)
 	_, _, upTo, err := owner.SubscribeNode(t.Context(), owner.feeder.id, key, highWater, 1)
 	if err != nil {
@@ -301,7 +301,7 @@ func TestRelayPostsMessagesOfOwner(t *testing.T) {
 	if textOf(got) != "123" {
 		t.Errorf("the relay's subscriber was posted %q, want 123", textOf(got))
 	}
-	if got[1].Prev != got[0].Mid || got[2].Prev != got[0].Mid {
+	if got[1].Prev != got[0].ID || got[2].Prev != got[0].ID {
 		t.Errorf("prevs are %v", got)
 	}
 }
@@ -309,7 +309,7 @@ func TestRelayPostsMessagesOfOwner(t *testing.T) {
 // awaitPosition waits until a new subscriber of key at m would be posted all later messages.
 func (m *member) awaitPosition(t *testing.T, key string) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !m.Placed(key); time.Sleep(time.Millisecond) {
+	for deadline := time.Now().Add(10 * time.Second); !m.HasPosition(key); time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("%s has no position for key %s", m.name, key)
 		}
@@ -350,7 +350,7 @@ func TestRelayDisconnectsSubscribersIfMissedMessageIsDeleted(t *testing.T) {
 	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
 	gone := a.push(t, "k", "2", time.Minute)
 	a.push(t, "k", "3", time.Minute)
-	if _, err := a.Delete(t.Context(), "k", gone.Mid); err != nil {
+	if _, err := a.Delete(t.Context(), "k", gone.ID); err != nil {
 		t.Fatal(err)
 	}
 	b.follow(t, a, "k")
@@ -367,7 +367,7 @@ func TestRelayDetectsGapBetweenMissedMessages(t *testing.T) {
 	a.push(t, "k", "2", time.Minute)
 	gone := a.push(t, "k", "gone", time.Minute)
 	a.push(t, "k", "3", time.Minute)
-	if _, err := a.Delete(t.Context(), "k", gone.Mid); err != nil {
+	if _, err := a.Delete(t.Context(), "k", gone.ID); err != nil {
 		t.Fatal(err)
 	}
 	b.follow(t, a, "k")
@@ -386,13 +386,13 @@ func TestRelayDetectsGapBeforeHeldMessage(t *testing.T) {
 	backend.beforeRange = func() {
 		read.Do(func() {
 			gone := a.push(t, "k", "gone", time.Minute)
-			if _, err := a.Delete(t.Context(), "k", gone.Mid); err != nil || gone.Err != nil {
+			if _, err := a.Delete(t.Context(), "k", gone.ID); err != nil || gone.Err != nil {
 				t.Error(err, gone.Err)
 			}
-			b.Flush(b.Feed(&message.Message{Key: "k", Mid: gone.Mid + 4, Prev: gone.Mid, Payload: []byte("2")}))
+			b.Flush(b.Feed(&message.Message{Key: "k", ID: gone.ID + 4, Prev: gone.ID, Payload: []byte("2")}))
 		})
 	}
-	b.Look("k")
+	b.Resync("k")
 	if got := textOf(b.awaitPosted(t, c, 2)); got != "12" {
 		t.Errorf("the relay's subscriber was posted %q, want 12", got)
 	}
@@ -442,7 +442,7 @@ func TestOwnerDisconnectsSubscribersIfMessageOfOtherNodeIsDeleted(t *testing.T) 
 			for range more {
 				b.push(t, "k", "2", time.Minute)
 			}
-			if _, err := a.Delete(t.Context(), "k", gone.Mid); err != nil {
+			if _, err := a.Delete(t.Context(), "k", gone.ID); err != nil {
 				t.Fatal(err)
 			}
 			a.push(t, "k", "3", time.Minute)
@@ -461,7 +461,7 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	first := a.pushAgo(t, "k", "1", time.Minute)
 	a.pushAgo(t, "k", "2", 30*time.Second)
 	c := b.subscribe(t, "k") // the relay does not receive the owner's messages yet
-	page, err := b.Resume(t.Context(), "k", first.Mid, true)
+	page, err := b.Resume(t.Context(), "k", first.ID, true)
 	if err != nil || page.Gap || !page.Last {
 		t.Fatalf("page %+v, %v", page, err)
 	}
@@ -469,10 +469,10 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	b.follow(t, a, "k")
 	a.push(t, "k", "4", time.Minute)
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
-		got, last := textOf(page.Messages), max(first.Mid, page.UpTo)
+		got, last := textOf(page.Messages), max(first.ID, page.UpTo)
 		for _, m := range b.sink.postedTo(c) {
-			if m.Mid > last {
-				got, last = got+string(m.Payload), m.Mid
+			if m.ID > last {
+				got, last = got+string(m.Payload), m.ID
 			}
 		}
 		if got == "234" {
@@ -507,7 +507,7 @@ func TestResumeAtRelayReportsDeletedBacklog(t *testing.T) {
 	b.awaitPosition(t, "k")
 	for _, m := range all {
 		m.subscribe(t, "k")
-		m.checkGapUpTo(t, "k", 0, gone.Mid)
+		m.checkGapUpTo(t, "k", 0, gone.ID)
 	}
 }
 
@@ -524,7 +524,7 @@ func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 			a, b := all[0], all[1]
 			seen := a.push(t, "k", "1", time.Minute)
 			gone := a.push(t, "k", "2", time.Minute)
-			ids := []int64{seen.Mid, gone.Mid}
+			ids := []int64{seen.ID, gone.ID}
 			if movedKeys {
 				ids = ids[1:]
 			}
@@ -535,7 +535,7 @@ func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 			b.awaitPosition(t, "k")
 			backend.afterAppend = func() {
 				b.subscribe(t, "k")
-				b.checkGapUpTo(t, "k", seen.Mid, gone.Mid)
+				b.checkGapUpTo(t, "k", seen.ID, gone.ID)
 			}
 			if r := a.push(t, "k", "3", time.Minute); r.Err != nil {
 				t.Fatal(r.Err)
@@ -564,7 +564,7 @@ func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 		if _, err := a.Delete(t.Context(), "k"); err != nil {
 			t.Error(err)
 		}
-		if page, err := b.Resume(t.Context(), "k", seen.Mid, true); err != nil || len(page.Messages) > 0 {
+		if page, err := b.Resume(t.Context(), "k", seen.ID, true); err != nil || len(page.Messages) > 0 {
 			t.Errorf("page %+v, %v; want none of a message", page, err)
 		}
 	}
@@ -572,7 +572,7 @@ func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	b.sink.awaitClosed(t)
 	b.sink.wantClosedAfter(t, 0)
 	for _, m := range all {
-		m.checkGapUpTo(t, "k", seen.Mid, last.Mid)
+		m.checkGapUpTo(t, "k", seen.ID, last.ID)
 	}
 }
 
@@ -590,7 +590,7 @@ func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
 	a.feeder.connect(nil)
 	seen := b.push(t, "k", "1", time.Minute)
 	gone := a.push(t, "k", "gone", time.Minute)
-	if _, err := a.Delete(t.Context(), "k", gone.Mid); err != nil || seen.Err != nil || gone.Err != nil {
+	if _, err := a.Delete(t.Context(), "k", gone.ID); err != nil || seen.Err != nil || gone.Err != nil {
 		t.Fatal(err, seen.Err, gone.Err)
 	}
 	var resumed atomic.Bool
@@ -598,7 +598,7 @@ func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
 		if resumed.Swap(true) {
 			return
 		}
-		b.checkGapUpTo(t, "k", seen.Mid, gone.Mid)
+		b.checkGapUpTo(t, "k", seen.ID, gone.ID)
 	}
 	if r := b.push(t, "k", "2", time.Minute); r.Err != nil || !resumed.Load() {
 		t.Fatal(r.Err, resumed.Load())
@@ -624,7 +624,7 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 		}
 		c := b.subscribe(t, "k")
 		a.push(t, "k", "1", time.Minute)
-		b.Look("k")
+		b.Resync("k")
 		if err := b.Load(t.Context(), "k"); err != nil {
 			t.Fatal(err)
 		}
@@ -693,9 +693,9 @@ func TestSubscriberDuringLoadMissesNothing(t *testing.T) {
 	}
 }
 
-// The owner of a key has changed, and a client subscribes before UpdateOwnership reaches that key. The hub
-// must still report the key, so that the new owner reads the store: it may not know this node's
-// last message.
+// The owner of a key has changed, and a client subscribes before UpdateOwnership reaches that key.
+// The hub must still report the key, so that the new owner reads the store: it may not know this
+// node's last message.
 func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	t.Parallel()
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
@@ -736,13 +736,13 @@ func TestFeedAfterResyncStartsAboveMessageOfOtherNode(t *testing.T) {
 	}()
 	<-stored
 	foreign := b.push(t, "k", "2", time.Minute)
-	a.Look("k")
+	a.Resync("k")
 	close(back)
 	if r := <-pushed; r.Err != nil || foreign.Err != nil {
 		t.Fatal(r.Err, foreign.Err)
 	}
-	if _, _, upTo, err := a.SubscribeNode(t.Context(), a.feeder.id, "k", 0, 1); err != nil || upTo < foreign.Mid {
-		t.Errorf("the feed starts after %d, %v; a message was stored as %d", upTo, err, foreign.Mid)
+	if _, _, upTo, err := a.SubscribeNode(t.Context(), a.feeder.id, "k", 0, 1); err != nil || upTo < foreign.ID {
+		t.Errorf("the feed starts after %d, %v; a message was stored as %d", upTo, err, foreign.ID)
 	}
 }
 
@@ -777,7 +777,7 @@ func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 			if from == "remote" {
 				relay, there := hub(false)
 				subscribe(t, relay, there, "k", 1)
-				owner.SubscribeNode(t.Context(), at.id, "k", relay.Relay("k"), 1)
+				owner.SubscribeNode(t.Context(), at.id, "k", relay.StartRelay("k"), 1)
 			} else {
 				subscribe(t, owner, at, "k", 1)
 			}
@@ -811,10 +811,10 @@ func TestUnstoredPushToUnclaimedKeyFailsDuringOutage(t *testing.T) {
 	for i := range 3 {
 		s.isDown.Store(i > 0)
 		r := publish(t, h, push("k", "x", 0))[0]
-		if r.Err != nil || r.Mid <= before {
+		if r.Err != nil || r.ID <= before {
 			t.Errorf("receipt %+v after ID %d", r, before)
 		}
-		before = r.Mid
+		before = r.ID
 	}
 	if got := sinks[0].postedTo(c); len(got) != 3 {
 		t.Errorf("the subscriber was posted %d messages, want 3", len(got))
@@ -834,7 +834,7 @@ func TestSubscriberAtNewOwnerGetsMessageOfOldOwner(t *testing.T) {
 	}
 	c := b.subscribe(t, "k")
 	a.pushAgo(t, "k", "1", 500*time.Millisecond)
-	b.Look("k")
+	b.Resync("k")
 	b.push(t, "k", "2", time.Minute)
 	if got := b.awaitPosted(t, c, 2); textOf(got) != "12" {
 		t.Errorf("the subscriber was posted %q, want 12", textOf(got))
@@ -871,7 +871,7 @@ func (r *ownerChanger) agreeOnOwner(t *testing.T) {
 		if i != r.owner {
 			m.follow(t, r.all[r.owner], "k")
 			for _, key := range movedKeys {
-				r.all[r.owner].Look(key)
+				r.all[r.owner].Resync(key)
 			}
 		}
 	}
@@ -927,7 +927,7 @@ func testDeliveryAcrossOwners(t *testing.T, random *rand.Rand) {
 				}
 				if r := m.push(t, "k", fmt.Sprintf("%s%d ", m.name, n), expire); r.Err == nil && r.Stored {
 					mu.Lock()
-					acknowledged[r.Mid] = true
+					acknowledged[r.ID] = true
 					mu.Unlock()
 				}
 				time.Sleep(time.Duration(i+1) * 100 * time.Microsecond)
@@ -947,27 +947,27 @@ func testDeliveryAcrossOwners(t *testing.T, random *rand.Rand) {
 	defer cancel()
 	for i, m := range all {
 		for _, key := range m.AwaitNonOwnerWrites(awaitCtx) {
-			all[1-i].Look(key)
+			all[1-i].Resync(key)
 		}
 	}
 	last := all[owner].push(t, "k", "last", time.Minute)
 	for i, m := range all {
 		var got []message.Message
 		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
-			if got = m.sink.postedTo(channels[i]); len(got) > 0 && got[len(got)-1].Mid >= last.Mid {
+			if got = m.sink.postedTo(channels[i]); len(got) > 0 && got[len(got)-1].ID >= last.ID {
 				break
 			}
 			if time.Now().After(deadline) {
-				t.Fatalf("%s did not see the last message, %d", m.name, last.Mid)
+				t.Fatalf("%s did not see the last message, %d", m.name, last.ID)
 			}
 		}
 		seen := map[int64]bool{}
 		before := int64(0)
 		for _, message := range got {
-			if message.Mid <= before {
-				t.Fatalf("%s was posted %d after %d", m.name, message.Mid, before)
+			if message.ID <= before {
+				t.Fatalf("%s was posted %d after %d", m.name, message.ID, before)
 			}
-			before, seen[message.Mid] = message.Mid, true
+			before, seen[message.ID] = message.ID, true
 		}
 		for id := range acknowledged {
 			if !seen[id] {
@@ -985,8 +985,8 @@ func TestRelayReadsMessagesMissingFromFeed(t *testing.T) {
 	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
 	a.push(t, "k", "2", time.Minute)
 	last := a.push(t, "k", "3", time.Minute)
-	b.Flush(b.Feed(&message.Message{Key: "k", Mid: last.Mid + 4, Prev: last.Mid, Payload: []byte("4")}))
-	b.Flush(b.Feed(&message.Message{Key: "k", Mid: last.Mid + 8, Prev: last.Mid, Payload: []byte("5")}))
+	b.Flush(b.Feed(&message.Message{Key: "k", ID: last.ID + 4, Prev: last.ID, Payload: []byte("4")}))
+	b.Flush(b.Feed(&message.Message{Key: "k", ID: last.ID + 8, Prev: last.ID, Payload: []byte("5")}))
 	if got := b.awaitPosted(t, c, 5); textOf(got) != "12345" {
 		t.Errorf("the relay's subscriber was posted %q, want 12345", textOf(got))
 	}

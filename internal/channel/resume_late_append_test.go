@@ -15,8 +15,8 @@ import (
 )
 
 // pausingStore is like lateAppendStore, but the test can pause its calls with gates, which are Go
-// channels. One gate blocks the next ClaimKey before it runs, and the other blocks the next Info before
-// it returns. Closing a gate lets the call continue.
+// channels. One gate blocks the next ClaimKey before it runs, and the other blocks the next Info
+// before it returns. Closing a gate lets the call continue.
 type pausingStore struct {
 	*lateAppendStore
 	claimGate, infoGate atomic.Pointer[chan struct{}]
@@ -44,7 +44,7 @@ func (s *pausingStore) Info(ctx context.Context, key string) (store.Info, error)
 func openRestarted(t *testing.T, backend store.Store) (a *channel.Hub, sink *sink, first int64) {
 	t.Helper()
 	before, _ := openSingleNode(t, backend)
-	first = publish(t, before, push("k", "1", time.Hour))[0].Mid
+	first = publish(t, before, push("k", "1", time.Hour))[0].ID
 	pushWithUnknownOutcome(t, before, time.Hour)
 	a, sink = openSingleNode(t, backend)
 	return a, sink, first
@@ -79,7 +79,7 @@ func TestResumedClientLearnsOfLateAppend(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s := &lateAppendStore{faultyStore: newFaultyStore()}
 					a, sink := openSingleNode(t, s)
-					first := publish(t, a, push("k", "1", time.Hour))[0].Mid
+					first := publish(t, a, push("k", "1", time.Hour))[0].ID
 					pushWithUnknownOutcome(t, a, time.Hour)
 					if starts {
 						a, sink = openSingleNode(t, s)
@@ -110,7 +110,7 @@ func TestClientResumedAtRelayLearnsOfLateAppend(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := &lateAppendStore{faultyStore: newFaultyStore()}
 				before, _ := openOwner(t, s, "a")
-				first := publish(t, before, push("k", "1", time.Hour))[0].Mid
+				first := publish(t, before, push("k", "1", time.Hour))[0].ID
 				pushWithUnknownOutcome(t, before, time.Hour)
 				time.Sleep(1500 * time.Millisecond) // node a restarts after this pause
 				var bOwns atomic.Bool
@@ -121,11 +121,11 @@ func TestClientResumedAtRelayLearnsOfLateAppend(t *testing.T) {
 					c.Node, c.StoreTimeout, c.Owns = "b", time.Second, func(string) bool { return bOwns.Load() }
 				})
 				subscribe(t, a, atA[0], "k", 1)
-				link, _, upTo, err := a.SubscribeNode(t.Context(), atA[1].id, "k", b.Relay("k"), 1)
+				link, _, upTo, err := a.SubscribeNode(t.Context(), atA[1].id, "k", b.StartRelay("k"), 1)
 				if err != nil {
 					t.Fatal(err)
 				}
-				b.Followed("k", upTo)
+				b.BeginFeed("k", upTo)
 				c, _, _ := subscribe(t, b, atB[0], "k", 1)
 				checkResumeIsEmpty(t, b, first)
 				if err := s.applyDelayed(t); err != nil {
@@ -208,7 +208,7 @@ func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &lateAppendStore{faultyStore: newFaultyStore()}
 		before, _ := openSingleNode(t, s)
-		first := publish(t, before, push("k", "1", time.Hour))[0].Mid
+		first := publish(t, before, push("k", "1", time.Hour))[0].ID
 		m := idempotentPush("once", "k", "late")
 		publish(t, before, m)
 		a, sink := openSingleNode(t, s)
@@ -226,7 +226,7 @@ func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 			t.Fatalf("the push again: %+v", r)
 		}
 		subscribe(t, a, sink, "k", 1)
-		if p, err := a.Resume(t.Context(), "k", unstored.Mid, true); err != nil || len(p.Messages) == 0 && !p.Gap {
+		if p, err := a.Resume(t.Context(), "k", unstored.ID, true); err != nil || len(p.Messages) == 0 && !p.Gap {
 			t.Errorf("the resume has neither the acknowledged message nor a gap: %+v, %v", p, err)
 		}
 	})
@@ -253,11 +253,11 @@ func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 	backend.beforeClaim = func() { once.Do(func() { resume() }) }
 	r := b.push(t, "k", "stored here", time.Minute)
 	b.awaitPosted(t, c, 1)
-	if _, err := b.Delete(t.Context(), "k", r.Mid); r.Err != nil || err != nil {
+	if _, err := b.Delete(t.Context(), "k", r.ID); r.Err != nil || err != nil {
 		t.Fatal(r.Err, err)
 	}
-	b.Followed("k", 0)
+	b.BeginFeed("k", 0)
 	if page := resume(); !page.Gap {
-		t.Errorf("resumed after 0: %+v; message %d was deleted, want a gap", page, r.Mid)
+		t.Errorf("resumed after 0: %+v; message %d was deleted, want a gap", page, r.ID)
 	}
 }

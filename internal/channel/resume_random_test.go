@@ -106,7 +106,7 @@ func (d *resumingClient) connect(ctx context.Context, at int, limit time.Duratio
 			d.events[len(d.events)-1].gap = true
 		}
 		for i := range page.Messages {
-			for len(posted) > 0 && posted[0].Mid < page.Messages[i].Mid {
+			for len(posted) > 0 && posted[0].ID < page.Messages[i].ID {
 				d.receive(&posted[0])
 				posted = posted[1:]
 			}
@@ -134,11 +134,11 @@ func (d *resumingClient) connect(ctx context.Context, at int, limit time.Duratio
 }
 
 func (d *resumingClient) receive(m *message.Message) {
-	if m.Mid <= d.position {
+	if m.ID <= d.position {
 		return
 	}
-	d.position = m.Mid
-	d.events = append(d.events, clientEvent{id: m.Mid, prev: m.Prev})
+	d.position = m.ID
+	d.events = append(d.events, clientEvent{id: m.ID, prev: m.Prev})
 }
 
 // check looks for messages that d missed without a gap notice. The map has the time at which each
@@ -208,10 +208,10 @@ func testResumeAcrossOwners(t *testing.T, seed uint64) {
 				r := m.push(t, "k", fmt.Sprintf("%s%d ", m.name, n), expire)
 				if r.Err == nil && r.Stored {
 					mu.Lock()
-					acknowledged[r.Mid] = time.Now()
+					acknowledged[r.ID] = time.Now()
 					mu.Unlock()
 					if random.IntN(2) == 0 {
-						_, _ = m.Delete(context.Background(), "k", r.Mid)
+						_, _ = m.Delete(context.Background(), "k", r.ID)
 					}
 				}
 				if random.IntN(6) == 0 {

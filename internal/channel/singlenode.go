@@ -5,8 +5,8 @@ import "context"
 // The methods in this file are the single-node versions of methods of package cluster. The cluster
 // versions may block and fail; these do neither.
 
-// Receiving reports whether this node receives every new message of the key. On a single node it always
-// does.
+// Receiving reports whether this node receives every new message of the key. On a single node it
+// always does.
 func (h *Hub) Receiving(string) bool { return true }
 
 // StartReceiving makes this node receive the messages of the key. On a single node it does nothing.

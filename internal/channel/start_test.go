@@ -89,7 +89,7 @@ func TestStartDeliversLaterReceiptsToCallback(t *testing.T) {
 			got = <-l.receipts
 			<-l.flushed
 			for i, p := range row.pushes {
-				if bad := got[i].Err != nil || got[i].Mid == 0; bad != (p.Key == "") || got[i].Stored != (p.Expire > 0) {
+				if bad := got[i].Err != nil || got[i].ID == 0; bad != (p.Key == "") || got[i].Stored != (p.Expire > 0) {
 					t.Errorf("receipt %d = %+v of push %+v", i, got[i], p)
 				}
 			}

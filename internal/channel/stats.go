@@ -22,18 +22,18 @@ type Stats struct {
 	Failed     atomic.Int64 // pushes that failed with ErrUnavailable
 	Unknown    atomic.Int64 // stored pushes with an unknown outcome
 	Skipped    atomic.Int64 // pushes not tried because an earlier one of the call failed
-	Fenced     atomic.Int64 // appends that conflicted with another node's and were retried
+	Conflicts  atomic.Int64 // appends that conflicted with another node's and were retried
 	// ClaimsRefused counts how often the store refused to register this node as the owner of a key,
 	// because another node was registered.
-	Disowned   atomic.Int64
-	Late       atomic.Int64 // messages that were not posted because later ones had been emitted
-	Resumes    atomic.Int64 // subscriptions that read the store from a position
-	Gaps       atomic.Int64 // pages of a resume that reported a gap
-	CatchingUp atomic.Int64 // keys that are now being read for messages of another node
-	Torn       atomic.Int64 // times a key's subscribers were disconnected for a missed message
+	ClaimsRefused  atomic.Int64
+	Late           atomic.Int64 // messages that were not posted because later ones had been emitted
+	Resumes        atomic.Int64 // subscriptions that read the store from a position
+	Gaps           atomic.Int64 // pages of a resume that reported a gap
+	CatchingUp     atomic.Int64 // keys that are now being read for messages of another node
+	GapDisconnects atomic.Int64 // times a key's subscribers were disconnected for a missed message
 	// PrevUnknown counts the unstored messages that were sent without Prev, because the store could
 	// not be read.
-	Unresolved atomic.Int64
+	PrevUnknown atomic.Int64
 }
 
 // count adds the outcome of one push.

@@ -7,7 +7,8 @@ import (
 	"gopush/internal/message"
 )
 
-// ErrTooManySubscribers is returned by Subscribe if the key already has MaxSubscribersPerKey subscribers.
+// ErrTooManySubscribers is returned by Subscribe if the key already has MaxSubscribersPerKey
+// subscribers.
 var ErrTooManySubscribers = errors.New("max_subscribers_per_key reached")
 
 // Subscribe subscribes a connection of sink to key. It never waits for the store. All messages with
@@ -61,7 +62,7 @@ func (h *Hub) prepareListener(b *bucket, c *Channel) {
 		h.relays.prepareListener(h, c)
 	case h.cfg.Owns != nil:
 		if c.state&(hasEmitted|loaded) == 0 && c.listeners() == 0 {
-			c.highWater = min(c.highWater, h.Moment())
+			c.highWater = min(c.highWater, h.RecentID())
 		}
 	case c.state&hasEmitted == 0 && c.isUnused():
 		c.highWater = max(c.highWater, b.lastID)
@@ -104,10 +105,11 @@ func (h *Hub) Unfollow(sink SinkID, c *Channel) {
 	b.releaseIfUnused(hash, c)
 }
 
-// SubscribeNode subscribes another node to key through sink. That node has already emitted the key's
-// messages up to id, so later messages get higher IDs. All messages with an ID above the result
-// highWater will be posted. The other node is not itself counted as a subscriber; pass its number
-// of subscribers to SetRemoteSubscribers. ref and spare have the same meaning as in Subscribe.
+// SubscribeNode subscribes another node to key through sink. That node has already emitted the
+// key's messages up to id, so later messages get higher IDs. All messages with an ID above the
+// result highWater will be posted. The other node is not itself counted as a subscriber; pass its
+// number of subscribers to SetRemoteSubscribers. ref and spare have the same meaning as in
+// Subscribe.
 //
 // SubscribeNode may block until ctx ends while it reads the store. Each call must be undone by one
 // UnsubscribeNode.
@@ -141,8 +143,8 @@ func (h *Hub) UnsubscribeNode(sink SinkID, c *Channel) {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// SetRemoteSubscribers sets the total number of connections on other nodes that subscribe to c through sink. c may
-// belong to a key or a pattern.
+// SetRemoteSubscribers sets the total number of connections on other nodes that subscribe to c
+// through sink. c may belong to a key or a pattern.
 func (h *Hub) SetRemoteSubscribers(sink SinkID, c *Channel, n int) {
 	if c.isPattern {
 		h.emitter.patterns.setRemoteSubscribers(sink, c, n)

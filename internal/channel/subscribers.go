@@ -29,10 +29,11 @@ func (h *Hub) LocalSubscribers(key string) int {
 	return 0
 }
 
-// CountListeners returns two counts for key. subscribers includes the subscribers on other nodes, as
-// reported by SetRemoteSubscribers. listeners additionally includes blocking reads, other nodes that receive the
-// key's messages, and reads of the store that keep the channel alive (see table.pin).
-func (h *Hub) Listening(key string) (subscribers, listeners int) {
+// CountListeners returns two counts for key. subscribers includes the subscribers on other nodes,
+// as reported by SetRemoteSubscribers. listeners additionally includes blocking reads, other nodes
+// that receive the key's messages, and reads of the store that keep the channel alive (see
+// table.pin).
+func (h *Hub) CountListeners(key string) (subscribers, listeners int) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
 	if c := at.bucket.find(at.hash, key); c != nil {

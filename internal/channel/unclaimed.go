@@ -33,7 +33,7 @@ func (a *appender) canAppendUnclaimed(h *Hub, c *Channel) bool {
 // needsClaim reports whether p may get its ID only from the key's registered owner. That is so if p
 // is unstored, chooses its own ID, or has been tried before.
 func (p *pendingPush) needsClaim() bool {
-	return !p.isStored() || p.push.Mids != (message.Span{}) || p.requeues > 0
+	return !p.isStored() || p.push.IDs != (message.IDRange{}) || p.requeues > 0
 }
 
 // finishUnclaimed updates the channel with the outcome of w, an append that the node made without

@@ -60,7 +60,7 @@ func mustStore(t *testing.T, h *channel.Hub, p message.Push) int64 {
 	if r.Err != nil || !r.Stored {
 		t.Errorf("push of %q to %q: %+v, want it to be stored", p.Payload, p.Key, r)
 	}
-	return r.Mid
+	return r.ID
 }
 
 func TestPushToUnknownKeyTakesOneRoundTrip(t *testing.T) {
@@ -138,7 +138,7 @@ func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 							t.Errorf("the subscriber got %q, want 1", got)
 						}
 						publish(t, h, push("k", "2", 0))
-						if got := sink.postedTo(c); textOf(got) != "12" || got[1].Prev != got[0].Mid {
+						if got := sink.postedTo(c); textOf(got) != "12" || got[1].Prev != got[0].ID {
 							t.Errorf("the subscriber got %+v, want 1, and 2 with 1 as prev", got)
 						}
 					})
@@ -168,7 +168,7 @@ func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 		subscribe(t, a, sink, "k", 1)
 		var unstored int64
 		for range 3 { // the fake clock stands still, so these IDs are ahead of b's
-			unstored = publish(t, a, push("k", "x", 0))[0].Mid
+			unstored = publish(t, a, push("k", "x", 0))[0].ID
 		}
 		if stored := mustStore(t, b, push("k", "y", time.Hour)); stored <= unstored {
 			t.Errorf("the stored message has ID %d, want it above the unstored %d", stored, unstored)
@@ -243,8 +243,8 @@ func TestEveryKeyOfAnUnclaimedBatchLearnsItsPrev(t *testing.T) {
 			}
 		}
 		for i, c := range channels {
-			if got := sink.postedTo(c); len(got) != 1 || got[0].Prev != first[i].Mid {
-				t.Errorf("the subscriber of key %d got %+v, want one message with prev %d", i, got, first[i].Mid)
+			if got := sink.postedTo(c); len(got) != 1 || got[0].Prev != first[i].ID {
+				t.Errorf("the subscriber of key %d got %+v, want one message with prev %d", i, got, first[i].ID)
 			}
 		}
 	})

@@ -4,11 +4,11 @@ import (
 	"unicode"
 )
 
-// Marked decodes b, which may be either text or binary data. ok is true only if b begins with a
-// byte-order mark and is clearly text: it has no control characters except white space, and if it
+// DecodeIfBOM decodes b, which may be either text or binary data. ok is true only if b begins with
+// a byte-order mark and is clearly text: it has no control characters except white space, and if it
 // is UTF-16, it has at least two Latin-1 characters, such as quotation marks or line ends. Fewer
 // than one in ten million random messages meet these conditions.
-func Marked(b []byte) (text []byte, ok bool) {
+func DecodeIfBOM(b []byte) (text []byte, ok bool) {
 	if !hasBOM(b) {
 		return nil, false
 	}

@@ -33,7 +33,7 @@ const (
 // ctrlZ is Ctrl-Z, with which some programs for DOS and Windows still end a text.
 const ctrlZ = 0x1a
 
-// ErrUnknown is wrapped by the error that From returns for an unknown charset.
+// ErrUnknown is wrapped by the error that DecodeNamed returns for an unknown charset.
 var ErrUnknown = errors.New("unknown charset")
 
 // Error describes why and where decoding failed. Line and Column start at 1, and Column counts
@@ -107,9 +107,10 @@ func Check(text []byte) error {
 
 func hasPrefix(b []byte, bom string) bool { return bytes.HasPrefix(b, []byte(bom)) }
 
-// From is like Decode, but for text in the named charset. It accepts every name that browsers know.
-// A byte-order mark takes precedence over the name. The error wraps ErrUnknown or is an *Error.
-func From(name string, b []byte) ([]byte, error) {
+// DecodeNamed is like Decode, but for text in the named charset. It accepts every name that
+// browsers know. A byte-order mark takes precedence over the name. The error wraps ErrUnknown or is
+// an *Error.
+func DecodeNamed(name string, b []byte) ([]byte, error) {
 	name = strings.ToLower(strings.TrimSpace(name))
 	found, err := htmlindex.Get(name)
 	if err != nil || found == encoding.Replacement {
@@ -181,12 +182,13 @@ func validPrefix(b []byte) (n int) {
 
 // errorAt returns an error for the position that follows the text before.
 func errorAt(before []byte, problem string) *Error {
-	line, column := Place(before)
+	line, column := Position(before)
 	return &Error{line, column, problem}
 }
 
-// Place returns the line and column of the character that follows the text before. Both start at 1.
-func Place(before []byte) (line, column int) {
+// Position returns the line and column of the character that follows the text before. Both start at
+// 1.
+func Position(before []byte) (line, column int) {
 	last := before[bytes.LastIndexByte(before, '\n')+1:]
 	return 1 + bytes.Count(before, []byte{'\n'}), 1 + utf8.RuneCount(last)
 }

@@ -100,12 +100,12 @@ func TestDecodeNamedCharset(t *testing.T) {
 		{"hz-gb-2312", "a", "", `unknown charset "hz-gb-2312"`},
 		{"", "a", "", `unknown charset ""`},
 	} {
-		got, err := charset.From(tt.name, []byte(tt.body))
+		got, err := charset.DecodeNamed(tt.name, []byte(tt.body))
 		if string(got) != tt.want || (err != nil) != (tt.problem != "") || err != nil && !strings.Contains(err.Error(), tt.problem) {
 			t.Errorf("From(%q, %q) = %q, %v, want %q, %q", tt.name, tt.body, got, err, tt.want, tt.problem)
 		}
 	}
-	if _, err := charset.From("klingon", nil); !errors.Is(err, charset.ErrUnknown) {
+	if _, err := charset.DecodeNamed("klingon", nil); !errors.Is(err, charset.ErrUnknown) {
 		t.Errorf("From(klingon) = %v, want ErrUnknown", err)
 	}
 }
@@ -125,7 +125,7 @@ func TestBinaryDataWithBOMIsNotText(t *testing.T) {
 		{"\xff\xfe\x12\x34\xaa\x55", "", false},
 		{"\xff\xfe\x00\x00", "", false},
 	} {
-		if got, ok := charset.Marked([]byte(tt.body)); string(got) != tt.want || ok != tt.ok {
+		if got, ok := charset.DecodeIfBOM([]byte(tt.body)); string(got) != tt.want || ok != tt.ok {
 			t.Errorf("Marked(%q) = %q, %v, want %q, %v", tt.body, got, ok, tt.want, tt.ok)
 		}
 	}
@@ -199,7 +199,7 @@ func FuzzDecode(f *testing.F) {
 		if charset.IsPlain(b) && !(err == nil && bytes.Equal(text, b)) && bytes.IndexByte(b, 0) < 0 {
 			t.Fatalf("%q is plain, and Decode = %q, %v", b, text, err)
 		}
-		if marked, ok := charset.Marked(b); ok && (err != nil || !bytes.Equal(marked, text)) {
+		if marked, ok := charset.DecodeIfBOM(b); ok && (err != nil || !bytes.Equal(marked, text)) {
 			t.Fatalf("Marked(%q) = %q; Decode = %q, %v", b, marked, text, err)
 		}
 		read, readErr := io.ReadAll(charset.NewReader(&chunkedReader{in: bytes.NewReader(b)}))
@@ -207,7 +207,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("NewReader(%q) returned %q, %v; Decode %q", b, read, readErr, text)
 		}
 		for _, name := range []string{"utf-16", "windows-1252", "gbk", "iso-2022-jp"} {
-			if text, err := charset.From(name, b); err == nil && !utf8.Valid(text) {
+			if text, err := charset.DecodeNamed(name, b); err == nil && !utf8.Valid(text) {
 				t.Fatalf("From(%s, %q) = %q, which is not UTF-8", name, b, text)
 			}
 		}

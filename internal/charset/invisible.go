@@ -29,10 +29,10 @@ func CheckVisible(s string) error {
 	return nil
 }
 
-// Mistyped describes a typographic quotation mark or an invisible character in s, or returns "" if
-// there is none. Web pages and word processors substitute such characters for ASCII. Mistyped is
-// meant for text in which they are never valid, such as JSON outside of strings.
-func Mistyped(s string) string {
+// DescribeMistyped describes a typographic quotation mark or an invisible character in s, or
+// returns "" if there is none. Web pages and word processors substitute such characters for ASCII.
+// The function is meant for text in which they are never valid, such as JSON outside of strings.
+func DescribeMistyped(s string) string {
 	if i := strings.IndexAny(s, "“”„‟‘’«»"); i >= 0 {
 		quote, _ := utf8.DecodeRuneInString(s[i:])
 		return fmt.Sprintf("%c is no quotation mark here; type \"", quote)

@@ -95,17 +95,17 @@ func (c *Cluster) registeredNodes() []Node {
 	return slices.Clone(c.admission.registered)
 }
 
-// Outside returns the reason why other nodes keep this node out of the cluster, or nil if they do
-// not. A node that is kept out owns no keys.
-func (c *Cluster) Outside() error {
+// AdmissionError returns the reason why other nodes keep this node out of the cluster, or nil if
+// they do not. A node that is kept out owns no keys.
+func (c *Cluster) AdmissionError() error {
 	c.admission.mu.Lock()
 	defer c.admission.mu.Unlock()
 	return c.admission.notAdmitted
 }
 
 // setAdmissionError records the reason why this node may not own keys; nil means that it may. A new
-// reason is logged. Config.Outside is called if the reason changes from one of three kinds to
-// another: nil, ErrNotReached, or a refusal.
+// reason is logged. Config.OnAdmissionChange is called if the reason changes from one of three
+// kinds to another: nil, ErrNotReached, or a refusal.
 func (c *Cluster) setAdmissionError(ctx context.Context, reason error) {
 	c.admission.mu.Lock()
 	before := c.admission.notAdmitted
@@ -124,8 +124,8 @@ func (c *Cluster) setAdmissionError(ctx context.Context, reason error) {
 		c.cfg.Log.Error("this node owns no keys: the cluster does not admit it", attrs...)
 	}
 	sameKind := (reason == nil) == (before == nil) && errors.Is(reason, ErrNotReached) == errors.Is(before, ErrNotReached)
-	if !sameKind && c.cfg.Outside != nil {
-		c.cfg.Outside(ctx, reason)
+	if !sameKind && c.cfg.OnAdmissionChange != nil {
+		c.cfg.OnAdmissionChange(ctx, reason)
 	}
 }
 
@@ -373,11 +373,11 @@ func (c *Cluster) requestVote(ctx context.Context, name string, registered bool)
 	return o
 }
 
-// Stay monitors this node's admission, and returns nil when ctx ends. If most nodes that own keys
-// refuse this one for several beats, Stay gives up this node's keys and returns the reason.
-// Refusals do not count while the registry is unreachable, because no other node could take over
-// the keys.
-func (c *Cluster) Stay(ctx context.Context) error {
+// MonitorAdmission monitors this node's admission, and returns nil when ctx ends. If most nodes
+// that own keys refuse this one for several beats, Stay gives up this node's keys and returns the
+// reason. Refusals do not count while the registry is unreachable, because no other node could take
+// over the keys.
+func (c *Cluster) MonitorAdmission(ctx context.Context) error {
 	tick := time.NewTicker(c.heartbeatInterval())
 	defer tick.Stop()
 	for refused, unlisted := 0, 0; ; {

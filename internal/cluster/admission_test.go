@@ -92,7 +92,7 @@ func TestMisconfiguredNodeIsNotAdmitted(t *testing.T) {
 				}
 			}))
 			waitFor(t, "both sides log the difference", func() bool {
-				return right.contains(row.want) && wrong.contains(row.want) && wrong.contains("this node owns no keys") && n.Outside() != nil
+				return right.contains(row.want) && wrong.contains(row.want) && wrong.contains("this node owns no keys") && n.AdmissionError() != nil
 			})
 			if len(nodes[0].Nodes()) != 2 || nodes[0].Stats.RingChanges.Load() > 2 || n.Joined() {
 				t.Errorf("the node is registered, or was: n1 knows %v after %d changes", nodes[0].Nodes(), nodes[0].Stats.RingChanges.Load())
@@ -105,7 +105,7 @@ func TestMisconfiguredNodeIsNotAdmitted(t *testing.T) {
 			mu.Lock()
 			fixed = true
 			mu.Unlock()
-			waitFor(t, "the corrected node has joined", func() bool { return n.Joined() && n.Outside() == nil })
+			waitFor(t, "the corrected node has joined", func() bool { return n.Joined() && n.AdmissionError() == nil })
 		})
 	}
 }
@@ -127,7 +127,7 @@ func TestMajorityWinsWhenNodesStartTogether(t *testing.T) {
 			}
 			n, good := start(wrong, "S2"), []*node{start("n1", "S1"), start("n2", "S1")}
 			waitFor(t, "the majority has joined", func() bool { return good[0].Joined() && good[1].Joined() && len(good[0].Nodes()) == 2 })
-			waitFor(t, "the misconfigured node is refused", func() bool { return n.Outside() != nil && !n.Joined() })
+			waitFor(t, "the misconfigured node is refused", func() bool { return n.AdmissionError() != nil && !n.Joined() })
 			if r := n.push(t, "k", "x", time.Minute); r.Err == nil {
 				t.Error("a node that is not admitted acknowledged a push")
 			}
@@ -153,7 +153,7 @@ func TestNodeLeavesWhenStoreIDDiffers(t *testing.T) {
 	nodes = append(nodes, late)
 	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	stayErr := make(chan error, 1)
-	go func() { stayErr <- late.Stay(context.WithoutCancel(t.Context())) }()
+	go func() { stayErr <- late.MonitorAdmission(context.WithoutCancel(t.Context())) }()
 	close(known)
 	select {
 	case err := <-stayErr:

@@ -135,10 +135,10 @@ func (d *chaosSession) post(m *message.Message) {
 	if d.ended {
 		return
 	}
-	if m.Mid <= d.lastPosted {
-		d.client.fail("node %s posted %d after %d", d.node.name, m.Mid, d.lastPosted)
+	if m.ID <= d.lastPosted {
+		d.client.fail("node %s posted %d after %d", d.node.name, m.ID, d.lastPosted)
 	}
-	d.lastPosted = m.Mid
+	d.lastPosted = m.ID
 	if d.live {
 		d.deliver(m, "live")
 	} else {
@@ -148,14 +148,14 @@ func (d *chaosSession) post(m *message.Message) {
 
 // deliver passes m to the client. The caller must hold d.mu.
 func (d *chaosSession) deliver(m *message.Message, source string) {
-	if m.Mid <= d.lastID {
+	if m.ID <= d.lastID {
 		return
 	}
 	if d.client.resumes && m.Prev > d.lastID {
-		d.client.fail("%s at %s: %d has prev %d, seen %d", source, d.node.name, m.Mid, m.Prev, d.lastID)
+		d.client.fail("%s at %s: %d has prev %d, seen %d", source, d.node.name, m.ID, m.Prev, d.lastID)
 	}
-	d.lastID = m.Mid
-	d.client.receive(m.Mid)
+	d.lastID = m.ID
+	d.client.receive(m.ID)
 }
 
 // chaosClient is a simulated client. It repeatedly subscribes to a key on a random node, and either
@@ -289,12 +289,12 @@ func (d *chaosSession) resume() bool {
 		d.mu.Lock()
 		for i := range page.Messages {
 			m := &page.Messages[i]
-			for len(d.buffered) > 0 && d.buffered[0].Mid < m.Mid {
+			for len(d.buffered) > 0 && d.buffered[0].ID < m.ID {
 				d.deliver(d.buffered[0], "buffered")
 				d.buffered = d.buffered[1:]
 			}
 			d.deliver(m, "read")
-			position = m.Mid
+			position = m.ID
 		}
 		if page.Last {
 			for _, m := range d.buffered {

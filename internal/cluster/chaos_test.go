@@ -106,7 +106,7 @@ func (x *chaos) push(i int) {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.acked = append(x.acked, ackedPush{key, r.Mid, startOrder})
+	x.acked = append(x.acked, ackedPush{key, r.ID, startOrder})
 }
 
 // ackedPushes returns the acknowledged pushes.

@@ -20,19 +20,19 @@ type Config struct {
 	// change.
 	Self  func() link.Hello
 	Links link.Config // the cluster sets Keys, Handler and Self itself
-	// Refuse disables relaying (relay = off). A client that subscribes to a key of another node is
-	// then redirected to that node.
-	Refuse bool
+	// DisableRelay disables relaying (relay = off). A client that subscribes to a key of another node
+	// is then redirected to that node.
+	DisableRelay bool
 
 	// StoreTimeout limits how long a request waits for the store, or for this node to enter the
 	// ring. It is also passed to the links. The default is 2 s.
 	StoreTimeout time.Duration
-	// Revoked, if not nil, is called when tokens were revoked on another node.
-	Revoked func(key string, tags []uint64)
-	// Outside, if not nil, is called with the reason when the other nodes do not admit this node to
-	// the cluster, and with nil when they admit it later. It is also called when the reason changes
-	// from ErrNotReached to a refusal, or back. It may block until ctx ends.
-	Outside func(ctx context.Context, reason error)
+	// OnRevoked, if not nil, is called when tokens were revoked on another node.
+	OnRevoked func(key string, tags []uint64)
+	// OnAdmissionChange, if not nil, is called with the reason when the other nodes do not admit this
+	// node to the cluster, and with nil when they admit it later. It is also called when the reason
+	// changes from ErrNotReached to a refusal, or back. It may block until ctx ends.
+	OnAdmissionChange func(ctx context.Context, reason error)
 	// Stats returns the statistics that other nodes show to their operators.
 	Stats func() link.NodeStats
 	// FeedClient delivers commands that arrived at another node to the local client with the given
@@ -69,9 +69,9 @@ type Cluster struct {
 	Stats Stats
 
 	cfg             Config
-	hub             *channel.Hub      // set by Serve; only Owns may be called before that
-	links           *link.Links       // set by Serve
-	inquiryHandlers map[string]Answer // handlers of operators' queries, by topic; see Inform
+	hub             *channel.Hub              // set by Serve; only Owns may be called before that
+	links           *link.Links               // set by Serve
+	inquiryHandlers map[string]InquiryHandler // handlers of operators' queries, by topic; see Inform
 	sink            channel.SinkID
 
 	view             atomic.Pointer[view]  // never nil
@@ -102,7 +102,7 @@ func New(cfg Config) *Cluster {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	c := &Cluster{cfg: cfg, inquiryHandlers: map[string]Answer{}, linkUp: make(chan struct{}, 1), firstOwned: make(chan struct{}), cometKeysChanged: make(wakeSignal, 1)}
+	c := &Cluster{cfg: cfg, inquiryHandlers: map[string]InquiryHandler{}, linkUp: make(chan struct{}, 1), firstOwned: make(chan struct{}), cometKeysChanged: make(wakeSignal, 1)}
 	c.view.Store(&view{})
 	c.rejectsForwarded.Store(true)
 	c.admission.firstReport, c.admission.reachErrors = make(chan struct{}), map[string]string{}
@@ -190,9 +190,9 @@ func (c *Cluster) awaitForwardingEnd(ctx context.Context) {
 // Healthy returns an error if this node's list of nodes may be out of date.
 func (c *Cluster) Healthy() error { return c.cfg.Registry.Healthy() }
 
-// Trusted returns an error if this node and the others do not accept each other's secrets or
+// CheckTrust returns an error if this node and the others do not accept each other's secrets or
 // certificates.
-func (c *Cluster) Trusted() error { return c.links.Trusted() }
+func (c *Cluster) CheckTrust() error { return c.links.CheckTrust() }
 
 // Joined reports whether this node owns keys.
 func (c *Cluster) Joined() bool { return c.view.Load().self != "" }

@@ -469,7 +469,7 @@ func TestTwoOwnersKeepMessagesInOrder(t *testing.T) {
 	push := func(n *node, i int) {
 		if r := n.push(t, key, fmt.Sprint(n.name, i, " "), time.Minute); r.Err == nil {
 			mu.Lock()
-			acknowledged[r.Mid] = true
+			acknowledged[r.ID] = true
 			mu.Unlock()
 		}
 	}
@@ -492,11 +492,11 @@ func TestTwoOwnersKeepMessagesInOrder(t *testing.T) {
 		waitFor(t, n.name+" has received all messages", func() bool { return len(n.sink.messages(key)) >= len(acknowledged) })
 		before := int64(0)
 		for _, m := range n.sink.messages(key) {
-			if m.Mid <= before {
-				t.Fatalf("%s was posted %d after %d", n.name, m.Mid, before)
+			if m.ID <= before {
+				t.Fatalf("%s was posted %d after %d", n.name, m.ID, before)
 			}
-			if before = m.Mid; !acknowledged[m.Mid] {
-				t.Errorf("%s was posted %d, which was not acknowledged", n.name, m.Mid)
+			if before = m.ID; !acknowledged[m.ID] {
+				t.Errorf("%s was posted %d, which was not acknowledged", n.name, m.ID)
 			}
 		}
 	}
@@ -553,7 +553,7 @@ func TestKickReachesAllNodes(t *testing.T) {
 func TestSubscribersAreRedirectedWithoutRelaying(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
-	refuse := func(cfg *cluster.Config) { cfg.Refuse = true }
+	refuse := func(cfg *cluster.Config) { cfg.DisableRelay = true }
 	nodes := []*node{b.start(t, store, "n1", refuse), b.start(t, store, "n2", refuse)}
 	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
 	key := ownedKeys(nodes)[1]
@@ -632,7 +632,7 @@ func TestRelayReceivesMessagesOfTwoOwners(t *testing.T) {
 						if acknowledged[key] == nil {
 							acknowledged[key] = map[int64]string{}
 						}
-						acknowledged[key][r.Mid] = text
+						acknowledged[key][r.ID] = text
 						mu.Unlock()
 					}
 					time.Sleep(time.Duration(rand.IntN(2000)) * time.Microsecond)
@@ -663,11 +663,11 @@ func TestRelayReceivesMessagesOfTwoOwners(t *testing.T) {
 		for _, n := range nodes {
 			waitFor(t, n.name+" has received the last message", func() bool {
 				got := n.sink.messages(key)
-				return len(got) > 0 && got[len(got)-1].Mid >= last.Mid
+				return len(got) > 0 && got[len(got)-1].ID >= last.ID
 			})
 			seen := map[int64]bool{}
 			for _, m := range n.sink.messages(key) {
-				seen[m.Mid] = true
+				seen[m.ID] = true
 			}
 			for id, text := range acknowledged[key] {
 				if !seen[id] {

@@ -40,8 +40,8 @@ func (v *view) belongsToComet(key string) bool {
 	return home.Legacy
 }
 
-// AtLegacy reports whether subscribers of key belong to a comet process of gopush-cluster.
-func (c *Cluster) AtLegacy(ctx context.Context, key string) bool {
+// BelongsToComet reports whether subscribers of key belong to a comet process of gopush-cluster.
+func (c *Cluster) BelongsToComet(ctx context.Context, key string) bool {
 	c.awaitRoutable(ctx)
 	return c.view.Load().belongsToComet(key)
 }

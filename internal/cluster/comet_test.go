@@ -131,7 +131,7 @@ func TestSubscribersAreClosedWhenKeyMovesToCometProcess(t *testing.T) {
 	}
 }
 
-// DisconnectMoved implements channel.Away.
+// DisconnectMoved implements channel.MovedKeySink.
 func (s *sink) DisconnectMoved(c *channel.Channel, ref uint32, closed chan<- int) {
 	s.Kick(c, ref, nil, closed)
 }

@@ -27,7 +27,7 @@ func TestExcludedNodeWaitsForRestartingOwner(t *testing.T) {
 			}
 			first := b.start(t, store, "n1", config(nil))
 			n := b.joinInBackground(t, wrong, config(func(h *link.Hello) { h.Store = "S2" }))
-			waitFor(t, "it is kept out", func() bool { return n.Outside() != nil })
+			waitFor(t, "it is kept out", func() bool { return n.AdmissionError() != nil })
 			for range 2 {
 				first.registry.remove()
 				first.kill()

@@ -20,14 +20,14 @@ func (g Gateway) HighestID() int64 {
 	return max(g.hub.HighestID(), message.IDAt(g.cfg.Now().Add(maxAhead)))
 }
 
-// Receiving is like Cluster.Receiving, but returns false if the subscribers of key belong to a comet process
-// of gopush-cluster.
+// Receiving is like Cluster.Receiving, but returns false if the subscribers of key belong to a
+// comet process of gopush-cluster.
 func (g Gateway) Receiving(key string) bool {
 	return !g.view.Load().belongsToComet(key) && g.Cluster.Receiving(key)
 }
 
-// StartReceiving is like Cluster.StartReceiving, but returns a *message.WrongNode if the subscribers of key
-// belong to a comet process of gopush-cluster.
+// StartReceiving is like Cluster.StartReceiving, but returns a *message.WrongNode if the
+// subscribers of key belong to a comet process of gopush-cluster.
 func (g Gateway) StartReceiving(ctx context.Context, key string) error {
 	g.awaitRoutable(ctx)
 	v := g.view.Load()

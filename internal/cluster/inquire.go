@@ -7,13 +7,15 @@ import (
 	"sync"
 )
 
-// Answer answers an operator's query about this node. The returned texts are opaque to the cluster;
-// only the asking node interprets them.
-type Answer func(ctx context.Context, query string) ([]string, error)
+// InquiryHandler answers an operator's query about this node. The returned texts are opaque to the
+// cluster; only the asking node interprets them.
+type InquiryHandler func(ctx context.Context, query string) ([]string, error)
 
-// Inform registers the function that answers other nodes' queries about topic. It must be called
-// before Run.
-func (c *Cluster) Inform(topic string, answer Answer) { c.inquiryHandlers[topic] = answer }
+// HandleInquiry registers the function that answers other nodes' queries about topic. It must be
+// called before Run.
+func (c *Cluster) HandleInquiry(topic string, answer InquiryHandler) {
+	c.inquiryHandlers[topic] = answer
+}
 
 // Inquire sends a query about topic to the named node, or to all other nodes if the name is empty.
 // It waits until the nodes answer or ctx ends. Each answer is passed to onAnswer,

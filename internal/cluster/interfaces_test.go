@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	_ gateway.Keys = cluster.Gateway{}
-	_ command.Keys = (*cluster.Cluster)(nil)
-	_ command.Far  = (*cluster.Cluster)(nil)
-	_ web.Keys     = (*cluster.Cluster)(nil)
+	_ gateway.Keys   = cluster.Gateway{}
+	_ command.Keys   = (*cluster.Cluster)(nil)
+	_ command.Remote = (*cluster.Cluster)(nil)
+	_ web.Keys       = (*cluster.Cluster)(nil)
 )

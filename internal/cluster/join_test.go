@@ -67,7 +67,7 @@ func TestRefusedNodeKeepsKeysWhileRegistryIsUnreachable(t *testing.T) {
 	key := ownedKeys([]*node{n})[0]
 	ctx, cancel := context.WithCancel(t.Context())
 	stayed := make(chan error, 1)
-	go func() { stayed <- n.Stay(ctx) }()
+	go func() { stayed <- n.MonitorAdmission(ctx) }()
 	changed.Store(true)
 	waitFor(t, "both refuse it", func() bool {
 		for _, o := range nodes {

@@ -257,7 +257,7 @@ func TestRingChangeEndsRelaysOfOwnedKeys(t *testing.T) {
 	waitFor(t, "the node is alone", func() bool { return len(n.Nodes()) == 1 })
 	close(stop)
 	busy.Wait()
-	waitFor(t, "the node relays nothing", func() bool { return len(n.Follows()) == 0 })
+	waitFor(t, "the node relays nothing", func() bool { return len(n.RelayCounts()) == 0 })
 	for g := range 4 {
 		for i := range 50 {
 			key := fmt.Sprint("key", g, " ", i)
@@ -266,14 +266,14 @@ func TestRingChangeEndsRelaysOfOwnedKeys(t *testing.T) {
 	}
 }
 
-// If the ring changes while a relay starts, Hub.Relay can be called for a key that this node owns.
-// The call must have no effect.
+// If the ring changes while a relay starts, Hub.StartRelay can be called for a key that this node
+// owns. The call must have no effect.
 func TestRelayOfOwnedKeyHasNoEffect(t *testing.T) {
 	t.Parallel()
 	_, _, nodes := startThreeNodes(t)
 	n := nodes[0]
 	key := ownedKeys(nodes)[0]
-	n.hub.Relay(key)
+	n.hub.StartRelay(key)
 	if _, _, err := n.SubscribePattern(n.sink.id, "key*", 2); err != nil {
 		t.Fatal(err)
 	}
@@ -321,8 +321,8 @@ func TestStaticNodeReturnsToRingAfterOutage(t *testing.T) {
 	waitFor(t, "n1 has n3 in its ring again", func() bool { return len(nodes[0].Nodes()) == 3 })
 }
 
-// The key moves to another node after Receiving has returned true and before Subscribe is called. The
-// subscriber must still receive every later message, however late the new owner starts to send.
+// The key moves to another node after Receiving has returned true and before Subscribe is called.
+// The subscriber must still receive every later message, however late the new owner starts to send.
 func TestSubscribeDuringOwnerChangeLosesNoMessage(t *testing.T) {
 	t.Parallel()
 	w := newFaultyDialer()

@@ -86,7 +86,7 @@ func (c linkHandler) Dropped(name, key string) { c.handleDropped(name, key) }
 
 // Message implements link.Handler.
 func (c linkHandler) Message(name string, m *message.Message) {
-	c.Stats.lag.record(name, m.Mid, c.cfg.Now())
+	c.Stats.lag.record(name, m.ID, c.cfg.Now())
 	c.markDirty(c.hub.Feed(m))
 }
 

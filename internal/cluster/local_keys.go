@@ -71,14 +71,14 @@ func (o localKeys) UnsubscribePattern(sink channel.SinkID, c *channel.Channel) {
 // ReadStored implements link.Keys.
 func (o localKeys) ReadStored(keys []string) {
 	for _, key := range keys {
-		o.Hub.Look(key)
+		o.Hub.Resync(key)
 	}
 }
 
 // Revoked implements link.Keys.
 func (o localKeys) Revoked(key string, tags []uint64) {
-	if o.cluster.cfg.Revoked != nil {
-		o.cluster.cfg.Revoked(key, tags)
+	if o.cluster.cfg.OnRevoked != nil {
+		o.cluster.cfg.OnRevoked(key, tags)
 	}
 }
 

@@ -118,8 +118,8 @@ func (c *Cluster) Lag(name string) time.Duration {
 	return 0
 }
 
-// Follows returns how many keys are relayed from each node.
-func (c *Cluster) Follows() map[string]int64 {
+// RelayCounts returns how many keys are relayed from each node.
+func (c *Cluster) RelayCounts() map[string]int64 {
 	n := map[string]int64{}
 	c.relays.each(func(_ *relayShard, _ string, r *relay) { n[r.owner]++ })
 	return n

@@ -26,7 +26,7 @@ type Question[Q, A any] struct {
 func NewQuestion[Q, A any](c *Cluster, self, topic string, answerLocal func(context.Context, Q) ([]A, error)) Question[Q, A] {
 	q := Question[Q, A]{c, self, topic, answerLocal}
 	if c != nil {
-		c.Inform(topic, q.answerRemote)
+		c.HandleInquiry(topic, q.answerRemote)
 	}
 	return q
 }

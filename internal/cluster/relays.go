@@ -93,7 +93,7 @@ func (c *Cluster) ensureRelay(key string) <-chan struct{} {
 		c.Stats.Relays.Add(1)
 	}
 	r.idleSince = time.Time{}
-	subscribers, listeners := c.hub.Listening(key)
+	subscribers, listeners := c.hub.CountListeners(key)
 	if listeners == 0 {
 		r.idleSince = time.Now()
 	}
@@ -122,7 +122,7 @@ func (c *Cluster) sendFollow(r *relay, key, owner string, l *link.Link) {
 		}
 	}
 	r.owner, r.live = owner, false
-	lastEmitted := c.hub.Relay(key)
+	lastEmitted := c.hub.StartRelay(key)
 	if l != nil && l.Up() {
 		l.Follow(key, lastEmitted)
 	} else {
@@ -214,10 +214,10 @@ func (c *Cluster) handleFollowed(name, key string, lastEmitted int64) {
 		return
 	}
 	r.live = true
-	c.hub.Followed(key, lastEmitted)
+	c.hub.BeginFeed(key, lastEmitted)
 	r.wakeWaiters()
 	if l := c.view.Load().links[name]; l != nil {
-		if subscribers, _ := c.hub.Listening(key); subscribers > 0 {
+		if subscribers, _ := c.hub.CountListeners(key); subscribers > 0 {
 			l.SetSubscriberCount(key, subscribers)
 		}
 	}

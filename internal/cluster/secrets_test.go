@@ -16,7 +16,7 @@ func keepJoined(t *testing.T, n *node) {
 	go func() {
 		defer close(ended)
 		for ctx.Err() == nil {
-			if n.Stay(ctx) == nil || n.Join(ctx) != nil {
+			if n.MonitorAdmission(ctx) == nil || n.Join(ctx) != nil {
 				return
 			}
 		}
@@ -49,7 +49,7 @@ func TestOneNodeKeepsServingWhenAllSecretsDiffer(t *testing.T) {
 	waitFor(t, "the others own no keys and say why", func() bool {
 		serves()
 		for _, n := range others {
-			if reason := n.Outside(); n.Joined() || reason == nil || !strings.Contains(reason.Error(), "set the same cluster.secret on all nodes") {
+			if reason := n.AdmissionError(); n.Joined() || reason == nil || !strings.Contains(reason.Error(), "set the same cluster.secret on all nodes") {
 				return false
 			}
 		}

@@ -144,9 +144,9 @@ func (c *Cluster) checkUnlistedOwners() error {
 // must not forward pushes, because it may be linked with only some of the nodes in the ring.
 func isRefused(reason error) bool { return reason != nil && !errors.Is(reason, ErrNotReached) }
 
-// List returns this node's static list in a canonical form, so that the lists of different nodes
-// can be compared as strings. It returns "" for other registries.
-func (c *Cluster) List() string {
+// StaticList returns this node's static list in a canonical form, so that the lists of different
+// nodes can be compared as strings. It returns "" for other registries.
+func (c *Cluster) StaticList() string {
 	p, ok := c.cfg.Registry.(StaticRegistry)
 	if !ok {
 		return ""

@@ -9,14 +9,15 @@ import (
 	"gopush/internal/message"
 )
 
-// Receiving reports whether this node already receives every new message of key, whichever node it is
-// pushed on. If so, a connection may subscribe immediately. Otherwise, call StartReceiving first.
+// Receiving reports whether this node already receives every new message of key, whichever node it
+// is pushed on. If so, a connection may subscribe immediately. Otherwise, call StartReceiving
+// first.
 func (c *Cluster) Receiving(key string) bool {
 	v := c.view.Load()
 	if v.owns(key) {
-		return c.hub.Placed(key)
+		return c.hub.HasPosition(key)
 	}
-	if c.cfg.Refuse {
+	if c.cfg.DisableRelay {
 		return false
 	}
 	s := c.relays.shard(key)
@@ -32,15 +33,15 @@ func (c *Cluster) Receiving(key string) bool {
 	return true
 }
 
-// StartReceiving makes this node start receiving the new messages of key. It may block until ctx ends. It
-// returns a *message.WrongNode if another node owns key and relaying is off. After any other error,
-// the caller may still subscribe. However, until Receiving returns true, stored messages then arrive
-// late and unstored ones are lost.
+// StartReceiving makes this node start receiving the new messages of key. It may block until ctx
+// ends. It returns a *message.WrongNode if another node owns key and relaying is off. After any
+// other error, the caller may still subscribe. However, until Receiving returns true, stored
+// messages then arrive late and unstored ones are lost.
 func (c *Cluster) StartReceiving(ctx context.Context, key string) error {
 	if c.Owns(key) {
 		return c.hub.Load(ctx, key)
 	}
-	if c.cfg.Refuse {
+	if c.cfg.DisableRelay {
 		return c.wrongNodeError(key)
 	}
 	if ready := c.ensureRelay(key); ready != nil {

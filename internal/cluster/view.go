@@ -70,8 +70,8 @@ func findNode(nodes []Node, name string) (Node, bool) {
 	return nodes[i], true
 }
 
-// Owning returns a channel that is closed when this node first owns keys.
-func (c *Cluster) Owning() <-chan struct{} { return c.firstOwned }
+// FirstOwned returns a channel that is closed when this node first owns keys.
+func (c *Cluster) FirstOwned() <-chan struct{} { return c.firstOwned }
 
 func (c *Cluster) signalFirstOwned(v *view) {
 	select {

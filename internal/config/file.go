@@ -92,14 +92,15 @@ func syntaxAdvice(message string) string {
 	return "; text stands in quotes"
 }
 
-// mistypedInLine calls charset.Mistyped for the line of text with the given number, counted from 1.
+// mistypedInLine calls charset.DescribeMistyped for the line of text with the given number, counted
+// from 1.
 func mistypedInLine(text string, number int) string {
 	lines := strings.Split(text, "\n")
 	if number < 1 || number > len(lines) {
 		return ""
 	}
 	line := strings.TrimSuffix(lines[number-1], "\r")
-	return charset.Mistyped(strings.ReplaceAll(line, "\t", " "))
+	return charset.DescribeMistyped(strings.ReplaceAll(line, "\t", " "))
 }
 
 // withoutQuoted removes the double-quoted parts of message. They are excerpts of the file, and may

@@ -5,11 +5,11 @@ import (
 	"sync"
 )
 
-// Room is a budget of bytes or slots for which callers wait. A single address may use the whole
+// Budget is a budget of bytes or slots for which callers wait. A single address may use the whole
 // budget. An additional quarter is reserved for addresses that use less than a quarter, so an
 // address that takes and keeps everything does not block the others.
-type Room struct {
-	limit int64 // set by NewRoom, never changed
+type Budget struct {
+	limit int64 // set by NewBudget, never changed
 
 	mu        sync.Mutex
 	used      int64 // this and the following fields are guarded by mu
@@ -17,7 +17,7 @@ type Room struct {
 	waiting   Queue[*request]
 }
 
-// request is a waiting call of Take.
+// request is a waiting call of Acquire.
 type request struct {
 	size     int64
 	granted  chan struct{} // closed when the request is granted
@@ -27,15 +27,15 @@ type request struct {
 // reserveDivisor sets the size of the reserve, which is 1/spare of the budget.
 const reserveDivisor = 4
 
-// NewRoom returns a Room with the given limit.
-func NewRoom(limit int64) *Room { return &Room{limit: limit, byAddress: make(map[Address]int64)} }
+// NewBudget returns a Budget with the given limit.
+func NewBudget(limit int64) *Budget { return &Budget{limit: limit, byAddress: make(map[Address]int64)} }
 
-// Most returns the budget, which is the most that one address may hold.
-func (r *Room) Most() int64 { return r.limit }
+// Limit returns the budget, which is the most that one address may hold.
+func (r *Budget) Limit() int64 { return r.limit }
 
-// Take waits until it can take size from the budget for an address, or returns the error of ctx.
-// size must not exceed Most. The caller must return it with Give.
-func (r *Room) Take(ctx context.Context, from Address, size int64) error {
+// Acquire waits until it can take size from the budget for an address, or returns the error of ctx.
+// size must not exceed Limit. The caller must return it with Release.
+func (r *Budget) Acquire(ctx context.Context, from Address, size int64) error {
 	r.mu.Lock()
 	if !r.waiting.Has(from) && r.fits(from, size) {
 		r.take(from, size)
@@ -62,8 +62,8 @@ func (r *Room) Take(ctx context.Context, from Address, size int64) error {
 	}
 }
 
-// Give returns size, which Take has granted to the address, to the budget.
-func (r *Room) Give(from Address, size int64) {
+// Release returns size, which Acquire has granted to the address, to the budget.
+func (r *Budget) Release(from Address, size int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.used -= size
@@ -74,7 +74,7 @@ func (r *Room) Give(from Address, size int64) {
 }
 
 // fits reports whether an address may take size now. The caller must hold r.mu.
-func (r *Room) fits(from Address, size int64) bool {
+func (r *Budget) fits(from Address, size int64) bool {
 	has, extra := r.byAddress[from], r.limit/reserveDivisor
 	switch {
 	case r.used+size <= r.limit:
@@ -85,13 +85,13 @@ func (r *Room) fits(from Address, size int64) bool {
 	return has+size <= extra && r.used+size <= r.limit+extra
 }
 
-func (r *Room) take(from Address, size int64) {
+func (r *Budget) take(from Address, size int64) {
 	r.used += size
 	r.byAddress[from] += size
 }
 
 // grant grants all waiting requests that fit. The caller must hold r.mu.
-func (r *Room) grant() {
+func (r *Budget) grant() {
 	for {
 		var of Address
 		w, ok := r.waiting.NextFunc(func(from Address, w *request) bool {

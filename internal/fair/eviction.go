@@ -2,44 +2,44 @@ package fair
 
 import "container/heap"
 
-// Crowd tracks items, such as connections, that hold a limited resource while they wait for their
-// peers. When the resource runs out, GiveUp evicts the oldest item of the address that has the
-// most. This rarely affects a well-behaved peer, whose item leaves the crowd quickly.
+// EvictionSet tracks items, such as connections, that hold a limited resource while they wait for
+// their peers. When the resource runs out, Evict removes the oldest item of the address that has
+// the most. This rarely affects a well-behaved peer, whose item leaves the set quickly.
 //
-// The zero value is an empty Crowd. It is not safe for concurrent use.
-type Crowd[T any] struct {
+// The zero value is an empty EvictionSet. It is not safe for concurrent use.
+type EvictionSet[T any] struct {
 	byAddress map[Address]*addressItems[T]
 	order     byCount[T]
 	added     uint64
 	size      int
 }
 
-// Place is the entry of an item in a Crowd.
-type Place[T any] struct {
+// Entry is the entry of an item in an EvictionSet.
+type Entry[T any] struct {
 	Item       T
 	owner      *addressItems[T] // nil after the item was removed
-	prev, next *Place[T]        // older and newer item of the same address
+	prev, next *Entry[T]        // older and newer item of the same address
 	number     uint64           // sequence number in the order of Add
 }
 
-// addressItems is an address that has items in a crowd.
+// addressItems is an address that has items in a set.
 type addressItems[T any] struct {
 	from           Address
 	count          int
-	oldest, newest *Place[T]
+	oldest, newest *Entry[T]
 	index          int // index in Crowd.order
 }
 
 // Len returns the number of items.
-func (c *Crowd[T]) Len() int { return c.size }
+func (c *EvictionSet[T]) Len() int { return c.size }
 
 // Add adds an item of an address, and returns its entry for Remove.
-func (c *Crowd[T]) Add(from Address, item T) *Place[T] {
+func (c *EvictionSet[T]) Add(from Address, item T) *Entry[T] {
 	if c.byAddress == nil {
 		c.byAddress = make(map[Address]*addressItems[T])
 	}
 	c.added++
-	p := &Place[T]{Item: item, number: c.added}
+	p := &Entry[T]{Item: item, number: c.added}
 	m := c.byAddress[from]
 	if m == nil {
 		m = &addressItems[T]{from: from, count: 1, oldest: p, newest: p}
@@ -55,8 +55,8 @@ func (c *Crowd[T]) Add(from Address, item T) *Place[T] {
 	return p
 }
 
-// Remove takes p out of the crowd, and reports whether it was there.
-func (c *Crowd[T]) Remove(p *Place[T]) bool {
+// Remove takes p out of the set, and reports whether it was there.
+func (c *EvictionSet[T]) Remove(p *Entry[T]) bool {
 	m := p.owner
 	if m == nil {
 		return false
@@ -84,9 +84,9 @@ func (c *Crowd[T]) Remove(p *Place[T]) bool {
 	return true
 }
 
-// GiveUp removes and returns the oldest item of the address that has the most items. In a tie, it
-// takes the oldest item of those addresses. It returns false if the crowd is empty.
-func (c *Crowd[T]) GiveUp() (item T, ok bool) {
+// Evict removes and returns the oldest item of the address that has the most items. In a tie, it
+// takes the oldest item of those addresses. It returns false if the set is empty.
+func (c *EvictionSet[T]) Evict() (item T, ok bool) {
 	if c.size == 0 {
 		return item, false
 	}
@@ -96,7 +96,7 @@ func (c *Crowd[T]) GiveUp() (item T, ok bool) {
 }
 
 // From returns the address of the item, or false if the item was removed.
-func (p *Place[T]) From() (from Address, ok bool) {
+func (p *Entry[T]) From() (from Address, ok bool) {
 	if p.owner == nil {
 		return from, false
 	}

@@ -2,8 +2,8 @@
 // others.
 //
 //   - Queue holds waiting work. The addresses take turns.
-//   - Room is a budget of bytes or slots, with a reserve for addresses that use little.
-//   - Crowd holds connections that wait for their peers. When there are too many, the address with
+//   - Budget is a budget of bytes or slots, with a reserve for addresses that use little.
+//   - EvictionSet holds connections that wait for their peers. When there are too many, the address with
 //     the most loses one.
 //
 // Many clients may share an address, so a single address may use a whole resource if no other needs

@@ -73,16 +73,16 @@ func TestKeepRemovesRejectedItems(t *testing.T) {
 	}
 }
 
-// GiveUp removes the oldest item of the address with the most items. In a tie, it removes the
+// Evict removes the oldest item of the address with the most items. In a tie, it removes the
 // oldest item of those addresses.
 func TestEvictTakesFromLargestAddress(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		type entry struct {
 			from  byte
-			place *fair.Place[int]
+			place *fair.Entry[int]
 		}
-		var c fair.Crowd[int]
+		var c fair.EvictionSet[int]
 		var all []entry // the oldest first
 		next := 0
 		t.Repeat(map[string]func(*rapid.T){
@@ -108,7 +108,7 @@ func TestEvictTakesFromLargestAddress(t *testing.T) {
 					largest = max(largest, count[e.from])
 				}
 				i := slices.IndexFunc(all, func(e entry) bool { return count[e.from] == largest })
-				got, ok := c.GiveUp()
+				got, ok := c.Evict()
 				if ok != (i >= 0) {
 					t.Fatalf("GiveUp = %v with %d items", ok, len(all))
 				}
@@ -134,11 +134,11 @@ func TestEvictTakesFromLargestAddress(t *testing.T) {
 func TestBudgetHasReserveForOtherAddresses(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := fair.NewRoom(100)
+		r := fair.NewBudget(100)
 		take := func(n byte, size int64) error {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()
-			return r.Take(ctx, from(n), size)
+			return r.Acquire(ctx, from(n), size)
 		}
 		for range 10 {
 			if err := take(1, 10); err != nil {
@@ -156,11 +156,11 @@ func TestBudgetHasReserveForOtherAddresses(t *testing.T) {
 			t.Errorf("an address with a large request waits %v: %v", time.Since(began), err)
 		}
 		waits := make(chan error)
-		go func() { waits <- r.Take(t.Context(), from(1), 10) }()
+		go func() { waits <- r.Acquire(t.Context(), from(1), 10) }()
 		synctest.Wait()
-		r.Give(from(3), 100)
-		r.Give(from(2), 10)
-		r.Give(from(1), 10)
+		r.Release(from(3), 100)
+		r.Release(from(2), 10)
+		r.Release(from(1), 10)
 		if err := <-waits; err != nil {
 			t.Errorf("after the budget was released: %v", err)
 		}
@@ -172,20 +172,20 @@ func TestBudgetHasReserveForOtherAddresses(t *testing.T) {
 func TestBudgetIsRestoredAfterCancellations(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r := fair.NewRoom(8)
+		r := fair.NewBudget(8)
 		for i := range 200 {
 			go func() {
 				ctx, cancel := context.WithTimeout(t.Context(), time.Duration(i%7)*time.Second)
 				defer cancel()
-				if size := int64(1 + i%8); r.Take(ctx, from(byte(i%5)), size) == nil {
+				if size := int64(1 + i%8); r.Acquire(ctx, from(byte(i%5)), size) == nil {
 					time.Sleep(time.Duration(i%3) * time.Second)
-					r.Give(from(byte(i%5)), size)
+					r.Release(from(byte(i%5)), size)
 				}
 			}()
 		}
 		time.Sleep(time.Hour)
 		synctest.Wait()
-		if err := r.Take(t.Context(), from(9), 8); err != nil {
+		if err := r.Acquire(t.Context(), from(9), 8); err != nil {
 			t.Error(err)
 		}
 	})

@@ -34,8 +34,8 @@ func (br *blockedReads) Init() { br.groups = make(map[groupQueueKey]*groupQueue)
 
 // Wait describes a blocking read, which waits for stored messages of some keys.
 type Wait struct {
-	Keys   []string       // without duplicates
-	Passes []message.Pass // the result of the token check for each key; nil if no tokens are needed
+	Keys   []string                // without duplicates
+	Passes []message.VerifiedToken // the result of the token check for each key; nil if no tokens are needed
 	// After holds, for each key, the ID after which messages are wanted. An entry may be
 	// message.LastID until Try has resolved it. After is nil for a consumer group.
 	After []int64
@@ -321,7 +321,7 @@ func (br *blockedReads) Notify(l *loop, c *conn, ref uint32, keyIndex int, messa
 	case read.state != blocked:
 		read.hasNewMessages = true
 	case read.Append == nil:
-		br.notifyGroup(l, ref, read, br.found[len(br.found)-1].Mid)
+		br.notifyGroup(l, ref, read, br.found[len(br.found)-1].ID)
 	case !isContiguous(br.found, after):
 		br.query(l, c, read)
 	default:
@@ -333,7 +333,7 @@ func (br *blockedReads) Notify(l *loop, c *conn, ref uint32, keyIndex int, messa
 // storedAfter appends to dst the messages that are stored and have an ID above messageID.
 func storedAfter(dst, messages []*message.Message, messageID int64) []*message.Message {
 	for _, m := range messages {
-		if m.Stored() && m.Mid > messageID {
+		if m.Stored() && m.ID > messageID {
 			dst = append(dst, m)
 		}
 	}
@@ -350,7 +350,7 @@ func isContiguous(messages []*message.Message, messageID int64) bool {
 		if m.Prev > messageID {
 			return false
 		}
-		messageID = m.Mid
+		messageID = m.ID
 	}
 	return true
 }
@@ -358,7 +358,7 @@ func isContiguous(messages []*message.Message, messageID int64) bool {
 // answerFound replies with br.found, the new messages of the key Wait.Keys[keyIndex].
 func (br *blockedReads) answerFound(l *loop, c *conn, read *blockedRead, keyIndex int) {
 	br.reply = read.Wait.Append(br.reply[:0], keyIndex, br.found)
-	read.after[keyIndex] = br.found[len(br.found)-1].Mid
+	read.after[keyIndex] = br.found[len(br.found)-1].ID
 	br.Answer(l, c, read, br.reply, true)
 	if cap(br.reply) > maxSpareAnswers {
 		br.reply = nil

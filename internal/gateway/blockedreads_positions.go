@@ -51,7 +51,7 @@ func (p *positions) resolve(i int, posted []*message.Message) int64 {
 		return p.after[i]
 	}
 	for _, m := range posted {
-		if m.Stored() && m.Mid > p.since[i] {
+		if m.Stored() && m.ID > p.since[i] {
 			p.since[i] = positionKnown
 			if p.after[i] == message.LastID || p.after[i] > m.Prev {
 				p.after[i] = m.Prev

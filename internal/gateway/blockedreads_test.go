@@ -43,7 +43,7 @@ func newRedisLoopWith(t *testing.T, set func(*channel.Config, *command.Config)) 
 		Limits: func() command.Limits {
 			return command.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
 		},
-		Facts: func() command.Facts { return command.Facts{} },
+		NodeInfo: func() command.NodeInfo { return command.NodeInfo{} },
 	}
 	set(&hubCfg, &cfg)
 	hub, err := channel.Open(t.Context(), hubCfg)
@@ -147,7 +147,7 @@ func (f *redisLoop) push(key, payload string) string {
 	if r.Err != nil {
 		f.t.Fatal(r.Err)
 	}
-	return message.FormatID(r.Mid)
+	return message.FormatID(r.ID)
 }
 
 // expireReads makes all blocking reads with a timeout expire.
@@ -200,7 +200,7 @@ func TestBlockedReadGetsUnpostedMessage(t *testing.T) {
 		t.Fatal(err)
 	}
 	unseen := store.Entry{Message: message.Message{
-		Key: "k", Mid: last + message.IDStep, Prev: last, Expires: time.Now().Add(time.Hour), Payload: []byte("unseen"),
+		Key: "k", ID: last + message.IDStep, Prev: last, Expires: time.Now().Add(time.Hour), Payload: []byte("unseen"),
 	}}
 	if err := f.store.Append(t.Context(), []store.Entry{unseen})[0]; err != nil {
 		t.Fatal(err)
@@ -210,7 +210,7 @@ func TestBlockedReadGetsUnpostedMessage(t *testing.T) {
 	f.turn()
 	f.runJobs()
 	want := "*1\r\n*2\r\n$1\r\nk\r\n*2\r\n"
-	for _, m := range []struct{ id, payload string }{{message.FormatID(unseen.Mid), "unseen"}, {second, "second"}} {
+	for _, m := range []struct{ id, payload string }{{message.FormatID(unseen.ID), "unseen"}, {second, "second"}} {
 		want += fmt.Sprintf("*2\r\n$%d\r\n%s\r\n*2\r\n$3\r\nmsg\r\n$%d\r\n%s\r\n", len(m.id), m.id, len(m.payload), m.payload)
 	}
 	f.want(c, want)
@@ -315,8 +315,8 @@ func TestRejectedTokenCheckIsAnsweredOnce(t *testing.T) {
 	now := time.Now()
 	f := newRedisLoopWith(t, func(_ *channel.Config, cfg *command.Config) {
 		cfg.Now = func() time.Time { return now }
-		cfg.Authorize = func(context.Context, string, string) (message.Pass, error) {
-			return message.Pass{Hash: [32]byte{1}}, nil
+		cfg.Authorize = func(context.Context, string, string) (message.VerifiedToken, error) {
+			return message.VerifiedToken{Hash: [32]byte{1}}, nil
 		}
 		cfg.Revocations = func() uint64 { return 0 }
 	})
@@ -341,11 +341,11 @@ func TestFailedRecheckClosesSubscriber(t *testing.T) {
 	f := newRedisLoopWith(t, func(_ *channel.Config, cfg *command.Config) {
 		cfg.Now = func() time.Time { return now }
 		cfg.Revocations = func() uint64 { return 0 }
-		cfg.Authorize = func(context.Context, string, string) (message.Pass, error) {
+		cfg.Authorize = func(context.Context, string, string) (message.VerifiedToken, error) {
 			if !good {
-				return message.Pass{}, message.ErrToken
+				return message.VerifiedToken{}, message.ErrToken
 			}
-			return message.Pass{Hash: [32]byte{1}}, nil
+			return message.VerifiedToken{Hash: [32]byte{1}}, nil
 		}
 	})
 	f.ln.kind = Public

@@ -209,7 +209,7 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 	live := page.Last && r.lastDropped <= r.position
 	if live {
 		out = cu.appendBuffered(l, out, c, s, r, math.MaxInt64)
-		if promise.Live.IsKept() {
+		if promise.DeliveryAfterResume.IsKept() {
 			c.aux.removeCatchUp(r)
 		}
 	} else if r.next != nil {
@@ -222,7 +222,7 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 		l.sender.Send(l, c, out, 0)
 		l.sender.ClearPosition()
 	}
-	if c.firstCatchUp() != nil && (promise.Live.IsKept() || !live) {
+	if c.firstCatchUp() != nil && (promise.DeliveryAfterResume.IsKept() || !live) {
 		l.sender.FlushConn(l, c)
 		cu.Advance(l, c)
 	}
@@ -234,18 +234,18 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 func (cu *catchUps) appendPage(l *loop, out []byte, c *conn, s *subscription, r *catchUp, page *channel.Page) (_ []byte, stays bool) {
 	stays = true
 	hasGap := r.startsWithGap(page)
-	if promise.Gaps.IsKept() && hasGap {
+	if promise.GapNotices.IsKept() && hasGap {
 		out, stays = cu.appendGap(l, out, c, s, Gap{First: page.From})
 	}
 	r.started, r.isFutureID, r.since = true, false, page.Since
 	for i := range page.Messages {
 		m := &page.Messages[i]
-		if promise.Gaps.IsKept() && stays && m.Prev > max(r.position, r.covered) && (i > 0 || !hasGap) {
-			out, stays = cu.appendGap(l, out, c, s, Gap{First: m.Mid, Within: true})
+		if promise.GapNotices.IsKept() && stays && m.Prev > max(r.position, r.covered) && (i > 0 || !hasGap) {
+			out, stays = cu.appendGap(l, out, c, s, Gap{First: m.ID, Within: true})
 		}
-		out = cu.appendBuffered(l, out, c, s, r, m.Mid)
+		out = cu.appendBuffered(l, out, c, s, r, m.ID)
 		out = cu.appendMissed(l, out, c, s, m)
-		r.position = m.Mid
+		r.position = m.ID
 	}
 	if page.Last {
 		r.position = max(r.position, page.UpTo)
@@ -271,7 +271,7 @@ func (cu *catchUps) appendGap(l *loop, dst []byte, c *conn, s *subscription, gap
 // the buffer.
 func (cu *catchUps) appendBuffered(l *loop, out []byte, c *conn, s *subscription, r *catchUp, messageID int64) []byte {
 	n := 0
-	for ; n < len(r.buffered) && r.buffered[n].Mid < messageID; n++ {
+	for ; n < len(r.buffered) && r.buffered[n].ID < messageID; n++ {
 		out = cu.appendMissed(l, out, c, s, r.buffered[n])
 		r.bytes -= len(r.buffered[n].Payload)
 	}
@@ -280,10 +280,10 @@ func (cu *catchUps) appendBuffered(l *loop, out []byte, c *conn, s *subscription
 }
 
 func (cu *catchUps) appendMissed(l *loop, out []byte, c *conn, s *subscription, m *message.Message) []byte {
-	if promise.Once.IsKept() && m.Mid <= s.seen {
+	if promise.NoDuplicates.IsKept() && m.ID <= s.seen {
 		return out
 	}
-	s.seen = m.Mid
+	s.seen = m.ID
 	l.g.Stats.Resent.Add(1)
 	return l.encoder.AppendFor(l, out, c, s, m)
 }
@@ -302,8 +302,8 @@ func (cu *catchUps) bufferPosted(l *loop, c *conn, r *catchUp) {
 // bufferPosted has added.
 func (cu *catchUps) Buffer(l *loop, c *conn, r *catchUp, messages []*message.Message) {
 	for _, m := range messages {
-		if m.Mid > r.newest {
-			r.newest = m.Mid
+		if m.ID > r.newest {
+			r.newest = m.ID
 			r.bytes += len(m.Payload)
 			r.buffered = append(r.buffered, m)
 		}
@@ -335,7 +335,7 @@ func (cu *catchUps) dropOldest(l *loop, c *conn, r *catchUp) {
 	r.buffered = slices.Delete(r.buffered, 0, 1)
 	r.bytes -= len(dropped.Payload)
 	if dropped.Stored() {
-		r.lastDropped = dropped.Mid
+		r.lastDropped = dropped.ID
 	} else {
 		l.g.Stats.DroppedLive.Add(1)
 		c.reportFlags |= hasSkipped

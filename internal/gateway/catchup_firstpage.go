@@ -16,7 +16,7 @@ import (
 // the missed messages in that answer. These protocols set Join.Check. The gateway then reads the
 // first page of missed messages before the client subscribes:
 //
-//	token ─> first page ─> subscribe ─> Protocol.Joined, with Gone and Missed ─> further pages
+//	token ─> first page ─> subscribe ─> Protocol.Joined, with HasGap and Missed ─> further pages
 //
 // After an answer that reports a gap, the client application reloads its state. So no further gap
 // is reported for messages that were pushed before that answer. The loss of a later message is a
@@ -108,7 +108,7 @@ func (g *Gateway) readFirstPages(from fair.Address, joins []Join, short bool) {
 	others.Wait()
 }
 
-// readFirstPage reads the first page of missed messages for j. It sets j.Gone and j.first on
+// readFirstPage reads the first page of missed messages for j. It sets j.HasGap and j.first on
 // success, and j.Why on failure. All joins of a request share the counter "answered". It holds the
 // encoded size of the messages that they keep for the answer.
 func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int64, short bool) {
@@ -124,7 +124,7 @@ func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int
 		}
 		return
 	}
-	j.Gone = page.Gap
+	j.HasGap = page.Gap
 	j.first = firstPage{isRead: true, isLong: j.first.isLong, start: page.From, upto: page.UpTo, since: page.Since}
 	if len(page.Messages) == 0 {
 		return
@@ -132,14 +132,14 @@ func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int
 	size := int64(0)
 	for i := range page.Messages {
 		m := &page.Messages[i]
-		j.Gone = j.Gone || i > 0 && m.Prev > page.Messages[i-1].Mid
+		j.HasGap = j.HasGap || i > 0 && m.Prev > page.Messages[i-1].ID
 		size += int64(maxEnvelope + maxEscaped*len(m.Payload))
 	}
 	oldest := &page.Messages[0]
-	j.first.start = max(oldest.Prev, (oldest.Mid-1)&^(message.IDStep-1))
+	j.first.start = max(oldest.Prev, (oldest.ID-1)&^(message.IDStep-1))
 	j.first.hasMore = true
 	switch {
-	case j.Gone: // Clients ignore the messages in an answer that reports a gap.
+	case j.HasGap: // Clients ignore the messages in an answer that reports a gap.
 	case answered.Add(size) > maxAnswerBytes:
 		answered.Add(-size)
 	default:
@@ -151,13 +151,13 @@ func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int
 // read.
 func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Join) {
 	emitted, position := max(s.seen, j.first.upto), j.After
-	if j.Gone || position == 0 {
+	if j.HasGap || position == 0 {
 		position = max(position, j.first.start)
 	}
 	r := cu.Start(l, c, s, position)
-	j.Gone = j.Gone || r.isFutureID
+	j.HasGap = j.HasGap || r.isFutureID
 	r.started, r.isFutureID, r.since = true, false, j.first.since
-	if j.Gone {
+	if j.HasGap {
 		r.covered = emitted
 	}
 	j.Missed, j.More = j.first.messages, j.first.hasMore
@@ -175,7 +175,7 @@ func (cu *catchUps) SkipAnswered(l *loop, c *conn, joins []Join) {
 			continue
 		}
 		if s := l.subs.ByName(c, subscriptionName{name: j.Key}); s != nil {
-			s.seen = j.Missed[len(j.Missed)-1].Mid
+			s.seen = j.Missed[len(j.Missed)-1].ID
 			c.catchUpOf(s.ref).position = s.seen
 			l.g.Stats.Resent.Add(int64(len(j.Missed)))
 		}
@@ -190,8 +190,8 @@ func (s Session) Delay(key string, d time.Duration) {
 	}
 }
 
-// Hasten shortens each delay that Delay has set on the connection, so that it ends within d.
-func (s Session) Hasten(d time.Duration) {
+// ShortenDelays shortens each delay that Delay has set on the connection, so that it ends within d.
+func (s Session) ShortenDelays(d time.Duration) {
 	for r := s.c.firstCatchUp(); r != nil; r = r.next {
 		if r.isDelayed() && time.Until(r.earliest) > d {
 			s.l.catchUp.delay(s.l, s.c, r, d)

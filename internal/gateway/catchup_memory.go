@@ -51,7 +51,7 @@ func (cu *catchUps) hasMemoryForNext(l *loop, r *catchUp) bool { return cu.MayUs
 // MayUse reports whether the memory budget allows catch-ups to use the given number of
 // additional bytes.
 func (cu *catchUps) MayUse(l *loop, size int) bool {
-	used := l.g.Held() + l.memory.Ledger.Growth()
+	used := l.g.MemoryUsed() + l.memory.Ledger.Growth()
 	return used+int64(size) <= l.g.catchUpMemoryLimit() || used == 0
 }
 

@@ -39,7 +39,7 @@ func TestResumeHasNoGapOrDuplicate(t *testing.T) {
 		}
 		for range clients {
 			receiving.Go(func() {
-				seen, err := follow(g.addr, first.Mid)
+				seen, err := follow(g.addr, first.ID)
 				if err != nil {
 					t.Error(err)
 					return

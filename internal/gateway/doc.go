@@ -172,15 +172,16 @@
 //
 // # Tokens
 //
-// A subscription ends when its token expires. Checking a valid token returns a message.Pass, which
-// says when the token must be checked again: after half of its lifetime, and at its end. Package
-// auth defines what counts as a use of a token. Each loop has a timing wheel for the deadlines of
-// its connections. The wheel also keeps the time of each connection's next check, so no timer or
-// list of tokens is needed. Each loop runs at most 16 checks at a time. While the store does not
-// answer, no client is disconnected. When a token has expired, the client gets the reply -a, or an
-// error as the reply to a blocking Redis command. A Redis subscriber is disconnected without a
-// notice, as Redis itself does, because some client libraries crash on an error that answers no
-// command. A connection with a token uses 24 more bytes, for the rest of the token's hash.
+// A subscription ends when its token expires. Checking a valid token returns a
+// message.VerifiedToken, which says when the token must be checked again: after half of its
+// lifetime, and at its end. Package auth defines what counts as a use of a token. Each loop has a
+// timing wheel for the deadlines of its connections. The wheel also keeps the time of each
+// connection's next check, so no timer or list of tokens is needed. Each loop runs at most 16
+// checks at a time. While the store does not answer, no client is disconnected. When a token has
+// expired, the client gets the reply -a, or an error as the reply to a blocking Redis command. A
+// Redis subscriber is disconnected without a notice, as Redis itself does, because some client
+// libraries crash on an error that answers no command. A connection with a token uses 24 more
+// bytes, for the rest of the token's hash.
 //
 // # Memory
 //

@@ -10,7 +10,7 @@ import (
 //
 //	pacer ── quota ──> loop: disconnects that many, in index order ── done ──> pacer pauses
 //
-// Connections that are not subscribers, such as backends, stay open until Dismiss.
+// Connections that are not subscribers, such as backends, stay open until DisconnectAll.
 
 // drainer is the part of a loop that disconnects clients when the node drains or shuts down. It
 // owns the progress of both.
@@ -27,7 +27,7 @@ func (dr *drainer) IsShuttingDown() bool { return dr.shuttingDown }
 type DrainPlan struct {
 	Rate     int           // maximum number of disconnects in any second
 	Deadline time.Time     // the rate is raised if necessary to finish by then; zero if unlimited
-	Hint     time.Duration // retry time in the disconnect notice
+	Retry    time.Duration // retry time in the disconnect notice
 
 	// Progress, if not nil, is called on the goroutine of Drain whenever its arguments have
 	// changed. The argument "left" is the number of subscribers still to be disconnected, and
@@ -106,7 +106,7 @@ func (p *pacer) runRound(ctx context.Context) bool {
 	for i, quota := range p.divide(batch) {
 		if quota > 0 {
 			asked++
-			p.g.loops[i].do(func(l *loop) { l.drain.disconnectSome(l, quota, p.plan.Hint, done) })
+			p.g.loops[i].do(func(l *loop) { l.drain.disconnectSome(l, quota, p.plan.Retry, done) })
 		}
 	}
 	for range asked {
@@ -202,7 +202,7 @@ func (dr *drainer) mustDisconnect(c *conn) bool {
 // disconnect sends c its pending messages and a disconnect notice. If the protocol supports retry
 // times, the notice contains the duration "retry".
 func (dr *drainer) disconnect(l *loop, c *conn, retry time.Duration) {
-	l.g.Stats.Told.Add(1)
+	l.g.Stats.Drained.Add(1)
 	l.fanout.FlushTo(l, c)
 	l.disconnect(c, Draining, retry)
 }

@@ -10,21 +10,22 @@ import (
 // A node that is draining or busy rejects subscribers with a retry time, if their protocol can
 // express one. See docs/reference/protocol.md, "Retry times".
 
-// Away determines the retry time for rejected subscribers. A client may retry at Until, or
+// Rejection determines the retry time for rejected subscribers. A client may retry at Until, or
 // immediately if Until has passed. A random delay of up to Spread is added so that clients do not
 // all return at once.
-type Away struct {
+type Rejection struct {
 	Until  time.Time
 	Spread time.Duration
 }
 
-func (a *Away) retryTime() time.Duration {
+func (a *Rejection) retryTime() time.Duration {
 	return max(time.Until(a.Until), 0) + rand.N(max(a.Spread, 1))
 }
 
-// TurnAway makes the gateway reject new subscribers. The argument a determines their retry time. If
-// a is nil, the gateway accepts new subscribers again. Existing subscribers stay connected.
-func (g *Gateway) TurnAway(a *Away) { g.rejection.Store(a) }
+// RejectSubscribers makes the gateway reject new subscribers. The argument a determines their retry
+// time. If a is nil, the gateway accepts new subscribers again. Existing subscribers stay
+// connected.
+func (g *Gateway) RejectSubscribers(a *Rejection) { g.rejection.Store(a) }
 
 // rejectionFor returns the retry time and the reason if clients from an address cannot subscribe
 // now. The reason is 0 if they can.

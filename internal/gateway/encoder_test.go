@@ -24,7 +24,7 @@ func TestWebSocketMessageIsOneFrame(t *testing.T) {
 		{isWebSocket | deflates, strings.Repeat("hello ", 50), true},
 		{isWebSocket | deflates, "q", false},
 	} {
-		m := &message.Message{Mid: 4, Payload: []byte(tt.payload)}
+		m := &message.Message{ID: 4, Payload: []byte(tt.payload)}
 		frame := l.encoder.AppendMessage(l, nil, number|variant(tt.flags), new(channel.Channel), m)
 		if got := frame[0]&0x40 != 0; got != tt.compressed {
 			t.Errorf("the frame of %.10q is compressed: %v, want %v", tt.payload, got, tt.compressed)

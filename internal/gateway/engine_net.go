@@ -156,7 +156,7 @@ func (g *Gateway) readProxyHeader(ctx context.Context, kind Kind, nc net.Conn) (
 		default:
 			o, why = g.originOf(kind, &h)
 		}
-		return Begun(nc, b[h.Size:]), o, why
+		return PrefixConn(nc, b[h.Size:]), o, why
 	}
 }
 

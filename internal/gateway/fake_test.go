@@ -128,7 +128,7 @@ func (k *fakeKeys) Resume(_ context.Context, key string, messageID int64, _ bool
 	p := channel.Page{UpTo: f.last, Last: true}
 	defer k.afterRead()
 	for _, m := range f.stored {
-		if m.Mid <= messageID {
+		if m.ID <= messageID {
 			continue
 		}
 		if len(p.Messages) == pageMessages {
@@ -143,8 +143,8 @@ func (k *fakeKeys) Resume(_ context.Context, key string, messageID int64, _ bool
 func (k *fakeKeys) post(key string, stored bool) {
 	f := k.keys[key]
 	f.last += message.IDStep
-	m := message.Message{Mid: f.last, Payload: []byte("1")}
-	if f.needed[m.Mid] = stored; stored {
+	m := message.Message{ID: f.last, Payload: []byte("1")}
+	if f.needed[m.ID] = stored; stored {
 		m.Expires = message.Never
 		f.stored = append(f.stored, m)
 	}
@@ -156,7 +156,7 @@ func (k *fakeKeys) post(key string, stored bool) {
 // delete removes the stored messages, so that no connection is expected to get them.
 func (f *fakeKey) delete() {
 	for _, m := range f.stored {
-		delete(f.needed, m.Mid)
+		delete(f.needed, m.ID)
 	}
 	f.stored = nil
 }

@@ -256,14 +256,14 @@ func (fo *fanout) deliver(l *loop, c *conn, ref uint32, set *subscriberSet, pass
 // deliverUnseen sends c those messages of the pass that the subscription s has not seen.
 func (fo *fanout) deliverUnseen(l *loop, c *conn, s *subscription, set *subscriberSet, pass *fanoutPass) {
 	first := 0
-	for first < len(pass.current) && pass.current[first].Mid <= s.seen {
+	for first < len(pass.current) && pass.current[first].ID <= s.seen {
 		first++
 	}
 	if first == len(pass.current) {
 		return
 	}
 	before := s.seen
-	s.seen = pass.current[len(pass.current)-1].Mid
+	s.seen = pass.current[len(pass.current)-1].ID
 	l.sender.SetPosition(c, s, before)
 	fo.sendPass(l, c, s, set, pass, first, before)
 	l.sender.ClearPosition()
@@ -311,7 +311,7 @@ func (fo *fanout) sendPrefixed(l *loop, c *conn, s *subscription, set *subscribe
 	}
 	var out []byte
 	for i := first; i < len(pass.current); i++ {
-		s.seen = pass.current[i].Mid
+		s.seen = pass.current[i].ID
 		out = append(f.prefix.AppendPrefix(out, Session{l, c}), f.frame(i)...)
 	}
 	fo.delivered += int64(len(pass.current) - first)
@@ -339,8 +339,8 @@ func (fo *fanout) sendPosted(l *loop, c *conn, s *subscription, pass *fanoutPass
 	n := 0
 	for _, messages := range [][]*message.Message{pass.current, pass.pending} {
 		for _, m := range messages {
-			if m.Mid > s.seen {
-				s.seen = m.Mid
+			if m.ID > s.seen {
+				s.seen = m.ID
 				out = l.encoder.AppendFor(l, out, c, s, m)
 				n++
 			}

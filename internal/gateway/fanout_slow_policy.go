@@ -88,7 +88,7 @@ func (fo *fanout) applyPolicy(l *loop, c *conn, s *subscription, p SlowPolicy, p
 			fo.delivered++
 			l.sender.SendFrames(l, c, b, 1, f)
 		}
-		before = m.Mid
+		before = m.ID
 	}
 }
 

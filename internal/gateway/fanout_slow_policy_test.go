@@ -56,9 +56,9 @@ func checkSlowReader(t *testing.T, g *server, key string) {
 			expire = time.Hour
 		}
 		r := g.push(t, key, filler, expire)
-		if last = r.Mid; expire > 0 {
+		if last = r.ID; expire > 0 {
 			stored++
-			needed[r.Mid] = true
+			needed[r.ID] = true
 		}
 	}
 	if key == "x" || key == "lc" {
@@ -86,14 +86,14 @@ func checkSlowReader(t *testing.T, g *server, key string) {
 	// The subscriber is live again.
 	for try := 0; ; try++ {
 		r := g.push(t, key, `"again"`, time.Hour)
-		for seen < r.Mid {
+		for seen < r.ID {
 			messageID, _, _, _, err := d.next()
 			if err != nil {
 				t.Fatal(err)
 			}
 			seen = messageID
 		}
-		if seen == r.Mid {
+		if seen == r.ID {
 			return
 		}
 	}
@@ -218,7 +218,7 @@ func TestGapDuringCatchUpClosesSlowClient(t *testing.T) {
 		for got := 1; err == nil; got++ {
 			var messageID int64
 			switch messageID, _, _, _, err = d.next(); {
-			case err != nil || messageID != last.Mid:
+			case err != nil || messageID != last.ID:
 			case got == pushed:
 				// The catch-up had already read everything, or the socket buffers held it all.
 				return

@@ -111,7 +111,7 @@ func TestFanoutDoesNotAllocate(t *testing.T) {
 	m := &message.Message{Payload: []byte("1")}
 	k := f.keys.keys["a"]
 	run := func() {
-		m.Mid += message.IDStep
+		m.ID += message.IDStep
 		f.loop.Post(k.channel, k.ref, m)
 		f.deliver()
 	}

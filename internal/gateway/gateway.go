@@ -57,11 +57,11 @@ type Keys interface {
 	// is pushed on. If so, a subscriber gets everything that is pushed after Subscribe or Follow
 	// returns. Receiving does not block.
 	//
-	// If Receiving returns false, StartReceiving makes the node start receiving the key's messages. If no
-	// client then subscribes, the node stops again after a while. StartReceiving may block, and it takes
-	// effect even if ctx has ended. It returns a *message.WrongNode if clients must not subscribe
-	// on this node. Any other error says why the node is not receiving yet. The node will then
-	// start later, without a gap.
+	// If Receiving returns false, StartReceiving makes the node start receiving the key's messages. If
+	// no client then subscribes, the node stops again after a while. StartReceiving may block, and it
+	// takes effect even if ctx has ended. It returns a *message.WrongNode if clients must not
+	// subscribe on this node. Any other error says why the node is not receiving yet. The node will
+	// then start later, without a gap.
 	Receiving(key string) bool
 	StartReceiving(ctx context.Context, key string) error
 
@@ -155,18 +155,18 @@ type Config struct {
 	// returned pass is used to find the connection when the token is revoked. An error that wraps
 	// message.ErrUnknownKey or message.ErrToken refuses the token, and other errors close the
 	// connection. If Authorize is nil, all clients may subscribe.
-	Authorize func(ctx context.Context, key, token string) (message.Pass, error)
+	Authorize func(ctx context.Context, key, token string) (message.VerifiedToken, error)
 
 	// AuthorizeToken is like Authorize, for subscriptions that need a token although others need
 	// none (see Join.Secret). If it is nil, all such tokens are refused.
-	AuthorizeToken func(ctx context.Context, key, token string) (message.Pass, error)
+	AuthorizeToken func(ctx context.Context, key, token string) (message.VerifiedToken, error)
 
 	// Extend checks a connection's token again after pass.Again has elapsed. It may block. The
 	// argument "idle" is the time since the client last sent something, rounded up to a second. An
 	// error that wraps message.ErrUnknownKey or message.ErrToken ends the subscription. After any
 	// other error, Extend is called again. Extend must be set if Authorize returns passes with
 	// Again set.
-	Extend func(ctx context.Context, key string, pass message.Pass, idle time.Duration) (message.Pass, error)
+	Extend func(ctx context.Context, key string, pass message.VerifiedToken, idle time.Duration) (message.VerifiedToken, error)
 
 	// Revocations returns how many token revocations there have been so far. The number must
 	// increase after a revocation takes effect and before the affected connections are closed.
@@ -194,7 +194,7 @@ type Gateway struct {
 
 	cfg       Config // set by New and never changed; the current limits are in the next field
 	limits    atomic.Pointer[Limits]
-	rejection atomic.Pointer[Away] // nil while new subscribers are accepted
+	rejection atomic.Pointer[Rejection] // nil while new subscribers are accepted
 
 	admission   admission
 	loops       []*loop
@@ -203,7 +203,7 @@ type Gateway struct {
 	checks      chan struct{} // semaphore with one value for each key that is being checked
 
 	handshakePool  *pool
-	handshakeSlots *fair.Room // one slot for each handshake that is using the CPU
+	handshakeSlots *fair.Budget // one slot for each handshake that is using the CPU
 
 	protocols        registry[Protocol]
 	encodings        registry[Encoding]
@@ -251,7 +251,7 @@ func New(cfg Config) (*Gateway, error) {
 	if cfg.Backlogs != nil {
 		workers = &pool{maxWorkers: networkWorkers, linger: networkLinger}
 	}
-	g := &Gateway{cfg: cfg, pool: workers, checks: make(chan struct{}, workers.maxWorkers), replyBudget: replyBudget{maxReaders: cfg.Readers}, handshakePool: newPool(int(numKinds) * cfg.MaxHandshakes), handshakeSlots: fair.NewRoom(int64(runtime.GOMAXPROCS(0))), scans: scans{running: make(chan struct{}, 1)}}
+	g := &Gateway{cfg: cfg, pool: workers, checks: make(chan struct{}, workers.maxWorkers), replyBudget: replyBudget{maxReaders: cfg.Readers}, handshakePool: newPool(int(numKinds) * cfg.MaxHandshakes), handshakeSlots: fair.NewBudget(int64(runtime.GOMAXPROCS(0))), scans: scans{running: make(chan struct{}, 1)}}
 	for kind := range g.activeHandshakes {
 		g.activeHandshakes[kind].limit = cfg.MaxHandshakes
 	}
@@ -321,9 +321,9 @@ func (g *Gateway) EndPushes(ctx context.Context) {
 	g.runOnAllLoops(ctx, func(l *loop, idle chan<- struct{}) { l.requests.EndPushes(idle) })
 }
 
-// Dismiss sends every connection its pending output and then a disconnect notice in its protocol.
-// No new messages are delivered. It returns when all connections are closed or ctx ends.
-func (g *Gateway) Dismiss(ctx context.Context) {
+// DisconnectAll sends every connection its pending output and then a disconnect notice in its
+// protocol. No new messages are delivered. It returns when all connections are closed or ctx ends.
+func (g *Gateway) DisconnectAll(ctx context.Context) {
 	g.runOnAllLoops(ctx, func(l *loop, left chan<- struct{}) { l.drain.DisconnectAll(l, left) })
 }
 

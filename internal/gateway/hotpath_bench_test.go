@@ -133,9 +133,9 @@ func (l *loop) prepareDelivery(n int) func() {
 	}
 	ch, ref := l.subs.sets.At(c.first.ref).channel, c.first.ref
 	// The ID is above all that the hub has emitted.
-	m := &message.Message{Mid: 1 << 60, Payload: payload128}
+	m := &message.Message{ID: 1 << 60, Payload: payload128}
 	return func() {
-		m.Mid += message.IDStep
+		m.ID += message.IDStep
 		l.Post(ch, ref, m)
 		l.drainInbox()
 		for l.fanout.Run(l, turnBudget) {

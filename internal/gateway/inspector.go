@@ -25,7 +25,7 @@ type inspector struct{}
 type Connection struct {
 	Place
 	Address       string    // IP:PORT of the client; "unknown" if a proxy does not report it
-	Speaks        string    // protocol name from NameProtocols; "" if not detected yet
+	Protocol      string    // protocol name from NameProtocols; "" if not detected yet
 	TLS           bool      // whether the client, or its proxy, uses TLS to this node
 	Connected     time.Time // accurate to a second
 	Keys          []string  // the first few keys and patterns that it subscribes to
@@ -55,20 +55,20 @@ func (p Place) Compare(q Place) int {
 
 // Search says which connections to find. It finds none if Limit is below 1.
 type Search struct {
-	Key     string       // a key that they subscribe to; "" matches any
-	Network netip.Prefix // the client's network; an invalid prefix matches any
-	Port    uint16       // the client's port; 0 matches any
-	Speaks  string       // see Connection.Speaks; "" matches any
-	Slow    bool         // only connections with pending output
-	Newest  bool         // rank by connection time instead of by pending bytes
-	After   Place        // results start after this position; zero means from the beginning
-	Limit   int          // maximum number of results, at most MaxFound
+	Key      string       // a key that they subscribe to; "" matches any
+	Network  netip.Prefix // the client's network; an invalid prefix matches any
+	Port     uint16       // the client's port; 0 matches any
+	Protocol string       // see Connection.Protocol; "" matches any
+	Slow     bool         // only connections with pending output
+	Newest   bool         // rank by connection time instead of by pending bytes
+	After    Place        // results start after this position; zero means from the beginning
+	Limit    int          // maximum number of results, at most MaxFound
 }
 
 // MaxFound is the maximum number of results of a Search.
 const MaxFound = 1001
 
-// NameProtocols sets the function that names protocols for Connection.Speaks. It must be called
+// NameProtocols sets the function that names protocols for Connection.Protocol. It must be called
 // before Run.
 func (g *Gateway) NameProtocols(name func(p Protocol, webSocket bool) string) { g.protocolName = name }
 

@@ -35,7 +35,7 @@ func (ins *inspector) recordID(l *loop, c *conn) uint64 { return uint64(l.id)<<3
 
 // connectionOf returns what package records keeps of c.
 func (ins *inspector) connectionOf(l *loop, c *conn) records.Connection {
-	return records.Connection{ID: ins.recordID(l, c), Address: l.peers.AddrPort(l, c), Proxied: l.peers.IsForwarded(c), Speaks: ins.protocolName(l, c)}
+	return records.Connection{ID: ins.recordID(l, c), Address: l.peers.AddrPort(l, c), Proxied: l.peers.IsForwarded(c), Protocol: ins.protocolName(l, c)}
 }
 
 // LogRefusals logs each refused subscription at the debug level.
@@ -74,7 +74,7 @@ func (ins *inspector) ReportJoins(l *loop, c *conn, joins []Join) {
 			info = ins.connectionOf(l, c)
 		}
 		if j.Why != 0 {
-			r.Refuse(refusalOf(j, info.Address, info.Speaks, j.Why))
+			r.Refuse(refusalOf(j, info.Address, info.Protocol, j.Why))
 			continue
 		}
 		ins.reportJoin(l, c, &info, j, count)
@@ -105,10 +105,10 @@ func (ins *inspector) reportJoin(l *loop, c *conn, info *records.Connection, j *
 			r.Begin(info, &sub)
 			return
 		}
-		r.Share(info, sub.Token)
+		r.BeginMultiKey(info, sub.Token)
 		c.reportFlags |= isShared
 	}
-	r.BeginFurther(info.ID, &sub)
+	r.BeginAdditional(info.ID, &sub)
 }
 
 // ReportEnd reports the end of all of c's subscriptions to package records, unless that has been
@@ -169,7 +169,7 @@ func (ins *inspector) endOf(l *loop, c *conn, why Reason, lost int) records.End 
 	}
 	unsent, unacknowledged := ins.bytesInTransit(l, c, lost)
 	end := records.End{
-		Reason: reason, Lasted: time.Duration(l.seconds()-c.connectedAt) * tick, Unsent: unsent, Unacknowledged: unacknowledged, Skipped: c.reportFlags&hasSkipped != 0,
+		Reason: reason, Duration: time.Duration(l.seconds()-c.connectedAt) * tick, Unsent: unsent, Unacknowledged: unacknowledged, Skipped: c.reportFlags&hasSkipped != 0,
 	}
 	if why == HeartbeatTimeout {
 		end.Silent = Session{l, c}.Idle()
@@ -193,7 +193,7 @@ func (ins *inspector) bytesInTransit(l *loop, c *conn, lost int) (unsent, unackn
 func (ins *inspector) currentRecord(l *loop, c *conn, key string) records.Record {
 	info := ins.connectionOf(l, c)
 	r := records.Record{
-		Connection: info.ID, Address: info.Address, Proxied: info.Proxied, Speaks: info.Speaks, Open: true,
+		Connection: info.ID, Address: info.Address, Proxied: info.Proxied, Protocol: info.Protocol, Open: true,
 		Began: l.start.Add(time.Duration(c.connectedAt) * tick).UTC(), After: records.AfterUnknown, Skipped: c.reportFlags&hasSkipped != 0,
 	}
 	r.Unsent, r.Unacknowledged = ins.bytesInTransit(l, c, 0)
@@ -220,7 +220,7 @@ func (s Session) ReportRefusal(keys []string, token string, why Reason, err erro
 	}
 	info := s.l.inspector.connectionOf(s.l, s.c)
 	for _, key := range keys[:min(len(keys), maxRecorded)] {
-		r.Refuse(refusalOf(&Join{Key: key, Token: token, Err: err}, info.Address, info.Speaks, why))
+		r.Refuse(refusalOf(&Join{Key: key, Token: token, Err: err}, info.Address, info.Protocol, why))
 	}
 }
 
@@ -246,5 +246,5 @@ func (g *Gateway) reportRefusal(from netip.AddrPort, p Protocol, joins []Join, w
 
 // refusalOf describes a refused subscription for package records.
 func refusalOf(j *Join, from netip.AddrPort, protocol string, why Reason) *records.Refusal {
-	return &records.Refusal{Key: j.Key, Address: from, Speaks: protocol, Token: j.Token, Reason: why.String(), Err: j.Err}
+	return &records.Refusal{Key: j.Key, Address: from, Protocol: protocol, Token: j.Token, Reason: why.String(), Err: j.Err}
 }

@@ -220,7 +220,7 @@ func (r *scanResult) rank(l *loop, c *conn) int64 {
 // matches reports whether c matches s. The most expensive condition is checked last.
 func (ins *inspector) matches(l *loop, c *conn, s *Search) bool {
 	return (!s.Slow || c.out != nil) &&
-		(s.Speaks == "" || ins.protocolName(l, c) == s.Speaks) &&
+		(s.Protocol == "" || ins.protocolName(l, c) == s.Protocol) &&
 		(s.Key == "" || l.subs.ByName(c, subscriptionName{name: s.Key}) != nil) &&
 		(!s.Network.IsValid() && s.Port == 0 || s.matchesAddress(l.peers.AddrPort(l, c)))
 }
@@ -282,7 +282,7 @@ func (ins *inspector) firstKeys(l *loop, c *conn) []string {
 func (p *loopScan) connection(l *loop, c *conn, at Place) Connection {
 	_, messages := c.out.pending()
 	found := Connection{
-		Place: at, Address: l.peers.AddrText(l, c), Speaks: l.inspector.protocolName(l, c), TLS: p.listeners[c.listener].tls != nil,
+		Place: at, Address: l.peers.AddrText(l, c), Protocol: l.inspector.protocolName(l, c), TLS: p.listeners[c.listener].tls != nil,
 		Connected: l.start.Add(time.Duration(c.connectedAt) * tick), Subscriptions: c.numSubscriptions(),
 		Bytes: c.out.memory(), Messages: messages, Keys: l.inspector.firstKeys(l, c),
 	}

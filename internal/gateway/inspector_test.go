@@ -119,7 +119,7 @@ func TestFindListsSlowConnectionsFirst(t *testing.T) {
 		var ids []int64
 		payload := strings.Repeat("x", gateway.SmallBufferBytes/4)
 		for range 4 + 4*(1<<20)/gateway.SmallBufferBytes { // 1 MiB more than the socket buffers hold
-			ids = append(ids, g.push(t, "slow", payload, time.Minute).Mid)
+			ids = append(ids, g.push(t, "slow", payload, time.Minute).ID)
 		}
 		awaitCount(t, "bytes that wait", 1<<20, func() int64 { return int64(g.find(t, gateway.Search{Key: "slow", Limit: 1})[0].Bytes) })
 		all := g.find(t, gateway.Search{Limit: 30})

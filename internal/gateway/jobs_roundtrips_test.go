@@ -96,9 +96,9 @@ func TestTokenChecksShareRoundTrips(t *testing.T) {
 	calls := newGate()
 	g := start(t, gateway.EngineAuto, func(c *gateway.Config) {
 		c.Backlogs = c.Keys.(*channel.Hub)
-		c.Authorize = func(context.Context, string, string) (message.Pass, error) {
+		c.Authorize = func(context.Context, string, string) (message.VerifiedToken, error) {
 			calls.pass()
-			return message.Pass{}, nil
+			return message.VerifiedToken{}, nil
 		}
 	})
 	results := make(chan error, concurrentClients)
@@ -126,7 +126,7 @@ func TestBlockingReadsShareRoundTrips(t *testing.T) {
 	ln, addr := listenAs(t, g.Gateway, gateway.EngineAuto, gateway.Admin)
 	ln.TrustLocal(new(trust.Rule))
 	ln.ServeRedis(command.New(command.Config{
-		Keys: g.hub, Now: time.Now, Facts: func() command.Facts { return command.Facts{} },
+		Keys: g.hub, Now: time.Now, NodeInfo: func() command.NodeInfo { return command.NodeInfo{} },
 		Limits: func() command.Limits {
 			return command.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
 		},

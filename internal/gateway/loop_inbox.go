@@ -9,8 +9,8 @@ import (
 )
 
 // inboxBytes limits the payload that waits in a loop's inbox and fan-out passes. Above it,
-// publishers wait in AwaitRoom until the loop has caught up. A publisher that is already admitted may
-// exceed the limit by one message.
+// publishers wait in AwaitRoom until the loop has caught up. A publisher that is already admitted
+// may exceed the limit by one message.
 const inboxBytes = 8 << 20
 
 // inboxItem is a task for the holder of the loop's lock: either a message to deliver or a function

@@ -18,8 +18,8 @@ func (l *loop) Kick(c *channel.Channel, ref uint32, tags []uint64, closed chan<-
 	l.inbox.put(inboxItem{do: func(l *loop) { l.kick(c, ref, tags, closed) }})
 }
 
-// DisconnectForGap implements channel.Sink. It disconnects the subscribers of the channel, so that they resume.
-// Connections that only have a blocking read on the key stay open.
+// DisconnectForGap implements channel.Sink. It disconnects the subscribers of the channel, so that
+// they resume. Connections that only have a blocking read on the key stay open.
 func (l *loop) DisconnectForGap(c *channel.Channel, ref uint32) {
 	l.inbox.put(inboxItem{do: func(l *loop) {
 		l.closeSubscribers(c, ref, func(c *conn) bool {
@@ -31,8 +31,8 @@ func (l *loop) DisconnectForGap(c *channel.Channel, ref uint32) {
 	}})
 }
 
-// DisconnectMoved implements channel.Away. It disconnects the subscribers of a key that another node now
-// owns, except for those that subscribed with Join.Relay.
+// DisconnectMoved implements channel.Away. It disconnects the subscribers of a key that another
+// node now owns, except for those that subscribed with Join.Relay.
 func (l *loop) DisconnectMoved(ch *channel.Channel, ref uint32, closed chan<- int) {
 	l.inbox.put(inboxItem{do: func(l *loop) {
 		l.closeSubscribers(ch, ref, func(c *conn) bool {

@@ -125,8 +125,8 @@ func (g *Gateway) kindToClose(limit int64) (kind budget.Kind) {
 	return budget.Proven
 }
 
-// Held returns the bytes of memory that all connections use.
-func (g *Gateway) Held() (sum int64) {
+// MemoryUsed returns the bytes of memory that all connections use.
+func (g *Gateway) MemoryUsed() (sum int64) {
 	for _, l := range g.loops {
 		sum += l.memory.Ledger.PublishedTotal()
 	}
@@ -147,7 +147,7 @@ func (g *Gateway) maxMemory() int64 {
 func (mg *memoryGuard) Enforce(l *loop, budget int) (more bool) {
 	l.removeEnded() // This frees their memory.
 	changed := mg.Ledger.Publish() || mg.recheck
-	if mg.recheck = false; changed && l.g.Held() > l.g.maxMemory() {
+	if mg.recheck = false; changed && l.g.MemoryUsed() > l.g.maxMemory() {
 		more = mg.CloseLargest(l, l.g.maxMemory(), budget)
 	}
 	if l.catchUp.HasWaiting() {
@@ -176,7 +176,7 @@ func (mg *memoryGuard) EnforceIfGrown(l *loop) {
 // connection, CloseLargest continues on that loop. It reports whether this loop must continue in
 // its next turn.
 func (mg *memoryGuard) CloseLargest(l *loop, limit int64, budget int) (more bool) {
-	for mg.Ledger.Publish(); l.g.Held() > limit; mg.Ledger.Publish() {
+	for mg.Ledger.Publish(); l.g.MemoryUsed() > limit; mg.Ledger.Publish() {
 		kind := l.g.kindToClose(limit)
 		top, other := mg.Ledger.Top(kind), l.g.loopWithLargest(kind)
 		switch {
@@ -212,7 +212,7 @@ func (g *Gateway) loopWithLargest(kind budget.Kind) *loop {
 func (g *Gateway) logMemoryClose(l *loop, c *conn) {
 	if g.memoryCloses.isDue() {
 		g.cfg.Log.Warn("connections hold more than max_memory_bytes: those that hold most are closed",
-			"max_memory_bytes", g.limits.Load().MaxMemory, "held", g.Held(), "closed", g.Stats.Closed[Memory].Load()+1,
+			"max_memory_bytes", g.limits.Load().MaxMemory, "held", g.MemoryUsed(), "closed", g.Stats.Closed[Memory].Load()+1,
 			"peer", l.peers.AddrText(l, c), "key", l.firstKey(c), "bytes", c.aux.account.Bytes())
 	}
 }

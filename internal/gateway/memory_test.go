@@ -246,7 +246,7 @@ func TestMemoryLimitIsEnforcedOverTurns(t *testing.T) {
 	for _, s := range steps {
 		setLimit(s.bytes)
 		turns()
-		if used := g.Held(); used > s.bytes || used < s.bytes/2 {
+		if used := g.MemoryUsed(); used > s.bytes || used < s.bytes/2 {
 			t.Errorf("%d bytes are used %s, want at most %d, and not much less", used, s.what, s.bytes)
 		}
 	}

@@ -29,8 +29,8 @@ type latencySampler struct {
 // choose selects m for measurement if a sample is due. IDs can also go backwards, because messages
 // come from other nodes too, whose clocks may be behind.
 func (t *latencySampler) choose(m *message.Message) {
-	if since := m.Mid - t.last; since >= latencySampleInterval || since <= -latencySampleInterval {
-		t.last, t.pending = m.Mid, m.Mid
+	if since := m.ID - t.last; since >= latencySampleInterval || since <= -latencySampleInterval {
+		t.last, t.pending = m.ID, m.ID
 	}
 }
 

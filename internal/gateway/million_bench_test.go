@@ -55,7 +55,9 @@ func TestIdleConnectionHeapSize(t *testing.T) {
 	}
 	done := make(chan bool)
 	s.loop.do(func(l *loop) {
-		l.eachConn(func(c *conn) { l.tokens.KeepPass(l, c, &c.first, message.Pass{Hash: [32]byte{1}, Again: time.Hour}) })
+		l.eachConn(func(c *conn) {
+			l.tokens.KeepPass(l, c, &c.first, message.VerifiedToken{Hash: [32]byte{1}, RecheckIn: time.Hour})
+		})
 		close(done)
 	})
 	<-done

@@ -15,11 +15,11 @@ type evictionSet struct {
 	evicted atomic.Int64 // number of connections closed in favor of others
 
 	mu    sync.Mutex
-	conns fair.Crowd[func()] // each function closes its connection without blocking
+	conns fair.EvictionSet[func()] // each function closes its connection without blocking
 }
 
 // evictionEntry is the entry of a connection in an evictionSet.
-type evictionEntry = fair.Place[func()]
+type evictionEntry = fair.Entry[func()]
 
 // add adds a connection from the given address. The function argument must close that connection.
 // The caller must later pass the returned entry to remove.
@@ -50,7 +50,7 @@ func (s *evictionSet) evictAbove(size int) bool {
 		s.mu.Unlock()
 		return false
 	}
-	closeConn, _ := s.conns.GiveUp()
+	closeConn, _ := s.conns.Evict()
 	s.mu.Unlock()
 	s.evicted.Add(1)
 	closeConn()

@@ -55,12 +55,12 @@ func TestSlowChecksOfOneAddressDelayNoOther(t *testing.T) {
 		g := start(t, engine, func(cfg *gateway.Config) {
 			cfg.Limits.MaxJoining, cfg.Limits.JoiningWait, cfg.Limits.FirstPacketTimeout = limit, time.Hour, time.Hour
 			cfg.Revocations = func() uint64 { return 0 }
-			cfg.Authorize = func(_ context.Context, _, token string) (message.Pass, error) {
+			cfg.Authorize = func(_ context.Context, _, token string) (message.VerifiedToken, error) {
 				if token == "slow" {
 					checking.Add(1)
 					<-end
 				}
-				return message.Pass{Hash: [32]byte{1}}, nil
+				return message.VerifiedToken{Hash: [32]byte{1}}, nil
 			}
 		})
 		t.Cleanup(func() { close(end) })

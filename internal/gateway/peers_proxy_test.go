@@ -92,7 +92,7 @@ func checkProxyHeaders(t *testing.T, engine gateway.Engine, secure *tls.Config) 
 				if got != want && !(want == "127.0.0.1" && strings.HasPrefix(got, want)) {
 					t.Errorf("%q, cut after %d: comes from %s, want %s", header, cut, got, want)
 				}
-				if local := hijacked.from.Local(); local != (want == "127.0.0.1") {
+				if local := hijacked.from.IsLocal(); local != (want == "127.0.0.1") {
 					t.Errorf("%q: comes from a local program: %v", header, local)
 				}
 				hijacked.Close()

@@ -14,7 +14,7 @@ func (ln *Listener) TrustLocal(rule *trust.Rule) { ln.trustRule.Store(rule) }
 // Caller returns the trust information about the peer of c. All protocols get it from here and do
 // not make trust decisions of their own.
 func (ps *peers) Caller(l *loop, c *conn) trust.Caller {
-	return ps.applyTrustRule(l, c).At(ps.AddrText(l, c))
+	return ps.applyTrustRule(l, c).WithAddress(ps.AddrText(l, c))
 }
 
 func (ps *peers) applyTrustRule(l *loop, c *conn) trust.Caller {
@@ -28,7 +28,7 @@ func (ps *peers) applyTrustRule(l *loop, c *conn) trust.Caller {
 	if at == nil || !peer.IsValid() {
 		return trust.Caller{}
 	}
-	return rule.Judge(trust.Connection{Listener: at.AddrPort().Addr(), Peer: peer.Addr(), Forwarded: ps.origins[c.index].forwarded})
+	return rule.Classify(trust.Connection{Listener: at.AddrPort().Addr(), Peer: peer.Addr(), Forwarded: ps.origins[c.index].forwarded})
 }
 
 // Address returns the address under which the client counts towards per-address limits: its IPv4

@@ -56,7 +56,7 @@ func startRedisWith(t *testing.T, engine gateway.Engine, set func(*command.Confi
 		Limits: func() command.Limits {
 			return command.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
 		},
-		Facts: func() command.Facts { return command.Facts{} },
+		NodeInfo: func() command.NodeInfo { return command.NodeInfo{} },
 	}
 	set(&cfg)
 	ln.TrustLocal(new(trust.Rule))
@@ -417,7 +417,7 @@ func TestReaderMissesNothingBetweenReads(t *testing.T) {
 		mids := make(chan int64, messages)
 		go func() {
 			for i := range messages {
-				mids <- g.push(t, "k", fmt.Sprint(i), time.Hour).Mid
+				mids <- g.push(t, "k", fmt.Sprint(i), time.Hour).ID
 			}
 		}()
 		last := "0"
@@ -535,7 +535,7 @@ func TestBlockingReadsDoNotDelayShutdown(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		g.EndPushes(ctx)
-		g.Dismiss(ctx)
+		g.DisconnectAll(ctx)
 		if ctx.Err() != nil {
 			t.Error("the connections did not go")
 		}

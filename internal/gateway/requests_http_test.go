@@ -55,7 +55,7 @@ func startAdmin(t *testing.T, engine gateway.Engine, inLoops bool, set func(*gat
 		ln.ServePushes(h.Pushes)
 	}
 	server := &http.Server{Handler: h, ReadHeaderTimeout: timeout, ConnContext: func(ctx context.Context, c net.Conn) context.Context {
-		return trust.NewContext(ctx, trust.Of(c))
+		return trust.NewContext(ctx, trust.FromConn(c))
 	}}
 	done := make(chan struct{})
 	go func() {

@@ -11,7 +11,7 @@ package gateway
 //  3. A subscriber is catching up, some of its missed messages no longer exist, and its protocol
 //     cannot report the gap (catchup.go).
 //  4. A client that sends requests has read none of its answers for Config.IdleTimeout. Its
-//     protocol decides that in Protocol.Due, from Session.Unread.
+//     protocol decides that in Protocol.Due, from Session.UnreadFor.
 //
 // A slow client may also be closed with the reason Memory, if all connections together exceed
 // max_memory_bytes (memory.go).

@@ -90,12 +90,12 @@ func (s Session) Prove() { s.l.peers.Prove(s.l, s.c) }
 // IsProven reports whether Prove was called, or the client has subscribed.
 func (s Session) IsProven() bool { return s.c.flags&isUnproven == 0 }
 
-// Listen declares that the client sends only heartbeats, or nothing, from now on. The gateway then
-// keeps reading the connection even while output is pending.
-func (s Session) Listen() { s.c.flags |= listensOnly }
+// SetListenOnly declares that the client sends only heartbeats, or nothing, from now on. The
+// gateway then keeps reading the connection even while output is pending.
+func (s Session) SetListenOnly() { s.c.flags |= listensOnly }
 
-// Heard resets the idle time, as if the client had just sent a request.
-func (s Session) Heard() { s.c.lastRequest = s.l.seconds() }
+// ResetIdle resets the idle time, as if the client had just sent a request.
+func (s Session) ResetIdle() { s.c.lastRequest = s.l.seconds() }
 
 // KeepAlive enables TCP keep-alive, so that protocols without heartbeats detect dead clients.
 func (s Session) KeepAlive() { s.l.engine(s.c).keepAlive(s.c) }
@@ -127,13 +127,13 @@ func (s Session) IsPartial() bool {
 	return p != nil && p.partial
 }
 
-// HasRoom reports whether the inboxes of the event loops have space for another push. If not,
+// HasInboxSpace reports whether the inboxes of the event loops have space for another push. If not,
 // Protocol.Read must set Step.Later. Read then gets the request again when there is space.
-func (s Session) HasRoom() bool { return !s.l.requests.WaitsForInbox(s.l, s.c) }
+func (s Session) HasInboxSpace() bool { return !s.l.requests.WaitsForInbox(s.l, s.c) }
 
-// Unread returns for how long the client has read none of its pending output, or 0 if no output is
-// pending.
-func (s Session) Unread() time.Duration {
+// UnreadFor returns for how long the client has read none of its pending output, or 0 if no output
+// is pending.
+func (s Session) UnreadFor() time.Duration {
 	if s.c.out == nil {
 		return 0
 	}
@@ -172,7 +172,7 @@ func (s Session) Unsubscribe(name string, way Way) bool {
 
 // Admit replaces the token of the client's subscription to key. The argument "pass" is the result
 // of checking the new token, and determines when the subscription expires.
-func (s Session) Admit(key string, pass message.Pass) {
+func (s Session) Admit(key string, pass message.VerifiedToken) {
 	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
 		s.l.tokens.KeepPass(s.l, s.c, sub, pass)
 	}
@@ -277,5 +277,7 @@ func (g *Gateway) Visit(p Protocol, f func(Session) (more bool)) {
 // Limits returns the current limits.
 func (g *Gateway) Limits() *Limits { return g.limits.Load() }
 
-// Speaking returns how many connections speak p.
-func (g *Gateway) Speaking(p Protocol) int64 { return g.connsByProtocol[g.protocols.number(p)].Load() }
+// NumUsingProtocol returns how many connections speak p.
+func (g *Gateway) NumUsingProtocol(p Protocol) int64 {
+	return g.connsByProtocol[g.protocols.number(p)].Load()
+}

@@ -54,13 +54,13 @@ func checkSlowly(cfg *gateway.Config, worst *atomic.Int64) {
 	var checking atomic.Int64
 	cfg.Limits.FirstPacketTimeout = timeout // Avoid timeouts on a slow machine.
 	cfg.Revocations = func() uint64 { return 0 }
-	cfg.Authorize = func(context.Context, string, string) (message.Pass, error) {
+	cfg.Authorize = func(context.Context, string, string) (message.VerifiedToken, error) {
 		now := checking.Add(1)
 		for was := worst.Load(); now > was && !worst.CompareAndSwap(was, now); was = worst.Load() {
 		}
 		time.Sleep(20 * time.Millisecond)
 		checking.Add(-1)
-		return message.Pass{Hash: [32]byte{1}}, nil
+		return message.VerifiedToken{Hash: [32]byte{1}}, nil
 	}
 }
 

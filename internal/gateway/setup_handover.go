@@ -53,7 +53,7 @@ func (c *httpConn) Close() (err error) {
 	return err
 }
 
-// Caller returns the listener's trust information about the peer. See trust.Of.
+// Caller returns the listener's trust information about the peer. See trust.FromConn.
 func (c *httpConn) Caller() trust.Caller { return c.caller }
 
 // RemoteAddr returns the address that the connection comes from.

@@ -12,9 +12,9 @@ type prefixedConn struct {
 	unread []byte // owned by the reader
 }
 
-// Begun returns a connection whose Read method first returns the bytes in the slice "unread" and
-// then reads from conn. Begun takes ownership of the slice.
-func Begun(conn net.Conn, unread []byte) net.Conn { return &prefixedConn{conn, unread} }
+// PrefixConn returns a connection whose Read method first returns the bytes in the slice "unread"
+// and then reads from conn. PrefixConn takes ownership of the slice.
+func PrefixConn(conn net.Conn, unread []byte) net.Conn { return &prefixedConn{conn, unread} }
 
 func (c *prefixedConn) Read(p []byte) (int, error) {
 	if len(c.unread) == 0 {

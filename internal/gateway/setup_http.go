@@ -200,5 +200,5 @@ func (g *Gateway) acceptWebSocket(r *http.Request, p WebSocket, from func() trus
 // about the client that sent r.
 func (g *Gateway) allowsOrigin(r *http.Request, from func() trust.Caller) bool {
 	origin := r.Header.Get("Origin")
-	return origin == "" || g.cfg.Origins == nil || g.cfg.Origins(origin, from().Behind(r.Header))
+	return origin == "" || g.cfg.Origins == nil || g.cfg.Origins(origin, from().ForRequest(r.Header))
 }

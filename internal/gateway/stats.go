@@ -14,7 +14,7 @@ type Stats struct {
 	HandedToLinks     atomic.Int64 // connections that turned out to be links of other nodes
 	HandedToRPC       atomic.Int64 // connections that turned out to speak net/rpc
 	Subscribed        atomic.Int64 // connections that became subscribers
-	Told              atomic.Int64 // connections that a drain disconnected
+	Drained           atomic.Int64 // connections that a drain disconnected
 	Heartbeats        atomic.Int64 // heartbeats answered
 	Delivered         atomic.Int64 // live messages written to or queued for connections
 	Resent            atomic.Int64 // missed messages written to or queued for connections
@@ -49,9 +49,9 @@ func (g *Gateway) Clients() (sum int64) {
 // MaxMemory returns how many bytes of memory all connections together may use.
 func (g *Gateway) MaxMemory() int64 { return g.maxMemory() }
 
-// Waiting returns how many connections use memory, mostly because their clients do not read fast
-// enough. It blocks until the event loops answer or ctx ends.
-func (g *Gateway) Waiting(ctx context.Context) int {
+// NumUsingMemory returns how many connections use memory, mostly because their clients do not read
+// fast enough. It blocks until the event loops answer or ctx ends.
+func (g *Gateway) NumUsingMemory(ctx context.Context) int {
 	sum := 0
 	for _, l := range g.loops {
 		n, _ := askLoop(ctx, l, func(l *loop, found chan<- int) {

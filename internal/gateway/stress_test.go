@@ -48,9 +48,9 @@ func startStress(t *testing.T, row engineRow) *stressGateway {
 	limits.MaxPerAddress, limits.MaxHandshakesPerAddress = 12, 500
 	limits.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8")}
 	limits.MaxJoining, limits.JoiningWait = 3, 20*time.Millisecond
-	authorize := func(context.Context, string, string) (message.Pass, error) {
+	authorize := func(context.Context, string, string) (message.VerifiedToken, error) {
 		time.Sleep(rand.N(2 * time.Millisecond))
-		return message.Pass{Hash: [32]byte{1 + rand.N(byte(5))}}, nil
+		return message.VerifiedToken{Hash: [32]byte{1 + rand.N(byte(5))}}, nil
 	}
 	g, err := New(Config{
 		Keys: hub, Loops: 2, Engine: row.engine, StoreTimeout: time.Minute, Limits: limits,
@@ -64,7 +64,7 @@ func startStress(t *testing.T, row engineRow) *stressGateway {
 		t.Fatal(err)
 	}
 	ln.ServeRedis(command.New(command.Config{
-		Keys: hub, Groups: store, Now: time.Now, Facts: func() command.Facts { return command.Facts{} },
+		Keys: hub, Groups: store, Now: time.Now, NodeInfo: func() command.NodeInfo { return command.NodeInfo{} },
 		Limits: func() command.Limits {
 			return command.Limits{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20, MaxReplyBytes: [...]int{1 << 20, 1 << 20}}
 		},
@@ -142,7 +142,7 @@ func (s *stressGateway) behaviors() map[string]func(rawClient, string) {
 func (s *stressGateway) follow(c rawClient, key string, pause time.Duration) {
 	after := int64(0)
 	if newest, err := s.hub.Range(context.Background(), key, 0, 1<<62, true, 1, 0); err == nil && len(newest) > 0 && rand.IntN(2) == 0 {
-		after = newest[0].Mid
+		after = newest[0].ID
 	}
 	messageID := fmt.Sprint(after)
 	fmt.Fprintf(c, "*6\r\n$3\r\nsub\r\n$%d\r\n%s\r\n$2\r\n60\r\n$0\r\n\r\n$1\r\n1\r\n$%d\r\n%s\r\n", len(key), key, len(messageID), messageID)
@@ -191,10 +191,10 @@ func (s *stressGateway) follow(c rawClient, key string, pause time.Duration) {
 func (s *stressGateway) drainUntil(stop chan struct{}) {
 	for {
 		ctx, cancel := context.WithTimeout(context.Background(), rand.N(100*time.Millisecond))
-		s.TurnAway(&Away{Spread: time.Millisecond})
+		s.RejectSubscribers(&Rejection{Spread: time.Millisecond})
 		s.Drain(ctx, DrainPlan{Rate: 1 + rand.IntN(2000)})
 		cancel()
-		s.TurnAway(nil)
+		s.RejectSubscribers(nil)
 		limits := *s.limits.Load()
 		limits.MaxMemory = 64<<10 + rand.Int64N(2<<20)
 		s.SetLimits(limits)
@@ -291,7 +291,7 @@ func TestStressKeepsOrderAndCounters(t *testing.T) {
 			close(stop)
 			running.Wait()
 			s.wantNothingLeft()
-			t.Logf("%d accepted, %d drained, %d switched to catch-up, %d over memory, %d busy", s.Stats.Accepted.Load(), s.Stats.Told.Load(),
+			t.Logf("%d accepted, %d drained, %d switched to catch-up, %d over memory, %d busy", s.Stats.Accepted.Load(), s.Stats.Drained.Load(),
 				s.Stats.SwitchedToCatchUp.Load(), s.Stats.Closed[Memory].Load(), s.Stats.Closed[Busy].Load())
 		})
 	}
@@ -300,7 +300,7 @@ func TestStressKeepsOrderAndCounters(t *testing.T) {
 // hasSeenAll reports whether the test has caused each of these events: a disconnect by a drain, a
 // switch to catch-up, a close for lack of memory, and a rejection by a busy node.
 func (s *stressGateway) hasSeenAll() bool {
-	return s.Stats.Told.Load() > 0 && s.Stats.SwitchedToCatchUp.Load() > 0 && s.Stats.Closed[Memory].Load() > 0 && s.Stats.Closed[Busy].Load() > 0
+	return s.Stats.Drained.Load() > 0 && s.Stats.SwitchedToCatchUp.Load() > 0 && s.Stats.Closed[Memory].Load() > 0 && s.Stats.Closed[Busy].Load() > 0
 }
 
 func (s *stressGateway) wantNothingLeft() {
@@ -309,7 +309,7 @@ func (s *stressGateway) wantNothingLeft() {
 	eventually(s.t, "joining", func() (int, bool) { n := int(s.admission.size()); return n, n == 0 })
 	eventually(s.t, "handshakes", func() (int, bool) { n := int(s.handshakePool.workers()); return n, n == 0 })
 	eventually(s.t, "addresses", func() (int, bool) { n := int(s.addresses.size()); return n, n == 0 })
-	eventually(s.t, "bytes", func() (int, bool) { n := int(s.Held()); return n, n == 0 })
+	eventually(s.t, "bytes", func() (int, bool) { n := int(s.MemoryUsed()); return n, n == 0 })
 	for _, l := range s.loops {
 		checkEmpty(s.t, l)
 		l.mu.Lock()

@@ -130,7 +130,7 @@ func (c *conn) hasSubscriptions() bool { return c.first.ref != 0 || len(c.extraS
 // NameOf returns the key or pattern of the subscriber set ref.
 func (ss *subscriptions) NameOf(ref uint32) subscriptionName {
 	ch := ss.sets.At(ref).channel
-	return subscriptionName{ch.Key(), ch.Pattern()}
+	return subscriptionName{ch.Key(), ch.IsPattern()}
 }
 
 // ByName returns c's subscription to name, or nil.

@@ -32,17 +32,17 @@ type Join struct {
 	Resume bool  // the client gets all stored messages with an ID above After
 	After  int64 // see Resume
 	Relay  bool  // the subscription stays when another node owns the key, even with relay = off
-	Check  bool  // with Resume: set Gone and Missed before Protocol.Joined is called
+	Check  bool  // with Resume: set HasGap and Missed before Protocol.Joined is called
 	Now    bool  // After stands for the present moment, so no earlier message can be missing
 	Watch  bool  // the client is an administrator who only observes; it is not recorded
 
 	// The following fields hold the result when Protocol.Joined is called.
-	Why   Reason        // why the subscription was refused; 0 if it succeeded
-	Err   error         // details for Why; may be nil
-	Retry time.Duration // time until the client may try again; 0 if unknown
-	Again bool          // the client already had this kind of subscription to Key
-	Gone  bool          // with Check: some messages with IDs above After no longer exist
-	From  int64         // all messages after this ID are sent
+	Why    Reason        // why the subscription was refused; 0 if it succeeded
+	Err    error         // details for Why; may be nil
+	Retry  time.Duration // time until the client may try again; 0 if unknown
+	Again  bool          // the client already had this kind of subscription to Key
+	HasGap bool          // with Check: some messages with IDs above After no longer exist
+	From   int64         // all messages after this ID are sent
 
 	// If Check is set, Missed holds the first stored messages with IDs above From, and the answer
 	// must contain them. More reports whether other stored messages follow the answer.
@@ -50,7 +50,7 @@ type Join struct {
 	More   bool
 
 	first    firstPage
-	pass     message.Pass
+	pass     message.VerifiedToken
 	admitted bool // the token is valid and j.pass is its result, or no token is needed
 	checked  bool // all checks have been made
 	// revocations is 1 plus the value of Config.Revocations at the time of the token check. It is 0 if
@@ -60,11 +60,11 @@ type Join struct {
 
 // Admit tells the gateway to skip the token check, because no token is needed or the protocol has
 // already checked it. The argument is the result of the protocol's check.
-func (j *Join) Admit(pass message.Pass) { j.pass, j.admitted = pass, true }
+func (j *Join) Admit(pass message.VerifiedToken) { j.pass, j.admitted = pass, true }
 
-// Received tells the gateway that the node already receives the messages of the key, or soon will,
-// so that no further check is needed.
-func (j *Join) Received() { j.checked = true }
+// MarkReceiving tells the gateway that the node already receives the messages of the key, or soon
+// will, so that no further check is needed.
+func (j *Join) MarkReceiving() { j.checked = true }
 
 // Subscribe subscribes c and answers the client, either now or when the checks are done.
 func (ss *subscriptions) Subscribe(l *loop, c *conn, joins []Join) {
@@ -194,7 +194,7 @@ func (ss *subscriptions) joinOne(l *loop, c *conn, j *Join) {
 	case j.Now:
 		l.catchUp.Start(l, c, s, min(j.After, max(s.seen, l.g.cfg.Keys.HighestID())))
 	case j.Resume:
-		j.Gone = l.catchUp.Start(l, c, s, j.After).isFutureID
+		j.HasGap = l.catchUp.Start(l, c, s, j.After).isFutureID
 	}
 	j.From = s.seen
 }
@@ -302,8 +302,8 @@ func (g *Gateway) authorize(j *Join) (err error) {
 }
 
 // refuseToken is the default for Config.AuthorizeToken. It refuses every token.
-func refuseToken(context.Context, string, string) (message.Pass, error) {
-	return message.Pass{}, message.ErrToken
+func refuseToken(context.Context, string, string) (message.VerifiedToken, error) {
+	return message.VerifiedToken{}, message.ErrToken
 }
 
 // revocations returns the number of revocations so far, or 0 if Config.Revocations is nil.

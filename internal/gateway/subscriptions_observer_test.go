@@ -71,7 +71,7 @@ func subscriptionEndings() map[string]func(f *observedClient, l *loop, c *conn) 
 		ref := l.subs.ByName(c, subscriptionName{name: "k"}).ref
 		return l.subs.Set(ref).channel, ref
 	}
-	pass := message.Pass{Hash: [32]byte{0: 1, 31: 1}, Again: time.Hour}
+	pass := message.VerifiedToken{Hash: [32]byte{0: 1, 31: 1}, RecheckIn: time.Hour}
 	return map[string]func(f *observedClient, l *loop, c *conn){
 		"unsubscribe":      func(f *observedClient, _ *loop, _ *conn) { f.session.Unsubscribe("k", Live) },
 		"unsubscribe all":  func(f *observedClient, _ *loop, _ *conn) { f.session.UnsubscribeAll() },
@@ -107,8 +107,8 @@ func subscriptionEndings() map[string]func(f *observedClient, l *loop, c *conn) 
 		},
 		"token expiry": func(f *observedClient, l *loop, c *conn) {
 			f.session.Admit("k", pass)
-			l.g.cfg.Extend = func(context.Context, string, message.Pass, time.Duration) (message.Pass, error) {
-				return message.Pass{}, message.ErrToken
+			l.g.cfg.Extend = func(context.Context, string, message.VerifiedToken, time.Duration) (message.VerifiedToken, error) {
+				return message.VerifiedToken{}, message.ErrToken
 			}
 			l.tokens.QueueCheck(l, c)
 		},

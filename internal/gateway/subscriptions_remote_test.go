@@ -17,8 +17,8 @@ import (
 	"gopush/internal/protocol/redis/command"
 )
 
-// remoteHub is a hub for which every key except "near" is remote. Its StartReceiving method sends the key
-// on the channel "asked" and returns the next value from the channel "answer".
+// remoteHub is a hub for which every key except "near" is remote. Its StartReceiving method sends
+// the key on the channel "asked" and returns the next value from the channel "answer".
 type remoteHub struct {
 	*channel.Hub
 	asked  chan string
@@ -140,11 +140,11 @@ func TestInvalidTokenDoesNotStartReceiving(t *testing.T) {
 	var revoked atomic.Uint64
 	good := func(cfg *gateway.Config) {
 		cfg.Revocations = revoked.Load
-		cfg.Authorize = func(_ context.Context, _, token string) (message.Pass, error) {
+		cfg.Authorize = func(_ context.Context, _, token string) (message.VerifiedToken, error) {
 			if token != "good" || revoked.Load() > 0 {
-				return message.Pass{}, message.ErrToken
+				return message.VerifiedToken{}, message.ErrToken
 			}
-			return message.Pass{Hash: [32]byte{1}}, nil
+			return message.VerifiedToken{Hash: [32]byte{1}}, nil
 		}
 	}
 	g, f := startRemote(t, gateway.EngineAuto, good)
@@ -180,7 +180,7 @@ func TestRedisCommandsWaitForRemoteKeys(t *testing.T) {
 		f := &remoteHub{asked: make(chan string, 16), answer: make(chan error, 16)}
 		g := startRedisWith(t, engine, func(cfg *command.Config) {
 			f.Hub = cfg.Keys.(*channel.Hub)
-			cfg.Far = f
+			cfg.Remote = f
 		})
 		c := g.dial(t)
 		// PING must wait for SUBSCRIBE.

@@ -35,7 +35,7 @@ func (plainProtocol) Bye(_ Session, dst []byte, _ Reason, _ time.Duration) []byt
 type plain struct{}
 
 func (plain) Append(dst []byte, key string, m *message.Message) []byte {
-	return fmt.Appendf(dst, "M %s %d %s\n", key, m.Mid, m.Payload)
+	return fmt.Appendf(dst, "M %s %d %s\n", key, m.ID, m.Payload)
 }
 
 // positioned is like the encoding "plain", but prefixes each message with the positions of all

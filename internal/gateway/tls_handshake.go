@@ -98,13 +98,13 @@ func (h *handshake) Flight(out []byte) {
 func (h *handshake) Resume() {
 	g := h.loop.g
 	g.admission.begin(h.from)
-	// Take cannot fail, because the context never ends.
-	_ = g.handshakeSlots.Take(context.Background(), h.from, 1)
+	// Acquire cannot fail, because the context never ends.
+	_ = g.handshakeSlots.Acquire(context.Background(), h.from, 1)
 	g.admission.end(h.from)
 }
 
 // releaseSlot releases the CPU slot.
-func (h *handshake) releaseSlot() { h.loop.g.handshakeSlots.Give(h.from, 1) }
+func (h *handshake) releaseSlot() { h.loop.g.handshakeSlots.Release(h.from, 1) }
 
 // sendFlight sends the output of a TLS handshake to the connection. It also resumes reading from
 // the connection, because the handshake needs more input.

@@ -9,8 +9,9 @@ import (
 )
 
 // Tokens are checked again from time to time, because they can expire, or be revoked without this
-// node being notified. Each successful check returns a message.Pass, which says when the next check
-// is due. The timing wheel keeps that time for each connection, next to the connection's deadline.
+// node being notified. Each successful check returns a message.VerifiedToken, which says when the
+// next check is due. The timing wheel keeps that time for each connection, next to the connection's
+// deadline.
 //
 //	wheel ─> QueueCheck ─> pool: Extend ─┬─ valid: schedule the next check
 //	                                     ├─ invalid: notify the client, end the subscription
@@ -40,13 +41,13 @@ func (g *Gateway) maxTokenChecksPerLoop() int {
 
 // KeepPass stores the result of a token check in s, a subscription of c, so that s ends when the
 // token expires or is revoked.
-func (tc *tokenChecker) KeepPass(l *loop, c *conn, s *subscription, pass message.Pass) {
-	if s.tag = pass.Tag(); pass.Again == 0 {
+func (tc *tokenChecker) KeepPass(l *loop, c *conn, s *subscription, pass message.VerifiedToken) {
+	if s.tag = pass.Tag(); pass.RecheckIn == 0 {
 		tc.removeHash(c, s)
 		return
 	}
 	tc.keepHash(c, s, pass.Hash)
-	tc.checkWithin(l, c, pass.Again)
+	tc.checkWithin(l, c, pass.RecheckIn)
 }
 
 // checkWithin schedules a check of c's tokens after d, unless an earlier one is scheduled.
@@ -78,7 +79,7 @@ func (tc *tokenChecker) startChecks(l *loop) {
 // tokenCheck is one check of a subscription's token, with its result.
 type tokenCheck struct {
 	name subscriptionName
-	pass message.Pass
+	pass message.VerifiedToken
 	err  error
 }
 
@@ -111,7 +112,7 @@ func (tc *tokenChecker) startCheck(l *loop, c *conn) {
 func (tc *tokenChecker) expiringTokens(l *loop, c *conn) (all []tokenCheck) {
 	for s := range c.subscriptions() {
 		if hash, ok := tc.hashOf(c, s); ok {
-			all = append(all, tokenCheck{name: l.subs.NameOf(s.ref), pass: message.Pass{Hash: hash}})
+			all = append(all, tokenCheck{name: l.subs.NameOf(s.ref), pass: message.VerifiedToken{Hash: hash}})
 		}
 	}
 	return all
@@ -140,8 +141,8 @@ func (tc *tokenChecker) applyChecks(l *loop, id id, checks []tokenCheck) {
 		// The subscription has ended or got another token meanwhile.
 		case s == nil || s.tag != message.TagOf(k.pass.Hash):
 		case k.err == nil:
-			if k.pass.Again > 0 {
-				tc.checkWithin(l, c, k.pass.Again)
+			if k.pass.RecheckIn > 0 {
+				tc.checkWithin(l, c, k.pass.RecheckIn)
 			}
 		case isRefusal(k.err):
 			l.subs.End(l, c, s, refusalReason(k.err))
@@ -152,10 +153,10 @@ func (tc *tokenChecker) applyChecks(l *loop, id id, checks []tokenCheck) {
 	}
 }
 
-// EndWithdrawn calls isRevoked with the tag of each subscription's token, and ends the
+// EndRevoked calls isRevoked with the tag of each subscription's token, and ends the
 // subscriptions for which it returns true. It returns the number of ended subscriptions. The event
 // loops call isRevoked, so that function must not block.
-func (g *Gateway) EndWithdrawn(ctx context.Context, isRevoked func(tag uint64) bool) (ended int) {
+func (g *Gateway) EndRevoked(ctx context.Context, isRevoked func(tag uint64) bool) (ended int) {
 	for _, l := range g.loops {
 		n, _ := askLoop(ctx, l, func(l *loop, done chan<- int) {
 			n := 0
@@ -174,7 +175,7 @@ func (tc *tokenChecker) endRevoked(l *loop, c *conn, isRevoked func(tag uint64) 
 	var revoked []tokenCheck
 	for s := range c.subscriptions() {
 		if s.tag != 0 && isRevoked(s.tag) {
-			pass := message.Pass{Hash: joinHash(s.tag, new([hashRestSize]byte))}
+			pass := message.VerifiedToken{Hash: joinHash(s.tag, new([hashRestSize]byte))}
 			revoked = append(revoked, tokenCheck{name: l.subs.NameOf(s.ref), pass: pass, err: message.ErrToken})
 		}
 	}

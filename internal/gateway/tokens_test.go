@@ -33,9 +33,9 @@ func newTokenLoop(t *testing.T) *tokenLoop {
 	f.ln.kind = Public
 	cfg := &f.g.cfg
 	cfg.Authorize, cfg.Revocations = f.tokens.Admit, f.tokens.Revocations
-	cfg.Extend = func(ctx context.Context, key string, pass message.Pass, idle time.Duration) (message.Pass, error) {
+	cfg.Extend = func(ctx context.Context, key string, pass message.VerifiedToken, idle time.Duration) (message.VerifiedToken, error) {
 		if f.fail != nil {
-			return message.Pass{}, f.fail
+			return message.VerifiedToken{}, f.fail
 		}
 		return f.tokens.Extend(ctx, key, pass, idle)
 	}

@@ -100,7 +100,7 @@ func TestFieldsAreAnObject(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			m := message.Message{Mid: 17000000000000004, Prev: 8, Form: message.Fields, Payload: tt.payload}
+			m := message.Message{ID: 17000000000000004, Prev: 8, Form: message.Fields, Payload: tt.payload}
 			wantJSON(t, &m, false, true, `{"msg":`+tt.msg+`,"mid":17000000000000004,"gid":0,"prev":8}`)
 			wantJSON(t, &m, true, true, `{"msg":`+tt.old+`,"mid":17000000000000004,"gid":0,"prev":8}`)
 			if got := m.AppendPayload([]byte("before")); string(got) != "before"+tt.msg {
@@ -112,7 +112,7 @@ func TestFieldsAreAnObject(t *testing.T) {
 
 func TestMalformedFieldsAreOpaque(t *testing.T) {
 	t.Parallel()
-	m := message.Message{Mid: 4, Form: message.Fields, Payload: []byte("*2\r\n$1\r\na\r\n$2\r\nb")}
+	m := message.Message{ID: 4, Form: message.Fields, Payload: []byte("*2\r\n$1\r\na\r\n$2\r\nb")}
 	wantJSON(t, &m, false, false, `{"msg":"*2\r\n$1\r\na\r\n$2\r\nb","mid":4,"gid":0}`)
 	wantJSON(t, &m, true, false, `{"msg":"*2\r\n$1\r\na\r\n$2\r\nb","mid":4,"gid":0}`)
 	if got := m.AppendPayload(nil); string(got) != string(m.Payload) {

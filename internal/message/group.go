@@ -40,7 +40,7 @@ type Consumer struct {
 
 // Pending is a message of a group that was delivered and not acknowledged.
 type Pending struct {
-	Mid       int64
+	ID        int64
 	Consumer  string
 	Delivered time.Time // time of the last delivery
 	Count     int64     // number of deliveries

@@ -56,8 +56,8 @@ func ParseID(s string) (int64, error) {
 	return parseParts(s, "0", s)
 }
 
-// ParseWholeID parses an ID from a subscriber. It is like ParseID, but treats every number as a whole
-// ID, even a short one.
+// ParseWholeID parses an ID from a subscriber. It is like ParseID, but treats every number as a
+// whole ID, even a short one.
 func ParseWholeID(s string) (int64, error) {
 	if ms, seq, found := strings.Cut(s, "-"); found {
 		return parseParts(ms, seq, s)
@@ -93,9 +93,9 @@ func nearestDouble(n int64) int64 {
 	return n
 }
 
-// IDFromNumber returns the message ID that a Redis client means by the number n, or false if n is not a
-// whole ID but milliseconds. Milliseconds stay below 1e16 until the year 318857, and IDs have been
-// above 1e16 since 2001.
+// IDFromNumber returns the message ID that a Redis client means by the number n, or false if n is
+// not a whole ID but milliseconds. Milliseconds stay below 1e16 until the year 318857, and IDs have
+// been above 1e16 since 2001.
 func IDFromNumber(n uint64) (id int64, ok bool) {
 	if n < 1e16 || n > math.MaxInt64 {
 		return 0, false

@@ -6,9 +6,10 @@ import "math"
 // received it. The two differ only if a comet process of gopush-cluster delivered the message. Its
 // IDs need not be multiples of IDStep, and the message is stored under the next multiple.
 //
-// Use StoredID only where comet processes can exist. Elsewhere, a program that asks for the messages
-// after an ID minus 1 expects to get the message with that ID, which the rounding would skip.
-func Seen(id int64) int64 {
+// Use StoredID only where comet processes can exist. Elsewhere, a program that asks for the
+// messages after an ID minus 1 expects to get the message with that ID, which the rounding would
+// skip.
+func StoredID(id int64) int64 {
 	if id > math.MaxInt64-IDStep {
 		return id
 	}

@@ -6,8 +6,8 @@ import (
 	"gopush/internal/message"
 )
 
-// ParseID and ParseWholeID accept both forms of an ID. A short number means milliseconds to ParseID and
-// a whole ID to ParseWholeID.
+// ParseID and ParseWholeID accept both forms of an ID. A short number means milliseconds to ParseID
+// and a whole ID to ParseWholeID.
 func TestIDsAreReadInBothForms(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

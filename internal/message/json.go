@@ -23,7 +23,7 @@ func (m *Message) AppendJSON(dst []byte, asString, prev bool) []byte {
 	dst = append(dst, `{"msg":`...)
 	dst = m.appendPayload(dst, asString)
 	dst = append(dst, `,"mid":`...)
-	dst = strconv.AppendInt(dst, m.Mid, 10)
+	dst = strconv.AppendInt(dst, m.ID, 10)
 	dst = append(dst, `,"gid":`...)
 	dst = strconv.AppendInt(dst, int64(m.GID), 10)
 	if prev {

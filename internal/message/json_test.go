@@ -46,7 +46,7 @@ func TestAppendJSON(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			m := message.Message{Mid: 17000000000000004, Prev: 8, GID: message.Public, Payload: []byte(tt.payload)}
+			m := message.Message{ID: 17000000000000004, Prev: 8, GID: message.Public, Payload: []byte(tt.payload)}
 			wantJSON(t, &m, false, false, `{"msg":`+tt.msg+`,"mid":17000000000000004,"gid":1}`)
 			wantJSON(t, &m, false, true, `{"msg":`+tt.msg+`,"mid":17000000000000004,"gid":1,"prev":8}`)
 			wantJSON(t, &m, true, false, `{"msg":`+tt.old+`,"mid":17000000000000004,"gid":1}`)
@@ -72,7 +72,7 @@ func wantJSON(t *testing.T, m *message.Message, old, prev bool, want string) {
 // checkJSON checks that the output of AppendJSON is valid and agrees with encoding/json.
 func checkJSON(t interface{ Fatalf(string, ...any) }, payload []byte) {
 	for _, old := range []bool{false, true} {
-		m := message.Message{Mid: 4, Prev: 8, Payload: payload}
+		m := message.Message{ID: 4, Prev: 8, Payload: payload}
 		out := m.AppendJSON(make([]byte, 0, 1024), old, true)
 		if !json.Valid(out) || !utf8.Valid(out) {
 			t.Fatalf("AppendJSON(%q, old %v) = %q: not JSON in UTF-8", payload, old, out)
@@ -130,7 +130,7 @@ func FuzzAppendJSON(f *testing.F) {
 func TestAppendJSONDoesNotAllocate(t *testing.T) {
 	dst := make([]byte, 0, 1024)
 	for _, payload := range []string{`{ "text": "žluťoučký", "n": [1, 2] }`, `just "text"` + "\xff"} {
-		m := message.Message{Mid: 17000000000000004, Payload: []byte(payload)}
+		m := message.Message{ID: 17000000000000004, Payload: []byte(payload)}
 		for _, old := range []bool{false, true} {
 			allocs := 1.0
 			// retry, because allocations of the runtime are counted too
@@ -145,7 +145,7 @@ func TestAppendJSONDoesNotAllocate(t *testing.T) {
 }
 
 func BenchmarkAppendJSON(b *testing.B) {
-	m := message.Message{Mid: 17000000000000004, Payload: []byte(`{"text": "hello \"there\"", "user": 4711, "list": [1, 2, 3], "rest": "` + strings.Repeat("x", 60) + `"}`)}
+	m := message.Message{ID: 17000000000000004, Payload: []byte(`{"text": "hello \"there\"", "user": 4711, "list": [1, 2, 3], "rest": "` + strings.Repeat("x", 60) + `"}`)}
 	for name, old := range map[string]bool{"new": false, "old": true} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

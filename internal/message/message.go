@@ -28,7 +28,7 @@ const (
 // store, and then shared by everything that sends it. Do not change it or its payload.
 type Message struct {
 	Key     string    // the key that it was pushed to
-	Mid     int64     // message ID; strictly increasing within a key, see NextID
+	ID      int64     // message ID; strictly increasing within a key, see NextID
 	Prev    int64     // ID of the key's previous stored message; 0 if none
 	GID     int       // Private or Public
 	Expires time.Time // when the stored message expires; zero if it is unstored
@@ -54,15 +54,15 @@ type Push struct {
 	// IdemKey is the optional idempotency key. A repeated push with the same Key and IdemKey gets
 	// the ID of the first push.
 	IdemKey []byte
-	Mids    Span // range for the message ID; zero means the next ID
-	Trim    Trim // messages to remove in the same commit; zero means none
+	IDs     IDRange // range for the message ID; zero means the next ID
+	Trim    Trim    // messages to remove in the same commit; zero means none
 }
 
 // MaxIdemKeyBytes is the maximum length of an idempotency key.
 const MaxIdemKeyBytes = 255
 
 // IDRange is the inclusive range of message IDs from First to Last. The zero value means all IDs.
-type Span struct{ First, Last int64 }
+type IDRange struct{ First, Last int64 }
 
 // Trim selects the oldest stored messages of a key for removal.
 type Trim struct {
@@ -72,7 +72,7 @@ type Trim struct {
 
 // Receipt is the result of a Push.
 type Receipt struct {
-	Mid    int64 // the message ID; meaningless if Err is set
+	ID     int64 // the message ID; meaningless if Err is set
 	Stored bool  // durable: it survives kill -9
 	// Duplicate means that a push with the same idempotency key was stored before. ID is the ID of
 	// that push, and this push had no effect.

@@ -5,17 +5,17 @@ import (
 	"time"
 )
 
-// VerifiedToken is what a connection retains of its client's valid token. It does not reveal the token. The
-// zero value means no token.
-type Pass struct {
-	Hash  [32]byte      // identifies the token in the store
-	Again time.Duration // time until the token must be checked again; 0 means never
+// VerifiedToken is what a connection retains of its client's valid token. It does not reveal the
+// token. The zero value means no token.
+type VerifiedToken struct {
+	Hash      [32]byte      // identifies the token in the store
+	RecheckIn time.Duration // time until the token must be checked again; 0 means never
 }
 
 // Tag returns a 64-bit value that is used to find the connections of a token. It is 0 only if there
 // is no token.
-func (p Pass) Tag() uint64 {
-	if p == (Pass{}) {
+func (p VerifiedToken) Tag() uint64 {
+	if p == (VerifiedToken{}) {
 		return 0
 	}
 	return TagOf(p.Hash)

@@ -42,11 +42,11 @@ func (n *Node) openCluster(cfg *config.Config) error {
 	// The callbacks use parts that Open creates later. They are not called before Run.
 	m.cluster = cluster.New(cluster.Config{
 		Registry: reg, Self: func() link.Hello { return completeHello(hello, n.settings.config(), n.storage.store) },
-		Links:  link.Config{Secret: []byte(cfg.ClusterSecret), Old: []byte(cfg.ClusterOldSecret), TLS: tlsConfig, Roots: roots, MaxMessageBytes: maxPeerMessage},
-		Refuse: cfg.Relay == "off", StoreTimeout: time.Duration(cfg.StoreTimeout), Now: n.faults.now(), Log: partLogger(n.log, "cluster"),
-		Revoked: n.forgetRevokedTokens,
-		Outside: func(ctx context.Context, reason error) { n.drain.onAdmissionChange(ctx, reason) },
-		Stats:   func() link.NodeStats { return admin.NodeStats(n.hub, n.gateway) },
+		Links:        link.Config{Secret: []byte(cfg.ClusterSecret), OldSecret: []byte(cfg.ClusterOldSecret), TLS: tlsConfig, Roots: roots, MaxMessageBytes: maxPeerMessage},
+		DisableRelay: cfg.Relay == "off", StoreTimeout: time.Duration(cfg.StoreTimeout), Now: n.faults.now(), Log: partLogger(n.log, "cluster"),
+		OnRevoked:         n.forgetRevokedTokens,
+		OnAdmissionChange: func(ctx context.Context, reason error) { n.drain.onAdmissionChange(ctx, reason) },
+		Stats:             func() link.NodeStats { return admin.NodeStats(n.hub, n.gateway) },
 		FeedClient: func(ctx context.Context, session, commands []byte) bool {
 			return centrifuge.Feed(ctx, n.gateway, session, commands)
 		},

@@ -92,7 +92,7 @@ func (d *drain) startLocked() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	d.cancel, d.done = cancel, done
-	d.phase, d.startedAt, d.noticesAtStart = phaseWaiting, time.Now(), d.gateway.Stats.Told.Load()
+	d.phase, d.startedAt, d.noticesAtStart = phaseWaiting, time.Now(), d.gateway.Stats.Drained.Load()
 	d.remaining, d.rate = 0, d.settings.config().DrainRate
 	go func() { // runs until it is done or cancelled; stop and Cancel wait for it
 		defer close(done)
@@ -111,7 +111,7 @@ func (d *drain) Cancel() bool {
 	if !d.stopGoroutine() {
 		return true
 	}
-	d.gateway.TurnAway(nil)
+	d.gateway.RejectSubscribers(nil)
 	d.setPhase(phaseServing)
 	d.log.Info("the drain was taken back")
 	d.startJoining()
@@ -186,7 +186,7 @@ func (d *drain) run(ctx context.Context) {
 	d.setPhase(phaseLeaving)
 	timeout := time.Duration(cfg.DrainTimeout)
 	delay := d.reconnectDelay(cfg.DrainRate, timeout)
-	d.gateway.TurnAway(d.retryPolicy(delay))
+	d.gateway.RejectSubscribers(d.retryPolicy(delay))
 	if d.member != nil {
 		d.member.leave(ctx, time.Duration(cfg.ShutdownTimeout)/4)
 	}
@@ -194,7 +194,7 @@ func (d *drain) run(ctx context.Context) {
 		return
 	}
 	d.setPhase(phaseDisconnecting)
-	d.disconnectAll(ctx, gateway.DrainPlan{Rate: cfg.DrainRate, Deadline: time.Now().Add(timeout), Hint: delay})
+	d.disconnectAll(ctx, gateway.DrainPlan{Rate: cfg.DrainRate, Deadline: time.Now().Add(timeout), Retry: delay})
 	if ctx.Err() != nil {
 		return
 	}
@@ -216,11 +216,11 @@ func (d *drain) reconnectDelay(rate int, timeout time.Duration) time.Duration {
 }
 
 // retryPolicy returns the retry times for new subscribers.
-func (d *drain) retryPolicy(delay time.Duration) *gateway.Away {
+func (d *drain) retryPolicy(delay time.Duration) *gateway.Rejection {
 	if delay == 0 {
-		return &gateway.Away{Spread: clusterRetrySpread}
+		return &gateway.Rejection{Spread: clusterRetrySpread}
 	}
-	return &gateway.Away{Until: time.Now().Add(delay), Spread: restartSpread}
+	return &gateway.Rejection{Until: time.Now().Add(delay), Spread: restartSpread}
 }
 
 // progressLogInterval is how often the progress of a drain is logged.
@@ -263,7 +263,7 @@ func (d *drain) Status() admin.DrainStatus {
 	defer d.mu.Unlock()
 	v := admin.DrainStatus{Phase: d.phase.String(), Connections: d.gateway.Connections(), Node: d.name}
 	if d.phase != phaseServing {
-		v.Disconnected, v.Remaining, v.Rate = d.gateway.Stats.Told.Load()-d.noticesAtStart, d.remaining, d.rate
+		v.Disconnected, v.Remaining, v.Rate = d.gateway.Stats.Drained.Load()-d.noticesAtStart, d.remaining, d.rate
 		v.Seconds = time.Since(d.startedAt).Round(time.Millisecond).Seconds()
 	}
 	return v
@@ -313,9 +313,9 @@ func (d *drain) onAdmissionChange(ctx context.Context, reason error) {
 	switch {
 	case d.activeFlag() != 0: // the drain is already sending subscribers away
 	case reason == nil || errors.Is(reason, cluster.ErrNotReached):
-		d.gateway.TurnAway(nil)
+		d.gateway.RejectSubscribers(nil)
 	default:
-		d.gateway.TurnAway(&gateway.Away{Spread: clusterRetrySpread})
+		d.gateway.RejectSubscribers(&gateway.Rejection{Spread: clusterRetrySpread})
 		cfg := d.settings.config()
 		d.gateway.Drain(ctx, gateway.DrainPlan{Rate: cfg.DrainRate, Deadline: time.Now().Add(time.Duration(cfg.DrainTimeout))})
 	}

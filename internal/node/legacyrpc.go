@@ -20,10 +20,10 @@ func (n *Node) openRPC(cfg *config.Config) {
 		Metrics: legacyrpc.NewMetrics(n.metrics), Log: partLogger(n.log, "legacy_rpc"),
 	}
 	if m := n.member; m != nil {
-		rc.Elsewhere = m.cluster.AtLegacy
+		rc.BelongsToComet = m.cluster.BelongsToComet
 		// Comet processes of gopush-cluster find this node only in ZooKeeper.
 		if m.messageRegistry != nil {
-			rc.Comets, rc.MessageProcesses = true, m.messageRegistry.MessageProcesses
+			rc.HasComets, rc.MessageProcesses = true, m.messageRegistry.MessageProcesses
 		}
 	}
 	if n.tokens != nil {
@@ -43,7 +43,7 @@ type auditedKeys struct {
 // Delete implements keys.
 func (k auditedKeys) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
 	deleted, err := k.keyService.Delete(ctx, key, ids...)
-	action := auditlog.Action{By: "net/rpc of gopush-cluster", What: "delete messages", Keys: []string{key}, Result: deleted}
+	action := auditlog.Action{By: "net/rpc of gopush-cluster", Name: "delete messages", Keys: []string{key}, Result: deleted}
 	if err != nil {
 		action.Result = err.Error()
 	}

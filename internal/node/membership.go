@@ -101,7 +101,7 @@ var errNotJoined = errors.New("this node owns no keys: it has not joined the clu
 
 // checkJoined returns an error if the node owns no keys.
 func (m *membership) checkJoined() error {
-	if reason := m.cluster.Outside(); reason != nil {
+	if reason := m.cluster.AdmissionError(); reason != nil {
 		return fmt.Errorf("the cluster does not admit this node, which owns no keys: %w", reason)
 	}
 	if !m.cluster.Joined() {
@@ -119,7 +119,7 @@ func (m *membership) join(ctx context.Context) {
 			return
 		}
 		m.announce(ctx)
-		if m.cluster.Stay(ctx) == nil {
+		if m.cluster.MonitorAdmission(ctx) == nil {
 			return
 		}
 	}
@@ -133,7 +133,7 @@ const ownershipTimeout = 5 * time.Second
 // because the owners of keys are unknown.
 func (m *membership) waitUntilOwner(ctx context.Context) {
 	select {
-	case <-m.cluster.Owning():
+	case <-m.cluster.FirstOwned():
 	case <-time.After(ownershipTimeout):
 		m.log.Warn("this node is not ready yet", "err", cmp.Or(m.cluster.Healthy(), m.checkJoined()))
 	case <-ctx.Done():
@@ -150,7 +150,7 @@ func (m *membership) logJoinError(ctx context.Context, what string, err error) {
 // checkAccepted returns an error if this node and the other nodes refuse each other, and the fix
 // must be made on this node.
 func (m *membership) checkAccepted() error {
-	if err := m.cluster.Trusted(); !link.HasExpired(err) {
+	if err := m.cluster.CheckTrust(); !link.HasExpired(err) {
 		return err
 	}
 	return nil
@@ -159,10 +159,10 @@ func (m *membership) checkAccepted() error {
 // checkLinks returns an error if this node lacks a required link to another node. It also reports
 // expired certificates, which usually expire on all nodes at once.
 func (m *membership) checkLinks() error {
-	if err := m.cluster.Trusted(); link.HasExpired(err) {
+	if err := m.cluster.CheckTrust(); link.HasExpired(err) {
 		return err
 	}
-	return m.links.Missing()
+	return m.links.CheckPeers()
 }
 
 // ownerAddresses returns the addresses at which clients of protocol p reach the owner of key. The

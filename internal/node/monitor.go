@@ -102,7 +102,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	integer("gopush_connections", func() int64 { return int64(g.Connections()) })
 	integer("gopush_connections_max", func() int64 { return int64(m.settings.maxConnections()) })
 	integer("gopush_accept_failures_total", g.Stats.AcceptFailed.Load)
-	integer("gopush_memory_bytes", g.Held)
+	integer("gopush_memory_bytes", g.MemoryUsed)
 	integer("gopush_memory_max_bytes", g.MaxMemory)
 	for _, reason := range []gateway.Reason{gateway.Slow, gateway.Memory} {
 		integer(fmt.Sprintf("gopush_connections_closed_total{reason=%q}", reason), g.Stats.Closed[reason].Load)
@@ -110,7 +110,7 @@ func (m *monitor) Metrics(ctx context.Context) *health.Metrics {
 	metrics.Add(health.SlowClients, func() float64 {
 		ctx, cancel := context.WithTimeout(ctx, slowClientsTimeout)
 		defer cancel()
-		return float64(g.Waiting(ctx))
+		return float64(g.NumUsingMemory(ctx))
 	})
 	for _, c := range m.certs.all {
 		metrics.Add(fmt.Sprintf("gopush_certificate_expiry_seconds{of=%q}", c.name), func() float64 { return time.Until(c.current.Load().expires).Seconds() })

@@ -63,14 +63,14 @@ func (n *Node) servePeers(ln *gateway.Listener) {
 		ln.Serve(gateway.Service{
 			Match: matchRPC, Count: &n.gateway.Stats.HandedToRPC,
 			Hijack: func(conn net.Conn, unread []byte, from trust.Caller) {
-				go n.rpc.Serve(gateway.Begun(conn, unread), from) // runs until n.rpc is closed
+				go n.rpc.Serve(gateway.PrefixConn(conn, unread), from) // runs until n.rpc is closed
 			},
 		})
 	}
 }
 
 func matchRPC(first []byte) gateway.Match {
-	switch yes, undecided := legacyrpc.First(first); {
+	switch yes, undecided := legacyrpc.Detect(first); {
 	case yes:
 		return gateway.Yes
 	case undecided:

@@ -20,7 +20,7 @@ func (n *Node) openRecords(cfg *config.Config) {
 		return
 	}
 	rc := records.Config{
-		Keep: time.Duration(cfg.RecordsKeep), MaxBytes: int64(cfg.RecordsMaxBytes), MinFreeBytes: int64(cfg.MinFreeBytes),
+		Retention: time.Duration(cfg.RecordsKeep), MaxBytes: int64(cfg.RecordsMaxBytes), MinFreeBytes: int64(cfg.MinFreeBytes),
 		Detail: refusalDetail, FS: n.faults.disk(), Log: partLogger(n.log, "records"),
 	}
 	if n.storage.traits.Durable {

@@ -103,7 +103,7 @@ func (n *Node) push(t *testing.T, key, payload string) int64 {
 	if receipt.Err != nil {
 		t.Fatal(receipt.Err)
 	}
-	return receipt.Mid
+	return receipt.ID
 }
 
 // waitForRecords polls the records of key until ok returns true, and returns them.
@@ -138,7 +138,7 @@ func TestConnectionIsRecorded(t *testing.T) {
 	now := n.waitForRecords(t, "a", "two messages were acknowledged", func(all []records.Record) bool {
 		return len(all) == 1 && all[0].Open && all[0].Sent == second && all[0].Unacknowledged == 0
 	})[0]
-	if now.Address.String() != address || now.Speaks != "tcp" || now.After != first-1 || !now.Ended.IsZero() {
+	if now.Address.String() != address || now.Protocol != "tcp" || now.After != first-1 || !now.Ended.IsZero() {
 		t.Errorf("an open connection from %s that resumed after %d is %+v", address, first-1, now)
 	}
 
@@ -158,7 +158,7 @@ func TestConnectionIsRecorded(t *testing.T) {
 	}
 	n, _ = runNode(t, "--data="+killed)
 	got := n.waitForRecords(t, "a", "the node was killed", func(all []records.Record) bool { return len(all) == 1 })[0]
-	if got.Open || !got.Ended.IsZero() || got.GoneBy.IsZero() || got.Address != now.Address || got.After != first-1 {
+	if got.Open || !got.Ended.IsZero() || got.KilledBefore.IsZero() || got.Address != now.Address || got.After != first-1 {
 		t.Errorf("a connection of a node that was killed is %+v", got)
 	}
 }
@@ -196,7 +196,7 @@ func TestEveryProtocolIsRecorded(t *testing.T) {
 	describe := func(all []records.Record) string {
 		var each []string
 		for _, r := range all {
-			each = append(each, fmt.Sprint(r.Speaks, " ", r.Open, " ", r.Reason, " ", r.Perhaps, ", "))
+			each = append(each, fmt.Sprint(r.Protocol, " ", r.Open, " ", r.Reason, " ", r.IsKeyUncertain, ", "))
 		}
 		slices.Sort(each)
 		return strings.Join(each, "")

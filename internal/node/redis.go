@@ -24,11 +24,11 @@ var (
 func (n *Node) redisConfig() command.Config {
 	rc := command.Config{
 		Keys: n.keys, Groups: n.storage.store, Batches: n.storage.batcher(), APIKey: n.settings.isAPIKey, APIKeyHash: n.settings.isAPIKeyHash, APIKeys: func() any { return n.settings.web.Load() },
-		Rights: n.settings.apiKey, Log: partLogger(n.log, "redis"), Record: n.audit.record, Limits: n.settings.redisLimits, Facts: n.redisInfo, Now: n.faults.now(),
+		Rights: n.settings.apiKey, Log: partLogger(n.log, "redis"), Record: n.audit.record, Limits: n.settings.redisLimits, NodeInfo: n.redisInfo, Now: n.faults.now(),
 		AdmitGroupWrite: n.quota.AdmitGroupWrite,
 	}
 	if n.member != nil {
-		rc.Far = n.member.cluster
+		rc.Remote = n.member.cluster
 	}
 	if n.tokens != nil {
 		rc.Authorize, rc.Revocations = redisTokens{n.tokens, n.records, n.log}.admit, n.tokens.Revocations
@@ -37,9 +37,9 @@ func (n *Node) redisConfig() command.Config {
 }
 
 // redisInfo returns the node's data for the INFO command.
-func (n *Node) redisInfo() command.Facts {
+func (n *Node) redisInfo() command.NodeInfo {
 	g, h := &n.gateway.Stats, &n.hub.Stats
-	f := command.Facts{
+	f := command.NodeInfo{
 		Version: Version, Node: n.name, Started: n.started,
 		Connections: n.gateway.Connections(), Blocked: g.Blocked.Load(), Subscribers: h.Subscribed.Load() - h.Unsubscribed.Load(),
 		Accepted: g.Accepted.Load(), Pushed: h.Pushed.Load(), Stored: h.Stored.Load(),
@@ -60,7 +60,7 @@ type redisTokens struct {
 
 // admit checks the token of a Redis client. The gateway does not see these checks, so
 // admit logs and records their failures. It does not know the address of the client.
-func (t redisTokens) admit(ctx context.Context, key, token string) (message.Pass, error) {
+func (t redisTokens) admit(ctx context.Context, key, token string) (message.VerifiedToken, error) {
 	pass, err := t.tokens.Admit(ctx, key, token)
 	if err == nil {
 		return pass, nil
@@ -74,7 +74,7 @@ func (t redisTokens) admit(ctx context.Context, key, token string) (message.Pass
 	}
 	t.log.Debug("token refused", "part", "redis", "reason", reason.String(), "key", key, "err", err)
 	if t.records != nil {
-		t.records.Refuse(&records.Refusal{Key: key, Speaks: "redis", Token: token, Reason: reason.String(), Err: err})
+		t.records.Refuse(&records.Refusal{Key: key, Protocol: "redis", Token: token, Reason: reason.String(), Err: err})
 	}
 	if errors.Is(err, auth.ErrKeySet) {
 		// The client must not see the provider's address.

@@ -10,7 +10,7 @@ import (
 // Reload applies the settings that can change while the node runs: the log level, limits, API keys,
 // rules, the keys for JWTs, the cluster's secrets, and certificates. cfg must differ from the
 // node's configuration only in these settings. If Reload returns an error, nothing has changed; see
-// KeepOld.
+// ReportReloadFailure.
 func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	read, err := n.http.readCertificates(&cfg)
 	if err != nil {
@@ -34,9 +34,9 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	return nil
 }
 
-// KeepOld records why a new configuration cannot be used, so that the old one stays in use. /readyz
-// and a metric report the error until a reload succeeds.
-func (n *Node) KeepOld(reason error) { n.settings.reloadErr.Store(&reason) }
+// ReportReloadFailure records why a new configuration cannot be used, so that the old one stays in
+// use. /readyz and a metric report the error until a reload succeeds.
+func (n *Node) ReportReloadFailure(reason error) { n.settings.reloadErr.Store(&reason) }
 
 // SetAPIKeys applies only the API keys of a new configuration, so that a removed API key stops
 // working even if other settings are invalid. If the list is empty, callers that need an API key
@@ -66,12 +66,12 @@ func (n *Node) recheckConnections(ctx context.Context) {
 			return
 		case <-n.recheck:
 		}
-		if closed := n.redis.EndRevoked(ctx); closed > 0 {
+		if closed := n.redis.CloseRevoked(ctx); closed > 0 {
 			n.log.Info("connections closed whose API key is none any more", "connections", closed)
 		}
 		n.http.closeUntrusted(ctx, n.gateway, n.log)
 		n.centrifuge.Recheck(ctx, n.gateway)
-		if done := n.gateway.EndWithdrawn(ctx, n.jwt.verifier.IsWithdrawn); done > 0 {
+		if done := n.gateway.EndRevoked(ctx, n.jwt.verifier.IsWithdrawn); done > 0 {
 			n.log.Info("subscriptions ended whose JWT is no longer accepted", "subscriptions", done)
 		}
 	}

@@ -45,7 +45,7 @@ func (n *Node) Run(ctx context.Context) error {
 	n.gateway.StopAccepting()
 	// Leave time for the remaining clients even if a request hangs.
 	n.finishRequests(deadline, timeout/2)
-	n.gateway.Dismiss(deadline)
+	n.gateway.DisconnectAll(deadline)
 	stopGateway()
 	gateway.Wait()
 	servers.Wait()

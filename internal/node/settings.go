@@ -43,7 +43,7 @@ func (s *settings) use(cfg *config.Config) {
 	if before := s.web.Load(); before != nil {
 		next.HadAPIKeys = next.HadAPIKeys || before.HadAPIKeys
 	}
-	s.trust.AskLocal(cfg.APIKeysOnLoopback)
+	s.trust.RequireKeyOnLoopback(cfg.APIKeysOnLoopback)
 	s.web.Store(next)
 	s.clientRules.Store(newRules(cfg))
 	s.cfg.Store(cfg)
@@ -138,7 +138,7 @@ func newWebSettings(cfg *config.Config) *web.Settings {
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),
 		DefaultExpire: time.Duration(cfg.DefaultExpire), OpenHistory: cfg.LegacyHistory == "open",
 		APIKeys: newAPIKeys(cfg), HadAPIKeys: cfg.HasAPIKeys() || cfg.APIKeysFile+cfg.APIKeysReadFile+cfg.APIKeysPushFile != "",
-		Pages:           trust.Pages{Allowed: cfg.AllowedOrigins, Guarded: cfg.Auth == "none" && !cfg.PublicWithoutAuth},
+		Pages:           trust.OriginPolicy{Allowed: cfg.AllowedOrigins, BlockRemoteSites: cfg.Auth == "none" && !cfg.PublicWithoutAuth},
 		TrustedNetworks: cfg.TrustedNetworks, TrustedProxies: cfg.TrustedProxies,
 		AllowedHosts: cfg.AllowedHosts, AdminOrigins: cfg.AdminOrigins,
 	}
@@ -159,7 +159,7 @@ func secretsByName(keys []config.APIKey) map[string]string {
 
 // newRules returns the rules of cfg, and the defaults for all other keys.
 func newRules(cfg *config.Config) *auth.Rules {
-	audiences := map[string]auth.Who{"nobody": auth.Nobody, "token": auth.Invited, "users": auth.Users, "everybody": auth.Everybody}
+	audiences := map[string]auth.ClientClass{"nobody": auth.Nobody, "token": auth.TokenHolders, "users": auth.Users, "everybody": auth.Everybody}
 	var rules auth.Rules
 	for _, r := range cfg.Rules {
 		rules = append(rules, auth.Rule{Prefix: r.Prefix, Subscribe: audiences[r.Subscribe], Publish: audiences[r.Publish], History: audiences[r.History]})
@@ -168,7 +168,7 @@ func newRules(cfg *config.Config) *auth.Rules {
 	for i := range defaults {
 		defaults[i].IgnoreMarkers = !cfg.HasJWT() // without users, no client could read "room#1"
 	}
-	rules = rules.Else(defaults)
+	rules = rules.WithFallback(defaults)
 	for i := range rules {
 		rules[i].IgnoreMarkers = rules[i].IgnoreMarkers || cfg.RulesIgnoreMarkers
 	}

@@ -24,7 +24,7 @@ type fullStore interface {
 	store.IDLimits
 	Space() (free, capacity int64) // as in quota.Config
 	SetMaxStoredPerKey(n int)
-	SetMaxDevicesPerKey(n int)
+	SetMaxGroupsPerKey(n int)
 	SetIdempotencyWindow(d time.Duration)
 }
 
@@ -65,7 +65,7 @@ type storage struct {
 // setLimits applies the settings that a reload can change.
 func (s *storage) setLimits(cfg *config.Config) {
 	s.store.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
-	s.store.SetMaxDevicesPerKey(cfg.MaxDevicesPerKey)
+	s.store.SetMaxGroupsPerKey(cfg.MaxDevicesPerKey)
 	s.store.SetIdempotencyWindow(time.Duration(cfg.IdempotencyWindow))
 }
 

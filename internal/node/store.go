@@ -57,14 +57,14 @@ var (
 
 func openMemory(cfg *config.Config, now func() time.Time) fullStore {
 	return memory.New(memory.Config{
-		MaxStoredPerKey: cfg.MaxStoredPerKey, MaxDevicesPerKey: cfg.MaxDevicesPerKey, IdempotencyWindow: time.Duration(cfg.IdempotencyWindow),
+		MaxStoredPerKey: cfg.MaxStoredPerKey, MaxGroupsPerKey: cfg.MaxDevicesPerKey, IdempotencyWindow: time.Duration(cfg.IdempotencyWindow),
 		MaxBytes: maxMemory(cfg), Now: now,
 	})
 }
 
 func openPebble(cfg *config.Config, f faults, log *slog.Logger) (fullStore, error) {
 	s, err := pebble.Open(pebble.Config{
-		Dir: cfg.Data, MaxStoredPerKey: cfg.MaxStoredPerKey, MaxDevicesPerKey: cfg.MaxDevicesPerKey,
+		Dir: cfg.Data, MaxStoredPerKey: cfg.MaxStoredPerKey, MaxGroupsPerKey: cfg.MaxDevicesPerKey,
 		IdempotencyWindow: time.Duration(cfg.IdempotencyWindow), MinFreeBytes: int64(cfg.MinFreeBytes), CacheBytes: int64(cfg.CacheBytes),
 		FS: f.disk(), Now: f.now(), Log: log,
 	})
@@ -92,7 +92,7 @@ func openRedis(cfg *config.Config, now func() time.Time, log *slog.Logger) (full
 		Username: cfg.RedisUsername, Password: string(cfg.RedisPassword),
 		SentinelUsername: cfg.SentinelUsername, SentinelPassword: string(cfg.SentinelPassword),
 		WaitReplicas: cfg.RedisWaitReplicas, Prefix: cfg.RedisPrefix,
-		MaxStoredPerKey: cfg.MaxStoredPerKey, MaxDevicesPerKey: cfg.MaxDevicesPerKey,
+		MaxStoredPerKey: cfg.MaxStoredPerKey, MaxGroupsPerKey: cfg.MaxDevicesPerKey,
 		IdempotencyWindow: time.Duration(cfg.IdempotencyWindow), Now: now, Log: log,
 	}
 	if cfg.RedisTLS {

@@ -7,11 +7,11 @@ package promise
 type Promise string
 
 const (
-	Once        Promise = "once"        // a message in both the store and the loop is sent once
-	Gaps        Promise = "gaps"        // a client that resumes gets a notice of missing messages
-	Live        Promise = "live"        // a client that has caught up receives new messages
-	Order       Promise = "order"       // Redis appends only for the owner, after the last message
-	Idempotency Promise = "idempotency" // a push that is repeated is stored once
-	Memory      Promise = "memory"      // a repeated push is stored once, even after a restart
-	Sync        Promise = "sync"        // an acknowledged message is on the disk
+	NoDuplicates            Promise = "once"        // a message in both the store and the loop is sent once
+	GapNotices              Promise = "gaps"        // a client that resumes gets a notice of missing messages
+	DeliveryAfterResume     Promise = "live"        // a client that has caught up receives new messages
+	Order                   Promise = "order"       // Redis appends only for the owner, after the last message
+	Idempotency             Promise = "idempotency" // a push that is repeated is stored once
+	IdempotencyAfterRestart Promise = "memory"      // a repeated push is stored once, even after a restart
+	Durability              Promise = "sync"        // an acknowledged message is on the disk
 )

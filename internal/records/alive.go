@@ -34,9 +34,9 @@ func (d *directory) readAliveTime() int64 {
 // entry e records the node's next start.
 func (r *partialRecord) estimateKillTime(e *entry) {
 	r.restartedAt = time.UnixMilli(e.at).UTC()
-	r.GoneBy = r.restartedAt
+	r.KilledBefore = r.restartedAt
 	if until := e.lastAlive + aliveMargin.Milliseconds(); until > r.firstAt {
-		r.GoneBy = time.UnixMilli(min(until, e.at)).UTC()
+		r.KilledBefore = time.UnixMilli(min(until, e.at)).UTC()
 		r.AliveAt = time.UnixMilli(max(e.lastAlive, r.firstAt+1)).UTC()
 	}
 }

@@ -262,7 +262,7 @@ func (d *directory) prune() {
 	for i := range d.foreign {
 		total += d.foreign[i].size
 	}
-	oldest := d.cfg.Now().Add(-d.cfg.Keep).UnixMilli()
+	oldest := d.cfg.Now().Add(-d.cfg.Retention).UnixMilli()
 	for len(d.foreign) > 0 && (d.foreign[0].modified.UnixMilli() < oldest || total > d.maxBytes) {
 		total -= d.foreign[0].size
 		d.remove(d.foreign[0].name)

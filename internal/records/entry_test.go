@@ -126,13 +126,13 @@ func TestRecordsAreSmall(t *testing.T) {
 	singleKey, multiKey := openStore(t), openStore(t)
 	clients := make([]Connection, connections)
 	for i := range clients {
-		clients[i] = Connection{ID: 1<<32 | rand.Uint64N(1<<32), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, byte(i >> 8), byte(i)}), 40000), Speaks: "websocket"}
+		clients[i] = Connection{ID: 1<<32 | rand.Uint64N(1<<32), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, byte(i >> 8), byte(i)}), 40000), Protocol: "websocket"}
 		if i%3 == 0 {
 			clients[i].Address = netip.AddrPortFrom(netip.AddrFrom16([16]byte{32, 1, byte(i >> 8), byte(i)}), 40000)
 		}
 	}
 	ago := func(limit time.Duration) int64 { return idAt(time.Now().Add(-rand.N(limit)).UnixMilli()) }
-	end := &End{Reason: "heartbeat_timeout", Lasted: time.Hour, Unacknowledged: 300}
+	end := &End{Reason: "heartbeat_timeout", Duration: time.Hour, Unacknowledged: 300}
 	for i := range clients {
 		singleKey.disableRateLimit()
 		key := fmt.Sprint("user", i)
@@ -141,11 +141,11 @@ func TestRecordsAreSmall(t *testing.T) {
 	}
 	for i := range clients[:connections/keys] {
 		multiKey.disableRateLimit()
-		multiKey.Share(&clients[i], 7)
+		multiKey.BeginMultiKey(&clients[i], 7)
 		at := make([]Position, keys)
 		for j := range at {
 			at[j] = Position{Key: fmt.Sprint("room", i, j), Sent: ago(time.Hour)}
-			multiKey.BeginFurther(clients[i].ID, &Subscription{Key: at[j].Key, Resumed: true, From: ago(24 * time.Hour)})
+			multiKey.BeginAdditional(clients[i].ID, &Subscription{Key: at[j].Key, Resumed: true, From: ago(24 * time.Hour)})
 		}
 		multiKey.EndAll(clients[i].ID, end, at)
 	}
@@ -168,7 +168,7 @@ func TestRecordsAreSmall(t *testing.T) {
 
 func openStore(t *testing.T) *Store {
 	t.Helper()
-	s := Open(Config{Keep: time.Hour, MaxBytes: 1 << 30})
+	s := Open(Config{Retention: time.Hour, MaxBytes: 1 << 30})
 	t.Cleanup(s.Close)
 	return s
 }
@@ -178,14 +178,14 @@ func (s *Store) disableRateLimit() { s.tokens = 1 << 40 }
 // BenchmarkConnection measures the cost of recording one subscription and its end, including the
 // background writes.
 func BenchmarkConnection(b *testing.B) {
-	s := Open(Config{Dir: b.TempDir(), Keep: time.Hour, MaxBytes: 1 << 30})
+	s := Open(Config{Dir: b.TempDir(), Retention: time.Hour, MaxBytes: 1 << 30})
 	ctx, stop := context.WithCancel(b.Context())
 	ended := make(chan struct{})
 	go func() {
 		s.Run(ctx)
 		close(ended)
 	}()
-	client := Connection{Address: netip.MustParseAddrPort("192.0.2.1:80"), Speaks: "websocket"}
+	client := Connection{Address: netip.MustParseAddrPort("192.0.2.1:80"), Protocol: "websocket"}
 	b.ReportAllocs()
 	for i := range b.N {
 		s.mu.Lock()
@@ -193,7 +193,7 @@ func BenchmarkConnection(b *testing.B) {
 		s.mu.Unlock()
 		client.ID = uint64(i) % (1 << 40)
 		s.Begin(&client, &Subscription{Key: "user-17", Token: 5, From: 1797908711204})
-		s.End(client.ID, &End{Reason: "peer_closed", Lasted: time.Hour}, Position{Key: "user-17", Sent: 1797908711204})
+		s.End(client.ID, &End{Reason: "peer_closed", Duration: time.Hour}, Position{Key: "user-17", Sent: 1797908711204})
 	}
 	stop()
 	<-ended

@@ -11,15 +11,15 @@ import (
 
 const (
 	maxEntriesRead  = 1 << 14 // approximate limit of entries read per query, newest first
-	maxUncertain    = 16      // limit of records with Perhaps from each of two sources
+	maxUncertain    = 16      // limit of uncertain records from each of two sources
 	maxReadAttempts = 5       // attempts to read, since files may be replaced meanwhile
 )
 
-// Of returns up to limit records of the connections that subscribed to key, newest first.
+// Find returns up to limit records of the connections that subscribed to key, newest first.
 // Connections that ended before since are not included. The function isOpen reports whether a
 // connection is still open; the caller completes the records of such connections with
-// Record.Continue. Of fails if ctx ends or the store is closed.
-func (s *Store) Of(ctx context.Context, key string, limit int, isOpen func(connection uint64) bool) (found []Record, since time.Time, err error) {
+// Record.Continue. It fails if ctx ends or the store is closed.
+func (s *Store) Find(ctx context.Context, key string, limit int, isOpen func(connection uint64) bool) (found []Record, since time.Time, err error) {
 	name := nameOf(key)
 	all, since, err := s.readEntries(ctx, []uint64{nameNode, nameOtherKeys, min(name, nameUnknownKey), max(name, nameUnknownKey)})
 	if err != nil {
@@ -31,7 +31,7 @@ func (s *Store) Of(ctx context.Context, key string, limit int, isOpen func(conne
 	others := newest(removeKnown(assembleRecords(all.byName[nameOtherKeys]), known), min(limit, maxUncertain))
 	others = append(others, newest(assembleRecords(all.byName[nameUnknownKey]), min(limit, maxUncertain))...)
 	for _, r := range others {
-		r.Perhaps = true
+		r.IsKeyUncertain = true
 	}
 	known = newest(append(known, others...), limit)
 	for _, r := range known {
@@ -46,9 +46,9 @@ func (s *Store) Of(ctx context.Context, key string, limit int, isOpen func(conne
 	}
 	for _, r := range known {
 		if !r.Ended.IsZero() {
-			r.GoneBy, r.AliveAt = time.Time{}, time.Time{}
+			r.KilledBefore, r.AliveAt = time.Time{}, time.Time{}
 		}
-		r.Open = r.Perhaps && r.Refused == 0 && r.Ended.IsZero() && r.GoneBy.IsZero()
+		r.Open = r.IsKeyUncertain && r.Refused == 0 && r.Ended.IsZero() && r.KilledBefore.IsZero()
 		found = append(found, r.Record)
 	}
 	return found, since, nil
@@ -178,7 +178,7 @@ func newPartialRecord(e *entry) *partialRecord {
 
 // setConnectionDetails copies the details of the connection from e.
 func (r *partialRecord) setConnectionDetails(e *entry) {
-	r.Address, r.Proxied, r.Speaks, r.Token = e.address, e.flags&flagProxied != 0, valueAt(protocols, e.protocol), e.token
+	r.Address, r.Proxied, r.Protocol, r.Token = e.address, e.flags&flagProxied != 0, valueAt(protocols, e.protocol), e.token
 }
 
 func (r *partialRecord) setEnd(e *entry, sent int64) {
@@ -215,7 +215,7 @@ func removeKnown(others, known []*partialRecord) []*partialRecord {
 func (s *Store) complete(ctx context.Context, all []*partialRecord, name uint64, isOpen func(uint64) bool) error {
 	var names []uint64
 	for _, r := range all {
-		if r.Ended.IsZero() && r.Refused == 0 && (!r.GoneBy.IsZero() || !isOpen(r.Connection)) || r.hasConnectionEntry && !r.Ended.IsZero() {
+		if r.Ended.IsZero() && r.Refused == 0 && (!r.KilledBefore.IsZero() || !isOpen(r.Connection)) || r.hasConnectionEntry && !r.Ended.IsZero() {
 			names = append(names, nameOfConnection(r.Connection))
 		}
 	}
@@ -236,7 +236,7 @@ func (s *Store) complete(ctx context.Context, all []*partialRecord, name uint64,
 // complete fills in r from the entries of its connection. It ignores entries after a restart of the
 // node, because the connection number may have been reused.
 func (r *partialRecord) complete(all []entry, name uint64) {
-	if r.Perhaps {
+	if r.IsKeyUncertain {
 		name = nameOtherKeys
 	}
 	for i := range all {

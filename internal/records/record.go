@@ -31,8 +31,8 @@ type Record struct {
 	Address netip.AddrPort `json:"address"` // the client's address; zero if unknown
 	// Proxied means that the client connected through a trusted proxy. TCP acknowledgements then
 	// come from the proxy, not from the client.
-	Proxied bool   `json:"proxied"`
-	Speaks  string `json:"speaks"` // the protocol, as in GET /v1/connections
+	Proxied  bool   `json:"proxied"`
+	Protocol string `json:"speaks"` // the protocol, as in GET /v1/connections
 	// Began is the time of the subscription, or of the first refused attempt.
 	Began time.Time `json:"began"`
 	// After is the message ID after which the client resumed, or one of AfterNothing, AfterAll and
@@ -43,10 +43,10 @@ type Record struct {
 	// Token is the first 4 bytes of the token's hash, or 0 if the client sent no token.
 	Token uint32 `json:"token"`
 
-	// Perhaps means that it is unknown whether the record concerns this key. The connection
+	// IsKeyUncertain means that it is unknown whether the record concerns this key. The connection
 	// subscribed to patterns, or to more keys than are recorded individually, or it was refused
 	// before it named its keys.
-	Perhaps bool `json:"perhaps"`
+	IsKeyUncertain bool `json:"perhaps"`
 
 	// Refused is the number of attempts refused for Reason within a minute. It is 0 if the client
 	// subscribed.
@@ -58,8 +58,9 @@ type Record struct {
 	// Ended is when the subscription ended, or the time of the last refused attempt. If Ended is
 	// zero and Open is false, the node was killed, and the fields from Reason on are unknown.
 	Ended time.Time `json:"ended"`
-	// GoneBy is set if the node was killed. It is the latest time at which that can have happened.
-	GoneBy time.Time `json:"gone_by"`
+	// KilledBefore is set if the node was killed. It is the latest time at which that can have
+	// happened.
+	KilledBefore time.Time `json:"gone_by"`
 
 	// AliveAt is the last time at which a killed node is known to have been running. It is zero if
 	// that is unknown or the node was not killed.
@@ -84,16 +85,16 @@ type Record struct {
 	// Skipped means that unstored messages were dropped because the client was slow.
 	Skipped bool `json:"skipped"`
 
-	// Closing says who closed the connection, or is nil if that is unknown. It comes from the audit
+	// ClosedBy says who closed the connection, or is nil if that is unknown. It comes from the audit
 	// log and is not stored here.
-	Closing *Closing `json:"-"`
+	ClosedBy *AdminClose `json:"-"`
 
 	// Connection identifies the connection. It is unique on the node until the node restarts.
 	Connection uint64 `json:"connection"`
 }
 
-// Closing describes how an administrator closed a connection.
-type Closing struct {
+// AdminClose describes how an administrator closed a connection.
+type AdminClose struct {
 	By, Reason string
 	IsRevoked  bool // the connection's token was revoked
 }
@@ -101,7 +102,7 @@ type Closing struct {
 // Continue completes r with now, the current state of its open connection, and reports whether it
 // did. It does nothing unless r records the start of a subscription that has not ended.
 func (r *Record) Continue(now *Record) bool {
-	if !r.Ended.IsZero() || !r.GoneBy.IsZero() || r.Refused > 0 || r.Perhaps {
+	if !r.Ended.IsZero() || !r.KilledBefore.IsZero() || r.Refused > 0 || r.IsKeyUncertain {
 		return false
 	}
 	before := *r

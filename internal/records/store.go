@@ -13,7 +13,7 @@ import (
 // Config configures a Store.
 type Config struct {
 	Dir          string        // created if missing; if empty, records are kept in memory only
-	Keep         time.Duration // how long records are kept
+	Retention    time.Duration // how long records are kept
 	MaxBytes     int64         // limit for the total file size; the oldest files are removed first
 	MinFreeBytes int64         // nothing is written below this much free space; 0: no check
 

@@ -73,8 +73,8 @@ func startStore(t *testing.T, cfg records.Config) *testStore {
 	t.Helper()
 	r := &testStore{t: t, log: new(lockedBuffer)}
 	cfg.Log = slog.New(slog.NewTextHandler(r.log, nil))
-	if cfg.Keep == 0 {
-		cfg.Keep = 7 * 24 * time.Hour
+	if cfg.Retention == 0 {
+		cfg.Retention = 7 * 24 * time.Hour
 	}
 	if cfg.MaxBytes == 0 {
 		cfg.MaxBytes = 1 << 30
@@ -99,7 +99,7 @@ func (r *testStore) query(key string) []records.Record {
 
 func (r *testStore) querySince(key string) ([]records.Record, time.Time) {
 	r.t.Helper()
-	found, since, err := r.Of(r.t.Context(), key, 100, func(uint64) bool { return false })
+	found, since, err := r.Find(r.t.Context(), key, 100, func(uint64) bool { return false })
 	if err != nil {
 		r.t.Fatalf("Of(%q) fails: %v", key, err)
 	}
@@ -128,29 +128,29 @@ func TestBeginAndEndAreRecorded(t *testing.T) {
 			s := startStore(t, records.Config{Dir: dir, Now: c.Now})
 			began := c.advance(time.Minute)
 			id := message.IDAt(began)
-			s.Begin(&records.Connection{ID: 7<<32 | 9, Address: addrIPv4, Proxied: true, Speaks: "websocket"}, &records.Subscription{Key: "a", Token: 0xcafe, Resumed: true, From: id})
+			s.Begin(&records.Connection{ID: 7<<32 | 9, Address: addrIPv4, Proxied: true, Protocol: "websocket"}, &records.Subscription{Key: "a", Token: 0xcafe, Resumed: true, From: id})
 			first := records.Record{
-				Connection: 7<<32 | 9, Address: addrIPv4, Proxied: true, Speaks: "websocket", Token: 0xcafe, Began: began, After: id, Unacknowledged: -1,
+				Connection: 7<<32 | 9, Address: addrIPv4, Proxied: true, Protocol: "websocket", Token: 0xcafe, Began: began, After: id, Unacknowledged: -1,
 			}
 			wantRecords(t, "records after Begin", s.query("a"), first)
 			ended := c.advance(time.Hour)
-			s.End(7<<32|9, &records.End{Reason: "slow", Lasted: time.Hour, Unsent: 3, Unacknowledged: 412, Skipped: true}, records.Position{Key: "a", Sent: id + 8, Confirmed: id + 4})
+			s.End(7<<32|9, &records.End{Reason: "slow", Duration: time.Hour, Unsent: 3, Unacknowledged: 412, Skipped: true}, records.Position{Key: "a", Sent: id + 8, Confirmed: id + 4})
 			first.Ended, first.Reason, first.Unsent, first.Unacknowledged, first.Skipped, first.Sent, first.Confirmed = ended, "slow", 3, 412, true, id+8, id+4
 			wantRecords(t, "records after End", s.query("a"), first)
 
 			c.advance(time.Second)
-			second := records.Record{Connection: 8, Address: addrIPv6, Speaks: "tcp", Began: c.Now(), After: records.AfterNothing, Unacknowledged: -1}
-			s.Begin(&records.Connection{ID: 8, Address: addrIPv6, Speaks: "tcp"}, &records.Subscription{Key: "a", From: id + 8})
+			second := records.Record{Connection: 8, Address: addrIPv6, Protocol: "tcp", Began: c.Now(), After: records.AfterNothing, Unacknowledged: -1}
+			s.Begin(&records.Connection{ID: 8, Address: addrIPv6, Protocol: "tcp"}, &records.Subscription{Key: "a", From: id + 8})
 			third := second
 			third.Connection, third.After, third.Began = 9, records.AfterAll, c.advance(time.Second)
-			s.Begin(&records.Connection{ID: 9, Address: addrIPv6, Speaks: "tcp"}, &records.Subscription{Key: "a", Resumed: true})
+			s.Begin(&records.Connection{ID: 9, Address: addrIPv6, Protocol: "tcp"}, &records.Subscription{Key: "a", Resumed: true})
 			wantRecords(t, "records of three connections", s.query("a"), third, second, first)
 			wantRecords(t, "records of another key", s.query("b"))
 			if s.close(); dir == "" {
 				return
 			}
-			second.GoneBy = c.advance(time.Minute)
-			third.GoneBy = second.GoneBy
+			second.KilledBefore = c.advance(time.Minute)
+			third.KilledBefore = second.KilledBefore
 			s = startStore(t, records.Config{Dir: dir, Now: c.Now})
 			wantRecords(t, "records after a restart", s.query("a"), third, second, first)
 			if got := s.log.String(); got != "" {
@@ -167,11 +167,11 @@ func TestConnectionWithSeveralKeysHasPositionForEach(t *testing.T) {
 	s := startStore(t, records.Config{Dir: t.TempDir(), Now: c.Now})
 	began := c.advance(time.Minute)
 	id := message.IDAt(began)
-	client := records.Connection{ID: 5, Address: addrIPv4, Speaks: "centrifuge"}
+	client := records.Connection{ID: 5, Address: addrIPv4, Protocol: "centrifuge"}
 	s.Begin(&client, &records.Subscription{Key: "a", From: id})
-	s.Share(&client, 6)
+	s.BeginMultiKey(&client, 6)
 	for _, key := range []string{"b", "c", "d", ""} {
-		s.BeginFurther(5, &records.Subscription{Key: key, From: id, Resumed: key == "c"})
+		s.BeginAdditional(5, &records.Subscription{Key: key, From: id, Resumed: key == "c"})
 	}
 	left := c.advance(time.Minute)
 	s.End(5, &records.End{Reason: records.Unsubscribed, Unacknowledged: -1}, records.Position{Key: "d", Sent: id + 4})
@@ -179,10 +179,10 @@ func TestConnectionWithSeveralKeysHasPositionForEach(t *testing.T) {
 	s.EndAll(5, &records.End{Reason: "peer_closed", Unacknowledged: 1}, []records.Position{{Key: "a", Sent: id + 8}, {Key: "b", Sent: id}, {Key: "c", Sent: id + 12}})
 
 	want := records.Record{
-		Connection: 5, Address: addrIPv4, Speaks: "centrifuge", Began: began, After: records.AfterNothing, Ended: ended, Reason: "peer_closed", Unacknowledged: 1, Token: 6,
+		Connection: 5, Address: addrIPv4, Protocol: "centrifuge", Began: began, After: records.AfterNothing, Ended: ended, Reason: "peer_closed", Unacknowledged: 1, Token: 6,
 	}
 	uncertain := want
-	uncertain.Perhaps = true
+	uncertain.IsKeyUncertain = true
 	with := func(change func(*records.Record)) records.Record {
 		r := want
 		change(&r)
@@ -207,10 +207,10 @@ func TestConnectionIDsReusedAfterRestartAreKeptApart(t *testing.T) {
 	began := c.advance(time.Minute)
 	id := message.IDAt(began)
 	connect := func(s *testStore, from netip.AddrPort) {
-		client := records.Connection{ID: 5, Address: from, Speaks: "centrifuge"}
-		s.Share(&client, 0)
+		client := records.Connection{ID: 5, Address: from, Protocol: "centrifuge"}
+		s.BeginMultiKey(&client, 0)
 		for _, key := range []string{"a", "b"} {
-			s.BeginFurther(5, &records.Subscription{Key: key, From: id})
+			s.BeginAdditional(5, &records.Subscription{Key: key, From: id})
 		}
 	}
 	s := startStore(t, records.Config{Dir: dir, Now: c.Now})
@@ -224,11 +224,11 @@ func TestConnectionIDsReusedAfterRestartAreKeptApart(t *testing.T) {
 	s.EndAll(5, &records.End{Reason: "peer_closed"}, []records.Position{{Key: "a", Sent: id + 8}, {Key: "b", Sent: id + 8}})
 
 	killed := records.Record{
-		Connection: 5, Address: addrIPv4, Speaks: "centrifuge", Began: began, After: records.AfterNothing, Unacknowledged: -1,
+		Connection: 5, Address: addrIPv4, Protocol: "centrifuge", Began: began, After: records.AfterNothing, Unacknowledged: -1,
 		// derived from the node's last sign of life
-		AliveAt: began.Add(time.Millisecond), GoneBy: began.Add(15 * time.Second),
+		AliveAt: began.Add(time.Millisecond), KilledBefore: began.Add(15 * time.Second),
 	}
-	later := records.Record{Connection: 5, Address: addrIPv6, Speaks: "centrifuge", Began: reconnected, After: records.AfterNothing, Ended: ended, Reason: "peer_closed", Sent: id + 8}
+	later := records.Record{Connection: 5, Address: addrIPv6, Protocol: "centrifuge", Began: reconnected, After: records.AfterNothing, Ended: ended, Reason: "peer_closed", Sent: id + 8}
 	wantRecords(t, "records of both connections", s.query("a"), later, killed)
 	if (&killed).Continue(&later) {
 		t.Error("Continue completed the record of a killed connection with a later connection")
@@ -242,12 +242,12 @@ func TestRefusalsAreAggregated(t *testing.T) {
 	s := startStore(t, records.Config{Dir: t.TempDir(), Now: c.Now})
 	began := c.advance(time.Minute)
 	for port := range uint16(30) {
-		s.Refuse(&records.Refusal{Key: "a", Address: netip.AddrPortFrom(addrIPv4.Addr(), port), Speaks: "tcp", Token: "old", Reason: "token_refused"})
+		s.Refuse(&records.Refusal{Key: "a", Address: netip.AddrPortFrom(addrIPv4.Addr(), port), Protocol: "tcp", Token: "old", Reason: "token_refused"})
 	}
 	last := c.advance(3 * time.Second)
-	s.Refuse(&records.Refusal{Key: "a", Address: addrIPv4, Speaks: "tcp", Token: "old", Reason: "token_refused"})
+	s.Refuse(&records.Refusal{Key: "a", Address: addrIPv4, Protocol: "tcp", Token: "old", Reason: "token_refused"})
 	s.Refuse(&records.Refusal{Key: "a", Address: addrIPv6, Reason: "busy"})
-	first := records.Record{Address: netip.AddrPortFrom(addrIPv4.Addr(), 0), Speaks: "tcp", Token: records.TokenOf("old"), Refused: 31, Reason: "token_refused", Began: began, Ended: last, After: records.AfterNothing, Unacknowledged: -1}
+	first := records.Record{Address: netip.AddrPortFrom(addrIPv4.Addr(), 0), Protocol: "tcp", Token: records.TokenOf("old"), Refused: 31, Reason: "token_refused", Began: began, Ended: last, After: records.AfterNothing, Unacknowledged: -1}
 	second := records.Record{Address: addrIPv6, Refused: 1, Reason: "busy", Began: last, Ended: last, After: records.AfterNothing, Unacknowledged: -1}
 	sorted := cmpopts.SortSlices(func(a, b records.Record) bool { return a.Refused > b.Refused })
 	options := cmp.Options{sorted, cmpopts.IgnoreFields(records.Record{}, "From"), cmpopts.EquateComparable(netip.AddrPort{})}
@@ -273,7 +273,7 @@ func TestOldestRecordsAreRemovedFirst(t *testing.T) {
 	start := c.Now()
 	for i := range uint64(50) {
 		for j := range uint64(5000) {
-			s.Begin(&records.Connection{ID: i*5000 + j, Address: addrIPv6, Speaks: "tcp"}, &records.Subscription{Key: fmt.Sprint("k", j%100), From: message.IDAt(c.Now())})
+			s.Begin(&records.Connection{ID: i*5000 + j, Address: addrIPv6, Protocol: "tcp"}, &records.Subscription{Key: fmt.Sprint("k", j%100), From: message.IDAt(c.Now())})
 		}
 		c.advance(time.Second)
 		s.query("") // flushes the pending entries
@@ -447,12 +447,12 @@ func TestFilesOfOtherVersionsAreRemovedLikeOwnFiles(t *testing.T) {
 	create("2-100.index", day)
 	create("my-notes.log", 100*day)
 
-	s := startStore(t, records.Config{Dir: dir, Now: c.Now, Keep: 7 * day})
+	s := startStore(t, records.Config{Dir: dir, Now: c.Now, Retention: 7 * day})
 	wantFiles("after the start", "2-100.index", "2-20.table", "2-90.table", "my-notes.log")
 	c.advance(2 * day)
 	s.query("a") // A query makes the store remove expired files.
 	wantFiles("two days later", "2-100.index", "2-90.table", "my-notes.log")
 	s.close()
-	startStore(t, records.Config{Dir: dir, Now: c.Now, Keep: 7 * day, MaxBytes: 3 << 19})
+	startStore(t, records.Config{Dir: dir, Now: c.Now, Retention: 7 * day, MaxBytes: 3 << 19})
 	wantFiles("with room for one of them", "2-100.index", "my-notes.log")
 }

@@ -9,10 +9,10 @@ import (
 
 // Connection holds the details of a connection that all its subscriptions share.
 type Connection struct {
-	ID      uint64 // see Record.Connection; at most 40 bits
-	Address netip.AddrPort
-	Proxied bool
-	Speaks  string
+	ID       uint64 // see Record.Connection; at most 40 bits
+	Address  netip.AddrPort
+	Proxied  bool
+	Protocol string
 }
 
 // Subscription describes the start of a subscription.
@@ -25,8 +25,8 @@ type Subscription struct {
 
 // End describes how a subscription or a connection ended.
 type End struct {
-	Reason         string        // see Record for this field and those after Lasted
-	Lasted         time.Duration // time since the client connected
+	Reason         string        // see Record for this field and those after Duration
+	Duration       time.Duration // time since the client connected
 	Silent         time.Duration
 	Unsent         int
 	Unacknowledged int
@@ -59,23 +59,23 @@ func (s *Subscription) flags() (m flags) {
 // Begin records the first subscription of a connection.
 func (s *Store) Begin(c *Connection, sub *Subscription) { s.addBegin(c, sub, sub.name()) }
 
-// Share writes the separate entry that a connection with several keys needs. Call it before the
-// connection subscribes to its second key, and then call BeginFurther for that key and all further
-// ones.
-func (s *Store) Share(c *Connection, token uint32) {
+// BeginMultiKey writes the separate entry that a connection with several keys needs. Call it before
+// the connection subscribes to its second key, and then call BeginAdditional for that key and all
+// further ones.
+func (s *Store) BeginMultiKey(c *Connection, token uint32) {
 	s.addBegin(c, &Subscription{Token: token}, nameOfConnection(c.ID))
 }
 
 func (s *Store) addBegin(c *Connection, sub *Subscription, name uint64) {
-	e := entry{name: name, kind: kindBegin, flags: sub.flags(), connection: c.ID, protocol: indexOf(protocols, c.Speaks), address: c.Address, token: sub.Token, startID: sub.From}
+	e := entry{name: name, kind: kindBegin, flags: sub.flags(), connection: c.ID, protocol: indexOf(protocols, c.Protocol), address: c.Address, token: sub.Token, startID: sub.From}
 	if c.Proxied {
 		e.flags |= flagProxied
 	}
 	s.add(&e)
 }
 
-// BeginFurther records that a connection has subscribed to another key.
-func (s *Store) BeginFurther(connection uint64, sub *Subscription) {
+// BeginAdditional records that a connection has subscribed to another key.
+func (s *Store) BeginAdditional(connection uint64, sub *Subscription) {
 	s.add(&entry{name: sub.name(), kind: kindAdditional, flags: sub.flags(), connection: connection, startID: sub.From})
 }
 
@@ -86,7 +86,7 @@ func (s *Store) End(connection uint64, end *End, position Position) {
 	s.add(&e)
 }
 
-// EndAll records the end of a connection for which Share was called. The last argument holds the
+// EndAll records the end of a connection after BeginMultiKey. The last argument holds the
 // positions of up to MaxPositions subscriptions.
 func (s *Store) EndAll(connection uint64, end *End, position []Position) {
 	e := end.toEntry(connection, nameOfConnection(connection))
@@ -102,7 +102,7 @@ const MaxPositions = 64
 
 func (end *End) toEntry(connection, name uint64) entry {
 	e := entry{
-		name: name, kind: kindEnd, connection: connection, reason: indexOf(reasons, end.Reason), connectedSeconds: uint32(end.Lasted / time.Second),
+		name: name, kind: kindEnd, connection: connection, reason: indexOf(reasons, end.Reason), connectedSeconds: uint32(end.Duration / time.Second),
 		unsent: uint32(end.Unsent), unacknowledged: int64(end.Unacknowledged),
 	}
 	if end.Skipped {
@@ -116,12 +116,12 @@ func (end *End) toEntry(connection, name uint64) entry {
 
 // Refusal is an attempt to subscribe that failed.
 type Refusal struct {
-	Key     string // empty if the client had not named a key
-	Address netip.AddrPort
-	Speaks  string
-	Token   string // empty if the client sent none
-	Reason  string
-	Err     error // optional cause, passed to Config.Detail to refine Reason
+	Key      string // empty if the client had not named a key
+	Address  netip.AddrPort
+	Protocol string
+	Token    string // empty if the client sent none
+	Reason   string
+	Err      error // optional cause, passed to Config.Detail to refine Reason
 }
 
 // reasonOf returns the most exact reason that is known.
@@ -164,7 +164,7 @@ func (s *Store) Refuse(r *Refusal) {
 			s.refusals = make(map[refusalKey]*entry)
 			s.notify()
 		}
-		e = &entry{name: name.name, kind: kindRefusal, at: now, protocol: indexOf(protocols, r.Speaks), address: r.Address}
+		e = &entry{name: name.name, kind: kindRefusal, at: now, protocol: indexOf(protocols, r.Protocol), address: r.Address}
 		s.refusals[name] = e
 	}
 	e.count++

@@ -35,9 +35,9 @@ type Epoch struct {
 	Floor int64
 }
 
-// OwnedError is the error for an Owner that may not claim a key (see [Epochs.ClaimKey]) or append to it.
-// That is the case if the key's registered owner is another process in the same epoch, the same
-// process in a later generation, or any process in a later epoch. Epoch is the epoch of the
+// OwnedError is the error for an Owner that may not claim a key (see [Epochs.ClaimKey]) or append
+// to it. That is the case if the key's registered owner is another process in the same epoch, the
+// same process in a later generation, or any process in a later epoch. Epoch is the epoch of the
 // registered owner.
 type OwnedError struct{ Epoch int64 }
 
@@ -70,10 +70,10 @@ type Epochs interface {
 	// current epoch is earlier, the store has lost data. The store then sets the limit, and begins
 	// an epoch after the given one whose Floor is at least that limit.
 	SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (Epoch, error)
-	// ClaimKey durably registers owner as the owner of key and, in the same atomic step, reads the key's
-	// Info. It fails with *OwnedError if the registered owner takes precedence; see [OwnedError].
-	// The store may forget a claim after a week. If the same claim is repeated in the second half
-	// of that week, the store must keep it for another full week.
+	// ClaimKey durably registers owner as the owner of key and, in the same atomic step, reads the
+	// key's Info. It fails with *OwnedError if the registered owner takes precedence; see
+	// [OwnedError]. The store may forget a claim after a week. If the same claim is repeated in the
+	// second half of that week, the store must keep it for another full week.
 	ClaimKey(ctx context.Context, key string, owner Owner) (Info, error)
 }
 

@@ -80,9 +80,9 @@ const DefaultIdempotencyWindow = 24 * time.Hour
 
 // DuplicateError is the result of Append for an entry whose idempotency key was stored before. It
 // has the ID of the original message.
-type DuplicateError struct{ Mid int64 }
+type DuplicateError struct{ ID int64 }
 
-func (d *DuplicateError) Error() string { return fmt.Sprintf("already stored as %d", d.Mid) }
+func (d *DuplicateError) Error() string { return fmt.Sprintf("already stored as %d", d.ID) }
 
 // Store keeps the messages of each key, ordered by ID, for clients that are offline. It also keeps
 // a record for each key; see [Info]. All methods must be safe for concurrent use.

@@ -6,25 +6,25 @@ import (
 	"strings"
 )
 
-// Pages decides which web pages may subscribe and read stored messages from a browser.
-type Pages struct {
+// OriginPolicy decides which web pages may subscribe and read stored messages from a browser.
+type OriginPolicy struct {
 	// Allowed lists the allowed origins, in the form that HasOrigin accepts. If it is empty, all
-	// origins are allowed, except for those that Guarded blocks.
+	// origins are allowed, except for those that BlockRemoteSites blocks.
 	Allowed []string
-	// Guarded prevents remote web sites from reading a loopback listener through a browser on this
-	// machine. It is meant for nodes whose subscribers need no token, which have no other
+	// BlockRemoteSites prevents remote web sites from reading a loopback listener through a browser on
+	// this machine. It is meant for nodes whose subscribers need no token, which have no other
 	// protection against this.
-	Guarded bool
+	BlockRemoteSites bool
 }
 
 // Allow reports whether a page may read messages. from is the browser, and origin is the Origin
 // header that it sent. The header is "null" for a page without an origin, such as a file, the
 // console of an empty tab, or a sandboxed frame.
-func (p Pages) Allow(origin string, from Caller) bool {
+func (p OriginPolicy) Allow(origin string, from Caller) bool {
 	if len(p.Allowed) > 0 {
 		return HasOrigin(p.Allowed, origin)
 	}
-	return !p.Guarded || !from.Local() || !isRemoteSite(origin)
+	return !p.BlockRemoteSites || !from.IsLocal() || !isRemoteSite(origin)
 }
 
 // isRemoteSite reports whether origin appears to be a web site on another machine.

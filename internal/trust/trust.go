@@ -1,9 +1,9 @@
 // Package trust decides which callers need no API key, and which web pages may read messages. No
 // other package makes these decisions.
 //
-//	listener ─> Rule.Judge(Connection) ─> Caller ─> HTTP, WebSocket, Redis, net/rpc, links
+//	listener ─> Rule.Classify(Connection) ─> Caller ─> HTTP, WebSocket, Redis, net/rpc, links
 //
-// A listener calls Rule.Judge once for each connection, and passes the resulting Caller to the
+// A listener calls Rule.Classify once for each connection, and passes the resulting Caller to the
 // connection's protocol. The package does not deal with sockets, API keys or settings.
 package trust
 
@@ -21,9 +21,9 @@ import (
 // value, local programs need no API key.
 type Rule struct{ keysOnLoopback atomic.Bool }
 
-// AskLocal sets whether local programs need an API key too. The change applies immediately, even to
-// open connections.
-func (r *Rule) AskLocal(on bool) { r.keysOnLoopback.Store(on) }
+// RequireKeyOnLoopback sets whether local programs need an API key too. The change applies
+// immediately, even to open connections.
+func (r *Rule) RequireKeyOnLoopback(on bool) { r.keysOnLoopback.Store(on) }
 
 // Connection is what a listener knows about a connection, regardless of its protocol.
 type Connection struct {
@@ -32,10 +32,10 @@ type Connection struct {
 	Forwarded bool       // whether a proxy has reported that it forwards the connection
 }
 
-// Judge returns the caller at the other end of c. The caller is local if both ends of c are
+// Classify returns the caller at the other end of c. The caller is local if both ends of c are
 // loopback addresses and the connection is not forwarded. A client address that a proxy reports
 // never makes a caller local.
-func (r *Rule) Judge(c Connection) Caller {
+func (r *Rule) Classify(c Connection) Caller {
 	if c.Forwarded || !c.Listener.Unmap().IsLoopback() || !c.Peer.Unmap().IsLoopback() {
 		return Caller{}
 	}
@@ -49,33 +49,34 @@ type Caller struct {
 	address string // for the log
 }
 
-// At returns a copy of c with the given address, "IP:PORT". The address is used only for logging.
-func (c Caller) At(address string) Caller {
+// WithAddress returns a copy of c with the given address, "IP:PORT". The address is used only for
+// logging.
+func (c Caller) WithAddress(address string) Caller {
 	c.address = address
 	return c
 }
 
-// Address returns the address that At has set.
+// Address returns the address that WithAddress has set.
 func (c Caller) Address() string { return c.address }
 
-// Local reports whether the caller is a program on this machine that is not acting as a proxy.
-func (c Caller) Local() bool { return c.local != nil }
+// IsLocal reports whether the caller is a program on this machine that is not acting as a proxy.
+func (c Caller) IsLocal() bool { return c.local != nil }
 
 // NeedsKey reports whether the caller has to send an API key under the current settings.
 func (c Caller) NeedsKey() bool { return c.local == nil || c.local.keysOnLoopback.Load() }
 
-// Behind returns the sender of an HTTP request that arrived on the connection of c with the headers
-// h. If the headers show that a proxy forwarded the request, the sender is not local.
-func (c Caller) Behind(h http.Header) Caller {
+// ForRequest returns the sender of an HTTP request that arrived on the connection of c with the
+// headers h. If the headers show that a proxy forwarded the request, the sender is not local.
+func (c Caller) ForRequest(h http.Header) Caller {
 	if c.local != nil && proxy.Forwarded(h) {
 		return Caller{}
 	}
 	return c
 }
 
-// Of returns the Caller that the listener has attached to conn, or an untrusted caller if there is
-// none.
-func Of(conn any) Caller {
+// FromConn returns the Caller that the listener has attached to conn, or an untrusted caller if
+// there is none.
+func FromConn(conn any) Caller {
 	if holder, ok := conn.(interface{ Caller() Caller }); ok {
 		return holder.Caller()
 	}
@@ -85,7 +86,7 @@ func Of(conn any) Caller {
 // ConnContext adds the Caller of conn to ctx. Use it as http.Server.ConnContext on loopback
 // listeners whose connections net/http accepts itself.
 func (r *Rule) ConnContext(ctx context.Context, conn net.Conn) context.Context {
-	return NewContext(ctx, r.Judge(Connection{Listener: addrOf(conn.LocalAddr()), Peer: addrOf(conn.RemoteAddr())}))
+	return NewContext(ctx, r.Classify(Connection{Listener: addrOf(conn.LocalAddr()), Peer: addrOf(conn.RemoteAddr())}))
 }
 
 func addrOf(a net.Addr) netip.Addr {
@@ -109,13 +110,13 @@ func FromContext(ctx context.Context) Caller {
 	return c
 }
 
-// Administrator returns the name under which a caller of an admin listener is logged. apiKey is the
-// name of the caller's API key, or "" if the caller needs none.
-func Administrator(apiKey string, from Caller) string {
+// AdministratorName returns the name under which a caller of an admin listener is logged. apiKey is
+// the name of the caller's API key, or "" if the caller needs none.
+func AdministratorName(apiKey string, from Caller) string {
 	switch {
 	case apiKey != "":
 		return apiKey
-	case from.Local():
+	case from.IsLocal():
 		// Names of API keys contain no spaces, so this name cannot be mistaken for one.
 		return "local program"
 	}

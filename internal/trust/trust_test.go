@@ -29,12 +29,12 @@ func TestOnlyUnforwardedLoopbackPeerIsLocal(t *testing.T) {
 		{"nothing known", trust.Connection{}, false},
 	} {
 		rule := new(trust.Rule)
-		c := rule.Judge(tt.from)
-		if c.Local() != tt.want || c.NeedsKey() == tt.want {
-			t.Errorf("%s: local %v, needs an API key %v, want local %v", tt.name, c.Local(), c.NeedsKey(), tt.want)
+		c := rule.Classify(tt.from)
+		if c.IsLocal() != tt.want || c.NeedsKey() == tt.want {
+			t.Errorf("%s: local %v, needs an API key %v, want local %v", tt.name, c.IsLocal(), c.NeedsKey(), tt.want)
 		}
-		if rule.AskLocal(true); !c.NeedsKey() || c.Local() != tt.want {
-			t.Errorf("%s, when local programs need an API key: local %v, needs an API key %v", tt.name, c.Local(), c.NeedsKey())
+		if rule.RequireKeyOnLoopback(true); !c.NeedsKey() || c.IsLocal() != tt.want {
+			t.Errorf("%s, when local programs need an API key: local %v, needs an API key %v", tt.name, c.IsLocal(), c.NeedsKey())
 		}
 	}
 	if !(trust.Caller{}).NeedsKey() {
@@ -44,12 +44,12 @@ func TestOnlyUnforwardedLoopbackPeerIsLocal(t *testing.T) {
 
 func TestForwardedRequestIsNotLocal(t *testing.T) {
 	t.Parallel()
-	c := new(trust.Rule).Judge(trust.Connection{Listener: loopback, Peer: loopback})
+	c := new(trust.Rule).Classify(trust.Connection{Listener: loopback, Peer: loopback})
 	for field, want := range map[string]bool{
 		"Accept": true, "X-Request-Id": true, "Traceparent": true,
 		"Via": false, "Forwarded": false, "X-Forwarded-For": false, "X-Forwarded-Proto": false, "X-Forwarded-Host": false, "X-Real-Ip": false, "Cdn-Loop": false,
 	} {
-		if got := c.Behind(http.Header{field: {"127.0.0.1"}}).Local(); got != want {
+		if got := c.ForRequest(http.Header{field: {"127.0.0.1"}}).IsLocal(); got != want {
 			t.Errorf("with %s a request is local: %v, want %v", field, got, want)
 		}
 	}
@@ -57,33 +57,33 @@ func TestForwardedRequestIsNotLocal(t *testing.T) {
 
 func TestPagesAllowOnlyPermittedOrigins(t *testing.T) {
 	t.Parallel()
-	local := new(trust.Rule).Judge(trust.Connection{Listener: loopback, Peer: loopback})
+	local := new(trust.Rule).Classify(trust.Connection{Listener: loopback, Peer: loopback})
 	site := "https://site.example"
 	for _, tt := range []struct {
 		name   string
-		pages  trust.Pages
+		pages  trust.OriginPolicy
 		from   trust.Caller
 		origin string
 		want   bool
 	}{
-		{"a web site, guarded", trust.Pages{Guarded: true}, local, site, false},
-		{"a web site whose name begins with localhost", trust.Pages{Guarded: true}, local, "http://localhost.evil.example", false},
-		{"a web site in the network", trust.Pages{Guarded: true}, local, "http://192.168.1.1", false},
-		{"an invalid origin", trust.Pages{Guarded: true}, local, "http://%zz", false},
-		{"a web site behind a proxy", trust.Pages{Guarded: true}, trust.Caller{}, site, true},
-		{"a web site, where subscribers need tokens", trust.Pages{}, local, site, true},
-		{"a development server", trust.Pages{Guarded: true}, local, "http://localhost:3000", true},
-		{"a development server by IP address", trust.Pages{Guarded: true}, local, "http://127.0.0.1:8080", true},
-		{"a development server by IPv6 address", trust.Pages{Guarded: true}, local, "https://[::1]:8443", true},
-		{"a development server at 0.0.0.0", trust.Pages{Guarded: true}, local, "http://0.0.0.0:8000", true},
-		{"a subdomain of localhost", trust.Pages{Guarded: true}, local, "http://shop.localhost:3000", true},
-		{"a file, or a console", trust.Pages{Guarded: true}, local, "null", true},
-		{"a file in an older browser", trust.Pages{Guarded: true}, local, "file://", true},
-		{"an app that shows its own pages", trust.Pages{Guarded: true}, local, "capacitor://localhost", true},
-		{"an allowed web site", trust.Pages{Allowed: []string{site}, Guarded: true}, local, site, true},
-		{"a development server that is not listed", trust.Pages{Allowed: []string{site}, Guarded: true}, local, "http://localhost:3000", false},
-		{"a file that is not listed", trust.Pages{Allowed: []string{site}, Guarded: true}, local, "null", false},
-		{"another web site behind a proxy", trust.Pages{Allowed: []string{site}}, trust.Caller{}, "https://other.example", false},
+		{"a web site, guarded", trust.OriginPolicy{BlockRemoteSites: true}, local, site, false},
+		{"a web site whose name begins with localhost", trust.OriginPolicy{BlockRemoteSites: true}, local, "http://localhost.evil.example", false},
+		{"a web site in the network", trust.OriginPolicy{BlockRemoteSites: true}, local, "http://192.168.1.1", false},
+		{"an invalid origin", trust.OriginPolicy{BlockRemoteSites: true}, local, "http://%zz", false},
+		{"a web site behind a proxy", trust.OriginPolicy{BlockRemoteSites: true}, trust.Caller{}, site, true},
+		{"a web site, where subscribers need tokens", trust.OriginPolicy{}, local, site, true},
+		{"a development server", trust.OriginPolicy{BlockRemoteSites: true}, local, "http://localhost:3000", true},
+		{"a development server by IP address", trust.OriginPolicy{BlockRemoteSites: true}, local, "http://127.0.0.1:8080", true},
+		{"a development server by IPv6 address", trust.OriginPolicy{BlockRemoteSites: true}, local, "https://[::1]:8443", true},
+		{"a development server at 0.0.0.0", trust.OriginPolicy{BlockRemoteSites: true}, local, "http://0.0.0.0:8000", true},
+		{"a subdomain of localhost", trust.OriginPolicy{BlockRemoteSites: true}, local, "http://shop.localhost:3000", true},
+		{"a file, or a console", trust.OriginPolicy{BlockRemoteSites: true}, local, "null", true},
+		{"a file in an older browser", trust.OriginPolicy{BlockRemoteSites: true}, local, "file://", true},
+		{"an app that shows its own pages", trust.OriginPolicy{BlockRemoteSites: true}, local, "capacitor://localhost", true},
+		{"an allowed web site", trust.OriginPolicy{Allowed: []string{site}, BlockRemoteSites: true}, local, site, true},
+		{"a development server that is not listed", trust.OriginPolicy{Allowed: []string{site}, BlockRemoteSites: true}, local, "http://localhost:3000", false},
+		{"a file that is not listed", trust.OriginPolicy{Allowed: []string{site}, BlockRemoteSites: true}, local, "null", false},
+		{"another web site behind a proxy", trust.OriginPolicy{Allowed: []string{site}}, trust.Caller{}, "https://other.example", false},
 	} {
 		if got := tt.pages.Allow(tt.origin, tt.from); got != tt.want {
 			t.Errorf("%s: %s may read: %v, want %v", tt.name, tt.origin, got, tt.want)

@@ -92,7 +92,7 @@ func (c *caller) checkRight(key *auth.APIKey) error {
 	if c.right == noRight {
 		return nil
 	}
-	if err := key.May(c.right); err != nil {
+	if err := key.CheckRight(c.right); err != nil {
 		return &Error{Status: http.StatusForbidden, Code: "api_key_rights", Message: err.Error()}
 	}
 	return nil
@@ -115,7 +115,7 @@ type caller struct {
 func (l *listener) identifyCaller(r *http.Request) caller {
 	c := caller{
 		right: l.byPattern[r.Pattern].rightFor(r.Method),
-		host:  r.Host, from: trust.FromContext(r.Context()).Behind(r.Header), peer: r.RemoteAddr,
+		host:  r.Host, from: trust.FromContext(r.Context()).ForRequest(r.Header), peer: r.RemoteAddr,
 		authorization: r.Header.Get("Authorization"), apiKey: r.Header.Get("X-API-Key"),
 		origin: r.Header.Get("Origin"), fetchSite: r.Header.Get("Sec-Fetch-Site"),
 	}

@@ -65,7 +65,7 @@ func (l *listener) writeAudit(r *http.Request, action string, keys []string, res
 	}
 	by, address := l.identifyAdministrator(r)
 	q := r.URL.Query()
-	entry := auditlog.Action{By: by, Address: address, What: action, Keys: keys, Messages: q["id"], Reason: q.Get("reason"), Result: result}
+	entry := auditlog.Action{By: by, Address: address, Name: action, Keys: keys, Messages: q["id"], Reason: q.Get("reason"), Result: result}
 	entry.Log(l.cfg.Log)
 	if l.cfg.RecordAction != nil {
 		l.cfg.RecordAction(entry)
@@ -79,5 +79,5 @@ func (l *listener) identifyAdministrator(r *http.Request) (name, address string)
 	if key, _ := l.cfg.Settings().findAPIKey(&c); key != nil {
 		name = key.Name
 	}
-	return trust.Administrator(name, c.from), c.peer
+	return trust.AdministratorName(name, c.from), c.peer
 }

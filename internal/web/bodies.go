@@ -10,8 +10,8 @@ import (
 
 // BodyBudget limits the total memory of the request bodies that net/http reads, across all
 // listeners of a node. A request waits until the budget has room for its body. The budget is shared
-// fairly, so one address cannot keep another waiting; see fair.Room.
-type BodyBudget struct{ budget *fair.Room }
+// fairly, so one address cannot keep another waiting; see fair.Budget.
+type BodyBudget struct{ budget *fair.Budget }
 
 const (
 	// memoryPerBodyByte is the memory charged per byte of a body. The parsed form is at most as large
@@ -26,7 +26,7 @@ var errNoMemoryForBody = &Error{
 }
 
 // NewBodyBudget returns a Bodies that allows each address at most the given number of bytes.
-func NewBodyBudget(maxBytes int64) *BodyBudget { return &BodyBudget{fair.NewRoom(maxBytes)} }
+func NewBodyBudget(maxBytes int64) *BodyBudget { return &BodyBudget{fair.NewBudget(maxBytes)} }
 
 // reserve waits until the memory for the body of r is available to the address from. The caller
 // must call release to return the memory. A body of more than largest bytes is not charged, because
@@ -39,13 +39,13 @@ func (b *BodyBudget) reserve(r *http.Request, from fair.Address, largest int) (r
 	if size < 0 {
 		size = int64(largest)
 	}
-	charged := min(memoryPerBodyByte*size, b.budget.Most())
+	charged := min(memoryPerBodyByte*size, b.budget.Limit())
 	// The request's cancellation is ignored, because a backend may close the connection right after
 	// sending.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), bodyBudgetTimeout)
 	defer cancel()
-	if err := b.budget.Take(ctx, from, charged); err != nil {
+	if err := b.budget.Acquire(ctx, from, charged); err != nil {
 		return nil, errNoMemoryForBody
 	}
-	return func() { b.budget.Give(from, charged) }, nil
+	return func() { b.budget.Release(from, charged) }, nil
 }

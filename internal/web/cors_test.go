@@ -13,7 +13,7 @@ func TestCORS(t *testing.T) {
 	t.Parallel()
 	const shop, office = "https://shop.example", "https://office.example"
 	n := newFakeNode()
-	n.settings.Pages = trust.Pages{Allowed: []string{shop}}
+	n.settings.Pages = trust.OriginPolicy{Allowed: []string{shop}}
 	n.settings.AdminOrigins = []string{"HTTPS://Office.example:443/"}
 	public, admin, ops := loopback.withCaller(web.Public(n.Config)), loopback.admin(n.Config), loopback.ops(n.Config)
 	for _, tt := range []struct {

@@ -84,19 +84,19 @@ func (k *fakeKeys) publish(p message.Push, skip bool) message.Receipt {
 		return message.Receipt{Err: err}
 	}
 	if first, found := k.firstIDs[p.Key+" "+string(p.IdemKey)]; found {
-		return message.Receipt{Mid: first, Stored: true, Duplicate: true}
+		return message.Receipt{ID: first, Stored: true, Duplicate: true}
 	}
 	k.last += 4
 	if p.IdemKey != nil {
 		k.firstIDs[p.Key+" "+string(p.IdemKey)] = k.last
 	}
 	k.pushed = append(k.pushed, p)
-	m := message.Message{Mid: k.last, GID: p.GID, Payload: p.Payload}
+	m := message.Message{ID: k.last, GID: p.GID, Payload: p.Payload}
 	if p.Expire > 0 {
 		m.Expires = now.Add(p.Expire)
 		k.stored[p.Key] = append(k.stored[p.Key], m)
 	}
-	return message.Receipt{Mid: m.Mid, Stored: m.Stored(), Subscribers: k.subscribers}
+	return message.Receipt{ID: m.ID, Stored: m.Stored(), Subscribers: k.subscribers}
 }
 
 func (k *fakeKeys) Range(_ context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
@@ -117,7 +117,7 @@ func (k *fakeKeys) Range(_ context.Context, key string, from, to int64, reverse 
 	size := 0
 	for _, m := range all {
 		size += len(m.Payload)
-		if m.Mid < from || m.Mid > to {
+		if m.ID < from || m.ID > to {
 			size -= len(m.Payload)
 			continue
 		}
@@ -134,7 +134,7 @@ func (k *fakeKeys) Info(_ context.Context, key string) (message.KeyInfo, error) 
 	defer k.mu.Unlock()
 	info := message.KeyInfo{Subscribers: k.subscribers, Stored: len(k.stored[key])}
 	if n := len(k.stored[key]); n > 0 {
-		info.Last = k.stored[key][n-1].Mid
+		info.Last = k.stored[key][n-1].ID
 	}
 	return info, k.err
 }
@@ -144,7 +144,7 @@ func (k *fakeKeys) Delete(_ context.Context, key string, ids ...int64) (int, err
 	defer k.mu.Unlock()
 	before := len(k.stored[key])
 	k.stored[key] = slices.DeleteFunc(k.stored[key], func(m message.Message) bool {
-		return len(ids) == 0 || slices.Contains(ids, m.Mid)
+		return len(ids) == 0 || slices.Contains(ids, m.ID)
 	})
 	return before - len(k.stored[key]), k.err
 }
@@ -261,7 +261,7 @@ func (d listenerAddress) classifyCaller(peer string) trust.Caller {
 	if d {
 		at = netip.MustParseAddr("127.0.0.1")
 	}
-	return new(trust.Rule).Judge(trust.Connection{Listener: at, Peer: from.Addr()})
+	return new(trust.Rule).Classify(trust.Connection{Listener: at, Peer: from.Addr()})
 }
 
 // withCaller wraps h so that each request's context holds its trust.Caller.

@@ -26,7 +26,7 @@ import (
 type history struct {
 	keys           Keys
 	legacyMessages []message.Message // messages from gopush-cluster's message processes, sorted by ID
-	pageBudget     *fair.Room        // the listener's budget for pages in memory
+	pageBudget     *fair.Budget      // the listener's budget for pages in memory
 	callerAddress  fair.Address      // the caller's address
 	key            string
 	oldFormat      bool // old format: messages are strings, and an empty pmsgs list is added
@@ -53,7 +53,7 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, key string
 	h := &history{keys: l.cfg.Keys, pageBudget: l.pageBudget, callerAddress: from, key: key, oldFormat: old, firstID: id + 1, lastID: math.MaxInt64}
 	if l.cfg.LegacyMessages != nil {
 		var err error
-		if h.legacyMessages, err = l.cfg.LegacyMessages.StoredBeside(ctx, key, id); err != nil {
+		if h.legacyMessages, err = l.cfg.LegacyMessages.ReadFromMessageProcesses(ctx, key, id); err != nil {
 			return nil, err
 		}
 	}
@@ -103,10 +103,10 @@ func (h *history) forEachPage(ctx context.Context, handle func(page []byte, last
 // readPage waits for memory, reads the page that starts at the ID from, and passes it to handle. It
 // returns the page's last ID, or 0 if there are no more messages.
 func (h *history) readPage(ctx context.Context, from int64, handle func(page []byte, last int64) error) (last int64, err error) {
-	if err := h.pageBudget.Take(ctx, h.callerAddress, 1); err != nil {
+	if err := h.pageBudget.Acquire(ctx, h.callerAddress, 1); err != nil {
 		return 0, fmt.Errorf("%w: %w", errCallerDisconnected, err)
 	}
-	defer h.pageBudget.Give(h.callerAddress, 1)
+	defer h.pageBudget.Release(h.callerAddress, 1)
 	found, err := h.keys.Range(ctx, h.key, from, h.lastID, false, 0, maxPageBytes)
 	if err != nil {
 		return 0, err
@@ -114,7 +114,7 @@ func (h *history) readPage(ctx context.Context, from int64, handle func(page []b
 	if found = mergeLegacyMessages(found, h.legacyMessages, from, h.lastID); len(found) == 0 {
 		return 0, nil
 	}
-	last = found[len(found)-1].Mid
+	last = found[len(found)-1].ID
 	return last, handle(h.encode(found, from == h.firstID), last)
 }
 

@@ -59,9 +59,9 @@ func describeSyntaxError(body []byte) string {
 		at--
 		r, size := utf8.DecodeRune(body[at:])
 		if size > 1 {
-			reason = cmp.Or(charset.Mistyped(string(r)), fmt.Sprintf("invalid character %q", r))
+			reason = cmp.Or(charset.DescribeMistyped(string(r)), fmt.Sprintf("invalid character %q", r))
 		}
 	}
-	line, column := charset.Place(body[:at])
+	line, column := charset.Position(body[:at])
 	return fmt.Sprintf("line %d, column %d: %s", line, column, reason)
 }

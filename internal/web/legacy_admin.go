@@ -202,7 +202,7 @@ func (l *legacyAPI) deleteMessages(w http.ResponseWriter, r *http.Request) (lega
 	}
 	_, err = l.cfg.Keys.Delete(r.Context(), key)
 	if l.cfg.LegacyMessages != nil {
-		err = errors.Join(err, l.cfg.LegacyMessages.RemoveBeside(r.Context(), key))
+		err = errors.Join(err, l.cfg.LegacyMessages.DeleteFromMessageProcesses(r.Context(), key))
 	}
 	l.writeAudit(r, "delete messages", []string{key}, "ok", err)
 	return nil, err

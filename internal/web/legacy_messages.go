@@ -11,14 +11,14 @@ import (
 // LegacyMessages gives access to message processes of gopush-cluster that run alongside this node.
 // The gopush-cluster-compatible paths also return the messages that those processes have stored.
 type LegacyMessages interface {
-	// StoredBeside returns the messages of key after the given ID, oldest first. Some may be copies
-	// of this node's messages, with the same IDs.
-	StoredBeside(ctx context.Context, key string, after int64) ([]message.Message, error)
+	// ReadFromMessageProcesses returns the messages of key after the given ID, oldest first. Some may
+	// be copies of this node's messages, with the same IDs.
+	ReadFromMessageProcesses(ctx context.Context, key string, after int64) ([]message.Message, error)
 	// StoredID converts id, the ID with which a client received a message, to the ID under which the
 	// message is stored.
 	StoredID(id int64) int64
-	// RemoveBeside deletes the messages that those processes have stored for key.
-	RemoveBeside(ctx context.Context, key string) error
+	// DeleteFromMessageProcesses deletes the messages that those processes have stored for key.
+	DeleteFromMessageProcesses(ctx context.Context, key string) error
 }
 
 // mergeLegacyMessages merges the messages of legacy that lie in a page's ID range into the page,
@@ -29,14 +29,14 @@ func mergeLegacyMessages(page, legacy []message.Message, from, to int64) []messa
 		return page
 	}
 	if len(page) > 0 {
-		to = page[len(page)-1].Mid
+		to = page[len(page)-1].ID
 	}
 	all := slices.Clone(page)
 	for _, m := range legacy {
-		if m.Mid >= from && m.Mid <= to {
+		if m.ID >= from && m.ID <= to {
 			all = append(all, m)
 		}
 	}
-	slices.SortStableFunc(all, func(a, b message.Message) int { return cmp.Compare(a.Mid, b.Mid) })
-	return slices.CompactFunc(all, func(a, b message.Message) bool { return a.Mid == b.Mid })
+	slices.SortStableFunc(all, func(a, b message.Message) int { return cmp.Compare(a.ID, b.ID) })
+	return slices.CompactFunc(all, func(a, b message.Message) bool { return a.ID == b.ID })
 }

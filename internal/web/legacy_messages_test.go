@@ -22,18 +22,18 @@ func TestMergeLegacyMessages(t *testing.T) {
 			var page []message.Message
 			for _, id := range own {
 				if id >= from && len(page) < 2 {
-					page = append(page, message.Message{Mid: id})
+					page = append(page, message.Message{ID: id})
 				}
 			}
 			var legacy []message.Message
 			for _, id := range row.beside {
-				legacy = append(legacy, message.Message{Mid: id})
+				legacy = append(legacy, message.Message{ID: id})
 			}
 			if page = mergeLegacyMessages(page, legacy, from, 60); len(page) == 0 {
 				break
 			}
 			for _, m := range page {
-				got = append(got, m.Mid)
+				got = append(got, m.ID)
 			}
 			from = got[len(got)-1] + 1
 		}

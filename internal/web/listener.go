@@ -24,7 +24,7 @@ type listener struct {
 	byPattern map[string]*pathEntry
 	notFound  http.Handler // handles paths without a route
 
-	pageBudget *fair.Room // budget for the history pages in memory
+	pageBudget *fair.Budget // budget for the history pages in memory
 }
 
 // listenerHint returns a text that explains what a kind of listener is for, and which listener to
@@ -74,7 +74,7 @@ func getAndHead(h http.Handler) methodHandlers {
 
 func newListener(cfg Config, hint listenerHint) *listener {
 	cfg.setDefaults()
-	l := &listener{cfg: cfg, byPattern: map[string]*pathEntry{}, pageBudget: fair.NewRoom(maxPages)}
+	l := &listener{cfg: cfg, byPattern: map[string]*pathEntry{}, pageBudget: fair.NewBudget(maxPages)}
 	l.notFound = cfg.Metrics.instrument("none", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if l.public {
 			l.setCORSHeaders(w.Header(), r.Header.Get("Origin"))

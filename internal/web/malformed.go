@@ -42,7 +42,7 @@ type requestStateKey struct{}
 func (h *requestTracker) connContext(ctx context.Context, c net.Conn) context.Context {
 	x := &requestState{conn: c}
 	h.conns.Store(c, x)
-	return context.WithValue(trust.NewContext(ctx, trust.Of(c)), requestStateKey{}, x)
+	return context.WithValue(trust.NewContext(ctx, trust.FromConn(c)), requestStateKey{}, x)
 }
 
 // connState is the server's ConnState hook.

@@ -31,7 +31,7 @@ type listedMessage struct {
 }
 
 func newListedMessage(m *message.Message) listedMessage {
-	v := listedMessage{ID: message.FormatID(m.Mid)}
+	v := listedMessage{ID: message.FormatID(m.ID)}
 	payload := m.Payload
 	if m.Form == message.Fields {
 		payload = m.AppendPayload(nil)
@@ -130,7 +130,7 @@ func (l *listener) serveMessages(r *http.Request) (any, error) {
 		p.Messages[i] = newListedMessage(&found[i])
 	}
 	if more {
-		p.Next = message.FormatID(found[len(found)-1].Mid)
+		p.Next = message.FormatID(found[len(found)-1].ID)
 	}
 	return p, nil
 }
@@ -151,7 +151,7 @@ func (l *listener) readMessagePage(ctx context.Context, key string, s listQuery)
 		return found, false, nil
 	}
 	// The page may have ended at its byte limit.
-	if last := found[len(found)-1].Mid; s.reverse {
+	if last := found[len(found)-1].ID; s.reverse {
 		s.to = last - 1
 	} else {
 		s.from = last + 1

@@ -12,14 +12,14 @@ import (
 )
 
 // A web page can read from a public listener in three ways: over WebSocket, which package gateway
-// checks; through a JSONP callback; and as a same-origin page after DNS rebinding. trust.Pages
-// decides which pages are allowed.
+// checks; through a JSONP callback; and as a same-origin page after DNS rebinding.
+// trust.OriginPolicy decides which pages are allowed.
 
 // mayReadResponse reports whether r comes from a program, or from a web page that may read the
 // response.
 func (l *listener) mayReadResponse(r *http.Request) bool {
 	origin, isPage := pageOrigin(r)
-	return !isPage || l.cfg.Settings().Pages.Allow(origin, trust.FromContext(r.Context()).Behind(r.Header))
+	return !isPage || l.cfg.Settings().Pages.Allow(origin, trust.FromContext(r.Context()).ForRequest(r.Header))
 }
 
 // pageOrigin returns the origin of the web page that caused r, or "null" if the browser does not
@@ -45,7 +45,7 @@ func pageOrigin(r *http.Request) (origin string, isPage bool) {
 // treat the response as same-origin. A request through a proxy names a different port.
 func (l *listener) isDNSRebinding(r *http.Request) bool {
 	at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	if !ok || !trust.FromContext(r.Context()).Local() || l.cfg.Settings().isAllowedHost(r.Host) {
+	if !ok || !trust.FromContext(r.Context()).IsLocal() || l.cfg.Settings().isAllowedHost(r.Host) {
 		return false
 	}
 	site := url.URL{Scheme: "http", Host: r.Host}

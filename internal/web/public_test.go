@@ -31,8 +31,8 @@ func TestLegacyPublicPaths(t *testing.T) {
 	n.keys.put(t, "a b/c", `"x"`)
 	n.keys.stored["later"] = []message.Message{
 		// JavaScript prints this ID as …010.
-		{Mid: 18014398509482008, Expires: message.Never, Payload: []byte("1")},
-		{Mid: 18014398509482012, Expires: message.Never, Payload: []byte("2")},
+		{ID: 18014398509482008, Expires: message.Never, Payload: []byte("1")},
+		{ID: 18014398509482012, Expires: message.Never, Payload: []byte("2")},
 	}
 	h := web.Public(n.Config)
 	tests := []struct{ name, target, want string }{

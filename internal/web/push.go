@@ -17,7 +17,7 @@ import (
 // response describes the first message with the same idempotency key.
 func appendReceipt(dst []byte, r *message.Receipt) []byte {
 	dst = append(dst, `"id":"`...)
-	dst = message.AppendID(dst, r.Mid)
+	dst = message.AppendID(dst, r.ID)
 	dst = append(dst, `","stored":`...)
 	dst = strconv.AppendBool(dst, r.Stored)
 	dst = append(dst, `,"subscribers":`...)

@@ -65,7 +65,7 @@ func (n *meteredNode) counts(t *testing.T) map[string]float64 {
 func (n *meteredNode) viaLoop(t *testing.T, trust listenerAddress, request []byte) []byte {
 	t.Helper()
 	var r http1.Request
-	size, strict := http1.Parse(&r, request, http1.Limits{MaxHead: 8 << 10, MaxBody: 32 << 10})
+	size, strict := http1.Parse(&r, request, http1.Limits{MaxHeaderBytes: 8 << 10, MaxBodyBytes: 32 << 10})
 	if !strict || size != len(request) {
 		return nil
 	}
@@ -241,7 +241,7 @@ func TestLoopPushAcceptsTrustedNetwork(t *testing.T) {
 		{"10.1.2.3:1", "/v1/push/k", false},
 	} {
 		var r http1.Request
-		http1.Parse(&r, []byte(postRequest(row.target, "1")), http1.Limits{MaxHead: 1 << 10, MaxBody: 1 << 10})
+		http1.Parse(&r, []byte(postRequest(row.target, "1")), http1.Limits{MaxHeaderBytes: 1 << 10, MaxBodyBytes: 1 << 10})
 		if pushes, _ := h.Pushes(row.peer, &r); (pushes != nil) != row.served {
 			t.Errorf("Pushes from %s to %s = %v, want some: %v", row.peer, row.target, pushes, row.served)
 		}
@@ -328,7 +328,7 @@ func TestLastResponseHasConnectionClose(t *testing.T) {
 	t.Parallel()
 	n := newMeteredNode()
 	var r http1.Request
-	http1.Parse(&r, []byte(postRequest("/v1/push/k", "x")), http1.Limits{MaxHead: 1 << 10, MaxBody: 1 << 10})
+	http1.Parse(&r, []byte(postRequest("/v1/push/k", "x")), http1.Limits{MaxHeaderBytes: 1 << 10, MaxBodyBytes: 1 << 10})
 	pushes, answer := loopback.admin(n.Config).Pushes("127.0.0.1:5", &r)
 	got := answer(nil, n.keys.Publish(t.Context(), pushes), true)
 	resp, err := http.ReadResponse(bufio.NewReader(bytes.NewReader(got)), nil)
@@ -343,11 +343,11 @@ func TestLoopPushAllocations(t *testing.T) {
 	n := newMeteredNode()
 	pusher := loopback.admin(n.Config).connectionHandler("127.0.0.1:5")
 	raw := []byte(postRequest("/v1/push/some-key?expire=0", "hello"))
-	receipts := []message.Receipt{{Mid: firstID}}
+	receipts := []message.Receipt{{ID: firstID}}
 	dst := make([]byte, 0, 1<<10)
 	var r http1.Request
 	got := testing.AllocsPerRun(1000, func() {
-		http1.Parse(&r, raw, http1.Limits{MaxHead: 1 << 10, MaxBody: 1 << 10})
+		http1.Parse(&r, raw, http1.Limits{MaxHeaderBytes: 1 << 10, MaxBodyBytes: 1 << 10})
 		_, answer := pusher(&r)
 		dst = answer(dst[:0], receipts, false)
 	})
@@ -360,12 +360,12 @@ func BenchmarkPlainPush(b *testing.B) {
 	n := newMeteredNode()
 	pusher := loopback.admin(n.Config).connectionHandler("127.0.0.1:5")
 	raw := []byte(postRequest("/v1/push/some-key?expire=0", "hello"))
-	receipts := []message.Receipt{{Mid: firstID}}
+	receipts := []message.Receipt{{ID: firstID}}
 	var dst []byte
 	var r http1.Request
 	b.ReportAllocs()
 	for b.Loop() {
-		http1.Parse(&r, raw, http1.Limits{MaxHead: 1 << 10, MaxBody: 1 << 10})
+		http1.Parse(&r, raw, http1.Limits{MaxHeaderBytes: 1 << 10, MaxBodyBytes: 1 << 10})
 		_, answer := pusher(&r)
 		dst = answer(dst[:0], receipts, false)
 	}

@@ -71,7 +71,7 @@ func decodePayload(body []byte, contentType string) ([]byte, error) {
 	case kind == textBody, !utf8.Valid(body) && json.Valid(body):
 		return decodeText(body, charsetName)
 	}
-	if marked, ok := charset.Marked(body); ok {
+	if marked, ok := charset.DecodeIfBOM(body); ok {
 		return marked, nil
 	}
 	if !charset.IsPlain(body) {
@@ -119,7 +119,7 @@ func decodeText(body []byte, charsetName string) (text []byte, err error) {
 	if charsetName == "" {
 		text, err = charset.Decode(body)
 	} else {
-		text, err = charset.From(charsetName, body)
+		text, err = charset.DecodeNamed(charsetName, body)
 	}
 	switch {
 	case errors.Is(err, charset.ErrUnknown):

@@ -356,7 +356,7 @@ func TestV1Messages(t *testing.T) {
 func TestV1MessagesWithoutExpiry(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode()
-	n.keys.stored["k1"] = []message.Message{{Mid: firstID, Expires: message.Never, Payload: []byte("1")}}
+	n.keys.stored["k1"] = []message.Message{{ID: firstID, Expires: message.Never, Payload: []byte("1")}}
 	w := doRequest(loopback.admin(n.Config), "GET", "/v1/keys/k1/messages", "")
 	wantResponse(t, w, "GET messages", 200, `{"messages":[{"id":"1767225600000-0","type":"json","payload":1}]}`)
 }
@@ -364,7 +364,7 @@ func TestV1MessagesWithoutExpiry(t *testing.T) {
 func TestV1MessagesWithoutPayload(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode()
-	n.keys.stored["k1"] = []message.Message{{Mid: firstID, Expires: message.Never}}
+	n.keys.stored["k1"] = []message.Message{{ID: firstID, Expires: message.Never}}
 	w := doRequest(loopback.admin(n.Config), "GET", "/v1/keys/k1/messages", "")
 	wantResponse(t, w, "GET messages", 200, `{"messages":[{"id":"1767225600000-0","type":"text","text":"","base64":""}]}`)
 }
@@ -373,8 +373,8 @@ func TestMessagesOfFieldsAreObjects(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode()
 	n.keys.stored["k1"] = []message.Message{
-		{Mid: firstID, Expires: message.Never, Form: message.Fields, Payload: []byte("*4\r\n$1\r\nb\r\n$3\r\n<1>\r\n$1\r\na\r\n$1\r\n\xff\r\n")},
-		{Mid: firstID + 4, Expires: message.Never, Form: message.Fields, Payload: []byte("*1\r\n")},
+		{ID: firstID, Expires: message.Never, Form: message.Fields, Payload: []byte("*4\r\n$1\r\nb\r\n$3\r\n<1>\r\n$1\r\na\r\n$1\r\n\xff\r\n")},
+		{ID: firstID + 4, Expires: message.Never, Form: message.Fields, Payload: []byte("*1\r\n")},
 	}
 	const first, second = "17672256000000000", "17672256000000004"
 	for _, tt := range []struct{ target, want string }{

@@ -132,11 +132,11 @@ type Settings struct {
 	// HadAPIKeys is true if API keys are configured, or have been since the node started. Any API
 	// key that a caller sends must then be valid.
 	HadAPIKeys      bool
-	Pages           trust.Pages    // the web pages that may read from public listeners
-	TrustedNetworks []netip.Prefix // need no API key on gopush-cluster's admin paths
-	TrustedProxies  []netip.Prefix // proxies trusted to report the client's address
-	AllowedHosts    []string       // extra host names that loopback listeners accept
-	AdminOrigins    []string       // origins whose pages may use admin and ops listeners
+	Pages           trust.OriginPolicy // the web pages that may read from public listeners
+	TrustedNetworks []netip.Prefix     // need no API key on gopush-cluster's admin paths
+	TrustedProxies  []netip.Prefix     // proxies trusted to report the client's address
+	AllowedHosts    []string           // extra host names that loopback listeners accept
+	AdminOrigins    []string           // origins whose pages may use admin and ops listeners
 }
 
 // maxBatchBytes returns the size limit for a request body that carries several payloads.

@@ -14,8 +14,8 @@ import (
 
 func TestAppend(t *testing.T) {
 	t.Parallel()
-	m := message.Message{Key: "a b", Mid: 17000000000000004, Prev: 8, Payload: []byte(` {"a": 1}`)}
-	fields := message.Message{Key: "k", Mid: 17000000000000004, Form: message.Fields, Payload: []byte("*4\r\n$1\r\nb\r\n$1\r\n1\r\n$1\r\na\r\n$0\r\n\r\n")}
+	m := message.Message{Key: "a b", ID: 17000000000000004, Prev: 8, Payload: []byte(` {"a": 1}`)}
+	fields := message.Message{Key: "k", ID: 17000000000000004, Form: message.Fields, Payload: []byte("*4\r\n$1\r\nb\r\n$1\r\n1\r\n$1\r\na\r\n$0\r\n\r\n")}
 	for _, tt := range []struct {
 		name string
 		v    wire.Variant
@@ -40,7 +40,7 @@ func TestRESPRoundTrip(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		piece := rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "payload")
-		m := message.Message{Key: "k", Mid: 4, Prev: 8, Payload: bytes.Repeat(piece, rapid.SampledFrom([]int{1, 5, 1000}).Draw(t, "times"))}
+		m := message.Message{Key: "k", ID: 4, Prev: 8, Payload: bytes.Repeat(piece, rapid.SampledFrom([]int{1, 5, 1000}).Draw(t, "times"))}
 		v := wire.Variant(rapid.IntRange(0, int(wire.Old|wire.Prev)).Draw(t, "variant"))
 		frame := v.Append(nil, m.Key, &m)
 		want := m.AppendJSON(nil, v&wire.Old != 0, v&wire.Prev != 0)
@@ -64,8 +64,8 @@ func TestAppendNotices(t *testing.T) {
 }
 
 func TestAppendDoesNotAllocate(t *testing.T) {
-	m := message.Message{Key: "k", Mid: 4, Payload: []byte(`{"text": "` + strings.Repeat("hello ", 20) + `"}`)}
-	fields := message.Message{Key: "k", Mid: 17000000000000004, Form: message.Fields, Payload: message.AppendFields(nil, [][]byte{[]byte("text"), m.Payload})}
+	m := message.Message{Key: "k", ID: 4, Payload: []byte(`{"text": "` + strings.Repeat("hello ", 20) + `"}`)}
+	fields := message.Message{Key: "k", ID: 17000000000000004, Form: message.Fields, Payload: message.AppendFields(nil, [][]byte{[]byte("text"), m.Payload})}
 	dst := make([]byte, 0, 1000)
 	for v := range 2 * wire.Bare {
 		for _, m := range []*message.Message{&m, &fields} {
@@ -77,7 +77,7 @@ func TestAppendDoesNotAllocate(t *testing.T) {
 }
 
 func BenchmarkAppend(b *testing.B) {
-	m := message.Message{Mid: 17000000000000004, Prev: 17000000000000000, Payload: []byte(`{"text":"hello","user":4711,"rest":"` + strings.Repeat("x", 90) + `"}`)}
+	m := message.Message{ID: 17000000000000004, Prev: 17000000000000000, Payload: []byte(`{"text":"hello","user":4711,"rest":"` + strings.Repeat("x", 90) + `"}`)}
 	for name, v := range map[string]wire.Variant{"resp": 0, "resp-old": wire.Old, "resp-prev": wire.Prev, "ws": wire.Bare} {
 		b.Run(name, func(b *testing.B) {
 			var dst []byte

@@ -20,7 +20,7 @@ type Sub struct {
 	Heartbeat time.Duration
 	Old       bool  // no VERSION was given, so messages use the old format
 	Resume    bool  // MID was given, so messages include the field prev
-	Mid       int64 // the message ID after which to resume
+	ResumeID  int64 // the message ID after which to resume
 }
 
 // Variant returns the format bits that depend on the request: Old and Prev.
@@ -78,7 +78,7 @@ func newSub(key, heartbeat, token, version, id string, lim Limits) (s Sub, err e
 	if s.Heartbeat, err = parseHeartbeat(heartbeat, lim.MinHeartbeat); err != nil {
 		return Sub{}, err
 	}
-	if s.Mid, err = parseResumeID(id); err != nil {
+	if s.ResumeID, err = parseResumeID(id); err != nil {
 		return Sub{}, err
 	}
 	return s, nil

@@ -43,11 +43,11 @@ func TestParseSub(t *testing.T) {
 		{"any case", args("SuB", "k", "30"), wire.Sub{Key: "k", Heartbeat: 30 * time.Second, Old: true}},
 		{"a token", args("sub", "k", "30", "t"), wire.Sub{Key: "k", Token: "t", Heartbeat: 30 * time.Second, Old: true}},
 		{"a version", args("sub", "k", "30", "t", "1.0"), wire.Sub{Key: "k", Token: "t", Heartbeat: 30 * time.Second}},
-		{"an ID", args("sub", "k", "30", "t", "1", "17000000000000004"), wire.Sub{Key: "k", Token: "t", Heartbeat: 30 * time.Second, Resume: true, Mid: 17000000000000004}},
-		{"the same ID, as a push returns it", args("sub", "k", "30", "t", "1", "1700000000000-4"), wire.Sub{Key: "k", Token: "t", Heartbeat: 30 * time.Second, Resume: true, Mid: 17000000000000004}},
-		{"a short number is the whole ID", args("sub", "k", "30", "", "1", "1700000000000"), wire.Sub{Key: "k", Heartbeat: 30 * time.Second, Resume: true, Mid: 1700000000000}},
+		{"an ID", args("sub", "k", "30", "t", "1", "17000000000000004"), wire.Sub{Key: "k", Token: "t", Heartbeat: 30 * time.Second, Resume: true, ResumeID: 17000000000000004}},
+		{"the same ID, as a push returns it", args("sub", "k", "30", "t", "1", "1700000000000-4"), wire.Sub{Key: "k", Token: "t", Heartbeat: 30 * time.Second, Resume: true, ResumeID: 17000000000000004}},
+		{"a short number is the whole ID", args("sub", "k", "30", "", "1", "1700000000000"), wire.Sub{Key: "k", Heartbeat: 30 * time.Second, Resume: true, ResumeID: 1700000000000}},
 		{"ID 0", args("sub", "k", "30", "", "", "0"), wire.Sub{Key: "k", Heartbeat: 30 * time.Second, Old: true, Resume: true}},
-		{"the largest ID", args("sub", "k", "30", "", "1", "9223372036854775807"), wire.Sub{Key: "k", Heartbeat: 30 * time.Second, Resume: true, Mid: 1<<63 - 1}},
+		{"the largest ID", args("sub", "k", "30", "", "1", "9223372036854775807"), wire.Sub{Key: "k", Heartbeat: 30 * time.Second, Resume: true, ResumeID: 1<<63 - 1}},
 		{"empty is none", args("sub", "k", "30", "", "", ""), wire.Sub{Key: "k", Heartbeat: 30 * time.Second, Old: true}},
 		{"the longest heartbeat", args("sub", "k", "86400"), wire.Sub{Key: "k", Heartbeat: 24 * time.Hour, Old: true}},
 		{"heartbeat with leading zeros", args("sub", "k", "0045"), wire.Sub{Key: "k", Heartbeat: 45 * time.Second, Old: true}},
@@ -176,8 +176,8 @@ func FuzzParseSub(f *testing.F) {
 			}
 			return
 		}
-		ok := wire.IsSub(in) && message.CheckKey(s.Key, 20) == nil && s.Key == string(in[1]) && s.Mid >= 0 &&
-			30*time.Second <= s.Heartbeat && s.Heartbeat <= 24*time.Hour && s.Heartbeat%time.Second == 0 && (s.Resume || s.Mid == 0)
+		ok := wire.IsSub(in) && message.CheckKey(s.Key, 20) == nil && s.Key == string(in[1]) && s.ResumeID >= 0 &&
+			30*time.Second <= s.Heartbeat && s.Heartbeat <= 24*time.Hour && s.Heartbeat%time.Second == 0 && (s.Resume || s.ResumeID == 0)
 		if !ok {
 			t.Fatalf("ParseSub(%q) = %+v", in, s)
 		}

@@ -42,7 +42,7 @@ func TroubledCluster() http.Handler {
 		},
 	})
 	loopback := netip.MustParseAddr("127.0.0.1")
-	local := new(trust.Rule).Judge(trust.Connection{Listener: loopback, Peer: loopback})
+	local := new(trust.Rule).Classify(trust.Connection{Listener: loopback, Peer: loopback})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h.ServeHTTP(w, r.WithContext(trust.NewContext(r.Context(), local)))
 	})

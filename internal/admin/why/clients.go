@@ -48,10 +48,10 @@ func (c *client) addConnection(r *records.Record, resumesPrevious bool) {
 	c.mayBeConnected, c.lastEnd = c.mayBeConnected || end.IsZero(), maxTime(c.lastEnd, end)
 	switch {
 	case !wasKilled(r):
-	case r.GoneBy.IsZero():
+	case r.KilledBefore.IsZero():
 		c.maxPossibleID = math.MaxInt64
 	default:
-		c.maxPossibleID = max(c.maxPossibleID, message.IDAt(r.GoneBy))
+		c.maxPossibleID = max(c.maxPossibleID, message.IDAt(r.KilledBefore))
 	}
 }
 
@@ -79,13 +79,13 @@ func (f *Facts) groupByClient() *clientSet {
 	for i := range f.Records {
 		r := &f.Records[i]
 		switch {
-		case r.Refused > 0 && r.Perhaps:
+		case r.Refused > 0 && r.IsKeyUncertain:
 			known.refusedWithoutKey = append(known.refusedWithoutKey, r)
 			continue
 		case r.Refused > 0:
 			known.refused = append(known.refused, r)
 			continue
-		case r.Perhaps:
+		case r.IsKeyUncertain:
 			known.possible = append(known.possible, r)
 			continue
 		}
@@ -306,7 +306,7 @@ func mayBeDead(r *records.Record) bool {
 // mayHaveReceived reports whether the client may have received the message id on the connection r.
 func mayHaveReceived(r *records.Record, id int64) bool {
 	if wasKilled(r) {
-		return r.GoneBy.IsZero() || !message.IDTime(id).After(r.GoneBy)
+		return r.KilledBefore.IsZero() || !message.IDTime(id).After(r.KilledBefore)
 	}
 	return id <= r.Sent
 }
@@ -322,7 +322,7 @@ func latestEnd(r *records.Record) time.Time {
 	case r.Open:
 		return time.Time{}
 	case r.Ended.IsZero():
-		return r.GoneBy
+		return r.KilledBefore
 	}
 	return r.Ended
 }

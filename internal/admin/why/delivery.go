@@ -187,7 +187,7 @@ func minBytesSent(r *records.Record, messages []Message) (sum int) {
 
 // minSizeOn returns a lower bound for the size of m on the connection r.
 func (m *Message) minSizeOn(r *records.Record) int {
-	if r.Speaks == "websocket" || r.Speaks == "centrifuge" { // browsers negotiate compression
+	if r.Protocol == "websocket" || r.Protocol == "centrifuge" { // browsers negotiate compression
 		return m.CompressedBytes
 	}
 	return m.Bytes

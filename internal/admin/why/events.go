@@ -31,7 +31,7 @@ func (f *Facts) Refusals() []Event {
 func refusalEvents(refused []*records.Record) (all []Event) {
 	for _, r := range refused[max(0, len(refused)-maxRefusalEvents):] { // the newest
 		reason := findCause(r).event
-		if r.Perhaps {
+		if r.IsKeyUncertain {
 			reason += ", before it named its keys"
 		}
 		if r.Refused > 1 {
@@ -97,7 +97,7 @@ func (f *Facts) appendClientEvents(all []Event, m *target, d *delivery) []Event 
 
 // connectionRole returns the event that describes the role of the connection r for the message.
 func (f *Facts) connectionRole(m *target, d *delivery, r *records.Record) Event {
-	name, how := formatAddress(r), fmt.Sprintf("(%s, %s)", protocolName(r.Speaks), r.Node)
+	name, how := formatAddress(r), fmt.Sprintf("(%s, %s)", protocolName(r.Protocol), r.Node)
 	at, text := m.pushed, "sent to "+name+" "+how
 	if m.wasPushedBefore(r) {
 		at, text = r.Began, name+" connected "+how

@@ -19,7 +19,7 @@ type Group struct {
 // findPending returns the entry for the message id if a consumer of g has read it without
 // acknowledging it, and otherwise nil.
 func (g *Group) findPending(id int64) *message.Pending {
-	at := slices.IndexFunc(g.Pending, func(p message.Pending) bool { return p.Mid == id })
+	at := slices.IndexFunc(g.Pending, func(p message.Pending) bool { return p.ID == id })
 	if at < 0 {
 		return nil
 	}

@@ -135,7 +135,7 @@ func (w *model) connect(c *modelClient) {
 	}
 	l := &modelConnection{client: c, Record: records.Record{
 		Node: fmt.Sprint("n", w.IntN(3)), Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, c.host}), uint16(1024+w.IntN(9999))),
-		Speaks: "tcp", Began: w.now, After: after, Token: c.token, Open: true,
+		Protocol: "tcp", Began: w.now, After: after, Token: c.token, Open: true,
 	}}
 	if after == records.AfterNothing && len(w.pushed) > 0 {
 		l.From = w.pushed[len(w.pushed)-1]
@@ -171,14 +171,14 @@ func (w *model) kill(node string) {
 	for _, l := range w.connections {
 		if l.Open && l.Node == node {
 			w.closeConnection(l, "")
-			l.Ended, l.GoneBy = time.Time{}, w.now.Add(time.Second)
+			l.Ended, l.KilledBefore = time.Time{}, w.now.Add(time.Second)
 			// the time of the kill is roughly known; clients may return before the restart
 			if w.IntN(2) == 0 {
 				l.AliveAt = w.now.Add(-time.Duration(w.IntN(10_000)) * time.Millisecond)
 				if !l.AliveAt.After(l.Began) {
 					l.AliveAt = l.Began.Add(time.Millisecond)
 				}
-				l.GoneBy = l.AliveAt.Add(15 * time.Second)
+				l.KilledBefore = l.AliveAt.Add(15 * time.Second)
 			}
 			l.Sent, l.Unacknowledged = 0, 0
 		}
@@ -282,7 +282,7 @@ func (w *model) String() (text string) {
 	}
 	for _, l := range w.connections {
 		text += fmt.Sprintf("client %d: %s %s token %d from %d (after %d) to %d, gone by %d %q, sent %d, unacknowledged %d\n",
-			l.client.index, l.Node, l.Address, l.Token, message.IDAt(l.Began), l.After, message.IDAt(l.Ended), message.IDAt(l.GoneBy), l.Reason, l.Sent, l.Unacknowledged)
+			l.client.index, l.Node, l.Address, l.Token, message.IDAt(l.Began), l.After, message.IDAt(l.Ended), message.IDAt(l.KilledBefore), l.Reason, l.Sent, l.Unacknowledged)
 	}
 	return text
 }

@@ -60,8 +60,8 @@ var causes = map[string]cause{
 func refusalCause(text, refusalAdvice string) cause { return cause{text, text, refusalAdvice} }
 
 func findCause(r *records.Record) cause {
-	if r.Closing != nil {
-		return disconnectCause(r.Closing)
+	if r.ClosedBy != nil {
+		return disconnectCause(r.ClosedBy)
 	}
 	reason := r.Reason
 	if wasKilled(r) {
@@ -80,7 +80,7 @@ func findCause(r *records.Record) cause {
 	return cause{text, "its connection ended: " + text, ""}
 }
 
-func disconnectCause(c *records.Closing) cause {
+func disconnectCause(c *records.AdminClose) cause {
 	by := fmt.Sprintf(" by %q", c.By)
 	if c.Reason != "" {
 		by += fmt.Sprintf(", reason: %q", c.Reason)

@@ -31,7 +31,7 @@ func storedMessages(ids ...int64) (all []why.Message) {
 
 // newRecord returns the record of a typical open connection, modified by change.
 func newRecord(began time.Duration, change func(*records.Record)) records.Record {
-	r := records.Record{Node: "n1", Address: netip.MustParseAddrPort("198.51.100.23:51922"), Speaks: "websocket", Began: afterNoon(began), After: records.AfterNothing, Open: true}
+	r := records.Record{Node: "n1", Address: netip.MustParseAddrPort("198.51.100.23:51922"), Protocol: "websocket", Began: afterNoon(began), After: records.AfterNothing, Open: true}
 	change(&r)
 	return r
 }
@@ -142,22 +142,22 @@ func TestExplain(t *testing.T) {
 		"a node does not answer": {func(f *why.Facts) { f.Missing = []string{"n3"} }, why.Unknown, []string{"n3 did not answer", "Ask again"}},
 		"older than the records": {func(f *why.Facts) { f.Since = afterNoon(time.Minute) }, why.Unknown, []string{"before the oldest connection record"}},
 		"patterns": {func(f *why.Facts) {
-			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { r.Perhaps = true })}
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { r.IsKeyUncertain = true })}
 		}, why.Unknown, []string{"subscribes to patterns"}},
 		"its node was killed": {func(f *why.Facts) {
-			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { r.Open, r.GoneBy = false, afterNoon(time.Minute) })}
+			f.Records = []records.Record{newRecord(-time.Hour, func(r *records.Record) { r.Open, r.KilledBefore = false, afterNoon(time.Minute) })}
 		}, why.Unconfirmed, []string{"n1, which was killed"}},
 		"its node was killed, and the client returned with the message": {func(f *why.Facts) {
 			f.Records = []records.Record{
 				newRecord(2*time.Minute, func(r *records.Record) { r.After = m1 }),
-				newRecord(-time.Hour, func(r *records.Record) { r.Open, r.GoneBy = false, afterNoon(time.Minute) }),
+				newRecord(-time.Hour, func(r *records.Record) { r.Open, r.KilledBefore = false, afterNoon(time.Minute) }),
 			}
 		}, why.Delivered, nil},
 		"its node was killed, and the client returned to another one before it was started again": {func(f *why.Facts) {
 			f.Records = []records.Record{
 				newRecord(-5*time.Second, func(r *records.Record) { r.After, r.Node, r.Sent = m0, "n3", m1 }),
 				newRecord(-time.Hour, func(r *records.Record) {
-					r.Open, r.After, r.AliveAt, r.GoneBy = false, m0, afterNoon(-12*time.Second), afterNoon(3*time.Second)
+					r.Open, r.After, r.AliveAt, r.KilledBefore = false, m0, afterNoon(-12*time.Second), afterNoon(3*time.Second)
 				}),
 			}
 		}, why.Delivered, []string{"Delivered."}},
@@ -190,7 +190,7 @@ func TestExplain(t *testing.T) {
 			f.Groups = []why.Group{{Name: "mailer", Last: m0, HasRead: true}}
 		}, why.Waiting, []string{`Not read yet by consumer group "mailer". The message is kept`}},
 		"a consumer group has not acknowledged it": {func(f *why.Facts) {
-			f.Groups = []why.Group{{Name: "mailer", Last: m1, HasRead: true, Pending: []message.Pending{{Mid: m1, Consumer: "a"}}}, {Name: "later", Last: m1}}
+			f.Groups = []why.Group{{Name: "mailer", Last: m1, HasRead: true, Pending: []message.Pending{{ID: m1, Consumer: "a"}}}, {Name: "later", Last: m1}}
 		}, why.Unconfirmed, []string{`not acknowledged with XACK, by consumer group "mailer" (consumer "a").`}},
 		"a consumer group has it, or began later": {func(f *why.Facts) {
 			f.Groups = []why.Group{{Name: "mailer", Last: m1, HasRead: true}}

@@ -101,7 +101,7 @@ func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (fa
 		}
 		seen[key] = true
 		err := s.checkKey(key)
-		if err == nil && p.Expire == 0 && s.cfg.Elsewhere != nil && s.cfg.Elsewhere(ctx, key) {
+		if err == nil && p.Expire == 0 && s.cfg.BelongsToComet != nil && s.cfg.BelongsToComet(ctx, key) {
 			err = errNode
 		}
 		if err != nil {
@@ -118,7 +118,7 @@ func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (fa
 		for i, receipt := range receipts {
 			switch {
 			case receipt.Err == nil:
-			case p.Mids != message.Span{} && (errors.Is(receipt.Err, message.ErrIDTooLow) || errors.Is(receipt.Err, message.ErrIDAhead)):
+			case p.IDs != message.IDRange{} && (errors.Is(receipt.Err, message.ErrIDTooLow) || errors.Is(receipt.Err, message.ErrIDAhead)):
 				rejected = append(rejected, chunk[i])
 			default:
 				failed, reason = append(failed, chunk[i]), receipt.Err
@@ -135,7 +135,7 @@ func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (fa
 // this time without requesting an ID. A key rejects the ID if it already has a later message, or if
 // the ID is too far ahead of the clock.
 func (s *Server) publishWithoutID(ctx context.Context, rejected []string, p message.Push, failed []string, reason error) ([]string, error) {
-	p.Mids = message.Span{}
+	p.IDs = message.IDRange{}
 	more, err := s.publish(ctx, rejected, p)
 	if err != nil {
 		reason = err

@@ -23,7 +23,7 @@ func TestPushPrivate(t *testing.T) {
 	if got := n.pushed[1]; got.Expire != 0 || string(got.Payload) != `"live"` {
 		t.Errorf("a push with Expire 0 was %+v, want it unstored", got)
 	}
-	if got := n.pushed[0]; got.Expire != time.Minute || got.GID != message.Private || got.Mids != (message.Span{}) {
+	if got := n.pushed[0]; got.Expire != time.Minute || got.GID != message.Private || got.IDs != (message.IDRange{}) {
 		t.Errorf("a push with Expire 60 was %+v", got)
 	}
 	if msgs, ids := getStored(t, c, "k", 0); !slices.Equal(msgs, []string{`{"a":1}`}) || ids[0] <= 0 {

@@ -11,7 +11,7 @@ const requestName = "\x03\x01\x01\x07Request"
 // which occurs twice.
 const requestBytes = 43
 
-// First reports whether b, the first bytes of a connection, come from a net/rpc client. If more
+// Detect reports whether b, the first bytes of a connection, come from a net/rpc client. If more
 // bytes are needed to decide, it sets undecided. It needs at most 16 bytes.
 //
 // Every client first sends the definition of the type Request in one gob message, with the ID that
@@ -24,7 +24,7 @@ const requestBytes = 43
 // No other protocol on a listener begins like this. The first byte is a full stop, a slash or a
 // digit from 0 to 3, whereas RESP begins with an asterisk and HTTP with a capital letter. An inline
 // Redis command has no control characters in its name.
-func First(b []byte) (isRPC, undecided bool) {
+func Detect(b []byte) (isRPC, undecided bool) {
 	if len(b) == 0 {
 		return false, true
 	}

@@ -65,12 +65,12 @@ func TestDetectAcceptsRealClient(t *testing.T) {
 	wantDetected(t, string(b[:n]))
 }
 
-// wantDetected checks that legacyrpc.First recognizes b within 16 bytes, and rejects no prefix of
+// wantDetected checks that legacyrpc.Detect recognizes b within 16 bytes, and rejects no prefix of
 // b.
 func wantDetected(t *testing.T, b string) {
 	t.Helper()
 	for n := range len(b) + 1 {
-		isRPC, undecided := legacyrpc.First([]byte(b[:n]))
+		isRPC, undecided := legacyrpc.Detect([]byte(b[:n]))
 		if !isRPC && !undecided || isRPC && undecided || n >= 16 && !isRPC {
 			t.Errorf("First(%q) = %v, %v", b[:n], isRPC, undecided)
 		}
@@ -85,7 +85,7 @@ func TestDetectRejectsOtherProtocols(t *testing.T) {
 		"\x2e\x7e\x03\x01\x01\x07Request", "\x2e\x7f\x03\x01\x01\x08Response", "\x2f\x7f\x03\x01\x01\x07Request", "\x2e\xff\x81\x03\x01\x01\x07Request",
 		"\x2e\x7d\x03\x01\x01\x07Request", "\x32\xfb\x01\x01\x01\x01\x01", "\x32\xf8\xff\xff\xff\xff\xff\xff\xff\xff", "\x30\x80",
 	} {
-		isRPC, undecided := legacyrpc.First([]byte(b))
+		isRPC, undecided := legacyrpc.Detect([]byte(b))
 		if isRPC || undecided {
 			t.Errorf("First(%q) = %v, %v, want neither", b, isRPC, undecided)
 		}
@@ -96,7 +96,7 @@ func FuzzDetect(f *testing.F) {
 	f.Add([]byte(firstMessage))
 	f.Add([]byte(firstMessageWithID(70000)))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		isRPC, undecided := legacyrpc.First(b)
+		isRPC, undecided := legacyrpc.Detect(b)
 		if isRPC && undecided || undecided && len(b) >= 16 {
 			t.Fatalf("First(%q) = %v, %v", b, isRPC, undecided)
 		}

@@ -67,19 +67,19 @@ type Config struct {
 	Tokens   Tokens          // nil if subscribers need no tokens
 	Settings func() Settings // required
 
-	// Elsewhere reports whether the subscribers of key belong to a comet process of gopush-cluster.
-	// Unstored pushes to such a key are rejected, as in gopush-cluster, because the calling web
-	// process has an outdated list of nodes. If Elsewhere is nil, no key belongs to a comet
-	// process.
-	Elsewhere func(ctx context.Context, key string) bool
+	// BelongsToComet reports whether the subscribers of key belong to a comet process of
+	// gopush-cluster. Unstored pushes to such a key are rejected, as in gopush-cluster, because the
+	// calling web process has an outdated list of nodes. If Elsewhere is nil, no key belongs to a
+	// comet process.
+	BelongsToComet func(ctx context.Context, key string) bool
 
 	// MessageProcesses returns the addresses (HOST:PORT) of gopush-cluster's message processes that
 	// run alongside gopush. It may be nil if there are none.
 	MessageProcesses func() []string
 
-	// Comets is true if comet processes of gopush-cluster can deliver stored messages to clients.
-	// See message.Seen.
-	Comets bool
+	// HasComets is true if comet processes of gopush-cluster can deliver stored messages to clients.
+	// See message.StoredID.
+	HasComets bool
 
 	MaxConnections int           // limit of concurrent connections; 0 means 256
 	IdleTimeout    time.Duration // for connections without calls; 0 means one hour

@@ -144,7 +144,7 @@ func (o *messageProcessClient) save(ctx context.Context, pushes []message.Push, 
 			continue
 		}
 		m := message.Message{Payload: pushes[i].Payload}
-		args := &MessageSavePrivateArgs{Key: pushes[i].Key, Msg: m.AppendMsg(nil), MsgId: receipts[i].Mid, Expire: uint(pushes[i].Expire / time.Second)}
+		args := &MessageSavePrivateArgs{Key: pushes[i].Key, Msg: m.AppendMsg(nil), MsgId: receipts[i].ID, Expire: uint(pushes[i].Expire / time.Second)}
 		wg.Go(func() {
 			if err := o.do(ctx, "MessageRPC.SavePrivate", args, new(int)); err != nil {
 				once.Do(func() { o.pause(err) })
@@ -168,20 +168,21 @@ func (o *messageProcessClient) remove(ctx context.Context, key string) error {
 	return o.do(ctx, "MessageRPC.DelPrivate", key, new(int))
 }
 
-// StoredBeside returns the messages of key that gopush-cluster's message processes have stored and
-// whose ID is greater than the given ID, oldest first. The result includes the copies that gopush
-// sent to those processes.
-func (s *Server) StoredBeside(ctx context.Context, key string, after int64) ([]message.Message, error) {
+// ReadFromMessageProcesses returns the messages of key that gopush-cluster's message processes have
+// stored and whose ID is greater than the given ID, oldest first. The result includes the copies
+// that gopush sent to those processes.
+func (s *Server) ReadFromMessageProcesses(ctx context.Context, key string, after int64) ([]message.Message, error) {
 	stored, err := s.messageProcesses.read(ctx, key, after)
 	var found []message.Message
 	for _, m := range stored {
-		found = append(found, message.Message{Key: key, Mid: m.MsgId, Payload: m.Msg})
+		found = append(found, message.Message{Key: key, ID: m.MsgId, Payload: m.Msg})
 	}
-	slices.SortFunc(found, func(a, b message.Message) int { return cmp.Compare(a.Mid, b.Mid) })
+	slices.SortFunc(found, func(a, b message.Message) int { return cmp.Compare(a.ID, b.ID) })
 	return found, err
 }
 
-// RemoveBeside deletes the messages of key that gopush-cluster's message processes have stored.
-func (s *Server) RemoveBeside(ctx context.Context, key string) error {
+// DeleteFromMessageProcesses deletes the messages of key that gopush-cluster's message processes
+// have stored.
+func (s *Server) DeleteFromMessageProcesses(ctx context.Context, key string) error {
 	return s.messageProcesses.remove(ctx, key)
 }

@@ -194,7 +194,7 @@ func TestPlainTextIsPushed(t *testing.T) {
 func TestUnstoredPushToCometKeyIsRejected(t *testing.T) {
 	t.Parallel()
 	c := start(t, func(cfg *legacyrpc.Config, _ *node) {
-		cfg.Elsewhere = func(_ context.Context, key string) bool { return key == "there" }
+		cfg.BelongsToComet = func(_ context.Context, key string) bool { return key == "there" }
 	}).dial(t)
 	var ret int
 	call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "here", Msg: []byte("1")}, &ret, "")

@@ -23,7 +23,7 @@ func (m *messageService) SavePrivate(args *MessageSavePrivateArgs, _ *int) error
 		if args.Expire == 0 {
 			return m.s.checkKey(args.Key)
 		}
-		p.Mids = m.s.idRange(args.MsgId)
+		p.IDs = m.s.idRange(args.MsgId)
 		return m.s.pushOne(ctx, args.Key, p)
 	})
 }
@@ -39,7 +39,7 @@ func (m *messageService) SavePrivates(args *MessageSavePrivatesArgs, reply *Mess
 		if args.Expire == 0 {
 			return nil
 		}
-		p.Mids = m.s.idRange(args.MsgId)
+		p.IDs = m.s.idRange(args.MsgId)
 		reply.FKeys, err = m.s.pushMany(ctx, method, args.Keys, p)
 		return err
 	})
@@ -48,24 +48,24 @@ func (m *messageService) SavePrivates(args *MessageSavePrivatesArgs, reply *Mess
 // idRange returns the range of IDs allowed for a message whose caller requests the given ID. The
 // IDs of gopush are multiples of message.IDStep, but those of gopush-cluster need not be. The
 // range therefore includes the first multiple that is at least id. If id is 0, any ID is allowed.
-func (s *Server) idRange(id int64) message.Span {
+func (s *Server) idRange(id int64) message.IDRange {
 	if id == 0 {
-		return message.Span{}
+		return message.IDRange{}
 	}
 	if id%message.IDStep != 0 {
 		s.roundedID.Store(true)
 	}
 	// Cap the ID to avoid an overflow. The capped ID is still far ahead of any clock.
 	id = min(id, math.MaxInt64-2*message.IDStep)
-	return message.Span{First: id, Last: id + message.IDStep - 1}
+	return message.IDRange{First: id, Last: id + message.IDStep - 1}
 }
 
 // StoredID converts id, the ID with which a client received a message, to the ID under which the
 // message is stored. The two IDs differ only if comet processes of gopush-cluster can deliver
 // messages, or if a comet process has called this server.
 func (s *Server) StoredID(id int64) int64 {
-	if s.cfg.Comets || s.roundedID.Load() {
-		return message.Seen(id)
+	if s.cfg.HasComets || s.roundedID.Load() {
+		return message.StoredID(id)
 	}
 	return id
 }
@@ -119,7 +119,7 @@ func (s *Server) read(ctx context.Context, key string, after int64, reply *Messa
 			return err
 		}
 		if page := found[0].Messages; len(page) > 0 {
-			after, err = page[len(page)-1].Mid, s.addPage(page, reply)
+			after, err = page[len(page)-1].ID, s.addPage(page, reply)
 		}
 		if err != nil || found[0].Complete {
 			return err
@@ -133,7 +133,7 @@ func (s *Server) read(ctx context.Context, key string, after int64, reply *Messa
 		if err := s.addPage(page, reply); err != nil {
 			return err
 		}
-		after = page[len(page)-1].Mid
+		after = page[len(page)-1].ID
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (s *Server) addPage(page []message.Message, reply *MessageGetResp) error {
 	for i := range page {
 		msg := page[i].AppendMsg(nil)
 		reply.payloadBytes += int64(len(msg))
-		reply.Msgs = append(reply.Msgs, &Message{Msg: msg, MsgId: page[i].Mid, GroupId: uint(page[i].GID)})
+		reply.Msgs = append(reply.Msgs, &Message{Msg: msg, MsgId: page[i].ID, GroupId: uint(page[i].GID)})
 	}
 	switch all := s.historyBytes.Add(reply.payloadBytes - before); {
 	case reply.payloadBytes > s.cfg.MaxHistory:

@@ -49,7 +49,7 @@ func TestGetPrivate(t *testing.T) {
 func TestGetPrivateRoundsIDsOnlyWithCometProcesses(t *testing.T) {
 	t.Parallel()
 	for comets, want := range map[bool][]string{false: {"1"}, true: nil} {
-		c := start(t, func(cfg *legacyrpc.Config, _ *node) { cfg.Comets = comets }).dial(t)
+		c := start(t, func(cfg *legacyrpc.Config, _ *node) { cfg.HasComets = comets }).dial(t)
 		var ret int
 		call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte("1"), Expire: 60}, &ret, "")
 		_, ids := getStored(t, c, "k", 0)
@@ -177,7 +177,7 @@ func TestSavePrivates(t *testing.T) {
 	n := start(t, nil)
 	c := n.dial(t)
 	now := message.IDAt(time.Now())
-	n.Hub.Publish(t.Context(), []message.Push{{Key: "b", Payload: []byte("0"), Expire: time.Minute, Mids: message.Span{First: now + 400, Last: now + 400}}})
+	n.Hub.Publish(t.Context(), []message.Push{{Key: "b", Payload: []byte("0"), Expire: time.Minute, IDs: message.IDRange{First: now + 400, Last: now + 400}}})
 	args := MessageSavePrivatesArgs{Keys: []string{"a", "b", "b", "", "\x00"}, Msg: []byte(`"m"`), MsgId: now, Expire: 60}
 	var reply MessageSavePrivatesResp
 	call(t, c, "MessageRPC.SavePrivates", &args, &reply, "")

@@ -249,5 +249,5 @@ func (n *node) closeCounts(t *testing.T) (ends map[string]float64, text string) 
 // localCaller returns a caller on the same machine.
 func localCaller() trust.Caller {
 	loopback := netip.MustParseAddr("127.0.0.1")
-	return new(trust.Rule).Judge(trust.Connection{Listener: loopback, Peer: loopback})
+	return new(trust.Rule).Classify(trust.Connection{Listener: loopback, Peer: loopback})
 }

@@ -222,7 +222,7 @@ func parseReceipt(r *message.Receipt, args [][]byte) bool {
 		return true
 	}
 	var stored, subscribers int64
-	ok := parseNumbers(args, &r.Mid, &stored, &subscribers)
+	ok := parseNumbers(args, &r.ID, &stored, &subscribers)
 	r.Stored, r.Duplicate, r.Subscribers = stored != notStored, stored == storedBefore, int(subscribers)
 	return ok
 }

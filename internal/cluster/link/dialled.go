@@ -319,7 +319,7 @@ func (d *dialledConn) parseMessage(args [][]byte) (*message.Message, error) {
 	d.posted = true
 	d.link.links.Stats.Received.Add(1)
 	m := &message.Message{
-		Key: d.lastKey, Mid: id, Prev: prev, GID: int(gid), Form: message.Form(form), Payload: append([]byte(nil), args[6]...),
+		Key: d.lastKey, ID: id, Prev: prev, GID: int(gid), Form: message.Form(form), Payload: append([]byte(nil), args[6]...),
 	}
 	if expires != 0 {
 		m.Expires = time.UnixMilli(expires)

@@ -44,12 +44,12 @@ func TestFollowDeliversAllEmittedMessages(t *testing.T) {
 	got := one.handler.messages["k"]
 	for i, at := range []int{0, 1, 3, 4} {
 		m, p, r := got[i], pushes[at], receipts[at]
-		if m.Key != "k" || m.Mid != r.Mid || m.GID != p.GID || m.Form != p.Form || string(m.Payload) != string(p.Payload) || m.Stored() != r.Stored {
-			t.Errorf("message %d = %.100v, want %.100v with ID %d", i, m, p, r.Mid)
+		if m.Key != "k" || m.ID != r.ID || m.GID != p.GID || m.Form != p.Form || string(m.Payload) != string(p.Payload) || m.Stored() != r.Stored {
+			t.Errorf("message %d = %.100v, want %.100v with ID %d", i, m, p, r.ID)
 		}
 	}
-	if got[2].Prev != receipts[1].Mid {
-		t.Errorf("prev of the third is %d, want %d", got[2].Prev, receipts[1].Mid)
+	if got[2].Prev != receipts[1].ID {
+		t.Errorf("prev of the third is %d, want %d", got[2].Prev, receipts[1].ID)
 	}
 	to.Unfollow("k")
 	// the answer shows that the peer has read the unfollow
@@ -257,13 +257,13 @@ func TestConcurrentFollowsKeepOrder(t *testing.T) {
 	})
 	last := map[string]int64{}
 	for key := range keys {
-		last[fmt.Sprint(key)] = two.push(t, message.Push{Key: fmt.Sprint(key), Payload: []byte("last")})[0].Mid
+		last[fmt.Sprint(key)] = two.push(t, message.Push{Key: fmt.Sprint(key), Payload: []byte("last")})[0].ID
 	}
 	for _, n := range []*node{one, three} {
 		for key, id := range last {
 			n.handler.wait(t, "the last of "+key, func() bool {
 				got := n.handler.messages[key]
-				return len(got) > 0 && got[len(got)-1].Mid == id
+				return len(got) > 0 && got[len(got)-1].ID == id
 			})
 			if ids := n.handler.ids(key); !slices.IsSorted(ids) || len(slices.Compact(slices.Clone(ids))) != len(ids) {
 				t.Errorf("key %s came out of order or twice", key)
@@ -305,7 +305,7 @@ func TestFullQueueDropsFollowAndNotifiesPeer(t *testing.T) {
 	before := len(one.handler.ids("hot"))
 	to.Follow("hot", 0)
 	one.handler.waitEvent(t, "followed hot")
-	last := two.push(t, message.Push{Key: "hot", Payload: []byte("last"), Expire: time.Hour})[0].Mid
+	last := two.push(t, message.Push{Key: "hot", Payload: []byte("last"), Expire: time.Hour})[0].ID
 	two.push(t, message.Push{Key: "cold", Payload: []byte("p")})
 	one.handler.wait(t, "the next of both", func() bool {
 		return len(one.handler.messages["hot"]) == before+1 && len(one.handler.messages["cold"]) == 1

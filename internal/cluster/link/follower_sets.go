@@ -27,7 +27,7 @@ func (g *followerSet) follows(ch *channel.Channel) bool {
 	if g.channel != nil {
 		return g.channel == ch
 	}
-	return g.name == ch.Key() && g.pattern == ch.Pattern()
+	return g.name == ch.Key() && g.pattern == ch.IsPattern()
 }
 
 func (g *followerSet) find(link int) int {

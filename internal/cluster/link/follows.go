@@ -217,7 +217,7 @@ func (s *sink) subscribe(ctx context.Context, f followTarget, id int64, ref uint
 
 // unsubscribe undoes one call of subscribe.
 func (s *sink) unsubscribe(ch *channel.Channel) {
-	if ch.Pattern() {
+	if ch.IsPattern() {
 		s.links.cfg.Keys.UnsubscribePattern(s.id, ch)
 	} else {
 		s.links.cfg.Keys.UnsubscribeNode(s.id, ch)
@@ -250,7 +250,7 @@ func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Chann
 	g.members = append(g.members, member{link: uint32(a.index)})
 	at := &g.members[len(g.members)-1]
 	for _, m := range buffered {
-		if g.pattern || m.Mid > lastEmitted {
+		if g.pattern || m.ID > lastEmitted {
 			s.frame = appendMessage(s.frame[:0], g, m)
 			s.writeTo(s.byIndex[at.link], m.Payload)
 		}

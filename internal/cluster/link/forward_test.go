@@ -30,7 +30,7 @@ func TestPublishForwardsAllPushFields(t *testing.T) {
 		{"stored", message.Push{Key: "b", Payload: []byte("p"), Expire: time.Hour}},
 		{"fields", message.Push{Key: "b", Payload: []byte("*2\r\n$1\r\na\r\n$1\r\nb\r\n"), Form: message.Fields, Expire: time.Hour}},
 		{"public", message.Push{Key: "b", Payload: []byte("p"), GID: message.Public, Expire: time.Hour}},
-		{"an explicit ID", message.Push{Key: "c", Payload: []byte("p"), Expire: time.Hour, Mids: message.Span{First: id, Last: id + 400}}},
+		{"an explicit ID", message.Push{Key: "c", Payload: []byte("p"), Expire: time.Hour, IDs: message.IDRange{First: id, Last: id + 400}}},
 		{"large", message.Push{Key: "d", Payload: big, Expire: time.Hour}},
 		{"a key of any bytes", message.Push{Key: "ključ $1\\", Payload: []byte("\r\n\x00"), Expire: time.Hour}},
 	}
@@ -42,17 +42,17 @@ func TestPublishForwardsAllPushFields(t *testing.T) {
 		if !r[0].Stored {
 			continue
 		}
-		m, err := two.keys.Range(t.Context(), tt.push.Key, r[0].Mid, r[0].Mid, false, 0, 0)
+		m, err := two.keys.Range(t.Context(), tt.push.Key, r[0].ID, r[0].ID, false, 0, 0)
 		if err != nil || len(m) != 1 || !bytes.Equal(m[0].Payload, tt.push.Payload) || m[0].Form != tt.push.Form || m[0].GID != tt.push.GID {
 			t.Errorf("%s: stored is %.200v, %v", tt.name, m, err)
 		}
-		if tt.push.Mids.First != 0 && r[0].Mid != id {
-			t.Errorf("%s: ID = %d, want %d", tt.name, r[0].Mid, id)
+		if tt.push.IDs.First != 0 && r[0].ID != id {
+			t.Errorf("%s: ID = %d, want %d", tt.name, r[0].ID, id)
 		}
 	}
 	once := message.Push{Key: "e", Payload: []byte("p"), Expire: time.Hour, IdemKey: []byte("once")}
 	first, again := publish(t, to, once)[0], publish(t, to, once, once)
-	if want := (message.Receipt{Mid: first.Mid, Stored: true, Duplicate: true}); first.Duplicate || again[0] != want || again[1] != want {
+	if want := (message.Receipt{ID: first.ID, Stored: true, Duplicate: true}); first.Duplicate || again[0] != want || again[1] != want {
 		t.Errorf("a push with an idempotency key is answered %+v, when it is repeated %+v", first, again)
 	}
 	once.Expire = 0
@@ -68,7 +68,7 @@ func TestPublishForwardsAllPushFields(t *testing.T) {
 func TestPublishAnswersEachPushWithItsError(t *testing.T) {
 	t.Parallel()
 	_, _, to := startPair(t, nil)
-	ok, past := message.Push{Key: "k", Payload: []byte("p")}, message.Span{First: 4, Last: 4}
+	ok, past := message.Push{Key: "k", Payload: []byte("p")}, message.IDRange{First: 4, Last: 4}
 	publish(t, to, message.Push{Key: "k", Payload: []byte("p"), Expire: time.Hour})
 	tests := []struct {
 		name   string
@@ -77,7 +77,7 @@ func TestPublishAnswersEachPushWithItsError(t *testing.T) {
 	}{
 		{"none", nil, nil},
 		{"a bad key", []message.Push{ok, {Key: "\n"}, ok}, []error{nil, message.ErrKey, nil}},
-		{"an ID in the past", []message.Push{{Key: "k", Expire: time.Hour, Mids: past}, ok}, []error{message.ErrIDTooLow, message.ErrSkipped}},
+		{"an ID in the past", []message.Push{{Key: "k", Expire: time.Hour, IDs: past}, ok}, []error{message.ErrIDTooLow, message.ErrSkipped}},
 		{"too large", []message.Push{{Key: "k", Payload: make([]byte, 2<<20)}}, []error{message.ErrTooLarge}},
 		{"a long key", []message.Push{{Key: strings.Repeat("k", 40<<10)}}, []error{message.ErrTooLarge}},
 	}
@@ -98,10 +98,10 @@ func TestPublishAnswersEachPushWithItsError(t *testing.T) {
 	}
 	last := map[string]int64{}
 	for i, r := range publish(t, to, many...) {
-		if r.Err != nil || r.Mid <= last[many[i].Key] {
+		if r.Err != nil || r.ID <= last[many[i].Key] {
 			t.Fatalf("receipt %d of many: %+v after %d", i, r, last[many[i].Key])
 		}
-		last[many[i].Key] = r.Mid
+		last[many[i].Key] = r.ID
 	}
 }
 
@@ -118,7 +118,7 @@ func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 			p.Expire = time.Hour
 		}
 		to.Publish([]message.Push{p}, func(r []message.Receipt) {
-			if ids[i] = r[0].Mid; r[0].Err != nil {
+			if ids[i] = r[0].ID; r[0].Err != nil {
 				t.Errorf("call %d: %v", i, r[0].Err)
 			}
 			wg.Done()

@@ -90,7 +90,7 @@ func appendReceipt(b []byte, r *message.Receipt) []byte {
 		b = resp.AppendBulk(b, encodeError(r.Err))
 		return append(b, "$1\r\n0\r\n$1\r\n0\r\n"...)
 	}
-	b = appendInt(b, r.Mid)
+	b = appendInt(b, r.ID)
 	stored := int64(notStored)
 	switch {
 	case r.Duplicate:
@@ -120,6 +120,6 @@ func parsePush(args [][]byte) (p message.Push, more, ok bool) {
 		}
 	}
 	p.Expire, p.Form, p.GID = time.Duration(v[0]), message.Form(v[1]), int(v[2])
-	p.Mids, p.Trim = message.Span{First: v[5], Last: v[6]}, message.Trim{Keep: int(v[7]), MinID: v[8]}
+	p.IDs, p.Trim = message.IDRange{First: v[5], Last: v[6]}, message.Trim{Keep: int(v[7]), MinID: v[8]}
 	return p, v[3] != 0, v[0] >= 0 && v[1]>>8 == 0
 }

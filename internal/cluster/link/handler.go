@@ -88,8 +88,8 @@ type Keys interface {
 	// each node that follows the pattern.
 	SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (c *channel.Channel, ref uint32, err error)
 	UnsubscribePattern(sink channel.SinkID, c *channel.Channel)
-	// SetRemoteSubscribers sets the total number of connections on other nodes that subscribe through sink to the
-	// channel c, which may belong to a key or a pattern.
+	// SetRemoteSubscribers sets the total number of connections on other nodes that subscribe through
+	// sink to the channel c, which may belong to a key or a pattern.
 	SetRemoteSubscribers(sink channel.SinkID, c *channel.Channel, n int)
 
 	// Kick closes this node's own connections that subscribe to key, and returns their number. See

@@ -28,8 +28,8 @@ type Config struct {
 	Keys    Keys    // handles the requests of other nodes
 	Handler Handler // receives the events of dialled links
 	// Secret is the setting cluster.secret. Without it, every link is refused. See SetSecrets.
-	Secret []byte
-	Old    []byte // cluster.old_secret, which is also accepted; may be nil
+	Secret    []byte
+	OldSecret []byte // cluster.old_secret, which is also accepted; may be nil
 	// Self describes this node to other nodes. Name and Instance must never change. Call Announce
 	// after other changes.
 	Self func() Hello
@@ -128,7 +128,7 @@ type Links struct {
 	leaving    map[string]*Link           // links to former peers that are still running
 	accepted   map[*acceptedConn]struct{} // accepted links with a completed handshake
 	pending    []pendingConn              // accepted connections that Run has not started yet
-	handshakes fair.Crowd[net.Conn]       // accepted connections with a handshake in progress
+	handshakes fair.EvictionSet[net.Conn] // accepted connections with a handshake in progress
 	stopping   bool                       // Run is stopping and takes no more connections
 }
 
@@ -136,7 +136,7 @@ type Links struct {
 type pendingConn struct {
 	conn   net.Conn
 	unread []byte
-	entry  *fair.Place[net.Conn] // its entry in Links.handshakes
+	entry  *fair.Entry[net.Conn] // its entry in Links.handshakes
 }
 
 // New creates the links of a node and attaches them to cfg.Keys. They do nothing until Run is
@@ -145,7 +145,7 @@ func New(cfg Config) *Links {
 	cfg.setDefaults()
 	ls := &Links{cfg: cfg, changed: make(chan struct{}, 1), peers: map[string]*Link{}, leaving: map[string]*Link{}, accepted: map[*acceptedConn]struct{}{}}
 	ls.maxMessageBytes.Store(int64(cfg.MaxMessageBytes))
-	ls.secrets.set(cfg.Secret, cfg.Old)
+	ls.secrets.set(cfg.Secret, cfg.OldSecret)
 	ls.refusals.logged = map[refusedPeer]time.Time{}
 	ls.unlisted.nodes = map[string]unlistedNode{}
 	ls.sink = newSink(ls)
@@ -287,7 +287,7 @@ func (ls *Links) Accept(conn net.Conn, unread []byte) {
 	accepted := !ls.stopping
 	if accepted {
 		if ls.handshakes.Len() == maxHandshakes {
-			stalled, _ := ls.handshakes.GiveUp()
+			stalled, _ := ls.handshakes.Evict()
 			go stalled.Close() // closing a TLS connection may block
 		}
 		ls.pending = append(ls.pending, pendingConn{conn, unread, ls.handshakes.Add(fair.AddressOfConn(conn), conn)})

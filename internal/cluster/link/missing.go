@@ -2,9 +2,9 @@ package link
 
 import "fmt"
 
-// Missing returns an error if any peer is unreachable. The error names the first such peer and the
-// reason. Unstored messages pushed on such a node do not reach this node's subscribers.
-func (ls *Links) Missing() error {
+// CheckPeers returns an error if any peer is unreachable. The error names the first such peer and
+// the reason. Unstored messages pushed on such a node do not reach this node's subscribers.
+func (ls *Links) CheckPeers() error {
 	self, count, first := ls.cfg.Self().Name, 0, error(nil)
 	for _, l := range ls.All() {
 		if err := l.Err(); l.name != self && !l.Up() && err != nil {

@@ -252,7 +252,7 @@ func (h *handler) ids(key string) (ids []int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, m := range h.messages[key] {
-		ids = append(ids, m.Mid)
+		ids = append(ids, m.ID)
 	}
 	return ids
 }

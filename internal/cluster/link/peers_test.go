@@ -38,12 +38,12 @@ func TestHalfOpenHandshakesDoNotBlockOtherNodes(t *testing.T) {
 func TestMissingLinksAreReported(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", nil)
-	if err := n.links.Missing(); err != nil {
+	if err := n.links.CheckPeers(); err != nil {
 		t.Errorf("without peers: %v", err)
 	}
 	n.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{testenv.FreeAddress(t)}}})
 	waitFor(t, "n2 is missing", func() bool {
-		err := n.links.Missing()
+		err := n.links.CheckPeers()
 		return err != nil && strings.Contains(err.Error(), "no link to node n2: ")
 	})
 }

@@ -26,9 +26,9 @@ func countOptions(p *message.Push, more bool) int {
 		return 9
 	case p.Trim.Keep != 0:
 		return 8
-	case p.Mids.Last != 0:
+	case p.IDs.Last != 0:
 		return 7
-	case p.Mids.First != 0:
+	case p.IDs.First != 0:
 		return 6
 	case p.IdemKey != nil:
 		return 5
@@ -51,7 +51,7 @@ func appendOptions(b []byte, p *message.Push, more bool, n int) []byte {
 	if more {
 		moreFlag = 1
 	}
-	for i, v := range [...]int64{int64(p.Expire), int64(p.Form), int64(p.GID), moreFlag, 0, p.Mids.First, p.Mids.Last, int64(p.Trim.Keep), p.Trim.MinID} {
+	for i, v := range [...]int64{int64(p.Expire), int64(p.Form), int64(p.GID), moreFlag, 0, p.IDs.First, p.IDs.Last, int64(p.Trim.Keep), p.Trim.MinID} {
 		switch {
 		case i == n:
 			return b

@@ -69,9 +69,10 @@ func (s *secrets) remember(peer string, secret []byte) {
 	s.lastWorking[peer] = secret
 }
 
-// SetSecrets changes Config.Secret and Config.Old while links stay up. If a link was established
-// with a secret that is no longer accepted, the peer must prove that it knows an accepted one, or
-// the link ends. A peer of the previous version cannot do that, so its link is re-established.
+// SetSecrets changes Config.Secret and Config.OldSecret while links stay up. If a link was
+// established with a secret that is no longer accepted, the peer must prove that it knows an
+// accepted one, or the link ends. A peer of the previous version cannot do that, so its link is
+// re-established.
 func (ls *Links) SetSecrets(secret, old []byte) {
 	ls.secrets.set(secret, old)
 	for _, l := range ls.All() {

@@ -114,7 +114,7 @@ func TestNodeLinksDuringSecretChange(t *testing.T) {
 				peer := network.start(t, "n1", func(cfg *link.Config) { withLog(log)(cfg); cfg.Secret = []byte(peerKnows) })
 				both := network.start(t, "n2", func(cfg *link.Config) {
 					withLog(log)(cfg)
-					cfg.Secret, cfg.Old = []byte(newSecret), []byte(secret)
+					cfg.Secret, cfg.OldSecret = []byte(newSecret), []byte(secret)
 				})
 				both.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{peer.addr}}})
 				both.handler.waitEvent(t, "up n1 n1")
@@ -151,7 +151,7 @@ func TestNodeWithOldSecretIsDisconnected(t *testing.T) {
 // perform a new handshake.
 func TestPreviousVersionReconnectsAfterSecretChange(t *testing.T) {
 	t.Parallel()
-	n := start(t, "n1", func(cfg *link.Config) { cfg.Secret, cfg.Old = []byte(newSecret), []byte(secret) })
+	n := start(t, "n1", func(cfg *link.Config) { cfg.Secret, cfg.OldSecret = []byte(newSecret), []byte(secret) })
 	s := dialAndHandshake(t, n)
 	n.links.SetSecrets([]byte(newSecret), nil)
 	for frame := range strings.SplitSeq(s.readAll(t), "\r\n") {
@@ -189,7 +189,7 @@ func TestTrustedIgnoresNodesWithoutKeys(t *testing.T) {
 				}
 				return true
 			})
-			if err := nodes[0].links.Trusted(); (err != nil) != owns {
+			if err := nodes[0].links.CheckTrust(); (err != nil) != owns {
 				t.Errorf("refused by two nodes, which own keys: %v; Trusted = %v", owns, err)
 			}
 		}

@@ -72,7 +72,7 @@ func appendMessage(b []byte, g *followerSet, m *message.Message) []byte {
 		b = append(b, ">8\r\n$7\r\nmessage\r\n"...)
 	}
 	b = resp.AppendBulk(b, m.Key)
-	b = appendInt(b, m.Mid)
+	b = appendInt(b, m.ID)
 	b = appendInt(b, m.Prev)
 	b = appendInt(b, int64(m.GID))
 	if m.Stored() {
@@ -121,8 +121,8 @@ func (s *sink) dropMember(ref uint32, g *followerSet, i int) {
 // Kick implements channel.Sink. It closes nothing, because each node kicks its own subscribers.
 func (s *sink) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) { closed <- 0 }
 
-// DisconnectForGap implements channel.Sink. It closes nothing, because other nodes detect a gap from the Prev
-// field of the messages.
+// DisconnectForGap implements channel.Sink. It closes nothing, because other nodes detect a gap
+// from the Prev field of the messages.
 func (s *sink) DisconnectForGap(*channel.Channel, uint32) {}
 
 // IsFull implements channel.Sink. It always returns false, so a slow peer never slows down pushes.

@@ -9,11 +9,12 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// Trusted returns an error if this node has no working link because secrets differ or certificates
-// are not trusted. If this node has had a link before and only one peer fails in this way, Trusted
-// returns nil, because that peer has probably just started with a wrong secret. Refusals by nodes
-// that own no keys are always ignored, because those nodes are outside the cluster themselves.
-func (ls *Links) Trusted() error {
+// CheckTrust returns an error if this node has no working link because secrets differ or
+// certificates are not trusted. If this node has had a link before and only one peer fails in this
+// way, Trusted returns nil, because that peer has probably just started with a wrong secret.
+// Refusals by nodes that own no keys are always ignored, because those nodes are outside the
+// cluster themselves.
+func (ls *Links) CheckTrust() error {
 	var differs error
 	refusing := 0
 	for _, l := range ls.All() {

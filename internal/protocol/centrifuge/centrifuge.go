@@ -183,7 +183,7 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 		s.Unsubscribe(cmd.Unsubscribe.Channel, gateway.Live)
 		return &reply{Unsubscribe: &empty{}}, true
 	case cmd.Publish != nil:
-		if do.Later = !s.HasRoom(); do.Later {
+		if do.Later = !s.HasInboxSpace(); do.Later {
 			return nil, false
 		}
 		return p.publish(s, c, cmd, do), true
@@ -196,7 +196,7 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 	case cmd.RPC != nil, cmd.Presence != nil, cmd.PresenceStats != nil:
 		return &reply{Error: errNotAvailable}, true
 	case cmd.Send == nil: // the answer to a ping
-		s.Hasten(delayAfterPong)
+		s.ShortenDelays(delayAfterPong)
 		if c.pinged {
 			c.pinged, c.confirmed = false, c.pingPosition
 		}
@@ -215,7 +215,7 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	case c.id == 0:
 		do.Close = gateway.FirstPacketTimeout
 		return
-	case c.pinged && s.Unread() == 0, s.Unread() > maxUnreadTime:
+	case c.pinged && s.UnreadFor() == 0, s.UnreadFor() > maxUnreadTime:
 		do.Close = gateway.HeartbeatTimeout
 		return
 	case c.expires != 0 && time.Now().Unix() > int64(c.expires)+int64(refreshGracePeriod/time.Second):
@@ -226,7 +226,7 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	if c.format.isFrame() {
 		c.pinged, c.pingPosition = true, s.Position()
 	} else {
-		s.Heard()
+		s.ResetIdle()
 	}
 	do.Reply = c.format.appendReply(do.Reply, nil)
 	s.SetDue(p.cfg.Ping)

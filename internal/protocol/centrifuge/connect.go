@@ -35,7 +35,7 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 	}
 	c.id = rand.Uint64() | 1
 	c.user, c.signer, c.expires = v.User, v.Signer, unixSeconds(v.Expires)
-	if s.Listen(); v.Signer != 0 {
+	if s.SetListenOnly(); v.Signer != 0 {
 		s.Prove()
 	}
 	s.SetDue(rand.N(p.cfg.Ping) + time.Second) // The random delay spreads pings over time.
@@ -134,7 +134,7 @@ func (p *Protocol) syncServerSubscriptions(s gateway.Session, c *client, token s
 		return answer
 	}
 	c.pending = &pendingBatch{answer: answer}
-	pass := message.Pass{Hash: sha256.Sum256([]byte(token))}
+	pass := message.VerifiedToken{Hash: sha256.Sum256([]byte(token))}
 	for _, key := range v.Channels {
 		if s.Subscribes(key, gateway.Live) {
 			if s.Ref(key) == byServer {

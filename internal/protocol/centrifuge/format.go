@@ -30,7 +30,7 @@ func (f format) Append(dst []byte, key string, m *message.Message) []byte {
 	if f.isProtobuf() {
 		var push encoder
 		push.text(2, key)
-		push.message(4, appendPublication(nil, m.AppendPayload(nil), m.Mid))
+		push.message(4, appendPublication(nil, m.AppendPayload(nil), m.ID))
 		var r encoder
 		r.message(4, push)
 		return appendWithLength(dst, r)
@@ -41,7 +41,7 @@ func (f format) Append(dst []byte, key string, m *message.Message) []byte {
 	from := len(dst)
 	dst = message.AppendKey(append(dst, `{"push":{"channel":`...), key)
 	dst = m.AppendMsg(append(dst, `,"pub":{"data":`...))
-	dst = strconv.AppendInt(append(dst, `,"offset":`...), m.Mid, 10)
+	dst = strconv.AppendInt(append(dst, `,"offset":`...), m.ID, 10)
 	return f.appendTerminator(message.EscapeLineBreaks(append(dst, "}}}"...), from))
 }
 
@@ -80,9 +80,9 @@ func appendJSON(dst []byte, r *reply) []byte {
 // publication converts m for use in a subscribe or history answer.
 func (f format) publication(m *message.Message) publication {
 	if f.isProtobuf() {
-		return publication{m.AppendPayload(nil), m.Mid}
+		return publication{m.AppendPayload(nil), m.ID}
 	}
-	return publication{message.EscapeLineBreaks(m.AppendMsg(nil), 0), m.Mid}
+	return publication{message.EscapeLineBreaks(m.AppendMsg(nil), 0), m.ID}
 }
 
 func (f format) publications(messages []message.Message) (all []publication) {

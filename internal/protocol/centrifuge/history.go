@@ -78,7 +78,7 @@ func (p *Protocol) readShortHistory(ctx context.Context, r *historyRequest, f fo
 		return nil, false, cmp.Or(err, errHistoryNotShort)
 	}
 	_, to, _ := r.bounds(last)
-	messages = slices.DeleteFunc(messages, func(m message.Message) bool { return m.Mid > to })
+	messages = slices.DeleteFunc(messages, func(m message.Message) bool { return m.ID > to })
 	if r.Reverse {
 		slices.Reverse(messages)
 	}
@@ -122,7 +122,7 @@ func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f format,
 			return nil, false, nil
 		}
 		left -= len(messages)
-		if last := messages[len(messages)-1].Mid; r.Reverse {
+		if last := messages[len(messages)-1].ID; r.Reverse {
 			to = last - 1
 		} else {
 			from = last + 1

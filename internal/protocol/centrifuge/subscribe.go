@@ -86,15 +86,15 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 	j := gateway.Join{Key: key, Token: r.Token, Secret: true}
 	rule := p.cfg.Rules().ForUser(key, c.user)
 	switch {
-	case !rule.Subscribe.Has(c.user, true):
+	case !rule.Subscribe.Includes(c.user, true):
 		p.deny(c, &j, ErrRules, id, r, do)
 		return nil
-	case !rule.Subscribe.Has(c.user, r.Token != ""):
+	case !rule.Subscribe.Includes(c.user, r.Token != ""):
 		p.deny(c, &j, message.ErrToken, id, r, do)
 		return nil
 	}
 	if r.Token == "" || !rule.UsesToken() {
-		j.Admit(message.Pass{})
+		j.Admit(message.VerifiedToken{})
 		p.addJoin(c, &j, pendingSubscription{id: id}, r, do)
 		return nil
 	}
@@ -134,8 +134,8 @@ func containsKey(joins []gateway.Join, key string) bool {
 }
 
 // isAllowed reports whether c belongs to the class of clients that is allowed for key.
-func (c *client) isAllowed(s gateway.Session, allowed auth.Who, key string) bool {
-	return allowed.Has(c.user, s.HasToken(key))
+func (c *client) isAllowed(s gateway.Session, allowed auth.ClientClass, key string) bool {
+	return allowed.Includes(c.user, s.HasToken(key))
 }
 
 // isOurEpoch reports whether a position with this epoch is the ID of a message. Positions from

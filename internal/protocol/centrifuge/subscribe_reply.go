@@ -81,13 +81,13 @@ func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *
 	case j.Ref == byClient && !p.maySubscribe(s, c, j.Key): // The rules changed during the checks.
 		s.Unsubscribe(j.Key, gateway.Live)
 		return &reply{ID: a.id, Error: errDenied}
-	case j.Ref == byClient && a.recovers && a.wantsState && (j.Gone || !a.knownEpoch):
+	case j.Ref == byClient && a.recovers && a.wantsState && (j.HasGap || !a.knownEpoch):
 		s.Unsubscribe(j.Key, gateway.Live) // The app reloads its state and subscribes again.
 		return &reply{ID: a.id, Error: errUnrecoverable}
 	}
 	r := &subscribeResult{
 		Recoverable: true, Positioned: true, Epoch: epoch, Offset: j.From, Data: a.data,
-		WasRecovering: a.recovers, Recovered: a.recovers && a.knownEpoch && !j.Gone,
+		WasRecovering: a.recovers, Recovered: a.recovers && a.knownEpoch && !j.HasGap,
 		Publications: c.format.publications(j.Missed),
 	}
 	// A client that has recovered keeps its own position: if the connection breaks before the

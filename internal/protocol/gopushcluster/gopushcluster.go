@@ -127,14 +127,14 @@ func subscribe(s gateway.Session, sub *wire.Sub, v wire.Variant, do *gateway.Ste
 		period |= resumedFlag
 	}
 	s.SetPeriod(period)
-	do.Join = []gateway.Join{{Key: sub.Key, Token: sub.Token, Encoding: v, Resume: sub.Resume, After: sub.Mid}}
+	do.Join = []gateway.Join{{Key: sub.Key, Token: sub.Token, Encoding: v, Resume: sub.Resume, After: sub.ResumeID}}
 }
 
 // Joined confirms a subscription with a heartbeat, or rejects it and closes the connection.
 func (Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (answer []byte, keepOpen bool) {
 	switch joins[0].Why {
 	case 0:
-		s.Listen()
+		s.SetListenOnly()
 		extendDeadline(s)
 		return append(dst, wire.TextHeartbeat...), true
 	case gateway.SubscriberLimit:

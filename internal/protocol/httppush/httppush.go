@@ -54,7 +54,7 @@ const maxHeaderBytes = 8 << 10
 // Match accepts a connection that begins with the complete headers of a request that the strict
 // parser http1.Parse accepts.
 func (*Protocol) Match(first []byte) gateway.Match {
-	if _, strict := http1.Parse(new(http1.Request), first, http1.Limits{MaxHead: maxHeaderBytes, MaxBody: maxBodyBytes}); strict {
+	if _, strict := http1.Parse(new(http1.Request), first, http1.Limits{MaxHeaderBytes: maxHeaderBytes, MaxBodyBytes: maxBodyBytes}); strict {
 		return gateway.Yes
 	}
 	return gateway.No
@@ -65,7 +65,7 @@ type connection struct{ pusher Pusher }
 
 // Read handles one request.
 func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
-	if !s.HasRoom() {
+	if !s.HasInboxSpace() {
 		do.Later = true
 		return 0
 	}
@@ -79,7 +79,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		r = new(http1.Request)
 		do.Scratch = r
 	}
-	n, strict := http1.Parse(r, in, http1.Limits{MaxHead: min(s.Limits().MaxHeadBytes, maxHeaderBytes), MaxBody: maxBodyBytes})
+	n, strict := http1.Parse(r, in, http1.Limits{MaxHeaderBytes: min(s.Limits().MaxHeadBytes, maxHeaderBytes), MaxBodyBytes: maxBodyBytes})
 	if strict && n == 0 {
 		if !s.IsPartial() {
 			s.SetDue(s.ReadTimeout())
@@ -103,9 +103,9 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 // responses.
 func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	switch left := p.idleTimeout(s) - s.Idle(); {
-	case s.Unread() >= s.IdleTimeout():
+	case s.UnreadFor() >= s.IdleTimeout():
 		do.Close = gateway.Slow
-	case s.Unread() > 0 || s.IsBusy():
+	case s.UnreadFor() > 0 || s.IsBusy():
 		s.SetDue(s.IdleTimeout())
 	case left > 0 && !s.IsPartial():
 		s.SetDue(left)

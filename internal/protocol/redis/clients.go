@@ -47,5 +47,5 @@ func describeClient(s gateway.Session) (command.Client, bool) {
 // Register registers a gauge for the number of open connections of Redis clients.
 func (p *Protocol) Register(reg prometheus.Registerer) {
 	reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "gopush_redis_connections", Help: "Open connections of Redis clients."},
-		func() float64 { return float64(p.gateway.Speaking(p)) }))
+		func() float64 { return float64(p.gateway.NumUsingProtocol(p)) }))
 }

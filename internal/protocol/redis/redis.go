@@ -98,7 +98,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		return n
 	}
 	defer clear(args)
-	if command.IsPush(args[0]) && !s.HasRoom() || !command.IsPush(args[0]) && s.IsBusy() {
+	if command.IsPush(args[0]) && !s.HasInboxSpace() || !command.IsPush(args[0]) && s.IsBusy() {
 		do.Later = true
 		return 0
 	}
@@ -157,9 +157,9 @@ func (p *Protocol) resetDeadline(s gateway.Session, c *client) {
 func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	c, _ := s.State().(*client)
 	switch {
-	case s.Unread() >= s.IdleTimeout():
+	case s.UnreadFor() >= s.IdleTimeout():
 		do.Close = gateway.Slow
-	case s.Unread() > 0 && s.IsProven():
+	case s.UnreadFor() > 0 && s.IsProven():
 		s.SetDue(s.IdleTimeout())
 	case s.IsPartial() || c == nil:
 		do.Close = gateway.CommandTimeout

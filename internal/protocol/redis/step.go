@@ -137,7 +137,7 @@ func (p *Protocol) subscribe(s gateway.Session, c *client, step *command.Step, d
 		j := &do.Join[i]
 		*j = gateway.Join{Key: string(name), Way: way, Encoding: c.MessageFormat(step.SubscriptionKind), Relay: true}
 		j.Admit(p.server.Pass(c.Session, j.Key)) // The command has already checked the token.
-		j.Received()
+		j.MarkReceiving()
 		switch {
 		case s.Subscribes(j.Key, way):
 		case limit > 0 && count >= limit:
@@ -243,7 +243,7 @@ func (p *Protocol) wait(s gateway.Session, c *client, step *command.Step, do *ga
 		}
 	}
 	if c.NeedsTokens() {
-		do.Wait.Passes = make([]message.Pass, len(w.Keys))
+		do.Wait.Passes = make([]message.VerifiedToken, len(w.Keys))
 		for i, key := range w.Keys {
 			do.Wait.Passes[i] = p.server.Pass(c.Session, key)
 		}

@@ -32,7 +32,7 @@ func appendRetry(dst []byte, after time.Duration) []byte {
 
 // Append implements gateway.Encoding.
 func (eventFormat) Append(dst []byte, key string, m *message.Message) []byte {
-	dst = append(message.AppendID(append(dst, "id: "...), m.Mid), '\n')
+	dst = append(message.AppendID(append(dst, "id: "...), m.ID), '\n')
 	return appendData(dst, key, m)
 }
 

@@ -45,7 +45,7 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 		joins[i].Encoding = f
 		if cfg.Admission != nil {
 			joins[i].Watch = true
-			joins[i].Admit(message.Pass{})
+			joins[i].Admit(message.VerifiedToken{})
 		}
 	}
 	head := w.Header().Clone()

@@ -18,7 +18,7 @@ import (
 func appendMessage(dst []byte, key string, m *message.Message) []byte {
 	from := len(dst)
 	dst = append(dst, `{"id":"`...)
-	dst = message.AppendID(dst, m.Mid)
+	dst = message.AppendID(dst, m.ID)
 	dst = append(dst, `","key":`...)
 	dst = message.AppendKey(dst, key)
 	dst = append(dst, `,"msg":`...)

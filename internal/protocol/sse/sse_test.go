@@ -14,8 +14,8 @@ import (
 
 func TestFormats(t *testing.T) {
 	t.Parallel()
-	m := &message.Message{Mid: 17979642194297236, Payload: []byte("{\n \"a\": 1 }")}
-	text := &message.Message{Mid: 17979642194297240, Payload: []byte("a\nb\xff")}
+	m := &message.Message{ID: 17979642194297236, Payload: []byte("{\n \"a\": 1 }")}
+	text := &message.Message{ID: 17979642194297240, Payload: []byte("a\nb\xff")}
 	for _, tt := range []struct {
 		name     string
 		protocol format
@@ -51,14 +51,14 @@ data: {"end":"draining","retry_after":1.5}
 		p := tt.protocol
 		got := p.Append(nil, "k\"\n", m)
 		got = p.Append(got, "k", text)
-		got = p.appendGapNotice(got, "k", m.Mid, nil)
+		got = p.appendGapNotice(got, "k", m.ID, nil)
 		got = p.appendEndNotice(got, "k", "kicked", 0)
 		got = p.appendEndNotice(got, "", "draining", 1500*time.Millisecond)
 		if got = append(got, p.ping()...); string(got) != tt.want {
 			t.Errorf("%s:\n%s\nwant:\n%s", tt.name, got, tt.want)
 		}
 	}
-	at := []int64{m.Mid, 0}
+	at := []int64{m.ID, 0}
 	if got := string(appendID(nil, at)) + string(multiKeyEventFormat{}.Append(nil, "k", m)); got != `id: 1797964219429-7236,0-0
 data: {"id":"1797964219429-7236","key":"k","msg":{"a":1}}
 

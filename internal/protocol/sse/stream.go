@@ -98,14 +98,14 @@ func (p protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (a
 	}
 	st := s.State().(*stream)
 	for i := range joins {
-		if j := &joins[i]; j.Gone {
+		if j := &joins[i]; j.HasGap {
 			if st.unreported == nil {
 				st.unreported = make(map[string]position)
 			}
 			st.unreported[j.Key] = position{j.Ref, j.After}
 		}
 	}
-	s.Listen()
+	s.SetListenOnly()
 	s.KeepAlive()
 	s.SetDue(st.timerInterval())
 	return st.start(dst, p.format, st.currentPositions(s)), true
@@ -141,7 +141,7 @@ func (p protocol) Ended(s gateway.Session, dst []byte, key string, reason gatewa
 // may no longer listen or has stopped reading.
 func (p protocol) Due(s gateway.Session, do *gateway.Step) {
 	st := s.State().(*stream)
-	switch unread := s.Unread(); {
+	switch unread := s.UnreadFor(); {
 	case st.headers != nil:
 		do.Close = gateway.FirstPacketTimeout
 		return
@@ -149,7 +149,7 @@ func (p protocol) Due(s gateway.Session, do *gateway.Step) {
 		do.Close = gateway.Kicked
 		return
 	case unread == 0:
-		s.Heard() // The client has read everything, so it counts as alive.
+		s.ResetIdle() // The client has read everything, so it counts as alive.
 		do.Reply = append(do.Reply, p.ping()...)
 	case unread > maxUnreadTime:
 		do.Close = gateway.Slow

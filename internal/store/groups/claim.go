@@ -68,10 +68,10 @@ func (c *claimer) claimFrom(from int64, count int) (next int64, err error) {
 			return 0, err
 		}
 		if len(ids) >= autoClaimScanFactor*count {
-			next = p.Mid
+			next = p.ID
 			break
 		}
-		ids = append(ids, p.Mid)
+		ids = append(ids, p.ID)
 	}
 	for _, id := range ids {
 		if len(c.claimed)+len(c.dropped) >= count {
@@ -104,10 +104,10 @@ func (c *claimer) claimEntry(id int64) error {
 		return err
 	}
 	if !found {
-		p = message.Pending{Mid: id, Count: 1}
+		p = message.Pending{ID: id, Count: 1}
 	}
 	if c.JustID {
-		m = &message.Message{Key: c.Key, Mid: id}
+		m = &message.Message{Key: c.Key, ID: id}
 	}
 	if c.isFull = c.MaxBytes > 0 && c.bytes > 0 && c.bytes+len(m.Payload) > c.MaxBytes; c.isFull {
 		return nil

@@ -31,7 +31,7 @@ func (r Rules) DeleteConsumer(ctx context.Context, key, group, consumer string) 
 				return 0, err
 			}
 			if p.Consumer == consumer {
-				ids = append(ids, p.Mid)
+				ids = append(ids, p.ID)
 			}
 		}
 		if err := g.Tx.DropConsumer(consumer); err != nil {

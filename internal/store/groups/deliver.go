@@ -38,7 +38,7 @@ func (g *Group) advance(delivered []message.Message) {
 	}
 	p := &g.Position
 	before := p.Last
-	p.Last = delivered[n-1].Mid
+	p.Last = delivered[n-1].ID
 	switch {
 	case p.Last >= g.Key.Last:
 		p.Read = g.Key.Added
@@ -53,7 +53,7 @@ func (g *Group) advance(delivered []message.Message) {
 func (g *Group) addPending(consumer string, messages []message.Message) error {
 	entries := make([]message.Pending, len(messages))
 	for i := range messages {
-		entries[i] = message.Pending{Mid: messages[i].Mid, Consumer: consumer, Delivered: g.Now, Count: 1}
+		entries[i] = message.Pending{ID: messages[i].ID, Consumer: consumer, Delivered: g.Now, Count: 1}
 	}
 	return g.Tx.PutPending(entries...)
 }
@@ -70,10 +70,10 @@ func (r Rules) ReadPending(ctx context.Context, key, group, consumer string, aft
 			if err != nil {
 				return nil, err
 			}
-			if p.Mid == after || p.Consumer != consumer {
+			if p.ID == after || p.Consumer != consumer {
 				continue
 			}
-			d, err := g.readDelivery(key, p.Mid)
+			d, err := g.readDelivery(key, p.ID)
 			if err != nil {
 				return nil, err
 			}
@@ -97,7 +97,7 @@ func (r Rules) ReadPending(ctx context.Context, key, group, consumer string, aft
 func (g *Group) readDelivery(key string, id int64) (message.Delivery, error) {
 	m, err := g.Tx.Message(id)
 	if m == nil {
-		return message.Delivery{Message: message.Message{Key: key, Mid: id}, Gone: true}, err
+		return message.Delivery{Message: message.Message{Key: key, ID: id}, Gone: true}, err
 	}
 	return message.Delivery{Message: *m}, err
 }

@@ -27,24 +27,24 @@ func (tx *failingTx) call() error {
 }
 
 func (tx *failingTx) Messages(int64, int, int) ([]message.Message, error) {
-	return []message.Message{{Mid: 4}}, tx.call()
+	return []message.Message{{ID: 4}}, tx.call()
 }
 
 func (tx *failingTx) Message(id int64) (*message.Message, error) {
 	if err := tx.call(); err != nil || id != 2 {
 		return nil, err
 	}
-	return &message.Message{Mid: id}, nil
+	return &message.Message{ID: id}, nil
 }
 
 func (tx *failingTx) Pending(id int64) (message.Pending, bool, error) {
-	return message.Pending{Mid: id, Consumer: "c"}, true, tx.call()
+	return message.Pending{ID: id, Consumer: "c"}, true, tx.call()
 }
 
 func (tx *failingTx) ScanPending(int64) iter.Seq2[message.Pending, error] {
 	return func(yield func(message.Pending, error) bool) {
 		for id := int64(1); id <= 3; id++ {
-			if err := tx.call(); !yield(message.Pending{Mid: id, Consumer: "c"}, err) || err != nil {
+			if err := tx.call(); !yield(message.Pending{ID: id, Consumer: "c"}, err) || err != nil {
 				return
 			}
 		}

@@ -42,9 +42,9 @@ func (g *Group) summarizePending() (summary message.PendingSummary, byConsumer m
 			return summary, nil, err
 		}
 		if summary.Count == 0 {
-			summary.First = p.Mid
+			summary.First = p.ID
 		}
-		summary.Last = p.Mid
+		summary.Last = p.ID
 		summary.Count++
 		byConsumer[p.Consumer]++
 	}
@@ -55,7 +55,7 @@ func (g *Group) summarizePending() (summary message.PendingSummary, byConsumer m
 func (r Rules) PendingRange(ctx context.Context, key, group string, f message.PendingFilter) ([]message.Pending, error) {
 	return run(ctx, r, key, group, func(g *Group) (found []message.Pending, err error) {
 		for p, err := range g.Tx.ScanPending(f.From) {
-			if err != nil || p.Mid > f.To || len(found) >= f.Count {
+			if err != nil || p.ID > f.To || len(found) >= f.Count {
 				return found, err
 			}
 			if (f.Consumer == "" || p.Consumer == f.Consumer) && g.isIdle(&p, f.MinIdle) {
@@ -91,14 +91,14 @@ func (g *Group) dropOrphans(limit int) error {
 		if err != nil {
 			return err
 		}
-		m, err := g.Tx.Message(p.Mid)
+		m, err := g.Tx.Message(p.ID)
 		if err != nil {
 			return err
 		}
 		if m != nil {
 			continue
 		}
-		if ids = append(ids, p.Mid); len(ids) == limit {
+		if ids = append(ids, p.ID); len(ids) == limit {
 			break
 		}
 	}

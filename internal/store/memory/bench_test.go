@@ -28,8 +28,8 @@ func BenchmarkAppend(b *testing.B) {
 			now, last, payload := time.Now(), int64(0), make([]byte, 128)
 			entries := make([]store.Entry, 1)
 			add := func() {
-				m := message.Message{Key: "k", Mid: last + 4, Prev: last, Expires: now.Add(time.Hour), Payload: payload}
-				entries[0], last = store.Entry{Message: m, Trim: c.trim}, m.Mid
+				m := message.Message{Key: "k", ID: last + 4, Prev: last, Expires: now.Add(time.Hour), Payload: payload}
+				entries[0], last = store.Entry{Message: m, Trim: c.trim}, m.ID
 				if err := s.Append(context.Background(), entries)[0]; err != nil {
 					b.Fatal(err)
 				}
@@ -52,7 +52,7 @@ func BenchmarkAppend(b *testing.B) {
 func BenchmarkRange(b *testing.B) {
 	s, entries := memory.New(memory.Config{}), make([]store.Entry, 10_000)
 	for i := range entries {
-		entries[i].Message = message.Message{Key: "k", Mid: int64(4*i + 4), Prev: int64(4 * i), Expires: message.Never, Payload: make([]byte, 128)}
+		entries[i].Message = message.Message{Key: "k", ID: int64(4*i + 4), Prev: int64(4 * i), Expires: message.Never, Payload: make([]byte, 128)}
 	}
 	s.Append(context.Background(), entries)
 	b.ReportAllocs()

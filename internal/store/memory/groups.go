@@ -34,7 +34,7 @@ func (s *Store) CreateGroup(ctx context.Context, key, name string, last int64, c
 	if r.groups[name] != nil {
 		return message.ErrGroupExists
 	}
-	if limit := s.cfg.MaxDevicesPerKey; limit > 0 && len(r.groups) >= limit {
+	if limit := s.cfg.MaxGroupsPerKey; limit > 0 && len(r.groups) >= limit {
 		return message.ErrTooManyGroups
 	}
 	if r.groups == nil {
@@ -76,7 +76,7 @@ func (s *Store) GroupsOf(ctx context.Context, key string) (found []message.Group
 
 // countAfter counts the unexpired messages with an ID above id.
 func (r *record) countAfter(id int64, now time.Time) (n int64) {
-	for i := len(r.messages) - 1; i >= 0 && r.messages[i].Mid > id; i-- {
+	for i := len(r.messages) - 1; i >= 0 && r.messages[i].ID > id; i-- {
 		if r.messages[i].Expires.After(now) {
 			n++
 		}
@@ -110,7 +110,7 @@ func (s *Store) transact(ctx context.Context, key, name string, rule func(*group
 		s.tx = groupTx{data, r, now}
 		*g = groups.Group{
 			Tx: &s.tx, Key: r.info(), Now: now, Position: data.position,
-			MaxConsumers: s.cfg.MaxDevicesPerKey, MaxPending: s.cfg.MaxStoredPerKey,
+			MaxConsumers: s.cfg.MaxGroupsPerKey, MaxPending: s.cfg.MaxStoredPerKey,
 		}
 		if err := rule(g); err != nil {
 			return err
@@ -165,7 +165,7 @@ func (tx *groupTx) CountPending() (int, error) { return len(tx.pending), nil }
 
 func (tx *groupTx) PutPending(entries ...message.Pending) error {
 	for _, p := range entries {
-		if i, found := searchPending(tx.pending, p.Mid); found {
+		if i, found := searchPending(tx.pending, p.ID); found {
 			tx.pending[i] = p
 		} else {
 			tx.pending = slices.Insert(tx.pending, i, p)
@@ -204,5 +204,5 @@ func (tx *groupTx) DropConsumer(name string) error {
 // searchPending returns the index of the entry with the given ID, or the index at which to insert
 // it.
 func searchPending(entries []message.Pending, id int64) (i int, found bool) {
-	return slices.BinarySearchFunc(entries, id, func(p message.Pending, id int64) int { return cmp.Compare(p.Mid, id) })
+	return slices.BinarySearchFunc(entries, id, func(p message.Pending, id int64) int { return cmp.Compare(p.ID, id) })
 }

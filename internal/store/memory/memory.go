@@ -43,8 +43,8 @@ type Config struct {
 	// MaxStoredPerKey limits the messages of a key; 0 means no limit. Expired messages are dropped
 	// first, then the oldest.
 	MaxStoredPerKey int
-	// MaxDevicesPerKey limits the groups of a key and the consumers of a group; 0 means no limit.
-	MaxDevicesPerKey int
+	// MaxGroupsPerKey limits the groups of a key and the consumers of a group; 0 means no limit.
+	MaxGroupsPerKey int
 
 	MaxBytes int64 // MaxBytes is the memory use at which appends are refused. The default is 1 GiB.
 
@@ -128,11 +128,11 @@ func (s *Store) SetMaxStoredPerKey(n int) {
 	s.cfg.MaxStoredPerKey = n
 }
 
-// SetMaxDevicesPerKey changes Config.MaxDevicesPerKey. Existing groups and consumers stay.
-func (s *Store) SetMaxDevicesPerKey(n int) {
+// SetMaxGroupsPerKey changes Config.MaxGroupsPerKey. Existing groups and consumers stay.
+func (s *Store) SetMaxGroupsPerKey(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.cfg.MaxDevicesPerKey = n
+	s.cfg.MaxGroupsPerKey = n
 }
 
 // SetIdempotencyWindow changes Config.IdempotencyWindow for later appends.
@@ -158,7 +158,7 @@ func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 	for i := range entries {
 		e := &entries[i]
 		if results[i] = s.appendEntry(e, chainErr[e.Key], now); results[i] != nil && chainErr[e.Key] == nil {
-			chainErr[e.Key] = fmt.Errorf("append %d to %q, after one that was not stored: %w", e.Mid, e.Key, store.ErrOrder)
+			chainErr[e.Key] = fmt.Errorf("append %d to %q, after one that was not stored: %w", e.ID, e.Key, store.ErrOrder)
 		}
 	}
 	return results
@@ -169,7 +169,7 @@ func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 func (s *Store) appendEntry(e *store.Entry, chainErr error, now time.Time) error {
 	if e.Owner != nil {
 		if err := s.checkOwner(e.Key, e.Owner); err != nil {
-			return fmt.Errorf("append %d to %q: %w", e.Mid, e.Key, err)
+			return fmt.Errorf("append %d to %q: %w", e.ID, e.Key, err)
 		}
 	}
 	if len(e.IdemKey) == 0 {
@@ -177,11 +177,11 @@ func (s *Store) appendEntry(e *store.Entry, chainErr error, now time.Time) error
 	}
 	idem := idemID{e.Key, e.IdemHash()}
 	if first := s.idemKeys.find(idem, now); first != 0 {
-		return &store.DuplicateError{Mid: first}
+		return &store.DuplicateError{ID: first}
 	}
 	err := s.putEntry(e, now, chainErr)
 	if err == nil {
-		s.idemKeys.add(idem, e.Mid, now, s.cfg.IdempotencyWindow)
+		s.idemKeys.add(idem, e.ID, now, s.cfg.IdempotencyWindow)
 	}
 	return err
 }
@@ -202,8 +202,8 @@ func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
 			r.last = e.Prev
 		}
 	}
-	if e.Prev != store.AnyPrev && e.Prev != r.last || e.Mid <= r.last {
-		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.Mid, e.Prev, e.Key, r.last, store.ErrOrder)
+	if e.Prev != store.AnyPrev && e.Prev != r.last || e.ID <= r.last {
+		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.ID, e.Prev, e.Key, r.last, store.ErrOrder)
 	}
 	if e.Prev == store.AnyPrev {
 		e.Prev = r.last
@@ -213,7 +213,7 @@ func (s *Store) putEntry(e *store.Entry, now time.Time, chainErr error) error {
 	}
 	before := r.bytes
 	r.add(&e.Message)
-	r.last = e.Mid
+	r.last = e.ID
 	r.added++
 	s.table.setExists(r, true)
 	r.lastUsed = now // the ID may be far in the past, so it cannot serve as the time
@@ -259,7 +259,7 @@ func collect(messages iter.Seq[message.Message], limit, maxBytes int) (found []m
 func (r *record) between(from, to int64, reverse bool, now time.Time) iter.Seq[message.Message] {
 	return func(yield func(message.Message) bool) {
 		first, end := r.search(from), r.search(to)
-		if end < len(r.messages) && r.messages[end].Mid == to {
+		if end < len(r.messages) && r.messages[end].ID == to {
 			end++
 		}
 		for n := range max(0, end-first) {
@@ -295,7 +295,7 @@ func (s *Store) info(key string) store.Info {
 func (r *record) info() store.Info {
 	info := store.Info{Last: r.last, Length: len(r.messages), Added: r.added, Since: r.since, Exists: r.exists}
 	if len(r.messages) > 0 {
-		info.First = r.messages[0].Mid
+		info.First = r.messages[0].ID
 	}
 	return info
 }
@@ -309,7 +309,7 @@ func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (int, erro
 			r.groups = nil
 			return
 		}
-		r.dropIf(func(m *message.Message) bool { return slices.Contains(ids, m.Mid) })
+		r.dropIf(func(m *message.Message) bool { return slices.Contains(ids, m.ID) })
 	})
 }
 

@@ -33,7 +33,7 @@ func TestOldRecordsOwnersAndTokensExpire(t *testing.T) {
 	ctx, now := context.Background(), time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := memory.New(memory.Config{Now: func() time.Time { return now }})
 	add := func(key string, expires time.Time) {
-		e := store.Entry{Message: message.Message{Key: key, Mid: message.IDAt(now), Expires: expires}}
+		e := store.Entry{Message: message.Message{Key: key, ID: message.IDAt(now), Expires: expires}}
 		if err := s.Append(ctx, []store.Entry{e})[0]; err != nil {
 			t.Fatalf("Append to %s: %v", key, err)
 		}
@@ -87,7 +87,7 @@ func TestMemoryIsLimited(t *testing.T) {
 			before, keys := heapBytes(), 0
 			push := func() error {
 				keys++
-				m := message.Message{Key: fmt.Sprint("user", keys), Mid: message.IDAt(now), Expires: now.Add(time.Minute), Payload: make([]byte, size)}
+				m := message.Message{Key: fmt.Sprint("user", keys), ID: message.IDAt(now), Expires: now.Add(time.Minute), Payload: make([]byte, size)}
 				return s.Append(t.Context(), []store.Entry{{Message: m, IdemKey: []byte("x")}})[0]
 			}
 			var err error
@@ -125,7 +125,7 @@ func TestLowerLimitFreesFullStore(t *testing.T) {
 	id := message.IDAt(time.Now())
 	push := func(key string, prev int64) error {
 		id++
-		m := message.Message{Key: key, Mid: id, Prev: prev, Expires: message.Never, Payload: make([]byte, 10_000)}
+		m := message.Message{Key: key, ID: id, Prev: prev, Expires: message.Never, Payload: make([]byte, 10_000)}
 		return s.Append(t.Context(), []store.Entry{{Message: m}})[0]
 	}
 	for last, i := int64(0), 0; i < 50; i++ {
@@ -153,7 +153,7 @@ func TestFullStoreDropsEmptyRecords(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	s := memory.New(memory.Config{MaxBytes: 1 << 20, Now: func() time.Time { return now }})
 	push := func(key string, prev int64) error {
-		m := message.Message{Key: key, Mid: message.IDAt(now), Prev: prev, Expires: now.Add(time.Minute)}
+		m := message.Message{Key: key, ID: message.IDAt(now), Prev: prev, Expires: now.Add(time.Minute)}
 		return s.Append(t.Context(), []store.Entry{{Message: m}})[0]
 	}
 	first := message.IDAt(now)

@@ -54,7 +54,7 @@ func (k *messageList) dropOldest(keep int) { k.dropFirst(max(0, len(k.messages)-
 
 // dropBelow drops the messages with an ID below id.
 func (k *messageList) dropBelow(id int64) {
-	if len(k.messages) > 0 && k.messages[0].Mid < id {
+	if len(k.messages) > 0 && k.messages[0].ID < id {
 		k.dropFirst(k.search(id))
 	}
 }
@@ -136,7 +136,7 @@ func (k *messageList) limitTo(n int, now time.Time) {
 
 // search returns the index of the first message with an ID of at least id.
 func (k *messageList) search(id int64) int {
-	i, _ := slices.BinarySearchFunc(k.messages, id, func(m message.Message, id int64) int { return cmp.Compare(m.Mid, id) })
+	i, _ := slices.BinarySearchFunc(k.messages, id, func(m message.Message, id int64) int { return cmp.Compare(m.ID, id) })
 	return i
 }
 

@@ -28,8 +28,8 @@ func TestFullKeyDropsExpiredThenOldest(t *testing.T) {
 		last := int64(0)
 		for range 5000 {
 			now = now.Add(time.Duration(rng.IntN(3)) * time.Second)
-			m := message.Message{Key: "k", Mid: last + 4, Prev: last, Expires: now.Add(100*time.Second + time.Duration(rng.IntN(spread+1))*time.Second), Payload: []byte{}}
-			last = m.Mid
+			m := message.Message{Key: "k", ID: last + 4, Prev: last, Expires: now.Add(100*time.Second + time.Duration(rng.IntN(spread+1))*time.Second), Payload: []byte{}}
+			last = m.ID
 			if err := s.Append(ctx, []store.Entry{{Message: m}})[0]; err != nil {
 				t.Fatalf("Append: %v", err)
 			}
@@ -41,7 +41,7 @@ func TestFullKeyDropsExpiredThenOldest(t *testing.T) {
 			case 0:
 				deleted := last - 4*rng.Int64N(2*full)
 				s.Delete(ctx, "k", deleted)
-				model = slices.DeleteFunc(model, func(m message.Message) bool { return m.Mid == deleted })
+				model = slices.DeleteFunc(model, func(m message.Message) bool { return m.ID == deleted })
 			case 1:
 				keep := rng.IntN(2 * full)
 				s.Trim(ctx, "k", keep, 0)
@@ -50,7 +50,7 @@ func TestFullKeyDropsExpiredThenOldest(t *testing.T) {
 			}
 			want := slices.DeleteFunc(slices.Clone(model), expired)
 			got, err := s.Range(ctx, "k", 0, math.MaxInt64, false, 0, 0)
-			if err != nil || !slices.EqualFunc(got, want, func(a, b message.Message) bool { return a.Mid == b.Mid }) {
+			if err != nil || !slices.EqualFunc(got, want, func(a, b message.Message) bool { return a.ID == b.ID }) {
 				t.Fatalf("lifetimes that differ by %ds: Range = %v, %v, want %v", spread, idsOf(got), err, idsOf(want))
 			}
 		}
@@ -59,7 +59,7 @@ func TestFullKeyDropsExpiredThenOldest(t *testing.T) {
 
 func idsOf(messages []message.Message) (ids []int64) {
 	for _, m := range messages {
-		ids = append(ids, m.Mid)
+		ids = append(ids, m.ID)
 	}
 	return ids
 }
@@ -70,8 +70,8 @@ func TestTrimReleasesMemory(t *testing.T) {
 	s := memory.New(memory.Config{})
 	before := heapBytes()
 	for range 50_000 {
-		e := store.Entry{Message: message.Message{Key: "k", Mid: last + 4, Prev: last, Expires: message.Never, Payload: make([]byte, 1000)}}
-		if last = e.Mid; last > 4*40_000 {
+		e := store.Entry{Message: message.Message{Key: "k", ID: last + 4, Prev: last, Expires: message.Never, Payload: make([]byte, 1000)}}
+		if last = e.ID; last > 4*40_000 {
 			e.Trim.Keep = 10
 		}
 		if err := s.Append(ctx, []store.Entry{e})[0]; err != nil {

@@ -46,7 +46,7 @@ func (s *Store) appendBatch(ctx context.Context, entries []store.Entry) []error 
 				return err
 			}
 			if results[i] != nil && chainErr[e.Key] == nil {
-				chainErr[e.Key] = fmt.Errorf("append %d to %q, after one that was not stored: %w", e.Mid, e.Key, store.ErrOrder)
+				chainErr[e.Key] = fmt.Errorf("append %d to %q, after one that was not stored: %w", e.ID, e.Key, store.ErrOrder)
 			}
 		}
 		return nil
@@ -71,7 +71,7 @@ func (s *Store) appendEntry(c *commit, e *store.Entry, chainErr error) (result, 
 		return nil, err
 	}
 	if first != 0 {
-		return &store.DuplicateError{Mid: first}, nil
+		return &store.DuplicateError{ID: first}, nil
 	}
 	if result, err = s.putEntry(c, e, chainErr); result != nil || err != nil {
 		return result, err
@@ -89,22 +89,22 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 	if err != nil {
 		return nil, err
 	}
-	if e.Prev != r.last || e.Mid <= r.last {
-		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.Mid, e.Prev, e.Key, r.last, store.ErrOrder), nil
+	if e.Prev != r.last || e.ID <= r.last {
+		return fmt.Errorf("append %d after %d to %q, whose last is %d: %w", e.ID, e.Prev, e.Key, r.last, store.ErrOrder), nil
 	}
 	if err := c.enforceLimit(r, messageLimit(s.maxStored.Load(), int64(e.Trim.Keep))); err != nil {
 		return nil, err
 	}
 	if r.count == 0 {
-		r.first = e.Mid
+		r.first = e.ID
 	}
-	r.last = e.Mid
+	r.last = e.ID
 	r.count++
 	r.added++
 	r.exists = 1
 	// A record is kept for 30 days after the time of its last ID. A caller may choose an old ID, so
 	// in that case the time of the append is recorded too.
-	if e.Mid < message.IDAt(c.now.Add(-lastUsedPrecision)) {
+	if e.ID < message.IDAt(c.now.Add(-lastUsedPrecision)) {
 		r.lastUsed = c.now.UnixMilli()
 	}
 	r.earliest = min(r.earliest, e.Expires.UnixMilli())
@@ -145,7 +145,7 @@ func (c *commit) putMessage(key string, m *message.Message) error {
 	var buf [maxMessageHeader]byte
 	header := appendHeader(buf[:0], m)
 	o := c.batch.SetDeferred(keyedLen(key)+idLen, len(header)+len(m.Payload))
-	appendMessageKey(o.Key[:0], key, m.Mid)
+	appendMessageKey(o.Key[:0], key, m.ID)
 	copy(o.Value[copy(o.Value, header):], m.Payload)
 	return o.Finish()
 }

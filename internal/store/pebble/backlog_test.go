@@ -44,7 +44,7 @@ func (r *roundAppender) append(t *testing.T, s store.Store) {
 	id := message.NextID(time.Now(), prev)
 	entries := make([]store.Entry, len(r.keys))
 	for i, key := range r.keys {
-		entries[i].Message = message.Message{Key: key, Mid: id, Prev: prev, Expires: message.Never, Payload: []byte(key)}
+		entries[i].Message = message.Message{Key: key, ID: id, Prev: prev, Expires: message.Never, Payload: []byte(key)}
 	}
 	for i, err := range s.Append(t.Context(), entries) {
 		if err != nil {
@@ -60,7 +60,7 @@ func (r *roundAppender) check(t *testing.T, when string, s store.Store, maxStore
 	want := r.ids[max(len(r.ids)-maxStored, 0):]
 	for _, key := range r.keys {
 		got, err := s.Range(t.Context(), key, 0, math.MaxInt64, false, 0, 0)
-		same := func(m message.Message, id int64) bool { return m.Mid == id && string(m.Payload) == key }
+		same := func(m message.Message, id int64) bool { return m.ID == id && string(m.Payload) == key }
 		if err != nil || !slices.EqualFunc(got, want, same) {
 			t.Fatalf("%s: Range(%s) = %v, %v, want the IDs %v", when, key, got, err, want)
 		}

@@ -53,8 +53,8 @@ func publish(b *testing.B, s *pebble.Store, left *atomic.Int64, p, keys, message
 		now := time.Now()
 		for i := range entries {
 			k := i % keys
-			m := message.Message{Key: fmt.Sprint("publisher ", p, " key ", k), Mid: message.NextID(now, last[k]), Prev: last[k], Expires: now.Add(time.Hour), Payload: payload}
-			last[k] = m.Mid
+			m := message.Message{Key: fmt.Sprint("publisher ", p, " key ", k), ID: message.NextID(now, last[k]), Prev: last[k], Expires: now.Add(time.Hour), Payload: payload}
+			last[k] = m.ID
 			entries[i] = store.Entry{Message: m}
 		}
 		for _, err := range s.Append(context.Background(), entries) {
@@ -124,7 +124,7 @@ func consume(b *testing.B, s *pebble.Store, key string, count int, ack bool) {
 		}
 		ids := make([]int64, len(found))
 		for i := range found {
-			ids[i] = found[i].Mid
+			ids[i] = found[i].ID
 		}
 		if !ack {
 			continue
@@ -185,8 +185,8 @@ func openFilled(b *testing.B, dir string, messages, keys int) *pebble.Store {
 			for n := left.Add(1) - 1; n < int64(keys); n = left.Add(1) - 1 {
 				entries, last := make([]store.Entry, messages), int64(0)
 				for i := range entries {
-					m := message.Message{Key: keyName(int(n)), Mid: message.NextID(now, last), Prev: last, Expires: now.Add(time.Hour), Payload: payload}
-					entries[i], last = store.Entry{Message: m}, m.Mid
+					m := message.Message{Key: keyName(int(n)), ID: message.NextID(now, last), Prev: last, Expires: now.Add(time.Hour), Payload: payload}
+					entries[i], last = store.Entry{Message: m}, m.ID
 				}
 				for _, err := range s.Append(context.Background(), entries) {
 					if err != nil {

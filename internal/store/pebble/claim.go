@@ -110,7 +110,7 @@ func (f *candidateCollector) add(ctx context.Context, id int64, p *pendingEntry)
 			return true, nil
 		}
 		if f.claim.JustID {
-			m = &message.Message{Key: f.g.key, Mid: id}
+			m = &message.Message{Key: f.g.key, ID: id}
 		}
 		if f.claim.MaxBytes > 0 && f.bytes > 0 && f.bytes+len(m.Payload) > f.claim.MaxBytes {
 			return false, nil

@@ -169,7 +169,7 @@ func (s *Store) PendingRange(ctx context.Context, key, name string, f message.Pe
 		err := g.scanPending(in.db, f.From, f.To, func(id int64, p pendingEntry, consumer []byte) bool {
 			if (f.Consumer == "" || f.Consumer == string(consumer)) && p.isIdle(now, f.MinIdle) {
 				found = append(found, message.Pending{
-					Mid: id, Consumer: string(consumer), Delivered: time.UnixMilli(p.delivered), Count: p.count,
+					ID: id, Consumer: string(consumer), Delivered: time.UnixMilli(p.delivered), Count: p.count,
 				})
 			}
 			return len(found) < f.Count

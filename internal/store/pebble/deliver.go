@@ -60,7 +60,7 @@ func (s *Store) tryReadGroup(ctx context.Context, q *message.GroupRead, ahead in
 func selectMessages(messages []message.Message, after int64, count, maxBytes int) []message.Message {
 	first, bytes := 0, 0
 	for i := range messages {
-		if messages[i].Mid <= after {
+		if messages[i].ID <= after {
 			first = i + 1
 			continue
 		}
@@ -78,18 +78,18 @@ func (s *Store) deliver(c *commit, r *record, g *group, q *message.GroupRead, me
 		return nil
 	}
 	before := g.last
-	g.last, g.changed = messages[len(messages)-1].Mid, true
+	g.last, g.changed = messages[len(messages)-1].ID, true
 	r.updateReadCount(g, before, int64(len(messages)))
 	if q.NoAck {
 		return nil
 	}
 	p := pendingEntry{delivered: c.now.UnixMilli(), count: 1, consumer: q.Consumer}
 	for i := range messages {
-		existing, err := c.getPending(g, messages[i].Mid)
+		existing, err := c.getPending(g, messages[i].ID)
 		if err != nil {
 			return err
 		}
-		if err := c.putPending(g, messages[i].Mid, &p, existing != nil); err != nil {
+		if err := c.putPending(g, messages[i].ID, &p, existing != nil); err != nil {
 			return err
 		}
 	}
@@ -181,7 +181,7 @@ func (in *instance) readPendingOf(ctx context.Context, g *group, consumer string
 		if m, readErr = in.message(ctx, g.key, id, now); readErr != nil {
 			return false
 		}
-		d := message.Delivery{Message: message.Message{Key: g.key, Mid: id}, Gone: m == nil}
+		d := message.Delivery{Message: message.Message{Key: g.key, ID: id}, Gone: m == nil}
 		if m != nil {
 			d.Message = *m
 		}
@@ -201,7 +201,7 @@ func (in *instance) readPendingOf(ctx context.Context, g *group, consumer string
 // delivery time and count of those whose messages still exist.
 func (c *commit) redeliver(g *group, consumer string, deliveries []message.Delivery) (found []message.Delivery, err error) {
 	for _, d := range deliveries {
-		p, err := c.getPending(g, d.Mid)
+		p, err := c.getPending(g, d.ID)
 		if err != nil {
 			return nil, err
 		}
@@ -214,7 +214,7 @@ func (c *commit) redeliver(g *group, consumer string, deliveries []message.Deliv
 		}
 		p.delivered = c.now.UnixMilli()
 		p.count++
-		if err := c.putPending(g, d.Mid, p, true); err != nil {
+		if err := c.putPending(g, d.ID, p, true); err != nil {
 			return nil, err
 		}
 	}

@@ -218,7 +218,7 @@ func TestHangingDisk(t *testing.T) {
 func appendWithTimeout(s store.Store, key string, d time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
-	e := store.Entry{Message: message.Message{Key: key, Mid: 4, Expires: message.Never}}
+	e := store.Entry{Message: message.Message{Key: key, ID: 4, Expires: message.Never}}
 	return s.Append(ctx, []store.Entry{e})[0]
 }
 

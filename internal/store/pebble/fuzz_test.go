@@ -35,7 +35,7 @@ func FuzzJournal(f *testing.F) {
 		f.Fatal(err)
 	}
 	for id := int64(4); id < 40; id += 4 {
-		m := message.Message{Key: "k", Mid: id, Prev: id - 4, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}
+		m := message.Message{Key: "k", ID: id, Prev: id - 4, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}
 		e := store.Entry{Message: m, IdemKey: []byte{byte(id)}}
 		if err := s.Append(f.Context(), []store.Entry{e})[0]; err != nil {
 			f.Fatal(err)

@@ -52,13 +52,13 @@ func (d *groupClient) createGroup(t *testing.T, s store.Groups) {
 func (d *groupClient) step(s *pebble.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	e := store.Entry{Message: message.Message{Key: d.key, Mid: message.NextID(time.Now(), d.last), Prev: d.last, Expires: message.Never, Payload: payload}}
+	e := store.Entry{Message: message.Message{Key: d.key, ID: message.NextID(time.Now(), d.last), Prev: d.last, Expires: message.Never, Payload: payload}}
 	err := s.Append(ctx, []store.Entry{e})[0]
 	if err == nil {
 		d.mu.Lock()
-		d.stored = append(d.stored, e.Mid)
+		d.stored = append(d.stored, e.ID)
 		d.mu.Unlock()
-		d.last = e.Mid
+		d.last = e.ID
 	} else if info, err := s.Info(ctx, d.key); err == nil {
 		d.last = info.Last
 	}
@@ -86,9 +86,9 @@ func (d *groupClient) ack(ctx context.Context, s store.Groups, found []message.M
 	var ids []int64
 	d.mu.Lock()
 	for _, m := range found {
-		if d.rng.IntN(3) > 0 && !d.ackAttempts[m.Mid] {
-			ids = append(ids, m.Mid)
-			d.ackAttempts[m.Mid] = false
+		if d.rng.IntN(3) > 0 && !d.ackAttempts[m.ID] {
+			ids = append(ids, m.ID)
+			d.ackAttempts[m.ID] = false
 		}
 	}
 	d.mu.Unlock()
@@ -157,9 +157,9 @@ func (d *groupClient) drain(t *testing.T, when string, s *pebble.Store) map[int6
 		t.Fatalf("%s: ReadPending: %v", when, err)
 	}
 	for _, p := range pending {
-		add(p.Mid)
+		add(p.ID)
 		if p.Gone || len(p.Payload) != len(payload) {
-			t.Errorf("%s: %s: %d is pending, gone %v, with %d bytes", when, d.key, p.Mid, p.Gone, len(p.Payload))
+			t.Errorf("%s: %s: %d is pending, gone %v, with %d bytes", when, d.key, p.ID, p.Gone, len(p.Payload))
 		}
 	}
 	undelivered, err := s.ReadGroup(ctx, message.GroupRead{Key: d.key, Group: "g", Consumer: "c"})
@@ -167,7 +167,7 @@ func (d *groupClient) drain(t *testing.T, when string, s *pebble.Store) map[int6
 		t.Fatalf("%s: ReadGroup: %v", when, err)
 	}
 	for _, m := range undelivered {
-		add(m.Mid)
+		add(m.ID)
 	}
 	groups, err := s.GroupsOf(ctx, d.key)
 	if err != nil || len(groups) != 1 || groups[0].Pending != len(delivered) || groups[0].Lag != 0 || groups[0].Consumers != 1 {
@@ -318,7 +318,7 @@ func TestIdleGroupsUseNoMemory(t *testing.T) {
 	skipWithRaceDetector(t)
 	const keys, few, many = 500, 2, 12 // The constants few and many are numbers of groups per key.
 	s := mustOpen(t, pebble.Config{Dir: t.TempDir(), CacheBytes: 1 << 20, MemTableBytes: 256 << 10})
-	e := store.Entry{Message: message.Message{Mid: 4, Expires: message.Never}}
+	e := store.Entry{Message: message.Message{ID: 4, Expires: message.Never}}
 	for k := range keys {
 		e.Key = keyName(k)
 		if err := s.Append(t.Context(), []store.Entry{e})[0]; err != nil {

@@ -33,7 +33,7 @@ func mustFill(t *testing.T, s store.Store, name string, keys int, expires time.T
 	for first := 0; first < keys; first += page {
 		entries := make([]store.Entry, min(page, keys-first))
 		for i := range entries {
-			entries[i].Message = message.Message{Key: fmt.Sprintf("%s%07d", name, first+i), Mid: 4, Expires: expires}
+			entries[i].Message = message.Message{Key: fmt.Sprintf("%s%07d", name, first+i), ID: 4, Expires: expires}
 		}
 		for i, err := range s.Append(t.Context(), entries) {
 			if err != nil {
@@ -75,7 +75,7 @@ func TestSweeperKeepsUpWithShortLivedMessages(t *testing.T) {
 			for range each {
 				id := message.NextID(time.Now(), last[i])
 				entries = append(entries, store.Entry{Message: message.Message{
-					Key: fmt.Sprint("busy", i), Mid: id, Prev: last[i], Expires: time.Now().Add(time.Millisecond), Payload: make([]byte, 100),
+					Key: fmt.Sprint("busy", i), ID: id, Prev: last[i], Expires: time.Now().Add(time.Millisecond), Payload: make([]byte, 100),
 				}})
 				last[i] = id
 			}
@@ -185,7 +185,7 @@ func TestCompactionsRunConcurrently(t *testing.T) {
 	go func() {
 		var err error
 		for id := int64(4); err == nil && ctx.Err() == nil; id += 4 {
-			m := message.Message{Key: "k", Mid: id, Prev: id - 4, Expires: message.Never, Payload: make([]byte, 8<<10)}
+			m := message.Message{Key: "k", ID: id, Prev: id - 4, Expires: message.Never, Payload: make([]byte, 8<<10)}
 			err = s.Append(ctx, []store.Entry{{Message: m}})[0]
 		}
 	}()

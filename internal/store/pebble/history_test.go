@@ -65,7 +65,7 @@ func (h *history) append(k *keyHistory, s store.Store) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	id := h.id.Add(message.IDStep)
-	e := store.Entry{Message: message.Message{Key: k.name, Mid: id, Prev: k.last, Expires: message.Never, Payload: payload}}
+	e := store.Entry{Message: message.Message{Key: k.name, ID: id, Prev: k.last, Expires: message.Never, Payload: payload}}
 	err := s.Append(ctx, []store.Entry{e})[0]
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -93,7 +93,7 @@ func (h *history) append(k *keyHistory, s store.Store) error {
 // tryAppend appends one message and returns its error.
 func (h *history) tryAppend(t *testing.T, s store.Store) error {
 	t.Helper()
-	e := store.Entry{Message: message.Message{Key: "refused", Mid: h.id.Add(message.IDStep), Expires: message.Never}}
+	e := store.Entry{Message: message.Message{Key: "refused", ID: h.id.Add(message.IDStep), Expires: message.Never}}
 	return s.Append(context.Background(), []store.Entry{e})[0]
 }
 
@@ -134,22 +134,22 @@ func (k *keyHistory) check(t *testing.T, when string, got []message.Message, max
 	t.Helper()
 	present := map[int64]bool{}
 	for i, m := range got {
-		present[m.Mid] = true
-		if err := k.refused[m.Mid]; err != nil {
-			t.Errorf("%s: %s has %d, whose Append failed with %v", when, k.name, m.Mid, err)
+		present[m.ID] = true
+		if err := k.refused[m.ID]; err != nil {
+			t.Errorf("%s: %s has %d, whose Append failed with %v", when, k.name, m.ID, err)
 		}
-		if i > 0 && m.Prev != got[i-1].Mid {
-			t.Errorf("%s: %s has %d after %d, but its Prev is %d", when, k.name, m.Mid, got[i-1].Mid, m.Prev)
+		if i > 0 && m.Prev != got[i-1].ID {
+			t.Errorf("%s: %s has %d after %d, but its Prev is %d", when, k.name, m.ID, got[i-1].ID, m.Prev)
 		}
 		if len(m.Payload) != len(payload) {
-			t.Errorf("%s: %s has %d with %d bytes, want %d", when, k.name, m.Mid, len(m.Payload), len(payload))
+			t.Errorf("%s: %s has %d with %d bytes, want %d", when, k.name, m.ID, len(m.Payload), len(payload))
 		}
 	}
 	if len(got) > maxStored {
 		t.Errorf("%s: %s has %d messages, the cap is %d", when, k.name, len(got), maxStored)
 	}
 	for i, id := range k.acked {
-		if !present[id] && (len(got) < maxStored || id > got[0].Mid) {
+		if !present[id] && (len(got) < maxStored || id > got[0].ID) {
 			t.Errorf("%s: %s lost %d, acknowledgement %d of %d", when, k.name, id, i, len(k.acked))
 		}
 	}

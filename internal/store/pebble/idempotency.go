@@ -127,7 +127,7 @@ func (c *commit) putIdemKey(e *store.Entry, hash store.IdemHash, window int64) e
 	if err != nil {
 		return err
 	}
-	value := binary.AppendVarint(binary.AppendVarint(nil, e.Mid), c.now.UnixMilli()+window)
+	value := binary.AppendVarint(binary.AppendVarint(nil, e.ID), c.now.UnixMilli()+window)
 	return c.put(g.name(e.Key, hash), value)
 }
 

@@ -99,7 +99,7 @@ func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 // loadGenerations loads the generations of idempotency keys.
 func (in *instance) loadGenerations() error {
 	all, err := findGenerations(in.db)
-	if len(all) > 0 && !promise.Memory.IsKept() {
+	if len(all) > 0 && !promise.IdempotencyAfterRestart.IsKept() {
 		last := all[len(all)-1]
 		// Use an empty generation, so that all idempotency keys are forgotten.
 		all = []generation{{number: last.number + 1, window: last.window}}

@@ -305,7 +305,7 @@ func (j *journal) write(durable bool, batches ...[]byte) {
 	binary.LittleEndian.PutUint32(b, uint32(len(b)-recordHeaderSize))
 	binary.LittleEndian.PutUint32(b[4:], checksum(j.number, b[recordHeaderSize:]))
 	_, _ = j.file.Write(b)
-	if j.size += int64(len(b)); durable && promise.Sync.IsKept() {
+	if j.size += int64(len(b)); durable && promise.Durability.IsKept() {
 		_ = j.file.SyncData()
 	}
 	if j.buf = b; cap(b) > maxSpareRecordBytes {

@@ -152,7 +152,7 @@ func TestRecordsOfManyKeys(t *testing.T) {
 		for _, i := range rng.Perm(keys)[:keys/2] {
 			key := fmt.Sprint("key", i)
 			id += message.IDStep
-			entries = append(entries, store.Entry{Message: message.Message{Key: key, Mid: id, Prev: want[key].Last, Expires: message.Never}})
+			entries = append(entries, store.Entry{Message: message.Message{Key: key, ID: id, Prev: want[key].Last, Expires: message.Never}})
 			info := want[key]
 			if info.First == 0 {
 				info.First = id
@@ -223,7 +223,7 @@ func TestUnsyncedDeliveriesAreAtomicAfterCrash(t *testing.T) {
 		}
 		last := int64(0)
 		if len(listed) > 0 {
-			last = listed[len(listed)-1].Mid
+			last = listed[len(listed)-1].ID
 		}
 		if sum.Count != len(listed) || groups[0].Last != last {
 			t.Fatalf("after %d messages were delivered and a crash %d are pending, of which %d are listed, up to %d; the group is at %d", i*10, sum.Count, len(listed), last, groups[0].Last)

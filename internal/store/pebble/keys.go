@@ -181,7 +181,7 @@ func decodeMessage(id int64, b []byte) (message.Message, error) {
 	var expires, prev, gid, form int64
 	payload, err := readVarints(b, &expires, &prev, &gid, &form)
 	return message.Message{
-		Mid: id, Prev: prev, GID: int(gid), Form: message.Form(form),
+		ID: id, Prev: prev, GID: int(gid), Form: message.Form(form),
 		Expires: time.UnixMilli(expires), Payload: payload,
 	}, err
 }

@@ -29,8 +29,8 @@ type Config struct {
 	// MaxStoredPerKey limits the messages of a key. Expired messages are removed first, then the
 	// oldest. Zero means no limit.
 	MaxStoredPerKey int
-	// MaxDevicesPerKey limits the groups per key and the consumers per group; 0 means no limit.
-	MaxDevicesPerKey int
+	// MaxGroupsPerKey limits the groups per key and the consumers per group; 0 means no limit.
+	MaxGroupsPerKey int
 	// MinFreeBytes is the free disk space below which new data is refused. Zero disables the check.
 	MinFreeBytes int64
 
@@ -128,7 +128,7 @@ func Open(cfg Config) (*Store, error) {
 	s := &Store{cfg: cfg, lock: lock, ops: make(chan *op), commitLock: make(chan struct{}, 1), stop: make(chan struct{}), cache: map[string]*record{}}
 	s.db.Store(in)
 	s.SetMaxStoredPerKey(cfg.MaxStoredPerKey)
-	s.SetMaxDevicesPerKey(cfg.MaxDevicesPerKey)
+	s.SetMaxGroupsPerKey(cfg.MaxGroupsPerKey)
 	s.SetIdempotencyWindow(cfg.IdempotencyWindow)
 	s.checkSpace()
 	s.running.Go(s.runCommitter)
@@ -149,9 +149,9 @@ func (s *Store) SetMaxStoredPerKey(n int) {
 	s.limitChanged.Store(true)
 }
 
-// SetMaxDevicesPerKey changes Config.MaxDevicesPerKey. Existing groups and consumers are kept even
+// SetMaxGroupsPerKey changes Config.MaxGroupsPerKey. Existing groups and consumers are kept even
 // if they exceed n.
-func (s *Store) SetMaxDevicesPerKey(n int) { s.maxGroups.Store(int64(n)) }
+func (s *Store) SetMaxGroupsPerKey(n int) { s.maxGroups.Store(int64(n)) }
 
 // Close rejects new operations, finishes the commit in progress, and waits for the store's
 // goroutines to exit.

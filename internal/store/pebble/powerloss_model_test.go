@@ -80,7 +80,7 @@ type pushModel struct {
 	expire    time.Duration
 	minExpiry int64
 	trim      message.Trim
-	ids       message.Span
+	ids       message.IDRange
 	idem      string // idempotency key; "": none
 }
 
@@ -257,7 +257,7 @@ func (s *keyState) push(p pushModel, id int64) {
 // checkDuplicate reports whether p is a duplicate, and checks that the receipt r agrees.
 func (s *keyState) checkDuplicate(p pushModel, r message.Receipt) bool {
 	first, isDuplicate := s.idem[p.idem]
-	if isDuplicate != r.Duplicate || isDuplicate && first != 0 && first != r.Mid {
+	if isDuplicate != r.Duplicate || isDuplicate && first != 0 && first != r.ID {
 		s.model.t.Errorf("a push to %s with the idempotency key %q, which was stored as %d (%v), got the receipt %+v", s.key.name, p.idem, first, isDuplicate, r)
 	}
 	return isDuplicate
@@ -398,7 +398,7 @@ func (key *keyModel) checkNotEmitted(n int) error {
 		}
 		for i, p := range key.inProgress.push {
 			if i >= n && p.payload == string(m.Payload) {
-				return fmt.Errorf("%d was emitted, but is not stored", m.Mid)
+				return fmt.Errorf("%d was emitted, but is not stored", m.ID)
 			}
 		}
 	}
@@ -417,8 +417,8 @@ func (s *keyState) accept(f *storedState, highest int64) error {
 	if s.last >= 0 && f.info.Last != s.last || f.info.Last < s.minLast {
 		return fmt.Errorf("last is %d, want %d, or at least %d", f.info.Last, s.last, s.minLast)
 	}
-	if n := len(f.messages); n > 0 && f.info.Last < f.messages[n-1].Mid {
-		return fmt.Errorf("last is %d, below the message %d", f.info.Last, f.messages[n-1].Mid)
+	if n := len(f.messages); n > 0 && f.info.Last < f.messages[n-1].ID {
+		return fmt.Errorf("last is %d, below the message %d", f.info.Last, f.messages[n-1].ID)
 	}
 	if !s.key.expiring && f.info.Stored != len(f.messages) {
 		return fmt.Errorf("the record has %d messages, there are %d", f.info.Stored, len(f.messages))
@@ -441,8 +441,8 @@ func (s *keyState) acceptMessages(got []message.Message, highest int64) error {
 			present = append(present, m) // the message may reappear if the clock is set back
 			continue
 		}
-		if m.id != 0 && m.id != got[0].Mid {
-			return fmt.Errorf("%.20q was %d, and is %d", m.payload, m.id, got[0].Mid)
+		if m.id != 0 && m.id != got[0].ID {
+			return fmt.Errorf("%.20q was %d, and is %d", m.payload, m.id, got[0].ID)
 		}
 		if m.prev == prevBefore {
 			m.prev = before
@@ -450,7 +450,7 @@ func (s *keyState) acceptMessages(got []message.Message, highest int64) error {
 		if m.prev >= 0 && m.prev != got[0].Prev {
 			return fmt.Errorf("%.20q has prev %d, want %d", m.payload, got[0].Prev, m.prev)
 		}
-		m.id, m.prev, before = got[0].Mid, got[0].Prev, got[0].Mid
+		m.id, m.prev, before = got[0].ID, got[0].Prev, got[0].ID
 		present = append(present, m)
 		got = got[1:]
 	}
@@ -465,7 +465,7 @@ func describeFirst(messages []message.Message) string {
 	if len(messages) == 0 {
 		return "nothing"
 	}
-	return fmt.Sprintf("%.20q (%d)", messages[0].Payload, messages[0].Mid)
+	return fmt.Sprintf("%.20q (%d)", messages[0].Payload, messages[0].ID)
 }
 
 func (s *keyState) acceptGroups(f *storedState) error {
@@ -491,12 +491,12 @@ func (model *groupModel) accept(s *keyState, g *message.Group, f *storedState) e
 	}
 	pending := map[int64]bool{}
 	for _, p := range listed {
-		pending[p.Mid] = true
+		pending[p.ID] = true
 		switch {
-		case model.acked[p.Mid]:
-			return fmt.Errorf("%d was acknowledged, and is pending", p.Mid)
-		case p.Mid > g.Last:
-			return fmt.Errorf("%d is pending, and the group is at %d", p.Mid, g.Last)
+		case model.acked[p.ID]:
+			return fmt.Errorf("%d was acknowledged, and is pending", p.ID)
+		case p.ID > g.Last:
+			return fmt.Errorf("%d is pending, and the group is at %d", p.ID, g.Last)
 		}
 	}
 	for id := range model.acked {

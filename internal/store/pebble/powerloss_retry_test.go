@@ -177,10 +177,10 @@ func (w *retryPublisher) push(hub *channel.Hub) {
 			continue
 		}
 		name := string(p.IdemKey)
-		if id, again := w.ackedIDs[name]; again && (id != r.Mid || !r.Duplicate) {
+		if id, again := w.ackedIDs[name]; again && (id != r.ID || !r.Duplicate) {
 			w.machine.t.Errorf("%s was stored as %d, but a retry got the receipt %+v", name, id, r)
 		}
-		w.ackedIDs[name] = r.Mid
+		w.ackedIDs[name] = r.ID
 		if r.Duplicate {
 			w.machine.duplicates.Add(1)
 		}
@@ -211,8 +211,8 @@ func (r *retryMachine) check(s *pebble.Store) {
 				r.t.Fatalf("k%d has %.40q", key, m.Payload)
 			}
 			name := fmt.Sprintf("%d %06d", publisher, number)
-			if found[name] || number <= last[publisher] || r.workers[publisher].ackedIDs[name] != m.Mid {
-				r.t.Errorf("k%d has %s with ID %d after number %d; acknowledged as %d; duplicated: %v", key, name, m.Mid, last[publisher], r.workers[publisher].ackedIDs[name], found[name])
+			if found[name] || number <= last[publisher] || r.workers[publisher].ackedIDs[name] != m.ID {
+				r.t.Errorf("k%d has %s with ID %d after number %d; acknowledged as %d; duplicated: %v", key, name, m.ID, last[publisher], r.workers[publisher].ackedIDs[name], found[name])
 			}
 			found[name], last[publisher] = true, number
 		}

@@ -145,13 +145,13 @@ func (w *worker) push(k *keyModel) *operation {
 			p.trim.MinID = k.state.messages[w.rng.IntN(len(k.state.messages))].id
 		}
 		if k.choosesIDs && w.rng.IntN(10) == 0 {
-			p.ids = message.Span{First: message.IDAt(w.clock.now().Add(time.Duration(w.rng.Int64N(int64(30 * time.Minute))))), Last: 1 << 62}
+			p.ids = message.IDRange{First: message.IDAt(w.clock.now().Add(time.Duration(w.rng.Int64N(int64(30 * time.Minute))))), Last: 1 << 62}
 		}
 		if !k.expiring && w.rng.IntN(4) == 0 {
 			p.idem = k.nextIdemKey(w.rng)
 		}
 		a.push = append(a.push, p)
-		pushes[i] = message.Push{Key: k.name, Payload: []byte(p.payload), Expire: p.expire, Trim: p.trim, Mids: p.ids, IdemKey: []byte(p.idem)}
+		pushes[i] = message.Push{Key: k.name, Payload: []byte(p.payload), Expire: p.expire, Trim: p.trim, IDs: p.ids, IdemKey: []byte(p.idem)}
 	}
 	a.do = func() (func(*keyState), error) {
 		receipts := w.hub.Publish(context.Background(), pushes)
@@ -163,10 +163,10 @@ func (w *worker) push(k *keyModel) *operation {
 				if r.Err != nil || s.checkDuplicate(a.push[i], r) {
 					continue
 				}
-				if pushes[i].Mids == (message.Span{}) {
-					s.checkAssignedID(r.Mid, "a message")
+				if pushes[i].IDs == (message.IDRange{}) {
+					s.checkAssignedID(r.ID, "a message")
 				}
-				s.push(a.push[i], r.Mid)
+				s.push(a.push[i], r.ID)
 			}
 		}, firstUnexpectedError(receipts)
 	}
@@ -189,8 +189,8 @@ func (w *worker) pushUnstored(k *keyModel) *operation {
 		r := w.hub.Publish(context.Background(), []message.Push{{Key: k.name, Payload: []byte("unstored")}})[0]
 		return func(s *keyState) {
 			if r.Err == nil && r.Subscribers > 0 {
-				s.checkAssignedID(r.Mid, "an unstored message")
-				s.lastUnstored = r.Mid
+				s.checkAssignedID(r.ID, "an unstored message")
+				s.lastUnstored = r.ID
 			}
 		}, r.Err
 	}
@@ -281,10 +281,10 @@ func (w *worker) read(k *keyModel) *operation {
 		return func(s *keyState) {
 			g := s.groups[name]
 			for _, m := range got {
-				if g.acked[m.Mid] {
-					w.t.Errorf("group %s of %s got %d again after acknowledging it", name, k.name, m.Mid)
+				if g.acked[m.ID] {
+					w.t.Errorf("group %s of %s got %d again after acknowledging it", name, k.name, m.ID)
 				}
-				g.delivered[m.Mid] = true
+				g.delivered[m.ID] = true
 			}
 		}, err
 	}}

@@ -181,7 +181,7 @@ func TestSweepIdempotencyKeys(t *testing.T) {
 	push := func(n int) error {
 		id := message.NextID(clock(), last)
 		e := store.Entry{
-			Message: message.Message{Key: "k", Mid: id, Prev: last, Expires: message.Never, Payload: []byte("x")},
+			Message: message.Message{Key: "k", ID: id, Prev: last, Expires: message.Never, Payload: []byte("x")},
 			IdemKey: fmt.Append(nil, "push ", n),
 		}
 		err := s.Append(t.Context(), []store.Entry{e})[0]
@@ -279,7 +279,7 @@ func TestSweepWhileAppending(t *testing.T) {
 
 func appendExpiring(t *testing.T, s store.Store, key string, id int64, expires time.Time) {
 	t.Helper()
-	e := store.Entry{Message: message.Message{Key: key, Mid: id, Prev: id - 4, Expires: expires}}
+	e := store.Entry{Message: message.Message{Key: key, ID: id, Prev: id - 4, Expires: expires}}
 	if err := s.Append(context.Background(), []store.Entry{e})[0]; err != nil {
 		t.Fatalf("Append %d to %s: %v", id, key, err)
 	}
@@ -300,8 +300,8 @@ func mustAppendChain(t *testing.T, s store.Store, now time.Time, key string, n i
 	t.Helper()
 	entries, last := make([]store.Entry, n), int64(0)
 	for i := range entries {
-		m := message.Message{Key: key, Mid: message.NextID(now, last), Prev: last, Expires: now.Add(ttl)}
-		entries[i], last = store.Entry{Message: m}, m.Mid
+		m := message.Message{Key: key, ID: message.NextID(now, last), Prev: last, Expires: now.Add(ttl)}
+		entries[i], last = store.Entry{Message: m}, m.ID
 	}
 	for _, err := range s.Append(context.Background(), entries) {
 		if err != nil {

@@ -40,7 +40,7 @@ type recordingSink struct {
 func (l *recordingSink) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.ids = append(l.ids, m.Mid)
+	l.ids = append(l.ids, m.ID)
 }
 
 // runHubWithSubscriber runs a hub on s and subscribes a listener to the key "k". It closes s when
@@ -152,8 +152,8 @@ func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	}
 	received.mu.Lock()
 	defer received.mu.Unlock()
-	if !again.Duplicate || !slices.IsSorted(received.ids) || !slices.Contains(received.ids, again.Mid) {
-		t.Errorf("the push that was acknowledged as %d (duplicate: %v) was not emitted in order; emitted: %d", again.Mid, again.Duplicate, received.ids)
+	if !again.Duplicate || !slices.IsSorted(received.ids) || !slices.Contains(received.ids, again.ID) {
+		t.Errorf("the push that was acknowledged as %d (duplicate: %v) was not emitted in order; emitted: %d", again.ID, again.Duplicate, received.ids)
 	}
 }
 
@@ -204,9 +204,9 @@ func TestLaterMessagesWaitForOutcomeOfFailedSync(t *testing.T) {
 		if i > 0 && id <= received.ids[i-1] {
 			t.Errorf("%d was emitted after %d", id, received.ids[i-1])
 		}
-		got = got || id == again.Mid
+		got = got || id == again.ID
 	}
 	if !got {
-		t.Errorf("the push that was acknowledged as %d was not emitted; emitted: %d", again.Mid, received.ids)
+		t.Errorf("the push that was acknowledged as %d was not emitted; emitted: %d", again.ID, received.ids)
 	}
 }

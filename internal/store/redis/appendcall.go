@@ -52,8 +52,8 @@ func appendEntryArgs(args []string, e *store.Entry) []string {
 	if e.Trim.MinID > 0 {
 		options += formatStreamID(e.Trim.MinID)
 	}
-	return append(args, formatID(e.Mid), prev, formatTime(e.Expires), strconv.Itoa(e.GID),
-		strconv.Itoa(int(e.Form)), rueidis.BinaryString(e.Payload), formatStreamID(e.Mid), options)
+	return append(args, formatID(e.ID), prev, formatTime(e.Expires), strconv.Itoa(e.GID),
+		strconv.Itoa(int(e.Form)), rueidis.BinaryString(e.Payload), formatStreamID(e.ID), options)
 }
 
 // appendOutcome is the outcome of a part.
@@ -92,10 +92,10 @@ func (a appendOutcome) setResults(results []error, p *part, entries []store.Entr
 		case a.err != nil:
 			results[i] = fmt.Errorf("append to %q: %w", p.key, a.err)
 		case len(a.duplicates) > 0 && a.duplicates[0] == int64(n+1):
-			results[i] = &store.DuplicateError{Mid: a.duplicates[1]}
+			results[i] = &store.DuplicateError{ID: a.duplicates[1]}
 			a.duplicates = a.duplicates[2:]
 		case n >= a.stored:
-			results[i] = fmt.Errorf("append %d after %d to %q, whose last was %d: %w", e.Mid, e.Prev, p.key, a.last, store.ErrOrder)
+			results[i] = fmt.Errorf("append %d after %d to %q, whose last was %d: %w", e.ID, e.Prev, p.key, a.last, store.ErrOrder)
 		case e.Prev == store.AnyPrev:
 			e.Prev = a.last
 		}

@@ -57,7 +57,7 @@ func benchAppend(b *testing.B, batch, maxStored int, owner *store.Owner) {
 			k := at % benchKeys
 			at++
 			id := message.NextID(now, last[k])
-			entries[i].Message = message.Message{Key: keys[k], Mid: id, Prev: last[k], Expires: now.Add(time.Hour), Payload: payload}
+			entries[i].Message = message.Message{Key: keys[k], ID: id, Prev: last[k], Expires: now.Add(time.Hour), Payload: payload}
 			entries[i].Owner = owner
 			last[k] = id
 		}

@@ -124,7 +124,7 @@ func parsePending(r *rueidis.RedisMessage) (p message.Pending, err error) {
 	if err != nil || len(parts) != 4 {
 		return p, fmt.Errorf("nothing pending: %v", err)
 	}
-	if p.Mid, err = parseStreamID(&parts[0]); err != nil {
+	if p.ID, err = parseStreamID(&parts[0]); err != nil {
 		return p, err
 	}
 	if p.Consumer, err = parts[1].ToString(); err != nil {

@@ -36,8 +36,8 @@ func TestUnreplicatedMessageIsNotEmitted(t *testing.T) {
 			t.Errorf("push %q was acknowledged, though no replica has it", payload)
 		}
 	}
-	if seen := n.subscriber.received(); !slices.Equal(seen, []int64{first.Mid}) {
-		t.Errorf("the subscriber received %v, want only %d", seen, first.Mid)
+	if seen := n.subscriber.received(); !slices.Equal(seen, []int64{first.ID}) {
+		t.Errorf("the subscriber received %v, want only %d", seen, first.ID)
 	}
 	replica.Resume()
 	var last message.Receipt
@@ -46,8 +46,8 @@ func TestUnreplicatedMessageIsNotEmitted(t *testing.T) {
 		return last.Err == nil
 	})
 	seen := n.subscriber.received()
-	if len(seen) < 3 || seen[len(seen)-1] != last.Mid || !slices.IsSorted(seen) {
-		t.Errorf("the subscriber received %v, want the stored messages in order, ending with %d", seen, last.Mid)
+	if len(seen) < 3 || seen[len(seen)-1] != last.ID || !slices.IsSorted(seen) {
+		t.Errorf("the subscriber received %v, want the stored messages in order, ending with %d", seen, last.ID)
 	}
 }
 
@@ -119,9 +119,9 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 	replica.Resume()
 }
 
-// TestDurableReadNeedsFreshAcknowledgement checks that RangeDurable needs a fresh acknowledgement from
-// the replicas. It is not enough that they once had all data, because that is also true of a master
-// that was replaced while it was halted, and that lacks the newer messages.
+// TestDurableReadNeedsFreshAcknowledgement checks that RangeDurable needs a fresh acknowledgement
+// from the replicas. It is not enough that they once had all data, because that is also true of a
+// master that was replaced while it was halted, and that lacks the newer messages.
 func TestDurableReadNeedsFreshAcknowledgement(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)

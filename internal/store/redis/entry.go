@@ -18,16 +18,16 @@ func parseEntry(key string, e *rueidis.RedisMessage) (m message.Message, err err
 		return m, fmt.Errorf("an entry of %q is no entry of a stream: %v", key, err)
 	}
 	m.Key = key
-	if m.Mid, err = parseStreamID(&parts[0]); err != nil || len(parts) == 1 {
+	if m.ID, err = parseStreamID(&parts[0]); err != nil || len(parts) == 1 {
 		return m, err
 	}
 	fields, err := parts[1].ToArray()
 	if err != nil {
-		return m, fmt.Errorf("message %d of %q: %w", m.Mid, key, err)
+		return m, fmt.Errorf("message %d of %q: %w", m.ID, key, err)
 	}
 	for i := 0; i+1 < len(fields); i += 2 {
 		if err := setField(&m, &fields[i], &fields[i+1]); err != nil {
-			return m, fmt.Errorf("message %d of %q: %w", m.Mid, key, err)
+			return m, fmt.Errorf("message %d of %q: %w", m.ID, key, err)
 		}
 	}
 	return m, nil

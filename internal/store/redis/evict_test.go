@@ -75,7 +75,7 @@ func fillAndResume(t *testing.T, addrs []string, servers []rueidis.Client, polic
 	for i := range 12 * len(clients) {
 		r := clients[rand.N(len(clients))]
 		if got := pushing.hub.Publish(t.Context(), []message.Push{{Key: r.key, Payload: payload, Expire: time.Hour}})[0]; got.Err == nil {
-			r.stored = append(r.stored, got.Mid)
+			r.stored = append(r.stored, got.ID)
 		} else {
 			refused++
 		}
@@ -125,7 +125,7 @@ func (r *resumer) resume(t *testing.T) {
 		gap = gap || page.Gap
 		for _, m := range page.Messages {
 			gap = gap || m.Prev > position
-			got, position = append(got, m.Mid), m.Mid
+			got, position = append(got, m.ID), m.ID
 		}
 		if page.Last {
 			break
@@ -189,7 +189,7 @@ func TestEvictionBeforeOwnerChangeReportsGap(t *testing.T) {
 		if r.Err != nil {
 			t.Fatal(r.Err)
 		}
-		return message.Message{Key: "k", Mid: r.Mid, Expires: time.Now().Add(time.Hour)}
+		return message.Message{Key: "k", ID: r.ID, Expires: time.Now().Add(time.Hour)}
 	}
 	first := push(before)
 	next.hub.Flush(next.hub.Feed(&first))
@@ -203,7 +203,7 @@ func TestEvictionBeforeOwnerChangeReportsGap(t *testing.T) {
 	next.owns.Store(true)
 	next.hub.UpdateOwnership()
 	eventually(t, "the subscriber is closed", next.subscriber.closed.Load)
-	page, err := next.hub.Resume(t.Context(), "k", first.Mid, true)
+	page, err := next.hub.Resume(t.Context(), "k", first.ID, true)
 	if err != nil || !page.Gap {
 		t.Errorf("Resume = %+v, %v, want a gap notice", page, err)
 	}

@@ -56,16 +56,16 @@ func (o *writer) append(t *testing.T) {
 	}
 	switch {
 	case err == nil:
-		o.acknowledgedIDs[e.Mid], o.last = true, e.Mid
+		o.acknowledgedIDs[e.ID], o.last = true, e.ID
 		o.acknowledged.Add(1)
 	case errors.Is(err, store.ErrUnknown):
 		o.unknownOutcomes++
 		o.reloadLast(t)
 	case errors.Is(err, store.ErrUnavailable):
-		o.refusedIDs[e.Mid] = true
+		o.refusedIDs[e.ID] = true
 		sleep(time.Millisecond)
 	case errors.Is(err, store.ErrOrder):
-		o.refusedIDs[e.Mid] = true
+		o.refusedIDs[e.ID] = true
 		o.reloadLast(t) // an append with an unknown outcome was stored late
 	default:
 		t.Errorf("Append to %s: %v", o.key, err)
@@ -94,12 +94,12 @@ func (o *writer) check(t *testing.T, s *redis.Store) {
 	stored, last := map[int64]bool{}, int64(0)
 	for _, m := range found {
 		if m.Prev != last {
-			t.Errorf("%s: %d follows %d, its prev is %d", o.key, m.Mid, last, m.Prev)
+			t.Errorf("%s: %d follows %d, its prev is %d", o.key, m.ID, last, m.Prev)
 		}
-		if o.refusedIDs[m.Mid] {
-			t.Errorf("%s: %d is stored, although Append refused it", o.key, m.Mid)
+		if o.refusedIDs[m.ID] {
+			t.Errorf("%s: %d is stored, although Append refused it", o.key, m.ID)
 		}
-		stored[m.Mid], last = true, m.Mid
+		stored[m.ID], last = true, m.ID
 	}
 	for id := range o.acknowledgedIDs {
 		if !stored[id] {

@@ -51,7 +51,7 @@ func send(t *testing.T, c rueidis.Client, words ...string) string {
 
 // entry returns an entry for key that is kept for an hour.
 func entry(key string, id, prev int64) store.Entry {
-	return store.Entry{Message: message.Message{Key: key, Mid: id, Prev: prev, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}}
+	return store.Entry{Message: message.Message{Key: key, ID: id, Prev: prev, Expires: time.Now().Add(time.Hour), Payload: []byte("payload")}}
 }
 
 // mustAppend appends the first message of key.
@@ -179,7 +179,7 @@ func TestEveryNameHasTTL(t *testing.T) {
 	}
 	wantTTL(names[0], day, day+time.Minute)
 	s.SetIdempotencyWindow(time.Minute)
-	once.IdemKey, once.Prev, once.Mid = []byte("b"), once.Mid, once.Mid+message.IDStep
+	once.IdemKey, once.Prev, once.ID = []byte("b"), once.ID, once.ID+message.IDStep
 	if err := appendTo(s, once); err != nil {
 		t.Fatal(err)
 	}
@@ -187,7 +187,7 @@ func TestEveryNameHasTTL(t *testing.T) {
 
 	e := entry("long", message.IDAt(time.Now()), 0)
 	e.Expires = time.Now().Add(100 * day)
-	early := entry("long", e.Mid+message.IDStep, e.Mid)
+	early := entry("long", e.ID+message.IDStep, e.ID)
 	for i, err := range s.Append(t.Context(), []store.Entry{e, early}) {
 		if err != nil {
 			t.Fatalf("Append %d: %v", i, err)

@@ -26,7 +26,7 @@ type subscriber struct {
 func (s *subscriber) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ids = append(s.ids, m.Mid)
+	s.ids = append(s.ids, m.ID)
 }
 
 func (s *subscriber) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) { closed <- 0 }
@@ -103,7 +103,7 @@ func TestTwoOwnersEmitSameOrder(t *testing.T) {
 						continue // the other node kept taking over the key
 					}
 					mu.Lock()
-					acknowledged[r.Mid] = true
+					acknowledged[r.ID] = true
 					mu.Unlock()
 				}
 			})
@@ -122,20 +122,20 @@ func TestTwoOwnersEmitSameOrder(t *testing.T) {
 	}
 	last := int64(0)
 	for _, m := range stored {
-		if m.Prev != last || m.Mid <= last {
-			t.Errorf("%d, whose prev is %d, follows %d", m.Mid, m.Prev, last)
+		if m.Prev != last || m.ID <= last {
+			t.Errorf("%d, whose prev is %d, follows %d", m.ID, m.Prev, last)
 		}
-		last = m.Mid
-		delete(acknowledged, m.Mid)
+		last = m.ID
+		delete(acknowledged, m.ID)
 	}
 	if len(acknowledged) > 0 {
 		t.Errorf("acknowledged and not stored: %v", acknowledged)
 	}
 	for i, n := range nodes {
-		n.hub.Look("k")
+		n.hub.Resync("k")
 		eventually(t, "the subscriber has all messages", func() bool { return len(n.subscriber.received()) >= len(stored) })
 		for j, id := range n.subscriber.received() {
-			if j >= len(stored) || stored[j].Mid != id {
+			if j >= len(stored) || stored[j].ID != id {
 				t.Fatalf("the subscriber of node %d got %d as message %d", i, id, j)
 			}
 		}

@@ -80,9 +80,9 @@ func (r *rangeReader) readNextPage(ctx context.Context) error {
 			return err
 		}
 		if r.reverse {
-			r.to = m.Mid - 1
+			r.to = m.ID - 1
 		} else {
-			r.from = m.Mid + 1
+			r.from = m.ID + 1
 		}
 		if m.Expires.After(r.now) && !r.add(&m) {
 			r.done = true

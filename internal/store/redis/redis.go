@@ -45,8 +45,8 @@ type Config struct {
 	// MaxStoredPerKey limits the messages of a key; 0 means no limit. Expired messages are dropped
 	// first, then the oldest.
 	MaxStoredPerKey int
-	// MaxDevicesPerKey limits the groups of a key and the consumers of a group; 0 means no limit.
-	MaxDevicesPerKey int
+	// MaxGroupsPerKey limits the groups of a key and the consumers of a group; 0 means no limit.
+	MaxGroupsPerKey int
 
 	// IdempotencyWindow is how long idempotency keys are remembered. The default is
 	// store.DefaultIdempotencyWindow.
@@ -107,7 +107,7 @@ func Open(cfg Config) (*Store, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	s := &Store{cfg: cfg, client: client, conns: conns, stop: stop, presence: presence{id: rand.Text()}}
 	s.maxStored.Store(int64(cfg.MaxStoredPerKey))
-	s.maxGroups.Store(int64(cfg.MaxDevicesPerKey))
+	s.maxGroups.Store(int64(cfg.MaxGroupsPerKey))
 	s.SetIdempotencyWindow(cmp.Or(cfg.IdempotencyWindow, store.DefaultIdempotencyWindow))
 	if err := s.checkServer(ctx); err != nil {
 		stop()
@@ -128,8 +128,8 @@ func (*Store) Traits() store.Traits {
 // excess at its next append.
 func (s *Store) SetMaxStoredPerKey(n int) { s.maxStored.Store(int64(n)) }
 
-// SetMaxDevicesPerKey changes Config.MaxDevicesPerKey. Existing groups and consumers stay.
-func (s *Store) SetMaxDevicesPerKey(n int) { s.maxGroups.Store(int64(n)) }
+// SetMaxGroupsPerKey changes Config.MaxGroupsPerKey. Existing groups and consumers stay.
+func (s *Store) SetMaxGroupsPerKey(n int) { s.maxGroups.Store(int64(n)) }
 
 // SetIdempotencyWindow changes Config.IdempotencyWindow for later appends.
 func (s *Store) SetIdempotencyWindow(d time.Duration) { s.idemWindow.Store(d.Milliseconds()) }

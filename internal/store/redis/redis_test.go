@@ -75,7 +75,7 @@ func TestAppendInParts(t *testing.T) {
 		last := int64(0)
 		for i := range n {
 			e := entry(test.key, message.NextID(time.Now(), last), last)
-			last = e.Mid
+			last = e.ID
 			if i == test.refuse {
 				e.Prev++
 			}

@@ -23,7 +23,7 @@ func RunAgreement(t *testing.T, one, other Open) {
 		for i, open := range []Open{one, other} {
 			s := open(t, Config{Dir: t.TempDir(), MaxStoredPerKey: 6, Now: x.clock})
 			defer s.Close()
-			s.SetMaxDevicesPerKey(3)
+			s.SetMaxGroupsPerKey(3)
 			x.stores[i] = s
 		}
 		x.setUp(rt)
@@ -59,7 +59,7 @@ func (x *agreement) setUp(rt *rapid.T) {
 	var entries []store.Entry
 	for range 5 {
 		x.id += message.IDStep
-		entries = append(entries, store.Entry{Message: message.Message{Key: "k", Mid: x.id, Prev: last, Expires: message.Never, Payload: []byte("0123456789")}})
+		entries = append(entries, store.Entry{Message: message.Message{Key: "k", ID: x.id, Prev: last, Expires: message.Never, Payload: []byte("0123456789")}})
 		last = x.id
 	}
 	x.compare(rt, "Append", func(s Store) (any, error) { return nil, errors.Join(s.Append(ctx, entries)...) })
@@ -129,7 +129,7 @@ func (x *agreement) append(rt *rapid.T) {
 	}
 	for range rapid.IntRange(1, 4).Draw(rt, "entries") {
 		x.id += message.IDStep
-		m := message.Message{Key: key, Mid: x.id, Prev: info.Last, Expires: message.Never, Payload: []byte("0123456789")}
+		m := message.Message{Key: key, ID: x.id, Prev: info.Last, Expires: message.Never, Payload: []byte("0123456789")}
 		entries = append(entries, store.Entry{Message: m, Trim: trim})
 		info.Last = x.id
 	}

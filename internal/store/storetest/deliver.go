@@ -157,7 +157,7 @@ func (f *fixture) wantRedelivered(consumer string, after int64, want ...int) {
 	f.wantMessages("ReadPending of "+consumer, messagesOf(got), want...)
 	for _, d := range got {
 		if d.Gone {
-			f.t.Fatalf("ReadPending: %d is marked as gone", d.Mid)
+			f.t.Fatalf("ReadPending: %d is marked as gone", d.ID)
 		}
 	}
 }
@@ -263,7 +263,7 @@ func testPendingRange(t *testing.T, open Open) {
 		filter := all
 		c.change(&filter)
 		got, err := f.s.PendingRange(f.ctx, "k", "g", filter)
-		if err != nil || !slices.EqualFunc(got, c.want, func(p message.Pending, n int) bool { return p.Mid == idOf(n) }) {
+		if err != nil || !slices.EqualFunc(got, c.want, func(p message.Pending, n int) bool { return p.ID == idOf(n) }) {
 			t.Errorf("%s: PendingRange = %+v, %v, want %v", c.name, got, err, c.want)
 		}
 	}
@@ -454,7 +454,7 @@ func testReadGroupConcurrently(t *testing.T, open Open) {
 					return
 				}
 				for _, m := range found {
-					got[i] = append(got[i], m.Mid)
+					got[i] = append(got[i], m.ID)
 				}
 				if len(found) == 0 && last {
 					return
@@ -490,8 +490,8 @@ func testReadGroupConcurrently(t *testing.T, open Open) {
 	pending, err := f.s.PendingRange(f.ctx, "k", "g", message.PendingFilter{To: idOf(length), Count: length})
 	f.wantError("PendingRange", err, nil)
 	for _, p := range pending {
-		if consumerOf[p.Mid] != p.Consumer {
-			t.Errorf("%d is pending with %q, was delivered to %q", p.Mid, p.Consumer, consumerOf[p.Mid])
+		if consumerOf[p.ID] != p.Consumer {
+			t.Errorf("%d is pending with %q, was delivered to %q", p.ID, p.Consumer, consumerOf[p.ID])
 		}
 	}
 	if len(pending) != length {

@@ -50,7 +50,7 @@ func (f *fixture) wantResults(entries []store.Entry, want ...string) {
 		case err == nil:
 			got = append(got, "")
 		case errors.As(err, &d):
-			got = append(got, fmt.Sprint((d.Mid-idOf(0))/message.IDStep))
+			got = append(got, fmt.Sprint((d.ID-idOf(0))/message.IDStep))
 		case errors.Is(err, store.ErrOrder):
 			got = append(got, "order")
 		default:
@@ -279,13 +279,13 @@ func (f *fixture) appendWithRetry(idemKey string, writer int64) (appendOutcome, 
 		}
 		e := f.idemEntry(idemKey, "k", 0, -1)
 		e.Prev = info.Last
-		e.Mid = max(info.Last, idOf(0)) + (writer+1)*message.IDStep
+		e.ID = max(info.Last, idOf(0)) + (writer+1)*message.IDStep
 		var d *store.DuplicateError
 		switch err := f.s.Append(f.ctx, []store.Entry{e})[0]; {
 		case err == nil:
-			return appendOutcome{id: e.Mid, stored: true}, nil
+			return appendOutcome{id: e.ID, stored: true}, nil
 		case errors.As(err, &d):
-			return appendOutcome{id: d.Mid}, nil
+			return appendOutcome{id: d.ID}, nil
 		case !errors.Is(err, store.ErrOrder):
 			return appendOutcome{}, err
 		}
@@ -322,8 +322,8 @@ func testDuplicateLargeCall(t *testing.T, open Open) {
 	}
 	f.mustAppend(entries...)
 	for i := range entries {
-		entries[i].Mid += n * message.IDStep
-		entries[i].Prev = entries[i].Mid - message.IDStep
+		entries[i].ID += n * message.IDStep
+		entries[i].Prev = entries[i].ID - message.IDStep
 	}
 	f.wantResults(entries, want...)
 	f.wantResults(append(entries, f.idemEntry("new", "k", 2*n, 2*n-1)), append(want, "order")...)

@@ -363,7 +363,7 @@ func (f *fixture) wantAppend(entries []store.Entry, ownerEpoch int64) {
 	f.t.Helper()
 	for i, err := range f.s.Append(f.ctx, entries) {
 		e := &entries[i]
-		f.wantOwnedError(fmt.Sprintf("Append of %d, entry %d of %q by %+v", e.Mid, i, e.Key, *e.Owner), err, ownerEpoch)
+		f.wantOwnedError(fmt.Sprintf("Append of %d, entry %d of %q by %+v", e.ID, i, e.Key, *e.Owner), err, ownerEpoch)
 	}
 }
 
@@ -439,7 +439,7 @@ func testOwnerLargeAppends(t *testing.T, f *fixture, s store.Epochs) {
 	f.wantAppend(withOwner("b", 5, entries...), 6)
 	results := []string{}
 	for i := range entries {
-		entries[i].Mid, entries[i].Prev = entries[i].Mid+n<<20, entries[i].Prev+n<<20
+		entries[i].ID, entries[i].Prev = entries[i].ID+n<<20, entries[i].Prev+n<<20
 		if i%3 == 0 {
 			results = append(results, fmt.Sprint(i))
 		} else {

@@ -52,7 +52,7 @@ func idOf(n int) int64 { return message.IDAt(startTime) + int64(n)*message.IDSte
 // entry returns test message n for key, which expires after ttl. prev is the number of the previous
 // message, or negative if there is none.
 func (f *fixture) entry(key string, n, prev int, ttl time.Duration) store.Entry {
-	m := message.Message{Key: key, Mid: idOf(n), Expires: f.clock.Now().Add(ttl), GID: n % 2, Form: message.Form(n / 2 % 2)}
+	m := message.Message{Key: key, ID: idOf(n), Expires: f.clock.Now().Add(ttl), GID: n % 2, Form: message.Form(n / 2 % 2)}
 	m.Payload = fmt.Appendf(nil, "payload %d of %s", n, key)
 	if prev >= 0 {
 		m.Prev = idOf(prev)
@@ -77,7 +77,7 @@ func (f *fixture) mustAppend(entries ...store.Entry) {
 	f.t.Helper()
 	for i, err := range f.s.Append(f.ctx, entries) {
 		if err != nil {
-			f.t.Fatalf("Append: entry %d of %d (ID %d, prev %d, key %q): %v", i, len(entries), entries[i].Mid, entries[i].Prev, entries[i].Key, err)
+			f.t.Fatalf("Append: entry %d of %d (ID %d, prev %d, key %q): %v", i, len(entries), entries[i].ID, entries[i].Prev, entries[i].Key, err)
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (f *fixture) read(key string, from, to int64, reverse bool, limit, maxBytes
 // wantMessages checks that got are the messages with the given numbers, in that order.
 func (f *fixture) wantMessages(label string, got []message.Message, want ...int) {
 	f.t.Helper()
-	if !slices.EqualFunc(got, want, func(m message.Message, n int) bool { return m.Mid == idOf(n) }) {
+	if !slices.EqualFunc(got, want, func(m message.Message, n int) bool { return m.ID == idOf(n) }) {
 		f.t.Fatalf("%s = messages %s, want %v", label, formatNumbers(got), want)
 	}
 }
@@ -116,7 +116,7 @@ func (f *fixture) wantMessages(label string, got []message.Message, want ...int)
 func formatNumbers(messages []message.Message) string {
 	var b strings.Builder
 	for _, m := range messages {
-		fmt.Fprintf(&b, " %d", (m.Mid-idOf(0))/message.IDStep)
+		fmt.Fprintf(&b, " %d", (m.ID-idOf(0))/message.IDStep)
 	}
 	return "[" + strings.TrimSpace(b.String()) + "]"
 }
@@ -130,7 +130,7 @@ func (f *fixture) wantEntries(label string, got []message.Message, entries []sto
 }
 
 func equalMessages(a, b message.Message) bool {
-	return a.Mid == b.Mid && a.Prev == b.Prev && a.GID == b.GID && a.Form == b.Form &&
+	return a.ID == b.ID && a.Prev == b.Prev && a.GID == b.GID && a.Form == b.Form &&
 		a.Expires.Equal(b.Expires) && string(a.Payload) == string(b.Payload)
 }
 

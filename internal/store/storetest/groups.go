@@ -113,7 +113,7 @@ func testGroupMissing(t *testing.T, open Open) {
 
 func testGroupLimits(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
-	f.s.SetMaxDevicesPerKey(3)
+	f.s.SetMaxGroupsPerKey(3)
 	f.mustAppend(f.chain("k", 0, 3, time.Hour)...)
 	for i := range 3 {
 		f.mustCreateGroup("k", fmt.Sprint("g", i), 0, false)
@@ -145,7 +145,7 @@ func testGroupLimits(t *testing.T, open Open) {
 		t.Fatalf("DestroyGroup: %v", err)
 	}
 	f.mustCreateGroup("k", "g3", 0, false)
-	f.s.SetMaxDevicesPerKey(0)
+	f.s.SetMaxGroupsPerKey(0)
 	f.mustCreateGroup("k", "g4", 0, false)
 }
 
@@ -370,7 +370,7 @@ func (f *fixture) wantDelivered(group, consumer string, count int, want ...int) 
 
 // pendingEntry returns a pending entry without a delivery time.
 func pendingEntry(n int, consumer string, count int64) message.Pending {
-	return message.Pending{Mid: idOf(n), Consumer: consumer, Count: count}
+	return message.Pending{ID: idOf(n), Consumer: consumer, Count: count}
 }
 
 // wantPending checks all pending entries of a group of k, ignoring their delivery times.

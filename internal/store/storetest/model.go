@@ -98,7 +98,7 @@ func (x *modelTest) append(rt *rapid.T) {
 		e, k := store.Entry{Message: message.Message{Key: drawModelKey(rt)}}, (*modelKey)(nil)
 		k = x.m.key(e.Key)
 		x.id += message.IDStep
-		e.Mid, e.Prev = x.id, k.last
+		e.ID, e.Prev = x.id, k.last
 		e.Expires = x.f.clock.Now().Add(time.Duration(rapid.IntRange(1, 60).Draw(rt, "ttl")) * time.Second)
 		e.Payload = rapid.SliceOfN(rapid.Byte(), 0, 20).Draw(rt, "payload")
 		wrong := rapid.IntRange(0, 9).Draw(rt, "wrong") == 0
@@ -110,7 +110,7 @@ func (x *modelTest) append(rt *rapid.T) {
 			entries, want = append(entries, e), append(want, store.ErrOrder)
 			continue
 		}
-		k.last = e.Mid
+		k.last = e.ID
 		k.added++
 		k.messages = append(k.messages, e.Message)
 		entries, want = append(entries, e), append(want, nil)
@@ -127,7 +127,7 @@ func (x *modelTest) delete(rt *rapid.T) {
 	keep, ids := []message.Message(nil), []int64{x.id + 1}
 	for _, m := range unexpired {
 		if rapid.Bool().Draw(rt, "delete") {
-			ids = append(ids, m.Mid)
+			ids = append(ids, m.ID)
 		} else {
 			keep = append(keep, m)
 		}
@@ -145,9 +145,9 @@ func (x *modelTest) trim(rt *rapid.T) {
 	n := rapid.IntRange(-1, len(unexpired)+1).Draw(rt, "keep")
 	keep, minID := unexpired, int64(0)
 	if len(unexpired) > 0 {
-		minID = rapid.SampledFrom(unexpired).Draw(rt, "minID").Mid - int64(rapid.IntRange(0, 1).Draw(rt, "off"))
+		minID = rapid.SampledFrom(unexpired).Draw(rt, "minID").ID - int64(rapid.IntRange(0, 1).Draw(rt, "off"))
 	}
-	keep = slices.DeleteFunc(slices.Clone(keep), func(m message.Message) bool { return m.Mid < minID })
+	keep = slices.DeleteFunc(slices.Clone(keep), func(m message.Message) bool { return m.ID < minID })
 	if n >= 0 && len(keep) > n {
 		keep = keep[len(keep)-n:]
 	}
@@ -160,7 +160,7 @@ func (x *modelTest) read(rt *rapid.T) {
 	reverse, limit := rapid.Bool().Draw(rt, "reverse"), rapid.IntRange(0, 4).Draw(rt, "limit")
 	from := rapid.Int64Range(idOf(0), x.id+1).Draw(rt, "from")
 	to := rapid.Int64Range(from, x.id+1).Draw(rt, "to")
-	want := slices.DeleteFunc(x.unexpired(key), func(m message.Message) bool { return m.Mid < from || m.Mid > to })
+	want := slices.DeleteFunc(x.unexpired(key), func(m message.Message) bool { return m.ID < from || m.ID > to })
 	if reverse {
 		slices.Reverse(want)
 	}
@@ -183,8 +183,8 @@ func (x *modelTest) check(rt *rapid.T) {
 		if info.Last != k.last || info.Added != k.added || info.Length < len(want) || x.limit > 0 && info.Length > x.limit {
 			rt.Fatalf("Info(%q) = %+v, want last %d, added %d, length at least %d", key, info, k.last, k.added, len(want))
 		}
-		if len(want) > 0 && (info.First == 0 || info.First > want[0].Mid) {
-			rt.Fatalf("Info(%q).First = %d, want at most %d and not 0", key, info.First, want[0].Mid)
+		if len(want) > 0 && (info.First == 0 || info.First > want[0].ID) {
+			rt.Fatalf("Info(%q).First = %d, want at most %d and not 0", key, info.First, want[0].ID)
 		}
 	}
 }

@@ -153,7 +153,7 @@ func testInfoSince(t *testing.T, open Open) {
 	if got := f.info("k").Since; got != cutoff {
 		t.Errorf("Since of an unknown key 40 days later = %d, want %d, 30 days ago", got, cutoff)
 	}
-	f.mustAppend(store.Entry{Message: message.Message{Key: "k", Mid: message.IDAt(f.clock.Now()), Expires: message.Never}})
+	f.mustAppend(store.Entry{Message: message.Message{Key: "k", ID: message.IDAt(f.clock.Now()), Expires: message.Never}})
 	f.clock.advance(40 * 24 * time.Hour)
 	if got := f.info("k").Since; got != cutoff {
 		t.Errorf("Since of a key with a record = %d, want it to stay at %d", got, cutoff)
@@ -165,7 +165,7 @@ func testInfoSince(t *testing.T, open Open) {
 func testInfoOfOldIDs(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
 	e := f.entry("k", 0, -1, time.Minute)
-	e.Mid = 1
+	e.ID = 1
 	f.mustAppend(e)
 	n, err := f.s.Delete(f.ctx, "k", 1)
 	f.wantCount("Delete", n, err, 1)

@@ -17,9 +17,9 @@ type Store interface {
 	store.IDLimits
 	// SetMaxStoredPerKey changes Config.MaxStoredPerKey, with effect from a key's next append.
 	SetMaxStoredPerKey(n int)
-	// SetMaxDevicesPerKey limits the groups of a key and the consumers of a group; 0 means no
+	// SetMaxGroupsPerKey limits the groups of a key and the consumers of a group; 0 means no
 	// limit.
-	SetMaxDevicesPerKey(n int)
+	SetMaxGroupsPerKey(n int)
 	// SetIdempotencyWindow sets the window for later appends. It is initially
 	// store.DefaultIdempotencyWindow.
 	SetIdempotencyWindow(d time.Duration)

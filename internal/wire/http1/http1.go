@@ -28,8 +28,8 @@ type Request struct {
 
 // Limits holds the maximum sizes, in bytes, that Parse accepts.
 type Limits struct {
-	MaxHead int // the request line and headers, including the final empty line
-	MaxBody int
+	MaxHeaderBytes int // the request line and headers, including the final empty line
+	MaxBodyBytes   int
 }
 
 const (
@@ -42,7 +42,7 @@ const (
 func Parse(r *Request, b []byte, max Limits) (n int, strict bool) {
 	*r = Request{}
 	h := headerParser{Request: r, length: noLength}
-	line, n, ok := cutLine(b, max.MaxHead)
+	line, n, ok := cutLine(b, max.MaxHeaderBytes)
 	if !ok || line == nil {
 		return 0, ok && isRequestLinePrefix(b)
 	}
@@ -50,7 +50,7 @@ func Parse(r *Request, b []byte, max Limits) (n int, strict bool) {
 		return 0, false
 	}
 	for {
-		line, size, ok := cutLine(b[n:], max.MaxHead-n)
+		line, size, ok := cutLine(b[n:], max.MaxHeaderBytes-n)
 		if !ok || line == nil {
 			return 0, ok
 		}
@@ -61,7 +61,7 @@ func Parse(r *Request, b []byte, max Limits) (n int, strict bool) {
 			return 0, false
 		}
 	}
-	if h.length == noLength || h.length > max.MaxBody || len(r.Host) == 0 {
+	if h.length == noLength || h.length > max.MaxBodyBytes || len(r.Host) == 0 {
 		return 0, false
 	}
 	if len(b)-n < h.length {

@@ -13,7 +13,7 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-var limits = http1.Limits{MaxHead: 1 << 10, MaxBody: 256}
+var limits = http1.Limits{MaxHeaderBytes: 1 << 10, MaxBodyBytes: 256}
 
 // request builds a request from the given header lines and body.
 func request(body string, lines ...string) string {

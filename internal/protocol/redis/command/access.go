@@ -77,16 +77,16 @@ func (s *Server) recheckAPIKey(c *Session) bool {
 	return true
 }
 
-// EndRevoked closes the admin connections whose API key is no longer valid, and those of local
+// CloseRevoked closes the admin connections whose API key is no longer valid, and those of local
 // programs that sent no API key but now need one. It returns the number of closed connections.
 // Without this call, a subscriber would never be checked again, because it sends no commands.
-func (s *Server) EndRevoked(ctx context.Context) int {
+func (s *Server) CloseRevoked(ctx context.Context) int {
 	return s.cfg.Clients.KillClients(ctx, func(client *Client) bool {
 		c := client.Session
 		if c.is(apiKey) {
 			return !s.recheckAPIKey(c)
 		}
-		return c.is(revoked) || c.is(admin) && c.caller().Local() && c.caller().NeedsKey()
+		return c.is(revoked) || c.is(admin) && c.caller().IsLocal() && c.caller().NeedsKey()
 	})
 }
 

@@ -212,7 +212,7 @@ func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 	}
 	wantLeft := func(when string, want ...int64) {
 		t.Helper()
-		s.EndRevoked(t.Context())
+		s.CloseRevoked(t.Context())
 		var left []int64
 		for _, c := range clients.all {
 			left = append(left, c.ID)
@@ -237,7 +237,7 @@ func TestLocalProgramsMayNeedAnAPIKey(t *testing.T) {
 	f, clients, rule := newFakeNode(), &fakeClients{}, new(trust.Rule)
 	f.secrets["ops"] = "s3cret"
 	loopback := netip.MustParseAddr("127.0.0.1")
-	from := rule.Judge(trust.Connection{Listener: loopback, Peer: loopback})
+	from := rule.Classify(trust.Connection{Listener: loopback, Peer: loopback})
 	s := command.New(f.Config)
 	s.SetClients(clients)
 	for i, first := range []string{"PING", "AUTH ops s3cret"} {
@@ -245,10 +245,10 @@ func TestLocalProgramsMayNeedAnAPIKey(t *testing.T) {
 		p.send(first)
 		clients.all = append(clients.all, command.Client{ID: int64(i), Session: p.session})
 	}
-	rule.AskLocal(true)
+	rule.RequireKeyOnLoopback(true)
 	late := connect(t, f, s, 2, command.Trust{Admin: true, From: from})
 	late.wantReplies(row{"PING", noAuth}, row{"AUTH ops s3cret", "+OK"}, row{"PING", "+PONG"}, row{"RESET", "+RESET"}, row{"PING", noAuth})
-	if closed := s.EndRevoked(t.Context()); closed != 1 || len(clients.all) != 1 || clients.all[0].ID != 1 {
+	if closed := s.CloseRevoked(t.Context()); closed != 1 || len(clients.all) != 1 || clients.all[0].ID != 1 {
 		t.Errorf("%d connections are closed, and %v left, want the one without a key to be closed", closed, clients.all)
 	}
 }

@@ -24,7 +24,7 @@ func (c *call) auditIfDestructive() {
 	for i := first; i < end; i += step {
 		keys = append(keys, string(c.args[i]))
 	}
-	action := auditlog.Action{By: c.session.adminName(), Address: c.session.caller().Address(), What: c.command.fullName, Keys: keys}
+	action := auditlog.Action{By: c.session.adminName(), Address: c.session.caller().Address(), Name: c.command.fullName, Keys: keys}
 	if c.command.name == "xdel" {
 		action.Messages = toStrings(c.args[2:])
 	}
@@ -49,5 +49,5 @@ func (s *Session) adminName() string {
 	if s.is(apiKey) && s.extra.apiKey.key != nil {
 		name = s.extra.apiKey.key.String()
 	}
-	return trust.Administrator(name, s.caller())
+	return trust.AdministratorName(name, s.caller())
 }

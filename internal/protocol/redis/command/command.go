@@ -49,9 +49,9 @@ type Batches interface {
 	ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult
 }
 
-// Far gives access to keys that other nodes own. This node must start receiving such a key before a
-// client subscribes to it or blocks on it.
-type Far interface {
+// Remote gives access to keys that other nodes own. This node must start receiving such a key
+// before a client subscribes to it or blocks on it.
+type Remote interface {
 	// Receiving reports whether this node already receives every new message of key. It does not
 	// block.
 	Receiving(key string) bool

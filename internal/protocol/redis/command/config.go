@@ -20,7 +20,7 @@ type Trust struct {
 // Config holds the dependencies of a Server.
 type Config struct {
 	Keys    Keys
-	Far     Far     // nil if every key is local
+	Remote  Remote  // nil if every key is local
 	Groups  Groups  // nil if the store has no consumer groups
 	Batches Batches // nil for an in-process store, which gains nothing from overlapping calls
 	Clients Clients // may be set later, before the first command
@@ -28,7 +28,7 @@ type Config struct {
 	// Authorize checks a client's token for key. It may block. An error that wraps
 	// message.ErrUnknownKey or message.ErrToken means that the token is refused. Any other error
 	// means that the check failed. If Authorize is nil, all clients may access every key.
-	Authorize   func(ctx context.Context, key, token string) (message.Pass, error)
+	Authorize   func(ctx context.Context, key, token string) (message.VerifiedToken, error)
 	Revocations func() uint64 // changes with every revocation; required with Authorize
 
 	// APIKey reports whether secret belongs to the API key with the given name, or to any API key
@@ -51,9 +51,9 @@ type Config struct {
 	// these writes are always allowed.
 	AdmitGroupWrite func() error
 
-	Limits func() Limits
-	Facts  func() Facts // for INFO and CONFIG GET
-	Now    func() time.Time
+	Limits   func() Limits
+	NodeInfo func() NodeInfo // for INFO and CONFIG GET
+	Now      func() time.Time
 }
 
 // Limits holds the values of the settings with the same names.
@@ -63,8 +63,8 @@ type Limits struct {
 	MaxReplyBytes   [2]int // payload limit per reply: [0] for public, [1] for admin connections
 }
 
-// Facts holds the values for INFO that do not come from Keys or Clients.
-type Facts struct {
+// NodeInfo holds the values for INFO that do not come from Keys or Clients.
+type NodeInfo struct {
 	Version     string // the version of gopush
 	Node        string
 	Started     time.Time

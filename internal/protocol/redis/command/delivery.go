@@ -53,7 +53,7 @@ func (d MessageFormat) Append(dst []byte, name string, m *message.Message) []byt
 		var scratch [len("922337203685477-5807")]byte
 		dst = resp.AppendAttribute(dst, 1)
 		dst = resp.AppendSimple(dst, "id")
-		dst = resp.AppendBulk(dst, message.AppendID(scratch[:0], m.Mid))
+		dst = resp.AppendBulk(dst, message.AppendID(scratch[:0], m.ID))
 	}
 	if d&AsPush != 0 {
 		dst = resp.AppendPush(dst, elements)

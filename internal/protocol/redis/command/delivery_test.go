@@ -8,8 +8,8 @@ import (
 )
 
 func TestDeliveries(t *testing.T) {
-	m := message.Message{Key: "a b", Mid: 17000000000000004, Prev: 8, Payload: []byte(` {"a": 1}`)}
-	fields := message.Message{Key: "k", Mid: 17000000000000004, Form: message.Fields, Payload: []byte("*4\r\n$1\r\nb\r\n$1\r\n1\r\n$1\r\na\r\n$0\r\n\r\n")}
+	m := message.Message{Key: "a b", ID: 17000000000000004, Prev: 8, Payload: []byte(` {"a": 1}`)}
+	fields := message.Message{Key: "k", ID: 17000000000000004, Form: message.Fields, Payload: []byte("*4\r\n$1\r\nb\r\n$1\r\n1\r\n$1\r\na\r\n$0\r\n\r\n")}
 	const id, elements = "|1\r\n+id\r\n$15\r\n1700000000000-4\r\n", "$3\r\na b\r\n$9\r\n {\"a\": 1}\r\n"
 	for _, tt := range []struct {
 		name string

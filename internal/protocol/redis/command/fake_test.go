@@ -27,7 +27,7 @@ type fakeKeys struct {
 func (k *fakeKeys) Publish(_ context.Context, pushes []message.Push) []message.Receipt {
 	receipts := make([]message.Receipt, len(pushes))
 	for i, p := range pushes {
-		receipts[i] = message.Receipt{Mid: 4, Subscribers: k.subscribers[p.Key], Err: k.failure}
+		receipts[i] = message.Receipt{ID: 4, Subscribers: k.subscribers[p.Key], Err: k.failure}
 	}
 	return receipts
 }
@@ -35,7 +35,7 @@ func (k *fakeKeys) Publish(_ context.Context, pushes []message.Push) []message.R
 func (k *fakeKeys) Range(_ context.Context, key string, _, to int64, _ bool, limit, _ int) ([]message.Message, error) {
 	var page []message.Message
 	for _, m := range slices.Backward(k.stored[key]) {
-		if m.Mid <= to && len(page) < limit {
+		if m.ID <= to && len(page) < limit {
 			page = append(page, m)
 		}
 	}
@@ -156,8 +156,8 @@ func newFakeNode() *fakeNode {
 		Limits: func() command.Limits {
 			return command.Limits{MaxKeyBytes: 16, MaxMessageBytes: 1000, MaxReplyBytes: [2]int{1000, 1000}}
 		},
-		Facts: func() command.Facts {
-			return command.Facts{Version: "1.2", Node: "n1", Started: f.now.Add(-time.Hour), Addr: "127.0.0.1:6970", Connections: 7, Durable: true}
+		NodeInfo: func() command.NodeInfo {
+			return command.NodeInfo{Version: "1.2", Node: "n1", Started: f.now.Add(-time.Hour), Addr: "127.0.0.1:6970", Connections: 7, Durable: true}
 		},
 		Now:     func() time.Time { return f.now },
 		APIKeys: func() any { return f.generation },
@@ -177,17 +177,17 @@ func newFakeNode() *fakeNode {
 func (f *fakeNode) withTokens(tokens map[string]string) *fakeNode {
 	f.tokens = tokens
 	f.Revocations = func() uint64 { return f.revoked }
-	f.Authorize = func(_ context.Context, key, token string) (message.Pass, error) {
+	f.Authorize = func(_ context.Context, key, token string) (message.VerifiedToken, error) {
 		f.authorizeCalls++
 		switch {
 		case f.authorizeErr != nil:
-			return message.Pass{}, f.authorizeErr
+			return message.VerifiedToken{}, f.authorizeErr
 		case f.tokens[key] == "":
-			return message.Pass{}, message.ErrUnknownKey
+			return message.VerifiedToken{}, message.ErrUnknownKey
 		case f.tokens[key] != token:
-			return message.Pass{}, message.ErrToken
+			return message.VerifiedToken{}, message.ErrToken
 		}
-		return message.Pass{Hash: [32]byte{7: 42}, Again: f.tokenLifetime}, nil
+		return message.VerifiedToken{Hash: [32]byte{7: 42}, RecheckIn: f.tokenLifetime}, nil
 	}
 	return f
 }
@@ -312,5 +312,5 @@ func (c *peer) wantReplies(rows ...row) {
 // localCaller returns the Caller of a program on this machine.
 func localCaller() trust.Caller {
 	loopback := netip.MustParseAddr("127.0.0.1")
-	return new(trust.Rule).Judge(trust.Connection{Listener: loopback, Peer: loopback})
+	return new(trust.Rule).Classify(trust.Connection{Listener: loopback, Peer: loopback})
 }

@@ -72,7 +72,7 @@ func serveGateway(t testing.TB) string {
 	limits := command.Limits{MaxKeyBytes: message.MaxKeyBytes, MaxMessageBytes: 1 << 20, MaxReplyBytes: [2]int{1 << 20, 16 << 20}}
 	g.server = command.New(command.Config{
 		Keys: hub, Groups: store, Clients: g, Now: time.Now,
-		Limits: func() command.Limits { return limits }, Facts: func() command.Facts { return command.Facts{Version: "test"} },
+		Limits: func() command.Limits { return limits }, NodeInfo: func() command.NodeInfo { return command.NodeInfo{Version: "test"} },
 	})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -341,9 +341,9 @@ func (g *gateway) deliver() {
 func (c *conn) deliver(p post) {
 	kind := command.SubscriptionKind(0)
 	switch {
-	case p.to.Pattern() && c.subs[command.Pattern][p.to.Key()] == p.to:
+	case p.to.IsPattern() && c.subs[command.Pattern][p.to.Key()] == p.to:
 		kind = command.Pattern
-	case p.to.Pattern():
+	case p.to.IsPattern():
 		return
 	case c.subs[command.Channel][p.to.Key()] != nil:
 		kind = command.Channel

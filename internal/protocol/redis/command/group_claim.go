@@ -31,7 +31,7 @@ func (r *reply) claimedEntries(messages []message.Message, justID bool) {
 	}
 	r.array(len(messages))
 	for i := range messages {
-		r.id(messages[i].Mid)
+		r.id(messages[i].ID)
 	}
 }
 

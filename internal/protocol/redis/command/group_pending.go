@@ -126,7 +126,7 @@ func (g *groupRef) writePending(ctx context.Context, r *reply, f message.Pending
 	for i := range pending {
 		p := &pending[i]
 		r.array(4)
-		r.id(p.Mid)
+		r.id(p.ID)
 		r.text(p.Consumer)
 		r.int(millisSince(at, p.Delivered))
 		r.int(p.Count)

@@ -226,7 +226,7 @@ func (d *groupReadResult) writeEntries(r *reply) {
 			continue
 		}
 		r.array(2)
-		r.id(p.Mid)
+		r.id(p.ID)
 		r.nullArray()
 	}
 }

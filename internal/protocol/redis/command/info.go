@@ -15,7 +15,7 @@ import (
 type section struct {
 	name      string
 	adminOnly bool // shown only to admins
-	lines     func(s *Server, f *Facts) []string
+	lines     func(s *Server, f *NodeInfo) []string
 }
 
 // sections returns all sections, in the same order as Redis.
@@ -27,16 +27,16 @@ func sections() []section {
 		{"Persistence", false, infoPersistence},
 		{"Stats", true, infoStats},
 		{"Replication", false, infoReplication},
-		{"Cluster", false, func(*Server, *Facts) []string { return []string{"cluster_enabled:0"} }},
-		{"Keyspace", true, func(*Server, *Facts) []string { return nil }},
+		{"Cluster", false, func(*Server, *NodeInfo) []string { return []string{"cluster_enabled:0"} }},
+		{"Keyspace", true, func(*Server, *NodeInfo) []string { return nil }},
 	}
 }
 
 // info is INFO [section …].
 func info(c *call) {
-	node := c.server.cfg.Facts()
+	node := c.server.cfg.NodeInfo()
 	if !c.session.is(admin) {
-		node = Facts{Version: node.Version, Started: node.Started}
+		node = NodeInfo{Version: node.Version, Started: node.Started}
 	}
 	var text strings.Builder
 	for _, s := range sections() {
@@ -65,7 +65,7 @@ func selectsSection(names [][]byte, section string) bool {
 	})
 }
 
-func infoServer(s *Server, f *Facts) []string {
+func infoServer(s *Server, f *NodeInfo) []string {
 	now := s.cfg.Now()
 	up := int64(max(0, now.Sub(f.Started)) / time.Second)
 	_, port, _ := net.SplitHostPort(f.Addr)
@@ -85,11 +85,11 @@ func infoServer(s *Server, f *Facts) []string {
 	return append(lines, "gopush_node:"+f.Node, fmt.Sprint("process_id:", os.Getpid()), "tcp_port:"+port)
 }
 
-func infoClients(_ *Server, f *Facts) []string {
+func infoClients(_ *Server, f *NodeInfo) []string {
 	return []string{fmt.Sprint("connected_clients:", f.Connections), fmt.Sprint("blocked_clients:", f.Blocked)}
 }
 
-func infoMemory(*Server, *Facts) []string {
+func infoMemory(*Server, *NodeInfo) []string {
 	samples := []metrics.Sample{
 		{Name: "/memory/classes/heap/objects:bytes"},
 		{Name: "/memory/classes/total:bytes"},
@@ -120,11 +120,11 @@ func formatBytes(n uint64) string {
 	return fmt.Sprintf("%.2f%c", v, units[0])
 }
 
-func infoPersistence(*Server, *Facts) []string {
+func infoPersistence(*Server, *NodeInfo) []string {
 	return []string{"loading:0", "async_loading:0"}
 }
 
-func infoStats(s *Server, f *Facts) []string {
+func infoStats(s *Server, f *NodeInfo) []string {
 	return []string{
 		fmt.Sprint("total_connections_received:", f.Accepted),
 		fmt.Sprint("total_commands_processed:", s.Stats.Commands.Load()),
@@ -135,6 +135,6 @@ func infoStats(s *Server, f *Facts) []string {
 	}
 }
 
-func infoReplication(*Server, *Facts) []string {
+func infoReplication(*Server, *NodeInfo) []string {
 	return []string{"role:master", "connected_slaves:0", "master_failover_state:no-failover", "master_repl_offset:0"}
 }

@@ -16,8 +16,8 @@ func TestKeyCommands(t *testing.T) {
 	f := newFakeNode()
 	in := func(d time.Duration) time.Time { return f.now.Add(d) }
 	f.keys.stored = map[string][]message.Message{
-		"a": {{Mid: 4, Expires: in(10 * time.Second)}, {Mid: 8, Expires: in(1600 * time.Millisecond)}},
-		"b": {{Mid: 4, Expires: message.Never, Payload: make([]byte, 100)}, {Mid: 8, Expires: in(time.Second)}},
+		"a": {{ID: 4, Expires: in(10 * time.Second)}, {ID: 8, Expires: in(1600 * time.Millisecond)}},
+		"b": {{ID: 4, Expires: message.Never, Payload: make([]byte, 100)}, {ID: 8, Expires: in(time.Second)}},
 		"c": nil,
 	}
 	f.admin(t).wantReplies(
@@ -52,10 +52,10 @@ func TestKeyCommands(t *testing.T) {
 func TestTTLAndMemoryUsageReadOnlyNewestMessages(t *testing.T) {
 	t.Parallel()
 	f := newFakeNode()
-	old := message.Message{Mid: 4, Expires: f.now.Add(time.Hour), Payload: make([]byte, 1000)}
+	old := message.Message{ID: 4, Expires: f.now.Add(time.Hour), Payload: make([]byte, 1000)}
 	f.keys.stored["k"] = append(f.keys.stored["k"], old)
 	for i := range 999 {
-		f.keys.stored["k"] = append(f.keys.stored["k"], message.Message{Mid: int64(8 + 4*i), Expires: f.now.Add(10 * time.Second)})
+		f.keys.stored["k"] = append(f.keys.stored["k"], message.Message{ID: int64(8 + 4*i), Expires: f.now.Add(10 * time.Second)})
 	}
 	f.admin(t).wantReplies(
 		row{"TTL k", ":10"},

@@ -17,7 +17,7 @@ type keyring []openedKey
 // openedKey is a key that a session may read.
 type openedKey struct {
 	key, token string
-	pass       message.Pass
+	pass       message.VerifiedToken
 	recheckAt  time.Time // when pass must be checked again; zero means never
 	lastCheck  tokenCheck
 	checkErr   error // error of the last check; reported once, to the next command
@@ -177,15 +177,15 @@ func (s *Session) keyring() keyring {
 }
 
 // Pass returns the pass with which c may read key. It is the zero Pass if c needs no token.
-func (s *Server) Pass(c *Session, key string) message.Pass {
+func (s *Server) Pass(c *Session, key string) message.VerifiedToken {
 	ring := c.keyring()
 	at, found := ring.find(key)
 	if !found {
-		return message.Pass{}
+		return message.VerifiedToken{}
 	}
 	pass := ring[at].pass
 	if recheckAt := ring[at].recheckAt; !recheckAt.IsZero() {
-		pass.Again = max(recheckAt.Sub(s.cfg.Now()), 1)
+		pass.RecheckIn = max(recheckAt.Sub(s.cfg.Now()), 1)
 	}
 	return pass
 }

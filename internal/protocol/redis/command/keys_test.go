@@ -45,25 +45,25 @@ func (k *storeKeys) push(ctx context.Context, p *message.Push) message.Receipt {
 		return message.Receipt{Err: err}
 	}
 	msgID := message.NextID(k.now(), info.Last)
-	if p.Mids != (message.Span{}) {
-		if msgID = p.Mids.First; msgID <= info.Last {
+	if p.IDs != (message.IDRange{}) {
+		if msgID = p.IDs.First; msgID <= info.Last {
 			msgID = message.NextID(time.Unix(0, 0), info.Last)
 		}
 		switch {
-		case msgID > p.Mids.Last:
+		case msgID > p.IDs.Last:
 			return message.Receipt{Err: message.ErrIDTooLow}
 		case message.IDTime(msgID).After(k.now().Add(time.Hour)):
 			return message.Receipt{Err: message.ErrIDAhead}
 		}
 	}
 	e := store.Entry{
-		Message: message.Message{Key: p.Key, Mid: msgID, Prev: info.Last, Expires: message.Never, Form: p.Form, Payload: p.Payload},
+		Message: message.Message{Key: p.Key, ID: msgID, Prev: info.Last, Expires: message.Never, Form: p.Form, Payload: p.Payload},
 		Trim:    p.Trim,
 	}
 	if p.Expire < 1<<62 {
 		e.Expires = k.now().Add(p.Expire)
 	}
-	return message.Receipt{Mid: msgID, Stored: true, Err: k.Append(ctx, []store.Entry{e})[0]}
+	return message.Receipt{ID: msgID, Stored: true, Err: k.Append(ctx, []store.Entry{e})[0]}
 }
 
 func (k *storeKeys) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, error) {
@@ -115,9 +115,9 @@ func newClientWithTrust(t *testing.T, trust command.Trust) *client {
 	c.keys = &storeKeys{groupStore: memory.New(memory.Config{MaxStoredPerKey: 1000, Now: now}), now: now}
 	c.server = command.New(command.Config{
 		Keys: c.keys, Groups: c.keys, Now: now,
-		Limits: func() command.Limits { return c.limits },
-		Facts:  func() command.Facts { return command.Facts{} },
-		APIKey: func(_, _ string) bool { return false }, APIKeys: func() any { return 1 },
+		Limits:   func() command.Limits { return c.limits },
+		NodeInfo: func() command.NodeInfo { return command.NodeInfo{} },
+		APIKey:   func(_, _ string) bool { return false }, APIKeys: func() any { return 1 },
 	})
 	c.session = c.server.NewSession(1, trust)
 	return c

@@ -16,7 +16,7 @@ func TestOversizedRepliesFailInsteadOfTruncating(t *testing.T) {
 		f.keys.subscribers[strconv.Itoa(i)] = 1
 	}
 	for _, key := range []string{"a", "b"} {
-		f.keys.stored[key] = []message.Message{{Key: key, Mid: 4, Payload: bytes.Repeat([]byte("x"), 1000)}}
+		f.keys.stored[key] = []message.Message{{Key: key, ID: 4, Payload: bytes.Repeat([]byte("x"), 1000)}}
 	}
 	f.admin(t).wantReplies(
 		row{"PUBSUB CHANNELS", "-ERR more than 10000 channels match, ask for fewer with a pattern"},

@@ -26,7 +26,7 @@ func (c *call) ensureReceiving() {
 	}
 	listens := c.step.Kind == Subscribe && c.step.SubscriptionKind != Pattern || c.step.Kind == Wait
 	switch {
-	case !listens || c.server.cfg.Far == nil:
+	case !listens || c.server.cfg.Remote == nil:
 	case redirect != nil:
 		c.step.Kind, c.step.Names, c.step.Wait = Done, nil, nil
 		c.error(c.session.movedText(redirect))
@@ -38,7 +38,7 @@ func (c *call) ensureReceiving() {
 // scheduleStartReceiving schedules a Check step that starts receiving the command's remote keys, if
 // it has any.
 func (c *call) scheduleStartReceiving() {
-	remote := c.server.cfg.Far
+	remote := c.server.cfg.Remote
 	keys := c.keysNotReceived(remote)
 	if len(keys) == 0 {
 		return
@@ -56,7 +56,7 @@ func (c *call) scheduleStartReceiving() {
 }
 
 // keysNotReceived returns the keys of c that this node is not receiving yet.
-func (c *call) keysNotReceived(remote Far) (keys []string) {
+func (c *call) keysNotReceived(remote Remote) (keys []string) {
 	for _, name := range c.step.Names {
 		if key := string(name); !remote.Receiving(key) {
 			keys = append(keys, key)
@@ -75,7 +75,7 @@ func (c *call) keysNotReceived(remote Far) (keys []string) {
 
 // startReceivingAll starts receiving all keys. It returns a redirect if clients must use another
 // node for one of the keys, and nil otherwise.
-func startReceivingAll(ctx context.Context, remote Far, keys []string) *message.WrongNode {
+func startReceivingAll(ctx context.Context, remote Remote, keys []string) *message.WrongNode {
 	var (
 		next     atomic.Int64
 		redirect atomic.Pointer[message.WrongNode]

@@ -13,7 +13,7 @@ import (
 	"gopush/internal/protocol/redis/command"
 )
 
-// fakeRemote is a command.Far whose keys are remote until StartReceiving succeeds for them.
+// fakeRemote is a command.Remote whose keys are remote until StartReceiving succeeds for them.
 type fakeRemote struct {
 	mu                sync.Mutex
 	receiving         map[string]bool
@@ -62,7 +62,7 @@ func newNodeWithRemote(receiving ...string) (*fakeNode, *fakeRemote) {
 	for _, key := range receiving {
 		remote.receiving[key] = true
 	}
-	f.Far = remote
+	f.Remote = remote
 	return f, remote
 }
 

@@ -8,9 +8,9 @@ import (
 // APIKey is the API key with which an admin has authenticated. *auth.APIKey implements it.
 type APIKey interface {
 	String() string // returns the API key's name
-	// May returns nil if the API key has the right, which is "read", "push" or "admin". Otherwise
-	// it returns an error that explains the refusal.
-	May(right string) error
+	// CheckRight returns nil if the API key has the right, which is "read", "push" or "admin".
+	// Otherwise it returns an error that explains the refusal.
+	CheckRight(right string) error
 }
 
 // The rights of API keys.
@@ -61,7 +61,7 @@ func (c *call) checkRight(right string) bool {
 	if right == "" || !c.session.is(apiKey) || c.session.extra.apiKey.key == nil {
 		return true
 	}
-	err := c.session.extra.apiKey.key.May(right)
+	err := c.session.extra.apiKey.key.CheckRight(right)
 	if err != nil {
 		c.error("NOPERM " + err.Error())
 	}
@@ -83,7 +83,7 @@ func lostRight(before, now APIKey) bool {
 		return before != now
 	}
 	for _, right := range []string{readRight, pushRight, adminRight} {
-		if before.May(right) == nil && now.May(right) != nil {
+		if before.CheckRight(right) == nil && now.CheckRight(right) != nil {
 			return true
 		}
 	}

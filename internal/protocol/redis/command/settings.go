@@ -15,7 +15,7 @@ type parameter struct{ name, value string }
 // parameters returns the Redis settings that clients commonly query at startup, with values that
 // describe this node.
 func (s *Server) parameters() []parameter {
-	node, limits := s.cfg.Facts(), s.cfg.Limits()
+	node, limits := s.cfg.NodeInfo(), s.cfg.Limits()
 	_, port, _ := net.SplitHostPort(node.Addr)
 	durable := "no"
 	if node.Durable {

@@ -16,7 +16,7 @@ type xaddOptions struct {
 	idempotencyOption
 	noMkStream bool          // NOMKSTREAM
 	expire     time.Duration // math.MaxInt64 means never
-	ids        message.Span
+	ids        message.IDRange
 }
 
 // maxExpire is the largest value of EXPIRE: a hundred years.
@@ -50,7 +50,7 @@ func xadd(c *call) {
 	}
 	payload, form := encodePayload(fields)
 	p := message.Push{
-		Key: string(c.args[1]), Payload: payload, Form: form, Expire: a.expire, Mids: a.ids, Trim: a.pushTrim(), IdemKey: a.idempotencyKey(fields),
+		Key: string(c.args[1]), Payload: payload, Form: form, Expire: a.expire, IDs: a.ids, Trim: a.pushTrim(), IdemKey: a.idempotencyKey(fields),
 	}
 	if a.noMkStream {
 		c.addIfExists(p)
@@ -131,13 +131,13 @@ func (a *xaddOptions) parseID(arg []byte) (problem string) {
 	}
 	first := id.floor()
 	if anySeq {
-		a.ids = message.Span{First: max(first, 1), Last: first + seqsPerMilli - 1}
+		a.ids = message.IDRange{First: max(first, 1), Last: first + seqsPerMilli - 1}
 		return ""
 	}
 	if first > 1<<53 && first%message.IDStep != 0 {
 		return "ERR The ID specified in XADD has a sequence that is no multiple of 4, as those of today are"
 	}
-	a.ids = message.Span{First: first, Last: first}
+	a.ids = message.IDRange{First: first, Last: first}
 	return ""
 }
 
@@ -162,7 +162,7 @@ func appendXADDReply(dst []byte, receipts []message.Receipt, _ bool) []byte {
 	r := reply{dst: dst}
 	switch err := receipts[0].Err; {
 	case err == nil:
-		r.id(receipts[0].Mid)
+		r.id(receipts[0].ID)
 	case errors.Is(err, message.ErrIDAhead):
 		r.error(textIDAhead)
 	default:

@@ -27,7 +27,7 @@ func encodePayload(fields [][]byte) ([]byte, message.Form) {
 // entry writes a message as a stream entry: its ID and its fields.
 func (r *reply) entry(m *message.Message) {
 	r.array(2)
-	r.id(m.Mid)
+	r.id(m.ID)
 	if m.Form == message.Fields {
 		r.dst = append(r.dst, m.Payload...)
 		return

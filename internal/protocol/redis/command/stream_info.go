@@ -191,7 +191,7 @@ func (s *streamInfo) writeGroup(ctx context.Context, r *reply, g *message.Group,
 	r.array(len(pending))
 	for _, p := range pending {
 		r.array(4)
-		r.id(p.Mid)
+		r.id(p.ID)
 		r.text(p.Consumer)
 		r.int(p.Delivered.UnixMilli())
 		r.int(p.Count)
@@ -227,7 +227,7 @@ func (s *streamInfo) writeConsumers(ctx context.Context, r *reply, group string,
 		r.array(len(pending))
 		for _, p := range pending {
 			r.array(3)
-			r.id(p.Mid)
+			r.id(p.ID)
 			r.int(p.Delivered.UnixMilli())
 			r.int(p.Count)
 		}

@@ -100,7 +100,7 @@ func (q *rangeQuery) read(ctx context.Context, store Keys) ([]message.Message, e
 	messages, err := store.Range(ctx, q.key, q.from, q.to, q.reverse, limitCount(q.count, maxEntries(q.maxBytes)), q.maxBytes)
 	if n := len(messages); err == nil && n > 0 && (q.count == 0 || n < q.count) {
 		var more bool
-		if more, err = q.hasMore(ctx, store, messages[n-1].Mid); more {
+		if more, err = q.hasMore(ctx, store, messages[n-1].ID); more {
 			err = tooLargeError(q.maxBytes)
 		}
 	}

@@ -34,12 +34,12 @@ func TestXADDIsAPush(t *testing.T) {
 		{"XADD k MAXLEN ~ 9 LIMIT 5 * msg m", message.Push{Payload: []byte("m"), Expire: never, Trim: message.Trim{Keep: 9}}},
 		{"XADD k MINID 7 * msg m", message.Push{Payload: []byte("m"), Expire: never, Trim: message.Trim{MinID: 70000}}},
 		{"XADD k MINID = 7-10000 * msg m", message.Push{Payload: []byte("m"), Expire: never, Trim: message.Trim{MinID: 80000}}},
-		{"XADD k 0-1 msg m", message.Push{Payload: []byte("m"), Expire: never, Mids: message.Span{First: 1, Last: 1}}},
-		{"XADD k 0-* msg m", message.Push{Payload: []byte("m"), Expire: never, Mids: message.Span{First: 1, Last: 9999}}},
-		{"XADD k 7-* msg m", message.Push{Payload: []byte("m"), Expire: never, Mids: message.Span{First: 70000, Last: 79999}}},
-		{"XADD k 7-3 msg m", message.Push{Payload: []byte("m"), Expire: never, Mids: message.Span{First: 70003, Last: 70003}}},
-		{"XADD k 1700000000000 msg m", message.Push{Payload: []byte("m"), Expire: never, Mids: message.Span{First: now * 10000, Last: now * 10000}}},
-		{"XADD k 1700000000000-9996 msg m", message.Push{Payload: []byte("m"), Expire: never, Mids: message.Span{First: now*10000 + 9996, Last: now*10000 + 9996}}},
+		{"XADD k 0-1 msg m", message.Push{Payload: []byte("m"), Expire: never, IDs: message.IDRange{First: 1, Last: 1}}},
+		{"XADD k 0-* msg m", message.Push{Payload: []byte("m"), Expire: never, IDs: message.IDRange{First: 1, Last: 9999}}},
+		{"XADD k 7-* msg m", message.Push{Payload: []byte("m"), Expire: never, IDs: message.IDRange{First: 70000, Last: 79999}}},
+		{"XADD k 7-3 msg m", message.Push{Payload: []byte("m"), Expire: never, IDs: message.IDRange{First: 70003, Last: 70003}}},
+		{"XADD k 1700000000000 msg m", message.Push{Payload: []byte("m"), Expire: never, IDs: message.IDRange{First: now * 10000, Last: now * 10000}}},
+		{"XADD k 1700000000000-9996 msg m", message.Push{Payload: []byte("m"), Expire: never, IDs: message.IDRange{First: now*10000 + 9996, Last: now*10000 + 9996}}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.line, func(t *testing.T) {
@@ -191,7 +191,7 @@ func TestXADDReportsPushErrors(t *testing.T) {
 func TestXADDAllocatesOnlyKeyAndPayload(t *testing.T) {
 	c := newClient(t)
 	words, dst := args("XADD k * msg hello"), make([]byte, 0, 64)
-	receipts := []message.Receipt{{Mid: 40}}
+	receipts := []message.Receipt{{ID: 40}}
 	allocs := testing.AllocsPerRun(100, func() {
 		c.server.Command(c.session, words, dst, &c.step)
 		dst = c.step.Answer(dst[:0], receipts, true)
@@ -351,9 +351,9 @@ func TestBlockedXREADResolvesPositions(t *testing.T) {
 
 	// Messages can also be passed directly to Append.
 	messages := []*message.Message{
-		{Mid: 70004, Payload: []byte("a")},
-		{Mid: 70008, Payload: []byte("*2\r\n$1\r\nf\r\n$1\r\nv\r\n"), Form: message.Fields},
-		{Mid: 70012, Payload: []byte("c")},
+		{ID: 70004, Payload: []byte("a")},
+		{ID: 70008, Payload: []byte("*2\r\n$1\r\nf\r\n$1\r\nv\r\n"), Form: message.Fields},
+		{ID: 70012, Payload: []byte("c")},
 	}
 	want := "*1\r\n*2\r\n$4\r\nnone\r\n*2\r\n*2\r\n$3\r\n7-4\r\n*2\r\n$3\r\nmsg\r\n$1\r\na\r\n*2\r\n$3\r\n7-8\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n"
 	if got := w.Append(nil, 2, messages); string(got) != want {
@@ -370,7 +370,7 @@ func TestBlockedXREADInRESP3(t *testing.T) {
 		t.Errorf("waits %v, then replies %q", w.Block, w.TimeoutReply)
 	}
 	want := "+before\r\n%1\r\n$1\r\nk\r\n*1\r\n*2\r\n$3\r\n7-4\r\n*2\r\n$3\r\nmsg\r\n$1\r\na\r\n"
-	if got := w.Append([]byte("+before\r\n"), 0, []*message.Message{{Mid: 70004, Payload: []byte("a")}}); string(got) != want {
+	if got := w.Append([]byte("+before\r\n"), 0, []*message.Message{{ID: 70004, Payload: []byte("a")}}); string(got) != want {
 		t.Errorf("appended %q, want %q", got, want)
 	}
 }
@@ -387,7 +387,7 @@ func TestBlockedXREADLimitsAppendedMessages(t *testing.T) {
 	}{{[][]byte{six, six}, 1}, {[][]byte{twelve, six}, 1}, {[][]byte{six[:3], six, six}, 2}} {
 		var messages []*message.Message
 		for i, p := range tt.payloads {
-			messages = append(messages, &message.Message{Mid: int64(4 * (i + 1)), Payload: p})
+			messages = append(messages, &message.Message{ID: int64(4 * (i + 1)), Payload: p})
 		}
 		if reply := string(w.Append(nil, 0, messages)); strings.Count(reply, "msg") != tt.want {
 			t.Errorf("%d messages, want %d: %q", strings.Count(reply, "msg"), tt.want, reply)

@@ -5,8 +5,8 @@ import "time"
 // setRecheckTime records when o.pass must be checked again.
 func (s *Server) setRecheckTime(o *openedKey) {
 	o.recheckAt = time.Time{}
-	if o.pass.Again > 0 {
-		o.recheckAt = s.cfg.Now().Add(o.pass.Again)
+	if o.pass.RecheckIn > 0 {
+		o.recheckAt = s.cfg.Now().Add(o.pass.RecheckIn)
 	}
 }
 
