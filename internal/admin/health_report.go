@@ -92,7 +92,7 @@ func (o *reporter) report(now time.Time, t *health.Totals) nodeReport {
 	s.CPU = math.Round(100*(cpu-o.lastCPU).Seconds()/seconds) / 100
 	s.P50, s.P99 = o.percentiles(now, t.Latencies)
 	o.lastTime, o.lastTotals, o.lastCPU = now, *t, cpu
-	return nodeReport{Node: s, Dependencies: o.cfg.Monitor.Dependencies(), Problems: append(o.detector.Look(now), o.cfg.Monitor.Risks()...)}
+	return nodeReport{Node: s, Dependencies: o.cfg.Monitor.Dependencies(), Problems: append(o.detector.Check(now), o.cfg.Monitor.Risks()...)}
 }
 
 // roundToTenth rounds v to one decimal place, to keep JSON responses short.

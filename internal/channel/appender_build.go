@@ -64,7 +64,7 @@ func (a *appender) buildEntries(h *Hub, b *batch, w *keyBatch) (touched SinkSet)
 			}
 			continue
 		}
-		if p.push.Expire > 0 && !a.checkStorable(h, w.channel, p, now) {
+		if p.push.Expire > 0 && !a.failUnlessStorable(h, w.channel, p, now) {
 			touched |= p.call.from
 			continue
 		}
@@ -123,8 +123,8 @@ func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner) {
 	}
 }
 
-// checkStorable reports whether p may be appended now. If not, it fails p.
-func (a *appender) checkStorable(h *Hub, c *Channel, p *pendingPush, now time.Time) bool {
+// failUnlessStorable reports whether p may be appended now. If not, it fails p.
+func (a *appender) failUnlessStorable(h *Hub, c *Channel, p *pendingPush, now time.Time) bool {
 	switch {
 	case p.failIfSkipped():
 		return false

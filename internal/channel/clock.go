@@ -13,12 +13,13 @@ import (
 )
 
 // The floor (the lower bound for message IDs) can be ahead of the clock, for example after a
-// restart. During that time, IDs start at floor+floorOffsetMin, advance at 1/floorOffsetDivisor of
-// the speed of the clock, and stop at floor+floorOffsetMax. See idClock.idAboveFloor.
+// restart. During that time, IDs start at floor+minLowerBoundOffset, advance at
+// 1/lowerBoundOffsetDivisor of the speed of the clock, and stop at floor+maxLowerBoundOffset. See
+// idClock.idAboveLowerBound.
 const (
-	floorOffsetMin     = int64(5 * time.Millisecond / message.IDTick)
-	floorOffsetDivisor = 64
-	floorOffsetMax     = int64(35 * time.Millisecond / message.IDTick)
+	minLowerBoundOffset     = int64(5 * time.Millisecond / message.IDTick)
+	lowerBoundOffsetDivisor = 64
+	maxLowerBoundOffset     = int64(35 * time.Millisecond / message.IDTick)
 )
 
 // The ID limit is the highest ID that the node may assign. A new limit lies limitAhead in the
@@ -58,13 +59,13 @@ type idClock struct {
 	// timeout limits a background renewal, because pushes may be waiting for it. It never changes.
 	timeout time.Duration
 
-	floor         atomic.Int64  // lower bound: all assigned IDs are above it
-	floorSetAt    atomic.Int64  // the time at which floor was last set, as an ID
-	mu            chan struct{} // lock for renewals; a channel, so that waiting can be canceled
-	limit         atomic.Int64  // upper bound for assigned IDs
-	renewalFailed atomic.Bool   // the last renewal failed
-	renew         chan struct{} // requests a renewal; capacity 1
-	log           *slog.Logger
+	lowerBound      atomic.Int64  // lower bound: all assigned IDs are above it
+	lowerBoundSetAt atomic.Int64  // the time at which floor was last set, as an ID
+	mu              chan struct{} // lock for renewals; a channel, so that waiting can be canceled
+	limit           atomic.Int64  // upper bound for assigned IDs
+	renewalFailed   atomic.Bool   // the last renewal failed
+	renew           chan struct{} // requests a renewal; capacity 1
+	log             *slog.Logger
 }
 
 // newClock reads the stored ID limits and writes this node's first limit.
@@ -87,7 +88,7 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	if err != nil {
 		return k, err
 	}
-	k.raiseFloor(limit)
+	k.raiseLowerBound(limit)
 	if epochs, ok := cfg.Store.(store.Epochs); ok && !cfg.Instant {
 		k.epoch = newEpochState(epochs, cfg.StoreTimeout)
 		if limit > 0 {
@@ -114,7 +115,7 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 // clusterUpperBound returns an upper bound for the IDs of any node whose clock is close to this
 // one.
 func (k *idClock) clusterUpperBound() int64 {
-	return max(message.IDAt(k.now()), k.floor.Load()) + 2*k.ahead
+	return max(message.IDAt(k.now()), k.lowerBound.Load()) + 2*k.ahead
 }
 
 // ensureLimit raises the ID limit if necessary, so that IDs up to id may be assigned. A key's new
@@ -142,7 +143,7 @@ func (k *idClock) isLimitStale(now time.Time) bool {
 // renewLimit raises the ID limit well above both the current time and id, unless it is high enough
 // already.
 func (k *idClock) renewLimit(ctx context.Context, id int64) error {
-	return k.raiseLimit(ctx, max(message.IDAt(k.now()), k.floor.Load(), id), k.renewAt, k.ahead)
+	return k.raiseLimit(ctx, max(message.IDAt(k.now()), k.lowerBound.Load(), id), k.renewAt, k.ahead)
 }
 
 // raiseLimit sets the ID limit to least+ahead. It does nothing if the limit is already at least
@@ -191,30 +192,30 @@ func idsIn(d time.Duration) int64 { return int64(d / message.IDTick) }
 // fails, IDs fall behind the clock instead of passing the limit: their order matters more than
 // their time.
 func (k *idClock) idAt(now time.Time) int64 {
-	return max(k.idAboveFloor(now), min(message.IDAt(now), k.effectiveLimit()-k.reserve))
+	return max(k.idAboveLowerBound(now), min(message.IDAt(now), k.effectiveLimit()-k.reserve))
 }
 
 // isLagging reports whether new IDs are behind the time now, because the ID limit is too low.
 func (k *idClock) isLagging(now time.Time) bool { return k.idAt(now) < message.IDAt(now) }
 
-// raiseFloor ensures that all later IDs are above floor.
-func (k *idClock) raiseFloor(floor int64) {
-	k.floorSetAt.Store(message.IDAt(k.now()))
-	k.floor.Store(max(k.floor.Load(), floor))
+// raiseLowerBound ensures that all later IDs are above floor.
+func (k *idClock) raiseLowerBound(lowerBound int64) {
+	k.lowerBoundSetAt.Store(message.IDAt(k.now()))
+	k.lowerBound.Store(max(k.lowerBound.Load(), lowerBound))
 }
 
-// idAboveFloor returns the lowest ID to assign while the floor (the lower bound for IDs) is ahead
-// of the clock. The result starts somewhat above the floor and advances slowly, which leaves unused
-// IDs between consecutive messages.
+// idAboveLowerBound returns the lowest ID to assign while the floor (the lower bound for IDs) is
+// ahead of the clock. The result starts somewhat above the floor and advances slowly, which leaves
+// unused IDs between consecutive messages.
 //
 // Those IDs are needed if it is unknown whether a message was stored. Unstored messages must then
 // get IDs below that message's.
-func (k *idClock) idAboveFloor(now time.Time) int64 {
-	floor := k.floor.Load()
-	if floor == 0 {
+func (k *idClock) idAboveLowerBound(now time.Time) int64 {
+	lowerBound := k.lowerBound.Load()
+	if lowerBound == 0 {
 		return 0
 	}
-	return floor + min(max(message.IDAt(now)-k.floorSetAt.Load(), 0)/floorOffsetDivisor+floorOffsetMin, floorOffsetMax)
+	return lowerBound + min(max(message.IDAt(now)-k.lowerBoundSetAt.Load(), 0)/lowerBoundOffsetDivisor+minLowerBoundOffset, maxLowerBoundOffset)
 }
 
 // effectiveLimit returns the ID limit, or the highest possible ID if no limit has been written yet.
@@ -228,7 +229,7 @@ func (k *idClock) effectiveLimit() int64 {
 // current time or barely behind it, the result is the limit itself.
 func (k *idClock) highestAssigned() int64 {
 	now := message.IDAt(k.now())
-	if now < k.floor.Load()+floorOffsetMax {
+	if now < k.lowerBound.Load()+maxLowerBoundOffset {
 		return k.effectiveLimit()
 	}
 	return min(now, k.effectiveLimit())

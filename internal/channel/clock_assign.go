@@ -86,7 +86,7 @@ func (k *idClock) assignUnstored(b *bucket, c *Channel, newest int64, p *pending
 // bucket's lock.
 func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	if unknownID := c.lowestUnknownID(); unknownID > 0 && newest == c.newestID() {
-		return k.assignBelow(unknownID, max(newest, k.floor.Load()), p)
+		return k.assignBelow(unknownID, max(newest, k.lowerBound.Load()), p)
 	}
 	return k.assignClaimed(b, c, newest, p, now)
 }

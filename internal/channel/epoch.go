@@ -99,15 +99,15 @@ func (k *idClock) storeLimitInEpoch(ctx context.Context, epoch store.Epoch, limi
 // firstLimit returns the ID limit with which this node enters the given epoch.
 func (k *idClock) firstLimit(epoch store.Epoch) int64 {
 	// When the node has just started, its own lower bound can be higher than the epoch's.
-	floor := max(epoch.Floor, k.floor.Load())
-	return max(k.limit.Load(), floor+idsIn(firstLimitMargin), message.IDAt(k.now())+k.ahead)
+	lowerBound := max(epoch.LowerBound, k.lowerBound.Load())
+	return max(k.limit.Load(), lowerBound+idsIn(firstLimitMargin), message.IDAt(k.now())+k.ahead)
 }
 
 // wasLimitLost reports whether the store had lost this node's ID limit when the given epoch began.
 // The epoch's Floor, at which other nodes begin their IDs, is then too low: they could assign IDs
 // that are not above those of this node. The caller holds k.mu.
 func (k *idClock) wasLimitLost(epoch store.Epoch) bool {
-	return epoch.Number != k.epoch.owner.Load().Epoch && epoch.Floor < k.limit.Load()
+	return epoch.Number != k.epoch.owner.Load().Epoch && epoch.LowerBound < k.limit.Load()
 }
 
 // enterEpoch moves the node into the given epoch and allows IDs up to limit. It raises the lower
@@ -118,7 +118,7 @@ func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 		// Use epoch 0 until all channels are marked. If a key has a registered owner, the store
 		// refuses every append to it that is made in epoch 0.
 		k.epoch.owner.Store(&store.Owner{Name: before.Name})
-		k.raiseFloor(epoch.Floor)
+		k.raiseLowerBound(epoch.LowerBound)
 		k.epoch.invalidateClaims()
 		defer k.epoch.owner.Store(&store.Owner{Name: before.Name, Epoch: epoch.Number})
 	}

@@ -81,7 +81,7 @@ func Open(ctx context.Context, cfg Config) (*Hub, error) {
 	if h.clock.epoch != nil {
 		initial, h.clock.epoch.invalidateClaims = notClaimed, h.table.invalidateClaims
 	}
-	h.table.init(h.clock.floor.Load(), initial)
+	h.table.init(h.clock.lowerBound.Load(), initial)
 	h.SetLimits(cfg.MaxKeyBytes, cfg.MaxMessageBytes, cfg.MaxSubscribersPerKey)
 	h.emitter.stats, h.emitter.patterns.maxPatterns = &h.Stats, cfg.MaxPatterns
 	h.loader.init(&cfg)

@@ -55,9 +55,9 @@ type MovedKeySink interface {
 // protocol stay. The only error is that of ctx.
 func (h *Hub) DisconnectMoved(ctx context.Context, key string) (int, error) {
 	return h.closeSubscribers(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
-		away, ok := sink.(MovedKeySink)
+		moved, ok := sink.(MovedKeySink)
 		if ok {
-			away.DisconnectMoved(c, ref, closed)
+			moved.DisconnectMoved(c, ref, closed)
 		}
 		return ok
 	})

@@ -47,7 +47,7 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	before := h.table.snapshotOf(key)
 	b, err := h.Backlog(ctx, key, id)
 	if err == nil {
-		err = h.reader.confirmLast(ctx, h, key, b.Last)
+		err = h.reader.awaitLastReplicated(ctx, h, key, b.Last)
 	}
 	if err != nil {
 		return Page{}, err

@@ -13,10 +13,10 @@ import (
 // Without this bound, no client could resume while a replica is missing.
 const failoverTime = time.Minute
 
-// confirmLast returns nil if subscribers may get the messages of key up to last, an ID that the
-// store has just returned. It waits for the replicas only if that message is recent and the channel
-// does not know it yet.
-func (r *reader) confirmLast(ctx context.Context, h *Hub, key string, last int64) error {
+// awaitLastReplicated returns nil if subscribers may get the messages of key up to last, an ID that
+// the store has just returned. It waits for the replicas only if that message is recent and the
+// channel does not know it yet.
+func (r *reader) awaitLastReplicated(ctx context.Context, h *Hub, key string, last int64) error {
 	backend, ok := r.store.(store.Replicated)
 	if !ok || last < message.IDAt(h.clock.now().Add(-failoverTime)) || last <= h.table.snapshotOf(key).lastStored {
 		return nil
@@ -24,12 +24,12 @@ func (r *reader) confirmLast(ctx context.Context, h *Hub, key string, last int64
 	return backend.AwaitReplicas(ctx, key)
 }
 
-// confirmedInfo is like Store.Info, but also calls confirmLast, so that the returned Info.Last is
-// safe to use as the position of subscribers.
+// confirmedInfo is like Store.Info, but also calls awaitLastReplicated, so that the returned
+// Info.Last is safe to use as the position of subscribers.
 func (r *reader) confirmedInfo(ctx context.Context, h *Hub, key string) (store.Info, error) {
 	info, err := r.info(ctx, key)
 	if err == nil {
-		err = r.confirmLast(ctx, h, key, info.Last)
+		err = r.awaitLastReplicated(ctx, h, key, info.Last)
 	}
 	return info, err
 }

@@ -16,11 +16,11 @@ type table struct {
 
 // init allocates the buckets. New channels begin in the state initial, and treat all IDs up to
 // floor as used.
-func (t *table) init(floor int64, initial state) {
+func (t *table) init(lowerBound int64, initial state) {
 	t.seed, t.buckets = maphash.MakeSeed(), make([]bucket, numBuckets)
 	for i := range t.buckets {
 		b := &t.buckets[i]
-		b.channels, b.lastID, b.initialState = make(map[uint64]*Channel), floor, initial
+		b.channels, b.lastID, b.initialState = make(map[uint64]*Channel), lowerBound, initial
 	}
 }
 

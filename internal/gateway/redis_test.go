@@ -414,10 +414,10 @@ func TestReaderMissesNothingBetweenReads(t *testing.T) {
 		const messages = 300
 		g := startRedis(t, engine)
 		c := g.dial(t)
-		mids := make(chan int64, messages)
+		ids := make(chan int64, messages)
 		go func() {
 			for i := range messages {
-				mids <- g.push(t, "k", fmt.Sprint(i), time.Hour).ID
+				ids <- g.push(t, "k", fmt.Sprint(i), time.Hour).ID
 			}
 		}()
 		last := "0"
@@ -425,7 +425,7 @@ func TestReaderMissesNothingBetweenReads(t *testing.T) {
 			got := c.do("XREAD", "BLOCK", "0", "STREAMS", "k", last)
 			n := strings.Count(got, "[msg ")
 			for range n {
-				last = message.FormatID(<-mids)
+				last = message.FormatID(<-ids)
 				if want := fmt.Sprintf("[%s [msg %d]]", last, i); !strings.Contains(got, want) {
 					t.Fatalf("%q does not have %q", got, want)
 				}

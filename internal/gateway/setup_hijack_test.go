@@ -167,8 +167,8 @@ func TestHijackMatchesSplitInput(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g, links, rpc := startHijacking(t, engine, nil)
 		for _, row := range []struct {
-			text   string
-			guests chan hijackedConn
+			text     string
+			hijacked chan hijackedConn
 		}{{encodeCommand("GOPUSH.LINK", "1") + "more", links}, {"/rpc more", rpc}} {
 			for cut := 1; cut < len(row.text); cut++ {
 				before := g.Stats.Accepted.Load()
@@ -178,7 +178,7 @@ func TestHijackMatchesSplitInput(t *testing.T) {
 					time.Sleep(time.Millisecond)
 				}
 				go io.WriteString(peer, row.text[cut:])
-				wantHijacked(t, row.guests, peer, row.text)
+				wantHijacked(t, row.hijacked, peer, row.text)
 			}
 		}
 	})

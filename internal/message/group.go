@@ -56,7 +56,7 @@ type PendingSummary struct {
 // Delivery is a message that a group gives to a consumer.
 type Delivery struct {
 	Message      // only ID is set if Gone is true
-	Gone    bool // the message is pending, but no longer stored
+	Missing bool // the message is pending, but no longer stored
 }
 
 // GroupRead requests messages that were not yet delivered to any consumer of a group.

@@ -6,9 +6,9 @@ import (
 	"gopush/internal/config"
 )
 
-// By default, connections may use 1/memoryShare of the available memory. Garbage that is not yet
+// By default, connections may use 1/memoryDivisor of the available memory. Garbage that is not yet
 // collected takes about as much again.
-const memoryShare = 4
+const memoryDivisor = 4
 
 // HTTP request bodies have an additional budget of 1/bodiesShare of the memory for connections.
 const bodiesShare = 4
@@ -26,7 +26,7 @@ func maxMemory(cfg *config.Config) int64 {
 	if available <= 0 {
 		available = assumedMemory
 	}
-	return max(min(available, debug.SetMemoryLimit(-1))/memoryShare, minMemoryBudget)
+	return max(min(available, debug.SetMemoryLimit(-1))/memoryDivisor, minMemoryBudget)
 }
 
 // minMemoryBudget is the lower bound of the default memory budget.

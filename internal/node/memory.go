@@ -13,9 +13,9 @@ import (
 // After a burst of new or closed connections, the node returns unused memory to the operating
 // system within 10 s. The Go runtime would keep that memory for minutes.
 const (
-	memoryCheckInterval = 2 * time.Second
-	burstChurn          = 500 // opens and closes since the last release that justify another
-	calmChurn           = 100 // a burst is over at this many opens and closes per memoryCheckInterval
+	memoryCheckInterval     = 2 * time.Second
+	releaseAfterConnections = 500 // opens and closes since the last release that justify another
+	calmChurn               = 100 // a burst is over at this many opens and closes per memoryCheckInterval
 )
 
 // watchMemory returns memory to the operating system after bursts, until ctx ends. It also logs
@@ -34,7 +34,7 @@ func watchMemory(ctx context.Context, g *gateway.Gateway, s *settings, log *slog
 		}
 		connections.check()
 		now := connectionChurn(g)
-		if now-atLastRelease >= burstChurn && now-last <= calmChurn {
+		if now-atLastRelease >= releaseAfterConnections && now-last <= calmChurn {
 			runtime.GC() // a sync.Pool is emptied only by the second collection
 			debug.FreeOSMemory()
 			atLastRelease = now

@@ -25,16 +25,16 @@ type httpServer struct {
 // Timeouts for HTTP peers. The headers of the first request are also subject to
 // first_packet_timeout.
 const (
-	httpHeadTimeout  = 10 * time.Second
-	httpReadTimeout  = 60 * time.Second  // for reading the headers and the body
-	httpWriteTimeout = 5 * time.Minute   // from the end of the headers to the end of the response
-	httpIdleTimeout  = 120 * time.Second // for the peer to read a response sent by an event loop
+	httpHeaderTimeout = 10 * time.Second
+	httpReadTimeout   = 60 * time.Second  // for reading the headers and the body
+	httpWriteTimeout  = 5 * time.Minute   // from the end of the headers to the end of the response
+	httpIdleTimeout   = 120 * time.Second // for the peer to read a response sent by an event loop
 )
 
 func newHTTPServer(h http.Handler, cfg *config.Config, logger *slog.Logger) *http.Server {
 	return &http.Server{
 		Handler:           h,
-		ReadHeaderTimeout: httpHeadTimeout,
+		ReadHeaderTimeout: httpHeaderTimeout,
 		ReadTimeout:       httpReadTimeout,
 		WriteTimeout:      httpWriteTimeout,
 		IdleTimeout:       time.Duration(cfg.HTTPIdleTimeout),

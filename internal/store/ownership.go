@@ -30,9 +30,9 @@ type Owner struct {
 // keys.
 type Epoch struct {
 	Number int64 // Number is positive, and higher in each later epoch.
-	// Floor is the lower bound for the message IDs of this epoch. No ID limit of an earlier epoch
+	// LowerBound is the lower bound for the message IDs of this epoch. No ID limit of an earlier epoch
 	// is above it, or ever will be.
-	Floor int64
+	LowerBound int64
 }
 
 // OwnedError is the error for an Owner that may not claim a key (see [Epochs.ClaimKey]) or append

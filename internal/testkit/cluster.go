@@ -259,12 +259,12 @@ func (m *Member) Readyz() Response { return DoHTTP(m.Cluster.T, "GET", m.OpsURL(
 
 // ExpectReady waits until each node is ready and its /readyz contains away, the name of an
 // unreachable shared service. If away is "", /readyz must report no problem.
-func (c *Cluster) ExpectReady(away string) {
+func (c *Cluster) ExpectReady(unavailable string) {
 	c.T.Helper()
 	for _, m := range c.Members {
-		Eventually(c.T, fmt.Sprintf("%s is ready and reports the outage %q", m.Name, away), func() bool {
+		Eventually(c.T, fmt.Sprintf("%s is ready and reports the outage %q", m.Name, unavailable), func() bool {
 			a := m.Readyz()
-			return a.Status == http.StatusOK && (a.Body == "ok\n" || away != "") && strings.Contains(a.Body, away)
+			return a.Status == http.StatusOK && (a.Body == "ok\n" || unavailable != "") && strings.Contains(a.Body, unavailable)
 		})
 	}
 }

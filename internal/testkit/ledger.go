@@ -59,9 +59,9 @@ func (l *Ledger) recordID(key string, id int64) {
 	l.highestID[key] = max(l.highestID[key], id)
 }
 
-// Publish pushes to all keys from several publishers until count pushes are acknowledged. Then it
-// kills the node while the publishers continue.
-func (l *Ledger) Publish(n *Node, publishers, count int) {
+// PublishAndKill pushes to all keys from several publishers until count pushes are acknowledged.
+// Then it kills the node while the publishers continue.
+func (l *Ledger) PublishAndKill(n *Node, publishers, count int) {
 	l.PublishUntil(n, publishers, count, n.Kill)
 }
 

@@ -12,7 +12,7 @@ import (
 func TestMergeLegacyMessages(t *testing.T) {
 	t.Parallel()
 	own := []int64{8, 16, 24, 32, 40}
-	for _, row := range []struct{ beside, want []int64 }{
+	for _, row := range []struct{ remote, want []int64 }{
 		{nil, own},
 		{[]int64{3, 16, 17, 24, 33, 50, 51}, []int64{3, 8, 16, 17, 24, 32, 33, 40, 50, 51}},
 		{[]int64{100}, []int64{8, 16, 24, 32, 40}}, // above the requested range
@@ -26,7 +26,7 @@ func TestMergeLegacyMessages(t *testing.T) {
 				}
 			}
 			var legacy []message.Message
-			for _, id := range row.beside {
+			for _, id := range row.remote {
 				legacy = append(legacy, message.Message{ID: id})
 			}
 			if page = mergeLegacyMessages(page, legacy, from, 60); len(page) == 0 {
@@ -38,7 +38,7 @@ func TestMergeLegacyMessages(t *testing.T) {
 			from = got[len(got)-1] + 1
 		}
 		if !slices.Equal(got, row.want) {
-			t.Errorf("with %d legacy messages: %d, want %d", row.beside, got, row.want)
+			t.Errorf("with %d legacy messages: %d, want %d", row.remote, got, row.want)
 		}
 	}
 }

@@ -114,7 +114,7 @@ func (h seriesHistory) findProblem(t *testing.T, code string, duration time.Dura
 	}
 	watch, began := health.NewWatch(m), time.Unix(1e9, 0)
 	for ; time.Duration(minute)*time.Minute <= duration; minute++ {
-		for _, p := range watch.Look(began.Add(time.Duration(minute) * time.Minute)) {
+		for _, p := range watch.Check(began.Add(time.Duration(minute) * time.Minute)) {
 			if p.Code == code {
 				return &p, p.Since.Sub(began)
 			}

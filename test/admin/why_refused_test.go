@@ -33,10 +33,10 @@ func TestWhyOfRefusedConnectionToken(t *testing.T) {
 	other := n.SubscribeFrom("127.0.0.2", "other", "", "")
 	other.Close()
 	testkit.Eventually(t, "the clients have disconnected", func() bool { return len(n.Connections("", "").Connections) == 0 })
-	known, elsewhere := n.PushID("known", `"1"`, ""), n.PushID("other", `"1"`, "")
+	known, otherKeyID := n.PushID("known", `"1"`, ""), n.PushID("other", `"1"`, "")
 	n.CentrifugeConnectReply(testkit.SignCentrifuge(t, testkit.JWTSecret, "", -time.Hour))
 	n.ExpectWhy("known", known, "waiting", "a client at its address was refused", "its token had expired")
-	if a := n.Why("other", elsewhere); strings.Contains(a.Text, "refused") {
+	if a := n.Why("other", otherKeyID); strings.Contains(a.Text, "refused") {
 		t.Errorf("a client at another address was refused, and the answer is %+v", a)
 	}
 	n.Stop()

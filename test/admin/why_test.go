@@ -92,8 +92,8 @@ func TestWhy(t *testing.T) {
 			n.ExpectWhy("nobody-ever-used-it", id, "never_pushed", "Nothing is known about this key")
 		},
 		"several clients": func(t *testing.T, n *testkit.Node) {
-			here, away := n.SubscribeFrom("127.0.0.2", "room", "", ""), n.SubscribeFrom("127.0.0.3", "room", "", "")
-			away.Close()
+			here, offline := n.SubscribeFrom("127.0.0.2", "room", "", ""), n.SubscribeFrom("127.0.0.3", "room", "", "")
+			offline.Close()
 			testkit.Eventually(t, "one client has disconnected", func() bool { return len(n.Connections("?key=room", "").Connections) == 1 })
 			id := n.PushID("room", "1", "")
 			here.Next()

@@ -90,7 +90,7 @@ func TestCentrifugeResumesAfterKills(t *testing.T) {
 	clients := connectAllCentrifuge(t, r, "kills")
 	l := testkit.NewLedger("kills")
 	for range 3 {
-		l.Publish(n, 4, 200)
+		l.PublishAndKill(n, 4, 200)
 		n = testkit.StartNodeIn(t, n.Dir, flags...)
 		r.Target.Store(&n.Public[0])
 	}

@@ -35,7 +35,7 @@ func TestSDKResumesAfterKills(t *testing.T) {
 
 	l := testkit.NewLedger("shared", "other")
 	for range 3 {
-		l.Publish(n, 4, 60)
+		l.PublishAndKill(n, 4, 60)
 		n = testkit.StartNodeIn(t, n.Dir, flags...)
 		plain.Target.Store(&n.Public[0])
 		secure.Target.Store(&n.Public[1])

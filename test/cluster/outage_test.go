@@ -174,7 +174,7 @@ func TestClusterTwoOwners(t *testing.T) {
 			for _, tr := range []*traffic{before, old, newOwner} {
 				tr.stop()
 			}
-			if disowned := first.MetricValue("gopush_keys_disowned_total") + third.MetricValue("gopush_keys_disowned_total"); disowned == 0 {
+			if takeovers := first.MetricValue("gopush_keys_disowned_total") + third.MetricValue("gopush_keys_disowned_total"); takeovers == 0 {
 				t.Error("no key was another node's: the nodes never were to own a key both")
 			}
 			// Pushes may be rejected while the two nodes take the keys from each other.

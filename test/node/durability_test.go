@@ -18,7 +18,7 @@ func TestAcknowledgedMessagesSurviveKills(t *testing.T) {
 	l, n := testkit.NewLedger("shared", "a", "b"), testkit.StartNode(t, flags...)
 	for range 4 {
 		ended := l.Watch(n, "shared")
-		l.Publish(n, 6, 150)
+		l.PublishAndKill(n, 6, 150)
 		<-ended
 		n = testkit.StartNodeIn(t, n.Dir, flags...)
 		l.Check(t, n)

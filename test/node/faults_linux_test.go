@@ -124,7 +124,7 @@ func TestDroppedSyncIsDetected(t *testing.T) {
 	t.Parallel()
 	l, dir := testkit.NewLedger("shared", "a", "b"), t.TempDir()
 	b := testkit.StartFaultyNode(t, "sync", dir, true)
-	l.Publish(b.Node, 6, 100)
+	l.PublishAndKill(b.Node, 6, 100)
 	if lost := l.CountLost(testkit.StartNodeIn(t, dir)); lost == 0 {
 		t.Errorf("a node that does not sync lost nothing of %d pushes when the power was: this test finds nothing", l.Pushed)
 	}

@@ -150,7 +150,7 @@ func TestStartFailsOnPermanentError(t *testing.T) {
 	operator := testkit.Dial(t, srv.Addr)
 	operator.Send(testkit.EncodeCommand("HSET", "newer:format", "version", "7", "created", "1") + testkit.EncodeCommand("SET", "other:format", "mine"))
 	operator.Expect(":2\r\n+OK\r\n")
-	away := testenv.FreeAddress(t)
+	unreachable := testenv.FreeAddress(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -163,7 +163,7 @@ func TestStartFailsOnPermanentError(t *testing.T) {
 	}{
 		{"a newer format", "has format 7", 78, []string{"--redis.address", srv.Addr, "--redis.prefix", "newer:"}},
 		{"another program's name", "use another redis.prefix", 78, []string{"--redis.address", srv.Addr, "--redis.prefix", "other:"}},
-		{"a port that is taken", "address already in use", 1, []string{"--redis.address", away, "--admin", taken.Addr().String()}},
+		{"a port that is taken", "address already in use", 1, []string{"--redis.address", unreachable, "--admin", taken.Addr().String()}},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

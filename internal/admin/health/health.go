@@ -45,8 +45,8 @@ func NewWatch(metrics *Metrics) *Watch {
 	return &Watch{metrics: metrics, rules: rules(), occurrences: map[string]*occurrence{}}
 }
 
-// Look returns the current problems, the most important first. Call it about once per second.
-func (w *Watch) Look(now time.Time) (all []Problem) {
+// Check returns the current problems, the most important first. Call it about once per second.
+func (w *Watch) Check(now time.Time) (all []Problem) {
 	w.metrics.sample(now)
 	for i := range w.rules {
 		r := &w.rules[i]

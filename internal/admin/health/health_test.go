@@ -18,7 +18,7 @@ func TestFailedPushesProblemClearsAfterAMinute(t *testing.T) {
 		for range seconds {
 			now = now.Add(time.Second)
 			*count += 10
-			found = watch.Look(now)
+			found = watch.Check(now)
 		}
 		return found
 	}

@@ -81,7 +81,7 @@ func (r Rules) ReadPending(ctx context.Context, key, group, consumer string, aft
 			if count > 0 && len(found) == count || maxBytes > 0 && bytes > maxBytes && len(found) > 0 {
 				break
 			}
-			if found = append(found, d); !d.Gone {
+			if found = append(found, d); !d.Missing {
 				p.Delivered, p.Count = g.Now, p.Count+1
 				redelivered = append(redelivered, p)
 			}
@@ -97,7 +97,7 @@ func (r Rules) ReadPending(ctx context.Context, key, group, consumer string, aft
 func (g *Group) readDelivery(key string, id int64) (message.Delivery, error) {
 	m, err := g.Tx.Message(id)
 	if m == nil {
-		return message.Delivery{Message: message.Message{Key: key, ID: id}, Gone: true}, err
+		return message.Delivery{Message: message.Message{Key: key, ID: id}, Missing: true}, err
 	}
 	return message.Delivery{Message: *m}, err
 }

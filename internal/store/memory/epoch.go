@@ -30,7 +30,7 @@ func (s *Store) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error
 
 // beginEpoch begins an epoch whose floor is not below any current limit.
 func (s *Store) beginEpoch(number int64) {
-	s.epoch = store.Epoch{Number: number, Floor: max(s.epoch.Floor, s.highestLimit())}
+	s.epoch = store.Epoch{Number: number, LowerBound: max(s.epoch.LowerBound, s.highestLimit())}
 }
 
 // SetLimitIn implements store.Epochs.

@@ -181,7 +181,7 @@ func (in *instance) readPendingOf(ctx context.Context, g *group, consumer string
 		if m, readErr = in.message(ctx, g.key, id, now); readErr != nil {
 			return false
 		}
-		d := message.Delivery{Message: message.Message{Key: g.key, ID: id}, Gone: m == nil}
+		d := message.Delivery{Message: message.Message{Key: g.key, ID: id}, Missing: m == nil}
 		if m != nil {
 			d.Message = *m
 		}
@@ -209,7 +209,7 @@ func (c *commit) redeliver(g *group, consumer string, deliveries []message.Deliv
 			continue
 		}
 		found = append(found, d)
-		if d.Gone {
+		if d.Missing {
 			continue
 		}
 		p.delivered = c.now.UnixMilli()

@@ -158,8 +158,8 @@ func (d *groupClient) drain(t *testing.T, when string, s *pebble.Store) map[int6
 	}
 	for _, p := range pending {
 		add(p.ID)
-		if p.Gone || len(p.Payload) != len(payload) {
-			t.Errorf("%s: %s: %d is pending, gone %v, with %d bytes", when, d.key, p.ID, p.Gone, len(p.Payload))
+		if p.Missing || len(p.Payload) != len(payload) {
+			t.Errorf("%s: %s: %d is pending, gone %v, with %d bytes", when, d.key, p.ID, p.Missing, len(p.Payload))
 		}
 	}
 	undelivered, err := s.ReadGroup(ctx, message.GroupRead{Key: d.key, Group: "g", Consumer: "c"})

@@ -50,7 +50,7 @@ func (s *Store) ReadPending(ctx context.Context, key, group, consumer string, af
 		if err != nil {
 			return nil, err
 		}
-		found = append(found, message.Delivery{Message: m, Gone: m.Expires.IsZero()})
+		found = append(found, message.Delivery{Message: m, Missing: m.Expires.IsZero()})
 	}
 	return found, nil
 }

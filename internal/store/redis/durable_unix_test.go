@@ -179,10 +179,10 @@ func TestEpochsAreReplicated(t *testing.T) {
 		t.Errorf("SetLimitIn = %+v, %v in the current epoch, want epoch 2 without waiting for replicas", e, err)
 	}
 	replica.Resume()
-	if e, err := s.SetLimitIn(t.Context(), 1, "n", 3000); err != nil || e != (store.Epoch{Number: 2, Floor: 1000}) {
+	if e, err := s.SetLimitIn(t.Context(), 1, "n", 3000); err != nil || e != (store.Epoch{Number: 2, LowerBound: 1000}) {
 		t.Errorf("SetLimitIn = %+v, %v after the replica has resumed, want number 2, floor 1000", e, err)
 	}
-	if e, err := s.BeginEpoch(t.Context(), 2); err != nil || e != (store.Epoch{Number: 3, Floor: 2000}) {
+	if e, err := s.BeginEpoch(t.Context(), 2); err != nil || e != (store.Epoch{Number: 3, LowerBound: 2000}) {
 		t.Errorf("BeginEpoch = %+v, %v after the replica has resumed, want number 3, floor 2000", e, err)
 	}
 }

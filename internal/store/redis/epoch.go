@@ -103,7 +103,7 @@ func parseEpoch(reply rueidis.RedisMessage) (store.Epoch, error) {
 	if len(values) != 2 {
 		return store.Epoch{}, fmt.Errorf("epoch: Redis replied %v", values)
 	}
-	return store.Epoch{Number: values[0], Floor: values[1]}, nil
+	return store.Epoch{Number: values[0], LowerBound: values[1]}, nil
 }
 
 // ClaimKey implements store.Epochs.

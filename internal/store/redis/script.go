@@ -32,8 +32,8 @@ var (
 	setFormatScript  = newWriter("setformat")
 	rightsScript     = newReader("rights")
 	dummyWriteScript = newRemover("touch")
-	announceScript   = newPresenceWriter("announce")
-	leaveScript      = newPresenceWriter("leave")
+	announceScript   = newPresenceScript("announce")
+	leaveScript      = newPresenceScript("leave")
 
 	repairGroupsScript   = newRemover("record", "mendgroups")
 	createGroupScript    = newWriter("record", "group", "creategroup")
@@ -69,9 +69,9 @@ func newDelivery(files ...string) script { return newScript("", false, files) }
 // writes it again within seconds.
 func newLimitWriter(files ...string) script { return newScript("", false, files) }
 
-// newPresenceWriter returns a writer that runs even if Redis is out of memory. It does not wait for
+// newPresenceScript returns a writer that runs even if Redis is out of memory. It does not wait for
 // replicas, because its data is rewritten every second.
-func newPresenceWriter(files ...string) script { return newScript("allow-oom", false, files) }
+func newPresenceScript(files ...string) script { return newScript("allow-oom", false, files) }
 
 func newReader(files ...string) script { return newScript("no-writes", true, files) }
 

@@ -156,7 +156,7 @@ func (f *fixture) wantRedelivered(consumer string, after int64, want ...int) {
 	f.wantError("ReadPending", err, nil)
 	f.wantMessages("ReadPending of "+consumer, messagesOf(got), want...)
 	for _, d := range got {
-		if d.Gone {
+		if d.Missing {
 			f.t.Fatalf("ReadPending: %d is marked as gone", d.ID)
 		}
 	}
@@ -183,7 +183,7 @@ func testReadPending(t *testing.T, open Open) {
 	f.wantError("ReadPending", err, nil)
 	f.wantMessages("ReadPending", messagesOf(got), 0, 1, 4)
 	for i, gone := range []bool{true, false, true} {
-		if got[i].Gone != gone || gone && got[i].Payload != nil {
+		if got[i].Missing != gone || gone && got[i].Payload != nil {
 			t.Errorf("ReadPending: delivery %d = %+v, want gone %v", i, got[i], gone)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 
 func epochTests() map[string]func(*testing.T, Open) {
 	tests := map[string]func(*testing.T, *fixture, store.Epochs){
-		"epoch/number and floor":               testEpochNumberAndFloor,
+		"epoch/number and floor":               testEpochNumberAndLowerBound,
 		"epoch/limits only in the current one": testEpochGuardsLimits,
 		"epoch/after data loss":                testEpochAfterDataLoss,
 		"epoch/begins while limits rise":       testEpochWhileLimitsRise,
@@ -46,14 +46,14 @@ func epochTests() map[string]func(*testing.T, Open) {
 	return all
 }
 
-func (f *fixture) wantEpoch(label string, got store.Epoch, err error, number, floor int64) {
+func (f *fixture) wantEpoch(label string, got store.Epoch, err error, number, lowerBound int64) {
 	f.t.Helper()
-	if want := (store.Epoch{Number: number, Floor: floor}); err != nil || got != want {
+	if want := (store.Epoch{Number: number, LowerBound: lowerBound}); err != nil || got != want {
 		f.t.Fatalf("%s = %+v, %v, want %+v", label, got, err, want)
 	}
 }
 
-func testEpochNumberAndFloor(_ *testing.T, f *fixture, s store.Epochs) {
+func testEpochNumberAndLowerBound(_ *testing.T, f *fixture, s store.Epochs) {
 	e, err := s.SetLimitIn(f.ctx, 0, "a", idOf(1))
 	f.wantEpoch("SetLimitIn before there is an epoch", e, err, 0, 0)
 	e, err = s.BeginEpoch(f.ctx, 0)
@@ -158,7 +158,7 @@ func testEpochWhileLimitsRise(t *testing.T, f *fixture, s store.Epochs) {
 			t.Errorf("BeginEpoch(%d) = %+v, %v", known, e, err)
 			break
 		}
-		floors[e.Number] = e.Floor
+		floors[e.Number] = e.LowerBound
 	}
 	close(stop)
 	wg.Wait()

@@ -18,17 +18,17 @@ type Rule struct {
 }
 
 func (r *Rule) String() string {
-	var what []string
+	var template []string
 	switch {
 	case r.Drop >= 1:
-		what = append(what, "cut")
+		template = append(template, "cut")
 	case r.Drop > 0:
-		what = append(what, fmt.Sprintf("loses %.3g %%", 100*r.Drop))
+		template = append(template, fmt.Sprintf("loses %.3g %%", 100*r.Drop))
 	}
 	if r.Delay > 0 {
-		what = append(what, fmt.Sprintf("delayed by %v", r.Delay))
+		template = append(template, fmt.Sprintf("delayed by %v", r.Delay))
 	}
-	return fmt.Sprintf("%s→%s %s", r.From.Name, r.To.Name, cmp.Or(strings.Join(what, ", "), "unchanged"))
+	return fmt.Sprintf("%s→%s %s", r.From.Name, r.To.Name, cmp.Or(strings.Join(template, ", "), "unchanged"))
 }
 
 // dropRule returns the nftables rule that drops the packets, or "" if none are dropped.
@@ -68,11 +68,11 @@ func (l *Lab) Fault(name string, rules ...*Rule) *Fault {
 
 // Name returns the kind of the fault and a description of its rules.
 func (f *Fault) Name() string {
-	what := make([]string, len(f.rules))
+	template := make([]string, len(f.rules))
 	for i, r := range f.rules {
-		what[i] = r.String()
+		template[i] = r.String()
 	}
-	return f.name + " " + strings.Join(what, "; ")
+	return f.name + " " + strings.Join(template, "; ")
 }
 
 // Inject imposes the rules.
@@ -82,11 +82,11 @@ func (f *Fault) Inject(ctx context.Context) error { return f.lab.updateRules(ctx
 func (f *Fault) Heal(ctx context.Context) error { return f.lab.updateRules(ctx, nil, f.rules) }
 
 // BothWays returns copies of what for both directions between each host in as and each host in bs.
-func BothWays(as, bs []*Host, what Rule) (rules []*Rule) {
+func BothWays(as, bs []*Host, template Rule) (rules []*Rule) {
 	for _, a := range as {
 		for _, b := range bs {
 			if a != b {
-				rules = append(rules, what.between(a, b), what.between(b, a))
+				rules = append(rules, template.between(a, b), template.between(b, a))
 			}
 		}
 	}
@@ -94,11 +94,11 @@ func BothWays(as, bs []*Host, what Rule) (rules []*Rule) {
 }
 
 // OneWay returns copies of what for packets from each host in from to each host in to.
-func OneWay(from, to []*Host, what Rule) (rules []*Rule) {
+func OneWay(from, to []*Host, template Rule) (rules []*Rule) {
 	for _, a := range from {
 		for _, b := range to {
 			if a != b {
-				rules = append(rules, what.between(a, b))
+				rules = append(rules, template.between(a, b))
 			}
 		}
 	}

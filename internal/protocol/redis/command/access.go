@@ -93,7 +93,7 @@ func (s *Server) CloseRevoked(ctx context.Context) int {
 // checkKeys reports whether all keys of the command are valid and accessible to the session. If
 // not, it has either written an error reply or scheduled a token check that must run first.
 func (c *call) checkKeys() bool {
-	var stale []openedKey
+	var stale []authorizedKey
 	maxBytes := c.limits().MaxKeyBytes
 	for i, end, step := c.command.keyRange(c.args); i < end; i += step {
 		if !c.checkKey(c.args[i], maxBytes) || c.session.is(needsTokens) && !c.checkOpened(c.args[i], &stale) {

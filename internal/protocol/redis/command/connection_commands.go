@@ -169,7 +169,7 @@ func (c *call) openKey(key, token string, writeReply func(*reply), then func(*Se
 	}
 	server := c.server
 	c.scheduleThen(func(ctx context.Context, r *reply) func(*Session) {
-		o := openedKey{key: key, token: token}
+		o := authorizedKey{key: key, token: token}
 		switch server.authorize(ctx, &o); {
 		case o.checkErr == nil:
 			writeReply(r)

@@ -221,7 +221,7 @@ func (d *groupReadResult) writeEntries(r *reply) {
 	r.array(len(d.pending))
 	for i := range d.pending {
 		p := &d.pending[i]
-		if !p.Gone {
+		if !p.Missing {
 			r.entry(&p.Message)
 			continue
 		}

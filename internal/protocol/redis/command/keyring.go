@@ -12,10 +12,10 @@ import (
 )
 
 // keyring holds the keys that a session has opened with tokens, sorted by key.
-type keyring []openedKey
+type keyring []authorizedKey
 
-// openedKey is a key that a session may read.
-type openedKey struct {
+// authorizedKey is a key that a session may read.
+type authorizedKey struct {
 	key, token string
 	pass       message.VerifiedToken
 	recheckAt  time.Time // when pass must be checked again; zero means never
@@ -41,12 +41,12 @@ var errTooManyOpenKeys = errors.New("too many keys opened on this connection: us
 
 // find returns the index of key, or the index at which it would be inserted.
 func (k keyring) find(key string) (at int, found bool) {
-	return slices.BinarySearchFunc(k, key, func(o openedKey, key string) int { return cmp.Compare(o.key, key) })
+	return slices.BinarySearchFunc(k, key, func(o authorizedKey, key string) int { return cmp.Compare(o.key, key) })
 }
 
 // findBytes is like find, but does not allocate a string for key.
 func (k keyring) findBytes(key []byte) (at int, found bool) {
-	return slices.BinarySearchFunc(k, key, func(o openedKey, key []byte) int {
+	return slices.BinarySearchFunc(k, key, func(o authorizedKey, key []byte) int {
 		switch {
 		case o.key < string(key):
 			return -1
@@ -58,7 +58,7 @@ func (k keyring) findBytes(key []byte) (at int, found bool) {
 }
 
 // put adds o, or replaces the entry with the same key.
-func (k *keyring) put(o openedKey) {
+func (k *keyring) put(o authorizedKey) {
 	at, found := k.find(o.key)
 	if found {
 		(*k)[at] = o
@@ -76,7 +76,7 @@ func (k *keyring) remove(key string) {
 
 // checkOpened reports whether the session has opened key. If not, it writes an error reply. If the
 // key is open but its token must be checked again, checkOpened adds the entry to stale.
-func (c *call) checkOpened(key []byte, stale *[]openedKey) bool {
+func (c *call) checkOpened(key []byte, stale *[]authorizedKey) bool {
 	ring := c.session.keyring()
 	at, found := ring.findBytes(key)
 	if !found {
@@ -104,12 +104,12 @@ func (c *call) noPermissionText() string {
 }
 
 // needsRecheck reports whether the token of o must be checked again before a command uses the key.
-func (s *Server) needsRecheck(o *openedKey) bool {
+func (s *Server) needsRecheck(o *authorizedKey) bool {
 	return s.cfg.Now().Sub(o.lastCheck.at) >= tokenCheckLifetime || s.cfg.Revocations() != o.lastCheck.revocations || s.isRecheckDue(o)
 }
 
 // scheduleTokenCheck schedules a Check step that verifies the tokens in stale again.
-func (c *call) scheduleTokenCheck(stale []openedKey) {
+func (c *call) scheduleTokenCheck(stale []authorizedKey) {
 	server := c.server
 	c.step.Kind = Check
 	c.step.Work = func(ctx context.Context, dst []byte) ([]byte, func(*Session)) {
@@ -122,14 +122,14 @@ func (c *call) scheduleTokenCheck(stale []openedKey) {
 }
 
 // authorize checks the token of o and stores the result in o.
-func (s *Server) authorize(ctx context.Context, o *openedKey) {
+func (s *Server) authorize(ctx context.Context, o *authorizedKey) {
 	o.lastCheck = tokenCheck{at: s.cfg.Now(), revocations: s.cfg.Revocations()}
 	o.pass, o.checkErr = s.cfg.Authorize(ctx, o.key, o.token)
 	s.setRecheckTime(o)
 }
 
 // applyTokenChecks applies the results of call.scheduleTokenCheck to the session's keyring.
-func (s *Session) applyTokenChecks(results []openedKey) {
+func (s *Session) applyTokenChecks(results []authorizedKey) {
 	ring := &s.ensureExtra().keyring
 	for _, o := range results {
 		switch {
