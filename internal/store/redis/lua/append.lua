@@ -33,7 +33,8 @@ local function put(i)
   if prev == '' then prev = last end
   if fenced and prev ~= last or m <= prev then return false end
   if not rec then make(m) end
-  local expires = tonumber(ARGV[i + 2])
+  local rec = rec -- a local is faster than an upvalue
+  local expires = ARGV[i + 2] + 0
   if expires < rec.x then
     call('ZADD', X, expires, m)
     rec.early = true
@@ -41,7 +42,7 @@ local function put(i)
   else
     rec.x = expires
   end
-  prev = prev == ZERO and '0' or prev:match('[1-9]%d*')
+  prev = prev == ZERO and '0' or match(prev, '[1-9]%d*')
   if most > 0 and not rec.early and rec.added >= most then -- the oldest message also expires first
     call('XADD', S, 'MAXLEN', '=', ARGV[3], ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5])
   else
@@ -106,7 +107,7 @@ end
 local replies, n, k, a = {}, 0, 1, 5
 while ARGV[a] do
   R, S, X, G, C, O, rec = KEYS[k], KEYS[k + 1], KEYS[k + 2], KEYS[k + 3], KEYS[k + 4], KEYS[k + 5], nil
-  local count = tonumber(ARGV[a + 1])
+  local count = ARGV[a + 1] + 0
   local to = a + 1 + ENTRY * (count < 0 and -count or count)
   local ok, reply = pcall(append, ARGV[a], a + 2, to, k + 6, count < 0)
   if not ok and type(reply) ~= 'table' then reply = { err = 'ERR ' .. reply } end

@@ -1,6 +1,6 @@
 -- What is kept of one key, all in one slot of a Redis Cluster. Mids are 19 digits here: as strings they compare as the numbers
 -- do, which would not be exact in Lua. Times are ms since the epoch, by the clock of the node that calls.
-local R = KEYS[1] -- record: the fields of rec below, in their order, as text
+local R = KEYS[1] -- record: the fields of the table "record" below, in their order, as text
 local S = KEYS[2] -- stream of messages: p(rev) x (expires) g(id) f(orm) v (payload); its groups have what is pending
 local X = KEYS[3] -- sorted set of those mids that expire before an older message does, by when
 local G = KEYS[4] -- hash, by group: "LAST READ CONSUMERS"
@@ -8,14 +8,31 @@ local C = KEYS[5] -- hash, by group and consumer: when it was seen
 local O = KEYS[6] -- who owns the key, "EPOCH NAME GENERATION": no part of the record, and there whatever becomes of it; Redis forgets it after a week
 local now, since = tonumber(ARGV[1]), ARGV[2]:sub(1, 19)
 local unpassed, masters = ARGV[2]:sub(20, 38), ARGV[2]:sub(39) -- '' unless one evicts keys when it is full; else a mid that no message has passed, and for each master " RUN=EVICTED+" or the like, as it was when since was found out
-local call, format, max, tonumber = redis.call, string.format, math.max, tonumber
+local call, format, match, max, tonumber = redis.call, string.format, string.match, math.max, tonumber
 
 local MINUTE, HOUR, DAY = 60000, 3600000, 86400000
 local REMEMBER = 30 * DAY + HOUR -- use is noted to the half hour
 local ZERO = '0000000000000000000'
 
-local rec -- nil: none
+-- The record of the current key. All keys of a call share this table, which saves garbage.
+local record = {
+  last = ZERO, -- mid
+  added = 0,
+  since = ZERO, -- mid
+  used = 0, -- when something was appended, or a group used
+  x = 0, -- no message expires after
+  exists = false,
+  groups = 0, -- how many
+  early = false, -- there may be some in X
+  sd = 0, -- when Redis forgets S and X
+  rd = 0, -- when Redis forgets the rest
+}
+local rec -- record, or nil if the key has none
 local checked = false -- began has asked the server about evictions
+
+-- The most recent values of three fields, with their text. Formatting a number is slow. sd and rd
+-- rarely change between load and save, and the keys of one call often get the same x.
+local xKnown, xText, sdKnown, sdText, rdKnown, rdText
 
 local function id(mid) return string.format('%.0f-%d', mid:sub(1, 15), mid:sub(16)) end
 
@@ -29,20 +46,14 @@ local function load()
   local v = call('GET', R)
   if not v then return end
   local last, added, since, used, x, exists, groups, early, sd, rd =
-    v:match('^(%d+) (%d+) (%d+) (%d+) (%d+) (%d) (%d+) (%d) (%d+) (%d+)$')
-  rec = {
-    last = last, -- mid
-    added = tonumber(added),
-    since = since, -- mid
-    used = tonumber(used), -- when something was appended, or a group used
-    x = tonumber(x), -- no message expires after
-    exists = exists == '1',
-    groups = tonumber(groups), -- how many
-    early = early == '1', -- there may be some in X
-    sd = tonumber(sd), -- when Redis forgets S and X
-    rd = tonumber(rd), -- when Redis forgets the rest
-  }
-  if rec.used + REMEMBER <= now and rec.x <= now then
+    match(v, '^(%d+) (%d+) (%d+) (%d+) (%d+) (%d) (%d+) (%d) (%d+) (%d+)$')
+  local r = record -- below, + 0 converts to a number faster than tonumber does
+  r.last, r.added, r.since, r.used, r.x = last, added + 0, since, used + 0, x + 0
+  r.exists, r.groups, r.early = exists == '1', groups == '0' and 0 or groups + 0, early == '1'
+  r.sd, r.rd = sd + 0, rd + 0
+  sdKnown, sdText, rdKnown, rdText = r.sd, sd, r.rd, rd
+  rec = r
+  if r.x <= now and r.used + REMEMBER <= now then
     if not reads then call('DEL', R, S, X, G, C) end
     rec = nil
   end
@@ -66,21 +77,36 @@ local function make(first)
   call('DEL', S, X, G, C)
   local from = began()
   if first and first < from then from = first end
-  rec = { last = ZERO, added = 0, since = from, used = now, x = 0, exists = false, groups = 0, early = false, sd = 0, rd = 0 }
+  local r = record
+  r.last, r.added, r.since, r.used, r.x = ZERO, 0, from, now, 0
+  r.exists, r.groups, r.early = false, 0, false
+  r.sd, r.rd = 0, 0
+  rec = r
+end
+
+-- encode returns the record r as text.
+local function encode(r)
+  if r.x ~= xKnown then xKnown, xText = r.x, format('%d', r.x) end
+  if r.sd ~= sdKnown then sdKnown, sdText = r.sd, format('%d', r.sd) end
+  if r.rd ~= rdKnown then rdKnown, rdText = r.rd, format('%d', r.rd) end
+  local used = r.used == now and ARGV[1] or format('%d', r.used)
+  local groups = r.groups == 0 and '0' or format('%d', r.groups)
+  return r.last .. format(' %d ', r.added) .. r.since .. ' ' .. used .. ' ' .. xText
+    .. (r.exists and ' 1 ' or ' 0 ') .. groups .. (r.early and ' 1 ' or ' 0 ') .. sdText .. ' ' .. rdText
 end
 
 -- save writes the record, and has Redis forget the key in time: messages when the last has expired, where there are no groups.
 local function save()
-  local all, messages = false, false
-  local keep = max(rec.used + REMEMBER, rec.x)
+  local rec, all, messages = rec, false, false
+  local keep = rec.used + REMEMBER
+  if keep < rec.x then keep = rec.x end
   if keep > rec.rd then all, rec.rd = true, keep + DAY end
   local wanted = rec.groups > 0 and rec.rd or rec.x
   if wanted > rec.sd then
     messages = true
     rec.sd = rec.groups > 0 and rec.rd or math.min(rec.rd, rec.x + max(MINUTE, math.floor((rec.x - now) / 8)))
   end
-  local v = format('%s %d %s %d %d %d %d %d %d %d', rec.last, rec.added, rec.since, rec.used, rec.x,
-    rec.exists and 1 or 0, rec.groups, rec.early and 1 or 0, rec.sd, rec.rd)
+  local v = encode(rec)
   if all then
     local left = format('%d', rec.rd - now)
     call('SET', R, v, 'PX', left)
