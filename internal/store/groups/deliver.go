@@ -2,6 +2,7 @@ package groups
 
 import (
 	"context"
+	"slices"
 
 	"gopush/internal/message"
 )
@@ -51,9 +52,9 @@ func (g *Group) advance(delivered []message.Message) {
 
 // addPending makes the messages pending for consumer, as delivered for the first time.
 func (g *Group) addPending(consumer string, messages []message.Message) error {
-	entries := make([]message.Pending, len(messages))
+	entries := slices.Grow(g.oneEntry[:0], len(messages))
 	for i := range messages {
-		entries[i] = message.Pending{ID: messages[i].ID, Consumer: consumer, Delivered: g.Now, Count: 1}
+		entries = append(entries, message.Pending{ID: messages[i].ID, Consumer: consumer, Delivered: g.Now, Count: 1})
 	}
 	return g.Tx.PutPending(entries...)
 }

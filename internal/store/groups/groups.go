@@ -1,17 +1,17 @@
 // Package groups implements the rules of consumer groups, so that a store has to provide only the
 // storage. The rules are those of Redis 7.0; see [store.Groups].
 //
-//	caller ─> Rules.ReadGroup, Ack, Claim … ─> Transact ─> the rule ─> Tx ─> tables of the store
-//	          (this package)                   (store)     (here)      (store)
+//	caller ─> Rules.ReadGroup, Ack, Claim … ─> Begin ─> the rule ─> Tx ─> tables of the store
+//	          (this package)                   (store)  (here)      (store)
 //
-// A store implements [Tx] and a [Transact] function, and embeds [Rules]:
+// A store implements [Tx] and a [Begin] function, and embeds [Rules]:
 //
 //	type Store struct {
 //		groups.Rules
 //		…
 //	}
 //
-//	s.Rules = groups.NewRules(s.transact)
+//	s.Rules = groups.NewRules(s.begin)
 //
 // Rules provides all methods of store.Groups that work on one existing group. The store adds the
 // three that work on a key's set of groups: CreateGroup, which starts a group at [PositionAt],
@@ -23,8 +23,8 @@
 //	consumers  key, group, consumer   → time of the last activity
 //	pending    key, group, message ID → consumer, time of the last delivery, delivery count
 //
-// Its Transact begins a transaction, reads the group's row with SELECT … FOR UPDATE, calls the
-// rule, updates the row, and commits.
+// Its Begin starts a transaction and reads the group's row with SELECT … FOR UPDATE. Its Commit
+// updates the row and commits.
 //
 // The file groups.go of store/memory is a complete example, and store/storetest tests the result.
 // The pebble and Redis stores have their own implementations of the rules: pebble reads messages
@@ -40,19 +40,17 @@ import (
 	"gopush/internal/store"
 )
 
-// Transact calls rule once, in a transaction on one group of key. It must:
+// Begin starts a transaction on one group of key. It must:
 //
 //   - return message.ErrNoKey if the key does not exist, and message.ErrNoGroup if the group does
-//     not, without calling rule;
+//     not;
 //   - set all fields of the Group except Used;
-//   - exclude other transactions on the same group until it returns;
-//   - if rule returns nil, save Group.Position, apply Group.Used, and commit;
-//   - otherwise roll back, and return the error of rule.
+//   - exclude other transactions on the same group until Tx.Close is called.
 //
-// A rule does not keep the Group. A rule that refuses a request has not written anything. So a
-// store whose Tx never fails needs no rollback. Errors of the storage must wrap
-// store.ErrUnavailable or store.ErrUnknown.
-type Transact func(ctx context.Context, key, group string, rule func(*Group) error) error
+// After an error, there is no transaction to close. The Group is not used after Tx.Close. A rule
+// that refuses a request has not written anything. So a store whose Tx never fails needs no
+// rollback. Errors of the storage must wrap store.ErrUnavailable or store.ErrUnknown.
+type Begin func(ctx context.Context, key, group string) (*Group, error)
 
 // Group is a consumer group during one transaction.
 type Group struct {
@@ -73,6 +71,8 @@ type Group struct {
 	// Used is set by a rule that counts as a use of the group. The store must then keep the key's
 	// record for 30 days after Now; see [store.Info].
 	Used bool
+
+	oneEntry [1]message.Pending // saves an allocation when one message is delivered
 }
 
 // Position says how far a group has read its key.
@@ -114,7 +114,7 @@ type Tx interface {
 	CountPending() (int, error)
 
 	// PutPending stores the entries, and replaces entries with the same IDs. The IDs are distinct
-	// and ascending. The list may be empty.
+	// and ascending. The list may be empty, and must not be kept.
 	PutPending(entries ...message.Pending) error
 
 	// DropPending removes the pending entries with the given IDs, and returns how many existed. The
@@ -131,14 +131,20 @@ type Tx interface {
 
 	// DropConsumer removes a consumer if it exists, but not its pending entries.
 	DropConsumer(name string) error
+
+	// Commit saves Group.Position, applies Group.Used, and commits. Only Close follows it.
+	Commit() error
+
+	// Close ends the transaction, and rolls it back unless it was committed. It is called once.
+	Close()
 }
 
 // Rules implements the methods of [store.Groups] that work on one existing group. Each call is one
 // transaction. Rules is safe for concurrent use.
-type Rules struct{ transact Transact }
+type Rules struct{ begin Begin }
 
-// NewRules returns the rules for the groups to which transact gives access.
-func NewRules(transact Transact) Rules { return Rules{transact} }
+// NewRules returns the rules for the groups to which begin gives access.
+func NewRules(begin Begin) Rules { return Rules{begin} }
 
 // SetGroup implements store.Groups.
 func (r Rules) SetGroup(ctx context.Context, key, group string, last int64) error {
@@ -146,6 +152,20 @@ func (r Rules) SetGroup(ctx context.Context, key, group string, last int64) erro
 		g.Position, g.Used = PositionAt(last, g.Key), true
 		return nil
 	})
+}
+
+// transact calls rule in a transaction, and commits if it returns nil. The store never sees rule,
+// so rule and the variables that it captures stay on the stack.
+func (r Rules) transact(ctx context.Context, key, group string, rule func(*Group) error) error {
+	g, err := r.begin(ctx, key, group)
+	if err != nil {
+		return err
+	}
+	defer g.Tx.Close()
+	if err := rule(g); err != nil {
+		return err
+	}
+	return g.Tx.Commit()
 }
 
 // run calls rule in a transaction and returns its result. After an error the result is zero,

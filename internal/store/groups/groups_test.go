@@ -57,13 +57,15 @@ func (tx *failingTx) DropPending(ids ...int64) (int, error)    { return len(ids)
 func (tx *failingTx) Consumers() (map[string]time.Time, error) { return nil, tx.call() }
 func (tx *failingTx) PutConsumer(string, time.Time) error      { return tx.call() }
 func (tx *failingTx) DropConsumer(string) error                { return tx.call() }
+func (tx *failingTx) Commit() error                            { return tx.call() }
+func (tx *failingTx) Close()                                   {}
 
-// A store rolls back only if the rule returns an error, so no rule may swallow one.
+// A transaction is rolled back only if the rule returns an error, so no rule may swallow one.
 func TestRulesReturnEveryStorageError(t *testing.T) {
 	t.Parallel()
 	var tx failingTx
-	r := groups.NewRules(func(_ context.Context, _, _ string, rule func(*groups.Group) error) error {
-		return rule(&groups.Group{Tx: &tx, MaxConsumers: 1, MaxPending: 1})
+	r := groups.NewRules(func(context.Context, string, string) (*groups.Group, error) {
+		return &groups.Group{Tx: &tx, MaxConsumers: 1, MaxPending: 1}, tx.call()
 	})
 	ctx, claim := t.Context(), message.Claim{Consumer: "c"}
 	for name, call := range map[string]func() error{

@@ -62,3 +62,29 @@ func BenchmarkRange(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkGroup reads one message through a consumer group, and acknowledges it.
+func BenchmarkGroup(b *testing.B) {
+	ctx := context.Background()
+	s, entries := memory.New(memory.Config{MaxStoredPerKey: 1000}), make([]store.Entry, 1000)
+	for i := range entries {
+		entries[i].Message = message.Message{Key: "k", ID: int64(4*i + 4), Prev: int64(4 * i), Expires: message.Never, Payload: make([]byte, 128)}
+	}
+	s.Append(ctx, entries)
+	if err := s.CreateGroup(ctx, "k", "g", 0, false); err != nil {
+		b.Fatal(err)
+	}
+	b.ReportAllocs()
+	for i := 0; b.Loop(); i++ {
+		if i%len(entries) == 0 {
+			s.SetGroup(ctx, "k", "g", 0)
+		}
+		got, err := s.ReadGroup(ctx, message.GroupRead{Key: "k", Group: "g", Consumer: "c", Count: 1})
+		if err != nil || len(got) != 1 {
+			b.Fatalf("ReadGroup = %d messages, %v", len(got), err)
+		}
+		if n, err := s.Ack(ctx, "k", "g", got[0].ID); err != nil || n != 1 {
+			b.Fatalf("Ack = %d, %v", n, err)
+		}
+	}
+}

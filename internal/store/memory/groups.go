@@ -84,58 +84,76 @@ func (r *record) countAfter(id int64, now time.Time) (n int64) {
 	return n
 }
 
-// withKey calls f with the record of key and the store locked. It returns message.ErrNoKey if the
-// key does not exist.
-func (s *Store) withKey(ctx context.Context, key string, f func(*record, time.Time) error) error {
+// lockKey locks the store and returns the record of key. It returns message.ErrNoKey if the key
+// does not exist. After an error, the store is not locked.
+func (s *Store) lockKey(ctx context.Context, key string) (*record, error) {
 	if err := s.lock(ctx); err != nil {
+		return nil, err
+	}
+	r := s.table.byKey[key]
+	if r == nil || !r.exists {
+		s.mu.Unlock()
+		return nil, message.ErrNoKey
+	}
+	return r, nil
+}
+
+// withKey calls f with the record of key and the store locked. Its errors are those of lockKey and
+// f.
+func (s *Store) withKey(ctx context.Context, key string, f func(*record, time.Time) error) error {
+	r, err := s.lockKey(ctx, key)
+	if err != nil {
 		return err
 	}
 	defer s.mu.Unlock()
-	r := s.table.byKey[key]
-	if r == nil || !r.exists {
-		return message.ErrNoKey
-	}
 	return f(r, s.cfg.Now())
 }
 
-// transact implements groups.Transact. It needs no rollback, because groupTx never fails.
-func (s *Store) transact(ctx context.Context, key, name string, rule func(*groups.Group) error) error {
-	return s.withKey(ctx, key, func(r *record, now time.Time) error {
-		data := r.groups[name]
-		if data == nil {
-			return message.ErrNoGroup
-		}
-		g := &s.txGroup
-		defer func() { s.tx = groupTx{} }() // so that a deleted key is not kept in memory
-		s.tx = groupTx{data, r, now}
-		*g = groups.Group{
-			Tx: &s.tx, Key: r.info(), Now: now, Position: data.position,
-			MaxConsumers: s.cfg.MaxGroupsPerKey, MaxPending: s.cfg.MaxStoredPerKey,
-		}
-		if err := rule(g); err != nil {
-			return err
-		}
-		data.position = g.Position
-		if g.Used {
-			r.lastUsed = now
-		}
-		return nil
-	})
+// begin implements groups.Begin. The store stays locked until the transaction is closed.
+func (s *Store) begin(ctx context.Context, key, name string) (*groups.Group, error) {
+	r, err := s.lockKey(ctx, key)
+	if err != nil {
+		return nil, err
+	}
+	data := r.groups[name]
+	if data == nil {
+		s.mu.Unlock()
+		return nil, message.ErrNoGroup
+	}
+	tx, g := &s.tx, &s.tx.state
+	tx.group, tx.store, tx.record = data, s, r
+	g.Tx, g.Key, g.Now, g.Position, g.Used = tx, r.info(), s.cfg.Now(), data.position, false
+	g.MaxConsumers, g.MaxPending = s.cfg.MaxGroupsPerKey, s.cfg.MaxStoredPerKey
+	return g, nil
 }
 
-// groupTx implements groups.Tx. It is valid while the store is locked.
+// groupTx implements groups.Tx. It needs no rollback, because it never fails.
 type groupTx struct {
 	*group
+	store  *Store
 	record *record
-	now    time.Time
+	state  groups.Group
+}
+
+func (tx *groupTx) Commit() error {
+	tx.position = tx.state.Position
+	if tx.state.Used {
+		tx.record.lastUsed = tx.state.Now
+	}
+	return nil
+}
+
+func (tx *groupTx) Close() {
+	tx.group, tx.record = nil, nil // so that a deleted key is not kept in memory
+	tx.store.mu.Unlock()
 }
 
 func (tx *groupTx) Messages(from int64, limit, maxBytes int) ([]message.Message, error) {
-	return collect(tx.record.between(from, tx.record.last, false, tx.now), limit, maxBytes), nil
+	return collect(tx.record.between(from, tx.record.last, false, tx.state.Now), limit, maxBytes), nil
 }
 
 func (tx *groupTx) Message(id int64) (*message.Message, error) {
-	for m := range tx.record.between(id, id, false, tx.now) {
+	for m := range tx.record.between(id, id, false, tx.state.Now) {
 		m.Payload = slices.Clone(m.Payload)
 		return &m, nil
 	}

@@ -74,9 +74,7 @@ type Store struct {
 	epoch            store.Epoch      // Number is 0 before the first epoch
 	owners           map[string]claim // by key
 
-	// The arguments of the running rule. They are fields so that transact does not allocate.
-	tx      groupTx
-	txGroup groups.Group
+	tx groupTx // the open transaction on a group; a field, so that begin does not allocate
 }
 
 // record contains the messages, groups and counters of a key.
@@ -111,7 +109,7 @@ func New(cfg Config) *Store {
 		table: table{byKey: map[string]*record{}}, tokens: map[string]map[[32]byte]token{}, limits: map[string]int64{},
 		owners: map[string]claim{},
 	}
-	s.Rules = groups.NewRules(s.transact)
+	s.Rules = groups.NewRules(s.begin)
 	return s
 }
 
