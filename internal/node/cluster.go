@@ -16,6 +16,7 @@ import (
 	"gopush/internal/cluster/link"
 	"gopush/internal/config"
 	"gopush/internal/protocol/centrifuge"
+	"gopush/internal/store"
 )
 
 // maxPeerMessage is the highest message size limit that any node can be configured with. Links use
@@ -120,9 +121,9 @@ func linkRoots(cfg *config.Config) (func() *x509.CertPool, error) {
 
 // completeHello returns the first message that this node sends on a link. It adds the settings that
 // all nodes of a cluster must share to self.
-func completeHello(self link.Hello, cfg *config.Config, s fullStore) link.Hello {
+func completeHello(self link.Hello, cfg *config.Config, s store.Backend) link.Hello {
 	self.Auth, self.Limits = cfg.Auth, sharedLimits(cfg)
-	if server, ok := s.(sharedServer); ok {
+	if server, ok := s.(store.Server); ok {
 		self.Prefix, self.Store = cfg.RedisPrefix, server.Identity()
 	}
 	return self

@@ -12,23 +12,10 @@ import (
 	"gopush/internal/admin/health"
 	"gopush/internal/config"
 	"gopush/internal/store"
-	"gopush/internal/store/redis"
 	"gopush/internal/web"
 )
 
-// fullStore is the interface that every store of a node implements.
-type fullStore interface {
-	store.Store
-	store.Groups
-	store.Tokens
-	store.IDLimits
-	Space() (free, capacity int64) // as in quota.Config
-	SetMaxStoredPerKey(n int)
-	SetMaxGroupsPerKey(n int)
-	SetIdempotencyWindow(d time.Duration)
-}
-
-// A store may also implement these interfaces, and store.Health and store.MessageBatcher.
+// A store may also implement these interfaces, besides the optional interfaces of package store.
 type (
 	// backupWriter serves GET /v1/backup.
 	backupWriter interface {
@@ -43,21 +30,11 @@ type (
 
 	// evicter uses a server that may be configured to delete data when it is short of memory.
 	evicter interface{ MayEvict() bool }
-
-	// sharedServer uses a server that other nodes can use, too. The nodes register there, so that
-	// nodes which are not in one cluster detect each other.
-	sharedServer interface {
-		CheckWrites(ctx context.Context) error
-		Enter(ctx context.Context, p redis.Process) error
-		Identity() string // is equal on the nodes that use the same data
-		Conflict() error  // is not nil if ForeignNodes is not 0
-		ForeignNodes() int
-	}
 )
 
 // storage owns the open store, and hides which of the optional interfaces the store implements.
 type storage struct {
-	store    fullStore
+	store    store.Backend
 	traits   store.Traits
 	noBackup web.NoBackupError // see storeDriver
 }
@@ -93,7 +70,7 @@ func (s *storage) checkHealth() error {
 
 // checkConflict returns an error if nodes outside this node's cluster use the same store.
 func (s *storage) checkConflict() error {
-	if server, ok := s.store.(sharedServer); ok {
+	if server, ok := s.store.(store.Server); ok {
 		return server.Conflict()
 	}
 	return nil
@@ -125,7 +102,7 @@ func (s *storage) addHealthMetrics(m *health.Metrics, current func() *config.Con
 	if e, ok := s.store.(evicter); ok {
 		m.Add("gopush_redis_may_evict", flagValue(e.MayEvict))
 	}
-	if server, ok := s.store.(sharedServer); ok {
+	if server, ok := s.store.(store.Server); ok {
 		// AddFailure supplies the error text. The Add below replaces the value.
 		m.AddFailure("gopush_redis_foreign_nodes", server.Conflict)
 		m.Add("gopush_redis_foreign_nodes", func() float64 { return float64(server.ForeignNodes()) })

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"gopush/internal/cluster/registry"
 	"gopush/internal/config"
+	"gopush/internal/store"
 	"gopush/internal/store/memory"
 	"gopush/internal/store/pebble"
 	"gopush/internal/store/redis"
@@ -16,13 +18,22 @@ import (
 
 // storeDriver describes how to open the configured store.
 type storeDriver struct {
-	open func() (fullStore, error)
+	open func() (store.Backend, error)
 
-	// isServer means that the store is another process, for which a starting node waits.
-	isServer bool
+	// server describes the store if it is another process, for which a starting node waits.
+	// Otherwise it is nil.
+	server *storeServer
 
 	// noBackup tells the operator what to do instead, if the store cannot write backups.
 	noBackup web.NoBackupError
+}
+
+// storeServer describes a store's server in the messages of a node that waits for it.
+type storeServer struct {
+	name      string // such as "redis"
+	addresses []string
+	namespace string                                     // the setting that separates the data of clusters
+	addHint   func(ctx context.Context, err error) error // adds advice to an error from opening the store
 }
 
 // newStoreDriver is the only function that looks at the name of the store. To add a store, add a
@@ -32,17 +43,20 @@ func newStoreDriver(cfg *config.Config, f faults, log *slog.Logger) storeDriver 
 	switch cfg.Store {
 	case "memory":
 		return storeDriver{
-			open:     func() (fullStore, error) { return openMemory(cfg, f.now()), nil },
+			open:     func() (store.Backend, error) { return openMemory(cfg, f.now()), nil },
 			noBackup: "this node keeps messages in memory only (store = memory), so there is nothing to back up; to keep them on disk, set store = pebble",
 		}
 	case "redis":
 		return storeDriver{
-			open:     func() (fullStore, error) { return openRedis(cfg, f.now(), log) },
-			isServer: true,
+			open: func() (store.Backend, error) { return openRedis(cfg, f.now(), log) },
+			server: &storeServer{
+				name: "redis", addresses: cfg.RedisAddress, namespace: "redis.prefix",
+				addHint: func(ctx context.Context, err error) error { return addRedisHint(ctx, err, cfg.RedisAddress) },
+			},
 			noBackup: "this node keeps messages in Redis (store = redis); back up Redis instead, for example with: redis-cli --rdb FILE",
 		}
 	}
-	return storeDriver{open: func() (fullStore, error) { return openPebble(cfg, f, log) }}
+	return storeDriver{open: func() (store.Backend, error) { return openPebble(cfg, f, log) }}
 }
 
 // The stores implement these optional interfaces.
@@ -50,19 +64,19 @@ var (
 	_ backupWriter = (*pebble.Store)(nil)
 	_ diskUser     = (*pebble.Store)(nil)
 	_ metricsOwner = (*pebble.Store)(nil)
-	_ sharedServer = (*redis.Store)(nil)
+	_ store.Server = (*redis.Store)(nil)
 	_ evicter      = (*redis.Store)(nil)
 	_ metricsOwner = (*redis.Store)(nil)
 )
 
-func openMemory(cfg *config.Config, now func() time.Time) fullStore {
+func openMemory(cfg *config.Config, now func() time.Time) store.Backend {
 	return memory.New(memory.Config{
 		MaxStoredPerKey: cfg.MaxStoredPerKey, MaxGroupsPerKey: cfg.MaxDevicesPerKey, IdempotencyWindow: time.Duration(cfg.IdempotencyWindow),
 		MaxBytes: maxMemory(cfg), Now: now,
 	})
 }
 
-func openPebble(cfg *config.Config, f faults, log *slog.Logger) (fullStore, error) {
+func openPebble(cfg *config.Config, f faults, log *slog.Logger) (store.Backend, error) {
 	s, err := pebble.Open(pebble.Config{
 		Dir: cfg.Data, MaxStoredPerKey: cfg.MaxStoredPerKey, MaxGroupsPerKey: cfg.MaxDevicesPerKey,
 		IdempotencyWindow: time.Duration(cfg.IdempotencyWindow), MinFreeBytes: int64(cfg.MinFreeBytes), CacheBytes: int64(cfg.CacheBytes),
@@ -74,10 +88,10 @@ func openPebble(cfg *config.Config, f faults, log *slog.Logger) (fullStore, erro
 	return s, nil
 }
 
-// describeProcess describes this node to other nodes that use the same Redis.
-func describeProcess(cfg *config.Config, bound Addrs) redis.Process {
+// describeProcess describes this node to other nodes that use the same store.
+func describeProcess(cfg *config.Config, bound Addrs) store.Process {
 	addrs := slices.Concat(cfg.AdvertiseAdmin, addrStrings(bound.Admin), addrStrings(bound.Public), addrStrings(bound.Ops), []string{"?"})
-	p := redis.Process{Name: nodeName(cfg), Address: addrs[0], InCluster: cfg.ClusterRegistry != ""}
+	p := store.Process{Name: nodeName(cfg), Address: addrs[0], InCluster: cfg.ClusterRegistry != ""}
 	if setting, err := registry.Parse(cfg.ClusterRegistry); err == nil {
 		for _, listed := range setting.Nodes {
 			p.Listed = append(p.Listed, listed.Name)
@@ -86,7 +100,7 @@ func describeProcess(cfg *config.Config, bound Addrs) redis.Process {
 	return p
 }
 
-func openRedis(cfg *config.Config, now func() time.Time, log *slog.Logger) (fullStore, error) {
+func openRedis(cfg *config.Config, now func() time.Time, log *slog.Logger) (store.Backend, error) {
 	rc := redis.Config{
 		Addresses: cfg.RedisAddress, SentinelMaster: cfg.RedisSentinelMaster,
 		Username: cfg.RedisUsername, Password: string(cfg.RedisPassword),

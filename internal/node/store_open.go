@@ -11,7 +11,7 @@ import (
 
 	"gopush/internal/channel"
 	"gopush/internal/config"
-	"gopush/internal/store/redis"
+	"gopush/internal/store"
 )
 
 // The backoff between attempts to open the store starts at minRetryDelay and doubles up to
@@ -22,9 +22,9 @@ const (
 	errorLogInterval = 10 * time.Second // minimum interval between log lines about a changed error
 )
 
-// ErrIncompatible is returned by Open if gopush cannot use the Redis server at all, so that neither
-// waiting nor a restart would help.
-var ErrIncompatible = redis.ErrIncompatible
+// ErrIncompatible is returned by Open if gopush cannot use the store's server at all, so that
+// neither waiting nor a restart would help.
+var ErrIncompatible = store.ErrIncompatible
 
 // storeOpener opens the store and the hub. With a Redis store it keeps retrying, because many
 // failures are temporary: Redis may be unreachable, loading its data, full or electing a master, or
@@ -36,10 +36,10 @@ type storeOpener struct {
 	owns   func(key string) bool // nil without a cluster; called only after the hub has started
 	log    *slog.Logger
 
-	process redis.Process // describes this node to other nodes that use the same Redis
+	process store.Process // describes this node to other nodes that use the same store
 
-	store fullStore    // valid after run has returned nil
-	hub   *channel.Hub // valid after run has returned nil
+	store store.Backend // valid after run has returned nil
+	hub   *channel.Hub  // valid after run has returned nil
 
 	lastErr    atomic.Pointer[error] // error of the last failed attempt, or nil
 	loggedText string                // last logged error; this field and at are owned by run
@@ -54,11 +54,11 @@ func (o *storeOpener) run(ctx context.Context) error {
 		switch {
 		case err == nil:
 			if o.loggedText != "" {
-				o.log.Info("redis can be used")
+				o.log.Info(o.driver.server.name + " can be used")
 			}
 			return nil
-		case o.driver.isServer && !errors.Is(err, ErrIncompatible) && ctx.Err() == nil:
-			o.recordFailure(addRedisHint(ctx, err, o.cfg.RedisAddress))
+		case o.driver.server != nil && !errors.Is(err, ErrIncompatible) && ctx.Err() == nil:
+			o.recordFailure(o.driver.server.addHint(ctx, err))
 			if sleep(ctx, wait) == nil {
 				continue
 			}
@@ -77,7 +77,7 @@ func (o *storeOpener) tryOpen(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if s, ok := o.store.(sharedServer); ok { // a node that cannot write to the store cannot own keys
+	if s, ok := o.store.(store.Server); ok { // a node that cannot write to the store cannot own keys
 		if err := s.CheckWrites(ctx); err != nil {
 			return err
 		}
@@ -96,14 +96,14 @@ func (o *storeOpener) tryOpen(ctx context.Context) (err error) {
 // recordFailure records the error of a failed attempt, and logs it if it has changed.
 func (o *storeOpener) recordFailure(err error) {
 	o.lastErr.Store(&err)
-	text, isOccupied := err.Error(), errors.Is(err, redis.ErrOccupied)
+	text, isOccupied := err.Error(), errors.Is(err, store.ErrOccupied)
 	switch {
 	case text == o.loggedText || !isOccupied && time.Since(o.loggedAt) < errorLogInterval:
 		return
 	case isOccupied:
-		o.log.Error("this node is not ready, and waits: nodes outside its cluster use the same redis.prefix", "err", err)
+		o.log.Error("this node is not ready, and waits: nodes outside its cluster use the same "+o.driver.server.namespace, "err", err)
 	default:
-		o.log.Warn("redis cannot be used yet: this node is not ready, and tries again", "err", err)
+		o.log.Warn(o.driver.server.name+" cannot be used yet: this node is not ready, and tries again", "err", err)
 	}
 	o.loggedText, o.loggedAt = text, time.Now()
 }
@@ -113,10 +113,10 @@ func (o *storeOpener) waitReason() error {
 	if err := o.lastErr.Load(); err != nil {
 		return *err
 	}
-	return fmt.Errorf("connecting to redis at %s", strings.Join(o.cfg.RedisAddress, ", "))
+	return fmt.Errorf("connecting to %s at %s", o.driver.server.name, strings.Join(o.driver.server.addresses, ", "))
 }
 
-func hubConfig(cfg *config.Config, s fullStore, now func() time.Time, log *slog.Logger) channel.Config {
+func hubConfig(cfg *config.Config, s store.Backend, now func() time.Time, log *slog.Logger) channel.Config {
 	return channel.Config{
 		Store: s, Instant: s.Traits().Instant, Node: nodeName(cfg), Now: now, Log: log,
 		MaxKeyBytes: int(cfg.MaxKeyBytes), MaxMessageBytes: int(cfg.MaxMessageBytes),

@@ -35,7 +35,7 @@ const startupGracePeriod = time.Second
 
 // openHub opens the store and the hub. It waits for Redis until ctx ends.
 func (n *Node) openHub(ctx context.Context, o *storeOpener) error {
-	if !o.driver.isServer {
+	if o.driver.server == nil {
 		return o.run(ctx)
 	}
 	opened := make(chan error, 1)

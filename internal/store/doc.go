@@ -15,7 +15,8 @@
 //     that an ID is never used twice and a client can be told that it has missed something.
 //   - The hashes of recent idempotency keys, each with the ID of its message ([IdemHash]).
 //   - Consumer groups ([Groups]) and the hashes of subscribers' tokens ([Tokens]).
-//   - In a shared store, the registered [Owner]: the one node that may append.
+//   - In a shared store, the registered [Owner]: the node that last claimed the key. It locks
+//     out the other nodes, as [OwnedError] describes.
 //
 // Apart from keys, a store keeps one ID limit for each node ([IDLimits]), and a shared store keeps
 // the current [Epoch]. In a relational database, each of these items can be a table.
@@ -25,11 +26,12 @@
 //
 // # Interfaces
 //
-// Every store implements [Store], [IDLimits], [Groups] and [Tokens]. [Traits] describes what kind
-// of store it is. All other interfaces are found by type assertion:
+// Every store implements [Backend], which includes [Store], [IDLimits], [Groups] and [Tokens].
+// [Traits] describes what kind of store it is. All other interfaces are found by type assertion:
 //
 //	implement         if the store                                 otherwise
 //	Epochs            is shared (required then)                    nodes can lose messages
+//	Server            is shared (required then)                    nodes cannot detect each other
 //	Dated             is shared                                    a new client may get a gap notice
 //	Health            can tell that appends would fail             it is assumed to be healthy
 //	DurableReader     may read messages that it can still lose     Range is used
@@ -58,7 +60,7 @@
 //
 // All methods must be safe for concurrent use, and should return soon after their context ends. A
 // write must be durable when its method returns without an error, and every later read, on any
-// node, must see it.
+// node, must see it. Only the deliveries of consumer groups may be lost; see [Groups].
 //
 // A node usually has at most one append in progress for each key, but a store cannot rely on that.
 // Another node may append to the same key, and an append that has timed out may arrive much later.
@@ -73,10 +75,10 @@
 //     clock as a parameter, so that tests can set it.
 //  3. Implement [Groups]. Package [gopush/internal/store/groups] has the rules of consumer groups,
 //     and needs only a transaction on one group from the store.
-//  4. Add the methods for the settings that can be reloaded, which storetest.Store lists, and run
-//     the tests of package [gopush/internal/store/storetest] against the real backend.
+//  4. Implement the rest of [Backend], and [Server] if the store is shared. Run the tests of package
+//     [gopush/internal/store/storetest] against the real database.
 //  5. Add a value to the setting store in package config, with the settings of the new store.
-//  6. Open the store in internal/node/store.go. The node also asks for the store's free space, and
-//     for the optional interfaces in internal/node/storage.go, such as backups and metrics.
+//  6. Add a case to newStoreDriver in internal/node/store.go; its fields say what the node needs to
+//     know. The optional interfaces for backups and metrics are in internal/node/storage.go.
 //  7. Add the package to the table in docs/design.md.
 package store

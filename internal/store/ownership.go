@@ -53,7 +53,7 @@ func (o *OwnedError) Unwrap() error { return ErrUnavailable }
 // messages. Two rules keep the order when the owner changes:
 //
 //   - A limit can be raised only in the current epoch. So the IDs of the old owner are below those
-//     of the new owner, which begins above the epoch's Floor.
+//     of the new owner, which begins above the epoch's LowerBound.
 //   - Append returns *OwnedError for all entries of a key, including duplicates, if their Owner is
 //     locked out as described at [OwnedError]. So the new owner knows all that the old one stored.
 //
@@ -62,18 +62,19 @@ func (o *OwnedError) Unwrap() error { return ErrUnavailable }
 type Epochs interface {
 	IDLimits
 	// BeginEpoch begins a new epoch and returns it. Its number is greater than the argument known
-	// and than the number of every earlier epoch. Its Floor is at least the previous Floor, and at
+	// and than the number of every earlier epoch. Its LowerBound is at least the previous one, and at
 	// least every stored limit.
 	BeginEpoch(ctx context.Context, known int64) (Epoch, error)
 	// SetLimitIn is like SetIDLimit for a node that is in the given epoch, and returns the store's
 	// current epoch. If the current epoch is later than the given one, the limit is not set. If the
 	// current epoch is earlier, the store has lost data. The store then sets the limit, and begins
-	// an epoch after the given one whose Floor is at least that limit.
+	// an epoch after the given one whose LowerBound is at least that limit. Before the first epoch,
+	// the current one has the number 0.
 	SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (Epoch, error)
 	// ClaimKey durably registers owner as the owner of key and, in the same atomic step, reads the
-	// key's Info. It fails with *OwnedError if the registered owner takes precedence; see
-	// [OwnedError]. The store may forget a claim after a week. If the same claim is repeated in the
-	// second half of that week, the store must keep it for another full week.
+	// key's Info. A claim does not create a record. It fails with *OwnedError if the registered owner
+	// takes precedence; see [OwnedError]. The store may forget a claim after a week. If the same claim
+	// is repeated in the second half of that week, the store must keep it for another full week.
 	ClaimKey(ctx context.Context, key string, owner Owner) (Info, error)
 }
 

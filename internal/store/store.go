@@ -14,7 +14,8 @@ import (
 //
 // The store must keep the message's Key, ID, Prev, GID, Form, Expires and Payload. The caller
 // has assigned the message ID. Prev is the ID that the key's last stored message must
-// have, 0 for a new key, or [AnyPrev].
+// have, 0 for a new key, or [AnyPrev]. Expires must be kept to the millisecond. It may be
+// [message.Never], which does not fit into an int64 of nanoseconds.
 type Entry struct {
 	message.Message
 	IdemKey []byte       // IdemKey is the idempotency key. It is empty if the push has none.
@@ -32,8 +33,9 @@ const AnyPrev = -1
 // Info is the record that a store keeps for a key, apart from its messages.
 //
 // The record outlives the messages: a store keeps it for at least 30 days after the key's newest
-// message, its last append, and the last use of its groups. A store that runs out of space may drop
-// the record earlier, but must then raise Since.
+// message, its last append, and the last use of its groups (CreateGroup, or an operation that sets
+// groups.Group.Used). A store that runs out of space may drop the record earlier, but must then
+// raise Since.
 type Info struct {
 	// First is the ID of the oldest message that can still be read, or 0 if there is none. It may
 	// be the ID of a message that has expired but has not been removed yet.
@@ -106,8 +108,8 @@ type Store interface {
 	//   - ErrUnknown: the entry may or may not be stored.
 	//
 	// Checking Prev and storing the entry must be one atomic step. If the store has dropped the
-	// key's record, it accepts a Prev that the record may have had. The entry's IdemKey is stored
-	// in the same commit, and its Trim is applied in that commit, after the entry.
+	// key's record, it accepts any Prev up to the highest last ID of all dropped records. The entry's
+	// IdemKey is stored in the same commit, and its Trim is applied in that commit, after the entry.
 	//
 	// One call may contain many keys, and a key that is refused does not affect the others. The
 	// entries of one key are in ID order, and each has the ID of the one before as its Prev. After
@@ -115,9 +117,10 @@ type Store interface {
 	// its Prev happens to match a message of another writer.
 	//
 	// An entry is a duplicate if its IdemKey was stored for the same key within the idempotency
-	// window, or earlier in the same call. This check comes before the check of Prev, and does not
-	// depend on the results of earlier entries. It also applies if the original message has expired
-	// or was trimmed or deleted, even together with its whole key.
+	// window, which includes earlier entries of the same call that were stored. This check comes
+	// before the check of Prev, so a duplicate is reported even after an entry that was refused. It
+	// also applies if the original message has expired or was trimmed or deleted, even together with
+	// its whole key.
 	//
 	// If ctx ends, Append abandons writes that have not started. It may block beyond the deadline
 	// while a write is in progress, for example on a disk that hangs. A store that does not
@@ -139,7 +142,8 @@ type Store interface {
 	// For an unknown key, all fields except Since are zero. The store may have had messages for
 	// that key and lost them, so Since must cover them. It must be at least the store's creation
 	// time, converted to a message ID, and at least the last ID of every record that the store has
-	// dropped.
+	// dropped. One stored number for the whole store is enough for the latter. A new record takes the
+	// Since that its key had while it was unknown, and keeps it.
 	Info(ctx context.Context, key string) (Info, error)
 
 	// Delete removes the messages of key that have the given IDs, and returns how many it removed.
@@ -148,7 +152,8 @@ type Store interface {
 	Delete(ctx context.Context, key string, ids ...int64) (int, error)
 
 	// Trim removes the oldest messages of key until at most keep are left and none has an ID below
-	// minID. A negative keep allows any number. Trim returns how many messages it removed.
+	// minID. A negative keep allows any number, unlike in message.Trim, where it removes all messages.
+	// Trim returns how many messages it removed.
 	Trim(ctx context.Context, key string, keep int, minID int64) (int, error)
 
 	// DeleteKeys deletes each key as a whole, as Delete does, and returns how many of the keys

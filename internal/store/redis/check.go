@@ -8,23 +8,21 @@ import (
 	"strings"
 
 	"github.com/redis/rueidis"
+
+	"gopush/internal/store"
 )
 
-// ErrIncompatible matches the errors of Open that a retry cannot fix: Redis is too old, is not a
-// cluster although one is configured, or has data of another program or a newer gopush under the
-// prefix.
-//
-// After any other error, Open may be retried. Redis may be unreachable, starting, full, or electing
-// a master. Problems with users, passwords and certificates can also be fixed on the Redis side.
-var ErrIncompatible = errors.New("redis and this gopush do not fit together")
-
-// incompatibleError makes an error match ErrIncompatible without changing its text.
+// incompatibleError makes an error match store.ErrIncompatible without changing its text. Open
+// returns it if Redis is too old, is not a cluster although one is configured, or has data of
+// another program or a newer gopush under the prefix. Other errors can go away: Redis may be
+// unreachable, starting, full or electing a master, and an administrator can correct users and
+// certificates.
 type incompatibleError struct{ error }
 
 func (e incompatibleError) Unwrap() error { return e.error }
 
 // Is implements errors.Is.
-func (incompatibleError) Is(target error) bool { return target == ErrIncompatible }
+func (incompatibleError) Is(target error) bool { return target == store.ErrIncompatible }
 
 // CheckWrites returns nil if Redis accepts writes now, and otherwise the reason. With
 // Config.WaitReplicas, enough replicas must acknowledge a write, too.

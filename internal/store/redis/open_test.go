@@ -105,7 +105,7 @@ func TestOpenExplainsFailure(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("Open = %v, want it to say %q", err, test.want)
 			}
-			if errors.Is(err, redis.ErrIncompatible) != test.isPermanent {
+			if errors.Is(err, store.ErrIncompatible) != test.isPermanent {
 				t.Errorf("Open = %v, is it an ErrIncompatible? want %v", err, test.isPermanent)
 			}
 		})

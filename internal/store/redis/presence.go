@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/redis/rueidis"
+
+	"gopush/internal/store"
 )
 
 // The nodes of a cluster forward pushes to each other. A node without cluster.registry does not, so
@@ -29,22 +31,8 @@ import (
 
 const announceInterval = time.Second
 
-// ErrOccupied is returned by Enter while nodes that cannot serve together with this one use the
-// prefix.
-var ErrOccupied = errors.New("this node does not serve")
-
-// Process is a node that uses the store.
-type Process struct {
-	Name      string
-	Address   string // shown to operators; must not contain spaces
-	InCluster bool   // cluster.registry is set
-
-	// Listed holds the names in the node's static list, if the node has such a list. Nodes that do
-	// not list each other never dial each other, so only Redis shows that they serve side by side.
-	Listed []string
-}
-
-func (p Process) kind() string {
+// processKind returns the word with which an announcement says whether p is in a cluster.
+func processKind(p store.Process) string {
 	if p.InCluster {
 		return "cluster"
 	}
@@ -54,7 +42,7 @@ func (p Process) kind() string {
 // presence contains this node's announcement and what it knows about other nodes.
 type presence struct {
 	id        string                        // random; set by Open
-	self      atomic.Pointer[Process]       // nil before Enter and after Close
+	self      atomic.Pointer[store.Process] // nil before Enter and after Close
 	isServing atomic.Bool                   // Enter has returned nil
 	foreign   atomic.Pointer[[]foreignNode] // nil if none is known
 
@@ -63,7 +51,7 @@ type presence struct {
 
 // foreignNode is a node that uses the same prefix but is not in this node's cluster.
 type foreignNode struct {
-	Process
+	store.Process
 	isWaiting bool // the node is waiting and does not serve
 }
 
@@ -71,10 +59,10 @@ type foreignNode struct {
 // starting a node needs no additional server.
 func (s *Store) presenceName() string { return s.cfg.Prefix + "nodes{" + s.limitsName() + "}" }
 
-// Enter announces that p uses this store, until Close is called. It returns ErrOccupied if p is in
-// a cluster and a serving node is not, or the reverse. The caller should then try again later. If
-// Redis replies with an error, Enter logs a warning and lets p serve.
-func (s *Store) Enter(ctx context.Context, p Process) error {
+// Enter announces that p uses this store, until Close is called. It returns store.ErrOccupied if p
+// is in a cluster and a serving node is not, or the reverse. The caller should then try again
+// later. If Redis replies with an error, Enter logs a warning and lets p serve.
+func (s *Store) Enter(ctx context.Context, p store.Process) error {
 	if s.presence.isServing.Load() {
 		return nil
 	}
@@ -86,7 +74,7 @@ func (s *Store) Enter(ctx context.Context, p Process) error {
 		return fmt.Errorf("look for other nodes: %w", err)
 	}
 	if len(found) > 0 {
-		return fmt.Errorf("%w: %w", ErrOccupied, describeConflict(p, found))
+		return fmt.Errorf("%w: %w", store.ErrOccupied, describeConflict(p, found))
 	}
 	s.presence.isServing.Store(true)
 	return nil
@@ -156,7 +144,7 @@ func (s *Store) announce(ctx context.Context, state string) ([]foreignNode, erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	args := []string{s.presence.id, self.kind(), state, self.Address, self.Name, ""}
+	args := []string{s.presence.id, processKind(*self), state, self.Address, self.Name, ""}
 	if self.Listed != nil {
 		args[5] = "static"
 	}
@@ -167,7 +155,7 @@ func (s *Store) announce(ctx context.Context, state string) ([]foreignNode, erro
 	found := make([]foreignNode, 0, len(texts))
 	for _, text := range texts {
 		if fields := strings.SplitN(text, " ", 4); len(fields) == 4 {
-			found = append(found, foreignNode{Process{Name: fields[3], Address: fields[2], InCluster: fields[0] == "cluster"}, fields[1] == "waits"})
+			found = append(found, foreignNode{store.Process{Name: fields[3], Address: fields[2], InCluster: fields[0] == "cluster"}, fields[1] == "waits"})
 		}
 	}
 	found = slices.DeleteFunc(found, func(f foreignNode) bool { return f.InCluster && slices.Contains(self.Listed, f.Name) })
@@ -187,11 +175,11 @@ func (s *Store) leave() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), probeInterval)
 	defer cancel()
-	s.runPipeline(ctx, []scriptCall{{leaveScript, []string{s.presenceName()}, []string{s.presence.id, self.kind()}}})
+	s.runPipeline(ctx, []scriptCall{{leaveScript, []string{s.presenceName()}, []string{s.presence.id, processKind(*self)}}})
 }
 
 // describeConflict says how self and the others differ, and what to do.
-func describeConflict(self Process, others []foreignNode) error {
+func describeConflict(self store.Process, others []foreignNode) error {
 	first := others[0]
 	text := fmt.Sprintf("node %s at %s", first.Name, first.Address)
 	if len(others) > 1 {

@@ -7,17 +7,18 @@ import (
 	"strings"
 	"testing"
 
+	"gopush/internal/store"
 	"gopush/internal/store/redis"
 	"gopush/internal/testkit/server"
 )
 
-func inCluster(name string) redis.Process {
-	return redis.Process{Name: name, Address: name + ":6970", InCluster: true}
+func inCluster(name string) store.Process {
+	return store.Process{Name: name, Address: name + ":6970", InCluster: true}
 }
 
-func standalone(name string) redis.Process { return redis.Process{Name: name, Address: name + ":6970"} }
+func standalone(name string) store.Process { return store.Process{Name: name, Address: name + ":6970"} }
 
-func mustEnter(t *testing.T, s *redis.Store, p redis.Process) {
+func mustEnter(t *testing.T, s *redis.Store, p store.Process) {
 	t.Helper()
 	if err := s.Enter(t.Context(), p); err != nil {
 		t.Fatalf("Enter(%+v) = %v, want nil", p, err)
@@ -25,9 +26,9 @@ func mustEnter(t *testing.T, s *redis.Store, p redis.Process) {
 }
 
 // wantOccupied fails the test unless p must wait because of the node named by.
-func wantOccupied(t *testing.T, s *redis.Store, p redis.Process, by string) {
+func wantOccupied(t *testing.T, s *redis.Store, p store.Process, by string) {
 	t.Helper()
-	if err := s.Enter(t.Context(), p); !errors.Is(err, redis.ErrOccupied) || !strings.Contains(err.Error(), "node "+by+" at "+by+":6970") {
+	if err := s.Enter(t.Context(), p); !errors.Is(err, store.ErrOccupied) || !strings.Contains(err.Error(), "node "+by+" at "+by+":6970") {
 		t.Fatalf("Enter(%+v) = %v, want an ErrOccupied that names %s", p, err, by)
 	}
 }
@@ -46,7 +47,7 @@ func TestClusterAndStandaloneNodesExcludeEachOther(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
 		name             string
-		serving, joining func(string) redis.Process
+		serving, joining func(string) store.Process
 	}{{"in a cluster", inCluster, standalone}, {"alone", standalone, inCluster}} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()

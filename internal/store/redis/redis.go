@@ -87,7 +87,8 @@ type Store struct {
 var errClosed = fmt.Errorf("%w: the store is closed", store.ErrUnavailable)
 
 // Open connects to Redis. If Redis refuses writes at the moment, the store can still be read, and
-// CheckWrites returns the reason. The caller may retry Open unless the error is ErrIncompatible.
+// CheckWrites returns the reason. The caller may retry Open unless the error is
+// store.ErrIncompatible.
 func Open(cfg Config) (*Store, error) {
 	cfg.Prefix = cmp.Or(cfg.Prefix, "gopush:")
 	if strings.ContainsAny(cfg.Prefix, "{}") {

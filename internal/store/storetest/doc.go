@@ -48,7 +48,7 @@
 //
 // # What the tests need from the store
 //
-//   - It implements [Store], which adds groups, tokens, ID limits and three setters to store.Store.
+//   - It implements store.Backend.
 //   - It takes the time only from Config.Now, never from the system or a database server. That
 //     clock starts on 1 January 2026, stands still, and jumps by up to ten years.
 //   - Stores with different values of Config.Dir have separate data, because the tests run in
@@ -64,5 +64,5 @@
 // The tests do not break the backend. A store needs its own tests for crashes, full disks and lost
 // connections, which show that it returns ErrUnavailable only if nothing was stored. The
 // fault_test.go files of store/pebble and store/redis are examples. store.DurableReader,
-// store.Replicated, store.Dated and store.Health need such tests, too.
+// store.Replicated, store.Dated, store.Health and store.Server need such tests, too.
 package storetest

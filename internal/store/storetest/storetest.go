@@ -10,20 +10,7 @@ import (
 )
 
 // Store is the interface that a store must implement to be tested.
-type Store interface {
-	store.Store
-	store.Groups
-	store.Tokens
-	store.IDLimits
-	// SetMaxStoredPerKey changes Config.MaxStoredPerKey, with effect from a key's next append.
-	SetMaxStoredPerKey(n int)
-	// SetMaxGroupsPerKey limits the groups of a key and the consumers of a group; 0 means no
-	// limit.
-	SetMaxGroupsPerKey(n int)
-	// SetIdempotencyWindow sets the window for later appends. It is initially
-	// store.DefaultIdempotencyWindow.
-	SetIdempotencyWindow(d time.Duration)
-}
+type Store = store.Backend
 
 // Config contains the settings with which a test opens a store.
 type Config struct {
@@ -40,8 +27,8 @@ type Config struct {
 type Open func(t *testing.T, cfg Config) Store
 
 // Run tests that the stores that open returns keep the contract of store.Store,
-// store.Groups, store.Tokens and store.IDLimits, and of store.Epochs and store.BacklogBatcher
-// where they have them.
+// store.Groups, store.Tokens and store.IDLimits, and of store.Epochs, store.RecordBatcher and
+// store.BacklogBatcher where they have them.
 func Run(t *testing.T, open Open) {
 	tests := groupTests()
 	maps.Copy(tests, duplicateTests())
