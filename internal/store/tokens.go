@@ -6,7 +6,7 @@ import (
 )
 
 // Tokens is implemented by a store that keeps the tokens of keys for package auth. The store sees
-// only the hash of a token. It keeps an expired token for a while, so that the token can be
+// only the hash of a token. It keeps an expired token for 30 days, so that the token can be
 // renewed.
 type Tokens interface {
 	// PutToken durably stores a token, replacing any token of key with the same hash.

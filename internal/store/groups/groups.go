@@ -23,8 +23,8 @@
 //	consumers  key, group, consumer   → time of the last activity
 //	pending    key, group, message ID → consumer, time of the last delivery, delivery count
 //
-// Its Begin starts a transaction and reads the group's row with SELECT … FOR UPDATE. Its Commit
-// updates the row and commits.
+// Its Begin starts a transaction, reads the key's record with SELECT … FOR SHARE, and reads the
+// group's row with SELECT … FOR UPDATE. Its Commit updates the row and commits.
 //
 // The file groups.go of store/memory is a complete example, and store/storetest tests the result.
 // The pebble and Redis stores have their own implementations of the rules: pebble reads messages
@@ -45,7 +45,10 @@ import (
 //   - return message.ErrNoKey if the key does not exist, and message.ErrNoGroup if the group does
 //     not;
 //   - set all fields of the Group except Used;
-//   - exclude other transactions on the same group until Tx.Close is called.
+//   - exclude other transactions on the same group, and the deletion of the group or its key, until
+//     Tx.Close is called;
+//   - show Group.Key and the key's messages as of one moment, either by locking the key's record
+//     against appends and deletions, or by reading from one snapshot.
 //
 // After an error, there is no transaction to close. The Group is not used after Tx.Close. A rule
 // that refuses a request has not written anything. So a store whose Tx never fails needs no
