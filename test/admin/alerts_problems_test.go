@@ -18,7 +18,7 @@ func undetectableAlerts() map[string]string {
 	return map[string]string{
 		"GopushDown":           "other nodes find it: TestStatusOfACluster",
 		"GopushMessagesMissed": "it compares all nodes with yesterday",
-		"GopushClockWrong":     "other nodes find it: TestWrongClocks in package node",
+		"GopushClockWrong":     "other nodes find it: TestWrongClocks in internal/admin",
 	}
 }
 
