@@ -61,7 +61,8 @@ func (n *Node) ExpectStatus(want string) (s StatusResponse) {
 	return s
 }
 
-// ExpectProblems waits until the nodes have these problems, the most important first.
+// ExpectProblems waits until the status that n reports has exactly the given problem codes, in
+// order. The status lists the most important problem first.
 func (n *Node) ExpectProblems(want ...string) {
 	n.T.Helper()
 	var s StatusResponse
@@ -155,7 +156,7 @@ type WhyResponse struct {
 	Similar, Missing  []string
 }
 
-// Why asks what became of a message.
+// Why returns the response of GET /v1/why, which explains what happened to a message.
 func (n *Node) Why(key, id string) (answer WhyResponse) {
 	n.T.Helper()
 	a := DoHTTP(n.T, "GET", n.AdminURL("/v1/why?key="+url.QueryEscape(key)+"&id="+id), "")

@@ -83,7 +83,8 @@ func (c *RawCentrifugeClient) AllowedCommands(key, token string) string {
 	return strings.Join(all, " ")
 }
 
-// ExpectPush waits for a push that contains text.
+// ExpectPush waits for a frame from the server that contains text. It also returns if the
+// connection fails with an error that contains text.
 func (c *RawCentrifugeClient) ExpectPush(text string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), WaitTimeout)

@@ -72,7 +72,7 @@ type CentrifugeRequest struct {
 
 	Channel string              `json:"channel,omitempty"`
 	Method  string              `json:"method,omitempty"`
-	Data    string              `json:"data,omitempty"` // JSON
+	Data    string              `json:"data,omitempty"` // the payload, as JSON text
 	Since   *CentrifugePosition `json:"since,omitempty"`
 	Limit   int                 `json:"limit,omitempty"`
 	Reverse bool                `json:"reverse,omitempty"`
@@ -91,9 +91,11 @@ type CentrifugeEvent struct {
 	// "presence" and "history" carry the result of a request.
 	Event   string
 	Channel string
-	Code    int // from the server, or from the SDK if it is below 100
-	Reason  string
-	Data    string // JSON
+	// Code is an error or disconnect code. Codes below 100 come from the SDK, and all other codes
+	// from the server.
+	Code   int
+	Reason string
+	Data   string // the payload, as JSON text
 	CentrifugePosition
 	Recovered     bool
 	WasRecovering bool `json:"was_recovering"`

@@ -18,7 +18,7 @@ type WireClient struct {
 	T         *testing.T
 	Conn      *websocket.Conn
 	LastID    int
-	unread    []string  // lines of the last frame
+	unread    []string  // the lines of the last frame that Next has not read yet
 	Connected WireReply // the response to connect
 }
 
@@ -53,7 +53,8 @@ type WirePublication struct {
 	Offset int64
 }
 
-// ConnectWire connects with the given parameters of the command connect.
+// ConnectWire opens a connection to n and sends the command "connect" with the given JSON
+// parameters.
 func ConnectWire(t *testing.T, n *Node, parameters string) *WireClient {
 	t.Helper()
 	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.Public[0]+"/connection/websocket", nil)
@@ -67,7 +68,7 @@ func ConnectWire(t *testing.T, n *Node, parameters string) *WireClient {
 	return c
 }
 
-// Command returns the next command as a line.
+// Command formats a command as a line of JSON with the next command ID. It does not send the line.
 func (c *WireClient) Command(name, format string, args ...any) string {
 	c.LastID++
 	return fmt.Sprintf("{\"id\":%d,%q:%s}\n", c.LastID, name, fmt.Sprintf(format, args...))
@@ -92,7 +93,7 @@ func (c *WireClient) Ask(name, format string, args ...any) WireReply {
 	return r
 }
 
-// Next returns the next reply or push, and answers the pings before it.
+// Next returns the next reply or push. It answers any pings that arrive first.
 func (c *WireClient) Next() (r WireReply) {
 	c.T.Helper()
 	ctx, cancel := context.WithTimeout(c.T.Context(), WaitTimeout)
@@ -109,7 +110,7 @@ func (c *WireClient) Next() (r WireReply) {
 		}
 		line := c.unread[0]
 		if c.unread = c.unread[1:]; line == "{}" {
-			// The next read notices a failure.
+			// Answer the ping. If this write fails, the next read fails too and reports it.
 			_ = c.Conn.Write(ctx, websocket.MessageText, []byte("{}"))
 			continue
 		}
@@ -136,8 +137,8 @@ type ProtobufClient struct {
 	rest []byte            // the unread part of the last frame
 }
 
-// DialProtobuf opens a Centrifuge connection that uses protobuf. The client applies key to every
-// frame that it sends.
+// DialProtobuf opens a Centrifuge connection that uses protobuf. The client passes every frame that
+// it sends through the given replacer, which inserts the client's own key.
 func DialProtobuf(t *testing.T, n *Node, key *strings.Replacer) *ProtobufClient {
 	t.Helper()
 	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.Public[0]+"/connection/websocket", &websocket.DialOptions{Subprotocols: []string{"centrifuge-protobuf"}})

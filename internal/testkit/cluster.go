@@ -26,10 +26,12 @@ const SessionTimeout = 2 * time.Second
 type Cluster struct {
 	T        *testing.T
 	Store    *server.Server
-	Registry string   // the value of cluster.registry; a member's flags may override it
-	config   string   // a file that sets cluster.secret, so it can be reloaded; "" uses a flag
-	Flags    []string // flags for all members
-	Members  []*Member
+	Registry string // the value of cluster.registry; a member's flags may override it
+	// config is a configuration file that sets cluster.secret, so that a test can reload the
+	// secret. If config is empty, the members get the secret from a flag.
+	config  string
+	Flags   []string // flags for all members
+	Members []*Member
 }
 
 // Member is a node of a cluster. Its process can be stopped and restarted at the same addresses.
@@ -37,11 +39,11 @@ type Member struct {
 	*Node
 	Cluster *Cluster
 	Name    string
-	Binary  string      // "" means the binary under test
+	Binary  string      // the path of the gopush binary; "" means the binary under test
 	Proxy   *FaultProxy // other nodes reach this node through the proxy
 	Flags   []string
 
-	Addrs [3]string // public, admin and ops
+	Addrs [3]string // the addresses of the public, admin and ops listeners
 	data  string    // the directory for its connection records; set by Launch
 }
 
@@ -50,11 +52,13 @@ const ClusterSecret = "secret of the nodes of a test"
 
 // ClusterConfig describes a cluster. The zero value is three nodes with a static registry.
 type ClusterConfig struct {
-	Nodes    int // 0 means three
+	Nodes    int // the number of nodes; 0 means three
 	Registry func(c *Cluster) string
 	Flags    []string // flags for all nodes; a member's own flags override them
-	Idle     bool     // start no node yet
-	Config   string   // a configuration file that sets cluster.secret; "" uses a flag
+	Idle     bool     // if true, NewCluster does not start the nodes
+	// Config is a configuration file that sets cluster.secret. If Config is empty, the nodes get
+	// the secret from a flag.
+	Config string
 }
 
 // FaultFreeConfig configures a cluster for a test in which nothing fails or hangs. Such a test
@@ -186,8 +190,8 @@ func RingOf(members []*Member) *ring.Ring {
 	return ring.New(nodes)
 }
 
-// HasRing reports whether m names the owners that a ring of the given members would name, for a
-// sample of keys.
+// HasRing reports whether m uses the ring of the given members. It asks m for the owners of a
+// sample of keys, and compares them with the owners in that ring.
 func (c *Cluster) HasRing(m *Member, members []*Member) bool {
 	for _, owner := range members {
 		for _, key := range c.KeysOf(owner, 3, members...) {
@@ -257,8 +261,9 @@ func (c *Cluster) KeysOfAll(members ...*Member) (keys []string) {
 // Readyz returns the member's response to GET /readyz.
 func (m *Member) Readyz() Response { return DoHTTP(m.Cluster.T, "GET", m.OpsURL("/readyz"), "") }
 
-// ExpectReady waits until each node is ready and its /readyz contains away, the name of an
-// unreachable shared service. If away is "", /readyz must report no problem.
+// ExpectReady waits until each node is ready and its /readyz response contains the argument
+// unavailable, which names an unreachable shared service. If that argument is "", /readyz must
+// report no problem.
 func (c *Cluster) ExpectReady(unavailable string) {
 	c.T.Helper()
 	for _, m := range c.Members {

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// RawConn is a raw connection.
+// RawConn is a connection on which a test sends and expects exact bytes.
 type RawConn struct {
 	T *testing.T
 	net.Conn
@@ -100,7 +100,7 @@ func (p *RawConn) CloseWrite() {
 	}
 }
 
-// Expect reads exactly want.
+// Expect reads len(want) bytes, and fails the test unless they equal want.
 func (p *RawConn) Expect(want string) {
 	p.T.Helper()
 	got := make([]byte, len(want))
@@ -110,7 +110,7 @@ func (p *RawConn) Expect(want string) {
 	}
 }
 
-// ExpectEnd reads until the node closes the connection, and checks that it read exactly want.
+// ExpectEnd reads until the node closes the connection, and checks that the data equals want.
 func (p *RawConn) ExpectEnd(want string) {
 	p.T.Helper()
 	got, err := io.ReadAll(p.Reader)
@@ -166,8 +166,8 @@ func (p *RawConn) SetReadBuffer(size int) {
 }
 
 // deadlineConn is a connection on which each read and each write may take as long as WaitTimeout. A
-// single deadline for the whole connection would also limit all that a test does between two reads.
-// A deadline that the test sets replaces this rule.
+// single deadline for the whole connection would also count the time that a test spends between two
+// reads. Once the test sets its own deadline, only that deadline applies.
 type deadlineConn struct {
 	net.Conn
 

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/testenv"
 )
 
-// MountSmallDisk mounts a tmpfs of size MiB and returns its path.
+// MountSmallDisk mounts a tmpfs with the given size in MiB, and returns its path.
 func MountSmallDisk(t *testing.T, size int) string {
 	t.Helper()
 	testenv.Root(t)
@@ -26,7 +26,8 @@ func MountSmallDisk(t *testing.T, size int) string {
 	return dir
 }
 
-// FillDisk writes a file until it has size bytes, or the disk is full.
+// FillDisk writes to the named file until the file has the given size in bytes, or the disk is
+// full.
 func FillDisk(t *testing.T, name string, size int) {
 	t.Helper()
 	f, err := os.Create(name)
@@ -34,7 +35,7 @@ func FillDisk(t *testing.T, name string, size int) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	// The small pieces fill the space that the large ones leave.
+	// Write pieces of 1 MiB first, and then fill the remaining space with pieces of 4 KiB.
 	for _, piece := range []int{1 << 20, 4 << 10} {
 		for err = nil; err == nil && size > 0; size -= piece {
 			_, err = f.Write(make([]byte, piece))

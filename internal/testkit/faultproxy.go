@@ -23,7 +23,7 @@ type FaultProxy struct {
 	done    sync.WaitGroup
 }
 
-// NewFaultProxy starts a proxy for the server at the address to.
+// NewFaultProxy starts a proxy that forwards connections to the given address.
 func NewFaultProxy(t *testing.T, to string) *FaultProxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -122,8 +122,8 @@ func (p *FaultProxy) untrack(conns ...net.Conn) {
 	}
 }
 
-// forward copies data from one connection to the other and counts the bytes. If holds is true, it
-// pauses while the proxy is held.
+// forward copies data from one connection to the other and counts the bytes. If the parameter holds
+// is true, forward pauses between calls of Hold and Release.
 func (p *FaultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool) {
 	buf := make([]byte, 64<<10)
 	for {
@@ -138,7 +138,7 @@ func (p *FaultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool)
 	}
 }
 
-// waitWhileHeld waits while the proxy is held.
+// waitWhileHeld blocks after a call of Hold, until Release or Cut is called.
 func (p *FaultProxy) waitWhileHeld() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -24,7 +24,7 @@ type FaultyNode struct {
 // that was not synced is lost when the process ends.
 func StartFaultyNode(t *testing.T, guarantee, dir string, losesPower bool, flags ...string) FaultyNode {
 	t.Helper()
-	testenv.Slow(t) // It builds a second binary.
+	testenv.Slow(t) // The test is slow because it needs a second build of gopush.
 	path := server.FaultBinary(t)
 	socket := filepath.Join(dir, "faults")
 	program := []string{"env", "PROOF_FAULTS=" + socket, "PROOF_BREAKS=" + guarantee}

@@ -58,7 +58,8 @@ func (n *Node) History(key, query string) (p HistoryPage) {
 	return p
 }
 
-// StoredMessagesCompat reads all that is stored for key as clients of gopush-cluster do.
+// StoredMessagesCompat reads all stored messages of key through /1/msg/get, as clients of
+// gopush-cluster do.
 func (n *Node) StoredMessagesCompat(key string) (all []StoredMessage) {
 	n.T.Helper()
 	a := DoHTTP(n.T, "GET", n.PublicURL("/1/msg/get?m=0&k="+url.QueryEscape(key)), "")
@@ -75,7 +76,8 @@ func (n *Node) StoredMessagesCompat(key string) (all []StoredMessage) {
 	return all
 }
 
-// expectStored resumes key from the beginning and checks that the client receives exactly want.
+// expectStored resumes key from the beginning, and checks that the client receives exactly the
+// given messages.
 func (n *Node) expectStored(key string, want []StoredMessage) {
 	n.T.Helper()
 	p := n.Subscribe(key, "", "1", "0")

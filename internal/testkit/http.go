@@ -17,7 +17,8 @@ type Response struct {
 	Body   string
 }
 
-// DoHTTP sends an HTTP request to url with body and alternating names and values of headers.
+// DoHTTP sends an HTTP request and returns the response. The arguments after body are header names
+// and values, in alternation.
 func DoHTTP(t *testing.T, method, url, body string, header ...string) Response {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), WaitTimeout)

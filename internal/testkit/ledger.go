@@ -22,7 +22,7 @@ type Ledger struct {
 	Acked          map[string][]int64          // by key: the IDs of all acknowledged pushes, stored or not
 	highestID      map[string]int64            // by key: the highest ID that a publisher or subscriber saw
 	LowerBound     map[string]int64            // the value of highestID when the current node started
-	reusedIDErrors []string                    // error texts for IDs that were not above LowerBound
+	reusedIDErrors []string                    // error texts for new IDs that were not higher than LowerBound
 }
 
 // NewLedger returns an empty Ledger for pushes to the given keys.
@@ -65,7 +65,7 @@ func (l *Ledger) PublishAndKill(n *Node, publishers, count int) {
 	l.PublishUntil(n, publishers, count, n.Kill)
 }
 
-// PublishUntil is like Publish, but calls end to stop the node.
+// PublishUntil is like PublishAndKill, but calls the function end to stop the node.
 func (l *Ledger) PublishUntil(n *Node, publishers, count int, end func()) {
 	l.RecordRestart()
 	var acks atomic.Int64
@@ -90,8 +90,8 @@ func (l *Ledger) PublishUntil(n *Node, publishers, count int, end func()) {
 	<-failed
 }
 
-// RecordRestart records that a new node has started, so all further IDs must be higher than those
-// seen so far. Any watcher of the previous node must have finished.
+// RecordRestart records that a new node has started, so all further IDs must be higher than the IDs
+// seen so far. All subscriptions that Watch opened on the previous node must have ended.
 func (l *Ledger) RecordRestart() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -119,8 +119,8 @@ func (l *Ledger) Push(n *Node, publisher, i int) error {
 	return nil
 }
 
-// Watch subscribes to key and records the IDs of the messages. When the node ends, it sends them on
-// the returned channel.
+// Watch subscribes to key and records the IDs of the messages that arrive. When the connection
+// ends, Watch sends these IDs on the returned channel.
 func (l *Ledger) Watch(n *Node, key string) <-chan []int64 {
 	p := n.Subscribe(key, "", "1")
 	all := make(chan []int64, 1)
@@ -163,7 +163,7 @@ func (l *Ledger) Check(t *testing.T, n *Node) {
 func (l *Ledger) checkKey(t *testing.T, key string, stored []StoredMessage) {
 	t.Helper()
 	missing, tried := maps.Clone(l.Stored[key]), maps.Clone(l.attempted[key])
-	last, lastOf := int64(0), map[int]int{} // by publisher
+	last, lastOf := int64(0), map[int]int{} // lastOf holds each publisher's last payload number.
 	for _, m := range stored {
 		if m.ID <= last {
 			t.Errorf("%s: ID %d is stored after %d", key, m.ID, last)

@@ -17,12 +17,14 @@ func Main(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	// Without this, parallel tests would evict each other's idle connections.
+	// Remove the limit on idle HTTP connections. Otherwise parallel tests would evict each other's
+	// connections.
 	http.DefaultTransport.(*http.Transport).MaxIdleConns = 0
-	// Without this, a process with the race detector waits for a second when it exits.
+	// By default, a process that was built with the race detector sleeps for a second when it
+	// exits.
 	os.Setenv("GORACE", "atexit_sleep_ms=0 "+os.Getenv("GORACE"))
-	// With cgo, the store allocates its caches with malloc, and many arenas would retain nearly
-	// three times as much memory.
+	// With cgo, the store allocates its caches with malloc. Limit malloc to one arena, because with
+	// many arenas a node would retain nearly three times as much memory.
 	os.Setenv("MALLOC_ARENA_MAX", "1")
 	redis.SetLogger(discardLogger{}) // Some tests stop nodes on purpose, and go-redis would log that.
 	os.Exit(m.Run())

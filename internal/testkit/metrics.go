@@ -7,13 +7,15 @@ import (
 	"testing"
 )
 
-// MetricText returns the value of a line of /metrics, as text; "" if there is none.
+// MetricText returns the value of the named series in /metrics as text, or "" if the series is
+// absent.
 func (n *Node) MetricText(name string) string {
 	n.T.Helper()
 	return seriesText(name, DoHTTP(n.T, "GET", n.OpsURL("/metrics"), "").Body)
 }
 
-// seriesText returns the value of the series name in the output of /metrics, or "" if it is absent.
+// seriesText returns the value of the named series in the output of /metrics, or "" if the series
+// is absent.
 func seriesText(name, metrics string) string {
 	for line := range strings.Lines(metrics) {
 		if rest, ok := strings.CutPrefix(line, name+" "); ok {
@@ -23,7 +25,7 @@ func seriesText(name, metrics string) string {
 	return ""
 }
 
-// MetricValue returns the value of a counter or gauge of /metrics; 0 if there is none.
+// MetricValue returns the value of the named counter or gauge in /metrics, or 0 if it is absent.
 func (n *Node) MetricValue(name string) float64 {
 	n.T.Helper()
 	return SeriesValue(n.T, name, DoHTTP(n.T, "GET", n.OpsURL("/metrics"), "").Body)
@@ -49,7 +51,8 @@ func (n *Node) ClosedCount(reason string) float64 {
 	return n.MetricValue(`gopush_connections_closed_total{reason="` + reason + `"}`)
 }
 
-// ExpectClosed waits until at least want connections have been closed for the given reason.
+// ExpectClosed waits until the node has closed at least the given number of connections for the
+// given reason.
 func (n *Node) ExpectClosed(reason string, want float64) {
 	n.T.Helper()
 	Eventually(n.T, fmt.Sprintf("%v connections closed with reason %q", want, reason), func() bool {
@@ -57,7 +60,7 @@ func (n *Node) ExpectClosed(reason string, want float64) {
 	})
 }
 
-// Stat requests one type of /stat, checks that the response is indented JSON, and decodes it.
+// Stat requests /stat?type=KIND, checks that the response is indented JSON, and decodes it.
 func (n *Node) Stat(kind string) map[string]any {
 	n.T.Helper()
 	a := DoHTTP(n.T, "GET", n.OpsURL("/stat?type="+kind), "")

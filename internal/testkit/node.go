@@ -50,8 +50,8 @@ func StartNodeWithFileLimit(t *testing.T, descriptors int, flags ...string) *Nod
 	return StartNodeWith(t, t.TempDir(), []string{"sh", "-c", limited, BinaryPath()}, flags...)
 }
 
-// StartNodeWith runs program with a store in dir and waits until the node is ready. program is
-// gopush or a wrapper that executes gopush.
+// StartNodeWith starts a node with a store in dir, and waits until it is ready. The argument
+// program is the command line of gopush, or of a wrapper that executes gopush.
 func StartNodeWith(t *testing.T, dir string, program []string, flags ...string) *Node {
 	t.Helper()
 	args := []string{
@@ -102,8 +102,8 @@ func LaunchNode(t *testing.T, dir string, program []string, flags ...string) (n 
 	}
 }
 
-// readOutput parses the listener addresses from the node's output, and sends nil on ready when the
-// node has started. If the process exits before that, it sends an error.
+// readOutput parses the listener addresses from the node's output. It sends nil on the channel
+// ready when the node has started, or an error if the process exits before that.
 func (n *Node) readOutput(stdout io.Reader, ready chan<- error) {
 	lines := bufio.NewScanner(stdout)
 	notified := false
@@ -121,7 +121,8 @@ func (n *Node) readOutput(stdout io.Reader, ready chan<- error) {
 			ready <- nil
 		}
 	}
-	// The scanner stops at an overlong line, and the process must not block on its output then.
+	// The scanner stops at a line that is too long. Discard the remaining output, so that the
+	// process does not block when it writes.
 	_, _ = io.Copy(io.Discard, stdout)
 	if !notified {
 		ready <- fmt.Errorf("exited: %v", n.Process.Wait())
@@ -143,7 +144,7 @@ func (n *Node) cleanUp() {
 	}
 }
 
-// Stop ends the node with SIGTERM and returns how it ended.
+// Stop sends SIGTERM to the node, waits until it exits, and returns the result of exec.Cmd.Wait.
 func (n *Node) Stop() error {
 	n.T.Helper()
 	err := n.Terminate()
@@ -212,7 +213,7 @@ func StartNodeWithRedis(t *testing.T, flags ...string) *Node {
 	return StartNode(t, append(flags, "--store", "redis", "--redis.address", server.StartRedis(t).Addr)...)
 }
 
-// Reload sends SIGHUP to n and waits until it logs want.
+// Reload sends SIGHUP to n, and waits until the node logs the given text.
 func (n *Node) Reload(want string) {
 	n.T.Helper()
 	before := len(n.Stderr.String())

@@ -37,7 +37,7 @@ type Process struct {
 	t      *testing.T
 	cmd    *exec.Cmd
 	lines  *bufio.Scanner
-	stderr *SyncBuffer // standard error
+	stderr *SyncBuffer
 }
 
 // StartProcess starts cmd, and kills its process group when the test ends. The caller must have
@@ -58,7 +58,8 @@ func StartProcess(t *testing.T, cmd *exec.Cmd) *Process {
 	return r
 }
 
-// Expect reads exactly these lines. ID stands for the ID of a message.
+// Expect checks that the next lines of output are exactly the given lines. In these lines, "ID"
+// matches any message ID.
 func (r *Process) Expect(lines ...string) {
 	r.t.Helper()
 	defer killLater(r.cmd).Stop()
@@ -87,7 +88,8 @@ func (r *Process) Await(lines ...string) {
 	}
 }
 
-// MessageIDPattern matches a message ID in either notation.
+// MessageIDPattern matches a message ID, written either as MILLISECONDS-SEQUENCE or as a single
+// number.
 var MessageIDPattern = regexp.MustCompile(`\b(\d{13}-\d{1,4}|\d{17})\b`)
 
 // WithoutIDs replaces each message ID in text with "ID".

@@ -19,7 +19,7 @@ func PythonCommand(t *testing.T, script string) []string {
 	return []string{python, "-u", script}
 }
 
-// RubyCommand runs a script with Debian's Ruby and its redis-rb.
+// RubyCommand returns the command that runs a script with Debian's Ruby and its redis-rb.
 func RubyCommand(t *testing.T, script string) []string {
 	t.Helper()
 	ruby := testenv.Program(t, "ruby")
@@ -27,7 +27,7 @@ func RubyCommand(t *testing.T, script string) []string {
 	return []string{ruby, script}
 }
 
-// CCommand builds a program with Debian's hiredis.
+// CCommand compiles a C program with Debian's hiredis, and returns the command that runs it.
 func CCommand(t *testing.T, source string) []string {
 	t.Helper()
 	cc := testenv.Program(t, "cc")
@@ -39,7 +39,8 @@ func CCommand(t *testing.T, source string) []string {
 	return []string{program}
 }
 
-// NodeJSCommand runs a script of clients/node, whose libraries "make deps" has installed there.
+// NodeJSCommand returns the command that runs a script in clients/node. "make deps" installs the
+// script's libraries in that folder.
 func NodeJSCommand(t *testing.T, script string) []string {
 	t.Helper()
 	node := testenv.Program(t, "node")

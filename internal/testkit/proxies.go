@@ -41,8 +41,8 @@ type DocumentedProxy struct {
 	Logs func() string // returns everything that the proxy has logged
 }
 
-// StartDocumentedNginx runs the manual's nginx configuration, without TLS, in front of the address
-// node.
+// StartDocumentedNginx runs nginx with the configuration from the manual, but without TLS. It
+// forwards requests to the node at the given address.
 func StartDocumentedNginx(t *testing.T, node string) DocumentedProxy {
 	t.Helper()
 	dir, addr := t.TempDir(), testenv.FreeAddress(t)
@@ -71,7 +71,7 @@ func RunNginx(t *testing.T, dir, site, addr string) {
 	}
 	main := "daemon off; master_process off; pid " + filepath.Join(dir, "pid") + ";\nevents {}\n"
 	if os.Geteuid() == 0 {
-		main = "user root root;\n" + main // the default group may not exist
+		main = "user root root;\n" + main // The default group of nginx may not exist.
 	}
 	file := filepath.Join(dir, "nginx.conf")
 	WriteFile(t, file, []byte(main+"http {\n"+site+"}\n"))

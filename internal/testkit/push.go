@@ -103,7 +103,8 @@ func (n *Node) PushNumbered(key string, count int, query string) (ids []int64) {
 	return ids
 }
 
-// PushLabeled stores count messages and returns their IDs.
+// PushLabeled stores count messages and returns their IDs. Each payload consists of the message's
+// index and the given text.
 func (n *Node) PushLabeled(key string, count int, text string) (ids []int64) {
 	n.T.Helper()
 	for i := range count {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// BusiestSecond returns the largest number of times that fall within any one second.
+// BusiestSecond returns the largest number of the given timestamps that fall within any one second.
 func BusiestSecond(times []time.Time) (most int) {
 	slices.SortFunc(times, time.Time.Compare)
 	for first, last := 0, 0; last < len(times); last++ {
@@ -43,8 +43,8 @@ func MeasureStalls() (worst func() time.Duration) {
 }
 
 // AllowedPerSecond returns how many events the test may observe in one second, given the configured
-// rate and the test's own longest delay. The node itself leaves a margin of a tenth for such
-// delays.
+// rate and the longest scheduling delay of the test process. The first 50 ms of the delay do not
+// count, because the node itself leaves a margin of 10% for such delays.
 func AllowedPerSecond(rate int, late time.Duration) int {
 	return rate + int(float64(rate)*max(late-50*time.Millisecond, 0).Seconds()+0.999)
 }

@@ -45,12 +45,14 @@ func NewBlockingClient(t *testing.T, n *Node) *redis.Client {
 	return c
 }
 
-// WaitingNode is a node that waits for its Redis.
+// WaitingNode is a node that is not ready yet, because it cannot use its Redis server.
 type WaitingNode struct {
 	*Node
 	ready      func() error
 	PublicAddr string // the address of the public listener
-	OpsView    *Node  // the same process, as operators reach it before it is ready
+	// OpsView is the same node with only its ops address set. It can be used before the node is
+	// ready.
+	OpsView *Node
 }
 
 // StartWithoutRedis starts a node whose Redis cannot be used yet, and waits until /readyz fails
@@ -68,7 +70,7 @@ func StartWithoutRedis(t *testing.T, reasons []string, flags ...string) *Waiting
 	return s
 }
 
-// expectReason waits until the node is not ready because of why.
+// expectReason waits until /readyz fails with a response that contains the given reason.
 func (s *WaitingNode) expectReason(why string) {
 	s.T.Helper()
 	output := ""
@@ -81,7 +83,7 @@ func (s *WaitingNode) expectReason(why string) {
 	}
 }
 
-// ExpectStart waits until the node is ready, and pushes through it.
+// ExpectStart waits until the node is ready, and checks that it delivers a pushed message.
 func (s *WaitingNode) ExpectStart() {
 	s.T.Helper()
 	if err := s.ready(); err != nil {

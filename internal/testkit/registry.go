@@ -16,7 +16,7 @@ type RegistryServer struct {
 func (s *RegistryServer) Setting() string { return s.scheme + "://" + s.Addr + "/test" }
 
 // SettingThrough returns the value of cluster.registry for a node that reaches the server through
-// g.
+// the given proxy.
 func (s *RegistryServer) SettingThrough(g *FaultProxy) string {
 	return s.scheme + "://" + g.Addr() + "/test"
 }

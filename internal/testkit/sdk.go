@@ -11,7 +11,8 @@ import (
 	"gopush/client"
 )
 
-// SDKSubscriber is a subscription of the Go package. It records what its callbacks receive.
+// SDKSubscriber is a subscription made with the package gopush/client. It records what its
+// callbacks receive.
 type SDKSubscriber struct {
 	Name      string
 	mu        sync.Mutex
@@ -60,7 +61,8 @@ func (s *SDKSubscriber) Has(id string) (found bool) {
 	return found
 }
 
-// Check verifies that the callback received each message in kept once and in order, without gaps.
+// Check verifies that the subscriber received each of the given messages once and in order, and got
+// no gap notice. The map holds the quoted payloads by message ID.
 func (s *SDKSubscriber) Check(t *testing.T, kept map[int64]string) {
 	t.Helper()
 	s.mu.Lock()
@@ -82,13 +84,13 @@ func (s *SDKSubscriber) Check(t *testing.T, kept map[int64]string) {
 	}
 }
 
-// SDKPublisher wraps a publisher of the Go package for use in a test.
+// SDKPublisher wraps a client.Publisher for use in a test.
 type SDKPublisher struct {
 	t *testing.T
 	*client.Publisher
 }
 
-// Publisher returns a publisher of the Go package that pushes to n.
+// Publisher returns an SDKPublisher that pushes to n.
 func (n *Node) Publisher(t *testing.T) SDKPublisher {
 	t.Helper()
 	p, err := client.NewPublisher(client.PublisherConfig{Addr: "http://" + n.Admin[0], APIKey: "secret-of-sdk"})

@@ -96,7 +96,7 @@ func (s *HTTPStream) Expect(key, msg string) (id string) {
 	return m.ID
 }
 
-// ExpectLine checks that the next line that is not empty is want.
+// ExpectLine checks that the next non-empty line equals want.
 func (s *HTTPStream) ExpectLine(want string) {
 	s.t.Helper()
 	if got := s.Line(); got != want {

@@ -37,8 +37,8 @@ func EncodeCommand(args ...string) string {
 	return b.String()
 }
 
-// Subscribe subscribes to key with the subscriber protocol over RESP. more holds the optional
-// arguments TOKEN, VERSION and MID.
+// Subscribe subscribes to key with the subscriber protocol over RESP. The optional arguments are a
+// token, the protocol version, and the message ID to resume from.
 func (n *Node) Subscribe(key string, more ...string) *RawConn {
 	n.T.Helper()
 	p := Dial(n.T, n.Public[0])
@@ -47,8 +47,8 @@ func (n *Node) Subscribe(key string, more ...string) *RawConn {
 	return p
 }
 
-// SubscribeFrom subscribes from the local address from. after is the ID to resume from, or "" for
-// new messages only.
+// SubscribeFrom is like Subscribe, but connects from the given local IP address. The parameter
+// after is the ID to resume from, or "" for new messages only.
 func (n *Node) SubscribeFrom(from, key, token, after string) *RawConn {
 	n.T.Helper()
 	p := DialFrom(n.T, from, n.Public[0])
@@ -95,8 +95,9 @@ func (p *RawConn) ExpectText(want string) {
 	p.Expect(want)
 }
 
-// ExpectResumed checks that the next messages have the given IDs. The field prev must be the
-// argument prev in the first message, and the preceding ID in each later one.
+// ExpectResumed checks that the next messages have the given IDs, and that each message names the
+// ID of its predecessor in its "prev" field. The parameter prev is the expected predecessor of the
+// first message.
 func ExpectResumed(t *testing.T, r Resumer, prev int64, ids ...int64) {
 	t.Helper()
 	for i, id := range ids {
@@ -118,8 +119,8 @@ func ExpectNoPending(t *testing.T, n *Node, r Resumer, key string) {
 	}
 }
 
-// ExpectCommandRejected sends an invalid command. It checks that the node replies -p, closes the
-// connection and counts it.
+// ExpectCommandRejected sends an invalid command. It checks that the node replies with the error
+// "-p", closes the connection, and counts it in the metrics with the reason "bad_command".
 func (n *Node) ExpectCommandRejected(sent string) {
 	n.T.Helper()
 	before := n.ClosedCount("bad_command")

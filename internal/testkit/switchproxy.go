@@ -19,7 +19,7 @@ type SwitchProxy struct {
 	done  sync.WaitGroup
 }
 
-// NewSwitchProxy starts a proxy for the node at the address to.
+// NewSwitchProxy starts a proxy that forwards connections to the node at the given address.
 func NewSwitchProxy(t *testing.T, to string) *SwitchProxy {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -79,7 +79,7 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
-// Cut closes all current connections through the relay.
+// Cut closes all current connections through the proxy.
 func (p *SwitchProxy) Cut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,7 +89,7 @@ func (p *SwitchProxy) Cut() {
 	p.conns = nil
 }
 
-// close stops the relay and closes all its connections.
+// close stops the proxy and closes all its connections.
 func (p *SwitchProxy) close() {
 	p.ln.Close()
 	p.Cut()

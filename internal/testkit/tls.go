@@ -58,8 +58,8 @@ func newKey(t *testing.T) *ecdsa.PrivateKey {
 	return key
 }
 
-// Sign writes a certificate for 127.0.0.1 and hosts, and its private key. The certificate expires
-// after the duration valid.
+// Sign writes a certificate for 127.0.0.1 and the given hosts, and its private key. The certificate
+// expires after the given duration.
 func (a *Authority) Sign(name string, valid time.Duration, hosts ...net.IP) (certFile, keyFile string) {
 	a.t.Helper()
 	key := newKey(a.t)
@@ -112,7 +112,7 @@ func SelfSigned(t *testing.T, dir string, hosts ...net.IP) (certFile, keyFile st
 	return SelfSignedUntil(t, time.Now().Add(time.Hour), dir, hosts...)
 }
 
-// SelfSignedUntil is like SelfSigned, but the certificate expires at end.
+// SelfSignedUntil is like SelfSigned, but the certificate expires at the given time.
 func SelfSignedUntil(t *testing.T, end time.Time, dir string, hosts ...net.IP) (certFile, keyFile string, pool *x509.CertPool) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -141,8 +141,8 @@ func SelfSignedUntil(t *testing.T, end time.Time, dir string, hosts ...net.IP) (
 	return certFile, keyFile, pool
 }
 
-// SubscribeTLS subscribes to k on the second public address, whose certificate must be trusted by
-// pool.
+// SubscribeTLS subscribes to the key "k" over TLS on the node's second public listener. It verifies
+// the node's certificate with the given pool.
 func (n *Node) SubscribeTLS(pool *x509.CertPool) *RawConn {
 	n.T.Helper()
 	p := Dial(n.T, n.Public[1])

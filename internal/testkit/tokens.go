@@ -68,7 +68,7 @@ func (n *Node) OpenTokenConns(key, token string) (c TokenConns) {
 	return c
 }
 
-// ExpectOpen checks that every connection receives the message want.
+// ExpectOpen checks that every connection receives a message with the given payload.
 func (c TokenConns) ExpectOpen(t *testing.T, want string) {
 	t.Helper()
 	for _, p := range c.resp {
@@ -91,7 +91,8 @@ func (c TokenConns) ExpectClosed() {
 	}
 }
 
-// RevokeTokens revokes the token in body, or all tokens of key.
+// RevokeTokens revokes the token that the request body names, or all tokens of key if the body
+// names none. It checks that the response body equals want.
 func (n *Node) RevokeTokens(key, body, want string) {
 	n.T.Helper()
 	if a := DoHTTP(n.T, "DELETE", n.AdminURL("/v1/keys/"+key+"/tokens"), body); a.Status != http.StatusOK || a.Body != want {
@@ -99,8 +100,8 @@ func (n *Node) RevokeTokens(key, body, want string) {
 	}
 }
 
-// ExpectTokenRejected subscribes with token over RESP and over WebSocket, and expects the error
-// reply want.
+// ExpectTokenRejected subscribes with token over RESP and over WebSocket, and expects the given
+// error reply on both.
 func (n *Node) ExpectTokenRejected(key, token, want string) {
 	n.T.Helper()
 	p := Dial(n.T, n.Public[0])

@@ -40,7 +40,7 @@ func TimeoutContext(t *testing.T) context.Context {
 	return ctx
 }
 
-// SleepContext waits for d, or the end of ctx.
+// SleepContext waits until d has passed or ctx ends.
 func SleepContext(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
@@ -48,8 +48,8 @@ func SleepContext(ctx context.Context, d time.Duration) {
 	}
 }
 
-// WaitOut waits for d. Tests need it because connection records have a resolution of one
-// millisecond.
+// WaitOut waits for d. Tests use it to give two events different timestamps, because a node records
+// the events of connections with a resolution of one millisecond.
 func WaitOut(t *testing.T, d time.Duration) {
 	t.Helper()
 	end := time.Now().Add(d)

@@ -16,7 +16,7 @@ type WSConn struct {
 	Header http.Header // the headers of the handshake response
 }
 
-// The first byte of a frame, RFC 6455 section 5.2.
+// These are the flags and opcodes in the first byte of a frame. See RFC 6455 section 5.2.
 const (
 	FinBit  = 0x80
 	RSV1Bit = 0x40
@@ -35,8 +35,8 @@ const (
 	WSAccept = "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
 )
 
-// WSHandshake returns a WebSocket request that subscribes to key. more holds further query
-// parameters and must be empty or begin with &.
+// WSHandshake returns a WebSocket request that subscribes to key. The parameter more holds further
+// query parameters, and must be empty or begin with &.
 func WSHandshake(key, more string, headers ...string) string {
 	lines := append([]string{
 		"GET /sub?key=" + url.QueryEscape(key) + "&heartbeat=60" + more + " HTTP/1.1",
@@ -46,7 +46,8 @@ func WSHandshake(key, more string, headers ...string) string {
 	return strings.Join(lines, "\r\n") + "\r\n\r\n"
 }
 
-// Upgrade opens a WebSocket connection and leaves everything after the handshake to be read.
+// Upgrade opens a WebSocket connection that subscribes to key. It reads only the handshake
+// response, so the caller must read the reply to the subscription.
 func (n *Node) Upgrade(key, more string, headers ...string) *WSConn {
 	n.T.Helper()
 	p := Dial(n.T, n.Public[0])
@@ -152,7 +153,7 @@ func (p *WSConn) readFull(b []byte) {
 	}
 }
 
-// ExpectFrame reads exactly one frame.
+// ExpectFrame reads one frame, and checks its first byte and its payload.
 func (p *WSConn) ExpectFrame(wantFirst byte, want string) {
 	p.T.Helper()
 	if first, payload := p.ReadFrame(); first != wantFirst || payload != want {
@@ -160,7 +161,7 @@ func (p *WSConn) ExpectFrame(wantFirst byte, want string) {
 	}
 }
 
-// ExpectText checks that the next frame is a text frame with the payload want.
+// ExpectText checks that the next frame is a text frame with the given payload.
 func (p *WSConn) ExpectText(want string) {
 	p.T.Helper()
 	p.ExpectFrame(FinBit|OpText, want)

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// collect reads and compares the replies to the commands sent on l. If a read blocks, it compares
-// only the replies before that read.
+// collect reads and compares the replies to the commands sent on l. If a command such as XREAD
+// blocks, collect compares only the replies before that command.
 func (w *comparison) collect(l *connPair) error {
 	if err := w.collectReference(l); err != nil {
 		return fmt.Errorf("redis-server: %w", err)
@@ -28,8 +28,8 @@ func (w *comparison) collect(l *connPair) error {
 	return w.reconnect(l)
 }
 
-// collectReference reads replies from redis-server until the marker PING is answered, the
-// connection closes, or a read blocks.
+// collectReference reads replies from redis-server until the PING that ends the step is answered,
+// the connection closes, or a command blocks.
 func (w *comparison) collectReference(l *connPair) error {
 	c, mayBlock := l.conns[referenceSide], slices.ContainsFunc(l.sent, mayBlockForever)
 	l.blocked = false
@@ -58,8 +58,8 @@ func (w *comparison) collectReference(l *connPair) error {
 	return nil
 }
 
-// isBlockedInReference reports whether a read of c blocks in redis-server, and all replies before
-// it have been read.
+// isBlockedInReference reports whether a command on c is blocked in redis-server, and the replies
+// to all earlier commands have been read.
 func (w *comparison) isBlockedInReference(c *serverConn) (bool, error) {
 	isBlocked, err := w.isBlocked(referenceSide, c)
 	if err != nil || !isBlocked {
@@ -149,7 +149,8 @@ func (w *comparison) isBlocked(side int, c *serverConn) (bool, error) {
 	return err == nil && hasBlockedFlag(list.text), err
 }
 
-// hasBlockedFlag reports whether the flags in a line of CLIENT LIST include b.
+// hasBlockedFlag reports whether a line of CLIENT LIST has the flag "b", which marks a blocked
+// client.
 func hasBlockedFlag(client string) bool {
 	_, flags, _ := strings.Cut(client, " flags=")
 	flags, _, _ = strings.Cut(flags, " ")
@@ -179,7 +180,8 @@ func (w *comparison) collectWoken(l *connPair) error {
 	return nil
 }
 
-// collectDeliveries compares the deliveries of all connections.
+// collectDeliveries compares the Pub/Sub messages that the two servers delivered on each
+// connection.
 func (w *comparison) collectDeliveries() error {
 	for _, l := range w.pairs {
 		if l.blocked {

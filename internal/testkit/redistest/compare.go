@@ -38,7 +38,8 @@ func (w *comparison) compareOne(args []string, got, want reply) error {
 // commands have one reply per channel.
 func matchCommands(sent [][]string, replies []reply) [][]string {
 	of, at := make([][]string, len(replies)), 0
-	// Otherwise no reply was suppressed, since subscribers may not use CLIENT REPLY.
+	// If there are more replies than commands, the connection is a subscriber. Subscribers may not
+	// use CLIENT REPLY, so none of their replies was suppressed.
 	if len(replies) <= len(sent) {
 		sent = commandsWithReplies(sent)
 	}
@@ -64,8 +65,9 @@ func matchCommands(sent [][]string, replies []reply) [][]string {
 	return of
 }
 
-// divideConfirmations divides n confirmations among the leading commands in sent that have the
-// given name. A command gets one per channel, and the first command without channels gets the
+// divideConfirmations returns how many of n consecutive subscribe or unsubscribe confirmations
+// belong to each command. It considers the commands with the given name at the start of the slice.
+// A command gets one confirmation per channel, and the first command without channels gets the
 // remainder.
 func divideConfirmations(sent [][]string, name string, n int) (each []int) {
 	firstWithoutChannels := -1
@@ -143,9 +145,9 @@ func sortUnsubscribes(of [][]string, replies []reply) {
 	}
 }
 
-// sortDeliveries sorts deliveries by pattern and channel, and keeps their order within each. Any
-// further order cannot be compared: Redis keeps patterns in a hash table, and gopush orders
-// messages only within a key.
+// sortDeliveries sorts Pub/Sub messages by pattern and channel, and keeps the order of messages
+// that have the same pattern and channel. Only that order is comparable between the servers,
+// because Redis keeps patterns in a hash table, and gopush orders messages only within a key.
 func sortDeliveries(all []reply) {
 	slices.SortStableFunc(all, func(a, b reply) int {
 		return slices.CompareFunc(a.elems[:len(a.elems)-1], b.elems[:len(b.elems)-1], func(a, b reply) int { return strings.Compare(a.text, b.text) })

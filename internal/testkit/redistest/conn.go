@@ -16,7 +16,7 @@ const waitTimeout = 20 * time.Second
 type serverConn struct {
 	net.Conn
 	r  *bufio.Reader
-	id string // CLIENT ID
+	id string // the server's reply to CLIENT ID
 }
 
 // dial connects and sends CLIENT ID, which also makes gopush detect the Redis protocol.
@@ -83,9 +83,9 @@ type connPair struct {
 	conns      [2]*serverConn
 	marker     string     // the argument of the PING that ends the current step
 	sent       [][]string // the commands before that PING
-	replies    [2][]reply // the replies so far to sent and the PING
-	deliveries [2][]reply // not compared yet
-	blocked    bool       // redis-server is blocked in a read in sent
+	replies    [2][]reply // each server's replies so far to these commands and the PING
+	deliveries [2][]reply // each server's Pub/Sub messages that are not compared yet
+	blocked    bool       // one of the sent commands is blocked in redis-server
 	closed     bool       // redis-server has closed the connection
 }
 
@@ -104,7 +104,8 @@ func (l *connPair) record(side int, r reply) {
 	}
 }
 
-// sawMarker reports whether the given side has answered the marker PING, and thus all commands.
+// sawMarker reports whether the server on the given side has answered the PING that ends the step.
+// If so, it has also answered all commands of the step.
 func (l *connPair) sawMarker(side int) bool {
 	n := len(l.replies[side])
 	if n == 0 {

@@ -10,7 +10,8 @@ import (
 type difference struct {
 	command   string // the name of the affected command; "" means all
 	what, why string
-	// returns got as it would be without the difference
+	// undo returns the reply of gopush (got) as it would be without the difference. The argument
+	// want is the reply of Redis.
 	undo func(args []string, got, want reply) reply
 }
 
@@ -51,7 +52,8 @@ var differences = []difference{
 	{"xinfo", "max-deleted-entry-id is 0-0", "a node does not keep it", useReferenceField("max-deleted-entry-id", allowAny)},
 }
 
-// undoDifferences returns got as it would be without the known differences.
+// undoDifferences returns the reply of gopush (got) as it would be without the known differences
+// from Redis.
 func undoDifferences(args []string, got, want reply) reply {
 	for _, d := range differences {
 		if d.command == "" || strings.EqualFold(args[0], d.command) {
@@ -65,18 +67,22 @@ func isUnknown(_, want reply) bool { return want.kind == '_' || want.null }
 
 func allowAny(_, _ reply) bool { return true }
 
-// lessOrUnknown reports whether want is null or got is at most want.
+// lessOrUnknown reports whether the value from Redis (want) is null, or the value from gopush (got)
+// is less than or equal to it.
 func lessOrUnknown(got, want reply) bool {
 	gotN, err1 := strconv.Atoi(got.text)
 	wantN, err2 := strconv.Atoi(want.text)
 	return isUnknown(got, want) || err1 == nil && err2 == nil && gotN <= wantN
 }
 
-// moreOrUnknown reports whether want is null or got is at least want.
+// moreOrUnknown reports whether the value from Redis (want) is null, or the value from gopush (got)
+// is greater than or equal to it.
 func moreOrUnknown(got, want reply) bool { return isUnknown(got, want) || lessOrUnknown(want, got) }
 
-// useReferenceField returns an undo function that replaces each field with the given name, at any
-// depth, with Redis's value, provided that allowed accepts the two values.
+// useReferenceField returns a function for the field difference.undo. That function finds each
+// field with the given name in gopush's reply, at any depth, and replaces its value with the value
+// from Redis. It does so only if the function allowed returns true for the values of the two
+// servers.
 func useReferenceField(name string, allowed func(got, want reply) bool) func([]string, reply, reply) reply {
 	var walk func(got, want reply) reply
 	walk = func(got, want reply) reply {
@@ -141,7 +147,7 @@ func roundDuration(r reply) reply {
 	return r
 }
 
-// roundTimestamp applies magnitude to integers that are large enough to be a Unix time in
+// roundTimestamp applies roundDuration to integers that are large enough to be a Unix time in
 // milliseconds.
 func roundTimestamp(r reply) reply {
 	if v, err := strconv.ParseInt(r.text, 10, 64); err == nil && r.kind == ':' && v > 1_000_000_000_000 {
@@ -156,7 +162,7 @@ func sorted(r reply) reply {
 	return r
 }
 
-// mapElements applies f to the elements.
+// mapElements returns a function that applies f to each element of a reply.
 func mapElements(f func(reply) reply) func(reply) reply {
 	return func(r reply) reply {
 		r.elems = slices.Clone(r.elems)
@@ -167,7 +173,7 @@ func mapElements(f func(reply) reply) func(reply) reply {
 	}
 }
 
-// mapElement applies f to element n.
+// mapElement returns a function that applies f to the element of a reply at index n.
 func mapElement(n int, f func(reply) reply) func(reply) reply {
 	return func(r reply) reply {
 		if n < len(r.elems) {
@@ -178,7 +184,8 @@ func mapElement(n int, f func(reply) reply) func(reply) reply {
 	}
 }
 
-// mapFields applies functions to the values of a map, or of an array of names and values.
+// mapFields returns a function that transforms the fields of a reply, each with the function that
+// is given for the field's name. The reply is a map, or an array of alternating names and values.
 func mapFields(of map[string]func(reply) reply) func(reply) reply {
 	return func(r reply) reply {
 		r.elems = slices.Clone(r.elems)
@@ -191,7 +198,8 @@ func mapFields(of map[string]func(reply) reply) func(reply) reply {
 	}
 }
 
-// mapRecursively applies f to a reply and, recursively, to all its elements.
+// mapRecursively returns a function that applies f to a reply and, recursively, to all its
+// elements.
 func mapRecursively(f func(reply) reply) func(reply) reply {
 	var apply func(reply) reply
 	apply = func(r reply) reply { return mapElements(apply)(f(r)) }

@@ -40,8 +40,9 @@ func StartEcho(t testing.TB) string {
 	return startConfigured(t, file)
 }
 
-// Talk connects to addr, writes sent in pieces that end at the offsets in cuts, and closes the
-// write side. It returns everything that the server sends until it closes the connection.
+// Talk connects to addr, writes the given data, and closes the write side. The data is split into
+// separate writes at the offsets in cuts. Talk returns everything that the server sends until it
+// closes the connection.
 func Talk(addr, sent string, cuts ...int) (got string, err error) {
 	c, err := net.DialTimeout("tcp", addr, waitTimeout)
 	if err != nil {

@@ -30,7 +30,7 @@ func drawStep(t *rapid.T, one *rapid.Generator[[]string]) step {
 // drawCommand returns a generator that expands one of the command templates. A template is a line
 // of words with this notation:
 //
-//	<kind>   one of the values in kinds
+//	<kind>   one of the values that placeholderValues lists for <kind>
 //	[WORDS]  optional
 //	A/B      either A or B
 //	A,B      both, as a unit
@@ -85,7 +85,7 @@ func drawWord(t *rapid.T, word string) []string {
 		}
 		return args
 	}
-	if strings.Contains(word, ",") { // words that form a unit
+	if strings.Contains(word, ",") { // Commas join words that always appear together.
 		var args []string
 		for _, w := range strings.Split(word, ",") {
 			args = append(args, drawWord(t, w)...)
@@ -129,7 +129,7 @@ func makeMistake(t *rapid.T, args []string) []string {
 	}
 	for _, i := range []int{at, len(args) - 1} {
 		if i < len(args) && strings.HasPrefix(args[i], "/") {
-			odd = args[i] + "0" // another name of the same kind
+			odd = args[i] + "0" // Replace a key or channel only with another name of the same kind.
 		}
 	}
 	switch rapid.IntRange(0, 4).Draw(t, "kind") {

@@ -11,7 +11,7 @@ import (
 // reply is a RESP2 or RESP3 reply, as it was received.
 type reply struct {
 	kind byte   // the type byte
-	null bool   // $-1 or *-1
+	null bool   // whether the reply is $-1 or *-1
 	text string // the content of a simple or bulk type
 	// elems holds the elements of an aggregate. In a map, names and values alternate. In an
 	// attribute, the annotated reply comes last.
@@ -40,7 +40,8 @@ func readReply(r *bufio.Reader) (reply, error) {
 	return got, fmt.Errorf("a reply begins with the line %q", line)
 }
 
-// readText reads the text, whose length is r.text.
+// readText reads the content of a bulk reply. On entry, r.text holds the length from the reply's
+// first line.
 func (r reply) readText(in *bufio.Reader) (reply, error) {
 	n, err := r.size()
 	if r.null || err != nil {
@@ -57,7 +58,8 @@ func (r reply) readText(in *bufio.Reader) (reply, error) {
 	return r, nil
 }
 
-// readElements reads the elements, whose number is r.text.
+// readElements reads the elements of an aggregate reply. On entry, r.text holds the count from the
+// reply's first line.
 func (r reply) readElements(in *bufio.Reader) (reply, error) {
 	n, err := r.size()
 	if r.null || err != nil {

@@ -64,8 +64,9 @@ func (w *comparison) skipFilter(commands [][]string) func(args []string, sent []
 		name := strings.ToLower(args[0])
 		switch {
 		case silent && (isSubscriptionCommand(args) || name == "hello" && slices.Contains(args, "2") || name == "quit" || name == "xadd"):
-			// A RESP2 subscriber cannot send CLIENT REPLY ON, Redis forgets a QUIT, and the ID of
-			// an XADD would stay unknown.
+			// The step suppresses replies with CLIENT REPLY. A RESP2 subscriber could not turn them
+			// on again, Redis would forget a QUIT, and the comparison would not learn the ID that
+			// an XADD assigns.
 			return true
 		case blocks && blocksWithTimeout(args):
 			return true // A read without a timeout must be the only blocking read.
@@ -82,8 +83,9 @@ func (w *comparison) skipFilter(commands [][]string) func(args []string, sent []
 			// changes.
 			return name != "ping" && name != "echo"
 		case slices.ContainsFunc(sent, isPublish):
-			// gopush may still be delivering the message. A new pattern subscriber could get it,
-			// because patterns have no start ID, and a client that unsubscribes could miss it.
+			// gopush may still be delivering a message that this step published. A new pattern
+			// subscriber could receive that message, because a pattern subscription does not filter
+			// out earlier IDs. A client that unsubscribes could miss the message.
 			return name == "psubscribe" || strings.HasSuffix(name, "unsubscribe") || name == "hello" || name == "reset" || name == "quit"
 		}
 		return false
@@ -95,7 +97,8 @@ func mayRemoveGroup(args []string) bool {
 	return strings.EqualFold(args[0], "del") || strings.EqualFold(args[0], "xgroup") && len(args) > 1 && strings.EqualFold(args[1], "destroy")
 }
 
-// hasBlockedGroupReader reports whether the argument a is a key on which an XREADGROUP is blocked.
+// hasBlockedGroupReader reports whether the given command argument names a key on which an
+// XREADGROUP is blocked.
 func (w *comparison) hasBlockedGroupReader(a string) bool {
 	return strings.HasPrefix(a, "/") && slices.ContainsFunc(w.pairs, func(l *connPair) bool {
 		return l.blocked && slices.ContainsFunc(l.sent, func(args []string) bool {
@@ -109,9 +112,9 @@ func hasTrimOption(args []string) bool {
 	return slices.ContainsFunc(args, func(a string) bool { return strings.EqualFold(a, "maxlen") || strings.EqualFold(a, "minid") })
 }
 
-// keyName returns the name that the placeholder a has in this run. A deleted key gets a new name
-// when a command may create it again, because gopush remembers the last ID of a deleted key and
-// Redis does not.
+// keyName returns the key name that a placeholder such as "/k1" stands for in this run. A deleted
+// key gets a new name when a command may create it again, because gopush remembers the last ID of a
+// deleted key and Redis does not.
 func (w *comparison) keyName(a string, mayCreate bool) string {
 	name := func() string {
 		if g := w.generation[a]; g > 0 {

@@ -60,7 +60,8 @@ func PackagesTool(t testing.TB) string {
 }
 
 // Released returns the path of the latest released gopush, which it builds from the git history.
-// Nodes of this version must form a cluster with it, and each must open the data of the other.
+// The current version must be able to form a cluster with that release, and each version must be
+// able to open the data of the other.
 func Released(t testing.TB) string {
 	t.Helper()
 	needCommit(t, releasedCommit)
@@ -68,7 +69,7 @@ func Released(t testing.TB) string {
 }
 
 // FirstRelease returns the path of the first released gopush, which it builds from the git history.
-// This version must open its data.
+// The current version must be able to open the data of that release.
 func FirstRelease(t testing.TB) string {
 	t.Helper()
 	needCommit(t, firstReleaseCommit)
@@ -85,7 +86,8 @@ func needCommit(t testing.TB, commit string) {
 
 func mustBuildTool(t testing.TB, build func() (string, error)) string {
 	t.Helper()
-	// Building the tools module downloads other modules, so the quick run leaves the test out.
+	// Building the tools module downloads other modules. Declare it as a requirement, so that the
+	// quick test run skips the test.
 	testenv.Need(t, "the tools module", func() error { return nil })
 	return mustBuild(t, build)
 }

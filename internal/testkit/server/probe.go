@@ -26,7 +26,7 @@ func send(ctx context.Context, d Dialer, addr, request string) (net.Conn, error)
 		return nil, err
 	}
 	deadline, _ := ctx.Deadline()
-	_ = c.SetDeadline(deadline) // The write reports any problem.
+	_ = c.SetDeadline(deadline) // If the connection is broken, the write below fails.
 	if _, err := io.WriteString(c, request); err != nil {
 		c.Close()
 		return nil, err

@@ -36,7 +36,8 @@ type Process struct {
 	// stream is collected for Output. Do not use StdoutPipe or StderrPipe, which lose the end of
 	// the output when the process exits.
 	Command func() *exec.Cmd
-	// Ready checks once whether the process is ready. If Ready is nil, it is always ready.
+	// Ready checks once whether the process is ready. If Ready is nil, the process always counts as
+	// ready.
 	Ready func(context.Context) error
 	// Log is the file that the output is appended to. If it is empty, the output stays in memory.
 	Log string
@@ -128,8 +129,9 @@ func startRun(cmd *exec.Cmd) (*run, error) {
 	r := &run{cmd: cmd, exited: make(chan struct{})}
 	started := make(chan error)
 	go func() {
-		// Linux kills the child when the thread that started it exits. Keep that thread, so that no
-		// other goroutine can lock it and end it.
+		// Linux kills the child when the thread that started it exits. Reserve this thread until
+		// the child has exited. Otherwise another goroutine could lock the thread and return, which
+		// would end the thread.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		err := cmd.Start()
@@ -261,7 +263,7 @@ func (p *Process) CrashReport() string {
 	return ""
 }
 
-// sleep waits for d, and reports whether ctx is still valid.
+// sleep waits until d has passed or ctx ends. It returns false if ctx has ended.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():

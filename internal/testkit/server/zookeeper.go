@@ -44,8 +44,8 @@ func startZooKeeper(t testing.TB, settings ...string) *Server {
 }
 
 // NewZooKeeper returns a ZooKeeper server that listens on addr. Its data and its log are in dir,
-// under its name. The settings are lines of its configuration file, and override those that let it
-// grant session timeouts from 200 ms to one minute.
+// under its name. The settings are lines of its configuration file. They override the defaults of
+// this function, with which the server grants session timeouts from 200 ms to one minute.
 func NewZooKeeper(name, addr, dir string, settings ...string) *Process {
 	host, port, _ := net.SplitHostPort(addr)
 	file := filepath.Join(dir, name+".cfg")
@@ -56,7 +56,8 @@ func NewZooKeeper(name, addr, dir string, settings ...string) *Process {
 	return &Process{
 		Name: name, Log: filepath.Join(dir, name+".log"),
 		Command: func() *exec.Cmd {
-			_ = os.WriteFile(file, []byte(strings.Join(settings, "\n")+"\n"), 0o600) // The server reports a missing file.
+			// If the file cannot be written, the server reports that it is missing.
+			_ = os.WriteFile(file, []byte(strings.Join(settings, "\n")+"\n"), 0o600)
 			return exec.Command("java", "-Xshare:auto", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx96m", "-XX:-UsePerfData",
 				"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 				"-cp", zooKeeperJAR+":"+loggerJAR, "org.apache.zookeeper.server.ZooKeeperServerMain", file)
