@@ -83,7 +83,7 @@ func TestAPIKeys(t *testing.T) {
 			}
 		})
 	}
-	// On loopback a request needs no API key, but a key that it does send is checked.
+	// On loopback, a request needs no API key. If it sends an API key anyway, the node checks it.
 	for status, header := range map[int][]string{200: nil, 401: {"X-API-Key", "wrong"}} {
 		if a := testkit.DoHTTP(t, "POST", n.AdminURL("/v1/push/k?expire=0"), "1", header...); a.Status != status {
 			t.Errorf("with %v on loopback: %d %s, want %d", header, a.Status, a.Body, status)
@@ -91,8 +91,9 @@ func TestAPIKeys(t *testing.T) {
 	}
 }
 
-// Backends of gopush-cluster cannot send an API key. A trusted network replaces the key, but only
-// on the gopush-cluster-compatible paths, and not for requests from web pages in that network.
+// Backends of gopush-cluster cannot send an API key, so requests from a trusted network need none.
+// This applies only to the gopush-cluster-compatible paths, and not to requests from web pages in
+// that network.
 func TestTrustedNetworks(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--admin", "0.0.0.0:0", "--api-keys", "web:a-secret-of-web", "--trusted-networks", "127.0.0.0/8")

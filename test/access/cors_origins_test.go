@@ -19,7 +19,8 @@ func TestAllowedOriginsCanReadResponses(t *testing.T) {
 	}{
 		{n.PublicURL("/1/msg/get?k=k&m=0"), "GET", shop, 200, shop},
 		{n.PublicURL("/1/msg/get?k=k&m=0"), "OPTIONS", shop, 204, shop},
-		// This origin may read the error, but gets no message.
+		// An origin that is listed only in admin_origins may read the 403 response, but gets no
+		// message.
 		{n.PublicURL("/1/msg/get?k=k&m=0"), "GET", office, 403, office},
 		{n.PublicURL("/2/server/get?k=k&p=1"), "GET", shop, 200, shop},
 		{n.PublicURL("/1/time/get"), "GET", shop, 200, shop},

@@ -137,7 +137,9 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 			tcp.ExpectEnd("-a\r\n")
 			web.ExpectText("-a\r\n")
 			redis.ExpectEnd("")
-			blocked.Expect("-NO") // NOPERM, or NOAUTH if the command had not begun to wait yet
+			// The error is NOPERM, or NOAUTH if the command had not blocked yet when the token
+			// became invalid.
+			blocked.Expect("-NO")
 			reader.Send(testkit.EncodeCommand("XLEN", "k"))
 			reader.Expect("-NOAUTH")
 			for !strings.Contains(stream.Line(), "token_refused") {
@@ -153,7 +155,7 @@ func TestWithdrawnKeysEndTheirSubscriptions(t *testing.T) {
 	}
 }
 
-// The node notices new content in a key file without a signal, also with auth = none.
+// The node reloads a changed file of JWT signing keys without a signal, even with auth = none.
 func TestChangedKeyFilesAreReloaded(t *testing.T) {
 	t.Parallel()
 	old, next := newSigningKey(t), newSigningKey(t)
@@ -208,7 +210,7 @@ func TestStatusReportsProblemsWithJWTKeys(t *testing.T) {
 	n.ExpectProblems("risky_setting")
 }
 
-// The debug log and gopush why name the cause of a refusal, whichever protocol the client speaks.
+// The debug log and the command "gopush why" say why a JWT was refused, in every protocol.
 func TestCausesOfRefusedJWTs(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth=token", "--jwt.hmac-secret", testkit.JWTSecret, "--jwt.audience", "push", "--log-level", "debug")
@@ -309,8 +311,8 @@ func TestMarkersLimitRules(t *testing.T) {
 	}
 }
 
-// A # in a key normally restricts the key to the users that follow it. A node that cannot verify
-// JWTs has no users, so it treats # as an ordinary character.
+// Normally only the users whose IDs are listed after a # in a key may use that key. A node that
+// cannot verify JWTs knows no users, so it treats # as an ordinary character.
 func TestHashSignsAreOrdinaryWithoutUsers(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory")
@@ -319,8 +321,8 @@ func TestHashSignsAreOrdinaryWithoutUsers(t *testing.T) {
 	}
 }
 
-// If the key file is replaced with an empty JWK Set, or the old secret's file is emptied, tokens
-// that were signed with those keys stop working.
+// If the file of public keys is replaced with an empty JWK Set, or the file of the old HMAC secret
+// is emptied, the JWTs that these files verified stop working.
 func TestEmptiedKeyFilesWithdrawTheirKeys(t *testing.T) {
 	t.Parallel()
 	key := newSigningKey(t)

@@ -21,7 +21,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// issueJWT returns what gopush token --jwt prints.
+// issueJWT runs "gopush token --jwt" with the given arguments and returns the token that it prints.
 func issueJWT(t *testing.T, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(testkit.BinaryPath(), append([]string{"token", "--jwt"}, args...)...)
@@ -56,7 +56,8 @@ func TestJWTGrantsAccessToItsKey(t *testing.T) {
 		redis.ExpectEnd("")
 		web.ExpectText("-a\r\n")
 		web.ExpectClose(1008)
-		// The expiry time is rounded down to a whole second.
+		// The token's expiry time is rounded down to a whole second, so its lifetime of 3 s may end
+		// after 2 s.
 		if took := time.Since(begun); took < 2*time.Second {
 			t.Errorf("all ended after %v, want the token's lifetime, 3 s", took)
 		}

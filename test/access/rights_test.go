@@ -8,8 +8,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// startNodeWithRights starts a node that has an API key of each kind and requires one even on
-// loopback.
+// startNodeWithRights starts a node with three API keys: one for reading, one for pushing, and one
+// with all rights. The node requires an API key even on loopback.
 func startNodeWithRights(t *testing.T) *testkit.Node {
 	t.Helper()
 	return testkit.StartNode(t, "--api-keys-on-loopback", "--auth", "token", "--api-keys", "ops:"+testkit.AdminSecret, "--api-keys-read", "grafana:"+testkit.ReadSecret, "--api-keys-push", "shop:"+testkit.PushSecret)
@@ -35,7 +35,7 @@ func TestRightsOfAPIKeysOverHTTP(t *testing.T) {
 		{"GET", n.OpsURL("/stat?type=config"), "", "read"},
 		{"GET", n.OpsURL("/loglevel"), "", "read"},
 		{"POST", n.AdminURL("/v1/push/k"), "1", "push"}, // An event loop serves this request.
-		// net/http serves this larger one.
+		// This push is too large for an event loop, so net/http serves it.
 		{"POST", n.AdminURL("/v1/push/k?expire=9"), strings.Repeat("1", 40_000), "push"},
 		{"POST", n.AdminURL("/v1/push"), `{"messages":[{"key":"k","payload":1}]}`, "push"},
 		{"POST", n.AdminURL("/1/admin/push/private?key=k&expire=9"), "1", "push"},

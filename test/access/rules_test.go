@@ -68,7 +68,8 @@ func TestSubscriptionTokenIsBoundToUser(t *testing.T) {
 	}
 }
 
-// SIGHUP applies new rules to what connected clients do next.
+// After SIGHUP, the new access rules also apply to the next commands of clients that are already
+// connected.
 func TestRulesAreReloaded(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")

@@ -33,7 +33,7 @@ const (
 type collectedOutput struct {
 	t        *testing.T
 	mu       sync.Mutex
-	bySource map[string]string // the text, by its source
+	bySource map[string]string // the collected text, by where it came from
 }
 
 func (d *collectedOutput) add(where, text string) {

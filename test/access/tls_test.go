@@ -80,7 +80,7 @@ func TestClientCertificates(t *testing.T) {
 		name      string
 		cert, key string
 		secret    string
-		want      int // the status; 0 means that the connection fails
+		want      int // the expected HTTP status; 0 means that the connection fails
 	}{
 		{"nothing", "", "", "secret-secret-secret", 0},
 		{"a certificate of others", foreignCert, foreignKey, "secret-secret-secret", 0},
@@ -159,7 +159,7 @@ func newTLSClient(t *testing.T, pool *x509.CertPool, cert, key string) *http.Cli
 	return &http.Client{Transport: transport, Timeout: testkit.WaitTimeout}
 }
 
-// tls_min_version refuses older versions.
+// A listener refuses TLS versions that are older than tls_min_version.
 func TestMinimumTLSVersion(t *testing.T) {
 	t.Parallel()
 	cert, key, pool := testkit.SelfSigned(t, t.TempDir())
@@ -180,7 +180,7 @@ func TestMinimumTLSVersion(t *testing.T) {
 	}
 }
 
-// redis-cli, curl, openssl and the Go package can all use TLS with a node.
+// redis-cli, curl, openssl and the package gopush/client can all connect to a node over TLS.
 func TestClientsOverTLS(t *testing.T) {
 	t.Parallel()
 	ca := testkit.NewAuthority(t, "ca")
@@ -239,7 +239,8 @@ func testOpenSSLSubscriber(t *testing.T, n *testkit.Node, ca *testkit.Authority,
 	testkit.Eventually(t, "+h for openssl", func() bool { return strings.Count(output.String(), "+h\r\n") == 1 })
 	if version == "-tls1_3" {
 		for i := range 5 {
-			// This tells openssl to update its keys and to request the same from the node.
+			// The command K tells openssl to update its TLS traffic keys, and to ask the node to do
+			// the same.
 			fmt.Fprint(in, "K\n")
 			testkit.Eventually(t, "new keys", func() bool { return strings.Count(output.String(), "KEYUPDATE") == i+1 })
 		}
@@ -272,7 +273,8 @@ func TestClusterLinksWithClientCertificates(t *testing.T) {
 		m.Start()
 	}
 	good := c.Members[:2]
-	c.AwaitRing(good...) // The third node owns no keys, although the others can reach it.
+	// The node with the foreign certificate owns no keys, although the other nodes can reach it.
+	c.AwaitRing(good...)
 	keyOfFirst := c.KeyOf(good[0])
 	p := good[0].Subscribe(keyOfFirst, "", "1")
 	r, err := newTLSClient(t, ca.Pool, cert, key).Post("https://"+good[1].Admin[0]+"/v1/push/"+keyOfFirst+"?expire=60", "", strings.NewReader(`"over TLS"`))

@@ -7,8 +7,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// A revocation without a token revokes all tokens of a key. An empty variable or an empty file in
-// place of the token must not have that effect.
+// A revocation request that names no token revokes all tokens of a key. If the token is empty by
+// accident, for example because of an empty variable or file, nothing must be revoked.
 func TestEmptyTokenRevokesNothing(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token")

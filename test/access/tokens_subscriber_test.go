@@ -9,7 +9,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// A client without a token does not learn whether a key has one.
+// The rejection of a client without a valid token does not reveal whether the key has any tokens.
 func TestRejectionHidesWhetherKeyHasTokens(t *testing.T) {
 	testkit.ForEachEngine(t, []string{"--auth", "token"}, func(t *testing.T, n *testkit.Node) {
 		n.RegisterToken("known", "")

@@ -11,8 +11,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// A key can have several tokens. Revoking one closes exactly the connections that were opened with
-// it.
+// A key can have several tokens. Revoking a token closes exactly the connections that were opened
+// with that token.
 func TestSeveralTokens(t *testing.T) {
 	testkit.ForEachEngine(t, []string{"--auth", "token"}, func(t *testing.T, n *testkit.Node) {
 		n.ExpectTokenRejected("k", "any", "-a\r\n")
@@ -21,7 +21,7 @@ func TestSeveralTokens(t *testing.T) {
 			t.Fatal("the same token was issued twice")
 		}
 		chosen := n.RegisterToken("k", `{"token":"chosen & ž"}`)
-		// The same text is a separate token for another key.
+		// Registering the same text for another key creates an independent token.
 		n.RegisterToken("other", `{"token":"chosen & ž"}`)
 		byPhone, byTablet, byChosen, other := n.OpenTokenConns("k", phone), n.OpenTokenConns("k", tablet), n.OpenTokenConns("k", chosen), n.OpenTokenConns("other", chosen)
 		n.ExpectTokenRejected("k", phone[1:], "-a\r\n")

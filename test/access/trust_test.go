@@ -54,7 +54,8 @@ const (
 )
 
 // adminProtocol is a protocol of the admin or ops listeners. Its ask function sends a request that
-// needs admin access, with the API key secret unless that is "", and returns the outcome.
+// needs admin access, and returns the outcome. The request carries the given API key, if there is
+// one.
 type adminProtocol struct {
 	name    string
 	ops     bool // the protocol is used on ops listeners
@@ -120,9 +121,9 @@ var adminProtocols = []adminProtocol{
 	}},
 }
 
-// The same rule holds for every protocol. On a loopback listener, only a local program that does
-// not forward for others needs no API key, and with api_keys_on_loopback it needs one too. An API
-// key that is sent must be valid.
+// In every protocol, a caller on a loopback listener needs no API key only if it is a local program
+// and not a proxy. With api_keys_on_loopback, local programs need an API key too. An API key that
+// is sent must always be valid.
 func TestOnlyLocalProgramsNeedNoAPIKey(t *testing.T) {
 	t.Parallel()
 	for _, asked := range []bool{false, true} {
@@ -146,8 +147,9 @@ func TestOnlyLocalProgramsNeedNoAPIKey(t *testing.T) {
 	}
 }
 
-// expectTrust checks the outcome when c uses the protocol l with no API key, a valid one and a
-// wrong one. open means that c needs no API key.
+// expectTrust checks the outcome when the caller uses the given protocol without an API key, with a
+// valid API key, and with a wrong API key. If the parameter open is true, the caller must be
+// admitted without an API key.
 func expectTrust(n *testkit.Node, c caller, l adminProtocol, open bool) {
 	n.T.Helper()
 	want := map[string]string{"": keyMissing, "a-secret-of-web": admitted, "a-wrong-secret": keyWrong}
@@ -224,7 +226,7 @@ func TestNodesAndChecksNeedNoAPIKeyOnLoopback(t *testing.T) {
 			}
 		}
 	}
-	// The node closes this connection, because it sent no API key.
+	// The node closes this connection, because the client sent no API key.
 	_, _ = io.Copy(io.Discard, listening.Reader)
 	p := subscriber.Subscribe(key)
 	for i, m := range c.Members {

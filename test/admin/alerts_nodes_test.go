@@ -53,8 +53,8 @@ func TestClusterAlertsAndDashboard(t *testing.T) {
 	mergeHistories(recordedHistory("n1", healthy[0], scrapeMetrics(first.Node)), recordedHistory("n2", healthy[1], nil)).expect(t, firedQuery("59m"), firedQuery("1h59m", "GopushDown", "GopushLinkDown"))
 }
 
-// scrape maps each series of a node to its value at one moment. It is nil if the node did not
-// respond.
+// scrape maps the name of each metric series of a node to its value at one moment. It is nil if the
+// node did not respond.
 type scrape map[string]string
 
 func scrapeMetrics(n *testkit.Node) scrape {
@@ -74,7 +74,8 @@ func scrapeMetrics(n *testkit.Node) scrape {
 	if err != nil || clock < float64(began.Unix()) || clock > float64(time.Now().Unix()+1) {
 		n.T.Errorf("gopush_time_seconds is %v (%v), want the time", clock, err)
 	}
-	delete(s, "gopush_time_seconds") // The function recordedHistory substitutes a simulated clock.
+	// Drop the node's real time, because recordedHistory adds this series with a simulated time.
+	delete(s, "gopush_time_seconds")
 	return s
 }
 

@@ -59,7 +59,7 @@ func TestProblemsAgreeWithAlerts(t *testing.T) {
 	byName["GopushClockWrong"].expectSameAs(t, health.ClockWrong(time.Now(), time.Minute))
 }
 
-// expectSameAs checks that p has the same severity and advice as a.
+// expectSameAs checks that the problem has the same severity and advice as the alert.
 func (a alert) expectSameAs(t *testing.T, p health.Problem) {
 	t.Helper()
 	if !strings.Contains(a.text, "severity: "+p.Level+"}") {
@@ -72,14 +72,14 @@ func (a alert) expectSameAs(t *testing.T, p health.Problem) {
 	}
 }
 
-// code returns the code of the problem that corresponds to a, such as disk_nearly_full for
+// code returns the problem code that corresponds to the alert, such as disk_nearly_full for
 // GopushDiskNearlyFull.
 func (a alert) code() string {
 	words := regexp.MustCompile(`[A-Z][a-z]*`).FindAllString(strings.TrimPrefix(a.name, "Gopush"), -1)
 	return strings.ToLower(strings.Join(words, "_"))
 }
 
-// pendingTime returns how long the condition of a must hold before the alert fires.
+// pendingTime returns how long the alert's condition must hold before the alert fires.
 func (a alert) pendingTime(t *testing.T) time.Duration {
 	t.Helper()
 	found := regexp.MustCompile(`(?m)^ *for: (\w+)$`).FindStringSubmatch(a.text)
@@ -150,7 +150,9 @@ func expandSeries(t *testing.T, text string) (values []float64) {
 			count = int(number(found[3]))
 		}
 		if found[1] == "_" {
-			count-- // In promtool, _x1 is one sample, but 7x1 is two samples.
+			// In promtool's notation, _x1 is one missing sample, whereas 7x1 is two samples of the
+			// value 7.
+			count--
 		}
 		for i := range count + 1 {
 			values = append(values, value+float64(i)*step)

@@ -37,7 +37,7 @@ func alertCases() []alertCase {
 		{"GopushPushesFail", "15m", "20m", seriesHistory{`gopush_pushes_total{outcome="accepted"}`: "0+100x40", `gopush_pushes_total{outcome="failed"}`: "0x10 5+5x30"}},
 		{"GopushPushesFail", "15m", "20m", seriesHistory{`gopush_pushes_total{outcome="accepted"}`: "0x40", `gopush_pushes_total{outcome="unknown"}`: "0x10 1+1x30"}},
 		{"GopushDiskNearlyFull", "15m", "16m", seriesHistory{"gopush_store_free_bytes": "1000x10 500x10", "gopush_store_min_free_bytes": "256x20"}},
-		// No other alert may fire.
+		// Free space is already low and keeps shrinking. Only GopushDiskNearlyFull may fire.
 		{"GopushDiskNearlyFull", "4m", "2h", seriesHistory{"gopush_store_free_bytes": "500-1x400", "gopush_store_min_free_bytes": "256x400"}},
 		{"GopushDiskFullInADay", "1h", "1h2m", seriesHistory{"gopush_store_free_bytes": "100000-100x400", "gopush_store_min_free_bytes": "256x400"}},
 		{"GopushTooManyConnections", "20m", "21m", seriesHistory{"gopush_connections": "80x10 81x20", "gopush_connections_max": "100x30"}},
@@ -193,7 +193,7 @@ type promSample struct {
 	Value  float64 `json:"value"`
 }
 
-// firedQuery returns a query that expects exactly the given alerts to have fired by the time until.
+// firedQuery returns a query that expects exactly the given alerts to have fired by the given time.
 func firedQuery(until string, alerts ...string) promQuery {
 	q := promQuery{Expr: `group by (alertname) (last_over_time(ALERTS{alertstate="firing"}[1w]))`, Time: until}
 	for _, alert := range alerts {

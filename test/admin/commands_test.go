@@ -99,7 +99,8 @@ func TestKeyConnectionListReportsMore(t *testing.T) {
 func TestSubCommandReceivesTheLargestMessages(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-message-bytes", "2MiB")
-	n.Push("k", strings.Repeat("\x01", 3<<19), "") // JSON escaping makes this 9 MiB long.
+	// JSON escapes each of these bytes as six bytes, so the encoded message has 9 MiB.
+	n.Push("k", strings.Repeat("\x01", 3<<19), "")
 	if out, errs, code := testkit.RunCommand(t, "", "sub", "--addr", n.Public[0], "--after", "0", "--count", "1", "k"); code != 0 || len(out) < 3<<19 {
 		t.Errorf("gopush sub exits with %d and prints %d bytes: %s", code, len(out), errs)
 	}

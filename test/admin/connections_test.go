@@ -10,8 +10,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// Clients of every protocol are listed. A read-only API key may list them. Closing a connection
-// needs full rights and is logged.
+// The connection list includes the clients of every protocol. A read-only API key may read the
+// list. Closing a connection needs full rights and is logged.
 func TestConnectionListCoversEveryProtocol(t *testing.T) {
 	const full, reads = "a-secret-of-shop", "a-secret-of-watch"
 	n := testkit.StartNode(t, "--node", "n-1", "--api-keys-on-loopback", "--api-keys", "shop:"+full, "--api-keys-read", "watch:"+reads)

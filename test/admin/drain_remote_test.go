@@ -63,7 +63,8 @@ func TestDrainAReleasedNode(t *testing.T) {
 	testkit.Eventually(t, "n2 is drained", func() bool { return c.Members[1].Drain("GET", 200).Phase == "drained" })
 }
 
-// A node of the first release cannot be drained through another node. The response says what to do.
+// A node that runs the first release of gopush cannot be drained through another node. The error
+// response tells the operator what to do instead.
 func TestDrainANodeOfTheFirstRelease(t *testing.T) {
 	t.Parallel()
 	old := server.FirstRelease(t)

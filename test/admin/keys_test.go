@@ -42,7 +42,7 @@ func listKeys(n *testkit.Node, query string) (all keyList) {
 	}
 }
 
-// rows returns KEY:SUBSCRIBERS:STORED of each key, sorted.
+// rows returns a sorted list with one string per key, in the form KEY:SUBSCRIBERS:STORED_MESSAGES.
 func (l *keyList) rows() (all []string) {
 	for _, k := range l.Keys {
 		all = append(all, fmt.Sprintf("%s:%d:%d", k.Key, k.Subscribers, k.Stored))
@@ -96,8 +96,8 @@ func TestKeysByName(t *testing.T) {
 	}
 }
 
-// The busiest keys are listed first, and a key counts from its first push. gopush keys escapes
-// unusual characters in their names.
+// The busiest keys are listed first, and a key is ranked from its first push on. The command
+// "gopush keys" escapes unusual characters in key names.
 func TestBusiestKeys(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

@@ -12,7 +12,8 @@ import (
 func TestLogIdentifiesClosedConnection(t *testing.T) {
 	testkit.ForEachEngine(t, []string{"--log-level", "debug"}, func(t *testing.T, n *testkit.Node) {
 		n.Subscribe("user-17").Close()
-		// A proxy without WebSocket support forwards a handshake like this.
+		// This is what a WebSocket handshake looks like after it has passed a proxy without
+		// WebSocket support.
 		testkit.DoHTTP(t, "GET", "http://"+n.Public[0]+"/sub?key=user-17&heartbeat=60", "")
 		for _, line := range []string{
 			`msg="connection closed" part=comet reason=peer_closed peer=127\.0\.0\.1:\d+ key=user-17`,

@@ -31,8 +31,8 @@ func TestLiveAndReady(t *testing.T) {
 	}
 }
 
-// closeScenarios has one scenario for each of several close reasons. Each makes n close a
-// connection.
+// closeScenarios lists several reasons for closing a connection. The function of each entry makes
+// the node close one connection for that reason.
 var closeScenarios = []struct {
 	reason string
 	do     func(n *testkit.Node) *testkit.RawConn
@@ -236,7 +236,7 @@ func TestProfiles(t *testing.T) {
 		"/debug/pprof/":                  "goroutine",
 		"/debug/pprof/goroutine?debug=1": "goroutine profile: total",
 		"/debug/pprof/heap?debug=1":      "heap profile:",
-		"/debug/pprof/heap":              "\x1f\x8b", // gzip
+		"/debug/pprof/heap":              "\x1f\x8b", // the magic number of gzip
 		"/debug/pprof/profile?seconds=1": "\x1f\x8b",
 		"/debug/pprof/trace?seconds=1":   "go 1.",
 		"/debug/pprof/symbol":            "num_symbols: 1",
@@ -250,7 +250,7 @@ func TestProfiles(t *testing.T) {
 	}
 }
 
-// The log level is read and set while the node runs.
+// Operators can read and change the log level while the node runs.
 func TestLogLevel(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

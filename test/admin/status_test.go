@@ -40,7 +40,8 @@ func TestStatusOfANode(t *testing.T) {
 	}
 }
 
-// A problem has a description, a start time and advice. It disappears when it is solved.
+// A problem in the status response has a description, a start time and advice. It disappears when
+// it is solved.
 func TestStatusReportsFailedReload(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "gopush.toml")
@@ -86,7 +87,8 @@ func readCharts(n *testkit.Node, minutes int) (c chartsResponse) {
 	return c
 }
 
-// The history contains the node's activity, and null for the time before the node started.
+// The time series of GET /v1/stats contain the node's activity, and null for the time before the
+// node started.
 func TestStatsRecordActivity(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
@@ -108,7 +110,8 @@ func TestStatsRecordActivity(t *testing.T) {
 	}
 	testkit.Eventually(t, "the pushes are in the history", func() bool {
 		c = readCharts(n, 5)
-		// The sum can exceed 20 if the first step was shorter than the others.
+		// The sum multiplies each rate by the full length of a time step. It can therefore exceed
+		// the 20 pushes if the first step was shorter.
 		return known(c.Pushes) > 19
 	})
 	if pushes, deliveries := known(c.Pushes), known(c.Deliveries); pushes > 20*5+1 || deliveries != pushes {
@@ -128,8 +131,8 @@ func TestStatsRecordActivity(t *testing.T) {
 	}
 }
 
-// The live values arrive every second. Their streams end when the node stops, so they do not delay
-// the shutdown.
+// A stream of live statistics gets new values every second. Such streams end when the node stops,
+// so they do not delay the shutdown.
 func TestLiveValues(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
@@ -174,8 +177,8 @@ func TestLiveValues(t *testing.T) {
 	}
 }
 
-// The number of readers of the live values is limited. When a reader leaves, another one is
-// admitted.
+// The number of streams of live statistics is limited. When a reader disconnects, the node admits
+// another reader.
 func TestLiveValuesAreLimited(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

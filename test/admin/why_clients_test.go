@@ -30,8 +30,8 @@ func TestWhyOfConsumerGroup(t *testing.T) {
 	n.ExpectWhy("k", id, "unknown", `Acknowledged by consumer group "mailer"`)
 }
 
-// A program that is killed or hangs may not have read a message, although its machine has
-// acknowledged it in TCP.
+// A client program that is killed or hangs may not have read a message, although its operating
+// system has acknowledged the TCP data.
 func TestWhyOfStoppedProgram(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--min-heartbeat", "1s")
@@ -50,8 +50,8 @@ func TestWhyOfStoppedProgram(t *testing.T) {
 	n.ExpectWhy("hangs", id, "unconfirmed", "The client program stopped")
 }
 
-// The clients of a chat room start at the same position. Each must still count as a separate
-// client, because one may read a message that another does not.
+// The subscribers of a chat room all start at the same message ID. /v1/why must still count them as
+// separate clients, because some of them may read a message that others do not read.
 func TestWhyOfRoomAtOnePosition(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

@@ -6,7 +6,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// If an administrator disconnected the client, or revoked its token, the response says who and why.
+// If an administrator disconnected the client or revoked its token, /v1/why says who did so and
+// why.
 func TestWhyOfDisconnectedClient(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token")

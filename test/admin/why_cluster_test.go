@@ -7,8 +7,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// Any node answers for the whole cluster. If a node that may know more does not respond, the
-// outcome is unknown.
+// Any node answers /v1/why for the whole cluster. If a node that may have relevant records does not
+// respond, the outcome is "unknown".
 func TestWhyInCluster(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{})
@@ -32,8 +32,8 @@ func TestWhyInCluster(t *testing.T) {
 	}
 }
 
-// A client whose node is killed reconnects to another node. It counts as one client, even after the
-// killed node is back and reports the old connection.
+// A client whose node is killed reconnects to another node. /v1/why counts it as one client, even
+// after the killed node is back and reports the old connection.
 func TestWhyCountsMovedClientOnce(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{})

@@ -8,8 +8,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// A Centrifuge client whose connection token is rejected has not named its keys yet. The response
-// reports as much as the node knows.
+// When a Centrifuge client's connection token is rejected, the client has not yet said which keys
+// it wants. /v1/why still reports as much as the node knows about the rejection.
 func TestWhyOfRefusedConnectionToken(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--jwt.hmac-secret", testkit.JWTSecret)
@@ -44,7 +44,7 @@ func TestWhyOfRefusedConnectionToken(t *testing.T) {
 	n.ExpectWhy("known", known, "waiting", "a client at its address was refused", "its token had expired")
 }
 
-// The response names the problem with a token as precisely as the node knows it.
+// /v1/why says what was wrong with a rejected token, as precisely as the node knows it.
 func TestWhyOfRefusedToken(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token", "--jwt.hmac-secret", testkit.JWTSecret, "--rules", "closed=subscribe:nobody")
@@ -67,7 +67,7 @@ func TestWhyOfRefusedToken(t *testing.T) {
 	n.ExpectWhy("closed", id, "waiting", "the rules setting does not allow the subscription")
 }
 
-// The cause of a refusal can be found before the first message is pushed to the key.
+// /v1/why explains refused subscriptions even if no message has been pushed to the key yet.
 func TestWhyNamesRefusalsOfAnEmptyKey(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--jwt.hmac-secret", testkit.JWTSecret)

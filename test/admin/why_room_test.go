@@ -7,8 +7,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// A key has more clients than fit in one list of connections. None of them is mistaken for a client
-// whose node was killed.
+// A key has more subscribers than fit into one page of the connection list. /v1/why must not
+// mistake the remaining subscribers for clients whose node was killed.
 func TestWhyOfLargeRoom(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

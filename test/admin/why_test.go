@@ -119,7 +119,7 @@ func TestWhyOfLostNetwork(t *testing.T) {
 	first := n.PushID("k", "1", "")
 	p.Next()
 	g.Hold()
-	// This is more than the socket buffers hold.
+	// This message is larger than the socket buffers.
 	id := n.PushID("k", strings.Repeat("x", 8<<20), "")
 	n.ExpectWhy("k", id, "unconfirmed", "has not acknowledged it yet")
 	n.ExpectWhy("k", first, "delivered")
@@ -130,7 +130,7 @@ func TestWhyOfLostNetwork(t *testing.T) {
 	n.ExpectWhy("k", id, "late", "It was sent at once, but the client had lost its network", "not acknowledged: the last", "received it, acknowledged")
 }
 
-// A client whose token was revoked is refused, and the response says so.
+// A client whose token was revoked is refused, and /v1/why reports that.
 func TestWhyOfRevokedToken(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--auth", "token")
@@ -150,7 +150,7 @@ func TestWhyOfRevokedToken(t *testing.T) {
 	n.ExpectWhy("k", id, "late", "When it returned, it was refused")
 }
 
-// A client that stops reading is closed, and the response says why.
+// The node closes a client that stops reading, and /v1/why gives the reason.
 func TestWhyOfSlowReader(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-pending-bytes", "1MiB")
@@ -184,12 +184,12 @@ func TestWhyAfterKill(t *testing.T) {
 	n.ExpectWhy("k", seen, "delivered")
 }
 
-// gopush why prints the outcome, the events and advice. Its exit code says whether the message was
-// delivered.
+// The command "gopush why" prints the outcome, the events and advice. Its exit code says whether
+// the message was delivered.
 func TestWhyCommand(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
-	const awkward = "k\u202e\u001b" // The second control character is not allowed in a key.
+	const awkward = "k\u202e\u001b" // A key may contain U+202E, but not U+001B.
 	key := strings.TrimSuffix(awkward, "\u001b")
 	p := n.SubscribeFrom("127.0.0.2", key, "", "")
 	id := n.PushID(url.PathEscape(key), "a secret", "")
@@ -251,7 +251,8 @@ func TestPastConnectionsOfKey(t *testing.T) {
 	})
 }
 
-// Behind a proxy only the proxy has acknowledged a message, and the response says so.
+// Behind a proxy, a TCP acknowledgement shows only that the proxy has received a message. /v1/why
+// says so.
 func TestWhyBehindProxy(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--trusted-proxies", "127.0.0.1/32")
@@ -264,7 +265,7 @@ func TestWhyBehindProxy(t *testing.T) {
 	n.ExpectWhy("k", id, "unconfirmed", "The proxy in front of the client has the message", "192.0.2.7:4711")
 	p.Close()
 	n.ExpectWhy("k", id, "unconfirmed", "192.0.2.7:4711 closed", "not known whether the client has received the message", "acknowledged by the proxy")
-	// By resuming after id, the app itself confirms the message.
+	// When the client resumes after the message's ID, it proves that it has received the message.
 	n.SubscribeFrom("127.0.0.2", "k", "", numericID(t, id))
 	n.ExpectWhy("k", id, "delivered")
 }

@@ -6,8 +6,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// An administrator who watches a key does not count as a client. A message that only the
-// administrator has seen is still waiting.
+// An administrator who watches a key does not count as a client. If only the administrator has seen
+// a message, /v1/why reports the outcome "waiting".
 func TestWhyIgnoresWatchingAdministrator(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

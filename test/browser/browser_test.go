@@ -37,8 +37,8 @@ type browser struct {
 
 	mu      sync.Mutex // guards the fields below
 	lastID  int
-	pending map[int]chan bidiMessage // by command ID
-	tabs    map[string]*tab          // by browsing context
+	pending map[int]chan bidiMessage // receivers of pending responses, by command ID
+	tabs    map[string]*tab          // open tabs, by the ID of their browsing context
 }
 
 type (
@@ -48,10 +48,12 @@ type (
 
 var browsers = []*browser{{name: "chromium", command: chromiumCommand}, {name: "firefox", command: firefoxCommand}}
 
-// webSite is a name that the browsers resolve to 127.0.0.1. They resolve no name on the internet.
+// webSite is a host name that the browsers resolve to 127.0.0.1. They do not resolve any host name
+// on the internet.
 const webSite = "site.example"
 
-// browserTimeout bounds a command. It is long because all tests share one browser.
+// browserTimeout is the timeout of a browser command. It is long because all tests share one
+// browser.
 const browserTimeout = 6 * testkit.WaitTimeout
 
 // forEachBrowser runs test in each browser, in parallel with other tests.
@@ -133,7 +135,7 @@ func firefoxPreferences() jsonObject {
 		"browser.newtabpage.enabled":                      false,
 		"ui.useOverlayScrollbars":                         1, // scrollbars take no space, as on phones
 		"ui.prefersReducedMotion":                         1,
-		// Drawing in software takes much processor time.
+		// Use a low frame rate, because software rendering takes much processor time.
 		"layout.frame_rate": 10,
 	}
 }
@@ -205,7 +207,8 @@ func (b *browser) read() {
 			return
 		}
 		var event bidiEvent
-		_ = json.Unmarshal(m.Params, &event) // a response has no parameters
+		// This fails harmlessly for a response, because only events have parameters.
+		_ = json.Unmarshal(m.Params, &event)
 		b.mu.Lock()
 		caller, p := b.pending[m.ID], b.tabs[cmp.Or(event.Context, event.Source.Context)]
 		delete(b.pending, m.ID)
@@ -218,7 +221,8 @@ func (b *browser) read() {
 	}
 }
 
-// call sends a command, and decodes its result into result unless that is nil.
+// call sends a command to the browser. If the parameter result is not nil, call decodes the
+// response into it.
 func (b *browser) call(method string, params jsonObject, result any) error {
 	response := make(chan bidiMessage, 1)
 	b.mu.Lock()

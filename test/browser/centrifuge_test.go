@@ -15,7 +15,7 @@ import (
 
 // centrifugePage serves clients/centrifuge/page.html and holds the clients that run in that page.
 type centrifugePage struct {
-	requests chan string // sent to the page, which passes them on to its clients
+	requests chan string // requests for the page, which passes them on to its clients
 	clients  []*testkit.CentrifugeClient
 	events   []io.Writer // one event stream per client
 }

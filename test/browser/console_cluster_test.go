@@ -43,7 +43,7 @@ func consoleCluster(t *testing.T, b *browser) {
 	p.awaitText("h1", "Working, with 1 thing to look at")
 	p.awaitText(".verdict", "Charts without n2")
 	p.await(`[...document.querySelectorAll(".nodes tbody strong")].map(e => e.innerText).join() === "n1,n2,n3"`)
-	// The key may have no owner yet. The page retries until it has one.
+	// The key may have no owner yet. The page retries until a node owns the key.
 	p.evaluate(`history.back()`)
 	p.awaitText(".why", "n2 did not answer")
 	p.expectClean(first.AdminURL(""))

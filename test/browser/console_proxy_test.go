@@ -25,7 +25,8 @@ func (p *tab) signIn() {
 	p.awaitText("#me", "ops")
 }
 
-// pushAndReceive uses the first screen of a new node: it sends a POST request and reads a stream.
+// pushAndReceive pushes a message from the screen that the console shows for a new node, and waits
+// until the message arrives. This makes the page send a POST request and read a stream.
 func (p *tab) pushAndReceive() {
 	p.t.Helper()
 	p.awaitText(".inbox", "Listening")
@@ -33,8 +34,9 @@ func (p *tab) pushAndReceive() {
 	p.awaitText(".inbox", `{"text":"Hello"}`)
 }
 
-// prefixProxy returns a proxy for n's admin listener. It removes the prefix /gopush, with or
-// without a slash behind it, rewrites Host, and lets change modify the forwarded request.
+// prefixProxy returns a proxy for n's admin listener. It removes the path prefix /gopush, with or
+// without a trailing slash, and rewrites the Host header. The function change can then modify the
+// forwarded request.
 func prefixProxy(n *testkit.Node, change func(*httputil.ProxyRequest)) http.Handler {
 	return http.StripPrefix("/gopush", &httputil.ReverseProxy{
 		Rewrite: func(r *httputil.ProxyRequest) {
@@ -46,7 +48,8 @@ func prefixProxy(n *testkit.Node, change func(*httputil.ProxyRequest)) http.Hand
 	})
 }
 
-// serveHandler serves h until the test ends, and returns its URL. It does not wait for streams.
+// serveHandler serves h until the test ends, and returns its URL. When the test ends, it closes
+// open streams instead of waiting for them.
 func serveHandler(t *testing.T, h http.Handler) string {
 	t.Helper()
 	server := httptest.NewServer(h)
@@ -78,7 +81,7 @@ func consoleBehindNginx(t *testing.T, b *browser) {
 }
 
 // The console works behind a proxy that needs large cookies and sends its own Authorization header.
-// The user has left out the final slash.
+// It also works if the user omits the trailing slash of its URL.
 func consoleBehindSingleSignOn(t *testing.T, b *browser) {
 	n := testkit.StartNode(t, "--api-keys", "ops:"+consoleSecret)
 	proxy := prefixProxy(n, func(r *httputil.ProxyRequest) {
@@ -110,7 +113,8 @@ func consoleBehindSingleSignOn(t *testing.T, b *browser) {
 	p.awaitText("#toast", "reload the page to sign in again")
 }
 
-// A local proxy that adds no header needs no API key, even if it rewrites Host.
+// Behind a local proxy that adds no forwarding header, the console needs no API key, even if the
+// proxy rewrites the Host header.
 func consoleWithRewrittenHost(t *testing.T, b *browser) {
 	base := serveHandler(t, prefixProxy(testkit.StartNode(t), func(*httputil.ProxyRequest) {})) + "/gopush"
 	p := b.openConsoleTab(t, base+"/")

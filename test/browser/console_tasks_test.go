@@ -11,8 +11,9 @@ import (
 	"gopush/internal/testkit"
 )
 
-// On a new node the console is already subscribed, so one click pushes a message and shows its
-// arrival. A message that it missed arrives when it subscribes again.
+// On a new node, the console is already subscribed to a key, so one click pushes a message and
+// shows its arrival. If the console misses a message while it is unsubscribed, the message arrives
+// when it subscribes again.
 func consoleFirstPush(t *testing.T, b *browser) {
 	n := testkit.StartNode(t)
 	p := b.openConsoleTab(t, n.AdminURL("/"))
@@ -126,8 +127,8 @@ func consoleDrain(t *testing.T, b *browser) {
 	p.expectClean(n.AdminURL(""))
 }
 
-// If the listener needs an API key, users sign in with one, and the console keeps it only in the
-// tab. With a read-only key, the actions are shown but disabled.
+// If the listener needs an API key, users sign in with an API key, and the console keeps it only in
+// the tab. With a read-only API key, the actions are shown but disabled.
 func consoleSignIn(t *testing.T, b *browser) {
 	const full, reads = "a-secret-of-shop", "a-secret-of-watch"
 	keys := filepath.Join(t.TempDir(), "keys")
@@ -228,7 +229,8 @@ func consoleKeyboard(t *testing.T, b *browser) {
 	}
 }
 
-// After a change, the console loads the screen again. A click that has begun by then still counts.
+// After a change, the console redraws the screen. A click still works if the mouse button was
+// pressed before the redraw and is released after it.
 func consoleClickDuringRefresh(t *testing.T, b *browser) {
 	n := testkit.StartNode(t)
 	n.Push("k", "1", "")

@@ -25,7 +25,7 @@ func TestConsole(t *testing.T) {
 	}
 }
 
-// An operator who is woken at night sees what is wrong and what to do, without a click.
+// The console's first screen shows an operator what is wrong and what to do, without any click.
 func consoleShowsProblems(t *testing.T, b *browser) {
 	console := serveTroubledConsole(t, testkit.StartNode(t))
 	p := b.openConsoleTab(t, console+"/")

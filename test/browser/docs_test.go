@@ -56,8 +56,8 @@ func TestDocsScriptsResumeAfterACrash(t *testing.T) {
 	})
 }
 
-// The program that sends the token in a header resumes after a crash, and ends when the token is
-// revoked.
+// The manual's program that sends its token in a header resumes after the node crashes, and ends
+// when the token is revoked.
 func TestDocsTokenInAHeader(t *testing.T) {
 	forEachBrowser(t, func(t *testing.T, b *browser) {
 		addr := testenv.FreeAddress(t)

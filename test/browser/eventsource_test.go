@@ -53,7 +53,8 @@ func testEventSourceResumesAfterDisconnects(t *testing.T, b *browser, keys []str
 			push(key, fmt.Sprint(i), "")
 			continue
 		}
-		// An unstored message needs a connection, and must arrive before the next cut.
+		// An unstored message reaches only a connected client. So wait until the client has
+		// reconnected, and let the message arrive before the connection is cut again.
 		p.await(fmt.Sprint("opened === ", 2+i/(messages/cuts)))
 		push(key, fmt.Sprint(i), "?expire=0")
 		p.await(fmt.Sprintf(`seen[%q].includes("%d")`, key, i))
@@ -70,7 +71,7 @@ func testEventSourceResumesAfterDisconnects(t *testing.T, b *browser, keys []str
 }
 
 // An EventSource gets the messages that it missed, even if its connection broke before the first
-// message. The script waits for the event "open" only, as pages do.
+// message. Like a typical web page, the script waits only for the event "open".
 func TestEventSourceResumesBeforeItsFirstMessage(t *testing.T) {
 	test := func(t *testing.T, run func(script string) (expect func(...string))) {
 		n := testkit.StartNode(t)

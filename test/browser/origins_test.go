@@ -21,8 +21,9 @@ func serveEmptyPage(t *testing.T) *httptest.Server {
 	return server
 }
 
-// Any page from this machine can read from a loopback node, and so can the console of an empty tab.
-// A web site cannot, unless allowed_origins names it or the node is explicitly open to everybody.
+// Any page that is served from this machine can read from a node on loopback, and so can a script
+// in the developer console of an empty tab. A web site can do so only if allowed_origins names it,
+// or the node is explicitly open to everybody.
 func TestLoopbackNodeAllowsOnlyLocalPages(t *testing.T) {
 	forEachBrowser(t, testLoopbackNodeAllowsOnlyLocalPages)
 }

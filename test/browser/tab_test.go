@@ -24,7 +24,7 @@ type tab struct {
 	mu       sync.Mutex // guards the fields below
 	requests []string   // the requested URLs; recorded only in a console tab
 	errors   []string   // uncaught exceptions, and the output of console.error
-	printed  []string   // the output of console.log that expectPrinted has not taken yet
+	printed  []string   // the output of console.log that expectPrinted has not checked yet
 }
 
 // bidiEvent holds the parameters of the events that tabs record.
@@ -171,7 +171,8 @@ func (p *tab) paste(script string) {
 	}` + script + "\n;0")
 }
 
-// expectPrinted waits until the page has printed these lines next. ID stands for a message ID.
+// expectPrinted waits until the page has printed the given lines next. In these lines, "ID" matches
+// any message ID.
 func (p *tab) expectPrinted(lines ...string) {
 	p.t.Helper()
 	for _, want := range lines {
@@ -198,7 +199,7 @@ func (p *tab) click(name string) {
 	p.clicks++
 }
 
-// clickSlowly is like click, but holds the mouse button down until meanwhile returns.
+// clickSlowly is like click, but holds the mouse button down while the given function runs.
 func (p *tab) clickSlowly(name string, meanwhile func()) {
 	p.t.Helper()
 	p.moveTo(name)
@@ -208,7 +209,8 @@ func (p *tab) clickSlowly(name string, meanwhile func()) {
 	p.clicks++
 }
 
-// moveTo moves the mouse to an element. Like a person, it follows if the element moves meanwhile.
+// moveTo moves the mouse to an element. If the element changes its position meanwhile, the mouse
+// follows it.
 func (p *tab) moveTo(name string) {
 	p.t.Helper()
 	locate := fmt.Sprintf(`(() => {

@@ -84,7 +84,7 @@ func testWebSocketInBrowser(t *testing.T, b *browser) {
 	b.browse(t, server.URL+"/?key=k&node="+url.QueryEscape(n.Public[0]))
 
 	s.expect("+h\r\n")
-	// the reply to a heartbeat and the stored message, in any order
+	// The first two reports are the reply to a heartbeat and the stored message, in any order.
 	firstTwo := []string{s.next(), s.next()}
 	if firstTwo[0] != "+h\r\n" && firstTwo[1] != "+h\r\n" {
 		t.Fatalf("the page got %q, want an answer to its heartbeat", firstTwo)

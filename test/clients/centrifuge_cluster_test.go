@@ -11,8 +11,9 @@ import (
 	"gopush/internal/testkit"
 )
 
-// A balancer may send a client's commands to any node. They still reach the node that holds the
-// client's stream.
+// A Centrifuge client without WebSocket receives over an HTTP stream and sends its commands in
+// separate requests. A balancer may send these requests to any node, and they must still reach the
+// node that holds the stream.
 func TestCentrifugeFallbackOverTwoNodes(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2, Flags: []string{"--rules", "chat:=subscribe:everybody publish:everybody"}})

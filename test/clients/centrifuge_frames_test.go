@@ -12,7 +12,7 @@ import (
 func TestCentrifugeFrames(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--rules", "=subscribe:everybody publish:everybody")
-	// commands 1 and 2: connect, and subscribe to "room"
+	// Each entry holds the SDK's first two commands: connect, and subscribe to "room".
 	for sdk, opening := range map[string][]string{
 		// These SDKs set flags that offer optional features, which gopush does not use.
 		"swift": {"\r\b\x01\"\t\"\x05swift8\x02", "\f\b\x02*\b\n\x04roomp\x01"},
@@ -32,8 +32,8 @@ func TestCentrifugeFrames(t *testing.T) {
 				t.Errorf("connect answers %q", got)
 			}
 			if got := c.Next(); !strings.HasPrefix(got, "\b\x022") || !strings.Contains(got, "\x18\x012\x01g") || !strings.HasSuffix(got, "P\x01") {
-				// The reply must be recoverable and positioned, with the epoch "g" and an optional
-				// offset.
+				// The reply must have the flags "recoverable" and "positioned" and the epoch "g".
+				// It may also have an offset.
 				t.Errorf("subscribe answers %q", got)
 			}
 			c.Send("\x00", "\x10\b\x03:\f\n\x04room\x12\x04\"hi\"") // a pong and a publish command

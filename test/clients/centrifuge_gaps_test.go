@@ -9,12 +9,13 @@ import (
 	"gopush/internal/testkit"
 )
 
-// A gap notice covers only the messages before it. If later ones are trimmed while the client is
-// still catching up, the client is notified again.
+// A gap notice covers only the messages that were lost before it was sent. If more messages are
+// trimmed while the client is still catching up, the client is notified again.
 func TestCentrifugeReportsSecondGap(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory", "--max-stored-per-key", "60")
-	text := strings.Repeat("x", 200_000) // 60 messages are more than the sockets hold.
+	// 60 messages of this size do not fit into the socket buffers.
+	text := strings.Repeat("x", 200_000)
 	n.PushLabeled("k", 61, text)
 	c := testkit.ConnectWire(t, n, "{}")
 	answer := c.Ask("subscribe", `{"channel":"k","recover":true}`).Subscribe
@@ -55,11 +56,12 @@ func TestStreamReportsSecondGap(t *testing.T) {
 		t.Fatalf("deleting the messages: %d %s", a.Status, a.Body)
 	}
 	for received := 0; received < 60 && !s.Next().Gap; received++ {
-		continue // The test fails if the stream falls silent.
+		continue // Keep reading until the gap notice. If it never arrives, Next fails the test.
 	}
 }
 
-// A client that subscribes to an empty key gets a position from which gaps can be detected.
+// A client that subscribes to a key without messages still gets a position. When it resumes from
+// that position, the node can detect lost messages.
 func TestCentrifugeEmptyKeyHasPosition(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory", "--max-stored-per-key", "2")
@@ -130,7 +132,8 @@ func TestCentrifugeReplyHasMissedMessages(t *testing.T) {
 	c.ExpectPush("k", "1")
 }
 
-// Replies with missed messages stay below 1 MiB, even if JSON makes each byte six times as long.
+// A reply that carries missed messages stays below 1 MiB, even if JSON escaping turns each payload
+// byte into six bytes.
 func TestCentrifugeRepliesFitIntoOneMiB(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--store=memory")

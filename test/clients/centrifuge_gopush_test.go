@@ -166,7 +166,8 @@ func TestCentrifugeReportsGapInsideBacklog(t *testing.T) {
 		if got := c.Next("subscribed", key); !got.Recovered {
 			t.Errorf("subscribed as %s, want recovered: the first messages still exist", got.Line)
 		}
-		// This repeats if the connection ended before all messages ahead of the gap had arrived.
+		// The client may subscribe as "recovered" several times, if its connection ends before all
+		// messages ahead of the gap have arrived.
 		for c.Next("subscribed", key).Recovered {
 		}
 		c.ExpectMessages(key, want...)
@@ -195,9 +196,9 @@ func TestCentrifugeNewSubscriberGetsNoBacklog(t *testing.T) {
 	}
 }
 
-// If its connection is cut at the wrong moment, centrifuge-go begins the next one with a command
-// other than connect. Close codes below 3500 tell it to reconnect, and higher ones tell it to give
-// up.
+// If a connection of centrifuge-go is cut at the wrong moment, the SDK begins its next connection
+// with a command other than connect. The node must choose the close code carefully: codes below
+// 3500 tell the SDK to reconnect, and higher codes tell it to give up.
 func TestCentrifugeCloseCodesForMisplacedConnect(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// Centrifuge clients get every message with its data.
+// Centrifuge clients receive every kind of JSON payload intact.
 func TestCentrifugeData(t *testing.T) {
 	forEachCentrifugePair(t, "", func(t *testing.T, s *testkit.CentrifugeServer, kind testkit.CentrifugeSDK) {
 		messages := []string{
@@ -21,7 +21,8 @@ func TestCentrifugeData(t *testing.T) {
 	})
 }
 
-// A connection has many subscriptions, and gets the messages of each, once and in order.
+// A connection with many subscriptions receives the messages of each subscription once and in
+// order.
 func TestCentrifugeManyChannels(t *testing.T) {
 	forEachCentrifugeServer(t, "", func(t *testing.T, s *testkit.CentrifugeServer) {
 		keys := make([]string, 50)

@@ -35,7 +35,8 @@ func resumeAll(c *testkit.WireClient, keys []string, after int64, count int) map
 	return got
 }
 
-// A backlog arrives complete whether or not it fits into one small read from Redis.
+// A client receives its whole backlog, whether the backlog fits into the node's first small read
+// from Redis or needs further reads.
 func TestCentrifugeMixesShortAndLongBacklogs(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNodeWithRedis(t)

@@ -38,7 +38,8 @@ func TestCentrifugeRefreshReplacesChannels(t *testing.T) {
 	}
 }
 
-// The SDKs follow a refresh that changes the server-side subscriptions, without a reconnect.
+// If a refreshed token lists other server-side subscriptions, the SDKs switch to them without
+// reconnecting.
 func TestCentrifugeSDKsFollowRefreshedChannels(t *testing.T) {
 	forEachCentrifugeSDK(t, []string{"--jwt.hmac-secret", testkit.JWTSecret}, func(t *testing.T, n *testkit.Node, kind testkit.CentrifugeSDK) {
 		old, next := "$old-"+kind.Name, "$next-"+kind.Name

@@ -32,7 +32,8 @@ func forEachCentrifugePair(t *testing.T, secret string, test func(t *testing.T, 
 	})
 }
 
-// startCentrifugeRedis starts gopush with the Redis store, for which it reads backlogs differently.
+// startCentrifugeRedis starts gopush with the Redis store. That store is tested separately, because
+// gopush reads backlogs from it in a different way.
 func startCentrifugeRedis(t *testing.T, secret string) *testkit.CentrifugeServer {
 	t.Helper()
 	return testkit.NewCentrifugeServer("gopush-redis", testkit.StartNodeWithRedis(t, testkit.CentrifugeFlags(secret)...))

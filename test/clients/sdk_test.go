@@ -53,8 +53,8 @@ func TestSDKResumesAfterKills(t *testing.T) {
 	}
 }
 
-// A subscriber of the Go package receives the missed messages that still exist, and a gap notice
-// for the others.
+// A subscriber that uses the package gopush/client receives the missed messages that still exist,
+// and a gap notice for the deleted messages.
 func TestSDKReportsGaps(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-stored-per-key", "3")

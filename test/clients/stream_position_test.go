@@ -22,9 +22,9 @@ func TestLinesResumeFromThePositionHeader(t *testing.T) {
 	testkit.OpenStream(t, n.Public[0], "/v1/sub?key=a&key=b&after="+a+"&after="+b).Expect("a", `"missed"`)
 }
 
-// If a client resumes at a position that the node has never assigned, the node sends it a new
-// position. The client must not learn the new position before the gap notice, because the
-// connection may break in between.
+// If a client resumes at a position that the node has never assigned, the node sends it a gap
+// notice and a new position. The new position must not come first. Otherwise, if the connection
+// broke in between, the client would resume from the new position and never learn of the gap.
 func TestEventsKeepAnUnknownPositionUntilTheGapNotice(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

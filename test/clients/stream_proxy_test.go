@@ -47,7 +47,7 @@ type proxiedStream struct {
 	key, accept string
 }
 
-// expect checks that the next message has the payload want.
+// expect checks that the next message has the given payload.
 func (s proxiedStream) expect(t *testing.T, want string) {
 	t.Helper()
 	line := s.Line()

@@ -15,7 +15,7 @@ func TestSubscribeCommandForms(t *testing.T) {
 	tests := []struct {
 		name string
 		args []string
-		want string // the field msg for the payload {"a": "b c"}
+		want string // the expected "msg" field for the payload {"a": "b c"}
 	}{
 		{"lower case", []string{"sub", "k", "30"}, `"{\"a\": \"b c\"}"`},
 		{"upper case", []string{"SUB", "k", "30"}, `"{\"a\": \"b c\"}"`},
@@ -109,7 +109,7 @@ func TestEachHeartbeatGetsOneReply(t *testing.T) {
 		p.Send("h\r\nh\nhh")
 		p.Expect(strings.Repeat("+h\r\n", 4))
 		const many = 1000 // fewer than max_pending_messages
-		// This write finishes because the test reads the replies.
+		// Send in a goroutine, because the write may block until the test reads the replies.
 		go p.TrySend(strings.Repeat("h", many))
 		p.Expect(strings.Repeat("+h\r\n", many))
 		if got := n.MetricValue("gopush_heartbeats_total"); got != many+7 {

@@ -52,7 +52,8 @@ func TestResumeDeliversMessagesAfterID(t *testing.T) {
 	})
 }
 
-// Without MID, the node sends no stored messages, and messages have no field prev.
+// If the subscribe command has no message ID, the node sends no stored messages, and new messages
+// have no "prev" field.
 func TestSubscribeWithoutIDSkipsBacklog(t *testing.T) {
 	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
 		n.PushNumbered("k", 3, "?expire=60")
@@ -65,7 +66,8 @@ func TestSubscribeWithoutIDSkipsBacklog(t *testing.T) {
 	})
 }
 
-// Unstored messages are not resumed, do not count as a gap, and do not break the chain of prev.
+// A resuming client does not receive earlier unstored messages, and gets no gap notice for them.
+// The "prev" field of a message always names the previous stored message.
 func TestResumeSkipsUnstoredMessages(t *testing.T) {
 	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
 		first := n.PushNumbered("k", 1, "?expire=60")[0]
@@ -150,7 +152,8 @@ func TestResumeReportsExpiredMessages(t *testing.T) {
 		for _, key := range []string{"part", "all"} {
 			testkit.Eventually(t, "the messages of "+key+" expire", func() bool {
 				stored := testkit.DoHTTP(t, "GET", n.AdminURL("/v1/keys/"+key+"/messages"), "").Body
-				// The expression is 2 for the key "part" and 0 for the key "all".
+				// Two messages of the key "part" must remain, and none of the key "all". The
+				// expression 2*len(key)%6 yields these numbers.
 				return strings.Count(stored, `"id"`) == 2*len(key)%6
 			})
 		}
@@ -191,15 +194,15 @@ func TestResumeReportsDeletedMessages(t *testing.T) {
 	})
 }
 
-// expectOnlyGap expects a gap notice up to the ID last, followed by no stored messages.
+// expectOnlyGap expects a gap notice that ends at the given ID, followed by no stored messages.
 func expectOnlyGap(t *testing.T, n *testkit.Node, r testkit.Resumer, key string, last int64) {
 	t.Helper()
 	r.ExpectText(fmt.Sprintf("+g %d\r\n", last))
 	testkit.ExpectNoPending(t, n, r, key)
 }
 
-// An ID in the future cannot come from this node. The client may have missed any message, so it
-// gets a gap notice.
+// A client resumes after an ID that lies in the future, so this node cannot have assigned it. The
+// node cannot tell which messages the client has missed, so it sends a gap notice.
 func TestResumeAfterFutureIDReportsGap(t *testing.T) {
 	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
 		last := n.PushNumbered("k", 2, "?expire=60")[1]

@@ -16,8 +16,8 @@ import (
 // early.
 const closeTolerance = 8 * time.Second
 
-// expectEndAt reads until the node closes the connection. That must happen between due and
-// due+closeTolerance after begin.
+// expectEndAt reads until the node closes the connection, and checks the data. The time from the
+// parameter begin until the close must be between due and due+closeTolerance.
 func expectEndAt(p *testkit.RawConn, begin time.Time, due time.Duration, want string) {
 	p.T.Helper()
 	p.ExpectEnd(want)
@@ -32,7 +32,8 @@ type slowSender struct {
 	text string
 }
 
-// sendByte sends byte i and waits a moment for the node to close.
+// sendByte sends the byte at index i, waits briefly, and reports whether the node has closed the
+// connection.
 func (p *slowSender) sendByte(i int) (closed bool) {
 	p.T.Helper()
 	if i >= len(p.text) {
@@ -114,7 +115,7 @@ func TestHeartbeatTimeout(t *testing.T) {
 		half.Send(testkit.MaskedFrame(testkit.FinBit|testkit.OpText, "h")[:3])
 		pushed, pinging, once, alive := subscribeShortHeartbeat(n, "pushed"), subscribeShortHeartbeatWS(n, "pinging"), subscribeShortHeartbeat(n, "once"), subscribeShortHeartbeat(n, "alive")
 
-		var beat time.Time // the time when the client "once" sent its only heartbeat
+		var beat time.Time // the time at which the client named "once" sent its only heartbeat
 		messages := pushUntilClosed(n, "pushed", pushed, func(i int) {
 			alive.Send("h")
 			alive.Expect("+h\r\n")
@@ -141,8 +142,8 @@ func TestHeartbeatTimeout(t *testing.T) {
 	})
 }
 
-// pushUntilClosed pushes to key ten times per second until p is closed, and calls the function then
-// after each message. It returns the number of messages that p received.
+// pushUntilClosed pushes to key ten times per second until p is closed, and calls the given
+// function after each message. It returns the number of messages that p received.
 func pushUntilClosed(n *testkit.Node, key string, p *testkit.RawConn, then func(i int)) (messages int) {
 	n.T.Helper()
 	ticker := time.NewTicker(100 * time.Millisecond)

@@ -10,7 +10,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// deflate compresses text as one message, RFC 7692 section 7.2.1.
+// deflate compresses text as one WebSocket message, as RFC 7692 section 7.2.1 describes.
 func deflate(t *testing.T, text string) string {
 	t.Helper()
 	var b bytes.Buffer

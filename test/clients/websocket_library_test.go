@@ -68,8 +68,8 @@ func testLibraryClient(t *testing.T, n *testkit.Node, mode websocket.Compression
 	}
 }
 
-// quoteNumbers turns the msg 0 into a string. The shortest test text is "0", which is valid JSON
-// and so arrives as a number.
+// quoteNumbers replaces "msg":0 with "msg":"0" in a message. The shortest test payload is the text
+// 0, which is valid JSON and therefore arrives as a number instead of a string.
 func quoteNumbers(message string) string {
 	return strings.Replace(message, `{"msg":0,`, `{"msg":"0",`, 1)
 }

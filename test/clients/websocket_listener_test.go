@@ -24,7 +24,7 @@ func TestWebSocketOnAKeptAliveConnection(t *testing.T) {
 		})
 		t.Run("all in one packet", func(t *testing.T) {
 			p := n.WithT(t).DialPublic()
-			// This is more than the node reads at once.
+			// These pong frames are more data than the node reads at once.
 			unsolicited := strings.Repeat(testkit.MaskedFrame(testkit.FinBit|testkit.OpPong, strings.Repeat("x", 100)), 100)
 			p.Send(testkit.TimeRequest + testkit.TimeRequest + testkit.WSHandshake("k", "&ver=1") + unsolicited + testkit.MaskedFrame(testkit.FinBit|testkit.OpText, "h"))
 			p.RoundTrip("")
@@ -112,7 +112,9 @@ func TestTLS(t *testing.T) {
 			t.Errorf("answered without TLS: %q", rest)
 		}
 	})
-	silent.ExpectEnd("") // It sent no handshake within first_packet_timeout.
+	// The node closes this connection, because it sent no TLS handshake within
+	// first_packet_timeout.
+	silent.ExpectEnd("")
 	n.ExpectClosed("tls_handshake_failed", 2)
 	w.Check(t)
 }

@@ -15,8 +15,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// A kick on any node closes the key's connections on all nodes and in every protocol. It closes no
-// other connections.
+// A kick (a request to disconnect the subscribers of a key) can be sent to any node. It closes the
+// key's connections on all nodes and in every protocol, and no other connections.
 func TestClusterKick(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{})
@@ -128,8 +128,9 @@ func TestClusterDeletesOnAllNodes(t *testing.T) {
 	}
 }
 
-// expectGapReported resumes key after the first of ids. It checks that the client learns of the
-// gap, from a gap notice or from the field prev of a message, and receives the remaining messages.
+// expectGapReported resumes key after ids[0]. It checks that the client learns of the gap, either
+// from a gap notice or from the "prev" field of a message, and that it receives the remaining
+// messages.
 func expectGapReported(m *testkit.Member, key string, ids []string, left int) {
 	m.T.Helper()
 	seen, _ := message.ParseID(ids[0])

@@ -15,7 +15,7 @@ import (
 type outsider struct {
 	*testkit.Member
 	problem string
-	want    string // text that both sides must log
+	want    string // text that both the outsider and the members must log
 	// forwards means that the node can reach the members and they accept its links, so it forwards
 	// pushes and subscriptions to them.
 	forwards bool
@@ -78,7 +78,8 @@ func TestClusterRejectsMisconfiguredNodes(t *testing.T) {
 			}
 			key := c.KeysOf(good[0], 2, good...)[1]
 			var outside sync.WaitGroup
-			// Check them concurrently: each waits for a while to join, and pushes to it also wait.
+			// Check the outsiders concurrently, because each of them waits a while to join, and
+			// pushes to an outsider wait too.
 			for i, s := range outsiders {
 				outside.Go(func() {
 					if err := ready[i](); err != nil {
@@ -112,8 +113,8 @@ func TestClusterRejectsMisconfiguredNodes(t *testing.T) {
 	}
 }
 
-// expectRejected checks that a rejected node gives the reason in /readyz, and acknowledges no push
-// that the members would not find.
+// expectRejected checks that a rejected node gives the reason in /readyz. It also checks that the
+// node acknowledges a push only if the members can read the message.
 func (s outsider) expectRejected(t *testing.T, key string) {
 	t.Helper()
 	if a := s.Readyz(); a.Status != http.StatusServiceUnavailable || !strings.Contains(a.Body, s.want) {
@@ -132,10 +133,11 @@ func (s outsider) expectRejected(t *testing.T, key string) {
 	}
 }
 
-// A node with a different store starts before the others or together with them. The two stores
-// never accept pushes at the same time. If the wrong node was first, the others stay out, say why,
-// and join by themselves after it stops. If all start together, either side may win.
-// cluster.TestMajorityWinsWhenNodesStartTogether covers that case in detail.
+// A node with a different store starts before the other nodes, or together with them. The two
+// stores must never accept pushes at the same time. If the misconfigured node was first, the other
+// nodes do not join, report why, and join by themselves after it stops. If all nodes start
+// together, either side may become the cluster. cluster.TestMajorityWinsWhenNodesStartTogether
+// covers that case in detail.
 func TestClusterUsesOneStoreInAnyStartOrder(t *testing.T) {
 	t.Parallel()
 	for name, registry := range registries() {

@@ -41,7 +41,8 @@ func startCheckedBalancer(c *testkit.Cluster, serverOptions string) *checkedBala
 		"listen stats\n  bind %s\n  stats enable\n  stats uri /\n", serverOptions, b.statsAddr)
 	writeBalancerSection(c, text, "backends", b.pushAddr, func(i int) string { return c.Members[i].Addrs[1] })
 	writeBalancerSection(c, text, "devices", b.clientAddr, func(i int) string { return c.Members[i].Addrs[0] })
-	text.WriteString("  mode tcp\n") // This applies to the last section, "devices".
+	// This line applies to the last section, which is the one for clients.
+	text.WriteString("  mode tcp\n")
 	testkit.RunHAProxy(c.T, text.String(), b.statsAddr)
 	testkit.Eventually(c.T, "haproxy has checked all nodes", func() bool {
 		servers := b.servers()
@@ -97,7 +98,8 @@ func (b *checkedBalancer) subscribe(key string) *testkit.RawConn {
 	return p
 }
 
-// push pushes through the balancer; expire is in seconds, 0 stores nothing.
+// push pushes a message through the balancer. The parameter expire is how long the message is
+// stored, in seconds. With 0, the message is not stored.
 func (b *checkedBalancer) push(key, payload string, expire int) testkit.Response {
 	b.t.Helper()
 	return testkit.DoHTTP(b.t, "POST", fmt.Sprintf("http://%s/v1/push/%s?expire=%d", b.pushAddr, key, expire), payload)
@@ -247,7 +249,7 @@ func TestRollingRestartBehindBalancerCausesNoErrors(t *testing.T) {
 	}
 	for _, key := range c.KeysOfAll(c.Members...) {
 		for _, expire := range []int{0, 60} {
-			// Each backend reuses its own connection.
+			// Each simulated backend has its own HTTP client, so that it reuses its connection.
 			backend := &http.Client{Timeout: testkit.WaitTimeout, Transport: new(http.Transport)}
 			defer backend.CloseIdleConnections()
 			repeat(0, func() error { return b.tryPush(backend, key, expire) })

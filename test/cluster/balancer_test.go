@@ -13,7 +13,7 @@ import (
 // nodes whose /readyz succeeds.
 type balancer struct{ public, secure, admin string }
 
-// startBalancer starts a balancer. secure lists the TLS addresses of the members, if they have any.
+// startBalancer starts a balancer. The optional arguments are the TLS addresses of the members.
 func startBalancer(c *testkit.Cluster, secure ...string) *balancer {
 	c.T.Helper()
 	b := &balancer{public: testenv.FreeAddress(c.T), admin: testenv.FreeAddress(c.T)}
@@ -30,8 +30,8 @@ func startBalancer(c *testkit.Cluster, secure ...string) *balancer {
 	return b
 }
 
-// writeBalancerSection appends an HAProxy section that listens on front and forwards to the
-// members. at returns the address of member i.
+// writeBalancerSection appends an HAProxy section that listens on the address front and forwards to
+// the members. The given function returns the address of the member with index i.
 func writeBalancerSection(c *testkit.Cluster, text *strings.Builder, name, front string, at func(i int) string) {
 	fmt.Fprintf(text, "listen %s\n  bind %s\n  balance roundrobin\n", name, front)
 	for i, m := range c.Members {

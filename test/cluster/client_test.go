@@ -68,10 +68,10 @@ type testClient struct {
 	mu       sync.Mutex
 	nodes    []*testkit.Member // the nodes that it connects to, in turn
 	got      []receivedMessage
-	payloads map[string]bool // the payloads in got
+	payloads map[string]bool // the set of received payloads
 	connects int
-	lastID   int64    // the ID of the last message
-	gaps     []string // the gaps that were reported to it
+	lastID   int64    // the ID of the last received message
+	gaps     []string // the gap notices that the client received
 	lastErr  error    // why the last connection ended
 }
 
@@ -81,8 +81,9 @@ func (d *testClient) String() string {
 	return fmt.Sprintf("%s of %s, first at %s, %d connections, the last ended with %v", d.name, d.key, d.nodes[0].Name, d.connects, d.lastErr)
 }
 
-// startClient starts a client and waits until it is subscribed. The client connects to at first and
-// to the others after that. If its protocol can resume, it begins with the stored messages.
+// startClient starts a client and waits until it is subscribed. The client connects to the first of
+// the given members, and uses the next member each time it reconnects. If its protocol can resume,
+// the client begins with the stored messages.
 func startClient(c *testkit.Cluster, protocol subscribeProtocol, key string, at *testkit.Member, others ...*testkit.Member) *testClient {
 	c.T.Helper()
 	d := launchClient(c, protocol, key, at, others...)
@@ -200,7 +201,7 @@ func (d *testClient) connections() int {
 	return d.connects
 }
 
-// missing returns the payloads in want that the client has not received.
+// missing returns those of the given payloads that the client has not received.
 func (d *testClient) missing(want map[string]int64) (payloads []string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -263,8 +264,8 @@ func newReplyReader(conn net.Conn) func() (string, error) {
 	}
 }
 
-// readSubscriberProtocol handles the replies and messages of the subscriber protocol until next
-// fails.
+// readSubscriberProtocol handles the replies and messages of the subscriber protocol until the
+// given read function returns an error.
 func (d *testClient) readSubscriberProtocol(next func() (string, error)) error {
 	for {
 		text, err := next()
@@ -304,8 +305,8 @@ func listenWebSocket(ctx context.Context, d *testClient, addr string) error {
 	})
 }
 
-// listenSDK makes one connection with the Go package. It keeps the package from reconnecting,
-// because that would always use the same node.
+// listenSDK subscribes with the package gopush/client, for one connection only. It keeps that
+// package from reconnecting, because the package would always use the same node.
 func listenSDK(ctx context.Context, d *testClient, addr string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

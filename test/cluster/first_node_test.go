@@ -40,7 +40,8 @@ func TestClusterFirstNodeKeepsKeysAgainstMismatchedNodes(t *testing.T) {
 				testkit.Eventually(t, first.Name+" says what differs and what to do", func() bool {
 					return hasLogLine(first, "link refused", differs, "stop it: the others take over 10 s later")
 				})
-				if took := time.Since(began); took > 5*time.Second { // about 1 s on an idle machine
+				// This takes about 1 s on an idle machine.
+				if took := time.Since(began); took > 5*time.Second {
 					t.Errorf("both sides log the difference after %v, want 5 s at most", took)
 				}
 			}
@@ -96,7 +97,9 @@ func TestClusterRejectedNodeDoesNotTakeOver(t *testing.T) {
 			other.Store = testkit.StartStore(t)
 			wrong.Cluster = &other
 			good.Start()
-			c.AwaitRing(good) // A node prints its greeting after 5 s even if it has not joined yet.
+			// Wait for the ring, because Start returns after 5 s even if the node has not joined
+			// yet.
+			c.AwaitRing(good)
 			good.Push("k", `"kept"`, "?expire=60")
 			wrong.Start()
 			for _, end := range []func(){good.Kill, func() { good.Stop() }} {

@@ -66,7 +66,7 @@ func TestMaintenanceUnderLoad(t *testing.T) {
 type operations struct {
 	*rollingLoad
 	registry *testkit.RegistryServer
-	dir      string // holds the secrets, API keys and certificates
+	dir      string // the directory of the secrets, API keys and certificates
 	secure   []string
 
 	worstStall func() time.Duration
@@ -120,7 +120,7 @@ func (o *operations) read(file string) []byte {
 	return text
 }
 
-// configure writes the file that all nodes read.
+// configure writes the configuration file that all nodes read.
 func (o *operations) configure(lines ...string) {
 	o.write("gopush.toml", fmt.Sprintf("%s\napi_keys_file = %q\n", strings.Join(lines, "\n"), o.file("keys")))
 }
@@ -175,7 +175,7 @@ type outage struct {
 	errs    map[string]int
 }
 
-// record records the result of a push that started at began.
+// record records the result of a push that started at the given time.
 func (o *outage) record(began time.Time, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

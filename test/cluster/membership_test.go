@@ -96,10 +96,12 @@ func TestClusterJoin(t *testing.T) {
 		a, keys := newPushLog(), c.KeysOfAll(c.Members...)
 		clients := startClients(c, subscribeProtocols(), keys, rest...)
 		for _, d := range clients {
-			// A relay reads from the store the messages that a new owner emits before the relay
-			// follows it. That does not work for unstored messages, nor for pattern subscriptions,
-			// which cannot read the store. Pattern subscribers may also see messages out of order,
-			// because the new owner does not wait for those of the previous owner.
+			// When a key moves to the new node, that node may emit messages before the nodes with
+			// subscribers have asked it to forward them. These nodes then read the missed messages
+			// from the store. That is impossible for unstored messages and for pattern
+			// subscriptions, so both may have losses. Pattern subscribers may also see messages out
+			// of order, because the new owner does not wait until the previous owner's messages are
+			// delivered.
 			d.requireAllMessages().wantsUnstored = false
 			d.allowsReordering = d.name == "PSUBSCRIBE"
 			d.wantsStored = !d.allowsReordering
@@ -142,8 +144,9 @@ func TestClusterLeave(t *testing.T) {
 	})
 }
 
-// A node that hangs for longer than its session and then continues briefly believes that it still
-// owns keys that another node has taken over. Clients must not notice.
+// A node hangs for longer than its session timeout, so another node takes over its keys. When the
+// hanging node continues, it briefly believes that it still owns these keys. Clients must not
+// notice.
 func TestClusterSurvivesHangingNode(t *testing.T) {
 	forEachRegistry(t, func(t *testing.T, c *testkit.Cluster) {
 		a, victim, rest := newPushLog(), c.Members[0], c.Members[1:]
@@ -154,8 +157,8 @@ func TestClusterSurvivesHangingNode(t *testing.T) {
 		resume := victim.Suspend()
 		c.AwaitRing(rest...)
 		load.awaitMore(3)
-		// These pushes wait until the node continues, before it learns that its session has
-		// expired.
+		// These pushes wait at the suspended node. It handles them as soon as it continues, before
+		// it learns that its registry session has expired.
 		late := startTraffic(c, a, storingAPIs(), 3, keys, victim)
 		resume()
 		late.awaitMore(5)
@@ -169,7 +172,8 @@ func TestClusterSurvivesHangingNode(t *testing.T) {
 	})
 }
 
-// Two processes may have the same name. The second stands by and takes over when the first ends.
+// Two processes may have the same node name. The second process stands by, and takes over when the
+// first process ends.
 func TestClusterStandby(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"zookeeper", "etcd"} {

@@ -177,7 +177,8 @@ func TestClusterTwoOwners(t *testing.T) {
 			if takeovers := first.MetricValue("gopush_keys_disowned_total") + third.MetricValue("gopush_keys_disowned_total"); takeovers == 0 {
 				t.Error("no key was another node's: the nodes never were to own a key both")
 			}
-			// Pushes may be rejected while the two nodes take the keys from each other.
+			// Pushes may be rejected while both nodes believe that they own the keys, because each
+			// node repeatedly takes over ownership from the other.
 			a.expectRetryableFailures(t)
 			expectNoReconnects(t, clients...)
 			a.expectDelivered(t, clients...)

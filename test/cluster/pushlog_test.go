@@ -17,14 +17,15 @@ type pushLog struct {
 	mu        sync.Mutex
 	pushers   int
 	attempted map[string]map[string]bool // by key: the payloads that were pushed
-	// stored maps a key to its acknowledged stored payloads, and these to their message IDs. An ID
-	// is 0 if the response did not include it.
+	// stored holds the message IDs of the acknowledged stored pushes, by key and payload. An ID is
+	// 0 if the response did not include it.
 	stored   map[string]map[string]int64
 	unstored map[string]map[string]int64 // like stored, but for unstored messages
 	failed   map[string]int              // the number of failed pushes, by error text
 
-	// allowOvertaking allows unstored messages to overtake a push with an unknown outcome. That push
-	// is then in the store but is not delivered live. See package channel, "Storing".
+	// allowOvertaking allows later unstored messages to be delivered before a stored push whose
+	// outcome is unknown. The message of that push is then in the store, but connected subscribers
+	// do not receive it. See package channel, "Storing".
 	allowOvertaking bool
 }
 
@@ -70,8 +71,8 @@ func (a *pushLog) recordResult(key, payload string, stored bool, id int64, err e
 	}
 }
 
-// acknowledged returns a copy of the acknowledged stored messages of key. If live is true, it also
-// includes the unstored messages.
+// acknowledged returns a copy of the acknowledged stored messages of key. If the parameter live is
+// true, the result also includes the unstored messages.
 func (a *pushLog) acknowledged(key string, live bool) map[string]int64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -141,7 +142,7 @@ func (a *pushLog) expectDelivered(t *testing.T, clients ...*testClient) {
 		}
 		testkit.Poll(func() bool { return len(d.missing(want)) == 0 })
 	}
-	// by key: the ID of each payload, as reported to any pusher or client
+	// order holds the ID of each payload by key, as it was reported to any pusher or client.
 	order := map[string]map[string]int64{}
 	for _, d := range clients {
 		d.stop()
@@ -158,8 +159,8 @@ func (a *pushLog) expectDelivered(t *testing.T, clients ...*testClient) {
 	}
 }
 
-// checkClient verifies the messages of one stopped client. ids holds the known IDs of the payloads
-// of the client's key, and checkClient adds the IDs that this client received.
+// checkClient verifies the messages of one stopped client. The map ids holds the known IDs of the
+// payloads of the client's key, and checkClient adds the IDs that this client received.
 func (a *pushLog) checkClient(t *testing.T, d *testClient, ids map[string]int64) {
 	t.Helper()
 	got := d.messages()

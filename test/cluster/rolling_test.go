@@ -50,10 +50,12 @@ type rollingLoad struct {
 	front   *balancer // if not nil, clients and backends connect through it
 	clients []*rollingClient
 
-	apiKey          atomic.Pointer[string] // the API key that backends send; nil for none
-	mu              sync.Mutex
-	pushed          [][]int        // acknowledged numbers, by key; mu guards this and the fields below
-	retries         int            // failed attempts that were retried
+	apiKey atomic.Pointer[string] // the API key that backends send; nil for none
+	mu     sync.Mutex
+	// pushed holds the acknowledged message numbers, by key. The mutex mu guards this field and the
+	// fields below.
+	pushed          [][]int
+	retries         int            // the number of failed pushes that were retried
 	permanentErrors map[string]int // counts of rejections without a retry time, by text
 	dials           []time.Time
 
@@ -62,7 +64,7 @@ type rollingLoad struct {
 }
 
 // connect starts the given number of clients, spread over all keys, and waits until they are
-// subscribed. They run until end is called, which also cancels the returned context.
+// subscribed. They run until r.end is called, which also cancels the returned context.
 func (r *rollingLoad) connect(clients int) context.Context {
 	r.t.Helper()
 	ctx, leave := context.WithCancel(r.t.Context())
@@ -76,7 +78,7 @@ func (r *rollingLoad) connect(clients int) context.Context {
 	return ctx
 }
 
-// beginPushing starts one backend for each key. The backends push until end is called, which also
+// beginPushing starts one backend for each key. The backends push until r.end is called, which also
 // cancels the returned context.
 func (r *rollingLoad) beginPushing() context.Context {
 	ctx, stop := context.WithCancel(r.t.Context())
@@ -99,16 +101,17 @@ func (r *rollingLoad) end() {
 	r.receiving.Wait()
 }
 
-// rollingClient is a client of one of three kinds: the Go package over RESP, the Go package over
-// WebSocket, or a raw client that ignores retry times and reconnects immediately.
+// rollingClient is a client of one of three kinds: the package gopush/client over RESP, the same
+// package over WebSocket, or a raw client that ignores retry times and reconnects immediately.
 type rollingClient struct {
 	r     *rollingLoad
 	key   int
 	kind  int
 	nodes []string
 
-	mu    sync.Mutex
-	got   []int // received numbers; mu guards this and the fields below
+	mu sync.Mutex
+	// got holds the received message numbers. The mutex mu guards this field and the fields below.
+	got   []int
 	last  int64 // the ID of the last message
 	dials int
 	gaps  int
@@ -235,7 +238,8 @@ func (r *rollingLoad) pushOnce(backend *http.Client, at string, key, number int)
 	return r.post(backend, at, rollingKey(key)+"?expire=600", number, "Idempotency-Key", strconv.Itoa(number))
 }
 
-// post pushes a number. key may include a query string. header lists alternating names and values.
+// post pushes a number to the node at the given address. The key may be followed by a query string.
+// The last arguments are header names and values, in alternation.
 func (r *rollingLoad) post(backend *http.Client, at, key string, number int, header ...string) error {
 	req, err := http.NewRequest("POST", "http://"+at+"/v1/push/"+key, strings.NewReader(strconv.Itoa(number)))
 	if err != nil {

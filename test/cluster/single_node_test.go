@@ -14,9 +14,9 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// A node uses the Redis of a cluster but was started without cluster.registry, so messages pushed
-// to it would arrive late. It must not serve, and both sides must log the difference within 5 s.
-// The cluster keeps working.
+// A node uses the Redis of a cluster but was started without cluster.registry. It has no links to
+// the other nodes, so their subscribers would get its messages late. The node must not serve, and
+// both it and the cluster must log the mismatch within 5 s. The cluster keeps working.
 func TestClusterRejectsNodeWithoutRegistry(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Idle: true})
@@ -31,7 +31,7 @@ func TestClusterRejectsNodeWithoutRegistry(t *testing.T) {
 	for _, m := range []*testkit.Member{n1, n3} {
 		testkit.Eventually(t, m.Name+" says what differs", func() bool { return hasLogLine(m, "node n2 at ", "without cluster.registry") })
 	}
-	if took := time.Since(began); took > 5*time.Second { // about 1 s on an idle machine
+	if took := time.Since(began); took > 5*time.Second { // This takes about 1 s on an idle machine.
 		t.Errorf("both sides log the difference after %v, want 5 s at most", took)
 	}
 	if output := alone.Stderr.String(); !strings.Contains(output, "set cluster.registry here") {
@@ -92,7 +92,8 @@ func TestSingleNodeStartsImmediatelyAfterKill(t *testing.T) {
 		n.Kill()
 		began := time.Now()
 		n = testkit.StartNodeIn(t, n.Dir, append(flags, "--node", name)...)
-		if took := time.Since(began); took > 5*time.Second { // 0.1 s on an idle machine
+		// This takes about 0.1 s on an idle machine.
+		if took := time.Since(began); took > 5*time.Second {
 			t.Errorf("node %q serves after %v", name, took)
 		}
 		n.Push("k", `"more"`, "?expire=60")
@@ -111,7 +112,8 @@ func awaitForeignNodeCheck(n *testkit.Node, store *server.Server) {
 	testkit.Eventually(n.T, "the node has looked for others", func() bool {
 		entries, err := c.HVals(n.T.Context(), "gopush:nodes{gopush:midlimits}").Result()
 		return err == nil && slices.ContainsFunc(entries, func(text string) bool {
-			var seen, began int64 // the times of the last check and of the start, in milliseconds
+			// the times of the node's last check and of its start, in milliseconds
+			var seen, began int64
 			_, err := fmt.Sscan(text, &seen, &began)
 			return err == nil && strings.Contains(text, n.Admin[0]) && seen-began > 1500
 		})

@@ -16,7 +16,8 @@ func staticRegistryOf(members ...*testkit.Member) string {
 	return (&testkit.Cluster{Members: members}).StaticRegistry()
 }
 
-// startWith starts m with a registry of its own, and stops it first if it runs.
+// startWith starts m with the given value of cluster.registry. If m is running, startWith stops it
+// first.
 func startWith(m *testkit.Member, registry string) {
 	m.Cluster.T.Helper()
 	if m.Node != nil {
@@ -56,8 +57,8 @@ func expectInStatus(m *testkit.Member, text string) {
 	}
 }
 
-// expectOneRing waits until all members are ready and name the same owners, and checks that
-// unstored messages pushed to each member reach a subscriber at the first.
+// expectOneRing waits until all members are ready and name the same owners. It then checks that
+// unstored messages that are pushed to any member reach a subscriber of the first member.
 func expectOneRing(t *testing.T, members ...*testkit.Member) {
 	t.Helper()
 	const keys = 40
@@ -87,8 +88,8 @@ func expectOneRing(t *testing.T, members ...*testkit.Member) {
 }
 
 // forEachVersionMix runs test with three members, n1, n2 and n3, that are not started yet. In one
-// run, all members have this version. There is one more run for each entry of mixes, in which the
-// members that the entry names have the released version.
+// run, all members use the binary under test. There is one more run for each entry of mixes, in
+// which the members that the entry names use the latest released version.
 func forEachVersionMix(t *testing.T, mixes []string, test func(t *testing.T, n1, n2, n3 *testkit.Member)) {
 	t.Parallel()
 	for _, old := range append(mixes, "none") {
@@ -168,7 +169,8 @@ func TestListsWithDifferentWeights(t *testing.T) {
 	forEachVersionMix(t, []string{"n1"}, func(t *testing.T, n1, n2, _ *testkit.Member) {
 		startWith(n1, staticRegistryOf(n1, n2))
 		startWith(n2, staticRegistryOf(n1, n2)+"*3")
-		if n1.Binary != "" { // The released version does not know the weight that n2 announces.
+		// The released version ignores the weight that n2 announces, so the two rings differ.
+		if n1.Binary != "" {
 			expectInStatus(n2, `"code":"rings_differ","level":"critical"`)
 			return
 		}

@@ -140,8 +140,8 @@ type traffic struct {
 	acks   []map[string]*atomic.Int64 // acknowledged pushes, by pusher and key
 }
 
-// startTraffic starts the given number of pushers. It assigns the APIs in apis and the first nodes
-// in via to them in turn.
+// startTraffic starts the given number of pushers. It distributes them round-robin over the given
+// APIs, and over the given nodes as their first node.
 func startTraffic(c *testkit.Cluster, a *pushLog, apis []pushAPI, pushers int, keys []string, via ...*testkit.Member) *traffic {
 	ctx, cancel := context.WithCancel(c.T.Context())
 	tr := &traffic{a: a, t: c.T, cancel: cancel}
@@ -191,8 +191,8 @@ func (tr *traffic) stop() {
 	tr.done.Wait()
 }
 
-// awaitMore waits until every pusher has received count more acknowledgements for each of keys, or
-// for all its keys if none are given.
+// awaitMore waits until every pusher has received the given number of further acknowledgements for
+// each of the given keys. If no keys are given, it waits for all keys of each pusher.
 func (tr *traffic) awaitMore(count int64, keys ...string) {
 	tr.t.Helper()
 	type goal struct {

@@ -57,8 +57,9 @@ func TestClusterReportsWrongSecret(t *testing.T) {
 	}
 }
 
-// A second process with the name of a running node in the static list owns no keys, and says so in
-// /readyz and in its log. It forwards pushes to the first process, and takes over when that ends.
+// A second process starts with the name of a running node in the static registry. It owns no keys,
+// and says so in /readyz and in its log. It forwards pushes to the first process, and takes over
+// when the first process ends.
 func TestClusterDuplicateNameStandsBy(t *testing.T) {
 	t.Parallel()
 	c := testkit.NewCluster(t, testkit.ClusterConfig{Nodes: 2})
@@ -104,7 +105,8 @@ func TestClusterGracefulRestartLogsNoWarning(t *testing.T) {
 			if err := m.Stop(); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(1500 * time.Millisecond) // Give the other nodes time to try to reach it.
+			// Give the other nodes time to try to reach the stopped node.
+			time.Sleep(1500 * time.Millisecond)
 			m.Start()
 			c.AwaitRing(c.Members...)
 			for _, other := range c.Members[1:] {
@@ -139,7 +141,8 @@ func TestClusterTLS(t *testing.T) {
 		m.Start()
 	}
 	good := c.Members[:2]
-	c.AwaitRing(good...) // The third node owns no keys, although the others can reach it.
+	// The node with the foreign certificate owns no keys, although the other nodes can reach it.
+	c.AwaitRing(good...)
 	keyOfFirst := c.KeyOf(good[0])
 	p := good[0].Subscribe(keyOfFirst, "", "1")
 	pushOverTLS(t, pool, good[1], keyOfFirst, `"over TLS"`)

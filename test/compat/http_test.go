@@ -47,7 +47,8 @@ func TestCompatServerAddresses(t *testing.T) {
 		{"/1/server/get?k=K", `{"ret":65534}`},
 		{"/1/server/get?k=K&p=0", `{"ret":65534}`},
 		{"/server/get?key=K", `{"msg":"ok","ret":65534}`},
-		// These are the parameter names of the old path.
+		// This request uses the parameter names of the older path /server/get, which are invalid
+		// here.
 		{"/1/server/get?key=K&proto=1", `{"ret":65534}`},
 	} {
 		expectCompatResponse(t, testkit.DoHTTP(t, "GET", n.PublicURL(tt.path), ""), tt.want)

@@ -9,7 +9,7 @@ import (
 
 // One and then two gopush nodes join a gopush-cluster and leave it again. Meanwhile backends push
 // through a web process of gopush-cluster, and its clients reconnect as their keys move. At every
-// stage, the web process must find each message that it acknowledged with ret 0.
+// stage, the web process must be able to read each message whose push it acknowledged ("ret":0).
 func TestGopushJoinsAGopushClusterAndLeavesIt(t *testing.T) {
 	t.Parallel()
 	zooKeeper := testkit.StartZooKeeper(t)

@@ -12,13 +12,15 @@ import (
 	"time"
 )
 
-// OriginalComet imitates a comet process of gopush-cluster.
+// OriginalComet imitates a comet process of gopush-cluster, which holds the subscribers'
+// connections.
 type OriginalComet struct {
 	name     string
 	messages messageProcesses
 
 	mu sync.Mutex
-	// node weights from the last Migrate call; mu guards this and the fields below
+	// weights holds the node weights from the last Migrate call. The mutex mu guards this field and
+	// the fields below.
 	weights map[string]int
 	ring    originalRing
 	keys    map[string]*originalKey
@@ -30,7 +32,7 @@ type originalKey struct {
 	conns map[net.Conn]bool
 }
 
-// startComet starts a comet process that is registered as the node name.
+// startComet starts a comet process and registers it in ZooKeeper under the given node name.
 func (o *originals) startComet(name string) *OriginalComet {
 	o.t.Helper()
 	c := &OriginalComet{name: name, keys: map[string]*originalKey{}, messages: messageProcesses{known: map[string]*rpcConn{}}}
@@ -163,7 +165,7 @@ func (c *OriginalComet) Migrate(args *MigrateArgs, _ *int) error {
 // Ping does nothing. Callers use it to check the connection.
 func (c *OriginalComet) Ping(int, *int) error { return nil }
 
-// subscribe serves a client: sub KEY HEARTBEAT ….
+// subscribe serves a client connection, which must begin with the command "sub KEY HEARTBEAT".
 func (c *OriginalComet) subscribe(conn net.Conn) {
 	defer conn.Close()
 	r := bufio.NewReader(conn)

@@ -22,10 +22,10 @@ type originalLoad struct {
 	stop func()
 
 	mu sync.Mutex
-	// by key: the stored messages that were acknowledged with ret 0
+	// stored holds the stored messages whose push was acknowledged ("ret":0), by key.
 	stored         map[string]map[string]bool
 	got            map[string]map[string]bool // by key: the messages that its client received
-	rets           map[int]int                // the number of responses, by ret
+	rets           map[int]int                // the number of responses, by their result code "ret"
 	longestFailure time.Duration              // the longest time for which pushes to a key kept failing
 }
 
@@ -56,7 +56,8 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// pushAll pushes to random keys until ended is closed. It retries a failed push with a new payload.
+// pushAll pushes to random keys until the channel ended is closed. It retries a failed push with a
+// new payload.
 func (l *originalLoad) pushAll(pusher int, ended <-chan struct{}) {
 	for i := 0; !isClosed(ended); i++ {
 		key, expire := l.keys[rand.IntN(len(l.keys))], uint(3600)
@@ -87,7 +88,7 @@ func (l *originalLoad) recordPush(key, msg string, expire uint, ret int, took ti
 	}
 }
 
-// listen runs the client of a key until ended is closed.
+// listen runs the client of a key until the channel ended is closed.
 func (l *originalLoad) listen(key string, ended <-chan struct{}) {
 	last := int64(0)
 	for !isClosed(ended) {

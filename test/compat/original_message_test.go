@@ -34,7 +34,7 @@ func (o *originals) startMessages() *OriginalMessages {
 	return m
 }
 
-// serve serves service over net/rpc and returns the address.
+// serve starts a net/rpc server for the given service and returns its address.
 func (o *originals) serve(name string, service any) (addr string) {
 	o.t.Helper()
 	server := rpc.NewServer()

@@ -179,7 +179,7 @@ func (r *rpcConn) close() {
 // messageProcesses is the set of message processes that a web or comet process knows.
 type messageProcesses struct {
 	mu    sync.Mutex
-	known map[string]*rpcConn // by address
+	known map[string]*rpcConn // the connections to the processes, by address
 }
 
 // watch keeps p in sync with ZooKeeper until the test ends.
@@ -230,7 +230,8 @@ func (p *messageProcesses) add(o *originals, addr string, weight int) {
 	}
 }
 
-// retain forgets the processes whose addresses are not in present. Their connections stay open.
+// retain removes all processes except those with the given addresses. The connections to the
+// removed processes stay open.
 func (p *messageProcesses) retain(present map[string]bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// These are the values of ret that a web process returns.
+// These are the result codes that a web process returns in the field "ret".
 const (
 	retOK       = 0
 	retNoServer = 1001
@@ -32,19 +32,21 @@ type originalWeb struct {
 	messages messageProcesses
 	changes  chan nodeChange
 
-	mu    sync.Mutex
-	nodes map[string]*originalNode // by name; mu guards this and ring
+	mu sync.Mutex
+	// nodes holds the known nodes by name. The mutex mu guards this field and ring.
+	nodes map[string]*originalNode
 	ring  originalRing
 }
 
 // originalNode is a node as it is registered in ZooKeeper.
 type originalNode struct {
 	cometEntry
-	remote *rpcConn // nil until it is dialed
+	remote *rpcConn // the RPC connection to the node; nil until it is dialed
 }
 
-// nodeChange reports that a node has appeared (node is nil), that its details were read (node is
-// set), or that it has disappeared (gone is true).
+// nodeChange describes a change of a node in ZooKeeper. If the field gone is true, the node has
+// disappeared. Otherwise, the node has just appeared if the field node is nil, and its details were
+// read if that field is set.
 type nodeChange struct {
 	name string
 	node *originalNode

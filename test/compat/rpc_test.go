@@ -82,8 +82,8 @@ const rpcPreamble = "\x2e\x7f\x03\x01\x01\x07Request\x01\xff\x80\x00\x01\x02\x01
 func TestLegacyRPCIsOffByDefault(t *testing.T) {
 	testkit.ForEachEngine(t, []string{"--first-packet-timeout", "1s"}, func(t *testing.T, n *testkit.Node) {
 		p := testkit.Dial(t, n.Admin[0])
-		// The node reads this as an inline Redis command. The NUL bytes hide its line end, so it
-		// times out.
+		// With net/rpc turned off, the node reads the preamble as an inline Redis command. Its NUL
+		// bytes hide the line end, so the command stays incomplete and the connection times out.
 		p.Send(rpcPreamble + "\r\n")
 		p.ExpectEnd("")
 	})

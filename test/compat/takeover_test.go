@@ -11,9 +11,10 @@ import (
 	"gopush/internal/testkit"
 )
 
-// gopush takes over from a running gopush-cluster, while its own ZooKeeper entries are protected by
-// a user's ACLs. A comet process that starts later gets its ring, the HTTP paths of gopush return
-// the messages that the message process stored, and a killed node soon disappears from the ring.
+// gopush takes over from a running gopush-cluster, while the ZooKeeper entries of gopush are
+// protected by ACLs. A comet process that starts later must receive the current ring. The HTTP
+// paths of gopush must return the messages that the message process stored, and a killed node must
+// soon disappear from the ring.
 func TestGopushTakesOverFromAGopushCluster(t *testing.T) {
 	t.Parallel()
 	zooKeeper := testkit.StartZooKeeper(t)

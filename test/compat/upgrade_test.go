@@ -14,7 +14,8 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// versionChange is a pair of binaries. One writes data, and the other must be able to read it.
+// versionChange is a pair of gopush binaries. The first binary writes data, and the second must be
+// able to read it.
 type versionChange struct{ from, to func(testing.TB) string }
 
 func thisVersion(testing.TB) string { return testkit.BinaryPath() }
@@ -97,7 +98,7 @@ func TestBackupIsRestoredByAnotherVersion(t *testing.T) {
 		stored := storeData(n)
 		dir := t.TempDir()
 		file := filepath.Join(dir, "gopush.backup")
-		// The backup command of either version works with a node of the other one.
+		// The backup command of either version works with a node of the other version.
 		testkit.RunToEnd(t, exec.Command(to, "backup", file, "--admin", n.Admin[0]))
 		testkit.RunToEnd(t, exec.Command(to, "restore", file, "--data", filepath.Join(dir, "data")))
 		expectData(testkit.StartNodeWith(t, dir, []string{to}, "--auth", "token"), stored)
@@ -155,7 +156,8 @@ func TestFirstReleaseIgnoresConnectionRecords(t *testing.T) {
 	folder := filepath.Join(dir, "data", "records")
 	testkit.Eventually(t, "records are written", func() bool {
 		files, _ := os.ReadDir(folder)
-		// a log, a lock file, and a file that says when the node was last running
+		// The three files are a log, a lock file, and a file that says when the node was last
+		// running.
 		return len(files) == 3
 	})
 	n.Kill()

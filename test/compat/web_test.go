@@ -17,8 +17,8 @@ type cometEntry struct {
 }
 
 // A web process of gopush-cluster works with a gopush cluster. Clients receive its pushes whether
-// they connect to the node that it names or to any other, and it can read the stored messages. This
-// still holds after a node has left.
+// they connect to the node that the web process recommends or to any other node. The web process
+// can also read the stored messages. All of this still holds after a node has left.
 func TestOriginalWebProcessWorksWithCluster(t *testing.T) {
 	t.Parallel()
 	zooKeeper := testkit.StartZooKeeper(t)

@@ -25,7 +25,8 @@ func TestClusterDemoLosesNothing(t *testing.T) {
 	if acknowledged, unanswered := d.row("acknowledged"), d.row("unanswered"); acknowledged+unanswered != 240*6 {
 		t.Errorf("%d pushes were acknowledged and %d not answered, want %d together:\n%s", acknowledged, unanswered, 240*6, d.output)
 	}
-	// A third of the clients reconnect on purpose, and a third of the others lose their node.
+	// A third of the clients reconnect on purpose. A third of the remaining clients reconnect
+	// because their node is killed.
 	if got, want := d.row("reconnects"), 20+10; got < want {
 		t.Errorf("reconnects is %d, want at least %d:\n%s", got, want, d.output)
 	}
@@ -36,7 +37,8 @@ func TestClusterDemoCleansUpAfterInterrupt(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
 	for _, row := range []struct {
-		name, at string // the demo is interrupted once it has printed the text in at
+		// The test interrupts the demo once it has printed the text in the field "at".
+		name, at string
 		signal   os.Signal
 	}{
 		{"before the nodes start", "text: ", os.Interrupt},

@@ -47,8 +47,8 @@ func TestDemoDetectsLossWithMemoryStore(t *testing.T) {
 	if code := d.wait(); code != 1 {
 		t.Errorf("gopush demo ended with %d, want 1:\n%s", code, d.output)
 	}
-	// A third of the clients are offline from line 21 on. They lose the messages between that line
-	// and the crash.
+	// A third of the clients go offline at line 21 of the pushed text. They lose the messages
+	// between that line and the crash of the node.
 	if lost, want := d.row("lost"), 10*(50-20); lost < want {
 		t.Errorf("lost is %d, want at least %d:\n%s", lost, want, d.output)
 	}
@@ -64,7 +64,8 @@ func TestDemoDetectsLossWithMemoryStore(t *testing.T) {
 func TestDemoCleansUpAfterInterrupt(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
-		name, at string // the demo is interrupted once it has printed the text in at
+		// The test interrupts the demo once it has printed the text in the field "at".
+		name, at string
 		signal   os.Signal
 	}{
 		{"before the clients connect", "node: ", os.Interrupt},
@@ -141,7 +142,7 @@ func (d *demoRun) wait() int {
 	return d.cmd.ProcessState.ExitCode()
 }
 
-// row returns the number in a row of the table.
+// row returns the number in the named row of the table of results that the demo printed.
 func (d *demoRun) row(name string) int {
 	d.t.Helper()
 	found := regexp.MustCompile(`(?m)^ *` + name + ` +([\d,]+)`).FindStringSubmatch(d.output.String())

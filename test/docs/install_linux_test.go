@@ -44,7 +44,8 @@ func TestInstallFromAClone(t *testing.T) {
 		t.Errorf("gopush sub printed %q, want the pushed message", got)
 	}
 
-	// The clone has no tags. The binary must nevertheless report a version of the changelog.
+	// The clone has no git tags. The binary must nevertheless report a version that the changelog
+	// lists.
 	changelog, err := os.ReadFile(filepath.Join(repository, "CHANGELOG.md"))
 	if err != nil {
 		t.Fatal(err)

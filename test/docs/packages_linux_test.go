@@ -20,7 +20,7 @@ func TestPackages(t *testing.T) {
 	testenv.Root(t) // The packages are installed into mounts, which needs root.
 	dir := t.TempDir()
 	tool := server.PackagesTool(t)
-	// No file mode may depend on the developer's umask.
+	// Use a strict umask, to check that the file modes in the packages do not depend on it.
 	pack := exec.Command("sh", "-c", `umask 077; exec "$0" "$@"`, tool, dir, testkit.BinaryPath())
 	pack.Dir = "../.."
 	testkit.RunToEnd(t, pack)
@@ -149,7 +149,7 @@ func runInNamespaces(t *testing.T, script string, args ...string) []string {
 	return []string{"nsenter", "--mount", "--net", "--target", strconv.Itoa(holder.Process.Pid)}
 }
 
-// checkInstalled checks what both packages do to a system.
+// checkInstalled checks the effects that the deb and the rpm package must both have on a system.
 func (m *sandbox) checkInstalled() {
 	m.t.Helper()
 	if got, want := m.run("cd /etc/gopush; stat -c '%U:%G %a' . gopush.toml"), "root:gopush-secrets 750\nroot:gopush-secrets 640\n"; got != want {
@@ -160,8 +160,8 @@ func (m *sandbox) checkInstalled() {
 	m.run("gzip --test /usr/share/man/man1/gopush.1.gz")
 }
 
-// serveAsUnit runs the unit's command as systemd would with DynamicUser and SupplementaryGroups.
-// Then it pushes a message and receives it.
+// serveAsUnit runs the command of the systemd unit, as systemd would with DynamicUser and
+// SupplementaryGroups. Then it pushes a message and receives it.
 func (m *sandbox) serveAsUnit() {
 	m.t.Helper()
 	m.run("install -d -m 700 -o 61184 -g 61184 /var/lib/gopush")

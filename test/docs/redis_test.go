@@ -65,7 +65,8 @@ func compile(t *testing.T, program string, compiler ...string) []string {
 	return []string{program}
 }
 
-// program returns the program that a page of the manual shows under this language and name.
+// program returns a command that runs the example with the given language and name from a page of
+// the manual.
 func (m *sandbox) program(page, lang, name string) *exec.Cmd {
 	m.t.Helper()
 	l := languages()[lang]

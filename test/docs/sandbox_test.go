@@ -71,10 +71,11 @@ func newNetworkNamespace(t *testing.T) ([]string, error) {
 	return []string{"nsenter", "--preserve-credentials", "--user", "--net", "--target", strconv.Itoa(holder.Process.Pid)}, nil
 }
 
-// command returns a command that runs argv on m.
+// command returns a command that runs argv in the sandbox.
 func (m *sandbox) command(argv ...string) *exec.Cmd {
 	m.t.Helper()
-	// env searches the command's PATH, whereas exec.Command would search the test's.
+	// Run the program through env, so that it is looked up in the sandbox's PATH. exec.Command
+	// would use the PATH of the test process.
 	argv = slices.Concat(m.prefix, []string{"env"}, argv)
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Dir = m.dir

@@ -125,7 +125,8 @@ func TestLastDescriptorServesRequest(t *testing.T) {
 		return most
 	}
 	for free() > 1 {
-		n.Subscribe("k") // The reply arrives only after the node has used a descriptor.
+		// Subscribe waits for the reply, so the node has used a descriptor when it returns.
+		n.Subscribe("k")
 	}
 	client := http.Client{Timeout: testkit.WaitTimeout, Transport: new(http.Transport)}
 	defer client.CloseIdleConnections()
@@ -167,7 +168,8 @@ func TestMaxConnections(t *testing.T) {
 	testkit.ForEachEngine(t, []string{"--max-connections", "20", "--first-packet-timeout", "1h"}, func(t *testing.T, n *testkit.Node) {
 		w := testkit.NewWitness(n)
 		conns := testkit.OpenIdleConns(t, n.Public[0], 50)
-		n.ExpectClosed("max_connections", 31) // Of the 50 connections and the witness, 20 may stay.
+		// The witness and the 50 connections make 51. Only 20 may stay, so the node closes 31.
+		n.ExpectClosed("max_connections", 31)
 		w.Check(t)
 		if got := n.MetricValue("gopush_connections"); got > 20+2 {
 			t.Errorf("%v connections are open: max_connections is 20, and there are the backend and the operator", got)

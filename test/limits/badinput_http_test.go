@@ -85,8 +85,8 @@ func badPublicRequests() []badRequest {
 	}
 }
 
-// A rejected request gets an explanation, is counted, and has no effect: the witness receives
-// nothing.
+// A rejected request gets an explanation, is counted in the metrics, and has no effect: a
+// subscriber receives no message from it.
 func TestBadRequests(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

@@ -45,7 +45,7 @@ var malformedRESP = []struct{ name, sent string }{
 	{"data shorter than its length", "*3\r\n$5\r\nsub\r\n$1"},
 	{"data that ends with LF", "*3\r\n$3\r\nsub\n"},
 	{"data that ends with CR and no LF", "*3\r\n$3\r\nsub\r$"},
-	// The Java client makes this mistake.
+	// The Java client makes this mistake: it counts the length in UTF-16 units instead of bytes.
 	{"a length in UTF-16 units", "*3\r\n$3\r\nsub\r\n$4\r\nžluť\r\n$2\r\n30\r\n"},
 	{"NUL", "\x00"},
 	{"an inline command", "PING\r\n"},

@@ -60,8 +60,9 @@ func pushUntilSlow(t *testing.T, n *testkit.Node, slow float64) (ids []int64) {
 	return ids
 }
 
-// expectRestAfterResume reads the messages that were sent to slow before it was closed, and then
-// resumes. It checks that the two connections together deliver all of ids.
+// expectRestAfterResume reads the messages that the slow subscriber was sent before it was closed,
+// and then resumes on a new connection. It checks that the two connections together deliver all the
+// given IDs.
 func expectRestAfterResume(t *testing.T, n *testkit.Node, slow *testkit.RawConn, ids []int64) {
 	t.Helper()
 	slow.SetDeadline(time.Now().Add(testkit.WaitTimeout))

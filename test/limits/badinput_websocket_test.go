@@ -50,7 +50,8 @@ func TestWebSocketRefusals(t *testing.T) {
 	})
 }
 
-// handshakeWith returns a handshake request in which old is replaced with new.
+// handshakeWith returns a valid handshake request, with the first occurrence of the string old
+// replaced by the string new.
 func handshakeWith(old, new string) string {
 	return strings.Replace(testkit.WSHandshake("k", ""), old, new, 1)
 }
@@ -198,7 +199,7 @@ func TestWebSocketBadFrames(t *testing.T) {
 // A valid WebSocket message that is not a heartbeat gets the subscriber protocol's error, -p.
 func TestWebSocketBadHeartbeats(t *testing.T) {
 	wrongMask := []byte(testkit.MaskedFrame(testkit.FinBit|testkit.OpText, "h"))
-	wrongMask[2] ^= 'h' ^ 'x' // The node now unmasks h as x.
+	wrongMask[2] ^= 'h' ^ 'x' // Change the mask, so that the node decodes the payload "h" as "x".
 	tests := []struct{ name, sent string }{
 		{"other text", testkit.MaskedFrame(testkit.FinBit|testkit.OpText, "x")},
 		{"another case", testkit.MaskedFrame(testkit.FinBit|testkit.OpText, "H")},

@@ -39,7 +39,7 @@ type publishingClient struct {
 	conn *websocket.Conn
 }
 
-// connectPublisher connects as user; "" is anonymous.
+// connectPublisher connects a client as the given user, or anonymously if user is "".
 func connectPublisher(t *testing.T, n *testkit.Node, user string, options *websocket.DialOptions) *publishingClient {
 	t.Helper()
 	conn, _, err := websocket.Dial(t.Context(), "ws://"+n.Public[0]+"/connection/websocket", options)
@@ -154,7 +154,8 @@ func TestClientPublishesAreLimitedByDefault(t *testing.T) {
 	t.Error("1000 publishes in a row were accepted")
 }
 
-// A client without a rate limit publishes until it is refused. The backend can still push.
+// A client without a rate limit publishes until the node refuses, to keep a part of the store free
+// for backends. A backend can then still push.
 func TestClientsLeaveReserveForBackends(t *testing.T) {
 	t.Parallel()
 	for name, flags := range map[string]func(*testing.T) []string{
@@ -221,8 +222,9 @@ func TestConsumerGroupsOfClientsLeaveReserveForBackends(t *testing.T) {
 	}
 }
 
-// An oversized command gets an error reply if possible. Otherwise the close code matters, because
-// the SDKs never reconnect after 1009.
+// An oversized command gets an error reply if possible. Otherwise the node closes the connection.
+// It must choose the close code carefully, because the SDKs never reconnect after code 1009
+// (message too big).
 func TestOversizedCommandsGetReplyOrFinalCloseCode(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--rules", openPublishRule, "--max-message-bytes", "64KiB")

@@ -24,12 +24,12 @@ import (
 
 const (
 	backendAPIKey = "backend-secret-0123"
-	floodAddress  = "127.0.0.2" // the flooding address; the others use 127.0.0.1
-	maxAddedDelay = time.Second // the additional delay that the others may see
+	floodAddress  = "127.0.0.2" // the source address of the flood; all other clients use 127.0.0.1
+	maxAddedDelay = time.Second // the additional delay that the other clients may see
 )
 
 // timeRegularUse subscribes, pushes, reads history and checks readiness, each on a new connection.
-// It returns how long the first three took.
+// It returns the time that these steps took, not counting the readiness check.
 func timeRegularUse(n *testkit.Node, turn int) (time.Duration, error) {
 	began := time.Now()
 	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: testkit.WaitTimeout}
@@ -85,7 +85,8 @@ func fastestRegularUse(n *testkit.Node) (best time.Duration, err error) {
 }
 
 // floodFromOneAddress keeps count connections open from floodAddress until the test ends. Each
-// sends text, and is reopened if the node closes it. The result counts the connections made.
+// connection sends the given text, and is reopened if the node closes it. The returned counter
+// holds the number of connections made.
 func floodFromOneAddress(t *testing.T, addr string, count int, text string) (got *atomic.Int64) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())

@@ -14,7 +14,8 @@ func cookieHeader(size int) string { return "Cookie: session=" + strings.Repeat(
 
 var upgradeHeaders = []string{"Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13", "Sec-WebSocket-Key: c2l4dGVlbiBieXRlcyBvaw=="}
 
-// dialReused returns a connection that has made a request, as a browser's or a proxy's has.
+// dialReused returns a connection that has already served one request, like a kept-alive connection
+// of a browser or a proxy.
 func dialReused(t *testing.T, addr string) *testkit.RawConn {
 	t.Helper()
 	p := testkit.Dial(t, addr)

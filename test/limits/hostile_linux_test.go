@@ -117,7 +117,7 @@ func expectAllAccounted(n *testkit.Node) {
 	})
 }
 
-// hostileClient is a hostile client.
+// hostileClient is a client that sends random and malformed input to the node.
 type hostileClient struct {
 	*hostileLoad
 	*rand.Rand

@@ -14,7 +14,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// The kinds of listeners.
+// These are the kinds of listeners to which a hostile client connects.
 const (
 	publicListener = iota
 	adminListener

@@ -15,14 +15,15 @@ import (
 
 const (
 	memoryBudget = 16 << 20 // the lowest allowed value of max_memory_bytes
-	// allowedOverhead is how much the process may grow in addition to twice the budget. It covers the
-	// inboxes (8 MiB of payload per event loop), the bodies of pushes, and the store.
+	// allowedOverhead is how many bytes the process may grow in addition to twice the budget. It
+	// covers the message queues of the event loops (8 MiB of payload each), the bodies of pushes,
+	// and the store.
 	allowedOverhead = 64 << 20
 )
 
-// expectBoundedMemory starts a node with a small memory budget and calls do, which tries to make
-// the node use much memory. It checks that the growth of the process stays bounded, and that a
-// well-behaved subscriber receives every message meanwhile.
+// expectBoundedMemory starts a node with a small memory budget and calls the given function, which
+// tries to make the node use much memory. It checks that the growth of the process stays bounded,
+// and that a well-behaved subscriber receives every message meanwhile.
 func expectBoundedMemory(t *testing.T, do func(n *testkit.Node), flags ...string) {
 	t.Helper()
 	testenv.Slow(t)
@@ -56,7 +57,9 @@ func expectBoundedMemory(t *testing.T, do func(n *testkit.Node), flags ...string
 					return
 				case <-time.After(10 * time.Millisecond):
 					peak = max(peak, n.ResidentMemory())
-					if tick%20 == 0 { // Sample this less often, because it needs an HTTP request.
+					// Read the metric less often than the resident memory, because it needs an HTTP
+					// request.
+					if tick%20 == 0 {
 						held = max(held, n.MetricValue("gopush_memory_bytes"))
 					}
 				}
@@ -240,7 +243,7 @@ func TestSubscriptionsKeepWithinTheBudget(t *testing.T) {
 }
 
 // Each blocking read names the same key very many times. Together the reads would need twice the
-// budget, although each follows only one key.
+// memory budget, although each read waits for only one distinct key.
 func TestBlockedReadsKeepWithinTheBudget(t *testing.T) {
 	expectBoundedMemory(t, func(n *testkit.Node) {
 		const peers, names = 300, 3000

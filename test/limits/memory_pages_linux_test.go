@@ -11,8 +11,8 @@ import (
 	"gopush/internal/testkit"
 )
 
-// Clients that resume together wait for memory, also if their first pages are much larger than
-// usual. None of them is closed.
+// Clients that resume together wait until the memory budget has room for their backlogs, even if
+// the first page of stored messages is much larger than usual. No client is closed.
 func TestLargeFirstPagesKeepWithinTheBudget(t *testing.T) {
 	expectBoundedMemory(t, func(n *testkit.Node) {
 		const clients, messages, size = 60, 2, 1_000_000

@@ -15,7 +15,7 @@ import (
 	"gopush/internal/testkit"
 )
 
-// streams is the number of connections with ambiguous HTTP that TestNoSmuggling makes.
+// smugglingStreams is the number of connections with ambiguous HTTP that TestNoSmuggling makes.
 // smugglingSeed is their random seed; 0 selects a new seed for each run.
 var (
 	smugglingStreams = flag.Int("streams", 300, "connections that TestNoSmuggling compares")
@@ -185,10 +185,11 @@ func TestNoRequestBehindAWebSocketHandshake(t *testing.T) {
 	})
 }
 
-// On an admin listener, an event loop serves the plain pushes of a connection and then hands it
-// over to net/http. For any input, the two together must find the same requests as net/http alone,
-// and must not treat a body as a request. For comparison, the test sends the same stream after a
-// request that net/http must serve, so that net/http handles the whole connection.
+// On an admin listener, an event loop serves the simple pushes of a connection, and hands the
+// connection over to net/http at the first other request. For any input, the event loop and
+// net/http together must find the same requests as net/http alone, and must not treat a body as a
+// request. For comparison, the test sends the same stream after a request that net/http must serve,
+// so that net/http handles the whole connection.
 func TestNoSmuggling(t *testing.T) {
 	targets := []string{
 		"/v1/push/a?expire=0", "/v1/push/a?expire=0", "/v1/push/a%2Fb?expire=0", "/v1/push/%2e%2e/keys/a", "/v1/push/..?expire=0", "/v1/push/a%00?expire=0", "/v1/./push/a", "//v1/push/a",

@@ -123,9 +123,10 @@ const maxCacheBytes = 1<<20 + 16<<20
 // while the heap is below 4 MiB.
 const maxGarbageBytes = 4 << 20
 
-// expectFootprint waits until n uses hardly more resources than before. The counts may exceed the
-// earlier ones only by the test's own requests, and the memory mainly by the store's caches. After
-// many connections, even a leak of a few bytes per connection shows in the heap.
+// expectFootprint waits until the node's resource use is close to the given earlier measurement.
+// The counts of goroutines, sockets, keys and connections may grow only through the test's own
+// requests, and the memory mainly through the store's caches. After many connections, even a leak
+// of a few bytes per connection shows in the heap.
 func expectFootprint(n *testkit.Node, before footprint) {
 	n.T.Helper()
 	most := footprint{

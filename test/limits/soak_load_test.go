@@ -13,8 +13,9 @@ import (
 	"gopush/internal/testkit"
 )
 
-// publish pushes for a while over one persistent connection. It is publisher number self in a group
-// of size of, and pushes only to its own share of the keys.
+// publish pushes for a while over one persistent connection. Its integer arguments are the index of
+// this publisher and the total number of publishers. Each publisher pushes only to its own share of
+// the keys.
 func (s *soak) publish(ctx context.Context, self, of int) error {
 	client := &http.Client{Transport: new(http.Transport), Timeout: testkit.WaitTimeout}
 	defer client.CloseIdleConnections()
@@ -44,8 +45,8 @@ func (s *soak) push(client *http.Client, key, expire string) error {
 	return err
 }
 
-// isRetryable reports whether a push that failed with status may be retried. The disk of a busy
-// machine can be slow enough to cause that.
+// isRetryable reports whether a push that failed with the given HTTP status may be retried. Such
+// failures can happen when the disk of a busy machine is slow.
 func isRetryable(status int) bool {
 	return status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout
 }

@@ -37,17 +37,17 @@ type soak struct {
 // These are the keys of a soak other than the clients' own keys.
 const (
 	broadcastKey = "everybody" // the key for broadcasts
-	floodKey     = "slack"     // gets more messages than its subscribers read
+	floodKey     = "slack"     // a key that gets more messages than its subscribers read
 )
 
 // soakClient is a client with its own key. It reconnects and fetches the messages that it missed.
 type soakClient struct {
 	key        string
 	lastID     int64 // the ID of the last message that it has read
-	lastNumber int64 // the number of that message
+	lastNumber int64 // the sequence number in the payload of that message
 
-	// got is nil if the client tracks its own position. Otherwise the node tracks it in a consumer
-	// group, and got holds the received numbers.
+	// got is nil if the client tracks its own position. Otherwise the node tracks the position in a
+	// consumer group, and got holds the sequence numbers of the received messages.
 	got map[int64]bool
 }
 
@@ -64,7 +64,8 @@ func newSoak(n *testkit.Node, clients int) *soak {
 	return s
 }
 
-// start runs all participants until ctx ends. It closes ended when all of them have stopped.
+// start runs all participants until ctx ends. The returned channel is closed when all of them have
+// stopped.
 func (s *soak) start(ctx context.Context) (ended chan struct{}) {
 	var all sync.WaitGroup
 	again := func(f func(ctx context.Context) error) {
@@ -140,8 +141,8 @@ func (s *soak) connectBriefly(ctx context.Context, d *soakClient) error {
 	return s.readUpTo(ctx, d, 1<<62)
 }
 
-// readUpTo reads messages for d until it has the number last, the node closes the connection, or
-// ctx ends.
+// readUpTo reads messages for the client until it has received the message with the given sequence
+// number, the node closes the connection, or ctx ends.
 func (s *soak) readUpTo(ctx context.Context, d *soakClient, last int64) error {
 	switch {
 	case d.got != nil:
@@ -252,7 +253,8 @@ func (r *soakConn) frame() (string, error) {
 	return r.bytes(int(head[1]), 0)
 }
 
-// bytes returns the next n bytes and discards skip more bytes.
+// bytes returns the next n bytes. It then discards as many further bytes as the parameter skip
+// says.
 func (r *soakConn) bytes(n, skip int) (string, error) {
 	b := make([]byte, n+skip)
 	_, err := io.ReadFull(r.r, b)

@@ -225,7 +225,7 @@ func drainReplies(p *testkit.RawConn) {
 // latencies is a sorted list of message latencies.
 type latencies []time.Duration
 
-// percentile returns a percentile.
+// percentile returns the latency at the given percentile, or 0 if the list is empty.
 func (l latencies) percentile(percent int) time.Duration {
 	if len(l) == 0 {
 		return 0

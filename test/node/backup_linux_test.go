@@ -26,7 +26,7 @@ import (
 
 var backupSize = flag.Int("backup", 16, "MiB of messages that TestBackupUnderLoad backs up; from 256 on, the test also checks push latency")
 
-// pushLoad pushes messages that are numbered by key, at a steady rate.
+// pushLoad pushes messages at a steady rate. The messages of each key are numbered consecutively.
 type pushLoad struct {
 	n    *testkit.Node
 	due  chan time.Time
@@ -34,7 +34,8 @@ type pushLoad struct {
 	done sync.WaitGroup
 	stop chan struct{}
 	mu   sync.Mutex
-	// latency from the time each push was due; mu guards this and the fields below
+	// latencies holds the latency of each push, measured from its scheduled time. The mutex mu
+	// guards this field and the fields below.
 	latencies []time.Duration
 	acked     []int // number of acknowledged pushes, by key
 	err       error // the error of the first push that failed

@@ -75,8 +75,8 @@ func TestRestoreRecoversAllData(t *testing.T) {
 	}
 }
 
-// resumeReportsGap has a function for each protocol. The function resumes key after the message ID
-// id and reports whether the client receives a gap notice before anything else.
+// resumeReportsGap has a function for each protocol. The function resumes key after the given
+// message ID, and reports whether the client receives a gap notice before anything else.
 var resumeReportsGap = map[string]func(n *testkit.Node, key string, id int64) bool{
 	"RESP": func(n *testkit.Node, key string, id int64) bool {
 		p := n.Subscribe(key, "", "1", strconv.FormatInt(id, 10))
@@ -162,8 +162,8 @@ func TestRestoreCausesGapNotices(t *testing.T) {
 			if !reportsGap(r, key, lost[protocol]) {
 				t.Error("a client that is ahead of the restored data gets no gap notice")
 			}
-			// The Go package is skipped here: its check above stored a new message, which changed the key's
-			// position.
+			// Skip this check for the package gopush/client. Its previous check stored a new
+			// message, which changed the key's last ID.
 			if protocol != "Go package" && !reportsGap(r, key, saved[protocol]) {
 				t.Error("a client that has all of the restored data, and may have missed what is lost, gets no gap notice")
 			}
@@ -309,7 +309,8 @@ func TestUnsupportedBackupGivesAdvice(t *testing.T) {
 func TestShutdownAbortsBackup(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
-	for range 32 { // This is more than the socket buffers hold for a client that does not read.
+	// These 32 MiB do not fit into the socket buffers of a client that does not read.
+	for range 32 {
 		n.Push("k", strings.Repeat("x", 1<<20), "?expire=60")
 	}
 	resp, err := http.Get(n.AdminURL("/v1/backup"))

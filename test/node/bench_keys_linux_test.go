@@ -14,7 +14,9 @@ import (
 func TestBenchCountsCentrifugeMessagesInRedis(t *testing.T) {
 	t.Parallel()
 	testenv.Program(t, "redis-server")
-	server.CentrifugeTool(t) // This builds the library's server beside gopush, where bench finds it.
+	// Build the Centrifuge reference server. "gopush bench" looks for it in the folder of the
+	// gopush binary.
+	server.CentrifugeTool(t)
 	nothingLost := regexp.MustCompile(`: [1-9][0-9]* messages; 0 lost, 0 doubled`)
 	for _, load := range []string{"keys -k 50 -p 4 --duration 50ms", "resume -n 20 --backlog 2 --store redis"} {
 		args := strings.Fields("bench " + load + " --runs 1 --delay 1ms --subject centrifuge")

@@ -23,7 +23,8 @@ func expectPushCommand(n *testkit.Node, want, stdin string, args ...string) {
 	}
 }
 
-// expectSubCommand runs gopush sub until it exits, and checks that it printed want.
+// expectSubCommand runs "gopush sub" until it exits, and checks that it printed exactly the given
+// output.
 func expectSubCommand(n *testkit.Node, want string, args ...string) {
 	n.T.Helper()
 	args = append([]string{"sub", "--addr", n.Public[0]}, args...)

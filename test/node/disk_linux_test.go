@@ -31,12 +31,12 @@ func TestMinFreeBytes(t *testing.T) {
 	n := testkit.StartNodeIn(t, dir, "--min-free-bytes", "16MiB")
 	file := filepath.Join(dir, "fill")
 	expectRejectsWhileFull(t, n, "min_free_bytes is 16777216",
-		func() { testkit.FillDisk(t, file, 48<<20) }, // This leaves less than 16 MiB.
+		func() { testkit.FillDisk(t, file, 48<<20) }, // This leaves less than 16 MiB of free space.
 		func() { os.Remove(file) })
 }
 
-// expectRejectsWhileFull checks that n works at first, rejects stored pushes with reason after fill
-// is called, and recovers after free is called.
+// expectRejectsWhileFull checks that the node works at first, rejects stored pushes with the given
+// reason after the function fill has run, and recovers after the function free has run.
 func expectRejectsWhileFull(t *testing.T, n *testkit.Node, reason string, fill, free func()) {
 	d := &diskTest{n: n, subscriber: n.Subscribe("k", "", "1", "0")}
 	for range 20 {
@@ -46,7 +46,8 @@ func expectRejectsWhileFull(t *testing.T, n *testkit.Node, reason string, fill, 
 	}
 	fill()
 	var refused testkit.Response
-	// The first failed push may have an unknown outcome instead.
+	// Retry, because the first push that fails may report an unknown outcome instead of the disk
+	// error.
 	testkit.Eventually(t, "a push is refused because of the disk", func() bool {
 		refused = d.store(t)
 		return refused.Status == http.StatusServiceUnavailable && strings.Contains(refused.Body, reason)

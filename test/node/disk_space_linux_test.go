@@ -16,7 +16,8 @@ import (
 // ones without a restart, and its files are at most twice as large as the remaining messages.
 func TestDeletingMessagesFreesFullDisk(t *testing.T) {
 	t.Parallel()
-	// With a reserve below 64 MiB, the store can fill the disk completely, and then cannot delete.
+	// min_free_bytes is 64 MiB here. With a lower value, the store could fill the disk completely,
+	// and would then be unable to delete messages.
 	const size, free, message, keep = 232, 64, 100_000, 3 // Every third key is kept.
 	dir := testkit.MountSmallDisk(t, size)
 	n := testkit.StartNodeIn(t, dir, "--min-free-bytes", fmt.Sprint(free<<20))
@@ -52,8 +53,8 @@ func TestDeletingMessagesFreesFullDisk(t *testing.T) {
 	}
 }
 
-// A push normally displaces the oldest messages of its key, but a full disk accepts no pushes. So
-// lowering max_stored_per_key must free space immediately.
+// Normally a key's messages are trimmed to max_stored_per_key when a new message is pushed, but a
+// full disk accepts no pushes. So lowering max_stored_per_key must free space immediately.
 func TestLowerLimitFreesAFullDisk(t *testing.T) {
 	t.Parallel()
 	const size, free, message = 200, 128, 100_000

@@ -111,7 +111,7 @@ func readUntilClosed(p *testkit.RawConn) (d disconnection) {
 }
 
 // The subscribers of all event loops together are disconnected no faster than drain_rate. Each
-// receives all messages that are pushed until its turn.
+// subscriber receives all messages that are pushed before it is disconnected.
 func TestDrainKeepsItsRate(t *testing.T) {
 	t.Parallel()
 	const clients, rate = 60, 25

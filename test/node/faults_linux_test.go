@@ -118,8 +118,8 @@ func TestPowerLoss(t *testing.T) {
 	}
 }
 
-// The power loss test can fail: it detects the lost messages of a node that acknowledges pushes
-// before it syncs them.
+// This test shows that the method of TestPowerLoss can detect a loss. It runs a node that
+// acknowledges pushes before it syncs them, and expects messages to be missing.
 func TestDroppedSyncIsDetected(t *testing.T) {
 	t.Parallel()
 	l, dir := testkit.NewLedger("shared", "a", "b"), t.TempDir()

@@ -200,7 +200,8 @@ func TestV1PushMany(t *testing.T) {
 	n.ExpectInfo("c", 1, 0)
 }
 
-// History is read in pages from either end, and removed by id or all at once.
+// The stored messages of a key can be read in pages from either end, and deleted by ID or all at
+// once.
 func TestV1History(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)
@@ -215,7 +216,7 @@ func TestV1History(t *testing.T) {
 	}
 	tests := []struct {
 		query    string
-		from, to int // the expected range of the IDs; reversed if from > to
+		from, to int // the expected messages, as a range of indexes; reversed if from > to
 	}{
 		{"", 0, 25},
 		{"limit=3", 0, 3},
@@ -274,8 +275,8 @@ func sliceOrReverse(all []string, from, to int) (some []string) {
 	return some
 }
 
-// A kick closes all connections of its key in every protocol, and no others. Kicked clients may
-// reconnect.
+// A kick (a request to disconnect the subscribers of a key) closes the key's connections in every
+// protocol, and no other connections. The clients may reconnect.
 func TestV1Kick(t *testing.T) {
 	testkit.ForEachEngine(t, nil, func(t *testing.T, n *testkit.Node) {
 		var resp []*testkit.RawConn

@@ -128,9 +128,9 @@ func TestRetryAfterKillIsDuplicate(t *testing.T) {
 	}
 }
 
-// retryingPushers is a group of pushers for one key: one for each API of idempotentRequests, and
-// two that use the Go package. Each pusher retries a push until it is acknowledged, and only then
-// sends the next.
+// retryingPushers is a group of pushers for one key. There is one pusher for each API of
+// idempotentRequests, and two pushers use the package gopush/client. Each pusher retries a push
+// until it is acknowledged, and only then sends the next push.
 type retryingPushers struct {
 	t       *testing.T
 	key     string

@@ -46,7 +46,9 @@ func TestInputKeysWithSlashesBehindAProxy(t *testing.T) {
 				}
 			}
 			if key == "a/b/messages" && name == "proxied" {
-				continue // The decoded path is the same as that for the messages of a/b.
+				// After the proxy has decoded the slashes, this key's path is the same as the path
+				// that lists the messages of the key "a/b".
+				continue
 			}
 			if a := testkit.DoHTTP(t, "GET", base+"/v1/keys/"+path, ""); !strings.Contains(a.Body, `"key":`+want) {
 				t.Errorf("%s: GET /v1/keys/%s = %d %s, want the key %s", name, path, a.Status, a.Body, want)
@@ -74,7 +76,7 @@ func TestInputPathMistakesAreExplained(t *testing.T) {
 			t.Errorf("POST %s = %d %s, want 404 and %q", path, resp.StatusCode, body, want)
 		}
 	}
-	// In a path a plus is a plus, in a query it is a space.
+	// In a path, "+" is a plus sign. In a query, it stands for a space.
 	n.Push("%2B49+17%2017", "1", "")
 	if a := testkit.DoHTTP(t, "GET", n.PublicURL("/1/msg/get?m=0&k=%2B49%2B17+17"), ""); !strings.Contains(a.Body, `"msg":1`) {
 		t.Errorf("stored for +49+17 17: %s, want the message", a.Body)

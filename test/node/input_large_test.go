@@ -17,7 +17,7 @@ import (
 // Many clients read the response only after they have sent the whole request. A request that is too
 // large must still get a response and not a broken pipe.
 func TestOversizedRequestGetsResponse(t *testing.T) {
-	const size = 24 << 20 // more than the buffers of two sockets hold
+	const size = 24 << 20 // more bytes than the sender's and the receiver's socket buffers hold
 	large := strings.Repeat("x", size)
 	length := fmt.Sprintf("Content-Length: %d\r\n", size)
 	authority := testkit.NewAuthority(t, "ca")

@@ -78,8 +78,9 @@ func TestSingleNodeIsReadyWhileRedisIsDown(t *testing.T) {
 	n.Push("k", `"stored"`, "?expire=60")
 }
 
-// If pushes must wait for a replica and none is left, every node rejects stored pushes. /readyz
-// tells operators so but keeps the status 200, so balancers keep the node.
+// If pushes must wait for a Redis replica and no replica is left, every node rejects stored pushes.
+// /readyz reports the problem in its body but keeps the status 200, so balancers keep using the
+// node.
 func TestNodeIsReadyWhileReplicasAreMissing(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)

@@ -49,7 +49,7 @@ func TestRedisWithClientCertificates(t *testing.T) {
 	operator.Expect("+OK\r\n*0\r\n") // An empty ACL log means that Redis denied nothing.
 }
 
-// sentinelRights are all that gopush needs at a Sentinel.
+// sentinelRights are the only ACL rights that gopush needs on a Redis Sentinel.
 const sentinelRights = "-@all +ping +subscribe +sentinel|sentinels +sentinel|get-master-addr-by-name"
 
 func freePort(t *testing.T) string {

@@ -56,9 +56,9 @@ func TestReload(t *testing.T) {
 	}
 }
 
-// A removed API key stops working immediately, even if the new configuration has errors. Removing
-// the last API key of a listener that is not on loopback is such an error. Connections that used
-// the key are closed, new requests with it are rejected, and /readyz and the metrics report the
+// A removed API key stops working immediately, even if the new configuration has errors. One such
+// error is removing the last API key of a listener that is not on loopback. Connections that used
+// the API key are closed, new requests with it are rejected, and /readyz and the metrics report the
 // failed reload.
 func TestRemovedAPIKeyStopsWorking(t *testing.T) {
 	t.Parallel()

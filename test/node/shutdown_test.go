@@ -16,13 +16,15 @@ import (
 // After SIGTERM, the node sends a slow subscriber its pending messages before it disconnects it.
 func TestShutdownFlushesPendingMessages(t *testing.T) {
 	testkit.ForEachEngine(t, []string{"--max-pending-bytes", "64MiB", "--shutdown-timeout", "20s"}, func(t *testing.T, n *testkit.Node) {
-		// more than the socket buffers hold for a client that does not read
+		// Together these messages do not fit into the socket buffers of a client that does not
+		// read.
 		const count, size = 16, 512 << 10
 		p, web, quick := n.Subscribe("k", "", "1"), n.SubscribeWS("k", "&ver=1"), n.SubscribeWS("other", "")
 		pushLarge(n, "k", count, size)
 		ended := make(chan error, 1)
 		go func() { ended <- n.Terminate() }()
-		quick.ExpectClose(1001) // The node is now stopping, and the others have read nothing yet.
+		// The node is now stopping, and the two subscribers of "k" have read nothing yet.
+		quick.ExpectClose(1001)
 		quick.Close()
 		for i := range count {
 			expectNumber(t, p.Next(), i)
@@ -54,7 +56,8 @@ func expectNumber(t *testing.T, m testkit.SubscriberMessage, number int) {
 	}
 }
 
-// A subscriber that keeps reading may use the whole shutdown_timeout.
+// During a shutdown, the node waits up to shutdown_timeout for a slow subscriber that keeps
+// reading.
 func TestShutdownWaitsForSlowReader(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t, "--max-pending-bytes", "64MiB", "--shutdown-timeout", "20s")

@@ -108,8 +108,8 @@ func TestTextArrivesUnchanged(t *testing.T) {
 	}
 }
 
-// A payload that is certainly text but not valid UTF-8 is rejected with the reason, and is not
-// stored.
+// If a payload is recognizably text but is not valid UTF-8, the node rejects it with the reason and
+// does not store it.
 func TestUndecodableTextIsRejected(t *testing.T) {
 	t.Parallel()
 	n := testkit.StartNode(t)

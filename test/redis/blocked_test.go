@@ -26,8 +26,9 @@ func blockedClients(t *testing.T, c *redis.Client) (n int) {
 	return n
 }
 
-// expectArrival makes reader block on the given streams. As soon as the node counts it as blocked,
-// pusher adds a message to the stream named to, which reader must receive.
+// expectArrival makes the reader block on the given streams. As soon as the node counts the reader
+// as blocked, the pusher adds a message to the stream in the last argument. The reader must receive
+// that message.
 func expectArrival(t *testing.T, reader, pusher *redis.Client, streams []string, to string) {
 	t.Helper()
 	args := streams

@@ -29,7 +29,7 @@ type redisProgram struct {
 	command   func(t *testing.T) []string
 }
 
-// checksExcept returns the names of all checks, except those in but.
+// checksExcept returns the names of all checks except the given ones.
 func checksExcept(but ...string) []string {
 	checks := []string{
 		"connect", "auth", "token", "pubsub", "patterns", "shards", "streams", "blocking", "groups", "pipeline", "reconnect", "cursor",

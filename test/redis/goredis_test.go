@@ -76,7 +76,8 @@ func (g *goRedis) subscriber() *redis.Client {
 	return g.connect(g.target.public, subscriberKey, subscriberToken, "", 50)
 }
 
-// expectResult fails the test unless a command succeeded with want.
+// expectResult returns a function that takes the result of a command. That function fails the test
+// unless the command succeeded and returned the expected value.
 func expectResult[T any](t *testing.T, what string, want T) func(got T, err error) {
 	t.Helper()
 	return func(got T, err error) {
@@ -87,7 +88,7 @@ func expectResult[T any](t *testing.T, what string, want T) func(got T, err erro
 	}
 }
 
-// expectErrorText fails the test unless err is an error that says text.
+// expectErrorText fails the test unless err is an error whose message contains the given text.
 func expectErrorText(t *testing.T, what string, err error, text string) {
 	t.Helper()
 	if err == nil || !strings.Contains(err.Error(), text) {

@@ -114,8 +114,8 @@ func TestAllProtocolsSeeSameOrder(t *testing.T) {
 	})
 }
 
-// pushThroughAllAPIs pushes through all APIs concurrently. The argument each is the number of
-// messages per API.
+// pushThroughAllAPIs pushes through all APIs concurrently, with the given number of messages per
+// API.
 func pushThroughAllAPIs(ctx context.Context, t *testing.T, n *testkit.Node, c *redis.Client, each int) {
 	t.Helper()
 	var pushers sync.WaitGroup
@@ -155,8 +155,8 @@ func expectEachInOrder(t *testing.T, seen []string, each int) {
 	}
 }
 
-// expectStream checks that the key's stream holds exactly the stored messages among seen, in the
-// same order.
+// expectStream checks that the key's stream holds exactly those of the given received messages that
+// were pushed as stored messages, in the same order.
 func expectStream(ctx context.Context, t *testing.T, c *redis.Client, seen []string) {
 	t.Helper()
 	stored := make(map[string]bool)

@@ -61,8 +61,9 @@ func (g *replyProxy) forward(client net.Conn, addr string) {
 	}
 }
 
-// expectPipelined holds back all replies, calls send, and waits until Redis has received n
-// different matches of pattern.
+// expectPipelined holds back all replies from Redis and calls the function send. It then waits
+// until the requests to Redis contain n different matches of pattern, which shows that the node
+// sent them without waiting for replies.
 func (g *replyProxy) expectPipelined(t *testing.T, n int, pattern string, send func()) {
 	t.Helper()
 	g.hold.Lock()
@@ -111,8 +112,8 @@ func TestCommandsArePipelinedToSharedStore(t *testing.T) {
 		c.Expect(test.want)
 	}
 
-	// The node's memory budget fits only two replies of the largest size. Small reads on many
-	// connections must still reach Redis together.
+	// The node's memory budget has room for only two replies of the largest size. Even so, the node
+	// must send the small reads of many connections to Redis without waiting for each reply.
 	var readers []*testkit.RawConn
 	for range n {
 		readers = append(readers, testkit.Dial(t, node.Admin[0]))
@@ -153,7 +154,7 @@ func TestShortHistoryTakesOneStoreCall(t *testing.T) {
 			return all
 		},
 	} {
-		read() // The first call of a script loads it.
+		read() // Warm up, because the first use of a Lua script needs an extra call to load it.
 		from := len(gate.requests.String())
 		got := read()
 		if calls := strings.Count(gate.requests.String()[from:], "s{short}"); calls != 1 || strings.Count(got, "hello") != 3 {
@@ -162,8 +163,9 @@ func TestShortHistoryTakesOneStoreCall(t *testing.T) {
 	}
 }
 
-// A shared store is read with a small budget first. Replies that exceed it must be complete, and
-// must keep their place among the replies of a pipeline.
+// With the Redis store, the node first tries each read with a small size limit. A reply that
+// exceeds this limit must still be complete, and must keep its place among the replies of a
+// pipeline.
 func TestLargeRepliesKeepTheirPlaceInAPipeline(t *testing.T) {
 	t.Parallel()
 	n, _ := startBehindReplyProxy(t)

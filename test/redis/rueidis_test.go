@@ -86,8 +86,8 @@ func (u *rueidisClient) command(c rueidis.Client, line string) rueidis.Completed
 	return c.B().Arbitrary(words...).Build()
 }
 
-// expectReply sends a command through c and fails the test unless the reply, formatted by
-// formatReply, is want.
+// expectReply sends a command through c, formats the reply with formatReply, and fails the test
+// unless the result equals want.
 func (u *rueidisClient) expectReply(c rueidis.Client, line, want string) {
 	u.t.Helper()
 	m, err := c.Do(u.ctx, u.command(c, line)).ToMessage()
@@ -137,7 +137,8 @@ func formatReply(m rueidis.RedisMessage) string {
 // the test ends.
 func (u *rueidisClient) listen(c rueidis.Client, subscribe rueidis.Completed) <-chan rueidis.PubSubMessage {
 	u.t.Helper()
-	messages := make(chan rueidis.PubSubMessage, 10_000) // more than any check receives
+	// The capacity is more than any check receives.
+	messages := make(chan rueidis.PubSubMessage, 10_000)
 	confirmed := make(chan struct{}, 1000)
 	ctx, cancel := context.WithCancel(rueidis.WithOnSubscriptionHook(u.ctx, func(rueidis.PubSubSubscription) { confirmed <- struct{}{} }))
 	ended := make(chan error, 1)

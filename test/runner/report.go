@@ -26,8 +26,8 @@ type report struct {
 	output  map[test][]string // output of the tests that are still running
 	passed  int
 	failed  []test
-	leftOut map[string][]test // by reason
-	skipped map[string][]test // by reason
+	leftOut map[string][]test // the tests that were left out of this run, by reason
+	skipped map[string][]test // the skipped tests, by reason
 }
 
 func newReport(w io.Writer) *report {

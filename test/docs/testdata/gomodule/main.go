@@ -1,5 +1,5 @@
-// Command gomodule subscribes to a key and pushes a message to it, as a program of its own that uses the Go package.
-// Its arguments are a public and an admin address of a node.
+// Command gomodule is a standalone program that uses the package gopush/client. It subscribes to a
+// key and pushes a message to that key. Its arguments are a public and an admin address of a node.
 package main
 
 import (
@@ -28,7 +28,8 @@ func main() {
 		log.Fatal(err)
 	}
 
-	subscription := client.Config{Addr: os.Args[1], Key: "alice", After: "0"} // 0: begin with the stored messages
+	// The ID "0" makes the subscription begin with the stored messages.
+	subscription := client.Config{Addr: os.Args[1], Key: "alice", After: "0"}
 	err = client.Subscribe(ctx, subscription, func(m client.Message) error {
 		fmt.Println(m.ID == receipt.ID, string(m.Payload))
 		return errDone
