@@ -56,7 +56,9 @@ func TestStreamReportsSecondGap(t *testing.T) {
 		t.Fatalf("deleting the messages: %d %s", a.Status, a.Body)
 	}
 	for received := 0; received < 60 && !s.Next().Gap; received++ {
-		continue // Keep reading until the gap notice. If it never arrives, Next fails the test.
+		// Read until the gap notice or the end of the backlog. If the stream falls silent before
+		// that, Next fails the test.
+		continue
 	}
 }
 

@@ -141,7 +141,8 @@ func TestClusterTLS(t *testing.T) {
 		m.Start()
 	}
 	good := c.Members[:2]
-	// The node with the foreign certificate owns no keys, although the other nodes can reach it.
+	// The third node trusts a different authority, so it cannot link to the other nodes. It owns no
+	// keys, although they can reach it.
 	c.AwaitRing(good...)
 	keyOfFirst := c.KeyOf(good[0])
 	p := good[0].Subscribe(keyOfFirst, "", "1")

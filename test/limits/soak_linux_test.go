@@ -124,9 +124,9 @@ const maxCacheBytes = 1<<20 + 16<<20
 const maxGarbageBytes = 4 << 20
 
 // expectFootprint waits until the node's resource use is close to the given earlier measurement.
-// The counts of goroutines, sockets, keys and connections may grow only through the test's own
-// requests, and the memory mainly through the store's caches. After many connections, even a leak
-// of a few bytes per connection shows in the heap.
+// The counts of goroutines, sockets and connections may grow only through the test's own requests,
+// and the memory mainly through the store's caches. After many connections, even a leak of a few
+// bytes per connection shows in the heap.
 func expectFootprint(n *testkit.Node, before footprint) {
 	n.T.Helper()
 	most := footprint{
