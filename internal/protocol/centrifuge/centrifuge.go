@@ -37,15 +37,16 @@ type Keys interface {
 	Position() int64 // Position returns an ID that is lower than the IDs of all future messages.
 }
 
-// Backlog returns all stored messages of key after an ID, and the key's last ID, with one small
-// read of the store. If the messages are too many or too large for that, isShort is false.
+// Backlog returns all stored messages of key whose IDs are higher than the given ID, and the key's
+// last ID, with one small read of the store. If the messages are too many or too large for one
+// small read, isShort is false.
 type Backlog func(ctx context.Context, key string, after int64) (messages []message.Message, last int64, isShort bool, err error)
 
 // Config holds the settings and the parts of the node that the protocol needs.
 type Config struct {
 	Keys    Keys
 	Backlog Backlog              // nil unless the store is reached over a network
-	JWT     *auth.JWT            // connection tokens are only read while it is enabled
+	JWT     *auth.JWT            // verifies connection tokens; they are ignored while JWTs are disabled
 	Rules   func() auth.Rules    // returns the current access rules
 	Expire  func() time.Duration // returns how long published messages are stored
 	Ping    time.Duration        // time between pings; 0 means 25 s
@@ -81,9 +82,11 @@ const (
 	pingInterval       = 25 * time.Second
 	refreshGracePeriod = 25 * time.Second // extra time to refresh a token that has expired
 	maxUnreadTime      = 5 * time.Minute  // how long a client may leave its output unread
-	epoch              = "g"              // the epoch of every position
-	subprotocol        = "centrifuge-protobuf"
-	serverVersion      = "gopush"
+	// epoch is sent with every position. In the Centrifuge protocol, offsets are comparable only
+	// within one epoch. Message IDs never restart, so the epoch never changes.
+	epoch         = "g"
+	subprotocol   = "centrifuge-protobuf"
+	serverVersion = "gopush"
 )
 
 // client is the state of a connection. It is kept small because most connections are idle.
@@ -100,10 +103,11 @@ type client struct {
 	pending  *pendingBatch  // subscriptions in progress, or nil
 	stream   *httpStream    // state of the HTTP transport; nil for a WebSocket
 
-	// These positions are tracked only for a client with exactly one subscription, and are 0
-	// otherwise. A client answers a ping after it has read all earlier messages.
-	pingPosition int64 // the position when the last ping was sent
-	confirmed    int64 // the position when the last answered ping was sent
+	// The following positions are message IDs. They are tracked only for a client with exactly one
+	// subscription, and are 0 otherwise. A client answers a ping only after it has read all earlier
+	// messages, so its answer confirms that it has received them.
+	pingPosition int64 // the client's position when the last ping was sent
+	confirmed    int64 // the client's position at the last ping that it answered
 }
 
 // idString returns the client ID in the form that is sent to the client.
@@ -195,7 +199,7 @@ func (p *Protocol) execute(s gateway.Session, c *client, cmd *command, do *gatew
 		return p.refreshSubscription(s, c, cmd, do), true
 	case cmd.RPC != nil, cmd.Presence != nil, cmd.PresenceStats != nil:
 		return &reply{Error: errNotAvailable}, true
-	case cmd.Send == nil: // the answer to a ping
+	case cmd.Send == nil: // An empty command is the client's answer to a ping.
 		s.ShortenDelays(delayAfterPong)
 		if c.pinged {
 			c.pinged, c.confirmed = false, c.pingPosition
@@ -250,7 +254,7 @@ func (*Protocol) Closing(s gateway.Session, reason gateway.Reason) (code int, te
 	case gateway.HeartbeatTimeout:
 		return 3012, "no pong"
 	case gateway.BadCommand:
-		if c.id == 0 { // After a reconnect, centrifuge-go may send another command first.
+		if c.id == 0 { // After a reconnect, centrifuge-go may send another command before connect.
 			return 3011, "connect has to come first"
 		}
 		return 3501, "bad request"

@@ -25,8 +25,9 @@ type command struct {
 }
 
 type connectRequest struct {
-	Token string                       `json:"token"`
-	Subs  map[string]*subscribeRequest `json:"subs"` // positions in server-side subscriptions
+	Token string `json:"token"`
+	// Subs holds, by key, the client's positions in the subscriptions that the server made for it.
+	Subs map[string]*subscribeRequest `json:"subs"`
 }
 
 type subscribeRequest struct {
@@ -109,8 +110,8 @@ type reply struct {
 
 type empty struct{}
 
-// commandError is the error of a command. Clients retry after a temporary error. After code 109,
-// they retry with a new token.
+// commandError is the error of a command. Clients retry after a temporary error. After code 109
+// (token expired), they retry with a new token.
 type commandError struct {
 	Code      uint32 `json:"code"`
 	Message   string `json:"message"`

@@ -47,7 +47,8 @@ func (p *Protocol) connect(s gateway.Session, c *client, cmd *command, do *gatew
 	return p.syncServerSubscriptions(s, c, cmd.Connect.Token, v, cmd.Connect.Subs, &reply{ID: cmd.ID, Connect: r}, do), true
 }
 
-// refresh replaces the connection token. The client keeps only what the new token grants.
+// refresh replaces the connection token. The client keeps only those server-side subscriptions that
+// the new token names.
 func (p *Protocol) refresh(s gateway.Session, c *client, cmd *command, do *gateway.Step) (answer *reply, ok bool) {
 	token := cmd.Refresh.Token
 	if token == "" {
@@ -76,7 +77,9 @@ func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gatewa
 	switch {
 	case v != nil && v.err != nil:
 		return v, true
-	case v != nil && p.cfg.JWT.Trusts(v.Signer): // Otherwise the keys changed during the check.
+	// If the signer is no longer trusted, the JWT keys changed during the check. This case then
+	// does not apply, and the token is checked again below.
+	case v != nil && p.cfg.JWT.Trusts(v.Signer):
 		v.err = checkChannels(v.Channels, s.Limits())
 		return v, true
 	case token == "" || !p.cfg.JWT.Enabled():
@@ -90,7 +93,8 @@ func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gatewa
 	return nil, false
 }
 
-// checkChannels applies the limits of subscriptions to the channels of a connection token.
+// checkChannels returns an error if a connection token names more channels than a connection may
+// subscribe to, or a channel that is not a valid key.
 func checkChannels(channels []string, limits *gateway.Limits) error {
 	if maxBytes := limits.MaxSubscriptions; maxBytes > 0 && len(channels) > maxBytes {
 		return fmt.Errorf("%w: it names %d channels, and max_subscriptions_per_connection is %d", auth.ErrMalformed, len(channels), maxBytes)
@@ -103,8 +107,8 @@ func checkChannels(channels []string, limits *gateway.Limits) error {
 	return nil
 }
 
-// refuseToken answers a client whose connection token was not accepted, and records the cause.
-// After error 109, the client fetches a new token.
+// refuseToken answers a client whose connection token was not accepted, and records the cause. If
+// the answer is error 109 (token expired), the client fetches a new token.
 func refuseToken(s gateway.Session, v *verifiedToken, token string, do *gateway.Step) *reply {
 	f, reason := tokenError(v.err), gateway.TokenRefused
 	if f.Temporary {
@@ -118,10 +122,12 @@ func refuseToken(s gateway.Session, v *verifiedToken, token string, do *gateway.
 	return &reply{Error: f}
 }
 
-// syncServerSubscriptions makes the server-side subscriptions of c those that its connection token
-// names. The client has a token for these keys, so the rules do not apply. New subscriptions start
-// at the positions that the client has sent. syncServerSubscriptions returns answer, or nil if the
-// answer has to wait for new subscriptions.
+// syncServerSubscriptions subscribes c to the keys that its connection token names, and ends its
+// other server-side subscriptions. The token grants access to these keys, so the access rules are
+// not checked. New subscriptions start at the positions that the client has sent.
+//
+// The parameter answer is the reply to the connect or refresh command. It is returned if it can be
+// sent now. The result is nil if the reply has to wait for new subscriptions.
 func (p *Protocol) syncServerSubscriptions(s gateway.Session, c *client, token string, v *verifiedToken, positions map[string]*subscribeRequest, answer *reply, do *gateway.Step) *reply {
 	for _, key := range s.Names(gateway.Live) {
 		if _, isNamed := slices.BinarySearch(v.Channels, key); !isNamed && s.Ref(key) == byServer {
@@ -168,9 +174,9 @@ func unixSeconds(t time.Time) uint32 {
 	return uint32(max(t.Unix(), 1))
 }
 
-// refreshTTL returns the number of seconds after which a client should send a new token. That time
-// ends before the old token expires, because clients wait for the full time before they start to
-// fetch a token.
+// refreshTTL returns the number of seconds after which a client should send a new token. The result
+// is shorter than the remaining lifetime of the current token, because clients start to fetch a new
+// token only when all these seconds have passed.
 func refreshTTL(expires time.Time) (doesExpire bool, seconds uint32) {
 	if expires.IsZero() {
 		return false, 0

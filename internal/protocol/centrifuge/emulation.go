@@ -15,7 +15,8 @@ import (
 	"gopush/internal/gateway"
 )
 
-// emulation is an HTTP request that carries further commands for a connection over HTTP.
+// emulation is an HTTP request with commands for an existing connection. Clients without WebSocket
+// use it, because their connection is an HTTP response and cannot carry data to the server.
 type emulation struct {
 	Session string `json:"session"`
 	Node    string `json:"node"`
@@ -107,7 +108,7 @@ func Feed(ctx context.Context, g *gateway.Gateway, session, commands []byte) boo
 	return g.Feed(ctx, binary.BigEndian.Uint64(session), isClient, commands)
 }
 
-// fittingLength returns the length of the longest run of leading commands that fits into most
+// fittingLength returns the total size of the leading commands that together fit into maxBytes
 // bytes. It returns 0 if the first command alone is too large.
 func (f format) fittingLength(commands []byte, maxBytes int) (n int) {
 	if len(commands) <= maxBytes {
@@ -123,8 +124,8 @@ func (f format) fittingLength(commands []byte, maxBytes int) (n int) {
 	return n
 }
 
-// commands returns Data, with a final newline if it is JSON. The newline separates it from later
-// commands that arrive before the connection has read these.
+// commands returns Data, with a final newline if Data is JSON. Without the newline, the last
+// command could be joined with the first command of the next request in the connection's input.
 func (e *emulation) commands() []byte {
 	data := []byte(e.Data)
 	if !e.format.isProtobuf() && !bytes.HasSuffix(data, []byte("\n")) {

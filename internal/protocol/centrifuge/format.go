@@ -64,8 +64,8 @@ func (f format) appendReply(dst []byte, r *reply) []byte {
 	return f.appendTerminator(dst)
 }
 
-// appendJSON appends r, or an empty object for nil. Payloads keep the bytes that they have in a
-// push, so HTML is not escaped.
+// appendJSON appends r as JSON, or an empty object if r is nil. It does not escape HTML characters,
+// so that a payload has the same bytes in a reply as in a push.
 func appendJSON(dst []byte, r *reply) []byte {
 	if r == nil {
 		return append(dst, "{}"...)
@@ -73,7 +73,7 @@ func appendJSON(dst []byte, r *reply) []byte {
 	text := bytes.NewBuffer(dst)
 	e := json.NewEncoder(text)
 	e.SetEscapeHTML(false)
-	_ = e.Encode(r) // A reply contains only valid JSON.
+	_ = e.Encode(r) // Encoding cannot fail, because a reply contains only valid JSON.
 	return bytes.TrimSuffix(text.Bytes(), []byte("\n"))
 }
 

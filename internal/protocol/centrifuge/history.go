@@ -11,8 +11,9 @@ import (
 	"gopush/internal/message"
 )
 
-// errLongHistory answers a request for more messages than one answer may have. The protocol cannot
-// say that an answer is incomplete.
+// errLongHistory is the error for a history request whose messages do not fit into one answer.
+// Sending only some of them would mislead the client, because the protocol cannot mark an answer as
+// incomplete.
 var errLongHistory = &commandError{Code: errLimit.Code, Message: "limit exceeded: the answer would be larger than max_pending_bytes; ask for fewer messages"}
 
 var errHistoryNotShort = errors.New("the history needs more than one small read")
@@ -54,7 +55,8 @@ func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gatew
 	return nil
 }
 
-// answerHistory returns the answer to the command id for the results of readHistory.
+// answerHistory builds the reply to the history command with the given ID. The last three
+// parameters are the values that readHistory or readShortHistory returned.
 func (p *Protocol) answerHistory(id uint32, r *historyRequest, result *historyResult, fits bool, err error) *reply {
 	switch {
 	case err != nil:
@@ -71,7 +73,8 @@ func (p *Protocol) answerHistory(id uint32, r *historyRequest, result *historyRe
 func (p *Protocol) readShortHistory(ctx context.Context, r *historyRequest, f format, maxBytes int) (result *historyResult, fits bool, err error) {
 	from, _, limit := r.bounds(math.MaxInt64 - 1)
 	if limit == 0 {
-		from = math.MaxInt64 // The client asks only for the position.
+		// With limit 0, the client wants only the key's last ID and no messages.
+		from = math.MaxInt64
 	}
 	messages, last, isShort, err := p.cfg.Backlog(ctx, r.Channel, max(from, 1)-1)
 	if err != nil || !isShort {
@@ -91,8 +94,9 @@ func newHistoryResult(last int64) *historyResult {
 	return &historyResult{Publications: []publication{}, Epoch: epoch, Offset: last}
 }
 
-// add appends messages to h, which may grow by maxBytes. It returns the bytes that are left, and
-// reports whether all messages fit. The first message of h always fits.
+// add appends messages to h, using at most maxBytes bytes. It returns how many of these bytes
+// remain, and reports whether all messages fit. The first message of h is added even if it exceeds
+// the limit.
 func (h *historyResult) add(f format, messages []message.Message, maxBytes int) (left int, fits bool) {
 	for i := range messages {
 		pub := f.publication(&messages[i])
@@ -131,8 +135,8 @@ func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f format,
 	return result, true, nil
 }
 
-// bounds returns the lowest and highest ID and the number of messages that r asks for. The key's
-// newest message has the ID last.
+// bounds returns the lowest ID, the highest ID and the maximum number of messages that r asks for.
+// The parameter last is the ID of the key's newest message.
 func (r *historyRequest) bounds(last int64) (from, to int64, limit int) {
 	from, to, limit = 0, last, int(r.Limit)
 	if limit < 0 {

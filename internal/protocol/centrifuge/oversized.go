@@ -10,8 +10,9 @@ import (
 
 var _ gateway.Batching = (*Protocol)(nil)
 
-// IsOneRequest implements gateway.Batching. A few small commands may come before the large one,
-// because SDKs send everything that is ready in one message.
+// IsOneRequest implements gateway.Batching. Given the start of an oversized WebSocket message, it
+// reports whether a single command is the cause of that size. Complete commands may take up to a
+// sixteenth of the start, because SDKs send all commands that are ready in one message.
 func (*Protocol) IsOneRequest(s gateway.Session, start []byte) bool {
 	return s.State().(*client).format.completeLength(start) <= len(start)/16
 }

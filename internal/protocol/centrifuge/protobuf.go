@@ -130,7 +130,8 @@ func (r *connectRequest) parse(b []byte) error {
 		switch field {
 		case 1:
 			r.Token = string(data)
-		case 3: // an entry of the map: 1 is the key, 2 the value
+		// This is one entry of the map Subs. Its field 1 is the key, and field 2 is the value.
+		case 3:
 			name, sub := "", &subscribeRequest{}
 			err := forEachField(data, func(field int, _ uint64, data []byte) error {
 				switch field {

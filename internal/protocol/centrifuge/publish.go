@@ -29,8 +29,9 @@ func (p *Protocol) publish(s gateway.Session, c *client, cmd *command, do *gatew
 	return nil
 }
 
-// checkPublish returns why c may not publish r, or charges r to the quota of c and returns nil.
-// The quota comes last, so that a publish that can never succeed does not get a temporary error.
+// checkPublish returns an error if c may not publish r. Otherwise it charges r to the quota of c
+// and returns nil. The quota is checked last, because its error is temporary and would make the
+// client retry a publish that can never succeed.
 func (p *Protocol) checkPublish(s gateway.Session, c *client, r *publishRequest, stored bool) *commandError {
 	limits := s.Limits()
 	switch {

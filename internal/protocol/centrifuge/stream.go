@@ -22,8 +22,8 @@ type httpStream struct {
 	secret [16]byte // authenticates the client's emulation requests
 }
 
-// maxCommandBytes is the maximum number of bytes of commands that are passed to a connection at
-// once.
+// maxCommandBytes is the maximum total size of the commands that are passed to a connection over
+// HTTP at once.
 const maxCommandBytes = 64 << 10
 
 // session returns the string that identifies s in emulation requests.

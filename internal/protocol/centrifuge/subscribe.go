@@ -17,8 +17,10 @@ type pendingSubscription struct {
 	id         uint32 // the command's ID; 0 for a server-side subscription
 	isRefresh  bool   // the request only replaces the token of an existing subscription
 	recovers   bool
-	knownEpoch bool // the client's position has this server's epoch
-	wantsState bool // the client reloads its state elsewhere if messages are lost
+	knownEpoch bool // the position that the client sent has this server's epoch
+	// wantsState means that the client wants an error if messages were lost, so that it can reload
+	// its state from the application's backend.
+	wantsState bool
 	offset     int64
 	expires    time.Time       // when the token expires
 	data       json.RawMessage // data for the answer, from the connection token's subs claim
@@ -26,18 +28,18 @@ type pendingSubscription struct {
 
 // pendingBatch is a batch of subscriptions that are checked together.
 type pendingBatch struct {
-	subscriptions []pendingSubscription // in the order of the joins
+	subscriptions []pendingSubscription // in the same order as gateway.Step.Join
 	answer        *reply                // the connect or refresh answer that waits for this batch, or nil
 }
 
 // The values of gateway.Join.Ref say who made a subscription.
 const (
-	byClient = iota // with the command subscribe, which the rules have to allow
-	byServer        // because the connection token names the key
+	byClient = iota // the client sent a subscribe command; the access rules apply
+	byServer        // the server subscribed the client, because its connection token names the key
 )
 
-// hasState is the bit in subscribeRequest.Flag that a client sets if it can fetch the state of a
-// channel by itself.
+// hasState is a bit in subscribeRequest.Flag. A client sets it if, after losing messages, it can
+// reload the state of the channel from the application's backend.
 const hasState = 1 << 1
 
 // subscribe handles the subscribe command cmd, which occupies the first n bytes of in, and the
@@ -138,8 +140,8 @@ func (c *client) isAllowed(s gateway.Session, allowed auth.ClientClass, key stri
 	return allowed.Includes(c.user, s.HasToken(key))
 }
 
-// isOurEpoch reports whether a position with this epoch is the ID of a message. Positions from
-// another server have another epoch.
+// isOurEpoch reports whether a client's position with the epoch e came from gopush, so that its
+// offset is a message ID. Positions from other servers, such as Centrifugo, have other epochs.
 func isOurEpoch(e string) bool { return e == "" || e == epoch }
 
 // addJoin asks the gateway to subscribe c, and remembers the request for the answer.
@@ -174,7 +176,8 @@ func joinError(j *gateway.Join) *commandError {
 	case gateway.Busy:
 		return errBusy
 	case gateway.WrongNode:
-		return errNotAvailable // Relaying is off, and these clients cannot be redirected.
+		// Another node owns the key, relaying is off, and Centrifuge clients cannot be redirected.
+		return errNotAvailable
 	}
 	return errInternal
 }
@@ -190,8 +193,8 @@ func tokenError(err error) *commandError {
 	return errInternal
 }
 
-// refreshSubscription handles a new token for a subscription. Some SDKs omit the channel, which is
-// then taken from the token.
+// refreshSubscription handles a new token for a subscription. Some SDKs omit the channel from the
+// command. In that case, the channel is taken from the token.
 func (p *Protocol) refreshSubscription(s gateway.Session, c *client, cmd *command, do *gateway.Step) *reply {
 	r := cmd.SubRefresh
 	claims, isJWT := p.peekClaims(r.Token)
@@ -221,7 +224,7 @@ func subRefreshReply(j *gateway.Join, a *pendingSubscription) *reply {
 }
 
 // Ended tells the client to subscribe again. If the old token is no longer valid or the client was
-// kicked, the code makes the client fetch a new token first.
+// kicked, Ended uses the unsubscribe code 2501, which makes the client fetch a new token first.
 func (*Protocol) Ended(s gateway.Session, dst []byte, key string, reason gateway.Reason) (notice []byte, keepOpen bool) {
 	end := &endReason{2500, "insufficient state"}
 	if reason == gateway.TokenRefused || reason == gateway.KeyUnknown || reason == gateway.Kicked {

@@ -7,10 +7,12 @@ import (
 	"gopush/internal/message"
 )
 
-// The .NET SDK handles the answer to a subscription on another thread than pushes, and then sets
-// its position to that of the answer. A push that overtakes the answer is delivered out of order,
-// and again after the next reconnect. So when messages are waiting behind an answer, the answer is
-// followed by a ping, and the messages are held back until shortly after the pong.
+// These delays work around a race in the .NET SDK. It handles the answer to a subscription on a
+// different thread than pushes, and then sets its position to the offset in the answer. If it
+// handles a push before that answer, the application gets the message out of order, and gets it
+// again after the next reconnect. So when missed messages must follow an answer, the server first
+// sends a ping. It holds the messages back until delayAfterPong after the client's pong, and for at
+// most delayWithoutPong.
 const (
 	delayAfterPong   = 100 * time.Millisecond
 	delayWithoutPong = 2 * time.Second
@@ -50,7 +52,8 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 	return dst, true
 }
 
-// delay returns the longest time for which messages are held back behind an answer.
+// delay returns the longest time for which messages are held back after the answer to a
+// subscription.
 func (f format) delay() time.Duration {
 	if f.isFrame() {
 		return delayWithoutPong
@@ -58,8 +61,9 @@ func (f format) delay() time.Duration {
 	return delayAfterPong // Over HTTP, clients do not answer pings.
 }
 
-// mustReconnect reports whether j failed in a way that only a new connection can repair. Clients
-// repeat their own subscriptions after a temporary error, but not those that the server made.
+// mustReconnect reports whether the subscription j failed in a way that requires a new connection.
+// After a temporary error, clients retry the subscriptions that they requested themselves. They
+// retry server-side subscriptions only by reconnecting.
 func mustReconnect(j *gateway.Join, a *pendingSubscription) bool {
 	switch j.Why {
 	case gateway.Draining, gateway.Shutdown:
@@ -78,7 +82,8 @@ func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *
 		return subRefreshReply(j, a)
 	case j.Why != 0:
 		return &reply{ID: a.id, Error: joinError(j)}
-	case j.Ref == byClient && !p.maySubscribe(s, c, j.Key): // The rules changed during the checks.
+	// The access rules changed while the gateway was setting up the subscription.
+	case j.Ref == byClient && !p.maySubscribe(s, c, j.Key):
 		s.Unsubscribe(j.Key, gateway.Live)
 		return &reply{ID: a.id, Error: errDenied}
 	case j.Ref == byClient && a.recovers && a.wantsState && (j.HasGap || !a.knownEpoch):
@@ -90,8 +95,9 @@ func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *
 		WasRecovering: a.recovers, Recovered: a.recovers && a.knownEpoch && !j.HasGap,
 		Publications: c.format.publications(j.Missed),
 	}
-	// A client that has recovered keeps its own position: if the connection breaks before the
-	// missed messages have arrived, it asks for them again.
+	// If the client has recovered, or missed messages are still to be sent, the answer keeps the
+	// position from which the subscription starts. A higher position would make the client skip the
+	// missed messages if the connection broke before they arrived.
 	if isWaiting := len(j.Missed) > 0 || j.More; !isWaiting && (!r.Recovered || r.Offset == 0) {
 		r.Offset = max(r.Offset, p.earliestPosition())
 	}
@@ -99,19 +105,23 @@ func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *
 	return &reply{ID: a.id, Subscribe: r}
 }
 
-// positionMargin is more than the clocks of two working nodes differ.
+// positionMargin is a time span that exceeds the difference between the clocks of any two working
+// nodes.
 const positionMargin = 24 * time.Hour
 
-// earliestPosition returns the lowest position that a new subscriber is given, even for an empty
-// key. A subscriber at position 0 would not be notified if the store lost the key entirely. The
-// position is not the current time, because the clock of the node that assigns the key's IDs may be
-// behind.
+// earliestPosition returns the lowest position that a new subscriber is given, even for a key
+// without messages. Position 0 would not do: if the store later lost the key entirely, a client
+// that resumed from 0 would not be told about the gap.
+//
+// The position lies in the past. IDs are derived from the clock of the key's owner, which may be
+// behind this node's clock. With the current time as its position, a client could skip new
+// messages.
 func (p *Protocol) earliestPosition() int64 {
 	return max(p.startPosition, p.cfg.Keys.Position()-int64(positionMargin/message.IDTick))
 }
 
-// Gap closes the connection, because only the answer to a subscription can report a gap. The
-// client reconnects, and gets that answer.
+// Gap closes the connection, because the protocol can report a gap only in the answer to a
+// subscription. The client reconnects, subscribes again, and learns of the gap from that answer.
 func (*Protocol) Gap(_ gateway.Session, dst []byte, _ gateway.Gap) (notice []byte, keepOpen bool) {
 	return dst, false
 }

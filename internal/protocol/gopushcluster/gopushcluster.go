@@ -28,7 +28,9 @@ type Protocol struct {
 const (
 	heartbeatGracePeriod = 5 * time.Second // allowed silence beyond the heartbeat interval
 	maxArgument          = 4096            // size limit in bytes for arguments of sub other than a JWT
-	resumedFlag          = 1 << 31         // flag in Session.Period: the client sent a message ID
+	// resumedFlag is set in Session.Period, which holds the heartbeat interval in seconds, if the
+	// client subscribed with a message ID.
+	resumedFlag = 1 << 31
 )
 
 // Match accepts every connection that no other protocol has claimed, so that invalid input gets an
@@ -68,7 +70,8 @@ func (p Protocol) readCommand(s gateway.Session, in []byte, do *gateway.Step) in
 	if err != nil || s.Kind() != gateway.Public || slices.ContainsFunc(args, isTooLong) {
 		reason := gateway.BadCommand
 		if len(in) > limits.MaxHeadBytes {
-			reason = gateway.TooLong // The input began like an HTTP request.
+			// An HTTP request with oversized headers also ends up in this protocol.
+			reason = gateway.TooLong
 		}
 		refuse(do, reason, "")
 		return len(in)
@@ -189,8 +192,8 @@ func (p Protocol) readMessage(s gateway.Session, in []byte, do *gateway.Step) {
 }
 
 // Gap sends a gap notice to a client that subscribed with a message ID. A gap between two messages
-// needs no notice, because the client detects it from prev. Other clients would not understand the
-// notice, so they are disconnected.
+// needs no notice, because the client detects it from the field prev of the second message. Clients
+// that subscribed without a message ID would not understand the notice, so they are disconnected.
 func (Protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, keepOpen bool) {
 	switch {
 	case s.Period()&resumedFlag == 0:

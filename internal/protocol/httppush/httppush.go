@@ -25,8 +25,8 @@ import (
 // request. A Pusher must not retain r or block.
 type Pusher = func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte)
 
-// Pushers returns the Pusher for a connection from the given caller. The address peer has the form
-// "IP:PORT".
+// Pushers returns the Pusher for a connection from the given caller. The parameter peer is the
+// caller's address, as "IP:PORT".
 type Pushers func(from trust.Caller, peer string) Pusher
 
 // Protocol serves plain HTTP pushes on admin listeners. It must not be copied.
@@ -43,12 +43,12 @@ type Protocol struct {
 	Idle time.Duration
 }
 
-// maxBodyBytes is the largest body that a loop serves, in bytes.
+// maxBodyBytes is the size of the largest request body that an event loop handles, in bytes.
 const maxBodyBytes = 32 << 10
 
 // maxHeaderBytes is the maximum size in bytes of the request line and headers that an event loop
-// handles. They are parsed again whenever a part of the request arrives, so longer ones are left to
-// net/http.
+// handles. The loop parses the headers again whenever more bytes of the request arrive, so requests
+// with longer headers are left to net/http.
 const maxHeaderBytes = 8 << 10
 
 // Match accepts a connection that begins with the complete headers of a request that the strict

@@ -10,8 +10,8 @@ import (
 	"gopush/internal/protocol/redis/command"
 )
 
-// VisitClients implements command.Clients. It visits one event loop after another, a few
-// connections per iteration of the loop.
+// VisitClients implements command.Clients. It visits the event loops one after another. Each loop
+// handles only a few connections per iteration, so that its other work is not delayed.
 func (p *Protocol) VisitClients(_ context.Context, visit func(*command.Client) (more bool)) {
 	p.gateway.Visit(p, func(s gateway.Session) bool {
 		client, ok := describeClient(s)

@@ -10,9 +10,9 @@ import (
 // maxSpareArgs is the largest capacity of the argument slice that is kept for the next command.
 const maxSpareArgs = 4096
 
-// parseRequest parses the request at the start of in, and returns its arguments and the number of
-// bytes to consume. The arguments are stored in sc and point into the input, so the caller must
-// clear them after use.
+// parseRequest parses the request at the start of the input, and returns its arguments and the
+// number of bytes to consume. The arguments are stored in sc and point into the input, so the
+// caller must clear them after use.
 //
 // There are no arguments if the request is incomplete, empty or invalid. For an invalid request,
 // parseRequest tells the gateway to close the connection.

@@ -8,8 +8,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// fillPipeline adds the complete commands at the start of in to pipeline, as far as it accepts
-// them.
+// fillPipeline adds the complete commands at the start of the input to pipeline, until the pipeline
+// refuses a command.
 func fillPipeline(pipeline *command.Pipeline, in []byte, limits resp.Limits, inline bool) {
 	var args [][]byte
 	for len(in) > 0 {
@@ -23,8 +23,9 @@ func fillPipeline(pipeline *command.Pipeline, in []byte, limits resp.Limits, inl
 	}
 }
 
-// runPipeline tells the gateway to run pipeline. The requests stay in the input until it has run,
-// because some of them may have to be repeated. Session.SkipFinished then consumes the others.
+// runPipeline tells the gateway to run pipeline. The requests stay in the input until the pipeline
+// has run, because some requests may have to be repeated with more memory. Afterwards,
+// Session.SkipFinished consumes the requests that have finished.
 func (p *Protocol) runPipeline(c *client, pipeline *command.Pipeline, do *gateway.Step) {
 	do.MaxReply, do.Busy = pipeline.MaxBytes(), p.busyReply
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {

@@ -69,7 +69,7 @@ type scratch struct {
 	push [1]message.Push
 }
 
-// scratchOf returns the buffers of the event loop that do belongs to.
+// scratchOf returns the buffers of the event loop that owns the given step.
 func scratchOf(do *gateway.Step) *scratch {
 	sc, _ := do.Scratch.(*scratch)
 	if sc == nil {
@@ -122,7 +122,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 }
 
 // newClient creates the state of a new connection. If a public listener cannot serve the client
-// now, begin rejects the client with a retry time and returns nil.
+// now, newClient rejects the client with a retry time and returns nil.
 func (p *Protocol) newClient(s gateway.Session, do *gateway.Step) *client {
 	if s.Kind() == gateway.Public {
 		if retry, reason := s.Refused(); reason != 0 {
@@ -141,7 +141,8 @@ func (p *Protocol) newClient(s gateway.Session, do *gateway.Step) *client {
 func (p *Protocol) resetDeadline(s gateway.Session, c *client) {
 	if !s.IsProven() {
 		if c.Anonymous() {
-			return // The client must also authenticate within first_packet_timeout.
+			// Keep the initial deadline: the client must authenticate within first_packet_timeout.
+			return
 		}
 		s.Prove()
 	}
@@ -164,7 +165,8 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	case s.IsPartial() || c == nil:
 		do.Close = gateway.CommandTimeout
 	case s.IsBusy():
-		if !s.IsProven() { // Its credential may be being checked.
+		// The client's credential may still be under verification, so allow more time.
+		if !s.IsProven() {
 			s.SetDue(s.Limits().FirstPacketTimeout)
 		}
 	case c.Anonymous():

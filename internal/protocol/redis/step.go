@@ -95,7 +95,8 @@ func (c *client) updateEncoding(s gateway.Session) {
 	}
 }
 
-// encoding returns the encoding for messages of a subscription of the given kinds.
+// encoding returns the encoding for the messages of a subscription. The parameter ways is the set
+// of commands with which the client subscribed: SUBSCRIBE, SSUBSCRIBE or PSUBSCRIBE.
 func (c *client) encoding(ways gateway.Way) gateway.Encoding {
 	switch ways {
 	case gateway.Pattern:
@@ -103,7 +104,8 @@ func (c *client) encoding(ways gateway.Way) gateway.Encoding {
 	case gateway.Shard:
 		return c.MessageFormat(command.Shard)
 	}
-	return c.MessageFormat(command.Channel) // also for a key with two kinds of subscription
+	// A key that was subscribed with both SUBSCRIBE and SSUBSCRIBE also uses this format.
+	return c.MessageFormat(command.Channel)
 }
 
 // toGatewayKind converts a kind of subscription to the gateway's type for it.
@@ -157,7 +159,8 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 	for i := range joins {
 		j := &joins[i]
 		switch {
-		case j.Why == 0: // As in Redis, this is confirmed even if replies are switched off.
+		// As in Redis, a successful subscription is confirmed even after CLIENT REPLY OFF.
+		case j.Why == 0:
 			if !j.Again {
 				*c.subscriptionCounter(toCommandKind(j.Way))++
 			}

@@ -9,17 +9,18 @@ import (
 	"gopush/internal/message"
 )
 
-// eventFormat encodes Server-Sent Events for a single key. The ID of an event is the position in
-// that key. A browser sends it back as Last-Event-ID when it reconnects.
+// eventFormat encodes Server-Sent Events for a single key. The ID of an event is the client's
+// position in that key, which is a message ID. A browser sends this ID back as Last-Event-ID when
+// it reconnects.
 type eventFormat struct{}
 
 // A browser that loses its connection reconnects after a random delay between reconnectAfter and
 // twice that time.
 const reconnectAfter = 500 * time.Millisecond
 
-// appendStart tells a client its position before the first message, and when to reconnect. The
-// event has data because Firefox, WebKit and most libraries ignore the ID of an event without data.
-// It has a name so that it does not reach the onmessage handler of a page.
+// appendStart appends the first event, which tells a client its position and its reconnect delay.
+// The event has data because Firefox, WebKit and most libraries ignore the ID of an event without
+// data. The event has a name so that it does not reach the onmessage handler of a page.
 func (eventFormat) appendStart(dst []byte, positions []int64) []byte {
 	dst = appendRetry(dst, reconnectAfter+rand.N(reconnectAfter))
 	dst = append(appendID(dst, positions), "event: position\ndata: {\"position\":\""...)
@@ -48,8 +49,8 @@ func (eventFormat) appendGapNotice(dst []byte, key string, first int64, newPosit
 	return append(dst, '\n')
 }
 
-// appendEndNotice appends an end event. Browsers reconnect automatically; if retry is positive, end
-// tells them to wait that long first.
+// appendEndNotice appends an event named "end". Browsers reconnect automatically. If retry is
+// positive, the event tells them to wait that long first.
 func (eventFormat) appendEndNotice(dst []byte, key, reason string, retry time.Duration) []byte {
 	if retry > 0 {
 		dst = appendRetry(dst, retry)

@@ -86,7 +86,8 @@ func sendEnd(w http.ResponseWriter, joins []gateway.Join, refusal *gateway.Refus
 	h.Set("Connection", "close")
 	h.Set("Content-Type", "text/event-stream")
 	at := requestedPositions(joins)
-	// The event includes the position, because the browser would otherwise forget it.
+	// The event includes the requested positions as its ID, because the browser would otherwise
+	// forget them.
 	w.Write(eventFormat{}.appendEndNotice(appendID(nil, at), "", refusal.Code, max(refusal.RetryAfter, time.Second)))
 }
 

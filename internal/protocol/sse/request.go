@@ -30,7 +30,8 @@ func badParameter(format string, args ...any) error {
 	return &requestError{"bad_parameter", fmt.Sprintf(format, args...)}
 }
 
-// parse returns the subscriptions that r requests. A key without a position starts at the ID now.
+// parse returns the subscriptions that r requests. The parameter now is the message ID for the
+// current time. It is the start position of each key for which r gives no position.
 func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -117,13 +118,14 @@ func resumePositions(r *http.Request, q url.Values) []string {
 	return q["after"]
 }
 
-// lastEventParameters returns the parameters in which polyfills of EventSource send the ID of the
-// last event. They avoid the header Last-Event-ID because it needs a CORS preflight request.
+// lastEventParameters returns the query parameters in which polyfills of EventSource send the ID of
+// the last event. Polyfills avoid the header Last-Event-ID because it needs a CORS preflight
+// request.
 func lastEventParameters() []string { return []string{"lastEventId", "evs_last_event_id"} }
 
-// isPolyfillParameter reports whether a polyfill of EventSource adds the parameter to the URL by
-// itself. The parameter r defeats caches, and evs_preamble asks for padding that only old browsers
-// need.
+// isPolyfillParameter reports whether name is a query parameter that a polyfill of EventSource adds
+// to the URL by itself. The parameter "r" prevents caching, and "evs_preamble" asks for padding
+// that only old browsers need.
 func isPolyfillParameter(name string) bool {
 	return slices.Contains(lastEventParameters(), name) || name == "r" || name == "evs_preamble"
 }

@@ -2,7 +2,7 @@
 // either Server-Sent Events, which browsers read with EventSource, or one JSON object per line for
 // other clients. docs/reference/http.md, "Subscribe", describes both.
 //
-//	GET /v1/sub/KEY ─> parse ─> gateway.Listener.Subscribe ─> events or lines encodes messages
+//	GET /v1/sub/KEY ─> parse ─> gateway.Listener.Subscribe ─> eventFormat or lineFormat
 package sse
 
 import (

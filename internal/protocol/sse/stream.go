@@ -16,8 +16,9 @@ type format interface {
 	// appendGapNotice appends a gap notice. If newPositions is not nil, it holds the client's new
 	// positions.
 	appendGapNotice(dst []byte, key string, first int64, newPositions []int64) []byte
-	// appendEndNotice appends a notice that the subscription to key ends, or that the response ends if
-	// key is empty. The client should wait for retry before its next request; 0 means unknown.
+	// appendEndNotice appends a notice that the subscription to key ends, or that the response ends
+	// if key is empty. The parameter retry is how long the client should wait before its next
+	// request; 0 means unknown.
 	appendEndNotice(dst []byte, key, reason string, retry time.Duration) []byte
 	// ping returns filler that keeps proxies from closing an idle connection.
 	ping() []byte
@@ -28,13 +29,17 @@ type protocol struct{ format }
 
 // stream is the state of a connection with a streaming response.
 type stream struct {
-	headers   []byte      // the response headers; nil once they are sent
-	positions []int64     // one per requested key, in order, even if its subscription ended
+	headers []byte // the response headers; nil once they are sent
+	// positions holds the client's position, a message ID, for each key in the order of the
+	// request. A key keeps its element after its subscription has ended.
+	positions []int64
 	isAllowed func() bool // reports whether an admin may still listen; nil for public clients
 
-	// unreported holds, by key, the subscriptions whose position the gateway has replaced, for
-	// example after a restore. The client keeps its old position until it has the gap notice.
-	// Otherwise it would never get the notice if the connection broke in between.
+	// unreported holds, by key, the position that the client asked for, if the subscription began
+	// with a gap that has not been reported yet. The gateway may have replaced that position, for
+	// example after a restore. Events carry the old position until the gap notice is sent.
+	// Otherwise a client that reconnected before the notice would resume from the new position and
+	// never learn of the gap.
 	unreported map[string]position
 }
 
@@ -84,8 +89,8 @@ const (
 	// maxUnreadTime is how long output may stay unread before the client is disconnected. Until then,
 	// a slow client may still be reading from the kernel's buffers.
 	maxUnreadTime = 5 * time.Minute
-	// retryAfter is the default retry time for a refused subscription. A browser retries because
-	// the response has a success status.
+	// retryAfter is the default retry time for a refused subscription. The refusal is sent with the
+	// status 200, because browsers do not retry after an error status.
 	retryAfter = 5 * time.Second
 )
 

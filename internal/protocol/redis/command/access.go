@@ -14,8 +14,8 @@ const (
 	textNoChannel = "NOPERM this user has no permissions to access one of the channels used as arguments"
 )
 
-// checkAccess reports whether the session may run the command now. If not, allowed has either
-// written an error reply or scheduled a token check that must run first.
+// checkAccess reports whether the session may run the command now. If it returns false, it has
+// either written an error reply or scheduled a token check that must run first.
 func (c *call) checkAccess() bool {
 	rights := c.command.rights
 	switch {
@@ -66,7 +66,8 @@ func (s *Server) recheckAPIKey(c *Session) bool {
 		return true
 	}
 	key := s.findAPIKey(presented.hash)
-	// Losing a right also ends the session's subscriptions.
+	// An API key that has lost a right is treated as revoked, so that the session's subscriptions
+	// end too.
 	if s.cfg.APIKeyHash == nil || !s.cfg.APIKeyHash(presented.name, presented.hash) || lostRight(presented.key, key) {
 		c.set(apiKey, false)
 		c.set(revoked, true)

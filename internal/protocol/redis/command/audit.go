@@ -9,7 +9,8 @@ import (
 	"gopush/internal/trust"
 )
 
-// destructiveCommands lists the destructive commands, which are logged.
+// destructiveCommands lists the commands that delete data or close connections. Their use is
+// logged.
 const destructiveCommands = "del unlink xdel xtrim xgroup|destroy xgroup|delconsumer client|kill"
 
 // auditIfDestructive arranges for a destructive command to be logged and added to the audit log

@@ -14,7 +14,7 @@ type call struct {
 	reply
 	server  *Server
 	session *Session
-	command *definition // the command or subcommand that args name
+	command *definition // the definition of the command or subcommand being executed
 	args    [][]byte    // includes the command and subcommand names; owned by the caller
 	step    *Step
 }
@@ -30,8 +30,8 @@ func (c *call) syntaxError() { c.error("ERR syntax error") }
 // limits returns the node's current limits.
 func (c *call) limits() Limits { return c.server.cfg.Limits() }
 
-// maxReplyBytes returns the maximum payload of one reply to this session. It also declares, through
-// reserveMemory, that the command may need that much memory.
+// maxReplyBytes returns the maximum number of payload bytes in one reply to this session. It also
+// calls reserveMemory to declare that the command may need that much memory.
 func (c *call) maxReplyBytes() int {
 	limit := c.limits().MaxReplyBytes
 	if c.session.is(admin) {
@@ -40,8 +40,9 @@ func (c *call) maxReplyBytes() int {
 	return c.reserveMemory(limit[0])
 }
 
-// reserveMemory declares that the command reads keys and holds up to limit bytes in memory, and
-// returns limit. Such a command waits for the memory budget and for earlier reads.
+// reserveMemory declares that the command reads from the store and holds up to limit bytes in
+// memory, and returns limit. The gateway starts the command only when the memory budget allows it
+// and earlier reads have had their turn.
 func (c *call) reserveMemory(limit int) int {
 	c.step.MaxReplyBytes = limit
 	return limit
@@ -93,14 +94,14 @@ func (c *call) scheduleThen(f func(ctx context.Context, r *reply) func(*Session)
 	}
 }
 
-// schedulePush schedules the push p. The function answer builds the reply from the receipt, and
-// should not be a closure.
+// schedulePush schedules the push p. The function answer builds the reply from the receipt. It
+// should not be a closure, which would cost an allocation for each push.
 func (c *call) schedulePush(p message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte) {
 	c.step.Kind, c.step.Push, c.step.Answer = Push, p, answer
 }
 
-// scheduleWait schedules the blocking read w. It adds the arguments to w.Size, because the read
-// retains data for each of them.
+// scheduleWait schedules the blocking read w. It adds the size of the command's arguments to
+// w.Size, because the read keeps data for each argument while it waits.
 func (c *call) scheduleWait(w *BlockingRead) {
 	for _, arg := range c.args {
 		w.Size += len(arg) + argumentOverheadBytes
@@ -109,7 +110,9 @@ func (c *call) scheduleWait(w *BlockingRead) {
 	c.step.Kind, c.step.Wait = Wait, w
 }
 
-const argumentOverheadBytes = 64 // overhead per argument in bytes: a string header and a position
+// argumentOverheadBytes is the memory that a blocking read needs for each argument besides its
+// text: a string header and a position in the stream.
+const argumentOverheadBytes = 64
 
 // equalFold reports whether arg equals word, ignoring case.
 func equalFold(arg []byte, word string) bool {

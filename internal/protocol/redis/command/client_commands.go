@@ -173,9 +173,9 @@ func clientCapa(c *call) {
 // maxClients is the maximum number of lines in a reply to CLIENT LIST.
 const maxClients = 10_000
 
-// clientInfo implements CLIENT INFO. On an admin listener, it finds the connection as CLIENT LIST
-// does. On a public listener, it reports only the session's own state, because the search could
-// have to visit a million connections.
+// clientInfo implements CLIENT INFO. On an admin listener, it searches all connections for the
+// caller's own, as CLIENT LIST would. On a public listener, it reports only what the Session holds,
+// because that search could have to visit a million connections.
 func clientInfo(c *call) {
 	server, id := c.server, c.session.id
 	if !c.session.is(admin) || server.cfg.Clients == nil {

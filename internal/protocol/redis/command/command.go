@@ -49,15 +49,17 @@ type Batches interface {
 	ReadGroupBatch(ctx context.Context, reads []message.GroupRead) []message.GroupResult
 }
 
-// Remote gives access to keys that other nodes own. This node must start receiving such a key
-// before a client subscribes to it or blocks on it.
+// Remote gives access to keys that other nodes own. Before a client subscribes to a remote key or
+// waits for it in a blocking read, this node must start receiving the key's messages from the
+// owner.
 type Remote interface {
 	// Receiving reports whether this node already receives every new message of key. It does not
 	// block.
 	Receiving(key string) bool
-	// StartReceiving starts receiving the messages of key. It may block, and it starts even if ctx has
-	// ended. A *message.WrongNode error means that clients must not subscribe to key on this node.
-	// Any other error means that the node is not receiving yet; it will do so later, without a gap.
+	// StartReceiving makes this node receive the messages of key from the key's owner. It may
+	// block, and it starts even if ctx has ended. A *message.WrongNode error means that clients
+	// must not subscribe to key on this node. Any other error means that the node is not receiving
+	// yet; it will start later, and no message will be skipped.
 	StartReceiving(ctx context.Context, key string) error
 }
 
@@ -113,43 +115,44 @@ const (
 	Pattern                              // PSUBSCRIBE
 )
 
-// Kind tells the owner of a connection what to do to complete a command.
+// Kind tells the code that serves a connection what to do to complete a command.
 type Kind uint8
 
 const (
-	Done        Kind = iota // nothing; the reply is complete
+	Done        Kind = iota // do nothing more; the reply is complete
 	Close                   // stop reading, and close the connection once the reply is sent
 	Push                    // push Step.Push; Step.Answer builds the reply from the receipt
 	Work                    // run Step.Work, which builds the reply and may block
 	Check                   // run Step.Work, which writes no reply; then repeat the command
 	Subscribe               // subscribe to Step.Names; reply with Session.AppendSubscribed
-	Unsubscribe             // like Subscribe, but unsubscribe; no names means all
+	Unsubscribe             // unsubscribe from Step.Names, or from everything if Names is empty
 	Reset                   // end all subscriptions; the reply is complete
 	Wait                    // perform the blocking read Step.Wait
 )
 
-// Step describes what the owner of a connection must do for a command. The same Step is reused for
-// the next command.
+// Step describes what the code that serves a connection must do to complete a command. The same
+// Step is reused for the next command.
 type Step struct {
 	Kind Kind
 	Mute bool // the reply must not be sent
 
 	Push message.Push
-	// Answer builds the reply to Push. It ignores the argument last.
+	// Answer builds the reply from the receipt of Push. It ignores its parameter last.
 	Answer func(dst []byte, receipts []message.Receipt, last bool) []byte
 
-	// Work appends the reply to dst, and may block. If then is not nil, the owner of the session
-	// calls it afterwards.
+	// Work appends the reply to dst, and may block. If Work returns a function, the code that
+	// serves the connection must call that function afterwards to update the session.
 	Work func(ctx context.Context, dst []byte) (reply []byte, then func(*Session))
 
 	SubscriptionKind SubscriptionKind
-	Names            [][]byte // point into the command's arguments
+	// the channels or patterns; the slices point into the command's arguments
+	Names [][]byte
 
 	Wait *BlockingRead
 
 	MaxReplyBytes int // maximum payload bytes in the reply of Work; 0 means a small reply
 
-	// smallRead runs the command with a small budget; see call.setSmallRead. It may be nil.
+	// smallRead runs the command with a small memory budget; see call.setSmallRead. It may be nil.
 	smallRead     func(ctx context.Context, maxBytes int) (reply []byte, finished bool)
 	smallReadKeys int
 
@@ -158,9 +161,9 @@ type Step struct {
 
 // BlockingRead is a blocking read: XREAD or XREADGROUP with BLOCK.
 //
-// The owner of the connection first registers for notifications about newly stored messages of
-// Keys. It then calls Try, and calls it again whenever a message was stored since the previous call
-// began, until Try returns a reply.
+// The code that serves the connection first registers for notifications about newly stored messages
+// of Keys. It then calls Try, and calls it again whenever a message was stored since the previous
+// call began, until Try returns a reply.
 type BlockingRead struct {
 	Keys []string // Keys are the keys to wait for, without duplicates.
 	// After holds, for each key, the ID after which to read. An element may be message.LastID
@@ -171,14 +174,17 @@ type BlockingRead struct {
 	Group string
 	Block time.Duration // Block is the timeout. 0 means to wait forever.
 
-	// RepeatsKey means that the command names a key twice. After has only its first position.
+	// RepeatsKey means that the command names a key more than once. After then holds only the ID
+	// that was given for the first occurrence of that key.
 	RepeatsKey bool
 
-	// Try looks for messages and appends the reply if it finds any. It may block. The argument
-	// after is a copy of After, in which Try replaces message.LastID with the actual ID.
+	// Try looks for messages and appends the reply if it finds any. It may block. The parameter
+	// after is a copy of the field After. In that copy, Try replaces message.LastID with the key's
+	// actual last ID.
 	Try func(ctx context.Context, dst []byte, after []int64) (reply []byte, found bool)
-	// TrySmall is like Try, but reads at most maxBytes. If that is not enough, ok is false and nothing
-	// was delivered. Short is nil if there is no such way to read.
+	// TrySmall is like Try, but reads at most maxBytes bytes. If the reply needs more, ok is false
+	// and nothing was delivered. TrySmall is nil if the command or the store does not support such
+	// reads.
 	TrySmall func(ctx context.Context, dst []byte, after []int64, maxBytes int) (reply []byte, found, ok bool)
 	// Append appends a reply that consists of the given stored messages of Keys[key]. There
 	// must be at least one message, all must be above After[key], and none in between may

@@ -46,7 +46,7 @@ func commandCommands() []definition {
 // supportedCommands returns the supported commands in the order of their numbers.
 func (s *Server) supportedCommands() []*definition { return s.commands.supported(s.numbered) }
 
-// supported returns the commands in numbered that belong to t and are not marked unlisted.
+// supported returns those commands of the list that belong to t and do not have the flag hidden.
 func (t table) supported(numbered []*definition) (in []*definition) {
 	for _, c := range numbered {
 		if t[c.name] == c && !c.rights.has(hidden) {
@@ -140,8 +140,8 @@ func (r *reply) wordSet(text, prefix string) {
 }
 
 // rejectTooManyNames writes an error reply and returns true if the request has more than
-// maxCommandNames names. Such a request exceeds the number of commands, so it must repeat names,
-// and each name costs far more in the reply than in the request.
+// maxCommandNames command names. There are fewer commands than that, so a longer request must
+// repeat names. The limit keeps a small request from causing a very large reply.
 func (c *call) rejectTooManyNames() bool {
 	withinLimit := len(c.args)-2 <= maxCommandNames
 	if !withinLimit {

@@ -13,30 +13,34 @@ import (
 
 // Trust describes the origin of a connection, which determines what the connection may do.
 type Trust struct {
-	Admin bool         // admin listener: may push, delete and list other clients
-	From  trust.Caller // determines whether admin access needs an API key
+	Admin bool         // the listener is an admin listener, whose clients may push, delete and list clients
+	From  trust.Caller // the caller; determines whether admin access needs an API key
 }
 
 // Config holds the dependencies of a Server.
 type Config struct {
-	Keys    Keys
-	Remote  Remote  // nil if every key is local
-	Groups  Groups  // nil if the store has no consumer groups
-	Batches Batches // nil for an in-process store, which gains nothing from overlapping calls
+	Keys   Keys
+	Remote Remote // nil if every key is local
+	Groups Groups // nil if the store has no consumer groups
+	// Batches is nil if the store runs in this process, because batched or concurrent calls would
+	// not make such a store faster.
+	Batches Batches
 	Clients Clients // may be set later, before the first command
 
 	// Authorize checks a client's token for key. It may block. An error that wraps
 	// message.ErrUnknownKey or message.ErrToken means that the token is refused. Any other error
 	// means that the check failed. If Authorize is nil, all clients may access every key.
-	Authorize   func(ctx context.Context, key, token string) (message.VerifiedToken, error)
-	Revocations func() uint64 // changes with every revocation; required with Authorize
+	Authorize func(ctx context.Context, key, token string) (message.VerifiedToken, error)
+	// Revocations returns a number that changes whenever a token is revoked. It is required if
+	// Authorize is set.
+	Revocations func() uint64
 
 	// APIKey reports whether secret belongs to the API key with the given name, or to any API key
 	// if name is "" or "default". It does not block.
 	APIKey func(name, secret string) bool
 	// APIKeyHash is like APIKey, but takes the SHA-256 of the secret. It is used to check
-	// authenticated admins again when the result of APIKeys changes. If it is nil, they must
-	// authenticate again.
+	// authenticated admins again when the result of APIKeys changes. If APIKeyHash is nil, those
+	// admins must authenticate again.
 	APIKeyHash func(name string, hash [sha256.Size]byte) bool
 	// APIKeys returns a comparable value that changes whenever the API keys may have changed.
 	APIKeys func() (generation any)
@@ -52,7 +56,7 @@ type Config struct {
 	AdmitGroupWrite func() error
 
 	Limits   func() Limits
-	NodeInfo func() NodeInfo // for INFO and CONFIG GET
+	NodeInfo func() NodeInfo // returns the values for INFO and CONFIG GET
 	Now      func() time.Time
 }
 

@@ -123,8 +123,9 @@ func auth(c *call) {
 	c.authenticate(name, secret, func(r *reply) { r.ok() }, nil)
 }
 
-// authenticate checks secret. If it is valid, authenticate calls writeReply to write the reply. It
-// then calls the last argument, unless that is nil, to update the session.
+// authenticate checks secret, which is a token for the key with the given name or the secret of an
+// API key. If secret is valid, authenticate calls writeReply to write the reply. It also calls the
+// function in the last parameter, unless that is nil, to update the session.
 func (c *call) authenticate(name, secret string, writeReply func(*reply), then func(*Session)) {
 	if c.session.is(needsTokens) {
 		c.openKey(name, secret, writeReply, then)

@@ -11,13 +11,13 @@ type MessageFormat uint8
 
 const (
 	AsPush    MessageFormat = 1 << iota // use the RESP3 push type
-	WithID                              // with Pushed, send the message ID as an attribute
-	ToShard                             // for SSUBSCRIBE
-	ToPattern                           // for PSUBSCRIBE
+	WithID                              // send the message ID as an attribute; requires AsPush
+	ToShard                             // use the format for SSUBSCRIBE
+	ToPattern                           // use the format for PSUBSCRIBE
 )
 
-// MessageFormat returns the format of the messages that c receives through a subscription of kind
-// how.
+// MessageFormat returns the format of the messages that c receives through a subscription of the
+// given kind.
 func (c *Session) MessageFormat(kind SubscriptionKind) (d MessageFormat) {
 	if c.RESP3() {
 		d |= AsPush
@@ -34,15 +34,16 @@ func (c *Session) MessageFormat(kind SubscriptionKind) (d MessageFormat) {
 	return d
 }
 
-// Append appends a message for the subscription to name, which is a key or a pattern:
+// Append appends m as it is delivered to a subscriber. The parameter name is the key or pattern of
+// the subscription. The formats are:
 //
 //	by default:
 //	    *3\r\n$7\r\nmessage\r\n KEY PAYLOAD
 //	with ToPattern:
 //	    *4\r\n$8\r\npmessage\r\n PATTERN KEY PAYLOAD
-//	with Pushed and ToShard:
+//	with AsPush and ToShard:
 //	    >3\r\n$8\r\nsmessage\r\n KEY PAYLOAD
-//	with Pushed and WithID:
+//	with AsPush and WithID:
 //	    |1\r\n+id\r\n$15\r\n1700000000000-4\r\n>3\r\n$7\r\nmessage\r\n KEY PAYLOAD
 func (d MessageFormat) Append(dst []byte, name string, m *message.Message) []byte {
 	elements := 3

@@ -60,8 +60,9 @@ func xclaim(c *call) {
 	})
 }
 
-// replyWithoutClaim answers an XCLAIM that claims nothing. It writes the error problem, or an empty
-// array if problem is empty. The error for a missing group takes precedence.
+// replyWithoutClaim answers an XCLAIM that claims nothing. If the group is missing, it writes the
+// error for that. Otherwise it writes the error text in the parameter problem, or an empty array if
+// that text is empty.
 func (g *claimRequest) replyWithoutClaim(ctx context.Context, r *reply, problem string) {
 	err := g.checkExists(ctx)
 	if err == nil && problem == "" && g.claim.Last > 0 {

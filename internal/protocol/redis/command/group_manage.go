@@ -38,8 +38,9 @@ type groupRef struct {
 	key, group string
 }
 
-// groupRef returns the consumer group that the arguments at key and key+1 name. It also validates
-// the consumer names in names. On failure, it writes an error reply.
+// groupRef returns the consumer group that the command names. The parameter key is the index of the
+// key among the arguments, and the next argument is the group's name. groupRef also validates the
+// given consumer names. On failure, it writes an error reply.
 func (c *call) groupRef(key int, names ...[]byte) (groupRef, bool) {
 	groups, ok := c.groupStore(append(names, c.args[key+1])...)
 	if !ok {
@@ -68,8 +69,8 @@ func (g *groupRef) writeError(r *reply, err error) {
 	r.errorReply(err)
 }
 
-// writeKeyOrGroupError is like writeError, for commands that check the key before the group. If the
-// key is missing, it writes the error noKey.
+// writeKeyOrGroupError is like writeError, but has different errors for a missing key and a missing
+// group. The parameter noKey is the error text for a missing key.
 func (g *groupRef) writeKeyOrGroupError(r *reply, err error, noKey string) {
 	switch {
 	case errors.Is(err, message.ErrNoKey):
@@ -84,13 +85,14 @@ func (g *groupRef) writeKeyOrGroupError(r *reply, err error, noKey string) {
 // groupOptions holds the ID and the options of XGROUP CREATE or XGROUP SETID.
 type groupOptions struct {
 	last    int64 // the group's last delivered message ID
-	create  bool  // MKSTREAM
+	create  bool  // the option MKSTREAM was given
 	problem string
 }
 
-// parseGroupOptions parses the ID and options of XGROUP CREATE, or of XGROUP SETID if set is true.
-// If early is not empty, it is an error that takes precedence over all others. The error in
-// p.problem is reported only after errors about the key and the group.
+// parseGroupOptions parses the ID and options of XGROUP CREATE, or of XGROUP SETID if the parameter
+// set is true. To match the order of checks in Redis, it returns error texts in two places. The
+// result early must be reported immediately. The text in p.problem must be reported only if there
+// is no error about the key or the group.
 func (c *call) parseGroupOptions(set bool) (p groupOptions, early string) {
 	limit, usage := 8, "ERR unknown subcommand or wrong number of arguments for '"+truncateArg(c.args[1], maxQuotedBytes)+"'. Try XGROUP HELP."
 	if set {
@@ -122,7 +124,8 @@ func (c *call) parseGroupOptions(set bool) (p groupOptions, early string) {
 	return p, ""
 }
 
-// parseLastID parses the ID argument. If set is true, it also accepts - and +.
+// parseLastID parses the ID argument of XGROUP CREATE, or of XGROUP SETID if the parameter set is
+// true. Only SETID accepts "-" and "+".
 func (p *groupOptions) parseLastID(arg []byte, set bool) {
 	switch text := string(arg); {
 	case text == "$":
@@ -169,8 +172,8 @@ func xgroupCreate(c *call) {
 	})
 }
 
-// rejectCreate writes the error p.problem. The error for a required key that is missing takes
-// precedence.
+// rejectCreate answers an invalid XGROUP CREATE with the error text p.problem. If the key is
+// missing and MKSTREAM was not given, it reports the missing key instead.
 func (g *groupRef) rejectCreate(ctx context.Context, r *reply, p groupOptions) {
 	info, err := keyInfo(ctx, g.keys, g.key)
 	switch {
@@ -259,8 +262,8 @@ func xgroupDelConsumer(c *call) {
 	})
 }
 
-// scheduleForConsumer schedules do for the consumer that an XGROUP subcommand names. If do fails,
-// its error becomes the reply.
+// scheduleForConsumer schedules the function do for the consumer that an XGROUP subcommand names.
+// If the function returns an error, that error becomes the reply.
 func (c *call) scheduleForConsumer(do func(ctx context.Context, g groupRef, consumer string, r *reply) error) {
 	g, ok := c.groupRef(2, c.args[4])
 	if !ok {

@@ -64,7 +64,7 @@ func xpending(c *call) {
 		return
 	}
 	maxBytes, now := c.maxReplyBytes(), c.server.cfg.Now
-	// A consumer's name has the same size limit as a key.
+	// Each entry of the reply contains a consumer's name, which can be as long as a key.
 	if entry := c.limits().MaxKeyBytes + entryBytes; f.Count < maxBytes/entry {
 		c.reserveMemory(f.Count * entry)
 	}
@@ -81,8 +81,9 @@ func xpending(c *call) {
 	})
 }
 
-// parsePending parses [IDLE min-idle-time] start end count [consumer]. The result consumer has one
-// element if a consumer was named. Further arguments are ignored, as in Redis.
+// parsePending parses the arguments "[IDLE min-idle-time] start end count [consumer]" of XPENDING.
+// The returned slice holds the consumer's name, or is empty if no consumer was named. Further
+// arguments are ignored, as in Redis.
 func parsePending(args [][]byte) (f message.PendingFilter, consumer [][]byte, problem string) {
 	if equalFold(args[0], "idle") {
 		idle, ok := parseInt(args[1])
@@ -137,7 +138,8 @@ func (g *groupRef) writePending(ctx context.Context, r *reply, f message.Pending
 	}
 }
 
-// millisSince returns the milliseconds from then to now, 0 if the clock went back.
+// millisSince returns the number of milliseconds between the two times, or 0 if the clock has gone
+// backwards.
 func millisSince(now, earlier time.Time) int64 { return max(now.Sub(earlier).Milliseconds(), 0) }
 
 // pendingSummary is XPENDING key group.

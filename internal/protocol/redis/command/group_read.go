@@ -53,16 +53,17 @@ func xreadgroup(c *call) {
 // groupRead is a parsed XREADGROUP command.
 type groupRead struct {
 	groups             Groups
-	batches            Batches // may be nil
+	batches            Batches // nil if the store runs in this process
 	maxConcurrentCalls int
 	read               message.GroupRead // template; Key and MaxBytes are set for each stream
 	streams            []groupPosition
 	maxBytes           int    // payload limit for all streams together
-	problem            string // the error for the ID of the last element of streams, or ""
+	problem            string // the error text if the last ID that was parsed is invalid, or ""
 }
 
-// groupPosition selects what to read from one stream: undelivered messages if fresh is set, and
-// otherwise the pending messages with an ID above after.
+// groupPosition selects what to read from one stream. If onlyNew is set, these are the messages
+// that the group has not delivered yet. Otherwise they are the consumer's pending messages whose
+// IDs are higher than the field after.
 type groupPosition struct {
 	key     string
 	onlyNew bool
@@ -142,8 +143,8 @@ func (l *groupRead) reply(ctx context.Context, r *reply) bool {
 	return r.groupReadResult(l.deliver(ctx))
 }
 
-// trySmallRead is like reply for the new messages of the only stream. If they exceed maxBytes, it
-// delivers nothing and ok is false.
+// trySmallRead is like groupRead.reply, for a command that reads the new messages of a single
+// stream. If the messages exceed maxBytes, it delivers nothing and ok is false.
 func (l *groupRead) trySmallRead(ctx context.Context, r *reply, maxBytes int) (found, ok bool) {
 	result := l.readBatch(ctx, maxBytes)[0]
 	if result.TooLarge {
@@ -159,7 +160,9 @@ func (l *groupRead) trySmallRead(ctx context.Context, r *reply, maxBytes int) (f
 // groupReadResult writes the result of groupRead.deliver, and reports whether it wrote a reply.
 func (r *reply) groupReadResult(all []groupReadResult, err error) bool {
 	switch {
-	case len(all) > 0: // Delivered messages must be returned even if a later read failed.
+	// The group has recorded these messages as delivered, so the client must get them even if a
+	// later read failed.
+	case len(all) > 0:
 	case errors.As(err, new(*noGroupError)):
 		r.error(err.Error())
 		return true
@@ -208,7 +211,7 @@ func (l *groupRead) checkGroups(ctx context.Context, r *reply) bool {
 type groupReadResult struct {
 	key         string
 	undelivered []message.Message
-	pending     []message.Delivery // if fresh is nil
+	pending     []message.Delivery // used only if undelivered is nil
 }
 
 // writeEntries writes the messages as an array. A pending message that no longer exists has null in
@@ -231,8 +234,8 @@ func (d *groupReadResult) writeEntries(r *reply) {
 	}
 }
 
-// wrapNoGroup returns a *noGroupError if err means that key or its group is missing, and otherwise
-// err.
+// wrapNoGroup returns a *noGroupError if err means that key or its group is missing. Otherwise it
+// returns err unchanged.
 func (l *groupRead) wrapNoGroup(key string, err error) error {
 	if isMissing(err) {
 		return &noGroupError{key, l.read.Group}
@@ -240,7 +243,8 @@ func (l *groupRead) wrapNoGroup(key string, err error) error {
 	return err
 }
 
-// readBatch delivers the new messages of all streams, each of which gets an equal part of maxBytes.
+// readBatch delivers the new messages of all streams in one call to the store. Each stream may use
+// an equal share of maxBytes.
 func (l *groupRead) readBatch(ctx context.Context, maxBytes int) []message.GroupResult {
 	reads := make([]message.GroupRead, len(l.streams))
 	for i, p := range l.streams {
@@ -250,7 +254,8 @@ func (l *groupRead) readBatch(ctx context.Context, maxBytes int) []message.Group
 	return l.batches.ReadGroupBatch(ctx, reads)
 }
 
-// canBatch reports whether the command asks a shared store for new messages of different streams.
+// canBatch reports whether readBatch can serve the command. That requires a shared store, at least
+// two streams, no repeated key, and a request for new messages only.
 func (l *groupRead) canBatch() bool {
 	if l.batches == nil || len(l.streams) < 2 || !l.readsOnlyNew() {
 		return false
@@ -260,7 +265,8 @@ func (l *groupRead) canBatch() bool {
 }
 
 // deliver reads the streams in one batch if it can. It reads the remaining streams one by one,
-// until one fails or the reply is full. It returns all that was delivered, also with an error.
+// until a read fails or the reply is full. Even with an error, it returns all messages that the
+// group has recorded as delivered.
 func (l *groupRead) deliver(ctx context.Context) (all []groupReadResult, err error) {
 	bytesLeft, left := l.maxBytes, maxEntries(l.maxBytes)
 	var batch []message.GroupResult
@@ -294,7 +300,7 @@ func (l *groupRead) deliver(ctx context.Context) (all []groupReadResult, err err
 	return all, err
 }
 
-// readOne delivers at most count messages and maxBytes of one stream.
+// readOne reads at most count messages, with at most maxBytes bytes of payload, from one stream.
 func (l *groupRead) readOne(ctx context.Context, p groupPosition, count, maxBytes int) (d groupReadResult, err error) {
 	if d.key = p.key; p.onlyNew {
 		read := l.read

@@ -109,8 +109,8 @@ func exists(c *call) {
 	})
 }
 
-// scheduleKeyLookup schedules a lookup of the key in argument n, and passes the result to answer,
-// which writes the reply.
+// scheduleKeyLookup schedules a lookup of the key in argument n. The function answer receives the
+// result and writes the reply.
 func (c *call) scheduleKeyLookup(n int, answer func(ctx context.Context, r *reply, key string, info message.KeyInfo)) {
 	keys, key := c.server.cfg.Keys, string(c.args[n])
 	c.schedule(func(ctx context.Context, r *reply) {
@@ -133,9 +133,9 @@ func typeOf(c *call) {
 	})
 }
 
-// ttl returns the handler for TTL or PTTL; count converts the time to the command's unit. The reply
-// is the longest remaining lifetime among the key's newest messages. It is -1 if one of them never
-// expires or the key has no messages, and -2 if the key does not exist.
+// ttl returns the handler for TTL or PTTL. The function count converts a duration to the command's
+// unit. The reply is the longest remaining lifetime among the key's newest messages. It is -1 if
+// one of these messages never expires or the key has no messages, and -2 if the key does not exist.
 func ttl(count func(left time.Duration) int64) func(*call) {
 	return func(c *call) {
 		server := c.server

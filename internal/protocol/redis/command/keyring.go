@@ -11,14 +11,15 @@ import (
 	"gopush/internal/parallel"
 )
 
-// keyring holds the keys that a session has opened with tokens, sorted by key.
+// keyring holds the keys that a session has opened, sorted by key. A client opens a key by sending
+// a valid token for it with AUTH, and may then read that key.
 type keyring []authorizedKey
 
 // authorizedKey is a key that a session may read.
 type authorizedKey struct {
 	key, token string
 	pass       message.VerifiedToken
-	recheckAt  time.Time // when pass must be checked again; zero means never
+	recheckAt  time.Time // when the token must be checked again; zero means never
 	lastCheck  tokenCheck
 	checkErr   error // error of the last check; reported once, to the next command
 }
@@ -30,7 +31,7 @@ type tokenCheck struct {
 }
 
 const (
-	// maxOpenKeys is how many keys a session may open.
+	// maxOpenKeys is the maximum number of keys for which one session may hold tokens.
 	maxOpenKeys = 1024
 	// tokenCheckLifetime is how long a successful token check is trusted, provided that no token is
 	// revoked.
@@ -74,8 +75,9 @@ func (k *keyring) remove(key string) {
 	}
 }
 
-// checkOpened reports whether the session has opened key. If not, it writes an error reply. If the
-// key is open but its token must be checked again, checkOpened adds the entry to stale.
+// checkOpened reports whether the session has sent a valid token for key. If not, it writes an
+// error reply. If the token is due to be checked again, checkOpened appends the keyring's entry to
+// *stale.
 func (c *call) checkOpened(key []byte, stale *[]authorizedKey) bool {
 	ring := c.session.keyring()
 	at, found := ring.findBytes(key)
@@ -95,7 +97,7 @@ func (c *call) checkOpened(key []byte, stale *[]authorizedKey) bool {
 	return true
 }
 
-// noPermissionText returns the error text for a key that the session has not opened.
+// noPermissionText returns the error text for a key for which the session has no valid token.
 func (c *call) noPermissionText() string {
 	if c.command.rights.has(keysAreChannels) {
 		return textNoChannel
@@ -108,7 +110,7 @@ func (s *Server) needsRecheck(o *authorizedKey) bool {
 	return s.cfg.Now().Sub(o.lastCheck.at) >= tokenCheckLifetime || s.cfg.Revocations() != o.lastCheck.revocations || s.isRecheckDue(o)
 }
 
-// scheduleTokenCheck schedules a Check step that verifies the tokens in stale again.
+// scheduleTokenCheck schedules a Check step that verifies the tokens of the given keys again.
 func (c *call) scheduleTokenCheck(stale []authorizedKey) {
 	server := c.server
 	c.step.Kind = Check
@@ -150,7 +152,8 @@ func isTokenRefused(err error) bool {
 	return errors.Is(err, message.ErrToken) || errors.Is(err, message.ErrUnknownKey)
 }
 
-// Tag returns the tag of the token with which s opened key, or 0 if s sent no token for it.
+// Tag returns the tag (see message.VerifiedToken.Tag) of the token that s sent for key, or 0 if s
+// sent no token for that key.
 func (s *Session) Tag(key string) uint64 {
 	ring := s.keyring()
 	if at, found := ring.find(key); found {
@@ -159,11 +162,11 @@ func (s *Session) Tag(key string) uint64 {
 	return 0
 }
 
-// NeedsTokens reports whether s must open a key with a token before reading it.
+// NeedsTokens reports whether s must send a token for a key before it may read the key.
 func (s *Session) NeedsTokens() bool { return s.is(needsTokens) }
 
-// HasOpened reports whether s may read key, according to the last check. A key is closed again when
-// a check finds that its token is no longer valid.
+// HasOpened reports whether s may read key, according to the last check of its token. The session
+// loses access to the key when a check finds that the token is no longer valid.
 func (s *Session) HasOpened(key string) bool {
 	_, found := s.keyring().find(key)
 	return found || !s.is(needsTokens)
@@ -176,7 +179,8 @@ func (s *Session) keyring() keyring {
 	return s.extra.keyring
 }
 
-// Pass returns the pass with which c may read key. It is the zero Pass if c needs no token.
+// Pass returns the verified token with which c may read key. It returns the zero value if c has no
+// token for key, for example because it needs none.
 func (s *Server) Pass(c *Session, key string) message.VerifiedToken {
 	ring := c.keyring()
 	at, found := ring.find(key)

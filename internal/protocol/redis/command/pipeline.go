@@ -10,26 +10,27 @@ import (
 // time if they do not depend on each other. Their replies keep the order of the commands.
 //
 //	commands ─> Pipeline.Add ─> Pipeline.Run ─┬─ finished: the reply
-//	                                          └─ needs more memory: Server.Command, in its turn
+//	                                          └─ needs more memory: repeated by Server.Command
 //
-// A read does not know the size of its reply in advance. If each read reserved the largest reply,
-// few reads would fit into memory at once. In a pipeline, a read therefore gets a small budget
-// (call.setSmallRead), and is repeated with the full budget if that is not enough.
+// A read does not know the size of its reply in advance. If each read reserved memory for the
+// largest possible reply, few reads could run at once. In a pipeline, a read therefore gets a small
+// memory budget (call.setSmallRead), and is repeated with the full budget if that is not enough.
 
 const (
-	// maxPipelined is the most commands in a Pipeline.
+	// maxPipelined is the maximum number of commands in a Pipeline.
 	maxPipelined = 512
-	// commandBytes is the memory that a running command needs beside its reply.
+	// commandBytes is the memory, in bytes, that a running command needs in addition to its reply.
 	commandBytes = 4 << 10
-	// smallReadBytes is the budget of a read for each of its keys.
+	// smallReadBytes is the memory budget, in bytes per key, of a read in a pipeline.
 	smallReadBytes = 64 << 10
-	// smallReadMessages is the most messages of a key that a read with a small budget returns.
+	// smallReadMessages is the maximum number of messages per key that a read with a small memory
+	// budget returns.
 	smallReadMessages = 128
 
-	// A finished reply may have to wait for an earlier command that is repeated, and the gateway
-	// does not account for it meanwhile. The commands of public clients therefore get less: all but
-	// the first share publicBufferedBytes, and each read gets publicSmallReadBytes for each of its
-	// keys.
+	// A finished reply may have to wait while an earlier command is repeated. During that time, the
+	// gateway does not count the reply against any memory limit. Clients of public listeners
+	// therefore get smaller budgets. All commands of a pipeline except the first share
+	// publicBufferedBytes, and each of those reads gets publicSmallReadBytes per key.
 	publicBufferedBytes  = 64 << 10
 	publicSmallReadBytes = 4 << 10
 )
@@ -44,11 +45,11 @@ type Pipeline struct {
 	server  *Server
 	session *Session
 	steps   []pipelineStep
-	bytes   int // sum of the reply budgets
+	bytes   int // sum of the memory budgets of all replies, in bytes
 
 	lastByKey      map[string]*definition // for each key, the last command that names it
 	messages       map[keyedID]bool       // the messages that XACK and XDEL commands name
-	allocatedExtra bool                   // Session.extra exists only to hold the pipeline
+	allocatedExtra bool                   // Session.extra was allocated only for this pipeline, and is freed with it
 }
 
 type keyedID struct {
@@ -61,13 +62,14 @@ type pipelineStep struct {
 	size      int // size of the request, in bytes
 	budget    int // memory for the reply, in bytes
 	run       func(ctx context.Context) (reply []byte, finished bool)
-	reply     []byte // nil once it has been sent
+	reply     []byte // nil after the reply has been sent
 	done      bool
-	smallRead bool // runs with a small budget and may have to be repeated
+	smallRead bool // the command runs with a small memory budget and may have to be repeated
 }
 
-// NewPipeline returns a pipeline whose first command is args, a request of size bytes. It returns
-// nil if the command must be passed to Command instead.
+// NewPipeline returns a pipeline whose first command is args. The parameter size is the length of
+// that command in the input, in bytes. NewPipeline returns nil if the command must be passed to
+// Server.Command instead.
 func (s *Server) NewPipeline(c *Session, args [][]byte, size int) *Pipeline {
 	if s.cfg.Batches == nil || c.state&(muted|mutedOnce|receivingStarted) != 0 || c.pipeline() != nil || s.findPipelined(args) == nil {
 		return nil
@@ -79,7 +81,8 @@ func (s *Server) NewPipeline(c *Session, args [][]byte, size int) *Pipeline {
 	return p
 }
 
-// findPipelined returns the command that args name, or nil if it cannot be part of a pipeline.
+// findPipelined returns the definition of the command in args, or nil if that command cannot be
+// part of a pipeline.
 func (s *Server) findPipelined(args [][]byte) *definition {
 	c := s.commands.find(args[0])
 	if c != nil && c.subcommands != nil && len(args) > 1 {
@@ -88,7 +91,8 @@ func (s *Server) findPipelined(args [][]byte) *definition {
 	if c == nil || !c.pipelined || !c.acceptsArgCount(len(args)) {
 		return nil
 	}
-	if c.keys.find != nil { // XREAD and XREADGROUP may block.
+	// This is XREAD or XREADGROUP, which cannot be pipelined if it has the option BLOCK.
+	if c.keys.find != nil {
 		if o, _ := parseReadOptions(args, true); o.blocks {
 			return nil
 		}
@@ -96,8 +100,9 @@ func (s *Server) findPipelined(args [][]byte) *definition {
 	return c
 }
 
-// Add appends the next command of the connection, a request of size bytes, and reports whether it
-// could. If it could not, the command has had no effect, and no further command may be added.
+// Add appends the next command of the connection to p, and reports whether it succeeded. The
+// parameter size is the length of the command in the input, in bytes. If Add returns false, the
+// command has had no effect, and no further command may be added.
 func (p *Pipeline) Add(args [][]byte, size int) bool {
 	cmd := p.server.findPipelined(args)
 	if cmd == nil || len(p.steps) == maxPipelined || !p.claimKeys(cmd, args) {
@@ -117,8 +122,10 @@ func (p *Pipeline) Add(args [][]byte, size int) bool {
 	return false
 }
 
-// claimKeys records the keys of a command. It reports whether the command is independent of the
-// earlier ones: it names other keys, or it acknowledges or deletes other messages of their key.
+// claimKeys records the keys of a command, and reports whether the command is independent of the
+// earlier commands in p. A command is independent if no earlier command names any of its keys.
+// Several XACK commands, or several XDEL commands, for one key are also independent if they name
+// different messages.
 func (p *Pipeline) claimKeys(c *definition, args [][]byte) bool {
 	first, end, step := c.keyRange(args)
 	commutes := c.name == "xack" && p.claimMessages(args[1], args[3:]) || c.name == "xdel" && p.claimMessages(args[1], args[2:])
@@ -147,7 +154,8 @@ func (p *Pipeline) claimMessages(key []byte, ids [][]byte) bool {
 	return ok
 }
 
-// addWork appends a command that calls the store, and reports whether its reply fits the budget.
+// addWork appends a command that calls the store. It returns false, without appending, if the
+// command's reply might exceed the memory budget of the pipeline.
 func (p *Pipeline) addWork(step *Step, size int) bool {
 	admin, first := p.session.is(admin), len(p.steps) == 0
 	work, try, budget := step.Work, step.smallRead, step.MaxReplyBytes
@@ -175,17 +183,19 @@ func (p *Pipeline) addWork(step *Step, size int) bool {
 	return true
 }
 
-// MustRun reports whether the pipeline must be run. Otherwise it consists of one command that
-// has had no effect yet, and that the caller passes to Command.
+// MustRun reports whether the caller must call Run. If it returns false, the pipeline consists of
+// one command that has had no effect yet, and the caller passes that command to Server.Command.
 func (p *Pipeline) MustRun() bool {
 	return len(p.steps) > 1 || p.steps[0].smallRead || p.steps[0].done
 }
 
-// MaxBytes returns the memory that Run needs, in the unit of Step.MaxReplyBytes.
+// MaxBytes returns the number of bytes that the caller must reserve for Run, as it would for
+// Step.MaxReplyBytes.
 func (p *Pipeline) MaxBytes() int { return p.bytes + len(p.steps)*commandBytes }
 
 // Run runs the commands concurrently, and may block. It appends the replies to dst, up to the first
-// command that must be repeated. The owner of the session then calls Session.SetPipeline.
+// command that must be repeated with a larger memory budget. Afterwards, the code that serves the
+// connection must call Session.SetPipeline.
 func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
 	parallel.Each(len(p.steps), maxPipelined, func(i int) error {
 		s := &p.steps[i]
@@ -204,16 +214,17 @@ func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
 	return dst
 }
 
-// SetPipeline tells the session that the next requests of its connection are those of p, which has
-// run. The owner of the session calls SkipFinished before it parses a request.
+// SetPipeline records that p has run. The requests of p are still at the start of the connection's
+// input, so the caller must call SkipFinished before it parses each request.
 func (c *Session) SetPipeline(p *Pipeline) {
 	p.allocatedExtra = c.extra == nil
 	c.ensureExtra().pipeline = p
 }
 
-// SkipFinished returns the total size of the next requests that a pipeline has finished. It appends
-// a reply to dst if one has not been sent yet. If size is 0, the next request must be passed to
-// Command.
+// SkipFinished returns how many bytes at the start of the input belong to requests that the
+// session's pipeline has already executed. If the reply to one of these requests has not been sent
+// yet, SkipFinished appends it to dst and stops after that request. If size is 0, the next request
+// must be passed to Server.Command.
 func (c *Session) SkipFinished(dst []byte) (reply []byte, size int) {
 	p := c.pipeline()
 	if p == nil {
@@ -247,9 +258,10 @@ func (c *Session) pipeline() *Pipeline {
 	return c.extra.pipeline
 }
 
-// setSmallRead registers a way to run the command c with a small memory budget, which is scaled by
-// the number of keys. f reports whether it has replied. If it has not, it must have changed
-// nothing.
+// setSmallRead registers f as a way to run the command with a small memory budget. The budget is
+// proportional to the parameter keys, the number of keys that the command reads. f reports whether
+// it has written the reply. If f returns false, it must have changed nothing, because the command
+// is then repeated.
 func (c *call) setSmallRead(keys int, f func(ctx context.Context, r *reply, maxBytes int) bool) {
 	if c.server.cfg.Batches == nil {
 		return

@@ -214,7 +214,8 @@ func (c *call) subcommandSyntaxError() {
 		truncateArg(c.args[1], maxQuotedBytes), strings.ToUpper(string(c.args[0])))
 }
 
-// helpCommand returns the HELP subcommand of parent, which replies with lines.
+// helpCommand returns the definition of the HELP subcommand for the command named parent. Its reply
+// consists of the given lines of text.
 func helpCommand(parent, categories string, lines []string) definition {
 	lines = append([]string{strings.ToUpper(parent) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}, lines...)
 	lines = append(lines, "HELP", "    Prints this help.")

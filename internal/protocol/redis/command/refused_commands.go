@@ -34,7 +34,7 @@ func refusedCommands() []definition {
 	return commands
 }
 
-// replyUnsupported returns a handler that replies with the error reason.
+// replyUnsupported returns a handler that replies with an error whose text is the given reason.
 func replyUnsupported(reason string) func(*call) {
 	return func(c *call) { c.error("ERR " + reason) }
 }

@@ -10,11 +10,13 @@ import (
 	"gopush/internal/message"
 )
 
-// Before a client subscribes to or blocks on a key that another node owns, this node must start
-// receiving the key's messages. The command first returns a Check step that does this. The command
-// is then repeated, and runs whether or not the node is receiving the keys by then.
+// Before a client subscribes to a key that another node owns, or waits for it in a blocking read,
+// this node must start receiving the key's messages. The command first returns a Check step that
+// calls Remote.StartReceiving. The command is then repeated, and runs whether or not the node is
+// receiving the messages by then.
 
-// maxConcurrentStarts is the maximum number of concurrent Far.StartReceiving calls for one command.
+// maxConcurrentStarts is the maximum number of concurrent Remote.StartReceiving calls for one
+// command.
 const maxConcurrentStarts = 32
 
 // ensureReceiving replaces a subscription or a blocking read with a Check step if this node is not
@@ -22,7 +24,9 @@ const maxConcurrentStarts = 32
 func (c *call) ensureReceiving() {
 	attempted, redirect := c.session.takeRedirect()
 	if c.step.Kind == Check && attempted {
-		c.session.set(receivingStarted, true) // This check is for tokens; remember the earlier one.
+		// A token check will repeat the command once more. Restore the flag that takeRedirect
+		// cleared, so that StartReceiving is not called again.
+		c.session.set(receivingStarted, true)
 	}
 	listens := c.step.Kind == Subscribe && c.step.SubscriptionKind != Pattern || c.step.Kind == Wait
 	switch {

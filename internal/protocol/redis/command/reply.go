@@ -14,7 +14,7 @@ import (
 // element.
 type reply struct {
 	dst   []byte // the buffer that the reply is appended to
-	resp3 bool   // RESP3
+	resp3 bool   // use RESP3 instead of RESP2
 }
 
 // error writes an error. The text must begin with an error code, such as "ERR".

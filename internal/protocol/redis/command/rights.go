@@ -15,9 +15,9 @@ type APIKey interface {
 
 // The rights of API keys.
 const (
-	readRight  = "read"  // commands that reveal no payload and change nothing
-	pushRight  = "push"  // XADD, PUBLISH, SPUBLISH
-	adminRight = "admin" // everything else
+	readRight  = "read"  // needed for commands that reveal no payload and change nothing
+	pushRight  = "push"  // needed for XADD, PUBLISH and SPUBLISH
+	adminRight = "admin" // needed for all other restricted commands
 )
 
 const (
@@ -77,7 +77,8 @@ func (s *Server) findAPIKey(hash [sha256.Size]byte) APIKey {
 	return s.cfg.Rights(hash)
 }
 
-// lostRight reports whether the API key now lacks a right that before had.
+// lostRight reports whether the new version of an API key, in the second parameter, lacks a right
+// that the old version had.
 func lostRight(before, now APIKey) bool {
 	if before == nil || now == nil {
 		return before != now

@@ -17,16 +17,16 @@ const (
 	maxScanned = 10_000
 )
 
-// scanCursors maps numeric SCAN cursors to positions in the store's key order. It is shared, so
-// that a scan can continue on any connection.
+// scanCursors maps numeric SCAN cursors to positions in the store's key order. All connections
+// share it, so that a scan can continue on any connection.
 type scanCursors struct {
 	mu        sync.Mutex
 	first     uint64   // the number of the oldest remembered cursor
-	positions []string // positions, indexed by cursor number minus first
+	positions []string // positions[i] belongs to the cursor with the number first+i
 }
 
-// newScanCursors starts the numbering at random, so that a cursor from another process is unlikely
-// to be accepted.
+// newScanCursors returns an empty table of cursors. Its numbering starts at a random value, so that
+// a cursor from another process is unlikely to be accepted.
 func newScanCursors() *scanCursors {
 	return &scanCursors{first: 1 + rand.Uint64N(1<<52)}
 }

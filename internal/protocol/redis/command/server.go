@@ -16,7 +16,7 @@ type Server struct {
 	cfg         Config
 	commands    table
 	unsupported map[string]bool // the Redis commands that gopush does not implement
-	numbered    []*definition   // indexed by definition.number - 1
+	numbered    []*definition   // all commands and subcommands, indexed by definition.number - 1
 	scanCursors *scanCursors    // the SCAN cursors
 }
 
@@ -29,10 +29,10 @@ func New(cfg Config) *Server {
 // SetClients gives s access to the node's connections. It must be called before the first command.
 func (s *Server) SetClients(c Clients) { s.cfg.Clients = c }
 
-// Command executes a command for the session c. args holds the name and the arguments. Command
-// either appends the reply to dst and sets step.Kind to Done, or describes the remaining work in
-// step. The caller keeps ownership of args; data that outlives the call is copied. While a step of
-// c is in progress, the caller may pass only pushes for c.
+// Command executes a command for the session c. args holds the command's name and arguments.
+// Command either appends the reply to dst and sets step.Kind to Done, or describes the remaining
+// work in step. The caller keeps ownership of args; data that outlives the call is copied. While an
+// earlier step of c is in progress, the caller may pass only commands for which IsPush is true.
 func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []byte {
 	*step = Step{}
 	step.call = call{reply: reply{dst: dst, resp3: c.RESP3()}, server: s, session: c, args: args, step: step}
@@ -104,8 +104,8 @@ func (c *call) unknownCommandError() {
 	c.errorf("ERR unknown command '%s', with args beginning with: %s", truncateArg(c.args[0], maxQuotedBytes), shown.String())
 }
 
-// truncateArg returns arg for quoting in an error. As in Redis, it is cut at the first zero byte
-// and after room bytes.
+// truncateArg returns arg for quoting in an error. As in Redis, the result ends before the first
+// zero byte, and has at most bytesLeft bytes.
 func truncateArg(arg []byte, bytesLeft int) string {
 	shown, _, _ := bytes.Cut(arg, []byte{0})
 	return string(shown[:min(len(shown), bytesLeft)])

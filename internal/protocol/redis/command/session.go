@@ -7,12 +7,12 @@ import (
 	"gopush/internal/trust"
 )
 
-// Session is the protocol state of a connection. It belongs to the owner of the connection, which
-// also maintains Subscriptions. A node may have millions of sessions, so rarely used fields are
-// kept in extra.
+// Session is the protocol state of a connection. It belongs to the code that serves the connection,
+// which also maintains Subscriptions. A node may have millions of sessions, so rarely used fields
+// are kept in a separate sessionExtra.
 type Session struct {
 	id    int64
-	extra *sessionExtra // nil until one of its fields is needed
+	extra *sessionExtra // nil until one of the rarely used fields is needed
 
 	Subscriptions Subscriptions // maintained by the code that applies the steps
 
@@ -24,35 +24,40 @@ type Session struct {
 type state uint16
 
 const (
-	admin            state = 1 << iota // connected to an admin listener
-	apiKey                             // an admin who authenticated with an API key
-	revoked                            // an admin whose API key is no longer valid
-	needsTokens                        // a public client that needs tokens
-	resp3                              // the client has switched to RESP3
-	attributes                         // deliveries carry their message ID
-	noEvict                            // CLIENT NO-EVICT; affects only CLIENT LIST
-	noTouch                            // CLIENT NO-TOUCH; affects only CLIENT LIST
-	muted                              // CLIENT REPLY OFF
-	mutedOnce                          // this reply is suppressed after CLIENT REPLY SKIP
-	mutesNext                          // the current command is CLIENT REPLY SKIP
-	receivingStarted                   // call.scheduleStartReceiving has run for the command to be repeated
+	admin       state = 1 << iota // connected to an admin listener
+	apiKey                        // an admin who authenticated with an API key
+	revoked                       // an admin whose API key is no longer valid
+	needsTokens                   // a public client that needs tokens
+	resp3                         // the client has switched to RESP3
+	attributes                    // deliveries carry their message ID
+	noEvict                       // CLIENT NO-EVICT; affects only CLIENT LIST
+	noTouch                       // CLIENT NO-TOUCH; affects only CLIENT LIST
+	muted                         // all replies are suppressed, after CLIENT REPLY OFF
+	mutedOnce                     // this reply is suppressed after CLIENT REPLY SKIP
+	mutesNext                     // the current command is CLIENT REPLY SKIP
+	// receivingStarted means that Remote.StartReceiving was already called for the command that is
+	// about to be repeated.
+	receivingStarted
 )
 
 // sessionExtra holds the session fields that few connections use.
 type sessionExtra struct {
-	caller                 trust.Caller // the caller, for an admin
-	name, library, version string       // as reported by the client
+	// where the connection comes from; set only on admin listeners
+	caller                 trust.Caller
+	name, library, version string // set by CLIENT SETNAME and CLIENT SETINFO
 	apiKey                 presentedAPIKey
 	keyring                keyring
-	pipeline               *Pipeline          // has run; some requests are not consumed yet
-	redirect               *message.WrongNode // the redirect for the repeated command, or nil
+	// a pipeline that has run, but whose requests are not all consumed yet
+	pipeline *Pipeline
+	// the node to which the repeated command must redirect the client, or nil
+	redirect *message.WrongNode
 }
 
 // presentedAPIKey is the API key that an admin has sent.
 type presentedAPIKey struct {
 	name       string
 	hash       [sha256.Size]byte
-	key        APIKey // its rights; nil means all rights
+	key        APIKey // provides the rights of the API key; nil means all rights
 	generation any    // the value of Config.APIKeys at the last check
 }
 
@@ -103,7 +108,7 @@ func (c *Session) caller() trust.Caller {
 	return c.extra.caller
 }
 
-// Anonymous reports whether c needs an API key or a token and has no valid one.
+// Anonymous reports whether c still has to authenticate with a valid API key or token.
 func (c *Session) Anonymous() bool {
 	if c.is(admin) {
 		return c.is(revoked) || !c.is(apiKey) && c.caller().NeedsKey()

@@ -14,8 +14,8 @@ import (
 type xaddOptions struct {
 	trimOptions
 	idempotencyOption
-	noMkStream bool          // NOMKSTREAM
-	expire     time.Duration // math.MaxInt64 means never
+	noMkStream bool          // the option NOMKSTREAM was given
+	expire     time.Duration // lifetime of the message; math.MaxInt64 means that it never expires
 	ids        message.IDRange
 }
 
@@ -45,7 +45,8 @@ func xadd(c *call) {
 		c.error(problem)
 		return
 	}
-	if a.given && !c.checkRight(adminRight) { // MAXLEN and MINID delete messages
+	// The options MAXLEN and MINID delete messages, so they need the admin right.
+	if a.given && !c.checkRight(adminRight) {
 		return
 	}
 	payload, form := encodePayload(fields)
@@ -59,8 +60,9 @@ func xadd(c *call) {
 	c.schedulePush(p, appendXADDReply)
 }
 
-// parseOptions parses the options before the ID and returns the index of the ID. If there is an ID
-// and no problem, the ID's syntax is valid.
+// parseOptions parses the options before the ID argument, and returns the index of that argument
+// and an error text or "". If the argument exists and the error text is empty, the ID's syntax is
+// valid.
 func (a *xaddOptions) parseOptions(args [][]byte) (at int, problem string) {
 	at = 2
 	for at < len(args) {

@@ -62,7 +62,8 @@ func (r *reply) streamsHeader(n int) {
 	r.array(n)
 }
 
-// streamHeader writes the header of one stream in such a reply. The caller writes the entries next.
+// streamHeader writes the header of one stream in a reply that was begun with streamsHeader. The
+// caller writes the stream's entries next.
 func (r *reply) streamHeader(key string) {
 	if !r.resp3 {
 		r.array(2)

@@ -14,7 +14,7 @@ type idempotencyOption struct {
 }
 
 // Idempotency keys from XADD begin with one of these bytes. Other protocols forbid control
-// characters in idempotency keys, so the keys cannot collide.
+// characters in idempotency keys, so their idempotency keys cannot collide with those from XADD.
 const (
 	namedKey = 0
 	autoKey  = 1
@@ -54,8 +54,9 @@ func (i *idempotencyOption) checkID(id []byte) (problem string) {
 	return ""
 }
 
-// idempotencyKey returns the idempotency key for a push of fields, or nil if neither option was
-// given. The key is a hash, so that producer names and IDs can have any length, as in Redis.
+// idempotencyKey returns the idempotency key for a message with the given fields, or nil if neither
+// IDMP nor IDMPAUTO was given. The result is a hash, so that producer names and IDs can have any
+// length, as in Redis.
 func (i *idempotencyOption) idempotencyKey(fields [][]byte) []byte {
 	switch {
 	case i.producer == nil:

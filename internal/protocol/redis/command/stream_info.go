@@ -199,8 +199,8 @@ func (s *streamInfo) writeGroup(ctx context.Context, r *reply, g *message.Group,
 	return s.writeConsumers(ctx, r, g.Name, all, count)
 }
 
-// writeConsumers writes the details of a group's consumers. Each gets at most count of the pending
-// entries in all.
+// writeConsumers writes the details of a group's consumers. The parameter all holds the pending
+// entries of the whole group. At most count of them are written for each consumer.
 func (s *streamInfo) writeConsumers(ctx context.Context, r *reply, group string, all []message.Pending, count int) error {
 	consumers, err := s.groups.Consumers(ctx, s.key, group)
 	if err != nil {

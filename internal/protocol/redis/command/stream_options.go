@@ -9,16 +9,16 @@ import (
 type readOptions struct {
 	block  time.Duration // the timeout if blocks is set; 0 means forever
 	blocks bool
-	count  int // 0: no limit
+	count  int // the value of COUNT; 0 means no limit
 
 	group, consumer []byte // nil without the GROUP option
 	noAck           bool
 
-	keys, ids [][]byte // have the same length
+	keys, ids [][]byte // ids[i] is the ID argument for keys[i]
 }
 
-// parseReadOptions parses the arguments of XREAD, or of XREADGROUP if group is set. problem is the
-// error reply, or "".
+// parseReadOptions parses the arguments of XREAD, or of XREADGROUP if the parameter group is true.
+// The result problem is the text of the error reply, or "".
 func parseReadOptions(args [][]byte, group bool) (o readOptions, problem string) {
 	for rest := args[1:]; len(rest) > 0; {
 		if equalFold(rest[0], "streams") && len(rest) > 1 {

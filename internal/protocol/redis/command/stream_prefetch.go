@@ -7,28 +7,30 @@ import (
 	"gopush/internal/message"
 )
 
-// maxKeysPerBatch is the most keys of one command that are read from a shared store at the same
-// time.
+// maxKeysPerBatch is the maximum number of keys that one command reads from a shared store at the
+// same time.
 const maxKeysPerBatch = 512
 
-// prefetched is the result of reading a stream of an XREAD in a batch.
+// prefetched holds the messages of one XREAD stream that were read as part of a batch.
 type prefetched message.Excerpt
 
-// within returns the messages that Keys.Range would return for these limits, and reports whether
-// the excerpt is enough to know them.
+// within returns the messages that Keys.Range would return for the limits count and maxBytes. The
+// boolean result is false if p holds too few messages to tell, or if they exceed maxBytes.
 func (p *prefetched) within(count, maxBytes int) ([]message.Message, bool) {
 	messages := p.Messages[:min(len(p.Messages), count)]
 	return messages, (p.Complete || len(messages) == count) && payloadSize(messages) <= maxBytes
 }
 
-// prefetch reads streams in one batch, which holds at most maxBytes. It resolves the positions in
-// at that are message.LastID. at has an element for each stream, as streamRead.read takes it.
+// prefetch reads the given streams in one batch of at most maxBytes bytes. The parameter at has one
+// element per stream, which is nil or points to the ID after which to read. Where that ID is
+// message.LastID, prefetch replaces it with the key's last ID, as streamRead.read does.
 func (l *streamRead) prefetch(ctx context.Context, streams []streamPosition, at []*int64, maxBytes int) ([]prefetched, error) {
 	var (
-		all              = make([]prefetched, len(streams))
-		queries          []message.RangeQuery
-		keys             []string
-		ranged, resolved []int // indexes of the streams that queries and keys belong to
+		all     = make([]prefetched, len(streams))
+		queries []message.RangeQuery
+		keys    []string
+		// queries[n] belongs to streams[ranged[n]], and keys[n] belongs to streams[resolved[n]].
+		ranged, resolved []int
 	)
 	for i, p := range streams {
 		after := p.after

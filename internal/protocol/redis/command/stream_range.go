@@ -91,7 +91,7 @@ type rangeQuery struct {
 	key      string
 	from, to int64
 	reverse  bool
-	count    int // 0: no limit
+	count    int // maximum number of messages; 0 means no limit
 	maxBytes int
 }
 
@@ -107,7 +107,8 @@ func (q *rangeQuery) read(ctx context.Context, store Keys) ([]message.Message, e
 	return messages, err
 }
 
-// hasMore reports whether the range has further messages beyond the ID last.
+// hasMore reports whether the range has more messages beyond the given message ID, in the direction
+// of the query.
 func (q *rangeQuery) hasMore(ctx context.Context, store Keys, last int64) (bool, error) {
 	from, to := q.from, q.to
 	switch {

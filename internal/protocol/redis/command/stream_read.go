@@ -18,7 +18,8 @@ func xread(c *call) {
 		return
 	}
 	l := &streamRead{store: c.server.cfg.Keys, batches: c.server.cfg.Batches, count: o.count, maxBytes: c.maxReplyBytes()}
-	if o.count <= math.MaxInt/len(o.keys) { // a larger count is no limit
+	// A larger count would overflow, and is treated as unlimited.
+	if o.count <= math.MaxInt/len(o.keys) {
 		c.limitReservation(o.count * len(o.keys))
 	}
 	if problem := l.parsePositions(o); problem != "" {
@@ -49,18 +50,20 @@ func xread(c *call) {
 // streamRead is a parsed XREAD command.
 type streamRead struct {
 	store    Keys
-	batches  Batches // may be nil
+	batches  Batches // nil if the store runs in this process
 	streams  []streamPosition
-	count    int // limit per stream; 0 means none
+	count    int // maximum number of messages per stream; 0 means no limit
 	maxBytes int // payload limit for all streams together
 }
 
 // streamPosition says where to start reading a stream.
 type streamPosition struct {
-	key      string
-	after    int64 // read after this ID; message.LastID means only future messages
-	newest   bool  // read the newest existing message; after is then 0
-	repeated bool  // the key is a repeat; a blocking read uses only its first position
+	key    string
+	after  int64 // read after this ID; message.LastID means only future messages
+	newest bool  // the ID was "+", which asks for the newest message; the field after is 0
+	// repeated means that the command has named the key before. A blocking read tracks only the
+	// position of a key's first occurrence.
+	repeated bool
 }
 
 // parsePositions parses the keys and IDs.
@@ -95,18 +98,21 @@ type streamMessages struct {
 
 // reply reads the streams and reports whether it wrote a reply, which may be an error.
 //
-// If after is not nil, it holds the start position of each distinct key. reply resolves two kinds
-// of element to the key's last ID: message.LastID, and 0 if the newest message was requested but
-// the key has none.
+// The parameter after is nil, except in a blocking read. There it holds, for each distinct key, the
+// ID after which to read. reply replaces an element with the key's last ID in two cases: if the
+// element is message.LastID, and if the newest message was requested but the key has no messages.
+// The next attempt then finds the messages that were stored in the meantime.
 func (l *streamRead) reply(ctx context.Context, r *reply, after []int64) bool {
 	return r.readResult(l.find(ctx, after, 0))
 }
 
-// errNeedsMemory means that the messages of an XREAD do not fit a small budget.
+// errNeedsMemory means that the messages of an XREAD exceed the small memory budget that was passed
+// to streamRead.find.
 var errNeedsMemory = errors.New("the messages exceed the budget")
 
-// find returns the messages for reply. If budget is above 0, find reads only batches of that many
-// bytes, and returns errNeedsMemory if they are not enough.
+// find reads the messages that streamRead.reply sends. If budget is positive, find reads only in
+// batches, and at most that many bytes in total. It returns errNeedsMemory if the messages need
+// more.
 func (l *streamRead) find(ctx context.Context, after []int64, budget int) (all []streamMessages, err error) {
 	at := make([]*int64, len(l.streams))
 	for i, p := range l.streams {
@@ -119,7 +125,9 @@ func (l *streamRead) find(ctx context.Context, after []int64, budget int) (all [
 	for i := range l.streams {
 		if bytesLeft <= 0 || left <= 0 {
 			if slices.ContainsFunc(l.streams[i:], func(p streamPosition) bool { return p.newest }) {
-				// Another call would not continue here, and the stream would look empty.
+				// The reply is full, but a remaining stream asks for its newest message with "+".
+				// Omitting that stream would make it look empty, and a repeated XREAD would omit it
+				// again.
 				return nil, fmt.Errorf("the reply has more than %d bytes, ask for the last messages of fewer streams", l.maxBytes)
 			}
 			break
@@ -179,8 +187,9 @@ func payloadSize(messages []message.Message) int {
 	return n
 }
 
-// read returns the requested messages of one stream, limited to count messages and maxBytes. at is
-// nil, or points to the stream's element of the slice after that streamRead.reply describes.
+// read returns the requested messages of one stream, limited to count messages and maxBytes bytes.
+// The parameter at is nil, except in a blocking read. There it points to the ID after which to
+// read, which read may update as streamRead.reply describes.
 func (l *streamRead) read(ctx context.Context, p *streamPosition, at *int64, count, maxBytes int) ([]message.Message, error) {
 	after := p.after
 	if at != nil {

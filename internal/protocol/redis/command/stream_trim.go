@@ -10,11 +10,11 @@ import (
 // trimOptions holds the trimming options of XADD and XTRIM.
 type trimOptions struct {
 	given   bool
-	approx  bool // ~ was given; trimming is exact anyway
+	approx  bool // the modifier "~" was given; trimming is exact nevertheless
 	limited bool // LIMIT was given; it has no effect
 	limit   int64
 
-	keep  int // MAXLEN; -1 with MINID
+	keep  int // the value of MAXLEN, or -1 if MINID was given
 	minID int64
 }
 

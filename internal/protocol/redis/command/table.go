@@ -2,24 +2,27 @@ package command
 
 // definition is an entry of the table of commands.
 type definition struct {
-	name       string // in lower case; for a subcommand, without the parent's name
-	arity      int    // argument count including the names; -n means at least n
+	name string // in lower case; for a subcommand, without the parent's name
+	// arity is the number of arguments, including the names of the command and the subcommand. A
+	// value of -n means at least n.
+	arity      int
 	flags      string // space-separated flags for COMMAND INFO
 	categories string // space-separated ACL categories, without the @
 	keys       keySpec
 	rights     accessFlags
 
 	run         func(*call)
-	subcommands []definition // if set, run is usually nil
+	subcommands []definition // if there are subcommands, the field run is usually nil
 	docs        commandDoc
 
-	// The remaining fields are set by table.add. full is the qualified name, such as "client|list".
+	// The remaining fields are set by table.add. fullName includes the parent's name, as in
+	// "client|list".
 	fullName string
 	number   uint16 // position in Server.numbered, counted from 1
 	right    string // the right that an API key needs, or ""
 	byName   table  // the subcommands by name
 
-	destructive bool // the command is destructive, and is logged
+	destructive bool // the command is listed in destructiveCommands, so its use is logged
 	pipelined   bool // the command can be part of a Pipeline
 }
 
@@ -29,10 +32,11 @@ type commandDoc struct{ summary, since, group string }
 // keySpec describes which arguments of a command are keys. Before the command runs, each key is
 // checked for validity and for the client's access to it.
 type keySpec struct {
-	// The command name is argument 0. A negative last counts from the end. If first is 0, the
-	// command has no keys.
+	// These fields are the indexes of the first and the last key, and the distance between keys.
+	// The command name has index 0. A negative index counts from the end. If the field first is 0,
+	// the command has no keys.
 	first, last, step int
-	// find is set for commands whose key positions depend on the arguments. It returns 0 for first
+	// find is set for commands whose key positions depend on the arguments. Its first result is 0
 	// if there are no keys or the syntax is invalid.
 	find func(args [][]byte) (first, last, step int)
 }
@@ -45,10 +49,11 @@ const (
 	adminOnly        accessFlags = 1 << iota // allowed only on admin listeners
 	beforeAuth                               // allowed before authentication
 	inSubscriberMode                         // allowed in RESP2 subscriber mode
-	keysAreChannels                          // errors call the keys channels; COMMAND GETKEYS omits them
-	skipKeyChecks                            // the keys are not checked for validity or access
-	hidden                                   // exists only to return an error; COMMAND omits it
-	growsGroups                              // may store a consumer group, a consumer or pending entries
+	// the keys are pub/sub channels: errors say "channel", and COMMAND GETKEYS omits them
+	keysAreChannels
+	skipKeyChecks // the keys are not checked for validity or access
+	hidden        // the command exists only to return an error; COMMAND does not list it
+	growsGroups   // may store a consumer group, a consumer or pending entries
 )
 
 // has reports whether r includes all of the given flags.
@@ -63,7 +68,7 @@ func subKey() keySpec { return keySpec{first: 2, last: 2, step: 1} }
 // table maps lower-case names to commands.
 type table map[string]*definition
 
-// maxCommandNameBytes is the length of the longest name of a command or subcommand.
+// maxCommandNameBytes is an upper bound on the length of the name of a command or subcommand.
 const maxCommandNameBytes = 32
 
 // newTable returns the table of all commands, and a list of all commands and subcommands in the
@@ -79,8 +84,8 @@ func newTable() (table, []*definition) {
 	return t, numbered
 }
 
-// add inserts commands into t and sets their derived fields. It appends them and their subcommands
-// to numbered, and returns the result.
+// add inserts the given commands into t and sets their derived fields. It also appends the commands
+// and their subcommands to the slice numbered, and returns the extended slice.
 func (t table) add(numbered []*definition, commands []definition, parent string) []*definition {
 	for i := range commands {
 		c := &commands[i]

@@ -2,7 +2,7 @@ package command
 
 import "time"
 
-// setRecheckTime records when o.pass must be checked again.
+// setRecheckTime sets the time at which the token of o must be checked again.
 func (s *Server) setRecheckTime(o *authorizedKey) {
 	o.recheckAt = time.Time{}
 	if o.pass.RecheckIn > 0 {
