@@ -19,18 +19,22 @@ import (
 type accessLevel int
 
 const (
-	openAccess           accessLevel = iota // no credential
-	apiKeyAccess                            // an API key with the required right, or a local program on loopback
-	trustedNetworkAccess                    // also a trusted network; for gopush-cluster's paths
+	openAccess   accessLevel = iota // no credential
+	apiKeyAccess                    // an API key with the required right, or a local program on loopback
+	// trustedNetworkAccess is like apiKeyAccess, but also admits callers from a trusted network.
+	// The gopush-cluster-compatible paths use it.
+	trustedNetworkAccess
 )
 
 const (
-	noRight    = "none" // in place of a right: every API key is accepted
-	allMethods = "*"    // in place of a method: the methods that have no right of their own
+	noRight = "none" // noRight is used in place of a right if every valid API key is accepted.
+	// allMethods is the entry of pathEntry.rights for all methods that have no entry of their own.
+	allMethods = "*"
 )
 
-// rightFor returns the right that an API key needs to use a method of rt, even if rt does not have
-// that method. The default is auth.Admin, also if rt is nil.
+// rightFor returns the right that an API key needs to call the path rt with the given method, even
+// if rt has no handler for that method. It returns auth.Admin if no right is configured or rt is
+// nil.
 func (rt *pathEntry) rightFor(method string) string {
 	if rt == nil {
 		return auth.Admin
@@ -70,8 +74,9 @@ func (l *listener) checkAccess(c caller, g accessLevel) error {
 	return nil
 }
 
-// findAPIKey returns the API key that c has sent, or nil if it has sent only wrong ones. Both
-// headers are tried, because a single sign-on proxy may put a token of its own into Authorization.
+// findAPIKey returns the valid API key that c has sent, or nil, and reports whether c has sent any
+// API key. It tries both Authorization and X-API-Key, because a single sign-on proxy may put a
+// token of its own into Authorization.
 func (s *Settings) findAPIKey(c *caller) (key *auth.APIKey, sent bool) {
 	if !s.HadAPIKeys {
 		return nil, false
@@ -84,7 +89,7 @@ func (s *Settings) findAPIKey(c *caller) (key *auth.APIKey, sent bool) {
 	return key, sent
 }
 
-// checkRight returns nil if key is not nil and has the right that the request needs.
+// checkRight returns an error if the API key is nil or lacks the right that the request needs.
 func (c *caller) checkRight(key *auth.APIKey) error {
 	if key == nil {
 		return errWrongAPIKey
@@ -107,9 +112,9 @@ type caller struct {
 	proxied       bool   // an untrusted proxy forwarded the request
 	err           error  // set if the forwarding headers name different clients
 	authorization string
-	apiKey        string // X-API-Key
+	apiKey        string // the header X-API-Key
 	origin        string
-	fetchSite     string // Sec-Fetch-Site
+	fetchSite     string // the header Sec-Fetch-Site
 }
 
 func (l *listener) identifyCaller(r *http.Request) caller {
@@ -145,11 +150,12 @@ func (s *Settings) isTrustedProxy(a netip.Addr) bool {
 	return slices.ContainsFunc(s.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(a) })
 }
 
-// address returns the address under which c is accounted for in shared limits.
+// address returns the address to which the caller's use of shared memory budgets is charged.
 func (c caller) address() fair.Address { return fair.AddressOfPeer(c.peer) }
 
-// isAllowedHost reports whether the Host header host names this machine or an allowed host. This
-// defeats DNS rebinding, because the requests of such a page still carry the page's own host name.
+// isAllowedHost reports whether the value of a Host header names this machine or an allowed host.
+// The check prevents DNS rebinding, in which a web site makes its own host name resolve to this
+// machine: the requests of that site's pages still carry the site's host name.
 func (s *Settings) isAllowedHost(host string) bool {
 	name := hostname(host)
 	if name == "" || trust.IsLoopbackName(name) {
@@ -177,9 +183,11 @@ func (s *Settings) isTrustedNetwork(addr string) bool {
 }
 
 // allowsOrigin reports whether a request comes from a program or from an allowed web page. Browsers
-// send Origin with requests that change something or that a script reads, and Sec-Fetch-Site with
-// all others. The node's own pages are recognized by their origin only if the Host header has been
-// checked, which is the case for callers that need no API key.
+// send Origin with requests that change something or whose response a script reads, and
+// Sec-Fetch-Site with all other requests.
+//
+// The node's own pages are recognized by comparing Origin with Host. That is safe only if Host has
+// been validated, which checkAccess does only when needsKey is false.
 func (s *Settings) allowsOrigin(c caller, needsKey bool) bool {
 	if c.origin != "" {
 		// Behind a proxy that rewrites Host, only the browser knows that the page comes from this
@@ -191,7 +199,7 @@ func (s *Settings) allowsOrigin(c caller, needsKey bool) bool {
 	return c.fetchSite != "cross-site" && c.fetchSite != "same-site"
 }
 
-// isSameOrigin reports whether a page of origin was served under host.
+// isSameOrigin reports whether origin has the given host and port.
 func isSameOrigin(origin, host string) bool {
 	u, err := url.Parse(origin)
 	return err == nil && u.Host != "" && strings.EqualFold(u.Host, host)

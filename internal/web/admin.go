@@ -34,8 +34,8 @@ func Admin(cfg Config) *AdminHandler {
 	return h
 }
 
-// jsonHandler returns a handler that sends the result or the error of handle as JSON. It validates
-// the key in the path before it calls handle.
+// jsonHandler returns a handler that calls the function handle and sends its result or error as
+// JSON. The handler first validates the key in the path.
 func (l *listener) jsonHandler(handle func(w http.ResponseWriter, r *http.Request) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r, cancel := withWorkTimeout(r)
@@ -59,8 +59,9 @@ func (l *listener) jsonHandler(handle func(w http.ResponseWriter, r *http.Reques
 type keyInfo struct {
 	Key         string `json:"key"`
 	Subscribers int    `json:"subscribers"`
-	Last        string `json:"last,omitempty"` // last stored ID, even if that message is gone
-	Stored      int    `json:"stored"`
+	// the last stored ID, even if that message has expired or was deleted
+	Last   string `json:"last,omitempty"`
+	Stored int    `json:"stored"`
 }
 
 func (l *listener) serveKeyInfo(r *http.Request) (any, error) {

@@ -11,13 +11,14 @@ import (
 // Audited may be returned by the JSON function of a Route with an Audit action, to choose the
 // contents of the audit log entry. By default, the entry has the key in the path and the response.
 type Audited struct {
-	Response any      // is sent to the caller
+	Response any      // the value that is sent to the caller
 	Keys     []string // the affected keys
-	Result   any      // is written to the audit log in place of Response
+	Result   any      // the value that is written to the audit log in place of Response
 }
 
-// withAudit wraps handle so that the caller, the action and the key are written to the log and the
-// audit log. The wrapper consumes the query parameter reason, so handle does not see it.
+// withAudit wraps a handler function so that the caller, the action and the key are written to the
+// log and the audit log. The wrapper removes the query parameter "reason" from the request that it
+// passes on.
 func (l *listener) withAudit(action string, handle func(http.ResponseWriter, *http.Request) (any, error)) func(http.ResponseWriter, *http.Request) (any, error) {
 	return func(w http.ResponseWriter, r *http.Request) (any, error) {
 		rest, err := withoutReason(r)
@@ -38,7 +39,7 @@ func (l *listener) withAudit(action string, handle func(http.ResponseWriter, *ht
 	}
 }
 
-// withoutReason validates the query parameter reason and returns r without it.
+// withoutReason validates the query parameter "reason" and returns r without that parameter.
 func withoutReason(r *http.Request) (*http.Request, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil || !q.Has("reason") {

@@ -29,8 +29,8 @@ func (NoBackupError) Refused() (status int, code string, retryAfter time.Duratio
 	return http.StatusNotFound, "no_backup", 0
 }
 
-// BackupHandler returns the handler for Config.Backup. The handler calls write to produce
-// the backup, and allows only one backup at a time.
+// BackupHandler returns the handler for Config.Backup. The handler calls the function write to
+// produce the backup, and allows only one backup at a time.
 func BackupHandler(cfg Config, write func(context.Context, io.Writer) error) http.Handler {
 	cfg.setDefaults()
 	l := &listener{cfg: cfg}
@@ -49,11 +49,12 @@ func BackupHandler(cfg Config, write func(context.Context, io.Writer) error) htt
 	})
 }
 
-// sendBackup streams the output of write as the response. If write fails midway, sendBackup aborts
-// the connection, so the caller can tell that the backup is incomplete.
+// sendBackup streams the output of the function write as the response. If that function fails
+// midway, sendBackup aborts the connection, so the caller can tell that the backup is incomplete.
 func (l *listener) sendBackup(w http.ResponseWriter, r *http.Request, write func(context.Context, io.Writer) error) error {
 	out := &backupWriter{w: w, control: http.NewResponseController(w)}
-	by, address := l.identifyAdministrator(r) // A backup has all messages, so log the caller.
+	// A backup reveals all messages, so the log records who asked for it.
+	by, address := l.identifyAdministrator(r)
 	log := l.cfg.Log.With("by", by, "addr", address)
 	startedAt := time.Now()
 	err := write(r.Context(), out)

@@ -24,8 +24,10 @@ type batchItem struct {
 	Payload json.RawMessage `json:"payload"` // exactly one of Payload, Text and Base64 is required
 	Text    *string         `json:"text"`
 	Base64  *string         `json:"base64"`
-	Expire  *uint32         `json:"expire"`          // seconds; defaults to default_expire
-	IdemKey *string         `json:"idempotency_key"` // defaults to one derived from the request's
+	// lifetime in seconds; the default is the setting default_expire
+	Expire *uint32 `json:"expire"`
+	// If IdemKey is absent, it is derived from the idempotency key of the request.
+	IdemKey *string `json:"idempotency_key"`
 
 	err error // the error from parsing this item
 }
@@ -169,7 +171,7 @@ func itemError(n int, err error) error {
 }
 
 // toPush returns the push for m and the keys to send it to. n is the index of m in the request.
-// Even with an error, keys has at least one element, so that the response has a result for m.
+// Even with an error, at least one key is returned, so that the response has a result for m.
 func (m *batchItem) toPush(defaultExpire time.Duration, idempotencyKey []byte, n int) (p message.Push, keys []string, err error) {
 	keys, keyErr := m.targetKeys()
 	payload, payloadErr := m.decodePayload()
@@ -207,8 +209,8 @@ func (m *batchItem) decodePayload() ([]byte, error) {
 	return payload, nil
 }
 
-// targetKeys returns the keys of m. With an error, it returns a single element: the value of the
-// field key, or "".
+// targetKeys returns the keys to which m is pushed. If it returns an error, the slice has a single
+// element: m.Key, or "" if that is absent.
 func (m *batchItem) targetKeys() ([]string, error) {
 	key := ""
 	if m.Key != nil {
@@ -223,8 +225,8 @@ func (m *batchItem) targetKeys() ([]string, error) {
 	return m.Keys, nil
 }
 
-// idempotencyKey returns the item's idempotency key, or nil. An item without its own derives one
-// from requestKey, the request's idempotency key, and from its index n.
+// idempotencyKey returns the item's idempotency key, or nil. If the item has none, the result is
+// derived from requestKey, the request's idempotency key, and from the item's index n.
 func (m *batchItem) idempotencyKey(requestKey []byte, n int) ([]byte, error) {
 	if m.IdemKey == nil {
 		return deriveIdempotencyKey(requestKey, n)

@@ -9,8 +9,9 @@ import (
 )
 
 // BodyBudget limits the total memory of the request bodies that net/http reads, across all
-// listeners of a node. A request waits until the budget has room for its body. The budget is shared
-// fairly, so one address cannot keep another waiting; see fair.Budget.
+// listeners of a node. A request waits until the budget has enough memory for its body. The budget
+// is shared fairly, so the requests of one client address cannot block those of other addresses;
+// see fair.Budget.
 type BodyBudget struct{ budget *fair.Budget }
 
 const (
@@ -25,12 +26,12 @@ var errNoMemoryForBody = &Error{
 	Message: "the bodies of other requests hold the memory that there is for them; nothing was done: send fewer at a time, or give the node more max_memory_bytes",
 }
 
-// NewBodyBudget returns a Bodies that allows each address at most the given number of bytes.
+// NewBodyBudget returns a BodyBudget that allows each client address at most maxBytes bytes.
 func NewBodyBudget(maxBytes int64) *BodyBudget { return &BodyBudget{fair.NewBudget(maxBytes)} }
 
-// reserve waits until the memory for the body of r is available to the address from. The caller
-// must call release to return the memory. A body of more than largest bytes is not charged, because
-// no handler reads it.
+// reserve waits until the memory for the body of r is available, and charges it to the given client
+// address. The caller must call release to return the memory. The parameter largest is the maximum
+// body size in bytes. A larger body is not charged, because no handler reads it.
 func (b *BodyBudget) reserve(r *http.Request, from fair.Address, largest int) (release func(), err error) {
 	size := r.ContentLength
 	if size == 0 || size > int64(largest) || r.Method == http.MethodGet {
@@ -41,7 +42,7 @@ func (b *BodyBudget) reserve(r *http.Request, from fair.Address, largest int) (r
 	}
 	charged := min(memoryPerBodyByte*size, b.budget.Limit())
 	// The request's cancellation is ignored, because a backend may close the connection right after
-	// sending.
+	// sending a request that must still be applied.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), bodyBudgetTimeout)
 	defer cancel()
 	if err := b.budget.Acquire(ctx, from, charged); err != nil {

@@ -34,16 +34,17 @@ func consolePolicy() string {
 		"base-uri 'none'; form-action 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 }
 
-// addSlashScript is the only script inside the HTML. The console uses relative URLs, so that a
-// proxy can serve it below a prefix such as /gopush/. They need the final slash, and the node
-// cannot see whether the browser's URL has one.
+// addSlashScript is the only inline script of the console. It adds a final slash to the page's URL.
+// The console uses relative URLs, so that a proxy can serve it below a prefix such as /gopush/.
+// These URLs resolve correctly only if the page's URL ends in a slash, and behind a proxy the node
+// cannot see whether it does.
 const addSlashScript = `if (!location.pathname.endsWith("/")) location.pathname += "/";`
 
 // ConsoleSettings holds the settings that the console needs but cannot query with a read-only API
 // key. They are not secret, because clients know them too.
 type ConsoleSettings struct {
 	ClientURL  func() string // URL of a public listener
-	NeedsToken bool          // auth = token
+	NeedsToken bool          // true if the setting auth is "token"
 }
 
 // ServeConsole adds the console at "/". Browsers load it without an API key, because its files

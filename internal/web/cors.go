@@ -19,8 +19,8 @@ import (
 // exposedHeaders are the response headers that scripts may read besides the standard ones.
 const exposedHeaders = "Retry-After, Gopush-Position, " + replayedHeader
 
-// handleCORS sets the CORS headers, and answers preflight requests and pages that are not allowed.
-// It reports whether it has answered the request.
+// handleCORS sets the CORS headers. It also answers preflight requests, and refuses web pages whose
+// origin is not allowed. It reports whether it has answered the request.
 func (l *listener) handleCORS(rt *pathEntry, w http.ResponseWriter, r *http.Request) (done bool) {
 	origin := r.Header.Get("Origin")
 	allowed := origin == "" || l.allowsCORSOrigin(origin, r)
@@ -32,7 +32,8 @@ func (l *listener) handleCORS(rt *pathEntry, w http.ResponseWriter, r *http.Requ
 	preflight := r.Method == http.MethodOptions && (origin != "" || rt.methods[http.MethodOptions] != nil)
 	switch {
 	case !allowed && rt.isStream && !preflight:
-		return false // The gateway refuses it and records the refusal for the requested keys.
+		// The gateway refuses the subscription and records the refusal for the requested keys.
+		return false
 	case !allowed:
 		if l.cfg.OnOriginRefused != nil {
 			l.cfg.OnOriginRefused(r)

@@ -18,8 +18,9 @@ import (
 // Error is the error response for a request, or for one item of a batch. A Route may return one to
 // choose its status and code.
 type Error struct {
-	Status  int               `json:"-"`
-	Code    string            `json:"code"`    // for programs; the label of the metric
+	Status int `json:"-"`
+	// identifies the error for programs; also used as a metric label
+	Code    string            `json:"code"`
 	Message string            `json:"message"` // what is wrong and what to do
 	Header  map[string]string `json:"-"`       // extra response headers
 }
@@ -32,7 +33,7 @@ var (
 
 	errHostNotAllowed = &Error{Status: http.StatusForbidden, Code: "host", Message: "this loopback listener was asked under a name that is not a loopback one; add the name to the setting allowed_hosts"}
 	// errCallerDisconnected means that the caller closed the connection before the response was
-	// complete. It is only counted, never sent.
+	// complete. This error is counted in the metrics, but never sent.
 	errCallerDisconnected = &Error{Status: http.StatusBadRequest, Code: "gone", Message: "the caller closed the connection before the end of the answer"}
 
 	errAdminOrigin       = &Error{Status: http.StatusForbidden, Code: "origin", Message: "a web page asked, from an origin that is not allowed; add the origin to the setting admin_origins"}
@@ -76,9 +77,11 @@ func toError(err error) *Error {
 		p.Status, p.Code = http.StatusBadRequest, "bad_token"
 	case errors.Is(err, message.ErrToken):
 		p.Status, p.Code = http.StatusForbidden, "token"
-	case errors.Is(err, message.ErrUnknownKey): // Do not reveal which keys have tokens.
+	// Answer as for a wrong token, so as not to reveal which keys have tokens.
+	case errors.Is(err, message.ErrUnknownKey):
 		p.Status, p.Code, p.Message = http.StatusForbidden, "token", message.ErrToken.Error()
-	case errors.Is(err, auth.ErrKeySet): // The details have the address of the identity provider.
+	// Omit the details, which contain the address of the identity provider.
+	case errors.Is(err, auth.ErrKeySet):
 		p.Status, p.Code, p.Message = http.StatusServiceUnavailable, "unavailable", auth.ErrKeySet.Error()+", try again later"
 		p.Header = map[string]string{"Retry-After": "1"}
 	case errors.Is(err, message.ErrTooLarge):

@@ -2,9 +2,9 @@ package web
 
 import "strings"
 
-// pathHint returns a hint if path would match a route without its extra slashes or without a
-// prefix, and "" otherwise. Such a path is still not served, because a proxy that filters paths
-// decides by the path as it was sent.
+// pathHint returns a hint for the 404 response if path would match a route after removing extra
+// slashes or a prefix. Otherwise it returns "". The corrected path is deliberately not served,
+// because that would let a request bypass a proxy that filters by the path as it was sent.
 func (l *listener) pathHint(path string) string {
 	const slashes = `the path has "//" or a slash at its end: leave that out, and write a slash at the end of a key as %2F; `
 	var parts []string

@@ -27,20 +27,21 @@ type history struct {
 	keys           Keys
 	legacyMessages []message.Message // messages from gopush-cluster's message processes, sorted by ID
 	pageBudget     *fair.Budget      // the listener's budget for pages in memory
-	callerAddress  fair.Address      // the caller's address
+	callerAddress  fair.Address      // the address to which the pages are charged in pageBudget
 	key            string
 	oldFormat      bool // old format: messages are strings, and an empty pmsgs list is added
 
 	firstID, lastID int64  // first and last message ID
-	length          int64  // size of the encoded messages, including commas
+	length          int64  // size of the encoded messages in bytes, including commas
 	singlePage      []byte // the encoded messages, if they form a single small page
 }
 
 const (
-	// maxPages is the number of pages that one address may hold in memory. Further reads wait. All
-	// addresses together may hold a quarter more.
+	// maxPages is the number of history pages that the requests of one client address may hold in
+	// memory. Further reads wait. All addresses together may hold 25 % more than maxPages.
 	maxPages = 64
-	// smallPageBytes is the number of bytes that a history may hold outside that budget.
+	// smallPageBytes is the number of bytes that a history may hold without charging them to the
+	// page budget.
 	smallPageBytes = 64 << 10
 	pageTimeout    = 20 * time.Second // pageTimeout is the write timeout for one page.
 )
@@ -88,8 +89,8 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, key string
 	return h, nil
 }
 
-// forEachPage reads the history page by page. It calls handle with each encoded page and the ID of
-// the page's last message.
+// forEachPage reads the history page by page. It calls the function handle with each encoded page
+// and the ID of the page's last message.
 func (h *history) forEachPage(ctx context.Context, handle func(page []byte, last int64) error) error {
 	for from := h.firstID; ; {
 		last, err := h.readPage(ctx, from, handle)
@@ -100,8 +101,8 @@ func (h *history) forEachPage(ctx context.Context, handle func(page []byte, last
 	}
 }
 
-// readPage waits for memory, reads the page that starts at the ID from, and passes it to handle. It
-// returns the page's last ID, or 0 if there are no more messages.
+// readPage waits for memory, reads the page that starts at the given message ID, and passes the
+// page to the function handle. It returns the page's last ID, or 0 if there are no more messages.
 func (h *history) readPage(ctx context.Context, from int64, handle func(page []byte, last int64) error) (last int64, err error) {
 	if err := h.pageBudget.Acquire(ctx, h.callerAddress, 1); err != nil {
 		return 0, fmt.Errorf("%w: %w", errCallerDisconnected, err)
@@ -118,8 +119,8 @@ func (h *history) readPage(ctx context.Context, from int64, handle func(page []b
 	return last, handle(h.encode(found, from == h.firstID), last)
 }
 
-// encode returns messages as comma-separated JSON. Unless first is set, the result also begins with
-// a comma.
+// encode returns messages as comma-separated JSON. The parameter first says whether they are the
+// first page. Any other page also begins with a comma.
 func (h *history) encode(messages []message.Message, first bool) []byte {
 	var b []byte
 	for i := range messages {
@@ -172,7 +173,8 @@ func writeToCaller(w io.Writer, part []byte) error {
 	return nil
 }
 
-// padding is the padding that replaces messages that expired between the two reads.
+// padding fills the response up to its Content-Length if messages expired after that length was
+// computed.
 const padding = "                                                                "
 
 func (h *history) writeMessages(ctx context.Context, w io.Writer) error {
@@ -183,7 +185,7 @@ func (h *history) writeMessages(ctx context.Context, w io.Writer) error {
 	err := h.forEachPage(ctx, func(page []byte, _ int64) error {
 		left -= int64(len(page))
 		if rw, ok := w.(http.ResponseWriter); ok {
-			// net/http resets the deadline for the next request.
+			// The deadline need not be cleared, because net/http resets it for the next request.
 			http.NewResponseController(rw).SetWriteDeadline(time.Now().Add(pageTimeout))
 		}
 		return writeToCaller(w, page)

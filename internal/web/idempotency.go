@@ -67,7 +67,9 @@ func checkIdempotencyKey(s string) ([]byte, error) {
 	case !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl):
 		return nil, fmt.Errorf("%w: it is UTF-8 without control characters", message.ErrIdemKey)
 	case slices.Contains(missingValueTexts[:], s):
-		return nil, nil // Otherwise all such pushes would count as duplicates of the first.
+		// Ignore the idempotency key. Otherwise all pushes of a backend with this bug would count
+		// as duplicates of its first push.
+		return nil, nil
 	}
 	return []byte(s), nil
 }

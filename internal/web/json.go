@@ -14,7 +14,8 @@ import (
 	"gopush/internal/charset"
 )
 
-// parseJSON reads body, which must be exactly one JSON value of v's shape, into v.
+// parseJSON parses body into v. The body must be exactly one JSON value, without fields that v
+// lacks.
 func parseJSON(body []byte, v any) error {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()

@@ -60,8 +60,8 @@ type legacyAPI struct {
 	legacyVersion
 }
 
-// legacyAction handles a request and returns the data field of the response. The data is nil if
-// there is none, and with an error.
+// legacyAction handles a request and returns the data field of the response. It returns nil data if
+// the response has no such field or if there is an error.
 type legacyAction func(w http.ResponseWriter, r *http.Request) (legacyData, error)
 
 func (l *legacyAPI) get(handle legacyAction) methodHandlers {
@@ -72,7 +72,8 @@ func (l *legacyAPI) post(handle legacyAction) methodHandlers {
 	return methodHandlers{http.MethodPost: l.handler(handle)}
 }
 
-// handler returns a handler that sends the result of handle in the format of gopush-cluster.
+// handler returns a handler that calls the given action and sends its result in the format of
+// gopush-cluster.
 func (l *legacyAPI) handler(handle legacyAction) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r, cancel := withWorkTimeout(r)
@@ -115,16 +116,17 @@ func (l *legacyAPI) parseCallback(r *http.Request) (string, error) {
 // refuses a response without Content-Length, and Java clients split a server address at its first
 // colon.
 type legacyResponse struct {
-	data      legacyData // nil to omit data
-	oldFormat bool       // include msg
+	data      legacyData // nil omits the member "data"
+	oldFormat bool       // include the member "msg"
 	ret       int
 	callback  string // JSONP callback; "" for plain JSON
 	status    int
 	header    map[string]string // extra headers of an error; may be nil
 }
 
-// setError turns a into the error response for err, which p describes. The HTTP status is 200 for
-// every ret, except that an oversized body gets 413.
+// setError turns the response into the error response for err. p is the result of toError(err). The
+// HTTP status stays 200, and the member "ret" reports the error. Only an oversized body gets the
+// status 413.
 func (a *legacyResponse) setError(err error, p *Error) {
 	switch {
 	case errors.Is(err, errNoNode):
@@ -137,7 +139,8 @@ func (a *legacyResponse) setError(err error, p *Error) {
 	if p.Status == http.StatusRequestEntityTooLarge {
 		a.status = p.Status
 	}
-	reason := strconv.QuoteToASCII(p.Message) // The message may contain input from the client.
+	// Quote the message, because it may contain input from the client and is sent in a header.
+	reason := strconv.QuoteToASCII(p.Message)
 	a.header = map[string]string{reasonHeader: reason[1 : len(reason)-1]}
 	// Omit Retry-After if the outcome is unknown. Most of these callers send no Idempotency-Key, so
 	// a retry could duplicate the push.
@@ -146,11 +149,11 @@ func (a *legacyResponse) setError(err error, p *Error) {
 	}
 }
 
-// reasonHeader is the response header that explains a nonzero ret. gopush-cluster only logged the
-// reason.
+// reasonHeader is the response header that explains a nonzero error code in the member "ret".
+// gopush-cluster only logged the reason.
 const reasonHeader = "Gopush-Reason"
 
-// envelope returns the text before and after the data of a.
+// envelope returns the parts of the response body before and after the data.
 func (a *legacyResponse) envelope() (head, tail string) {
 	head, tail = "{", `"ret":`+strconv.Itoa(a.ret)+"}"
 	if a.oldFormat {
@@ -165,7 +168,7 @@ func (a *legacyResponse) envelope() (head, tail string) {
 	return head, tail
 }
 
-// appendTo appends the body of a. Its data must be nil or a literalData.
+// appendTo appends the response body to dst. a.data must be nil or a literalData.
 func (a *legacyResponse) appendTo(dst []byte) []byte {
 	head, tail := a.envelope()
 	dst = append(dst, head...)

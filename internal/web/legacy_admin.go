@@ -27,7 +27,8 @@ func (h *AdminHandler) handleLegacy() {
 	h.handle("/admin/msg/clean", trustedNetworkAccess, b.post(b.deleteMessages))
 }
 
-// readPush returns the push of the request body, which must be one JSON value, to one key.
+// readPush converts a request to a push to one key. The request body is the payload, and must be
+// one JSON value.
 func (l *legacyAPI) readPush(w http.ResponseWriter, r *http.Request) ([]message.Push, itemErrors, error) {
 	key, err := l.checkKey(r.URL.Query().Get(l.keyParam))
 	if err != nil {

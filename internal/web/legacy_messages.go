@@ -8,8 +8,9 @@ import (
 	"gopush/internal/message"
 )
 
-// LegacyMessages gives access to message processes of gopush-cluster that run alongside this node.
-// The gopush-cluster-compatible paths also return the messages that those processes have stored.
+// LegacyMessages gives access to gopush-cluster's "message" processes, its servers for stored
+// messages, if they run alongside this node. The gopush-cluster-compatible paths also return the
+// messages that those processes have stored.
 type LegacyMessages interface {
 	// ReadFromMessageProcesses returns the messages of key after the given ID, oldest first. Some may
 	// be copies of this node's messages, with the same IDs.
@@ -17,13 +18,13 @@ type LegacyMessages interface {
 	// StoredID converts id, the ID with which a client received a message, to the ID under which the
 	// message is stored.
 	StoredID(id int64) int64
-	// DeleteFromMessageProcesses deletes the messages that those processes have stored for key.
+	// DeleteFromMessageProcesses deletes the messages that gopush-cluster has stored for key.
 	DeleteFromMessageProcesses(ctx context.Context, key string) error
 }
 
-// mergeLegacyMessages merges the messages of legacy that lie in a page's ID range into the page,
-// without duplicates. The range extends from the ID from to the page's last ID. An empty page marks
-// the end of the history, and its range extends to the ID to.
+// mergeLegacyMessages merges messages from gopush-cluster into a page of this node's messages,
+// without duplicates. It adds those whose IDs lie between the parameter from and the page's last
+// ID. An empty page marks the end of the history, and the parameter to is then the upper bound.
 func mergeLegacyMessages(page, legacy []message.Message, from, to int64) []message.Message {
 	if len(legacy) == 0 {
 		return page

@@ -19,7 +19,7 @@ const maxSegments = 8 + message.MaxKeyBytes/2
 // listener is the handler of one kind of listener.
 type listener struct {
 	cfg       Config
-	public    bool // serves clients and the web pages that may subscribe
+	public    bool // this is a public listener, which serves clients and web pages
 	routes    []*pathEntry
 	byPattern map[string]*pathEntry
 	notFound  http.Handler // handles paths without a route
@@ -56,11 +56,11 @@ func describePublicListener(cfg *Config) string {
 type pathEntry struct {
 	pattern  string   // such as "/v1/keys/{key}/messages"; also the label in metrics
 	segments []string // the segments of pattern
-	wildcard int      // index of the "{…}" wildcard, which must not be empty, or -1
+	wildcard int      // index of the "{…}" wildcard in segments, or -1 if there is none
 	access   accessLevel
 	methods  methodHandlers
-	rights   map[string]string // by method; see rightFor
-	isStream bool              // a subscription; the gateway takes over the connection
+	rights   map[string]string // the right that an API key needs, by HTTP method; see rightFor
+	isStream bool              // the path is for subscribing, so the gateway takes over the connection
 	handler  http.Handler      // listener.serve, wrapped with metrics
 }
 
@@ -84,9 +84,9 @@ func newListener(cfg Config, hint listenerHint) *listener {
 	return l
 }
 
-// handle adds the methods m to the route for pattern, which it creates if necessary, and returns
-// that route. If several routes match a path, the one with the most segments wins, and among those
-// the one added first.
+// handle adds the method handlers m to the route for pattern, and returns that route. It creates
+// the route if necessary. If several routes match a path, the route with the most segments wins,
+// and among those the route that was added first.
 func (l *listener) handle(pattern string, g accessLevel, m methodHandlers) *pathEntry {
 	if rt := l.byPattern[pattern]; rt != nil {
 		maps.Copy(rt.methods, m)
@@ -120,9 +120,10 @@ func (l *listener) handleStream(pattern string, m methodHandlers) {
 // that "%2F", "." and ".." are ordinary keys.
 func (l *listener) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if len(r.TransferEncoding) > 0 {
-		// The request may also have had a Content-Length, which net/http hides and a proxy may have
-		// used. Close the connection, so that bytes the proxy took for a body are not read as a
-		// request. RFC 9112 section 6.1.
+		// The request may also have had a Content-Length header, which net/http hides. A proxy that
+		// used that header would disagree with net/http about where the body ends. Close the
+		// connection, so that the rest of the body cannot be read as another request. See RFC 9112
+		// section 6.1.
 		w.Header().Set("Connection", "close")
 	}
 	rt, value := l.findPath(splitPath(r.URL.EscapedPath()))
@@ -217,9 +218,9 @@ func (l *listener) serve(rt *pathEntry, w http.ResponseWriter, r *http.Request) 
 	}
 }
 
-// withWorkTimeout returns r with the timeout workTimeout. Except for GET, the request is not
-// canceled when the caller disconnects, because a backend may close the connection right after
-// sending.
+// withWorkTimeout returns r with a context that ends after workTimeout. Only a GET request is also
+// canceled when the caller disconnects. Other requests continue, because a backend may close the
+// connection right after sending a request that must still be applied.
 func withWorkTimeout(r *http.Request) (*http.Request, context.CancelFunc) {
 	ctx := r.Context()
 	if r.Method != http.MethodGet {

@@ -20,21 +20,23 @@ import (
 func (m *Metrics) CountMalformedRequests(s *http.Server) {
 	h := &requestTracker{next: s.Handler, refused: m.refused.WithLabelValues("bad_head")}
 	s.Handler, s.ConnContext, s.ConnState = h, h.connContext, h.connState
-	s.DisableGeneralOptionsHandler = true // net/http would answer OPTIONS * without a handler.
+	// Otherwise net/http would answer "OPTIONS *" without a handler, and that would count as
+	// malformed.
+	s.DisableGeneralOptionsHandler = true
 }
 
 // requestTracker tracks the current request of each connection of a server.
 type requestTracker struct {
 	next    http.Handler
 	refused prometheus.Counter
-	conns   sync.Map // maps net.Conn to *requestState while net/http owns it
+	conns   sync.Map // maps each net.Conn that net/http serves to its *requestState
 }
 
 // requestState is the current request of a connection. Only the connection's goroutine uses it.
 type requestState struct {
 	conn    net.Conn
 	handled bool  // a handler has received the request
-	written int64 // bytes written before this request
+	written int64 // bytes written to the connection before this request
 }
 
 type requestStateKey struct{}

@@ -8,8 +8,9 @@ import (
 
 // callerRights is the response to GET /v1/me.
 type callerRights struct {
-	Name   string   `json:"name,omitempty"` // the API key's name; absent if none is needed
-	Rights []string `json:"rights"`         // read, push, admin
+	// the API key's name; absent if the caller used no API key
+	Name   string   `json:"name,omitempty"`
+	Rights []string `json:"rights"` // any of "read", "push" and "admin"
 }
 
 // serveMe tells the caller its own rights.

@@ -56,8 +56,8 @@ func newListedMessage(m *message.Message) listedMessage {
 	return v
 }
 
-// messagePage is one page of a list of messages. If there are more messages, Next is the value for
-// the parameter after in the next request, or for before if the list is reversed.
+// messagePage is one page of a list of messages. If there are more messages, the next request
+// passes Next as the query parameter "after", or as "before" if the list is reversed.
 type messagePage struct {
 	Messages []listedMessage `json:"messages"`
 	Next     string          `json:"next,omitempty"`
@@ -100,8 +100,8 @@ func parseListQuery(q url.Values) (listQuery, error) {
 	return s, nil
 }
 
-// parseID parses the message ID s in the named parameter. It refuses the maximum ID, so that the
-// caller can add 1.
+// parseID parses the message ID s, which is the value of the named query parameter. It refuses the
+// maximum ID, so that the caller can add 1 without overflow.
 func parseID(name, s string) (int64, error) {
 	id, err := message.ParseID(s)
 	if err != nil || id == math.MaxInt64 {
@@ -135,7 +135,8 @@ func (l *listener) serveMessages(r *http.Request) (any, error) {
 	return p, nil
 }
 
-// readMessagePage returns the first page of s, and reports whether s has more messages.
+// readMessagePage returns the first page of the messages that the query s selects, and reports
+// whether more messages follow.
 func (l *listener) readMessagePage(ctx context.Context, key string, s listQuery) (found []message.Message, more bool, err error) {
 	q := message.RangeQuery{Key: key, From: s.from, To: s.to, Reverse: s.reverse, Limit: min(s.limit+1, maxExcerptMessages)}
 	e, err := l.readExcerpt(ctx, q)
@@ -150,7 +151,8 @@ func (l *listener) readMessagePage(ctx context.Context, key string, s listQuery)
 	case e.Complete || len(found) == 0:
 		return found, false, nil
 	}
-	// The page may have ended at its byte limit.
+	// The page has no more messages than requested, but maxPageBytes may have cut it short. Check
+	// whether another message follows.
 	if last := found[len(found)-1].ID; s.reverse {
 		s.to = last - 1
 	} else {
@@ -160,11 +162,12 @@ func (l *listener) readMessagePage(ctx context.Context, key string, s listQuery)
 	return found, len(next) > 0, err
 }
 
-// maxExcerptMessages is the most messages that are read as an excerpt.
+// maxExcerptMessages is the maximum number of messages that callers of readExcerpt ask for.
 const maxExcerptMessages = 128
 
-// readExcerpt reads at most smallPageBytes bytes of a range, which is all that most requests need.
-// If the store is in the process, the excerpt is empty and incomplete.
+// readExcerpt reads at most smallPageBytes bytes from the start of a range of messages, which is
+// all that most requests need. If the store runs in this process, readExcerpt reads nothing and
+// returns an incomplete excerpt, so that the caller falls back to Keys.Range.
 func (l *listener) readExcerpt(ctx context.Context, q message.RangeQuery) (message.Excerpt, error) {
 	if l.cfg.Excerpts == nil {
 		return message.Excerpt{}, nil

@@ -12,9 +12,9 @@ import (
 
 // Metrics holds the HTTP metrics of all listeners of a node.
 type Metrics struct {
-	requests *prometheus.CounterVec   // by route and code
-	seconds  *prometheus.HistogramVec // by route
-	refused  *prometheus.CounterVec   // by reason: the code of the Error
+	requests *prometheus.CounterVec   // counts requests by route and status code
+	seconds  *prometheus.HistogramVec // duration of requests, by route
+	refused  *prometheus.CounterVec   // counts refused and failed requests by Error.Code
 }
 
 // NewMetrics returns metrics that are registered with reg, unless reg is nil.
@@ -34,7 +34,8 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 	}
 }
 
-// instrument wraps h so that its requests are counted and timed under the label route.
+// instrument wraps h so that its requests are counted and timed, with the given route as their
+// label.
 func (m *Metrics) instrument(route string, h http.Handler) http.Handler {
 	labels := prometheus.Labels{"route": route}
 	h = promhttp.InstrumentHandlerCounter(m.requests.MustCurryWith(labels), h)
@@ -45,7 +46,7 @@ func (m *Metrics) instrument(route string, h http.Handler) http.Handler {
 // label values are looked up only once.
 type loopMetrics struct {
 	codes   *prometheus.CounterVec
-	ok      prometheus.Counter // the counter in codes for status 200
+	ok      prometheus.Counter // the counter for responses with the status 200
 	seconds prometheus.Observer
 }
 

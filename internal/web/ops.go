@@ -11,7 +11,7 @@ import (
 const (
 	textContentType = "text/plain; charset=utf-8"
 
-	maxLevelBody = 64 // bytes
+	maxLevelBody = 64 // maximum size of the body of PUT /loglevel, in bytes
 )
 
 // Ops returns the handler for an ops listener, which serves operators and monitoring systems.
@@ -21,7 +21,8 @@ func Ops(cfg Config) http.Handler {
 		l.handle(pattern, g, methodHandlers{http.MethodGet: h})
 	}
 	l.handle("/livez", openAccess, getAndHead(http.HandlerFunc(serveLive)))
-	l.handle("/readyz", openAccess, getAndHead(http.HandlerFunc(l.serveReady))).rights[http.MethodGet] = auth.Read // for the reasons
+	// Anyone may call /readyz, but an API key needs the read right to see why checks fail.
+	l.handle("/readyz", openAccess, getAndHead(http.HandlerFunc(l.serveReady))).rights[http.MethodGet] = auth.Read
 	l.handle("/metrics", apiKeyAccess, getAndHead(l.cfg.MetricsHandler)).rights[http.MethodGet] = auth.Read
 	l.handle("/stat", apiKeyAccess, getAndHead(http.HandlerFunc(l.serveStat))).rights[http.MethodGet] = auth.Read
 	l.handle("/loglevel", apiKeyAccess, methodHandlers{

@@ -34,7 +34,7 @@ func pageOrigin(r *http.Request) (origin string, isPage bool) {
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "none":
 		return "", false
-	case "": // a program, or a browser from before 2023
+	case "": // The header is absent, so this is a program or a browser from before 2023.
 		return "null", strings.HasPrefix(r.UserAgent(), "Mozilla/")
 	}
 	return "null", true

@@ -42,7 +42,7 @@ func (l *legacyAPI) getServer(_ http.ResponseWriter, r *http.Request) (legacyDat
 	return literalData(encodeJSON(map[string]string{"server": addrs[0]}, "")), nil
 }
 
-// getServers is like server, but returns all addresses.
+// getServers is like getServer, but returns all addresses.
 func (l *legacyAPI) getServers(_ http.ResponseWriter, r *http.Request) (legacyData, error) {
 	addrs, err := l.lookUpAddresses(r)
 	if err != nil {
@@ -96,7 +96,8 @@ func (l *legacyAPI) getMessages(_ http.ResponseWriter, r *http.Request) (legacyD
 		return nil, errHostNotAllowed
 	}
 	if l.cfg.Tokens != nil && !l.cfg.Settings().OpenHistory {
-		// The parameter takes precedence, because the header may be meant for a proxy.
+		// The query parameter takes precedence, because the Authorization header may be meant for a
+		// proxy.
 		token := cmp.Or(q.Get("token"), http1.Bearer(r.Header.Get("Authorization")))
 		if _, err := l.cfg.Tokens.Check(r.Context(), key, token); err != nil {
 			return nil, err

@@ -28,8 +28,8 @@ func appendReceipt(dst []byte, r *message.Receipt) []byte {
 	return dst
 }
 
-// readPush returns the push of the request body to the key in the path. The body may be text,
-// binary or empty.
+// readPush converts a request to a push to the key in its path. The body is the payload, and may be
+// text, binary or empty.
 func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.Push, itemErrors, error) {
 	key, err := l.checkKey(r.PathValue("key"))
 	if err == nil {

@@ -27,15 +27,17 @@ type pushRoute struct {
 
 	// read converts a request to pushes, or returns an error for appendError. An error that is
 	// returned together with pushes is a warning: the pushes are applied, and the response includes
-	// the warning. bad holds the invalid pushes. read is nil if the path has its own handler.
+	// the warning. The result bad holds the errors of the invalid pushes. The field is nil if the
+	// path has its own handler.
 	read func(w http.ResponseWriter, r *http.Request) (pushes []message.Push, bad itemErrors, err error)
-	// parseInLoop is like read, for a request that an event loop has read. key is the key in the path,
-	// or nil if the path has none. It returns nil if the request needs read, either to be accepted
-	// or to be refused.
+	// parseInLoop is like the field read, for a request that an event loop has parsed. key is the
+	// key in the path, or nil if the path has none. parseInLoop returns nil for an unusual or
+	// invalid request, which net/http must then handle.
 	parseInLoop func(key []byte, r *http1.Request) []message.Push
-	// appendResponse appends the response body to dst. route is the pattern.
+	// appendResponse appends the response body to dst. The parameter route is the route's pattern.
 	appendResponse func(dst []byte, route string, pushes []message.Push, receipts []message.Receipt) ([]byte, responseHeader)
-	// appendError appends the response body for a request for which read returned no pushes.
+	// appendError appends the response body for a request that was refused before anything was
+	// pushed.
 	appendError func(dst []byte, route string, err error) ([]byte, responseHeader)
 
 	metrics loopMetrics // set by handlePush
@@ -60,12 +62,12 @@ func (l *listener) pushHandler(p *pushRoute) http.Handler {
 	})
 }
 
-// itemErrors maps the indexes of the invalid pushes in a request to their errors. Invalid pushes do
-// not prevent the others.
+// itemErrors maps the indexes of the invalid pushes in a request to their errors. The valid pushes
+// of the same request are still applied.
 type itemErrors map[int]error
 
-// publish applies the pushes that are not in bad, and returns a receipt for every push, including
-// the bad ones.
+// publish applies the valid pushes, and returns a receipt for every push. A push is invalid if the
+// map bad has an error for it. Its receipt then carries that error.
 func (l *listener) publish(ctx context.Context, pushes []message.Push, bad itemErrors) []message.Receipt {
 	if len(bad) == 0 {
 		return l.cfg.Keys.Publish(ctx, pushes)
@@ -123,12 +125,12 @@ func (h *AdminHandler) handlePush(p *pushRoute, handler http.Handler) {
 }
 
 // Pushes returns the function that handles the requests which an event loop reads on one
-// connection. from is the caller, and peer is its address as "IP:PORT".
+// connection. The parameters are the caller and its address as "IP:PORT".
 //
-// That function returns the pushes in r, and does not retain r. If it returns no pushes, the
-// request must be passed to net/http, which parses it again. The function answer appends the same
-// response to dst that net/http would send. The argument last is true if the connection closes
-// after that response.
+// The returned function extracts the pushes from the request r, and does not retain r. If it
+// returns no pushes, the request must be passed to net/http, which parses it again. Otherwise it
+// also returns the function answer, which appends the same response to dst that net/http would
+// send. The parameter last is true if the connection closes after that response.
 func (h *AdminHandler) Pushes(from trust.Caller, peer string) func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte) {
 	return func(r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
 		return h.handleInLoop(h.identifyCallerInLoop(from, peer, r), r)
@@ -163,8 +165,9 @@ func (h *AdminHandler) findPushRoute(path []byte) (p *pushRoute, key []byte) {
 }
 
 // identifyCallerInLoop returns the sender of a request that an event loop has read. Such a request
-// never comes from a web page. A forwarded request needs an API key here, because only the net/http
-// path looks up the client behind a proxy.
+// never comes from a web page, because http1.Parse rejects the headers that browsers add. A
+// forwarded request needs an API key here, because the client behind a proxy is looked up only for
+// requests that net/http handles.
 func (h *AdminHandler) identifyCallerInLoop(from trust.Caller, peer string, r *http1.Request) caller {
 	if r.Forwarded {
 		from = trust.Caller{}

@@ -10,10 +10,10 @@ import (
 // Check is one condition that /readyz evaluates.
 type Check struct {
 	Name string
-	Err  func() error // returns nil if the condition holds, or the reason why not
+	Err  func() error // returns nil if the condition holds, and otherwise the reason
 }
 
-// AnyFails reports whether one of checks does not hold.
+// AnyFails reports whether any of the checks fails.
 func AnyFails(checks []Check) bool {
 	return slices.ContainsFunc(checks, func(c Check) bool { return c.Err() != nil })
 }

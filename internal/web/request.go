@@ -16,8 +16,8 @@ import (
 // body arrives.
 const maxPreallocatedBody = 64 << 10
 
-// readBody returns the body of r, which may have at most max bytes. The caller owns the result.
-// limit describes max in the error message.
+// readBody returns the body of r, which the caller then owns. The parameter max is the maximum size
+// in bytes, and the parameter limit is the text that names this maximum in the error message.
 func readBody(w http.ResponseWriter, r *http.Request, limit string, max int) ([]byte, error) {
 	if r.ContentLength > int64(max) {
 		w.Header().Set("Connection", "close") // Avoid reading the refused body.
@@ -55,8 +55,9 @@ func checkNoEncoding(r *http.Request) error {
 	return nil
 }
 
-// ParseQuery returns the query parameters of r, and refuses those that are not in known. A
-// parameter may be repeated only if its name in known ends in "*".
+// ParseQuery returns the query parameters of r. The arguments after r are the names of the allowed
+// parameters, and any other parameter is an error. A parameter may be repeated only if it is listed
+// with a final "*".
 func ParseQuery(r *http.Request, known ...string) (url.Values, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {
@@ -74,11 +75,12 @@ func ParseQuery(r *http.Request, known ...string) (url.Values, error) {
 	return q, nil
 }
 
-// parameterHint lists the allowed parameters for an error message, or returns "" if there are none.
-// known has the same form as for ParseQuery.
+// parameterHint lists the allowed query parameters for an error message, or returns "" if there are
+// none. It takes the same list of names as ParseQuery.
 func parameterHint(r *http.Request, known []string) string {
 	if r.Method == http.MethodDelete {
-		known = append(slices.Clip(known), "reason") // see withoutReason
+		// DELETE requests also accept a reason for the audit log; see withoutReason.
+		known = append(slices.Clip(known), "reason")
 	}
 	if len(known) == 0 {
 		return ""
@@ -86,7 +88,7 @@ func parameterHint(r *http.Request, known []string) string {
 	return "; this path takes " + strings.ReplaceAll(strings.Join(known, ", "), "*", "")
 }
 
-// parseExpire reads seconds as an unsigned 32-bit decimal.
+// parseExpire parses the query parameter "expire", a number of seconds that fits in a uint32.
 func parseExpire(s string) (time.Duration, error) {
 	n, err := strconv.ParseUint(s, 10, 32)
 	if err != nil {

@@ -27,7 +27,7 @@ func (p *responseHeader) send(w http.ResponseWriter, body []byte) {
 }
 
 // insertBeforeBody inserts the status line and the headers before the body, dst[start:], exactly as
-// net/http would send them. If last is set, it adds Connection: close.
+// net/http would send them. If the parameter last is true, it adds Connection: close.
 func (p *responseHeader) insertBeforeBody(dst []byte, start int, date string, last bool) []byte {
 	var buf [512]byte
 	h := append(buf[:0], "HTTP/1.1 "...)
@@ -50,8 +50,9 @@ func (p *responseHeader) insertBeforeBody(dst []byte, start int, date string, la
 	return slices.Insert(dst, start, h...)
 }
 
-// appendExtra appends the extra headers. net/http sorts headers by name, and all extra headers of
-// push responses sort into this position.
+// appendExtra appends the extra headers, sorted by name. net/http sorts all headers by name, and
+// the extra headers of push responses all fall between Content-Type and X-Content-Type-Options,
+// where insertBeforeBody puts them.
 func (p *responseHeader) appendExtra(dst []byte) []byte {
 	for _, name := range slices.Sorted(maps.Keys(p.extra)) {
 		dst = append(dst, "\r\n"...)

@@ -14,13 +14,13 @@ type Route struct {
 	// wildcard, whose value is available through PathValue. Several routes may share a path.
 	Pattern string
 
-	// Right is the right that the caller's API key needs. If it is empty, that is auth.Admin, so
-	// that a new route is restricted by default.
+	// Right is the right that the caller's API key needs. The default is auth.Admin, so that a new
+	// route is restricted unless it says otherwise.
 	Right string
 
-	// Audit is the action under which the requests of a JSON route are written to the audit log. If
-	// it is empty, they are not written. Such a route also accepts the query parameter reason,
-	// which JSON does not see.
+	// Audit is the name of the action under which the requests of a JSON route are written to the
+	// audit log. If Audit is empty, the requests are not recorded. An audited route also accepts
+	// the query parameter "reason", which is removed before the function JSON is called.
 	Audit string
 
 	// JSON returns the value to send with the status 200, or an error. The request's context has a

@@ -99,8 +99,9 @@ func isKnownText(payload []byte, contentType string) bool {
 
 const binaryContentType = "application/octet-stream"
 
-// inspectPayloadInLoop reports whether decodePayload would return the body of r unchanged, and what
-// isKnownText would report for it.
+// inspectPayloadInLoop examines the body of a request that an event loop has read. The result plain
+// is true if decodePayload would return the body unchanged. The result text is true if isKnownText
+// would report the body as UTF-8.
 func inspectPayloadInLoop(r *http1.Request) (plain, text bool) {
 	if string(r.ContentType) == binaryContentType {
 		return true, false
@@ -156,7 +157,8 @@ func readText(w http.ResponseWriter, r *http.Request, limit string, max int) ([]
 		return nil, err
 	case len(text) > max:
 		return nil, bodyTooLarge(limit, max)
-	// On some paths an empty body means "all". A lone byte-order mark must not have that effect.
+	// On some paths, an empty body has a meaning, such as revoking all tokens. A body that holds
+	// only a byte-order mark must not have that effect.
 	case len(text) == 0 && len(body) > 0:
 		return nil, errNoText
 	}
@@ -167,8 +169,8 @@ var errNoText = badBody("the body has no text")
 
 var errKeyWithBOM = fmt.Errorf("%w: it begins with a byte-order mark (U+FEFF), as the first line of a file may; leave that out", message.ErrKey)
 
-// checkNoBOM refuses a push to a key that begins with a byte-order mark. Such a key is a mistake:
-// it comes from a list that was saved with that mark.
+// checkNoBOM returns an error if key begins with a byte-order mark. That is always a mistake: the
+// key was read from the first line of a file that was saved with the mark.
 func checkNoBOM(key string) error {
 	if strings.HasPrefix(key, "\ufeff") {
 		return errKeyWithBOM

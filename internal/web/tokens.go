@@ -17,8 +17,9 @@ var errTokensOff = &Error{Status: http.StatusConflict, Code: "auth_none", Messag
 // registerRequest is the body of a request to register a token. Tokens are never passed in the
 // path, because proxies log paths.
 type registerRequest struct {
-	Token    string  `json:"token"`    // if empty, the node generates a token
-	Lifetime *uint32 `json:"lifetime"` // seconds after the last use; the default is 30 days
+	Token string `json:"token"` // if empty, the node generates a token
+	// how long the token stays valid after its last use, in seconds; the default is 30 days
+	Lifetime *uint32 `json:"lifetime"`
 }
 
 // registerResponse is the response to a registration.

@@ -63,8 +63,9 @@ type Keys interface {
 	Delete(ctx context.Context, key string, ids ...int64) (int, error)
 	// Position returns an ID that is lower than the IDs of all future messages of every key.
 	Position() int64
-	// Kick closes the connections of key that were opened with a token that has one of the tags, or
-	// all its connections if no tag is given. It returns the number of closed connections.
+	// Kick closes the connections that subscribe to key. If tags are given, it closes only those
+	// whose token has one of the tags (see message.VerifiedToken.Tag). It returns the number of
+	// closed connections.
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 }
 
@@ -78,14 +79,14 @@ type ExcerptReader interface {
 // nil.
 type Config struct {
 	Keys           Keys             // required
-	Excerpts       ExcerptReader    // nil for an in-process store
+	Excerpts       ExcerptReader    // nil if the store runs in this process
 	Settings       func() *Settings // required; returns the current settings, never nil
-	Tokens         *auth.Tokens     // nil if auth = none
-	LegacyMessages LegacyMessages   // nil without gopush-cluster message processes
+	Tokens         *auth.Tokens     // nil if the setting auth is "none"
+	LegacyMessages LegacyMessages   // nil unless gopush-cluster runs alongside this node
 	// Addresses returns the addresses at which clients subscribe to key, for /1/server/get. An
 	// empty result means that no node is available.
 	Addresses func(key string, p Protocol) []string
-	Subscribe http.Handler // GET /sub: the upgrade to WebSocket
+	Subscribe http.Handler // serves GET /sub, the upgrade to WebSocket
 	Backup    http.Handler // GET /v1/backup on admin listeners; nil if unsupported
 
 	// Streams are the other ways to subscribe on public listeners. They need no API key, and only
@@ -105,12 +106,12 @@ type Config struct {
 	SharedChecks   []Check // checks of shared dependencies; /readyz only lists failures
 	Stats          Stats
 	Started        time.Time      // start time of the process, for /stat
-	MetricsHandler http.Handler   // GET /metrics
-	Level          *slog.LevelVar // what /loglevel reads and sets
+	MetricsHandler http.Handler   // serves GET /metrics
+	Level          *slog.LevelVar // the log level that /loglevel reads and sets
 
 	BodyBudget *BodyBudget // if nil, the memory for bodies is unlimited
 	Metrics    *Metrics
-	Now        func() time.Time // nil: time.Now
+	Now        func() time.Time // the default is time.Now
 	Log        *slog.Logger
 }
 
@@ -125,18 +126,20 @@ type Refusal interface {
 type Settings struct {
 	MaxKeyBytes     int
 	MaxMessageBytes int
-	DefaultExpire   time.Duration // for a v1 push without expire
-	OpenHistory     bool          // legacy_history = open: /1/msg/get needs no token
+	DefaultExpire   time.Duration // lifetime of a message whose v1 push does not specify one
+	OpenHistory     bool          // /1/msg/get needs no token; set by legacy_history = open
 
 	APIKeys *auth.APIKeys
 	// HadAPIKeys is true if API keys are configured, or have been since the node started. Any API
 	// key that a caller sends must then be valid.
-	HadAPIKeys      bool
-	Pages           trust.OriginPolicy // the web pages that may read from public listeners
-	TrustedNetworks []netip.Prefix     // need no API key on gopush-cluster's admin paths
-	TrustedProxies  []netip.Prefix     // proxies trusted to report the client's address
-	AllowedHosts    []string           // extra host names that loopback listeners accept
-	AdminOrigins    []string           // origins whose pages may use admin and ops listeners
+	HadAPIKeys bool
+	Pages      trust.OriginPolicy // the web pages that may read from public listeners
+	// TrustedNetworks are the networks whose callers need no API key on the
+	// gopush-cluster-compatible admin paths.
+	TrustedNetworks []netip.Prefix
+	TrustedProxies  []netip.Prefix // proxies trusted to report the client's address
+	AllowedHosts    []string       // extra host names that loopback listeners accept
+	AdminOrigins    []string       // origins whose pages may use admin and ops listeners
 }
 
 // maxBatchBytes returns the size limit for a request body that carries several payloads.

@@ -18,8 +18,8 @@ type Sub struct {
 	Key       string
 	Token     string // empty if the client sent no token
 	Heartbeat time.Duration
-	Old       bool  // no VERSION was given, so messages use the old format
-	Resume    bool  // MID was given, so messages include the field prev
+	Old       bool  // the client sent no VERSION argument, so the field msg is always a JSON string
+	Resume    bool  // the client sent a message ID (MID), so messages include the field prev
 	ResumeID  int64 // the message ID after which to resume
 }
 
@@ -34,7 +34,8 @@ func (s *Sub) Variant() (v Variant) {
 	return v
 }
 
-// Limits holds the limits for a Sub. Both fields must be set: the zero value allows no key.
+// Limits holds the limits for a Sub. Both fields must be set: with the zero value, every key is too
+// long.
 type Limits struct {
 	MaxKeyBytes  int           // at most message.MaxKeyBytes
 	MinHeartbeat time.Duration // the shortest heartbeat interval; the longest is one day

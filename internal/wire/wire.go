@@ -24,6 +24,6 @@ type Variant uint8
 
 const (
 	Old  Variant = 1 << iota // the field msg is always a JSON string
-	Prev                     // the field prev is added after gid
+	Prev                     // the field prev, the ID of the previous stored message, follows the field gid
 	Bare                     // no RESP framing; used for WebSocket messages
 )

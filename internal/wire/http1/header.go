@@ -9,15 +9,15 @@ type headerParser struct {
 	hasConnection bool // a Connection header was seen
 }
 
-// noLength is the value of length until a Content-Length header is seen.
+// noLength is the value of headerParser.length until a Content-Length header is seen.
 const noLength = -1
 
 // maxName is an upper bound on the length of the header names that parseHeader knows.
 const maxName = 20
 
-// parseHeader parses one header line and reports whether it is strict. A line is strict if its name
-// is known, its value contains only visible ASCII, spaces and tabs, and it does not repeat a header
-// that may occur only once.
+// parseHeader parses one header line and reports whether it is in the strict subset of HTTP that
+// this package accepts. That requires a known name, and a value of only visible ASCII, spaces and
+// tabs. The line must not repeat a header that may occur only once.
 func (h *headerParser) parseHeader(line []byte) bool {
 	name, value, found := bytes.Cut(line, []byte{':'})
 	value = bytes.Trim(value, " \t")

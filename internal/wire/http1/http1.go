@@ -38,7 +38,8 @@ const (
 )
 
 // Parse parses the request at the start of b into r and returns its length in bytes. If b is
-// incomplete, n is 0. strict is false if b cannot become a strict request within the limits max.
+// incomplete, n is 0. The result strict is false if the request is outside the subset of HTTP that
+// this package accepts, or exceeds the given limits, whatever bytes may follow.
 func Parse(r *Request, b []byte, max Limits) (n int, strict bool) {
 	*r = Request{}
 	h := headerParser{Request: r, length: noLength}
@@ -85,8 +86,8 @@ func cutLine(b []byte, maxBytes int) (line []byte, size int, ok bool) {
 	return b[: i-1 : i-1], i + 1, true
 }
 
-// isRequestLinePrefix reports whether the incomplete first line b can still become a strict request
-// line.
+// isRequestLinePrefix reports whether the incomplete first line b can still become a request line
+// that Parse accepts.
 func isRequestLinePrefix(b []byte) bool {
 	k := min(len(b), len(method))
 	return string(b[:k]) == method[:k]

@@ -14,10 +14,12 @@ const (
 	fixedBytes = len(signature) + 4
 	v2Local    = 0x20
 	v2Proxy    = 0x21
-	typeCRC    = 0x03 // TLV type: CRC-32C of the header, computed with this value zeroed
-	sizeTLV    = 3    // size of a TLV without its value
-	sizeCRC    = 4
-	maxFamily  = 0x32 // the highest valid byte for family and protocol
+	// typeCRC is the type of the TLV that holds the CRC-32C of the header. The checksum is computed
+	// with its own four bytes set to zero.
+	typeCRC   = 0x03
+	sizeTLV   = 3 // size in bytes of the type and length fields of a TLV
+	sizeCRC   = 4
+	maxFamily = 0x32 // the highest valid byte for family and protocol
 )
 
 // addressBlockBytes is the size of the address block in bytes, indexed by family. The family is the
@@ -82,7 +84,8 @@ func checkTLVs(header []byte, at int) error {
 	return nil
 }
 
-// checksum computes the checksum of a header whose checksum field begins at offset at.
+// checksum computes the CRC-32C of a header, with the checksum field treated as zero. The parameter
+// at is the offset of that field.
 func checksum(header []byte, at int) uint32 {
 	table := crc32.MakeTable(crc32.Castagnoli)
 	sum := crc32.Update(0, table, header[:at])

@@ -11,13 +11,13 @@ import (
 // that case a proxy wrote one of the headers, and somebody else wrote the other.
 var ErrDisagree = errors.New("X-Forwarded-For and Forwarded name different clients: have the proxy remove the one that it does not write")
 
-// Client returns the address of the client that sent a request with the headers h through peer.
-// Each proxy appends the address from which it received the request, so the client is the rightmost
-// address that is not trusted.
+// Client returns the address of the client that sent a request with the headers h. The parameter
+// peer is the remote address of the connection. Each proxy appends the address from which it
+// received the request, so the client is the rightmost address that is not trusted.
 //
-// forwarded reports whether the headers say that the request was forwarded. If peer is not trusted,
-// the addresses in the headers are ignored and client is peer. If a trusted proxy does not give a
-// usable address, client is the zero Addr.
+// The result forwarded reports whether the headers say that the request was forwarded. If peer is
+// not trusted, Client ignores the addresses in the headers and returns peer. If a trusted proxy
+// does not give a usable address, Client returns the zero Addr.
 func Client(peer netip.Addr, h http.Header, trusted func(netip.Addr) bool) (client netip.Addr, forwarded bool, err error) {
 	list, standard := h["X-Forwarded-For"], h["Forwarded"]
 	switch {

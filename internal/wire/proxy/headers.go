@@ -22,7 +22,7 @@ func isForwarding(name string) bool {
 	switch name {
 	case "Forwarded", "Via", // RFC 7239; RFC 9110, section 7.6.3
 		"X-Real-Ip", "X-Client-Ip", "X-Cluster-Client-Ip", "X-Original-Forwarded-For", "X-Envoy-External-Address",
-		// RFC 8586, and older vendor headers
+		// Cdn-Loop is from RFC 8586. The other names are specific to vendors.
 		"Cdn-Loop", "Cf-Connecting-Ip", "True-Client-Ip", "Fastly-Client-Ip", "X-Azure-Clientip", "X-Varnish":
 		return true
 	}

@@ -2,9 +2,9 @@ package resp
 
 // Limits holds the limits for one command. Each must be positive: zero allows nothing.
 type Limits struct {
-	MaxArgs     int // arguments, the command's name included
-	MaxArgBytes int // bytes of one argument
-	MaxBytes    int // bytes of the whole command as it is sent
+	MaxArgs     int // maximum number of arguments, including the command's name
+	MaxArgBytes int // maximum size of one argument
+	MaxBytes    int // maximum size of the whole encoded command
 }
 
 // ParseCommand parses one command, an array of bulk strings, from the start of buf. It appends the
@@ -67,8 +67,8 @@ func parseCount(buf []byte, kind byte, lim Limits) (count, n int, err error) {
 	return count, n, nil
 }
 
-// parseArgument parses one bulk string. used is the number of bytes of the command that precede it.
-// If the string is incomplete, size is 0 and err is nil.
+// parseArgument parses one bulk string. The parameter used is the number of bytes of the command
+// that precede this string. If the string is incomplete, size is 0 and err is nil.
 func parseArgument(buf []byte, used int, lim Limits) (data []byte, size int, err error) {
 	length, head, err := parseHeader(buf, '$')
 	if head == 0 || err != nil {

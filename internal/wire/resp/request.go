@@ -9,8 +9,8 @@ import (
 
 // These are the limits of Redis 7.0. They apply in addition to the configured Limits.
 const (
-	maxLine = 64 << 10  // bytes in a line, without the line end
-	maxBulk = 512 << 20 // bytes in an argument (proto-max-bulk-len in Redis)
+	maxLine = 64 << 10  // maximum bytes in a line, without the line end
+	maxBulk = 512 << 20 // maximum bytes in an argument (proto-max-bulk-len in Redis)
 )
 
 // ParseRequest parses one request of a Redis client from the start of buf. A request is an array of
@@ -93,8 +93,9 @@ func parseShortHeader(buf []byte) (value, n int) {
 	return 0, 0
 }
 
-// parseAnyHeader parses any line that announces an argument count (if first is true) or an argument
-// length. If the line is incomplete, n is 0 and err is nil. A negative count is returned as 0.
+// parseAnyHeader parses a line that announces the number of arguments (if isCount is true) or the
+// length of an argument. If the line is incomplete, n is 0 and err is nil. A negative count is
+// returned as 0.
 func parseAnyHeader(buf []byte, isCount bool) (value, n int, err error) {
 	reason := "too big bulk count string"
 	if isCount {
@@ -119,9 +120,10 @@ func parseAnyHeader(buf []byte, isCount bool) (value, n int, err error) {
 	return int(max(v, 0)), end + len(crlf), nil
 }
 
-// findLineEnd returns the index of the byte end that terminates the first line of buf, or -1 if
-// that byte has not arrived yet. If the line is too long, it returns an error with the text what. A
-// terminator after a NUL byte is not found, because Redis searches for it with strchr.
+// findLineEnd returns the index of the byte that terminates the first line of buf, or -1 if that
+// byte has not arrived yet. The parameter end is the terminator to look for. If the line is too
+// long, findLineEnd returns an error with the given reason. A terminator after a NUL byte is not
+// found, because Redis searches for it with strchr.
 func findLineEnd(buf []byte, end byte, reason string) (at int, err error) {
 	within := buf[:min(len(buf), maxLine+1)]
 	at = bytes.IndexByte(within, end)

@@ -32,7 +32,8 @@ type Deflater struct {
 // Append compresses payload as one message and appends the result to dst.
 func (d *Deflater) Append(dst, payload []byte) []byte {
 	if d.writer == nil {
-		d.writer, _ = flate.NewWriter(&d.out, compressionLevel) // It fails only for an invalid level.
+		// NewWriter fails only for an invalid level.
+		d.writer, _ = flate.NewWriter(&d.out, compressionLevel)
 	} else {
 		d.writer.Reset(&d.out)
 	}
@@ -82,7 +83,7 @@ func (f *inflater) inflate(data []byte, limit int) ([]byte, error) {
 func (f *inflater) inflateStart(data []byte, limit int) []byte {
 	f.reset(data)
 	f.in.end = ""
-	_ = f.readAll(limit) // It fails where the data ends.
+	_ = f.readAll(limit) // The error is expected, because the data is truncated.
 	f.in.data = nil
 	return f.out
 }
@@ -97,7 +98,7 @@ func (f *inflater) reset(data []byte) {
 	f.reader.(flate.Resetter).Reset(&f.in, nil) // Reset never returns an error.
 }
 
-// readAll reads until the stream ends or out is longer than limit.
+// readAll inflates into f.out until the stream ends or f.out has more than limit bytes.
 func (f *inflater) readAll(limit int) error {
 	for len(f.out) <= limit {
 		f.out = slices.Grow(f.out, min(limit+1-len(f.out), minRead))
@@ -117,8 +118,8 @@ func (f *inflater) readAll(limit int) error {
 // minRead is the free space, in bytes, that readAll provides for a read if the limit allows it.
 const minRead = 512
 
-// source supplies flate with a message followed by end. It implements io.ByteReader, so that flate
-// does not read ahead beyond a final block.
+// source supplies flate with the bytes of a message, followed by the string in the field end. It
+// implements io.ByteReader, so that flate does not read ahead beyond a final block.
 type source struct {
 	data []byte
 	end  string

@@ -56,7 +56,7 @@ func checkUpgrade(r *http.Request) error {
 		return handshakeError(http.StatusHTTPVersionNotSupported, "a WebSocket handshake needs HTTP/1.1")
 	case r.Host == "":
 		return handshakeError(http.StatusBadRequest, "no Host")
-	case r.ContentLength != 0: // -1 if chunked
+	case r.ContentLength != 0: // ContentLength is -1 for a chunked body.
 		return handshakeError(http.StatusBadRequest, "a WebSocket handshake has no body")
 	case !hasToken(r.Header["Upgrade"], "websocket"):
 		return handshakeError(http.StatusUpgradeRequired, "this path is for WebSocket clients, and the request has no header Upgrade: websocket. If a WebSocket client sent it, a proxy on the way has removed the header")

@@ -8,13 +8,14 @@ import (
 // header is a parsed frame header. See RFC 6455 section 5.2.
 type header struct {
 	fin        bool
-	compressed bool // RSV1
+	compressed bool // the bit RSV1 is set
 	op         Op
 	masked     bool
 	mask       [maskBytes]byte
-	length     int  // payload length in bytes
-	tooBig     bool // the message exceeds its limit; length is reduced to end at the limit
-	size       int  // header length in bytes; 0 while the header is incomplete
+	length     int // payload length in bytes
+	// the message exceeds Parser.MaxMessage; length covers only the bytes up to that limit
+	tooBig bool
+	size   int // header length in bytes; 0 while the header is incomplete
 }
 
 // parseHeader parses the frame header at the start of buf. It returns an error as soon as the

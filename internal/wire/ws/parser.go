@@ -5,7 +5,7 @@ import "unicode/utf8"
 // Message is a complete message or a control frame received from the peer.
 type Message struct {
 	Op      Op     // Text, Binary, Close, Ping or Pong; Continuation means no message yet
-	Payload []byte // inflated; nil for Close; valid until the next call of Next
+	Payload []byte // the decompressed data; nil for Close; valid until the next call of Next
 	Code    int    // the code of a Close frame; CloseNoStatus if the frame had none
 	Reason  string // the reason of a Close frame
 }
@@ -16,10 +16,10 @@ type Message struct {
 type Assembly struct {
 	op         Op
 	compressed bool
-	data       []byte // at most the parser's MaxMessage
+	data       []byte // the payload so far; at most Parser.MaxMessage bytes
 }
 
-// Size returns about how much memory the fragments take, in bytes.
+// Size returns the approximate memory use of the fragments, in bytes.
 func (a *Assembly) Size() int { return cap(a.data) + 48 }
 
 // Parser parses WebSocket messages. It holds only scratch buffers, so an event loop uses one Parser
@@ -28,16 +28,16 @@ type Parser struct {
 	MaxMessage int  // maximum bytes in a message, both before and after inflating
 	Client     bool // the peer is a server, so its frames are not masked
 
-	// KeepStart delays the error for a message that is too big until MaxMessage bytes of it have
-	// come, and puts these into CloseError.Start.
+	// KeepStart delays the error for an oversized message until MaxMessage bytes of the message
+	// have arrived. The error then holds these bytes in CloseError.Start.
 	KeepStart bool
 
 	inflater inflater
 }
 
-// Next parses the frame at the start of buf, unmasks it in place, and returns its length n. part
-// must be the value of next from the previous call for the same connection. deflate says whether
-// permessage-deflate was negotiated.
+// Next parses the frame at the start of buf, unmasks it in place, and returns its length n. The
+// parameter part must be the *Assembly that the previous call for the same connection returned. The
+// parameter deflate says whether permessage-deflate was negotiated.
 //
 //   - If n is 0, the frame is incomplete. Call again when more bytes have been appended to buf.
 //   - If msg.Op is Continuation, the frame was a fragment of a message that is still incomplete.
@@ -100,7 +100,8 @@ func (p *Parser) finishMessage(op Op, compressed bool, data []byte) (msg Message
 	return Message{Op: op, Payload: data}, nil
 }
 
-// tooBigWithStart returns the error for a message that is too big and begins with start.
+// tooBigWithStart returns the error for an oversized message, with the given beginning of the
+// message in CloseError.Start.
 func (p *Parser) tooBigWithStart(_ Op, compressed bool, start []byte) error {
 	err := tooBigError(p.MaxMessage)
 	if err.Start = start; compressed {
@@ -117,7 +118,8 @@ func (a *Assembly) size() int {
 	return len(a.data)
 }
 
-// add appends a fragment other than the final one. If a is nil, add begins a new message.
+// add appends a fragment other than the final one. If the receiver is nil, add begins a new
+// message.
 func (a *Assembly) add(h header, payload []byte) *Assembly {
 	if a == nil {
 		a = &Assembly{op: h.op, compressed: h.compressed}
@@ -126,8 +128,8 @@ func (a *Assembly) add(h header, payload []byte) *Assembly {
 	return a
 }
 
-// finish returns the message whose final fragment is payload. If a is nil, payload is the whole
-// message.
+// finish returns the message whose final fragment is payload. If the receiver is nil, payload is
+// the whole message.
 func (a *Assembly) finish(h header, payload []byte) (op Op, compressed bool, data []byte) {
 	if a == nil {
 		return h.op, h.compressed, payload
