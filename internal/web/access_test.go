@@ -19,7 +19,7 @@ func TestAccess(t *testing.T) {
 		loopback bool
 		request  string
 		headers  []string
-		code     string // "" means that access is granted
+		code     string // the expected error code; "" means that access is granted
 	}{
 		{"not loopback, no key", false, v1, nil, "api_key_missing"},
 		{"not loopback, key", false, v1, []string{"Authorization: Bearer s3cret"}, ""},

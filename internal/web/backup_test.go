@@ -14,7 +14,8 @@ import (
 	"gopush/internal/web"
 )
 
-// backupServer starts a server for GET /v1/backup that calls write to produce the backup.
+// backupServer starts a server for GET /v1/backup that calls the given function to produce the
+// backup.
 func backupServer(t *testing.T, write func(context.Context, io.Writer) error) *httptest.Server {
 	t.Helper()
 	s := httptest.NewServer(web.BackupHandler(newFakeNode().Config, write))
@@ -22,7 +23,7 @@ func backupServer(t *testing.T, write func(context.Context, io.Writer) error) *h
 	return s
 }
 
-// The caller can tell whether a backup is complete, and gets the reason if there is none.
+// The caller can tell whether a backup is complete, and gets the reason if no backup can be made.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -85,7 +86,7 @@ func TestConcurrentBackupIsRefused(t *testing.T) {
 	}
 }
 
-// A backup is not cut off by the write timeout of other responses.
+// The write timeout that applies to other responses does not cut off a backup.
 func TestBackupExtendsWriteDeadline(t *testing.T) {
 	t.Parallel()
 	backup := web.BackupHandler(newFakeNode().Config, func(_ context.Context, w io.Writer) error {

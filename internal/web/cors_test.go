@@ -26,7 +26,7 @@ func TestCORS(t *testing.T) {
 		{"history", public, "GET", "/1/msg/get?k=k1&m=0", shop, shop, 200},
 		{"server address", public, "GET", "/1/server/get?k=k1&p=1", shop, shop, 200},
 		{"a preflight, for a token in the headers", public, "OPTIONS", "/1/msg/get?k=k1&m=0", shop, shop, 204},
-		// The page can read why it is refused.
+		// A refused page still gets the CORS headers, so that it can read the reason.
 		{"a page that may not read", public, "GET", "/1/msg/get?k=k1&m=0", office, office, 403},
 		{"its preflight", public, "OPTIONS", "/1/msg/get?k=k1&m=0", office, office, 403},
 		{"a push", admin, "POST", "/v1/push/k1", office, office, 200},

@@ -10,8 +10,8 @@ import (
 	"gopush/internal/web"
 )
 
-// Stalled callers from one address use up that address's history pages. Other addresses must not be
-// delayed.
+// Callers that stop reading use up the memory budget for history pages of their own address.
+// Callers from other addresses must not be delayed.
 func TestHistoriesOfOneAddressDoNotKeepOthersWaiting(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -29,7 +29,7 @@ func TestHistoriesOfOneAddressDoNotKeepOthersWaiting(t *testing.T) {
 	})
 }
 
-// Bodies that one backend sends slowly do not keep another one from pushing.
+// A backend that sends its request bodies slowly does not keep another backend from pushing.
 func TestBodiesOfOneAddressDoNotKeepOthersWaiting(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

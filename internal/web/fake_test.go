@@ -30,17 +30,18 @@ const firstID = 17672256000000000
 
 // fakeKeys implements web.Keys in memory. Message IDs start at firstID and increase by 4.
 type fakeKeys struct {
-	mu          sync.Mutex
-	last        int64
-	stored      map[string][]message.Message
-	pushed      []message.Push   // the pushes that were not refused
-	pushErrs    map[string]error // the error for pushes to each key
-	err         error            // the error for all other methods
-	firstIDs    map[string]int64 // first message ID for each "KEY IDEMPOTENCY-KEY"
-	kicked      []string         // "KEY [TAGS]"
-	maxBytes    int              // maximum payload size
-	beforeRange func(reads int)  // called before each Range
-	maxPerRange int              // maximum messages per Range; 0 means no limit
+	mu       sync.Mutex
+	last     int64
+	stored   map[string][]message.Message
+	pushed   []message.Push   // the pushes that were not refused
+	pushErrs map[string]error // the error for pushes to each key
+	err      error            // the error for all other methods
+	// the ID of the first message pushed with each "KEY IDEMPOTENCY-KEY"
+	firstIDs    map[string]int64
+	kicked      []string        // the calls of Kick, each as "KEY [TAGS]"
+	maxBytes    int             // maximum payload size
+	beforeRange func(reads int) // called before each Range
+	maxPerRange int             // maximum messages per Range; 0 means no limit
 	reads       int
 	subscribers int
 	ctxErr      error // the context's error in the last Publish
@@ -149,7 +150,7 @@ func (k *fakeKeys) Delete(_ context.Context, key string, ids ...int64) (int, err
 	return before - len(k.stored[key]), k.err
 }
 
-// Position returns the position at the fixed time now.
+// Position returns the ID just below firstID, which corresponds to the fixed time of the tests.
 func (k *fakeKeys) Position() int64 { return 17672255999999996 }
 
 func (k *fakeKeys) Kick(_ context.Context, key string, tags ...uint64) (int, error) {
@@ -172,7 +173,7 @@ func (k *fakeKeys) put(t *testing.T, key string, payloads ...string) {
 	}
 }
 
-// payloads returns what was pushed, as "KEY EXPIRE PAYLOAD".
+// payloads returns the recorded pushes, each as "KEY EXPIRE PAYLOAD".
 func (k *fakeKeys) payloads() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -254,7 +255,8 @@ type listenerAddress bool
 
 const loopback, nonLoopback = listenerAddress(true), listenerAddress(false)
 
-// classifyCaller returns the caller of a connection from peer, "IP:PORT", as listeners do.
+// classifyCaller classifies a connection as a real listener would. The parameter peer is the remote
+// address, as "IP:PORT".
 func (d listenerAddress) classifyCaller(peer string) trust.Caller {
 	from, _ := netip.ParseAddrPort(peer)
 	at := netip.IPv4Unspecified()
@@ -278,7 +280,8 @@ func (d listenerAddress) admin(cfg web.Config) adminListener {
 	return adminListener{d.withCaller(h), h, d}
 }
 
-// adminListener is the handler of an admin listener, together with the path that bypasses net/http.
+// adminListener can handle the requests of an admin listener in both ways: through net/http, and as
+// an event loop does.
 type adminListener struct {
 	http.Handler
 	handler *web.AdminHandler
@@ -315,7 +318,7 @@ func doRequest(h http.Handler, method, target, body string, headers ...string) *
 	return w
 }
 
-// wantResponse checks status, body and length.
+// wantResponse checks the status, the body and the Content-Length of a response.
 func wantResponse(t *testing.T, w *httptest.ResponseRecorder, what string, status int, body string) {
 	t.Helper()
 	if w.Code != status || w.Body.String() != body {
@@ -327,7 +330,7 @@ func wantResponse(t *testing.T, w *httptest.ResponseRecorder, what string, statu
 }
 
 // wantError checks the status and the code of a v1 error response, and that its message contains
-// words.
+// the given words.
 func wantError(t *testing.T, w *httptest.ResponseRecorder, what string, status int, code string, words ...string) {
 	t.Helper()
 	body := w.Body.String()

@@ -14,7 +14,8 @@ import (
 	"gopush/internal/web"
 )
 
-// FuzzCallback checks that a JSONP response begins with an identifier path or has no callback.
+// FuzzCallback checks that a response is either plain JSON, or JSONP whose callback is a JavaScript
+// name such as a.b[0].
 func FuzzCallback(f *testing.F) {
 	for _, name := range []string{"", "f", "a.b[0]", "$_", "alert(1)//", "a\n", "é", strings.Repeat("x", 129), "a[", "a]b", "\xff"} {
 		f.Add(name)
@@ -35,8 +36,8 @@ func FuzzCallback(f *testing.F) {
 	})
 }
 
-// FuzzLegacyPush checks that ret is 0 exactly if the body is one JSON value, and that this value is
-// pushed unchanged.
+// FuzzLegacyPush checks that the error code "ret" is 0 if and only if the body is one JSON value,
+// and that this value is pushed unchanged.
 func FuzzLegacyPush(f *testing.F) {
 	for _, body := range []string{"", "1", "{}{}", ` {"a":1} `, "nul", `"` + "\xff" + `"`, "[[[", "1 2", "\ufeff1", "\xff\xfe1\x00"} {
 		f.Add([]byte(body))

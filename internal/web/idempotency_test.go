@@ -69,8 +69,9 @@ func TestInvalidIdempotencyKeysAreRefused(t *testing.T) {
 	wantError(t, w, "two of them", http.StatusBadRequest, "bad_idempotency_key", "given 2 times")
 }
 
-// A request's idempotency key applies to each message, combined with the message's index, and to
-// each key of that message.
+// Each message of a batch gets an idempotency key that is derived from the request's idempotency
+// key and the message's index. All pushes of that message, one for each target key, share the
+// derived value.
 func TestIdempotencyKeysOfBatches(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode()

@@ -7,15 +7,16 @@ import (
 	"gopush/internal/message"
 )
 
-// TestMergeLegacyMessages reads a history page by page. Another store has messages before, between
-// and after those of the history, and some messages are in both.
+// TestMergeLegacyMessages reads a history page by page. gopush-cluster has messages before, between
+// and after those of this node, and some messages are stored in both places.
 func TestMergeLegacyMessages(t *testing.T) {
 	t.Parallel()
 	own := []int64{8, 16, 24, 32, 40}
 	for _, row := range []struct{ remote, want []int64 }{
 		{nil, own},
 		{[]int64{3, 16, 17, 24, 33, 50, 51}, []int64{3, 8, 16, 17, 24, 32, 33, 40, 50, 51}},
-		{[]int64{100}, []int64{8, 16, 24, 32, 40}}, // above the requested range
+		// The message from gopush-cluster lies above the requested range of IDs.
+		{[]int64{100}, []int64{8, 16, 24, 32, 40}},
 	} {
 		var got []int64
 		for from := int64(1); ; {

@@ -30,7 +30,7 @@ func TestLegacyPublicPaths(t *testing.T) {
 	n.keys.put(t, "k1", `{"a": 1}`, `plain "text"`)
 	n.keys.put(t, "a b/c", `"x"`)
 	n.keys.stored["later"] = []message.Message{
-		// JavaScript prints this ID as …010.
+		// JavaScript prints the ID 18014398509482008 as 18014398509482010.
 		{ID: 18014398509482008, Expires: message.Never, Payload: []byte("1")},
 		{ID: 18014398509482012, Expires: message.Never, Payload: []byte("2")},
 	}
@@ -240,9 +240,10 @@ func TestLongHistoryIsStreamedWithContentLength(t *testing.T) {
 	}
 }
 
-// startStalledCallers starts more history requests from one address than may hold a page. The
-// callers read no page until read is called. holding is the number of callers that hold a page. The
-// test must run under synctest.
+// startStalledCallers starts more history requests from one address than the memory budget has
+// pages for. The callers do not read their responses until the returned function is called. The
+// result holding is the number of callers that hold a page in memory. The test must run under
+// synctest.
 func startStalledCallers(t *testing.T, h http.Handler) (answers []stalledWriter, holding int32, read func()) {
 	t.Helper()
 	var held atomic.Int32
@@ -258,7 +259,7 @@ func startStalledCallers(t *testing.T, h http.Handler) (answers []stalledWriter,
 }
 
 // nodeWithLargePages returns a node whose key k1 has two messages. They are read one at a time, and
-// each is larger than a small page.
+// each is larger than smallPageBytes.
 func nodeWithLargePages(t *testing.T) *fakeNode {
 	t.Helper()
 	n := newFakeNode()
@@ -267,8 +268,8 @@ func nodeWithLargePages(t *testing.T) *fakeNode {
 	return n
 }
 
-// stalledWriter is a ResponseWriter that accepts small writes, but blocks on a page until the gate
-// opens.
+// stalledWriter is a ResponseWriter that accepts small writes, but blocks the write of a history
+// page until the test lets it continue.
 type stalledWriter struct {
 	*httptest.ResponseRecorder
 	holding *atomic.Int32
@@ -283,8 +284,8 @@ func (s stalledWriter) Write(b []byte) (int, error) {
 	return s.ResponseRecorder.Write(b)
 }
 
-// Only a limited number of stalled callers hold a page. The others wait, and still get their
-// complete history.
+// Only a limited number of callers that have stopped reading can hold a history page in memory. The
+// other callers wait, and still get their complete history.
 func TestStalledCallersHoldLimitedPages(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -341,7 +342,8 @@ type failingWriter struct{ *httptest.ResponseRecorder }
 
 func (failingWriter) Write([]byte) (int, error) { return 0, syscall.EPIPE }
 
-// A caller that disconnects during the response is counted as gone, and is not logged as an error.
+// A caller that disconnects during the response is counted under the error code "gone", and is not
+// logged as an error.
 func TestDisconnectedCallerIsNotLoggedAsError(t *testing.T) {
 	t.Parallel()
 	n, _ := nodeWithLongHistory(t)
@@ -392,8 +394,8 @@ func TestSubscribeCanHijackConnection(t *testing.T) {
 	}
 }
 
-// TestServerGetReturnsOwnerAddresses checks that the response has the addresses for the key, or ret
-// 1001 if there are none.
+// TestServerGetReturnsOwnerAddresses checks that the response has the addresses for the key, or the
+// error code 1001 if there are no addresses.
 func TestServerGetReturnsOwnerAddresses(t *testing.T) {
 	t.Parallel()
 	n := newFakeNode()

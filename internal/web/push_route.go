@@ -165,7 +165,7 @@ func (h *AdminHandler) findPushRoute(path []byte) (p *pushRoute, key []byte) {
 }
 
 // identifyCallerInLoop returns the sender of a request that an event loop has read. Such a request
-// never comes from a web page, because http1.Parse rejects the headers that browsers add. A
+// never comes from a web page, because http1.Parse rejects requests with an Origin header. A
 // forwarded request needs an API key here, because the client behind a proxy is looked up only for
 // requests that net/http handles.
 func (h *AdminHandler) identifyCallerInLoop(from trust.Caller, peer string, r *http1.Request) caller {

@@ -225,7 +225,8 @@ func TestLoopPushChecksAccess(t *testing.T) {
 	}
 }
 
-// A trusted network replaces an API key only on the gopush-cluster-compatible paths.
+// A caller from a trusted network needs no API key, but only on the gopush-cluster-compatible
+// paths.
 func TestLoopPushAcceptsTrustedNetwork(t *testing.T) {
 	t.Parallel()
 	n := newMeteredNode()
@@ -310,7 +311,8 @@ func TestMutatedPushResponsesEqualNetHTTP(t *testing.T) {
 			at := 5 + rand.IntN(len(b)-5)
 			if c := letters[rand.IntN(len(letters))]; rand.IntN(3) > 0 {
 				b[at] = c
-				// Content-Length stays correct.
+				// Bytes are inserted only into the request line, so that Content-Length stays
+				// correct.
 			} else if head := bytes.Index(b, []byte("\r\nHost")); at < head {
 				b = append(b[:at:at], string(c)+string(b[at:])...)
 			}

@@ -6,8 +6,9 @@ import (
 )
 
 const (
-	grussJSON   = `{"text":"Grüße 你好"}`
-	utf16Quoted = "\xff\xfe\"\x00\xe9\x00\"\x00" // "é" as Notepad and PowerShell save it
+	grussJSON = `{"text":"Grüße 你好"}`
+	// the JSON string "é" in UTF-16, as Notepad and PowerShell save it
+	utf16Quoted = "\xff\xfe\"\x00\xe9\x00\"\x00"
 )
 
 func TestTextIsDecodedOrRefused(t *testing.T) {
@@ -70,7 +71,7 @@ func TestTextIsDecodedOrRefused(t *testing.T) {
 	}
 }
 
-// contentTypeHeader returns the Content-Type header for ask, or nil if contentType is empty.
+// contentTypeHeader returns the Content-Type header for doRequest, or nil if contentType is empty.
 func contentTypeHeader(contentType string) []string {
 	if contentType == "" {
 		return nil
@@ -102,7 +103,7 @@ func TestMalformedBatchErrorShowsFormat(t *testing.T) {
 
 func TestJSONIsDecodedFromAnyEncoding(t *testing.T) {
 	t.Parallel()
-	utf16 := func(ascii string) string { // little-endian, with a byte-order mark
+	utf16 := func(ascii string) string { // The result is little-endian and has a byte-order mark.
 		return "\xff\xfe" + strings.Join(strings.Split(ascii, ""), "\x00") + "\x00"
 	}
 	for _, tt := range []struct{ name, target, contentType, body, want string }{

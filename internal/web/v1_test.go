@@ -50,7 +50,7 @@ func TestKeysInPaths(t *testing.T) {
 		{"k1", "k1"},
 		{"a%2Fb", "a/b"},
 		{"a%2fb%2F", "a/b/"},
-		{"a/b", "a/b"}, // a%2Fb after a proxy has decoded it
+		{"a/b", "a/b"}, // This is how the key a%2Fb arrives after a proxy has decoded the path.
 		{"a/b%2Fc/d%20", "a/b/c/d "},
 		{".", "."},
 		{"..", ".."},
@@ -272,7 +272,7 @@ func TestV1Batch(t *testing.T) {
 	}
 }
 
-// An invalid message in a batch does not affect the others, whatever its error is.
+// An invalid message in a batch does not affect the other messages, whatever its error is.
 func TestInvalidBatchItemDoesNotAffectOthers(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct{ name, item, key, code, want string }{

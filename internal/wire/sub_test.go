@@ -72,7 +72,7 @@ func TestParseSubRejectsInvalidArguments(t *testing.T) {
 	tests := []struct {
 		name string
 		in   [][]byte
-		want string // part of the error
+		want string // a substring of the expected error
 	}{
 		{"no key", args("sub"), "key"},
 		{"an empty key", args("sub", "", "30"), "empty"},

@@ -53,15 +53,15 @@ func TestJSONAndProtobufCommandsAreEqual(t *testing.T) {
 	}
 }
 
-// FuzzFields checks that fields accepts the same input as protowire, with the same result.
+// FuzzFields checks that forEachField accepts the same input as protowire, with the same result.
 func FuzzFields(f *testing.F) {
 	f.Add(appendField(appendField(nil, 1, 7), 5, appendField(appendField(nil, 1, "room"), 7, 3)))
 	f.Add([]byte{0x09, 1, 2, 3, 4, 5, 6, 7, 8, 0x0d, 1, 2, 3, 4})
 	f.Add([]byte{0x0a, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01})
 	f.Add([]byte{0x80, 0x80, 0x80, 0x80, 0x10, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		_, _ = parseCommand(b) // must terminate for any input
-		var want, got []byte   // the concatenated fields
+		_, _ = parseCommand(b) // parseCommand must terminate for any input.
+		var want, got []byte   // the fields that protowire and forEachField found, encoded again
 		ok := true
 		for rest := b; len(rest) > 0; {
 			number, kind, n := protowire.ConsumeField(rest)

@@ -20,7 +20,7 @@ func request(body string, lines ...string) string {
 	return strings.Join(lines, "\r\n") + "\r\n\r\n" + body
 }
 
-// push returns a strict request with the additional header lines more.
+// push returns a request that Parse accepts, with the given additional header lines.
 func push(more ...string) string {
 	return request("hello", append([]string{"POST /v1/push/k?expire=0 HTTP/1.1", "Host: a.example:80", "Content-Length: 5"}, more...)...)
 }
@@ -129,7 +129,7 @@ func TestNonStrictRequests(t *testing.T) {
 	}
 }
 
-// Parse must report every prefix of a strict request as incomplete. It must neither accept nor
+// Parse must report every prefix of a valid request as incomplete. It must neither accept nor
 // reject the prefix.
 func TestPrefixOfRequestIsIncomplete(t *testing.T) {
 	t.Parallel()
@@ -184,8 +184,8 @@ func compare(t *testing.T, b []byte) int {
 	return n
 }
 
-// FuzzParse checks that net/http reads each strict request in a stream in the same way as Parse and
-// ends at the same byte.
+// FuzzParse checks that net/http reads each request that Parse accepts in the same way, and ends it
+// at the same byte.
 func FuzzParse(f *testing.F) {
 	for _, b := range seeds() {
 		f.Add([]byte(b))

@@ -32,7 +32,8 @@ func FuzzRequestsAreThoseOfRedis(f *testing.F) {
 	})
 }
 
-// echo returns the replies to in from a redis-server that knows only PING, ECHO and QUIT.
+// echo returns the replies to the given input from a redis-server that knows only PING, ECHO and
+// QUIT.
 func echo(in []byte) (out []byte) {
 	unlimited := resp.Limits{MaxArgs: math.MaxInt32, MaxArgBytes: math.MaxInt32, MaxBytes: math.MaxInt32}
 	for {
@@ -75,7 +76,7 @@ func unknownCommandText(args [][]byte) string {
 	return "ERR unknown command '" + truncate(args[0], 128) + "', with args beginning with: " + shown
 }
 
-// truncate returns the first n bytes of a at most, truncated at the first NUL byte.
+// truncate returns at most the first n bytes of its argument, and stops before the first NUL byte.
 func truncate(a []byte, n int) string {
 	a, _, _ = bytes.Cut(a[:min(n, len(a))], []byte{0})
 	return string(a)

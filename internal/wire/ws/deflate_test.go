@@ -49,7 +49,8 @@ func TestNextInflates(t *testing.T) {
 	}
 }
 
-func TestNextStopsInflatingAtItsLimit(t *testing.T) { // not parallel: it measures the heap
+// This test is not parallel, because it measures the heap.
+func TestNextStopsInflatingAtItsLimit(t *testing.T) {
 	const size = 64 << 20
 	bomb := new(ws.Deflater).Append(nil, make([]byte, size))
 	in := ws.AppendMasked(nil, ws.Binary, true, [4]byte{}, bomb)

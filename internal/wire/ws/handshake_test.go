@@ -12,13 +12,14 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// upgrade is the handshake of RFC 6455 section 1.3.
+// upgrade is the example handshake request from RFC 6455 section 1.3.
 const upgrade = "GET /sub?key=k HTTP/1.1\r\nHost: server.example.com\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n" +
 	"Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Version: 13\r\n\r\n"
 
 const acceptResponse = "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\n"
 
-// request parses the handshake upgrade after replacing old with new in it.
+// request replaces one substring of the constant upgrade with another, and parses the resulting
+// request.
 func request(t *testing.T, old, new string) *http.Request {
 	t.Helper()
 	if !strings.Contains(upgrade, old) {

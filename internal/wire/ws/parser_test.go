@@ -30,8 +30,8 @@ type parseResult struct {
 	left     int // trailing bytes that do not form a complete frame
 }
 
-// parseInPieces feeds in to the parser in pieces, as reads from a connection would. The pieces end
-// at the offsets in cuts and at the end of the input.
+// parseInPieces feeds the input to the parser in pieces, as reads from a connection would. The
+// pieces end at the offsets in cuts and at the end of the input.
 func parseInPieces(t testing.TB, p *ws.Parser, deflate bool, in []byte, cuts ...int) (c parseResult) {
 	t.Helper()
 	var part *ws.Assembly

@@ -199,7 +199,7 @@ func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 		{command.Trust{Admin: true}, "AUTH ops s3cret"},
 		{command.Trust{Admin: true}, "AUTH dev 0ther"},
 		{command.Trust{Admin: true}, "AUTH ops wrong"},
-		// A local program that sends an API key is checked against it.
+		// If a local program sends an API key, its access depends on that API key staying valid.
 		{command.Trust{Admin: true, From: localCaller()}, "AUTH ops s3cret"},
 		{command.Trust{}, "PING"},
 	} {
@@ -226,12 +226,13 @@ func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 	wantLeft("with the same keys", 0, 1, 2, 3, 4)
 	f.generation++
 	f.secrets["ops"] = "changed"
-	p0.wantReplies(row{"PING", noAuth}) // refused even before the connection is closed
+	// Commands are refused even before the connection is closed.
+	p0.wantReplies(row{"PING", noAuth})
 	wantLeft("without one of the keys", 1, 2, 4)
 }
 
-// When local programs start to need an API key, their connections without one are closed, and new
-// ones must authenticate.
+// When local programs start to need an API key, their unauthenticated connections are closed, and
+// new connections must authenticate.
 func TestLocalProgramsMayNeedAnAPIKey(t *testing.T) {
 	t.Parallel()
 	f, clients, rule := newFakeNode(), &fakeClients{}, new(trust.Rule)

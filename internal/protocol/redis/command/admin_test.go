@@ -11,7 +11,8 @@ import (
 	"gopush/internal/protocol/redis/command"
 )
 
-// setUpClients sets up three connections: an unused one, a subscriber, and the returned peer.
+// setUpClients sets up three connections: an idle connection, a subscriber, and the connection that
+// it returns.
 func setUpClients(t *testing.T) (*peer, *fakeClients) {
 	f, clients := newFakeNode(), &fakeClients{}
 	f.secrets["ops"] = "s3cret"
@@ -215,7 +216,8 @@ func TestHotCommandsDoNotAllocate(t *testing.T) {
 		{[][]byte{[]byte("PING")}, 0},
 		{[][]byte{[]byte("ECHO"), payload}, 0},
 		{[][]byte{[]byte("SUBSCRIBE"), key}, 0},
-		{[][]byte{[]byte("PUBLISH"), key, payload}, 2}, // the copies of key and payload
+		// The two allocations are the copies of the key and the payload.
+		{[][]byte{[]byte("PUBLISH"), key, payload}, 2},
 	} {
 		got := testing.AllocsPerRun(100, func() { dst = s.Command(session, tt.args, dst[:0], step) })
 		if got > tt.want {

@@ -17,8 +17,8 @@ import (
 
 // fakeKeys is a minimal command.Keys based on maps. It does not assign IDs or order messages.
 type fakeKeys struct {
-	mu          sync.Mutex                   // for concurrent calls of Info and Delete
-	stored      map[string][]message.Message // oldest first
+	mu          sync.Mutex                   // guards against concurrent calls of the methods
+	stored      map[string][]message.Message // the messages of each key, oldest first
 	subscribers map[string]int
 	read        int   // number of messages that Range has returned
 	failure     error // returned by every method that can fail
@@ -192,7 +192,7 @@ func (f *fakeNode) withTokens(tokens map[string]string) *fakeNode {
 	return f
 }
 
-// peer is a connection that applies each step synchronously.
+// peer is a simulated client connection. It completes each command.Step synchronously.
 type peer struct {
 	t       *testing.T
 	server  *command.Server

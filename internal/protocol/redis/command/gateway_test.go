@@ -45,7 +45,7 @@ type conn struct {
 	gateway *gateway
 	session *command.Session
 	subs    map[command.SubscriptionKind]map[string]*channel.Channel
-	out     []byte // not written yet
+	out     []byte // output that has not been written to the socket yet
 	step    command.Step
 	wait    *wait // set while the connection is blocked
 }
@@ -123,7 +123,8 @@ func (c *conn) serve() {
 	}
 }
 
-// executeAll executes the complete requests at the start of in.
+// executeAll executes the complete requests at the start of the input. It returns the remaining
+// input and reports whether the connection stays open.
 func (c *conn) executeAll(in []byte) (rest []byte, open bool) {
 	for {
 		args, n, err := resp.ParseRequest(nil, in, c.gateway.limits, true)
@@ -367,7 +368,8 @@ func (g *gateway) Flush()                                                       
 func (g *gateway) IsFull() bool                                                     { return false }
 func (g *gateway) AwaitRoom()                                                       {}
 
-// VisitClients is called by a command, so g is already locked.
+// VisitClients implements command.Clients. It does not lock g, because it is called by a running
+// command, which already holds the lock.
 func (g *gateway) VisitClients(_ context.Context, visit func(*command.Client) bool) {
 	for _, c := range g.byID() {
 		if !visit(&command.Client{ID: c.session.ID(), Session: c.session, Blocked: c.wait != nil, Subscriptions: c.session.Subscriptions}) {

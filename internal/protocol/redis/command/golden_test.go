@@ -54,7 +54,8 @@ func TestRecordedRepliesMatchRedis(t *testing.T) {
 	}
 }
 
-// wantExchanges runs the commands and checks the replies. version is 0 for RESP2 and 1 for RESP3.
+// wantExchanges runs the commands and checks the replies. The parameter version is 0 for RESP2 and
+// 1 for RESP3.
 func wantExchanges(t *testing.T, file string, exchanges []exchange, disk bool, version int) {
 	c := newClient(t)
 	if disk {
@@ -99,7 +100,8 @@ func readExchanges(t *testing.T, file string) (all []exchange) {
 	return all
 }
 
-// writeExchanges asks the redis-server for the replies.
+// writeExchanges sends the commands to the redis-server of the flag -record, and writes them to the
+// file with its replies.
 func writeExchanges(t *testing.T, file string, all []exchange) {
 	t.Helper()
 	for version := range 2 {

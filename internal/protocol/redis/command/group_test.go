@@ -28,7 +28,7 @@ func TestIdleIsCountedFromTheDelivery(t *testing.T) {
 	c.want("XPENDING k g - + 10", entry(700, 1))
 	c.want("XCLAIM k g c 0 1-4 TIME 1700000000000 RETRYCOUNT 5 JUSTID", "*1\r\n$3\r\n1-4\r\n")
 	c.want("XPENDING k g - + 10", entry(1500, 5))
-	// a time in the future
+	// A delivery time in the future is replaced by the current time.
 	c.want("XCLAIM k g c 0 1-4 TIME 1800000000000 JUSTID", "*1\r\n$3\r\n1-4\r\n")
 	c.want("XPENDING k g - + 10", entry(0, 5))
 	c.want("XCLAIM k g c 0 1-4 IDLE -9223372036854775808 JUSTID", "*1\r\n$3\r\n1-4\r\n")

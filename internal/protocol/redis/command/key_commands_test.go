@@ -48,7 +48,8 @@ func TestKeyCommands(t *testing.T) {
 	}
 }
 
-// These commands must be cheap, because any client that may read a key can repeat them at will.
+// TTL and MEMORY USAGE must be cheap, because any client that may read a key can repeat them at
+// will.
 func TestTTLAndMemoryUsageReadOnlyNewestMessages(t *testing.T) {
 	t.Parallel()
 	f := newFakeNode()
@@ -121,7 +122,7 @@ func TestScanContinuesOnAnyConnection(t *testing.T) {
 	)
 }
 
-// A SCAN cursor stays valid until several thousand newer ones have been created.
+// A SCAN cursor stays valid until several thousand newer cursors have been created.
 func TestScanForgetsOldPositions(t *testing.T) {
 	t.Parallel()
 	f := newFakeNode()

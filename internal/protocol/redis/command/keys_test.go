@@ -25,7 +25,7 @@ type groupStore interface {
 // storeKeys adds Publish to a store. It stands in for a hub without subscribers.
 type storeKeys struct {
 	groupStore
-	mu  sync.Mutex // one push at a time
+	mu  sync.Mutex // serializes the pushes
 	now func() time.Time
 }
 
@@ -156,7 +156,8 @@ func (c *client) begin(words [][]byte) string {
 	return string(c.server.Command(c.session, words, nil, &c.step))
 }
 
-// do runs a command to completion. A read that would block gets the timeout reply.
+// do runs a command to completion and returns its reply. A read that would block gets the timeout
+// reply.
 func (c *client) do(line string) string { return c.doWords(args(line)) }
 
 func (c *client) doWords(words [][]byte) string {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// The reference must list every command, supported or refused. A subcommand must appear in the row
-// of its command.
+// docs/reference/redis.md must list every command, supported or refused. A subcommand must appear
+// in the table row of its command.
 func TestEveryCommandIsInTheManual(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../../../../docs/reference/redis.md")

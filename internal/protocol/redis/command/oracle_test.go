@@ -11,9 +11,10 @@ import (
 	"gopush/internal/testkit/redistest"
 )
 
-// Random scripts must get the same replies as from a real redis-server, except for the differences
-// that redistest lists. This is the fast version; end-to-end tests cover a real node with the built
-// binary. Use -rapid.checks N to run more scripts.
+// Random sequences of commands must get the same replies as from a real redis-server, except for
+// the differences that package redistest lists. This test uses a stand-in for the gateway and is
+// fast; end-to-end tests do the same with the built binary. Use -rapid.checks N to run more
+// sequences.
 func TestRandomScriptsMatchRedis(t *testing.T) {
 	t.Parallel()
 	compare := compareWithRedis(t)
@@ -54,8 +55,8 @@ func FuzzReplies(f *testing.F) {
 	f.Fuzz(rapid.MakeFuzz(compareWithRedis(f)(all.Commands)))
 }
 
-// compareWithRedis returns a function that builds a rapid property from command templates. The
-// property compares a gateway with a redis-server.
+// compareWithRedis returns a function that turns command templates into a property for the testing
+// library rapid. The property checks that the test gateway replies as a redis-server does.
 func compareWithRedis(t testing.TB) func(commands []string) func(*rapid.T) {
 	tested, redis := serveGateway(t), redistest.Start(t)
 	var runs atomic.Int64

@@ -68,7 +68,8 @@ func TestXADDIsIdempotent(t *testing.T) {
 		{"XADD k IDMP p a * f v", "pa"},
 		{"XADD k idmp p a * g w", "pa"},
 		{"XADD k EXPIRE 5 MAXLEN 3 IDMP p a * msg m", "pa"},
-		// first checks whether the stream exists
+		// With NOMKSTREAM, the command first checks whether the stream exists, so it yields no push
+		// here.
 		{"XADD k IDMP p a NOMKSTREAM MINID 1 * msg m", ""},
 		{"XADD k IDMP p b * f v", "pb"},
 		{"XADD k IDMP q a * f v", "qa"},
@@ -140,7 +141,8 @@ func TestXADDRefusesIDs(t *testing.T) {
 		{"XADD k 5-18446744073709551615 a b", above},
 		{"XADD k 1700000000000-1 a b", four},
 		{"XADD k 1700000000000-9999 a b", four},
-		{"XADD k 900719925474-992 a b", bulk("900719925474-992")}, // any ID up to 2^53 is allowed
+		// Up to the message ID 2^53, the sequence number need not be a multiple of 4.
+		{"XADD k 900719925474-992 a b", bulk("900719925474-992")},
 		{"XADD k 900719925474-993 a b", four},
 		{"XADD k 1700003600001-0 a b", ahead},
 		{"XADD k 922337203685477-0 a b", ahead},
@@ -154,7 +156,8 @@ func TestXADDRefusesIDs(t *testing.T) {
 		{"XADD k 1700000000000-* a b", small},
 		{"XADD k 1700000000001-* a b", bulk("1700000000001-0")},
 		{"XADD k * a b", bulk("1700000000001-4")},
-		{"XADD k 17000000000010008 a b", bulk("1700000000001-8")}, // as one number
+		// The message ID is written as a single number.
+		{"XADD k 17000000000010008 a b", bulk("1700000000001-8")},
 		{"XADD k 1700003600000-0 a b", bulk("1700003600000-0")},
 		{"XADD k EXPIRE 0 * a b", expire},
 		{"XADD k EXPIRE -1 * a b", expire},
@@ -201,7 +204,8 @@ func TestXADDAllocatesOnlyKeyAndPayload(t *testing.T) {
 	}
 }
 
-// fill stores n messages of size bytes each for key, and returns their ids.
+// fill stores n messages in key, each with a payload of the given size in bytes, and returns their
+// IDs.
 func (c *client) fill(key string, n, size int) (ids []string) {
 	c.t.Helper()
 	for range n {
@@ -230,7 +234,7 @@ func TestReplySizeIsLimited(t *testing.T) {
 	const tooLarge = "-ERR the reply has more than 1000 bytes, ask for less at a time with COUNT\r\n"
 	for _, tt := range []struct {
 		line string
-		want int // number of messages, or -1 for the tooLargeError error
+		want int // the expected number of messages, or -1 if the reply is too large
 	}{
 		{"XRANGE k - +", -1},
 		{"XREVRANGE k + -", -1},
@@ -243,7 +247,8 @@ func TestReplySizeIsLimited(t *testing.T) {
 		{"XREAD STREAMS k 0", 3},
 		{"XREAD COUNT 2 STREAMS k 0", 2},
 		{"XREAD BLOCK 0 STREAMS k 0", 3},
-		{"XREAD STREAMS k l 0 0", 4}, // l gets one message if any budget is left
+		// The key "l" gets one message as long as the reply is not completely full.
+		{"XREAD STREAMS k l 0 0", 4},
 		{"XREAD COUNT 2 STREAMS k l 0 0", 3},
 		{"XREADGROUP GROUP g c STREAMS k >", 3},
 		{"XREADGROUP GROUP g c COUNT 2 STREAMS k l > >", 3},
@@ -285,7 +290,7 @@ func TestXREADWithHugeCountReservesFullReply(t *testing.T) {
 	if got := reserved(1); got <= 0 || got >= full {
 		t.Errorf("COUNT 1 reserves %d bytes, want more than 0 and less than %d", got, full)
 	}
-	// With four keys, the second count wraps around to a total of 4 messages.
+	// With four keys, the second COUNT value would overflow to a total of 4 messages.
 	for _, count := range []int{math.MaxInt / 4, math.MaxInt/2 + 2, math.MaxInt} {
 		if got := reserved(count); got != full {
 			t.Errorf("COUNT %d reserves %d bytes, want %d", count, got, full)
@@ -342,7 +347,7 @@ func TestBlockedXREADResolvesPositions(t *testing.T) {
 		t.Errorf("waits after %v, want %v", after, want)
 	}
 
-	// The next Try finds a message that is stored after the first one.
+	// The second call of Try finds a message that was stored after the first call.
 	c.want("XADD l 6-5 msg new", bulk("6-5"))
 	reply, found := w.Try(context.Background(), nil, after)
 	if want := "*1\r\n*2\r\n$1\r\nl\r\n*1\r\n*2\r\n$3\r\n6-5\r\n*2\r\n$3\r\nmsg\r\n$3\r\nnew\r\n"; !found || string(reply) != want {
@@ -453,8 +458,8 @@ func TestXADDWithExpireOptionExpires(t *testing.T) {
 	c.want("XRANGE k - +", "*1\r\n*2\r\n"+bulk("1700000000000-4")+"*2\r\n$3\r\nmsg\r\n$5\r\nnever\r\n")
 }
 
-// A message ID in the single-number form of HTTP pushes and browsers is also accepted. Numbers
-// outside that range are milliseconds, as in Redis.
+// Commands also accept a message ID written as a single number, as HTTP pushes and browsers use it.
+// A number outside the range of message IDs means milliseconds, as in Redis.
 func TestIDsMayBeOneNumber(t *testing.T) {
 	t.Parallel()
 	c := newClient(t)
