@@ -19,8 +19,9 @@ import (
 type accessLevel int
 
 const (
-	openAccess   accessLevel = iota // no credential
-	apiKeyAccess                    // an API key with the required right, or a local program on loopback
+	openAccess accessLevel = iota // no credential
+	// apiKeyAccess requires an API key with the route's right, or a local program on loopback.
+	apiKeyAccess
 	// trustedNetworkAccess is like apiKeyAccess, but also admits callers from a trusted network.
 	// The gopush-cluster-compatible paths use it.
 	trustedNetworkAccess

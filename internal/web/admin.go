@@ -59,7 +59,7 @@ func (l *listener) jsonHandler(handle func(w http.ResponseWriter, r *http.Reques
 type keyInfo struct {
 	Key         string `json:"key"`
 	Subscribers int    `json:"subscribers"`
-	// the last stored ID, even if that message has expired or was deleted
+	// Last is the last stored ID, even if that message has expired or was deleted.
 	Last   string `json:"last,omitempty"`
 	Stored int    `json:"stored"`
 }

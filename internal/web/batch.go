@@ -24,7 +24,7 @@ type batchItem struct {
 	Payload json.RawMessage `json:"payload"` // exactly one of Payload, Text and Base64 is required
 	Text    *string         `json:"text"`
 	Base64  *string         `json:"base64"`
-	// lifetime in seconds; the default is the setting default_expire
+	// Expire is the message's lifetime in seconds. The default is the setting default_expire.
 	Expire *uint32 `json:"expire"`
 	// If IdemKey is absent, it is derived from the idempotency key of the request.
 	IdemKey *string `json:"idempotency_key"`

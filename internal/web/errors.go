@@ -19,7 +19,7 @@ import (
 // choose its status and code.
 type Error struct {
 	Status int `json:"-"`
-	// identifies the error for programs; also used as a metric label
+	// Code identifies the error for programs. It is also used as a metric label.
 	Code    string            `json:"code"`
 	Message string            `json:"message"` // what is wrong and what to do
 	Header  map[string]string `json:"-"`       // extra response headers

@@ -36,7 +36,7 @@ type fakeKeys struct {
 	pushed   []message.Push   // the pushes that were not refused
 	pushErrs map[string]error // the error for pushes to each key
 	err      error            // the error for all other methods
-	// the ID of the first message pushed with each "KEY IDEMPOTENCY-KEY"
+	// firstIDs holds the ID of the first message pushed with each "KEY IDEMPOTENCY-KEY".
 	firstIDs    map[string]int64
 	kicked      []string        // the calls of Kick, each as "KEY [TAGS]"
 	maxBytes    int             // maximum payload size

@@ -60,8 +60,9 @@ type pathEntry struct {
 	access   accessLevel
 	methods  methodHandlers
 	rights   map[string]string // the right that an API key needs, by HTTP method; see rightFor
-	isStream bool              // the path is for subscribing, so the gateway takes over the connection
-	handler  http.Handler      // listener.serve, wrapped with metrics
+	// isStream means that clients subscribe at this path, so the gateway takes over the connection.
+	isStream bool
+	handler  http.Handler // listener.serve, wrapped with metrics
 }
 
 type methodHandlers map[string]http.Handler

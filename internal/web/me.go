@@ -8,7 +8,7 @@ import (
 
 // callerRights is the response to GET /v1/me.
 type callerRights struct {
-	// the API key's name; absent if the caller used no API key
+	// Name is the name of the API key. It is absent if the caller used no API key.
 	Name   string   `json:"name,omitempty"`
 	Rights []string `json:"rights"` // any of "read", "push" and "admin"
 }

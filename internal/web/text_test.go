@@ -7,7 +7,7 @@ import (
 
 const (
 	grussJSON = `{"text":"Grüße 你好"}`
-	// the JSON string "é" in UTF-16, as Notepad and PowerShell save it
+	// utf16Quoted is the JSON string "é" in UTF-16, as Notepad and PowerShell save it.
 	utf16Quoted = "\xff\xfe\"\x00\xe9\x00\"\x00"
 )
 

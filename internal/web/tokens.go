@@ -18,7 +18,8 @@ var errTokensOff = &Error{Status: http.StatusConflict, Code: "auth_none", Messag
 // path, because proxies log paths.
 type registerRequest struct {
 	Token string `json:"token"` // if empty, the node generates a token
-	// how long the token stays valid after its last use, in seconds; the default is 30 days
+	// Lifetime is how many seconds the token stays valid after its last use. The default is 30
+	// days.
 	Lifetime *uint32 `json:"lifetime"`
 }
 

@@ -23,7 +23,9 @@ const (
 type Variant uint8
 
 const (
-	Old  Variant = 1 << iota // the field msg is always a JSON string
-	Prev                     // the field prev, the ID of the previous stored message, follows the field gid
-	Bare                     // no RESP framing; used for WebSocket messages
+	Old Variant = 1 << iota // the field msg is always a JSON string
+	// Prev adds the JSON field "prev", the ID of the previous stored message, after the field
+	// "gid".
+	Prev
+	Bare // no RESP framing; used for WebSocket messages
 )

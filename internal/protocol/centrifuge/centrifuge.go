@@ -45,14 +45,15 @@ type Backlog func(ctx context.Context, key string, after int64) (messages []mess
 // Config holds the settings and the parts of the node that the protocol needs.
 type Config struct {
 	Keys    Keys
-	Backlog Backlog              // nil unless the store is reached over a network
-	JWT     *auth.JWT            // verifies connection tokens; they are ignored while JWTs are disabled
-	Rules   func() auth.Rules    // returns the current access rules
-	Expire  func() time.Duration // returns how long published messages are stored
-	Ping    time.Duration        // time between pings; 0 means 25 s
-	Node    string               // this node's name in the cluster
-	Quota   *quota.Limiter       // limits what clients publish; nil: no limits
-	Log     *slog.Logger         // nil: nothing is logged
+	Backlog Backlog // nil unless the store is reached over a network
+	// JWT verifies connection tokens. While it is disabled, these tokens are ignored.
+	JWT    *auth.JWT
+	Rules  func() auth.Rules    // returns the current access rules
+	Expire func() time.Duration // returns how long published messages are stored
+	Ping   time.Duration        // time between pings; 0 means 25 s
+	Node   string               // this node's name in the cluster
+	Quota  *quota.Limiter       // limits what clients publish; nil: no limits
+	Log    *slog.Logger         // nil: nothing is logged
 
 	// Forward sends commands to the connection with the given session on another node, and reports
 	// whether that connection exists. It is called with at most 64 KiB of commands. Forward is nil

@@ -29,7 +29,9 @@ type pendingSubscription struct {
 // pendingBatch is a batch of subscriptions that are checked together.
 type pendingBatch struct {
 	subscriptions []pendingSubscription // in the same order as gateway.Step.Join
-	answer        *reply                // the connect or refresh answer that waits for this batch, or nil
+	// The field answer is the reply to the connect or refresh command that waits for this batch. It
+	// may be nil.
+	answer *reply
 }
 
 // The values of gateway.Join.Ref say who made a subscription.

@@ -13,7 +13,8 @@ type header struct {
 	masked     bool
 	mask       [maskBytes]byte
 	length     int // payload length in bytes
-	// the message exceeds Parser.MaxMessage; length covers only the bytes up to that limit
+	// tooBig means that the message exceeds Parser.MaxMessage. The field length then covers only
+	// the bytes up to that limit.
 	tooBig bool
 	size   int // header length in bytes; 0 while the header is incomplete
 }

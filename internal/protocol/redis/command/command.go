@@ -111,7 +111,7 @@ type SubscriptionKind uint8
 
 const (
 	Channel SubscriptionKind = 1 << iota // SUBSCRIBE
-	Shard                                // SSUBSCRIBE; differs from Channel only in the message format
+	Shard                                // SSUBSCRIBE, which has its own message format
 	Pattern                              // PSUBSCRIBE
 )
 
@@ -145,7 +145,7 @@ type Step struct {
 	Work func(ctx context.Context, dst []byte) (reply []byte, then func(*Session))
 
 	SubscriptionKind SubscriptionKind
-	// the channels or patterns; the slices point into the command's arguments
+	// Names holds the channels or patterns. Its elements point into the command's arguments.
 	Names [][]byte
 
 	Wait *BlockingRead

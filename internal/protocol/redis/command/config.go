@@ -13,7 +13,8 @@ import (
 
 // Trust describes the origin of a connection, which determines what the connection may do.
 type Trust struct {
-	Admin bool         // the listener is an admin listener, whose clients may push, delete and list clients
+	// Admin is true on an admin listener, whose clients may push, delete and list other clients.
+	Admin bool
 	From  trust.Caller // the caller; determines whether admin access needs an API key
 }
 

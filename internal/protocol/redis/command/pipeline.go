@@ -47,9 +47,11 @@ type Pipeline struct {
 	steps   []pipelineStep
 	bytes   int // sum of the memory budgets of all replies, in bytes
 
-	lastByKey      map[string]*definition // for each key, the last command that names it
-	messages       map[keyedID]bool       // the messages that XACK and XDEL commands name
-	allocatedExtra bool                   // Session.extra was allocated only for this pipeline, and is freed with it
+	lastByKey map[string]*definition // for each key, the last command that names it
+	messages  map[keyedID]bool       // the messages that XACK and XDEL commands name
+	// allocatedExtra means that Session.extra was allocated only to hold this pipeline, and is
+	// freed when the pipeline ends.
+	allocatedExtra bool
 }
 
 type keyedID struct {

@@ -42,14 +42,15 @@ const (
 
 // sessionExtra holds the session fields that few connections use.
 type sessionExtra struct {
-	// where the connection comes from; set only on admin listeners
+	// caller says where the connection comes from. It is set only on admin listeners.
 	caller                 trust.Caller
 	name, library, version string // set by CLIENT SETNAME and CLIENT SETINFO
 	apiKey                 presentedAPIKey
 	keyring                keyring
-	// a pipeline that has run, but whose requests are not all consumed yet
+	// pipeline has already run, but some of its requests are still in the connection's input.
 	pipeline *Pipeline
-	// the node to which the repeated command must redirect the client, or nil
+	// redirect names the node to which the repeated command must redirect the client. It may be
+	// nil.
 	redirect *message.WrongNode
 }
 

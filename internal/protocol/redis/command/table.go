@@ -49,7 +49,8 @@ const (
 	adminOnly        accessFlags = 1 << iota // allowed only on admin listeners
 	beforeAuth                               // allowed before authentication
 	inSubscriberMode                         // allowed in RESP2 subscriber mode
-	// the keys are pub/sub channels: errors say "channel", and COMMAND GETKEYS omits them
+	// keysAreChannels means that Redis regards the keys as pub/sub channels. Errors then say
+	// "channel", and COMMAND GETKEYS omits the keys.
 	keysAreChannels
 	skipKeyChecks // the keys are not checked for validity or access
 	hidden        // the command exists only to return an error; COMMAND does not list it
