@@ -13,7 +13,7 @@ import (
 // That file describes its protocol. Its subscribers receive the same frames that a node sends over
 // TCP, regardless of their keys.
 type baseline struct {
-	program string // "" means the program next to the gopush binary
+	program string // path of the server; "" means the program next to the gopush binary
 }
 
 const baselineName = "floor"

@@ -40,10 +40,10 @@ type Target struct {
 // Config holds the settings that all measurements share.
 type Config struct {
 	Subjects []string // servers to measure in turn, such as "gopush tcp" or "floor"
-	Baseline string   // program built from bench/floor.c, for the baseline subject "floor"
+	Baseline string   // path of the program built from bench/floor.c, for the subject "floor"
 	// path of gopush, which runs the servers ("serve") and workers ("bench worker")
 	Binary    string
-	Other     string        // another gopush binary, for the subjects "other …"
+	Other     string        // path of a second gopush binary, for subjects such as "other tcp"
 	Target    *Target       // if not nil, this running server is measured instead of a new one
 	Nodes     int           // number of nodes for the subjects "cluster …"; 0 means 3
 	Store     Store         // where a stored message must be before its push is acknowledged
@@ -61,8 +61,8 @@ func (c *Config) progress(what string) {
 	}
 }
 
-// measureInTurn measures the subjects one after the other, and repeats that c.Runs times. The
-// argument runName of measure names the subject and the run, for progress messages.
+// measureInTurn measures the subjects one after the other, and repeats that c.Runs times. It passes
+// measure a runName such as "gopush tcp, run 1 of 3", for progress messages.
 func measureInTurn[R any](ctx context.Context, c *Config, measure func(ctx context.Context, s subject, runName string) (R, error)) (all []R, err error) {
 	runs := max(1, c.Runs)
 	for i := range runs {
@@ -84,15 +84,16 @@ func measureInTurn[R any](ctx context.Context, c *Config, measure func(ctx conte
 // Protocol is the protocol that the subscribers and publishers of a measurement use.
 type Protocol string
 
-// The supported protocols. Those in docs/reference/protocol.md use HTTP for pushes. For the Redis
-// protocols, the same client code talks to a node and to redis-server.
+// The supported protocols. With Redis and Streams, publishers also use Redis commands, and the same
+// client code talks to a node and to redis-server. With the protocols in
+// docs/reference/protocol.md, publishers use HTTP.
 const (
 	TCP        Protocol = "tcp"
 	WebSocket  Protocol = "ws"
-	TLS        Protocol = "tls"        // TCP over TLS
+	TLS        Protocol = "tls"        // the subscriber protocol over TLS
 	WSS        Protocol = "wss"        // WebSocket over TLS
 	Events     Protocol = "sse"        // Server-Sent Events
-	Lines      Protocol = "lines"      // the same messages as JSON lines
+	Lines      Protocol = "lines"      // one JSON line per message in an HTTP response
 	Centrifuge Protocol = "centrifuge" // the Centrifuge protocol, in JSON over WebSocket
 	Redis      Protocol = "redis"      // SUBSCRIBE and PUBLISH, RESP2
 	Streams    Protocol = "streams"    // XREAD BLOCK and XADD, RESP2; every message is stored

@@ -12,7 +12,7 @@ import (
 // processes can be compared.
 type clock struct {
 	base time.Time
-	at   time.Duration // the clock's reading at base
+	at   time.Duration // time since boot at the moment base
 }
 
 func newClock() (clock, error) {

@@ -101,7 +101,8 @@ func (c *cluster) start(ctx context.Context, opts serverOptions) (*process, erro
 	return p, nil
 }
 
-// clusterStore returns the store that the caller has started, or starts one.
+// clusterStore returns the Redis server for a cluster. If opts.store is InRedis, the caller has
+// already started that server. Otherwise clusterStore starts one.
 func clusterStore(ctx context.Context, opts serverOptions) (*process, error) {
 	if opts.store == InRedis {
 		return &process{Target: Target{Public: opts.redis}, stop: func() {}}, nil
@@ -170,8 +171,7 @@ func ringOf(names []string) *ring.Ring {
 	return ring.New(nodes)
 }
 
-// awaitOwnerAgreement waits until the nodes report the expected owners for a sample of 50 keys
-// each.
+// awaitOwnerAgreement waits until each node reports the expected owners for a sample of 50 keys.
 func (p *process) awaitOwnerAgreement(ctx context.Context) error {
 	names := make([]string, len(p.nodes))
 	for i, n := range p.nodes {

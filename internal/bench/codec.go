@@ -30,7 +30,7 @@ func (tcpSubscriber) resume(key string, id int64) []byte {
 	return subCommand(key, strconv.FormatInt(id, 10))
 }
 
-// subCommand encodes "sub KEY HEARTBEAT TOKEN VERSION", followed by the arguments in more.
+// subCommand encodes "sub KEY HEARTBEAT TOKEN VERSION", followed by any further arguments.
 func subCommand(key string, more ...string) []byte {
 	args := append([]string{"sub", key, heartbeat, "", "1"}, more...)
 	command := resp.AppendArray(nil, len(args))
@@ -60,7 +60,7 @@ func parseSubscriberItem(text []byte) (item, error) {
 		return item{kind: itemMessage, payload: payload, id: id}, err
 	case string(text) == wire.TextHeartbeat:
 		return item{kind: itemSubscribed}, nil
-	// a gap notice; the tally counts the missing messages
+	// A gap notice is ignored, because the tally counts the missing messages anyway.
 	case bytes.HasPrefix(text, []byte("+g ")):
 		return item{}, nil
 	}
@@ -145,8 +145,8 @@ func parseUpgrade(buf []byte) (n int, err error) {
 	return n, err
 }
 
-// parseResponseHeaders returns the length of the headers of an HTTP response, which must begin with
-// status. n is 0 if the headers are incomplete.
+// parseResponseHeaders returns the length of the headers of an HTTP response, or 0 if they are
+// incomplete. It returns an error unless the response begins with the given status.
 func parseResponseHeaders(buf []byte, status string) (n int, err error) {
 	end := bytes.Index(buf, []byte("\r\n\r\n"))
 	if end < 0 {

@@ -33,13 +33,14 @@ func (d *centrifuge) subscribe(key, more string) []byte {
 
 func (d *centrifuge) pong() []byte { return d.frame("{}") }
 
-// frame puts text into a frame. The mask is zero, because a measurement has no proxies to protect.
+// frame puts text into a WebSocket frame. The mask is zero: masking only protects proxies, and a
+// measurement uses none.
 func (*centrifuge) frame(text string) []byte {
 	return ws.AppendMasked(nil, ws.Text, false, [4]byte{}, []byte(text))
 }
 
-// next returns the first item of a frame, with the other items in its field more. They are valid
-// until the next call.
+// next returns the first item of a frame. Any further items are in the field item.more, and are
+// valid until the next call.
 func (d *centrifuge) next(buf []byte) (it item, n int, err error) {
 	text, upgrade, n, err := d.parseText(buf)
 	switch {

@@ -8,7 +8,7 @@ import (
 // ConnectConfig configures Connect.
 type ConnectConfig struct {
 	Config
-	Connections int     // each subscribes to a key of its own
+	Connections int     // number of connections; each subscribes to a key of its own
 	Rate        float64 // new connections per second, on a fixed schedule; 0 means no limit
 }
 
@@ -23,10 +23,11 @@ type ConnectReport struct {
 // ConnectRun is one run of Connect.
 type ConnectRun struct {
 	Subject string `json:"subject"`
-	// server CPU to accept and subscribe
+	// CPU time in microseconds that the server needs to accept and subscribe one connection
 	CPUPerConnection     float64 `json:"cpu_us_per_connection"`
 	ConnectionsPerSecond float64 `json:"connections_per_second"`
-	// time from the connect call (with Rate, from its due time) until subscribed
+	// Latency is the time from connecting until the subscription is confirmed. If Rate is set, it
+	// starts when the connection was scheduled to open.
 	Latency Latency `json:"latency"`
 	Cost    Cost    `json:"cost"`
 	Tally   Tally   `json:"tally"`

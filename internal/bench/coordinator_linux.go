@@ -34,7 +34,7 @@ type coordinator struct {
 	wake        chan struct{}           // signaled when the condition holds or a worker fails
 }
 
-// workerHandle is a worker in this process or in a child process.
+// workerHandle controls a worker in this process or in a child process.
 type workerHandle interface {
 	send(command) error
 	close() error // stops the worker and waits for it
@@ -71,7 +71,7 @@ func (c *Config) processCount(connections int) (int, error) {
 	if c.Processes > 0 {
 		return c.Processes, nil
 	}
-	const others = 500 // descriptors reserved for other uses
+	const others = 500 // file descriptors reserved for uses other than subscribers
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return 0, fmt.Errorf("getrlimit: %w", err)
@@ -80,7 +80,8 @@ func (c *Config) processCount(connections int) (int, error) {
 	return max(1, (connections+each-1)/each), nil
 }
 
-// newWorkerHandle starts a worker. A single worker runs in this process.
+// newWorkerHandle starts a worker. If the run has only one worker, it runs in this process.
+// Otherwise it runs in a child process.
 func (c *Config) newWorkerHandle(ctx context.Context, p plan, sendReport func(report)) (workerHandle, error) {
 	if p.Parts == 1 {
 		return newLocalWorker(ctx, p, sendReport)
@@ -101,7 +102,8 @@ func (c *coordinator) recordReport(part int, r report) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.Outcome == nil {
-		r.Outcome = c.latest[part].Outcome // Churn can cause more reports after the outcome.
+		// Keep the earlier Outcome: connections that reconnect can cause more reports after it.
+		r.Outcome = c.latest[part].Outcome
 	}
 	c.latest[part] = r
 	if r.Err != "" && c.err == nil {
@@ -118,9 +120,9 @@ func (c *coordinator) recordReport(part int, r report) {
 	}
 }
 
-// watchDelivered registers delivered, which then receives the number of messages that have reached
-// all their subscribers since this call. It returns the number reached before the call. delivered
-// runs on the workers' goroutines.
+// watchDelivered registers a callback, which receives the number of messages that have reached all
+// their subscribers since this call. It returns the number of messages that had done so before. The
+// callback runs on the workers' goroutines.
 func (c *coordinator) watchDelivered(delivered func(int)) (base int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -196,7 +198,8 @@ func (c *coordinator) execute(ctx context.Context, o command) error {
 	o.Number = c.commandCount
 	o.Rate /= float64(len(c.workers))
 	for part, m := range c.workers {
-		if o.Do == actionGrow { // This worker has the connections part, part+parts, … below size.
+		// Connections are assigned to the workers in turn. Compute this worker's share of c.size.
+		if o.Do == actionGrow {
 			o.Connections = (c.size - part + len(c.workers) - 1) / len(c.workers)
 		}
 		if err := m.send(o); err != nil {
@@ -217,8 +220,8 @@ func (c *coordinator) grow(ctx context.Context, n int, rate float64) error {
 	return nil
 }
 
-// finish counts the lost messages and returns the counts of all workers. last holds the number of
-// messages pushed to each key. If last is nil, losses are not counted.
+// finish counts the lost messages and returns the counts of all workers. The slice last holds the
+// number of messages pushed to each key. If it is nil, losses are not counted.
 func (c *coordinator) finish(ctx context.Context, last []int64) (stats, error) {
 	all := newStats()
 	if err := c.execute(ctx, command{Do: actionFinish, Last: last}); err != nil {

@@ -28,7 +28,7 @@ type delayProxy struct {
 
 	paused atomic.Bool  // while it is set, requests are forwarded without the delay
 	chunks atomic.Int64 // number of chunks forwarded
-	held   atomic.Int64 // total time those chunks were held, in nanoseconds
+	held   atomic.Int64 // total time by which the forwarded chunks were delayed, in nanoseconds
 }
 
 // chunk is the result of one read from a client.
@@ -89,7 +89,8 @@ func (p *delayProxy) serve(ctx context.Context, client net.Conn) {
 		timer.file.Close()
 	})()
 
-	// When the queue is full, the client is not read. No client writes so often within a delay.
+	// A full queue would stop reading from the client and so limit its throughput. The queue is
+	// large enough for all writes that a client makes during one delay.
 	queue := make(chan chunk, 4096)
 	p.running.Go(func() { readChunks(client, queue) })
 	p.running.Go(func() {
@@ -103,7 +104,8 @@ func (p *delayProxy) serve(ctx context.Context, client net.Conn) {
 		}
 		p.held.Add(int64(time.Since(c.read)))
 		p.chunks.Add(1)
-		server.Write(c.data) // After a failure, the copy above ends and closes the client.
+		// If the write fails, the io.Copy above ends too and closes the client.
+		server.Write(c.data)
 	}
 }
 

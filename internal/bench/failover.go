@@ -9,7 +9,7 @@ import (
 // FailoverConfig configures Failover.
 type FailoverConfig struct {
 	Config
-	Registries  []string      // "static", "zookeeper" and "etcd", in turn
+	Registries  []string      // registries to measure in turn: "static", "zookeeper" and "etcd"
 	StopMethods []string      // ways to stop the node, measured in turn: "kill" and "term"
 	Connections int           // clients on the node to stop, each with a key that this node owns
 	Publishers  int           // publishers on another node, each with one push in flight
@@ -29,11 +29,12 @@ type FailoverReport struct {
 // FailoverRun is one run of Failover. All times are measured from the signal that stops the node.
 type FailoverRun struct {
 	Subject string  `json:"subject"`   // for example "kill, static"
-	Resumed float64 `json:"resumed_s"` // until all clients were subscribed on other nodes
-	// until every publisher got an acknowledgement for a push begun after the signal
-	Pushed        float64 `json:"pushed_s"`
-	AllKeysPushed float64 `json:"all_keys_s"` // until every key had such a push
-	// until every client had received all acknowledged messages
+	Resumed float64 `json:"resumed_s"` // seconds until all clients were subscribed on other nodes
+	// seconds until every publisher got an acknowledgement for a push begun after the signal
+	Pushed float64 `json:"pushed_s"`
+	// seconds until every key had an acknowledged push that was begun after the signal
+	AllKeysPushed float64 `json:"all_keys_s"`
+	// seconds until every client had received all acknowledged messages
 	CaughtUp   float64 `json:"caught_up_s"`
 	Reconnects int     `json:"moves"`   // connections that ended or were refused
 	Refused    int     `json:"refused"` // refused pushes, which were retried

@@ -40,7 +40,7 @@ type failoverRun struct {
 	registry, end string
 	*trial
 	publishers []*retryingPublisher
-	signaledAt time.Time // when the signal was sent
+	signaledAt time.Time // when the signal that stops the node was sent
 }
 
 func (f *failoverRun) run(ctx context.Context, runName string) (run FailoverRun, err error) {
@@ -99,7 +99,9 @@ func (f *failoverRun) measure(ctx context.Context) (run FailoverRun, err error) 
 	if err := f.stopOwner(); err != nil {
 		return run, err
 	}
-	left := false // Clients must disconnect before they count as resumed.
+	// The variable left records that the clients have lost their connections. Until then, their
+	// subscriptions are still the old ones and do not count as resumed.
+	left := false
 	seconds := func(at *float64, done bool) {
 		if done && *at == 0 {
 			*at = time.Since(f.signaledAt).Seconds()
@@ -121,7 +123,7 @@ func (f *failoverRun) measure(ctx context.Context) (run FailoverRun, err error) 
 	return f.finishRun(context.WithoutCancel(ctx), run)
 }
 
-// finishRun waits until the pushed messages have arrived, and completes run with the final counts.
+// finishRun waits until the pushed messages have arrived, and adds the final counts to the result.
 func (f *failoverRun) finishRun(ctx context.Context, run FailoverRun) (FailoverRun, error) {
 	expected := 0
 	for _, p := range f.publishers {

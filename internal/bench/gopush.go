@@ -9,7 +9,8 @@ import (
 	"strconv"
 )
 
-// gopush is a subject of a single gopush node. Each run starts a new node in its own directory.
+// gopush is a subject that consists of a single gopush node. Each run starts a new node in its own
+// directory.
 type gopush struct {
 	binary   string
 	protocol Protocol
@@ -40,7 +41,7 @@ func (g *gopush) start(ctx context.Context, opts serverOptions) (*process, error
 	}
 	level := "warn"
 	if opts.store == InRedis {
-		level = "error" // The node warns of a Redis without persistence.
+		level = "error" // Hide the node's warning that Redis has no persistence.
 	}
 	args := []string{
 		"serve", "--public", public, "--admin", free, "--ops", free,
@@ -102,7 +103,7 @@ type httpPublisher struct {
 	httpReplyParser
 	host   string
 	expire string
-	body   []byte // scratch
+	body   []byte // reused buffer for the request body
 }
 
 func (*httpPublisher) hello() []byte { return nil }

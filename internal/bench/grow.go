@@ -29,15 +29,16 @@ type GrowStep struct {
 	PushesPerSecond float64 `json:"pushes_per_second"`
 	Disk            float64 `json:"disk_bytes"`
 	RSS             float64 `json:"rss_bytes"`
-	Idle            float64 `json:"idle_cpu_percent"` // percent of a core
-	Read            Latency `json:"read"`             // time to read the last messages of a key
-	Count           float64 `json:"dbsize_ms"`
-	Delete          float64 `json:"del_ms"`  // longest time to delete 16,000 keys with one command
-	Scan            float64 `json:"scan_ms"` // SCAN 0 COUNT 10 after the deletions
-	Expired         float64 `json:"expired_left"`
+	// CPU use of the idle node, in percent of a core
+	Idle    float64 `json:"idle_cpu_percent"`
+	Read    Latency `json:"read"` // time to read the last messages of a key
+	Count   float64 `json:"dbsize_ms"`
+	Delete  float64 `json:"del_ms"`  // longest time to delete 16,000 keys with one command
+	Scan    float64 `json:"scan_ms"` // time for SCAN 0 COUNT 10 after the deletions
+	Expired float64 `json:"expired_left"`
 	// latency of small pushes while another backend continuously stores 1 MiB messages
 	Small   Latency `json:"small_beside_large"`
-	Restart float64 `json:"restart_ms"` // after SIGKILL
+	Restart float64 `json:"restart_ms"` // time to restart after SIGKILL
 	Lost    int     `json:"lost"`       // messages that the restarted node does not have
 }
 

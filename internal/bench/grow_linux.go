@@ -19,7 +19,8 @@ const (
 	growPublishers = 8
 	growBatch      = 64     // pushes per write
 	growDeleted    = 16_000 // keys in one DEL
-	growSettle     = 6      // maximum wait for the node to become idle, in multiples of During
+	// maximum wait for the node to become idle, in multiples of GrowConfig.During
+	growSettle = 6
 )
 
 // Grow fills the store of a node in steps and measures whether operations become slower as the
@@ -58,12 +59,12 @@ type growRun struct {
 	keys int // number of keys filled so far
 }
 
-// start starts the node. If that fails, g.node remains the previous process, which can be stopped
-// again.
+// start starts the node. If that fails, g.node still refers to the previous process, so that the
+// caller can safely call g.node.stop.
 func (g *growRun) start(ctx context.Context) error {
 	const free = "127.0.0.1:0"
 	node, err := start(ctx, "ops", g.Binary, "serve", "--public", free, "--admin", free, "--ops", free,
-		// The limit must not remove the messages whose expiry is measured.
+		// The limit per key is high, so that it removes no messages whose expiry is measured.
 		"--data", filepath.Join(g.dir, "data"), "--log-level", "warn", "--store-timeout", "1m", "--max-stored-per-key", "1000000")
 	if err != nil {
 		return err
@@ -72,7 +73,7 @@ func (g *growRun) start(ctx context.Context) error {
 	return nil
 }
 
-// step fills more keys and measures.
+// step fills the store up to the given number of keys, and then takes all measurements.
 func (g *growRun) step(ctx context.Context, keys int) (step GrowStep, err error) {
 	step.Keys = keys
 	for _, part := range []struct {
@@ -109,8 +110,8 @@ func (g *growRun) connect(ctx context.Context, b publisherCodec) (*publisher, er
 	return p, err
 }
 
-// pushAll pushes times messages to each of the keys name(first) to name(end-1), using several
-// publishers.
+// pushAll pushes to each of the keys name(first) to name(end-1), using several publishers. The
+// parameter times is the number of messages per key.
 func (g *growRun) pushAll(ctx context.Context, b func() publisherCodec, name func(int) string, first, end, times int) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -127,7 +128,8 @@ func (g *growRun) pushAll(ctx context.Context, b func() publisherCodec, name fun
 	return context.Cause(ctx)
 }
 
-// pushTo pushes times messages to each key in a range, one batch of keys after the other.
+// pushTo is like pushAll, but uses a single publisher, which fills one batch of keys after the
+// other.
 func (g *growRun) pushTo(ctx context.Context, b publisherCodec, name func(int) string, first, end, times int) error {
 	p, err := g.connect(ctx, b)
 	if err != nil {
@@ -176,7 +178,7 @@ func (g *growRun) fill(ctx context.Context, step *GrowStep) error {
 // measureIdle waits until the node has finished the background work caused by the load, and then
 // measures the resource use of the idle node.
 func (g *growRun) measureIdle(ctx context.Context, step *GrowStep) error {
-	const busy = 2 // percent
+	const busy = 2 // CPU use, in percent of a core, above which the node is not yet idle
 	for start, used := time.Now(), 100.0; used > busy && time.Since(start) < growSettle*g.During; {
 		var err error
 		if used, err = g.cpuPercent(ctx, g.During/10); err != nil {
@@ -247,8 +249,8 @@ func (g *growRun) measureRead(ctx context.Context, step *GrowStep) error {
 	return err
 }
 
-// timeCommand returns how many milliseconds a command takes. The reply must be a number of at least
-// want.
+// timeCommand returns how many milliseconds a command takes. It returns an error unless the reply
+// is an integer >= want.
 func (p *publisher) timeCommand(command []byte, want int) (ms float64, err error) {
 	start := time.Now()
 	err = p.call(command, func(buf []byte) (int, error) {
@@ -392,7 +394,8 @@ func (g *growRun) pushLarge(ctx context.Context) error {
 	payload := make([]byte, 1<<20)
 	random := rand.NewChaCha8([32]byte{})
 	for i := 0; ctx.Err() == nil; i++ {
-		random.Read(payload[:len(payload)/2]) // half of it can be compressed
+		// The other half stays zero, so that the store can compress it.
+		random.Read(payload[:len(payload)/2])
 		if err := p.push([]push{{fmt.Sprint("large", i%10), payload}}); err != nil {
 			return err
 		}

@@ -22,9 +22,10 @@ type IdleReport struct {
 
 // IdleRun is one run of Idle. Each connection subscribes to its own key and then stays silent.
 type IdleRun struct {
-	Subject       string  `json:"subject"`
-	RSS           []int64 `json:"rss_bytes"`            // stable memory of the node after each step
-	PerConnection float64 `json:"bytes_per_connection"` // slope from the first step to the last
+	Subject string  `json:"subject"`
+	RSS     []int64 `json:"rss_bytes"` // stable memory of the node after each step
+	// additional bytes per connection between the first and the last step
+	PerConnection float64 `json:"bytes_per_connection"`
 	Tally         Tally   `json:"tally"`
 }
 

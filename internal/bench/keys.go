@@ -10,7 +10,7 @@ import (
 type KeysConfig struct {
 	Config
 	Keys     int           // number of keys; each push chooses one at random
-	InFlight int           // connections, each with one request in flight
+	InFlight int           // number of connections, each with one request in flight
 	Size     int           // payload size in bytes, at least MinPayload
 	Duration time.Duration // measured part of a run; the warm-up takes another fifth of it
 	Pause    time.Duration // pause of each connection after a reply, to measure an idle server
@@ -22,22 +22,26 @@ type KeysReport struct {
 	InFlight int       `json:"in_flight"`
 	Size     int       `json:"payload_bytes"`
 	Runs     []KeysRun `json:"runs"`
-	Tally    Tally     `json:"tally"` // of all runs
+	Tally    Tally     `json:"tally"` // sum of all runs
 }
 
 // KeysRun is one run of Keys.
 type KeysRun struct {
 	Subject         string  `json:"subject"`
 	PushesPerSecond float64 `json:"pushes_per_second"`
-	CPUPerPush      float64 `json:"cpu_us_per_push"`       // of all nodes
-	RedisCPUPerPush float64 `json:"redis_cpu_us_per_push"` // of redis-server
-	LoadCPUPerPush  float64 `json:"load_cpu_us_per_push"`  // of the publishers and the proxy
-	AllocsPerPush   float64 `json:"allocs_per_push"`       // 0 unless the subject is gopush
-	Acknowledged    int     `json:"acknowledged"`          // pushes, including the warm-up
-	KeysUsed        int     `json:"keys_used"`             // keys that got at least one of them
-	// growth of used_memory divided by KeysUsed
+	// CPU time of all nodes per push, in microseconds
+	CPUPerPush float64 `json:"cpu_us_per_push"`
+	// CPU time of redis-server per push, in microseconds
+	RedisCPUPerPush float64 `json:"redis_cpu_us_per_push"`
+	// CPU time of the publishers and the delay proxy per push, in microseconds
+	LoadCPUPerPush float64 `json:"load_cpu_us_per_push"`
+	AllocsPerPush  float64 `json:"allocs_per_push"` // 0 unless the subject is gopush
+	// number of acknowledged pushes, including the warm-up
+	Acknowledged int `json:"acknowledged"`
+	KeysUsed     int `json:"keys_used"` // number of keys with at least one acknowledged push
+	// growth of Redis's used_memory in bytes, divided by KeysUsed
 	RedisPerKey float64 `json:"redis_bytes_per_key"`
-	RoundTrip   float64 `json:"round_trip_us"` // of a PING to the idle store
+	RoundTrip   float64 `json:"round_trip_us"` // time of a PING to the idle store, in microseconds
 	Delay       float64 `json:"delay_us"`      // mean delay that the proxy added under load
 	ReplyTime   Latency `json:"answered"`
 	Tally       Tally   `json:"tally"` // messages in Redis, compared with acknowledged pushes

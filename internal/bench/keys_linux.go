@@ -65,7 +65,7 @@ func (cfg *KeysConfig) run(ctx context.Context, s subject, runName string) (run 
 	return run, err
 }
 
-// keysLoad is the publishers of one run of Keys.
+// keysLoad holds the publishers of one run of Keys.
 type keysLoad struct {
 	*KeysConfig
 	publishers []*keysPublisher
@@ -74,7 +74,7 @@ type keysLoad struct {
 // keysPublisher is a connection with one push in flight.
 type keysPublisher struct {
 	*publisher
-	acknowledged []int // the number of the key of each acknowledged push
+	acknowledged []int // for each acknowledged push, the number of its key
 }
 
 func keyName(number int) string { return "user-" + strconv.Itoa(number) }

@@ -12,7 +12,7 @@ import (
 type LoadConfig struct {
 	Config
 	Shared      bool // all connections subscribe to one key; otherwise each has its own
-	Connections int  // at least one
+	Connections int  // number of connections, at least one
 	Publishers  int  // from 1 to the number of keys, because each publisher has its own keys
 	Pipelined   bool // publishers do not wait for replies before they write again
 	Batch       int  // messages that a publisher writes in one call, at least one
@@ -46,38 +46,42 @@ type LoadReport struct {
 	AwaySeconds float64   `json:"away_s,omitempty"`
 	Stalled     int       `json:"stalled,omitempty"`
 	Runs        []LoadRun `json:"runs"`
-	Tally       Tally     `json:"tally"`     // of all runs
-	ReadBack    Tally     `json:"read_back"` // of all runs
+	Tally       Tally     `json:"tally"`     // sum of the Tally of all runs
+	ReadBack    Tally     `json:"read_back"` // sum of the ReadBack of all runs
 }
 
 // LoadRun is one run of Load.
 type LoadRun struct {
-	Subject        string  `json:"subject"`
-	CPUPerDelivery float64 `json:"cpu_us_per_delivery"` // server CPU, including the push
+	Subject string `json:"subject"`
+	// server CPU time per delivery in microseconds, including the handling of the push
+	CPUPerDelivery float64 `json:"cpu_us_per_delivery"`
 	// CPUPerDelivery divided by that of the preceding baseline run
 	BaselineRatio     float64 `json:"cpu_by_floor,omitempty"`
 	MessagesPerSecond float64 `json:"messages_per_second"`
-	Deliveries        int     `json:"deliveries"` // messages times connections
-	DeliveriesPerSec  float64 `json:"deliveries_per_second"`
-	// above 1 if the server batches writes or the receiver lags
+	// number of messages that arrived, summed over all connections
+	Deliveries       int     `json:"deliveries"`
+	DeliveriesPerSec float64 `json:"deliveries_per_second"`
+	// messages per read call of a subscriber; above 1 if the server batches writes or the
+	// subscriber lags
 	MessagesPerRead float64 `json:"messages_per_read"`
-	BytesPerMessage float64 `json:"bytes_per_message"` // read at a subscriber
+	BytesPerMessage float64 `json:"bytes_per_message"` // bytes that a subscriber reads per message
 	Reconnects      int     `json:"returned"`          // connections that resumed
-	// for a cluster, the sum of all nodes without redis-server
+	// resource use of the server; for a cluster, the sum of all nodes without redis-server
 	Cost Cost `json:"cost"`
 	// CPU of the cluster node that owns all keys, per delivery to its own subscribers
 	OwnerCPU float64 `json:"owner_cpu_us_per_delivery,omitempty"`
-	// the same for the other nodes, on average
+	// mean CPU of the other cluster nodes, per delivery to their own subscribers
 	RelayCPU float64 `json:"relay_cpu_us_per_delivery,omitempty"`
 	// largest resident memory of any node
 	NodeRSS float64 `json:"node_resident_bytes,omitempty"`
-	// time from the push (with Rate, from its due time) until a connected subscriber read it
+	// Latency is the time from the push until a connected subscriber read the message. If Rate is
+	// set, it starts when the push was scheduled.
 	Latency Latency `json:"latency"`
 	// time from a subscriber's scheduled reconnect until it read a missed message
 	Resumed Latency `json:"resumed"`
-	// covers the whole run, including the warm-up and the final messages
+	// Tally counts the messages of the whole run, including the warm-up and the final messages.
 	Tally Tally `json:"tally"`
-	// covers the stored messages, read again from the beginning
+	// ReadBack counts the stored messages, which the subscribers read again after the run.
 	ReadBack Tally `json:"read_back"`
 	// time from a publisher's write until the last reply to it
 	ReplyTime Latency `json:"answered"`

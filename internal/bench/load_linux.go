@@ -125,7 +125,8 @@ func (l *loadRun) measure(ctx context.Context) (run LoadRun, err error) {
 	return run, err
 }
 
-// resetStats resets the statistics after the warm-up and starts the churn, if configured.
+// resetStats resets the statistics after the warm-up. If Churn is set, it also tells the workers to
+// begin disconnecting and resuming clients.
 func (l *loadRun) resetStats(ctx context.Context) error {
 	if err := l.coordinator.execute(ctx, command{Do: actionResetStats}); err != nil {
 		return err
@@ -140,8 +141,8 @@ func (l *loadRun) resetStats(ctx context.Context) error {
 }
 
 // finish returns the final tally. It first sends a last message to every connection, so that no
-// earlier message can still be in flight. It skips that step if stalled, the error of the
-// measurement, is not nil, because messages are then known to be missing.
+// earlier message can still be in flight. The parameter stalled is the error of the measurement. If
+// it is not nil, messages are already known to be missing, and finish sends no last message.
 func (l *loadRun) finish(ctx context.Context, stalled error) (Tally, error) {
 	if l.cfg.Churn > 0 {
 		for _, o := range []command{{Do: actionChurn}, {Do: actionReconnect}} {
@@ -160,8 +161,8 @@ func (l *loadRun) finish(ctx context.Context, stalled error) (Tally, error) {
 	return all.tally, err
 }
 
-// result computes the figures of a run. costs has one entry per process, starting with the owner of
-// all keys.
+// result computes the figures of a run. The slice costs has one entry per server process. In a
+// cluster, the first entry is for the node that owns all keys.
 func (l *loadRun) result(costs []Cost, all stats, deliveries int) LoadRun {
 	messages, n, cost := float64(l.cfg.Messages), float64(deliveries), Cost{}
 	for _, c := range costs {

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// rss returns the resident memory of the process, in bytes. smaps_rollup is exact; the numbers
-// of stat and status are gathered per CPU and lag behind.
+// rss returns the resident memory of the process, in bytes. It reads smaps_rollup in /proc, which
+// is exact. The files stat and status are not, because the kernel gathers their numbers per CPU.
 func (t *Target) rss() (int64, error) {
 	kib, err := procField(fmt.Sprintf("/proc/%d/smaps_rollup", t.PID), "Rss:")
 	return kib << 10, err
@@ -51,7 +51,7 @@ func (t *Target) switches() (sum int64, err error) {
 	return sum, nil
 }
 
-// procField returns the number that follows name in a file in /proc.
+// procField returns the value of the named field of a file in /proc.
 func procField(file, name string) (int64, error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -76,7 +76,7 @@ func (t *Target) mallocs() (objects float64, err error) {
 	return stat.Mallocs, err
 }
 
-// meter measures what a server uses from newMeter to read.
+// meter measures the resources that a server uses between the calls of newMeter and meter.read.
 type meter struct {
 	start  time.Time
 	gauges []*gauge // one per process
@@ -88,7 +88,7 @@ type gauge struct {
 	cpu           time.Duration
 	switches      int64
 	mallocs       float64 // allocations at the start
-	requestAllocs float64 // allocations caused by one request for the counter
+	requestAllocs float64 // allocations that the node makes to answer one request for /stat
 }
 
 func newMeter(p *process) (*meter, error) {
@@ -129,7 +129,9 @@ func (m *meter) readEach() (all []Cost, err error) {
 
 func newGauge(t Target) (*gauge, error) {
 	m := &gauge{target: t}
-	for range 3 { // The first request has one-time costs. The others show the cost per request.
+	// Asking the node for its allocation count causes allocations too. The first request also has
+	// one-time costs, so the cost per request is taken from the later requests.
+	for range 3 {
 		mallocs, err := t.mallocs()
 		if err != nil {
 			return nil, err

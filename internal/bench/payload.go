@@ -59,13 +59,14 @@ type receivedMessage struct {
 	seq  int64
 	key  int // number of the key that it was pushed to
 	sent time.Duration
-	id   int64 // 0 where the protocol has none
+	id   int64 // message ID; 0 if the protocol has no IDs
 }
 
 // errMessage means that a received message does not match what the measurement pushed.
 var errMessage = errors.New("not a message of this measurement")
 
-// parsePayload reads a payload that was stamped. It does not allocate unless it fails.
+// parsePayload parses the fields that stamp wrote into a payload. It does not allocate unless it
+// fails.
 func parsePayload(payload []byte) (a receivedMessage, err error) {
 	if len(payload) < MinPayload || payload[0] != '"' {
 		return receivedMessage{}, fmt.Errorf("%w: %.200q", errMessage, payload)
@@ -80,7 +81,7 @@ func parsePayload(payload []byte) (a receivedMessage, err error) {
 	return receivedMessage{seq: seq, key: int(key), sent: time.Duration(sent)}, nil
 }
 
-// parseJSON parses {"msg":PAYLOAD,"id":MID,"gid":0}, where PAYLOAD is a string. See
+// parseJSON parses {"msg":PAYLOAD,"mid":ID,"gid":0}, where PAYLOAD is a string. See
 // docs/reference/protocol.md, "Keys, IDs and payloads". It does not allocate unless it fails.
 func parseJSON(text []byte) (payload []byte, id int64, err error) {
 	const head, middle, tail = `{"msg":`, `,"mid":`, `,"gid":0`

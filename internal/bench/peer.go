@@ -104,8 +104,8 @@ func (p *peer) startIn(ctx context.Context, dir, program, template string) (*pro
 // descriptors.
 const raiseFileLimitScript = `ulimit -n "$(ulimit -H -n)" && exec "$0" "$@"`
 
-// ready reports whether t accepts connections. If p.worker is set, it also sets t.PID to the child
-// process.
+// ready reports whether t accepts connections. If p.worker is set, it also sets t.PID to the ID of
+// the server's child process.
 func (p *peer) ready(t *Target) bool {
 	c, err := net.Dial("tcp", t.Public)
 	if err != nil {

@@ -6,7 +6,8 @@ import (
 	"fmt"
 )
 
-// mosquitto is an MQTT broker: MQTT 3.1.1, QoS 0, clean sessions without keep-alive.
+// mosquitto returns the MQTT broker Mosquitto as a peer. The clients use MQTT 3.1.1 with QoS 0 and
+// clean sessions without keep-alive.
 func mosquitto() *peer {
 	return &peer{
 		label:   "mosquitto",
@@ -98,7 +99,7 @@ type mqttPublisher struct{}
 
 func (mqttPublisher) hello() []byte { return appendMQTTConnect(nil, clientName()) }
 
-// appendPushes of QoS 0 are not answered.
+// appendPushes expects no replies, because MQTT does not acknowledge messages with QoS 0.
 func (mqttPublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	for _, p := range batch {
 		dst = appendMQTT(dst, mqttPublish, mqttString(p.key), p.payload)

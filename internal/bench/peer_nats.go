@@ -67,7 +67,7 @@ type natsPublisher struct{}
 
 func (natsPublisher) hello() []byte { return []byte(natsConnect) }
 
-// appendPushes are not answered.
+// appendPushes expects no replies, because NATS does not acknowledge PUB.
 func (natsPublisher) appendPushes(dst []byte, batch []push) (out []byte, replies int) {
 	for _, p := range batch {
 		dst = append(append(append(dst, "PUB "...), p.key...), ' ')

@@ -49,7 +49,7 @@ type nchanSubscriber struct{ webSocket }
 func (s *nchanSubscriber) hello(key string) []byte { return s.handshake("/sub?key=" + key) }
 
 // next treats the WebSocket upgrade as the confirmation of the subscription, because nchan sends no
-// other.
+// separate confirmation.
 func (s *nchanSubscriber) next(buf []byte) (it item, n int, err error) {
 	text, upgrade, n, err := s.parseText(buf)
 	switch {

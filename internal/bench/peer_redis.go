@@ -7,12 +7,12 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// redis is redis-server: SUBSCRIBE and PUBLISH in RESP 2.
+// redis returns redis-server as a peer whose clients use SUBSCRIBE and PUBLISH in RESP2.
 func redis() *peer {
 	return redisServer("redis", redisSubscriber{}, redisPublisher{})
 }
 
-// redisStreams is redis-server: XREAD and XADD in RESP 2.
+// redisStreams returns redis-server as a peer whose clients use XREAD and XADD in RESP2.
 func redisStreams() *peer {
 	return redisServer("redis streams", streamReader{}, streamWriter{})
 }
@@ -62,7 +62,7 @@ func (redisSubscriber) next(buf []byte) (it item, n int, err error) {
 	return item{}, 0, nil
 }
 
-// redisDelivery parses a message, in which the key and the payload follow the prefix.
+// redisDelivery parses a Pub/Sub message, which consists of redisMessage, the key and the payload.
 func redisDelivery(buf []byte) (it item, n int, err error) {
 	n = len(redisMessage)
 	for range 2 {
@@ -105,7 +105,7 @@ func appendCommand(dst []byte, n int, args ...string) []byte {
 	return dst
 }
 
-// linesEnd returns where the first n lines of buf end; 0 if they are not complete.
+// linesEnd returns the length in bytes of the first n lines of buf, or 0 if they are incomplete.
 func linesEnd(buf []byte, n int) (end int) {
 	for range n {
 		length := bytes.IndexByte(buf[end:], '\n')

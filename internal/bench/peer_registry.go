@@ -27,7 +27,7 @@ func startRegistry(ctx context.Context, kind string) (setting string, stop func(
 }
 
 // zooKeeper returns the ZooKeeper server of Debian's package, whose jar file lists its own
-// dependencies. The shortest possible session is two ticks.
+// dependencies. tickTime is short, because a session timeout must be at least two ticks.
 func zooKeeper() *peer {
 	return &peer{
 		label: "zookeeper", program: "java",
@@ -42,7 +42,7 @@ admin.enableServer=false
 	}
 }
 
-// etcd is Debian's etcd-server.
+// etcd returns the etcd server of Debian's package etcd-server.
 func etcd() *peer {
 	return &peer{
 		label: "etcd", program: "etcd", args: []string{"--config-file"},

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// peerTarget is where the requests of these tests go.
+// peerTarget returns a made-up target, whose address appears in the encoded requests.
 func peerTarget() *Target { return &Target{Public: "h:1", Admin: "h:1"} }
 
 // Each case has the bytes that a server sends to a subscriber of "k": the reply to its hello,
@@ -75,8 +75,8 @@ func matchesPattern(got, want string) bool {
 	return true
 }
 
-// describeItems feeds stream to d in pieces of step bytes and returns a description of the parsed
-// items.
+// describeItems feeds the stream to the codec in pieces, and returns a description of the parsed
+// items. The parameter step is the size of a piece in bytes.
 func describeItems(t *testing.T, d subscriberCodec, stream string, step int) string {
 	t.Helper()
 	var items []string
@@ -141,7 +141,7 @@ func TestPeerPublishersEncodeBatch(t *testing.T) {
 	batch := []push{{"k", []byte("m1")}, {"j", []byte("m22")}}
 	for _, tt := range []struct {
 		peer                   *peer
-		hello, out, parseReply string // answer holds the replies to both pushes
+		hello, out, parseReply string // parseReply holds the replies to both pushes
 	}{
 		{
 			redis(), "",

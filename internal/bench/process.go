@@ -14,7 +14,7 @@ import (
 
 // process is a running server under measurement: a node, a cluster, a peer or the baseline.
 type process struct {
-	Target              // where publishers push
+	Target              // the server or cluster node that receives the pushes
 	nodes      []Target // all nodes of a cluster, starting with the owner of all keys
 	allOwnKeys bool     // all nodes own keys, not only the first
 	stop       func()
@@ -44,7 +44,8 @@ func (p *process) hasExited() bool {
 // startTimeout is how long a server may take to start. A node may have to replay its log first.
 const startTimeout = time.Minute
 
-// start runs binary and returns once it has printed the address of the listener named by last.
+// start runs binary and returns once the process has printed the addresses of its listeners. The
+// parameter last names the listener that is printed last, such as "ops".
 func start(ctx context.Context, last, binary string, args ...string) (*process, error) {
 	cmd := exec.Command(binary, args...)
 	scanner := &addressScanner{last: last, complete: make(chan struct{})}
@@ -67,8 +68,8 @@ func start(ctx context.Context, last, binary string, args ...string) (*process, 
 	return &process{Target: target, stop: stop, exited: exited}, nil
 }
 
-// launch starts cmd. ended is closed when the process has exited. stop sends SIGTERM and waits for
-// the exit. SIGTERM is also sent when ctx ends.
+// launch starts cmd. The channel exited is closed when the process has exited. The function stop
+// sends SIGTERM and waits for the exit. SIGTERM is also sent when ctx ends.
 func launch(ctx context.Context, cmd *exec.Cmd) (exited <-chan struct{}, stop func(), err error) {
 	if err := cmd.Start(); err != nil {
 		return nil, nil, err
@@ -97,7 +98,7 @@ func launch(ctx context.Context, cmd *exec.Cmd) (exited <-chan struct{}, stop fu
 // addressScanner extracts listener addresses from output lines such as "  public 127.0.0.1:6969 …".
 type addressScanner struct {
 	last     string        // the listener that is printed last
-	complete chan struct{} // closed once that listener has been printed
+	complete chan struct{} // closed once the address of the last listener has been printed
 
 	mu   sync.Mutex
 	text []byte

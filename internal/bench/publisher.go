@@ -16,13 +16,14 @@ type publisher struct {
 	publisherCodec
 	conn       net.Conn
 	batch      int                     // pushes per request
-	out        []byte                  // scratch
+	out        []byte                  // reused buffer for requests
 	buf        []byte                  // read buffer
 	in         []byte                  // unparsed part of buf
 	replyTimes *hdrhistogram.Histogram // time from the start of a write to its last reply
 }
 
-// newPublisher connects a publisher to admin. It sends up to batch messages per request.
+// newPublisher connects a publisher to the address admin. The parameter batch is the maximum number
+// of messages per request.
 func newPublisher(admin string, b publisherCodec, batch int) (*publisher, error) {
 	conn, err := net.DialTimeout("tcp", admin, replyTimeout)
 	if err != nil {
@@ -109,8 +110,8 @@ type pipeline struct {
 	reading sync.WaitGroup
 }
 
-// startPipeline starts a pipeline over p. The goroutine that reads replies calls failed if a reply
-// is an error or cannot be read.
+// startPipeline starts a pipeline over p. If a reply is an error or cannot be read, the goroutine
+// that reads replies passes the error to the callback.
 func (p *publisher) startPipeline(failed func(error)) *pipeline {
 	const maxPending = 1024
 	l := &pipeline{publisher: p, pending: make(chan pendingWrite, maxPending)}

@@ -21,17 +21,20 @@ type retryingPublisher struct {
 	keys    []*pushedKey
 	payload []byte
 
-	lastAckedAt      atomic.Int64 // Unix time in ns at which the last acknowledged push was begun
-	refused, unknown int          // Like err, these may be read only after run has returned.
+	lastAckedAt atomic.Int64 // Unix time in ns at which the last acknowledged push was begun
+	// Numbers of pushes that were refused or had an unknown outcome. These fields and err may be
+	// read only after the method run has returned.
+	refused, unknown int
 	err              error
 }
 
 // pushedKey is a key that one publisher pushes to.
 type pushedKey struct {
-	number      int
-	name        string
-	sent        *int64       // messages that were acknowledged
-	lastAckedAt atomic.Int64 // Unix time in ns at which the last of them was begun; 0: none
+	number int
+	name   string
+	sent   *int64 // messages that were acknowledged
+	// Unix time in ns at which the last acknowledged push was begun; 0 if there is none
+	lastAckedAt atomic.Int64
 }
 
 func newRetryingPublisher(admin string, size int, c clock) *retryingPublisher {
@@ -89,9 +92,9 @@ func (p *retryingPublisher) pushOnce(ctx context.Context, k *pushedKey) (stored 
 	return p.wasStored(ctx, k)
 }
 
-// wasStored reports whether the message of a push with an unknown outcome was stored. The result is
-// reliable because no other publisher uses the key, and a write in progress has ended with its
-// node.
+// wasStored reports whether the message of a push with an unknown outcome was stored, by reading
+// the key's last message. No other publisher uses the key, so no later message can hide it. The
+// message cannot be stored afterwards either, because the node that was writing it has ended.
 func (p *retryingPublisher) wasStored(ctx context.Context, k *pushedKey) (bool, error) {
 	status, body, err := p.call(ctx, http.MethodGet, "/v1/keys/"+k.name+"/messages?reverse=1&limit=1", nil)
 	if err != nil || status != http.StatusOK {

@@ -32,8 +32,9 @@ func (t *trial) pushOnly(ctx context.Context, s schedule) error {
 	return t.push(ctx, newSendWindow(s.messages, 0), s.rate, func(context.Context) error { return nil })
 }
 
-// push runs all pushers on the messages that g hands out. It returns when awaitDelivery has
-// returned and the pushers have finished, or with the first error of awaitDelivery or a pusher.
+// push runs all pushers, which reserve their messages from the window g. It returns when
+// awaitDelivery has returned and the pushers have finished, or with the first error of
+// awaitDelivery or a pusher.
 func (t *trial) push(ctx context.Context, g *sendWindow, rate float64, awaitDelivery func(context.Context) error) error {
 	if err := t.connect(); err != nil {
 		return err
@@ -81,7 +82,7 @@ func (t *trial) pushAll(ctx context.Context, cancel context.CancelCauseFunc, g *
 	return exited
 }
 
-// closePublishers closes the publishers' connections, which unblocks them.
+// closePublishers closes the publishers' connections, so that blocked reads and writes return.
 func (t *trial) closePublishers() {
 	for _, p := range t.pushers {
 		if p.conn != nil {

@@ -26,9 +26,9 @@ func (p pace) due(ctx context.Context, i int) time.Duration {
 
 // pusher is a publisher with the keys that only it pushes to.
 type pusher struct {
-	conn      *publisher // nil: not connected yet
+	conn      *publisher // nil until the pusher has connected
 	pipelined bool
-	keys      []int // key numbers
+	keys      []int // numbers of the keys that this pusher pushes to
 	names     []string
 	sent      []int64    // message counts by key number, shared by all pushers
 	nextIndex int        // index of the next key in keys
@@ -40,7 +40,8 @@ type pusher struct {
 // allows it.
 const pipelineWriteSize = 256
 
-// newPusher returns pusher i of l. It owns the keys i, i+publishers, and so on.
+// newPusher returns pusher number i of the layout. It pushes to the keys with the numbers i,
+// i+l.publishers, and so on.
 func newPusher(l *layout, i int, sent []int64, keyOf func(int) string) *pusher {
 	p := &pusher{pipelined: l.pipelined, sent: sent}
 	for key := i; key < l.keys; key += l.publishers {
@@ -60,7 +61,7 @@ func newPusher(l *layout, i int, sent []int64, keyOf func(int) string) *pusher {
 	return p
 }
 
-// run pushes what g hands out, at pace, until there is no more.
+// run reserves messages from the window g and pushes each when it is due, until no messages remain.
 func (p *pusher) run(ctx context.Context, failed func(error), g *sendWindow, pace pace) error {
 	write, limit := p.conn.push, p.conn.batch
 	if p.pipelined {

@@ -60,7 +60,7 @@ func formatRange(format string, values []float64) string {
 	return fmt.Sprintf(format, median(values), slices.Min(values), slices.Max(values))
 }
 
-// median is the middle one of values, or the mean of the middle two.
+// median returns the middle value, or the mean of the two middle values.
 func median(values []float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
 	n := len(sorted)
@@ -83,7 +83,8 @@ func latencyColumns[R any](what string, of func(R) Latency) []column[R] {
 	}
 }
 
-// writeTally writes what was counted at receivers.
+// writeTally writes the counts in t as one line. The parameter at says where the messages were
+// counted, such as "at the subscribers".
 func writeTally(w io.Writer, at string, t Tally) error {
 	_, err := fmt.Fprintf(w, "%s: %d messages; %d lost, %d doubled, %d out of order, %d connections closed\n",
 		at, t.Received, t.Lost, t.Duplicated, t.OutOfOrder, t.Closed)

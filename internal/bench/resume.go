@@ -8,7 +8,7 @@ import (
 // ResumeConfig configures Resume.
 type ResumeConfig struct {
 	Config
-	Connections int // clients, each with its own key
+	Connections int // number of clients, each with its own key
 	Backlog     int // missed messages per client
 	Size        int // payload size in bytes, at least MinPayload
 }
@@ -26,12 +26,12 @@ type ResumeReport struct {
 // told to reconnect.
 type ResumeRun struct {
 	Subject           string  `json:"subject"`
-	Seconds           float64 `json:"seconds"` // until all clients have received all messages
+	Seconds           float64 `json:"seconds"` // time until all clients have received all messages
 	CPUPerClient      float64 `json:"cpu_us_per_device"`
 	CPUPerMessage     float64 `json:"cpu_us_per_message"`
 	MessagesPerSecond float64 `json:"messages_per_second"`
-	Subscribed        Latency `json:"subscribed"` // until a client is subscribed
-	Resumed           Latency `json:"resumed"`    // until a missed message has arrived
+	Subscribed        Latency `json:"subscribed"` // time until a client is subscribed
+	Resumed           Latency `json:"resumed"`    // time until a missed message has arrived
 	Cost              Cost    `json:"cost"`
 	Tally             Tally   `json:"tally"`
 }

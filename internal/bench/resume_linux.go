@@ -33,7 +33,8 @@ func (cfg *ResumeConfig) run(ctx context.Context, s subject, runName string) (ru
 	t.coordinator.progress = func(r report) {
 		cfg.progress(fmt.Sprintf("%s: %d of %d devices, %d messages", runName, r.Subscribed, cfg.Connections, r.Arrived))
 	}
-	t.store.pauseDelay(true) // A delay would only slow down the pushes that are not measured.
+	// Building the backlog is not measured, so the store's delay would only waste time.
+	t.store.pauseDelay(true)
 	if err := cfg.buildBacklog(ctx, t); err != nil {
 		return run, err
 	}

@@ -22,12 +22,13 @@ import (
 )
 
 const (
-	roundTripKeys = 1024                   // each has three messages, a consumer group and a token
+	roundTripKeys = 1024                   // number of keys; each has three messages, a consumer group and a token
 	roundTripRun  = 100 * time.Millisecond // how long one iteration keeps starting requests
 )
 
-// A storePath is a kind of request that reaches the shared store. In the request, KEY stands for a
-// key, KEYS for 20 keys, ABSENT for 20 keys that do not exist, and IDS for 20 times the next word.
+// A storePath is a kind of request that reaches the shared store. The request has placeholders: KEY
+// stands for a key, KEYS for 20 keys, and ABSENT for 20 keys that do not exist. IDS repeats the
+// word after it 20 times.
 type storePath struct {
 	name     string
 	protocol string // redis, pipeline (Redis commands on one connection), http, public (HTTP) or rpc
@@ -115,7 +116,7 @@ func startDistantNodes(b *testing.B, binary, setup string, delay time.Duration) 
 	for i := range admins {
 		args := new(cluster).args(i, admins, b.TempDir(), proxy.listener.Addr().String(), serverOptions{})
 		if setup != "nodes" {
-			args = args[:len(args)-4] // without the secret and the registry of a cluster
+			args = args[:len(args)-4] // Remove the flags for the cluster's secret and registry.
 		}
 		starting.Go(func() {
 			if nodes[i], errs[i] = start(b.Context(), "ops", binary, append(args, flags...)...); errs[i] == nil {
@@ -244,7 +245,8 @@ func (p storePath) encode(n int) string {
 	return request + "\r\n"
 }
 
-// streamSender returns a sender that writes depth requests to c at once, and reads their answers.
+// streamSender returns a sender that writes a pipeline of requests to c and reads the replies. The
+// parameter depth is the number of requests per pipeline.
 func streamSender(c net.Conn, requests []string, depth int, read func(*bufio.Reader) bool) sender {
 	in, out := bufio.NewReader(c), []byte(nil)
 	return func(n int) (succeeded, failed int) {
@@ -252,7 +254,7 @@ func streamSender(c net.Conn, requests []string, depth int, read func(*bufio.Rea
 		for i := range depth {
 			out = append(out, requests[(n*depth+i)%len(requests)]...)
 		}
-		c.Write(out) // If this fails, so do the reads.
+		c.Write(out) // The error is ignored, because the reads below then fail too.
 		for range depth {
 			if read(in) {
 				succeeded++

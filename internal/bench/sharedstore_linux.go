@@ -14,12 +14,13 @@ import (
 //	subject ──> delayProxy, if there is a delay ──> redis-server <── counts and memory
 type sharedStore struct {
 	*process
-	proxy     *delayProxy   // nil without a delay
-	address   string        // where the subject connects
+	proxy *delayProxy // nil without a delay
+	// address of the proxy, or of Redis if there is no delay; the subject connects to it
+	address   string
 	roundTrip time.Duration // time of a PING to address, measured before the subject started
 }
 
-// startSharedStore starts a store whose round trips take longer by delay.
+// startSharedStore starts a store and adds the given delay to each of its round trips.
 func startSharedStore(ctx context.Context, delay time.Duration) (*sharedStore, error) {
 	p, err := redisStreams().start(ctx, serverOptions{})
 	if err != nil {
@@ -108,7 +109,8 @@ type stream struct {
 	messages int
 }
 
-// count compares the length of each stream with the number of messages that it must have.
+// count compares the length of each stream with the expected number of messages, and returns the
+// differences as lost or duplicated messages.
 func (s *sharedStore) count(streams []stream) (tally Tally, err error) {
 	var w streamWriter
 	conn, err := newPublisher(s.Public, w, 1)

@@ -30,7 +30,8 @@ func TestCountInRedisFindsEachLostAndDuplicatedMessage(t *testing.T) {
 		pushes = append(pushes, push{key: keyName(i), payload: []byte("m")})
 		want = append(want, stream{name: keyName(i), messages: 1})
 	}
-	pushes[1100].key = keyName(3) // The total is right, but two keys are wrong.
+	// The total stays right, but one key lacks a message and another has one too many.
+	pushes[1100].key = keyName(3)
 	if err := conn.push(pushes); err != nil {
 		t.Fatal(err)
 	}

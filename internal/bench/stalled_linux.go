@@ -42,8 +42,8 @@ const (
 	stalledPushes  = 1000 // maximum number of pushes
 )
 
-// stall subscribes n connections to the shared key and then stops reading from them. When it
-// returns, the server has queued messages for each of them.
+// stall subscribes n connections to the shared key and then stops reading from them. When stall
+// returns, the server has queued messages for each of these connections.
 func (t *trial) stall(ctx context.Context, n int) (closeAll func(), err error) {
 	var conns []net.Conn
 	closeAll = func() {
@@ -152,8 +152,8 @@ func (t *trial) bufferedBytes(ctx context.Context) (held float64, err error) {
 	return held, err
 }
 
-// httpRequest sends an HTTP request and passes each line of the response to line, unless line is
-// nil.
+// httpRequest sends an HTTP request and passes each line of the response to the callback, which may
+// be nil.
 func httpRequest(ctx context.Context, method, target string, body io.Reader, line func(string)) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()

@@ -2,15 +2,17 @@ package bench
 
 import "github.com/HdrHistogram/hdrhistogram-go"
 
-// stats is what subscribers have counted. The histograms hold nanoseconds.
+// stats holds the counts and times that subscribers have recorded. The histograms hold nanoseconds.
 type stats struct {
-	tally   Tally
-	reads   int                     // read calls that returned data
-	bytes   int                     // bytes read
-	latency *hdrhistogram.Histogram // from push to read, for subscribers that were connected
-	// from the scheduled reconnect to the read of a missed message
-	resumed    *hdrhistogram.Histogram
-	subscribed *hdrhistogram.Histogram // from the scheduled connect until subscribed
+	tally Tally
+	reads int // read calls that returned data
+	bytes int // bytes read
+	// time from a push until a connected subscriber read the message
+	latency *hdrhistogram.Histogram
+	// time from a scheduled reconnect until the subscriber read a missed message
+	resumed *hdrhistogram.Histogram
+	// time from a scheduled connect until the subscription was confirmed
+	subscribed *hdrhistogram.Histogram
 }
 
 func newStats() stats {
@@ -25,7 +27,7 @@ func (o *stats) resetStats() {
 	o.subscribed.Reset()
 }
 
-// snapshot is an outcome in a form that can be sent through a pipe.
+// snapshot is a copy of stats in a form that can be sent through a pipe.
 type snapshot struct {
 	Tally                        Tally
 	Reads, Bytes                 int

@@ -9,8 +9,8 @@ import (
 // StoreConfig configures Stored.
 type StoreConfig struct {
 	Config
-	Keys       int // at least as many as publishers: each has keys of its own
-	Publishers int // connections, at least one
+	Keys       int // number of keys; at least Publishers, because each publisher has its own keys
+	Publishers int // number of publisher connections, at least one
 	// pushes per write, at least one; a publisher waits for all replies before it writes again
 	Batch    int
 	Messages int // messages per run
@@ -26,7 +26,7 @@ type StoreReport struct {
 	Messages   int        `json:"messages"`
 	Size       int        `json:"payload_bytes"`
 	Runs       []StoreRun `json:"runs"`
-	Tally      Tally      `json:"tally"` // of all runs
+	Tally      Tally      `json:"tally"` // sum of all runs
 }
 
 // StoreRun is one run of Stored.
@@ -37,7 +37,7 @@ type StoreRun struct {
 	// time from a publisher's write until the last reply to it
 	ReplyTime Latency `json:"answered"`
 	Cost      Cost    `json:"cost"`
-	// compares the messages read at the end with those pushed
+	// Tally compares the messages that were read back at the end with the pushed messages.
 	Tally Tally `json:"tally"`
 }
 

@@ -94,8 +94,8 @@ func (t *trial) readStored(ctx context.Context) (tally Tally, err error) {
 	return tally, nil
 }
 
-// readKey reads the stored messages of a key page by page. sent is the number of messages pushed to
-// the key.
+// readKey reads the stored messages of a key page by page and counts them in tally. The parameter
+// sent is the number of messages pushed to the key.
 func (p *publisher) readKey(name string, key int, sent int64, tally *Tally) error {
 	const page = 200
 	r := p.publisherCodec.(storeReader)
@@ -149,7 +149,8 @@ func (k *sequenceTracker) recordAll(messages []item, key int, tally *Tally) erro
 // call sends a request and calls parse until it has parsed the reply. parse must return 0 while the
 // reply is incomplete.
 func (p *publisher) call(request []byte, parse func(buf []byte) (n int, err error)) error {
-	// A slow answer is a result, so wait as long as the store timeout of the node in "bench grow".
+	// A slow reply should be measured, not treated as an error. The deadline therefore equals the
+	// store timeout of the node in "bench grow".
 	if err := p.conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		return err
 	}

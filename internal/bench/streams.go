@@ -31,8 +31,8 @@ func (streamReader) next(buf []byte) (it item, n int, err error) {
 		return item{kind: itemSubscribed}, linesEnd(buf, 1), nil
 	}
 	r := replyParser{buf: buf}
-	r.array(1) // stream
-	r.array(2) // its key and its messages
+	r.array(1) // The reply contains one stream.
+	r.array(2) // The stream consists of its key and its messages.
 	r.bulk()
 	messages, n, err := r.messages()
 	if n == 0 || err != nil {
@@ -91,7 +91,7 @@ func (streamWriter) parsePage(buf []byte) (messages []item, n int, err error) {
 	return r.messages()
 }
 
-// idsPerMillisecond is the number of message IDs per millisecond, as in handleMessage.FormatID.
+// idsPerMillisecond is the number of message IDs per millisecond, as in message.FormatID.
 const idsPerMillisecond = 10_000
 
 // appendID appends prefix and the message ID as one argument.
@@ -119,7 +119,8 @@ type replyParser struct {
 	err        error // why the reply is invalid
 }
 
-// result returns how long the reply was; 0 if it is not complete.
+// result returns the length in bytes of the parsed reply. It returns 0 if the reply is incomplete,
+// and an error if the reply is invalid.
 func (r *replyParser) result() (n int, err error) {
 	if r.incomplete || r.err != nil {
 		return 0, r.err
@@ -127,14 +128,15 @@ func (r *replyParser) result() (n int, err error) {
 	return r.at, nil
 }
 
-// messages parses the array of messages that ends the reply. n and err are the results of result.
+// messages parses the array of messages that ends the reply. It also returns the length in bytes of
+// the whole reply, which is 0 if the reply is incomplete or invalid.
 func (r *replyParser) messages() (all []item, n int, err error) {
 	count := r.header('*')
 	all = make([]item, 0, min(count, len(r.buf)))
 	for range count {
-		r.array(2) // its id and its fields
+		r.array(2) // A message consists of its ID and its fields.
 		text := r.bulk()
-		r.array(2) // "msg" and the payload
+		r.array(2) // The only field is "msg", whose value is the payload.
 		r.bulk()
 		payload := r.bulk()
 		if n, err = r.result(); n == 0 || err != nil {
@@ -171,7 +173,8 @@ func (r *replyParser) bulk() []byte {
 	return text
 }
 
-// header parses a line that consists of the type byte kind and a number.
+// header parses a line that consists of the given RESP type byte and a number, and returns the
+// number.
 func (r *replyParser) header(kind byte) int {
 	length := bytes.IndexByte(r.buf[r.at:], '\n')
 	if r.incomplete || r.err != nil || length < 0 {

@@ -100,19 +100,19 @@ func (s *fakeStreams) parseReply(args []string) string {
 	switch strings.Join(args[:1], " ") {
 	case "PING":
 		return "+PONG\r\n"
-	case "XADD": // KEY * msg PAYLOAD
+	case "XADD": // The arguments are: KEY * msg PAYLOAD
 		key := args[1]
 		s.stored[key] = append(s.stored[key], s.alterStored(s.added[key], args[4])...)
 		s.added[key]++
 		s.appended.Broadcast()
 		return "$3\r\n1-1\r\n"
-	case "XREAD": // BLOCK 0 STREAMS KEY ID
+	case "XREAD": // The arguments are: BLOCK 0 STREAMS KEY ID
 		from := indexAfter(args[5])
 		for len(s.stored[args[4]]) <= from && !s.ended {
 			s.appended.Wait()
 		}
 		return fmt.Sprintf("*1\r\n*2\r\n$%d\r\n%s\r\n", len(args[4]), args[4]) + s.entries(args[4], from, 1000)
-	case "XRANGE": // KEY (ID + COUNT LIMIT
+	case "XRANGE": // The arguments are: KEY (ID + COUNT LIMIT
 		limit, _ := strconv.Atoi(args[5])
 		return s.entries(args[1], indexAfter(args[2]), limit)
 	case "XLEN":

@@ -13,18 +13,19 @@ type subject interface {
 	name() string
 	// start starts the server on free loopback ports and returns when it accepts connections.
 	start(ctx context.Context, opts serverOptions) (*process, error)
-	// codec returns the protocol for subscribers of t.
+	// subscriberCodec returns the protocol for subscribers of t.
 	subscriberCodec(t *Target) subscriberCodec
-	// publisherCodec returns the protocol for one publisher to t. Messages are stored for expire
-	// seconds; 0 means unstored.
+	// publisherCodec returns the protocol for one publisher to t. The parameter expire is the
+	// lifetime of the messages in seconds; 0 means unstored.
 	publisherCodec(t *Target, expire int) publisherCodec
 }
 
 // serverOptions holds the server settings that a run requires.
 type serverOptions struct {
-	maxStored int    // messages to keep per key; 0 keeps the default
-	store     Store  // where messages are stored
-	redis     string // address of the store InRedis, which the caller has started
+	maxStored int   // messages to keep per key; 0 keeps the default
+	store     Store // where messages are stored
+	// if store is InRedis, the address of the Redis server that the caller has started
+	redis string
 }
 
 // redisBacked is a subject that can store its messages in Redis.
@@ -33,10 +34,10 @@ type redisBacked interface {
 	streamOf(key string) string
 }
 
-// codec is the subscriber's side of a protocol. It has no per-connection state, so one
+// subscriberCodec is the subscriber's side of a protocol. It has no per-connection state, so one
 // value serves all connections.
 type subscriberCodec interface {
-	// hello returns what a subscriber of key sends when it is connected.
+	// hello returns the request with which a new connection subscribes to key.
 	hello(key string) []byte
 	// next parses one item at the start of buf, and may modify buf. n is 0 if the item is
 	// incomplete. It returns an error if the server refused the subscription or sent invalid data.
@@ -45,8 +46,8 @@ type subscriberCodec interface {
 
 // resumer is a codec in which a subscriber can ask for what it has missed.
 type resumer interface {
-	// resume returns the request to subscribe to key after message ID id. If id is 0, the
-	// subscriber has seen no message.
+	// resume returns the request to subscribe to key and to receive the messages after the given
+	// ID. The ID is 0 if the subscriber has seen no message.
 	resume(key string, id int64) []byte
 }
 
@@ -54,7 +55,7 @@ type resumer interface {
 // after each reply that contains messages.
 type poller interface {
 	resumer
-	// appendPoll appends the request for the messages of key after message ID id, which may be 0.
+	// appendPoll appends the request for the messages of key after the given ID, which may be 0.
 	appendPoll(dst []byte, key string, id int64) []byte
 }
 
@@ -62,7 +63,7 @@ type poller interface {
 // must answer pings. It sends its hello or resume request only after the server has confirmed the
 // connection.
 type interactiveCodec interface {
-	// open returns what a subscriber sends when it is connected.
+	// open returns the bytes that a subscriber sends first on a new connection.
 	open() []byte
 	// pong returns the answer to a ping.
 	pong() []byte
@@ -80,7 +81,7 @@ type itemKind uint8
 
 const (
 	itemIgnored    itemKind = iota // irrelevant to the measurement
-	itemOpened                     // the server waits for the hello of an interactiveCodec
+	itemOpened                     // the connection is open, so an interactiveCodec can now subscribe
 	itemPing                       // a ping that an interactiveCodec must answer
 	itemSubscribed                 // the subscription is active
 	itemMessage                    // a message
@@ -103,11 +104,14 @@ type storeReader interface {
 	publisherCodec
 	// appendCountRequest appends a request for the number of messages of key.
 	appendCountRequest(dst []byte, key string) []byte
-	// parseCount parses the reply to count at the start of buf. n is 0 if it is incomplete.
+	// parseCount parses the reply to a count request at the start of buf. n is 0 if the reply is
+	// incomplete.
 	parseCount(buf []byte) (count, n int, err error)
-	// appendPageRequest appends a request for at most limit messages of key above id, oldest first.
+	// appendPageRequest appends a request for the messages of key after the given ID, oldest first,
+	// up to the given limit.
 	appendPageRequest(dst []byte, key string, id int64, limit int) []byte
-	// parsePage parses the reply to page at the start of buf. n is 0 if it is incomplete.
+	// parsePage parses the reply to a page request at the start of buf. n is 0 if the reply is
+	// incomplete.
 	parsePage(buf []byte) (messages []item, n int, err error)
 }
 

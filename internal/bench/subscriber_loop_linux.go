@@ -31,10 +31,13 @@ type plan struct {
 	Key     string   // the shared key, or the prefix of all keys
 	Servers []string // public addresses, assigned to connections in turn
 	// addresses for reconnecting after a server closes a connection; empty means no reconnect
-	Later  []string
-	Owners []string // node names of a cluster whose first node must own all keys; may be empty
-	Part   int      // the connections of this subscriber loop are numbers Part, Part + Parts, …
-	Parts  int      // number of subscriber loops
+	Later []string
+	// Owners holds the node names of a cluster. If it is not empty, all keys are chosen so that the
+	// first node owns them.
+	Owners []string
+	// index of this subscriber loop; it serves the connections Part, Part+Parts, and so on
+	Part  int
+	Parts int // number of subscriber loops
 
 	ring *ring.Ring // ring of Owners, built on first use
 }
@@ -67,14 +70,14 @@ func (p *plan) ownedKey(key string) string {
 // subscriber loops.
 func (p *plan) number(i int) int { return p.Part + i*p.Parts }
 
-// subscriberLoop is many subscribers on one epoll set. One goroutine does all of their work.
+// subscriberLoop serves many subscribers with one epoll set and one goroutine.
 type subscriberLoop struct {
 	plan
 	clock
 	epoll           int
 	wake            *os.File         // eventfd that interrupts epoll_wait
-	servers         []netip.AddrPort // resolved from Servers
-	fallbackServers []netip.AddrPort // resolved from Later
+	servers         []netip.AddrPort // resolved from plan.Servers
+	fallbackServers []netip.AddrPort // resolved from plan.Later
 	codec           subscriberCodec
 	poller          poller           // the codec if it implements poller, or nil
 	interactive     interactiveCodec // the codec if it implements interactiveCodec, or nil
@@ -97,16 +100,18 @@ type subscriberLoop struct {
 
 // scheduledConn is a connection to be opened.
 type scheduledConn struct {
-	i   int
-	due time.Duration // when to open it; any further wait counts as latency; 0 means immediately
+	i int
+	// due is when to open the connection; 0 means immediately. If the connection is opened later,
+	// the delay counts as latency.
+	due time.Duration
 }
 
 type subscriber struct {
-	fd           int           // -1: closed
+	fd           int           // socket; -1 if the connection is closed
 	resumes      bool          // the client has been subscribed before, so it resumes
-	reconnects   int           // number of reconnects to the servers in Later
-	hello        []byte        // to be sent as soon as the socket is connected; nil: sent
-	tlsConn      *tls.Conn     // nil: plain, or not connected yet
+	reconnects   int           // number of reconnects to the fallback servers
+	hello        []byte        // first request, sent as soon as the socket is connected; nil afterwards
+	tlsConn      *tls.Conn     // nil without TLS, or before the socket is connected
 	due          time.Duration // when the connection was scheduled to open
 	subscribedAt time.Duration // when it was subscribed; 0 if it is not subscribed
 	partial      []byte        // start of an incomplete item
@@ -158,8 +163,8 @@ func resolve(addrs []string) (all []netip.AddrPort, err error) {
 	return all, nil
 }
 
-// serverOf returns the address for connection i: its initial server, or one from Later once it has
-// lost that server.
+// serverOf returns the address for connection i: its initial server or, once it has lost that
+// server, one of the fallback servers.
 func (s *subscriberLoop) serverOf(i int) netip.AddrPort {
 	if reconnects := s.subscribers[i].reconnects; reconnects > 0 {
 		return s.fallbackServers[(s.number(i)+reconnects)%len(s.fallbackServers)]

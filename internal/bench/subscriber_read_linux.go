@@ -138,8 +138,7 @@ func (s *subscriberLoop) handleData(i int, data []byte) error {
 	return nil
 }
 
-// handleReply handles an item that connection i read at time now, and the further items of the same
-// reply.
+// handleReply handles an item that connection i has read, and the further items of the same reply.
 func (s *subscriberLoop) handleReply(i int, it item, now time.Duration) error {
 	if err := s.handleItem(i, it, now); err != nil {
 		return err
@@ -155,7 +154,8 @@ func (s *subscriberLoop) handleReply(i int, it item, now time.Duration) error {
 	return nil
 }
 
-// handleItem handles a single item that connection i read at time now.
+// handleItem handles a single item that connection i has read. The parameter now is the time of the
+// read.
 func (s *subscriberLoop) handleItem(i int, it item, now time.Duration) error {
 	c := &s.subscribers[i]
 	switch it.kind {
@@ -175,7 +175,7 @@ func (s *subscriberLoop) handleItem(i int, it item, now time.Duration) error {
 	return nil
 }
 
-// handleMessage checks and counts a message that connection i read at time now.
+// handleMessage checks and counts a message that connection i has read.
 func (s *subscriberLoop) handleMessage(i int, it item, now time.Duration) error {
 	a, err := parsePayload(it.payload)
 	if err != nil {
@@ -203,7 +203,8 @@ func (s *subscriberLoop) requestNext(i int) error {
 // write writes text, which must be short, to connection i.
 func (s *subscriberLoop) write(i int, text []byte) error {
 	if n, err := unix.Write(s.subscribers[i].fd, text); n != len(text) && !errors.Is(err, unix.EPIPE) && !errors.Is(err, unix.ECONNRESET) {
-		// A closed connection is detected by the next read instead.
+		// EPIPE and ECONNRESET are ignored here, because the next read detects the closed
+		// connection.
 		return fmt.Errorf("answer the server: %w", err)
 	}
 	return nil
@@ -230,8 +231,8 @@ func (s *subscriberLoop) recordDelivery(c *subscriber, a receivedMessage, now ti
 	}
 }
 
-// countLost counts the messages that each connection has lost. last holds the number of messages
-// pushed to each key. If last is nil, countLost does nothing.
+// countLost counts the messages that each connection has lost. The slice last holds the number of
+// messages pushed to each key. If it is nil, countLost does nothing.
 func (s *subscriberLoop) countLost(last []int64) {
 	if last == nil {
 		return
@@ -267,7 +268,7 @@ func (s *subscriberLoop) reconnectAll() {
 	}
 }
 
-// reset closes all connections, clears their positions, and resets all counts.
+// reset closes all connections, forgets which messages they have received, and resets all counts.
 func (s *subscriberLoop) reset() {
 	s.disconnectAll()
 	for i := range s.subscribers {

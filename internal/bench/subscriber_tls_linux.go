@@ -134,8 +134,8 @@ func (s *subscriberLoop) finishHandshakes() error {
 	}
 }
 
-// read reads available data. With TLS it reads one record, and more reports whether others may
-// follow.
+// read reads available data. With TLS it reads only one record, and the result more reports whether
+// further records may be available.
 func (c *subscriber) read(buf []byte) (n int, more bool, err error) {
 	if c.tlsConn == nil {
 		n, err = unix.Read(c.fd, buf)

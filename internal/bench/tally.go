@@ -5,9 +5,9 @@ import "fmt"
 // Tally compares the messages that the subscribers received with those they should have received.
 type Tally struct {
 	Received   int `json:"received"` // messages, including duplicates
-	Lost       int `json:"lost"`     // never arrived
-	Duplicated int `json:"doubled"`  // duplicates
-	// arrived after a later message, or with an ID that did not increase
+	Lost       int `json:"lost"`     // messages that never arrived
+	Duplicated int `json:"doubled"`  // messages that arrived again
+	// messages that arrived after a later message, or with an ID that did not increase
 	OutOfOrder int `json:"out_of_order"`
 	Closed     int `json:"closed"` // connections that closed unexpectedly
 }
@@ -34,7 +34,7 @@ func (t *Tally) add(u Tally) {
 type sequenceTracker struct {
 	last    int64              // highest sequence number seen
 	lastID  int64              // highest message ID seen; 0 if the protocol has none
-	missing map[int64]struct{} // sequence numbers below last that have not arrived; may be nil
+	missing map[int64]struct{} // skipped sequence numbers that have not arrived since; may be nil
 }
 
 // record records a message and reports whether it arrived for the first time.
@@ -65,7 +65,8 @@ func (t *sequenceTracker) markMissing(seq int64) {
 	}
 }
 
-// countLost counts the messages up to last that never arrived as lost.
+// countLost adds the number of messages that never arrived to tally.Lost. The parameter last is the
+// sequence number of the last pushed message.
 func (t *sequenceTracker) countLost(last int64, tally *Tally) {
 	tally.Lost += len(t.missing) + int(max(0, last-t.last))
 }

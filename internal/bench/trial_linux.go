@@ -17,10 +17,11 @@ type trial struct {
 	coordinator *coordinator
 	clock       clock
 	pushers     []*pusher
-	sent        []int64 // messages pushed to each key, which belongs to one pusher
+	// number of messages pushed to each key; only the key's pusher changes its entry
+	sent []int64
 }
 
-// layout says who subscribes and publishes in a trial.
+// layout describes the subscribers, publishers and keys of a trial.
 type layout struct {
 	connections int  // maximum number of connections
 	shared      bool // all connections use one key; otherwise each has its own
@@ -51,7 +52,7 @@ func (c *Config) newTrial(ctx context.Context, s subject, l layout) (*trial, err
 	return t, nil
 }
 
-// start starts the server, and before that its store if that is Redis.
+// start starts the server. If the store is InRedis, it starts Redis first.
 func (t *trial) start(ctx context.Context, c *Config) (err error) {
 	opts := serverOptions{maxStored: t.layout.maxStored, store: c.Store}
 	if c.Store == InRedis {

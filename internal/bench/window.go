@@ -22,9 +22,10 @@ func newSendWindow(messages, window int) *sendWindow {
 	return g
 }
 
-// reserve waits until the window has room for minimum messages, or for all remaining ones if they
-// are fewer. It then reserves up to limit messages. n is 0 if no messages remain or the window is
-// closed.
+// reserve waits until the window has room for the given minimum of messages, or for all remaining
+// messages if they are fewer. It then reserves as many messages as fit, up to the limit, and
+// returns the number of the first message and the count. The count is 0 if no messages remain or
+// the window is closed.
 func (g *sendWindow) reserve(minimum, limit int) (first, n int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -57,7 +58,7 @@ func (g *sendWindow) setDelivered(delivered int) {
 	}
 }
 
-// reservedCount is how many messages were taken so far.
+// reservedCount returns how many messages have been reserved so far.
 func (g *sendWindow) reservedCount() int {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -93,7 +93,7 @@ func (c *childWorker) close() error {
 }
 
 // RunWorker runs a worker for a measurement that another process controls. It reads commands from
-// in, writes reports to out, and returns when in ends.
+// the reader, writes reports to the writer, and returns at the end of the input.
 func RunWorker(ctx context.Context, in io.Reader, out io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

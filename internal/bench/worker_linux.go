@@ -9,22 +9,25 @@ import (
 type action uint8
 
 const (
-	// open up to Connections, at most Rate per second; done when all are subscribed
+	// Open connections until there are command.Connections, at most command.Rate per second. The
+	// command is complete when all connections are subscribed.
 	actionGrow       action = iota
 	actionDisconnect        // close all connections
 	actionReconnect         // reopen closed connections and resume; done when all are subscribed
-	actionChurn             // from now on, disconnect Rate connections per second, each for the time Away
-	actionReset             // close all connections and clear their positions
-	actionResetStats        // reset the statistics to start the measurement
-	actionFinish            // count lost messages and report the outcome
+	// From now on, disconnect command.Rate connections per second. Each stays offline for
+	// command.Away.
+	actionChurn
+	actionReset      // close all connections and forget which messages they have received
+	actionResetStats // reset the statistics to start the measurement
+	actionFinish     // count lost messages and report the outcome
 )
 
 // command is an instruction from the coordinator to a worker. It may be sent through a pipe.
 type command struct {
-	Number      int // 1, 2, 3, …
+	Number      int // sequence number of the command, starting at 1
 	Do          action
-	Connections int     // for this worker alone
-	Rate        float64 // for this worker alone
+	Connections int     // this worker's share of the connections
+	Rate        float64 // this worker's share of the connections to open or disconnect per second
 	Away        time.Duration
 	Last        []int64 // number of messages pushed to each key
 }
@@ -51,11 +54,11 @@ type worker struct {
 
 	current      command
 	lastReport   report        // last report sent
-	lastReportAt time.Duration // when it was sent
+	lastReportAt time.Duration // when lastReport was sent
 	churnSchedule
 }
 
-// churnSchedule is the schedule on which connections disconnect during churn.
+// churnSchedule says when actionChurn disconnects the next connection, and for how long.
 type churnSchedule struct {
 	interval    time.Duration // interval between disconnects; 0 means no churn
 	due         time.Duration // time of the next disconnect
@@ -71,13 +74,14 @@ func newWorker(p plan, sendReport func(report)) (*worker, error) {
 	return &worker{loop: s, commands: make(chan command, 4), sendReport: sendReport}, nil
 }
 
-// send gives o to the worker, from any goroutine.
+// send passes a command to the worker. Any goroutine may call it.
 func (w *worker) send(o command) {
 	w.commands <- o
 	w.loop.wakeUp()
 }
 
-// run works until ctx ends, and closes all connections. It reports its own failure.
+// run executes commands until ctx ends or an error occurs, and then closes all connections. It
+// sends the error to the coordinator in a report.
 func (w *worker) run(ctx context.Context) {
 	defer w.loop.close()
 	stop := context.AfterFunc(ctx, w.loop.wakeUp)
