@@ -11,8 +11,8 @@ import (
 	"gopush/test/proof/network"
 )
 
-// While nodes with a static list have no contact, two of them own the same key. The checker must
-// notice if Redis then accepts messages from both.
+// While nodes with a static registry cannot reach each other, two nodes own the same key. The
+// checker must notice if Redis then accepts messages from both nodes.
 func TestBuildWithoutFencingIsCaught(t *testing.T) {
 	t.Parallel()
 	testenv.Slow(t)

@@ -26,7 +26,7 @@ func TestBrokenBuildsAreCaught(t *testing.T) {
 		topology func(dir, binary string) (*proof.Topology, error)
 		faults   []proof.FaultKind
 		length   time.Duration     // duration of a run
-		breaches []proof.Violation // the checker must find one of these
+		breaches []proof.Violation // the checker must find at least one of these violations
 	}{
 		{"once", single, nil, 4 * time.Second, []proof.Violation{proof.Duplicated, proof.Reordered}},
 		{"gaps", single, nil, 4 * time.Second, []proof.Violation{proof.UnreportedGap}},
@@ -67,7 +67,7 @@ func expectCaught(t *testing.T, guarantee string, violations []proof.Violation, 
 	t.Errorf("%d runs without %s found none of %q", tries, guarantee, violations)
 }
 
-// hasAnyViolation reports whether a report has one of violations.
+// hasAnyViolation reports whether the report contains any of the given violations.
 func hasAnyViolation(report *proof.Report, violations []proof.Violation) bool {
 	for _, b := range violations {
 		if report.Violations[b] > 0 {

@@ -32,7 +32,8 @@ type subscribeRequest struct {
 	Flag    uint64 `json:"flag,omitempty"`
 }
 
-// A historyRequest has no limit, so it asks only for the position of the channel.
+// A historyRequest asks for the current position of a channel. It omits the protocol's field
+// "limit", so the reply contains no messages.
 type historyRequest struct {
 	Channel string `json:"channel"`
 }
@@ -82,7 +83,8 @@ type publication struct {
 	Offset offset
 }
 
-// An offset is a message ID. In JSON it passes through a float64, as it does in JavaScript.
+// An offset is a message ID. In JSON it is converted through a float64, so that it is rounded
+// exactly as in a JavaScript client.
 type offset int64
 
 func (o offset) MarshalJSON() ([]byte, error) { return json.Marshal(float64(o)) }
@@ -123,7 +125,8 @@ func (p protobuf) text(field protowire.Number, s string) protobuf {
 	return p.message(field, protobuf(s))
 }
 
-// message appends m even if it is empty.
+// message appends m as an embedded message. Unlike the other methods, it also appends an empty
+// value.
 func (p protobuf) message(field protowire.Number, m protobuf) protobuf {
 	return protowire.AppendBytes(protowire.AppendTag(p, field, protowire.BytesType), m)
 }
@@ -151,7 +154,8 @@ func (r subscribeRequest) encodeProtobuf() protobuf {
 		text(6, r.Epoch).number(7, uint64(r.Offset)).number(14, r.Flag)
 }
 
-// decodeProtobufReplies returns the replies in a binary frame, each of which follows its length.
+// decodeProtobufReplies returns the replies in a binary frame, in which each reply is preceded by
+// its length.
 func decodeProtobufReplies(frame []byte) (replies []centrifugeReply, err error) {
 	var d protobufDecoder
 	for len(frame) > 0 {

@@ -14,8 +14,8 @@ const clusterSecret = "secret of the nodes of a proof"
 const sessionTimeout = "2s"
 
 // NewCluster returns a topology of three nodes that share a redis-server with an append-only file.
-// registry is "static" or "etcd"; for "etcd", the topology includes an etcd server. flags are
-// passed to all nodes.
+// The registry must be "static" or "etcd"; for "etcd", the topology includes an etcd server. The
+// flags are passed to all nodes.
 func NewCluster(binary, dir, registry string, flags ...string) (*Topology, error) {
 	t := &Topology{Name: "three nodes, Redis, " + registry}
 	var hosts [5]string
@@ -49,8 +49,9 @@ func staticRegistry(hosts []string) string {
 	return "static:" + strings.Join(nodes, ",")
 }
 
-// NewClusterNode returns a cluster node at host that keeps its log in dir. registry and store are
-// the values of cluster.registry and redis.address.
+// NewClusterNode returns a cluster node that listens on the given host and keeps its log in dir.
+// The parameters registry and store are the values of the settings cluster.registry and
+// redis.address.
 func NewClusterNode(binary, name, host, dir, registry, store string, flags ...string) *Node {
 	return newNode(binary, name, host, dir, append([]string{
 		"--node", name, "--store", "redis", "--redis.address", store,
@@ -61,7 +62,7 @@ func NewClusterNode(binary, name, host, dir, registry, store string, flags ...st
 // NewRedis returns a redis-server at host, port 6379, with its files in dir. Acknowledged writes
 // survive a restart of the process.
 func NewRedis(name, host, dir string, args ...string) *server.Process {
-	// Written data survives kill -9 without an fsync.
+	// No fsync is needed, because written data survives kill -9 in the kernel's page cache.
 	return server.NewRedis(name, host+":6379", dir, append(args, "--appendonly", "yes", "--appendfsync", "no",
 		"--appendfilename", name+".aof", "--appenddirname", name, "--protected-mode", "no")...)
 }

@@ -7,21 +7,25 @@ import (
 	"time"
 )
 
-// Cold keys imitate a service with one key per user, most of whom are offline. A node forgets such
-// a key soon after a push, so the next push has to claim it in the store again.
+// Cold keys are keys that are seldom pushed to. They imitate a service with one key per user, where
+// most users are offline. A node drops a cold key from memory soon after a push, so the next push
+// finds a node that knows nothing about the key.
 
 const (
 	// coldKeyPushers is the number of pushers of each protocol that push to cold keys.
 	coldKeyPushers = 16
-	// coldKeyPushInterval is the longest pause of such a pusher, if its protocol can store messages.
+	// coldKeyPushInterval is the longest pause between two pushes of a pusher to cold keys, if the
+	// pusher's protocol can store messages.
 	coldKeyPushInterval = 4 * time.Millisecond
 	// coldKeySubscribers is the number of subscribers of each protocol that subscribe to a cold key.
 	coldKeySubscribers = 6
-	// maxColdKeyOfflineTime is the longest time for which such a subscriber is offline. It is longer
-	// than a node follows a key without subscribers.
+	// maxColdKeyOfflineTime is the longest time for which the subscriber of a cold key is offline.
+	// It exceeds the time for which a node keeps receiving the messages of a key without
+	// subscribers.
 	maxColdKeyOfflineTime = 25 * time.Second
-	// coldKeyRepeatable is the number of pushes that each pusher can repeat. It is large, so that the
-	// node has forgotten the key of many repeated pushes.
+	// coldKeyRepeatable is the number of acknowledged pushes that each pusher to cold keys
+	// remembers, in order to send them again. It is large, so that many pushes are repeated only
+	// after the node has dropped their key from memory.
 	coldKeyRepeatable = 2000
 )
 
@@ -63,8 +67,8 @@ func (r *run) pushToColdKeys(ctx context.Context) {
 }
 
 // nextColdKeyFor chooses the key of p's next push. A pusher that can store messages prefers a key
-// whose subscriber is connecting. The subscription then arrives while the node appends to a key
-// that it has not claimed.
+// whose subscriber is just connecting. This provokes a race: the subscription arrives while the
+// node is storing a message of a key for which it has not yet registered as the owner.
 func (r *run) nextColdKeyFor(p *pusher) *keyLog {
 	if !p.protocol.unstoredOnly {
 		if key := r.connectingKey.Swap(nil); key != nil {
@@ -75,8 +79,8 @@ func (r *run) nextColdKeyFor(p *pusher) *keyLog {
 	return r.nextColdKey(p.rng)
 }
 
-// nextColdKey chooses the key of a push. It often repeats the key that another pusher has
-// just chosen, so that several requests arrive while the node claims that key.
+// nextColdKey chooses the key of a push. It often repeats the key that another pusher has just
+// chosen, so that several requests arrive while the node is registering as the key's owner.
 func (r *run) nextColdKey(rng *rand.Rand) *keyLog {
 	key := r.lastColdKey.Load()
 	switch n := rng.IntN(10); {

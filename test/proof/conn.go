@@ -18,7 +18,8 @@ const (
 	idleTimeout       = 15 * time.Second // silence after which the client gives up the connection
 )
 
-// clientConn is a subscriber's or a pusher's end of a connection. One goroutine reads.
+// clientConn is a subscriber's or a pusher's end of a connection. Only one goroutine may read from
+// it.
 type clientConn struct {
 	net.Conn
 	r         *bufio.Reader
@@ -44,7 +45,7 @@ func (t *Topology) connect(ctx context.Context, addr string, rng *rand.Rand) (*c
 	return &clientConn{Conn: conn, r: bufio.NewReader(conn)}, nil
 }
 
-// send sends text.
+// send writes text to the connection, with a timeout of idleTimeout.
 func (c *clientConn) send(text string) error {
 	c.SetWriteDeadline(time.Now().Add(idleTimeout))
 	_, err := io.WriteString(c.Conn, text)
@@ -76,7 +77,8 @@ func (c *clientConn) readLine() (string, error) {
 	return strings.TrimSuffix(text, "\r\n"), err
 }
 
-// readBytes reads n bytes and discards the next skip bytes.
+// readBytes returns the next n bytes, and then discards as many further bytes as the parameter skip
+// says.
 func (c *clientConn) readBytes(n, skip int) (string, error) {
 	b := make([]byte, n+skip)
 	_, err := io.ReadFull(c.r, b)

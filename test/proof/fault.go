@@ -21,7 +21,7 @@ type Fault interface {
 // FaultKind is a type of fault, such as "kill -9". Reports count faults by kind.
 type FaultKind struct {
 	Name string
-	// Weight is how often this kind is chosen, relative to the others. 0 means 1.
+	// Weight is how often this kind is chosen, relative to the other kinds. The default is 1.
 	Weight int
 	// MinDuration and MaxDuration limit how long the fault is active. Both may be 0 for an
 	// instantaneous fault.
@@ -39,7 +39,8 @@ type scheduledFault struct {
 	seed     uint64 // seed for the fault's random choices
 }
 
-// newSchedule returns enough faults to fill duration. The faults do not overlap. The result depends
+// newSchedule returns a random sequence of faults that lasts at least the given duration. The
+// faults do not overlap, and the parameter pause is the mean time between them. The result depends
 // only on the arguments.
 func newSchedule(seed uint64, kinds []FaultKind, duration, pause time.Duration) (steps []scheduledFault) {
 	rng := rand.New(rand.NewPCG(seed, 0))

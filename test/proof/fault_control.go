@@ -26,8 +26,9 @@ func (t *Topology) EnableFaultInjection(dir string, losesPower bool) {
 	}
 }
 
-// BreakGuarantee makes the nodes of t violate the named guarantee of package promise. It must be
-// called before t is started, and the binary must be built with the tag "proof".
+// BreakGuarantee makes the nodes of t violate a guarantee. Package gopush/internal/promise defines
+// the names of the guarantees. BreakGuarantee must be called before t is started, and the binary
+// must be built with the tag "proof".
 func (t *Topology) BreakGuarantee(guarantee string) {
 	for _, n := range t.Nodes {
 		n.setenv("PROOF_BREAKS=" + guarantee)

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// The kinds below are for topologies with EnableFaultInjection.
+// The kinds of faults in this file require a call of Topology.EnableFaultInjection.
 
 // FailDisk makes one or more kinds of file operations fail in a node.
 func FailDisk() FaultKind {
@@ -52,8 +52,8 @@ func StallDisk() FaultKind {
 }
 
 // SetClock moves the clock of a node and later corrects it. The clock moves back by up to about an
-// hour, or forward by up to about limit, which must be less than the lifetime of the pushed
-// messages.
+// hour, or forward by up to about the given limit. The limit must be less than the lifetime of the
+// pushed messages, which would otherwise expire early.
 func SetClock(limit time.Duration) FaultKind {
 	return FaultKind{
 		Name: "clock set", MinDuration: 100 * time.Millisecond, MaxDuration: 10 * time.Second,

@@ -32,8 +32,8 @@ func RestartNode() FaultKind {
 	}
 }
 
-// KillStore kills a server of the shared store and restarts it. Its acknowledged writes survive in
-// its file.
+// KillStore kills a server of the shared store and restarts it. Acknowledged writes survive in the
+// server's append-only file.
 func KillStore() FaultKind {
 	return FaultKind{
 		Name: "kill -9 of the store", MinDuration: 50 * time.Millisecond, MaxDuration: 4 * time.Second,

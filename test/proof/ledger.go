@@ -21,7 +21,8 @@ type Ledger struct {
 // faultRecord records a fault that was injected.
 type faultRecord struct {
 	kind, name string
-	from, to   time.Duration // to is 0 while the fault is active
+	// times of injection and healing; the latter is 0 while the fault is active
+	from, to time.Duration
 }
 
 // keyLog records the pushes to one key.
@@ -33,11 +34,11 @@ type keyLog struct {
 	removesMessages bool
 
 	mu     sync.Mutex
-	pushes []*push // by number
+	pushes []*push // indexed by push number
 }
 
-// push is one payload and what its pusher knows about the outcome. The pusher owns it until the
-// load has ended.
+// push is one payload and what its pusher knows about the outcome. Only the pusher may access the
+// outcome until the load has ended.
 type push struct {
 	key             *keyLog
 	number          int
@@ -46,14 +47,15 @@ type push struct {
 	stored          bool // false for an unstored message
 	expire          int  // lifetime in seconds; 0 means unstored
 	idempotencyKey  string
-	startedAt       time.Duration // before the first attempt
-	ackedAt         time.Duration // after the acknowledgement
+	startedAt       time.Duration // time just before the first attempt
+	ackedAt         time.Duration // time just after the first acknowledgement
 	attempts        int
 	unknownOutcomes int // attempts with an unknown outcome
 	acked           bool
-	id              int64   // acknowledged message ID; 0 if the protocol does not return it
-	repeats         int     // number of acknowledgements after the first
-	otherIDs        []int64 // IDs in those acknowledgements that differ from id
+	id              int64 // acknowledged message ID; 0 if the protocol does not return it
+	repeats         int   // number of acknowledgements after the first
+	// message IDs in repeated acknowledgements that differ from the field id
+	otherIDs []int64
 }
 
 // payload returns the exact bytes that were pushed.
@@ -101,14 +103,15 @@ func (l *Ledger) recordHealed(number int) {
 	l.faults[number].to = l.now()
 }
 
-// addFinding records a violation that no later event can explain.
+// addFinding records a violation that is certain at once, without the checks at the end of the run.
 func (l *Ledger) addFinding(kind Violation, format string, args ...any) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.findings = append(l.findings, Finding{kind, fmt.Sprintf(format, args...)})
 }
 
-// addPush returns a push with the next number of the key.
+// addPush adds a push with the key's next push number, and returns it. The parameter padding is the
+// number of bytes to add to the payload.
 func (k *keyLog) addPush(seed uint64, padding int) *push {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -4,13 +4,13 @@ import "time"
 
 // Load configures the pushers and subscribers of a run. The zero value is the load used in CI.
 type Load struct {
-	Keys        int // 0 means 12
-	Subscribers int // per subscriber protocol; 0 means 20
-	Pushers     int // per push protocol; 0 means 2
+	Keys        int // number of keys; the default is 12
+	Subscribers int // number of subscribers per protocol; the default is 20
+	Pushers     int // number of pushers per protocol; the default is 2
 	// MaxPushInterval is the longest pause of a pusher between two pushes. 0 means 40 ms.
 	MaxPushInterval time.Duration
-	// ConnectionTime is the maximum duration of most subscriber connections. The others last up to
-	// seven times as long. 0 means 3 s.
+	// ConnectionTime is the maximum duration of two thirds of the subscriber connections. The
+	// remaining third lasts up to seven times as long. The default is 3 s.
 	ConnectionTime time.Duration
 	// ColdKeys is the number of additional keys that are seldom pushed to and mostly have no
 	// subscriber. They have their own pushers and subscribers.

@@ -38,7 +38,8 @@ func networkCases() (all []testCase) {
 	return append(all, manyKeysCases()...)
 }
 
-// manyKeysCases returns the runs that have a delayed store and more keys than the nodes remember.
+// manyKeysCases returns the runs that have a delayed store and more keys than the nodes keep in
+// memory.
 func manyKeysCases() (all []testCase) {
 	const ms = time.Millisecond
 	for _, n := range []struct {
@@ -61,8 +62,9 @@ func manyKeysCases() (all []testCase) {
 				return proof.Config{}, err
 			}
 			cluster.Name += ", many keys"
-			// With the build tag "proof", a node remembers only 256 keys without subscribers.
-			// The pauses between faults are long, because most pushers wait during a fault.
+			// With the build tag "proof", a node keeps only 256 keys without subscribers in memory.
+			// The pauses between faults are long, so that there is time to push: most pushers are
+			// blocked during a fault.
 			load := proof.Load{ColdKeys: 4000, Subscribers: 6, Pushers: 1}
 			return proof.Config{Topology: cluster.Topology, Load: load, FaultInterval: 3 * time.Second, Faults: ownerFaults(cluster)}, nil
 		}

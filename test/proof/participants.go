@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// subscriberProtocols returns the subscriber protocols that do not have noticesOnly set.
+// subscriberProtocols returns the protocols for subscribers, except those of noticeOnlyProtocols.
 func subscriberProtocols() []*subscriberProtocol {
 	return []*subscriberProtocol{
 		{name: "legacy RESP", resumes: true, getsGapNotices: true, listen: listenRESP},
@@ -19,7 +19,8 @@ func subscriberProtocols() []*subscriberProtocol {
 	}
 }
 
-// noticeOnlyProtocols returns the protocols that have noticesOnly set.
+// noticeOnlyProtocols returns the protocols whose clients can learn of missed messages only from a
+// gap notice: Centrifuge and EventSource.
 func noticeOnlyProtocols() []*subscriberProtocol {
 	return append(centrifugeProtocols(), &subscriberProtocol{name: "EventSource", noticesOnly: true, listen: listenEventSource})
 }
@@ -51,7 +52,8 @@ func (r *run) addSubscribers() {
 			r.addSubscriber(protocol, keys[i%len(keys)]).lags = i/len(keys)%2 == 0
 		}
 	}
-	// These protocols are variants of two protocols, so each needs fewer subscribers.
+	// All of these are variants of Centrifuge or EventSource, so each variant gets only a third of
+	// the usual number of subscribers.
 	for _, protocol := range noticeOnlyProtocols() {
 		for range (r.cfg.Load.Subscribers + 2) / 3 {
 			i := len(r.subscribers)

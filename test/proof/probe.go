@@ -14,11 +14,12 @@ const (
 )
 
 // probe detects connections that are open but receive nothing. Checking stored messages alone would
-// miss them, because the next connection would catch up.
+// not detect such a connection, because the subscriber would catch up on its next connection.
 //
-// It runs after all faults are healed and the subscribers have reconnected. It pushes to every key
-// in rounds, until all subscribers have received the messages of one round. Subscribers that read
-// only from the store need not receive the unstored message.
+// probe runs after all faults are healed and the subscribers have reconnected. In each round, it
+// pushes a stored and an unstored message, the probes, to every key that has a subscriber. It stops
+// when all subscribers have received the probes of one round. Subscribers that read only from the
+// store need not receive the unstored message.
 func (r *run) probe(ctx context.Context, deadline time.Duration) {
 	r.probing.Store(true)
 	p := r.newPusher(-1, pushProtocols()[0])
@@ -76,8 +77,8 @@ func (r *run) awaitProbes(ctx context.Context, sent [][]*push) (notReceiving []*
 	}
 }
 
-// hasReceived reports whether the subscriber has received all acknowledged pushes in sent that its
-// protocol delivers.
+// hasReceived reports whether the subscriber has received the given pushes. It ignores pushes that
+// were not acknowledged, and those that the subscriber's protocol does not deliver.
 func (sub *subscriber) hasReceived(sent []*push) bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()

@@ -22,11 +22,12 @@ import (
 
 // Config describes a run. Topology is required, and all other fields have defaults.
 type Config struct {
-	Seed             uint64
-	Topology         *Topology     // must not be started; the run starts and stops it
-	Load             Load          // pushers and subscribers
-	Faults           []FaultKind   // kinds of faults to inject; may be empty
-	Duration         time.Duration // duration of the load, without the settling after it; 0 means 20 s
+	Seed     uint64
+	Topology *Topology   // must not be started; the run starts and stops it
+	Load     Load        // pushers and subscribers
+	Faults   []FaultKind // kinds of faults to inject; may be empty
+	// duration of the load, without the final wait for subscribers to catch up; 0 means 20 s
+	Duration         time.Duration
 	FaultInterval    time.Duration // mean time between two faults; 0 means 1 s
 	ConcurrentFaults int           // maximum number of simultaneous faults; 0 means 1
 	// Scenarios are played during the load, each on a key of its own. Their starts are spread over

@@ -32,7 +32,7 @@ type testCase struct {
 	long        bool  // runs only if -proof.hours is set or -proof.only selects it
 	unavailable error // why the run is not possible on this machine, or nil
 
-	// brief halves the load's duration if neither hours nor a name are given, as in CI.
+	// brief halves the load's duration if neither -proof.hours nor -proof.only is set, as in CI.
 	brief bool
 	// scenarioInterval is the time between the starts of two scenarios. The default is 4 s.
 	scenarioInterval time.Duration
@@ -154,7 +154,8 @@ func recordReport(t *testing.T, report *proof.Report) {
 	}
 }
 
-// dirKeptOnFailure returns a directory that is removed with the test unless that has failed.
+// dirKeptOnFailure returns a new directory. It is removed when the test ends, unless the test has
+// failed.
 func dirKeptOnFailure(t *testing.T) string {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "gopush-proof-")

@@ -31,8 +31,8 @@ func pushPublish(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) 
 	return 0, err
 }
 
-// callRedis sends a command to a node. It opens a connection if needed, and reuses it until it
-// fails.
+// callRedis sends a command to a node. It opens a connection if needed, and reuses the connection
+// until an error breaks it.
 func (p *pusher) callRedis(ctx context.Context, n *Node, args ...string) (respValue, error) {
 	c, err := p.connTo(ctx, n)
 	if err != nil {

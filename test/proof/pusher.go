@@ -21,7 +21,7 @@ type pusher struct {
 	repeatable []*push               // a sample of the acknowledged pushes that have an idempotency key
 
 	nextKey       func() *keyLog // chooses the key of the next push.
-	maxRepeatable int            // limits the length of repeatable.
+	maxRepeatable int            // maximum length of the field repeatable
 	maxInterval   time.Duration  // the longest pause between two pushes.
 }
 
@@ -31,8 +31,9 @@ type pushProtocol struct {
 	quoted       bool // the payload is a JSON string
 	unstoredOnly bool // all messages are unstored
 	idempotent   bool // the protocol supports idempotency keys
-	// push makes one attempt and returns the message ID, or 0 if the protocol does not return it.
-	// An refusedError means that nothing was stored. After other errors, the outcome is unknown.
+	// push makes one attempt and returns the message ID, or 0 if the protocol does not return IDs.
+	// A refusedError or unexpectedError means that nothing was stored. After other errors, the
+	// outcome is unknown.
 	push func(ctx context.Context, p *pusher, n *Node, key *keyLog, m *push) (id int64, err error)
 }
 
@@ -77,10 +78,12 @@ func (p *pusher) run(ctx context.Context) {
 	}
 }
 
-// maxRepeatable is the number of recent and older pushes that a pusher remembers for repeating.
+// maxRepeatable is the default number of acknowledged pushes that a pusher remembers, in order to
+// send them again.
 const maxRepeatable = 100
 
-// remember remembers a push for repeating. If the list is full, it replaces a random entry.
+// remember adds a push to p.repeatable, so that it can be sent again later. If the list is full,
+// the push replaces a random entry.
 func (p *pusher) remember(m *push) {
 	if len(p.repeatable) < p.maxRepeatable {
 		p.repeatable = append(p.repeatable, m)
@@ -119,10 +122,11 @@ func (p *pusher) pushNext(ctx context.Context) {
 	}
 }
 
-// newPush returns a push with a lifetime of expire seconds. 0 means unstored.
+// newPush returns a new push to key. The parameter expire is its lifetime in seconds; 0 means
+// unstored.
 func (p *pusher) newPush(key *keyLog, expire int) *push { return p.newPaddedPush(key, expire, 0) }
 
-// newPaddedPush is like newPush, but it makes the payload longer by padding bytes.
+// newPaddedPush is like newPush, but adds the given number of padding bytes to the payload.
 func (p *pusher) newPaddedPush(key *keyLog, expire, padding int) *push {
 	m := key.addPush(p.r.cfg.Seed, padding)
 	m.key, m.protocol, m.startedAt = key, p.protocol, p.r.ledger.now()

@@ -19,11 +19,13 @@ const (
 	Reordered     Violation = "reordered"
 	UnreportedGap Violation = "unreported gap" // a subscriber missed messages without a gap notice
 	FalseGap      Violation = "false gap"      // a subscriber got a gap notice although there was no gap
-	Corrupted     Violation = "corrupted"      // a payload, key or prev is incorrect
-	Redelivered   Violation = "redelivered"    // a consumer group delivered an acknowledged message again
-	Refused       Violation = "refused"        // a valid push or client was refused
-	NotReceiving  Violation = "not receiving"  // a connected subscriber does not receive new messages
-	// allowed: an unacknowledged message was read from the store and later disappeared
+	// a payload, key or ID of the previous stored message (prev) is incorrect
+	Corrupted    Violation = "corrupted"
+	Redelivered  Violation = "redelivered"   // a consumer group delivered an acknowledged message again
+	Refused      Violation = "refused"       // a valid push or client was refused
+	NotReceiving Violation = "not receiving" // a connected subscriber does not receive new messages
+	// Vanished means that an unacknowledged message was read from the store and later disappeared.
+	// Topology.VanishReason allows this.
 	Vanished Violation = "vanished"
 )
 
@@ -43,12 +45,13 @@ type Report struct {
 	Faults       map[string]int `json:"faults"`       // injections, by kind of fault
 	Pushes       map[string]int `json:"pushes"`       // distinct payloads, by push protocol
 	Attempts     map[string]int `json:"attempts"`     // attempts including retries, by push protocol
-	Acknowledged map[string]int `json:"acknowledged"` // by push protocol
-	Connections  map[string]int `json:"connections"`  // by subscriber protocol
-	Deliveries   map[string]int `json:"deliveries"`   // by subscriber protocol
-	GapNotices   map[string]int `json:"gaps_told"`    // gap notices, by subscriber protocol
-	Stored       int            `json:"stored"`       // messages in the store at the end
-	Checks       map[string]int `json:"checks"`       // number of comparisons, by kind
+	Acknowledged map[string]int `json:"acknowledged"` // acknowledged pushes, by push protocol
+	// subscribed connections, by subscriber protocol
+	Connections map[string]int `json:"connections"`
+	Deliveries  map[string]int `json:"deliveries"` // received messages, by subscriber protocol
+	GapNotices  map[string]int `json:"gaps_told"`  // gap notices, by subscriber protocol
+	Stored      int            `json:"stored"`     // messages in the store at the end
+	Checks      map[string]int `json:"checks"`     // number of comparisons, by kind
 
 	Violations map[Violation]int `json:"breaches"` // all violations, by kind
 	Allowed    map[Violation]int `json:"excused"`  // violations that the topology allows, by kind

@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// encodeCommand is a RESP array of bulk strings.
+// encodeCommand encodes a command as a RESP array of bulk strings.
 func encodeCommand(args ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "*%d\r\n", len(args))
@@ -20,8 +20,9 @@ func encodeCommand(args ...string) string {
 // respValue is a Redis reply. kind is the type byte with which the reply begins.
 type respValue struct {
 	kind byte
-	text string      // for a string, an error or a number
-	list []respValue // for an array, a push or a map, in which keys and values alternate
+	text string // value of a string, an error or a number
+	// elements of an array or RESP3 push; for a map, its keys and values in alternation
+	list []respValue
 	null bool
 
 	id string // the attribute "id" that preceded the reply
@@ -32,7 +33,7 @@ type replyError string
 
 func (e replyError) Error() string { return string(e) }
 
-// readReply reads one reply, with the attribute in front of it.
+// readReply reads one reply, including any RESP3 attribute that precedes it.
 func (c *clientConn) readReply() (v respValue, err error) {
 	if err := c.waitReadable(); err != nil {
 		return v, err

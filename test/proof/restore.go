@@ -22,7 +22,7 @@ func RestoreBackup() FaultKind {
 
 const restoreName = "restore from a backup"
 
-// restoreFault is a node whose data goes back to the moment of Inject.
+// restoreFault is a fault that resets the data of a node to its state at the time of Inject.
 type restoreFault struct{ n *Node }
 
 func (r restoreFault) Name() string { return "restore of " + r.n.Name }
@@ -60,7 +60,8 @@ func (l *Ledger) restoredBetween(from, to time.Duration) bool {
 	})
 }
 
-// mayBeRolledBack reports whether p may have been stored between a backup and its restore.
+// mayBeRolledBack reports whether p may have been stored after a backup and before the restore of
+// that backup, which would have removed the message.
 func (l *Ledger) mayBeRolledBack(p *push) bool {
 	if !p.acked {
 		return l.restoredBetween(p.startedAt, math.MaxInt64)
@@ -68,15 +69,16 @@ func (l *Ledger) mayBeRolledBack(p *push) bool {
 	return l.restoredBetween(p.startedAt, p.ackedAt)
 }
 
-// mayBeRestored reports whether a restore may have brought back a message that had been removed.
-// Clients whose position is already past that message do not receive it.
+// mayBeRestored reports whether the message with this push number may have been removed and then
+// brought back by a restore. A client that has already received a later message does not receive
+// the restored message.
 func (c *keyChecker) mayBeRestored(number int) bool {
 	return c.key.removesMessages && c.r.ledger.restoredBetween(c.key.pushes[number].startedAt, math.MaxInt64)
 }
 
 // restoredSince reports whether the store may have been restored after the message with the given
-// ID was pushed, and before the given time. A client at that position gets a gap notice even if it
-// has missed nothing.
+// ID was pushed, and before the given time. If so, a client that resumes after that ID gets a gap
+// notice even if it has missed nothing.
 func (c *keyChecker) restoredSince(id int64, before time.Duration) bool {
 	var pushed time.Duration
 	if w := c.observed[id]; w != nil && w.number >= 0 {

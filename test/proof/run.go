@@ -19,10 +19,13 @@ type run struct {
 	http        *http.Client
 	loadDone    chan struct{} // closed when the load has ended
 
-	randomSubscribers int            // The first randomSubscribers subscribers come and go at random. Scenarios control the others.
+	// randomSubscribers is the number of subscribers at the start of the list that connect and
+	// disconnect at random. Scenarios control the remaining subscribers.
+	randomSubscribers int
 	scenarioRuns      []*scenarioRun // one for each of cfg.Scenarios.
 	listening         sync.WaitGroup // counts the goroutines of the subscribers.
-	probing           atomic.Bool    // set when the probes begin.
+	// set when the method probe begins its final check of all connections
+	probing atomic.Bool
 
 	lastColdKey   atomic.Pointer[keyLog] // the cold key that was used last, or nil.
 	connectingKey atomic.Pointer[keyLog] // a cold key whose subscriber is connecting, or nil

@@ -9,18 +9,18 @@ type Scenario struct {
 	Name string
 
 	removesMessages bool // The scenario removes messages, so gap notices are justified.
-	rate            int  // The speed of the clients' links in bytes per second, or 0 for no limit.
+	rate            int  // speed of the clients' connections in bytes per second; 0 means no limit
 	steps           func(*scenarioRun)
 }
 
 const (
 	// largePayload is the size of the messages in a backlog.
 	largePayload = 48 << 10
-	// backlogMessages is a number of large messages that do not fit into the socket buffers, which
-	// Linux limits to 4 MiB for the sender by default.
+	// backlogMessages is the number of messages in a backlog. Together they are too large for a
+	// socket's send buffer, which Linux limits to 4 MiB by default.
 	backlogMessages = 120
-	// overflowMessages is a number of large messages that a node does not hold in memory for a client
-	// that is catching up.
+	// overflowMessages is a number of large messages that exceeds what a node buffers in memory for
+	// a client that is catching up.
 	overflowMessages = 12
 )
 
@@ -29,8 +29,8 @@ func AllScenarios() []Scenario {
 	return []Scenario{EmptyKey(), SecondGap(), EmptyKeyTrimmed(), TrimDuringCatchUp(), EmptyKeyCleared(), SlowLink()}
 }
 
-// Scenarios returns count scenarios. It takes them from AllScenarios in order and wraps around at
-// the end. The seed selects the first scenario.
+// Scenarios returns the given number of scenarios. It takes them from AllScenarios in order and
+// wraps around at the end. The seed selects the first scenario.
 func Scenarios(seed uint64, count int) []Scenario {
 	all := AllScenarios()
 	chosen := make([]Scenario, count)
@@ -88,7 +88,7 @@ func stalledCatchUp(name string, beginsWithGap bool) Scenario {
 	}}
 }
 
-// SlowLink keeps pushing and trimming while the subscribers catch up over slow links.
+// SlowLink keeps pushing and trimming while the subscribers catch up over slow connections.
 func SlowLink() Scenario {
 	return Scenario{Name: "slow link", removesMessages: true, rate: 2 << 20, steps: func(s *scenarioRun) {
 		s.buildBacklog()

@@ -21,10 +21,10 @@ type scenarioRun struct {
 	subscribers []*subscriber
 	pusher      *pusher
 
-	runCtx context.Context    // ends with the run. The subscribers stay connected until then.
-	ctx    context.Context    // ends when a step has failed or the scenario takes too long.
-	cancel context.CancelFunc // ends ctx.
-	err    error              // says which step failed.
+	runCtx context.Context    // runCtx ends with the run. The subscribers stay connected until then.
+	ctx    context.Context    // ctx ends when a step has failed or the scenario takes too long.
+	cancel context.CancelFunc // cancels ctx
+	err    error              // error of the step that failed
 
 	disconnect func() // closes the connections of all subscribers and waits until they are closed.
 }
@@ -55,7 +55,8 @@ func (r *run) runScenarios(ctx context.Context) error {
 		running.Go(func() {
 			start := r.cfg.Duration * time.Duration(i) / time.Duration(len(r.scenarioRuns))
 			sleep(ctx, start)
-			// A fault can block a scenario until the end of the load.
+			// A fault can block a scenario until the end of the load, so the timeout includes that
+			// time.
 			errs[i] = s.run(ctx, r.cfg.Duration-start+healTimeout+r.cfg.SettleTimeout)
 		})
 	}
@@ -77,7 +78,8 @@ func (s *scenarioRun) run(ctx context.Context, timeout time.Duration) error {
 	return nil
 }
 
-// await waits until done is true for every subscriber.
+// await waits until the condition holds for every subscriber. The string describes the condition in
+// the error message.
 func (s *scenarioRun) await(what string, done func(*subscriber) bool) {
 	if s.ctx.Err() != nil {
 		return
@@ -145,7 +147,8 @@ func (s *stall) wait() {
 	}
 }
 
-// push stores count messages, each with padding additional bytes. It returns the last one.
+// push stores the given number of messages and returns the last push. The parameter padding is the
+// number of bytes to add to each payload.
 func (s *scenarioRun) push(count, padding int) (last *push) {
 	for range count {
 		last = s.pusher.newPaddedPush(s.key, 86400, padding)
@@ -154,9 +157,9 @@ func (s *scenarioRun) push(count, padding int) (last *push) {
 	return last
 }
 
-// deliver stores a message and waits until every subscriber has received it, or a later one. It
-// stores another message from time to time, because a subscriber may get a gap notice instead of
-// the first.
+// deliver stores a message and waits until every subscriber has received that message or a later
+// message. While it waits, it stores further messages from time to time, because a subscriber may
+// get a gap notice instead of the first message.
 func (s *scenarioRun) deliver() {
 	first := s.push(1, 0)
 	pushed := time.Now()
@@ -169,8 +172,8 @@ func (s *scenarioRun) deliver() {
 	})
 }
 
-// buildBacklog gives every subscriber the position of a message, disconnects it, and stores a
-// backlog.
+// buildBacklog delivers one message, so that every subscriber has an ID to resume from. It then
+// disconnects the subscribers and stores many large messages.
 func (s *scenarioRun) buildBacklog() {
 	s.connect()
 	s.deliver()
@@ -178,7 +181,8 @@ func (s *scenarioRun) buildBacklog() {
 	s.push(backlogMessages, largePayload)
 }
 
-// trim removes all but the newest keep messages.
+// trim removes the oldest messages of the key. The parameter keep is the number of messages that
+// remain.
 func (s *scenarioRun) trim(keep int) {
 	nodes, rng := s.r.cfg.Topology.Nodes, s.pusher.rng
 	for s.ctx.Err() == nil && s.r.trim(s.ctx, nodes[rng.IntN(len(nodes))], s.key, keep, rng) != nil {
@@ -186,7 +190,7 @@ func (s *scenarioRun) trim(keep int) {
 	}
 }
 
-// withFault calls steps while a fault is in force.
+// withFault injects a fault of the given kind, calls the function, and heals the fault.
 func (s *scenarioRun) withFault(kind FaultKind, steps func()) {
 	f := kind.New(s.r.cfg.Topology, s.pusher.rng)
 	defer s.r.ledger.recordHealed(s.r.ledger.recordFault(kind.Name, f.Name()))

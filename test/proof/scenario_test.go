@@ -22,7 +22,8 @@ func TestScenariosLeaveNoUnreportedGap(t *testing.T) {
 	}
 }
 
-// The checker must find the known faults of commit 37447db, in each client that they affect.
+// The released version, commit 37447db, has known bugs that leave gaps unreported. The checker must
+// find each bug in every client that the bug affects.
 func TestCheckerFindsKnownUnreportedGaps(t *testing.T) {
 	t.Parallel()
 	binary := server.Released(t)

@@ -129,8 +129,8 @@ func (r *run) ackedMessages() [][]ackedMessage {
 	return acked
 }
 
-// missesLastMessages reports whether the subscriber still needs one of these messages, or a gap
-// notice for it.
+// missesLastMessages reports whether any of the given messages is newer than the subscriber's last
+// message and is not covered by a gap notice.
 func (sub *subscriber) missesLastMessages(acked []ackedMessage) bool {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -154,10 +154,10 @@ func lastGap(events []event) event {
 	return event{}
 }
 
-// covers reports whether the gap notice e accounts for a missing message. That is the case if the
-// message's ID is within the gap, or if the message was acknowledged before the notice. The latter
-// counts because a resume has only one notice, even if newer messages are missing as well. See
-// docs/reference/protocol.md, "Resume".
+// covers reports whether the gap notice e accounts for a missing message with the given ID and time
+// of acknowledgement. That is the case if the ID is within the gap, or if the message was
+// acknowledged before the notice arrived. The second case counts because a resume has only one
+// notice, even if newer messages are missing as well. See docs/reference/protocol.md, "Resume".
 func (e event) covers(id int64, done time.Duration) bool {
 	return e.kind == eventGap && (e.id == 0 || id <= e.id || done <= e.at)
 }
@@ -174,9 +174,9 @@ func (sub *subscriber) missesStoredMessage(history []storedMessage) bool {
 	return false
 }
 
-// mustBeDelivered reports whether the run waits until clients have received p or a gap notice. It
-// does not wait for a message that a restore may have removed: a client at position 0 gets no
-// notice of it.
+// mustBeDelivered reports whether the run waits until clients have received p or a gap notice for
+// it. The run does not wait for a message that a restore may have removed, because a client that
+// resumes from ID 0 gets no gap notice for that message.
 func (r *run) mustBeDelivered(p *push) bool {
 	return p.acked && p.stored && !r.ledger.mayBeRolledBack(p)
 }

@@ -2,8 +2,8 @@ package proof
 
 import "path/filepath"
 
-// NewSingleNode returns a topology of one node with the embedded store in dir. flags are passed to
-// the node.
+// NewSingleNode returns a topology of one node with the embedded store in dir. The flags are passed
+// to the node.
 func NewSingleNode(binary, dir string, flags ...string) (*Topology, error) {
 	host, err := freeHost()
 	if err != nil {

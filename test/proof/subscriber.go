@@ -21,23 +21,25 @@ type subscriber struct {
 	lags     bool       // the subscriber sometimes stops reading
 
 	// The following fields are also owned by the subscriber's goroutine.
-	secondKey   *keyLog                   // another key on the connection, which is ignored; or nil
+	// second key that the connection subscribes to, whose messages are not checked; may be nil
+	secondKey   *keyLog
 	hasColdKey  bool                      // the subscriber has a cold key and is mostly offline
-	rate        int                       // link speed in bytes per second; 0 means no limit
-	stall       *stall                    // where a scenario stops the subscriber, or nil
+	rate        int                       // connection speed in bytes per second; 0 means no limit
+	stall       *stall                    // lets a scenario stop the subscriber from reading; may be nil
 	positions   map[string]streamPosition // positions of a Centrifuge client, by channel
 	lastEventID string                    // position of an EventSource
 
 	mu          sync.Mutex
 	events      []event
-	received    map[int]bool // numbers of the received messages
+	received    map[int]bool // push numbers of the received messages
 	lastID      int64        // highest message ID received
 	connNumber  int          // number of the current connection
 	node        string       // node of the current connection
 	closeReason error        // why the last connection ended
-	open        bool         // a connection is subscribed
+	open        bool         // whether the subscriber has a connection that has subscribed
 
-	disconnecting bool // The connection is being closed. It is guarded by mu.
+	// disconnecting means that the connection is being closed. It is guarded by mu.
+	disconnecting bool
 }
 
 // subscriberProtocol is a protocol with which subscribers subscribe.
@@ -60,22 +62,24 @@ func (p *subscriberProtocol) readsStore() bool { return p.storedOnly || p.usesCo
 
 // The kinds of event in the history of a subscriber.
 const (
-	eventOpened      = 'o' // a connection was subscribed
-	eventMessage     = 'm' // a message arrived
-	eventGap         = 'g' // a gap notice arrived; id is the first message that is still available
-	eventAcked       = 'a' // the server confirmed the acknowledgement of a message
-	eventClosed      = 'c' // the connection ended
-	eventStateLoaded = 's' // the app loaded a state that includes all messages up to id
+	eventOpened  = 'o' // a connection was subscribed
+	eventMessage = 'm' // a message arrived
+	eventGap     = 'g' // a gap notice arrived; id is the first message that is still available
+	eventAcked   = 'a' // the server confirmed the XACK of a message
+	eventClosed  = 'c' // the connection ended
+	// a Centrifuge app loaded its state, which includes all messages up to the event's ID
+	eventStateLoaded = 's'
 )
 
 type event struct {
 	kind       byte
 	connNumber int32
-	number     int32 // message number
+	number     int32 // push number of the message
 	at         time.Duration
-	id         int64 // 0 if the protocol does not send it
-	prev       int64 // -1 if the protocol does not send it
-	// for eventOpened: the client has been connected before and does not repeat earlier gap notices
+	id         int64 // message ID; 0 if the protocol does not send it
+	prev       int64 // ID of the previous stored message; -1 if the protocol does not send it
+	// remembersNotices is used with eventOpened. It means that the client has been connected
+	// before, and does not report the gaps of earlier connections again.
 	remembersNotices bool
 }
 
@@ -142,7 +146,7 @@ func (sub *subscriber) offlineTime() time.Duration {
 	return randomDuration(sub.rng, 100*time.Millisecond)
 }
 
-// waitOffline waits for the time away. The end of the load cuts the wait short.
+// waitOffline waits for the given time. It returns early if the load ends meanwhile.
 func (sub *subscriber) waitOffline(ctx context.Context, offline time.Duration) {
 	if sub.r.isSettling() {
 		sleep(ctx, offline)
@@ -167,8 +171,9 @@ func (sub *subscriber) connectionContext(ctx context.Context) (context.Context, 
 		longest *= 7
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	// A connection does not end during the probes. A client that reconnects is not owed an unstored
-	// probe, and the new connection would hide an old one that receives nothing.
+	// The timer does not close a connection once run.probe has begun. A reconnecting client could
+	// miss the unstored probe message through no fault of the node. A new connection could also
+	// hide that the old connection received nothing.
 	timer := time.AfterFunc(randomDuration(sub.rng, longest), func() {
 		sub.mu.Lock()
 		defer sub.mu.Unlock()
@@ -211,8 +216,8 @@ func (sub *subscriber) isOpen() bool {
 	return sub.open
 }
 
-// recordConnected records that a connection to n has subscribed. If again is set, the client
-// remembers the gap notices that it has already reported.
+// recordConnected records that a connection to n has subscribed. The boolean argument says whether
+// the client remembers the gap notices that it has already reported.
 func (sub *subscriber) recordConnected(n *Node, again bool) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -237,8 +242,8 @@ func (sub *subscriber) record(e event) {
 	sub.events = append(sub.events, e)
 }
 
-// recordMessage records a received message. If exact is set, text is the payload exactly as it was
-// pushed. Otherwise it is the decoded string.
+// recordMessage records a received message. If the parameter exact is true, text is the payload
+// exactly as it was pushed. Otherwise text is the string decoded from JSON.
 func (sub *subscriber) recordMessage(text string, exact bool, id, prev int64) {
 	number := sub.identifyPush(text, exact, id)
 	sub.mu.Lock()
@@ -250,8 +255,9 @@ func (sub *subscriber) recordMessage(text string, exact bool, id, prev int64) {
 	sub.maybeLag()
 }
 
-// checkPrev records a finding if a node has sent a negative prev. The later checks cannot do so,
-// because an event has a prev of -1 if the protocol does not send one.
+// checkPrev records a finding if a node has sent a negative ID of the previous stored message. The
+// checks at the end of the run cannot detect this, because in event.prev, -1 means that the
+// protocol sends no such ID.
 func (sub *subscriber) checkPrev(id, prev int64) {
 	if prev < 0 {
 		sub.r.ledger.addFinding(Corrupted, "%v, connection %d: ID %d has the negative prev %d", sub, sub.connNumber, id, prev)
@@ -279,7 +285,8 @@ func (sub *subscriber) identifyPush(text string, exact bool, id int64) int {
 	return -1
 }
 
-// recordGap records a gap notice. from is the first message ID that is still available.
+// recordGap records a gap notice. The argument is the first message ID that is still available, or
+// 0 if the notice has no ID.
 func (sub *subscriber) recordGap(from int64) {
 	sub.mu.Lock()
 	sub.record(event{kind: eventGap, id: from})
@@ -287,7 +294,8 @@ func (sub *subscriber) recordGap(from int64) {
 	sub.stall.wait()
 }
 
-// recordLoadedState notes that the app has loaded a state that includes all messages up to id.
+// recordLoadedState records that a Centrifuge app has loaded its state, which includes all messages
+// up to the given ID.
 func (sub *subscriber) recordLoadedState(id int64) {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()
@@ -303,7 +311,7 @@ func (sub *subscriber) recordAcks(ids []int64) {
 	}
 }
 
-// maybeLag occasionally pauses a subscriber that has lags set, for up to three seconds.
+// maybeLag occasionally pauses the subscriber for up to three seconds, if sub.lags is set.
 func (sub *subscriber) maybeLag() {
 	if sub.lags && !sub.r.isSettling() && sub.rng.IntN(300) == 0 {
 		time.Sleep(randomDuration(sub.rng, 3*time.Second))

@@ -24,10 +24,11 @@ const (
 
 // Constants of the Centrifuge protocol.
 const (
-	flagChannelIDs      = 1 << 0 // The SDK offers short channel IDs.
-	flagGetState        = 1 << 1 // The SDK asks for error 112 instead of recovered:false.
-	codeUnrecoverable   = 112
-	codeResubscribeFrom = 2500 // An unsubscribe push with a lower code is final.
+	flagChannelIDs    = 1 << 0 // The SDK offers short channel IDs.
+	flagGetState      = 1 << 1 // The SDK asks for error 112 instead of recovered:false.
+	codeUnrecoverable = 112
+	// After an unsubscribe push with a lower code, the SDK does not subscribe again.
+	codeResubscribeFrom = 2500
 )
 
 // centrifugeProtocols returns a protocol for each encoding and each kind of subscription.
@@ -57,8 +58,8 @@ type centrifugeClient struct {
 
 	conn       *websocket.Conn
 	lastID     uint64
-	pending    map[uint64]replyHandler // by the ID of the command
-	subscribed map[string]bool         // by channel
+	pending    map[uint64]replyHandler // handlers of the commands that await a reply, by command ID
+	subscribed map[string]bool         // channels that are currently subscribed
 }
 
 // A replyHandler handles the reply to a command. Its error ends the connection.
@@ -96,7 +97,7 @@ func isFinalCloseCode(code websocket.StatusCode) bool {
 	return code == websocket.StatusMessageTooBig || 3500 <= code && code < 4000 || 4500 <= code && code < 5000
 }
 
-// send sends a command. Unless handle is nil, it is called with the reply.
+// send sends a command. The handler, if not nil, is called with the reply.
 func (c *centrifugeClient) send(ctx context.Context, cmd centrifugeCommand, handle replyHandler) error {
 	if handle != nil {
 		c.lastID++
@@ -225,8 +226,8 @@ func (c *centrifugeClient) subscribe(ctx context.Context, channel string) error 
 }
 
 // getState imitates the app's getState callback: it loads the state, and subscribes from the
-// position of that state. If the app's backend has never pushed, the app knows that the position is
-// 0.
+// position of that state. If nothing has been pushed to the key yet, the app uses position 0
+// without asking the server.
 func (c *centrifugeClient) getState(ctx context.Context, channel string) error {
 	subscribeAt := func(ctx context.Context, at streamPosition) error {
 		c.sub.positions[channel] = at
@@ -255,7 +256,8 @@ func (c *centrifugeClient) setSubscribed(channel string, r *subscribeResult) {
 	}
 	if channel == c.sub.key.name {
 		c.sub.recordSubscribedOnce(c.node)
-		// An app with getState loads its state again only after error 112.
+		// An app treats recovered:false as a gap notice, unless it has a getState callback. With
+		// that callback, it loads its state again only after error 112.
 		if r.WasRecovering && !r.Recovered && c.kind != withGetState {
 			c.sub.recordGap(0)
 		}
@@ -269,7 +271,8 @@ func (c *centrifugeClient) handlePush(ctx context.Context, p *centrifugePush) er
 	switch {
 	case p.Subscribe != nil && c.kind == serverSide:
 		c.setSubscribed(p.Channel, p.Subscribe)
-	case !c.subscribed[p.Channel]: // The SDK drops the push.
+	// The SDK drops pushes for channels that it is not subscribed to.
+	case !c.subscribed[p.Channel]:
 	case p.Pub != nil:
 		c.deliver(p.Channel, *p.Pub)
 	case p.Unsubscribe == nil:

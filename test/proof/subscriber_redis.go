@@ -34,7 +34,7 @@ func listenSubscribe(ctx context.Context, sub *subscriber, n *Node) error {
 			return err
 		}
 		switch {
-		case v.kind == '+': // PONG
+		case v.kind == '+': // Ignore the PONG that answers a heartbeat.
 		case v.kind != '>' || len(v.list) < 3:
 			return fmt.Errorf("unexpected reply %+v", v)
 		case v.list[0].text == "subscribe":
@@ -136,9 +136,10 @@ func listenGroup(ctx context.Context, sub *subscriber, n *Node) error {
 
 var errDisconnectBeforeAck = errors.New("the subscriber disconnected before acknowledging")
 
-// errNotPending ends a connection whose XACK has not counted all messages. Deliveries do not wait
-// for replicas, so a failover of Redis can undo one. Such a message is not acknowledged, and the
-// group delivers it again.
+// errNotPending ends a connection if XACK reports fewer messages than the subscriber acknowledged.
+// When a consumer group delivers a message, the node does not wait until the Redis replicas have
+// recorded the delivery. After a failover, the message may therefore not be pending. XACK then
+// ignores the message, and the group correctly delivers it again.
 var errNotPending = errors.New("XACK reported that a delivered message was not pending")
 
 // checkEntryOrder records a finding for each message of an XREADGROUP reply that is out of order.

@@ -11,8 +11,8 @@ import (
 	"gopush/internal/message"
 )
 
-// listenEventSource is one connection of a browser's EventSource. The page subscribes without a
-// position and relies on the browser to resume. Like Firefox, the client keeps an ID only from an
+// listenEventSource imitates one connection of a browser's EventSource. The page subscribes without
+// a position and relies on the browser to resume. Like Firefox, the client keeps an ID only from an
 // event that has data.
 func listenEventSource(ctx context.Context, sub *subscriber, n *Node) error {
 	conn, err := sub.dialThrottled(ctx, n)
@@ -55,7 +55,7 @@ func listenEventSource(ctx context.Context, sub *subscriber, n *Node) error {
 	}
 }
 
-// A serverEvent is the fields of an event stream up to an empty line.
+// A serverEvent is one Server-Sent Event, which consists of the fields up to an empty line.
 type serverEvent struct {
 	name, id, data string
 	hasID, hasData bool
@@ -84,7 +84,8 @@ func readEvent(r *bufio.Reader) (e serverEvent, err error) {
 	}
 }
 
-// dispatchEvent does what a page does that listens to the events "message" and "gap".
+// dispatchEvent records the event, like a web page that listens only to the events "message" and
+// "gap".
 func (sub *subscriber) dispatchEvent(e serverEvent) error {
 	if !e.hasData || e.name != "" && e.name != "message" && e.name != "gap" {
 		return nil

@@ -16,12 +16,13 @@ const (
 	// cannot hide from the server that the client reads slowly.
 	receiveBuffer = 200 << 10
 
-	// slowRate is the speed, in bytes per second, of the slow link of a subscriber that connects and
-	// disconnects at random. It is a few times what the default load pushes to a key.
+	// slowRate is the reading speed, in bytes per second, of the slow subscribers in the random
+	// load. It is a few times the rate at which the default load pushes to a key.
 	slowRate = 64 << 10
 )
 
-// A throttledConn is the connection of a client that uses an HTTP or WebSocket library.
+// A throttledConn is a connection that limits reads to the subscriber's rate. It is for clients
+// that use an HTTP or WebSocket library.
 type throttledConn struct {
 	net.Conn
 	ctx context.Context

@@ -14,7 +14,7 @@ import (
 // Topology is the system under test: the nodes and the servers that they need. The commands of the
 // processes determine whether they run on loopback addresses or in their own network namespaces.
 type Topology struct {
-	Name     string // "one node, embedded store"
+	Name     string // description for reports, such as "one node, embedded store"
 	Nodes    []*Node
 	Store    []*server.Process // servers of the shared store; empty for the embedded store
 	Registry []*server.Process // empty for a static registry or a single node
@@ -42,8 +42,9 @@ type Node struct {
 	Data               string // directory of the embedded store; "" if the store is shared
 	FaultSocket        string // socket for fault commands; "" unless EnableFaultInjection was called
 
-	// IsReleased means that the node runs the released version in a cluster of two versions. That
-	// version has known faults with Centrifuge and EventSource clients, so these use other nodes.
+	// IsReleased means that the node runs the older, released version in a cluster of two versions.
+	// That version has known bugs with Centrifuge and EventSource clients, so those clients connect
+	// to other nodes.
 	IsReleased bool
 }
 
@@ -56,7 +57,8 @@ func (t *Topology) processes() []*server.Process {
 	return all
 }
 
-// start starts the servers, then all nodes at once: they wait for each other.
+// start starts the store and the registry. It then starts all nodes concurrently, because the nodes
+// wait for each other.
 func (t *Topology) start(ctx context.Context) error {
 	for _, p := range slices.Concat(t.Store, t.Registry) {
 		if err := p.StartWithRetries(ctx); err != nil {

@@ -59,23 +59,24 @@ func (r *run) addCounts(report *Report) {
 	}
 }
 
-// keyChecker is the verification of one key.
+// keyChecker checks the records of one key.
 type keyChecker struct {
-	r             *run
-	report        *Report
-	key           *keyLog
-	history       []storedMessage
-	storedIDs     map[int64]bool         // the message IDs in history
-	observed      map[int64]*observation // every message that was observed anywhere, by ID
-	ids           []int64                // the IDs in observed, sorted
-	storedPushIDs []int64                // the subset of ids that belongs to stored pushes
+	r         *run
+	report    *Report
+	key       *keyLog
+	history   []storedMessage
+	storedIDs map[int64]bool // the message IDs in history
+	// messages seen in the store, in acknowledgements or by subscribers, by ID
+	observed      map[int64]*observation
+	ids           []int64 // sorted IDs of all observed messages
+	storedPushIDs []int64 // sorted IDs of the observed messages that were pushed as stored messages
 }
 
 // observation holds what is known about the message with one ID.
 type observation struct {
 	number   int
-	prev     int64  // -1 if unknown
-	observer string // the first observer of the message
+	prev     int64  // ID of the previous stored message; -1 if unknown
+	observer string // where the message was first seen, such as "the store"
 }
 
 func newKeyChecker(r *run, report *Report, key *keyLog, history []storedMessage) *keyChecker {
@@ -87,7 +88,8 @@ func newKeyChecker(r *run, report *Report, key *keyLog, history []storedMessage)
 	}
 	for _, p := range key.pushes {
 		// In a cluster, an unstored message without subscribers may get its ID from a node that
-		// does not own the key.
+		// does not own the key. That ID is not comparable with the owner's IDs, so it is not
+		// recorded.
 		if p.acked && p.id > 0 && (p.stored || len(r.cfg.Topology.Nodes) == 1) {
 			c.observe(p.id, p.number, -1, "the acknowledgement by "+p.protocol.name)
 		}
@@ -120,9 +122,12 @@ func (c *keyChecker) observeDeliveries(sub *subscriber) {
 	}
 }
 
-// hasVanished reports whether the message of e was only briefly in the store. That is the case if
-// only readers of the store have seen it, and its push had an unknown outcome and was not
-// acknowledged with that ID.
+// hasVanished reports whether the message of e was in the store only briefly, until a failover of
+// Redis lost it. It assumes so if all of these hold:
+//
+//   - Only clients that read directly from the store have seen the message.
+//   - An attempt to push the message had an unknown outcome.
+//   - The push was not acknowledged with this message ID.
 func (c *keyChecker) hasVanished(e event) bool {
 	if c.r.cfg.Topology.VanishReason == "" || c.observed[e.id] != nil || e.number < 0 {
 		return false

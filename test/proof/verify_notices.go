@@ -7,14 +7,17 @@ import (
 )
 
 // checkNoticeCoverage checks a client that can learn of a gap only from a gap notice. The client
-// must receive each stored message, or a notice that covers it. A notice covers a missed message if
-// it arrives
+// must receive each stored message, or a notice that covers the message. An app reacts to a notice
+// by loading its whole state again. A notice therefore covers a missed message only if both of
+// these hold:
 //
-//   - after the push of the message began, because the app then loads a state that includes it, and
-//   - before any later message, because the app would otherwise go on with an incomplete state.
+//   - The notice arrives after the push of the message began, so that the loaded state includes the
+//     message.
+//   - The notice arrives before any later message. Otherwise the app would continue with an
+//     incomplete state.
 //
-// Only the gaps in front of a delivered message are examined. The probe at the end of a run
-// delivers a last message to every client, or reports the client as not receiving.
+// Only gaps that are followed by a delivered message are examined. That is sufficient, because
+// run.probe delivers a last message to every client, or reports the client as not receiving.
 func (c *keyChecker) checkNoticeCoverage(sub *subscriber) {
 	var (
 		position    int64         // The client has dealt with all messages up to this ID.
@@ -46,8 +49,8 @@ func (c *keyChecker) checkNoticeCoverage(sub *subscriber) {
 	}
 }
 
-// uncoveredIDs returns the IDs between low and high of the stored messages whose push began after
-// the given time.
+// uncoveredIDs returns the IDs of the stored messages whose push began after the given time. It
+// considers only IDs with low < ID < high.
 func (c *keyChecker) uncoveredIDs(low, high int64, after time.Duration) (ids []int64) {
 	i, _ := slices.BinarySearch(c.storedPushIDs, low+1)
 	for ; i < len(c.storedPushIDs) && c.storedPushIDs[i] < high; i++ {

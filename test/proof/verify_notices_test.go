@@ -17,7 +17,7 @@ func TestNoticeCoversOnlyEarlierPushes(t *testing.T) {
 	for _, test := range []struct {
 		name   string
 		events []event
-		want   Violation // It is empty if the events are correct.
+		want   Violation // expected violation; empty if the events are correct
 	}{
 		{"all messages", []event{subscribe(5), message(1, 50), message(2, 51), message(3, 52)}, ""},
 		{"pushed before the subscription", []event{subscribe(25), message(3, 50)}, ""},

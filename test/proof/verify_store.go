@@ -31,7 +31,8 @@ func (c *keyChecker) checkStore() {
 	}
 }
 
-// checkPush checks one push. ids are the IDs under which it was observed.
+// checkPush checks one push, given the IDs under which it was observed and whether it is in the
+// store at the end of the run.
 func (c *keyChecker) checkPush(p *push, ids []int64, stored bool) {
 	c.report.Checks["pushes against the store"]++
 	if c.r.ledger.mayBeRolledBack(p) {
@@ -58,7 +59,8 @@ func (c *keyChecker) checkPush(p *push, ids []int64, stored bool) {
 	}
 }
 
-// checkPrevIDs checks that the prev of each message is the ID of the previous stored message.
+// checkPrevIDs checks that the field prev of each message holds the ID of the previous stored
+// message.
 func (c *keyChecker) checkPrevIDs() {
 	for _, id := range c.ids {
 		w := c.observed[id]
@@ -74,7 +76,8 @@ func (c *keyChecker) checkPrevIDs() {
 		case w.prev >= id:
 			c.addFinding(Corrupted, "ID %d (%s) has prev %d for %s", id, c.describePush(w.number), w.prev, w.observer)
 		case w.prev != before && c.restoredSince(before, math.MaxInt64):
-			// A restore may have removed the message before this one. Clients get a notice instead.
+			// A restore may have removed the previous stored message, so prev may differ. Clients
+			// learn of that loss from a gap notice.
 		case w.prev < before:
 			c.addFinding(UnreportedGap, "ID %d (%s) has prev %d for %s, but %d is stored between: %s, known to %s",
 				id, c.describePush(w.number), w.prev, w.observer, before, c.describePush(c.observed[before].number), c.observed[before].observer)

@@ -34,10 +34,12 @@ func (c *keyChecker) checkIncreasingIDs(sub *subscriber) {
 	var last event
 	for _, e := range sub.events {
 		if e.kind == eventOpened && !sub.protocol.resumes && !sub.protocol.noticesOnly {
-			last = event{} // The new node may lag behind the previous one.
+			// IDs are compared only within one connection, because the node of the new connection
+			// may lag behind the node of the previous connection.
+			last = event{}
 		}
 		if e.kind == eventStateLoaded {
-			last = e // The state replaces all that the client has received.
+			last = e // The loaded state replaces all messages that the client has received so far.
 		}
 		if e.kind != eventMessage {
 			continue
@@ -104,9 +106,10 @@ func (c *keyChecker) checkNoSkips(sub *subscriber) {
 }
 
 // checkNoSkipsAfterCatchUp checks that a resumed connection received every message emitted after
-// its first unstored message. That message is above the connection's start ID, so all later ones
-// were sent to it. The check is skipped in a cluster and for subscribers that stop reading, because
-// both may lose unstored messages.
+// its first unstored message. An unstored message cannot come from the store, so it proves that the
+// connection was already subscribed. The node must then send all later messages too. The check is
+// skipped in a cluster and for subscribers that stop reading, because unstored messages may be lost
+// in both cases.
 func (c *keyChecker) checkNoSkipsAfterCatchUp(sub *subscriber) {
 	if sub.protocol.storedOnly || sub.lags || len(c.r.cfg.Topology.Nodes) > 1 {
 		return
@@ -142,9 +145,10 @@ func (c *keyChecker) checkConsecutive(sub *subscriber, onConn []event) {
 	}
 }
 
-// mayMiss reports whether a connection may miss a message. In a cluster, a link between nodes may
-// lose an unstored message. A stored message may be missed if its push took longer than its
-// lifetime, because it may have expired before it was known to be stored.
+// mayMiss reports whether a connection is allowed to miss the message with this push number. In a
+// cluster, a link between nodes may lose an unstored message. A stored message may be missed if its
+// push took longer than its lifetime, because the message may have expired before the node learned
+// that it was stored.
 func (c *keyChecker) mayMiss(number int) bool {
 	if number < 0 {
 		return false
@@ -158,7 +162,8 @@ func (c *keyChecker) mayMiss(number int) bool {
 
 // checkGapNotices compares the gap notices of a subscriber with the messages that it missed.
 func (c *keyChecker) checkGapNotices(sub *subscriber) {
-	// ID of the last message; resume position, or -1 once a message has followed
+	// The variable last is the ID of the last received message. The variable resumed is the ID from
+	// which the connection resumed, or -1 once a message has arrived on the connection.
 	var last, resumed int64
 	resumed = -1
 	var since time.Duration // time of the resume
@@ -184,7 +189,8 @@ func (c *keyChecker) checkGapNotices(sub *subscriber) {
 	c.checkFinalGapReported(sub, last)
 }
 
-// checkNoticeJustified checks that a gap notice is justified.
+// checkNoticeJustified checks that the gap notice e is plausible. The gap must end above the ID of
+// the subscriber's last message, and messages of the key must have been removed or rolled back.
 func (c *keyChecker) checkNoticeJustified(sub *subscriber, e event, last int64) {
 	if e.id > 0 && e.id <= last {
 		c.addFinding(Corrupted, "%v: got a notice on connection %d at %.3f s of a gap up to %d, but has already received %d", sub, e.connNumber, e.at.Seconds(), e.id, last)
@@ -194,9 +200,10 @@ func (c *keyChecker) checkNoticeJustified(sub *subscriber, e event, last int64) 
 	}
 }
 
-// checkGapReported checks that messages missing between two deliveries were reported. Before the
-// first message after a resume, this requires a gap notice. Otherwise, the message's prev must
-// reveal the gap. See docs/reference/protocol.md, "Resume".
+// checkGapReported checks that the subscriber was told of any messages missing between two
+// deliveries. Before the first message after a resume, this requires a gap notice. Otherwise, the
+// delivered message must reveal the gap in its field prev, the ID of the previous stored message.
+// See docs/reference/protocol.md, "Resume".
 func (c *keyChecker) checkGapReported(sub *subscriber, e event, last, resumed, notice int64, since time.Duration) {
 	c.report.Checks["gaps between deliveries"]++
 	missed := c.lastAckedBetween(last, e.id)
@@ -205,12 +212,13 @@ func (c *keyChecker) checkGapReported(sub *subscriber, e event, last, resumed, n
 	}
 	switch {
 	case (notice >= 0 || last == 0) && c.r.ledger.mayBeRolledBack(c.key.pushes[c.observed[missed].number]):
-		// A restored store may not know the key at all. It then cannot name the message in prev,
-		// and it has no notice for a client that asks for all stored messages.
+		// After a restore, the store may have no record of the key. The node then cannot name the
+		// lost message in prev. Nor can it send a gap notice to a client that resumes from ID 0.
 	case e.prev <= last:
 		c.addFinding(UnreportedGap, "%v: ID %d on connection %d has prev %d, the last received ID is %d, and %d is missing: %s", sub, e.id, e.connNumber, e.prev, last, missed, c.describePush(c.observed[missed].number))
 	case resumed >= 0 && notice < 0 && c.key.pushes[c.observed[missed].number].ackedAt > since:
-		// The push was not yet acknowledged when the subscriber resumed, so prev is sufficient.
+		// The missed message was acknowledged only after the subscriber resumed, so the resume
+		// could not report it. It is enough that prev reveals the gap.
 	case resumed >= 0 && notice < 0:
 		c.addFinding(UnreportedGap, "%v: resumed on connection %d after %d, got ID %d, but no gap notice for %d: %s; %s", sub, e.connNumber, resumed, e.id, missed, c.describePush(c.observed[missed].number), c.describeContext(sub, e))
 	}
@@ -227,8 +235,8 @@ func (c *keyChecker) checkFinalGapReported(sub *subscriber, last int64) {
 		sub, last, sub.connNumber, missed, c.describePush(c.observed[missed].number), formatEvents(sub.events[max(0, len(sub.events)-12):]))
 }
 
-// lastAckedBetween returns the highest ID between low and high, exclusive, of an acknowledged
-// stored message. It returns 0 if there is none.
+// lastAckedBetween returns the highest ID of an acknowledged stored message with low < ID < high,
+// or 0 if there is no such message.
 func (c *keyChecker) lastAckedBetween(low, high int64) int64 {
 	i, _ := slices.BinarySearch(c.storedPushIDs, high)
 	for i--; i >= 0 && c.storedPushIDs[i] > low; i-- {
@@ -239,13 +247,13 @@ func (c *keyChecker) lastAckedBetween(low, high int64) int64 {
 	return 0
 }
 
-// describeContext describes the subscriber's events and the faults around the event at.
+// describeContext describes the subscriber's events and the faults around the given event.
 func (c *keyChecker) describeContext(sub *subscriber, at event) string {
 	i := slices.Index(sub.events, at)
 	return fmt.Sprintf("nearby events: %s; faults: %q", formatEvents(sub.events[max(0, i-6):min(len(sub.events), i+4)]), c.faultsAround(at.at, at.at))
 }
 
-// describeSkip describes the events around the first delivery with an ID above id.
+// describeSkip describes the events around the first delivery whose ID is above the given ID.
 func (c *keyChecker) describeSkip(sub *subscriber, id int64) string {
 	i := slices.IndexFunc(sub.events, func(e event) bool { return e.kind == eventMessage && e.id > id })
 	if i < 0 {

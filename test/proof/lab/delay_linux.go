@@ -13,7 +13,8 @@ import (
 
 const (
 	delayDevice = "delay0"
-	// maximum delayed packets from one host to another; more are dropped, as by a router
+	// maximum number of delayed packets from one host to another; further packets are dropped, as a
+	// router would do
 	maxDelayedPackets = 4096
 	maxPacketSize     = 64 << 10
 )
@@ -28,7 +29,7 @@ type delayer struct {
 
 	mu     sync.Mutex
 	files  map[netip.Addr]*os.File
-	queues map[[2]netip.Addr]*delayQueue // from, to
+	queues map[[2]netip.Addr]*delayQueue // by source and destination address
 }
 
 // delayQueue is the queue of delayed packets from one host to another. It is kept after the delay
@@ -121,7 +122,8 @@ func (l *delayer) read(file *os.File, from netip.Addr) {
 // enqueue queues a packet for delayed delivery. It drops the packet if there is no queue or the
 // queue is full.
 func (l *delayer) enqueue(from netip.Addr, bytes []byte) {
-	if len(bytes) < 20 || bytes[0]>>4 != 4 { // RFC 791 section 3.1
+	// Drop everything that is not an IPv4 packet. See RFC 791 section 3.1.
+	if len(bytes) < 20 || bytes[0]>>4 != 4 {
 		return
 	}
 	l.mu.Lock()

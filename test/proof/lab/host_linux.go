@@ -67,7 +67,7 @@ func (h *Host) Listen(port int) (l net.Listener, err error) {
 	return l, err
 }
 
-// ListenPacket is Listen for datagrams.
+// ListenPacket is like Listen, but opens a UDP socket.
 func (h *Host) ListenPacket(port int) (p net.PacketConn, err error) {
 	err = h.ns.do(func() (err error) {
 		p, err = net.ListenPacket("udp", h.Addr(port))

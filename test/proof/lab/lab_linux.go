@@ -18,7 +18,7 @@ const (
 
 // Lab is a network of hosts that can reach each other.
 type Lab struct {
-	home     *os.File   // the namespace of the process
+	home     *os.File   // the original network namespace of the test process
 	switchNS *namespace // the namespace of the switch
 	delayer  *delayer   // delays packets
 	mu       sync.Mutex // guards the fields below; held while ip or nft runs, for a few milliseconds

@@ -79,8 +79,8 @@ func connect(t *testing.T, from, to *lab.Host) (a, b net.Conn) {
 	return a, b
 }
 
-// arrives writes text to from, unless text is empty, and reports whether any data arrives at to in
-// time.
+// arrives writes text, if any, to the first connection. It reports whether any data arrives at the
+// second connection within the given time.
 func arrives(t *testing.T, from, to net.Conn, text string, within time.Duration) bool {
 	t.Helper()
 	if text != "" {
@@ -252,7 +252,7 @@ func TestDelayKeepsOrder(t *testing.T) {
 	}
 }
 
-// TestKilledTestLeavesNoNamespace makes a lab in a process that is killed.
+// When a process that has created a lab is killed, no process remains in the lab's namespaces.
 func TestKilledTestLeavesNoNamespace(t *testing.T) {
 	if os.Getenv("GOPUSH_LAB_TEST") != "" {
 		runLabUntilKilled(t)

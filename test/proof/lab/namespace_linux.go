@@ -17,8 +17,8 @@ const threadNamespacePath = "/proc/thread-self/ns/net"
 // namespace is an unnamed network namespace. It exists until it is closed and all its processes and
 // sockets are gone.
 type namespace struct {
-	file *os.File // set when it is made, never changed
-	home *os.File // the namespace of the process
+	file *os.File // open handle of the namespace; never changed after unshare
+	home *os.File // the original network namespace of the test process
 }
 
 // unshare creates an empty network namespace.
@@ -42,7 +42,8 @@ func permissionHint(err error) string {
 }
 
 // do runs f on a thread in the namespace. Sockets and processes that f creates belong to the
-// namespace. f may block, but must not leave that work to other goroutines.
+// namespace. f may block. It must create them on its own goroutine, because other goroutines run
+// outside the namespace.
 func (n *namespace) do(f func() error) error {
 	return runAndRestoreNamespace(n.home, func() error {
 		if err := unix.Setns(int(n.file.Fd()), unix.CLONE_NEWNET); err != nil {
@@ -53,7 +54,8 @@ func (n *namespace) do(f func() error) error {
 }
 
 // runAndRestoreNamespace runs f, which may move its thread to another namespace, and then moves the
-// thread back to home. If that fails, the thread stays locked so that no other goroutine uses it.
+// thread back to the namespace given as home. If moving back fails, the thread stays locked so that
+// no other goroutine runs in the wrong namespace.
 func runAndRestoreNamespace(home *os.File, f func() error) error {
 	runtime.LockOSThread()
 	result := f()

@@ -61,7 +61,8 @@ type Fault struct {
 	rules []*Rule
 }
 
-// Fault returns a fault with the given rules. name is its kind, such as "cut" or "loss".
+// Fault returns a fault with the given rules. The name describes the kind of fault, such as "cut"
+// or "loss".
 func (l *Lab) Fault(name string, rules ...*Rule) *Fault {
 	return &Fault{lab: l, name: name, rules: rules}
 }
@@ -75,13 +76,14 @@ func (f *Fault) Name() string {
 	return f.name + " " + strings.Join(template, "; ")
 }
 
-// Inject imposes the rules.
+// Inject activates the fault's rules.
 func (f *Fault) Inject(ctx context.Context) error { return f.lab.updateRules(ctx, f.rules, nil) }
 
-// Heal lifts the rules.
+// Heal removes the fault's rules.
 func (f *Fault) Heal(ctx context.Context) error { return f.lab.updateRules(ctx, nil, f.rules) }
 
-// BothWays returns copies of what for both directions between each host in as and each host in bs.
+// BothWays returns rules for the packets in both directions between two groups of hosts. Each rule
+// is a copy of the template, with From and To set to one pair of hosts.
 func BothWays(as, bs []*Host, template Rule) (rules []*Rule) {
 	for _, a := range as {
 		for _, b := range bs {
@@ -93,7 +95,8 @@ func BothWays(as, bs []*Host, template Rule) (rules []*Rule) {
 	return rules
 }
 
-// OneWay returns copies of what for packets from each host in from to each host in to.
+// OneWay returns rules for the packets from the first group of hosts to the second. Each rule is a
+// copy of the template, with From and To set to one pair of hosts.
 func OneWay(from, to []*Host, template Rule) (rules []*Rule) {
 	for _, a := range from {
 		for _, b := range to {

@@ -10,7 +10,8 @@ import (
 	"gopush/test/proof/lab"
 )
 
-// Network faults last from less than the shortest timeout to more than the longest one.
+// The durations of network faults range from below the shortest timeout of a node to above its
+// longest timeout.
 const (
 	minDuration = 200 * time.Millisecond
 	maxDuration = 8 * time.Second
@@ -24,7 +25,8 @@ func (n *Network) Kinds() (kinds []proof.FaultKind) {
 	return append(kinds, n.isolateNode())
 }
 
-// boundary is a place where the network can break. choose selects the hosts on both sides.
+// boundary is a place where the network can break. Its function choose selects the hosts on both
+// sides.
 type boundary struct {
 	name   string
 	choose func(*rand.Rand) (some, others []*lab.Host)
@@ -90,7 +92,7 @@ func (n *Network) kindsOf(b boundary) []proof.FaultKind {
 }
 
 // isolateNode returns a kind of fault that cuts a node off from the other nodes, the registry and
-// the store. Subscribers and pushers can still reach it.
+// the store. Subscribers and pushers can still reach the node.
 func (n *Network) isolateNode() proof.FaultKind {
 	const name = "node alone with its subscribers"
 	return proof.FaultKind{
@@ -113,8 +115,8 @@ type networkFault struct {
 	n *Network
 }
 
-// Heal removes the rules and waits for the store to recover. A Redis Cluster keeps its guarantees
-// only if one thing is broken at a time.
+// Heal removes the rules and waits for the store to recover. Otherwise the next fault could begin
+// during the recovery, and a Redis Cluster keeps its guarantees only with one failure at a time.
 func (c *networkFault) Heal(ctx context.Context) error {
 	if err := c.Fault.Heal(ctx); err != nil {
 		return err

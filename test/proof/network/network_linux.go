@@ -16,7 +16,7 @@ const (
 	nodeCount = 3
 	apiKey    = "secret of those who push"
 
-	publicPort    = "6969" // of every node
+	publicPort    = "6969" // port of every node's public listener
 	redisPort     = 6379
 	adminPort     = 6970
 	etcdPort      = 2379
@@ -31,7 +31,7 @@ type Setup struct {
 	Registry     Registry // "" means Static
 	Shards       int      // shards of a Redis Cluster, at least three; 0 means no Redis Cluster
 	Replicas     int      // replicas per shard
-	WaitReplicas int      // redis.wait_replicas
+	WaitReplicas int      // value of the setting redis.wait_replicas
 	Flags        []string // flags for all nodes
 
 	// Sentinels is the number of Sentinels that watch one master and its Replicas. If it is set,
@@ -39,7 +39,8 @@ type Setup struct {
 	Sentinels int
 	// StoreDelay is added to every round trip between a node and the store.
 	StoreDelay time.Duration
-	// Released is the binary of the last node. If it is empty, all nodes run Binary.
+	// Released is the path of a released version of gopush. If it is set, the last node runs that
+	// version, so that the cluster mixes two versions. Otherwise all nodes run Binary.
 	Released string
 }
 
@@ -62,7 +63,8 @@ type Network struct {
 	subscribers, pushers *lab.Host
 	operator             *lab.Host // host for readiness checks, which is never cut off
 	nodes                []*lab.Host
-	// for a Redis Cluster, the first server of each shard, then the second, …; Sentinels come last
+	// store holds the hosts of the Redis servers, followed by those of the Sentinels. In a Redis
+	// Cluster, server i belongs to shard i mod Setup.Shards.
 	store    []*lab.Host
 	registry []*lab.Host // empty for a static registry
 	servers  serverGroup // nil for a single Redis server

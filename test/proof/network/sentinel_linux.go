@@ -20,7 +20,7 @@ import (
 const masterName = "proof"
 
 // sentinelGroup is one master with its replicas and Sentinels. In Network.store, the servers that
-// hold data come first, and the first of them begins as the master.
+// hold data come before the Sentinels. The first server is the initial master.
 type sentinelGroup struct {
 	n          *Network
 	allStarted atomic.Bool
@@ -45,7 +45,8 @@ func (s *sentinelGroup) configure(p *server.Process, i int) {
 		settings = fmt.Sprintf("replicaof %s %d\n", first, redisPort)
 	}
 	write := sync.OnceFunc(func() {
-		_ = os.WriteFile(file, []byte(settings), 0o600) // The server reports a missing file.
+		// If writing fails, the server reports the missing file when it starts.
+		_ = os.WriteFile(file, []byte(settings), 0o600)
 	})
 	p.Command = func() *exec.Cmd {
 		write()
@@ -72,8 +73,8 @@ func (s *sentinelGroup) checkReady(ctx context.Context, i int) error {
 	return err
 }
 
-// checkData returns nil if one of the first count servers is the master and the others replicate
-// it.
+// checkData checks the given number of servers at the start of Network.store. It returns nil if one
+// of these servers is the master and all other servers replicate that master.
 func (s *sentinelGroup) checkData(ctx context.Context, count int) error {
 	for i, h := range s.n.store[:count] {
 		c := s.n.redisClient(i)

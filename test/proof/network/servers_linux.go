@@ -15,8 +15,8 @@ import (
 // checkTimeout is how long a server may take to say whether it is ready.
 const checkTimeout = 2 * time.Second
 
-// runOnHost makes p run on host h. ready becomes its readiness check, and should connect from the
-// operator host.
+// runOnHost makes p run on host h, with the given function as its readiness check. The check should
+// connect from the operator host, which no fault cuts off.
 func (n *Network) runOnHost(p *server.Process, h *lab.Host, ready func(context.Context) error) {
 	inner := p.Command
 	p.Command = func() *exec.Cmd {

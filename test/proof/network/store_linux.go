@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	hashSlots = 16384  // of every Redis Cluster
+	hashSlots = 16384  // number of hash slots in every Redis Cluster
 	failAfter = "1000" // milliseconds without a reply after which a Redis server is considered dead
 )
 
 // A serverGroup is a store that consists of several servers and can fail over.
 type serverGroup interface {
-	// checkReady returns nil if the ith server, which answers a ping, can be used.
+	// checkReady returns nil if the ith server can be used. The caller has already checked that the
+	// server answers a ping.
 	checkReady(ctx context.Context, i int) error
 	// findMaster returns the index of the server that is the master of a shard.
 	findMaster(ctx context.Context, shard int) (int, error)
 }
 
-// addStore adds a single Redis server, a Redis Cluster, or servers with Sentinels. All of them sync
-// each write before they reply.
+// addStore adds a single Redis server, a Redis Cluster, or servers with Sentinels.
 func (n *Network) addStore() {
 	switch {
 	case n.setup.Shards > 0:
@@ -76,8 +76,8 @@ type redisCluster struct {
 	formed bool
 }
 
-// checkReady implements serverGroup. When the last server is first started, serve forms the
-// cluster.
+// checkReady implements serverGroup. When the last server is started for the first time, checkReady
+// also forms the cluster.
 func (s *redisCluster) checkReady(ctx context.Context, i int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,9 +120,9 @@ func (s *redisCluster) form(ctx context.Context) error {
 // server. The ith server must not know other servers yet.
 func (s *redisCluster) meet(ctx context.Context, c *redis.Client, i int) error {
 	if count := s.n.setup.Shards; i < count {
-		// fails if an earlier call assigned the slots
+		// The error is ignored, because an earlier call may have assigned the slots already.
 		_ = c.Do(ctx, "CLUSTER", "ADDSLOTSRANGE", i*hashSlots/count, (i+1)*hashSlots/count-1).Err()
-		// fails if an earlier call set the epoch
+		// The error is ignored, because an earlier call may have set the epoch already.
 		_ = c.Do(ctx, "CLUSTER", "SET-CONFIG-EPOCH", i+1).Err()
 	}
 	if i == 0 {
