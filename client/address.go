@@ -56,7 +56,8 @@ func parseAddresses(s string) (all []address, err error) {
 	return all, nil
 }
 
-// parseAddress parses the address s. all is the list that contains s; errors quote it.
+// parseAddress parses one address. The parameter all is the whole list of addresses, which error
+// messages quote.
 func parseAddress(s, all string) (address, error) {
 	redacted := redact(all)
 	if !strings.Contains(s, "://") {
@@ -88,7 +89,9 @@ func redact(addrs string) string {
 	}
 	user, query := strings.LastIndex(rest, "@"), strings.IndexAny(rest, "?#")
 	if query >= 0 {
-		if query < user { // The "?" may be part of a password, or the "@" part of the query.
+		// It is unclear which part is secret: the "?" may be part of a password, or the "@" part of
+		// the query. So mask everything.
+		if query < user {
 			return scheme + "***"
 		}
 		rest = rest[:query+1] + "***"
@@ -110,7 +113,7 @@ func parseError(addrs string, err error) error {
 }
 
 // dial connects to the address. The connection is closed when ctx ends. Its deadline is
-// connectTimeout after the start of the call, until the caller sets another one.
+// connectTimeout after the start of the call, until the caller sets a new deadline.
 func (a address) dial(ctx context.Context, cfg *Config) (net.Conn, error) {
 	deadline := time.Now().Add(connectTimeout)
 	timeoutCtx, cancel := context.WithDeadline(ctx, deadline)

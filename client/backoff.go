@@ -7,10 +7,10 @@ const (
 	maxBackoff   = 30 * time.Second
 )
 
-// fullJitter returns the pause before a reconnect. attempt counts consecutive reconnects from 0.
-// The pause is uniformly distributed below a limit that doubles with each attempt, so that clients
-// that were disconnected together do not reconnect together. random(n) must return a uniformly
-// distributed value in [0, n).
+// fullJitter returns the pause before a reconnect. The parameter attempt counts consecutive
+// reconnects from 0. The pause is uniformly distributed below a limit that doubles with each
+// attempt, so that clients that were disconnected together do not reconnect together. random(n)
+// must return a uniformly distributed value in [0, n).
 func fullJitter(attempt int, random func(time.Duration) time.Duration) time.Duration {
 	bound := maxBackoff
 	if doublings := min(attempt, 16); firstBackoff<<doublings < maxBackoff {

@@ -66,7 +66,8 @@ func (p *Publisher) newBatch(pushes []Push) *batch {
 // pushRemaining sends the remaining pushes of b in one request. It returns nil if none of them
 // needs a retry.
 func (p *Publisher) pushRemaining(ctx context.Context, base *url.URL, b *batch) error {
-	if len(b.remaining) == 0 { // None of the failed pushes may be retried.
+	// Pushes have failed, but none of them may be retried, so there is nothing to send.
+	if len(b.remaining) == 0 {
 		return nil
 	}
 	body, err := json.Marshal(b.body())
@@ -102,14 +103,15 @@ func (b *batch) recordFailure(err error) {
 	b.remaining = slices.DeleteFunc(b.remaining, func(i int) bool { return !b.pushes[i].isRetryable() })
 }
 
-// recordResults records the results of the pushes that were just sent, and keeps those that need a
-// retry in b.remaining. It returns the error of the first such push, or nil if there is none.
+// recordResults records the results of the pushes that were just sent. The pushes that need a retry
+// stay in b.remaining. It returns the error of the first push that needs a retry, or nil.
 func (b *batch) recordResults(results []batchResult) (retryErr error) {
 	sent := b.remaining
 	b.remaining = nil
 	hasRetry := map[string]bool{} // keys with a push that will be retried
-	// hasInvalidPush has the keys with a push that the server refused as invalid. Later pushes to such
-	// a key were skipped in every attempt, so their outcome is certain.
+	// hasInvalidPush has the keys with a push that the server refused as invalid. Every attempt
+	// must have refused that push, and so skipped the later pushes to the same key. Those later
+	// pushes were therefore certainly not stored.
 	hasInvalidPush := map[string]bool{}
 	for n, i := range sent {
 		push, r := &b.pushes[i], &results[n]

@@ -8,7 +8,7 @@
 //		})
 //
 //	backend, err := client.NewPublisher(client.PublisherConfig{Addr: "http://127.0.0.1:6970"})
-//	receipt, err := fakeServer.Push(ctx, "alice", []byte(`{"text":"hi"}`), client.Expire(time.Hour))
+//	receipt, err := backend.Push(ctx, "alice", []byte(`{"text":"hi"}`), client.Expire(time.Hour))
 //
 // The module is called gopush, so go get cannot fetch it. Add it from any git host with
 //

@@ -35,9 +35,9 @@ type Config struct {
 	// Token allows the client to subscribe to the key, if the server requires a token.
 	// Publisher.CreateToken creates tokens.
 	Token string
-	// After is the ID of the last message that was handled; delivery begins after it. It is
-	// Message.ID, or Message.ID in decimal. If After is empty, delivery begins now. If it is "0",
-	// delivery begins with the oldest message that the server still has.
+	// After is the ID of the last message that was handled; delivery begins after that message. The
+	// value is Message.ID, or Message.Mid in decimal. If After is empty, delivery begins now. If it
+	// is "0", delivery begins with the oldest message that the server still has.
 	After string
 	// Heartbeat is the time between heartbeats, in whole seconds from 30 s to 24 h. Zero means 30
 	// s. If the server sends nothing for Heartbeat plus 15 s, the connection counts as lost.
@@ -51,12 +51,13 @@ type Config struct {
 	TLS *tls.Config
 	// Dial replaces net.Dialer's DialContext, for proxies and tests.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Backoff returns the pause before a reconnect. attempt counts from 0, and is reset when a
-	// connection has lasted for 10 s. If Backoff is nil, the pause is a random time below a limit
-	// that doubles from 100 ms to 30 s (full jitter).
+	// Backoff returns the pause before a reconnect. Its argument counts the attempts from 0, and is
+	// reset when a connection has lasted for 10 s. If Backoff is nil, the pause is a random time
+	// below a limit that doubles from 100 ms to 30 s (full jitter).
 	//
-	// If the server sends a retry time, that time is used instead, up to 10 minutes. After the
-	// first attempt, the longer of the two is used.
+	// If the server sends a retry time, the client waits for that time instead, up to 10 minutes.
+	// From the second attempt on, it waits for the retry time or the result of Backoff, whichever
+	// is longer.
 	Backoff func(attempt int) time.Duration
 
 	// The following hooks may be nil. Like the callback, they run one at a time on the goroutine

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Reasons for which a server refuses a subscription. Subscribe returns the first three to its
-// caller, because a retry would fail as well.
+// Reasons for which a server refuses a subscription. Subscribe returns ErrToken, ErrUnknownKey and
+// ErrRefused to its caller, because a retry would fail as well.
 var (
 	// ErrToken means that the token is missing, wrong, expired or revoked. Get a new token from
 	// your backend.

@@ -16,8 +16,8 @@ func (a address) newRequest(path string) *http.Request {
 	return &http.Request{Method: http.MethodGet, URL: a.base.JoinPath(path), Host: a.base.Host, Header: http.Header{}}
 }
 
-// roundTrip sends req over conn and reads the response. The response body reads from rest. rest may
-// also have buffered bytes of conn that follow the response.
+// roundTrip sends req over conn and reads the response. It also returns the reader from which the
+// response body is read. That reader may have buffered bytes that follow the response.
 func roundTrip(conn net.Conn, req *http.Request) (resp *http.Response, rest *bufio.Reader, err error) {
 	if err := req.Write(conn); err != nil {
 		return nil, nil, err

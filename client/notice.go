@@ -8,7 +8,7 @@ import (
 	"gopush/internal/message"
 )
 
-const noGap = -1 // lower than every message ID
+const noGap = -1 // value of subscription.reportedGap without a gap; lower than every message ID
 
 // handleNotice handles a "+" reply, which is a heartbeat reply, a gap notice or a retry notice. It
 // ignores unknown notices, which a newer server may send.
@@ -30,8 +30,8 @@ func (s *subscription) handleNotice(data []byte) error {
 	return nil
 }
 
-// reportGap reports to Config.OnGap that the messages between the last delivered message and the ID
-// from no longer exist.
+// reportGap tells Config.OnGap that the messages after the last delivered message and before the
+// given ID no longer exist.
 func (s *subscription) reportGap(from int64) {
 	s.reportedGap = from
 	s.cfg.OnGap(Gap{After: message.FormatID(s.lastID), From: message.FormatID(from)})

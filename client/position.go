@@ -14,9 +14,10 @@ import (
 // maxTimeResponseBytes limits how many bytes are read of the response to a time request.
 const maxTimeResponseBytes = 4 << 10
 
-// initPosition sets the start position to the server's current time, unless the position is already
-// known. The message IDs of a key come from the same clock and only grow, so every later message
-// has a higher ID. See docs/reference/gopush-cluster.md.
+// initPosition sets s.lastID, the ID after which delivery begins, from the server's current time.
+// It does nothing if that ID is already known. The server derives message IDs from the same clock,
+// and the IDs of a key only grow. So every message that is pushed later has a higher ID. See
+// docs/reference/gopush-cluster.md.
 func (s *subscription) initPosition(ctx context.Context) error {
 	if s.hasPosition {
 		return nil

@@ -50,9 +50,10 @@ type PublisherConfig struct {
 	// TryTimeout is how long each attempt waits for a response, if the call can be retried. Zero
 	// means 10 s.
 	TryTimeout time.Duration
-	// Backoff returns the pause after all addresses were tried attempt+1 times. The time that a
-	// server asks for in Retry-After is added to it. If Backoff is nil, the pause is a random time
-	// below a limit that doubles from 100 ms to 30 s (full jitter).
+	// Backoff returns the pause after each round in which all addresses have failed. Its argument
+	// counts the rounds from 0. The time that a server asks for in Retry-After is added to the
+	// pause. If Backoff is nil, the pause is a random time below a limit that doubles from 100 ms
+	// to 30 s (full jitter).
 	Backoff func(attempt int) time.Duration
 }
 
@@ -63,7 +64,8 @@ type Publisher struct {
 	apiKey    string
 	http      *http.Client
 
-	retryFor, tryTimeout time.Duration // a negative retryFor disables retries and tryTimeout
+	// If retryFor is negative, there are no retries, and attempts have no timeout.
+	retryFor, tryTimeout time.Duration
 	backoff              func(attempt int) time.Duration
 }
 
@@ -90,7 +92,8 @@ func NewPublisher(cfg PublisherConfig) (*Publisher, error) {
 	return p, nil
 }
 
-// parseBase parses the address addr. all is the list that contains addr; errors quote it.
+// parseBase parses one address. The parameter all is the whole list of addresses, which error
+// messages quote.
 func parseBase(addr, all string) (*url.URL, error) {
 	base, err := url.Parse(addr)
 	if err != nil {
@@ -187,8 +190,9 @@ func (p *Publisher) Push(ctx context.Context, key string, payload []byte, option
 	return receipt, nil
 }
 
-// prepare gives push a random idempotency key if it has none, is stored and may be retried. If p
-// has retries disabled, prepare sets push.Once.
+// prepare gives the push a random idempotency key if it needs one: that is, if it has none yet, its
+// message is to be stored, and it may be retried. If the Publisher has retries disabled, prepare
+// sets push.Once.
 func (p *Publisher) prepare(push *Push) {
 	if p.retryFor < 0 {
 		push.Once = true
@@ -201,7 +205,7 @@ func (p *Publisher) prepare(push *Push) {
 // isRetryable reports whether push may be retried. Publisher.prepare must have been called for it.
 func (push *Push) isRetryable() bool { return !push.Once && push.IdempotencyKey != "" }
 
-// send calls try with retries if isRetryable is true, and otherwise once.
+// send calls the function try. If isRetryable is true, it repeats the call after temporary errors.
 func (p *Publisher) send(ctx context.Context, isRetryable bool, try func(context.Context, *url.URL) error) error {
 	if !isRetryable {
 		return p.tryOnce(ctx, 0, try)
@@ -250,7 +254,8 @@ type request struct {
 	body           []byte
 }
 
-// call sends r and decodes the response into out. If the status is not 200, it returns an *Error.
+// call sends the request and decodes the JSON response into the value that out points to. If the
+// status is not 200, it returns an *Error.
 func (p *Publisher) call(ctx context.Context, r request, out any) error {
 	req, err := http.NewRequestWithContext(ctx, cmp.Or(r.method, http.MethodPost), r.url.String(), bytes.NewReader(r.body))
 	if err != nil {
@@ -260,7 +265,9 @@ func (p *Publisher) call(ctx context.Context, r request, out any) error {
 	if r.idempotencyKey != "" {
 		req.Header.Set("Idempotency-Key", r.idempotencyKey)
 	}
-	if user := req.URL.User; user != nil { // net/http would include the user name in its errors.
+	// Move the URL's credentials into a header, because net/http would otherwise include the user
+	// name in its errors.
+	if user := req.URL.User; user != nil {
 		password, _ := user.Password()
 		req.SetBasicAuth(user.Username(), password)
 		req.URL.User = nil

@@ -52,7 +52,9 @@ func (e *Error) Unknown() bool {
 	switch e.Code {
 	case CodeUnknown, "internal":
 		return true
-	case "": // a proxy's error
+	// Without a code, the response is not from gopush. A proxy may have forwarded the push before
+	// it failed.
+	case "":
 		return e.Status >= http.StatusInternalServerError
 	}
 	return false

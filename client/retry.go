@@ -19,10 +19,10 @@ const (
 // newIdempotencyKey returns a random, unique idempotency key.
 func newIdempotencyKey() string { return rand.Text() }
 
-// retry calls try for each address in turn until it succeeds or fails permanently. It gives up
-// when ctx ends, or when the retry time would run out during the next pause. It returns the error
-// of the last attempt, changed by withUnknownOutcome if an earlier attempt may have stored the
-// message.
+// retry calls the function try for each address in turn, until a call succeeds or fails
+// permanently. It gives up when ctx ends, or when PublisherConfig.RetryFor would run out during the
+// next pause. It returns the error of the last attempt, changed by withUnknownOutcome if an earlier
+// attempt may have stored the message.
 func (p *Publisher) retry(ctx context.Context, try func(context.Context, *url.URL) error) error {
 	deadline := time.Now().Add(p.retryFor)
 	if d, ok := ctx.Deadline(); ok && d.Before(deadline) {
@@ -42,8 +42,8 @@ func (p *Publisher) retry(ctx context.Context, try func(context.Context, *url.UR
 	}
 }
 
-// tryOnce calls try with the current address. If try fails with a temporary error, the next address
-// becomes the current one. A timeout of 0 means no timeout.
+// tryOnce calls the function try with the current address. After a temporary error, the next
+// address becomes the current address. A timeout of 0 means no timeout.
 func (p *Publisher) tryOnce(ctx context.Context, timeout time.Duration, try func(context.Context, *url.URL) error) error {
 	if timeout > 0 {
 		timeoutCtx, cancel := context.WithTimeout(ctx, timeout)
@@ -58,9 +58,9 @@ func (p *Publisher) tryOnce(ctx context.Context, timeout time.Duration, try func
 	return err
 }
 
-// retryDelay returns how long to wait after an attempt that failed with err. attempt counts from 0.
-// There is no pause until every address was tried in this round. After that, the pause is the
-// backoff plus the server's retry time.
+// retryDelay returns how long to wait after an attempt that failed with err. Attempts are counted
+// from 0. There is no pause until every address was tried in this round. After that, the pause is
+// the backoff plus the server's retry time.
 func (p *Publisher) retryDelay(attempt int, err error) time.Duration {
 	round, index := attempt/len(p.bases), attempt%len(p.bases)
 	if index < len(p.bases)-1 {
@@ -95,10 +95,11 @@ func mayBeStored(err error) bool {
 	return !ok || op.Op != "dial" // If dialing failed, nothing was sent.
 }
 
-// withUnknownOutcome returns the error to report for a push whose last attempt failed with err.
-// maybeStored means that an earlier attempt may have stored the message. In that case, a refusal
-// becomes CodeUnknown, because it says nothing about the earlier attempt. A refusal of the message
-// as invalid is kept, because it applies to every attempt.
+// withUnknownOutcome returns the error to report for a push whose last attempt failed with err. The
+// parameter maybeStored says whether an earlier attempt may have stored the message. If so, a
+// refusal becomes CodeUnknown, because refusing the last attempt does not undo the earlier attempt.
+// The exception is a message that is invalid: the server must have refused every attempt, so the
+// error is returned unchanged.
 func withUnknownOutcome(err error, maybeStored bool) error {
 	serverErr, ok := errors.AsType[*Error](err)
 	if !maybeStored || !ok || serverErr.Unknown() || serverErr.isInvalidMessage() {

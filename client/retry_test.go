@@ -52,8 +52,8 @@ func (b *fakeServer) requests() []string {
 	return slices.Clone(b.received)
 }
 
-// newRetryingPublisher returns a Publisher with a backoff of zero. rounds records the arguments of
-// the Backoff calls.
+// newRetryingPublisher returns a Publisher with a backoff of zero, and a slice that records the
+// argument of each Backoff call.
 func newRetryingPublisher(t *testing.T, cfg client.PublisherConfig) (p *client.Publisher, rounds *[]int) {
 	t.Helper()
 	rounds = new([]int)

@@ -19,9 +19,9 @@ const maxRetryAfter = 10 * time.Minute
 
 // retryLaterError wraps ErrLater and carries the server's retry time.
 type retryLaterError struct {
-	after time.Duration // at most maxRetryAfter
-	// isWholeSeconds means that the time is rounded to seconds, so that many clients get the same
-	// value.
+	after time.Duration // time to wait before the retry; at most maxRetryAfter
+	// isWholeSeconds means that the time is rounded to seconds. Many clients then get the same
+	// value, so reconnectDelay adds jitter.
 	isWholeSeconds bool
 }
 
@@ -88,7 +88,7 @@ func parseRetryAfter(resp *http.Response) (after time.Duration, ok bool) {
 }
 
 // reconnectDelay returns how long to wait before reconnecting after a connection ended with err.
-// attempt counts consecutive reconnects from 0.
+// The parameter attempt counts consecutive reconnects from 0.
 //
 // The server already randomizes its retry times, so reconnectDelay adds jitter only to times in
 // whole seconds. After repeated failures, the pause is at least as long as the backoff.

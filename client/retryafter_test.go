@@ -27,7 +27,7 @@ func TestReconnectWaitsForRetryTime(t *testing.T) {
 	}
 	refuse := func(text string) func(*peer) { return func(p *peer) { p.wantSub(0); p.send(text) } }
 	disconnect := func(*peer) {}
-	const backoff = time.Hour // added for each consecutive attempt
+	const backoff = time.Hour // the test's Backoff grows by this time with each consecutive attempt
 	for _, row := range []struct {
 		name   string
 		server script

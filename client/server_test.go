@@ -59,7 +59,7 @@ type peer struct {
 	in *bufio.Reader
 }
 
-// want checks that the next bytes from the client are text.
+// want checks that the client sends the given text next.
 func (p *peer) want(text string) {
 	p.t.Helper()
 	got := make([]byte, len(text))
@@ -69,7 +69,7 @@ func (p *peer) want(text string) {
 	}
 }
 
-// wantSub reads a subscription to key "k" that resumes after id.
+// wantSub checks that the client subscribes to the key "k" and resumes after the given ID.
 func (p *peer) wantSub(id int64) {
 	p.t.Helper()
 	p.want(subCommand("k", "30", "", id))
@@ -101,7 +101,7 @@ func messageJSON(msg string, id, prev int64) string {
 
 func bulk(data string) string { return fmt.Sprintf("$%d\r\n%s\r\n", len(data), data) }
 
-// answerTime reads a request for the server's time and responds with timeid.
+// answerTime reads a request for the server's time and responds with the given time.
 func (p *peer) answerTime(timeid int64) {
 	req, err := http.ReadRequest(p.in)
 	if err != nil || req.Method != "GET" || req.URL.Path != "/1/time/get" {
@@ -123,12 +123,13 @@ func noPause(int) time.Duration { return 0 }
 // errDone is returned by callbacks to end a subscription.
 var errDone = errors.New("done")
 
-// newConfig returns a Config that subscribes to "k" at the script, after ID 0 and without backoff.
+// newConfig returns a Config that subscribes to the key "k" at the fake server s, after ID 0 and
+// without backoff.
 func newConfig(t *testing.T, s script) client.Config {
 	return client.Config{Addr: "tcp://server", Key: "k", After: "0", Dial: s.dial(t), Backoff: noPause}
 }
 
-// collect subscribes until the message with the ID last arrives, and returns all received IDs.
+// collect subscribes until the message with the given ID arrives, and returns all received IDs.
 func collect(t *testing.T, cfg client.Config, last int64) (ids []int64) {
 	t.Helper()
 	err := client.Subscribe(t.Context(), cfg, func(m client.Message) error {

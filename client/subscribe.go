@@ -46,10 +46,12 @@ type subscription struct {
 	addrs  []address // at least one
 	handle func(Message) error
 
-	addrIndex      int       // index of the current address in addrs
-	hasPosition    bool      // whether lastID is known
-	lastID         int64     // ID of the last delivered message, or the start position
-	reportedGap    int64     // end of the gap that was reported since the last delivery, or noGap
+	addrIndex   int  // index of the current address in addrs
+	hasPosition bool // whether lastID is known
+	// ID of the last delivered message; initially the ID after which delivery begins
+	lastID int64
+	// ID at the end of the gap that was reported since the last delivery, or noGap
+	reportedGap    int64
 	disconnectedAt time.Time // when the last subscribed connection ended; zero if there was none
 
 	random func(time.Duration) time.Duration // returns a uniformly distributed value in [0, n)
@@ -108,8 +110,8 @@ func sleep(ctx context.Context, pause time.Duration) error {
 	return ctx.Err()
 }
 
-// connect makes one connection and receives messages until it ends. It returns how long the
-// connection was subscribed and why it ended.
+// connect makes one connection and receives messages until the connection ends. It returns how long
+// the connection was subscribed and why it ended.
 func (s *subscription) connect(ctx context.Context) (uptime time.Duration, err error) {
 	if err := s.initPosition(ctx); err != nil {
 		return 0, err
@@ -128,7 +130,8 @@ func (s *subscription) connect(ctx context.Context) (uptime time.Duration, err e
 
 // markPermanent marks err as permanent if it is a refusal that reconnecting cannot fix.
 func (s *subscription) markPermanent(err error) error {
-	// The server may still count the previous connection as a subscriber of the key.
+	// The server may not have noticed yet that the previous connection was lost, and may still
+	// count it toward max_subscribers_per_key. During that time, ErrUnknownKey is temporary.
 	mayStillCount := time.Since(s.disconnectedAt) < s.cfg.Heartbeat+heartbeatGrace
 	switch {
 	case errors.Is(err, ErrToken), errors.Is(err, ErrRefused),
@@ -152,7 +155,9 @@ func (s *subscription) keepAlive(t transport) (end func()) {
 			case <-tick.C:
 			}
 			if t.sendHeartbeat() != nil {
-				t.Close() // This makes receive fail.
+				// Closing the transport makes the method receive fail, so that the client
+				// reconnects.
+				t.Close()
 				return
 			}
 		}

@@ -73,8 +73,9 @@ func TestDuplicateMessagesAreDropped(t *testing.T) {
 	})
 }
 
-// Messages that are pushed while the first connection is down must still arrive, even if that
-// connection delivered nothing. So the client keeps the server time from before it as its position.
+// Messages that are pushed while the client is reconnecting must arrive, even if the first
+// connection delivered nothing. So the client asks for the server's time once, before the first
+// connection, and resumes from that time.
 func TestStartPositionSurvivesReconnect(t *testing.T) {
 	t.Parallel()
 	const now = 17000000000000003
@@ -280,7 +281,7 @@ func TestHeartbeatsContinueWhileCallbackRuns(t *testing.T) {
 			p.wantSub(0)
 			p.send("+h\r\n")
 			p.sendMessages(0, 4)
-			for range 20 { // ten minutes
+			for range 20 { // 20 heartbeats take ten minutes.
 				p.want("h")
 			}
 			go p.drain()

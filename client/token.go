@@ -20,10 +20,10 @@ type Token struct {
 	Expires time.Time `json:"expires"`
 }
 
-// CreateToken creates a token for key. Your backend sends it to the client that may subscribe to
-// the key. The token expires when no client has used it for lifetime, which is rounded up to whole
-// seconds. Zero means the server's default, 30 days. If the server has auth = none, the error is an
-// *Error with CodeNoTokens.
+// CreateToken creates a token for key. Your backend sends the token to the client that may
+// subscribe to the key. The token expires when no client has used it for the given lifetime, which
+// is rounded up to whole seconds. Zero means the server's default, 30 days. If the server has auth
+// = none, the error is an *Error with CodeNoTokens.
 func (p *Publisher) CreateToken(ctx context.Context, key string, lifetime time.Duration) (Token, error) {
 	input := map[string]int64{}
 	if lifetime != 0 {
@@ -62,8 +62,9 @@ func (p *Publisher) revoke(ctx context.Context, key string, which any) (done Rev
 	return done, nil
 }
 
-// callTokens sends a request to the token endpoint of key, and decodes the response body into
-// response. input is the request body, or nil. All token requests can be retried safely.
+// callTokens sends a request to the token endpoint of key. The parameter input, unless it is nil,
+// is sent as the JSON body, and the answer is decoded into the parameter response. All token
+// requests can be retried safely.
 func (p *Publisher) callTokens(ctx context.Context, method, key string, input, response any) error {
 	if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {
 		return err

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	protocolVersion = "1" // asks for payloads as JSON values
+	protocolVersion = "1" // version of the subscriber protocol in which payloads are JSON values
 	readBytes       = 4 << 10
 	writeTimeout    = 10 * time.Second
 )
@@ -27,7 +27,7 @@ type transport interface {
 	Close() error
 }
 
-// dial connects and subscribes after the last position.
+// dial connects, and subscribes to the messages after s.lastID.
 func (s *subscription) dial(ctx context.Context) (transport, error) {
 	conn, err := s.addr().dial(ctx, &s.cfg)
 	if err != nil {
@@ -72,8 +72,9 @@ func readConfirmation(t transport) error {
 type bufferedConn struct {
 	net.Conn
 	readTimeout time.Duration // read timeout of fill; if 0, the deadline that dial set applies
-	buf         []byte        // the parser limits its size to Config.MaxMessageBytes
-	parsed      int           // number of bytes at the start of buf that are already parsed
+	// received bytes; bounded, because the parser refuses messages above Config.MaxMessageBytes
+	buf    []byte
+	parsed int // number of bytes at the start of buf that are already parsed
 }
 
 func (s *bufferedConn) setReadTimeout(d time.Duration) { s.readTimeout = d }

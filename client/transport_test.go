@@ -152,7 +152,7 @@ func TestOverWebSocket(t *testing.T) {
 				}
 				p.send("+h\r\n", "+g 500\r\n", messageJSON(`"x"`, next, 0), messageJSON(`"y"`, next+4, next))
 				if next, conns = next+8, conns+1; conns == 2 {
-					p.Read(t.Context()) // until the client closes
+					p.Read(t.Context()) // Wait until the client closes the connection.
 				}
 				p.Close(websocket.StatusGoingAway, "restart")
 			})

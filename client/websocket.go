@@ -68,7 +68,7 @@ func upgrade(conn net.Conn, req *http.Request) (buffered []byte, err error) {
 	return slices.Clone(buffered), err
 }
 
-// checkUpgrade returns nil if resp accepts the handshake whose Sec-WebSocket-Key was key.
+// checkUpgrade returns nil if resp accepts the handshake that had the given Sec-WebSocket-Key.
 func checkUpgrade(resp *http.Response, key string) error {
 	switch {
 	case resp.StatusCode != http.StatusSwitchingProtocols:
@@ -107,8 +107,8 @@ func (w *webSocketTransport) next() (kind byte, data []byte, err error) {
 	}
 }
 
-// splitReply splits a text message into the kind and content that next returns. The text is a reply
-// such as "+h\r\n" or "-p\r\n", or the bare JSON of a message.
+// splitReply splits a text message into the kind and content that the method next returns. The text
+// is a reply such as "+h\r\n" or "-p\r\n", or the bare JSON of a message.
 func splitReply(text []byte) (kind byte, data []byte, err error) {
 	switch {
 	case len(text) == 0:
