@@ -18,7 +18,8 @@ type Address struct {
 	HostPort string // in the form that net.Listen accepts
 	TLSCert  string // certificate chain file; empty without TLS
 	TLSKey   string // private key file; empty without TLS
-	ClientCA string // file with the CAs that verify client certificates; if empty, none is required
+	// file with the CAs that verify client certificates; if empty, clients need no certificate
+	ClientCA string
 }
 
 var errAddress = errors.New("an address is HOST:PORT, as 127.0.0.1:6969, [::1]:6969 or :6969, with ?tls_cert=FILE&tls_key=FILE behind it for TLS, and &tls_client_ca=FILE where peers must show a certificate")
@@ -58,9 +59,10 @@ func escapeFileName(file string) string {
 	return strings.NewReplacer("%2F", "/", "+", "%20").Replace(url.QueryEscape(file))
 }
 
-// resolveFileName resolves a file name from the query of an address. A plus sign is literal,
-// because mkcert creates names such as localhost+2.pem. Earlier versions printed a space as a plus
-// sign, so resolveFileName returns the name with spaces if only that file exists.
+// resolveFileName returns the file that a name in the query of an address refers to. A plus sign is
+// normally literal, because mkcert creates names such as localhost+2.pem. But earlier versions
+// printed a space as a plus sign. So if the literal file is missing and a file with spaces instead
+// of plus signs exists, resolveFileName returns the name with spaces.
 func resolveFileName(name string) string {
 	spaced := strings.ReplaceAll(name, "+", " ")
 	if _, err := os.Stat(name); err != nil {
@@ -122,8 +124,8 @@ func (a *Address) setTLS(query string) error {
 	return nil
 }
 
-// isHost reports whether name could be a host name or an IP address. It only refuses characters
-// that can appear in neither.
+// isHost reports whether name could be a host name or an IP address. The check is lenient: it only
+// rejects characters that no host name or IP address can contain.
 func isHost(name string) bool {
 	return !strings.ContainsAny(name, "/;,#<>*@\"'`\\(){}$") && !strings.ContainsFunc(name, func(r rune) bool { return r <= ' ' })
 }

@@ -21,7 +21,7 @@ var errAPIKey = errors.New("an API key is NAME:SECRET, the name without blanks a
 // minAPIKeySecret is the minimum length of a secret in bytes. Shorter secrets are easy to guess.
 const minAPIKeySecret = 8
 
-// String returns the key with its secret masked.
+// String returns the API key with its secret masked.
 func (k APIKey) String() string { return k.Name + ":***" }
 
 // GoString masks the secret for %#v.
@@ -76,8 +76,8 @@ func (c *Config) apiKeyLists() []apiKeyList {
 // HasAPIKeys reports whether any API key is configured, regardless of its rights.
 func (c *Config) HasAPIKeys() bool { return len(c.APIKeys)+len(c.APIKeysRead)+len(c.APIKeysPush) > 0 }
 
-// WithAPIKeys returns a copy of c with the API keys of from, and reports whether they differ from
-// the API keys of c.
+// WithAPIKeys returns a copy of c that has the API keys of the given configuration, and reports
+// whether these differ from the API keys of c.
 func (c Config) WithAPIKeys(from Config) (updated Config, differs bool) {
 	own, others := c.apiKeyLists(), from.apiKeyLists()
 	for i := range own {

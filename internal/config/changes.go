@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Changes returns the names of the settings that differ between old and next. A running node can
-// apply the reloadable settings, while the fixed ones require a restart. The certificate files of
-// an address may have changed even if no setting has.
+// Changes returns the names of the settings that differ between two configurations. A running node
+// can apply the reloadable settings, while the fixed settings require a restart. The content of
+// certificate files may have changed even if no setting has.
 func Changes(old, next Config) (reloadable, fixed []string) {
 	for _, s := range settings() {
 		before, after := s.value(&old), s.value(&next)
@@ -22,8 +22,8 @@ func Changes(old, next Config) (reloadable, fixed []string) {
 	return reloadable, fixed
 }
 
-// Reloaded returns the configuration that is in effect after a node with the configuration old has
-// reloaded next. The result is old with the reloadable changes applied.
+// Reloaded returns the configuration that is in effect after a reload. The result is the old
+// configuration, with the reloadable settings taken from the next configuration.
 func Reloaded(old, next Config) Config {
 	names, _ := Changes(old, next)
 	for _, s := range settings() {
@@ -34,7 +34,8 @@ func Reloaded(old, next Config) Config {
 	return old
 }
 
-// isReloadable reports whether the setting's reload tag allows the change from before to after.
+// isReloadable reports whether the setting's reload tag allows a running node to change from the
+// first value to the second.
 func (s setting) isReloadable(before, after reflect.Value) bool {
 	switch s.Tag.Get("reload") {
 	case "yes":

@@ -126,7 +126,7 @@ func TestValidClusterSettingsLoad(t *testing.T) {
 		{"--cluster.registry=static:a=10.0.0.1:6970*3,b=[::1]:6970", "--node=a"},
 		{"--admin=:6970", "--api-keys=a:12345678", "--advertise-admin=10.0.0.1:6970", "--legacy-rpc=on", "--trusted-networks=10.0.0.0/8"},
 		{"--cluster.tls", "--admin=127.0.0.1:6970" + pair},
-		// behind a proxy that terminates TLS
+		// These settings are valid for a node behind a proxy that terminates TLS.
 		{"--cluster.tls", "--advertise-admin=push.example.com:6970"},
 		{"--redis.address=a:1", "--redis.address=b:1", "--redis.sentinel-master=m", "--redis.wait-replicas=1", "--relay=off"},
 	} {

@@ -29,8 +29,8 @@ func (l *loader) readFile(file string) {
 		l.add(Mistake{From: file, Text: describeFileError(err, text)})
 		return
 	}
-	// Visit the keys in file order. A key such as part.name is handled together with the whole
-	// table named part.
+	// Visit the settings in file order. A dotted name such as cluster.weight is handled together
+	// with all other settings of its table.
 	for _, key := range meta.Keys() {
 		if value, ok := values[key[0]]; ok {
 			l.readTopLevel(key[0], value)
@@ -61,8 +61,8 @@ func readText(file string) (string, error) {
 	return string(charset.NormalizeLines(text)), err
 }
 
-// describeFileError returns a message for an error from reading or parsing a file whose content is
-// text. For a syntax error, the message includes the line number.
+// describeFileError returns a message for an error from reading or parsing a file with the given
+// content. For a syntax error, the message includes the line number.
 func describeFileError(err error, text string) string {
 	if syntax, ok := errors.AsType[toml.ParseError](err); ok {
 		if problem := mistypedInLine(text, syntax.Position.Line); problem != "" {
@@ -85,15 +85,15 @@ func syntaxAdvice(message string) string {
 		return `; write \\ for \, or put the text in single quotes`
 	case strings.Contains(message, "already been defined"):
 		return ""
-	// The file may be YAML, JSON or a shell script.
+	// This error suggests that the file is not TOML, but YAML, JSON or a shell script.
 	case strings.Contains(message, "expected '.' or '='"):
 		return "; a line is name = value, and text stands in quotes"
 	}
 	return "; text stands in quotes"
 }
 
-// mistypedInLine calls charset.DescribeMistyped for the line of text with the given number, counted
-// from 1.
+// mistypedInLine describes a character in the given line that was probably typed by mistake; see
+// charset.DescribeMistyped. Lines are counted from 1.
 func mistypedInLine(text string, number int) string {
 	lines := strings.Split(text, "\n")
 	if number < 1 || number > len(lines) {

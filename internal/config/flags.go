@@ -73,7 +73,9 @@ func Default() Config {
 // BeforeResolve is a kong hook that reads the configuration file. It runs after the flags are
 // parsed, and before the resolver supplies the settings that no flag has set.
 func (f *Flags) BeforeResolve(ctx *kong.Context, l *loader) error {
-	file := f.File // from the environment, unless a flag overrides it below
+	// So far, f.File can only come from GOPUSH_CONFIG. The loop below looks for --config, which
+	// overrides it.
+	file := f.File
 	for _, path := range ctx.Path {
 		if path.Flag == nil {
 			continue

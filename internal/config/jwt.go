@@ -53,7 +53,8 @@ func (c *Config) jwtSecrets() []jwtSecret {
 // JWTKeys holds the secrets and public keys for JWTs. Fields that are not configured are empty.
 type JWTKeys struct{ Secret, OldSecret, PublicKey []byte }
 
-// JWTFiles returns the names of the files that ReadJWTKeys reads, with "" for each unused one.
+// JWTFiles returns the names of the files that ReadJWTKeys reads: the secret, the old secret and
+// the public key. A name is "" if that value does not come from a file.
 func (c *Config) JWTFiles() [3]string {
 	files := [3]string{c.JWTSecretFile, c.JWTOldSecretFile}
 	if !isKeyText(c.JWTPublicKey) {
@@ -68,7 +69,8 @@ func (c Config) ReadJWTKeys() (JWTKeys, error) {
 		if s.file == "" {
 			continue
 		}
-		if s.mayBeEmpty && isBlank(s.file) { // Emptying the file ends a rotation.
+		// An operator empties the file of the old secret to stop accepting that secret.
+		if s.mayBeEmpty && isBlank(s.file) {
 			*s.secret = ""
 			continue
 		}
@@ -87,8 +89,8 @@ func (c Config) ReadJWTKeys() (JWTKeys, error) {
 	return JWTKeys{[]byte(c.JWTSecret), []byte(c.JWTOldSecret), public}, nil
 }
 
-// readPublicKey returns the key text that jwt.public_key contains, or the content of the file that
-// the setting names. If the setting is not empty, an empty file is an error.
+// readPublicKey returns the public keys that jwt.public_key contains as text, or the content of the
+// file that the setting names. An empty file is an error.
 func (c *Config) readPublicKey() ([]byte, error) {
 	if c.JWTPublicKey == "" || isKeyText(c.JWTPublicKey) {
 		return []byte(c.JWTPublicKey), nil
@@ -100,7 +102,7 @@ func (c *Config) readPublicKey() ([]byte, error) {
 	return content, err
 }
 
-// publicKeys returns the keys of jwt.public_key.
+// publicKeys returns the public keys of the setting jwt.public_key.
 func (c *Config) publicKeys() (jwtkey.Set, error) {
 	content, err := c.readPublicKey()
 	if err != nil || len(content) == 0 {
@@ -109,7 +111,8 @@ func (c *Config) publicKeys() (jwtkey.Set, error) {
 	return jwtkey.Parse(content)
 }
 
-// isKeyText reports whether a value of jwt.public_key contains keys instead of a file name.
+// isKeyText reports whether a value of jwt.public_key is cryptographic key material instead of a
+// file name.
 func isKeyText(value string) bool {
 	set, err := jwtkey.Parse([]byte(value))
 	return err == nil || set.Private || strings.Contains(value, "-----BEGIN") || strings.Contains(value, `kty`) && strings.Contains(value, "{")
@@ -121,11 +124,13 @@ func mayContainPrivateKey(value string) bool {
 	return set.Private || err != nil && isKeyText(value)
 }
 
-// AccessWarnings returns the part of Warnings that is about JWTs and the rules that need them. In
-// each text, a semicolon separates the risk from the advice.
+// AccessWarnings returns those results of Warnings that concern JWTs, or access rules that need
+// JWTs. In each text, a semicolon separates the risk from the advice.
 func (c Config) AccessWarnings() (found Mistakes) {
 	add := func(setting, text string) { found = append(found, Mistake{Setting: setting, Text: text}) }
-	if c.JWKSURL != "" && c.JWTAudience == "" { // RFC 8725, section 3.9
+	// RFC 8725, section 3.9, requires checking the audience if an issuer serves several
+	// applications.
+	if c.JWKSURL != "" && c.JWTAudience == "" {
 		add("jwt.jwks_url", "without jwt.audience, the node accepts tokens that the identity provider has signed for other applications; "+
 			"set jwt.audience to the claim aud of the tokens for this one")
 	}

@@ -55,7 +55,8 @@ func TestSecretsInKeysAndURLsAreNotPrinted(t *testing.T) {
 	t.Parallel()
 	const secret = "0123456789abcdef0123456789abcdef"
 	_, private := keyPair(t)
-	private = private[:24] + secret + private[24+len(secret):] // any bytes are a valid seed
+	// Put the secret into the seed of the private key. Any bytes are a valid seed.
+	private = private[:24] + secret + private[24+len(secret):]
 	for _, variable := range []string{
 		"GOPUSH_JWT_PUBLIC_KEY=" + wrapPEM("PRIVATE KEY", private),
 		"GOPUSH_JWT_PUBLIC_KEY=" + wrapPEM("PRIVATE KEY", private[4:]),

@@ -18,11 +18,13 @@ type loader struct {
 	file        string            // value of --config; empty if there is no file
 	lineNumbers map[string]int    // line number of each setting in the file; see lineNumbers
 	fileValues  map[string]string // values in the file by setting name, formatted as flag values
-	sources     map[string]string // source of each value, by setting name
-	mistakes    Mistakes
+	// flag, variable or file position that each value comes from, by setting name
+	sources  map[string]string
+	mistakes Mistakes
 }
 
-// attach finds the flags that are settings in kong's model. It runs before anything is parsed.
+// attach finds the flags of kong, the command-line parser, that are settings. It runs before
+// anything is parsed.
 func (l *loader) attach(k *kong.Kong) error {
 	return kong.Visit(k.Model.Node, func(visited kong.Visitable, next kong.Next) error {
 		if node, ok := visited.(*kong.Node); ok {

@@ -55,8 +55,9 @@ func (m Mistakes) hasSetting(setting string) bool {
 	return false
 }
 
-// mayConcern reports whether a mistake may concern a setting whose name contains part. That is the
-// case if the mistake names or suggests such a setting, or if a whole file could not be read.
+// mayConcern reports whether any mistake may concern a setting whose name contains the given
+// substring. That is the case if the mistake is about such a setting, if its text mentions the
+// substring, or if a whole file could not be read.
 func (m Mistakes) mayConcern(part string) bool {
 	return slices.ContainsFunc(m, func(mistake Mistake) bool {
 		return mistake.Setting == "" || strings.Contains(mistake.Setting, part) || strings.Contains(mistake.Text, part)

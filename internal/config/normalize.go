@@ -12,9 +12,10 @@ import (
 	"gopush/internal/charset"
 )
 
-// normalize normalizes a value of s by trimming white space and invisible characters. The elements
-// of a list may also be quoted or on separate lines, as in YAML. Passwords and names stay
-// unchanged, because data may already be stored under a name.
+// normalize trims white space and invisible characters from a value of the setting. The elements of
+// a list may also be quoted or on separate lines, as in YAML. Free text stays unchanged: a password
+// may contain any character, and data may already be stored under the exact name of a directory or
+// Redis prefix.
 func (s setting) normalize(value string) string {
 	switch {
 	case s.Type.Kind() == reflect.Slice:
@@ -24,7 +25,8 @@ func (s setting) normalize(value string) string {
 	}
 	value = charset.Trim(value)
 	if s.Type.Kind() == reflect.Int && strings.Trim(value, "0123456789") == "" {
-		return cmp.Or(strings.TrimLeft(value, "0"), value) // kong would parse 0100 as octal, 64
+		// Remove leading zeros, because kong would parse 0100 as the octal number 64.
+		return cmp.Or(strings.TrimLeft(value, "0"), value)
 	}
 	if s.Tag.Get("placeholder") == "URL" { // A registry URL contains a list of addresses.
 		return spacesAroundComma.ReplaceAllString(value, ",")

@@ -187,7 +187,7 @@ func TestMaskedSecretsAreNotUsed(t *testing.T) {
 	}
 }
 
-// An API key file may be empty because exporting the API keys has failed.
+// An empty API key file causes a warning, because the script that writes the file may have failed.
 func TestEmptyAPIKeyFileCausesWarning(t *testing.T) {
 	t.Parallel()
 	c := load(t, []string{"--api-keys-push-file", writeFile(t, "keys", "# none\n")})

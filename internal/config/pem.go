@@ -84,7 +84,7 @@ func diagnosePEM(file string) string {
 	return fmt.Sprintf("of %d certificates or keys in %s, %d can be read: each -----BEGIN …----- and -----END …----- needs a line of its own, without spaces or quotation marks before it", seen, file, found)
 }
 
-// pemWarnings returns warnings about PEM files with content that would be ignored.
+// pemWarnings returns warnings about PEM files that can be read only in part, or not at all.
 func (c Config) pemWarnings() (found Mistakes) {
 	add := func(setting, file string) {
 		if file == "" {

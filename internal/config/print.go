@@ -39,7 +39,7 @@ func Example() string {
 }
 
 // formatTOML formats all settings as TOML, with a title above each group and a comment above each
-// setting. Each setting's line begins with prefix.
+// setting. Each setting's line begins with the given prefix, such as "# " to comment it out.
 func (c *Config) formatTOML(prefix string) string {
 	var out strings.Builder
 	group := ""
@@ -74,7 +74,8 @@ func formatAssignment(name string, value any) string {
 	return name + strings.TrimPrefix(strings.TrimSpace(out.String()), "value")
 }
 
-// comment says what the setting does, its range, and whether SIGHUP applies it.
+// comment returns the text that is printed above the setting. The text says what the setting does,
+// its range, and whether SIGHUP applies it.
 func (s setting) comment() string {
 	text := s.Tag.Get("help")
 	switch minimum, maximum := s.Tag.Get("min"), s.Tag.Get("max"); {

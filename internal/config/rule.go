@@ -73,7 +73,8 @@ func (r *Rule) setDefaults() {
 	}
 }
 
-// limitsReaders reports whether some clients may not read the keys.
+// limitsReaders reports whether the rule denies some clients the right to subscribe or to read the
+// history.
 func (r Rule) limitsReaders() bool { return r.Subscribe != "everybody" || r.History != "everybody" }
 
 func (c *Config) checkRules(add func(name, text string)) {

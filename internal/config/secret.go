@@ -49,8 +49,8 @@ func (f *Flags) readSecrets(l *loader) {
 // It trims invisible characters, and composes letters that macOS writes in two parts (ü as u and
 // ¨). A secret that would become too short stays unchanged.
 //
-// Nodes of earlier versions do not normalize the secret. So the original form is accepted as the
-// old secret, unless cluster.old_secret is set.
+// Nodes of earlier versions do not normalize the secret. To let those nodes connect, the original
+// form is accepted as the old secret, unless cluster.old_secret is set.
 func (f *Flags) readClusterSecrets(l *loader) {
 	c := &f.Config
 	c.ClusterOldSecret, _ = l.readSecret("cluster.old_secret", c.ClusterOldSecret, c.ClusterOldSecretFile)
@@ -64,9 +64,9 @@ func (f *Flags) readClusterSecrets(l *loader) {
 	}
 }
 
-// readSecret returns the secret for the setting name. The secret is either given directly or read
-// from file, which is the value of the setting with the suffix _file. raw has the original bytes,
-// and text has them decoded to UTF-8.
+// readSecret returns the secret of the named setting. The secret is either given directly, or read
+// from the file that the corresponding _file setting names. The first result has the original
+// bytes, and the second has them decoded to UTF-8.
 func (l *loader) readSecret(name string, given Secret, file string) (raw, text Secret) {
 	if file == "" {
 		return given, given
@@ -81,8 +81,8 @@ func (l *loader) readSecret(name string, given Secret, file string) (raw, text S
 	return raw, text
 }
 
-// readSecretFile reads a one-line secret and removes the line end. raw has the original bytes,
-// and text has them decoded to UTF-8. Errors do not contain the secret.
+// readSecretFile reads a one-line secret and removes the line end. The first result has the
+// original bytes, and the second has them decoded to UTF-8. Errors do not contain the secret.
 func readSecretFile(file string) (raw, text Secret, err error) {
 	b, decoded, err := readRawAndText(file)
 	if err != nil {

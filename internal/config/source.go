@@ -33,7 +33,9 @@ func lineNumbers(text string) map[string]int {
 func (l *loader) position(name string) string {
 	number := l.lineNumbers[name]
 	if number == 0 {
-		part, _, _ := strings.Cut(name, ".") // for inline tables: cluster = { weight = 2 }
+		// A setting in an inline table, such as cluster = { weight = 2 }, has no line of its own.
+		// Use the table's line.
+		part, _, _ := strings.Cut(name, ".")
 		number = l.lineNumbers[part]
 	}
 	if number == 0 {
@@ -42,9 +44,9 @@ func (l *loader) position(name string) string {
 	return fmt.Sprintf("%s:%d", l.file, number)
 }
 
-// addHints adds hints to each mistake: the sources of the other settings that it mentions, and how
-// to unset the variables involved. A variable that was exported for another node is easily
-// forgotten.
+// addHints adds hints to each mistake: where the other settings that it mentions were set, and how
+// to unset the environment variables involved. These hints help because users easily forget a
+// variable that they exported for another node.
 func (l *loader) addHints() {
 	for i := range l.mistakes {
 		m := &l.mistakes[i]

@@ -76,15 +76,16 @@ func (c *Config) checkTLSCA(add func(name, text string)) {
 	checkCertificates("cluster.tls_ca", c.ClusterTLSCA, add)
 }
 
-// checkCertificates reports a mistake of the setting name if file contains no certificates.
+// checkCertificates reports a mistake of the named setting if the file contains no certificates.
 func checkCertificates(name, file string, add func(name, text string)) {
 	if _, err := LoadCAs(file); err != nil {
 		add(name, err.Error())
 	}
 }
 
-// checkTLSCert checks the client certificate that this node sends to other nodes, and that it is
-// set if they require one.
+// checkTLSCert checks the client certificate that this node sends to other nodes. If this node's
+// own admin listener requires client certificates, the other nodes presumably do too, so the
+// certificate must be set.
 func (c *Config) checkTLSCert(add func(name, text string)) {
 	switch {
 	case (c.ClusterTLSCert == "") != (c.ClusterTLSKey == ""):
@@ -104,7 +105,8 @@ func (c *Config) checkTLSCert(add func(name, text string)) {
 	}
 }
 
-// checkLegacyRPC checks that trusted_networks is set if net/rpc is served beyond loopback.
+// checkLegacyRPC checks that trusted_networks is set if net/rpc is served on an address other than
+// loopback.
 func (c *Config) checkLegacyRPC(add func(name, text string)) {
 	if c.LegacyRPC != "on" || len(c.TrustedNetworks) > 0 {
 		return

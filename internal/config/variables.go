@@ -13,7 +13,7 @@ import (
 const variablePrefix = "GOPUSH_"
 
 // variable returns the value of the environment variable for s. An empty variable counts as unset,
-// because docker compose passes unset variables on as empty ones.
+// because docker compose turns unset variables into empty variables.
 func (l *loader) variable(s setting) (value string, found bool) {
 	for _, pair := range l.environ {
 		if name, v, _ := strings.Cut(pair, "="); name == s.variable() {

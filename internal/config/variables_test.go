@@ -10,7 +10,7 @@ import (
 	"gopush/internal/config"
 )
 
-// docker compose passes unset variables on as empty ones.
+// docker compose turns unset variables into empty variables, so an empty variable counts as unset.
 func TestEmptyVariablesAreUnset(t *testing.T) {
 	t.Parallel()
 	file := writeFile(t, "gopush.toml", "data = '/data'\nauth = 'token'\nmax_arguments = 10\nallowed_hosts = ['a']\napi_keys = ['web:secret-of-web']\n[redis]\npassword = 'secret'")

@@ -33,7 +33,8 @@ func (c Config) Warnings() (found Mistakes) {
 	}
 	for _, s := range settings() {
 		text, ok := s.value(&c).Interface().(string)
-		// kong puts U+FFFD into paths that are not valid UTF-8.
+		// Skip paths that are not valid UTF-8, in which kong has replaced the invalid bytes with
+		// U+FFFD.
 		if !ok || strings.ContainsRune(text, utf8.RuneError) {
 			continue
 		}
@@ -44,7 +45,8 @@ func (c Config) Warnings() (found Mistakes) {
 		if err := charset.CheckVisible(text); err != nil {
 			problem = err.Error()
 		}
-		// This is only a warning, because data may already be stored under this name.
+		// The problem is a warning instead of an error, because the value may name a directory or
+		// Redis prefix that already holds data.
 		if problem != "" {
 			found = append(found, Mistake{Setting: s.name, Value: formatValue(&c, s.name), Text: problem + ", unless data is stored under this name"})
 		}
@@ -106,8 +108,8 @@ func wideNetworkWarning(network netip.Prefix) string {
 	return senders + " may say which address a connection comes from; name the addresses of your proxies only, as 10.0.0.5/32"
 }
 
-// shellExpansion matches text that a shell would expand, as some programs do in their configuration
-// files.
+// shellExpansion matches text that a shell would expand, such as ~ or $HOME. Some programs expand
+// such text in their configuration files, but gopush does not.
 var shellExpansion = regexp.MustCompile(`^~(/|$)|\$(\{|\()?[A-Za-z_]+`)
 
 // unexpandedWarning returns a warning if text contains an unexpanded shell variable or command, and

@@ -8,8 +8,8 @@ import (
 	"gopush/internal/charset"
 )
 
-// secretWarnings warns about secrets that are probably mistyped. They are still used unchanged,
-// because other programs may have the same values.
+// secretWarnings warns about secrets that are probably mistyped. The node still uses such secrets
+// unchanged, because other programs may be configured with exactly the same values.
 func (c Config) secretWarnings() (found Mistakes) {
 	add := func(setting, subject, text string) {
 		if text != "" {
@@ -22,7 +22,8 @@ func (c Config) secretWarnings() (found Mistakes) {
 			continue
 		}
 		if s.name == "cluster.secret" || s.name == "cluster.old_secret" {
-			secret = Secret(charset.Trim(string(secret))) // as readClusterSecrets does
+			// Do not warn about the characters that readClusterSecrets trims anyway.
+			secret = Secret(charset.Trim(string(secret)))
 		}
 		add(s.name, "", diagnoseSecret(string(secret)))
 	}
