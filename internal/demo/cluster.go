@@ -166,7 +166,7 @@ const killedNode = 1
 func nodeName(i int) string { return fmt.Sprintf("n%d", i+1) }
 
 // report builds the final report. A line whose push was not acknowledged may or may not be
-// delivered, so it does not count as lost.
+// delivered, so a client that lacks this line does not count it as lost.
 func (c *clusterRun) report(took time.Duration) ClusterReport {
 	r := ClusterReport{
 		Text: c.cfg.Text.Name, Lines: len(c.cfg.Text.Lines), Rooms: c.cfg.Rooms, Devices: c.cfg.Devices, Nodes: clusterNodes,

@@ -95,7 +95,8 @@ func (p *clusterProcesses) startStore(ctx context.Context, addr, dir string) err
 	if err := p.store.Start(); err != nil {
 		return fmt.Errorf("start redis-server: %w", err)
 	}
-	go func() { // This goroutine ends when the process exits. close waits for it.
+	// This goroutine ends when the process exits. clusterProcesses.close waits for the goroutine.
+	go func() {
 		p.store.Wait()
 		close(p.storeExited)
 	}()
@@ -152,9 +153,9 @@ func (p *clusterProcesses) close() error {
 	return nil
 }
 
-// freePorts returns count unused loopback addresses. If another program takes one of them first,
-// starting the demo fails with an error. The ports are below the ephemeral range, so outgoing
-// connections do not take them.
+// freePorts returns the given number of unused loopback addresses. If another program takes one of
+// the ports first, starting the demo fails with an error. The ports are below the ephemeral range,
+// so outgoing connections do not take them.
 func freePorts(count int) (addrs []string, err error) {
 	const lowest, ports, tries = 10_000, 20_000, 1000
 	for range tries {

@@ -26,7 +26,8 @@ type clusterPusher struct {
 	pushTimes *pushTimes
 
 	acknowledged, refused atomic.Int64 // counts of pushes, for the progress line and the report
-	killedAt              atomic.Int64 // time of the kill by the clock of pushTimes; 0 before the kill
+	// time at which the node was killed, from pushTimes.now; 0 before that
+	killedAt atomic.Int64
 }
 
 // roomPusher pushes to one room.
@@ -37,8 +38,8 @@ type roomPusher struct {
 	// unanswered lists the lines whose push got no response. The pusher's goroutine owns it until
 	// that goroutine ends.
 	unanswered []int
-	// recoveredAt is the time, by the clock of pushTimes, of the first acknowledgment of a push that
-	// started after the kill. It is 0 until then.
+	// recoveredAt is the time, from pushTimes.now, of the first acknowledgment of a push that
+	// started after the node was killed. It is 0 until then.
 	recoveredAt atomic.Int64
 }
 
@@ -59,8 +60,8 @@ func newClusterPusher(admins []string, rooms int, lines [][]byte, times *pushTim
 
 // run starts a pusher for each room. The returned channel is closed when all pushers have ended,
 // either because ctx has ended or because finish was called and all lines are pushed. If rate is
-// positive, lines are queued for a pusher that is delayed. Otherwise push blocks until the pusher
-// is ready.
+// positive, each pusher has a queue, so that a delayed pusher does not slow down the other rooms.
+// Otherwise the method push blocks until every pusher has taken the line.
 func (p *clusterPusher) run(ctx context.Context, rate int) (ended <-chan struct{}) {
 	queueSize := 0
 	if rate > 0 {
@@ -98,10 +99,11 @@ func (p *clusterPusher) finish() {
 	}
 }
 
-// recordKill records the current time as the time of the kill.
+// recordKill records that a node is being killed now.
 func (p *clusterPusher) recordKill() { p.killedAt.Store(int64(p.pushTimes.now())) }
 
-// recoveryTime returns the time from the kill until every room had a push acknowledged again.
+// recoveryTime returns the time from killing the node until every room had a push acknowledged
+// again.
 func (p *clusterPusher) recoveryTime() (longest time.Duration) {
 	for _, r := range p.rooms {
 		longest = max(longest, time.Duration(r.recoveredAt.Load()-p.killedAt.Load()))

@@ -16,12 +16,13 @@ type ClusterReport struct {
 	// attempts that were refused or reached no node, and were retried
 	Refused          int
 	Unanswered       int // pushes without a response, which may or may not be stored
-	Gaps, Reconnects int // gap notices, and connections after each client's first
+	Gaps, Reconnects int // number of gap notices, and number of times that clients reconnected
 	Live, CaughtUp   Latency
 	// time after which an unreachable node loses its keys
-	Session   time.Duration
-	Recovered time.Duration // from the kill until every room had a push acknowledged again
-	Took      time.Duration // from the first connection to the last delivery
+	Session time.Duration
+	// time from killing the node until every room had a push acknowledged again
+	Recovered time.Duration
+	Took      time.Duration // time from the first connection to the last delivery
 }
 
 // Err returns nil if every client received every acknowledged line once, in order and unaltered.

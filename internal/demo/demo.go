@@ -147,7 +147,8 @@ func (r *singleNodeRun) triggerEvent(ctx context.Context, line int) {
 		r.progress.printf("line %s: %s devices are gone", at, withCommas(n))
 	case count / 2:
 		r.progress.printf("line %s: kill -9 of the node", at)
-		r.node.crash(ctx) // runs concurrently with the next push
+		// The crash runs in the background, so that it can interrupt the next push.
+		r.node.crash(ctx)
 	case count * 3 / 4:
 		n := r.clients.reconnectThird(ctx)
 		r.progress.printf("line %s: %s devices come back", at, withCommas(n))
@@ -173,8 +174,8 @@ func (r *singleNodeRun) push(ctx context.Context, line int) error {
 	return nil
 }
 
-// newPacer returns a channel that ticks rate times per second. If rate is 0, the channel never
-// blocks.
+// newPacer returns a channel that ticks at the given rate per second. If the rate is 0, receiving
+// from the channel never blocks.
 func newPacer(rate int) (tick <-chan time.Time, stop func()) {
 	if rate == 0 {
 		always := make(chan time.Time)

@@ -52,7 +52,7 @@ func (l *latencies) summary() Latency {
 
 // pushTimes records when each line was pushed to each room. Pushers write it, and clients read it.
 type pushTimes struct {
-	start time.Time        // never changed
+	start time.Time        // origin of all times; never changed
 	at    [][]atomic.Int64 // start of each push in nanoseconds since start, by room and line
 }
 

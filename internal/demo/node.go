@@ -37,8 +37,8 @@ type node struct {
 	downtime      time.Duration // time from the kill until the node listened again; 0 before the kill
 }
 
-// newNode returns a node that can store a text with the given number of lines. flags are additional
-// settings.
+// newNode returns a node that can store a text with the given number of lines. The flags are passed
+// to the node.
 func newNode(command []string, store, data string, lines int, flags ...string) *node {
 	return &node{command: slices.Concat(command, []string{
 		"serve", "--store", store, "--data", data, "--log-level", "warn", "--ops", "127.0.0.1:0",
@@ -127,7 +127,8 @@ func scanAddresses(stdout io.Reader, addrs chan<- [2]string) {
 // kill ends the process immediately, as kill -9 does, and waits for it to exit.
 func (n *node) kill() {
 	if n.process != nil {
-		n.process.Process.Kill() // fails if the process has already exited
+		// The error is ignored, because it only means that the process has already exited.
+		n.process.Process.Kill()
 	}
 	n.output.Wait()
 }
@@ -171,7 +172,8 @@ func (n *node) waitForRestart() error {
 	return err
 }
 
-// close stops the process permanently. If a restart is in progress, its context must have ended.
+// close stops the process permanently. If a restart is in progress, the caller must first cancel
+// the context that it passed to crash.
 func (n *node) close() {
 	n.waitForRestart() // It does not matter whether the restart succeeded.
 	n.kill()

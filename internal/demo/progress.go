@@ -38,8 +38,8 @@ func (p *progress) printf(format string, args ...any) {
 	fmt.Fprintf(p.out, format+"\n", args...)
 }
 
-// watch shows the result of status periodically until ctx ends. The returned WaitGroup waits for
-// its goroutine.
+// watch calls the given function periodically and shows the result, until ctx ends. The caller can
+// wait for that with the returned WaitGroup.
 func (p *progress) watch(ctx context.Context, status func() string) *sync.WaitGroup {
 	period := plainPeriod
 	if p.terminal {

@@ -14,7 +14,7 @@ import (
 const callTimeout = 20 * time.Second
 
 // pusher acts as the backend: it pushes each line to every room, in order. Only the goroutine of
-// Run uses its fields, except for done.
+// Run uses its fields, except for the counter pusher.done.
 type pusher struct {
 	api       *client.Publisher
 	lines     [][]byte
@@ -34,9 +34,9 @@ func newPusher(admin string, lines [][]byte, times *pushTimes) (*pusher, error) 
 // roomKey is the key of a room.
 func roomKey(room int) string { return fmt.Sprintf("room-%d", room) }
 
-// push pushes a line in one request to all rooms that are not known to have it. It returns the
-// number of rooms that had already stored the line. It can safely be called again after an error
-// with an unknown outcome, because each push has an idempotency key.
+// push pushes a line in one request to all rooms for which the line has not been acknowledged yet.
+// It returns the number of rooms that had already stored the line. It can safely be called again
+// after an error with an unknown outcome, because each push has an idempotency key.
 func (p *pusher) push(ctx context.Context, line int) (duplicates int, err error) {
 	var rooms []int
 	var pushes []client.Push

@@ -12,7 +12,7 @@ type Report struct {
 	Text                  string // name of the text
 	Lines, Rooms, Devices int
 	Counts                    // totals of all clients
-	Gaps, Reconnects      int // gap notices, and connections after each client's first
+	Gaps, Reconnects      int // number of gap notices, and number of times that clients reconnected
 	Live, CaughtUp        Latency
 	// Down is the node's downtime after the kill. Took is the time from the first connection to the
 	// last delivery.

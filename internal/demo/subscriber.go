@@ -13,14 +13,14 @@ import (
 type subscriber struct {
 	group *subscriberGroup
 	name  string
-	addr  string // tcp:// or ws://
+	addr  string // comma-separated node addresses, each with tcp:// or ws://
 	room  int
 	tally *Tally
 
 	// The goroutine that runs Subscribe owns these fields. While the client is offline, the
 	// subscriberGroup owns them.
 	after       string        // ID of the last received message, or the start position
-	connectedAt time.Duration // when the connection was made, by the clock of pushTimes
+	connectedAt time.Duration // when the connection was made, from pushTimes.now
 	isConnected bool          // whether the client is connected
 	connections int           // number of connections so far
 
@@ -44,7 +44,8 @@ func (s *subscriber) start(ctx context.Context) {
 	})
 }
 
-// stop cancels the subscription, which closes the connection. Call wait to wait for that.
+// stop cancels the subscription, which closes the connection. The method wait blocks until the
+// subscription has ended.
 func (s *subscriber) stop() {
 	if s.cancel != nil {
 		s.cancel()

@@ -12,8 +12,10 @@ import (
 // idleTimeout or idleTimeoutOffline, the missing lines count as lost.
 const (
 	deliveryPollInterval = 50 * time.Millisecond
-	idleTimeout          = 3 * time.Second  // if all clients are connected
-	idleTimeoutOffline   = 40 * time.Second // otherwise; a client may wait up to 30 s to reconnect
+	idleTimeout          = 3 * time.Second // applies while all clients are connected
+	// idleTimeoutOffline applies while a client is offline. It is longer, because a client may wait
+	// up to 30 s before it reconnects.
+	idleTimeoutOffline = 40 * time.Second
 )
 
 // subscriberGroup manages all simulated clients. Only the goroutine of Run calls its methods.
@@ -31,9 +33,9 @@ type subscriberGroup struct {
 	live, caughtUp                         *latencies
 }
 
-// newSubscriberGroup creates the given number of clients and spreads them over the rooms. nodes are
-// the public addresses of the nodes. The clients of each room start at different nodes in turn, and
-// move to the next node when theirs is unreachable.
+// newSubscriberGroup creates the given number of clients and spreads them over the rooms. The slice
+// nodes holds the public addresses of the nodes. The clients of each room start at different nodes
+// in turn, and move to the next node when their node is unreachable.
 func newSubscriberGroup(subscribers, rooms int, nodes []string, lines [][]byte, times *pushTimes, fail context.CancelCauseFunc) *subscriberGroup {
 	g := &subscriberGroup{
 		lines: len(lines), pushTimes: times, fail: fail, firstConnects: make(chan struct{}, subscribers),
@@ -49,8 +51,8 @@ func newSubscriberGroup(subscribers, rooms int, nodes []string, lines [][]byte, 
 	return g
 }
 
-// addressList returns a comma-separated list of nodes, starting at the index first. Each address
-// has protocol as its prefix.
+// addressList returns the addresses of the nodes as a comma-separated list, rotated to begin at the
+// given index. Each address is prefixed with the protocol, such as "tcp://".
 func addressList(protocol string, nodes []string, first int) string {
 	all := make([]string, len(nodes))
 	for i := range nodes {

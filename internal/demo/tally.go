@@ -28,8 +28,8 @@ type Tally struct {
 	counts   Counts   // all counts except Lost
 }
 
-// NewTally returns a Tally for a client that should receive every payload in pushed once and in
-// order. The caller must not modify pushed afterwards.
+// NewTally returns a Tally for a client that should receive each of the given payloads once and in
+// order. The caller must not modify the payloads afterwards.
 func NewTally(pushed [][]byte) *Tally {
 	return &Tally{pushed: pushed, received: make([]bool, len(pushed))}
 }
@@ -58,7 +58,7 @@ func (t *Tally) Record(payload []byte) (line int, isNew bool) {
 // HasReceived reports whether a line was received.
 func (t *Tally) HasReceived(line int) bool { return t.received[line] }
 
-// find returns the number of the line whose payload equals payload.
+// find returns the number of the line that has exactly this payload.
 func (t *Tally) find(payload []byte) (line int, known bool) {
 	if t.next < len(t.pushed) && bytes.Equal(payload, t.pushed[t.next]) {
 		return t.next, true // the expected line, found without parsing

@@ -14,10 +14,11 @@ import (
 )
 
 const (
-	// MinLines is the minimum length of a text, so that lines are pushed before and after each
-	// event.
+	// MinLines is the minimum length of a text. It ensures that lines are pushed before and after
+	// each event of the demo, such as the crash of the node.
 	MinLines = 10
-	// minSystemTextLines is the number of lines at which SystemText accepts a text.
+	// minSystemTextLines is the minimum number of lines that SystemText requires of a text, unless
+	// the caller asks for fewer.
 	minSystemTextLines = 2000
 	// maxLineBytes limits a line, so that its copies for all rooms fit into one request.
 	maxLineBytes = 64 << 10
@@ -65,8 +66,8 @@ func SystemText(ctx context.Context, maxLines int) (Text, error) {
 	return Text{}, fmt.Errorf("no text of %d lines found on this system: give a file", want)
 }
 
-// firstFile returns up to maxLines lines of the first readable file that matches pattern and has at
-// least want lines.
+// firstFile returns up to maxLines lines of the first readable file that matches pattern and is
+// long enough. The parameter want is the minimum number of lines.
 func firstFile(pattern string, maxLines, want int) (Text, bool) {
 	files, _ := filepath.Glob(pattern)
 	for _, file := range files {
