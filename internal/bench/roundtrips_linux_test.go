@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	roundTripKeys = 1024                   // number of keys; each has three messages, a consumer group and a token
+	roundTripKeys = 1024                   // each key has three messages, a consumer group and a token
 	roundTripRun  = 100 * time.Millisecond // how long one iteration keeps starting requests
 )
 

@@ -110,7 +110,7 @@ type subscriber struct {
 	fd           int           // socket; -1 if the connection is closed
 	resumes      bool          // the client has been subscribed before, so it resumes
 	reconnects   int           // number of reconnects to the fallback servers
-	hello        []byte        // first request, sent as soon as the socket is connected; nil afterwards
+	hello        []byte        // first request, sent once the socket is connected; then nil
 	tlsConn      *tls.Conn     // nil without TLS, or before the socket is connected
 	due          time.Duration // when the connection was scheduled to open
 	subscribedAt time.Duration // when it was subscribed; 0 if it is not subscribed

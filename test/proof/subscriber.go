@@ -25,7 +25,7 @@ type subscriber struct {
 	secondKey   *keyLog
 	hasColdKey  bool                      // the subscriber has a cold key and is mostly offline
 	rate        int                       // connection speed in bytes per second; 0 means no limit
-	stall       *stall                    // lets a scenario stop the subscriber from reading; may be nil
+	stall       *stall                    // lets a scenario pause the subscriber; may be nil
 	positions   map[string]streamPosition // positions of a Centrifuge client, by channel
 	lastEventID string                    // position of an EventSource
 
