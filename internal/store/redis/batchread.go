@@ -13,8 +13,8 @@ import (
 	"gopush/internal/store"
 )
 
-// maxBatchKeys is the maximum number of keys that one operation deletes or delivers from in one
-// round trip.
+// maxBatchKeys is the maximum number of keys that DeleteKeys or ReadGroupBatch handles in one round
+// trip.
 const maxBatchKeys = 512
 
 var excerptScript = newReader("excerpt")

@@ -17,7 +17,7 @@ import (
 // scriptCall is one call of a script.
 type scriptCall struct {
 	script
-	names []string // Redis keys; all in one slot of a Redis Cluster
+	names []string // the Redis keys that the script uses; all in one slot of a Redis Cluster
 	args  []string
 }
 
@@ -30,7 +30,8 @@ func (s *Store) buildEval(c *scriptCall) rueidis.Completed {
 	return s.client.B().Eval().Script(c.text).Numkeys(int64(len(c.names))).Key(c.names...).Arg(c.args...).Build()
 }
 
-// runScript makes a single script call with the given names, as runBatch does.
+// runScript calls a script once, with the given Redis keys and arguments. It handles errors as
+// runBatch does.
 func (s *Store) runScript(ctx context.Context, sc script, names []string, args ...string) (rueidis.RedisMessage, error) {
 	r := s.runBatch(ctx, []scriptCall{{sc, names, args}})[0]
 	return r.Value, r.Err
@@ -43,13 +44,14 @@ func isConnectionLost(ctx context.Context, err error) bool {
 	return err != nil && !isReply && ctx.Err() == nil
 }
 
-// runKeyScript calls a script that begins with record.lua for key.
+// runKeyScript calls a script that begins with record.lua. It passes all Redis keys that hold the
+// data of key, and puts the result of timeArgs before args.
 func (s *Store) runKeyScript(ctx context.Context, sc script, key string, args ...string) (rueidis.RedisMessage, error) {
 	return s.runScript(ctx, sc, s.names(key), append(s.timeArgs(), args...)...)
 }
 
-// read sends a read-only command for one name, and retries once if the connection broke. The error
-// is Redis's nil reply, or wraps store.ErrUnavailable.
+// read sends a read-only command for one Redis key, and retries once if the connection broke. The
+// error is Redis's nil reply, or wraps store.ErrUnavailable.
 func (s *Store) read(ctx context.Context, name string, build func(b rueidis.Builder, name string) rueidis.Completed) (rueidis.RedisMessage, error) {
 	if err := s.checkReadyFor(ctx, name); err != nil {
 		return rueidis.RedisMessage{}, err
@@ -64,7 +66,8 @@ func (s *Store) read(ctx context.Context, name string, build func(b rueidis.Buil
 	return reply, err
 }
 
-// timeArgs returns the first two arguments of a script that begins with record.lua.
+// timeArgs returns the first two arguments of a script that begins with record.lua: the current
+// time in Unix milliseconds, and the result of dataHistory.formatSince.
 func (s *Store) timeArgs() []string {
 	now, r := s.cfg.Now(), s.history.Load()
 	return []string{strconv.FormatInt(now.UnixMilli(), 10), r.formatSince(s, now)}
@@ -99,9 +102,10 @@ func (s *Store) do(ctx context.Context, commands ...rueidis.Completed) []rueidis
 }
 
 // runInBackground runs f in a goroutine and returns its n results, or n errors if ctx ends first.
-// The goroutine is needed because rueidis ignores ctx while it waits for a connection. f gets at
-// least probeTimeout, because a connection attempt that many callers share fails at the deadline of
-// the first.
+// The goroutine is needed because rueidis ignores ctx while it waits for a connection.
+//
+// The context of f lasts at least probeTimeout. Many callers can share one connection attempt,
+// which uses the first caller's deadline, so a short deadline would make them all fail.
 func (s *Store) runInBackground(ctx context.Context, n int, f func(context.Context) []rueidis.RedisResult) []rueidis.RedisResult {
 	until := time.Now().Add(probeTimeout)
 	if deadline, ok := ctx.Deadline(); ok && deadline.After(until) {
@@ -159,7 +163,8 @@ func (s *Store) checkReady(ctx context.Context) error {
 	return nil
 }
 
-// checkReadyFor is like checkReady, and also checks the server that holds name.
+// checkReadyFor is like checkReady, but also fails if the server that holds the given Redis key is
+// known to be unreachable.
 func (s *Store) checkReadyFor(ctx context.Context, name string) error {
 	if err := s.checkReady(ctx); err != nil {
 		return err
@@ -170,9 +175,10 @@ func (s *Store) checkReadyFor(ctx context.Context, name string) error {
 	return nil
 }
 
-// isUnreachable reports whether err, the result of a health check, means that no call should be
-// tried. That is not so if the server replied, because it then fails calls quickly and may still
-// serve reads. Nor is it so in a Redis Cluster, whose other servers may work.
+// isUnreachable reports whether err, the result of a health check, means that calls should fail
+// without being sent. Calls are still sent if the server replied to the check, because that server
+// rejects writes quickly and may still serve reads. They are also sent in a Redis Cluster, whose
+// other servers may work.
 func (s *Store) isUnreachable(err error) bool {
 	_, isReply := rueidis.IsRedisErr(err)
 	return !isReply && !errors.As(err, new(*tooFewReplicasError)) && s.client.Mode() != rueidis.ClientModeCluster

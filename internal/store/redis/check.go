@@ -54,7 +54,8 @@ func describeOpenError(cfg *Config, err error) error {
 	return described
 }
 
-// hintFor returns advice for the error reply text, which is empty if Redis did not reply.
+// hintFor returns advice to append to an error message, or "" if there is none. The parameter text
+// is the error reply of Redis, or empty if Redis did not reply.
 func hintFor(cfg *Config, text string) string {
 	code, _, _ := strings.Cut(text, " ")
 	switch {
@@ -64,7 +65,7 @@ func hintFor(cfg *Config, text string) string {
 		return " (see redis.username and redis.password; what cannot be seen in them counts, such as a space at the end)"
 	case code == "WRONGTYPE":
 		return " (another program uses this name: use another redis.prefix)"
-	// the text has no Redis error code
+	// The error does not begin with an upper-case Redis error code.
 	case cfg.SentinelMaster != "" && (code == "" || code != strings.ToUpper(code)):
 		return fmt.Sprintf(" (is the master called %q there, and are these the Sentinels?)", cfg.SentinelMaster)
 	case strings.HasPrefix(text, "unknown command 'EVAL"):

@@ -15,18 +15,18 @@ import (
 // An outage lists the slots of a Redis Cluster whose masters do not answer. It is immutable.
 type outage struct {
 	slots   [1 << 14]bool
-	servers []string // addresses
+	servers []string // addresses of the masters that do not answer
 }
 
 func (o *outage) Error() string {
 	return fmt.Sprintf("servers of the Redis Cluster do not answer: %s", strings.Join(o.servers, ", "))
 }
 
-// slotRange is a range of slots, including first and last, and the address of their master.
+// slotRange is an inclusive range of Redis Cluster slots, with the address of their master.
 type slotRange struct {
 	first, last  int64
 	master       string
-	isUnassigned bool // no server has the slots now, and master had them last
+	isUnassigned bool // no server has the slots now; the field master is their previous server
 }
 
 // probeCluster checks each master of a Redis Cluster, and returns the outage, or nil if all answer.
@@ -45,7 +45,9 @@ func (s *Store) probeCluster(ctx context.Context) *outage {
 	for _, r := range ranges {
 		node, known := nodes[r.master]
 		if !known && !r.isUnassigned && !s.wasProbed(r.master) {
-			continue // a new server; the client library connects at the first redirection
+			// The server is new. The client library connects to it when a command is first
+			// redirected there.
+			continue
 		}
 		probes.Go(func() {
 			var state *masterState
@@ -70,15 +72,17 @@ func (s *Store) probeCluster(ctx context.Context) *outage {
 	return out
 }
 
-// wasProbed reports whether the last check included master, whether it answered or not. This is
-// needed because the client library forgets a server that the others report as failed.
+// wasProbed reports whether the last health check included the given master, whether that master
+// answered or not. The client library forgets a server that other servers report as failed, so a
+// failed master would otherwise look like a new one.
 func (s *Store) wasProbed(master string) bool {
 	out := s.outage.Load()
 	return s.loadMasters()[master] != nil || out != nil && slices.Contains(out.servers, master)
 }
 
-// keepUnassigned adds to now the ranges of before that no server has any more. Since Redis 7.2,
-// servers omit the slots of a failed master.
+// keepUnassigned returns the current slot ranges (now), plus those previous ranges (before) that no
+// server has any more. Since Redis 7.2, CLUSTER SLOTS omits the slots of a failed master, so the
+// outage would otherwise go unnoticed.
 func keepUnassigned(now, before []slotRange) []slotRange {
 	var covered [1 << 14]bool
 	for _, r := range now {
@@ -109,8 +113,8 @@ func (s *Store) readSlotRanges(ctx context.Context, nodes map[string]rueidis.Cli
 	answers := make(chan []slotRange, len(nodes))
 	for _, node := range nodes {
 		s.startGoroutine(func() {
-			// The timeout is independent of ctx, because other calls may wait for the connection
-			// that this one opens.
+			// The timeout is independent of ctx, because this command may open a connection that
+			// other calls are waiting for.
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
 			defer cancel()
 			reply, err := node.Do(ctx, node.B().ClusterSlots().Build()).ToArray()
@@ -157,14 +161,14 @@ func parseSlots(reply []rueidis.RedisMessage) (ranges []slotRange) {
 	return ranges
 }
 
-// slotOf returns the slot of a Redis Cluster that a name is in.
+// slotOf returns the Redis Cluster slot of a Redis key.
 func (s *Store) slotOf(name string) uint16 {
 	command := s.client.B().Exists().Key(name).Build()
 	return command.Slot()
 }
 
-// checkOutage returns the outage as an error if the server that holds name is known to be
-// unreachable.
+// checkOutage returns the outage as an error if the server that holds the given Redis key is known
+// to be unreachable.
 func (s *Store) checkOutage(name string) error {
 	if out := s.outage.Load(); out != nil && out.slots[s.slotOf(name)] {
 		return out

@@ -7,10 +7,12 @@ import (
 )
 
 const (
-	minMajorVersion         = 7 // oldest supported major version; groups count read entries since 7.0
+	// minMajorVersion is the oldest supported major version of Redis. Consumer groups count the
+	// entries that they have read only since 7.0.
+	minMajorVersion         = 7
 	topologyRefreshInterval = 2 * time.Second
-	// connectionsLog2 is the base-2 logarithm of the number of connections to each server. With
-	// two, a large reply does not delay all other calls.
+	// connectionsLog2 is the base-2 logarithm of the number of connections to each server. With two
+	// connections, a large reply does not delay all other calls.
 	connectionsLog2 = 1
 )
 
@@ -29,7 +31,8 @@ func connect(cfg *Config, conns *connTracker) (rueidis.Client, error) {
 			MasterSet: cfg.SentinelMaster, TLSConfig: cfg.TLS, Dialer: o.Dialer, ClientName: "gopush", TopologyRefreshInterval: topologyRefreshInterval,
 			Username: cfg.SentinelUsername, Password: cfg.SentinelPassword,
 		}
-		// A Sentinel without a password accepts any password.
+		// By default, the Sentinels get the password of Redis. That is harmless for a Sentinel
+		// without a password, which accepts any password.
 		if cfg.Username == "" && cfg.SentinelPassword == "" {
 			o.Sentinel.Password = cfg.Password
 		}

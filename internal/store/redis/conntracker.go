@@ -8,9 +8,10 @@ import (
 	"time"
 )
 
-// connTracker tracks the open connections to Redis. After a failover behind one DNS name or virtual
-// address, the old connections lead to a server that is now a replica. It still answers, so the
-// client library keeps them. They have to be closed so that new ones reach the new master.
+// connTracker tracks the open connections to Redis, so that the store can close them all. After a
+// failover behind one DNS name or virtual address, the old connections lead to a server that is now
+// a replica. That server still answers, so the client library keeps the connections. Only new
+// connections reach the new master.
 type connTracker struct {
 	mu        sync.Mutex
 	open      map[*trackedConn]struct{}

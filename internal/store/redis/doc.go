@@ -4,10 +4,11 @@
 //	Append ─> calls of append.lua ─> one pipeline per server ─> WAIT, if configured ─> results
 //	          (up to 64 keys each)
 //
-// In this package, a key is a gopush key, and a name is a Redis key. lua/record.lua describes what
-// is stored for each key: a stream of messages with entry IDs of the form MS-SEQ, a record,
-// consumer groups, and the key's owner. All these names have the same hash tag, so they are in one
-// slot of a Redis Cluster.
+// In this package, "key" alone means a gopush key, to which clients subscribe. Identifiers use the
+// word "name" for a Redis key. lua/record.lua describes what is stored for each key: a stream of
+// messages with entry IDs of the form MS-SEQ, a record with the key's last ID and counters,
+// consumer groups, and the key's owner. All these Redis keys have the same hash tag, so they are in
+// one slot of a Redis Cluster.
 //
 // Each change of a key is one script call or command, so it is atomic even if several nodes write.
 // Durability depends on the configuration of Redis. With appendfsync always, acknowledged writes
@@ -21,8 +22,8 @@
 //
 // Twice a second, the store checks whether Redis accepts writes. In a Redis Cluster, it checks each
 // master. Calls to an unreachable server fail immediately, and do not delay calls to other masters.
-// The check also detects that Redis has lost its data. The records then begin at that moment, so
-// clients get gap notices.
+// The check also detects that Redis has lost its data. The store then reports that it knows nothing
+// about earlier messages, so clients that resume from before the loss get gap notices.
 //
 // # Replicas
 //
@@ -39,20 +40,20 @@
 // # Expiry and memory
 //
 // No reader gets an expired message. The limit per key removes expired messages first. To find
-// them, a sorted set lists the messages that expire before an older one. Redis removes a stream
-// soon after its last message has expired or, if it has groups, together with the record.
+// them, a sorted set lists the messages that expire earlier than some older message. Redis removes
+// a stream soon after its last message has expired or, if it has groups, together with the record.
 //
 // Pending entries are kept in Redis's own consumer groups, through XCLAIM with an explicit time and
 // count. The position and counters of a group are stored separately, because Redis returns them
 // only for all groups at once.
 //
-// Each idempotency key is a name with a TTL, and takes 196 bytes of memory. A million pushes a day
-// need 190 MiB. Shorten idempotency_window if that is too much. The owner of a key is kept for a
-// week.
+// Each idempotency key is stored as a Redis key with a TTL, and takes 196 bytes of memory. A
+// million pushes a day need 190 MiB. Shorten idempotency_window if that is too much. The owner of a
+// key is kept for a week.
 //
 // # Epochs
 //
 // The epoch and all ID limits are in one slot, so that no limit can change while an epoch begins.
-// If Redis has lost the epoch, it learns that from the nodes that are still in it. IDs then begin
-// above the highest remaining limit.
+// If Redis has lost the epoch, the store notices that when a running node passes its own epoch
+// number. IDs then begin above the highest remaining limit.
 package redis

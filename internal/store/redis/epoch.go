@@ -36,16 +36,19 @@ func (s *Store) SetIDLimit(ctx context.Context, node string, limit int64) error 
 	return nil
 }
 
-// epochName returns the name of the epoch. It is in the same slot as the limits, so that one script
-// can begin an epoch and freeze the limits atomically.
+// epochName returns the Redis key that holds the current epoch. It is in the same slot as the ID
+// limits, so that one script can atomically begin an epoch and freeze the limits.
 func (s *Store) epochName() string { return s.cfg.Prefix + "epoch{" + s.limitsName() + "}" }
 
 // BeginEpoch implements store.Epochs.
 //
-// Unlike a limit, a new epoch waits for the replicas, both here and when SetLimitIn reports it. If
-// a failover lost the epoch, limits could be raised in the previous one again, beyond the floor of
-// the nodes that had entered the new one. The replicas are also checked beforehand, because an
-// epoch that no node may enter would still lock all nodes out of the previous one.
+// Unlike an ID limit, a new epoch is returned only after the replicas have it, both here and in
+// SetLimitIn. Otherwise a failover could bring back the previous epoch. Nodes could then raise
+// their limits in that epoch again, and assign IDs above the lower bound of the new epoch, which
+// other nodes already use.
+//
+// BeginEpoch also checks the replicas before it begins the epoch. Without enough replicas, no node
+// could enter the new epoch, and no node could raise its limit in the previous one either.
 func (s *Store) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
 	if s.cfg.WaitReplicas > 0 {
 		if _, err := s.replicatedEpoch(ctx); err != nil {
@@ -59,7 +62,8 @@ func (s *Store) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error
 	return parseEpoch(reply)
 }
 
-// SetLimitIn implements store.Epochs. It waits for the replicas only if it returns a later epoch.
+// SetLimitIn implements store.Epochs. It waits for the replicas only if the epoch that it returns
+// is later than the given one.
 func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	s.raiseKnownLimit(limit)
 	e, err := s.setLimitIn(ctx, epoch, node, limit)
@@ -94,7 +98,7 @@ func (s *Store) replicatedEpoch(ctx context.Context) (store.Epoch, error) {
 	return parseEpoch(reply)
 }
 
-// parseEpoch parses the number and floor of an epoch.
+// parseEpoch parses the number of an epoch and the lower bound of its message IDs.
 func parseEpoch(reply rueidis.RedisMessage) (store.Epoch, error) {
 	values, err := reply.AsIntSlice()
 	if err != nil {
@@ -124,8 +128,8 @@ func parseClaimReply(reply rueidis.RedisMessage) (store.Info, error) {
 	return parseInfo(reply)
 }
 
-// parseOwnerRefusal returns a *store.OwnedError if values is a script's refusal of an owner, and
-// otherwise nil.
+// parseOwnerRefusal returns a *store.OwnedError if the script's reply, values, says that the node
+// may not own the key. Otherwise it returns nil.
 func parseOwnerRefusal(values []int64) error {
 	if len(values) == 2 && values[0] == -1 {
 		return &store.OwnedError{Epoch: values[1]}

@@ -9,15 +9,16 @@ import (
 	"gopush/internal/message"
 )
 
-// A full Redis evicts keys unless its maxmemory-policy is noeviction. An evicted key looks like a
-// key that never had messages. So Info.Since of a key without a record is moved past the last
-// eviction, and clients that resume from an earlier position get a gap notice.
+// A full Redis evicts Redis keys unless its maxmemory-policy is noeviction. A key whose data was
+// evicted looks like a key that never had messages. So for a key without a record, the store
+// reports an Info.Since above all IDs assigned before the last eviction. Clients that resume from
+// an earlier ID then get a gap notice.
 //
 // Twice a second, the store reads INFO of each master. setformat.lua compares the eviction counters
-// with those that any node has seen before, and updates that position.
+// with those that any node has seen before, and raises that ID if there were new evictions.
 //
-// The scripts detect an eviction that no node has noticed yet, because they ask their server when a
-// key has no record. See began in lua/record.lua.
+// The scripts also detect an eviction that no node has noticed yet, because they read the counter
+// of their server when a key has no record. See the function began in lua/record.lua.
 
 const (
 	// maxLimitAdvance is how far other nodes may have raised the ID limit since this store last saw
@@ -29,7 +30,8 @@ const (
 // masterStates contains the state of each master that answers, by address. It is immutable.
 type masterStates map[string]*masterState
 
-// formatStates returns the state of each master in the form that the scripts compare.
+// formatStates returns the state of each master as text (see masterState.String), which the scripts
+// compare with earlier states.
 func (m masterStates) formatStates() []string {
 	texts := make([]string, 0, len(m))
 	for _, state := range m {
@@ -40,7 +42,8 @@ func (m masterStates) formatStates() []string {
 	return texts
 }
 
-// joinStates formats texts for dataHistory.masterStates.
+// joinStates joins the formatted states of the masters into the value of dataHistory.masterStates.
+// It returns "" if no master has an eviction policy.
 func (m masterStates) joinStates(texts ...string) string {
 	if !m.anyMaster((*masterState).hasEvictionPolicy) {
 		return ""
@@ -58,7 +61,7 @@ func (m masterStates) anyMaster(predicate func(*masterState) bool) bool {
 	return false
 }
 
-// evictedKeys returns how many keys the masters have evicted.
+// evictedKeys returns how many Redis keys the masters have evicted.
 func (m masterStates) evictedKeys() (n int64) {
 	for _, state := range m {
 		n += state.evicted
@@ -74,7 +77,8 @@ func (s *Store) loadMasters() masterStates {
 	return nil
 }
 
-// setMasters records the state of the masters, and logs evictions and policies that allow them.
+// setMasters records the state of the masters. It logs new evictions, and warns about a
+// maxmemory-policy that allows evictions.
 func (s *Store) setMasters(now masterStates) {
 	var before masterStates
 	if p := s.masterStates.Swap(&now); p != nil {
@@ -108,22 +112,25 @@ func (r *warningLimiter) allow() bool {
 	return true
 }
 
-// dataHistory describes since when the data in Redis is complete. It is immutable.
+// dataHistory records when Redis may last have lost messages, because it was emptied or evicted
+// Redis keys. It is immutable.
 type dataHistory struct {
 	created     int64 // when the data in Redis was created, as a message ID
-	evictedUpTo int64 // upper bound for the message IDs of evicted keys; 0 if there are none
-	// masterStates contains the states of the masters for which evictedUpTo is valid, each preceded
-	// by a space. It is empty if no master has a policy that evicts keys.
+	evictedUpTo int64 // upper bound for the IDs of evicted messages; 0 if nothing was evicted
+	// masterStates contains the formatted states that the masters had when evictedUpTo was
+	// determined, each preceded by a space. It is empty if no master has an eviction policy.
 	masterStates string
 }
 
-// since returns Info.Since for a key without a record.
+// since returns Info.Since for a key without a record. That is the ID up to which the key may have
+// had messages that Redis no longer knows about.
 func (r *dataHistory) since(now time.Time) int64 {
 	return max(r.created, r.evictedUpTo, message.IDAt(now.Add(-retention)))
 }
 
-// formatSince returns since as a script argument. If masters may evict keys, it appends the data
-// that began in lua/record.lua needs to detect an eviction.
+// formatSince returns the result of r.since as a script argument. If masters may evict Redis keys,
+// it appends an upper bound for message IDs and the states of the masters. The Lua function "began"
+// in lua/record.lua needs both to detect an eviction.
 func (r *dataHistory) formatSince(s *Store, now time.Time) string {
 	since := formatID(r.since(now))
 	if r.masterStates == "" {
@@ -132,15 +139,15 @@ func (r *dataHistory) formatSince(s *Store, now time.Time) string {
 	return since + formatID(s.idUpperBound(now)) + r.masterStates
 }
 
-// raiseKnownLimit records that some node may assign IDs up to limit.
+// raiseKnownLimit records that some node may assign message IDs up to the given limit.
 func (s *Store) raiseKnownLimit(limit int64) {
 	for before := s.knownLimit.Load(); before < limit && !s.knownLimit.CompareAndSwap(before, limit); before = s.knownLimit.Load() {
 	}
 }
 
-// idUpperBound returns an upper bound for the message IDs of all nodes. It may be far ahead of the
-// clock, because Redis can also evict the ID limits, and each time the nodes continue above all
-// earlier limits.
+// idUpperBound returns an upper bound for the message IDs of all nodes. The bound may be far ahead
+// of the clock: Redis can also evict the ID limits, and after each such eviction the nodes continue
+// with IDs above all earlier limits.
 func (s *Store) idUpperBound(now time.Time) int64 {
 	return max(message.IDAt(now), s.knownLimit.Load()) + int64(maxLimitAdvance/message.IDTick)
 }
@@ -148,7 +155,8 @@ func (s *Store) idUpperBound(now time.Time) int64 {
 // MayEvict reports whether a Redis master deletes messages when it is full.
 func (s *Store) MayEvict() bool { return s.loadMasters().anyMaster((*masterState).mayEvict) }
 
-// RegisterMetrics registers the metrics for evictions and foreign nodes.
+// RegisterMetrics registers the metrics for evictions, and for nodes outside this node's cluster
+// that use the same prefix.
 func (s *Store) RegisterMetrics(reg prometheus.Registerer) {
 	reg.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{

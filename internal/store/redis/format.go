@@ -14,8 +14,9 @@ import (
 
 const formatVersion = 1 // version of the data layout in Redis
 
-// readFormat reads the format entry, which says since when the data is complete, and creates it if
-// it is missing. It fails if Redis accepts no writes.
+// readFormat reads the format entry, and creates it if it is missing. The format entry is a Redis
+// hash that holds the version of the data layout, the time when the data was created, and what is
+// known about evictions. readFormat fails if Redis accepts no writes.
 func (s *Store) readFormat(ctx context.Context) error {
 	masters := s.loadMasters()
 	now, texts := s.cfg.Now(), masters.formatStates()
@@ -68,9 +69,10 @@ func (s *Store) tryReadOnly(ctx context.Context, writeErr error) bool {
 	return true
 }
 
-// applyFormat applies the format entry in reply: the version, the time since which the data is
-// complete, and the identity. Data of the previous release has no identity until a newer store can
-// write one. masterStates is the value for dataHistory.masterStates.
+// applyFormat updates the store from a reply that contains the format entry: the version, the
+// creation time of the data, its identity, the upper bound of evicted IDs, and the highest ID
+// limit. Data from the previous release of gopush has no identity until a newer node can write one.
+// The parameter masterStates becomes dataHistory.masterStates.
 func (s *Store) applyFormat(reply rueidis.RedisMessage, masterStates string) error {
 	values, err := reply.AsStrSlice()
 	if err != nil || len(values) != 5 {

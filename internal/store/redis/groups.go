@@ -15,7 +15,7 @@ import (
 )
 
 // runGroup calls a script that begins with group.lua, and returns the values that follow OK in its
-// reply. action names the operation for error messages.
+// reply. The parameter action describes the operation in error messages.
 func (s *Store) runGroup(ctx context.Context, sc script, action, key, group string, args ...string) ([]rueidis.RedisMessage, error) {
 	args = append([]string{group}, args...)
 	reply, err := s.runKeyScript(ctx, sc, key, args...)
@@ -71,7 +71,7 @@ func parseStatus(values []rueidis.RedisMessage) ([]rueidis.RedisMessage, error) 
 	return nil, fmt.Errorf("the reply %q", first)
 }
 
-// runGroupCount is like runGroup for a script that returns a number.
+// runGroupCount calls runGroup with a script that returns a number, and returns that number.
 func (s *Store) runGroupCount(ctx context.Context, sc script, action, key, group string, args ...string) (int, error) {
 	values, err := s.runGroup(ctx, sc, action, key, group, args...)
 	if err != nil {
@@ -168,7 +168,8 @@ func parseGroups(values []rueidis.RedisMessage) ([]message.Group, error) {
 // and counters of each group, by name.
 func parseGroup(info *rueidis.RedisMessage, positions map[string]string) (g message.Group, err error) {
 	fields, err := info.ToArray()
-	if err != nil || len(fields) < 6 { // "name", …, "consumers", …, "pending", …
+	// Field names and values alternate: "name", …, "consumers", …, "pending", …
+	if err != nil || len(fields) < 6 {
 		return g, fmt.Errorf("no group: %v", err)
 	}
 	if g.Name, err = fields[1].ToString(); err != nil {

@@ -20,7 +20,7 @@ const (
 	maxScanCount = 1000
 )
 
-// maxScanCalls is the most SCAN calls that Keys makes for one page while it finds no key.
+// maxScanCalls is the maximum number of SCAN calls that Keys makes before it returns an empty page.
 const maxScanCalls = 64
 
 // scanCursor is the cursor of Keys: a server and its SCAN cursor. If servers leave or join during a
@@ -50,11 +50,11 @@ func parseScanCursor(s string) (p scanCursor, err error) {
 }
 
 // Keys implements store.Store by running SCAN on one server after the other. As with SCAN, a key
-// that exists throughout is returned at least once, unless the servers change.
+// that exists during the whole listing is returned at least once, unless the servers change.
 //
-// A page may be empty before the end, or have somewhat more than limit keys, because it is the
-// whole result of one SCAN. Returning a part now and repeating the SCAN for the rest would miss
-// keys, since Redis may then return different ones.
+// A page is the whole result of one SCAN, so it may be empty before the end, or have somewhat more
+// keys than the limit. Returning only a part and repeating the SCAN for the rest would miss keys,
+// because the repeated SCAN may return different keys.
 func (s *Store) Keys(ctx context.Context, prefix, cursor string, limit int) (keys []string, next string, err error) {
 	if err := s.checkReady(ctx); err != nil {
 		return nil, "", err
@@ -98,12 +98,13 @@ func (s *Store) CountKeys(ctx context.Context) (n int, err error) {
 	}
 }
 
-// listMasters returns the servers that have keys, by address.
+// listMasters returns the clients of all masters, by address.
 func (s *Store) listMasters(ctx context.Context) (map[string]rueidis.Client, error) {
 	nodes := s.client.Nodes()
 	if s.client.Mode() != rueidis.ClientModeCluster {
 		addrs := slices.Sorted(maps.Keys(nodes))
-		// The address is not used, because it changes at a Sentinel failover.
+		// The map key is a placeholder, because the address ends up in cursors, and would change at
+		// a Sentinel failover.
 		return map[string]rueidis.Client{"-": nodes[addrs[0]]}, nil
 	}
 	for addr, node := range nodes {
@@ -118,8 +119,8 @@ func (s *Store) listMasters(ctx context.Context) (map[string]rueidis.Client, err
 	return nodes, nil
 }
 
-// scan runs one SCAN of about count names at p. It returns the existing keys that begin with
-// prefix, and the next cursor.
+// scan runs one SCAN from cursor p, with the given COUNT. It returns the existing keys that begin
+// with prefix, and the next cursor.
 func (s *Store) scan(ctx context.Context, servers map[string]rueidis.Client, p scanCursor, prefix string, count int) ([]string, scanCursor, error) {
 	addrs := slices.Sorted(maps.Keys(servers))
 	at, found := slices.BinarySearch(addrs, p.server)
@@ -151,8 +152,8 @@ func (s *Store) scan(ctx context.Context, servers map[string]rueidis.Client, p s
 	return keys, p, err
 }
 
-// readExistingKeys reads the records with the given names, and returns their keys if they exist and
-// begin with prefix.
+// readExistingKeys reads the records at the given Redis keys. It returns the gopush keys of those
+// records, leaving out keys that do not exist or do not begin with prefix.
 func (s *Store) readExistingKeys(ctx context.Context, prefix string, names []string) (keys []string, err error) {
 	if len(names) == 0 {
 		return nil, nil

@@ -11,20 +11,21 @@ import (
 )
 
 const (
-	runIDLength   = 12 // characters of run_id that are used to tell processes apart
-	maxReplicaLag = 3  // seconds that a replica may be silent; it normally reports every second
+	// runIDLength is how many characters of run_id are used to tell Redis processes apart.
+	runIDLength   = 12
+	maxReplicaLag = 3 // seconds that a replica may be silent; it normally reports every second
 )
 
 // masterState contains the fields of a master's INFO that the store uses.
 type masterState struct {
 	runID        string // prefix of run_id, which identifies the process
-	evicted      int64  // keys evicted since the process started
+	evicted      int64  // number of Redis keys evicted since the process started
 	policy       string // maxmemory-policy; empty if unknown
 	usedMemory   int64  // used memory in bytes
-	maxMemory    int64  // maxmemory; 0 means no limit
+	maxMemory    int64  // maxmemory in bytes; 0 means no limit
 	systemMemory int64  // memory of the machine in bytes; 0 if unknown
 
-	replicas int // replicas that are online and up to date
+	replicas int // number of replicas that are online and up to date
 }
 
 // hasEvictionPolicy reports whether the server's policy evicts keys when it is full. It ignores
@@ -36,14 +37,15 @@ func (m *masterState) mayEvict() bool {
 	return m.hasEvictionPolicy() && (m.maxMemory > 0 || m.evicted > 0)
 }
 
-// isNearlyFull reports whether the server may evict keys before the next check. A server that has
-// evicted keys is expected to do so again.
+// isNearlyFull reports whether the server may evict Redis keys before the next health check. A
+// server that has evicted before is expected to do so again.
 func (m *masterState) isNearlyFull() bool {
 	return m.hasEvictionPolicy() && (m.evicted > 0 || m.maxMemory > 0 && m.usedMemory > m.maxMemory/4*3)
 }
 
-// String formats the state for the scripts as "RUN=EVICTED" followed by a sign. The sign is "!" if
-// the server evicts keys now or soon, "+" if it will when it is full, and otherwise "-".
+// String formats the state for the scripts: the run ID, "=", the number of evictions, and a sign.
+// The sign is "!" if the server evicts Redis keys now or soon, "+" if it will evict when it is
+// full, and otherwise "-".
 func (m *masterState) String() string {
 	sign := "-"
 	switch {
@@ -67,13 +69,14 @@ func readMaster(ctx context.Context, server rueidis.Client) (*masterState, error
 	return parseMaster(info), cmp.Or(results[0].Error(), err)
 }
 
-// refreshMasters refreshes the state of the masters.
+// refreshMasters reads INFO from each master and records the result.
 func (s *Store) refreshMasters(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	if s.client.Mode() == rueidis.ClientModeCluster {
 		s.probeCluster(ctx)
-		// On an error, readFormat reports the cause.
+		// An error is ignored here, because the callers go on to readFormat, which reports the
+		// cause.
 	} else if state, err := readMaster(ctx, s.client); err == nil {
 		s.setMasters(masterStates{strings.Join(s.cfg.Addresses, ", "): state})
 	}

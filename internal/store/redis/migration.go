@@ -12,26 +12,27 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// While a Redis Cluster migrates a slot, some names of a key may be on the new server, some on the
-// old one, and some may not exist. Both servers then refuse commands with several names until the
-// whole slot has moved. So the store first migrates the key's existing names itself, as the cluster
-// would. It then calls the script on the new server, declaring only one name and passing the others
-// as arguments.
+// While a Redis Cluster migrates a slot, the Redis keys that belong to one gopush key may be split:
+// some are on the new server, some are on the old server, and some do not exist. Both servers then
+// refuse commands with several Redis keys until the whole slot has moved. So the store first
+// migrates the existing Redis keys itself, as the cluster would. It then calls the script on the
+// new server, declaring only one Redis key and passing the full list as arguments.
 //
-//	old server: TRYAGAIN ─> EXISTS for each name ─> MIGRATE ─> new server: ASKING, EVAL
+//	old server: TRYAGAIN ─> EXISTS for each Redis key ─> MIGRATE ─> new server: ASKING, EVAL
 
 const (
 	migrateTimeout = time.Second // timeout of one MIGRATE
-	// maxRedirections is the most redirections that are followed for a slot. Each server may know
-	// only the server to which it gave the slot.
+	// maxRedirections is the maximum number of redirections that are followed for a slot. Several
+	// may be needed, because each server may know only the server to which it gave the slot.
 	maxRedirections     = 4
-	migrationRetryPause = 10 * time.Millisecond // pause between attempts
-	// maxMigrationWait is how long to wait for the cluster to move a key if the user may not run
-	// MIGRATE. It is short, because all stored pushes of a batch wait for the slowest.
+	migrationRetryPause = 10 * time.Millisecond // pause between attempts in doAfterMigration
+	// maxMigrationWait is how long to wait for the cluster to move a key if the Redis user may not
+	// run MIGRATE. It is short, because all stored pushes of a batch wait for the slowest push.
 	maxMigrationWait = 250 * time.Millisecond
 )
 
-// migrationPrelude makes a script take its names from its arguments, and delete them one at a time.
+// migrationPrelude is Lua code that is inserted at the start of a script. It makes the script take
+// its Redis keys from ARGV instead of KEYS, and splits a DEL into one command for each Redis key.
 const migrationPrelude = `
 local all, server = ARGV, redis
 local KEYS, ARGV = {}, {}
@@ -98,14 +99,15 @@ func (s *Store) runRedirected(ctx context.Context, call *scriptCall, refusal rue
 	})[0]
 }
 
-// withDummyName returns names, which are in one slot, plus the name of the dummy write for that
-// slot.
+// withDummyName returns the given Redis keys, which are in one slot, plus the Redis key of the
+// dummy write for that slot (see sendAndWait).
 func (s *Store) withDummyName(names []string) []string {
 	return append(names[:len(names):len(names)], s.dummyName(names[0]))
 }
 
-// doAfterMigration moves names to one server, and calls do with a connection to that server. It
-// retries if the slot has moved again, and returns refusal after maxMigrationWait.
+// doAfterMigration moves the given Redis keys to one server, and calls the function do with a
+// connection to that server. It retries if the slot has moved again. After maxMigrationWait it
+// gives up and returns refusal, the results of the original attempt.
 func (s *Store) doAfterMigration(ctx context.Context, names []string, refusal []rueidis.RedisResult, do func(rueidis.DedicatedClient) []rueidis.RedisResult) []rueidis.RedisResult {
 	for until := time.Now().Add(maxMigrationWait); time.Now().Before(until); {
 		if server := s.migrateNames(ctx, names); server != nil {
@@ -142,8 +144,8 @@ func withAsking(client rueidis.DedicatedClient) sender {
 	}
 }
 
-// migrateNames ensures that all existing names, which must share a slot, are on one server, and
-// returns that server. If it returns nil, the caller should try again.
+// migrateNames moves the given Redis keys, as far as they exist, to one server, and returns that
+// server. The Redis keys must share a slot. If the result is nil, the caller should try again.
 func (s *Store) migrateNames(ctx context.Context, names []string) rueidis.Client {
 	addr := s.masterOf(names[0])
 	for range maxRedirections {
@@ -163,8 +165,8 @@ func (s *Store) migrateNames(ctx context.Context, names []string) rueidis.Client
 	return nil
 }
 
-// masterOf returns the address of the master that had the slot of name at the last health check. If
-// the slot has moved since, that server redirects.
+// masterOf returns the address of the master that had the slot of the given Redis key at the last
+// health check. If the slot has moved since, that master redirects commands to the new one.
 func (s *Store) masterOf(name string) string {
 	slot := int64(s.slotOf(name))
 	for _, r := range *s.slots.Load() {
@@ -175,8 +177,9 @@ func (s *Store) masterOf(name string) string {
 	return ""
 }
 
-// serverAt returns the client for the server at addr, or nil. If the server is new, a command for
-// name makes the client library follow the redirection and connect to it.
+// serverAt returns the client for the server at addr, or nil. If the client library does not know
+// the server yet, serverAt sends a command for the given Redis key. The command is redirected,
+// which makes the library connect to the server.
 func (s *Store) serverAt(ctx context.Context, addr, name string) rueidis.Client {
 	server := s.client.Nodes()[addr]
 	if server == nil && addr != "" {
@@ -186,11 +189,13 @@ func (s *Store) serverAt(ctx context.Context, addr, name string) rueidis.Client 
 	return server
 }
 
-// migrateFrom migrates the names that server still has to the destination of their slot.
+// migrateFrom migrates those of the given Redis keys that the server still has to the destination
+// of their slot. The results mean:
 //
-// If done is true, all names are now at the address to, or on server itself if to is empty. If done
-// is false, the slot has moved to the address to, and the caller must ask that server. An empty to
-// then means that server did not answer or the migration failed.
+//   - done, with an address: all Redis keys are now at that address.
+//   - done, without an address: all Redis keys are on the given server.
+//   - not done, with an address: the slot has moved there, and the caller must ask that server.
+//   - not done, without an address: the server did not answer, or the migration failed.
 func (s *Store) migrateFrom(ctx context.Context, server rueidis.Client, names []string) (to string, done bool) {
 	commands := make([]rueidis.Completed, len(names))
 	for i, name := range names {
@@ -220,7 +225,7 @@ func (s *Store) migrateFrom(ctx context.Context, server rueidis.Client, names []
 	return to, true
 }
 
-// migrate moves names from one server to another.
+// migrate moves the given Redis keys from one server to another.
 func (s *Store) migrate(ctx context.Context, from rueidis.Client, to string, names []string) error {
 	host, port, err := net.SplitHostPort(to)
 	if err != nil {

@@ -11,13 +11,14 @@ import (
 	"gopush/internal/store"
 )
 
-// runMultiKey runs a script that takes several keys and replies with an array of one value for
-// each. Each item is the request for one key, and gets one reply, in order. fit returns how many
-// leading items fit into one call, at least one, and build returns the call for them.
+// runMultiKey runs a script that takes several keys and replies with one value for each key. Each
+// item is the request for one key, and gets one reply, in order. The function fit returns how many
+// leading items fit into one call (at least one), and the function build returns the call for those
+// items.
 //
-// A call for many keys costs Redis much less than one call for each, but all names of a call must
-// be on one server. So each key gets its own call in a Redis Cluster, and behind a proxy that has
-// refused a call for that reason. All calls share one round trip.
+// One call for many keys costs Redis much less than one call per key, but all Redis keys of a call
+// must be on one server. So each key gets its own call in a Redis Cluster, and behind a proxy that
+// has answered a call with CROSSSLOT. All calls share one round trip.
 func runMultiKey[T any](ctx context.Context, s *Store, items []T, fit func([]T) int, build func([]T) scriptCall) []reply {
 	replies := make([]reply, 0, len(items))
 	isSharded := s.client.Mode() == rueidis.ClientModeCluster || s.isSharded.Load()
@@ -48,7 +49,7 @@ func runMultiKey[T any](ctx context.Context, s *Store, items []T, fit func([]T) 
 func appendKeyReplies(replies []reply, call *scriptCall, r reply, n int) []reply {
 	var values []rueidis.RedisMessage
 	if r.Err == nil {
-		values, _ = r.Value.ToArray() // any other type of reply has no values
+		values, _ = r.Value.ToArray() // a reply that is not an array counts as zero values
 	}
 	if r.Err == nil && len(values) != n {
 		outcome := store.ErrUnknown
@@ -66,7 +67,7 @@ func appendKeyReplies(replies []reply, call *scriptCall, r reply, n int) []reply
 	return replies
 }
 
-// isCrossSlot reports whether a call was refused because its names are on different servers. A
+// isCrossSlot reports whether a call was refused because its Redis keys are on different servers. A
 // proxy that presents several servers as one answers in this way.
 func isCrossSlot(err error) bool {
 	var e *rueidis.RedisError

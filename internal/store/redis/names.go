@@ -10,8 +10,9 @@ import (
 	"gopush/internal/store"
 )
 
-// Each name contains a letter for its kind. kinds lists those of a key's data in the order of KEYS
-// in lua/record.lua, with the owner last.
+// Each Redis key contains a letter that says which kind of data it holds. The constant kinds lists
+// the letters for the data of a gopush key, in the order of KEYS in lua/record.lua. The last letter
+// is that of the key's owner.
 const (
 	kinds      = "rsxgco"
 	recordKind = 'r'
@@ -23,7 +24,8 @@ const (
 
 // name returns the Redis key for one kind of data of key, such as "gopush:r{user 7}". The text in
 // the first braces is the hash tag, which selects the slot in a Redis Cluster. A key that begins
-// with "}" would leave the tag empty, so it follows a fixed tag: "gopush:r{-}}seven.".
+// with "}" would leave the tag empty, so it is placed after the fixed tag "{-}", as in
+// "gopush:r{-}}seven.".
 func (s *Store) name(kind byte, key string) string {
 	if strings.HasPrefix(key, "}") {
 		return s.cfg.Prefix + string(kind) + "{-}" + key + "."
@@ -31,7 +33,7 @@ func (s *Store) name(kind byte, key string) string {
 	return s.cfg.Prefix + string(kind) + "{" + key + "}"
 }
 
-// keyOf is the inverse of name.
+// keyOf returns the gopush key that a Redis key belongs to. It is the inverse of Store.name.
 func (s *Store) keyOf(kind byte, name string) (key string, ok bool) {
 	key, ok = strings.CutPrefix(name, s.cfg.Prefix+string(kind)+"{")
 	if !ok {
@@ -43,19 +45,21 @@ func (s *Store) keyOf(kind byte, name string) (key string, ok bool) {
 	return strings.CutSuffix(strings.TrimPrefix(key, "-}"), ".")
 }
 
-// idemName returns the name for e's idempotency key: a prefix such as "gopush:i{user 7}", followed
-// by 22 characters of its hash. The name expires by itself.
+// idemName returns the Redis key that records e's idempotency key: a prefix such as "gopush:i{user
+// 7}", followed by 22 characters of the idempotency key's hash. That Redis key has a TTL, so the
+// store need not delete it.
 func (s *Store) idemName(e *store.Entry) string {
 	id := e.IdemHash()
 	return s.name(idemKind, e.Key) + base64.RawURLEncoding.EncodeToString(id[:])
 }
 
-// names returns the names of all data of key, in the order that record.lua expects.
+// names returns the Redis keys that hold the data of key, in the order that record.lua expects.
 func (s *Store) names(key string) []string {
 	return s.appendNames(make([]string, 0, len(kinds)), key)
 }
 
-// appendNames appends the names of key to dst. They share one allocation.
+// appendNames appends the Redis keys that hold the data of key to dst. The strings share one
+// allocation.
 func (s *Store) appendNames(dst []string, key string) []string {
 	first := s.name(kinds[0], key)
 	var all strings.Builder

@@ -39,7 +39,8 @@ func (s *Store) ClaimKeyBatch(ctx context.Context, claims []store.Claim) []store
 // store.ErrUnknown.
 type reply = store.Result[rueidis.RedisMessage]
 
-// parseResult parses a reply. An error names the action and the key.
+// parseResult parses a reply with the function parse. It adds the action and the key to the text of
+// any error.
 func parseResult[T any](r reply, parse func(rueidis.RedisMessage) (T, error), action, key string) (result store.Result[T]) {
 	if result.Err = r.Err; r.Err == nil {
 		result.Value, result.Err = parse(r.Value)
@@ -75,7 +76,8 @@ func (s *Store) runBatch(ctx context.Context, calls []scriptCall) []reply {
 	return replies
 }
 
-// send sends calls of one script in the way that the script requires.
+// send sends calls of one script. It waits for the replicas if the script's changes must be
+// durable, and retries once after a lost connection if the script only reads.
 func (s *Store) send(ctx context.Context, calls []scriptCall) []rueidis.RedisResult {
 	if calls[0].isDurable {
 		return s.runDurable(ctx, calls)

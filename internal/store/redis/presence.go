@@ -24,10 +24,10 @@ import (
 //	           ^                                       └─ yes ─> wait ─┐
 //	           └───────────────────────────────────────────────────────┘
 //
-// The first node keeps serving, whichever of them is misconfigured. Two nodes without a registry
-// both serve and log a warning, because one may be replacing the other. Nodes of the first release
-// announce nothing. If a node cannot reach Redis for 10 s, others may begin to serve. All of them
-// then serve and log warnings.
+// The node that started first keeps serving, whichever node is misconfigured. Two nodes without a
+// registry both serve and log a warning, because one may be replacing the other. Nodes that run the
+// first release of gopush announce nothing. If a node cannot reach Redis for 10 s, its announcement
+// expires, and nodes of the other kind may begin to serve. Both kinds then serve and log warnings.
 
 const announceInterval = time.Second
 
@@ -46,7 +46,9 @@ type presence struct {
 	isServing atomic.Bool                   // Enter has returned nil
 	foreign   atomic.Pointer[[]foreignNode] // nil if none is known
 
-	announcing sync.Mutex // held during the call to Redis, so that no announcement follows leave
+	// announcing is held during the calls to Redis, so that no announcement is written after
+	// Store.leave has removed it.
+	announcing sync.Mutex
 }
 
 // foreignNode is a node that uses the same prefix but is not in this node's cluster.
@@ -55,8 +57,8 @@ type foreignNode struct {
 	isWaiting bool // the node is waiting and does not serve
 }
 
-// presenceName returns the name of the announcements. It is in the slot of the ID limits, so that
-// starting a node needs no additional server.
+// presenceName returns the Redis key that holds the announcements of all nodes. It is in the same
+// slot as the ID limits, so that a starting node depends on only one server of a Redis Cluster.
 func (s *Store) presenceName() string { return s.cfg.Prefix + "nodes{" + s.limitsName() + "}" }
 
 // Enter announces that p uses this store, until Close is called. It returns store.ErrOccupied if p
@@ -115,7 +117,7 @@ func (s *Store) keepAnnouncing(ctx context.Context) {
 			continue
 		}
 		found, err := s.announce(ctx, "serves")
-		if err != nil { // the next announcement that succeeds makes up for it
+		if err != nil { // The next tick tries again.
 			continue
 		}
 		s.presence.foreign.Store(&found)
@@ -165,7 +167,8 @@ func (s *Store) announce(ctx context.Context, state string) ([]foreignNode, erro
 	return found, nil
 }
 
-// leave removes this node's announcement. If Redis does not answer, it expires after 10 s.
+// leave removes this node's announcement. If Redis does not answer, the announcement expires after
+// 10 s.
 func (s *Store) leave() {
 	s.presence.announcing.Lock()
 	defer s.presence.announcing.Unlock()

@@ -14,14 +14,16 @@ import (
 
 // Numbers of entries to request in one XRANGE: initially, and at most.
 const (
-	firstPageSize              = 32
-	firstPageSizeWithByteLimit = 64 // first page with a byte limit, while message sizes are unknown
+	firstPageSize = 32
+	// firstPageSizeWithByteLimit caps the first page of a read that has a byte limit, because the
+	// size of the messages is not known yet.
+	firstPageSizeWithByteLimit = 64
 	maxPageSize                = 512
 )
 
-// Range implements store.Store. It reads in pages, whose length it adapts to the size of the
-// messages so far, so that little is transferred beyond maxBytes. The read is not atomic: a message
-// that is removed during it may be missing between two others.
+// Range implements store.Store. It reads in pages, and adapts their length to the size of the
+// messages read so far, so that little is transferred beyond maxBytes. The read is not atomic: a
+// message that is removed meanwhile may be missing from the middle of the result.
 func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	r := rangeReader{s: s, key: key, from: max(from, 0), to: to, reverse: reverse, limit: limit, maxBytes: maxBytes}
 	return r.readAll(ctx)
@@ -63,11 +65,12 @@ type rangeReader struct {
 
 	pageSize int // number of entries to request next
 	found    []message.Message
-	bytes    int // payload size of found
+	bytes    int // total payload size of the messages in r.found
 	done     bool
 }
 
-// readNextPage reads a page.
+// readNextPage adds the unexpired messages of the next page to r.found, and chooses the size of the
+// following page.
 func (r *rangeReader) readNextPage(ctx context.Context) error {
 	entries, err := r.fetchPage(ctx)
 	if err != nil {

@@ -39,7 +39,7 @@ type Config struct {
 	SentinelUsername string // empty for the default user of the Sentinels
 	SentinelPassword string // default: Password, unless Username is set
 
-	WaitReplicas int    // replicas that must have a message before it is acknowledged
+	WaitReplicas int    // number of replicas that must have a message before it is acknowledged
 	Prefix       string // prefix of all Redis keys, without braces; default: "gopush:"
 
 	// MaxStoredPerKey limits the messages of a key; 0 means no limit. Expired messages are dropped
@@ -58,12 +58,13 @@ type Config struct {
 
 // Store implements store.Store and all its optional interfaces.
 type Store struct {
-	cfg     Config
-	client  rueidis.Client
-	conns   *connTracker
-	stop    context.CancelFunc // stops the background goroutines
-	mu      sync.Mutex         // orders startGoroutine and Close
-	running sync.WaitGroup     // background goroutines, including abandoned calls
+	cfg    Config
+	client rueidis.Client
+	conns  *connTracker
+	stop   context.CancelFunc // stops the background goroutines
+	mu     sync.Mutex         // prevents startGoroutine from starting a goroutine after Close
+	// background goroutines, including calls whose callers have stopped waiting
+	running sync.WaitGroup
 
 	maxStored    atomic.Int64
 	maxGroups    atomic.Int64
@@ -71,17 +72,18 @@ type Store struct {
 	history      atomic.Pointer[dataHistory]
 	masterStates atomic.Pointer[masterStates]
 	knownLimit   atomic.Int64                // highest known ID limit of any node
-	identity     atomic.Pointer[string]      // nil if unknown
+	identity     atomic.Pointer[string]      // result of Identity; nil if unknown
 	healthErr    atomic.Pointer[error]       // error of the last health check, or nil
 	outage       atomic.Pointer[outage]      // unreachable part of a Redis Cluster, or nil
 	slots        atomic.Pointer[[]slotRange] // slot map of a Redis Cluster
 	closed       atomic.Bool
-	isSharded    atomic.Bool // a multi-key call failed; see isCrossSlot
+	isSharded    atomic.Bool // a call for several keys was refused with CROSSSLOT; see isCrossSlot
 
 	presence   presence
 	waitQueues waitQueues
 
-	evictionWarnings, policyWarnings warningLimiter // used by Open, and then only by watchHealth
+	// The limiters need no lock: Open uses them first, and later only watchHealth does.
+	evictionWarnings, policyWarnings warningLimiter
 }
 
 var errClosed = fmt.Errorf("%w: the store is closed", store.ErrUnavailable)

@@ -11,13 +11,14 @@ import (
 )
 
 // directCommands are the commands that gopush sends outside of scripts. packaging/redis-user.conf
-// allows these and those of the scripts.
+// allows these commands and the commands that the scripts call.
 var directCommands = []string{
 	"EVAL", "EVALSHA", "EXISTS", "HGET", "HMGET", "HVALS", "PING", "SCAN", "SET", "WAIT", "XRANGE", "XREVRANGE",
 }
 
-// scriptCommands returns the commands that the scripts call, with their subcommands. It omits INFO:
-// if that is forbidden, no script calls it, and setMasters logs a warning.
+// scriptCommands returns the commands that the scripts call, with their subcommands. It omits INFO,
+// which is optional: if the Redis user may not run INFO, no script calls it, and setMasters logs a
+// warning.
 func scriptCommands() (commands []string) {
 	files, _ := luaFiles.ReadDir("lua")
 	for _, file := range files {
@@ -46,7 +47,8 @@ var commandArity = map[string]int{
 func (s *Store) missingRights(ctx context.Context) []string {
 	var commands []string
 	for _, c := range append(scriptCommands(), directCommands...) {
-		if arity, known := commandArity[c]; known { // other commands are not checked
+		// commands that are missing from commandArity are not checked
+		if arity, known := commandArity[c]; known {
 			commands = append(commands, fmt.Sprint(c, " ", arity))
 		}
 	}

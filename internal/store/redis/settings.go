@@ -6,8 +6,8 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// checkSettings logs the persistence settings of a server that can lose acknowledged messages. If
-// the server refuses CONFIG GET, it logs a general hint instead.
+// checkSettings logs a message if the server's persistence settings allow it to lose acknowledged
+// messages. If the server refuses CONFIG GET, it logs a general hint instead.
 func (s *Store) checkSettings(ctx context.Context, addr string, node rueidis.Client) {
 	get := node.B().ConfigGet().Parameter("appendonly", "appendfsync", "no-appendfsync-on-rewrite").Build()
 	settings, err := node.Do(ctx, get).AsStrMap()

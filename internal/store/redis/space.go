@@ -2,9 +2,9 @@ package redis
 
 import "cmp"
 
-// Space returns the free memory and the memory limit of the fullest master, as of the last INFO.
-// The limit is maxmemory, or without one the memory of the server's machine. Both results are 0 if
-// no master has told its limit. Space does not ask Redis.
+// Space returns the free memory and the memory limit of the fullest master in bytes, as of the last
+// INFO. The limit is maxmemory or, if that is not set, the memory of the server's machine. Both
+// results are 0 if no master has reported a limit. Space does not call Redis.
 func (s *Store) Space() (free, capacity int64) { return s.loadMasters().spaceOfFullest() }
 
 func (m masterStates) spaceOfFullest() (free, capacity int64) {

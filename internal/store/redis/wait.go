@@ -14,12 +14,17 @@ import (
 )
 
 const (
-	maxWaitConns       = 16 // most connections to one server that wait for replicas at a time
-	waitReserveDivisor = 10 // 1/waitReserveDivisor of the remaining time is reserved for the reply of WAIT
+	// maxWaitConns is the maximum number of connections to one server that wait for replicas at the
+	// same time.
+	maxWaitConns = 16
+	// WAIT gets a timeout that leaves 1/waitReserveDivisor of the caller's remaining time for its
+	// reply to arrive.
+	waitReserveDivisor = 10
 )
 
 // runDurable calls scripts whose changes must be durable, and waits until Config.WaitReplicas
-// replicas have them. If they do not in time, the result is an error with an unknown outcome.
+// replicas have the changes. If the replicas do not acknowledge them in time, the result is an
+// error that means an unknown outcome.
 func (s *Store) runDurable(ctx context.Context, calls []scriptCall) []rueidis.RedisResult {
 	if s.cfg.WaitReplicas == 0 {
 		return s.runPipeline(ctx, calls)
@@ -48,7 +53,7 @@ func (s *Store) runAndWait(ctx context.Context, calls []scriptCall, build func(*
 	}
 	s.enqueue(ctx, requests)
 	results := make([]rueidis.RedisResult, len(calls))
-	// The calls are awaited in parallel, because confirming blocks while a slot moves.
+	// The calls are awaited in parallel, because Store.confirm blocks while a slot moves.
 	parallel.Each(len(calls), maxWaitConns, func(i int) error {
 		results[i] = s.await(ctx, requests[i])[0]
 		return nil
@@ -56,32 +61,36 @@ func (s *Store) runAndWait(ctx context.Context, calls []scriptCall, build func(*
 	return results
 }
 
-// await returns the confirmed results of a queued request, or errors if ctx ends first.
+// await waits for a queued request and returns its results, as checked by Store.confirm. It returns
+// errors if ctx ends first.
 func (s *Store) await(ctx context.Context, r *waitRequest) []rueidis.RedisResult {
 	select {
 	case <-r.done:
 	case <-ctx.Done():
 	}
 	select {
-	case <-r.done: // An answer is used even if ctx has ended, too.
+	case <-r.done: // If the request is done and ctx has ended as well, the results are still used.
 	default:
 		return errorResults(len(r.commands), ctx.Err())
 	}
 	timeout := waitTimeout(ctx)
 	confirm := func(ctx context.Context) []rueidis.RedisResult { return s.confirm(ctx, r, timeout) }
-	if isRedirection(r.dummyResult.Error()) { // Only then does confirm call Redis.
+	// Store.confirm calls Redis, and so may block, only if the dummy write was redirected.
+	if isRedirection(r.dummyResult.Error()) {
 		return s.runInBackground(ctx, len(r.commands), confirm)
 	}
 	return confirm(ctx)
 }
 
-// doDurable is like runDurable for plain commands in the slot of name.
+// doDurable is like runDurable, but sends plain commands instead of scripts. The commands must be
+// for the slot of the given Redis key.
 func (s *Store) doDurable(ctx context.Context, name string, commands ...rueidis.Completed) []rueidis.RedisResult {
 	if s.cfg.WaitReplicas == 0 {
 		return s.do(ctx, commands...)
 	}
 	for i := range commands {
-		commands[i] = commands[i].Pin() // it may be sent twice
+		// Pin stops rueidis from reusing the command, which may be sent twice.
+		commands[i] = commands[i].Pin()
 	}
 	r := &waitRequest{names: []string{name}, commands: commands}
 	s.enqueue(ctx, []*waitRequest{r})
@@ -100,21 +109,24 @@ func (s *Store) doDurable(ctx context.Context, name string, commands ...rueidis.
 // sender sends commands on one connection.
 type sender func(context.Context, ...rueidis.Completed) []rueidis.RedisResult
 
-// doAndWait sends commands for names, which are in one slot, followed by WAIT on the same
-// connection. If the replicas do not catch up with the server, successful results become errors.
+// doAndWait sends commands followed by WAIT on the same connection. The parameter names lists the
+// Redis keys of the commands, which are in one slot. If too few replicas acknowledge the writes in
+// time, successful results become errors.
 func (s *Store) doAndWait(ctx context.Context, client rueidis.DedicatedClient, send sender, names []string, commands []rueidis.Completed, timeout time.Duration) []rueidis.RedisResult {
 	r := &waitRequest{names: names, commands: commands}
 	s.sendAndWait(ctx, client, send, []*waitRequest{r}, timeout)
 	return s.confirm(ctx, r, timeout)
 }
 
-// sendAndWait sends the commands of requests and one WAIT in a pipeline, and sets their results.
+// sendAndWait sends the commands of the requests and one WAIT in a pipeline, and sets the results
+// of the requests.
 //
 // Since Redis 7.2, and in Valkey, WAIT covers only the last write of its own connection. A command
-// that only reads, or that repeats a change whose WAIT failed, writes nothing. So a dummy name is
-// written before WAIT. That write also exposes a server that was halted while a replica took its
-// place, because its replicas acknowledge nothing. In a Redis Cluster each request gets its own
-// dummy write, because the server may refuse the slot of one request and accept the others.
+// that only reads, or that repeats a change whose WAIT failed, writes nothing, so WAIT would return
+// too early. Therefore a dummy write to an unused Redis key precedes WAIT. That write also exposes
+// a master that was halted while a replica took its place, because no replica acknowledges it. In a
+// Redis Cluster each request gets its own dummy write, because the server may refuse the slot of
+// one request and accept the slots of the other requests.
 func (s *Store) sendAndWait(ctx context.Context, client rueidis.DedicatedClient, send sender, requests []*waitRequest, timeout time.Duration) {
 	dummyFor := requests[:1]
 	if s.client.Mode() == rueidis.ClientModeCluster {
@@ -150,7 +162,7 @@ func isOutOfMemory(r rueidis.RedisResult) bool {
 	return ok && strings.HasPrefix(e.Error(), "OOM")
 }
 
-// dummyCommand returns the dummy write for the slot of name.
+// dummyCommand returns the dummy write (see sendAndWait) for the slot of the given Redis key.
 func (s *Store) dummyCommand(client rueidis.DedicatedClient, name string) rueidis.Completed {
 	return client.B().Set().Key(s.dummyName(name)).Value("").Px(dummyTTL).Build()
 }
@@ -159,7 +171,8 @@ func (s *Store) dummyCommand(client rueidis.DedicatedClient, name string) rueidi
 // successful results are replaced by errors.
 func (s *Store) confirm(ctx context.Context, r *waitRequest, timeout time.Duration) []rueidis.RedisResult {
 	results, waited := r.results, []rueidis.RedisResult{r.dummyResult, r.waitResult}
-	// If the slot is moving, the effects of the commands move with it, so wait at the new server.
+	// The commands ran on the old server, but their slot began to move before the dummy write. The
+	// data moves with the slot, so wait for the replicas of the new server.
 	if isRedirection(r.dummyResult.Error()) && !isRedirection(results[0].Error()) {
 		waited = s.doAfterMigration(ctx, s.withDummyName(r.names), waited, func(client rueidis.DedicatedClient) []rueidis.RedisResult {
 			return withAsking(client)(ctx, s.dummyCommand(client, r.names[0]), s.waitCommand(client, timeout))
@@ -181,8 +194,8 @@ func (s *Store) waitCommand(client rueidis.DedicatedClient, timeout time.Duratio
 	return client.B().Wait().Numreplicas(int64(s.cfg.WaitReplicas)).Timeout(timeout.Milliseconds()).Build()
 }
 
-// checkReplicated returns nil if enough replicas have acknowledged the dummy write. results
-// contains the results of that write and of WAIT.
+// checkReplicated returns nil if enough replicas have acknowledged the dummy write. Its argument
+// holds the result of that write, followed by the result of WAIT.
 func (s *Store) checkReplicated(results []rueidis.RedisResult) error {
 	if err := results[0].Error(); err != nil {
 		return err
@@ -194,10 +207,10 @@ func (s *Store) checkReplicated(results []rueidis.RedisResult) error {
 	return err
 }
 
-// dummyTTL is the TTL of the dummy write, which nobody reads.
+// dummyTTL is the TTL of the Redis key that the dummy write sets. Nothing reads that Redis key.
 const dummyTTL = time.Second
 
-// dummyName returns the name for the dummy write in the slot of name.
+// dummyName returns the Redis key for a dummy write in the same slot as the given Redis key.
 func (s *Store) dummyName(name string) string {
 	if _, rest, found := strings.Cut(name, "{"); found {
 		if tag, _, found := strings.Cut(rest, "}"); found && tag != "" {
@@ -207,8 +220,8 @@ func (s *Store) dummyName(name string) string {
 	return s.name(dummyKind, name)
 }
 
-// readDurable executes read, a command for name, and waits until the replicas have everything that
-// the server had at that moment, whichever node wrote it.
+// readDurable executes a read-only command for the given Redis key. It then waits until the
+// replicas have everything that the master had at that moment, whichever node wrote it.
 func (s *Store) readDurable(ctx context.Context, name string, read rueidis.Completed) (rueidis.RedisMessage, error) {
 	if err := s.checkReadyFor(ctx, name); err != nil {
 		return rueidis.RedisMessage{}, err

@@ -15,20 +15,20 @@ import (
 
 // waitRequest is a group of commands whose effects must reach the replicas.
 type waitRequest struct {
-	names    []string // all in one slot of a Redis Cluster
+	names    []string // the Redis keys of the commands; all in one slot of a Redis Cluster
 	commands []rueidis.Completed
 
-	ctx  context.Context // of the caller; the request is not sent after it has ended
+	ctx  context.Context // the caller's context; the request is not sent once it has ended
 	done chan struct{}   // closed when the sender has set the fields below
 
-	results                 []rueidis.RedisResult // of the commands
-	dummyResult, waitResult rueidis.RedisResult   // of the write before WAIT, and of WAIT
+	results                 []rueidis.RedisResult // one result for each command
+	dummyResult, waitResult rueidis.RedisResult   // results of the dummy write and of WAIT
 }
 
 // waitTarget identifies the requests that can share a connection. It is zero without a Redis
 // Cluster.
 type waitTarget struct {
-	master string // address; "" if the master of the slot is not known
+	master string // address of the slot's master; "" if it is not known
 	slot   uint16 // only set if the master is not known
 }
 
@@ -57,7 +57,9 @@ func (w *waitQueues) add(target waitTarget, requests []*waitRequest) bool {
 		q = new(waitQueue)
 		w.byTarget[target] = q
 	}
-	wasEmpty := len(q.requests) == 0 // otherwise a sender is starting, or all are busy
+	// If the queue was not empty, a sender is already starting, or all senders are busy. In both
+	// cases a sender will take the new requests too.
+	wasEmpty := len(q.requests) == 0
 	q.requests = append(q.requests, requests...)
 	if !wasEmpty || q.senders == maxWaitConns {
 		return false
@@ -79,7 +81,8 @@ func (w *waitQueues) take(target waitTarget) (requests []*waitRequest) {
 	return requests
 }
 
-// enqueue hands requests to the senders of their masters. The caller waits for each done channel.
+// enqueue passes each request to the senders of its master. The caller must then wait for the done
+// channel of each request.
 func (s *Store) enqueue(ctx context.Context, requests []*waitRequest) {
 	var nodes map[string]rueidis.Client
 	if s.client.Mode() == rueidis.ClientModeCluster {
@@ -98,7 +101,8 @@ func (s *Store) enqueue(ctx context.Context, requests []*waitRequest) {
 	}
 }
 
-// targetOf returns the target for a name. nodes are the servers of a Redis Cluster, or nil.
+// targetOf returns the waitTarget for a Redis key. The parameter nodes holds the servers of a Redis
+// Cluster, and is nil without a cluster.
 func (s *Store) targetOf(name string, nodes map[string]rueidis.Client) waitTarget {
 	if nodes == nil {
 		return waitTarget{}
@@ -134,7 +138,8 @@ func (s *Store) sendBatch(target waitTarget, batch []*waitRequest) {
 		case server == nil: // The master has left the cluster.
 			r.fail(rueidis.ErrNoSlot)
 		default:
-			// The longest timeout applies, so that an impatient caller cannot fail the others.
+			// The longest timeout applies, so that a caller with a short deadline cannot make the
+			// other requests fail.
 			sendable, timeout = append(sendable, r), max(timeout, waitTimeout(r.ctx))
 		}
 	}
@@ -144,7 +149,9 @@ func (s *Store) sendBatch(target waitTarget, batch []*waitRequest) {
 	ctx, cancel := context.WithTimeout(context.Background(), max(probeTimeout, timeout+timeout/(waitReserveDivisor-1)))
 	defer cancel()
 	client, release := server.Dedicate()
-	defer release() // Releasing takes a round trip, for which the callers do not wait.
+	// Releasing the connection takes a round trip. It is deferred so that the callers do not wait
+	// for it.
+	defer release()
 	s.sendAndWait(ctx, client, client.DoMulti, sendable, timeout)
 	for _, r := range sendable {
 		close(r.done)
