@@ -58,9 +58,9 @@ func (s *Store) appendBatch(ctx context.Context, entries []store.Entry) []error 
 }
 
 // appendEntry adds e to the commit. The first return value is the entry's result. It is non-nil if
-// e is not stored, which has three causes: its idempotency key was stored before, an earlier entry
-// of the key was not stored (chainErr is then non-nil), or e does not follow the key's
-// last message. The second return value is an error that fails the whole operation.
+// e is not stored, which has three causes: e's idempotency key was stored before, an earlier entry
+// of the same key was not stored (chainErr is then non-nil), or e.Prev and e.ID do not continue the
+// key's last message. The second return value is an error that fails the whole operation.
 func (s *Store) appendEntry(c *commit, e *store.Entry, chainErr error) (result, err error) {
 	if len(e.IdemKey) == 0 || !promise.Idempotency.IsKept() {
 		return s.putEntry(c, e, chainErr)
@@ -102,8 +102,9 @@ func (s *Store) putEntry(c *commit, e *store.Entry, chainErr error) (result, err
 	r.count++
 	r.added++
 	r.exists = 1
-	// A record is kept for 30 days after the time of its last ID. A caller may choose an old ID, so
-	// in that case the time of the append is recorded too.
+	// A record is kept for 30 days after the time that its last message ID encodes. A caller may
+	// choose an old ID, which would make the record expire too early, so in that case the time of
+	// the append is recorded too.
 	if e.ID < message.IDAt(c.now.Add(-lastUsedPrecision)) {
 		r.lastUsed = c.now.UnixMilli()
 	}
@@ -150,8 +151,8 @@ func (c *commit) putMessage(key string, m *message.Message) error {
 	return o.Finish()
 }
 
-// enforceLimit removes messages of r's key until there is room for one more: expired ones first,
-// then the oldest.
+// enforceLimit removes messages of r's key until one more message fits within maxStored. It removes
+// expired messages first, and then the oldest.
 func (c *commit) enforceLimit(r *record, maxStored int64) error {
 	for dropped := 0; maxStored > 0 && r.count >= maxStored && dropped < maxDroppedPerAppend; dropped++ {
 		oldest, err := c.oldest(r)

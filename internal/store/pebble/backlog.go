@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// chunksPerMemTable limits a chunk to 1/chunksPerMemTable of a memtable. A larger chunk could
-	// consist of writes to one key that exceed half of a memtable, and pebble would write a
-	// separate table for those.
+	// chunksPerMemTable limits a chunk to 1/chunksPerMemTable of a memtable. The writes to one key
+	// are applied as one batch. In a larger chunk, that batch could exceed half of a memtable, and
+	// pebble would write a separate table for it.
 	chunksPerMemTable = 4
 
 	// writeOverhead is the approximate number of bytes that pebble reserves in a memtable for each
@@ -26,35 +26,37 @@ const (
 // fraction of the time, while the next commit waits for the disk.
 //
 // Code that reads messages from pebble must do so in this order: read the key records that it
-// relies on, call drain, and then read the messages. Data other than messages never passes through
-// the backlog.
+// relies on, call backlog.drain, and then read the messages. Data other than messages never passes
+// through the backlog.
 //
-// The backlog has at most two full chunks. A commit that would start a third one waits.
+// The backlog has at most two full chunks. A commit that would start a third chunk waits.
 type backlog struct {
 	db     *pebbledb.DB
 	fail   func(error)  // called if the insertion of a chunk fails
-	limit  int          // the size of a full chunk
+	limit  int          // size of a full chunk, in bytes
 	writer *chunkWriter // used for one insertion at a time
 
 	mu            sync.Mutex // guards all below
-	open          chunk      // collects writes
+	open          chunk      // the chunk that collects new writes
 	size          int        // bytes that the open chunk will need in a memtable
 	spare         chunk      // an empty buffer for the next chunk
 	lastInsertion *insertion // insertion of the most recently closed chunk; nil if there was none
 }
 
-// newBacklog returns the backlog of db, whose memtables have memTableBytes.
+// newBacklog returns a backlog for db. memTableBytes is the size of db's memtables, and the
+// function fail is called if an insertion fails.
 func newBacklog(db *pebbledb.DB, memTableBytes int, fail func(error)) *backlog {
 	return &backlog{db: db, fail: fail, limit: memTableBytes / chunksPerMemTable, writer: newChunkWriter(db)}
 }
 
-// insertion is the insertion of a chunk.
+// insertion tracks the background insertion of one chunk into pebble.
 type insertion struct {
 	done chan struct{}
-	err  error // of this chunk or an earlier one; valid after done is closed
+	err  error // error of this or an earlier insertion; valid after done is closed
 }
 
-// wait waits until this insertion and all earlier ones have ended. If a is nil, it returns at once.
+// wait waits until this insertion and all earlier insertions have ended. For a nil insertion, it
+// returns at once.
 func (a *insertion) wait(ctx context.Context) error {
 	if a == nil {
 		return nil
@@ -72,8 +74,8 @@ func (a *insertion) wait(ctx context.Context) error {
 	}
 }
 
-// apply makes the writes of batch visible to readers, as db.Apply does. The journal must have the
-// batch already. Only the goroutine that commits may call apply.
+// apply makes the writes of batch visible to readers, as db.Apply does. The batch must already be
+// in the journal. Only the goroutine that commits may call apply.
 func (b *backlog) apply(batch *pebbledb.Batch) error {
 	messages, canSplit := classifyBatch(batch)
 	if messages == 0 {
@@ -171,8 +173,8 @@ func (b *backlog) drain(ctx context.Context) error {
 	return last.wait(ctx)
 }
 
-// startInsertion closes the open chunk and inserts it after the previous one. The caller holds
-// b.mu.
+// startInsertion closes the open chunk, and starts a goroutine that inserts it once the previous
+// chunk is inserted. The caller holds b.mu.
 func (b *backlog) startInsertion() {
 	c, previous, next := b.open, b.lastInsertion, &insertion{done: make(chan struct{})}
 	b.open, b.size, b.spare, b.lastInsertion = b.spare, 0, nil, next

@@ -23,7 +23,7 @@ const (
 	maxBackupPause    = 100 * time.Millisecond // upper limit of a pause
 )
 
-// The names of all database entries sort between firstName and lastName.
+// The pebble keys of all database entries sort between firstName and lastName.
 var (
 	firstName = []byte{0}
 	lastName  = []byte{0xff}
@@ -47,7 +47,8 @@ func (s *Store) Backup(ctx context.Context, w io.Writer) error {
 		err = snap.copyTo(ctx, out, isLow)
 	}
 	if err != nil {
-		_ = out.blocks.write(blockFailed, []byte(err.Error())) // w itself may have failed
+		// This error is ignored, because the original failure may have been a write to w.
+		_ = out.blocks.write(blockFailed, []byte(err.Error()))
 	}
 	return err
 }
@@ -58,7 +59,7 @@ func (s *Store) Backup(ctx context.Context, w io.Writer) error {
 func (s *Store) watchLowSpace() func() error {
 	wasLow := s.lowSpaceErr.Load() != nil
 	return func() error {
-		s.checkSpace() // a backup may finish before the next periodic check
+		s.checkSpace() // Check now, because the backup may finish before the next periodic check.
 		if low := s.lowSpaceErr.Load(); low != nil && !wasLow {
 			return fmt.Errorf("the disk of the node became too full for messages, so the backup was given up; write it to another disk: %w", *low)
 		}
@@ -66,16 +67,16 @@ func (s *Store) watchLowSpace() func() error {
 	}
 }
 
-// storeSnapshot is a snapshot of the store.
+// storeSnapshot is a consistent view of the store, from which a backup is written.
 type storeSnapshot struct {
 	in     *instance
 	header backupHeader
 	hot    []record // key records that are missing or outdated in the pebble snapshot
-	size   uint64   // estimated size of all tables
+	size   uint64   // estimated size of all tables, in bytes
 
-	mu       sync.Mutex         // held while snapshot is used
+	mu       sync.Mutex         // held while the field snapshot is used
 	snapshot *pebbledb.Snapshot // nil once the snapshot is closed
-	released chan struct{}      // closed by release
+	released chan struct{}      // closed by storeSnapshot.release
 	holder   sync.WaitGroup
 }
 
@@ -104,7 +105,8 @@ func (s *Store) takeSnapshot(ctx context.Context) (*storeSnapshot, error) {
 	}
 	snap := &storeSnapshot{in: in, snapshot: in.db.NewSnapshot(), hot: in.hot.after(""), released: make(chan struct{})}
 	<-s.commitLock
-	snap.size, _ = in.db.EstimateDiskUsage(firstName, lastName) // only used to report progress
+	// The size is only used to report progress, so an error is ignored.
+	snap.size, _ = in.db.EstimateDiskUsage(firstName, lastName)
 	snap.holder.Go(snap.holdInstance)
 	if err := snap.readHeader(s.cfg.Now()); err != nil {
 		snap.release()
@@ -113,8 +115,8 @@ func (s *Store) takeSnapshot(ctx context.Context) (*storeSnapshot, error) {
 	return snap, nil
 }
 
-// holdInstance holds the instance open for the snapshot. It closes the snapshot and unlocks the
-// instance when m is released or the instance is about to be closed.
+// holdInstance keeps the instance open for the snapshot. It closes the snapshot and unlocks the
+// instance when snap is released or the instance is about to be closed.
 func (snap *storeSnapshot) holdInstance() {
 	defer snap.in.inUse.RUnlock()
 	select {
@@ -132,7 +134,7 @@ func (snap *storeSnapshot) release() {
 	snap.holder.Wait()
 }
 
-// readHeader fills in m.header, the header of the backup.
+// readHeader fills in snap.header, the header of the backup.
 func (snap *storeSnapshot) readHeader(now time.Time) error {
 	snap.header = backupHeader{format: formatVersion, takenAt: message.IDAt(now)}
 	return snap.read([]byte{limitPrefix}, func(name, value []byte) (more bool, err error) {
@@ -146,8 +148,8 @@ func (snap *storeSnapshot) readHeader(now time.Time) error {
 	})
 }
 
-// read calls the callback for each entry of the snapshot, starting at the given name, until the
-// callback returns false. The callback's arguments are valid only during the call.
+// read calls the callback for each entry of the snapshot, starting at the given pebble key, until
+// the callback returns false. The callback's arguments are valid only during the call.
 func (snap *storeSnapshot) read(from []byte, do func(name, value []byte) (more bool, err error)) (err error) {
 	snap.mu.Lock()
 	defer snap.mu.Unlock()
@@ -171,7 +173,8 @@ func (snap *storeSnapshot) read(from []byte, do func(name, value []byte) (more b
 	return iter.Error()
 }
 
-// copyTo writes all entries to out. It stops early if isLow returns an error.
+// copyTo writes all entries of the snapshot to the given writer. It stops early if the function
+// isLow reports low disk space by returning an error.
 func (snap *storeSnapshot) copyTo(ctx context.Context, out *entryWriter, isLow func() error) error {
 	for next := firstName; next != nil; {
 		began := time.Now()
@@ -198,9 +201,9 @@ func (snap *storeSnapshot) copyTo(ctx context.Context, out *entryWriter, isLow f
 	return out.finish()
 }
 
-// readPage adds one page of entries to out. It returns the name at which the next page starts,
-// or nil after the last page. Each page uses a new iterator, because an open iterator prevents the
-// deletion of compacted files.
+// readPage adds one page of entries to the given writer. It returns the pebble key at which the
+// next page starts, or nil after the last page. Each page uses a new iterator, because an open
+// iterator prevents the deletion of compacted files.
 func (snap *storeSnapshot) readPage(from []byte, out *entryWriter) (next []byte, err error) {
 	err = snap.read(from, func(name, value []byte) (more bool, err error) {
 		if len(out.page) >= backupPageBytes {
@@ -208,7 +211,8 @@ func (snap *storeSnapshot) readPage(from []byte, out *entryWriter) (next []byte,
 			out.blocks.percent = snap.percentBefore(next)
 			return false, nil
 		}
-		if name[0] != formatPrefix && name[0] != journalPrefix { // a restore creates these anew
+		// A restore writes its own format and journal entries.
+		if name[0] != formatPrefix && name[0] != journalPrefix {
 			out.add(name, value)
 		}
 		return true, nil
@@ -216,8 +220,8 @@ func (snap *storeSnapshot) readPage(from []byte, out *entryWriter) (next []byte,
 	return next, err
 }
 
-// percentBefore estimates the percentage of the store's data that sorts before name. The caller
-// holds m.mu.
+// percentBefore estimates the percentage of the store's data that sorts before the given pebble
+// key. The caller holds snap.mu.
 func (snap *storeSnapshot) percentBefore(name []byte) byte {
 	before, err := snap.in.db.EstimateDiskUsage(firstName, name)
 	if err != nil || snap.size == 0 {

@@ -166,7 +166,8 @@ func (r *blockReader) explainBlock(read []byte, err error) error {
 	}
 	if r.number == 0 {
 		// An intact first block has zero bytes in its header, and contains timestamps that are not
-		// valid UTF-8. If either is missing, a program has treated the backup as text.
+		// valid UTF-8. If the zero bytes are missing or the block is valid UTF-8, a program has
+		// treated the backup as text.
 		const reachesTimes = blockHeaderSize + 16
 		switch {
 		case len(block) < reachesTimes:
@@ -195,8 +196,8 @@ func (r *blockReader) explainBlock(read []byte, err error) error {
 }
 
 // explainLength returns the error for a block with damaged contents. It finds the cause by
-// comparing the size of contents with length, the size that was written. If the sizes are equal, it
-// returns err.
+// comparing the actual size of the contents with the length in the block's header. If both are
+// equal, it returns err.
 func explainLength(contents []byte, length int, err error) error {
 	missing, lineEnds := length-len(contents), bytes.Count(contents, []byte("\n"))
 	switch {

@@ -42,7 +42,7 @@ const (
 type backupHeader struct {
 	format  int64 // format version of the store
 	takenAt int64 // time of the backup, as a message ID
-	limit   int64 // no higher message ID had been assigned at that time
+	limit   int64 // highest ID limit at that time; no message had a higher ID
 }
 
 func (h *backupHeader) encode() []byte {
@@ -205,7 +205,7 @@ func (w *entryWriter) add(name, value []byte) {
 	w.entries++
 }
 
-// flush writes the page.
+// flush writes the entries of the current page as data blocks.
 func (w *entryWriter) flush() error {
 	rest := w.page
 	for len(rest) > 0 {
@@ -270,8 +270,8 @@ func (r *entryReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// next reads the next entry, and appends its name and value to the given slices. The error is
-// io.EOF after the last entry.
+// next reads the next entry, and appends its pebble key and its value to the given slices. The
+// error is io.EOF after the last entry.
 func (r *entryReader) next(name, value []byte) (_, _ []byte, err error) {
 	switch _, err := r.in.Peek(1); {
 	case err == io.EOF && r.entries == r.wantEntries:

@@ -8,8 +8,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/batchrepr"
 )
 
-// chunkBatchBytes is the size of the batches in which a chunk is applied. Pebble ends a memtable
-// that has no room for the next batch, so large batches would leave memtables partly empty.
+// chunkBatchBytes is the size of the batches in which a chunk is applied. Pebble starts a new
+// memtable if the current one has no room for the next batch, so large batches would leave
+// memtables partly empty.
 const chunkBatchBytes = 32 << 10
 
 // A chunk is a sequence of writes of messages, in the order of their commits.
@@ -19,7 +20,7 @@ type chunk = batchrepr.Reader
 type chunkWriter struct {
 	db    *pebbledb.DB
 	batch *pebbledb.Batch
-	byKey map[string]int // the index of each key in runs
+	byKey map[string]int // maps each key to the index of its run in w.runs
 	runs  []run
 	links []link
 }
@@ -27,10 +28,10 @@ type chunkWriter struct {
 // run is the list of the writes to one key, in the order of their commits.
 type run struct {
 	key         string
-	first, last int32 // indexes in links
+	first, last int32 // indexes of the run's first and last element in chunkWriter.links
 }
 
-// link is an element of a run.
+// link is one write in the linked list of a run.
 type link struct {
 	offset int32 // position of the write in the chunk
 	next   int32 // the index of the next element; 0 at the end
@@ -70,7 +71,7 @@ func (w *chunkWriter) addRun(c chunk, r run) error {
 	}
 }
 
-// groupByKey makes a run for each key in c.
+// groupByKey fills w.runs with one run, a list of writes, for each key in the chunk.
 func (w *chunkWriter) groupByKey(c chunk) {
 	clear(w.byKey)
 	w.runs, w.links = w.runs[:0], w.links[:0]

@@ -52,7 +52,8 @@ func (s *Store) claimAll(ctx context.Context, claim *message.Claim, all []candid
 	})
 }
 
-// findCandidates reads the claimable messages among ids, up to claim.MaxBytes.
+// findCandidates returns those of the messages with the given IDs that can be claimed, up to a
+// total size of claim.MaxBytes.
 func (in *instance) findCandidates(ctx context.Context, g *group, claim *message.Claim, ids []int64, now time.Time) ([]candidate, error) {
 	if err := in.prefetch(g.consumerKey(claim.Consumer)); err != nil {
 		return nil, err
@@ -146,7 +147,7 @@ func (c *commit) claim(g *group, claim *message.Claim, all []candidate) (claimed
 	return claimed, dropped, nil
 }
 
-// reassign returns the pending entry that replaces p after the claim cl. p is nil if the message
+// reassign returns the pending entry that replaces p after the given claim. p is nil if the message
 // was not pending.
 func (c *commit) reassign(claim *message.Claim, p *pendingEntry) *pendingEntry {
 	next := pendingEntry{delivered: claim.Delivered.UnixMilli(), count: 1, consumer: claim.Consumer}

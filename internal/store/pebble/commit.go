@@ -20,14 +20,15 @@ const (
 	maxBatchBytes   = 1 << 20
 )
 
-const maxCachedRecords = 4096 // maximum size of Store.cache
+const maxCachedRecords = 4096 // maximum number of records in Store.cache
 
 // op is a write operation that waits to be committed.
 type op struct {
 	entries, bytes int
 	needsSpace     bool // the op enlarges the store, so it is refused when disk space is low
-	// noSync means that the op needs no fsync of its own, unless apply sets commit.durable. A crash
-	// may undo it. It still waits for the fsync of other ops in the same or an earlier batch.
+	// noSync means that the op needs no fsync of its own, unless its apply function sets
+	// commit.durable. A crash may undo the op. The op still waits for the fsync of other ops in the
+	// same or an earlier batch.
 	noSync bool
 
 	// apply adds the op's writes to a commit. If that commit is abandoned before anything is
@@ -36,8 +37,9 @@ type op struct {
 	apply func(*commit) error
 	// done is buffered and receives the result. Nil means that the op is durable or, with noSync,
 	// written.
-	done  chan error
-	taken atomic.Bool // set by the committer, or by the caller to cancel the op
+	done chan error
+	// set by whichever comes first: the committer, or the caller who cancels the op
+	taken atomic.Bool
 }
 
 // take reports whether the caller is the first to take o, and so may commit or cancel it.
@@ -81,7 +83,7 @@ func (s *Store) submit(ctx context.Context, o *op) (began bool, err error) {
 // doInline is like Store.do, with two differences.
 //
 // Once the commit has started, doInline waits for the result even if ctx ends. Otherwise the caller
-// could read the key too early and conclude that the write was lost.
+// could read the key before the commit has finished, and wrongly conclude that the write was lost.
 //
 // If no commit is in progress, doInline commits on the calling goroutine. This saves handing o to
 // the committer and back, which costs two goroutine switches and often thread switches.
@@ -117,7 +119,7 @@ func (s *Store) runCommitter() {
 		in := s.db.Load()
 		select {
 		case <-s.stop:
-			s.commitLock <- struct{}{} // never released, so no commit can follow
+			s.commitLock <- struct{}{} // The lock is never released, so no commit can follow.
 			s.close()
 			return
 		case <-in.failed:
@@ -156,8 +158,8 @@ func (s *Store) collectOps(o *op) (ops []*op) {
 	return ops
 }
 
-// commit writes ops and sends each its result. If one op fails to read its data, the others are
-// written without it.
+// commit writes the ops and sends each op its result. If one op fails to read its data, the other
+// ops are written without it.
 func (s *Store) commit(in *instance, ops []*op) {
 	err := s.write(in, ops)
 	if err != nil {
@@ -198,7 +200,8 @@ func (s *Store) write(in *instance, ops []*op) error {
 	}
 	err := c.commit()
 	if cause := in.failure(); cause != nil {
-		err = cause // the fence hides write errors from pebble
+		// The fence hides write errors from pebble, so only the fence knows the real error.
+		err = cause
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %w", store.ErrUnknown, err)
@@ -271,18 +274,19 @@ func (s *Store) trimCache() {
 
 // commit is a batch of writes that is being built.
 type commit struct {
-	in             *instance
-	batch          *pebbledb.Batch    // replaced by an indexed batch on the first read
-	cache          map[string]*record // Store.cache
-	changed        []*record          // records to write, unless commit.removeRecord removes them first
-	removedKeys    map[string]bool    // keys whose records the batch removes
-	hotBatch       *pebbledb.Batch    // batch of records that go only to the journal for now; may be nil
-	hot            []*record          // the records in c.hotBatch; see hotRecords
-	written        map[string][]byte  // values set by put and delete, by name; nil means deleted
-	hasRangeDelete bool               // the batch has a range deletion, which c.written does not reflect
-	durable        bool               // the commit needs an fsync
-	counted        *countedPage       // the page of keys that this commit has counted, or nil
-	forceRotation  bool               // start a new journal after this commit, even if it is not full
+	in          *instance
+	batch       *pebbledb.Batch    // replaced by an indexed batch on the first read
+	cache       map[string]*record // the record cache of the store, Store.cache
+	changed     []*record          // records to write, unless commit.removeRecord removes them first
+	removedKeys map[string]bool    // keys whose records the batch removes
+	hotBatch    *pebbledb.Batch    // batch of records that go only to the journal for now; may be nil
+	hot         []*record          // the records in c.hotBatch; see hotRecords
+	// values set by commit.put and commit.delete, by pebble key; nil means deleted
+	written        map[string][]byte
+	hasRangeDelete bool         // the batch has a range deletion, which c.written does not reflect
+	durable        bool         // the commit needs an fsync
+	counted        *countedPage // the page of keys that this commit has counted, or nil
+	forceRotation  bool         // start a new journal after this commit, even if it is not full
 
 	generations        []generation // generations of idempotency keys after this commit
 	generationsChanged bool         // c.generations has changed
@@ -309,8 +313,8 @@ func (c *commit) reader() (pebbledb.Reader, error) {
 	return c.batch, nil
 }
 
-// get returns a copy of the value of the named entry, taking the commit's own writes into account.
-// It returns nil if there is no such entry.
+// get returns a copy of the value at a pebble key, taking the commit's own writes into account. It
+// returns nil if there is no such entry.
 func (c *commit) get(name []byte) ([]byte, error) {
 	from, err := c.reader()
 	if err != nil {
@@ -332,13 +336,13 @@ func (c *commit) lookup(name []byte) ([]byte, error) {
 	return get(c.in.db, name)
 }
 
-// put sets the value of name. The commit takes ownership of both slices.
+// put sets the value at a pebble key. The commit takes ownership of both slices.
 func (c *commit) put(name, value []byte) error {
 	c.recordWrite(name, value)
 	return c.batch.Set(name, value, nil)
 }
 
-// delete removes name.
+// delete removes the entry at a pebble key.
 func (c *commit) delete(name []byte) error {
 	c.recordWrite(name, nil)
 	return c.batch.Delete(name, nil)
@@ -351,7 +355,7 @@ func (c *commit) recordWrite(name, value []byte) {
 	c.written[string(name)] = value
 }
 
-// deletePrefix removes all entries whose names start with prefix.
+// deletePrefix removes all entries whose pebble keys start with prefix.
 func (c *commit) deletePrefix(prefix []byte) error {
 	c.hasRangeDelete = true
 	return c.batch.DeleteRange(prefix, prefixEnd(prefix), nil)
@@ -428,7 +432,7 @@ func (c *commit) putRecord(r *record) error {
 	return setRecord(c.hotBatch, r)
 }
 
-// setRecord puts r into batch.
+// setRecord adds a write of the record r to the batch.
 func setRecord(batch *pebbledb.Batch, r *record) error {
 	var buf [maxRecordBytes]byte
 	value := r.encode(buf[:0])

@@ -12,7 +12,7 @@ const countPageSize = 1000
 // records, one page per commit. Commits adjust the count for the keys that the scan has already
 // passed.
 type keyCount struct {
-	n        atomic.Int64 // written by the goroutine that commits
+	n        atomic.Int64 // number of keys counted; written by the goroutine that commits
 	complete atomic.Bool  // the scan has finished
 	cursor   string       // last key scanned; used by the goroutine that commits
 }
@@ -20,7 +20,7 @@ type keyCount struct {
 // countedPage is the result of scanning one page.
 type countedPage struct {
 	cursor string // the last key of the page
-	keys   int64  // number of its keys that existed before the commit
+	keys   int64  // number of the page's keys that existed before the commit
 	end    bool   // this is the last page
 }
 
@@ -45,13 +45,14 @@ func (s *Store) CountKeys(ctx context.Context) (int, error) {
 	}
 }
 
-// isCountComplete reports whether there is nothing left to count.
+// isCountComplete reports whether the scan that counts the keys has finished. It also returns true
+// while the database is closed.
 func (s *Store) isCountComplete() bool {
 	in := s.db.Load()
 	return in == nil || in.count.complete.Load()
 }
 
-// countNextPage counts the next page.
+// countNextPage counts the keys among the next countPageSize records.
 func (s *Store) countNextPage(ctx context.Context) error {
 	return s.do(ctx, &op{entries: countPageSize, noSync: true, apply: (*commit).countPage})
 }

@@ -10,7 +10,8 @@ import (
 
 // ReadGroup implements store.Groups. It first reads the messages, and then records their delivery
 // in a commit. Other consumers may have taken some of the messages in between. ReadGroup then
-// delivers the remaining ones. If none remain, it tries again and reads more messages in advance.
+// delivers the remaining messages. If none remain, it tries again and reads more messages in
+// advance.
 func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.Message, error) {
 	for ahead := 1; ; ahead = min(2*ahead, maxReadAhead) {
 		found, err := s.tryReadGroup(ctx, &q, ahead)
@@ -56,7 +57,8 @@ func (s *Store) tryReadGroup(ctx context.Context, q *message.GroupRead, ahead in
 	})
 }
 
-// selectMessages returns the messages with ID > after, limited by count and maxBytes.
+// selectMessages returns the first messages whose IDs are above the given ID, within the limits
+// count and maxBytes. A limit of 0 means no limit.
 func selectMessages(messages []message.Message, after int64, count, maxBytes int) []message.Message {
 	first, bytes := 0, 0
 	for i := range messages {
@@ -97,7 +99,8 @@ func (s *Store) deliver(c *commit, r *record, g *group, q *message.GroupRead, me
 }
 
 // updateReadCount updates g.read, the number of entries that the group has read, after a delivery
-// of n messages. The argument after is the group's position before that delivery.
+// of n messages. The parameter named "after" is the ID that was the group's position before that
+// delivery.
 func (r *record) updateReadCount(g *group, after, n int64) {
 	switch {
 	case g.last >= r.last:
@@ -163,7 +166,7 @@ func (s *Store) ReadPending(ctx context.Context, key, name, consumer string, aft
 	})
 }
 
-// readPendingOf returns the consumer's pending messages with ID > after.
+// readPendingOf returns the consumer's pending messages whose IDs are above the given ID.
 func (in *instance) readPendingOf(ctx context.Context, g *group, consumer string, after int64, count, maxBytes int, now int64) (found []message.Delivery, err error) {
 	if err := in.prefetch(g.consumerKey(consumer)); err != nil {
 		return nil, err

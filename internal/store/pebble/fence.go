@@ -12,12 +12,12 @@ import (
 
 // fence is the file system of one pebble instance. At the first failed write it fences the instance
 // off from the disk: no later write reaches the disk, as after a power failure. Pebble is told that
-// all writes succeed. It would react to an error with a panic, a hang or a lost batch, but it can
-// be closed cleanly if it never sees one.
+// all writes succeed. Pebble would react to an error with a panic, a hang or a lost batch, but it
+// can be closed cleanly if it never sees an error.
 //
 // What happens to the failed write and all later writes depends on the phase:
 //
-//   - Opening: the writes are discarded. The code that opens the instance must check failure.
+//   - Opening: the writes are discarded. The code that opens the instance must check fence.failure.
 //   - Serving: the writes block, so that the instance keeps its data in memory and stays readable.
 //     Only writes to the journal are discarded at once, because a commit waits for them.
 //   - Released: blocked and future writes are discarded, and the instance can be closed.
@@ -30,11 +30,13 @@ type fence struct {
 	journalBytes int64         // approximate size of a full journal
 	zeros        []byte        // source buffer for filling journals with zeros
 	failed       chan struct{} // closed by the first failure
-	released     chan struct{} // closed by release
+	released     chan struct{} // closed by fence.release, which unblocks the waiting writes
 
 	// syncing is held to replace f.journal, and to sync that file outside of a commit.
 	syncing sync.Mutex
-	journal vfs.File // synced before a table is created; may be nil; guarded by syncing
+	// The current journal is synced before a table is created. It may be nil, and is guarded by
+	// f.syncing.
+	journal vfs.File
 
 	mu      sync.Mutex // guards all below
 	err     error      // the first failure
@@ -92,7 +94,8 @@ func (f *fence) release() {
 }
 
 // setStalled records whether pebble is stalling commits until tables are written. After a failure
-// those writes block, so a stalled commit would wait forever. In that case the fence is released.
+// the writes to those tables block, so a stalled commit would wait forever. In that case setStalled
+// releases the fence, which discards the blocked writes.
 func (f *fence) setStalled(stalled bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -14,8 +14,9 @@ type fencedFile struct {
 	fence *fence
 	name  string // empty for a directory
 
-	mu      sync.Mutex // held during writes to a table, so that drop cannot run at the same time
-	dropped bool       // guarded by w.mu
+	// held during writes to a table, so that fencedFile.drop cannot run meanwhile
+	mu      sync.Mutex
+	dropped bool // the table was removed by fencedFile.drop; guarded by mu
 }
 
 func (w *fencedFile) write(do func() error) error {

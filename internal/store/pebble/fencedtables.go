@@ -36,8 +36,9 @@ func (w *fencedFile) drop(isOpen bool) {
 	_ = w.fence.FS.Remove(w.name)
 }
 
-// finishTable records that file is completely written. It reports whether the caller must close the
-// file, which is not the case for a dropped table.
+// finishTable records that a file is completely written. It reports whether the caller must close
+// the file. The result is false for a table that dropUnfinishedTables has already closed and
+// removed.
 func (f *fence) finishTable(file *fencedFile) bool {
 	if !file.isTable() {
 		return true
@@ -52,7 +53,7 @@ func (f *fence) finishTable(file *fencedFile) bool {
 }
 
 // keepFinishedTables protects all completely written tables from dropUnfinishedTables. It is called
-// before each write to a manifest, which may refer to them.
+// before each write to a manifest, because that write may refer to these tables.
 func (f *fence) keepFinishedTables() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -18,10 +18,10 @@ type group struct {
 	key, name string
 
 	last       int64 // ID of the last delivered message
-	read       int64 // see message.Group
+	read       int64 // number of entries that the group has read; see message.Group
 	pending    int64 // number of pending entries
 	consumers  int64
-	minPending int64 // lower bound of the pending IDs; the constant never in a new group
+	minPending int64 // lower bound of the pending IDs; math.MaxInt64 in a new group
 	maxPending int64 // upper bound of the pending IDs
 	lastUsed   int64 // time of the last use in Unix ms; may be up to lastUsedPrecision out of date
 
@@ -47,8 +47,8 @@ func (g *group) decode(b []byte) error {
 
 func groupKey(key, name string) []byte { return append(appendKeyed(nil, groupPrefix, key), name...) }
 
-// groupEntryPrefix returns the name prefix that all consumer entries, or all pending entries, of a
-// group share. The argument prefix selects the kind of entry.
+// groupEntryPrefix returns the prefix that the pebble keys of all consumer entries, or of all
+// pending entries, of a group share. The first argument selects the kind of entry.
 func groupEntryPrefix(prefix byte, key, name string) []byte {
 	b := make([]byte, 0, keyedLen(key)+binary.MaxVarintLen16+len(name)+idLen)
 	b = binary.AppendUvarint(appendKeyed(b, prefix, key), uint64(len(name)))
@@ -85,7 +85,8 @@ func (p *pendingEntry) isIdle(now time.Time, d time.Duration) bool {
 	return d <= 0 || now.Sub(time.UnixMilli(p.delivered)) >= d
 }
 
-// group returns a group of key, or message.ErrNoKey or message.ErrNoGroup.
+// group reads the named consumer group of a key. It returns message.ErrNoKey or message.ErrNoGroup
+// if the key or the group does not exist.
 func (in *instance) group(key, name string) (*group, error) {
 	value, err := get(in.db, groupKey(key, name))
 	if err != nil {
@@ -272,7 +273,7 @@ func (c *commit) markUsed(g *group) error {
 	return nil
 }
 
-// getPending returns the pending entry of g for the message id, or nil.
+// getPending returns g's pending entry for the message with the given ID, or nil.
 func (c *commit) getPending(g *group, id int64) (*pendingEntry, error) {
 	if g.pending == 0 || id < g.minPending || id > g.maxPending {
 		return nil, nil
@@ -287,8 +288,8 @@ func (c *commit) getPending(g *group, id int64) (*pendingEntry, error) {
 	return &p, err
 }
 
-// putPending stores p as the pending entry of g for the message id. exists says whether such an
-// entry is stored already.
+// putPending stores p as g's pending entry for the message with the given ID. The parameter exists
+// says whether the message already has a pending entry.
 func (c *commit) putPending(g *group, id int64, p *pendingEntry, exists bool) error {
 	if !exists {
 		if g.pending == 0 {
@@ -301,7 +302,7 @@ func (c *commit) putPending(g *group, id int64, p *pendingEntry, exists bool) er
 	return c.put(g.pendingKey(id), p.encode())
 }
 
-// dropPending removes the pending entry of g for the message id, which must exist.
+// dropPending removes g's pending entry for the message with the given ID. The entry must exist.
 func (c *commit) dropPending(g *group, id int64) error {
 	g.pending--
 	if id == g.minPending {

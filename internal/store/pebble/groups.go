@@ -65,7 +65,9 @@ func (s *Store) SetGroup(ctx context.Context, key, name string, last int64) erro
 
 // DestroyGroup implements store.Groups.
 func (s *Store) DestroyGroup(ctx context.Context, key, name string) (bool, error) {
-	found := false // the committer may still write this after an error; see doGroupWithResult
+	// After an error, the committer may still write this variable, so it must not be read then. See
+	// doGroupWithResult.
+	found := false
 	err := s.doRefusable(ctx, &op{entries: 1, apply: func(c *commit) error {
 		found = false
 		g, err := c.group(key, name)
@@ -173,7 +175,8 @@ func (in *instance) groupsOf(r *record) ([]message.Group, error) {
 // countLags sets the Lag of each group to the number of unexpired messages after its position. It
 // needs one pass over the messages, from the newest to the oldest.
 func (in *instance) countLags(ctx context.Context, r *record, groups []message.Group, now int64) error {
-	order := make([]*message.Group, len(groups)) // highest position first
+	// the groups, sorted by position in descending order
+	order := make([]*message.Group, len(groups))
 	for i := range groups {
 		order[i] = &groups[i]
 	}

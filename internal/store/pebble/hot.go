@@ -17,10 +17,10 @@ const maxHotRecords = 2048
 // for a record here first.
 type hotRecords struct {
 	mu    sync.RWMutex
-	byKey map[string]record // by key; written by the goroutine that commits
+	byKey map[string]record // written only by the goroutine that commits
 }
 
-// get returns the record of key, if it is here.
+// get returns the record of key, and reports whether h holds it.
 func (h *hotRecords) get(key string) (record, bool) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
@@ -29,7 +29,7 @@ func (h *hotRecords) get(key string) (record, bool) {
 }
 
 // canHold reports whether the record of key can be kept in h, because it is there already or there
-// is room for it. others is the number of records that the current commit is already
+// is room for it. The second argument is the number of records that the current commit is already
 // going to add. Only the goroutine that commits may call canHold.
 func (h *hotRecords) canHold(key string, others int) bool {
 	_, found := h.byKey[key]
@@ -92,16 +92,17 @@ func (h *hotRecords) after(cursor string) (all []record) {
 // memory (hotRecords) with those in pebble.
 type recordIterator struct {
 	*pebbledb.Iterator
-	hot    []record // remaining hot records
+	hot    []record // records from hotRecords that have not been returned yet
 	inDB   bool     // Iterator is positioned at a record
 	record          // the current record
 	err    error
 }
 
-// recordsAfter returns an iterator over the records of the keys after cursor. Call next to get the
-// first record.
+// recordsAfter returns an iterator over the records of the keys that sort after cursor. Call its
+// method next to get the first record.
 func (in *instance) recordsAfter(cursor string) (*recordIterator, error) {
-	// Read the records in memory first, so that one that moves to pebble meanwhile is not missed.
+	// Read the records in memory first, so that a record that moves to pebble meanwhile is not
+	// missed.
 	hot := in.hot.after(cursor)
 	iter, err := in.newIterAfter(recordPrefix, cursor)
 	if err != nil {

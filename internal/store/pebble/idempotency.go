@@ -13,20 +13,20 @@ import (
 )
 
 // Idempotency keys are stored in two or three generations. A generation receives the new
-// idempotency keys for the length of one window. When the last of them has expired, the generation
-// is removed with one range deletion, whose cost does not depend on their number. A lookup checks
-// every generation. For a new idempotency key, pebble's Bloom filters answer without reading the
-// tables. Only the list of generations is kept in memory.
+// idempotency keys for the length of one idempotency window. When all its idempotency keys have
+// expired, the generation is removed with one range deletion, whose cost does not depend on their
+// number. A lookup checks every generation. For a new idempotency key, pebble's Bloom filters
+// answer without reading the tables. Only the list of generations is kept in memory.
 
 // generation describes the idempotency keys that were stored during one window.
 type generation struct {
 	number uint32
-	began  int64 // in Unix ms
+	began  int64 // start of the generation, in Unix ms
 	window int64 // lifetime of each idempotency key, in ms
 }
 
-// idemEntryBytes is the approximate size of the entry for an idempotency key, without the message
-// key.
+// idemEntryBytes is the approximate size of the entry for an idempotency key, not counting the key
+// that the message was pushed to.
 const idemEntryBytes = 64
 
 // accepts reports whether an idempotency key that is stored at the given time, in Unix ms, belongs
@@ -42,7 +42,8 @@ func (g *generation) prefix() []byte {
 	return binary.BigEndian.AppendUint32([]byte{idemPrefix}, g.number)
 }
 
-// name returns the name of the entry in g for the hashed idempotency key of key.
+// name returns the pebble key under which g stores the hash of an idempotency key. The parameter
+// key is the key that the message was pushed to.
 func (g *generation) name(key string, hash store.IdemHash) []byte {
 	b := make([]byte, 0, 1+4+len(key)+1+len(hash))
 	b = binary.BigEndian.AppendUint32(append(b, idemPrefix), g.number)
@@ -56,7 +57,8 @@ type generations struct {
 	// all is sorted oldest first and is used by the goroutine that commits. The slice is replaced,
 	// never modified.
 	all []generation
-	// Unix ms at which the first generation expires; the constant never if there is none
+	// nextExpiry is the time, in Unix ms, at which the first generation expires. It is
+	// math.MaxInt64 if there is no generation.
 	nextExpiry atomic.Int64
 }
 
@@ -159,7 +161,8 @@ func (c *commit) dropGenerations() error {
 		if err := c.deletePrefix(g.prefix()); err != nil {
 			return err
 		}
-		c.in.removed.Add(minReclaimBytes) // a rough estimate
+		// The size of a generation is not known, so the reclaimer gets a rough estimate.
+		c.in.removed.Add(minReclaimBytes)
 	}
 	c.generations = left
 	return nil

@@ -70,7 +70,7 @@ func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 	in.removed.Store(never / 2)
 	opts := in.options(cfg)
 	opts.Lock = lock
-	// Pebble charges its memtables to the cache, so add room for them.
+	// Pebble counts its memtables against the size of the cache, so add room for them.
 	opts.Cache = pebbledb.NewCache(cfg.CacheBytes + 2*int64(cfg.MemTableBytes))
 	defer opts.Cache.Unref()
 	db, err := pebbledb.Open(cfg.Dir, opts)
@@ -86,7 +86,7 @@ func openInstance(cfg *Config, lock *pebbledb.Lock) (*instance, error) {
 		err = in.loadGenerations()
 	}
 	if cause := in.failure(); cause != nil {
-		err = cause // report the root cause
+		err = cause // The disk failure is the cause of any other error, so report it instead.
 	}
 	if err != nil {
 		in.close()
@@ -101,7 +101,8 @@ func (in *instance) loadGenerations() error {
 	all, err := findGenerations(in.db)
 	if len(all) > 0 && !promise.IdempotencyAfterRestart.IsKept() {
 		last := all[len(all)-1]
-		// Use an empty generation, so that all idempotency keys are forgotten.
+		// A test has disabled this guarantee. Use an empty generation, so that all idempotency keys
+		// are forgotten.
 		all = []generation{{number: last.number + 1, window: last.window}}
 	}
 	in.generations.set(all)
@@ -220,7 +221,7 @@ func (in *instance) close() error {
 	return errors.Join(err, in.db.Close())
 }
 
-// get returns a copy of the value of key, or nil if there is none.
+// get returns a copy of the value at a pebble key, or nil if there is none.
 func get(r pebbledb.Reader, key []byte) ([]byte, error) {
 	value, closer, err := r.Get(key)
 	if errors.Is(err, pebbledb.ErrNotFound) {

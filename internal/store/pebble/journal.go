@@ -33,12 +33,12 @@ import (
 type journal struct {
 	disk  *fence
 	dir   string
-	limit int64 // size at which a journal is full
+	limit int64 // size in bytes at which a journal is full
 
 	number uint64
 	file   vfs.File
 	size   int64
-	sealed []sealedJournal // oldest first
+	sealed []sealedJournal // ended journals whose files still exist, oldest first
 	buf    []byte          // buffer of the last record, kept for reuse
 }
 
@@ -51,7 +51,7 @@ type sealedJournal struct {
 const (
 	recordHeaderSize    = 8
 	batchHeaderSize     = 4
-	maxSpareRecordBytes = 1 << 20 // a longer buffer is not kept
+	maxSpareRecordBytes = 1 << 20 // a larger record buffer is not kept for reuse
 )
 
 func journalName(number uint64) string { return fmt.Sprintf("journal-%08d.log", number) }
@@ -294,8 +294,8 @@ func (j *journal) removeFlushed() (err error) {
 	return err
 }
 
-// write appends one record with the given batches, or the end mark if there are none. The caller
-// must check j.disk.failure to learn whether that failed.
+// write appends one record with the given batches, or the end mark if there are no batches. The
+// caller must check j.disk.failure to learn whether the write failed.
 func (j *journal) write(durable bool, batches ...[]byte) {
 	b := append(j.buf[:0], make([]byte, recordHeaderSize)...)
 	for _, batch := range batches {
@@ -314,7 +314,7 @@ func (j *journal) write(durable bool, batches ...[]byte) {
 }
 
 // needsRotation reports whether a new journal should be started. That is the case if the current
-// one is full. If force is true, it is enough that the current one is not empty.
+// journal is full or, if force is true, not empty.
 func (j *journal) needsRotation(force bool) bool { return j.size >= j.limit || force && j.size > 0 }
 
 // rotate ends the current journal and starts the next one. All writes in the journal must already
@@ -334,7 +334,8 @@ func (j *journal) rotate(db *pebbledb.DB, hot *hotRecords, force bool) error {
 		return err
 	}
 	j.sealed = append(j.sealed, full)
-	j.disk.setJournal(nil) // already synced with the end mark
+	// The old journal needs no further sync, because writing its end mark has synced it.
+	j.disk.setJournal(nil)
 	if err := j.file.Close(); err != nil {
 		return err
 	}

@@ -30,8 +30,9 @@ import (
 const (
 	formatVersion = 4
 	// oldestFormat is the oldest format that Open upgrades. The older formats differ as follows:
-	//   - Formats up to 3 have no idempotency keys. The gopush versions that write these formats
-	//     would never remove such keys.
+	//
+	//   - Formats up to 3 have no idempotency keys. Format 4 locks out the gopush versions that
+	//     write these formats, because they would never remove expired idempotency keys.
 	//   - Formats up to 2 use pebble's own write-ahead log, which is replayed at Open.
 	//   - Format 1 has no groups, and its records lack the fields for them.
 	oldestFormat = 1
@@ -82,7 +83,8 @@ func tokenKey(key string, hash [32]byte) []byte {
 	return append(appendKeyed(nil, tokenPrefix, key), hash[:]...)
 }
 
-// prefixEnd returns the smallest name that sorts after all names that start with prefix.
+// prefixEnd returns the smallest pebble key that sorts after all pebble keys that start with
+// prefix.
 func prefixEnd(prefix []byte) []byte {
 	end := bytes.TrimRight(prefix, "\xff") // never empty, because every prefix starts with a letter
 	end = bytes.Clone(end)
@@ -90,7 +92,8 @@ func prefixEnd(prefix []byte) []byte {
 	return end
 }
 
-// splitName splits a name built with appendKeyed into the key and the bytes after it.
+// splitName splits a pebble key that was built with appendKeyed into the gopush key and the bytes
+// after it.
 func splitName(b []byte) (key string, rest []byte) {
 	name, rest, _ := bytes.Cut(b[1:], []byte{0})
 	return string(name), rest
@@ -107,8 +110,9 @@ type record struct {
 	last  int64 // ID of the newest message ever stored
 	count int64 // number of stored messages, including expired ones
 	added int64 // number of messages ever stored
-	since int64 // see store.Info
-	// no stored message expires before this time, in Unix ms; the constant never if count is 0
+	since int64 // the value of store.Info.Since
+	// earliest is a time, in Unix ms, before which no stored message expires. It is math.MaxInt64
+	// if the key has no messages.
 	earliest int64
 	exists   int64 // 1 if the key exists; see store.Info
 	groups   int64 // number of consumer groups
@@ -143,7 +147,7 @@ func (r *record) encode(b []byte) []byte {
 func (r *record) decode(b []byte) error {
 	b, err := readVarints(b, &r.first, &r.last, &r.count, &r.added, &r.since, &r.earliest)
 	if err == nil && len(b) == 0 {
-		r.exists, r.groups, r.lastUsed = 1, 0, 0 // format 1
+		r.exists, r.groups, r.lastUsed = 1, 0, 0 // A record in format 1 ends before these fields.
 		return nil
 	}
 	if err == nil {
@@ -186,7 +190,7 @@ func decodeMessage(id int64, b []byte) (message.Message, error) {
 	}, err
 }
 
-// decodeExpires reads when a message expires, in ms.
+// decodeExpires returns the expiry time, in Unix ms, of an encoded message or token.
 func decodeExpires(b []byte) (expires int64, err error) {
 	_, err = readVarints(b, &expires)
 	return expires, err

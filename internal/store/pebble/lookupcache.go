@@ -5,17 +5,17 @@ import (
 	"sync/atomic"
 )
 
-// maxLookups is how many lookups are kept. When there are more, all are dropped, and commits read
-// their records again.
+// maxLookups is the maximum number of lookups in a lookupCache. A full cache is emptied, and
+// commits then read their records from pebble again.
 const maxLookups = 4096
 
 // lookupCache caches the records that Info has recently read from pebble. A node calls Info before
-// it appends to a key that it does not know. The commit then finds the record here, and does not
-// have to search the tables a second time.
+// it appends to a key whose last ID it does not have in memory. The commit then finds the record
+// here, and does not have to search the tables a second time.
 //
 // A reader calls lookupCache.begin before it reads, and a commit calls lookupCache.invalidate after
-// it has written. So the cache never returns a record that a commit may have changed since it was
-// read.
+// it has written. So the cache never returns a record that a commit may have changed since the
+// record was read.
 type lookupCache struct {
 	mu    sync.Mutex
 	byKey map[string]*lookup
@@ -28,7 +28,8 @@ type lookup struct {
 	done   atomic.Bool // the other fields are set
 }
 
-// begin registers a lookup of key. The caller sets its result.
+// begin registers a lookup of key. The caller then reads the record, and stores the result in the
+// returned lookup.
 func (l *lookupCache) begin(key string) *lookup {
 	next := new(lookup)
 	l.mu.Lock()

@@ -89,10 +89,11 @@ type Store struct {
 	lowSpaceErr  atomic.Pointer[error]    // non-nil while disk space is low; see checkSpace
 	shortLived   shortLived               // expiry times of new messages, for the sweeper
 
-	maxStored    atomic.Int64 // per key; 0: no limit
+	maxStored    atomic.Int64 // maximum number of messages per key; 0 means no limit
 	limitChanged atomic.Bool  // maxStored has changed, so keys may exceed it; see sweeper.limitToEnforce
-	maxGroups    atomic.Int64 // groups per key, and consumers per group; 0: no limit
-	idemWindow   atomic.Int64 // lifetime of idempotency keys, in ms
+	// limit of groups per key, and of consumers per group; 0 means no limit
+	maxGroups  atomic.Int64
+	idemWindow atomic.Int64 // lifetime of idempotency keys, in ms
 
 	cache          map[string]*record // records of recently written keys; guarded by s.commitLock
 	backoff        time.Duration      // delay before the next attempt to reopen; guarded by s.commitLock
@@ -197,7 +198,8 @@ func (s *Store) acquireInstance(ctx context.Context) (*instance, error) {
 	return nil, unavailable(errors.New("the store is being opened again"))
 }
 
-// sinceOfUnknownKey returns the value of Info.Since for a key without a record.
+// sinceOfUnknownKey returns Info.Since for a key without a record. That is the ID up to which the
+// key may have had messages that the store no longer knows about.
 func (in *instance) sinceOfUnknownKey(now time.Time) int64 {
 	return max(in.created, message.IDAt(now.Add(-retention)))
 }

@@ -26,7 +26,8 @@ func (s *Store) Range(ctx context.Context, key string, from, to int64, reverse b
 	if err := in.backlog.drain(ctx); err != nil {
 		return nil, unavailable(err)
 	}
-	// Start at r.first, because skipping deleted messages is slow.
+	// Start no lower than r.first, the oldest stored message, because skipping deleted messages is
+	// slow.
 	iter, err := newMessageIter(in.db, key, max(from, r.first), to)
 	if err != nil {
 		return nil, unavailable(err)
@@ -56,7 +57,8 @@ func (s *Store) RangeDurable(ctx context.Context, key string, from int64, maxByt
 // initialRangeCapacity is the initial capacity of the result of Range.
 const initialRangeCapacity = 16
 
-// collect reads at most limit messages that are not expired.
+// collect reads the unexpired messages from iter, within the given limits on their number and total
+// size.
 func (s *Store) collect(ctx context.Context, iter *pebbledb.Iterator, key string, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	first, next := iter.First, iter.Next
 	if reverse {
@@ -111,8 +113,8 @@ func (a *arena) clone(b []byte) []byte {
 	return (*a)[begin:len(*a):len(*a)]
 }
 
-// iterMessage returns the message at iter and reports whether it is unexpired at now. The payload
-// is valid only until iter moves.
+// iterMessage returns the message at the iterator's position, and reports whether it is unexpired
+// at the given time in Unix ms. The payload is valid only until the iterator moves.
 func iterMessage(iter *pebbledb.Iterator, now int64) (m message.Message, isUnexpired bool, err error) {
 	value, err := iter.ValueAndErr()
 	if err != nil {
@@ -125,7 +127,7 @@ func iterMessage(iter *pebbledb.Iterator, now int64) (m message.Message, isUnexp
 	return m, true, err
 }
 
-// message returns the message id of key, or nil if it does not exist or has expired.
+// message returns the key's message with the given ID, or nil if it does not exist or has expired.
 func (in *instance) message(ctx context.Context, key string, id, now int64) (*message.Message, error) {
 	if err := in.backlog.drain(ctx); err != nil {
 		return nil, err
@@ -142,8 +144,8 @@ func (in *instance) message(ctx context.Context, key string, id, now int64) (*me
 	return &m, err
 }
 
-// prefetch reads the named entry into the block cache, so that the committer finds it without
-// waiting for the disk.
+// prefetch reads the entry at a pebble key into the block cache, so that the committer finds it
+// without waiting for the disk.
 func (in *instance) prefetch(name []byte) error {
 	_, closer, err := in.db.Get(name)
 	if errors.Is(err, pebbledb.ErrNotFound) {
@@ -245,7 +247,7 @@ func (in *instance) newIterAfter(prefix byte, cursor string) (*pebbledb.Iterator
 	return in.db.NewIter(&pebbledb.IterOptions{LowerBound: lower, UpperBound: prefixEnd([]byte{prefix})})
 }
 
-// newPrefixIter returns an iterator over all entries whose names start with prefix.
+// newPrefixIter returns an iterator over all entries whose pebble keys start with prefix.
 func newPrefixIter(r pebbledb.Reader, prefix []byte) (*pebbledb.Iterator, error) {
 	return r.NewIter(&pebbledb.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(prefix)})
 }

@@ -14,8 +14,8 @@ const (
 	maxBackoff = 5 * time.Second
 )
 
-// probeBytes is how much must fit on the disk before a failed instance is replaced. Opening an
-// instance writes about as much as a memtable holds.
+// probeBytes is how many bytes must fit on the disk before a failed instance is replaced. The test
+// is needed because opening an instance writes about as much as a memtable holds.
 const probeBytes = 1 << 20
 
 // recover replaces the given failed instance with a new one. It returns false if the store was

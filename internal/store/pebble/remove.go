@@ -10,8 +10,8 @@ import (
 
 const (
 	oldestCacheSize     = 128  // number of a key's oldest messages that commit.loadOldest reads at once
-	maxRemovedPerOp     = 1024 // messages removed in one op
-	maxDeletedKeysPerOp = 256  // keys deleted in one op
+	maxRemovedPerOp     = 1024 // maximum number of messages that one op removes
+	maxDeletedKeysPerOp = 256  // maximum number of keys that one op deletes
 )
 
 // Delete implements store.Store.
@@ -39,12 +39,14 @@ func (s *Store) Delete(ctx context.Context, key string, ids ...int64) (int, erro
 	return n, nil
 }
 
-// DeleteKeys deletes the keys completely, like Delete without IDs, but many per commit. It returns
-// how many of them existed.
+// DeleteKeys deletes the keys completely, like Delete without IDs, but handles many keys in each
+// commit. It returns how many of the keys existed.
 func (s *Store) DeleteKeys(ctx context.Context, keys []string) (int, error) {
 	total := 0
 	for len(keys) > 0 {
-		done, existed := 0, 0 // the committer may still write these after an error; see doGroupWithResult
+		// After an error, the committer may still write these variables, so they must not be read
+		// then. See doGroupWithResult.
+		done, existed := 0, 0
 		err := s.do(ctx, &op{entries: maxRemovedPerOp, apply: func(c *commit) (err error) {
 			done, existed, err = c.deleteKeys(keys)
 			return err
@@ -87,8 +89,8 @@ func (s *Store) Trim(ctx context.Context, key string, keep int, minID int64) (in
 	return s.removeInSteps(ctx, func(c *commit) (int, bool, error) { return c.trim(key, keep, minID) })
 }
 
-// removeInSteps calls remove in successive commits until it returns more == false. It returns the
-// total number of removed messages.
+// removeInSteps calls the given function in successive commits, until the function reports that
+// nothing more is to be removed. It returns the total number of removed messages.
 func (s *Store) removeInSteps(ctx context.Context, remove func(*commit) (n int, more bool, err error)) (int, error) {
 	for total := 0; ; {
 		n, more := 0, false
@@ -116,9 +118,9 @@ func (c *commit) markKeyDeleted(key string) error {
 	return c.destroyGroups(r)
 }
 
-// trim removes the oldest messages of key until their number is at most keep and no
-// ID is below minID. A negative keep allows any number. It returns the number of unexpired
-// messages that it removed, and whether it must be called again.
+// trim removes the oldest messages of key until no ID is below minID and the number of messages
+// does not exceed the parameter keep. If keep is negative, any number is allowed. trim returns the
+// number of unexpired messages that it removed, and whether it must be called again.
 func (c *commit) trim(key string, keep int, minID int64) (unexpired int, more bool, err error) {
 	r, err := c.record(key)
 	if err != nil {
@@ -287,12 +289,13 @@ type expiredMessages struct {
 	bytes      int64 // total size of the messages in ids
 	next       int64 // ID of the oldest message not in ids; 0 if there is none
 	isComplete bool  // ids contains all expired messages
-	earliest   int64 // earliest expiry of the other messages; the constant never if there are none
+	// earliest expiry of the unexpired messages, in Unix ms; math.MaxInt64 if there are none
+	earliest int64
 }
 
-// findExpired collects up to limit expired messages. It advances iter
-// from its current position while the names start with prefix. The argument ok says whether iter is
-// at a valid position.
+// findExpired collects expired messages, up to the given limit. It advances iter from its current
+// position while the pebble keys start with prefix. The argument ok says whether iter is at a valid
+// position.
 func findExpired(iter *pebbledb.Iterator, ok bool, prefix []byte, now int64, limit int) (expiredMessages, error) {
 	found := expiredMessages{earliest: never}
 	for ; ok && bytes.HasPrefix(iter.Key(), prefix); ok = iter.Next() {
@@ -326,8 +329,8 @@ func newMessageIter(r pebbledb.Reader, key string, from, to int64) (*pebbledb.It
 	return r.NewIter(&pebbledb.IterOptions{LowerBound: messageKey(key, from), UpperBound: upper})
 }
 
-// expiry returns the expiry time in Unix ms and the size of the message or token stored under name,
-// and whether it exists.
+// expiry returns the expiry time in Unix ms and the size of the message or token at a pebble key,
+// and reports whether that entry exists.
 func (c *commit) expiry(name []byte) (expires, size int64, found bool, err error) {
 	from, err := c.reader()
 	if err != nil {
@@ -345,7 +348,7 @@ func (c *commit) expiry(name []byte) (expires, size int64, found bool, err error
 	return expires, int64(len(value)), true, err
 }
 
-// iterMeta returns the slot of the message at iter.
+// iterMeta returns the ID, expiry time and size of the message at the iterator's position.
 func iterMeta(iter *pebbledb.Iterator) (messageMeta, error) {
 	value, err := iter.ValueAndErr()
 	if err != nil {

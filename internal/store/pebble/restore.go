@@ -111,7 +111,7 @@ func (r *restorer) createDatabase(cfg *Config, format int64, lock *pebbledb.Lock
 	}
 	err = errors.Join(err, in.close())
 	if cause := in.failure(); cause != nil {
-		err = cause // report the root cause
+		err = cause // The disk failure is the cause of any other error, so report it instead.
 	}
 	return err
 }
@@ -120,7 +120,7 @@ func formatValue(version, created int64) []byte {
 	return binary.AppendVarint(binary.AppendVarint(nil, version), created)
 }
 
-// copyTo copies all entries.
+// copyTo copies all entries of the backup into the given instance.
 func (r *restorer) copyTo(in *instance) error {
 	entries := newEntryReader(r.blocks)
 	for end := false; !end; {
@@ -137,7 +137,8 @@ func (r *restorer) copyTo(in *instance) error {
 	return nil
 }
 
-// fillBatch puts the next entries into batch, and reports whether they were the last.
+// fillBatch puts the next entries of the backup into batch, and reports whether the backup has
+// ended.
 func (r *restorer) fillBatch(batch *pebbledb.Batch, entries *entryReader) (end bool, err error) {
 	var name, value []byte
 	for batch.Len() < maxBatchBytes {
@@ -175,8 +176,8 @@ func (r *restorer) adaptEntry(name, value []byte) ([]byte, error) {
 	return rec.encode(value[:0]), nil
 }
 
-// isValidEntryName reports whether name is a valid name for a restored entry. Readers rely on the
-// lengths that it checks.
+// isValidEntryName reports whether a pebble key from a backup is valid. Code that reads the entries
+// later relies on the lengths that it checks.
 func isValidEntryName(name []byte) bool {
 	if len(name) == 0 {
 		return false
@@ -195,10 +196,11 @@ func isValidEntryName(name []byte) bool {
 	return false
 }
 
-// markLostUpTo changes r to show that messages up to id were stored and no longer exist.
+// markLostUpTo changes r so that messages up to the given ID appear to have been stored and then
+// deleted.
 func (r *record) markLostUpTo(id int64) {
-	// A last ID below r.since means that callers choose the IDs of this key. They may
-	// continue with low IDs, so r.last must not be raised. Raising r.since
+	// If the last ID is below r.since, callers choose the IDs of this key themselves. They may
+	// continue with low IDs, which the store would refuse if r.last were raised. Raising r.since
 	// reports the loss instead.
 	if 0 < r.last && r.last < r.since {
 		r.since = id
@@ -243,7 +245,8 @@ func lockRestoreDir(cfg *Config) (*restoreDir, error) {
 		return nil, errors.Join(errNotEmpty(cfg.Dir), d.lock.Close())
 	}
 	if disk, isDefault := cfg.FS.(privateFS); isDefault {
-		_ = disk.restrict(cfg.Dir) // Open warns if it cannot be done
+		// The error is ignored, because Open tries again and logs a warning.
+		_ = disk.restrict(cfg.Dir)
 	}
 	mark, err := cfg.FS.Create(cfg.FS.PathJoin(cfg.Dir, restoreMarker), vfs.WriteCategoryUnspecified)
 	if err == nil {

@@ -51,7 +51,7 @@ func (s *Store) countWritten(bytes int) {
 	}
 }
 
-// Removed data occupies disk space until pebble compacts its tables with those that hold the
+// Removed data occupies disk space until pebble compacts its tables with the tables that hold the
 // tombstones. Pebble compacts only as new data is written. Writes may stop, because the disk is
 // full or there are no pushes. A background goroutine, the reclaimer, then starts the compaction:
 //
@@ -94,8 +94,9 @@ func (s *Store) runReclaimer() {
 	}
 }
 
-// reclaim frees the space of the data removed since its last run, if that is worthwhile. It polls
-// on tick until pebble has estimated the amount of garbage.
+// reclaim frees the disk space of the data that was removed since its last run, if that is
+// worthwhile. It needs pebble's estimate of the garbage, and checks for that estimate at every
+// tick.
 func (s *Store) reclaim(ctx context.Context, tick <-chan time.Time) error {
 	removed, err := s.reclaimableBytes(ctx)
 	if err != nil || removed == 0 {
@@ -152,8 +153,8 @@ func (s *Store) withInstance(ctx context.Context, f func(*instance) error) error
 	return f(in)
 }
 
-// endJournals flushes all writes to tables and removes the journal files, except for a new, small
-// one.
+// endJournals flushes all writes to tables and removes the journal files. Only a new, small journal
+// remains.
 func (s *Store) endJournals(ctx context.Context) error {
 	do := func(apply func(*commit) error) error { return s.do(ctx, &op{entries: 1, apply: apply}) }
 	err := do(func(c *commit) error {
@@ -205,13 +206,13 @@ func (in *instance) compact(ctx context.Context) error {
 		if err := in.db.Compact(ctx, start, end, false); err != nil {
 			return err
 		}
-		start = append(end, 0) // the smallest name after end
+		start = append(end, 0) // the smallest pebble key after the end of this range
 	}
 	return in.failure()
 }
 
 // compactionRanges divides the tables into ranges of about reclaimRangeBytes bytes, and returns the
-// last name of each range.
+// last pebble key of each range.
 func (in *instance) compactionRanges() (force [][]byte, err error) {
 	levels, err := in.db.SSTables()
 	if err != nil {

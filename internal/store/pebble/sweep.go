@@ -37,7 +37,7 @@ type sweepScan struct {
 	inTokens   bool   // the scan has finished the records and is now in the tokens
 	cursor     string // last key examined; empty at the start
 	nextExpiry int64  // Unix ms before which none of the remaining messages expires
-	maxStored  int64  // messages to keep per key; 0: no limit
+	maxStored  int64  // maximum number of messages to keep per key; 0 means no limit
 	scanCounts
 }
 
@@ -57,13 +57,13 @@ type sweepPage struct {
 	end        bool   // this is the last page
 	nextExpiry int64  // see sweepScan.nextExpiry
 	examined   int    // number of records or tokens examined
-	size       int    // size of the removal, in entries
+	size       int    // approximate number of entries that the function apply removes
 	apply      func(*commit) error
 }
 
-// sweepNextPage processes the next page of w and reports whether the scan is complete. If so, w is
-// positioned at the start again and holds the counts of the whole scan. The removals are not
-// synced; if a crash undoes them, a later scan repeats them.
+// sweepNextPage processes the next page of the scan w and reports whether the scan is complete. If
+// so, w is positioned at the start again and holds the counts of the whole scan. The removals are
+// not synced; if a crash undoes them, a later scan repeats them.
 func (s *Store) sweepNextPage(ctx context.Context, w *sweepScan) (done bool, err error) {
 	p, err := s.readSweepPage(ctx, *w)
 	if err == nil && p.size > 0 {
@@ -105,16 +105,17 @@ func (s *Store) readSweepPage(ctx context.Context, w sweepScan) (sweepPage, erro
 
 // keyRemoval describes the data to remove from one key.
 type keyRemoval struct {
-	key     string
-	last    int64 // the key's last ID at the time of the scan
-	removed int64 // messages removed from the key before the scan
+	key  string
+	last int64 // the key's last ID at the time of the scan
+	// number of messages that had ever been removed from the key at the time of the scan
+	removed int64
 	keep    int64 // if not 0, trim the key to this many messages, expired or not
 	expiredMessages
 }
 
 // findRemovals scans one page of the keys after cursor for data to remove. That is all expired data
-// and, if a key has more than limit messages, its oldest messages. A limit of 0
-// means no limit.
+// and, if a key has more messages than the given limit, its oldest messages. A limit of 0 means no
+// limit.
 func (in *instance) findRemovals(ctx context.Context, cursor string, limit int64, now time.Time) (sweepPage, error) {
 	p := sweepPage{cursor: cursor, nextExpiry: never}
 	iter, err := in.recordsAfter(cursor)
@@ -125,7 +126,7 @@ func (in *instance) findRemovals(ctx context.Context, cursor string, limit int64
 	if err := in.backlog.drain(ctx); err != nil {
 		return p, err
 	}
-	// Open this iterator after the one for records, so that it sees every message that those
+	// Open the message iterator after the record iterator, so that it sees every message that the
 	// records count.
 	messages, err := newPrefixIter(in.db, []byte{messagePrefix})
 	if err != nil {
@@ -219,8 +220,8 @@ func (c *commit) sweep(all []keyRemoval) error {
 	return nil
 }
 
-// removeExpired removes the expired messages in d. If no message of the key was removed since the
-// scan, they all still exist and need not be looked up again.
+// removeExpired removes the expired messages that d lists. If no message of the key was removed
+// since the scan, the listed messages all still exist and need not be looked up again.
 func (c *commit) removeExpired(r *record, d *keyRemoval) error {
 	if r.added-r.count != d.removed {
 		_, err := c.remove(r, d.ids)

@@ -7,8 +7,8 @@ import (
 )
 
 // The sweeper normally works for 1/idleTickDivisor of each tick. While its scan is productive, it
-// works for up to 1/busyTickDivisor of each tick. A scan is productive if removed items *
-// recordsPerRemoval >= examined records; see scanCounts.isProductive.
+// works for up to 1/busyTickDivisor of each tick. A scan is productive if it removes at least one
+// item for every recordsPerRemoval records that it examines.
 const (
 	idleTickDivisor   = 10
 	busyTickDivisor   = 2
@@ -52,11 +52,12 @@ func (s *Store) runSweeper() {
 
 // sweeper scans the store repeatedly.
 type sweeper struct {
-	store       *Store
-	sweepScan                 // the current or last scan
-	isScanning  bool          // a scan is in progress
-	expectsWork bool          // the scan is expected to be productive, perhaps only after many keys
-	budget      time.Duration // working time in the next tick
+	store      *Store
+	sweepScan       // the current or last scan
+	isScanning bool // a scan is in progress
+	// the scan is expected to find much to remove, although perhaps only in later keys
+	expectsWork bool
+	budget      time.Duration // how long the sweeper may work in the next tick
 
 	ended time.Time     // when the last scan ended
 	pause time.Duration // length of the pause after the last scan
@@ -155,7 +156,7 @@ func (w *sweeper) mayBeProductive() bool {
 }
 
 // shortLived summarizes the expiry times of the messages appended since the last scan began. The
-// fields first and n are written by the goroutine that commits.
+// fields firstExpiry and n are written by the goroutine that commits.
 type shortLived struct {
 	firstExpiry atomic.Int64 // earliest expiry, in Unix ms
 	threshold   atomic.Int64 // messages that expire before this time, in Unix ms, are short-lived

@@ -13,7 +13,8 @@ import (
 // elsewhere. The directory itself may be a link.
 func checkLinks(dir string) error {
 	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) { // the store uses another vfs.FS than the local disk
+	// The directory is not on the local disk if the store uses another vfs.FS.
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	for _, e := range entries {

@@ -114,7 +114,7 @@ func (s *Store) DeleteTokens(ctx context.Context, key string, hashes ...[32]byte
 	return n, nil
 }
 
-// deleteAll deletes the entries with the given names, and returns how many existed.
+// deleteAll deletes the entries at the given pebble keys, and returns how many existed.
 func (c *commit) deleteAll(names [][]byte) (int, error) {
 	n := 0
 	for _, name := range names {
@@ -137,7 +137,7 @@ func newTokenIter(r pebbledb.Reader, key string) (*pebbledb.Iterator, error) {
 	return newPrefixIter(r, appendKeyed(nil, tokenPrefix, key))
 }
 
-// tokenNames returns the names of the entries for the tokens of key.
+// tokenNames returns the pebble keys of all tokens of key.
 func (c *commit) tokenNames(key string) ([][]byte, error) {
 	from, err := c.reader()
 	if err != nil {

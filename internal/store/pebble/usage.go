@@ -26,7 +26,8 @@ func (s *Store) diskSize() (sum float64) {
 	}
 	for _, name := range names {
 		info, err := s.cfg.FS.Stat(s.cfg.FS.PathJoin(s.cfg.Dir, name))
-		if err == nil && !info.IsDir() { // pebble removes files at any time
+		// Pebble may remove a file at any time, so errors are ignored.
+		if err == nil && !info.IsDir() {
 			sum += float64(info.Size())
 		}
 	}

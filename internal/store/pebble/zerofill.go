@@ -17,7 +17,7 @@ const zeroAheadBytes = 256 << 10
 type zeroedJournal struct {
 	*fencedFile
 	written int64
-	zeroed  int64 // the file has at least this size
+	zeroed  int64 // the file has at least this many bytes
 }
 
 // withZeroFill wraps file in a zeroedJournal if it is a journal, and otherwise returns it
