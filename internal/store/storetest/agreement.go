@@ -52,8 +52,8 @@ type agreement struct {
 	steps  int
 }
 
-// setUp creates a key with messages, and a group that has read some of them. Most random steps need
-// such a key.
+// setUp creates a key with messages, and a group that has read some of these messages. Without
+// them, most random steps would have no effect.
 func (x *agreement) setUp(rt *rapid.T) {
 	ctx, last := context.Background(), int64(0)
 	var entries []store.Entry
@@ -69,7 +69,7 @@ func (x *agreement) setUp(rt *rapid.T) {
 	})
 }
 
-// compare asks both stores and compares the answers.
+// compare runs the given call on both stores, and fails the test if the results differ.
 func (x *agreement) compare(rt *rapid.T, label string, call func(s Store) (any, error)) {
 	rt.Helper()
 	var results [2]string
@@ -102,7 +102,7 @@ func drawAgreementKey(rt *rapid.T) string { return drawString(rt, "key", "k", "l
 func drawGroup(rt *rapid.T) string        { return drawString(rt, "group", "g", "g\x00", "h", "i") }
 func drawConsumer(rt *rapid.T) string     { return drawString(rt, "consumer", "a", "b", "c", "d") }
 
-// drawID returns a recently assigned ID, or one that has not been used.
+// drawID returns a random message ID: a recently assigned ID, or the next unused ID.
 func (x *agreement) drawID(rt *rapid.T) int64 {
 	return max(0, x.id-int64(rapid.IntRange(-1, 20).Draw(rt, "back"))*message.IDStep)
 }

@@ -67,9 +67,9 @@ func testAppendRefusesOnlyBadKey(t *testing.T, open Open) {
 	f.mustAppend(f.entry("b", 0, -1, time.Hour))
 	got := f.s.Append(f.ctx, []store.Entry{
 		f.entry("a", 1, -1, time.Hour),
-		f.entry("b", 1, -1, time.Hour), // must follow 0
+		f.entry("b", 1, -1, time.Hour), // refused: the previous message of b is message 0
 		f.entry("c", 1, -1, time.Hour),
-		f.entry("b", 2, 1, time.Hour), // follows the one that failed
+		f.entry("b", 2, 1, time.Hour), // refused: the previous entry of b was refused
 		f.entry("a", 2, 1, time.Hour),
 	})
 	f.wantErrors(got, nil, store.ErrOrder, nil, store.ErrOrder, nil)
@@ -77,7 +77,8 @@ func testAppendRefusesOnlyBadKey(t *testing.T, open Open) {
 	f.wantMessages("Range of b", f.readAll("b"), 0)
 	f.wantMessages("Range of c", f.readAll("c"), 1)
 
-	// Another writer has stored a message with the same ID as the refused entry.
+	// Another writer has stored a message with the same ID as the refused first entry. The second
+	// entry must be refused too, although its Prev matches that message.
 	got = f.s.Append(f.ctx, []store.Entry{f.entry("b", 0, -1, time.Hour), f.entry("b", 1, 0, time.Hour)})
 	f.wantErrors(got, store.ErrOrder, store.ErrOrder)
 	f.wantMessages("Range of b", f.readAll("b"), 0)

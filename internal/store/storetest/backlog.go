@@ -59,7 +59,8 @@ func testBacklogLimits(t *testing.T, open Open) {
 		{9, 39, 400, 0},
 		{9, 40, 399, 0},
 		{48, 1, 10, 1},
-		{48, 1, 9, 0}, // Unlike Range, Backlog makes no exception for a single message.
+		// Unlike Range, BacklogBatch does not return a single message that exceeds the byte limit.
+		{48, 1, 9, 0},
 	} {
 		b := f.backlog("k", idOf(c.after), c.limit, c.maxBytes)
 		if len(b.Messages) != c.want || b.TooLong != (c.want == 0) {

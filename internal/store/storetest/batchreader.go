@@ -10,7 +10,8 @@ import (
 	"gopush/internal/store"
 )
 
-// RunBatchReader tests the contract of store.MessageBatcher, which the stores must implement.
+// RunBatchReader tests the contract of store.MessageBatcher. Call it only for stores that implement
+// that interface.
 func RunBatchReader(t *testing.T, open Open) {
 	for name, test := range map[string]func(*testing.T, Open){
 		"ranges":           testRangeBatch,
@@ -24,7 +25,8 @@ func RunBatchReader(t *testing.T, open Open) {
 	}
 }
 
-// batchBytes returns the size that a batch charges for n of the first ten messages of the key "k".
+// batchBytes returns how much n messages count towards the byte limit of a batch. The messages must
+// be among the first ten of the key "k", which all have the same size.
 func batchBytes(n int) int { return n * (len("payload 0 of k") + message.BatchOverhead) }
 
 func testRangeBatch(t *testing.T, open Open) {

@@ -9,8 +9,8 @@ import (
 	"gopush/internal/message"
 )
 
-// newGroupFixture returns a fixture whose key k has the messages 0 to 5, and a group g that has
-// read none.
+// newGroupFixture returns a fixture in which the key "k" has the messages 0 to 5, and a group "g"
+// that has not read any message.
 func newGroupFixture(t *testing.T, open Open) *fixture {
 	t.Helper()
 	f := newFixture(t, open, 0)
@@ -87,7 +87,8 @@ func testReadGroup(t *testing.T, open Open) {
 	f.wantDelivered("g", "a", 0, 8)
 	f.wantError("SetGroup back", f.s.SetGroup(f.ctx, "k", "g", idOf(0)), nil)
 	f.wantClaimed(message.Claim{Consumer: "a"}, []int{1}, 1)
-	f.wantDelivered("g", "b", 2, 1, 2) // message 1 was pending for a
+	// Message 1 was pending for consumer "a", and now moves to consumer "b".
+	f.wantDelivered("g", "b", 2, 1, 2)
 	f.wantPending("g", pendingEntry(0, "a", 1), pendingEntry(1, "b", 1), pendingEntry(2, "b", 1), pendingEntry(3, "b", 1), pendingEntry(8, "a", 1))
 	f.mustCreateGroup("k", "ahead", idOf(8)+1, false)
 	f.wantDelivered("ahead", "a", 0)
@@ -148,8 +149,8 @@ func messagesOf(deliveries []message.Delivery) (messages []message.Message) {
 	return messages
 }
 
-// wantRedelivered checks that ReadPending of group g returns the messages want for consumer, and
-// that none of them is marked as gone.
+// wantRedelivered checks that ReadPending of group "g" returns the wanted messages for the
+// consumer, and that no delivery is marked as Missing.
 func (f *fixture) wantRedelivered(consumer string, after int64, want ...int) {
 	f.t.Helper()
 	got, err := f.s.ReadPending(f.ctx, "k", "g", consumer, after, 0, 0)
@@ -195,7 +196,8 @@ func testReadPending(t *testing.T, open Open) {
 	f.wantDelivered("g", "a", 0)
 }
 
-// wantIdle checks the idle times of the pending entries a and b in group g.
+// wantIdle checks for how long two pending messages of group "g" have been idle. The parameters a
+// and b are the numbers of these messages.
 func (f *fixture) wantIdle(a, b int, idleA, idleB time.Duration) {
 	f.t.Helper()
 	for n, idle := range map[int]time.Duration{a: idleA, b: idleB} {
@@ -278,8 +280,8 @@ func testPendingRange(t *testing.T, open Open) {
 	}
 }
 
-// wantClaimed claims the given messages in group g and checks the result. It fills in defaults for
-// c.
+// wantClaimed claims the messages with the given numbers in group "g" of key "k", and checks which
+// messages it gets. It sets defaults for the Count and Delivered fields of the claim.
 func (f *fixture) wantClaimed(c message.Claim, ids []int, want ...int) {
 	f.t.Helper()
 	c.Key, c.Group = "k", "g"
@@ -321,7 +323,7 @@ func testClaim(t *testing.T, open Open) {
 	f.wantCount("Delete", n, err, 1)
 	f.wantClaimed(message.Claim{Consumer: "d", MinIdle: time.Hour}, []int{0, 2})
 	f.wantPending("g", pendingEntry(0, "c", 5), pendingEntry(3, "c", 2))
-	// d claimed nothing, so it was not created.
+	// Consumer "d" claimed nothing, so it was not created.
 	f.wantGroups("k", message.Group{Name: "g", Last: idOf(3), Read: 4, Lag: 2, Consumers: 3, Pending: 2})
 }
 
@@ -367,7 +369,7 @@ func testAutoClaim(t *testing.T, open Open) {
 		count   int
 		claimed []int
 		gone    []int
-		next    int // -1 at the end
+		next    int // number of the message at which the next call continues; -1 at the end
 	}{
 		{"dropped entries count", message.Claim{}, 0, 2, []int{0}, []int{1}, 2},
 		{"continues at next", message.Claim{MinIdle: time.Second}, 2, 2, []int{2}, []int{4}, 5},

@@ -82,9 +82,10 @@ func testDuplicateInOneCall(t *testing.T, open Open) {
 		f.idemEntry("a", "k", 0, -1),
 		f.idemEntry("a", "l", 0, -1),
 		f.idemEntry("a", "k", 1, 0), // duplicate of the first entry of this call
-		f.idemEntry("b", "k", 2, 1), // follows an entry that was not stored
+		f.idemEntry("b", "k", 2, 1), // refused, because the previous entry of "k" was not stored
 		f.idemEntry("b", "l", 1, 0),
-		f.idemEntry("b", "k", 3, 2), // no duplicate, because the previous entry was not stored
+		// not a duplicate, because the earlier entry of "k" with "b" was not stored
+		f.idemEntry("b", "k", 3, 2),
 		f.idemEntry("a", "k", 4, 3),
 	}, "", "", "0", "order", "", "order", "0")
 	f.wantResults([]store.Entry{f.idemEntry("b", "k", 5, 0), f.idemEntry("b", "k", 6, 5)}, "", "5")
@@ -126,11 +127,13 @@ func testDuplicateAfterWindow(t *testing.T, open Open) {
 	f.clock.advance(30 * time.Minute)
 	f.wantResults([]store.Entry{f.idemEntry("b", "k", 1, 0)}, "")
 	f.clock.advance(30*time.Minute - time.Second)
-	f.wantResults([]store.Entry{f.idemEntry("a", "k", 2, 1)}, "0") // this does not extend the window
+	// The duplicate does not extend the idempotency window.
+	f.wantResults([]store.Entry{f.idemEntry("a", "k", 2, 1)}, "0")
 	f.clock.advance(time.Second)
 	f.wantResults([]store.Entry{f.idemEntry("a", "k", 2, 1)}, "")
 	f.wantResults([]store.Entry{f.idemEntry("b", "k", 3, 2)}, "1")
-	f.wantResults([]store.Entry{f.idemEntry("a", "k", 3, 2)}, "2") // message 2 is the original now
+	// The idempotency key "a" now belongs to message 2.
+	f.wantResults([]store.Entry{f.idemEntry("a", "k", 3, 2)}, "2")
 }
 
 func testDuplicateWindowChanged(t *testing.T, open Open) {
@@ -270,7 +273,8 @@ type appendOutcome struct {
 	stored bool
 }
 
-// appendWithRetry appends to k and, like a channel, retries after every ErrOrder.
+// appendWithRetry appends a message to the key "k". Like a channel, it reads the key's last ID and
+// tries again after every ErrOrder.
 func (f *fixture) appendWithRetry(idemKey string, writer int64) (appendOutcome, error) {
 	for {
 		info, err := f.s.Info(f.ctx, "k")
@@ -296,7 +300,7 @@ func (f *fixture) appendWithRetry(idemKey string, writer int64) (appendOutcome, 
 // knows exactly the idempotency keys of the last window.
 func testDuplicateOverDays(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
-	const steps, window = 40, 6 // one step is four hours
+	const steps, window = 40, 6 // The idempotency window of one day is six steps of four hours.
 	for i := range steps {
 		f.wantResults([]store.Entry{f.idemEntry(fmt.Sprint(i), "k", i, i-1)}, "")
 		for back := 1; back < window && back <= i; back++ {

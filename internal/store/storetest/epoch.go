@@ -95,9 +95,9 @@ func testEpochGuardsLimits(t *testing.T, f *fixture, s store.Epochs) {
 	}
 }
 
-// testEpochAfterDataLoss checks that a store begins a new epoch when a node reports one that the
-// store has lost, because the owners may be lost, too. The new floor is not below that node's
-// limit.
+// testEpochAfterDataLoss checks the case that a node passes an epoch number that the store has
+// lost. The store may have lost the owners of keys too, so it must begin a new epoch. The lower
+// bound of the IDs in that epoch must be at least the node's ID limit.
 func testEpochAfterDataLoss(t *testing.T, f *fixture, s store.Epochs) {
 	if _, err := s.BeginEpoch(f.ctx, 3); err != nil {
 		t.Fatalf("BeginEpoch: %v", err)
@@ -117,8 +117,8 @@ func testEpochAfterDataLoss(t *testing.T, f *fixture, s store.Epochs) {
 	f.wantEpoch("BeginEpoch", e, err, 11, idOf(300))
 }
 
-// testEpochWhileLimitsRise checks that no limit that was set in an epoch is above the floor of the
-// next.
+// testEpochWhileLimitsRise begins epochs while nodes raise their ID limits. The lower bound of each
+// epoch must be at least as high as every limit that was set in the previous epoch.
 func testEpochWhileLimitsRise(t *testing.T, f *fixture, s store.Epochs) {
 	const nodes, epochs = 8, 20
 	highest := make([][epochs + 2]int64, nodes) // highest limit that was set, by node and epoch
@@ -149,7 +149,7 @@ func testEpochWhileLimitsRise(t *testing.T, f *fixture, s store.Epochs) {
 	floors := [epochs + 2]int64{}
 	for known := range int64(epochs) {
 		before, err := s.IDLimit(f.ctx)
-		// wait until limits have moved in this epoch
+		// Wait until the nodes have raised their ID limits in this epoch.
 		for now := before; err == nil && now < before+nodes; {
 			now, err = s.IDLimit(f.ctx)
 		}
@@ -236,11 +236,12 @@ func (f *fixture) wantOwnedError(label string, err error, epoch int64) {
 func testOneOwnerPerKey(_ *testing.T, f *fixture, s store.Epochs) {
 	f.wantClaim(s, "k", "a", 1, 0)
 	f.wantClaim(s, "k", "a", 1, 0)
-	f.wantClaim(s, "k", "b", 1, 1) // another process in the same epoch
+	f.wantClaim(s, "k", "b", 1, 1) // refused: another process owns the key in this epoch
 	f.wantClaim(s, "l", "b", 1, 0)
 	f.wantClaim(s, "k", "b", 2, 0)
-	f.wantClaim(s, "k", "a", 1, 2) // an earlier epoch
-	f.wantClaim(s, "k", "b", 1, 2) // even of the same process
+	f.wantClaim(s, "k", "a", 1, 2) // refused: the owner's epoch is later
+	// An earlier epoch is refused even if the owner itself makes the claim.
+	f.wantClaim(s, "k", "b", 1, 2)
 	f.wantClaim(s, "k", "a", 2, 2)
 	f.wantClaim(s, "k", "b", 2, 0)
 	f.wantClaim(s, "k", "b", 9, 0)
@@ -252,8 +253,8 @@ func testOneOwnerPerKey(_ *testing.T, f *fixture, s store.Epochs) {
 	f.wantClaim(s, "l", "a", 1, 1)
 }
 
-// testOwnerGenerations checks that a claim in a later generation locks out the earlier appends of
-// the same process, for that key only.
+// testOwnerGenerations checks that after a process has claimed a key in a later generation, the
+// store refuses that process's appends from earlier generations. Other keys are not affected.
 func testOwnerGenerations(_ *testing.T, f *fixture, s store.Epochs) {
 	generation := func(n int64, entries ...store.Entry) []store.Entry {
 		for i := range entries {
@@ -268,7 +269,8 @@ func testOwnerGenerations(_ *testing.T, f *fixture, s store.Epochs) {
 	}
 	own("k", 0, 0)
 	own("l", 0, 0)
-	f.wantAppend(generation(9, f.entry("k", 0, -1, time.Hour)), 0) // an append is not a claim
+	// An append in a later generation does not change the owner's generation.
+	f.wantAppend(generation(9, f.entry("k", 0, -1, time.Hour)), 0)
 	f.wantAppend(generation(0, f.entry("k", 1, 0, time.Hour)), 0)
 	own("k", 10, 0)
 	f.wantAppend(generation(9, f.entry("k", 2, 1, time.Hour)), 3)
@@ -278,7 +280,8 @@ func testOwnerGenerations(_ *testing.T, f *fixture, s store.Epochs) {
 	f.wantAppend(generation(11, f.entry("k", 3, 2, time.Hour)), 0)
 	f.wantAppend(generation(0, f.entry("l", 0, -1, time.Hour)), 0)
 	f.wantClaim(s, "k", "b", 3, 3)
-	f.wantClaim(s, "k", "b", 4, 0) // a later epoch wins over any generation
+	// A claim in a later epoch succeeds, whatever the owner's generation is.
+	f.wantClaim(s, "k", "b", 4, 0)
 	f.wantAppend(generation(99, f.entry("k", 4, 3, time.Hour)), 4)
 	own("k", 99, 4)
 	f.wantMessages("Range", f.readAll("k"), 0, 1, 2, 3)
@@ -368,11 +371,14 @@ func (f *fixture) wantAppend(entries []store.Entry, ownerEpoch int64) {
 }
 
 func testOwnerCheckedByAppend(_ *testing.T, f *fixture, s store.Epochs) {
-	f.wantAppend(withOwner("a", 1, f.entry("k", 0, -1, time.Hour)), 0) // the key has no owner
-	f.wantClaim(s, "k", "b", 1, 0)                                     // so another process can claim it
+	// The append succeeds, because the key has no owner.
+	f.wantAppend(withOwner("a", 1, f.entry("k", 0, -1, time.Hour)), 0)
+	// The append did not make "a" the owner, so another process can claim the key.
+	f.wantClaim(s, "k", "b", 1, 0)
 	f.wantAppend(withOwner("a", 1, f.entry("k", 1, 0, time.Hour)), 1)
 	f.wantAppend(withOwner("b", 1, f.entry("k", 1, 0, time.Hour)), 0)
-	f.wantAppend(withOwner("a", 2, f.entry("k", 2, 1, time.Hour)), 0) // an append is not a claim
+	// An append in a later epoch succeeds, but does not change the owner.
+	f.wantAppend(withOwner("a", 2, f.entry("k", 2, 1, time.Hour)), 0)
 	f.wantAppend(withOwner("b", 1, f.entry("k", 3, 2, time.Hour)), 0)
 	f.wantClaim(s, "k", "a", 10, 0)
 	f.wantAppend(withOwner("b", 9, f.entry("k", 4, 3, time.Hour)), 10)
@@ -383,8 +389,8 @@ func testOwnerCheckedByAppend(_ *testing.T, f *fixture, s store.Epochs) {
 	f.wantMessages("Range", f.readAll("k"), 0, 1, 2, 3, 4, 5, 6)
 }
 
-// testOwnerLocksOutWholeKey checks that a key with another owner is refused entirely, and that the
-// other keys of the call are stored.
+// testOwnerLocksOutWholeKey checks that Append refuses all entries of a key that another process
+// owns, and stores the entries of the other keys in the same call.
 func testOwnerLocksOutWholeKey(t *testing.T, f *fixture, s store.Epochs) {
 	f.wantClaim(s, "k", "b", 3, 0)
 	f.wantClaim(s, "m", "a", 2, 0)
@@ -413,7 +419,8 @@ func testOwnerCheckedBeforeDuplicates(_ *testing.T, f *fixture, s store.Epochs) 
 	f.wantAppend(withOwner("a", 1, f.idemEntry("first", "k", 0, -1)), 0)
 	f.wantClaim(s, "k", "b", 2, 0)
 	f.wantAppend(withOwner("a", 1, f.idemEntry("first", "k", 1, 0), f.entry("k", 1, 0, time.Hour), f.idemEntry("new", "k", 2, 1)), 2)
-	f.wantAppend(withOwner("a", 1, f.entry("k", 9, 8, time.Hour)), 2) // also has a wrong Prev
+	// This entry also has a wrong Prev.
+	f.wantAppend(withOwner("a", 1, f.entry("k", 9, 8, time.Hour)), 2)
 	f.wantResults(withOwner("b", 2, f.idemEntry("first", "k", 1, 0), f.idemEntry("new", "k", 2, 1)), "0", "order")
 	f.wantResults(withOwner("b", 2, f.idemEntry("new", "k", 2, 0)), "")
 	f.wantMessages("Range", f.readAll("k"), 0, 2)

@@ -17,7 +17,7 @@ func testExists(t *testing.T, open Open) {
 	f.wantExists("k", true)
 	f.clock.advance(time.Hour)
 	f.mustAppend(f.entry("other", 1, -1, time.Minute))
-	f.wantExists("k", true) // an empty stream still exists
+	f.wantExists("k", true) // A key still exists after its last message has expired.
 	f.mustAppend(f.entry("k", 2, 0, time.Hour))
 	n, err := f.s.Delete(f.ctx, "k", idOf(2))
 	f.wantCount("Delete of the last message", n, err, 1)
@@ -101,7 +101,7 @@ func testTrimWithEachEntry(t *testing.T, open Open) {
 	f.mustAppend(f.entry("k", 0, -1, time.Hour), f.entry("k", 1, 0, time.Minute))
 	f.clock.advance(time.Minute)
 	entries := f.chain("k", 2, 9, time.Hour)
-	entries[0].Trim.Keep = 2 // keeps 0 and 2, because 1 has expired
+	entries[0].Trim.Keep = 2 // keeps messages 0 and 2, because message 1 has expired
 	f.mustAppend(entries[0])
 	f.wantMessages("expired messages are dropped first: Range", f.readAll("k"), 0, 2)
 	for i := range entries {

@@ -15,7 +15,7 @@ import (
 	"gopush/internal/store"
 )
 
-// timeout is far longer than any operation takes.
+// timeout limits the store calls of one test. It is far longer than any operation takes.
 const timeout = time.Minute
 
 // tester is what *testing.T and *rapid.T have in common.
@@ -49,8 +49,8 @@ func newFixture(t *testing.T, open Open, maxStored int) *fixture {
 // idOf returns the ID of test message n. Message 0 has the ID of startTime.
 func idOf(n int) int64 { return message.IDAt(startTime) + int64(n)*message.IDStep }
 
-// entry returns test message n for key, which expires after ttl. prev is the number of the previous
-// message, or negative if there is none.
+// entry returns test message number n of the key. The message expires after ttl. The parameter prev
+// is the number of the previous message, or negative if there is none.
 func (f *fixture) entry(key string, n, prev int, ttl time.Duration) store.Entry {
 	m := message.Message{Key: key, ID: idOf(n), Expires: f.clock.Now().Add(ttl), GID: n % 2, Form: message.Form(n / 2 % 2)}
 	m.Payload = fmt.Appendf(nil, "payload %d of %s", n, key)
@@ -60,7 +60,8 @@ func (f *fixture) entry(key string, n, prev int, ttl time.Duration) store.Entry 
 	return store.Entry{Message: m}
 }
 
-// chain returns the entries of key with the numbers from through to, each following the one before.
+// chain returns the test messages of key for an inclusive range of numbers. Each entry's Prev is
+// the ID of the message with the preceding number.
 func (f *fixture) chain(key string, from, to int, ttl time.Duration) []store.Entry {
 	var entries []store.Entry
 	for n := from; n <= to; n++ {
@@ -82,7 +83,7 @@ func (f *fixture) mustAppend(entries ...store.Entry) {
 	}
 }
 
-// wantErrors checks that each error in got matches the corresponding one in want.
+// wantErrors checks that each actual error matches the wanted error at the same index.
 func (f *fixture) wantErrors(got []error, want ...error) {
 	f.t.Helper()
 	if !slices.EqualFunc(got, want, errors.Is) {
@@ -105,7 +106,8 @@ func (f *fixture) read(key string, from, to int64, reverse bool, limit, maxBytes
 	return got
 }
 
-// wantMessages checks that got are the messages with the given numbers, in that order.
+// wantMessages checks that the given messages are the test messages with the wanted numbers, in
+// that order.
 func (f *fixture) wantMessages(label string, got []message.Message, want ...int) {
 	f.t.Helper()
 	if !slices.EqualFunc(got, want, func(m message.Message, n int) bool { return m.ID == idOf(n) }) {
@@ -121,7 +123,8 @@ func formatNumbers(messages []message.Message) string {
 	return "[" + strings.TrimSpace(b.String()) + "]"
 }
 
-// wantEntries checks that got equals the messages of entries, including their payloads.
+// wantEntries checks that the given messages equal the messages in the entries, including their
+// payloads.
 func (f *fixture) wantEntries(label string, got []message.Message, entries []store.Entry) {
 	f.t.Helper()
 	if !slices.EqualFunc(got, entries, func(m message.Message, e store.Entry) bool { return equalMessages(m, e.Message) }) {
@@ -154,7 +157,8 @@ func (f *fixture) wantCount(label string, got int, err error, want int) {
 // maxPageExcess is the number of keys by which a page may exceed its limit.
 const maxPageExcess = 100
 
-// keys reads all keys in pages of limit and returns them sorted. It also checks CountKeys.
+// keys lists all keys, with the given page size, and returns them sorted. It also checks that
+// CountKeys agrees.
 func (f *fixture) keys(limit int) []string {
 	f.t.Helper()
 	all := f.keysWithPrefix("", limit)
@@ -162,7 +166,8 @@ func (f *fixture) keys(limit int) []string {
 	return all
 }
 
-// keysWithPrefix returns the keys that begin with prefix, read in pages of limit, sorted.
+// keysWithPrefix lists the keys that begin with prefix, with the given page size, and returns them
+// sorted.
 func (f *fixture) keysWithPrefix(prefix string, limit int) []string {
 	f.t.Helper()
 	var all []string

@@ -149,8 +149,8 @@ func testGroupLimits(t *testing.T, open Open) {
 	f.mustCreateGroup("k", "g4", 0, false)
 }
 
-// testGroupSimilarNames checks that names are kept apart if they are prefixes of each other or
-// contain arbitrary bytes.
+// testGroupSimilarNames checks that the store does not confuse keys, groups or consumers whose
+// names are prefixes of each other or contain unusual bytes.
 func testGroupSimilarNames(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
 	names := []string{"", "\x00", "\x00\x00", "a", "a\x00", "a\x00b", "aa", "b", "\xff", "\xff\xff"}
@@ -227,8 +227,9 @@ func testGroupDeletedWithKey(t *testing.T, open Open) {
 	f.wantGroups("only", message.Group{Name: "g", Read: -1})
 }
 
-// testGroupReadCountAndLag checks that the lag is exact, and that entries-read becomes known with a
-// delivery that starts at the first message or reaches the last.
+// testGroupReadCountAndLag checks that a group's lag is exact. It also checks that the number of
+// entries that the group has read becomes known once a delivery starts at the key's first message
+// or reaches its last message.
 func testGroupReadCountAndLag(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
 	f.mustAppend(f.chain("k", 0, 5, time.Hour)...)
@@ -297,8 +298,8 @@ func (f *fixture) sweep() {
 	f.mustAppend(f.entry(f.clock.Now().String(), 0, -1, time.Minute))
 }
 
-// testPendingIsBounded checks that a group with more than MaxStoredPerKey pending entries drops
-// those whose messages no longer exist, oldest first.
+// testPendingIsBounded checks that a group with more than MaxStoredPerKey pending entries drops the
+// entries whose messages no longer exist, oldest first.
 func testPendingIsBounded(t *testing.T, open Open) {
 	f := newFixture(t, open, 5)
 	f.mustAppend(f.chain("k", 0, 4, time.Hour)...)
@@ -310,7 +311,7 @@ func testPendingIsBounded(t *testing.T, open Open) {
 	f.wantPending("g", pendingEntry(0, "c", 1), pendingEntry(1, "c", 1), pendingEntry(2, "c", 1), pendingEntry(3, "c", 1), pendingEntry(4, "c", 1))
 	f.wantDelivered("g", "c", 1, 5)
 	f.wantPending("g", pendingEntry(1, "c", 1), pendingEntry(2, "c", 1), pendingEntry(3, "c", 1), pendingEntry(4, "c", 1), pendingEntry(5, "c", 1))
-	f.mustAppend(f.entry("k", 7, 6, time.Hour)) // the key now has 2 and 4 to 7
+	f.mustAppend(f.entry("k", 7, 6, time.Hour)) // The key now has the messages 2 and 4 to 7.
 	f.wantDelivered("g", "d", 0, 6, 7)
 	f.wantPending("g", pendingEntry(2, "c", 1), pendingEntry(4, "c", 1), pendingEntry(5, "c", 1), pendingEntry(6, "d", 1), pendingEntry(7, "d", 1))
 }
@@ -348,7 +349,7 @@ func (f *fixture) mustCreateConsumer(group, consumer string, isNew bool) {
 	}
 }
 
-// wantConsumers checks the consumers of a group of k.
+// wantConsumers checks the consumers of a group of the key "k".
 func (f *fixture) wantConsumers(group string, want ...message.Consumer) {
 	f.t.Helper()
 	got, err := f.s.Consumers(f.ctx, "k", group)
@@ -360,7 +361,8 @@ func (f *fixture) wantConsumers(group string, want ...message.Consumer) {
 	}
 }
 
-// wantDelivered reads up to count messages for a consumer of a group of k, and checks them.
+// wantDelivered reads new messages for a consumer of a group of the key "k", and checks their
+// numbers. The parameter count limits the messages; 0 means no limit.
 func (f *fixture) wantDelivered(group, consumer string, count int, want ...int) {
 	f.t.Helper()
 	got, err := f.s.ReadGroup(f.ctx, message.GroupRead{Key: "k", Group: group, Consumer: consumer, Count: count})
@@ -373,7 +375,7 @@ func pendingEntry(n int, consumer string, count int64) message.Pending {
 	return message.Pending{ID: idOf(n), Consumer: consumer, Count: count}
 }
 
-// wantPending checks all pending entries of a group of k, ignoring their delivery times.
+// wantPending checks all pending entries of a group of the key "k", ignoring their delivery times.
 func (f *fixture) wantPending(group string, want ...message.Pending) {
 	f.t.Helper()
 	got, err := f.s.PendingRange(f.ctx, "k", group, message.PendingFilter{To: idOf(1 << 20), Count: 1 << 20})

@@ -21,7 +21,8 @@ type modelKey struct {
 	messages    []message.Message // messages that were not removed, sorted by ID
 }
 
-// unexpired returns the newest unexpired messages of key, at most maxStored.
+// unexpired returns the newest unexpired messages of key. If maxStored is positive, it limits their
+// number.
 func (m model) unexpired(key string, now time.Time, maxStored int) []message.Message {
 	unexpired := slices.DeleteFunc(slices.Clone(m.key(key).messages), func(m message.Message) bool { return !m.Expires.After(now) })
 	if maxStored > 0 && len(unexpired) > maxStored {
@@ -37,7 +38,8 @@ func (m model) key(key string) *modelKey {
 	return m[key]
 }
 
-// remove replaces the messages of key with keep, and returns how many of unexpired that removes.
+// remove replaces the messages of key with the slice keep. It returns how many messages that
+// removes, given the key's unexpired messages before the call.
 func (m model) remove(key string, unexpired, keep []message.Message) int {
 	m.key(key).messages = keep
 	return len(unexpired) - len(keep)

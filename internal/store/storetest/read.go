@@ -107,8 +107,8 @@ func testRangeCallerOwnsResult(t *testing.T, open Open) {
 	f.wantEntries("the result after the caller appended to each payload", found, many)
 }
 
-// testRangeSimilarKeys checks that keys are kept apart if they are prefixes of each other or differ
-// in unusual bytes.
+// testRangeSimilarKeys checks that the store does not confuse keys that are prefixes of each other
+// or differ in unusual bytes.
 func testRangeSimilarKeys(t *testing.T, open Open) {
 	f := newFixture(t, open, 3)
 	keys := []string{"a", "aa", "a ", "a/", "a\u00ff", "a\U0010ffff", "ab", "b", " ", "ä", "m", "r"}
@@ -140,7 +140,8 @@ func testInfoRecord(t *testing.T, open Open) {
 	}
 }
 
-// testInfoSince checks Info.Since, below which a resuming client may have missed messages.
+// testInfoSince checks Info.Since. A client that resumes from a lower ID may have missed messages
+// that the store no longer knows about.
 func testInfoSince(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
 	f.clock.advance(time.Hour)

@@ -187,7 +187,8 @@ func testKeysPages(t *testing.T, open Open) {
 	}
 }
 
-// testKeysPrefix checks that Keys lists exactly the keys with a prefix, whatever characters it has.
+// testKeysPrefix checks that Keys lists exactly the keys that begin with a prefix, whatever
+// characters the prefix contains.
 func testKeysPrefix(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
 	keys := []string{" ", "-", "-}a", "a", "a*b", "ab", "ab1", "ab2", "abc", "ac", "b", "}", "}a", "}a.", "\u00e4", "\u00e4b", "\U0010ffff"}

@@ -15,8 +15,9 @@ func withAnyPrev(e store.Entry) store.Entry {
 	return e
 }
 
-// testAppendAnyPrev checks that an entry with AnyPrev follows the key's last message, and only
-// that.
+// testAppendAnyPrev checks that the store sets the Prev of an entry with AnyPrev to the key's last
+// ID. The store must still refuse the entry if its ID is too low, if it is a duplicate, or if
+// another process owns the key.
 func testAppendAnyPrev(t *testing.T, f *fixture, s store.Epochs) {
 	f.mustAppend(f.entry("old", 1, -1, time.Hour), f.entry("ahead", 9, -1, time.Hour), f.idemEntry("once", "repeated", 1, -1))
 	f.wantClaim(s, "claimed", "b", 1, 0)

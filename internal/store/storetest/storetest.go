@@ -90,7 +90,7 @@ func Run(t *testing.T, open Open) {
 // startTime is when every test begins.
 var startTime = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// fakeClock is a fake clock that advances only when advance is called.
+// fakeClock is a clock that stands still until a test calls its advance method.
 type fakeClock struct {
 	mu  sync.Mutex
 	now time.Time

@@ -50,8 +50,8 @@ func testTokensSimilarKeys(t *testing.T, open Open) {
 	f.wantTokens("j", map[byte]time.Duration{3: time.Hour})
 }
 
-// testRenewToken checks that RenewToken extends a token by its lifetime even if it has expired,
-// changes no other token, and creates none.
+// testRenewToken checks that RenewToken extends a token by its lifetime even if the token has
+// expired. RenewToken must not change other tokens or create a token.
 func testRenewToken(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
 	f.wantRenewed("k", 1, startTime, false)

@@ -28,7 +28,7 @@ func testTraitsAreConsistent(t *testing.T, open Open) {
 }
 
 // testSharedData checks that a shared store can be open twice, and that each instance sees the
-// appends of the other one at once.
+// appends of the other instance at once.
 func testSharedData(t *testing.T, open Open) {
 	f := newFixture(t, open, 0)
 	if !f.s.Traits().Shared {
