@@ -54,7 +54,8 @@ func (r *roundAppender) append(t *testing.T, s store.Store) {
 	r.ids = append(r.ids, id)
 }
 
-// check checks that each key has exactly the messages of the last rounds, at most maxStored.
+// check checks that each key has exactly the messages of the most recent rounds. maxStored is the
+// maximum number of messages per key.
 func (r *roundAppender) check(t *testing.T, when string, s store.Store, maxStored int) {
 	t.Helper()
 	want := r.ids[max(len(r.ids)-maxStored, 0):]
@@ -125,8 +126,8 @@ func TestLastMessageIsReadableDuringAppends(t *testing.T) {
 	}
 }
 
-// TestBacklogIsBoundedDuringStall checks that appends wait soon after pebble has stalled, even if a
-// reader drains the backlog after each of them. The reader must return when its time is up.
+// TestBacklogIsBoundedDuringStall checks that appends block soon after pebble has stalled, even if
+// a reader drains the backlog after each append. The reader must return at its deadline.
 func TestBacklogIsBoundedDuringStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -142,10 +143,12 @@ func TestBacklogIsBoundedDuringStall(t *testing.T) {
 		disk := errorfs.Wrap(vfs.NewMem(), hang)
 		s := mustOpen(t, pebble.Config{Dir: "data", FS: disk, MemTableBytes: memTableBytes})
 		hanging.Store(true)
-		// The clock is simulated. It reaches this time only when an append waits for the disk.
+		// The clock is simulated, so the minute passes only once an append is blocked by the disk.
 		time.AfterFunc(time.Minute, func() { hanging.Store(false); close(resume) })
 
-		const batch, batchBytes = 200, 200 * 200 // bytes that pebble reserves in a memtable
+		// batch is the number of messages per append, and batchBytes is the space that pebble
+		// reserves for them in a memtable.
+		const batch, batchBytes = 200, 200 * 200
 		appends, stalled := 0, 0
 		for ; hanging.Load(); appends++ {
 			key := fmt.Sprint("key", appends)

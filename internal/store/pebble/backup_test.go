@@ -42,7 +42,7 @@ func TestCloseAbortsBackup(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i := range 4 { // more than a page
+	for i := range 4 { // The messages fill more than one page of the backup.
 		entry := store.Entry{Message: message.Message{Key: string(rune('a' + i)), ID: 4, Expires: message.Never, Payload: make([]byte, 200<<10)}}
 		if err := s.Append(t.Context(), []store.Entry{entry})[0]; err != nil {
 			t.Fatal(err)
@@ -106,8 +106,8 @@ func TestOpenRefusesKilledRestore(t *testing.T) {
 	}
 }
 
-// snapshotDisk takes a snapshot after each file except the lock is created. A snapshot is what a
-// process killed at that point would leave.
+// snapshotDisk takes a snapshot of the disk each time that a file other than LOCK is created. A
+// snapshot is what a process killed at that point would leave.
 type snapshotDisk struct {
 	*vfs.MemFS
 	snapshots []vfs.FS

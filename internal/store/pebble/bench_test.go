@@ -18,7 +18,7 @@ import (
 func BenchmarkAppend(b *testing.B) {
 	for _, c := range []struct {
 		name           string
-		keys, messages int // per call of Append
+		keys, messages int // keys per call of Append, and messages per key in that call
 		maxStored      int
 	}{
 		{"1 at a time", 1, 1, 0},

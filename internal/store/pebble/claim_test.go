@@ -11,13 +11,14 @@ import (
 )
 
 // TestClaimCountsRepeatedIDOnce checks that an ID that is listed twice counts only once towards
-// MaxBytes. It is not claimed a second time, because it is no longer idle.
+// MaxBytes. The message is not claimed a second time, because the first claim has reset its idle
+// time.
 func TestClaimCountsRepeatedIDOnce(t *testing.T) {
 	t.Parallel()
 	s, r := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()}), newRoundAppender("key", 1)
 	r.append(t, s)
 	r.append(t, s)
-	key := r.keys[0] // the key is also the payload
+	key := r.keys[0] // The payload of each message is its key, so it has len(key) bytes.
 	if err := s.CreateGroup(t.Context(), key, "g", 0, false); err != nil {
 		t.Fatalf("CreateGroup: %v", err)
 	}

@@ -23,7 +23,7 @@ import (
 type faultInjector struct {
 	kind  func(errorfs.Op) bool // which operations may fail
 	err   error
-	count atomic.Int64 // operations of that kind so far
+	count atomic.Int64 // number of operations so far that the function kind has selected
 	from  atomic.Int64 // number of the first failing operation
 	to    atomic.Int64 // number of the first operation that succeeds again
 }
@@ -89,7 +89,7 @@ func TestAppendsSurviveDiskErrors(t *testing.T) {
 		name     string
 		kind     func(errorfs.Op) bool
 		err      error
-		failures int64 // operations that fail in a row
+		failures int64 // number of consecutive operations that fail
 	}{
 		{"ENOSPC on write", isWrite, syscall.ENOSPC, 1},
 		{"ENOSPC on writes", isWrite, syscall.ENOSPC, 20},
@@ -118,8 +118,8 @@ func TestAppendsSurviveDiskErrors(t *testing.T) {
 	}
 }
 
-// faultStride returns the increment for n. Early operations are tested one by one, and later ones
-// more sparsely.
+// faultStride returns the distance from disk operation n to the next operation at which a test
+// injects a fault. Early operations are tested one by one, and later operations more sparsely.
 func faultStride(n int64) int64 {
 	return 1 + n*faultGrowth/100
 }

@@ -56,7 +56,7 @@ func FuzzJournal(f *testing.F) {
 	size := binary.LittleEndian.Uint32(written)
 	f.Add(written[8:8+size], true)
 	f.Add([]byte{}, true)
-	// declares more entries than it contains
+	// The header of this batch declares more entries than the batch contains.
 	f.Add([]byte{14, 0, 0, 0, 0, 0, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0xb3, 0, 0, 0, 0, 0}, true)
 	f.Add([]byte{14, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0}, true)
 	f.Fuzz(func(t *testing.T, b []byte, isFramed bool) {

@@ -97,7 +97,8 @@ func (d *groupClient) ack(ctx context.Context, s store.Groups, found []message.M
 		return fmt.Errorf("Ack: %w", err)
 	}
 	if err != nil || n < len(ids) {
-		return nil // a failure may have undone the delivery; it will be repeated
+		// A disk failure may have undone the delivery, so the messages will be delivered again.
+		return nil
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -124,9 +125,9 @@ func (d *groupClient) snapshot() clientSnapshot {
 	return clientSnapshot{slices.Clone(d.stored), maps.Clone(d.ackAttempts)}
 }
 
-// check compares the messages that s delivers with two snapshots of d. The operations in the first
-// snapshot were certainly complete when the state of s was captured. Those in the second may have
-// been.
+// check compares the messages that the store delivers with two snapshots of the client. The
+// operations in the first snapshot were certainly complete when the state of the store was
+// captured. The operations in the second snapshot may or may not have been complete.
 func (d *groupClient) check(t *testing.T, when string, s *pebble.Store, before, after clientSnapshot) {
 	t.Helper()
 	delivered := d.drain(t, when, s)
@@ -176,8 +177,8 @@ func (d *groupClient) drain(t *testing.T, when string, s *pebble.Store) map[int6
 	return delivered
 }
 
-// TestGroupsAfterCrash simulates power failures at random moments. Acknowledged messages must not
-// be delivered again, and all others must be.
+// TestGroupsAfterCrash simulates power failures at random moments. Afterwards, acknowledged
+// messages must not be delivered again, and all other messages must be delivered.
 func TestGroupsAfterCrash(t *testing.T) {
 	t.Parallel()
 	disk := crashableFS{vfs.NewCrashableMem()}
@@ -262,9 +263,9 @@ func TestGroupsSurviveDiskErrors(t *testing.T) {
 	}
 }
 
-// testGroupFault creates the groups, and then makes consecutive file operations fail, starting
-// with the nth. The last argument is their number. It reports whether the workload reached the nth
-// operation.
+// testGroupFault creates the groups, and then makes consecutive file operations fail, starting with
+// the nth. The last argument is the number of failing operations. It reports whether the workload
+// reached the nth operation.
 func testGroupFault(t *testing.T, f *faultInjector, n, many int64) bool {
 	disk := vfs.NewMem()
 	s, err := pebble.Open(pebble.Config{Dir: "data", FS: errorfs.Wrap(disk, f), MemTableBytes: 64 << 10})
@@ -341,8 +342,8 @@ func TestIdleGroupsUseNoMemory(t *testing.T) {
 	}
 }
 
-// createGroups creates the groups with numbers in [from, to) for each key, and reads one message
-// with each.
+// createGroups creates, for each key, the groups with numbers in [from, to). Each new group reads
+// one message.
 func createGroups(t *testing.T, s *pebble.Store, keys, from, to int) {
 	t.Helper()
 	var running sync.WaitGroup

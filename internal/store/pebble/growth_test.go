@@ -14,8 +14,8 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// tickCountingDisk is a disk that counts the queries for free space. The sweeper makes one per
-// tick.
+// tickCountingDisk is a disk that counts the queries for free space. The sweeper makes one query
+// per tick, so the count is the number of ticks.
 type tickCountingDisk struct {
 	vfs.FS
 	n atomic.Int64
@@ -96,7 +96,8 @@ func TestSweeperKeepsUpWithShortLivedMessages(t *testing.T) {
 		left += info.Length
 	}
 	t.Logf("%d of %d messages that have expired are left", left, pushed)
-	if left > pushed*2/3 { // the test appends faster than any backend can push
+	// The limit is generous, because the test appends faster than any backend can push.
+	if left > pushed*2/3 {
 		t.Errorf("%d of %d messages that have expired are left, want at most two thirds", left, pushed)
 	}
 }
@@ -147,7 +148,8 @@ func TestCountKeys(t *testing.T) {
 			t.Fatalf("CountKeys = %d, %v, want %d", n, err, want)
 		}
 	}
-	for i := range 100 { // while the initial count is still in progress
+	// These changes happen while the store is still counting its keys after Open.
+	for i := range 100 {
 		if _, err := s.Delete(t.Context(), fmt.Sprintf("k%07d", 40*i)); err != nil {
 			t.Fatal(err)
 		}
@@ -173,8 +175,8 @@ func (d *slowCompactionDisk) Create(name string, c vfs.DiskWriteCategory) (vfs.F
 	return d.FS.Create(name, c)
 }
 
-// A second compaction starts while the first is slow. Otherwise all appends would eventually wait
-// for the first.
+// A second compaction starts while the first compaction is blocked. Otherwise all appends would
+// eventually wait for the first compaction.
 func TestCompactionsRunConcurrently(t *testing.T) {
 	t.Parallel()
 	disk := &slowCompactionDisk{FS: vfs.NewMem(), end: make(chan struct{})}

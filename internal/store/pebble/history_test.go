@@ -117,7 +117,7 @@ func (h *history) awaitRecovery(t *testing.T, s *pebble.Store) {
 	}
 }
 
-// check compares what can be read with the history.
+// check compares the messages in the store with the recorded results of the appends.
 func (h *history) check(t *testing.T, when string, s store.Store) {
 	t.Helper()
 	for i := range h.keys {

@@ -135,8 +135,8 @@ func TestDamagedJournal(t *testing.T) {
 	}
 }
 
-// Records are up to date before and after a crash, even with more keys than the store keeps records
-// for in memory (hotRecords).
+// The records of keys are up to date before and after a crash, even if there are more keys than
+// hotRecords can hold in memory.
 func TestRecordsOfManyKeys(t *testing.T) {
 	skipWithRaceDetector(t)
 	t.Parallel()

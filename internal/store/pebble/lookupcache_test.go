@@ -8,8 +8,9 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// TestAppendIgnoresOutdatedInfo checks that an append does not use a record that Info has read
-// before the previous append. The other keys push the records out of the store's caches.
+// TestAppendIgnoresOutdatedInfo checks that an append does not use an outdated record, which Info
+// had cached before the previous append changed it. Appends to 5,000 other keys evict the current
+// records from the store's other caches.
 func TestAppendIgnoresOutdatedInfo(t *testing.T) {
 	t.Parallel()
 	s := mustOpen(t, pebble.Config{Dir: "data", FS: vfs.NewMem()})

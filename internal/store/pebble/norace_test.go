@@ -8,7 +8,9 @@ const (
 	defaultLosses = 200
 	lossesInARow  = 20
 	groupCrashes  = 30
-	faultGrowth   = 10 // After operation n, the next one to fail is n + 1 + n*faultGrowth/100.
+	// faultGrowth spaces out the injected disk faults. After a test run in which operation n
+	// failed, the next run fails operation n + 1 + n*faultGrowth/100.
+	faultGrowth = 10
 )
 
 func skipWithRaceDetector(*testing.T) {}

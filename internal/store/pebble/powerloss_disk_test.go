@@ -30,8 +30,8 @@ type powerFailure struct {
 	rng     *rand.Rand   // used only by cutPower
 	freeze  func(func()) // runs its argument while no results are being recorded
 
-	failFrom, failTo atomic.Int64 // range of the operations that fail
-	failErr          error        // the error of those operations
+	failFrom, failTo atomic.Int64 // The disk operations with numbers in [failFrom, failTo) fail.
+	failErr          error        // the error that the failing operations return
 
 	ops         atomic.Int64
 	lost        chan struct{} // closed at the power failure
@@ -47,7 +47,9 @@ func (p *powerFailure) onOperation(op errorfs.Op) error {
 	case n == at:
 		p.cutPower()
 	case n > at:
-		<-p.lost // wait for the clone, or later removals would end up in it
+		// Wait until the disk is cloned. Otherwise the clone could miss a file that is removed
+		// after the power failure.
+		<-p.lost
 	}
 	if n >= p.failFrom.Load() && n < p.failTo.Load() && (isChange(op) || isRead(op)) && !p.isLost() {
 		return p.failErr
@@ -87,8 +89,8 @@ func (p *powerFailure) isLost() bool {
 	}
 }
 
-// applySomeRemovals applies some of the unsynced file removals to the cloned disk, because cloning
-// a MemFS undoes all of them.
+// applySomeRemovals repeats some of the unsynced file removals on the cloned disk. A real power
+// failure may preserve such removals, but cloning a MemFS undoes all of them.
 func (p *powerFailure) applySomeRemovals() {
 	present, _ := p.disk.List(dataDir) // empty if the directory does not exist yet
 	left, _ := p.crashedDisk.List(dataDir)

@@ -26,26 +26,26 @@ type machineModel struct {
 	keys              []*keyModel
 	acknowledged      atomic.Int64 // number of acknowledged operations
 	highest           atomic.Int64 // highest ID assigned from the clock
-	highestBeforeLoss int64        // value of highest at the last power failure
+	highestBeforeLoss int64        // value of the field highest at the last power failure
 	sink              channel.SinkID
 
 	gate sync.RWMutex // write-locked during a power failure
-	lost bool         // results are no longer recorded; guarded by gate
+	lost bool         // the power has failed, so results are no longer recorded; guarded by gate
 }
 
-// keyModel is the model of one key. Its worker performs one operation on it at a time.
+// keyModel is the model of one key. The key's worker performs one operation on it at a time.
 type keyModel struct {
 	name         string
 	number       uint32
-	expiring     bool // its messages expire
-	choosesIDs   bool // its pushes may request specific IDs
+	expiring     bool // the key's messages expire
+	choosesIDs   bool // pushes to the key may request specific IDs
 	state        keyState
 	inProgress   *operation // the operation in progress
 	pushes       int        // number of pushes started
 	idem         []string
 	isSubscribed bool // the key has a subscriber
 
-	mu      sync.Mutex // guards shown
+	mu      sync.Mutex // guards the field emitted
 	emitted []message.Message
 }
 
@@ -64,14 +64,14 @@ type keyState struct {
 
 type messageModel struct {
 	payload   string
-	id        int64 // 0: not known
+	id        int64 // message ID; 0 if it is not known
 	prev      int64 // ID of the previous message, or prevBefore or anyPrev
 	minExpiry int64 // earliest expiry in Unix ns; math.MaxInt64 for never
 }
 
 const (
-	prevBefore = -1 // the ID of the preceding message in the list
-	anyPrev    = -2 // not known
+	prevBefore = -1 // Prev must be the ID of the preceding message in keyState.messages
+	anyPrev    = -2 // Prev is not known, so any value is accepted
 )
 
 // pushModel describes one push.
@@ -81,7 +81,7 @@ type pushModel struct {
 	minExpiry int64
 	trim      message.Trim
 	ids       message.IDRange
-	idem      string // idempotency key; "": none
+	idem      string // idempotency key; empty if there is none
 }
 
 type groupModel struct {
@@ -110,7 +110,7 @@ func newMachineModel(t *testing.T) *machineModel {
 	return k
 }
 
-// payload returns a unique payload. Some are long, so that a few fill a memtable.
+// payload returns a unique payload. Some payloads are long, so that a few messages fill a memtable.
 func (k *keyModel) payload(rng *rand.Rand) string {
 	k.pushes++
 	return fmt.Sprint(k.name, " ", k.pushes, " ", strings.Repeat("x", rng.IntN(1<<rng.IntN(13))))
@@ -168,7 +168,8 @@ func (k *machineModel) endOperation(key *keyModel, done func(*keyState)) bool {
 	return true
 }
 
-// resolve checks the stored state f and adopts it as the model of key, unless the power has failed.
+// resolve checks the state that was read from the store, and adopts it as the model of key. It does
+// nothing if the power has failed.
 func (k *machineModel) resolve(t *testing.T, clock *steppedClock, key *keyModel, f storedState) {
 	k.gate.RLock()
 	defer k.gate.RUnlock()
@@ -179,7 +180,7 @@ func (k *machineModel) resolve(t *testing.T, clock *steppedClock, key *keyModel,
 
 func (k *machineModel) attach(hub *channel.Hub) { k.sink = hub.Attach(k) }
 
-// subscribe subscribes to key.
+// subscribe subscribes the model to key, unless it is subscribed already.
 func (k *machineModel) subscribe(hub *channel.Hub, key *keyModel) {
 	if key.isSubscribed {
 		return
@@ -193,7 +194,7 @@ func (k *machineModel) subscribe(hub *channel.Hub, key *keyModel) {
 // Post records an emitted message.
 func (k *machineModel) Post(_ *channel.Channel, ref uint32, m *message.Message) {
 	if !m.Stored() {
-		return // pushUnstored records unstored messages
+		return // Unstored messages are recorded by worker.pushUnstored instead.
 	}
 	k.gate.RLock()
 	defer k.gate.RUnlock()
@@ -263,7 +264,8 @@ func (s *keyState) checkDuplicate(p pushModel, r message.Receipt) bool {
 	return isDuplicate
 }
 
-// trim removes the oldest messages while there are more than keep or their IDs are below minID.
+// trim removes the oldest messages, as Store.Trim does, until their number does not exceed the
+// parameter keep and no ID is below minID.
 func (s *keyState) trim(keep int, minID int64) {
 	for len(s.messages) > 0 && (keep >= 0 && len(s.messages) > keep || s.messages[0].id != 0 && s.messages[0].id < minID) {
 		s.messages = s.messages[1:]
@@ -389,8 +391,8 @@ func (key *keyModel) check(t *testing.T, clock *steppedClock, f storedState) {
 	t.Errorf("%s, with %s in progress at the power failure, matches no possible state of the model:\n%s", key.name, name, strings.Join(mismatches, "\n"))
 }
 
-// checkNotEmitted returns an error if any of the pushes in progress, apart from the first n, was
-// emitted.
+// checkNotEmitted assumes that only the first n of the pushes in progress were stored. It returns
+// an error if any later push was emitted.
 func (key *keyModel) checkNotEmitted(n int) error {
 	for _, m := range key.emitted {
 		if key.inProgress == nil {
@@ -405,8 +407,9 @@ func (key *keyModel) checkNotEmitted(n int) error {
 	return nil
 }
 
-// accept returns an error if f does not match s. Otherwise it fills in the unknown parts of s from
-// f. The argument highest is the latest time that the clock has ever shown.
+// accept returns an error if the stored state f does not match the expected state s. Otherwise it
+// fills in the unknown parts of s from f. The argument highest is the latest time that the clock
+// has ever shown.
 func (s *keyState) accept(f *storedState, highest int64) error {
 	if err := s.acceptMessages(f.messages, highest); err != nil {
 		return err
@@ -438,7 +441,8 @@ func (s *keyState) acceptMessages(got []message.Message, highest int64) error {
 			if before = -1; m.id == 0 {
 				m.prev = anyPrev
 			}
-			present = append(present, m) // the message may reappear if the clock is set back
+			// The message has expired, but it may reappear if the clock is set back.
+			present = append(present, m)
 			continue
 		}
 		if m.id != 0 && m.id != got[0].ID {

@@ -24,7 +24,7 @@ const (
 )
 
 // TestPowerLossesAndRepeatedPushes simulates a tenth as many power failures as TestPowerLosses. Its
-// publishers retry each push until it is acknowledged, and repeat some acknowledged ones, too.
+// publishers retry each push until it is acknowledged, and also repeat some acknowledged pushes.
 // Every message must be stored once, with the ID in its receipt, and in its publisher's order.
 func TestPowerLossesAndRepeatedPushes(t *testing.T) {
 	t.Parallel()
@@ -59,7 +59,7 @@ type retryMachine struct {
 	pushes, duplicates atomic.Int64
 
 	gate sync.RWMutex // write-locked during a power failure
-	lost bool         // results are no longer recorded; guarded by gate
+	lost bool         // the power has failed, so results are no longer recorded; guarded by gate
 }
 
 // retryPublisher is a publisher that pushes a few messages per call, with retries.
@@ -103,7 +103,7 @@ func (r *retryMachine) run(last bool) {
 	s, err := pebble.Open(pebble.Config{
 		Dir: dataDir, FS: p.fs(), MemTableBytes: 64 << 10, Tick: 5 * time.Millisecond, Now: r.clock.now,
 		// The clock advances by less than a minute over all runs, so retries stay within the
-		// window.
+		// idempotency window.
 		IdempotencyWindow: time.Minute,
 	})
 	if err != nil {
@@ -185,7 +185,8 @@ func (w *retryPublisher) push(hub *channel.Hub) {
 			w.machine.duplicates.Add(1)
 		}
 	}
-	if w.rng.IntN(8) > 0 { // occasionally act as if the reply was lost
+	// One time in eight, keep all pushes outstanding, as if the reply had been lost.
+	if w.rng.IntN(8) > 0 {
 		w.outstanding = left
 	}
 }

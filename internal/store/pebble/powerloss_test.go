@@ -68,7 +68,7 @@ func TestPowerLosses(t *testing.T) {
 type machine struct {
 	t                 *testing.T
 	rng               *rand.Rand
-	disk              *vfs.MemFS // as the last power failure left it
+	disk              *vfs.MemFS // the disk as the last power failure left it
 	clock             *steppedClock
 	model             *machineModel
 	number            int // number of the current power failure
@@ -202,7 +202,7 @@ func (m *machine) checkFinalState() {
 
 // steppedClock is a fake clock that jumps forward and back.
 type steppedClock struct {
-	at      atomic.Int64 // in Unix ns
+	at      atomic.Int64 // current time, in Unix ns
 	highest atomic.Int64 // highest time that the clock has shown so far
 }
 

@@ -34,7 +34,7 @@ type operation struct {
 	push           []pushModel     // the pushes, in order
 	possibleEffect func(*keyState) // the possible effect if the outcome is unknown; nil for pushes
 
-	unknown []pushModel // the pushes with an unknown outcome; set by a.do
+	unknown []pushModel // the pushes with an unknown outcome; set when the result of do is applied
 	do      func() (func(*keyState), error)
 }
 
@@ -91,7 +91,9 @@ func (w *worker) resolveFailure(k *keyModel, a *operation, cause error, lost <-c
 // choose returns a random next operation for k.
 func (w *worker) choose(k *keyModel) *operation {
 	if k.expiring && len(k.state.messages) > powerMaxStored-maxBurst {
-		return w.deleteAll(k) // the model cannot predict which expiring messages MaxStoredPerKey drops
+		// The key is near MaxStoredPerKey, and the model cannot predict which expiring messages the
+		// store would drop. So empty the key.
+		return w.deleteAll(k)
 	}
 	switch n := w.rng.IntN(100); {
 	case n < 55:
@@ -107,7 +109,9 @@ func (w *worker) choose(k *keyModel) *operation {
 	case n < 78:
 		return w.group(k)
 	case n < 94 && w.failing:
-		return w.push(k) // the model cannot track deliveries after a disk error
+		// Push instead of using a group, because the model cannot track deliveries after a disk
+		// error.
+		return w.push(k)
 	case n < 86:
 		return w.read(k)
 	case n < 94:
@@ -123,8 +127,9 @@ func (w *worker) choose(k *keyModel) *operation {
 }
 
 const (
-	maxBurst = 5 // messages that are pushed at once
-	// maxClockStep is the range of a clock jump while the store is open. A tenth of it is backward.
+	maxBurst = 5 // maximum number of messages in one call of Publish
+	// maxClockStep is the width of the range of clock jumps while the store is open. A tenth of
+	// that range is jumps backward.
 	maxClockStep    = 100 * time.Millisecond
 	maxClockSetback = time.Second // limit for the total backward jump during one push
 )
@@ -197,8 +202,8 @@ func (w *worker) pushUnstored(k *keyModel) *operation {
 	return a
 }
 
-// simpleOperation returns an operation that runs the last argument. If that succeeds, the other
-// function is applied to the model.
+// simpleOperation returns an operation that calls the function do. If that call succeeds, the
+// function effect is applied to the model.
 func simpleOperation(name string, effect func(*keyState), do func() error) *operation {
 	return &operation{name: name, possibleEffect: effect, do: func() (func(*keyState), error) {
 		err := do()

@@ -19,7 +19,8 @@ func TestFilesArePrivate(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	cfg := pebble.Config{Dir: dir, MemTableBytes: 64 << 10}
 	s := mustOpen(t, cfg)
-	mustAppendChain(t, s, time.Now(), "k", 5000, time.Hour) // more than fits into one journal
+	// The messages need more than one journal.
+	mustAppendChain(t, s, time.Now(), "k", 5000, time.Hour)
 	checkModes(t, "a new store", dir)
 	if err := s.Close(); err != nil {
 		t.Fatal(err)
@@ -54,7 +55,7 @@ func checkModes(t *testing.T, label, dir string) {
 		} else {
 			files++
 		}
-		// an error means that pebble has removed the file meanwhile
+		// An error from Info means that pebble has removed the file meanwhile.
 		if info, err := e.Info(); err == nil && info.Mode().Perm() != want {
 			t.Errorf("%s: %s has mode %o, want %o", label, name, info.Mode().Perm(), want)
 		}

@@ -87,8 +87,8 @@ func BenchmarkPublishMany(b *testing.B) {
 	}
 }
 
-// pushFrom pushes b.N messages. The function next returns the next pushes of publisher p, given the
-// number of messages left.
+// pushFrom pushes b.N messages from concurrent publishers. The callback returns the next pushes of
+// a publisher, given the publisher's index and the number of messages left.
 func pushFrom(b *testing.B, h *channel.Hub, d *syncCountingDisk, publishers int, next func(p, left int) []message.Push) {
 	b.ReportAllocs()
 	b.ResetTimer()
@@ -163,7 +163,7 @@ func (discardStore) Append(_ context.Context, entries []store.Entry) []error {
 // syncCountingDisk counts the syncs of the journal.
 type syncCountingDisk struct {
 	vfs.FS
-	skipsSyncs bool // skip the syncs
+	skipsSyncs bool // syncs are counted but not performed
 	syncs      atomic.Int64
 	busy       atomic.Int64 // time spent in syncs, in ns
 }

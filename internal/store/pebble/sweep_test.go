@@ -191,7 +191,7 @@ func TestSweepIdempotencyKeys(t *testing.T) {
 		return err
 	}
 	const each = 200
-	for i := range 20 * each { // over twenty hours
+	for i := range 20 * each { // The clock advances by twenty hours during this loop.
 		if err := push(i); err != nil {
 			t.Fatalf("push %d: %v", i, err)
 		}
@@ -221,7 +221,7 @@ func TestSweepIdempotencyKeys(t *testing.T) {
 	}
 }
 
-// countPrefix counts the entries of a closed store whose names start with prefix.
+// countPrefix counts the entries of a closed store whose pebble keys start with prefix.
 func countPrefix(t *testing.T, fs vfs.FS, dir string, prefix byte) (n int) {
 	t.Helper()
 	db, err := pebbledb.Open(dir, &pebbledb.Options{FS: fs, Logger: quietLogger{}, FormatMajorVersion: pebbledb.FormatTableFormatV6, ReadOnly: true})
@@ -240,8 +240,8 @@ func countPrefix(t *testing.T, fs vfs.FS, dir string, prefix byte) (n int) {
 	return n
 }
 
-// A message that is appended between the scan of its key and the removal is still swept when it
-// expires.
+// A message may be appended after the sweeper has scanned its key, but before the sweeper removes
+// what it found. That message must still be removed when it expires.
 func TestSweepWhileAppending(t *testing.T) {
 	t.Parallel()
 	now := &atomic.Int64{}

@@ -43,8 +43,8 @@ func (l *recordingSink) Post(_ *channel.Channel, _ uint32, m *message.Message) {
 	l.ids = append(l.ids, m.ID)
 }
 
-// runHubWithSubscriber runs a hub on s and subscribes a listener to the key "k". It closes s when
-// the test ends. The timeout is channel.Config.StoreTimeout.
+// runHubWithSubscriber runs a hub on s, and returns it with a sink that is subscribed to the key
+// "k". It closes s when the test ends. The timeout is channel.Config.StoreTimeout.
 func runHubWithSubscriber(t *testing.T, s store.Store, timeout time.Duration) (*channel.Hub, *recordingSink) {
 	t.Helper()
 	hub, err := channel.Open(t.Context(), channel.Config{Store: s, Node: "n", StoreTimeout: timeout})
@@ -67,11 +67,11 @@ func runHubWithSubscriber(t *testing.T, s store.Store, timeout time.Duration) (*
 	return hub, received
 }
 
-// syncGate blocks each sync until the test releases it, as long as its shut flag is set.
+// syncGate blocks each sync until the test releases it, as long as isClosed is set.
 type syncGate struct {
 	isClosed atomic.Bool
 	syncs    chan struct{} // gets a value for each blocked sync
-	release  chan struct{} // send to release one sync; close to release all
+	release  chan struct{} // a send releases one blocked sync, and closing the channel releases all
 }
 
 func (g *syncGate) MaybeError(op errorfs.Op) error {
@@ -95,9 +95,9 @@ func (s *signalingStore) Append(ctx context.Context, e []store.Entry) []error {
 	return s.Store.Append(ctx, e)
 }
 
-// An append is queued behind one that has timed out. It then starts, and also times out before its
-// sync completes. The hub must not emit later messages meanwhile, because the message may still be
-// stored although it cannot be read yet.
+// An append is queued behind another append that has timed out. The queued append then starts, and
+// also times out before its sync completes. The hub must not emit later messages meanwhile, because
+// the message may still be stored although it cannot be read yet.
 func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	t.Parallel()
 	g := &syncGate{syncs: make(chan struct{}, 100), release: make(chan struct{})}
@@ -133,8 +133,8 @@ func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	var pushing sync.WaitGroup
 	pushing.Go(func() { second = push(uncertain) })
 	<-s.began
-	// Give the append time to queue up. If it comes too late for that, it commits directly, with
-	// the same result.
+	// Give the second append time to queue up. If it arrives after the first commit has ended, it
+	// commits directly, and the test has the same result.
 	time.Sleep(100 * time.Millisecond)
 	g.release <- struct{}{}
 	<-g.syncs
@@ -142,7 +142,7 @@ func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	if !errors.Is(second.Err, message.ErrUnknown) {
 		t.Fatalf("the queued push: %v, want %v", second.Err, message.ErrUnknown)
 	}
-	for range 3 { // while the commit is still in progress
+	for range 3 { // Push unstored messages while the commit is still in progress.
 		push(message.Push{Key: "k"})
 	}
 	openGate()
@@ -157,9 +157,9 @@ func TestLaterMessagesWaitForTimedOutCommit(t *testing.T) {
 	}
 }
 
-// A push whose sync failed may appear in the store after it is reopened. Until then the hub must
-// not emit later messages, although the failed store is readable and lacks the message. The
-// subscriber must get the message in the end.
+// The message of a push whose sync failed may appear in the store after the store is reopened.
+// Until then the hub must not emit later messages, although the failed store is readable and lacks
+// the message. The subscriber must get the message in the end.
 func TestLaterMessagesWaitForOutcomeOfFailedSync(t *testing.T) {
 	t.Parallel()
 	f := &faultInjector{kind: isSync, err: syscall.EIO}
@@ -183,7 +183,7 @@ func TestLaterMessagesWaitForOutcomeOfFailedSync(t *testing.T) {
 	if r := push(time.Hour, "once"); !errors.Is(r.Err, message.ErrUnknown) {
 		t.Fatalf("a push whose sync fails: %v, want %v", r.Err, message.ErrUnknown)
 	}
-	for range 20 { // while the store is in the failed state
+	for range 20 { // Push unstored messages while the store is in the failed state.
 		push(0, "")
 	}
 	f.heal()

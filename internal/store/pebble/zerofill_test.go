@@ -12,8 +12,8 @@ import (
 	"gopush/internal/store/pebble"
 )
 
-// Appends rarely change the size of a journal file, whether it is new or reused, because that makes
-// the sync much slower.
+// Appends must rarely change the size of a journal file, whether the file is new or reused. A
+// change of size makes the sync much slower.
 func TestJournalIsZeroedAhead(t *testing.T) {
 	skipWithRaceDetector(t)
 	t.Parallel()

@@ -50,8 +50,8 @@ func TestDamagedKeyDoesNotFailOtherKeysOfAnAppend(t *testing.T) {
 	}
 }
 
-// Some services present several servers as one, and refuse calls for names in different slots. A
-// Redis Cluster that hides its CLUSTER command behaves in the same way.
+// Some services present several servers as one, and refuse calls for Redis keys in different slots.
+// The test imitates such a service with a Redis Cluster that hides its CLUSTER command.
 func TestAppendWorksBehindAShardingProxy(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--cluster-enabled", "yes", "--rename-command", "CLUSTER", "HIDDEN")

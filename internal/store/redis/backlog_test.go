@@ -39,8 +39,8 @@ func TestDamagedKeyDoesNotFailOtherBacklogs(t *testing.T) {
 	}
 }
 
-// The server refuses calls for names in different slots, like a proxy that presents several servers
-// as one. A store that has only read so far detects that, too.
+// The server refuses calls for Redis keys in different slots, like a proxy that presents several
+// servers as one. A store must detect such a server even if it has not appended anything yet.
 func TestBacklogsWorkBehindAShardingProxy(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--cluster-enabled", "yes", "--rename-command", "CLUSTER", "HIDDEN")

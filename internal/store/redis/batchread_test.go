@@ -11,7 +11,7 @@ import (
 func TestBatchReader(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, userFile)
-	// Allow all keys, because the stores of the tests have other prefixes.
+	// Allow all Redis keys, because the tests use other prefixes than the default.
 	send(t, rawClient(t, srv.Addr), "ACL", "SETUSER", "gopush", "allkeys")
 	storetest.RunBatchReader(t, opener(asUser(redis.Config{Addresses: []string{srv.Addr}})))
 }

@@ -40,7 +40,7 @@ func TestClusterFailover(t *testing.T) {
 		waitForProgress(t, writers)
 		cluster.Masters[0].Kill()
 		cluster.WaitFailover(0)
-		if err := cluster.Masters[0].Restart(); err != nil { // it rejoins as a replica
+		if err := cluster.Masters[0].Restart(); err != nil { // The old master rejoins as a replica.
 			t.Fatal(err)
 		}
 		waitForProgress(t, writers)
@@ -57,7 +57,7 @@ func TestAppendsContinueWhileSlotMigrates(t *testing.T) {
 			t.Parallel()
 			cluster := server.StartRedisCluster(t, replicas > 0)
 			s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: replicas})
-			const slot = 5000 // belongs to the first master
+			const slot = 5000 // This slot belongs to the first master.
 			keys := keysInSlot(t, cluster.Addrs(), slot, 15)
 			for _, key := range keys {
 				mustDetectDuplicates(t, s, key)
@@ -94,7 +94,7 @@ func TestStoreFollowsRepeatedSlotMigration(t *testing.T) {
 			t.Parallel()
 			cluster := server.StartRedisCluster(t, replicas > 0)
 			s := mustOpen(t, redis.Config{Addresses: cluster.Addrs(), WaitReplicas: replicas})
-			const slot = 5000 // belongs to the first master
+			const slot = 5000 // This slot belongs to the first master.
 			keys := keysInSlot(t, cluster.Addrs(), slot, 8)
 			for _, key := range keys {
 				mustDetectDuplicates(t, s, key)
@@ -128,8 +128,8 @@ func exerciseKey(t *testing.T, s *redis.Store, key string) {
 	}
 }
 
-// TestSlotMigrationWithoutMigrateRight checks a user that may not run MIGRATE. Appends to a key are
-// refused until the cluster has moved that key, and then continue.
+// TestSlotMigrationWithoutMigrateRight moves a slot while the store's Redis user may not run
+// MIGRATE. Appends to a key are refused until the cluster has moved that key, and then continue.
 func TestSlotMigrationWithoutMigrateRight(t *testing.T) {
 	t.Parallel()
 	cluster := server.StartRedisCluster(t, false)
@@ -159,7 +159,7 @@ func TestSlotMigrationWithoutMigrateRight(t *testing.T) {
 	})
 }
 
-// keysInSlot returns n keys of a slot.
+// keysInSlot returns n keys that hash to the given Redis Cluster slot.
 func keysInSlot(t *testing.T, addrs []string, slot uint16, n int) (keys []string) {
 	t.Helper()
 	c, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: addrs, DisableCache: true})

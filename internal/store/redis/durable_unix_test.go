@@ -120,8 +120,8 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 }
 
 // TestDurableReadNeedsFreshAcknowledgement checks that RangeDurable needs a fresh acknowledgement
-// from the replicas. It is not enough that they once had all data, because that is also true of a
-// master that was replaced while it was halted, and that lacks the newer messages.
+// from the replicas. An earlier acknowledgement of all the master's data is not enough. The master
+// may have been halted and replaced since, and would then lack the newer messages.
 func TestDurableReadNeedsFreshAcknowledgement(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)

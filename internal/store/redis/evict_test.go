@@ -21,7 +21,7 @@ import (
 // evictionPolicies are all values of maxmemory-policy.
 var evictionPolicies = []string{
 	"noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-random", "volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl",
-	"allkeys-lrm", "volatile-lrm", // since Redis 8.4
+	"allkeys-lrm", "volatile-lrm", // These two policies exist since Redis 8.4.
 }
 
 // TestFullRedisRefusesPushOrReportsGap checks each eviction policy. A push to a full Redis must be
@@ -102,12 +102,12 @@ func fillAndResume(t *testing.T, addrs []string, servers []rueidis.Client, polic
 	}
 }
 
-// resumer is a client of one key that connects now and then. It has all messages up to its
-// position.
+// resumer is a client of one key that connects now and then. It has received all messages up to the
+// ID in its field position.
 type resumer struct {
 	key      string
 	hub      *channel.Hub
-	stored   []int64 // IDs of acknowledged messages after position
+	stored   []int64 // IDs of the acknowledged messages that the client has not read yet
 	position int64
 	gaps     int
 }
@@ -157,11 +157,11 @@ func wantTTLs(t *testing.T, c rueidis.Client) {
 	}
 }
 
-// evictOne makes Redis evict a key that does not belong to gopush.
+// evictOne makes Redis evict a Redis key that does not belong to gopush.
 func evictOne(t *testing.T, c rueidis.Client) {
 	t.Helper()
 	before := infoField(t, c, "evicted_keys")
-	// evicted first under volatile-ttl
+	// The policy volatile-ttl evicts this Redis key first, because it has the shortest TTL.
 	send(t, c, "SET", "victim", strings.Repeat("x", 1<<20), "EX", "1")
 	used, err := strconv.Atoi(infoField(t, c, "used_memory"))
 	if err != nil {
@@ -175,9 +175,9 @@ func evictOne(t *testing.T, c rueidis.Client) {
 	send(t, c, "CONFIG", "SET", "maxmemory", "0")
 }
 
-// TestEvictionBeforeOwnerChangeReportsGap lets Redis evict an owner's last message before the next
-// owner has read it. A subscriber of the next owner must be disconnected, so that it resumes and
-// gets a gap notice.
+// TestEvictionBeforeOwnerChangeReportsGap lets Redis evict the last message that a key's owner has
+// stored, before the next owner has read it. A subscriber on the next owner's node must be
+// disconnected, so that it resumes and gets a gap notice.
 func TestEvictionBeforeOwnerChangeReportsGap(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--maxmemory-policy", "allkeys-random")
@@ -210,8 +210,8 @@ func TestEvictionBeforeOwnerChangeReportsGap(t *testing.T) {
 	push(next)
 }
 
-// TestSinceAfterEvictions checks that Info.Since of keys without a record moves to the last
-// eviction and then stays there. All nodes agree on it, whenever they started.
+// TestSinceAfterEvictions checks that Info.Since of keys without a record moves to the time of the
+// last eviction and then stays there. All nodes report the same value, whenever they started.
 func TestSinceAfterEvictions(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--maxmemory-policy", "volatile-ttl", "--appendonly", "yes")

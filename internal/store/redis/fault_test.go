@@ -17,7 +17,7 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// An writer appends messages to its own key one at a time, as a node does, and records the results.
+// A writer appends messages to its own key one at a time, as a node does, and records the results.
 type writer struct {
 	s   *redis.Store
 	key string
@@ -66,14 +66,14 @@ func (o *writer) append(t *testing.T) {
 		sleep(time.Millisecond)
 	case errors.Is(err, store.ErrOrder):
 		o.refusedIDs[e.ID] = true
-		o.reloadLast(t) // an append with an unknown outcome was stored late
+		o.reloadLast(t) // An earlier append with an unknown outcome was stored late.
 	default:
 		t.Errorf("Append to %s: %v", o.key, err)
 	}
 }
 
-// reloadLast reads the key's last ID, as a node does after an unknown outcome. If the append is
-// stored even later, the next one fails with ErrOrder.
+// reloadLast reads the key's last ID, as a node does after an append with an unknown outcome. If
+// that append is stored only after this read, the next append fails with ErrOrder.
 func (o *writer) reloadLast(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()

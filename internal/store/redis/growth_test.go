@@ -42,8 +42,8 @@ func TestLimitsOfFormerNodesAreRemoved(t *testing.T) {
 	}
 }
 
-// TestKeysWhileOthersAreDeleted checks that a listing includes every key that exists throughout,
-// even if Redis shrinks its hash table in the meantime.
+// TestKeysWhileOthersAreDeleted checks that a listing includes every key that exists during the
+// whole listing, even if Redis shrinks its hash table in the meantime.
 func TestKeysWhileOthersAreDeleted(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)

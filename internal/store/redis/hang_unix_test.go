@@ -16,8 +16,9 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// TestCallsKeepDeadlineWhileRedisHangs checks a Redis that accepts connections but does not answer.
-// No call blocks beyond its deadline, and calls fail at once after the health check has noticed.
+// TestCallsKeepDeadlineWhileRedisHangs uses a Redis that accepts connections but does not answer.
+// No call may block beyond its deadline, and calls must fail at once after the health check has
+// noticed the problem.
 func TestCallsKeepDeadlineWhileRedisHangs(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
@@ -109,7 +110,8 @@ func TestHangingMasterDoesNotDelayOthers(t *testing.T) {
 	}
 	cluster.Masters[1].Resume()
 	eventually(t, "the store is healthy again", func() bool { return s.Healthy() == nil })
-	for i := range keys { // the servers learn of the recovery one after the other
+	// Each append may need retries, because the servers learn of the recovery one after the other.
+	for i := range keys {
 		eventually(t, "new keys are stored", func() bool { return appendTo(s, entry(fmt.Sprint("new", i), message.IDAt(time.Now()), 0)) == nil })
 	}
 }

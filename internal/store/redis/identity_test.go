@@ -7,7 +7,7 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// TestIdentity checks that stores have the same ID exactly if they share their data.
+// TestIdentity checks that two stores have the same Identity if and only if they share their data.
 func TestIdentity(t *testing.T) {
 	t.Parallel()
 	srv, another := server.StartRedis(t), server.StartRedis(t)
@@ -30,8 +30,8 @@ func TestIdentity(t *testing.T) {
 	eventually(t, "an emptied Redis has another ID", func() bool { return s.Identity() != id && s.Identity() != "" })
 }
 
-// TestIdentityOfThePreviousVersion checks that data of the previous release, which has no ID, gets
-// one as soon as Redis accepts writes.
+// TestIdentityOfThePreviousVersion checks that data from the previous release of gopush, which has
+// no identity, gets an identity as soon as Redis accepts writes.
 func TestIdentityOfThePreviousVersion(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)

@@ -12,8 +12,8 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// TestKeysOfAnyBytes checks that all names of a key are in one slot, whatever braces the key
-// contains, and that different keys have different names.
+// TestKeysOfAnyBytes checks that all Redis keys of a gopush key are in one slot, whatever braces
+// the key contains, and that different gopush keys have different Redis keys.
 func TestKeysOfAnyBytes(t *testing.T) {
 	t.Parallel()
 	keys := []string{"}", "{", "{}", "}{", "}}", "a}b", "a{b}c", "{a}b", "{a}c", "}a", "}a}", "-}a", "-}}a", "-}}a.", "}a.", "a.", " ", "*", "[a]", "ä\U0010ffff"}
@@ -62,8 +62,8 @@ func TestKeysOfAnyBytes(t *testing.T) {
 }
 
 // mustDetectDuplicates appends several messages twice, and checks that the second append is a
-// duplicate. Their idempotency keys would collide with those of other keys if names were simply
-// concatenated.
+// duplicate. The idempotency keys are chosen so that their Redis keys would collide if the store
+// simply concatenated the key and the idempotency key.
 func mustDetectDuplicates(t *testing.T, s *redis.Store, key string) {
 	t.Helper()
 	for i, idemKey := range []string{"}", "b}", "."} {

@@ -85,7 +85,7 @@ func TestOpenExplainsFailure(t *testing.T) {
 		name        string
 		cfg         redis.Config
 		want        string
-		isPermanent bool // a retry cannot help
+		isPermanent bool // the error is ErrIncompatible, so a retry cannot help
 	}{
 		{"no server", redis.Config{Addresses: []string{stopped.Addr}}, "connection refused", false},
 		{"no password", redis.Config{Addresses: []string{srv.Addr}}, "see redis.username and redis.password", false},
@@ -140,7 +140,7 @@ func TestOpenWarnsAboutUnsafeSettings(t *testing.T) {
 	}
 }
 
-// TestOldRecordsOwnersAndTokensExpire checks the TTL of each kind of name.
+// TestEveryNameHasTTL checks the TTL of each kind of Redis key.
 func TestEveryNameHasTTL(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)
@@ -239,8 +239,8 @@ func TestClaimExpiresAfterAWeek(t *testing.T) {
 	}
 }
 
-// TestAllNamesHavePrefix checks that all names begin with the prefix, because a user may be
-// restricted to it.
+// TestAllNamesHavePrefix checks that all Redis keys begin with the configured prefix, because the
+// Redis user may be restricted to that prefix.
 func TestAllNamesHavePrefix(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)

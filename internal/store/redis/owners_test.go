@@ -20,7 +20,7 @@ import (
 type subscriber struct {
 	mu     sync.Mutex
 	ids    []int64
-	closed atomic.Bool // the hub has disconnected it
+	closed atomic.Bool // the hub has disconnected this subscriber
 }
 
 func (s *subscriber) Post(_ *channel.Channel, _ uint32, m *message.Message) {
@@ -42,7 +42,7 @@ func (s *subscriber) received() []int64 {
 	return append([]int64(nil), s.ids...)
 }
 
-// A node is a hub with its own store on a shared Redis, and a subscriber of k.
+// A node is a hub with its own store on a shared Redis, and a subscriber of the key "k".
 type node struct {
 	hub        *channel.Hub
 	owns       atomic.Bool // whether the node acts as the owner of all keys
@@ -54,7 +54,8 @@ func startNode(t *testing.T, name string, s store.Store) *node {
 	return startNodeWithRole(t, true, name, s)
 }
 
-// startNodeWithRole starts a node that owns all keys, or relays them.
+// startNodeWithRole starts a node that is the owner of all keys or, if owns is false, a relay for
+// all keys.
 func startNodeWithRole(t *testing.T, owns bool, name string, s store.Store) *node {
 	t.Helper()
 	n := new(node)
@@ -100,7 +101,7 @@ func TestTwoOwnersEmitSameOrder(t *testing.T) {
 					push := message.Push{Key: "k", Payload: fmt.Appendf(nil, "%d of %d", j, i), Expire: time.Hour}
 					r := n.hub.Publish(t.Context(), []message.Push{push})[0]
 					if r.Err != nil {
-						continue // the other node kept taking over the key
+						continue // A push may fail if the other node keeps taking over the key.
 					}
 					mu.Lock()
 					acknowledged[r.ID] = true

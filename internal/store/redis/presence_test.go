@@ -41,8 +41,9 @@ func wantConflict(t *testing.T, s *redis.Store, want string) {
 	})
 }
 
-// TestClusterAndStandaloneNodesExcludeEachOther checks that cluster nodes and single nodes exclude
-// each other. A node that restarts can serve again even though nodes of the other kind are waiting.
+// TestClusterAndStandaloneNodesExcludeEachOther checks that nodes in a cluster and standalone nodes
+// cannot serve at the same time. A node that restarts can serve again even though nodes of the
+// other kind are waiting.
 func TestClusterAndStandaloneNodesExcludeEachOther(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -66,8 +67,8 @@ func TestClusterAndStandaloneNodesExcludeEachOther(t *testing.T) {
 	}
 }
 
-// TestNodesOfOneClusterEnter checks that nodes of one cluster enter without waiting, and that a
-// single node can serve as soon as they have closed.
+// TestNodesOfOneClusterEnter checks that Enter admits all nodes of one cluster without waiting, and
+// that a standalone node can serve as soon as they have closed their stores.
 func TestNodesOfOneClusterEnter(t *testing.T) {
 	t.Parallel()
 	cfg := redis.Config{Addresses: []string{server.StartRedis(t).Addr}}
@@ -82,8 +83,8 @@ func TestNodesOfOneClusterEnter(t *testing.T) {
 	}
 }
 
-// TestStandaloneNodesReportConflict checks that two single nodes both serve and report the
-// conflict, because one may be replacing the other.
+// TestStandaloneNodesReportConflict checks that two standalone nodes both serve and report the
+// conflict. Neither is refused, because one node may be replacing the other.
 func TestStandaloneNodesReportConflict(t *testing.T) {
 	t.Parallel()
 	cfg := redis.Config{Addresses: []string{server.StartRedis(t).Addr}}
@@ -96,8 +97,9 @@ func TestStandaloneNodesReportConflict(t *testing.T) {
 	eventually(t, "b is the only one", func() bool { return b.Conflict() == nil })
 }
 
-// TestEnterWithoutRights checks that a node serves even if its Redis user may not access the
-// announcements, which packaging/redis-user.conf allows.
+// TestEnterWithoutRights checks that a node serves even if its Redis user may not access the Redis
+// key in which nodes announce themselves. The test removes that right from the user in
+// packaging/redis-user.conf.
 func TestEnterWithoutRights(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, userFile)

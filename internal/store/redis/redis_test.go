@@ -14,12 +14,12 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// TestStore runs the contract tests as the restricted user, and checks that the user has neither
-// too few nor too many rights.
+// TestStore runs the contract tests as the Redis user of packaging/redis-user.conf, and checks that
+// this user has neither too few nor too many rights.
 func TestStore(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, userFile)
-	// Allow all keys, because the stores of the tests have other prefixes.
+	// Allow all Redis keys, because the tests use other prefixes than the default.
 	send(t, rawClient(t, srv.Addr), "ACL", "SETUSER", "gopush", "allkeys")
 	cfg := asUser(redis.Config{Addresses: []string{srv.Addr}})
 	t.Run("contract", func(t *testing.T) {
@@ -29,10 +29,11 @@ func TestStore(t *testing.T) {
 	})
 	wantNoDenial(t, srv)
 	wantRightsUsed(t, srv,
-		"role", "asking", // for Sentinels, and for slots that move
-		"wait", "unsubscribe", "punsubscribe", "sunsubscribe", "discard", // for replicas
-		"hkeys",          // when Redis has evicted part of a group
-		"zrange", "zrem") // when many messages of a key have expired before older ones
+		"role", "asking", // needed only with Sentinels, and while a slot moves
+		// needed only to wait for replicas
+		"wait", "unsubscribe", "punsubscribe", "sunsubscribe", "discard",
+		"hkeys",          // needed only when Redis has evicted part of a group
+		"zrange", "zrem") // needed only when many messages of a key expire before older messages
 }
 
 // TestAgreesWithMemory checks that the Redis store and the memory store return the same results.
@@ -60,8 +61,8 @@ func opener(cfg redis.Config) storetest.Open {
 	}
 }
 
-// TestAppendInParts checks that no entry is stored after a refused one, even if the entries of the
-// key need several script calls.
+// TestAppendInParts checks that no entry of a key is stored after a refused entry, even if the
+// key's entries need several script calls.
 func TestAppendInParts(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)

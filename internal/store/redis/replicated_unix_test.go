@@ -15,8 +15,9 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// A node that does not know a key must not resume a client with a message that no replica has.
-// Keys without recent messages can be resumed while the replica is missing.
+// A node that has no state of a key in memory reads a resuming client's messages from Redis. It
+// must not return a message that no replica has, because a failover could lose that message. Keys
+// without recent messages can still be resumed while the replica is missing.
 func TestResumeOfAnUnknownKeyDeliversOnlyReplicatedMessages(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)

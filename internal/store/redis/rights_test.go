@@ -16,7 +16,7 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// The user of packaging/redis-user.conf.
+// These constants describe the restricted Redis user that packaging/redis-user.conf defines.
 const (
 	userFile     = "../../../packaging/redis-user.conf"
 	userPassword = "CHANGE-THIS-PASSWORD"
@@ -49,7 +49,7 @@ func wantNoDenial(t *testing.T, srv *server.Server) {
 	for _, d := range denied {
 		entry, _ := d.AsMap()
 		object, context := entry["object"], entry["context"]
-		// Redis 7.0 lacks this command, and the client library works without it.
+		// Redis 7.0 lacks CLIENT SETINFO, and the client library works without that command.
 		if name, _ := object.ToString(); name == "client|setinfo" {
 			continue
 		}
@@ -57,8 +57,8 @@ func wantNoDenial(t *testing.T, srv *server.Server) {
 	}
 }
 
-// wantRightsUsed fails the test if the user may run a command that the server never received,
-// unless it is listed in others. The file would then allow too much.
+// wantRightsUsed fails the test if packaging/redis-user.conf allows too much: a command that the
+// server never received. The last argument lists the commands that are exempt from this check.
 func wantRightsUsed(t *testing.T, srv *server.Server, others ...string) {
 	t.Helper()
 	used := map[string]bool{}
@@ -74,8 +74,8 @@ func wantRightsUsed(t *testing.T, srv *server.Server, others ...string) {
 	}
 }
 
-// exerciseStore exercises the store with presence, epochs, claims, appends to several keys, and a
-// token.
+// exerciseStore announces a node, begins an epoch, claims a key, appends to several keys, and
+// stores a token.
 func exerciseStore(t *testing.T, s *redis.Store) {
 	t.Helper()
 	mustEnter(t, s, standalone("n"))
