@@ -215,7 +215,8 @@ func (w *entryWriter) flush() error {
 		}
 		rest = rest[n:]
 	}
-	if w.page = w.page[:0]; cap(w.page) > 4*maxBlockBytes { // do not keep the buffer of a large message
+	// A large message may have enlarged the buffer. Do not keep such a buffer.
+	if w.page = w.page[:0]; cap(w.page) > 4*maxBlockBytes {
 		w.page = nil
 	}
 	return nil

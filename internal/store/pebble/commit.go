@@ -274,13 +274,15 @@ func (s *Store) trimCache() {
 
 // commit is a batch of writes that is being built.
 type commit struct {
-	in          *instance
-	batch       *pebbledb.Batch    // replaced by an indexed batch on the first read
-	cache       map[string]*record // the record cache of the store, Store.cache
-	changed     []*record          // records to write, unless commit.removeRecord removes them first
-	removedKeys map[string]bool    // keys whose records the batch removes
-	hotBatch    *pebbledb.Batch    // batch of records that go only to the journal for now; may be nil
-	hot         []*record          // the records in c.hotBatch; see hotRecords
+	in    *instance
+	batch *pebbledb.Batch    // replaced by an indexed batch on the first read
+	cache map[string]*record // the record cache of the store, Store.cache
+	// changed lists the records to write, unless commit.removeRecord removes them first.
+	changed     []*record
+	removedKeys map[string]bool // keys whose records the batch removes
+	// hotBatch holds the records that go only to the journal for now. It may be nil.
+	hotBatch *pebbledb.Batch
+	hot      []*record // the records in c.hotBatch; see hotRecords
 	// values set by commit.put and commit.delete, by pebble key; nil means deleted
 	written        map[string][]byte
 	hasRangeDelete bool         // the batch has a range deletion, which c.written does not reflect

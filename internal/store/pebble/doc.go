@@ -7,13 +7,14 @@
 //	sweeper               ─> scans the records, and removes expired data with ops
 //	reclaimer             ─> compacts tables after much data was removed
 //
-// The store gives the guarantees of store.Store, which store/storetest checks. Acknowledged
-// writes survive a process crash, a power failure, and a full or failing disk. After a disk error,
-// the store refuses new messages and recovers by itself (fence.go). Its startup time and memory use
-// do not depend on the amount of stored data.
+// The store gives the guarantees of store.Store, which store/storetest checks. Acknowledged writes
+// survive a process crash, a power failure, and a full or failing disk. After a disk error, the
+// store refuses new messages and recovers by itself (fence.go). Its startup time and memory use do
+// not depend on the amount of stored data.
 //
-// In this package, a key is what clients subscribe to, and the key of a pebble entry is called its
-// name. A record holds the metadata of one key.
+// In this package, "key" alone means what clients subscribe to. The key of a database entry is a
+// "pebble key" in comments, and usually a "name" in identifiers. A record holds the metadata of one
+// key.
 //
 // # Commits
 //
@@ -48,7 +49,7 @@
 //
 // # Failures of the disk
 //
-// When a write fails, pebble calls Logger.Fatalf. If that returns, pebble reports success for a
+// When a write fails, pebble calls Logger.Fatalf. If Fatalf returns, pebble reports success for a
 // message that is lost. Fatalf therefore marks the store as failed: the batch gets an error, and
 // the store closes and reopens the database, with a backoff. Below min_free_bytes, messages are
 // refused before the disk is full.
@@ -61,8 +62,8 @@
 // # Idempotency keys
 //
 // Idempotency keys are stored in generations, one per idempotency_window. An expired generation is
-// removed with one range deletion. With message keys of 10 bytes, each idempotency key costs about
-// 36 bytes of disk and 10 µs of CPU time.
+// removed with one range deletion. If the keys that clients subscribe to have 10 bytes, each
+// idempotency key costs about 36 bytes of disk and 10 µs of CPU time.
 //
 // # Consumer groups
 //
@@ -74,8 +75,8 @@
 //
 // Messages are read before their delivery is committed. If another consumer was faster, the
 // following messages are delivered instead. Pending messages are not indexed by consumer, so
-// listing those of one consumer reads all pending entries of the group. There are at most about
-// max_stored_per_key of them: above that number, entries whose message no longer exists are
+// listing those of one consumer reads all pending entries of the group. A group has at most about
+// max_stored_per_key pending entries: above that number, entries whose message no longer exists are
 // removed, oldest first.
 //
 // Lag is always exact: one pass over the messages of a key computes it for all groups. EntriesRead

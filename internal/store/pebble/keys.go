@@ -10,8 +10,8 @@ import (
 	"gopush/internal/message"
 )
 
-// The database contains entries with the following names. A key has no control characters, so a
-// zero byte can terminate it.
+// The database contains entries with the following pebble keys. KEY is a gopush key, which has no
+// control characters, so a zero byte can terminate it.
 //
 //	c KEY 0 LEN GROUP NAME  a consumer of a group; LEN is the length of GROUP, as a varint
 //	f                       the format version and the creation time of the store
@@ -25,8 +25,8 @@ import (
 //	p KEY 0 LEN GROUP MID   a pending entry of a group
 //	t KEY 0 HASH            a token; HASH is 32 bytes
 //
-// A value is a sequence of varints. They are followed by the payload in a message, and by the
-// consumer's name in a pending entry.
+// A value is a sequence of varints. In a message the payload follows the varints, and in a pending
+// entry the name of the consumer follows them.
 const (
 	formatVersion = 4
 	// oldestFormat is the oldest format that Open upgrades. The older formats differ as follows:

@@ -89,15 +89,21 @@ type Store struct {
 	lowSpaceErr  atomic.Pointer[error]    // non-nil while disk space is low; see checkSpace
 	shortLived   shortLived               // expiry times of new messages, for the sweeper
 
-	maxStored    atomic.Int64 // maximum number of messages per key; 0 means no limit
-	limitChanged atomic.Bool  // maxStored has changed, so keys may exceed it; see sweeper.limitToEnforce
+	maxStored atomic.Int64 // maximum number of messages per key; 0 means no limit
+	// limitChanged is set when maxStored changes, because keys may then exceed the limit. See
+	// sweeper.limitToEnforce.
+	limitChanged atomic.Bool
 	// limit of groups per key, and of consumers per group; 0 means no limit
 	maxGroups  atomic.Int64
 	idemWindow atomic.Int64 // lifetime of idempotency keys, in ms
 
-	cache          map[string]*record // records of recently written keys; guarded by s.commitLock
-	backoff        time.Duration      // delay before the next attempt to reopen; guarded by s.commitLock
-	uncheckedBytes int                // bytes written since Store.countWritten checked free space; guarded by s.commitLock
+	cache map[string]*record // records of recently written keys; guarded by s.commitLock
+	// backoff is the delay before the next attempt to reopen the store. It is guarded by
+	// s.commitLock.
+	backoff time.Duration
+	// uncheckedBytes counts the bytes written since Store.countWritten last checked the free space.
+	// It is guarded by s.commitLock.
+	uncheckedBytes int
 }
 
 var errClosed = errors.New("the store is closed")

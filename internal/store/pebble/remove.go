@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	oldestCacheSize     = 128  // number of a key's oldest messages that commit.loadOldest reads at once
+	// oldestCacheSize is how many of a key's oldest messages commit.loadOldest reads at once.
+	oldestCacheSize     = 128
 	maxRemovedPerOp     = 1024 // maximum number of messages that one op removes
 	maxDeletedKeysPerOp = 256  // maximum number of keys that one op deletes
 )
