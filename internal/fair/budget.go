@@ -12,7 +12,7 @@ type Budget struct {
 	limit int64 // set by NewBudget, never changed
 
 	mu        sync.Mutex
-	used      int64 // this and the following fields are guarded by mu
+	used      int64 // amount granted to all addresses; mu guards this and the following fields
 	byAddress map[Address]int64
 	waiting   Queue[*request]
 }
@@ -24,7 +24,8 @@ type request struct {
 	canceled bool          // the caller has stopped waiting
 }
 
-// reserveDivisor sets the size of the reserve, which is 1/spare of the budget.
+// reserveDivisor sets the size of the reserve for addresses that use little. The reserve is the
+// budget divided by reserveDivisor.
 const reserveDivisor = 4
 
 // NewBudget returns a Budget with the given limit.
@@ -33,8 +34,9 @@ func NewBudget(limit int64) *Budget { return &Budget{limit: limit, byAddress: ma
 // Limit returns the budget, which is the most that one address may hold.
 func (r *Budget) Limit() int64 { return r.limit }
 
-// Acquire waits until it can take size from the budget for an address, or returns the error of ctx.
-// size must not exceed Limit. The caller must return it with Release.
+// Acquire takes the amount "size" from the budget for an address, and waits until that is possible.
+// If ctx ends first, it returns the error of ctx. The amount must not exceed Limit. The caller must
+// give the amount back with Release.
 func (r *Budget) Acquire(ctx context.Context, from Address, size int64) error {
 	r.mu.Lock()
 	if !r.waiting.Has(from) && r.fits(from, size) {
@@ -62,7 +64,7 @@ func (r *Budget) Acquire(ctx context.Context, from Address, size int64) error {
 	}
 }
 
-// Release returns size, which Acquire has granted to the address, to the budget.
+// Release gives an amount back to the budget. Acquire must have granted that amount to the address.
 func (r *Budget) Release(from Address, size int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -73,14 +75,15 @@ func (r *Budget) Release(from Address, size int64) {
 	r.grant()
 }
 
-// fits reports whether an address may take size now. The caller must hold r.mu.
+// fits reports whether the address may take the given amount now. The caller must hold r.mu.
 func (r *Budget) fits(from Address, size int64) bool {
 	has, extra := r.byAddress[from], r.limit/reserveDivisor
 	switch {
 	case r.used+size <= r.limit:
 		return true
 	case has == 0:
-		return r.used < r.limit+extra // even if size exceeds the remaining reserve
+		// An address that holds nothing may take more than is left of the reserve.
+		return r.used < r.limit+extra
 	}
 	return has+size <= extra && r.used+size <= r.limit+extra
 }

@@ -22,12 +22,12 @@ type Entry[T any] struct {
 	number     uint64           // sequence number in the order of Add
 }
 
-// addressItems is an address that has items in a set.
+// addressItems is the list of the items that one address has in an EvictionSet.
 type addressItems[T any] struct {
 	from           Address
 	count          int
 	oldest, newest *Entry[T]
-	index          int // index in Crowd.order
+	index          int // index in the heap EvictionSet.order
 }
 
 // Len returns the number of items.
@@ -79,7 +79,7 @@ func (c *EvictionSet[T]) Remove(p *Entry[T]) bool {
 	}
 	heap.Remove(&c.order, m.index)
 	if delete(c.byAddress, m.from); c.size == 0 {
-		c.byAddress, c.order = nil, nil // maps do not shrink
+		c.byAddress, c.order = nil, nil // Drop the map, because Go maps never shrink.
 	}
 	return true
 }

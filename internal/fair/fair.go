@@ -35,7 +35,8 @@ func AddressOf(a netip.Addr) (k Address) {
 	case !a.IsValid():
 	case a.Is4() || a.Is4In6():
 		v4 := a.Unmap().As4()
-		copy(k[4:], v4[:]) // no IPv6 address in use begins with four zero bytes
+		// This cannot equal an IPv6 network: none in use begins with four zero bytes.
+		copy(k[4:], v4[:])
 	default:
 		v6 := a.As16()
 		copy(k[:], v6[:8])

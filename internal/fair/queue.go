@@ -77,19 +77,19 @@ func (q *Queue[T]) Keep(accept func(item T) bool) {
 		return len(items) == 0
 	})
 	if q.size == 0 {
-		q.waiting, q.turns = nil, nil // maps do not shrink
+		q.waiting, q.turns = nil, nil // Drop the map, because Go maps never shrink.
 	}
 }
 
-// takeTurn removes the first of items, which belong to the address from at index i of q.turns. It
-// then moves that address to the end of the turns.
+// takeTurn removes the oldest item of the address at index i of q.turns. The slice "items" holds
+// all items of that address. If the address has items left, it moves to the end of q.turns.
 func (q *Queue[T]) takeTurn(i int, from Address, items []T) {
 	var none T
 	items[0] = none // the backing array may live long, so drop the reference
 	copy(q.turns[1:i+1], q.turns[:i])
 	q.turns = q.turns[1:]
 	if q.size--; q.size == 0 {
-		q.waiting, q.turns = nil, nil // maps do not shrink
+		q.waiting, q.turns = nil, nil // Drop the map, because Go maps never shrink.
 		return
 	}
 	if len(items) == 1 {
