@@ -10,15 +10,17 @@ import (
 	"gopush/internal/message"
 )
 
-// A blocking read waits for stored messages. It follows its keys, which means that it is notified
-// of their new messages much like a subscriber. It has no goroutine or timer of its own.
+// A blocking read, such as XREAD BLOCK, waits for stored messages. It "follows" its keys: the
+// connection is notified of their new messages like a subscriber, but is not sent those messages
+// automatically. A blocking read has no goroutine or timer of its own.
 //
 //	follow the keys ─> query the store ─┬─ found: reply
 //	                    ^               └─ nothing: blocked ─┬─ a message is stored: reply with it
 //	                    └── a message came meanwhile         └─ timeout: empty reply
 //
 // After the reply, the connection keeps following the keys for a while. Most readers then ask for
-// the next messages, and such a read can block without querying the store.
+// the next messages. If the connection was not notified of any, that next read can block without
+// querying the store.
 
 // blockedReads is the part of a loop that serves blocking reads. It owns their timeouts and the
 // queues of consumer groups. The read of one connection is in its aux.blockedRead.
@@ -34,10 +36,11 @@ func (br *blockedReads) Init() { br.groups = make(map[groupQueueKey]*groupQueue)
 
 // Wait describes a blocking read, which waits for stored messages of some keys.
 type Wait struct {
-	Keys   []string                // without duplicates
+	Keys   []string                // the keys to read, without duplicates
 	Passes []message.VerifiedToken // the result of the token check for each key; nil if no tokens are needed
-	// After holds, for each key, the ID after which messages are wanted. An entry may be
-	// message.LastID until Try has resolved it. After is nil for a consumer group.
+	// After holds, for each key, the ID after which messages are wanted. The special value
+	// message.LastID stands for the key's newest message, until Try replaces it with the actual ID.
+	// After is nil for a consumer group.
 	After []int64
 	Group string        // consumer group, in which only one reader gets each message; "" for none
 	Block time.Duration // timeout; 0 means none
@@ -46,27 +49,30 @@ type Wait struct {
 	// argument "after" is a copy of the field After. In that copy, Try must replace message.LastID
 	// with the actual ID.
 	Try func(ctx context.Context, dst []byte, after []int64) (answer []byte, found bool)
-	// Short is tried before Try and needs less memory, like Step.Short. If Short returns false for
-	// ok, it must have changed nothing except the slice "after", and Try is called. Short may be
-	// nil.
+	// Short is a variant of Try that needs less memory and is called first, like Step.Short. If its
+	// result "ok" is false, Try is called next, and Short must have changed nothing except the
+	// slice "after". Short may be nil.
 	Short func(ctx context.Context, dst []byte, after []int64) (answer []byte, found, ok bool)
-	// Append appends an answer that consists of the given stored messages of Keys[key]. There is at
-	// least one message, all are above After[key], and none is missing in between. If Append is
-	// nil, Try is called instead.
+	// Append appends to dst an answer that consists of the given stored messages. The argument
+	// "key" is the index of their key in Keys and After. There is at least one message, all IDs are
+	// above After[key], and no message is missing in between. If Append is nil, Try is called
+	// instead.
 	Append func(dst []byte, key int, messages []*message.Message) []byte
 	Fail   func(dst []byte, err error) []byte // appends the answer for a read that fails
 	None   []byte                             // the answer on timeout
-	Mute   bool                               // no answer is sent
+	Mute   bool                               // the client gets no answer to this read
 
-	// RepeatsKey means that the request names a key twice, with two positions. The field After has
-	// only the first position, so Try may find further messages that follow the second position.
+	// RepeatsKey means that the request names a key twice, each time with its own message ID to
+	// read after. The field After has only the first ID, so Try must be called to find the messages
+	// after the second ID.
 	RepeatsKey bool
 
 	Size     int // approximate memory use of the Wait in bytes
 	MaxReply int // see Step.MaxReply
 }
 
-// followAfterRead is how long a connection keeps following keys after its blocking read has ended.
+// followAfterRead is how long a connection is still notified of new messages of its keys after its
+// blocking read has ended.
 const followAfterRead = 10 * time.Second
 
 // blockedRead is the state of a connection's current or last blocking read.
@@ -76,24 +82,25 @@ type blockedRead struct {
 	state readState
 	positions
 	hasNewMessages bool // a message was stored since the last query of the store, or since the reply
-	// timedOut is set if the timeout elapsed during a query of the store. The query must finish first,
-	// because it may assign messages to the consumer.
+	// timedOut is set if the timeout elapsed during a query of the store. The timeout is answered
+	// only after the query has finished, because the query may assign messages to this consumer.
 	timedOut bool
 
-	deadline  time.Time // the deadline; zero if there is none
+	deadline  time.Time // when the read times out; zero if it has no timeout
 	heapIndex int       // index in blockedReads.deadlines; -1 if not in it
 }
 
 type readState uint8
 
 const (
-	following readState = iota // no read is in progress, but the keys are still followed
-	querying                   // the store is being queried
+	// no read is in progress, but the connection is still notified of new messages
+	following readState = iota
+	querying            // the store is being queried
 	blocked
 )
 
-// memory returns the bytes that the read counts towards the memory limit. A size up to
-// smallWaitSize counts as 0.
+// memory returns how many bytes the read counts towards the memory limit. A read of at most
+// smallWaitSize bytes is not counted.
 func (read *blockedRead) memory() int {
 	if read.Size <= smallWaitSize {
 		return 0
@@ -142,9 +149,9 @@ func (br *blockedReads) Start(l *loop, c *conn, w *Wait) {
 	}
 }
 
-// continuesPrevious reports whether w continues directly after the previous reply: it has the same
-// keys and positions, and nothing was stored since. If so, w takes over the state of the previous
-// read.
+// continuesPrevious reports whether the read w continues directly after the previous reply of c.
+// That is so if w has the same keys and positions, and nothing was stored since. In that case, w
+// takes over the state of the previous read.
 func (br *blockedReads) continuesPrevious(l *loop, c *conn, w *Wait) bool {
 	read := c.blockedRead()
 	if read == nil || read.hasNewMessages || w.Append == nil || read.Append == nil || !slices.Equal(w.Keys, read.Keys) {
@@ -152,7 +159,8 @@ func (br *blockedReads) continuesPrevious(l *loop, c *conn, w *Wait) bool {
 	}
 	for i, after := range w.After {
 		switch {
-		// An undelivered message may belong to this key and have been pushed before the read.
+		// The client wants only messages that are pushed from now on. A message that the loop has
+		// not delivered yet was pushed earlier, but would be mistaken for a new one.
 		case after == message.LastID && br.hasUndelivered(l):
 			return false
 		case after != read.after[i] && after != message.LastID:
@@ -169,10 +177,11 @@ func (br *blockedReads) hasUndelivered(l *loop) bool {
 	return l.inbox.waiting.Load() > 0 || l.fanout.IsDelivering()
 }
 
-// follow subscribes c to the stored messages of the read's keys. The result upToDate reports
-// whether it is certain that none of the wanted messages is stored yet. The result isBehind reports
-// whether Wait.Try has to be called in any case, so that asking the store only for the keys' last
-// IDs would not help.
+// follow registers c to be notified of the stored messages of the read's keys.
+//
+// The result upToDate is true if the node knows that the store has no message for the read, so that
+// the read can block without a query. The result isBehind is true if Wait.Try has to be called. If
+// both are false, asking the store for the last IDs of the keys may be enough.
 func (br *blockedReads) follow(l *loop, c *conn, read *blockedRead) (upToDate, isBehind bool, err error) {
 	upToDate = read.Append != nil && !read.RepeatsKey
 	isBehind = !upToDate
@@ -197,7 +206,8 @@ func (br *blockedReads) follow(l *loop, c *conn, read *blockedRead) (upToDate, i
 	return upToDate, isBehind, nil
 }
 
-// Unfollow ends the blocking read of c, if any, and stops following its keys.
+// Unfollow ends the blocking read of c, if any, and stops notifying c of new messages of the read's
+// keys.
 func (br *blockedReads) Unfollow(l *loop, c *conn) {
 	read := c.blockedRead()
 	if read == nil {
@@ -215,7 +225,8 @@ func (br *blockedReads) Unfollow(l *loop, c *conn) {
 }
 
 // query starts a query of the store for the read. If a message is stored meanwhile, the query is
-// repeated. It sends nothing, because the caller may be in the middle of a batch.
+// repeated. This method sends nothing to the client, because the caller may be in the middle of a
+// batch of writes.
 func (br *blockedReads) query(l *loop, c *conn, read *blockedRead) {
 	br.queryWith(l, c, read, read.Short != nil)
 }
@@ -265,7 +276,8 @@ func (br *blockedReads) queryLastID(l *loop, c *conn, read *blockedRead) {
 			case c == nil || c.blockedRead() != read || read.state != querying:
 			case err == nil && (after == message.LastID || info.Last <= after):
 				l.blockedReads.handleResult(l, read, nil, false, []int64{info.Last})
-			default: // On an error too, because Wait.Try builds the error reply.
+			// After an error, run the full query too, because Wait.Try builds the error reply.
+			default:
 				l.blockedReads.query(l, c, read)
 			}
 		}}
@@ -286,7 +298,8 @@ func (br *blockedReads) handleResult(l *loop, read *blockedRead, reply []byte, f
 	}
 	switch {
 	case found:
-		read.hasNewMessages = true // The gateway does not know which messages the reply contains.
+		// The gateway does not parse the reply, so it must assume that more messages are stored.
+		read.hasNewMessages = true
 		br.Answer(l, c, read, reply, true)
 	case read.hasNewMessages:
 		br.query(l, c, read)
@@ -365,9 +378,9 @@ func (br *blockedReads) answerFound(l *loop, c *conn, read *blockedRead, keyInde
 	}
 }
 
-// Answer ends the blocking read of c and sends the reply, which is copied unless it is long.
-// The argument "found" is true if the reply contains messages. The connection keeps following the
-// keys.
+// Answer ends the blocking read of c and sends the reply, which is copied unless it is long. The
+// argument "found" is true if the reply contains messages. The connection is still notified of new
+// messages of the keys afterwards.
 func (br *blockedReads) Answer(l *loop, c *conn, read *blockedRead, reply []byte, found bool) {
 	br.clearDeadline(read)
 	read.timedOut = false
@@ -393,7 +406,8 @@ func (br *blockedReads) Answer(l *loop, c *conn, read *blockedRead, reply []byte
 	}
 }
 
-// setDeadline starts the timeout of the read, unless it has none or it has already been started.
+// setDeadline starts the timeout of the read. It does nothing if the read has no timeout, or if the
+// timeout has already been started.
 func (br *blockedReads) setDeadline(l *loop, read *blockedRead) {
 	if read.Block == 0 || read.heapIndex >= 0 || read.timedOut {
 		return
@@ -409,8 +423,8 @@ func (br *blockedReads) clearDeadline(read *blockedRead) {
 	}
 }
 
-// Expire answers the blocking reads that have timed out. The budget limits their number. It
-// reports whether more are due.
+// Expire answers the blocking reads that have timed out. The argument "budget" is the maximum
+// number of reads to handle. Expire reports whether more reads have timed out.
 func (br *blockedReads) Expire(l *loop, budget int) (more bool) {
 	for ; len(br.deadlines) > 0; budget-- {
 		read := br.deadlines[0]

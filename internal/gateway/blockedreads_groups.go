@@ -21,8 +21,8 @@ type groupQueueKey struct {
 	group string
 }
 
-// enterGroupQueues appends the read to the queue of its consumer group for each of its keys, unless
-// it is already there.
+// enterGroupQueues adds the read to one queue for each of its keys: the queue of the read's
+// consumer group on that key. It skips queues that already contain the read.
 func (br *blockedReads) enterGroupQueues(c *conn, read *blockedRead) {
 	for s := range c.subscriptions() {
 		if s.kinds&follows == 0 {
@@ -75,7 +75,8 @@ func (br *blockedReads) queryFirst(l *loop, queue *groupQueue) {
 	if read.state == blocked {
 		br.query(l, l.findOrEnded(read.conn), read)
 	} else {
-		// The read is already querying for another of its keys, and will query again.
+		// The read is already querying the store for another of its keys. Make it query again
+		// afterwards.
 		read.hasNewMessages = true
 	}
 }

@@ -17,13 +17,14 @@ import (
 // Each message carries the ID of the previous stored message. So the first posted message shows
 // where the stream ended.
 
-// positions holds, for each key of a blocking read, the ID above which messages are new. It is
-// owned by the loop.
+// positions holds the position of a blocking read in each of its keys. A position is the message ID
+// above which messages are new to the reader. Only the loop uses this struct.
 type positions struct {
-	after []int64 // an entry is message.LastID until the store has answered
-	// since is used for the keys whose end is requested from the store. For each of them, it holds
-	// the last ID that this node knew when the read began. The other entries have the value
-	// positionKnown. The slice is nil if the store was not asked for any key.
+	// position in each key; message.LastID until the store has reported the key's last ID
+	after []int64
+	// since has one entry per key. If the store is being asked for the key's last ID, the entry is
+	// the last ID that this node knew when the read began. Otherwise the entry is positionKnown.
+	// The slice is nil if the store was not asked for any key.
 	since []int64
 }
 
@@ -44,8 +45,9 @@ func (p *positions) startAtEnd(i int, last int64, known bool) {
 	p.since[i] = last
 }
 
-// resolve returns the position of the ith key. If the position is not certain yet, the first new
-// stored message among the posted ones determines it.
+// resolve returns the position in the ith key. The slice "posted" holds messages of that key that
+// have just reached the loop. If the position is not certain yet, it is derived from the Prev field
+// of the first new stored message in that slice.
 func (p *positions) resolve(i int, posted []*message.Message) int64 {
 	if p.since == nil || p.since[i] == positionKnown {
 		return p.after[i]

@@ -16,8 +16,9 @@ import (
 // subscribers. It owns the queue of catch-ups that wait for memory. The catch-ups of one connection
 // are in its aux.catchUp.
 type catchUps struct {
-	waiting    fair.Queue[id] // connections that wait for memory; see catchup_memory.go
-	progressed time.Time      // when the queue last made progress, or stopped being empty
+	waiting fair.Queue[id] // connections that wait for memory; see catchup_memory.go
+	// when a waiting catch-up last got memory, or when the first one began to wait
+	progressed time.Time
 }
 
 // HasWaiting reports whether any catch-up waits for memory.
@@ -35,40 +36,42 @@ func (cu *catchUps) HasWaiting() bool { return cu.waiting.Len() > 0 }
 // buffered messages then follow the last page without a gap. The client always sees IDs in order,
 // because pages and buffered messages are merged, and a message that is in both is sent once.
 type catchUp struct {
-	ref      uint32   // the subscriber set
+	ref      uint32   // index of the subscription's subscriber set
 	next     *catchUp // the next catch-up of the same connection, in the order of their turns
 	position int64    // all stored messages up to this ID have been queued or no longer exist
 	// lastDropped is the ID of the last stored message that was dropped from the buffer. That message
 	// must be read from the store.
-	lastDropped    int64
-	buffered       []*message.Message // buffered new messages, sorted by ID
-	newest         int64              // ID of the last message ever added to the buffer
-	bytes          int                // payload size of the buffered messages
-	reading        bool               // a page is being read
-	started        bool               // the first page has been read
-	since          int64              // Page.Since of the last page
-	covered        int64              // the subscription's answer reported a gap up to this ID
-	earliest       time.Time          // no page is read before this time; see Session.Delay
-	isFutureID     bool               // the client sent an ID that no message can have had yet
-	waitsForMemory bool               // waits for memory to read the next page
+	lastDropped int64
+	buffered    []*message.Message // buffered new messages, sorted by ID
+	newest      int64              // ID of the last message ever added to the buffer
+	bytes       int                // payload size of the buffered messages
+	reading     bool               // a page is being read
+	started     bool               // the first page has been read
+	// Page.Since of the last page; shows whether messages have expired between two pages
+	since int64
+	// the answer to the subscribe request has already reported the gaps up to this ID
+	covered        int64
+	earliest       time.Time // no page is read before this time; see Session.Delay
+	isFutureID     bool      // the client resumes from an ID that is higher than any ID assigned so far
+	waitsForMemory bool      // the catch-up is waiting for memory to read its next page
 	// pageSize is the encoded size of the last page, used as the estimate for the next.
 	pageSize int
 
 	isLong     bool // the backlog is too long for Backlogs.ResumeShort, which is not tried again
-	isAnswered bool // the answer to the subscription contained all messages stored until then
+	isAnswered bool // the answer to the subscribe request contained all messages stored until then
 }
 
-// Limits on the new messages that are buffered for one connection during catch-up. Above them, the
-// oldest are dropped. Stored messages are then read from the store instead, and unstored messages
-// are lost and counted.
+// Limits on the new messages that are buffered for one connection during catch-up. When a limit is
+// exceeded, the oldest buffered messages are dropped. Dropped stored messages are later read from
+// the store. Dropped unstored messages are lost and counted.
 const (
 	maxBufferedMessages = 256
 	maxBufferedBytes    = 256 << 10
 )
 
 // Start begins the catch-up of s, a new subscription of c. The catch-up reads the messages whose
-// IDs are above the given position. If no message can have had that ID yet, the client gets a gap
-// notice and then the messages that are pushed from now on.
+// IDs are above the given position. If the position is higher than any ID assigned so far, the
+// client gets a gap notice and then the messages that are pushed from now on.
 func (cu *catchUps) Start(l *loop, c *conn, s *subscription, position int64) *catchUp {
 	r := &catchUp{ref: s.ref, position: position}
 	if position > max(s.seen, l.g.cfg.Keys.HighestID()) {
@@ -99,8 +102,8 @@ func (a *aux) removeCatchUp(r *catchUp) {
 	}
 }
 
-// catchUpOf returns the catch-up of c for the subscriber set ref, or nil if that subscription is
-// live.
+// catchUpOf returns the catch-up of c for the subscriber set with index ref, or nil if that
+// subscription is not catching up.
 func (c *conn) catchUpOf(ref uint32) *catchUp {
 	r := c.firstCatchUp()
 	for r != nil && r.ref != ref {
@@ -151,7 +154,8 @@ func (cu *catchUps) skipRead(l *loop, c *conn, r *catchUp) {
 func (cu *catchUps) readPage(l *loop, c *conn, r *catchUp) {
 	r.reading, r.isAnswered = true, false
 	l.memory.Update(c)
-	l.memory.Ledger.Publish() // Publish now, because other loops check the memory budget too.
+	// Make the reservation visible now, because other loops check the memory budget too.
+	l.memory.Ledger.Publish()
 	key, position, first := l.subs.Set(r.ref).channel.Key(), r.position, !r.started
 	var page channel.Page
 	var err error
@@ -176,8 +180,8 @@ func (cu *catchUps) readPage(l *loop, c *conn, r *catchUp) {
 }
 
 // maxReadAhead applies to connections with several subscriptions. Their next page may be read while
-// fewer than this many bytes of output are pending. Waiting for an empty queue could take forever,
-// because live subscriptions may keep filling it.
+// fewer than this many bytes of output are pending. Waiting for an empty output queue could take
+// forever, because new messages for the other subscriptions may keep filling that queue.
 const maxReadAhead = 64 << 10
 
 // mayReadNextPage reports whether c has little enough pending output to read its next page.
@@ -185,7 +189,8 @@ func (c *conn) mayReadNextPage() bool {
 	return c.out == nil || len(c.extraSubscriptions()) > 0 && c.out.own+c.out.shared < maxReadAhead
 }
 
-// sendPage sends a page to c, and makes the subscription live if it has caught up.
+// sendPage sends a page of missed messages to c. If the subscription has then caught up, it
+// switches to live delivery.
 func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, err error) {
 	r.reading = false
 	defer l.memory.Update(c)
@@ -218,7 +223,8 @@ func (cu *catchUps) sendPage(l *loop, c *conn, r *catchUp, page channel.Page, er
 	}
 	if r.pageSize = l.g.capPage(cap(out)); len(out) > 0 {
 		l.sender.SetPosition(c, s, before)
-		// The page size and the limits on buffered messages bound this output.
+		// This output is exempt from the limits on pending output, because the page size and the
+		// limits on buffered messages already bound it.
 		l.sender.Send(l, c, out, 0)
 		l.sender.ClearPosition()
 	}
@@ -288,8 +294,9 @@ func (cu *catchUps) appendMissed(l *loop, out []byte, c *conn, s *subscription, 
 	return l.encoder.AppendFor(l, out, c, s, m)
 }
 
-// bufferPosted buffers the messages that are still in the fan-out pass of r's subscriber set. They
-// may have been posted before the page was read, so they may belong before messages of the page.
+// bufferPosted adds to the buffer of r the messages that a fan-out pass is still delivering to r's
+// subscriber set. These messages may be older than some messages of the page that was just read, so
+// they must be merged with the page to keep the IDs in order.
 func (cu *catchUps) bufferPosted(l *loop, c *conn, r *catchUp) {
 	if w := l.subs.Set(r.ref).pass; w != nil {
 		cu.Buffer(l, c, r, w.current)

@@ -36,11 +36,13 @@ const (
 type firstPage struct {
 	isRead   bool
 	isLong   bool              // the backlog is too long for Backlogs.ResumeShort
-	hasMore  bool              // the store has missed messages beyond those in the next field
-	messages []message.Message // nil if they are too large for the answer
-	start    int64             // an ID below the page's messages and above earlier lost ones
-	upto     int64             // Page.UpTo
-	since    int64             // Page.Since
+	hasMore  bool              // the store has more missed messages than the field "messages" holds
+	messages []message.Message // missed messages for the answer; nil if they are too large for it
+	// an ID below those of the page's messages, and above those of older messages that no longer
+	// exist
+	start int64
+	upto  int64 // the page's value of channel.Page.UpTo
+	since int64 // the page's value of channel.Page.Since
 }
 
 func needsFirstPage(j Join) bool { return j.Why == 0 && j.Check && !j.first.isRead }
@@ -109,8 +111,8 @@ func (g *Gateway) readFirstPages(from fair.Address, joins []Join, short bool) {
 }
 
 // readFirstPage reads the first page of missed messages for j. It sets j.HasGap and j.first on
-// success, and j.Why on failure. All joins of a request share the counter "answered". It holds the
-// encoded size of the messages that they keep for the answer.
+// success, and j.Why on failure. The counter "answered" is shared by all Join values of a request.
+// It holds the encoded size, in bytes, of the messages that have been kept for the answer so far.
 func (g *Gateway) readFirstPage(from fair.Address, j *Join, answered *atomic.Int64, short bool) {
 	page, err := g.readPage(j.Key, j.After, true, short)
 	if errors.Is(err, channel.ErrNotShort) {
@@ -162,7 +164,9 @@ func (cu *catchUps) StartAfterFirstPage(l *loop, c *conn, s *subscription, j *Jo
 	}
 	j.Missed, j.More = j.first.messages, j.first.hasMore
 	if l.sender.FlushConn(l, c); len(j.Missed) > 0 && (c.out != nil || !cu.MayUse(l, sizeOf(j.Missed))) {
-		j.Missed, j.More = nil, true // The messages are read again when the client can take them.
+		// The client has unread output, or memory is short. The catch-up reads these messages again
+		// later.
+		j.Missed, j.More = nil, true
 	}
 	r.isAnswered, r.isLong = !j.More, j.More && j.first.isLong
 }
@@ -182,8 +186,9 @@ func (cu *catchUps) SkipAnswered(l *loop, c *conn, joins []Join) {
 	}
 }
 
-// Delay holds back the messages of key for d, so that they do not overtake the answer in a client
-// that handles answers on another thread. Protocol.Joined may call it for a Join with Resume.
+// Delay holds back the messages of key for the duration d. Some clients handle the answer to a
+// subscribe request on another thread, and could otherwise see messages before that answer.
+// Protocol.Joined may call Delay for a Join that has Resume set.
 func (s Session) Delay(key string, d time.Duration) {
 	if sub := s.l.subs.ByName(s.c, subscriptionName{name: key}); sub != nil {
 		s.l.catchUp.delay(s.l, s.c, s.c.catchUpOf(sub.ref), d)

@@ -86,9 +86,10 @@ func (cu *catchUps) waitForMemory(l *loop, c *conn, r *catchUp) {
 	}
 }
 
-// ContinueWaiting continues the queued catch-ups for which there is memory. The budget limits their
-// number. If no catch-up has obtained memory for the duration maxMemoryWait, ContinueWaiting closes
-// connections to free some. It reports whether there is more to do in the next turn.
+// ContinueWaiting continues the queued catch-ups for which there is memory. The argument "budget"
+// is the maximum number of catch-ups to continue. If no catch-up has obtained memory for the
+// duration maxMemoryWait, ContinueWaiting closes connections to free memory. It reports whether
+// there is more to do in the next turn.
 func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 	continued := 0
 	for ; continued < budget; continued++ {
@@ -159,7 +160,8 @@ func (cu *catchUps) nextWaiting(l *loop) (next id, ok bool) {
 	return next, false
 }
 
-// findWaiting returns the connection with id if it is still waiting for memory, and nil otherwise.
+// findWaiting returns the connection with the given id if it is still waiting for memory, and nil
+// otherwise.
 func (cu *catchUps) findWaiting(l *loop, id id) *conn {
 	if c := l.find(id); c != nil && c.firstCatchUp() != nil && c.firstCatchUp().waitsForMemory {
 		return c

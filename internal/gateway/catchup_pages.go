@@ -21,10 +21,14 @@ import (
 // the answer to a subscription.
 const maxShortBacklog = maxAnswerBytes / maxEscaped
 
-// readInPool reads missed messages on behalf of c. It waits until the number of bytes in "reserved"
-// is free, and then runs the function "read" in the worker pool. That function returns the size of
-// the messages that it keeps. Afterwards the loop calls the function "then", unless c has been
-// closed. Its argument "done" is false if the pool was too busy to run "read".
+// readInPool reads missed messages on behalf of c, in three steps:
+//
+//   - It waits until it can reserve memory for the read. The argument "reserved" is the size in
+//     bytes.
+//   - The worker pool runs the function "read", which returns the size of the messages that it
+//     keeps.
+//   - The loop calls the function "then", unless c has been closed. The argument "done" of that
+//     function is false if the pool was too busy to run "read".
 func (cu *catchUps) readInPool(l *loop, c *conn, reserved int64, read func() (size int), then func(c *conn, done bool)) {
 	g, id, from := l.g, c.id, l.peers.Address(l, c)
 	finish := func(size int, done bool) {

@@ -15,13 +15,13 @@ type conn struct {
 	state        state
 	listener     uint8  // the listener's number
 	protocol     uint8  // the protocol's number; 0: not known yet
-	why          Reason // why it is being closed; 0 if it is not
+	why          Reason // why the connection is being closed; 0 while it is open
 	flags        flags
 	batchIndex   uint16       // index in the loop's batch, if the flag "batched" is set
-	tokenCheckAt uint32       // second at which its tokens must be checked again; 0 means never
-	lastRequest  uint32       // second at which its client sent the last request
+	tokenCheckAt uint32       // when the tokens must be checked again, in loop.seconds; 0 means never
+	lastRequest  uint32       // when the client sent its last request, in loop.seconds
 	period       uint32       // for use by the protocol; see Session.SetPeriod
-	connectedAt  uint32       // second at which it connected
+	connectedAt  uint32       // when the client connected, in loop.seconds
 	timer                     // entry in the timing wheel
 	reportFlags               // what has been reported to package records
 	in           *buffer      // incomplete or postponed input; may be nil
@@ -33,7 +33,7 @@ type conn struct {
 // id identifies a connection within its loop. The id of a closed connection does not match a later
 // connection at the same index.
 type id struct {
-	index uint32 // in the loop's slab; 0 is never used
+	index uint32 // index in loop.conns; 0 is never used
 	gen   uint32 // serial number among all connections that the loop has had
 }
 
@@ -41,14 +41,14 @@ type id struct {
 type state uint8
 
 const (
-	free               state = iota // the slot is unused
+	free               state = iota // this entry of loop.conns holds no connection
 	expectsProxyHeader              // a PROXY header may come first
 	expectsFirstBytes               // a connection to a public listener that has sent nothing yet
 	awaitsAdmission                 // waits for admission and is not read; see setup_admission.go
 	handshaking                     // the TLS handshake is in progress
 	sniffing                        // the protocol is not known
 	inHeaders                       // the protocol is not known, and the input may be HTTP headers
-	open                            // the input is requests of its protocol
+	open                            // the protocol is known, and the input consists of its requests
 	flushing                        // closing: the output queue is still being written
 	lingering                       // closing: waits for the peer to close, and discards input
 )
@@ -61,15 +61,16 @@ const (
 	batched                           // has an entry in the loop's batch
 	paused                            // reading is paused
 	isEncrypted                       // the TLS handshake has finished; see aux.tls
-	isUnproven                        // has sent no credential; see peers_unproven.go
-	ended                             // no more I/O; the loop removes it before the turn ends
+	isUnproven                        // the client has neither sent a credential nor subscribed; see peers_unproven.go
+	ended                             // no more I/O is done; the loop removes the connection before the turn ends
 	detached                          // the socket was handed over to net/http or hijacked
 
-	isWebSocket  // requests and messages are WebSocket messages
-	deflates     // permessage-deflate was negotiated
-	tokenExpires // the token of its first subscription expires; the hash is in tokenChecker.hashes
-	mayHandOver  // its next request may be handed over to net/http
-	listensOnly  // its client sends only heartbeats, or nothing
+	isWebSocket // requests and messages are WebSocket messages
+	deflates    // permessage-deflate was negotiated
+	// the first subscription has a token that expires; its hash is in tokenChecker.hashes
+	tokenExpires
+	mayHandOver // the connection may be handed over to net/http at its next request
+	listensOnly // the client sends only heartbeats, or nothing
 
 	isBinary // messages are sent as binary frames
 
@@ -89,7 +90,7 @@ type aux struct {
 	net         *netConn        // does the I/O if the connection uses the net.Conn engine
 	fragments   *ws.Assembly    // the fragments of a WebSocket message so far
 	catchUp     *catchUp        // list of the subscriptions that are catching up
-	requests    *requestState   // its requests in progress
+	requests    *requestState   // the connection's requests in progress
 	latest      *latestMessages // messages kept back by the policy SlowLatest
 	account     budget.Account  // memory accounting of the connection
 	tls         *tlsconn.Conn   // TLS state with the epoll engine

@@ -13,7 +13,7 @@ import (
 // Connections that are not subscribers, such as backends, stay open until DisconnectAll.
 
 // drainer is the part of a loop that disconnects clients when the node drains or shuts down. It
-// owns the progress of both.
+// records how far the drain or shutdown has got.
 type drainer struct {
 	next         uint32          // index of the next connection that a drain visits
 	shuttingDown bool            // all clients are being disconnected, and new messages are dropped
@@ -117,8 +117,8 @@ func (p *pacer) runRound(ctx context.Context) bool {
 		}
 	}
 	p.reportProgress()
-	// The pause starts after the last disconnect, and lost time is never made up. So no second
-	// exceeds the rate.
+	// The pause starts only after the last disconnect of the round, and is not shortened if the
+	// round was late. This ensures that no second has more disconnects than the rate allows.
 	pause := time.NewTimer(time.Duration(float64(batch) * rateMargin / float64(p.rate) * float64(time.Second)))
 	defer pause.Stop()
 	select {

@@ -73,7 +73,8 @@ func (c *conn) variantOf(s *subscription) variant {
 	return variant(s.encoding) | variant(c.flags&framing)
 }
 
-// AppendMessage appends m, a message of ch, encoded and framed for the variant v.
+// AppendMessage appends the message m of the channel ch to dst, with the encoding and framing that
+// v specifies.
 func (en *encoder) AppendMessage(l *loop, dst []byte, v variant, ch *channel.Channel, m *message.Message) []byte {
 	e := l.g.encodings.at(uint8(v))
 	if flags(v)&isWebSocket == 0 {

@@ -17,7 +17,8 @@ type engine interface {
 	shutdown(l *loop, c *conn)
 	// close closes the socket. The loop removes c next.
 	close(l *loop, c *conn)
-	// detach takes the socket out of the engine and returns it. The caller must then end c.
+	// detach takes the socket out of the engine and returns it. The caller must then call
+	// loop.markEnded for c.
 	detach(l *loop, c *conn) (net.Conn, error)
 	// keepAlive enables TCP keep-alive, to detect a dead peer on a connection without heartbeats.
 	keepAlive(c *conn)
@@ -36,8 +37,8 @@ type poller interface {
 	// wait returns when there is an event or at the next tick. If the argument "block" is false, it
 	// returns immediately.
 	wait(block bool)
-	// sendAll performs the sends and sets their results. It does not check that the sockets are
-	// ones that it watches.
+	// sendAll performs the given sends and stores the result in each entry. It does not check that
+	// the sockets belong to this poller.
 	sendAll(sends []batchEntry)
 	// dispatch handles the events that the wait method has found. The caller holds the loop's lock.
 	dispatch(*loop)
@@ -55,8 +56,8 @@ func (l *loop) engine(c *conn) engine {
 	return l.poll
 }
 
-// addSocket adds the socket fd to l as a connection, or nc if fd is negative. It returns nil on
-// failure.
+// addSocket adds a connection to l. The connection uses the descriptor fd, or the net.Conn nc if fd
+// is negative. addSocket returns nil on failure.
 func (l *loop) addSocket(from *Listener, fd int, nc net.Conn) *conn {
 	if fd >= 0 {
 		return l.addEpoll(from, fd)

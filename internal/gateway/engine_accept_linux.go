@@ -19,7 +19,8 @@ type epollListener struct {
 	users atomic.Int32 // number of loops that watch the socket; the last one closes it
 }
 
-// listenEpoll makes all loops accept connections from socket until stop is called.
+// listenEpoll makes all loops accept connections from the socket until the returned function is
+// called.
 func (g *Gateway) listenEpoll(ln *Listener, socket net.Listener) (stop func(), err error) {
 	defer socket.Close()
 	tcp, ok := socket.(*net.TCPListener)
@@ -55,8 +56,8 @@ func (e *epoll) watch(s *epollListener) {
 	}
 }
 
-// stop stops accepting connections. Each loop stops watching the socket before the last one
-// closes it, so that no loop accepts on a descriptor number that has been reused.
+// stop stops accepting connections. The socket is closed only after every loop has stopped watching
+// it. Otherwise a loop could accept on a descriptor number that has been reused.
 func (s *epollListener) stop() {
 	for _, l := range s.g.loops {
 		l.do(func(l *loop) { l.poll.(*epoll).unlisten(s) })
@@ -116,7 +117,8 @@ func (e *epoll) accept(l *loop, s *epollListener) {
 	}
 }
 
-// pauseAccepting suspends s for acceptPause. See Gateway.mayAccept.
+// pauseAccepting stops accepting from the listener s for the duration acceptPause. See
+// Gateway.mayAccept.
 func (e *epoll) pauseAccepting(l *loop, s *epollListener) {
 	e.control(unix.EPOLL_CTL_DEL, s.fd, 0, id{})
 	e.suspended = append(e.suspended, s)

@@ -34,8 +34,8 @@ const (
 // epoll watches the sockets of one loop.
 type epoll struct {
 	file *os.File        // the epoll descriptor, registered with Go's poller
-	raw  syscall.RawConn // raw access to file
-	fd   int             // the same descriptor
+	raw  syscall.RawConn // raw access to the field "file"
+	fd   int             // the number of the epoll descriptor
 
 	wakePending atomic.Bool // the eventfd has been written to and not read yet
 	wakeMu      sync.Mutex  // prevents writing to the eventfd while it is being closed
@@ -43,11 +43,12 @@ type epoll struct {
 
 	events    [maxEvents]unix.EpollEvent
 	numEvents int // number of valid entries in events
-	// suspended holds the listeners that are suspended from the epoll set: until the next tick if
-	// accepting failed, or briefly if Gateway.mayAccept returned false.
+	// suspended holds the listeners that are temporarily removed from the epoll set. A listener is
+	// removed until the next tick if accepting failed, or briefly if Gateway.mayAccept returned
+	// false.
 	suspended []*epollListener
 	paused    bool               // some listeners are suspended because of Gateway.mayAccept
-	nextTick  time.Time          // the next tick
+	nextTick  time.Time          // when the loop must next wake up to check deadlines
 	ticked    bool               // a tick has passed since the last dispatch
 	pollFunc  func(uintptr) bool // calls poll; the callback for raw.Read
 
@@ -324,7 +325,8 @@ func (e *epoll) detach(l *loop, c *conn) (nc net.Conn, err error) {
 }
 
 // errPeerReset means that a connection cannot be handed over because its peer has reset it. Such a
-// socket has no remote address, and the receivers rely on having one.
+// socket has no remote address, and the code that takes over a connection, such as net/http, needs
+// that address.
 var errPeerReset = errors.New("the peer has gone")
 
 // TCP keep-alive settings: the idle time before the first probe, the time between probes, and the
@@ -334,8 +336,9 @@ const (
 	keepAliveInterval = 30  // seconds
 	keepAliveProbes   = 4
 
-	// userTimeout is how long sent data may stay unacknowledged. The kernel sends no keep-alive
-	// probes in that state, and by default would retransmit for 16 minutes.
+	// userTimeout is how long sent data may stay unacknowledged before the kernel closes the
+	// connection. Keep-alive does not cover this case: while data is unacknowledged, the kernel
+	// sends no probes, and by default would retransmit for 16 minutes.
 	userTimeout = keepAliveIdle + keepAliveProbes*keepAliveInterval // seconds
 )
 

@@ -31,14 +31,15 @@ const acceptRetry = 100 * time.Millisecond
 type netConn struct {
 	nc net.Conn
 	id id // set by addNet before the reader starts, never changed
-	// processed tells the reader that the loop has handled its data. True means stop reading.
+	// processed tells the reader goroutine that the loop has handled the data that was read. The
+	// value true tells the goroutine to exit.
 	processed chan bool
 	blocked   bool // the reader is blocked because reading is paused; owned by the loop
 	writing   bool // a writer goroutine is running; owned by the loop
 	ended     bool // nc has been closed or handed over; owned by the loop
 }
 
-// listenNet accepts connections from socket until stop is called.
+// listenNet accepts connections from the socket until the returned function is called.
 func (g *Gateway) listenNet(ln *Listener, socket net.Listener, tlsConfig *tls.Config) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.wg.Go(func() { g.acceptNet(ctx, ln, socket, tlsConfig) })
@@ -231,7 +232,7 @@ func (n *netConn) serve(l *loop) {
 	}
 }
 
-// continueReader lets the reader continue, unless reading is paused.
+// continueReader lets the connection's reader goroutine read again, unless reading is paused.
 func (n *netConn) continueReader(l *loop) {
 	c := l.find(n.id)
 	if n.blocked = !n.ended && c != nil && c.flags&paused != 0; !n.blocked {
@@ -245,7 +246,7 @@ func (n *netConn) updateReading(c *conn) {
 	}
 }
 
-// unblockReader unblocks the reader if it is blocked.
+// unblockReader wakes the reader goroutine if it is waiting because reading was paused.
 func (n *netConn) unblockReader() {
 	if n.blocked {
 		n.blocked = false
@@ -270,7 +271,8 @@ func (l *loop) handleNetRead(n *netConn, data []byte, err error) {
 	}
 	switch {
 	case err == nil:
-	// A writer is still running. c starts lingering when it is done.
+	// The peer has closed its side, but a goroutine is still writing the last output. When that
+	// goroutine is done, loop.linger continues closing c.
 	case readReason(err) == PeerClosed && c.state == flushing:
 	case readReason(err) == PeerClosed:
 		l.requests.EndInput(l, c)
@@ -343,7 +345,7 @@ func (n *netConn) keepAlive(*conn) {}
 func (n *netConn) unacknowledged(*conn) int { return -1 }
 
 func (n *netConn) peerAddr(*conn) netip.AddrPort {
-	// Not every address is a TCP address. See unknownAddr.
+	// Parse the text, because the address may be an unknownAddr instead of a *net.TCPAddr.
 	a, _ := netip.ParseAddrPort(n.nc.RemoteAddr().String())
 	return a
 }

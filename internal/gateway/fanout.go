@@ -21,7 +21,7 @@ type fanout struct {
 	paused    []uint32      // subscriber sets that pause before their next pass; see fanout_pause.go
 	finished  []*fanoutPass // passes whose frames may still be in the batch
 	spare     []*fanoutPass
-	delivered int64 // deliveries not yet added to Stats
+	delivered int64 // number of deliveries not yet added to Stats.Delivered
 }
 
 // HasWork reports whether a fan-out pass can continue now.
@@ -35,11 +35,12 @@ func (fo *fanout) HasWork() bool { return len(fo.active) > 0 }
 // subscriber gets only messages that are newer than its subscription, and the messages of the pass
 // are older.
 type fanoutPass struct {
-	current   []*message.Message // messages of the current pass
-	pending   []*message.Message // messages for the next pass
-	started   time.Time          // start of the current pass; not set for a single subscriber
-	nextIndex uint32             // next connection index of the current pass; 0 if it is finished
-	frames    []*frames          // the current messages, encoded for each variant that was needed
+	current []*message.Message // messages of the current pass
+	pending []*message.Message // messages for the next pass
+	started time.Time          // when the current pass began; not set if there is only one subscriber
+	// connection index at which the current pass continues; 0 if the pass is finished
+	nextIndex uint32
+	frames    []*frames // the current messages, encoded for each variant that was needed
 }
 
 // frames holds consecutive messages in one buffer, all with the same encoding and framing.
@@ -47,8 +48,9 @@ type frames struct {
 	variant variant
 	prefix  Prefixed // nil unless the encoding has a prefix for each connection
 	bytes   []byte
-	starts  []int // where the frame of each message begins
-	// shared accounts for the buffer while output queues refer to it, and is nil otherwise.
+	starts  []int // offset in the field "bytes" at which each message's frame begins
+	// shared is the buffer's entry in the memory accounting. It is nil unless output queues refer
+	// to the buffer.
 	shared *budget.Shared
 }
 
@@ -93,8 +95,8 @@ func (fo *fanout) newPass() *fanoutPass {
 	return new(fanoutPass)
 }
 
-// Run continues the fan-out passes in rotation, until it has made about as many writes as the
-// budget allows. It reports whether any passes are unfinished.
+// Run continues the fan-out passes in rotation. The argument "budget" is the approximate maximum
+// number of writes. Run reports whether any passes are unfinished.
 func (fo *fanout) Run(l *loop, budget int) (more bool) {
 	fo.endPauses(l)
 	for budget > 0 && len(fo.active) > 0 {
@@ -109,8 +111,8 @@ func (fo *fanout) Run(l *loop, budget int) (more bool) {
 	return len(fo.active) > 0
 }
 
-// runRound advances each fan-out pass once while the budget lasts, and returns the remaining
-// budget.
+// runRound advances each fan-out pass once, but stops when the given budget of writes is used up.
+// It returns the remaining budget.
 func (fo *fanout) runRound(l *loop, budget int) int {
 	n, kept := 0, len(fo.active)
 	for ; n < kept && budget > 0; n++ {
@@ -131,8 +133,9 @@ func (fo *fanout) runRound(l *loop, budget int) int {
 	return budget
 }
 
-// advancePass delivers the current messages to the next connections of the set, as many as the
-// budget allows. It returns the number of connections visited, but at least 1.
+// advancePass delivers the current messages to the next connections of the subscriber set. The
+// argument "budget" is the maximum number of connections. advancePass returns the number of
+// connections visited, but at least 1.
 func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget int) (n int) {
 	pass := set.pass
 	if pass.nextIndex == 0 {
@@ -156,8 +159,9 @@ func (fo *fanout) advancePass(l *loop, ref uint32, set *subscriberSet, budget in
 	return max(n, 1)
 }
 
-// takePending finishes the current messages and takes the next ones from pass.pending, up to
-// maxPassMessages and about maxPassBytes.
+// takePending releases the messages of the finished pass, and moves the next messages from
+// pass.pending to pass.current. It moves at most maxPassMessages messages and about maxPassBytes
+// bytes.
 func (pass *fanoutPass) takePending(b *inbox) {
 	pass.finish(b)
 	n, bytes := 0, 0
@@ -253,7 +257,7 @@ func (fo *fanout) deliver(l *loop, c *conn, ref uint32, set *subscriberSet, pass
 	}
 }
 
-// deliverUnseen sends c those messages of the pass that the subscription s has not seen.
+// deliverUnseen sends c those messages of the pass whose IDs are above s.seen.
 func (fo *fanout) deliverUnseen(l *loop, c *conn, s *subscription, set *subscriberSet, pass *fanoutPass) {
 	first := 0
 	for first < len(pass.current) && pass.current[first].ID <= s.seen {

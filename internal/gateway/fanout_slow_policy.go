@@ -49,7 +49,7 @@ func (fo *fanout) policyOf(l *loop, set *subscriberSet) (p SlowPolicy) {
 // latestMessages holds unstored messages outside a connection's output queue, at most one per
 // subscriber set.
 type latestMessages struct {
-	bySet map[uint32]latestMessage // by subscriber set
+	bySet map[uint32]latestMessage // the map key is the index of the subscriber set
 	bytes int                      // total payload size
 }
 
@@ -106,9 +106,10 @@ func (f *frames) frame(i int) []byte {
 	return f.bytes[f.starts[i]:]
 }
 
-// switchToCatchUp switches s to catch-up because messages[0] does not fit into c's queue. That
-// message and the following ones are then read from the store. If s subscribes to a pattern, which
-// cannot be read from the store, c is closed instead.
+// switchToCatchUp makes the subscription s read from the store, because the first of the given
+// messages does not fit into c's output queue. The catch-up reads all messages after the ID
+// "before". If s subscribes to a pattern, c is closed instead, because the messages of a pattern
+// cannot be read from the store.
 func (fo *fanout) switchToCatchUp(l *loop, c *conn, s *subscription, before int64, messages []*message.Message) {
 	if c.state != open || s.kinds&pattern != 0 {
 		l.close(c, Slow)
@@ -123,8 +124,8 @@ func (fo *fanout) switchToCatchUp(l *loop, c *conn, s *subscription, before int6
 	l.memory.Update(c)
 }
 
-// keepLatest keeps m outside c's queue as the newest message of the subscriber set ref. It returns
-// false if that would exceed the limits on pending output.
+// keepLatest keeps m outside c's output queue, as the newest message of the subscriber set with
+// index ref. It returns false if that would exceed the limits on pending output.
 func (fo *fanout) keepLatest(l *loop, c *conn, ref uint32, v variant, m *message.Message) bool {
 	limits, q := l.g.limits.Load(), c.ensureAux().latest
 	if q == nil {

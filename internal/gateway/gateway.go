@@ -34,7 +34,7 @@ func (k Kind) String() string { return [...]string{"public", "admin", "ops"}[k] 
 type Engine uint8
 
 const (
-	EngineAuto  Engine = iota // the first of the following that the system supports
+	EngineAuto  Engine = iota // the first of the following engines that the system supports
 	EngineRing                // Linux: like EngineEpoll, but sends in batches through an io_uring
 	EngineEpoll               // Linux: event loops over non-blocking sockets
 	EngineNet                 // any system: net.Conn, with a reading goroutine per connection
@@ -95,13 +95,13 @@ type Limits struct {
 	// MaxMemory limits the bytes that all connections use together; 0 means no limit. Above it, the
 	// connections that use the most are closed.
 	MaxMemory        int64
-	MaxArguments     int // arguments of a Redis command
-	MaxSubscriptions int // per Redis connection; 0 means no limit
+	MaxArguments     int // maximum number of arguments of a Redis command
+	MaxSubscriptions int // maximum number of subscriptions of a Redis connection; 0 means no limit
 	// MaxConnections limits all connections, including those that net/http serves. Above it, public
 	// listeners refuse connections.
 	MaxConnections int
 
-	MaxMessageBytes int // payload size of a message; if 0, only Keys checks the size
+	MaxMessageBytes int // maximum payload size of a message; if 0, only Config.Keys checks the size
 	// MaxPublishFrame is the maximum size of a WebSocket message with which a client publishes. It
 	// is 0 if clients may not publish.
 	MaxPublishFrame int
@@ -151,21 +151,24 @@ type Config struct {
 	// has the most.
 	MaxHandshakes int
 
-	// Authorize checks the token that a subscriber of key has sent. It may block. The tag of the
-	// returned pass is used to find the connection when the token is revoked. An error that wraps
+	// Authorize checks the token that a subscriber of key has sent. It may block. The gateway keeps
+	// the Tag of the result, to find the connection when the token is revoked. An error that wraps
 	// message.ErrUnknownKey or message.ErrToken refuses the token, and other errors close the
 	// connection. If Authorize is nil, all clients may subscribe.
 	Authorize func(ctx context.Context, key, token string) (message.VerifiedToken, error)
 
-	// AuthorizeToken is like Authorize, for subscriptions that need a token although others need
-	// none (see Join.Secret). If it is nil, all such tokens are refused.
+	// AuthorizeToken is like Authorize, but is used when Authorize is nil and a subscription needs
+	// a token anyway (see Join.Secret). If AuthorizeToken is nil too, those subscriptions are
+	// refused.
 	AuthorizeToken func(ctx context.Context, key, token string) (message.VerifiedToken, error)
 
-	// Extend checks a connection's token again after pass.Again has elapsed. It may block. The
-	// argument "idle" is the time since the client last sent something, rounded up to a second. An
-	// error that wraps message.ErrUnknownKey or message.ErrToken ends the subscription. After any
-	// other error, Extend is called again. Extend must be set if Authorize returns passes with
-	// Again set.
+	// Extend checks a connection's token again when the RecheckIn time of the previous check has
+	// elapsed. It may block. The argument "pass" holds the token's hash. The argument "idle" is the
+	// time since the client last sent something, rounded up to a second.
+	//
+	// An error that wraps message.ErrUnknownKey or message.ErrToken ends the subscription. After
+	// any other error, Extend is called again. Extend must be set if Authorize returns results with
+	// RecheckIn set.
 	Extend func(ctx context.Context, key string, pass message.VerifiedToken, idle time.Duration) (message.VerifiedToken, error)
 
 	// Revocations returns how many token revocations there have been so far. The number must
@@ -200,7 +203,7 @@ type Gateway struct {
 	loops       []*loop
 	pool        *pool
 	replyBudget replyBudget   // memory budget for the replies of read commands
-	checks      chan struct{} // semaphore with one value for each key that is being checked
+	checks      chan struct{} // semaphore that limits how many subscriptions are checked at once
 
 	handshakePool  *pool
 	handshakeSlots *fair.Budget // one slot for each handshake that is using the CPU
@@ -217,14 +220,14 @@ type Gateway struct {
 	unproven         evictionSet                             // connections without a credential
 	activeHandshakes [numKinds]evictionSet                   // TLS handshakes in progress
 
-	open      atomic.Int64 // connections, those handed to net/http included
+	open      atomic.Int64 // number of open connections, including those handed to net/http
 	evicting  atomic.Int64 // open connections that are about to be closed in favor of new ones
 	assigning atomic.Int64 // connections that are accepted but not in a loop yet
-	// counts goroutines and connections of the net.Conn engine, and connections on their way to a
-	// loop
+	// wg counts the goroutines and connections of the net.Conn engine, and the connections that are
+	// on their way to a loop.
 	wg sync.WaitGroup
 
-	// These limit the logging of events that clients can cause repeatedly to once a second.
+	// These fields limit logging to once a second, for events that clients can cause repeatedly.
 	acceptFailures, memoryCloses, failedChecks everySecond
 
 	// refusalLogged holds the time at which logRefusal last logged each reason, in Unix
@@ -232,10 +235,10 @@ type Gateway struct {
 	refusalLogged [numReasons]atomic.Int64
 
 	largeHeaders     evictionSet  // connections of net/http whose current request has large headers
-	largeHeaderBytes atomic.Int64 // the memory that those headers take
+	largeHeaderBytes atomic.Int64 // bytes of memory that the large request headers use
 
 	mu        sync.Mutex
-	listeners []*Listener // by number; guarded by mu
+	listeners []*Listener // indexed by Listener.number; guarded by mu
 }
 
 // New returns a gateway whose loops are attached to cfg.Keys. It serves nothing until Run is
@@ -365,7 +368,7 @@ func (g *Gateway) leastLoadedLoop() *loop {
 }
 
 // admit counts a new connection from an address. It returns false if max_connections is reached and
-// no other connection can be closed in its favor. Backends and operators are always admitted, so
+// no other connection can be closed to make room. Backends and operators are always admitted, so
 // that clients cannot lock them out.
 func (g *Gateway) admit(kind Kind, from fair.Address) bool {
 	g.Stats.Accepted.Add(1)
@@ -378,7 +381,7 @@ func (g *Gateway) admit(kind Kind, from fair.Address) bool {
 }
 
 // everySecond limits an action to once a second.
-type everySecond struct{ last atomic.Int64 } // Unix nanoseconds
+type everySecond struct{ last atomic.Int64 } // when the action last ran, in Unix nanoseconds
 
 // isDue reports whether the action may run now. If so, it starts the next interval.
 func (e *everySecond) isDue() bool {

@@ -28,7 +28,7 @@ type Connection struct {
 	Protocol      string    // protocol name from NameProtocols; "" if not detected yet
 	TLS           bool      // whether the client, or its proxy, uses TLS to this node
 	Connected     time.Time // accurate to a second
-	Keys          []string  // the first few keys and patterns that it subscribes to
+	Keys          []string  // the first few keys and patterns that the client subscribes to
 	Subscriptions int       // total number of subscriptions
 	Bytes         int       // memory used by output that waits for the client to read
 	Messages      int       // pending messages, not counting those of a catch-up
@@ -55,7 +55,7 @@ func (p Place) Compare(q Place) int {
 
 // Search says which connections to find. It finds none if Limit is below 1.
 type Search struct {
-	Key      string       // a key that they subscribe to; "" matches any
+	Key      string       // only connections that subscribe to this key; "" matches any
 	Network  netip.Prefix // the client's network; an invalid prefix matches any
 	Port     uint16       // the client's port; 0 matches any
 	Protocol string       // see Connection.Protocol; "" matches any

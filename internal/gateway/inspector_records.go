@@ -23,17 +23,17 @@ const (
 	// isShared means that package records has one entry for the connection itself, which the
 	// connection's keys share.
 	isShared   reportFlags = 1 << iota
-	hasOthers              // it has subscriptions that are not recorded individually
-	hasSkipped             // unstored messages were dropped, and that is not reported yet
+	hasOthers              // the connection has subscriptions that are not recorded individually
+	hasSkipped             // unstored messages were dropped for the connection, and that is not reported yet
 	isWatching             // the client is an administrator who only observes a key; see Join.Watch
-	// maximum number of a connection's keys that are recorded individually
+	// maxRecorded is the maximum number of a connection's keys that are recorded individually.
 	maxRecorded = records.MaxPositions
 )
 
 // recordID returns the number by which package records knows c.
 func (ins *inspector) recordID(l *loop, c *conn) uint64 { return uint64(l.id)<<32 | uint64(c.gen) }
 
-// connectionOf returns what package records keeps of c.
+// connectionOf describes c for package records.
 func (ins *inspector) connectionOf(l *loop, c *conn) records.Connection {
 	return records.Connection{ID: ins.recordID(l, c), Address: l.peers.AddrPort(l, c), Proxied: l.peers.IsForwarded(c), Protocol: ins.protocolName(l, c)}
 }
@@ -48,7 +48,8 @@ func (ins *inspector) LogRefusals(l *loop, c *conn, joins []Join) {
 	}
 }
 
-// ReportJoins reports the results of joins to package records.
+// ReportJoins reports to package records which of the requested subscriptions succeeded and which
+// were refused.
 func (ins *inspector) ReportJoins(l *loop, c *conn, joins []Join) {
 	if len(joins) > 0 && joins[0].Watch {
 		c.reportFlags |= isWatching
@@ -111,9 +112,9 @@ func (ins *inspector) reportJoin(l *loop, c *conn, info *records.Connection, j *
 	r.BeginAdditional(info.ID, &sub)
 }
 
-// ReportEnd reports the end of all of c's subscriptions to package records, unless that has been
-// done. The reason is 0 if c stays open. The argument "lost" is the number of bytes for c that were
-// discarded without being queued.
+// ReportEnd reports the end of all of c's subscriptions to package records, unless it has already
+// been reported. The argument "why" is the reason for closing c, or 0 if c stays open. The argument
+// "lost" is the number of bytes for c that were discarded without being queued.
 //
 // ReportEnd must be called before the disconnect notice is sent, so that the count of
 // unacknowledged bytes does not include the notice.
@@ -153,8 +154,9 @@ func (ins *inspector) positionOf(l *loop, c *conn, s *subscription) records.Posi
 	return records.Position{Key: l.subs.Set(s.ref).channel.Key(), Sent: s.seen, Confirmed: ins.confirmed(l, c)}
 }
 
-// confirmed returns Record.Confirmed for c's only subscription. It returns 0 if c has several
-// subscriptions or its protocol has no acknowledgements.
+// confirmed returns the message ID up to which the client has acknowledged the messages of its only
+// subscription. It returns 0 if c has several subscriptions or its protocol has no
+// acknowledgements.
 func (ins *inspector) confirmed(l *loop, c *conn) int64 {
 	if p, ok := l.protocolOf(c).(Confirming); ok && len(c.extraSubscriptions()) == 0 {
 		return p.Confirmed(Session{l, c})

@@ -18,7 +18,7 @@ const (
 	// scanTimePerTurn is how long a scan occupies a loop at a time. The clock is read only after every
 	// few connections, so a portion takes a little longer, but less than 1 ms.
 	scanTimePerTurn = 400 * time.Microsecond
-	scanStep        = 32 // connections between two readings of the clock
+	scanStep        = 32 // number of connections that are visited between two readings of the clock
 	maxSearches     = 64 // different searches per scan; further callers get ErrBusy
 
 	maxKeysFound = 3 // maximum length of Connection.Keys
@@ -35,7 +35,7 @@ type scans struct {
 
 // scan is one pass over all connections.
 type scan struct {
-	searches  []Search // guarded by scans.mu until it has begun, never changed after that
+	searches  []Search // guarded by scans.mu until the scan has begun, never changed after that
 	abandoned atomic.Bool
 	done      chan struct{} // closed when the fields below are set
 
@@ -87,7 +87,7 @@ func (g *Gateway) scan(sc *scan) {
 			l.startTask(func(int) bool { return p.advance(l, parts) })
 		})
 	}
-	found := make([][][]Connection, len(sc.searches)) // by search, then by loop
+	found := make([][][]Connection, len(sc.searches)) // indexed first by search, then by loop
 	for range g.loops {
 		select {
 		case p := <-parts:
@@ -110,7 +110,7 @@ type loopScan struct {
 	scan       *scan
 	loop       int // number of the loop
 	listeners  []*Listener
-	next       uint32 // the next connection to look at
+	next       uint32 // index of the next connection to visit
 	candidates []uint32
 	// onlySlow is set if all searches ask for slow connections. The scan then visits only the
 	// connections that use memory, which the field candidates lists.
@@ -122,7 +122,7 @@ type loopScan struct {
 // scanResult holds the best matches of one search in one loop.
 type scanResult struct {
 	*Search
-	best      []Place // unsorted; at most twice Limit
+	best      []Place // the best matches so far, unsorted; at most twice as many as Search.Limit
 	last      Place   // connections after this place cannot be among the results
 	described []Connection
 }
@@ -153,7 +153,8 @@ func (p *loopScan) advance(l *loop, done chan<- *loopScan) (more bool) {
 	return true
 }
 
-// start chooses the connections to look at.
+// start begins the scan on the loop. If all searches ask for slow connections, it restricts the
+// scan to the connections that use memory.
 func (p *loopScan) start(l *loop) {
 	p.started = true
 	if p.onlySlow = !slices.ContainsFunc(p.scan.searches, func(s Search) bool { return !s.Slow }); p.onlySlow {
@@ -181,7 +182,7 @@ func (p *loopScan) visitNext(l *loop) bool {
 	return true
 }
 
-// consider offers the connection at index, if there is one, to each search.
+// consider checks the connection with the given index, if there is one, against each search.
 func (p *loopScan) consider(l *loop, index uint32) {
 	c := l.connAt(index)
 	if c == nil || c.isClosing() {
@@ -204,7 +205,7 @@ func (r *scanResult) consider(l *loop, c *conn, loopIndex int) {
 	}
 }
 
-// trim sorts the matches and keeps the best Limit of them.
+// trim sorts the matches and keeps only the best ones, up to Search.Limit.
 func (r *scanResult) trim() {
 	slices.SortFunc(r.best, Place.Compare)
 	r.best = r.best[:min(len(r.best), r.Limit)]

@@ -12,8 +12,8 @@ import (
 // to the loop. It owns the queue of results, of which only a limited number is applied per turn.
 type jobs struct {
 	results fair.Queue[jobResult]
-	// shortSince is the time since which long replies have been waiting for memory. It is zero if
-	// the last long reply found enough memory.
+	// shortSince is the time at which long replies began to wait because memory is scarce. It is
+	// zero if the last long reply found enough memory.
 	shortSince time.Time
 }
 
@@ -54,8 +54,8 @@ func (jb *jobs) RunSetup(l *loop, c *conn, work func() jobResult) bool {
 	return queued
 }
 
-// ApplyResults runs the callbacks of finished pool jobs until their total effort reaches the
-// budget. Client addresses take turns.
+// ApplyResults runs the callbacks of finished pool jobs until their total cost (jobResult.effort)
+// reaches the given budget. Client addresses take turns.
 func (jb *jobs) ApplyResults(l *loop, budget int) {
 	for budget > 0 {
 		next, ok := jb.results.Next()

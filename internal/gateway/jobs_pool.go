@@ -9,8 +9,8 @@ import (
 
 const (
 	poolWorkers = 96 // maximum number of concurrent jobs, for all loops together
-	// maxQueuedJobs is the maximum number of queued jobs. Further clients are disconnected and must
-	// retry.
+	// maxQueuedJobs is the maximum number of queued jobs. Clients whose jobs do not fit into the
+	// queue are disconnected and must retry.
 	maxQueuedJobs = 1 << 16
 
 	// networkWorkers replaces poolWorkers if the store is reached over a network. Workers then
@@ -29,9 +29,10 @@ const (
 //	runFor ─┬─ the address uses less than its share ─> jobs ─> workers
 //	        └─ postponed ─ one of its jobs has ended ───^
 type pool struct {
-	maxWorkers int           // maximum number of workers; never changed
-	linger     time.Duration // for how long idle workers stay; set before the first job
-	wg         sync.WaitGroup
+	maxWorkers int // maximum number of workers; never changed
+	// how long an idle worker waits for another job; set before the first job
+	linger time.Duration
+	wg     sync.WaitGroup
 
 	mu      sync.Mutex
 	jobs    []func() // guarded by mu
@@ -39,7 +40,7 @@ type pool struct {
 	stopped bool     // guarded by mu
 
 	idle    []chan func() // one channel per idle worker, the most recent one last; guarded by mu
-	reaping bool          // a timer will end the idle workers; guarded by mu
+	reaping bool          // a timer is running that will call stopIdleWorkers; guarded by mu
 
 	// shares counts, for each address, its jobs that are running or queued in p.jobs. It is guarded
 	// by mu.
@@ -108,7 +109,8 @@ func (p *pool) finishJobOf(from fair.Address) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if next, ok := p.postponed.NextOf(from); ok {
-		p.jobs = append(p.jobs, next) // The calling worker will pick it up.
+		// No worker needs to be woken, because the calling worker looks for its next job now.
+		p.jobs = append(p.jobs, next)
 		return
 	}
 	if p.shares[from]--; p.shares[from] > 0 {

@@ -17,9 +17,10 @@ import (
 //	                                          └─ long: queue in jobs.results ┘
 
 const (
-	replyMemoryDivisor = 4         // replies may use 1/replyMemoryDivisor of max_memory_bytes
-	longReply          = 16 << 10  // bytes; a longer reply is queued, and only a few are sent per turn
-	maxBatchedAnswers  = 256 << 10 // bytes of short replies at which the batch is sent
+	replyMemoryDivisor = 4        // replies may use 1/replyMemoryDivisor of max_memory_bytes
+	longReply          = 16 << 10 // bytes; a longer reply is queued, and only a few are sent per turn
+	// the batch is sent once it holds this many bytes of short replies
+	maxBatchedAnswers = 256 << 10
 
 	maxReplyWait = 3 * time.Second // how long replies wait while memory is short
 )
@@ -71,7 +72,8 @@ func (r *replyBudget) reserveLocked(size, limit int64) bool {
 	return true
 }
 
-// finish releases a reservation of size bytes, and starts the queued reads that now fit.
+// finish ends a read: it releases the read's reservation, whose size in bytes is given, and starts
+// the queued reads that now fit.
 func (r *replyBudget) finish(size, limit int64) {
 	if size > 0 {
 		r.release(1, size, limit)

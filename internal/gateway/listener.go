@@ -26,7 +26,7 @@ type Listener struct {
 	trustRule atomic.Pointer[trust.Rule] // if nil, no caller is trusted; see TrustLocal
 
 	services   atomic.Pointer[[]Service]
-	webSockets atomic.Pointer[map[string]WebSocket] // by path
+	webSockets atomic.Pointer[map[string]WebSocket] // the WebSocket protocols, by URL path
 
 	mu       sync.Mutex
 	nonEmpty sync.Cond

@@ -17,10 +17,12 @@ const (
 	readBufferSize = 64 << 10
 	// pushReadSize is how many bytes are read at a time from a connection that pushes. It is smaller
 	// than readBufferSize because pushes cause much more work per byte.
-	pushReadSize    = 16 << 10
-	turnBudget      = 512 // writes or other steps of one kind before the loop polls again
-	publisherRounds = 2   // times that a publisher drains the inbox before it wakes the loop
-	publisherWrites = 16  // writes that a publisher does itself before it wakes the loop
+	pushReadSize = 16 << 10
+	turnBudget   = 512 // maximum number of writes, or other steps of one kind, in a turn
+	// how often a publishing goroutine empties the inbox itself before it wakes the loop
+	publisherRounds = 2
+	// how many writes a publishing goroutine does itself before it wakes the loop
+	publisherWrites = 16
 )
 
 // tick is the interval at which deadlines are checked.
@@ -40,7 +42,7 @@ type loop struct {
 	inbox inbox
 	load  atomic.Int64 // number of connections; written by the holder of mu, read by anyone
 
-	mu    sync.Mutex // guards all below, and every connection
+	mu    sync.Mutex // guards all following fields and every connection
 	conns slab.Slab[conn]
 	// lastGen is the id.gen of the newest connection. It starts at a random value, so that connection
 	// numbers from before a restart are not reused.
@@ -50,14 +52,14 @@ type loop struct {
 	alarm   *time.Timer // wakes the loop at alarmAt; see wakeAt
 	alarmAt time.Time
 	tasks   []task
-	readBuf []byte // read buffer
+	readBuf []byte // buffer that all connections of the loop read into
 	wheel   wheel
 
 	parts
 }
 
-// parts holds the parts of a loop. The code of a part is in the files whose names begin with the
-// name of its field. Other files use only the capitalized methods and fields of the part.
+// parts holds the parts among which the work of a loop is divided. The package comment lists the
+// files of each part. Other files use only the capitalized methods and fields of the part.
 type parts struct {
 	inspector    inspector
 	fanout       fanout
@@ -80,7 +82,9 @@ func loopCount(n int) int {
 	if n == 0 {
 		n = runtime.GOMAXPROCS(0) / 2
 	}
-	return min(max(n, 1), channel.MaxSinks-1) // One sink is reserved for the links of other nodes.
+	// The hub accepts channel.MaxSinks receivers of messages. Each loop is one, and the links to
+	// other nodes need one more.
+	return min(max(n, 1), channel.MaxSinks-1)
 }
 
 func newLoop(g *Gateway) (*loop, error) {
@@ -155,7 +159,7 @@ func (l *loop) do(f func(*loop)) {
 	l.Flush()
 }
 
-// after runs f on the loop when d has passed.
+// after runs f on the loop when the duration d has passed.
 func (l *loop) after(d time.Duration, f func(*loop)) {
 	time.AfterFunc(d, func() {
 		l.inbox.put(inboxItem{do: f})
@@ -189,7 +193,8 @@ func (l *loop) find(id id) *conn {
 	return nil
 }
 
-// connAt returns the connection at index, or nil if there is none, or it has ended.
+// connAt returns the connection with the given index. It returns nil if there is no such connection
+// or the connection has ended.
 func (l *loop) connAt(index uint32) *conn {
 	if c := l.conns.Find(index); c != nil && c.state != free && !c.hasEnded() {
 		return c

@@ -65,8 +65,8 @@ func (l *loop) sendDisconnectNotice(c *conn, why Reason, retry time.Duration, de
 	}
 }
 
-// closeGracefully ends the subscriptions of c, lets the pending output be written, and then calls
-// linger.
+// closeGracefully ends the subscriptions of c and lets its pending output be written. Then
+// loop.linger waits for the peer to close the connection.
 func (l *loop) closeGracefully(c *conn, why Reason) {
 	l.inspector.ReportEnd(l, c, why, 0)
 	if l.sender.FlushConn(l, c); c.isClosing() {
@@ -98,17 +98,18 @@ func (l *loop) linger(c *conn) {
 	l.wheel.set(&l.conns, c, l.deadlineIn(lingerTimeout))
 }
 
-// extendLinger is called when input of a lingering connection is discarded. It extends the
-// connection's deadline, up to maxLinger, so that the peer can still read the last output.
+// extendLinger is called when a connection that waits for its peer to close has received more
+// input, which is discarded. It extends the wait, to at most maxLinger in total, so that the peer
+// can still read the last output.
 func (l *loop) extendLinger(c *conn) {
 	if l.seconds()-c.lastRequest < uint32(maxLinger/tick) {
 		l.wheel.set(&l.conns, c, l.deadlineIn(lingerTimeout))
 	}
 }
 
-// kick closes the connections in the subscriber set with index ref. If tags is not empty, kick
-// instead ends only the subscriptions whose token has one of these tags. It sends the number of
-// affected connections on the channel "closed".
+// kick closes the connections in the subscriber set with index ref. If the slice "tags" is not
+// empty, kick instead ends only the subscriptions whose token has one of these tags (the first 8
+// bytes of a token's hash). It sends the number of affected connections on the channel "closed".
 func (l *loop) kick(ch *channel.Channel, ref uint32, tags []uint64, closed chan<- int) {
 	l.closeSubscribers(ch, ref, func(c *conn) bool {
 		s := l.subs.BySet(c, ref)
@@ -251,7 +252,7 @@ func (l *loop) closeDiscarding(c *conn, why Reason, lost int) {
 	l.close(c, why)
 }
 
-// disconnectEach closes the connections in ids, a few in each turn.
+// disconnectEach disconnects the connections with the given ids, a few in each turn of the loop.
 func (l *loop) disconnectEach(ids []id, why Reason) {
 	l.startTask(func(budget int) bool {
 		for ; len(ids) > 0 && budget > 0; budget-- {

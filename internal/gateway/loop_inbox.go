@@ -8,9 +8,9 @@ import (
 	"gopush/internal/message"
 )
 
-// inboxBytes limits the payload that waits in a loop's inbox and fan-out passes. Above it,
-// publishers wait in AwaitRoom until the loop has caught up. A publisher that is already admitted
-// may exceed the limit by one message.
+// inboxBytes limits the bytes of payload that wait in a loop's inbox and fan-out passes. Above the
+// limit, publishers wait in AwaitRoom until the loop has caught up. A publisher that has already
+// passed AwaitRoom may exceed the limit by one message.
 const inboxBytes = 8 << 20
 
 // inboxItem is a task for the holder of the loop's lock: either a message to deliver or a function
@@ -27,7 +27,8 @@ type inbox struct {
 	mu      sync.Mutex
 	notFull sync.Cond
 	items   []inboxItem // guarded by mu
-	spare   []inboxItem // the slice that was drained last, for the next turn; guarded by mu
+	// an empty slice that replaces "items" at the next call of take; guarded by mu
+	spare []inboxItem
 
 	waiting atomic.Int64 // number of items; written under mu, read by anyone
 	bytes   atomic.Int64 // size of the undelivered messages, as computed by inboxCost

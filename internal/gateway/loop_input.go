@@ -11,7 +11,7 @@ type buffer struct {
 
 func newBuffer(b []byte) *buffer { return &buffer{data: bytes.Clone(b)} }
 
-// bytes returns what has not been consumed.
+// bytes returns the input that has not been consumed yet.
 func (b *buffer) bytes() []byte { return b.data[b.used:] }
 
 // consume drops the first n unconsumed bytes. It moves the remaining bytes to the front of the
@@ -112,7 +112,7 @@ func (l *loop) dispatchInput(c *conn, b []byte) int {
 		return l.setup.ReadHeaders(l, c, b)
 	case open:
 		return l.requests.Serve(l, c, b)
-	default: // flushing, lingering
+	default: // c is closing (state flushing or lingering), so discard the input.
 		return len(b)
 	}
 	return 0

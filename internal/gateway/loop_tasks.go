@@ -18,7 +18,8 @@ func (l *loop) startTask(c task) {
 	}
 }
 
-// runTasks runs the next portion of each task. The tasks share the budget equally.
+// runTasks runs the next portion of each task. The argument "budget" is the number of connections
+// to handle, which is divided equally among the tasks.
 func (l *loop) runTasks(budget int) {
 	tasks := l.tasks
 	l.tasks = nil // A task may begin other tasks.

@@ -27,7 +27,7 @@ func (l *loop) handleDeadline(c *conn) {
 	case handshaking:
 		l.close(c, HandshakeFailed)
 	case awaitsAdmission:
-		// The client waits for admission, which is the node's fault, so extend the deadline.
+		// The node, not the client, causes the wait for admission, so extend the deadline.
 		l.wheel.set(&l.conns, c, l.deadlineIn(l.g.limits.Load().FirstPacketTimeout))
 	case expectsFirstBytes:
 		l.close(c, l.timeoutReason(c))
@@ -36,7 +36,8 @@ func (l *loop) handleDeadline(c *conn) {
 	case flushing, lingering:
 		l.close(c, Lingered)
 	case open:
-		// The request has arrived and waits for a turn, so the client is not at fault.
+		// The client has sent its request in time, but the loop has postponed it. Extend the
+		// deadline.
 		if p := c.requestState(); p != nil && p.postponed {
 			l.wheel.set(&l.conns, c, l.deadlineIn(tick))
 			return

@@ -5,9 +5,10 @@ import "gopush/internal/gateway/slab"
 // timer is a connection's entry in its loop's timing wheel. Times are seconds since the loop
 // started.
 type timer struct {
-	deadline   uint32 // when the connection times out; may be postponed freely; 0 means never
-	slotTime   uint32 // the second at which the wheel visits it; 0 if it is not in the wheel
-	next, prev uint32 // indexes of its neighbors in the slot; 0 if none
+	deadline uint32 // when the connection times out; may be postponed freely; 0 means never
+	// the second at which the wheel visits the connection; 0 if it is not in the wheel
+	slotTime   uint32
+	next, prev uint32 // indexes of the neighboring connections in the slot's list; 0 if none
 }
 
 // nextDue returns the earlier of c's deadline and its next token check, or 0 if it has neither.
@@ -25,8 +26,8 @@ type wheel struct {
 	now   uint32             // the second that is being processed
 }
 
-// wheelSlots limits how far ahead a slot can be. A connection with a later deadline is visited
-// early and inserted again.
+// wheelSlots is the number of slots, and thus how many seconds the wheel looks ahead. A connection
+// with a later deadline is visited early and inserted again.
 const wheelSlots = 512
 
 // set sets the deadline of c.

@@ -26,8 +26,9 @@ import (
 // memoryGuard is the part of a loop that enforces max_memory_bytes. It owns the loop's ledger, and
 // the account of each connection, aux.account.
 type memoryGuard struct {
-	// Ledger may be read and published by other parts. Output queues hold their shared buffers in
-	// it. Only Update and Remove change the accounts.
+	// Ledger is the loop's memory accounting. Other parts of the loop may read it and call its
+	// Publish method, and output queues register their shared buffers in it. Only Update and Remove
+	// change the accounts of connections.
 	Ledger budget.Ledger
 	// recheck forces a check of the limit even if the total is unchanged. It is set if more
 	// connections remain to be closed, or if the limit has changed.
@@ -47,8 +48,10 @@ const (
 	sizeOfChunk = int(unsafe.Sizeof(chunk{}))
 	sizeOfInput = int(unsafe.Sizeof(buffer{}))
 
-	smallWaitSize      = 1 << 10 // size up to which a blocking read is not counted
-	sizeOfSubscription = 256     // includes a channel with no other subscriber, but not the name
+	// a blocking read up to this size does not count towards the memory limit
+	smallWaitSize = 1 << 10
+	// one subscription and a channel of its own, without the text of the key or pattern
+	sizeOfSubscription = 256
 )
 
 // memory returns the bytes of memory that only c uses. It counts capacity, not length.
@@ -145,7 +148,7 @@ func (g *Gateway) maxMemory() int64 {
 // exceeded, and continues catch-ups that were waiting for memory. It reports whether there is more
 // to do. No code up the call stack may be using any connection.
 func (mg *memoryGuard) Enforce(l *loop, budget int) (more bool) {
-	l.removeEnded() // This frees their memory.
+	l.removeEnded() // Remove ended connections first, because that frees their memory.
 	changed := mg.Ledger.Publish() || mg.recheck
 	if mg.recheck = false; changed && l.g.MemoryUsed() > l.g.maxMemory() {
 		more = mg.CloseLargest(l, l.g.maxMemory(), budget)
@@ -171,10 +174,10 @@ func (mg *memoryGuard) EnforceIfGrown(l *loop) {
 	}
 }
 
-// CloseLargest closes the largest connections until the total memory use is at most the number of
-// bytes in "limit". The budget limits how many it closes in one call. If another loop has a larger
-// connection, CloseLargest continues on that loop. It reports whether this loop must continue in
-// its next turn.
+// CloseLargest closes the largest connections until the total memory use is at most "limit" bytes.
+// The argument "budget" is the maximum number of connections to close in one call. If another loop
+// has a larger connection, CloseLargest continues on that loop. It reports whether this loop must
+// continue in its next turn.
 func (mg *memoryGuard) CloseLargest(l *loop, limit int64, budget int) (more bool) {
 	for mg.Ledger.Publish(); l.g.MemoryUsed() > limit; mg.Ledger.Publish() {
 		kind := l.g.kindToClose(limit)

@@ -7,11 +7,14 @@ import (
 	"gopush/internal/gateway/budget"
 )
 
-// topAddress is an address that uses nearly all of the memory budget. Some of its connections are
-// closed for each page that other addresses need.
+// topAddress is a client address whose connections use nearly all of the memory budget. Whenever a
+// client with another address needs memory for a page of missed messages, some of these connections
+// are closed.
 type topAddress struct {
-	from     fair.Address
-	loop     *loop // the loop with its largest connections; nil if there is no such address
+	from fair.Address
+	// the loop with the largest connections of the address; nil if no address uses nearly all
+	// memory
+	loop     *loop
 	searched time.Time
 }
 
@@ -30,8 +33,9 @@ func (top *topAddress) free(size int, done func()) {
 
 const (
 	topAddressLifetime = 100 * time.Millisecond // how long the result of searchTopAddress is valid
-	// largestExamined is how many of the largest connections are examined. An address that has three
-	// quarters of them is taken to use nearly all of the memory.
+	// largestExamined is how many of the largest connections are examined. If three quarters of
+	// those connections come from one address, that address is assumed to use nearly all of the
+	// memory.
 	largestExamined = 32
 )
 

@@ -16,8 +16,8 @@ import (
 //
 //	a pass ends ─> choose, by ID ─> the batch is sent ─> record reads the clock ─> Latencies
 
-// latencySampleInterval is the time between two messages that a loop measures, as a difference of
-// IDs.
+// latencySampleInterval is the minimum time between two messages whose latency a loop measures. It
+// is expressed as a difference of message IDs, which are timestamps.
 const latencySampleInterval = int64(5 * time.Millisecond / message.IDTick)
 
 // latencySampler chooses the messages that a loop measures. The holder of the loop's lock owns it.
@@ -63,12 +63,13 @@ func LatencyBounds() []time.Duration {
 // Latencies is a histogram of the time from when a message got its ID until it was written to its
 // subscribers' sockets. The loops write it, and any goroutine may read it.
 type Latencies struct {
-	counts [len(latencyBounds) + 1]atomic.Int64 // by bucket
-	sum    atomic.Int64                         // nanoseconds
+	counts [len(latencyBounds) + 1]atomic.Int64 // number of measured messages in each bucket
+	sum    atomic.Int64                         // sum of all measured latencies, in nanoseconds
 }
 
 func (s *Latencies) add(elapsed time.Duration) {
-	elapsed = max(elapsed, 0) // The clocks of nodes differ, and a clock may be set back.
+	// A latency can be negative, because the clocks of nodes differ and a clock may be set back.
+	elapsed = max(elapsed, 0)
 	bucket, _ := slices.BinarySearch(latencyBounds[:], (elapsed + time.Microsecond - 1).Microseconds())
 	s.counts[bucket].Add(1)
 	s.sum.Add(int64(elapsed))

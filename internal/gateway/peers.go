@@ -33,12 +33,15 @@ func (ps *peers) IsForwarded(c *conn) bool { return ps.origins[c.index].forwarde
 
 // origin records where a connection comes from.
 type origin struct {
-	// the forwarded address; invalid if the connection is direct or the address is unknown
+	// addr is the client address that a proxy has reported. It is invalid if the connection is
+	// direct or the proxy does not know the address.
 	addr      netip.AddrPort
-	forwarded bool           // a proxy forwards the connection for a client
-	counted   bool           // the connection is counted in Gateway.addresses
-	client    fair.Address   // kept while the connection is counted or unproven
-	entry     *evictionEntry // entry in Gateway.unproven; nil if the connection is proven
+	forwarded bool // a proxy forwards the connection for a client
+	counted   bool // the connection is counted in Gateway.addresses
+	// address for per-address limits; kept only if the field "counted" or "entry" is set
+	client fair.Address
+	// entry in Gateway.unproven; nil once the client has sent a credential or subscribed
+	entry *evictionEntry
 }
 
 // trustsProxy reports whether a peer with the given address is trusted to report client addresses.
@@ -86,8 +89,8 @@ func (g *Gateway) countAddress(o *origin, kind Kind, a netip.Addr) Reason {
 	return why
 }
 
-// uncount removes a connection with origin o from the per-address counts and from the unproven
-// connections.
+// uncount removes a connection with origin o from the per-address counts and from Gateway.unproven,
+// the set of connections without a credential.
 func (g *Gateway) uncount(o *origin) {
 	if o.counted {
 		g.addresses.remove(o.client)
@@ -196,7 +199,7 @@ type unknownAddr struct{}
 func (unknownAddr) Network() string { return "tcp" }
 func (unknownAddr) String() string  { return "unknown" }
 
-// Address returns the client address under which c counts towards per-address limits.
+// Address returns the client address that per-address limits use for c.
 func (ps *peers) Address(l *loop, c *conn) fair.Address {
 	if o, ok := ps.origins[c.index]; ok && o.client != (fair.Address{}) {
 		return o.client

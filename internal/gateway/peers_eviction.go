@@ -11,7 +11,7 @@ import (
 // closed in favor of new ones. To make room, the set picks the client address with the most
 // connections and closes its oldest connection.
 type evictionSet struct {
-	limit   int          // size at which adding a connection closes another, or 0; set by New
+	limit   int          // at this size, adding a connection closes another; 0 means no limit; set by New
 	evicted atomic.Int64 // number of connections closed in favor of others
 
 	mu    sync.Mutex
@@ -21,8 +21,8 @@ type evictionSet struct {
 // evictionEntry is the entry of a connection in an evictionSet.
 type evictionEntry = fair.Entry[func()]
 
-// add adds a connection from the given address. The function argument must close that connection.
-// The caller must later pass the returned entry to remove.
+// add adds a connection from the given address. The set calls closeConn if it evicts that
+// connection. The caller must later pass the returned entry to evictionSet.remove.
 func (s *evictionSet) add(from fair.Address, closeConn func()) *evictionEntry {
 	if s.limit > 0 {
 		s.evictAbove(s.limit - 1)

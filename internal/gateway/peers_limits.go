@@ -10,8 +10,9 @@ import (
 // addressCounts counts, for each client address, the open connections and the connections made in
 // the current second. An address for which both are zero has no entry.
 type addressCounts struct {
-	mu     sync.Mutex
-	open   map[fair.Address]uint32 // guarded by mu, like all fields below
+	mu sync.Mutex
+	// open connections of each address; mu guards this and the following fields
+	open   map[fair.Address]uint32
 	recent map[fair.Address]uint32 // connections made in the current second
 	second int64                   // the current second, in Unix time
 }

@@ -9,18 +9,20 @@ import (
 )
 
 // When max_connections is reached and no connection without a credential can be closed (see
-// peers_unproven.go), an address with many connections loses one in favor of an address with few.
-// Connections are not counted per address for this, since that would cost memory for each
-// connection. Instead, the counts are estimated from a random sample while the node is full.
+// peers_unproven.go), the gateway closes a connection of an address that has many connections. That
+// makes room for a client whose address has few. Connections are not counted per address for this
+// purpose, since that would cost memory for each connection. Instead, the counts are estimated from
+// a random sample while the node is full.
 
 const (
-	sampleSize      = 128
-	sampleInterval  = 200 * time.Millisecond
-	dominantDivisor = 8 // an address with 1/dominantDivisor of the connections may lose some
+	sampleSize     = 128
+	sampleInterval = 200 * time.Millisecond
+	// connections of an address may be closed if it has at least 1/dominantDivisor of all
+	dominantDivisor = 8
 	maxRandomPicks  = 8 * dominantDivisor
 )
 
-// sample holds the number of connections per address among sampleSize random picks.
+// sample holds the number of connections per address, among sampleSize randomly chosen connections.
 type sample struct {
 	taken  time.Time
 	counts map[fair.Address]int
@@ -88,8 +90,8 @@ func (ps *peers) closeRandomOf(l *loop, from fair.Address) {
 	}
 }
 
-// randomPublicConn picks a random slot and returns its connection. It returns nil if the slot does
-// not hold a connection to a public listener.
+// randomPublicConn returns the connection at a random index of l.conns. It returns nil if that
+// index does not hold a connection to a public listener.
 func (ps *peers) randomPublicConn(l *loop) *conn {
 	if l.conns.Top() == 0 {
 		return nil

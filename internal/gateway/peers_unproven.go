@@ -10,9 +10,9 @@ import "time"
 //	accept ─> unproven ─┬─ subscribes, sends an API key or token, or may push ─> proven
 //	                    └─ closed in favor of a newer connection
 
-// toleratedUnproven is the number of unproven connections that are always tolerated. On a node full
-// of proven connections, this allowance keeps clients that connect at the same time from replacing
-// each other.
+// toleratedUnproven is the number of connections without a credential that are never closed to make
+// room. Without this allowance, clients that connect to a full node at the same time would replace
+// each other before they could send their credentials.
 const toleratedUnproven = 32
 
 // maxInTransition limits the connections in transition. These are connections that are about to be
@@ -28,7 +28,7 @@ const acceptPause = 5 * time.Millisecond
 func (g *Gateway) mayAccept() bool { return g.evicting.Load()+g.assigning.Load() < maxInTransition }
 
 // fitsMaxConnections reports whether a new connection, which is already counted as open, fits
-// within max_connections. If necessary, it closes an unproven connection in its favor.
+// within max_connections. If necessary, it closes a connection without a credential to make room.
 func (g *Gateway) fitsMaxConnections() bool {
 	if g.open.Load()-g.evicting.Load() <= int64(g.limits.Load().MaxConnections) {
 		return true
@@ -40,8 +40,8 @@ func (g *Gateway) fitsMaxConnections() bool {
 	return true
 }
 
-// AddUnproven registers c, whose origin is o, as unproven. Until it is proven, it may be closed
-// in favor of a new connection.
+// AddUnproven registers c, whose origin is o, as a connection without a credential. Until Prove is
+// called, c may be closed to make room for a new connection.
 func (ps *peers) AddUnproven(l *loop, c *conn, o *origin) {
 	id := c.id
 	c.flags |= isUnproven
@@ -56,8 +56,8 @@ func (ps *peers) AddUnproven(l *loop, c *conn, o *origin) {
 	})
 }
 
-// addUnproven registers c as unproven. Until it is proven, it may be closed in favor of a new
-// connection.
+// addUnproven registers c as a connection without a credential. Until Prove is called, c may be
+// closed to make room for a new connection.
 func (c *httpConn) addUnproven() {
 	c.entry = c.g.unproven.add(c.origin.client, func() {
 		go func() {
@@ -69,7 +69,8 @@ func (c *httpConn) addUnproven() {
 	})
 }
 
-// Prove removes c from the unproven connections.
+// Prove records that the client of c has sent a credential or subscribed. It removes c from
+// Gateway.unproven, the connections that are closed first to make room.
 func (ps *peers) Prove(l *loop, c *conn) {
 	if c.flags&isUnproven == 0 {
 		return
@@ -82,5 +83,6 @@ func (ps *peers) Prove(l *loop, c *conn) {
 	l.memory.Update(c)
 }
 
-// Prove removes c from the unproven connections, because its peer has sent a valid credential.
+// Prove records that the peer of c has sent a valid credential. It removes c from Gateway.unproven,
+// the connections that are closed first to make room.
 func (c *httpConn) Prove() { c.g.unproven.remove(c.entry) }

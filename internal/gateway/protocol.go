@@ -51,8 +51,9 @@ type Confirming interface {
 }
 
 // Step holds the immediate answer to a request and describes the work that the gateway must do for
-// it. The requests of a connection start, and are answered, in order. A push starts without waiting
-// for earlier pushes. Requests that follow a Work, Join or Wait start when that has finished.
+// the request. The requests of a connection start, and are answered, in order. A push starts
+// without waiting for earlier pushes. If a request sets Work, Join or Wait, the next request starts
+// only when that operation has finished.
 type Step struct {
 	Reply []byte // the protocol appends its immediate answer here
 

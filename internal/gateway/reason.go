@@ -5,29 +5,29 @@ type Reason uint8
 
 const (
 	PeerClosed         Reason = iota + 1 // the peer closed or half-closed
-	Failed                               // reading or writing failed: reset, unreachable
+	Failed                               // reading or writing failed, for example after a reset
 	Slow                                 // max_pending_bytes or max_pending_messages exceeded
 	Memory                               // max_memory_bytes exceeded; this connection used the most
-	HeartbeatTimeout                     // silent for heartbeat + 5 s
-	FirstPacketTimeout                   // no whole first command within first_packet_timeout
+	HeartbeatTimeout                     // the client was silent for its heartbeat interval plus 5 seconds
+	FirstPacketTimeout                   // the first command did not arrive completely within first_packet_timeout
 	BadCommand                           // malformed or unknown command, bad argument
 	BadHandshake                         // WebSocket handshake refused
 	BadFrame                             // WebSocket protocol error
-	BadHeartbeat                         // something other than a heartbeat from a subscriber
+	BadHeartbeat                         // a subscriber sent something other than a heartbeat
 	TooLong                              // input exceeded max_command_bytes or max_head_bytes
 	OriginRefused                        // the origin is not in allowed_origins
 	TokenRefused                         // token wrong, empty or expired
-	KeyUnknown                           // tokens are required and the key has none
-	SubscriberLimit                      // max_subscribers_per_key
+	KeyUnknown                           // tokens are required, and no token exists for the key
+	SubscriberLimit                      // the key already has max_subscribers_per_key subscribers
 	WrongNode                            // another node owns the key, and relay = off
-	AuthFailed                           // the token check failed, or too many are queued
+	AuthFailed                           // the token could not be checked, or too many checks are queued
 	ResumeFailed                         // the missed messages could not be read
-	MaxConnections                       // max_connections
-	AddressLimit                         // max_connections_per_address
-	AddressRate                          // max_handshakes_per_address
+	MaxConnections                       // the node has reached max_connections
+	AddressLimit                         // the client's address has reached max_connections_per_address
+	AddressRate                          // the client's address has reached max_handshakes_per_address
 	BadProxyHeader                       // missing or bad client address from a trusted proxy
 	HandshakeFailed                      // the TLS handshake failed
-	Kicked                               // closed on request, or its token or API key was revoked
+	Kicked                               // an operator closed the connection, or its token or API key was revoked
 	Draining                             // disconnected or rejected because the node is draining
 	Busy                                 // max_joining is reached, and the wait would be too long
 	Shutdown                             // the node stops

@@ -17,8 +17,8 @@ import (
 // them in order. It owns the buffers for answers and the lists of connections that wait to
 // continue. The requests of one connection are in its aux.requests.
 type requests struct {
-	// Answers holds the answers that are being built. Another part may note its length, append to
-	// it, and then pass that length to SendAnswers.
+	// Answers holds the answers that are being built. To send an answer, other parts of the loop
+	// save the length of Answers, append the answer, and pass the saved length to SendAnswers.
 	Answers []byte
 	batched frames // answers that are in the sender's batch
 
@@ -49,12 +49,12 @@ func (rq *requests) AddEffort(effort int) { rq.effort += effort }
 // RecycleAnswers reuses the buffer of the batched answers. The batch must have been sent.
 func (rq *requests) RecycleAnswers() { rq.batched.reset(maxSpareAnswers) }
 
-// Stop keeps further calls from starting.
+// Stop prevents the loop from starting further calls.
 func (rq *requests) Stop() { rq.stopped = true }
 
-// Limits on the requests in progress on one connection. The last request that starts may exceed
-// them. When a limit is reached, the connection starts no more requests and is not read until its
-// load is down to half of the limits.
+// Limits on the requests in progress on one connection. The last request that starts may exceed the
+// limits. When a limit is reached, the connection starts no more requests and is not read until its
+// requests in progress have fallen to half of the limits.
 const (
 	maxPushesInProgress = 1024
 	maxBytesInProgress  = 256 << 10    // total size of the requests
@@ -65,23 +65,24 @@ const (
 // requests, and then this struct is not allocated.
 type requestState struct {
 	calls  []*call // in the order of their requests
-	pushes int     // number of pushes in calls
-	bytes  int     // size of the requests in calls
+	pushes int     // number of pushes in the field "calls"
+	bytes  int     // total size of the requests in the field "calls"
 
-	full          bool // a limit was reached, and the load is not yet down to half of it
-	waitsForInbox bool // waits for space in the inboxes
-	exclusive     bool // a request is running that no other may overlap
+	// a limit on requests in progress was reached, and they have not yet fallen to half of it
+	full          bool
+	waitsForInbox bool // the connection waits for space in the inboxes of the loops
+	exclusive     bool // a request is running, and no other request may start until it has finished
 	scheduled     bool // scheduled to continue before the turn ends
 	postponed     bool // the next request waits because this turn's work limit is reached
 	partial       bool // the next request is incomplete
-	handsOver     bool // the next request is for net/http
+	handsOver     bool // the next request must be handed over to net/http
 	inputEnded    bool // the peer has closed its side
 
 	why    Reason        // if not 0, the connection is closed once all requests are answered
 	retry  time.Duration // retry time for the disconnect notice
 	detail string
 
-	unsent unsentAnswers // only for Batching protocols
+	unsent unsentAnswers // queued answers; counted only for protocols that implement Batching
 	scan   Scan          // parsing progress of the incomplete request
 	rest   *buffer       // the unprocessed requests of a WebSocket message
 	job    *pendingJob   // the last job that reserved memory for a reply; may be nil
@@ -146,7 +147,7 @@ type nextAction uint8
 const (
 	continueNow    nextAction = iota // continue with the next request
 	needInput                        // wait for more input
-	retryAfterWork                   // read the request again after the work that it waits for
+	retryAfterWork                   // parse the same request again once the work that blocks it has finished
 )
 
 // startRequests handles the requests in b that may start now, and returns the number of bytes
@@ -218,8 +219,8 @@ func (rq *requests) performStep(l *loop, c *conn, do *Step, n, from int) {
 	*do = Step{}
 }
 
-// mayStart reports whether the next request of c may start now. If not, the loop continues c by
-// itself once the request may start.
+// mayStart reports whether the next request of c may start now. If not, the caller need not retry:
+// the loop continues c as soon as the request may start.
 func (rq *requests) mayStart(l *loop, c *conn) bool {
 	if c.state != open || c.hasEnded() {
 		return false
@@ -340,7 +341,8 @@ func (rq *requests) CallDue(l *loop, c *conn) {
 	case p == nil:
 	case p.why != 0:
 		rq.UpdateConn(l, c, nil)
-	case p.waitsForInbox: // The inboxes may have space again without a notification.
+	// Retry, because the inboxes may have space again although c was not notified.
+	case p.waitsForInbox:
 		rq.Schedule(c, p)
 	}
 }

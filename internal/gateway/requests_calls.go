@@ -17,8 +17,8 @@ const (
 	effortPerName        = 4  // effort of subscribing to, or unsubscribing from, one key or pattern
 	answerBytesPerEffort = 64 // this many bytes of immediate answers cost one unit of effort
 
-	// A WebSocket message can be larger than its last frame, for example after decompression. Each
-	// inflatedBytesPerEffort of the difference cost one unit of effort.
+	// A WebSocket message can be larger than its last frame, for example after decompression. This
+	// many bytes of the difference cost one unit of effort.
 	inflatedBytesPerEffort = 256
 )
 
@@ -32,14 +32,15 @@ const (
 type call struct {
 	loop *loop // set by newCall and never changed, like the fields postReceiptsFunc and completeFunc
 	conn id
-	// answer builds the answer. If it is nil, the field reply is the answer, which may be empty.
+	// answer builds the answer. If it is nil, the field "reply" holds the answer, which may be
+	// empty.
 	answer    func(dst []byte, receipts []message.Receipt, last bool) []byte
 	pushes    int
 	bytes     int   // size of the request
 	reserved  int64 // bytes reserved for the reply in Gateway.replyBudget; 0 for a short reply
 	exclusive bool  // no other request of the connection starts while this call runs
-	rereads   bool  // the request is read again after this call, and answered then
-	done      bool  // the result is available in the field receipts or reply
+	rereads   bool  // after this call, Protocol.Read gets the same request again and answers it
+	done      bool  // the result is available in the field "receipts" or "reply"
 
 	// The loop owns the fields "receipts", "reply" and "callback" once the field "done" is set.
 	receipts         []message.Receipt
@@ -150,7 +151,8 @@ func (rq *requests) Abandon(l *loop, p *requestState) {
 	}
 }
 
-// endCall releases a call that was in progress, and the memory reserved for its reply.
+// endCall frees a call that is no longer in progress, and releases the memory that was reserved for
+// its reply.
 func (rq *requests) endCall(l *loop, call *call) {
 	l.g.releaseReply(call.reserved)
 	rq.recycleCall(call)
@@ -272,7 +274,7 @@ func (rq *requests) keepAnswerOrder(l *loop, c *conn, n, from int) {
 	rq.addCall(c, call)
 }
 
-// startPushes begins the pushes of a request of n bytes.
+// startPushes begins the pushes in do.Push. The argument n is the size of the request in bytes.
 func (rq *requests) startPushes(l *loop, c *conn, do *Step, n int) {
 	rq.effort += len(do.Push) * effortPerPush
 	call, pushes := rq.newCall(l), do.Push
@@ -354,7 +356,9 @@ func (rq *requests) startShortWork(l *loop, p *requestState, call *call) {
 // refuseCall answers a call whose work the pool has rejected.
 func (rq *requests) refuseCall(l *loop, p *requestState, call *call) {
 	if call.rereads {
-		p.why = AuthFailed // Close the connection, or the request would be answered twice.
+		// Close the connection. Otherwise Protocol.Read would get the request again and answer it a
+		// second time.
+		p.why = AuthFailed
 	}
 	call.reply = call.busyReply
 	call.complete(l)
@@ -367,7 +371,8 @@ func (rq *requests) SendAnswers(l *loop, c *conn, from int) {
 	answers, leaving := rq.Answers[from:], &rq.batched
 	switch {
 	case len(answers) == 0:
-	// Copy, so that a few queued bytes do not keep the answers of the whole turn alive.
+	// Copy the answers, so that a few queued bytes do not keep the buffer with the answers of the
+	// whole turn alive.
 	case c.out != nil || c.flags&batched != 0:
 		l.sender.Send(l, c, bytes.Clone(answers), rq.answerCount(c))
 		rq.countUnsentAnswers(l, c, len(answers))

@@ -50,10 +50,10 @@ func (rq *requests) keepFragments(l *loop, c *conn, part *ws.Assembly) {
 	}
 }
 
-// Batching is a WebSocket protocol whose clients put many requests into one message, and do not
-// reconnect after the close code 1009 (message too big). So they get that code only if a single
-// request is too large. If a message is too large because it has too many requests, the Closing
-// method chooses the code.
+// Batching is a WebSocket protocol whose clients put many requests into one message. These clients
+// do not reconnect after the close code 1009 (message too big), so the gateway sends that code only
+// if a single request is too large. If a message is too large because it has too many requests, the
+// Closing method chooses the code.
 type Batching interface {
 	WebSocket
 	// IsOneRequest reports whether a message is too large because of a single request. The argument
@@ -99,7 +99,7 @@ func (rq *requests) handleFrameError(l *loop, c *conn, err error) {
 // handleMessage handles a complete message or a control frame.
 func (rq *requests) handleMessage(l *loop, c *conn, msg ws.Message) {
 	switch msg.Op {
-	case ws.Continuation: // consumed, but no message is whole yet
+	case ws.Continuation: // The frame was consumed, but the message is still incomplete.
 	case ws.Close:
 		rq.closeWebSocket(l, c, echoCode(msg.Code), "", PeerClosed)
 	case ws.Pong:
@@ -159,7 +159,8 @@ func closeReason(why Reason, retry time.Duration, detail string) string {
 	return why.Public()
 }
 
-// CallOpened lets the protocol p handle what the WebSocket handshake r of c requests.
+// CallOpened calls the Opened method of the protocol p with r, the WebSocket handshake request of
+// c, and performs the resulting Step.
 func (rq *requests) CallOpened(l *loop, c *conn, p WebSocket, r *http.Request) {
 	from, do := len(rq.Answers), &rq.step
 	*do = Step{Reply: rq.Answers, Scratch: rq.scratch[c.protocol]}

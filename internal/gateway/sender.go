@@ -51,7 +51,7 @@ type sendInfo struct {
 	// frames owns the buffer of the send and may reuse it afterwards. It is nil if the buffer never
 	// changes.
 	frames   *frames
-	after    int64  // see chunk.after
+	after    int64  // ID of the last message that precedes this send
 	conn     uint32 // index of the connection in the loop
 	messages int32  // number of messages whose last byte is in this send
 	copied   bool   // the bytes of the send are a private copy
@@ -68,8 +68,8 @@ func (sn *sender) Send(l *loop, c *conn, b []byte, messages int) {
 	sn.SendFrames(l, c, b, messages, nil)
 }
 
-// SendFrames is like Send for bytes that belong to f. If they have to be queued, f is marked as
-// held, so that its buffer is not reused.
+// SendFrames is like Send for bytes that are part of the buffer of f. If the bytes have to be
+// queued, SendFrames calls f.hold, so that the buffer is not reused.
 func (sn *sender) SendFrames(l *loop, c *conn, b []byte, messages int, f *frames) {
 	switch {
 	case c.hasEnded():

@@ -10,11 +10,11 @@ import (
 // outputQueue holds the output that a connection's socket has not accepted yet. The byte slices may
 // be shared with other connections and must never be changed.
 type outputQueue struct {
-	chunks   []chunk // never empty
+	chunks   []chunk // the pending output, oldest first; never empty
 	messages int     // number of pending messages in chunks
 	bytes    int     // size of the chunks that contain messages
 
-	lastWrite uint32 // second at which the socket last accepted some of the output
+	lastWrite uint32 // when the socket last accepted some of the output, in loop.seconds
 
 	own    int // bytes of memory that only this queue uses
 	shared int // bytes that other queues may refer to as well

@@ -4,7 +4,7 @@ import "bytes"
 
 // Limits on sender.ciphertext, the ciphertext buffer that all connections of a loop share.
 const (
-	maxCiphertext      = 256 << 10 // bytes at which the batch is sent
+	maxCiphertext      = 256 << 10 // the batch is sent once the buffer holds this many bytes
 	maxSpareCiphertext = 2 * maxCiphertext
 )
 
@@ -29,8 +29,8 @@ func (sn *sender) encryptAndSend(l *loop, c *conn, b []byte, messages int) {
 	sn.sendCiphertext(l, c, from, messages)
 }
 
-// ownsLastCiphertext reports whether the last entry of the batch belongs to c and is at the end of
-// sn.ciphertext.
+// ownsLastCiphertext reports whether the last entry of the batch belongs to c and has its bytes in
+// sn.ciphertext. If so, the entry can be extended to include newly appended ciphertext.
 func (sn *sender) ownsLastCiphertext(c *conn) bool {
 	last := &sn.batch[len(sn.batch)-1]
 	return last.Meta.conn == c.index && last.Meta.frames == &sn.ciphertext

@@ -166,7 +166,8 @@ func (s Session) Unsubscribe(name string, way Way) bool {
 	}
 	s.l.subs.Remove(s.l, s.c, sub, kindSet(way))
 	s.l.memory.Update(s.c)
-	s.l.catchUp.Advance(s.l, s.c) // The catch-up of another subscription may be next.
+	// If the subscription was catching up, let the next catch-up of the connection continue.
+	s.l.catchUp.Advance(s.l, s.c)
 	return true
 }
 
@@ -207,8 +208,9 @@ func (s Session) Encode(encoding func(ways Way) Encoding) {
 	}
 }
 
-// Positions stores the position of each subscription in the given slice, at the index Join.Ref. A
-// position is a message ID: all messages up to it have been sent or are not meant for the client.
+// Positions stores the position of each subscription in the given slice. The index is the value of
+// Join.Ref with which the subscription was made. A position is a message ID: all messages up to
+// that ID have been sent or are not meant for the client.
 func (s Session) Positions(at []int64) {
 	for sub := range s.c.subscriptions() {
 		at[sub.keyIndex] = sub.seen

@@ -39,9 +39,9 @@ type Service struct {
 	Protocol Protocol
 	Match    func(first []byte) Match // Match is called with all input received so far.
 
-	// Requests means that Match is called for the HTTP requests of an admin listener, once their
-	// headers are complete. After a match, the connection uses Protocol until Protocol hands it
-	// over to net/http.
+	// If Requests is true, the service handles HTTP requests on an admin listener, and Match is
+	// called once the request headers are complete. After a match, the connection uses Protocol
+	// until Protocol hands the connection over to net/http.
 	Requests bool
 
 	// Hijack, if not nil, takes over the connection, which then no longer belongs to the gateway.

@@ -27,8 +27,9 @@ type admission struct {
 	limit      int                  // max_joining; 0 means no limit. mu guards all fields.
 	byAddress  map[fair.Address]int // jobs in progress for each address
 	inProgress int                  // total number of jobs in progress
-	capped     int                  // like inProgress, but at most max_joining for each address
-	finished   int64
+	// total number of jobs in progress, counting at most max_joining for each address
+	capped   int
+	finished int64
 
 	// The field "since" is the start of the current measuring interval. The field finishedBefore is
 	// the number of jobs that had ended by then.
@@ -39,8 +40,9 @@ type admission struct {
 
 const (
 	minRateInterval = 200 * time.Millisecond // shortest interval over which the rate is measured
-	// maxRateInterval is the longest measuring interval that is used. A longer interval is discarded,
-	// because the node was not overloaded during it.
+	// maxRateInterval is the longest interval over which the rate is measured. The rate is updated
+	// only while the node is overloaded, so a longer interval includes time without overload and is
+	// discarded.
 	maxRateInterval   = 2 * time.Second
 	maxAdmissionRetry = 30 * time.Second
 )
@@ -79,7 +81,7 @@ func (a *admission) end(from fair.Address) {
 		return
 	}
 	if delete(a.byAddress, from); len(a.byAddress) == 0 {
-		a.byAddress = nil // maps do not shrink
+		a.byAddress = nil // Drop the map, because Go maps never shrink.
 	}
 }
 
@@ -145,7 +147,8 @@ const (
 	maxAdmissionsPerTurn  = 16 // maximum number of queued connections admitted in one turn
 )
 
-// AdmitOrQueue admits or queues c, whose first bytes have arrived.
+// AdmitOrQueue is called when the first bytes of c have arrived. It lets c continue with connection
+// setup, or queues c if too many other connections are being set up.
 func (st *setup) AdmitOrQueue(l *loop, c *conn) {
 	from := l.peers.Address(l, c)
 	if !st.waiting.Has(from) && !l.g.mustWait(from) {

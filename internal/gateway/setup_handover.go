@@ -22,14 +22,14 @@ type httpConn struct {
 	g      *Gateway
 	origin origin // counts towards the limits of its address until the connection is closed
 	caller trust.Caller
-	// socket is the connection below TLS. HandOver sets this field and the next, and they never
-	// change.
+	// socket is the connection below TLS. HandOver sets the fields "socket" and "entry", and they
+	// never change.
 	socket    net.Conn
 	entry     *evictionEntry // entry in Gateway.unproven
 	closeOnce sync.Once
 	headers   headerMeter
 
-	written atomic.Int64 // bytes
+	written atomic.Int64 // number of bytes written since the handover
 }
 
 func (c *httpConn) Write(p []byte) (int, error) {
@@ -74,8 +74,9 @@ func (st *setup) HandOver(l *loop, c *conn, unread []byte) {
 }
 
 // detach takes c's socket out of the loop. It returns a nil connection if the socket has failed.
-// The returned origin still counts towards the limits of its address. This is the only way for a
-// socket to leave a loop, so that every receiver also gets the trust information.
+// The returned origin still counts towards the limits of its address. Every socket that leaves a
+// loop must go through detach, so that its new owner always gets the trust information about the
+// client.
 func (st *setup) detach(l *loop, c *conn) (net.Conn, origin, trust.Caller) {
 	if l.sender.FlushConn(l, c); c.hasEnded() {
 		return nil, origin{}, trust.Caller{}
@@ -99,8 +100,9 @@ func (st *setup) detach(l *loop, c *conn) (net.Conn, origin, trust.Caller) {
 	return nc, o, from
 }
 
-// WebSocket returns a handler for WebSocket handshakes to path on connections that net/http serves,
-// which happens when other requests came first. The handler moves the connection back to a loop.
+// WebSocket returns a handler for WebSocket handshakes to the given URL path. The handler moves the
+// connection from net/http back to a loop. A handshake reaches net/http if the client sent other
+// HTTP requests on the same connection first.
 func (ln *Listener) WebSocket(path string) http.Handler {
 	g := ln.g
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -118,7 +120,7 @@ func (ln *Listener) WebSocket(path string) http.Handler {
 			g.refuseRequest(w, r, refused)
 			return
 		}
-		// net/http owns r again when the handler returns.
+		// Copy the request, because net/http owns r again when the handler returns.
 		handshake := r.Clone(context.Background())
 		if err := ln.moveToLoop(w, o, func(l *loop, c *conn) { l.setup.openWebSocket(l, c, ln.webSocketAt(path), reply, deflate, handshake) }); err != nil {
 			g.uncount(&o)
@@ -168,11 +170,14 @@ func (ln *Listener) moveToLoop(w http.ResponseWriter, o origin, begin func(*loop
 	if h, ok := nc.(*httpConn); ok {
 		taken := false
 		if h.closeOnce.Do(func() { taken = true }); !taken {
-			return net.ErrClosed // It was closed in favor of a new connection.
+			// The connection was already closed to make room for a new connection.
+			return net.ErrClosed
 		}
 		unread = append(unread, bytes.Clone(h.unread)...)
 		nc = h.Conn // The connection still counts as open.
-		h.Prove()   // The client will soon either subscribe or be disconnected.
+		// The connection need not stay in Gateway.unproven: its client will soon either subscribe
+		// or be disconnected.
+		h.Prove()
 		if o == (origin{}) {
 			o = h.origin
 		} else {

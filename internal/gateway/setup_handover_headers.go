@@ -29,8 +29,8 @@ const (
 type headerMeter struct {
 	reading atomic.Bool // net/http is reading the headers
 	refused bool
-	size    int            // bytes read
-	memory  int            // bytes of memory
+	size    int            // bytes of headers read so far
+	memory  int            // estimated bytes of memory that net/http uses for the headers
 	counted int            // the part of the field "memory" that is in Gateway.largeHeaderBytes
 	entry   *evictionEntry // the connection's entry in Gateway.largeHeaders
 }

@@ -126,7 +126,8 @@ type WebSocket interface {
 	// Subprotocol chooses one of the subprotocols that the handshake r offers, or returns "" for
 	// none.
 	Subprotocol(r *http.Request) string
-	// Opened handles what the handshake r requests, as Read does for a message.
+	// Opened is called with the handshake request r when the WebSocket has been opened. Like Read,
+	// it describes in the Step what the gateway must do.
 	Opened(s Session, r *http.Request, do *Step)
 	// Closing returns the code and text of the close frame. If code is 0, the gateway chooses them.
 	Closing(s Session, why Reason) (code int, text string)

@@ -90,8 +90,8 @@ func (ln *Listener) takeOver(w http.ResponseWriter, r *http.Request, check func(
 }
 
 // StreamHead returns the status line and headers of a response that lasts until the connection
-// closes. The response is not chunked, because connections could then not share the bytes of
-// messages. StreamHead modifies h.
+// closes. The response does not use chunked encoding, so that all connections can share the same
+// encoded bytes of a message. StreamHead modifies h.
 func StreamHead(h http.Header, contentType string) []byte {
 	h.Set("Content-Type", contentType)
 	h.Set("Cache-Control", "no-store, no-transform")
@@ -147,7 +147,7 @@ func (g *Gateway) checkAll(ctx context.Context, from fair.Address, joins []Join)
 	g.admission.begin(from)
 	queued := g.pool.runFor(from, func() {
 		defer g.admission.end(from)
-		// Work on a copy, because the caller may have returned.
+		// Work on a copy, because checkAll returns without waiting for this job if ctx ends.
 		checked := append([]Join(nil), joins...)
 		g.checkJoins(from, checked)
 		done <- checked
@@ -180,8 +180,8 @@ func refusalOfAny(joins []Join) error {
 	return nil
 }
 
-// Feed passes b to a connection as input, although the client sent b by another route. The argument
-// "number" is the connection's Session.Number. The function isClient gets the connection's
+// Feed passes b to a connection as input, although the client sent b in a separate request. The
+// argument "number" is the connection's Session.Number. The function isClient gets the connection's
 // Session.State and must confirm that the connection belongs to the sender of b. Feed reports
 // whether it found such a connection.
 func (g *Gateway) Feed(ctx context.Context, number uint64, isClient func(state any) bool, b []byte) (found bool) {

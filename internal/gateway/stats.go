@@ -7,7 +7,7 @@ import (
 
 // Stats holds the counters of a gateway. The loops write them, and any goroutine may read them.
 type Stats struct {
-	Accepted          atomic.Int64 // connections
+	Accepted          atomic.Int64 // connections accepted
 	AdmissionWaits    atomic.Int64 // new connections that waited because max_joining was reached
 	AcceptFailed      atomic.Int64 // accepts that failed for lack of descriptors or memory
 	HandedToHTTP      atomic.Int64 // connections that turned out to speak plain HTTP

@@ -10,7 +10,7 @@ import (
 
 // A connection is a member of the subscriber set of each key or pattern that it subscribes to. It
 // is a member only once, even if it subscribes in several ways. For example, a Redis client may
-// have two kinds of subscription to a key (see Way), and also follow the key for a blocking read.
+// have two kinds of subscription to a key (see Way), and also wait on that key in a blocking read.
 // The first subscription is stored in the conn itself, since most connections have no other.
 
 // subscriptions is the part of a loop that starts and ends subscriptions. It owns the subscriber
@@ -42,10 +42,10 @@ type subscription struct {
 	// client. It is unused for patterns.
 	seen     int64
 	tag      uint64 // first 8 bytes of the token's hash; 0 without a token
-	ref      uint32 // the subscriber set; 0 if the subscription is unused
-	keyIndex uint16 // Join.Ref, or the index in Wait.Keys if the connection follows the key
+	ref      uint32 // index of the subscriber set; 0 if the subscription is unused
+	keyIndex uint16 // Join.Ref, or the key's index in Wait.Keys if a blocking read waits on the key
 	kinds    kindSet
-	encoding uint8 // the number of its Encoding
+	encoding uint8 // the number of the subscription's Encoding in Gateway.encodings
 }
 
 // kindSet is a bit set of the kinds of a subscription: the Way bits, and the bit "follows" for a
@@ -53,14 +53,20 @@ type subscription struct {
 type kindSet uint8
 
 const (
-	liveKinds = kindSet(Live | Shard) // pushed messages are delivered
+	// the kinds for which a key's messages are sent to the client as they are pushed
+	liveKinds = kindSet(Live | Shard)
 	pattern   = kindSet(Pattern)
-	observed  = kindSet(1 << 4) // its start was reported to the Observer, and its end must be too
-	recorded  = kindSet(1 << 5) // its start was reported to package records, and its end must be too
-	relayed   = kindSet(1 << 6) // it stays when another node owns the key
-	follows   = kindSet(1 << 7) // a stored message may end a blocking read
-	allKinds  = ^kindSet(0)
-	markFlags = observed | recorded | relayed // flags that do not keep a subscription alive
+	// the Observer was notified of the subscription, and must be notified of its end
+	observed = kindSet(1 << 4)
+	// package records was notified of the subscription, and must be notified of its end
+	recorded = kindSet(1 << 5)
+	// the client stays subscribed when another node becomes the key's owner; see Join.Relay
+	relayed = kindSet(1 << 6)
+	// the connection's blocking read is notified of the key's stored messages
+	follows  = kindSet(1 << 7)
+	allKinds = ^kindSet(0)
+	// a subscription that has only these bits left is removed
+	markFlags = observed | recorded | relayed
 )
 
 // subscriptionName identifies a key or a pattern. A connection has at most one subscription per
@@ -73,12 +79,13 @@ type subscriptionName struct {
 // extraSubscriptions holds all subscriptions of a connection except the first.
 type extraSubscriptions struct {
 	list []subscription // never empty
-	// hashRests holds, for each entry of the list, the bytes of its token's hash that follow the tag.
-	// It is nil if no token expires.
+	// hashRests holds the token hash of each entry of the list, without the first 8 bytes, which
+	// are in subscription.tag. It is nil if no token expires.
 	hashRests [][hashRestSize]byte
-	// positions in the list; nil unless the list is longer than maxLinearSearch
+	// index maps each key or pattern to its position in the list. It is nil unless the list is
+	// longer than maxLinearSearch.
 	index     map[subscriptionName]int
-	nameBytes int // total length of the names in bytes
+	nameBytes int // total length of the keys and patterns in bytes
 }
 
 // maxLinearSearch is the number of subscriptions up to which a linear search is used.
@@ -127,13 +134,13 @@ func (c *conn) numSubscriptions() int {
 // hasSubscriptions reports whether c has any subscription.
 func (c *conn) hasSubscriptions() bool { return c.first.ref != 0 || len(c.extraSubscriptions()) > 0 }
 
-// NameOf returns the key or pattern of the subscriber set ref.
+// NameOf returns the key or pattern of the subscriber set with index ref.
 func (ss *subscriptions) NameOf(ref uint32) subscriptionName {
 	ch := ss.sets.At(ref).channel
 	return subscriptionName{ch.Key(), ch.IsPattern()}
 }
 
-// ByName returns c's subscription to name, or nil.
+// ByName returns c's subscription to the given key or pattern, or nil.
 func (ss *subscriptions) ByName(c *conn, name subscriptionName) *subscription {
 	if c.first.ref != 0 && ss.NameOf(c.first.ref) == name {
 		return &c.first
@@ -153,7 +160,7 @@ func (ss *subscriptions) ByName(c *conn, name subscriptionName) *subscription {
 	return nil
 }
 
-// BySet returns c's subscription in the subscriber set ref, or nil.
+// BySet returns c's subscription in the subscriber set with index ref, or nil.
 func (ss *subscriptions) BySet(c *conn, ref uint32) *subscription {
 	if c.first.ref == ref {
 		return &c.first
@@ -227,7 +234,8 @@ func (ss *subscriptions) delete(l *loop, c *conn, s *subscription) {
 }
 
 // Add adds the given kinds to c's subscription to the given key or pattern, and creates the
-// subscription if necessary. The results "last" and "known" come from channel.Hub.Follow.
+// subscription if necessary. The results "last" and "known" are set only for a blocking read: if
+// "known" is true, "last" is the ID of the key's last stored message (see channel.Hub.Follow).
 func (ss *subscriptions) Add(l *loop, c *conn, name subscriptionName, kinds kindSet) (s *subscription, last int64, known bool, err error) {
 	s = ss.ByName(c, name)
 	if s != nil && s.kinds&hubKinds(kinds) != 0 {
@@ -249,8 +257,8 @@ func (ss *subscriptions) Add(l *loop, c *conn, name subscriptionName, kinds kind
 	return s, last, known, nil
 }
 
-// hubKinds returns the kinds that share one subscription at the channel.Hub with the given ones.
-// Live and Shard share one, and every other kind has its own.
+// hubKinds returns all kinds of subscription that use the same registration at the channel.Hub as
+// the given kinds. Live and Shard share a registration, and every other kind has its own.
 func hubKinds(kinds kindSet) kindSet {
 	if kinds&liveKinds != 0 {
 		return liveKinds
@@ -310,7 +318,7 @@ func (ss *subscriptions) RemoveAll(l *loop, c *conn, kinds kindSet) {
 	}
 }
 
-// indexOf returns where s is in list.
+// indexOf returns the index of s, which must point to an element of the list.
 func indexOf(list []subscription, s *subscription) int {
 	return int((uintptr(unsafe.Pointer(s)) - uintptr(unsafe.Pointer(&list[0]))) / unsafe.Sizeof(*s))
 }

@@ -30,11 +30,12 @@ type Join struct {
 	Member []byte
 
 	Resume bool  // the client gets all stored messages with an ID above After
-	After  int64 // see Resume
+	After  int64 // with Resume: the ID of the last message that the client has
 	Relay  bool  // the subscription stays when another node owns the key, even with relay = off
 	Check  bool  // with Resume: set HasGap and Missed before Protocol.Joined is called
-	Now    bool  // After stands for the present moment, so no earlier message can be missing
-	Watch  bool  // the client is an administrator who only observes; it is not recorded
+	Now    bool  // the ID in After stands for the present moment, so no gap is reported
+	// the client is an administrator who only observes, and is not reported to package records
+	Watch bool
 
 	// The following fields hold the result when Protocol.Joined is called.
 	Why    Reason        // why the subscription was refused; 0 if it succeeded
@@ -42,19 +43,20 @@ type Join struct {
 	Retry  time.Duration // time until the client may try again; 0 if unknown
 	Again  bool          // the client already had this kind of subscription to Key
 	HasGap bool          // with Check: some messages with IDs above After no longer exist
-	From   int64         // all messages after this ID are sent
+	From   int64         // the client is sent all messages with IDs above this one
 
 	// If Check is set, Missed holds the first stored messages with IDs above From, and the answer
 	// must contain them. More reports whether other stored messages follow the answer.
 	Missed []message.Message
 	More   bool
 
-	first    firstPage
-	pass     message.VerifiedToken
-	admitted bool // the token is valid and j.pass is its result, or no token is needed
+	first firstPage
+	pass  message.VerifiedToken
+	// the token check is skipped: no token is needed, or j.pass holds the protocol's result
+	admitted bool
 	checked  bool // all checks have been made
-	// revocations is 1 plus the value of Config.Revocations at the time of the token check. It is 0 if
-	// the protocol checked the token.
+	// revocations detects tokens that are revoked after their check. It is 1 plus the value that
+	// Config.Revocations returned at the time of the check, or 0 if the protocol checked the token.
 	revocations uint64
 }
 
@@ -218,8 +220,8 @@ func (ss *subscriptions) answerJoins(l *loop, c *conn, joins []Join) {
 	}
 }
 
-// maxChecks is the maximum number of keys of one request that are checked concurrently. Fewer are
-// checked if other requests use the same workers.
+// maxChecks is the maximum number of keys of one request that are checked concurrently. The actual
+// number is lower while other requests are being checked too, because all share Gateway.checks.
 const maxChecks = 32
 
 // checkJoins makes all checks that the requested subscriptions need. Each step may block for up to
@@ -243,8 +245,8 @@ func (g *Gateway) checkJoins(from fair.Address, joins []Join) {
 	all.Wait()
 }
 
-// checkOne checks the token of j. Only if it is valid does the node start receiving the key's
-// messages.
+// checkOne checks the token of j. If the token is valid, it makes the node start receiving the
+// key's messages.
 func (g *Gateway) checkOne(from fair.Address, j *Join) {
 	if j.Why != 0 {
 		return
@@ -343,7 +345,7 @@ func (ss *subscriptions) End(l *loop, c *conn, s *subscription, why Reason) {
 			l.blockedReads.Answer(l, c, read, read.Fail(nil, message.ErrToken), false)
 		}
 		if c.state != open || ss.ByName(c, name) == nil {
-			return // Nothing is left to end.
+			return // Ending the blocking read has already removed the subscription or closed c.
 		}
 	}
 	notice, stays := l.protocolOf(c).Ended(Session{l, c}, nil, name.name, why)

@@ -74,9 +74,9 @@ func (ss *subscriptions) FindSet(c *channel.Channel, ref uint32) *subscriberSet 
 	return nil
 }
 
-// FreeSet frees the subscriber set with index ref. The loop always keeps one index,
-// ss.reserved, reserved for its next set. Of ref and ss.reserved, FreeSet keeps the lower one, so
-// that the reservation does not keep a high chunk of the slab allocated.
+// FreeSet frees the subscriber set with index ref. The loop always keeps one unused index,
+// ss.reserved, for its next set. FreeSet makes the lower of the two indexes the reserved one and
+// frees the higher. Otherwise the reserved index could keep a high chunk of the slab allocated.
 func (ss *subscriptions) FreeSet(ref uint32, set *subscriberSet) {
 	*set = subscriberSet{}
 	ss.sets.Free(max(ref, ss.reserved))
@@ -95,7 +95,7 @@ func (ss *subscriptions) enterSet(c *conn, ch *channel.Channel, ref uint32) {
 	set.add(c.index)
 }
 
-// leaveSet removes c from the subscriber set ref.
+// leaveSet removes c from the subscriber set with index ref.
 func (ss *subscriptions) leaveSet(l *loop, c *conn, ref uint32) {
 	l.fanout.DiscardLatest(l, c, ref, false)
 	if r := c.catchUpOf(ref); r != nil {

@@ -52,7 +52,9 @@ func (ts *tlsSessions) findCertificates(l *loop, ln *Listener, found chan<- []pe
 
 // tlsConn returns the TLS connection of c after its handshake, or nil.
 func (c *conn) tlsConn() *tls.Conn {
-	if c.flags&isEncrypted != 0 { // During the handshake, crypto/tls would block the loop.
+	// Check that the handshake has finished, because ConnectionState would block the loop until
+	// then.
+	if c.flags&isEncrypted != 0 {
 		return c.aux.tls.TLS()
 	}
 	if c.aux == nil || c.aux.net == nil {

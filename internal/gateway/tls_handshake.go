@@ -88,13 +88,15 @@ func (h *handshake) run(conn *tlsconn.Conn) {
 	h.loop.do(func(l *loop) { l.tls.finishHandshake(l, h.id, out, err) })
 }
 
-// Flight releases the CPU slot and sends the output of the handshake, which now waits for the peer.
+// Flight implements tlsconn.Driver. The handshake is about to wait for the peer, so Flight releases
+// its slot in Gateway.handshakeSlots and sends its output.
 func (h *handshake) Flight(out []byte) {
 	h.releaseSlot()
 	h.loop.do(func(l *loop) { l.tls.sendFlight(l, h.id, out) })
 }
 
-// Resume waits for a CPU slot. Client addresses take turns.
+// Resume implements tlsconn.Driver. It waits until the handshake may use a processor, that is, for
+// a slot in Gateway.handshakeSlots. Client addresses take turns.
 func (h *handshake) Resume() {
 	g := h.loop.g
 	g.admission.begin(h.from)
@@ -103,7 +105,8 @@ func (h *handshake) Resume() {
 	g.admission.end(h.from)
 }
 
-// releaseSlot releases the CPU slot.
+// releaseSlot releases the slot that Resume acquired, so that another handshake can use a
+// processor.
 func (h *handshake) releaseSlot() { h.loop.g.handshakeSlots.Release(h.from, 1) }
 
 // sendFlight sends the output of a TLS handshake to the connection. It also resumes reading from
@@ -123,7 +126,8 @@ func (ts *tlsSessions) sendFlight(l *loop, id id, out []byte) {
 func (ts *tlsSessions) finishHandshake(l *loop, id id, out []byte, err error) {
 	if ts.sendFlight(l, id, out); err != nil {
 		if c := l.find(id); c != nil && c.state == handshaking {
-			c.aux.tls = nil // Release the TLS state, so that c uses no memory while it lingers.
+			// Release the TLS state, so that c uses no memory while it waits for the peer to close.
+			c.aux.tls = nil
 			l.memory.Update(c)
 			ts.failHandshake(l, c, err)
 		}

@@ -24,13 +24,14 @@ import (
 // tokens are no longer valid. It owns the hashes of the tokens and the queue of due checks.
 type tokenChecker struct {
 	hashes  tokenHashes
-	waiting []id // connections that wait until fewer checks are in progress
+	waiting []id // connections whose check waits because the limit on concurrent checks is reached
 	running int  // number of checks in progress
 }
 
 const (
-	maxTokenChecks  = 16              // concurrent checks per loop; leaves workers for other jobs
-	tokenRetryDelay = 5 * time.Second // delay after a check that failed
+	maxTokenChecks = 16 // concurrent checks per loop; leaves workers for other jobs
+	// delay before a check is repeated if it could not be completed
+	tokenRetryDelay = 5 * time.Second
 )
 
 // maxTokenChecksPerLoop returns how many token checks a loop may run at once. That is
@@ -39,8 +40,8 @@ func (g *Gateway) maxTokenChecksPerLoop() int {
 	return max(maxTokenChecks, maxTokenChecks*g.pool.maxWorkers/poolWorkers)
 }
 
-// KeepPass stores the result of a token check in s, a subscription of c, so that s ends when the
-// token expires or is revoked.
+// KeepPass stores the result of a token check, the argument "pass", in the subscription s of c. The
+// subscription then ends when the token expires or is revoked.
 func (tc *tokenChecker) KeepPass(l *loop, c *conn, s *subscription, pass message.VerifiedToken) {
 	if s.tag = pass.Tag(); pass.RecheckIn == 0 {
 		tc.removeHash(c, s)
@@ -50,7 +51,8 @@ func (tc *tokenChecker) KeepPass(l *loop, c *conn, s *subscription, pass message
 	tc.checkWithin(l, c, pass.RecheckIn)
 }
 
-// checkWithin schedules a check of c's tokens after d, unless an earlier one is scheduled.
+// checkWithin schedules a check of c's tokens after the duration d, unless an earlier check is
+// scheduled.
 func (tc *tokenChecker) checkWithin(l *loop, c *conn, d time.Duration) {
 	if at := l.deadlineIn(d); c.tokenCheckAt == 0 || at < c.tokenCheckAt {
 		l.wheel.setTokenCheck(&l.conns, c, at)
@@ -84,7 +86,7 @@ type tokenCheck struct {
 }
 
 func (tc *tokenChecker) startCheck(l *loop, c *conn) {
-	// The idle time is rounded up.
+	// Idle counts whole seconds, so add one tick to round the idle time up.
 	id, from, checks, idle := c.id, l.peers.Address(l, c), tc.expiringTokens(l, c), Session{l, c}.Idle()+tick
 	if len(checks) == 0 {
 		return
@@ -153,9 +155,9 @@ func (tc *tokenChecker) applyChecks(l *loop, id id, checks []tokenCheck) {
 	}
 }
 
-// EndRevoked calls isRevoked with the tag of each subscription's token, and ends the
-// subscriptions for which it returns true. It returns the number of ended subscriptions. The event
-// loops call isRevoked, so that function must not block.
+// EndRevoked calls isRevoked with the tag of each subscription's token, that is, the first 8 bytes
+// of the token's hash. It ends the subscriptions for which isRevoked returns true, and returns
+// their number. The event loops call isRevoked, so that function must not block.
 func (g *Gateway) EndRevoked(ctx context.Context, isRevoked func(tag uint64) bool) (ended int) {
 	for _, l := range g.loops {
 		n, _ := askLoop(ctx, l, func(l *loop, done chan<- int) {

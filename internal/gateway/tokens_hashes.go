@@ -15,7 +15,7 @@ type tokenHashes struct {
 }
 
 const (
-	hashTagSize  = 8 // leading bytes of a hash that form the tag
+	hashTagSize  = 8 // number of leading bytes of a hash that are stored in subscription.tag
 	hashRestSize = 32 - hashTagSize
 )
 
@@ -72,7 +72,8 @@ func (tc *tokenChecker) keepHash(c *conn, s *subscription, hash [32]byte) {
 	all.hashRests[indexOf(all.list, s)] = [hashRestSize]byte(hash[hashTagSize:])
 }
 
-// removeHash removes the token hash of the subscription s of c, which no longer expires.
+// removeHash removes the token hash of the subscription s of c. It is called when s has no token
+// that expires, so that the hash is not needed.
 func (tc *tokenChecker) removeHash(c *conn, s *subscription) {
 	if s == &c.first {
 		tc.hashes.remove(c)

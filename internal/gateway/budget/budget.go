@@ -19,7 +19,7 @@ type Kind uint8
 
 const (
 	Proven   Kind = iota // the client has sent a credential or has subscribed
-	Unproven             // the client has done neither
+	Unproven             // the client has neither sent a credential nor subscribed
 	numKinds
 )
 
@@ -52,8 +52,8 @@ func (a *Account) Bytes() int { return int(a.bytes) }
 // Class returns the size class of the account, which is 0 if it uses no memory.
 func (a *Account) Class() uint8 { return a.class }
 
-// Shared is a buffer that several accounts refer to. It counts once, for as long as any of them
-// holds it.
+// Shared is a buffer that several accounts refer to. Its size counts towards the total only once,
+// for as long as any account holds the buffer.
 type Shared struct {
 	Size int // bytes; must not change while the buffer is held
 	refs int
@@ -74,9 +74,10 @@ type Ledger struct {
 	publishedTop      [numKinds]atomic.Int32
 }
 
-// Set records the memory use of the account a, which Largest and Descending will report as id. The
-// "own" bytes are added to the total. The "shared" bytes are the account's part of Shared buffers,
-// and affect only its size class. If both are 0, a becomes zero.
+// Set records the memory use of the account a. Largest and Descending identify the account by the
+// given id. The argument "own" is the number of bytes that only this account uses, and is added to
+// the total. The argument "shared" is the number of bytes that it uses in Shared buffers, and
+// affects only its size class. If both are 0, the account is reset to the zero value.
 func (l *Ledger) Set(a *Account, id uint32, kind Kind, own, shared int) {
 	l.total += int64(own) - int64(a.bytes)
 	if a.kind == Unproven {
@@ -97,10 +98,10 @@ func (l *Ledger) Set(a *Account, id uint32, kind Kind, own, shared int) {
 	a.bytes = uint32(own)
 }
 
-// Remove takes the account a out of the ledger and makes it zero.
+// Remove takes the account a out of the ledger and resets it to the zero value.
 func (l *Ledger) Remove(a *Account) { l.Set(a, 0, Proven, 0, 0) }
 
-// unlist removes a from the list of its class and makes it zero.
+// unlist removes the account a from the list of its size class and resets it to the zero value.
 func (l *Ledger) unlist(a *Account) {
 	if a.class == 0 {
 		return
@@ -157,7 +158,8 @@ func (l *Ledger) Top(kind Kind) int32 {
 	return 0
 }
 
-// Largest returns the ID of an account in the class Top(kind), which must not be 0.
+// Largest returns the ID of an account in the highest size class of the given kind. The ledger must
+// have an account of that kind.
 func (l *Ledger) Largest(kind Kind) (id uint32) {
 	list := l.classes[kind][l.Top(kind)]
 	return list[len(list)-1].id

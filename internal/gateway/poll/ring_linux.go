@@ -17,16 +17,17 @@ import (
 //
 // The layout of the memory shared with the kernel follows io_uring_setup(2) and linux/io_uring.h.
 type Ring[T any] struct {
-	fd      int
-	shared  []byte // the indexes of both queues, and the completions
+	fd int
+	// shared memory with the heads and tails of both queues, and the completion entries
+	shared  []byte
 	entries []byte // the submission queue entries
 
 	sqTail *uint32 // tail of the submission queue; written by this process
 	sqHead *uint32 // head of the submission queue; written by the kernel
 	cqTail *uint32 // tail of the completion queue; written by the kernel
 	cqHead *uint32 // head of the completion queue; written by this process
-	sqes   []sqe   // the length is a power of two
-	cqes   []cqe   // the length is a power of two
+	sqes   []sqe   // the submission queue; its length is a power of two
+	cqes   []cqe   // the completion queue; its length is a power of two
 
 	// inFlight holds the current sends. Storing them here forces their buffers onto the heap, which
 	// is necessary because a stack may move while the kernel reads from it.
@@ -161,7 +162,7 @@ func (r *Ring[T]) Send(sends []Send[T]) (n int, err error) {
 	tail := *r.sqTail
 	for i := range sends {
 		s := &sends[i]
-		s.Result = -int32(unix.EIO) // overwritten by the completion
+		s.Result = -int32(unix.EIO) // The kernel's completion entry overwrites this result.
 		r.sqes[tail&uint32(len(r.sqes)-1)] = sqe{
 			opcode: opSend, fd: s.FD, addr: uint64(uintptr(unsafe.Pointer(unsafe.SliceData(s.Bytes)))), len: uint32(len(s.Bytes)),
 			msgFlags: sendFlags, userData: uint64(i),

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The system calls in this file never block. They are raw calls, because the Go scheduler would
-// otherwise take the processor away from a loop that is about to return.
+// The system calls in this file never block, so they are made as raw calls, of which the Go
+// scheduler is not notified. Otherwise the scheduler would take the processor away from an event
+// loop whose system call is about to return.
 
 // sendFlags make a send non-blocking and suppress SIGPIPE.
 const sendFlags = unix.MSG_DONTWAIT | unix.MSG_NOSIGNAL

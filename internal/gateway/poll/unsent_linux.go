@@ -12,7 +12,8 @@ import (
 // maxUnsent, so fast links stay fast.
 const maxUnsent = 256 << 10
 
-// LimitUnsent sets maxUnsent on a listening socket, from which accepted sockets inherit it.
+// LimitUnsent limits the unsent bytes in the kernel to maxUnsent. It sets the limit on a listening
+// socket, from which accepted sockets inherit it.
 func LimitUnsent(_, _ string, socket syscall.RawConn) error {
 	return socket.Control(func(fd uintptr) {
 		// Some sandboxes lack the option. The node works without it.

@@ -9,7 +9,7 @@ package slab
 type Slab[T any] struct {
 	chunks []*[ChunkSize]T // nil for a released chunk
 	used   []uint16        // number of used entries in each chunk
-	empty  uint32          // the chunk that became empty last; it may be in use again
+	empty  uint32          // index of the chunk that most recently became empty; it may be in use again
 	free   Set             // the free indexes that are not above s.top
 	top    uint32          // the highest index ever allocated
 }

@@ -12,8 +12,8 @@ const handshakeSize = 32 << 10
 // Driver is notified when a handshake waits for its peer. Its methods are called on the goroutine
 // of Conn.Handshake.
 type Driver interface {
-	// Flight is called before the handshake waits for input. The driver must send out, which may be
-	// empty, to the peer. It owns the slice.
+	// Flight is called before the handshake waits for input. The driver must send the given bytes,
+	// which may be empty, to the peer. The driver owns the slice.
 	Flight(out []byte)
 	// Resume is called after the wait, before the handshake computes again. It may block.
 	Resume()
@@ -21,8 +21,8 @@ type Driver interface {
 
 // handshake passes input from the event loop to the goroutine of a handshake.
 type handshake struct {
-	driver Driver // owned by the goroutine, like the next field
-	out    []byte // output for the next flight
+	driver Driver // only the goroutine of the handshake uses this field and the next
+	out    []byte // output that has not been passed to Driver.Flight yet
 
 	mu      sync.Mutex
 	changed sync.Cond // signaled when one of the following fields, which mu guards, has changed

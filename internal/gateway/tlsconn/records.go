@@ -35,7 +35,7 @@ func (r *recordTracker) copyNext(dst, src []byte) int {
 	return n
 }
 
-// advance advances the position in the stream past b.
+// advance moves the position in the stream past the bytes in b.
 func (r *recordTracker) advance(b []byte) {
 	for len(b) > 0 {
 		if r.left > 0 {

@@ -125,8 +125,8 @@ func (c *Conn) Detach(socket net.Conn, unsent []byte) net.Conn {
 	return c.tls
 }
 
-// Attach reverses Detach, with out as the new output buffer. It returns the ciphertext that the
-// caller must send first.
+// Attach reverses Detach. The argument "out" is the new output buffer. Attach returns the
+// ciphertext that the caller must send first.
 func (c *Conn) Attach(out *[]byte) (unsent []byte) {
 	unsent = c.socket.unsent
 	c.out, c.socket, c.buffered = out, nil, true
