@@ -38,7 +38,8 @@ func TestAddressesAsText(t *testing.T) {
 	}
 }
 
-// However many items one address has queued, every other address gets a turn before its next item.
+// However many items one address has queued, every other address gets a turn between two of those
+// items.
 func TestAddressesTakeTurns(t *testing.T) {
 	t.Parallel()
 	var q fair.Queue[int]
@@ -83,7 +84,7 @@ func TestEvictTakesFromLargestAddress(t *testing.T) {
 			place *fair.Entry[int]
 		}
 		var c fair.EvictionSet[int]
-		var all []entry // the oldest first
+		var all []entry // the items in the set, oldest first
 		next := 0
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) {
