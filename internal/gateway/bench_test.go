@@ -25,8 +25,9 @@ func newNullPoller() *nullPoller {
 	return &nullPoller{wakeups: make(chan struct{}, 1), reached: make(chan time.Time, 1)}
 }
 
-// expect returns a channel that receives the time at which n more writes have been done. All writes
-// must be announced with expect before they happen, and only one goroutine may call it.
+// expect returns a channel that receives the time at which n more writes have been done. Every
+// write must be announced by a call of expect before it happens. Only one goroutine may call
+// expect.
 func (v *nullPoller) expect(n int) <-chan time.Time {
 	v.wanted.Add(int64(n))
 	return v.reached

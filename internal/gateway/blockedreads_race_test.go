@@ -47,12 +47,12 @@ type pushRace struct {
 	rand *rand.Rand
 	keys []string
 	key  string // the key to push to
-	left int    // moments left until the push; -1 if none is scheduled
+	left int    // number of hook calls left until the push; -1 if no push is scheduled
 
-	deletes bool // sometimes the key is deleted first
+	deletes bool // if set, the key is sometimes deleted before the push
 
 	pushing bool
-	id      string // ID of the message; "" before the push
+	id      string // ID of the pushed message; "" before the push
 }
 
 func newPushRace(t *testing.T, seed uint64, keys int) *pushRace {
@@ -71,8 +71,8 @@ func newPushRace(t *testing.T, seed uint64, keys int) *pushRace {
 	return m
 }
 
-// onStoreCall is the hook of hookStore. It counts down to the chosen moment and then pushes the
-// message. If it is called during that push, it may let the blocking read query the store.
+// onStoreCall is the hook of hookStore. It counts down m.left and pushes the message when the count
+// is 0. If the hook is called during that push, it may let the blocking read query the store.
 func (m *pushRace) onStoreCall() {
 	switch {
 	case m.left == 0:
@@ -104,8 +104,8 @@ func (m *pushRace) runJobsNow() {
 	}
 }
 
-// fill stores messages for some keys, some with IDs ahead of the clock. The node knows the last ID
-// of only some of these keys.
+// fill stores a message for some of the keys. Some of the messages are written directly to the
+// store, so that the node does not know their IDs, and some of those IDs are ahead of the clock.
 func (m *pushRace) fill() {
 	for _, key := range m.keys {
 		switch m.rand.IntN(5) {
@@ -119,7 +119,7 @@ func (m *pushRace) fill() {
 	}
 }
 
-// putUnseen stores a message that the node does not know of.
+// putUnseen writes a message directly to the store, so that the node does not know of it.
 func (m *pushRace) putUnseen(key string, messageID int64) {
 	old := store.Entry{Message: message.Message{Key: key, ID: messageID, Expires: time.Now().Add(time.Hour), Payload: []byte("old")}}
 	if err := m.store.Append(m.t.Context(), []store.Entry{old})[0]; err != nil {
@@ -152,7 +152,8 @@ func (m *pushRace) pushAtSomeMoment(c *conn, what string) {
 		m.pushNow()
 	}
 	m.runJobs()
-	if m.id == "" { // The chosen moment never came, and the client is now blocked.
+	// The store was called too few times to trigger the push, and the client is now blocked.
+	if m.id == "" {
 		m.pushNow()
 	}
 	m.turn()
@@ -181,7 +182,8 @@ func TestBlockedReadGetsConcurrentPush(t *testing.T) {
 	}
 }
 
-// A blocking read with the ID + on empty streams gets a message that is pushed at any moment.
+// A blocking XREAD with the ID "+", which asks for the last message, starts on empty streams. It
+// must get a message that is pushed at any moment.
 func TestBlockedReadOfLastMessageMissesNothing(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {
@@ -240,7 +242,7 @@ func TestNextBlockedReadGetsOnlyNewMessages(t *testing.T) {
 		m.runJobs()
 		m.want(c, "*-1\r\n")
 		between := m.keys[m.rand.IntN(len(m.keys))]
-		m.mu.Lock() // The loop is busy, and sees the message only later.
+		m.mu.Lock() // Keep the loop busy, so that it sees the message only later.
 		m.push(between, "between")
 		m.mu.Unlock()
 		if m.rand.IntN(2) == 0 {

@@ -39,7 +39,8 @@ func TestNoReadBlocksWhileMessageIsAvailable(t *testing.T) {
 	}
 }
 
-// act performs a random action. It may leave some of the resulting work pending.
+// act performs a random action, such as a command, a push or a disconnect. It may leave some of the
+// resulting work pending.
 func (w *randomReads) act() {
 	i := w.rand.IntN(len(w.conns))
 	c := w.conns[i]

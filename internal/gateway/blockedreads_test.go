@@ -27,7 +27,7 @@ type redisLoop struct {
 	store  *memory.Store
 	ln     *Listener
 	engine *fakeEngine
-	got    map[int32]*bytes.Buffer // by descriptor
+	got    map[int32]*bytes.Buffer // the output that each connection has received, by descriptor
 }
 
 func newRedisLoop(t *testing.T) *redisLoop {
@@ -108,7 +108,7 @@ func (f *redisLoop) send(c *conn, lines ...string) {
 	f.turn()
 }
 
-// commands returns the bytes of commands that are given as words with spaces between them.
+// commands encodes each line as a RESP command. A line consists of words separated by spaces.
 func commands(lines ...string) string {
 	var b strings.Builder
 	for _, words := range lines {
@@ -182,9 +182,10 @@ func TestReadAfterTimedOutQueryBlocks(t *testing.T) {
 	f.want(c, fmt.Sprintf("*1\r\n*2\r\n$1\r\nk\r\n*1\r\n*2\r\n$%d\r\n%s\r\n*2\r\n$3\r\nmsg\r\n$1\r\nx\r\n", len(id), id))
 }
 
-// Another node stores a message whose ID is below that of an unstored message, so the stored
-// message is never posted to the loops. A blocking read must get it as soon as the Prev field of
-// the next message reveals it.
+// Another node stores a message, and this node then emits an unstored message with a higher ID.
+// Messages are emitted in ID order, so the stored message is never posted to the loops. A blocking
+// read must still get it, as soon as the Prev field of the next stored message shows that a message
+// is missing.
 func TestBlockedReadGetsUnpostedMessage(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
@@ -216,8 +217,8 @@ func TestBlockedReadGetsUnpostedMessage(t *testing.T) {
 	f.want(c, want)
 }
 
-// If the pool rejects jobs, each queued consumer of a group gets exactly one error. That also holds
-// if the consumer ahead of it fails while a batch is being sent.
+// If the worker pool rejects jobs, each waiting consumer of a group gets exactly one error. That
+// also holds if the socket of the first consumer fails while a batch of writes is being sent.
 func TestFullPoolFailsEachGroupReadOnce(t *testing.T) {
 	t.Parallel()
 	f := newRedisLoop(t)
@@ -301,7 +302,7 @@ func TestCloseDropsQueuedWork(t *testing.T) {
 		f.hub.Run(ctx)
 		close(ended)
 	}()
-	stop() // The push in progress is still completed.
+	stop() // The hub completes the push in progress before it stops.
 	<-ended
 	f.turn()
 	if len(idle) == 0 {

@@ -91,7 +91,8 @@ func TestResumeGetsUnstoredMessageBetweenStoredOnes(t *testing.T) {
 		}
 		defer d.Close()
 		<-s.ranged
-		// The blocked append covers all three pushes, unless it began before the last two arrived.
+		// Let the blocked append finish. It contains all three pushes, unless it began before the
+		// last two arrived.
 		close(s.afterAppend)
 		<-pushed
 		wantTexts(t, "the client", readTexts(t, d, 4), "first", "stored", "live", "stored too")
@@ -109,7 +110,7 @@ func TestResumeContinuesAfterBacklogIsDeleted(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer d.Close()
-		for i := range 300 { // more than the catch-up buffer holds
+		for i := range 300 { // Push more messages than the catch-up buffer holds.
 			g.push(t, "k", fmt.Sprintf(`"%d"`, i), time.Hour)
 		}
 		if _, err := g.hub.Delete(t.Context(), "k"); err != nil {
@@ -129,8 +130,9 @@ func TestResumeContinuesAfterBacklogIsDeleted(t *testing.T) {
 	})
 }
 
-// resumeBigBacklog makes a client resume with a backlog that far exceeds max_pending_bytes: one
-// message that its socket cannot take at once, followed by the given number of small ones.
+// resumeBigBacklog makes a client resume with a backlog that far exceeds max_pending_bytes. The
+// backlog has one message that the client's socket cannot take at once, followed by the given
+// number of small messages.
 func resumeBigBacklog(t *testing.T, engine gateway.Engine, small int) (*server, *subscriberConn, string) {
 	t.Helper()
 	g := startWithStore(t, engine, memory.New(memory.Config{}), func(c *gateway.Config) {

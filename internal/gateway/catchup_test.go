@@ -19,7 +19,8 @@ func TestResumeHasNoGapOrDuplicate(t *testing.T) {
 		g := start(t, engine, nil)
 		first := g.push(t, "k", `"begin"`, time.Hour)
 
-		stored := make(map[string]bool) // the messages that every client must see
+		// whether each message is stored; every client must see all stored messages
+		stored := make(map[string]bool)
 		for p := range pushers {
 			for i := range each {
 				stored[fmt.Sprint(p, " ", i)] = rand.IntN(3) > 0
@@ -53,10 +54,11 @@ func TestResumeHasNoGapOrDuplicate(t *testing.T) {
 	})
 }
 
-// follow receives messages until "end". It reconnects and resumes at random points.
+// follow receives messages of the key "k" until the message "end" arrives. It reconnects and
+// resumes at random points.
 func follow(addr string, messageID int64) (seen []string, err error) {
 	stored := messageID
-	// maximum number of messages before the client reconnects
+	// This is the maximum number of messages that the client reads before it reconnects.
 	maxMessages := []int{3, 30, 300}[rand.IntN(3)]
 	for {
 		d, err := subscribe(addr, "k", messageID)

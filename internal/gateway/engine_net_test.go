@@ -29,7 +29,8 @@ func TestBytesBeingWrittenAreNotPending(t *testing.T) {
 	defer running.Wait()
 	defer cancel()
 
-	ours, peer := net.Pipe() // A pipe has no buffer.
+	// A pipe has no buffer, so a write lasts until the test has read all of its bytes.
+	ours, peer := net.Pipe()
 	peer.SetDeadline(time.Now().Add(10 * time.Second))
 	g.open.Add(1)
 	g.adopt(ln, ours, origin{}, func(l *loop, c *conn) { l.subscribeTo(c, "k", -1) })
@@ -37,7 +38,7 @@ func TestBytesBeingWrittenAreNotPending(t *testing.T) {
 		t.Fatal(err)
 	}
 	hub.Publish(ctx, []message.Push{{Key: "k", Payload: []byte(strings.Repeat("x", 5000))}})
-	// Now the message is being written.
+	// Read only the first bytes, so that the write of the message stays in progress.
 	if _, err := io.ReadFull(peer, make([]byte, 10)); err != nil {
 		t.Fatal(err)
 	}
@@ -54,8 +55,8 @@ func TestBytesBeingWrittenAreNotPending(t *testing.T) {
 	if _, err := peer.Read(make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
-	// The first messages are queued behind the write, possibly combined. Later ones exceed the
-	// limit.
+	// The first new messages are queued behind the unfinished write, possibly combined. Further
+	// messages exceed the limit on pending output, so the connection is closed as slow.
 	eventually(t, "connections that are not slow", func() (int, bool) {
 		hub.Publish(ctx, []message.Push{{Key: "k", Payload: []byte("1")}})
 		n := 1 - g.Stats.Closed[Slow].Load()

@@ -68,7 +68,8 @@ func TestBatchHasResultForEachSocket(t *testing.T) {
 				{FD: int32(ours[3]), Bytes: small},
 				{FD: -1, Bytes: small},
 			}
-			// Later rounds check that the ring continues at the right position.
+			// The second and third rounds check that the io_uring continues at the right position
+			// in its queues.
 			for round := range 3 {
 				e.sendAll(sends)
 				part := round == 0 && sends[1].Result > 0 && int(sends[1].Result) < len(big)

@@ -70,7 +70,7 @@ func (e *fakeEngine) makeWritable(l *loop, c *conn) {
 
 // fakeKeys implements Keys without a hub. The test posts the messages itself.
 type fakeKeys struct {
-	Keys      // nil; the other methods are never called
+	Keys      // nil, because the methods that fakeKeys does not implement are never called
 	sink      channel.Sink
 	keys      map[string]*fakeKey
 	afterRead func() // called after a page has been read and before it is returned
@@ -123,7 +123,8 @@ func (k *fakeKeys) IsFull() bool          { return false }
 func (k *fakeKeys) AwaitRoom()            {}
 
 func (k *fakeKeys) Resume(_ context.Context, key string, messageID int64, _ bool) (channel.Page, error) {
-	// A Channel made by a test has no key. Only subscribers of "o" resume.
+	// A channel.Channel that a test creates has an empty key, so the gateway passes "" here. The
+	// tests resume only the key "o", so use that key.
 	f := k.keys[cmp.Or(key, "o")]
 	p := channel.Page{UpTo: f.last, Last: true}
 	defer k.afterRead()
@@ -163,10 +164,11 @@ func (f *fakeKey) delete() {
 
 // reader is what a test knows of one connection.
 type reader struct {
-	id      id
-	key     string
-	startID int64 // the start ID; unstored messages up to it are not expected
-	seen    int64 // ID of the last message received, or the ID that it resumed from
+	id  id
+	key string
+	// ID of the key's last message at subscription; unstored messages up to it are not expected
+	startID int64
+	seen    int64 // ID of the last message received, or the ID that the connection resumed from
 }
 
 // fakeLoop is a loop with a fake engine and fake keys, together with its readers.
@@ -174,7 +176,7 @@ type fakeLoop struct {
 	loop    *loop
 	keys    *fakeKeys
 	engine  *fakeEngine
-	readers map[int32]*reader // by descriptor
+	readers map[int32]*reader // the state of each connection, by descriptor
 	fds     int32             // number of descriptors assigned so far
 	fatal   func(format string, args ...any)
 }
@@ -317,7 +319,7 @@ func (f *fakeLoop) check() {
 	if n := f.loop.inbox.bytes.Load(); n != 0 {
 		f.fatal("%d bytes are counted as pending after all deliveries", n)
 	}
-	used := 1 // subscriptions.reserved is always allocated
+	used := 1 // The subscriber set subscriptions.reserved is always allocated.
 	for _, k := range f.keys.keys {
 		used += min(k.count, 1)
 	}

@@ -15,7 +15,7 @@ func TestSlowConnectionDelaysNoOther(t *testing.T) {
 	for range connections {
 		f.join("a", -1)
 	}
-	f.deliver() // sends the answers to the subscriptions
+	f.deliver() // Send the answers to the subscribe requests.
 	slow := f.openConns()[connections/2]
 	f.engine.full[slow.fd] = true
 	fd, limit := slow.fd, f.loop.g.limits.Load().MaxPendingMessages

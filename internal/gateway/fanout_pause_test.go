@@ -21,8 +21,8 @@ func TestPauseIsFractionOfPass(t *testing.T) {
 	}
 }
 
-// newPausedLoop returns a fakeLoop in which the two subscribers of key "a" pause until the given
-// time.
+// newPausedLoop returns a fakeLoop with two subscribers of the key "a" and one of "b". Delivery for
+// "a" pauses until the given time.
 func newPausedLoop(t *testing.T, until time.Time) *fakeLoop {
 	f := newFakeLoop(t.Fatalf, "a", "b")
 	f.join("a", -1)
@@ -70,7 +70,7 @@ func TestShutdownEndsPauses(t *testing.T) {
 	}
 }
 
-// The alarm wakes an otherwise idle loop at the end of a pause.
+// The timer loop.alarm wakes an otherwise idle loop when the pause between two fan-out passes ends.
 func TestAlarmEndsPause(t *testing.T) {
 	t.Parallel()
 	f := newPausedLoop(t, time.Now().Add(50*time.Millisecond))

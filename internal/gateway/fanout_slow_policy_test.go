@@ -83,7 +83,7 @@ func checkSlowReader(t *testing.T, g *server, key string) {
 	if got == messages {
 		t.Errorf("no message was dropped from %d KiB of unread output", messages*len(filler)>>10)
 	}
-	// The subscriber is live again.
+	// The subscriber has caught up, and must get new messages again.
 	for try := 0; ; try++ {
 		r := g.push(t, key, `"again"`, time.Hour)
 		for seen < r.ID {
@@ -193,8 +193,8 @@ func readPublished(r *bufio.Reader) (key, text string, err error) {
 	return key, text, nil
 }
 
-// A subscriber has switched to catch-up, and its messages are deleted before it reads them. It is
-// closed if it would not understand a gap notice.
+// A slow subscriber has switched to catch-up, and its missed messages are deleted before it reads
+// them. The client would not understand a gap notice, so it must be disconnected.
 func TestGapDuringCatchUpClosesSlowClient(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startWithPolicies(t, engine)
@@ -220,7 +220,8 @@ func TestGapDuringCatchUpClosesSlowClient(t *testing.T) {
 			switch messageID, _, _, _, err = d.next(); {
 			case err != nil || messageID != last.ID:
 			case got == pushed:
-				// The catch-up had already read everything, or the socket buffers held it all.
+				// No message was lost: the catch-up had read all of them before the deletion, or
+				// they all fit into the socket buffers.
 				return
 			default:
 				t.Fatalf("the client got a message after an unreported gap: %d of %d messages", got, pushed)

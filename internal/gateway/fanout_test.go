@@ -40,9 +40,9 @@ func TestSubscribersGetAllLaterMessages(t *testing.T) {
 }
 
 // In this model test, connections resume while stored and unstored messages are posted, messages
-// are deleted, and pages are read. Each must get all stored messages after its resume ID and all
-// new messages, once and in order. There is only one key, because a channel made by a test has no
-// name.
+// are deleted, and pages are read. Each connection must get all stored messages after its resume ID
+// and all new messages, once and in order. The test uses only one key, because fakeKeys.Resume
+// cannot tell keys apart.
 func TestResumeMissesNoMessage(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -50,7 +50,9 @@ func TestResumeMissesNoMessage(t *testing.T) {
 		k := f.keys.keys["o"]
 		post := func(t *rapid.T) { f.keys.post("o", rapid.Bool().Draw(t, "stored")) }
 		read := func(*rapid.T) { f.runJob() }
-		burst := 10 // messages; if a burst exceeds the catch-up buffer, unstored messages are lost
+		// maximum messages per burst; a burst that exceeds the catch-up buffer loses unstored
+		// messages
+		burst := 10
 		if rapid.Bool().Draw(t, "bursts overflow") {
 			burst = maxBufferedMessages * 3 / 2
 		}

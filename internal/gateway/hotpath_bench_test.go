@@ -85,7 +85,7 @@ func BenchmarkHeartbeat(b *testing.B) {
 func (l *loop) prepareHeartbeat(request func(string) []byte, beat string) func() {
 	c, in := l.dial(request("user0000001")), []byte(beat)
 	return func() {
-		copy(in, beat) // WebSocket payloads are unmasked in place
+		copy(in, beat) // Restore the input, because the loop unmasks WebSocket payloads in place.
 		l.requests.NewTurn()
 		l.input(c, in)
 		l.sender.Flush(l)
@@ -132,7 +132,7 @@ func (l *loop) prepareDelivery(n int) func() {
 		c = l.dial(subCommand("everybody"))
 	}
 	ch, ref := l.subs.sets.At(c.first.ref).channel, c.first.ref
-	// The ID is above all that the hub has emitted.
+	// Use an ID above all IDs that the hub has emitted, so that no subscriber skips the message.
 	m := &message.Message{ID: 1 << 60, Payload: payload128}
 	return func() {
 		m.ID += message.IDStep

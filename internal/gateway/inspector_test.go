@@ -42,7 +42,8 @@ func connect(t *testing.T, g *server, key string) *subscriberConn {
 	return d
 }
 
-// Connections are found by key and address, in pages without gaps, and can be closed.
+// Find selects connections by key and by address, and its pages of results omit no connection.
+// Disconnect closes a connection that was found.
 func TestFindAndDisconnect(t *testing.T) {
 	t.Parallel()
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
@@ -118,7 +119,8 @@ func TestFindListsSlowConnectionsFirst(t *testing.T) {
 		defer slow.Close()
 		var ids []int64
 		payload := strings.Repeat("x", gateway.SmallBufferBytes/4)
-		for range 4 + 4*(1<<20)/gateway.SmallBufferBytes { // 1 MiB more than the socket buffers hold
+		// Push 1 MiB more than the socket buffers hold.
+		for range 4 + 4*(1<<20)/gateway.SmallBufferBytes {
 			ids = append(ids, g.push(t, "slow", payload, time.Minute).ID)
 		}
 		awaitCount(t, "bytes that wait", 1<<20, func() int64 { return int64(g.find(t, gateway.Search{Key: "slow", Limit: 1})[0].Bytes) })

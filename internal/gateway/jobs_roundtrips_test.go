@@ -14,12 +14,13 @@ import (
 	"gopush/internal/trust"
 )
 
-// concurrentClients exceeds two limits that must not apply to a shared store. One is the number of
-// workers for a local store. The other is the number of reads that fit into the memory budget of
-// startGated if each reserves enough for a large message.
+// concurrentClients is the number of clients whose store calls must be in progress at the same
+// time. It is chosen to exceed two limits that must not apply to a shared store. The first is
+// poolWorkers, the number of workers for a local store. The second is the number of reads that
+// would fit into the memory budget of startGated if each read reserved enough for a large message.
 const concurrentClients = 200
 
-// gate holds calls until concurrentClients of them are in progress.
+// gate blocks its callers until concurrentClients calls are in progress at the same time.
 type gate struct {
 	calls atomic.Int64
 	open  chan struct{}
@@ -46,7 +47,8 @@ func (g *gate) await(t *testing.T) {
 	}
 }
 
-// gatedHub is a hub whose short reads wait at a gate. It finds every backlog too long.
+// gatedHub is a hub whose methods ResumeShort and Info block at a gate. ResumeShort always reports
+// that the backlog is too long.
 type gatedHub struct {
 	*channel.Hub
 	*gate

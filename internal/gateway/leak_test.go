@@ -105,8 +105,8 @@ func TestClosedConnectionsLeakNothing(t *testing.T) {
 	}
 }
 
-// runAllBehaviors runs a gateway and tries all client behaviors from the function visits against
-// it. Many clients run at once, while messages are pushed.
+// runAllBehaviors runs a gateway and tries all behaviors from clientBehaviors against it. Many
+// clients run at once, while messages are pushed.
 func runAllBehaviors(t *testing.T, engine Engine, secure *tls.Config) {
 	g, hub, ln := newTestGateway(t, engine)
 	if secure != nil {

@@ -31,8 +31,8 @@ func (l *loop) DisconnectForGap(c *channel.Channel, ref uint32) {
 	}})
 }
 
-// DisconnectMoved implements channel.Away. It disconnects the subscribers of a key that another
-// node now owns, except for those that subscribed with Join.Relay.
+// DisconnectMoved implements channel.MovedKeySink. It disconnects the subscribers of a key that
+// another node now owns, except for those that subscribed with Join.Relay.
 func (l *loop) DisconnectMoved(ch *channel.Channel, ref uint32, closed chan<- int) {
 	l.inbox.put(inboxItem{do: func(l *loop) {
 		l.closeSubscribers(ch, ref, func(c *conn) bool {

@@ -65,8 +65,9 @@ func TestMassCloseSpansTurns(t *testing.T) {
 	})
 }
 
-// Connections join, leave and reuse slots while the subscribers of their key are being
-// disconnected. All connections that existed at the start must be closed, and the kick must end.
+// Connections subscribe, leave and reuse connection indexes while loop.kick disconnects the
+// subscribers of their key. All connections that existed at the start must be closed, and the kick
+// must end.
 func TestKickFinishesDespiteNewConnections(t *testing.T) {
 	t.Parallel()
 	const connections = 100

@@ -68,8 +68,8 @@ func TestLoopEmptiesInboxBeforeEnding(t *testing.T) {
 	}
 }
 
-// A panic while a publisher does the loop's work ends the process. If net/http recovered it, the
-// loop would stay locked forever.
+// A panic while a publisher does the loop's work ends the process. If net/http recovered from the
+// panic, the loop would stay locked forever.
 func TestPanicInLoopEndsProcess(t *testing.T) {
 	const child = "GOPUSH_TEST_PANIC"
 	if os.Getenv(child) != "" {

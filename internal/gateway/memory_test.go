@@ -165,7 +165,7 @@ func TestLargestConnectionOfAnotherLoopIsClosed(t *testing.T) {
 	}
 }
 
-// Catch-ups wait for memory, and continue when earlier ones release theirs.
+// Catch-ups wait for memory, and continue when earlier catch-ups release their memory.
 func TestCatchUpsWaitForMemory(t *testing.T) {
 	t.Parallel()
 	f := newFakeLoop(t.Fatalf, "o")
@@ -252,8 +252,8 @@ func TestMemoryLimitIsEnforcedOverTurns(t *testing.T) {
 	}
 }
 
-// Connections without a credential are closed first if they use much memory. They stay open if
-// other connections are the ones that use much memory.
+// Connections without a credential are closed first if they use much memory. If they use little,
+// they stay open, and a subscriber that uses much memory is closed instead.
 func TestUnprovenConnectionsHaveSmallMemoryShare(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

@@ -48,7 +48,8 @@ func BenchmarkMillion(b *testing.B) {
 // An idle connection with a key of its own uses no more heap than the package comment promises.
 // That includes its slot in the loop, its channel, its key and its map entry.
 func TestIdleConnectionHeapSize(t *testing.T) {
-	const n = 30_000 // Maps grow by doubling, and this number is just after a growth step.
+	// Maps have just grown at this size, so it is the worst case for memory per connection.
+	const n = 30_000
 	s := newManyConns(t, n, func(i int) string { return fmt.Sprintf("user%07d", i) })
 	if got := s.heapPerConn(); got > 271 {
 		t.Errorf("each of %d connections takes %.0f bytes of heap, want at most 271", n, got)
@@ -134,8 +135,8 @@ func (s *manyConns) benchCollect(b *testing.B) {
 	b.ReportMetric(after.longest(before)*1e6, "longest-pause-µs")
 }
 
-// benchPush measures the time from Publish to the write, for sequential pushes to one subscriber
-// each. It yields the processor between pushes.
+// benchPush measures the time from the call of Publish until the message is written. It pushes one
+// message at a time, each to a key with one subscriber, and yields the processor between pushes.
 func (s *manyConns) benchPush(b *testing.B) {
 	const hot = 10_000 // number of keys that are pushed to, spread evenly and warmed up first
 	key := func(i int) string { return s.key(i * 7919 % s.n) }
@@ -150,7 +151,7 @@ func (s *manyConns) benchPush(b *testing.B) {
 			runtime.Gosched()
 		}
 	}
-	b.ReportMetric(0, "ns/op") // ns/op is meaningless here
+	b.ReportMetric(0, "ns/op") // Hide ns/op, which would mostly measure the pause between pushes.
 	for name, percent := range map[string]float64{"p50-µs": 50, "p99-µs": 99, "max-µs": 100} {
 		b.ReportMetric(float64(latencies.ValueAtPercentile(percent))/1e3, name)
 	}
@@ -212,7 +213,7 @@ func collectAlways() (stop func()) {
 
 // gcCost is what garbage collections have cost so far.
 type gcCost struct {
-	cpu    float64 // seconds, including time on otherwise idle processors
+	cpu    float64 // CPU time in seconds, including time on otherwise idle processors
 	pauses *metrics.Float64Histogram
 }
 

@@ -10,7 +10,8 @@ import (
 	"testing"
 )
 
-// The compiler cannot keep the parts of a loop apart, because they are in one package.
+// Each part of a loop (see the type parts) may use only the capitalized names of the other parts.
+// The compiler cannot enforce this rule, because all parts are in one package.
 func TestPartsUseOnlyExportedNamesOfOtherParts(t *testing.T) {
 	t.Parallel()
 	names, err := filepath.Glob("*.go")

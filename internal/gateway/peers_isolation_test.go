@@ -92,7 +92,8 @@ func TestUnreadBacklogsOfOneAddressDelayNoOther(t *testing.T) {
 	for i := range keys {
 		key := fmt.Sprint("big", i)
 		g.push(t, key, text(i*(50<<10)), time.Hour)
-		for range 4 + 2*gateway.SmallBufferBytes/(256<<10) { // more than the sockets buffer
+		// Push more than the socket buffers hold.
+		for range 4 + 2*gateway.SmallBufferBytes/(256<<10) {
 			g.push(t, key, text(256<<10), time.Hour)
 		}
 	}

@@ -70,7 +70,7 @@ func TestAddressLimitsMatchModel(t *testing.T) {
 	})
 }
 
-// Clients from very many addresses do not make the table grow without bound.
+// The maps of addressCounts stay bounded, even if clients connect from very many addresses.
 func TestAddressTableIsBounded(t *testing.T) {
 	t.Parallel()
 	var a addressCounts

@@ -26,8 +26,8 @@ func startTrustingProxies(t *testing.T, engine gateway.Engine, set func(*gateway
 	})
 }
 
-// forEachPlainEngine runs the given test with each I/O engine. It omits the TLS relay, because a
-// PROXY header must precede TLS.
+// forEachPlainEngine runs the given test with each I/O engine. Unlike forEachEngine, it does not
+// run the test over TLS, because a PROXY header must be sent before the TLS handshake.
 func forEachPlainEngine(t *testing.T, test func(*testing.T, gateway.Engine)) {
 	for name, engine := range map[string]gateway.Engine{"io_uring": gateway.EngineRing, "epoll": gateway.EngineEpoll, "net": gateway.EngineNet} {
 		t.Run(name, func(t *testing.T) {
@@ -312,8 +312,8 @@ func TestWebSocketsOfAnAddressHaveALimit(t *testing.T) {
 	})
 }
 
-// A connection that net/http serves counts until it is closed, and has the address that the proxy
-// reported.
+// A connection that net/http serves counts towards the limit of its address until it is closed.
+// That address is the one that the proxy reported.
 func TestPlainHTTPCountsForItsAddress(t *testing.T) {
 	forEachPlainEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startTrustingProxies(t, engine, func(l *gateway.Limits) { l.MaxPerAddress = 1 })

@@ -24,16 +24,17 @@ type randomClient struct {
 	r    *bufio.Reader
 	rand *rand.Rand
 
-	// number of the last message, by kind of subscription and key; -1 if none yet
+	// seen holds the number of the last received message for each kind of subscription and key. The
+	// number is -1 until the first message arrives.
 	seen map[string]int
-	read map[string]int    // by key: the number of the last message that XREAD gave
-	last map[string]string // by key: the ID of that message
+	read map[string]int    // for each key, the number of the last message that XREAD returned
+	last map[string]string // for each key, the ID of the last message that XREAD returned
 	echo int               // the next number to send with ECHO
 }
 
 const (
 	randomKeys     = 5
-	randomMessages = 200 // of each key
+	randomMessages = 200 // number of messages that are pushed to each key
 )
 
 func randomKey(r *rand.Rand) string { return fmt.Sprint("k", r.IntN(randomKeys)) }
@@ -52,7 +53,7 @@ func dialRandomClient(addr string, seed uint64) (*randomClient, error) {
 	return e, err
 }
 
-// value is a reply or a delivery.
+// value is a parsed RESP3 value: a reply to a command, or a message of a subscription.
 type value struct {
 	kind  byte
 	text  string
@@ -146,8 +147,8 @@ func (e *randomClient) step() error {
 	}
 }
 
-// toggle toggles a subscription. A client that uses both SUBSCRIBE and SSUBSCRIBE for a key gets
-// its messages in the form of SUBSCRIBE.
+// toggle subscribes to key, or unsubscribes if the client is already subscribed. A client that uses
+// both SUBSCRIBE and SSUBSCRIBE for a key gets each message once, in the format of SUBSCRIBE.
 func (e *randomClient) toggle(kind, star, key string) error {
 	verb, on := "subscribe", false
 	if _, on = e.seen[kind+key]; on {

@@ -238,8 +238,8 @@ func TestSubscribeToManyKeys(t *testing.T) {
 	})
 }
 
-// Every key and pattern counts towards the limit, including the first. Repeating a subscription
-// does not count.
+// Every key and pattern counts towards max_subscriptions_per_connection, including the connection's
+// first subscription. Repeating a subscription does not count.
 func TestSubscriptionsOfAConnectionHaveALimit(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		const refusal = "ERR max_subscriptions_per_connection reached: use another connection, or raise the setting"
@@ -382,7 +382,8 @@ func TestClientListAndKill(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		g := startRedis(t, engine)
 		c, other := g.dial(t), g.dial(t)
-		c.do("HELLO", "3") // Only a WebSocket gets a close frame, not a RESP3 client.
+		// Use RESP3, to check that this client gets no WebSocket close frame when it is killed.
+		c.do("HELLO", "3")
 		id := c.do("CLIENT", "ID")
 		c.wantReply("OK", "CLIENT", "SETNAME", "victim")
 		c.send("XREAD", "BLOCK", "0", "STREAMS", "k", "$")
@@ -407,8 +408,8 @@ func TestClientListAndKill(t *testing.T) {
 	})
 }
 
-// A message that is posted between two reads is part of the second, even if the first was answered
-// from the store.
+// A message that is pushed between two XREAD commands is returned by the second command, even if
+// the first command was answered from the store.
 func TestReaderMissesNothingBetweenReads(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
 		const messages = 300

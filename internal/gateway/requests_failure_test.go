@@ -22,7 +22,7 @@ func TestSocketFailureDuringRequestLeaksNothing(t *testing.T) {
 		f.engine.fails[failing.fd] = true
 		f.send(failing, commands...)
 		f.runJobs()
-		f.push("a", "x") // This also answers blocking reads.
+		f.push("a", "x") // The push also ends any blocking read of the key.
 		f.turn()
 		f.runJobs()
 		f.mu.Lock()
@@ -50,7 +50,7 @@ func TestMessagesOfManyKeysShareOneWrite(t *testing.T) {
 		onWrite(fd, b)
 	}
 	f.got[c.fd].Reset()
-	f.mu.Lock() // so that all are posted before any is delivered
+	f.mu.Lock() // Lock the loop, so that all messages are posted before any is delivered.
 	want := ""
 	for _, key := range []string{"a", "b", "c", "d", "e"} {
 		f.push(key, "x"+key)

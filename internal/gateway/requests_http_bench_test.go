@@ -22,7 +22,7 @@ var chinese128 = []byte(`{"from":"李雷","text":"` + strings.Repeat("今天天�
 func preparePush(tb testing.TB, payload []byte, pipelined int) func() {
 	tb.Helper()
 	l, hub := newBenchLoop(tb)
-	l.mu.Lock() // Keep the hub's goroutines out of the loop, too.
+	l.mu.Lock() // Hold the loop's lock, so that the hub's goroutines cannot do the loop's work.
 	tb.Cleanup(l.mu.Unlock)
 	s := &web.Settings{MaxKeyBytes: 255, MaxMessageBytes: 1 << 20}
 	h := web.Admin(web.Config{Keys: hub, Settings: func() *web.Settings { return s }})

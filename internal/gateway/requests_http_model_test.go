@@ -20,7 +20,8 @@ import (
 // pushKeys implements Keys. It accepts pushes and completes them when the test decides.
 type pushKeys struct {
 	fakeKeys
-	late      func() bool // whether the next call has to wait
+	// reports whether the next call of Start completes later instead of immediately
+	late      func() bool
 	waiting   []lateCall
 	crowded   bool
 	onCrowded func() // called at the start of IsFull; may be nil
@@ -68,7 +69,7 @@ type publisher struct {
 	keys   *pushKeys
 	engine *pushEngine
 	id     id
-	got    bytes.Buffer // answers
+	got    bytes.Buffer // the answers that the client has received
 }
 
 const publisherFD = 7
@@ -145,7 +146,7 @@ func (p *publisher) feed(b string) int {
 	return len(b)
 }
 
-// answer completes the ith waiting call.
+// answer completes the ith call of Keys.Start that is still waiting for its receipts.
 func (p *publisher) answer(i int) {
 	call := p.keys.waiting[i]
 	p.keys.waiting = append(p.keys.waiting[:i:i], p.keys.waiting[i+1:]...)
@@ -328,8 +329,8 @@ func TestAnswersToOneReadShareOneWrite(t *testing.T) {
 	}
 }
 
-// Received pushes are applied and answered when the client closes its side or the node stops. Only
-// in the second case is the final answer marked as the last.
+// Received pushes are applied and answered when the client closes its side or the node stops. If
+// the node stops, the final answer is also marked as the last one of the connection.
 func TestPushesAreAnsweredBeforeClose(t *testing.T) {
 	t.Parallel()
 	for _, row := range []struct {
@@ -445,7 +446,7 @@ func TestTricklingInputDoesNotExtendDeadline(t *testing.T) {
 func TestTurnLimitsPushes(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t)
-	const requests = 20 // of 100 pushes each
+	const requests = 20 // number of requests, each with 100 pushes
 	p.feed(strings.Repeat(request("/many", 0), requests))
 	p.loop.sender.Flush(p.loop)
 	for turns, seen := 1, 0; ; turns++ {
@@ -461,9 +462,10 @@ func TestTurnLimitsPushes(t *testing.T) {
 	}
 }
 
-// The inboxes are full when a buffered request is due, but have space again when the loop decides
-// whether to keep reading. The loop must not read, because the buffered request may have to be
-// handed over to net/http.
+// The inboxes of the loops are full when a request arrives, so the request stays buffered. They
+// have space again when the loop decides whether to keep reading. The loop must still pause
+// reading, because the buffered request may hand the connection over to net/http, and no read may
+// be in progress during a handover.
 func TestReadingPausesWhileRequestWaits(t *testing.T) {
 	t.Parallel()
 	p := newPublisher(t)

@@ -229,7 +229,8 @@ func receivedMessages(t *testing.T, a *admin, d *subscriberConn) string {
 // different loops.
 func TestPipelinedPushesKeepTheirOrder(t *testing.T) {
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {
-		const pushes = 2000 // The limit below lets all of them be pending for the subscribers.
+		// MaxPendingMessages is raised to this number, so that no subscriber is closed as slow.
+		const pushes = 2000
 		a := startAdmin(t, engine, true, func(cfg *gateway.Config) { cfg.Limits.MaxPendingMessages = pushes })
 		subscribers := []*subscriberConn{listen(t, a, "k"), listen(t, a, "k")}
 		var all strings.Builder

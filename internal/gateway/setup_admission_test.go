@@ -113,7 +113,8 @@ func TestAdmissionLimitQueuesClients(t *testing.T) {
 		if g.Stats.AdmissionWaits.Load() == 0 || webs+resps > 0 {
 			t.Errorf("%d waited, %d got a retry time, want some and none", g.Stats.AdmissionWaits.Load(), webs+resps)
 		}
-		// Loops that check the limit at the same time may each admit a client.
+		// Allow twice max_joining, because loops that check the limit at the same time may each
+		// admit a client.
 		if worst.Load() > 8 {
 			t.Errorf("%d were set up at a time, though max_joining is 4", worst.Load())
 		}
@@ -133,7 +134,7 @@ func TestLongAdmissionWaitGivesRetryTime(t *testing.T) {
 		webs, resps := connectMany(t, g.addr, 100)
 		counted := func() int64 { return g.Stats.Closed[gateway.Busy].Load() }
 		for end := time.Now().Add(timeout); counted() < webs+resps && time.Now().Before(end); time.Sleep(time.Millisecond) {
-			// A rejection is counted only when its connection is closed.
+			// Wait, because a rejection is counted only when its connection is closed.
 		}
 		t.Logf("100 were admitted, at most %d at a time; %d got a retry time over WebSocket, %d over RESP", worst.Load(), webs, resps)
 		if webs == 0 || resps == 0 || counted() < webs+resps {

@@ -22,7 +22,7 @@ import (
 	"gopush/internal/trust"
 )
 
-// hijackedConn is a hijacked connection.
+// hijackedConn holds the arguments with which the gateway called Service.Hijack.
 type hijackedConn struct {
 	net.Conn
 	unread []byte
@@ -219,7 +219,8 @@ func TestResetConnectionIsNotHijacked(t *testing.T) {
 	forEachEngineAndTLS(t, func(t *testing.T, engine gateway.Engine, secure *tls.Config) {
 		var given sync.WaitGroup
 		stop := make(chan struct{})
-		t.Cleanup(func() { // runs after the gateway has stopped
+		// This cleanup is registered first, so it runs after the gateway has stopped.
+		t.Cleanup(func() {
 			close(stop)
 			given.Wait()
 		})

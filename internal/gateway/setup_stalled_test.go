@@ -11,7 +11,7 @@ import (
 	"gopush/internal/protocol/redis/command"
 )
 
-// dialFrom connects from an address of this machine.
+// dialFrom connects to the address "to", using the local IP address "from" as the source.
 func dialFrom(t *testing.T, from, to string) net.Conn {
 	t.Helper()
 	return dialWith(t, net.Dialer{}, from, to)
@@ -43,8 +43,8 @@ func (s *stallingConn) Write(p []byte) (int, error) {
 	return s.Conn.Write(p)
 }
 
-// Stalled handshakes that reach the limit lock out no one: neither other addresses, nor the same
-// address, nor backends.
+// Stalled TLS handshakes that reach Config.MaxHandshakes do not block new handshakes. That holds
+// for clients from other addresses, for clients from the same address, and for backends.
 func TestStalledHandshakesBlockNoClient(t *testing.T) {
 	t.Parallel()
 	for name, engine := range map[string]gateway.Engine{"auto": gateway.EngineAuto, "net": gateway.EngineNet} {
@@ -70,7 +70,7 @@ func TestStalledHandshakesBlockNoClient(t *testing.T) {
 					if err := c.Handshake(); err != nil {
 						t.Errorf("a handshake from %s with a listener for %v: %v", from, kind, err)
 					}
-					// The server has finished the handshake too.
+					// Send the start of a request, now that the handshake has finished.
 					c.Write([]byte("GET / HTTP/1.1\r\n"))
 				}
 			}
@@ -105,7 +105,7 @@ func TestBackendMustSendAPIKeyInTime(t *testing.T) {
 		c.Close()
 		closed := func() int64 { return g.Stats.Closed[gateway.CommandTimeout].Load() }
 		for end := time.Now().Add(timeout); closed() == 0 && time.Now().Before(end); time.Sleep(time.Millisecond) {
-			// The close is counted only when the peer has disconnected.
+			// Wait, because the close is counted only when the peer has disconnected.
 		}
 		if closed() != 1 {
 			t.Errorf("after %v %d connections were closed for being late, want 1", time.Since(start), closed())

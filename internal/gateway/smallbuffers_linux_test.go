@@ -2,8 +2,8 @@ package gateway
 
 import "syscall"
 
-// SmallBufferBytes is the maximum number of bytes that the sockets between a gateway and a client
-// that uses SmallBuffers buffer, even with a TLS relay in between.
+// SmallBufferBytes is an upper bound for the bytes that socket buffers hold between a gateway and a
+// client that dials with SmallBuffers. It also holds with a TLS relay in between.
 const SmallBufferBytes = 512 << 10
 
 // SmallBuffers is a net.Dialer.Control function that keeps socket buffers small. It limits the

@@ -32,7 +32,8 @@ type stressGateway struct {
 	secure bool
 }
 
-// stressKeys has two keys for each slow-consumer policy. The keys that end in 2 get trimmed.
+// stressKeys has two keys for each slow-consumer policy. The test sometimes deletes old messages of
+// the keys that end in 2.
 var stressKeys = []string{"d1", "d2", "l1", "l2", "x1", "x2"}
 
 func startStress(t *testing.T, row engineRow) *stressGateway {
@@ -119,7 +120,7 @@ func (s *stressGateway) dial(smallBuffers bool) (rawClient, bool) {
 
 const slowReader = "reads slowly"
 
-// behaviors returns the client behaviors from the function visits, and some more.
+// behaviors returns the behaviors from clientBehaviors, and some more.
 func (s *stressGateway) behaviors() map[string]func(rawClient, string) {
 	behaviors := clientBehaviors()
 	behaviors["reads"] = func(c rawClient, key string) { s.follow(c, key, 0) }
@@ -177,7 +178,8 @@ func (s *stressGateway) follow(c rawClient, key string, pause time.Duration) {
 			if m.Mid <= last {
 				s.t.Errorf("%s: %d arrived after %d", key, m.Mid, last)
 			}
-			// For trimmed keys, the client may have to detect a gap from the message's Prev field.
+			// The old messages of keys that end in 2 are deleted during the test. For those keys,
+			// the client may have to detect a gap from the message's Prev field, without a notice.
 			if m.Prev > last && !gapReported && key[1] != '2' {
 				s.t.Errorf("%s after %d: got %d with the previous ID %d, after %d", key, after, m.Mid, m.Prev, last)
 			}
@@ -270,7 +272,8 @@ func TestStressKeepsOrderAndCounters(t *testing.T) {
 			for range 24 {
 				clients.Go(func() {
 					for !over() {
-						for name, behave := range s.behaviors() { // in any order
+						// Map iteration runs the behaviors in random order.
+						for name, behave := range s.behaviors() {
 							c, ok := s.dial(name == slowReader)
 							if !ok {
 								return

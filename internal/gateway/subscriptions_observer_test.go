@@ -39,7 +39,8 @@ func newObservedClient(t *testing.T) *observedClient {
 	return f
 }
 
-// run calls do as the loop would, and then lets the loop finish all resulting work.
+// run calls the given function under the loop's lock, and then lets the loop finish all resulting
+// work.
 func (f *observedClient) run(do func()) {
 	f.mu.Lock()
 	do()
@@ -162,7 +163,8 @@ func TestObserverSeesKeyOnceForAllKindsOfSubscription(t *testing.T) {
 	f.run(func() { f.session.Unsubscribe("k", Live) })
 	f.wantEvents()
 
-	// A blocking read that follows the key does not keep the client present.
+	// The Observer must be notified that the client has left, even though a blocking read still
+	// waits on the key.
 	f.run(func() { f.blockedReads.follow(f.loop, f.session.c, &blockedRead{Wait: &Wait{Keys: []string{"k"}}}) })
 	f.run(func() { f.session.Unsubscribe("k", Shard) })
 	f.wantEvents("left k")

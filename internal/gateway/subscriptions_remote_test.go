@@ -154,7 +154,9 @@ func TestInvalidTokenDoesNotStartReceiving(t *testing.T) {
 	}
 	c := send(t, g.addr, encodeCommand("sub", "k", "60", "good"))
 	<-f.asked
-	revoked.Add(1) // The client has not subscribed yet, so a kick would not find it.
+	// Revoke the token before the client has subscribed, when closing the token's subscriptions
+	// would not find the client.
+	revoked.Add(1)
 	f.answer <- nil
 	wantText(t, c, "-a\r\n")
 }
@@ -183,7 +185,7 @@ func TestRedisCommandsWaitForRemoteKeys(t *testing.T) {
 			cfg.Remote = f
 		})
 		c := g.dial(t)
-		// PING must wait for SUBSCRIBE.
+		// The gateway must not answer PING until SUBSCRIBE has finished.
 		io.WriteString(c, encodeCommand("SUBSCRIBE", "k", "near")+encodeCommand("PING"))
 		<-f.asked
 		if n := g.hub.Subscribers("near"); n != 0 {

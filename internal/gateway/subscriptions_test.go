@@ -57,7 +57,8 @@ func (l *loop) subscribeAll(c *conn, e Encoding, joins ...Join) {
 	l.setup.startSubscriber(l, c, plainProtocol{}, &at, joins)
 }
 
-// The last position of a key is still sent after its subscription has ended, because a reconnecting
+// Some encodings prefix each message with the position (the last message ID) of every key of the
+// connection. A key must keep its position after its subscription has ended, because a reconnecting
 // client sends a position for each key of its request.
 func TestEndedSubscriptionKeepsPosition(t *testing.T) {
 	t.Parallel()
@@ -100,9 +101,10 @@ func TestEndedConnectionIsFreedBeforeOthersClose(t *testing.T) {
 	f.sender.Send(f.loop, b, make([]byte, 170<<10), 1)
 	f.sender.Flush(f.loop)
 	f.memory.Enforce(f.loop, turnBudget)
-	f.sender.Send(f.loop, b, make([]byte, 30<<10), 1) // The total is now 320 KiB.
-	f.close(a, PeerClosed)                            // It drops to 200 KiB when a is removed.
-	f.memory.Enforce(f.loop, turnBudget)              // loop.turn ends with this call.
+	// The total memory use is now 320 KiB, which exceeds the limit.
+	f.sender.Send(f.loop, b, make([]byte, 30<<10), 1)
+	f.close(a, PeerClosed)               // The total drops to 200 KiB once the connection a is removed.
+	f.memory.Enforce(f.loop, turnBudget) // loop.turn ends with this call.
 	f.removeEnded()
 	f.mu.Unlock()
 	if f.find(b.id) == nil || b.state == free {
@@ -120,7 +122,7 @@ func TestLongRepliesOfOneTurnAreNotMixed(t *testing.T) {
 	f.push("b", strings.Repeat("b", 21<<10))
 	f.send(a, "XRANGE a - +", "PING")
 	f.send(b, "XRANGE b - +", "PING")
-	f.mu.Lock() // the loop is busy meanwhile
+	f.mu.Lock() // Keep the loop busy, so that both replies are handled in the same turn.
 	for p := f.g.pool; len(p.jobs) > 0; {
 		job := p.jobs[0]
 		p.jobs = p.jobs[1:]

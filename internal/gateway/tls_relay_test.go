@@ -87,7 +87,8 @@ func relay(c *net.TCPConn, addr string, secure *tls.Config) {
 		}
 		c.CloseWrite()
 	})
-	if _, err := io.Copy(upstream, c); err != nil { // c may never read its remaining output.
+	// The client may never read its remaining output, so stop waiting for it.
+	if _, err := io.Copy(upstream, c); err != nil {
 		socket.Close()
 		c.SetWriteDeadline(time.Now().Add(time.Second))
 	}

@@ -75,7 +75,7 @@ func TestTLSInputMayBeSplitAnywhere(t *testing.T) {
 		key := t.Name()[len(t.Name())-1:]
 		for _, size := range []int{1, 2, 5, 6, 37, 1 << 20} {
 			c := tls.Client(fixedPieceConn{dialTCP(t, addr), size}, client)
-			// one record per byte
+			// Write byte by byte, so that each byte is a TLS record of its own.
 			for _, b := range []byte(strings.Replace(subK, "\nk", "\n"+key, 1)) {
 				if _, err := c.Write([]byte{b}); err != nil {
 					t.Fatalf("in pieces of %d: %v", size, err)
@@ -128,7 +128,8 @@ func TestTLSMatchesModel(t *testing.T) {
 						io.WriteString(c, strings.Repeat("h", n))
 						left -= n
 					}
-					io.WriteString(c, strings.Repeat("h", left)) // spans several records
+					// This write is large enough to span several TLS records.
+					io.WriteString(c, strings.Repeat("h", left))
 				})
 				for next := 0; next < messages || beats < heartbeats; {
 					line, err := r.ReadString('\n')

@@ -53,7 +53,8 @@ func TestRingSendsInOrder(t *testing.T) {
 	}
 }
 
-// The caller repeats the sends that a failed ring has not attempted, so their number must be right.
+// A failed ring must report that it has attempted no send, because the caller repeats exactly the
+// sends that were not attempted.
 func TestFailedRingAttemptsNoSend(t *testing.T) {
 	t.Parallel()
 	r := openTestRing(t)

@@ -17,8 +17,8 @@ type wire struct {
 	net.Conn // nil; the client calls only Read and Write
 	server   *Conn
 	flights  chan []byte
-	in       []byte // from the server, not read yet
-	out      []byte // from the client, after the handshake
+	in       []byte // bytes from the server that the client has not read yet
+	out      []byte // bytes that the client has written after its handshake
 	finished bool   // the client has finished its handshake
 }
 
@@ -43,7 +43,8 @@ func (w *wire) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// connect performs a handshake. The server then writes to the input of the client.
+// connect performs a TLS handshake between a Conn and a client. Afterwards, the output of the Conn
+// is appended to wire.in, from which the client reads.
 func connect(t *testing.T) (*wire, *tls.Conn) {
 	t.Helper()
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
