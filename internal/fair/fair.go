@@ -3,11 +3,11 @@
 //
 //   - Queue holds waiting work. The addresses take turns.
 //   - Budget is a budget of bytes or slots, with a reserve for addresses that use little.
-//   - EvictionSet holds connections that wait for their peers. When there are too many, the address with
-//     the most loses one.
+//   - EvictionSet holds connections that wait for their peers. When there are too many, it picks
+//     the oldest connection of the address that has the most.
 //
-// Many clients may share an address, so a single address may use a whole resource if no other needs
-// it.
+// Many clients may share an address, so a single address may use a whole resource if no other
+// address needs it.
 package fair
 
 import (

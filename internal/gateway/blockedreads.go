@@ -93,7 +93,8 @@ type blockedRead struct {
 type readState uint8
 
 const (
-	// no read is in progress, but the connection is still notified of new messages
+	// In the state "following", no read is in progress, but the connection is still notified of new
+	// messages.
 	following readState = iota
 	querying            // the store is being queried
 	blocked

@@ -20,7 +20,8 @@ import (
 // positions holds the position of a blocking read in each of its keys. A position is the message ID
 // above which messages are new to the reader. Only the loop uses this struct.
 type positions struct {
-	// position in each key; message.LastID until the store has reported the key's last ID
+	// after holds the position in each key. An entry is message.LastID until the store has reported
+	// the key's last ID.
 	after []int64
 	// since has one entry per key. If the store is being asked for the key's last ID, the entry is
 	// the last ID that this node knew when the read began. Otherwise the entry is positionKnown.

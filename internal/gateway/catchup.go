@@ -17,7 +17,8 @@ import (
 // are in its aux.catchUp.
 type catchUps struct {
 	waiting fair.Queue[id] // connections that wait for memory; see catchup_memory.go
-	// when a waiting catch-up last got memory, or when the first one began to wait
+	// progressed is the time at which a waiting catch-up last got memory, or at which the first
+	// catch-up began to wait.
 	progressed time.Time
 }
 
@@ -39,8 +40,8 @@ type catchUp struct {
 	ref      uint32   // index of the subscription's subscriber set
 	next     *catchUp // the next catch-up of the same connection, in the order of their turns
 	position int64    // all stored messages up to this ID have been queued or no longer exist
-	// lastDropped is the ID of the last stored message that was dropped from the buffer. That message
-	// must be read from the store.
+	// lastDropped is the ID of the last stored message that was dropped from the buffer. That
+	// message must be read from the store.
 	lastDropped int64
 	buffered    []*message.Message // buffered new messages, sorted by ID
 	newest      int64              // ID of the last message ever added to the buffer
@@ -49,7 +50,8 @@ type catchUp struct {
 	started     bool               // the first page has been read
 	// Page.Since of the last page; shows whether messages have expired between two pages
 	since int64
-	// the answer to the subscribe request has already reported the gaps up to this ID
+	// covered is the message ID up to which the answer to the subscribe request has already
+	// reported gaps.
 	covered        int64
 	earliest       time.Time // no page is read before this time; see Session.Delay
 	isFutureID     bool      // the client resumes from an ID that is higher than any ID assigned so far

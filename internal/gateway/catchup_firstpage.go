@@ -38,8 +38,8 @@ type firstPage struct {
 	isLong   bool              // the backlog is too long for Backlogs.ResumeShort
 	hasMore  bool              // the store has more missed messages than the field "messages" holds
 	messages []message.Message // missed messages for the answer; nil if they are too large for it
-	// an ID below those of the page's messages, and above those of older messages that no longer
-	// exist
+	// start is an ID below the IDs of the page's messages, and above the IDs of older messages that
+	// no longer exist.
 	start int64
 	upto  int64 // the page's value of channel.Page.UpTo
 	since int64 // the page's value of channel.Page.Since

@@ -107,8 +107,8 @@ func (cu *catchUps) ContinueWaiting(l *loop, budget int) (more bool) {
 	case continued > 0:
 		cu.progressed = time.Now()
 	case time.Since(cu.progressed) <= maxMemoryWait:
-	// One address uses nearly all memory, so close only its connections. The other clients are not at
-	// fault.
+	// One address uses nearly all memory, so close only its connections. The other clients are not
+	// at fault.
 	case l.g.topAddress.Load().exists():
 		l.g.topAddress.Load().free(pageReserve, func() {})
 	default:

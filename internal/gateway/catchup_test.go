@@ -19,7 +19,8 @@ func TestResumeHasNoGapOrDuplicate(t *testing.T) {
 		g := start(t, engine, nil)
 		first := g.push(t, "k", `"begin"`, time.Hour)
 
-		// whether each message is stored; every client must see all stored messages
+		// The map records whether each message is stored. Every client must see all stored
+		// messages.
 		stored := make(map[string]bool)
 		for p := range pushers {
 			for i := range each {

@@ -67,7 +67,8 @@ const (
 
 	isWebSocket // requests and messages are WebSocket messages
 	deflates    // permessage-deflate was negotiated
-	// the first subscription has a token that expires; its hash is in tokenChecker.hashes
+	// tokenExpires means that the first subscription has a token that expires. The token's hash is
+	// in tokenChecker.hashes.
 	tokenExpires
 	mayHandOver // the connection may be handed over to net/http at its next request
 	listensOnly // the client sends only heartbeats, or nothing

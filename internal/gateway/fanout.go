@@ -38,7 +38,8 @@ type fanoutPass struct {
 	current []*message.Message // messages of the current pass
 	pending []*message.Message // messages for the next pass
 	started time.Time          // when the current pass began; not set if there is only one subscriber
-	// connection index at which the current pass continues; 0 if the pass is finished
+	// nextIndex is the connection index at which the current pass continues, or 0 if the pass is
+	// finished.
 	nextIndex uint32
 	frames    []*frames // the current messages, encoded for each variant that was needed
 }

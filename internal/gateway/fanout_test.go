@@ -50,8 +50,8 @@ func TestResumeMissesNoMessage(t *testing.T) {
 		k := f.keys.keys["o"]
 		post := func(t *rapid.T) { f.keys.post("o", rapid.Bool().Draw(t, "stored")) }
 		read := func(*rapid.T) { f.runJob() }
-		// maximum messages per burst; a burst that exceeds the catch-up buffer loses unstored
-		// messages
+		// This is the maximum number of messages in a burst. If a burst exceeds the catch-up
+		// buffer, unstored messages are lost.
 		burst := 10
 		if rapid.Bool().Draw(t, "bursts overflow") {
 			burst = maxBufferedMessages * 3 / 2

@@ -53,21 +53,21 @@ type Keys interface {
 	UnsubscribePattern(sink channel.SinkID, c *channel.Channel)
 	HighestID() int64 // current upper bound for the IDs of unstored messages
 
-	// Receiving reports whether this node already receives every new message of key, whichever node it
-	// is pushed on. If so, a subscriber gets everything that is pushed after Subscribe or Follow
+	// Receiving reports whether this node already receives every new message of key, whichever node
+	// it is pushed on. If so, a subscriber gets everything that is pushed after Subscribe or Follow
 	// returns. Receiving does not block.
 	//
-	// If Receiving returns false, StartReceiving makes the node start receiving the key's messages. If
-	// no client then subscribes, the node stops again after a while. StartReceiving may block, and it
-	// takes effect even if ctx has ended. It returns a *message.WrongNode if clients must not
-	// subscribe on this node. Any other error says why the node is not receiving yet. The node will
-	// then start later, without a gap.
+	// If Receiving returns false, StartReceiving makes the node start receiving the key's messages.
+	// If no client then subscribes, the node stops again after a while. StartReceiving may block,
+	// and it takes effect even if ctx has ended. It returns a *message.WrongNode if clients must
+	// not subscribe on this node. Any other error says why the node is not receiving yet. The node
+	// will then start later, without a gap.
 	Receiving(key string) bool
 	StartReceiving(ctx context.Context, key string) error
 
 	// Start begins pushes without blocking, and Flush delivers the messages that Start has posted.
-	// IsFull reports whether the inboxes are too full for more pushes, and AwaitRoom waits until they
-	// are not. See channel.Hub for details.
+	// IsFull reports whether the inboxes are too full for more pushes, and AwaitRoom waits until
+	// they have space. See channel.Hub for details.
 	Start(from channel.SinkID, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet)
 	Flush(posted channel.SinkSet)
 	IsFull() bool

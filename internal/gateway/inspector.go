@@ -32,8 +32,8 @@ type Connection struct {
 	Subscriptions int       // total number of subscriptions
 	Bytes         int       // memory used by output that waits for the client to read
 	Messages      int       // pending messages, not counting those of a catch-up
-	// Sent is the ID of the newest message, of any key, that is known to be written to the socket. It
-	// is 0 if there is none.
+	// Sent is the ID of the newest message, of any key, that is known to be written to the socket.
+	// It is 0 if there is none.
 	Sent int64
 
 	// Record is the current state of the subscription to Search.Key, if that is set.
@@ -125,7 +125,7 @@ func (g *Gateway) Disconnect(ctx context.Context, number uint64) (keys []string,
 // A connection number consists of the loop's number, id.index and id.gen, from the high bits to the
 // low bits.
 const (
-	loopShift  = 58 // There are at most channel.MaxSinks (64) loops.
+	loopShift  = 58 // Six bits are enough for the loop's number, which is below channel.MaxSinks.
 	indexShift = 32
 	maxIndex   = 1<<(loopShift-indexShift) - 1
 )

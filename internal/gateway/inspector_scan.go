@@ -15,8 +15,8 @@ var ErrBusy = errors.New("the node is busy: try again later")
 
 const (
 	scanTimeout = 2 * time.Second // a scan that takes longer is abandoned
-	// scanTimePerTurn is how long a scan occupies a loop at a time. The clock is read only after every
-	// few connections, so a portion takes a little longer, but less than 1 ms.
+	// scanTimePerTurn is how long a scan occupies a loop at a time. The clock is read only after
+	// every few connections, so a portion takes a little longer, but less than 1 ms.
 	scanTimePerTurn = 400 * time.Microsecond
 	scanStep        = 32 // number of connections that are visited between two readings of the clock
 	maxSearches     = 64 // different searches per scan; further callers get ErrBusy

@@ -30,7 +30,7 @@ const (
 //	        └─ postponed ─ one of its jobs has ended ───^
 type pool struct {
 	maxWorkers int // maximum number of workers; never changed
-	// how long an idle worker waits for another job; set before the first job
+	// linger is how long an idle worker waits for another job. It is set before the first job.
 	linger time.Duration
 	wg     sync.WaitGroup
 

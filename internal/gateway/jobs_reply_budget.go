@@ -19,7 +19,7 @@ import (
 const (
 	replyMemoryDivisor = 4        // replies may use 1/replyMemoryDivisor of max_memory_bytes
 	longReply          = 16 << 10 // bytes; a longer reply is queued, and only a few are sent per turn
-	// the batch is sent once it holds this many bytes of short replies
+	// The batch of writes is sent once it holds this many bytes of short replies.
 	maxBatchedAnswers = 256 << 10
 
 	maxReplyWait = 3 * time.Second // how long replies wait while memory is short

@@ -15,13 +15,15 @@ import (
 // Limits on the work in one turn (iteration) of a loop. They bound how long other work has to wait.
 const (
 	readBufferSize = 64 << 10
-	// pushReadSize is how many bytes are read at a time from a connection that pushes. It is smaller
-	// than readBufferSize because pushes cause much more work per byte.
+	// pushReadSize is how many bytes are read at a time from a connection that pushes. It is
+	// smaller than readBufferSize because pushes cause much more work per byte.
 	pushReadSize = 16 << 10
 	turnBudget   = 512 // maximum number of writes, or other steps of one kind, in a turn
-	// how often a publishing goroutine empties the inbox itself before it wakes the loop
+	// publisherRounds is how often a publishing goroutine empties the inbox itself before it wakes
+	// the loop.
 	publisherRounds = 2
-	// how many writes a publishing goroutine does itself before it wakes the loop
+	// publisherWrites is how many writes a publishing goroutine does itself before it wakes the
+	// loop.
 	publisherWrites = 16
 )
 
@@ -44,8 +46,8 @@ type loop struct {
 
 	mu    sync.Mutex // guards all following fields and every connection
 	conns slab.Slab[conn]
-	// lastGen is the id.gen of the newest connection. It starts at a random value, so that connection
-	// numbers from before a restart are not reused.
+	// lastGen is the id.gen of the newest connection. It starts at a random value, so that
+	// connection numbers from before a restart are not reused.
 	lastGen uint32
 	ended   []uint32    // connections that have ended and are not removed yet
 	closed  bool        // new connections are closed immediately

@@ -27,7 +27,8 @@ type inbox struct {
 	mu      sync.Mutex
 	notFull sync.Cond
 	items   []inboxItem // guarded by mu
-	// an empty slice that replaces "items" at the next call of take; guarded by mu
+	// spare is an empty slice that replaces the field "items" at the next call of inbox.take. It is
+	// guarded by mu.
 	spare []inboxItem
 
 	waiting atomic.Int64 // number of items; written under mu, read by anyone

@@ -6,7 +6,8 @@ import "gopush/internal/gateway/slab"
 // started.
 type timer struct {
 	deadline uint32 // when the connection times out; may be postponed freely; 0 means never
-	// the second at which the wheel visits the connection; 0 if it is not in the wheel
+	// slotTime is the second at which the wheel visits the connection, or 0 if the connection is
+	// not in the wheel.
 	slotTime   uint32
 	next, prev uint32 // indexes of the neighboring connections in the slot's list; 0 if none
 }

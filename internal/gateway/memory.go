@@ -48,9 +48,10 @@ const (
 	sizeOfChunk = int(unsafe.Sizeof(chunk{}))
 	sizeOfInput = int(unsafe.Sizeof(buffer{}))
 
-	// a blocking read up to this size does not count towards the memory limit
+	// A blocking read of up to smallWaitSize bytes does not count towards the memory limit.
 	smallWaitSize = 1 << 10
-	// one subscription and a channel of its own, without the text of the key or pattern
+	// sizeOfSubscription is the size of one subscription and of a channel.Channel that has no other
+	// subscriber. It does not include the text of the key or pattern.
 	sizeOfSubscription = 256
 )
 

@@ -12,8 +12,8 @@ import (
 // are closed.
 type topAddress struct {
 	from fair.Address
-	// the loop with the largest connections of the address; nil if no address uses nearly all
-	// memory
+	// loop is the loop that has the largest connections of the address. It is nil if no address
+	// uses nearly all memory.
 	loop     *loop
 	searched time.Time
 }

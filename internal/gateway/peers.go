@@ -38,9 +38,11 @@ type origin struct {
 	addr      netip.AddrPort
 	forwarded bool // a proxy forwards the connection for a client
 	counted   bool // the connection is counted in Gateway.addresses
-	// address for per-address limits; kept only if the field "counted" or "entry" is set
+	// client is the address that per-address limits use. It is kept only if the field "counted" or
+	// "entry" is set.
 	client fair.Address
-	// entry in Gateway.unproven; nil once the client has sent a credential or subscribed
+	// entry is the connection's entry in Gateway.unproven. It is nil once the client has sent a
+	// credential or subscribed.
 	entry *evictionEntry
 }
 

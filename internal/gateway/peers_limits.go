@@ -11,7 +11,7 @@ import (
 // the current second. An address for which both are zero has no entry.
 type addressCounts struct {
 	mu sync.Mutex
-	// open connections of each address; mu guards this and the following fields
+	// open counts the open connections of each address. mu guards this and the following fields.
 	open   map[fair.Address]uint32
 	recent map[fair.Address]uint32 // connections made in the current second
 	second int64                   // the current second, in Unix time

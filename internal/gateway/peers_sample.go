@@ -17,7 +17,8 @@ import (
 const (
 	sampleSize     = 128
 	sampleInterval = 200 * time.Millisecond
-	// connections of an address may be closed if it has at least 1/dominantDivisor of all
+	// Connections of an address may be closed if that address has at least 1/dominantDivisor of all
+	// connections.
 	dominantDivisor = 8
 	maxRandomPicks  = 8 * dominantDivisor
 )

@@ -68,7 +68,8 @@ type requestState struct {
 	pushes int     // number of pushes in the field "calls"
 	bytes  int     // total size of the requests in the field "calls"
 
-	// a limit on requests in progress was reached, and they have not yet fallen to half of it
+	// full is set when the requests in progress reach a limit, and cleared when they have fallen to
+	// half of the limits.
 	full          bool
 	waitsForInbox bool // the connection waits for space in the inboxes of the loops
 	exclusive     bool // a request is running, and no other request may start until it has finished

@@ -20,7 +20,7 @@ import (
 // pushKeys implements Keys. It accepts pushes and completes them when the test decides.
 type pushKeys struct {
 	fakeKeys
-	// reports whether the next call of Start completes later instead of immediately
+	// late reports whether the next call of Start completes later instead of immediately.
 	late      func() bool
 	waiting   []lateCall
 	crowded   bool

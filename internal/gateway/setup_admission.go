@@ -27,7 +27,8 @@ type admission struct {
 	limit      int                  // max_joining; 0 means no limit. mu guards all fields.
 	byAddress  map[fair.Address]int // jobs in progress for each address
 	inProgress int                  // total number of jobs in progress
-	// total number of jobs in progress, counting at most max_joining for each address
+	// capped is the total number of jobs in progress, counting at most max_joining jobs for each
+	// address.
 	capped   int
 	finished int64
 

@@ -13,7 +13,8 @@ import (
 // max_memory_bytes themselves.
 
 const (
-	// headerFieldOverhead is about how many bytes net/http needs for a header field besides its text.
+	// headerFieldOverhead is about how many bytes net/http needs for a header field besides its
+	// text.
 	headerFieldOverhead = 100
 	// smallHeaderMemory is the memory, in bytes, up to which request headers count as part of the
 	// usual cost of a connection and are not tracked.

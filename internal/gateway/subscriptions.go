@@ -53,19 +53,23 @@ type subscription struct {
 type kindSet uint8
 
 const (
-	// the kinds for which a key's messages are sent to the client as they are pushed
+	// liveKinds are the kinds for which a key's messages are sent to the client as they are pushed.
 	liveKinds = kindSet(Live | Shard)
 	pattern   = kindSet(Pattern)
-	// the Observer was notified of the subscription, and must be notified of its end
+	// observed means that the Observer was notified of the subscription, and must be notified of
+	// its end.
 	observed = kindSet(1 << 4)
-	// package records was notified of the subscription, and must be notified of its end
+	// recorded means that package records was notified of the subscription, and must be notified of
+	// its end.
 	recorded = kindSet(1 << 5)
-	// the client stays subscribed when another node becomes the key's owner; see Join.Relay
+	// relayed means that the client stays subscribed when another node becomes the key's owner. See
+	// Join.Relay.
 	relayed = kindSet(1 << 6)
-	// the connection's blocking read is notified of the key's stored messages
+	// follows means that the connection's blocking read is notified of the key's stored messages.
 	follows  = kindSet(1 << 7)
 	allKinds = ^kindSet(0)
-	// a subscription that has only these bits left is removed
+	// markFlags are the bits that only describe a subscription. A subscription that has no other
+	// bits left is removed.
 	markFlags = observed | recorded | relayed
 )
 

@@ -15,8 +15,8 @@ import (
 // Before a client subscribes, its tokens are checked, and the node starts receiving the messages of
 // the keys. Both steps may block, so one pool job does them for all keys of a request.
 //
-//	Step.Join ─> Subscribe ─┬─ nothing to check ─────────────────┬─> joinAll ─> Protocol.Joined
-//	                        └─ pool: Authorize ─> Keys.StartReceiving ─┘                  └─> catch-up
+//	Step.Join ─> Subscribe ─┬─ nothing to check ────────────┬─> joinAll ─┬─> Protocol.Joined
+//	                        └─ pool: token, StartReceiving ─┘            └─> catch-up
 
 // Join is a subscription that a client asks for.
 type Join struct {
@@ -26,7 +26,8 @@ type Join struct {
 	Way      Way    // 0 means Live
 	Encoding Encoding
 	Ref      uint16 // chosen by the protocol; the index that Session.Positions uses
-	// Member describes the client to Config.Observer. If it is nil, the subscription is not observed.
+	// Member describes the client to Config.Observer. If it is nil, the subscription is not
+	// observed.
 	Member []byte
 
 	Resume bool  // the client gets all stored messages with an ID above After
@@ -34,7 +35,8 @@ type Join struct {
 	Relay  bool  // the subscription stays when another node owns the key, even with relay = off
 	Check  bool  // with Resume: set HasGap and Missed before Protocol.Joined is called
 	Now    bool  // the ID in After stands for the present moment, so no gap is reported
-	// the client is an administrator who only observes, and is not reported to package records
+	// Watch means that the client is an administrator who only observes. The subscription is not
+	// reported to package records.
 	Watch bool
 
 	// The following fields hold the result when Protocol.Joined is called.
@@ -52,7 +54,8 @@ type Join struct {
 
 	first firstPage
 	pass  message.VerifiedToken
-	// the token check is skipped: no token is needed, or j.pass holds the protocol's result
+	// admitted means that the token check is skipped. Either no token is needed, or the field
+	// "pass" holds the result of the protocol's own check.
 	admitted bool
 	checked  bool // all checks have been made
 	// revocations detects tokens that are revoked after their check. It is 1 plus the value that
@@ -256,9 +259,9 @@ func (g *Gateway) checkOne(from fair.Address, j *Join) {
 	err := g.authorize(j)
 	if err == nil && j.Way != Pattern && !g.cfg.Keys.Receiving(j.Key) {
 		if err = g.startReceiving(j.Key); err == nil && j.revocations != 0 && 1+g.revocations() != j.revocations {
-			// A token was revoked while Gateway.startReceiving was running, so check this token again.
-			// Doing so here, instead of in another pool job, keeps the number of jobs small however
-			// long Gateway.startReceiving takes.
+			// A token was revoked while Gateway.startReceiving was running, so check this token
+			// again. Doing so here, instead of in another pool job, keeps the number of jobs small
+			// however long Gateway.startReceiving takes.
 			err = g.authorize(j)
 		}
 	}

@@ -18,8 +18,8 @@ type subscriberSet struct {
 // members holds the connections of a subscriber set that has more than one.
 type members struct {
 	slab.Set
-	// pausedUntil is the earliest start of the subscriber set's next fan-out pass. It is stored here
-	// because sets with a single subscriber do not need it.
+	// pausedUntil is the earliest start of the subscriber set's next fan-out pass. It is stored
+	// here because sets with a single subscriber do not need it.
 	pausedUntil time.Time
 }
 

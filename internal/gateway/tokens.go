@@ -30,7 +30,7 @@ type tokenChecker struct {
 
 const (
 	maxTokenChecks = 16 // concurrent checks per loop; leaves workers for other jobs
-	// delay before a check is repeated if it could not be completed
+	// tokenRetryDelay is the delay before a check that could not be completed is repeated.
 	tokenRetryDelay = 5 * time.Second
 )
 

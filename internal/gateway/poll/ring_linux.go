@@ -18,7 +18,8 @@ import (
 // The layout of the memory shared with the kernel follows io_uring_setup(2) and linux/io_uring.h.
 type Ring[T any] struct {
 	fd int
-	// shared memory with the heads and tails of both queues, and the completion entries
+	// shared is the mapped memory that holds the heads and tails of both queues, and the completion
+	// entries.
 	shared  []byte
 	entries []byte // the submission queue entries
 
