@@ -23,7 +23,7 @@ import (
 // Store.Append may block on a disk, and nothing can interrupt that. If the call has not returned by
 // its deadline, another goroutine takes over as the appender; see takeOverIfOverdue.
 type appender struct {
-	queue   readyQueue     // channels with pushes to store
+	queue   readyQueue     // channels that have pushes waiting to be stored
 	running sync.WaitGroup // all appender goroutines, even those that hang in Append
 	// abandoned counts the calls of Store.Append that are past their deadline and have not
 	// returned. They may still store their messages.
@@ -53,18 +53,19 @@ func (a *appender) stop() {
 // the same time.
 const sharedAppenders = 8
 
-// Limits of one append. Pushes beyond them go into the next append.
+// These constants limit one append. Pushes that exceed the limits go into the next append.
 const (
 	maxBatchChannels = 1024
-	maxBatchBytes    = 4 << 20 // may be exceeded by one push
+	maxBatchBytes    = 4 << 20 // payload bytes; the last push of a batch may exceed this limit
 	// maxRequeues is how often a push may go back into its queue, for example after ErrOrder,
 	// before it fails.
 	maxRequeues = 64
 )
 
-// minAppendDivisor sets the minimum time for an append: store_timeout/minAppendDivisor. A push that
-// has less time left before its timeout fails without being appended. Otherwise its deadline would
-// make all pushes of the batch time out.
+// minAppendDivisor sets the minimum time that an append is given: store_timeout/minAppendDivisor. A
+// push that has less time left before its timeout fails without being appended. The oldest push
+// sets the deadline of the whole append, so a late push could otherwise make all pushes of the
+// batch time out.
 const minAppendDivisor = 4
 
 // A batch contains the entries of one call of Store.Append, and the channels that they belong to.
@@ -83,7 +84,8 @@ type batch struct {
 // maxSpareEntries is the largest capacity of batch.entries that is kept for the next append.
 const maxSpareEntries = 4096
 
-// begin prepares b for the given number of channels. now is the current time.
+// begin prepares b for a new append with the given number of channels. The argument now is the
+// current time.
 func (b *batch) begin(channels int, now time.Time) {
 	b.keys = slices.Grow(b.keys, channels)[:channels]
 	b.oldestPush, b.bytes = now, 0
@@ -107,8 +109,8 @@ type keyBatch struct {
 	// pushes are the pushes taken from the channel's queue. After buildKeyBatch, the slice holds
 	// only the pushes to be stored and the unstored pushes that come after the first stored one.
 	pushes  []*pendingPush
-	entries []store.Entry // one for each stored push, in order; a part of batch.entries
-	results []error       // one for each entry
+	entries []store.Entry // one entry for each push to be stored, in order; a part of batch.entries
+	results []error       // the store's result for each entry
 
 	// isUnclaimed means that the node appends without first registering as the key's owner; see
 	// unclaimed.go.
@@ -160,7 +162,8 @@ func (a *appender) processBatch(h *Hub, b *batch, channels []*Channel) bool {
 // finishBatch applies the results of the append to the channels of b: it emits the stored messages
 // and completes the pushes.
 func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
-	isRetained := slices.ContainsFunc(results, isUnknown) // the store may still use the entries
+	// after an unknown outcome, the store may still use the entries
+	isRetained := slices.ContainsFunc(results, isUnknown)
 	var touched SinkSet
 	var conflicts []location
 	// Take the entries from b.entries, where the store has set their Prev. If that slice has grown
@@ -224,8 +227,8 @@ func (a *appender) takeOverIfOverdue(ctx context.Context, h *Hub, b *batch) {
 	if isOverdue {
 		b.appendCtx = nil
 		a.abandoned.Add(1)
-		// Run cannot have finished waiting for a.running, because the blocked goroutine is still
-		// counted in it. So this Add is safe.
+		// Hub.Run cannot have finished waiting for a.running, because the goroutine that is blocked
+		// in Store.Append is still counted there. So it is safe to call Add.
 		a.running.Add(1)
 	}
 	b.mu.Unlock()

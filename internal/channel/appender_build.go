@@ -26,8 +26,8 @@ func (a *appender) buildKeyBatch(h *Hub, b *batch, w *keyBatch) (touched SinkSet
 	return touched
 }
 
-// takePushes moves pushes from the channel's queue to w until the batch is full. It may take none;
-// the rest waits for the next batch.
+// takePushes moves pushes from the channel's queue to w until the batch b is full. If b is full
+// already, it moves nothing. The remaining pushes wait for the next batch.
 func (w *keyBatch) takePushes(b *batch) {
 	x := w.channel.extra
 	n := 0
@@ -98,8 +98,8 @@ func (a *appender) buildEntries(h *Hub, b *batch, w *keyBatch) (touched SinkSet)
 	return touched
 }
 
-// assignInBatch assigns an ID to p. newest is the key's highest ID, including those already
-// assigned in w.
+// assignInBatch assigns a message ID to the push p. The argument newest is the key's highest ID,
+// including the IDs that were already assigned to the pushes of w.
 func (k *idClock) assignInBatch(w *keyBatch, newest int64, p *pendingPush, now time.Time) error {
 	if p.push.Expire == 0 {
 		return k.assignUnstored(w.bucket, w.channel, newest, p, now)
@@ -110,7 +110,7 @@ func (k *idClock) assignInBatch(w *keyBatch, newest int64, p *pendingPush, now t
 	return k.assignClaimed(w.bucket, w.channel, newest, p, now)
 }
 
-// add appends an entry for p, which must have its ID.
+// add adds an entry for the push p to the batch. p must already have its message ID.
 func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner) {
 	b.entries = append(b.entries, store.Entry{
 		IdemKey: p.push.IdemKey, Trim: p.push.Trim, Owner: owner,
@@ -128,8 +128,9 @@ func (a *appender) failUnlessStorable(h *Hub, c *Channel, p *pendingPush, now ti
 	switch {
 	case p.failIfSkipped():
 		return false
-	// The key's last ID is unknown only if the read of the store has failed. A key that this node
-	// has not claimed as its owner is exempt: it needs no last ID, or goes to a loader first.
+	// If the channel does not know the key's last ID at this point, reading it from the store has
+	// failed. The exception is a key for which this node is not the registered owner: its push is
+	// either appended without the last ID, or passed to a loader first.
 	case c.state&(loaded|notClaimed) == 0:
 		p.fail(fmt.Errorf("%w: the key's last message could not be read", store.ErrUnavailable))
 		return false

@@ -10,9 +10,10 @@ import (
 	"gopush/internal/store"
 )
 
-// applyResults emits the messages of w that were stored, and the unstored ones between them, in
-// order. It fails the pushes that were not stored, and lets the rest wait for the next append. If
-// conflict is true, another node has appended to the key, and the caller must call resolveConflict.
+// applyResults emits the messages of w that were stored, and the unstored messages between them, in
+// order. It fails the pushes that could not be stored, and requeues the pushes that must be tried
+// again. If the result conflict is true, another node has appended to the key, and the caller must
+// call resolveConflict.
 func (a *appender) applyResults(h *Hub, w *keyBatch) (touched SinkSet, conflict bool) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
@@ -38,7 +39,7 @@ func (a *appender) resolveConflict(h *Hub, at location) {
 	at.bucket.mu.Lock()
 	from, isConclusive := at.channel.lastStored, h.loader.isReadConclusive(h, at.channel, nil)
 	at.bucket.mu.Unlock()
-	// If this read fails, the next append has the same conflict.
+	// The error can be ignored: if this read fails, the next append finds the same conflict again.
 	_ = h.loader.readMissed(ctx, h, at, from, isConclusive)
 	at.bucket.mu.Lock()
 	touched := h.reschedule(at)
@@ -46,15 +47,19 @@ func (a *appender) resolveConflict(h *Hub, at location) {
 	h.Flush(touched)
 }
 
-// completePushes applies the results of the append to the pushes of w, in order. conflict reports
-// whether another node has appended to the key.
+// completePushes applies the results of the append to the pushes of w, in order. The result
+// conflict reports whether another node has appended to the key.
 //
-// Three kinds of pushes are requeued: those from a conflict on, those that follow a duplicate, and
-// unstored pushes that follow a message with an unknown outcome. In the last case, that message
-// must be emitted first if it turns out to be stored.
+// Pushes go back into the channel's queue in these cases:
+//   - The store refused a push because another node has written to the key or owns it. That push
+//     and all later pushes are requeued.
+//   - The store refused a push because it came after a duplicate; see duplicate.go.
+//   - An unstored push follows a message whose append has an unknown outcome. If that message turns
+//     out to be stored, it must be emitted first.
 func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflict bool) {
 	var firstErr error // error of the first failed entry, on which the later entries depend
-	// After a duplicate, the later entries name as their Prev an ID that was never stored.
+	// A duplicate is not stored. The entry after it therefore has a Prev (previous message ID) that
+	// does not exist in the store.
 	sawDuplicate := false
 	var requeued []*pendingPush // unstored pushes to requeue ahead of all others
 	defer func() { w.requeue(requeued) }()
@@ -78,8 +83,9 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 		case err == nil:
 			touched |= a.completeStored(h, w, p, e)
 		case original > w.channel.lastStored && firstErr == nil && p.requeues < maxRequeues:
-			// The push is a duplicate of a message that this channel has not seen. Emit that
-			// message before acknowledging the push.
+			// The push is a duplicate of a stored message that this channel has not emitted yet.
+			// Report a conflict, so that the original message is read and emitted before the push
+			// is acknowledged.
 			w.requeueFrom(i, original)
 			return touched, true
 		case original > 0:
@@ -129,7 +135,7 @@ func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.
 	}
 	m := &e.Message
 	if c.listeners() > 0 || h.emitter.patterns.matches(c.key) {
-		posted := e.Message // copy, because the batch reuses its entries
+		posted := e.Message // copy the message, because the batch reuses its entries
 		m = &posted
 	}
 	touched, subscribers := h.emitter.emit(c, m)
@@ -171,8 +177,8 @@ func (c *Channel) markUnknown(id int64) {
 }
 
 // lowestUnknownID returns a lower bound for the IDs of messages that may or may not be stored,
-// because their append has an unknown outcome. It ignores IDs that are not above the key's newest
-// known ID, and returns 0 if no others are left.
+// because their append has an unknown outcome. It considers only IDs above the key's newest known
+// ID, and returns 0 if there are none.
 func (c *Channel) lowestUnknownID() int64 {
 	if c.state&outcomeUnknown == 0 || c.extra.unknownIDs.Last <= c.newestID() {
 		return 0
@@ -180,8 +186,9 @@ func (c *Channel) lowestUnknownID() int64 {
 	return max(c.extra.unknownIDs.First, c.newestID()+1)
 }
 
-// failStored fails a stored push with err. mayBeStored means that the message may be in the store.
-// The push is then never reported as skipped, even if an earlier push failed.
+// failStored fails p, a push whose message was to be stored, with err. mayBeStored means that the
+// message may be in the store despite the error. The push is then never reported as skipped, even
+// if an earlier push failed.
 func (c *Channel) failStored(p *pendingPush, err error, mayBeStored bool) {
 	if errors.Is(err, store.ErrUnknown) {
 		c.markUnknown(p.id)

@@ -21,9 +21,10 @@ type appendTimer struct {
 	overdue *time.Timer // fires one grace period after ctx has ended
 }
 
-// deadline returns the deadline for an append whose oldest push arrived at the time since. It is
-// store_timeout after that time, minus the grace period in which the store may still return. slack
-// is how much earlier the append's context may end. The deadline is zero if the store never blocks.
+// deadline returns the deadline for an append. The argument since is the arrival time of the oldest
+// push in the append. The deadline is store_timeout after that time, minus the grace period (see
+// graceDivisor). The result slack is how much earlier the append's context may end. Both results
+// are zero if the store never blocks.
 func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack time.Duration) {
 	if h.cfg.Instant {
 		return time.Time{}, 0
@@ -32,9 +33,9 @@ func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack 
 	return time.Now().Add(left), h.cfg.StoreTimeout / slackDivisor
 }
 
-// contextUntil returns a context that ends at deadline, or up to slack earlier. When the duration
-// grace has passed after that, onOverdue is called with the context, unless the context has been
-// replaced or stop was called.
+// contextUntil returns a context that ends at the given deadline, or earlier by at most the
+// duration slack. A timer calls onOverdue with that context at the deadline plus the duration
+// grace. The timer is canceled if a later call replaces the context, or if stop is called.
 func (t *appendTimer) contextUntil(deadline time.Time, slack, grace time.Duration, onOverdue func(context.Context)) context.Context {
 	if deadline.IsZero() {
 		return context.Background()

@@ -10,22 +10,23 @@ import (
 	"gopush/internal/store"
 )
 
-// Bounds of a batcher. Requests beyond them wait for a later call.
+// These constants limit a batcher. Requests that exceed the limits wait for a later store call.
 const (
-	maxBatchCalls    = 8   // calls in progress
-	maxBatchRequests = 256 // requests in one call
+	maxBatchCalls    = 8   // maximum number of store calls in progress
+	maxBatchRequests = 256 // maximum number of requests in one store call
 )
 
 // A batcher combines concurrent requests into calls of a batch operation of the store. A request
 // on an idle node is sent at once. Under load, a call takes all the requests that are waiting, so
 // throughput does not depend on the round-trip time.
 type batcher[Q, A any] struct {
-	call    func(context.Context, []Q) []store.Result[A] // one result per query, in order
-	timeout time.Duration                                // for requests without a deadline
+	// the store's batch operation; returns one result per query, in order
+	call    func(context.Context, []Q) []store.Result[A]
+	timeout time.Duration // timeout for requests whose context has no deadline
 
 	mu      sync.Mutex
-	waiting []*request[Q, A] // at most one for each goroutine that has called do; guarded by mu
-	running int              // goroutines that execute run; guarded by mu
+	waiting []*request[Q, A] // requests not yet sent, at most one per caller of do; guarded by mu
+	running int              // number of goroutines in batcher.run; guarded by mu
 }
 
 // A request is one query that waits for its result.
@@ -78,7 +79,8 @@ func (b *batcher[Q, A]) take() []*request[Q, A] {
 	return requests
 }
 
-// send makes one call for requests. The call may last until the latest of their deadlines.
+// send passes the requests to the store in one call, and delivers each result. The call may last
+// until the latest deadline of the requests.
 func (b *batcher[Q, A]) send(requests []*request[Q, A]) {
 	queries := make([]Q, len(requests))
 	var latest time.Time

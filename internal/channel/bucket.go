@@ -2,10 +2,11 @@ package channel
 
 import "sync"
 
-// bucket is a shard of the channels of a node.
+// A bucket holds a share of the node's channels under one lock. The hash of a key selects its
+// bucket.
 type bucket struct {
 	mu       sync.Mutex
-	channels map[uint64]*Channel // by hash of the key; guarded by mu
+	channels map[uint64]*Channel // indexed by the hash of the key; guarded by mu
 	// peak is the largest number of entries that the channels map has had since it was allocated.
 	// It is guarded by mu.
 	peak  int
@@ -14,8 +15,9 @@ type bucket struct {
 	oldest       int
 	pushCounts   pushCounts // push counts of the busiest keys; guarded by mu
 	initialState state      // initial state of a new channel; set at Open, never changed
-	// lastID is at least the ID of every unstored message whose key belongs to this bucket and has
-	// no channel now. Neither the store nor a channel remembers those IDs. It is guarded by mu.
+	// lastID is an upper bound for the IDs of unstored messages whose key belongs to this bucket
+	// and currently has no channel. The bucket must remember this bound, because neither the store
+	// nor a channel knows those IDs. It is guarded by mu.
 	lastID int64
 }
 
@@ -101,7 +103,8 @@ func (b *bucket) remove(hash uint64, c *Channel) {
 	}
 }
 
-// appendSubscribed appends the bucket's keys that have subscribers to keys.
+// appendSubscribed appends each key of the bucket that has subscribers to the given slice, and
+// returns the extended slice.
 func (b *bucket) appendSubscribed(keys []string) []string {
 	b.mu.Lock()
 	defer b.mu.Unlock()

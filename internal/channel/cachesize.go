@@ -2,6 +2,7 @@
 
 package channel
 
-// cachedChannels is the number of unused channels that a bucket keeps together with their last
-// stored ID, so that the store is not asked again for a key that is pushed to all the time.
+// cachedChannels is the number of unused channels that a bucket keeps in memory. A cached channel
+// remembers its key's last stored ID, so frequent pushes to a key do not each have to read that ID
+// from the store.
 const cachedChannels = 16

@@ -7,19 +7,23 @@ import (
 	"gopush/internal/message"
 )
 
-// A call tracks the pushes of one Start or Publish.
+// A call tracks the pushes of one call of Hub.Start or Hub.Publish.
 type call struct {
 	stats *Stats
-	// from contains the caller's sink. That sink is flushed when a push completes after Start has
-	// returned.
+	// from is a set that contains only the sink of the caller of Hub.Start, and is empty for
+	// Hub.Publish. That sink is flushed when a push completes after Start has returned.
 	from SinkSet
 	// done receives the receipts if they are not complete when Start returns. It may be nil.
-	done      func([]message.Receipt)
-	finished  sync.WaitGroup    // lets Publish wait for asynchronous completion
-	receipts  []message.Receipt // one for each push; each written once, with a bucket locked
-	pending   []pendingPush
-	hasQueued bool         // some pushes were queued; used only by the starting goroutine
-	remaining atomic.Int32 // missing receipts, plus one while pushes are being started
+	done     func([]message.Receipt)
+	finished sync.WaitGroup    // lets Publish wait for asynchronous completion
+	receipts []message.Receipt // one receipt per push; each is written once, with a bucket locked
+	pending  []pendingPush
+	// hasQueued means that a push has scheduled its channel for a loader or an appender. Only the
+	// goroutine that starts the pushes uses it.
+	hasQueued bool
+	// remaining is the number of pushes without a receipt, plus 1 until all pushes have been
+	// started.
+	remaining atomic.Int32
 }
 
 // singleCall is a call with inline storage for one push, the common case. It needs one allocation

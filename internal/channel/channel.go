@@ -11,9 +11,10 @@ const MaxSinks = 63
 // A Sink receives emitted messages for its subscribers. It is an event loop, or the links to other
 // nodes.
 type Sink interface {
-	// Post queues an emitted message for the subscribers of ch, which the sink knows as ref. It is
-	// called with the bucket locked, in ID order for each channel, so it must neither block nor
-	// call the hub. The sink can use ch to check that ref has not been reused for another channel.
+	// Post queues an emitted message for the subscribers of ch. ref is the number by which the sink
+	// identifies ch. Post is called with the bucket locked, in ID order for each channel, so it
+	// must neither block nor call the hub. The sink can use ch to check that ref has not been
+	// reused for another channel.
 	Post(ch *Channel, ref uint32, m *message.Message)
 	// Kick asks the sink to close subscribers of ch: all of them if tags is empty, otherwise those
 	// whose token has one of the tags. The sink later sends the number of closed connections on the
@@ -41,13 +42,14 @@ type Channel struct {
 	key  string   // never changes
 	next *Channel // next channel in the bucket with the same hash
 
-	// highWater is the high-water mark: the ID of the last emitted message, or the higher ID at
-	// which the subscribers have started. Only messages above it can still be emitted.
+	// highWater is the high-water mark: only messages with a higher ID can still be emitted. It is
+	// normally the ID of the last emitted message. It can be higher if the subscribers have started
+	// at a higher ID.
 	highWater  int64
-	lastStored int64 // ID of the last stored message; valid if the state is loaded
+	lastStored int64 // ID of the last stored message; valid if state has the bit loaded
 	extra      *extra
 
-	slot  // subscribers of the first sink; unused if count is 0
+	slot  // listeners in the first sink; the slot is free if its count is 0
 	state state
 
 	// isPattern means that key is a pattern. Such a channel is in no bucket, and is guarded by
@@ -72,13 +74,14 @@ const (
 	// relayed means that the channel is a relay: another node owns the key, and sends its messages
 	// to Hub.Feed.
 	relayed
-	// positioned means that a relay knows where the owner's messages continue: after
+	// positioned applies to a channel whose key another node owns. It means that the channel knows
+	// its position in the owner's messages: it needs exactly those with an ID above
 	// Channel.highWater.
 	positioned
 	// needsSync means that the store may have messages that this channel has not emitted.
 	needsSync
-	// feedRestarted means that the key's owner has begun to send to this relay anew, and has not
-	// sent a stored message since.
+	// feedRestarted means that the key's owner, another node, has started or restarted sending the
+	// key's messages to this node (Hub.BeginFeed), and has not sent a stored message since then.
 	feedRestarted
 	// notClaimed means that this node has not registered as the key's owner in the shared store, so
 	// another node may be assigning the key's IDs.
@@ -91,11 +94,11 @@ const (
 // isUpToDate reports whether this node owns the key and knows its last stored message for certain.
 func (s state) isUpToDate() bool { return s&(loaded|outcomeUnknown|relayed|needsSync) == loaded }
 
-// canAssignIDs reports whether the channel can assign IDs without asking the store.
+// canAssignIDs reports whether the channel can assign message IDs without asking the store.
 func (s state) canAssignIDs() bool { return s.isUpToDate() && s&notClaimed == 0 }
 
-// withoutPosition is a mask. Applied with &, it makes a channel forget which messages of its key
-// have been emitted and stored.
+// withoutPosition is a mask that clears the state bits that describe which messages of the key have
+// been emitted and stored. It is used to reset a channel.
 const withoutPosition = ^(loaded | hasEmitted | outcomeUnknown | positioned | needsSync)
 
 // A slot describes a channel's subscribers in one sink.
@@ -113,28 +116,28 @@ type extra struct {
 	// blockingReads counts the reads that wait for a message (Hub.Follow). They are included in the
 	// counts of the slots.
 	blockingReads int
-	// pins counts the reads of the store that keep the channel alive; see table.pin. They belong to
-	// no slot.
+	// pins counts the reads of the store that keep the channel alive; see table.pin. They are not
+	// included in the count of any slot.
 	pins int
 	// remoteNodes counts the other nodes to which this node sends the key's messages. They are
 	// included in the counts of the slots.
 	remoteNodes int
-	// remoteSubscribers counts the subscribers on those nodes. They are included in the counts of
-	// the slots.
+	// remoteSubscribers counts the subscribers on the other nodes to which this node sends the
+	// key's messages. They are included in the counts of the slots.
 	remoteSubscribers int
 
 	// unknownIDs is the range of the IDs whose messages may or may not be stored. It is valid while
 	// the state has outcomeUnknown.
 	unknownIDs message.IDRange
 
-	// unclaimedDone is closed when the state appendingUnclaimed ends. It is nil unless a resume is
-	// waiting for that.
+	// unclaimedDone is closed when the state bit appendingUnclaimed is cleared, which happens when
+	// that append ends. It is nil unless a resuming client is waiting for the append.
 	unclaimedDone chan struct{}
 
 	// held contains messages from the key's owner that must wait until the channel has read earlier
 	// ones from the store. They are in ID order.
 	held           []*message.Message
-	heldBytes      int  // payload size of held
+	heldBytes      int  // total payload bytes of the held messages
 	isRetryPending bool // a timer will start another read of the store
 	mustReadAgain  bool // the read in progress may have missed messages, and must be repeated
 }
@@ -168,8 +171,8 @@ func (c *Channel) freeExtraIfEmpty() {
 	}
 }
 
-// isUnused reports whether c can be removed: it has no listeners and no work, and does not receive
-// messages from another node.
+// isUnused reports whether c can be removed: it has no listeners and no work in progress, and does
+// not receive messages from another node.
 func (c *Channel) isUnused() bool { return c.listeners() == 0 && c.isIdle() && c.state&relayed == 0 }
 
 // localSubscribers counts the subscribers that are connections of this node.
@@ -224,8 +227,9 @@ func (c *Channel) findSlot(sink SinkID) *slot {
 	return nil
 }
 
-// addListener adds a listener to the given sink, and returns ref, the number by which that sink
-// refers to c. If the sink had no listener of c yet, the argument spare becomes that number.
+// addListener counts one more listener of c in the given sink. It returns the number by which that
+// sink identifies c. If this is the sink's first listener of c, that number is taken from the
+// argument spare.
 func (c *Channel) addListener(sink SinkID, spare uint32) (ref uint32) {
 	s := c.findSlot(sink)
 	switch {

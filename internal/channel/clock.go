@@ -12,18 +12,19 @@ import (
 	"gopush/internal/store"
 )
 
-// The floor (the lower bound for message IDs) can be ahead of the clock, for example after a
-// restart. During that time, IDs start at floor+minLowerBoundOffset, advance at
-// 1/lowerBoundOffsetDivisor of the speed of the clock, and stop at floor+maxLowerBoundOffset. See
-// idClock.idAboveLowerBound.
+// New message IDs must be above idClock.lowerBound, which can be ahead of the clock, for example
+// after a restart. Until the clock catches up, IDs start at lowerBound+minLowerBoundOffset, advance
+// at 1/lowerBoundOffsetDivisor of the speed of the clock, and stop at
+// lowerBound+maxLowerBoundOffset. See idClock.idAboveLowerBound.
 const (
 	minLowerBoundOffset     = int64(5 * time.Millisecond / message.IDTick)
 	lowerBoundOffsetDivisor = 64
 	maxLowerBoundOffset     = int64(35 * time.Millisecond / message.IDTick)
 )
 
-// The ID limit is the highest ID that the node may assign. A new limit lies limitAhead in the
-// future. It is renewed when less than limitRenew remains.
+// The ID limit is the highest message ID that the node may assign. IDs are based on the time, so
+// the limit is also a point in time. A new limit is set to the current time plus limitAhead. The
+// limit is renewed when it is less than limitRenew away.
 const (
 	limitAhead = 10 * time.Second
 	limitRenew = 5 * time.Second
@@ -32,9 +33,9 @@ const (
 	limitReserve = time.Second
 	limitRetry   = time.Second // pause after a failed renewal
 
-	// A cluster uses shorter distances. Whenever a key changes its owner, the other nodes continue
-	// above this node's limit (see epoch.go). A distant limit would push their IDs far ahead of the
-	// clock.
+	// In a cluster, the ID limit stays closer to the current time. Whenever a key changes its
+	// owner, the other nodes continue with IDs above this node's limit (see epoch.go). A limit far
+	// in the future would move their IDs far ahead of the clock.
 	clusterLimitAhead   = 2 * time.Second
 	clusterLimitRenew   = time.Second
 	clusterLimitReserve = 250 * time.Millisecond
@@ -46,29 +47,33 @@ const (
 type idClock struct {
 	now   func() time.Time
 	node  string
-	store store.IDLimits // nil if the store keeps no limits
+	store store.IDLimits // saves the ID limit; nil if the store cannot do that
 	epoch *epochState    // nil if the store is not shared
 
-	inCluster bool // other nodes assign IDs, too
-	// patterns is consulted when no ID is left below the limit; see assignWithoutSubscribers.
+	inCluster bool // other nodes assign message IDs, too
+	// patterns holds the patterns that have subscribers. When no ID is left below the ID limit,
+	// assignWithoutSubscribers uses it to check whether any subscriber would receive a message.
 	patterns *patternSet
 
 	// ahead, renewAt and reserve are limitAhead, limitRenew and limitReserve, or their cluster
 	// variants, in ID units. They never change.
 	ahead, renewAt, reserve int64
-	// timeout limits a background renewal, because pushes may be waiting for it. It never changes.
+	// timeout is the longest time that a background renewal of the ID limit may take, because
+	// pushes may be waiting for the renewal. It never changes.
 	timeout time.Duration
 
-	lowerBound      atomic.Int64  // lower bound: all assigned IDs are above it
-	lowerBoundSetAt atomic.Int64  // the time at which floor was last set, as an ID
-	mu              chan struct{} // lock for renewals; a channel, so that waiting can be canceled
-	limit           atomic.Int64  // upper bound for assigned IDs
-	renewalFailed   atomic.Bool   // the last renewal failed
-	renew           chan struct{} // requests a renewal; capacity 1
-	log             *slog.Logger
+	lowerBound      atomic.Int64 // all newly assigned IDs are above this value
+	lowerBoundSetAt atomic.Int64 // when lowerBound was last set, expressed as a message ID
+	// lock for changing the ID limit; a Go channel, so that waiting can be canceled
+	mu            chan struct{}
+	limit         atomic.Int64  // the ID limit: the highest ID that the node may assign
+	renewalFailed atomic.Bool   // the last attempt to raise the ID limit failed
+	renew         chan struct{} // asks idClock.run to raise the ID limit; capacity 1
+	log           *slog.Logger
 }
 
-// newClock reads the stored ID limits and writes this node's first limit.
+// newClock returns a clock whose IDs begin above the ID limits that are saved in the store. It also
+// saves this node's first limit.
 func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, error) {
 	k := &idClock{
 		inCluster: cfg.Owns != nil, patterns: patterns,
@@ -92,8 +97,8 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	if epochs, ok := cfg.Store.(store.Epochs); ok && !cfg.Instant {
 		k.epoch = newEpochState(epochs, cfg.StoreTimeout)
 		if limit > 0 {
-			// A stored limit shows that an earlier process has used the store. One of its appends
-			// may still arrive there.
+			// A saved ID limit shows that an earlier process has used the store. An append of that
+			// process may still be on its way to the store.
 			k.noteAbandonedAppend()
 		}
 	}
@@ -105,15 +110,16 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	case cfg.Owns == nil:
 		return k, k.renewLimit(ctx, 0)
 	}
-	// In a cluster, the first limit is not set ahead of the clock, because other nodes start their
-	// IDs above it. This limit still leaves some IDs for the first pushes if the store becomes
-	// unreachable. If the write fails, the node starts without a limit.
+	// In a cluster, the first ID limit is not set ahead of the clock, because other nodes start
+	// their IDs above it. Even this low limit leaves some IDs for the first pushes if the store
+	// becomes unreachable. If the limit cannot be saved now, the node starts anyway, and saves a
+	// limit before it assigns an ID.
 	_ = k.raiseLimit(ctx, max(limit, message.IDAt(k.now())), 0, 0)
 	return k, nil
 }
 
-// clusterUpperBound returns an upper bound for the IDs of any node whose clock is close to this
-// one.
+// clusterUpperBound returns an upper bound for the message IDs that any node may have assigned,
+// provided that its clock is close to this node's clock.
 func (k *idClock) clusterUpperBound() int64 {
 	return max(message.IDAt(k.now()), k.lowerBound.Load()) + 2*k.ahead
 }
@@ -127,34 +133,35 @@ func (k *idClock) ensureLimit(ctx context.Context, id int64) error {
 	return k.renewLimit(ctx, id)
 }
 
-// isWithinLimit reports whether IDs up to id may be assigned at the time now without raising the
-// limit first.
+// isWithinLimit reports whether the ID limit is high enough both for the given ID and for IDs taken
+// from the given time. If not, the limit must be raised before IDs are assigned.
 func (k *idClock) isWithinLimit(now time.Time, id int64) bool {
 	return id <= k.limit.Load() && !k.isLimitStale(now)
 }
 
-// isLimitStale reports whether the ID limit is so old that new IDs would fall behind the time now.
-// This happens after a period without pushes. A caller that may block should then call ensureLimit
-// first. The result is false if the last renewal of the limit failed.
+// isLimitStale reports whether the ID limit is so old that new IDs would fall behind the given
+// time. This happens after a period without pushes. A caller that may block should then call
+// ensureLimit before it assigns IDs. If the last attempt to raise the limit failed, the result is
+// false, so that pushes do not wait for a failing store.
 func (k *idClock) isLimitStale(now time.Time) bool {
 	return !k.renewalFailed.Load() && message.IDAt(now) > k.limit.Load()-k.reserve
 }
 
-// renewLimit raises the ID limit well above both the current time and id, unless it is high enough
-// already.
+// renewLimit raises the ID limit well above both the current time and the given ID, unless the
+// limit is high enough already.
 func (k *idClock) renewLimit(ctx context.Context, id int64) error {
 	return k.raiseLimit(ctx, max(message.IDAt(k.now()), k.lowerBound.Load(), id), k.renewAt, k.ahead)
 }
 
-// raiseLimit sets the ID limit to least+ahead. It does nothing if the limit is already at least
-// minMargin above least.
+// raiseLimit sets the ID limit to the sum of the arguments least and ahead. It does nothing if the
+// limit is already least+minMargin or higher.
 func (k *idClock) raiseLimit(ctx context.Context, least, minMargin, ahead int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
 	}
 	defer k.unlock()
 	if least <= k.limit.Load()-minMargin {
-		return nil // another goroutine has raised it in the meantime
+		return nil // another goroutine has raised the limit in the meantime
 	}
 	err := k.storeLimit(ctx, least+ahead)
 	k.renewalFailed.Store(err != nil)
@@ -172,7 +179,8 @@ func (k *idClock) lock(ctx context.Context) error {
 
 func (k *idClock) unlock() { <-k.mu }
 
-// storeLimit stores limit durably, and then allows IDs up to it. The caller holds mu.
+// storeLimit durably saves the given ID limit in the store, and then allows IDs up to that limit.
+// The caller holds k.mu.
 func (k *idClock) storeLimit(ctx context.Context, limit int64) error {
 	if k.epoch != nil {
 		return k.storeLimitInEpoch(ctx, store.Epoch{Number: k.epoch.owner.Load().Epoch}, limit)
@@ -187,29 +195,30 @@ func (k *idClock) storeLimit(ctx context.Context, limit int64) error {
 // idsIn converts d to a difference of message IDs.
 func idsIn(d time.Duration) int64 { return int64(d / message.IDTick) }
 
-// idAt converts the time now to a message ID. The result stays k.reserve below the ID limit, which
-// leaves IDs for keys that are ahead of the clock. If the limit cannot be raised because the store
-// fails, IDs fall behind the clock instead of passing the limit: their order matters more than
-// their time.
+// idAt converts the given time to a message ID. The result stays k.reserve below the ID limit,
+// which leaves IDs for keys whose IDs are ahead of the clock. If the limit cannot be raised because
+// the store fails, IDs fall behind the clock instead of passing the limit. The order of IDs matters
+// more than the accuracy of their time.
 func (k *idClock) idAt(now time.Time) int64 {
 	return max(k.idAboveLowerBound(now), min(message.IDAt(now), k.effectiveLimit()-k.reserve))
 }
 
-// isLagging reports whether new IDs are behind the time now, because the ID limit is too low.
+// isLagging reports whether new IDs are behind the given time, because the ID limit is too low.
 func (k *idClock) isLagging(now time.Time) bool { return k.idAt(now) < message.IDAt(now) }
 
-// raiseLowerBound ensures that all later IDs are above floor.
+// raiseLowerBound ensures that all IDs assigned from now on are above lowerBound.
 func (k *idClock) raiseLowerBound(lowerBound int64) {
 	k.lowerBoundSetAt.Store(message.IDAt(k.now()))
 	k.lowerBound.Store(max(k.lowerBound.Load(), lowerBound))
 }
 
-// idAboveLowerBound returns the lowest ID to assign while the floor (the lower bound for IDs) is
-// ahead of the clock. The result starts somewhat above the floor and advances slowly, which leaves
-// unused IDs between consecutive messages.
+// idAboveLowerBound returns the lowest ID to assign while k.lowerBound is ahead of the clock. The
+// result starts somewhat above k.lowerBound and advances slowly, which leaves unused IDs between
+// consecutive messages.
 //
-// Those IDs are needed if it is unknown whether a message was stored. Unstored messages must then
-// get IDs below that message's.
+// The unused IDs are needed when it is unknown whether a message was stored. Later unstored
+// messages must then get IDs below the ID of that message, so that it can still be emitted in order
+// if it turns out to be stored.
 func (k *idClock) idAboveLowerBound(now time.Time) int64 {
 	lowerBound := k.lowerBound.Load()
 	if lowerBound == 0 {
@@ -225,8 +234,8 @@ func (k *idClock) effectiveLimit() int64 {
 }
 
 // highestAssigned returns the highest ID that k may have assigned. Normally that is the current
-// time as an ID, capped by the ID limit. While k.floor, the lower bound for IDs, is ahead of the
-// current time or barely behind it, the result is the limit itself.
+// time as an ID, capped by the ID limit. While k.lowerBound is ahead of the current time or barely
+// behind it, IDs can be ahead of the time, so the result is the limit itself.
 func (k *idClock) highestAssigned() int64 {
 	now := message.IDAt(k.now())
 	if now < k.lowerBound.Load()+maxLowerBoundOffset {
@@ -235,10 +244,10 @@ func (k *idClock) highestAssigned() int64 {
 	return min(now, k.effectiveLimit())
 }
 
-// nextID returns the ID to assign at the time now, given that the previous ID was last. ok is false
-// if the new ID exceeds the limit.
+// nextID returns the ID to assign at the given time. The new ID is above the argument last, which
+// is the previous ID. ok is false if the new ID exceeds the ID limit.
 func (k *idClock) nextID(now time.Time, last int64) (id int64, ok bool) {
-	// k.idAt is above k.floor, so the new ID is, too
+	// The result of k.idAt is above k.lowerBound, so the new ID is above that bound, too.
 	id = alignID(max(k.idAt(now), last+message.IDStep))
 	limit := k.limit.Load()
 	if message.IDAt(now) > limit-k.renewAt {
@@ -284,7 +293,8 @@ func (k *idClock) run(ctx context.Context) {
 	}
 }
 
-// renewWithTimeout renews the limit with a timeout, because pushes may be waiting for it.
+// renewWithTimeout raises the ID limit. It gives up after k.timeout, because pushes may be waiting
+// for the result.
 func (k *idClock) renewWithTimeout(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()

@@ -8,23 +8,24 @@ import (
 	"gopush/internal/message"
 )
 
-// The IDs of a key always increase. They come from three sources:
+// The message IDs of a key always increase. A new ID comes from one of three sources:
+//   - The clock. An ID from the clock is above all such IDs that the key's bucket has assigned, and
+//     does not exceed the ID limit (the highest ID that the node may assign).
+//   - The push, which can ask for an explicit ID. That ID must be above the key's newest ID. It may
+//     be far behind the clock, or ahead of it.
+//   - The key's newest ID. If that ID is ahead of both the clock and bucket.lastID, the new ID is
+//     the next one after it. An unstored message also gets the next ID while the outcome of an
+//     append is unknown, because its ID must be below the IDs of that append.
 //
-//   - The clock. Such an ID is above all that the bucket has assigned, and not above the ID limit.
-//   - The push. An explicit ID is above the key's newest ID. It may be far behind the clock, or
-//     ahead of it.
-//   - The key. If its newest ID is ahead of the clock and the bucket, the next ID follows it. While
-//     the outcome of an append is unknown, an unstored message also gets the next ID, which must be
-//     below the IDs of that append.
+// IDs from the clock are recorded in bucket.lastID, so that no key gets the same ID twice. IDs
+// ahead of the clock are not recorded there, because one explicit ID would then move the IDs of all
+// keys in the bucket ahead. They do not raise the ID limit either, because that would move the IDs
+// of all keys of the node ahead after a restart. For a stored message this is safe, because the
+// store remembers its ID.
 //
-// IDs from the clock are recorded in bucket.lastID, so that no key gets one twice. IDs ahead of the
-// clock are not, because one explicit ID would then move all keys of the bucket ahead. They do not
-// raise the ID limit either, because that would move all keys of the node ahead after a restart.
-// Neither is needed for a stored message, whose ID the store remembers.
-//
-// The ID of an unstored message, however, is known only to the clients that received it. It never
-// exceeds the limit: if necessary, the limit is raised first. bucket.saveHighWater records the ID
-// when the channel is removed.
+// The ID of an unstored message, however, is known only to the clients that received it. That ID
+// never exceeds the ID limit: if necessary, the limit is raised first. bucket.saveHighWater records
+// the ID when the channel is removed.
 
 const (
 	maxIDAhead = time.Hour // how far an explicit ID may be ahead of the clock
@@ -36,18 +37,20 @@ const (
 // newestID returns an upper bound for all IDs of the key that c knows.
 func (c *Channel) newestID() int64 { return max(c.highWater, c.lastStored) }
 
-// assign assigns p an ID above newest, the highest ID of its key. It fails with errIDLimit if the
-// ID limit must be raised first, and with message.ErrIDTooLow or message.ErrIDAhead if an explicit
-// ID is not acceptable. The caller holds the bucket's lock.
+// assign gives the push p a message ID. The ID is above the argument newest, which is the highest
+// ID of the key so far. assign fails with errIDLimit if the ID limit must be raised first, and with
+// message.ErrIDTooLow or message.ErrIDAhead if an explicit ID is not acceptable. The caller holds
+// the bucket's lock.
 func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time) error {
 	if p.push.IDs != (message.IDRange{}) {
 		return p.assignExplicit(newest, now)
 	}
 	if p.isStored() && k.inCluster && k.isLagging(now) {
-		// The ID limit keeps new IDs behind the time. But subscribers on other nodes may have
-		// started at an ID that they took from the time (Hub.RecentID), and would skip a lower one.
-		// So the message gets the time as its ID, even beyond the limit. That is safe, because the
-		// store remembers the ID.
+		// The ID limit is too low, so a normal ID would be behind the current time. But subscribers
+		// on other nodes may have started at an ID that was taken from the current time
+		// (Hub.RecentID), and would skip a message with a lower ID. So this message gets its ID
+		// from the current time, even if that exceeds the limit. The ID cannot be used twice,
+		// because the store remembers it.
 		k.requestRenewal()
 		return k.assignAfter(max(newest, b.lastID, message.IDAt(now)), p)
 	}
@@ -62,10 +65,11 @@ func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time)
 	return nil
 }
 
-// assignUnstored assigns an ID to the unstored push p. If c has no subscribers, the ID does not
-// depend on the key's earlier IDs, and the key does not remember it. A later push may then still
-// ask for a lower ID. The ID limit also need not be raised for a key that is ahead of the clock.
-// The caller holds the bucket's lock.
+// assignUnstored assigns an ID to the unstored push p. The caller holds the bucket's lock.
+//
+// If c has no subscribers, the ID comes from the clock regardless of the key's earlier IDs, and the
+// channel does not remember it. This has two advantages: a later push may still ask for a lower ID,
+// and the ID limit need not be raised if the key's IDs are ahead of the clock.
 func (k *idClock) assignUnstored(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	if c.receivers() > 0 {
 		p.isForPatternsOnly = false
@@ -91,22 +95,24 @@ func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendi
 	return k.assignClaimed(b, c, newest, p, now)
 }
 
-// assignClaimed is like assign, for a key of which this node is the registered owner. It fails with
-// errNotClaimed if a change of the epoch is ending that registration.
+// assignClaimed is like assign, but is used when this node is the registered owner of the key. A
+// new epoch ends that registration (see epoch.go). If no ID is available because the node is
+// changing epochs, assignClaimed fails with errNotClaimed.
 func (k *idClock) assignClaimed(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	err := k.assign(b, newest, p, now)
 	if errors.Is(err, errIDLimit) && k.isChangingEpoch() {
-		// table.invalidateClaims is about to set this bit in all channels.
+		// The epoch is changing, so table.invalidateClaims is about to set notClaimed in all
+		// channels anyway.
 		c.state |= notClaimed
 		return errNotClaimed
 	}
 	return err
 }
 
-// assignBelow assigns the unstored push p the ID that follows newest. unknownID is the ID of a
-// message whose append has an unknown outcome. If the new ID would not be lower than that,
-// assignBelow returns errNoIDBelowUnknown: the message may turn out to be stored, and a subscriber
-// that had seen a higher ID would never get it.
+// assignBelow gives the unstored push p the next ID after the argument newest. unknownID is the ID
+// of a message whose append has an unknown outcome. The new ID must be lower than unknownID, or
+// assignBelow returns errNoIDBelowUnknown. The reason is that the message may turn out to be
+// stored, and a subscriber that had already seen a higher ID would never get it.
 func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
 	if alignID(newest+message.IDStep) >= unknownID {
 		return errNoIDBelowUnknown
@@ -114,10 +120,11 @@ func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
 	return k.assignAfter(newest, p)
 }
 
-// hideOvertaken is called when a push has been given the ID that it asked for, id. Earlier unstored
-// pushes that wait with the same or a higher ID would now be out of order. They are therefore sent
-// only to pattern subscribers. This is safe, because the key had no subscribers when those pushes
-// got their IDs.
+// hideOvertaken is called when a push has been given the explicit ID that it asked for, which is
+// the argument id. The slice waiting holds earlier pushes of the key that have not been emitted
+// yet. An unstored push among them with the same or a higher ID would break the key's ID order, so
+// it is sent only to pattern subscribers. No subscriber of the key is entitled to that message,
+// because the key had no subscribers when the push got its ID.
 func hideOvertaken(waiting []*pendingPush, id int64) {
 	for _, p := range waiting {
 		if p.push.Expire == 0 && p.id >= id {
@@ -126,8 +133,8 @@ func hideOvertaken(waiting []*pendingPush, id int64) {
 	}
 }
 
-// assignAfter assigns p the ID after newest, which may be ahead of the clock. For an unstored push,
-// it fails with errIDLimit if that ID exceeds the node's ID limit.
+// assignAfter gives p the next ID after the argument newest, even if that ID is ahead of the clock.
+// For an unstored push, it fails with errIDLimit if the ID exceeds the node's ID limit.
 func (k *idClock) assignAfter(newest int64, p *pendingPush) error {
 	id := alignID(newest + message.IDStep)
 	if p.push.Expire == 0 && id > k.limit.Load() {
@@ -137,7 +144,8 @@ func (k *idClock) assignAfter(newest int64, p *pendingPush) error {
 	return nil
 }
 
-// assignExplicit assigns p the lowest ID in its requested range that is above newest.
+// assignExplicit gives p the lowest ID in its requested range that is above the argument newest,
+// the key's highest ID so far.
 func (p *pendingPush) assignExplicit(newest int64, now time.Time) error {
 	id := max(p.push.IDs.First, newest+1)
 	if id > maxExactID {
@@ -174,8 +182,8 @@ func (at location) requiredLimit(now time.Time) int64 {
 
 // assignWithoutSubscribers assigns an ID to an unstored message whose key has no subscribers, and
 // reports whether it succeeded. If no ID is left below the ID limit, the message reuses the
-// bucket's last ID. That is acceptable only if no pattern subscriber receives the message, so the
-// result is false otherwise. The caller holds the bucket's lock.
+// bucket's last ID. A repeated ID is harmless only if nobody receives the message, so in that case
+// the result is false if a subscribed pattern matches the key. The caller holds the bucket's lock.
 func (k *idClock) assignWithoutSubscribers(b *bucket, p *pendingPush, now time.Time) bool {
 	id, ok := k.nextID(now, b.lastID)
 	if ok {

@@ -7,15 +7,17 @@ import (
 	"gopush/internal/store"
 )
 
-// A push whose idempotency key was stored before is acknowledged with the original ID, and nothing
-// is emitted. Only the store detects duplicates, because only the store also knows about pushes
-// with an unknown outcome and pushes made on other nodes.
+// A push is a duplicate if its idempotency key was stored before. It is acknowledged with the ID of
+// the original message, and nothing is emitted. Only the store detects duplicates, because only the
+// store also knows about pushes with an unknown outcome and pushes made on other nodes.
 //
-// A duplicate is not stored, so the entries after it in the same append name as their previous
-// message an ID that does not exist. Those entries are built again. If some of them are duplicates
-// too, they keep their place in the queue, but are not sent to the store again.
+// A duplicate is not stored. The key's next entry in the same append therefore has a Prev (previous
+// message ID) that does not exist, and the store refuses that entry and the later ones. Their
+// pushes are requeued and get new IDs. If some of those pushes are duplicates too, they keep their
+// place in the queue, but are not sent to the store again.
 
-// originalID returns the original ID if err is a *DuplicateError, and otherwise 0.
+// originalID returns the ID of the original message if err is a *store.DuplicateError, and
+// otherwise 0.
 func originalID(err error) (original int64) {
 	var d *store.DuplicateError
 	if err != nil && errors.As(err, &d) {
@@ -34,8 +36,8 @@ func (p *pendingPush) acknowledgeDuplicate() {
 }
 
 // requeueFrom requeues w.pushes[i:], and marks the pushes that the store reported as duplicates.
-// The caller has already consumed the result of push i. If that push is a duplicate, original is
-// the ID of the original message. If it must be appended again, original is 0.
+// The caller has already consumed the result of push i. The argument original is the ID of the
+// original message if push i is a duplicate, and 0 if push i must be appended again.
 func (w *keyBatch) requeueFrom(i int, original int64) {
 	pushes := w.pushes[i:]
 	if original > 0 {

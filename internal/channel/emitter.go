@@ -15,7 +15,8 @@ type emitter struct {
 }
 
 // emit emits m, which was pushed on this node, to the subscribers of its key and of matching
-// patterns, and returns their number. The caller holds the bucket's lock.
+// patterns. It returns the sinks that must be flushed, and the number of subscribers. The caller
+// holds the bucket's lock.
 func (e *emitter) emit(c *Channel, m *message.Message) (touched SinkSet, subscribers int) {
 	touched, emitted := e.emitToKey(c, m)
 	if !emitted {
@@ -26,9 +27,11 @@ func (e *emitter) emit(c *Channel, m *message.Message) (touched SinkSet, subscri
 }
 
 // emitToKey emits m to the subscribers of its key, and reports whether it did. It skips a message
-// whose ID is not above c.highWater, because that would break the order. It does not post to
-// pattern subscribers: if m comes from the key's owner or from the store, the node that accepted
-// the push has already done so. The caller holds the bucket's lock.
+// whose ID is not above c.highWater, because that would break the order. The caller holds the
+// bucket's lock.
+//
+// emitToKey does not post m to pattern subscribers. That is the job of the node that accepted the
+// push, so it must not be repeated for a message that comes from the key's owner or from the store.
 func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, emitted bool) {
 	if m.Stored() {
 		c.lastStored = max(c.lastStored, m.ID)
@@ -46,8 +49,8 @@ func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, em
 	return touched, true
 }
 
-// emitUnstored emits an unstored message that has its ID, and acknowledges the push. The caller
-// holds the bucket's lock.
+// emitUnstored emits the message of the unstored push p, which must already have its ID, and
+// acknowledges the push. The caller holds the bucket's lock.
 func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 	if p.failIfSkipped() {
 		return 0
@@ -56,7 +59,9 @@ func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 		return e.emitToPatterns(p)
 	}
 	if c.state&loaded == 0 {
-		e.stats.PrevUnknown.Add(1) // the store cannot be read, but the message is still delivered
+		// The key's last stored ID could not be read. The message is delivered without a valid
+		// Prev.
+		e.stats.PrevUnknown.Add(1)
 	}
 	m := &message.Message{Key: p.push.Key, ID: p.id, Prev: c.lastStored, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
 	touched, subscribers := e.emit(c, m)
@@ -106,9 +111,9 @@ func (e *emitter) emitFromStore(c *Channel, m *message.Message, isOwnAppend bool
 	return touched
 }
 
-// emitMissed emits the messages in found, which were read from the store. hasGap means that the
-// subscribers have missed other messages, so they are disconnected first. isOwnAppend means that
-// this node has stored the messages, so they are also posted to pattern subscribers.
+// emitMissed emits the given messages, which were read from the store. hasGap means that the
+// subscribers have missed other messages, so the subscribers are disconnected first. isOwnAppend
+// means that this node has stored the messages, so it also posts them to pattern subscribers.
 func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, hasGap bool) (touched SinkSet) {
 	c := at.channel
 	at.bucket.mu.Lock()
@@ -122,9 +127,9 @@ func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, 
 	return touched
 }
 
-// emitSyncPage emits a page of messages that loader.sync has read from the store, merged by ID with
-// the held messages from the key's owner. hasGap means that the subscribers have missed messages,
-// so they are disconnected first.
+// emitSyncPage emits a page of messages that loader.sync has read from the store. Messages that the
+// key's owner sent during the read were held back, and are merged in by ID. hasGap means that the
+// subscribers have missed messages, so the subscribers are disconnected first.
 func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -140,12 +145,13 @@ func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool
 	return touched
 }
 
-// finishSync ends a pass of loader.sync over the store. It marks the channel as up to date, and
-// emits the messages from the key's owner that were held back during the pass. If another pass was
-// requested in the meantime, it does neither, and again is true.
+// finishSync is called when loader.sync has read all stored messages of a key. It marks the channel
+// as up to date, and emits the messages from the key's owner that were held back during the read.
+// If another read was requested in the meantime, it does neither, and the result again is true.
 //
-// last is the key's last ID at the start of the pass. hasGap is as in emitSyncPage, and
-// isConclusive is as in loader.sync.
+// The argument last is the key's last stored ID at the start of the read. hasGap means that the
+// subscribers have missed messages and must be disconnected. isConclusive means that the read has
+// shown the outcome of all earlier appends.
 func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool) (touched SinkSet, again bool) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -175,8 +181,9 @@ func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet)
 	if m.ID <= c.highWater {
 		return 0
 	}
-	// If m.Prev is new to the channel, the subscribers have missed the stored message before m.
-	// That message reached the store late, or after this node had read the store.
+	// m.Prev is the ID of the stored message before m. If the channel has never seen that ID, the
+	// subscribers have missed the message. This happens if it reached the store late, or after this
+	// node had read the store.
 	if m.Prev > c.highWater || c.state&loaded != 0 && m.Prev > c.lastStored {
 		touched = e.disconnectForGap(c)
 	}
@@ -187,7 +194,7 @@ func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet)
 }
 
 // emitHeld emits the messages from the key's owner that were held back while the store was read. It
-// stops at the first ID that is not less than below. The caller holds the bucket's lock.
+// emits only messages whose ID is less than the argument below. The caller holds the bucket's lock.
 func (e *emitter) emitHeld(c *Channel, below int64) (touched SinkSet) {
 	x := c.extra
 	if x == nil {

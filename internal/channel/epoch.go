@@ -46,9 +46,9 @@ const (
 	// maxAppendDelay is how long an append may still reach the store after the node has stopped
 	// waiting for it, or after its process has ended. TCP retransmits for about 15 minutes.
 	maxAppendDelay = 20 * time.Minute
-	// firstLimitMargin is the minimum distance between the floor of an epoch (the lower bound of
-	// its IDs) and the first ID limit in it. The distance is small, so that new epochs do not drive
-	// IDs ahead of the clock.
+	// firstLimitMargin is the minimum distance between the lower bound for the IDs of an epoch and
+	// a node's first ID limit in that epoch. The next epoch begins above that limit, so the
+	// distance is small, or frequent epochs would move IDs ahead of the clock.
 	firstLimitMargin = 50 * time.Millisecond
 )
 
@@ -56,16 +56,18 @@ const (
 // owner.
 type epochState struct {
 	store store.Epochs
-	// owner identifies this process in claims and entries. Its Epoch is 0 before the first epoch
-	// and while the node changes epochs.
+	// owner identifies this process to the store when it registers as a key's owner and when it
+	// appends. Its Epoch is 0 before the first epoch and while the node changes epochs.
 	owner atomic.Pointer[store.Owner]
 	// invalidateClaims makes all channels register this node as their owner again.
 	invalidateClaims func()
-	// abandonedUntil is the time, as an ID, until which an append may still reach the store
-	// although no process waits for it any more.
+	// abandonedUntil is the time until which an abandoned append may still reach the store. An
+	// append is abandoned if no process waits for its result any more. The time is expressed as a
+	// message ID.
 	abandonedUntil atomic.Int64
-	minInterval    time.Duration // between two epochs that this node begins; never changes
-	lastBegun      time.Time     // when this node last began an epoch; guarded by idClock.mu
+	// minimum time between two epochs that this node begins; never changes
+	minInterval time.Duration
+	lastBegun   time.Time // when this node last began an epoch; guarded by idClock.mu
 }
 
 func newEpochState(backend store.Epochs, timeout time.Duration) *epochState {
@@ -74,8 +76,8 @@ func newEpochState(backend store.Epochs, timeout time.Duration) *epochState {
 	return e
 }
 
-// storeLimitInEpoch durably stores limit as the node's ID limit in the given epoch, and then allows
-// IDs up to it. If that epoch is over, the node enters the current epoch instead. The caller holds
+// storeLimitInEpoch durably saves the node's ID limit for the given epoch, and then allows IDs up
+// to that limit. If that epoch is over, the node enters the current epoch instead. The caller holds
 // k.mu.
 func (k *idClock) storeLimitInEpoch(ctx context.Context, epoch store.Epoch, limit int64) error {
 	for {
@@ -98,25 +100,29 @@ func (k *idClock) storeLimitInEpoch(ctx context.Context, epoch store.Epoch, limi
 
 // firstLimit returns the ID limit with which this node enters the given epoch.
 func (k *idClock) firstLimit(epoch store.Epoch) int64 {
-	// When the node has just started, its own lower bound can be higher than the epoch's.
+	// When the node has just started, its own lower bound for IDs can be higher than that of the
+	// epoch.
 	lowerBound := max(epoch.LowerBound, k.lowerBound.Load())
 	return max(k.limit.Load(), lowerBound+idsIn(firstLimitMargin), message.IDAt(k.now())+k.ahead)
 }
 
 // wasLimitLost reports whether the store had lost this node's ID limit when the given epoch began.
-// The epoch's Floor, at which other nodes begin their IDs, is then too low: they could assign IDs
-// that are not above those of this node. The caller holds k.mu.
+// Other nodes begin their IDs at epoch.LowerBound, which the store derives from the limits that it
+// has. Without this node's limit, that bound is too low, and their IDs could be lower than IDs that
+// this node has already assigned. The caller holds k.mu.
 func (k *idClock) wasLimitLost(epoch store.Epoch) bool {
 	return epoch.Number != k.epoch.owner.Load().Epoch && epoch.LowerBound < k.limit.Load()
 }
 
-// enterEpoch moves the node into the given epoch and allows IDs up to limit. It raises the lower
-// bound for IDs first and the limit last. In between, no ID can be assigned, and all channels are
-// marked as not claimed in the new epoch. The caller holds k.mu.
+// enterEpoch moves the node into the given epoch and sets the ID limit. It raises the lower bound
+// for IDs first and the limit last, so that no ID can be assigned in between. During that time it
+// marks all channels as notClaimed, because the node must register again as the owner of each key.
+// The caller holds k.mu.
 func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 	if before := k.epoch.owner.Load(); epoch.Number != before.Epoch {
-		// Use epoch 0 until all channels are marked. If a key has a registered owner, the store
-		// refuses every append to it that is made in epoch 0.
+		// Use the epoch number 0 until all channels are marked as notClaimed. If a key has a
+		// registered owner, the store refuses every append to it that carries epoch 0. So a channel
+		// that is not marked yet cannot append on the basis of its old registration.
 		k.epoch.owner.Store(&store.Owner{Name: before.Name})
 		k.raiseLowerBound(epoch.LowerBound)
 		k.epoch.invalidateClaims()
@@ -125,14 +131,16 @@ func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 	k.limit.Store(limit)
 }
 
-// isChangingEpoch reports whether the node is between epochs. It then assigns no IDs, and raising
-// the limit does not help.
+// isChangingEpoch reports whether the node has left one epoch and not yet entered the next. During
+// that time it assigns no IDs, and raising the ID limit does not change that.
 func (k *idClock) isChangingEpoch() bool { return k.epoch != nil && k.epoch.owner.Load().Epoch == 0 }
 
-// advanceGeneration is called when an append that was made as owner has an unknown outcome. It
-// increments the node's generation (see store.Owner). Once the node has registered again as the
-// key's owner, the store refuses that append if it arrives late. owner is nil if the store has no
-// epochs.
+// advanceGeneration is called when an append has an unknown outcome. The argument owner is the
+// identity that the append carried, or nil if the store has no epochs.
+//
+// advanceGeneration increments the generation, a counter in the node's identity (see store.Owner).
+// Once the node has registered again as the key's owner, the store refuses appends with the old
+// generation. The append can then no longer take effect if it arrives late.
 func (k *idClock) advanceGeneration(owner *store.Owner) {
 	if owner == nil {
 		return
@@ -154,9 +162,10 @@ func (k *idClock) noteAbandonedAppend() {
 }
 
 // leaveEpoch moves this node to a newer epoch after the store has refused to register it as the
-// owner of a key. owned is the epoch of the key's present owner. If this node is in an earlier
-// epoch than that, it enters the store's current epoch. If it is in the same epoch, it begins a new
-// one. The caller then tries to register again, which may again be refused.
+// owner of a key. The argument owned is the epoch in which the key's present owner registered. If
+// this node is in an earlier epoch than that, it enters the store's current epoch. If it is in the
+// same epoch, it begins a new epoch. The caller then tries to register again, which the store may
+// refuse again.
 func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
@@ -198,11 +207,12 @@ func (k *idClock) beginEpoch(ctx context.Context, known int64) error {
 }
 
 // confirmClaim is the final step of becoming a key's owner: it clears notClaimed in the channel's
-// state, so that pushes may get IDs. owner and last are the results of loader.claimChannel.
+// state, so that pushes may get IDs. The arguments owner and last come from loader.claimChannel:
+// they are the registered identity and the key's last stored ID.
 //
-// It returns errSyncFailed if the channel has not yet read the stored messages up to the ID last.
-// It returns nil, but leaves notClaimed set, if the epoch has changed since claimChannel or if the
-// store may again have unread messages. The caller holds the bucket's lock.
+// confirmClaim returns errSyncFailed if the channel has not yet read the stored messages up to that
+// ID. It returns nil, but leaves notClaimed set, if the epoch has changed since claimChannel or if
+// the store may again have unread messages. The caller holds the bucket's lock.
 func (k *idClock) confirmClaim(c *Channel, owner *store.Owner, last int64) error {
 	if c.state&loaded == 0 || c.lastStored < last {
 		return errSyncFailed

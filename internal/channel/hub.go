@@ -12,21 +12,21 @@ import (
 
 // Config configures a hub. The limits are named after the corresponding settings.
 type Config struct {
-	Store store.Store // required; not closed by the hub
+	Store store.Store // required; the hub does not close the store
 	// Instant means that Store never blocks, like the memory store. The pushing goroutine then
 	// appends the message itself instead of waking an appender.
 	Instant bool
 	Node    string
 
-	// Owns reports whether this node orders the messages of key. If Owns is nil, the node orders
-	// all keys. Call Hub.UpdateOwnership whenever the answers change. Owns is called often, with locks
-	// held.
+	// Owns reports whether this node owns key, which means that it assigns the key's message IDs.
+	// If Owns is nil, the node owns all keys. Call Hub.UpdateOwnership whenever the result changes
+	// for any key. Owns is called often, with locks held.
 	Owns func(key string) bool
 
 	MaxKeyBytes          int           // default: message.MaxKeyBytes
 	MaxMessageBytes      int           // default: 1 MiB
 	MaxSubscribersPerKey int           // default: unlimited
-	MaxPatterns          int           // distinct patterns with subscribers; default: 128
+	MaxPatterns          int           // maximum number of distinct patterns with subscribers; default: 128
 	StoreTimeout         time.Duration // default: 2 s
 
 	Now func() time.Time // default: time.Now

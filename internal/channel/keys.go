@@ -25,8 +25,8 @@ func (h *Hub) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, erro
 	return infos, nil
 }
 
-// infoBatch reads the records of many keys. It uses one batch call if the store implements
-// RecordBatcher, and otherwise one call per key.
+// infoBatch reads the store.Info of many keys. It uses one batch call if the store implements
+// store.RecordBatcher, and otherwise one call per key.
 func (r *reader) infoBatch(ctx context.Context, keys []string) []store.Result[store.Info] {
 	if b, ok := r.store.(store.RecordBatcher); ok {
 		return b.InfoBatch(ctx, keys)
@@ -38,7 +38,7 @@ func (r *reader) infoBatch(ctx context.Context, keys []string) []store.Result[st
 	return results
 }
 
-// Info returns the store's record of key and its number of subscribers.
+// Info returns what the store knows about key, and the key's number of subscribers.
 func (h *Hub) Info(ctx context.Context, key string) (message.KeyInfo, error) {
 	info, err := h.reader.info(ctx, key)
 	return h.keyInfo(key, info), err

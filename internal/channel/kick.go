@@ -13,7 +13,8 @@ func (h *Hub) Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 
 // closeSubscribers calls closeIn for each sink with subscribers of key, and returns the total
 // number of connections that the sinks have closed. closeIn reports whether the sink will send its
-// count on closed. It is called with the bucket locked, and must not block.
+// count on the Go channel named closed. closeIn is called with the bucket locked, and must not
+// block.
 func (h *Hub) closeSubscribers(ctx context.Context, key string, closeIn func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool) (int, error) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
@@ -51,8 +52,8 @@ type MovedKeySink interface {
 }
 
 // DisconnectMoved closes the connections that subscribe to key with the subscriber protocol, so
-// that they look up their node again, and returns their number. Connections that use the Redis
-// protocol stay. The only error is that of ctx.
+// that their clients look up the key's node again. It returns the number of closed connections.
+// Connections that use the Redis protocol stay open. It fails only if ctx ends.
 func (h *Hub) DisconnectMoved(ctx context.Context, key string) (int, error) {
 	return h.closeSubscribers(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
 		moved, ok := sink.(MovedKeySink)

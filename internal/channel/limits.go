@@ -9,9 +9,9 @@ import (
 
 // limits contains the settings that may be reloaded while the hub runs.
 type limits struct {
-	maxKeyBytes     atomic.Int64 // max_key_bytes
-	maxMessageBytes atomic.Int64 // max_message_bytes
-	maxSubscribers  atomic.Int64 // max_subscribers_per_key; 0 means no limit
+	maxKeyBytes     atomic.Int64 // the setting max_key_bytes
+	maxMessageBytes atomic.Int64 // the setting max_message_bytes
+	maxSubscribers  atomic.Int64 // the setting max_subscribers_per_key; 0 means no limit
 }
 
 // SetLimits changes the limits for keys, messages and subscribers while the hub runs. A

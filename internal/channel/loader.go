@@ -30,14 +30,16 @@ func (l *loader) init(cfg *Config) {
 	}
 }
 
-// maxSharedLoaders is how many channels are loaded from a shared store at the same time. Their
-// calls are batched, so a loader costs a goroutine and, if it has to read messages, one page.
+// maxSharedLoaders is how many channels are loaded from a shared store at the same time. The number
+// can be high, because the store calls of the loaders are combined into batches. Each loader costs
+// only a goroutine and, if it has to read messages, the memory for one page of them.
 const maxSharedLoaders = 512
 
 // run loads the channels in l.queue until the hub is closed. It starts loader goroutines on demand,
 // so an idle node has none.
 func (l *loader) run(h *Hub) {
-	limit := max(2, runtime.GOMAXPROCS(0)) // a local store is limited by the CPU
+	// with a local store, the CPU limits the speed of loading
+	limit := max(2, runtime.GOMAXPROCS(0))
 	if h.clock.epoch != nil {
 		limit = maxSharedLoaders
 	}
@@ -74,8 +76,8 @@ func (l *loader) load(h *Hub, at location) {
 
 // prepare makes the blocking calls that must precede the assignment of IDs. As far as necessary, it
 // registers this node as the key's owner, reads the key from the store, and raises the ID limit. It
-// returns errIDLimit if the limit cannot be raised, and another error if the waiting pushes need
-// the registration and it fails.
+// returns errIDLimit if the limit cannot be raised. It returns another error if the registration
+// fails and the waiting pushes depend on it.
 func (l *loader) prepare(h *Hub, at location) (err error) {
 	ctx, cancel := l.contextFor(h, at)
 	defer cancel()
@@ -103,8 +105,9 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	at.bucket.mu.Lock()
 	switch {
 	case owner == nil && !at.channel.needsClaim():
-		// The waiting pushes do not need this node to be the registered owner. If a registration
-		// was tried and failed, it only served to resolve an append with an unknown outcome.
+		// The waiting pushes do not need this node to be the key's registered owner, so they can go
+		// on even if a registration has failed. Its only purpose was to find out the outcome of an
+		// earlier append.
 		err = nil
 	case owner == nil:
 	case syncErr != nil:
@@ -161,7 +164,8 @@ func (l *loader) contextSince(h *Hub, since time.Time) (context.Context, context
 // messages.
 func (l *loader) refresh(ctx context.Context, h *Hub, at location, state state, from int64, isConclusive bool) (mustSync bool) {
 	if state&loaded != 0 {
-		// If this read fails, the next append reveals any missed message: it fails with ErrOrder.
+		// The error can be ignored. If the channel has missed a stored message, its next append
+		// fails with ErrOrder, and the store is read again.
 		_ = l.readMissed(ctx, h, at, from, isConclusive)
 		return false
 	}
@@ -174,9 +178,9 @@ func (l *loader) refresh(ctx context.Context, h *Hub, at location, state state, 
 	return l.noteLastStored(h, at.channel, info.Last)
 }
 
-// noteLastStored records that the store has reported last as the key's last ID. If listeners may
-// have missed messages, it sets needsSync instead and returns true. The caller must then have
-// loader.sync read those messages. The caller holds the bucket's lock.
+// noteLastStored records the key's last stored ID, which the store has just reported, in c. If
+// listeners may have missed messages, it sets needsSync instead and returns true. The caller must
+// then make sure that loader.sync reads those messages. The caller holds the bucket's lock.
 func (l *loader) noteLastStored(h *Hub, c *Channel, last int64) (mustSync bool) {
 	switch {
 	case c.state&loaded == 0 || last <= c.lastStored:
@@ -206,8 +210,8 @@ func (c *Channel) markLoaded(last int64) {
 }
 
 // resetEstimatedHighWater lowers c.highWater to the last stored ID, if c knows that ID, has emitted
-// nothing and has no subscribers. In such a channel, highWater is only an estimate that was copied
-// from bucket.lastID. Lowering it is safe, because no subscriber has started from it.
+// nothing and has no subscribers. Until then, c.highWater is only an upper estimate that was copied
+// from bucket.lastID. Lowering it is safe, because no subscriber uses it as its start ID.
 func (c *Channel) resetEstimatedHighWater() {
 	if c.state&(loaded|hasEmitted) == loaded && c.receivers() == 0 {
 		c.highWater = c.lastStored

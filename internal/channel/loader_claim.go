@@ -14,8 +14,9 @@ import (
 var errSyncFailed = fmt.Errorf("%w: what another node stored for the key could not be read", store.ErrUnavailable)
 
 // claimKey registers this node in the store as the owner of key. If another node is registered, it
-// begins a new epoch and tries again. Afterwards, the store refuses late appends to the key.
-// claimKey returns the identity that it has registered, and the key's record.
+// begins a new epoch and tries again. Afterwards, the store refuses appends to the key that were
+// sent under an earlier registration. claimKey returns the identity that it has registered, and the
+// store's information about the key.
 func (l *loader) claimKey(ctx context.Context, h *Hub, key string) (*store.Owner, store.Info, error) {
 	for e := h.clock.epoch; ; {
 		owner := e.owner.Load()
@@ -31,17 +32,18 @@ func (l *loader) claimKey(ctx context.Context, h *Hub, key string) (*store.Owner
 		case errors.As(err, &owned):
 			err = h.clock.leaveEpoch(ctx, owned.Epoch)
 		}
-		// Do not wrap err. It may be ErrUnknown, but that refers to the registration. The push
-		// itself was certainly not stored.
+		// Do not wrap err with %w. It may be ErrUnknown, which would tell the caller that the
+		// message may be stored. But only the outcome of the registration is unknown, and the
+		// message was certainly not stored.
 		if err != nil {
 			return nil, store.Info{}, fmt.Errorf("%w: whether this node owns the key could not be settled: %v", store.ErrUnavailable, err)
 		}
 	}
 }
 
-// claimChannel registers this node as the owner of the channel's key, and returns the key's last
-// stored ID as last. The caller must then read the messages that other nodes have stored up to that
-// ID. If that read fails, it is retried later.
+// claimChannel registers this node as the owner of the channel's key. It returns the registered
+// identity and the key's last stored ID. The caller must then read the messages that other nodes
+// have stored up to that ID. If that read fails, it is retried later.
 func (l *loader) claimChannel(ctx context.Context, h *Hub, at location) (owner *store.Owner, last int64, err error) {
 	owner, info, err := l.claimKey(ctx, h, at.channel.key)
 	if err != nil {
@@ -63,21 +65,24 @@ func (c *Channel) needsClaim() bool {
 	return c.state&notClaimed != 0 && c.hasWaitingPushes() && (c.receivers() > 0 || slices.ContainsFunc(c.extra.queue, (*pendingPush).isStored))
 }
 
-// isReadConclusive reports whether the next read of the store will show for certain what became of
-// c's appends with an unknown outcome. That is so if none of them can take effect any more.
+// isReadConclusive reports whether the next read of the store will show for certain whether c's
+// appends with an unknown outcome were stored. That is the case once those appends can no longer
+// take effect. The caller holds the bucket's lock.
 //
-// A shared store refuses such appends once an owner has registered for the key again. owner is the
-// identity under which this node has just done so, or nil. If another node owns the key, its
-// registration has the same effect. The caller holds the bucket's lock.
+// A shared store refuses those appends as soon as any node has registered again as the key's owner.
+// The argument owner is the identity under which this node has just registered, or nil if it has
+// not. If the key now belongs to another node, that node's registration has the same effect.
 func (l *loader) isReadConclusive(h *Hub, c *Channel, owner *store.Owner) bool {
 	if h.clock.epoch == nil {
-		return h.appender.abandoned.Load() == 0 // a blocked append may still succeed
+		// an append that is still blocked in the store may yet succeed
+		return h.appender.abandoned.Load() == 0
 	}
 	return owner != nil || c.state&relayed != 0
 }
 
-// failUnclaimed handles the error err of loader.prepare. If this node could not register as the
-// key's owner, it fails the waiting pushes that depend on that. The caller holds the bucket's lock.
+// failUnclaimed handles err, the result of loader.prepare. If this node could not register as the
+// key's owner, it fails the waiting pushes that need the registration. The caller holds the
+// bucket's lock.
 func (l *loader) failUnclaimed(h *Hub, c *Channel, err error) (touched SinkSet) {
 	if err == nil || errors.Is(err, errIDLimit) || !c.needsClaim() {
 		return 0

@@ -7,23 +7,28 @@ import (
 	"gopush/internal/store"
 )
 
-// A store may lose the record of a key together with all its messages, for example when a full
-// Redis evicts it. Messages that another node stored before are then lost, and no later message
-// reveals the gap through its prev (the ID of the previous stored message).
+// For each key, the store keeps a record with the key's last message ID. A store may lose this
+// record together with all messages of the key, for example when a full Redis evicts them. If
+// another node had stored messages that this node has not read yet, they are lost. Normally the
+// Prev of the next message (the ID of the previous stored message) would reveal the gap, but the
+// store no longer knows that ID.
 //
 // The hub therefore disconnects the subscribers if the record is lost and another node may have
 // written to the key. They resume and get a gap notice. Subscribers stay connected if this node
-// ordered the key all the time, or received the owner's messages without interruption, because then
+// owned the key all the time, or received the owner's messages without interruption, because then
 // they missed nothing.
 
 // recordLifetime is how long every store keeps the last ID of a key, minus a margin for clock
 // differences.
 const recordLifetime = 29 * 24 * time.Hour
 
-// isRecordLost reports whether the store has lost its record of c.lastStored, the last stored
-// message that c knows. since is the key's Info.Since. last is what the store now has in place of
-// that message: the Prev of the first newer message or, if there is none, the key's last ID. The
-// result is false for a key that never had a stored message. The caller holds the bucket's lock.
+// isRecordLost reports whether the store has forgotten c.lastStored, the last stored ID that c
+// knows, because it lost its record of the key. The result is false for a key that never had a
+// stored message. The caller holds the bucket's lock.
+//
+// The argument since is the key's store.Info.Since. The argument last is the ID that the store
+// reports where c expects c.lastStored: the Prev of the first newer message or, if there is no
+// newer message, the key's last ID.
 func (l *loader) isRecordLost(h *Hub, c *Channel, since, last int64) bool {
 	return c.state&loaded != 0 && last < c.lastStored && c.lastStored < since && c.lastStored > message.IDAt(h.clock.now().Add(-recordLifetime))
 }

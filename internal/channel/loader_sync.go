@@ -9,11 +9,12 @@ import (
 )
 
 // requestSync schedules a read of the stored messages that c has not emitted. The caller holds the
-// bucket's lock, and the caller must wake the loaders.
+// bucket's lock, and must wake the loaders.
 func (l *loader) requestSync(c *Channel) {
 	c.state |= needsSync
 	if c.state&scheduled != 0 {
-		c.ensureExtra().mustReadAgain = true // a read in progress may have started too early
+		// a read in progress may have started before the messages were stored
+		c.ensureExtra().mustReadAgain = true
 	}
 	l.schedule(c)
 }
@@ -43,7 +44,8 @@ func (l *loader) sync(ctx context.Context, h *Hub, at location, isConclusive boo
 	return nil
 }
 
-// syncOnce reads the store to its end for loader.sync, and reports whether that must be repeated.
+// syncOnce reads and emits all stored messages that the channel has not emitted yet. It reports
+// whether another read was requested in the meantime, in which case loader.sync calls it again.
 func (l *loader) syncOnce(ctx context.Context, h *Hub, at location, isConclusive bool) (again bool, err error) {
 	c := at.channel
 	info, err := h.cfg.Store.Info(ctx, c.key)
@@ -106,17 +108,18 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 			h.Flush(l.finishReadMissed(h, at, info, from, isConclusive))
 			return nil
 		}
-		// The message info.Last may have been stored after the page was read, so read again.
+		// The key's last ID is higher than that of any message read. That message may have been
+		// stored just after the page was read, so read again.
 		last = info.Last
 	}
 }
 
-// finishReadMissed ends readMissed by adopting info.Last as the channel's last stored ID. found is
-// the ID of the last message that was read.
+// finishReadMissed ends readMissed by adopting info.Last as the channel's last stored ID. The
+// argument found is the ID of the last message that was read.
 //
-// If info.Last is higher than found, the newest messages no longer exist. The subscribers are then
-// disconnected, so that Resume reports the gap. info.Last can also be lower, because a failing
-// store may lose an unacknowledged message or forget the key.
+// If info.Last is higher than that ID, the newest messages no longer exist. The subscribers are
+// then disconnected, so that they get a gap notice when they resume. info.Last can also be lower,
+// because a failing store may lose an unacknowledged message or forget the key.
 //
 // If isConclusive is true, the outcome of all earlier appends is now known.
 func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found int64, isConclusive bool) (touched SinkSet) {
@@ -134,24 +137,25 @@ func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found in
 	return touched
 }
 
-// missesMessages reports whether the subscribers would miss a stored message if the page found were
-// emitted. The argument from is the last ID that the channel knew before this page. The argument
-// first is true for the first page of a read.
+// missesMessages reports whether the subscribers would miss a stored message if the given page of
+// messages were emitted. The argument from is the last ID that the channel knew before this page.
+// The argument first is true for the first page of a read.
 func (at location) missesMessages(found []message.Message, from int64, first bool) bool {
 	return hasGap(found, from) || first && at.isBelowHighWater(found)
 }
 
-// isBelowHighWater reports whether the channel has already passed the ID of the first message in
-// found, although it has not emitted that message. The message then reached the store late, and the
-// subscribers have missed it.
+// isBelowHighWater reports whether the first of the given messages, which the channel has not
+// emitted, has an ID that the channel has already passed. That message reached the store late and
+// can no longer be emitted in order, so the subscribers have missed it.
 func (at location) isBelowHighWater(found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
 	return len(found) > 0 && found[0].ID <= at.channel.highWater
 }
 
-// hasGap reports whether a message is missing before or between the given messages, which should
-// directly follow the ID named from. A gap shows as a Prev that is higher than the preceding ID.
+// hasGap reports whether a message is missing before or between the given messages. The argument
+// from is the last ID that is known before them. A message is missing if the Prev of a message is
+// higher than the ID that precedes it.
 func hasGap(found []message.Message, from int64) bool {
 	for i := range found {
 		if found[i].Prev > from {
@@ -169,7 +173,7 @@ const syncRetryDelay = time.Second // pause before a failed read of the store is
 // lock.
 func (l *loader) retryLater(h *Hub, c *Channel) {
 	switch {
-	// without listeners, the read can wait for the next push
+	// The channel has no listeners, so the read can wait until the next push.
 	case c.listeners() == 0 && c.state&needsSync == 0:
 		return
 	case c.listeners() == 0 && c.state&relayed == 0:

@@ -15,11 +15,12 @@ import (
 var ErrTooManyPatterns = errors.New("max_patterns reached")
 
 // patternSet is the set of patterns that have subscribers. Each emitted message is matched against
-// them with only its bucket locked. The list is therefore immutable, and every change replaces it.
+// the patterns without locking the set. The list of patterns is therefore immutable, and every
+// change replaces it with a new copy.
 type patternSet struct {
-	list atomic.Pointer[[]patternSnapshot] // nil if empty
+	list atomic.Pointer[[]patternSnapshot] // nil if no pattern has subscribers
 
-	mu          sync.Mutex // serializes changes of list, and guards the channels in it
+	mu          sync.Mutex // serializes changes of the list, and guards the patterns' channels
 	maxPatterns int        // Config.MaxPatterns; never changes
 }
 
@@ -54,10 +55,11 @@ func (c *Channel) patternSnapshot() patternSnapshot {
 	return p
 }
 
-// SubscribePattern subscribes a connection of sink to all keys that match the pattern text (see
-// message.Match). Messages that are emitted after it returns are posted with the pattern's own
+// SubscribePattern subscribes a connection of sink to all keys that match the pattern given by text
+// (see message.Match). Messages that are emitted after it returns are posted with the pattern's own
 // channel (see Channel.IsPattern), in order for each key. A sink may therefore get one message
-// through several channels. ref and spare are as in Subscribe.
+// through several channels. The argument spare and the result ref have the same meaning as in
+// Subscribe.
 func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
 	if limit := int(h.limits.maxKeyBytes.Load()); len(text) > limit {
 		return nil, 0, fmt.Errorf("%w: a pattern of %d bytes, max_key_bytes is %d", message.ErrKey, len(text), limit)
@@ -136,8 +138,8 @@ func (p *patternSet) updateSnapshot(c *Channel) {
 }
 
 // FeedPattern posts m, which another node has emitted, to the local subscribers of the pattern
-// given by text. except is the sink that leads to the other nodes. That sink is skipped, because
-// those nodes get the message directly.
+// given by text. The argument except is the sink that sends messages to other nodes. That sink is
+// skipped, because those nodes get m directly from the node that emitted it.
 func (h *Hub) FeedPattern(text string, m *message.Message, except SinkID) (touched SinkSet) {
 	all := h.emitter.patterns.all()
 	i := slices.IndexFunc(all, func(p patternSnapshot) bool { return p.channel.key == text })

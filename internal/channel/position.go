@@ -7,12 +7,14 @@ import (
 	"gopush/internal/store"
 )
 
-// Position returns an ID for the present moment that belongs to no key. All later pushes get higher
-// IDs, so a client without a position can start there.
+// Position returns a message ID that stands for the present moment and is valid for any key. All
+// later pushes get higher IDs, so a client that has not received a message yet can later resume
+// from this ID.
 //
-// An idle node does not renew its ID limit, so its own next ID may lie in the past. In a cluster,
-// Position returns the current time nevertheless, because other nodes may be taking pushes. It does
-// not do so while the store is unreachable, because their IDs may then be behind the time, too.
+// An idle node does not renew its ID limit (the highest ID that it may assign), so its own next ID
+// may lie in the past. In a cluster, Position then uses the current time instead, because other
+// nodes may be accepting pushes. The exception is when the store is unreachable: no node can renew
+// its limit then, so the IDs of the other nodes may be behind the time, too.
 func (h *Hub) Position() int64 {
 	now := h.clock.now()
 	position := h.clock.idAt(now)
@@ -21,16 +23,17 @@ func (h *Hub) Position() int64 {
 	case h.clock.isLimitStale(now) && h.reader.isStoreHealthy():
 		position = message.IDAt(now)
 	default:
-		// After a change of owners, this node's IDs can be ahead of the time (see epoch.go). Other
-		// nodes may not have noticed the change yet, and still assign lower IDs.
+		// After a key has changed its owner, this node's IDs can be ahead of the current time (see
+		// epoch.go). Other nodes may not have noticed the change yet, and still assign lower IDs.
+		// So the position must not be later than the current time.
 		position = min(position, message.IDAt(now))
 	}
 	return alignID(position) - message.IDStep
 }
 
-// SharedPosition is like Position, but returns an earlier position to allow for other nodes whose
-// clocks are behind. That allowance never reaches back before the creation of the store, because a
-// client that resumed from such a position would get a gap notice.
+// SharedPosition is like Position, but returns an earlier ID, because the clocks of other nodes may
+// be behind. It does not go back to before the creation of the store for that reason, because a
+// client that resumed from such an early ID would get a gap notice.
 func (h *Hub) SharedPosition() int64 {
 	moment := h.RecentID()
 	if s, ok := h.cfg.Store.(store.Dated); ok {
@@ -46,9 +49,9 @@ const maxSkew = time.Second // how far the clocks of nodes may differ
 func (h *Hub) RecentID() int64 { return message.IDAt(h.clock.now().Add(-maxSkew)) }
 
 // HighestID returns an upper bound for the IDs that this node has assigned to unstored messages.
-// The bound is normally just above Position. It is further away while the store is unreachable and
-// IDs have fallen behind the clock, because Position then excludes the reserve of IDs below the ID
-// limit.
+// The bound is normally just above Position. The difference is larger while the store is
+// unreachable and the ID limit cannot be raised. Position then stays below the limit by a reserve
+// (see limitReserve), but messages may already have used IDs in that reserve.
 func (h *Hub) HighestID() int64 { return h.clock.highestAssigned() }
 
 func (r *reader) isStoreHealthy() bool {

@@ -24,16 +24,16 @@ var errNoIDBelowUnknown = fmt.Errorf("%w: the store does not say whether a messa
 // pendingPush is a push in progress.
 type pendingPush struct {
 	call     *call
-	push     *message.Push    // belongs to the caller, which must not modify it
+	push     *message.Push    // belongs to the caller of Start or Publish, which must not modify it
 	receipt  *message.Receipt // points into call.receipts
 	previous *pendingPush     // previous push of the same call to the same key, or nil
-	arrived  time.Time        // arrival time
+	arrived  time.Time        // when the push was added to the channel's queue
 	id       int64            // message ID; 0 until it is assigned
 	// isForPatternsOnly means that the push is unstored and its ID would break the key's order.
 	// Only pattern subscribers get the message.
 	isForPatternsOnly bool
-	// isDuplicate means that the push repeats the stored message with the ID id. It stays in the
-	// queue only to be acknowledged in order.
+	// isDuplicate means that the push repeats a stored message, whose ID is in the field id. The
+	// push stays in the queue only so that it is acknowledged in order.
 	isDuplicate bool
 	requeues    int32 // how often the push was requeued, for example after ErrOrder
 }
@@ -120,7 +120,7 @@ func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 	default:
 		c = b.open(hash, p.push.Key)
 		h.enqueue(location{c, hash, b}, p, now)
-		// If the node is stopping, enqueue has failed and left c unused.
+		// If the node is stopping, enqueue has failed the push, and the channel may be unused.
 		b.releaseIfUnused(hash, c)
 	}
 	return touched

@@ -11,8 +11,8 @@ import (
 // number of keys.
 
 const (
-	// busySlots is how many keys a bucket counts. With 256 buckets, nearly all of the 1,000 busiest
-	// keys have a slot.
+	// busySlots is the number of keys whose pushes a bucket counts. With 256 buckets, this is
+	// enough to count nearly all of the node's 1,000 busiest keys.
 	busySlots = 8
 	// busyHalfLife is the interval at which the counts are halved, so that old pushes lose weight.
 	busyHalfLife = 10 * time.Second
@@ -23,15 +23,16 @@ const (
 
 // pushCounts counts the pushes to the busiest keys of a bucket.
 type pushCounts struct {
-	hashes    [busySlots]uint64 // hashes of the keys
+	hashes    [busySlots]uint64 // hash of the key in each slot
 	pushes    [busySlots]uint64
-	keys      [busySlots]string // empty if the slot is free
+	keys      [busySlots]string // key in each slot; empty if the slot is free
 	lastDecay int64             // time of the last halving, in units of busyHalfLife since 1970
 }
 
-// count records a push. If the key has no slot, one push is subtracted from the count of the least
-// busy key instead. Once that count is below one push, the new key takes over the slot. A key with
-// frequent pushes thus gets a slot regardless of the other traffic.
+// count records a push to key, whose hash is keySum. If the key has no counter slot, one push is
+// subtracted from the count of the least busy key instead. Once that count is below one push, the
+// new key takes over the slot. A key with frequent pushes thus gets a slot regardless of the other
+// traffic.
 func (b *pushCounts) count(keySum uint64, key string, now time.Time) {
 	b.decay(now)
 	least := 0
@@ -66,8 +67,8 @@ func (b *pushCounts) decay(now time.Time) {
 	b.lastDecay = period
 }
 
-// BusyKey is a key and its rate in pushes per second. Only pushes that this node orders are
-// counted.
+// BusyKey is a key and its rate in pushes per second. A push is counted only on the node that
+// assigns its message ID.
 type BusyKey struct {
 	Key  string
 	Rate float64
@@ -76,8 +77,8 @@ type BusyKey struct {
 // Busiest returns at most limit keys, sorted by descending push rate. The hub tracks about 2,000
 // keys.
 func (h *Hub) Busiest(limit int) (all []BusyKey) {
-	// In the long run, a key with r pushes per second has a count of r*busyHalfLife after a
-	// halving, and the count then grows by r each second.
+	// Convert counts to rates. A key with a steady rate of r pushes per second has counted
+	// r*busyHalfLife pushes just after a halving, and r more for each second since then.
 	now := h.clock.now()
 	since := time.Duration(now.UnixNano()) % busyHalfLife
 	perPush := 1 / (onePush * (busyHalfLife + since).Seconds())

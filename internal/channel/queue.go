@@ -26,8 +26,9 @@ func (q *readyQueue) put(c *Channel) bool {
 // wake wakes one goroutine that waits in take.
 func (q *readyQueue) wake() { q.filled.Signal() }
 
-// requeue adds c even if the queue is closed, and wakes a goroutine. It is for loaders and
-// appenders that pass on a channel. The appenders drain their queue before they end.
+// requeue adds c even if the queue is closed, and wakes a waiting goroutine. Loaders and appenders
+// use it to pass a channel on to an appender. The channel is not lost during shutdown, because the
+// appenders empty their queue before they end.
 func (q *readyQueue) requeue(c *Channel) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -35,8 +36,8 @@ func (q *readyQueue) requeue(c *Channel) {
 	q.filled.Signal()
 }
 
-// take waits until the queue has channels, and returns at most limit of them in dst. It returns
-// none if the queue is closed and empty.
+// take waits until the queue has channels, and then removes and returns them, up to the given
+// limit. The result reuses the array of dst. It is empty if the queue is closed and empty.
 func (q *readyQueue) take(dst []*Channel, limit int) []*Channel {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -57,13 +58,14 @@ func (q *readyQueue) tryTake(dst []*Channel, limit int) []*Channel {
 	return q.pop(dst, limit)
 }
 
-// pop moves at most limit channels from the front of the queue to dst[:0]. The caller holds q.mu.
+// pop moves channels from the front of the queue to dst[:0], up to the given limit. The caller
+// holds q.mu.
 func (q *readyQueue) pop(dst []*Channel, limit int) []*Channel {
 	n := min(len(q.queue), limit)
 	dst = append(dst[:0], q.queue[:n]...)
 	clear(q.queue[:n])
 	if n == len(q.queue) {
-		q.queue = q.queue[:0] // use the array again
+		q.queue = q.queue[:0] // reuse the underlying array
 	} else {
 		q.queue = q.queue[n:]
 	}

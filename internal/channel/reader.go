@@ -14,7 +14,8 @@ type reader struct {
 	store store.Store
 	// info calls Store.Info. Concurrent calls are combined if the store implements RecordBatcher.
 	info func(ctx context.Context, key string) (store.Info, error)
-	// backlogs is nil if the store does not implement BacklogBatcher.
+	// backlogs combines concurrent reads of missed messages into batch calls. It is nil if the
+	// store does not implement store.BacklogBatcher.
 	backlogs *batcher[store.BacklogQuery, store.Backlog]
 }
 
@@ -28,7 +29,8 @@ func (r *reader) init(cfg *Config) {
 	}
 }
 
-// pageBytes is how many bytes of payload are read from the store at a time for one reader.
+// pageBytes is how many bytes of payload one read of the store returns at most, unless a single
+// message is larger.
 const pageBytes = 64 << 10
 
 // pageMessages is the maximum number of messages on a Page. It is needed besides pageBytes, because
@@ -38,14 +40,19 @@ const pageMessages = 1024
 // Page is a part of the messages that a resuming subscriber has missed.
 type Page struct {
 	Messages []message.Message // oldest first
-	// UpTo is an ID up to which all messages have been emitted. The page has no message above it.
+	// UpTo is the ID up to which the key's messages had been emitted when the page was read. The
+	// page has no message with a higher ID.
 	UpTo int64
-	Last bool // the page reaches the last stored message up to UpTo
+	// Last means that this is the final page: no stored message up to the ID UpTo remains to be
+	// read.
+	Last bool
 	Gap  bool // some messages after the requested position no longer exist
 	// From is meaningful if Gap is true. It is the first ID that is still available or, if no
 	// message is available, the key's last ID.
-	From  int64
-	Since int64 // Since is the key's Info.Since. It grows when the store loses the key's record.
+	From int64
+	// Since is the key's store.Info.Since, the ID from which the store's knowledge of the key is
+	// complete. It grows when the store loses its record of the key.
+	Since int64
 }
 
 // Resume returns one page of the stored messages of key with an ID above id. The caller subscribes
@@ -66,7 +73,7 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 		return Page{}, err
 	}
 	if last <= id {
-		upTo = last // nothing was missed, and newer messages will be posted
+		upTo = last // the client has missed nothing, and newer messages will be posted to it
 	}
 	var found []message.Message
 	if upTo > id {
@@ -77,8 +84,9 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 	return h.reader.finishPage(ctx, h, key, id, last, first, newPage(found, id, upTo, last, since))
 }
 
-// newPage builds a Page from the messages that were found with id < ID <= upTo. last is the ID of
-// the last stored message whose ID is at most upTo, and since is the key's Info.Since.
+// newPage builds a Page from the given messages, whose IDs are in the range id < ID <= upTo. The
+// argument last is the highest ID of at most upTo that was stored for the key. The argument since
+// becomes Page.Since.
 func newPage(found []message.Message, id, upTo, last, since int64) Page {
 	p := Page{Messages: found, UpTo: upTo, Last: len(found) == 0 || found[len(found)-1].ID >= last, From: last, Since: since}
 	if len(found) > 0 {
@@ -102,16 +110,17 @@ func (r *reader) finishPage(ctx context.Context, h *Hub, key string, id, last in
 	return p, err
 }
 
-// cachedBounds returns two IDs that tell a resume how far to read. All messages of key with an ID
-// of at most upTo have been posted to subscribers. last is the highest stored ID among them. If
-// known is false, last is not valid, and the caller must ask the store.
+// cachedBounds returns two IDs that determine how far a resuming client must read the store. All
+// messages of key with an ID of at most upTo have been posted to subscribers. The result last is
+// the highest stored ID among them. It is valid only if the result known is true; otherwise the
+// caller must ask the store.
 //
 // Messages of an append in progress count as not yet posted, even if they are already durable,
 // because earlier unstored messages may still have to be posted before them.
 //
 // The argument stored is the key's last ID, as just read from the store. A channel that does not
-// know its last ID yet may adopt it. The channel can then detect later if the resumed subscribers
-// have missed a message.
+// know its last ID yet may adopt this ID. The channel can then detect later if the resumed
+// subscribers have missed a message.
 func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int64, known bool) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
@@ -123,15 +132,18 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 		return max(stored, b.lastID), stored, true
 	case c.state&positioned != 0 || c.state&(scheduled|loaded) == scheduled|loaded:
 		return c.highWater, min(c.lastStored, c.highWater), c.state&loaded != 0
-	case c.state&loaded != 0: // the channel may know more than the store's answer
+	// the channel may have stored a newer message since the store was read
+	case c.state&loaded != 0:
 		stored = max(stored, c.lastStored)
-	// The store's last ID may belong to the append that is still in progress.
+	// The ID that the store reported may belong to the append that is still in progress, whose
+	// messages have not been posted yet.
 	case c.state&appendingUnclaimed != 0 && stored > c.highWater:
 		return c.highWater, 0, false
 	case c.state&needsSync == 0 && (h.cfg.Owns == nil || stored <= c.highWater):
 		c.markLoaded(stored)
 	}
-	// Do not use b.lastID as the bound here, because a push may still get an explicit ID below it.
+	// Do not return b.lastID as upTo here. A later push may still ask for an explicit ID below
+	// b.lastID, so messages up to that ID have not all been posted.
 	return max(stored, c.highWater), stored, true
 }
 
@@ -159,11 +171,12 @@ func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, la
 }
 
 // lastStoredUpTo returns the highest ID, not exceeding upTo, that was ever stored for key, even if
-// that message no longer exists. If the key has newer messages, the ID is taken from the Prev of
-// the first of them. If that message no longer exists, the result known is false.
+// that message no longer exists. If the key has messages above upTo, the ID is the Prev of the
+// first of them. If that first message has expired or was deleted, the ID cannot be determined, and
+// the result known is false.
 //
-// lastStoredUpTo reads the key's record again, because a record read before upTo was determined may
-// be outdated.
+// lastStoredUpTo calls Store.Info again, because the caller's information was read before upTo was
+// determined and may be outdated.
 func (r *reader) lastStoredUpTo(ctx context.Context, key string, upTo int64) (last int64, known bool, err error) {
 	info, err := r.info(ctx, key)
 	if err != nil || info.Last <= upTo {
@@ -176,9 +189,10 @@ func (r *reader) lastStoredUpTo(ctx context.Context, key string, upTo int64) (la
 	return above[0].Prev, true, nil
 }
 
-// cacheLastStored sets the channel's last stored ID to last. The caller has determined that ID
-// while the channel's high-water mark was upTo. The result is false, and nothing is set, if the
-// mark has moved or the channel has learned its last ID in the meantime.
+// cacheLastStored saves the argument last as the last stored ID in the channel of key. The argument
+// upTo is the value that Channel.highWater had when the caller determined that ID. If
+// Channel.highWater has changed or the channel has learned its last ID in the meantime, the ID may
+// be outdated. Then cacheLastStored changes nothing and returns false.
 func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -206,9 +220,11 @@ func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 	return isRelayWithGap
 }
 
-// findGap sets p.Gap if messages after id are missing at the start or the end of the backlog. p is
-// the first page. Clients detect gaps in the middle themselves, by the Prev of each message. last
-// is the key's last stored ID, and since is its Info.Since.
+// findGap sets p.Gap if the client that resumes after the given ID has missed messages that no
+// longer exist. p is the first page of the resume. findGap checks only the oldest and the newest
+// missed messages, because clients detect gaps in the middle themselves, by the Prev of each
+// message. The argument last is the key's last stored ID, and the argument since is its
+// store.Info.Since.
 func (r *reader) findGap(ctx context.Context, key string, id, last, since int64, p *Page) error {
 	switch {
 	case id > 0 && id < since && id != last:
@@ -227,7 +243,8 @@ func (r *reader) findGap(ctx context.Context, key string, id, last, since int64,
 }
 
 // readPage reads one page of the messages of key whose ID is greater than the argument after. The
-// messages are meant to be emitted, so it uses RangeDurable if the store has that method.
+// messages will be emitted, so readPage uses RangeDurable if the store has that method, to get only
+// messages that the store will not lose.
 func (r *reader) readPage(ctx context.Context, key string, after int64) ([]message.Message, error) {
 	if s, ok := r.store.(store.DurableReader); ok {
 		return s.RangeDurable(ctx, key, after+1, pageBytes)

@@ -9,9 +9,10 @@ import (
 	"gopush/internal/store"
 )
 
-// Most clients that resume have missed a few small messages, or none. A shared store can return
-// such a backlog in one round trip, and the caller knows beforehand how much memory that takes.
-// Longer backlogs are read page by page with Resume.
+// The backlog of a resuming client is the stored messages that it has missed. Most backlogs consist
+// of a few small messages, or are empty. A shared store can return a short backlog in one round
+// trip, and the caller knows the maximum memory for it beforehand. Longer backlogs are read page by
+// page with Hub.Resume.
 
 // maxBacklogMessages is the maximum number of messages in a short backlog. Their total payload is
 // limited to pageBytes.
@@ -74,22 +75,23 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 func (r *reader) resumeBoundsFrom(h *Hub, key string, stored int64, before snapshot) (upTo, last int64, ok bool) {
 	upTo, last, known := r.cachedBounds(h, key, stored)
 	switch {
-	// The channel knows how far it has emitted, but not its last stored ID. This is typical if
-	// another node owns the key.
+	// The channel knows up to which ID it has emitted messages, but not the key's last stored ID.
+	// This is typical if another node owns the key.
 	case !known:
 		isUnchanged := before.state&positioned != 0 && before.highWater == upTo
 		return upTo, stored, isUnchanged && stored <= upTo && r.cacheLastStored(h, key, upTo, stored)
-	// Newer messages were emitted while the store was being read. Subscribers receive those
-	// directly, so the page only has to reach the snapshot taken before the read.
+	// Newer messages were emitted while the store was being read. The subscriber receives those
+	// messages directly. So the page only needs the messages that had been emitted before the read
+	// began.
 	case last > stored:
 		return before.highWater, before.lastStored, before.knowsLast() && before.lastStored <= stored
 	}
 	return upTo, last, true
 }
 
-// IsCurrent reports whether a subscriber of key that has all stored messages up to the given ID
-// will receive all later messages without reading the store. IsCurrent itself never calls the
-// store, and returns false if only the store could tell.
+// IsCurrent reports whether a subscriber of key that has all stored messages up to the given ID has
+// missed nothing, so that it need not read the store. IsCurrent itself never calls the store. It
+// returns false if the channel's state is not enough to decide.
 func (h *Hub) IsCurrent(key string, id int64) bool {
 	s := h.table.snapshotOf(key)
 	return s.knowsLast() && s.lastStored <= id && h.isRemote(key) == (s.state&relayed != 0)

@@ -8,14 +8,16 @@ import (
 	"gopush/internal/store"
 )
 
-// failoverTime is the age from which a message is delivered without waiting for the replicas. If
-// the master had lost its replicas that long ago, a failover would already have replaced it.
-// Without this bound, no client could resume while a replica is missing.
+// failoverTime is the age above which a stored message is delivered without waiting for the store's
+// replicas. A recent message that only the master has would be lost in a failover. But if the
+// master had been cut off from its replicas for this long, a failover would already have replaced
+// it. Without this age limit, no client could resume while a replica is down.
 const failoverTime = time.Minute
 
-// awaitLastReplicated returns nil if subscribers may get the messages of key up to last, an ID that
-// the store has just returned. It waits for the replicas only if that message is recent and the
-// channel does not know it yet.
+// awaitLastReplicated waits until the store's replicas have the messages of key, so that
+// subscribers do not get a message that a failover could still lose. The argument last is the key's
+// last ID, which the store has just returned. No wait is needed if that message is older than
+// failoverTime, or if the key's channel has already recorded it as stored.
 func (r *reader) awaitLastReplicated(ctx context.Context, h *Hub, key string, last int64) error {
 	backend, ok := r.store.(store.Replicated)
 	if !ok || last < message.IDAt(h.clock.now().Add(-failoverTime)) || last <= h.table.snapshotOf(key).lastStored {
@@ -24,8 +26,9 @@ func (r *reader) awaitLastReplicated(ctx context.Context, h *Hub, key string, la
 	return backend.AwaitReplicas(ctx, key)
 }
 
-// confirmedInfo is like Store.Info, but also calls awaitLastReplicated, so that the returned
-// Info.Last is safe to use as the position of subscribers.
+// confirmedInfo is like Store.Info, but also waits for the store's replicas if necessary (see
+// awaitLastReplicated). Subscribers can then start from the returned Info.Last without the risk
+// that a failover loses that message.
 func (r *reader) confirmedInfo(ctx context.Context, h *Hub, key string) (store.Info, error) {
 	info, err := r.info(ctx, key)
 	if err == nil {

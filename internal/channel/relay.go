@@ -18,9 +18,9 @@ import (
 // order. If missed messages no longer exist, the subscribers are disconnected. They resume and get
 // a gap notice.
 
-// Limits for the messages from the key's owner that a channel holds back while it reads the store.
-// Beyond them, the oldest are dropped. Stored messages are then read from the store, and unstored
-// ones are lost.
+// These constants limit the messages from the key's owner that a channel holds back while it reads
+// the store. If a limit is exceeded, the oldest held messages are dropped. A dropped message is
+// read from the store later if it was stored, and is lost if it was unstored.
 const (
 	maxHeldMessages = 256
 	maxHeldBytes    = 256 << 10
@@ -61,23 +61,23 @@ func (c *Channel) markRelay() {
 // caller holds the bucket's lock.
 func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
 	if r.becomeRelay(c); c.state&positioned == 0 && c.listeners() == 0 {
-		// The channel may have emitted messages that this node stored itself. The high-water mark
-		// must not move back before these messages, or a resume would not detect that they are
-		// missing.
+		// The channel may have emitted messages that this node stored itself. c.highWater must not
+		// be lowered below their IDs. A resume reads the store only up to c.highWater, and would
+		// not notice that the client is missing those messages.
 		c.highWater = max(h.RecentID(), min(c.lastStored, c.highWater))
 	}
 }
 
-// setPosition records that the messages from the key's owner continue after id. If listeners have
-// started before id, the messages in between are read from the store. The caller holds the bucket's
-// lock, and must wake the loaders.
+// setPosition records that the key's owner will send the messages with an ID above id. If listeners
+// have started at a lower ID, the messages in between are read from the store. The caller holds the
+// bucket's lock, and must wake the loaders.
 func (r *relayTracker) setPosition(h *Hub, c *Channel, id int64) {
 	c.state |= positioned
 	switch {
 	case c.listeners() > 0 && id > c.highWater:
 		h.loader.requestSync(c)
-	// The listeners have seen messages that this node emitted itself, so the high-water mark must
-	// not move back.
+	// The listeners have already received messages that this node emitted itself. c.highWater must
+	// not be lowered, or they could receive messages twice or out of order.
 	case c.listeners() > 0 && c.state&hasEmitted != 0:
 	default:
 		c.highWater = id
@@ -86,8 +86,8 @@ func (r *relayTracker) setPosition(h *Hub, c *Channel, id int64) {
 
 // StartRelay prepares the channel of key to accept the messages of the key's owner through Feed,
 // until StopRelay is called. It returns the ID up to which the channel has emitted, or 0 if that is
-// not known yet. If this node has become the key's owner in the meantime, the channel stays as it
-// is.
+// not known yet. If this node has become the key's owner in the meantime, the channel is not
+// changed.
 func (h *Hub) StartRelay(key string) (highWater int64) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -132,9 +132,9 @@ func (at location) resetRelay() {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// HasPosition reports whether a new subscriber of key would be posted all later messages. If
-// another node owns the key, this node must know where the owner's messages continue. Otherwise it
-// must know the key's last stored ID for certain.
+// HasPosition reports whether a new subscriber of key would receive all later messages. If another
+// node owns the key, this requires that this node knows after which ID the owner's messages
+// continue. If this node owns the key, it must know the key's last stored ID for certain.
 func (h *Hub) HasPosition(key string) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -170,8 +170,9 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	return nil
 }
 
-// setLastStored records that last is the key's last stored ID, or schedules a read if listeners
-// have missed messages. The caller holds the bucket's lock, and must wake the loaders.
+// setLastStored records the argument last as the key's last stored ID. If listeners have missed
+// messages up to that ID, it schedules a read of the store instead. The caller holds the bucket's
+// lock, and must wake the loaders.
 func (r *relayTracker) setLastStored(h *Hub, c *Channel, last int64) {
 	switch {
 	case c.state&relayed != 0:
@@ -211,7 +212,8 @@ func (h *Hub) BeginFeed(key string, upTo int64) {
 
 // Feed emits m, which the owner of its key has emitted and sent to this node. Messages must be
 // passed in the owner's order. Unless StartRelay was called for the key, m is not emitted, but may
-// trigger a read of the store. The caller must pass touched to Flush after one or more calls.
+// trigger a read of the store. After one or more calls, the caller must pass the returned sinks to
+// Flush.
 func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	at := h.table.lock(m.Key)
 	defer at.bucket.mu.Unlock()
@@ -233,8 +235,9 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 	case c.state&feedRestarted != 0 && m.Stored() && m.ID > c.highWater:
 		c.state &^= feedRestarted
 		// m is the first stored message since the owner began to send. If m.Prev is below the last
-		// stored ID that this channel knows, the store may have lost the key before the new owner
-		// read it. Check the store before emitting m.
+		// stored ID that this channel knows, the owner is unaware of a stored message. The store
+		// may have lost the key's messages before the owner read them, and the subscribers may have
+		// missed some. Check the store before emitting m.
 		if c.state&loaded != 0 && m.Prev < c.lastStored {
 			c.holdBack(m)
 			h.loader.requestSync(c)
@@ -282,7 +285,8 @@ func (h *Hub) Resync(key string) {
 	case c == nil:
 	case c.listeners() == 0 && c.isIdle() && c.state&relayed == 0:
 		at.reset()
-	// A loader or an appender may already have read the store too early, so request another read.
+	// The channel is in use. A read that is already in progress may have begun before the other
+	// node stored its messages, so always request a new read.
 	default:
 		h.loader.requestSync(c)
 	}

@@ -7,9 +7,10 @@ import (
 	"sync"
 )
 
-// relayTracker turns a channel into a relay, which gets its messages from the key's owner, when
-// another node owns the key, and back. It also remembers the keys whose owners may not know all
-// messages that this node has stored.
+// A relayTracker handles changes of a key's owner. When another node takes over a key, it turns the
+// key's channel into a relay, which gets its messages from that node. When the key returns, it
+// undoes this. It also remembers the keys for which this node has stored messages that the current
+// owner may not know.
 type relayTracker struct {
 	recentKeys     recentKeys // keys that this node has recently appended to as their owner
 	nonOwnerWrites keyQueue   // keys that this node appended to although another node owns them
@@ -63,8 +64,9 @@ func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []st
 	return relays, movedKeys
 }
 
-// reset resets an unused channel, so that it reads the store before its next push. Another node
-// may have owned the key in the meantime. The caller holds the bucket's lock.
+// reset makes an unused channel forget its key's last IDs, so that it reads the store before its
+// next push. This is needed if another node may have owned the key in the meantime. The caller
+// holds the bucket's lock.
 func (at location) reset() {
 	c := at.channel
 	if c.state&relayed != 0 {
@@ -84,7 +86,8 @@ func (h *Hub) AwaitNonOwnerWrites(ctx context.Context) []string {
 	return h.relays.nonOwnerWrites.take(ctx)
 }
 
-// A keyQueue is a set of keys for which one goroutine can wait.
+// A keyQueue is a set of keys. One goroutine can wait until the set has keys, and then take them
+// all.
 type keyQueue struct {
 	mu     sync.Mutex
 	keys   map[string]struct{}
@@ -104,7 +107,7 @@ func (s *keyQueue) add(key string) {
 }
 
 func (s *keyQueue) take(ctx context.Context) (keys []string) {
-	for len(keys) == 0 { // an earlier call may have taken the signaled keys
+	for len(keys) == 0 { // repeat, because an earlier call may already have taken the signaled keys
 		select {
 		case <-ctx.Done():
 			return nil

@@ -6,20 +6,21 @@ import (
 )
 
 // recentKeys is the set of keys that this node has recently appended to as their owner. The node
-// may learn only later that such a key had already moved to another node. Hub.UpdateOwnership then
-// reports the key, so that the new owner reads the store. The channels cannot provide this list,
-// because they may have been removed by then.
+// may learn only later that one of these keys had already moved to another node, which does not
+// know the appended messages. Hub.UpdateOwnership then reports the key, so that the new owner reads
+// the store. The channels cannot provide this list, because they may have been removed by then.
 type recentKeys struct {
 	mu       sync.Mutex
-	keys     map[string]struct{} // keys of the current period; guarded by mu
-	previous map[string]struct{} // keys of the previous period
-	since    time.Time           // when the period began
+	keys     map[string]struct{} // keys appended to in the current recentPeriod; guarded by mu
+	previous map[string]struct{} // keys appended to in the previous recentPeriod
+	since    time.Time           // when the current period began
 }
 
 const (
 	recentPeriod = 15 * time.Second
-	// maxRecentKeys is the maximum number of keys recorded per period. If a key is not recorded,
-	// its new owner finds a missed message only at the next push.
+	// maxRecentKeys is the maximum number of keys recorded per recentPeriod. If a key is not
+	// recorded and moves to another node, the new owner finds a message that it has missed only at
+	// the key's next push.
 	maxRecentKeys = 1 << 16
 )
 
@@ -35,7 +36,7 @@ func (r *recentKeys) add(key string, now time.Time) {
 	}
 }
 
-// take removes and returns the keys of both periods that another node owns now.
+// take removes and returns all recorded keys that another node owns now.
 func (r *recentKeys) take(isRemote func(key string) bool) (movedKeys []string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -23,7 +23,7 @@ func (h *Hub) enqueue(at location, p *pendingPush, now time.Time) {
 		}
 		p.call.hasQueued = true
 		if !next.put(c) {
-			x.queue = nil // p was the only push
+			x.queue = nil // p was the only push in the queue
 			c.freeExtraIfEmpty()
 			p.fail(fmt.Errorf("%w: the node is stopping", store.ErrUnavailable))
 			return

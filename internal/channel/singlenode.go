@@ -21,10 +21,11 @@ func (h *Hub) CountSubscribers(_ context.Context, keys []string) ([]int, error) 
 	return counts, nil
 }
 
-// FindSubscribed returns the result of Subscribed. It never fails.
+// FindSubscribed returns the keys that match pattern and have subscribers, as Subscribed does. It
+// never fails.
 func (h *Hub) FindSubscribed(_ context.Context, pattern string, limit int) ([]string, error) {
 	return h.Subscribed(pattern, limit), nil
 }
 
-// CountPatterns returns the result of Patterns. It never fails.
+// CountPatterns returns the number of distinct patterns that have subscribers. It never fails.
 func (h *Hub) CountPatterns(context.Context) (int, error) { return h.Patterns(), nil }

@@ -2,8 +2,9 @@ package channel
 
 import "math/bits"
 
-// SinkSet is a set of sinks that have been posted to and must be flushed. It also records whether
-// pushes are waiting to be stored.
+// SinkSet is a set of sinks that have received messages through Sink.Post and must be flushed. It
+// also records whether pushes are waiting to be stored. Functions that return a SinkSet usually
+// name it touched, and their caller must pass it to Hub.Flush.
 type SinkSet uint64
 
 // pushesWaiting is the bit of a SinkSet that means that pushes are waiting to be stored.

@@ -11,8 +11,8 @@ import (
 // Stats contains the counters of a hub. Any goroutine may read them.
 type Stats struct {
 	Subscribed, Unsubscribed atomic.Int64 // subscriptions that began and ended
-	// Created counts the keys that got their first subscriber, and Deleted those that lost their
-	// last.
+	// Created counts how often a key got its first subscriber on this node, and Deleted how often a
+	// key lost its last subscriber.
 	Created, Deleted atomic.Int64
 
 	Pushed     atomic.Int64 // pushes that were accepted and emitted
@@ -20,16 +20,18 @@ type Stats struct {
 	Duplicates atomic.Int64 // pushes whose idempotency key was stored before
 	Refused    atomic.Int64 // invalid pushes, for example with a bad key or size
 	Failed     atomic.Int64 // pushes that failed with ErrUnavailable
-	Unknown    atomic.Int64 // stored pushes with an unknown outcome
-	Skipped    atomic.Int64 // pushes not tried because an earlier one of the call failed
-	Conflicts  atomic.Int64 // appends that conflicted with another node's and were retried
+	Unknown    atomic.Int64 // pushes whose message may or may not be stored
+	// pushes not tried because an earlier push of the same call and key failed
+	Skipped   atomic.Int64
+	Conflicts atomic.Int64 // appends that were retried because another node had written to the key
 	// ClaimsRefused counts how often the store refused to register this node as the owner of a key,
 	// because another node was registered.
-	ClaimsRefused  atomic.Int64
-	Late           atomic.Int64 // messages that were not posted because later ones had been emitted
-	Resumes        atomic.Int64 // subscriptions that read the store from a position
-	Gaps           atomic.Int64 // pages of a resume that reported a gap
-	CatchingUp     atomic.Int64 // keys that are now being read for messages of another node
+	ClaimsRefused atomic.Int64
+	Late          atomic.Int64 // messages not posted because a higher ID had already been emitted
+	Resumes       atomic.Int64 // subscriptions that read missed messages from the store
+	Gaps          atomic.Int64 // pages of a resume that reported a gap
+	// keys whose missed messages are being read from the store right now
+	CatchingUp     atomic.Int64
 	GapDisconnects atomic.Int64 // times a key's subscribers were disconnected for a missed message
 	// PrevUnknown counts the unstored messages that were sent without Prev, because the store could
 	// not be read.

@@ -69,14 +69,14 @@ func (h *Hub) prepareListener(b *bucket, c *Channel) {
 	}
 }
 
-// Follow registers a blocking read of key by a connection of sink. The sink receives all stored
-// messages that are emitted from now on. It may also receive unstored messages, which it must skip.
-// The connection is not counted as a subscriber. ref and spare have the same meaning as in
-// Subscribe.
+// Follow registers a blocking read (XREAD BLOCK) of key by a connection of sink. The sink receives
+// all stored messages that are emitted from now on. It may also receive unstored messages, which it
+// must skip. The connection is not counted as a subscriber. The argument spare and the result ref
+// have the same meaning as in Subscribe.
 //
-// If the result known is true, the result last is the key's last stored ID. Otherwise last is only
-// the newest ID that this node has seen, or 0, and the caller must ask the store. Messages with a
-// higher ID will be posted to the sink, unless another node has stored them.
+// If the result known is true, the result last is the key's last stored ID. Otherwise it is only
+// the newest stored ID that this node has seen, or 0, and the caller must ask the store. Messages
+// with a higher ID will be posted to the sink, unless another node has stored them.
 func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, last int64, known bool, err error) {
 	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
 		return nil, 0, 0, false, err
@@ -117,7 +117,8 @@ func (h *Hub) SubscribeNode(ctx context.Context, sink SinkID, key string, id int
 	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
 		return nil, 0, 0, err
 	}
-	_ = h.Load(ctx, key) // new messages are posted even if this fails
+	// Ignore the error: the other node gets new messages even if the store cannot be read.
+	_ = h.Load(ctx, key)
 	at := h.table.lock(key)
 	c = at.bucket.open(at.hash, key)
 	h.prepareListener(at.bucket, c)

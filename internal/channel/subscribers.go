@@ -29,10 +29,10 @@ func (h *Hub) LocalSubscribers(key string) int {
 	return 0
 }
 
-// CountListeners returns two counts for key. subscribers includes the subscribers on other nodes,
-// as reported by SetRemoteSubscribers. listeners additionally includes blocking reads, other nodes
-// that receive the key's messages, and reads of the store that keep the channel alive (see
-// table.pin).
+// CountListeners returns two counts for key. The first is the number of subscribers, including
+// those on other nodes, as reported by SetRemoteSubscribers. The second also includes blocking
+// reads, other nodes that receive the key's messages, and reads of the store that keep the channel
+// alive (see table.pin).
 func (h *Hub) CountListeners(key string) (subscribers, listeners int) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -65,7 +65,7 @@ func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 // returns the lowest keys that begin with prefix and are greater than the argument after. It scans
 // all channels, locking one bucket at a time.
 func (h *Hub) SubscribedAfter(prefix, after string, limit int) (keys []string) {
-	last := "" // upper bound for the keys of the result; empty until one is known
+	last := "" // the highest key that can still be in the result; empty until enough keys are found
 	truncate := func() {
 		if slices.Sort(keys); len(keys) > limit {
 			keys = keys[:limit]

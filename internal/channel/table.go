@@ -14,8 +14,8 @@ type table struct {
 	buckets []bucket
 }
 
-// init allocates the buckets. New channels begin in the state initial, and treat all IDs up to
-// floor as used.
+// init allocates the buckets. New channels begin with the given state bits, and treat all message
+// IDs up to lowerBound as used.
 func (t *table) init(lowerBound int64, initial state) {
 	t.seed, t.buckets = maphash.MakeSeed(), make([]bucket, numBuckets)
 	for i := range t.buckets {
@@ -45,7 +45,8 @@ func (t *table) locate(c *Channel) location {
 	return location{c, hash, t.bucketOf(hash)}
 }
 
-// lock locks the bucket of key and returns its location, in which the channel is not set.
+// lock locks the bucket of key, and returns a location with that bucket and the key's hash. The
+// channel field of the result is nil.
 func (t *table) lock(key string) location {
 	hash := t.hash(key)
 	at := location{hash: hash, bucket: t.bucketOf(hash)}
@@ -53,8 +54,8 @@ func (t *table) lock(key string) location {
 	return at
 }
 
-// invalidateClaims marks all channels as notClaimed. Before its next push, each key then registers
-// this node as its owner again.
+// invalidateClaims marks all channels as notClaimed, so that this node registers again as the owner
+// of each key when a push needs that.
 func (t *table) invalidateClaims() {
 	for i := range t.buckets {
 		b := &t.buckets[i]

@@ -38,8 +38,8 @@ func (p *pendingPush) needsClaim() bool {
 
 // finishUnclaimed updates the channel with the outcome of w, an append that the node made without
 // being the key's registered owner. A client may have subscribed during the append. If that client
-// could miss a message, the channel is marked as needsSync, and a loader emits the messages from
-// the store. The caller holds the bucket's lock.
+// could miss a message, the state bit needsSync is set, and a loader emits the messages from the
+// store. The caller holds the bucket's lock.
 func (a *appender) finishUnclaimed(h *Hub, w *keyBatch) {
 	c := w.channel
 	c.state &^= appendingUnclaimed
@@ -59,10 +59,10 @@ func (a *appender) finishUnclaimed(h *Hub, w *keyBatch) {
 	}
 }
 
-// awaitUnclaimed reports whether an append to key is in progress for which the node has not
-// registered as the owner. If so, it first waits until that append has ended or ctx is done. A
-// resume must not return the message of that append earlier: the replicas may not have it yet, and
-// a failover could still lose it.
+// awaitUnclaimed reports whether this node is appending to key without being its registered owner.
+// If so, it waits until that append has ended or ctx is done. A resuming client must not get the
+// message before the append has ended: the store's replicas may not have the message yet, and a
+// failover could still lose it.
 func (r *reader) awaitUnclaimed(ctx context.Context, h *Hub, key string) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
