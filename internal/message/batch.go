@@ -1,17 +1,19 @@
 package message
 
-// BatchOverhead is the number of bytes that a message counts for, beside its payload, in the byte
-// limits of batch reads. These limits therefore also bound the number of empty messages.
+// BatchOverhead is the number of bytes that is added to the payload size of each message when a
+// batch read checks its byte limit. The byte limit therefore also bounds the number of empty
+// messages.
 const BatchOverhead = 128
 
-// RangeQuery asks for the first unexpired messages of a key whose IDs are from From to To.
+// RangeQuery asks for the unexpired messages of a key with From <= ID <= To. If they exceed a
+// limit, only the first messages are returned.
 type RangeQuery struct {
 	Key      string
 	From, To int64
-	Reverse  bool // newest first
+	Reverse  bool // return the newest message first
 	Limit    int  // maximum number of messages; must be positive
-	// MaxBytes limits the total size, including BatchOverhead. It also applies to the first
-	// message.
+	// MaxBytes limits the total size of the messages, including BatchOverhead for each. Even the
+	// first message is left out if it exceeds the limit.
 	MaxBytes int
 }
 

@@ -8,9 +8,9 @@ import (
 // ErrFields is returned for a payload that is not a valid list of fields.
 var ErrFields = errors.New("payload is no list of fields and values")
 
-// AppendFields appends fields, which are alternating names and values, as a payload of form Fields.
-// The payload is a RESP array of bulk strings, such as "*2\r\n$1\r\na\r\n$1\r\n1\r\n", so that it
-// can be sent to Redis clients unchanged.
+// AppendFields appends to dst a payload whose Form is Fields. The slice fields holds names and
+// values in turn. The payload is a RESP array of bulk strings, such as
+// "*2\r\n$1\r\na\r\n$1\r\n1\r\n", so that it can be sent to Redis clients unchanged.
 func AppendFields(dst []byte, fields [][]byte) []byte {
 	dst = appendLength(dst, '*', len(fields))
 	for _, f := range fields {
@@ -27,9 +27,9 @@ func appendLength(dst []byte, kind byte, n int) []byte {
 	return append(dst, "\r\n"...)
 }
 
-// EachField calls yield for each field of a payload of form Fields, in order. name and value alias
-// payload. If the payload is malformed, EachField yields the fields before the error and returns
-// ErrFields.
+// EachField calls yield with the name and value of each field, in order, in a payload whose Form is
+// Fields. The slices passed to yield point into the payload. If the payload is malformed, EachField
+// yields the fields before the error and returns ErrFields.
 func EachField(payload []byte, yield func(name, value []byte)) error {
 	count, rest, ok := takeLength(payload, '*')
 	if !ok || count%2 != 0 {
@@ -60,8 +60,8 @@ func takeBulk(b []byte) (data, rest []byte, ok bool) {
 	return b[:n:n], b[n+2:], true
 }
 
-// takeLength parses the output of appendLength at the start of b: the byte kind and a decimal
-// number of at most nine digits.
+// takeLength parses a RESP length line such as "$12\r\n" at the start of b. The line must begin
+// with the byte given as kind, and its number may have at most nine digits.
 func takeLength(b []byte, kind byte) (n int, rest []byte, ok bool) {
 	if len(b) == 0 || b[0] != kind {
 		return 0, nil, false

@@ -88,8 +88,9 @@ func TestFieldsAreAnObject(t *testing.T) {
 	tests := []struct {
 		name    string
 		payload []byte
-		msg     string // also the result of AppendPayload
-		old     string
+		// expected "msg" member of the JSON, and also the expected result of AppendPayload
+		msg string
+		old string
 	}{
 		{"one", fieldsOf("a", "1"), `{"a":"1"}`, `"{\"a\":\"1\"}"`},
 		{"in order, repeated", fieldsOf("b", "2", "a", "1", "b", ""), `{"b":"2","a":"1","b":""}`, `"{\"b\":\"2\",\"a\":\"1\",\"b\":\"\"}"`},
@@ -128,7 +129,8 @@ func TestAppendPayloadLeavesOpaquePayloadUnchanged(t *testing.T) {
 	}
 }
 
-// The object is valid JSON, and encodes each name and value as encoding/json does.
+// A list of fields becomes a valid JSON object, in which each name and value is encoded as
+// encoding/json does.
 func FuzzFields(f *testing.F) {
 	f.Add("a", "1", "b", "2")
 	f.Add("\"\xff", "\\", "", "\u2028\r\n\x00")

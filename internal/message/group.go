@@ -16,8 +16,8 @@ var (
 	ErrNoGroup = errors.New("no such group")
 	// ErrGroupExists means that the key already has a group with this name.
 	ErrGroupExists = errors.New("group exists")
-	// ErrTooManyGroups means that the key already has max_devices_per_key groups, or that the group
-	// has that many consumers.
+	// ErrTooManyGroups means that the key already has as many consumer groups as the setting
+	// max_devices_per_key allows, or that the group has that many consumers.
 	ErrTooManyGroups = errors.New("max_devices_per_key reached: remove groups or consumers that nobody needs, or raise the setting")
 )
 
@@ -25,17 +25,17 @@ var (
 type Group struct {
 	Name      string
 	Last      int64 // ID of the last delivered message; 0 if none
-	Read      int64 // delivered messages, as Redis counts "entries-read"; -1 if unknown
-	Lag       int64 // unexpired stored messages after Last; -1 if unknown
+	Read      int64 // number of delivered messages, like "entries-read" in Redis; -1 if unknown
+	Lag       int64 // number of unexpired stored messages with an ID above Last; -1 if unknown
 	Consumers int
-	Pending   int // delivered and not acknowledged
+	Pending   int // number of messages that were delivered but not acknowledged
 }
 
 // Consumer is a reader of a group.
 type Consumer struct {
 	Name    string
 	Pending int
-	Seen    time.Time // time of its last request
+	Seen    time.Time // time of the consumer's last request
 }
 
 // Pending is a message of a group that was delivered and not acknowledged.
@@ -55,7 +55,7 @@ type PendingSummary struct {
 
 // Delivery is a message that a group gives to a consumer.
 type Delivery struct {
-	Message      // only ID is set if Gone is true
+	Message      // only the ID is set if Missing is true
 	Missing bool // the message is pending, but no longer stored
 }
 
@@ -71,7 +71,7 @@ type GroupRead struct {
 type PendingFilter struct {
 	From, To int64         // inclusive range of message IDs
 	Count    int           // maximum number of messages
-	Consumer string        // "" selects all consumers
+	Consumer string        // select only this consumer's messages; "" means all consumers
 	MinIdle  time.Duration // minimum time since the last delivery
 }
 
@@ -80,7 +80,8 @@ type Claim struct {
 	Key, Group, Consumer string
 	MinIdle              time.Duration // minimum time since the last delivery
 	Delivered            time.Time     // the new delivery time; zero means now
-	// Count is the new delivery count. -1 increments the count, or leaves it unchanged with JustID.
+	// Count is the new delivery count of the messages. The value -1 increments the count, or leaves
+	// it unchanged if JustID is set.
 	Count  int64
 	JustID bool  // do not read the messages or increment the delivery count
 	Force  bool  // also claim stored messages that are not pending

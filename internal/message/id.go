@@ -29,8 +29,9 @@ func IDTime(id int64) time.Time {
 	return time.Unix(id/perSecond, id%perSecond*int64(IDTick))
 }
 
-// NextID returns the ID for a message that is accepted at now, if the key's last ID is last. It is
-// the lowest multiple of IDStep that is above last and not before now.
+// NextID returns the ID for a message that is accepted at the given time. The argument last is the
+// key's last ID. The result is the lowest multiple of IDStep that is above that ID and not before
+// that time.
 func NextID(now time.Time, last int64) int64 {
 	return max(IDAt(now), (last+IDStep)&^(IDStep-1))
 }
@@ -56,8 +57,8 @@ func ParseID(s string) (int64, error) {
 	return parseParts(s, "0", s)
 }
 
-// ParseWholeID parses an ID from a subscriber. It is like ParseID, but treats every number as a
-// whole ID, even a short one.
+// ParseWholeID parses an ID from a subscriber. It is like ParseID, but treats every plain number as
+// a complete message ID, never as milliseconds.
 func ParseWholeID(s string) (int64, error) {
 	if ms, seq, found := strings.Cut(s, "-"); found {
 		return parseParts(ms, seq, s)
@@ -66,7 +67,8 @@ func ParseWholeID(s string) (int64, error) {
 	return nearestDouble(id), err
 }
 
-// parseParts parses the two parts of an ID. input is the whole text, for error messages.
+// parseParts parses the two parts of an ID in the form "MS-SEQ". The argument input is the whole
+// text, for error messages.
 func parseParts(first, second, input string) (int64, error) {
 	ms, err := parseDigits(first, input)
 	if err != nil {
@@ -93,9 +95,10 @@ func nearestDouble(n int64) int64 {
 	return n
 }
 
-// IDFromNumber returns the message ID that a Redis client means by the number n, or false if n is
-// not a whole ID but milliseconds. Milliseconds stay below 1e16 until the year 318857, and IDs have
-// been above 1e16 since 2001.
+// IDFromNumber interprets a number that a Redis client has sent as a position. If n is a complete
+// message ID, it returns that ID. If n is a time in milliseconds, ok is false. The two cannot be
+// confused: milliseconds stay below 1e16 until the year 318857, and IDs have been above 1e16 since
+// 2001.
 func IDFromNumber(n uint64) (id int64, ok bool) {
 	if n < 1e16 || n > math.MaxInt64 {
 		return 0, false

@@ -45,12 +45,13 @@ func (m *Message) AppendPayload(dst []byte) []byte {
 	return append(dst, m.Payload...)
 }
 
-// AppendMsg appends the payload as a single JSON value, like PAYLOAD in AppendJSON when asString is
-// false.
+// AppendMsg appends the payload as a single JSON value. This is the value of the "msg" member that
+// AppendJSON writes when asString is false.
 func (m *Message) AppendMsg(dst []byte) []byte { return m.appendPayload(dst, false) }
 
-// appendPayload appends the PAYLOAD of AppendJSON. It is the only function that knows how each Form
-// is represented there. Malformed fields are treated as an opaque payload.
+// appendPayload appends the value of the "msg" member for AppendJSON. It is the only function that
+// knows how each Form is represented there. A malformed list of fields is treated as an opaque
+// payload.
 func (m *Message) appendPayload(dst []byte, asString bool) []byte {
 	if m.Form == Fields {
 		start := len(dst)
@@ -74,7 +75,8 @@ func quoteIf(dst []byte, start int, asString bool) []byte {
 	return append(dst[:start], dst[end:]...)
 }
 
-// appendObject appends a payload of form Fields as an object. The error is ErrFields.
+// appendObject appends a payload whose Form is Fields as a JSON object. It returns ErrFields if the
+// payload is malformed.
 func appendObject(dst, payload []byte) ([]byte, error) {
 	dst = append(dst, '{')
 	needsComma := false

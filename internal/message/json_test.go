@@ -61,7 +61,8 @@ func TestAppendJSON(t *testing.T) {
 func wantJSON(t *testing.T, m *message.Message, old, prev bool, want string) {
 	t.Helper()
 	const before = "before"
-	for _, room := range []int{0, 1 << 16} { // a destination that must grow, and one that need not
+	// Test both a destination slice that must grow and one that has enough capacity.
+	for _, room := range []int{0, 1 << 16} {
 		dst := append(make([]byte, 0, len(before)+room), before...)
 		if got := m.AppendJSON(dst, old, prev); string(got) != before+want {
 			t.Errorf("AppendJSON(%.60q, old %v, prev %v) = %.200q, want %.200q after %q", m.Payload, old, prev, got, want, before)
@@ -102,7 +103,7 @@ func reference(payload []byte, old bool) string {
 		return "cannot happen"
 	}
 	quoted := strings.TrimSuffix(buf.String(), "\n")
-	// every remaining backslash now begins an escape
+	// Hide the escaped backslashes, so that every remaining backslash begins an escape sequence.
 	even := strings.ReplaceAll(quoted, `\\`, "\x00")
 	even = strings.NewReplacer(`\ufffd`, "\ufffd", `\u2028`, "\u2028", `\u2029`, "\u2029").Replace(even)
 	return strings.ReplaceAll(even, "\x00", `\\`)
@@ -133,7 +134,7 @@ func TestAppendJSONDoesNotAllocate(t *testing.T) {
 		m := message.Message{ID: 17000000000000004, Payload: []byte(payload)}
 		for _, old := range []bool{false, true} {
 			allocs := 1.0
-			// retry, because allocations of the runtime are counted too
+			// Try several times, because AllocsPerRun also counts allocations of the runtime.
 			for try := 0; try < 5 && allocs > 0; try++ {
 				allocs = testing.AllocsPerRun(100, func() { dst = m.AppendJSON(dst[:0], old, true) })
 			}

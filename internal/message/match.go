@@ -14,7 +14,8 @@ func Match(pattern, key string) bool {
 	if key == "" {
 		return pattern == "" // as in Redis, a star does not match the empty key
 	}
-	p, retry := 0, -1 // retry is the position after the last star
+	// p is the position in the pattern, and retry the position after its last star
+	p, retry := 0, -1
 	for k, from := 0, 0; k < len(key); {
 		if p < len(pattern) && pattern[p] == '*' {
 			p++

@@ -27,10 +27,10 @@ const (
 // Message is one message of one key. It is made once, when it is emitted or read from a
 // store, and then shared by everything that sends it. Do not change it or its payload.
 type Message struct {
-	Key     string    // the key that it was pushed to
+	Key     string    // the key that the message was pushed to
 	ID      int64     // message ID; strictly increasing within a key, see NextID
 	Prev    int64     // ID of the key's previous stored message; 0 if none
-	GID     int       // Private or Public
+	GID     int       // group ID for clients of gopush-cluster: Private or Public
 	Expires time.Time // when the stored message expires; zero if it is unstored
 	Form    Form
 	Text    bool   // Payload is known to be UTF-8; false means unchecked
@@ -40,22 +40,23 @@ type Message struct {
 // Stored reports whether m was stored for clients that are offline.
 func (m *Message) Stored() bool { return !m.Expires.IsZero() }
 
-// Never is the Expires of a stored message that is kept until it is trimmed.
+// Never is the value of Message.Expires for a stored message that is kept until it is trimmed.
 var Never = time.Unix(1<<40, 0)
 
 // Push is a request to send Payload to the subscribers of Key.
 type Push struct {
-	Key     string
-	Payload []byte // owned by the callee; must never be modified
+	Key string
+	// The function that receives the Push keeps Payload, so it must never be modified.
+	Payload []byte
 	Form    Form
 	Text    bool // Payload is known to be UTF-8; false means unchecked
 	GID     int
-	Expire  time.Duration // how long to store it for offline clients; 0 means unstored
+	Expire  time.Duration // how long to store the message for offline clients; 0 means unstored
 	// IdemKey is the optional idempotency key. A repeated push with the same Key and IdemKey gets
 	// the ID of the first push.
 	IdemKey []byte
-	IDs     IDRange // range for the message ID; zero means the next ID
-	Trim    Trim    // messages to remove in the same commit; zero means none
+	IDs     IDRange // range in which the message ID must lie; zero lets the node choose the ID
+	Trim    Trim    // old messages to remove when this message is stored; zero means none
 }
 
 // MaxIdemKeyBytes is the maximum length of an idempotency key.
@@ -66,14 +67,14 @@ type IDRange struct{ First, Last int64 }
 
 // Trim selects the oldest stored messages of a key for removal.
 type Trim struct {
-	Keep  int   // if positive, keep this many; -1 removes all, even the new message
+	Keep  int   // if positive, keep this many messages; -1 removes all, even the new message
 	MinID int64 // remove the messages with a lower ID
 }
 
 // Receipt is the result of a Push.
 type Receipt struct {
 	ID     int64 // the message ID; meaningless if Err is set
-	Stored bool  // durable: it survives kill -9
+	Stored bool  // the message is stored durably, and survives a crash of the process
 	// Duplicate means that a push with the same idempotency key was stored before. ID is the ID of
 	// that push, and this push had no effect.
 	Duplicate   bool
@@ -85,9 +86,9 @@ type Receipt struct {
 type KeyInfo struct {
 	Subscribers int   // subscribed connections on this node
 	Last        int64 // ID of the last stored message, even if it has expired; 0 if unknown
-	Stored      int   // messages that can still be read
-	First       int64 // ID of the oldest readable message, or 0; may lag behind expiry
-	Added       int64 // messages ever stored
+	Stored      int   // number of stored messages that can still be read
+	First       int64 // ID of the oldest stored message, or 0; that message may have just expired
+	Added       int64 // number of messages that were ever stored for the key
 	// Exists means that a message was stored or a consumer group was created since the key was last
 	// deleted.
 	Exists bool

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// VerifiedToken is what a connection retains of its client's valid token. It does not reveal the
-// token. The zero value means no token.
+// VerifiedToken is what a connection keeps after its client's token has been verified. The token
+// itself cannot be derived from it. The zero value means that the client has no token.
 type VerifiedToken struct {
 	Hash      [32]byte      // identifies the token in the store
 	RecheckIn time.Duration // time until the token must be checked again; 0 means never
