@@ -2,7 +2,8 @@ package node
 
 import "gopush/internal/admin"
 
-// openAdmin creates the features for operators. Call it before the gateway and the cluster run.
+// openAdmin creates n.admin, which serves the routes for operators. Call it before the gateway and
+// the cluster run.
 func (n *Node) openAdmin() {
 	n.gateway.NameProtocols(protocolName)
 	cfg := admin.Config{

@@ -92,7 +92,8 @@ func expandAlternatives(selector string) (all []string) {
 // has reports whether there is a series that the selector selects.
 func (s series) has(name, selector string) bool {
 	found := s[name]
-	for _, suffix := range []string{"_bucket", "_sum", "_count"} { // suffixes of a histogram
+	// a histogram has series with these suffixes
+	for _, suffix := range []string{"_bucket", "_sum", "_count"} {
 		found = append(found, s[strings.TrimSuffix(name, suffix)]...)
 	}
 	return slices.ContainsFunc(found, func(labels map[string]string) bool {

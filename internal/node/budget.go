@@ -6,8 +6,8 @@ import (
 	"gopush/internal/config"
 )
 
-// By default, connections may use 1/memoryDivisor of the available memory. Garbage that is not yet
-// collected takes about as much again.
+// By default, connections may use 1/memoryDivisor of the available memory. The share is small
+// because memory that the garbage collector has not freed yet can double the actual use.
 const memoryDivisor = 4
 
 // HTTP request bodies have an additional budget of 1/bodiesShare of the memory for connections.

@@ -41,9 +41,9 @@ func cgroupMemoryLimit(root, text string) int64 {
 	return lowest
 }
 
-// lowestLimit returns the lowest number in the file called name in the directories of group and its
-// ancestors. Inside a container, group may be a host path that does not exist there; the limit at
-// the root then applies.
+// lowestLimit reads the file with the given name in the directory of the cgroup and in each of its
+// ancestors, and returns the lowest limit found. Inside a container, the cgroup's path may be a
+// path on the host that does not exist there; the limit in the root directory then applies.
 func lowestLimit(root, group, name string) int64 {
 	lowest := int64(math.MaxInt64)
 	for group = path.Clean("/" + group); ; group = path.Dir(group) {

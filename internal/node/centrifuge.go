@@ -25,7 +25,9 @@ func (n *Node) openCentrifuge() {
 	n.centrifuge = centrifuge.New(cfg)
 }
 
-// localInfoKeys reads the keys of a cluster without asking other nodes for their subscribers.
+// localInfoKeys gives the Centrifuge protocol access to the keys of a cluster. It replaces Info
+// with a version that uses only the local hub, and so does not ask other nodes for their subscriber
+// counts.
 type localInfoKeys struct {
 	centrifuge.Keys
 	hub *channel.Hub
@@ -36,7 +38,8 @@ func (k localInfoKeys) Info(ctx context.Context, key string) (message.KeyInfo, e
 	return k.hub.Info(ctx, key)
 }
 
-// backlogReader reads short backlogs for the Centrifuge protocol.
+// backlogReader reads the messages that a Centrifuge client has missed, if they fit into one small
+// read of the store.
 type backlogReader struct{ hub *channel.Hub }
 
 // read implements centrifuge.Backlog.

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// certificates owns the TLS certificates of the listeners and the links, and rereads their files.
-// Only Open adds certificates.
+// certificates owns the TLS certificates of the listeners and of the links to other nodes, and
+// rereads their files. Certificates are added only during Open.
 type certificates struct {
 	all      []*certificate
 	onChange func() // called after a certificate was replaced
@@ -52,7 +52,8 @@ func (cs *certificates) watch(ctx context.Context) {
 	}
 }
 
-// err returns why the changed files of a certificate cannot be used, or nil.
+// err returns the error of the first certificate whose files have changed and cannot be used, or
+// nil if there is none.
 func (cs *certificates) err() error {
 	for _, c := range cs.all {
 		if err := c.reloadErr.Load(); err != nil {

@@ -19,8 +19,9 @@ import (
 	"gopush/internal/store"
 )
 
-// maxPeerMessage is the highest message size limit that any node can be configured with. Links use
-// it because a peer may allow larger messages than this node.
+// maxPeerMessage is the highest value of max_message_bytes that any node can be configured with.
+// The links between nodes use it as their limit, because another node may allow larger messages
+// than this node.
 const maxPeerMessage = 64 << 20
 
 // openCluster creates the cluster that cfg describes, and sets n.member.
@@ -40,7 +41,8 @@ func (n *Node) openCluster(cfg *config.Config) error {
 		return err
 	}
 	hello := link.Hello{Name: self.Name, Instance: rand.Text(), Weight: self.Weight, Admin: self.Admin, TCP: self.TCP, WS: self.WS}
-	// The callbacks use parts that Open creates later. They are not called before Run.
+	// The callbacks below use components that Open creates later. That is safe, because the
+	// callbacks are not called before Run.
 	m.cluster = cluster.New(cluster.Config{
 		Registry: reg, Self: func() link.Hello { return completeHello(hello, n.settings.config(), n.storage.store) },
 		Links:        link.Config{Secret: []byte(cfg.ClusterSecret), OldSecret: []byte(cfg.ClusterOldSecret), TLS: tlsConfig, Roots: roots, MaxMessageBytes: maxPeerMessage},
@@ -129,8 +131,8 @@ func completeHello(self link.Hello, cfg *config.Config, s store.Backend) link.He
 	return self
 }
 
-// sharedLimits returns the settings that should be equal on all nodes, but may differ during a
-// rolling change.
+// sharedLimits returns the settings that should be equal on all nodes. They may differ for a while,
+// when an operator changes them on one node after the other.
 func sharedLimits(cfg *config.Config) map[string]string {
 	return map[string]string{
 		"max_message_bytes":       fmt.Sprint(cfg.MaxMessageBytes),

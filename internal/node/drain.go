@@ -28,7 +28,7 @@ import (
 // drain is the drain state of a node. A drained node stays drained until it stops or Cancel is
 // called.
 type drain struct {
-	name     string // of this node
+	name     string // name of this node
 	gateway  *gateway.Gateway
 	member   *membership // nil on a single node
 	settings *settings
@@ -36,7 +36,7 @@ type drain struct {
 
 	transition sync.Mutex // held while a drain begins or ends
 
-	mu             sync.Mutex // guards all below
+	mu             sync.Mutex // guards all fields below
 	phase          drainPhase
 	startedAt      time.Time
 	noticesAtStart int64 // the gateway's count of disconnect notices when the drain began
@@ -94,7 +94,8 @@ func (d *drain) startLocked() {
 	d.cancel, d.done = cancel, done
 	d.phase, d.startedAt, d.noticesAtStart = phaseWaiting, time.Now(), d.gateway.Stats.Drained.Load()
 	d.remaining, d.rate = 0, d.settings.config().DrainRate
-	go func() { // runs until it is done or cancelled; stop and Cancel wait for it
+	// the goroutine ends when the drain is complete or cancelled; stopGoroutine waits for it
+	go func() {
 		defer close(done)
 		d.run(ctx)
 	}()
@@ -176,7 +177,7 @@ func (d *drain) setPhase(p drainPhase) {
 	d.phase = p
 }
 
-// run goes through the phases.
+// run takes the node through the phases of a drain. It returns early if ctx ends.
 func (d *drain) run(ctx context.Context) {
 	cfg := d.settings.config()
 	d.log.Info("draining", "connections", d.gateway.Connections(), "rate", cfg.DrainRate, "delay", cfg.DrainDelay, "timeout", cfg.DrainTimeout)
@@ -215,7 +216,8 @@ func (d *drain) reconnectDelay(rate int, timeout time.Duration) time.Duration {
 	return min(duration, timeout) + restartTime
 }
 
-// retryPolicy returns the retry times for new subscribers.
+// retryPolicy returns the retry times that new subscribers get when the draining node rejects them.
+// delay is the result of reconnectDelay.
 func (d *drain) retryPolicy(delay time.Duration) *gateway.Rejection {
 	if delay == 0 {
 		return &gateway.Rejection{Spread: clusterRetrySpread}
@@ -257,7 +259,7 @@ func sleep(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
-// Status returns the state for operators.
+// Status returns the phase and progress of the drain, for GET /v1/drain.
 func (d *drain) Status() admin.DrainStatus {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -306,12 +308,15 @@ func (d *drain) activeFlag() int64 {
 }
 
 // onAdmissionChange is called with the reason when the other nodes refuse this node, and with nil
-// when they accept it again. While it is refused, the node sends its subscribers to other nodes.
-// They would otherwise miss the messages pushed there, and might read from a different store. A
-// node that the others merely cannot reach keeps its subscribers and relays messages to them.
+// when they accept it again.
+//
+// While this node is refused, it disconnects its subscribers, so that they reconnect to other
+// nodes. The subscribers would otherwise miss the messages pushed on those nodes, and might read
+// from a different store. If the other nodes merely cannot reach this node, it keeps its
+// subscribers, and still passes the messages of other nodes on to them.
 func (d *drain) onAdmissionChange(ctx context.Context, reason error) {
 	switch {
-	case d.activeFlag() != 0: // the drain is already sending subscribers away
+	case d.activeFlag() != 0: // a drain is already disconnecting the subscribers
 	case reason == nil || errors.Is(reason, cluster.ErrNotReached):
 		d.gateway.RejectSubscribers(nil)
 	default:

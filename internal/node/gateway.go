@@ -54,9 +54,9 @@ func parseEngine(name string) gateway.Engine {
 // message, the default limit is commandOverhead plus max_message_bytes.
 const commandOverhead = 64 << 10
 
-// publishOverhead is the number of bytes by which a client's frame may exceed max_message_bytes. A
-// publish that exceeds max_message_bytes by less than publishOverhead gets an error, and its client
-// stays connected.
+// publishOverhead is the number of bytes by which a client's frame may exceed max_message_bytes.
+// With this margin, a client that publishes a slightly oversized message gets an error and stays
+// connected.
 const publishOverhead = 1 << 20
 
 // newGatewayLimits returns the gateway's limits for connections, as cfg sets them.

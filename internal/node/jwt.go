@@ -15,36 +15,37 @@ import (
 	"gopush/internal/config"
 )
 
-// jwtKeys owns the verifier of JWTs and keeps its keys up to date. Like certificates, the files
-// with keys are read again when they change. If the new content cannot be used, the previous keys
+// jwtKeys owns the verifier of JWTs and keeps its verification keys up to date. The key files are
+// read again when they change. If the new content cannot be used, the previous verification keys
 // stay in use.
 type jwtKeys struct {
 	verifier *auth.JWT
 	log      *slog.Logger
 	state    atomic.Pointer[jwtState]
 
-	mu       sync.Mutex     // held while the keys are replaced; it guards the following fields
-	cfg      *config.Config // has the names of the files
-	lastSeen [3]fileStamp   // the files at the last check
-	lastRead [3]fileStamp   // the files when they were last read, with or without success
+	mu       sync.Mutex     // held while the verification keys are replaced; guards the fields below
+	cfg      *config.Config // the configuration that names the key files
+	lastSeen [3]fileStamp   // metadata of the key files at the last check
+	lastRead [3]fileStamp   // metadata of the key files at the last attempt to read them
 }
 
 // jwtState holds what the node's status reports about the keys for JWTs. A jwtState value is never
 // modified after it is created.
 type jwtState struct {
-	since    time.Time       // when the keys were last replaced
-	warnings config.Mistakes // about the keys in use
-	err      error           // why the current files cannot be used
+	since    time.Time       // when the verification keys were last replaced
+	warnings config.Mistakes // warnings about the verification keys in use
+	err      error           // why the current key files cannot be used, or nil
 }
 
-// reload switches to the keys of cfg. After an error, nothing has changed.
+// reload switches to the verification keys that cfg specifies. If it returns an error, the previous
+// keys stay in use.
 func (k *jwtKeys) reload(ctx context.Context, cfg *config.Config) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.reloadLocked(ctx, cfg)
 }
 
-// reloadLocked is reload for a caller that holds k.mu.
+// reloadLocked is like reload, but the caller holds k.mu.
 func (k *jwtKeys) reloadLocked(ctx context.Context, cfg *config.Config) error {
 	stamps := statFiles(cfg.JWTFiles())
 	keys, err := cfg.ReadJWTKeys()
@@ -63,7 +64,7 @@ func (k *jwtKeys) reloadLocked(ctx context.Context, cfg *config.Config) error {
 	return nil
 }
 
-// watchFiles checks the files for changes until ctx ends.
+// watchFiles checks the files with JWT verification keys for changes until ctx ends.
 func (k *jwtKeys) watchFiles(ctx context.Context) {
 	ticker := time.NewTicker(filePollInterval)
 	defer ticker.Stop()
@@ -77,8 +78,9 @@ func (k *jwtKeys) watchFiles(ctx context.Context) {
 	}
 }
 
-// checkFiles reads the files again if they have changed. It waits until they are the same at two
-// checks in a row, because a file that is half written may lack a key that is still valid.
+// checkFiles reads the files with JWT verification keys again if they have changed. It waits until
+// the files are the same at two checks in a row, because a half-written file may lack a
+// verification key that is still valid.
 func (k *jwtKeys) checkFiles(ctx context.Context) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -101,7 +103,7 @@ func (k *jwtKeys) checkFiles(ctx context.Context) {
 	}
 }
 
-// err returns why a source of keys for JWTs cannot be used, or nil.
+// err returns an error if a changed key file or the JWK Set at jwt.jwks_url cannot be used.
 func (k *jwtKeys) err() error {
 	if err := k.state.Load().err; err != nil {
 		return err
@@ -109,7 +111,7 @@ func (k *jwtKeys) err() error {
 	return k.verifier.KeySetProblem()
 }
 
-// risks returns the warnings about JWTs as problems for the status.
+// risks returns the warnings about JWT settings as problems for GET /v1/status.
 func (k *jwtKeys) risks() (problems []health.Problem) {
 	state := k.state.Load()
 	add := func(setting, warning string) {
@@ -126,7 +128,7 @@ func (k *jwtKeys) risks() (problems []health.Problem) {
 	return problems
 }
 
-// register registers the metric for failing keys.
+// register registers the metric that shows whether updating the JWT verification keys is failing.
 func (k *jwtKeys) register(reg prometheus.Registerer) {
 	registerFlag(reg, "gopush_jwt_keys_failing",
 		"1 if the keys for verifying JWTs cannot be updated, otherwise 0. Either jwt.jwks_url is unreachable or has no usable key, or a changed key file is invalid.",

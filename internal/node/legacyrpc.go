@@ -21,7 +21,8 @@ func (n *Node) openRPC(cfg *config.Config) {
 	}
 	if m := n.member; m != nil {
 		rc.BelongsToComet = m.cluster.BelongsToComet
-		// Comet processes of gopush-cluster find this node only in ZooKeeper.
+		// The connection servers of gopush-cluster (comet processes) can find this node only if the
+		// registry is ZooKeeper.
 		if m.messageRegistry != nil {
 			rc.HasComets, rc.MessageProcesses = true, m.messageRegistry.MessageProcesses
 		}
@@ -40,7 +41,7 @@ type auditedKeys struct {
 	log    *slog.Logger
 }
 
-// Delete implements keys.
+// Delete implements keyService. It also writes the deletion to the log and the audit log.
 func (k auditedKeys) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
 	deleted, err := k.keyService.Delete(ctx, key, ids...)
 	action := auditlog.Action{By: "net/rpc of gopush-cluster", Name: "delete messages", Keys: []string{key}, Result: deleted}
@@ -52,8 +53,8 @@ func (k auditedKeys) Delete(ctx context.Context, key string, ids ...int64) (int,
 	return deleted, err
 }
 
-// legacyMessages returns the interface to the message processes of gopush-cluster, or nil if
-// legacy_rpc is off.
+// legacyMessages returns the interface to gopush-cluster's servers for stored messages (its
+// "message" processes), or nil if legacy_rpc is off.
 func (n *Node) legacyMessages() web.LegacyMessages {
 	if n.rpc == nil {
 		return nil

@@ -75,8 +75,8 @@ func (n *Node) webConfig() web.Config {
 	}
 }
 
-// subscriberAddresses returns the addresses that /1/server/get gives to clients of protocol p for
-// key.
+// subscriberAddresses returns the addresses at which a client can subscribe to key with protocol p.
+// The route /1/server/get reports them.
 func (n *Node) subscriberAddresses(key string, p web.Protocol) []string {
 	if n.member != nil {
 		return n.member.ownerAddresses(key, p)

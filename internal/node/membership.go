@@ -26,14 +26,16 @@ type membership struct {
 	registry registry.Kind
 	log      *slog.Logger
 
-	// messageRegistry is nil unless the registry is ZooKeeper.
+	// messageRegistry lets processes of gopush-cluster find this node. It is nil unless the
+	// registry is ZooKeeper.
 	messageRegistry messageRegistry
-	// servesRPC means that the node registers with messages after it has joined.
+	// servesRPC means that legacy_rpc is on. The node then registers in messageRegistry after it
+	// has joined the cluster.
 	servesRPC bool
 
 	mu     sync.Mutex         // guards the following fields
 	cancel context.CancelFunc // stops the goroutine that runs join; nil if there is none
-	done   chan struct{}      // closed when that goroutine has exited
+	done   chan struct{}      // closed when the goroutine that runs join has exited
 }
 
 // startJoining runs join in the background, until leave is called.
@@ -60,8 +62,8 @@ func (m *membership) stopJoining() {
 	}
 }
 
-// leave removes the node from the registry. Other nodes take over its keys, and it relays their
-// messages to its remaining subscribers.
+// leave removes the node from the registry, so that other nodes take over its keys. The node's
+// remaining subscribers still get their messages, which it then receives from the new owners.
 func (m *membership) leave(ctx context.Context, timeout time.Duration) {
 	m.stopJoining()
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -71,7 +73,8 @@ func (m *membership) leave(ctx context.Context, timeout time.Duration) {
 	}
 }
 
-// announce logs that the node has joined, and registers it for processes of gopush-cluster.
+// announce logs that the node has joined the cluster. If necessary, it also registers the node in
+// ZooKeeper as a server from which processes of gopush-cluster can read stored messages.
 func (m *membership) announce(ctx context.Context) {
 	m.log.Info("joined the cluster", "node", m.self.Name)
 	if m.messageRegistry == nil || !m.servesRPC {
@@ -147,8 +150,8 @@ func (m *membership) logJoinError(ctx context.Context, what string, err error) {
 	}
 }
 
-// checkAccepted returns an error if this node and the other nodes refuse each other, and the fix
-// must be made on this node.
+// checkAccepted returns an error if this node and the other nodes refuse each other's links, and
+// the cause must be fixed on this node. Expired certificates are left to checkLinks.
 func (m *membership) checkAccepted() error {
 	if err := m.cluster.CheckTrust(); !link.HasExpired(err) {
 		return err

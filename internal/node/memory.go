@@ -13,9 +13,13 @@ import (
 // After a burst of new or closed connections, the node returns unused memory to the operating
 // system within 10 s. The Go runtime would keep that memory for minutes.
 const (
-	memoryCheckInterval     = 2 * time.Second
-	releaseAfterConnections = 500 // opens and closes since the last release that justify another
-	calmChurn               = 100 // a burst is over at this many opens and closes per memoryCheckInterval
+	memoryCheckInterval = 2 * time.Second
+	// releaseAfterConnections is how many connections must have been opened or closed before memory
+	// is returned to the operating system again.
+	releaseAfterConnections = 500
+	// A burst is over when at most calmChurn connections are opened or closed per
+	// memoryCheckInterval.
+	calmChurn = 100
 )
 
 // watchMemory returns memory to the operating system after bursts, until ctx ends. It also logs
@@ -35,7 +39,9 @@ func watchMemory(ctx context.Context, g *gateway.Gateway, s *settings, log *slog
 		connections.check()
 		now := connectionChurn(g)
 		if now-atLastRelease >= releaseAfterConnections && now-last <= calmChurn {
-			runtime.GC() // a sync.Pool is emptied only by the second collection
+			// Collect garbage twice (FreeOSMemory collects, too), because only the second
+			// collection empties a sync.Pool.
+			runtime.GC()
 			debug.FreeOSMemory()
 			atLastRelease = now
 		}

@@ -109,7 +109,7 @@ func (m *metric) formatLabels() string {
 // help and labels.
 var descPattern = regexp.MustCompile(`^Desc\{fqName: "(gopush_\w+)", help: "(.*?)", (?:unit: ".*", )?constLabels: \{(.*)\}, variableLabels: \{(.*)\}\}$`)
 
-// describeAllMetrics returns the metrics of all nodes, by name, each once.
+// describeAllMetrics returns the metrics of all given nodes, sorted by name and without duplicates.
 func describeAllMetrics(t *testing.T, nodes []*Node) (all []*metric) {
 	t.Helper()
 	for _, n := range nodes {
@@ -120,8 +120,8 @@ func describeAllMetrics(t *testing.T, nodes []*Node) (all []*metric) {
 	return slices.CompactFunc(all, func(a, b *metric) bool { return a.name == b.name })
 }
 
-// describeMetrics returns gopush's own metrics. A metric with labels may have no series yet, in
-// which case Gather does not report its type.
+// describeMetrics returns gopush's own metrics in reg. It lists them with Describe, because Gather
+// omits a metric with labels that has no series yet.
 func describeMetrics(t *testing.T, reg *prometheus.Registry) []*metric {
 	t.Helper()
 	kinds := metricTypes(t, reg)

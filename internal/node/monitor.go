@@ -59,7 +59,8 @@ func (m *monitor) Dependencies() (all []admin.Dependency) {
 	return all
 }
 
-// newDependency returns a dependency that works and has the given text, or that fails with err.
+// newDependency returns the state of a disk or server that the node depends on. If err is nil, the
+// state is "working", with the given text. Otherwise it is "failing", with the text of err.
 func newDependency(name, text string, err error) admin.Dependency {
 	if err != nil {
 		return admin.Dependency{Name: name, State: "failing", Text: err.Error()}

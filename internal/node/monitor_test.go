@@ -9,8 +9,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// The health checks use the same metric names and values as Prometheus. They read every metric that
-// an alert reads, except those that need yesterday's data or another clock.
+// The node's own health checks use the same metric names and values as Prometheus. They read every
+// metric that an alert in packaging/alerts.yml reads, except metrics whose alerts need data from
+// the previous day or the clock of Prometheus.
 func TestHealthChecksReadMetricsOfAlerts(t *testing.T) {
 	t.Parallel()
 	read := map[string]bool{"gopush_time_seconds": true, "gopush_resume_gaps_total": true}
@@ -23,14 +24,15 @@ func TestHealthChecksReadMetricsOfAlerts(t *testing.T) {
 			}
 			name, _, _ := strings.Cut(series, "{")
 			read[name] = true
-			// free space and time change between the two reads
+			// Allow a difference of 1 %, because free space and time change between the two reads.
 			if math.Abs(got-value) > math.Abs(value)/100 {
 				t.Errorf("%s is %v, and for Prometheus %v", series, got, value)
 			}
 		}
 	}
 	for _, selected := range selectorPattern.FindAllStringSubmatch(readText(t, alertsFile), -1) {
-		// these appear only in the descriptions of alerts
+		// The two metrics named here appear only in the descriptions of alerts, not in their
+		// conditions.
 		if name := selected[1]; !read[name] && name != "gopush_redis_evicted_keys" && name != "gopush_store_bytes" {
 			t.Errorf("an alert reads %s, and no problem does", name)
 		}
@@ -48,7 +50,8 @@ func gatherValues(t *testing.T, reg *prometheus.Registry) map[string]float64 {
 	for _, family := range families {
 		for _, m := range family.GetMetric() {
 			name := family.GetName()
-			for _, l := range m.GetLabel() { // no watched metric has more than one label
+			// no metric of the health checks has more than one label
+			for _, l := range m.GetLabel() {
 				name = fmt.Sprintf("%s{%s=%q}", name, l.GetName(), l.GetValue())
 			}
 			if m.GetHistogram() == nil {

@@ -52,7 +52,7 @@ type Node struct {
 	metrics *prometheus.Registry
 	faults  faults
 
-	// The parts of this package.
+	// The following fields are the parts that this package implements; see the package comment.
 	settings *settings
 	sockets  sockets
 	certs    *certificates
@@ -64,7 +64,7 @@ type Node struct {
 	audit    *auditLog
 	monitor  *monitor
 
-	// The components from other packages.
+	// The following fields are components from other packages.
 	hub           *channel.Hub
 	keys          keyService // the cluster if there is one, otherwise hub
 	gateway       *gateway.Gateway
@@ -72,13 +72,13 @@ type Node struct {
 	records       *records.Store // nil if records_keep = 0
 	quota         *quota.Limiter // limits what clients write to the store
 	redis         *command.Server
-	redisProtocol *redis.Protocol // connects redis to the gateway
+	redisProtocol *redis.Protocol // connects the command server n.redis to the gateway
 	centrifuge    *centrifuge.Protocol
 	rpc           *legacyrpc.Server // nil if legacy_rpc = off
 	admin         *admin.Admin
 
 	tasks   []task
-	ready   chan struct{} // closed by Run
+	ready   chan struct{} // closed by Run when the node has started serving
 	recheck chan struct{} // capacity 1; wakes recheckConnections
 }
 
@@ -132,7 +132,7 @@ func (n *Node) open(ctx context.Context, cfg *config.Config) (err error) {
 		started: n.started, settings: n.settings, sockets: &n.sockets, certs: n.certs, storage: n.storage,
 		hub: n.hub, member: n.member, jwt: n.jwt, gateway: n.gateway, drain: n.drain,
 	}
-	auditDir := "" // in memory, like the messages
+	auditDir := "" // if the store is not durable, the audit log is kept only in memory, too
 	if n.storage.traits.Durable {
 		auditDir = cfg.Data
 	}
@@ -185,7 +185,7 @@ func (n *Node) closeAfterFailedOpen() {
 	}
 	n.faults.close()
 	for _, s := range n.sockets.all {
-		s.Close() // the gateway may have closed it already
+		s.Close() // the gateway may have closed the socket already
 	}
 }
 

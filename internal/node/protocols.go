@@ -63,7 +63,8 @@ func (n *Node) servePeers(ln *gateway.Listener) {
 		ln.Serve(gateway.Service{
 			Match: matchRPC, Count: &n.gateway.Stats.HandedToRPC,
 			Hijack: func(conn net.Conn, unread []byte, from trust.Caller) {
-				go n.rpc.Serve(gateway.PrefixConn(conn, unread), from) // runs until n.rpc is closed
+				// the goroutine ends at the latest when n.rpc is closed
+				go n.rpc.Serve(gateway.PrefixConn(conn, unread), from)
 			},
 		})
 	}

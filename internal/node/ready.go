@@ -10,12 +10,12 @@ import (
 )
 
 // A load balancer sends no clients to a node that is not ready. Readiness therefore depends only on
-// the node itself. A failure of a shared service (Redis or the registry) makes no node unready.
-// Otherwise all nodes would be dropped at once, together with the subscribers that they still
-// serve.
+// the node itself: a node stays ready when a shared service (Redis or the registry) fails.
+// Otherwise the load balancer would drop all nodes at once, together with the subscribers that they
+// still serve.
 //
-// A single node with a Redis store stays ready for the same reason: no other node could take its
-// subscribers, and unstored messages still reach them.
+// A single node whose Redis store fails also stays ready: no other node could take its subscribers,
+// and unstored messages still reach them.
 
 // readyChecks returns the checks that must pass for this node to be ready.
 func (m *monitor) readyChecks() []web.Check {

@@ -13,8 +13,9 @@ import (
 	"gopush/internal/records"
 )
 
-// openRecords opens this node's record store, and adds a task that runs and finally closes it. Call
-// it before the gateway is created.
+// openRecords opens the store in which this node records what happened to its connections, for
+// gopush why. It adds a task that runs and finally closes that store. Call it before the gateway is
+// created.
 func (n *Node) openRecords(cfg *config.Config) {
 	if cfg.RecordsKeep == 0 {
 		return
@@ -37,13 +38,15 @@ func (n *Node) openRecords(cfg *config.Config) {
 		n.records.Stats.Dropped.Load)
 }
 
-// refusalDetail returns the specific reason for a refusal caused by err, or "" if there is none.
+// refusalDetail returns the reason to put in a connection record when a client was refused with
+// err. It returns "" if err has no specific reason.
 func refusalDetail(err error) string {
 	for _, detail := range []struct {
 		cause  error
 		reason string
 	}{
-		{auth.ErrWithdrawn, records.TokenWithdrawn}, // before ErrExpired, which it wraps
+		// must come before ErrExpired, because ErrWithdrawn wraps it
+		{auth.ErrWithdrawn, records.TokenWithdrawn},
 		{auth.ErrExpired, records.TokenExpired},
 		{auth.ErrMalformed, records.TokenMalformed},
 		{auth.ErrNoKey, records.TokenNoKey},

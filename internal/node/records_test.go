@@ -20,7 +20,8 @@ import (
 	"gopush/internal/records"
 )
 
-// runNode serves until the test ends, or stop is called.
+// runNode starts a node with the given flags. The node runs until the test ends or the returned
+// function is called.
 func runNode(t *testing.T, flags ...string) (n *Node, stop func()) {
 	t.Helper()
 	cfg, err := config.Load(append([]string{"--public=127.0.0.1:0", "--admin=127.0.0.1:0", "--ops=127.0.0.1:0"}, flags...), nil)
@@ -142,7 +143,8 @@ func TestConnectionIsRecorded(t *testing.T) {
 		t.Errorf("an open connection from %s that resumed after %d is %+v", address, first-1, now)
 	}
 
-	killed := t.TempDir() // a copy of the files, as a kill at this point would leave them
+	// Copy the record files now, to get them as a kill of the node at this point would leave them.
+	killed := t.TempDir()
 	if err := os.CopyFS(filepath.Join(killed, "records"), os.DirFS(filepath.Join(data, "records"))); err != nil {
 		t.Fatal(err)
 	}
@@ -178,7 +180,7 @@ func TestEveryProtocolIsRecorded(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	// public listeners do not allow patterns
+	// Connect to the admin listener, because public listeners do not allow PSUBSCRIBE.
 	conn, err := net.Dial("tcp", n.Addrs().Admin[0].String())
 	if err != nil {
 		t.Fatal(err)
@@ -192,7 +194,8 @@ func TestEveryProtocolIsRecorded(t *testing.T) {
 	redis.send("UNSUBSCRIBE", "b")
 	redis.expect(":2")
 
-	// sorted, because the records may begin in the same millisecond
+	// describe sorts the records, because their order is undefined if they begin in the same
+	// millisecond.
 	describe := func(all []records.Record) string {
 		var each []string
 		for _, r := range all {

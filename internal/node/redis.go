@@ -77,7 +77,8 @@ func (t redisTokens) admit(ctx context.Context, key, token string) (message.Veri
 		t.records.Refuse(&records.Refusal{Key: key, Protocol: "redis", Token: token, Reason: reason.String(), Err: err})
 	}
 	if errors.Is(err, auth.ErrKeySet) {
-		// The client must not see the provider's address.
+		// Replace the error, whose text would reveal the address of the identity provider to the
+		// client.
 		err = fmt.Errorf("%w, try again later", auth.ErrKeySet)
 	}
 	return pass, err

@@ -55,7 +55,7 @@ func registryAccess(cfg *config.Config) (registry.Access, error) {
 }
 
 // messageRegistry is implemented by a registry in which processes of gopush-cluster look up the
-// servers for MessageRPC.
+// servers for stored messages. Those servers provide the net/rpc service MessageRPC.
 type messageRegistry interface {
 	RegisterMessage(ctx context.Context, rpc []string, weight int) error
 	MessageProcesses() []string

@@ -34,8 +34,8 @@ func (n *Node) Reload(ctx context.Context, cfg config.Config) error {
 	return nil
 }
 
-// ReportReloadFailure records why a new configuration cannot be used, so that the old one stays in
-// use. /readyz and a metric report the error until a reload succeeds.
+// ReportReloadFailure records why a new configuration cannot be used. The old configuration stays
+// in use. /readyz and a metric report the error until a reload succeeds.
 func (n *Node) ReportReloadFailure(reason error) { n.settings.reloadErr.Store(&reason) }
 
 // SetAPIKeys applies only the API keys of a new configuration, so that a removed API key stops

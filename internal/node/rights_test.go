@@ -69,8 +69,8 @@ const (
 
 var methodColumns = []string{http.MethodGet, http.MethodHead, http.MethodPost, http.MethodPut, http.MethodDelete}
 
-// allowedCallers lists the callers that each word of the tables stands for. A caller is named
-// after the right of its API key, and "" has no API key.
+// allowedCallers lists the callers that each word in the tables of rights stands for. A caller is
+// named after the right of its API key. The caller "" has no API key.
 var allowedCallers = map[string][]string{
 	"open":  {"", "read", "push", "admin"},
 	"any":   {"read", "push", "admin"},
@@ -86,8 +86,8 @@ func TestAPIKeyRightsOfEveryRoute(t *testing.T) {
 	for table, addr := range map[string]net.Addr{adminRights: n.Addrs().Admin[0], opsRights: n.Addrs().Ops[0]} {
 		rows := parseRights(table)
 		for _, path := range slices.Sorted(maps.Keys(rows)) {
-			// The parameter shortens the profiles. The v1 API refuses it after the access check, so
-			// that no request drains the node.
+			// The parameter seconds=1 keeps the pprof profiles short. The v1 API refuses this
+			// unknown parameter after the access check, so no request actually drains the node.
 			url := "http://" + addr.String() + wildcard.ReplaceAllString(path, "x") + "?seconds=1"
 			for i, method := range methodColumns {
 				checkRights(t, method, url, rows[path][i])
@@ -96,7 +96,8 @@ func TestAPIKeyRightsOfEveryRoute(t *testing.T) {
 	}
 }
 
-// A push without parameters does not go through net/http, but needs the same right.
+// An HTTP push without query parameters is handled by an event loop instead of net/http. It must
+// need the same right there.
 func TestAPIKeyRightsOfPushesInEventLoops(t *testing.T) {
 	t.Parallel()
 	n := runNodeWithAPIKeys(t)
@@ -131,7 +132,8 @@ func runNodeWithAPIKeys(t *testing.T) *Node {
 
 func secretFor(right string) string { return "0123456789abcdef-" + right }
 
-// checkRights sends a request as each caller, and compares the statuses with a cell of the tables.
+// checkRights sends the request once with each kind of API key and once without. It compares the
+// statuses with the given cell of a table of rights.
 func checkRights(t *testing.T, method, url, cell string) {
 	t.Helper()
 	word := strings.Trim(cell, "()")

@@ -36,7 +36,7 @@ func TestPathsToForwardMatchTheRoutes(t *testing.T) {
 	}
 }
 
-// Every path that a listener serves is in the reference.
+// Every path that a listener serves is documented in docs/reference.
 func TestEveryRouteIsInTheManual(t *testing.T) {
 	t.Parallel()
 	manual := readReference(t)
@@ -46,7 +46,9 @@ func TestEveryRouteIsInTheManual(t *testing.T) {
 		}
 		for _, path := range paths {
 			if strings.HasPrefix(path, "/debug/pprof/") {
-				path = "/debug/pprof/" // net/http/pprof has a page of its own
+				// the manual lists only this prefix, because net/http/pprof documents the paths
+				// below it
+				path = "/debug/pprof/"
 			}
 			if whole := regexp.MustCompile("[ `]" + regexp.QuoteMeta(path) + "[ `?]"); !whole.MatchString(manual) {
 				t.Errorf("no page of docs/reference has %s, of %s listeners", path, kind)
@@ -78,7 +80,7 @@ func servedPaths(t *testing.T) map[string][]string {
 	return map[string][]string{"public": paths(web.Public(cfg)), "admin": paths(web.Admin(cfg)), "ops": paths(web.Ops(cfg))}
 }
 
-// readReference returns all pages of the reference.
+// readReference returns the concatenated text of all pages in docs/reference.
 func readReference(t *testing.T) string {
 	t.Helper()
 	pages, err := filepath.Glob("../../docs/reference/*.md")

@@ -31,19 +31,20 @@ func (n *Node) Run(ctx context.Context) error {
 	revoked.Go(func() { n.recheckConnections(ctx) })
 	if n.member != nil {
 		cluster.Go(func() { n.member.cluster.Run(clusterCtx) })
-		n.drain.joinUnlessDraining() // the node is already serving when it joins
+		n.drain.joinUnlessDraining() // join only now, when the node is already serving
 		n.member.waitUntilOwner(ctx)
 	}
 	close(n.ready)
 
-	revoked.Wait() // returns when ctx ends
+	revoked.Wait() // recheckConnections returns when ctx ends, so this waits for the shutdown
 	n.drain.drainForShutdown()
 	n.log.Info("stopping", "connections", n.gateway.Connections())
 	timeout := time.Duration(n.settings.config().ShutdownTimeout)
 	deadline, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	n.gateway.StopAccepting()
-	// Leave time for the remaining clients even if a request hangs.
+	// Give requests only half of the timeout, so that there is time to disconnect the remaining
+	// clients even if a request hangs.
 	n.finishRequests(deadline, timeout/2)
 	n.gateway.DisconnectAll(deadline)
 	stopGateway()

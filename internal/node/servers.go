@@ -38,7 +38,8 @@ func newHTTPServer(h http.Handler, cfg *config.Config, logger *slog.Logger) *htt
 		ReadTimeout:       httpReadTimeout,
 		WriteTimeout:      httpWriteTimeout,
 		IdleTimeout:       time.Duration(cfg.HTTPIdleTimeout),
-		// The gateway enforces max_head_bytes, which a reload may change.
+		// Disable the limit of net/http. The gateway enforces max_head_bytes instead, which a
+		// reload may change.
 		MaxHeaderBytes: math.MaxInt32,
 		ErrorLog:       slog.NewLogLogger(partLogger(logger, "http").Handler(), slog.LevelDebug),
 	}

@@ -22,14 +22,14 @@ import (
 // concurrent use.
 type settings struct {
 	log   *slog.Logger
-	trust trust.Rule // which callers need an API key
+	trust trust.Rule // decides which callers need an API key
 
 	cfg         atomic.Pointer[config.Config]
 	web         atomic.Pointer[web.Settings] // derived from cfg
 	clientRules atomic.Pointer[auth.Rules]   // derived from cfg
 
-	reloadErr  atomic.Pointer[error] // why the last reload failed; nil if it did not
-	reloadedAt atomic.Int64          // Unix ms of the last successful reload, or 0
+	reloadErr  atomic.Pointer[error] // why the last reload failed; nil if it succeeded
+	reloadedAt atomic.Int64          // time of the last successful reload in Unix milliseconds, or 0
 
 	logRefusedOrigin sync.Once // logs only the first refused origin
 }
@@ -66,7 +66,7 @@ func (s *settings) isAPIKey(name, secret string) bool {
 	return s.isAPIKeyHash(name, sha256.Sum256([]byte(secret)))
 }
 
-// isAPIKeyHash is isAPIKey for the SHA-256 of the secret.
+// isAPIKeyHash is like isAPIKey, but takes the SHA-256 hash of the secret.
 func (s *settings) isAPIKeyHash(name string, hash [sha256.Size]byte) bool {
 	found, ok := s.web.Load().APIKeys.CheckHash(hash)
 	return ok && (name == "" || name == "default" || name == found)
@@ -157,7 +157,8 @@ func secretsByName(keys []config.APIKey) map[string]string {
 	return secrets
 }
 
-// newRules returns the rules of cfg, and the defaults for all other keys.
+// newRules returns the access rules of cfg, followed by the default rules for keys that none of
+// them matches.
 func newRules(cfg *config.Config) *auth.Rules {
 	audiences := map[string]auth.ClientClass{"nobody": auth.Nobody, "token": auth.TokenHolders, "users": auth.Users, "everybody": auth.Everybody}
 	var rules auth.Rules
@@ -166,7 +167,10 @@ func newRules(cfg *config.Config) *auth.Rules {
 	}
 	defaults := auth.DefaultRules(cfg.Auth)
 	for i := range defaults {
-		defaults[i].IgnoreMarkers = !cfg.HasJWT() // without users, no client could read "room#1"
+		// A key such as "room#1" is normally restricted to the users named after the "#". Without
+		// JWTs, clients have no user ID, so no client could read such a key. The marker is
+		// therefore ignored.
+		defaults[i].IgnoreMarkers = !cfg.HasJWT()
 	}
 	rules = rules.WithFallback(defaults)
 	for i := range rules {

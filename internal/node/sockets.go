@@ -24,8 +24,8 @@ type socket struct {
 	addr config.Address
 }
 
-// bind listens on all configured addresses. It runs first, so that a port in use aborts the start
-// early and the node knows its actual addresses.
+// bind listens on all configured addresses. It is the first step of Open, so that a port in use
+// aborts the start early, and later steps know the node's actual addresses.
 func (ss *sockets) bind(ctx context.Context, cfg *config.Config) error {
 	for _, part := range []struct {
 		kind  gateway.Kind

@@ -17,18 +17,18 @@ import (
 
 // A store may also implement these interfaces, besides the optional interfaces of package store.
 type (
-	// backupWriter serves GET /v1/backup.
+	// backupWriter is a store that can write a backup, for GET /v1/backup.
 	backupWriter interface {
 		Backup(ctx context.Context, w io.Writer) error
 	}
 
-	// diskUser keeps its data on the node's disk.
+	// diskUser is a store that keeps its data on the node's disk.
 	diskUser interface{ FreeBytes() float64 }
 
-	// metricsOwner has metrics of its own.
+	// metricsOwner is a store that has metrics of its own.
 	metricsOwner interface{ RegisterMetrics(prometheus.Registerer) }
 
-	// evicter uses a server that may be configured to delete data when it is short of memory.
+	// evicter is a store whose server may be configured to delete data when it is short of memory.
 	evicter interface{ MayEvict() bool }
 )
 
@@ -36,7 +36,7 @@ type (
 type storage struct {
 	store    store.Backend
 	traits   store.Traits
-	noBackup web.NoBackupError // see storeDriver
+	noBackup web.NoBackupError // the error for backup requests if the store cannot write backups
 }
 
 // setLimits applies the settings that a reload can change.
@@ -90,7 +90,8 @@ func (s *storage) addHealthMetrics(m *health.Metrics, current func() *config.Con
 	m.AddCheck("gopush_store_healthy", func() error {
 		err := s.checkHealth()
 		if s.traits.Shared && err != nil {
-			// The error may contain only an address, so name the service.
+			// The error may contain only a network address, so add the name of the store, such as
+			// Redis.
 			err = fmt.Errorf("a failure of %s: %w", s.traits.Label, err)
 		}
 		return err

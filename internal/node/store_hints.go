@@ -15,12 +15,12 @@ import (
 // refusalTimeout is how long a Redis may take to say why it refuses connections.
 const refusalTimeout = time.Second
 
-// addRedisHint adds a hint for the administrator to err, an error from the Redis servers at
-// addresses.
+// addRedisHint adds a hint for the administrator to err, an error from the Redis servers at the
+// given addresses.
 //
 // A Redis in protected mode, or with too many clients, sends an error and closes the connection at
 // once. The client library has already sent a command by then, and reports only a broken
-// connection. So explain connects again and reads the error.
+// connection. So addRedisHint connects again and reads the error.
 func addRedisHint(ctx context.Context, err error, addresses []string) error {
 	if strings.Contains(err.Error(), "NOPERM ") {
 		return fmt.Errorf("%w; the rights that gopush needs are in packaging/redis-user.conf", err)

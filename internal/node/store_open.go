@@ -42,7 +42,7 @@ type storeOpener struct {
 	hub   *channel.Hub  // valid after run has returned nil
 
 	lastErr    atomic.Pointer[error] // error of the last failed attempt, or nil
-	loggedText string                // last logged error; this field and at are owned by run
+	loggedText string                // text of the last logged error; only run uses this field and loggedAt
 	loggedAt   time.Time
 }
 
@@ -70,7 +70,8 @@ func (o *storeOpener) run(ctx context.Context) error {
 	}
 }
 
-// tryOpen makes one attempt. It reuses the store if an earlier attempt has opened it.
+// tryOpen makes one attempt to open the store and the hub. It reuses the store if an earlier
+// attempt has opened it.
 func (o *storeOpener) tryOpen(ctx context.Context) (err error) {
 	if o.store == nil {
 		if o.store, err = o.driver.open(); err != nil {

@@ -39,7 +39,8 @@ func (n *Node) openHub(ctx context.Context, o *storeOpener) error {
 		return o.run(ctx)
 	}
 	opened := make(chan error, 1)
-	// If ctx ends, this goroutine is not awaited, so a hanging Redis cannot delay the exit.
+	// If ctx ends, openHub does not wait for this goroutine, so a hanging Redis cannot delay the
+	// exit.
 	go func() { opened <- o.run(ctx) }()
 	grace := time.NewTimer(startupGracePeriod)
 	defer grace.Stop()
@@ -67,8 +68,8 @@ func (n *Node) openHub(ctx context.Context, o *storeOpener) error {
 	return n.sockets.bindClientSockets(ctx)
 }
 
-// serveWaiting serves the ops addresses until stop is called. Their sockets stay open afterwards.
-// The returned stop is non-nil even with an error.
+// serveWaiting serves the ops addresses while the node waits for Redis. The caller must call the
+// returned function to stop serving, even if there is an error. The sockets stay open afterwards.
 func (n *Node) serveWaiting(o *storeOpener) (stop func(), err error) {
 	var servers []*http.Server
 	var serving sync.WaitGroup
@@ -104,7 +105,9 @@ func (n *Node) serveWaiting(o *storeOpener) (stop func(), err error) {
 		if s.addr.Loopback() {
 			server.ConnContext = n.settings.trust.ConnContext
 		}
-		server.SetKeepAlivesEnabled(false) // the next request should reach the fully started node
+		// Disable keep-alive, so that no client stays connected to this temporary server after the
+		// node has fully started.
+		server.SetKeepAlivesEnabled(false)
 		servers = append(servers, server)
 		serving.Go(func() { _ = server.Serve(ln) }) // runs until stop is called
 	}

@@ -17,7 +17,7 @@ import (
 // TLS sessions continue.
 
 const (
-	filePollInterval = 2 * time.Second // polling interval for the files
+	filePollInterval = 2 * time.Second // how often the certificate files are checked for changes
 	// A warning is logged when a certificate that expires within expiryWarningPeriod is read.
 	expiryWarningPeriod = 7 * 24 * time.Hour
 )
@@ -25,20 +25,20 @@ const (
 // certificate is a reloadable TLS certificate, with the CAs for verifying peers. It belongs to one
 // listener, or to the node's outgoing links.
 type certificate struct {
-	name       string // the address or setting, for log messages
+	name       string // the listener address or setting that uses it, for log messages
 	minVersion uint16 // minimum TLS version
 	current    atomic.Pointer[tlsFiles]
 	reloadErr  atomic.Pointer[error] // why the changed files cannot be used, or nil
 
 	mu       sync.Mutex
-	lastSeen [3]fileStamp // the files at the last check; guarded by mu
-	lastRead [3]fileStamp // the files when last read, with or without success; guarded by mu
+	lastSeen [3]fileStamp // metadata of the files at the last check; guarded by mu
+	lastRead [3]fileStamp // metadata of the files at the last attempt to read them; guarded by mu
 }
 
 // tlsFiles is the parsed content of a certificate's files. It is immutable.
 type tlsFiles struct {
 	paths   [3]string    // certificate, private key, CAs for verifying peers
-	stamps  [3]fileStamp // taken before the files were read
+	stamps  [3]fileStamp // metadata of the files just before they were read
 	pair    tls.Certificate
 	expires time.Time
 	config  *tls.Config // server configuration that uses pair
@@ -91,7 +91,7 @@ func certificatePaths(addr config.Address) [3]string {
 	return [3]string{addr.TLSCert, addr.TLSKey, addr.ClientCA}
 }
 
-// use makes id the current identity.
+// use makes c serve the certificate and CAs in the given files from now on.
 func (c *certificate) use(loaded *tlsFiles) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,7 +110,9 @@ func (c *certificate) readFiles(files [3]string) (*tlsFiles, error) {
 	loaded := &tlsFiles{paths: files, stamps: stamps, pair: pair, expires: pair.Leaf.NotAfter}
 	loaded.config = &tls.Config{
 		MinVersion: c.minVersion, NextProtos: []string{"http/1.1"}, Certificates: []tls.Certificate{pair},
-		DynamicRecordSizingDisabled: true, // small records do not help: clients need whole messages
+		// Use full-size TLS records from the start. Small records would not reduce latency, because
+		// a client can only use a whole message.
+		DynamicRecordSizingDisabled: true,
 	}
 	if files[2] == "" {
 		return loaded, nil
@@ -119,7 +121,8 @@ func (c *certificate) readFiles(files [3]string) (*tlsFiles, error) {
 		return nil, fmt.Errorf("tls_client_ca of %s: %w", c.name, err)
 	}
 	loaded.config.ClientAuth = tls.RequireAndVerifyClientCert
-	loaded.config.SessionTicketsDisabled = true // verify every connection against the current CAs
+	// Disable session resumption, so that every connection is verified against the current CAs.
+	loaded.config.SessionTicketsDisabled = true
 	return loaded, nil
 }
 
@@ -146,9 +149,9 @@ func (f clientTLSFiles) config() (*tls.Config, error) {
 	return t, nil
 }
 
-// serverConfig returns a server configuration that always uses the current identity of c, or nil if
-// c is nil. The session ticket keys belong to the returned configuration, and crypto/tls creates
-// and rotates them.
+// serverConfig returns a TLS server configuration that always uses the most recently loaded files
+// of c, or nil if c is nil. The session ticket keys belong to the returned configuration, and
+// crypto/tls creates and rotates them.
 func (c *certificate) serverConfig() *tls.Config {
 	if c == nil {
 		return nil

@@ -15,8 +15,8 @@ import (
 // signed by one of the configured CAs. The event loops close their connections at once. A
 // connection served by net/http is closed at its next request.
 
-// trusts reports whether the first certificate of chain is signed by one of id's client CAs. If id
-// has no client CAs, it accepts any chain.
+// trusts reports whether the first certificate of chain is signed by one of the client CAs in these
+// files. If no client CAs are configured, it accepts any chain.
 func (files *tlsFiles) trusts(chain []*x509.Certificate) bool {
 	if files.config.ClientCAs == nil {
 		return true
@@ -30,7 +30,9 @@ func (files *tlsFiles) trusts(chain []*x509.Certificate) bool {
 	}
 	at := time.Now()
 	if expires := chain[0].NotAfter; expires.Before(at) {
-		at = expires // expiry alone does not close a connection
+		// Verify as of the expiry time, so that an expired certificate alone does not close an open
+		// connection.
+		at = expires
 	}
 	_, err := chain[0].Verify(x509.VerifyOptions{
 		Roots: files.config.ClientCAs, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
