@@ -37,7 +37,7 @@ import (
 // Config holds the parts of a node that the features read. All fields are required, unless their
 // comments say otherwise.
 type Config struct {
-	Name    string // of this node
+	Name    string // name of this node
 	Hub     *channel.Hub
 	Gateway *gateway.Gateway
 	Groups  store.Groups
@@ -47,11 +47,11 @@ type Config struct {
 	Monitor Monitor
 
 	Cluster  *cluster.Cluster // nil on a single node
-	Links    *link.Links      // nil on a single node
+	Links    *link.Links      // connections to the other nodes; nil on a single node
 	Registry string           // kind of the cluster's registry, or ""
 
 	Settings func() Settings  // returns the current settings
-	Now      func() time.Time // the clock of message IDs
+	Now      func() time.Time // returns the time from which message IDs are derived
 	Log      *slog.Logger
 }
 
@@ -69,10 +69,12 @@ type Admin struct {
 	records  *connectionRecords
 }
 
-// A feature returns its routes. It is asked once for each admin listener.
+// A feature is a group of routes for operators. Its routes method is called once for each admin
+// listener.
 type feature interface{ routes() []web.Route }
 
-// New creates the features, and registers their questions. Call it before the cluster runs.
+// New creates the features, and registers the queries that they send to other nodes
+// (cluster.Question). Call it before the cluster runs.
 func New(cfg Config) *Admin {
 	audit, health, records := newAuditReader(&cfg), newHealthService(&cfg), newConnectionRecords(&cfg)
 	return &Admin{health: health, records: records, features: []feature{

@@ -29,7 +29,7 @@ func (a *auditReader) routes() []web.Route {
 
 // AuditPage is the response to GET /v1/audit.
 type AuditPage struct {
-	Entries []auditlog.Entry `json:"entries"` // the newest first
+	Entries []auditlog.Entry `json:"entries"` // newest entry first
 	Next    string           `json:"next,omitempty"`
 	Missing []string         `json:"missing"`
 }

@@ -54,8 +54,8 @@ type clusterSource interface {
 
 // ClusterView is the cluster as one node sees it.
 type ClusterView struct {
-	// Self is the name of the answering node. It is missing from Nodes before the node has joined
-	// and after it has left.
+	// Self is the name of the answering node. That node is not listed in Nodes before it has joined
+	// the cluster or after it has left.
 	Self string `json:"self"`
 	// Relay is the setting that lets nodes serve subscribers of keys that they do not own.
 	Relay bool `json:"relay"`
@@ -63,7 +63,7 @@ type ClusterView struct {
 	// started.
 	RingChanges uint64          `json:"ring_changes"`
 	Registry    ClusterRegistry `json:"registry"`
-	// Nodes lists the nodes of the ring, sorted by name. While the registry is unreachable, these
+	// Nodes lists the nodes that own keys, sorted by name. While the registry is unreachable, these
 	// are the last known nodes.
 	Nodes []ClusterNode `json:"nodes"`
 }
@@ -72,14 +72,14 @@ type ClusterView struct {
 type ClusterRegistry struct {
 	Kind    string `json:"kind"` // zookeeper, etcd, static
 	Healthy bool   `json:"healthy"`
-	Error   string `json:"error,omitempty"` // since when and why it is unreachable
+	Error   string `json:"error,omitempty"` // since when and why the registry is unreachable
 }
 
-// ClusterNode is a node of the ring.
+// ClusterNode describes a node that has joined the cluster.
 type ClusterNode struct {
 	Name   string  `json:"name"`
 	Weight int     `json:"weight"`
-	Share  float64 `json:"share"` // fraction of all keys, from 0 to 1
+	Share  float64 `json:"share"` // fraction of all keys that the node owns, from 0 to 1
 	ClusterMember
 	*ClusterCounts              // nil if the node did not answer
 	Link           *ClusterLink `json:"link,omitempty"` // nil for the answering node
@@ -96,22 +96,22 @@ type ClusterMember struct {
 // ClusterCounts holds the counts that a node reports about itself.
 type ClusterCounts struct {
 	Connections   int64 `json:"connections"`   // client connections
-	Subscriptions int64 `json:"subscriptions"` // subscriptions of these connections
+	Subscriptions int64 `json:"subscriptions"` // subscriptions of the client connections
 	Keys          int64 `json:"keys"`          // keys with subscribers
 	Relays        int64 `json:"relays"`        // subscribed keys that other nodes own
 }
 
-// ClusterLink is the link from the node that answers to another one.
+// ClusterLink describes the connection from the answering node to another node.
 type ClusterLink struct {
 	Up      bool   `json:"up"`
 	Error   string `json:"error,omitempty"` // why the link is down
-	Follows int64  `json:"follows"`         // keys relayed from the other node
+	Follows int64  `json:"follows"`         // number of keys whose messages arrive from the other node
 	// LagSeconds is the longest delay in the last 10 s between the time in a message's ID, which
 	// comes from the owner's clock, and the message's arrival here. It is 0 if no message arrived.
 	LagSeconds float64 `json:"lag_seconds"`
 }
 
-// replaceNilLists replaces nil by empty lists, which JSON writes as [].
+// replaceNilLists replaces nil address lists with empty lists, so that JSON has [] instead of null.
 func (m *ClusterMember) replaceNilLists() {
 	for _, l := range []*[]string{&m.Admin, &m.TCP, &m.WS} {
 		if *l == nil {

@@ -20,7 +20,7 @@ import (
 // other keys have no owner.
 type fakeCluster struct {
 	view        ClusterView
-	hadDeadline bool // the last View had a deadline within two seconds
+	hadDeadline bool // the context of the last call of View had a deadline within two seconds
 }
 
 func (c *fakeCluster) View(ctx context.Context) ClusterView {
@@ -137,7 +137,7 @@ func doRequest(h http.Handler, method, target string) *httptest.ResponseRecorder
 	return w
 }
 
-// wantResponse checks status, body and length.
+// wantResponse checks the status, the body and the Content-Length header of a response.
 func wantResponse(t *testing.T, w *httptest.ResponseRecorder, what string, status int, body string) {
 	t.Helper()
 	if w.Code != status || w.Body.String() != body {
@@ -149,7 +149,7 @@ func wantResponse(t *testing.T, w *httptest.ResponseRecorder, what string, statu
 }
 
 // wantError checks the status and the code of a v1 error response, and that its message contains
-// words.
+// each of the given words.
 func wantError(t *testing.T, w *httptest.ResponseRecorder, what string, status int, code string, words ...string) {
 	t.Helper()
 	body := w.Body.String()

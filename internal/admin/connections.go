@@ -21,7 +21,8 @@ type connections struct {
 	self         string // name of this node
 	gateway      *gateway.Gateway
 	listQuestion cluster.Question[connectionQuery, rankedConnection]
-	// closeQuestion takes a gateway.Place.Number and returns the result of Disconnect.
+	// closeQuestion asks a node to close the connection with a given gateway.Place.Number. The node
+	// answers with the keys that the connection subscribed to.
 	closeQuestion cluster.Question[uint64, []string]
 }
 
@@ -70,33 +71,37 @@ func (c *connections) serveClose(r *http.Request) (any, error) {
 
 // connectionQuery says which connections to find. Nodes send it to each other as JSON.
 type connectionQuery struct {
-	Key      string       `json:"key,omitempty"` // a subscribed key; "" matches all
-	Network  netip.Prefix `json:"network"`       // client network; the zero value matches all
+	// only subscribers of this key; "" matches all connections
+	Key      string       `json:"key,omitempty"`
+	Network  netip.Prefix `json:"network"` // client network; the zero value matches all
 	Port     uint16       `json:"port,omitempty"`
 	Node     string       `json:"node,omitempty"`
 	Protocol string       `json:"speaks,omitempty"`
-	Slow     bool         `json:"slow,omitempty"`   // only connections with queued output
-	Newest   bool         `json:"newest,omitempty"` // sort by newest first instead of longest queue
-	After    string       `json:"after,omitempty"`  // ConnectionPage.Next of the previous page
-	Limit    int          `json:"limit"`
+	Slow     bool         `json:"slow,omitempty"` // only connections with queued output
+	// sort by connection time instead of by queued output
+	Newest bool   `json:"newest,omitempty"`
+	After  string `json:"after,omitempty"` // ConnectionPage.Next of the previous page
+	Limit  int    `json:"limit"`
 }
 
 // ConnectionPage is the response to GET /v1/connections.
 type ConnectionPage struct {
 	Connections []Connection `json:"connections"`
-	Next        string       `json:"next,omitempty"` // cursor for the next page; "" on the last
-	Missing     []string     `json:"missing"`        // nodes that did not answer
+	// cursor for the next page; "" on the last page
+	Next    string   `json:"next,omitempty"`
+	Missing []string `json:"missing"` // nodes that did not answer
 }
 
 // Connection describes a client connection.
 type Connection struct {
-	ID             string    `json:"id"` // not reused for a long time
-	Node           string    `json:"node"`
-	Address        string    `json:"address"`          // IP:PORT
-	Protocol       string    `json:"speaks,omitempty"` // see ProtocolNames; "" until detected
+	ID      string `json:"id"` // identifies the connection; not reused for a long time
+	Node    string `json:"node"`
+	Address string `json:"address"` // IP:PORT
+	// one of ProtocolNames; "" until the protocol is detected
+	Protocol       string    `json:"speaks,omitempty"`
 	TLS            bool      `json:"tls"`
 	Connected      time.Time `json:"connected"`
-	Keys           []string  `json:"keys"`          // the first few keys and patterns
+	Keys           []string  `json:"keys"`          // the first few subscribed keys and patterns
 	Subscriptions  int       `json:"subscriptions"` // the total number of subscriptions
 	QueuedBytes    int       `json:"queued_bytes"`
 	QueuedMessages int       `json:"queued_messages"`
@@ -134,7 +139,7 @@ func parseConnectionQuery(r *http.Request) (q connectionQuery, err error) {
 	return q, nil
 }
 
-// parseClientAddress reads IP, IP:PORT or IP/BITS.
+// parseClientAddress parses an address filter of the form IP, IP:PORT or IP/BITS.
 func parseClientAddress(s string) (network netip.Prefix, port uint16, err error) {
 	if network, err = netip.ParsePrefix(s); err == nil {
 		return network.Masked(), 0, nil
@@ -171,7 +176,7 @@ func (c *connections) closeLocal(ctx context.Context, number uint64) ([][]string
 	return [][]string{keys}, err
 }
 
-// rankedConnection is a connection and its place in the list.
+// rankedConnection is a connection together with its sort position in a listing.
 type rankedConnection struct {
 	gateway.Place
 	Connection
@@ -179,8 +184,8 @@ type rankedConnection struct {
 
 func (l *rankedConnection) cursor() connectionCursor { return connectionCursor{l.Place, l.Node} }
 
-// listLocal returns the matching connections of this node. It returns up to q.Limit+1, so that the
-// caller can tell whether there are more.
+// listLocal returns the matching connections of this node. It returns up to q.Limit+1 connections,
+// so that the caller can tell whether there is another page.
 func (c *connections) listLocal(ctx context.Context, q connectionQuery) (all []rankedConnection, err error) {
 	s := gateway.Search{Key: q.Key, Network: q.Network, Port: q.Port, Protocol: q.Protocol, Slow: q.Slow, Newest: q.Newest, Limit: q.Limit + 1}
 	if q.After != "" {
@@ -212,7 +217,8 @@ func (c *connections) describe(f *gateway.Connection) rankedConnection {
 	return rankedConnection{f.Place, row}
 }
 
-// newConnectionPage returns a page with the first limit connections of the sorted slice all.
+// newConnectionPage returns a page with the first connections of the given sorted slice, up to the
+// given limit.
 func newConnectionPage(all []rankedConnection, limit int) (page ConnectionPage) {
 	if len(all) > limit {
 		all = all[:limit]

@@ -9,7 +9,8 @@ import (
 )
 
 // connectionCursor is the position of a connection in a cluster-wide listing. Connections are
-// ordered by descending rank, then by node, then by number.
+// ordered by descending Rank (the value by which the listing is sorted), then by node name, then by
+// the connection's Number on its node.
 type connectionCursor struct {
 	gateway.Place
 	node string
@@ -46,12 +47,15 @@ func (p connectionCursor) compare(q connectionCursor) int {
 	return cmp.Or(cmp.Compare(q.Rank, p.Rank), cmp.Compare(p.node, q.node), cmp.Compare(p.Number, q.Number))
 }
 
-// startOn returns the position after which the given node continues a listing that has reached p.
+// startOn converts the cluster-wide cursor p to a position on the given node. That node continues
+// the listing with the connections after this position.
 func (p connectionCursor) startOn(node string) gateway.Place {
 	switch cmp.Compare(node, p.node) {
 	case 0:
 		return p.Place
-	case -1: // the node's connections of this rank are already listed
+	// The node sorts before the cursor's node, so all its connections with this Rank have been
+	// listed already.
+	case -1:
 		return gateway.Place{Rank: p.Rank, Number: 1<<64 - 1}
 	}
 	return gateway.Place{Rank: p.Rank, Number: 1}

@@ -126,8 +126,8 @@ type DrainStatus struct {
 	Phase        string  `json:"phase"`
 	Disconnected int64   `json:"told"`        // subscribers that were disconnected
 	Remaining    int     `json:"left"`        // known subscribers still to be disconnected
-	Rate         int     `json:"rate"`        // subscribers per second
-	Seconds      float64 `json:"seconds"`     // since the drain began
-	Connections  int     `json:"connections"` // all open connections, including backends
+	Rate         int     `json:"rate"`        // subscribers disconnected per second
+	Seconds      float64 `json:"seconds"`     // time since the drain began
+	Connections  int     `json:"connections"` // all open connections, including those of backends
 	Node         string  `json:"node"`
 }

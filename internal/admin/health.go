@@ -33,12 +33,12 @@ type healthService struct {
 	streamsCtx context.Context // cancelled at shutdown, to end the streaming responses
 	endStreams context.CancelFunc
 
-	mu          sync.Mutex // guards all below
+	mu          sync.Mutex // guards lastReport, unreachable and staticList
 	lastReport  nodeReport // this node's latest report
 	unreachable unreachableNodes
 	staticList  listTracker
 
-	cacheLock chan struct{} // a lock that guards cached; held while the nodes are queried
+	cacheLock chan struct{} // a lock for the field cached; held while the nodes are queried
 	cached    clusterReports
 }
 
@@ -56,7 +56,7 @@ type clusterReports struct {
 	fetchedAt   time.Time
 	reports     []nodeReport
 	missing     []string             // nodes that did not answer
-	wrongClocks map[string]clockSkew // wrong clocks, by node name
+	wrongClocks map[string]clockSkew // the nodes whose clocks are wrong, by node name
 }
 
 // run checks the node's health every second until ctx ends.
@@ -121,7 +121,8 @@ func (c *healthService) fetchReports(ctx context.Context) clusterReports {
 	}
 	clock := c.cfg.Now
 	start := clock()
-	// Other callers share the result, so ignore cancellation. Ask limits the wait.
+	// Other callers share the result, so this caller's cancellation must not end the query. The
+	// query still ends, because Ask has its own timeout.
 	reports, missing, _ := c.reportQuestion.Ask(context.WithoutCancel(ctx), "", struct{}{})
 	c.cached = clusterReports{time.Now(), reports, missing, findWrongClocks(reports, c.cfg.Name, start, clock(), c.cached.wrongClocks)}
 	return c.cached

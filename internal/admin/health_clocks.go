@@ -16,7 +16,8 @@ const (
 	maxClockSkew       = time.Second // tolerated difference between clocks
 )
 
-// compareClocks fetches the reports of all nodes periodically until ctx ends.
+// compareClocks fetches the reports of all nodes every clockCheckInterval until ctx ends.
+// fetchReports compares the clocks in those reports.
 func (c *healthService) compareClocks(ctx context.Context) {
 	ticker := time.NewTicker(clockCheckInterval)
 	defer ticker.Stop()
@@ -35,19 +36,21 @@ type clockSkew struct {
 	offset time.Duration
 }
 
-// findWrongClocks returns the nodes whose clocks are wrong. The reports were fetched between start
-// and end, measured on the clock of the node self. The previous result, before, supplies the time
-// at which a known problem began.
+// findWrongClocks returns the nodes whose clocks are wrong. The argument self is the name of this
+// node. The arguments start and end are the times, on this node's clock, between which the reports
+// were fetched. The argument before is the previous result, from which a known problem keeps its
+// start time.
 func findWrongClocks(reports []nodeReport, self string, start, end time.Time, before map[string]clockSkew) map[string]clockSkew {
 	wrong := map[string]clockSkew{}
 	for i := range reports {
 		offset := max(start.Sub(reports[i].Clock), reports[i].Clock.Sub(end))
-		// Older versions do not report their clock.
+		// Older versions of gopush do not report their clock, so skip a zero time.
 		if offset > maxClockSkew && !reports[i].Clock.IsZero() {
 			wrong[reports[i].Node.Name] = clockSkew{end, offset}
 		}
 	}
-	if 2*len(wrong) > len(reports) { // if the majority differs, this node's own clock is wrong
+	// If most nodes differ from this node, it is this node's own clock that is wrong.
+	if 2*len(wrong) > len(reports) {
 		for _, other := range wrong {
 			wrong = map[string]clockSkew{self: other}
 			break

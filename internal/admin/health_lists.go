@@ -12,19 +12,23 @@ import (
 	"gopush/internal/admin/health"
 )
 
-// ringSettleTime is the time after a change of the ring by which all nodes are expected to have the
-// same ring.
+// ringSettleTime is how long it may take until all nodes agree on a change of the ring, which
+// assigns keys to nodes.
 const ringSettleTime = 5 * time.Second
 
-// listReport is what a node with a static registry tells other nodes about its list.
+// listReport is what a node tells other nodes about its static registry, the fixed list of nodes in
+// its setting cluster.registry.
 type listReport struct {
-	Entries  string    `json:"entries"`            // as cluster.Cluster.StaticList returns them
-	Unlisted []string  `json:"unlisted,omitempty"` // running nodes that the node refuses
-	Changed  time.Time `json:"changed"`            // when the node's ring or Unlisted last changed
-	Settled  bool      `json:"settled"`            // Changed is at least ringSettleTime ago
+	// the listed nodes, as cluster.Cluster.StaticList returns them
+	Entries string `json:"entries"`
+	// running nodes that are refused because they are not listed
+	Unlisted []string `json:"unlisted,omitempty"`
+	// when the node's assignment of keys or Unlisted last changed
+	Changed time.Time `json:"changed"`
+	Settled bool      `json:"settled"` // Changed is at least ringSettleTime ago
 }
 
-// listTracker makes the listReports of a node.
+// listTracker creates the listReport of this node, and remembers when its content last changed.
 type listTracker struct {
 	ringChanges int64
 	last        listReport
@@ -45,7 +49,8 @@ func (w *listTracker) update(now time.Time, cfg *Config) listReport {
 	return r
 }
 
-// listProblems returns the problems that come from different static lists.
+// listProblems returns the problems that arise when the nodes have different static lists of nodes
+// in cluster.registry.
 func listProblems(a clusterReports) (all []nodeProblem) {
 	reports := slices.DeleteFunc(slices.Clone(a.reports), func(r nodeReport) bool { return r.List.Entries == "" })
 	if len(reports) == 0 {
@@ -74,10 +79,10 @@ func listProblems(a clusterReports) (all []nodeProblem) {
 	return all
 }
 
-// haveDifferentRings reports whether the nodes have different rings. It detects this when the
-// shares of keys that the nodes claim do not add up to all keys. The checks for joining nodes
-// prevent different rings, unless the cluster has nodes of earlier versions, which do not send
-// their lists.
+// haveDifferentRings reports whether the nodes disagree about which node owns which keys. That is
+// the case if the fractions of keys that the nodes say they own do not add up to 1. The checks for
+// joining nodes normally prevent this. It can still happen if the cluster has nodes of earlier
+// versions, which do not send their static lists.
 func haveDifferentRings(a clusterReports) bool {
 	sum := 0.0
 	for i := range a.reports {
@@ -89,12 +94,14 @@ func haveDifferentRings(a clusterReports) bool {
 	}
 	rounding := 0.001 * float64(len(a.reports))
 	if len(a.missing) > 0 || slices.ContainsFunc(a.reports, func(r nodeReport) bool { return r.Node.State != "serving" }) {
-		return sum > 1+rounding // other nodes may own the rest
+		// a sum below 1 is normal here, because not every owner may be counted
+		return sum > 1+rounding
 	}
 	return math.Abs(sum-1) > rounding
 }
 
-// listDifference returns the entries of list that other does not have.
+// listDifference compares two comma-separated lists of nodes. It returns the entries that only the
+// first list has, or "nothing".
 func listDifference(list, other string) string {
 	others := strings.Split(other, ",")
 	entries := slices.DeleteFunc(strings.Split(list, ","), func(e string) bool { return slices.Contains(others, e) })

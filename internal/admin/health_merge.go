@@ -34,10 +34,11 @@ func ownAllKeys(reports []nodeReport) bool {
 	for i := range reports {
 		sum += reports[i].Node.Share
 	}
-	return sum > 0.99 // shares are rounded
+	return sum > 0.99 // allow for rounding in each node's share
 }
 
-// nodeProblem is a problem together with the affected node. An empty node means all nodes.
+// nodeProblem is a problem together with the name of the affected node. An empty name means all
+// nodes.
 type nodeProblem struct {
 	health.Problem
 	node string
@@ -82,7 +83,9 @@ func sharedProblemSubjects() map[string]string {
 	return map[string]string{"store_unhealthy": "any node", "registry_unreachable": "any node", "redis_evicts": "all nodes", "redis_shared": "all nodes"}
 }
 
-// mergeShared combines a problem with a shared service into one entry if all nodes report it.
+// mergeShared looks for problems with a shared service, such as Redis, that every node reports. It
+// replaces the nodes' entries for such a problem with a single entry. The argument nodes is the
+// number of reporting nodes.
 func mergeShared(all []nodeProblem, nodes int) []nodeProblem {
 	for code := range sharedProblemSubjects() {
 		var same []nodeProblem
@@ -129,7 +132,8 @@ func isUnreachable(name string, reports []nodeReport) bool {
 	})
 }
 
-// isNonEmptySubset reports whether part is not empty and all its names are in all.
+// isNonEmptySubset reports whether the first map is not empty and each of its node names is also in
+// the second map.
 func isNonEmptySubset(part, all map[string]time.Time) bool {
 	for name := range part {
 		if _, has := all[name]; !has {
@@ -143,13 +147,15 @@ func isNonEmptySubset(part, all map[string]time.Time) bool {
 // for any node.
 func mergeDependencies(all []Dependency) []Dependency {
 	all = append([]Dependency{}, all...)
-	// "failing" sorts before "working"
+	// The state "failing" sorts before "working", so CompactFunc keeps a failing entry if there is
+	// one.
 	slices.SortStableFunc(all, func(a, b Dependency) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.State, b.State)) })
 	return slices.CompactFunc(all, func(a, b Dependency) bool { return a.Name == b.Name })
 }
 
-// maxOptional returns the greater of a and b, or nil if both are nil. The latency of the slowest
-// node is an upper bound for all nodes.
+// maxOptional returns the greater of a and b, ignoring a nil operand. It returns nil if both are
+// nil. It is used to combine latency percentiles, because the value of the slowest node is an upper
+// bound for the whole cluster.
 func maxOptional(a, b *float64) *float64 {
 	if a == nil || b != nil && *b > *a {
 		return b

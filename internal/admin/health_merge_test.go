@@ -134,7 +134,7 @@ func TestWrongClocks(t *testing.T) {
 		{newReport(0, 3, 0), "n2 3s"},
 		{newReport(0, -3), "n2 3s"},
 		{newReport(0, -4, -4), "n1 4s"},
-		// an older version that reports no clock
+		// n3 runs an older version of gopush, which does not report its clock.
 		{append(newReport(0, 0), nodeReport{Node: NodeStatus{Name: "n3"}}), ""},
 	} {
 		got := ""

@@ -28,11 +28,13 @@ type Monitor interface {
 
 // nodeReport is the health report that a node sends to other nodes.
 type nodeReport struct {
-	Node         NodeStatus           `json:"node"`
-	Problems     []health.Problem     `json:"problems"`
-	Dependencies []Dependency         `json:"needs"`
-	Unreachable  map[string]time.Time `json:"absent"` // nodes that it cannot reach, and since when
-	// Refused gives the reason for each absent node that is running but incompatible.
+	Node         NodeStatus       `json:"node"`
+	Problems     []health.Problem `json:"problems"`
+	Dependencies []Dependency     `json:"needs"`
+	// nodes that this node cannot reach, and since when
+	Unreachable map[string]time.Time `json:"absent"`
+	// Refused gives, by node name, the reason for each node in Unreachable that is running but
+	// cannot form a cluster with this node.
 	Refused map[string]string `json:"refused"`
 	Clock   time.Time         `json:"clock"` // the node's clock when it answered
 	List    listReport        `json:"list,omitzero"`
@@ -45,10 +47,12 @@ type reporter struct {
 	bounds   []time.Duration
 
 	lastTime   time.Time     // time of the last report
-	lastTotals health.Totals // totals at the last report
+	lastTotals health.Totals // the node's counters at the last report
 	lastCPU    time.Duration // CPU time at the last report
 
-	window [2]latencySnapshot // the last two snapshots; percentiles count from the older one
+	// window holds the last two snapshots of the latency histogram. Percentiles cover the time
+	// since the older snapshot.
+	window [2]latencySnapshot
 }
 
 // latencySnapshot is a snapshot of the latency histogram.

@@ -25,7 +25,8 @@ func (a *unreachableNodes) update(now time.Time, links []*link.Link, self string
 		switch {
 		case l.Name() == self || l.Up():
 			delete(a.since, l.Name())
-		case !known && l.Err() != nil: // no error means that no connection was attempted yet
+		// a link that is down without an error has not tried to connect yet
+		case !known && l.Err() != nil:
 			a.since[l.Name()] = now.UTC().Truncate(time.Second)
 		}
 	}

@@ -41,17 +41,21 @@ func (d *keyDirectory) routes() []web.Route {
 type keyListQuery struct {
 	Prefix string
 	// Busiest sorts by push rate, highest first, and considers about 2,000 recently used keys per
-	// node. Otherwise all keys are listed by name.
+	// node. If it is false, all keys are listed by name.
 	Busiest bool
-	Idle    bool   // Idle, together with Busiest, appends all other keys, sorted by name.
-	Limit   int    // Limit is the approximate page size. Only an empty Next marks the last page.
-	After   string // After is the Next of the previous page, or "" for the first page.
+	// Idle is used together with Busiest. It lists all remaining keys by name after the busiest
+	// keys.
+	Idle bool
+	// Limit is the approximate page size. A shorter page need not be the last; only an empty
+	// KeyPage.Next marks the last page.
+	Limit int
+	After string // After is the KeyPage.Next of the previous page, or "" for the first page.
 }
 
 // KeyPage is the response to GET /v1/keys.
 type KeyPage struct {
 	Keys    []KeyRow `json:"keys"`
-	Next    string   `json:"next,omitempty"` // "" on the last page
+	Next    string   `json:"next,omitempty"` // cursor for the next page; "" on the last page
 	Missing []string `json:"missing"`
 }
 
@@ -60,7 +64,7 @@ type KeyRow struct {
 	Key         string  `json:"key"`
 	Subscribers int     `json:"subscribers"`
 	Stored      int     `json:"stored"`
-	Pushes      float64 `json:"pushes"` // recent pushes per second; 0 if there were few
+	Pushes      float64 `json:"pushes"` // recent pushes per second; 0 if too few to be counted
 	Last        string  `json:"last,omitempty"`
 }
 
@@ -95,11 +99,12 @@ type nodeKeyQuery struct {
 	Limit   int      `json:"limit,omitempty"`
 }
 
-// keyActivity is what a node knows of a key.
+// keyActivity is one node's count of the subscribers and pushes of a key.
 type keyActivity struct {
-	Key         string  `json:"key"`
-	Subscribers int     `json:"subscribers,omitempty"` // subscribers connected to that node
-	Pushes      float64 `json:"pushes,omitempty"`      // per second
+	Key string `json:"key"`
+	// subscribers connected to the answering node
+	Subscribers int     `json:"subscribers,omitempty"`
+	Pushes      float64 `json:"pushes,omitempty"` // pushes per second
 }
 
 // answerLocal answers a nodeKeyQuery for this node.

@@ -20,12 +20,13 @@ type GroupPage struct {
 
 // ConsumerGroup describes a consumer group of a key.
 type ConsumerGroup struct {
-	Name      string    `json:"name"`
-	ReadUpTo  string    `json:"read_up_to,omitempty"`
-	Waiting   int       `json:"waiting"` // unread messages; -1 if unknown
-	Pending   int       `json:"pending"` // messages read but not acknowledged
-	Consumers int       `json:"consumers"`
-	Seen      time.Time `json:"seen,omitzero"` // last read by a consumer; absent if none
+	Name      string `json:"name"`
+	ReadUpTo  string `json:"read_up_to,omitempty"`
+	Waiting   int    `json:"waiting"` // unread messages; -1 if unknown
+	Pending   int    `json:"pending"` // messages read but not acknowledged
+	Consumers int    `json:"consumers"`
+	// time of the last read by any consumer; omitted if none
+	Seen time.Time `json:"seen,omitzero"`
 }
 
 func (d *keyDirectory) serveGroups(r *http.Request) (any, error) {
@@ -79,8 +80,8 @@ func (d *keyDirectory) describeGroup(ctx context.Context, key string, g *message
 // maxConcurrentReads is the maximum number of concurrent calls in readConcurrently.
 const maxConcurrentReads = 64
 
-// readConcurrently calls ask concurrently for the elements of all, and returns the results in
-// order. After an error it starts no further calls.
+// readConcurrently calls the given function concurrently for each element of the slice, and returns
+// the results in order. After an error it starts no further calls.
 func readConcurrently[Q, A any](all []Q, read func(Q) (A, error)) ([]A, error) {
 	answers := make([]A, len(all))
 	err := parallel.Each(len(all), maxConcurrentReads, func(i int) (err error) {

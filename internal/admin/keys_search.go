@@ -51,8 +51,8 @@ func (f *keySearch) askNodes(ctx context.Context, q nodeKeyQuery) ([]keyActivity
 	return activity, err
 }
 
-// findBusiest finds the keys with the highest push rates. Its cursor is an offset, because the
-// rates change constantly.
+// findBusiest finds the keys with the highest push rates. Its pagination cursor is the number of
+// keys already listed. A rate could not serve as the cursor, because the rates change constantly.
 func (f *keySearch) findBusiest(ctx context.Context) (err error) {
 	before := 0
 	idleAfter, isIdle := strings.CutPrefix(f.After, idleCursorPrefix)
@@ -92,7 +92,8 @@ func (f *keySearch) findBusiest(ctx context.Context) (err error) {
 // The rest of the value is the After value for listing keys by name.
 const idleCursorPrefix = "idle:"
 
-// findIdle fills the page with keys that are not busy, by name.
+// findIdle fills the rest of the page with keys in name order. It skips the keys in the set busy,
+// which were already listed by push rate.
 func (f *keySearch) findIdle(ctx context.Context, after string, busy map[string]bool) error {
 	for !f.isFull() {
 		named := keySearch{keyDirectory: f.keyDirectory, deadline: f.deadline}
@@ -118,7 +119,7 @@ const (
 	subscribedCursorPrefix = "subscribed:"
 )
 
-// findByName finds keys with a prefix.
+// findByName fills the page with keys that begin with f.Prefix, continuing at the cursor f.After.
 func (f *keySearch) findByName(ctx context.Context) error {
 	after, isSubscribed := strings.CutPrefix(f.After, subscribedCursorPrefix)
 	if !isSubscribed {
@@ -158,7 +159,7 @@ func (f *keySearch) findStored(ctx context.Context, after string) (more bool, er
 
 func (f *keySearch) isFull() bool { return len(f.found) >= f.Limit || time.Now().After(f.deadline) }
 
-// findSubscribed adds keys that clients subscribe to and that the store does not have.
+// findSubscribed adds keys to the page that have subscribers but do not exist in the store.
 func (f *keySearch) findSubscribed(ctx context.Context, after string) error {
 	for !f.isFull() {
 		activity, err := f.askNodes(ctx, nodeKeyQuery{Prefix: f.Prefix, After: after, Limit: f.Limit})

@@ -7,7 +7,7 @@ import (
 	"gopush/internal/web"
 )
 
-// errBadCursor is the error for an invalid parameter after.
+// errBadCursor is the error for an invalid pagination cursor in the query parameter "after".
 var errBadCursor error = web.BadParameter("after is the next of the page before")
 
 // parseChoice parses a parameter that has two allowed values, and reports whether its value is
@@ -27,7 +27,7 @@ const (
 	maxPageSize     = 1000
 )
 
-// parsePageLimit parses the parameter limit, the maximum number of rows in a page.
+// parsePageLimit parses the query parameter "limit", the maximum number of rows in a page.
 func parsePageLimit(s string) (int, error) {
 	if s == "" {
 		return defaultPageSize, nil

@@ -36,14 +36,15 @@ type recordQuery struct {
 // keyRecords is one node's answer to a recordQuery.
 type keyRecords struct {
 	Records []records.Record `json:"records"`
-	// Since is the start of the node's records. Connections that ended earlier are unknown.
+	// Since is the time at which the node's records begin. Connections that ended earlier are
+	// unknown.
 	Since time.Time `json:"since"`
 }
 
-// find returns up to limit records of the connections that subscribed to key on any node,
-// newest first. Connections that ended before since are no longer recorded. The nodes in missing
-// did not answer in time, so their records are absent. Only a failure on this node is returned as
-// an error.
+// find returns the newest records of the connections that subscribed to key on any node, newest
+// first and up to the given limit. The result since is the time at which the records begin;
+// connections that ended earlier may be unknown. The result missing names the nodes that did not
+// answer in time, whose records are absent. Only a failure on this node is returned as an error.
 func (r *connectionRecords) find(ctx context.Context, key string, limit int) (found []records.Record, since time.Time, missing []string, err error) {
 	answers, missing, err := r.question.Ask(ctx, "", recordQuery{key, limit})
 	for _, a := range answers {
@@ -85,12 +86,14 @@ func (r *connectionRecords) findLocal(ctx context.Context, q recordQuery) ([]key
 		switch {
 		case current != nil && record.Continue(current):
 			delete(open.byID, current.Connection)
-		// The search stopped before it reached this connection.
+		// The search of the open connections stopped at maxConnectionPages before it found this
+		// connection. Assume that the connection is still open.
 		case open.isTruncated && open.lacks(record):
 			record.Open, record.After = true, records.AfterUnknown
 		}
 	}
-	for _, current := range open.byID { // open connections that have no record any more
+	// add the open connections for which no stored record was found
+	for _, current := range open.byID {
 		answer.Records = append(answer.Records, *current)
 	}
 	for i := range answer.Records {
@@ -104,14 +107,15 @@ func (r *connectionRecords) findLocal(ctx context.Context, q recordQuery) ([]key
 // newest first, because a key may have very many subscribers.
 type openConnections struct {
 	key         string
-	byID        map[uint64]*records.Record // by Record.Connection
+	byID        map[uint64]*records.Record // indexed by Record.Connection
 	after       gateway.Place
 	pages       int
 	isComplete  bool // all connections were found, or the search hit maxConnectionPages
 	isTruncated bool // the search hit maxConnectionPages
 }
 
-// maxConnectionPages is the maximum number of pages, each of gateway.MaxFound connections.
+// maxConnectionPages is the maximum number of pages of open connections that are fetched for one
+// key. Each page has up to gateway.MaxFound connections.
 const maxConnectionPages = 20
 
 func (o *openConnections) readNextPage(ctx context.Context, g *gateway.Gateway) error {
@@ -139,8 +143,8 @@ func (o *openConnections) lacks(r *records.Record) bool {
 	return o.byID[r.Connection] == nil && r.Connection != 0 && r.Refused == 0 && !r.IsKeyUncertain && r.Ended.IsZero() && r.KilledBefore.IsZero()
 }
 
-// Records returns up to limit records of the connections that subscribed to key on any node, newest
-// first, and the names of the nodes that did not answer.
+// Records returns the newest records of the connections that subscribed to key on any node, newest
+// first and up to the given limit. It also returns the names of the nodes that did not answer.
 func (a *Admin) Records(ctx context.Context, key string, limit int) (found []records.Record, missing []string, err error) {
 	found, _, missing, err = a.records.find(ctx, key, limit)
 	return found, missing, err

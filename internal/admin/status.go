@@ -27,9 +27,9 @@ func (c *healthService) serveStatus(r *http.Request) (any, error) {
 type Status struct {
 	Time         time.Time    `json:"time"`
 	State        string       `json:"state"`    // "failing" if a problem is critical, else "working"
-	Problems     []Problem    `json:"problems"` // the most important first
+	Problems     []Problem    `json:"problems"` // the most important problem first
 	Nodes        []NodeStatus `json:"nodes"`    // sorted by name
-	Dependencies []Dependency `json:"needs"`    // the nodes' dependencies
+	Dependencies []Dependency `json:"needs"`    // disks and servers that the nodes depend on
 	Missing      []string     `json:"missing"`  // nodes that did not answer
 }
 
@@ -43,7 +43,7 @@ type Problem struct {
 	Node   string    `json:"node"`  // "" if all nodes are affected
 	Since  time.Time `json:"since"`
 	Text   string    `json:"text"` // the problem and its consequences
-	Advice string    `json:"do"`   // what to do
+	Advice string    `json:"do"`   // what the operator should do
 }
 
 // NodeStatus is the state of one node.
@@ -54,17 +54,17 @@ type NodeStatus struct {
 	Version     string    `json:"version"`
 	Started     time.Time `json:"started"`
 	Connections int64     `json:"connections"`
-	Pushes      float64   `json:"pushes"`     // per second
-	Deliveries  float64   `json:"deliveries"` // per second
+	Pushes      float64   `json:"pushes"`     // pushes per second
+	Deliveries  float64   `json:"deliveries"` // messages delivered per second
 	// P50 and P99 are percentiles of the time from a push to the subscribers' sockets. They are
 	// null if nothing was delivered.
 	P50            *float64 `json:"p50_ms"`
 	P99            *float64 `json:"p99_ms"`
 	QueuedBytes    int64    `json:"queued_bytes"` // memory that connections use
 	QueuedMaxBytes int64    `json:"queued_max_bytes"`
-	CPU            float64  `json:"cpu"`          // in cores
+	CPU            float64  `json:"cpu"`          // CPU use, in cores
 	MemoryBytes    int64    `json:"memory_bytes"` // memory of the process
-	Share          float64  `json:"share"`        // fraction of all keys, from 0 to 1
+	Share          float64  `json:"share"`        // fraction of all keys that the node owns, from 0 to 1
 }
 
 // Dependency is the state of a server or a disk that the nodes depend on.

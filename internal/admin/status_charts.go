@@ -12,11 +12,11 @@ import (
 	"gopush/internal/web"
 )
 
-// Charts is the response to GET /v1/stats. Each list has one value per step, oldest first. An
-// unknown value is null.
+// Charts is the response to GET /v1/stats. Each list has one value per time interval, oldest first.
+// An unknown value is null.
 type Charts struct {
 	From        time.Time  `json:"from"`
-	Step        int        `json:"step"` // seconds
+	Step        int        `json:"step"` // length of an interval, in seconds
 	Pushes      []*float64 `json:"pushes"`
 	Deliveries  []*float64 `json:"deliveries"`
 	Connections []*float64 `json:"connections"`
@@ -43,8 +43,8 @@ func (c *healthService) serveCharts(r *http.Request) (any, error) {
 	return c.sumCharts(r.Context(), minutes), nil
 }
 
-// chartQuery asks for Count intervals of chart data. Intervals are aligned to Unix time, so all
-// nodes return the same ones.
+// chartQuery asks a node for Count intervals of chart data. Intervals are aligned to Unix time, so
+// they begin at the same times on all nodes.
 type chartQuery struct {
 	From  time.Time `json:"from"`
 	Step  int       `json:"step"` // length of an interval, in seconds

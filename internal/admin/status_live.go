@@ -11,7 +11,8 @@ import (
 	"gopush/internal/web"
 )
 
-// Activity is an event of GET /v1/stats/live.
+// Activity is one event in the stream of GET /v1/stats/live. It holds the current totals of all
+// nodes.
 type Activity struct {
 	Time        time.Time `json:"time"`
 	Pushes      float64   `json:"pushes"`

@@ -35,9 +35,9 @@ type Explanation struct {
 	// Outcome is one of delivered, late, unconfirmed, waiting, gone, not_stored, never_pushed and
 	// unknown.
 	Outcome string   `json:"outcome"`
-	Text    string   `json:"text"` // the answer in a sentence or two
+	Text    string   `json:"text"` // the explanation, in a sentence or two
 	Advice  string   `json:"do,omitempty"`
-	Events  []Event  `json:"events"`            // the oldest first
+	Events  []Event  `json:"events"`            // oldest event first
 	Similar []string `json:"similar,omitempty"` // keys that the caller may have meant
 	Missing []string `json:"missing"`           // nodes that did not answer
 }
@@ -45,7 +45,7 @@ type Explanation struct {
 // Event is something that happened to a message, or to a connection of its key.
 type Event struct {
 	Time time.Time `json:"time"`
-	Node string    `json:"node,omitempty"` // also mentioned in Text
+	Node string    `json:"node,omitempty"` // the node on which it happened; Text names it, too
 	Text string    `json:"text"`
 }
 
@@ -53,9 +53,10 @@ type Event struct {
 type Outcomes struct {
 	Key      string    `json:"key"`
 	Messages []Outcome `json:"messages"`
-	More     bool      `json:"more,omitempty"`     // older messages exist
-	Refusals []Event   `json:"refusals,omitempty"` // refused subscribers, if there are no messages
-	Missing  []string  `json:"missing"`
+	More     bool      `json:"more,omitempty"` // older messages exist
+	// refused attempts to subscribe; set only if the key has no messages
+	Refusals []Event  `json:"refusals,omitempty"`
+	Missing  []string `json:"missing"`
 }
 
 // Outcome is the delivery outcome of one message.

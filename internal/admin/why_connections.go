@@ -14,24 +14,27 @@ import (
 // PastConnections is the response to GET /v1/keys/{key}/connections.
 type PastConnections struct {
 	Connections []PastConnection `json:"connections"`
-	More        bool             `json:"more,omitempty"` // the limit cut off older connections
-	Since       time.Time        `json:"since"`          // older connections are not remembered
-	Missing     []string         `json:"missing"`
+	// older connections were left out because of the limit
+	More bool `json:"more,omitempty"`
+	// connections that ended before this time are not recorded
+	Since   time.Time `json:"since"`
+	Missing []string  `json:"missing"`
 }
 
 // PastConnection describes an open or closed connection of a key, or a series of refused attempts.
 type PastConnection struct {
-	Node             string     `json:"node"`
-	Address          string     `json:"address"`
-	Protocol         string     `json:"speaks"`
-	Connected        time.Time  `json:"connected"`
-	Ended            *time.Time `json:"ended"`             // null while the connection is open
-	Reason           string     `json:"reason,omitempty"`  // why it ended, or was refused
-	Refused          int        `json:"refused,omitempty"` // refused attempts within a minute
-	ResumedAfter     string     `json:"resumed_after,omitempty"`
-	SentUpTo         string     `json:"sent_up_to,omitempty"`
-	AcknowledgedUpTo string     `json:"acknowledged_up_to,omitempty"`
-	// confirmed by the client application
+	Node      string     `json:"node"`
+	Address   string     `json:"address"`
+	Protocol  string     `json:"speaks"`
+	Connected time.Time  `json:"connected"`
+	Ended     *time.Time `json:"ended"`            // null while the connection is open
+	Reason    string     `json:"reason,omitempty"` // why the connection ended or was refused
+	// number of refused attempts within a minute
+	Refused          int    `json:"refused,omitempty"`
+	ResumedAfter     string `json:"resumed_after,omitempty"`
+	SentUpTo         string `json:"sent_up_to,omitempty"`
+	AcknowledgedUpTo string `json:"acknowledged_up_to,omitempty"`
+	// ConfirmedUpTo is the highest message ID whose receipt the client application has confirmed.
 	ConfirmedUpTo string `json:"confirmed_up_to,omitempty"`
 }
 
@@ -63,7 +66,9 @@ func (e *explainer) listPastConnections(ctx context.Context, key string, limit i
 	list = PastConnections{Connections: []PastConnection{}, More: more, Since: since.UTC(), Missing: append([]string{}, missing...)}
 	for i := range found {
 		if found[i].Refused > 0 && found[i].IsKeyUncertain {
-			continue // most of these clients wanted other keys
+			// The client was refused before it named its keys, and most likely wanted a different
+			// key.
+			continue
 		}
 		list.Connections = append(list.Connections, describeRecord(&found[i], f.AcknowledgedUpTo(&found[i])))
 	}
@@ -80,7 +85,9 @@ func describeRecord(r *records.Record, acknowledged int64) PastConnection {
 	}
 	if !r.Open {
 		end := r.Ended.UTC()
-		if c.Ended = &end; r.Ended.IsZero() { // the node was killed, at the latest at KilledBefore
+		// No end was recorded, because the node was killed. Use KilledBefore, the latest possible
+		// time of the kill.
+		if c.Ended = &end; r.Ended.IsZero() {
 			end, c.Reason = r.KilledBefore.UTC(), "killed"
 		}
 	}

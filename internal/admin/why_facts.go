@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	maxRecords  = 10_000  // newest connection records of a key used for one answer
-	maxMessages = 1000    // messages of a key read for one answer
+	maxRecords  = 10_000  // maximum number of connection records used for one answer, newest first
+	maxMessages = 1000    // maximum number of stored messages read for one answer
 	maxReadSize = 4 << 20 // approximate limit, in bytes, for the payloads of one read
 )
 
@@ -32,12 +32,14 @@ func (e *explainer) collectFacts(ctx context.Context, key string) (*why.Facts, e
 		return nil, err
 	}
 	if len(f.Records) == maxRecords {
-		f.Since = f.Records[maxRecords-1].Began // older ones are left out
+		// older records were left out, so earlier connections are unknown
+		f.Since = f.Records[maxRecords-1].Began
 	}
 	return f, nil
 }
 
-// addAbsenceFacts adds the facts that explain why a message is not stored.
+// addAbsenceFacts adds the facts that may explain why the message with the given ID is not in the
+// store: deletions, and similar keys that may have the message.
 func (e *explainer) addAbsenceFacts(ctx context.Context, f *why.Facts, id int64) (err error) {
 	if f.Deletions, err = e.readDeletions(ctx, f.Key); err != nil {
 		return err
@@ -51,8 +53,9 @@ func (e *explainer) addAbsenceFacts(ctx context.Context, f *why.Facts, id int64)
 // not exactly in sync.
 const disconnectTolerance = 5 * time.Second
 
-// addDisconnectCauses sets Closing in the records of kicked connections, from the audit log. It
-// ignores nodes that do not answer, because the query for records already reports them.
+// addDisconnectCauses finds out from the audit log who disconnected the connections that ended with
+// the reason "kicked", and sets ClosedBy in their records. It ignores nodes that do not answer,
+// because the query for records already reports them.
 func (e *explainer) addDisconnectCauses(ctx context.Context, key string, all []records.Record) error {
 	if !slices.ContainsFunc(all, isKicked) {
 		return nil
@@ -101,8 +104,8 @@ func (e *explainer) readDeletions(ctx context.Context, key string) (all []why.De
 }
 
 const (
-	maxGroups  = 1000   // consumer groups of a key included in an answer
-	maxPending = 10_000 // pending messages read per group
+	maxGroups  = 1000   // maximum number of consumer groups in an answer
+	maxPending = 10_000 // maximum number of pending messages read per group
 )
 
 // readGroups returns the consumer groups of a key, each with its pending messages in the given
@@ -133,7 +136,7 @@ func (e *explainer) readGroups(ctx context.Context, key string, from, to int64) 
 const maxSimilar = 5
 
 // findSimilarKeys returns existing keys that the caller may have meant instead of key. It also
-// reports whether the first of them has the message id.
+// reports whether the first of them has the message with the given ID.
 func (e *explainer) findSimilarKeys(ctx context.Context, key string, id int64) (found []string, hasMessage bool, err error) {
 	variants := why.Variants(key)
 	infos, err := e.cfg.Hub.Infos(ctx, variants)

@@ -103,7 +103,8 @@ func streamActivity(w http.ResponseWriter, r *http.Request) error {
 	for r.Context().Err() == nil {
 		event, _ := json.Marshal(admin.Activity{Time: time.Now(), Pushes: 1284, Deliveries: 18419, Connections: 412806, P50: &p50, P99: &p99, Problems: 4})
 		fmt.Fprintf(w, "data: %s\n\n", event)
-		_ = http.NewResponseController(w).Flush() // A failure also cancels the request.
+		// if Flush fails, the request's context ends, which stops the loop
+		_ = http.NewResponseController(w).Flush()
 		select {
 		case <-r.Context().Done():
 		case <-ticker.C:

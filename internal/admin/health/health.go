@@ -15,11 +15,11 @@ import (
 
 // Problem is something that an operator should look at.
 type Problem struct {
-	Code  string    // from the alert's name: disk_nearly_full for GopushDiskNearlyFull
+	Code  string    // derived from the alert's name: disk_nearly_full for GopushDiskNearlyFull
 	Level string    // Critical, Warning or Note
-	Since time.Time // when it began
+	Since time.Time // when the problem began
 	Text  string    // the problem and its consequences; see TextFor
-	Do    string    // what to do
+	Do    string    // advice for the operator
 }
 
 // TextFor returns Text with the placeholder {node} replaced by node. Text has a placeholder because
@@ -30,7 +30,7 @@ func (p *Problem) TextFor(node string) string { return strings.Replace(p.Text, "
 type Watch struct {
 	metrics     *Metrics
 	rules       []rule
-	occurrences map[string]*occurrence // by code
+	occurrences map[string]*occurrence // indexed by Problem.Code
 }
 
 // occurrence records when a condition was first and last seen.
@@ -82,7 +82,8 @@ func Down(since time.Time) Problem {
 	}
 }
 
-// DownAndReplacedText is the text of Down when the other nodes own all keys.
+// DownAndReplacedText replaces the text of the problem that Down returns if the other nodes have
+// taken over all keys of the unreachable node.
 const DownAndReplacedText = "{node} does not answer. The other nodes have taken over its keys, and its clients reconnect to them."
 
 // ClockWrong returns the problem for a node whose clock differs from those of the other nodes. It
@@ -112,7 +113,8 @@ func NoStatus(since time.Time) Problem {
 
 // Compare returns a negative number if a is more important than b.
 func Compare(a, b Problem) int {
-	// "down" ranks second: a failed store stops all stored pushes
+	// The code "down" ranks second, after store_unhealthy, because a failed store stops all stored
+	// pushes.
 	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong", "risky_setting")
 	return cmp.Or(
 		cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level)),

@@ -7,7 +7,8 @@ import (
 	"gopush/internal/admin/health"
 )
 
-// After pushes stop failing, the problem is shown for one more minute, not for five.
+// After pushes stop failing, the problem is shown for only one more minute, although the failure
+// rate is measured over five minutes.
 func TestFailedPushesProblemClearsAfterAMinute(t *testing.T) {
 	t.Parallel()
 	accepted, failed, m := 0.0, 0.0, new(health.Metrics)

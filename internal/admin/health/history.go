@@ -16,9 +16,10 @@ type Totals struct {
 
 // Step is a node's activity during one interval. Unknown values are NaN.
 type Step struct {
-	Pushes, Deliveries float64 // per second
-	Connections        float64 // at the end of the interval
-	P50, P99           float64 // latency in seconds; NaN if nothing was delivered
+	Pushes, Deliveries float64 // average number per second
+	Connections        float64 // open connections at the end of the interval
+	// delivery latency percentiles in seconds; NaN if nothing was delivered
+	P50, P99 float64
 }
 
 // History keeps the last hour in steps of 5 seconds, and the last day in steps of a minute, in less
@@ -26,7 +27,7 @@ type Step struct {
 type History struct {
 	bounds []time.Duration // upper bounds of the buckets of Totals.Latencies
 
-	mu                               sync.Mutex // guards all below
+	mu                               sync.Mutex // guards all fields below
 	hour, day                        stepRing
 	closedPerHour, closedPer5Minutes closeRing
 }
@@ -60,7 +61,9 @@ func (h *History) Add(now time.Time, t *Totals) {
 	h.closedPerHour.add(now, t.Closed)
 }
 
-// Steps returns count steps, starting at from. The step length must be a result of StepSeconds.
+// Steps returns the node's activity in consecutive intervals. The argument from is the start time,
+// and the argument count is the number of intervals. The argument step is their length in seconds,
+// and must be a result of StepSeconds.
 func (h *History) Steps(from time.Time, step, count int) []Step {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -75,8 +78,9 @@ func (h *History) Steps(from time.Time, step, count int) []Step {
 	return all
 }
 
-// Closed returns how many connections were closed since the given time, by reason. The count may
-// start up to 5 minutes earlier, or up to an hour earlier if since is more than an hour ago.
+// Closed returns how many connections were closed since the given time, by reason. Counts are kept
+// in intervals, so the result may include up to 5 minutes before that time, or up to an hour if
+// that time is more than an hour ago.
 func (h *History) Closed(now, since time.Time) []int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -107,8 +111,8 @@ func Percentile(bounds []time.Duration, counts []int64, q float64) float64 {
 	return low.Seconds()
 }
 
-// Increase returns the increase of each counter from before to now. Counters missing in before
-// count as 0.
+// Increase returns the element-wise difference now[i] - before[i] between two readings of the same
+// counters. Elements that the earlier reading lacks count as 0.
 func Increase(now, before []int64) []int64 {
 	all := slices.Clone(now)
 	for i := range min(len(all), len(before)) {

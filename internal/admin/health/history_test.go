@@ -56,8 +56,8 @@ func TestHistory(t *testing.T) {
 	}
 }
 
-// Steps during which the process was suspended share one average. Setting the clock back starts a
-// new history.
+// If the process was suspended, all intervals of that period get the same average value. Setting
+// the clock back starts a new history.
 func TestHistorySurvivesClockJumps(t *testing.T) {
 	t.Parallel()
 	h, start := health.NewHistory(latencyBounds()), time.Unix(1_000_000_000, 0)
@@ -87,7 +87,8 @@ func TestPercentile(t *testing.T) {
 		{[]int64{10, 0, 0, 0}, 0.5, 0.0005},
 		{[]int64{50, 50, 0, 0}, 0.5, 0.001},
 		{[]int64{0, 100, 0, 0}, 0.99, 0.00991},
-		{[]int64{0, 0, 0, 5}, 0.5, 0.1}, // longer than the last bound
+		// latencies above the last bucket bound are reported as that bound
+		{[]int64{0, 0, 0, 5}, 0.5, 0.1},
 	} {
 		if got := health.Percentile(latencyBounds(), tt.counts, tt.q); math.Abs(got-tt.want) > 1e-9 || math.IsNaN(got) != math.IsNaN(tt.want) {
 			t.Errorf("Percentile(%v, %v) = %v, want %v", tt.counts, tt.q, got, tt.want)

@@ -67,7 +67,7 @@ func (m *Metrics) reason(name string) string {
 	return ""
 }
 
-// sample samples the metrics whose history is kept.
+// sample records the current value of each metric whose history is kept.
 func (m *Metrics) sample(now time.Time) {
 	m.now = now
 	for name, p := range m.series {
@@ -75,8 +75,8 @@ func (m *Metrics) sample(now time.Time) {
 	}
 }
 
-// rate returns the combined increase per second of the named counters during window. It ignores
-// missing counters.
+// rate returns the combined increase per second of the named counters during the given window of
+// time. It ignores counters that do not exist.
 func (m *Metrics) rate(window time.Duration, names ...string) (sum float64) {
 	for _, name := range names {
 		now, before := m.Value(name), m.seriesFor(name, window/30, window).since(m.now.Add(-window))[0].value
@@ -87,8 +87,9 @@ func (m *Metrics) rate(window time.Duration, names ...string) (sum float64) {
 	return sum
 }
 
-// predict extrapolates a metric to the time ahead from now, by linear regression over window. It
-// corresponds to predict_linear in Prometheus.
+// predict returns the value that a metric is expected to have in the future, after the duration
+// given by the argument ahead. It uses linear regression over the given window of past values, like
+// predict_linear in Prometheus.
 func (m *Metrics) predict(name string, window, ahead time.Duration) float64 {
 	points := m.seriesFor(name, time.Minute, 6*time.Hour).since(m.now.Add(-window))
 	if len(points) < 2 {
@@ -138,7 +139,8 @@ func (p *series) add(now time.Time, value float64) {
 	p.points = append(slices.Delete(p.points, 0, old), point{now, value})
 }
 
-// since returns the points from the given time on, but at least the last point.
+// since returns the points recorded at or after the given time. If there are none, it returns the
+// last point.
 func (p *series) since(when time.Time) []point {
 	first, _ := slices.BinarySearchFunc(p.points, when, func(a point, when time.Time) int { return a.time.Compare(when) })
 	return p.points[min(first, len(p.points)-1):]

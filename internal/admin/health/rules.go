@@ -11,21 +11,22 @@ import (
 const (
 	Critical = "critical" // clients or backends are affected now
 	Warning  = "warning"  // clients will be affected, or a few already are
-	Note     = "note"     // has no corresponding alert
+	Note     = "note"     // for information only; no alert has this severity
 )
 
 // rule is a condition that indicates a problem. For each rule, packaging/alerts.yml has an alert
 // with the same condition, severity and advice; for example, disk_nearly_full is
-// GopushDiskNearlyFull. Tests keep the two in sync.
+// GopushDiskNearlyFull. Tests keep the rules and the alerts in sync.
 //
 // An alert fires only after its condition has held for a while, because it wakes someone up. A
-// problem is shown at once, with its start time, because the operator is already looking. Only a
-// trend must persist, since otherwise copying a large file would raise a problem.
+// problem is shown at once, with its start time, because the operator is already looking. The
+// exception is a rule that predicts a trend, which must hold for minDuration. Otherwise copying one
+// large file would be reported as a disk that is filling up.
 type rule struct {
 	code, level string
 	minDuration time.Duration
 	detect      func(m *Metrics) string // returns Problem.Text, or "" if there is no problem
-	advice      string                  // advice; equals the end of the alert's description
+	advice      string                  // what the operator should do; equals the end of the alert's description
 }
 
 // rules returns all rules, the most important first.

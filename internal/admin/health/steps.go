@@ -6,20 +6,21 @@ import (
 	"time"
 )
 
-// stepRing is a ring buffer of intervals of equal length, aligned to Unix time.
+// stepRing is a ring buffer that holds a node's activity in steps, which are time intervals of
+// equal length. A step's number is its Unix start time divided by that length.
 type stepRing struct {
 	interval int64 // length of a step, in seconds
 	steps    []packedStep
 
-	current int64     // number of the current step; 0 before the first
+	current int64     // number of the current step; 0 before the first call of add
 	start   time.Time // when the current step began, or when the node started
-	totals  Totals    // the totals at that time
+	totals  Totals    // the node's counters at the time in the field start
 }
 
 // packedStep is a Step in 16 bytes.
 type packedStep struct {
 	pushes, deliveries, connections float32
-	p50, p99                        uint16 // see packLatency
+	p50, p99                        uint16 // latency percentiles, encoded by packLatency
 }
 
 // unknownStep returns a step without data.
@@ -73,8 +74,8 @@ func (s *stepRing) at(number int64) Step {
 	return Step{float64(p.pushes), float64(p.deliveries), float64(p.connections), unpackLatency(p.p50), unpackLatency(p.p99)}
 }
 
-// latencyScale stretches the logarithm of a latency in microseconds to 16 bits. That covers up to
-// 10 seconds with a precision of 0.1 %.
+// latencyScale is the factor by which the logarithm of a latency in microseconds is multiplied to
+// fill 16 bits. That covers latencies up to 10 seconds with a precision of 0.1 %.
 const latencyScale = 4000
 
 // packLatency encodes seconds on a logarithmic scale. It encodes NaN as 0.
@@ -97,9 +98,9 @@ type closeRing struct {
 	interval int64 // length of a step, in seconds
 	steps    [][]uint32
 
-	current      int64   // number of the current step; 0 before the first
-	startTotals  []int64 // the totals at the start of the current step
-	latestTotals []int64 // the latest totals
+	current      int64   // number of the current step; 0 before the first call of add
+	startTotals  []int64 // total closed connections by reason at the start of the current step
+	latestTotals []int64 // total closed connections by reason at the last call of add
 }
 
 func (c *closeRing) add(now time.Time, closed []int64) {
@@ -122,7 +123,8 @@ func (c *closeRing) add(now time.Time, closed []int64) {
 	c.current, c.startTotals = number, slices.Clone(closed)
 }
 
-// sumSince returns the sum of the steps that end after when.
+// sumSince returns the number of closed connections by reason, summed over the steps that end after
+// the given time.
 func (c *closeRing) sumSince(when time.Time) []int64 {
 	sum, size := Increase(c.latestTotals, c.startTotals), int64(len(c.steps))
 	for n := max(when.Unix()/c.interval, c.current-size); n < c.current; n++ {

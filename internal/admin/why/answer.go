@@ -49,8 +49,8 @@ func (f *Facts) summarize(m *target, found *deliveries) (a Answer) {
 	return f.addCaveats(m, f.addGroupResults(m, found, a))
 }
 
-// addCaveats qualifies the answer a if nodes did not respond, or if the records do not reach back
-// to the push. It may change the outcome to Unknown.
+// addCaveats adds a warning to the answer if nodes did not respond, or if the connection records do
+// not reach back to the time of the push. It may change the outcome to Unknown.
 func (f *Facts) addCaveats(m *target, a Answer) Answer {
 	missing := joinWithAnd(f.Missing)
 	switch hasArrived := a.Outcome == Delivered || a.Outcome == Late; {
@@ -67,8 +67,8 @@ func (f *Facts) addCaveats(m *target, a Answer) Answer {
 	return a
 }
 
-// recordWriteDelay is the maximum delay between a connection and the creation of the record file
-// that contains it.
+// recordWriteDelay is the maximum time from the start of a connection until the file with its
+// record is created. The records can therefore reach back this much further than Facts.Since.
 const recordWriteDelay = 5 * time.Second
 
 // explainNoSubscribers returns the answer for a message whose key has no recorded subscribers.
@@ -282,14 +282,15 @@ func (f *Facts) explainClients(m *target, found *deliveries, worst *delivery, ar
 	return fmt.Sprintf("Received by %s of %s. Not received by %s.", formatNumber(arrived), countClients(len(found.all)), joinWithAnd(named)), advice
 }
 
-// isMatchUncertain reports whether the receiving connection may belong to a different client than
-// the first connection, because it neither resumed from an ID nor sent the same token.
+// isMatchUncertain reports whether the connection that received the message may belong to a
+// different client than the first connection of d.client. That is possible if the receiving
+// connection neither resumed from a message ID nor sent the same token.
 func (d *delivery) isMatchUncertain() bool {
 	first := d.client.connections[0]
 	return d.received != first && d.received.After <= 0 && !hasSameToken(first, d.received)
 }
 
-// maxNamedClients is how many clients a sentence names.
+// maxNamedClients is the maximum number of clients that one sentence of an answer lists.
 const maxNamedClients = 3
 
 // shortReason says in few words why the client does not have the message.

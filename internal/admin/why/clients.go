@@ -14,26 +14,26 @@ import (
 
 // Records describe connections, but operators ask about clients. Two connections count as the same
 // client if the second began after the first had ended, and one of these holds:
-//
 //   - They came from the same IP address, or sent the same token.
-//   - The second resumed at the position of the first. This covers phones that change their
-//     address, and renewed tokens.
+//   - The second connection resumed at the position of the first, which is the last message ID that
+//     the first had reached. This covers phones that change their address, and renewed tokens.
 //
 // A client that has lost its network may reconnect before the node notices. Its old connection is
 // then still open, so the position must match as well as the address or token. The position alone
-// is not enough, because all subscribers of a key have the same one. Also, Go clients start at the
-// server's time, which is above the last message ID but is not the ID of a message.
+// is not enough, because all subscribers of a key have the same position. Also, a new client of the
+// Go package starts at a position that is taken from the server's time. That position is above the
+// last message ID, but is not the ID of a message.
 //
-// In case of doubt, the connections count as two clients. One of them then appears not to return,
-// so no message is wrongly reported as delivered.
+// In case of doubt, the connections count as two clients. The first client then appears not to have
+// returned, so no message is wrongly reported as delivered.
 
 // client is a subscribing program, identified across its connections.
 type client struct {
-	connections []*records.Record // oldest first
-	// resumesPrevious says, for each connection, whether its resume position can only have come from
-	// the client's previous connection.
+	connections []*records.Record // the client's connections, oldest first
+	// resumesPrevious has one element per connection. It is true if the message ID after which that
+	// connection resumed can only have been received on the client's previous connection.
 	resumesPrevious []bool
-	position        int64     // highest ID that the client was sent or resumed after
+	position        int64     // highest message ID that was sent to the client or that it resumed after
 	maxPossibleID   int64     // highest ID that the client may have received
 	mayBeConnected  bool      // a connection is open, or its end is unknown
 	lastEnd         time.Time // the latest known end of a connection
@@ -91,7 +91,9 @@ func (f *Facts) groupByClient() *clientSet {
 		}
 		events = append(events, connectionEvent{r.Began, i, false})
 		end := latestEnd(r)
-		if !r.AliveAt.IsZero() { // the client may have returned to another node at once
+		// The node was killed. Use the last time at which it was known to be alive, because the
+		// client may have reconnected to another node right after that.
+		if !r.AliveAt.IsZero() {
 			end = r.AliveAt
 		}
 		if !end.IsZero() {
@@ -106,7 +108,8 @@ func (f *Facts) groupByClient() *clientSet {
 	return known
 }
 
-// assignConnections assigns the connections to clients, in the order of events.
+// assignConnections assigns each connection to a client. It processes the starts and ends of the
+// connections in the given order.
 func (k *clientSet) assignConnections(f *Facts, events []connectionEvent) {
 	found, candidates := f.Records, newCandidateIndex(k)
 	candidates.facts = f
@@ -130,8 +133,9 @@ func (k *clientSet) assignConnections(f *Facts, events []connectionEvent) {
 	}
 }
 
-// candidateIndex indexes the clients that a new connection may belong to: those without a
-// connection, and those whose connection may be dead.
+// candidateIndex indexes the known clients that a new connection may belong to. These are the
+// clients whose last connection has ended, and those whose open connection may have lost its
+// network.
 type candidateIndex struct {
 	clients   *clientSet
 	facts     *Facts
@@ -164,8 +168,8 @@ func (a *candidateIndex) add(client int, last *records.Record) {
 	}
 }
 
-// find returns the known client that the connection r belongs to, if there is one. For
-// resumesPrevious, see the field of that name in client.
+// find returns the index of the known client that the connection r belongs to, if there is one. The
+// result resumesPrevious is the value for client.resumesPrevious.
 func (a *candidateIndex) find(r *records.Record) (client int, found, resumesPrevious bool) {
 	s := clientSearch{candidateIndex: a, r: r}
 	if r.Address.IsValid() {
@@ -184,16 +188,18 @@ type clientSearch struct {
 	*candidateIndex
 	r         *records.Record
 	best      candidate
-	bestScore int // score of best; 0 if there is no candidate
+	bestScore int // score of the candidate in the field best; 0 if there is no candidate
 
-	// These fields describe the best matches among the clients whose position fits the ID after
-	// which r resumed.
-	positionMatch   int  // one of these clients
-	matchSimilarity int  // their similarity score plus 1
-	isAmbiguous     bool // several clients have that score
+	// The following fields consider only the clients that may have received the message ID after
+	// which r resumed. They describe which of those clients is most similar to r in address and
+	// token.
+	positionMatch   int  // index of the most similar client
+	matchSimilarity int  // similarityScore of that client, plus 1
+	isAmbiguous     bool // several clients are equally similar
 }
 
-// notePositionMatch registers a client whose position fits the ID after which r resumed.
+// notePositionMatch records a client that may have received the message ID after which s.r resumed.
+// The argument similarity is that client's similarityScore.
 func (s *clientSearch) notePositionMatch(client, similarity int) {
 	if similarity++; similarity > s.matchSimilarity {
 		s.positionMatch, s.matchSimilarity, s.isAmbiguous = client, similarity, false
@@ -202,9 +208,13 @@ func (s *clientSearch) notePositionMatch(client, similarity int) {
 	}
 }
 
-// scoreCandidates scores the newest candidates in list. It returns list without the stale
-// candidates at its end. If needsPosition is set, a candidate's position must fit as well: its old
-// connection may still be alive, and r may be another client with the same address or token.
+// scoreCandidates scores the newest candidates in the given list, and keeps the best match in
+// s.best. It returns the list without the candidates at its end that are stale, which means that
+// their client has a newer connection.
+//
+// needsPosition is set for candidates whose connection is still open. A matching address or token
+// is then not enough, because s.r may be a second client with the same address or token. s.r must
+// also have resumed after a message ID that the candidate may have received.
 func (s *clientSearch) scoreCandidates(list []candidate, needsPosition bool) []candidate {
 	list = s.dropStale(list)
 	for i := len(list) - 1; i >= max(0, len(list)-maxCompared); i-- {
@@ -233,14 +243,16 @@ func (s *clientSearch) scoreCandidates(list []candidate, needsPosition bool) []c
 	return list
 }
 
-// maxCompared bounds the work for keys with thousands of clients.
+// maxCompared is how many candidates of one list are compared with a new connection. It bounds the
+// work for keys with thousands of clients.
 const maxCompared = 16
 
 func (a *candidateIndex) isStale(cand candidate) bool {
 	return a.clients.all[cand.client].lastConnection() != cand.connection
 }
 
-// dropStale shortens list while its last candidate is stale.
+// dropStale removes candidates from the end of the list as long as their client has a newer
+// connection.
 func (a *candidateIndex) dropStale(list []candidate) []candidate {
 	for len(list) > 0 && a.isStale(list[len(list)-1]) {
 		list = list[:len(list)-1]
@@ -248,14 +260,15 @@ func (a *candidateIndex) dropStale(list []candidate) []candidate {
 	return list
 }
 
-// The scores for what two connections have in common. A fitting position adds up to 2.
+// These scores are awarded when two connections have the same IP address or the same token.
+// positionScore adds up to 2 more points.
 const (
 	sameHostScore  = 4
 	sameTokenScore = 8
 )
 
-// similarityScore scores how likely it is that two connections belong to one client, ignoring their
-// positions.
+// similarityScore scores how likely it is that two connections belong to one client, judging only
+// by their IP addresses and tokens.
 func similarityScore(a, b *records.Record) (points int) {
 	if a.Address.IsValid() && a.Address.Addr() == b.Address.Addr() {
 		points += sameHostScore
@@ -274,8 +287,9 @@ func hasOtherToken(a, b *records.Record) bool {
 	return a.Token != 0 && b.Token != 0 && !hasSameToken(a, b)
 }
 
-// positionScore scores how well the resume position of the connection matches the candidate: 2
-// for an exact match, 1 for a possible one, and otherwise 0.
+// positionScore compares the message ID after which the new connection s.r resumed with the
+// messages that the candidate has received. It returns 2 if the ID is exactly the candidate's last
+// ID, 1 if the candidate may have received that ID, and otherwise 0.
 func (s *clientSearch) positionScore(cand *candidate) (points int) {
 	switch c := &s.clients.all[cand.client]; {
 	case s.r.After <= 0 || s.r.After < cand.connection.After || s.r.After > c.maxPossibleID:
@@ -303,7 +317,8 @@ func mayBeDead(r *records.Record) bool {
 	return !wasKilled(r) && (r.Unacknowledged != 0 || r.Reason == "heartbeat_timeout")
 }
 
-// mayHaveReceived reports whether the client may have received the message id on the connection r.
+// mayHaveReceived reports whether the client may have received the message with the given ID on the
+// connection r.
 func mayHaveReceived(r *records.Record, id int64) bool {
 	if wasKilled(r) {
 		return r.KilledBefore.IsZero() || !message.IDTime(id).After(r.KilledBefore)

@@ -13,14 +13,15 @@ type delivery struct {
 	client       *client
 	outcome      Outcome
 	sent         *records.Record // first connection on which the message was or may have been sent
-	lastSent     *records.Record // the last such connection
+	lastSent     *records.Record // last connection on which the message was or may have been sent
 	received     *records.Record // connection on which the client received the message
 	receivedAt   time.Time       // when the client received the message
 	notRequested *records.Record // first connection that did not ask for the message
-	returned     *records.Record // asked for the message, which may no longer have been stored
-	unsent       *records.Record // was connected, but the message was not sent on it
-	skipped      *records.Record // was too slow, so unstored messages were dropped
-	uncertain    *records.Record // was connected, but perhaps had not subscribed yet
+	// connection that resumed when the message may no longer have been stored
+	returned  *records.Record
+	unsent    *records.Record // connection that was open, but on which the message was not sent
+	skipped   *records.Record // connection that was so slow that unstored messages were dropped
+	uncertain *records.Record // connection that was open, but perhaps had not subscribed yet
 }
 
 // traceClient follows the message through the connections of a client.
@@ -42,7 +43,8 @@ func (f *Facts) traceConnection(d *delivery, index int, m *target) (received boo
 	isLater := m.wasPushedBefore(r)
 	switch {
 	case r.After >= m.id:
-		// The resume position proves that the message had arrived.
+		// The connection resumed at or after the message's ID. If the client can only have got that
+		// ID from its previous connection, the message must have arrived on that connection.
 		if d.lastSent != nil && d.client.resumesPrevious[index] && d.lastSent == d.client.connections[index-1] && mayHaveReceived(d.lastSent, r.After) {
 			d.received, d.receivedAt = d.lastSent, maxTime(d.lastSent.Began, m.pushed)
 			return true
@@ -50,7 +52,8 @@ func (f *Facts) traceConnection(d *delivery, index int, m *target) (received boo
 		d.noteNotRequested(r)
 	case isLater && r.After == records.AfterNothing && r.Sent != m.id:
 		d.noteNotRequested(r)
-	case isLater && !m.isStored(): // only connected clients get an unstored message
+	// a connection that began after the push cannot get an unstored message
+	case isLater && !m.isStored():
 	case isLater && r.Sent != m.id && !f.wasStoredAt(m, r.Began):
 		d.returned = r
 	case wasKilled(r) && !endedBefore(r, m.pushed):
@@ -87,8 +90,9 @@ func (d *delivery) noteNotRequested(r *records.Record) {
 	}
 }
 
-// mayAlreadyHave reports whether the client's first recorded connection resumed right after the
-// message. The client then either received the message or started its subscription at that ID.
+// mayAlreadyHave reports whether the client's first recorded connection resumed with exactly the ID
+// of the message. The client then either received the message earlier or started its subscription
+// at that ID.
 func (d *delivery) mayAlreadyHave(m *target) bool {
 	return d.notRequested != nil && d.notRequested.After == m.id && d.notRequested == d.client.connections[0]
 }
@@ -128,7 +132,7 @@ func maxTime(a, b time.Time) time.Time {
 	return b
 }
 
-// endedBefore reports whether a connection is known to have ended before t.
+// endedBefore reports whether the connection r is known to have ended before the given time.
 func endedBefore(r *records.Record, d time.Time) bool {
 	end := latestEnd(r)
 	return !end.IsZero() && end.Before(d)
@@ -147,9 +151,10 @@ func (f *Facts) isAcknowledged(r *records.Record, m *target) bool {
 }
 
 // stayedAlive reports whether the client stayed alive long enough after the message was sent for a
-// TCP acknowledgement to be trusted. A proxy acknowledges data before its client receives it, and a
-// machine acknowledges data before its program reads it. But a client that does not receive data
-// sends no heartbeats either, so its connection ends soon.
+// TCP acknowledgement to be trusted. The acknowledgement alone proves little: a proxy acknowledges
+// data before its client receives it, and a machine acknowledges data before its program reads it.
+// But a client that has stopped receiving also stops sending heartbeats, so its connection would
+// have ended soon afterwards.
 func (f *Facts) stayedAlive(r *records.Record, m *target) bool {
 	end, minAlive := f.Now, minAliveTime
 	if !r.Open {
@@ -160,7 +165,8 @@ func (f *Facts) stayedAlive(r *records.Record, m *target) bool {
 		if end = end.Add(-r.Silent); !r.Proxied {
 			minAlive = inFlightTime
 		}
-	// "failed" also occurs if a program exits with unread data
+	// A direct connection that did not end with the reason "failed" needs no further check. That
+	// reason is excluded because it also occurs if a program exits with unread data.
 	case !r.Proxied && r.Reason != "failed":
 		return true
 	}
@@ -168,8 +174,11 @@ func (f *Facts) stayedAlive(r *records.Record, m *target) bool {
 }
 
 const (
-	minAliveTime = 2 * time.Minute // longer than most heartbeat intervals
-	inFlightTime = 2 * time.Second // a message and a heartbeat may be in flight at the same time
+	// how long a client must stay connected; longer than most heartbeat intervals
+	minAliveTime = 2 * time.Minute
+	// inFlightTime is how long after a message a heartbeat must arrive to show that the client was
+	// still alive. An earlier heartbeat may have crossed the message on the network.
+	inFlightTime = 2 * time.Second
 )
 
 // minBytesSent returns a lower bound for the total size of the given messages that were sent on r.
@@ -187,7 +196,8 @@ func minBytesSent(r *records.Record, messages []Message) (sum int) {
 
 // minSizeOn returns a lower bound for the size of m on the connection r.
 func (m *Message) minSizeOn(r *records.Record) int {
-	if r.Protocol == "websocket" || r.Protocol == "centrifuge" { // browsers negotiate compression
+	// assume compression, because browsers negotiate it on WebSocket connections
+	if r.Protocol == "websocket" || r.Protocol == "centrifuge" {
 		return m.CompressedBytes
 	}
 	return m.Bytes
@@ -212,10 +222,10 @@ func (f *Facts) AcknowledgedUpTo(r *records.Record) int64 {
 // deliveries holds the results for the clients that an answer covers.
 type deliveries struct {
 	all      []delivery
-	departed int // number of other clients, which left before the push and stayed away
+	departed int // number of clients not covered, because they left before the push for good
 
-	// refused lists the refused attempts since the clients went offline, oldest first. If no client
-	// ever subscribed, it lists all of them.
+	// refused lists the refused attempts to subscribe since the clients went offline, oldest first.
+	// If no client ever subscribed, it lists all refused attempts.
 	refused []*records.Record
 	// refusedWithoutKey lists refused attempts whose key is unknown, if their address or token matches
 	// one of the clients. If there are no clients, it lists all such attempts since shortly before the
@@ -231,9 +241,9 @@ type deliveries struct {
 const recentlyLeftWindow = 2 * time.Minute
 
 // traceClients traces the message for each client that should have it. These are the clients that
-// were connected at the time of the push or shortly before, and those that have returned since. If
-// there are none, traceClients uses the clients that first connected after the push, or else those
-// that have left.
+// were connected at the time of the push or shortly before, and earlier clients that have returned
+// since. If there are no such clients, traceClients uses the clients that first connected after the
+// push. If there are none of those either, it uses the clients that left before the push.
 func (f *Facts) traceClients(known *clientSet, m *target) (found deliveries) {
 	for _, r := range known.possible {
 		if !endedBefore(r, m.pushed) {
@@ -319,7 +329,7 @@ func (c *client) isNew(m *target) bool {
 	return m.wasPushedBefore(first) && (first.After <= 0 || first.After >= m.id)
 }
 
-// wasConnectedAt reports whether a connection of the client had not ended at t.
+// wasConnectedAt reports whether the client has a connection that had not ended by the given time.
 func (c *client) wasConnectedAt(d time.Time) bool {
 	return c.mayBeConnected || c.lastEnd.After(d)
 }
@@ -343,9 +353,10 @@ func (found *deliveries) describeRefusals(m *target, d *delivery) (how, reason, 
 	return how, c.sentence, c.advice
 }
 
-// countRefusals counts the client's refused attempts in all from the time since on, and returns the
-// last such record, or nil. If onlySimilar is set, it counts only attempts with the client's
-// address or token, because other clients may have made the rest.
+// countRefusals counts the client's refused attempts among the given records, from the given time
+// until the client received the message. It also returns the record of the last attempt, or nil. If
+// onlySimilar is set, it counts only attempts with the client's address or token, because other
+// clients may have made the rest.
 func (d *delivery) countRefusals(all []*records.Record, since time.Time, onlySimilar bool) (n int, last *records.Record) {
 	for _, r := range all {
 		if r.Ended.Before(since) || d.received != nil && r.Began.After(d.receivedAt) || onlySimilar && !d.client.resembles(r) {

@@ -27,9 +27,10 @@ func (f *Facts) Refusals() []Event {
 	return all
 }
 
-// refusalEvents describes the last records of refused.
+// refusalEvents returns an event for each of the newest refused attempts, at most maxRefusalEvents.
 func refusalEvents(refused []*records.Record) (all []Event) {
-	for _, r := range refused[max(0, len(refused)-maxRefusalEvents):] { // the newest
+	// the records are sorted oldest first
+	for _, r := range refused[max(0, len(refused)-maxRefusalEvents):] {
 		reason := findCause(r).event
 		if r.IsKeyUncertain {
 			reason += ", before it named its keys"
@@ -46,7 +47,7 @@ func refusalEvents(refused []*records.Record) (all []Event) {
 func (f *Facts) timeline(m *target, found *deliveries) (all []Event) {
 	all = append(all, Event{m.pushed, "", f.describePush(m)})
 	listed := 0
-	for _, hasArrived := range []bool{false, true} { // first the clients that lack the message
+	for _, hasArrived := range []bool{false, true} { // list the clients that lack the message first
 		for i := range found.all {
 			if d := &found.all[i]; listed < maxClientsInEvents && d.hasArrived() == hasArrived {
 				all = f.appendClientEvents(all, m, d)
@@ -95,7 +96,8 @@ func (f *Facts) appendClientEvents(all []Event, m *target, d *delivery) []Event 
 	return all
 }
 
-// connectionRole returns the event that describes the role of the connection r for the message.
+// connectionRole returns an event that says whether the message was sent on the connection r, and
+// how far it got.
 func (f *Facts) connectionRole(m *target, d *delivery, r *records.Record) Event {
 	name, how := formatAddress(r), fmt.Sprintf("(%s, %s)", protocolName(r.Protocol), r.Node)
 	at, text := m.pushed, "sent to "+name+" "+how

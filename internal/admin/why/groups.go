@@ -16,8 +16,8 @@ type Group struct {
 	Pending []message.Pending
 }
 
-// findPending returns the entry for the message id if a consumer of g has read it without
-// acknowledging it, and otherwise nil.
+// findPending returns the pending entry of the message with the given ID if a consumer of g has
+// read that message without acknowledging it. Otherwise it returns nil.
 func (g *Group) findPending(id int64) *message.Pending {
 	at := slices.IndexFunc(g.Pending, func(p message.Pending) bool { return p.ID == id })
 	if at < 0 {
@@ -26,8 +26,9 @@ func (g *Group) findPending(id int64) *message.Pending {
 	return &g.Pending[at]
 }
 
-// groupStates lists the consumer groups by the state of the message. A group that has read past the
-// message counts as done, although it may have been created after the push.
+// groupStates sorts the key's consumer groups by what they have done with one message: acknowledged
+// it (done), read it without acknowledging it (pending), or not read it yet (unread). A group that
+// has read past the message counts as done, although it may have been created after the push.
 type groupStates struct{ done, pending, unread []string }
 
 func (f *Facts) traceGroups(m *target) (found groupStates) {
@@ -64,8 +65,8 @@ func (g *groupStates) describe(m *target) (outcome Outcome, text string) {
 	return outcome, text
 }
 
-// joinFew joins up to maxNamedClients texts into a list, and gives the number of the remaining
-// ones.
+// joinFew joins up to maxNamedClients texts into a list. It replaces any further texts with their
+// number, as in "a, b, c and 2 more".
 func joinFew(texts []string) string {
 	if more := len(texts) - maxNamedClients; more > 0 {
 		texts = append(slices.Clone(texts[:maxNamedClients]), formatNumber(more)+" more")
@@ -73,7 +74,8 @@ func joinFew(texts []string) string {
 	return joinWithAnd(texts)
 }
 
-// addGroupResults extends a, the answer about subscribers, with the results for consumer groups.
+// addGroupResults adds the results for consumer groups to an answer that so far covers only
+// subscribers.
 func (f *Facts) addGroupResults(m *target, found *deliveries, a Answer) Answer {
 	if !m.isStored() {
 		return a

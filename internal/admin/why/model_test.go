@@ -36,13 +36,14 @@ type modelClient struct {
 
 type period struct{ from, to time.Time }
 
-// modelConnection is a connection.
+// modelConnection is a simulated connection, together with the record that its node would keep.
 type modelConnection struct {
 	records.Record
 	client *modelClient
 	isDead bool // the network is lost, and the node has not noticed
-	hangs  bool // with isDead: the program hangs, but its machine still acknowledges
-	since  time.Time
+	// used with isDead: the client program hangs, but its machine still acknowledges data
+	hangs bool
+	since time.Time
 }
 
 func newModel(seed uint64) *model {
@@ -107,7 +108,8 @@ func (w *model) push(isStored bool) {
 		if l.isDead && !l.hangs {
 			l.Unacknowledged += messageSize
 		}
-		// the message may arrive although its acknowledgement is lost
+		// Even on a dead connection, the first message may arrive while only its acknowledgement is
+		// lost.
 		if !l.isDead || !l.hangs && w.IntN(4) == 0 && l.Unacknowledged == messageSize && l.client.connection == l {
 			l.client.receive(id)
 		}
@@ -172,7 +174,8 @@ func (w *model) kill(node string) {
 		if l.Open && l.Node == node {
 			w.closeConnection(l, "")
 			l.Ended, l.KilledBefore = time.Time{}, w.now.Add(time.Second)
-			// the time of the kill is roughly known; clients may return before the restart
+			// In half of the cases, the time of the kill is roughly known. Clients may then
+			// reconnect to another node before the killed node restarts.
 			if w.IntN(2) == 0 {
 				l.AliveAt = w.now.Add(-time.Duration(w.IntN(10_000)) * time.Millisecond)
 				if !l.AliveAt.After(l.Began) {
@@ -190,7 +193,7 @@ func (w *model) removeMessage() {
 	if len(w.facts.Stored) == 0 {
 		return
 	}
-	at := 0 // expired
+	at := 0 // by default, remove the oldest message, as if it had expired
 	if w.IntN(2) == 0 {
 		at = w.IntN(len(w.facts.Stored))
 		w.facts.Deletions = append(w.facts.Deletions, why.Deletion{Time: w.now, By: "shop", IDs: []int64{w.facts.Stored[at].ID}})

@@ -7,13 +7,16 @@ import (
 	"unicode/utf8"
 )
 
-// maxVariants bounds what has to be looked up for a long key.
+// maxVariants is the maximum number of keys that Variants returns. It bounds the number of lookups
+// in the store for a long key.
 const maxVariants = 2000
 
-// Variants returns the keys for which key may be a typing error, the most likely first. They differ
-// in letter case, separators, surrounding spaces, two swapped neighbors, or one missing, extra or
-// wrong character. A digit is tried as a missing or wrong character only at digits and at the end
-// of the key, and a letter from a to z only at or after letters.
+// Variants returns the keys that the user may have meant if key has a typing error, the most likely
+// first. They differ from key in letter case, separators, surrounding spaces, two swapped adjacent
+// characters, or one missing, extra or wrong character.
+//
+// To limit the number of variants, digits are inserted or substituted only where key has a digit,
+// or added at its end. The letters a to z are inserted or substituted only at or after a letter.
 func Variants(key string) (all []string) {
 	add := func(variant string) {
 		if variant != "" && variant != key && utf8.ValidString(variant) {
@@ -68,7 +71,7 @@ func Variants(key string) (all []string) {
 	return all[:min(len(all), maxVariants)]
 }
 
-// unique returns texts without repeated ones, in their order.
+// unique removes duplicates from texts, and keeps the order.
 func unique(texts []string) []string {
 	seen := make(map[string]bool, len(texts))
 	return slices.DeleteFunc(texts, func(text string) bool {

@@ -10,9 +10,9 @@ import (
 
 // cause holds the texts that explain why a connection ended or was refused.
 type cause struct {
-	event    string // for an event: "closed: no heartbeat came"
-	sentence string // for the explanation: "the client had lost its network"
-	advice   string // advice; may be empty
+	event    string // short text for the list of events, such as "no heartbeat came"
+	sentence string // clause for the explanation, such as "the client had lost its network"
+	advice   string // advice for the operator; may be empty
 }
 
 const (
@@ -125,7 +125,7 @@ func formatAddress(r *records.Record) string {
 
 // formatDuration formats a duration for people, such as "4 min 11 s".
 func formatDuration(d time.Duration) string {
-	d = max(d, 0) // clocks differ
+	d = max(d, 0) // d can be negative, because the clocks of nodes differ
 	seconds, minutes, hours := int(d.Seconds()), int(d.Minutes()), int(d.Hours())
 	switch {
 	case seconds == 0:

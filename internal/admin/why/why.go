@@ -27,7 +27,7 @@ const (
 	Delivered   Outcome = "delivered"    // delivered at once
 	Late        Outcome = "late"         // delivered later
 	Unconfirmed Outcome = "unconfirmed"  // sent, and never acknowledged
-	Waiting     Outcome = "waiting"      // no client has asked for it yet
+	Waiting     Outcome = "waiting"      // still stored, and the client has not asked for it yet
 	Gone        Outcome = "gone"         // expired or removed before a client asked for it
 	NotStored   Outcome = "not_stored"   // unstored, and the client was offline or too slow
 	NeverPushed Outcome = "never_pushed" // there is no such message
@@ -38,24 +38,25 @@ const (
 type Facts struct {
 	Key string
 	Now time.Time
-	// Stored holds stored messages, oldest first. It must include the first stored message at or
-	// above the ID in question, if there is one, and the messages that follow.
+	// Stored holds stored messages of the key, oldest first. It must include the first stored
+	// message at or above the ID that is to be explained, if there is one, and the messages that
+	// follow it.
 	Stored       []Message
 	Last         int64 // ID of the last message ever stored, or 0
 	Full         bool  // the key has as many messages as max_stored_per_key allows
 	Records      []records.Record
-	Since        time.Time // there are no records of connections that ended earlier; may be zero
+	Since        time.Time // the records lack connections that ended before this time; may be zero
 	Missing      []string  // nodes that did not answer
 	Groups       []Group
 	Deletions    []Deletion
-	SimilarKeys  []string // similar keys; a key that has the message comes first
-	InSimilarKey bool     // SimilarKeys[0] has the message
+	SimilarKeys  []string // keys that may have been meant; a key that has the message comes first
+	InSimilarKey bool     // the message was pushed to the key SimilarKeys[0]
 }
 
 // Message is a stored message.
 type Message struct {
 	ID, Prev        int64 // Prev is the ID of the previous stored message
-	Bytes           int   // lower bound for the size on the wire; 0 if unknown
+	Bytes           int   // lower bound for the message's size on the wire; 0 if unknown
 	CompressedBytes int   // like Bytes, for a connection with compression
 	Expires         time.Time
 }
@@ -64,13 +65,13 @@ type Message struct {
 type Deletion struct {
 	Time time.Time
 	By   string
-	IDs  []int64 // if empty, all messages or the oldest ones were deleted
+	IDs  []int64 // IDs of the deleted messages; if empty, all or the oldest messages were deleted
 }
 
 // Answer explains what happened to a message.
 type Answer struct {
 	Outcome Outcome
-	Text    string // a sentence or two
+	Text    string // the explanation, in a sentence or two
 	Advice  string // advice for the operator; may be empty
 	Events  []Event
 }
@@ -82,7 +83,7 @@ type Event struct {
 	Text string
 }
 
-// Explain explains what happened to the message id.
+// Explain explains what happened to the message with the given ID.
 func (f *Facts) Explain(id int64) Answer { return f.explain(f.groupByClient(), id) }
 
 // ExplainAll returns an answer for each message in f.Stored, in the same order.
@@ -105,13 +106,13 @@ func (f *Facts) explain(known *clientSet, id int64) Answer {
 	return a
 }
 
-// target is the message in question.
+// target is the message that is being explained.
 type target struct {
 	id       int64
 	pushed   time.Time
 	evidence evidence
 	stored   *Message  // nil if the message is not in the store
-	later    []Message // the stored messages that follow it
+	later    []Message // the stored messages with higher IDs
 }
 
 // evidence is the kind of evidence that a message was pushed to the key.
@@ -119,10 +120,18 @@ type evidence uint8
 
 const (
 	stillStored evidence = iota // the message is still stored
-	wasStored                   // it was stored: the next message, the key or a deletion refers to it
-	onlySent                    // it was never stored, but was the last one sent on a connection
-	neverStored                 // it was never stored: it was unstored, or not pushed to this key
-	noEvidence                  // unknown: the messages of that time are no longer stored
+	// wasStored means that the message is gone, but is known to have been stored. For example, its
+	// ID is the Prev of the next message, is the key's last ID, or is listed in a deletion.
+	wasStored
+	// onlySent means that the message was never stored, but a connection record has it as the last
+	// message sent.
+	onlySent
+	// neverStored means that the key never had a stored message with this ID. The message was
+	// either unstored or not pushed to this key.
+	neverStored
+	// noEvidence means that nothing is known, because the messages from that time are no longer
+	// stored.
+	noEvidence
 )
 
 // isStored reports whether the message was or may have been stored, so that offline clients could
@@ -138,7 +147,7 @@ func (m *target) wasPushedBefore(r *records.Record) bool {
 	return r.Began.After(m.pushed)
 }
 
-// findTarget returns what is known about the message id.
+// findTarget returns what is known about the message with the given ID.
 func (f *Facts) findTarget(id int64) *target {
 	m := &target{id: id, pushed: message.IDTime(id)}
 	at := f.searchStored(id)
@@ -152,7 +161,8 @@ func (f *Facts) findTarget(id int64) *target {
 
 // findEvidence looks for evidence of a message that is not in the store.
 func (f *Facts) findEvidence(id int64, later []Message) evidence {
-	before := f.Last // ID of the last message that was stored before those in later
+	// This is the ID of the last message that was stored before the messages in the slice later.
+	before := f.Last
 	if len(later) > 0 {
 		before = later[0].Prev
 	}
@@ -186,7 +196,7 @@ func (f *Facts) wasLastSent(id int64) bool {
 	return false
 }
 
-// findDeletion returns a deletion that may have removed the message id, or nil.
+// findDeletion returns a deletion that may have removed the message with the given ID, or nil.
 func (f *Facts) findDeletion(id int64) *Deletion {
 	pushed := message.IDTime(id)
 	for i := range f.Deletions {

@@ -29,7 +29,8 @@ func storedMessages(ids ...int64) (all []why.Message) {
 	return all
 }
 
-// newRecord returns the record of a typical open connection, modified by change.
+// newRecord returns the record of a typical open connection, after applying the given function to
+// it.
 func newRecord(began time.Duration, change func(*records.Record)) records.Record {
 	r := records.Record{Node: "n1", Address: netip.MustParseAddrPort("198.51.100.23:51922"), Protocol: "websocket", Began: afterNoon(began), After: records.AfterNothing, Open: true}
 	change(&r)
