@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// Appends share a context, which ends neither after an append's deadline nor long before it.
+// Consecutive appends share a context. That context ends at an append's deadline or shortly before
+// it, but never later.
 func TestAppendsShareAContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

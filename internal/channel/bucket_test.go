@@ -10,7 +10,7 @@ func TestBucketCachesFewUnusedChannels(t *testing.T) {
 	t.Parallel()
 	b := &bucket{channels: make(map[uint64]*Channel)}
 	use := func(n int, s state) *Channel {
-		// Only seven hashes are used, so that keys collide.
+		// Only seven hash values are used, so that different keys have the same hash.
 		c := b.open(uint64(n%7), fmt.Sprint("k", n))
 		c.state |= s
 		b.releaseIfUnused(uint64(n%7), c)

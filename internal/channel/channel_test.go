@@ -68,7 +68,8 @@ func (s *sink) postedTo(c *channel.Channel) []message.Message {
 	return slices.Clone(s.posted[c])
 }
 
-// openHub returns a running hub that uses the given store and has n sinks.
+// openHub returns a running hub that uses the given store and has n sinks. The last argument,
+// unless it is nil, can modify the hub's configuration.
 func openHub(t testing.TB, backend store.Store, n int, set func(*channel.Config)) (*channel.Hub, []*sink) {
 	t.Helper()
 	cfg := channel.Config{Store: backend, Node: "n"}
@@ -299,9 +300,9 @@ func TestUnknownOutcomeIsResolvedFromStore(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// A caller repeats a skipped push without an idempotency key, so only a push that was certainly not
-// stored may be reported as skipped. If one push of an append has an unknown outcome, the others
-// may be stored, too.
+// A caller may repeat a skipped push without an idempotency key, so only a push that was certainly
+// not stored may be reported as skipped. If one push of an append has an unknown outcome, the later
+// pushes of that append may have been stored, too.
 func TestPossiblyStoredPushIsNotReportedAsSkipped(t *testing.T) {
 	t.Parallel()
 	s := &appendHookStore{Store: memory.New(memory.Config{})}
@@ -341,8 +342,8 @@ func TestEntriesAreNotReusedAfterUnknownOutcome(t *testing.T) {
 	}
 }
 
-// Two hubs on one store both act as the owner of a key. Each posts the messages of both, in the
-// same order.
+// Two hubs on one store both act as the owner of a key. Each hub posts the messages that were
+// pushed to either hub, in the same order.
 func TestTwoOwnersPostInTheSameOrder(t *testing.T) {
 	t.Parallel()
 	for name, isUnshared := range map[string]bool{"by their owners": false, "by their last messages": true} {
@@ -451,7 +452,7 @@ func TestIDsIncreaseAcrossRestartsAndClockSteps(t *testing.T) {
 	}
 }
 
-// An ID is not older than its push, however long the node has been idle.
+// The time in a message ID is not earlier than the push, however long the node has been idle.
 func TestIDsKeepUpWithTheClock(t *testing.T) {
 	t.Parallel()
 	var mu sync.Mutex
@@ -554,7 +555,8 @@ func (s *rangeCountingStore) Range(ctx context.Context, key string, from, to int
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-// Most clients that resume have missed nothing. They cost only a read of the key's record.
+// Most clients that resume have missed nothing. Such a resume only calls Store.Info, and reads no
+// messages.
 func TestResumeWithoutBacklogReadsNoMessages(t *testing.T) {
 	t.Parallel()
 	s := &rangeCountingStore{Store: memory.New(memory.Config{})}
@@ -587,8 +589,8 @@ func TestKickReachesEverySink(t *testing.T) {
 	}
 }
 
-// A message with an unknown outcome can be visible for a while, and be lost when the store
-// recovers. The key then continues from the last message that is left.
+// A message whose append has an unknown outcome can be readable for a while, and then be lost when
+// the store recovers. The key's next message must then have the last remaining message as its Prev.
 func TestStoreMayLoseUnacknowledgedMessage(t *testing.T) {
 	t.Parallel()
 	s := &phantomStore{appendHookStore: appendHookStore{Store: memory.New(memory.Config{})}}
@@ -599,7 +601,7 @@ func TestStoreMayLoseUnacknowledgedMessage(t *testing.T) {
 	s.append = func(_ context.Context, e []store.Entry) []error {
 		s.phantom = []message.Message{e[0].Message}
 		s.append = func(_ context.Context, e []store.Entry) []error {
-			s.phantom = nil // the visible message is lost
+			s.phantom = nil // the store now loses the message that was readable
 			s.append = s.Store.Append
 			return repeatError(e, store.ErrUnavailable)
 		}

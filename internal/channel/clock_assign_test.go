@@ -15,10 +15,11 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// streamID returns the message ID for the stream ID ms-seq.
+// streamID returns the message ID for the Redis stream ID with the given milliseconds and sequence
+// number.
 func streamID(ms, seq int64) int64 { return ms*10_000 + seq }
 
-// explicitPush returns a push that asks for an ID between first and last.
+// explicitPush returns a stored push that asks for a message ID in the given inclusive range.
 func explicitPush(key, payload string, first, last int64) message.Push {
 	p := push(key, payload, time.Minute)
 	p.IDs = message.IDRange{First: first, Last: last}
@@ -76,8 +77,9 @@ func TestExplicitIDs(t *testing.T) {
 	checkStoredChain(t, h, "k", 8, sinks[0].postedTo(c))
 }
 
-// checkStoredChain checks that key has count stored messages, that exactly those were posted, and
-// that each has the one before it as its prev.
+// checkStoredChain checks that key has the given number of stored messages, and that exactly those
+// messages were posted. It also checks that the Prev of each message is the ID of the preceding
+// message.
 func checkStoredChain(t *testing.T, h *channel.Hub, key string, count int, posted []message.Message) {
 	t.Helper()
 	stored, err := h.Range(t.Context(), key, 0, math.MaxInt64, false, 0, 0)
@@ -136,7 +138,7 @@ func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 			}
 		}
 	}
-	// Each bucket has about eight of these keys, so its IDs move only a few steps ahead of the
+	// Each bucket gets about eight of the other keys, so its IDs move only a few steps ahead of the
 	// clock.
 	others(h, clock.id()+message.IDStep*60)
 
@@ -148,8 +150,8 @@ func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 	}
 }
 
-// A key that is ahead of the clock does not reuse the ID of an unstored message, although only
-// clients know that ID.
+// A key whose IDs are ahead of the clock does not reuse the ID of an unstored message, although the
+// store has no record of that ID.
 func TestUnstoredIDAheadOfClockIsNotReused(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -176,9 +178,9 @@ func TestUnstoredIDAheadOfClockIsNotReused(t *testing.T) {
 	}
 }
 
-// A node assigns unstored messages no ID above the limit that it has saved in the store. If a key
-// is ahead of that limit and the limit cannot be raised, an unstored push to the key fails instead
-// of waiting forever.
+// An unstored message never gets an ID above the ID limit that the node has saved in the store. If
+// a key's IDs are already above that limit and the limit cannot be raised, an unstored push to the
+// key fails instead of waiting forever.
 func TestUnstoredPushAboveTheLimitFails(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -231,8 +233,8 @@ func TestExplicitIDsAreEmittedInOrder(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// The pushes of one call get their IDs together. If one of them asks for an ID ahead of the clock,
-// the pushes after it get still higher IDs.
+// The pushes of one call get their IDs together. If a push asks for an ID ahead of the clock, the
+// later pushes of the call get still higher IDs.
 func TestPushesAfterIDAheadOfClockGetHigherIDs(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -252,8 +254,8 @@ func TestPushesAfterIDAheadOfClockGetHigherIDs(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// An unstored message that has no subscribers does not keep a later push from asking for a lower
-// ID, even if the message had to wait in the queue.
+// After an unstored message that has no subscribers, a later push may still ask for a lower ID.
+// This holds even if the unstored message had to wait in the channel's queue.
 func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
@@ -271,8 +273,9 @@ func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 	}
 }
 
-// A client that subscribes during an append gets the remaining messages in ID order. It does not
-// get an unstored message if a later push has asked for a lower ID.
+// A client that subscribes during an append gets the remaining messages in ID order. If a push
+// after an unstored message has asked for a lower ID, the client does not get the unstored message,
+// because that would break the order.
 func TestSubscriberDuringAppendGetsMessagesInOrder(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {

@@ -13,7 +13,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// frozenLimitStore is a store that can refuse to move ID limits while everything else works.
+// frozenLimitStore is a store that refuses to save ID limits while isFrozen is set. Its other
+// methods keep working.
 type frozenLimitStore struct {
 	*memory.Store
 	isFrozen atomic.Bool
@@ -80,7 +81,7 @@ func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) 
 		h, sink := openLaggingOwner(t, backend)
 		c, _, start := subscribe(t, h, sink, "k", 1)
 		subscribe(t, h, sink, "other", 2)
-		for range 4096 { // These keys reach every bucket.
+		for range 4096 { // enough keys to use every bucket
 			publish(t, h, push(rand.Text(), "x", time.Hour))
 		}
 		publish(t, h, push("k", "1", time.Hour))

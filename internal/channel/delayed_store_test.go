@@ -168,8 +168,8 @@ func TestNoMessageIsLostWithDelayedStoreCalls(t *testing.T) {
 type recordingStore struct {
 	*memory.Store
 	mu         sync.Mutex
-	ids        []int64 // all stored IDs
-	lastingIDs []int64 // IDs of the messages that outlive the test
+	ids        []int64 // IDs of all messages that were stored
+	lastingIDs []int64 // IDs of the stored messages that do not expire during the test
 }
 
 func (s *recordingStore) Append(ctx context.Context, entries []store.Entry) []error {
@@ -200,7 +200,8 @@ type process struct {
 	hub   *channel.Hub
 	sink  *sink
 
-	channel *channel.Channel // channel of k if it has a permanent subscriber, or nil
+	// channel of the key "k" if the process has a permanent subscriber, or nil
+	channel *channel.Channel
 	startID int64
 }
 
@@ -266,9 +267,9 @@ func (n *crashingNode) start(t *testing.T, backend *lossyStore, hasSubscribers b
 	n.process.Store(p)
 }
 
-// injectFaults switches the node's network between good and bad for a minute. In between it makes
-// the hub read the key again or check its ownership, or crashes and restarts a node that has no
-// permanent subscriber.
+// injectFaults switches the node's connection to the store between reliable and unreliable for a
+// minute. Between switches, it calls Hub.Resync or Hub.UpdateOwnership, or it crashes and restarts
+// the node if the node has no permanent subscriber.
 func (n *crashingNode) injectFaults(t *testing.T) {
 	began := time.Now()
 	for bad := true; time.Since(began) < time.Minute; bad = !bad {

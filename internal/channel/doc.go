@@ -9,7 +9,7 @@
 //
 //   - The messages of a key are emitted in the order of their IDs.
 //   - A stored push is acknowledged only after the store has committed it.
-//   - A subscriber is posted every message above the start ID that Subscribe returned.
+//   - A subscriber gets every message above the start ID that Subscribe returned.
 //   - A key without subscribers and pushes uses no memory, except for a few thousand recently used
 //     keys.
 //
@@ -18,10 +18,10 @@
 //
 // # Parts
 //
-// A [Hub] consists of these parts. Each owns its state, and has files that are named after it.
+// A [Hub] consists of these parts. Each part owns its state, and has files that are named after it.
 //
-//   - The table finds the [Channel] of a key, the node's object for that key. It is divided into
-//     buckets, which are selected by a seeded hash of the key. Each bucket has one lock.
+//   - The table finds the [Channel] of a key, the node's object for that key. The table is divided
+//     into buckets, which are selected by a seeded hash of the key. Each bucket has one lock.
 //   - The clock assigns message IDs (also epoch.go).
 //   - The emitter posts messages to the sinks (also pattern.go).
 //   - The loader brings a channel up to date with the store before its pushes get IDs.
@@ -34,19 +34,21 @@
 //
 // # Terms
 //
-//   - A sink receives emitted messages for its subscribers. It is an event loop, or the links to
-//     other nodes.
-//   - A message has an ID, and the ID of the key's previous stored message (prev).
+//   - A sink receives emitted messages for its subscribers. It is an event loop, or the links
+//     (connections) to other nodes.
+//   - A message has an ID, and the ID of the key's previous stored message (Prev).
 //   - An unstored message has an expiry of 0. It is emitted, but never stored.
 //   - To emit a message is to post it to the sinks that have subscribers of its key.
-//   - The high-water mark (Channel.highWater) is the ID up to which a key has been emitted.
-//   - The start ID is where a subscription begins. Messages above it will be posted. Messages up to
-//     it are in the store, or were unstored.
+//   - The high-water mark (Channel.highWater) is the ID up to which a key's messages have been
+//     emitted.
+//   - The start ID is where a subscription begins. Messages with a higher ID will be posted. All
+//     other messages are in the store, or were unstored.
 //   - The ID limit is the highest ID that the node may assign. It is saved in the store.
 //   - A listener is a subscriber, a blocking read, another node that receives the key's messages,
-//     or a pin that a resume holds while it reads the store.
+//     or a resume that keeps the channel alive while it reads the store (a pin).
+//   - The owner of a key is the node that assigns its message IDs.
 //   - A relay is a channel whose key another node owns. The feed is the sequence of messages that
-//     the owner sends to it over a link.
+//     the owner sends to the relay over a link.
 //   - An epoch is a period in which each key of a shared store has at most one owner (epoch.go).
 //   - To claim a key is to register this node as its owner in a shared store. A claim is valid for
 //     one epoch at most.
@@ -58,7 +60,7 @@
 // A channel is in one of five states. The code has no variable for them: they are combinations of
 // the bits in Channel.state.
 //
-//	        push, or another node follows              push to be stored
+//	        push, or another node subscribes           push to be stored
 //	┌──────┐             ┌─────────┐ caught up  ┌─────────┐         ┌───────────┐
 //	│ cold │────────────>│ syncing │───────────>│ leading │────────>│ appending │
 //	└──────┘             │         │<───────────│         │<────────│           │
@@ -69,10 +71,10 @@
 //	            (a relay) │   │ or this node      │
 //	                      v   │ becomes the owner │
 //	                    ┌───────────┐             │ another node becomes the owner
-//	                    │ following │<────────────┘
+//	                    │ relaying  │<────────────┘
 //	                    └───────────┘
 //
-// The states and their bits are:
+// The states, with their bits in parentheses, are:
 //
 //   - cold (neither loaded nor relayed): The last stored ID is not known. A push goes to a loader
 //     first, unless it can be appended without a claim.
@@ -81,12 +83,12 @@
 //     and messages of the feed are held back. If the read fails, a channel with listeners tries
 //     again after a second.
 //   - leading (loaded, and none of scheduled, needsSync, outcomeUnknown and relayed): This node
-//     orders the key, and has emitted every stored message that it knows of. An unstored message is
+//     owns the key, and has emitted every stored message that it knows of. An unstored message is
 //     emitted at once.
 //   - appending (scheduled for an appender): One append is waiting or in progress. Later pushes
-//     wait for it, including unstored ones.
-//   - following (relayed, and positioned once it is known where the feed continues): Another node
-//     orders the key. Messages arrive through [Hub.Feed] (relay.go).
+//     wait for that append, even if they are unstored.
+//   - relaying (relayed, and also positioned once the channel knows after which ID the feed
+//     continues): Another node owns the key. Messages arrive through [Hub.Feed] (relay.go).
 //
 // The bit notClaimed is independent of these states. It means that the key is not claimed in the
 // current epoch, so the next push goes through syncing or is appended without a claim. A cold
@@ -96,28 +98,33 @@
 // # Rules that keep messages in order
 //
 //   - Emit before unlocking. Sink.Post is called with the bucket locked, and that lock keeps the
-//     key's order. Store calls and Sink.Flush are made without the lock.
-//   - One goroutine works on a key at a time. The bit scheduled gives the channel to one loader or
-//     one appender, so at most one append per key is in progress, apart from abandoned ones.
-//   - Keep the high-water mark through every failure while anybody listens. A channel that forgot
-//     it would skip the messages stored in the meantime, and no client would notice.
-//   - Claim, then read, then emit. Only after the claim is the store's answer complete, and only
-//     then may an unstored message get an ID above the last stored one.
+//     key's messages in order. Store calls and Sink.Flush are made without the lock.
+//   - One goroutine works on a key at a time. The state bit named scheduled gives the channel to
+//     one loader or one appender. So at most one append per key is in progress, not counting
+//     abandoned appends.
+//   - Keep the high-water mark through every failure while the channel has listeners. A channel
+//     that forgot the mark would skip the messages stored in the meantime, and no client would
+//     notice.
+//   - Claim, then read, then emit. Before the claim, another node could still add messages after
+//     the read. So an unstored message may get an ID above the last stored ID only after the claim
+//     and the read.
 //   - A new epoch causes no store call for a key until its next push. It only sets notClaimed in
-//     every channel. The same happens once a day, so that the store does not forget the claims.
+//     every channel. The same happens once a day, so that the claims are renewed before the store
+//     forgets them.
 //   - Unstored messages are still emitted while the store is unreachable. In a cluster, this holds
-//     for claimed keys. A single node also does it for other keys, unless an abandoned append may
-//     still reach a shared store. If the outcome of an append is unknown, unstored messages get
-//     IDs below it.
-//   - Never skip a stored message silently. If subscribers have missed one that cannot be posted in
-//     order, they are disconnected. They resume, and get the message or a gap notice.
+//     only for claimed keys. A single node also emits them for unclaimed keys, unless an abandoned
+//     append may still reach a shared store. If the outcome of an append is unknown, unstored
+//     messages get IDs below the IDs in that append.
+//   - Never skip a stored message silently. If subscribers have missed a stored message that can no
+//     longer be posted in order, they are disconnected. They resume, and get the message or a gap
+//     notice.
 //
 // # Storing
 //
-// An append contains all pushes that arrived during the previous one. IDs and prev are assigned
-// when the append is built. An unstored message is emitted at once, unless a stored push to the
-// same key is in progress. Then it waits for that push, at most for StoreTimeout, so that messages
-// keep the order of their pushes.
+// An append contains all pushes that arrived during the previous append. Each message gets its ID
+// and Prev when the append is built. An unstored message is emitted at once, unless a stored push
+// to the same key is in progress. Then it waits for that push, at most for StoreTimeout, so that
+// messages keep the order of their pushes.
 //
 // An appender stores the pushes of many keys in one call (appender.go). A local store has one
 // appender, and a shared store has eight. Appenders are woken when an event loop has started all
@@ -130,18 +137,18 @@
 // combined into batch calls (batcher.go). A stored push to a key without listeners usually needs no
 // loader: it is appended without a claim, in one round trip (unclaimed.go).
 //
-// After ErrUnknown, the message may be in the store, or may arrive there later. The push fails, and
-// the hub reads the key and emits what it finds before any other message of the key. Otherwise a
-// subscriber that had seen a higher ID would never get the message, although a retry of the push
-// would report it as stored. If the store does not answer within StoreTimeout, unstored messages
-// get IDs below that of that message, or fail if no such ID is left. This lasts until no
-// abandoned append can reach the store any more.
+// If an append returns ErrUnknown, its message may be in the store, or may arrive there later. The
+// push fails. The hub then reads the key from the store, and emits what it finds before any other
+// message of the key. Otherwise a subscriber that had seen a higher ID would never get the message,
+// although a retry of the push would report it as stored. If that read gets no answer within
+// StoreTimeout, unstored messages get IDs below the ID of the uncertain message, or fail if no such
+// ID is left. This lasts until no abandoned append can reach the store any more.
 //
 // Idempotency keys are stored with their message, never in the memory of a node. A push can
-// therefore be retried at any node, even after a crash. A duplicate emits nothing. If its original
-// ID is higher than any that the hub knows, another node has stored it, so the hub reads the store
-// first. Entries that follow a duplicate in the same append refer to an ID that does not exist, and
-// are built again.
+// therefore be retried at any node, even after a crash. A duplicate push emits nothing. If the
+// original message has a higher ID than any that the hub knows, another node has stored it, so the
+// hub reads the store before it acknowledges the duplicate. Entries that follow a duplicate in the
+// same append have a Prev that does not exist, and are built again.
 //
 // # IDs after a crash
 //
@@ -150,42 +157,46 @@
 // seen is thus never assigned again, even if its message was unstored. If the store fails, the
 // limit stays where it is: IDs fall behind the clock, and unstored messages are still delivered.
 // The limit is raised only when IDs come close to it, so an idle node writes nothing, and the first
-// push after a pause waits for that write. The clock is a parameter, so that tests can set it.
-// Within a process it never goes back.
+// push after a pause waits for that write. The clock is a parameter (Config.Now), so that tests can
+// set it. Within a process, the IDs taken from the clock never go back, even if the clock does.
 //
-// In a cluster, the IDs of stored messages never fall behind the clock, because a client that
-// subscribes while the store and the key's owner do not answer starts at a position that is taken
-// from the clock. Such an ID may pass the limit. Later unstored messages of that key then fail
-// until the limit has been raised.
+// In a cluster, the IDs of stored messages never fall behind the clock. The reason is that a client
+// may subscribe while neither the store nor the key's owner answers. Its start ID is then taken
+// from the clock, and it would skip messages with lower IDs. So the ID of a stored message may
+// exceed the ID limit. Later unstored messages of that key then fail until the limit has been
+// raised.
 //
 // # IDs that the caller chooses
 //
-// XADD can ask for an ID. The ID must be at most an hour ahead of the clock, and above all stored
-// messages. If the key has subscribers, it must also be above the high-water mark, or they would
-// miss the message. Without subscribers, only stored messages count, so that a stream with old IDs
-// can be copied. One case has no gap notice: an offline client that has seen an unstored message
-// with a higher ID does not get the new message.
+// The Redis command XADD can ask for an ID. The ID must be at most an hour ahead of the clock, and
+// above the IDs of all stored messages of the key. If the key has subscribers, it must also be
+// above the high-water mark, or they would miss the message. Without subscribers, only stored
+// messages count, so that a stream with old IDs can be copied. This leaves one case without a gap
+// notice: an offline client that has seen an unstored message with a higher ID does not get the new
+// message.
 //
-// A key that is ahead of the clock continues with its last ID plus 4. Neither its bucket nor the
-// limit changes, because one such ID would then move all keys of the bucket ahead, even after a
-// restart. This is safe because the store checks every new ID against the key's last one. For an
-// unstored message of such a key, the limit is raised first, and the bucket remembers the ID when
-// the channel is removed.
+// If a key's last ID is ahead of the clock, its next ID is that ID plus 4. Neither the bucket's
+// last ID nor the ID limit is raised, because one such ID would then move the IDs of other keys
+// ahead, even after a restart. This is safe because the store checks every new ID against the key's
+// last ID. The store does not see unstored messages, however. For an unstored message of such a
+// key, the limit is therefore raised first, and the bucket remembers the ID when the channel is
+// removed.
 //
 // # Resume
 //
 // The start ID of a subscriber is the high-water mark. A resuming client first subscribes, and then
 // reads pages of 64 KiB (or one larger message) from the store, up to the high-water mark. A page
-// never goes further, because unstored messages may still have to be posted before the stored ones
-// above the mark. Messages that are posted in the meantime wait, and package gateway merges both
-// sequences by ID. The subscriber has caught up when it has read the store up to the high-water
-// mark, and no waiting message above that mark was dropped. So a backlog of any length ends, even
-// while new messages keep arriving.
+// never goes further, because unstored messages may still have to be posted before the stored
+// messages above the mark. Messages that are posted in the meantime wait, and package gateway
+// merges both sequences by ID. The subscriber has caught up when it has read the store up to the
+// high-water mark, and no waiting message above that mark was dropped. So a client catches up with
+// any number of missed messages (its backlog), even while new messages keep arriving.
 //
 // Most backlogs fit on one page. [Hub.ResumeShort] reads them in one round trip if the store
 // implements [store.BacklogBatcher] (reader_backlog.go). If the store is [store.Replicated], a
-// resume waits for the replicas before it returns a message that is less than a minute old and that
-// the channel does not know yet, because a failover could still lose it (reader_replicas.go).
+// failover could still lose a recent message. So a resume waits for the replicas before it returns
+// a message that is less than a minute old, unless the channel has already recorded that message as
+// stored (reader_replicas.go).
 //
 // An abandoned append may reach the store after messages with higher IDs were emitted. Subscribers
 // have then missed its message. They are disconnected before anything else is posted, and get the
@@ -195,27 +206,29 @@
 //
 // A channel learns its last stored ID once: at its first stored push, its first resume, or its
 // first push with subscribers. Subscribe never waits for the store. An unused channel is removed,
-// except that each bucket keeps up to 16 recent ones that know their last ID. Without them, the
-// store would be read for each push to a busy key, which took 15 to 30 % of the CPU time of a push.
-// An unstored push to a key without a channel creates no channel.
+// except that each bucket keeps up to 16 recently used channels that know their last ID. Without
+// this cache, the store would be read for each push to a busy key, which took 15 to 30 % of the CPU
+// time of a push. An unstored push to a key without a channel creates no channel.
 //
 // # Patterns and blocking reads
 //
-// A pattern (PSUBSCRIBE) is a channel outside the buckets. The list of patterns is copied on every
+// A pattern (PSUBSCRIBE) has a channel outside the buckets. The list of patterns is copied on every
 // change. Each emitted message is compared with all patterns under the lock of its bucket. This
 // takes 0.6 µs for 128 patterns that do not match, which is the reason for MaxPatterns. A pattern
-// subscription has no start ID, cannot resume, and ignores prev. If its event loop already has the
+// subscription has no start ID, cannot resume, and ignores Prev. If its event loop already has the
 // same pattern, a new subscriber may also get messages that were emitted just before it subscribed.
 //
-// A blocking read (XREAD BLOCK) follows its keys like a subscriber, but is not counted as one and
-// uses stored messages only. It wakes up, compares IDs, and reads the store if necessary. Follow
-// also returns the key's last stored ID, so that waiting at the end of a busy stream needs no read.
+// A blocking read (XREAD BLOCK) receives the messages of its keys like a subscriber, but is not
+// counted as a subscriber and uses only stored messages. When a message arrives, the read wakes up,
+// compares IDs, and reads the store if necessary. [Hub.Follow], which registers the read, also
+// returns the key's last stored ID, so that waiting at the end of a busy stream needs no read of
+// the store.
 //
 // # Keys of other nodes
 //
 // Before a client subscribes, this node must receive the key's messages, whichever node they are
-// pushed on. So the node follows the key's owner or, if it has just become the owner, reads the
-// store. That may take up to StoreTimeout. After that time the client subscribes anyway, and the
-// messages that it misses until the owner can be followed are read from the store. relay.go
-// describes relays, and epoch.go describes how a node becomes the owner of a key.
+// pushed on. So the node asks the key's owner to send them or, if it has just become the owner
+// itself, reads the store. That may take up to StoreTimeout. After that time the client subscribes
+// anyway, and the messages that it misses until the owner starts sending are read from the store.
+// relay.go describes relays, and epoch.go describes how a node becomes the owner of a key.
 package channel

@@ -24,7 +24,8 @@ func idempotentPush(idemKey, key, payload string) message.Push {
 }
 
 // formatReceipts formats receipts for comparison. A failed receipt is shown as its error. Any other
-// receipt is shown as the index of its ID in the slice firsts, followed by "again" for a duplicate.
+// receipt is shown as the index of its message ID among the given IDs, followed by "again" for a
+// duplicate.
 func formatReceipts(receipts []message.Receipt, firsts ...int64) string {
 	var all []string
 	for _, r := range receipts {
@@ -205,8 +206,8 @@ func TestConcurrentPushesWithOneKeyAreStoredOnce(t *testing.T) {
 	}
 }
 
-// flakyStore is a store whose appends fail at random: before storing, after storing, or for some
-// keys.
+// flakyStore is a store whose appends fail at random. An append can fail before storing, fail after
+// storing, or report an unknown outcome for only some of its keys.
 type flakyStore struct{ *memory.Store }
 
 func (s flakyStore) Append(ctx context.Context, entries []store.Entry) []error {
@@ -218,7 +219,7 @@ func (s flakyStore) Append(ctx context.Context, entries []store.Entry) []error {
 	case 2:
 		s.Store.Append(ctx, entries)
 		return slices.Repeat([]error{store.ErrUnknown}, len(entries))
-	case 3: // unknown outcome for some keys
+	case 3: // store everything, but report an unknown outcome for some keys
 		var lost [3]bool
 		for i := range lost {
 			lost[i] = rand.IntN(2) == 0

@@ -25,7 +25,7 @@ type faultyStore struct {
 	failAppend   atomic.Bool // Append stores nothing and returns ErrUnknown
 	refuseClaims atomic.Bool // ClaimKey returns *store.OwnedError
 	blockLimits  atomic.Bool // SetLimitIn waits until its context ends
-	isDown       atomic.Bool // all calls but Append fail
+	isDown       atomic.Bool // all calls except Append fail
 
 	infos, claims, epochs, appends, limits atomic.Int64
 }
@@ -102,9 +102,9 @@ func pushAhead(key, payload string, by time.Duration) message.Push {
 	return p
 }
 
-// Node a has an append with an unknown outcome. Node b then stores a message for the same key,
-// which a cannot read. An unstored message of a must not get an ID above that of b's message, or
-// subscribers would never get the stored one.
+// Node "a" has an append with an unknown outcome. Node "b" then stores a message for the same key,
+// which node "a" cannot read. An unstored message on node "a" must not get a higher ID than that
+// stored message, or subscribers would never get the stored message.
 func TestUnstoredPushDoesNotOvertakeUnreadMessage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -162,8 +162,8 @@ func TestNewOwnerRetriesFailedRead(t *testing.T) {
 	})
 }
 
-// When a node registers as the owner of a key, the store returns the key's record. No call of Info
-// is needed.
+// When a node registers as the owner of a key, the store also returns the key's last ID. No
+// separate call of Store.Info is needed.
 func TestKeyIsClaimedAndLoadedInOneCall(t *testing.T) {
 	t.Parallel()
 	s := newFaultyStore()
@@ -211,7 +211,8 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 	}
 	publish(t, a, pushes...)
 	publish(t, a, push("x", "1", time.Hour))
-	publish(t, b, push("x", "2", time.Hour)) // b takes x over, which begins the next epoch
+	// node "b" takes over the key "x", which begins the next epoch
+	publish(t, b, push("x", "2", time.Hour))
 
 	var running sync.WaitGroup
 	answered := make(chan message.Receipt, len(pushes)+2)
@@ -219,8 +220,8 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 		running.Go(func() { answered <- a.Publish(t.Context(), []message.Push{p})[0] })
 	}
 	sink.mu.Lock()
-	// This push blocks in Post with its bucket locked, which keeps a from finishing the change of
-	// epoch.
+	// This push blocks in Sink.Post with its bucket locked. That keeps node "a" from finishing the
+	// change of epoch, for which it must lock every bucket.
 	start(push("held", "live", 0))
 	limits := s.limits.Load()
 	start(push("x", "3", time.Hour))
@@ -231,7 +232,8 @@ func TestPushesWaitForTheNextEpoch(t *testing.T) {
 		start(p)
 	}
 	for range 10 {
-		time.Sleep(10 * time.Millisecond) // give the pushes time to fail
+		// wait, so that pushes that wrongly fail have time to do so
+		time.Sleep(10 * time.Millisecond)
 		select {
 		case r := <-answered:
 			if r.Err != nil {
@@ -279,8 +281,8 @@ func TestHangingRenewalDoesNotBlockPushes(t *testing.T) {
 	})
 }
 
-// After an append with an unknown outcome, an unstored message gets an ID below that append's. The
-// ID must also not exceed the limit that the node has saved in the store.
+// After an append with an unknown outcome, an unstored message gets an ID below the ID of the
+// appended message. Its ID must also not exceed the ID limit that the node has saved in the store.
 func TestUnstoredIDBelowUnknownAppendRespectsLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

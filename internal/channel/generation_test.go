@@ -55,8 +55,8 @@ func checkLateAppendIsRefused(t *testing.T, a *channel.Hub, s *lateAppendStore) 
 
 // An append with an unknown outcome reaches the store late. If the hub has already read the key and
 // not found the message, the store must refuse that append. Otherwise the message would be stored
-// after later ones had been emitted. This holds if a subscriber stays connected, and also if the
-// channel is dropped in between.
+// after messages with higher IDs had been emitted, and subscribers would miss it. This holds if a
+// subscriber stays connected, and also if the hub drops the key's channel in between.
 func TestLateAppendIsRefusedAfterKeyWasRead(t *testing.T) {
 	t.Parallel()
 	for name, listens := range map[string]bool{"with subscriber": true, "channel dropped": false} {
@@ -90,7 +90,8 @@ func TestLateAppendIsRefusedAfterKeyWasRead(t *testing.T) {
 }
 
 // While the store is unreachable, the node remains the owner of a key whose last append has an
-// unknown outcome. Unstored messages are still delivered, with IDs below that append's.
+// unknown outcome. Unstored messages are still delivered, with IDs below the ID of the appended
+// message.
 func TestKeyStaysClaimedDuringOutageAfterUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -118,8 +119,8 @@ func TestKeyStaysClaimedDuringOutageAfterUnknownOutcome(t *testing.T) {
 	})
 }
 
-// The hub resets a channel without subscribers when owners change. The store must still refuse an
-// earlier append with an unknown outcome that arrives late.
+// The hub resets a channel without subscribers when the owners of keys change. If an earlier append
+// with an unknown outcome arrives late after such a reset, the store must still refuse it.
 func TestLateAppendIsRefusedAfterChannelReset(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*channel.Hub){
@@ -205,8 +206,8 @@ func (s *partialOutageStore) Info(ctx context.Context, key string) (store.Info, 
 	return s.lateAppendStore.Info(ctx, key)
 }
 
-// While one server of a sharded store is unreachable, the unstored messages of its keys continue,
-// and successful calls to the other servers do not disturb them.
+// One server of a sharded store is unreachable. Unstored messages for the keys on that server are
+// still delivered, even while calls to the other servers succeed.
 func TestUnstoredMessagesContinueDuringPartialOutage(t *testing.T) {
 	t.Parallel()
 	for name, pushes := range map[string][]message.Push{
@@ -287,8 +288,9 @@ func TestSingleNodeLocksOutLateAppends(t *testing.T) {
 }
 
 // While its store is unreachable, a single node delivers unstored messages even for keys of which
-// it is not the registered owner. It stops doing so while an append with an unknown outcome may
-// still arrive.
+// it is not the registered owner. The exception is while an append with an unknown outcome may
+// still reach the store. Unstored pushes to those keys then fail, because they could overtake the
+// appended message.
 func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -325,8 +327,8 @@ func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 }
 
 // An append with an unknown outcome is stored after all, but its message expires before the hub
-// reads it, and Info fails for a while. Later messages must still have that message's ID as their
-// Prev, and the subscribers are disconnected.
+// reads it, and Store.Info fails for a while. Later messages must still have that message's ID as
+// their Prev. The subscribers have missed the message, so they must be disconnected.
 func TestExpiredLateAppendDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -378,7 +380,8 @@ func (s *lateAppendStore) checkLateAppend(t *testing.T, sink *sink, c *channel.C
 }
 
 // Two appends have an unknown outcome. A message that is stored between them proves that the first
-// has failed. Unstored messages must still get IDs below that of the second.
+// append has failed. Unstored messages must still get IDs below the ID of the second appended
+// message.
 func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -387,7 +390,7 @@ func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 		c, _, _ := subscribe(t, a, sink, "k", 1)
 		publish(t, a, push("k", "1", time.Hour))
 		pushWithUnknownOutcome(t, a, time.Hour)
-		s.isDown.Store(true) // Append still works
+		s.isDown.Store(true) // reads fail from now on, but Append still works
 		time.Sleep(100 * time.Millisecond)
 		if r := publish(t, a, push("k", "2", time.Hour))[0]; r.Err != nil {
 			t.Fatal(r.Err)
@@ -402,9 +405,9 @@ func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	})
 }
 
-// A duplicate push stores nothing, so it does not show what became of an earlier append with an
-// unknown outcome. An unstored message that follows the duplicate must still get an ID below that
-// append's.
+// A duplicate push stores nothing, so it does not show whether an earlier append with an unknown
+// outcome was stored. An unstored message that follows the duplicate must still get an ID below the
+// ID in that earlier append.
 func TestDuplicateDoesNotResolveUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -414,7 +417,7 @@ func TestDuplicateDoesNotResolveUnknownOutcome(t *testing.T) {
 		publish(t, a, idempotentPush("once", "k", "1"))
 		time.Sleep(100 * time.Millisecond)
 		pushWithUnknownOutcome(t, a, time.Hour)
-		s.isDown.Store(true) // Append still works
+		s.isDown.Store(true) // reads fail from now on, but Append still works
 		if r := publish(t, a, idempotentPush("once", "k", "1"), push("k", "live", 0)); !r[0].Duplicate || r[1].Err != nil {
 			t.Errorf("a repeated push and an unstored push: %+v", r)
 		}

@@ -26,7 +26,7 @@ type Config struct {
 	MaxKeyBytes          int           // default: message.MaxKeyBytes
 	MaxMessageBytes      int           // default: 1 MiB
 	MaxSubscribersPerKey int           // default: unlimited
-	MaxPatterns          int           // maximum number of distinct patterns with subscribers; default: 128
+	MaxPatterns          int           // limit for distinct subscribed patterns; default: 128
 	StoreTimeout         time.Duration // default: 2 s
 
 	Now func() time.Time // default: time.Now

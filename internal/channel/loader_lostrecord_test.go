@@ -16,9 +16,9 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// evictingStore is a store that loses keys together with their records, as a full Redis does. If a
-// message has the payload "evicted at once", the store evicts it right after storing it, and
-// reports an unknown outcome.
+// evictingStore is a store that can lose all messages of a key together with the key's last ID, as
+// a full Redis does. If a message has the payload "evicted at once", the store evicts it right
+// after storing it, and reports an unknown outcome.
 type evictingStore struct {
 	*memory.Store
 	evictedUpTo atomic.Int64 // messages up to this ID are evicted
@@ -32,7 +32,9 @@ func (s *evictingStore) Append(ctx context.Context, entries []store.Entry) []err
 		case last > 0 && e.Prev == 0:
 			e.Prev = last
 		case last > 0 && e.Prev == last:
-			e.Prev = 0 // provoke ErrOrder: the evicted ID is no longer the last
+			// The entry names an evicted message as its Prev, which a real store would refuse with
+			// ErrOrder. Change Prev, so that the memory store refuses the entry, too.
+			e.Prev = 0
 		}
 	}
 	results := s.Store.Append(ctx, entries)
@@ -81,9 +83,10 @@ func (s *evictingStore) afterEviction(info store.Info) store.Info {
 	return info
 }
 
-// The owner of a key crashes, and the store evicts its last message before the next owner has read
-// it. A subscriber at the next owner, or at a node that gets its messages from the next owner, must
-// be disconnected, so that it learns of the gap.
+// The owner of a key crashes, and the store evicts the key's last message before the next owner has
+// read it. A subscriber must then be disconnected, so that it learns of the gap when it resumes.
+// This holds for a subscriber at the next owner, and at a node that gets its messages from the next
+// owner.
 func TestEvictionDuringOwnerChangeDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	for _, at := range []string{"owner", "relay"} {
@@ -142,8 +145,8 @@ func (s *sink) wantOpen(t *testing.T) {
 	}
 }
 
-// openOwnerAndRelay returns two nodes that share one store. Node a owns the key "k", and node b
-// relays it to a subscriber.
+// openOwnerAndRelay returns two nodes that share one store. Node "a" owns the key "k". Node "b"
+// receives the key's messages from node "a", and has a subscriber.
 func openOwnerAndRelay(t *testing.T) (backend *evictingStore, a, b *member, c *channel.Channel) {
 	t.Helper()
 	backend = &evictingStore{Store: memory.New(memory.Config{})}
@@ -172,8 +175,8 @@ func TestEvictionOfDeliveredMessagesKeepsSubscribers(t *testing.T) {
 	b.sink.wantOpen(t)
 }
 
-// In the store, a key that never had a stored message looks like an evicted one. Its subscribers
-// stay connected nevertheless.
+// To the hub, a key that never had a stored message looks like a key that the store has evicted.
+// The subscribers of a key without stored messages must nevertheless stay connected.
 func TestSubscribersOfAKeyWithoutMessagesStay(t *testing.T) {
 	t.Parallel()
 	backend, a, b, c := openOwnerAndRelay(t)
@@ -189,8 +192,8 @@ func TestSubscribersOfAKeyWithoutMessagesStay(t *testing.T) {
 	b.sink.wantOpen(t)
 }
 
-// A store may drop the record of a key a month after its last message. The hub does not treat that
-// as a loss of messages, and keeps the subscribers connected.
+// A store may forget a key's last ID a month after the key's last message. The hub does not treat
+// that as a loss of messages, and keeps the subscribers connected.
 func TestExpiryOfOldRecordKeepsSubscribers(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {

@@ -27,7 +27,7 @@ type model struct {
 
 	keys    map[string]*modelKey
 	readers []*modelReader
-	pattern *modelReader // subscriber of all keys, or nil
+	pattern *modelReader // pattern subscriber that matches all keys, or nil
 }
 
 // modelKey is the model's state of a key.
@@ -49,13 +49,14 @@ func (k *modelKey) last() int64 {
 // modelReader is a subscriber of a key, a blocking read of a key, or a pattern subscriber of all
 // keys.
 type modelReader struct {
-	key            string // empty for all keys
+	key            string // empty for the pattern subscriber
 	isBlockingRead bool
 	channel        *channel.Channel
 	from           int   // number of messages posted to the channel before the reader joined
-	startID        int64 // start ID; messages up to it are ignored
-	resumedUpTo    int64 // end of the last resume; new messages must be above it
-	want           []int64
+	startID        int64 // the reader ignores messages up to this ID
+	// highest Page.UpTo of the reader's resume; new messages must have higher IDs
+	resumedUpTo int64
+	want        []int64
 }
 
 func (m *model) open(t *rapid.T) {
@@ -89,7 +90,7 @@ func (m *model) countReaders(key string, follower bool) (n int) {
 	return n
 }
 
-// addReader adds a subscriber of key or, if follower is true, a blocking read.
+// addReader adds a subscriber of key or, if the last argument is true, a blocking read.
 func (m *model) addReader(t *rapid.T, key string, follower bool) *modelReader {
 	r := &modelReader{key: key, isBlockingRead: follower}
 	var err error

@@ -15,8 +15,8 @@ func TestAssignedIDsDoNotExceedReportedBound(t *testing.T) {
 	clock, backend := newClock(), memory.New(memory.Config{})
 	before, _ := openHub(t, backend, 1, clock.install)
 	publish(t, before, push("k", "before", 0))
-	// ^This second hub acts as a restart: its IDs start above the limit that the first hub has
-	// stored.
+	// The second hub simulates a restart: its IDs start above the ID limit that the first hub has
+	// saved in the store.
 	h, sinks := openHub(t, backend, 1, func(c *channel.Config) { clock.install(c) })
 	subscribe(t, h, sinks[0], "k", 1)
 	for i := range 100 {

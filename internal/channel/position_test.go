@@ -24,8 +24,8 @@ func (s *unhealthyStore) Healthy() error {
 	return nil
 }
 
-// Hub.Position of an idle node follows the clock, so that a client that starts there does not get
-// old messages of other nodes.
+// Hub.Position keeps up with the clock even on an idle node. Otherwise a client that starts at that
+// position would get old messages that were pushed on other nodes.
 func TestPositionOfAnIdleNode(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), &unhealthyStore{Store: memory.New(memory.Config{})}

@@ -50,8 +50,8 @@ type Page struct {
 	// From is meaningful if Gap is true. It is the first ID that is still available or, if no
 	// message is available, the key's last ID.
 	From int64
-	// Since is the key's store.Info.Since, the ID from which the store's knowledge of the key is
-	// complete. It grows when the store loses its record of the key.
+	// Since is the key's store.Info.Since: the store can account for every message of the key with
+	// a higher ID. It grows when the store loses its record of the key.
 	Since int64
 }
 

@@ -20,8 +20,9 @@ import (
 // backlogStore adds store.BacklogBatcher to the memory store.
 type backlogStore struct {
 	*memory.Store
-	calls     atomic.Int64           // number of calls of BacklogBatch and Info
-	afterRead atomic.Pointer[func()] // is called once, before the next backlog is returned
+	calls atomic.Int64 // number of calls of BacklogBatch and Info
+	// if set, called once, after the next backlog is read and before it is returned
+	afterRead atomic.Pointer[func()]
 }
 
 func newBacklogStore() *backlogStore { return &backlogStore{Store: memory.New(memory.Config{})} }
@@ -89,8 +90,8 @@ func TestResumeShortAgreesWithResume(t *testing.T) {
 	}
 }
 
-// A client that reads its backlog before it subscribes needs no second read, unless a message was
-// stored in between.
+// A client that reads its missed messages before it subscribes needs no second read of the store,
+// unless a message was stored in between.
 func TestClientIsCurrentUntilAMessageIsStored(t *testing.T) {
 	t.Parallel()
 	backend := newBacklogStore()

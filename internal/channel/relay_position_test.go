@@ -9,9 +9,10 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// A node that cannot reach a key's owner stores the pushes itself. When the key later gets a new
-// first subscriber there, the node must not forget which messages it has emitted. Otherwise a
-// client that resumes during a push gets no gap notice.
+// A node that cannot reach a key's owner stores the pushes itself. When all subscribers of the key
+// leave that node and a new subscriber arrives, the node must not forget which messages it has
+// emitted. Otherwise a client that resumes during a push would get no gap notice for a deleted
+// message.
 func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 	t.Parallel()
 	var relay *member
@@ -44,7 +45,8 @@ func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 	}
 
 	// A resume during the first push makes the channel learn its last stored ID. The channel still
-	// does not know where the messages of the key's owner continue.
+	// does not know after which ID the key's owner would send messages, because it never reached
+	// the owner.
 	c := relay.subscribe(t, "k")
 	whileOwning.Store(true)
 	after.Store(push())

@@ -17,7 +17,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// Store is the contract of a store that several hubs can share.
+// Store is the interface of a store that several hubs can share.
 type Store interface {
 	store.Store
 	store.Epochs
@@ -30,7 +30,7 @@ type sharedStore struct {
 	beforeInfoOrClaim func() // if set, called before Info and ClaimKey
 	beforeClaim       func() // if set, called before ClaimKey
 	beforeRange       func() // if set, called before Range
-	afterAppend       func() // if set, called after Append has stored
+	afterAppend       func() // if set, called after Append has stored the entries
 }
 
 func (s *sharedStore) Append(ctx context.Context, entries []store.Entry) []error {
@@ -99,8 +99,8 @@ func (s *sharedStore) ClaimKey(ctx context.Context, key string, owner store.Owne
 type member struct {
 	*channel.Hub
 	name   string
-	owner  atomic.Pointer[string] // owner of all keys, in this member's view
-	sink   *sink                  // sink of its subscribers
+	owner  atomic.Pointer[string] // name of the member that, in this member's view, owns all keys
+	sink   *sink                  // receives the messages for this member's subscribers
 	feeder *feeder                // sends this member's messages to another member
 	store  *sharedStore
 }
@@ -113,7 +113,7 @@ type feeder struct {
 
 	mu       sync.Mutex
 	to       *member // the receiving member, or nil
-	isPaused bool    // begin has not been called yet, so posted messages wait
+	isPaused bool    // feeder.begin has not been called yet, so posted messages wait
 	queue    []feedItem
 }
 
@@ -177,8 +177,8 @@ func (f *feeder) connect(to *member) {
 	f.to, f.queue, f.isPaused = to, nil, true
 }
 
-// begin tells the receiving member that the messages of key continue after the ID upTo, and starts
-// to pass them on.
+// begin tells the receiving member that it will get the messages of key with an ID above upTo, and
+// starts passing those messages on.
 func (f *feeder) begin(key string, upTo int64) {
 	f.mu.Lock()
 	f.queue = append([]feedItem{{key: key, upTo: upTo}}, f.queue...)
@@ -262,8 +262,8 @@ func (m *member) follow(t *testing.T, owner *member, key string) {
 	owner.feeder.begin(key, upTo)
 }
 
-// awaitPosted waits until the subscriber of c at m has been posted n messages, and returns all
-// posted messages.
+// awaitPosted waits until m has posted n messages to the subscriber of c, and returns all posted
+// messages.
 func (m *member) awaitPosted(t *testing.T, c *channel.Channel, n int) []message.Message {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
@@ -306,7 +306,8 @@ func TestRelayPostsMessagesOfOwner(t *testing.T) {
 	}
 }
 
-// awaitPosition waits until a new subscriber of key at m would be posted all later messages.
+// awaitPosition waits until a new subscriber of key at m would receive all later messages; see
+// Hub.HasPosition.
 func (m *member) awaitPosition(t *testing.T, key string) {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); !m.HasPosition(key); time.Sleep(time.Millisecond) {
@@ -359,8 +360,8 @@ func TestRelayDisconnectsSubscribersIfMissedMessageIsDeleted(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// A node that reads missed messages from the store also detects a deleted message between two that
-// still exist.
+// A node that reads missed messages from the store also detects a deleted message between two
+// messages that still exist.
 func TestRelayDetectsGapBetweenMissedMessages(t *testing.T) {
 	t.Parallel()
 	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
@@ -484,8 +485,8 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	}
 }
 
-// checkGapUpTo checks that a resume of key after id reports a gap that extends to the given last
-// ID.
+// checkGapUpTo resumes key after the first given ID, and checks that the page reports a gap that
+// extends to the second given ID.
 func (m *member) checkGapUpTo(t *testing.T, key string, id, last int64) {
 	t.Helper()
 	page, err := m.Resume(t.Context(), key, id, true)
@@ -511,9 +512,10 @@ func TestResumeAtRelayReportsDeletedBacklog(t *testing.T) {
 	}
 }
 
-// A client resumes at a node that has received nothing from the key's owner, while the next message
-// is stored but not yet emitted. The resume must report the gap before that message, because
-// nothing that the owner sends will report it.
+// A client resumes at a node that has not received any message from the key's owner yet. Messages
+// that the client missed have been deleted, and the key's next message is stored but not yet
+// emitted. The resume itself must report the gap, because nothing that the owner sends later will
+// report it.
 func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	t.Parallel()
 	for name, movedKeys := range map[string]bool{"all": false, "the last": true} {
@@ -544,9 +546,10 @@ func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	}
 }
 
-// A client resumes at a node that does not own the key. Its backlog and the next stored message
-// have both been deleted, so the node cannot tell whether there is a gap. It disconnects the client
-// before it posts that next message.
+// A client resumes at a node that does not own the key. The messages that the client missed have
+// been deleted, and so has the next stored message, whose Prev would reveal the gap. The node
+// therefore cannot tell whether there is a gap. It disconnects the client before it posts that next
+// message.
 func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -576,9 +579,9 @@ func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	}
 }
 
-// A node stores pushes in place of the key's owner, and finds that a message of the owner no longer
-// exists. Its subscribers are disconnected, and a client that resumes before the next message gets
-// a gap notice.
+// A node stores pushes itself because it cannot reach the key's owner. It finds that the owner has
+// stored a message that no longer exists. The node disconnects its subscribers, and a client that
+// resumes before the next message gets a gap notice.
 func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -594,7 +597,8 @@ func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
 		t.Fatal(err, seen.Err, gone.Err)
 	}
 	var resumed atomic.Bool
-	backend.beforeClaim = func() { // At this point the gap is known, and nothing has been emitted.
+	// When this hook runs, the node has found the gap, but has not emitted the next message yet.
+	backend.beforeClaim = func() {
 		if resumed.Swap(true) {
 			return
 		}
@@ -618,7 +622,8 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 		a, b := all[0], all[1]
 		a.owner.Store(&all[owner].name)
 		b.owner.Store(&all[owner].name)
-		// Push to many other keys, so that the buckets of b have recent IDs.
+		// Push to many other keys, so that the buckets of node "b" have recent IDs. The subscriber
+		// must not start at such an ID.
 		for i := range 300 {
 			b.push(t, fmt.Sprint("other", i), "", time.Minute)
 		}
@@ -634,9 +639,9 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 	}
 }
 
-// A client subscribes at a node that does not own the key, and that has heard nothing about it from
-// the owner or the store. However the node catches up, the client gets the messages that were
-// stored since.
+// A client subscribes at a node that does not own the key, and that knows nothing about the key
+// yet. The client must get all messages that are stored after it subscribed, whichever event later
+// makes the node read them.
 func TestSubscriberOfRelayWithoutPositionMissesNothing(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]func(a, b *member){
@@ -693,9 +698,9 @@ func TestSubscriberDuringLoadMissesNothing(t *testing.T) {
 	}
 }
 
-// The owner of a key has changed, and a client subscribes before UpdateOwnership reaches that key.
-// The hub must still report the key, so that the new owner reads the store: it may not know this
-// node's last message.
+// The owner of a key has changed, and a client subscribes before Hub.UpdateOwnership reaches that
+// key. The hub must still report the key as moved, so that the new owner reads the store. The new
+// owner may not know the last message that this node stored.
 func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	t.Parallel()
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
@@ -714,9 +719,9 @@ func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	}
 }
 
-// The owner is told that another node has stored a message (Resync), while its own append is in
-// progress and the key has no subscribers. A node that subscribes afterwards must start above that
-// message.
+// The owner of a key without subscribers learns through Hub.Resync that another node has stored a
+// message, while its own append is in progress. A node that subscribes to the key afterwards must
+// get a start ID that includes the other node's message.
 func TestFeedAfterResyncStartsAboveMessageOfOtherNode(t *testing.T) {
 	t.Parallel()
 	stored, back := make(chan struct{}), make(chan struct{})
@@ -756,8 +761,9 @@ func (s sharedLimitStore) SetLimitIn(ctx context.Context, epoch int64, node stri
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-// While the store is unreachable, the node cannot raise its ID limit, so IDs fall behind the clock.
-// A new subscriber must not start above them.
+// While the store is unreachable, the node cannot raise its ID limit, so message IDs fall behind
+// the clock. A new subscriber must not get a start ID above those IDs, or it would miss the
+// messages.
 func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 	t.Parallel()
 	for _, from := range []string{"local", "remote"} {
@@ -854,7 +860,7 @@ func TestSubscribersMissNothingAcrossOwnerChanges(t *testing.T) {
 	}
 }
 
-// ownerChanger tracks which of two members owns k, and injects faults.
+// ownerChanger tracks which of two members owns the key "k", and injects faults.
 type ownerChanger struct {
 	all   []*member
 	store *sharedStore
@@ -862,7 +868,7 @@ type ownerChanger struct {
 }
 
 // agreeOnOwner makes all members agree on the owner and receive its messages. The owner then reads
-// what the others have stored.
+// the messages that the other members have stored.
 func (r *ownerChanger) agreeOnOwner(t *testing.T) {
 	t.Helper()
 	for i, m := range r.all {
@@ -992,8 +998,9 @@ func TestRelayReadsMessagesMissingFromFeed(t *testing.T) {
 	}
 }
 
-// A node does not know yet that another node now owns its keys, and stores messages for more keys
-// than it can cache. It must still report all those keys, so that the new owner reads them.
+// A node does not know yet that another node now owns its keys. It stores messages for so many keys
+// that it cannot keep all their channels. Hub.UpdateOwnership must still report all those keys, so
+// that the new owner reads their messages.
 func TestStaleOwnerReportsKeysWithoutChannels(t *testing.T) {
 	t.Parallel()
 	const keys = 10_000

@@ -69,7 +69,7 @@ func checkDeliveredOrDisconnected(t *testing.T, s *sink, c *channel.Channel, nex
 
 // A client resumes at a node that has dropped the key's channel or has just started. Then an
 // earlier append with an unknown outcome reaches the store. The client gets that message, or is
-// disconnected before any later one.
+// disconnected before it gets any later message.
 func TestResumedClientLearnsOfLateAppend(t *testing.T) {
 	t.Parallel()
 	for name, starts := range map[string]bool{"channel dropped": false, "started": true} {
@@ -112,7 +112,7 @@ func TestClientResumedAtRelayLearnsOfLateAppend(t *testing.T) {
 				before, _ := openOwner(t, s, "a")
 				first := publish(t, before, push("k", "1", time.Hour))[0].ID
 				pushWithUnknownOutcome(t, before, time.Hour)
-				time.Sleep(1500 * time.Millisecond) // node a restarts after this pause
+				time.Sleep(1500 * time.Millisecond) // node "a" restarts after this pause
 				var bOwns atomic.Bool
 				a, atA := openHub(t, s, 2, func(c *channel.Config) {
 					c.Node, c.StoreTimeout, c.Owns = "a", time.Second, func(string) bool { return !bOwns.Load() }
@@ -201,8 +201,8 @@ func TestResumeDoesNotTrustOutdatedRecord(t *testing.T) {
 }
 
 // The previous process of a single node has made an append that reaches the store late. While the
-// store is unreachable, the new process must not emit an unstored message that makes clients skip
-// the late one.
+// store is unreachable, the new process must not emit an unstored message with a higher ID, because
+// clients would then skip the late message.
 func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -232,9 +232,9 @@ func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 	})
 }
 
-// A node may have stored and emitted messages of a key that it does not own. If the owner then
-// reports that it has emitted less, the node must not forget those messages, or a resume would miss
-// their deletion.
+// A node may have stored and emitted messages of a key that it does not own. The owner may then
+// report, through Hub.BeginFeed, a last ID that is below those messages. The node must not forget
+// the messages, or a resume would report no gap after they are deleted.
 func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
 	all := openMembers(t, backend, "a", "b")
@@ -248,8 +248,8 @@ func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 	}
 	c := b.subscribe(t, "k")
 	var once sync.Once
-	// The key is still empty, so this resume teaches the channel its last stored ID, but not where
-	// the owner's messages continue.
+	// Resume while the key is still empty. The channel then learns its last stored ID, but still
+	// does not know after which ID the key's owner will send messages.
 	backend.beforeClaim = func() { once.Do(func() { resume() }) }
 	r := b.push(t, "k", "stored here", time.Minute)
 	b.awaitPosted(t, c, 1)

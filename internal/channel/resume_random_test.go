@@ -19,16 +19,16 @@ import (
 // disconnected. It records its resumes and messages.
 type resumingClient struct {
 	all   []*member
-	sinks []*clientSink // one at each member
+	sinks []*clientSink // the client's sink at each member
 	key   string
 
 	position int64         // ID of the last received message
-	events   []clientEvent // in order
+	events   []clientEvent // the client's resumes and received messages, in order
 }
 
 type clientEvent struct {
-	member string    // the node of a resume; empty for a message
-	id     int64     // ID of the message, or position of the resume
+	member string    // for a resume, the name of the node; empty for a message
+	id     int64     // ID of the message, or the ID after which the client resumed
 	prev   int64     // Prev of the message
 	gap    bool      // the resume reported a gap
 	upTo   int64     // UpTo of the resume's first page
@@ -73,7 +73,7 @@ func (s *clientSink) take() (posted []message.Message, closed bool) {
 	return posted, s.closed
 }
 
-// run connects until ctx ends.
+// run connects to random members, each for a short time, until ctx ends.
 func (d *resumingClient) run(ctx context.Context, random *rand.Rand) {
 	for ctx.Err() == nil {
 		d.connect(ctx, random.IntN(len(d.all)), time.Duration(random.IntN(20))*time.Millisecond)

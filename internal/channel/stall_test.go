@@ -74,7 +74,7 @@ func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 		s := &gatedStore{memory.New(memory.Config{}), make(chan func([]error) []error)}
 		h, sinks := openHub(t, s, 1, func(c *channel.Config) { c.StoreTimeout = time.Hour })
 		var stored, behind sync.WaitGroup
-		for range 2 { // one is being stored, one waits for its turn
+		for range 2 { // the first push is being stored, and the second waits behind it
 			stored.Go(func() { publish(t, h, push("busy", "stored", time.Minute)) })
 			synctest.Wait()
 		}
@@ -108,8 +108,9 @@ func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 	})
 }
 
-// An unstored message that follows a stored one with an unknown outcome is posted after it, and has
-// its ID as Prev. Otherwise a client could not detect that it missed the stored message.
+// An unstored message follows a stored message whose append has an unknown outcome. The unstored
+// message is posted second, and has the stored message's ID as its Prev. Otherwise a client could
+// not detect that it missed the stored message.
 func TestUnstoredMessageFollowsUnknownAppend(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]bool{"built together": true, "later": false} {
@@ -150,8 +151,8 @@ func TestUnstoredMessageFollowsUnknownAppend(t *testing.T) {
 	}
 }
 
-// A push that has almost used up its time fails alone, so that the other pushes of its batch keep
-// their full timeout.
+// A push that has waited for almost all of store_timeout fails without being appended. Otherwise
+// its deadline would shorten the timeout of the other pushes in its batch.
 func TestAPushThatWaitedTooLongFailsAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -193,7 +194,7 @@ func TestAPushThatWaitedTooLongFailsAlone(t *testing.T) {
 func TestABatchIsBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const bound = 5 << 20 // 4 MiB and one message
+		const bound = 5 << 20 // the batch limit of 4 MiB, plus one message of 1 MiB
 		var calls, limit atomic.Int64
 		s := &appendHookStore{Store: memory.New(memory.Config{})}
 		s.append = func(ctx context.Context, e []store.Entry) []error {
@@ -240,8 +241,8 @@ func (s *hangingStore) Append(ctx context.Context, entries []store.Entry) []erro
 	return results
 }
 
-// An append that does not return is abandoned after store_timeout. Its pushes get exactly one
-// receipt, and other pushes are stored in the meantime.
+// The hub stops waiting for an append that does not return within store_timeout. Each push of that
+// append gets exactly one receipt, and other pushes are stored in the meantime.
 func TestHangingAppendIsAbandoned(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

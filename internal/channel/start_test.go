@@ -54,7 +54,8 @@ func TestStartReturnsImmediateReceipts(t *testing.T) {
 	}
 }
 
-// heldAppendStore is a store whose appends block until the test closes proceed.
+// heldAppendStore is a store whose appends block until the test closes the Go channel in its field
+// proceed.
 type heldAppendStore struct {
 	*memory.Store
 	proceed chan struct{}
@@ -81,7 +82,9 @@ func TestStartDeliversLaterReceiptsToCallback(t *testing.T) {
 			h, sinks := openHub(t, backend, 1, nil)
 			l := newAsyncResult(sinks[0])
 			got, posted := h.Start(sinks[0].id, row.pushes, l.done)
-			close(backend.proceed) // only now, or Start might complete synchronously
+			// Let the append go on only after Start has returned, or Start might complete
+			// synchronously.
+			close(backend.proceed)
 			if got != nil {
 				t.Fatalf("Start = %+v at once", got)
 			}
@@ -112,7 +115,8 @@ func (unreadableStore) ClaimKey(context.Context, string, store.Owner) (store.Inf
 func TestStartReportsFailures(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, unreadableStore{memory.New(memory.Config{})}, 1, nil)
-	subscribe(t, h, sinks[0], "k", 1) // with a subscriber, the key must be read first
+	// with a subscriber, the hub must read the store before it appends
+	subscribe(t, h, sinks[0], "k", 1)
 	l := newAsyncResult(sinks[0])
 	got, posted := h.Start(sinks[0].id, []message.Push{push("k", "a", time.Minute), push("k", "b", time.Minute)}, l.done)
 	h.Flush(posted)

@@ -19,7 +19,8 @@ import (
 // roundTrip is how long each call of a remoteStore takes, on the fake clock of synctest.
 const roundTrip = 5 * time.Millisecond
 
-// remoteStore is a shared store with batch operations that is one round trip away.
+// remoteStore is a shared store with batch operations. Each append and each batch call takes the
+// time roundTrip.
 type remoteStore struct {
 	*memory.Store
 	calls atomic.Int32
@@ -107,9 +108,9 @@ func TestPushesToManyKeysShareRoundTrips(t *testing.T) {
 	}
 }
 
-// A key without subscribers is appended to before the node has registered as its owner. A client
-// that subscribes during that append gets the message exactly once and before later ones. This also
-// holds if another client resumes meanwhile, or if the outcome is unknown.
+// If a key has no subscribers, the node appends to it without registering as its owner. A client
+// that subscribes during that append gets the message exactly once, and before any later message.
+// This also holds if another client resumes meanwhile, or if the append has an unknown outcome.
 func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 	t.Parallel()
 	hubs := map[string]func(*testing.T, store.Store) (*channel.Hub, *sink){
@@ -157,8 +158,9 @@ func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
 	}
 }
 
-// The store has no record of an unstored message. Another node that appends to the key learns only
-// from the registered owner that its ID has to be higher.
+// Node "a" has emitted unstored messages, which the store does not see. Node "b" then appends to
+// the key without registering as its owner. The store must refuse that append because node "a" is
+// registered, so that node "b" takes over the key and uses a higher ID.
 func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -167,7 +169,8 @@ func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 		b, _ := openOwner(t, s, "b")
 		subscribe(t, a, sink, "k", 1)
 		var unstored int64
-		for range 3 { // the fake clock stands still, so these IDs are ahead of b's
+		// the fake clock stands still, so these IDs get ahead of the next ID of node "b"
+		for range 3 {
 			unstored = publish(t, a, push("k", "x", 0))[0].ID
 		}
 		if stored := mustStore(t, b, push("k", "y", time.Hour)); stored <= unstored {
@@ -216,8 +219,9 @@ func TestNodeThatJoinsRightAfterARenewalCanStore(t *testing.T) {
 	})
 }
 
-// For an entry with AnyPrev, the store sets Prev in the batch's slice. The hub must read it from
-// there, even if the slice has grown after the entries of the first keys were built.
+// For an entry with store.AnyPrev, the store writes the real Prev into the slice that was passed to
+// Append. The hub must read Prev from that slice, even if the slice was reallocated after the
+// entries of the first keys were built.
 func TestEveryKeyOfAnUnclaimedBatchLearnsItsPrev(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -56,9 +56,9 @@ func (s *outageStore) Range(ctx context.Context, key string, from, to int64, rev
 }
 
 // An append has an unknown outcome, and the store is then unreachable. Unstored messages are still
-// delivered, with IDs below that of the append's message. If that message was stored, it is emitted
-// after them. With higher IDs they would hide it from subscribers, although a retry of its push
-// would report it as stored.
+// delivered, with IDs below the ID of the appended message. If that message turns out to be stored,
+// it is emitted after the unstored messages. If they had higher IDs, it could no longer be emitted
+// in order. Subscribers would then miss it, although a retry of its push would report it as stored.
 func TestUnstoredIDsStayBelowUnknownAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -97,8 +97,8 @@ func TestUnstoredIDsStayBelowUnknownAppend(t *testing.T) {
 	})
 }
 
-// If no ID is left below a message with an unknown outcome, an unstored push fails. A higher ID
-// would hide that message from subscribers.
+// An unstored push fails if no ID is free below the ID of a message with an unknown outcome. With a
+// higher ID, it would make subscribers miss that message.
 func TestUnstoredPushFailsWithoutIDBelowUnknownAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -163,9 +163,9 @@ type unsharedStore struct {
 	store.IDLimits
 }
 
-// An append that has timed out may still succeed until its call returns. Until then, a read that
-// does not find its message proves nothing, so unstored messages keep getting IDs below that
-// message's.
+// An append that has timed out may still succeed as long as its call has not returned. Until then,
+// a read that does not find the appended message proves nothing. So unstored messages keep getting
+// IDs below the ID of that message.
 func TestUnstoredIDsStayBelowBlockedAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
