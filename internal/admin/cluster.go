@@ -105,7 +105,7 @@ type ClusterCounts struct {
 type ClusterLink struct {
 	Up      bool   `json:"up"`
 	Error   string `json:"error,omitempty"` // why the link is down
-	Follows int64  `json:"follows"`         // number of keys whose messages arrive from the other node
+	Follows int64  `json:"follows"`         // number of keys received from the other node
 	// LagSeconds is the longest delay in the last 10 s between the time in a message's ID, which
 	// comes from the owner's clock, and the message's arrival here. It is 0 if no message arrived.
 	LagSeconds float64 `json:"lag_seconds"`

@@ -64,7 +64,7 @@ type NodeStatus struct {
 	QueuedMaxBytes int64    `json:"queued_max_bytes"`
 	CPU            float64  `json:"cpu"`          // CPU use, in cores
 	MemoryBytes    int64    `json:"memory_bytes"` // memory of the process
-	Share          float64  `json:"share"`        // fraction of all keys that the node owns, from 0 to 1
+	Share          float64  `json:"share"`        // fraction of all keys that it owns, 0 to 1
 }
 
 // Dependency is the state of a server or a disk that the nodes depend on.

@@ -42,7 +42,7 @@ type storeOpener struct {
 	hub   *channel.Hub  // valid after run has returned nil
 
 	lastErr    atomic.Pointer[error] // error of the last failed attempt, or nil
-	loggedText string                // text of the last logged error; only run uses this field and loggedAt
+	loggedText string                // last logged error; only run uses this field and loggedAt
 	loggedAt   time.Time
 }
 

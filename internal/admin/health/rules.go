@@ -26,7 +26,7 @@ type rule struct {
 	code, level string
 	minDuration time.Duration
 	detect      func(m *Metrics) string // returns Problem.Text, or "" if there is no problem
-	advice      string                  // what the operator should do; equals the end of the alert's description
+	advice      string                  // for the operator; also ends the alert's description
 }
 
 // rules returns all rules, the most important first.

@@ -33,7 +33,7 @@ type client struct {
 	// resumesPrevious has one element per connection. It is true if the message ID after which that
 	// connection resumed can only have been received on the client's previous connection.
 	resumesPrevious []bool
-	position        int64     // highest message ID that was sent to the client or that it resumed after
+	position        int64     // highest message ID sent to the client or resumed after
 	maxPossibleID   int64     // highest ID that the client may have received
 	mayBeConnected  bool      // a connection is open, or its end is unknown
 	lastEnd         time.Time // the latest known end of a connection
