@@ -11,7 +11,7 @@ import (
 const (
 	Read  = "read"  // view keys, nodes and metrics, but no payloads
 	Push  = "push"  // push messages
-	Admin = "admin" // everything else
+	Admin = "admin" // do everything that the rights Read and Push do not cover
 )
 
 // APIKey is the credential of a backend or an operator. It must not be modified.
@@ -21,7 +21,7 @@ type APIKey struct {
 	hash   [sha256.Size]byte
 }
 
-// String returns the name.
+// String returns the name of the API key.
 func (k *APIKey) String() string { return k.Name }
 
 // CheckRight returns nil if k has the given right. Otherwise it returns an error that names the

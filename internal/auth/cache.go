@@ -27,10 +27,11 @@ type cache struct {
 	revocations atomic.Uint64 // incremented only while mu is held
 
 	mu sync.Mutex
-	// When current is full or older than CacheTime, it becomes previous.
+	// New tokens are added to the current generation. When that generation is full or older than
+	// CacheTime, it replaces the previous generation, and an empty one begins.
 	current, previous generation
-	size              int       // number of tokens in current
-	rotatedAt         time.Time // when current was created
+	size              int       // number of tokens in the current generation
+	rotatedAt         time.Time // when the current generation was created
 }
 
 // generation maps each key to its valid tokens. A key has only a few, so a slice is sufficient.
@@ -61,9 +62,10 @@ func (c *cache) lookup(key string, hash [32]byte, now time.Time) (recheckIn time
 	return 0, false
 }
 
-// put caches a token that was found valid at now. revocations is the value of c.revocations before
-// the store was read. If the counter has changed since then, put does nothing: a caller that
-// notices the change checks its token again, and must not get the outdated result.
+// put caches a token that was just found valid. The parameter revocations is the value that
+// c.revocations had before the store was read. If the counter has changed since then, the token may
+// have been revoked meanwhile, so put does nothing. Otherwise a caller that notices the change and
+// checks its token again would get the outdated result.
 func (c *cache) put(key string, token cachedToken, revocations uint64, now time.Time) {
 	if c.capacity == 0 {
 		return

@@ -26,8 +26,8 @@ type claims struct {
 	// value of 0 means never.
 	ExpireAt   *date
 	Info       json.RawMessage
-	Base64Info string      // replaces info
-	Channel    jwtkey.Text // only in subscription tokens
+	Base64Info string      // the claim b64info; if set, it is used instead of Info
+	Channel    jwtkey.Text // the key to subscribe to; only subscription tokens have this claim
 	Channels   stringList
 	Subs       subscriptions
 }
@@ -126,7 +126,8 @@ func (a *audience) UnmarshalJSON(value []byte) error {
 	return json.Unmarshal(value, (*stringList)(a))
 }
 
-// subscriptions has the options of server-side subscriptions by key. PHP writes an empty map as [].
+// subscriptions is the claim subs. It maps each key that the server subscribes the client to, to
+// the options of that subscription. It also accepts [], which PHP writes for an empty map.
 type subscriptions map[string]json.RawMessage
 
 func (s *subscriptions) UnmarshalJSON(value []byte) error {
@@ -163,7 +164,8 @@ func (c *claims) channels() []string {
 	return slices.Compact(keys)
 }
 
-// data returns the member "data" or "b64data" of the entries of subs, as compact JSON.
+// data returns the member "data" or "b64data" of each entry in the claim subs, as compact JSON, by
+// key.
 func (c *claims) data() (all map[string]json.RawMessage) {
 	for key, text := range c.Subs {
 		var entry struct {

@@ -12,8 +12,8 @@ import (
 var (
 	// ErrExpired means that the token was valid once. Its client should fetch a new one.
 	ErrExpired = withDetail(message.ErrToken, "it has expired")
-	// ErrWithdrawn means that the key that signed the token is no longer accepted. It wraps
-	// ErrExpired, so that clients fetch a new token after a key rotation instead of giving up.
+	// ErrWithdrawn means that the token's signing key is no longer accepted. It wraps ErrExpired,
+	// so that clients fetch a new token after a rotation of signing keys instead of giving up.
 	ErrWithdrawn = withDetail(ErrExpired, "the key that signed it was withdrawn")
 
 	ErrMalformed = withDetail(message.ErrToken, "it is not a valid JWT")

@@ -22,13 +22,13 @@ const (
 	jwksTimeout         = 3 * time.Second  // timeout of one fetch; clients wait 5 s for a reply
 	maxJWKSBytes        = 1 << 20
 
-	// Anybody can send tokens that no known key has signed. Such tokens cause at most jwksBurst
-	// fetches in a row, and then one fetch per jwksPause.
+	// Anybody can send tokens that match no known public key, and each of them could cause a fetch.
+	// These fetches are limited to jwksBurst in a row, and then to one per jwksPause.
 	jwksBurst = 3
 	jwksPause = 5 * time.Second
 
-	// maxMisses is how many tokens without a known key are remembered. When one more such token
-	// arrives, all remembered tokens are forgotten.
+	// maxMisses is the maximum number of entries in jwks.misses, which remembers tokens that match
+	// no known public key. When the map is full, it is emptied.
 	maxMisses = 4096
 )
 
@@ -43,13 +43,15 @@ type jwks struct {
 
 	mu             sync.Mutex
 	set            jwtkey.Set
-	fetchedAt      time.Time     // when set was fetched
+	fetchedAt      time.Time     // when the key set was last fetched successfully
 	triedAt        time.Time     // when the last fetch began; zero if the next one is due at once
 	lastErr        error         // error of the last fetch
 	fetching       chan struct{} // closed when the fetch in progress ends; nil if there is none
 	fetchesStarted uint64        // number of fetches that have begun
 	fetchesEnded   uint64        // number of fetches that have ended
-	rateLimitTime  time.Time     // for the rate limit; each fetch for a token advances it by jwksPause
+	// rateLimitTime limits the fetches that tokens cause. Each of these fetches advances it by
+	// jwksPause, and none may start while it is too far in the future.
+	rateLimitTime time.Time
 
 	// misses remembers the tokens that no known key has signed. It maps the hash of each token to
 	// the value that fetchesStarted had when the token was first seen.
@@ -75,14 +77,15 @@ func secureClient(client *http.Client) *http.Client {
 	return &secure
 }
 
-// keys returns the last keys that were fetched, and whether they are older than maxAge.
+// keys returns the public keys from the last successful fetch. They are too old if the latest fetch
+// failed and their age has reached maxAge. A maxAge of 0 means no limit.
 func (s *jwks) keys(maxAge time.Duration) (keys []jwtkey.Key, tooOld bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.set.Keys, maxAge > 0 && s.lastErr != nil && len(s.set.Keys) > 0 && s.now().Sub(s.fetchedAt) >= maxAge
 }
 
-// usableKeys returns the keys unless they are too old.
+// usableKeys returns the fetched public keys, or nil if they are too old (see jwks.keys).
 func (s *jwks) usableKeys(maxAge time.Duration) []jwtkey.Key {
 	if keys, tooOld := s.keys(maxAge); !tooOld {
 		return keys
@@ -140,9 +143,9 @@ func (s *jwks) refresh(ctx context.Context, interval time.Duration) bool {
 
 var errRateLimited = errors.New("no known key has signed the token, and the keys were fetched just now: try again in some seconds")
 
-// refreshFor is called when no known key has signed t. It starts a fetch if the rate limit allows
-// one, or waits for the fetch in progress. It returns nil if a fetch has ended since t was first
-// seen, so that the caller can give a final answer.
+// refreshFor is called when the token t matches no known public key. It starts a fetch if the rate
+// limit allows that, or waits for the fetch in progress. It returns nil if a fetch has ended since
+// the token was first seen. The caller can then accept or refuse the token for good.
 func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
 	name := sha256.Sum256(append([]byte(t.signed), t.signature...))
 	s.mu.Lock()
@@ -166,7 +169,8 @@ func (s *jwks) refreshFor(ctx context.Context, t *jws) error {
 
 	switch {
 	case shouldFetch:
-		s.fetch(context.WithoutCancel(ctx)) // other clients wait for this fetch too
+		// Ignore cancellation, because other clients wait for this fetch too.
+		s.fetch(context.WithoutCancel(ctx))
 	case fetching != nil:
 		select {
 		case <-fetching:

@@ -63,13 +63,15 @@ func parseJWS(token string) (*jws, error) {
 // isSymmetric reports whether t is signed with a shared secret.
 func (t *jws) isSymmetric() bool { return strings.HasPrefix(t.algorithm, "HS") }
 
-// matchesKey reports whether key may have signed t. Key IDs are optional on both sides, and several
-// keys may have the same ID: RFC 7517, section 4.5.
+// matchesKey reports whether the given key may have signed the token t. Both the token and the
+// signing key may lack a key ID, and several signing keys may have the same ID: RFC 7517, section
+// 4.5.
 func (t *jws) matchesKey(key jwtkey.Key) bool {
 	return (t.keyID == "" || key.ID == "" || t.keyID == key.ID) && slices.Contains(key.Algorithms, t.algorithm)
 }
 
-// findSigningKey returns the key that signed t, if it is one of keys.
+// findSigningKey searches the given keys for the one that signed the token t, and reports whether
+// it found that key.
 func (t *jws) findSigningKey(keys []jwtkey.Key) (jwtkey.Key, bool) {
 	attempts := 0
 	for _, key := range keys {
@@ -86,7 +88,7 @@ func (t *jws) findSigningKey(keys []jwtkey.Key) (jwtkey.Key, bool) {
 	return jwtkey.Key{}, false
 }
 
-// refusalError returns the error for a token that none of keys has signed.
+// refusalError returns the error for a token whose signature matches none of the given keys.
 func (t *jws) refusalError(keys []jwtkey.Key) error {
 	switch {
 	case slices.ContainsFunc(keys, t.matchesKey):
@@ -112,7 +114,7 @@ func trimToken(token string) string {
 // LooksLikeJWT reports whether token has the three parts of a JWT. It checks nothing else.
 func LooksLikeJWT(token string) bool {
 	token = trimToken(token)
-	dots, length := 0, 0 // length is that of the current part
+	dots, length := 0, 0 // the number of dots so far, and the bytes since the last dot
 	for i := range len(token) {
 		switch c := token[i]; {
 		case c == '.' && length > 0:

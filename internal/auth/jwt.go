@@ -23,7 +23,8 @@ type JWTConfig struct {
 	OldHMACSecret []byte // a second secret, accepted during a rotation
 	PublicKey     []byte // one or more keys in a form that jwtkey.Parse reads
 	JWKSURL       string // where an identity provider publishes its keys
-	// how long fetched keys are used while fetches fail; 0 means no limit
+	// JWKSMaxAge is how long the fetched public keys stay in use while fetches fail. 0 means no
+	// limit.
 	JWKSMaxAge time.Duration
 
 	Audience, Issuer string // required values of the claims aud and iss; empty accepts any value
@@ -33,7 +34,8 @@ type JWTConfig struct {
 	Client *http.Client     // fetches JWKSURL; a default client if nil
 	Log    *slog.Logger     // if nil, nothing is logged
 
-	// OnWithdraw is called when Trusts has become false for some signers. It must not block.
+	// OnWithdraw is called when a change of the signing keys, issuer or audience has invalidated
+	// tokens that were accepted before (see JWT.Trusts). It must not block.
 	OnWithdraw func()
 }
 
@@ -84,9 +86,9 @@ type Connection struct {
 	Channels []string  // keys that the server subscribes the client to, each once
 	// single-line JSON that other clients may see about this client, or nil
 	Info   json.RawMessage
-	Signer Signer // identifies the key, issuer and audience of the token
+	Signer Signer // identifies the signing key, issuer and audience of the token
 
-	// Data has the member "data" of each entry of the claim subs, as compact JSON, by key.
+	// Data maps each key in the claim subs to the member "data" of its entry, as compact JSON.
 	Data map[string]json.RawMessage
 }
 
@@ -119,8 +121,8 @@ type Subscription struct {
 	User    string // empty for an anonymous client
 	Key     string
 	Expires time.Time       // when the subscription ends without a new token; zero means never
-	Info    json.RawMessage // as in Connection
-	Signer  Signer          // as in Connection
+	Info    json.RawMessage // single-line JSON that other clients may see about this client, or nil
+	Signer  Signer          // identifies the signing key, issuer and audience of the token
 }
 
 // Subscription checks a subscription token. It returns the same errors as Connection. The caller
@@ -161,7 +163,8 @@ func (j *JWT) Peek(token string) (s Subscription, ok bool) {
 	return s, true
 }
 
-// verify checks what both kinds of token have in common, except for their expiry.
+// verify makes the checks that connection tokens and subscription tokens have in common: the
+// signature, the claim nbf, the issuer and the audience. It does not check the expiry.
 func (j *JWT) verify(ctx context.Context, token string) (*claims, Signer, error) {
 	t, err := parseJWS(token)
 	if err != nil {
@@ -180,7 +183,8 @@ func (j *JWT) verify(ctx context.Context, token string) (*claims, Signer, error)
 	}
 	from := &origin{key.Fingerprint, t.algorithm, string(c.Issuer), c.Audience}
 	signer, err := j.signers.signerFor(from)
-	// The key may also be so new that j.signers does not know it yet.
+	// ErrWithdrawn also occurs if the signing key was added a moment ago and is not in j.signers
+	// yet. Update j.signers and try again.
 	if errors.Is(err, ErrWithdrawn) {
 		j.updateSigners()
 		signer, err = j.signers.signerFor(from)

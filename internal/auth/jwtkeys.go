@@ -14,7 +14,7 @@ import (
 // Replace creates a new one.
 type jwtKeys struct {
 	local            []jwtkey.Key // secrets and public keys
-	remote           *jwks        // nil without a URL
+	remote           *jwks        // the identity provider's key set; nil if no URL is configured
 	hasPublic        bool         // public keys are configured, even if their set is empty
 	maxAge           time.Duration
 	audience, issuer string
@@ -43,11 +43,12 @@ func (j *JWT) newKeys(cfg JWTConfig) (*jwtKeys, error) {
 	return keys, nil
 }
 
-// Replace makes j check tokens by cfg. After an error, nothing has changed. Calls of Replace must
-// not overlap.
+// Replace switches j to the configuration cfg. After an error, nothing has changed. Calls of
+// Replace must not overlap.
 //
-// If the URL of the key set is new, Replace fetches it first, which may take some seconds. Clients
-// whose keys are in both sets then stay connected. Otherwise Run fetches the set again soon.
+// If the URL of the key set is new, Replace fetches the set before it switches, which may take some
+// seconds. Clients whose signing keys are in both the old and the new set thus stay connected. If
+// the URL is unchanged, Run fetches the set again soon.
 func (j *JWT) Replace(ctx context.Context, cfg JWTConfig) error {
 	keys, err := j.newKeys(cfg)
 	if err != nil {
@@ -109,7 +110,8 @@ func (j *JWT) KeySetProblem() error {
 	return err
 }
 
-// KeySetRisks returns a sentence for each risk of the keys in the key set.
+// KeySetRisks returns warnings about the security of the identity provider's keys, one sentence
+// each.
 func (j *JWT) KeySetRisks() []string {
 	if remote := j.keys.Load().remote; remote != nil {
 		return remote.risks()
@@ -170,7 +172,8 @@ func (k *jwtKeys) findRemote(ctx context.Context, t *jws) (key jwtkey.Key, tried
 	return key, tried, ErrSignature
 }
 
-// updateSigners withdraws the signers that the current keys no longer accept.
+// updateSigners withdraws the signers whose tokens are invalid with the current signing keys,
+// issuer and audience. If it has withdrawn any, it calls JWTConfig.OnWithdraw.
 func (j *JWT) updateSigners() {
 	if j.signers.update(j.keys.Load) && j.onWithdraw != nil {
 		j.onWithdraw()

@@ -10,17 +10,17 @@ import (
 	"gopush/internal/message"
 )
 
-// JWTs are not kept in any store. The Hash field of a JWT's pass therefore carries the information
-// that the node needs later, at these byte offsets:
+// JWTs are not kept in any store. For a JWT, the Hash field of message.VerifiedToken therefore
+// carries the information that the node needs later, at these byte offsets:
 //
 //	0        4        8          16         32
 //	│ digest │ signer │ expires  │ checksum │
 //
-// The digest is the start of the token's SHA-256 hash. The first 8 bytes of the field are the tag,
-// which every subscription keeps anyway, so finding the subscriptions of a withdrawn key costs no
-// memory. Expires is in Unix seconds. The checksum is the digest of the first 16 bytes, and
-// distinguishes the hash of a JWT from the hash of a registered token. For a token that never
-// expires, the field contains only the digest and the signer.
+// The digest is the start of the token's SHA-256 hash. The first 8 bytes of the field are the
+// token's tag, which every subscription keeps anyway, so finding the subscriptions of a withdrawn
+// signer costs no memory. The expiry is in Unix seconds. The checksum is a hash of the first 16
+// bytes, and distinguishes a JWT from a registered token. For a token that never expires, the field
+// is the token's SHA-256 hash with only the signer written into it.
 
 const (
 	passSignerOffset  = 4
@@ -28,7 +28,7 @@ const (
 	passSealOffset    = 16
 )
 
-// Admit checks a subscription token for key and returns a pass. It returns the same errors as
+// Admit checks that token is a valid subscription token for key. It returns the same errors as
 // Connection. It does not check the token's user; the protocol may do that.
 func (j *JWT) Admit(ctx context.Context, key, token string) (message.VerifiedToken, error) {
 	switch {
@@ -52,13 +52,14 @@ func (j *JWT) Admit(ctx context.Context, key, token string) (message.VerifiedTok
 	return jwtPass(hash, s.Expires, j.now()), nil
 }
 
-// IsWithdrawn reports whether tag belongs to a pass that Admit returned and whose signer is no
+// IsWithdrawn reports whether tag identifies a JWT that Admit accepted and whose signer is no
 // longer trusted. It does not block. The tags of tokens that are not JWTs are random, so one in
-// four billion of them matches a given withdrawn signer by chance. The client of such a token has
-// to subscribe again.
+// four billion of them matches a given withdrawn signer by chance. The client with that token then
+// has to subscribe again.
 func (j *JWT) IsWithdrawn(tag uint64) bool { return j.signers.isWithdrawn(Signer(uint32(tag))) }
 
-// jwtPass returns the pass for a token with the given digest. expires must be later than now.
+// jwtPass returns the VerifiedToken for a JWT with the given digest and expiry. The expiry must be
+// in the future.
 func jwtPass(digest [sha256.Size]byte, expires, now time.Time) message.VerifiedToken {
 	binary.BigEndian.PutUint64(digest[passExpiresOffset:], uint64(expires.Unix()))
 	checksum := sha256.Sum256(digest[:passSealOffset])
@@ -66,8 +67,9 @@ func jwtPass(digest [sha256.Size]byte, expires, now time.Time) message.VerifiedT
 	return message.VerifiedToken{Hash: digest, RecheckIn: min(expires.Sub(now), MaxLifetime)}
 }
 
-// Extend returns a new pass for a connection that got pass from Admit. Once the token has expired,
-// it fails with ErrExpired.
+// Extend checks a JWT again that Admit has accepted, and returns the result with a new time for the
+// next check. It fails with ErrExpired once the token has expired, and with ErrWithdrawn if its
+// signer is no longer trusted.
 func (j *JWT) Extend(_ context.Context, _ string, pass message.VerifiedToken, _ time.Duration) (message.VerifiedToken, error) {
 	expires, ok := jwtExpiry(pass)
 	if !ok {
@@ -83,7 +85,7 @@ func (j *JWT) Extend(_ context.Context, _ string, pass message.VerifiedToken, _ 
 	return jwtPass(pass.Hash, expires, now), nil
 }
 
-// jwtExpiry returns when the token of pass expires. ok is false if the token is not a JWT or never
+// jwtExpiry returns when a verified token expires. ok is false if the token is not a JWT or never
 // expires.
 func jwtExpiry(pass message.VerifiedToken) (expires time.Time, ok bool) {
 	checksum := sha256.Sum256(pass.Hash[:passSealOffset])
@@ -107,7 +109,8 @@ func (t *Tokens) admitJWT(ctx context.Context, key, token string) (message.Verif
 	registered, other := t.admitRegistered(ctx, key, token)
 	isUnknown := errors.Is(other, message.ErrToken) && !errors.Is(other, ErrExpired) || errors.Is(other, message.ErrUnknownKey)
 	if _, isJWT := t.jwt.Peek(token); isUnknown && (isJWT || t.jwt.Enabled()) {
-		return message.VerifiedToken{}, err // The JWT error is more specific.
+		// The JWT check explains the refusal better than the store does.
+		return message.VerifiedToken{}, err
 	}
 	return registered, other
 }

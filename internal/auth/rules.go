@@ -84,8 +84,8 @@ func (r Rule) excludes(key, user string) bool {
 	return true
 }
 
-// WithFallback combines r with fallback rules. In the result, others apply only to keys that no
-// rule of r matches.
+// WithFallback returns the rules of r combined with the given fallback rules. A fallback rule
+// applies only to keys that no rule of r matches.
 func (r Rules) WithFallback(others Rules) Rules {
 	all := slices.Clone(r)
 	for _, other := range others {

@@ -10,14 +10,16 @@ import (
 	"gopush/internal/jwtkey"
 )
 
-// A Signer identifies the origin of verified tokens: their key, issuer and audience. A connection
-// keeps this number instead of its token. The zero value stands for no token.
+// A Signer is a number that identifies the origin of verified tokens: their signing key, issuer and
+// audience. A connection keeps this number instead of its token. The zero value stands for no
+// token.
 type Signer uint32
 
 // Trusts reports whether the tokens of s are still accepted. It never waits for I/O.
 func (j *JWT) Trusts(s Signer) bool { return j != nil && j.signers.trusts(s) }
 
-// Withdrawals counts how often Trusts has become false for some signers.
+// Withdrawals returns how many changes of the signing keys, issuer or audience have invalidated at
+// least one Signer.
 func (j *JWT) Withdrawals() uint64 { return j.signers.withdrawals.Load() }
 
 const (
@@ -34,7 +36,7 @@ const (
 
 // An origin has everything in a verified token that a change of the settings can invalidate.
 type origin struct {
-	key       [sha256.Size]byte // fingerprint
+	key       [sha256.Size]byte // fingerprint of the signing key
 	algorithm string
 	issuer    string
 	audience  []string
@@ -45,22 +47,25 @@ func (o *origin) id() string {
 	return fmt.Sprintf("%s%s%q%q", o.key[:], o.algorithm, o.issuer, o.audience)
 }
 
-// signers numbers the origins of verified tokens, and withdraws numbers when the keys change. A
-// withdrawn number is never used again.
+// signers assigns a number, the Signer, to each origin of verified tokens. It withdraws the number
+// when the tokens of that origin are no longer accepted. A withdrawn number is never used again.
 type signers struct {
 	withdrawals atomic.Uint64
 
-	mu               sync.RWMutex
-	accepted         []jwtkey.Key // the keys that verify tokens now
-	known            []jwtkey.Key // accepted, and the keys of a key set that is too old
-	withdrawn        []jwtkey.Key // the newest first; replaced as a whole
+	mu       sync.RWMutex
+	accepted []jwtkey.Key // the keys that verify tokens now
+	// the accepted keys, plus those of a fetched key set that is too old to use
+	known []jwtkey.Key
+	// signing keys that were removed, newest first; never modified in place
+	withdrawn        []jwtkey.Key
 	audience, issuer string
 	byID             map[string]Signer
 	origins          map[Signer]*origin
 	last             Signer
 }
 
-// signerFor returns the signer of o, or why tokens of o are not accepted.
+// signerFor returns the Signer for the origin o, or an error if tokens of that origin are not
+// accepted.
 func (s *signers) signerFor(o *origin) (Signer, error) {
 	name := o.id()
 	s.mu.RLock()
@@ -105,9 +110,9 @@ func (s *signers) check(o *origin) error {
 	return nil
 }
 
-// update switches to the keys that current returns, and reports whether a signer was withdrawn as a
-// result. It calls current while it holds s.mu, so that concurrent updates end with the newest
-// keys.
+// update switches to the signing keys that the given function returns, and reports whether a signer
+// was withdrawn as a result. It calls the function while it holds s.mu, so that concurrent updates
+// end with the newest signing keys.
 func (s *signers) update(current func() *jwtKeys) (withdrew bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

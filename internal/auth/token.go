@@ -124,7 +124,8 @@ func checkRegistration(token string, lifetime time.Duration) error {
 	return nil
 }
 
-// Check is like Admit, but for a single request. It returns the tag of the token.
+// Check is like Admit, but for a single request. It returns the token's tag, a short identifier
+// that is taken from the token's hash.
 func (t *Tokens) Check(ctx context.Context, key, token string) (tag uint64, err error) {
 	pass, err := t.Admit(ctx, key, token)
 	if err != nil && t.log != nil {
@@ -137,7 +138,7 @@ func (t *Tokens) Check(ctx context.Context, key, token string) (tag uint64, err 
 // t is used.
 func (t *Tokens) LogChecks(log *slog.Logger) { t.log = log }
 
-// Admit returns a pass if token is valid for key, and renews the token. It fails with
+// Admit checks that token is valid for key, and renews the token. It fails with
 // message.ErrUnknownKey if key has no tokens at all, with message.ErrToken if the token is empty,
 // wrong, expired or revoked, and with the store's error if the store fails. A valid token is
 // accepted even if it cannot be renewed; RenewErrors counts these cases.
@@ -201,8 +202,8 @@ func (t *Tokens) notFoundError(ctx context.Context, key string) error {
 	return message.ErrUnknownKey
 }
 
-// renew restarts the lifetime of a token at now. It fails with message.ErrToken if the token was
-// revoked in the meantime.
+// renew restarts the lifetime of a token at the given time. It fails with message.ErrToken if the
+// token was revoked in the meantime.
 func (t *Tokens) renew(ctx context.Context, key string, hash [32]byte, now time.Time) error {
 	found, err := t.store.RenewToken(ctx, key, hash, now)
 	if err == nil && !found {
@@ -244,8 +245,9 @@ func (t *Tokens) Forget(key string, tags ...uint64) { t.cache.invalidate(key, ta
 // Revocations counts the calls of Revoke and Forget that have taken effect. It also grows when a
 // signer of JWTs is withdrawn.
 //
-// A token may be revoked after Check, but before its connection can be found by its tag. To detect
-// this, read the counter before Check, and compare it once the connection can be found.
+// A revocation closes the connections that use the token, but it misses a connection that has
+// passed Check and has not subscribed yet. To detect this case, read the counter before Check and
+// again after subscribing. If the counter has changed, check the token again.
 func (t *Tokens) Revocations() uint64 {
 	if t.jwt == nil {
 		return t.cache.revocations.Load()

@@ -28,12 +28,14 @@ import (
 const (
 	startTogetherBeats = 1 // time for nodes that start together to find each other
 	silentBeats        = 3 // a node that does not answer for this long counts as dead
-	// isolatedBeats replaces silentBeats if no node accepts this one and the registry lists the
-	// silent nodes as alive. The wait is longer because this node may be the one that is cut off.
+	// isolatedBeats is used instead of silentBeats if no node accepts this node, although the
+	// registry lists the nodes that do not answer as alive. The wait is longer because this node
+	// may itself be cut off from the network.
 	isolatedBeats = 30
 	refusedBeats  = 3 // a node gives up its keys after being refused for this long
-	// lastOwnerBeats replaces refusedBeats for the node that gives up its keys last (see givesUpLast).
-	// After the longer wait, that node knows which other nodes still own keys.
+	// lastOwnerBeats is used instead of refusedBeats by the node that gives up its keys last when
+	// all nodes refuse each other (see givesUpLast). The longer wait lets the other nodes give up
+	// their keys first, so that this node may be able to keep serving.
 	lastOwnerBeats = 6
 	// takeoverBeats is how long a refused node waits after the nodes that refused it have
 	// disappeared. Only then may it own keys.
@@ -45,9 +47,10 @@ type admission struct {
 	updateMu    sync.Mutex    // held while the list of nodes is passed to Cluster.updateView
 	firstReport chan struct{} // closed when the registry first reports the nodes
 
-	mu          sync.Mutex        // guards the fields below
-	registered  []Node            // the registry's last report; nil before the first
-	notAdmitted error             // why this node may not own keys; nil if it may, or if undecided
+	mu         sync.Mutex // guards the fields below
+	registered []Node     // the registry's last report; nil before the first
+	// why this node may not own keys; nil if it is admitted or still waits for a decision
+	notAdmitted error
 	reachErrors map[string]string // the last error in reaching each node, by node name
 	// lastRefusal is the last time that a node that owns keys refused this node. It is reset to zero
 	// when this node starts to own keys, or after takeoverBeats without a refusal.
@@ -74,7 +77,7 @@ func (c *Cluster) handleRegistryReport(ctx context.Context, nodes []Node) {
 func (c *Cluster) rebuildView(ctx context.Context) {
 	c.admission.updateMu.Lock()
 	defer c.admission.updateMu.Unlock()
-	if len(c.registeredNodes()) > 0 { // otherwise the registry has not reported this node yet
+	if len(c.registeredNodes()) > 0 { // The list is empty until the registry reports a node.
 		c.rebuildViewLocked(ctx)
 	}
 }
@@ -167,8 +170,8 @@ func (c *Cluster) Join(ctx context.Context) error {
 		if err := c.cfg.Registry.Leave(ctx); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
-		// Wait for a full heartbeat interval, so that the nodes that were admitted instead of this
-		// one own keys before it asks again.
+		// Other nodes were admitted instead of this node. Wait until they own keys before asking
+		// again. The large argument selects the longest delay, one heartbeat interval.
 		if err := c.backOff(ctx, time.Hour); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
@@ -251,7 +254,8 @@ func (c *Cluster) heartbeatInterval() time.Duration {
 }
 
 // checkAdmission asks the other nodes whether they admit this node. It returns nil if they do, and
-// otherwise the reason why not. The boolean result reports whether this outcome is final.
+// otherwise the reason why not. The boolean result reports whether this outcome is final, which
+// depends on how long this node has already waited.
 func (c *Cluster) checkAdmission(ctx context.Context, waited time.Duration, onlyJoined bool) (reason error, decided bool) {
 	others := c.collectVotes(ctx, onlyJoined)
 	c.updateLastRefusal()
@@ -326,7 +330,7 @@ func (c *Cluster) otherNodes() (others []Node) {
 	return others
 }
 
-// requestVote asks the named node whether it accepts this node. If the argument "registered" is
+// requestVote asks the named node whether it accepts this node. If the parameter registered is
 // true, the named node is assumed to own keys unless it is known to own none.
 func (c *Cluster) requestVote(ctx context.Context, name string, registered bool) vote {
 	o := vote{name: name}
@@ -346,8 +350,9 @@ func (c *Cluster) requestVote(ctx context.Context, name string, registered bool)
 		}
 		return o
 	}
-	// Expired certificates normally make the other node count as absent. A registered node is an
-	// exception: it is serving, and this node would only take keys away from it.
+	// If expired certificates prevent the link, the other node normally counts as absent, so that
+	// this node can start without it. That does not apply to a registered node: it is serving, and
+	// this node would only take keys away from it.
 	if l.Expired() && !registered {
 		o.status = voteAbsent
 		return o
@@ -374,9 +379,9 @@ func (c *Cluster) requestVote(ctx context.Context, name string, registered bool)
 }
 
 // MonitorAdmission monitors this node's admission, and returns nil when ctx ends. If most nodes
-// that own keys refuse this one for several beats, Stay gives up this node's keys and returns the
-// reason. Refusals do not count while the registry is unreachable, because no other node could take
-// over the keys.
+// that own keys refuse this node for several heartbeat intervals, it gives up this node's keys and
+// returns the reason. Refusals do not count while the registry is unreachable, because no other
+// node could take over the keys.
 func (c *Cluster) MonitorAdmission(ctx context.Context) error {
 	tick := time.NewTicker(c.heartbeatInterval())
 	defer tick.Stop()
@@ -395,7 +400,9 @@ func (c *Cluster) MonitorAdmission(ctx context.Context) error {
 		if unlisted++; conflict == nil {
 			unlisted = 0
 		}
-		if unlisted > lastOwnerBeats+silentBeats { // the other node would have given up its keys by now
+		// A node that is missing from the static list still owns keys, although it has had enough
+		// time to give them up. This node gives up its keys instead.
+		if unlisted > lastOwnerBeats+silentBeats {
 			reason = conflict
 		} else if refused < refusedBeats || refused < lastOwnerBeats && givesUpLast(c.cfg.Self().Name, reason, others) {
 			continue

@@ -46,8 +46,8 @@ type Config struct {
 // StaticRegistry is implemented by a registry with a static list of nodes. Such a registry has no
 // server, so the cluster tells it which nodes are alive, based on the state of the links.
 type StaticRegistry interface {
-	MarkAlive(n Node)     // Heard records that n is alive and has joined.
-	MarkDead(name string) // Silent records that the named node does not answer or has left.
+	MarkAlive(n Node)     // MarkAlive records that n is alive and has joined.
+	MarkDead(name string) // MarkDead records that the named node does not answer or has left.
 	// ListedNodes returns all other nodes in the list. The cluster keeps dialling all of them, even
 	// dead ones, because it would otherwise never notice that a node has returned.
 	ListedNodes() []Node
@@ -58,9 +58,9 @@ type StaticRegistry interface {
 	// ListedAddrs returns this node's addresses in the list. The cluster checks which process answers
 	// at these addresses, because nothing else prevents two processes from using the same node name.
 	ListedAddrs() []string
-	// SetNameConflict records whether another process serves under this node's name: a non-nil err
-	// means that one does. This node then stands by until SetNameConflict is called with nil. It
-	// returns the error of the previous call.
+	// SetNameConflict records whether another process serves under this node's name. A non-nil err
+	// describes the conflict, and this node then owns no keys until SetNameConflict is called with
+	// nil. The result is the error that was passed to the previous call.
 	SetNameConflict(err error) (was error)
 }
 
@@ -68,10 +68,11 @@ type StaticRegistry interface {
 type Cluster struct {
 	Stats Stats
 
-	cfg             Config
-	hub             *channel.Hub              // set by Serve; only Owns may be called before that
-	links           *link.Links               // set by Serve
-	inquiryHandlers map[string]InquiryHandler // handlers of operators' queries, by topic; see Inform
+	cfg   Config
+	hub   *channel.Hub // set by Serve; only Owns may be called before that
+	links *link.Links  // set by Serve
+	// handlers of operators' queries, by topic; see HandleInquiry
+	inquiryHandlers map[string]InquiryHandler
 	sink            channel.SinkID
 
 	view             atomic.Pointer[view]  // never nil
@@ -85,7 +86,8 @@ type Cluster struct {
 	patterns         patternSet
 	nonOwnerWrites   nonOwnerWrites
 	cometKeysChanged wakeSignal
-	dirtySinks       atomic.Uint64 // set of sinks that received messages and need a flush
+	// a channel.SinkSet of the sinks, such as event loops, that received messages and need a flush
+	dirtySinks atomic.Uint64
 
 	admission admission
 }
@@ -159,8 +161,9 @@ func (c *Cluster) Leave(ctx context.Context) error {
 // After this node has left, other nodes keep forwarding pushes to it until they notice the change.
 // These constants control how long Leave waits for them.
 const (
-	// forwardingIdleTime is how long no forwarded push must arrive. After that time, each other node
-	// has either noticed that this node has left, or has nothing to push.
+	// forwardingIdleTime is how long Leave waits for another forwarded push. If none arrives in
+	// this time, each other node has either noticed that this node has left, or has nothing to
+	// push.
 	forwardingIdleTime = 200 * time.Millisecond
 	// maxLeaveWait is the longest that Leave waits. By then, all other nodes are assumed to have
 	// noticed that this node has left.

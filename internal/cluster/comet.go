@@ -7,11 +7,12 @@ import (
 	"gopush/internal/channel"
 )
 
-// The home of a key is the node to which the ring of all registered nodes assigns the key. A web
-// process of gopush-cluster sends each push to the key's home. If the home is a comet process of
-// gopush-cluster, subscribers on this node would miss unstored messages, because a comet process
-// forwards nothing. This node therefore disconnects those subscribers, as a comet process would.
-// The clients then find the right node with /server/get.
+// A comet process is the server of gopush-cluster that holds client connections, and a web process
+// is the server that accepts pushes. A web process sends each push to the key's home, which is the
+// node that the ring of all registered nodes assigns the key to. If the home is a comet process,
+// subscribers on this node would miss unstored messages, because a comet process forwards nothing.
+// This node therefore disconnects those subscribers, as a comet process would. The clients then
+// find the right node with /server/get.
 
 // Subscribers are closed at a limited rate, because their clients reconnect immediately, and most
 // of them to the same node.

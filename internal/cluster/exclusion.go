@@ -2,14 +2,15 @@ package cluster
 
 import "time"
 
-// A node is kept out if nodes that own keys refuse it. Such a node must not take over while those
-// nodes restart: it would then own the keys, and would refuse the restarted nodes because its
-// settings differ. It therefore waits until they have been gone for takeoverBeats. During this
-// wait, other nodes ignore its refusals.
+// A node is excluded, or kept out, if nodes that own keys refuse it. An excluded node must not take
+// over while those nodes restart: it would then own the keys, and would refuse the restarted nodes
+// because its settings differ. It therefore waits until they have been gone for takeoverBeats.
+// During this wait, other nodes ignore its refusals.
 
-// updateLastRefusal sets admission.lastRefusal to the current time if other nodes still keep this
-// node out. That includes nodes that have given up their keys because they are stopping. It clears
-// the field after takeoverBeats without such a refusal.
+// updateLastRefusal sets admission.lastRefusal to the current time if a node that owns keys refuses
+// this node. Once the field is set, refusals by nodes without keys count too, because those nodes
+// may have given up their keys only to restart. The field is cleared after takeoverBeats without a
+// refusal.
 func (c *Cluster) updateLastRefusal() {
 	owner, other := false, false
 	for _, l := range c.links.All() {

@@ -14,8 +14,8 @@ import (
 // linkHandler implements link.Handler. It handles the events of the links to other nodes.
 type linkHandler struct{ *Cluster }
 
-// maxMissedBeats is the number of consecutive beats that a node of a static list may miss before it
-// counts as dead.
+// maxMissedBeats is the number of consecutive heartbeats that a node in a static list may miss
+// before it counts as dead.
 const maxMissedBeats = 3
 
 // Up implements link.Handler. Over the new link, it requests the messages of all locally subscribed

@@ -12,12 +12,16 @@ import (
 
 // Stats holds the cluster's counters. It is safe for concurrent use.
 type Stats struct {
-	RingChanges    atomic.Int64 // how often the nodes changed
-	NonOwnerWrites atomic.Int64 // keys that this node appended to without owning them
-	// keys in AwaitNonOwnerWrites whose owner was not notified because the queue was full
+	RingChanges atomic.Int64 // how often the hash ring has changed
+	// how often this node stored messages for a key that another node owns
+	NonOwnerWrites atomic.Int64
+	// NonOwnerWritesUnreported counts the cases in NonOwnerWrites in which the owner was not
+	// notified, because too many notifications were pending.
 	NonOwnerWritesUnreported atomic.Int64
-	Relays                   atomic.Int64 // keys that are relayed now
-	// repeated requests for a key's messages, after a change of owner or link
+	// number of keys whose messages this node currently receives from their owners
+	Relays atomic.Int64
+	// Refollowed counts how often this node asked again for a key's messages, because the owner or
+	// the link had changed.
 	Refollowed atomic.Int64
 	Refused    atomic.Int64 // requests for a key's messages that the owner refused
 
@@ -81,8 +85,9 @@ const lagWindow = 10 * time.Second
 type lagStats struct {
 	seconds prometheus.Histogram // nil until Register is called
 
-	mu    sync.Mutex
-	worst map[string]worstLag // by node; guarded by mu
+	mu sync.Mutex
+	// the largest recent delay, by name of the sending node; guarded by mu
+	worst map[string]worstLag
 }
 
 type worstLag struct {

@@ -57,15 +57,17 @@ func (c *Cluster) resendNonOwnerWrites(name string) {
 	c.notifyOwners(name)
 }
 
-// notifyOwners sends the pending notifications to the owners of keys. If the argument is the name
-// of a node, the notifications already sent to that node are repeated. The caller must hold
+// notifyOwners sends the pending notifications to the owners of keys. If repeatFor is the name of a
+// node, the notifications already sent to that node are repeated. The caller must hold
 // nonOwnerWrites.mu.
 func (c *Cluster) notifyOwners(repeatFor string) {
 	v, now := c.view.Load(), time.Now()
 	keysByOwner := map[string][]string{}
 	for key, t := range c.nonOwnerWrites.keys {
 		switch owner := v.owner(key); {
-		case v.owns(key): // this node owns the key for now, and reads it from the store itself
+		// This node has become the owner and reads the key from the store itself, so no
+		// notification is needed.
+		case v.owns(key):
 			c.nonOwnerWrites.keys[key] = notification{owner, now}
 		case t.owner != owner || owner == repeatFor:
 			keysByOwner[owner] = append(keysByOwner[owner], key)

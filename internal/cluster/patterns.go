@@ -18,7 +18,8 @@ type followedPattern struct {
 	subscribers int
 }
 
-// SubscribePattern calls channel.Hub.SubscribePattern and follows the pattern at all other nodes.
+// SubscribePattern calls channel.Hub.SubscribePattern, and asks all other nodes to send the
+// messages that match the pattern.
 func (c *Cluster) SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (ch *channel.Channel, ref uint32, err error) {
 	if ch, ref, err = c.hub.SubscribePattern(sink, pattern, spare); err != nil {
 		return nil, 0, err
@@ -39,7 +40,7 @@ func (c *Cluster) SubscribePattern(sink channel.SinkID, pattern string, spare ui
 }
 
 // UnsubscribePattern calls channel.Hub.UnsubscribePattern. After the last subscriber has left, it
-// unfollows the pattern at all other nodes.
+// tells all other nodes to stop sending the messages that match the pattern.
 func (c *Cluster) UnsubscribePattern(sink channel.SinkID, ch *channel.Channel) {
 	pattern := ch.Key()
 	c.hub.UnsubscribePattern(sink, ch)
@@ -62,7 +63,8 @@ func (c *Cluster) sendPatternCount(pattern string, p *followedPattern) {
 	}
 }
 
-// followPatterns follows all patterns over a link that has just come up.
+// followPatterns requests the messages of all locally subscribed patterns over a link that has just
+// come up.
 func (c *Cluster) followPatterns(l *link.Link) {
 	c.patterns.mu.Lock()
 	defer c.patterns.mu.Unlock()
@@ -72,7 +74,7 @@ func (c *Cluster) followPatterns(l *link.Link) {
 	}
 }
 
-// followPattern follows pattern again at the named node.
+// followPattern asks the named node again for the messages that match pattern.
 func (c *Cluster) followPattern(name, pattern string) {
 	c.patterns.mu.Lock()
 	defer c.patterns.mu.Unlock()

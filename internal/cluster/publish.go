@@ -43,8 +43,9 @@ func (v *view) ownsAll(pushes []message.Push) bool {
 	return true
 }
 
-// startPushes sends each push to the owner of its key. If flushCaller is true, the argument
-// "from" identifies the caller's sink, and that sink is flushed after the callback has run.
+// startPushes sends each push to the owner of its key. It returns the receipts if all are available
+// immediately, and otherwise passes them to the callback later. If flushCaller is true, the
+// caller's sink, given in the parameter from, is flushed after the callback has run.
 func (c *Cluster) startPushes(from channel.SinkID, flushCaller bool, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
 	if reason := c.refusal.Load(); reason != nil {
 		return failedReceipts(len(pushes), fmt.Errorf("%w: the cluster does not admit this node: %v", message.ErrUnreachable, *reason)), 0
@@ -91,7 +92,8 @@ func (c *Cluster) startOwnerBatch(v *view, from channel.SinkID, flushCaller bool
 			c.markDirty(channel.SinkSet(1) << from) // the link calls linkHandler.Flush next
 		}
 	})
-	return channel.SinkSet(1) << c.sink // the caller's flush sends all started pushes together
+	// The links send the queued pushes together when the caller flushes this sink.
+	return channel.SinkSet(1) << c.sink
 }
 
 func failedReceipts(n int, err error) []message.Receipt {
@@ -104,17 +106,19 @@ func failedReceipts(n int, err error) []message.Receipt {
 
 // receiptCollector collects the receipts from several owners, in the order of the pushes.
 type receiptCollector struct {
-	receipts  []message.Receipt
-	done      func([]message.Receipt)
-	remaining atomic.Int32 // parts without receipts, plus one while parts are being started
+	receipts []message.Receipt
+	done     func([]message.Receipt)
+	// number of ownerBatches that wait for receipts, plus one until all batches have been started
+	remaining atomic.Int32
 }
 
 // ownerBatch holds the pushes whose keys have the same owner.
 type ownerBatch struct {
 	*receiptCollector
-	owner   string
-	pushes  []message.Push
-	indexes []int // index of each push in the call; nil if the part is the whole call
+	owner  string
+	pushes []message.Push
+	// position of each push in the caller's slice; nil if the batch is the whole slice
+	indexes []int
 }
 
 // splitByOwner groups pushes by owner. Pushes to the same key keep their order.
@@ -145,8 +149,8 @@ func (p *ownerBatch) completeNow(receipts []message.Receipt) {
 	p.remaining.Add(-1)
 }
 
-// complete records the receipts of p. If no other part is still waiting for receipts, it calls the
-// done callback and returns true. It may be called with a lock held.
+// complete records the receipts of the batch p. If no other batch is still waiting for receipts, it
+// calls the done callback and returns true. It may be called with a lock held.
 func (p *ownerBatch) complete(receipts []message.Receipt) (last bool) {
 	p.storeReceipts(receipts)
 	if p.remaining.Add(-1) > 0 {

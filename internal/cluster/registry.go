@@ -12,8 +12,8 @@ type Node struct {
 	// Legacy marks a comet process of gopush-cluster. It has no link, and it neither orders nor
 	// stores messages for gopush.
 	Legacy bool
-	// Self marks this process. If several processes have the same name, the first one serves under
-	// it and the others stand by.
+	// Self is true if the entry describes this process. Comparing names is not enough: if several
+	// processes have the same name, the first one serves under that name and the others stand by.
 	Self bool
 }
 

@@ -18,7 +18,7 @@ import (
 const (
 	relayShards      = 64
 	relayIdleTimeout = 10 * time.Second // how long a relay without listeners is kept
-	followRetryDelay = time.Second      // delay before a refused follow is retried
+	followRetryDelay = time.Second      // delay before a refused request for messages is repeated
 )
 
 // relayTable holds all relays of a node, sharded by key.
@@ -34,9 +34,10 @@ type relayShard struct {
 
 // relay is the state of one relayed key. It is guarded by the lock of its shard.
 type relay struct {
-	owner string // the node at which the key is followed; "" if none
+	owner string // the node that was asked for the key's messages; "" if none
 	live  bool   // the owner is sending the key's messages
-	// closed when the owner confirms or the request fails; nil if no goroutine waits
+	// ready is closed when the owner confirms that it sends the key's messages, or when the request
+	// fails. It is nil if no goroutine waits for that.
 	ready     chan struct{}
 	idleSince time.Time // when the relay was last used without listeners; zero while it has listeners
 }
@@ -202,9 +203,9 @@ func (c *Cluster) removeIdleRelays(ctx context.Context) {
 	}
 }
 
-// handleFollowed handles the named node's confirmation of a relay. lastEmitted is the
-// last message ID that the node had emitted for key. The node will send all messages with a higher
-// ID.
+// handleFollowed handles the named node's confirmation that it sends the messages of key.
+// lastEmitted is the ID of the last message that the node had emitted for key. The node will send
+// all messages with a higher ID.
 func (c *Cluster) handleFollowed(name, key string, lastEmitted int64) {
 	s := c.relays.shard(key)
 	s.mu.Lock()
@@ -223,7 +224,7 @@ func (c *Cluster) handleFollowed(name, key string, lastEmitted int64) {
 	}
 }
 
-// handleDropped follows key again after the named node has stopped sending its messages.
+// handleDropped requests the messages of key again after the named node has stopped sending them.
 func (c *Cluster) handleDropped(name, key string) {
 	s := c.relays.shard(key)
 	s.mu.Lock()

@@ -21,8 +21,9 @@ const maxMismatchBeats = 3
 // goroutine.
 type settingsWatcher struct {
 	*Cluster
-	announced     link.Hello        // the last Hello that this node announced
-	mismatchBeats map[string]int    // consecutive beats with different settings, by node name
+	announced link.Hello // the last Hello that this node announced
+	// number of consecutive heartbeat intervals in which a node's settings differed, by node name
+	mismatchBeats map[string]int
 	loggedLimits  map[string]string // the last logged difference in limits, by node name
 }
 

@@ -76,7 +76,8 @@ func firstAddr(addrs []string) string {
 	return addrs[0]
 }
 
-// Subscribe calls channel.Hub.Subscribe, and relays key if another node owns it.
+// Subscribe calls channel.Hub.Subscribe. If another node owns key, Subscribe also asks that node
+// for the key's messages.
 func (c *Cluster) Subscribe(sink channel.SinkID, key string, spare uint32) (ch *channel.Channel, ref uint32, startID int64, err error) {
 	ch, ref, startID, err = c.hub.Subscribe(sink, key, spare)
 	if err == nil && !c.Owns(key) {
@@ -91,7 +92,8 @@ func (c *Cluster) Unsubscribe(sink channel.SinkID, ch *channel.Channel) {
 	c.updateRelay(ch.Key())
 }
 
-// Follow calls channel.Hub.Follow, and relays key if another node owns it.
+// Follow calls channel.Hub.Follow. If another node owns key, Follow also asks that node for the
+// key's messages.
 func (c *Cluster) Follow(sink channel.SinkID, key string, spare uint32) (ch *channel.Channel, ref uint32, last int64, known bool, err error) {
 	ch, ref, last, known, err = c.hub.Follow(sink, key, spare)
 	if err == nil && !c.Owns(key) {

@@ -61,7 +61,7 @@ func (c *Cluster) Owner(key string) (Node, bool) {
 	return findNode(v.nodes, v.subscriberNode(key))
 }
 
-// findNode returns the node of that name, and false if there is none.
+// findNode returns the node with the given name, and reports whether it exists.
 func findNode(nodes []Node, name string) (Node, bool) {
 	i := slices.IndexFunc(nodes, func(n Node) bool { return n.Name == name })
 	if i < 0 {
@@ -99,7 +99,8 @@ func (c *Cluster) updateView(ctx context.Context, nodes []Node) {
 	before := c.view.Load()
 	v := c.newView(before, nodes)
 	c.awaitNewLinks(ctx, before, v)
-	if v.hasSameRings(before) { // only addresses can have changed
+	// No key has a new owner, but the addresses of nodes may have changed.
+	if v.hasSameRings(before) {
 		c.view.Store(v)
 		c.links.SetPeers(c.linkPeers(v.peers))
 		return
@@ -123,8 +124,8 @@ func (c *Cluster) replaceView(before, v *view) {
 	c.cometKeysChanged.wake()
 }
 
-// newView builds the view for nodes and starts dialling the new ones. Links to the nodes of the
-// previous view are kept until the new view is installed.
+// newView builds the view for the given nodes, and starts dialling the nodes that are new. Links to
+// the nodes of the previous view are kept until the new view is installed.
 func (c *Cluster) newView(before *view, nodes []Node) *view {
 	v := &view{nodes: slices.Clone(nodes), links: map[string]*link.Link{}}
 	v.peers = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Legacy })

@@ -17,12 +17,13 @@ var ErrNotReached = errors.New("nodes do not reach each other")
 type voteStatus uint8
 
 const (
-	voteSilent          voteStatus = iota // no answer yet: the other node is dead, hangs, or is cut off
-	voteAbsent                            // nothing listens at its address, or expired certificates prevent a link
-	voteAccept                            // linked, and the other node can reach this one
-	voteNoInboundRoute                    // linked, but the other node cannot reach this one
-	voteNoOutboundRoute                   // the other node has a link to this one, but not the reverse
-	voteRefuse                            // secrets or settings differ
+	voteSilent voteStatus = iota // no answer yet: the other node is dead, hangs, or is cut off
+	// nothing listens at the other node's address, or expired certificates prevent a link
+	voteAbsent
+	voteAccept          // linked, and the other node can reach this one
+	voteNoInboundRoute  // linked, but the other node cannot reach this one
+	voteNoOutboundRoute // the other node has a link to this one, but not the reverse
+	voteRefuse          // secrets or settings differ
 )
 
 // vote is another node's answer to whether it accepts this node.
@@ -30,8 +31,9 @@ type vote struct {
 	name            string
 	joined          bool // the node owns keys
 	status          voteStatus
-	previousVersion bool  // the node runs the previous version, which compares secrets but not settings
-	reason          error // the reason, unless the status is voteAccept
+	previousVersion bool // the node runs the previous version, which compares secrets but not settings
+	// why the node does not accept or reach this node; nil if the status is voteAccept
+	reason error
 }
 
 // isLinked reports whether the two nodes accept each other as members of the same cluster.
@@ -49,7 +51,9 @@ func (o vote) isLinked() bool { return o.status == voteAccept || o.status == vot
 func decideAdmission(self string, joined bool, others []vote) error {
 	others = eligibleVotes(joined, others)
 	if reason := checkRefusals(self, joined, others); reason != nil || joined {
-		return reason // a network partition never takes keys away from a node
+		// A node that owns keys skips the check of reachability, so that a network partition never
+		// takes its keys away.
+		return reason
 	}
 	return checkReachability(others)
 }
@@ -117,7 +121,8 @@ func checkReachability(others []vote) error {
 	count := map[voteStatus]int{}
 	reason := map[voteStatus]error{}
 	for _, o := range others {
-		// the previous version does not report whether it can reach this node
+		// Do not count the acceptance by a node of the previous version, because that version does
+		// not report whether it can reach this node.
 		if !o.previousVersion || o.status != voteAccept {
 			count[o.status]++
 			reason[o.status] = o.reason

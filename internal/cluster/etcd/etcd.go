@@ -31,7 +31,7 @@ import (
 // Config configures a Registry.
 type Config struct {
 	Servers []string // HOST:PORT, at least one
-	Prefix  string   // key prefix; empty, or with a leading and no trailing slash
+	Prefix  string   // prefix of the etcd keys; empty, or with a leading and no trailing slash
 	// Timeout is the session timeout to request, in whole seconds. etcd may grant a different one.
 	Timeout time.Duration
 	Access  registry.Access
@@ -43,8 +43,8 @@ type Config struct {
 type Registry struct {
 	cfg          Config
 	id           string
-	root         string // prefix of all nodes' keys, with a trailing slash
-	key          string // the key of this process
+	root         string // prefix of the etcd keys of all nodes, with a trailing slash
+	key          string // the etcd key that registers this process
 	client       *clientv3.Client
 	token        *token
 	health       *registry.Health

@@ -26,8 +26,8 @@ func (s *session) grantLease(ctx context.Context) error {
 	return nil
 }
 
-// renewLease renews the lease if a renewal is due. If a server does not answer, renew immediately
-// tries another one.
+// renewLease renews the lease if a renewal is due. If a server does not answer, renewLease
+// immediately tries another server.
 //
 // The etcd client's own keep-alive is not used, because it waits for one server as long as the
 // connection seems open. If the server's machine has died, that wait is longer than the session
@@ -50,8 +50,9 @@ func (s *session) renewLease(ctx context.Context) (err error) {
 	return err
 }
 
-// handleLostLease records that the lease has ended. If the lease ended before its timeout, other
-// nodes have probably lost their leases too, so the view keeps the known nodes for a while.
+// handleLostLease records that the lease has ended. If it ended before its timeout, etcd has
+// probably lost the leases of the other nodes too. The known nodes are then still reported for a
+// grace period, in which they can register again.
 func (s *session) handleLostLease() {
 	s.r.cfg.Log.Info("lease in etcd lost: a new one begins")
 	s.lease = clientv3.NoLease

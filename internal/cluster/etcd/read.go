@@ -17,11 +17,11 @@ import (
 type entry struct {
 	key     string
 	value   []byte
-	created int64 // revision at which the key was created
-	lease   int64 // 0 if the key has no lease, and so belongs to no process
+	created int64 // revision at which the etcd key was created
+	lease   int64 // 0 if the etcd key has no lease, and so belongs to no process
 }
 
-// read returns all keys in the order of their creation.
+// read returns the etcd keys of all nodes, in the order of their creation.
 func (s *session) read(ctx context.Context) ([]entry, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.requestTimeout())
 	defer cancel()

@@ -30,7 +30,7 @@ type session struct {
 	r        *Registry
 	reporter *registry.Reporter
 
-	lease   clientv3.LeaseID // 0: none
+	lease   clientv3.LeaseID // the lease of this process; 0 if it has none
 	renewed time.Time        // when the lease was granted or last renewed
 
 	revision    int64 // revision of the last read
@@ -59,8 +59,8 @@ func (s *session) run(ctx context.Context) {
 	}
 }
 
-// reconcile reads all keys, corrects this process's registration, and reports the nodes. It returns
-// the maximum delay until the next round.
+// reconcile reads the etcd keys of all nodes, corrects this process's registration, and reports the
+// nodes. It returns the maximum delay until it must be called again.
 func (s *session) reconcile(ctx context.Context) time.Duration {
 	err := s.logIn(ctx)
 	if err == nil {
@@ -100,7 +100,7 @@ func (s *session) describeError(err error) error {
 }
 
 // registerAndRead writes or removes this process's etcd key as requested by Join or Leave, and then
-// returns all keys.
+// returns the etcd keys of all nodes.
 func (s *session) registerAndRead(ctx context.Context) ([]entry, error) {
 	for {
 		keys, err := s.read(ctx)
@@ -159,8 +159,8 @@ func (s *session) ensureKey(ctx context.Context, keys []entry, data []byte) (cha
 	return true, err
 }
 
-// removeKey removes this process's key by revoking the lease. This also makes any write that is
-// still in progress fail.
+// removeKey removes this process's etcd key by revoking the lease. This also makes any write that
+// is still in progress fail.
 func (s *session) removeKey(ctx context.Context, keys []entry) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.requestTimeout())
 	defer cancel()
@@ -172,7 +172,7 @@ func (s *session) removeKey(ctx context.Context, keys []entry) (changed bool, er
 		return true, nil
 	}
 	for _, e := range keys {
-		if e.key == s.r.key { // the key belongs to an earlier lease
+		if e.key == s.r.key { // the etcd key belongs to an earlier lease
 			_, err := s.r.client.Delete(ctx, s.r.key)
 			return true, err
 		}

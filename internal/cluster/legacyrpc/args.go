@@ -7,7 +7,7 @@ import "encoding/json"
 
 // CometNewArgs is the argument of CometRPC.New, which registers a token for a key.
 type CometNewArgs struct {
-	Expire int64 // seconds after the token's last use; 0 means the default
+	Expire int64 // seconds that the token stays valid after its last use; 0 means the default
 	Token  string
 	Key    string
 }
@@ -16,14 +16,14 @@ type CometNewArgs struct {
 type CometPushPrivateArgs struct {
 	Key    string
 	Msg    json.RawMessage
-	Expire uint // seconds; 0 for an unstored message
+	Expire uint // lifetime of the message in seconds; 0 for an unstored message
 }
 
 // CometPushPrivatesArgs is the argument of CometRPC.PushPrivates.
 type CometPushPrivatesArgs struct {
 	Keys   []string
 	Msg    json.RawMessage
-	Expire uint // seconds; 0 for an unstored message
+	Expire uint // lifetime of the message in seconds; 0 for an unstored message
 }
 
 // CometPushPrivatesResp is the reply of CometRPC.PushPrivates. It lists the keys that failed.
@@ -41,7 +41,7 @@ type MessageSavePrivateArgs struct {
 	Key    string
 	Msg    json.RawMessage
 	MsgId  int64
-	Expire uint // seconds
+	Expire uint // lifetime of the message in seconds
 }
 
 // MessageSavePrivatesArgs is the argument of MessageRPC.SavePrivates.
@@ -49,7 +49,7 @@ type MessageSavePrivatesArgs struct {
 	Keys   []string
 	Msg    json.RawMessage
 	MsgId  int64
-	Expire uint // seconds
+	Expire uint // lifetime of the message in seconds
 }
 
 // MessageSavePrivatesResp is the reply of MessageRPC.SavePrivates. It lists the keys that failed.

@@ -167,6 +167,6 @@ func (s *Server) pushMany(ctx context.Context, method string, keys []string, p m
 	if reason == nil {
 		return nil, nil
 	}
-	s.publicError(method, reason) // only to log an internal error
+	s.publicError(method, reason) // The result is unused: the call only logs an unexpected error.
 	return failed, errPartial
 }

@@ -40,7 +40,8 @@ func (c *codec) ReadRequestHeader(r *rpc.Request) error {
 	c.limiter.acquire()
 	c.in.atCallStart, c.in.maxBytes = true, maxHeaderBytes
 	err := c.decode(r)
-	// a reload may have changed the trusted networks or the API keys
+	// Check the caller again for each call, because a reload may have changed the trusted networks
+	// or the API keys.
 	if err == nil && !c.server.isAllowed(c.conn, c.caller) {
 		err, c.in.closeReason = errUntrusted, Untrusted
 	}

@@ -68,9 +68,9 @@ type Config struct {
 	Settings func() Settings // required
 
 	// BelongsToComet reports whether the subscribers of key belong to a comet process of
-	// gopush-cluster. Unstored pushes to such a key are rejected, as in gopush-cluster, because the
-	// calling web process has an outdated list of nodes. If Elsewhere is nil, no key belongs to a
-	// comet process.
+	// gopush-cluster. Unstored pushes to that key are rejected, as in gopush-cluster, because the
+	// calling web process has an outdated list of nodes. If the function is nil, no key belongs to
+	// a comet process.
 	BelongsToComet func(ctx context.Context, key string) bool
 
 	// MessageProcesses returns the addresses (HOST:PORT) of gopush-cluster's message processes that
@@ -82,7 +82,7 @@ type Config struct {
 	HasComets bool
 
 	MaxConnections int           // limit of concurrent connections; 0 means 256
-	IdleTimeout    time.Duration // for connections without calls; 0 means one hour
+	IdleTimeout    time.Duration // how long a connection without calls stays open; 0 means one hour
 	// StallTimeout limits the time to receive a message that has begun, and to write a response.
 	// The default is one minute.
 	StallTimeout time.Duration

@@ -26,7 +26,8 @@ type messageProcessClient struct {
 	addrs func() []string // returns the HOST:PORT addresses of the processes; may be nil
 	log   *slog.Logger
 
-	// after a failure, no messages are copied until this Unix time in nanoseconds
+	// pausedUntil is a Unix time in nanoseconds. After a failure, no messages are copied to the
+	// message processes until this time.
 	pausedUntil atomic.Int64
 
 	mu     sync.Mutex  // also held while dialling, because all calls share one connection

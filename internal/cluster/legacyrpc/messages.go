@@ -60,9 +60,10 @@ func (s *Server) idRange(id int64) message.IDRange {
 	return message.IDRange{First: id, Last: id + message.IDStep - 1}
 }
 
-// StoredID converts id, the ID with which a client received a message, to the ID under which the
-// message is stored. The two IDs differ only if comet processes of gopush-cluster can deliver
-// messages, or if a comet process has called this server.
+// StoredID converts the ID with which a client received a message to the ID under which the message
+// is stored. The two can differ, because a comet process of gopush-cluster delivers a message with
+// its own ID, which gopush rounds up when it stores the message (see idRange). StoredID converts
+// only if comet processes can deliver messages, or if this server has rounded an ID.
 func (s *Server) StoredID(id int64) int64 {
 	if s.cfg.HasComets || s.roundedID.Load() {
 		return message.StoredID(id)
@@ -81,7 +82,9 @@ func (m *messageService) GetPrivate(args *MessageGetPrivateArgs, reply *MessageG
 		}
 		err := m.s.readAll(ctx, args.Key, m.s.StoredID(args.MsgId), reply)
 		if err != nil {
-			m.s.historyBytes.Add(-reply.payloadBytes) // an error response does not contain the reply
+			// The reply is not sent after an error, so release its bytes from the memory limit
+			// here.
+			m.s.historyBytes.Add(-reply.payloadBytes)
 		}
 		return err
 	})

@@ -8,8 +8,8 @@ import (
 // Metrics holds the metrics of net/rpc connections and calls.
 type Metrics struct {
 	connections prometheus.Gauge
-	calls       *prometheus.CounterVec // by method and outcome
-	closes      *prometheus.CounterVec // by reason
+	calls       *prometheus.CounterVec // counts calls, by method and outcome
+	closes      *prometheus.CounterVec // counts closed connections, by reason
 }
 
 // Reason is the metrics label for why a connection was closed.
@@ -17,12 +17,13 @@ type Reason string
 
 // Values of Reason.
 const (
-	PeerClosed Reason = "peer_closed"     // between two calls
+	PeerClosed Reason = "peer_closed"     // the peer closed the connection between two calls
 	Failed     Reason = "failed"          // an I/O error, or the peer closed in the middle of a call
 	Untrusted  Reason = "untrusted"       // the peer is in none of trusted_networks
 	TooMany    Reason = "max_connections" // the limit of connections was reached
 	TooLong    Reason = "too_long"        // a message exceeded its size limit
-	// Type definitions were too many, too long, too deep, or of an unsupported kind.
+	// BadTypes means that gob type definitions were too many, too long, too deep, or of an
+	// unsupported kind.
 	BadTypes Reason = "bad_types"
 	BadValue Reason = "bad_value"    // gob could not decode a value
 	Panicked Reason = "panicked"     // gob panicked while decoding
@@ -34,8 +35,8 @@ const (
 // Metrics labels for the outcomes of calls.
 const (
 	outcomeOK      = "ok"
-	outcomeRefused = "refused" // the caller's mistake
-	outcomePartial = "partly"  // some of the keys failed
+	outcomeRefused = "refused" // the call was refused because of the caller's mistake
+	outcomePartial = "partly"  // the push failed for some of its keys
 	outcomeFailed  = "failed"  // a failure of the node
 )
 
