@@ -9,13 +9,13 @@ import (
 // current time to a file. After a restart, that time shows approximately when the connections
 // ended.
 const (
-	aliveFileName = "ALIVE" // the file, which holds a time in Unix ms
+	aliveFileName = "ALIVE" // name of the file, which holds a Unix time in milliseconds
 	aliveInterval = 10 * time.Second
 	aliveMargin   = 15 * time.Second // how long a node may run after the recorded time
 )
 
-// writeAliveTime writes the current time to the file. If that fails, it removes the file, because
-// the old time would be misleading.
+// writeAliveTime writes the current time to the file ALIVE. If that fails, it removes the file,
+// because the old time would be misleading.
 func (d *directory) writeAliveTime() {
 	if err := d.create(d.path(aliveFileName), binary.BigEndian.AppendUint64(nil, uint64(d.cfg.Now().UnixMilli()))); err != nil {
 		d.remove(aliveFileName)

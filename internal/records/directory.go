@@ -13,11 +13,13 @@ import (
 )
 
 const (
-	maxLogBytes    = 4 << 20  // size at which a log is converted into a table
+	maxLogBytes    = 4 << 20  // size at which a log file is converted into a sorted table file
 	maxMemoryBytes = 16 << 20 // size limit for records that are kept in memory
-	minFiles       = 16       // spread records over this many files, so removing one loses few
-	lockFileName   = "LOCK"
-	dirMode        = 0o700
+	// minFiles is the number of files over which the size limit is at least spread, so that
+	// removing the oldest file loses only a small part of the records.
+	minFiles     = 16
+	lockFileName = "LOCK"
+	dirMode      = 0o700
 )
 
 // directory manages the logs and tables of one directory, on disk or in memory.
@@ -28,11 +30,11 @@ type directory struct {
 	lock     io.Closer
 	maxBytes int64
 
-	files     []file   // the oldest first
+	files     []file   // the logs and tables, oldest first
 	log       vfs.File // the open log, which is the last element of files; may be nil
 	isFailing bool     // writing fails, and a warning was logged
 
-	foreign []foreignFile // the oldest first
+	foreign []foreignFile // files of other format versions, oldest first
 }
 
 // foreignFile is a file of another format version, left by an upgrade or a rollback. This version
@@ -113,7 +115,8 @@ func (d *directory) path(name string) string { return d.fs.PathJoin(d.dir, name)
 func (d *directory) recoverFile(i int) bool {
 	found := &d.files[i]
 	if !found.isTable {
-		// The table exists, but the process ended before it removed the log.
+		// If the next file is the table of this log, the process ended after the conversion but
+		// before it removed the log.
 		if i+1 < len(d.files) && d.files[i+1].createdAt == found.createdAt {
 			d.remove(found.name())
 			return false

@@ -9,7 +9,8 @@ import (
 	"gopush/internal/message"
 )
 
-// An entry is encoded as follows, with sizes in bytes:
+// An entry is encoded as follows, with sizes in bytes. The name is the hash by which the entry is
+// found (see nameOf).
 //
 //	size | name 8 | kind and flags 1 | connection 5 | time 6 | fields that depend on the kind
 //
@@ -17,11 +18,12 @@ import (
 // few hours old, so they need 5 bytes.
 
 const (
-	nameSize         = 8
-	connectionSize   = 5
-	timeSize         = 6
-	headerSize       = nameSize + 1 + connectionSize + timeSize
-	positionNameSize = 4 // bytes of a key's name that are stored in positions
+	nameSize       = 8
+	connectionSize = 5
+	timeSize       = 6
+	headerSize     = nameSize + 1 + connectionSize + timeSize
+	// bytes of a key's hash that are stored with each position in entry.positions
+	positionNameSize = 4
 )
 
 // append appends the encoding of e to dst.
@@ -78,7 +80,8 @@ func (e *entry) appendStartID(dst []byte) []byte {
 	return binary.AppendVarint(dst, e.startID-idAt(e.at))
 }
 
-// appendID appends an ID that may be 0.
+// appendID appends a message ID, encoded as its distance from the time of the entry. The ID may be
+// 0.
 func (e *entry) appendID(dst []byte, id int64) []byte {
 	if id == 0 {
 		return append(dst, 0)
@@ -102,14 +105,15 @@ func (e *entry) decodeID(distance int64) int64 {
 
 func idAt(ms int64) int64 { return ms * int64(time.Millisecond/message.IDTick) }
 
-// appendPosition adds the ID of the last message of a key that was sent before the connection
-// ended.
+// appendPosition adds a key's position to e.positions: the ID of the key's last message that was
+// sent before the connection ended. The parameter name is the hash of the key.
 func (e *entry) appendPosition(name uint64, sent int64) {
 	e.positions = binary.BigEndian.AppendUint32(e.positions, uint32(name>>32))
 	e.positions = e.appendID(e.positions, sent)
 }
 
-// positionOf returns the position that e holds for the key with the given name, if there is one.
+// positionOf returns the ID of the last message that was sent for the key with the given hash, and
+// reports whether e has that information.
 func (e *entry) positionOf(name uint64) (sent int64, ok bool) {
 	for b := e.positions; len(b) > positionNameSize; {
 		distance, n := binary.Varint(b[positionNameSize:])
@@ -154,7 +158,8 @@ func splitEntry(b []byte) (first, rest []byte, err error) {
 
 func entryName(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
 
-// parseEntry decodes an entry returned by splitEntry. The positions of e alias b.
+// parseEntry decodes an entry returned by splitEntry. The field positions of the result points into
+// b.
 func parseEntry(b []byte) (e entry, err error) {
 	r := decoder{b: b}
 	header := r.next(headerSize)

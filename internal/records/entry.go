@@ -12,36 +12,40 @@ type entry struct {
 	kind       kind
 	flags      flags
 	connection uint64 // only 40 bits are stored
-	at         int64  // in Unix ms
+	at         int64  // time of the event, in Unix milliseconds
 
 	protocol uint8 // index into protocols
 	address  netip.AddrPort
 	token    uint32
-	startID  int64 // the subscription was sent only messages above it
+	startID  int64 // only messages with a higher ID were sent to the subscription
 
 	reason           uint8  // index into reasons
 	count            uint32 // number of refused attempts
 	spanMillis       uint32 // ms between the first and the last refused attempt
 	connectedSeconds uint32 // seconds since the connection was accepted
-	lastAlive        int64  // kindNodeStart: result of readAliveTime
-	idleSeconds      uint32 // with flagIdle: seconds since the client's last request
-	sent             int64  // ID of the last message sent; 0 if unknown
-	confirmed        int64
-	unsent           uint32
-	unacknowledged   int64 // in bytes; -1 if unknown
-	positions        []byte
+	// for kindNodeStart: when the previous process was last known to run, in Unix milliseconds
+	lastAlive      int64
+	idleSeconds    uint32 // seconds since the client's last request; only if flagIdle is set
+	sent           int64  // ID of the last message sent; 0 if unknown
+	confirmed      int64
+	unsent         uint32
+	unacknowledged int64 // bytes that the client's machine has not acknowledged; -1 if unknown
+	positions      []byte
 }
 
 type kind uint8
 
 const (
-	// kindBegin records the first subscription of a connection. Under the connection's own name, it
-	// holds the data that all its subscriptions share.
+	// kindBegin records the first subscription of a connection. A connection with several keys has
+	// a second entry of this kind, stored under nameOfConnection, with the data that all its
+	// subscriptions share.
 	kindBegin      kind = iota
 	kindAdditional      // a connection subscribed to an additional key
-	kindEnd             // a subscription ended or, under the connection's name, all of them
-	kindRefusal         // a connection was not allowed to subscribe
-	kindNodeStart       // the node started
+	// kindEnd records that a subscription ended. If the entry is stored under nameOfConnection, all
+	// subscriptions of the connection ended.
+	kindEnd
+	kindRefusal   // a connection was not allowed to subscribe
+	kindNodeStart // the node started
 	numKinds
 )
 
@@ -58,24 +62,27 @@ const (
 	kindMask = flags(1<<3 - 1)
 )
 
-// Names of entries that belong to no single key.
+// An entry is found by its name, which is usually the hash of a key. These names are reserved for
+// entries that belong to no single key.
 const (
 	nameNode      = 0 // starts of the node
 	nameOtherKeys = 1 // subscriptions to patterns, and to keys without their own entry
 )
 
-// nameUnknownKey is the name for refusals whose key is unknown. It cannot collide with a real key,
-// because keys are never empty.
+// nameUnknownKey is the hash under which refusals with an unknown key are stored. It cannot collide
+// with a real key, because keys are never empty.
 var nameUnknownKey = nameOf("")
 
-// nameOf returns the name under which the entries about key are stored. It uses a cryptographic
-// hash, so that a client cannot construct a key that collides with another.
+// nameOf returns the hash of key, which is the name under which the entries about key are stored.
+// The hash is cryptographic, so that a client cannot construct a key that collides with another
+// key.
 func nameOf(key string) uint64 {
 	sum := sha256.Sum256([]byte(key))
 	return max(binary.BigEndian.Uint64(sum[:]), nameOtherKeys+1)
 }
 
-// nameOfConnection returns the name for the entries about a connection with several keys.
+// nameOfConnection returns the hash under which the entries about a connection with several keys
+// are stored.
 func nameOfConnection(connection uint64) uint64 {
 	var b [1 + connectionSize]byte // starts with a zero byte, which no key contains
 	putConnection(b[1:], connection)

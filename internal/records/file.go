@@ -16,8 +16,9 @@ import (
 )
 
 // There are two kinds of files. A log holds entries in arrival order, in blocks of any size. A
-// table holds the entries of a full log, sorted by name, in blocks of blockSize, so a lookup reads
-// only a few blocks. The file name of both contains the time at which the log was started.
+// table holds the entries of a full log in blocks of blockSize. They are sorted by their name, the
+// hash of the key, so a lookup reads only a few blocks. The file name of both kinds contains the
+// time at which the log was started.
 //
 //	block: size (4 bytes) | checksum (4 bytes) | entries
 const (
@@ -32,7 +33,7 @@ const (
 
 // file is a log or a table.
 type file struct {
-	createdAt int64 // in Unix ms; unique among the files
+	createdAt int64 // when the log was started, in Unix milliseconds; unique among the files
 	isTable   bool
 	size      int64
 }
@@ -101,7 +102,7 @@ func intactLength(log []byte) (size int) {
 	}
 }
 
-// forEachEntry calls do for each entry of a log, in order and without the size prefix.
+// forEachEntry calls the callback for each entry of a log, in order and without the size prefix.
 func forEachEntry(log []byte, do func(entry []byte)) error {
 	for len(log) > 0 {
 		entries, n, err := parseBlock(log)
@@ -146,9 +147,9 @@ func buildTable(log []byte) ([]byte, error) {
 	return table, nil
 }
 
-// find calls do for each entry of f whose name is in names, which must be sorted. Entries with the
-// same name are passed in the order they were written. The argument of do is valid only during the
-// call.
+// find calls the callback for each entry of f that is stored under one of the given names (see
+// nameOf), which must be sorted. Entries with the same name are passed in the order they were
+// written. The callback's argument is valid only during the call.
 func (f *file) find(disk vfs.FS, dir string, names []uint64, do func(entry []byte)) error {
 	r, err := disk.Open(disk.PathJoin(dir, f.name()))
 	if err != nil {

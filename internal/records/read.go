@@ -10,15 +10,19 @@ import (
 )
 
 const (
-	maxEntriesRead  = 1 << 14 // approximate limit of entries read per query, newest first
-	maxUncertain    = 16      // limit of uncertain records from each of two sources
-	maxReadAttempts = 5       // attempts to read, since files may be replaced meanwhile
+	maxEntriesRead = 1 << 14 // approximate limit of entries read per query, newest first
+	// maxUncertain limits the records with IsKeyUncertain in one result. It applies separately to
+	// subscriptions and to refusals.
+	maxUncertain = 16
+	// how often a query tries to read the files, which may be replaced meanwhile
+	maxReadAttempts = 5
 )
 
-// Find returns up to limit records of the connections that subscribed to key, newest first.
-// Connections that ended before since are not included. The function isOpen reports whether a
-// connection is still open; the caller completes the records of such connections with
-// Record.Continue. It fails if ctx ends or the store is closed.
+// Find returns up to limit records of the connections that subscribed to key, newest first. The
+// returned time says how far back the records reach: connections that ended earlier are not
+// included. The function isOpen must report whether a connection is still open; the caller
+// completes the records of open connections with Record.Continue. Find fails if ctx ends or the
+// store is closed.
 func (s *Store) Find(ctx context.Context, key string, limit int, isOpen func(connection uint64) bool) (found []Record, since time.Time, err error) {
 	name := nameOf(key)
 	all, since, err := s.readEntries(ctx, []uint64{nameNode, nameOtherKeys, min(name, nameUnknownKey), max(name, nameUnknownKey)})
@@ -54,13 +58,14 @@ func (s *Store) Find(ctx context.Context, key string, limit int, isOpen func(con
 	return found, since, nil
 }
 
-// entriesByName holds entries by name, oldest first.
+// entriesByName groups entries by the hash under which they are stored (see nameOf), oldest first.
 type entriesByName struct {
 	byName map[uint64][]entry
 }
 
-// readEntries returns the entries with the given names, which must be sorted. If there are very
-// many, it returns only the newest. The result is complete from the time since onward.
+// readEntries returns the entries that are stored under the given names (see nameOf), which must be
+// sorted. If there are very many entries, it returns only the newest. No entry after the returned
+// time is missing.
 func (s *Store) readEntries(ctx context.Context, names []uint64) (all entriesByName, since time.Time, err error) {
 	var damaged *file
 	for range maxReadAttempts {
@@ -80,8 +85,8 @@ func (s *Store) readEntries(ctx context.Context, names []uint64) (all entriesByN
 	return all, since, errors.New("records of connections change too fast, or cannot be read: try again")
 }
 
-// listFiles tells Run to write the pending entries, and returns the current list of files. If
-// damaged is not nil, Run removes that file first.
+// listFiles tells Run to write the pending entries, and returns the current list of files. If a
+// damaged file is given, Run removes that file first.
 func (s *Store) listFiles(ctx context.Context, damaged *file) ([]file, error) {
 	reply := make(chan []file, 1)
 	select {
@@ -94,9 +99,9 @@ func (s *Store) listFiles(ctx context.Context, damaged *file) ([]file, error) {
 	}
 }
 
-// readFiles reads the files from the newest to the oldest, until it has maxEntriesRead entries. The
-// result is complete from the time since onward. If a file cannot be read, readFiles returns it
-// with the error.
+// readFiles reads the files from the newest to the oldest, until it has maxEntriesRead entries. No
+// entry after the returned time, in Unix milliseconds, is missing. If a file cannot be read,
+// readFiles returns that file with the error.
 func (s *Store) readFiles(files []file, names []uint64) (all entriesByName, since int64, unreadable *file, err error) {
 	all.byName = make(map[uint64][]entry)
 	since = s.cfg.Now().UnixMilli()
@@ -124,7 +129,7 @@ func (s *Store) readFiles(files []file, names []uint64) (all entriesByName, sinc
 // partialRecord is a record that is being assembled from entries.
 type partialRecord struct {
 	Record
-	firstAt            int64 // time of its first entry, in Unix ms
+	firstAt            int64 // time of the record's first entry, in Unix milliseconds
 	hasConnectionEntry bool  // the connection's details are in a separate entry
 
 	restartedAt time.Time // the next start of the node; zero if there was none
@@ -194,14 +199,15 @@ func (r *partialRecord) setEnd(e *entry, sent int64) {
 	}
 }
 
-// newest returns the newest limit records of all, newest first.
+// newest sorts the given records, newest first, and returns at most limit of them.
 func newest(all []*partialRecord, limit int) []*partialRecord {
 	slices.SortStableFunc(all, func(a, b *partialRecord) int { return b.Began.Compare(a.Began) })
 	return all[:min(len(all), limit)]
 }
 
-// removeKnown removes from others the connections that, according to known, subscribed to the key
-// and never unsubscribed.
+// removeKnown filters the first list, which has records that may or may not concern a key. It
+// removes the connections for which the second list shows that they subscribed to the key and never
+// unsubscribed.
 func removeKnown(others, known []*partialRecord) []*partialRecord {
 	subscribes := make(map[uint64]bool)
 	for _, r := range known {
@@ -210,8 +216,9 @@ func removeKnown(others, known []*partialRecord) []*partialRecord {
 	return slices.DeleteFunc(others, func(r *partialRecord) bool { return subscribes[r.Connection] })
 }
 
-// complete fills in the records of connections with several keys from the connections' own entries.
-// The name identifies the key.
+// complete fills in the records of connections with several keys. The address and the end of these
+// connections are in separate entries, stored under nameOfConnection. The parameter name is the
+// hash of the key that the records are about.
 func (s *Store) complete(ctx context.Context, all []*partialRecord, name uint64, isOpen func(uint64) bool) error {
 	var names []uint64
 	for _, r := range all {

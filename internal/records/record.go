@@ -38,7 +38,7 @@ type Record struct {
 	// After is the message ID after which the client resumed, or one of AfterNothing, AfterAll and
 	// AfterUnknown.
 	After int64 `json:"after"`
-	// From is the start ID: only messages above it were sent. It is 0 if unknown.
+	// From is the start ID: only messages with a higher ID were sent. It is 0 if unknown.
 	From int64 `json:"from"`
 	// Token is the first 4 bytes of the token's hash, or 0 if the client sent no token.
 	Token uint32 `json:"token"`
@@ -48,15 +48,15 @@ type Record struct {
 	// before it named its keys.
 	IsKeyUncertain bool `json:"perhaps"`
 
-	// Refused is the number of attempts refused for Reason within a minute. It is 0 if the client
-	// subscribed.
+	// Refused counts the attempts to subscribe that were refused within one minute, all with the
+	// same Reason. It is 0 if the client subscribed.
 	Refused int `json:"refused"`
 
 	// Open means that the connection is still open. The following fields then show its current
 	// state.
 	Open bool `json:"open"`
 	// Ended is when the subscription ended, or the time of the last refused attempt. If Ended is
-	// zero and Open is false, the node was killed, and the fields from Reason on are unknown.
+	// zero and Open is false, the node was killed, and Reason and the fields below it are unknown.
 	Ended time.Time `json:"ended"`
 	// KilledBefore is set if the node was killed. It is the latest time at which that can have
 	// happened.
@@ -99,7 +99,7 @@ type AdminClose struct {
 	IsRevoked  bool // the connection's token was revoked
 }
 
-// Continue completes r with now, the current state of its open connection, and reports whether it
+// Continue completes r with the given current state of its open connection, and reports whether it
 // did. It does nothing unless r records the start of a subscription that has not ended.
 func (r *Record) Continue(now *Record) bool {
 	if !r.Ended.IsZero() || !r.KilledBefore.IsZero() || r.Refused > 0 || r.IsKeyUncertain {
@@ -134,13 +134,15 @@ const (
 	NotAllowed   = "not_allowed" // the rules setting forbids the subscription, whatever the token
 
 	// Causes that are specific to JWTs.
-	TokenMalformed    = "token_malformed"
-	TokenNoKey        = "token_no_key" // the node has no key for its algorithm or key ID
-	TokenSignature    = "token_signature"
-	TokenAudience     = "token_audience"
-	TokenIssuer       = "token_issuer"
-	TokenTooEarly     = "token_too_early"
-	TokenWrongKind    = "token_wrong_kind" // a connection token to subscribe, or the reverse
+	TokenMalformed = "token_malformed"
+	// the node has no signing key for the token's algorithm or key ID
+	TokenNoKey     = "token_no_key"
+	TokenSignature = "token_signature"
+	TokenAudience  = "token_audience"
+	TokenIssuer    = "token_issuer"
+	TokenTooEarly  = "token_too_early"
+	// a connection token was sent as a subscription token, or the reverse
+	TokenWrongKind    = "token_wrong_kind"
 	TokenOtherKey     = "token_other_key"
 	TokenOtherUser    = "token_other_user"
 	TokenWithdrawn    = "token_withdrawn" // the signing key was withdrawn

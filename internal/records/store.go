@@ -12,10 +12,11 @@ import (
 
 // Config configures a Store.
 type Config struct {
-	Dir          string        // created if missing; if empty, records are kept in memory only
-	Retention    time.Duration // how long records are kept
-	MaxBytes     int64         // limit for the total file size; the oldest files are removed first
-	MinFreeBytes int64         // nothing is written below this much free space; 0: no check
+	Dir       string        // created if missing; if empty, records are kept in memory only
+	Retention time.Duration // how long records are kept
+	MaxBytes  int64         // limit for the total file size; the oldest files are removed first
+	// nothing is written while the disk has fewer free bytes; 0 disables the check
+	MinFreeBytes int64
 
 	// Detail returns the specific reason for a refusal caused by err, such as TokenExpired, or ""
 	// if there is none. Detail may be nil.
@@ -56,9 +57,9 @@ type Store struct {
 
 	mu         sync.Mutex            // guards all below
 	pending    []byte                // encoded entries that wait to be written
-	count      int64                 // number of entries in pending
+	count      int64                 // number of pending entries
 	tokens     int64                 // token bucket of the rate limit, in thousandths of an entry
-	refilledAt int64                 // when tokens was last refilled, in Unix ms
+	refilledAt int64                 // when the token bucket was last refilled, in Unix milliseconds
 	refusals   map[refusalKey]*entry // refusals of the current minute; nil if there are none
 }
 
@@ -172,8 +173,8 @@ func (s *Store) notify() {
 	}
 }
 
-// takeToken reports whether the rate limit allows another entry at now, and if so counts it. The
-// caller holds s.mu.
+// takeToken reports whether the rate limit allows another entry at the given Unix time in
+// milliseconds, and if so counts the entry. The caller holds s.mu.
 func (s *Store) takeToken(now int64) bool {
 	s.tokens = min(s.tokens+max(now-s.refilledAt, 0)*maxEntriesPerSecond, burstSeconds*maxEntriesPerSecond*1000)
 	if s.refilledAt = now; s.tokens < 1000 {

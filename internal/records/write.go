@@ -18,14 +18,14 @@ type Connection struct {
 // Subscription describes the start of a subscription.
 type Subscription struct {
 	Key     string // empty for a pattern, or if the connection has too many keys
-	Token   uint32 // see Record
-	Resumed bool   // the client gets the stored messages after From
-	From    int64  // start ID: only messages above it are sent
+	Token   uint32 // the first 4 bytes of the token's hash, or 0; see TokenOf
+	Resumed bool   // the client asked for the stored messages with an ID above From
+	From    int64  // start ID: only messages with a higher ID are sent
 }
 
 // End describes how a subscription or a connection ended.
 type End struct {
-	Reason         string        // see Record for this field and those after Duration
+	Reason         string        // All fields except Duration have the same meaning as in Record.
 	Duration       time.Duration // time since the client connected
 	Silent         time.Duration
 	Unsent         int
@@ -33,11 +33,11 @@ type End struct {
 	Skipped        bool
 }
 
-// Position is how far a client got with a key.
+// Position records which messages of a key a client has been sent and has confirmed.
 type Position struct {
-	Key       string // may be empty, as in Subscription
+	Key       string // empty for a pattern, or if the connection has too many keys
 	Sent      int64  // all messages above Subscription.From and up to this ID were sent
-	Confirmed int64  // see Record
+	Confirmed int64  // ID of the last message that the client application has confirmed, or 0
 }
 
 func (s *Subscription) name() uint64 { return nameOrOthers(s.Key) }
@@ -90,7 +90,8 @@ func (s *Store) End(connection uint64, end *End, position Position) {
 // positions of up to MaxPositions subscriptions.
 func (s *Store) EndAll(connection uint64, end *End, position []Position) {
 	e := end.toEntry(connection, nameOfConnection(connection))
-	e.at = s.cfg.Now().UnixMilli() // set first, because positions are encoded relative to it
+	// Set the time first, because the message IDs below are encoded relative to it.
+	e.at = s.cfg.Now().UnixMilli()
 	for i := range position {
 		e.appendPosition(nameOrOthers(position[i].Key), position[i].Sent)
 	}
@@ -198,7 +199,8 @@ func (s *Store) flushRefusals() {
 	}
 }
 
-// pendingRefusals returns the refusals for a name that are still being counted.
+// pendingRefusals returns the refusals that are still being counted for the key with the given
+// hash.
 func (s *Store) pendingRefusals(name uint64) (all []entry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// PointsPerWeight is how many points a node of weight 1 has.
+	// PointsPerWeight is how many points on the ring a node of weight 1 has.
 	PointsPerWeight = 255
 	// MaxWeight is the largest weight of a node. Such a node has 255,000 points.
 	MaxWeight = 1000
@@ -38,7 +38,7 @@ type Node struct {
 // nodes.
 type Ring struct {
 	nodes  []Node   // sorted by name
-	points []uint32 // ascending
+	points []uint32 // positions of all points on the ring, in ascending order
 	owners []uint32 // owners[i] is the index in nodes of the owner of points[i]
 }
 
@@ -71,7 +71,7 @@ func normalizeNodes(nodes []Node) []Node {
 	return slices.CompactFunc(nodes, func(a, b Node) bool { return a.Name == b.Name })
 }
 
-// point is a point of the node with the index owner.
+// point is a position on the ring, with the index in Ring.nodes of the node that it belongs to.
 type point struct{ at, owner uint32 }
 
 // hashPoints returns the points of all nodes: the hashes of "name:1", "name:2" and so on.

@@ -8,7 +8,7 @@ const maxUintBytes = 4
 // the fields invalid and incomplete is set, and all further values are parsed as zero.
 type scanner struct {
 	rest       []byte
-	incomplete bool // the input is incomplete
+	incomplete bool // the input ended in the middle of a value
 	invalid    bool // the input is invalid, such as a number that is too long
 }
 
@@ -42,7 +42,7 @@ func (s *scanner) uint() (n uint64) {
 	return n
 }
 
-// uintBytes returns how many bytes follow the first one of an unsigned number.
+// uintBytes returns how many more bytes an unsigned number has, given its first byte.
 func uintBytes(first byte) int {
 	if first < 0x80 {
 		return 0

@@ -24,7 +24,7 @@ type Server struct {
 	mu     sync.Mutex
 	open   map[*codec]struct{}
 	closed bool
-	// counts the open connections; incremented under mu, and only before Close
+	// serving counts the open connections. It is incremented with mu held, and only before Close.
 	serving sync.WaitGroup
 }
 
@@ -41,8 +41,8 @@ func New(cfg Config) *Server {
 }
 
 // Serve answers the calls on conn until the peer closes it or violates the protocol, or Close is
-// called. It then closes conn. net/rpc cannot send an API key, so a caller that would need one must
-// be in a trusted network.
+// called. It then closes conn. net/rpc cannot send an API key, so if the listener requires API
+// keys, the caller must be in a trusted network.
 func (s *Server) Serve(conn net.Conn, from trust.Caller) {
 	if !s.isAllowed(conn, from) {
 		s.refuse(conn, Untrusted)

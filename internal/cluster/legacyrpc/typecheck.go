@@ -85,15 +85,15 @@ func (s *scanner) wireType() (elems []int64) {
 	s.forEachField(4, func(kind int) {
 		switch kind {
 		case 2:
-			s.parseFields(s.commonType, id) // a slice: its elements
+			s.parseFields(s.commonType, id) // a slice has the type ID of its elements
 		case 3:
-			s.parseFields(s.commonType, func() { // a struct: its fields
+			s.parseFields(s.commonType, func() { // a struct has a name and a type ID for each field
 				for n := s.uint(); n > 0 && !s.failed(); n-- {
 					s.parseFields(s.skipString, id)
 				}
 			})
 		case 4:
-			s.parseFields(s.commonType, id, id) // a map: its keys and its elements
+			s.parseFields(s.commonType, id, id) // a map has the type IDs of its keys and elements
 		default:
 			s.invalid = true
 		}

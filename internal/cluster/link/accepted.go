@@ -21,22 +21,24 @@ type acceptedConn struct {
 	sink         *sink
 	peer         Hello     // the peer's last Hello; written by the reader with links.mu held
 	peerMaxBytes int       // max_message_bytes of the peer
-	upSince      time.Time // when the link came up; set before it is added to Links.accepted
+	upSince      time.Time // when the link came up; set before the link is added to Links.accepted
 
-	in        input           // this group of fields is owned by the reader
-	call      []message.Push  // pushes of a call that is not complete yet
-	callBytes int             // approximate memory size of those pushes, in bytes
-	calls     uint64          // number of calls received
+	in        input           // Only the reading goroutine uses this group of fields.
+	call      []message.Push  // pushes received so far for a Publish call that is not complete yet
+	callBytes int             // approximate memory size of the incomplete call, in bytes
+	calls     uint64          // number of Publish calls received from the peer
 	posted    channel.SinkSet // sinks that need a flush
 	requests  sync.WaitGroup  // requests in progress
 	slots     chan struct{}   // semaphore with one element per request in progress
 
-	queue          queue
-	closeReason    firstError
-	droppedFollows []followTarget // dropped follows not yet reported to the peer; guarded by queue.mu
+	queue       queue
+	closeReason firstError
+	// droppedFollows lists the keys and patterns whose messages are no longer sent to the peer,
+	// until the peer is notified of that. It is guarded by queue.mu.
+	droppedFollows []followTarget
 
 	index  int  // index in sink.byIndex; guarded by sink.mu
-	closed bool // the link has broken and follows nothing; guarded by sink.mu
+	closed bool // the link has broken and receives no more messages; guarded by sink.mu
 }
 
 // maxRequests limits the requests from one link that are being answered at the same time. Further
@@ -45,7 +47,8 @@ type acceptedConn struct {
 // have in progress.
 const maxRequests = 4096
 
-// followTarget identifies a key or pattern that a link follows.
+// followTarget identifies a key or pattern whose messages a peer has requested. The peer is then
+// said to follow the key or pattern.
 type followTarget struct {
 	name    string
 	pattern bool
@@ -103,8 +106,8 @@ func (ls *Links) rejectPeer(ctx context.Context, in *input, err error) {
 	ls.cfg.Log.Warn("link refused; the next ones from there are only counted", attrs...)
 }
 
-// isServingAlone reports whether this node owns keys and has no working link. Such a node prevents
-// the nodes that it refuses from joining, even if their settings are the correct ones.
+// isServingAlone reports whether this node owns keys and has no working link. In that state, it
+// prevents the nodes that it refuses from joining, even if their settings are the correct ones.
 func (ls *Links) isServingAlone() bool {
 	return ls.cfg.Self().Joined && !slices.ContainsFunc(ls.All(), (*Link).Up)
 }
@@ -285,9 +288,9 @@ func (a *acceptedConn) handleHello(text string) bool {
 // errReplaced ends a link when the same process has established a newer one.
 var errReplaced = errors.New("the node has made another link")
 
-// replyToFollow replies to the peer's request to follow a key or pattern. If err is not nil, the
-// reply is a refusal. Otherwise the reply for a key contains lastEmitted: all messages with a
-// higher ID will be sent.
+// replyToFollow replies to the peer's request for the messages of a key or pattern. If err is not
+// nil, the reply is a refusal. Otherwise the reply for a key contains the message ID lastEmitted,
+// and promises that all messages with a higher ID will be sent.
 func (a *acceptedConn) replyToFollow(f followTarget, lastEmitted int64, err error) {
 	switch {
 	case !f.pattern && err == nil:
@@ -309,8 +312,8 @@ func (a *acceptedConn) queueDropNotice(f followTarget) {
 	a.queue.unlockAndWake()
 }
 
-// sendDropNotices queues the pending notices about keys and patterns that the peer no longer
-// follows, as long as the queue is less than half full. The caller must hold queue.mu.
+// sendDropNotices queues the pending notices about keys and patterns whose messages the peer no
+// longer receives, as long as the queue is less than half full. The caller must hold queue.mu.
 func (a *acceptedConn) sendDropNotices() {
 	for len(a.droppedFollows) > 0 && a.queue.size < a.links.cfg.MaxQueueBytes/2 {
 		f := a.droppedFollows[0]

@@ -8,7 +8,7 @@ import (
 
 // call is one call of Publish that waits for its receipts.
 type call struct {
-	done     func([]message.Receipt) // nil once the call has ended
+	done     func([]message.Receipt) // receives the receipts; nil once the call has ended
 	receipts []message.Receipt       // allocated when the first receipt arrives
 	pushes   int
 	received int // number of receipts received
@@ -19,12 +19,12 @@ type call struct {
 // callQueue holds the Publish calls that are queued or wait for receipts, ordered by call number. A
 // push does not carry its call number: both ends derive the number by counting calls.
 type callQueue struct {
-	list    []call // entries before head are unused
+	list    []call // the calls; entries before the index head are unused
 	head    int
-	first   uint64 // number of list[head]
+	first   uint64 // call number of list[head]
 	next    uint64 // number of the next call
-	written uint64 // calls with lower numbers were handed to the writer
-	bytes   int    // total size of the calls, as the function cost computes it
+	written uint64 // calls with lower numbers were handed to the writing goroutine
+	bytes   int    // total size of the calls, as pushBytes computes it
 }
 
 // pushOverheadBytes is the approximate memory overhead of a push that waits for its receipt.
@@ -104,7 +104,8 @@ func (l *Link) Start(pushes []message.Push, done func([]message.Receipt)) {
 	}
 }
 
-// enqueue queues pushes and returns the connection. If that fails, it calls done and returns nil.
+// enqueue queues the pushes and returns the connection on which they will be sent. If they cannot
+// be queued, it passes failed receipts to the callback and returns nil.
 func (l *Link) enqueue(pushes []message.Push, done func([]message.Receipt)) *dialledConn {
 	err := error(nil)
 	d := l.current.Load()
@@ -126,7 +127,7 @@ func (l *Link) unreachableError(reason error) error {
 	return wrapError(message.ErrUnreachable, "node %s cannot be reached: %v", l.name, reason)
 }
 
-// failPushes calls done with n receipts that all contain err.
+// failPushes passes n receipts to the callback, each with the given error.
 func (l *Link) failPushes(done func([]message.Receipt), n int, err error) {
 	l.links.Stats.ForwardFailed.Add(int64(n))
 	receipts := make([]message.Receipt, n)
@@ -176,7 +177,9 @@ func (d *dialledConn) checkCapacity(bytes int) error {
 	return nil
 }
 
-// handleReceipts handles a receipts frame with the arguments CALL FROM (MID STORED SUBSCRIBERS)…
+// handleReceipts handles a receipts frame, which has the results of forwarded pushes. Its arguments
+// are the call number, the index of the first push in the frame, and three values for each push:
+// CALL FROM (MID STORED SUBSCRIBERS)…
 func (d *dialledConn) handleReceipts(args [][]byte) error {
 	var number, from int64
 	if !parseNumbers(args, &number, &from) || (len(args)-2)%3 != 0 {

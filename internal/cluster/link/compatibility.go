@@ -10,11 +10,11 @@ import (
 // Features added after the first version of the protocol. A feature is used only with nodes that
 // announce it, because an unknown command ends a link.
 const (
-	featureRenew = "renew" // the node proves its secrets again on request
-	// The node reports whether it can reach the asking node. When it refuses a link, it also
-	// reports whether it owns keys.
+	featureRenew = "renew" // on request, the node proves again that it knows the cluster's secret
+	// featureReach means that the node reports whether it can reach the asking node. When it
+	// refuses a link, it also reports whether it owns keys.
 	featureReach  = "reach"
-	featureFeed   = "feed"   // the node accepts its clients' commands through other nodes
+	featureFeed   = "feed"   // the node accepts commands that its clients have sent to another node
 	featureInform = "inform" // the node answers operators' queries from other nodes
 )
 
@@ -36,7 +36,8 @@ func CompareSettings(a, b Hello) error {
 		all = append(all, fmt.Sprintf("%s: node %s has %s, node %s has %s", setting, quoteUntrusted(a.Name), ofA, quoteUntrusted(b.Name), ofB))
 	}
 	switch {
-	case a.Auth == "" || b.Auth == "": // the previous version does not send these fields
+	// A node of the previous version sends none of these settings, so there is nothing to compare.
+	case a.Auth == "" || b.Auth == "":
 		return nil
 	case a.Prefix != b.Prefix:
 		differs("redis.prefix differs", fmt.Sprintf("%q", a.Prefix), fmt.Sprintf("%q", b.Prefix))
@@ -63,7 +64,7 @@ const (
 type refusedError struct {
 	error
 	joined   bool // the peer claims to own keys
-	excluded bool // Hello.Excluded of the peer
+	excluded bool // the peer is itself kept out of the cluster; see Hello.Excluded
 }
 
 func (e *refusedError) Unwrap() error { return e.error }

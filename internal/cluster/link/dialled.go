@@ -22,7 +22,7 @@ type dialledConn struct {
 	conn         net.Conn
 	peerMaxBytes atomic.Int64 // max_message_bytes of the peer
 
-	in               input // this group of fields is owned by the reader
+	in               input // Only the reading goroutine uses this group of fields.
 	posted           bool  // messages or receipts were delivered since the last Handler.Flush
 	lastKey          string
 	lastTimeoutCheck time.Time // when failTimedOutCalls last checked the calls
@@ -32,11 +32,12 @@ type dialledConn struct {
 	closeReason firstError
 
 	calls         callQueue                  // this group of fields is guarded by queue.mu
-	requests      map[string]*pendingRequest // by the ID on the wire
+	requests      map[string]*pendingRequest // requests that wait for an answer, by request ID
 	lastRequestID uint64                     // number of requests sent, which is also the last request ID
-	// the bytes of the number in each queued COUNT, so that a newer count can overwrite them
+	// counts points to the digits of each subscriber count (COUNT or PCOUNT command) that is still
+	// in the queue, so that a newer count can overwrite them.
 	counts        map[countKey][]byte
-	closed        error // once set, calls and requests are rejected
+	closed        error // why the connection ended; once set, calls and requests are rejected
 	closeWhenIdle error // if not nil, the connection is closed with this error once no push is pending
 }
 
@@ -46,7 +47,7 @@ type firstError struct {
 	err error
 }
 
-// set records err unless a reason is already set, and returns the reason.
+// set records err unless an error is already recorded, and returns the recorded error.
 func (r *firstError) set(err error) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -83,9 +84,9 @@ func (d *dialledConn) maxPayload() int {
 	return int(max(d.peerMaxBytes.Load(), d.link.links.maxMessageBytes.Load()))
 }
 
-// markWritten is called just before the writer takes the queued data. It records that the queued
-// calls may now reach the peer, and that the queued counts can no longer be overwritten. The caller
-// must hold queue.mu.
+// markWritten is called just before the writing goroutine takes the queued data. It records that
+// the queued calls may now reach the peer, and that the queued subscriber counts can no longer be
+// overwritten. The caller must hold queue.mu.
 func (d *dialledConn) markWritten() {
 	d.calls.written = d.calls.next
 	clear(d.counts)
@@ -307,7 +308,7 @@ func (d *dialledConn) handleHello(text []byte) bool {
 	return true
 }
 
-// parseMessage parses the arguments KEY MID PREV GID EXPIRES FORM PAYLOAD.
+// parseMessage parses the arguments of a message frame: KEY MID PREV GID EXPIRES FORM PAYLOAD.
 func (d *dialledConn) parseMessage(args [][]byte) (*message.Message, error) {
 	var id, prev, gid, expires, form int64
 	if !parseNumbers(args[1:6], &id, &prev, &gid, &expires, &form) {

@@ -12,8 +12,8 @@ import (
 const MaxFeed = 64 << 10
 
 const (
-	// maxFeeds limits concurrent calls of FeedClient per link; further calls wait. Older nodes
-	// answer only 32 requests at once.
+	// maxFeeds limits concurrent calls of FeedClient per link; further calls wait. The limit is low
+	// because nodes of older versions answer only 32 requests at once.
 	maxFeeds = 16
 	// feedTimeout limits each of the three steps of FeedClient: waiting until fewer than maxFeeds
 	// calls are in progress, crossing the link, and delivering the commands to the client's

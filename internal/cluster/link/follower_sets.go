@@ -7,7 +7,8 @@ import (
 	"gopush/internal/message"
 )
 
-// followerSet is the set of links that follow one key or pattern.
+// followerSet is the set of links that follow one key or pattern, which means that their peers have
+// requested its messages.
 type followerSet struct {
 	name    string           // the key or pattern; "" if the follower set is not in use
 	channel *channel.Channel // the channel of the key or pattern; nil if not known yet
@@ -22,7 +23,7 @@ type member struct {
 	count uint32 // number of subscribers on the peer
 }
 
-// follows reports whether ch is the channel that the follower set follows.
+// follows reports whether ch is the channel of the follower set's key or pattern.
 func (g *followerSet) follows(ch *channel.Channel) bool {
 	if g.channel != nil {
 		return g.channel == ch
@@ -104,10 +105,12 @@ func (s *followerSets) release(ref uint32) {
 // setWork is the state of a follower set's operations, which run one at a time.
 type setWork struct {
 	queue       []op
-	pendingLink *acceptedConn      // the link whose follow is being set up; may be nil
-	buffered    []*message.Message // messages emitted during the setup
-	bytes       int                // payload bytes in buffered
-	lost        bool               // the buffer overflowed or the key was dropped; see maxBuffered
+	pendingLink *acceptedConn      // the link whose request for messages is being processed; may be nil
+	buffered    []*message.Message // messages emitted while that request is processed
+	bytes       int                // total payload bytes of the buffered messages
+	// The field lost is true if the buffer overflowed (see maxBuffered), or if this node stopped
+	// owning the key. The peer must then repeat its request.
+	lost bool
 }
 
 // maxBuffered limits the number of messages that are buffered for a peer while its request to
@@ -115,7 +118,8 @@ type setWork struct {
 // request.
 const maxBuffered = 4096
 
-// buffer keeps m for the link whose follow is being set up.
+// buffer keeps the message m for w.pendingLink until that link's request for messages is confirmed.
+// If the buffer becomes too large, it discards all messages and sets w.lost.
 func (w *setWork) buffer(m *message.Message, maxBytes int) {
 	if w.bytes += len(m.Payload); len(w.buffered) == maxBuffered || w.bytes > maxBytes/4 {
 		w.lost, w.buffered = true, nil
@@ -125,8 +129,8 @@ func (w *setWork) buffer(m *message.Message, maxBytes int) {
 	}
 }
 
-// startBuffering starts to buffer emitted messages for the given link, whose follow is being set
-// up.
+// startBuffering starts to buffer emitted messages for the given link, whose request for messages
+// is being processed.
 func (w *setWork) startBuffering(a *acceptedConn) {
 	w.pendingLink, w.buffered, w.bytes, w.lost = a, nil, 0, false
 }

@@ -19,7 +19,7 @@ type op struct {
 	kind  opKind
 	value int64 // the message ID for opFollow; the subscriber count for opCount and opRelease
 
-	channel *channel.Channel // used by opRelease
+	channel *channel.Channel // the channel to unsubscribe from; only for opRelease
 }
 
 type opKind uint8
@@ -42,8 +42,9 @@ func opOf(command string) opKind {
 	return opCount
 }
 
-// dispatch performs o for the key or pattern f. It does so immediately if o cannot block and the
-// follower set is idle. Otherwise it queues o for a worker.
+// dispatch performs the operation o for the key or pattern f. It does so immediately if the
+// operation cannot block and the follower set is idle. Otherwise it queues the operation for a
+// worker.
 func (s *sink) dispatch(f followTarget, o op) {
 	s.mu.Lock()
 	ref, g := s.find(f)
@@ -175,7 +176,8 @@ func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 	s.mu.Lock()
 	closed, isMember := o.link.closed, g.find(o.link.index) >= 0
 	if g.work.startBuffering(o.link); len(g.members) == 0 {
-		g.channel = nil // the key may have a different channel by now
+		// The set had no subscription, so the hub may have replaced the key's channel meanwhile.
+		g.channel = nil
 	}
 	s.mu.Unlock()
 	if closed {
@@ -224,12 +226,13 @@ func (s *sink) unsubscribe(ch *channel.Channel) {
 	}
 }
 
-// completeFollow completes a follow request. It adds the link to the follower set, confirms the
-// request, and then sends the messages that were emitted during the setup. If isMember is true, the
-// link was already a member, and join only confirms the request.
+// completeFollow completes a peer's request for the messages of a key or pattern. It adds the link
+// to the follower set, confirms the request, and then sends the messages that were emitted while
+// the request was processed. If isMember is true, the link was already a member, and completeFollow
+// only confirms the request.
 //
-// join reports whether the link is now a member. It returns false if the link has broken, or if the
-// follow was dropped during the setup and the peer must repeat it.
+// completeFollow reports whether the link is now a member. It returns false if the link has broken,
+// or if messages were dropped meanwhile and the peer must repeat the request.
 func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Channel, lastEmitted int64, isMember bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -7,7 +7,8 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// handlePush handles a PUSH command with the arguments KEY PAYLOAD and optional further ones.
+// handlePush handles a PUSH command, with which the peer forwards a push. See parsePush for the
+// arguments.
 func (a *acceptedConn) handlePush(args [][]byte) error {
 	p, more, ok := parsePush(args)
 	if !ok {
@@ -82,7 +83,7 @@ func (c *forwardedCall) sendReceipts(receipts []message.Receipt) {
 const (
 	notStored    = 0
 	storedNow    = 1
-	storedBefore = 2 // with the same idempotency key
+	storedBefore = 2 // a message with the same idempotency key was stored before
 )
 
 func appendReceipt(b []byte, r *message.Receipt) []byte {
@@ -112,7 +113,8 @@ func parsePush(args [][]byte) (p message.Push, more, ok bool) {
 	var v [9]int64
 	for i, word := range args[2:] {
 		if i == 4 {
-			p.IdemKey = append([]byte(nil), word...) // nil if it is empty
+			// the copy is nil if the idempotency key is empty
+			p.IdemKey = append([]byte(nil), word...)
 			continue
 		}
 		if v[i], ok = parseNumber(word); !ok {

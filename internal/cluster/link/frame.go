@@ -17,9 +17,9 @@ const (
 	frameSlackBytes   = 64 << 10 // bytes allowed in a frame in addition to the payload
 	maxHandshakeBytes = 8 << 10  // maximum size of a frame during the handshake
 
-	maxBatch   = 1024 // longer lists are split into several frames
+	maxBatch   = 1024 // maximum number of list items in one frame; longer lists are split
 	frameBytes = 64   // approximate size of a frame without its variable elements
-	bulkBytes  = 16   // maximum size of a bulk string without its data
+	bulkBytes  = 16   // maximum overhead of a RESP bulk string, in bytes
 )
 
 // frameLimits returns the frame limits for the given maximum payload size.

@@ -12,11 +12,12 @@ import (
 // Calls for different peers are concurrent. The methods must not block for long: while one runs,
 // nothing is read from the peer, not even answers, and a silent peer is not detected.
 type Handler interface {
-	// Up is called when a link comes up. The new link follows no keys or patterns yet. Two calls of
-	// Up for the same peer always have a call of Down between them.
+	// Up is called when a link comes up. The new link delivers no messages until they are requested
+	// with Link.Follow or Link.FollowPattern. Two calls of Up for the same peer always have a call
+	// of Down between them.
 	Up(l *Link, h Hello)
-	// Down is called when a link that was up goes down. The link no longer follows any key or
-	// pattern. The node is dialled again if it is still a peer.
+	// Down is called when a link that was up goes down. All requests for the messages of keys and
+	// patterns end with the link. The node is dialled again if it is still a peer.
 	Down(name string, err error)
 	// Missed is called when nothing has arrived from the peer for n heartbeat intervals. After
 	// three intervals, the link is down. While the peer stays unreachable, Missed is still called
@@ -34,19 +35,21 @@ type Handler interface {
 	// Refused is called when the peer rejects Link.Follow. If the peer's error wrapped an error of
 	// package message or channel, err wraps it too.
 	Refused(name, key string, err error)
-	// Message delivers a message of a followed key. A key's messages arrive in ID order, starting
-	// above the ID given to Followed. The handler may keep m. Messages that arrive together are
-	// followed by one Flush, before any other event of the link.
+	// Message delivers a message of a key that was requested with Link.Follow. A key's messages
+	// arrive in ID order, starting above the ID given to Followed. The handler may keep m. After
+	// messages that arrive together, Flush is called once, before any other event of the link.
 	Message(name string, m *message.Message)
-	// Dropped is called when the peer has ended the follow of key, because the link's queue was
-	// full or the peer no longer owns key. Messages are missing until the key is followed again.
+	// Dropped is called when the peer has stopped sending the messages of key, because the link's
+	// queue was full or the peer no longer owns key. Messages are missing until Link.Follow is
+	// called again.
 	Dropped(name, key string)
 
-	// FollowedPattern is the reply to Link.FollowPattern. If err is not nil, the pattern is not
-	// followed.
+	// FollowedPattern is the reply to Link.FollowPattern. If err is not nil, the peer has refused
+	// the request.
 	FollowedPattern(name, pattern string, err error)
-	// PatternMessage is like Message, for a followed pattern. A message arrives once for each
-	// matching pattern, and once more if its key is followed.
+	// PatternMessage is like Message, for a pattern that was requested with Link.FollowPattern. A
+	// message arrives once for each matching pattern, and once more through Message if its key was
+	// requested too.
 	PatternMessage(name, pattern string, m *message.Message)
 	// DroppedPattern is like Dropped, for a pattern.
 	DroppedPattern(name, pattern string)
@@ -57,7 +60,7 @@ type Handler interface {
 }
 
 // Keys handles the requests of other nodes. It acts only on this node and never forwards a request.
-// This node's channels see all nodes that follow keys as a single channel.Sink.
+// To this node's channels, all other nodes together appear as a single channel.Sink.
 type Keys interface {
 	Attach(s channel.Sink) channel.SinkID
 

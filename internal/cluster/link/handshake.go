@@ -70,7 +70,7 @@ func (ls *Links) encodeHelloFor(isProbe bool) []byte {
 	self.Features, self.Probe = features(), isProbe
 	text, err := json.Marshal(wireHello{self, int(ls.maxMessageBytes.Load())})
 	if err != nil {
-		panic(err) // cannot happen: hello contains only plain values
+		panic(err) // cannot happen: wireHello contains only plain values
 	}
 	return text
 }
@@ -183,8 +183,8 @@ func (ls *Links) acceptHandshake(ctx context.Context, in *input) (wireHello, err
 	return h, in.writeFrame(pushFrame, "welcome", string(mac(secret, "accepts", peer, local, text)), string(text))
 }
 
-// findSecret returns the accepted secret with which the dialling end computed proof, or nil if
-// there is none.
+// findSecret returns the secret with which the dialling end computed its proof, or nil if that is
+// none of the secrets that this node accepts.
 func (ls *Links) findSecret(proof []byte, dialler, acceptor party, text []byte) []byte {
 	for _, secret := range ls.secrets.all() {
 		if hmac.Equal(proof, mac(secret, "dials", dialler, acceptor, text)) {
@@ -314,7 +314,7 @@ func stableError(err error) error {
 		return io.EOF
 	}
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "read" {
-		return op.Err // without the addresses of the connection
+		return op.Err // the inner error omits the addresses of the connection
 	}
 	return err
 }

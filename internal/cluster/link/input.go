@@ -13,10 +13,11 @@ import (
 
 const (
 	readBytes = 64 << 10 // normal size of the read buffer
-	// a buffer below this size, which can only come from the caller of Accept, is replaced
+	// minRead is the smallest size of the read buffer, in bytes. A smaller buffer, which can only
+	// come from the caller of Accept, is replaced.
 	minRead        = 16 << 10
-	maxMissedBeats = 3 // a link is down after this many beats without input
-	checksPerBeat  = 4 // periodic checks per beat
+	maxMissedBeats = 3 // a link is down after this many heartbeat intervals without input
+	checksPerBeat  = 4 // how often timeouts are checked per heartbeat interval
 )
 
 var (
@@ -92,7 +93,8 @@ func (in *input) fill() error {
 	return nil
 }
 
-// missedBeats returns the number of beats without input, and whether the last read increased it.
+// missedBeats returns the number of heartbeat intervals without input, and reports whether the last
+// read increased that number.
 func (in *input) missedBeats() (n int, more bool) {
 	return in.timeouts / checksPerBeat, in.timeouts > 0 && in.timeouts%checksPerBeat == 0
 }

@@ -3,12 +3,12 @@ package link
 import "sync"
 
 // jobQueue is a FIFO queue of the numbers of those follower sets that have operations waiting for a
-// worker. A follower set holds the links that follow one key or pattern.
+// worker. A follower set holds the links that receive the messages of one key or pattern.
 //
 // Adding a job never blocks. To bound the queue, the goroutine that reads a link calls waitForSpace
 // after it adds a job, and so stops reading while the queue holds more than maxJobs. Other
-// goroutines add a job only when they remove a link from a follower set, so the number of existing
-// follows bounds their jobs.
+// goroutines add a job only when they remove a link from a follower set, so they cannot add more
+// jobs than the sets have members.
 type jobQueue struct {
 	mu       sync.Mutex
 	notEmpty sync.Cond

@@ -55,7 +55,7 @@ type Config struct {
 	StoreTimeout time.Duration
 	// MaxQueueBytes limits the queue of one link in each direction. The default is 64 MiB.
 	MaxQueueBytes int
-	// Beat is the heartbeat interval, 1 s by default. A link is down after three beats without
+	// Beat is the heartbeat interval, 1 s by default. A link is down after three intervals without
 	// input.
 	Beat time.Duration
 	Log  *slog.Logger // nil disables logging
@@ -83,9 +83,9 @@ type Hello struct {
 	// Auth is the auth setting. It is empty for a node of the previous version, which also omits
 	// the fields below.
 	Auth string `json:"auth,omitempty"`
-	// ID of the shared store; empty if not known yet
+	// Store is the ID of the shared store. It is empty if the ID is not known yet.
 	Store  string `json:"store,omitempty"`
-	Prefix string `json:"prefix,omitempty"` // redis.prefix
+	Prefix string `json:"prefix,omitempty"` // the setting redis.prefix
 	// Limits holds settings that may differ while they are changed one node at a time.
 	Limits map[string]string `json:"limits,omitempty"`
 
@@ -136,7 +136,7 @@ type Links struct {
 type pendingConn struct {
 	conn   net.Conn
 	unread []byte
-	entry  *fair.Entry[net.Conn] // its entry in Links.handshakes
+	entry  *fair.Entry[net.Conn] // the connection's entry in Links.handshakes
 }
 
 // New creates the links of a node and attaches them to cfg.Keys. They do nothing until Run is
@@ -173,7 +173,7 @@ func setDefault[T int | time.Duration](v *T, to T) {
 }
 
 // Run maintains the links until ctx ends. It then writes queued data for at most one second, closes
-// all links, removes the follows of other nodes, and waits for its goroutines.
+// all links, ends the subscriptions that it made for other nodes, and waits for its goroutines.
 func (ls *Links) Run(ctx context.Context) error {
 	var wg, pool sync.WaitGroup
 	pool.Go(func() { ls.sink.runWorkers(ctx) })
@@ -330,6 +330,6 @@ func (ls *Links) eachAccepted(f func(*acceptedConn)) {
 	}
 }
 
-// Drop ends all follows of key because this node no longer owns it. The following nodes are
-// notified through Handler.Dropped. Drop does not block.
+// Drop stops sending the messages of key to other nodes, because this node no longer owns the key.
+// The nodes that received the messages are notified through Handler.Dropped. Drop does not block.
 func (ls *Links) Drop(key string) { ls.sink.drop(key) }

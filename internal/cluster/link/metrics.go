@@ -17,12 +17,14 @@ type Stats struct {
 	Broken  [numBreaks]atomic.Int64   // dialled and accepted links that ended, by reason
 
 	Forwarded atomic.Int64 // pushes sent to peers
-	// pushes that failed because of the link, before or after they were sent
+	// ForwardFailed counts the pushes that failed because of the link, before or after they were
+	// sent.
 	ForwardFailed atomic.Int64
 	ForwardedIn   atomic.Int64 // pushes received from peers
-	Relayed       atomic.Int64 // messages queued for following nodes
-	Received      atomic.Int64 // messages received for followed keys and patterns
-	Dropped       atomic.Int64 // follows dropped because the link's queue was full
+	Relayed       atomic.Int64 // messages queued for other nodes that requested them
+	Received      atomic.Int64 // messages received from other nodes
+	// times that a key or pattern was no longer sent to a peer because a queue was full
+	Dropped atomic.Int64
 }
 
 // RefusalReason is the reason why a handshake failed.
@@ -43,7 +45,7 @@ type BreakReason uint8
 // Values of BreakReason.
 const (
 	Closed    BreakReason = iota // closed by either end or by the network
-	Silent                       // no input for three beats
+	Silent                       // no input for three heartbeat intervals
 	Malformed                    // an invalid frame arrived
 	QueueFull                    // the queue of commands exceeded its limit
 	numBreaks

@@ -2,8 +2,9 @@ package link
 
 import "fmt"
 
-// CheckPeers returns an error if any peer is unreachable. The error names the first such peer and
-// the reason. Unstored messages pushed on such a node do not reach this node's subscribers.
+// CheckPeers returns an error if any peer is unreachable. The error names the first unreachable
+// peer and the reason. Unstored messages pushed on an unreachable node do not reach this node's
+// subscribers.
 func (ls *Links) CheckPeers() error {
 	self, count, first := ls.cfg.Self().Name, 0, error(nil)
 	for _, l := range ls.All() {

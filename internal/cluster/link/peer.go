@@ -28,18 +28,18 @@ const (
 type Link struct {
 	name     string // set at creation, never changes
 	links    *Links // set at creation, never changes
-	running  bool   // guarded by links.mu
+	running  bool   // Link.run has been started and has not ended; guarded by links.mu
 	peerLeft bool   // the link went down after the peer had left; owned by Link.run
 
-	current atomic.Pointer[dialledConn] // nil: the link is down
-	changed chan struct{}               // signals that addrs or removed has changed; capacity 1
+	current atomic.Pointer[dialledConn] // the current connection; nil while the link is down
+	changed chan struct{}               // signals that the peer has new addresses or was removed; capacity 1
 	redial  chan struct{}               // signals that the peer has dialled this node; capacity 1
-	feeds   chan struct{}               // an element for each FeedClient in progress
+	feeds   chan struct{}               // semaphore with one element for each FeedClient call in progress
 
 	mu      sync.Mutex
 	addrs   []string
 	removed bool
-	hello   *Hello // nil until the peer has sent one
+	hello   *Hello // the peer's last Hello; nil until the peer has sent a Hello
 	err     error  // why the link is down
 }
 
@@ -181,7 +181,8 @@ func (l *Link) recordDialError(ctx context.Context, err error) {
 	}
 }
 
-// missCounter counts the missed beats while a link is down.
+// missCounter counts the heartbeat intervals that pass while a link is down, and reports each to
+// Handler.Missed.
 type missCounter struct {
 	link   *Link
 	ticker *time.Ticker
@@ -222,8 +223,8 @@ type dialResult struct {
 	err     error
 }
 
-// connect dials the peer's addresses in turn until a handshake succeeds. It counts missed beats
-// meanwhile.
+// connect dials the peer's addresses in turn until a handshake succeeds. It counts missed
+// heartbeats meanwhile.
 func (l *Link) connect(ctx context.Context, addrs []string, a *missCounter) (*dialledConn, wireHello, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -254,7 +255,7 @@ func (l *Link) dialAll(ctx context.Context, addrs []string) dialResult {
 }
 
 // dial establishes a link with the node at addr. If the node rejects the first secret, dial tries
-// the other one.
+// the second secret, which exists while the cluster's secret is being changed.
 func (l *Link) dial(ctx context.Context, addr string) (r dialResult) {
 	for _, secret := range l.links.secrets.candidates(l.name) {
 		if r = l.dialWith(ctx, addr, secret); !errors.Is(r.err, errSecret) {

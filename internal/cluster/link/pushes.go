@@ -19,7 +19,8 @@ func (d *dialledConn) addPush(p *message.Push, more bool) {
 	}
 }
 
-// countOptions returns how many words of a PUSH follow the payload.
+// countOptions returns how many optional arguments the PUSH command for p needs after the payload.
+// Trailing arguments that are zero are omitted.
 func countOptions(p *message.Push, more bool) int {
 	switch {
 	case p.Trim.MinID != 0:

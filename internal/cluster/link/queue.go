@@ -11,13 +11,13 @@ import (
 const (
 	chunkBytes = 64 << 10  // size of the buffers that collect small frames
 	largeBytes = 16 << 10  // payloads of at least this size are not copied
-	writeBytes = 256 << 10 // limit for the chunks that are combined in one write
+	writeBytes = 256 << 10 // maximum bytes in one write that combines several chunks
 )
 
 // chunk is a piece of queued data.
 type chunk struct {
 	bytes  []byte
-	pooled bool // a pooled buffer of chunkBytes, rather than a shared payload
+	pooled bool // true for a buffer from chunkPool, false for other memory such as a shared payload
 }
 
 // chunkPool is a pool of buffers of chunkBytes, shared by all queues.
@@ -36,15 +36,15 @@ func (c *chunkPool) put(b []byte) { c.pool.Put((*[chunkBytes]byte)(b[:chunkBytes
 // added during its previous write. The queue has no limit of its own; callers enforce theirs.
 type queue struct {
 	chunks     *chunkPool    // chunks, wake and beforeTake are set at creation and never change.
-	wake       chan struct{} // capacity 1
+	wake       chan struct{} // wakes the writing goroutine; capacity 1
 	beforeTake func()        // called with mu held before the writer takes data; may queue more data
 
 	mu      sync.Mutex
-	tail    chunk   // being filled
+	tail    chunk   // the chunk that is being filled
 	full    []chunk // completed chunks, which precede tail
 	size    int     // bytes that wait or are being written
 	asleep  bool    // the writer is waiting for a signal on the wake channel
-	closing bool    // the writer returns once the queue is empty
+	closing bool    // tells the writing goroutine to return once the queue is empty
 
 	dirty bool // the queue is listed in sink.dirty; guarded by sink.dirtyMu
 }
@@ -104,8 +104,8 @@ func (q *queue) addLarge(data []byte) {
 	q.size += len(data)
 }
 
-// add queues a frame that consists of head and a final payload. The payload must never change. The
-// caller must hold mu.
+// add queues a frame. The first argument is the encoded frame up to the payload, which is its last
+// element. The payload must never change. The caller must hold mu.
 func (q *queue) add(head, payload []byte) {
 	if len(payload) >= largeBytes {
 		q.commit(append(q.reserve(len(head)), head...))
@@ -155,8 +155,8 @@ func (q *queue) close() {
 	q.unlockAndWake()
 }
 
-// take waits for queued data and appends it to dst. It appends nothing if the queue has ended and
-// is empty. If the queue stays empty for two ticks, take queues the given heartbeat frame.
+// take waits for queued data and appends it to dst. It appends nothing if the queue is closed and
+// empty. If the queue stays empty for two ticks, take queues the given heartbeat frame.
 func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 	quiet := false
 	q.mu.Lock()
@@ -208,8 +208,9 @@ func (q *queue) markWritten(bytes int) {
 	q.mu.Unlock()
 }
 
-// writeLoop writes the queued data to conn until q has ended or a write fails. It checks
-// checksPerBeat times per beat whether a heartbeat is due.
+// writeLoop writes the queued data to conn until the queue is closed and empty, or a write fails.
+// It checks checksPerBeat times per heartbeat interval whether it must send the given heartbeat
+// frame.
 func (q *queue) writeLoop(conn net.Conn, beat time.Duration, frame []byte) error {
 	ticker := time.NewTicker(beat / checksPerBeat)
 	defer ticker.Stop()

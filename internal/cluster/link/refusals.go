@@ -10,7 +10,8 @@ import (
 
 const (
 	refusalLogInterval = 10 * time.Minute // interval at which a repeated refusal is logged
-	// limit of remembered peers; refusals of further peers are counted but not logged
+	// maxRefused limits the number of remembered peers. Refusals of further peers are counted but
+	// not logged.
 	maxRefused = 256
 )
 

@@ -18,11 +18,11 @@ func (l *Link) Follow(key string, id int64) { l.send("FOLLOW", key, strconv.Form
 // Unfollow cancels Follow. Messages that were already sent still arrive.
 func (l *Link) Unfollow(key string) { l.send("UNFOLLOW", key) }
 
-// SetSubscriberCount reports to the peer how many local connections subscribe to a followed key.
-// The peer adds the number to its own subscriber count. It is cheap to call SetSubscriberCount on
-// every change, because a new number overwrites one that is still queued. The peer resets the
-// number to 0 when a follow starts, so the caller must call SetSubscriberCount again after each
-// Handler.Followed.
+// SetSubscriberCount reports to the peer how many local connections subscribe to a key that was
+// requested with Follow. The peer adds the number to its own subscriber count. It is cheap to call
+// SetSubscriberCount on every change, because a new number overwrites a number that is still
+// queued. The peer starts with 0 when it begins to send the key's messages, so the caller must call
+// SetSubscriberCount again after each Handler.Followed.
 func (l *Link) SetSubscriberCount(key string, n int) { l.sendCount("COUNT", key, n) }
 
 // FollowPattern asks the peer for the messages of all keys that it owns and that match pattern. The
@@ -78,8 +78,8 @@ func (d *dialledConn) send(name string, words []string) {
 		return
 	}
 	if len(words) > 0 {
-		// Do not let a later count overwrite one that was queued before this command, because the
-		// peer must receive the new count after the command.
+		// Do not let a later subscriber count overwrite a count that was queued before this
+		// command, because the peer must receive the new count after the command.
 		delete(d.counts, countKey{name[0] == 'P', words[0]})
 	}
 	d.queue.addWords(commandFrame, append([]string{name}, words...)...)
@@ -99,14 +99,14 @@ func (d *dialledConn) lockQueue() bool {
 	return false
 }
 
-// countKey identifies the key or pattern of a count.
+// countKey identifies the key or pattern of a queued subscriber count.
 type countKey struct {
 	pattern bool
 	key     string
 }
 
-// countDigits is the width of a count on the wire. It is fixed so that a queued count can be
-// overwritten in place.
+// countDigits is the number of digits of a subscriber count on the wire. It is fixed so that a
+// queued count can be overwritten in place.
 const countDigits = 10
 
 func (l *Link) sendCount(name, key string, n int) {

@@ -18,8 +18,9 @@ import (
 
 // secrets holds the secrets with which nodes prove that they belong to the cluster.
 type secrets struct {
-	mu          sync.Mutex
-	accepted    [][]byte          // the current secret first; if empty, every link is refused
+	mu sync.Mutex
+	// the current secret, then the old secret; if there is none, every link is refused
+	accepted    [][]byte
 	lastWorking map[string][]byte // the last secret that worked, by peer name
 }
 
@@ -62,7 +63,8 @@ func (s *secrets) candidates(peer string) [][]byte {
 	return s.accepted
 }
 
-// remember records that peer knows secret. If secret is nil, the current secret is tried first.
+// remember records that the named peer knows the given secret, so that the next dial tries this
+// secret first. If secret is nil, the current secret is tried first.
 func (s *secrets) remember(peer string, secret []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -146,10 +148,12 @@ func (b *authState) check(role string, secrets, macs [][]byte) bool {
 
 var errNotRenewed = fmt.Errorf("%w: the old one is not accepted any more, and the other node has not proved the new one: %s", errSecret, secretHint)
 
-// errRenewing ends the link to a node that can prove another secret only in a new handshake.
+// errRenewing ends a link whose secret is no longer accepted, if the peer's version can prove that
+// it knows the new secret only in a new handshake.
 var errRenewing = errors.New("the secret of the cluster has changed")
 
-// requestProof asks the peer for a new proof if the link's secret is no longer accepted.
+// requestProof does nothing while the link's secret is still accepted. Otherwise it asks the peer
+// to prove that it knows an accepted secret, and closes the link if no proof arrives in time.
 func (d *dialledConn) requestProof() {
 	ls := d.link.links
 	if ls.secrets.has(d.in.auth.currentSecret()) {

@@ -22,10 +22,11 @@ type sink struct {
 	jobs  jobQueue       // follower sets with queued operations, which may block
 
 	mu      sync.Mutex
-	byIndex []*acceptedConn // links by number; nil marks a free number
+	byIndex []*acceptedConn // the accepted links; nil marks a free index
 	sets    followerSets
-	names   [2]map[string]uint32 // follower set numbers by key ([0]) and by pattern ([1])
-	frame   []byte               // encoded header of the message being posted
+	// numbers of the follower sets: names[0] by key, and names[1] by pattern
+	names [2]map[string]uint32
+	frame []byte // encoded header of the message being posted
 
 	dirtyMu  sync.Mutex
 	dirty    []*queue    // queues with new data whose writer has not been woken
@@ -45,7 +46,7 @@ func (s *sink) Post(ch *channel.Channel, ref uint32, m *message.Message) {
 	defer s.mu.Unlock()
 	g := s.sets.at(ref)
 	if g == nil || !g.follows(ch) {
-		return // all members have left meanwhile
+		return // all links have left the follower set meanwhile
 	}
 	if g.work != nil && g.work.pendingLink != nil {
 		g.work.buffer(m, s.links.cfg.MaxQueueBytes)
@@ -84,8 +85,8 @@ func appendMessage(b []byte, g *followerSet, m *message.Message) []byte {
 	return appendBulkHeader(b, len(m.Payload))
 }
 
-// write queues s.frame and payload for a member, and reports whether its queue had space. The
-// caller must hold s.mu.
+// write queues the message that consists of s.frame and payload for one link of a follower set, and
+// reports whether the link's queue had space. The caller must hold s.mu.
 func (s *sink) write(g *followerSet, to *member, payload []byte) bool {
 	a := s.byIndex[to.link]
 	a.queue.mu.Lock()
@@ -110,8 +111,8 @@ func (s *sink) writeTo(a *acceptedConn, payload []byte) {
 	s.markDirty(&a.queue)
 }
 
-// dropMember removes a member whose queue is full. A worker removes its subscription from the
-// channel later. The caller must hold s.mu.
+// dropMember removes a link whose queue is full from the follower set g. A worker later removes the
+// link's subscription from the channel. The caller must hold s.mu.
 func (s *sink) dropMember(ref uint32, g *followerSet, i int) {
 	m := g.members[i]
 	g.remove(i)
@@ -126,7 +127,7 @@ func (s *sink) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int)
 func (s *sink) DisconnectForGap(*channel.Channel, uint32) {}
 
 // IsFull implements channel.Sink. It always returns false, so a slow peer never slows down pushes.
-// Instead, a link with a full queue stops following the affected keys.
+// Instead, a link with a full queue stops receiving the messages of the affected keys.
 func (s *sink) IsFull() bool { return false }
 
 // AwaitRoom implements channel.Sink. It never blocks.
@@ -202,7 +203,8 @@ func (s *sink) removeMember(ref uint32, g *followerSet, a *acceptedConn) {
 	}
 }
 
-// drop ends all follows of key and notifies the following nodes.
+// drop removes all links from the follower set of key, and notifies their peers that they no longer
+// receive the key's messages.
 func (s *sink) drop(key string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

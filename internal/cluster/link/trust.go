@@ -11,7 +11,7 @@ import (
 
 // CheckTrust returns an error if this node has no working link because secrets differ or
 // certificates are not trusted. If this node has had a link before and only one peer fails in this
-// way, Trusted returns nil, because that peer has probably just started with a wrong secret.
+// way, CheckTrust returns nil, because that peer has probably just started with a wrong secret.
 // Refusals by nodes that own no keys are always ignored, because those nodes are outside the
 // cluster themselves.
 func (ls *Links) CheckTrust() error {

@@ -15,7 +15,7 @@ const unlistedBeats = 3
 // are not in this node's static list (Config.IsListed).
 type unlistedNodes struct {
 	mu    sync.Mutex
-	nodes map[string]unlistedNode // by name; at most maxRefused
+	nodes map[string]unlistedNode // by node name; has at most maxRefused entries
 }
 
 type unlistedNode struct {

@@ -18,7 +18,7 @@ import (
 
 // Certificate is a self-signed certificate for the loopback address, usable by servers and clients.
 type Certificate struct {
-	File, KeyFile string // PEM
+	File, KeyFile string // paths of the certificate and its private key, in PEM format
 	Pool          *x509.CertPool
 	Pair          tls.Certificate
 }

@@ -23,7 +23,7 @@ const testTimeout = 60 * time.Second
 type group struct {
 	t       *testing.T
 	kind    Kind
-	server  *server.Server // may be nil
+	server  *server.Server // the registry's server; may be nil
 	prefix  string
 	opened  int
 	changed chan struct{} // signals that a member got a report; capacity 1
@@ -37,7 +37,7 @@ type member struct {
 	node         cluster.Node
 	proxy        *Proxy // the first proxy to the server
 	otherProxies []*Proxy
-	stop         func() // ends Run, and waits for it
+	stop         func() // ends Run and waits until it has returned
 
 	mu      sync.Mutex
 	reports [][]cluster.Node

@@ -108,7 +108,7 @@ func testServerFailover(t *testing.T, g *group) {
 	for _, fail := range []struct{ begin, end func(*Proxy) }{{(*Proxy).Cut, (*Proxy).Restore}, {(*Proxy).Freeze, (*Proxy).Thaw}} {
 		for _, proxy := range proxies {
 			fail.begin(proxy)
-			// long enough for a session that is not renewed to expire
+			// Wait long enough for the session to expire if the process fails to renew it.
 			<-time.After(g.kind.Timeout * 3 / 2)
 			g.wantHealth(all, true)
 			fail.end(proxy)

@@ -29,7 +29,7 @@ type Registry struct {
 	changed chan struct{}           // wakes Run; capacity 1
 
 	mu sync.Mutex
-	// the other nodes that are alive, with the data that they announced
+	// alive holds the other nodes that are alive, by name, with the data that they announced.
 	alive        map[string]cluster.Node
 	joined       bool  // this node has joined; ignored while another process uses its name
 	nameConflict error // non-nil while another process serves under this node's name
@@ -103,9 +103,9 @@ func (r *Registry) Weight() int { return r.self.Weight }
 // ListedAddrs returns this node's addresses in the list.
 func (r *Registry) ListedAddrs() []string { return r.listed[r.self.Name].Admin }
 
-// SetNameConflict records whether another process serves under this node's name: a non-nil err
-// means that one does. This node then stands by until SetNameConflict is called with nil. It
-// returns the error of the previous call.
+// SetNameConflict records whether another process serves under this node's name. A non-nil err
+// describes the conflict, and this node then owns no keys until SetNameConflict is called with nil.
+// The result is the error that was passed to the previous call.
 func (r *Registry) SetNameConflict(err error) (previous error) {
 	r.update(func() {
 		if previous, r.nameConflict = r.nameConflict, err; previous == nil {
@@ -116,9 +116,9 @@ func (r *Registry) SetNameConflict(err error) (previous error) {
 }
 
 // MarkAlive records that there is a link to the node n, and that n has announced over this link
-// that it has joined. Heard ignores a node that is not in the list. The addresses at which other
-// nodes reach n are taken from the list. The weight is the one that n announces, so that all nodes
-// use the same weight. If n announces no weight, the weight in the list is used.
+// that it has joined. MarkAlive ignores a node that is not in the list. The addresses at which
+// other nodes reach n are taken from the list. The weight is the one that n announces, so that all
+// nodes use the same weight. If n announces no weight, the weight in the list is used.
 func (r *Registry) MarkAlive(n cluster.Node) {
 	listed, ok := r.listed[n.Name]
 	if !ok {

@@ -24,7 +24,8 @@ func (s *session) logIn() error {
 type znodeKind int32
 
 const (
-	// the znode of a process, or the directory of all nodes or message processes
+	// readOnlyZnode is for the znode of a process, and for the two directories that hold all nodes
+	// and all message processes.
 	readOnlyZnode znodeKind = zk.PermRead
 	// The znode of a node must be writable. Web processes of gopush-cluster write their data about
 	// the node to it, and hold their lock until that write succeeds.

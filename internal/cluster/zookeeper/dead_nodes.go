@@ -6,16 +6,17 @@ import (
 )
 
 // A killed process leaves the znode of its node behind, without children. Web processes of
-// gopush-cluster count such a node forever, and pushes to its keys fail. Any gopush node that sees
-// such a znode therefore removes it.
+// gopush-cluster keep assigning keys to that node forever, and pushes to those keys fail. Every
+// gopush node therefore removes the empty znodes of nodes that it finds.
 
 const (
 	// deadNodeDelay is how long a node that once had a process must be empty before it is removed. The
 	// delay allows a restarting process to register.
 	deadNodeDelay = 3 * time.Second
-	// unusedRereads is the delay for a node that never had a process, in multiples of
-	// Config.Reread. A starting comet process of gopush-cluster creates the node's znode first, and
-	// exits if it disappears.
+	// unusedRereads is how long the znode of a node that never had a process must be empty before
+	// it is removed, in multiples of Config.Reread. This delay is longer, because a starting comet
+	// process of gopush-cluster creates the node's znode before it registers, and exits if the
+	// znode disappears.
 	unusedRereads = 3
 )
 

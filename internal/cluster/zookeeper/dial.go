@@ -23,7 +23,7 @@ type dialer struct {
 	mu       sync.Mutex
 	servers  []string
 	next     int      // index of the server to try next
-	failures int      // attempts since the last established session
+	failures int      // connection attempts since the last established session
 	conn     net.Conn // the most recent connection
 	closed   bool     // if true, all further dials fail
 }
@@ -111,7 +111,7 @@ func (d *dialer) closeConn() {
 // answers. That is too long: the client needs two thirds of the session timeout to notice that its
 // server is silent, so it must try all other servers in the remaining third.
 //
-// impatient also extracts the granted session timeout, which the client does not expose.
+// sessionConn also extracts the granted session timeout, which the client does not expose.
 type sessionConn struct {
 	net.Conn
 	timeout             *registry.Timeout

@@ -22,8 +22,9 @@ func (c *registration) isWanted() bool {
 	return data != nil
 }
 
-// applyRegistration creates or removes this process's znode as c requests. If allowed is false, the
-// process is not allowed to be registered now, and applyRegistration removes the znode in any case.
+// applyRegistration creates or removes this process's znode, as the registration c requests. If the
+// parameter allowed is false, the process must not be registered now, and the znode is removed in
+// any case.
 func (s *session) applyRegistration(c *registration, allowed bool) error {
 	for {
 		if changed, err := s.stepRegistration(c, allowed); err != nil || !changed {
@@ -78,8 +79,9 @@ func (s *session) ensureOneChild(d *dir, own []string, data []byte) (changed boo
 	return false, nil
 }
 
-// removeOwnChildren removes all children of this process. It also removes the node's znode if that
-// is then empty, because gopush-cluster's web processes would count an empty node forever.
+// removeOwnChildren removes the child znodes that this process has created in d. It also removes
+// the node's znode if that is then empty, because gopush-cluster's web processes would keep
+// assigning keys to an empty node.
 func (s *session) removeOwnChildren(d *dir, own []string) (changed bool, err error) {
 	if len(own) > 0 {
 		return true, s.remove(d, own)

@@ -38,7 +38,7 @@ type session struct {
 	conn     *zk.Conn
 	events   <-chan zk.Event
 	dialer   *dialer
-	dirs     map[string]*dir // by path; this group of fields is owned by run
+	dirs     map[string]*dir // cached znodes, by path; only session.run uses this group of fields
 	loggedIn bool            // logIn has succeeded
 	serves   bool            // this process serves under its node's name
 	denied   bool            // ZooKeeper has denied a required operation
@@ -48,7 +48,7 @@ type session struct {
 	reconnected  bool            // the client has reconnected
 	expired      bool            // the session has expired, and all watches with it
 	refused      int             // consecutive connections that did not establish a session
-	firstRefusal time.Time       // time of the first of those connections
+	firstRefusal time.Time       // time of the first of these failed connections
 }
 
 // connect creates a client. It never fails, because the client keeps trying the servers in the
@@ -64,8 +64,8 @@ func (r *Registry) connect() *session {
 	return s
 }
 
-// abortRequests closes the connection after a short delay, so that pending requests end, if only
-// with an error.
+// abortRequests closes the connection after a short delay. Requests that are still pending then
+// fail instead of blocking the shutdown.
 func (s *session) abortRequests() {
 	time.AfterFunc(shutdownTimeout, s.dialer.closeConn)
 }

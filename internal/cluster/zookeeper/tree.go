@@ -14,10 +14,12 @@ import (
 
 // dir caches the children of a znode.
 type dir struct {
-	path        string
-	watched     bool             // a watch is set and has not fired
-	stale       bool             // children may have changed
-	czxid       int64            // distinguishes the znode from a later one with the same path
+	path    string
+	watched bool // a watch is set and has not fired
+	stale   bool // children may have changed
+	// ID of the transaction that created the znode; distinguishes it from a later znode with the
+	// same path
+	czxid       int64
 	children    []string         // names of the children, in ascending order
 	data        map[string]entry // the children that were read, by name
 	hadChildren bool             // the znode has had children at some time
@@ -28,9 +30,9 @@ type dir struct {
 type entry struct {
 	owner   int64 // ID of the owning session; 0 if the znode is not ephemeral
 	id      string
-	process registry.Process // set for the children of a node
+	process registry.Process // set if the parent is the znode of a node
 	rpc     []string         // MessageRPC addresses; set for message processes
-	invalid bool             // not a valid entry of a process
+	invalid bool             // the znode is not a valid entry of a process
 }
 
 // dir returns the cache for path, and creates it if needed.
@@ -180,7 +182,7 @@ func (s *session) dropRemovedNodes(root *dir) {
 	}
 }
 
-// invalidateCaches invalidates all caches.
+// invalidateCaches makes the next reconcile read all znodes again.
 func (s *session) invalidateCaches() {
 	for _, d := range s.dirs {
 		d.stale = true
