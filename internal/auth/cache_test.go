@@ -18,7 +18,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// newTwoNodes returns two nodes that share a store. counted counts the store accesses of node a.
+// newTwoNodes returns the Tokens of two nodes that share a store, a wrapper that counts the first
+// node's accesses to the store, and the clock.
 func newTwoNodes(t testing.TB) (a, b *auth.Tokens, counted *spyStore, c *fakeClock) {
 	t.Helper()
 	c = &fakeClock{now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)}
@@ -83,7 +84,8 @@ func TestRemoteRevocationWithoutNoticeAppliesAfterFiveSeconds(t *testing.T) {
 	wantCheck(t, a, "k", "a", message.ErrToken)
 }
 
-// The cache time starts before the store is read, because the store's response may be delayed.
+// The five seconds for which a token is cached start before the store is read. The store's response
+// may be delayed, and a revoked token would otherwise be accepted for longer.
 func TestCacheTimeStartsBeforeStoreIsRead(t *testing.T) {
 	t.Parallel()
 	a, b, s, c := newTwoNodes(t)
@@ -119,8 +121,9 @@ func TestForgetRemovesTokenFromCache(t *testing.T) {
 	wantCheck(t, a, "k", "c", message.ErrUnknownKey)
 }
 
-// Node b notifies other nodes only after the store has deleted the tokens, so node a does not find
-// them again after it has forgotten them.
+// A node notifies other nodes of a revocation only after the store has deleted the tokens.
+// Otherwise another node could remove a token from its cache, read it from the store, and cache it
+// again.
 func TestOtherNodesAreNotifiedAfterStoreDeletesToken(t *testing.T) {
 	t.Parallel()
 	a, _, s, c := newTwoNodes(t)
@@ -232,7 +235,8 @@ func TestTwoCachingNodesAgreeWithUncachedNode(t *testing.T) {
 		a, b, _, c := newTwoNodes(t)
 		nodes := []*auth.Tokens{a, b}
 		one := auth.NewTokens(memory.New(memory.Config{Now: c.Now}), c.Now)
-		unnotified := map[string]time.Time{} // when a token was revoked at the other node
+		// when each token was revoked without notifying the other node
+		unnotified := map[string]time.Time{}
 		draw := func(what string, limit int) int { return rapid.IntRange(0, limit).Draw(r, what) }
 		for range draw("steps", 60) {
 			token, at := fmt.Sprint("t", draw("token", 2)), draw("node", 1)

@@ -9,7 +9,8 @@ import (
 	"gopush/internal/message"
 )
 
-// connection simulates how an event loop uses a pass.
+// connection simulates a client connection whose event loop checks its token again from time to
+// time.
 type connection struct {
 	t      *testing.T
 	tokens *auth.Tokens
@@ -27,8 +28,8 @@ func connect(t *testing.T, tokens *auth.Tokens, c *fakeClock, token string) *con
 	return &connection{t, tokens, c, pass, c.Now()}
 }
 
-// runUntilClosed returns how long the connection lasts if its client sends the given number of
-// heartbeats, at intervals of pause.
+// runUntilClosed returns how long the connection lasts if its client sends heartbeats. The
+// arguments are the interval and the number of the heartbeats.
 func (c *connection) runUntilClosed(pause time.Duration, times int) time.Duration {
 	c.t.Helper()
 	start, next := c.clock.Now(), c.clock.Now().Add(pause)

@@ -25,7 +25,7 @@ import (
 	"gopush/internal/message"
 )
 
-// provider publishes keys, as an identity provider does.
+// provider is an HTTP server that publishes public keys for JWTs, as an identity provider does.
 type provider struct {
 	url     string
 	fetches atomic.Int64
@@ -70,8 +70,8 @@ func (p *provider) wantFetches(t *testing.T, want int64, when string) {
 	}
 }
 
-// jwksOf returns a JWK Set (RFC 7517) with the public parts of keys. The map's keys become the key
-// IDs.
+// jwksOf returns a JWK Set (RFC 7517) with the public parts of the given private keys. The argument
+// maps each key ID to its private key.
 func jwksOf(keys map[string]any) string {
 	text := func(n *big.Int, size int) string {
 		return base64.RawURLEncoding.EncodeToString(n.FillBytes(make([]byte, size)))
@@ -244,7 +244,7 @@ func TestASetWithoutUsableKeysWithdrawsAllKeys(t *testing.T) {
 	}
 }
 
-// Run detects withdrawn keys and outdated key sets even if no client sends a token.
+// JWT.Run detects withdrawn signing keys and outdated key sets even if no client sends a token.
 func TestRunWithdrawsKeys(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -277,7 +277,8 @@ func TestErrorsDoNotContainSecretsOfTheURL(t *testing.T) {
 	t.Parallel()
 	p := newProvider(t, nil)
 	p.publish(http.StatusForbidden, "")
-	for _, scheme := range []string{"http://", "https://"} { // with HTTPS, the connection fails
+	// The server has no TLS, so HTTPS tests the error of a failed connection.
+	for _, scheme := range []string{"http://", "https://"} {
 		j := newJWT(t, auth.JWTConfig{JWKSURL: scheme + "hunter2:hunter2@" + strings.TrimPrefix(p.url, "http://") + "/keys?key=hunter2"})
 		_, err := j.Connection(t.Context(), signEdDSA(t, newKey(), "a"))
 		if text := fmt.Sprint(err, j.KeySetProblem()); strings.Contains(text, "hunter2") || !strings.Contains(text, "/keys") {

@@ -28,7 +28,8 @@ const hmacSecret = "a secret of the test, 32 bytes!!"
 
 var jwtStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// sign returns a token with the given claims. If kid is not empty, it is put into the header.
+// sign returns a token with the given claims. If the key ID kid is not empty, it is put into the
+// header.
 func sign(t testing.TB, method string, key any, kid, claims string) string {
 	t.Helper()
 	var all jwt.MapClaims
@@ -202,7 +203,7 @@ func TestAudienceAndIssuer(t *testing.T) {
 	}
 }
 
-// signingKeys returns a key for each algorithm.
+// signingKeys returns a signing key for each algorithm.
 func signingKeys(t testing.TB) map[string]any {
 	t.Helper()
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -231,7 +232,7 @@ func publicPEM(t testing.TB, private any) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der})
 }
 
-// configOf returns a configuration with one key.
+// configOf returns a configuration that accepts the tokens of the given secret or private key.
 func configOf(t testing.TB, key any) auth.JWTConfig {
 	t.Helper()
 	if secret, ok := key.([]byte); ok {
@@ -303,7 +304,8 @@ func TestWithoutKeysNoTokenIsValid(t *testing.T) {
 	}
 }
 
-// signText signs a header and claims as they are, and encodes all three parts with encoding.
+// signText returns a token with exactly the given header and claims. All three parts use the given
+// variant of base64.
 func signText(t *testing.T, encoding *base64.Encoding, method string, key any, header, claims string) string {
 	t.Helper()
 	text := encoding.EncodeToString([]byte(header)) + "." + encoding.EncodeToString([]byte(claims))

@@ -91,7 +91,8 @@ func TestAnyNumberOfAudiencesIsAcceptedAndWithdrawn(t *testing.T) {
 	}
 }
 
-// A check that began before a key was withdrawn is repeated, because Revocations has grown.
+// Withdrawing a signing key increases Revocations, so that callers repeat the token checks that
+// were in progress.
 func TestAWithdrawnKeyCountsAsARevocation(t *testing.T) {
 	t.Parallel()
 	tokens, _, c := newTokens(t)

@@ -17,7 +17,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// fakeClock is a fake clock that a test advances.
+// fakeClock is a clock that moves only when a test advances it.
 type fakeClock struct {
 	mu  sync.Mutex
 	now time.Time

@@ -24,7 +24,7 @@ import (
 // it is registered. A static registry also lists the nodes that own no keys. With a static
 // registry, the new node therefore asks all nodes in the first step.
 
-// Timeouts of admission, in beats (the heartbeat interval of the links).
+// Timeouts of admission, in beats. A beat is the heartbeat interval of the links, 1 s by default.
 const (
 	startTogetherBeats = 1 // time for nodes that start together to find each other
 	silentBeats        = 3 // a node that does not answer for this long counts as dead
@@ -107,8 +107,8 @@ func (c *Cluster) AdmissionError() error {
 }
 
 // setAdmissionError records the reason why this node may not own keys; nil means that it may. A new
-// reason is logged. Config.OnAdmissionChange is called if the reason changes from one of three
-// kinds to another: nil, ErrNotReached, or a refusal.
+// reason is logged. There are three kinds of reason: nil, ErrNotReached, and a refusal.
+// Config.OnAdmissionChange is called when the kind changes.
 func (c *Cluster) setAdmissionError(ctx context.Context, reason error) {
 	c.admission.mu.Lock()
 	before := c.admission.notAdmitted

@@ -32,8 +32,8 @@ func (s *logBuffer) contains(text string) bool {
 	return strings.Contains(s.b.String(), text)
 }
 
-// withLog returns an option that makes a node log to s and adds the common settings to its Hello.
-// more, if not nil, modifies the Hello further.
+// withLog returns an option that makes a node log to the given buffer, and adds the settings that
+// all nodes must share to its Hello. The given function, if not nil, modifies the Hello further.
 func withLog(s *logBuffer, change func(*link.Hello)) func(*cluster.Config) {
 	return func(cfg *cluster.Config) {
 		cfg.Log = slog.New(slog.NewTextHandler(s, nil))
@@ -67,8 +67,9 @@ func TestMisconfiguredNodeIsNotAdmitted(t *testing.T) {
 	t.Parallel()
 	unused := testenv.FreeAddress(t)
 	for _, row := range []struct {
-		what  string
-		wrong func(*cluster.Config, *link.Hello) // called for each Hello, with a nil Config
+		what string
+		// introduces the mistake; called for each Hello, with a nil Config
+		wrong func(*cluster.Config, *link.Hello)
 		want  string
 	}{
 		{"another store", func(_ *cluster.Config, h *link.Hello) { h.Store = "S2" }, "redis.address leads to different stores: node "},
@@ -121,7 +122,8 @@ func TestMajorityWinsWhenNodesStartTogether(t *testing.T) {
 			start := func(name, store string) *node {
 				return b.joinInBackground(t, name, func(cfg *cluster.Config) {
 					withLog(log, func(h *link.Hello) { h.Store = store })(cfg)
-					// nodes that start within one beat count as starting together
+					// Nodes count as starting together if they start within one heartbeat interval,
+					// so make the interval long.
 					cfg.Links.Beat = 2 * time.Second
 				})
 			}
@@ -175,7 +177,8 @@ func TestUnadmittedNodeRejectsForwardedPushes(t *testing.T) {
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 	idle := b.startWithoutJoin(t, listen(t), store, "n1", nil)
 	n := b.startWithoutJoin(t, listen(t), store, "n2", nil)
-	// list n1 without admission, as a node of the previous version would see it
+	// Register n1 although it was not admitted, so that n2 forwards pushes to it. A node of the
+	// previous version would see n1 in the same way.
 	b.change(func() { b.nodes = append(b.nodes, idle.registry.self) })
 	waitFor(t, "a link", func() bool { l := n.links.To("n1"); return l != nil && l.Up() && n.Ring() != nil })
 	if r := n.push(t, "k", "x", time.Minute); r.Err == nil || !strings.Contains(r.Err.Error(), "not admitted") {

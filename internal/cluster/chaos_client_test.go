@@ -215,7 +215,8 @@ func (d *chaosClient) run(stop, end <-chan struct{}) {
 				case <-stop:
 					select {
 					case <-s.closed:
-					case <-s.node.dead: // the last injected failure may still be in progress
+					// a node may still be killed after the test has stopped injecting failures
+					case <-s.node.dead:
 					case <-end:
 						d.disconnect(s, startOrder, true)
 						return

@@ -18,7 +18,7 @@ import (
 
 // Under random failures of links, nodes, the registry and the store, each client receives every
 // acknowledged stored message exactly once and in the same order. Clients that resume receive all
-// messages. The others receive those pushed between their subscription and their disconnect.
+// messages. Clients that do not resume receive the messages pushed while they are subscribed.
 func TestClientsReceiveAllMessagesUnderRandomFailures(t *testing.T) {
 	t.Parallel()
 	for i := range 2 {
@@ -45,7 +45,8 @@ type chaos struct {
 	board   *fakeRegistry
 	store   *flakyStore
 	keys    []string
-	order   atomic.Int64 // sequence that orders the starts of pushes and subscriptions
+	// counter that numbers the starts of pushes and subscriptions, to compare their order
+	order atomic.Int64
 
 	mu      sync.Mutex
 	nodes   []*chaosNode // the running nodes
@@ -81,7 +82,8 @@ func (x *chaos) start(name string) *chaosNode {
 	n := &chaosNode{clients: &clientSink{sessions: map[string][]*chaosSession{}}, dialer: newFaultyDialer(), dead: make(chan struct{})}
 	n.node = x.board.start(x.t, x.store, name, func(cfg *cluster.Config) {
 		n.dialer.install(cfg)
-		cfg.Links.Beat = 100 * time.Millisecond // short enough for a freeze to break a link
+		// short enough for a link to time out while its traffic is discarded
+		cfg.Links.Beat = 100 * time.Millisecond
 		cfg.Links.MaxQueueBytes = 64 << 10
 		cfg.StoreTimeout, cfg.Links.StoreTimeout = 300*time.Millisecond, 300*time.Millisecond
 	}, n.clients)
@@ -172,7 +174,7 @@ func (x *chaos) restart(n *chaosNode, pause func(int)) {
 	x.mu.Unlock()
 	var next *chaosNode
 	if rand.IntN(2) == 0 {
-		next = x.start(n.name) // stands by
+		next = x.start(n.name) // the new process stands by until the old process is removed
 	}
 	n.kill()
 	close(n.dead)

@@ -44,8 +44,8 @@ type registryView struct {
 	*fakeRegistry
 	self cluster.Node
 
-	changed chan struct{} // capacity 1
-	paused  bool          // guarded by the fakeRegistry's mu
+	changed chan struct{} // signals a change of the registry; capacity 1
+	paused  bool          // changes are not reported; guarded by fakeRegistry.mu
 }
 
 func (r *registryView) Run(ctx context.Context, see func([]cluster.Node)) {
@@ -231,7 +231,7 @@ func waitFor(t *testing.T, what string, cond func() bool) {
 	}
 }
 
-// sink records what is posted, by key.
+// sink is a channel.Sink that records the messages posted to it, by key.
 type sink struct {
 	id channel.SinkID
 
@@ -298,8 +298,8 @@ func joinPayloads(messages []message.Message) (s string) {
 	return s
 }
 
-// wantPayloads waits until the concatenated payloads that n's subscriber of key has received equal
-// text.
+// wantPayloads waits until n's subscriber of key has received payloads that, joined together, equal
+// the given text.
 func (n *node) wantPayloads(t *testing.T, key, text string) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); joinPayloads(n.sink.messages(key)) != text; time.Sleep(time.Millisecond) {
@@ -372,7 +372,9 @@ func TestPatternsMatchKeysOfAllNodes(t *testing.T) {
 	}
 	keys := ownedKeys(nodes)
 	for _, key := range keys {
-		nodes[0].subscribe(t, key) // a relay does not post to patterns
+		// This makes the first node relay the keys. Relayed messages must not reach its pattern a
+		// second time.
+		nodes[0].subscribe(t, key)
 	}
 	// The pattern reaches each owner over a different link, so the test waits for all owners.
 	for _, key := range keys {
@@ -444,7 +446,8 @@ func TestNodeKeepsRelayingAfterLeave(t *testing.T) {
 	nodes[2].wantPayloads(t, key, "1012")
 }
 
-// Until a node learns that another one has joined, both believe that they own the same key.
+// Until a node learns that another node has joined, both believe that they own the same key.
+// Subscribers must still receive the key's messages in order.
 func TestTwoOwnersKeepMessagesInOrder(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
@@ -502,8 +505,8 @@ func TestTwoOwnersKeepMessagesInOrder(t *testing.T) {
 	}
 }
 
-// A second process with the name of a serving node stands by. It owns no keys and relays, and it
-// takes over when the first one dies.
+// A second process with the name of a serving node stands by. It owns no keys, but relays messages
+// to its subscribers. It takes over when the first process dies.
 func TestStandbyProcessTakesOver(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
@@ -594,11 +597,13 @@ func (s delayedStore) Info(ctx context.Context, key string) (store.Info, error) 
 	return s.Store.Info(ctx, key)
 }
 
-// One node has not yet learned that a new node has joined, but a third node, which relays the keys,
-// has.
+// A new node joins and takes over keys. Their previous owner has not learned of that yet, so both
+// nodes store messages. A third node that relays these keys must receive all acknowledged messages.
 func TestRelayReceivesMessagesOfTwoOwners(t *testing.T) {
 	t.Parallel()
-	// Two owners take turns at most eight times per store_timeout. Pushes may time out in this test.
+	// Two nodes that both claim a key take it from each other at most eight times per
+	// store_timeout, so a short timeout makes that happen more often. Pushes may time out in this
+	// test.
 	takeTurnsOften := func(cfg *cluster.Config) { cfg.StoreTimeout = time.Second }
 	b, store := new(fakeRegistry), delayedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	nodes := []*node{b.start(t, store, "n1", takeTurnsOften), b.start(t, store, "n2", takeTurnsOften)}

@@ -54,7 +54,8 @@ func TestCometProcessesOwnNoKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	waitFor(t, "only the comet processes are left", func() bool { return len(nodes[0].Nodes()) == 2 })
-	pushToAll(t, nodes[:1], 4) // as from processes that have not yet noticed that n1 has left
+	// These pushes simulate processes of gopush-cluster that have not yet noticed that n1 has left.
+	pushToAll(t, nodes[:1], 4)
 }
 
 // pushToAll pushes to many keys on each of nodes, and checks that all messages are stored.
@@ -70,8 +71,8 @@ func pushToAll(t *testing.T, nodes []*node, round int) {
 	}
 }
 
-// Subscribers of a comet process's key are redirected to it, because web processes of
-// gopush-cluster push by the ring of all nodes.
+// If the ring of all nodes assigns a key to a comet process, the key's subscribers are redirected
+// to that process, because web processes of gopush-cluster send the key's pushes there.
 func TestSubscribersAreRedirectedToCometProcess(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100})}
@@ -142,8 +143,8 @@ func (s *sink) closedCount(key string) int {
 	return s.closed[key]
 }
 
-// A web process of gopush-cluster may see a node's registration before the node itself does, so its
-// push must wait.
+// A web process of gopush-cluster may see a node's registration before the node itself does. A push
+// that arrives in that moment must wait until the node is in its own ring, instead of failing.
 func TestPushWaitsUntilNodeIsInRing(t *testing.T) {
 	t.Parallel()
 	b := new(fakeRegistry)

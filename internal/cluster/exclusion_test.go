@@ -10,8 +10,8 @@ import (
 )
 
 // The only node that owns keys is restarted while a node with a different store is waiting to join.
-// The restarted node gets its keys back, whichever has the lower name. The waiting node takes over
-// only when the first one stays down.
+// The restarted node gets its keys back, whichever node's name sorts first. The waiting node takes
+// over only when the previous owner stays down.
 func TestExcludedNodeWaitsForRestartingOwner(t *testing.T) {
 	t.Parallel()
 	for _, wrong := range []string{"n0", "n9"} {
@@ -22,7 +22,9 @@ func TestExcludedNodeWaitsForRestartingOwner(t *testing.T) {
 			config := func(change func(*link.Hello)) func(*cluster.Config) {
 				return func(cfg *cluster.Config) {
 					withLog(log, change)(cfg)
-					cfg.Links.Beat = 2 * heartbeat // each restart must end within ten beats
+					// Each restart must end within ten heartbeat intervals, or the waiting node
+					// takes over.
+					cfg.Links.Beat = 2 * heartbeat
 				}
 			}
 			first := b.start(t, store, "n1", config(nil))

@@ -21,7 +21,7 @@ func TestJoiningNodeAcceptsPushesImmediately(t *testing.T) {
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 	nodes := []*node{b.start(t, store, "n1", nil), b.start(t, store, "n2", nil)}
 	waitFor(t, "all links are up", func() bool { return allLinked(nodes) })
-	// the listener never answers
+	// Simulate the dead machine with a listener that never answers.
 	dead := cluster.Node{Name: "n3", Weight: 1, Admin: []string{listen(t).Addr().String()}}
 	b.change(func() { b.nodes = append(b.nodes, dead) })
 	waitFor(t, "the dead node is listed", func() bool { return len(nodes[0].Nodes()) == 3 })
@@ -49,7 +49,7 @@ func (unreachableRegistry) Healthy() error { return errors.New("the registry is 
 func (unreachableRegistry) Leave(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
 
 // While the registry is unreachable, no node can take over keys, so a node keeps its keys even if
-// the others refuse it.
+// the other nodes refuse it.
 func TestRefusedNodeKeepsKeysWhileRegistryIsUnreachable(t *testing.T) {
 	t.Parallel()
 	b, store, log := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}, new(logBuffer)
@@ -77,7 +77,7 @@ func TestRefusedNodeKeepsKeysWhileRegistryIsUnreachable(t *testing.T) {
 		}
 		return true
 	})
-	for range 20 { // longer than a node normally tolerates a refusal
+	for range 20 { // Keep pushing for longer than a refused node normally keeps its keys.
 		if r := n.push(t, key, "x", time.Minute); r.Err != nil || !n.Joined() {
 			t.Fatalf("push = %v, it owns keys: %v", r.Err, n.Joined())
 		}

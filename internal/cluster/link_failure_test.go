@@ -15,8 +15,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// faultyDialer is a node's dialer with fault injection. A cut closes connections, and a freeze
-// silently discards their data.
+// faultyDialer is a node's dialer with fault injection. Its method cut closes connections, and its
+// method freeze silently discards their data.
 type faultyDialer struct {
 	mu      sync.Mutex
 	blocked map[string]bool // addresses that cannot be reached
@@ -28,7 +28,7 @@ type faultyConn struct {
 	net.Conn
 	dialer *faultyDialer
 	addr   string
-	dead   bool // guarded by dialer.mu
+	dead   bool // the connection's data is discarded; guarded by dialer.mu
 }
 
 func newFaultyDialer() *faultyDialer {
@@ -333,7 +333,8 @@ func TestSubscribeDuringOwnerChangeLosesNoMessage(t *testing.T) {
 	if err := nodes[0].StartReceiving(t.Context(), key); err != nil || !nodes[0].Receiving(key) {
 		t.Fatal("the owner is not receiving its key", err)
 	}
-	nodes[0].registry.remove() // n1 relays from now on
+	// n1 gives up its keys, and from now on receives their messages from n2
+	nodes[0].registry.remove()
 	waitFor(t, "the other node owns it", func() bool { return nodes[1].Owns(key) && !nodes[0].Owns(key) })
 	w.freeze(nodes[1])
 	if _, _, _, err := nodes[0].Subscribe(nodes[0].sink.id, key, 1); err != nil {

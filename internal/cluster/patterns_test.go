@@ -28,7 +28,7 @@ func TestPatternReceivesNonOwnerWriteOnce(t *testing.T) {
 		s := joinPayloads(nodes[0].sink.messages("key*"))
 		return strings.Contains(s, "1") && strings.Contains(s, "2")
 	})
-	// the messages come from two nodes over separate links
+	// The messages come from two nodes over separate links, so they may arrive in either order.
 	if got := joinPayloads(nodes[0].sink.messages("key*")); got != "12" && got != "21" {
 		t.Errorf("the pattern's subscriber received %q, want 1 and 2", got)
 	}

@@ -112,7 +112,8 @@ func (c *Cluster) checkStaticList(others []vote, beats int) (reason error, decid
 	return nil, beats >= incomingLinkBeats || !slices.ContainsFunc(owners, c.omitsOwners)
 }
 
-// omitsOwners reports whether a linked node is of a version that does not send Hello.Owners.
+// omitsOwners reports whether the named node runs an older version, which does not send
+// Hello.Owners.
 func (c *Cluster) omitsOwners(name string) bool {
 	l := c.links.To(name)
 	if l == nil {

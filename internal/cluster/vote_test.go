@@ -61,8 +61,8 @@ func TestDecideAdmission(t *testing.T) {
 	}
 }
 
-// Nodes start together, each with one of two secrets. For every assignment, all nodes with one
-// secret join and all others do not.
+// Five nodes start together, each with one of two secrets. However the secrets are distributed, all
+// nodes with one secret join, and no node with the other secret does.
 func TestAdmissionDecisionsAgree(t *testing.T) {
 	t.Parallel()
 	for sides := range 1 << 5 {

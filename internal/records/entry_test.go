@@ -85,7 +85,8 @@ func FuzzFiles(f *testing.F) {
 	})
 }
 
-// A table contains all entries of its log, and keeps the order of entries with the same name.
+// A table file contains all entries of the log file that it was built from, and keeps the order of
+// the entries of each key.
 func TestTableContainsAllEntriesOfItsLog(t *testing.T) {
 	t.Parallel()
 	disk := vfs.NewMem()

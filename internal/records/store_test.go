@@ -22,7 +22,7 @@ import (
 	"gopush/internal/records"
 )
 
-// fakeClock is a fake clock.
+// fakeClock is a clock that moves only when a test advances it.
 type fakeClock struct {
 	mu  sync.Mutex
 	now time.Time
@@ -160,7 +160,8 @@ func TestBeginAndEndAreRecorded(t *testing.T) {
 	}
 }
 
-// A connection with several keys stores its address once, and a position for each key.
+// A connection with several keys stores its address once, and the ID of the last sent message for
+// each key.
 func TestConnectionWithSeveralKeysHasPositionForEach(t *testing.T) {
 	t.Parallel()
 	c := newClock()
@@ -199,8 +200,8 @@ func TestConnectionWithSeveralKeysHasPositionForEach(t *testing.T) {
 }
 
 // Connection numbers are reused after a restart. A connection that ended when its node was killed
-// must not get the position of a later connection with the same number. Otherwise it would appear
-// to have received messages that it never got.
+// must not get the last sent message ID of a later connection with the same number. Otherwise it
+// would appear to have received messages that it never got.
 func TestConnectionIDsReusedAfterRestartAreKeptApart(t *testing.T) {
 	t.Parallel()
 	c, dir := newClock(), t.TempDir()
@@ -225,7 +226,7 @@ func TestConnectionIDsReusedAfterRestartAreKeptApart(t *testing.T) {
 
 	killed := records.Record{
 		Connection: 5, Address: addrIPv4, Protocol: "centrifuge", Began: began, After: records.AfterNothing, Unacknowledged: -1,
-		// derived from the node's last sign of life
+		// These times are estimated from the last time that the node wrote to its ALIVE file.
 		AliveAt: began.Add(time.Millisecond), KilledBefore: began.Add(15 * time.Second),
 	}
 	later := records.Record{Connection: 5, Address: addrIPv6, Protocol: "centrifuge", Began: reconnected, After: records.AfterNothing, Ended: ended, Reason: "peer_closed", Sent: id + 8}
@@ -276,7 +277,7 @@ func TestOldestRecordsAreRemovedFirst(t *testing.T) {
 			s.Begin(&records.Connection{ID: i*5000 + j, Address: addrIPv6, Protocol: "tcp"}, &records.Subscription{Key: fmt.Sprint("k", j%100), From: message.IDAt(c.Now())})
 		}
 		c.advance(time.Second)
-		s.query("") // flushes the pending entries
+		s.query("") // a query makes the store write the pending entries
 	}
 	if size := dirSize(t, dir); size > limit+limit/8 || size < limit/2 {
 		t.Errorf("records have %d bytes on the disk, want about records_max_bytes, %d", size, limit)

@@ -16,8 +16,8 @@ import (
 	"gopush/internal/ring"
 )
 
-// goldenKeys returns the keys for TestOwnersMatchGopushCluster. The hashes of w5 and w67 are
-// above the last point of that test's first rings.
+// goldenKeys returns the keys for TestOwnersMatchGopushCluster. The hashes of "w5" and "w67" are
+// above the last point of that test's first rings, so these keys test the wrap-around.
 func goldenKeys() []string {
 	return []string{
 		"a", "hello", "Terry-Mao", "user:1001", "user:1002", "room/42", "ключ", "键", "🔑", "with space", strings.Repeat("x", 255), "w5", "w67",
@@ -81,8 +81,8 @@ func TestOwnersMatchGopushCluster(t *testing.T) {
 	}
 }
 
-// The points n472:147 and n527:162 have the same hash, and the keys k470 and k987 lie just before
-// it.
+// The points "n472:147" and "n527:162" have the same hash, and the keys "k470" and "k987" lie just
+// before that point on the ring. The node whose name sorts first must own these keys.
 func TestCollidingPointGoesToFirstName(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range [][]ring.Node{{{"n472", 1}, {"n527", 1}}, {{"n527", 1}, {"n472", 1}}} {
@@ -251,7 +251,8 @@ func wantBalance(t interface {
 	}
 }
 
-// TestSharesMatchKeyCounts counts keys instead of hashes.
+// The shares that Ring.Shares computes from ranges of hashes match the fractions of real keys that
+// the nodes own.
 func TestSharesMatchKeyCounts(t *testing.T) {
 	t.Parallel()
 	const keys = 100_000

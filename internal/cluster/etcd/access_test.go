@@ -58,7 +58,7 @@ func TestUserAndPassword(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	srv.Kill() // a restart invalidates all tokens
+	srv.Kill() // a restart of etcd invalidates all login tokens
 	srv.MustRestart()
 	if err := r.Leave(testContext(t)); err != nil {
 		t.Errorf("leaving after etcd was restarted: %v", err)

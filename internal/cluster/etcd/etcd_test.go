@@ -45,7 +45,7 @@ func newClient(t testing.TB, addr string) *clientv3.Client {
 	return c
 }
 
-// createInvalidEntries creates keys that are not valid entries of processes.
+// createInvalidEntries creates etcd keys that are not valid entries of processes.
 func createInvalidEntries(t testing.TB, addr, prefix, node string) {
 	t.Helper()
 	c, ctx := newClient(t, addr), context.Background()

@@ -77,7 +77,7 @@ func TestCallsInProgressAreLimited(t *testing.T) {
 		most    int64
 	}{
 		{"calls", 1, 256},
-		{"bytes", maxMessageBytes, 64}, // 4 MiB
+		{"bytes", maxMessageBytes, 64}, // 64 requests of 64 KiB reach the limit of 4 MiB
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -112,7 +112,7 @@ func TestCloseAnswersCallsInProgress(t *testing.T) {
 	n.waitPushed(t)
 	closed := make(chan struct{})
 	go func() { n.server.Close(); close(closed) }()
-	// Pings fail once Close has begun, so wait for one to fail.
+	// Pings fail once Close has begun, so repeat the ping until it fails.
 	if err := idle.Call("CometRPC.Ping", 0, new(int)); err == nil {
 		for idle.Call("CometRPC.Ping", 0, new(int)) == nil {
 		}

@@ -173,7 +173,8 @@ func TestCallerThatDoesNotReadIsClosed(t *testing.T) {
 	t.Parallel()
 	n := start(t, func(cfg *legacyrpc.Config, _ *node) { cfg.StallTimeout = 50 * time.Millisecond })
 	n.Hub.Publish(t.Context(), []message.Push{{Key: "k", Payload: bytes.Repeat([]byte("1"), maxMessageBytes), Expire: time.Minute}})
-	serverEnd, clientEnd := net.Pipe() // unbuffered
+	// a pipe has no buffer, so the server's write blocks until the client reads
+	serverEnd, clientEnd := net.Pipe()
 	defer clientEnd.Close()
 	go io.WriteString(clientEnd, encodeGob(header("MessageRPC.GetPrivate"), MessageGetPrivateArgs{Key: "k"}))
 	n.server.Serve(serverEnd, localCaller())

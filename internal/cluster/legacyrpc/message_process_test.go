@@ -52,7 +52,8 @@ func (p *MessageProcess) DelPrivate(key string, _ *int) error {
 }
 
 // startMessageProcess starts a simulated message process of gopush-cluster and returns its address.
-// disconnect closes its connections, as a restart would.
+// It also returns two functions: the first closes the process's connections, as a restart would,
+// and the second stops the process.
 func startMessageProcess(t *testing.T) (addr string, disconnect, stop func()) {
 	t.Helper()
 	server := rpc.NewServer()
@@ -108,7 +109,8 @@ func TestMessagesAreSharedWithMessageProcess(t *testing.T) {
 			return []string{unused, addr}
 		}
 	}).dial(t)
-	before := message.IDAt(time.Now()) - 3 // not a multiple of 4, like the IDs of comet processes
+	// like the IDs of comet processes, this ID is not a multiple of 4
+	before := message.IDAt(time.Now()) - 3
 	var ret int
 	call(t, process, "MessageRPC.SavePrivate", &MessageSavePrivateArgs{Key: "k", Msg: []byte(`"before"`), MsgId: before, Expire: 60}, &ret, "")
 	call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte(`"one"`), Expire: 60}, &ret, "")
@@ -130,7 +132,7 @@ func TestMessagesAreSharedWithMessageProcess(t *testing.T) {
 		}
 	}
 
-	stop() // like a killed process that the registry still lists
+	stop() // simulates a killed process that the registry still lists
 	call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte(`"three"`), Expire: 60}, &ret, "")
 	call(t, c, "MessageRPC.GetPrivate", &MessageGetPrivateArgs{Key: "k"}, &MessageGetResp{}, "store unavailable")
 	unlisted.Store(true)
@@ -190,7 +192,7 @@ func TestPlainTextIsPushed(t *testing.T) {
 }
 
 // An unstored push is rejected if the key's subscribers belong to a comet process. A stored push is
-// accepted, because they can read it later.
+// accepted, because the subscribers can read the message later.
 func TestUnstoredPushToCometKeyIsRejected(t *testing.T) {
 	t.Parallel()
 	c := start(t, func(cfg *legacyrpc.Config, _ *node) {

@@ -88,7 +88,8 @@ func startWithHistory(t *testing.T, messages int) *node {
 func TestGetPrivateReadsManyPages(t *testing.T) {
 	t.Parallel()
 	c := startWithHistory(t, 15).dial(t)
-	for range 6 { // would exceed the total limit if replies did not release their memory
+	// Six replies would exceed the memory limit for all replies if their memory were not released.
+	for range 6 {
 		msgs, ids := getStored(t, c, "k", 0)
 		if len(msgs) != 15 || !slices.IsSorted(ids) || len(msgs[14]) != maxMessageBytes {
 			t.Fatalf("%d messages, want 15", len(msgs))
@@ -115,7 +116,8 @@ func TestGetPrivateRepliesShareMemoryLimit(t *testing.T) {
 	var serving sync.WaitGroup
 	var peers []net.Conn
 	for range 4 {
-		serverEnd, clientEnd := net.Pipe() // unbuffered
+		// a pipe has no buffer, so the reply stays in memory until the client reads it
+		serverEnd, clientEnd := net.Pipe()
 		serving.Go(func() { n.server.Serve(serverEnd, localCaller()) })
 		io.WriteString(clientEnd, ask)
 		clientEnd.Read(make([]byte, 1)) // wait until the reply is being written
@@ -142,9 +144,9 @@ func TestSavePrivate(t *testing.T) {
 		call(t, c, "MessageRPC.SavePrivate", &MessageSavePrivateArgs{Key: "k", Msg: []byte(msg), MsgId: id, Expire: 60}, &ret, failure)
 	}
 	save("1", now, "")
-	save("2", now+5, "")  // not a multiple of 4, as in gopush-cluster
-	save("3", now+1, "")  // below the last ID
-	save("4", now+12, "") // not above the last ID
+	save("2", now+5, "")  // the ID is not a multiple of 4, so it is rounded up
+	save("3", now+1, "")  // the ID is below the last stored ID, so a new ID is assigned
+	save("4", now+12, "") // the ID is not above the last stored ID, so a new ID is assigned
 	save("5", 0, "")
 	msgs, ids := getStored(t, c, "k", 0)
 	if !slices.Equal(msgs, []string{"1", "2", "3", "4", "5"}) || ids[0] != now || ids[1] != now+8 {
@@ -164,7 +166,7 @@ func TestSavePrivate(t *testing.T) {
 	}
 	for _, ahead := range []int64{message.IDAt(time.Now().Add(2 * time.Hour)), math.MaxInt64} {
 		args := &MessageSavePrivateArgs{Key: "k", Msg: []byte("1"), MsgId: ahead, Expire: 60}
-		// as from a process whose clock is wrong
+		// The requested ID is far in the future, as from a process whose clock is wrong.
 		call(t, c, "MessageRPC.SavePrivate", args, &ret, "")
 	}
 	if msgs, ids := getStored(t, c, "k", 0); len(msgs) != 7 || ids[6] >= message.IDAt(time.Now().Add(time.Hour)) {

@@ -212,7 +212,7 @@ func getStored(t *testing.T, c *rpc.Client, key string, after int64) (msgs []str
 	return msgs, ids
 }
 
-// wantClosed waits until a connection has ended for that reason.
+// wantClosed waits until a connection has been closed for the given reason.
 func (n *node) wantClosed(t *testing.T, reason legacyrpc.Reason) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); ; {

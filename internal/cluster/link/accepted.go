@@ -29,7 +29,7 @@ type acceptedConn struct {
 	calls     uint64          // number of Publish calls received from the peer
 	posted    channel.SinkSet // sinks that need a flush
 	requests  sync.WaitGroup  // requests in progress
-	slots     chan struct{}   // semaphore with one element per request in progress
+	slots     chan struct{}   // semaphore that limits the requests in progress to maxRequests
 
 	queue       queue
 	closeReason firstError

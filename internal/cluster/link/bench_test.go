@@ -41,8 +41,8 @@ func BenchmarkForward(b *testing.B) {
 	}
 }
 
-// BenchmarkRelay measures relaying of unstored messages to a following node. Both ends run in this
-// process.
+// BenchmarkRelay measures sending unstored messages to a node that has requested them. Both ends
+// run in this process.
 func BenchmarkRelay(b *testing.B) {
 	one, two, to := startPair(b, nil)
 	to.Follow("k", 0)

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// Each follow may read the store. Many of them must be able to wait for it at the same time.
+// The peer may have to read the store for each call of Link.Follow. Many of these requests must be
+// able to wait for the store at the same time.
 func TestFollowsShareRoundTrips(t *testing.T) {
 	t.Parallel()
 	const follows = 300

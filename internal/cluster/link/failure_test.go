@@ -203,7 +203,8 @@ func TestBothEndsDetectSilentPeer(t *testing.T) {
 		if d := time.Since(started); d > 2*time.Second {
 			t.Errorf("found at the other end after %v, want 300 ms", d)
 		}
-		one.handler.waitEvent(t, "missed n2 4") // the count continues while the peer is unreachable
+		// missed heartbeats are still counted while the link is down
+		one.handler.waitEvent(t, "missed n2 4")
 		p.discarding.Store(false)
 		p.cut()
 		one.handler.waitEvent(t, "up n2 n2")

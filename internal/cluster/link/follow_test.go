@@ -52,7 +52,8 @@ func TestFollowDeliversAllEmittedMessages(t *testing.T) {
 		t.Errorf("prev of the third is %d, want %d", got[2].Prev, receipts[1].ID)
 	}
 	to.Unfollow("k")
-	// the answer shows that the peer has read the unfollow
+	// The peer reads commands in order, so the answer to Stats shows that it has read the UNFOLLOW
+	// command.
 	if _, err := to.Stats(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +116,7 @@ func TestCountsAreSummedOverLinks(t *testing.T) {
 	three.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
 	three.handler.waitEvent(t, "up n2 n2")
 	third := three.links.To("n2")
-	to.SetSubscriberCount("k", 5) // ignored, because the key is not followed
+	to.SetSubscriberCount("k", 5) // ignored, because Follow has not been called for the key yet
 	to.Follow("k", 0)
 	one.handler.waitEvent(t, "followed k")
 	third.Follow("k", 0)
@@ -161,12 +162,13 @@ func TestDropNotifiesFollowers(t *testing.T) {
 	one.handler.waitEvent(t, "followed k")
 }
 
-// Messages that are posted while a follow waits for the store are held, and sent after the follow
-// is confirmed.
+// Messages that are emitted while a FOLLOW request waits for the store are buffered, and sent after
+// the request is confirmed.
 func TestFollowBuffersMessagesDuringSetup(t *testing.T) {
 	t.Parallel()
 	one, two, to := startPair(t, nil)
-	// creates the channel, which unstored messages need
+	// Subscribe locally to create the key's channel. Without a channel, unstored messages are
+	// discarded.
 	if _, _, _, err := two.keys.Subscribe(two.keys.ownSink, "k", 1); err != nil {
 		t.Fatal(err)
 	}
@@ -178,9 +180,9 @@ func TestFollowBuffersMessagesDuringSetup(t *testing.T) {
 	}
 	to.Follow("k", 0)
 	<-asked
-	to.Follow("other", 0) // does not wait for k
+	to.Follow("other", 0) // this request does not wait for the blocked request for the key "k"
 	<-asked
-	to.Unfollow("k") // this command and the next wait for the first follow of k
+	to.Unfollow("k") // this command and the next wait for the blocked request for the key "k"
 	to.Follow("k", 0)
 	close(answer)
 	<-asked
@@ -191,8 +193,8 @@ func TestFollowBuffersMessagesDuringSetup(t *testing.T) {
 	waitFor(t, "two subscribe", func() bool { return two.keys.Subscribers("k") == 2 })
 }
 
-// Two nodes follow and unfollow many keys concurrently with pushes. After the last follow is
-// confirmed, every message arrives once and in order.
+// Two nodes call Follow and Unfollow for many keys, concurrently with pushes. After the last Follow
+// is confirmed, every message arrives once and in order.
 func TestConcurrentFollowsKeepOrder(t *testing.T) {
 	t.Parallel()
 	one, two, to := startPair(t, nil)
@@ -214,7 +216,7 @@ func TestConcurrentFollowsKeepOrder(t *testing.T) {
 			}
 		})
 	}
-	var asked [2]int // number of follows sent by each node
+	var asked [2]int // number of FOLLOW requests sent by each node
 	for i, l := range []*link.Link{to, three.links.To("n2")} {
 		follow := func(key int) {
 			asked[i]++
@@ -238,7 +240,8 @@ func TestConcurrentFollowsKeepOrder(t *testing.T) {
 		})
 	}
 	followers.Wait()
-	// until all follows are answered, a count of two may include one node twice
+	// Wait for the answers to all requests. Until then, a key with two subscriptions may have both
+	// from the same node.
 	for i, n := range []*node{one, three} {
 		n.handler.wait(t, "all answers", func() bool { return n.handler.answered == asked[i] })
 	}
@@ -272,7 +275,8 @@ func TestConcurrentFollowsKeepOrder(t *testing.T) {
 	}
 }
 
-// A follower that does not read loses individual follows but not its link, and is notified of each.
+// If a peer does not read and its queue fills up, it stops receiving the affected keys and
+// patterns, and is notified of each. Its link stays up.
 func TestFullQueueDropsFollowAndNotifiesPeer(t *testing.T) {
 	t.Parallel()
 	small := func(cfg *link.Config) { cfg.MaxQueueBytes = 1 << 20 }
@@ -291,7 +295,8 @@ func TestFullQueueDropsFollowAndNotifiesPeer(t *testing.T) {
 		}
 	}
 	one.handler.mu.Unlock()
-	two.links.Announce() // blocks the reader of the first node
+	// the first node's handler blocks on this event, so that node stops reading
+	two.links.Announce()
 	payload := make([]byte, 100<<10)
 	waitFor(t, "the key was dropped", func() bool {
 		two.push(t, message.Push{Key: "hot", Payload: payload})

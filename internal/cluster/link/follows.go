@@ -9,8 +9,8 @@ import (
 )
 
 // maxWorkers limits the number of follower sets whose operations run at the same time. The limit is
-// high because following a key may wait for a round trip to the store, and the channels combine
-// concurrent reads into batches.
+// high because subscribing to a key for a peer may wait for a round trip to the store, and the
+// channels combine concurrent reads into batches.
 const maxWorkers = 512
 
 // op is an operation on a follower set, which holds the links that follow one key or pattern.
@@ -170,7 +170,8 @@ func (s *sink) perform(ctx context.Context, ref uint32, g *followerSet, o op) {
 	}
 }
 
-// follow makes a link a member of a follower set.
+// follow handles a peer's request for the messages of a key or pattern. It subscribes to the
+// channel, and adds the peer's link to the follower set.
 func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 	f := followTarget{g.name, g.pattern}
 	s.mu.Lock()

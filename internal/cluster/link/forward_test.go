@@ -138,7 +138,7 @@ func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 // after their callbacks.
 func TestStartIsWrittenWhenTheSinkIsFlushed(t *testing.T) {
 	t.Parallel()
-	// a heartbeat would also flush the queue
+	// Disable heartbeats, because sending a heartbeat would also flush the queue.
 	one, _, to := startPair(t, func(cfg *link.Config) { cfg.Beat = time.Hour })
 	answered := make(chan error, 10)
 	for range 10 {

@@ -64,8 +64,8 @@ func TestRepeatedRefusalIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// A node without cluster.registry answers like Redis, with an error that contains the random
-// nonce.
+// A node without cluster.registry does not know the link command, and answers with an error that
+// repeats the random nonce, as Redis would. The link's error must instead name the missing setting.
 func TestErrorNamesMissingRegistryOfPeer(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", func(cfg *link.Config) {

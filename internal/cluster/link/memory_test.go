@@ -15,7 +15,8 @@ func liveHeap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// A followed key uses little more memory on its owner than a key with a local subscriber.
+// A key whose messages another node has requested uses little more memory on its owner than a key
+// with a local subscriber.
 func TestFollowedKeyUsesLittleMemory(t *testing.T) {
 	one, two, to := startPair(t, nil)
 	const keys = 100_000

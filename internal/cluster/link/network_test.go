@@ -15,7 +15,7 @@ import (
 // synctest.Test. The clock then advances only while all goroutines are blocked, so the load of the
 // machine cannot make a timeout expire. The zero value has no nodes.
 type memoryNetwork struct {
-	nodes sync.Map // *node by address
+	nodes sync.Map // maps each address to its *node
 }
 
 // start is like the function start, for a node on this network.

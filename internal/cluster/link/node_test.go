@@ -28,9 +28,9 @@ type fakeKeys struct {
 	remoteCounts map[string]int
 	readStored   []string
 	revoked      []string
-	fed          []string               // commands of clients
-	beforeFollow func(key string) error // if not nil, called at the start of each follow
-	mute         bool                   // pushes are never answered
+	fed          []string               // the commands passed to FeedClient
+	beforeFollow func(key string) error // if not nil, called at the start of SubscribeNode
+	mute         bool                   // if true, pushes are never answered
 	ownSink      channel.SinkID         // sink of local subscribers, which discards messages
 	linkSink     channel.SinkID         // sink of the links
 }
@@ -131,13 +131,13 @@ type handler struct {
 	changed   sync.Cond
 	events    []string                      // all events except messages
 	messages  map[string][]*message.Message // messages by key
-	count     int                           // number of messages of followed keys
+	count     int                           // number of calls of Message
 	byPattern map[string]int                // number of messages by pattern
 	unflushed int                           // messages since the last flush
 	onEvent   func(event string)            // if not nil, called for each event
-	countOnly bool                          // only count messages and follows, without recording them
+	countOnly bool                          // only count the calls of Message and Followed, without recording them
 
-	answered int // number of confirmed follows
+	answered int // number of calls of Followed
 	flushes  int
 }
 
@@ -214,13 +214,13 @@ func (h *handler) Flush() {
 	h.changed.Broadcast()
 }
 
-// wait waits until ok returns true. ok is called with h.mu held.
+// wait waits until the given condition is true. The condition is called with h.mu held.
 func (h *handler) wait(t testing.TB, what string, ok func() bool) {
 	t.Helper()
 	timer := time.AfterFunc(testTimeout, func() {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		what = "" // signals the timeout
+		what = "" // an empty description tells the loop below that the time is up
 		h.changed.Broadcast()
 	})
 	defer timer.Stop()
@@ -265,8 +265,8 @@ type node struct {
 	addr    string
 }
 
-// start runs a node that listens on TCP until the test ends. change, if not nil, modifies its
-// configuration.
+// start runs a node that listens on TCP until the test ends. The given function, if not nil,
+// modifies the node's configuration.
 func start(t testing.TB, name string, change func(*link.Config)) *node {
 	t.Helper()
 	n := startWithoutListener(t, name, change)

@@ -34,7 +34,7 @@ func TestHalfOpenHandshakesDoNotBlockOtherNodes(t *testing.T) {
 	}
 }
 
-// Missing reports the peers without a link, and the reason.
+// CheckPeers reports the peers without a link, and the reason.
 func TestMissingLinksAreReported(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", nil)

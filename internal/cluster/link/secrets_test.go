@@ -87,7 +87,8 @@ func TestSecretIsChangedWhileLinksStayUp(t *testing.T) {
 				}
 			}
 		}
-		time.Sleep(500 * time.Millisecond) // a missing proof would end a link after 300 ms
+		// A link would end after 300 ms if its peer had not proved the new secret.
+		time.Sleep(500 * time.Millisecond)
 		for _, n := range nodes {
 			if lost := n.links.Stats.Lost.Load(); lost != 0 {
 				t.Errorf("%d links were lost", lost)
@@ -120,7 +121,8 @@ func TestNodeLinksDuringSecretChange(t *testing.T) {
 				both.handler.waitEvent(t, "up n1 n1")
 				peer.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{both.addr}}})
 				peer.handler.waitEvent(t, "up n2 n2")
-				time.Sleep(300 * time.Millisecond) // a refusal is logged after 100 ms
+				// wait long enough, because a refusal is logged only after 100 ms
+				time.Sleep(300 * time.Millisecond)
 				if strings.Contains(log.String(), "level=WARN") {
 					t.Errorf("a warning was logged:\n%s", log)
 				}
@@ -129,7 +131,8 @@ func TestNodeLinksDuringSecretChange(t *testing.T) {
 	}
 }
 
-// A node that does not know the new secret is cut off as soon as the old one is no longer accepted.
+// A node that does not know the new secret is disconnected as soon as the old secret is no longer
+// accepted.
 func TestNodeWithOldSecretIsDisconnected(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -168,7 +171,7 @@ func TestPreviousVersionReconnectsAfterSecretChange(t *testing.T) {
 	}
 }
 
-// Trusted reports a different secret only if the refusing nodes own keys, however many refuse.
+// CheckTrust reports a different secret only if the refusing nodes own keys, however many refuse.
 func TestTrustedIgnoresNodesWithoutKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -90,7 +90,7 @@ func TestNodesAreKeptForGracePeriodAfterOutage(t *testing.T) {
 	v.wantUpdate(131, "a! b c d", "a! b c d", 0) // node "c" registers later
 
 	v.MarkDown(v.at(200))
-	v.MarkUp(v.at(201)) // too short for a session to expire
+	v.MarkUp(v.at(201)) // the outage was too short for a session to expire
 	v.wantUpdate(201, "a!", "a!", 0)
 
 	v.MarkDown(v.at(300))

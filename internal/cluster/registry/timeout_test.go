@@ -20,7 +20,7 @@ func TestGrantedTimeoutReplacesRequested(t *testing.T) {
 	}
 	for range 2 {
 		timeout.SetGranted(4 * time.Second)
-		timeout.SetGranted(0) // as from a server that has ended the session
+		timeout.SetGranted(0) // a server that has ended the session sends 0, which must be ignored
 	}
 	if got := timeout.Get(); got != 4*time.Second {
 		t.Errorf("after 4s were granted: %v", got)

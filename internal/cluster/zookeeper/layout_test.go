@@ -98,7 +98,7 @@ func TestLayoutMatchesGopushCluster(t *testing.T) {
 		ours.Self = true
 		p.wantReport(t, cluster.Node{Name: "comet", Admin: []string{"10.0.0.2:6970"}, TCP: []string{"10.0.0.2:6969", "10.0.0.2:7969"}, Legacy: true}, ours)
 
-		// as web processes do
+		// Write to the node's znode, as web processes of gopush-cluster do.
 		if _, err := conn.Set(node, []byte(`{"rpc":["10.0.0.1:6970"],"weight":9}`), -1); err != nil {
 			t.Fatal(err)
 		}
@@ -112,8 +112,8 @@ func TestLayoutMatchesGopushCluster(t *testing.T) {
 	}
 }
 
-// wantChild checks that parent has one ephemeral, sequential child whose content is want, apart
-// from gopush's own fields.
+// wantChild checks that the parent znode has one ephemeral, sequential child with the expected
+// content, apart from gopush's own fields.
 func wantChild[T any](t *testing.T, conn *zk.Conn, parent string, want T) {
 	t.Helper()
 	children, _, err := conn.Children(parent)
@@ -133,7 +133,7 @@ func wantChild[T any](t *testing.T, conn *zk.Conn, parent string, want T) {
 	}
 }
 
-// wantRemoved waits until a path is gone.
+// wantRemoved waits until the znode at the given path has been deleted.
 func wantRemoved(t *testing.T, conn *zk.Conn, path string) {
 	t.Helper()
 	for {
@@ -152,8 +152,8 @@ func wantRemoved(t *testing.T, conn *zk.Conn, path string) {
 	}
 }
 
-// Nodes without processes are removed, because gopush-cluster's web processes would count them
-// forever.
+// Nodes without processes are removed, because gopush-cluster's web processes would keep assigning
+// keys to them.
 func TestNodesWithoutProcessesAreRemoved(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)

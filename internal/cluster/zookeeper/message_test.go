@@ -10,7 +10,8 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// wantChildren waits until path has count children, and returns them.
+// wantChildren waits until the znode at the given path has the given number of children, and
+// returns their names.
 func wantChildren(t *testing.T, conn *zk.Conn, path string, count int) []string {
 	t.Helper()
 	deadline := time.After(time.Minute)
@@ -140,7 +141,7 @@ func TestZnodeOfKilledNodeIsRemoved(t *testing.T) {
 	create(t, dying, "/gopush-cluster-comet/dead/", `{"rpc":["10.0.0.2:6970"],"weight":1}`, zk.FlagEphemeral|zk.FlagSequence)
 	p := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	p.wantReport(t, cluster.Node{Name: "dead", Weight: 1, Admin: []string{"10.0.0.2:6970"}, Legacy: true})
-	dying.Close() // ends its session
+	dying.Close() // ends the session, which removes the process's ephemeral znode
 	started := time.Now()
 	wantRemoved(t, conn, "/gopush-cluster-comet/dead")
 	if took := time.Since(started); took > 15*time.Second {

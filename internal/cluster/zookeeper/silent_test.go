@@ -10,7 +10,7 @@ import (
 )
 
 // Two of four servers accept connections but never answer, and then the server in use goes silent
-// too. The client must find the fourth before its session expires.
+// too. The client must find the only working server before its session expires.
 func TestSessionSurvivesSilentServers(t *testing.T) {
 	t.Parallel()
 	const timeout = 6 * time.Second
