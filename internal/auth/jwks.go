@@ -17,10 +17,12 @@ import (
 )
 
 const (
-	jwksRefreshInterval = 10 * time.Minute // interval of the regular fetches, which detect withdrawn keys
-	jwksRetryInterval   = 10 * time.Second // interval of the regular fetches while there is a problem
-	jwksTimeout         = 3 * time.Second  // timeout of one fetch; clients wait 5 s for a reply
-	maxJWKSBytes        = 1 << 20
+	// how often the key set is fetched, to detect withdrawn keys
+	jwksRefreshInterval = 10 * time.Minute
+	// how often it is fetched while it is unavailable or empty
+	jwksRetryInterval = 10 * time.Second
+	jwksTimeout       = 3 * time.Second // timeout of one fetch; clients wait 5 s for a reply
+	maxJWKSBytes      = 1 << 20
 
 	// Anybody can send tokens that match no known public key, and each of them could cause a fetch.
 	// These fetches are limited to jwksBurst in a row, and then to one per jwksPause.

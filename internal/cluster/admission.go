@@ -49,7 +49,8 @@ type admission struct {
 
 	mu         sync.Mutex // guards the fields below
 	registered []Node     // the registry's last report; nil before the first
-	// why this node may not own keys; nil if it is admitted or still waits for a decision
+	// notAdmitted is the reason why this node may not own keys. It is nil if the node is admitted
+	// or still waits for a decision.
 	notAdmitted error
 	reachErrors map[string]string // the last error in reaching each node, by node name
 	// lastRefusal is the last time that a node that owns keys refused this node. It is reset to zero

@@ -33,12 +33,14 @@ type dialledConn struct {
 
 	calls         callQueue                  // this group of fields is guarded by queue.mu
 	requests      map[string]*pendingRequest // requests that wait for an answer, by request ID
-	lastRequestID uint64                     // number of requests sent, which is also the last request ID
+	lastRequestID uint64                     // the ID of the last request sent
 	// counts points to the digits of each subscriber count (COUNT or PCOUNT command) that is still
 	// in the queue, so that a newer count can overwrite them.
-	counts        map[countKey][]byte
-	closed        error // why the connection ended; once set, calls and requests are rejected
-	closeWhenIdle error // if not nil, the connection is closed with this error once no push is pending
+	counts map[countKey][]byte
+	closed error // why the connection ended; once set, calls and requests are rejected
+	// closeWhenIdle, if not nil, is the error with which the connection is closed once no push is
+	// pending.
+	closeWhenIdle error
 }
 
 // firstError holds the first error that was reported for the end of a connection.

@@ -105,7 +105,7 @@ func (s *followerSets) release(ref uint32) {
 // setWork is the state of a follower set's operations, which run one at a time.
 type setWork struct {
 	queue       []op
-	pendingLink *acceptedConn      // the link whose request for messages is being processed; may be nil
+	pendingLink *acceptedConn      // link whose FOLLOW request is in progress, or nil
 	buffered    []*message.Message // messages emitted while that request is processed
 	bytes       int                // total payload bytes of the buffered messages
 	// The field lost is true if the buffer overflowed (see maxBuffered), or if this node stopped

@@ -98,7 +98,8 @@ type Keys interface {
 	// Kick closes this node's own connections that subscribe to key, and returns their number. See
 	// channel.Hub.Kick.
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
-	// ReadStored starts to read the messages that another node has stored for keys. It does not block.
+	// ReadStored starts to read the messages that another node has stored for the given keys. It
+	// does not block.
 	ReadStored(keys []string)
 	// Revoked is called when tokens of key were deleted: the tokens with the given tags, or all
 	// tokens if tags is empty. It does not block.

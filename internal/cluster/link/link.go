@@ -118,7 +118,7 @@ type Links struct {
 	chunks          chunkPool
 	maxMessageBytes atomic.Int64  // max_message_bytes, may be reloaded
 	everLinked      atomic.Bool   // at least one link has been up since the start
-	changed         chan struct{} // wakes Run to start new peers and accepted connections; capacity 1
+	changed         chan struct{} // wakes Run to serve new peers and connections; capacity 1
 	refusals        refusalLog
 	unlisted        unlistedNodes
 	secrets         secrets

@@ -135,7 +135,7 @@ type handler struct {
 	byPattern map[string]int                // number of messages by pattern
 	unflushed int                           // messages since the last flush
 	onEvent   func(event string)            // if not nil, called for each event
-	countOnly bool                          // only count the calls of Message and Followed, without recording them
+	countOnly bool                          // count messages and confirmations, but record none
 
 	answered int // number of calls of Followed
 	flushes  int

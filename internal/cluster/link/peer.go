@@ -32,9 +32,9 @@ type Link struct {
 	peerLeft bool   // the link went down after the peer had left; owned by Link.run
 
 	current atomic.Pointer[dialledConn] // the current connection; nil while the link is down
-	changed chan struct{}               // signals that the peer has new addresses or was removed; capacity 1
+	changed chan struct{}               // signals new addresses or the peer's removal; capacity 1
 	redial  chan struct{}               // signals that the peer has dialled this node; capacity 1
-	feeds   chan struct{}               // semaphore with one element for each FeedClient call in progress
+	feeds   chan struct{}               // semaphore that limits concurrent calls of FeedClient
 
 	mu      sync.Mutex
 	addrs   []string
