@@ -55,11 +55,11 @@ func (f adminFlag) addAdvice(ctx context.Context, err error) error {
 	case isServerErr && serverErr.Code == "api_key_wrong":
 		return fmt.Errorf("%w; here: set the variable GOPUSH_API_KEY to it, without quotation marks", err)
 	case suggestsWrongServer(err) && ctx.Err() == nil:
-		certs, tlsErr := f.tls.config()
+		tlsConfig, tlsErr := f.tls.config()
 		if tlsErr != nil {
 			return err
 		}
-		if addrErr := (probe{"http", "v1/push", certs}).diagnoseAddresses(ctx, f.value); addrErr != nil {
+		if addrErr := (probe{"http", "v1/push", tlsConfig}).diagnoseAddresses(ctx, f.value); addrErr != nil {
 			return fmt.Errorf("%s: %w", f.name, addrErr)
 		}
 	}
@@ -73,8 +73,8 @@ func suggestsWrongServer(err error) bool {
 		return serverErr.Code == ""
 	}
 	_, isNotJSON := errors.AsType[*json.SyntaxError](err)
-	_, isBroken := errors.AsType[*url.Error](err)
-	return isNotJSON || isBroken && !isUnreachable(err)
+	_, isURLErr := errors.AsType[*url.Error](err)
+	return isNotJSON || isURLErr && !isUnreachable(err)
 }
 
 // addTokenAdvice adds advice on creating a token if err may be due to a missing token.

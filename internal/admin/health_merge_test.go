@@ -119,7 +119,7 @@ func TestSharedProblemText(t *testing.T) {
 func TestWrongClocks(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1e9, 0)
-	newReport := func(seconds ...int) (all []nodeReport) {
+	newReports := func(seconds ...int) (all []nodeReport) {
 		for i, s := range seconds {
 			all = append(all, nodeReport{Node: NodeStatus{Name: fmt.Sprint("n", i+1)}, Clock: now.Add(time.Duration(s) * time.Second)})
 		}
@@ -129,13 +129,13 @@ func TestWrongClocks(t *testing.T) {
 		clocks []nodeReport
 		want   string
 	}{
-		{newReport(0), ""},
-		{newReport(0, 1, -1), ""},
-		{newReport(0, 3, 0), "n2 3s"},
-		{newReport(0, -3), "n2 3s"},
-		{newReport(0, -4, -4), "n1 4s"},
+		{newReports(0), ""},
+		{newReports(0, 1, -1), ""},
+		{newReports(0, 3, 0), "n2 3s"},
+		{newReports(0, -3), "n2 3s"},
+		{newReports(0, -4, -4), "n1 4s"},
 		// n3 runs an older version of gopush, which does not report its clock.
-		{append(newReport(0, 0), nodeReport{Node: NodeStatus{Name: "n3"}}), ""},
+		{append(newReports(0, 0), nodeReport{Node: NodeStatus{Name: "n3"}}), ""},
 	} {
 		got := ""
 		for name, c := range findWrongClocks(tt.clocks, "n1", now, now, map[string]clockSkew{"n2": {since: now.Add(-time.Hour)}}) {

@@ -158,9 +158,9 @@ func (l *keysLoad) measure(ctx context.Context, t *trial) (run KeysRun, err erro
 	if err := errors.Join(err1, err2); err != nil {
 		return run, err
 	}
-	isReply := newHistogram()
+	replyTimes := newHistogram()
 	for _, p := range l.publishers {
-		isReply.Merge(p.replyTimes)
+		replyTimes.Merge(p.replyTimes)
 	}
 	n := float64(pushes)
 	return KeysRun{
@@ -172,7 +172,7 @@ func (l *keysLoad) measure(ctx context.Context, t *trial) (run KeysRun, err erro
 		AllocsPerPush:   cost.Allocs / n,
 		RoundTrip:       float64(t.store.roundTrip.Microseconds()),
 		Delay:           float64(t.store.meanDelay().Microseconds()),
-		ReplyTime:       latencyOf(isReply),
+		ReplyTime:       latencyOf(replyTimes),
 	}, nil
 }
 

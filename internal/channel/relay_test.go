@@ -518,7 +518,7 @@ func TestResumeAtRelayReportsDeletedBacklog(t *testing.T) {
 // report it.
 func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	t.Parallel()
-	for name, movedKeys := range map[string]bool{"all": false, "the last": true} {
+	for name, onlyLast := range map[string]bool{"all": false, "the last": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -527,7 +527,7 @@ func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 			seen := a.push(t, "k", "1", time.Minute)
 			gone := a.push(t, "k", "2", time.Minute)
 			ids := []int64{seen.ID, gone.ID}
-			if movedKeys {
+			if onlyLast {
 				ids = ids[1:]
 			}
 			if _, err := a.Delete(t.Context(), "k", ids...); err != nil || seen.Err != nil || gone.Err != nil {
@@ -808,9 +808,9 @@ func TestUnstoredPushToUnclaimedKeyFailsDuringOutage(t *testing.T) {
 	s.isDown.Store(true)
 	clock.advance(time.Minute)
 	c, _, _ := subscribe(t, h, sinks[0], "k", 1)
-	hasSubscribers, withoutSubscribers := publish(t, h, push("k", "x", 0))[0], publish(t, h, push("unheard", "x", 0))[0]
-	if !errors.Is(hasSubscribers.Err, store.ErrUnavailable) || withoutSubscribers.Err != nil {
-		t.Errorf("while the store is down: %v, want ErrUnavailable; to a key without subscribers: %v", hasSubscribers.Err, withoutSubscribers.Err)
+	withSubscribers, withoutSubscribers := publish(t, h, push("k", "x", 0))[0], publish(t, h, push("unheard", "x", 0))[0]
+	if !errors.Is(withSubscribers.Err, store.ErrUnavailable) || withoutSubscribers.Err != nil {
+		t.Errorf("while the store is down: %v, want ErrUnavailable; to a key without subscribers: %v", withSubscribers.Err, withoutSubscribers.Err)
 	}
 	s.isDown.Store(false)
 	before := int64(0)

@@ -17,13 +17,13 @@ func (c *Cluster) Publish(ctx context.Context, pushes []message.Push) []message.
 		return c.hub.Publish(ctx, pushes)
 	}
 	c.hub.AwaitRoom()
-	flushCaller := make(chan []message.Receipt, 1)
-	receipts, posted := c.startPushes(0, false, pushes, func(r []message.Receipt) { flushCaller <- r })
+	result := make(chan []message.Receipt, 1)
+	receipts, posted := c.startPushes(0, false, pushes, func(r []message.Receipt) { result <- r })
 	c.hub.Flush(posted)
 	if receipts != nil {
 		return receipts
 	}
-	return <-flushCaller
+	return <-result
 }
 
 // Start is like Publish, for callers that must not block. See channel.Hub.Start.

@@ -180,13 +180,13 @@ func TestAllMistakesAreReportedTogether(t *testing.T) {
 	if !ok {
 		t.Fatalf("Load = %v, want mistakes", err)
 	}
-	var output []string
+	var reported []string
 	for _, m := range mistakes {
-		output = append(output, m.Setting)
+		reported = append(reported, m.Setting)
 	}
-	slices.Sort(output)
+	slices.Sort(reported)
 	want := []string{"GOPUSH_NONSENSE", "api_keys", "engine", "loops", "max_head_bytes", "max_key_bytes", "min_heartbeat", "nonsense"}
-	if diff := cmp.Diff(want, output); diff != "" {
+	if diff := cmp.Diff(want, reported); diff != "" {
 		t.Errorf("settings with mistakes (-want +got):\n%s\n%v", diff, err)
 	}
 }

@@ -315,16 +315,16 @@ func (p *powerLossFS) List(path string) (names []string, err error) {
 
 // Stat implements vfs.FS.
 func (p *powerLossFS) Stat(name string) (vfs.FileInfo, error) {
-	base, err := p.FS.Stat(name)
-	if err == nil && base.IsDir() {
-		return base, nil
+	baseInfo, err := p.FS.Stat(name)
+	if err == nil && baseInfo.IsDir() {
+		return baseInfo, nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.dirs[filepath.Dir(filepath.Clean(name))] == nil {
 		// Stat must not adopt a directory: pebble also stats files in directories that it does not
 		// use.
-		return base, err
+		return baseInfo, err
 	}
 	_, f, err := p.find("stat", name)
 	if err != nil {

@@ -81,9 +81,9 @@ func (e *epoll) unlisten(s *epollListener) {
 // resumeListeners adds the suspended listeners back to the epoll set.
 func (e *epoll) resumeListeners() {
 	e.paused = false
-	paused := e.suspended
+	suspended := e.suspended
 	e.suspended = nil
-	for _, s := range paused {
+	for _, s := range suspended {
 		e.watch(s)
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 func TestPauseIsFractionOfPass(t *testing.T) {
 	t.Parallel()
-	for onWrite, want := range map[time.Duration]time.Duration{
+	for elapsed, want := range map[time.Duration]time.Duration{
 		0:                         0,
 		minPassForPause - 1:       0,
 		minPassForPause:           minPassForPause / pauseDivisor,
@@ -15,8 +15,8 @@ func TestPauseIsFractionOfPass(t *testing.T) {
 		maxPause*pauseDivisor + 9: maxPause,
 		time.Hour:                 maxPause,
 	} {
-		if got := pauseAfter(onWrite); got != want {
-			t.Errorf("after a pass of %v the pause is %v, want %v", onWrite, got, want)
+		if got := pauseAfter(elapsed); got != want {
+			t.Errorf("after a pass of %v the pause is %v, want %v", elapsed, got, want)
 		}
 	}
 }

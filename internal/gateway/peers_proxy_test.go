@@ -141,14 +141,14 @@ func TestBadProxyHeadersBeforeTLS(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, first := range []string{"PROXY TCP4 1.2.3.4 1.2.3.4 1 99999\r\n", "\x16\x03\x01", "PROXY ", ""} {
-			for _, closeConn := range []bool{false, true} {
+			for _, closesWrite := range []bool{false, true} {
 				c, err := net.Dial("tcp", ln.Addr().String())
 				if err != nil {
 					t.Fatal(err)
 				}
 				defer c.Close()
 				c.SetDeadline(time.Now().Add(timeout))
-				if fmt.Fprint(c, first); closeConn {
+				if fmt.Fprint(c, first); closesWrite {
 					c.(*net.TCPConn).CloseWrite()
 				}
 				if answer, err := io.ReadAll(c); len(answer) > 0 {

@@ -213,11 +213,11 @@ func TestPushesMatchModel(t *testing.T) {
 		p.keys.late = func() bool { return rand.IntN(4) < lateness }
 		other := rand.IntN(2) == 0
 		sent, want := randomRequests(other)
-		continued := 0
+		fed := 0
 		for range 400 {
 			switch rand.IntN(8) {
 			case 0, 1, 2:
-				continued += p.feed(sent[continued:min(len(sent), continued+1+rand.IntN(8000))])
+				fed += p.feed(sent[fed:min(len(sent), fed+1+rand.IntN(8000))])
 			case 3:
 				if n := len(p.keys.waiting); n > 0 {
 					p.answer(rand.IntN(n))
@@ -236,14 +236,14 @@ func TestPushesMatchModel(t *testing.T) {
 			p.check(t, want)
 		}
 		p.runUntilIdle()
-		for tries := 0; continued < len(sent) && p.conn() != nil && tries < 1000; tries++ {
-			continued += p.feed(sent[continued:min(len(sent), continued+8000)])
+		for tries := 0; fed < len(sent) && p.conn() != nil && tries < 1000; tries++ {
+			fed += p.feed(sent[fed:min(len(sent), fed+8000)])
 			p.runUntilIdle()
 		}
 		if p.got.String() != want {
 			t.Fatalf("answers %q, want %q", p.got.String(), want)
 		}
-		p.checkEnd(t, other, sent[:continued])
+		p.checkEnd(t, other, sent[:fed])
 	}
 }
 
@@ -269,7 +269,7 @@ func (p *publisher) check(t *testing.T, want string) {
 }
 
 // checkEnd checks the state of the connection after all requests have been answered.
-func (p *publisher) checkEnd(t *testing.T, other bool, continued string) {
+func (p *publisher) checkEnd(t *testing.T, other bool, fed string) {
 	t.Helper()
 	if n := p.loop.requests.inProgress; n != 0 {
 		t.Fatalf("%d calls are in progress when all is answered", n)
@@ -291,7 +291,7 @@ func (p *publisher) checkEnd(t *testing.T, other bool, continued string) {
 		t.Fatal(err)
 	}
 	unread, _ := io.ReadAll(nc)
-	if want := continued[strings.Index(continued, "POST /other"):]; string(unread) != want {
+	if want := fed[strings.Index(fed, "POST /other"):]; string(unread) != want {
 		t.Fatalf("net/http gets %q, want %q", unread, want)
 	}
 }

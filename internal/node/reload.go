@@ -71,8 +71,8 @@ func (n *Node) recheckConnections(ctx context.Context) {
 		}
 		n.http.closeUntrusted(ctx, n.gateway, n.log)
 		n.centrifuge.Recheck(ctx, n.gateway)
-		if done := n.gateway.EndRevoked(ctx, n.jwt.verifier.IsWithdrawn); done > 0 {
-			n.log.Info("subscriptions ended whose JWT is no longer accepted", "subscriptions", done)
+		if ended := n.gateway.EndRevoked(ctx, n.jwt.verifier.IsWithdrawn); ended > 0 {
+			n.log.Info("subscriptions ended whose JWT is no longer accepted", "subscriptions", ended)
 		}
 	}
 }

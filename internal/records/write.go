@@ -88,12 +88,12 @@ func (s *Store) End(connection uint64, end *End, position Position) {
 
 // EndAll records the end of a connection after BeginMultiKey. The last argument holds the
 // positions of up to MaxPositions subscriptions.
-func (s *Store) EndAll(connection uint64, end *End, position []Position) {
+func (s *Store) EndAll(connection uint64, end *End, positions []Position) {
 	e := end.toEntry(connection, nameOfConnection(connection))
 	// Set the time first, because the message IDs below are encoded relative to it.
 	e.at = s.cfg.Now().UnixMilli()
-	for i := range position {
-		e.appendPosition(nameOrOthers(position[i].Key), position[i].Sent)
+	for i := range positions {
+		e.appendPosition(nameOrOthers(positions[i].Key), positions[i].Sent)
 	}
 	s.add(&e)
 }

@@ -57,6 +57,7 @@ func ParseJSON[T any](t *testing.T, a Response) (v T) {
 	return v
 }
 
+// Content types of the responses of the gopush-cluster HTTP API.
 const (
 	JSONType       = "application/json;charset=utf-8"
 	JavaScriptType = "application/javascript;charset=utf-8"

@@ -86,12 +86,12 @@ func LaunchNode(t *testing.T, dir string, program []string, flags ...string) (n 
 		<-n.Process.Exited()
 		w.Close()
 	}()
-	notified := make(chan error, 1)
-	go n.readOutput(stdout, notified)
+	started := make(chan error, 1)
+	go n.readOutput(stdout, started)
 	t.Cleanup(n.cleanUp)
 	return n, func() error {
 		select {
-		case err := <-notified:
+		case err := <-started:
 			if err != nil {
 				err = fmt.Errorf("gopush %s: %w\n%s", strings.Join(args, " "), err, n.Stderr)
 			}
@@ -106,7 +106,7 @@ func LaunchNode(t *testing.T, dir string, program []string, flags ...string) (n 
 // ready when the node has started, or an error if the process exits before that.
 func (n *Node) readOutput(stdout io.Reader, ready chan<- error) {
 	lines := bufio.NewScanner(stdout)
-	notified := false
+	isReady := false
 	for lines.Scan() {
 		fields := strings.Fields(lines.Text())
 		switch {
@@ -116,15 +116,15 @@ func (n *Node) readOutput(stdout io.Reader, ready chan<- error) {
 			n.Admin = append(n.Admin, fields[1])
 		case len(fields) > 1 && fields[0] == "ops":
 			n.Ops = append(n.Ops, fields[1])
-		case !notified && strings.HasPrefix(lines.Text(), "Try in another terminal"):
-			notified = true
+		case !isReady && strings.HasPrefix(lines.Text(), "Try in another terminal"):
+			isReady = true
 			ready <- nil
 		}
 	}
 	// The scanner stops at a line that is too long. Discard the remaining output, so that the
 	// process does not block when it writes.
 	_, _ = io.Copy(io.Discard, stdout)
-	if !notified {
+	if !isReady {
 		ready <- fmt.Errorf("exited: %v", n.Process.Wait())
 	}
 }

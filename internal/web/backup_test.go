@@ -55,10 +55,10 @@ func TestBackup(t *testing.T) {
 // A node makes only one backup at a time, to limit the extra load.
 func TestConcurrentBackupIsRefused(t *testing.T) {
 	t.Parallel()
-	startedAt, end := make(chan struct{}, 2), make(chan struct{})
+	started, end := make(chan struct{}, 2), make(chan struct{})
 	s := backupServer(t, func(_ context.Context, w io.Writer) error {
 		_, err := io.WriteString(w, "x")
-		startedAt <- struct{}{}
+		started <- struct{}{}
 		<-end
 		return err
 	})
@@ -71,7 +71,7 @@ func TestConcurrentBackupIsRefused(t *testing.T) {
 		}
 		first <- err
 	}()
-	<-startedAt
+	<-started
 	resp, err := http.Get(s.URL)
 	if err != nil {
 		t.Fatal(err)

@@ -120,13 +120,13 @@ func TestCommandsSendClientCertificates(t *testing.T) {
 	cert, key := ours.Sign("server", time.Hour)
 	n := testkit.StartNode(t, "--admin", testkit.TLSListener("127.0.0.1:0", cert, key, ours.File), "--public", testkit.TLSListener("127.0.0.1:0", cert, key, ours.File))
 	certFile, clientKey := ours.Sign("client", time.Hour)
-	clientCert := []string{"--tls-cert", certFile, "--tls-key", clientKey, "--tls-ca", ours.File}
+	tlsFlags := []string{"--tls-cert", certFile, "--tls-key", clientKey, "--tls-ca", ours.File}
 	for _, tt := range []struct {
 		name, out, err string
 		args           []string
 	}{
-		{"push", "stored, sent to", "", append([]string{"push", "--addr", "https://" + n.Admin[1], "k", "hi"}, clientCert...)},
-		{"sub", "hi\n", "", append([]string{"sub", "--after", "0", "--count", "1", "--addr", "tls://" + n.Public[1], "k"}, clientCert...)},
+		{"push", "stored, sent to", "", append([]string{"push", "--addr", "https://" + n.Admin[1], "k", "hi"}, tlsFlags...)},
+		{"sub", "hi\n", "", append([]string{"sub", "--after", "0", "--count", "1", "--addr", "tls://" + n.Public[1], "k"}, tlsFlags...)},
 		{"no client certificate", "", "certificate required", []string{"push", "--addr", "https://" + n.Admin[1], "--tls-ca", ours.File, "k", "hi"}},
 		{"untrusted server", "", "signed by unknown authority", []string{"push", "--addr", "https://" + n.Admin[1], "k", "hi"}},
 		{"certificate without key", "", "--tls-cert and --tls-key belong together", []string{"push", "--tls-cert", certFile, "k", "hi"}},

@@ -95,7 +95,7 @@ func TestTokensAreNotRevealed(t *testing.T) {
 	p.ExpectEnd("-p\r\n")
 	n.RevokeTokens("k", `{"token":"`+secret+`"}`, `{"closed":4,"revoked":1}`)
 	conns.ExpectClosed()
-	notified := map[string]string{
+	outputs := map[string]string{
 		"/stat?type=config": testkit.DoHTTP(t, "GET", n.OpsURL("/stat?type=config"), "").Body,
 		"/metrics":          testkit.DoHTTP(t, "GET", n.OpsURL("/metrics"), "").Body,
 		"cmdline of /stat":  testkit.DoHTTP(t, "GET", n.OpsURL("/stat?type=server"), "").Body,
@@ -103,16 +103,16 @@ func TestTokensAreNotRevealed(t *testing.T) {
 	if err := n.Stop(); err != nil {
 		t.Errorf("ended with %v", err)
 	}
-	notified["the log"] = n.Stderr.String()
+	outputs["the log"] = n.Stderr.String()
 	for _, text := range []string{secret, wrong, apiKey} {
-		for where, what := range notified {
+		for where, what := range outputs {
 			if strings.Contains(what, text) {
 				t.Errorf("%s appears in %s:\n%s", text, where, what)
 			}
 		}
 	}
-	if !strings.Contains(notified["the log"], "level=DEBUG") || !strings.Contains(notified["/stat?type=config"], "backend:***") {
-		t.Errorf("the log or the configuration lacks the expected output:\n%s\n%s", notified["the log"], notified["/stat?type=config"])
+	if !strings.Contains(outputs["the log"], "level=DEBUG") || !strings.Contains(outputs["/stat?type=config"], "backend:***") {
+		t.Errorf("the log or the configuration lacks the expected output:\n%s\n%s", outputs["the log"], outputs["/stat?type=config"])
 	}
 }
 

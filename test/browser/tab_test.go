@@ -227,9 +227,9 @@ func (p *tab) moveTo(name string) {
 }
 
 // perform performs actions of an input device, which is "pointer" or "key".
-func (p *tab) perform(subscriber string, actions ...jsonObject) {
+func (p *tab) perform(device string, actions ...jsonObject) {
 	p.t.Helper()
-	p.call("input.performActions", jsonObject{"actions": []jsonObject{{"type": subscriber, "id": subscriber, "actions": actions}}}, nil)
+	p.call("input.performActions", jsonObject{"actions": []jsonObject{{"type": device, "id": device, "actions": actions}}}, nil)
 }
 
 // expectClicks checks the number of clicks since its last call.

@@ -170,7 +170,7 @@ func TestBalancerKeepsNodesDuringRegistryOrStoreOutage(t *testing.T) {
 			start := stop(c)
 			c.ExpectReady(tt.says)
 			const pause = 100 * time.Millisecond // the pause between two rounds of pushes
-			for outage := time.Now(); time.Since(outage) < 3*testkit.SessionTimeout; time.Sleep(pause) {
+			for outageStart := time.Now(); time.Since(outageStart) < 3*testkit.SessionTimeout; time.Sleep(pause) {
 				resume()
 				key := keys[round%len(keys)]
 				late := b.subscribe(key)

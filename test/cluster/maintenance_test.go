@@ -23,7 +23,7 @@ import (
 
 // outageDuration is how long the test stops each server. The figures in the docs were measured with
 // 20 s.
-var outageDuration = flag.Duration("away", 4*time.Second, "how long TestOperations stops ZooKeeper and Redis, each")
+var outageDuration = flag.Duration("away", 4*time.Second, "how long TestMaintenanceUnderLoad stops ZooKeeper and Redis, each")
 
 // TestMaintenanceUnderLoad performs routine maintenance on three nodes behind HAProxy while clients
 // are connected and backends push. It rotates secrets, API keys and certificates, stops and starts

@@ -27,9 +27,9 @@ func TestClusterSurvivesRegistryOutage(t *testing.T) {
 			load.awaitMore(3)
 
 			srv.Kill()
-			outage := time.Now()
+			outageStart := time.Now()
 			c.ExpectReady("registry: ")
-			for time.Since(outage) < 2*testkit.SessionTimeout {
+			for time.Since(outageStart) < 2*testkit.SessionTimeout {
 				load.awaitMore(1)
 			}
 			srv.MustRestart()
@@ -58,7 +58,7 @@ func TestClusterSurvivesRegistryOutage(t *testing.T) {
 // messages and subscriptions keep working. The cluster recovers by itself when the store is back.
 func TestClusterSurvivesStoreOutage(t *testing.T) {
 	t.Parallel()
-	for name, outage := range map[string]func(s *server.Server) (back func()){
+	for name, startOutage := range map[string]func(s *server.Server) (back func()){
 		"killed": func(s *server.Server) func() { s.Kill(); return s.MustRestart },
 		"hangs":  func(s *server.Server) func() { s.Pause(); return s.Resume },
 	} {
@@ -76,7 +76,7 @@ func TestClusterSurvivesStoreOutage(t *testing.T) {
 			load.stop()
 			a.expectNoFailures(t)
 
-			back := outage(c.Store)
+			back := startOutage(c.Store)
 			const bound = 5 * time.Second // twice store_timeout, plus a margin
 			for _, m := range c.Members {
 				for _, key := range keys {

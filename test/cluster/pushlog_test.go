@@ -219,7 +219,7 @@ func (d *testClient) expectStored(t *testing.T, a *pushLog) {
 	last, acknowledged := d.resumeID(), a.acknowledged(d.key, true)
 	for _, s := range d.runningMember().WithT(t).StoredMessages(d.key) {
 		payload := strings.Trim(s.Payload, `"`)
-		if _, notified := acknowledged[payload]; a.allowOvertaking && !notified {
+		if _, isAcknowledged := acknowledged[payload]; a.allowOvertaking && !isAcknowledged {
 			continue
 		}
 		if s.ID <= last && len(d.missing(map[string]int64{payload: s.ID})) > 0 {

@@ -196,17 +196,17 @@ func (p *messageProcesses) watch(o *originals, conn *zk.Conn) {
 		}
 		present := map[string]bool{}
 		for _, child := range children {
-			var output struct {
+			var registration struct {
 				RPC    []string `json:"rpc"`
 				Weight int      `json:"weight"`
 			}
 			data, _, err := conn.Get(path.Join(root, child))
-			if err != nil || json.Unmarshal(data, &output) != nil {
+			if err != nil || json.Unmarshal(data, &registration) != nil {
 				continue
 			}
-			for _, addr := range output.RPC {
+			for _, addr := range registration.RPC {
 				present[addr] = true
-				p.add(o, addr, output.Weight)
+				p.add(o, addr, registration.Weight)
 			}
 		}
 		p.retain(present)

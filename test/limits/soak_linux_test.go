@@ -71,11 +71,11 @@ func (s *soak) run(d time.Duration) {
 	defer cancel()
 	began := time.Now()
 	ended := s.start(ctx)
-	tick := time.NewTicker(max(d/10, time.Second))
-	defer tick.Stop()
+	ticker := time.NewTicker(max(d/10, time.Second))
+	defer ticker.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-ticker.C:
 			s.n.T.Logf("%4.0f s: %d connections, %d messages, %+v", time.Since(began).Seconds(), s.connections.Load(), s.messages.Load(), measureFootprint(s.n))
 		case <-ended:
 			s.finish()

@@ -138,8 +138,8 @@ func (s *soak) sendGarbage(ctx context.Context) error {
 		return err
 	}
 	defer c.Close()
-	output := []string{"", "\x00\xff", "*3\r\n$3\r\nsub\r\n$9\r\nk", "GET / HTTP/1.1\r\n", testkit.TimeRequest, testkit.EncodeCommand("sub", "k", "1"), testkit.WSHandshake("k", "")[:60]}
-	io.WriteString(c, output[rand.IntN(len(output))])
+	inputs := []string{"", "\x00\xff", "*3\r\n$3\r\nsub\r\n$9\r\nk", "GET / HTTP/1.1\r\n", testkit.TimeRequest, testkit.EncodeCommand("sub", "k", "1"), testkit.WSHandshake("k", "")[:60]}
+	io.WriteString(c, inputs[rand.IntN(len(inputs))])
 	c.SetReadDeadline(time.Now().Add(time.Duration(rand.IntN(200)) * time.Millisecond))
 	io.Copy(io.Discard, c)
 	return nil

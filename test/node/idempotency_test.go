@@ -206,7 +206,7 @@ func (r *retryingPushers) start(name string, push func(number int)) {
 // awaitMore waits until each pusher has completed count more pushes.
 func (r *retryingPushers) awaitMore(count int) {
 	r.t.Helper()
-	apis := len(idempotentRequests()) + 2
+	pusherCount := len(idempotentRequests()) + 2
 	r.mu.Lock()
 	goal := map[string]int{}
 	for name, n := range r.pushed {
@@ -221,7 +221,7 @@ func (r *retryingPushers) awaitMore(count int) {
 				return false
 			}
 		}
-		return len(r.pushed) == apis
+		return len(r.pushed) == pusherCount
 	})
 }
 

@@ -41,8 +41,8 @@ func TestSystemdIsNotified(t *testing.T) {
 	}
 	file := filepath.Join(dir, "gopush.toml")
 	testkit.WriteFile(t, file, nil)
-	notified := []string{"env", "NOTIFY_SOCKET=" + socket.LocalAddr().String(), testkit.BinaryPath()}
-	n := testkit.StartNodeWith(t, dir, notified, "--config", file)
+	command := []string{"env", "NOTIFY_SOCKET=" + socket.LocalAddr().String(), testkit.BinaryPath()}
+	n := testkit.StartNodeWith(t, dir, command, "--config", file)
 	expect("READY=1", "STATUS=")
 	for _, change := range []struct{ text, status string }{
 		{"log_level = 'loud'", "configuration not reloaded; the old one stays: 1 mistake in the configuration: log_level"},

@@ -18,18 +18,18 @@ import (
 type orderedPushAPI struct {
 	name   string
 	stored bool
-	push   func(ctx context.Context, n *testkit.Node, c *redis.Client, proxy string, number int) error
+	push   func(ctx context.Context, n *testkit.Node, c *redis.Client, apiName string, number int) error
 }
 
 // apiPayload returns a payload that names the API and a number. It is JSON that no protocol alters.
-func apiPayload(proxy string, number int) string {
-	return fmt.Sprintf(`{"from":%q,"number":"%d"}`, proxy, number)
+func apiPayload(apiName string, number int) string {
+	return fmt.Sprintf(`{"from":%q,"number":"%d"}`, apiName, number)
 }
 
 func orderedPushAPIs() []orderedPushAPI {
 	byHTTP := func(path string) func(context.Context, *testkit.Node, *redis.Client, string, int) error {
-		return func(ctx context.Context, n *testkit.Node, _ *redis.Client, proxy string, number int) error {
-			request, err := http.NewRequestWithContext(ctx, "POST", n.AdminURL(path), strings.NewReader(apiPayload(proxy, number)))
+		return func(ctx context.Context, n *testkit.Node, _ *redis.Client, apiName string, number int) error {
+			request, err := http.NewRequestWithContext(ctx, "POST", n.AdminURL(path), strings.NewReader(apiPayload(apiName, number)))
 			if err != nil {
 				return err
 			}
@@ -48,14 +48,14 @@ func orderedPushAPIs() []orderedPushAPI {
 		{"http", true, byHTTP("/v1/push/k")},
 		{"http-live", false, byHTTP("/v1/push/k?expire=0")},
 		{"legacy", true, byHTTP("/1/admin/push/private?key=k&expire=600")},
-		{"xadd", true, func(ctx context.Context, _ *testkit.Node, c *redis.Client, proxy string, number int) error {
-			return c.XAdd(ctx, &redis.XAddArgs{Stream: "k", Values: []string{"msg", apiPayload(proxy, number)}}).Err()
+		{"xadd", true, func(ctx context.Context, _ *testkit.Node, c *redis.Client, apiName string, number int) error {
+			return c.XAdd(ctx, &redis.XAddArgs{Stream: "k", Values: []string{"msg", apiPayload(apiName, number)}}).Err()
 		}},
-		{"xadd-fields", true, func(ctx context.Context, _ *testkit.Node, c *redis.Client, proxy string, number int) error {
-			return c.XAdd(ctx, &redis.XAddArgs{Stream: "k", Values: []string{"from", proxy, "number", fmt.Sprint(number)}}).Err()
+		{"xadd-fields", true, func(ctx context.Context, _ *testkit.Node, c *redis.Client, apiName string, number int) error {
+			return c.XAdd(ctx, &redis.XAddArgs{Stream: "k", Values: []string{"from", apiName, "number", fmt.Sprint(number)}}).Err()
 		}},
-		{"publish", false, func(ctx context.Context, _ *testkit.Node, c *redis.Client, proxy string, number int) error {
-			if receivers, err := c.Publish(ctx, "k", apiPayload(proxy, number)).Result(); err != nil || receivers != 5 {
+		{"publish", false, func(ctx context.Context, _ *testkit.Node, c *redis.Client, apiName string, number int) error {
+			if receivers, err := c.Publish(ctx, "k", apiPayload(apiName, number)).Result(); err != nil || receivers != 5 {
 				return fmt.Errorf("PUBLISH: %d receivers, %w", receivers, err)
 			}
 			return nil
@@ -119,11 +119,11 @@ func TestAllProtocolsSeeSameOrder(t *testing.T) {
 func pushThroughAllAPIs(ctx context.Context, t *testing.T, n *testkit.Node, c *redis.Client, each int) {
 	t.Helper()
 	var pushers sync.WaitGroup
-	for _, proxy := range orderedPushAPIs() {
+	for _, api := range orderedPushAPIs() {
 		pushers.Go(func() {
 			for i := range each {
-				if err := proxy.push(ctx, n, c, proxy.name, i); err != nil {
-					t.Errorf("push %d by %s: %v", i, proxy.name, err)
+				if err := api.push(ctx, n, c, api.name, i); err != nil {
+					t.Errorf("push %d by %s: %v", i, api.name, err)
 					return
 				}
 			}
@@ -139,18 +139,18 @@ func pushThroughAllAPIs(ctx context.Context, t *testing.T, n *testkit.Node, c *r
 // pushes.
 func expectEachInOrder(t *testing.T, seen []string, each int) {
 	t.Helper()
-	for _, proxy := range orderedPushAPIs() {
+	for _, api := range orderedPushAPIs() {
 		var got, want []string
 		for i := range each {
-			want = append(want, apiPayload(proxy.name, i))
+			want = append(want, apiPayload(api.name, i))
 		}
 		for _, payload := range seen {
-			if strings.Contains(payload, fmt.Sprintf(`"from":%q,`, proxy.name)) {
+			if strings.Contains(payload, fmt.Sprintf(`"from":%q,`, api.name)) {
 				got = append(got, payload)
 			}
 		}
 		if !slices.Equal(got, want) {
-			t.Fatalf("the messages of %s are %v, want %v", proxy.name, got, want)
+			t.Fatalf("the messages of %s are %v, want %v", api.name, got, want)
 		}
 	}
 }
@@ -160,12 +160,12 @@ func expectEachInOrder(t *testing.T, seen []string, each int) {
 func expectStream(ctx context.Context, t *testing.T, c *redis.Client, seen []string) {
 	t.Helper()
 	stored := make(map[string]bool)
-	for _, proxy := range orderedPushAPIs() {
-		stored[proxy.name] = proxy.stored
+	for _, api := range orderedPushAPIs() {
+		stored[api.name] = api.stored
 	}
 	var want, got []string
 	for _, payload := range seen {
-		if proxy := strings.Split(payload, `"`)[3]; stored[proxy] {
+		if apiName := strings.Split(payload, `"`)[3]; stored[apiName] {
 			want = append(want, payload)
 		}
 	}

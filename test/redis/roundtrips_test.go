@@ -45,16 +45,16 @@ func startBehindReplyProxy(t *testing.T, flags ...string) (*testkit.Node, *reply
 
 func (g *replyProxy) forward(client net.Conn, addr string) {
 	defer client.Close()
-	srv, err := net.Dial("tcp", addr)
+	upstream, err := net.Dial("tcp", addr)
 	if err != nil {
 		return
 	}
 	go func() {
-		io.Copy(srv, io.TeeReader(client, &g.requests))
-		srv.Close()
+		io.Copy(upstream, io.TeeReader(client, &g.requests))
+		upstream.Close()
 	}()
 	buf := make([]byte, 64<<10)
-	for n, err := srv.Read(buf); err == nil; n, err = srv.Read(buf) {
+	for n, err := upstream.Read(buf); err == nil; n, err = upstream.Read(buf) {
 		g.hold.RLock()
 		client.Write(buf[:n])
 		g.hold.RUnlock()

@@ -310,9 +310,9 @@ func (d *delivery) shortReason() string {
 
 func countClients(n int) string { return plural(n, "client", "clients") }
 
-func plural(n int, cand, many string) string {
+func plural(n int, one, many string) string {
 	if n == 1 {
-		return "1 " + cand
+		return "1 " + one
 	}
 	return formatNumber(n) + " " + many
 }

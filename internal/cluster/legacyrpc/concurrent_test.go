@@ -137,9 +137,9 @@ func (n *node) waitPushed(t *testing.T) {
 	t.Helper()
 	for deadline := time.Now().Add(testTimeout); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
 		n.mu.Lock()
-		chunk := len(n.pushed) > 0
+		hasPushed := len(n.pushed) > 0
 		n.mu.Unlock()
-		if chunk {
+		if hasPushed {
 			return
 		}
 	}

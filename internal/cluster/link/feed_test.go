@@ -21,15 +21,15 @@ func TestFeedClient(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		_, two, to := startMemoryPair(t, nil)
-		limit := strings.Repeat("\r\n\x00ž", link.MaxFeed/5)
-		if found, err := to.FeedClient(t.Context(), []byte("known"), []byte(limit)); !found || err != nil {
-			t.Errorf("FeedClient of %d bytes = %v, %v", len(limit), found, err)
+		largest := strings.Repeat("\r\n\x00ž", link.MaxFeed/5)
+		if found, err := to.FeedClient(t.Context(), []byte("known"), []byte(largest)); !found || err != nil {
+			t.Errorf("FeedClient of %d bytes = %v, %v", len(largest), found, err)
 		}
 		if found, err := to.FeedClient(t.Context(), []byte("gone"), []byte("x")); found || err != nil {
 			t.Errorf("FeedClient of a session that is unknown = %v, %v", found, err)
 		}
 		two.keys.mu.Lock()
-		if len(two.keys.fed) != 2 || two.keys.fed[0] != limit || two.keys.fed[1] != "x" {
+		if len(two.keys.fed) != 2 || two.keys.fed[0] != largest || two.keys.fed[1] != "x" {
 			t.Errorf("the node got %d commands that differ from those sent", len(two.keys.fed))
 		}
 		two.keys.mu.Unlock()

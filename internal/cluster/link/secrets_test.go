@@ -94,9 +94,9 @@ func TestSecretIsChangedWhileLinksStayUp(t *testing.T) {
 				t.Errorf("%d links were lost", lost)
 			}
 		}
-		timer := network.start(t, "n4", func(cfg *link.Config) { cfg.Secret = []byte(newSecret) })
-		timer.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{nodes[0].addr}}})
-		timer.handler.waitEvent(t, "up n1 n1")
+		newcomer := network.start(t, "n4", func(cfg *link.Config) { cfg.Secret = []byte(newSecret) })
+		newcomer.links.SetPeers([]link.Peer{{Name: "n1", Addrs: []string{nodes[0].addr}}})
+		newcomer.handler.waitEvent(t, "up n1 n1")
 		if strings.Contains(log.String(), "level=WARN") {
 			t.Errorf("a warning was logged:\n%s", log)
 		}

@@ -96,8 +96,8 @@ func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gatewa
 // checkChannels returns an error if a connection token names more channels than a connection may
 // subscribe to, or a channel that is not a valid key.
 func checkChannels(channels []string, limits *gateway.Limits) error {
-	if maxBytes := limits.MaxSubscriptions; maxBytes > 0 && len(channels) > maxBytes {
-		return fmt.Errorf("%w: it names %d channels, and max_subscriptions_per_connection is %d", auth.ErrMalformed, len(channels), maxBytes)
+	if limit := limits.MaxSubscriptions; limit > 0 && len(channels) > limit {
+		return fmt.Errorf("%w: it names %d channels, and max_subscriptions_per_connection is %d", auth.ErrMalformed, len(channels), limit)
 	}
 	for _, key := range channels {
 		if err := message.CheckKey(key, limits.MaxKeyBytes); err != nil {

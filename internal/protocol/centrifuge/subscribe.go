@@ -118,8 +118,8 @@ var ErrRules = fmt.Errorf("%w: the setting rules does not allow it", message.Err
 // atSubscriptionLimit reports whether the connection's current subscriptions, together with those
 // requested in do.Join, reach the limit of subscriptions.
 func atSubscriptionLimit(s gateway.Session, do *gateway.Step) bool {
-	maxBytes := s.Limits().MaxSubscriptions
-	return maxBytes > 0 && s.Subscriptions()+len(do.Join) >= maxBytes
+	limit := s.Limits().MaxSubscriptions
+	return limit > 0 && s.Subscriptions()+len(do.Join) >= limit
 }
 
 // deny tells the gateway to refuse a subscription and to record the reason.

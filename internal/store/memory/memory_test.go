@@ -71,8 +71,8 @@ func TestOldRecordsOwnersAndTokensExpire(t *testing.T) {
 	now = now.Add(2 * time.Minute)
 	add("b", message.Never)
 	wantKeys("a", "b", "kept")
-	if current, err := s.HasTokens(ctx, "old"); current || err != nil {
-		t.Errorf("HasTokens of a token that expired 30 days ago = %v, %v, want false", current, err)
+	if hasTokens, err := s.HasTokens(ctx, "old"); hasTokens || err != nil {
+		t.Errorf("HasTokens of a token that expired 30 days ago = %v, %v, want false", hasTokens, err)
 	}
 }
 

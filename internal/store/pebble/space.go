@@ -197,12 +197,12 @@ func (s *Store) compactIfWorthwhile(ctx context.Context, in *instance, removed i
 
 // compact compacts all tables, one range at a time.
 func (in *instance) compact(ctx context.Context) error {
-	force, err := in.compactionRanges()
+	ends, err := in.compactionRanges()
 	if err != nil {
 		return err
 	}
 	start := firstName
-	for _, end := range force {
+	for _, end := range ends {
 		if err := in.db.Compact(ctx, start, end, false); err != nil {
 			return err
 		}
@@ -213,7 +213,7 @@ func (in *instance) compact(ctx context.Context) error {
 
 // compactionRanges divides the tables into ranges of about reclaimRangeBytes bytes, and returns the
 // last pebble key of each range.
-func (in *instance) compactionRanges() (force [][]byte, err error) {
+func (in *instance) compactionRanges() (ends [][]byte, err error) {
 	levels, err := in.db.SSTables()
 	if err != nil {
 		return nil, err
@@ -223,9 +223,9 @@ func (in *instance) compactionRanges() (force [][]byte, err error) {
 	size := uint64(0)
 	for _, table := range tables {
 		if size += table.Size; size >= reclaimRangeBytes {
-			force = append(force, append([]byte{}, table.Largest.UserKey...))
+			ends = append(ends, append([]byte{}, table.Largest.UserKey...))
 			size = 0
 		}
 	}
-	return append(force, lastName), nil
+	return append(ends, lastName), nil
 }

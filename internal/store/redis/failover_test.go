@@ -45,16 +45,16 @@ func (f *forwarder) run() {
 		}
 		f.running.Go(func() {
 			defer c.Close()
-			srv, err := net.Dial("tcp", f.to.Load().Addr)
+			upstream, err := net.Dial("tcp", f.to.Load().Addr)
 			if err != nil {
 				return
 			}
-			defer srv.Close()
+			defer upstream.Close()
 			f.running.Go(func() {
-				_, _ = io.Copy(srv, c)
-				srv.Close()
+				_, _ = io.Copy(upstream, c)
+				upstream.Close()
 			})
-			_, _ = io.Copy(c, srv)
+			_, _ = io.Copy(c, upstream)
 		})
 	}
 }

@@ -18,17 +18,17 @@ type Rule struct {
 }
 
 func (r *Rule) String() string {
-	var template []string
+	var effects []string
 	switch {
 	case r.Drop >= 1:
-		template = append(template, "cut")
+		effects = append(effects, "cut")
 	case r.Drop > 0:
-		template = append(template, fmt.Sprintf("loses %.3g %%", 100*r.Drop))
+		effects = append(effects, fmt.Sprintf("loses %.3g %%", 100*r.Drop))
 	}
 	if r.Delay > 0 {
-		template = append(template, fmt.Sprintf("delayed by %v", r.Delay))
+		effects = append(effects, fmt.Sprintf("delayed by %v", r.Delay))
 	}
-	return fmt.Sprintf("%s→%s %s", r.From.Name, r.To.Name, cmp.Or(strings.Join(template, ", "), "unchanged"))
+	return fmt.Sprintf("%s→%s %s", r.From.Name, r.To.Name, cmp.Or(strings.Join(effects, ", "), "unchanged"))
 }
 
 // dropRule returns the nftables rule that drops the packets, or "" if none are dropped.
@@ -69,11 +69,11 @@ func (l *Lab) Fault(name string, rules ...*Rule) *Fault {
 
 // Name returns the kind of the fault and a description of its rules.
 func (f *Fault) Name() string {
-	template := make([]string, len(f.rules))
+	descriptions := make([]string, len(f.rules))
 	for i, r := range f.rules {
-		template[i] = r.String()
+		descriptions[i] = r.String()
 	}
-	return f.name + " " + strings.Join(template, "; ")
+	return f.name + " " + strings.Join(descriptions, "; ")
 }
 
 // Inject activates the fault's rules.

@@ -218,7 +218,7 @@ func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 			left = append(left, c.ID)
 		}
 		if !slices.Equal(left, want) {
-			t.Errorf("%s EndRevoked left %v, want %v", when, left, want)
+			t.Errorf("%s CloseRevoked left %v, want %v", when, left, want)
 		}
 	}
 	wantLeft("while nothing has changed", 0, 1, 2, 3, 4)

@@ -34,10 +34,10 @@ func setUpClients(t *testing.T) (*peer, *fakeClients) {
 	return me, clients
 }
 
-func clientLine(id, addr, name, flags, sub, cmd, user, isRESP3 string) string {
+func clientLine(id, addr, name, flags, sub, cmd, user, respVersion string) string {
 	return "id=" + id + " addr=10.0.0.1:" + addr + " laddr=10.0.0.9:6970 fd=-1 name=" + name + " age=90 idle=1 flags=" + flags + " db=0 sub=" + sub +
 		" psub=0 ssub=0 multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 tot-mem=0 events=r cmd=" + cmd +
-		" user=" + user + " redir=-1 resp=" + isRESP3 + " lib-name= lib-ver=\n"
+		" user=" + user + " redir=-1 resp=" + respVersion + " lib-name= lib-ver=\n"
 }
 
 func TestClientList(t *testing.T) {
