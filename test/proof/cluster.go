@@ -63,8 +63,11 @@ func NewClusterNode(binary, name, host, dir, registry, store string, flags ...st
 // survive a restart of the process.
 func NewRedis(name, host, dir string, args ...string) *server.Process {
 	// No fsync is needed, because written data survives kill -9 in the kernel's page cache.
-	return server.NewRedis(name, host+":6379", dir, append(args, "--appendonly", "yes", "--appendfsync", "no",
-		"--appendfilename", name+".aof", "--appenddirname", name, "--protected-mode", "no")...)
+	defaults := []string{
+		"--appendonly", "yes", "--appendfsync", "no",
+		"--appendfilename", name + ".aof", "--appenddirname", name, "--protected-mode", "no",
+	}
+	return server.NewRedis(name, host+":6379", dir, append(defaults, args...)...)
 }
 
 // NewEtcd returns an etcd at host, port 2379, with its data in dir.
