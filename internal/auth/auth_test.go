@@ -57,10 +57,10 @@ func TestRightsOfAPIKeys(t *testing.T) {
 		for _, right := range []string{auth.Read, auth.Push, auth.Admin} {
 			err := key.CheckRight(right)
 			if want := slices.Contains(rights, right); (err == nil) != want {
-				t.Errorf("%v with the rights %v: May(%q) = %v", key, rights, right, err)
+				t.Errorf("%v with the rights %v: CheckRight(%q) = %v", key, rights, right, err)
 			}
 			if err != nil && (!strings.Contains(err.Error(), "the right "+right) || !strings.Contains(err.Error(), key.Name)) {
-				t.Errorf("May(%q) = %q, want it to name the key and the right", right, err)
+				t.Errorf("CheckRight(%q) = %q, want it to name the key and the right", right, err)
 			}
 		}
 	}

@@ -97,7 +97,7 @@ func TestClientClassMembership(t *testing.T) {
 	} {
 		for _, class := range []auth.ClientClass{nobody, withToken, users, everybody} {
 			if got := class.Includes(tt.user, tt.invited); got != tt.want[class] {
-				t.Errorf("Who(%d).Has(%q, %v) = %v, want %v", class, tt.user, tt.invited, got, tt.want[class])
+				t.Errorf("ClientClass(%d).Includes(%q, %v) = %v, want %v", class, tt.user, tt.invited, got, tt.want[class])
 			}
 		}
 	}

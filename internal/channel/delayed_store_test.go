@@ -20,7 +20,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-var lateRuns = flag.Int("late", 96, "how many runs TestAStoreThatIsLate has for each number of nodes")
+var lateRuns = flag.Int("late", 96, "how many runs TestNoMessageIsLostWithDelayedStoreCalls has for each number of nodes")
 
 // lossyStore is a store behind an unreliable network. While isUnreliable is set, calls are executed
 // late or never, and replies are lost. A caller gives up when its context ends.

@@ -126,7 +126,7 @@ func TestBinaryDataWithBOMIsNotText(t *testing.T) {
 		{"\xff\xfe\x00\x00", "", false},
 	} {
 		if got, ok := charset.DecodeIfBOM([]byte(tt.body)); string(got) != tt.want || ok != tt.ok {
-			t.Errorf("Marked(%q) = %q, %v, want %q, %v", tt.body, got, ok, tt.want, tt.ok)
+			t.Errorf("DecodeIfBOM(%q) = %q, %v, want %q, %v", tt.body, got, ok, tt.want, tt.ok)
 		}
 	}
 }
@@ -200,7 +200,7 @@ func FuzzDecode(f *testing.F) {
 			t.Fatalf("%q is plain, and Decode = %q, %v", b, text, err)
 		}
 		if marked, ok := charset.DecodeIfBOM(b); ok && (err != nil || !bytes.Equal(marked, text)) {
-			t.Fatalf("Marked(%q) = %q; Decode = %q, %v", b, marked, text, err)
+			t.Fatalf("DecodeIfBOM(%q) = %q; Decode = %q, %v", b, marked, text, err)
 		}
 		read, readErr := io.ReadAll(charset.NewReader(&chunkedReader{in: bytes.NewReader(b)}))
 		if readErr != nil || err == nil && !bytes.Equal(read, text) {

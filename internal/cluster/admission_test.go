@@ -160,7 +160,7 @@ func TestNodeLeavesWhenStoreIDDiffers(t *testing.T) {
 	select {
 	case err := <-stayErr:
 		if err == nil || !strings.Contains(err.Error(), "different stores") {
-			t.Errorf("Stay = %v", err)
+			t.Errorf("MonitorAdmission = %v", err)
 		}
 	case <-time.After(testTimeout):
 		t.Fatal("Stay did not return")

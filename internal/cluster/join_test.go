@@ -85,6 +85,6 @@ func TestRefusedNodeKeepsKeysWhileRegistryIsUnreachable(t *testing.T) {
 	}
 	cancel()
 	if err := <-stayed; err != nil {
-		t.Errorf("Stay = %v", err)
+		t.Errorf("MonitorAdmission = %v", err)
 	}
 }

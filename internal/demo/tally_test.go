@@ -47,7 +47,7 @@ func TestTallyCountsLostDuplicatedAndReorderedLines(t *testing.T) {
 			tally := demo.NewTally(pushed)
 			for _, line := range row.came {
 				if got, _ := tally.Record(pushed[line]); got != line {
-					t.Errorf("Take(%s) is line %d, want %d", pushed[line], got, line)
+					t.Errorf("Record(%s) is line %d, want %d", pushed[line], got, line)
 				}
 			}
 			if diff := cmp.Diff(row.want, tally.Counts()); diff != "" {
@@ -70,7 +70,7 @@ func TestTallyFindsAlteredMessages(t *testing.T) {
 			tally := demo.NewTally(pushed)
 			tally.Record(pushed[0])
 			if line, isNew := tally.Record([]byte(payload)); isNew {
-				t.Errorf("Take(%q) is line %d, want none", payload, line)
+				t.Errorf("Record(%q) is line %d, want none", payload, line)
 			}
 			want := demo.Counts{Delivered: 1, Lost: 4, Altered: 1}
 			if diff := cmp.Diff(want, tally.Counts()); diff != "" {

@@ -111,7 +111,7 @@ func TestEvictTakesFromLargestAddress(t *testing.T) {
 				i := slices.IndexFunc(all, func(e entry) bool { return count[e.from] == largest })
 				got, ok := c.Evict()
 				if ok != (i >= 0) {
-					t.Fatalf("GiveUp = %v with %d items", ok, len(all))
+					t.Fatalf("Evict = %v with %d items", ok, len(all))
 				}
 				if !ok {
 					return

@@ -122,7 +122,7 @@ func wantHijacked(t *testing.T, hijacked chan hijackedConn, peer net.Conn, text 
 	}
 	fmt.Fprint(g, "welcome\n")
 	if line, err := bufio.NewReader(peer).ReadString('\n'); line != "welcome\n" {
-		t.Errorf("the hijackedConn was told %q, %v", line, err)
+		t.Errorf("the hijacked connection received %q, %v", line, err)
 	}
 }
 

@@ -328,7 +328,7 @@ func (g *Gateway) startReceiving(key string) error {
 	if err == nil || errors.Is(err, message.ErrWrongNode) {
 		return err
 	}
-	g.cfg.Log.Debug("subscribed before the key is near", "key", key, "err", err)
+	g.cfg.Log.Debug("subscribed before this node receives the messages of the key", "key", key, "err", err)
 	return nil
 }
 

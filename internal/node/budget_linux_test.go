@@ -33,7 +33,7 @@ func TestCgroupMemoryLimit(t *testing.T) {
 		"nonsense\n":                   math.MaxInt64,
 	} {
 		if got := cgroupMemoryLimit(root, text); got != want {
-			t.Errorf("groupMemory of %q = %d, want %d", text, got, want)
+			t.Errorf("cgroupMemoryLimit of %q = %d, want %d", text, got, want)
 		}
 	}
 	if n := machineMemory(); n < 1<<24 || n == math.MaxInt64 {

@@ -147,7 +147,7 @@ func describeMetrics(t *testing.T, reg *prometheus.Registry) []*metric {
 			m.kind = "counter"
 		}
 		if m.kind == "" {
-			t.Errorf("%s has no value, so its type is not known: give it one in nodesOfAllKinds", name)
+			t.Errorf("%s has no value, so its type is not known: give it one in openNodesOfAllKinds", name)
 		}
 	}
 	var all []*metric

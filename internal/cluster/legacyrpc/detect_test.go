@@ -35,10 +35,10 @@ func encodeUint(n uint64) string {
 func TestDetectAcceptsAnyTypeID(t *testing.T) {
 	t.Parallel()
 	if got := firstMessageWithID(64); got != firstMessage {
-		t.Fatalf("firstWithID(64) = %q, want %q", got, firstMessage)
+		t.Fatalf("firstMessageWithID(64) = %q, want %q", got, firstMessage)
 	}
 	if got := firstMessageWithID(65); !strings.HasPrefix(got, "\x2f\xff\x81\x03\x01\x01\x07Request\x01\xff\x82\x00") {
-		t.Fatalf("firstWithID(65) = %q", got)
+		t.Fatalf("firstMessageWithID(65) = %q", got)
 	}
 	for _, id := range []uint64{64, 65, 127, 128, 129, 32767, 32768, 70000} {
 		wantDetected(t, firstMessageWithID(id))
@@ -72,7 +72,7 @@ func wantDetected(t *testing.T, b string) {
 	for n := range len(b) + 1 {
 		isRPC, undecided := legacyrpc.Detect([]byte(b[:n]))
 		if !isRPC && !undecided || isRPC && undecided || n >= 16 && !isRPC {
-			t.Errorf("First(%q) = %v, %v", b[:n], isRPC, undecided)
+			t.Errorf("Detect(%q) = %v, %v", b[:n], isRPC, undecided)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func TestDetectRejectsOtherProtocols(t *testing.T) {
 	} {
 		isRPC, undecided := legacyrpc.Detect([]byte(b))
 		if isRPC || undecided {
-			t.Errorf("First(%q) = %v, %v, want neither", b, isRPC, undecided)
+			t.Errorf("Detect(%q) = %v, %v, want neither", b, isRPC, undecided)
 		}
 	}
 }
@@ -98,10 +98,10 @@ func FuzzDetect(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		isRPC, undecided := legacyrpc.Detect(b)
 		if isRPC && undecided || undecided && len(b) >= 16 {
-			t.Fatalf("First(%q) = %v, %v", b, isRPC, undecided)
+			t.Fatalf("Detect(%q) = %v, %v", b, isRPC, undecided)
 		}
 		if isRPC && (b[0] == '*' || b[0] >= 'A' || !bytes.Contains(b[:min(16, len(b))], []byte("\x03\x01\x01\x07Req"))) {
-			t.Fatalf("First(%q): that may be something else", b)
+			t.Fatalf("Detect(%q): that may be something else", b)
 		}
 	})
 }

@@ -54,7 +54,7 @@ func TestGetPrivateRoundsIDsOnlyWithCometProcesses(t *testing.T) {
 		call(t, c, "CometRPC.PushPrivate", &CometPushPrivateArgs{Key: "k", Msg: []byte("1"), Expire: 60}, &ret, "")
 		_, ids := getStored(t, c, "k", 0)
 		if msgs, _ := getStored(t, c, "k", ids[0]-1); !slices.Equal(msgs, want) {
-			t.Errorf("Comets = %v: stored after ID-1: %q, want %q", comets, msgs, want)
+			t.Errorf("HasComets = %v: stored after ID-1: %q, want %q", comets, msgs, want)
 		}
 	}
 }

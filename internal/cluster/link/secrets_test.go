@@ -172,7 +172,7 @@ func TestPreviousVersionReconnectsAfterSecretChange(t *testing.T) {
 }
 
 // CheckTrust reports a different secret only if the refusing nodes own keys, however many refuse.
-func TestTrustedIgnoresNodesWithoutKeys(t *testing.T) {
+func TestCheckTrustIgnoresNodesWithoutKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		for _, owns := range []bool{false, true} {
@@ -193,7 +193,7 @@ func TestTrustedIgnoresNodesWithoutKeys(t *testing.T) {
 				return true
 			})
 			if err := nodes[0].links.CheckTrust(); (err != nil) != owns {
-				t.Errorf("refused by two nodes, which own keys: %v; Trusted = %v", owns, err)
+				t.Errorf("refused by two nodes, which own keys: %v; CheckTrust = %v", owns, err)
 			}
 		}
 	})

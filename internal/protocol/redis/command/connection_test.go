@@ -143,7 +143,7 @@ func TestKnown(t *testing.T) {
 	s := command.New(newFakeNode().Config)
 	for name, want := range map[string]bool{"ping": true, "PING": true, "MuLtI": true, "sub": false, "get": true, "GEt": true, "nothing": false, "": false} {
 		if got := s.IsCommand([]byte(name)); got != want {
-			t.Errorf("Known(%q) = %v, want %v", name, got, want)
+			t.Errorf("IsCommand(%q) = %v, want %v", name, got, want)
 		}
 	}
 }
