@@ -151,6 +151,7 @@ func goBuild(dir, binary string, args ...string) error {
 		return err
 	}
 	temp := fmt.Sprintf("%s.%d", binary, os.Getpid())
+	_ = os.Remove(temp) // A killed process with the same ID may have left an incomplete file.
 	defer os.Remove(temp)
 	// The go command skips the linker if its output file is up to date. Otherwise it creates a new
 	// file, so it never writes through this hard link. Without the link, the build only takes longer.

@@ -60,6 +60,7 @@ func (s *Server) MustRestart() {
 // test on a system that cannot suspend a process.
 func (s *Server) Pause() {
 	s.t.Helper()
+	s.mustBeRunning()
 	if err := s.process.Pause(); errors.Is(err, errors.ErrUnsupported) {
 		s.t.Skip("this system cannot pause a process")
 	} else if err != nil {
@@ -70,8 +71,16 @@ func (s *Server) Pause() {
 // Resume continues a paused server.
 func (s *Server) Resume() {
 	s.t.Helper()
+	s.mustBeRunning()
 	if err := s.process.Resume(); err != nil {
 		s.t.Fatal(err)
+	}
+}
+
+func (s *Server) mustBeRunning() {
+	s.t.Helper()
+	if !s.process.Running() {
+		s.t.Fatalf("%s is not running:\n%s", s.process.Name, s.process.Output())
 	}
 }
 
