@@ -36,8 +36,8 @@ func broadcast(ctx context.Context, f *fakeNode, more func(*bench.LoadConfig)) (
 	return bench.Load(ctx, cfg)
 }
 
-// The broadcast sends 3 warm-up messages and 10 measured messages to 3 connections. If none is
-// missing, one final message follows.
+// The broadcast sends 3 warm-up messages and 10 measured messages to 3 connections. If all of them
+// have arrived, it sends one more message, so that late duplicates arrive before it ends.
 func TestBroadcastCountsMessagesPerConnection(t *testing.T) {
 	t.Parallel()
 	var held []byte // a frame that is held back and sent again later

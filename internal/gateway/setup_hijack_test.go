@@ -160,8 +160,8 @@ func TestRPCIsHijacked(t *testing.T) {
 	})
 }
 
-// TestHijackMatchesSplitInput checks that a connection is hijacked wherever its first
-// bytes are split into two writes.
+// TestHijackMatchesSplitInput checks that a connection is hijacked if its first bytes arrive in two
+// writes, no matter where they are split.
 func TestHijackMatchesSplitInput(t *testing.T) {
 	t.Parallel()
 	forEachEngine(t, func(t *testing.T, engine gateway.Engine) {

@@ -121,8 +121,8 @@ func linkRoots(cfg *config.Config) (func() *x509.CertPool, error) {
 	}, nil
 }
 
-// completeHello returns the first message that this node sends on a link. It adds the settings that
-// all nodes of a cluster must share to self.
+// completeHello returns the first message that this node sends on a link. That is the given
+// Hello, extended by the settings on which all nodes of a cluster must agree.
 func completeHello(self link.Hello, cfg *config.Config, s store.Backend) link.Hello {
 	self.Auth, self.Limits = cfg.Auth, sharedLimits(cfg)
 	if server, ok := s.(store.Server); ok {

@@ -26,8 +26,8 @@ import (
 //	open     all addresses are bound and served
 //
 // The waiting node refuses connections instead of accepting them and sending an error. Every
-// client, backend and load balancer understands a refused connection, whatever its protocol. It
-// tries another node at once, and a backend knows for certain that nothing was pushed.
+// client, backend and load balancer understands a refused connection, in every protocol. Such a
+// caller tries another node at once, and a backend knows for certain that nothing was pushed.
 
 // startupGracePeriod is enough time to connect to a working Redis. Clients that connect during this
 // time are queued instead of refused.

@@ -54,7 +54,8 @@ func (p *SwitchProxy) serve(c net.Conn) {
 		return // No node is running, so the client sees its connection close.
 	}
 	defer n.Close()
-	// A small buffer keeps the unread data of a slow client in the node.
+	// The proxy's receive buffer is small, so that it fills quickly when the client is slow. The
+	// unread data then piles up in the node, as it would without a proxy.
 	_ = n.(*net.TCPConn).SetReadBuffer(64 << 10)
 	p.mu.Lock()
 	p.conns = append(p.conns, c, n)

@@ -100,8 +100,8 @@ func (c *publishingClient) expectPublish(key string, size int, want commandResul
 	}
 }
 
-// With a limit of one byte per second, each client can publish one message of the largest size, but
-// not a second message.
+// The initial burst always allows one message of the largest size. So with a limit of one byte per
+// second, each client can publish one such message, but not a second.
 func TestClientPublishesAreLimitedByUserOrAddress(t *testing.T) {
 	t.Parallel()
 	const largest = 100_000

@@ -42,7 +42,7 @@ type Account struct {
 	id    uint32
 	bytes uint32
 	index uint32 // position in the list of its class
-	class uint8  // 0 if the account is in no list
+	class uint8  // size class, which selects a list of the ledger; 0 if no memory is used
 	kind  Kind
 }
 
