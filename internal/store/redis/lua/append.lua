@@ -1,25 +1,31 @@
 -- Appends entries to one or more keys.
 --
--- KEYS: for each key, the six names of record.lua, and then the idempotency keys of its entries.
--- ARGV: now, since, the most messages of a key (0: no limit), the idempotency window, and then for
--- each key:
---   the owner that appends ('': the owner is not checked)
---   the number of entries; negative if the entry before the first one was refused
---   for each entry: mid, prev ('': any), expires, gid, form, payload, stream ID, options
--- The options are '', or "IDEM KEEP MINID": 1 if the entry has an idempotency key, the number of
--- messages to keep (0: any), and the lowest stream ID to keep (may be empty).
+-- KEYS: for each key, the six Redis keys of record.lua, and then the Redis keys that hold the
+--   idempotency keys of its entries.
+-- ARGV: now, since, the maximum number of messages per key (0: no limit), the idempotency window in
+--   ms, and then for each key:
+--   - the owner that appends ('': the owner is not checked)
+--   - the number of entries, negated if the entry before the first one was refused
+--   - for each entry: message ID, ID of the previous stored message ('': any), expiry time, gid,
+--     form, payload, stream ID, options
+-- The options are '' or "IDEM KEEP MINID". IDEM is 1 if the entry has an idempotency key. KEEP is
+-- the number of messages to keep (0: all, negative: none). MINID is the lowest stream ID to keep,
+-- and may be empty.
 --
--- The reply has one element for each key:
---   the key's previous last mid, if all entries are stored
---   { -1, epoch }, if another owner has the key
---   { the number of entries stored, the previous last mid, and for each duplicate its number (from
---     1) and the mid that was stored first }; after an entry that is not stored, no later one is
---   an error, if the key's data cannot be used; the other keys are not affected
+-- Reply: one of these elements for each key:
+--   - The key's previous last message ID, if all entries were stored.
+--   - { -1, epoch }, if the key has another owner.
+--   - { number of entries stored, previous last message ID, ... }, followed for each duplicate by
+--     its position (from 1) and the message ID that was stored first. Once an entry is not stored,
+--     no later entry is stored.
+--   - An error, if the key's data cannot be used. The other keys are not affected.
+
 local KEYS, ARGV = KEYS, ARGV
-local ENTRY = 8 -- arguments of an entry
+local ENTRY = 8 -- number of arguments per entry
 local most, window = tonumber(ARGV[3]), tonumber(ARGV[4])
 
--- firstMid returns the mid that was stored with an idempotency key, or nil if the key is new.
+-- firstMid returns the message ID that was stored with an idempotency key, or nil if the
+-- idempotency key is new or has expired.
 local function firstMid(name)
   local v = call('GET', name)
   if not v then return end
@@ -27,7 +33,8 @@ local function firstMid(name)
   if tonumber(expires) > now then return m end
 end
 
--- put stores the entry whose arguments begin at i, and reports whether it is in order.
+-- put stores the entry whose arguments begin at ARGV[i], unless the entry is out of order. It
+-- reports whether the entry was stored.
 local function put(i)
   local m, prev, last = ARGV[i], ARGV[i + 1], rec and rec.last or ZERO
   if prev == '' then prev = last end
@@ -38,12 +45,13 @@ local function put(i)
   if expires < rec.x then
     call('ZADD', X, expires, m)
     rec.early = true
-    rec.sd = 0 -- X may be new
+    rec.sd = 0 -- X may be new, so save must set its TTL.
   else
     rec.x = expires
   end
   prev = prev == ZERO and '0' or match(prev, '[1-9]%d*')
-  if most > 0 and not rec.early and rec.added >= most then -- the oldest message also expires first
+  -- The oldest message also expires first, so XADD can apply the limit.
+  if most > 0 and not rec.early and rec.added >= most then
     call('XADD', S, 'MAXLEN', '=', ARGV[3], ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5])
   else
     call('XADD', S, ARGV[i + 6], 'p', prev, 'x', ARGV[i + 2], 'g', ARGV[i + 3], 'f', ARGV[i + 4], 'v', ARGV[i + 5])
@@ -52,7 +60,8 @@ local function put(i)
   return true
 end
 
--- trim removes older messages as an entry's options say, and reports whether they say anything.
+-- trim removes older messages as an entry's options request. It reports whether the options request
+-- any trimming.
 local function trim(keep, min)
   if keep ~= 0 then cap(math.max(keep, 0)) end
   if min ~= '' then call('XTRIM', S, 'MINID', '=', min) end
@@ -73,7 +82,7 @@ local function finish(stored, trimmed)
 end
 
 -- append appends the entries whose arguments are ARGV[from] to ARGV[to] to the current key, and
--- returns its reply. KEYS[k] is the first idempotency key.
+-- returns the reply for that key. KEYS[k] is the Redis key of the first idempotency key.
 local function append(owner, from, to, k, refused)
   local epoch = owner ~= '' and owned(owner)
   if epoch then return { -1, epoch } end

@@ -1,4 +1,11 @@
--- ARGV: as in claiming.lua, then id from which on, most messages. Replies entries or ids, ids of what is gone, where to go on ('': that was all).
+-- Scans a group's pending entries and transfers the idle ones to a consumer, like XAUTOCLAIM.
+--
+-- KEYS: as in record.lua.
+-- ARGV: as in claiming.lua, then the stream ID to start at and the maximum number of messages.
+-- Reply: OK, the claimed entries (or only their IDs), the IDs of expired or deleted messages, and
+--   the ID to continue at ('': the scan is complete). On failure, the status is NOKEY, NOGROUP or
+--   FULL (see group.lua).
+
 local g, missing = need()
 if missing then return missing end
 if not room(g, consumer, tonumber(ARGV[11])) then return { 'FULL' } end

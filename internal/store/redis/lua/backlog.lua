@@ -1,15 +1,16 @@
 -- Reads the backlogs of one or more keys.
 --
 -- KEYS: the record and the stream of each key.
--- ARGV: now, since, and then for each key: a message ID (19 digits), the same as the exclusive start
--- of a stream range, the most entries, and the most bytes of payload.
---
--- The reply has one element for each key: { last ID, since, the stream entries after the ID }, or an
--- error. The entries are left out if they exceed a limit.
+-- ARGV: now, since, and then for each key: a message ID (19 digits), the same ID as the exclusive
+--   start of a stream range, the maximum number of entries, and the maximum payload bytes.
+-- Reply: for each key, either { last message ID, since, the stream entries after the given ID } or
+--   an error. The entries are omitted if they exceed a limit.
+
 local KEYS, ARGV = KEYS, ARGV
 
--- entries returns the entries of the stream from a start on, or nil if they exceed a limit. Entries
--- may be large, so the first read is small, and each further one is sized by the entries before it.
+-- entries returns the stream entries starting at from, or nil if they exceed a limit. Entries may
+-- be large, so the first read is small, and the size of each further read depends on the entries
+-- read so far.
 local function entries(from, limit, maxBytes)
   local count, bytes = 4, 0
   local page = call('XRANGE', S, from, '+', 'COUNT', '4')

@@ -1,4 +1,11 @@
--- ARGV: as in claiming.lua, then the mid that the group's last becomes at least, and ids. Replies entries, or ids alone.
+-- Transfers the given messages to a consumer, like XCLAIM.
+--
+-- KEYS: as in record.lua.
+-- ARGV: as in claiming.lua, then a message ID to which the group's position is raised if it is
+--   lower, and then the stream IDs to claim.
+-- Reply: OK followed by the claimed entries, or only their IDs. On failure, the status is NOKEY,
+--   NOGROUP or FULL (see group.lua).
+
 local g, missing = need()
 if missing then return missing end
 if not room(g, consumer, tonumber(ARGV[11])) then return { 'FULL' } end

@@ -1,11 +1,18 @@
--- ARGV: now, since, group, consumer, least idle ms, ms of delivery, deliveries (-1: one more), 1: ids alone, 1: also what is not
--- pending, most bytes (0: any number), most consumers; more follows.
+-- This file contains the code that claim.lua and autoclaim.lua share.
+--
+-- ARGV: now, since, group, consumer, the minimum idle time in ms, the delivery time to record, the
+--   delivery count to record (-1: increment it), 1 to return only IDs, 1 to also claim messages
+--   that are not pending, the maximum payload bytes (0: no limit), and the maximum number of
+--   consumers. Each script adds its own arguments.
+
 local consumer, idle, delivered, count = ARGV[4], tonumber(ARGV[5]), ARGV[6], tonumber(ARGV[7])
 local justID, force, most = ARGV[8] == '1', ARGV[9] == '1', tonumber(ARGV[10])
 local size = 0
 
--- claim gives what is pending with id i to consumer, and returns its entry; or that it is gone, or that it does not fit. p is what
--- is pending, nil if nothing is, and at the time of that.
+-- claim transfers the message with stream ID i to the consumer. p is the message's row from
+-- XPENDING, or nil if it is not pending, and at is the time when XPENDING ran. claim returns the
+-- entry (nil if it was not claimed), whether a pending message has expired or was deleted, and
+-- whether the message would exceed the byte limit.
 local function claim(i, p, at)
   local e = message(i)
   if not e then
@@ -23,7 +30,8 @@ local function claim(i, p, at)
   return e, false, false
 end
 
--- given notes that consumer was given n messages: one that gets none is not seen.
+-- given records that the consumer received n messages. A consumer that received none is not marked
+-- as seen.
 local function given(g, n)
   if n > 0 and see(g, consumer) then put(g) end
   use()

@@ -1,4 +1,10 @@
--- ARGV: now, since, group. Replies of each consumer its name, how much is pending with it, and when it was seen.
+-- Lists the consumers of a group.
+--
+-- KEYS: as in record.lua.
+-- ARGV: now, since, group.
+-- Reply: OK followed by { name, number of pending entries, time last seen } for each consumer. On
+--   failure, the status is NOKEY or NOGROUP (see group.lua).
+
 local _, missing = need()
 if missing then return missing end
 local found = { 'OK' }

@@ -1,4 +1,10 @@
--- ARGV: now, since, then ids; none: all of the key. Replies how many living messages there were.
+-- Deletes messages of a key.
+--
+-- KEYS: as in record.lua.
+-- ARGV: now, since, and then the stream IDs to delete. Without IDs, the script deletes all messages
+--   and groups of the key.
+-- Reply: the number of unexpired messages that were deleted.
+
 load()
 if not rec or not rec.exists then return 0 end
 dropExpired()

@@ -1,4 +1,10 @@
--- ARGV: now, since, group, consumer. Replies how much was pending with it.
+-- Deletes a consumer and its pending entries from a group.
+--
+-- KEYS: as in record.lua.
+-- ARGV: now, since, group, consumer.
+-- Reply: OK and the number of pending entries that the consumer had. On failure, the status is
+--   NOKEY or NOGROUP (see group.lua).
+
 local g, missing = need()
 if missing then return missing end
 if call('HDEL', C, seenField(ARGV[4])) == 0 then return { 'OK', 0 } end

@@ -1,4 +1,9 @@
--- Deletes all messages and groups of a key. ARGV: now, since. Replies 1 if the key existed, else 0.
+-- Deletes all messages and groups of a key.
+--
+-- KEYS: as in record.lua.
+-- ARGV: now, since.
+-- Reply: 1 if the key existed, otherwise 0.
+
 load()
 if not rec or not rec.exists then return 0 end
 call('DEL', S, X, G, C)

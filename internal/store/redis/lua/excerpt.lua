@@ -1,13 +1,17 @@
 -- Reads the first unexpired messages of a range, within strict limits.
--- KEYS: the stream. ARGV: now, the ID to start at, the ID to end at, 1 for newest first, the most
--- messages, the most bytes, and the bytes that each message counts for beside its payload.
--- Replies 1 if the range has no further messages, else 0, followed by the entries.
+--
+-- KEYS: the stream.
+-- ARGV: now, the stream ID to start at, the stream ID to end at, 1 for newest first, the maximum
+--   number of messages, the maximum bytes, and the bytes to count for each message in addition to
+--   its payload.
+-- Reply: 1 if the range has no further messages, otherwise 0, followed by the entries.
+
 local now, from, to = tonumber(ARGV[1]), ARGV[2], ARGV[3]
 local command = ARGV[4] == '1' and 'XREVRANGE' or 'XRANGE'
 local limit, room, overhead = tonumber(ARGV[5]), tonumber(ARGV[6]), tonumber(ARGV[7])
 
--- The pages grow, so that little is read in vain if the messages are large. Their number is
--- bounded, so that a long run of expired messages does not block Redis.
+-- The pages start small and grow, so that little reading is wasted if the messages are large. The
+-- number of pages is limited, so that a long run of expired messages does not block Redis.
 local found, step = { 0 }, 2
 for _ = 1, 12 do
   local page = redis.call(command, KEYS[1], from, to, 'COUNT', step)

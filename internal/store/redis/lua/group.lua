@@ -1,7 +1,18 @@
--- The groups of a key. What is pending is in Redis's own groups of the stream, with the consumers that it is pending with. What
--- is here besides: where a group is and what it counted, so that nobody has to look at all groups to know that of one, and when
--- a consumer was seen, by our clocks. Each script replies what is missing as its only value, or OK and what was asked for.
-local name = ARGV[3] -- of the group; '' is one too
+-- This file contains the code that the scripts for consumer groups share. It follows record.lua.
+--
+-- Pending entries and their consumers are kept in Redis's own groups of the stream. G holds the
+-- position and counters of each group, so that a script can read one group without listing all
+-- groups. C holds the time when each consumer was last seen, by the clocks of the nodes.
+--
+-- ARGV: now, since, group. Each script adds its own arguments.
+-- Reply: an array that holds either OK followed by the results, or only a failure status:
+--   - NOKEY: the key does not exist.
+--   - NOGROUP: the group does not exist.
+--   - EXISTS: the group already exists.
+--   - FULL: a new group or consumer would exceed the limit.
+--   - LARGE: the messages exceed the byte limit (see readgroup.lua).
+
+local name = ARGV[3] -- the group's name; the empty string is a valid name
 
 local function group()
   local v = call('HGET', G, name)
@@ -12,7 +23,8 @@ end
 
 local function put(g) call('HSET', G, name, string.format('%s %.0f %d', g.last, g.read, g.consumers)) end
 
--- need returns the group, or what is missing.
+-- need loads the record and returns the group. If the key or the group does not exist, it returns
+-- nil and the failure reply.
 local function need()
   load()
   if not rec or not rec.exists then return nil, { 'NOKEY' } end
@@ -21,7 +33,7 @@ local function need()
   return g
 end
 
--- use notes that a group is used.
+-- use records that a group of the key was used. It saves the record at most every half hour.
 local function use()
   if now - rec.used > HOUR / 2 then
     rec.used = now
@@ -31,12 +43,14 @@ end
 
 local function seenField(consumer) return #name .. ':' .. name .. consumer end
 
--- room tells whether consumer is there, or may be made where there may be most (0: any number).
+-- room reports whether the consumer exists, or can be created without exceeding the limit of most
+-- consumers (0: no limit).
 local function room(g, consumer, most)
   return most == 0 or g.consumers < most or call('HEXISTS', C, seenField(consumer)) == 1
 end
 
--- see notes that a consumer was given something, or asked for it; it is made if it is not there. The group is to be put then.
+-- see records that a consumer received or requested messages. It creates the consumer if necessary,
+-- and reports whether it did. In that case, the caller must save the group with put.
 local function see(g, consumer)
   if call('HSET', C, seenField(consumer), now) == 0 then return false end
   call('XGROUP', 'CREATECONSUMER', S, name, consumer)
@@ -46,12 +60,12 @@ local function see(g, consumer)
 end
 
 local function clock()
-  local t = call('TIME') -- s, µs
+  local t = call('TIME') -- seconds and microseconds
   return t[1] * 1000 + math.floor(t[2] / 1000)
 end
 
--- pending calls XPENDING, and returns what it replies and the time by Redis's clock when it did: it tells how long ago messages
--- were delivered, not when.
+-- pending calls XPENDING, and returns its reply and the time of the call by the clock of Redis.
+-- Callers need that time because XPENDING reports how long ago a message was delivered, not when.
 local function pending(...)
   local reply, before, after
   for _ = 1, 10 do
@@ -63,7 +77,7 @@ local function pending(...)
   return reply, after
 end
 
--- message returns the living message with an id.
+-- message returns the entry with stream ID i, or nil if it has expired or does not exist.
 local function message(i)
   local e = call('XRANGE', S, i, i)[1]
   if e and living(e) then return e end

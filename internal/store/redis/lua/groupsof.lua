@@ -1,5 +1,11 @@
--- ARGV: now, since. Replies the key's last mid, what XINFO GROUPS does, G, and the ids of the living messages after the first of
--- those groups that have not got all.
+-- Lists the groups of a key.
+--
+-- KEYS: as in record.lua.
+-- ARGV: now, since. The group argument is ignored.
+-- Reply: OK, the key's last message ID, the reply of XINFO GROUPS, the contents of G, and the
+--   stream IDs of the unexpired messages after the lowest position of any group. The status is
+--   NOKEY if the key does not exist.
+
 load()
 if not rec or not rec.exists then return { 'NOKEY' } end
 if rec.groups == 0 then return { 'OK', rec.last, {}, {}, {} } end

@@ -1,5 +1,7 @@
--- setLimit sets the limit of a node in the hash L, unless it was higher. It drops lower ones of others, which matter no more: else there would be a field
--- for every name that a node ever had, and containers get new names. A node that lives writes its next limit within seconds.
+-- setLimit sets a node's message ID limit in the hash L, unless the stored limit is higher. It
+-- deletes lower limits of other nodes, which no longer matter. Otherwise the hash would keep a
+-- field for every name that a node ever had, and containers keep getting new names. A running node
+-- writes its next limit within seconds.
 local function setLimit(L, node, limit)
   local all = redis.call('HGETALL', L)
   for i = 1, #all, 2 do

@@ -1,5 +1,11 @@
--- ARGV: now, since. Has the stream have the groups that G has, where Redis has evicted one of them: nothing is pending in those that are made, and
--- consumers are made anew.
+-- Repairs the groups of a key after Redis has evicted the stream or G, so that the stream has
+-- exactly the groups listed in G. A recreated group has no pending entries. Consumers are
+-- registered again when they are next used.
+--
+-- KEYS: as in record.lua.
+-- ARGV: now, since.
+-- Reply: the number of groups.
+
 load()
 if not rec or not rec.exists then return 0 end
 local there = {}
@@ -16,6 +22,6 @@ for _, group in ipairs(call('HKEYS', G)) do
   if not there[group] then call('XGROUP', 'CREATE', S, group, id(last), 'MKSTREAM') end
   rec.groups = rec.groups + 1
 end
-rec.sd, rec.rd = 0, 0 -- what is new has no time to live
+rec.sd, rec.rd = 0, 0 -- Recreated Redis keys have no TTL, so save must set the TTLs again.
 save()
 return rec.groups

@@ -1,9 +1,12 @@
--- owned returns in which epoch somebody has the key who shuts out an owner, "EPOCH NAME GENERATION": another one in the same epoch, it itself in a later
--- generation, or anybody in a later epoch.
+-- owned returns the epoch of the key's stored owner if that owner takes precedence over the given
+-- one, and nil otherwise. Owners have the form "EPOCH NAME GENERATION". The stored owner takes
+-- precedence if its epoch is later. Within one epoch, it takes precedence if it is another node, or
+-- the same node in a later generation.
 local function owned(owner)
   local v = call('GET', O)
   if not fenced or not v or v == owner then return end
-  local epoch, name, generation = v:match('^(%d+) (%S+) ?(%d*)$') -- without one: of before there were any
+  -- An owner that was stored before generations were introduced has no generation.
+  local epoch, name, generation = v:match('^(%d+) (%S+) ?(%d*)$')
   local its, who, ours = owner:match('^(%d+) (%S+) (%d+)$')
   epoch, its = tonumber(epoch), tonumber(its)
   if epoch > its or epoch == its and (name ~= who or (tonumber(generation) or 0) > tonumber(ours)) then return epoch end

@@ -1,5 +1,11 @@
--- ARGV: now, since, group, id from, id to, most, consumer ('': all), least idle ms. Replies what XPENDING does, with the time of
--- delivery in place of how long ago that was.
+-- Lists the pending entries of a group in a range of IDs.
+--
+-- KEYS: as in record.lua.
+-- ARGV: now, since, group, the first and the last stream ID, the maximum number of entries, the
+--   consumer ('': all consumers), and the minimum idle time in ms.
+-- Reply: OK followed by the rows of XPENDING, with the delivery time in place of the idle time. On
+--   failure, the status is NOKEY or NOGROUP (see group.lua).
+
 local _, missing = need()
 if missing then return missing end
 local from, most, consumer, idle = ARGV[4], tonumber(ARGV[6]), ARGV[7], tonumber(ARGV[8])

@@ -1,16 +1,29 @@
--- ARGV: now, since, group, consumer, most messages, most bytes (0: any number), 1: nothing is pending, most consumers, most
--- pending of what is gone, and optionally the bytes that each message counts for beside its payload. Replies entries.
--- With the last argument, the delivery is all or nothing: if the messages exceed the most bytes, the reply is LARGE.
+-- Delivers a group's new messages to a consumer, like XREADGROUP with the ID ">".
+--
+-- KEYS: as in record.lua.
+-- ARGV: now, since, group, consumer, the maximum number of messages, the maximum bytes, 1 if the
+--   messages need no acknowledgement, the maximum number of consumers, and the number of pending
+--   entries above which those of expired or deleted messages are dropped. A limit of 0 means no
+--   limit. An optional last argument gives the bytes to count for each message in addition to its
+--   payload.
+-- Reply: OK followed by the entries. On failure, the status is NOKEY, NOGROUP or FULL (see
+--   group.lua).
+--
+-- With the optional argument, the delivery is all or nothing: if the messages exceed the maximum
+-- bytes (even a maximum of 0), the status is LARGE.
+
 local g, missing = need()
 if missing then return missing end
 local consumer, count, most, noAck = ARGV[4], tonumber(ARGV[5]), tonumber(ARGV[6]), ARGV[7] == '1'
 local overhead = tonumber(ARGV[10])
 if not room(g, consumer, tonumber(ARGV[8])) then return { 'FULL' } end
 
--- unseen returns the living messages after the group's last that fit.
+-- unseen returns the reply with the unexpired messages after the group's position that fit within
+-- the limits.
 local function unseen()
   local found, from, size = { 'OK' }, id(g.last), 0
-  local step = overhead and 2 or 64 -- The first pages are small if the messages may be far too large.
+  -- The first pages are small if the messages may be far too large.
+  local step = overhead and 2 or 64
   while g.last < rec.last do
     local page = call('XRANGE', S, '(' .. from, '+', 'COUNT', count > 0 and math.min(count, step) or step)
     step = math.min(4 * step, 64)
@@ -29,7 +42,7 @@ local function unseen()
   return found
 end
 
--- give makes entries pending with consumer.
+-- give adds the entries to the consumer's pending entries.
 local function give(found)
   for first = 2, #found, 500 do
     local claim = { 'XCLAIM', S, name, consumer, 0 }
@@ -41,7 +54,8 @@ local function give(found)
   end
 end
 
--- countRead sets what was read, after n messages were delivered, beginning after a mid.
+-- countRead updates the group's count of messages read, after the delivery of n messages that
+-- follow the message ID in after.
 local function countRead(after, n)
   if g.last >= rec.last then
     g.read = rec.added
@@ -52,7 +66,8 @@ local function countRead(after, n)
   end
 end
 
--- forget ends what is pending beyond most, where its messages are gone, oldest first.
+-- forget drops pending entries of expired or deleted messages, oldest first, while the group has
+-- more than most pending entries (0: no limit).
 local function forget(most)
   local excess = most > 0 and call('XPENDING', S, name)[1] - most or 0
   local from = '-'

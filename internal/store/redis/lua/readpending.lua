@@ -1,5 +1,11 @@
--- ARGV: now, since, group, consumer, id after which, most messages, most bytes (0: any number), most consumers. Replies entries,
--- of those that are gone the id alone.
+-- Delivers a consumer's pending messages again.
+--
+-- KEYS: as in record.lua.
+-- ARGV: now, since, group, consumer, the stream ID to start after, the maximum number of messages,
+--   the maximum payload bytes, and the maximum number of consumers. A limit of 0 means no limit.
+-- Reply: OK followed by the entries. The entry of an expired or deleted message contains only its
+--   ID. On failure, the status is NOKEY, NOGROUP or FULL (see group.lua).
+
 local g, missing = need()
 if missing then return missing end
 local consumer, count, most = ARGV[4], tonumber(ARGV[6]), tonumber(ARGV[7])

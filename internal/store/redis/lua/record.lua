@@ -1,37 +1,61 @@
--- What is kept of one key, all in one slot of a Redis Cluster. Mids are 19 digits here: as strings they compare as the numbers
--- do, which would not be exact in Lua. Times are ms since the epoch, by the clock of the node that calls.
-local R = KEYS[1] -- record: the fields of the table "record" below, in their order, as text
-local S = KEYS[2] -- stream of messages: p(rev) x (expires) g(id) f(orm) v (payload); its groups have what is pending
-local X = KEYS[3] -- sorted set of those mids that expire before an older message does, by when
-local G = KEYS[4] -- hash, by group: "LAST READ CONSUMERS"
-local C = KEYS[5] -- hash, by group and consumer: when it was seen
-local O = KEYS[6] -- who owns the key, "EPOCH NAME GENERATION": no part of the record, and there whatever becomes of it; Redis forgets it after a week
+-- This file describes the data stored for one key, and contains the code that loads and saves it.
+--
+-- Message IDs are strings of 19 digits. They compare in the same order as the numbers, which Lua
+-- cannot represent exactly. Times are Unix milliseconds by the clock of the calling node. The local
+-- variables reads (the script must not write) and fenced (the owner and the previous message ID are
+-- checked) are defined in script.go.
+--
+-- KEYS: the six Redis keys below, which are in one slot of a Redis Cluster.
+-- ARGV: now (the current time) and since (the message ID up to which a key without a record may
+--   have had messages that Redis no longer knows about). Each script adds its own arguments.
+
+-- R is the record. It holds the fields of the table "record" below, in order, as text.
+local R = KEYS[1]
+-- S is the stream of messages. The fields of an entry are p (ID of the previous stored message), x
+-- (expiry time), g (gid), f (form) and v (payload). The stream's groups hold the pending entries.
+local S = KEYS[2]
+-- X is a sorted set of the IDs of messages that expire earlier than some older message. The score
+-- is the expiry time.
+local X = KEYS[3]
+-- G is a hash that maps each group to "LAST READ CONSUMERS": its position, the number of messages
+-- it has read (-1: unknown), and its number of consumers.
+local G = KEYS[4]
+-- C is a hash that maps a group and a consumer to the time when the consumer was last seen.
+local C = KEYS[5]
+-- O is the key's owner, as "EPOCH NAME GENERATION". It is not part of the record, and remains when
+-- the record is deleted. It expires after a week.
+local O = KEYS[6]
 local now, since = tonumber(ARGV[1]), ARGV[2]:sub(1, 19)
-local unpassed, masters = ARGV[2]:sub(20, 38), ARGV[2]:sub(39) -- '' unless one evicts keys when it is full; else a mid that no message has passed, and for each master " RUN=EVICTED+" or the like, as it was when since was found out
+-- These two values follow since in ARGV[2]. Both are empty unless a master evicts Redis keys when
+-- it is full. unpassed is an upper bound for all message IDs. masters holds the state that each
+-- master had when since was determined, such as " RUN=EVICTED+" (see setformat.lua).
+local unpassed, masters = ARGV[2]:sub(20, 38), ARGV[2]:sub(39)
 local call, format, match, max, tonumber = redis.call, string.format, string.match, math.max, tonumber
 
 local MINUTE, HOUR, DAY = 60000, 3600000, 86400000
-local REMEMBER = 30 * DAY + HOUR -- use is noted to the half hour
+-- The extra hour is needed because use is recorded only every half hour.
+local REMEMBER = 30 * DAY + HOUR
 local ZERO = '0000000000000000000'
 
--- The record of the current key. All keys of a call share this table, which saves garbage.
+-- record is the record of the current key. All keys of a call share this table, to reduce garbage.
 local record = {
-  last = ZERO, -- mid
+  last = ZERO, -- ID of the last stored message
   added = 0,
-  since = ZERO, -- mid
-  used = 0, -- when something was appended, or a group used
-  x = 0, -- no message expires after
+  since = ZERO, -- message ID from which the key's history is known
+  used = 0, -- time of the last append or use of a group
+  x = 0, -- no message expires after this time
   exists = false,
-  groups = 0, -- how many
-  early = false, -- there may be some in X
-  sd = 0, -- when Redis forgets S and X
-  rd = 0, -- when Redis forgets the rest
+  groups = 0, -- number of groups
+  early = false, -- whether X may have members
+  sd = 0, -- time when S and X expire in Redis
+  rd = 0, -- time when R, G and C expire in Redis
 }
 local rec -- record, or nil if the key has none
-local checked = false -- began has asked the server about evictions
+local checked = false -- whether began has checked the server for evictions
 
--- The most recent values of three fields, with their text. Formatting a number is slow. sd and rd
--- rarely change between load and save, and the keys of one call often get the same x.
+-- These variables cache the most recent values of three fields with their text, because formatting
+-- a number is slow. sd and rd rarely change between load and save, and the keys of one call often
+-- get the same x.
 local xKnown, xText, sdKnown, sdText, rdKnown, rdText
 
 local function id(mid) return string.format('%.0f-%d', mid:sub(1, 15), mid:sub(16)) end
@@ -41,7 +65,8 @@ local function mid(id)
   return string.format('%015.0f%04d', ms, seq)
 end
 
--- load reads the record, and forgets one that is old enough.
+-- load reads the record into rec. It discards the record if all messages have expired and the key
+-- has not been used for the time REMEMBER.
 local function load()
   local v = call('GET', R)
   if not v then return end
@@ -59,20 +84,23 @@ local function load()
   end
 end
 
--- began returns since when this server knows all that was stored for a key without a record. It is from now on if it has evicted keys that nodes have not
--- noticed yet: one of them may have been the record.
+-- began returns the message ID from which this server knows the full history of a key without a
+-- record. If the server has evicted Redis keys and the nodes have not noticed yet, the record may
+-- have been among them. began then returns the upper bound for all message IDs.
 local function began()
   if masters ~= '' and not checked then
     local info = call('INFO', 'server', 'stats')
     local count = info:match('evicted_keys:(%d+)')
     local known = masters:match(' ' .. info:match('run_id:(%w+)'):sub(1, 12) .. '=(%d+)')
-    if known ~= count and (known or count ~= '0' or masters:find('!', 1, true)) then since = unpassed end -- as in setformat.lua
+    -- This is the same test for evictions as in setformat.lua.
+    if known ~= count and (known or count ~= '0' or masters:find('!', 1, true)) then since = unpassed end
     checked = true
   end
   return since
 end
 
--- make begins a record, with a message if there is a mid; what Redis has of an older one is gone.
+-- make starts a new record, and deletes any data left from an older one. first is the ID of the
+-- first message, or nil if there is no message.
 local function make(first)
   call('DEL', S, X, G, C)
   local from = began()
@@ -95,7 +123,8 @@ local function encode(r)
     .. (r.exists and ' 1 ' or ' 0 ') .. groups .. (r.early and ' 1 ' or ' 0 ') .. sdText .. ' ' .. rdText
 end
 
--- save writes the record, and has Redis forget the key in time: messages when the last has expired, where there are no groups.
+-- save writes the record and extends the TTLs of the Redis keys as needed. If the key has no
+-- groups, its stream expires soon after its last message has expired.
 local function save()
   local rec, all, messages = rec, false, false
   local keep = rec.used + REMEMBER
@@ -124,7 +153,7 @@ local function save()
   end
 end
 
--- field returns a field of an entry of S.
+-- field returns the value of the named field in the stream entry e.
 local function field(e, name)
   local f = e[2]
   for i = 1, #f, 2 do

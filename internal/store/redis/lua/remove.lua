@@ -1,5 +1,6 @@
--- dropExpired removes all that is expired. But for those in X messages expire in their order, so those that are expired come
--- first once those in X are gone.
+-- dropExpired removes all expired messages. Messages that are not in X expire in stream order. So
+-- once the expired messages in X are removed, all other expired messages are at the start of the
+-- stream.
 local function dropExpired()
   if rec.early then
     for _, m in ipairs(call('ZRANGEBYSCORE', X, '-inf', now)) do call('XDEL', S, id(m)) end
@@ -23,14 +24,15 @@ local function dropExpired()
   end
 end
 
--- cap removes the oldest until at most n are left, and what is expired before any that is not.
+-- cap removes the oldest messages until at most n remain. It removes expired messages before any
+-- unexpired ones.
 local function cap(n)
   if call('XLEN', S) <= n then return end
   if rec.early then dropExpired() end
   call('XTRIM', S, 'MAXLEN', '=', n)
 end
 
--- removed is called when messages were removed.
+-- removed updates the record and cleans up S and X. It must be called after messages were removed.
 local function removed()
   local left = call('XLEN', S)
   if left == 0 then

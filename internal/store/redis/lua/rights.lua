@@ -1,5 +1,13 @@
--- KEYS: a name that gopush uses. ARGV: commands, some with a subcommand, each with the least number of words that it takes. Replies those that the user
--- who calls may not run. Later versions refuse to check a command with too few words, and Valkey 9.1 crashes.
+-- Checks which commands the calling Redis user may run.
+--
+-- KEYS: any Redis key that gopush uses.
+-- ARGV: one argument per command, with its name, its subcommand if any, and the minimum number of
+--   words that it takes.
+-- Reply: the commands that the user may not run.
+--
+-- Each command is padded to its minimum length, because later versions of Redis refuse to check a
+-- command with too few words, and Valkey 9.1 crashes.
+
 local missing = {}
 for _, command in ipairs(ARGV) do
   local name, least = command:match('^(.*) (%d+)$')

@@ -1,7 +1,17 @@
--- KEYS: what gopush knows of this Redis, a hash. ARGV: version of the format, when this is called as a mid, a random ID, the highest mid limit that the
--- node knows, a mid that no message has passed, and what INFO said of each master that answers: "RUN=EVICTED!" where it evicts keys now or soon, "RUN=EVICTED+" where it does when it is full, or "RUN=EVICTED-".
--- Replies the version that is there, since when, the ID: each is written where it is not there; a mid above all of keys that were evicted ('': none was), and the
--- highest mid limit that any node knows ('': no master evicts keys).
+-- Creates the missing fields of the format entry, and records evictions in it.
+--
+-- KEYS: the format entry, a hash that describes gopush's data in this Redis.
+-- ARGV: the format version, the current time as a message ID, a random ID, the highest message ID
+--   limit that the node knows, an upper bound for all message IDs, and then the state from INFO of
+--   each master that answers. A state consists of the master's run ID, its eviction count and a
+--   suffix:
+--   - "RUN=EVICTED!": the master is evicting Redis keys, or will soon.
+--   - "RUN=EVICTED+": the master evicts Redis keys when it is full.
+--   - "RUN=EVICTED-": the master does not evict.
+-- Reply: the stored version, creation time and random ID, an upper bound for the message IDs of
+--   evicted keys (nil if nothing was evicted), and the highest ID limit that any node knows (nil if
+--   no master evicts).
+
 local F = KEYS[1]
 redis.call('HSETNX', F, 'version', ARGV[1])
 redis.call('HSETNX', F, 'created', ARGV[2])
@@ -11,13 +21,16 @@ local function raise(field, mid)
   if (redis.call('HGET', F, field) or '') < mid then redis.call('HSET', F, field, mid) end
 end
 
-local before = redis.call('HGET', F, 'masters') or '' -- what all nodes saw: texts as in ARGV, with a space after each
+-- before holds the states that the nodes have reported so far, in the format of ARGV. Each state is
+-- followed by a space.
+local before = redis.call('HGET', F, 'masters') or ''
 local after, evicted = before, false
 for i = 6, #ARGV do
   local run, count = ARGV[i]:match('^(%w+)=(%d+)')
   local known = before:match(run .. '=(%d+)')
   if known ~= count then
-    -- A process that is new may follow one that evicted keys in its last moment, if that was nearly full.
+    -- A new Redis process may have replaced one that was nearly full, and that evicted Redis keys
+    -- just before it stopped.
     evicted = evicted or known ~= nil or count ~= '0' or before:find('!', 1, true) ~= nil
   end
   if not before:find(ARGV[i] .. ' ', 1, true) then after = after:gsub(run .. '=%d+[!+-] ', '') .. ARGV[i] .. ' ' end

@@ -1,5 +1,11 @@
--- ARGV: epoch, node, limit. Replies number and floor of the epoch that is: where it is a later one the limit is not set. After one that Redis
--- has lost another one begins, above this limit, since owners may be lost, too.
+-- Raises the message ID limit of a node, unless the stored epoch is later than the node's epoch. If
+-- the stored epoch is earlier, Redis has lost the node's epoch and may have lost owners too. The
+-- script then begins a new epoch, whose message IDs are above this limit.
+--
+-- KEYS: as in epoch.lua.
+-- ARGV: the node's epoch, the node, and the limit as 19 digits.
+-- Reply: the number of the current epoch and the lower bound of its message IDs.
+
 local epoch = tonumber(ARGV[1])
 if not fenced then number = epoch end
 if number > epoch then return { number, floor } end

@@ -1,9 +1,15 @@
--- KEYS: the tokens of a key, a hash: "LIFETIME EXPIRES" by hash of token. ARGV: now, hash; more follows. Lifetimes are ns, times ms.
+-- This file contains the code that puttoken.lua and renewtoken.lua share.
+--
+-- KEYS: the tokens of a key, as a Redis hash that maps a token's hash to "LIFETIME EXPIRES".
+--   Lifetimes are in nanoseconds, and times are Unix milliseconds.
+-- ARGV: now, the token's hash. Each script adds its own arguments.
+
 local T, now, hash = KEYS[1], tonumber(ARGV[1]), ARGV[2]
 local call = redis.call
 local REMEMBER = 30 * 86400000
 
--- put writes a token. Those that are expired for so long that nobody asks for them are forgotten.
+-- put stores a token. From time to time, it also deletes tokens that expired so long ago that no
+-- client will send them again.
 local function put(lifetime, expires)
   call('HSET', T, hash, lifetime .. ' ' .. string.format('%.0f', expires))
   local left = math.max(expires - now, 0) + REMEMBER

@@ -1,4 +1,10 @@
--- ARGV: now, since, how many to keep (below 0: any number), the least id to keep. Replies how many living messages were removed.
+-- Removes the oldest messages of a key.
+--
+-- KEYS: as in record.lua.
+-- ARGV: now, since, the number of messages to keep (negative: no limit), the lowest stream ID to
+--   keep.
+-- Reply: the number of unexpired messages that were removed.
+
 load()
 if not rec or not rec.exists then return 0 end
 dropExpired()
