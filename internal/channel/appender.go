@@ -115,8 +115,9 @@ type keyBatch struct {
 	// isUnclaimed means that the node appends without first registering as the key's owner; see
 	// unclaimed.go.
 	isUnclaimed bool
-	// emitsLater means that subscribers may have missed earlier messages. The appender then does
-	// not emit the new messages. A loader reads and emits all of them in order.
+	// emitsLater means that subscribers may have missed earlier stored messages. The appender then
+	// does not emit the messages of this batch. Instead, a loader reads both the missed and the new
+	// messages from the store, and emits them in order.
 	emitsLater bool
 }
 
@@ -162,12 +163,14 @@ func (a *appender) processBatch(h *Hub, b *batch, channels []*Channel) bool {
 // finishBatch applies the results of the append to the channels of b: it emits the stored messages
 // and completes the pushes.
 func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
-	// after an unknown outcome, the store may still use the entries
+	// If an outcome is unknown, the store may still be reading b.entries, so that slice must not be
+	// reused.
 	isRetained := slices.ContainsFunc(results, isUnknown)
 	var touched SinkSet
 	var conflicts []location
-	// Take the entries from b.entries, where the store has set their Prev. If that slice has grown
-	// while the batch was built, w.entries still points into its old array.
+	// The store may have set Prev in the elements of b.entries, so slice each key's entries from
+	// b.entries again. A key's own slice (w.entries) is outdated if b.entries was reallocated while
+	// the batch was built.
 	entries := b.entries
 	for i := range b.keys {
 		w := &b.keys[i]
@@ -207,8 +210,8 @@ func (b *batch) beginAppend(h *Hub) context.Context {
 	return ctx
 }
 
-// endAppend marks the append with the context ctx as finished, and reports whether the caller still
-// owns b.
+// endAppend marks the append with the context ctx as finished. It returns false if the append took
+// too long and another goroutine has taken over b; the caller must then stop using b.
 func (b *batch) endAppend(ctx context.Context) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

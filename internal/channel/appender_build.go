@@ -128,9 +128,10 @@ func (a *appender) failUnlessStorable(h *Hub, c *Channel, p *pendingPush, now ti
 	switch {
 	case p.failIfSkipped():
 		return false
-	// If the channel does not know the key's last ID at this point, reading it from the store has
-	// failed. The exception is a key for which this node is not the registered owner: its push is
-	// either appended without the last ID, or passed to a loader first.
+	// The channel should know the key's last ID by now. If it does not, reading that ID from the
+	// store has failed. This does not apply while notClaimed is set (the node has not registered as
+	// the key's owner): the push is then either appended without knowing the last ID, or passed to
+	// a loader, which reads the ID.
 	case c.state&(loaded|notClaimed) == 0:
 		p.fail(fmt.Errorf("%w: the key's last message could not be read", store.ErrUnavailable))
 		return false

@@ -21,9 +21,9 @@ func (a *appender) applyResults(h *Hub, w *keyBatch) (touched SinkSet, conflict 
 		a.finishUnclaimed(h, w)
 	}
 	touched, conflict = a.completePushes(h, w)
-	// If the node has appended without registering as the key's owner, resolveConflict is not
-	// needed. The pushes go to a loader, which registers the node and reads the other node's
-	// messages.
+	// A conflict means that another node has appended to the key. If this node has not registered
+	// as the key's owner (w.isUnclaimed), the conflict need not be reported: h.reschedule passes
+	// the pushes to a loader, which registers this node and reads the other node's messages.
 	if conflict && !w.isUnclaimed {
 		return touched, true
 	}
@@ -61,7 +61,8 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 	// A duplicate is not stored. The entry after it therefore has a Prev (previous message ID) that
 	// does not exist in the store.
 	sawDuplicate := false
-	var requeued []*pendingPush // unstored pushes to requeue ahead of all others
+	// unstored pushes that go back to the very front of the channel's queue
+	var requeued []*pendingPush
 	defer func() { w.requeue(requeued) }()
 	for i, p := range w.pushes {
 		touched |= p.call.from
@@ -177,8 +178,8 @@ func (c *Channel) markUnknown(id int64) {
 }
 
 // lowestUnknownID returns a lower bound for the IDs of messages that may or may not be stored,
-// because their append has an unknown outcome. It considers only IDs above the key's newest known
-// ID, and returns 0 if there are none.
+// because their append has an unknown outcome. It ignores IDs up to c.newestID(), and returns 0 if
+// no such message has a higher ID.
 func (c *Channel) lowestUnknownID() int64 {
 	if c.state&outcomeUnknown == 0 || c.extra.unknownIDs.Last <= c.newestID() {
 		return 0

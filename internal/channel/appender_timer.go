@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// slackDivisor sets how much too early the context of an append may end:
-// store_timeout/slackDivisor. This tolerance lets consecutive appends share one context.
+// The context of an append may end up to store_timeout/slackDivisor before the append's deadline.
+// This tolerance lets consecutive appends share one context.
 const slackDivisor = 8
 
 // graceDivisor sets the grace period: store_timeout/graceDivisor. If an append has not returned
@@ -33,9 +33,10 @@ func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack 
 	return time.Now().Add(left), h.cfg.StoreTimeout / slackDivisor
 }
 
-// contextUntil returns a context that ends at the given deadline, or earlier by at most the
-// duration slack. A timer calls onOverdue with that context at the deadline plus the duration
-// grace. The timer is canceled if a later call replaces the context, or if stop is called.
+// contextUntil returns a context that ends at the given deadline. It reuses the previous context if
+// that ends only slightly earlier; the argument slack is the tolerance. After the context's
+// deadline, a timer waits for the grace period and then calls onOverdue with the context. The timer
+// is canceled if a later call replaces the context, or if t.stop is called.
 func (t *appendTimer) contextUntil(deadline time.Time, slack, grace time.Duration, onOverdue func(context.Context)) context.Context {
 	if deadline.IsZero() {
 		return context.Background()

@@ -43,7 +43,8 @@ func (b *batcher[Q, A]) do(ctx context.Context, query Q) (answer A, err error) {
 	b.mu.Lock()
 	b.waiting = append(b.waiting, r)
 	if len(b.waiting)%maxBatchRequests == 1 && b.running < maxBatchCalls {
-		b.running++ // r begins a new batch, so start a goroutine for it
+		// the new request is the first of a batch, so start a goroutine to send that batch
+		b.running++
 		go b.run()
 	}
 	b.mu.Unlock()

@@ -21,8 +21,8 @@ type call struct {
 	// hasQueued means that a push has scheduled its channel for a loader or an appender. Only the
 	// goroutine that starts the pushes uses it.
 	hasQueued bool
-	// remaining is the number of pushes without a receipt, plus 1 until all pushes have been
-	// started.
+	// remaining is the number of pushes without a receipt. It is higher by 1 until all pushes have
+	// been started, so that the call cannot complete before then.
 	remaining atomic.Int32
 }
 

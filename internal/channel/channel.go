@@ -74,9 +74,8 @@ const (
 	// relayed means that the channel is a relay: another node owns the key, and sends its messages
 	// to Hub.Feed.
 	relayed
-	// positioned applies to a channel whose key another node owns. It means that the channel knows
-	// its position in the owner's messages: it needs exactly those with an ID above
-	// Channel.highWater.
+	// positioned is set only if another node owns the key. It means that the channel knows which of
+	// the owner's messages it still has to emit: exactly those with an ID above Channel.highWater.
 	positioned
 	// needsSync means that the store may have messages that this channel has not emitted.
 	needsSync
@@ -86,8 +85,8 @@ const (
 	// notClaimed means that this node has not registered as the key's owner in the shared store, so
 	// another node may be assigning the key's IDs.
 	notClaimed
-	// appendingUnclaimed means that an append is in progress although notClaimed is set; see
-	// unclaimed.go.
+	// appendingUnclaimed means that this node is appending to the key without having registered as
+	// the key's owner; see unclaimed.go.
 	appendingUnclaimed
 )
 
@@ -113,25 +112,26 @@ type extra struct {
 	slots []slot         // slots of all sinks but the first
 	queue []*pendingPush // pushes that wait for a loader or an appender, in order
 
-	// blockingReads counts the reads that wait for a message (Hub.Follow). They are included in the
-	// counts of the slots.
+	// blockingReads counts the reads that wait for a message (Hub.Follow). Each is also counted in
+	// slot.count of its sink.
 	blockingReads int
 	// pins counts the reads of the store that keep the channel alive; see table.pin. They are not
 	// included in the count of any slot.
 	pins int
-	// remoteNodes counts the other nodes to which this node sends the key's messages. They are
-	// included in the counts of the slots.
+	// remoteNodes counts the other nodes to which this node sends the key's messages. Each is also
+	// counted in slot.count of the sink that sends to it.
 	remoteNodes int
 	// remoteSubscribers counts the subscribers on the other nodes to which this node sends the
-	// key's messages. They are included in the counts of the slots.
+	// key's messages. They are also counted in slot.count of the sink that sends to those nodes.
 	remoteSubscribers int
 
 	// unknownIDs is the range of the IDs whose messages may or may not be stored. It is valid while
 	// the state has outcomeUnknown.
 	unknownIDs message.IDRange
 
-	// unclaimedDone is closed when the state bit appendingUnclaimed is cleared, which happens when
-	// that append ends. It is nil unless a resuming client is waiting for the append.
+	// unclaimedDone lets resuming clients wait for an append that this node makes without being the
+	// key's registered owner (see appendingUnclaimed). It is closed when that append ends, and is
+	// nil if no client is waiting.
 	unclaimedDone chan struct{}
 
 	// held contains messages from the key's owner that must wait until the channel has read earlier
@@ -142,11 +142,12 @@ type extra struct {
 	mustReadAgain  bool // the read in progress may have missed messages, and must be repeated
 }
 
-// Key returns the key of c, or the text of the pattern, which never changes.
+// Key returns the key of c or, if c belongs to a pattern, the text of the pattern. The result never
+// changes.
 func (c *Channel) Key() string { return c.key }
 
-// IsPattern reports whether c belongs to a pattern, which never changes. The messages posted for
-// such a channel are those of the matching keys.
+// IsPattern reports whether c belongs to a pattern instead of a key. The result never changes. A
+// pattern's channel gets the messages of all matching keys.
 func (c *Channel) IsPattern() bool { return c.isPattern }
 
 // ensureExtra returns c.extra, and allocates it if necessary.

@@ -28,8 +28,8 @@ const (
 const (
 	limitAhead = 10 * time.Second
 	limitRenew = 5 * time.Second
-	// limitReserve is the range of IDs just below the limit that is kept free for keys whose IDs
-	// are ahead of the clock.
+	// Message IDs that are taken from the clock stay limitReserve below the ID limit. This leaves
+	// some IDs for keys whose IDs are already ahead of the clock.
 	limitReserve = time.Second
 	limitRetry   = time.Second // pause after a failed renewal
 
@@ -55,8 +55,9 @@ type idClock struct {
 	// assignWithoutSubscribers uses it to check whether any subscriber would receive a message.
 	patterns *patternSet
 
-	// ahead, renewAt and reserve are limitAhead, limitRenew and limitReserve, or their cluster
-	// variants, in ID units. They never change.
+	// The next three fields hold the durations limitAhead, limitRenew and limitReserve, converted
+	// to differences of message IDs. A cluster node uses the clusterLimit constants instead. The
+	// fields never change.
 	ahead, renewAt, reserve int64
 	// timeout is the longest time that a background renewal of the ID limit may take, because
 	// pushes may be waiting for the renewal. It never changes.
@@ -110,10 +111,10 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	case cfg.Owns == nil:
 		return k, k.renewLimit(ctx, 0)
 	}
-	// In a cluster, the first ID limit is not set ahead of the clock, because other nodes start
-	// their IDs above it. Even this low limit leaves some IDs for the first pushes if the store
-	// becomes unreachable. If the limit cannot be saved now, the node starts anyway, and saves a
-	// limit before it assigns an ID.
+	// In a cluster, the first ID limit is the current time, with no margin, because other nodes
+	// start their IDs above this node's limit. IDs from the clock stay k.reserve below the limit,
+	// so the first pushes can still get IDs if the store becomes unreachable. If the limit cannot
+	// be saved now, the node starts anyway, and saves a limit before it assigns an ID.
 	_ = k.raiseLimit(ctx, max(limit, message.IDAt(k.now())), 0, 0)
 	return k, nil
 }
@@ -133,8 +134,9 @@ func (k *idClock) ensureLimit(ctx context.Context, id int64) error {
 	return k.renewLimit(ctx, id)
 }
 
-// isWithinLimit reports whether the ID limit is high enough both for the given ID and for IDs taken
-// from the given time. If not, the limit must be raised before IDs are assigned.
+// isWithinLimit reports whether the ID limit (the highest ID that the node may assign) covers both
+// the given ID and the IDs that the clock yields at the given time. If not, the limit must be
+// raised before IDs are assigned.
 func (k *idClock) isWithinLimit(now time.Time, id int64) bool {
 	return id <= k.limit.Load() && !k.isLimitStale(now)
 }
@@ -153,8 +155,8 @@ func (k *idClock) renewLimit(ctx context.Context, id int64) error {
 	return k.raiseLimit(ctx, max(message.IDAt(k.now()), k.lowerBound.Load(), id), k.renewAt, k.ahead)
 }
 
-// raiseLimit sets the ID limit to the sum of the arguments least and ahead. It does nothing if the
-// limit is already least+minMargin or higher.
+// raiseLimit sets the ID limit, the highest ID that the node may assign, to least+ahead. It does
+// nothing if the limit is already least+minMargin or higher.
 func (k *idClock) raiseLimit(ctx context.Context, least, minMargin, ahead int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
@@ -227,15 +229,17 @@ func (k *idClock) idAboveLowerBound(now time.Time) int64 {
 	return lowerBound + min(max(message.IDAt(now)-k.lowerBoundSetAt.Load(), 0)/lowerBoundOffsetDivisor+minLowerBoundOffset, maxLowerBoundOffset)
 }
 
-// effectiveLimit returns the ID limit, or the highest possible ID if no limit has been written yet.
-// That is safe, because a limit above the current time is written before the first ID is assigned.
+// effectiveLimit returns the ID limit, or math.MaxInt64 if no limit has been saved in the store
+// yet. Treating a missing limit as unlimited is safe, because the node saves a limit above the
+// current time before it assigns its first ID.
 func (k *idClock) effectiveLimit() int64 {
 	return cmp.Or(k.limit.Load(), math.MaxInt64)
 }
 
 // highestAssigned returns the highest ID that k may have assigned. Normally that is the current
-// time as an ID, capped by the ID limit. While k.lowerBound is ahead of the current time or barely
-// behind it, IDs can be ahead of the time, so the result is the limit itself.
+// time as an ID, capped by the ID limit. But new IDs start somewhat above k.lowerBound, so they can
+// be ahead of the time until the clock is well past that bound. Until then, the result is the ID
+// limit.
 func (k *idClock) highestAssigned() int64 {
 	now := message.IDAt(k.now())
 	if now < k.lowerBound.Load()+maxLowerBoundOffset {

@@ -29,12 +29,12 @@ import (
 
 const (
 	maxIDAhead = time.Hour // how far an explicit ID may be ahead of the clock
-	// maxExactID is the ID above which a float64, and thus JavaScript, represents only multiples of
-	// message.IDStep exactly.
+	// A float64, and thus JavaScript, represents every message ID up to maxExactID exactly. A
+	// higher ID must be a multiple of message.IDStep to be exact.
 	maxExactID = 1 << 53
 )
 
-// newestID returns an upper bound for all IDs of the key that c knows.
+// newestID returns an upper bound for all message IDs that c has emitted or knows to be stored.
 func (c *Channel) newestID() int64 { return max(c.highWater, c.lastStored) }
 
 // assign gives the push p a message ID. The ID is above the argument newest, which is the highest
@@ -101,8 +101,8 @@ func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendi
 func (k *idClock) assignClaimed(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	err := k.assign(b, newest, p, now)
 	if errors.Is(err, errIDLimit) && k.isChangingEpoch() {
-		// The epoch is changing, so table.invalidateClaims is about to set notClaimed in all
-		// channels anyway.
+		// Mark this channel as notClaimed right away. This does no harm, because the change of
+		// epoch is about to mark all channels (see table.invalidateClaims).
 		c.state |= notClaimed
 		return errNotClaimed
 	}
@@ -120,11 +120,11 @@ func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
 	return k.assignAfter(newest, p)
 }
 
-// hideOvertaken is called when a push has been given the explicit ID that it asked for, which is
-// the argument id. The slice waiting holds earlier pushes of the key that have not been emitted
-// yet. An unstored push among them with the same or a higher ID would break the key's ID order, so
-// it is sent only to pattern subscribers. No subscriber of the key is entitled to that message,
-// because the key had no subscribers when the push got its ID.
+// hideOvertaken keeps a key's messages in ID order after a push has been given the explicit ID that
+// it asked for (the argument id). The slice argument holds the key's earlier pushes that have not
+// been emitted yet. Each unstored push among them that has the same or a higher ID is marked to be
+// sent only to pattern subscribers. The key's own subscribers lose nothing by this, because they
+// subscribed only after that unstored push got its ID.
 func hideOvertaken(waiting []*pendingPush, id int64) {
 	for _, p := range waiting {
 		if p.push.Expire == 0 && p.id >= id {
@@ -164,9 +164,10 @@ func (p *pendingPush) assignExplicit(newest int64, now time.Time) error {
 // maxExplicitID returns the highest ID that a push may request.
 func maxExplicitID(now time.Time) int64 { return message.IDAt(now.Add(maxIDAhead)) }
 
-// requiredLimit returns the lowest ID limit that lets all waiting pushes of the channel get an ID.
-// It considers only the IDs that were assigned or requested, not the current time. The caller holds
-// the bucket's lock.
+// requiredLimit returns the lowest ID limit (the highest ID that the node may assign) that lets all
+// waiting pushes of the channel get an ID. The result is based on the IDs that were already
+// assigned and those that the pushes ask for. The caller must check separately that the limit also
+// covers the current time, and holds the bucket's lock.
 func (at location) requiredLimit(now time.Time) int64 {
 	need, keyID, limit := at.bucket.lastID, at.channel.newestID(), maxExplicitID(now)
 	hasSubscribers := at.channel.receivers() > 0
@@ -181,9 +182,11 @@ func (at location) requiredLimit(now time.Time) int64 {
 }
 
 // assignWithoutSubscribers assigns an ID to an unstored message whose key has no subscribers, and
-// reports whether it succeeded. If no ID is left below the ID limit, the message reuses the
-// bucket's last ID. A repeated ID is harmless only if nobody receives the message, so in that case
-// the result is false if a subscribed pattern matches the key. The caller holds the bucket's lock.
+// reports whether it succeeded. The caller holds the bucket's lock.
+//
+// If no ID is left below the ID limit, the message reuses the bucket's last ID, which is harmless
+// if nobody receives the message. But if a pattern subscriber would receive the reused ID, the
+// result is false.
 func (k *idClock) assignWithoutSubscribers(b *bucket, p *pendingPush, now time.Time) bool {
 	id, ok := k.nextID(now, b.lastID)
 	if ok {

@@ -182,8 +182,8 @@ func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet)
 		return 0
 	}
 	// m.Prev is the ID of the stored message before m. If the channel has never seen that ID, the
-	// subscribers have missed the message. This happens if it reached the store late, or after this
-	// node had read the store.
+	// subscribers have missed that earlier message. This happens if the earlier message reached the
+	// store late, for example after this node had read the store.
 	if m.Prev > c.highWater || c.state&loaded != 0 && m.Prev > c.lastStored {
 		touched = e.disconnectForGap(c)
 	}

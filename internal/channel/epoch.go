@@ -46,9 +46,10 @@ const (
 	// maxAppendDelay is how long an append may still reach the store after the node has stopped
 	// waiting for it, or after its process has ended. TCP retransmits for about 15 minutes.
 	maxAppendDelay = 20 * time.Minute
-	// firstLimitMargin is the minimum distance between the lower bound for the IDs of an epoch and
-	// a node's first ID limit in that epoch. The next epoch begins above that limit, so the
-	// distance is small, or frequent epochs would move IDs ahead of the clock.
+	// firstLimitMargin is the minimum range of IDs that a node reserves when it enters an epoch:
+	// its first ID limit is at least this far above the epoch's lowest ID. The margin is small
+	// because the IDs of the next epoch begin above that limit. With a large margin, frequent
+	// epochs would move IDs ahead of the clock.
 	firstLimitMargin = 50 * time.Millisecond
 )
 
@@ -59,7 +60,8 @@ type epochState struct {
 	// owner identifies this process to the store when it registers as a key's owner and when it
 	// appends. Its Epoch is 0 before the first epoch and while the node changes epochs.
 	owner atomic.Pointer[store.Owner]
-	// invalidateClaims makes all channels register this node as their owner again.
+	// invalidateClaims marks all channels as notClaimed, so that this node must register again in
+	// the store as the owner of each key.
 	invalidateClaims func()
 	// abandonedUntil is the time until which an abandoned append may still reach the store. An
 	// append is abandoned if no process waits for its result any more. The time is expressed as a
@@ -100,8 +102,8 @@ func (k *idClock) storeLimitInEpoch(ctx context.Context, epoch store.Epoch, limi
 
 // firstLimit returns the ID limit with which this node enters the given epoch.
 func (k *idClock) firstLimit(epoch store.Epoch) int64 {
-	// When the node has just started, its own lower bound for IDs can be higher than that of the
-	// epoch.
+	// A node that has just started assigns IDs above all limits that it found in the store. That
+	// lower bound can be higher than the epoch's, so use the higher of the two.
 	lowerBound := max(epoch.LowerBound, k.lowerBound.Load())
 	return max(k.limit.Load(), lowerBound+idsIn(firstLimitMargin), message.IDAt(k.now())+k.ahead)
 }
@@ -114,10 +116,10 @@ func (k *idClock) wasLimitLost(epoch store.Epoch) bool {
 	return epoch.Number != k.epoch.owner.Load().Epoch && epoch.LowerBound < k.limit.Load()
 }
 
-// enterEpoch moves the node into the given epoch and sets the ID limit. It raises the lower bound
-// for IDs first and the limit last, so that no ID can be assigned in between. During that time it
-// marks all channels as notClaimed, because the node must register again as the owner of each key.
-// The caller holds k.mu.
+// enterEpoch moves the node into the given epoch and sets the ID limit. If the epoch is new to this
+// node, it first raises the lower bound for IDs. No ID can then be assigned until the limit is
+// raised, too. Between these two steps, it marks all channels as notClaimed, because the node must
+// register again as the owner of each key. The caller holds k.mu.
 func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 	if before := k.epoch.owner.Load(); epoch.Number != before.Epoch {
 		// Use the epoch number 0 until all channels are marked as notClaimed. If a key has a
@@ -132,15 +134,16 @@ func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 }
 
 // isChangingEpoch reports whether the node has left one epoch and not yet entered the next. During
-// that time it assigns no IDs, and raising the ID limit does not change that.
+// that time the node cannot assign IDs, even if its ID limit is raised.
 func (k *idClock) isChangingEpoch() bool { return k.epoch != nil && k.epoch.owner.Load().Epoch == 0 }
 
-// advanceGeneration is called when an append has an unknown outcome. The argument owner is the
-// identity that the append carried, or nil if the store has no epochs.
+// advanceGeneration prepares the store to refuse an append with an unknown outcome, should that
+// append arrive late. The argument is the store.Owner that was sent with the append, or nil if the
+// store has no epochs.
 //
-// advanceGeneration increments the generation, a counter in the node's identity (see store.Owner).
-// Once the node has registered again as the key's owner, the store refuses appends with the old
-// generation. The append can then no longer take effect if it arrives late.
+// advanceGeneration increments the counter Owner.Generation that this node sends from now on. Once
+// the node has registered again as the key's owner, the store refuses appends with the old
+// generation.
 func (k *idClock) advanceGeneration(owner *store.Owner) {
 	if owner == nil {
 		return
@@ -161,11 +164,11 @@ func (k *idClock) noteAbandonedAppend() {
 	k.epoch.abandonedUntil.Store(message.IDAt(k.now().Add(maxAppendDelay)))
 }
 
-// leaveEpoch moves this node to a newer epoch after the store has refused to register it as the
-// owner of a key. The argument owned is the epoch in which the key's present owner registered. If
-// this node is in an earlier epoch than that, it enters the store's current epoch. If it is in the
-// same epoch, it begins a new epoch. The caller then tries to register again, which the store may
-// refuse again.
+// leaveEpoch moves this node to a newer epoch, so that it can register as the owner of a key for
+// which another node is registered. The second argument is the epoch in which that other node
+// registered. If this node is in an earlier epoch, it enters the store's current epoch. If both are
+// in the same epoch, this node begins a new epoch. The caller then tries to register again, which
+// may fail again.
 func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
@@ -187,9 +190,9 @@ func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 	return k.beginEpoch(ctx, owned)
 }
 
-// beginEpoch begins a new epoch with a number greater than the argument known, and enters it. If
-// this node has recently begun another epoch, it waits first; see maxEpochsPerTimeout. The caller
-// holds k.mu.
+// beginEpoch begins a new epoch and enters it. The second argument is an epoch number that the new
+// epoch's number must exceed. If this node has recently begun another epoch, it waits first; see
+// maxEpochsPerTimeout. The caller holds k.mu.
 func (k *idClock) beginEpoch(ctx context.Context, known int64) error {
 	wait := time.NewTimer(k.epoch.minInterval - time.Since(k.epoch.lastBegun))
 	defer wait.Stop()
@@ -207,12 +210,12 @@ func (k *idClock) beginEpoch(ctx context.Context, known int64) error {
 }
 
 // confirmClaim is the final step of becoming a key's owner: it clears notClaimed in the channel's
-// state, so that pushes may get IDs. The arguments owner and last come from loader.claimChannel:
-// they are the registered identity and the key's last stored ID.
+// state, so that pushes may get IDs. The last two arguments are the results of loader.claimChannel:
+// the store.Owner that it has registered, and the key's last stored ID.
 //
 // confirmClaim returns errSyncFailed if the channel has not yet read the stored messages up to that
 // ID. It returns nil, but leaves notClaimed set, if the epoch has changed since claimChannel or if
-// the store may again have unread messages. The caller holds the bucket's lock.
+// another read of the store has been requested (needsSync). The caller holds the bucket's lock.
 func (k *idClock) confirmClaim(c *Channel, owner *store.Owner, last int64) error {
 	if c.state&loaded == 0 || c.lastStored < last {
 		return errSyncFailed
@@ -223,7 +226,8 @@ func (k *idClock) confirmClaim(c *Channel, owner *store.Owner, last int64) error
 	return nil
 }
 
-// currentOwner returns this process's identity for appends, or nil if the store has no epochs.
+// currentOwner returns the store.Owner that this process sends with its appends, so that the store
+// can refuse appends of former owners. It returns nil if the store has no epochs.
 func (k *idClock) currentOwner() *store.Owner {
 	if k.epoch == nil {
 		return nil

@@ -52,8 +52,9 @@ func setDefault[T int | time.Duration](v *T, to T) {
 	}
 }
 
-// Hub contains all channels of a node. Its state is divided among its parts. A method of a part
-// that calls other parts takes the hub as a parameter.
+// Hub contains all channels of a node. Its work is divided among components, such as the loader and
+// the appender, each with its own state. If a component's method needs another component, it takes
+// the hub as a parameter.
 type Hub struct {
 	Stats Stats
 

@@ -42,12 +42,13 @@ func (h *Hub) closeSubscribers(ctx context.Context, key string, closeIn func(sin
 	return sum, nil
 }
 
-// MovedKeySink is implemented by a Sink that can disconnect clients of the subscriber protocol when
-// their key moves to another node.
+// MovedKeySink is implemented by a Sink that can disconnect clients when their key moves to another
+// node. This applies only to clients of gopush's own subscriber protocol, not to Redis clients.
 type MovedKeySink interface {
-	// DisconnectMoved closes those subscribers of ch that use the subscriber protocol. ref is the
-	// sink's number for ch. The count of closed connections is sent on the Go channel named closed.
-	// DisconnectMoved is called with the bucket locked, and must not block.
+	// DisconnectMoved closes those subscribers of ch that use gopush's own subscriber protocol. ref
+	// is the number by which the sink identifies ch. The count of closed connections is sent on the
+	// Go channel in the last argument. DisconnectMoved is called with the bucket locked, and must
+	// not block.
 	DisconnectMoved(ch *Channel, ref uint32, closed chan<- int)
 }
 

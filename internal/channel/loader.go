@@ -16,7 +16,8 @@ import (
 // appender.
 type loader struct {
 	queue readyQueue // channels that wait for a loader
-	// claim registers this node as the owner of a key. It is nil if the store has no epochs.
+	// claim registers this node in the store as the owner of a key. It is nil if the store does not
+	// support such registrations (store.Epochs).
 	claim func(ctx context.Context, c store.Claim) (store.Info, error)
 }
 
@@ -106,8 +107,8 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	switch {
 	case owner == nil && !at.channel.needsClaim():
 		// The waiting pushes do not need this node to be the key's registered owner, so they can go
-		// on even if a registration has failed. Its only purpose was to find out the outcome of an
-		// earlier append.
+		// on even if registering has failed. In this case, the node tried to register only in order
+		// to resolve an earlier append with an unknown outcome.
 		err = nil
 	case owner == nil:
 	case syncErr != nil:
@@ -164,8 +165,9 @@ func (l *loader) contextSince(h *Hub, since time.Time) (context.Context, context
 // messages.
 func (l *loader) refresh(ctx context.Context, h *Hub, at location, state state, from int64, isConclusive bool) (mustSync bool) {
 	if state&loaded != 0 {
-		// The error can be ignored. If the channel has missed a stored message, its next append
-		// fails with ErrOrder, and the store is read again.
+		// The error can be ignored. If the channel has missed a stored message, the store refuses
+		// its next append because of the outdated Prev (store.ErrOrder), and the messages are read
+		// then.
 		_ = l.readMissed(ctx, h, at, from, isConclusive)
 		return false
 	}
@@ -209,9 +211,10 @@ func (c *Channel) markLoaded(last int64) {
 	c.resetEstimatedHighWater()
 }
 
-// resetEstimatedHighWater lowers c.highWater to the last stored ID, if c knows that ID, has emitted
-// nothing and has no subscribers. Until then, c.highWater is only an upper estimate that was copied
-// from bucket.lastID. Lowering it is safe, because no subscriber uses it as its start ID.
+// resetEstimatedHighWater lowers c.highWater to the key's last stored ID, if c knows that ID, has
+// emitted nothing and has no subscribers. A new channel begins with bucket.lastID as its highWater,
+// which is only an upper bound for the IDs that the key has used. Without subscribers, lowering the
+// value is safe, because no subscription has started from it.
 func (c *Channel) resetEstimatedHighWater() {
 	if c.state&(loaded|hasEmitted) == loaded && c.receivers() == 0 {
 		c.highWater = c.lastStored

@@ -13,10 +13,10 @@ import (
 // be read.
 var errSyncFailed = fmt.Errorf("%w: what another node stored for the key could not be read", store.ErrUnavailable)
 
-// claimKey registers this node in the store as the owner of key. If another node is registered, it
-// begins a new epoch and tries again. Afterwards, the store refuses appends to the key that were
-// sent under an earlier registration. claimKey returns the identity that it has registered, and the
-// store's information about the key.
+// claimKey registers this node in the store as the owner of key. If another node is registered,
+// claimKey moves to a newer epoch and tries again. Afterwards, the store refuses appends to the key
+// that were sent under an earlier registration. claimKey returns the store.Owner that it has
+// registered, and the store's information about the key.
 func (l *loader) claimKey(ctx context.Context, h *Hub, key string) (*store.Owner, store.Info, error) {
 	for e := h.clock.epoch; ; {
 		owner := e.owner.Load()
@@ -32,18 +32,18 @@ func (l *loader) claimKey(ctx context.Context, h *Hub, key string) (*store.Owner
 		case errors.As(err, &owned):
 			err = h.clock.leaveEpoch(ctx, owned.Epoch)
 		}
-		// Do not wrap err with %w. It may be ErrUnknown, which would tell the caller that the
-		// message may be stored. But only the outcome of the registration is unknown, and the
-		// message was certainly not stored.
+		// Do not wrap err with %w. err may be ErrUnknown, which would tell the publisher that its
+		// message may be stored. In fact, only the outcome of registering as the key's owner is
+		// unknown; the message has not been stored.
 		if err != nil {
 			return nil, store.Info{}, fmt.Errorf("%w: whether this node owns the key could not be settled: %v", store.ErrUnavailable, err)
 		}
 	}
 }
 
-// claimChannel registers this node as the owner of the channel's key. It returns the registered
-// identity and the key's last stored ID. The caller must then read the messages that other nodes
-// have stored up to that ID. If that read fails, it is retried later.
+// claimChannel registers this node as the owner of the channel's key. It returns the store.Owner
+// that it has registered, and the key's last stored ID. The caller must then read the messages that
+// other nodes have stored up to that ID. If that read fails, it is retried later.
 func (l *loader) claimChannel(ctx context.Context, h *Hub, at location) (owner *store.Owner, last int64, err error) {
 	owner, info, err := l.claimKey(ctx, h, at.channel.key)
 	if err != nil {
@@ -69,12 +69,13 @@ func (c *Channel) needsClaim() bool {
 // appends with an unknown outcome were stored. That is the case once those appends can no longer
 // take effect. The caller holds the bucket's lock.
 //
-// A shared store refuses those appends as soon as any node has registered again as the key's owner.
-// The argument owner is the identity under which this node has just registered, or nil if it has
-// not. If the key now belongs to another node, that node's registration has the same effect.
+// A shared store refuses those appends once a node has newly registered as the key's owner. So the
+// result is true if this node has just registered, which the caller shows by passing a non-nil
+// store.Owner, or if the key now belongs to another node.
 func (l *loader) isReadConclusive(h *Hub, c *Channel, owner *store.Owner) bool {
 	if h.clock.epoch == nil {
-		// an append that is still blocked in the store may yet succeed
+		// The store is not shared. An append with an unknown outcome can still succeed as long as
+		// its call of Store.Append has not returned.
 		return h.appender.abandoned.Load() == 0
 	}
 	return owner != nil || c.state&relayed != 0

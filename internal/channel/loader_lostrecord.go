@@ -22,20 +22,20 @@ import (
 // differences.
 const recordLifetime = 29 * 24 * time.Hour
 
-// isRecordLost reports whether the store has forgotten c.lastStored, the last stored ID that c
-// knows, because it lost its record of the key. The result is false for a key that never had a
-// stored message. The caller holds the bucket's lock.
+// isRecordLost reports whether the store has lost its record of the key, and with it the ID
+// c.lastStored. The result is false for a key that never had a stored message. The caller holds the
+// bucket's lock.
 //
-// The argument since is the key's store.Info.Since. The argument last is the ID that the store
-// reports where c expects c.lastStored: the Prev of the first newer message or, if there is no
-// newer message, the key's last ID.
+// The last two arguments come from the store. The first of them is the key's store.Info.Since. The
+// second should equal c.lastStored if nothing was lost: it is the Prev of the first message after
+// c.lastStored or, if there is no such message, the key's last ID.
 func (l *loader) isRecordLost(h *Hub, c *Channel, since, last int64) bool {
 	return c.state&loaded != 0 && last < c.lastStored && c.lastStored < since && c.lastStored > message.IDAt(h.clock.now().Add(-recordLifetime))
 }
 
-// resetIfRecordLost reports whether the store has lost the record of the channel's key. If so, it
-// resets the channel's last stored ID to match the store. The slice found holds the stored messages
-// that are newer than the last one the channel knew.
+// resetIfRecordLost reports whether the store has lost its record of the key's last ID, for example
+// by eviction. If so, it resets the channel's last stored ID to match the store. The slice argument
+// holds the messages that the store returned for IDs above the channel's last stored ID.
 func (l *loader) resetIfRecordLost(h *Hub, at location, info store.Info, found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()

@@ -13,14 +13,15 @@ import (
 func (l *loader) requestSync(c *Channel) {
 	c.state |= needsSync
 	if c.state&scheduled != 0 {
-		// a read in progress may have started before the messages were stored
+		// The channel may be reading the store right now, but that read may have begun too early to
+		// see the new messages. Make it read again.
 		c.ensureExtra().mustReadAgain = true
 	}
 	l.schedule(c)
 }
 
 // mustSync reports whether loader.sync has to read the store for c, because other nodes may have
-// stored messages that its listeners have not seen. The caller holds the bucket's lock.
+// stored messages that the listeners of c have not seen. The caller holds the bucket's lock.
 func (l *loader) mustSync(h *Hub, c *Channel) bool {
 	shared := h.cfg.Owns != nil && c.listeners() > 0
 	return c.state&needsSync != 0 || c.state&loaded == 0 && (shared || c.state&relayed != 0)
@@ -80,14 +81,16 @@ func (c *Channel) readPosition() int64 {
 	return c.highWater
 }
 
-// readMissed emits the stored messages whose ID is greater than the argument from. They were
-// appended by another owner, or by this node in an append with an unknown outcome. If some of them
-// no longer exist, the subscribers are disconnected, and get a gap notice when they resume.
-// isConclusive is as in loader.sync.
+// readMissed emits the key's stored messages that come after the given ID. They were appended by
+// another owner, or by this node in an append with an unknown outcome. If some of them no longer
+// exist, the subscribers are disconnected, and get a gap notice when they resume. isConclusive
+// means that no append with an unknown outcome can still take effect, so a successful read resolves
+// those appends.
 func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64, isConclusive bool) error {
 	c := at.channel
 	at.bucket.mu.Lock()
-	// If this node has stored the messages, no node has posted them to pattern subscribers yet.
+	// After an append with an unknown outcome, the messages to be read count as this node's own.
+	// This node must then also post them to pattern subscribers, because no other node does.
 	isOwnAppend := c.state&outcomeUnknown != 0
 	at.bucket.mu.Unlock()
 	for first, last := true, from; ; first = false {
@@ -108,8 +111,8 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 			h.Flush(l.finishReadMissed(h, at, info, from, isConclusive))
 			return nil
 		}
-		// The key's last ID is higher than that of any message read. That message may have been
-		// stored just after the page was read, so read again.
+		// The store reports a last ID above all messages that were read. The message with that ID
+		// may have been stored just after the last page was read, so read again.
 		last = info.Last
 	}
 }
@@ -144,9 +147,9 @@ func (at location) missesMessages(found []message.Message, from int64, first boo
 	return hasGap(found, from) || first && at.isBelowHighWater(found)
 }
 
-// isBelowHighWater reports whether the first of the given messages, which the channel has not
-// emitted, has an ID that the channel has already passed. That message reached the store late and
-// can no longer be emitted in order, so the subscribers have missed it.
+// isBelowHighWater is given stored messages that the channel has not emitted. It reports whether
+// the ID of the first message is at or below Channel.highWater. Such a message reached the store
+// late and can no longer be emitted in order, so the subscribers have missed it.
 func (at location) isBelowHighWater(found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()

@@ -31,9 +31,9 @@ func (h *Hub) Position() int64 {
 	return alignID(position) - message.IDStep
 }
 
-// SharedPosition is like Position, but returns an earlier ID, because the clocks of other nodes may
-// be behind. It does not go back to before the creation of the store for that reason, because a
-// client that resumed from such an early ID would get a gap notice.
+// SharedPosition is like Position, but goes back about a second, because the clocks of other nodes
+// may be behind. This step back stops at the time when the store was created, because a client that
+// resumed from an earlier ID would get a gap notice.
 func (h *Hub) SharedPosition() int64 {
 	moment := h.RecentID()
 	if s, ok := h.cfg.Store.(store.Dated); ok {
@@ -49,9 +49,9 @@ const maxSkew = time.Second // how far the clocks of nodes may differ
 func (h *Hub) RecentID() int64 { return message.IDAt(h.clock.now().Add(-maxSkew)) }
 
 // HighestID returns an upper bound for the IDs that this node has assigned to unstored messages.
-// The bound is normally just above Position. The difference is larger while the store is
-// unreachable and the ID limit cannot be raised. Position then stays below the limit by a reserve
-// (see limitReserve), but messages may already have used IDs in that reserve.
+// The bound is normally just above Position. It is further above while the store is unreachable,
+// because the node then cannot raise its ID limit (the highest ID that it may assign). Position
+// stops at limitReserve below that limit, but messages may get IDs up to the limit itself.
 func (h *Hub) HighestID() int64 { return h.clock.highestAssigned() }
 
 func (r *reader) isStoreHealthy() bool {

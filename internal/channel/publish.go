@@ -120,7 +120,8 @@ func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 	default:
 		c = b.open(hash, p.push.Key)
 		h.enqueue(location{c, hash, b}, p, now)
-		// If the node is stopping, enqueue has failed the push, and the channel may be unused.
+		// The channel may have been created for nothing: if the node is stopping, h.enqueue has
+		// failed the push instead of queuing it.
 		b.releaseIfUnused(hash, c)
 	}
 	return touched

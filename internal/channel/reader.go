@@ -50,8 +50,9 @@ type Page struct {
 	// From is meaningful if Gap is true. It is the first ID that is still available or, if no
 	// message is available, the key's last ID.
 	From int64
-	// Since is the key's store.Info.Since: the store can account for every message of the key with
-	// a higher ID. It grows when the store loses its record of the key.
+	// Since is the key's store.Info.Since. The store knows whether messages with a higher ID are
+	// missing, but cannot tell that for older messages. Since increases when the store loses its
+	// record of the key, for example by eviction.
 	Since int64
 }
 
@@ -85,8 +86,8 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 }
 
 // newPage builds a Page from the given messages, whose IDs are in the range id < ID <= upTo. The
-// argument last is the highest ID of at most upTo that was stored for the key. The argument since
-// becomes Page.Since.
+// last two arguments are the highest ID in or below that range that was ever stored for the key,
+// and the value for Page.Since.
 func newPage(found []message.Message, id, upTo, last, since int64) Page {
 	p := Page{Messages: found, UpTo: upTo, Last: len(found) == 0 || found[len(found)-1].ID >= last, From: last, Since: since}
 	if len(found) > 0 {
@@ -110,17 +111,18 @@ func (r *reader) finishPage(ctx context.Context, h *Hub, key string, id, last in
 	return p, err
 }
 
-// cachedBounds returns two IDs that determine how far a resuming client must read the store. All
-// messages of key with an ID of at most upTo have been posted to subscribers. The result last is
-// the highest stored ID among them. It is valid only if the result known is true; otherwise the
-// caller must ask the store.
+// cachedBounds determines, without calling the store, how far a resuming client must read the
+// store. Its results are:
+//   - upTo: All messages of key up to this ID have been posted to subscribers.
+//   - last: The highest ID of a stored message among those posted messages.
+//   - known: Whether the second result is valid. If not, the caller must ask the store.
 //
 // Messages of an append in progress count as not yet posted, even if they are already durable,
 // because earlier unstored messages may still have to be posted before them.
 //
-// The argument stored is the key's last ID, as just read from the store. A channel that does not
-// know its last ID yet may adopt this ID. The channel can then detect later if the resumed
-// subscribers have missed a message.
+// The final argument is the key's last ID, which the caller has just read from the store. A channel
+// that does not know its last ID yet may adopt this ID. The channel can then detect later if the
+// resumed subscribers have missed a message.
 func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int64, known bool) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
@@ -132,7 +134,8 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 		return max(stored, b.lastID), stored, true
 	case c.state&positioned != 0 || c.state&(scheduled|loaded) == scheduled|loaded:
 		return c.highWater, min(c.lastStored, c.highWater), c.state&loaded != 0
-	// the channel may have stored a newer message since the store was read
+	// The channel's last stored ID may be newer than the ID that the caller has read from the
+	// store, so use the higher of the two.
 	case c.state&loaded != 0:
 		stored = max(stored, c.lastStored)
 	// The ID that the store reported may belong to the append that is still in progress, whose
@@ -147,8 +150,9 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	return max(stored, c.highWater), stored, true
 }
 
-// resumeBounds returns the same IDs as cachedBounds, but makes whatever store calls are needed to
-// determine them. It also returns the key's Info.Since.
+// resumeBounds determines how far a resuming client must read the store, and calls the store as
+// needed. It returns the ID up to which the key's messages have been posted, the highest stored ID
+// among those messages, and the key's store.Info.Since. See also cachedBounds.
 func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, last, since int64, err error) {
 	for {
 		info, err := r.confirmedInfo(ctx, h, key)
@@ -205,9 +209,11 @@ func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	return true
 }
 
-// syncAfterGap is called if the first stored message after the ID upTo no longer exists. If another
-// node owns the key and the channel has emitted exactly up to upTo, it requests a read of the store
-// and returns true. That read disconnects the subscribers before it emits later messages.
+// syncAfterGap is called during a resume if the key's first stored message with an ID above upTo no
+// longer exists. If another node owns the key and the channel has emitted exactly up to that same
+// ID upTo, the subscribers will never get the message. syncAfterGap then requests a read of the
+// store and returns true. That read finds the gap, and disconnects the subscribers before it emits
+// later messages.
 func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)

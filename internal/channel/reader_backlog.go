@@ -68,10 +68,10 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	return h.reader.finishPage(ctx, h, key, id, last, first, p)
 }
 
-// resumeBoundsFrom returns the same IDs as resumeBounds, but without calling the store. The
-// argument stored is the key's last ID, which the caller has just read from the store. The argument
-// before is a snapshot of the channel from before that read. ok reports whether the read included
-// every stored message with an ID of at most upTo.
+// resumeBoundsFrom is like resumeBounds, but uses a read of the store that the caller has already
+// made. The last two arguments are the key's last ID according to that read, and a snapshot of the
+// channel taken before the read. ok reports whether the read included every stored message up to
+// the returned ID upTo.
 func (r *reader) resumeBoundsFrom(h *Hub, key string, stored int64, before snapshot) (upTo, last int64, ok bool) {
 	upTo, last, known := r.cachedBounds(h, key, stored)
 	switch {

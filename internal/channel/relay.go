@@ -29,10 +29,10 @@ const (
 // isRemote reports whether another node owns key.
 func (h *Hub) isRemote(key string) bool { return h.cfg.Owns != nil && !h.cfg.Owns(key) }
 
-// becomeRelay makes c a relay, a channel that gets its messages from the key's owner, without
-// waiting for Hub.UpdateOwnership. If this node may have appended to the key, the key is queued for
-// Hub.AwaitNonOwnerWrites, so that the new owner learns of those messages. The caller holds the
-// bucket's lock.
+// becomeRelay makes c a relay, a channel that gets its messages from another node that owns the
+// key. It is used when the change of owner is noticed before Hub.UpdateOwnership has reached c. If
+// this node may have appended messages to the key, Hub.AwaitNonOwnerWrites will report the key, so
+// that the new owner learns of those messages. The caller holds the bucket's lock.
 func (r *relayTracker) becomeRelay(c *Channel) {
 	if c.state&relayed == 0 && c.state&(loaded|hasEmitted) != 0 {
 		r.nonOwnerWrites.add(c.key)
@@ -56,14 +56,14 @@ func (c *Channel) markRelay() {
 }
 
 // prepareListener prepares c for a new listener when another node owns the key. If c does not know
-// yet where the owner's messages continue, the listener starts at Hub.RecentID, about a second ago.
-// Messages that are stored before the owner starts sending are read from the store later. The
-// caller holds the bucket's lock.
+// yet after which ID the owner will send messages, the listener starts at Hub.RecentID, the ID for
+// about a second ago. Messages that are stored before the owner starts sending are read from the
+// store later. The caller holds the bucket's lock.
 func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
 	if r.becomeRelay(c); c.state&positioned == 0 && c.listeners() == 0 {
-		// The channel may have emitted messages that this node stored itself. c.highWater must not
-		// be lowered below their IDs. A resume reads the store only up to c.highWater, and would
-		// not notice that the client is missing those messages.
+		// Do not lower c.highWater below the stored messages that the channel has already emitted,
+		// such as those that this node stored itself. A resume reads the store only up to
+		// c.highWater, so it would not notice that the client is missing those messages.
 		c.highWater = max(h.RecentID(), min(c.lastStored, c.highWater))
 	}
 }
@@ -170,9 +170,9 @@ func (h *Hub) Load(ctx context.Context, key string) error {
 	return nil
 }
 
-// setLastStored records the argument last as the key's last stored ID. If listeners have missed
-// messages up to that ID, it schedules a read of the store instead. The caller holds the bucket's
-// lock, and must wake the loaders.
+// setLastStored records the given ID as the key's last stored ID. If listeners have missed messages
+// up to that ID, it schedules a read of the store instead. The caller holds the bucket's lock, and
+// must wake the loaders.
 func (r *relayTracker) setLastStored(h *Hub, c *Channel, last int64) {
 	switch {
 	case c.state&relayed != 0:
@@ -234,10 +234,11 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 		return pushesWaiting
 	case c.state&feedRestarted != 0 && m.Stored() && m.ID > c.highWater:
 		c.state &^= feedRestarted
-		// m is the first stored message since the owner began to send. If m.Prev is below the last
-		// stored ID that this channel knows, the owner is unaware of a stored message. The store
-		// may have lost the key's messages before the owner read them, and the subscribers may have
-		// missed some. Check the store before emitting m.
+		// m is the first stored message since the key's owner began to send to this node. If m.Prev
+		// is below c.lastStored, the owner does not know a message that this channel knows to have
+		// been stored. So the store may have lost the key's messages before the owner read them,
+		// including some that the subscribers never got. Read the store to check for that before
+		// emitting m.
 		if c.state&loaded != 0 && m.Prev < c.lastStored {
 			c.holdBack(m)
 			h.loader.requestSync(c)

@@ -7,10 +7,10 @@ import (
 	"sync"
 )
 
-// A relayTracker handles changes of a key's owner. When another node takes over a key, it turns the
-// key's channel into a relay, which gets its messages from that node. When the key returns, it
-// undoes this. It also remembers the keys for which this node has stored messages that the current
-// owner may not know.
+// A relayTracker handles changes of a key's owner. When another node takes over a key, the tracker
+// turns the key's channel into a relay, which gets its messages from that node. When this node owns
+// the key again, the tracker turns the relay back into a normal channel. The tracker also remembers
+// the keys for which this node has stored messages that the current owner may not know.
 type relayTracker struct {
 	recentKeys     recentKeys // keys that this node has recently appended to as their owner
 	nonOwnerWrites keyQueue   // keys that this node appended to although another node owns them
@@ -107,7 +107,9 @@ func (s *keyQueue) add(key string) {
 }
 
 func (s *keyQueue) take(ctx context.Context) (keys []string) {
-	for len(keys) == 0 { // repeat, because an earlier call may already have taken the signaled keys
+	// The set can be empty despite a signal on s.filled, because an earlier call may already have
+	// taken the keys. In that case, wait again.
+	for len(keys) == 0 {
 		select {
 		case <-ctx.Done():
 			return nil

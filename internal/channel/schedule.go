@@ -39,12 +39,12 @@ func (h *Hub) canAssignIDs(at location, now time.Time) bool {
 	return (c.state.canAssignIDs() || h.appender.canAppendUnclaimed(h, c)) && h.clock.isWithinLimit(now, at.requiredLimit(now))
 }
 
-// emitLeadingUnstored emits the unstored pushes at the head of the channel's queue. prepareErr is
-// the error of the preceding call of loader.prepare, if any.
+// emitLeadingUnstored emits the unstored pushes at the head of the channel's queue. The caller
+// holds the bucket's lock.
 //
-// A push may need a store call first, to register this node as the owner or to raise the ID limit.
-// Such a push keeps waiting if prepareErr is nil, and otherwise fails. The caller holds the
-// bucket's lock.
+// A push cannot be emitted if the node must first register as the key's owner or raise the ID
+// limit. If loader.prepare has just tried those steps and failed, the caller passes its error as
+// prepareErr, and the push fails. If prepareErr is nil, the push stays in the queue.
 func (h *Hub) emitLeadingUnstored(at location, prepareErr error) (touched SinkSet) {
 	// Read the time under the lock, so that it is not before the arrival of any waiting push.
 	now := h.clock.now()

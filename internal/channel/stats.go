@@ -38,7 +38,7 @@ type Stats struct {
 	PrevUnknown atomic.Int64
 }
 
-// count adds the outcome of one push.
+// count increments the counters for the outcome of one push, which r describes.
 func (s *Stats) count(r *message.Receipt) {
 	switch {
 	case r.Duplicate:

@@ -105,11 +105,11 @@ func (h *Hub) Unfollow(sink SinkID, c *Channel) {
 	b.releaseIfUnused(hash, c)
 }
 
-// SubscribeNode subscribes another node to key through sink. That node has already emitted the
-// key's messages up to id, so later messages get higher IDs. All messages with an ID above the
-// result highWater will be posted. The other node is not itself counted as a subscriber; pass its
-// number of subscribers to SetRemoteSubscribers. ref and spare have the same meaning as in
-// Subscribe.
+// SubscribeNode subscribes another node to key through sink. The argument id is the ID up to which
+// that node has already emitted the key's messages, so the hub gives higher IDs to later messages.
+// All messages with an ID above the result highWater will be posted. The other node is not itself
+// counted as a subscriber; pass its number of subscribers to SetRemoteSubscribers. The argument
+// spare and the result ref have the same meaning as in Subscribe.
 //
 // SubscribeNode may block until ctx ends while it reads the store. Each call must be undone by one
 // UnsubscribeNode.

@@ -30,8 +30,8 @@ func (a *appender) canAppendUnclaimed(h *Hub, c *Channel) bool {
 		!h.clock.isChangingEpoch() && !h.isRemote(c.key) && !h.emitter.patterns.matches(c.key)
 }
 
-// needsClaim reports whether p may get its ID only from the key's registered owner. That is so if p
-// is unstored, chooses its own ID, or has been tried before.
+// needsClaim reports whether this node must be registered as the key's owner before it assigns an
+// ID to p. That is so if p is unstored, asks for an explicit ID, or has been requeued.
 func (p *pendingPush) needsClaim() bool {
 	return !p.isStored() || p.push.IDs != (message.IDRange{}) || p.requeues > 0
 }
