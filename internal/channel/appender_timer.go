@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// The context of an append may end up to store_timeout/slackDivisor before the append's deadline.
-// This tolerance lets consecutive appends share one context.
+// slackDivisor sets how long before an append's deadline its context may end:
+// store_timeout/slackDivisor. This tolerance lets consecutive appends share one context.
 const slackDivisor = 8
 
 // graceDivisor sets the grace period: store_timeout/graceDivisor. If an append has not returned

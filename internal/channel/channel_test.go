@@ -210,8 +210,8 @@ func TestAfterAFailureLaterPushesOfTheKeyAreSkipped(t *testing.T) {
 	}
 }
 
-// After the last subscriber of a key has left, the next subscriber still starts above the key's
-// last emitted message.
+// After the last subscriber of a key has left, the next subscriber still gets only messages with a
+// higher ID than the key's last emitted message.
 func TestHighWaterMarkOutlivesLastSubscriber(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)

@@ -28,8 +28,8 @@ const (
 const (
 	limitAhead = 10 * time.Second
 	limitRenew = 5 * time.Second
-	// Message IDs that are taken from the clock stay limitReserve below the ID limit. This leaves
-	// some IDs for keys whose IDs are already ahead of the clock.
+	// limitReserve is how far the IDs that are taken from the clock stay below the ID limit. This
+	// leaves some IDs for keys whose IDs are already ahead of the clock.
 	limitReserve = time.Second
 	limitRetry   = time.Second // pause after a failed renewal
 

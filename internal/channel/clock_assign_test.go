@@ -138,8 +138,8 @@ func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 			}
 		}
 	}
-	// Each bucket gets about eight of the other keys, so its IDs move only a few steps ahead of the
-	// clock.
+	// Each bucket gets about eight of the other keys, and each of their pushes raises the bucket's
+	// last ID by message.IDStep. So their IDs stay within a few such steps of the clock.
 	others(h, clock.id()+message.IDStep*60)
 
 	again, _ := openHub(t, s, 0, clock.install)

@@ -40,9 +40,10 @@ func openLaggingOwner(t *testing.T, backend *frozenLimitStore) (*channel.Hub, *s
 	return h, sink
 }
 
-// A client that subscribes while neither the store nor the key's owner answers starts at an ID that
-// is taken from the clock. Later stored messages must get higher IDs, or the client would silently
-// skip them.
+// A node cannot raise its ID limit, so the IDs that it normally assigns lag behind the clock.
+// Meanwhile, a client that subscribes while neither the store nor the key's owner answers starts at
+// an ID that is taken from the clock. Later stored messages must still get higher IDs than that, or
+// the client would silently skip them.
 func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	t.Parallel()
 	for name, staysFrozen := range map[string]bool{"the store is back": false, "only appends work": true} {
@@ -72,8 +73,9 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	}
 }
 
-// A stored message may get an ID above the node's ID limit. That must not keep the node from
-// renewing the limit, and must not stop the unstored messages of other keys in the meantime.
+// A stored message may get an ID above the node's ID limit, which is otherwise the highest ID that
+// the node may assign. The node must still renew the limit afterwards, and must keep delivering the
+// unstored messages of other keys in the meantime.
 func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -379,9 +379,9 @@ func (s *lateAppendStore) checkLateAppend(t *testing.T, sink *sink, c *channel.C
 	}
 }
 
-// Two appends have an unknown outcome. A message that is stored between them proves that the first
-// append has failed. Unstored messages must still get IDs below the ID of the second appended
-// message.
+// Two appends to a key have an unknown outcome. A message that is stored between them proves that
+// the first append has failed, but the outcome of the second stays unknown. Later unstored messages
+// must therefore get IDs below the ID of the message in the second append.
 func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

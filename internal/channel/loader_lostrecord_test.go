@@ -169,7 +169,7 @@ func TestEvictionOfDeliveredMessagesKeepsSubscribers(t *testing.T) {
 			t.Fatal(r.Err)
 		}
 		b.awaitPosted(t, c, i+1)
-		backend.evictedUpTo.Store(r.ID + 1) // the eviction happens just after the push
+		backend.evictedUpTo.Store(r.ID + 1) // evict the message that was just delivered
 	}
 	a.sink.wantOpen(t)
 	b.sink.wantOpen(t)

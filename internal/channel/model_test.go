@@ -54,7 +54,8 @@ type modelReader struct {
 	channel        *channel.Channel
 	from           int   // number of messages posted to the channel before the reader joined
 	startID        int64 // the reader ignores messages up to this ID
-	// highest Page.UpTo of the reader's resume; new messages must have higher IDs
+	// highest Page.UpTo that this reader got while it resumed; messages that are posted later must
+	// have higher IDs
 	resumedUpTo int64
 	want        []int64
 }

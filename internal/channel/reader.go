@@ -210,10 +210,9 @@ func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 }
 
 // syncAfterGap is called during a resume if the key's first stored message with an ID above upTo no
-// longer exists. If another node owns the key and the channel has emitted exactly up to that same
-// ID upTo, the subscribers will never get the message. syncAfterGap then requests a read of the
-// store and returns true. That read finds the gap, and disconnects the subscribers before it emits
-// later messages.
+// longer exists. If another node owns the key and the channel has emitted exactly up to that ID,
+// syncAfterGap requests a read of the store and returns true. That read finds the gap, and
+// disconnects the subscribers before it emits later messages.
 func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)

@@ -485,8 +485,8 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	}
 }
 
-// checkGapUpTo resumes key after the first given ID, and checks that the page reports a gap that
-// extends to the second given ID.
+// checkGapUpTo resumes key after the first ID argument. It checks that the resulting page is the
+// final one and reports a gap, and that Page.From equals the second ID argument.
 func (m *member) checkGapUpTo(t *testing.T, key string, id, last int64) {
 	t.Helper()
 	page, err := m.Resume(t.Context(), key, id, true)
@@ -597,7 +597,8 @@ func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
 		t.Fatal(err, seen.Err, gone.Err)
 	}
 	var resumed atomic.Bool
-	// When this hook runs, the node has found the gap, but has not emitted the next message yet.
+	// When this hook runs, node "b" has noticed that it missed the deleted message, but has not
+	// emitted the next message yet.
 	backend.beforeClaim = func() {
 		if resumed.Swap(true) {
 			return
@@ -622,8 +623,9 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 		a, b := all[0], all[1]
 		a.owner.Store(&all[owner].name)
 		b.owner.Store(&all[owner].name)
-		// Push to many other keys, so that the buckets of node "b" have recent IDs. The subscriber
-		// must not start at such an ID.
+		// Push to many other keys. This raises the last ID of the buckets of node "b", which is the
+		// initial high-water mark of a new channel. The subscriber must not start at that ID, or it
+		// could miss the message of node "a".
 		for i := range 300 {
 			b.push(t, fmt.Sprint("other", i), "", time.Minute)
 		}
@@ -797,7 +799,7 @@ func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 }
 
 // While the store is unreachable, a node cannot register as the owner of a new key. An unstored
-// push to that key fails if it has subscribers.
+// push to that key fails if the key has subscribers.
 func TestUnstoredPushToUnclaimedKeyFailsDuringOutage(t *testing.T) {
 	t.Parallel()
 	clock, s := newClock(), sharedLimitStore{&sharedStore{Store: memory.New(memory.Config{})}}
@@ -827,14 +829,15 @@ func TestUnstoredPushToUnclaimedKeyFailsDuringOutage(t *testing.T) {
 	}
 }
 
-// The old owner of a key stores a message with a lower ID than the new owner has already given to
-// other keys. A subscriber at the new owner still gets that message.
+// The old owner of a key stores a message whose ID is lower than IDs that the new owner has already
+// assigned for other keys. A subscriber at the new owner still gets that message.
 func TestSubscriberAtNewOwnerGetsMessageOfOldOwner(t *testing.T) {
 	t.Parallel()
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 	a, b := all[0], all[1]
 	b.owner.Store(&b.name)
-	// Push to many other keys, so that all buckets of b have recent IDs.
+	// Push to many other keys. This raises the last ID of every bucket of node "b", which is the
+	// initial high-water mark of a new channel.
 	for i := range 2000 {
 		b.push(t, fmt.Sprint("other", i), "", time.Minute)
 	}

@@ -174,8 +174,9 @@ func TestClientResumedDuringClaimLearnsOfLateAppend(t *testing.T) {
 	})
 }
 
-// A message is stored and emitted while a resume waits for the store's answer. The resume must not
-// trust that outdated answer and report that the client has missed nothing.
+// A resume reads the key's last ID from the store. Before the answer arrives, a new message is
+// stored and emitted. The resume must not conclude from the outdated last ID that the client has
+// missed nothing.
 func TestResumeDoesNotTrustOutdatedRecord(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -169,7 +169,8 @@ func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 		b, _ := openOwner(t, s, "b")
 		subscribe(t, a, sink, "k", 1)
 		var unstored int64
-		// the fake clock stands still, so these IDs get ahead of the next ID of node "b"
+		// The fake clock stands still, so each push moves the key's IDs further ahead of the clock,
+		// and thus above the ID that node "b" would take from the clock.
 		for range 3 {
 			unstored = publish(t, a, push("k", "x", 0))[0].ID
 		}
