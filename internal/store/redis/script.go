@@ -76,7 +76,8 @@ func newPresenceScript(files ...string) script { return newScript("allow-oom", f
 func newReader(files ...string) script { return newScript("no-writes", true, files) }
 
 func newScript(flags string, isReadOnly bool, files []string) script {
-	text := fmt.Sprintf("#!lua flags=%s\nlocal reads, fenced = %v, %v -- nothing may be written; who appends is compared with the owner and with the last one\n", flags, isReadOnly, promise.Order.IsKept())
+	// The header of lua/record.lua explains the variables reads and fenced.
+	text := fmt.Sprintf("#!lua flags=%s\nlocal reads, fenced = %v, %v\n", flags, isReadOnly, promise.Order.IsKept())
 	for _, name := range files {
 		file, err := luaFiles.ReadFile("lua/" + name + ".lua")
 		if err != nil {
