@@ -17,10 +17,11 @@ const (
 	maxAppendKeys   = 64
 )
 
-// A part is a run of consecutive entries of one key that one call of append.lua stores.
+// A part holds consecutive entries of one key that are stored in the same call of append.lua. The
+// entries of a key are split into several parts if they exceed the limits of one call.
 type part struct {
 	key            string
-	entries        []int // indexes of the entries that Append was called with
+	entries        []int // indexes into the slice of entries that was passed to Append
 	bytes          int
 	followsRefused bool // an earlier entry was not stored, so the script only looks for duplicates
 }
@@ -42,8 +43,8 @@ func (s *Store) Append(ctx context.Context, entries []store.Entry) []error {
 	return results
 }
 
-// appendFirstParts stores the first part of each key, and returns the parts that still have to be
-// sent.
+// appendFirstParts stores the first part (the entries that fit into one script call) of each key.
+// It returns the later parts, which still have to be sent.
 func (s *Store) appendFirstParts(ctx context.Context, parts []part, entries []store.Entry, results []error) (rest []part) {
 	first := make([]part, 0, len(parts))
 	indexByKey := map[string]int{}
@@ -63,9 +64,10 @@ func (s *Store) appendFirstParts(ctx context.Context, parts []part, entries []st
 	return slices.DeleteFunc(rest, func(p part) bool { return len(p.entries) == 0 })
 }
 
-// applyPreviousResult updates p with err, the result of the last entry of the key's preceding part.
-// If that entry was not stored, all entries of p fail. Only those that still have to be checked for
-// duplicates remain in p.
+// applyPreviousResult fails all entries of p if the same key's entry just before them was not
+// stored. The parameter err is the result of that earlier entry. If it was a duplicate or out of
+// order, the entries with an idempotency key remain in p, so that the script can still report them
+// as duplicates. All other failed entries are removed from p.
 func (p *part) applyPreviousResult(err error, entries []store.Entry, results []error) {
 	if err == nil {
 		return
@@ -83,8 +85,8 @@ func (p *part) applyPreviousResult(err error, entries []store.Entry, results []e
 	})
 }
 
-// splitIntoParts groups the entries by key into parts. It keeps the order of each key's entries and
-// parts.
+// splitIntoParts groups the entries by key, and splits each group into parts that fit into one call
+// of append.lua. The entries of each key keep their order.
 func splitIntoParts(entries []store.Entry) []part {
 	parts, last := make([]part, 0, len(entries)), map[string]int{}
 	for i := range entries {
@@ -100,7 +102,8 @@ func splitIntoParts(entries []store.Entry) []part {
 	return parts
 }
 
-// appendParts stores parts of different keys in one round trip, and sets their results.
+// appendParts stores the entries of the given parts in one round trip, and writes the outcome of
+// each entry to results. Each part must belong to a different key.
 func (s *Store) appendParts(ctx context.Context, parts []part, entries []store.Entry, results []error) {
 	build := func(parts []part) scriptCall { return s.appendCall(parts, entries) }
 	replies := runMultiKey(ctx, s, parts, countFittingParts, build)

@@ -12,11 +12,12 @@ import (
 // This file writes the arguments of lua/append.lua and reads its reply. The script describes both.
 
 const (
-	argsPerPart  = 2 // arguments of each key
-	argsPerEntry = 8 // arguments of each entry
+	argsPerPart  = 2 // script arguments for each key: its owner and its number of entries
+	argsPerEntry = 8 // script arguments for each entry; see appendEntryArgs
 )
 
-// appendCall returns the call that stores parts, which belong to different keys.
+// appendCall returns the call of append.lua that stores the entries of the given parts. Each part
+// must belong to a different key.
 func (s *Store) appendCall(parts []part, entries []store.Entry) scriptCall {
 	names := make([]string, 0, len(kinds)*len(parts))
 	args := append(make([]string, 0, 4+(argsPerPart+argsPerEntry)*len(parts)), s.timeArgs()...)
@@ -56,12 +57,14 @@ func appendEntryArgs(args []string, e *store.Entry) []string {
 		strconv.Itoa(int(e.Form)), rueidis.BinaryString(e.Payload), formatStreamID(e.ID), options)
 }
 
-// appendOutcome is the outcome of a part.
+// appendOutcome is the result of one call of append.lua for the entries of one key.
 type appendOutcome struct {
-	err        error   // error of all entries; if set, the other fields are not valid
-	stored     int     // the number of entries that are stored, or allStored
-	last       int64   // the key's last ID before the call
-	duplicates []int64 // pairs of an entry's number, from 1, and its original ID
+	err    error // error of all entries; if set, the other fields are not valid
+	stored int   // the number of entries that are stored, or allStored
+	last   int64 // ID of the key's last stored message before the script ran
+	// duplicates has two values for each entry whose idempotency key was used before: the entry's
+	// position in the part, counted from 1, and the ID of the message that was stored first.
+	duplicates []int64
 }
 
 const allStored = maxCallMessages
@@ -85,7 +88,8 @@ func parseAppendOutcome(r *rueidis.RedisMessage) appendOutcome {
 	return appendOutcome{stored: int(values[0]), last: values[1], duplicates: values[2:]}
 }
 
-// setResults sets the results of the entries of p, and the Prev that Redis has chosen.
+// setResults writes the error of each entry of p to results. In a stored entry whose Prev is
+// store.AnyPrev, it sets Prev to the ID that was the key's last before the script ran.
 func (a appendOutcome) setResults(results []error, p *part, entries []store.Entry) {
 	for n, i := range p.entries {
 		switch e := &entries[i]; {

@@ -59,7 +59,8 @@ func parseExcerpt(key string, reply rueidis.RedisMessage) (e message.Excerpt, er
 	return e, err
 }
 
-// errDeliveryTooLarge means that readgroup.lua delivered nothing because of its byte limit.
+// errDeliveryTooLarge means that readgroup.lua delivered no messages to a consumer, because they
+// would exceed the byte limit of the read.
 var errDeliveryTooLarge = errors.New("the messages exceed the limit")
 
 // ReadGroupBatch implements store.MessageBatcher. The Redis client pipelines the concurrent calls.

@@ -44,14 +44,15 @@ func isConnectionLost(ctx context.Context, err error) bool {
 	return err != nil && !isReply && ctx.Err() == nil
 }
 
-// runKeyScript calls a script that begins with record.lua. It passes all Redis keys that hold the
-// data of key, and puts the result of timeArgs before args.
+// runKeyScript calls a script whose first Lua file is record.lua. It passes all Redis keys that
+// hold the data of key. The script's arguments are the two values from timeArgs, followed by args.
 func (s *Store) runKeyScript(ctx context.Context, sc script, key string, args ...string) (rueidis.RedisMessage, error) {
 	return s.runScript(ctx, sc, s.names(key), append(s.timeArgs(), args...)...)
 }
 
-// read sends a read-only command for one Redis key, and retries once if the connection broke. The
-// error is Redis's nil reply, or wraps store.ErrUnavailable.
+// read sends a read-only command for one Redis key, and retries once if the connection broke. A nil
+// reply from Redis is returned as the error rueidis.Nil. Any other error wraps
+// store.ErrUnavailable.
 func (s *Store) read(ctx context.Context, name string, build func(b rueidis.Builder, name string) rueidis.Completed) (rueidis.RedisMessage, error) {
 	if err := s.checkReadyFor(ctx, name); err != nil {
 		return rueidis.RedisMessage{}, err
@@ -66,8 +67,9 @@ func (s *Store) read(ctx context.Context, name string, build func(b rueidis.Buil
 	return reply, err
 }
 
-// timeArgs returns the first two arguments of a script that begins with record.lua: the current
-// time in Unix milliseconds, and the result of dataHistory.formatSince.
+// timeArgs returns the first two arguments of every script that includes record.lua: the current
+// time in Unix milliseconds, and the message ID up to which Redis may have lost messages (see
+// dataHistory.formatSince).
 func (s *Store) timeArgs() []string {
 	now, r := s.cfg.Now(), s.history.Load()
 	return []string{strconv.FormatInt(now.UnixMilli(), 10), r.formatSince(s, now)}
@@ -175,10 +177,10 @@ func (s *Store) checkReadyFor(ctx context.Context, name string) error {
 	return nil
 }
 
-// isUnreachable reports whether err, the result of a health check, means that calls should fail
-// without being sent. Calls are still sent if the server replied to the check, because that server
-// rejects writes quickly and may still serve reads. They are also sent in a Redis Cluster, whose
-// other servers may work.
+// isUnreachable reports whether err, the error of a health check, means that calls should fail
+// without being sent. It returns false if the server replied to the health check, because such a
+// server rejects writes quickly and may still serve reads. It also returns false in a Redis
+// Cluster, where the other servers may still work.
 func (s *Store) isUnreachable(err error) bool {
 	_, isReply := rueidis.IsRedisErr(err)
 	return !isReply && !errors.As(err, new(*tooFewReplicasError)) && s.client.Mode() != rueidis.ClientModeCluster

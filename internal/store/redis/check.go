@@ -65,7 +65,7 @@ func hintFor(cfg *Config, text string) string {
 		return " (see redis.username and redis.password; what cannot be seen in them counts, such as a space at the end)"
 	case code == "WRONGTYPE":
 		return " (another program uses this name: use another redis.prefix)"
-	// The error does not begin with an upper-case Redis error code.
+	// The error has no upper-case Redis error code, so the lookup of the master may have failed.
 	case cfg.SentinelMaster != "" && (code == "" || code != strings.ToUpper(code)):
 		return fmt.Sprintf(" (is the master called %q there, and are these the Sentinels?)", cfg.SentinelMaster)
 	case strings.HasPrefix(text, "unknown command 'EVAL"):

@@ -73,16 +73,16 @@ func (s *Store) probeCluster(ctx context.Context) *outage {
 }
 
 // wasProbed reports whether the last health check included the given master, whether that master
-// answered or not. The client library forgets a server that other servers report as failed, so a
-// failed master would otherwise look like a new one.
+// answered or not. This tells a failed master from a new one. The client library knows neither,
+// because it forgets a server that other servers report as failed.
 func (s *Store) wasProbed(master string) bool {
 	out := s.outage.Load()
 	return s.loadMasters()[master] != nil || out != nil && slices.Contains(out.servers, master)
 }
 
-// keepUnassigned returns the current slot ranges (now), plus those previous ranges (before) that no
-// server has any more. Since Redis 7.2, CLUSTER SLOTS omits the slots of a failed master, so the
-// outage would otherwise go unnoticed.
+// keepUnassigned returns the current slot ranges, plus those previous ranges that are no longer
+// assigned to any server. Since Redis 7.2, CLUSTER SLOTS omits the slots of a failed master, so the
+// store would otherwise not notice that these slots are unreachable.
 func keepUnassigned(now, before []slotRange) []slotRange {
 	var covered [1 << 14]bool
 	for _, r := range now {
@@ -167,8 +167,8 @@ func (s *Store) slotOf(name string) uint16 {
 	return command.Slot()
 }
 
-// checkOutage returns the outage as an error if the server that holds the given Redis key is known
-// to be unreachable.
+// checkOutage returns an error if the given Redis key is on a master of a Redis Cluster that did
+// not answer the last health check.
 func (s *Store) checkOutage(name string) error {
 	if out := s.outage.Load(); out != nil && out.slots[s.slotOf(name)] {
 		return out

@@ -18,8 +18,9 @@ type connTracker struct {
 	lastReset time.Time // when reset last closed the connections
 }
 
-// minResetInterval is the minimum time between two resets, because the DNS name may point to the
-// replica for a while longer.
+// minResetInterval is the minimum time between two closings of all connections. After a failover,
+// the DNS name may still point to the old master for a while, and without this limit every refused
+// write would close the connections again.
 const minResetInterval = 250 * time.Millisecond
 
 // trackedConn is a connection that removes itself from its connTracker when it is closed.

@@ -15,7 +15,8 @@ func (s *Store) ReadGroup(ctx context.Context, q message.GroupRead) ([]message.M
 	return s.readGroup(ctx, q)
 }
 
-// readGroup calls readgroup.lua. Any optional arguments are appended to those of the script.
+// readGroup calls readgroup.lua to deliver new messages to a consumer. The strings in the last
+// parameter are passed to the script after its required arguments.
 func (s *Store) readGroup(ctx context.Context, q message.GroupRead, optional ...string) ([]message.Message, error) {
 	args := []string{
 		q.Consumer, strconv.Itoa(q.Count), strconv.Itoa(q.MaxBytes), formatBool(q.NoAck), s.maxGroupsArg(),

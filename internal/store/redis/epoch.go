@@ -36,19 +36,21 @@ func (s *Store) SetIDLimit(ctx context.Context, node string, limit int64) error 
 	return nil
 }
 
-// epochName returns the Redis key that holds the current epoch. It is in the same slot as the ID
-// limits, so that one script can atomically begin an epoch and freeze the limits.
+// epochName returns the Redis key that holds the current epoch. It shares a slot with the nodes' ID
+// limits (the highest message ID that each node may assign). One script can therefore read the
+// limits and begin an epoch above them, while no node can raise its limit.
 func (s *Store) epochName() string { return s.cfg.Prefix + "epoch{" + s.limitsName() + "}" }
 
 // BeginEpoch implements store.Epochs.
 //
-// Unlike an ID limit, a new epoch is returned only after the replicas have it, both here and in
-// SetLimitIn. Otherwise a failover could bring back the previous epoch. Nodes could then raise
-// their limits in that epoch again, and assign IDs above the lower bound of the new epoch, which
-// other nodes already use.
+// BeginEpoch and SetLimitIn return a new epoch only after the replicas have it. Otherwise a
+// failover could bring back the previous epoch. Nodes in that epoch could then raise their ID
+// limits (the highest message ID that each may assign) again. Their IDs would overlap with those
+// that other nodes already assign in the new epoch.
 //
-// BeginEpoch also checks the replicas before it begins the epoch. Without enough replicas, no node
-// could enter the new epoch, and no node could raise its limit in the previous one either.
+// BeginEpoch also checks that enough replicas answer before it begins the epoch. An epoch that
+// began without them would block all nodes: they could not enter the new epoch, and could no longer
+// raise their ID limits in the previous one.
 func (s *Store) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error) {
 	if s.cfg.WaitReplicas > 0 {
 		if _, err := s.replicatedEpoch(ctx); err != nil {
@@ -62,8 +64,8 @@ func (s *Store) BeginEpoch(ctx context.Context, known int64) (store.Epoch, error
 	return parseEpoch(reply)
 }
 
-// SetLimitIn implements store.Epochs. It waits for the replicas only if the epoch that it returns
-// is later than the given one.
+// SetLimitIn implements store.Epochs. If Redis has a later epoch than the caller's, SetLimitIn
+// returns that epoch only after the replicas have it. Otherwise it does not wait for replicas.
 func (s *Store) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
 	s.raiseKnownLimit(limit)
 	e, err := s.setLimitIn(ctx, epoch, node, limit)
@@ -128,8 +130,8 @@ func parseClaimReply(reply rueidis.RedisMessage) (store.Info, error) {
 	return parseInfo(reply)
 }
 
-// parseOwnerRefusal returns a *store.OwnedError if the script's reply, values, says that the node
-// may not own the key. Otherwise it returns nil.
+// parseOwnerRefusal returns a *store.OwnedError if a script replied that the key is registered to
+// another owner. For any other reply it returns nil.
 func parseOwnerRefusal(values []int64) error {
 	if len(values) == 2 && values[0] == -1 {
 		return &store.OwnedError{Epoch: values[1]}

@@ -9,20 +9,22 @@ import (
 	"gopush/internal/message"
 )
 
-// A full Redis evicts Redis keys unless its maxmemory-policy is noeviction. A key whose data was
-// evicted looks like a key that never had messages. So for a key without a record, the store
-// reports an Info.Since above all IDs assigned before the last eviction. Clients that resume from
-// an earlier ID then get a gap notice.
+// A full Redis evicts Redis keys unless its maxmemory-policy is noeviction. A gopush key whose
+// record (the Redis key with its last ID and counters) was evicted looks as if it never had
+// messages. So for a key without a record, the store reports an Info.Since above all IDs assigned
+// before the last eviction. Clients that resume from an earlier ID then get a gap notice.
 //
 // Twice a second, the store reads INFO of each master. setformat.lua compares the eviction counters
-// with those that any node has seen before, and raises that ID if there were new evictions.
+// with the values that the nodes have saved in Redis. If there were new evictions, it raises the ID
+// that is reported as Info.Since.
 //
-// The scripts also detect an eviction that no node has noticed yet, because they read the counter
-// of their server when a key has no record. See the function began in lua/record.lua.
+// The scripts also detect an eviction that no node has noticed yet, because they read the eviction
+// counter of their server when a key has no record. See the function "began" in lua/record.lua.
 
 const (
-	// maxLimitAdvance is how far other nodes may have raised the ID limit since this store last saw
-	// it, including clock differences.
+	// maxLimitAdvance is a safety margin for idUpperBound. Each node saves in Redis the highest
+	// message ID that it may assign. Since this store last read those limits, other nodes may have
+	// raised them by this much, including clock differences. (Message IDs are based on time.)
 	maxLimitAdvance = 3 * time.Second
 	warningInterval = 10 * time.Minute // pause between warnings of one kind
 )
@@ -42,8 +44,8 @@ func (m masterStates) formatStates() []string {
 	return texts
 }
 
-// joinStates joins the formatted states of the masters into the value of dataHistory.masterStates.
-// It returns "" if no master has an eviction policy.
+// joinStates joins the results of masterState.String, each preceded by a space, as the scripts
+// expect them. It returns "" if no master has an eviction policy.
 func (m masterStates) joinStates(texts ...string) string {
 	if !m.anyMaster((*masterState).hasEvictionPolicy) {
 		return ""
@@ -112,25 +114,27 @@ func (r *warningLimiter) allow() bool {
 	return true
 }
 
-// dataHistory records when Redis may last have lost messages, because it was emptied or evicted
-// Redis keys. It is immutable.
+// dataHistory records the points up to which Redis may have lost messages, by being emptied or by
+// evicting Redis keys. It is immutable.
 type dataHistory struct {
-	created     int64 // when the data in Redis was created, as a message ID
+	// time at which gopush first wrote to the empty Redis, expressed as a message ID
+	created     int64
 	evictedUpTo int64 // upper bound for the IDs of evicted messages; 0 if nothing was evicted
 	// masterStates contains the formatted states that the masters had when evictedUpTo was
 	// determined, each preceded by a space. It is empty if no master has an eviction policy.
 	masterStates string
 }
 
-// since returns Info.Since for a key without a record. That is the ID up to which the key may have
-// had messages that Redis no longer knows about.
+// since returns the ID up to which a key may have had messages of which Redis has no trace left.
+// The store reports this ID as Info.Since for keys that it does not find in Redis.
 func (r *dataHistory) since(now time.Time) int64 {
 	return max(r.created, r.evictedUpTo, message.IDAt(now.Add(-retention)))
 }
 
-// formatSince returns the result of r.since as a script argument. If masters may evict Redis keys,
-// it appends an upper bound for message IDs and the states of the masters. The Lua function "began"
-// in lua/record.lua needs both to detect an eviction.
+// formatSince returns, as a script argument, the ID up to which Redis may have lost messages. If a
+// master has an eviction policy, it appends an upper bound for all message IDs, and the last known
+// eviction counters of the masters. With the counters, the function "began" in lua/record.lua
+// detects a newer eviction. It then treats all IDs up to the upper bound as possibly lost.
 func (r *dataHistory) formatSince(s *Store, now time.Time) string {
 	since := formatID(r.since(now))
 	if r.masterStates == "" {
@@ -145,9 +149,10 @@ func (s *Store) raiseKnownLimit(limit int64) {
 	}
 }
 
-// idUpperBound returns an upper bound for the message IDs of all nodes. The bound may be far ahead
-// of the clock: Redis can also evict the ID limits, and after each such eviction the nodes continue
-// with IDs above all earlier limits.
+// idUpperBound returns an upper bound for the message IDs that any node has assigned. IDs normally
+// follow the clock, but the bound may be far ahead of it. The reason is that Redis can also evict
+// the saved limits up to which the nodes may assign IDs. After each such eviction, the nodes skip
+// to IDs above all earlier limits.
 func (s *Store) idUpperBound(now time.Time) int64 {
 	return max(message.IDAt(now), s.knownLimit.Load()) + int64(maxLimitAdvance/message.IDTick)
 }

@@ -54,8 +54,9 @@ func (s *Store) Created() int64 {
 
 func (s *Store) formatName() string { return s.cfg.Prefix + "format" }
 
-// tryReadOnly reports whether Redis contains data in gopush's format although it refuses writes
-// with the error writeErr. If so, the store is marked as unhealthy, but can serve reads.
+// tryReadOnly is called when a write at startup has failed with writeErr. It reports whether Redis
+// still answers reads and contains data in gopush's format. If so, it marks the store as unhealthy,
+// and the store can serve reads.
 func (s *Store) tryReadOnly(ctx context.Context, writeErr error) bool {
 	if _, isReply := rueidis.IsRedisErr(writeErr); !isReply {
 		return false
@@ -69,10 +70,18 @@ func (s *Store) tryReadOnly(ctx context.Context, writeErr error) bool {
 	return true
 }
 
-// applyFormat updates the store from a reply that contains the format entry: the version, the
-// creation time of the data, its identity, the upper bound of evicted IDs, and the highest ID
-// limit. Data from the previous release of gopush has no identity until a newer node can write one.
-// The parameter masterStates becomes dataHistory.masterStates.
+// applyFormat updates the store from the fields of the Redis hash that describes the stored data.
+// The reply contains, in order:
+//
+//   - the version of the data layout
+//   - the time when the data was created
+//   - the random ID that Identity returns; missing in data from the previous release of gopush,
+//     until a newer node writes it
+//   - an upper bound for the IDs of evicted messages
+//   - the highest message ID that any node may assign
+//
+// The last parameter is the result of masterStates.joinStates, which is kept for later script
+// calls.
 func (s *Store) applyFormat(reply rueidis.RedisMessage, masterStates string) error {
 	values, err := reply.AsStrSlice()
 	if err != nil || len(values) != 5 {

@@ -14,8 +14,9 @@ import (
 	"gopush/internal/message"
 )
 
-// runGroup calls a script that begins with group.lua, and returns the values that follow OK in its
-// reply. The parameter action describes the operation in error messages.
+// runGroup calls a consumer group script (one that includes group.lua), and returns the values that
+// follow the status "OK" in its reply. The parameter action describes the operation in error
+// messages.
 func (s *Store) runGroup(ctx context.Context, sc script, action, key, group string, args ...string) ([]rueidis.RedisMessage, error) {
 	args = append([]string{group}, args...)
 	reply, err := s.runKeyScript(ctx, sc, key, args...)
@@ -36,8 +37,9 @@ func (s *Store) runGroup(ctx context.Context, sc script, action, key, group stri
 	return nil, fmt.Errorf("%s group %q of %q: %w", action, group, key, err)
 }
 
-// isPartlyEvicted reports whether a script failed because Redis has evicted only a part of a key's
-// group data: the stream, or the data stored beside it.
+// isPartlyEvicted reports whether a script failed because a key's consumer groups are inconsistent.
+// That happens when Redis evicts either the stream or the hash with the groups' positions, but not
+// both.
 func isPartlyEvicted(err error) bool {
 	if err == nil {
 		return false
@@ -46,7 +48,8 @@ func isPartlyEvicted(err error) bool {
 	return strings.Contains(text, "NOGROUP") || strings.Contains(text, "BUSYGROUP") || strings.Contains(text, "no such key")
 }
 
-// parseStatus returns the values after OK, or converts any other status to an error.
+// parseStatus checks the status word at the start of a group script's reply. It returns the
+// remaining values if the status is "OK", and otherwise the matching error.
 func parseStatus(values []rueidis.RedisMessage) ([]rueidis.RedisMessage, error) {
 	if len(values) == 0 {
 		return nil, errors.New("an empty reply")
@@ -164,8 +167,9 @@ func parseGroups(values []rueidis.RedisMessage) ([]message.Group, error) {
 	return groups, nil
 }
 
-// parseGroup parses one group of the reply of XINFO GROUPS. positions contains the stored position
-// and counters of each group, by name.
+// parseGroup parses one group of the reply of XINFO GROUPS. The map gives, for each group name, the
+// text that the scripts store for the group: its last delivered ID, its number of messages read,
+// and its number of consumers.
 func parseGroup(info *rueidis.RedisMessage, positions map[string]string) (g message.Group, err error) {
 	fields, err := info.ToArray()
 	// Field names and values alternate: "name", …, "consumers", …, "pending", …

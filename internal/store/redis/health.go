@@ -42,8 +42,8 @@ func (s *Store) checkHealth(ctx context.Context) {
 	}
 }
 
-// probeServers refreshes the format entry and the state of the masters. It returns an error if some
-// or all stored pushes would be refused.
+// probeServers rereads the state of the masters and the Redis hash that describes the stored data
+// (see readFormat). It returns an error if Redis cannot store messages now, for some or all keys.
 func (s *Store) probeServers(ctx context.Context) error {
 	if s.client.Mode() != rueidis.ClientModeCluster {
 		s.refreshMasters(ctx)

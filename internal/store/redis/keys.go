@@ -14,7 +14,7 @@ import (
 	"gopush/internal/store"
 )
 
-// The COUNT of a SCAN is the number of requested keys, clamped to this range.
+// Keys passes the requested page size to SCAN as COUNT, but clamps it to this range.
 const (
 	minScanCount = 10
 	maxScanCount = 1000
@@ -103,8 +103,9 @@ func (s *Store) listMasters(ctx context.Context) (map[string]rueidis.Client, err
 	nodes := s.client.Nodes()
 	if s.client.Mode() != rueidis.ClientModeCluster {
 		addrs := slices.Sorted(maps.Keys(nodes))
-		// The map key is a placeholder, because the address ends up in cursors, and would change at
-		// a Sentinel failover.
+		// The single master is listed as "-" instead of by its address. The cursors that Keys
+		// returns contain this string, and must stay valid when a Sentinel failover changes the
+		// address.
 		return map[string]rueidis.Client{"-": nodes[addrs[0]]}, nil
 	}
 	for addr, node := range nodes {
@@ -152,8 +153,8 @@ func (s *Store) scan(ctx context.Context, servers map[string]rueidis.Client, p s
 	return keys, p, err
 }
 
-// readExistingKeys reads the records at the given Redis keys. It returns the gopush keys of those
-// records, leaving out keys that do not exist or do not begin with prefix.
+// readExistingKeys reads the given Redis keys, each of which holds the record (last ID and
+// counters) of one gopush key. It returns those gopush keys that exist and begin with prefix.
 func (s *Store) readExistingKeys(ctx context.Context, prefix string, names []string) (keys []string, err error) {
 	if len(names) == 0 {
 		return nil, nil
@@ -175,8 +176,8 @@ func (s *Store) readExistingKeys(ctx context.Context, prefix string, names []str
 	return keys, nil
 }
 
-// recordExists reports whether record, in the format of record.lua, belongs to a key that exists
-// and has not outlived its retention time.
+// recordExists reports whether a gopush key exists and has not expired, given the text that
+// record.lua stores for the key. The parameter now is in Unix milliseconds.
 func recordExists(record string, now int64) bool {
 	fields := strings.Fields(record)
 	if len(fields) < 6 {

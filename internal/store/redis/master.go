@@ -75,8 +75,8 @@ func (s *Store) refreshMasters(ctx context.Context) {
 	defer cancel()
 	if s.client.Mode() == rueidis.ClientModeCluster {
 		s.probeCluster(ctx)
-		// An error is ignored here, because the callers go on to readFormat, which reports the
-		// cause.
+		// An error from readMaster is ignored. The callers of refreshMasters call readFormat next,
+		// which reports why the server cannot be used.
 	} else if state, err := readMaster(ctx, s.client); err == nil {
 		s.setMasters(masterStates{strings.Join(s.cfg.Addresses, ", "): state})
 	}

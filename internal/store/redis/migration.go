@@ -16,7 +16,8 @@ import (
 // some are on the new server, some are on the old server, and some do not exist. Both servers then
 // refuse commands with several Redis keys until the whole slot has moved. So the store first
 // migrates the existing Redis keys itself, as the cluster would. It then calls the script on the
-// new server, declaring only one Redis key and passing the full list as arguments.
+// new server. To avoid another refusal, the call declares only one Redis key in KEYS, and passes
+// the full list in ARGV.
 //
 //	old server: TRYAGAIN ─> EXISTS for each Redis key ─> MIGRATE ─> new server: ASKING, EVAL
 
@@ -26,8 +27,9 @@ const (
 	// may be needed, because each server may know only the server to which it gave the slot.
 	maxRedirections     = 4
 	migrationRetryPause = 10 * time.Millisecond // pause between attempts in doAfterMigration
-	// maxMigrationWait is how long to wait for the cluster to move a key if the Redis user may not
-	// run MIGRATE. It is short, because all stored pushes of a batch wait for the slowest push.
+	// maxMigrationWait is how long a call is retried while its slot is moving. If the Redis user
+	// may not run MIGRATE, the call has to wait for the cluster to move its Redis keys. The time is
+	// short, because one waiting push delays all pushes that are stored in the same batch.
 	maxMigrationWait = 250 * time.Millisecond
 )
 
@@ -80,8 +82,9 @@ func (s *Store) retryRedirected(ctx context.Context, calls []scriptCall, results
 	running.Wait()
 }
 
-// runRedirected calls a script on the server to which its slot is moving. If that server cannot be
-// found in time, it returns refusal, the original result.
+// runRedirected calls a script on the server to which the slot of its Redis keys is moving. If that
+// server cannot be found in time, it returns the result of the first, refused attempt, which the
+// caller passes in.
 func (s *Store) runRedirected(ctx context.Context, call *scriptCall, refusal rueidis.RedisResult, needsReplicas bool) rueidis.RedisResult {
 	names, timeout := call.names, waitTimeout(ctx)
 	if needsReplicas {
@@ -99,15 +102,15 @@ func (s *Store) runRedirected(ctx context.Context, call *scriptCall, refusal rue
 	})[0]
 }
 
-// withDummyName returns the given Redis keys, which are in one slot, plus the Redis key of the
-// dummy write for that slot (see sendAndWait).
+// withDummyName returns the given Redis keys, which are in one slot, plus the Redis key that
+// sendAndWait sets in that slot as a dummy write before WAIT.
 func (s *Store) withDummyName(names []string) []string {
 	return append(names[:len(names):len(names)], s.dummyName(names[0]))
 }
 
-// doAfterMigration moves the given Redis keys to one server, and calls the function do with a
+// doAfterMigration moves the given Redis keys to one server, and calls the callback with a
 // connection to that server. It retries if the slot has moved again. After maxMigrationWait it
-// gives up and returns refusal, the results of the original attempt.
+// gives up and returns the results of the first, refused attempt, which the caller passes in.
 func (s *Store) doAfterMigration(ctx context.Context, names []string, refusal []rueidis.RedisResult, do func(rueidis.DedicatedClient) []rueidis.RedisResult) []rueidis.RedisResult {
 	for until := time.Now().Add(maxMigrationWait); time.Now().Before(until); {
 		if server := s.migrateNames(ctx, names); server != nil {
@@ -144,8 +147,9 @@ func withAsking(client rueidis.DedicatedClient) sender {
 	}
 }
 
-// migrateNames moves the given Redis keys, as far as they exist, to one server, and returns that
-// server. The Redis keys must share a slot. If the result is nil, the caller should try again.
+// migrateNames moves those of the given Redis keys that exist to one server, and returns the client
+// for that server. The Redis keys must share a slot. If the result is nil, the caller should try
+// again.
 func (s *Store) migrateNames(ctx context.Context, names []string) rueidis.Client {
 	addr := s.masterOf(names[0])
 	for range maxRedirections {

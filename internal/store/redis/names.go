@@ -10,9 +10,10 @@ import (
 	"gopush/internal/store"
 )
 
-// Each Redis key contains a letter that says which kind of data it holds. The constant kinds lists
-// the letters for the data of a gopush key, in the order of KEYS in lua/record.lua. The last letter
-// is that of the key's owner.
+// After the prefix, a Redis key has a letter that says which kind of data it holds. The string
+// constant "kinds" lists the letters of the six Redis keys that make up one gopush key, in the
+// order of KEYS in lua/record.lua. Its last letter, "o", marks the Redis key that names the owner
+// node.
 const (
 	kinds      = "rsxgco"
 	recordKind = 'r'
@@ -45,9 +46,9 @@ func (s *Store) keyOf(kind byte, name string) (key string, ok bool) {
 	return strings.CutSuffix(strings.TrimPrefix(key, "-}"), ".")
 }
 
-// idemName returns the Redis key that records e's idempotency key: a prefix such as "gopush:i{user
-// 7}", followed by 22 characters of the idempotency key's hash. That Redis key has a TTL, so the
-// store need not delete it.
+// idemName returns the Redis key that records the idempotency key of the entry e. It consists of a
+// prefix such as "gopush:i{user7}" and 22 characters of the idempotency key's hash. That Redis key
+// has a TTL, so the store need not delete it.
 func (s *Store) idemName(e *store.Entry) string {
 	id := e.IdemHash()
 	return s.name(idemKind, e.Key) + base64.RawURLEncoding.EncodeToString(id[:])

@@ -16,22 +16,24 @@ import (
 	"gopush/internal/store"
 )
 
-// The nodes of a cluster forward pushes to each other. A node without cluster.registry does not, so
-// subscribers on other nodes would get its messages late or never. To detect this, each node
-// announces itself in Redis every second, and says whether it is in a cluster:
+// The nodes of a gopush cluster forward pushes to each other. A standalone node (one without
+// cluster.registry) does not, so subscribers on other nodes would get its messages late or never.
+// To detect a mix of cluster nodes and standalone nodes, each node announces itself in Redis every
+// second, and says which of the two kinds it is:
 //
 //	start ─> Enter: is a node of the other kind serving? ─ no ─> serve, check every second
 //	           ^                                       └─ yes ─> wait ─┐
 //	           └───────────────────────────────────────────────────────┘
 //
-// The node that started first keeps serving, whichever node is misconfigured. Two nodes without a
-// registry both serve and log a warning, because one may be replacing the other. Nodes that run the
-// first release of gopush announce nothing. If a node cannot reach Redis for 10 s, its announcement
+// The node that started first keeps serving, whichever node is misconfigured. Two standalone nodes
+// both serve and log a warning, because one may be replacing the other. Nodes that run the first
+// release of gopush announce nothing. If a node cannot reach Redis for 10 s, its announcement
 // expires, and nodes of the other kind may begin to serve. Both kinds then serve and log warnings.
 
 const announceInterval = time.Second
 
-// processKind returns the word with which an announcement says whether p is in a cluster.
+// processKind returns "cluster" if the node p is in a gopush cluster, and otherwise "alone". The
+// node writes this word to Redis when it announces itself.
 func processKind(p store.Process) string {
 	if p.InCluster {
 		return "cluster"
@@ -39,31 +41,35 @@ func processKind(p store.Process) string {
 	return "alone"
 }
 
-// presence contains this node's announcement and what it knows about other nodes.
+// presence holds what this node announces about itself in Redis, and what it has learned there
+// about other nodes that use the same prefix.
 type presence struct {
-	id        string                        // random; set by Open
-	self      atomic.Pointer[store.Process] // nil before Enter and after Close
-	isServing atomic.Bool                   // Enter has returned nil
-	foreign   atomic.Pointer[[]foreignNode] // nil if none is known
+	id        string                        // random ID of this process; set by Open
+	self      atomic.Pointer[store.Process] // this node; nil before Enter and after Close
+	isServing atomic.Bool                   // Enter has allowed this node to serve clients
+	// nodes outside this node's cluster that use the same prefix; may be nil
+	foreign atomic.Pointer[[]foreignNode]
 
-	// announcing is held during the calls to Redis, so that no announcement is written after
-	// Store.leave has removed it.
+	// announcing is held while this node writes or removes its announcement in Redis, so that the
+	// announcement is not written again after Store.leave has removed it.
 	announcing sync.Mutex
 }
 
 // foreignNode is a node that uses the same prefix but is not in this node's cluster.
 type foreignNode struct {
 	store.Process
-	isWaiting bool // the node is waiting and does not serve
+	isWaiting bool // the node does not serve clients, because Enter has refused it so far
 }
 
-// presenceName returns the Redis key that holds the announcements of all nodes. It is in the same
-// slot as the ID limits, so that a starting node depends on only one server of a Redis Cluster.
+// presenceName returns the Redis key in which all nodes announce themselves. It shares a slot with
+// the limits for message IDs, which a node also needs at startup. A starting node therefore depends
+// on only one server of a Redis Cluster.
 func (s *Store) presenceName() string { return s.cfg.Prefix + "nodes{" + s.limitsName() + "}" }
 
-// Enter announces that p uses this store, until Close is called. It returns store.ErrOccupied if p
-// is in a cluster and a serving node is not, or the reverse. The caller should then try again
-// later. If Redis replies with an error, Enter logs a warning and lets p serve.
+// Enter announces in Redis that the node p uses this store, until Close is called. Cluster nodes
+// and standalone nodes must not share a store, so Enter returns store.ErrOccupied if a node of the
+// other kind is already serving clients. The caller should then try again later. If Redis replies
+// with an error, Enter logs a warning and returns nil.
 func (s *Store) Enter(ctx context.Context, p store.Process) error {
 	if s.presence.isServing.Load() {
 		return nil
@@ -102,8 +108,8 @@ func (s *Store) foreignNodes() []foreignNode {
 	return nil
 }
 
-// keepAnnouncing repeats the announcement while this node serves, until ctx ends. It logs when
-// foreign nodes appear or disappear.
+// keepAnnouncing announces this node in Redis every second while it serves clients, until ctx ends.
+// It logs when nodes outside this node's cluster start or stop using the same prefix.
 func (s *Store) keepAnnouncing(ctx context.Context) {
 	tick := time.NewTicker(announceInterval)
 	defer tick.Stop()
@@ -136,7 +142,9 @@ func (s *Store) keepAnnouncing(ctx context.Context) {
 	}
 }
 
-// announce writes the state of this node, and returns the foreign nodes sorted by name.
+// announce records this node in Redis with the given state: "asks" if it wants to begin serving
+// clients, or "serves". It returns the nodes that use the same prefix and conflict with this node,
+// sorted by name.
 func (s *Store) announce(ctx context.Context, state string) ([]foreignNode, error) {
 	s.presence.announcing.Lock()
 	defer s.presence.announcing.Unlock()

@@ -18,12 +18,13 @@ import (
 )
 
 const (
-	// retention is how long a key's record is kept after its newest message and the last use of its
-	// groups.
+	// retention is how long Redis keeps a key's last ID and counters after the last append to the
+	// key or the last use of its consumer groups.
 	retention         = 30 * 24 * time.Hour
 	retentionAfterUse = retention + time.Hour // must match record.lua
-	probeTimeout      = 2 * time.Second       // after this time, Redis counts as unreachable
-	probeInterval     = 500 * time.Millisecond
+	// timeout of a health check, after which Redis counts as unreachable
+	probeTimeout  = 2 * time.Second
+	probeInterval = 500 * time.Millisecond
 )
 
 // Config configures a Store.
@@ -71,18 +72,21 @@ type Store struct {
 	idemWindow   atomic.Int64 // idempotency window in milliseconds
 	history      atomic.Pointer[dataHistory]
 	masterStates atomic.Pointer[masterStates]
-	knownLimit   atomic.Int64                // highest known ID limit of any node
-	identity     atomic.Pointer[string]      // result of Identity; nil if unknown
-	healthErr    atomic.Pointer[error]       // error of the last health check, or nil
-	outage       atomic.Pointer[outage]      // unreachable part of a Redis Cluster, or nil
-	slots        atomic.Pointer[[]slotRange] // slot map of a Redis Cluster
-	closed       atomic.Bool
-	isSharded    atomic.Bool // a call for several keys was refused with CROSSSLOT; see isCrossSlot
+	// highest message ID that any node may assign, as far as this store knows
+	knownLimit atomic.Int64
+	identity   atomic.Pointer[string]      // result of Identity; nil if unknown
+	healthErr  atomic.Pointer[error]       // error of the last health check, or nil
+	outage     atomic.Pointer[outage]      // unreachable part of a Redis Cluster, or nil
+	slots      atomic.Pointer[[]slotRange] // slot map of a Redis Cluster
+	closed     atomic.Bool
+	// Redis is a proxy for several servers: it has refused a call with CROSSSLOT
+	isSharded atomic.Bool
 
 	presence   presence
 	waitQueues waitQueues
 
-	// The limiters need no lock: Open uses them first, and later only watchHealth does.
+	// These fields limit how often warnings are logged. They need no lock, because only Open and,
+	// after it, the goroutine watchHealth use them.
 	evictionWarnings, policyWarnings warningLimiter
 }
 

@@ -60,8 +60,8 @@ func (s *Store) missingRights(ctx context.Context) []string {
 	return missing
 }
 
-// addMissingRights adds the user's missing rights to an error reply, because Redis does not say
-// which command of a script was refused.
+// addMissingRights appends to err the commands that the store's Redis user may not run, if err is
+// an error reply from Redis. Redis itself does not say which command of a script it refused.
 func (s *Store) addMissingRights(ctx context.Context, err error) error {
 	if _, isReply := rueidis.IsRedisErr(err); !isReply {
 		return err

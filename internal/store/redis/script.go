@@ -12,12 +12,15 @@ import (
 //go:embed lua/*.lua
 var luaFiles embed.FS
 
-// Each script is concatenated from Lua files, with its dependencies first. There are these kinds:
+// Each script is concatenated from Lua files, with its dependencies first. The constructor
+// determines when Redis refuses the script:
 //
-//   - A writer is refused before it starts if Redis is read-only or out of memory.
-//   - A remover may free memory, so it is refused only if Redis is read-only.
-//   - A reader is refused in neither case.
-//   - A delivery is a writer that does not wait for replicas. A lost delivery is repeated.
+//   - newWriter: Redis refuses to start the script if it is read-only or out of memory.
+//   - newRemover: the script may free memory, so Redis refuses it only if it is read-only.
+//   - newReader: Redis runs the script even if it is read-only or out of memory.
+//   - newDelivery: like newWriter, but the store does not wait for replicas. These scripts deliver
+//     messages to consumer groups. If a failover loses a delivery, the messages are delivered
+//     again.
 var (
 	appendScript     = newWriter("record", "owner", "remove", "append")
 	ownScript        = newWriter("record", "owner", "own", "info")
@@ -55,7 +58,8 @@ var (
 type script struct {
 	text, digest string
 	isReadOnly   bool // the script only reads
-	isDurable    bool // its changes must be as durable as an acknowledged message
+	// the store waits until Config.WaitReplicas replicas have the script's changes
+	isDurable bool
 }
 
 func newWriter(files ...string) script { return newScript("", false, files).durable() }
@@ -64,13 +68,15 @@ func newRemover(files ...string) script { return newScript("allow-oom", false, f
 
 func newDelivery(files ...string) script { return newScript("", false, files) }
 
-// newLimitWriter returns a writer that does not wait for replicas. Otherwise all pushes would stop
-// while the server with the ID limits lacks a replica. If a failover loses a limit, a running node
-// writes it again within seconds.
+// newLimitWriter returns a script that saves a node's ID limit, the highest message ID that the
+// node may assign. The store does not wait for replicas after this script. Otherwise all pushes
+// would stop while the one server that holds the limits lacks a replica. If a failover loses a
+// limit, a running node writes it again within seconds.
 func newLimitWriter(files ...string) script { return newScript("", false, files) }
 
-// newPresenceScript returns a writer that runs even if Redis is out of memory. It does not wait for
-// replicas, because its data is rewritten every second.
+// newPresenceScript returns a script with which a node announces itself or leaves. The script runs
+// even if Redis is out of memory. The store does not wait for replicas after it, because each node
+// repeats its announcement every second.
 func newPresenceScript(files ...string) script { return newScript("allow-oom", false, files) }
 
 func newReader(files ...string) script { return newScript("no-writes", true, files) }

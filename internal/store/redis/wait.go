@@ -17,8 +17,8 @@ const (
 	// maxWaitConns is the maximum number of connections to one server that wait for replicas at the
 	// same time.
 	maxWaitConns = 16
-	// WAIT gets a timeout that leaves 1/waitReserveDivisor of the caller's remaining time for its
-	// reply to arrive.
+	// waitReserveDivisor determines the share of the caller's remaining time (a tenth) that is
+	// reserved for the reply of WAIT to arrive. The rest of the time is the timeout of WAIT.
 	waitReserveDivisor = 10
 )
 
@@ -53,7 +53,8 @@ func (s *Store) runAndWait(ctx context.Context, calls []scriptCall, build func(*
 	}
 	s.enqueue(ctx, requests)
 	results := make([]rueidis.RedisResult, len(calls))
-	// The calls are awaited in parallel, because Store.confirm blocks while a slot moves.
+	// The calls are awaited in parallel, because waiting for one call can take long if its slot is
+	// moving to another server.
 	parallel.Each(len(calls), maxWaitConns, func(i int) error {
 		results[i] = s.await(ctx, requests[i])[0]
 		return nil
@@ -61,8 +62,8 @@ func (s *Store) runAndWait(ctx context.Context, calls []scriptCall, build func(*
 	return results
 }
 
-// await waits for a queued request and returns its results, as checked by Store.confirm. It returns
-// errors if ctx ends first.
+// await waits until the queued request r has been sent and answered, and returns one result for
+// each command. The results are errors if too few replicas have the changes, or if ctx ends first.
 func (s *Store) await(ctx context.Context, r *waitRequest) []rueidis.RedisResult {
 	select {
 	case <-r.done:
@@ -75,7 +76,8 @@ func (s *Store) await(ctx context.Context, r *waitRequest) []rueidis.RedisResult
 	}
 	timeout := waitTimeout(ctx)
 	confirm := func(ctx context.Context) []rueidis.RedisResult { return s.confirm(ctx, r, timeout) }
-	// Store.confirm calls Redis, and so may block, only if the dummy write was redirected.
+	// Store.confirm can block only if the dummy write before WAIT was refused because its slot is
+	// moving. It then has to repeat the write on the new server.
 	if isRedirection(r.dummyResult.Error()) {
 		return s.runInBackground(ctx, len(r.commands), confirm)
 	}
@@ -167,12 +169,12 @@ func (s *Store) dummyCommand(client rueidis.DedicatedClient, name string) rueidi
 	return client.B().Set().Key(s.dummyName(name)).Value("").Px(dummyTTL).Build()
 }
 
-// confirm returns the results of a request that was sent. If too few replicas have its effects,
-// successful results are replaced by errors.
+// confirm returns the results of the commands of r, which must have been sent. If WAIT reported too
+// few replicas, confirm replaces the successful results with errors.
 func (s *Store) confirm(ctx context.Context, r *waitRequest, timeout time.Duration) []rueidis.RedisResult {
 	results, waited := r.results, []rueidis.RedisResult{r.dummyResult, r.waitResult}
-	// The commands ran on the old server, but their slot began to move before the dummy write. The
-	// data moves with the slot, so wait for the replicas of the new server.
+	// The commands ran on the old server, but their slot began to move before the dummy write that
+	// precedes WAIT. The data moves with the slot, so wait for the replicas of the new server.
 	if isRedirection(r.dummyResult.Error()) && !isRedirection(results[0].Error()) {
 		waited = s.doAfterMigration(ctx, s.withDummyName(r.names), waited, func(client rueidis.DedicatedClient) []rueidis.RedisResult {
 			return withAsking(client)(ctx, s.dummyCommand(client, r.names[0]), s.waitCommand(client, timeout))
@@ -194,8 +196,8 @@ func (s *Store) waitCommand(client rueidis.DedicatedClient, timeout time.Duratio
 	return client.B().Wait().Numreplicas(int64(s.cfg.WaitReplicas)).Timeout(timeout.Milliseconds()).Build()
 }
 
-// checkReplicated returns nil if enough replicas have acknowledged the dummy write. Its argument
-// holds the result of that write, followed by the result of WAIT.
+// checkReplicated returns nil if enough replicas have acknowledged a write. Its argument holds two
+// results: that of the dummy write (see sendAndWait), and that of the WAIT after it.
 func (s *Store) checkReplicated(results []rueidis.RedisResult) error {
 	if err := results[0].Error(); err != nil {
 		return err

@@ -9,9 +9,11 @@ import (
 )
 
 // WAIT blocks its connection and covers only the writes of that connection. Concurrent calls that
-// need replicas therefore share a dedicated connection and one WAIT, as in a group commit:
+// must wait for replicas therefore share a dedicated connection and one WAIT, as in a group commit.
+// Each master has a queue of requests, and up to maxWaitConns sender goroutines. A sender takes all
+// queued requests and sends them in one pipeline:
 //
-//	callers ─> queue of their master ─> up to maxWaitConns senders ─> all commands, SET, WAIT
+//	callers ─> queue of their master ─> sender ─> all commands, a dummy SET, WAIT
 
 // waitRequest is a group of commands whose effects must reach the replicas.
 type waitRequest struct {
@@ -21,31 +23,34 @@ type waitRequest struct {
 	ctx  context.Context // the caller's context; the request is not sent once it has ended
 	done chan struct{}   // closed when the sender has set the fields below
 
-	results                 []rueidis.RedisResult // one result for each command
-	dummyResult, waitResult rueidis.RedisResult   // results of the dummy write and of WAIT
+	results []rueidis.RedisResult // one result for each command
+	// results of the dummy SET and the WAIT that follow the commands
+	dummyResult, waitResult rueidis.RedisResult
 }
 
-// waitTarget identifies the requests that can share a connection. It is zero without a Redis
-// Cluster.
+// waitTarget identifies the master, or else the slot, to which a request goes. Requests with the
+// same waitTarget can share a connection. Without a Redis Cluster, it is always the zero value.
 type waitTarget struct {
 	master string // address of the slot's master; "" if it is not known
-	slot   uint16 // only set if the master is not known
+	slot   uint16 // slot of the request's Redis keys; set only if the slot's master is not known
 }
 
-// waitQueue holds the requests for one target that have not been sent. Its length is bounded by the
-// callers, which block until their requests are answered or time out.
+// waitQueue holds the unsent requests for one master or slot. It needs no length limit, because
+// each caller blocks until its requests are answered or time out.
 type waitQueue struct {
 	requests []*waitRequest
 	senders  int
 }
 
-// waitQueues holds a queue for each target that has a running sender.
+// waitQueues holds the queues of requests that must wait for replicas, one for each master or slot.
+// A queue exists only while a goroutine is sending its requests.
 type waitQueues struct {
 	mu       sync.Mutex
 	byTarget map[waitTarget]*waitQueue
 }
 
-// add queues requests. It reports whether the caller must start another sender.
+// add appends requests to the queue for target. It reports whether the caller must start another
+// goroutine that runs sendQueued.
 func (w *waitQueues) add(target waitTarget, requests []*waitRequest) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -57,8 +62,8 @@ func (w *waitQueues) add(target waitTarget, requests []*waitRequest) bool {
 		q = new(waitQueue)
 		w.byTarget[target] = q
 	}
-	// If the queue was not empty, a sender is already starting, or all senders are busy. In both
-	// cases a sender will take the new requests too.
+	// If the queue already has requests, a sender goroutine is about to start, or all senders are
+	// busy. In both cases, the sender that takes those requests will take the new ones too.
 	wasEmpty := len(q.requests) == 0
 	q.requests = append(q.requests, requests...)
 	if !wasEmpty || q.senders == maxWaitConns {
@@ -68,7 +73,8 @@ func (w *waitQueues) add(target waitTarget, requests []*waitRequest) bool {
 	return true
 }
 
-// take removes and returns all queued requests. If there are none, the calling sender must end.
+// take removes and returns all requests in the queue for target. If there are none, the calling
+// goroutine no longer counts as a sender of that queue, and must exit.
 func (w *waitQueues) take(target waitTarget) (requests []*waitRequest) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -81,8 +87,9 @@ func (w *waitQueues) take(target waitTarget) (requests []*waitRequest) {
 	return requests
 }
 
-// enqueue passes each request to the senders of its master. The caller must then wait for the done
-// channel of each request.
+// enqueue adds each request to the queue of the master that has its Redis keys, and starts
+// goroutines to send the requests if necessary. The caller must then wait until the channel
+// waitRequest.done of each request is closed.
 func (s *Store) enqueue(ctx context.Context, requests []*waitRequest) {
 	var nodes map[string]rueidis.Client
 	if s.client.Mode() == rueidis.ClientModeCluster {
@@ -138,8 +145,8 @@ func (s *Store) sendBatch(target waitTarget, batch []*waitRequest) {
 		case server == nil: // The master has left the cluster.
 			r.fail(rueidis.ErrNoSlot)
 		default:
-			// The longest timeout applies, so that a caller with a short deadline cannot make the
-			// other requests fail.
+			// All requests share one WAIT. It gets the longest of their timeouts, so that a caller
+			// with a short deadline cannot make the other requests fail.
 			sendable, timeout = append(sendable, r), max(timeout, waitTimeout(r.ctx))
 		}
 	}
