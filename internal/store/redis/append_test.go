@@ -11,7 +11,7 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// firstEntries returns the first entry of each of n keys.
+// firstEntries returns n entries for n different keys. Each entry is the first message of its key.
 func firstEntries(n int) (entries []store.Entry) {
 	for i := range n {
 		entries = append(entries, entry(fmt.Sprint("key ", i), 4, 0))

@@ -30,8 +30,8 @@ func BenchmarkAppend(b *testing.B) {
 
 const benchKeys = 1024
 
-// benchAppend claims all keys for owner and appends to them. If owner is nil, ownership is not
-// checked.
+// benchAppend registers the given owner for all keys, and measures appends to those keys. If the
+// owner is nil, the appends skip the ownership check.
 func benchAppend(b *testing.B, batch, maxStored int, owner *store.Owner) {
 	srv := server.StartRedis(b)
 	s, err := redis.Open(redis.Config{Addresses: []string{srv.Addr}, MaxStoredPerKey: maxStored})

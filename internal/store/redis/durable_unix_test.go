@@ -18,9 +18,9 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// TestUnreplicatedMessageIsNotEmitted checks that a message is not emitted until the replica has
-// it. Otherwise a failover would lose the message, and a retry of its push would deliver it a
-// second time.
+// TestUnreplicatedMessageIsNotEmitted checks that a message is not sent to subscribers until the
+// replica has it. Otherwise a failover could lose a message that subscribers already have, and the
+// backend's retry of the push would deliver the message a second time.
 func TestUnreplicatedMessageIsNotEmitted(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)
@@ -119,9 +119,10 @@ func TestAcknowledgedWritesAreReplicated(t *testing.T) {
 	replica.Resume()
 }
 
-// TestDurableReadNeedsFreshAcknowledgement checks that RangeDurable needs a fresh acknowledgement
-// from the replicas. An earlier acknowledgement of all the master's data is not enough. The master
-// may have been halted and replaced since, and would then lack the newer messages.
+// TestDurableReadNeedsFreshAcknowledgement checks that RangeDurable fails while the replica does
+// not answer, even if the replica has already acknowledged all of the master's data. A silent
+// replica may have been promoted in the meantime, and may have newer messages that the old master
+// lacks.
 func TestDurableReadNeedsFreshAcknowledgement(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)
@@ -149,7 +150,8 @@ func TestDurableReadNeedsFreshAcknowledgement(t *testing.T) {
 }
 
 // TestEpochsAreReplicated checks that no node begins or enters an epoch that a failover could lose.
-// Limits can still be raised in the current epoch without the replica.
+// While the replica is unreachable, a node can still raise its limit for message IDs in the current
+// epoch.
 func TestEpochsAreReplicated(t *testing.T) {
 	t.Parallel()
 	master := server.StartRedis(t)

@@ -210,8 +210,9 @@ func TestEvictionBeforeOwnerChangeReportsGap(t *testing.T) {
 	push(next)
 }
 
-// TestSinceAfterEvictions checks that Info.Since of keys without a record moves to the time of the
-// last eviction and then stays there. All nodes report the same value, whenever they started.
+// TestSinceAfterEvictions checks Info.Since, the ID up to which messages may have been lost, for
+// keys that Redis does not have. It must move to the time of the last eviction and then stay there.
+// All nodes must report the same value, no matter when they started.
 func TestSinceAfterEvictions(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t, "--maxmemory-policy", "volatile-ttl", "--appendonly", "yes")

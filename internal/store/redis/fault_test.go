@@ -202,8 +202,8 @@ func TestCallsFailAtOnceWhileRedisIsDown(t *testing.T) {
 	}
 }
 
-// TestDataLossAdvancesSince checks that Info.Since moves forward when Redis restarts without its
-// data.
+// TestDataLossAdvancesSince checks that Info.Since, the ID up to which messages may have been lost,
+// moves forward when Redis restarts without its data.
 func TestDataLossAdvancesSince(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)

@@ -10,8 +10,9 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// TestLimitsOfFormerNodesAreRemoved checks that Redis does not keep an ID limit for every former
-// node. A container gets a new name each time it is replaced.
+// TestLimitsOfFormerNodesAreRemoved checks that Redis does not keep the message ID limit of every
+// node that ever ran. The limits are stored by node name, and would pile up because a container
+// gets a new name each time it is replaced.
 func TestLimitsOfFormerNodesAreRemoved(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)

@@ -49,8 +49,9 @@ func TestCallsKeepDeadlineWhileRedisHangs(t *testing.T) {
 	mustAppend(t, s, "new")
 }
 
-// TestLateAppendsKeepOrderAfterHang checks that the check of Prev keeps messages in order when
-// appends with an unknown outcome are stored late.
+// TestLateAppendsKeepOrderAfterHang checks that messages stay in order when Redis hangs and then
+// executes appends that have already timed out. The order is protected by Entry.Prev, which must be
+// the ID of the key's last stored message.
 func TestLateAppendsKeepOrderAfterHang(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)

@@ -202,8 +202,9 @@ func TestEveryNameHasTTL(t *testing.T) {
 	wantTTL("gopush:t{k}", 31*day-time.Minute, 31*day)
 }
 
-// TestClaimExpiresAfterAWeek checks that a claim expires after a week, and that repeating it renews
-// the TTL only in the second half of that week.
+// TestClaimExpiresAfterAWeek checks that the Redis key in which ClaimKey records a key's owner has
+// a TTL of one week. Another ClaimKey by the same owner renews the TTL only if less than half of
+// the week is left.
 func TestClaimExpiresAfterAWeek(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)

@@ -25,7 +25,8 @@ func mustEnter(t *testing.T, s *redis.Store, p store.Process) {
 	}
 }
 
-// wantOccupied fails the test unless p must wait because of the node named by.
+// wantOccupied fails the test unless Enter refuses the node p with ErrOccupied. The last argument
+// is the name of the conflicting node, which the error must mention.
 func wantOccupied(t *testing.T, s *redis.Store, p store.Process, by string) {
 	t.Helper()
 	if err := s.Enter(t.Context(), p); !errors.Is(err, store.ErrOccupied) || !strings.Contains(err.Error(), "node "+by+" at "+by+":6970") {

@@ -32,7 +32,7 @@ func TestStore(t *testing.T) {
 		"role", "asking", // needed only with Sentinels, and while a slot moves
 		// needed only to wait for replicas
 		"wait", "unsubscribe", "punsubscribe", "sunsubscribe", "discard",
-		"hkeys",          // needed only when Redis has evicted part of a group
+		"hkeys",          // needed only to repair consumer groups after an eviction
 		"zrange", "zrem") // needed only when many messages of a key expire before older messages
 }
 
@@ -61,8 +61,8 @@ func opener(cfg redis.Config) storetest.Open {
 	}
 }
 
-// TestAppendInParts checks that no entry of a key is stored after a refused entry, even if the
-// key's entries need several script calls.
+// TestAppendInParts checks that once Append has refused an entry, it stores no later entry of the
+// same key, even if the key has too many entries for one script call.
 func TestAppendInParts(t *testing.T) {
 	t.Parallel()
 	srv := server.StartRedis(t)

@@ -74,8 +74,8 @@ func wantRightsUsed(t *testing.T, srv *server.Server, others ...string) {
 	}
 }
 
-// exerciseStore announces a node, begins an epoch, claims a key, appends to several keys, and
-// stores a token.
+// exerciseStore makes the typical calls of a node: it announces the node, begins an epoch,
+// registers the node as the owner of a key, appends to several keys, and stores a token.
 func exerciseStore(t *testing.T, s *redis.Store) {
 	t.Helper()
 	mustEnter(t, s, standalone("n"))

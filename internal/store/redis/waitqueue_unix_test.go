@@ -57,8 +57,8 @@ func TestWritesToManySlotsShareOneWait(t *testing.T) {
 		t.Fatalf("DeleteKeys = %d, %v, want %d", n, err, len(keys))
 	}
 	for _, master := range cluster.Masters {
-		// Append and DeleteKeys each send their batch twice, because the server does not have their
-		// scripts at the first attempt.
+		// About four WAITs are expected: Append and DeleteKeys each send their batch twice, because
+		// the server has not cached their scripts at the first attempt.
 		if n := infoNumber(t, master.Addr, "cmdstat_wait:calls="); n < 2 || n > 10 {
 			t.Errorf("%s ran WAIT %d times for two batches, want 2 to 10", master.Addr, n)
 		}
