@@ -15,9 +15,9 @@ var luaFiles embed.FS
 // Each script is concatenated from Lua files, with its dependencies first. The constructor
 // determines when Redis refuses the script:
 //
-//   - newWriter: Redis refuses to start the script if it is read-only or out of memory.
-//   - newRemover: the script may free memory, so Redis refuses it only if it is read-only.
-//   - newReader: Redis runs the script even if it is read-only or out of memory.
+//   - newWriter: the script does not start if the server is read-only or out of memory.
+//   - newRemover: the script may free memory, so it is refused only if the server is read-only.
+//   - newReader: the script runs even if the server is read-only or out of memory.
 //   - newDelivery: like newWriter, but the store does not wait for replicas. These scripts deliver
 //     messages to consumer groups. If a failover loses a delivery, the messages are delivered
 //     again.
