@@ -46,7 +46,8 @@ type Backlog func(ctx context.Context, key string, after int64) (messages []mess
 type Config struct {
 	Keys    Keys
 	Backlog Backlog // nil unless the store is reached over a network
-	// JWT verifies connection tokens. While it is disabled, these tokens are ignored.
+	// JWT verifies the tokens that clients send when they connect. While JWT.Enabled is false,
+	// these tokens are ignored.
 	JWT    *auth.JWT
 	Rules  func() auth.Rules    // returns the current access rules
 	Expire func() time.Duration // returns how long published messages are stored
@@ -55,16 +56,16 @@ type Config struct {
 	Quota  *quota.Limiter       // limits what clients publish; nil: no limits
 	Log    *slog.Logger         // nil: nothing is logged
 
-	// Forward sends commands to the connection with the given session on another node, and reports
-	// whether that connection exists. It is called with at most 64 KiB of commands. Forward is nil
-	// if the node is not in a cluster.
+	// Forward sends commands to an HTTP connection on another node, and reports whether that
+	// connection exists. The parameter session identifies the connection (see httpStream.session).
+	// Forward is called with at most 64 KiB of commands. It is nil if the node is not in a cluster.
 	Forward func(ctx context.Context, node string, session, commands []byte) (found bool, err error)
 }
 
 // Protocol implements gateway.WebSocket for Centrifuge clients. It must not be copied.
 type Protocol struct {
 	cfg           Config
-	startPosition int64     // Keys.Position when the protocol was created
+	startPosition int64     // the result of Keys.Position when New was called
 	warnJoinsOnce sync.Once // warns once that join and leave events are not supported
 }
 
@@ -100,13 +101,16 @@ type client struct {
 	user    string      // the user named in the token
 	signer  auth.Signer // the signer of the token; 0 without a token
 
-	verified *verifiedToken // result of a token check that has not been used yet, or nil
-	pending  *pendingBatch  // subscriptions in progress, or nil
-	stream   *httpStream    // state of the HTTP transport; nil for a WebSocket
+	// verified holds the result of a token check until the command that started the check is
+	// repeated. It is nil at other times.
+	verified *verifiedToken
+	pending  *pendingBatch // subscriptions in progress, or nil
+	stream   *httpStream   // state of the HTTP transport; nil for a WebSocket
 
-	// The following positions are message IDs. They are tracked only for a client with exactly one
-	// subscription, and are 0 otherwise. A client answers a ping only after it has read all earlier
-	// messages, so its answer confirms that it has received them.
+	// A client's position is the message ID up to which it has been sent messages. The following
+	// two positions are tracked only for a client with exactly one subscription, and are 0
+	// otherwise. A client answers a ping only after reading all earlier messages, so its answer
+	// confirms that those messages have arrived.
 	pingPosition int64 // the client's position when the last ping was sent
 	confirmed    int64 // the client's position at the last ping that it answered
 }
@@ -170,7 +174,7 @@ func (p *Protocol) Read(s gateway.Session, in []byte, do *gateway.Step) int {
 		return p.subscribe(s, c, &cmd, in, n, do)
 	}
 	if answer, ok := p.execute(s, c, &cmd, do); !ok {
-		return 0 // The gateway passes the same command again later.
+		return 0 // No input is consumed, so the gateway passes the same command again later.
 	} else if answer != nil {
 		answer.ID = cmd.ID
 		do.Reply = c.format.appendReply(do.Reply, answer)
@@ -255,7 +259,9 @@ func (*Protocol) Closing(s gateway.Session, reason gateway.Reason) (code int, te
 	case gateway.HeartbeatTimeout:
 		return 3012, "no pong"
 	case gateway.BadCommand:
-		if c.id == 0 { // After a reconnect, centrifuge-go may send another command before connect.
+		// The client has not sent connect yet. After a reconnect, centrifuge-go may send another
+		// command first, so the close code must let the client try again.
+		if c.id == 0 {
 			return 3011, "connect has to come first"
 		}
 		return 3501, "bad request"
@@ -265,8 +271,8 @@ func (*Protocol) Closing(s gateway.Session, reason gateway.Reason) (code int, te
 	return 3000, reason.Public()
 }
 
-// Bye sends the code and text of Closing as a disconnect push to clients on HTTP transports, which
-// have no close frame.
+// Bye tells a client on an HTTP transport why its connection ends. HTTP has no close frame, so Bye
+// sends the close code and text from Protocol.Closing in a disconnect notification.
 func (p *Protocol) Bye(s gateway.Session, dst []byte, reason gateway.Reason, _ time.Duration) []byte {
 	c := s.State().(*client)
 	if c.format.isFrame() {

@@ -26,7 +26,8 @@ type command struct {
 
 type connectRequest struct {
 	Token string `json:"token"`
-	// Subs holds, by key, the client's positions in the subscriptions that the server made for it.
+	// Subs holds, by key, the positions from which the client wants to resume its server-side
+	// subscriptions. Those are the subscriptions that its connection token names.
 	Subs map[string]*subscribeRequest `json:"subs"`
 }
 
@@ -76,8 +77,9 @@ type subRefreshRequest struct {
 	Token   string `json:"token"`
 }
 
-// offset is a message ID. JavaScript clients hold it in a float64 and print at most 17 significant
-// digits. It must therefore be parsed as a float: parsing it as an integer would give another ID.
+// offset is a message ID that a client sends. JavaScript clients hold the ID in a float64, and may
+// print rounded digits that identify the float64 but differ from the ID. Parsing the text as a
+// float restores the exact ID, whereas parsing it as an integer would give another ID.
 type offset int64
 
 // UnmarshalJSON implements json.Unmarshaler.

@@ -77,8 +77,9 @@ func (p *Protocol) verify(s gateway.Session, c *client, token string, do *gatewa
 	switch {
 	case v != nil && v.err != nil:
 		return v, true
-	// If the signer is no longer trusted, the JWT keys changed during the check. This case then
-	// does not apply, and the token is checked again below.
+	// This case accepts a finished token check only if the token's signer is still trusted. If the
+	// JWT keys changed during the check and the signer is no longer trusted, the code below checks
+	// the token again.
 	case v != nil && p.cfg.JWT.Trusts(v.Signer):
 		v.err = checkChannels(v.Channels, s.Limits())
 		return v, true
@@ -122,12 +123,14 @@ func refuseToken(s gateway.Session, v *verifiedToken, token string, do *gateway.
 	return &reply{Error: f}
 }
 
-// syncServerSubscriptions subscribes c to the keys that its connection token names, and ends its
-// other server-side subscriptions. The token grants access to these keys, so the access rules are
-// not checked. New subscriptions start at the positions that the client has sent.
+// syncServerSubscriptions subscribes c to the keys that its connection token names (server-side
+// subscriptions), and ends the server-side subscriptions to all other keys. The token grants access
+// to its keys, so the access rules are not checked. New subscriptions start at the positions that
+// the client has sent.
 //
-// The parameter answer is the reply to the connect or refresh command. It is returned if it can be
-// sent now. The result is nil if the reply has to wait for new subscriptions.
+// The parameter answer is the reply to the connect or refresh command. If there are no new
+// subscriptions, that reply is returned. Otherwise the result is nil, and Joined sends the reply
+// later.
 func (p *Protocol) syncServerSubscriptions(s gateway.Session, c *client, token string, v *verifiedToken, positions map[string]*subscribeRequest, answer *reply, do *gateway.Step) *reply {
 	for _, key := range s.Names(gateway.Live) {
 		if _, isNamed := slices.BinarySearch(v.Channels, key); !isNamed && s.Ref(key) == byServer {

@@ -68,9 +68,9 @@ func (p *Protocol) Emulate(g *gateway.Gateway) func(http.ResponseWriter, *http.R
 	}
 }
 
-// deliverCommands delivers the commands in e to the connection with the given session. It splits
-// them into chunks of at most maxCommandBytes bytes, because centrifuge-js sends all its
-// subscriptions at once.
+// deliverCommands delivers the commands in e to the HTTP connection that the parameter session
+// identifies. centrifuge-js sends all its subscriptions in one request, so deliverCommands splits
+// the commands into chunks of at most maxCommandBytes bytes.
 func (p *Protocol) deliverCommands(ctx context.Context, g *gateway.Gateway, e *emulation, session []byte) (err error) {
 	isRemote := p.cfg.Forward != nil && e.Node != "" && e.Node != p.cfg.Node
 	for rest := e.commands(); len(rest) > 0; {
@@ -82,7 +82,8 @@ func (p *Protocol) deliverCommands(ctx context.Context, g *gateway.Gateway, e *e
 		}
 		found := false
 		if isRemote {
-			// The error is ignored: the client then reconnects to a node that is reachable.
+			// An error is treated like a missing connection, so that the client reconnects to a
+			// node that is reachable.
 			found, _ = p.cfg.Forward(ctx, e.Node, session, commands)
 		} else {
 			found = Feed(ctx, g, session, commands)
@@ -95,8 +96,9 @@ func (p *Protocol) deliverCommands(ctx context.Context, g *gateway.Gateway, e *e
 	return err
 }
 
-// Feed passes commands to the local connection with the given session, and reports whether that
-// connection exists.
+// Feed passes commands to an HTTP connection of this node, and reports whether that connection
+// exists. The parameter session identifies the connection: it holds the connection's number,
+// followed by its secret.
 func Feed(ctx context.Context, g *gateway.Gateway, session, commands []byte) bool {
 	if len(session) != 8+len(httpStream{}.secret) {
 		return false

@@ -55,8 +55,8 @@ func (p *Protocol) history(s gateway.Session, c *client, cmd *command, do *gatew
 	return nil
 }
 
-// answerHistory builds the reply to the history command with the given ID. The last three
-// parameters are the values that readHistory or readShortHistory returned.
+// answerHistory builds the reply to the history command with the given ID. The parameters result,
+// fits and err are the return values of readHistory or readShortHistory.
 func (p *Protocol) answerHistory(id uint32, r *historyRequest, result *historyResult, fits bool, err error) *reply {
 	switch {
 	case err != nil:
@@ -68,8 +68,9 @@ func (p *Protocol) answerHistory(id uint32, r *historyRequest, result *historyRe
 	return &reply{ID: id, History: result}
 }
 
-// readShortHistory is like readHistory, but makes one small read. It returns errHistoryNotShort if
-// the key has too many messages after the lowest ID that r asks for.
+// readShortHistory is like readHistory, but reads the store only once, with Config.Backlog. That
+// read covers all messages from the lowest ID that r asks for to the end of the key. If those
+// messages are too many or too large, readShortHistory returns errHistoryNotShort.
 func (p *Protocol) readShortHistory(ctx context.Context, r *historyRequest, f format, maxBytes int) (result *historyResult, fits bool, err error) {
 	from, _, limit := r.bounds(math.MaxInt64 - 1)
 	if limit == 0 {

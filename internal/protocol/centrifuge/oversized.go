@@ -10,9 +10,10 @@ import (
 
 var _ gateway.Batching = (*Protocol)(nil)
 
-// IsOneRequest implements gateway.Batching. Given the start of an oversized WebSocket message, it
-// reports whether a single command is the cause of that size. Complete commands may take up to a
-// sixteenth of the start, because SDKs send all commands that are ready in one message.
+// IsOneRequest implements gateway.Batching. The parameter start holds the first bytes of a
+// WebSocket message that is too large. IsOneRequest reports whether a single command causes that
+// size. SDKs send all commands that are ready in one message, so small commands may precede the
+// large command. They may fill at most a sixteenth of the given bytes.
 func (*Protocol) IsOneRequest(s gateway.Session, start []byte) bool {
 	return s.State().(*client).format.completeLength(start) <= len(start)/16
 }
@@ -32,11 +33,13 @@ func (f format) completeLength(b []byte) (n int) {
 	}
 }
 
-// replaceOversized handles the case that the first command in commands is too large to be passed to
-// a connection over HTTP. It returns a small substitute, which is an empty publish with the same
-// ID, and the length of the original command. The connection answers the substitute with a
-// permanent error, even on a node of an older version. SDKs ignore the HTTP status of their
-// request, so without that answer they would wait for a timeout.
+// replaceOversized returns a small substitute for the first of the given commands, which exceeds
+// maxCommandBytes. It also returns the length of the original command.
+//
+// SDKs ignore the HTTP status of their request, so without an answer to the command they would wait
+// for a timeout. The substitute is an empty publish command with the ID of the original. The node
+// that has the connection answers it with a permanent error, even if that node runs an older
+// version.
 func (f format) replaceOversized(commands []byte) (substitute []byte, n int) {
 	cmd, n, _ := (&client{format: f}).parseNext(commands)
 	switch {

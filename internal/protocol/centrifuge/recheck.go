@@ -20,7 +20,9 @@ func (p *Protocol) Recheck(ctx context.Context, g *gateway.Gateway) {
 
 func (p *Protocol) recheck(s gateway.Session, c *client) {
 	if c.signer != 0 && !p.cfg.JWT.Trusts(c.signer) {
-		c.expired = true // The client connects again, and is then asked for a new token.
+		// Closing then uses the code for an expired connection. The client reconnects, and is asked
+		// for a new token.
+		c.expired = true
 		s.Close(gateway.TokenRefused)
 		return
 	}

@@ -19,14 +19,17 @@ import (
 
 // httpStream is the state of a connection over HTTP.
 type httpStream struct {
-	secret [16]byte // authenticates the client's emulation requests
+	// secret proves that an HTTP request with further commands (POST /emulation) comes from the
+	// client of this connection.
+	secret [16]byte
 }
 
 // maxCommandBytes is the maximum total size of the commands that are passed to a connection over
 // HTTP at once.
 const maxCommandBytes = 64 << 10
 
-// session returns the string that identifies s in emulation requests.
+// session returns the string with which the client names its connection s when it sends further
+// commands (POST /emulation). The string encodes the connection's number and secret.
 func (h *httpStream) session(s gateway.Session) string {
 	b := binary.BigEndian.AppendUint64(nil, s.Number())
 	return base64.RawURLEncoding.EncodeToString(append(b, h.secret[:]...))

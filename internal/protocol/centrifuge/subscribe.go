@@ -17,24 +17,27 @@ type pendingSubscription struct {
 	id         uint32 // the command's ID; 0 for a server-side subscription
 	isRefresh  bool   // the request only replaces the token of an existing subscription
 	recovers   bool
-	knownEpoch bool // the position that the client sent has this server's epoch
+	knownEpoch bool // the position that the client sent came from gopush; see isOurEpoch
 	// wantsState means that the client wants an error if messages were lost, so that it can reload
 	// its state from the application's backend.
 	wantsState bool
 	offset     int64
-	expires    time.Time       // when the token expires
-	data       json.RawMessage // data for the answer, from the connection token's subs claim
+	expires    time.Time // when the token expires
+	// data is sent to the client with the confirmation of the subscription. It comes from the JWT
+	// claim "subs" of the connection token.
+	data json.RawMessage
 }
 
 // pendingBatch is a batch of subscriptions that are checked together.
 type pendingBatch struct {
 	subscriptions []pendingSubscription // in the same order as gateway.Step.Join
-	// The field answer is the reply to the connect or refresh command that waits for this batch. It
-	// may be nil.
+	// If a connect or refresh command started this batch, the field answer holds the reply to that
+	// command until the batch is finished. Otherwise the field is nil.
 	answer *reply
 }
 
-// The values of gateway.Join.Ref say who made a subscription.
+// These constants say whether the client or the server started a subscription. They are stored in
+// gateway.Join.Ref.
 const (
 	byClient = iota // the client sent a subscribe command; the access rules apply
 	byServer        // the server subscribed the client, because its connection token names the key
@@ -68,8 +71,8 @@ func (p *Protocol) subscribe(s gateway.Session, c *client, cmd *command, in []by
 // message may request very many.
 const maxBatchSize = 128
 
-// requestSubscription adds the requested subscription to do.Join, or returns the reason why the
-// request is invalid.
+// requestSubscription asks the gateway for the subscription r, by adding it to do.Join. If the
+// request is invalid, requestSubscription returns the error for the client instead.
 func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, r *subscribeRequest, do *gateway.Step) *commandError {
 	key := r.Channel
 	switch {
@@ -111,8 +114,8 @@ func (p *Protocol) requestSubscription(s gateway.Session, c *client, id uint32, 
 	return nil
 }
 
-// ErrRules is the error for a subscription that the rules forbid, whatever token the client sends.
-// It wraps message.ErrToken.
+// ErrRules is the error for a subscription that the access rules forbid, whatever token the client
+// sends. It wraps message.ErrToken.
 var ErrRules = fmt.Errorf("%w: the setting rules does not allow it", message.ErrToken)
 
 // atSubscriptionLimit reports whether the connection's current subscriptions, together with those
@@ -146,7 +149,8 @@ func (c *client) isAllowed(s gateway.Session, allowed auth.ClientClass, key stri
 // offset is a message ID. Positions from other servers, such as Centrifugo, have other epochs.
 func isOurEpoch(e string) bool { return e == "" || e == epoch }
 
-// addJoin asks the gateway to subscribe c, and remembers the request for the answer.
+// addJoin asks the gateway to subscribe c. It saves the details of the request in c.pending, so
+// that Joined can answer the request later.
 func (p *Protocol) addJoin(c *client, j *gateway.Join, a pendingSubscription, r *subscribeRequest, do *gateway.Step) {
 	a.recovers, a.offset, a.wantsState = r.Recover, int64(r.Offset), r.Flag&hasState != 0
 	a.knownEpoch = isOurEpoch(r.Epoch)
@@ -178,7 +182,8 @@ func joinError(j *gateway.Join) *commandError {
 	case gateway.Busy:
 		return errBusy
 	case gateway.WrongNode:
-		// Another node owns the key, relaying is off, and Centrifuge clients cannot be redirected.
+		// Another node owns the key, and this node does not relay the messages of other nodes. The
+		// Centrifuge protocol cannot redirect the client to the owner.
 		return errNotAvailable
 	}
 	return errInternal
@@ -225,8 +230,9 @@ func subRefreshReply(j *gateway.Join, a *pendingSubscription) *reply {
 	return &reply{ID: a.id, SubRefresh: r}
 }
 
-// Ended tells the client to subscribe again. If the old token is no longer valid or the client was
-// kicked, Ended uses the unsubscribe code 2501, which makes the client fetch a new token first.
+// Ended tells the client that its subscription to key has ended and that it should subscribe again.
+// If the subscription's token is no longer valid or an admin has kicked the client, Ended uses the
+// unsubscribe code 2501, which makes the client fetch a new token first.
 func (*Protocol) Ended(s gateway.Session, dst []byte, key string, reason gateway.Reason) (notice []byte, keepOpen bool) {
 	end := &endReason{2500, "insufficient state"}
 	if reason == gateway.TokenRefused || reason == gateway.KeyUnknown || reason == gateway.Kicked {

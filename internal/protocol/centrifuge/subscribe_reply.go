@@ -7,12 +7,14 @@ import (
 	"gopush/internal/message"
 )
 
-// These delays work around a race in the .NET SDK. It handles the answer to a subscription on a
-// different thread than pushes, and then sets its position to the offset in the answer. If it
-// handles a push before that answer, the application gets the message out of order, and gets it
-// again after the next reconnect. So when missed messages must follow an answer, the server first
-// sends a ping. It holds the messages back until delayAfterPong after the client's pong, and for at
-// most delayWithoutPong.
+// These delays work around a race in the .NET SDK. The SDK handles the answer to a subscribe
+// command on one thread, and published messages on another. When it handles the answer, it sets its
+// position to the offset in that answer. If a message overtakes the answer, the application gets
+// the message out of order, and gets it again after the next reconnect.
+//
+// So when missed messages must follow an answer, the server first sends a ping and holds the
+// messages back. It sends them when delayAfterPong has passed since the client's pong, or at the
+// latest after delayWithoutPong.
 const (
 	delayAfterPong   = 100 * time.Millisecond
 	delayWithoutPong = 2 * time.Second
@@ -31,7 +33,9 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 		switch {
 		case a.id != 0:
 			dst = c.format.appendReply(dst, r)
-		case r.Subscribe == nil: // The protocol cannot report a failed server-side subscription.
+		// A subscription from the connection token has failed. The protocol has no way to report
+		// that, so nothing is sent.
+		case r.Subscribe == nil:
 		case batch.answer != nil && batch.answer.Connect != nil:
 			batch.answer.Connect.addSub(j.Key, r.Subscribe)
 		default:
@@ -58,12 +62,13 @@ func (f format) delay() time.Duration {
 	if f.isFrame() {
 		return delayWithoutPong
 	}
-	return delayAfterPong // Over HTTP, clients do not answer pings.
+	return delayAfterPong // Over HTTP, clients send no pong, so only the short delay applies.
 }
 
 // mustReconnect reports whether the subscription j failed in a way that requires a new connection.
-// After a temporary error, clients retry the subscriptions that they requested themselves. They
-// retry server-side subscriptions only by reconnecting.
+// After a temporary error, a client retries a subscription that it requested with a subscribe
+// command. A subscription that comes from the connection token is retried only when the client
+// reconnects.
 func mustReconnect(j *gateway.Join, a *pendingSubscription) bool {
 	switch j.Why {
 	case gateway.Draining, gateway.Shutdown:
@@ -74,20 +79,24 @@ func mustReconnect(j *gateway.Join, a *pendingSubscription) bool {
 	return false
 }
 
-// answerJoin returns the answer for one subscription. If the answer is an error, the client is not
-// subscribed afterwards, unless it only tried to refresh the subscription's token.
+// answerJoin returns the answer for one subscription. After an error answer, the client is not
+// subscribed to the key. The exception is a failed token refresh, which does not end the existing
+// subscription.
 func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *pendingSubscription) *reply {
 	switch {
 	case a.isRefresh:
 		return subRefreshReply(j, a)
 	case j.Why != 0:
 		return &reply{ID: a.id, Error: joinError(j)}
-	// The access rules changed while the gateway was setting up the subscription.
+	// The access rules allowed the subscription when it was requested, but they have changed since
+	// then and now forbid it.
 	case j.Ref == byClient && !p.maySubscribe(s, c, j.Key):
 		s.Unsubscribe(j.Key, gateway.Live)
 		return &reply{ID: a.id, Error: errDenied}
 	case j.Ref == byClient && a.recovers && a.wantsState && (j.HasGap || !a.knownEpoch):
-		s.Unsubscribe(j.Key, gateway.Live) // The app reloads its state and subscribes again.
+		// Messages may have been lost. After the error below, the client application reloads its
+		// state from its backend and subscribes again.
+		s.Unsubscribe(j.Key, gateway.Live)
 		return &reply{ID: a.id, Error: errUnrecoverable}
 	}
 	r := &subscribeResult{
@@ -95,9 +104,10 @@ func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *
 		WasRecovering: a.recovers, Recovered: a.recovers && a.knownEpoch && !j.HasGap,
 		Publications: c.format.publications(j.Missed),
 	}
-	// If the client has recovered, or missed messages are still to be sent, the answer keeps the
-	// position from which the subscription starts. A higher position would make the client skip the
-	// missed messages if the connection broke before they arrived.
+	// The offset in the answer is the position from which the subscription starts. It is raised to
+	// earliestPosition only if the client has no missed messages to receive and has not resumed
+	// from a nonzero position. With missed messages, a higher offset would make the client skip
+	// them if the connection broke before they arrived.
 	if isWaiting := len(j.Missed) > 0 || j.More; !isWaiting && (!r.Recovered || r.Offset == 0) {
 		r.Offset = max(r.Offset, p.earliestPosition())
 	}
@@ -109,13 +119,13 @@ func (p *Protocol) answerJoin(s gateway.Session, c *client, j *gateway.Join, a *
 // nodes.
 const positionMargin = 24 * time.Hour
 
-// earliestPosition returns the lowest position that a new subscriber is given, even for a key
-// without messages. Position 0 would not do: if the store later lost the key entirely, a client
-// that resumed from 0 would not be told about the gap.
+// earliestPosition returns the lowest position (a message ID) that a new subscriber is given, even
+// for a key without messages. The position must not be 0: if the store later lost the key entirely,
+// a client that resumed from 0 would not be told about the gap.
 //
-// The position lies in the past. IDs are derived from the clock of the key's owner, which may be
-// behind this node's clock. With the current time as its position, a client could skip new
-// messages.
+// The position lies up to positionMargin in the past. Message IDs are derived from the clock of the
+// node that owns the key, which may be behind this node's clock. If the position were the current
+// time, new messages could get lower IDs, and a resuming client would skip them.
 func (p *Protocol) earliestPosition() int64 {
 	return max(p.startPosition, p.cfg.Keys.Position()-int64(positionMargin/message.IDTick))
 }

@@ -1,9 +1,11 @@
 // Package gopushcluster implements the subscriber protocol, which originated in gopush-cluster. It
 // runs over TCP, with commands in RESP syntax, and over WebSocket. Each connection subscribes to
-// one key. docs/reference/protocol.md describes the format.
+// one key. The server confirms the subscription with "+h" and then sends the messages. The client
+// sends "h" as a heartbeat, which the server also answers with "+h". docs/reference/protocol.md
+// describes the format.
 //
 //	["sub" "k" "30" …]  ─┐
-//	GET /sub?key=k&… ────┴─> subscribe ─> "+h", then messages; "h" is answered with "+h"
+//	GET /sub?key=k&… ────┴─> subscribe ─> "+h", then messages
 package gopushcluster
 
 import (
@@ -28,8 +30,8 @@ type Protocol struct {
 const (
 	heartbeatGracePeriod = 5 * time.Second // allowed silence beyond the heartbeat interval
 	maxArgument          = 4096            // size limit in bytes for arguments of sub other than a JWT
-	// resumedFlag is set in Session.Period, which holds the heartbeat interval in seconds, if the
-	// client subscribed with a message ID.
+	// resumedFlag marks a client that subscribed with a message ID to resume from. The flag is the
+	// highest bit of Session.Period, whose other bits hold the heartbeat interval in seconds.
 	resumedFlag = 1 << 31
 )
 
@@ -191,8 +193,9 @@ func (p Protocol) readMessage(s gateway.Session, in []byte, do *gateway.Step) {
 	do.Reply = append(do.Reply, wire.TextHeartbeat...)
 }
 
-// Gap sends a gap notice to a client that subscribed with a message ID. A gap between two messages
-// needs no notice, because the client detects it from the field prev of the second message. Clients
+// Gap handles messages that the client has missed and can no longer get. A client that subscribed
+// with a message ID to resume from gets a gap notice. A gap between two delivered messages needs no
+// notice, because the second message carries the ID of its predecessor in the field prev. Clients
 // that subscribed without a message ID would not understand the notice, so they are disconnected.
 func (Protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, keepOpen bool) {
 	switch {
@@ -220,8 +223,8 @@ func (Protocol) Due(s gateway.Session, do *gateway.Step) {
 	}
 }
 
-// Bye tells a TCP client that subscribed with a message ID when it may reconnect. WebSocket clients
-// get that time in the close frame.
+// Bye tells a TCP client how long to wait before it reconnects. Only clients that subscribed with a
+// message ID to resume from get this notice. WebSocket clients get the time in the close frame.
 func (Protocol) Bye(s gateway.Session, dst []byte, reason gateway.Reason, retry time.Duration) []byte {
 	if retry == 0 && reason != gateway.Draining || s.IsWebSocket() || s.Period()&resumedFlag == 0 {
 		return dst

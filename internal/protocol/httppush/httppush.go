@@ -1,11 +1,12 @@
-// Package httppush serves plain HTTP pushes directly in the event loops. It bypasses net/http,
-// whose overhead alone exceeds the cost of the push and its delivery.
+// Package httppush serves simple HTTP push requests directly in the gateway's event loops. It
+// bypasses net/http, whose overhead alone exceeds the cost of the push and its delivery.
 //
 //	request ─> http1.Parse ─> Pusher ─> gateway.Step.Push ─> receipts ─> answer
-//	                └─ not a plain push ─> net/http
+//	                └─ any other request ─> net/http
 //
-// When a request is not a plain push, the earlier requests are answered first. The connection is
-// then handed over to net/http permanently.
+// A push request is simple if it is small, and both the strict parser http1.Parse and the Pusher
+// accept it. When any other request arrives, the earlier requests are answered first. The
+// connection is then handed over to net/http permanently.
 package httppush
 
 import (
@@ -36,10 +37,13 @@ type Protocol struct {
 	Pushers  Pushers
 	Requests *atomic.Int64 // counts the served requests
 
-	// Idle is how long a connection without requests stays open. If it is 0, the gateway's
-	// Config.IdleTimeout applies, which also limits how long a client may leave responses unread.
-	// Idle should be longer than that timeout: if a load balancer reuses a connection just as the
-	// server closes it, the caller gets a 502.
+	// Idle is how long a connection without requests stays open. If Idle is 0, the gateway's
+	// Config.IdleTimeout applies. That timeout also limits how long a client may leave responses
+	// unread.
+	//
+	// Idle should be longer than Config.IdleTimeout, because closing idle connections has a risk:
+	// if a load balancer reuses a connection just as the server closes it, the request fails with
+	// the status 502.
 	Idle time.Duration
 }
 

@@ -23,9 +23,10 @@ func fillPipeline(pipeline *command.Pipeline, in []byte, limits resp.Limits, inl
 	}
 }
 
-// runPipeline tells the gateway to run pipeline. The requests stay in the input until the pipeline
-// has run, because some requests may have to be repeated with more memory. Afterwards,
-// Session.SkipFinished consumes the requests that have finished.
+// runPipeline tells the gateway to run the given pipeline. The pipeline's requests stay in the
+// connection's input for now, because a request whose reply exceeds its memory budget must be
+// parsed and run again. After the pipeline has run, Session.SkipFinished skips the finished
+// requests.
 func (p *Protocol) runPipeline(c *client, pipeline *command.Pipeline, do *gateway.Step) {
 	do.MaxReply, do.Busy = pipeline.MaxBytes(), p.busyReply
 	do.Work = func(ctx context.Context, dst []byte) ([]byte, func(gateway.Session)) {

@@ -23,7 +23,7 @@ import (
 type Protocol struct {
 	gateway   *gateway.Gateway
 	server    *command.Server
-	busyReply []byte       // the reply when too many commands are waiting
+	busyReply []byte       // the error reply when too many commands are waiting to run
 	lastID    atomic.Int64 // the last assigned connection ID
 }
 
@@ -33,8 +33,8 @@ func New(g *gateway.Gateway, s *command.Server) *Protocol {
 	return &Protocol{gateway: g, server: s, busyReply: s.AppendError(nil, busy)}
 }
 
-// MatchAny accepts every connection. It is meant for admin listeners, which also allow inline
-// commands.
+// MatchAny accepts every connection as a Redis connection. Admin listeners use it instead of Match,
+// because their clients may also send inline commands (plain text instead of RESP arrays).
 func (*Protocol) MatchAny([]byte) gateway.Match { return gateway.Yes }
 
 // Match accepts a connection on a public listener if its first command is a Redis command. It looks
@@ -57,9 +57,12 @@ func (p *Protocol) Match(first []byte) gateway.Match {
 // client is the state of a connection.
 type client struct {
 	*command.Session
-	connectedAt uint32 // the value of gateway.Session.Now at the first command
+	// when the first command arrived, in seconds on the clock of gateway.Session.Now
+	connectedAt uint32
 	format      command.MessageFormat
-	mute        bool // suppresses the error replies of failed subscriptions
+	// mute means that CLIENT REPLY has suppressed the reply to the current subscribe command, so
+	// its errors are not sent.
+	mute bool
 }
 
 // scratch holds buffers that all commands of an event loop reuse.
@@ -141,7 +144,8 @@ func (p *Protocol) newClient(s gateway.Session, do *gateway.Step) *client {
 func (p *Protocol) resetDeadline(s gateway.Session, c *client) {
 	if !s.IsProven() {
 		if c.Anonymous() {
-			// Keep the initial deadline: the client must authenticate within first_packet_timeout.
+			// The client has not authenticated yet. The deadline that was set when it connected
+			// (first_packet_timeout) stays in force.
 			return
 		}
 		s.Prove()
@@ -165,7 +169,8 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	case s.IsPartial() || c == nil:
 		do.Close = gateway.CommandTimeout
 	case s.IsBusy():
-		// The client's credential may still be under verification, so allow more time.
+		// A command is still running. If the client has not authenticated yet, that command may be
+		// checking its token, so the client gets more time.
 		if !s.IsProven() {
 			s.SetDue(s.Limits().FirstPacketTimeout)
 		}
@@ -174,7 +179,8 @@ func (p *Protocol) Due(s gateway.Session, do *gateway.Step) {
 	}
 }
 
-// Gap closes the connection, because the Redis protocol has no gap notice.
+// Gap closes the connection of a subscriber that has missed messages, because the Redis protocol
+// has no way to report missed messages.
 func (*Protocol) Gap(_ gateway.Session, dst []byte, _ gateway.Gap) ([]byte, bool) { return dst, false }
 
 // Ended closes the connection without a message, as Redis does. Client libraries treat an error

@@ -58,7 +58,8 @@ func (p *Protocol) scheduleWork(c *client, step *command.Step, do *gateway.Step)
 				then(c.Session)
 				p.renewPasses(s, c)
 			}
-			c.updateEncoding(s) // HELLO 3 AUTH changes the protocol version.
+			// The command may have been HELLO with AUTH, which can switch between RESP2 and RESP3.
+			c.updateEncoding(s)
 			p.resetDeadline(s, c)
 			if isCheck && c.hasRevokedSubscription(s) {
 				s.Disconnect()
@@ -67,8 +68,8 @@ func (p *Protocol) scheduleWork(c *client, step *command.Step, do *gateway.Step)
 	}
 }
 
-// renewPasses binds the subscriptions of c to its latest tokens, so that they last as long as those
-// tokens are valid.
+// renewPasses gives the gateway the latest verified token for each key that c subscribes to. Each
+// subscription then lasts as long as that token is valid, instead of ending with an older token.
 func (p *Protocol) renewPasses(s gateway.Session, c *client) {
 	if !c.NeedsTokens() {
 		return
@@ -86,8 +87,8 @@ func (c *client) hasRevokedSubscription(s gateway.Session) bool {
 	return slices.ContainsFunc(s.Names(gateway.Live|gateway.Shard), func(key string) bool { return !c.HasOpened(key) })
 }
 
-// updateEncoding updates the encoding of the subscriptions if the session's delivery format has
-// changed.
+// updateEncoding tells the gateway to use a new encoding for the subscriptions of c if the
+// session's message format has changed, for example from RESP2 to RESP3.
 func (c *client) updateEncoding(s gateway.Session) {
 	if format := c.MessageFormat(command.Channel); format != c.format {
 		c.format = format
@@ -95,8 +96,8 @@ func (c *client) updateEncoding(s gateway.Session) {
 	}
 }
 
-// encoding returns the encoding for the messages of a subscription. The parameter ways is the set
-// of commands with which the client subscribed: SUBSCRIBE, SSUBSCRIBE or PSUBSCRIBE.
+// encoding returns the encoding for the messages of a subscription. The parameter ways is a bit set
+// that says which of SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE the client used for the key or pattern.
 func (c *client) encoding(ways gateway.Way) gateway.Encoding {
 	switch ways {
 	case gateway.Pattern:
@@ -104,7 +105,8 @@ func (c *client) encoding(ways gateway.Way) gateway.Encoding {
 	case gateway.Shard:
 		return c.MessageFormat(command.Shard)
 	}
-	// A key that was subscribed with both SUBSCRIBE and SSUBSCRIBE also uses this format.
+	// The format of SUBSCRIBE also applies if the client used both SUBSCRIBE and SSUBSCRIBE for the
+	// key.
 	return c.MessageFormat(command.Channel)
 }
 
@@ -138,7 +140,8 @@ func (p *Protocol) subscribe(s gateway.Session, c *client, step *command.Step, d
 	for i, name := range step.Names {
 		j := &do.Join[i]
 		*j = gateway.Join{Key: string(name), Way: way, Encoding: c.MessageFormat(step.SubscriptionKind), Relay: true}
-		j.Admit(p.server.Pass(c.Session, j.Key)) // The command has already checked the token.
+		// Package command has already checked the token, so the gateway need not check it again.
+		j.Admit(p.server.Pass(c.Session, j.Key))
 		j.MarkReceiving()
 		switch {
 		case s.Subscribes(j.Key, way):
@@ -159,7 +162,7 @@ func (p *Protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (
 	for i := range joins {
 		j := &joins[i]
 		switch {
-		// As in Redis, a successful subscription is confirmed even after CLIENT REPLY OFF.
+		// The subscription succeeded. As in Redis, it is confirmed even after CLIENT REPLY OFF.
 		case j.Why == 0:
 			if !j.Again {
 				*c.subscriptionCounter(toCommandKind(j.Way))++

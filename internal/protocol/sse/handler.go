@@ -17,9 +17,10 @@ type Config struct {
 	MaxKeyBytes func() int
 	// MaxSubscriptions returns how many keys a connection may subscribe to. 0 means no limit.
 	MaxSubscriptions func() int
-	// Admission is set on admin listeners and is nil on public ones. It returns a function that
-	// reports whether the sender of r is still allowed to listen. The admin listener has already
-	// authenticated the request and checked its origin, so the sender needs no token.
+	// Admission is set on admin listeners and is nil on public listeners. It returns a function
+	// that reports whether the admin who sent r may still receive messages. An admin needs no
+	// token, because the admin listener has already authenticated the request and checked its
+	// origin.
 	Admission func(r *http.Request) func() bool
 }
 
@@ -55,7 +56,8 @@ func (cfg Config) Subscribe(w http.ResponseWriter, r *http.Request) error {
 	refusal := (*gateway.Refusal)(nil)
 	switch {
 	case !errors.As(err, &refusal):
-		return nil // The client has subscribed or disconnected.
+		// The request was not refused: either the client has subscribed, or it has disconnected.
+		return nil
 	case refusal.RetryAfter > 0 && wantsEvents(r):
 		sendEnd(w, joins, refusal)
 		return nil
@@ -86,8 +88,8 @@ func sendEnd(w http.ResponseWriter, joins []gateway.Join, refusal *gateway.Refus
 	h.Set("Connection", "close")
 	h.Set("Content-Type", "text/event-stream")
 	at := requestedPositions(joins)
-	// The event includes the requested positions as its ID, because the browser would otherwise
-	// forget them.
+	// The event's ID lists the positions from which the browser asked to resume. Without that ID,
+	// the browser would not send these positions again when it reconnects.
 	w.Write(eventFormat{}.appendEndNotice(appendID(nil, at), "", refusal.Code, max(refusal.RetryAfter, time.Second)))
 }
 

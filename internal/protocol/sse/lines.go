@@ -10,8 +10,8 @@ import (
 // key.
 type lineFormat struct{}
 
-// appendStart appends nothing, because existing clients would mistake an additional line for a
-// message. Clients find their position in a header of the response instead.
+// appendStart appends nothing, because existing clients would mistake a line at the start of the
+// body for a message. Clients find their start position in the response header Gopush-Position.
 func (lineFormat) appendStart(dst []byte, _ []int64) []byte { return dst }
 
 // Append implements gateway.Encoding.

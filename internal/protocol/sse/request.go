@@ -30,8 +30,9 @@ func badParameter(format string, args ...any) error {
 	return &requestError{"bad_parameter", fmt.Sprintf(format, args...)}
 }
 
-// parse returns the subscriptions that r requests. The parameter now is the message ID for the
-// current time. It is the start position of each key for which r gives no position.
+// parse returns the subscriptions that r requests. If r does not say after which message ID a key
+// should start, the key starts after the ID in the parameter now, which corresponds to the current
+// time.
 func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {

@@ -98,8 +98,8 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// A temporarily rejected browser gets the retry time, and also its position, which it would
-// otherwise forget.
+// A temporarily rejected browser gets the retry time. It also gets an event ID with the position
+// that it asked for, so that it sends this position again when it reconnects.
 func TestRejectedBrowserGetsRetryTime(t *testing.T) {
 	t.Parallel()
 	busy := &gateway.Refusal{Status: http.StatusServiceUnavailable, Code: "busy", Text: "later", RetryAfter: 1500 * time.Millisecond}

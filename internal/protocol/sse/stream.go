@@ -13,8 +13,9 @@ type format interface {
 	gateway.Encoding
 	// appendStart appends the start of the body.
 	appendStart(dst []byte, positions []int64) []byte
-	// appendGapNotice appends a gap notice. If newPositions is not nil, it holds the client's new
-	// positions.
+	// appendGapNotice appends a notice that some messages of key are no longer available. If
+	// newPositions is not nil, it holds the message ID, for each key, from which the client should
+	// resume from now on.
 	appendGapNotice(dst []byte, key string, first int64, newPositions []int64) []byte
 	// appendEndNotice appends a notice that the subscription to key ends, or that the response ends
 	// if key is empty. The parameter retry is how long the client should wait before its next
@@ -35,11 +36,12 @@ type stream struct {
 	positions []int64
 	isAllowed func() bool // reports whether an admin may still listen; nil for public clients
 
-	// unreported holds, by key, the position that the client asked for, if the subscription began
-	// with a gap that has not been reported yet. The gateway may have replaced that position, for
-	// example after a restore. Events carry the old position until the gap notice is sent.
-	// Otherwise a client that reconnected before the notice would resume from the new position and
-	// never learn of the gap.
+	// unreported has an entry for each key whose subscription began with a gap (lost messages) that
+	// the client has not been told about yet. The entry is the position from which the client asked
+	// to resume. The gateway may have started at another position, for example after a backup was
+	// restored. Events carry the requested position until the gap notice is sent. Otherwise a
+	// client that reconnected before the notice would resume from the gateway's position and never
+	// learn of the gap.
 	unreported map[string]position
 }
 
@@ -69,8 +71,8 @@ func (st *stream) timerInterval() time.Duration {
 	return pingInterval
 }
 
-// currentPositions updates and returns the client's positions. Every message up to a key's position
-// has either been sent or is not meant for the client.
+// currentPositions updates and returns the client's position in each key. A position is a message
+// ID: every message of the key up to that ID has either been sent or is not meant for the client.
 func (st *stream) currentPositions(s gateway.Session) []int64 {
 	s.Positions(st.positions)
 	if st.unreported != nil {
@@ -89,8 +91,9 @@ const (
 	// maxUnreadTime is how long output may stay unread before the client is disconnected. Until then,
 	// a slow client may still be reading from the kernel's buffers.
 	maxUnreadTime = 5 * time.Minute
-	// retryAfter is the default retry time for a refused subscription. The refusal is sent with the
-	// status 200, because browsers do not retry after an error status.
+	// retryAfter is how long a client whose subscription was refused should wait before it tries
+	// again, unless the gateway gives another time. The refusal is sent with the HTTP status 200,
+	// because browsers do not retry after an error status.
 	retryAfter = 5 * time.Second
 )
 
@@ -119,7 +122,8 @@ func (p protocol) Joined(s gateway.Session, dst []byte, joins []gateway.Join) (a
 // Read discards all input. The response never ends, so a further request could not be answered.
 func (protocol) Read(_ gateway.Session, in []byte, _ *gateway.Step) int { return len(in) }
 
-// Gap reports every gap to the client, including a gap between two messages.
+// Gap tells the client that messages of a key are no longer available. It sends a notice for every
+// gap, even if the gap lies between two messages that the client receives.
 func (p protocol) Gap(s gateway.Session, dst []byte, gap gateway.Gap) (notice []byte, keepOpen bool) {
 	st := s.State().(*stream)
 	var newPositions []int64
@@ -167,7 +171,8 @@ func (p protocol) Due(s gateway.Session, do *gateway.Step) {
 func (p protocol) Bye(s gateway.Session, dst []byte, reason gateway.Reason, retry time.Duration) []byte {
 	st := s.State().(*stream)
 	if st.headers != nil {
-		// The subscription was refused. The client reconnects with the position that it asked for.
+		// The headers have not been sent, so the subscription was refused. The response repeats the
+		// positions that the client asked for, so that the client reconnects with them.
 		dst, retry = st.start(dst, p.format, st.positions), cmp.Or(retry, retryAfter)
 	}
 	return p.appendEndNotice(dst, "", reason.Public(), retry)

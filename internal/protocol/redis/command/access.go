@@ -66,8 +66,8 @@ func (s *Server) recheckAPIKey(c *Session) bool {
 		return true
 	}
 	key := s.findAPIKey(presented.hash)
-	// An API key that has lost a right is treated as revoked, so that the session's subscriptions
-	// end too.
+	// An API key that has lost a right is treated as revoked. The connection is then closed, so
+	// that no subscription outlives the right that allowed it.
 	if s.cfg.APIKeyHash == nil || !s.cfg.APIKeyHash(presented.name, presented.hash) || lostRight(presented.key, key) {
 		c.set(apiKey, false)
 		c.set(revoked, true)
@@ -78,9 +78,10 @@ func (s *Server) recheckAPIKey(c *Session) bool {
 	return true
 }
 
-// CloseRevoked closes the admin connections whose API key is no longer valid, and those of local
-// programs that sent no API key but now need one. It returns the number of closed connections.
-// Without this call, a subscriber would never be checked again, because it sends no commands.
+// CloseRevoked closes the admin connections whose API key is no longer valid. If programs on this
+// machine now need an API key, it also closes their connections that have not sent an API key. It
+// returns the number of closed connections. API keys are otherwise checked only when a command
+// arrives, and a subscriber may never send another command.
 func (s *Server) CloseRevoked(ctx context.Context) int {
 	return s.cfg.Clients.KillClients(ctx, func(client *Client) bool {
 		c := client.Session

@@ -40,9 +40,9 @@ func (c *call) maxReplyBytes() int {
 	return c.reserveMemory(limit[0])
 }
 
-// reserveMemory declares that the command reads from the store and holds up to limit bytes in
-// memory, and returns limit. The gateway starts the command only when the memory budget allows it
-// and earlier reads have had their turn.
+// reserveMemory declares that the command reads from the store and needs at most the given number
+// of bytes of memory. It returns that number. The gateway delays the command until this memory is
+// available and the reads that were queued earlier have started.
 func (c *call) reserveMemory(limit int) int {
 	c.step.MaxReplyBytes = limit
 	return limit
@@ -51,8 +51,8 @@ func (c *call) reserveMemory(limit int) int {
 // entryBytes is the approximate overhead of one message in a reply, in bytes.
 const entryBytes = 128
 
-// limitReservation lowers the command's declared memory use for a reply of at most count messages.
-// A count of 0 means no limit.
+// limitReservation lowers the memory that reserveMemory has declared to the amount that a reply
+// with count messages can need. A count of 0 means no limit, and changes nothing.
 func (c *call) limitReservation(count int) {
 	entrySize := c.limits().MaxMessageBytes + entryBytes
 	if count > 0 && count < c.step.MaxReplyBytes/entrySize {
@@ -94,8 +94,9 @@ func (c *call) scheduleThen(f func(ctx context.Context, r *reply) func(*Session)
 	}
 }
 
-// schedulePush schedules the push p. The function answer builds the reply from the receipt. It
-// should not be a closure, which would cost an allocation for each push.
+// schedulePush schedules the push p. The function in the parameter answer builds the reply from the
+// push's receipt. That function should not be a closure, because a closure would cost an allocation
+// for each push.
 func (c *call) schedulePush(p message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte) {
 	c.step.Kind, c.step.Push, c.step.Answer = Push, p, answer
 }

@@ -56,10 +56,10 @@ type Remote interface {
 	// Receiving reports whether this node already receives every new message of key. It does not
 	// block.
 	Receiving(key string) bool
-	// StartReceiving makes this node receive the messages of key from the key's owner. It may
-	// block, and it starts even if ctx has ended. A *message.WrongNode error means that clients
-	// must not subscribe to key on this node. Any other error means that the node is not receiving
-	// yet; it will start later, and no message will be skipped.
+	// StartReceiving makes this node receive the messages of key from the node that owns the key.
+	// It may block. Receiving is started even if ctx has already ended. A *message.WrongNode error
+	// means that clients must not subscribe to key on this node. After any other error, the node
+	// begins to receive the messages later, without skipping any.
 	StartReceiving(ctx context.Context, key string) error
 }
 
@@ -137,7 +137,8 @@ type Step struct {
 	Mute bool // the reply must not be sent
 
 	Push message.Push
-	// Answer builds the reply from the receipt of Push. It ignores its parameter last.
+	// Answer builds the reply from the receipt of the field Push. The parameter named last is
+	// unused; it exists to match the type of gateway.Step.Answer.
 	Answer func(dst []byte, receipts []message.Receipt, last bool) []byte
 
 	// Work appends the reply to dst, and may block. If Work returns a function, the code that
@@ -152,7 +153,8 @@ type Step struct {
 
 	MaxReplyBytes int // maximum payload bytes in the reply of Work; 0 means a small reply
 
-	// smallRead runs the command with a small memory budget; see call.setSmallRead. It may be nil.
+	// smallRead is an alternative to Work that a Pipeline uses. It runs the command with at most
+	// maxBytes bytes of memory; see call.setSmallRead. It may be nil.
 	smallRead     func(ctx context.Context, maxBytes int) (reply []byte, finished bool)
 	smallReadKeys int
 
@@ -166,29 +168,31 @@ type Step struct {
 // call began, until Try returns a reply.
 type BlockingRead struct {
 	Keys []string // Keys are the keys to wait for, without duplicates.
-	// After holds, for each key, the ID after which to read. An element may be message.LastID
-	// until Try has resolved it. After is nil for a consumer group.
+	// After holds, for each key, the message ID after which to read. For the ID "$", the element is
+	// the placeholder message.LastID until Try has looked up the key's last ID. After is nil for
+	// XREADGROUP.
 	After []int64
 	// Group is the consumer group, or "" for XREAD. Each message of a group goes to only one of the
 	// waiting readers.
 	Group string
 	Block time.Duration // Block is the timeout. 0 means to wait forever.
 
-	// RepeatsKey means that the command names a key more than once. After then holds only the ID
-	// that was given for the first occurrence of that key.
+	// RepeatsKey means that the command names a key more than once. For such a key, the field After
+	// holds only the ID that was given for its first occurrence.
 	RepeatsKey bool
 
-	// Try looks for messages and appends the reply if it finds any. It may block. The parameter
-	// after is a copy of the field After. In that copy, Try replaces message.LastID with the key's
-	// actual last ID.
+	// Try looks for messages and appends the reply if it finds any. It may block. The caller passes
+	// a copy of the field After as the last argument. In that copy, Try replaces the placeholder
+	// message.LastID with the ID of the key's last message.
 	Try func(ctx context.Context, dst []byte, after []int64) (reply []byte, found bool)
 	// TrySmall is like Try, but reads at most maxBytes bytes. If the reply needs more, ok is false
 	// and nothing was delivered. TrySmall is nil if the command or the store does not support such
 	// reads.
 	TrySmall func(ctx context.Context, dst []byte, after []int64, maxBytes int) (reply []byte, found, ok bool)
-	// Append appends a reply that consists of the given stored messages of Keys[key]. There
-	// must be at least one message, all must be above After[key], and none in between may
-	// be missing. If Append is nil, Try must be used.
+	// Append appends a reply with stored messages that the caller already has, without reading the
+	// store. The parameter key is the index of their key in Keys. There must be at least one
+	// message, and the messages must follow the ID After[key] without a gap. If Append is nil, the
+	// caller must use Try.
 	Append        func(dst []byte, key int, messages []*message.Message) []byte
 	TimeoutReply  []byte // the reply after the timeout
 	Size          int    // approximate memory that the read retains, in bytes

@@ -43,10 +43,11 @@ func commandCommands() []definition {
 	return []definition{whole}
 }
 
-// supportedCommands returns the supported commands in the order of their numbers.
+// supportedCommands returns the supported commands, ordered by definition.number.
 func (s *Server) supportedCommands() []*definition { return s.commands.supported(s.numbered) }
 
-// supported returns those commands of the list that belong to t and do not have the flag hidden.
+// supported filters the given list. It returns the commands that are entries of t, except those
+// with the access flag named hidden.
 func (t table) supported(numbered []*definition) (in []*definition) {
 	for _, c := range numbered {
 		if t[c.name] == c && !c.rights.has(hidden) {

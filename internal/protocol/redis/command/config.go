@@ -15,7 +15,8 @@ import (
 type Trust struct {
 	// Admin is true on an admin listener, whose clients may push, delete and list other clients.
 	Admin bool
-	From  trust.Caller // the caller; determines whether admin access needs an API key
+	// where the connection comes from; determines whether an admin needs an API key
+	From trust.Caller
 }
 
 // Config holds the dependencies of a Server.
@@ -26,7 +27,7 @@ type Config struct {
 	// Batches is nil if the store runs in this process, because batched or concurrent calls would
 	// not make such a store faster.
 	Batches Batches
-	Clients Clients // may be set later, before the first command
+	Clients Clients // may be left nil and set with Server.SetClients before the first command
 
 	// Authorize checks a client's token for key. It may block. An error that wraps
 	// message.ErrUnknownKey or message.ErrToken means that the token is refused. Any other error
@@ -39,21 +40,22 @@ type Config struct {
 	// APIKey reports whether secret belongs to the API key with the given name, or to any API key
 	// if name is "" or "default". It does not block.
 	APIKey func(name, secret string) bool
-	// APIKeyHash is like APIKey, but takes the SHA-256 of the secret. It is used to check
-	// authenticated admins again when the result of APIKeys changes. If APIKeyHash is nil, those
-	// admins must authenticate again.
+	// APIKeyHash is like APIKey, but takes the SHA-256 of the secret. When the API keys have
+	// changed, it is used to check whether authenticated admins still have a valid API key. If
+	// APIKeyHash is nil, all these admins must authenticate again after such a change.
 	APIKeyHash func(name string, hash [sha256.Size]byte) bool
 	// APIKeys returns a comparable value that changes whenever the API keys may have changed.
 	APIKeys func() (generation any)
-	// Rights returns the API key whose secret has the given SHA-256, or nil. It does not block. If
-	// the field is nil, API keys have all rights.
+	// Rights returns the API key whose secret has the given SHA-256, so that its rights can be
+	// checked. It returns nil if there is no such API key. It does not block. If Rights itself is
+	// nil, all API keys have all rights.
 	Rights func(hash [sha256.Size]byte) APIKey
 	Log    *slog.Logger            // logs destructive admin commands; may be nil
 	Record func(a auditlog.Action) // adds destructive admin commands to the audit log; may be nil
 
-	// AdmitGroupWrite returns an error while clients of public listeners may not add consumer
-	// groups, consumers or pending entries to the store. It does not block. If the field is nil,
-	// these writes are always allowed.
+	// AdmitGroupWrite is called before a client of a public listener adds consumer groups,
+	// consumers or pending entries to the store. It returns an error to refuse the write. It does
+	// not block. If AdmitGroupWrite is nil, these writes are always allowed.
 	AdmitGroupWrite func() error
 
 	Limits   func() Limits
@@ -61,7 +63,7 @@ type Config struct {
 	Now      func() time.Time
 }
 
-// Limits holds the values of the settings with the same names.
+// Limits holds the size limits from the node's settings, in bytes.
 type Limits struct {
 	MaxKeyBytes     int
 	MaxMessageBytes int

@@ -123,9 +123,10 @@ func auth(c *call) {
 	c.authenticate(name, secret, func(r *reply) { r.ok() }, nil)
 }
 
-// authenticate checks secret, which is a token for the key with the given name or the secret of an
-// API key. If secret is valid, authenticate calls writeReply to write the reply. It also calls the
-// function in the last parameter, unless that is nil, to update the session.
+// authenticate checks the secret that a client sent with AUTH or HELLO. For a client that needs
+// tokens, the secret is a token for the key with the given name. For an admin, it is the secret of
+// an API key. If the secret is valid, authenticate calls writeReply. It also calls the function in
+// the parameter named then, unless that is nil, to update the session.
 func (c *call) authenticate(name, secret string, writeReply func(*reply), then func(*Session)) {
 	if c.session.is(needsTokens) {
 		c.openKey(name, secret, writeReply, then)
@@ -157,7 +158,8 @@ func (s *Server) authenticateAPIKey(c *Session, name, secret string) bool {
 	return true
 }
 
-// openKey grants the session access to key if token is valid for it.
+// openKey grants the session access to key if the token is valid for that key. On success, it calls
+// the two functions as call.authenticate describes. Otherwise it writes an error reply.
 func (c *call) openKey(key, token string, writeReply func(*reply), then func(*Session)) {
 	if !c.checkKey([]byte(key), c.limits().MaxKeyBytes) {
 		return

@@ -13,8 +13,9 @@ type claimRequest struct {
 	claim message.Claim
 }
 
-// newClaim starts a claim for the group and the consumer in arguments 2 and 3. The caller fills in
-// the rest of the claim. Messages that do not fit into the reply are not claimed.
+// newClaim returns a claimRequest for the key, the group and the consumer that an XCLAIM or
+// XAUTOCLAIM command names. The caller adds the command's options. The request has the size limit
+// of a reply, so that messages that do not fit into the reply are not claimed.
 func (c *call) newClaim() (claimRequest, bool) {
 	g, ok := c.groupRef(1, c.args[3])
 	return claimRequest{groupRef: g, claim: message.Claim{
@@ -60,9 +61,9 @@ func xclaim(c *call) {
 	})
 }
 
-// replyWithoutClaim answers an XCLAIM that claims nothing. If the group is missing, it writes the
-// error for that. Otherwise it writes the error text in the parameter problem, or an empty array if
-// that text is empty.
+// replyWithoutClaim answers an XCLAIM that has invalid arguments or no message IDs to claim. The
+// parameter problem is the error text for invalid arguments, or "". A missing group is reported in
+// preference to that error. If there is no error, the reply is an empty array.
 func (g *claimRequest) replyWithoutClaim(ctx context.Context, r *reply, problem string) {
 	err := g.checkExists(ctx)
 	if err == nil && problem == "" && g.claim.Last > 0 {

@@ -90,9 +90,10 @@ type groupOptions struct {
 }
 
 // parseGroupOptions parses the ID and options of XGROUP CREATE, or of XGROUP SETID if the parameter
-// set is true. To match the order of checks in Redis, it returns error texts in two places. The
-// result early must be reported immediately. The text in p.problem must be reported only if there
-// is no error about the key or the group.
+// set is true. Redis reports some argument errors before it looks up the key and the group, and
+// others afterwards. The second result is the text of an error of the first kind, which the caller
+// must report immediately. p.problem is the text of an error of the second kind, which the caller
+// reports only if there is no error about the key or the group.
 func (c *call) parseGroupOptions(set bool) (p groupOptions, early string) {
 	limit, usage := 8, "ERR unknown subcommand or wrong number of arguments for '"+truncateArg(c.args[1], maxQuotedBytes)+"'. Try XGROUP HELP."
 	if set {

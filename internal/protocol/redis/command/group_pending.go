@@ -64,7 +64,8 @@ func xpending(c *call) {
 		return
 	}
 	maxBytes, now := c.maxReplyBytes(), c.server.cfg.Now
-	// Each entry of the reply contains a consumer's name, which can be as long as a key.
+	// Reserve memory for only f.Count entries if that is less than a full reply. Each entry
+	// contains a consumer's name, which can have up to MaxKeyBytes bytes.
 	if entry := c.limits().MaxKeyBytes + entryBytes; f.Count < maxBytes/entry {
 		c.reserveMemory(f.Count * entry)
 	}

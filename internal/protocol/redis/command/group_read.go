@@ -57,13 +57,14 @@ type groupRead struct {
 	maxConcurrentCalls int
 	read               message.GroupRead // template; Key and MaxBytes are set for each stream
 	streams            []groupPosition
-	maxBytes           int    // payload limit for all streams together
-	problem            string // the error text if the last ID that was parsed is invalid, or ""
+	maxBytes           int // payload limit for all streams together
+	// the error text for the first invalid ID argument, or "" if all are valid
+	problem string
 }
 
-// groupPosition selects what to read from one stream. If onlyNew is set, these are the messages
-// that the group has not delivered yet. Otherwise they are the consumer's pending messages whose
-// IDs are higher than the field after.
+// groupPosition selects what XREADGROUP reads from one stream. If onlyNew is set, the command reads
+// the messages that the group has not delivered yet. Otherwise it reads the consumer's pending
+// messages with IDs above groupPosition.after.
 type groupPosition struct {
 	key     string
 	onlyNew bool
@@ -143,8 +144,9 @@ func (l *groupRead) reply(ctx context.Context, r *reply) bool {
 	return r.groupReadResult(l.deliver(ctx))
 }
 
-// trySmallRead is like groupRead.reply, for a command that reads the new messages of a single
-// stream. If the messages exceed maxBytes, it delivers nothing and ok is false.
+// trySmallRead is like groupRead.reply, but uses at most maxBytes bytes. The command must ask for
+// the new messages of a single stream. The result found reports whether a reply was written. If the
+// messages exceed maxBytes, nothing is delivered and the result ok is false.
 func (l *groupRead) trySmallRead(ctx context.Context, r *reply, maxBytes int) (found, ok bool) {
 	result := l.readBatch(ctx, maxBytes)[0]
 	if result.TooLarge {
@@ -211,7 +213,8 @@ func (l *groupRead) checkGroups(ctx context.Context, r *reply) bool {
 type groupReadResult struct {
 	key         string
 	undelivered []message.Message
-	pending     []message.Delivery // used only if undelivered is nil
+	// the consumer's pending messages; used only if the field undelivered is nil
+	pending []message.Delivery
 }
 
 // writeEntries writes the messages as an array. A pending message that no longer exists has null in

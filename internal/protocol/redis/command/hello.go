@@ -72,7 +72,8 @@ func (c *call) parseHello() (g helloArgs, ok bool) {
 	return g, true
 }
 
-// applyName applies a SETNAME option that came before an invalid option, as Redis does.
+// applyName sets the client's name if a SETNAME option of HELLO has been parsed. It is called when
+// a later option is invalid, because Redis keeps the name even though HELLO fails.
 func (c *call) applyName(g *helloArgs) {
 	if g.hasName {
 		c.session.setName(g.name)

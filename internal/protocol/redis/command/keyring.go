@@ -19,15 +19,19 @@ type keyring []authorizedKey
 type authorizedKey struct {
 	key, token string
 	pass       message.VerifiedToken
-	recheckAt  time.Time // when the token must be checked again; zero means never
-	lastCheck  tokenCheck
-	checkErr   error // error of the last check; reported once, to the next command
+	// recheckAt is when the token must be checked again at the latest, for example because it
+	// expires. It is zero if the token sets no such time.
+	recheckAt time.Time
+	lastCheck tokenCheck
+	// checkErr is the error of the token's last check. The next command that uses the key replies
+	// with this error and clears it.
+	checkErr error
 }
 
 // tokenCheck records when a token was last found valid.
 type tokenCheck struct {
 	at          time.Time
-	revocations uint64 // the value of Config.Revocations at that time
+	revocations uint64 // the result of Config.Revocations when the token was checked
 }
 
 const (
@@ -76,8 +80,8 @@ func (k *keyring) remove(key string) {
 }
 
 // checkOpened reports whether the session has sent a valid token for key. If not, it writes an
-// error reply. If the token is due to be checked again, checkOpened appends the keyring's entry to
-// *stale.
+// error reply. If the token must be checked again, checkOpened returns true, and appends the key
+// and its token to the slice that the parameter stale points to.
 func (c *call) checkOpened(key []byte, stale *[]authorizedKey) bool {
 	ring := c.session.keyring()
 	at, found := ring.findBytes(key)
@@ -105,12 +109,13 @@ func (c *call) noPermissionText() string {
 	return textNoKey
 }
 
-// needsRecheck reports whether the token of o must be checked again before a command uses the key.
+// needsRecheck reports whether o.token must be checked again before a command uses o.key.
 func (s *Server) needsRecheck(o *authorizedKey) bool {
 	return s.cfg.Now().Sub(o.lastCheck.at) >= tokenCheckLifetime || s.cfg.Revocations() != o.lastCheck.revocations || s.isRecheckDue(o)
 }
 
-// scheduleTokenCheck schedules a Check step that verifies the tokens of the given keys again.
+// scheduleTokenCheck schedules a step of the kind Check that verifies the tokens of the given keys
+// again. The command is repeated after that step.
 func (c *call) scheduleTokenCheck(stale []authorizedKey) {
 	server := c.server
 	c.step.Kind = Check
@@ -152,8 +157,8 @@ func isTokenRefused(err error) bool {
 	return errors.Is(err, message.ErrToken) || errors.Is(err, message.ErrUnknownKey)
 }
 
-// Tag returns the tag (see message.VerifiedToken.Tag) of the token that s sent for key, or 0 if s
-// sent no token for that key.
+// Tag returns a short fingerprint (message.VerifiedToken.Tag) of the token that the client sent for
+// key, or 0 if the client sent no token for that key.
 func (s *Session) Tag(key string) uint64 {
 	ring := s.keyring()
 	if at, found := ring.find(key); found {
@@ -165,8 +170,9 @@ func (s *Session) Tag(key string) uint64 {
 // NeedsTokens reports whether s must send a token for a key before it may read the key.
 func (s *Session) NeedsTokens() bool { return s.is(needsTokens) }
 
-// HasOpened reports whether s may read key, according to the last check of its token. The session
-// loses access to the key when a check finds that the token is no longer valid.
+// HasOpened reports whether the session may read key. That is true if the session needs no tokens,
+// or if it has sent a valid token for key that no later check has refused. HasOpened does not check
+// the token again.
 func (s *Session) HasOpened(key string) bool {
 	_, found := s.keyring().find(key)
 	return found || !s.is(needsTokens)
@@ -179,8 +185,8 @@ func (s *Session) keyring() keyring {
 	return s.extra.keyring
 }
 
-// Pass returns the verified token with which c may read key. It returns the zero value if c has no
-// token for key, for example because it needs none.
+// Pass returns the result of verifying the token that the session c sent for key. It returns the
+// zero value if c has no token for key, for example because c needs no tokens.
 func (s *Server) Pass(c *Session, key string) message.VerifiedToken {
 	ring := c.keyring()
 	at, found := ring.find(key)

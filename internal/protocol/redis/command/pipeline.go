@@ -27,10 +27,11 @@ const (
 	// budget returns.
 	smallReadMessages = 128
 
-	// A finished reply may have to wait while an earlier command is repeated. During that time, the
-	// gateway does not count the reply against any memory limit. Clients of public listeners
-	// therefore get smaller budgets. All commands of a pipeline except the first share
-	// publicBufferedBytes, and each of those reads gets publicSmallReadBytes per key.
+	// When a command of a pipeline must be repeated with more memory, the replies of later commands
+	// wait in a buffer. The gateway does not count that buffer against any memory limit, so clients
+	// of public listeners get smaller memory budgets. In their pipelines, all commands after the
+	// first share publicBufferedBytes, and each read among these commands gets publicSmallReadBytes
+	// per key.
 	publicBufferedBytes  = 64 << 10
 	publicSmallReadBytes = 4 << 10
 )
@@ -61,12 +62,14 @@ type keyedID struct {
 
 // pipelineStep is a command of a Pipeline.
 type pipelineStep struct {
-	size      int // size of the request, in bytes
-	budget    int // memory for the reply, in bytes
-	run       func(ctx context.Context) (reply []byte, finished bool)
-	reply     []byte // nil after the reply has been sent
-	done      bool
-	smallRead bool // the command runs with a small memory budget and may have to be repeated
+	size   int // size of the request, in bytes
+	budget int // memory for the reply, in bytes
+	run    func(ctx context.Context) (reply []byte, finished bool)
+	reply  []byte // the command's reply; set to nil once Run has appended it to the output
+	done   bool
+	// smallRead means that the command runs with a reduced memory budget. If its reply does not
+	// fit, the command is repeated with the full budget.
+	smallRead bool
 }
 
 // NewPipeline returns a pipeline whose first command is args. The parameter size is the length of
@@ -93,7 +96,8 @@ func (s *Server) findPipelined(args [][]byte) *definition {
 	if c == nil || !c.pipelined || !c.acceptsArgCount(len(args)) {
 		return nil
 	}
-	// This is XREAD or XREADGROUP, which cannot be pipelined if it has the option BLOCK.
+	// Only XREAD and XREADGROUP set keys.find. With the option BLOCK, they cannot be part of a
+	// pipeline.
 	if c.keys.find != nil {
 		if o, _ := parseReadOptions(args, true); o.blocks {
 			return nil
@@ -142,7 +146,8 @@ func (p *Pipeline) claimKeys(c *definition, args [][]byte) bool {
 	return true
 }
 
-// claimMessages records message IDs of a key, and reports whether no earlier command named them.
+// claimMessages records that an XACK or XDEL command names the given message IDs of key. It reports
+// whether the IDs are valid and no earlier command in p has named any of them.
 func (p *Pipeline) claimMessages(key []byte, ids [][]byte) bool {
 	msgIDs, ok := parseMessageIDs(ids)
 	if p.messages == nil {
@@ -185,8 +190,9 @@ func (p *Pipeline) addWork(step *Step, size int) bool {
 	return true
 }
 
-// MustRun reports whether the caller must call Run. If it returns false, the pipeline consists of
-// one command that has had no effect yet, and the caller passes that command to Server.Command.
+// MustRun reports whether the caller must execute p with Run. If the result is false, p holds a
+// single command that has had no effect yet. The caller then discards p and passes that command to
+// Server.Command.
 func (p *Pipeline) MustRun() bool {
 	return len(p.steps) > 1 || p.steps[0].smallRead || p.steps[0].done
 }
@@ -195,8 +201,9 @@ func (p *Pipeline) MustRun() bool {
 // Step.MaxReplyBytes.
 func (p *Pipeline) MaxBytes() int { return p.bytes + len(p.steps)*commandBytes }
 
-// Run runs the commands concurrently, and may block. It appends the replies to dst, up to the first
-// command that must be repeated with a larger memory budget. Afterwards, the code that serves the
+// Run runs the commands concurrently, and may block. It appends their replies to dst in order, and
+// stops at the first command whose reply did not fit into its memory budget. That command must be
+// repeated, and p keeps the later replies until then. After Run, the code that serves the
 // connection must call Session.SetPipeline.
 func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
 	parallel.Each(len(p.steps), maxPipelined, func(i int) error {
@@ -216,17 +223,18 @@ func (p *Pipeline) Run(ctx context.Context, dst []byte) []byte {
 	return dst
 }
 
-// SetPipeline records that p has run. The requests of p are still at the start of the connection's
-// input, so the caller must call SkipFinished before it parses each request.
+// SetPipeline attaches p to the session after p has run. The requests of p have not been removed
+// from the connection's input yet. To avoid executing them twice, the caller must call SkipFinished
+// before it parses each request.
 func (c *Session) SetPipeline(p *Pipeline) {
 	p.allocatedExtra = c.extra == nil
 	c.ensureExtra().pipeline = p
 }
 
-// SkipFinished returns how many bytes at the start of the input belong to requests that the
-// session's pipeline has already executed. If the reply to one of these requests has not been sent
-// yet, SkipFinished appends it to dst and stops after that request. If size is 0, the next request
-// must be passed to Server.Command.
+// SkipFinished returns, as the result size, how many bytes at the start of the connection's input
+// the caller must skip, because the session's pipeline has already executed those requests. When
+// SkipFinished reaches a request whose reply has not been sent yet, it appends the reply to dst and
+// skips no further. If size is 0, the caller must pass the next request to Server.Command.
 func (c *Session) SkipFinished(dst []byte) (reply []byte, size int) {
 	p := c.pipeline()
 	if p == nil {
@@ -260,10 +268,10 @@ func (c *Session) pipeline() *Pipeline {
 	return c.extra.pipeline
 }
 
-// setSmallRead registers f as a way to run the command with a small memory budget. The budget is
-// proportional to the parameter keys, the number of keys that the command reads. f reports whether
-// it has written the reply. If f returns false, it must have changed nothing, because the command
-// is then repeated.
+// setSmallRead registers f as a way to run the command with a reduced memory budget, which a
+// Pipeline uses. The parameter keys is the number of keys that the command reads, and the budget is
+// proportional to it. f reports whether it has written the reply. If f returns false, it must have
+// changed nothing, because the command is then repeated with the full budget.
 func (c *call) setSmallRead(keys int, f func(ctx context.Context, r *reply, maxBytes int) bool) {
 	if c.server.cfg.Batches == nil {
 		return

@@ -10,22 +10,25 @@ import (
 	"gopush/internal/message"
 )
 
-// Before a client subscribes to a key that another node owns, or waits for it in a blocking read,
-// this node must start receiving the key's messages. The command first returns a Check step that
-// calls Remote.StartReceiving. The command is then repeated, and runs whether or not the node is
-// receiving the messages by then.
+// Before a client subscribes to a key that another node owns, or waits for that key in a blocking
+// read, this node must start receiving the key's messages. The client's command therefore runs
+// twice. The first run only returns a step of the kind Check, which calls Remote.StartReceiving.
+// The second run subscribes or waits, even if the node is not receiving the messages yet.
 
 // maxConcurrentStarts is the maximum number of concurrent Remote.StartReceiving calls for one
 // command.
 const maxConcurrentStarts = 32
 
-// ensureReceiving replaces a subscription or a blocking read with a Check step if this node is not
-// yet receiving some of its keys. It does so at most once per command.
+// ensureReceiving postpones a subscription or a blocking read if this node does not yet receive the
+// messages of all its keys. It replaces the command's step with a step of the kind Check, which
+// calls Remote.StartReceiving and after which the command is repeated. A command is postponed in
+// this way at most once.
 func (c *call) ensureReceiving() {
 	attempted, redirect := c.session.takeRedirect()
 	if c.step.Kind == Check && attempted {
-		// A token check will repeat the command once more. Restore the flag that takeRedirect
-		// cleared, so that StartReceiving is not called again.
+		// The command has already called StartReceiving, but must now wait for a token check and
+		// will be repeated again. Restore the flag that takeRedirect cleared, so that the next run
+		// does not call StartReceiving a second time.
 		c.session.set(receivingStarted, true)
 	}
 	listens := c.step.Kind == Subscribe && c.step.SubscriptionKind != Pattern || c.step.Kind == Wait
@@ -39,8 +42,9 @@ func (c *call) ensureReceiving() {
 	}
 }
 
-// scheduleStartReceiving schedules a Check step that starts receiving the command's remote keys, if
-// it has any.
+// scheduleStartReceiving schedules a step of the kind Check that calls Remote.StartReceiving for
+// each key of the command whose messages this node does not receive yet. It does nothing if there
+// are no such keys.
 func (c *call) scheduleStartReceiving() {
 	remote := c.server.cfg.Remote
 	keys := c.keysNotReceived(remote)
@@ -59,7 +63,7 @@ func (c *call) scheduleStartReceiving() {
 	}
 }
 
-// keysNotReceived returns the keys of c that this node is not receiving yet.
+// keysNotReceived returns those keys of the command whose messages this node does not receive yet.
 func (c *call) keysNotReceived(remote Remote) (keys []string) {
 	for _, name := range c.step.Names {
 		if key := string(name); !remote.Receiving(key) {
@@ -77,8 +81,9 @@ func (c *call) keysNotReceived(remote Remote) (keys []string) {
 	return keys
 }
 
-// startReceivingAll starts receiving all keys. It returns a redirect if clients must use another
-// node for one of the keys, and nil otherwise.
+// startReceivingAll calls remote.StartReceiving for the given keys concurrently. If a call reports
+// that clients must use another node, startReceivingAll starts no further calls and returns that
+// error. Otherwise it returns nil.
 func startReceivingAll(ctx context.Context, remote Remote, keys []string) *message.WrongNode {
 	var (
 		next     atomic.Int64
@@ -98,8 +103,9 @@ func startReceivingAll(ctx context.Context, remote Remote, keys []string) *messa
 	return redirect.Load()
 }
 
-// takeRedirect reports whether scheduleStartReceiving has already run for the current command, and
-// returns the resulting redirect, if any. It clears both from the session.
+// takeRedirect reports whether Remote.StartReceiving was already called for the current command. If
+// such a call reported that the client must use another node, takeRedirect also returns that error.
+// It clears the flag receivingStarted and the saved error in the session.
 func (s *Session) takeRedirect() (attempted bool, redirect *message.WrongNode) {
 	if !s.is(receivingStarted) {
 		return false, nil

@@ -77,8 +77,8 @@ func (s *Server) findAPIKey(hash [sha256.Size]byte) APIKey {
 	return s.cfg.Rights(hash)
 }
 
-// lostRight reports whether the new version of an API key, in the second parameter, lacks a right
-// that the old version had.
+// lostRight reports whether an API key has lost a right. The parameter before is the old version of
+// the API key, and the parameter now is its current version.
 func lostRight(before, now APIKey) bool {
 	if before == nil || now == nil {
 		return before != now

@@ -31,7 +31,7 @@ func newScanCursors() *scanCursors {
 	return &scanCursors{first: 1 + rand.Uint64N(1<<52)}
 }
 
-// put remembers a position and returns its number.
+// put remembers a position in the store's key order, and returns a new SCAN cursor number for it.
 func (c *scanCursors) put(at string) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -42,7 +42,8 @@ func (s *Server) Command(c *Session, args [][]byte, dst []byte, step *Step) []by
 	reply := k.dst
 	step.call = call{}
 	if step.Kind == Check {
-		return reply[:len(dst)] // The command will be repeated after the check.
+		// Send no reply yet. The caller runs the Check step and then repeats the command.
+		return reply[:len(dst)]
 	}
 	c.advancePipeline()
 	s.Stats.Commands.Add(1)

@@ -14,7 +14,8 @@ type Session struct {
 	id    int64
 	extra *sessionExtra // nil until one of the rarely used fields is needed
 
-	Subscriptions Subscriptions // maintained by the code that applies the steps
+	// updated by the code that serves the connection, not by this package
+	Subscriptions Subscriptions
 
 	state       state
 	lastCommand uint16 // definition.number of the last command, or 0
@@ -27,30 +28,32 @@ const (
 	admin       state = 1 << iota // connected to an admin listener
 	apiKey                        // an admin who authenticated with an API key
 	revoked                       // an admin whose API key is no longer valid
-	needsTokens                   // a public client that needs tokens
+	needsTokens                   // a client of a public listener that must send a token for each key it reads
 	resp3                         // the client has switched to RESP3
-	attributes                    // deliveries carry their message ID
+	attributes                    // the client asked for the ID of each delivered message (CLIENT CAPA attributes)
 	noEvict                       // CLIENT NO-EVICT; affects only CLIENT LIST
 	noTouch                       // CLIENT NO-TOUCH; affects only CLIENT LIST
 	muted                         // all replies are suppressed, after CLIENT REPLY OFF
-	mutedOnce                     // this reply is suppressed after CLIENT REPLY SKIP
-	mutesNext                     // the current command is CLIENT REPLY SKIP
-	// receivingStarted means that Remote.StartReceiving was already called for the command that is
-	// about to be repeated.
+	mutedOnce                     // the current command follows CLIENT REPLY SKIP, so its reply is suppressed
+	mutesNext                     // the current command is CLIENT REPLY SKIP, which mutes the next command
+	// receivingStarted means that the current command has already called Remote.StartReceiving for
+	// its keys. When the command is repeated, it must not make these calls again.
 	receivingStarted
 )
 
 // sessionExtra holds the session fields that few connections use.
 type sessionExtra struct {
-	// caller says where the connection comes from. It is set only on admin listeners.
+	// The field caller says where the connection comes from. It is set only for connections to
+	// admin listeners.
 	caller                 trust.Caller
 	name, library, version string // set by CLIENT SETNAME and CLIENT SETINFO
 	apiKey                 presentedAPIKey
 	keyring                keyring
-	// pipeline has already run, but some of its requests are still in the connection's input.
+	// The field pipeline holds a Pipeline that has run, until all its requests have been removed
+	// from the connection's input. It is nil at other times.
 	pipeline *Pipeline
-	// redirect names the node to which the repeated command must redirect the client. It may be
-	// nil.
+	// The field redirect is set if Remote.StartReceiving reported that the client must use another
+	// node. When the current command is repeated, it replies with a MOVED error for that node.
 	redirect *message.WrongNode
 }
 
@@ -58,8 +61,8 @@ type sessionExtra struct {
 type presentedAPIKey struct {
 	name       string
 	hash       [sha256.Size]byte
-	key        APIKey // provides the rights of the API key; nil means all rights
-	generation any    // the value of Config.APIKeys at the last check
+	key        APIKey // used to check the rights of the API key; if nil, the admin has all rights
+	generation any    // the result of Config.APIKeys when this API key was last found valid
 }
 
 // NewSession returns the session for a new connection. The id must be positive and unique on the
@@ -101,7 +104,8 @@ func (c *Session) ensureExtra() *sessionExtra {
 	return c.extra
 }
 
-// caller returns the caller of an admin session, or the zero Caller for other sessions.
+// caller returns where the connection of an admin session comes from. For other sessions, it
+// returns the zero trust.Caller.
 func (c *Session) caller() trust.Caller {
 	if c.extra == nil {
 		return trust.Caller{}

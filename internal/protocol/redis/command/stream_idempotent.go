@@ -13,8 +13,9 @@ type idempotencyOption struct {
 	id       []byte // nil for IDMPAUTO, which derives the ID from the fields
 }
 
-// Idempotency keys from XADD begin with one of these bytes. Other protocols forbid control
-// characters in idempotency keys, so their idempotency keys cannot collide with those from XADD.
+// The idempotency key of an XADD begins with the byte namedKey for IDMP, or autoKey for IDMPAUTO.
+// Both bytes are control characters, which other protocols forbid in idempotency keys. Their
+// idempotency keys therefore cannot collide with those of XADD.
 const (
 	namedKey = 0
 	autoKey  = 1
@@ -45,8 +46,8 @@ func (i *idempotencyOption) parseOption(args [][]byte) (consumed int, problem st
 	return 3, ""
 }
 
-// checkID returns an error reply if the option cannot be combined with the ID argument id, and ""
-// otherwise.
+// checkID returns an error text if IDMP or IDMPAUTO was given and the ID argument of XADD is not
+// "*". Otherwise it returns "".
 func (i *idempotencyOption) checkID(id []byte) (problem string) {
 	if i.producer != nil && string(id) != "*" {
 		return "ERR IDMP/IDMPAUTO can be used only with auto-generated IDs"

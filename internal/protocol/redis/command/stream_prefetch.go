@@ -14,22 +14,25 @@ const maxKeysPerBatch = 512
 // prefetched holds the messages of one XREAD stream that were read as part of a batch.
 type prefetched message.Excerpt
 
-// within returns the messages that Keys.Range would return for the limits count and maxBytes. The
-// boolean result is false if p holds too few messages to tell, or if they exceed maxBytes.
+// within returns the first prefetched messages, at most count of them, and reports whether they can
+// replace a call of Keys.Range with the same limits. They cannot if they exceed maxBytes, or if
+// they are fewer than count and the store may have more.
 func (p *prefetched) within(count, maxBytes int) ([]message.Message, bool) {
 	messages := p.Messages[:min(len(p.Messages), count)]
 	return messages, (p.Complete || len(messages) == count) && payloadSize(messages) <= maxBytes
 }
 
-// prefetch reads the given streams in one batch of at most maxBytes bytes. The parameter at has one
-// element per stream, which is nil or points to the ID after which to read. Where that ID is
-// message.LastID, prefetch replaces it with the key's last ID, as streamRead.read does.
+// prefetch reads the given streams in one batch of at most maxBytes bytes. The slice parameter
+// named at has one pointer per stream. A pointer is nil unless the read is blocking, and then
+// points to the ID after which to read. If that ID is the placeholder message.LastID, prefetch
+// replaces it with the key's last ID, as streamRead.read does.
 func (l *streamRead) prefetch(ctx context.Context, streams []streamPosition, at []*int64, maxBytes int) ([]prefetched, error) {
 	var (
 		all     = make([]prefetched, len(streams))
 		queries []message.RangeQuery
 		keys    []string
-		// queries[n] belongs to streams[ranged[n]], and keys[n] belongs to streams[resolved[n]].
+		// These slices hold indexes into streams. ranged[n] is the stream that queries[n] reads.
+		// resolved[n] is the stream of keys[n], a key whose last ID must be looked up.
 		ranged, resolved []int
 	)
 	for i, p := range streams {
@@ -60,7 +63,8 @@ func (l *streamRead) prefetch(ctx context.Context, streams []streamPosition, at 
 	for n, i := range ranged {
 		e := excerpts[n]
 		if queries[n].Reverse && len(e.Messages) > 0 {
-			e.Complete = true // Only the newest message is wanted.
+			// The query asks only for the newest message, so one message is a complete result.
+			e.Complete = true
 		} else if queries[n].Reverse && e.Complete && at[i] != nil {
 			keys, resolved = append(keys, streams[i].key), append(resolved, i)
 		}

@@ -170,7 +170,8 @@ func parseMessageIDs(args [][]byte) (ids []int64, ok bool) {
 	return slices.Compact(ids), true
 }
 
-// xsetid rejects XSETID, because message IDs must never move backwards or ahead of the clock.
+// xsetid rejects XSETID, because a key's last message ID must never decrease, and must not be moved
+// ahead of the clock from which IDs are derived.
 func xsetid(c *call) {
 	c.error("ERR XSETID is not supported: ids follow the clock, and only XADD with an id moves a stream's last one")
 }

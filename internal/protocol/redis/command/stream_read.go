@@ -18,7 +18,8 @@ func xread(c *call) {
 		return
 	}
 	l := &streamRead{store: c.server.cfg.Keys, batches: c.server.cfg.Batches, count: o.count, maxBytes: c.maxReplyBytes()}
-	// A larger count would overflow, and is treated as unlimited.
+	// Reserve memory for only COUNT messages per key. If that product would overflow, the memory
+	// for the largest possible reply stays reserved.
 	if o.count <= math.MaxInt/len(o.keys) {
 		c.limitReservation(o.count * len(o.keys))
 	}
@@ -58,11 +59,13 @@ type streamRead struct {
 
 // streamPosition says where to start reading a stream.
 type streamPosition struct {
-	key    string
-	after  int64 // read after this ID; message.LastID means only future messages
-	newest bool  // the ID was "+", which asks for the newest message; the field after is 0
-	// repeated means that the command has named the key before. A blocking read tracks only the
-	// position of a key's first occurrence.
+	key   string
+	after int64 // read after this ID; message.LastID means only future messages
+	// The field newest means that the ID argument was "+", which asks for the newest message. In
+	// that case, streamPosition.after is 0.
+	newest bool
+	// The field repeated means that the same key appears earlier in the command. A blocking read
+	// tracks the read position only for the first occurrence of a key.
 	repeated bool
 }
 
@@ -98,21 +101,22 @@ type streamMessages struct {
 
 // reply reads the streams and reports whether it wrote a reply, which may be an error.
 //
-// The parameter after is nil, except in a blocking read. There it holds, for each distinct key, the
-// ID after which to read. reply replaces an element with the key's last ID in two cases: if the
-// element is message.LastID, and if the newest message was requested but the key has no messages.
-// The next attempt then finds the messages that were stored in the meantime.
+// The parameter after is nil unless the read is blocking. In a blocking read, it holds the ID after
+// which to read for each distinct key. The method sets an element to the key's last ID in two
+// cases: if the element is the placeholder message.LastID ("$"), and if the newest message ("+")
+// was requested but the key has no messages. The next attempt then finds the messages that were
+// stored in the meantime.
 func (l *streamRead) reply(ctx context.Context, r *reply, after []int64) bool {
 	return r.readResult(l.find(ctx, after, 0))
 }
 
-// errNeedsMemory means that the messages of an XREAD exceed the small memory budget that was passed
-// to streamRead.find.
+// errNeedsMemory means that the messages of an XREAD do not fit into the memory budget that was
+// passed to streamRead.find. The command must be repeated without that budget.
 var errNeedsMemory = errors.New("the messages exceed the budget")
 
-// find reads the messages that streamRead.reply sends. If budget is positive, find reads only in
-// batches, and at most that many bytes in total. It returns errNeedsMemory if the messages need
-// more.
+// find reads the messages for the reply to XREAD; streamRead.reply describes the parameter after. A
+// positive budget limits the read to that many bytes in total, and to the store's batch calls. If
+// the messages cannot be read within these limits, find returns errNeedsMemory.
 func (l *streamRead) find(ctx context.Context, after []int64, budget int) (all []streamMessages, err error) {
 	at := make([]*int64, len(l.streams))
 	for i, p := range l.streams {
@@ -125,9 +129,10 @@ func (l *streamRead) find(ctx context.Context, after []int64, budget int) (all [
 	for i := range l.streams {
 		if bytesLeft <= 0 || left <= 0 {
 			if slices.ContainsFunc(l.streams[i:], func(p streamPosition) bool { return p.newest }) {
-				// The reply is full, but a remaining stream asks for its newest message with "+".
-				// Omitting that stream would make it look empty, and a repeated XREAD would omit it
-				// again.
+				// The reply is full, but the command asks for the newest message ("+") of a stream
+				// that has not been read yet. If the reply omitted that stream, the client would
+				// take it to be empty, and repeating the XREAD would give the same result. So the
+				// command fails.
 				return nil, fmt.Errorf("the reply has more than %d bytes, ask for the last messages of fewer streams", l.maxBytes)
 			}
 			break
@@ -188,8 +193,8 @@ func payloadSize(messages []message.Message) int {
 }
 
 // read returns the requested messages of one stream, limited to count messages and maxBytes bytes.
-// The parameter at is nil, except in a blocking read. There it points to the ID after which to
-// read, which read may update as streamRead.reply describes.
+// In a blocking read, the parameter at points to the ID after which to read, and the method may set
+// that ID to the key's last ID (see streamRead.reply). In other reads, the pointer is nil.
 func (l *streamRead) read(ctx context.Context, p *streamPosition, at *int64, count, maxBytes int) ([]message.Message, error) {
 	after := p.after
 	if at != nil {

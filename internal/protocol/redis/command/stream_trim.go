@@ -94,7 +94,8 @@ func (t *trimOptions) check() (problem string) {
 	return ""
 }
 
-// pushTrim returns the trimming that a push applies in the same commit as its message.
+// pushTrim converts the options to the message.Trim for the push of an XADD. The store trims the
+// stream in the same commit that adds the message.
 func (t *trimOptions) pushTrim() message.Trim {
 	switch {
 	case !t.given:

@@ -72,8 +72,8 @@ type table map[string]*definition
 // maxCommandNameBytes is an upper bound on the length of the name of a command or subcommand.
 const maxCommandNameBytes = 32
 
-// newTable returns the table of all commands, and a list of all commands and subcommands in the
-// order of their numbers.
+// newTable returns the table of all commands. It also returns a list of all commands and
+// subcommands, ordered by definition.number.
 func newTable() (table, []*definition) {
 	t, numbered := table{}, []*definition(nil)
 	for _, commands := range [][]definition{
@@ -85,8 +85,9 @@ func newTable() (table, []*definition) {
 	return t, numbered
 }
 
-// add inserts the given commands into t and sets their derived fields. It also appends the commands
-// and their subcommands to the slice numbered, and returns the extended slice.
+// add inserts the given commands into t, and sets fullName and the fields after it in each
+// definition. It also appends the commands and their subcommands to the slice in the first
+// parameter, and returns the extended slice.
 func (t table) add(numbered []*definition, commands []definition, parent string) []*definition {
 	for i := range commands {
 		c := &commands[i]

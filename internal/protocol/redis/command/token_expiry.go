@@ -2,7 +2,8 @@ package command
 
 import "time"
 
-// setRecheckTime sets the time at which the token of o must be checked again.
+// setRecheckTime sets o.recheckAt, the time at which o.token must be checked again, from the result
+// of the token's last check.
 func (s *Server) setRecheckTime(o *authorizedKey) {
 	o.recheckAt = time.Time{}
 	if o.pass.RecheckIn > 0 {
