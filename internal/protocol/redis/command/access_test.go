@@ -199,7 +199,8 @@ func TestAdminsWithoutAPIKeyAreClosed(t *testing.T) {
 		{command.Trust{Admin: true}, "AUTH ops s3cret"},
 		{command.Trust{Admin: true}, "AUTH dev 0ther"},
 		{command.Trust{Admin: true}, "AUTH ops wrong"},
-		// If a local program sends an API key, its access depends on that API key staying valid.
+		// A program on this machine needs no API key. If it sends one anyway, it keeps its access
+		// only while that API key is valid.
 		{command.Trust{Admin: true, From: localCaller()}, "AUTH ops s3cret"},
 		{command.Trust{}, "PING"},
 	} {

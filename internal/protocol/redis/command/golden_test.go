@@ -27,7 +27,7 @@ var record = flag.String("record", "", "HOST:PORT of a redis-server 7.0.15, whic
 // exchange is a command and its reply in RESP2 and RESP3.
 type exchange struct {
 	line    int
-	command string // the whole line, also for a comment or an empty line
+	command string // the text of the line in the file: a command, a comment or nothing
 	replies [2]string
 }
 

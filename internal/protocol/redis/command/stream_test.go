@@ -141,7 +141,8 @@ func TestXADDRefusesIDs(t *testing.T) {
 		{"XADD k 5-18446744073709551615 a b", above},
 		{"XADD k 1700000000000-1 a b", four},
 		{"XADD k 1700000000000-9999 a b", four},
-		// Up to the message ID 2^53, the sequence number need not be a multiple of 4.
+		// gopush requires the sequence number to be a multiple of 4 only for message IDs above
+		// 2^53. The next row has exactly the message ID 2^53.
 		{"XADD k 900719925474-992 a b", bulk("900719925474-992")},
 		{"XADD k 900719925474-993 a b", four},
 		{"XADD k 1700003600001-0 a b", ahead},
@@ -290,7 +291,8 @@ func TestXREADWithHugeCountReservesFullReply(t *testing.T) {
 	if got := reserved(1); got <= 0 || got >= full {
 		t.Errorf("COUNT 1 reserves %d bytes, want more than 0 and less than %d", got, full)
 	}
-	// With four keys, the second COUNT value would overflow to a total of 4 messages.
+	// The command names four keys. Four times math.MaxInt/2+2 overflows to 4, which must not be
+	// taken as the number of messages.
 	for _, count := range []int{math.MaxInt / 4, math.MaxInt/2 + 2, math.MaxInt} {
 		if got := reserved(count); got != full {
 			t.Errorf("COUNT %d reserves %d bytes, want %d", count, got, full)
@@ -354,7 +356,7 @@ func TestBlockedXREADResolvesPositions(t *testing.T) {
 		t.Errorf("found %q, want %q", reply, want)
 	}
 
-	// Messages can also be passed directly to Append.
+	// BlockingRead.Append builds a reply from given messages, without reading the store.
 	messages := []*message.Message{
 		{ID: 70004, Payload: []byte("a")},
 		{ID: 70008, Payload: []byte("*2\r\n$1\r\nf\r\n$1\r\nv\r\n"), Form: message.Fields},
