@@ -28,14 +28,14 @@ const (
 	admin       state = 1 << iota // connected to an admin listener
 	apiKey                        // an admin who authenticated with an API key
 	revoked                       // an admin whose API key is no longer valid
-	needsTokens                   // a client of a public listener that must send a token for each key it reads
+	needsTokens                   // a public client that must send a token for each key it reads
 	resp3                         // the client has switched to RESP3
-	attributes                    // the client asked for the ID of each delivered message (CLIENT CAPA attributes)
+	attributes                    // the client asked to get the ID of each delivered message
 	noEvict                       // CLIENT NO-EVICT; affects only CLIENT LIST
 	noTouch                       // CLIENT NO-TOUCH; affects only CLIENT LIST
 	muted                         // all replies are suppressed, after CLIENT REPLY OFF
-	mutedOnce                     // the current command follows CLIENT REPLY SKIP, so its reply is suppressed
-	mutesNext                     // the current command is CLIENT REPLY SKIP, which mutes the next command
+	mutedOnce                     // the previous command was CLIENT REPLY SKIP, so send no reply
+	mutesNext                     // this command is CLIENT REPLY SKIP, which mutes the next one
 	// receivingStarted means that the current command has already called Remote.StartReceiving for
 	// its keys. When the command is repeated, it must not make these calls again.
 	receivingStarted
