@@ -156,7 +156,9 @@ func (c *Cluster) Join(ctx context.Context) error {
 			return err
 		}
 		admitted := isStatic || c.isAcceptedByOwner()
-		if admitted { // other nodes forward pushes to this node as soon as it is registered
+		// Accept forwarded pushes before registering, because other nodes forward pushes to this
+		// node as soon as it is registered.
+		if admitted {
 			c.rejectsForwarded.Store(false)
 			c.joined.Store(true)
 		}
@@ -235,8 +237,8 @@ func (c *Cluster) confirmAdmission(ctx context.Context) bool {
 	return false
 }
 
-// backOff waits before the other nodes are asked again. The argument waited is the time already
-// spent waiting. The delay grows with that time, up to one heartbeat interval.
+// backOff sleeps before the other nodes are asked again to admit this node. The delay grows with
+// the time that this node has already waited for admission, up to one heartbeat interval.
 func (c *Cluster) backOff(ctx context.Context, waited time.Duration) error {
 	timer := time.NewTimer(min(c.heartbeatInterval(), c.heartbeatInterval()/20+waited/4))
 	defer timer.Stop()
@@ -271,7 +273,8 @@ func (c *Cluster) checkAdmission(ctx context.Context, waited time.Duration, only
 	return nil, c.hasEnoughVotes(others, beats, onlyJoined) && (isAccepted || !c.isExcluded())
 }
 
-// hasEnoughVotes reports whether this node can stop waiting for answers from more nodes.
+// hasEnoughVotes reports whether this node can stop waiting for more nodes to say whether they
+// admit it. It has already waited for the given number of heartbeat intervals.
 func (c *Cluster) hasEnoughVotes(others []vote, beats int, onlyJoined bool) bool {
 	count, owners := map[voteStatus]int{}, 0
 	for _, o := range others {
@@ -331,8 +334,9 @@ func (c *Cluster) otherNodes() (others []Node) {
 	return others
 }
 
-// requestVote asks the named node whether it accepts this node. If the parameter registered is
-// true, the named node is assumed to own keys unless it is known to own none.
+// requestVote asks the named node whether it accepts this node. The last argument says that the
+// named node is in the registry. That node is then assumed to own keys unless it is known to own
+// none.
 func (c *Cluster) requestVote(ctx context.Context, name string, registered bool) vote {
 	o := vote{name: name}
 	l := c.links.To(name)
@@ -360,9 +364,9 @@ func (c *Cluster) requestVote(ctx context.Context, name string, registered bool)
 	}
 	if reason, joined := l.Refused(); reason != nil {
 		if l.RefusedByExcludedNode() && !c.isExcluded() {
-			// The refusing node was itself kept out of the cluster, and is waiting for the nodes
-			// that kept it out to return. This node may be one of those nodes after a restart, so
-			// the refusal is ignored.
+			// The refusing node was not admitted to the cluster itself, and waits for the nodes
+			// that refused it to restart. This node may be one of those restarted nodes, so it
+			// ignores the refusal.
 			o.status = voteAbsent
 			return o
 		}

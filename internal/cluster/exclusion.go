@@ -8,9 +8,9 @@ import "time"
 // During this wait, other nodes ignore its refusals.
 
 // updateLastRefusal sets admission.lastRefusal to the current time if a node that owns keys refuses
-// this node. Once the field is set, refusals by nodes without keys count too, because those nodes
-// may have given up their keys only to restart. The field is cleared after takeoverBeats without a
-// refusal.
+// this node. While lastRefusal is set, refusals by nodes without keys renew it too, because those
+// nodes may have given up their keys only to restart. It is cleared after takeoverBeats heartbeat
+// intervals without a refusal.
 func (c *Cluster) updateLastRefusal() {
 	owner, other := false, false
 	for _, l := range c.links.All() {

@@ -75,7 +75,8 @@ func noLinkError(owner string) error {
 // startOwnerBatch starts the pushes of one owner, either locally or over its link.
 func (c *Cluster) startOwnerBatch(v *view, from channel.SinkID, flushCaller bool, p *ownerBatch) (posted channel.SinkSet) {
 	if p.owner == v.self && v.self != "" {
-		// The hub itself flushes the caller's sink after the callback.
+		// The callback need not request a flush: the hub flushes the caller's sink after calling
+		// it.
 		receipts, posted := c.hub.Start(from, p.pushes, func(r []message.Receipt) { p.complete(r) })
 		if receipts != nil {
 			p.completeNow(receipts)
@@ -89,10 +90,12 @@ func (c *Cluster) startOwnerBatch(v *view, from channel.SinkID, flushCaller bool
 	}
 	l.Start(p.pushes, func(r []message.Receipt) {
 		if p.complete(r) && flushCaller {
-			c.markDirty(channel.SinkSet(1) << from) // the link calls linkHandler.Flush next
+			// Request a flush of the caller's sink. The link calls linkHandler.Flush after this
+			// callback.
+			c.markDirty(channel.SinkSet(1) << from)
 		}
 	})
-	// The links send the queued pushes together when the caller flushes this sink.
+	// Tell the caller to flush the sink of the links. That flush sends all queued pushes together.
 	return channel.SinkSet(1) << c.sink
 }
 

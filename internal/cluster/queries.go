@@ -10,9 +10,9 @@ import (
 	"gopush/internal/message"
 )
 
-// Kick closes the connections on all nodes that subscribe to key, and returns their number. If tags
-// are given, it closes only connections opened with one of those tokens. The error names the nodes
-// that could not be asked.
+// Kick closes the connections on all nodes that subscribe to key, and returns their number. A tag
+// identifies a token: if tags are given, Kick closes only the connections that were opened with
+// those tokens. The error names the nodes that could not be asked.
 func (c *Cluster) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
 	n, err := c.hub.Kick(ctx, key, tags...)
 	err = errors.Join(err, c.checkLinksUp())
@@ -136,7 +136,7 @@ func (c *Cluster) Infos(ctx context.Context, keys []string) ([]message.KeyInfo, 
 	return c.hub.Infos(ctx, keys)
 }
 
-// Range calls channel.Hub.Range. Like the methods below, it needs only the shared store.
+// Range calls channel.Hub.Range. It reads the shared store and asks no other node.
 func (c *Cluster) Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error) {
 	return c.hub.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }

@@ -38,8 +38,10 @@ type relay struct {
 	live  bool   // the owner is sending the key's messages
 	// ready is closed when the owner confirms that it sends the key's messages, or when the request
 	// fails. It is nil if no goroutine waits for that.
-	ready     chan struct{}
-	idleSince time.Time // when the relay was last used without listeners; zero while it has listeners
+	ready chan struct{}
+	// idleSince is when the relay lost its last listener, or was last used after that. It is zero
+	// while the relay has listeners.
+	idleSince time.Time
 }
 
 func (rs *relayTable) init() {

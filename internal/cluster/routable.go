@@ -26,8 +26,9 @@ func (c *Cluster) awaitRoutable(ctx context.Context) {
 	}
 }
 
-// canRoute reports whether this node can route requests. That is the case if it owns keys, or if
-// other nodes own keys and this node is not registered.
+// canRoute reports whether this node knows where to send requests for keys. That is the case if it
+// owns keys, or if other nodes own keys and this node is not registered. A node that is registered
+// but not yet in its own ring is about to own keys, so its ring is out of date.
 func (c *Cluster) canRoute() bool {
 	v := c.view.Load()
 	return v.self != "" || v.ring != nil && !slices.ContainsFunc(c.registeredNodes(), func(n Node) bool { return n.Self })

@@ -24,7 +24,8 @@ type settingsWatcher struct {
 	announced link.Hello // the last Hello that this node announced
 	// number of consecutive heartbeat intervals in which a node's settings differed, by node name
 	mismatchBeats map[string]int
-	loggedLimits  map[string]string // the last logged difference in limits, by node name
+	// the last logged difference between a node's Hello.Limits and this node's, by node name
+	loggedLimits map[string]string
 }
 
 // watchSettings compares this node's settings with those of the linked nodes until ctx ends. It
@@ -56,8 +57,9 @@ func (w *settingsWatcher) check() {
 	}
 }
 
-// compare closes the link to a node whose settings have turned out to differ since the handshake.
-// The next handshake with that node is refused.
+// compare closes the link l if the settings that all nodes must share have differed between this
+// node and the peer for maxMismatchBeats heartbeat intervals. The next handshake with that peer is
+// refused.
 func (w *settingsWatcher) compare(l *link.Link, h link.Hello) {
 	reason := link.CompareSettings(w.announced, h)
 	if w.mismatchBeats[h.Name]++; reason == nil {

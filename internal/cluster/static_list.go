@@ -129,8 +129,9 @@ func unlistedOwnerError(name, self string) error {
 
 // checkUnlistedOwners returns an error if this node must give up its keys because a node that is
 // not in its static list also owns keys. That happens when two nodes start at once or a network
-// partition heals. If the unlisted node dials this node, this node gives up its keys. If neither
-// node lists the other, neither dials, and the node whose name sorts last gives up its keys.
+// partition heals. This node must give up its keys if the unlisted node dials it. If neither node
+// lists the other, neither dials, and the node whose name sorts last gives up its keys.
+//
 // checkUnlistedOwners is called only while this node owns keys.
 func (c *Cluster) checkUnlistedOwners() error {
 	self, dialling := c.cfg.Self().Name, c.links.Unlisted()

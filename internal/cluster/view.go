@@ -129,9 +129,9 @@ func (c *Cluster) replaceView(before, v *view) {
 func (c *Cluster) newView(before *view, nodes []Node) *view {
 	v := &view{nodes: slices.Clone(nodes), links: map[string]*link.Link{}}
 	v.peers = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Legacy })
-	// If no gopush node is left, this node was the last one. Keep it as the owner, because
-	// processes of gopush-cluster that have not noticed its departure still send it messages to
-	// store.
+	// If the list has no gopush node, this node was the last gopush node and has left. Keep it as
+	// the owner of the keys, because processes of gopush-cluster that have not noticed its
+	// departure still send it messages to store.
 	if len(v.peers) == 0 {
 		v.peers = before.peers
 	}
@@ -184,8 +184,9 @@ func (c *Cluster) linkPeers(lists ...[]Node) (peers []link.Peer) {
 const newLinkTimeout = time.Second
 
 // refusalPollInterval is how often Cluster.awaitNewLinks checks whether a new node refuses this
-// node, in which case it stops waiting for that link. It must stop early because this node cannot
-// register during the wait. Nodes that start together would otherwise not find each other in time.
+// node. After a refusal, awaitNewLinks stops waiting for the link to that node, because this node
+// cannot register during the wait. If it registered late, nodes that start together would not find
+// each other in time.
 const refusalPollInterval = newLinkTimeout / 50
 
 // awaitNewLinks waits up to newLinkTimeout for the links to the nodes that are in the new view v

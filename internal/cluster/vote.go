@@ -51,8 +51,8 @@ func (o vote) isLinked() bool { return o.status == voteAccept || o.status == vot
 func decideAdmission(self string, joined bool, others []vote) error {
 	others = eligibleVotes(joined, others)
 	if reason := checkRefusals(self, joined, others); reason != nil || joined {
-		// A node that owns keys skips the check of reachability, so that a network partition never
-		// takes its keys away.
+		// A node that already owns keys does not check whether it and the other nodes can reach
+		// each other, so that a network partition never takes its keys away.
 		return reason
 	}
 	return checkReachability(others)

@@ -37,7 +37,8 @@ func registerToken(ctx context.Context, tokens Tokens, args *CometNewArgs) error
 }
 
 const (
-	// maxTokenBytes is the maximum length of a token. Otherwise tokens follow the rules for keys.
+	// maxTokenBytes is the maximum length of a token. Apart from its length, a token must be valid
+	// as a key (see message.CheckKey).
 	maxTokenBytes = 255
 	// maxLifetime is the maximum lifetime that a caller may request for a token.
 	maxLifetime = 100 * 365 * 24 * time.Hour

@@ -42,8 +42,9 @@ type frameReader struct {
 	bytesRead   int // total bytes of the messages read
 	types       typeChecker
 	err         error // the error that ended reading
-	// closeReason holds the metrics label for err. It is BadValue while err is nil, because a
-	// connection that ends without a read error must have ended by an error in gob.
+	// closeReason is the metrics label for why the connection ended. Until a read fails, it is
+	// BadValue: if the connection ends without a read error, gob must have failed to decode a
+	// value.
 	closeReason Reason
 
 	stopped atomic.Bool

@@ -3,8 +3,8 @@ package legacyrpc
 import "sync"
 
 // callLimiter limits the number of calls in progress on a connection, and the total size of their
-// requests. The total is not reduced when a call ends, but reset when no call is in progress. This
-// avoids tracking the size of each call.
+// requests. To avoid tracking the size of each call, it does not reduce the total size when a call
+// ends. It resets the total size when no call is in progress.
 type callLimiter struct {
 	mu        sync.Mutex
 	callEnded sync.Cond // signalled when a call ends

@@ -111,7 +111,9 @@ func call(ctx context.Context, client *rpc.Client, method string, args, reply an
 	case <-c.Done:
 		return c.Error
 	case <-ctx.Done():
-		return ctx.Err() // the client may still write to reply, so the caller must not read it
+		// The RPC client may still write to the argument "reply", so the caller must not read that
+		// value.
+		return ctx.Err()
 	}
 }
 

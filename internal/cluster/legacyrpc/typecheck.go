@@ -15,9 +15,9 @@ const (
 	maxDepth           = 8 // maximum nesting of types
 )
 
-// typeChecker tracks the types that the peer has defined. It ensures that values can be decoded
-// without deep recursion and contain no embedded type definitions, as interface values do. It does
-// not repeat gob's own checks.
+// typeChecker tracks the gob types that the peer has defined. It ensures that values can be decoded
+// without deep recursion. It also rejects interface values, because they can contain further type
+// definitions. It does not repeat gob's own checks.
 type typeChecker struct {
 	elemTypes map[int64][]int64 // IDs of the field, element and key types of each type
 	depth     map[int64]int     // cached nesting depth of each type

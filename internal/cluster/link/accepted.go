@@ -33,8 +33,8 @@ type acceptedConn struct {
 
 	queue       queue
 	closeReason firstError
-	// droppedFollows lists the keys and patterns whose messages are no longer sent to the peer,
-	// until the peer is notified of that. It is guarded by queue.mu.
+	// droppedFollows lists the keys and patterns whose messages are no longer sent to the peer. An
+	// entry is removed when the notice for the peer is queued. It is guarded by queue.mu.
 	droppedFollows []followTarget
 
 	index  int  // index in sink.byIndex; guarded by sink.mu
@@ -106,8 +106,9 @@ func (ls *Links) rejectPeer(ctx context.Context, in *input, err error) {
 	ls.cfg.Log.Warn("link refused; the next ones from there are only counted", attrs...)
 }
 
-// isServingAlone reports whether this node owns keys and has no working link. In that state, it
-// prevents the nodes that it refuses from joining, even if their settings are the correct ones.
+// isServingAlone reports whether this node owns keys and has no working link. Such a node keeps
+// every node with different settings out of the cluster, even if its own settings are the wrong
+// ones.
 func (ls *Links) isServingAlone() bool {
 	return ls.cfg.Self().Joined && !slices.ContainsFunc(ls.All(), (*Link).Up)
 }

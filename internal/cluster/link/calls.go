@@ -19,12 +19,14 @@ type call struct {
 // callQueue holds the Publish calls that are queued or wait for receipts, ordered by call number. A
 // push does not carry its call number: both ends derive the number by counting calls.
 type callQueue struct {
-	list    []call // the calls; entries before the index head are unused
-	head    int
-	first   uint64 // call number of list[head]
-	next    uint64 // number of the next call
-	written uint64 // calls with lower numbers were handed to the writing goroutine
-	bytes   int    // total size of the calls, as pushBytes computes it
+	list  []call // the calls; entries before the index head are unused
+	head  int
+	first uint64 // call number of list[head]
+	next  uint64 // number of the next call
+	// Calls with a number below this one were handed to the writing goroutine, and so may have
+	// reached the peer.
+	written uint64
+	bytes   int // total size of the calls, as pushBytes computes it
 }
 
 // pushOverheadBytes is the approximate memory overhead of a push that waits for its receipt.

@@ -54,7 +54,7 @@ func CompareSettings(a, b Hello) error {
 }
 
 // A node that owns no keys appends one of these suffixes to the error text when it refuses a link.
-// Nodes of the previous version do not send them.
+// Nodes of the previous version of gopush append no suffix.
 const (
 	noKeysSuffix   = " (the node that refuses owns no keys)"
 	excludedSuffix = " (the node that refuses is kept out of the cluster)"

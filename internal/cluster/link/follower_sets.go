@@ -105,9 +105,10 @@ func (s *followerSets) release(ref uint32) {
 // setWork is the state of a follower set's operations, which run one at a time.
 type setWork struct {
 	queue       []op
-	pendingLink *acceptedConn      // link whose FOLLOW request is in progress, or nil
-	buffered    []*message.Message // messages emitted while that request is processed
-	bytes       int                // total payload bytes of the buffered messages
+	pendingLink *acceptedConn // link whose FOLLOW request is in progress, or nil
+	// messages emitted while the FOLLOW request of pendingLink is processed
+	buffered []*message.Message
+	bytes    int // total payload bytes of the buffered messages
 	// The field lost is true if the buffer overflowed (see maxBuffered), or if this node stopped
 	// owning the key. The peer must then repeat its request.
 	lost bool

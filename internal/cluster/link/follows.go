@@ -177,7 +177,8 @@ func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 	s.mu.Lock()
 	closed, isMember := o.link.closed, g.find(o.link.index) >= 0
 	if g.work.startBuffering(o.link); len(g.members) == 0 {
-		// The set had no subscription, so the hub may have replaced the key's channel meanwhile.
+		// A follower set without members holds no subscription to its channel, so the hub may have
+		// replaced that channel. Forget the old one.
 		g.channel = nil
 	}
 	s.mu.Unlock()

@@ -222,7 +222,7 @@ type refusalError struct {
 	wrapped error
 	code    string
 	text    string
-	peer    string // name of the refused node; "" if it is not needed
+	peer    string // name of the refused node; set only if its secret was wrong
 }
 
 func (r *refusalError) Error() string { return r.text }
@@ -232,8 +232,8 @@ func newRefusal(target error, code, format string, args ...any) *refusalError {
 	return &refusalError{wrapped: target, code: code, text: fmt.Sprintf(format, args...)}
 }
 
-// refusalWithStatus is like newRefusal. If this node owns no keys, it also appends a
-// suffix to the error text that tells the peer so.
+// refusalWithStatus is like newRefusal. If this node owns no keys, it also tells the peer so, by
+// appending excludedSuffix or noKeysSuffix to the error text.
 func (ls *Links) refusalWithStatus(target error, code, format string, args ...any) *refusalError {
 	r := newRefusal(target, code, format, args...)
 	switch self := ls.cfg.Self(); {

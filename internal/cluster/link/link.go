@@ -86,7 +86,8 @@ type Hello struct {
 	// Store is the ID of the shared store. It is empty if the ID is not known yet.
 	Store  string `json:"store,omitempty"`
 	Prefix string `json:"prefix,omitempty"` // the setting redis.prefix
-	// Limits holds settings that may differ while they are changed one node at a time.
+	// Limits holds the node's configured limits, by name of the setting. They may differ between
+	// nodes, because operators change them one node at a time.
 	Limits map[string]string `json:"limits,omitempty"`
 
 	// Only nodes with a static registry set the next two fields. Nodes of earlier versions never
@@ -96,8 +97,8 @@ type Hello struct {
 
 	// Features lists the supported extensions of the protocol. Links sets it.
 	Features []string `json:"features,omitempty"`
-	// Probe means that the sender only checks which process answers, and wants no link. Links sets
-	// it.
+	// Probe means that the sender wants no link, and only checks which process listens at an
+	// address. This package sets the field.
 	Probe bool `json:"visit,omitempty"`
 }
 

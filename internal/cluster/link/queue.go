@@ -176,7 +176,9 @@ func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 			ticked = true
 		}
 		q.mu.Lock()
-		if ticked && !q.asleep { // another goroutine is waking the writer; consume its signal
+		// The ticker fired while another goroutine was about to send on q.wake. Receive that signal
+		// now, so that it is not left in the channel.
+		if ticked && !q.asleep {
 			q.mu.Unlock()
 			<-q.wake
 			q.mu.Lock()

@@ -10,8 +10,8 @@ import (
 
 const (
 	refusalLogInterval = 10 * time.Minute // interval at which a repeated refusal is logged
-	// maxRefused limits the number of remembered peers. Refusals of further peers are counted but
-	// not logged.
+	// maxRefused limits the number of refused peers that are remembered. Refusals of further peers
+	// are counted but not logged.
 	maxRefused = 256
 )
 
@@ -36,7 +36,8 @@ func (r *refusalLog) forget(peer refusedPeer) {
 	delete(r.logged, peer)
 }
 
-// newRefusedPeer returns the identity under which a refusal is remembered.
+// newRefusedPeer returns the map key under which refusalLog remembers that a connection from the
+// given address was refused with err.
 func newRefusedPeer(from net.Addr, err error) refusedPeer {
 	host, _, _ := net.SplitHostPort(from.String())
 	peer := refusedPeer{host: host, reason: refusalReason(err)}

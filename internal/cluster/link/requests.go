@@ -51,7 +51,8 @@ func (l *Link) NotifyRevoked(key string, tags []uint64) {
 	}
 }
 
-// splitTags returns the arguments KEY TAG…, split over as many commands as needed.
+// splitTags returns the arguments KEY TAG… for one or more commands, each with at most maxBatch
+// tags. A tag identifies a token of the key.
 func splitTags(key string, tags []uint64) (commands [][]string) {
 	if len(tags) == 0 {
 		return [][]string{{key}}
@@ -78,8 +79,9 @@ func (d *dialledConn) send(name string, words []string) {
 		return
 	}
 	if len(words) > 0 {
-		// Do not let a later subscriber count overwrite a count that was queued before this
-		// command, because the peer must receive the new count after the command.
+		// The peer must receive subscriber counts and this command in order. Forget any queued
+		// count for the same key or pattern, so that the next count is queued after this command
+		// instead of overwriting the earlier count.
 		delete(d.counts, countKey{name[0] == 'P', words[0]})
 	}
 	d.queue.addWords(commandFrame, append([]string{name}, words...)...)

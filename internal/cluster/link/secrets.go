@@ -109,7 +109,8 @@ func (b *authState) newChallenge() []byte {
 	return b.pendingNonce
 }
 
-// isPending reports whether the proof for nonce is still pending.
+// isPending reports whether the peer has yet to answer the given nonce with a proof that it knows
+// the cluster's secret.
 func (b *authState) isPending(nonce []byte) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -148,8 +149,8 @@ func (b *authState) check(role string, secrets, macs [][]byte) bool {
 
 var errNotRenewed = fmt.Errorf("%w: the old one is not accepted any more, and the other node has not proved the new one: %s", errSecret, secretHint)
 
-// errRenewing ends a link whose secret is no longer accepted, if the peer's version can prove that
-// it knows the new secret only in a new handshake.
+// errRenewing ends a link whose secret is no longer accepted, if the peer does not support the
+// RENEW command. Such a peer must reconnect to prove that it knows the new secret.
 var errRenewing = errors.New("the secret of the cluster has changed")
 
 // requestProof does nothing while the link's secret is still accepted. Otherwise it asks the peer
@@ -209,7 +210,8 @@ func (a *acceptedConn) sendProof(nonce string) {
 	a.queue.send(pushFrame, append([]string{"renewed"}, a.in.auth.prove(roleAcceptorRenewal, a.links.secrets.all(), []byte(nonce))...)...)
 }
 
-// checkProof checks the peer's proof, and closes the link if it is invalid.
+// checkProof checks the MACs with which the peer proves that it knows an accepted secret, and
+// closes the link if none is valid.
 func (d *dialledConn) checkProof(macs [][]byte) {
 	if !d.in.auth.check(roleAcceptorRenewal, d.link.links.secrets.all(), macs) {
 		d.close(errNotRenewed)

@@ -19,7 +19,7 @@ import (
 type sink struct {
 	links *Links         // set at creation, never changes
 	id    channel.SinkID // set by New
-	jobs  jobQueue       // follower sets with queued operations, which may block
+	jobs  jobQueue       // follower sets whose operations wait for a worker goroutine
 
 	mu      sync.Mutex
 	byIndex []*acceptedConn // the accepted links; nil marks a free index

@@ -23,7 +23,8 @@ type unlistedNode struct {
 	until  time.Time
 }
 
-// checkListed returns the refusal for a peer that is not in the static list of this node.
+// checkListed returns an error that refuses the link if the peer is not in this node's static list,
+// and otherwise nil. It remembers a refused peer for Links.Unlisted.
 func (ls *Links) checkListed(peer Hello) error {
 	if ls.cfg.IsListed == nil || ls.cfg.IsListed(peer.Name) {
 		return nil

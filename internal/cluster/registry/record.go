@@ -42,11 +42,12 @@ func Encode(n cluster.Node, id string) []byte {
 	return marshal(record{RPC: nonNil(n.Admin), TCP: nonNil(n.TCP), WS: nonNil(n.WS), Weight: max(n.Weight, 0), ID: id})
 }
 
-// When gopush registers as a message process, its weight is multiplied by messageWeightFactor and
-// capped at maxMessageWeight. Processes of gopush-cluster choose a message process at random, by
-// weight, for each message that they store or read. The message processes of gopush-cluster do not
-// have the messages that gopush has stored, so they should no longer be chosen. With their usual
-// weight of 1, they are now chosen once in 50 million times.
+// When gopush registers as a message process (a server that stores messages for gopush-cluster),
+// its weight is multiplied by messageWeightFactor and capped at maxMessageWeight. Processes of
+// gopush-cluster choose a message process at random, by weight, for each message that they store or
+// read. They should choose gopush, because gopush-cluster's own message processes lack the messages
+// that gopush has stored. With the usual weight of 1, such a process is chosen only once in 50
+// million times.
 const (
 	messageWeightFactor = 50_000_000
 	maxMessageWeight    = 2_000_000_000 // fits the int of a 32-bit program

@@ -61,7 +61,7 @@ func isClosed(done chan struct{}) bool {
 }
 
 // Await waits until the given channel is closed, and then returns nil. If ctx ends first, it
-// returns the error of ctx. If the registry is unreachable at that time, the error also says why.
+// returns the error of ctx, together with the reason why the registry is unreachable, if it is.
 func (h *Health) Await(ctx context.Context, done <-chan struct{}) error {
 	select {
 	case <-done:

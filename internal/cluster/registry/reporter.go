@@ -37,7 +37,8 @@ func (v *Reporter) MarkDown(now time.Time) {
 }
 
 // MarkUp records that the registry is reachable again. If the outage was long enough for a session
-// to expire, the known nodes are kept for the duration v.GracePeriod.
+// to expire, Update keeps reporting all known nodes for v.GracePeriod, even if they are missing
+// from the registry.
 func (v *Reporter) MarkUp(now time.Time) {
 	if !v.downSince.IsZero() && v.hasReported && now.Sub(v.downSince) > v.GracePeriod/5 {
 		v.graceEnd = now.Add(v.GracePeriod)
@@ -45,8 +46,9 @@ func (v *Reporter) MarkUp(now time.Time) {
 	v.downSince = time.Time{}
 }
 
-// MarkDataLost records that the registry has lost its data or has ended sessions early. The known
-// nodes are then kept for the duration v.GracePeriod, however short the outage was.
+// MarkDataLost records that the registry has lost its data or has ended sessions early. However
+// short the outage was, Update then keeps reporting all known nodes for v.GracePeriod, so that they
+// have time to register again.
 func (v *Reporter) MarkDataLost(now time.Time) {
 	if v.hasReported {
 		v.graceEnd = now.Add(v.GracePeriod)

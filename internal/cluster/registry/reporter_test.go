@@ -84,8 +84,9 @@ func TestNodesAreKeptForGracePeriodAfterOutage(t *testing.T) {
 	v.wantUpdate(120, "", "nothing", 10)
 	v.wantUpdate(121, "d", "a! b c d", 9)
 	v.wantUpdate(122, "b d", "nothing", 8)
-	v.wantUpdate(123, "a b c d", "a b c d", 0)   // another process has registered first as node "a"
-	v.wantUpdate(124, "a! b d", "a! b c d", 6)   // that process has left
+	v.wantUpdate(123, "a b c d", "a b c d", 0) // another process has registered first as node "a"
+	// the other process that registered as node "a" has left
+	v.wantUpdate(124, "a! b d", "a! b c d", 6)
 	v.wantUpdate(130, "a! b d", "a! b d", 0)     // node "c" has not registered again in time
 	v.wantUpdate(131, "a! b c d", "a! b c d", 0) // node "c" registers later
 

@@ -208,7 +208,7 @@ func reportCounts(members []*member) (counts []int) {
 }
 
 // wantAlwaysReported checks that the named nodes were in every report that the given members have
-// received since the given counts were taken.
+// received since reportCounts returned the given counts.
 func (g *group) wantAlwaysReported(members []*member, counts []int, names ...string) {
 	g.t.Helper()
 	for i, m := range members {
@@ -222,8 +222,8 @@ func (g *group) wantAlwaysReported(members []*member, counts []int, names ...str
 	}
 }
 
-// wantNoReports checks that the given members have received no report since the given counts were
-// taken.
+// wantNoReports checks that the given members have received no report since reportCounts returned
+// the given counts.
 func (g *group) wantNoReports(members []*member, counts []int) {
 	g.t.Helper()
 	for i, m := range members {

@@ -30,8 +30,9 @@ const (
 	// The znode of a node must be writable. Web processes of gopush-cluster write their data about
 	// the node to it, and hold their lock until that write succeeds.
 	nodeZnode znodeKind = zk.PermRead | zk.PermWrite
-	// The parent of the directories must allow creating and deleting children, because web
-	// processes of gopush-cluster keep their lock there.
+	// parentZnode is for the znodes above the directories of nodes and of message processes. It
+	// allows creating and deleting children, because web processes of gopush-cluster create their
+	// lock there.
 	parentZnode znodeKind = zk.PermRead | zk.PermCreate | zk.PermDelete
 )
 

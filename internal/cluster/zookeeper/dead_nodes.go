@@ -10,8 +10,8 @@ import (
 // gopush node therefore removes the empty znodes of nodes that it finds.
 
 const (
-	// deadNodeDelay is how long a node that once had a process must be empty before it is removed. The
-	// delay allows a restarting process to register.
+	// deadNodeDelay is how long the znode of a node must be without children before it is removed,
+	// if the node once had a process. The delay allows a restarting process to register.
 	deadNodeDelay = 3 * time.Second
 	// unusedRereads is how long the znode of a node that never had a process must be empty before
 	// it is removed, in multiples of Config.Reread. This delay is longer, because a starting comet

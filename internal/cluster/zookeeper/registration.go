@@ -59,10 +59,9 @@ func (s *session) stepRegistration(c *registration, allowed bool) (changed bool,
 	return changed, err
 }
 
-// ensureOneChild ensures that this session has exactly one child in d. If the reply to an earlier
-// attempt was lost, the attempt may have created a child anyway. That is harmless, because the
-// children have been read again and ensureOneChild removes duplicates. A child of a lost session is
-// left to expire, since it keeps the node registered meanwhile.
+// ensureOneChild ensures that this session has exactly one child znode in d. It creates a missing
+// child and removes duplicates, which arise if a create request succeeded but its reply was lost. A
+// child from an earlier session is left to expire, because it keeps the node registered meanwhile.
 func (s *session) ensureOneChild(d *dir, own []string, data []byte) (changed bool, err error) {
 	var live []string
 	for _, child := range own {
@@ -92,10 +91,10 @@ func (s *session) removeOwnChildren(d *dir, own []string) (changed bool, err err
 	return false, nil
 }
 
-// create creates a child of d. If d does not exist, it creates d and the child in one transaction.
-// Otherwise a web process of gopush-cluster could find a node without a process. It would then
-// answer pushes for that node's keys with the error code 1001 until it checks again three seconds
-// later.
+// create creates a child znode of d. If d does not exist, it creates d and the child in one
+// transaction. With two separate steps, a web process of gopush-cluster could find a node without a
+// process. The web process would then reject pushes to that node's keys with the error code 1001,
+// until it checks again three seconds later.
 func (s *session) create(d *dir, data []byte) error {
 	const flags = zk.FlagEphemeral | zk.FlagSequence
 	d.stale = true

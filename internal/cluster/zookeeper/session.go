@@ -48,7 +48,7 @@ type session struct {
 	reconnected  bool            // the client has reconnected
 	expired      bool            // the session has expired, and all watches with it
 	refused      int             // consecutive connections that did not establish a session
-	firstRefusal time.Time       // time of the first of these failed connections
+	firstRefusal time.Time       // time of the first connection that the field "refused" counts
 }
 
 // connect creates a client. It never fails, because the client keeps trying the servers in the

@@ -60,7 +60,8 @@ func (s *session) list(d *dir) error {
 		if err != nil && !errors.Is(err, zk.ErrNoNode) {
 			return err
 		}
-		// The watch may have been lost, so set another one. It is harmless if both fire.
+		// The children changed although the watch has not fired, so the watch may have been lost.
+		// Set another watch; it is harmless if both fire.
 	}
 	children, stat, _, err := s.conn.ChildrenW(d.path)
 	if errors.Is(err, zk.ErrNoNode) {
