@@ -73,8 +73,8 @@ func (c *Cluster) handleRegistryReport(ctx context.Context, nodes []Node) {
 	c.rebuildViewLocked(ctx)
 }
 
-// rebuildView rebuilds the view from the last reported nodes after this node's admission has
-// changed.
+// rebuildView rebuilds the view from the nodes that the registry reported last. It is called when
+// this node is admitted to the cluster, to add this node to the ring.
 func (c *Cluster) rebuildView(ctx context.Context) {
 	c.admission.updateMu.Lock()
 	defer c.admission.updateMu.Unlock()
@@ -405,8 +405,9 @@ func (c *Cluster) MonitorAdmission(ctx context.Context) error {
 		if unlisted++; conflict == nil {
 			unlisted = 0
 		}
-		// A node that is missing from the static list still owns keys, although it has had enough
-		// time to give them up. This node gives up its keys instead.
+		// Another node that is missing from this node's static list still owns keys, although it
+		// has had enough time to give them up. To end the conflict, this node gives up its own
+		// keys.
 		if unlisted > lastOwnerBeats+silentBeats {
 			reason = conflict
 		} else if refused < refusedBeats || refused < lastOwnerBeats && givesUpLast(c.cfg.Self().Name, reason, others) {

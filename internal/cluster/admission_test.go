@@ -68,7 +68,7 @@ func TestMisconfiguredNodeIsNotAdmitted(t *testing.T) {
 	unused := testenv.FreeAddress(t)
 	for _, row := range []struct {
 		what string
-		// introduces the mistake; called for each Hello, with a nil Config
+		// wrong misconfigures the node. It is called for each Hello of the node, with a nil Config.
 		wrong func(*cluster.Config, *link.Hello)
 		want  string
 	}{
@@ -177,8 +177,8 @@ func TestUnadmittedNodeRejectsForwardedPushes(t *testing.T) {
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{})}
 	idle := b.startWithoutJoin(t, listen(t), store, "n1", nil)
 	n := b.startWithoutJoin(t, listen(t), store, "n2", nil)
-	// Register n1 although it was not admitted, so that n2 forwards pushes to it. A node of the
-	// previous version would see n1 in the same way.
+	// Register n1 although it was not admitted, so that n2 forwards pushes to it. The previous
+	// version of gopush would also forward pushes to any registered node.
 	b.change(func() { b.nodes = append(b.nodes, idle.registry.self) })
 	waitFor(t, "a link", func() bool { l := n.links.To("n1"); return l != nil && l.Up() && n.Ring() != nil })
 	if r := n.push(t, "k", "x", time.Minute); r.Err == nil || !strings.Contains(r.Err.Error(), "not admitted") {

@@ -163,7 +163,8 @@ func (x *chaos) injectFailure(stop <-chan struct{}) {
 	}
 }
 
-// restart kills n and starts another process with its name, either before or after the kill.
+// restart kills the node n and starts another process with the same name. It randomly starts the
+// new process before or after the kill.
 func (x *chaos) restart(n *chaosNode, pause func(int)) {
 	x.mu.Lock()
 	if len(x.nodes) < 3 || !slices.Contains(x.nodes, n) {
@@ -258,9 +259,9 @@ func (x *chaos) awaitDelivery(all []*chaosClient) {
 	}
 }
 
-// clockStartingHourAgo returns a clock whose first reading is an hour ago, so that the store seems
-// to have been created then. A client may start one second in the past, and a store created after
-// that would report a gap.
+// clockStartingHourAgo returns a clock whose first reading is an hour ago, so that a store with
+// this clock seems to have been created then. A subscription may start at a message ID from one
+// second ago. A store created after that time would report a gap to the client.
 func clockStartingHourAgo() func() time.Time {
 	var asked atomic.Bool
 	return func() time.Time {

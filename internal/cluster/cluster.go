@@ -75,9 +75,11 @@ type Cluster struct {
 	inquiryHandlers map[string]InquiryHandler
 	sink            channel.SinkID
 
-	view             atomic.Pointer[view]  // never nil
-	joined           atomic.Bool           // true from admission until Leave
-	rejectsForwarded atomic.Bool           // true while not admitted; forwarded pushes are rejected
+	view   atomic.Pointer[view] // never nil
+	joined atomic.Bool          // true from admission until Leave
+	// true while this node is not admitted to the cluster, and so rejects pushes that other nodes
+	// forward
+	rejectsForwarded atomic.Bool
 	refusal          atomic.Pointer[error] // why other nodes refuse this one; nil if they do not
 	viewMu           sync.Mutex            // held while the view is updated
 	linkUp           chan struct{}         // signals that a link has come up; capacity 1
@@ -86,7 +88,8 @@ type Cluster struct {
 	patterns         patternSet
 	nonOwnerWrites   nonOwnerWrites
 	cometKeysChanged wakeSignal
-	// a channel.SinkSet of the sinks, such as event loops, that received messages and need a flush
+	// dirtySinks is a channel.SinkSet. It holds the sinks, such as event loops, that received
+	// messages and need a flush.
 	dirtySinks atomic.Uint64
 
 	admission admission

@@ -215,8 +215,8 @@ func allLinked(nodes []*node) bool {
 	return true
 }
 
-// hasLink reports whether the link from n to the named node is up. A node adds another one to its
-// ring without a link if establishing the link takes more than a second.
+// hasLink reports whether the link from n to the named node is up. Being in the ring of n does not
+// imply that: n adds a node to its ring anyway if establishing the link takes more than a second.
 func (n *node) hasLink(name string) bool {
 	l := n.links.To(name)
 	return l != nil && l.Up()
@@ -372,11 +372,11 @@ func TestPatternsMatchKeysOfAllNodes(t *testing.T) {
 	}
 	keys := ownedKeys(nodes)
 	for _, key := range keys {
-		// This makes the first node relay the keys. Relayed messages must not reach its pattern a
-		// second time.
+		// Subscribing makes the first node relay the key. The node's pattern subscriber must not
+		// receive the relayed messages a second time.
 		nodes[0].subscribe(t, key)
 	}
-	// The pattern reaches each owner over a different link, so the test waits for all owners.
+	// Each owner learns of the pattern subscriptions over its own link, so wait for every owner.
 	for _, key := range keys {
 		waitFor(t, "the owner of "+key+" has the pattern of both nodes", func() bool {
 			n, err := nodes[2].CountPatterns(t.Context())

@@ -14,8 +14,8 @@ import (
 // This node therefore disconnects those subscribers, as a comet process would. The clients then
 // find the right node with /server/get.
 
-// Subscribers are closed at a limited rate, because their clients reconnect immediately, and most
-// of them to the same node.
+// Subscribers of keys that have moved to a comet process are disconnected at a limited rate,
+// because their clients reconnect immediately, and most of them to the same node.
 const (
 	evictBatchSize = 500 // subscribers closed between two pauses
 	evictPause     = 100 * time.Millisecond

@@ -31,7 +31,7 @@ func (o localKeys) Start(from channel.SinkID, pushes []message.Push, done func([
 	return o.Hub.Start(from, pushes, done)
 }
 
-// reachTimeout limits the check whether another node is reachable.
+// reachTimeout is how long CheckReachable tries to reach another node.
 const reachTimeout = 2 * time.Second
 
 // CheckReachable implements link.Keys. It dials a statically listed node at its addresses in the

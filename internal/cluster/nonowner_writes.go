@@ -11,9 +11,10 @@ import (
 // have broken before the notification was written.
 const nonOwnerWriteRetention = 5 * time.Second
 
-// maxNonOwnerWrites limits the number of keys that are remembered while their owners cannot be
-// notified. Beyond the limit, owners are not notified. They then find the stored messages at the
-// next push to the key, or subscribers get the messages when they resume.
+// maxNonOwnerWrites limits the number of keys in nonOwnerWrites, which grows while the owners of
+// the keys are unreachable. The owners of further keys are not notified that this node has stored
+// messages. Such an owner finds the messages at the next push to the key, or subscribers get them
+// when they resume.
 const maxNonOwnerWrites = 1 << 16
 
 // nonOwnerWrites holds the keys for which this node stored messages although another node owns
@@ -49,8 +50,9 @@ func (c *Cluster) reportNonOwnerWrites(keys []string) {
 	c.notifyOwners("")
 }
 
-// resendNonOwnerWrites sends the pending notifications to the owners of keys. It also repeats the
-// recent notifications to the named node, whose link has just come up.
+// resendNonOwnerWrites notifies the owners of keys of the messages that this node has stored for
+// them, unless they were notified already. The named node, whose link has just come up, is also
+// sent its recent notifications again. The name may be empty.
 func (c *Cluster) resendNonOwnerWrites(name string) {
 	c.nonOwnerWrites.mu.Lock()
 	defer c.nonOwnerWrites.mu.Unlock()

@@ -44,8 +44,8 @@ func (v *view) ownsAll(pushes []message.Push) bool {
 }
 
 // startPushes sends each push to the owner of its key. It returns the receipts if all are available
-// immediately, and otherwise passes them to the callback later. If flushCaller is true, the
-// caller's sink, given in the parameter from, is flushed after the callback has run.
+// immediately, and otherwise passes them to the callback later. The first argument is the caller's
+// sink. If flushCaller is true, that sink is flushed after the callback has run.
 func (c *Cluster) startPushes(from channel.SinkID, flushCaller bool, pushes []message.Push, done func([]message.Receipt)) ([]message.Receipt, channel.SinkSet) {
 	if reason := c.refusal.Load(); reason != nil {
 		return failedReceipts(len(pushes), fmt.Errorf("%w: the cluster does not admit this node: %v", message.ErrUnreachable, *reason)), 0
@@ -111,7 +111,8 @@ func failedReceipts(n int, err error) []message.Receipt {
 type receiptCollector struct {
 	receipts []message.Receipt
 	done     func([]message.Receipt)
-	// number of ownerBatches that wait for receipts, plus one until all batches have been started
+	// remaining is the number of ownerBatches that wait for receipts. It is higher by one until
+	// startPushes has started all batches, so that done is not called too early.
 	remaining atomic.Int32
 }
 

@@ -20,9 +20,9 @@ type Question[Q, A any] struct {
 	answerLocal func(context.Context, Q) ([]A, error)
 }
 
-// NewQuestion returns the question about topic, which answerLocal answers for this node. The topic
-// identifies the question between nodes, and self is the name of this node. If c is nil, this node
-// is the only one. Call NewQuestion before the cluster runs.
+// NewQuestion returns a Question that the function answerLocal answers for this node. The topic
+// identifies the question between nodes. The argument "self" is the name of this node. If c is nil,
+// there are no other nodes. Call NewQuestion before the cluster runs.
 func NewQuestion[Q, A any](c *Cluster, self, topic string, answerLocal func(context.Context, Q) ([]A, error)) Question[Q, A] {
 	q := Question[Q, A]{c, self, topic, answerLocal}
 	if c != nil {

@@ -16,9 +16,10 @@ import (
 //	requested ─ Handler.Followed ─> live ─ link down, dropped, new owner ─> requested again
 
 const (
-	relayShards      = 64
-	relayIdleTimeout = 10 * time.Second // how long a relay without listeners is kept
-	followRetryDelay = time.Second      // delay before a refused request for messages is repeated
+	relayShards = 64
+	// how long a relay is kept after its key has lost its last local subscriber or other listener
+	relayIdleTimeout = 10 * time.Second
+	followRetryDelay = time.Second // delay before a refused request for messages is repeated
 )
 
 // relayTable holds all relays of a node, sharded by key.
@@ -39,8 +40,8 @@ type relay struct {
 	// ready is closed when the owner confirms that it sends the key's messages, or when the request
 	// fails. It is nil if no goroutine waits for that.
 	ready chan struct{}
-	// idleSince is when the relay lost its last listener, or was last used after that. It is zero
-	// while the relay has listeners.
+	// idleSince is when the key lost its last listener, or when the relay was last used after that.
+	// It is zero while the key has listeners, such as subscribers or blocking reads.
 	idleSince time.Time
 }
 

@@ -143,8 +143,9 @@ func (c *Cluster) checkUnlistedOwners() error {
 	return nil
 }
 
-// isRefused reports whether the given error means that other nodes refuse this node. A refused node
-// must not forward pushes, because it may be linked with only some of the nodes in the ring.
+// isRefused reports whether the given admission error means that other nodes refuse this node,
+// rather than that they cannot reach it. A refused node must not forward pushes, because it may be
+// linked with only some of the nodes in the ring.
 func isRefused(reason error) bool { return reason != nil && !errors.Is(reason, ErrNotReached) }
 
 // StaticList returns this node's static list in a canonical form, so that the lists of different

@@ -108,7 +108,8 @@ func (c *Cluster) Unfollow(sink channel.SinkID, ch *channel.Channel) {
 	c.updateRelay(ch.Key())
 }
 
-// updateRelay updates the relay of key after a listener has left.
+// updateRelay updates the relay of key after a local subscriber or blocking read of the key has
+// ended.
 func (c *Cluster) updateRelay(key string) {
 	if !c.Owns(key) {
 		c.ensureRelay(key)

@@ -28,10 +28,11 @@ const (
 
 // vote is another node's answer to whether it accepts this node.
 type vote struct {
-	name            string
-	joined          bool // the node owns keys
-	status          voteStatus
-	previousVersion bool // the node runs the previous version, which compares secrets but not settings
+	name   string
+	joined bool // the node owns keys
+	status voteStatus
+	// the node runs the previous version of gopush, which compares secrets but not settings
+	previousVersion bool
 	// why the node does not accept or reach this node; nil if the status is voteAccept
 	reason error
 }

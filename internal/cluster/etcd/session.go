@@ -172,7 +172,8 @@ func (s *session) removeKey(ctx context.Context, keys []entry) (changed bool, er
 		return true, nil
 	}
 	for _, e := range keys {
-		if e.key == s.r.key { // the etcd key belongs to an earlier lease
+		// this process has no lease, so its etcd key is left over from an earlier lease
+		if e.key == s.r.key {
 			_, err := s.r.client.Delete(ctx, s.r.key)
 			return true, err
 		}

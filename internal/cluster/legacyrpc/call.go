@@ -23,7 +23,8 @@ var (
 	errHistory  = errors.New("too many messages for one answer, read them with /1/msg/get of a node")
 	errBusy     = errors.New("too many messages are being read now, try again later")
 	errInternal = errors.New("internal error, the log of the node has it")
-	// errPartial is not sent to the caller, because the reply already lists the keys that failed.
+	// errPartial means that a push failed for some of its keys. It is not sent to the caller,
+	// because the reply already lists those keys.
 	errPartial = errors.New("some keys failed")
 )
 

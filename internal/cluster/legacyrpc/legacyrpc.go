@@ -36,8 +36,8 @@ type Keys interface {
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 }
 
-// Excerpts reads the start of a range from a shared store, and reports in the same round trip
-// whether the range has more messages. store.MessageBatcher describes the method.
+// Excerpts reads the first messages of an ID range from a shared store, and reports in the same
+// round trip whether the range has more messages. See store.MessageBatcher.
 type Excerpts interface {
 	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
 }

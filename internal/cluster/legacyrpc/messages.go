@@ -82,8 +82,8 @@ func (m *messageService) GetPrivate(args *MessageGetPrivateArgs, reply *MessageG
 		}
 		err := m.s.readAll(ctx, args.Key, m.s.StoredID(args.MsgId), reply)
 		if err != nil {
-			// The reply is not sent after an error, so release its bytes from the memory limit
-			// here.
+			// net/rpc does not send the reply after an error, so WriteResponse cannot subtract its
+			// size from the memory that all replies use. Subtract it here.
 			m.s.historyBytes.Add(-reply.payloadBytes)
 		}
 		return err

@@ -4,8 +4,8 @@ package legacyrpc
 // and lengths are far smaller.
 const maxUintBytes = 4
 
-// scanner parses gob's primitive encodings from the start of a byte slice. After an error, one of
-// the fields invalid and incomplete is set, and all further values are parsed as zero.
+// scanner parses gob's primitive encodings from the start of a byte slice. After an error,
+// s.invalid or s.incomplete is set, and all further values are parsed as zero.
 type scanner struct {
 	rest       []byte
 	incomplete bool // the input ended in the middle of a value

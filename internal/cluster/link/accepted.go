@@ -113,9 +113,10 @@ func (ls *Links) isServingAlone() bool {
 	return ls.cfg.Self().Joined && !slices.ContainsFunc(ls.All(), (*Link).Up)
 }
 
-// linksWithOtherSecret waits for one heartbeat interval, and then reports whether the named node
-// has established a link since the time when its secret was refused. That is normal while the
-// cluster's secret is being changed, because nodes then know two secrets and try both.
+// linksWithOtherSecret reports whether the named node, whose secret was refused at the given time,
+// has since established a link with another secret. It first waits for one heartbeat interval. Such
+// a retry is normal while the cluster's secret is being changed, because nodes then know two
+// secrets and try both.
 func (ls *Links) linksWithOtherSecret(ctx context.Context, name string, refused time.Time) bool {
 	timer := time.NewTimer(ls.cfg.Beat)
 	defer timer.Stop()
@@ -185,7 +186,8 @@ func (a *acceptedConn) readLoop() error {
 	}
 }
 
-// handleBuffered handles the buffered commands, and then flushes the sinks that they posted to.
+// handleBuffered handles the commands in the read buffer. It then flushes the sinks to which those
+// commands have posted messages.
 func (a *acceptedConn) handleBuffered() error {
 	defer a.flush()
 	for {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// reportCPU starts to measure the CPU time of the process. The returned function reports the time
-// for each of n operations.
+// reportCPU starts to measure the CPU time of the process. The returned function divides that time
+// by the number of operations n, and reports the result as a metric of the benchmark.
 func reportCPU(b *testing.B) (end func(n int)) {
 	before := cpuTime(b)
 	return func(n int) { b.ReportMetric(float64(cpuTime(b)-before)/float64(n), "cpu-ns/op") }

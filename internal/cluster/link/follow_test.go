@@ -240,8 +240,8 @@ func TestConcurrentFollowsKeepOrder(t *testing.T) {
 		})
 	}
 	followers.Wait()
-	// Wait for the answers to all requests. Until then, a key with two subscriptions may have both
-	// from the same node.
+	// Wait for the answers to all FOLLOW requests. Until then, the two subscriptions that the test
+	// expects for each key could both come from the same node.
 	for i, n := range []*node{one, three} {
 		n.handler.wait(t, "all answers", func() bool { return n.handler.answered == asked[i] })
 	}
@@ -295,7 +295,8 @@ func TestFullQueueDropsFollowAndNotifiesPeer(t *testing.T) {
 		}
 	}
 	one.handler.mu.Unlock()
-	// the first node's handler blocks on this event, so that node stops reading
+	// The first node's handler blocks when it receives the announced Hello, so that node stops
+	// reading.
 	two.links.Announce()
 	payload := make([]byte, 100<<10)
 	waitFor(t, "the key was dropped", func() bool {

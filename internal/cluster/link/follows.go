@@ -74,9 +74,9 @@ func (s *sink) dispatch(f followTarget, o op) {
 	}
 }
 
-// refuseEmptyKey handles an operation for which no follower set exists or can be created, for
-// example because the key is empty. If the operation is a follow request, it replies with an error.
-// Other operations are ignored.
+// refuseEmptyKey answers a FOLLOW or PFOLLOW request with the error for an empty key, and ignores
+// all other operations. It is called if f has no follower set and sink.dispatch does not create
+// one.
 func (s *sink) refuseEmptyKey(f followTarget, o op) {
 	if o.kind == opFollow {
 		o.link.replyToFollow(f, 0, fmt.Errorf("there is no empty key"))
@@ -250,7 +250,7 @@ func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Chann
 	}
 	a.replyToFollow(followTarget{g.name, g.pattern}, lastEmitted, nil)
 	if isMember {
-		return true // the link was already a member, so it has received the buffered messages
+		return true // an existing member was sent the buffered messages when they were emitted
 	}
 	g.members = append(g.members, member{link: uint32(a.index)})
 	at := &g.members[len(g.members)-1]

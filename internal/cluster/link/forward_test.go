@@ -125,8 +125,8 @@ func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	// An unstored push without subscribers uses no channel, so only the stored pushes are ordered
-	// here.
+	// Check only the stored pushes. An unstored push without subscribers bypasses the key's
+	// channel, so its ID is not ordered.
 	for i := 3; i < calls; i += 3 {
 		if ids[i] <= ids[i-3] {
 			t.Fatalf("call %d got ID %d, call %d before it %d", i, ids[i], i-3, ids[i-3])

@@ -88,7 +88,7 @@ type Keys interface {
 	// UnsubscribeNode undoes one call of SubscribeNode.
 	UnsubscribeNode(sink channel.SinkID, c *channel.Channel)
 	// SubscribePattern and UnsubscribePattern behave as in channel.Hub. They are called once for
-	// each node that follows the pattern.
+	// each node that has requested the pattern's messages.
 	SubscribePattern(sink channel.SinkID, pattern string, spare uint32) (c *channel.Channel, ref uint32, err error)
 	UnsubscribePattern(sink channel.SinkID, c *channel.Channel)
 	// SetRemoteSubscribers sets the total number of connections on other nodes that subscribe through

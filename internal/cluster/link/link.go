@@ -80,8 +80,8 @@ type Hello struct {
 	// a peer learns it only from the error text when the sender refuses a link.
 	Excluded bool `json:"-"`
 
-	// Auth is the auth setting. It is empty for a node of the previous version, which also omits
-	// the fields below.
+	// Auth is the value of the setting "auth". It is empty for a node of the previous version of
+	// gopush, which also omits the fields below.
 	Auth string `json:"auth,omitempty"`
 	// Store is the ID of the shared store. It is empty if the ID is not known yet.
 	Store  string `json:"store,omitempty"`
@@ -90,8 +90,8 @@ type Hello struct {
 	// nodes, because operators change them one node at a time.
 	Limits map[string]string `json:"limits,omitempty"`
 
-	// Only nodes with a static registry set the next two fields. Nodes of earlier versions never
-	// set them.
+	// Only nodes with a static registry set ListWeight and Owners. Nodes of earlier versions of
+	// gopush never set them.
 	ListWeight int      `json:"list_weight,omitempty"` // the sender's weight in its own static list
 	Owners     []string `json:"owners,omitempty"`      // names of the nodes in the sender's ring
 
@@ -102,7 +102,7 @@ type Hello struct {
 	Probe bool `json:"visit,omitempty"`
 }
 
-// NodeStats holds the statistics that a node sends to another node for its operators.
+// NodeStats holds a node's statistics. Other nodes request them to show them to operators.
 type NodeStats struct {
 	Connections   int64 `json:"connections"`   // client connections
 	Subscriptions int64 `json:"subscriptions"` // subscriptions of those connections

@@ -23,7 +23,8 @@ type Stats struct {
 	ForwardedIn   atomic.Int64 // pushes received from peers
 	Relayed       atomic.Int64 // messages queued for other nodes that requested them
 	Received      atomic.Int64 // messages received from other nodes
-	// times that a key or pattern was no longer sent to a peer because a queue was full
+	// Dropped counts how often this node stopped sending the messages of a key or pattern to a peer
+	// because a queue was full.
 	Dropped atomic.Int64
 }
 

@@ -32,8 +32,9 @@ func (c *chunkPool) get() []byte {
 
 func (c *chunkPool) put(b []byte) { c.pool.Put((*[chunkBytes]byte)(b[:chunkBytes])) }
 
-// queue holds the data to be written to a connection. A single writer takes everything that was
-// added during its previous write. The queue has no limit of its own; callers enforce theirs.
+// queue holds the data to be written to a connection. A single goroutine, the writer, takes all
+// queued data at once and writes it. The queue has no size limit; its callers enforce their own
+// limits.
 type queue struct {
 	chunks     *chunkPool    // chunks, wake and beforeTake are set at creation and never change.
 	wake       chan struct{} // wakes the writing goroutine; capacity 1
@@ -104,8 +105,8 @@ func (q *queue) addLarge(data []byte) {
 	q.size += len(data)
 }
 
-// add queues a frame. The first argument is the encoded frame up to the payload, which is its last
-// element. The payload must never change. The caller must hold mu.
+// add queues a frame whose last element is the payload. The first argument holds the encoded frame
+// up to that payload. The payload must never change. The caller must hold mu.
 func (q *queue) add(head, payload []byte) {
 	if len(payload) >= largeBytes {
 		q.commit(append(q.reserve(len(head)), head...))
@@ -211,8 +212,8 @@ func (q *queue) markWritten(bytes int) {
 }
 
 // writeLoop writes the queued data to conn until the queue is closed and empty, or a write fails.
-// It checks checksPerBeat times per heartbeat interval whether it must send the given heartbeat
-// frame.
+// While the queue is idle, it sends the given frame as a heartbeat. It checks for idleness
+// checksPerBeat times per heartbeat interval.
 func (q *queue) writeLoop(conn net.Conn, beat time.Duration, frame []byte) error {
 	ticker := time.NewTicker(beat / checksPerBeat)
 	defer ticker.Stop()

@@ -206,8 +206,8 @@ func (d *dialledConn) handleAnswer(args [][]byte) bool {
 	return true
 }
 
-// handleRequestError ends a request with the peer's error. It returns false if err is nil, which
-// means that the frame was malformed.
+// handleRequestError fails the request with the given ID, with the error that the peer sent. It
+// returns false if err is nil, because the peer's frame then contained no valid error.
 func (d *dialledConn) handleRequestError(id string, err error) bool {
 	d.queue.mu.Lock()
 	defer d.queue.mu.Unlock()

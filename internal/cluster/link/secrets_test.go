@@ -87,7 +87,8 @@ func TestSecretIsChangedWhileLinksStayUp(t *testing.T) {
 				}
 			}
 		}
-		// A link would end after 300 ms if its peer had not proved the new secret.
+		// Wait longer than the 300 ms after which a link is closed if its peer has not proved that
+		// it knows the new secret.
 		time.Sleep(500 * time.Millisecond)
 		for _, n := range nodes {
 			if lost := n.links.Stats.Lost.Load(); lost != 0 {
@@ -121,7 +122,8 @@ func TestNodeLinksDuringSecretChange(t *testing.T) {
 				both.handler.waitEvent(t, "up n1 n1")
 				peer.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{both.addr}}})
 				peer.handler.waitEvent(t, "up n2 n2")
-				// wait long enough, because a refusal is logged only after 100 ms
+				// A refused link is logged only after 100 ms, so wait longer than that before
+				// checking the log.
 				time.Sleep(300 * time.Millisecond)
 				if strings.Contains(log.String(), "level=WARN") {
 					t.Errorf("a warning was logged:\n%s", log)

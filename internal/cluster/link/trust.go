@@ -10,10 +10,12 @@ import (
 )
 
 // CheckTrust returns an error if this node has no working link because secrets differ or
-// certificates are not trusted. If this node has had a link before and only one peer fails in this
-// way, CheckTrust returns nil, because that peer has probably just started with a wrong secret.
-// Refusals by nodes that own no keys are always ignored, because those nodes are outside the
-// cluster themselves.
+// certificates are not trusted. There are two exceptions:
+//
+//   - If this node has had a link before, a single peer with a different secret or an untrusted
+//     certificate is not an error, because that peer has probably just started with wrong settings.
+//   - Refusals by nodes that own no keys are ignored, because those nodes are outside the cluster
+//     themselves.
 func (ls *Links) CheckTrust() error {
 	var differs error
 	refusing := 0

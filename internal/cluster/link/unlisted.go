@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// unlistedBeats is how many heartbeat intervals a node is remembered after it was refused for not
-// being in the static list. A running node dials at least every 1.5 seconds, so it is not
-// forgotten.
+// unlistedBeats is for how many heartbeat intervals this node remembers a node that it refused for
+// not being in the static list. While the refused node runs, it dials again at least every 1.5
+// seconds, and so stays remembered.
 const unlistedBeats = 3
 
 // unlistedNodes remembers the nodes that know the cluster's secret but were refused because they

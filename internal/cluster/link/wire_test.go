@@ -85,7 +85,9 @@ func TestRepliesToCommands(t *testing.T) {
 	t.Parallel()
 	const id = `\d{17}`
 	tests := []struct {
-		name, say string // commands separated by semicolons; _ is an empty word
+		// The field "say" holds the commands to send, separated by semicolons. An underscore stands
+		// for an empty argument.
+		name, say string
 		want      []string
 	}{
 		{"unstored", "PUSH k p", []string{"receipts 0 0 " + id + " 0 0"}},

@@ -59,8 +59,8 @@ func testServerDataLoss(t *testing.T, g *group) {
 	g.wantAlwaysReported(all[:2], before, "n1", "n2")
 }
 
-// waitOutOutage waits for the duration of a long outage. It then checks that the given members have
-// received no report since the counts that reportCounts returned.
+// waitOutOutage sleeps for outageDuration. It then checks that the given members have received no
+// report since reportCounts returned the given counts.
 func (g *group) waitOutOutage(members []*member, before []int) {
 	g.t.Helper()
 	<-time.After(g.outageDuration())

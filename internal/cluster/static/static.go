@@ -145,8 +145,8 @@ func (r *Registry) MarkDead(name string) {
 
 // ListedNodes returns all other nodes in the list, sorted by name, whether they are alive or not.
 func (r *Registry) ListedNodes() (all []cluster.Node) {
-	// Sort the nodes. The error that names the first refusing node would otherwise vary between
-	// calls, and be logged again each time.
+	// Keep the order fixed. If several nodes refuse this node, the error names the first of them.
+	// With a varying order, that error would change and be logged again each time.
 	for _, name := range slices.Sorted(maps.Keys(r.listed)) {
 		if name != r.self.Name {
 			all = append(all, r.listed[name])

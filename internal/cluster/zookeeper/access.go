@@ -36,7 +36,8 @@ const (
 	parentZnode znodeKind = zk.PermRead | zk.PermCreate | zk.PermDelete
 )
 
-// kindOf returns the kind of a directory.
+// kindOf returns the znodeKind, and thus the permissions, for the persistent znode at the given
+// path.
 func (s *session) kindOf(dir string) znodeKind {
 	switch {
 	case path.Dir(dir) == s.r.root:

@@ -74,7 +74,8 @@ func TestZnodesBelongToConfiguredUser(t *testing.T) {
 			t.Errorf("an anonymous client may %s: %v, want %v", what, err, zk.ErrNoAuth)
 		}
 	}
-	// The registry is unhealthy only while it tries to register, so check that before Join ends.
+	// With a wrong password, the registry is unhealthy only while it tries to register, so call
+	// Healthy while Join is still running.
 	denied := startWith(t, newRegistryAs(t, srv.Addr, "n2", registry.Access{Username: "gopush", Password: "another-password"}))
 	joining, cancel := context.WithCancel(denied.ctx)
 	joined := make(chan error, 1)

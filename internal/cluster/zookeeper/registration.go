@@ -23,8 +23,7 @@ func (c *registration) isWanted() bool {
 }
 
 // applyRegistration creates or removes this process's znode, as the registration c requests. If the
-// parameter allowed is false, the process must not be registered now, and the znode is removed in
-// any case.
+// argument "allowed" is false, it removes the znode even if c requests one.
 func (s *session) applyRegistration(c *registration, allowed bool) error {
 	for {
 		if changed, err := s.stepRegistration(c, allowed); err != nil || !changed {

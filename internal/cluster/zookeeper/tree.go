@@ -28,11 +28,12 @@ type dir struct {
 
 // entry is the parsed content of a child znode.
 type entry struct {
-	owner   int64 // ID of the owning session; 0 if the znode is not ephemeral
-	id      string
-	process registry.Process // set if the parent is the znode of a node
-	rpc     []string         // MessageRPC addresses; set for message processes
-	invalid bool             // the znode is not a valid entry of a process
+	owner int64 // ID of the owning session; 0 if the znode is not ephemeral
+	id    string
+	// the process that this znode registers; set only if the parent is the znode of a node
+	process registry.Process
+	rpc     []string // MessageRPC addresses; set for message processes
+	invalid bool     // the znode is not a valid entry of a process
 }
 
 // dir returns the cache for path, and creates it if needed.
