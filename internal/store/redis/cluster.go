@@ -51,7 +51,7 @@ func (s *Store) probeCluster(ctx context.Context) *outage {
 		}
 		probes.Go(func() {
 			var state *masterState
-			err := errors.New("it failed, as others say")
+			err := errors.New("the other Redis servers report that it has failed")
 			if known && !r.isUnassigned {
 				state, err = readMaster(ctx, node)
 			}
