@@ -34,8 +34,8 @@ import (
 	"gopush/internal/web"
 )
 
-// Config holds the parts of a node that the features read. All fields are required, unless their
-// comments say otherwise.
+// Config holds the components of a node that the routes for operators use. All fields are required,
+// unless their comments say otherwise.
 type Config struct {
 	Name    string // name of this node
 	Hub     *channel.Hub
@@ -55,14 +55,15 @@ type Config struct {
 	Log      *slog.Logger
 }
 
-// Settings holds the settings that the features need. A reload may change them.
+// Settings holds the settings that the routes for operators need. A reload of the configuration may
+// change them.
 type Settings struct {
 	MaxKeyBytes     int
 	MaxStoredPerKey int
 	Relay           bool // nodes serve subscribers of keys that they do not own
 }
 
-// Admin holds the features of one node.
+// Admin provides a node's features for operators, such as listing connections or starting a drain.
 type Admin struct {
 	features []feature
 	health   *healthService
@@ -73,8 +74,8 @@ type Admin struct {
 // listener.
 type feature interface{ routes() []web.Route }
 
-// New creates the features, and registers the queries that they send to other nodes
-// (cluster.Question). Call it before the cluster runs.
+// New returns an Admin with all its features. It registers the queries (cluster.Question) that the
+// features exchange with other nodes, so call it before the cluster runs.
 func New(cfg Config) *Admin {
 	audit, health, records := newAuditReader(&cfg), newHealthService(&cfg), newConnectionRecords(&cfg)
 	return &Admin{health: health, records: records, features: []feature{

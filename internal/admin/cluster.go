@@ -98,16 +98,19 @@ type ClusterCounts struct {
 	Connections   int64 `json:"connections"`   // client connections
 	Subscriptions int64 `json:"subscriptions"` // subscriptions of the client connections
 	Keys          int64 `json:"keys"`          // keys with subscribers
-	Relays        int64 `json:"relays"`        // subscribed keys that other nodes own
+	// number of keys that have subscribers on the node but are owned by other nodes
+	Relays int64 `json:"relays"`
 }
 
 // ClusterLink describes the connection from the answering node to another node.
 type ClusterLink struct {
-	Up      bool   `json:"up"`
-	Error   string `json:"error,omitempty"` // why the link is down
-	Follows int64  `json:"follows"`         // number of keys received from the other node
-	// LagSeconds is the longest delay in the last 10 s between the time in a message's ID, which
-	// comes from the owner's clock, and the message's arrival here. It is 0 if no message arrived.
+	Up    bool   `json:"up"`
+	Error string `json:"error,omitempty"` // why the link is down
+	// number of keys whose messages this node receives from the other node
+	Follows int64 `json:"follows"`
+	// LagSeconds is the longest time that a message from the other node took to arrive, during the
+	// last 10 s. It is measured from the timestamp in the message's ID, which comes from the other
+	// node's clock. It is 0 if no message arrived.
 	LagSeconds float64 `json:"lag_seconds"`
 }
 

@@ -78,7 +78,8 @@ type connectionQuery struct {
 	Node     string       `json:"node,omitempty"`
 	Protocol string       `json:"speaks,omitempty"`
 	Slow     bool         `json:"slow,omitempty"` // only connections with queued output
-	// sort by connection time instead of by queued output
+	// Newest sorts the connections by the time they connected, newest first. Otherwise they are
+	// sorted by the amount of output that waits to be sent.
 	Newest bool   `json:"newest,omitempty"`
 	After  string `json:"after,omitempty"` // ConnectionPage.Next of the previous page
 	Limit  int    `json:"limit"`

@@ -53,8 +53,8 @@ func (p connectionCursor) startOn(node string) gateway.Place {
 	switch cmp.Compare(node, p.node) {
 	case 0:
 		return p.Place
-	// The node sorts before the cursor's node, so all its connections with this Rank have been
-	// listed already.
+	// Connections with equal Rank are listed by node name. The given node sorts before p.node, so
+	// all its connections with the rank p.Rank have been listed already.
 	case -1:
 		return gateway.Place{Rank: p.Rank, Number: 1<<64 - 1}
 	}

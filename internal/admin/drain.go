@@ -112,20 +112,21 @@ func noAnswerError(name string) error {
 	}
 }
 
-// DrainStatus is the state of a drain. Phase is one of:
+// DrainStatus is the state of a drain, the gradual disconnection of a node's subscribers. Phase is
+// one of:
 //
 //   - serving: the node is not being drained.
-//   - waiting: for drain_delay, the only change is that /readyz fails, so that load balancers stop
-//     sending clients.
+//   - waiting: /readyz fails, so that load balancers stop sending clients. Nothing else changes
+//     until the time in the setting drain_delay has passed.
 //   - leaving: new subscribers are rejected with a retry time. In a cluster, other nodes take over
-//     the keys, and this node relays them.
-//   - telling: subscribers are disconnected, at most drain_rate per second, or faster if
-//     drain_timeout would not suffice.
+//     this node's keys, and this node passes their messages on to its remaining subscribers.
+//   - telling: subscribers are disconnected, at most drain_rate per second. The rate is higher if
+//     the drain would otherwise exceed drain_timeout.
 //   - drained: no subscriber is left. Pushes and reads are served until the process ends.
 type DrainStatus struct {
 	Phase        string  `json:"phase"`
 	Disconnected int64   `json:"told"`        // subscribers that were disconnected
-	Remaining    int     `json:"left"`        // known subscribers still to be disconnected
+	Remaining    int     `json:"left"`        // number of subscribers that are known to be still connected
 	Rate         int     `json:"rate"`        // subscribers disconnected per second
 	Seconds      float64 `json:"seconds"`     // time since the drain began
 	Connections  int     `json:"connections"` // all open connections, including those of backends

@@ -7,9 +7,9 @@ import (
 	"gopush/internal/admin/health"
 )
 
-// A node cannot tell by itself that its clock is wrong. So a node that fetches the reports of other
-// nodes compares their clocks with its own. It also does so once a minute without an operator's
-// request, so that it knows when a problem began.
+// A node cannot tell by itself that its clock is wrong. So whenever a node fetches the health
+// reports of other nodes, it compares their clocks with its own. It fetches the reports once a
+// minute even if no operator asks for them, so that it can tell since when a clock has been wrong.
 
 const (
 	clockCheckInterval = time.Minute
@@ -36,10 +36,10 @@ type clockSkew struct {
 	offset time.Duration
 }
 
-// findWrongClocks returns the nodes whose clocks are wrong. The argument self is the name of this
-// node. The arguments start and end are the times, on this node's clock, between which the reports
-// were fetched. The argument before is the previous result, from which a known problem keeps its
-// start time.
+// findWrongClocks returns the nodes whose clocks are wrong, by node name. The parameter self is the
+// name of this node. The reports were fetched between the times start and end, on this node's
+// clock. The map named before is the result of the previous call; a clock that was already wrong
+// then keeps its clockSkew.since.
 func findWrongClocks(reports []nodeReport, self string, start, end time.Time, before map[string]clockSkew) map[string]clockSkew {
 	wrong := map[string]clockSkew{}
 	for i := range reports {

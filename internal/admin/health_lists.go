@@ -19,11 +19,13 @@ const ringSettleTime = 5 * time.Second
 // listReport is what a node tells other nodes about its static registry, the fixed list of nodes in
 // its setting cluster.registry.
 type listReport struct {
-	// the listed nodes, as cluster.Cluster.StaticList returns them
+	// Entries is the comma-separated list of nodes in the setting cluster.registry; see
+	// cluster.Cluster.StaticList.
 	Entries string `json:"entries"`
-	// running nodes that are refused because they are not listed
+	// Unlisted names the running nodes that this node refuses because Entries lacks them.
 	Unlisted []string `json:"unlisted,omitempty"`
-	// when the node's assignment of keys or Unlisted last changed
+	// Changed is the time of the last change to the field Unlisted, or to this node's view of which
+	// node owns which keys.
 	Changed time.Time `json:"changed"`
 	Settled bool      `json:"settled"` // Changed is at least ringSettleTime ago
 }
@@ -79,10 +81,10 @@ func listProblems(a clusterReports) (all []nodeProblem) {
 	return all
 }
 
-// haveDifferentRings reports whether the nodes disagree about which node owns which keys. That is
-// the case if the fractions of keys that the nodes say they own do not add up to 1. The checks for
-// joining nodes normally prevent this. It can still happen if the cluster has nodes of earlier
-// versions, which do not send their static lists.
+// haveDifferentRings reports whether the nodes disagree about which node owns which keys. Each node
+// reports the fraction of all keys that it owns, and they disagree if these fractions do not add up
+// to 1. Nodes normally prevent this by comparing their lists of nodes (cluster.registry) when a
+// node joins. But earlier versions of gopush do not send that list.
 func haveDifferentRings(a clusterReports) bool {
 	sum := 0.0
 	for i := range a.reports {
@@ -94,7 +96,8 @@ func haveDifferentRings(a clusterReports) bool {
 	}
 	rounding := 0.001 * float64(len(a.reports))
 	if len(a.missing) > 0 || slices.ContainsFunc(a.reports, func(r nodeReport) bool { return r.Node.State != "serving" }) {
-		// a sum below 1 is normal here, because not every owner may be counted
+		// A node did not answer or is not serving, so the sum may lack its share of the keys. Only
+		// a sum above 1 proves a disagreement.
 		return sum > 1+rounding
 	}
 	return math.Abs(sum-1) > rounding

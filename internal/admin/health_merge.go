@@ -59,7 +59,8 @@ func collectProblems(a clusterReports) []Problem {
 	for i := range a.reports {
 		r := &a.reports[i]
 		for _, p := range r.Problems {
-			// Omit link_down if all missing links lead to nodes that are reported as down.
+			// Omit a node's problem "link_down" if every node that it cannot reach is already
+			// reported as down.
 			if p.Code != "link_down" || !isNonEmptySubset(r.Unreachable, down) {
 				found = append(found, nodeProblem{p, r.Node.Name})
 			}
@@ -76,9 +77,9 @@ func collectProblems(a clusterReports) []Problem {
 	return all
 }
 
-// sharedProblemSubjects returns the codes of the problems with shared services, Redis and the
-// registry. Each code maps to the words that replace the node name in its text if all nodes have
-// the problem.
+// sharedProblemSubjects returns a map with an entry for each problem code that concerns a service
+// shared by all nodes (Redis or the registry). If all nodes have such a problem, the entry's value
+// replaces the placeholder {node} in the problem's text.
 func sharedProblemSubjects() map[string]string {
 	return map[string]string{"store_unhealthy": "any node", "registry_unreachable": "any node", "redis_evicts": "all nodes", "redis_shared": "all nodes"}
 }
@@ -104,8 +105,8 @@ func mergeShared(all []nodeProblem, nodes int) []nodeProblem {
 	return all
 }
 
-// downNodes returns the nodes that no reporting node can reach, and since when. If some nodes can
-// reach a node, only a link is down.
+// downNodes returns the nodes that no reporting node can reach, and since when. A node that some of
+// them can still reach does not count as down.
 func downNodes(reports []nodeReport) map[string]time.Time {
 	down := map[string]time.Time{}
 	for i := range reports {

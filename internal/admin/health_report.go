@@ -18,8 +18,8 @@ type Monitor interface {
 	// Dependencies returns the state of the disk or the servers that the node depends on.
 	Dependencies() []Dependency
 
-	// Metrics returns the metrics in which package health detects problems. They are read until ctx
-	// ends.
+	// Metrics returns the metrics that package health examines for problems. The caller reads these
+	// metrics until ctx ends.
 	Metrics(ctx context.Context) *health.Metrics
 
 	// Risks returns the problems that come from unsafe settings.
@@ -33,8 +33,8 @@ type nodeReport struct {
 	Dependencies []Dependency     `json:"needs"`
 	// nodes that this node cannot reach, and since when
 	Unreachable map[string]time.Time `json:"absent"`
-	// Refused gives, by node name, the reason for each node in Unreachable that is running but
-	// cannot form a cluster with this node.
+	// Refused covers the nodes in Unreachable that are running but cannot form a cluster with this
+	// node. It maps each node's name to the reason.
 	Refused map[string]string `json:"refused"`
 	Clock   time.Time         `json:"clock"` // the node's clock when it answered
 	List    listReport        `json:"list,omitzero"`
@@ -61,7 +61,8 @@ type latencySnapshot struct {
 	latencies []int64
 }
 
-// latencyWindow is the minimum period that the latencies of a report cover.
+// latencyWindow is the minimum period over which the latency percentiles in a health report are
+// computed.
 const latencyWindow = 5 * time.Second
 
 func newReporter(ctx context.Context, cfg *Config) *reporter {

@@ -8,9 +8,9 @@ import (
 	"gopush/internal/cluster/link"
 )
 
-// unreachableRetention is how long an unreachable node is still reported as down if it is no longer
-// in the registry. A node that shut down cleanly is not reported, because its link was up when it
-// left.
+// unreachableRetention is how long after becoming unreachable a node is still reported as down, if
+// it has also disappeared from the registry. A node that shut down cleanly is never reported as
+// down, because it was still reachable when it left the registry.
 const unreachableRetention = time.Hour
 
 // unreachableNodes remembers which nodes cannot be reached.

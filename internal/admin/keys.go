@@ -40,11 +40,11 @@ func (d *keyDirectory) routes() []web.Route {
 // keyListQuery says which keys to list.
 type keyListQuery struct {
 	Prefix string
-	// Busiest sorts by push rate, highest first, and considers about 2,000 recently used keys per
-	// node. If it is false, all keys are listed by name.
+	// Busiest lists keys by push rate, highest first. Rates are known only for about 2,000 recently
+	// used keys per node. If Busiest is false, all keys are listed by name.
 	Busiest bool
-	// Idle is used together with Busiest. It lists all remaining keys by name after the busiest
-	// keys.
+	// Idle applies only if the field Busiest is set. The keys with the highest push rates are then
+	// followed by all other keys, in name order.
 	Idle bool
 	// Limit is the approximate page size. A shorter page need not be the last; only an empty
 	// KeyPage.Next marks the last page.

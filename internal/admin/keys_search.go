@@ -88,8 +88,9 @@ func (f *keySearch) findBusiest(ctx context.Context) (err error) {
 	return nil
 }
 
-// idleCursorPrefix is the prefix of a keyListQuery.After value that continues with the idle keys.
-// The rest of the value is the After value for listing keys by name.
+// idleCursorPrefix begins a pagination cursor (keyListQuery.After) once the busiest keys have been
+// listed and the listing continues with all other keys. The rest of the cursor is a cursor for
+// findByName.
 const idleCursorPrefix = "idle:"
 
 // findIdle fills the rest of the page with keys in name order. It skips the keys in the set busy,
@@ -111,9 +112,9 @@ func (f *keySearch) findIdle(ctx context.Context, after string, busy map[string]
 	return nil
 }
 
-// A listing by name has two parts. The first contains the stored keys, in the store's order. The
-// second contains the keys that have subscribers but no stored data. A cursor starts with the
-// prefix of its part.
+// A listing by name first returns the stored keys, in the store's order, and then the keys that
+// have subscribers but no stored data. The pagination cursor begins with one of these prefixes, to
+// say which of the two kinds of keys comes next.
 const (
 	storedCursorPrefix     = "stored:"
 	subscribedCursorPrefix = "subscribed:"

@@ -36,8 +36,8 @@ type recordQuery struct {
 // keyRecords is one node's answer to a recordQuery.
 type keyRecords struct {
 	Records []records.Record `json:"records"`
-	// Since is the time at which the node's records begin. Connections that ended earlier are
-	// unknown.
+	// Since is the time back to which the node's connection records reach. Connections that ended
+	// earlier are unknown.
 	Since time.Time `json:"since"`
 }
 
@@ -106,11 +106,12 @@ func (r *connectionRecords) findLocal(ctx context.Context, q recordQuery) ([]key
 // openConnections collects the open connections that subscribe to a key. It fetches them in pages,
 // newest first, because a key may have very many subscribers.
 type openConnections struct {
-	key         string
-	byID        map[uint64]*records.Record // indexed by Record.Connection
-	after       gateway.Place
-	pages       int
-	isComplete  bool // all connections were found, or the search hit maxConnectionPages
+	key   string
+	byID  map[uint64]*records.Record // indexed by Record.Connection
+	after gateway.Place
+	pages int
+	// no more pages are fetched: all connections were found, or maxConnectionPages was reached
+	isComplete  bool
 	isTruncated bool // the search hit maxConnectionPages
 }
 
@@ -138,7 +139,8 @@ func (o *openConnections) readNextPage(ctx context.Context, g *gateway.Gateway) 
 	return nil
 }
 
-// lacks reports whether r belongs to a connection that may be open but has not been found.
+// lacks reports whether the connection of the record r may still be open, but is not among the open
+// connections fetched so far.
 func (o *openConnections) lacks(r *records.Record) bool {
 	return o.byID[r.Connection] == nil && r.Connection != 0 && r.Refused == 0 && !r.IsKeyUncertain && r.Ended.IsZero() && r.KilledBefore.IsZero()
 }

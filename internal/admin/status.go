@@ -33,13 +33,13 @@ type Status struct {
 	Missing      []string     `json:"missing"`  // nodes that did not answer
 }
 
-// Problem is a condition that needs an operator's attention. It has the same code, metric and
-// advice as the corresponding alert.
+// Problem is a condition that needs an operator's attention. Most problems correspond to a
+// Prometheus alert in packaging/alerts.yml, and use the same metric and advice.
 type Problem struct {
-	// Code is the alert's name in snake case without the prefix, such as disk_nearly_full for
-	// GopushDiskNearlyFull.
+	// Code identifies the kind of problem. It is derived from the name of the Prometheus alert,
+	// such as disk_nearly_full for GopushDiskNearlyFull.
 	Code   string    `json:"code"`
-	Level  string    `json:"level"` // the alert's severity (critical, warning), or note
+	Level  string    `json:"level"` // "critical", "warning" or "note"
 	Node   string    `json:"node"`  // "" if all nodes are affected
 	Since  time.Time `json:"since"`
 	Text   string    `json:"text"` // the problem and its consequences
@@ -58,13 +58,14 @@ type NodeStatus struct {
 	Deliveries  float64   `json:"deliveries"` // messages delivered per second
 	// P50 and P99 are percentiles of the time from a push to the subscribers' sockets. They are
 	// null if nothing was delivered.
-	P50            *float64 `json:"p50_ms"`
-	P99            *float64 `json:"p99_ms"`
-	QueuedBytes    int64    `json:"queued_bytes"` // memory that connections use
-	QueuedMaxBytes int64    `json:"queued_max_bytes"`
-	CPU            float64  `json:"cpu"`          // CPU use, in cores
-	MemoryBytes    int64    `json:"memory_bytes"` // memory of the process
-	Share          float64  `json:"share"`        // fraction of all keys that it owns, 0 to 1
+	P50 *float64 `json:"p50_ms"`
+	P99 *float64 `json:"p99_ms"`
+	// memory that the node's client connections use, in bytes
+	QueuedBytes    int64   `json:"queued_bytes"`
+	QueuedMaxBytes int64   `json:"queued_max_bytes"`
+	CPU            float64 `json:"cpu"`          // CPU use, in cores
+	MemoryBytes    int64   `json:"memory_bytes"` // memory of the process
+	Share          float64 `json:"share"`        // fraction of all keys that the node owns, 0 to 1
 }
 
 // Dependency is the state of a server or a disk that the nodes depend on.

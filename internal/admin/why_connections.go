@@ -29,7 +29,8 @@ type PastConnection struct {
 	Connected time.Time  `json:"connected"`
 	Ended     *time.Time `json:"ended"`            // null while the connection is open
 	Reason    string     `json:"reason,omitempty"` // why the connection ended or was refused
-	// number of refused attempts within a minute
+	// Refused is the number of refused attempts to subscribe that this entry stands for. Repeated
+	// attempts within a minute share one entry.
 	Refused          int    `json:"refused,omitempty"`
 	ResumedAfter     string `json:"resumed_after,omitempty"`
 	SentUpTo         string `json:"sent_up_to,omitempty"`

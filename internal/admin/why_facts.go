@@ -32,7 +32,8 @@ func (e *explainer) collectFacts(ctx context.Context, key string) (*why.Facts, e
 		return nil, err
 	}
 	if len(f.Records) == maxRecords {
-		// older records were left out, so earlier connections are unknown
+		// The limit maxRecords may have cut off older records, so connections before the oldest
+		// returned record are unknown.
 		f.Since = f.Records[maxRecords-1].Began
 	}
 	return f, nil
@@ -53,9 +54,9 @@ func (e *explainer) addAbsenceFacts(ctx context.Context, f *why.Facts, id int64)
 // not exactly in sync.
 const disconnectTolerance = 5 * time.Second
 
-// addDisconnectCauses finds out from the audit log who disconnected the connections that ended with
+// addDisconnectCauses looks up in the audit log who disconnected the connections that ended with
 // the reason "kicked", and sets ClosedBy in their records. It ignores nodes that do not answer,
-// because the query for records already reports them.
+// because collectFacts has already noted unresponsive nodes in Facts.Missing.
 func (e *explainer) addDisconnectCauses(ctx context.Context, key string, all []records.Record) error {
 	if !slices.ContainsFunc(all, isKicked) {
 		return nil
@@ -83,8 +84,9 @@ func (e *explainer) addDisconnectCauses(ctx context.Context, key string, all []r
 
 func isKicked(r records.Record) bool { return r.Reason == "kicked" }
 
-// readDeletions returns the deletions of a key's messages, newest first. It ignores nodes that do
-// not answer, because the query for records already reports them.
+// readDeletions returns the deletions of a key's messages from the audit log, newest first. It
+// ignores nodes that do not answer, because collectFacts has already noted unresponsive nodes in
+// Facts.Missing.
 func (e *explainer) readDeletions(ctx context.Context, key string) (all []why.Deletion, err error) {
 	found, _, err := e.audit.findDeletions(ctx, key)
 	for i := range found {
@@ -135,8 +137,8 @@ func (e *explainer) readGroups(ctx context.Context, key string, from, to int64) 
 // maxSimilar is how many similar keys an answer names.
 const maxSimilar = 5
 
-// findSimilarKeys returns existing keys that the caller may have meant instead of key. It also
-// reports whether the first of them has the message with the given ID.
+// findSimilarKeys returns existing keys that the caller may have meant if the given key has a
+// typing error. It also reports whether the first returned key has the message with the given ID.
 func (e *explainer) findSimilarKeys(ctx context.Context, key string, id int64) (found []string, hasMessage bool, err error) {
 	variants := why.Variants(key)
 	infos, err := e.cfg.Hub.Infos(ctx, variants)

@@ -11,8 +11,8 @@ import (
 	"gopush/internal/wire/ws"
 )
 
-// readAround returns the stored messages around id, oldest first: up to three before it, the
-// message itself if it is stored, and up to maxMessages after it.
+// readAround returns the stored messages around the given ID, oldest first: up to three earlier
+// messages, the message with that ID if it is stored, and up to maxMessages later messages.
 func (e *explainer) readAround(ctx context.Context, key string, id int64, found []records.Record) ([]why.Message, error) {
 	before, err := e.cfg.Hub.Range(ctx, key, 0, id-1, true, 3, maxReadSize)
 	if err != nil {

@@ -15,7 +15,8 @@ import (
 
 // Problem is something that an operator should look at.
 type Problem struct {
-	Code  string    // derived from the alert's name: disk_nearly_full for GopushDiskNearlyFull
+	// kind of problem, named after its Prometheus alert: disk_nearly_full for GopushDiskNearlyFull
+	Code  string
 	Level string    // Critical, Warning or Note
 	Since time.Time // when the problem began
 	Text  string    // the problem and its consequences; see TextFor
@@ -82,8 +83,8 @@ func Down(since time.Time) Problem {
 	}
 }
 
-// DownAndReplacedText replaces the text of the problem that Down returns if the other nodes have
-// taken over all keys of the unreachable node.
+// DownAndReplacedText is an alternative text for the problem that the function Down returns. It is
+// used once the other nodes have taken over all keys of the unreachable node.
 const DownAndReplacedText = "{node} does not answer. The other nodes have taken over its keys, and its clients reconnect to them."
 
 // ClockWrong returns the problem for a node whose clock differs from those of the other nodes. It
@@ -97,8 +98,8 @@ func ClockWrong(since time.Time, offset time.Duration) Problem {
 }
 
 // RiskySetting returns the problem for a setting that admits more clients than the operator may
-// expect, or that admits no clients at all. The problem has no alert, because it does not arise
-// while the node runs unattended.
+// expect, or that admits no clients at all. There is no Prometheus alert for this problem, because
+// it arises only when an operator configures the node.
 func RiskySetting(since time.Time, setting, risk, advice string) Problem {
 	return Problem{"risky_setting", Warning, since, fmt.Sprintf("Check the setting %s of {node}: %s.", setting, risk), advice}
 }
@@ -113,8 +114,8 @@ func NoStatus(since time.Time) Problem {
 
 // Compare returns a negative number if a is more important than b.
 func Compare(a, b Problem) int {
-	// The code "down" ranks second, after store_unhealthy, because a failed store stops all stored
-	// pushes.
+	// The order of the codes is their order of importance. "down" comes second, after
+	// "store_unhealthy", because a failed store is worse: no message can be stored at all.
 	levels, codes := []string{Critical, Warning, Note}, append(slices.Insert(Codes(), 1, "down"), "clock_wrong", "risky_setting")
 	return cmp.Or(
 		cmp.Compare(slices.Index(levels, a.Level), slices.Index(levels, b.Level)),

@@ -32,8 +32,8 @@ type History struct {
 	closedPerHour, closedPer5Minutes closeRing
 }
 
-// NewHistory returns an empty history. The bounds are the upper bounds of the buckets of
-// Totals.Latencies, except for the last bucket, which is unbounded.
+// NewHistory returns an empty history. The parameter bounds holds the upper bound of each bucket of
+// the histogram Totals.Latencies, except for the last bucket, which is unbounded.
 func NewHistory(bounds []time.Duration) *History {
 	return &History{
 		bounds: bounds,
@@ -42,8 +42,8 @@ func NewHistory(bounds []time.Duration) *History {
 	}
 }
 
-// StepSeconds returns the step length, in seconds, for a chart that covers the given number of
-// minutes.
+// StepSeconds returns the time between two data points, in seconds, for a chart that covers the
+// given number of minutes.
 func StepSeconds(minutes int) int {
 	if minutes <= 60 {
 		return 5

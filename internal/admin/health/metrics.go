@@ -7,8 +7,8 @@ import (
 )
 
 // Metrics reads the metrics of a node by their Prometheus names and labels, such as
-// gopush_pushes_total{outcome="failed"}. This makes the conditions of problems comparable with
-// those of alerts. Metrics is not safe for concurrent use.
+// gopush_pushes_total{outcome="failed"}. The rules of this package can thus use the same names as
+// the Prometheus alerts that they mirror. Metrics is not safe for concurrent use.
 type Metrics struct {
 	values map[string]func() float64
 	checks map[string]func() error

@@ -26,7 +26,8 @@ type rule struct {
 	code, level string
 	minDuration time.Duration
 	detect      func(m *Metrics) string // returns Problem.Text, or "" if there is no problem
-	advice      string                  // for the operator; also ends the alert's description
+	// advice for the operator; the description of the Prometheus alert ends with the same text
+	advice string
 }
 
 // rules returns all rules, the most important first.
@@ -122,7 +123,8 @@ func detectFailedPushes(m *Metrics) string {
 	const window = 5 * time.Minute
 	failures := []string{`gopush_pushes_total{outcome="failed"}`, `gopush_pushes_total{outcome="unknown"}`}
 	failed := m.rate(window, failures...)
-	// Report nothing once the failures have stopped, even if the alert still fires.
+	// Report no problem if nothing has failed for a minute. The Prometheus alert uses a longer
+	// window, so it may still be firing.
 	if m.rate(time.Minute, failures...) == 0 {
 		return ""
 	}

@@ -14,7 +14,7 @@ type stepRing struct {
 
 	current int64     // number of the current step; 0 before the first call of add
 	start   time.Time // when the current step began, or when the node started
-	totals  Totals    // the node's counters at the time in the field start
+	totals  Totals    // the node's counters at the beginning of the current step
 }
 
 // packedStep is a Step in 16 bytes.
@@ -26,8 +26,8 @@ type packedStep struct {
 // unknownStep returns a step without data.
 func unknownStep() packedStep { return packedStep{pushes: float32(math.NaN())} }
 
-// add finishes the current step if its time is over. If steps were skipped because the process was
-// suspended, they all get the same average.
+// add stores the node's average activity during the current step (time interval) once that step is
+// over. If the process was suspended for several steps, they all get the same average.
 func (s *stepRing) add(now time.Time, t *Totals, bounds []time.Duration) {
 	number := now.Unix() / s.interval
 	if number == s.current {
@@ -74,8 +74,8 @@ func (s *stepRing) at(number int64) Step {
 	return Step{float64(p.pushes), float64(p.deliveries), float64(p.connections), unpackLatency(p.p50), unpackLatency(p.p99)}
 }
 
-// latencyScale is the factor by which the logarithm of a latency in microseconds is multiplied to
-// fill 16 bits. That covers latencies up to 10 seconds with a precision of 0.1 %.
+// latencyScale scales the logarithm of a latency in microseconds, so that the result uses the range
+// of a uint16. That covers latencies up to 10 seconds with a precision of 0.1 %.
 const latencyScale = 4000
 
 // packLatency encodes seconds on a logarithmic scale. It encodes NaN as 0.
@@ -93,7 +93,8 @@ func unpackLatency(p uint16) float64 {
 	return math.Expm1(float64(p-1)/latencyScale) / 1e6
 }
 
-// closeRing is a ring buffer of the number of closed connections per step and reason.
+// closeRing is a ring buffer that counts closed connections by reason, for each step. A step is a
+// time interval of fixed length.
 type closeRing struct {
 	interval int64 // length of a step, in seconds
 	steps    [][]uint32

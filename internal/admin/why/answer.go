@@ -19,7 +19,7 @@ func (d *delivery) isWorse(than *delivery) bool {
 // hasArrived reports whether the client has the message.
 func (d *delivery) hasArrived() bool { return d.received != nil }
 
-// summarize combines the results of all clients into one answer, without events.
+// summarize combines the results of all clients into one Answer. It leaves Answer.Events empty.
 func (f *Facts) summarize(m *target, found *deliveries) (a Answer) {
 	if len(found.all) == 0 {
 		return f.addCaveats(m, f.addGroupResults(m, found, f.explainNoSubscribers(m, found)))
@@ -67,8 +67,8 @@ func (f *Facts) addCaveats(m *target, a Answer) Answer {
 	return a
 }
 
-// recordWriteDelay is the maximum time from the start of a connection until the file with its
-// record is created. The records can therefore reach back this much further than Facts.Since.
+// recordWriteDelay is the maximum time from the start of a connection until its record is written
+// to a file. The records may therefore cover connections up to this long before Facts.Since.
 const recordWriteDelay = 5 * time.Second
 
 // explainNoSubscribers returns the answer for a message whose key has no recorded subscribers.
@@ -217,7 +217,8 @@ func (f *Facts) explainWaiting(m *target, found *deliveries, d *delivery) (text,
 	return text + " " + f.describeRetention(m), advice
 }
 
-// explainNotRequested explains why the client did not ask for the message when it returned.
+// explainNotRequested explains why the client did not ask for the message when it connected after
+// the push.
 func explainNotRequested(m *target, d *delivery) (text, advice string) {
 	after := formatDuration(d.notRequested.Began.Sub(m.pushed))
 	if d.notRequested.After >= m.id {
@@ -282,9 +283,9 @@ func (f *Facts) explainClients(m *target, found *deliveries, worst *delivery, ar
 	return fmt.Sprintf("Received by %s of %s. Not received by %s.", formatNumber(arrived), countClients(len(found.all)), joinWithAnd(named)), advice
 }
 
-// isMatchUncertain reports whether the connection that received the message may belong to a
-// different client than the first connection of d.client. That is possible if the receiving
-// connection neither resumed from a message ID nor sent the same token.
+// isMatchUncertain reports whether the connection that received the message may have been
+// attributed to d.client by mistake. That is possible if only its IP address links it to the
+// client's first connection: it neither resumed after a message ID nor sent the same token.
 func (d *delivery) isMatchUncertain() bool {
 	first := d.client.connections[0]
 	return d.received != first && d.received.After <= 0 && !hasSameToken(first, d.received)

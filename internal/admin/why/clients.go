@@ -30,13 +30,15 @@ import (
 // client is a subscribing program, identified across its connections.
 type client struct {
 	connections []*records.Record // the client's connections, oldest first
-	// resumesPrevious has one element per connection. It is true if the message ID after which that
-	// connection resumed can only have been received on the client's previous connection.
+	// resumesPrevious has one element per connection. A connection resumes by sending the last
+	// message ID that its client has. The element is true if no other client is equally likely to
+	// have received that ID, so the ID must stem from this client's previous connection.
 	resumesPrevious []bool
-	position        int64     // highest message ID sent to the client or resumed after
-	maxPossibleID   int64     // highest ID that the client may have received
-	mayBeConnected  bool      // a connection is open, or its end is unknown
-	lastEnd         time.Time // the latest known end of a connection
+	// highest message ID that was sent to the client, or that it sent in order to resume
+	position       int64
+	maxPossibleID  int64     // highest message ID that the client may have received
+	mayBeConnected bool      // a connection is open, or its end is unknown
+	lastEnd        time.Time // latest known time at which one of the client's connections ended
 }
 
 // addConnection adds the next connection of the client.
@@ -91,8 +93,9 @@ func (f *Facts) groupByClient() *clientSet {
 		}
 		events = append(events, connectionEvent{r.Began, i, false})
 		end := latestEnd(r)
-		// The node was killed. Use the last time at which it was known to be alive, because the
-		// client may have reconnected to another node right after that.
+		// AliveAt is set only if the connection's node was killed, and is the last time at which
+		// that node was known to be alive. Use it as the end, because the client may have
+		// reconnected to another node right afterwards.
 		if !r.AliveAt.IsZero() {
 			end = r.AliveAt
 		}
@@ -137,12 +140,13 @@ func (k *clientSet) assignConnections(f *Facts, events []connectionEvent) {
 // clients whose last connection has ended, and those whose open connection may have lost its
 // network.
 type candidateIndex struct {
-	clients   *clientSet
-	facts     *Facts
-	byHost    map[netip.Addr][]candidate
-	byToken   map[uint32][]candidate
-	all       []candidate
-	connected []candidate // connected clients, which may have lost their network
+	clients *clientSet
+	facts   *Facts
+	byHost  map[netip.Addr][]candidate
+	byToken map[uint32][]candidate
+	all     []candidate
+	// clients whose connection is still open, although they may have lost their network
+	connected []candidate
 }
 
 // candidate is a client together with its most recent connection. The candidate is stale once the
@@ -169,7 +173,8 @@ func (a *candidateIndex) add(client int, last *records.Record) {
 }
 
 // find returns the index of the known client that the connection r belongs to, if there is one. The
-// result resumesPrevious is the value for client.resumesPrevious.
+// result resumesPrevious is false if several clients are equally likely to have received the
+// message ID after which r resumed.
 func (a *candidateIndex) find(r *records.Record) (client int, found, resumesPrevious bool) {
 	s := clientSearch{candidateIndex: a, r: r}
 	if r.Address.IsValid() {
@@ -190,16 +195,17 @@ type clientSearch struct {
 	best      candidate
 	bestScore int // score of the candidate in the field best; 0 if there is no candidate
 
-	// The following fields consider only the clients that may have received the message ID after
-	// which r resumed. They describe which of those clients is most similar to r in address and
-	// token.
-	positionMatch   int  // index of the most similar client
-	matchSimilarity int  // similarityScore of that client, plus 1
-	isAmbiguous     bool // several clients are equally similar
+	// The connection r resumed after some message ID. Among the clients that may have received that
+	// ID, the next three fields track the client that best matches the IP address and token of r.
+	positionMatch int // index in clientSet.all of the best-matching client
+	// similarityScore of the client positionMatch, plus 1; 0 if there is no such client
+	matchSimilarity int
+	isAmbiguous     bool // another client matches r as well as the client positionMatch does
 }
 
-// notePositionMatch records a client that may have received the message ID after which s.r resumed.
-// The argument similarity is that client's similarityScore.
+// notePositionMatch updates s.positionMatch with a client that may have received the message ID
+// after which the new connection s.r resumed. The parameter similarity is that client's
+// similarityScore.
 func (s *clientSearch) notePositionMatch(client, similarity int) {
 	if similarity++; similarity > s.matchSimilarity {
 		s.positionMatch, s.matchSimilarity, s.isAmbiguous = client, similarity, false
@@ -208,13 +214,13 @@ func (s *clientSearch) notePositionMatch(client, similarity int) {
 	}
 }
 
-// scoreCandidates scores the newest candidates in the given list, and keeps the best match in
-// s.best. It returns the list without the candidates at its end that are stale, which means that
-// their client has a newer connection.
+// scoreCandidates scores how well the newest candidates in the list match the new connection s.r,
+// and keeps the best match in s.best. It returns the list after trimming it with dropStale.
 //
-// needsPosition is set for candidates whose connection is still open. A matching address or token
-// is then not enough, because s.r may be a second client with the same address or token. s.r must
-// also have resumed after a message ID that the candidate may have received.
+// The parameter needsPosition is true if the candidates' connections are still open. A matching
+// address or token is then not enough, because s.r may come from a second client with the same
+// address or token. s.r must also have resumed after a message ID that the candidate may have
+// received.
 func (s *clientSearch) scoreCandidates(list []candidate, needsPosition bool) []candidate {
 	list = s.dropStale(list)
 	for i := len(list) - 1; i >= max(0, len(list)-maxCompared); i-- {
@@ -287,9 +293,9 @@ func hasOtherToken(a, b *records.Record) bool {
 	return a.Token != 0 && b.Token != 0 && !hasSameToken(a, b)
 }
 
-// positionScore compares the message ID after which the new connection s.r resumed with the
-// messages that the candidate has received. It returns 2 if the ID is exactly the candidate's last
-// ID, 1 if the candidate may have received that ID, and otherwise 0.
+// positionScore scores the message ID after which the new connection s.r resumed. It returns 2 if
+// that is exactly the last ID that the candidate reached, 1 if the candidate may have received that
+// ID, and otherwise 0.
 func (s *clientSearch) positionScore(cand *candidate) (points int) {
 	switch c := &s.clients.all[cand.client]; {
 	case s.r.After <= 0 || s.r.After < cand.connection.After || s.r.After > c.maxPossibleID:
@@ -300,8 +306,9 @@ func (s *clientSearch) positionScore(cand *candidate) (points int) {
 	return 1
 }
 
-// resumedAfterReceivedID reports whether the connection resumed after an ID that the candidate
-// may really have received. An ID derived from the server's time does not qualify.
+// resumedAfterReceivedID reports whether the new connection s.r resumed after a message ID that the
+// candidate may really have received. New clients may instead start at an ID that is derived from
+// the server's time and belongs to no message. Such an ID does not count.
 func (s *clientSearch) resumedAfterReceivedID(cand *candidate) bool {
 	return s.r.After == cand.connection.After || s.r.After == s.clients.all[cand.client].position || s.facts.isStored(s.r.After)
 }

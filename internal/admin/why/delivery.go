@@ -7,17 +7,20 @@ import (
 	"gopush/internal/records"
 )
 
-// delivery is the result of tracing the message for one client. A record field is nil if there is
-// no such connection.
+// delivery describes what happened to one message for one client. Each field of type
+// *records.Record names a connection of the client, or is nil if no connection fits the field's
+// description.
 type delivery struct {
-	client       *client
-	outcome      Outcome
-	sent         *records.Record // first connection on which the message was or may have been sent
-	lastSent     *records.Record // last connection on which the message was or may have been sent
-	received     *records.Record // connection on which the client received the message
-	receivedAt   time.Time       // when the client received the message
-	notRequested *records.Record // first connection that did not ask for the message
-	// connection that resumed when the message may no longer have been stored
+	client     *client
+	outcome    Outcome
+	sent       *records.Record // first connection on which the message was or may have been sent
+	lastSent   *records.Record // last connection on which the message was or may have been sent
+	received   *records.Record // connection on which the client received the message
+	receivedAt time.Time       // when the client received the message
+	// first connection on which the client subscribed without asking for the message
+	notRequested *records.Record
+	// connection on which the client returned, at a time when the message may already have left the
+	// store
 	returned  *records.Record
 	unsent    *records.Record // connection that was open, but on which the message was not sent
 	skipped   *records.Record // connection that was so slow that unstored messages were dropped
@@ -43,8 +46,9 @@ func (f *Facts) traceConnection(d *delivery, index int, m *target) (received boo
 	isLater := m.wasPushedBefore(r)
 	switch {
 	case r.After >= m.id:
-		// The connection resumed at or after the message's ID. If the client can only have got that
-		// ID from its previous connection, the message must have arrived on that connection.
+		// The client resumed after the message's ID or a later ID. If it can only have learned that
+		// ID on its previous connection, the message must have arrived there too, because messages
+		// are sent in ID order.
 		if d.lastSent != nil && d.client.resumesPrevious[index] && d.lastSent == d.client.connections[index-1] && mayHaveReceived(d.lastSent, r.After) {
 			d.received, d.receivedAt = d.lastSent, maxTime(d.lastSent.Began, m.pushed)
 			return true
@@ -83,7 +87,8 @@ func (f *Facts) wasStoredAt(m *target, at time.Time) bool {
 	return d != nil && len(d.IDs) > 0 && d.Time.After(at)
 }
 
-// noteNotRequested notes the first connection with which the client did not ask for the message.
+// noteNotRequested notes that the client did not ask for the message on the connection r. Only the
+// first such connection is kept.
 func (d *delivery) noteNotRequested(r *records.Record) {
 	if d.notRequested == nil {
 		d.notRequested = r
@@ -165,8 +170,9 @@ func (f *Facts) stayedAlive(r *records.Record, m *target) bool {
 		if end = end.Add(-r.Silent); !r.Proxied {
 			minAlive = inFlightTime
 		}
-	// A direct connection that did not end with the reason "failed" needs no further check. That
-	// reason is excluded because it also occurs if a program exits with unread data.
+	// Without a proxy, the TCP acknowledgement comes from the client's own machine and is trusted.
+	// The exception is a connection that ended with the reason "failed", because the client program
+	// may have exited without reading the data.
 	case !r.Proxied && r.Reason != "failed":
 		return true
 	}
@@ -174,16 +180,19 @@ func (f *Facts) stayedAlive(r *records.Record, m *target) bool {
 }
 
 const (
-	// how long a client must stay connected; longer than most heartbeat intervals
+	// minAliveTime is how long a client must stay connected after a message was sent, for the TCP
+	// acknowledgement to be trusted. It is longer than most heartbeat intervals.
 	minAliveTime = 2 * time.Minute
-	// inFlightTime is how long after a message a heartbeat must arrive to show that the client was
-	// still alive. An earlier heartbeat may have crossed the message on the network.
+	// inFlightTime is the minimum time between sending a message and receiving a heartbeat that
+	// proves the client was alive when the message arrived. An earlier heartbeat may have been sent
+	// while the message was still in transit.
 	inFlightTime = 2 * time.Second
 )
 
-// minBytesSent returns a lower bound for the total size of the given messages that were sent on r.
-// Unacknowledged bytes are at the end of the stream. So a message is acknowledged if the messages
-// after it add up to at least r.Unacknowledged, and minBytesSent stops counting there.
+// minBytesSent returns a lower bound for the total size of those of the given messages that were
+// sent on the connection r. It stops counting once the sum reaches r.Unacknowledged. The
+// unacknowledged bytes are the last ones sent, so such a sum already proves that all earlier
+// messages were acknowledged.
 func minBytesSent(r *records.Record, messages []Message) (sum int) {
 	for i := range messages {
 		if messages[i].ID > r.Sent || sum >= r.Unacknowledged {
@@ -221,18 +230,19 @@ func (f *Facts) AcknowledgedUpTo(r *records.Record) int64 {
 
 // deliveries holds the results for the clients that an answer covers.
 type deliveries struct {
-	all      []delivery
-	departed int // number of clients not covered, because they left before the push for good
+	all []delivery
+	// number of clients that are ignored because they left before the push and never returned
+	departed int
 
-	// refused lists the refused attempts to subscribe since the clients went offline, oldest first.
-	// If no client ever subscribed, it lists all refused attempts.
+	// refused lists the refused attempts to subscribe, oldest first, starting when the first of the
+	// traced clients went offline. If no client ever subscribed, it lists all refused attempts.
 	refused []*records.Record
-	// refusedWithoutKey lists refused attempts whose key is unknown, if their address or token matches
-	// one of the clients. If there are no clients, it lists all such attempts since shortly before the
-	// push.
+	// refusedWithoutKey lists attempts that were refused before the client had named its keys. It
+	// includes only attempts with the address or token of a traced client. If no client is traced,
+	// it includes all such attempts since shortly before the push.
 	refusedWithoutKey []*records.Record
-	// possible is a connection that may have subscribed to the key and had not ended before the
-	// push, or nil.
+	// possible is a connection whose keys are not fully recorded, so that it may have subscribed to
+	// this key, and that had not ended before the push. It is nil if there is no such connection.
 	possible *records.Record
 }
 
@@ -322,8 +332,9 @@ func (d *delivery) offlineSince(m *target) (since time.Time) {
 	return since
 }
 
-// isNew reports whether the client first connected after the push. A client that resumed after an
-// older message is not new: it must have been connected before, from another address.
+// isNew reports whether the client first connected after the push. If its first known connection
+// resumed after a message older than m, the client is not new: it must have received that message
+// earlier, from another address.
 func (c *client) isNew(m *target) bool {
 	first := c.connections[0]
 	return m.wasPushedBefore(first) && (first.After <= 0 || first.After >= m.id)

@@ -18,8 +18,9 @@ const maxRefusalEvents = 20
 // A message that is kept for longer than noExpiryThreshold counts as having no expiry.
 const noExpiryThreshold = 100 * 365 * 24 * time.Hour
 
-// Refusals returns the newest attempts to subscribe to the key that were refused, and those of
-// clients that were refused before they named their keys.
+// Refusals returns events for the newest refused attempts to subscribe to the key. It includes
+// attempts that were refused before the client had named its keys, because they may concern this
+// key.
 func (f *Facts) Refusals() []Event {
 	known := f.groupByClient()
 	all := refusalEvents(slices.Concat(known.refusedWithoutKey, known.refused))

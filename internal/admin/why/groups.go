@@ -26,9 +26,10 @@ func (g *Group) findPending(id int64) *message.Pending {
 	return &g.Pending[at]
 }
 
-// groupStates sorts the key's consumer groups by what they have done with one message: acknowledged
-// it (done), read it without acknowledging it (pending), or not read it yet (unread). A group that
-// has read past the message counts as done, although it may have been created after the push.
+// groupStates classifies the key's consumer groups by what they have done with one message:
+// acknowledged it (done), read it without acknowledging it (pending), or not read it yet (unread).
+// A group whose position is past the message counts as done, although the group may have been
+// created after the push and never have seen the message.
 type groupStates struct{ done, pending, unread []string }
 
 func (f *Facts) traceGroups(m *target) (found groupStates) {
@@ -46,8 +47,8 @@ func (f *Facts) traceGroups(m *target) (found groupStates) {
 	return found
 }
 
-// describe returns the outcome for the groups, and one sentence for each state that occurs. The
-// text is empty if there are no groups to report.
+// describe returns the message's outcome for the consumer groups, and a text with one sentence for
+// each non-empty list in g. The text is empty if all lists are empty.
 func (g *groupStates) describe(m *target) (outcome Outcome, text string) {
 	if len(g.done) > 0 {
 		outcome, text = Unknown, " Acknowledged by consumer group "+joinFew(g.done)+", unless the group was created after the push."

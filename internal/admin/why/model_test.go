@@ -41,7 +41,8 @@ type modelConnection struct {
 	records.Record
 	client *modelClient
 	isDead bool // the network is lost, and the node has not noticed
-	// used with isDead: the client program hangs, but its machine still acknowledges data
+	// hangs applies only if isDead is set. It means that the client program hangs, but its machine
+	// still acknowledges data.
 	hangs bool
 	since time.Time
 }
@@ -108,8 +109,8 @@ func (w *model) push(isStored bool) {
 		if l.isDead && !l.hangs {
 			l.Unacknowledged += messageSize
 		}
-		// Even on a dead connection, the first message may arrive while only its acknowledgement is
-		// lost.
+		// The first message after the loss of the network may still reach the client, with only its
+		// TCP acknowledgement being lost.
 		if !l.isDead || !l.hangs && w.IntN(4) == 0 && l.Unacknowledged == messageSize && l.client.connection == l {
 			l.client.receive(id)
 		}
@@ -174,8 +175,9 @@ func (w *model) kill(node string) {
 		if l.Open && l.Node == node {
 			w.closeConnection(l, "")
 			l.Ended, l.KilledBefore = time.Time{}, w.now.Add(time.Second)
-			// In half of the cases, the time of the kill is roughly known. Clients may then
-			// reconnect to another node before the killed node restarts.
+			// In half of the cases, the record has the last time at which the node was known to be
+			// alive (AliveAt). The client may then reconnect to another node before KilledBefore,
+			// the latest possible time of the kill.
 			if w.IntN(2) == 0 {
 				l.AliveAt = w.now.Add(-time.Duration(w.IntN(10_000)) * time.Millisecond)
 				if !l.AliveAt.After(l.Began) {
@@ -222,8 +224,9 @@ func (w *model) findClientWithout(id int64) *modelClient {
 	return lacking
 }
 
-// shouldReceive reports whether the client was connected at the given time, shortly before it, or
-// both before and after it.
+// shouldReceive reports whether the client is expected to receive a message pushed at the given
+// time. That is the case if it was connected then or shortly before, or if it had left earlier and
+// returned later.
 func (c *modelClient) shouldReceive(at time.Time) bool {
 	wasConnected := false
 	for _, s := range c.connectedPeriods {

@@ -24,12 +24,13 @@ type Outcome string
 
 // All outcomes, the best first.
 const (
-	Delivered   Outcome = "delivered"    // delivered at once
-	Late        Outcome = "late"         // delivered later
-	Unconfirmed Outcome = "unconfirmed"  // sent, and never acknowledged
-	Waiting     Outcome = "waiting"      // still stored, and the client has not asked for it yet
-	Gone        Outcome = "gone"         // expired or removed before a client asked for it
-	NotStored   Outcome = "not_stored"   // unstored, and the client was offline or too slow
+	Delivered   Outcome = "delivered"   // delivered at once
+	Late        Outcome = "late"        // delivered later
+	Unconfirmed Outcome = "unconfirmed" // sent, and never acknowledged
+	Waiting     Outcome = "waiting"     // still stored, and the client has not asked for it yet
+	Gone        Outcome = "gone"        // expired or removed before a client asked for it
+	// the message was pushed without being stored, and the client was offline or too slow
+	NotStored   Outcome = "not_stored"
 	NeverPushed Outcome = "never_pushed" // there is no such message
 	Unknown     Outcome = "unknown"      // the facts are insufficient
 )
@@ -38,15 +39,16 @@ const (
 type Facts struct {
 	Key string
 	Now time.Time
-	// Stored holds stored messages of the key, oldest first. It must include the first stored
-	// message at or above the ID that is to be explained, if there is one, and the messages that
-	// follow it.
-	Stored       []Message
-	Last         int64 // ID of the last message ever stored, or 0
-	Full         bool  // the key has as many messages as max_stored_per_key allows
-	Records      []records.Record
-	Since        time.Time // the records lack connections that ended before this time; may be zero
-	Missing      []string  // nodes that did not answer
+	// Stored holds stored messages of the key, oldest first. For a call of Explain, it must include
+	// the first stored message whose ID is at least the requested ID, if there is one, and the
+	// messages that follow that message.
+	Stored  []Message
+	Last    int64 // ID of the last message ever stored, or 0
+	Full    bool  // the key has as many messages as max_stored_per_key allows
+	Records []records.Record
+	// connections that ended before this time are missing from Records; may be zero
+	Since        time.Time
+	Missing      []string // nodes that did not answer
 	Groups       []Group
 	Deletions    []Deletion
 	SimilarKeys  []string // keys that may have been meant; a key that has the message comes first
@@ -65,7 +67,8 @@ type Message struct {
 type Deletion struct {
 	Time time.Time
 	By   string
-	IDs  []int64 // IDs of the deleted messages; if empty, all or the oldest messages were deleted
+	// IDs of the deleted messages; empty if the request deleted all messages or trimmed the oldest
+	IDs []int64
 }
 
 // Answer explains what happened to a message.
@@ -120,17 +123,17 @@ type evidence uint8
 
 const (
 	stillStored evidence = iota // the message is still stored
-	// wasStored means that the message is gone, but is known to have been stored. For example, its
-	// ID is the Prev of the next message, is the key's last ID, or is listed in a deletion.
+	// wasStored means that the message is no longer stored, but is known to have been. For example,
+	// its ID appears in Message.Prev of the next message, in Facts.Last, or in a Deletion.
 	wasStored
-	// onlySent means that the message was never stored, but a connection record has it as the last
-	// message sent.
+	// onlySent means that the message was never stored, but a connection's record names it as the
+	// last message sent on that connection.
 	onlySent
 	// neverStored means that the key never had a stored message with this ID. The message was
 	// either unstored or not pushed to this key.
 	neverStored
-	// noEvidence means that nothing is known, because the messages from that time are no longer
-	// stored.
+	// noEvidence means that it is unknown whether the message existed, because the messages that
+	// were pushed around the time in its ID are no longer stored.
 	noEvidence
 )
 
@@ -138,8 +141,8 @@ const (
 // receive it later.
 func (m *target) isStored() bool { return m.evidence != onlySent && m.evidence != neverStored }
 
-// wasPushedBefore reports whether the message was pushed before the subscription r began. It
-// compares IDs where possible, because the clocks of nodes differ.
+// wasPushedBefore reports whether the message was pushed before the connection r subscribed. Where
+// possible it compares message IDs instead of times, because the clocks of nodes differ.
 func (m *target) wasPushedBefore(r *records.Record) bool {
 	if r.After == records.AfterNothing && r.From != 0 {
 		return m.id <= r.From
@@ -159,9 +162,11 @@ func (f *Facts) findTarget(id int64) *target {
 	return m
 }
 
-// findEvidence looks for evidence of a message that is not in the store.
+// findEvidence reports what is known about a message that is not in the store. The slice named
+// later holds the stored messages with higher IDs.
 func (f *Facts) findEvidence(id int64, later []Message) evidence {
-	// This is the ID of the last message that was stored before the messages in the slice later.
+	// Find the ID of the message that was stored just before later[0], or the key's last stored ID
+	// if there is no later message.
 	before := f.Last
 	if len(later) > 0 {
 		before = later[0].Prev

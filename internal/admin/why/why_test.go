@@ -271,7 +271,7 @@ func TestExplain(t *testing.T) {
 	}
 }
 
-// A key may have very many connections and messages.
+// BenchmarkExplainAll measures ExplainAll for a key with very many connections and messages.
 func BenchmarkExplainAll(b *testing.B) {
 	f := why.Facts{Now: afterNoon(time.Hour)}
 	for i := range 100 {
