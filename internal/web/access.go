@@ -33,9 +33,9 @@ const (
 	allMethods = "*"
 )
 
-// rightFor returns the right that an API key needs to call the path rt with the given method, even
-// if rt has no handler for that method. It returns auth.Admin if no right is configured or rt is
-// nil.
+// rightFor returns the right (read, push or admin) that an API key needs to call the route rt with
+// the given method, even if rt has no handler for that method. It returns auth.Admin if no right is
+// configured or rt is nil.
 func (rt *pathEntry) rightFor(method string) string {
 	if rt == nil {
 		return auth.Admin
@@ -46,10 +46,11 @@ func (rt *pathEntry) rightFor(method string) string {
 	return cmp.Or(rt.rights[method], rt.rights[allMethods], auth.Admin)
 }
 
-// checkAccess returns nil if the caller c has the access level g, or the reason to refuse it. If
-// the request has an API key, only that API key counts. Otherwise the caller must be a local
-// program or in a trusted network. Even then, requests from foreign web pages are refused, because
-// a browser sends whatever any page asks for. See docs/reference/http.md, "Access".
+// checkAccess returns nil if the caller c may use a route with the access level g, and otherwise
+// the reason for refusing the caller. If the request has an API key, that API key alone decides.
+// Without one, the caller must be a local program or in a trusted network. Even then, requests from
+// web pages of other origins are refused, because any page could make a browser on a trusted
+// machine send them. See docs/reference/http.md, "Access".
 func (l *listener) checkAccess(c caller, g accessLevel) error {
 	if g == openAccess {
 		return nil
@@ -184,16 +185,18 @@ func (s *Settings) isTrustedNetwork(addr string) bool {
 }
 
 // allowsOrigin reports whether a request comes from a program or from an allowed web page. Browsers
-// send Origin with requests that change something or whose response a script reads, and
-// Sec-Fetch-Site with all other requests.
+// send the Origin header with requests that change something or whose response a script reads, and
+// the Sec-Fetch-Site header with all other requests.
 //
-// The node's own pages are recognized by comparing Origin with Host. That is safe only if Host has
-// been validated, which checkAccess does only when needsKey is false.
+// Pages that this node serves itself are recognized by comparing Origin with Host. That is safe
+// only if Host has been validated. checkAccess validates Host only for callers that need no API
+// key, so the comparison counts only if needsKey is false.
 func (s *Settings) allowsOrigin(c caller, needsKey bool) bool {
 	if c.origin != "" {
-		// Behind a proxy that rewrites Host, only the browser knows that the page comes from this
-		// node, and it reports that in Sec-Fetch-Site. Browsers send this header only for https and
-		// localhost, which DNS rebinding cannot imitate.
+		// If a proxy rewrites Host, Origin and Host differ even for a page that this node served.
+		// The browser then still sends "Sec-Fetch-Site: same-origin". That header can be trusted,
+		// because browsers send it only to https and localhost URLs, which DNS rebinding cannot
+		// imitate.
 		ownPage := isSameOrigin(c.origin, c.host) || c.fetchSite == "same-origin"
 		return trust.HasOrigin(s.AdminOrigins, c.origin) || !needsKey && ownPage
 	}

@@ -26,14 +26,16 @@ type batchItem struct {
 	Base64  *string         `json:"base64"`
 	// Expire is the message's lifetime in seconds. The default is the setting default_expire.
 	Expire *uint32 `json:"expire"`
-	// If IdemKey is absent, it is derived from the idempotency key of the request.
+	// IdemKey is the message's idempotency key. If it is absent, one is derived from the request's
+	// Idempotency-Key header.
 	IdemKey *string `json:"idempotency_key"`
 
 	err error // the error from parsing this item
 }
 
-// readBatch returns one push for each message and key, in order. It refuses the whole request,
-// before anything is pushed, if the request itself is invalid or if none of its items is valid.
+// readBatch reads the body of POST /v1/push, and returns one push for each combination of a message
+// and a target key, in order. It refuses the whole request, before anything is pushed, if the
+// request itself is invalid or if none of its messages is valid.
 func (l *listener) readBatch(w http.ResponseWriter, r *http.Request) ([]message.Push, itemErrors, error) {
 	if _, err := ParseQuery(r); err != nil {
 		return nil, nil, err
@@ -170,8 +172,9 @@ func itemError(n int, err error) error {
 	return &numbered
 }
 
-// toPush returns the push for m and the keys to send it to. n is the index of m in the request.
-// Even with an error, at least one key is returned, so that the response has a result for m.
+// toPush converts the batch item m to a push, and returns the keys to send it to. The parameter n
+// is the index of m in the request. Even on error, toPush returns at least one key, because the
+// response has one result per key and must report the error.
 func (m *batchItem) toPush(defaultExpire time.Duration, idempotencyKey []byte, n int) (p message.Push, keys []string, err error) {
 	keys, keyErr := m.targetKeys()
 	payload, payloadErr := m.decodePayload()
@@ -209,8 +212,8 @@ func (m *batchItem) decodePayload() ([]byte, error) {
 	return payload, nil
 }
 
-// targetKeys returns the keys to which m is pushed. If it returns an error, the slice has a single
-// element: m.Key, or "" if that is absent.
+// targetKeys returns the keys to which m is pushed. On error it still returns one key, under which
+// the error is reported: m.Key, or "" if m.Key is absent.
 func (m *batchItem) targetKeys() ([]string, error) {
 	key := ""
 	if m.Key != nil {

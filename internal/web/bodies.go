@@ -15,8 +15,8 @@ import (
 type BodyBudget struct{ budget *fair.Budget }
 
 const (
-	// memoryPerBodyByte is the memory charged per byte of a body. The parsed form is at most as large
-	// as the body itself.
+	// memoryPerBodyByte is the number of bytes charged to the budget for each byte of a request
+	// body: one for the body itself, and one for its parsed form, which is never larger.
 	memoryPerBodyByte = 2
 	bodyBudgetTimeout = 10 * time.Second // bodyBudgetTimeout is the longest wait for memory.
 )
@@ -29,9 +29,10 @@ var errNoMemoryForBody = &Error{
 // NewBodyBudget returns a BodyBudget that allows each client address at most maxBytes bytes.
 func NewBodyBudget(maxBytes int64) *BodyBudget { return &BodyBudget{fair.NewBudget(maxBytes)} }
 
-// reserve waits until the memory for the body of r is available, and charges it to the given client
-// address. The caller must call release to return the memory. The parameter largest is the maximum
-// body size in bytes. A larger body is not charged, because no handler reads it.
+// reserve waits until the budget has enough memory for the body of r, and charges that memory to
+// the given client address. The caller must call the returned function to release the memory. The
+// parameter largest is the maximum body size in bytes. A body that exceeds it is not charged,
+// because handlers refuse such a body without reading it.
 func (b *BodyBudget) reserve(r *http.Request, from fair.Address, largest int) (release func(), err error) {
 	size := r.ContentLength
 	if size == 0 || size > int64(largest) || r.Method == http.MethodGet {

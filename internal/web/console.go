@@ -40,8 +40,9 @@ func consolePolicy() string {
 // cannot see whether it does.
 const addSlashScript = `if (!location.pathname.endsWith("/")) location.pathname += "/";`
 
-// ConsoleSettings holds the settings that the console needs but cannot query with a read-only API
-// key. They are not secret, because clients know them too.
+// ConsoleSettings holds the settings that are embedded in the web console's page, because the
+// console cannot query them with a read-only API key. They are not secret, because subscribing
+// clients know them too.
 type ConsoleSettings struct {
 	ClientURL  func() string // URL of a public listener
 	NeedsToken bool          // true if the setting auth is "token"

@@ -10,11 +10,13 @@ import (
 )
 
 // This file implements CORS for every path (https://fetch.spec.whatwg.org, "CORS protocol"). A
-// browser shows a response to a script only if the response names the page's origin, and it sends a
-// preflight request before it sends unusual headers, such as a token.
+// browser shows a response to a script only if the response names the page's origin. Before it
+// sends unusual headers, such as a token, the browser asks for permission with a preflight request.
+// The allowed web pages depend on the kind of listener:
 //
-//	public      pages that may subscribe; other pages can read why they are refused
-//	admin, ops  pages of admin_origins
+//   - Public listeners allow the pages that may subscribe. Other pages can read only the error that
+//     says why they are refused.
+//   - Admin and ops listeners allow the origins in the setting admin_origins.
 
 // exposedHeaders are the response headers that scripts may read besides the standard ones.
 const exposedHeaders = "Retry-After, Gopush-Position, " + replayedHeader
@@ -32,7 +34,8 @@ func (l *listener) handleCORS(rt *pathEntry, w http.ResponseWriter, r *http.Requ
 	preflight := r.Method == http.MethodOptions && (origin != "" || rt.methods[http.MethodOptions] != nil)
 	switch {
 	case !allowed && rt.isStream && !preflight:
-		// The gateway refuses the subscription and records the refusal for the requested keys.
+		// Pass the request on to package gateway. It refuses the subscription too, but also records
+		// the refusal for the requested keys, so that operators can see it.
 		return false
 	case !allowed:
 		if l.cfg.OnOriginRefused != nil {

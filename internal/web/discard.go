@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// Many clients do not read the response before they have sent their whole body. If the connection
-// closes earlier, they report "broken pipe" instead of the status, such as 413 or 401. The unread
-// rest of a body is therefore read and discarded, within these limits.
+// Many clients do not read the response before they have sent their whole body. If the server
+// closes the connection earlier, they report "broken pipe" instead of the status, such as 413 or
+// 401. The server therefore reads and discards the rest of the body, up to this size and for at
+// most this time.
 const (
 	maxDiscardBytes = 256 << 20
 	discardTimeout  = 20 * time.Second
@@ -36,7 +37,8 @@ func serveAndDiscardBody(h http.Handler, w http.ResponseWriter, r *http.Request)
 		return
 	}
 	body := &trackedBody{ReadCloser: r.Body}
-	// Use a copy, because net/http checks the type of the original request's Body.
+	// Replace Body only in a copy of the request. net/http inspects the concrete type of the
+	// original request's Body after the handler returns.
 	tracked := r.WithContext(r.Context())
 	tracked.Body = body
 	h.ServeHTTP(w, tracked)

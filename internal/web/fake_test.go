@@ -250,7 +250,7 @@ func (n *fakeNode) withAPIKey() *fakeNode {
 	return n
 }
 
-// listenerAddress says whether a listener is on loopback.
+// listenerAddress is true for a listener on a loopback address, and false for any other listener.
 type listenerAddress bool
 
 const loopback, nonLoopback = listenerAddress(true), listenerAddress(false)

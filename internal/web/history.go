@@ -13,23 +13,27 @@ import (
 	"gopush/internal/message"
 )
 
-// history is the data of a gopush-cluster-compatible response: the stored messages of a key after a
-// given ID.
+// history holds the stored messages of a key after a given ID, as the data of a
+// gopush-cluster-compatible response.
 //
 // A key may have a thousand messages of a megabyte each, and old clients need the Content-Length
-// before the body. A history that exceeds one page is therefore read twice, page by page: once to
-// compute its size, and once to write it. If messages expire in between, the response is padded
-// with spaces, which JSON ignores.
+// before the body. Messages are therefore read from the store in pages of about maxPageBytes. A
+// history that exceeds one page is read twice: once to compute its size, and once to write it. If
+// messages expire in between, the response is padded with spaces, which JSON ignores.
 //
-// A history holds at most one page in memory, and all histories of one address hold at most
-// maxPages. A caller that does not read a page within pageTimeout is dropped to free the memory.
+// A history holds at most one page in memory, and all requests from one client address together
+// hold at most maxPages pages. A caller that does not read a page within pageTimeout is
+// disconnected to free the memory.
 type history struct {
-	keys           Keys
-	legacyMessages []message.Message // messages from gopush-cluster's message processes, sorted by ID
-	pageBudget     *fair.Budget      // the listener's budget for pages in memory
-	callerAddress  fair.Address      // the address to which the pages are charged in pageBudget
-	key            string
-	oldFormat      bool // old format: messages are strings, and an empty pmsgs list is added
+	keys Keys
+	// messages read from gopush-cluster's storage servers (see LegacyMessages), sorted by ID
+	legacyMessages []message.Message
+	// limits how many pages of messages the listener's requests hold in memory
+	pageBudget    *fair.Budget
+	callerAddress fair.Address // the address to which the pages are charged in pageBudget
+	key           string
+	// use the format of /msg/get: each message is a JSON string, and an empty list "pmsgs" is added
+	oldFormat bool
 
 	firstID, lastID int64  // first and last message ID
 	length          int64  // size of the encoded messages in bytes, including commas
@@ -37,11 +41,11 @@ type history struct {
 }
 
 const (
-	// maxPages is the number of history pages that the requests of one client address may hold in
-	// memory. Further reads wait. All addresses together may hold 25 % more than maxPages.
+	// maxPages is how many pages of stored messages the requests from one client address may hold
+	// in memory. Further reads wait. The limit for all addresses together is 25 % higher.
 	maxPages = 64
-	// smallPageBytes is the number of bytes that a history may hold without charging them to the
-	// page budget.
+	// smallPageBytes is the size up to which a request may keep a page of messages in memory
+	// without counting toward maxPages.
 	smallPageBytes = 64 << 10
 	pageTimeout    = 20 * time.Second // pageTimeout is the write timeout for one page.
 )
@@ -119,8 +123,8 @@ func (h *history) readPage(ctx context.Context, from int64, handle func(page []b
 	return last, handle(h.encode(found, from == h.firstID), last)
 }
 
-// encode returns messages as comma-separated JSON. The parameter first says whether they are the
-// first page. Any other page also begins with a comma.
+// encode returns a page of messages as comma-separated JSON values. Unless the parameter first is
+// true, the result begins with a comma, so that it can follow the previous page.
 func (h *history) encode(messages []message.Message, first bool) []byte {
 	var b []byte
 	for i := range messages {

@@ -67,8 +67,9 @@ func checkIdempotencyKey(s string) ([]byte, error) {
 	case !utf8.ValidString(s) || strings.ContainsFunc(s, unicode.IsControl):
 		return nil, fmt.Errorf("%w: it is UTF-8 without control characters", message.ErrIdemKey)
 	case slices.Contains(missingValueTexts[:], s):
-		// Ignore the idempotency key. Otherwise all pushes of a backend with this bug would count
-		// as duplicates of its first push.
+		// The backend sent a word such as "undefined" by mistake, so ignore it. Otherwise all
+		// pushes of that backend would share one idempotency key, and count as duplicates of its
+		// first push.
 		return nil, nil
 	}
 	return []byte(s), nil

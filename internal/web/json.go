@@ -55,7 +55,8 @@ func describeSyntaxError(body []byte) string {
 	}
 	at := min(int(syntax.Offset), len(body))
 	reason := syntax.Error()
-	// The offset points just past the first byte of the invalid character.
+	// Unless the input ended early, the error's offset points just past the first byte of the
+	// invalid character. Step back to decode that character.
 	if !strings.HasPrefix(reason, "unexpected end") {
 		at--
 		r, size := utf8.DecodeRune(body[at:])

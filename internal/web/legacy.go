@@ -45,7 +45,7 @@ type legacyData interface {
 	writeTo(ctx context.Context, w io.Writer) error
 }
 
-// literalData is data that is already in memory.
+// literalData is a legacyData whose JSON is already in memory.
 type literalData []byte
 
 func (b literalData) size() int64 { return int64(len(b)) }
@@ -89,7 +89,9 @@ func (l *legacyAPI) handler(handle legacyAction) http.Handler {
 		}
 		if err := a.send(r.Context(), w); err != nil {
 			l.reportError(r.Pattern, err)
-			panic(http.ErrAbortHandler) // Content-Length lets the client detect the truncation.
+			// Abort the connection. The client notices that the body is shorter than
+			// Content-Length.
+			panic(http.ErrAbortHandler)
 		}
 	})
 }
@@ -124,9 +126,9 @@ type legacyResponse struct {
 	header    map[string]string // extra headers of an error; may be nil
 }
 
-// setError turns the response into the error response for err. p is the result of toError(err). The
-// HTTP status stays 200, and the member "ret" reports the error. Only an oversized body gets the
-// status 413.
+// setError turns the response into the error response for err. The parameter p must be
+// toError(err). The JSON member "ret" reports the error, and the HTTP status stays 200, except that
+// an oversized request body gets the status 413.
 func (a *legacyResponse) setError(err error, p *Error) {
 	switch {
 	case errors.Is(err, errNoNode):
@@ -142,8 +144,8 @@ func (a *legacyResponse) setError(err error, p *Error) {
 	// Quote the message, because it may contain input from the client and is sent in a header.
 	reason := strconv.QuoteToASCII(p.Message)
 	a.header = map[string]string{reasonHeader: reason[1 : len(reason)-1]}
-	// Omit Retry-After if the outcome is unknown. Most of these callers send no Idempotency-Key, so
-	// a retry could duplicate the push.
+	// Omit Retry-After if it is unknown whether the push was applied. Most callers of the
+	// gopush-cluster-compatible paths send no Idempotency-Key, so a retry could duplicate the push.
 	if p.Code != "unknown" {
 		maps.Copy(a.header, p.Header)
 	}

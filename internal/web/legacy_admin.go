@@ -52,8 +52,9 @@ func (l *legacyAPI) readPush(w http.ResponseWriter, r *http.Request) ([]message.
 	return []message.Push{{Key: key, Payload: body, Text: true, Expire: expire, IdemKey: idempotencyKey}}, nil, nil
 }
 
-// parsePushInLoop is the event loop's version of readPush. It accepts only the parameters key and
-// expire, each once.
+// parsePushInLoop is like readPush, for a request that the gateway's event loop has read without
+// net/http. It returns nil, leaving the request to net/http, if the request is unusual or invalid.
+// The query may have only the parameters "key" and "expire", each once.
 func (l *legacyAPI) parsePushInLoop(_ []byte, r *http1.Request) []message.Push {
 	q, ok := parseQueryInLoop(r.Query, l.keyParam, "expire")
 	if !ok || len(r.Body) > l.cfg.Settings().MaxMessageBytes || !isPlainText(r) || !json.Valid(r.Body) {
@@ -111,8 +112,9 @@ func (l *legacyAPI) pushMany(w http.ResponseWriter, r *http.Request) (legacyData
 	return encodeFailedKeys(failed), nil
 }
 
-// parseManyInLoop is the event loop's version of pushMany. It accepts only the parameter expire,
-// and at most MaxBatchItems keys.
+// parseManyInLoop parses the same requests as pushMany, when the gateway's event loop has read them
+// without net/http. It returns nil, leaving the request to net/http, if the request is invalid, has
+// a query parameter other than "expire", or names more than MaxBatchItems keys.
 func (l *legacyAPI) parseManyInLoop(_ []byte, r *http1.Request) []message.Push {
 	q, ok := parseQueryInLoop(r.Query, "expire")
 	expire, err := parseExpire(q[0])

@@ -23,8 +23,9 @@ type LegacyMessages interface {
 }
 
 // mergeLegacyMessages merges messages from gopush-cluster into a page of this node's messages,
-// without duplicates. It adds those whose IDs lie between the parameter from and the page's last
-// ID. An empty page marks the end of the history, and the parameter to is then the upper bound.
+// without duplicates. It adds only messages whose IDs are in the page's range, which starts at the
+// parameter from and ends at the page's last ID. If the page is empty, this node has no more
+// messages, and the range ends at the parameter to.
 func mergeLegacyMessages(page, legacy []message.Message, from, to int64) []message.Message {
 	if len(legacy) == 0 {
 		return page

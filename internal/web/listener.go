@@ -16,7 +16,7 @@ import (
 // if a proxy has decoded the key's slashes.
 const maxSegments = 8 + message.MaxKeyBytes/2
 
-// listener is the handler of one kind of listener.
+// listener is the HTTP handler for one kind of listening address: public, admin or ops.
 type listener struct {
 	cfg       Config
 	public    bool // this is a public listener, which serves clients and web pages
@@ -24,7 +24,8 @@ type listener struct {
 	byPattern map[string]*pathEntry
 	notFound  http.Handler // handles paths without a route
 
-	pageBudget *fair.Budget // budget for the history pages in memory
+	// limits how many pages of stored messages requests hold in memory; see the type history
+	pageBudget *fair.Budget
 }
 
 // listenerHint returns a text that explains what a kind of listener is for, and which listener to
@@ -43,8 +44,8 @@ func opsHint(cfg *Config) string {
 	return "this is an ops listener, for /readyz, /metrics and so on. Backends push at an admin listener (by default 127.0.0.1:6970), clients subscribe at " + describePublicListener(cfg)
 }
 
-// describePublicListener describes a public listener for an error message. Its address is not
-// secret, unlike that of an admin listener.
+// describePublicListener returns a phrase with the address of a public listener, for an error
+// message. That address is not secret, unlike the address of an admin listener.
 func describePublicListener(cfg *Config) string {
 	if addrs := cfg.Addresses("", TCP); len(addrs) > 0 {
 		return "a public listener: " + addrs[0]
@@ -191,9 +192,9 @@ func (rt *pathEntry) match(segments []string) (value string, ok bool) {
 	return value, value != ""
 }
 
-// isDotOrEmpty reports whether segment is one that path normalization removes or resolves. Between
-// unescaped slashes, such a segment is not accepted as part of a key, because the sender meant a
-// different path.
+// isDotOrEmpty reports whether a path segment is "", "." or "..", which path normalization would
+// remove or resolve. A key that spans several segments must not contain such a segment, because the
+// sender then meant a different path.
 func isDotOrEmpty(segment string) bool { return segment == "" || segment == "." || segment == ".." }
 
 // serve checks the caller's access and passes r to the handler for its method.

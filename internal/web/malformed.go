@@ -11,17 +11,18 @@ import (
 	"gopush/internal/trust"
 )
 
-// CountMalformedRequests instruments s to count the requests that net/http refuses before any
-// handler runs, because their headers are malformed. It must be called before s starts serving. It
-// also makes the caller, as classified by the listener, available through trust.FromContext.
+// CountMalformedRequests instruments the server s to count the requests that net/http refuses
+// before any handler runs, because their headers are malformed. It must be called before s starts
+// serving. It also stores each connection's trust.Caller in the contexts of its requests, for
+// trust.FromContext.
 //
-// The connections of s must have a method Written that returns the number of bytes written. That is
-// the only way to notice a response that net/http generates by itself.
+// The connections of s must have a method Written that returns the number of bytes written. That
+// count is the only way to notice a response that net/http generates by itself.
 func (m *Metrics) CountMalformedRequests(s *http.Server) {
 	h := &requestTracker{next: s.Handler, refused: m.refused.WithLabelValues("bad_head")}
 	s.Handler, s.ConnContext, s.ConnState = h, h.connContext, h.connState
-	// Otherwise net/http would answer "OPTIONS *" without a handler, and that would count as
-	// malformed.
+	// Pass "OPTIONS *" to the handler. Otherwise net/http would answer it by itself, and the
+	// request would be counted as malformed.
 	s.DisableGeneralOptionsHandler = true
 }
 
@@ -50,7 +51,8 @@ func (h *requestTracker) connContext(ctx context.Context, c net.Conn) context.Co
 // connState is the server's ConnState hook.
 func (h *requestTracker) connState(c net.Conn, state http.ConnState) {
 	if metered, ok := c.(interface{ SetHTTPState(http.ConnState) }); ok {
-		metered.SetHTTPState(state) // The connection uses the state to limit the size of headers.
+		// The connection needs to know when a request begins, to limit the size of its headers.
+		metered.SetHTTPState(state)
 	}
 	switch state {
 	case http.StateIdle:
@@ -67,8 +69,8 @@ func (h *requestTracker) connState(c net.Conn, state http.ConnState) {
 // wasRefused reports whether net/http wrote a response without calling a handler.
 func (x *requestState) wasRefused(c net.Conn) bool { return !x.handled && bytesWritten(c) > x.written }
 
-// markAuthenticated tells the connection of r that its peer has sent a valid credential or needs
-// none.
+// markAuthenticated calls the method Prove of the connection that carries r, if it has that method.
+// This tells the connection that its peer has sent a valid credential or needs none.
 func markAuthenticated(r *http.Request) {
 	if x, ok := r.Context().Value(requestStateKey{}).(*requestState); ok {
 		if c, ok := x.conn.(interface{ Prove() }); ok {

@@ -13,14 +13,13 @@ import (
 	"gopush/internal/message"
 )
 
-// listedMessage is a stored message in a list. Type says which field holds the message as it was
-// pushed:
+// listedMessage is a stored message in the response to GET /v1/keys/{key}/messages. Type says which
+// field holds the message:
 //
-//	json   payload, which is any JSON value; stream fields become an object
-//	text   text
-//	bytes  base64
-//
-// A text is also included as base64, because the first release offered only that form.
+//   - "json": Payload holds a JSON value. The fields of a Redis stream entry become a JSON object.
+//   - "text": Text holds the message. Base64 holds it too, because the first release of gopush
+//     offered only that form.
+//   - "bytes": Base64 holds the message.
 type listedMessage struct {
 	ID      string          `json:"id"`
 	Type    string          `json:"type"`
@@ -151,8 +150,8 @@ func (l *listener) readMessagePage(ctx context.Context, key string, s listQuery)
 	case e.Complete || len(found) == 0:
 		return found, false, nil
 	}
-	// The page has no more messages than requested, but maxPageBytes may have cut it short. Check
-	// whether another message follows.
+	// The number of messages is within the requested limit, but the byte limit maxPageBytes may
+	// have ended the read early. Check whether another message follows.
 	if last := found[len(found)-1].ID; s.reverse {
 		s.to = last - 1
 	} else {
@@ -165,9 +164,10 @@ func (l *listener) readMessagePage(ctx context.Context, key string, s listQuery)
 // maxExcerptMessages is the maximum number of messages that callers of readExcerpt ask for.
 const maxExcerptMessages = 128
 
-// readExcerpt reads at most smallPageBytes bytes from the start of a range of messages, which is
-// all that most requests need. If the store runs in this process, readExcerpt reads nothing and
-// returns an incomplete excerpt, so that the caller falls back to Keys.Range.
+// readExcerpt reads the first messages of a range, up to smallPageBytes bytes, in one round trip to
+// the shared store. For most requests that is the whole range. If the store runs in this process,
+// readExcerpt reads nothing and returns a result whose field Complete is false, so that the caller
+// falls back to Keys.Range.
 func (l *listener) readExcerpt(ctx context.Context, q message.RangeQuery) (message.Excerpt, error) {
 	if l.cfg.Excerpts == nil {
 		return message.Excerpt{}, nil

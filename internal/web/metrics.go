@@ -42,8 +42,9 @@ func (m *Metrics) instrument(route string, h http.Handler) http.Handler {
 	return promhttp.InstrumentHandlerDuration(m.seconds.MustCurryWith(labels), h)
 }
 
-// loopMetrics holds the metrics for the requests of one route that bypass net/http. The common
-// label values are looked up only once.
+// loopMetrics holds the metrics for those requests of one route that the gateway's event loop
+// handles without net/http. The metrics for the common label values are looked up in advance,
+// instead of for each request.
 type loopMetrics struct {
 	codes   *prometheus.CounterVec
 	ok      prometheus.Counter // the counter for responses with the status 200

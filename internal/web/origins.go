@@ -34,15 +34,16 @@ func pageOrigin(r *http.Request) (origin string, isPage bool) {
 	switch r.Header.Get("Sec-Fetch-Site") {
 	case "none":
 		return "", false
-	case "": // The header is absent, so this is a program or a browser from before 2023.
+	case "": // Without Sec-Fetch-Site, the sender is a program or a browser from before 2023.
 		return "null", strings.HasPrefix(r.UserAgent(), "Mozilla/")
 	}
 	return "null", true
 }
 
-// isDNSRebinding reports whether r looks like DNS rebinding: it reaches a loopback listener under
-// the host name of a web site that is not allowed, with the listener's own port. The browser would
-// treat the response as same-origin. A request through a proxy names a different port.
+// isDNSRebinding reports whether r looks like DNS rebinding, in which a web site makes its host
+// name resolve to this machine so that its pages can read the response. Such a request reaches a
+// loopback listener, and its Host header names a site that is not allowed, with the listener's own
+// port. The port rules out requests through a local proxy, which name the proxy's port.
 func (l *listener) isDNSRebinding(r *http.Request) bool {
 	at, ok := r.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
 	if !ok || !trust.FromContext(r.Context()).IsLocal() || l.cfg.Settings().isAllowedHost(r.Host) {

@@ -76,7 +76,8 @@ func (l *listener) checkKey(key string) (string, error) {
 	return key, message.CheckKey(key, l.cfg.Settings().MaxKeyBytes)
 }
 
-// getTime returns the current time as a message ID, from which a client can resume.
+// getTime returns the current time in the form of a message ID. A client that resumes after this ID
+// gets the messages that are pushed from now on.
 func (l *legacyAPI) getTime(http.ResponseWriter, *http.Request) (legacyData, error) {
 	return literalData(fmt.Appendf(nil, `{"timeid":%d}`, l.cfg.Keys.Position())), nil
 }

@@ -30,7 +30,8 @@ func TestLegacyPublicPaths(t *testing.T) {
 	n.keys.put(t, "k1", `{"a": 1}`, `plain "text"`)
 	n.keys.put(t, "a b/c", `"x"`)
 	n.keys.stored["later"] = []message.Message{
-		// JavaScript prints the ID 18014398509482008 as 18014398509482010.
+		// The ID is too large for a JavaScript number: JavaScript prints 18014398509482008 as
+		// 18014398509482010.
 		{ID: 18014398509482008, Expires: message.Never, Payload: []byte("1")},
 		{ID: 18014398509482012, Expires: message.Never, Payload: []byte("2")},
 	}
@@ -306,7 +307,9 @@ func TestLongHistoryIsPaddedIfMessageExpires(t *testing.T) {
 	t.Parallel()
 	n, p := nodeWithLongHistory(t)
 	n.keys.beforeRange = func(reads int) {
-		if reads == 5 { // The first four reads computed the size: three messages and an empty page.
+		// The first four reads from the store computed the Content-Length: one for each of the
+		// three messages, and one that found no more.
+		if reads == 5 {
 			n.keys.Delete(t.Context(), "k1", firstID)
 			n.keys.put(t, "k1", `"new"`)
 		}

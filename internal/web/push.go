@@ -72,8 +72,9 @@ func (l *listener) readPush(w http.ResponseWriter, r *http.Request) ([]message.P
 	return []message.Push{{Key: key, Payload: payload, Text: text, Expire: expire, IdemKey: idempotencyKey}}, nil, err
 }
 
-// parsePushInLoop is the event loop's version of readPush. It accepts no query parameter other than
-// expire.
+// parsePushInLoop is like readPush, for a request that the gateway's event loop has read without
+// net/http. It returns nil, leaving the request to net/http, if the request is unusual or invalid.
+// The query may have only the parameter "expire".
 func (l *listener) parsePushInLoop(encoded []byte, r *http1.Request) []message.Push {
 	s := l.cfg.Settings()
 	expire := s.DefaultExpire

@@ -16,8 +16,8 @@ import (
 	"gopush/internal/wire/http1"
 )
 
-// pushRoute is a route that pushes messages. Its response is the same whether net/http or an event
-// loop has read the request.
+// pushRoute is a route that pushes messages. A request is read either by net/http or, as a fast
+// path, by one of the gateway's event loops. The response is the same in both cases.
 //
 //	net/http ───> read ────────┬─> pushes ─> receipts ─> appendResponse
 //	event loop ─> parseInLoop ─┘
@@ -25,13 +25,13 @@ type pushRoute struct {
 	pattern string
 	access  accessLevel
 
-	// read converts a request to pushes, or returns an error for appendError. An error that is
-	// returned together with pushes is a warning: the pushes are applied, and the response includes
-	// the warning. The result bad holds the errors of the invalid pushes. The field is nil if the
-	// path has its own handler.
+	// read converts a request from net/http to pushes. If it returns an error and no pushes, the
+	// request is refused. If it returns both, the error is only a warning: the pushes are applied,
+	// and the response includes the warning. The result bad holds the errors of individual invalid
+	// pushes. read is nil for a route that does not use pushHandler.
 	read func(w http.ResponseWriter, r *http.Request) (pushes []message.Push, bad itemErrors, err error)
-	// parseInLoop is like the field read, for a request that an event loop has parsed. key is the
-	// key in the path, or nil if the path has none. parseInLoop returns nil for an unusual or
+	// parseInLoop converts a request that an event loop has parsed to pushes. The parameter key is
+	// the key in the path, or nil if the path has none. parseInLoop returns nil for an unusual or
 	// invalid request, which net/http must then handle.
 	parseInLoop func(key []byte, r *http1.Request) []message.Push
 	// appendResponse appends the response body to dst. The parameter route is the route's pattern.
@@ -43,7 +43,7 @@ type pushRoute struct {
 	metrics loopMetrics // set by handlePush
 }
 
-// pushHandler returns the handler of p.
+// pushHandler returns the handler for the requests to the route p that come through net/http.
 func (l *listener) pushHandler(p *pushRoute) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r, cancel := withWorkTimeout(r)
@@ -108,8 +108,9 @@ func (p *pushRoute) match(path []byte) (key []byte, ok bool) {
 	return key, bytes.IndexByte(key, '/') < 0
 }
 
-// AdminHandler serves an admin listener. It handles all requests through net/http, and also handles
-// plain pushes that an event loop has read.
+// AdminHandler serves an admin listener. It can handle any request through net/http. As a fast
+// path, its method Pushes handles simple push requests that the gateway's event loops have read
+// without net/http.
 type AdminHandler struct {
 	*listener
 	pushRoutes []*pushRoute
@@ -124,13 +125,14 @@ func (h *AdminHandler) handlePush(p *pushRoute, handler http.Handler) {
 	h.handle(p.pattern, p.access, methodHandlers{http.MethodPost: handler}).rights[allMethods] = auth.Push
 }
 
-// Pushes returns the function that handles the requests which an event loop reads on one
-// connection. The parameters are the caller and its address as "IP:PORT".
+// Pushes returns a handler for the requests that an event loop of the gateway reads on one
+// connection, without net/http. The parameters are the caller and its address as "IP:PORT".
 //
-// The returned function extracts the pushes from the request r, and does not retain r. If it
-// returns no pushes, the request must be passed to net/http, which parses it again. Otherwise it
-// also returns the function answer, which appends the same response to dst that net/http would
-// send. The parameter last is true if the connection closes after that response.
+// The handler extracts the pushes from the request r, and does not retain r. If it returns no
+// pushes, the request must be passed to net/http, which parses it again. Otherwise the event loop
+// applies the pushes and passes their receipts to the returned function answer. That function
+// appends to dst the same response that net/http would send. Its parameter last is true if the
+// connection closes after this response.
 func (h *AdminHandler) Pushes(from trust.Caller, peer string) func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte) {
 	return func(r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {
 		return h.handleInLoop(h.identifyCallerInLoop(from, peer, r), r)
@@ -164,10 +166,11 @@ func (h *AdminHandler) findPushRoute(path []byte) (p *pushRoute, key []byte) {
 	return nil, nil
 }
 
-// identifyCallerInLoop returns the sender of a request that an event loop has read. Such a request
-// never comes from a web page, because http1.Parse rejects requests with an Origin header. A
-// forwarded request needs an API key here, because the client behind a proxy is looked up only for
-// requests that net/http handles.
+// identifyCallerInLoop returns the sender of a request that an event loop has read without
+// net/http. Such a request never comes from a web page, because http1.Parse rejects requests with
+// an Origin header. If a proxy forwarded the request, the event loop handles it only if it has an
+// API key, because the original client's address is determined only for requests that net/http
+// handles.
 func (h *AdminHandler) identifyCallerInLoop(from trust.Caller, peer string, r *http1.Request) caller {
 	if r.Forwarded {
 		from = trust.Caller{}

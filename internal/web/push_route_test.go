@@ -133,7 +133,7 @@ func compareLoopWithHTTP(t *testing.T, trust listenerAddress, set func(*meteredN
 	return true
 }
 
-// postRequest returns a POST request that the strict parser accepts.
+// postRequest returns a POST request that http1.Parse, the event loop's parser, accepts.
 func postRequest(target, body string, fields ...string) string {
 	head := fmt.Sprintf("POST %s HTTP/1.1\r\nHost: 127.0.0.1:6970\r\nContent-Length: %d\r\n", target, len(body))
 	for _, f := range fields {
@@ -339,8 +339,8 @@ func TestLastResponseHasConnectionClose(t *testing.T) {
 	}
 }
 
-// Apart from the channel's work, a push allocates only the key, the payload, the slice of pushes
-// and the answer function.
+// Not counting the delivery of the message, a push that an event loop handles allocates only the
+// key, the payload, the slice of pushes and the function that appends the response.
 func TestLoopPushAllocations(t *testing.T) {
 	n := newMeteredNode()
 	pusher := loopback.admin(n.Config).connectionHandler("127.0.0.1:5")

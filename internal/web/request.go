@@ -55,9 +55,9 @@ func checkNoEncoding(r *http.Request) error {
 	return nil
 }
 
-// ParseQuery returns the query parameters of r. The arguments after r are the names of the allowed
-// parameters, and any other parameter is an error. A parameter may be repeated only if it is listed
-// with a final "*".
+// ParseQuery returns the query parameters of r. The remaining arguments are the names of the
+// allowed parameters, and any other parameter is an error. A parameter may be repeated only if its
+// name is given with a final "*", as in "id*".
 func ParseQuery(r *http.Request, known ...string) (url.Values, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {

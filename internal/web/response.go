@@ -26,8 +26,9 @@ func (p *responseHeader) send(w http.ResponseWriter, body []byte) {
 	w.Write(body)
 }
 
-// insertBeforeBody inserts the status line and the headers before the body, dst[start:], exactly as
-// net/http would send them. If the parameter last is true, it adds Connection: close.
+// insertBeforeBody turns the response body in dst[start:] into a complete response. It inserts the
+// status line and the headers before the body, exactly as net/http would send them. If the
+// parameter last is true, it adds Connection: close.
 func (p *responseHeader) insertBeforeBody(dst []byte, start int, date string, last bool) []byte {
 	var buf [512]byte
 	h := append(buf[:0], "HTTP/1.1 "...)
@@ -50,9 +51,9 @@ func (p *responseHeader) insertBeforeBody(dst []byte, start int, date string, la
 	return slices.Insert(dst, start, h...)
 }
 
-// appendExtra appends the extra headers, sorted by name. net/http sorts all headers by name, and
-// the extra headers of push responses all fall between Content-Type and X-Content-Type-Options,
-// where insertBeforeBody puts them.
+// appendExtra appends the headers in p.extra, sorted by name as net/http would send them.
+// insertBeforeBody puts them between Content-Type and X-Content-Type-Options. That matches the
+// order of net/http, because all extra headers of push responses sort between those two names.
 func (p *responseHeader) appendExtra(dst []byte) []byte {
 	for _, name := range slices.Sorted(maps.Keys(p.extra)) {
 		dst = append(dst, "\r\n"...)

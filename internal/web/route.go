@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// A Route is one method of one path. A feature adds its routes to the admin listeners through
-// Config.Routes. The listener checks the caller's access, counts the request in the metrics, and
-// sends errors in the format of the v1 API.
+// A Route is one HTTP method of one path. Other packages add their routes to the admin listeners
+// through Config.Routes. The listener checks the caller's access, counts the request in the
+// metrics, and sends errors in the format of the v1 API.
 type Route struct {
 	// Pattern is a method and a path, such as "GET /v1/keys/{key}/groups". The path may have one
 	// wildcard, whose value is available through PathValue. Several routes may share a path.
@@ -23,8 +23,9 @@ type Route struct {
 	// the query parameter "reason", which is removed before the function JSON is called.
 	Audit string
 
-	// JSON returns the value to send with the status 200, or an error. The request's context has a
-	// timeout, and the wildcard {key} is a valid key.
+	// JSON handles a request, and returns an error or the value to send as JSON with the status
+	// 200. The request's context has a timeout. If the path has the wildcard {key}, its value has
+	// already been validated.
 	JSON func(r *http.Request) (any, error)
 
 	// Serve is used instead of JSON by a route that writes its own response, such as a stream. It
@@ -50,7 +51,8 @@ func (l *listener) addRoute(rt Route) {
 
 type accessCheckKey struct{}
 
-// withAccessCheck wraps serve, so that it can call AccessCheck.
+// withAccessCheck wraps the handler function serve, and adds to each request's context the function
+// that AccessCheck returns.
 func (l *listener) withAccessCheck(serve func(http.ResponseWriter, *http.Request) error) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		c := l.identifyCaller(r)

@@ -15,7 +15,7 @@ type Stats interface {
 	Config() map[string]any // the effective settings, secrets masked
 }
 
-// ChannelStats counts channels: the server's objects for keys.
+// ChannelStats counts channels. A channel is the in-memory state that the server keeps for one key.
 type ChannelStats struct{ Access, Create, Delete, Current int64 }
 
 // MessageStats counts pushes.

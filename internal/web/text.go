@@ -51,16 +51,16 @@ var errUntypedBinary = errors.New("the body is not UTF-8 and has no Content-Type
 
 var errFormBody = badBody("the body is a form (multipart/form-data), and subscribers would get its boundaries, too; send the message alone, as curl --data-binary @FILE does")
 
-// decodePayload converts a request body to a payload. If the error is errUntypedBinary, the payload
-// is valid too.
+// decodePayload converts a request body to a payload. The error errUntypedBinary is only a warning,
+// and comes with a valid payload.
 //
 //   - Text is decoded according to its byte-order mark or its charset. Without either, it must be
 //     UTF-8.
 //   - Binary data is not changed.
 //   - A body of unspecified type is treated as text if it is UTF-8, a JSON document, or identified
-//     with certainty by its byte-order mark. Otherwise it is binary. Programs pushed images and
-//     ciphertext without a Content-Type before this rule existed, and guessing would occasionally
-//     corrupt such a push.
+//     with certainty by its byte-order mark. Otherwise it is binary. Its charset is not guessed,
+//     because existing programs push images and ciphertext without a Content-Type, and a wrong
+//     guess would corrupt them.
 func decodePayload(body []byte, contentType string) ([]byte, error) {
 	kind, charsetName := classifyContentType(contentType)
 	switch {
@@ -99,9 +99,9 @@ func isKnownText(payload []byte, contentType string) bool {
 
 const binaryContentType = "application/octet-stream"
 
-// inspectPayloadInLoop examines the body of a request that an event loop has read. The result plain
-// is true if decodePayload would return the body unchanged. The result text is true if isKnownText
-// would report the body as UTF-8.
+// inspectPayloadInLoop examines the body of a request that an event loop has read without net/http.
+// Its first result reports whether decodePayload would return the body unchanged. Its second result
+// reports whether isKnownText would consider the body UTF-8.
 func inspectPayloadInLoop(r *http1.Request) (plain, text bool) {
 	if string(r.ContentType) == binaryContentType {
 		return true, false

@@ -42,7 +42,8 @@ const (
 	// MaxPageItems is the maximum number of messages in one page of a list.
 	MaxPageItems = 1000
 
-	// maxPageBytes is the maximum payload per read of the store. A single message may be larger.
+	// maxPageBytes is the maximum total size of the payloads that one read from the store returns.
+	// A single message that exceeds it is still returned.
 	maxPageBytes = 256 << 10
 	// workTimeout limits the work for a request, whether or not its caller is still waiting.
 	workTimeout = 30 * time.Second
@@ -53,15 +54,17 @@ type Keys interface {
 	// Publish returns a receipt for each push, in order. Pushes to the same key are applied in
 	// order. After one of them fails, the later ones get message.ErrSkipped.
 	Publish(ctx context.Context, pushes []message.Push) []message.Receipt
-	// Range returns the unexpired messages with from <= ID <= to, oldest first, or newest first if
-	// reverse is set. It returns at most limit messages (0 means no limit) and maxBytes of payload,
-	// except that the first message is always returned.
+	// Range returns the key's unexpired messages with from <= ID <= to, oldest first, or newest
+	// first if the parameter reverse is true. The parameter limit bounds the number of messages (0
+	// means no limit), and maxBytes bounds the total size of their payloads. The first message is
+	// returned even if it exceeds maxBytes.
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)
 	Info(ctx context.Context, key string) (message.KeyInfo, error)
 	// Delete deletes the stored messages with the given IDs, or all of them if no ID is given. It
 	// returns the number of deleted messages.
 	Delete(ctx context.Context, key string, ids ...int64) (int, error)
-	// Position returns an ID that is lower than the IDs of all future messages of every key.
+	// Position returns a message ID that is lower than the ID of any message pushed from now on, to
+	// any key.
 	Position() int64
 	// Kick closes the connections that subscribe to key. If tags are given, it closes only those
 	// whose token has one of the tags (see message.VerifiedToken.Tag). It returns the number of
@@ -69,8 +72,9 @@ type Keys interface {
 	Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 }
 
-// ExcerptReader reads the start of a range from a shared store, and reports in the same round trip
-// whether the range has more messages. store.MessageBatcher describes the method.
+// ExcerptReader reads the first messages of an ID range from a shared store, such as Redis. It
+// reports in the same round trip whether the range has more messages. RangeBatch is documented at
+// store.MessageBatcher.
 type ExcerptReader interface {
 	RangeBatch(ctx context.Context, queries []message.RangeQuery) ([]message.Excerpt, error)
 }
@@ -89,9 +93,9 @@ type Config struct {
 	Subscribe http.Handler // serves GET /sub, the upgrade to WebSocket
 	Backup    http.Handler // GET /v1/backup on admin listeners; nil if unsupported
 
-	// Streams are the other ways to subscribe on public listeners. They need no API key, and only
-	// their Pattern and Serve are used. Serve subscribes the client or returns a Refusal, and is
-	// also registered for the method OPTIONS.
+	// Streams are the routes, besides /sub, at which clients subscribe on public listeners. They
+	// need no API key, and only their fields Pattern and Serve are used. Serve subscribes the
+	// client or returns a Refusal. It is also registered for the method OPTIONS.
 	Streams []Route
 
 	// OnOriginRefused is called when a public listener refuses a web page, so that the node can log
@@ -100,10 +104,11 @@ type Config struct {
 
 	RecordAction func(auditlog.Action) // adds destructive requests to the audit log
 
-	Routes []Route // the routes that features add to admin listeners
+	Routes []Route // the routes that other packages add to admin listeners
 
-	ReadyChecks    []Check // checks of this node; any failure makes /readyz return 503
-	SharedChecks   []Check // checks of shared dependencies; /readyz only lists failures
+	ReadyChecks []Check // checks of this node; any failure makes /readyz return 503
+	// checks of services that all nodes share; /readyz lists their failures but still returns 200
+	SharedChecks   []Check
 	Stats          Stats
 	Started        time.Time      // start time of the process, for /stat
 	MetricsHandler http.Handler   // serves GET /metrics
