@@ -69,8 +69,8 @@ func (h *requestTracker) connState(c net.Conn, state http.ConnState) {
 // wasRefused reports whether net/http wrote a response without calling a handler.
 func (x *requestState) wasRefused(c net.Conn) bool { return !x.handled && bytesWritten(c) > x.written }
 
-// markAuthenticated calls the method Prove of the connection that carries r, if it has that method.
-// This tells the connection that its peer has sent a valid credential or needs none.
+// markAuthenticated notes that the sender of r has sent a valid credential or needs none. When
+// max_connections is reached, connections without this mark are closed first.
 func markAuthenticated(r *http.Request) {
 	if x, ok := r.Context().Value(requestStateKey{}).(*requestState); ok {
 		if c, ok := x.conn.(interface{ Prove() }); ok {
