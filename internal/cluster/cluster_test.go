@@ -203,7 +203,7 @@ func startThreeNodes(t *testing.T) (*fakeRegistry, sharedStore, []*node) {
 
 func allLinked(nodes []*node) bool {
 	for _, n := range nodes {
-		if len(n.Nodes()) != len(nodes) {
+		if len(n.Nodes()) != len(nodes) || n.IsUpdatingView() {
 			return false
 		}
 		for _, other := range nodes {

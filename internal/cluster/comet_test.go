@@ -78,7 +78,7 @@ func TestSubscribersAreRedirectedToCometProcess(t *testing.T) {
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100})}
 	n := b.start(t, store, "n1", nil)
 	b.register(cometNode("comet1"))
-	waitFor(t, "n1 knows both nodes", func() bool { return len(n.Nodes()) == 2 })
+	waitFor(t, "n1 knows both nodes", func() bool { return len(n.Nodes()) == 2 && !n.IsUpdatingView() })
 	keysByNode := map[string]int{}
 	for i := range 100 {
 		key := fmt.Sprint("key", i)
@@ -111,7 +111,7 @@ func TestSubscribersAreClosedWhenKeyMovesToCometProcess(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100})}
 	n := b.start(t, store, "n1", nil)
-	waitFor(t, "n1 is in its ring", func() bool { return len(n.Nodes()) == 1 })
+	waitFor(t, "n1 is in its ring", func() bool { return len(n.Nodes()) == 1 && !n.IsUpdatingView() })
 	keys := make([]string, 100)
 	for i := range keys {
 		keys[i] = fmt.Sprint("key", i)
