@@ -61,7 +61,7 @@ SERVERS := ./test/cluster ./test/browser ./test/proof ./test/limits ./test/node 
 	./test/admin ./test/redis ./cmd/gopush ./test/compat ./test/access
 
 # These packages begin first, so that the end of a run does not wait for one of them.
-LONGEST := ./internal/store/pebble ./internal/gateway ./internal/store/redis
+LONGEST := ./internal/cluster/zookeeper ./internal/store/pebble ./internal/gateway ./internal/cluster/etcd ./internal/store/redis
 
 # In the quick run, end-to-end tests, which mostly wait, alternate with tests that mostly compute.
 QUICK := ./internal/store/pebble ./test/node ./internal/gateway ./test/limits ./internal/store/redis ./test/clients \
