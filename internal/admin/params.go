@@ -8,7 +8,7 @@ import (
 )
 
 // errBadCursor is the error for an invalid pagination cursor in the query parameter "after".
-var errBadCursor error = web.BadParameter("after is the next of the page before")
+var errBadCursor error = web.BadParameter("after must be the value of next from the previous page")
 
 // parseChoice parses a parameter that has two allowed values, and reports whether its value is
 // trueValue. An empty value means falseValue.
