@@ -47,8 +47,8 @@ func (r *run) addColdKeySubscribers() {
 	}
 }
 
-// pushToColdKeys spreads pushes over many keys, so that each key is seldom used, and removes some of
-// their messages. It runs until ctx ends.
+// pushToColdKeys spreads pushes over many keys, so that each key is seldom used, and removes some
+// of their messages. It runs until ctx ends.
 func (r *run) pushToColdKeys(ctx context.Context) {
 	if len(r.coldKeys()) == 0 {
 		return

@@ -54,8 +54,8 @@ const (
 	ZooKeeper Registry = "ZooKeeper"
 )
 
-// Network is a set of nodes, Redis servers and a registry that run on the simulated hosts of package
-// lab, where a test can cut or delay the connections between hosts.
+// Network is a set of nodes, Redis servers and a registry that run on the simulated hosts of
+// package lab, where a test can cut or delay the connections between hosts.
 type Network struct {
 	*proof.Topology
 
