@@ -56,7 +56,7 @@ func parseAddresses(s string) (all []address, err error) {
 	return all, nil
 }
 
-// parseAddress parses one address. The parameter all is the whole list of addresses, which error
+// parseAddress parses one address. The parameter "all" is the whole list of addresses, which error
 // messages quote.
 func parseAddress(s, all string) (address, error) {
 	redacted := redact(all)

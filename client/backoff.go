@@ -7,7 +7,7 @@ const (
 	maxBackoff   = 30 * time.Second
 )
 
-// fullJitter returns the pause before a reconnect. The parameter attempt counts consecutive
+// fullJitter returns the pause before a reconnect. The parameter "attempt" counts consecutive
 // reconnects from 0. The pause is uniformly distributed below a limit that doubles with each
 // attempt, so that clients that were disconnected together do not reconnect together. random(n)
 // must return a uniformly distributed value in [0, n).

@@ -92,7 +92,7 @@ func NewPublisher(cfg PublisherConfig) (*Publisher, error) {
 	return p, nil
 }
 
-// parseBase parses one address. The parameter all is the whole list of addresses, which error
+// parseBase parses one address. The parameter "all" is the whole list of addresses, which error
 // messages quote.
 func parseBase(addr, all string) (*url.URL, error) {
 	base, err := url.Parse(addr)
@@ -205,7 +205,8 @@ func (p *Publisher) prepare(push *Push) {
 // isRetryable reports whether push may be retried. Publisher.prepare must have been called for it.
 func (push *Push) isRetryable() bool { return !push.Once && push.IdempotencyKey != "" }
 
-// send calls the function try. If isRetryable is true, it repeats the call after temporary errors.
+// send calls the function "try". If isRetryable is true, it repeats the call after temporary
+// errors.
 func (p *Publisher) send(ctx context.Context, isRetryable bool, try func(context.Context, *url.URL) error) error {
 	if !isRetryable {
 		return p.tryOnce(ctx, 0, try)

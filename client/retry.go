@@ -19,7 +19,7 @@ const (
 // newIdempotencyKey returns a random, unique idempotency key.
 func newIdempotencyKey() string { return rand.Text() }
 
-// retry calls the function try for each address in turn, until a call succeeds or fails
+// retry calls the function "try" for each address in turn, until a call succeeds or fails
 // permanently. It gives up when ctx ends, or when PublisherConfig.RetryFor would run out during the
 // next pause. It returns the error of the last attempt, changed by withUnknownOutcome if an earlier
 // attempt may have stored the message.
@@ -42,7 +42,7 @@ func (p *Publisher) retry(ctx context.Context, try func(context.Context, *url.UR
 	}
 }
 
-// tryOnce calls the function try with the current address. After a temporary error, the next
+// tryOnce calls the function "try" with the current address. After a temporary error, the next
 // address becomes the current address. A timeout of 0 means no timeout.
 func (p *Publisher) tryOnce(ctx context.Context, timeout time.Duration, try func(context.Context, *url.URL) error) error {
 	if timeout > 0 {

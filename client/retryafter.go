@@ -88,7 +88,7 @@ func parseRetryAfter(resp *http.Response) (after time.Duration, ok bool) {
 }
 
 // reconnectDelay returns how long to wait before reconnecting after a connection ended with err.
-// The parameter attempt counts consecutive reconnects from 0.
+// The parameter "attempt" counts consecutive reconnects from 0.
 //
 // The server already randomizes its retry times, so reconnectDelay adds jitter only to times in
 // whole seconds. After repeated failures, the pause is at least as long as the backoff.

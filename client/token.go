@@ -62,8 +62,8 @@ func (p *Publisher) revoke(ctx context.Context, key string, which any) (done Rev
 	return done, nil
 }
 
-// callTokens sends a request to the token endpoint of key. The parameter input, unless it is nil,
-// is sent as the JSON body, and the answer is decoded into the parameter response. All token
+// callTokens sends a request to the token endpoint of key. The parameter "input", unless it is nil,
+// is sent as the JSON body, and the answer is decoded into the parameter "response". All token
 // requests can be retried safely.
 func (p *Publisher) callTokens(ctx context.Context, method, key string, input, response any) error {
 	if err := message.CheckKey(key, message.MaxKeyBytes); err != nil {

@@ -124,11 +124,12 @@ func noAnswerError(name string) error {
 //     the drain would otherwise exceed drain_timeout.
 //   - drained: no subscriber is left. Pushes and reads are served until the process ends.
 type DrainStatus struct {
-	Phase        string  `json:"phase"`
-	Disconnected int64   `json:"told"`        // subscribers that were disconnected
-	Remaining    int     `json:"left"`        // number of subscribers that are known to be still connected
-	Rate         int     `json:"rate"`        // subscribers disconnected per second
-	Seconds      float64 `json:"seconds"`     // time since the drain began
-	Connections  int     `json:"connections"` // all open connections, including those of backends
-	Node         string  `json:"node"`
+	Phase        string `json:"phase"`
+	Disconnected int64  `json:"told"` // subscribers that were disconnected
+	// number of subscribers that are known to be still connected
+	Remaining   int     `json:"left"`
+	Rate        int     `json:"rate"`        // subscribers disconnected per second
+	Seconds     float64 `json:"seconds"`     // time since the drain began
+	Connections int     `json:"connections"` // all open connections, including those of backends
+	Node        string  `json:"node"`
 }

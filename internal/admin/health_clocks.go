@@ -36,8 +36,8 @@ type clockSkew struct {
 	offset time.Duration
 }
 
-// findWrongClocks returns the nodes whose clocks are wrong, by node name. The parameter self is the
-// name of this node. The reports were fetched between the times start and end, on this node's
+// findWrongClocks returns the nodes whose clocks are wrong, by node name. The parameter "self" is
+// the name of this node. The reports were fetched between the times start and end, on this node's
 // clock. The map named before is the result of the previous call; a clock that was already wrong
 // then keeps its clockSkew.since.
 func findWrongClocks(reports []nodeReport, self string, start, end time.Time, before map[string]clockSkew) map[string]clockSkew {

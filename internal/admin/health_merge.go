@@ -85,7 +85,7 @@ func sharedProblemSubjects() map[string]string {
 }
 
 // mergeShared looks for problems with a shared service, such as Redis, that every node reports. It
-// replaces the nodes' entries for such a problem with a single entry. The argument nodes is the
+// replaces the nodes' entries for such a problem with a single entry. The argument "nodes" is the
 // number of reporting nodes.
 func mergeShared(all []nodeProblem, nodes int) []nodeProblem {
 	for code := range sharedProblemSubjects() {

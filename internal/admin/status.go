@@ -26,7 +26,7 @@ func (c *healthService) serveStatus(r *http.Request) (any, error) {
 // Status is the response to GET /v1/status.
 type Status struct {
 	Time         time.Time    `json:"time"`
-	State        string       `json:"state"`    // "failing" if a problem is critical, else "working"
+	State        string       `json:"state"`    // "failing" or "working"; see mergeReports
 	Problems     []Problem    `json:"problems"` // the most important problem first
 	Nodes        []NodeStatus `json:"nodes"`    // sorted by name
 	Dependencies []Dependency `json:"needs"`    // disks and servers that the nodes depend on

@@ -37,9 +37,9 @@ func (l lifespan) untilNextCheck(now time.Time) time.Duration {
 	return max(l.expires.Sub(now), 1)
 }
 
-// Extend checks a token again and returns the updated result. The parameter pass is the previous
+// Extend checks a token again and returns the updated result. The parameter "pass" is the previous
 // result of Admit or Extend, and a connection calls Extend when pass.RecheckIn has elapsed. The
-// parameter idle is the time since the client last sent something.
+// parameter "idle" is the time since the client last sent something.
 //
 // Extend fails like Admit. After message.ErrToken or message.ErrUnknownKey, the caller must close
 // the connection. After any other error, it is unknown whether the token is valid.

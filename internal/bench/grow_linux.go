@@ -111,7 +111,7 @@ func (g *growRun) connect(ctx context.Context, b publisherCodec) (*publisher, er
 }
 
 // pushAll pushes to each of the keys name(first) to name(end-1), using several publishers. The
-// parameter times is the number of messages per key.
+// parameter "times" is the number of messages per key.
 func (g *growRun) pushAll(ctx context.Context, b func() publisherCodec, name func(int) string, first, end, times int) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

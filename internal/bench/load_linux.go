@@ -141,8 +141,8 @@ func (l *loadRun) resetStats(ctx context.Context) error {
 }
 
 // finish returns the final tally. It first sends a last message to every connection, so that no
-// earlier message can still be in flight. The parameter stalled is the error of the measurement. If
-// it is not nil, messages are already known to be missing, and finish sends no last message.
+// earlier message can still be in flight. The parameter "stalled" is the error of the measurement.
+// If it is not nil, messages are already known to be missing, and finish sends no last message.
 func (l *loadRun) finish(ctx context.Context, stalled error) (Tally, error) {
 	if l.cfg.Churn > 0 {
 		for _, o := range []command{{Do: actionChurn}, {Do: actionReconnect}} {

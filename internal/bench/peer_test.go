@@ -76,7 +76,7 @@ func matchesPattern(got, want string) bool {
 }
 
 // describeItems feeds the stream to the codec in pieces, and returns a description of the parsed
-// items. The parameter step is the size of a piece in bytes.
+// items. The parameter "step" is the size of a piece in bytes.
 func describeItems(t *testing.T, d subscriberCodec, stream string, step int) string {
 	t.Helper()
 	var items []string

@@ -45,7 +45,7 @@ func (p *process) hasExited() bool {
 const startTimeout = time.Minute
 
 // start runs binary and returns once the process has printed the addresses of its listeners. The
-// parameter last names the listener that is printed last, such as "ops".
+// parameter "last" names the listener that is printed last, such as "ops".
 func start(ctx context.Context, last, binary string, args ...string) (*process, error) {
 	cmd := exec.Command(binary, args...)
 	scanner := &addressScanner{last: last, complete: make(chan struct{})}
@@ -68,7 +68,7 @@ func start(ctx context.Context, last, binary string, args ...string) (*process, 
 	return &process{Target: target, stop: stop, exited: exited}, nil
 }
 
-// launch starts cmd. The channel exited is closed when the process has exited. The function stop
+// launch starts cmd. The channel exited is closed when the process has exited. The function "stop"
 // sends SIGTERM and waits for the exit. SIGTERM is also sent when ctx ends.
 func launch(ctx context.Context, cmd *exec.Cmd) (exited <-chan struct{}, stop func(), err error) {
 	if err := cmd.Start(); err != nil {

@@ -22,8 +22,8 @@ type publisher struct {
 	replyTimes *hdrhistogram.Histogram // time from the start of a write to its last reply
 }
 
-// newPublisher connects a publisher to the address admin. The parameter batch is the maximum number
-// of messages per request.
+// newPublisher connects a publisher to the address admin. The parameter "batch" is the maximum
+// number of messages per request.
 func newPublisher(admin string, b publisherCodec, batch int) (*publisher, error) {
 	conn, err := net.DialTimeout("tcp", admin, replyTimeout)
 	if err != nil {

@@ -246,7 +246,7 @@ func (p storePath) encode(n int) string {
 }
 
 // streamSender returns a sender that writes a pipeline of requests to c and reads the replies. The
-// parameter depth is the number of requests per pipeline.
+// parameter "depth" is the number of requests per pipeline.
 func streamSender(c net.Conn, requests []string, depth int, read func(*bufio.Reader) bool) sender {
 	in, out := bufio.NewReader(c), []byte(nil)
 	return func(n int) (succeeded, failed int) {

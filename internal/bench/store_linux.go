@@ -95,7 +95,7 @@ func (t *trial) readStored(ctx context.Context) (tally Tally, err error) {
 }
 
 // readKey reads the stored messages of a key page by page and counts them in tally. The parameter
-// sent is the number of messages pushed to the key.
+// "sent" is the number of messages pushed to the key.
 func (p *publisher) readKey(name string, key int, sent int64, tally *Tally) error {
 	const page = 200
 	r := p.publisherCodec.(storeReader)

@@ -154,8 +154,8 @@ func (s *subscriberLoop) handleReply(i int, it item, now time.Duration) error {
 	return nil
 }
 
-// handleItem handles a single item that connection i has read. The parameter now is the time of the
-// read.
+// handleItem handles a single item that connection i has read. The parameter "now" is the time of
+// the read.
 func (s *subscriberLoop) handleItem(i int, it item, now time.Duration) error {
 	c := &s.subscribers[i]
 	switch it.kind {

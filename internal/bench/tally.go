@@ -65,8 +65,8 @@ func (t *sequenceTracker) markMissing(seq int64) {
 	}
 }
 
-// countLost adds the number of messages that never arrived to tally.Lost. The parameter last is the
-// sequence number of the last pushed message.
+// countLost adds the number of messages that never arrived to tally.Lost. The parameter "last" is
+// the sequence number of the last pushed message.
 func (t *sequenceTracker) countLost(last int64, tally *Tally) {
 	tally.Lost += len(t.missing) + int(max(0, last-t.last))
 }

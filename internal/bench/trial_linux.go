@@ -34,8 +34,9 @@ type layout struct {
 	expire      int  // lifetime of messages in seconds; 0 means unstored
 	maxStored   int  // maximum number of stored messages per key
 
-	servers         []string // addresses to connect to, in turn; nil means all nodes
-	fallbackServers []string // addresses to reconnect to after losing the server; nil means no reconnect
+	servers []string // addresses to connect to, in turn; nil means all nodes
+	// addresses to reconnect to after losing the server; nil means no reconnect
+	fallbackServers []string
 }
 
 // newTrial starts a subject and a coordinator without connections yet.

@@ -84,7 +84,7 @@ type batch struct {
 // maxSpareEntries is the largest capacity of batch.entries that is kept for the next append.
 const maxSpareEntries = 4096
 
-// begin prepares b for a new append with the given number of channels. The argument now is the
+// begin prepares b for a new append with the given number of channels. The argument "now" is the
 // current time.
 func (b *batch) begin(channels int, now time.Time) {
 	b.keys = slices.Grow(b.keys, channels)[:channels]

@@ -98,7 +98,7 @@ func (a *appender) buildEntries(h *Hub, b *batch, w *keyBatch) (touched SinkSet)
 	return touched
 }
 
-// assignInBatch assigns a message ID to the push p. The argument newest is the key's highest ID,
+// assignInBatch assigns a message ID to the push p. The argument "newest" is the key's highest ID,
 // including the IDs that were already assigned to the pushes of w.
 func (k *idClock) assignInBatch(w *keyBatch, newest int64, p *pendingPush, now time.Time) error {
 	if p.push.Expire == 0 {

@@ -21,10 +21,10 @@ type appendTimer struct {
 	overdue *time.Timer // fires one grace period after ctx has ended
 }
 
-// deadline returns the deadline for an append. The argument since is the arrival time of the oldest
-// push in the append. The deadline is store_timeout after that time, minus the grace period (see
-// graceDivisor). The result slack is how much earlier the append's context may end. Both results
-// are zero if the store never blocks.
+// deadline returns the deadline for an append. The argument "since" is the arrival time of the
+// oldest push in the append. The deadline is store_timeout after that time, minus the grace period
+// (see graceDivisor). The result slack is how much earlier the append's context may end. Both
+// results are zero if the store never blocks.
 func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack time.Duration) {
 	if h.cfg.Instant {
 		return time.Time{}, 0
@@ -34,7 +34,7 @@ func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack 
 }
 
 // contextUntil returns a context that ends at the given deadline. It reuses the previous context if
-// that ends only slightly earlier; the argument slack is the tolerance. After the context's
+// that ends only slightly earlier; the argument "slack" is the tolerance. After the context's
 // deadline, a timer waits for the grace period and then calls onOverdue with the context. The timer
 // is canceled if a later call replaces the context, or if t.stop is called.
 func (t *appendTimer) contextUntil(deadline time.Time, slack, grace time.Duration, onOverdue func(context.Context)) context.Context {

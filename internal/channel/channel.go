@@ -230,7 +230,7 @@ func (c *Channel) findSlot(sink SinkID) *slot {
 
 // addListener counts one more listener of c in the given sink. It returns the number by which that
 // sink identifies c. If this is the sink's first listener of c, that number is taken from the
-// argument spare.
+// argument "spare".
 func (c *Channel) addListener(sink SinkID, spare uint32) (ref uint32) {
 	s := c.findSlot(sink)
 	switch {

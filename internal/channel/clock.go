@@ -248,7 +248,7 @@ func (k *idClock) highestAssigned() int64 {
 	return min(now, k.effectiveLimit())
 }
 
-// nextID returns the ID to assign at the given time. The new ID is above the argument last, which
+// nextID returns the ID to assign at the given time. The new ID is above the argument "last", which
 // is the previous ID. ok is false if the new ID exceeds the ID limit.
 func (k *idClock) nextID(now time.Time, last int64) (id int64, ok bool) {
 	// The result of k.idAt is above k.lowerBound, so the new ID is above that bound, too.

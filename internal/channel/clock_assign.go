@@ -37,7 +37,7 @@ const (
 // newestID returns an upper bound for all message IDs that c has emitted or knows to be stored.
 func (c *Channel) newestID() int64 { return max(c.highWater, c.lastStored) }
 
-// assign gives the push p a message ID. The ID is above the argument newest, which is the highest
+// assign gives the push p a message ID. The ID is above the argument "newest", which is the highest
 // ID of the key so far. assign fails with errIDLimit if the ID limit must be raised first, and with
 // message.ErrIDTooLow or message.ErrIDAhead if an explicit ID is not acceptable. The caller holds
 // the bucket's lock.
@@ -109,8 +109,8 @@ func (k *idClock) assignClaimed(b *bucket, c *Channel, newest int64, p *pendingP
 	return err
 }
 
-// assignBelow gives the unstored push p the next ID after the argument newest. unknownID is the ID
-// of a message whose append has an unknown outcome. The new ID must be lower than unknownID, or
+// assignBelow gives the unstored push p the next ID after the argument "newest". unknownID is the
+// ID of a message whose append has an unknown outcome. The new ID must be lower than unknownID, or
 // assignBelow returns errNoIDBelowUnknown. The reason is that the message may turn out to be
 // stored, and a subscriber that had already seen a higher ID would never get it.
 func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
@@ -133,8 +133,8 @@ func hideOvertaken(waiting []*pendingPush, id int64) {
 	}
 }
 
-// assignAfter gives p the next ID after the argument newest, even if that ID is ahead of the clock.
-// For an unstored push, it fails with errIDLimit if the ID exceeds the node's ID limit.
+// assignAfter gives p the next ID after the argument "newest", even if that ID is ahead of the
+// clock. For an unstored push, it fails with errIDLimit if the ID exceeds the node's ID limit.
 func (k *idClock) assignAfter(newest int64, p *pendingPush) error {
 	id := alignID(newest + message.IDStep)
 	if p.push.Expire == 0 && id > k.limit.Load() {
@@ -144,7 +144,7 @@ func (k *idClock) assignAfter(newest int64, p *pendingPush) error {
 	return nil
 }
 
-// assignExplicit gives p the lowest ID in its requested range that is above the argument newest,
+// assignExplicit gives p the lowest ID in its requested range that is above the argument "newest",
 // the key's highest ID so far.
 func (p *pendingPush) assignExplicit(newest int64, now time.Time) error {
 	id := max(p.push.IDs.First, newest+1)

@@ -305,7 +305,7 @@ func (p *process) crash() *lossyStore {
 }
 
 // pushAtRandom pushes to random nodes for about 20 seconds, with random pauses no longer than the
-// argument pause. Each message is unstored, or stored for a second or an hour. A stored push is
+// argument "pause". Each message is unstored, or stored for a second or an hour. A stored push is
 // tried up to four times.
 func pushAtRandom(t *testing.T, nodes []crashingNode, upTo func(time.Duration) time.Duration, pusher int, pause time.Duration) {
 	for i := range int(40 * time.Second / pause) {

@@ -36,7 +36,7 @@ func (p *pendingPush) acknowledgeDuplicate() {
 }
 
 // requeueFrom requeues w.pushes[i:], and marks the pushes that the store reported as duplicates.
-// The caller has already consumed the result of push i. The argument original is the ID of the
+// The caller has already consumed the result of push i. The argument "original" is the ID of the
 // original message if push i is a duplicate, and 0 if push i must be appended again.
 func (w *keyBatch) requeueFrom(i int, original int64) {
 	pushes := w.pushes[i:]

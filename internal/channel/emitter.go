@@ -149,7 +149,7 @@ func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool
 // as up to date, and emits the messages from the key's owner that were held back during the read.
 // If another read was requested in the meantime, it does neither, and the result again is true.
 //
-// The argument last is the key's last stored ID at the start of the read. hasGap means that the
+// The argument "last" is the key's last stored ID at the start of the read. hasGap means that the
 // subscribers have missed messages and must be disconnected. isConclusive means that the read has
 // shown the outcome of all earlier appends.
 func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool) (touched SinkSet, again bool) {
@@ -194,7 +194,8 @@ func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet)
 }
 
 // emitHeld emits the messages from the key's owner that were held back while the store was read. It
-// emits only messages whose ID is less than the argument below. The caller holds the bucket's lock.
+// emits only messages whose ID is less than the argument "below". The caller holds the bucket's
+// lock.
 func (e *emitter) emitHeld(c *Channel, below int64) (touched SinkSet) {
 	x := c.extra
 	if x == nil {

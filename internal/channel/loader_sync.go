@@ -118,7 +118,7 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 }
 
 // finishReadMissed ends readMissed by adopting info.Last as the channel's last stored ID. The
-// argument found is the ID of the last message that was read.
+// argument "found" is the ID of the last message that was read.
 //
 // If info.Last is higher than that ID, the newest messages no longer exist. The subscribers are
 // then disconnected, so that they get a gap notice when they resume. info.Last can also be lower,
@@ -141,8 +141,8 @@ func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found in
 }
 
 // missesMessages reports whether the subscribers would miss a stored message if the given page of
-// messages were emitted. The argument from is the last ID that the channel knew before this page.
-// The argument first is true for the first page of a read.
+// messages were emitted. The argument "from" is the last ID that the channel knew before this page.
+// The argument "first" is true for the first page of a read.
 func (at location) missesMessages(found []message.Message, from int64, first bool) bool {
 	return hasGap(found, from) || first && at.isBelowHighWater(found)
 }
@@ -157,7 +157,7 @@ func (at location) isBelowHighWater(found []message.Message) bool {
 }
 
 // hasGap reports whether a message is missing before or between the given messages. The argument
-// from is the last ID that is known before them. A message is missing if the Prev of a message is
+// "from" is the last ID that is known before them. A message is missing if the Prev of a message is
 // higher than the ID that precedes it.
 func hasGap(found []message.Message, from int64) bool {
 	for i := range found {

@@ -58,7 +58,7 @@ func (c *Channel) patternSnapshot() patternSnapshot {
 // SubscribePattern subscribes a connection of sink to all keys that match the pattern given by text
 // (see message.Match). Messages that are emitted after it returns are posted with the pattern's own
 // channel (see Channel.IsPattern), in order for each key. A sink may therefore get one message
-// through several channels. The argument spare and the result ref have the same meaning as in
+// through several channels. The argument "spare" and the result ref have the same meaning as in
 // Subscribe.
 func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
 	if limit := int(h.limits.maxKeyBytes.Load()); len(text) > limit {
@@ -138,7 +138,7 @@ func (p *patternSet) updateSnapshot(c *Channel) {
 }
 
 // FeedPattern posts m, which another node has emitted, to the local subscribers of the pattern
-// given by text. The argument except is the sink that sends messages to other nodes. That sink is
+// given by text. The argument "except" is the sink that sends messages to other nodes. That sink is
 // skipped, because those nodes get m directly from the node that emitted it.
 func (h *Hub) FeedPattern(text string, m *message.Message, except SinkID) (touched SinkSet) {
 	all := h.emitter.patterns.all()

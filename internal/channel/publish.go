@@ -55,10 +55,10 @@ func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Rece
 	return c.receipts
 }
 
-// Start is like Publish, but for an event loop, which must not block. The argument from is the
+// Start is like Publish, but for an event loop, which must not block. The argument "from" is the
 // loop's own sink.
 //
-// If all pushes complete at once, Start returns the receipts and never calls the function done.
+// If all pushes complete at once, Start returns the receipts and never calls the function "done".
 // Otherwise Start returns nil. It later calls done once with the receipts, and then flushes the
 // loop's sink. done may run on any goroutine, even before Start returns, and with a lock held. It
 // must neither block nor call the hub.

@@ -61,8 +61,8 @@ type Page struct {
 // is true. The pages and the messages posted in the meantime together contain all messages; see
 // "Resume" in the package comment.
 //
-// The argument first must be true if id is the position that the client sent, because that position
-// may be older than the store's records.
+// The argument "first" must be true if id is the position that the client sent, because that
+// position may be older than the store's records.
 func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Page, error) {
 	if h.isRemote(key) {
 		if err := h.Load(ctx, key); err != nil {
@@ -193,8 +193,8 @@ func (r *reader) lastStoredUpTo(ctx context.Context, key string, upTo int64) (la
 	return above[0].Prev, true, nil
 }
 
-// cacheLastStored saves the argument last as the last stored ID in the channel of key. The argument
-// upTo is the value that Channel.highWater had when the caller determined that ID. If
+// cacheLastStored saves the argument "last" as the last stored ID in the channel of key. The
+// argument upTo is the value that Channel.highWater had when the caller determined that ID. If
 // Channel.highWater has changed or the channel has learned its last ID in the meantime, the ID may
 // be outdated. Then cacheLastStored changes nothing and returns false.
 func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
@@ -228,7 +228,7 @@ func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 // findGap sets p.Gap if the client that resumes after the given ID has missed messages that no
 // longer exist. p is the first page of the resume. findGap checks only the oldest and the newest
 // missed messages, because clients detect gaps in the middle themselves, by the Prev of each
-// message. The argument last is the key's last stored ID, and the argument since is its
+// message. The argument "last" is the key's last stored ID, and the argument "since" is its
 // store.Info.Since.
 func (r *reader) findGap(ctx context.Context, key string, id, last, since int64, p *Page) error {
 	switch {
@@ -247,7 +247,7 @@ func (r *reader) findGap(ctx context.Context, key string, id, last, since int64,
 	return nil
 }
 
-// readPage reads one page of the messages of key whose ID is greater than the argument after. The
+// readPage reads one page of the messages of key whose ID is greater than the argument "after". The
 // messages will be emitted, so readPage uses RangeDurable if the store has that method, to get only
 // messages that the store will not lose.
 func (r *reader) readPage(ctx context.Context, key string, after int64) ([]message.Message, error) {

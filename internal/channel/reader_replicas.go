@@ -15,8 +15,8 @@ import (
 const failoverTime = time.Minute
 
 // awaitLastReplicated waits until the store's replicas have the messages of key, so that
-// subscribers do not get a message that a failover could still lose. The argument last is the key's
-// last ID, which the store has just returned. No wait is needed if that message is older than
+// subscribers do not get a message that a failover could still lose. The argument "last" is the
+// key's last ID, which the store has just returned. No wait is needed if that message is older than
 // failoverTime, or if the key's channel has already recorded it as stored.
 func (r *reader) awaitLastReplicated(ctx context.Context, h *Hub, key string, last int64) error {
 	backend, ok := r.store.(store.Replicated)

@@ -16,8 +16,8 @@ var ErrTooManySubscribers = errors.New("max_subscribers_per_key reached")
 // were unstored.
 //
 // The result ref is the number that identifies the key when its messages are posted to the sink.
-// For the sink's first subscriber of the key, ref is the argument spare. For later subscribers, it
-// is the number already in use.
+// For the sink's first subscriber of the key, ref is the argument "spare". For later subscribers,
+// it is the number already in use.
 func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, startID int64, err error) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
@@ -71,7 +71,7 @@ func (h *Hub) prepareListener(b *bucket, c *Channel) {
 
 // Follow registers a blocking read (XREAD BLOCK) of key by a connection of sink. The sink receives
 // all stored messages that are emitted from now on. It may also receive unstored messages, which it
-// must skip. The connection is not counted as a subscriber. The argument spare and the result ref
+// must skip. The connection is not counted as a subscriber. The argument "spare" and the result ref
 // have the same meaning as in Subscribe.
 //
 // If the result known is true, the result last is the key's last stored ID. Otherwise it is only
@@ -109,7 +109,7 @@ func (h *Hub) Unfollow(sink SinkID, c *Channel) {
 // that node has already emitted the key's messages, so the hub gives higher IDs to later messages.
 // All messages with an ID above the result highWater will be posted. The other node is not itself
 // counted as a subscriber; pass its number of subscribers to SetRemoteSubscribers. The argument
-// spare and the result ref have the same meaning as in Subscribe.
+// "spare" and the result ref have the same meaning as in Subscribe.
 //
 // SubscribeNode may block until ctx ends while it reads the store. Each call must be undone by one
 // UnsubscribeNode.

@@ -62,8 +62,8 @@ func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 }
 
 // SubscribedAfter returns, in sorted order, up to limit keys that have subscribers on this node. It
-// returns the lowest keys that begin with prefix and are greater than the argument after. It scans
-// all channels, locking one bucket at a time.
+// returns the lowest keys that begin with prefix and are greater than the argument "after". It
+// scans all channels, locking one bucket at a time.
 func (h *Hub) SubscribedAfter(prefix, after string, limit int) (keys []string) {
 	last := "" // the highest key that can still be in the result; empty until enough keys are found
 	truncate := func() {

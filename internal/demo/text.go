@@ -67,7 +67,7 @@ func SystemText(ctx context.Context, maxLines int) (Text, error) {
 }
 
 // firstFile returns up to maxLines lines of the first readable file that matches pattern and is
-// long enough. The parameter want is the minimum number of lines.
+// long enough. The parameter "want" is the minimum number of lines.
 func firstFile(pattern string, maxLines, want int) (Text, bool) {
 	files, _ := filepath.Glob(pattern)
 	for _, file := range files {

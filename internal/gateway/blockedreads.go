@@ -36,8 +36,9 @@ func (br *blockedReads) Init() { br.groups = make(map[groupQueueKey]*groupQueue)
 
 // Wait describes a blocking read, which waits for stored messages of some keys.
 type Wait struct {
-	Keys   []string                // the keys to read, without duplicates
-	Passes []message.VerifiedToken // the result of the token check for each key; nil if no tokens are needed
+	Keys []string // the keys to read, without duplicates
+	// the result of the token check for each key; nil if no tokens are needed
+	Passes []message.VerifiedToken
 	// After holds, for each key, the ID after which messages are wanted. The special value
 	// message.LastID stands for the key's newest message, until Try replaces it with the actual ID.
 	// After is nil for a consumer group.

@@ -52,10 +52,11 @@ type catchUp struct {
 	since int64
 	// covered is the message ID up to which the answer to the subscribe request has already
 	// reported gaps.
-	covered        int64
-	earliest       time.Time // no page is read before this time; see Session.Delay
-	isFutureID     bool      // the client resumes from an ID that is higher than any ID assigned so far
-	waitsForMemory bool      // the catch-up is waiting for memory to read its next page
+	covered  int64
+	earliest time.Time // no page is read before this time; see Session.Delay
+	// the client resumes from an ID that is higher than any ID assigned so far
+	isFutureID     bool
+	waitsForMemory bool // the catch-up is waiting for memory to read its next page
 	// pageSize is the encoded size of the last page, used as the estimate for the next.
 	pageSize int
 

@@ -61,9 +61,11 @@ const (
 	batched                           // has an entry in the loop's batch
 	paused                            // reading is paused
 	isEncrypted                       // the TLS handshake has finished; see aux.tls
-	isUnproven                        // the client has neither sent a credential nor subscribed; see peers_unproven.go
-	ended                             // no more I/O is done; the loop removes the connection before the turn ends
-	detached                          // the socket was handed over to net/http or hijacked
+	// the client has neither sent a credential nor subscribed; see peers_unproven.go
+	isUnproven
+	// no more I/O is done; the loop removes the connection before the turn ends
+	ended
+	detached // the socket was handed over to net/http or hijacked
 
 	isWebSocket // requests and messages are WebSocket messages
 	deflates    // permessage-deflate was negotiated

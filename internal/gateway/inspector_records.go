@@ -22,10 +22,11 @@ type reportFlags uint8
 const (
 	// isShared means that package records has one entry for the connection itself, which the
 	// connection's keys share.
-	isShared   reportFlags = 1 << iota
-	hasOthers              // the connection has subscriptions that are not recorded individually
-	hasSkipped             // unstored messages were dropped for the connection, and that is not reported yet
-	isWatching             // the client is an administrator who only observes a key; see Join.Watch
+	isShared  reportFlags = 1 << iota
+	hasOthers             // the connection has subscriptions that are not recorded individually
+	// unstored messages were dropped for the connection, and that is not reported yet
+	hasSkipped
+	isWatching // the client is an administrator who only observes a key; see Join.Watch
 	// maxRecorded is the maximum number of a connection's keys that are recorded individually.
 	maxRecorded = records.MaxPositions
 )

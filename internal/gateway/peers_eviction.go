@@ -11,7 +11,8 @@ import (
 // closed in favor of new ones. To make room, the set picks the client address with the most
 // connections and closes its oldest connection.
 type evictionSet struct {
-	limit   int          // at this size, adding a connection closes another; 0 means no limit; set by New
+	// at this size, adding a connection closes another; 0 means no limit; set by New
+	limit   int
 	evicted atomic.Int64 // number of connections closed in favor of others
 
 	mu    sync.Mutex

@@ -4,36 +4,41 @@ package gateway
 type Reason uint8
 
 const (
-	PeerClosed         Reason = iota + 1 // the peer closed or half-closed
-	Failed                               // reading or writing failed, for example after a reset
-	Slow                                 // max_pending_bytes or max_pending_messages exceeded
-	Memory                               // max_memory_bytes exceeded; this connection used the most
-	HeartbeatTimeout                     // the client was silent for its heartbeat interval plus 5 seconds
-	FirstPacketTimeout                   // the first command did not arrive completely within first_packet_timeout
-	BadCommand                           // malformed or unknown command, bad argument
-	BadHandshake                         // WebSocket handshake refused
-	BadFrame                             // WebSocket protocol error
-	BadHeartbeat                         // a subscriber sent something other than a heartbeat
-	TooLong                              // input exceeded max_command_bytes or max_head_bytes
-	OriginRefused                        // the origin is not in allowed_origins
-	TokenRefused                         // token wrong, empty or expired
-	KeyUnknown                           // tokens are required, and no token exists for the key
-	SubscriberLimit                      // the key already has max_subscribers_per_key subscribers
-	WrongNode                            // another node owns the key, and relay = off
-	AuthFailed                           // the token could not be checked, or too many checks are queued
-	ResumeFailed                         // the missed messages could not be read
-	MaxConnections                       // the node has reached max_connections
-	AddressLimit                         // the client's address has reached max_connections_per_address
-	AddressRate                          // the client's address has reached max_handshakes_per_address
-	BadProxyHeader                       // missing or bad client address from a trusted proxy
-	HandshakeFailed                      // the TLS handshake failed
-	Kicked                               // an operator closed the connection, or its token or API key was revoked
-	Draining                             // disconnected or rejected because the node is draining
-	Busy                                 // max_joining is reached, and the wait would be too long
-	Shutdown                             // the node stops
-	HTTPTimeout                          // an HTTP publisher sent no complete request in time
-	CommandTimeout                       // a Redis command or authentication came too late
-	Lingered                             // while closing, the peer did not read in time
+	PeerClosed Reason = iota + 1 // the peer closed or half-closed
+	Failed                       // reading or writing failed, for example after a reset
+	Slow                         // max_pending_bytes or max_pending_messages exceeded
+	Memory                       // max_memory_bytes exceeded; this connection used the most
+	// the client was silent for its heartbeat interval plus 5 seconds
+	HeartbeatTimeout
+	// the first command did not arrive completely within first_packet_timeout
+	FirstPacketTimeout
+	BadCommand      // malformed or unknown command, bad argument
+	BadHandshake    // WebSocket handshake refused
+	BadFrame        // WebSocket protocol error
+	BadHeartbeat    // a subscriber sent something other than a heartbeat
+	TooLong         // input exceeded max_command_bytes or max_head_bytes
+	OriginRefused   // the origin is not in allowed_origins
+	TokenRefused    // token wrong, empty or expired
+	KeyUnknown      // tokens are required, and no token exists for the key
+	SubscriberLimit // the key already has max_subscribers_per_key subscribers
+	WrongNode       // another node owns the key, and relay = off
+	// the token could not be checked, or too many checks are queued
+	AuthFailed
+	ResumeFailed   // the missed messages could not be read
+	MaxConnections // the node has reached max_connections
+	// the client's address has reached max_connections_per_address
+	AddressLimit
+	AddressRate     // the client's address has reached max_handshakes_per_address
+	BadProxyHeader  // missing or bad client address from a trusted proxy
+	HandshakeFailed // the TLS handshake failed
+	// an operator closed the connection, or its token or API key was revoked
+	Kicked
+	Draining       // disconnected or rejected because the node is draining
+	Busy           // max_joining is reached, and the wait would be too long
+	Shutdown       // the node stops
+	HTTPTimeout    // an HTTP publisher sent no complete request in time
+	CommandTimeout // a Redis command or authentication came too late
+	Lingered       // while closing, the peer did not read in time
 	numReasons
 )
 

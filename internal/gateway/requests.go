@@ -146,9 +146,10 @@ func (rq *requests) Serve(l *loop, c *conn, b []byte) (used int) {
 type nextAction uint8
 
 const (
-	continueNow    nextAction = iota // continue with the next request
-	needInput                        // wait for more input
-	retryAfterWork                   // parse the same request again once the work that blocks it has finished
+	continueNow nextAction = iota // continue with the next request
+	needInput                     // wait for more input
+	// parse the same request again once the work that blocks it has finished
+	retryAfterWork
 )
 
 // startRequests handles the requests in b that may start now, and returns the number of bytes

@@ -103,7 +103,8 @@ func TestEndedConnectionIsFreedBeforeOthersClose(t *testing.T) {
 	f.memory.Enforce(f.loop, turnBudget)
 	// The total memory use is now 320 KiB, which exceeds the limit.
 	f.sender.Send(f.loop, b, make([]byte, 30<<10), 1)
-	f.close(a, PeerClosed)               // The total drops to 200 KiB once the connection a is removed.
+	// The total drops to 200 KiB once the connection a is removed.
+	f.close(a, PeerClosed)
 	f.memory.Enforce(f.loop, turnBudget) // loop.turn ends with this call.
 	f.removeEnded()
 	f.mu.Unlock()

@@ -29,9 +29,9 @@ func IDTime(id int64) time.Time {
 	return time.Unix(id/perSecond, id%perSecond*int64(IDTick))
 }
 
-// NextID returns the ID for a message that is accepted at the given time. The argument last is the
-// key's last ID. The result is the lowest multiple of IDStep that is above that ID and not before
-// that time.
+// NextID returns the ID for a message that is accepted at the given time. The argument "last" is
+// the key's last ID. The result is the lowest multiple of IDStep that is above that ID and not
+// before that time.
 func NextID(now time.Time, last int64) int64 {
 	return max(IDAt(now), (last+IDStep)&^(IDStep-1))
 }
@@ -67,7 +67,7 @@ func ParseWholeID(s string) (int64, error) {
 	return nearestDouble(id), err
 }
 
-// parseParts parses the two parts of an ID in the form "MS-SEQ". The argument input is the whole
+// parseParts parses the two parts of an ID in the form "MS-SEQ". The argument "input" is the whole
 // text, for error messages.
 func parseParts(first, second, input string) (int64, error) {
 	ms, err := parseDigits(first, input)

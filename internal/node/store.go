@@ -32,8 +32,10 @@ type storeDriver struct {
 type storeServer struct {
 	name      string // such as "redis"
 	addresses []string
-	namespace string                                     // the setting that separates the data of clusters
-	addHint   func(ctx context.Context, err error) error // adds advice to an error from opening the store
+	// the setting that separates the data of clusters
+	namespace string
+	// adds advice to an error from opening the store
+	addHint func(ctx context.Context, err error) error
 }
 
 // newStoreDriver is the only function that looks at the name of the store. To add a store, add a

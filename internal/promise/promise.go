@@ -7,11 +7,16 @@ package promise
 type Promise string
 
 const (
-	NoDuplicates            Promise = "once"        // a message in both the store and the loop is sent once
-	GapNotices              Promise = "gaps"        // a client that resumes gets a notice of missing messages
-	DeliveryAfterResume     Promise = "live"        // a client that has caught up receives new messages
-	Order                   Promise = "order"       // Redis appends only for the owner, after the last message
-	Idempotency             Promise = "idempotency" // a push that is repeated is stored once
-	IdempotencyAfterRestart Promise = "memory"      // a repeated push is stored once, even after a restart
-	Durability              Promise = "sync"        // an acknowledged message is on the disk
+	// a message in both the store and the loop is sent once
+	NoDuplicates Promise = "once"
+	// a client that resumes gets a notice of missing messages
+	GapNotices Promise = "gaps"
+	// a client that has caught up receives new messages
+	DeliveryAfterResume Promise = "live"
+	// Redis appends only for the owner, after the last message
+	Order       Promise = "order"
+	Idempotency Promise = "idempotency" // a push that is repeated is stored once
+	// a repeated push is stored once, even after a restart
+	IdempotencyAfterRestart Promise = "memory"
+	Durability              Promise = "sync" // an acknowledged message is on the disk
 )

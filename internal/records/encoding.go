@@ -106,7 +106,7 @@ func (e *entry) decodeID(distance int64) int64 {
 func idAt(ms int64) int64 { return ms * int64(time.Millisecond/message.IDTick) }
 
 // appendPosition adds a key's position to e.positions: the ID of the key's last message that was
-// sent before the connection ended. The parameter name is the hash of the key.
+// sent before the connection ended. The parameter "name" is the hash of the key.
 func (e *entry) appendPosition(name uint64, sent int64) {
 	e.positions = binary.BigEndian.AppendUint32(e.positions, uint32(name>>32))
 	e.positions = e.appendID(e.positions, sent)

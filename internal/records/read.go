@@ -217,7 +217,7 @@ func removeKnown(others, known []*partialRecord) []*partialRecord {
 }
 
 // complete fills in the records of connections with several keys. The address and the end of these
-// connections are in separate entries, stored under nameOfConnection. The parameter name is the
+// connections are in separate entries, stored under nameOfConnection. The parameter "name" is the
 // hash of the key that the records are about.
 func (s *Store) complete(ctx context.Context, all []*partialRecord, name uint64, isOpen func(uint64) bool) error {
 	var names []uint64

@@ -75,8 +75,8 @@
 //     clock as a parameter, so that tests can set it.
 //  3. Implement [Groups]. Package [gopush/internal/store/groups] has the rules of consumer groups,
 //     and needs only a transaction on one group from the store.
-//  4. Implement the rest of [Backend], and [Server] if the store is shared. Run the tests of package
-//     [gopush/internal/store/storetest] against the real database.
+//  4. Implement the rest of [Backend], and [Server] if the store is shared. Run the tests of
+//     package [gopush/internal/store/storetest] against the real database.
 //  5. Add a value to the setting store in package config, with the settings of the new store.
 //  6. Add a case to newStoreDriver in internal/node/store.go; its fields say what the node needs to
 //     know. The optional interfaces for backups and metrics are in internal/node/storage.go.

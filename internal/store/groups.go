@@ -25,7 +25,7 @@ import (
 // consumers that a read or claim creates implicitly.
 type Groups interface {
 	// CreateGroup creates a group whose position is the message ID given as last. message.LastID
-	// stands for the key's last ID. If the key does not exist, it is created if the argument create
+	// stands for the key's last ID. If the key does not exist, it is created if the argument "create"
 	// is true; otherwise the error is message.ErrNoKey. If the group exists, the error is
 	// message.ErrGroupExists.
 	CreateGroup(ctx context.Context, key, group string, last int64, create bool) error

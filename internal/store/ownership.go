@@ -61,7 +61,7 @@ func (o *OwnedError) Unwrap() error { return ErrUnavailable }
 // [AnyPrev].
 type Epochs interface {
 	IDLimits
-	// BeginEpoch begins a new epoch and returns it. Its number is greater than the argument known
+	// BeginEpoch begins a new epoch and returns it. Its number is greater than the argument "known"
 	// and than the number of every earlier epoch. Its LowerBound is at least the previous one, and at
 	// least every stored limit.
 	BeginEpoch(ctx context.Context, known int64) (Epoch, error)

@@ -36,8 +36,8 @@ func Slow(t testing.TB) {
 	leaveOut(t, "slow")
 }
 
-// Need declares a dependency, such as "the git history". The function check returns an error if the
-// dependency is missing. The quick run does not call it.
+// Need declares a dependency, such as "the git history". The function "check" returns an error if
+// the dependency is missing. The quick run does not call it.
 func Need(t testing.TB, what string, check func() error) {
 	t.Helper()
 	leaveOut(t, "needs "+what)

@@ -262,7 +262,7 @@ func (c *Cluster) KeysOfAll(members ...*Member) (keys []string) {
 func (m *Member) Readyz() Response { return DoHTTP(m.Cluster.T, "GET", m.OpsURL("/readyz"), "") }
 
 // ExpectReady waits until each node is ready and its /readyz response contains the argument
-// unavailable, which names an unreachable shared service. If that argument is "", /readyz must
+// "unavailable", which names an unreachable shared service. If that argument is "", /readyz must
 // report no problem.
 func (c *Cluster) ExpectReady(unavailable string) {
 	c.T.Helper()

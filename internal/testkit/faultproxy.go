@@ -122,8 +122,8 @@ func (p *FaultProxy) untrack(conns ...net.Conn) {
 	}
 }
 
-// forward copies data from one connection to the other and counts the bytes. If the parameter holds
-// is true, forward pauses between calls of Hold and Release.
+// forward copies data from one connection to the other and counts the bytes. If the parameter
+// "holds" is true, forward pauses between calls of Hold and Release.
 func (p *FaultProxy) forward(to, from net.Conn, bytes *atomic.Int64, holds bool) {
 	buf := make([]byte, 64<<10)
 	for {

@@ -15,8 +15,8 @@ func WriteFile(t *testing.T, name string, data []byte) {
 	}
 }
 
-// DocsBlock returns the content of a code block in a page of the manual. The argument fence selects
-// the block: it is the text after the opening ```, such as "sh push".
+// DocsBlock returns the content of a code block in a page of the manual. The argument "fence"
+// selects the block: it is the text after the opening ```, such as "sh push".
 func DocsBlock(t *testing.T, page, fence string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("../..", page))

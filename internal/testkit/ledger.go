@@ -15,14 +15,17 @@ import (
 type Ledger struct {
 	keys []string
 
-	mu             sync.Mutex
-	Pushed         int                         // the number of payloads generated
-	attempted      map[string]map[string]bool  // by key: the payloads of all attempted stored pushes
-	Stored         map[string]map[int64]string // by key and ID: the acknowledged stored payloads
-	Acked          map[string][]int64          // by key: the IDs of all acknowledged pushes, stored or not
-	highestID      map[string]int64            // by key: the highest ID that a publisher or subscriber saw
-	LowerBound     map[string]int64            // the value of highestID when the current node started
-	reusedIDErrors []string                    // error texts for new IDs that were not higher than LowerBound
+	mu        sync.Mutex
+	Pushed    int                         // the number of payloads generated
+	attempted map[string]map[string]bool  // by key: the payloads of all attempted stored pushes
+	Stored    map[string]map[int64]string // by key and ID: the acknowledged stored payloads
+	// by key: the IDs of all acknowledged pushes, stored or not
+	Acked map[string][]int64
+	// by key: the highest ID that a publisher or subscriber saw
+	highestID  map[string]int64
+	LowerBound map[string]int64 // the value of highestID when the current node started
+	// error texts for new IDs that were not higher than LowerBound
+	reusedIDErrors []string
 }
 
 // NewLedger returns an empty Ledger for pushes to the given keys.
@@ -65,7 +68,7 @@ func (l *Ledger) PublishAndKill(n *Node, publishers, count int) {
 	l.PublishUntil(n, publishers, count, n.Kill)
 }
 
-// PublishUntil is like PublishAndKill, but calls the function end to stop the node.
+// PublishUntil is like PublishAndKill, but calls the function "end" to stop the node.
 func (l *Ledger) PublishUntil(n *Node, publishers, count int, end func()) {
 	l.RecordRestart()
 	var acks atomic.Int64

@@ -51,7 +51,7 @@ func StartNodeWithFileLimit(t *testing.T, descriptors int, flags ...string) *Nod
 }
 
 // StartNodeWith starts a node with a store in dir, and waits until it is ready. The argument
-// program is the command line of gopush, or of a wrapper that executes gopush.
+// "program" is the command line of gopush, or of a wrapper that executes gopush.
 func StartNodeWith(t *testing.T, dir string, program []string, flags ...string) *Node {
 	t.Helper()
 	args := []string{

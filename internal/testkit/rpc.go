@@ -54,7 +54,7 @@ func newRPCClient(t *testing.T, p *RawConn) *rpc.Client {
 	return c
 }
 
-// ExpectCall calls a method and checks that its error text equals the argument failure. If that
+// ExpectCall calls a method and checks that its error text equals the argument "failure". If that
 // argument is empty, the call must succeed.
 func (c RPCClient) ExpectCall(method string, args, reply any, failure string) {
 	c.T.Helper()

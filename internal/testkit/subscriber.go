@@ -48,7 +48,7 @@ func (n *Node) Subscribe(key string, more ...string) *RawConn {
 }
 
 // SubscribeFrom is like Subscribe, but connects from the given local IP address. The parameter
-// after is the ID to resume from, or "" for new messages only.
+// "after" is the ID to resume from, or "" for new messages only.
 func (n *Node) SubscribeFrom(from, key, token, after string) *RawConn {
 	n.T.Helper()
 	p := DialFrom(n.T, from, n.Public[0])
@@ -96,8 +96,8 @@ func (p *RawConn) ExpectText(want string) {
 }
 
 // ExpectResumed checks that the next messages have the given IDs, and that each message names the
-// ID of its predecessor in its "prev" field. The parameter prev is the expected predecessor of the
-// first message.
+// ID of its predecessor in its "prev" field. The parameter "prev" is the expected predecessor of
+// the first message.
 func ExpectResumed(t *testing.T, r Resumer, prev int64, ids ...int64) {
 	t.Helper()
 	for i, id := range ids {

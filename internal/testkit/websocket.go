@@ -35,8 +35,8 @@ const (
 	WSAccept = "s3pPLMBiTxaQ9kYGzzhZRbK+xOo="
 )
 
-// WSHandshake returns a WebSocket request that subscribes to key. The parameter more holds further
-// query parameters, and must be empty or begin with &.
+// WSHandshake returns a WebSocket request that subscribes to key. The parameter "more" holds
+// further query parameters, and must be empty or begin with &.
 func WSHandshake(key, more string, headers ...string) string {
 	lines := append([]string{
 		"GET /sub?key=" + url.QueryEscape(key) + "&heartbeat=60" + more + " HTTP/1.1",

@@ -34,7 +34,7 @@ func Admin(cfg Config) *AdminHandler {
 	return h
 }
 
-// jsonHandler returns a handler that calls the function handle and sends its result or error as
+// jsonHandler returns a handler that calls the function "handle" and sends its result or error as
 // JSON. The handler first validates the key in the path.
 func (l *listener) jsonHandler(handle func(w http.ResponseWriter, r *http.Request) (any, error)) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

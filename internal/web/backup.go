@@ -29,7 +29,7 @@ func (NoBackupError) Refused() (status int, code string, retryAfter time.Duratio
 	return http.StatusNotFound, "no_backup", 0
 }
 
-// BackupHandler returns the handler for Config.Backup. The handler calls the function write to
+// BackupHandler returns the handler for Config.Backup. The handler calls the function "write" to
 // produce the backup, and allows only one backup at a time.
 func BackupHandler(cfg Config, write func(context.Context, io.Writer) error) http.Handler {
 	cfg.setDefaults()
@@ -49,7 +49,7 @@ func BackupHandler(cfg Config, write func(context.Context, io.Writer) error) htt
 	})
 }
 
-// sendBackup streams the output of the function write as the response. If that function fails
+// sendBackup streams the output of the function "write" as the response. If that function fails
 // midway, sendBackup aborts the connection, so the caller can tell that the backup is incomplete.
 func (l *listener) sendBackup(w http.ResponseWriter, r *http.Request, write func(context.Context, io.Writer) error) error {
 	out := &backupWriter{w: w, control: http.NewResponseController(w)}

@@ -31,7 +31,7 @@ func NewBodyBudget(maxBytes int64) *BodyBudget { return &BodyBudget{fair.NewBudg
 
 // reserve waits until the budget has enough memory for the body of r, and charges that memory to
 // the given client address. The caller must call the returned function to release the memory. The
-// parameter largest is the maximum body size in bytes. A body that exceeds it is not charged,
+// parameter "largest" is the maximum body size in bytes. A body that exceeds it is not charged,
 // because handlers refuse such a body without reading it.
 func (b *BodyBudget) reserve(r *http.Request, from fair.Address, largest int) (release func(), err error) {
 	size := r.ContentLength

@@ -13,8 +13,8 @@ import (
 	"gopush/internal/web"
 )
 
-// startPush starts a push request to h. The parameter size is its Content-Length, or -1 if that is
-// unknown. The test sends the body through the returned writer.
+// startPush starts a push request to h. The parameter "size" is its Content-Length, or -1 if that
+// is unknown. The test sends the body through the returned writer.
 func startPush(t *testing.T, h http.Handler, path string, size int64) (w *httptest.ResponseRecorder, body *io.PipeWriter, served chan struct{}) {
 	t.Helper()
 	read, write := io.Pipe()

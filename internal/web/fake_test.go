@@ -255,8 +255,8 @@ type listenerAddress bool
 
 const loopback, nonLoopback = listenerAddress(true), listenerAddress(false)
 
-// classifyCaller classifies a connection as a real listener would. The parameter peer is the remote
-// address, as "IP:PORT".
+// classifyCaller classifies a connection as a real listener would. The parameter "peer" is the
+// remote address, as "IP:PORT".
 func (d listenerAddress) classifyCaller(peer string) trust.Caller {
 	from, _ := netip.ParseAddrPort(peer)
 	at := netip.IPv4Unspecified()

@@ -93,7 +93,7 @@ func readHistory(ctx context.Context, l *listener, from fair.Address, key string
 	return h, nil
 }
 
-// forEachPage reads the history page by page. It calls the function handle with each encoded page
+// forEachPage reads the history page by page. It calls the function "handle" with each encoded page
 // and the ID of the page's last message.
 func (h *history) forEachPage(ctx context.Context, handle func(page []byte, last int64) error) error {
 	for from := h.firstID; ; {
@@ -106,7 +106,7 @@ func (h *history) forEachPage(ctx context.Context, handle func(page []byte, last
 }
 
 // readPage waits for memory, reads the page that starts at the given message ID, and passes the
-// page to the function handle. It returns the page's last ID, or 0 if there are no more messages.
+// page to the function "handle". It returns the page's last ID, or 0 if there are no more messages.
 func (h *history) readPage(ctx context.Context, from int64, handle func(page []byte, last int64) error) (last int64, err error) {
 	if err := h.pageBudget.Acquire(ctx, h.callerAddress, 1); err != nil {
 		return 0, fmt.Errorf("%w: %w", errCallerDisconnected, err)
@@ -123,7 +123,7 @@ func (h *history) readPage(ctx context.Context, from int64, handle func(page []b
 	return last, handle(h.encode(found, from == h.firstID), last)
 }
 
-// encode returns a page of messages as comma-separated JSON values. Unless the parameter first is
+// encode returns a page of messages as comma-separated JSON values. Unless the parameter "first" is
 // true, the result begins with a comma, so that it can follow the previous page.
 func (h *history) encode(messages []message.Message, first bool) []byte {
 	var b []byte

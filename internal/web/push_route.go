@@ -67,7 +67,7 @@ func (l *listener) pushHandler(p *pushRoute) http.Handler {
 type itemErrors map[int]error
 
 // publish applies the valid pushes, and returns a receipt for every push. A push is invalid if the
-// map bad has an error for it. Its receipt then carries that error.
+// map "bad" has an error for it. Its receipt then carries that error.
 func (l *listener) publish(ctx context.Context, pushes []message.Push, bad itemErrors) []message.Receipt {
 	if len(bad) == 0 {
 		return l.cfg.Keys.Publish(ctx, pushes)
@@ -130,8 +130,8 @@ func (h *AdminHandler) handlePush(p *pushRoute, handler http.Handler) {
 //
 // The handler extracts the pushes from the request r, and does not retain r. If it returns no
 // pushes, the request must be passed to net/http, which parses it again. Otherwise the event loop
-// applies the pushes and passes their receipts to the returned function answer. That function
-// appends to dst the same response that net/http would send. Its parameter last is true if the
+// applies the pushes and passes their receipts to the returned function "answer". That function
+// appends to dst the same response that net/http would send. Its parameter "last" is true if the
 // connection closes after this response.
 func (h *AdminHandler) Pushes(from trust.Caller, peer string) func(r *http1.Request) (pushes []message.Push, answer func(dst []byte, receipts []message.Receipt, last bool) []byte) {
 	return func(r *http1.Request) ([]message.Push, func([]byte, []message.Receipt, bool) []byte) {

@@ -28,7 +28,7 @@ func (p *responseHeader) send(w http.ResponseWriter, body []byte) {
 
 // insertBeforeBody turns the response body in dst[start:] into a complete response. It inserts the
 // status line and the headers before the body, exactly as net/http would send them. If the
-// parameter last is true, it adds Connection: close.
+// parameter "last" is true, it adds Connection: close.
 func (p *responseHeader) insertBeforeBody(dst []byte, start int, date string, last bool) []byte {
 	var buf [512]byte
 	h := append(buf[:0], "HTTP/1.1 "...)

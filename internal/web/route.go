@@ -51,8 +51,8 @@ func (l *listener) addRoute(rt Route) {
 
 type accessCheckKey struct{}
 
-// withAccessCheck wraps the handler function serve, and adds to each request's context the function
-// that AccessCheck returns.
+// withAccessCheck wraps the handler function "serve", and adds to each request's context the
+// function that AccessCheck returns.
 func (l *listener) withAccessCheck(serve func(http.ResponseWriter, *http.Request) error) func(http.ResponseWriter, *http.Request) error {
 	return func(w http.ResponseWriter, r *http.Request) error {
 		c := l.identifyCaller(r)

@@ -55,7 +55,7 @@ type Keys interface {
 	// order. After one of them fails, the later ones get message.ErrSkipped.
 	Publish(ctx context.Context, pushes []message.Push) []message.Receipt
 	// Range returns the key's unexpired messages with from <= ID <= to, oldest first, or newest
-	// first if the parameter reverse is true. The parameter limit bounds the number of messages (0
+	// first if the parameter "reverse" is true. The parameter "limit" bounds the number of messages (0
 	// means no limit), and maxBytes bounds the total size of their payloads. The first message is
 	// returned even if it exceeds maxBytes.
 	Range(ctx context.Context, key string, from, to int64, reverse bool, limit, maxBytes int) ([]message.Message, error)

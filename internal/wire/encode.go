@@ -19,8 +19,8 @@ func (v Variant) Append(dst []byte, _ string, m *message.Message) []byte {
 }
 
 // AppendGap appends a gap notice, which tells a resuming client that some of the messages it missed
-// no longer exist. The parameter from is the ID of the first message that is still available or, if
-// there is none, the last ID of the key.
+// no longer exist. The parameter "from" is the ID of the first message that is still available or,
+// if there is none, the last ID of the key.
 func AppendGap(dst []byte, from int64) []byte {
 	dst = strconv.AppendInt(append(dst, "+g "...), from, 10)
 	return append(dst, "\r\n"...)

@@ -148,7 +148,7 @@ func TestOnlyLocalProgramsNeedNoAPIKey(t *testing.T) {
 }
 
 // expectTrust checks the outcome when the caller uses the given protocol without an API key, with a
-// valid API key, and with a wrong API key. If the parameter open is true, the caller must be
+// valid API key, and with a wrong API key. If the parameter "open" is true, the caller must be
 // admitted without an API key.
 func expectTrust(n *testkit.Node, c caller, l adminProtocol, open bool) {
 	n.T.Helper()

@@ -221,7 +221,7 @@ func (b *browser) read() {
 	}
 }
 
-// call sends a command to the browser. If the parameter result is not nil, call decodes the
+// call sends a command to the browser. If the parameter "result" is not nil, call decodes the
 // response into it.
 func (b *browser) call(method string, params jsonObject, result any) error {
 	response := make(chan bidiMessage, 1)

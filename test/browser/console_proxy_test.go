@@ -35,7 +35,7 @@ func (p *tab) pushAndReceive() {
 }
 
 // prefixProxy returns a proxy for n's admin listener. It removes the path prefix /gopush, with or
-// without a trailing slash, and rewrites the Host header. The function change can then modify the
+// without a trailing slash, and rewrites the Host header. The function "change" can then modify the
 // forwarded request.
 func prefixProxy(n *testkit.Node, change func(*httputil.ProxyRequest)) http.Handler {
 	return http.StripPrefix("/gopush", &httputil.ReverseProxy{

@@ -39,7 +39,8 @@ func TestHeartbeatsAreAnswered(t *testing.T) {
 			t.Parallel()
 			n := testkit.StartNode(t, "--engine", engine)
 			p := testkit.Dial(t, n.Public[0])
-			p.Send(testkit.EncodeCommand("sub", "k", "30") + "h") // The command and a heartbeat are in one packet.
+			// The command and a heartbeat are in one packet.
+			p.Send(testkit.EncodeCommand("sub", "k", "30") + "h")
 			p.Expect("+h\r\n+h\r\n")
 			p.Send("hh\r\nh")
 			p.Expect("+h\r\n+h\r\n+h\r\n")

@@ -17,7 +17,7 @@ import (
 const closeTolerance = 8 * time.Second
 
 // expectEndAt reads until the node closes the connection, and checks the data. The time from the
-// parameter begin until the close must be between due and due+closeTolerance.
+// parameter "begin" until the close must be between due and due+closeTolerance.
 func expectEndAt(p *testkit.RawConn, begin time.Time, due time.Duration, want string) {
 	p.T.Helper()
 	p.ExpectEnd(want)

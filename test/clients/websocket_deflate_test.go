@@ -96,10 +96,13 @@ func TestDeflatedHeartbeats(t *testing.T) {
 		packed := deflate(t, "h")
 		for _, sent := range []string{
 			testkit.MaskedFrame(testkit.FinBit|testkit.RSV1Bit|testkit.OpText, packed),
-			testkit.MaskedFrame(testkit.FinBit|testkit.RSV1Bit|testkit.OpText, packed), // the node keeps no compression context between messages
-			testkit.MaskedFrame(testkit.FinBit|testkit.OpText, "h"),                    // Compression is optional for each message.
+			// the node keeps no compression context between messages
+			testkit.MaskedFrame(testkit.FinBit|testkit.RSV1Bit|testkit.OpText, packed),
+			// Compression is optional for each message.
+			testkit.MaskedFrame(testkit.FinBit|testkit.OpText, "h"),
 			testkit.MaskedFrame(testkit.RSV1Bit|testkit.OpText, packed[:1]) + testkit.MaskedFrame(testkit.FinBit|testkit.OpPing, "x") + testkit.MaskedFrame(testkit.FinBit|testkit.OpContinuation, packed[1:]),
-			testkit.MaskedFrame(testkit.FinBit|testkit.RSV1Bit|testkit.OpBinary, "\x01\x01\x00\xfe\xffh"), // a deflate block that is marked as final
+			// a deflate block that is marked as final
+			testkit.MaskedFrame(testkit.FinBit|testkit.RSV1Bit|testkit.OpBinary, "\x01\x01\x00\xfe\xffh"),
 			// a stored (uncompressed) deflate block
 			testkit.MaskedFrame(testkit.FinBit|testkit.RSV1Bit|testkit.OpText, "\x00\x01\x00\xfe\xffh\x00"),
 		} {

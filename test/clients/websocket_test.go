@@ -49,7 +49,8 @@ func TestWebSocketHandshakeInPieces(t *testing.T) {
 		web.ExpectText("+h\r\n")
 
 		p = testkit.Dial(t, n.Public[0])
-		p.Send(testkit.WSHandshake("k", "") + strings.Repeat(testkit.MaskedFrame(testkit.FinBit|testkit.OpText, "h"), 3)) // All of this is one packet.
+		// All of this is one packet.
+		p.Send(testkit.WSHandshake("k", "") + strings.Repeat(testkit.MaskedFrame(testkit.FinBit|testkit.OpText, "h"), 3))
 		web = p.ReadUpgrade()
 		for range 4 {
 			web.ExpectText("+h\r\n")

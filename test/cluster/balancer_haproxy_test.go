@@ -98,7 +98,7 @@ func (b *checkedBalancer) subscribe(key string) *testkit.RawConn {
 	return p
 }
 
-// push pushes a message through the balancer. The parameter expire is how long the message is
+// push pushes a message through the balancer. The parameter "expire" is how long the message is
 // stored, in seconds. With 0, the message is not stored.
 func (b *checkedBalancer) push(key, payload string, expire int) testkit.Response {
 	b.t.Helper()

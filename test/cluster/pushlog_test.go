@@ -71,8 +71,8 @@ func (a *pushLog) recordResult(key, payload string, stored bool, id int64, err e
 	}
 }
 
-// acknowledged returns a copy of the acknowledged stored messages of key. If the parameter live is
-// true, the result also includes the unstored messages.
+// acknowledged returns a copy of the acknowledged stored messages of key. If the parameter "live"
+// is true, the result also includes the unstored messages.
 func (a *pushLog) acknowledged(key string, live bool) map[string]int64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -159,7 +159,7 @@ func (a *pushLog) expectDelivered(t *testing.T, clients ...*testClient) {
 	}
 }
 
-// checkClient verifies the messages of one stopped client. The map ids holds the known IDs of the
+// checkClient verifies the messages of one stopped client. The map "ids" holds the known IDs of the
 // payloads of the client's key, and checkClient adds the IDs that this client received.
 func (a *pushLog) checkClient(t *testing.T, d *testClient, ids map[string]int64) {
 	t.Helper()

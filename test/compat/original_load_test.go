@@ -23,10 +23,11 @@ type originalLoad struct {
 
 	mu sync.Mutex
 	// stored holds the stored messages whose push was acknowledged ("ret":0), by key.
-	stored         map[string]map[string]bool
-	got            map[string]map[string]bool // by key: the messages that its client received
-	rets           map[int]int                // the number of responses, by their result code "ret"
-	longestFailure time.Duration              // the longest time for which pushes to a key kept failing
+	stored map[string]map[string]bool
+	got    map[string]map[string]bool // by key: the messages that its client received
+	rets   map[int]int                // the number of responses, by their result code "ret"
+	// the longest time for which pushes to a key kept failing
+	longestFailure time.Duration
 }
 
 func (w *originalWeb) startLoad(keys, pushers int) *originalLoad {

@@ -82,7 +82,8 @@ func (c *publishingClient) ask(frame string) commandResult {
 			if reply.ID != 0 {
 				return reply.Error
 			}
-			_ = c.conn.Write(c.t.Context(), websocket.MessageText, []byte("{}")) // the frame was a ping, which needs a pong
+			// the frame was a ping, which needs a pong
+			_ = c.conn.Write(c.t.Context(), websocket.MessageText, []byte("{}"))
 		}
 	}
 }
@@ -125,7 +126,8 @@ func TestClientPublishesAreLimitedByUserOrAddress(t *testing.T) {
 		last = connectPublisher(t, n, c.user, &websocket.DialOptions{HTTPHeader: http.Header{"X-Forwarded-For": {c.address}}})
 		last.expectPublish("chat/"+c.user+c.address, largest, c.want)
 	}
-	last.expectPublish("chat/large", largest+1, invalidCommand) // a permanent error takes precedence over the rate limit
+	// a permanent error takes precedence over the rate limit
+	last.expectPublish("chat/large", largest+1, invalidCommand)
 	last.expectPublish("other", largest, commandResult{Code: 103})
 	if got := n.MetricValue(`gopush_client_writes_refused_total{limit="client_publish_bytes"}`); got != 3 {
 		t.Errorf("%v refusals are counted, want 3", got)

@@ -29,7 +29,8 @@ func expectBoundedMemory(t *testing.T, do func(n *testkit.Node), flags ...string
 	testenv.Slow(t)
 	testkit.ForEachEngine(t, append([]string{"--max-memory-bytes", "16MiB", "--loops", "2", "--store", "memory", "--first-packet-timeout", "1h"}, flags...), func(t *testing.T, n *testkit.Node) {
 		live := testkit.Dial(t, n.Public[len(n.Public)-1])
-		live.Send(testkit.EncodeCommand("sub", "live", "3600", "", "1")) // This subscriber sends no heartbeats.
+		// This subscriber sends no heartbeats.
+		live.Send(testkit.EncodeCommand("sub", "live", "3600", "", "1"))
 		live.Expect("+h\r\n")
 		before := n.ResidentMemory()
 		done := make(chan struct{})

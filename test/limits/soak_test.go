@@ -253,7 +253,7 @@ func (r *soakConn) frame() (string, error) {
 	return r.bytes(int(head[1]), 0)
 }
 
-// bytes returns the next n bytes. It then discards as many further bytes as the parameter skip
+// bytes returns the next n bytes. It then discards as many further bytes as the parameter "skip"
 // says.
 func (r *soakConn) bytes(n, skip int) (string, error) {
 	b := make([]byte, n+skip)

@@ -36,7 +36,7 @@ func TestMinFreeBytes(t *testing.T) {
 }
 
 // expectRejectsWhileFull checks that the node works at first, rejects stored pushes with the given
-// reason after the function fill has run, and recovers after the function free has run.
+// reason after the function "fill" has run, and recovers after the function "free" has run.
 func expectRejectsWhileFull(t *testing.T, n *testkit.Node, reason string, fill, free func()) {
 	d := &diskTest{n: n, subscriber: n.Subscribe("k", "", "1", "0")}
 	for range 20 {

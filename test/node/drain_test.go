@@ -79,7 +79,8 @@ func expectSubscribersRejected(n *testkit.Node) {
 	p = testkit.Dial(t, n.Public[0])
 	p.Send(testkit.WSHandshake("k", ""))
 	p.ExpectMatchAndEnd(`(?s)^HTTP/1.1 503 Service Unavailable\r\n.*Retry-After: \d+\r\n`)
-	p = testkit.Dial(t, n.Public[0]) // Send another request first, so that net/http handles the handshake.
+	// Send another request first, so that net/http handles the handshake.
+	p = testkit.Dial(t, n.Public[0])
 	p.Send("GET /1/time/get HTTP/1.1\r\nHost: x\r\n\r\n")
 	if _, err := http.ReadResponse(p.Reader, nil); err != nil {
 		t.Fatal(err)

@@ -77,8 +77,8 @@ func (c *clientConn) readLine() (string, error) {
 	return strings.TrimSuffix(text, "\r\n"), err
 }
 
-// readBytes returns the next n bytes, and then discards as many further bytes as the parameter skip
-// says.
+// readBytes returns the next n bytes, and then discards as many further bytes as the parameter
+// "skip" says.
 func (c *clientConn) readBytes(n, skip int) (string, error) {
 	b := make([]byte, n+skip)
 	_, err := io.ReadFull(c.r, b)

@@ -40,8 +40,8 @@ type scheduledFault struct {
 }
 
 // newSchedule returns a random sequence of faults that lasts at least the given duration. The
-// faults do not overlap, and the parameter pause is the mean time between them. The result depends
-// only on the arguments.
+// faults do not overlap, and the parameter "pause" is the mean time between them. The result
+// depends only on the arguments.
 func newSchedule(seed uint64, kinds []FaultKind, duration, pause time.Duration) (steps []scheduledFault) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	var weights []*FaultKind

@@ -110,8 +110,8 @@ func (l *Ledger) addFinding(kind Violation, format string, args ...any) {
 	l.findings = append(l.findings, Finding{kind, fmt.Sprintf(format, args...)})
 }
 
-// addPush adds a push with the key's next push number, and returns it. The parameter padding is the
-// number of bytes to add to the payload.
+// addPush adds a push with the key's next push number, and returns it. The parameter "padding" is
+// the number of bytes to add to the payload.
 func (k *keyLog) addPush(seed uint64, padding int) *push {
 	k.mu.Lock()
 	defer k.mu.Unlock()

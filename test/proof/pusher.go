@@ -12,13 +12,14 @@ import (
 
 // pusher pushes messages one at a time, and retries pushes that are not acknowledged.
 type pusher struct {
-	r          *run
-	number     int
-	protocol   *pushProtocol
-	rng        *rand.Rand
-	http       *http.Client
-	conns      map[*Node]*clientConn // open connections, for the Redis protocol
-	repeatable []*push               // a sample of the acknowledged pushes that have an idempotency key
+	r        *run
+	number   int
+	protocol *pushProtocol
+	rng      *rand.Rand
+	http     *http.Client
+	conns    map[*Node]*clientConn // open connections, for the Redis protocol
+	// a sample of the acknowledged pushes that have an idempotency key
+	repeatable []*push
 
 	nextKey       func() *keyLog // chooses the key of the next push.
 	maxRepeatable int            // maximum length of the field repeatable
@@ -122,7 +123,7 @@ func (p *pusher) pushNext(ctx context.Context) {
 	}
 }
 
-// newPush returns a new push to key. The parameter expire is its lifetime in seconds; 0 means
+// newPush returns a new push to key. The parameter "expire" is its lifetime in seconds; 0 means
 // unstored.
 func (p *pusher) newPush(key *keyLog, expire int) *push { return p.newPaddedPush(key, expire, 0) }
 

@@ -18,10 +18,12 @@ const (
 	// message IDs did not increase, or a later push overtook an earlier one
 	Reordered     Violation = "reordered"
 	UnreportedGap Violation = "unreported gap" // a subscriber missed messages without a gap notice
-	FalseGap      Violation = "false gap"      // a subscriber got a gap notice although there was no gap
+	// a subscriber got a gap notice although there was no gap
+	FalseGap Violation = "false gap"
 	// a payload, key or ID of the previous stored message (prev) is incorrect
-	Corrupted    Violation = "corrupted"
-	Redelivered  Violation = "redelivered"   // a consumer group delivered an acknowledged message again
+	Corrupted Violation = "corrupted"
+	// a consumer group delivered an acknowledged message again
+	Redelivered  Violation = "redelivered"
 	Refused      Violation = "refused"       // a valid push or client was refused
 	NotReceiving Violation = "not receiving" // a connected subscriber does not receive new messages
 	// Vanished means that an unacknowledged message was read from the store and later disappeared.

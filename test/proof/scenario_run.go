@@ -147,8 +147,8 @@ func (s *stall) wait() {
 	}
 }
 
-// push stores the given number of messages and returns the last push. The parameter padding is the
-// number of bytes to add to each payload.
+// push stores the given number of messages and returns the last push. The parameter "padding" is
+// the number of bytes to add to each payload.
 func (s *scenarioRun) push(count, padding int) (last *push) {
 	for range count {
 		last = s.pusher.newPaddedPush(s.key, 86400, padding)
@@ -181,7 +181,7 @@ func (s *scenarioRun) buildBacklog() {
 	s.push(backlogMessages, largePayload)
 }
 
-// trim removes the oldest messages of the key. The parameter keep is the number of messages that
+// trim removes the oldest messages of the key. The parameter "keep" is the number of messages that
 // remain.
 func (s *scenarioRun) trim(keep int) {
 	nodes, rng := s.r.cfg.Topology.Nodes, s.pusher.rng

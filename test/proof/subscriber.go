@@ -242,7 +242,7 @@ func (sub *subscriber) record(e event) {
 	sub.events = append(sub.events, e)
 }
 
-// recordMessage records a received message. If the parameter exact is true, text is the payload
+// recordMessage records a received message. If the parameter "exact" is true, text is the payload
 // exactly as it was pushed. Otherwise text is the string decoded from JSON.
 func (sub *subscriber) recordMessage(text string, exact bool, id, prev int64) {
 	number := sub.identifyPush(text, exact, id)

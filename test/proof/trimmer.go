@@ -42,7 +42,7 @@ func (r *run) trimOrClear(ctx context.Context, n *Node, key *keyLog, rng *rand.R
 	_ = r.trim(ctx, n, key, rng.IntN(8), rng)
 }
 
-// trim removes the oldest messages of a key. The parameter keep is the number of messages that
+// trim removes the oldest messages of a key. The parameter "keep" is the number of messages that
 // remain. After an error, the outcome is unknown.
 func (r *run) trim(ctx context.Context, n *Node, key *keyLog, keep int, rng *rand.Rand) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)

@@ -61,7 +61,7 @@ func (g *replyProxy) forward(client net.Conn, addr string) {
 	}
 }
 
-// expectPipelined holds back all replies from Redis and calls the function send. It then waits
+// expectPipelined holds back all replies from Redis and calls the function "send". It then waits
 // until the requests to Redis contain n different matches of pattern, which shows that the node
 // sent them without waiting for replies.
 func (g *replyProxy) expectPipelined(t *testing.T, n int, pattern string, send func()) {

@@ -32,8 +32,8 @@ type History struct {
 	closedPerHour, closedPer5Minutes closeRing
 }
 
-// NewHistory returns an empty history. The parameter bounds holds the upper bound of each bucket of
-// the histogram Totals.Latencies, except for the last bucket, which is unbounded.
+// NewHistory returns an empty history. The parameter "bounds" holds the upper bound of each bucket
+// of the histogram Totals.Latencies, except for the last bucket, which is unbounded.
 func NewHistory(bounds []time.Duration) *History {
 	return &History{
 		bounds: bounds,
@@ -61,9 +61,9 @@ func (h *History) Add(now time.Time, t *Totals) {
 	h.closedPerHour.add(now, t.Closed)
 }
 
-// Steps returns the node's activity in consecutive intervals. The argument from is the start time,
-// and the argument count is the number of intervals. The argument step is their length in seconds,
-// and must be a result of StepSeconds.
+// Steps returns the node's activity in consecutive intervals. The argument "from" is the start
+// time, and the argument "count" is the number of intervals. The argument "step" is their length in
+// seconds, and must be a result of StepSeconds.
 func (h *History) Steps(from time.Time, step, count int) []Step {
 	h.mu.Lock()
 	defer h.mu.Unlock()

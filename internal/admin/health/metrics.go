@@ -88,8 +88,8 @@ func (m *Metrics) rate(window time.Duration, names ...string) (sum float64) {
 }
 
 // predict returns the value that a metric is expected to have in the future, after the duration
-// given by the argument ahead. It uses linear regression over the given window of past values, like
-// predict_linear in Prometheus.
+// given by the argument "ahead". It uses linear regression over the given window of past values,
+// like predict_linear in Prometheus.
 func (m *Metrics) predict(name string, window, ahead time.Duration) float64 {
 	points := m.seriesFor(name, time.Minute, 6*time.Hour).since(m.now.Add(-window))
 	if len(points) < 2 {

@@ -61,10 +61,11 @@ func (c *client) lastConnection() *records.Record { return c.connections[len(c.c
 
 // clientSet groups the records of a key by client.
 type clientSet struct {
-	all               []client          // ordered by their first connection
-	refused           []*records.Record // refused attempts to subscribe, oldest first
-	possible          []*records.Record // connections that may or may not have subscribed to this key
-	refusedWithoutKey []*records.Record // attempts refused before the client named its keys, oldest first
+	all      []client          // ordered by their first connection
+	refused  []*records.Record // refused attempts to subscribe, oldest first
+	possible []*records.Record // connections that may or may not have subscribed to this key
+	// attempts refused before the client named its keys, oldest first
+	refusedWithoutKey []*records.Record
 }
 
 // connectionEvent is the start or the end of a connection.
@@ -204,7 +205,7 @@ type clientSearch struct {
 }
 
 // notePositionMatch updates s.positionMatch with a client that may have received the message ID
-// after which the new connection s.r resumed. The parameter similarity is that client's
+// after which the new connection s.r resumed. The parameter "similarity" is that client's
 // similarityScore.
 func (s *clientSearch) notePositionMatch(client, similarity int) {
 	if similarity++; similarity > s.matchSimilarity {

@@ -9,9 +9,10 @@ package slab
 type Slab[T any] struct {
 	chunks []*[ChunkSize]T // nil for a released chunk
 	used   []uint16        // number of used entries in each chunk
-	empty  uint32          // index of the chunk that most recently became empty; it may be in use again
-	free   Set             // the free indexes that are not above s.top
-	top    uint32          // the highest index ever allocated
+	// index of the chunk that most recently became empty; it may be in use again
+	empty uint32
+	free  Set    // the free indexes that are not above s.top
+	top   uint32 // the highest index ever allocated
 }
 
 // ChunkSize is the number of entries in a chunk. It is large enough for a chunk to get its own

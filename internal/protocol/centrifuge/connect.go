@@ -128,7 +128,7 @@ func refuseToken(s gateway.Session, v *verifiedToken, token string, do *gateway.
 // to its keys, so the access rules are not checked. New subscriptions start at the positions that
 // the client has sent.
 //
-// The parameter answer is the reply to the connect or refresh command. If there are no new
+// The parameter "answer" is the reply to the connect or refresh command. If there are no new
 // subscriptions, that reply is returned. Otherwise the result is nil, and Joined sends the reply
 // later.
 func (p *Protocol) syncServerSubscriptions(s gateway.Session, c *client, token string, v *verifiedToken, positions map[string]*subscribeRequest, answer *reply, do *gateway.Step) *reply {

@@ -68,7 +68,7 @@ func (p *Protocol) Emulate(g *gateway.Gateway) func(http.ResponseWriter, *http.R
 	}
 }
 
-// deliverCommands delivers the commands in e to the HTTP connection that the parameter session
+// deliverCommands delivers the commands in e to the HTTP connection that the parameter "session"
 // identifies. centrifuge-js sends all its subscriptions in one request, so deliverCommands splits
 // the commands into chunks of at most maxCommandBytes bytes.
 func (p *Protocol) deliverCommands(ctx context.Context, g *gateway.Gateway, e *emulation, session []byte) (err error) {
@@ -97,7 +97,7 @@ func (p *Protocol) deliverCommands(ctx context.Context, g *gateway.Gateway, e *e
 }
 
 // Feed passes commands to an HTTP connection of this node, and reports whether that connection
-// exists. The parameter session identifies the connection: it holds the connection's number,
+// exists. The parameter "session" identifies the connection: it holds the connection's number,
 // followed by its secret.
 func Feed(ctx context.Context, g *gateway.Gateway, session, commands []byte) bool {
 	if len(session) != 8+len(httpStream{}.secret) {

@@ -137,7 +137,7 @@ func (p *Protocol) readHistory(ctx context.Context, r *historyRequest, f format,
 }
 
 // bounds returns the lowest ID, the highest ID and the maximum number of messages that r asks for.
-// The parameter last is the ID of the key's newest message.
+// The parameter "last" is the ID of the key's newest message.
 func (r *historyRequest) bounds(last int64) (from, to int64, limit int) {
 	from, to, limit = 0, last, int(r.Limit)
 	if limit < 0 {

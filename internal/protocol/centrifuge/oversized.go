@@ -10,7 +10,7 @@ import (
 
 var _ gateway.Batching = (*Protocol)(nil)
 
-// IsOneRequest implements gateway.Batching. The parameter start holds the first bytes of a
+// IsOneRequest implements gateway.Batching. The parameter "start" holds the first bytes of a
 // WebSocket message that is too large. IsOneRequest reports whether a single command causes that
 // size. SDKs send all commands that are ready in one message, so small commands may precede the
 // large command. They may fill at most a sixteenth of the given bytes.

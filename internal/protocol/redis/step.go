@@ -96,8 +96,9 @@ func (c *client) updateEncoding(s gateway.Session) {
 	}
 }
 
-// encoding returns the encoding for the messages of a subscription. The parameter ways is a bit set
-// that says which of SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE the client used for the key or pattern.
+// encoding returns the encoding for the messages of a subscription. The parameter "ways" is a bit
+// set that says which of SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE the client used for the key or
+// pattern.
 func (c *client) encoding(ways gateway.Way) gateway.Encoding {
 	switch ways {
 	case gateway.Pattern:

@@ -31,8 +31,8 @@ func badParameter(format string, args ...any) error {
 }
 
 // parse returns the subscriptions that r requests. If r does not say after which message ID a key
-// should start, the key starts after the ID in the parameter now, which corresponds to the current
-// time.
+// should start, the key starts after the ID in the parameter "now", which corresponds to the
+// current time.
 func parse(r *http.Request, maxKeyBytes int, now int64) ([]gateway.Join, error) {
 	q, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil {

@@ -18,8 +18,9 @@ type messageList struct {
 	messages       []message.Message // sorted by ID
 	array          []message.Message // empty slice at the start of the array of messages
 	hasMixedExpiry bool              // some message may expire before an older one
-	earliest       time.Time         // no message expires before this time; valid only with hasMixedExpiry
-	bytes          int               // sum of sizeOf over all messages
+	// no message expires before this time; valid only with hasMixedExpiry
+	earliest time.Time
+	bytes    int // sum of sizeOf over all messages
 }
 
 // minShrinkCapacity is the capacity up to which an array is never replaced by a smaller one.

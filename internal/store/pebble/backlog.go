@@ -44,7 +44,7 @@ type backlog struct {
 }
 
 // newBacklog returns a backlog for db. memTableBytes is the size of db's memtables, and the
-// function fail is called if an insertion fails.
+// function "fail" is called if an insertion fails.
 func newBacklog(db *pebbledb.DB, memTableBytes int, fail func(error)) *backlog {
 	return &backlog{db: db, fail: fail, limit: memTableBytes / chunksPerMemTable, writer: newChunkWriter(db)}
 }

@@ -288,8 +288,8 @@ func (c *commit) getPending(g *group, id int64) (*pendingEntry, error) {
 	return &p, err
 }
 
-// putPending stores p as g's pending entry for the message with the given ID. The parameter exists
-// says whether the message already has a pending entry.
+// putPending stores p as g's pending entry for the message with the given ID. The parameter
+// "exists" says whether the message already has a pending entry.
 func (c *commit) putPending(g *group, id int64, p *pendingEntry, exists bool) error {
 	if !exists {
 		if g.pending == 0 {

@@ -43,7 +43,7 @@ func (g *generation) prefix() []byte {
 }
 
 // name returns the pebble key under which g stores the hash of an idempotency key. The parameter
-// key is the key that the message was pushed to.
+// "key" is the key that the message was pushed to.
 func (g *generation) name(key string, hash store.IdemHash) []byte {
 	b := make([]byte, 0, 1+4+len(key)+1+len(hash))
 	b = binary.BigEndian.AppendUint32(append(b, idemPrefix), g.number)
@@ -122,7 +122,7 @@ func (c *commit) findOriginal(key string, hash store.IdemHash) (id int64, err er
 	return 0, nil
 }
 
-// putIdemKey stores hash, the hashed idempotency key of e. The argument window is its lifetime in
+// putIdemKey stores hash, the hashed idempotency key of e. The argument "window" is its lifetime in
 // milliseconds.
 func (c *commit) putIdemKey(e *store.Entry, hash store.IdemHash, window int64) error {
 	g, err := c.currentGeneration(window)

@@ -217,7 +217,7 @@ func isValidBatch(b []byte) bool {
 }
 
 // readRecord reads the next record of a journal, and reports whether the record is valid. The
-// argument left is the number of unread bytes in the file. An empty record marks the end of the
+// argument "left" is the number of unread bytes in the file. An empty record marks the end of the
 // journal.
 func readRecord(in io.Reader, left int64, number uint64) (record []byte, ok bool, err error) {
 	var header [recordHeaderSize]byte

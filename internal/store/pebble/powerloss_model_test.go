@@ -265,7 +265,7 @@ func (s *keyState) checkDuplicate(p pushModel, r message.Receipt) bool {
 }
 
 // trim removes the oldest messages, as Store.Trim does, until their number does not exceed the
-// parameter keep and no ID is below minID.
+// parameter "keep" and no ID is below minID.
 func (s *keyState) trim(keep int, minID int64) {
 	for len(s.messages) > 0 && (keep >= 0 && len(s.messages) > keep || s.messages[0].id != 0 && s.messages[0].id < minID) {
 		s.messages = s.messages[1:]
@@ -408,7 +408,7 @@ func (key *keyModel) checkNotEmitted(n int) error {
 }
 
 // accept returns an error if the stored state f does not match the expected state s. Otherwise it
-// fills in the unknown parts of s from f. The argument highest is the latest time that the clock
+// fills in the unknown parts of s from f. The argument "highest" is the latest time that the clock
 // has ever shown.
 func (s *keyState) accept(f *storedState, highest int64) error {
 	if err := s.acceptMessages(f.messages, highest); err != nil {

@@ -203,7 +203,7 @@ func (w *worker) pushUnstored(k *keyModel) *operation {
 }
 
 // simpleOperation returns an operation that calls the function do. If that call succeeds, the
-// function effect is applied to the model.
+// function "effect" is applied to the model.
 func simpleOperation(name string, effect func(*keyState), do func() error) *operation {
 	return &operation{name: name, possibleEffect: effect, do: func() (func(*keyState), error) {
 		err := do()

@@ -120,8 +120,8 @@ func (c *commit) markKeyDeleted(key string) error {
 }
 
 // trim removes the oldest messages of key until no ID is below minID and the number of messages
-// does not exceed the parameter keep. If keep is negative, any number is allowed. trim returns the
-// number of unexpired messages that it removed, and whether it must be called again.
+// does not exceed the parameter "keep". If keep is negative, any number is allowed. trim returns
+// the number of unexpired messages that it removed, and whether it must be called again.
 func (c *commit) trim(key string, keep int, minID int64) (unexpired int, more bool, err error) {
 	r, err := c.record(key)
 	if err != nil {

@@ -65,7 +65,7 @@ func (s *Store) appendFirstParts(ctx context.Context, parts []part, entries []st
 }
 
 // applyPreviousResult fails all entries of p if the same key's entry just before them was not
-// stored. The parameter err is the result of that earlier entry. If it was a duplicate or out of
+// stored. The parameter "err" is the result of that earlier entry. If it was a duplicate or out of
 // order, the entries with an idempotency key remain in p, so that the script can still report them
 // as duplicates. All other failed entries are removed from p.
 func (p *part) applyPreviousResult(err error, entries []store.Entry, results []error) {

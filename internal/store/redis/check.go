@@ -54,8 +54,8 @@ func describeOpenError(cfg *Config, err error) error {
 	return described
 }
 
-// hintFor returns advice to append to an error message, or "" if there is none. The parameter text
-// is the error reply of Redis, or empty if Redis did not reply.
+// hintFor returns advice to append to an error message, or "" if there is none. The parameter
+// "text" is the error reply of Redis, or empty if Redis did not reply.
 func hintFor(cfg *Config, text string) string {
 	code, _, _ := strings.Cut(text, " ")
 	switch {

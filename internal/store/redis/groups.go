@@ -15,7 +15,7 @@ import (
 )
 
 // runGroup calls a consumer group script (one that includes group.lua), and returns the values that
-// follow the status "OK" in its reply. The parameter action describes the operation in error
+// follow the status "OK" in its reply. The parameter "action" describes the operation in error
 // messages.
 func (s *Store) runGroup(ctx context.Context, sc script, action, key, group string, args ...string) ([]rueidis.RedisMessage, error) {
 	args = append([]string{group}, args...)

@@ -177,7 +177,7 @@ func (s *Store) readExistingKeys(ctx context.Context, prefix string, names []str
 }
 
 // recordExists reports whether a gopush key exists and has not expired, given the text that
-// record.lua stores for the key. The parameter now is in Unix milliseconds.
+// record.lua stores for the key. The parameter "now" is in Unix milliseconds.
 func recordExists(record string, now int64) bool {
 	fields := strings.Fields(record)
 	if len(fields) < 6 {

@@ -12,9 +12,9 @@ import (
 )
 
 // runMultiKey runs a script that takes several keys and replies with one value for each key. Each
-// item is the request for one key, and gets one reply, in order. The function fit returns how many
-// leading items fit into one call (at least one), and the function build returns the call for those
-// items.
+// item is the request for one key, and gets one reply, in order. The function "fit" returns how
+// many leading items fit into one call (at least one), and the function "build" returns the call
+// for those items.
 //
 // One call for many keys costs Redis much less than one call per key, but all Redis keys of a call
 // must be on one server. So each key gets its own call in a Redis Cluster, and behind a proxy that

@@ -54,9 +54,9 @@ func startNode(t *testing.T, name string, s store.Store) *node {
 	return startNodeWithRole(t, true, name, s)
 }
 
-// startNodeWithRole starts a node. If the parameter owns is true, the node acts as the owner of all
-// keys. Otherwise it acts as a relay, which passes on to its subscribers the messages of keys that
-// another node owns.
+// startNodeWithRole starts a node. If the parameter "owns" is true, the node acts as the owner of
+// all keys. Otherwise it acts as a relay, which passes on to its subscribers the messages of keys
+// that another node owns.
 func startNodeWithRole(t *testing.T, owns bool, name string, s store.Store) *node {
 	t.Helper()
 	n := new(node)

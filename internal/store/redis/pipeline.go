@@ -39,8 +39,8 @@ func (s *Store) ClaimKeyBatch(ctx context.Context, claims []store.Claim) []store
 // store.ErrUnknown.
 type reply = store.Result[rueidis.RedisMessage]
 
-// parseResult parses a reply with the function parse. It adds the action and the key to the text of
-// any error.
+// parseResult parses a reply with the function "parse". It adds the action and the key to the text
+// of any error.
 func parseResult[T any](r reply, parse func(rueidis.RedisMessage) (T, error), action, key string) (result store.Result[T]) {
 	if result.Err = r.Err; r.Err == nil {
 		result.Value, result.Err = parse(r.Value)

@@ -111,7 +111,7 @@ func (s *Store) doDurable(ctx context.Context, name string, commands ...rueidis.
 // sender sends commands on one connection.
 type sender func(context.Context, ...rueidis.Completed) []rueidis.RedisResult
 
-// doAndWait sends commands followed by WAIT on the same connection. The parameter names lists the
+// doAndWait sends commands followed by WAIT on the same connection. The parameter "names" lists the
 // Redis keys of the commands, which are in one slot. If too few replicas acknowledge the writes in
 // time, successful results become errors.
 func (s *Store) doAndWait(ctx context.Context, client rueidis.DedicatedClient, send sender, names []string, commands []rueidis.Completed, timeout time.Duration) []rueidis.RedisResult {

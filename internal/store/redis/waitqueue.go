@@ -108,8 +108,8 @@ func (s *Store) enqueue(ctx context.Context, requests []*waitRequest) {
 	}
 }
 
-// targetOf returns the waitTarget for a Redis key. The parameter nodes holds the servers of a Redis
-// Cluster, and is nil without a cluster.
+// targetOf returns the waitTarget for a Redis key. The parameter "nodes" holds the servers of a
+// Redis Cluster, and is nil without a cluster.
 func (s *Store) targetOf(name string, nodes map[string]rueidis.Client) waitTarget {
 	if nodes == nil {
 		return waitTarget{}

@@ -49,8 +49,8 @@ func newFixture(t *testing.T, open Open, maxStored int) *fixture {
 // idOf returns the ID of test message n. Message 0 has the ID of startTime.
 func idOf(n int) int64 { return message.IDAt(startTime) + int64(n)*message.IDStep }
 
-// entry returns test message number n of the key. The message expires after ttl. The parameter prev
-// is the number of the previous message, or negative if there is none.
+// entry returns test message number n of the key. The message expires after ttl. The parameter
+// "prev" is the number of the previous message, or negative if there is none.
 func (f *fixture) entry(key string, n, prev int, ttl time.Duration) store.Entry {
 	m := message.Message{Key: key, ID: idOf(n), Expires: f.clock.Now().Add(ttl), GID: n % 2, Form: message.Form(n / 2 % 2)}
 	m.Payload = fmt.Appendf(nil, "payload %d of %s", n, key)

@@ -362,7 +362,7 @@ func (f *fixture) wantConsumers(group string, want ...message.Consumer) {
 }
 
 // wantDelivered reads new messages for a consumer of a group of the key "k", and checks their
-// numbers. The parameter count limits the messages; 0 means no limit.
+// numbers. The parameter "count" limits the messages; 0 means no limit.
 func (f *fixture) wantDelivered(group, consumer string, count int, want ...int) {
 	f.t.Helper()
 	got, err := f.s.ReadGroup(f.ctx, message.GroupRead{Key: "k", Group: group, Consumer: consumer, Count: count})

@@ -25,10 +25,11 @@ type comparison struct {
 	markerCount int
 	history     []string // the steps so far, for error messages
 
-	ids        map[string][][2]string // for each key, the assigned IDs in order, as {tested, reference}
-	paired     map[[2]string]bool     // the set of all pairs in ids
-	deleted    map[string]bool        // deleted keys, by their names in this run
-	generation map[string]int         // how often each key was recreated after a deletion
+	// for each key, the assigned IDs in order, as {tested, reference}
+	ids        map[string][][2]string
+	paired     map[[2]string]bool // the set of all pairs in ids
+	deleted    map[string]bool    // deleted keys, by their names in this run
+	generation map[string]int     // how often each key was recreated after a deletion
 }
 
 // Compare runs a script on the server under test and on a redis-server, and deletes the keys that

@@ -81,7 +81,7 @@ func moreOrUnknown(got, want reply) bool { return isUnknown(got, want) || lessOr
 
 // useReferenceField returns a function for the field difference.undo. That function finds each
 // field with the given name in gopush's reply, at any depth, and replaces its value with the value
-// from Redis. It does so only if the function allowed returns true for the values of the two
+// from Redis. It does so only if the function "allowed" returns true for the values of the two
 // servers.
 func useReferenceField(name string, allowed func(got, want reply) bool) func([]string, reply, reply) reply {
 	var walk func(got, want reply) reply

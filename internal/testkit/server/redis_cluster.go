@@ -83,7 +83,7 @@ func (c *RedisCluster) WaitFailover(n int) {
 }
 
 // MoveSlot migrates a slot and its Redis keys from one master to another, as redis-cli does. It
-// calls the function halfway when half of the Redis keys have been moved.
+// calls the function "halfway" when half of the Redis keys have been moved.
 func (c *RedisCluster) MoveSlot(slot, from, to int, halfway func()) {
 	source, target := c.Masters[from], c.Masters[to]
 	source.t.Helper()

@@ -3,8 +3,8 @@
 //
 //   - Binary, FaultBinary, Released and FirstRelease return the paths of gopush binaries.
 //   - Launch runs any command until the test ends, and returns its Process.
-//   - StartRedis, StartEtcd, StartZooKeeper and their variants return a Server. It listens on a free
-//     loopback port, has its own directory, and is killed when the test ends.
+//   - StartRedis, StartEtcd, StartZooKeeper and their variants return a Server. It listens on a
+//     free loopback port, has its own directory, and is killed when the test ends.
 //   - NewRedis, NewEtcd and NewZooKeeper return a Process that is not started yet, for callers that
 //     choose the address and the lifetime themselves.
 package server

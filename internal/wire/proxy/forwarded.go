@@ -12,7 +12,7 @@ import (
 var ErrDisagree = errors.New("X-Forwarded-For and Forwarded name different clients: have the proxy remove the one that it does not write")
 
 // Client returns the address of the client that sent a request with the headers h. The parameter
-// peer is the remote address of the connection. Each proxy appends the address from which it
+// "peer" is the remote address of the connection. Each proxy appends the address from which it
 // received the request, so the client is the rightmost address that is not trusted.
 //
 // The result forwarded reports whether the headers say that the request was forwarded. If peer is

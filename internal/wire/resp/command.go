@@ -67,7 +67,7 @@ func parseCount(buf []byte, kind byte, lim Limits) (count, n int, err error) {
 	return count, n, nil
 }
 
-// parseArgument parses one bulk string. The parameter used is the number of bytes of the command
+// parseArgument parses one bulk string. The parameter "used" is the number of bytes of the command
 // that precede this string. If the string is incomplete, size is 0 and err is nil.
 func parseArgument(buf []byte, used int, lim Limits) (data []byte, size int, err error) {
 	length, head, err := parseHeader(buf, '$')

@@ -66,7 +66,7 @@ func parseQuoted(arg, line []byte, at int) ([]byte, int) {
 	return nil, 0
 }
 
-// endAfterQuote checks that a word ends after its closing quote. The parameter end is the offset
+// endAfterQuote checks that a word ends after its closing quote. The parameter "end" is the offset
 // after that quote. endAfterQuote returns that offset, or 0 if the word continues.
 func endAfterQuote(line []byte, end int) int {
 	if end < len(line) && !isSpace(line[end]) {

@@ -121,7 +121,7 @@ func parseAnyHeader(buf []byte, isCount bool) (value, n int, err error) {
 }
 
 // findLineEnd returns the index of the byte that terminates the first line of buf, or -1 if that
-// byte has not arrived yet. The parameter end is the terminator to look for. If the line is too
+// byte has not arrived yet. The parameter "end" is the terminator to look for. If the line is too
 // long, findLineEnd returns an error with the given reason. A terminator after a NUL byte is not
 // found, because Redis searches for it with strchr.
 func findLineEnd(buf []byte, end byte, reason string) (at int, err error) {

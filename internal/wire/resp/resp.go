@@ -23,9 +23,9 @@ const maxDigits = 9
 // crlf terminates each line and each bulk string.
 const crlf = "\r\n"
 
-// parseBody parses the data of a bulk string and the CR LF after it. The parameter head is the size
-// of the string's header at the start of buf, and length is the size of the data, both in bytes. If
-// the string is incomplete, size is 0 and err is nil.
+// parseBody parses the data of a bulk string and the CR LF after it. The parameter "head" is the
+// size of the string's header at the start of buf, and length is the size of the data, both in
+// bytes. If the string is incomplete, size is 0 and err is nil.
 func parseBody(buf []byte, head, length int) (data []byte, size int, err error) {
 	end := head + length
 	if len(buf) <= end {

@@ -36,8 +36,8 @@ type Parser struct {
 }
 
 // Next parses the frame at the start of buf, unmasks it in place, and returns its length n. The
-// parameter part must be the *Assembly that the previous call for the same connection returned. The
-// parameter deflate says whether permessage-deflate was negotiated.
+// parameter "part" must be the *Assembly that the previous call for the same connection returned.
+// The parameter "deflate" says whether permessage-deflate was negotiated.
 //
 //   - If n is 0, the frame is incomplete. Call again when more bytes have been appended to buf.
 //   - If msg.Op is Continuation, the frame was a fragment of a message that is still incomplete.

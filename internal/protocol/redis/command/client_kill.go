@@ -44,8 +44,8 @@ func (c *call) killAddr(addr string) {
 	})
 }
 
-// kill closes the matching connections. It then calls the function answer with the number of closed
-// connections to write the reply.
+// kill closes the matching connections. It then calls the function "answer" with the number of
+// closed connections to write the reply.
 func (c *call) kill(match func(*Client) bool, answer func(r *reply, n int)) {
 	clients := c.server.cfg.Clients
 	c.schedule(func(ctx context.Context, r *reply) {

@@ -34,8 +34,8 @@ func (c *Session) MessageFormat(kind SubscriptionKind) (d MessageFormat) {
 	return d
 }
 
-// Append appends m as it is delivered to a subscriber. The parameter name is the key or pattern of
-// the subscription. The formats are:
+// Append appends m as it is delivered to a subscriber. The parameter "name" is the key or pattern
+// of the subscription. The formats are:
 //
 //	by default:
 //	    *3\r\n$7\r\nmessage\r\n KEY PAYLOAD

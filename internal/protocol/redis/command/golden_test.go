@@ -54,8 +54,8 @@ func TestRecordedRepliesMatchRedis(t *testing.T) {
 	}
 }
 
-// wantExchanges runs the commands and checks the replies. The parameter version is 0 for RESP2 and
-// 1 for RESP3.
+// wantExchanges runs the commands and checks the replies. The parameter "version" is 0 for RESP2
+// and 1 for RESP3.
 func wantExchanges(t *testing.T, file string, exchanges []exchange, disk bool, version int) {
 	c := newClient(t)
 	if disk {

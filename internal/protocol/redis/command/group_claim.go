@@ -62,8 +62,8 @@ func xclaim(c *call) {
 }
 
 // replyWithoutClaim answers an XCLAIM that has invalid arguments or no message IDs to claim. The
-// parameter problem is the error text for invalid arguments, or "". A missing group is reported in
-// preference to that error. If there is no error, the reply is an empty array.
+// parameter "problem" is the error text for invalid arguments, or "". A missing group is reported
+// in preference to that error. If there is no error, the reply is an empty array.
 func (g *claimRequest) replyWithoutClaim(ctx context.Context, r *reply, problem string) {
 	err := g.checkExists(ctx)
 	if err == nil && problem == "" && g.claim.Last > 0 {

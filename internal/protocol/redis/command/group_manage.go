@@ -38,9 +38,9 @@ type groupRef struct {
 	key, group string
 }
 
-// groupRef returns the consumer group that the command names. The parameter key is the index of the
-// key among the arguments, and the next argument is the group's name. groupRef also validates the
-// given consumer names. On failure, it writes an error reply.
+// groupRef returns the consumer group that the command names. The parameter "key" is the index of
+// the key among the arguments, and the next argument is the group's name. groupRef also validates
+// the given consumer names. On failure, it writes an error reply.
 func (c *call) groupRef(key int, names ...[]byte) (groupRef, bool) {
 	groups, ok := c.groupStore(append(names, c.args[key+1])...)
 	if !ok {
@@ -90,7 +90,7 @@ type groupOptions struct {
 }
 
 // parseGroupOptions parses the ID and options of XGROUP CREATE, or of XGROUP SETID if the parameter
-// set is true. Redis reports some argument errors before it looks up the key and the group, and
+// "set" is true. Redis reports some argument errors before it looks up the key and the group, and
 // others afterwards. The second result is the text of an error of the first kind, which the caller
 // must report immediately. p.problem is the text of an error of the second kind, which the caller
 // reports only if there is no error about the key or the group.
@@ -125,7 +125,7 @@ func (c *call) parseGroupOptions(set bool) (p groupOptions, early string) {
 	return p, ""
 }
 
-// parseLastID parses the ID argument of XGROUP CREATE, or of XGROUP SETID if the parameter set is
+// parseLastID parses the ID argument of XGROUP CREATE, or of XGROUP SETID if the parameter "set" is
 // true. Only SETID accepts "-" and "+".
 func (p *groupOptions) parseLastID(arg []byte, set bool) {
 	switch text := string(arg); {

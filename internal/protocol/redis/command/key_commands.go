@@ -109,7 +109,7 @@ func exists(c *call) {
 	})
 }
 
-// scheduleKeyLookup schedules a lookup of the key in argument n. The function answer receives the
+// scheduleKeyLookup schedules a lookup of the key in argument n. The function "answer" receives the
 // result and writes the reply.
 func (c *call) scheduleKeyLookup(n int, answer func(ctx context.Context, r *reply, key string, info message.KeyInfo)) {
 	keys, key := c.server.cfg.Keys, string(c.args[n])
@@ -133,9 +133,10 @@ func typeOf(c *call) {
 	})
 }
 
-// ttl returns the handler for TTL or PTTL. The function count converts a duration to the command's
-// unit. The reply is the longest remaining lifetime among the key's newest messages. It is -1 if
-// one of these messages never expires or the key has no messages, and -2 if the key does not exist.
+// ttl returns the handler for TTL or PTTL. The function "count" converts a duration to the
+// command's unit. The reply is the longest remaining lifetime among the key's newest messages. It
+// is -1 if one of these messages never expires or the key has no messages, and -2 if the key does
+// not exist.
 func ttl(count func(left time.Duration) int64) func(*call) {
 	return func(c *call) {
 		server := c.server

@@ -81,7 +81,7 @@ func (k *keyring) remove(key string) {
 
 // checkOpened reports whether the session has sent a valid token for key. If not, it writes an
 // error reply. If the token must be checked again, checkOpened returns true, and appends the key
-// and its token to the slice that the parameter stale points to.
+// and its token to the slice that the parameter "stale" points to.
 func (c *call) checkOpened(key []byte, stale *[]authorizedKey) bool {
 	ring := c.session.keyring()
 	at, found := ring.findBytes(key)

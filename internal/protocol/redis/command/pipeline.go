@@ -72,7 +72,7 @@ type pipelineStep struct {
 	smallRead bool
 }
 
-// NewPipeline returns a pipeline whose first command is args. The parameter size is the length of
+// NewPipeline returns a pipeline whose first command is args. The parameter "size" is the length of
 // that command in the input, in bytes. NewPipeline returns nil if the command must be passed to
 // Server.Command instead.
 func (s *Server) NewPipeline(c *Session, args [][]byte, size int) *Pipeline {
@@ -107,7 +107,7 @@ func (s *Server) findPipelined(args [][]byte) *definition {
 }
 
 // Add appends the next command of the connection to p, and reports whether it succeeded. The
-// parameter size is the length of the command in the input, in bytes. If Add returns false, the
+// parameter "size" is the length of the command in the input, in bytes. If Add returns false, the
 // command has had no effect, and no further command may be added.
 func (p *Pipeline) Add(args [][]byte, size int) bool {
 	cmd := p.server.findPipelined(args)
@@ -269,9 +269,9 @@ func (c *Session) pipeline() *Pipeline {
 }
 
 // setSmallRead registers f as a way to run the command with a reduced memory budget, which a
-// Pipeline uses. The parameter keys is the number of keys that the command reads, and the budget is
-// proportional to it. f reports whether it has written the reply. If f returns false, it must have
-// changed nothing, because the command is then repeated with the full budget.
+// Pipeline uses. The parameter "keys" is the number of keys that the command reads, and the budget
+// is proportional to it. f reports whether it has written the reply. If f returns false, it must
+// have changed nothing, because the command is then repeated with the full budget.
 func (c *call) setSmallRead(keys int, f func(ctx context.Context, r *reply, maxBytes int) bool) {
 	if c.server.cfg.Batches == nil {
 		return

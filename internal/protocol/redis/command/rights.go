@@ -77,8 +77,8 @@ func (s *Server) findAPIKey(hash [sha256.Size]byte) APIKey {
 	return s.cfg.Rights(hash)
 }
 
-// lostRight reports whether an API key has lost a right. The parameter before is the old version of
-// the API key, and the parameter now is its current version.
+// lostRight reports whether an API key has lost a right. The parameter "before" is the old version
+// of the API key, and the parameter "now" is its current version.
 func lostRight(before, now APIKey) bool {
 	if before == nil || now == nil {
 		return before != now

@@ -199,7 +199,7 @@ func (s *streamInfo) writeGroup(ctx context.Context, r *reply, g *message.Group,
 	return s.writeConsumers(ctx, r, g.Name, all, count)
 }
 
-// writeConsumers writes the details of a group's consumers. The parameter all holds the pending
+// writeConsumers writes the details of a group's consumers. The parameter "all" holds the pending
 // entries of the whole group. At most count of them are written for each consumer.
 func (s *streamInfo) writeConsumers(ctx context.Context, r *reply, group string, all []message.Pending, count int) error {
 	consumers, err := s.groups.Consumers(ctx, s.key, group)

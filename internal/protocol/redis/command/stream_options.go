@@ -17,8 +17,8 @@ type readOptions struct {
 	keys, ids [][]byte // ids[i] is the ID argument for keys[i]
 }
 
-// parseReadOptions parses the arguments of XREAD, or of XREADGROUP if the parameter group is true.
-// The result problem is the text of the error reply, or "".
+// parseReadOptions parses the arguments of XREAD, or of XREADGROUP if the parameter "group" is
+// true. The result problem is the text of the error reply, or "".
 func parseReadOptions(args [][]byte, group bool) (o readOptions, problem string) {
 	for rest := args[1:]; len(rest) > 0; {
 		if equalFold(rest[0], "streams") && len(rest) > 1 {

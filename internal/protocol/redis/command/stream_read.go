@@ -101,8 +101,8 @@ type streamMessages struct {
 
 // reply reads the streams and reports whether it wrote a reply, which may be an error.
 //
-// The parameter after is nil unless the read is blocking. In a blocking read, it holds the ID after
-// which to read for each distinct key. The method sets an element to the key's last ID in two
+// The parameter "after" is nil unless the read is blocking. In a blocking read, it holds the ID
+// after which to read for each distinct key. The method sets an element to the key's last ID in two
 // cases: if the element is the placeholder message.LastID ("$"), and if the newest message ("+")
 // was requested but the key has no messages. The next attempt then finds the messages that were
 // stored in the meantime.
@@ -114,8 +114,8 @@ func (l *streamRead) reply(ctx context.Context, r *reply, after []int64) bool {
 // passed to streamRead.find. The command must be repeated without that budget.
 var errNeedsMemory = errors.New("the messages exceed the budget")
 
-// find reads the messages for the reply to XREAD; streamRead.reply describes the parameter after. A
-// positive budget limits the read to that many bytes in total, and to the store's batch calls. If
+// find reads the messages for the reply to XREAD; streamRead.reply describes the parameter "after".
+// A positive budget limits the read to that many bytes in total, and to the store's batch calls. If
 // the messages cannot be read within these limits, find returns errNeedsMemory.
 func (l *streamRead) find(ctx context.Context, after []int64, budget int) (all []streamMessages, err error) {
 	at := make([]*int64, len(l.streams))
