@@ -21,8 +21,8 @@ func Ops(cfg Config) http.Handler {
 		l.handle(pattern, g, methodHandlers{http.MethodGet: h})
 	}
 	l.handle("/livez", openAccess, getAndHead(http.HandlerFunc(serveLive)))
-	// Anyone may call /readyz. A caller with an API key sees why checks fail only if that API key
-	// has the right auth.Read.
+	// Anyone may call /readyz. If the caller sends an API key, the response includes the reasons
+	// for failed checks only if that API key has the permission auth.Read.
 	l.handle("/readyz", openAccess, getAndHead(http.HandlerFunc(l.serveReady))).rights[http.MethodGet] = auth.Read
 	l.handle("/metrics", apiKeyAccess, getAndHead(l.cfg.MetricsHandler)).rights[http.MethodGet] = auth.Read
 	l.handle("/stat", apiKeyAccess, getAndHead(http.HandlerFunc(l.serveStat))).rights[http.MethodGet] = auth.Read

@@ -64,10 +64,13 @@ func (s *Store) appendFirstParts(ctx context.Context, parts []part, entries []st
 	return slices.DeleteFunc(rest, func(p part) bool { return len(p.entries) == 0 })
 }
 
-// applyPreviousResult fails all entries of p if the same key's entry just before them was not
-// stored. The parameter "err" is the result of that earlier entry. If it was a duplicate or out of
-// order, the entries with an idempotency key remain in p, so that the script can still report them
-// as duplicates. All other failed entries are removed from p.
+// applyPreviousResult handles a part p whose entries follow an entry of the same key, with the
+// result err. If that earlier entry was not stored, no entry of p may be stored either, because
+// each names its predecessor as Prev. The function then sets their results to an error and removes
+// them from p.
+//
+// There is one exception. If the earlier entry was a duplicate or out of order, entries with an
+// idempotency key stay in p, so that the script can replace their error if they are duplicates.
 func (p *part) applyPreviousResult(err error, entries []store.Entry, results []error) {
 	if err == nil {
 		return

@@ -73,8 +73,9 @@ func (s *Store) probeCluster(ctx context.Context) *outage {
 }
 
 // wasProbed reports whether the last health check included the given master, whether that master
-// answered or not. This tells a failed master from a new one. The client library knows neither,
-// because it forgets a server that other servers report as failed.
+// answered or not. The client library's list of servers lacks both new masters and masters that
+// other servers report as failed. Only a failed master has been checked before, so the result
+// distinguishes the two.
 func (s *Store) wasProbed(master string) bool {
 	out := s.outage.Load()
 	return s.loadMasters()[master] != nil || out != nil && slices.Contains(out.servers, master)

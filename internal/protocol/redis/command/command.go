@@ -137,8 +137,9 @@ type Step struct {
 	Mute bool // the reply must not be sent
 
 	Push message.Push
-	// Answer builds the reply from the receipt of the field Push. The parameter named last is
-	// unused; it exists to match the type of gateway.Step.Answer.
+	// Answer builds the reply once the message in Push has been pushed. The slice "receipts" has
+	// the result of that push. The parameter "last" is unused; it exists to match the type of
+	// gateway.Step.Answer.
 	Answer func(dst []byte, receipts []message.Receipt, last bool) []byte
 
 	// Work appends the reply to dst, and may block. If Work returns a function, the code that

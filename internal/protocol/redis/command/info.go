@@ -54,8 +54,8 @@ func info(c *call) {
 	c.verbatim(text.String())
 }
 
-// selectsSection reports whether the arguments of INFO select section. No arguments select all
-// sections.
+// selectsSection reports whether the arguments of INFO select the given section. If there are no
+// arguments, all sections are selected.
 func selectsSection(names [][]byte, section string) bool {
 	if len(names) == 0 {
 		return true
