@@ -63,9 +63,9 @@ const (
 )
 
 // minAppendDivisor sets the minimum time that an append is given: store_timeout/minAppendDivisor. A
-// push that has less time left before its timeout fails without being appended. The oldest push
-// sets the deadline of the whole append, so a late push could otherwise make all pushes of the
-// batch time out.
+// push that has less time left before its timeout fails without being appended. The reason is that
+// the oldest push sets the deadline of the whole append, so a push that has almost timed out could
+// make all other pushes of the batch time out, too.
 const minAppendDivisor = 4
 
 // A batch contains the entries of one call of Store.Append, and the channels that they belong to.
@@ -168,9 +168,9 @@ func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
 	isRetained := slices.ContainsFunc(results, isUnknown)
 	var touched SinkSet
 	var conflicts []location
-	// The store may have set Prev in the elements of b.entries, so slice each key's entries from
-	// b.entries again. A key's own slice (w.entries) is outdated if b.entries was reallocated while
-	// the batch was built.
+	// The store may have written Prev into the elements of b.entries. Each key has a subslice of
+	// b.entries (w.entries), but that subslice points to an old copy if b.entries was reallocated
+	// while the batch was built. So the loop takes each subslice from b.entries again.
 	entries := b.entries
 	for i := range b.keys {
 		w := &b.keys[i]

@@ -61,7 +61,8 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 	// A duplicate is not stored. The entry after it therefore has a Prev (previous message ID) that
 	// does not exist in the store.
 	sawDuplicate := false
-	// unstored pushes that go back to the very front of the channel's queue
+	// requeued collects the unstored pushes that must wait, because it is unknown whether an
+	// earlier message was stored. They go back to the very front of the channel's queue.
 	var requeued []*pendingPush
 	defer func() { w.requeue(requeued) }()
 	for i, p := range w.pushes {

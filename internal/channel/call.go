@@ -10,8 +10,9 @@ import (
 // A call tracks the pushes of one call of Hub.Start or Hub.Publish.
 type call struct {
 	stats *Stats
-	// from is a set that contains only the sink of the caller of Hub.Start, and is empty for
-	// Hub.Publish. That sink is flushed when a push completes after Start has returned.
+	// from is the sink of the event loop that called Hub.Start, as a set with one element. That
+	// sink is flushed when a push completes after Start has returned. For Hub.Publish, the set is
+	// empty.
 	from SinkSet
 	// done receives the receipts if they are not complete when Start returns. It may be nil.
 	done     func([]message.Receipt)

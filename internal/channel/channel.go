@@ -5,11 +5,12 @@ import "gopush/internal/message"
 // SinkID numbers the sinks of a hub, in the order they were attached.
 type SinkID uint16
 
-// MaxSinks is the most sinks that a hub can have. A SinkSet has 64 bits, and one is reserved.
+// MaxSinks is the most sinks that a hub can have. A SinkSet has 64 bits: one for each sink, and one
+// that means that pushes are waiting to be stored.
 const MaxSinks = 63
 
-// A Sink receives emitted messages for its subscribers. It is an event loop, or the links to other
-// nodes.
+// A Sink receives emitted messages and passes them on. A sink is either an event loop, which serves
+// client connections, or the component that sends messages to other nodes.
 type Sink interface {
 	// Post queues an emitted message for the subscribers of ch. ref is the number by which the sink
 	// identifies ch. Post is called with the bucket locked, in ID order for each channel, so it
@@ -49,7 +50,9 @@ type Channel struct {
 	lastStored int64 // ID of the last stored message; valid if state has the bit loaded
 	extra      *extra
 
-	slot  // listeners in the first sink; the slot is free if its count is 0
+	// slot counts the channel's listeners in one sink, and is free if its count is 0. The slots for
+	// further sinks are in extra.slots.
+	slot
 	state state
 
 	// isPattern means that key is a pattern. Such a channel is in no bucket, and is guarded by

@@ -55,9 +55,14 @@ type idClock struct {
 	// assignWithoutSubscribers uses it to check whether any subscriber would receive a message.
 	patterns *patternSet
 
-	// The next three fields hold the durations limitAhead, limitRenew and limitReserve, converted
-	// to differences of message IDs. A cluster node uses the clusterLimit constants instead. The
-	// fields never change.
+	// These fields control the ID limit, the highest ID that the node may assign. They are
+	// durations, converted to differences of message IDs, and never change:
+	//   - ahead: how far a new limit is ahead of the current time (limitAhead).
+	//   - renewAt: how close the time may come to the limit before the limit is renewed
+	//     (limitRenew).
+	//   - reserve: how far IDs from the clock stay below the limit (limitReserve).
+	//
+	// A cluster node uses the clusterLimit constants instead.
 	ahead, renewAt, reserve int64
 	// timeout is the longest time that a background renewal of the ID limit may take, because
 	// pushes may be waiting for the renewal. It never changes.
@@ -105,16 +110,19 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	}
 	switch {
 	case cfg.Owns == nil && k.epoch != nil:
-		// Begin a new epoch, so that the store can refuse appends of an earlier process that arrive
-		// late.
+		// Begin a new epoch (a numbered period of key ownership; see epoch.go). The store can then
+		// recognize and refuse delayed appends that this node sent before it restarted.
 		return k, k.leaveEpoch(ctx, 0)
 	case cfg.Owns == nil:
 		return k, k.renewLimit(ctx, 0)
 	}
-	// In a cluster, the first ID limit is the current time, with no margin, because other nodes
-	// start their IDs above this node's limit. IDs from the clock stay k.reserve below the limit,
-	// so the first pushes can still get IDs if the store becomes unreachable. If the limit cannot
-	// be saved now, the node starts anyway, and saves a limit before it assigns an ID.
+	// In a cluster, the node's first ID limit (the highest ID that it may assign) is the current
+	// time. No margin is added, because other nodes start their IDs above this limit. IDs are still
+	// available if the store becomes unreachable now: idAt then starts them k.reserve below the
+	// limit.
+	//
+	// The error is ignored. If the limit cannot be saved now, the node saves a limit before it
+	// assigns an ID.
 	_ = k.raiseLimit(ctx, max(limit, message.IDAt(k.now())), 0, 0)
 	return k, nil
 }
@@ -197,10 +205,10 @@ func (k *idClock) storeLimit(ctx context.Context, limit int64) error {
 // idsIn converts d to a difference of message IDs.
 func idsIn(d time.Duration) int64 { return int64(d / message.IDTick) }
 
-// idAt converts the given time to a message ID. The result stays k.reserve below the ID limit,
-// which leaves IDs for keys whose IDs are ahead of the clock. If the limit cannot be raised because
-// the store fails, IDs fall behind the clock instead of passing the limit. The order of IDs matters
-// more than the accuracy of their time.
+// idAt converts the given time to a message ID, but stays k.reserve below the ID limit (the highest
+// ID that the node may assign). The IDs in between are left for keys whose IDs are ahead of the
+// clock. If the store fails, the limit cannot be raised, and the result falls behind the clock.
+// That is acceptable, because the order of IDs matters more than the accuracy of their time.
 func (k *idClock) idAt(now time.Time) int64 {
 	return max(k.idAboveLowerBound(now), min(message.IDAt(now), k.effectiveLimit()-k.reserve))
 }
@@ -214,13 +222,13 @@ func (k *idClock) raiseLowerBound(lowerBound int64) {
 	k.lowerBound.Store(max(k.lowerBound.Load(), lowerBound))
 }
 
-// idAboveLowerBound returns the lowest ID to assign while k.lowerBound is ahead of the clock. The
-// result starts somewhat above k.lowerBound and advances slowly, which leaves unused IDs between
-// consecutive messages.
+// idAboveLowerBound returns the lowest ID to assign while k.lowerBound, which all new IDs must
+// exceed, is ahead of the clock. The result starts somewhat above k.lowerBound and rises slowly
+// with the time, so that some IDs remain unused between consecutive messages.
 //
-// The unused IDs are needed when it is unknown whether a message was stored. Later unstored
-// messages must then get IDs below the ID of that message, so that it can still be emitted in order
-// if it turns out to be stored.
+// The unused IDs are needed if the node does not know whether a message M was stored. If M turns
+// out to be stored, it can be emitted only if no higher ID has been emitted. So unstored messages
+// that are pushed in the meantime get the unused IDs below the ID of M.
 func (k *idClock) idAboveLowerBound(now time.Time) int64 {
 	lowerBound := k.lowerBound.Load()
 	if lowerBound == 0 {
@@ -236,10 +244,12 @@ func (k *idClock) effectiveLimit() int64 {
 	return cmp.Or(k.limit.Load(), math.MaxInt64)
 }
 
-// highestAssigned returns the highest ID that k may have assigned. Normally that is the current
-// time as an ID, capped by the ID limit. But new IDs start somewhat above k.lowerBound, so they can
-// be ahead of the time until the clock is well past that bound. Until then, the result is the ID
-// limit.
+// highestAssigned returns an upper bound for the IDs that k has taken from the clock. Normally that
+// is the current time as an ID, capped by the ID limit (the highest ID that the node may assign).
+//
+// After a restart or a change of epoch, however, IDs can be ahead of the time, because they start
+// up to maxLowerBoundOffset above k.lowerBound. Until the clock has passed that range, the result
+// is the ID limit.
 func (k *idClock) highestAssigned() int64 {
 	now := message.IDAt(k.now())
 	if now < k.lowerBound.Load()+maxLowerBoundOffset {
@@ -271,8 +281,10 @@ func (k *idClock) requestRenewal() {
 // alignID rounds id down to a multiple of message.IDStep.
 func alignID(id int64) int64 { return id &^ (message.IDStep - 1) }
 
-// run renews the ID limit on request until ctx ends. Once a day it also makes all channels register
-// this node as their owner again, because the store forgets such a claim after a week.
+// run raises the ID limit (the highest ID that the node may assign) on request, until ctx ends.
+// Once a day, it also marks all channels as notClaimed, so that this node registers again in the
+// store as the owner of their keys. The store would otherwise forget those registrations after a
+// week.
 func (k *idClock) run(ctx context.Context) {
 	daily := time.NewTicker(claimInterval)
 	defer daily.Stop()

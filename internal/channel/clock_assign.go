@@ -46,11 +46,12 @@ func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time)
 		return p.assignExplicit(newest, now)
 	}
 	if p.isStored() && k.inCluster && k.isLagging(now) {
-		// The ID limit is too low, so a normal ID would be behind the current time. But subscribers
-		// on other nodes may have started at an ID that was taken from the current time
-		// (Hub.RecentID), and would skip a message with a lower ID. So this message gets its ID
-		// from the current time, even if that exceeds the limit. The ID cannot be used twice,
-		// because the store remembers it.
+		// The ID limit (the highest ID that the node may assign) was not raised in time, so a
+		// normal ID would lie in the past. Subscribers on other nodes could then skip the message,
+		// because they may have started at an ID taken from the current time (Hub.RecentID). So
+		// this message gets its ID from the current time, even if that exceeds the limit. This is
+		// safe for a stored message: the store remembers its ID, so the ID is not assigned again
+		// after a restart.
 		k.requestRenewal()
 		return k.assignAfter(max(newest, b.lastID, message.IDAt(now)), p)
 	}
@@ -67,9 +68,10 @@ func (k *idClock) assign(b *bucket, newest int64, p *pendingPush, now time.Time)
 
 // assignUnstored assigns an ID to the unstored push p. The caller holds the bucket's lock.
 //
-// If c has no subscribers, the ID comes from the clock regardless of the key's earlier IDs, and the
-// channel does not remember it. This has two advantages: a later push may still ask for a lower ID,
-// and the ID limit need not be raised if the key's IDs are ahead of the clock.
+// If c has no subscribers, the ID comes from the clock, even if the key already has higher IDs, and
+// the channel does not remember the ID. This has two advantages. A later push may still ask for an
+// explicit ID below this one. And for a key whose IDs are ahead of the clock, the node need not
+// raise its ID limit (the highest ID that it may assign).
 func (k *idClock) assignUnstored(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	if c.receivers() > 0 {
 		p.isForPatternsOnly = false
@@ -101,8 +103,9 @@ func (k *idClock) assignSubscribed(b *bucket, c *Channel, newest int64, p *pendi
 func (k *idClock) assignClaimed(b *bucket, c *Channel, newest int64, p *pendingPush, now time.Time) error {
 	err := k.assign(b, newest, p, now)
 	if errors.Is(err, errIDLimit) && k.isChangingEpoch() {
-		// Mark this channel as notClaimed right away. This does no harm, because the change of
-		// epoch is about to mark all channels (see table.invalidateClaims).
+		// The node is changing epochs, which ends its registration as the owner of every key.
+		// table.invalidateClaims is about to mark all channels as notClaimed, so it does no harm to
+		// mark this channel now.
 		c.state |= notClaimed
 		return errNotClaimed
 	}
@@ -120,11 +123,14 @@ func (k *idClock) assignBelow(unknownID, newest int64, p *pendingPush) error {
 	return k.assignAfter(newest, p)
 }
 
-// hideOvertaken keeps a key's messages in ID order after a push has been given the explicit ID that
-// it asked for (the argument id). The slice argument holds the key's earlier pushes that have not
-// been emitted yet. Each unstored push among them that has the same or a higher ID is marked to be
-// sent only to pattern subscribers. The key's own subscribers lose nothing by this, because they
-// subscribed only after that unstored push got its ID.
+// hideOvertaken keeps a key's messages in ID order after a push has been given an explicit ID, the
+// argument "id". The argument "waiting" holds the key's earlier pushes that have not been emitted
+// yet.
+//
+// An unstored push among them can have the same or a higher ID if the key had no subscribers when
+// that push got its ID. Emitting it first would break the order, so it is marked to be sent only to
+// pattern subscribers. The key's own subscribers are not owed that message, because they subscribed
+// after it got its ID.
 func hideOvertaken(waiting []*pendingPush, id int64) {
 	for _, p := range waiting {
 		if p.push.Expire == 0 && p.id >= id {

@@ -273,9 +273,9 @@ func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 	}
 }
 
-// A client that subscribes during an append gets the remaining messages in ID order. If a push
-// after an unstored message has asked for a lower ID, the client does not get the unstored message,
-// because that would break the order.
+// A client that subscribes during an append gets the remaining messages in ID order. In one case,
+// an unstored message is followed by a push that asks for a lower explicit ID. The client then does
+// not get the unstored message, because the two messages would arrive out of order.
 func TestSubscriberDuringAppendGetsMessagesInOrder(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {

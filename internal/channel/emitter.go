@@ -30,8 +30,9 @@ func (e *emitter) emit(c *Channel, m *message.Message) (touched SinkSet, subscri
 // whose ID is not above c.highWater, because that would break the order. The caller holds the
 // bucket's lock.
 //
-// emitToKey does not post m to pattern subscribers. That is the job of the node that accepted the
-// push, so it must not be repeated for a message that comes from the key's owner or from the store.
+// emitToKey does not post m to pattern subscribers. They get each message from the node that
+// accepted the push. If m came from another node or from the store, posting it again here would
+// duplicate it.
 func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, emitted bool) {
 	if m.Stored() {
 		c.lastStored = max(c.lastStored, m.ID)

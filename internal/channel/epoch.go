@@ -46,10 +46,11 @@ const (
 	// maxAppendDelay is how long an append may still reach the store after the node has stopped
 	// waiting for it, or after its process has ended. TCP retransmits for about 15 minutes.
 	maxAppendDelay = 20 * time.Minute
-	// firstLimitMargin is the minimum range of IDs that a node reserves when it enters an epoch:
+	// firstLimitMargin is the minimum range of IDs that a node may assign when it enters an epoch:
 	// its first ID limit is at least this far above the epoch's lowest ID. The margin is small
-	// because the IDs of the next epoch begin above that limit. With a large margin, frequent
-	// epochs would move IDs ahead of the clock.
+	// because the next epoch's IDs begin above that limit. Each new epoch thus moves IDs forward by
+	// at least the margin, and with a large margin, frequent epochs would move them ahead of the
+	// clock.
 	firstLimitMargin = 50 * time.Millisecond
 )
 
@@ -108,23 +109,30 @@ func (k *idClock) firstLimit(epoch store.Epoch) int64 {
 	return max(k.limit.Load(), lowerBound+idsIn(firstLimitMargin), message.IDAt(k.now())+k.ahead)
 }
 
-// wasLimitLost reports whether the store had lost this node's ID limit when the given epoch began.
-// Other nodes begin their IDs at epoch.LowerBound, which the store derives from the limits that it
-// has. Without this node's limit, that bound is too low, and their IDs could be lower than IDs that
-// this node has already assigned. The caller holds k.mu.
+// wasLimitLost reports whether the store had lost this node's ID limit (the highest ID that the
+// node may assign) when the given epoch began. The caller holds k.mu.
+//
+// The IDs of an epoch must be above all earlier IDs. So they begin at epoch.LowerBound, which the
+// store computes from the ID limits of the nodes. If this node's limit was missing, the bound is
+// too low, and other nodes could assign IDs below those that this node has already used.
 func (k *idClock) wasLimitLost(epoch store.Epoch) bool {
 	return epoch.Number != k.epoch.owner.Load().Epoch && epoch.LowerBound < k.limit.Load()
 }
 
-// enterEpoch moves the node into the given epoch and sets the ID limit. If the epoch is new to this
-// node, it first raises the lower bound for IDs. No ID can then be assigned until the limit is
-// raised, too. Between these two steps, it marks all channels as notClaimed, because the node must
-// register again as the owner of each key. The caller holds k.mu.
+// enterEpoch moves the node into the given epoch and sets the ID limit, the highest ID that the
+// node may assign. The caller holds k.mu.
+//
+// If the epoch is new to this node, enterEpoch takes these steps:
+//   - It raises the lower bound for IDs to at least the old limit, so that no ID is available.
+//   - It marks all channels as notClaimed, because the node must register again as the owner of
+//     each key.
+//   - It sets the new limit, which makes IDs available again.
 func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 	if before := k.epoch.owner.Load(); epoch.Number != before.Epoch {
-		// Use the epoch number 0 until all channels are marked as notClaimed. If a key has a
-		// registered owner, the store refuses every append to it that carries epoch 0. So a channel
-		// that is not marked yet cannot append on the basis of its old registration.
+		// This node's registrations as the owner of keys end with the old epoch. Until
+		// invalidateClaims has marked all channels, some of them could still append as if they were
+		// registered. So send the epoch number 0 in the meantime: the store refuses such an append
+		// if the key has a registered owner.
 		k.epoch.owner.Store(&store.Owner{Name: before.Name})
 		k.raiseLowerBound(epoch.LowerBound)
 		k.epoch.invalidateClaims()
@@ -137,13 +145,13 @@ func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 // that time the node cannot assign IDs, even if its ID limit is raised.
 func (k *idClock) isChangingEpoch() bool { return k.epoch != nil && k.epoch.owner.Load().Epoch == 0 }
 
-// advanceGeneration prepares the store to refuse an append with an unknown outcome, should that
-// append arrive late. The argument is the store.Owner that was sent with the append, or nil if the
-// store has no epochs.
+// advanceGeneration is called after an append with an unknown outcome. It is the first step in
+// making the store refuse that append if it arrives late. The argument is the store.Owner that was
+// sent with the append, or nil if the store has no epochs.
 //
-// advanceGeneration increments the counter Owner.Generation that this node sends from now on. Once
-// the node has registered again as the key's owner, the store refuses appends with the old
-// generation.
+// Every append carries a counter, Owner.Generation, which advanceGeneration increments. The node
+// then registers again as the key's owner, with the new value. From then on, the store refuses
+// appends to the key that carry the old value.
 func (k *idClock) advanceGeneration(owner *store.Owner) {
 	if owner == nil {
 		return
@@ -190,9 +198,9 @@ func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 	return k.beginEpoch(ctx, owned)
 }
 
-// beginEpoch begins a new epoch and enters it. The second argument is an epoch number that the new
-// epoch's number must exceed. If this node has recently begun another epoch, it waits first; see
-// maxEpochsPerTimeout. The caller holds k.mu.
+// beginEpoch begins a new epoch, whose number is greater than the argument "known", and enters it.
+// If this node has recently begun another epoch, it waits first; see maxEpochsPerTimeout. The
+// caller holds k.mu.
 func (k *idClock) beginEpoch(ctx context.Context, known int64) error {
 	wait := time.NewTimer(k.epoch.minInterval - time.Since(k.epoch.lastBegun))
 	defer wait.Stop()
@@ -242,9 +250,10 @@ func (k *idClock) isSoleWriter() bool {
 	return !k.inCluster && message.IDAt(k.now()) >= k.epoch.abandonedUntil.Load()
 }
 
-// needsClaimToResolve reports whether c has an append with an unknown outcome, and the node must
-// register again as the key's owner to end the uncertainty. After that, the store refuses the
-// append if it has not applied it yet. The caller holds the bucket's lock.
+// needsClaimToResolve reports whether this node must register again as the key's owner to find out
+// whether an earlier append of c was stored. Such an append could still reach the store late. After
+// the new registration, the store refuses it, so a read of the store shows the final outcome. The
+// caller holds the bucket's lock.
 func (k *idClock) needsClaimToResolve(c *Channel) bool {
 	return k.epoch != nil && c.state&(outcomeUnknown|relayed) == outcomeUnknown
 }

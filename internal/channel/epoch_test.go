@@ -281,8 +281,9 @@ func TestHangingRenewalDoesNotBlockPushes(t *testing.T) {
 	})
 }
 
-// After an append with an unknown outcome, an unstored message gets an ID below the ID of the
-// appended message. Its ID must also not exceed the ID limit that the node has saved in the store.
+// While it is unknown whether a message was stored, a later unstored message must get a lower ID
+// than that message. The lower ID must still not exceed the ID limit, the highest ID that the node
+// may assign.
 func TestUnstoredIDBelowUnknownAppendRespectsLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

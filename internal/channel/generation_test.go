@@ -379,9 +379,10 @@ func (s *lateAppendStore) checkLateAppend(t *testing.T, sink *sink, c *channel.C
 	}
 }
 
-// Two appends to a key have an unknown outcome. A message that is stored between them proves that
-// the first append has failed, but the outcome of the second stays unknown. Later unstored messages
-// must therefore get IDs below the ID of the message in the second append.
+// A key gets three appends: the first has an unknown outcome, the second succeeds, and the third
+// has an unknown outcome again. The successful append settles the outcome of the first, but not
+// that of the third. Later unstored messages must therefore get IDs below the ID of the third
+// message, so that it can still be emitted in order.
 func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -405,9 +406,9 @@ func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	})
 }
 
-// A duplicate push stores nothing, so it does not show whether an earlier append with an unknown
-// outcome was stored. An unstored message that follows the duplicate must still get an ID below the
-// ID in that earlier append.
+// An append has an unknown outcome, and the next push is a duplicate of an older message. The
+// duplicate stores nothing, so the outcome of the append stays unknown. A later unstored message
+// must therefore still get a lower ID than the message of that append.
 func TestDuplicateDoesNotResolveUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

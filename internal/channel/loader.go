@@ -106,9 +106,9 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	at.bucket.mu.Lock()
 	switch {
 	case owner == nil && !at.channel.needsClaim():
-		// The waiting pushes do not need this node to be the key's registered owner, so they can go
-		// on even if registering has failed. In this case, the node tried to register only in order
-		// to resolve an earlier append with an unknown outcome.
+		// No waiting push needs this node to be the key's registered owner, so the pushes can go on
+		// even if registering has failed. If the node tried to register at all, it did so only to
+		// find out whether an earlier append was stored (see needsClaimToResolve).
 		err = nil
 	case owner == nil:
 	case syncErr != nil:

@@ -22,13 +22,14 @@ import (
 // differences.
 const recordLifetime = 29 * 24 * time.Hour
 
-// isRecordLost reports whether the store has lost its record of the key, and with it the ID
-// c.lastStored. The result is false for a key that never had a stored message. The caller holds the
-// bucket's lock.
+// isRecordLost reports whether the store has lost its record of the key, which holds the key's last
+// ID. The result is false for a key that never had a stored message. The caller holds the bucket's
+// lock.
 //
-// The last two arguments come from the store. The first of them is the key's store.Info.Since. The
-// second should equal c.lastStored if nothing was lost: it is the Prev of the first message after
-// c.lastStored or, if there is no such message, the key's last ID.
+// The argument "since" is the key's store.Info.Since, which rises when the record is lost. The
+// argument "last" is the ID that the store reports in place of c.lastStored: the Prev of the first
+// message after c.lastStored or, if there is no such message, the key's last ID. If nothing was
+// lost, that ID is not below c.lastStored.
 func (l *loader) isRecordLost(h *Hub, c *Channel, since, last int64) bool {
 	return c.state&loaded != 0 && last < c.lastStored && c.lastStored < since && c.lastStored > message.IDAt(h.clock.now().Add(-recordLifetime))
 }

@@ -140,9 +140,10 @@ func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found in
 	return touched
 }
 
-// missesMessages reports whether the subscribers would miss a stored message if the given page of
-// messages were emitted. The argument "from" is the last ID that the channel knew before this page.
-// The argument "first" is true for the first page of a read.
+// missesMessages reports whether the subscribers would miss a stored message if the channel emitted
+// the page "found", which was read from the store. That is so if the page has a gap, or begins with
+// a message that is too old to be emitted in order. The argument "from" is the last ID that the
+// channel knew before this page. The argument "first" is true for the first page of a read.
 func (at location) missesMessages(found []message.Message, from int64, first bool) bool {
 	return hasGap(found, from) || first && at.isBelowHighWater(found)
 }

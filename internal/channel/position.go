@@ -11,10 +11,11 @@ import (
 // later pushes get higher IDs, so a client that has not received a message yet can later resume
 // from this ID.
 //
-// An idle node does not renew its ID limit (the highest ID that it may assign), so its own next ID
-// may lie in the past. In a cluster, Position then uses the current time instead, because other
-// nodes may be accepting pushes. The exception is when the store is unreachable: no node can renew
-// its limit then, so the IDs of the other nodes may be behind the time, too.
+// The result is normally just below the next ID that this node would assign. On an idle node, that
+// ID may lie in the past, because the node does not renew its ID limit (the highest ID that it may
+// assign). A client that resumed from there would get old messages that were pushed on other nodes.
+// So an idle cluster node uses the current time instead. It does not do so while the store is
+// unreachable: no node can renew its limit then, so new messages may get IDs in the past.
 func (h *Hub) Position() int64 {
 	now := h.clock.now()
 	position := h.clock.idAt(now)
@@ -31,9 +32,9 @@ func (h *Hub) Position() int64 {
 	return alignID(position) - message.IDStep
 }
 
-// SharedPosition is like Position, but goes back about a second, because the clocks of other nodes
-// may be behind. This step back stops at the time when the store was created, because a client that
-// resumed from an earlier ID would get a gap notice.
+// SharedPosition is like Position, but returns an ID from about a second earlier, because the
+// clocks of other nodes may be behind. It does not go back beyond the time when the store was
+// created, because a client that resumed from such an ID would get a gap notice.
 func (h *Hub) SharedPosition() int64 {
 	moment := h.RecentID()
 	if s, ok := h.cfg.Store.(store.Dated); ok {

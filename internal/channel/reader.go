@@ -50,9 +50,9 @@ type Page struct {
 	// From is meaningful if Gap is true. It is the first ID that is still available or, if no
 	// message is available, the key's last ID.
 	From int64
-	// Since is the key's store.Info.Since. The store knows whether messages with a higher ID are
-	// missing, but cannot tell that for older messages. Since increases when the store loses its
-	// record of the key, for example by eviction.
+	// Since is the ID from which the store knows the key's history (store.Info.Since). The store
+	// can tell whether messages above this ID are missing, but cannot tell that for older messages.
+	// Since increases when the store loses its record of the key, for example by eviction.
 	Since int64
 }
 
@@ -86,8 +86,8 @@ func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Pag
 }
 
 // newPage builds a Page from the given messages, whose IDs are in the range id < ID <= upTo. The
-// last two arguments are the highest ID in or below that range that was ever stored for the key,
-// and the value for Page.Since.
+// argument "last" is the ID of the key's last stored message up to upTo, even if that message no
+// longer exists. The argument "since" becomes Page.Since.
 func newPage(found []message.Message, id, upTo, last, since int64) Page {
 	p := Page{Messages: found, UpTo: upTo, Last: len(found) == 0 || found[len(found)-1].ID >= last, From: last, Since: since}
 	if len(found) > 0 {
@@ -145,8 +145,9 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	case c.state&needsSync == 0 && (h.cfg.Owns == nil || stored <= c.highWater):
 		c.markLoaded(stored)
 	}
-	// Do not return b.lastID as upTo here. A later push may still ask for an explicit ID below
-	// b.lastID, so messages up to that ID have not all been posted.
+	// Unlike for a key without a channel, upTo does not include b.lastID, the last ID that the
+	// bucket has assigned to any key. upTo promises that all messages up to it have been posted,
+	// but a later push to this key may still ask for an explicit ID below b.lastID.
 	return max(stored, c.highWater), stored, true
 }
 
@@ -194,9 +195,12 @@ func (r *reader) lastStoredUpTo(ctx context.Context, key string, upTo int64) (la
 }
 
 // cacheLastStored saves the argument "last" as the last stored ID in the channel of key. The
-// argument upTo is the value that Channel.highWater had when the caller determined that ID. If
-// Channel.highWater has changed or the channel has learned its last ID in the meantime, the ID may
-// be outdated. Then cacheLastStored changes nothing and returns false.
+// argument upTo is the value that Channel.highWater had when the caller read that ID from the
+// store.
+//
+// The ID may be outdated if Channel.highWater has changed since then, or if the channel has learned
+// its last stored ID in another way. In these cases, cacheLastStored changes nothing and returns
+// false.
 func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -209,10 +213,11 @@ func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	return true
 }
 
-// syncAfterGap is called during a resume if the key's first stored message with an ID above upTo no
-// longer exists. If another node owns the key and the channel has emitted exactly up to that ID,
-// syncAfterGap requests a read of the store and returns true. That read finds the gap, and
-// disconnects the subscribers before it emits later messages.
+// syncAfterGap is called when a resume finds that the key's first stored message with an ID above
+// upTo has expired or was deleted. If another node owns the key and the channel has emitted exactly
+// up to the ID upTo, the subscribers may never get that message. syncAfterGap then requests a read
+// of the store and returns true. That read finds the gap, and disconnects the subscribers before it
+// emits later messages.
 func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)

@@ -63,15 +63,17 @@ func (h *Hub) ResumeShort(ctx context.Context, key string, id int64, first bool)
 	found := slices.DeleteFunc(b.Messages, func(m message.Message) bool { return m.ID > upTo })
 	p := newPage(found, id, upTo, last, b.Since)
 	if !p.Last {
-		return Page{}, ErrNotShort // The newest message has expired or was deleted.
+		// The newest message that the client missed has expired or was deleted. Resume handles that
+		// case.
+		return Page{}, ErrNotShort
 	}
 	return h.reader.finishPage(ctx, h, key, id, last, first, p)
 }
 
-// resumeBoundsFrom is like resumeBounds, but uses a read of the store that the caller has already
-// made. The last two arguments are the key's last ID according to that read, and a snapshot of the
-// channel taken before the read. ok reports whether the read included every stored message up to
-// the returned ID upTo.
+// resumeBoundsFrom is like resumeBounds, which determines how far a resuming client must read, but
+// it uses a read of the store that the caller has already made. The argument "stored" is the key's
+// last ID according to that read. The argument "before" is the state of the channel before the
+// read. ok reports whether the read included every stored message up to the returned ID upTo.
 func (r *reader) resumeBoundsFrom(h *Hub, key string, stored int64, before snapshot) (upTo, last int64, ok bool) {
 	upTo, last, known := r.cachedBounds(h, key, stored)
 	switch {

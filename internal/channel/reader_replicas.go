@@ -9,9 +9,10 @@ import (
 )
 
 // failoverTime is the age above which a stored message is delivered without waiting for the store's
-// replicas. A recent message that only the master has would be lost in a failover. But if the
-// master had been cut off from its replicas for this long, a failover would already have replaced
-// it. Without this age limit, no client could resume while a replica is down.
+// replicas. The wait is needed for recent messages, because a failover loses a message that only
+// the master has. An older message is considered safe: if the master had been cut off from its
+// replicas for this long, a failover would already have happened. Without this age limit, no client
+// could resume while a replica is down.
 const failoverTime = time.Minute
 
 // awaitLastReplicated waits until the store's replicas have the messages of key, so that

@@ -61,9 +61,10 @@ func (c *Channel) markRelay() {
 // store later. The caller holds the bucket's lock.
 func (r *relayTracker) prepareListener(h *Hub, c *Channel) {
 	if r.becomeRelay(c); c.state&positioned == 0 && c.listeners() == 0 {
-		// Do not lower c.highWater below the stored messages that the channel has already emitted,
-		// such as those that this node stored itself. A resume reads the store only up to
-		// c.highWater, so it would not notice that the client is missing those messages.
+		// Keep c.highWater at or above the last stored message that the channel has emitted, for
+		// example a message that this node stored itself. A resume reads the store only up to
+		// c.highWater. With a lower value, a resuming client would get neither that message nor a
+		// gap notice.
 		c.highWater = max(h.RecentID(), min(c.lastStored, c.highWater))
 	}
 }
@@ -234,11 +235,11 @@ func (h *Hub) Feed(m *message.Message) (touched SinkSet) {
 		return pushesWaiting
 	case c.state&feedRestarted != 0 && m.Stored() && m.ID > c.highWater:
 		c.state &^= feedRestarted
-		// m is the first stored message since the key's owner began to send to this node. If m.Prev
-		// is below c.lastStored, the owner does not know a message that this channel knows to have
-		// been stored. So the store may have lost the key's messages before the owner read them,
-		// including some that the subscribers never got. Read the store to check for that before
-		// emitting m.
+		// m is the first stored message since the key's owner began to send to this node. m.Prev is
+		// the last stored ID that the owner knew, and should not be below c.lastStored. If it is,
+		// the store may have lost the key's messages, for example by eviction, before the owner
+		// read them. The subscribers may never have got some of the lost messages. So read the
+		// store to check for a loss before emitting m.
 		if c.state&loaded != 0 && m.Prev < c.lastStored {
 			c.holdBack(m)
 			h.loader.requestSync(c)

@@ -485,8 +485,8 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	}
 }
 
-// checkGapUpTo resumes key after the first ID argument. It checks that the resulting page is the
-// final one and reports a gap, and that Page.From equals the second ID argument.
+// checkGapUpTo resumes key after the given id. It checks that the resulting page is the final one
+// and reports a gap, and that Page.From equals the argument "last".
 func (m *member) checkGapUpTo(t *testing.T, key string, id, last int64) {
 	t.Helper()
 	page, err := m.Resume(t.Context(), key, id, true)
@@ -623,9 +623,9 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 		a, b := all[0], all[1]
 		a.owner.Store(&all[owner].name)
 		b.owner.Store(&all[owner].name)
-		// Push to many other keys. This raises the last ID of the buckets of node "b", which is the
-		// initial high-water mark of a new channel. The subscriber must not start at that ID, or it
-		// could miss the message of node "a".
+		// Push to many other keys, to raise bucket.lastID on node "b". A new channel assumes at
+		// first that it has emitted all messages up to that ID. The subscriber must not start at
+		// that ID, or it could skip the message of node "a", which may have a lower ID.
 		for i := range 300 {
 			b.push(t, fmt.Sprint("other", i), "", time.Minute)
 		}
@@ -642,8 +642,8 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 }
 
 // A client subscribes at a node that does not own the key, and that knows nothing about the key
-// yet. The client must get all messages that are stored after it subscribed, whichever event later
-// makes the node read them.
+// yet. The client must get all messages that are stored after it subscribed. Each case triggers the
+// node's read of those messages in a different way.
 func TestSubscriberOfRelayWithoutPositionMissesNothing(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]func(a, b *member){
@@ -836,8 +836,8 @@ func TestSubscriberAtNewOwnerGetsMessageOfOldOwner(t *testing.T) {
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
 	a, b := all[0], all[1]
 	b.owner.Store(&b.name)
-	// Push to many other keys. This raises the last ID of every bucket of node "b", which is the
-	// initial high-water mark of a new channel.
+	// Push to many other keys, to raise bucket.lastID in every bucket of node "b". A new channel
+	// assumes at first that it has emitted all messages up to that ID.
 	for i := range 2000 {
 		b.push(t, fmt.Sprint("other", i), "", time.Minute)
 	}

@@ -220,7 +220,9 @@ func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 		a.Unsubscribe(sink.id, c) // the client has seen the unstored message and disconnects
 		s.isDown.Store(false)
 		if err := s.applyDelayed(t); err != nil || unstored.Err != nil {
-			return // it is correct to refuse either the late append or the unstored push
+			// The late message was refused, or the unstored push failed. Either way, no client can
+			// skip a stored message.
+			return
 		}
 		m.Payload = []byte("again")
 		if r := publish(t, a, m)[0]; !r.Duplicate {

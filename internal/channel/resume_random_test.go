@@ -35,7 +35,7 @@ type clientEvent struct {
 	since  time.Time // when the resume began
 }
 
-// clientSink is the sink of one resumingClient at one member. It collects the posted messages.
+// clientSink collects the messages that one node of the test cluster posts to one resumingClient.
 type clientSink struct {
 	id channel.SinkID
 
@@ -141,8 +141,8 @@ func (d *resumingClient) receive(m *message.Message) {
 	d.events = append(d.events, clientEvent{id: m.ID, prev: m.Prev})
 }
 
-// check looks for messages that d missed without a gap notice. The map has the time at which each
-// stored ID was acknowledged.
+// check looks for messages that the client d missed without a gap notice. The argument
+// "acknowledged" maps the ID of each stored message to the time when its push was acknowledged.
 func (d *resumingClient) check(t *testing.T, acknowledged map[int64]time.Time) {
 	ids := slices.Sorted(maps.Keys(acknowledged))
 	last, resumed := int64(0), (*clientEvent)(nil)

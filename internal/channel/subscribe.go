@@ -54,8 +54,9 @@ func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
 // sets c.highWater, the ID after which the listener starts, so that the listener gets no message
 // that was emitted earlier.
 //
-// In a cluster, an ID that is too high would hide messages that another node stores. A channel that
-// has not read the store yet therefore starts no later than Hub.RecentID.
+// In a cluster, another node may store messages with lower IDs than this node's, and a listener
+// that started at a higher ID would skip them. So if the channel has not read the store yet, the
+// listener starts no later than Hub.RecentID, the ID for about a second ago.
 func (h *Hub) prepareListener(b *bucket, c *Channel) {
 	switch {
 	case h.isRemote(c.key):

@@ -149,8 +149,9 @@ func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 	}
 }
 
-// resumeAfterAnswer checks that a resume does not return a message before the store has answered
-// its append. Until then, a failover could lose the message.
+// resumeAfterAnswer resumes the key "k" during an append, which returns at the time given by the
+// argument "answered". It checks that the resume returns no message before that time, because until
+// then a failover could lose the message.
 func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
 	page, err := h.Resume(t.Context(), "k", 0, true)
 	if early := time.Until(answered); err != nil || early > 0 && len(page.Messages) > 0 {
