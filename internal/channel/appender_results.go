@@ -178,9 +178,9 @@ func (c *Channel) markUnknown(id int64) {
 	c.state |= outcomeUnknown
 }
 
-// lowestUnknownID returns a lower bound for the IDs of messages that may or may not be stored,
-// because their append has an unknown outcome. It ignores IDs up to c.newestID(), and returns 0 if
-// no such message has a higher ID.
+// lowestUnknownID returns the lowest ID that a message of an append with an unknown outcome may
+// have. Only messages that could still be emitted count, which are those with an ID above
+// c.newestID(). The result is 0 if there is no such message.
 func (c *Channel) lowestUnknownID() int64 {
 	if c.state&outcomeUnknown == 0 || c.extra.unknownIDs.Last <= c.newestID() {
 		return 0

@@ -383,7 +383,9 @@ func testTwoOwners(t *testing.T, isUnshared bool) {
 		})
 	}
 	wg.Wait()
-	for i, h := range hubs { // A hub finds the other hub's last messages at its next push.
+	// Push once more to each hub, because a hub reads the other hub's last messages only at its own
+	// next push.
+	for i, h := range hubs {
 		if r := publish(t, h, push("k", "end", time.Minute))[0]; r.Err != nil {
 			t.Fatal(r.Err)
 		}

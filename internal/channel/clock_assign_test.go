@@ -138,8 +138,9 @@ func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 			}
 		}
 	}
-	// Each bucket gets about eight of the other keys, and each of their pushes raises the bucket's
-	// last ID by message.IDStep. So their IDs stay within a few such steps of the clock.
+	// The fake clock stands still. Each bucket gets about eight of the 2,000 other keys, and each
+	// push gets an ID that is message.IDStep above the bucket's previous ID. So all those IDs
+	// should be less than 60 steps ahead of the clock.
 	others(h, clock.id()+message.IDStep*60)
 
 	again, _ := openHub(t, s, 0, clock.install)

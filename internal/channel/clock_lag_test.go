@@ -40,10 +40,10 @@ func openLaggingOwner(t *testing.T, backend *frozenLimitStore) (*channel.Hub, *s
 	return h, sink
 }
 
-// A node cannot raise its ID limit, so the IDs that it normally assigns lag behind the clock.
-// Meanwhile, a client that subscribes while neither the store nor the key's owner answers starts at
-// an ID that is taken from the clock. Later stored messages must still get higher IDs than that, or
-// the client would silently skip them.
+// A key's owner cannot raise its ID limit (the highest ID that it may assign), so its normal IDs
+// fall behind the clock. A client subscribes at another node that cannot reach the owner, and so
+// starts at an ID taken from the clock. Later stored messages must still get IDs above that start
+// ID, or the client would silently skip them.
 func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	t.Parallel()
 	for name, staysFrozen := range map[string]bool{"the store is back": false, "only appends work": true} {
@@ -73,9 +73,9 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	}
 }
 
-// A stored message may get an ID above the node's ID limit, which is otherwise the highest ID that
-// the node may assign. The node must still renew the limit afterwards, and must keep delivering the
-// unstored messages of other keys in the meantime.
+// A node that cannot raise its ID limit (normally the highest ID that it may assign) gives stored
+// messages IDs above that limit. This must not stop the unstored messages of other keys. Once the
+// store accepts a new limit, unstored messages of the same key must be delivered again, too.
 func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

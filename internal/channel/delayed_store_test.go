@@ -71,8 +71,9 @@ func (s *lossyStore) chooseDelays() (done, replied time.Duration) {
 	return -1, s.randomDuration(3 * time.Second)
 }
 
-// call runs f with the delays that s.chooseDelays chooses, so f may run after call has returned. It
-// fails if the caller gets no reply.
+// call simulates a store call over the unreliable network. It runs f after a random delay or never
+// (see chooseDelays), so f may run after call has returned. call returns an error if the simulated
+// connection is lost, or if ctx ends before the reply arrives.
 func (s *lossyStore) call(ctx context.Context, f func()) error {
 	done, replied := s.chooseDelays()
 	if replied == 0 {

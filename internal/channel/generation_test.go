@@ -326,9 +326,10 @@ func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 	})
 }
 
-// An append with an unknown outcome is stored after all, but its message expires before the hub
-// reads it, and Store.Info fails for a while. Later messages must still have that message's ID as
-// their Prev. The subscribers have missed the message, so they must be disconnected.
+// An append with an unknown outcome was in fact stored, but its message expires before the hub
+// reads it. For a while, the hub cannot read the key's last ID either. No message with a higher ID
+// may have a Prev below the expired message's ID, because that would hide the gap. The subscribers
+// have missed the expired message, so they must be disconnected.
 func TestExpiredLateAppendDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

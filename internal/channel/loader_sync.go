@@ -177,7 +177,8 @@ const syncRetryDelay = time.Second // pause before a failed read of the store is
 // lock.
 func (l *loader) retryLater(h *Hub, c *Channel) {
 	switch {
-	// The channel has no listeners, so the read can wait until the next push.
+	// The channel has no listeners that could miss a message, so the store need not be read before
+	// the key's next push.
 	case c.listeners() == 0 && c.state&needsSync == 0:
 		return
 	case c.listeners() == 0 && c.state&relayed == 0:

@@ -138,8 +138,9 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	// store, so use the higher of the two.
 	case c.state&loaded != 0:
 		stored = max(stored, c.lastStored)
-	// The ID that the store reported may belong to the append that is still in progress, whose
-	// messages have not been posted yet.
+	// An append of this node is in progress (see appendingUnclaimed). The last ID that the store
+	// reported may belong to a message of that append, which has not been posted to subscribers
+	// yet. So that ID cannot be returned.
 	case c.state&appendingUnclaimed != 0 && stored > c.highWater:
 		return c.highWater, 0, false
 	case c.state&needsSync == 0 && (h.cfg.Owns == nil || stored <= c.highWater):

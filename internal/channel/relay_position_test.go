@@ -9,10 +9,10 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// A node that cannot reach a key's owner stores the pushes itself. When all subscribers of the key
-// leave that node and a new subscriber arrives, the node must not forget which messages it has
-// emitted. Otherwise a client that resumes during a push would get no gap notice for a deleted
-// message.
+// A node that cannot reach a key's owner stores the pushes itself, and one of the messages is then
+// deleted. The key's only subscriber leaves, and a new one arrives. The node must still remember up
+// to which ID it has emitted messages. Otherwise a client that resumes during the next push would
+// get no gap notice for the deleted message.
 func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 	t.Parallel()
 	var relay *member
@@ -44,9 +44,8 @@ func TestARelayWithoutAnOwnerReportsAGapDuringAPush(t *testing.T) {
 		return r.ID
 	}
 
-	// A resume during the first push makes the channel learn its last stored ID. The channel still
-	// does not know after which ID the key's owner would send messages, because it never reached
-	// the owner.
+	// Resume during the first push. This prepares the state under test: the channel knows the key's
+	// last stored ID, but has never heard from the key's owner.
 	c := relay.subscribe(t, "k")
 	whileOwning.Store(true)
 	after.Store(push())

@@ -18,9 +18,9 @@ type recentKeys struct {
 
 const (
 	recentPeriod = 15 * time.Second
-	// maxRecentKeys is the maximum number of keys recorded per recentPeriod. If a key is not
-	// recorded and moves to another node, the new owner finds a message that it has missed only at
-	// the key's next push.
+	// maxRecentKeys is the maximum number of keys recorded per recentPeriod. If a key beyond this
+	// limit moves to another node, the new owner is not told to read the store. It then finds the
+	// messages that this node has stored only at the key's next push.
 	maxRecentKeys = 1 << 16
 )
 

@@ -512,10 +512,10 @@ func TestResumeAtRelayReportsDeletedBacklog(t *testing.T) {
 	}
 }
 
-// A client resumes at a node that has not received any message from the key's owner yet. Messages
-// that the client missed have been deleted, and the key's next message is stored but not yet
-// emitted. The resume itself must report the gap, because nothing that the owner sends later will
-// report it.
+// A client resumes at a node that does not own the key and has not received any message from the
+// owner yet. A message that the client missed has been deleted. At the time of the resume, the
+// owner has stored the key's next message, but has not sent it. The resume itself must report the
+// gap, because the node will see no gap in the messages that the owner sends later.
 func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	t.Parallel()
 	for name, onlyLast := range map[string]bool{"all": false, "the last": true} {
@@ -546,10 +546,10 @@ func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	}
 }
 
-// A client resumes at a node that does not own the key. The messages that the client missed have
-// been deleted, and so has the next stored message, whose Prev would reveal the gap. The node
-// therefore cannot tell whether there is a gap. It disconnects the client before it posts that next
-// message.
+// A client resumes at a node that does not own the key, and the messages that it missed have been
+// deleted. The node would normally detect this gap from the Prev of the next stored message. But
+// that message is deleted, too, before the owner has sent it to the node. The node cannot tell
+// whether there is a gap, so it disconnects the client before it posts any message.
 func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -700,9 +700,10 @@ func TestSubscriberDuringLoadMissesNothing(t *testing.T) {
 	}
 }
 
-// The owner of a key has changed, and a client subscribes before Hub.UpdateOwnership reaches that
-// key. The hub must still report the key as moved, so that the new owner reads the store. The new
-// owner may not know the last message that this node stored.
+// A key moves to another node, and a client subscribes at the old owner before Hub.UpdateOwnership
+// has processed that key. The old owner must still report the key, through UpdateOwnership or
+// AwaitNonOwnerWrites. The report makes the new owner read the store, which may have messages that
+// it does not know.
 func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	t.Parallel()
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
@@ -763,9 +764,10 @@ func (s sharedLimitStore) SetLimitIn(ctx context.Context, epoch int64, node stri
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-// While the store is unreachable, the node cannot raise its ID limit, so message IDs fall behind
-// the clock. A new subscriber must not get a start ID above those IDs, or it would miss the
-// messages.
+// While the store is unreachable, a node cannot raise its ID limit (the highest ID that it may
+// assign), so its message IDs fall behind the clock. Unstored pushes must still succeed after a new
+// client has subscribed, on this node or another. That client must therefore not start at an ID
+// above the limit.
 func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 	t.Parallel()
 	for _, from := range []string{"local", "remote"} {

@@ -58,8 +58,8 @@ func checkResumeIsEmpty(t *testing.T, h *channel.Hub, id int64) {
 	}
 }
 
-// checkDeliveredOrDisconnected checks that the subscriber of c got the late message, or was
-// disconnected before any message.
+// checkDeliveredOrDisconnected checks that the subscriber of c got the message "late" followed by
+// the payload in the argument "next", or was disconnected before it got any message.
 func checkDeliveredOrDisconnected(t *testing.T, s *sink, c *channel.Channel, next string) {
 	t.Helper()
 	if got := textOf(s.postedTo(c)); got != "late"+next && (len(s.postedBeforeKick) == 0 || s.postedBeforeKick[0] > 0) {
@@ -235,9 +235,10 @@ func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 	})
 }
 
-// A node may have stored and emitted messages of a key that it does not own. The owner may then
-// report, through Hub.BeginFeed, a last ID that is below those messages. The node must not forget
-// the messages, or a resume would report no gap after they are deleted.
+// A node stores and emits a message for a key that it does not own, and the message is then
+// deleted. The owner does not know that message, and so reports a lower last ID through
+// Hub.BeginFeed. The node must not go back to that ID, or a resume would not report the deleted
+// message as a gap.
 func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
 	all := openMembers(t, backend, "a", "b")
@@ -251,8 +252,8 @@ func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 	}
 	c := b.subscribe(t, "k")
 	var once sync.Once
-	// Resume while the key is still empty. The channel then learns its last stored ID, but still
-	// does not know after which ID the key's owner will send messages.
+	// Resume during the push, before its message is stored. This prepares the state under test: the
+	// channel knows the key's last stored ID, but has not heard from the key's owner yet.
 	backend.beforeClaim = func() { once.Do(func() { resume() }) }
 	r := b.push(t, "k", "stored here", time.Minute)
 	b.awaitPosted(t, c, 1)

@@ -115,7 +115,7 @@ func (unreadableStore) ClaimKey(context.Context, string, store.Owner) (store.Inf
 func TestStartReportsFailures(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, unreadableStore{memory.New(memory.Config{})}, 1, nil)
-	// with a subscriber, the hub must read the store before it appends
+	// With a subscriber, the hub must read the store before it appends. That read fails here.
 	subscribe(t, h, sinks[0], "k", 1)
 	l := newAsyncResult(sinks[0])
 	got, posted := h.Start(sinks[0].id, []message.Push{push("k", "a", time.Minute), push("k", "b", time.Minute)}, l.done)
