@@ -106,17 +106,17 @@ func (ls *Links) rejectPeer(ctx context.Context, in *input, err error) {
 	ls.cfg.Log.Warn("link refused; the next ones from there are only counted", attrs...)
 }
 
-// isServingAlone reports whether this node owns keys and has no working link. Such a node keeps
-// every node with different settings out of the cluster, even if its own settings are the wrong
-// ones.
+// isServingAlone reports whether this node owns keys and has no working link. A node that is
+// already serving refuses every node whose settings differ. So if this node's own settings are
+// wrong, it keeps the correctly configured nodes out of the cluster.
 func (ls *Links) isServingAlone() bool {
 	return ls.cfg.Self().Joined && !slices.ContainsFunc(ls.All(), (*Link).Up)
 }
 
-// linksWithOtherSecret reports whether the named node, whose secret was refused at the given time,
-// has since established a link with another secret. It first waits for one heartbeat interval. Such
-// a retry is normal while the cluster's secret is being changed, because nodes then know two
-// secrets and try both.
+// linksWithOtherSecret waits for one heartbeat interval, and then reports whether the named node
+// has established a link since the time "refused", when this node rejected its secret. While the
+// cluster's secret is being changed, a node knows two secrets and tries both, so a refusal that is
+// followed by a link is normal.
 func (ls *Links) linksWithOtherSecret(ctx context.Context, name string, refused time.Time) bool {
 	timer := time.NewTimer(ls.cfg.Beat)
 	defer timer.Stop()

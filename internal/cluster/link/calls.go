@@ -97,9 +97,9 @@ func (l *Link) Publish(pushes []message.Push, done func([]message.Receipt)) {
 	}
 }
 
-// Start is like Publish, but only queues the pushes and does not wake the writer. The caller must
-// then flush the sink that New attached to Config.Keys. That flush writes all queued pushes
-// together.
+// Start is like Publish, but only queues the pushes and does not wake the writing goroutine. To
+// send all queued pushes together, the caller must then flush this package's channel.Sink, which
+// New has registered with Keys.Attach.
 func (l *Link) Start(pushes []message.Push, done func([]message.Receipt)) {
 	if d := l.enqueue(pushes, done); d != nil {
 		l.links.sink.markDirty(&d.queue)

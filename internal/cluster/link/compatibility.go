@@ -13,8 +13,10 @@ const (
 	featureRenew = "renew" // on request, the node proves again that it knows the cluster's secret
 	// featureReach means that the node reports whether it can reach the asking node. When it
 	// refuses a link, it also reports whether it owns keys.
-	featureReach  = "reach"
-	featureFeed   = "feed"   // the node accepts commands that its clients have sent to another node
+	featureReach = "reach"
+	// featureFeed means that the node accepts commands that one of its clients has sent to another
+	// node, which forwards them with Link.FeedClient.
+	featureFeed   = "feed"
 	featureInform = "inform" // the node answers operators' queries from other nodes
 )
 
@@ -64,7 +66,7 @@ const (
 type refusedError struct {
 	error
 	joined   bool // the peer claims to own keys
-	excluded bool // the peer is itself kept out of the cluster; see Hello.Excluded
+	excluded bool // the peer is itself refused by nodes that own keys; see Hello.Excluded
 }
 
 func (e *refusedError) Unwrap() error { return e.error }
@@ -85,8 +87,8 @@ func (l *Link) Refused() (reason error, joined bool) {
 	return nil, false
 }
 
-// RefusedByExcludedNode reports whether the link was refused by a node that is itself kept out of
-// the cluster.
+// RefusedByExcludedNode reports whether the link was refused by a node that cannot join the cluster
+// itself, because nodes that own keys refuse it.
 func (l *Link) RefusedByExcludedNode() bool {
 	e, ok := errors.AsType[*refusedError](l.Err())
 	return ok && e.excluded

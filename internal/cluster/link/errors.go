@@ -18,8 +18,8 @@ type wrappedError struct {
 func (f *wrappedError) Error() string { return f.text }
 func (f *wrappedError) Unwrap() error { return f.wrapped }
 
-// wrapError returns an error whose text is built from format and args. The error wraps the first
-// argument, so that errors.Is finds that argument although its text is not included.
+// wrapError returns an error whose text is built from format and args. The error wraps "target" for
+// errors.Is, but does not include the text of "target".
 func wrapError(target error, format string, args ...any) error {
 	return &wrappedError{fmt.Sprintf(format, args...), target}
 }

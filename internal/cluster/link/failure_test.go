@@ -286,7 +286,8 @@ func TestStoppingClosesLinks(t *testing.T) {
 		two := start(t, "n2", nil)
 		one.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{two.addr}}})
 		one.handler.waitEvent(t, "up n2 n2")
-		// The accepting end registers a link after it has sent its part of the handshake.
+		// The link can be up on n1 before n2 has recorded it, because n2 sends its last handshake
+		// frame first. Leave notifies only recorded links, so wait for n2.
 		waitFor(t, "n2 has registered the link", func() bool { return two.links.HasLinkFrom("n1") })
 		two.links.Leave()
 	})

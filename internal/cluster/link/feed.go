@@ -40,8 +40,9 @@ func (l *Link) FeedClient(ctx context.Context, session, commands []byte) (found 
 	if h, _ := l.Hello(); !h.supports(featureFeed) {
 		return false, fmt.Errorf("node %s takes no commands of clients from other nodes", l.name)
 	}
-	// Ignore the cancellation of ctx. The call must count towards maxFeeds as long as the peer
-	// works on it, even if the client has left.
+	// Keep waiting for the answer even if ctx is cancelled because the client has left. Returning
+	// early would free a slot in l.feeds while the peer still works on the request, so the peer
+	// could get more than maxFeeds requests at once.
 	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), 2*feedTimeout)
 	defer cancel()
 	n, err := l.requestNumbers(ctx, 1, "FEED", string(session), string(commands))

@@ -240,8 +240,9 @@ func TestConcurrentFollowsKeepOrder(t *testing.T) {
 		})
 	}
 	followers.Wait()
-	// Wait for the answers to all FOLLOW requests. Until then, the two subscriptions that the test
-	// expects for each key could both come from the same node.
+	// Wait for the answers to all FOLLOW requests. The test later expects two subscriptions for
+	// each key, one per node. A repeated FOLLOW holds an extra subscription while it is processed,
+	// so one node alone could otherwise account for both.
 	for i, n := range []*node{one, three} {
 		n.handler.wait(t, "all answers", func() bool { return n.handler.answered == asked[i] })
 	}

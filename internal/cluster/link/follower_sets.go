@@ -102,7 +102,8 @@ func (s *followerSets) release(ref uint32) {
 	s.free = append(s.free, ref)
 }
 
-// setWork is the state of a follower set's operations, which run one at a time.
+// setWork holds the operations, such as adding or removing a link, that are running or queued for a
+// follower set. They run one at a time.
 type setWork struct {
 	queue       []op
 	pendingLink *acceptedConn // link whose FOLLOW request is in progress, or nil

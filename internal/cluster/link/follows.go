@@ -8,9 +8,9 @@ import (
 	"gopush/internal/channel"
 )
 
-// maxWorkers limits the number of follower sets whose operations run at the same time. The limit is
-// high because subscribing to a key for a peer may wait for a round trip to the store, and the
-// channels combine concurrent reads into batches.
+// maxWorkers limits the number of keys and patterns for which peers' requests, such as FOLLOW, are
+// processed at the same time. Subscribing to a key for a peer may have to read the store.
+// Concurrent reads are combined into one round trip, so a high limit saves round trips.
 const maxWorkers = 512
 
 // op is an operation on a follower set, which holds the links that follow one key or pattern.
@@ -75,8 +75,8 @@ func (s *sink) dispatch(f followTarget, o op) {
 }
 
 // refuseEmptyKey answers a FOLLOW or PFOLLOW request with the error for an empty key, and ignores
-// all other operations. It is called if f has no follower set and sink.dispatch does not create
-// one.
+// all other operations. sink.dispatch calls it for every operation that it discards. A FOLLOW or
+// PFOLLOW request is discarded only if the key or pattern is empty, or the link has already closed.
 func (s *sink) refuseEmptyKey(f followTarget, o op) {
 	if o.kind == opFollow {
 		o.link.replyToFollow(f, 0, fmt.Errorf("there is no empty key"))
@@ -154,9 +154,9 @@ func (s *sink) markIdle(ref uint32, g *followerSet) {
 	}
 }
 
-// perform executes the operation o on the follower set g. The caller must have set g.work, which
-// excludes other operations. Meanwhile, other goroutines can only post messages to the follower set
-// or drop its members.
+// perform executes the operation o on the follower set g. The caller must have set g.work to a
+// non-nil value, which makes other operations on g wait in a queue. While perform runs, other
+// goroutines can only post messages to g or remove links from it.
 func (s *sink) perform(ctx context.Context, ref uint32, g *followerSet, o op) {
 	switch o.kind {
 	case opFollow:
@@ -177,8 +177,9 @@ func (s *sink) follow(ctx context.Context, ref uint32, g *followerSet, o op) {
 	s.mu.Lock()
 	closed, isMember := o.link.closed, g.find(o.link.index) >= 0
 	if g.work.startBuffering(o.link); len(g.members) == 0 {
-		// A follower set without members holds no subscription to its channel, so the hub may have
-		// replaced that channel. Forget the old one.
+		// While no link is in the follower set, the sink is not subscribed to the key's channel.
+		// The hub may thus have deleted the channel and created a new one, so g.channel may be
+		// stale.
 		g.channel = nil
 	}
 	s.mu.Unlock()
@@ -250,7 +251,9 @@ func (s *sink) completeFollow(g *followerSet, a *acceptedConn, ch *channel.Chann
 	}
 	a.replyToFollow(followTarget{g.name, g.pattern}, lastEmitted, nil)
 	if isMember {
-		return true // an existing member was sent the buffered messages when they were emitted
+		// The link was already in the follower set, so it has received the buffered messages
+		// directly from sink.Post.
+		return true
 	}
 	g.members = append(g.members, member{link: uint32(a.index)})
 	at := &g.members[len(g.members)-1]

@@ -72,15 +72,16 @@ type Keys interface {
 	AwaitRoom()
 
 	// SubscribeNode subscribes sink to key on behalf of another node. The argument id is the last
-	// message ID of key that the other node has emitted. The argument "spare" and the result "ref"
-	// are as in channel.Hub.Subscribe.
+	// message ID of key that the other node has emitted to its subscribers. The result "ref" is the
+	// number that the channel passes to Sink.Post with each message, and "spare" is the number to
+	// use if sink is not subscribed to key yet. See channel.Hub.Subscribe.
 	//
 	// The result lastEmitted is a message ID. All messages with a higher ID will be posted to sink,
 	// possibly before SubscribeNode returns. All earlier messages are already in the store, or were
 	// unstored.
 	//
-	// SubscribeNode may block until ctx ends, in order to read the store. Its error may wrap an error
-	// of package message or channel.
+	// SubscribeNode may block until ctx ends, in order to read the store. Its error may wrap an
+	// error of package message or channel.
 	//
 	// Each call must be undone by one call of UnsubscribeNode. The subscription does not count as a
 	// subscriber; use SetRemoteSubscribers to set the number of subscribers on the other nodes.

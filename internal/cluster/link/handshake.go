@@ -82,8 +82,9 @@ func (ls *Links) helloIfChanged(in *input) (text string, changed bool) {
 	return string(now), !bytes.Equal(now, in.sentHello)
 }
 
-// mac returns the proof that the sender of text, in the given role, knows secret. The proof is
-// valid only for these two parties and their nonces.
+// mac returns the HMAC with which the sender of "text" proves that it knows "secret". The HMAC also
+// covers the sender's role and the names and nonces of both ends, so it is valid only on this
+// connection and in this direction.
 func mac(secret []byte, role string, dialler, acceptor party, text []byte) []byte {
 	h := hmac.New(sha256.New, secret)
 	for _, part := range [][]byte{
@@ -343,8 +344,9 @@ func (in *input) parseErrorReply() error {
 	case "DIFFERS":
 		return &refusedError{&wrappedError{rest, ErrDiffers}, joined, excluded}
 	}
-	// The server's error text repeats this node's nonce and so differs each time. Replace it with a
-	// fixed text, or each attempt would be logged as a new error.
+	// A server that is in no cluster does not know the link command. Its error text quotes the
+	// command's arguments, including this node's random nonce. Return a fixed text instead, or each
+	// attempt to dial would be logged as a new error.
 	if strings.HasPrefix(rest, "unknown command") {
 		return fmt.Errorf("%w: this server is in no cluster: %s", errHandshake, noRegistryHint)
 	}

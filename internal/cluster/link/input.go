@@ -42,9 +42,10 @@ type input struct {
 	args       [][]byte
 	deadline   time.Time // current read deadline of conn
 	sentHello  []byte    // the Hello that this node sent in the handshake
-	isProbe    bool      // true if the connection only checks which process answers
-	auth       authState // the parties and the secret that the handshake established
-	timeouts   int       // consecutive reads that timed out, each after beat/checksPerBeat
+	// true if the connection is no link, and only checks which process listens at an address
+	isProbe  bool
+	auth     authState // the parties and the secret that the handshake established
+	timeouts int       // consecutive reads that timed out, each after beat/checksPerBeat
 }
 
 // next returns the next complete frame, or nil. The frame is valid until fill is called.

@@ -76,8 +76,9 @@ type Hello struct {
 	TCP      []string `json:"tcp,omitempty"`
 	WS       []string `json:"ws,omitempty"`
 	Joined   bool     `json:"joined"` // the node is ready to own keys and has not left
-	// Excluded means that the sender is refused by nodes that own keys. It is not part of the JSON;
-	// a peer learns it only from the error text when the sender refuses a link.
+	// Excluded means that the described node cannot join the cluster, because nodes that own keys
+	// refuse its links. The field is not sent in the JSON. Instead, when an excluded node refuses a
+	// link, it appends excludedSuffix to the error text.
 	Excluded bool `json:"-"`
 
 	// Auth is the value of the setting "auth". It is empty for a node of the previous version of
@@ -92,8 +93,9 @@ type Hello struct {
 
 	// Only nodes with a static registry set ListWeight and Owners. Nodes of earlier versions of
 	// gopush never set them.
-	ListWeight int      `json:"list_weight,omitempty"` // the sender's weight in its own static list
-	Owners     []string `json:"owners,omitempty"`      // names of the nodes in the sender's ring
+	ListWeight int `json:"list_weight,omitempty"` // the sender's weight in its own static list
+	// names of the nodes among which the sender divides the keys
+	Owners []string `json:"owners,omitempty"`
 
 	// Features lists the supported extensions of the protocol. Links sets it.
 	Features []string `json:"features,omitempty"`
@@ -107,7 +109,8 @@ type NodeStats struct {
 	Connections   int64 `json:"connections"`   // client connections
 	Subscriptions int64 `json:"subscriptions"` // subscriptions of those connections
 	Keys          int64 `json:"keys"`          // keys with subscribers
-	Relays        int64 `json:"relays"`        // keys relayed from other nodes
+	// keys that other nodes own and whose messages this node receives from them
+	Relays int64 `json:"relays"`
 }
 
 // Links manages all links of a node, both dialled and accepted.
@@ -124,9 +127,10 @@ type Links struct {
 	unlisted        unlistedNodes
 	secrets         secrets
 
-	mu         sync.Mutex
-	peers      map[string]*Link
-	leaving    map[string]*Link           // links to former peers that are still running
+	mu    sync.Mutex
+	peers map[string]*Link
+	// links to removed peers whose goroutine (Link.run) has not ended yet
+	leaving    map[string]*Link
 	accepted   map[*acceptedConn]struct{} // accepted links with a completed handshake
 	pending    []pendingConn              // accepted connections that Run has not started yet
 	handshakes fair.EvictionSet[net.Conn] // accepted connections with a handshake in progress
@@ -225,8 +229,8 @@ func (ls *Links) wake() {
 
 // SetPeers sets the nodes to which links are maintained. A peer is dialled again if its Addrs no
 // longer contain the address of its current connection. A peer may have the same name as this node:
-// that happens when another process serves under the name while this process stands by. SetPeers
-// does not retain the slices.
+// if two processes are started with one node name, one serves, and the other waits as a standby and
+// has the first as a peer. SetPeers does not retain the slices.
 func (ls *Links) SetPeers(peers []Peer) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
@@ -281,8 +285,8 @@ func (ls *Links) All() []*Link {
 
 // Accept serves conn in the background. The argument "unread" holds the bytes already read from
 // conn, which are the start of a GOPUSH.LINK command. Links takes ownership of the connection and
-// the bytes. If too many handshakes are in progress, Accept finds the remote address with the most
-// handshakes and closes the oldest of them.
+// the bytes. If too many handshakes are in progress, Accept closes the oldest connection of the
+// remote address that has the most handshakes in progress.
 func (ls *Links) Accept(conn net.Conn, unread []byte) {
 	ls.mu.Lock()
 	accepted := !ls.stopping

@@ -3,8 +3,8 @@ package link
 import "fmt"
 
 // CheckPeers returns an error if any peer is unreachable. The error names the first unreachable
-// peer and the reason. Unstored messages pushed on an unreachable node do not reach this node's
-// subscribers.
+// peer and the reason. A missing link matters because messages that are not stored can reach this
+// node's subscribers only over a link.
 func (ls *Links) CheckPeers() error {
 	self, count, first := ls.cfg.Self().Name, 0, error(nil)
 	for _, l := range ls.All() {

@@ -33,7 +33,8 @@ func (m *memoryNetwork) start(t testing.TB, name string, change func(*link.Confi
 }
 
 func (m *memoryNetwork) dial(_ context.Context, addr string) (net.Conn, error) {
-	// Dialling must advance the clock, because links compare the times of successive handshakes.
+	// Advance the simulated clock. A node checks whether a peer's link came up later than the
+	// peer's refused handshake, so two handshakes must not have the same time.
 	time.Sleep(time.Millisecond)
 	n, ok := m.nodes.Load(addr)
 	if !ok {

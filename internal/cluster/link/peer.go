@@ -47,8 +47,8 @@ var (
 	errNotLinkedYet = errors.New("not linked yet")
 	errAddrsChanged = errors.New("its addresses have changed")
 
-	// ErrRemoved means that a link is down because the node is no longer registered. The registry
-	// reported its departure before the node itself did.
+	// ErrRemoved means that a link is down because the peer has disappeared from the cluster's
+	// registry (the list of nodes) before announcing on the link that it is leaving.
 	ErrRemoved = errors.New("it is no peer any more")
 )
 

@@ -10,8 +10,8 @@ import (
 	"gopush/internal/testenv"
 )
 
-// An address that leaves more handshakes half open than the limit allows does not prevent other
-// nodes from linking.
+// Other nodes can still establish links while one IP address starts more handshakes than the limit
+// allows and never completes them.
 func TestHalfOpenHandshakesDoNotBlockOtherNodes(t *testing.T) {
 	t.Parallel()
 	one := start(t, "n1", nil)

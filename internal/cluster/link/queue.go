@@ -157,7 +157,8 @@ func (q *queue) close() {
 }
 
 // take waits for queued data and appends it to dst. It appends nothing if the queue is closed and
-// empty. If the queue stays empty for two ticks, take queues the given heartbeat frame.
+// empty. If the channel "tick" fires twice while the queue is empty, take queues the heartbeat
+// frame "beat".
 func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 	quiet := false
 	q.mu.Lock()
@@ -177,8 +178,9 @@ func (q *queue) take(dst []chunk, tick <-chan time.Time, beat []byte) []chunk {
 			ticked = true
 		}
 		q.mu.Lock()
-		// The ticker fired while another goroutine was about to send on q.wake. Receive that signal
-		// now, so that it is not left in the channel.
+		// If q.asleep is false after a tick, another goroutine has cleared it in unlockAndWake, and
+		// has sent or will send a signal on q.wake. Receive that signal now, so that it is not left
+		// in the channel.
 		if ticked && !q.asleep {
 			q.mu.Unlock()
 			<-q.wake

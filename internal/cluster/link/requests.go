@@ -35,8 +35,8 @@ func (l *Link) UnfollowPattern(pattern string) { l.send("PUNFOLLOW", pattern) }
 // SetPatternSubscriberCount is like SetSubscriberCount, for a pattern.
 func (l *Link) SetPatternSubscriberCount(pattern string, n int) { l.sendCount("PCOUNT", pattern, n) }
 
-// NotifyStored asks the peer to read keys from the store, because another node has stored messages
-// for them.
+// NotifyStored tells the peer that another node has stored messages for the given keys, so that the
+// peer reads those messages from the store.
 func (l *Link) NotifyStored(keys ...string) {
 	for batch := range slices.Chunk(keys, maxBatch) {
 		l.send("LOOK", batch...)
@@ -79,18 +79,19 @@ func (d *dialledConn) send(name string, words []string) {
 		return
 	}
 	if len(words) > 0 {
-		// The peer must receive subscriber counts and this command in order. Forget any queued
-		// count for the same key or pattern, so that the next count is queued after this command
-		// instead of overwriting the earlier count.
+		// A new subscriber count normally overwrites a queued count for the same key or pattern. A
+		// count that is set after this command would then reach the peer before the command. Forget
+		// the position of the queued count, so that the next count is appended instead.
 		delete(d.counts, countKey{name[0] == 'P', words[0]})
 	}
 	d.queue.addWords(commandFrame, append([]string{name}, words...)...)
 	d.queue.unlockAndWake()
 }
 
-// lockQueue locks queue.mu so that the caller can queue a command that must not be skipped, and
-// reports whether it took the lock. If the queue is too large, it closes the connection instead.
-// The cluster then repeats its commands on the next connection.
+// lockQueue locks queue.mu so that the caller can queue a command, and reports whether it took the
+// lock. If the queue is too large, lockQueue closes the connection instead, because silently
+// dropping a command would leave the peer with a wrong state. Package cluster notices the closed
+// link, and repeats its commands on the next connection.
 func (d *dialledConn) lockQueue() bool {
 	d.queue.mu.Lock()
 	if d.queue.size <= 3*d.link.links.cfg.MaxQueueBytes {

@@ -19,7 +19,8 @@ import (
 // secrets holds the secrets with which nodes prove that they belong to the cluster.
 type secrets struct {
 	mu sync.Mutex
-	// the current secret, then the old secret; if there is none, every link is refused
+	// accepted holds the current secret, followed by the old secret if there is one. If the list is
+	// empty, every link is refused.
 	accepted    [][]byte
 	lastWorking map[string][]byte // the last secret that worked, by peer name
 }
@@ -58,7 +59,9 @@ func (s *secrets) candidates(peer string) [][]byte {
 		return [][]byte{s.accepted[1], s.accepted[0]}
 	}
 	if len(s.accepted) == 0 {
-		return [][]byte{nil} // dial anyway, so that the peer's refusal explains the problem
+		// This node has no secret. Dial with an empty one, so that the peer's refusal explains the
+		// problem.
+		return [][]byte{nil}
 	}
 	return s.accepted
 }

@@ -122,7 +122,8 @@ func TestNodeLinksDuringSecretChange(t *testing.T) {
 				both.handler.waitEvent(t, "up n1 n1")
 				peer.links.SetPeers([]link.Peer{{Name: "n2", Addrs: []string{both.addr}}})
 				peer.handler.waitEvent(t, "up n2 n2")
-				// A refused link is logged only after 100 ms, so wait longer than that before
+				// A node waits one heartbeat interval (100 ms) before it logs a wrong secret, in
+				// case the peer succeeds with its other secret. Wait longer than that before
 				// checking the log.
 				time.Sleep(300 * time.Millisecond)
 				if strings.Contains(log.String(), "level=WARN") {
@@ -173,7 +174,8 @@ func TestPreviousVersionReconnectsAfterSecretChange(t *testing.T) {
 	}
 }
 
-// CheckTrust reports a different secret only if the refusing nodes own keys, however many refuse.
+// CheckTrust returns an error if peers that own keys reject this node's secret. It ignores
+// rejections by peers that own no keys, even if there are several such peers.
 func TestCheckTrustIgnoresNodesWithoutKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -122,8 +122,8 @@ func (s *sink) dropMember(ref uint32, g *followerSet, i int) {
 // Kick implements channel.Sink. It closes nothing, because each node kicks its own subscribers.
 func (s *sink) Kick(_ *channel.Channel, _ uint32, _ []uint64, closed chan<- int) { closed <- 0 }
 
-// DisconnectForGap implements channel.Sink. It closes nothing, because other nodes detect a gap
-// from the Prev field of the messages.
+// DisconnectForGap implements channel.Sink. It closes nothing, because other nodes detect missing
+// messages themselves: each message carries the ID of the key's previous stored message (Prev).
 func (s *sink) DisconnectForGap(*channel.Channel, uint32) {}
 
 // IsFull implements channel.Sink. It always returns false, so a slow peer never slows down pushes.

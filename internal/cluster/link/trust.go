@@ -39,8 +39,8 @@ func (ls *Links) CheckTrust() error {
 }
 
 // Expired reports whether the link is down because a certificate has expired or is not yet valid.
-// Such a failure usually affects all nodes at once, so it does not show whether two nodes belong to
-// the same cluster.
+// Unlike an untrusted certificate, this is no sign that the peer belongs to another cluster,
+// because the certificates of a cluster's nodes usually expire together.
 func (l *Link) Expired() bool { return HasExpired(l.Err()) }
 
 // HasExpired reports whether err means that a certificate has expired or is not yet valid.

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// unlistedBeats is for how many heartbeat intervals this node remembers a node that it refused for
-// not being in the static list. While the refused node runs, it dials again at least every 1.5
-// seconds, and so stays remembered.
+// unlistedBeats is the number of heartbeat intervals for which this node remembers a node that it
+// refused for not being in the static list of cluster nodes. A refused node that is still running
+// dials again at least every 1.5 seconds, and each attempt restarts this period.
 const unlistedBeats = 3
 
 // unlistedNodes remembers the nodes that know the cluster's secret but were refused because they
@@ -38,8 +38,8 @@ func (ls *Links) checkListed(peer Hello) error {
 	return ls.refusalWithStatus(ErrDiffers, "DIFFERS", "%s", NotListedError(peer.Name, ls.cfg.Self().Name))
 }
 
-// NotListedError returns an error that says that the node named by the first argument is missing
-// from the static list of the node named by the second. The error wraps ErrDiffers.
+// NotListedError returns an error that says that "node" is missing from the static list of cluster
+// nodes that is configured on the node named "owner". The error wraps ErrDiffers.
 func NotListedError(node, owner string) error {
 	return &wrappedError{"cluster.registry differs: node " + quoteUntrusted(node) + " is not in the list of node " + quoteUntrusted(owner), ErrDiffers}
 }
