@@ -132,9 +132,9 @@ func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (fa
 	return s.publishWithoutID(ctx, rejected, p, failed, reason)
 }
 
-// publishWithoutID repeats the push p for the keys that rejected the message ID that p requested,
-// this time without requesting an ID. A key rejects the ID if it already has a later message, or if
-// the ID is too far ahead of the clock.
+// publishWithoutID repeats the push p for the keys in "rejected", and lets gopush choose the
+// message ID. The first attempt requested a specific ID, and failed because the key already had a
+// later message or the ID was too far ahead of the clock.
 func (s *Server) publishWithoutID(ctx context.Context, rejected []string, p message.Push, failed []string, reason error) ([]string, error) {
 	p.IDs = message.IDRange{}
 	more, err := s.publish(ctx, rejected, p)

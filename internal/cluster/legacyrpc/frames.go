@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Reasons for closing a connection. The texts only appear in traces, because net/rpc does not send
-// them to the caller.
+// Errors that end a connection. Their texts appear only in debugging output, because net/rpc does
+// not send them to the caller.
 var (
 	errTooLong = errors.New("message too long")
 	errTypes   = errors.New("definitions of types that no call has")

@@ -67,18 +67,19 @@ type Config struct {
 	Tokens   Tokens          // nil if subscribers need no tokens
 	Settings func() Settings // required
 
-	// BelongsToComet reports whether the subscribers of key belong to a comet process of
-	// gopush-cluster. Unstored pushes to that key are rejected, as in gopush-cluster, because the
-	// calling web process has an outdated list of nodes. If the function is nil, no key belongs to
-	// a comet process.
+	// BelongsToComet reports whether key is assigned to a comet process (the server of
+	// gopush-cluster that holds subscribers' connections). A caller that sends an unstored push for
+	// such a key to gopush has an outdated list of nodes, so the push is rejected, as in
+	// gopush-cluster. If the function is nil, no key belongs to a comet process.
 	BelongsToComet func(ctx context.Context, key string) bool
 
 	// MessageProcesses returns the addresses (HOST:PORT) of gopush-cluster's message processes that
 	// run alongside gopush. It may be nil if there are none.
 	MessageProcesses func() []string
 
-	// HasComets is true if comet processes of gopush-cluster can deliver stored messages to clients.
-	// See message.StoredID.
+	// HasComets is true if comet processes (the servers of gopush-cluster that hold subscribers'
+	// connections) can deliver stored messages to clients. The IDs that clients receive may then
+	// differ from the stored IDs; see message.StoredID.
 	HasComets bool
 
 	MaxConnections int           // limit of concurrent connections; 0 means 256

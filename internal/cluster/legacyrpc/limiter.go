@@ -3,8 +3,8 @@ package legacyrpc
 import "sync"
 
 // callLimiter limits the number of calls in progress on a connection, and the total size of their
-// requests. To avoid tracking the size of each call, it does not reduce the total size when a call
-// ends. It resets the total size when no call is in progress.
+// requests. The total is an overestimate: to avoid tracking the size of each call, it is not
+// reduced when a call ends, but only reset to zero when no call is in progress.
 type callLimiter struct {
 	mu        sync.Mutex
 	callEnded sync.Cond // signalled when a call ends

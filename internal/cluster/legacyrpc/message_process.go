@@ -16,12 +16,12 @@ import (
 	"gopush/internal/message"
 )
 
-// messageProcessClient is a client for the message processes of gopush-cluster that run alongside
-// gopush during a migration. These processes share a store that gopush cannot read directly. While
-// any of them runs, gopush reads older messages through that process. gopush also sends the process
-// a copy of each message that backends store through gopush, so that web processes of
-// gopush-cluster find all messages even if gopush is removed again. To complete the migration, the
-// operator stops the message processes once their messages have expired.
+// messageProcessClient is a client for message processes, the servers that store messages in
+// gopush-cluster. During a migration, they run alongside gopush. gopush cannot read their store
+// directly, so it asks one of them for older messages. It also sends them a copy of each message
+// that backends store through gopush, so that gopush-cluster still has all messages if the
+// migration is rolled back. To complete the migration, the operator stops the message processes
+// once their messages have expired.
 type messageProcessClient struct {
 	addrs func() []string // returns the HOST:PORT addresses of the processes; may be nil
 	log   *slog.Logger
@@ -67,7 +67,8 @@ func (o *messageProcessClient) do(ctx context.Context, method string, args, repl
 	return err
 }
 
-// connect returns the client for addr, and keeps it for the next call.
+// connect returns an RPC client that is connected to addr. It keeps the connection open for later
+// calls.
 func (o *messageProcessClient) connect(ctx context.Context, addr string) (*rpc.Client, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -118,9 +119,9 @@ func call(ctx context.Context, client *rpc.Client, method string, args, reply an
 }
 
 // read returns the messages of key that the message processes of gopush-cluster have stored and
-// whose ID is greater than the given ID, oldest first. It returns an error if no process answers.
-// Returning an incomplete list would be worse, because the client would continue from its end and
-// never get the missing messages.
+// whose ID is greater than "after", oldest first. It returns an error if no process answers.
+// Otherwise the client would get only the messages in gopush's own store, resume after the last of
+// them, and never get the older ones.
 func (o *messageProcessClient) read(ctx context.Context, key string, after int64) ([]*Message, error) {
 	if !o.exist() {
 		return nil, nil

@@ -163,8 +163,9 @@ func TestReconnectsToRestartedMessageProcess(t *testing.T) {
 	}
 }
 
-// A comet process of gopush-cluster delivers a message with an ID that is not a multiple of 4, so
-// gopush stores it under a higher ID. A client that resumes must not get it again.
+// gopush-cluster may deliver a message to a client with an ID that is not a multiple of 4. gopush
+// rounds that ID up when it stores the message. A client that resumes from the original, lower ID
+// must not get the message again.
 func TestResumeWithRoundedIDSkipsDeliveredMessage(t *testing.T) {
 	t.Parallel()
 	c := start(t, nil).dial(t)
@@ -191,8 +192,9 @@ func TestPlainTextIsPushed(t *testing.T) {
 	}
 }
 
-// An unstored push is rejected if the key's subscribers belong to a comet process. A stored push is
-// accepted, because the subscribers can read the message later.
+// An unstored push is rejected if the key's subscribers are served by gopush-cluster (by a comet
+// process) instead of gopush. A stored push is accepted, because the subscribers can read the
+// message later.
 func TestUnstoredPushToCometKeyIsRejected(t *testing.T) {
 	t.Parallel()
 	c := start(t, func(cfg *legacyrpc.Config, _ *node) {

@@ -61,9 +61,9 @@ func (s *Server) idRange(id int64) message.IDRange {
 }
 
 // StoredID converts the ID with which a client received a message to the ID under which the message
-// is stored. The two can differ, because a comet process of gopush-cluster delivers a message with
-// its own ID, which gopush rounds up when it stores the message (see idRange). StoredID converts
-// only if comet processes can deliver messages, or if this server has rounded an ID.
+// is stored. The two can differ: gopush-cluster assigns IDs and delivers them to clients unchanged,
+// but gopush rounds them up to a multiple of message.IDStep when it stores the messages. StoredID
+// returns id unchanged unless Config.HasComets is set or this server has rounded an ID.
 func (s *Server) StoredID(id int64) int64 {
 	if s.cfg.HasComets || s.roundedID.Load() {
 		return message.StoredID(id)
@@ -82,8 +82,9 @@ func (m *messageService) GetPrivate(args *MessageGetPrivateArgs, reply *MessageG
 		}
 		err := m.s.readAll(ctx, args.Key, m.s.StoredID(args.MsgId), reply)
 		if err != nil {
-			// net/rpc does not send the reply after an error, so WriteResponse cannot subtract its
-			// size from the memory that all replies use. Subtract it here.
+			// Reading has added the reply's size to historyBytes, the memory of all pending
+			// replies. WriteResponse normally subtracts it, but net/rpc does not pass the reply to
+			// WriteResponse after an error. Subtract the size here.
 			m.s.historyBytes.Add(-reply.payloadBytes)
 		}
 		return err

@@ -70,9 +70,9 @@ func (s *scanner) skipString() {
 	}
 }
 
-// forEachField parses a struct whose maximum number of fields is given by the first argument. For
-// each field that is present, it calls the callback with the field's number, counted from 1. The
-// callback must parse the field's value.
+// forEachField parses a struct that has at most maxFields fields. For each field that is present,
+// it calls the function "parse" with the field's number, counted from 1. That function must consume
+// the field's value.
 func (s *scanner) forEachField(maxFields int, parse func(field int)) {
 	for at := 0; ; {
 		delta := s.uint()
