@@ -92,7 +92,8 @@ func newPush(msg json.RawMessage, expire uint) (message.Push, error) {
 }
 
 // publish pushes p once to each distinct key, and returns the keys that failed and one of their
-// errors. It skips empty keys, because backends of gopush-cluster send lists with an extra comma.
+// errors. It skips empty keys, which result when backends of gopush-cluster send a comma-separated
+// list of keys with an extra comma.
 func (s *Server) publish(ctx context.Context, keys []string, p message.Push) (failed []string, reason error) {
 	valid := make([]string, 0, len(keys))
 	seen := make(map[string]bool, len(keys))

@@ -7,8 +7,8 @@ import "bytes"
 // field 1 of the common type (the name), followed by the name itself.
 const requestName = "\x03\x01\x01\x07Request"
 
-// requestBytes is the length of the definition of net/rpc's Request, not counting the type ID,
-// which occurs twice.
+// requestBytes is the length in bytes of the gob message that defines the type rpc.Request. It
+// excludes the type ID, which occurs twice in the message and varies in length.
 const requestBytes = 43
 
 // Detect reports whether b, the first bytes of a connection, come from a net/rpc client. If more

@@ -112,7 +112,8 @@ const (
 	requestOverheadBytes = 1 << 20
 	// pageBytes limits the payload of one read from the store, unless a single message is larger.
 	pageBytes = 256 << 10
-	// excerptMessages is the maximum number of messages in the first read from a shared store.
+	// excerptMessages is the maximum number of messages that GetPrivate requests in its first read
+	// from a shared store, which uses Config.Excerpts.
 	excerptMessages = 128
 	// maxPushes is the maximum number of keys in one call of Keys.Publish.
 	maxPushes = 1000

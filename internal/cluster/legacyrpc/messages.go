@@ -45,9 +45,9 @@ func (m *messageService) SavePrivates(args *MessageSavePrivatesArgs, reply *Mess
 	})
 }
 
-// idRange returns the range of IDs allowed for a message whose caller requests the given ID. The
-// IDs of gopush are multiples of message.IDStep, but those of gopush-cluster need not be. The
-// range therefore includes the first multiple that is at least id. If id is 0, any ID is allowed.
+// idRange returns the range from which gopush may choose a message's ID if the caller requests the
+// ID id. The IDs of gopush are multiples of message.IDStep, but those of gopush-cluster need not
+// be. The range therefore contains id rounded up to such a multiple. If id is 0, any ID is allowed.
 func (s *Server) idRange(id int64) message.IDRange {
 	if id == 0 {
 		return message.IDRange{}

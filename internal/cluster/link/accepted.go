@@ -42,9 +42,9 @@ type acceptedConn struct {
 }
 
 // maxRequests limits the requests from one link that are being answered at the same time. Further
-// requests fail. Each backend request that revokes a token, kicks subscribers or counts them causes
-// one request on the link. The limit must therefore exceed the number of requests that backends
-// have in progress.
+// requests fail. When a backend asks the peer to revoke a token, kick subscribers or count them,
+// the peer sends a request over the link. The limit must therefore exceed the number of such
+// operations that backends have in progress.
 const maxRequests = 4096
 
 // followTarget identifies a key or pattern whose messages a peer has requested. The peer is then

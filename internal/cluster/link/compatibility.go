@@ -38,7 +38,8 @@ func CompareSettings(a, b Hello) error {
 		all = append(all, fmt.Sprintf("%s: node %s has %s, node %s has %s", setting, quoteUntrusted(a.Name), ofA, quoteUntrusted(b.Name), ofB))
 	}
 	switch {
-	// A node of the previous version sends none of these settings, so there is nothing to compare.
+	// Only a node of the previous version of gopush leaves Auth empty. It also omits Prefix and
+	// Store, so there is nothing to compare.
 	case a.Auth == "" || b.Auth == "":
 		return nil
 	case a.Prefix != b.Prefix:

@@ -120,8 +120,9 @@ type setWork struct {
 // request.
 const maxBuffered = 4096
 
-// buffer keeps the message m for w.pendingLink until that link's request for messages is confirmed.
-// If the buffer becomes too large, it discards all messages and sets w.lost.
+// buffer keeps the message m until the FOLLOW request of w.pendingLink is confirmed, so that m can
+// be sent after the confirmation. If the buffer becomes too large, it discards all messages and
+// sets w.lost.
 func (w *setWork) buffer(m *message.Message, maxBytes int) {
 	if w.bytes += len(m.Payload); len(w.buffered) == maxBuffered || w.bytes > maxBytes/4 {
 		w.lost, w.buffered = true, nil

@@ -125,8 +125,9 @@ func TestPublishKeepsTheOrderOfCalls(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	// Check only the stored pushes. An unstored push without subscribers bypasses the key's
-	// channel, so its ID is not ordered.
+	// Check the order of IDs only for the stored pushes, which are every third call. An unstored
+	// push to a key without subscribers gets its ID without passing through the key's channel,
+	// which is what keeps IDs in order.
 	for i := 3; i < calls; i += 3 {
 		if ids[i] <= ids[i-3] {
 			t.Fatalf("call %d got ID %d, call %d before it %d", i, ids[i], i-3, ids[i-3])

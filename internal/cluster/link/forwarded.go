@@ -59,8 +59,8 @@ func (a *acceptedConn) startCall(c *forwardedCall) {
 	}
 }
 
-// sendReceipts queues the receipts, which are written at the sink's next flush. It may be called
-// with locks held.
+// sendReceipts queues the results of the call's pushes for the peer. They are written at the next
+// call of sink.Flush. sendReceipts may be called with locks held.
 func (c *forwardedCall) sendReceipts(receipts []message.Receipt) {
 	q := &c.link.queue
 	q.mu.Lock()

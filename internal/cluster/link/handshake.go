@@ -283,9 +283,9 @@ func (in *input) writeFrame(kind byte, words ...string) error {
 	return err
 }
 
-// expectFrame reads the next handshake frame, which must arrive completely before the deadline. The
-// frame's first element must equal the given word. The frame must have n elements in total, unless
-// n is 0.
+// expectFrame reads the next handshake frame, which must arrive completely before the connection's
+// read deadline. The frame's first element must equal the argument "word". If n is not 0, the frame
+// must have exactly n elements.
 func (in *input) expectFrame(word string, n int) ([][]byte, error) {
 	for {
 		if err := in.parseErrorReply(); err != nil {

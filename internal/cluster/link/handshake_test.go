@@ -64,8 +64,9 @@ func TestRepeatedRefusalIsLoggedOnce(t *testing.T) {
 	}
 }
 
-// A node without cluster.registry does not know the link command, and answers with an error that
-// repeats the random nonce, as Redis would. The link's error must instead name the missing setting.
+// A peer without the setting cluster.registry does not know the link command. Like Redis, it
+// answers with an error that quotes the arguments, including the random nonce. The dialling node
+// must not report that text, but an error that names the missing setting.
 func TestErrorNamesMissingRegistryOfPeer(t *testing.T) {
 	t.Parallel()
 	n := start(t, "n1", func(cfg *link.Config) {

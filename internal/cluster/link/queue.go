@@ -105,8 +105,9 @@ func (q *queue) addLarge(data []byte) {
 	q.size += len(data)
 }
 
-// add queues a frame whose last element is the payload. The first argument holds the encoded frame
-// up to that payload. The payload must never change. The caller must hold mu.
+// add queues a frame whose last element is the payload. The argument "head" is the encoded frame up
+// to the payload. A large payload is not copied, so the payload must never change. The caller must
+// hold mu.
 func (q *queue) add(head, payload []byte) {
 	if len(payload) >= largeBytes {
 		q.commit(append(q.reserve(len(head)), head...))

@@ -26,7 +26,9 @@ type refusalLog struct {
 type refusedPeer struct {
 	host   string
 	reason RefusalReason
-	text   string // the differing settings; set only if the peer has proved that it knows the secret
+	// text is the error text that names the settings in which the two nodes differ. It is set only
+	// if the peer has proved that it knows the cluster's secret.
+	text string
 }
 
 // forget removes peer, so that its next refusal is logged.

@@ -18,11 +18,11 @@ func (l *Link) Follow(key string, id int64) { l.send("FOLLOW", key, strconv.Form
 // Unfollow cancels Follow. Messages that were already sent still arrive.
 func (l *Link) Unfollow(key string) { l.send("UNFOLLOW", key) }
 
-// SetSubscriberCount reports to the peer how many local connections subscribe to a key that was
-// requested with Follow. The peer adds the number to its own subscriber count. It is cheap to call
-// SetSubscriberCount on every change, because a new number overwrites a number that is still
-// queued. The peer starts with 0 when it begins to send the key's messages, so the caller must call
-// SetSubscriberCount again after each Handler.Followed.
+// SetSubscriberCount reports to the peer how many of this node's connections subscribe to a key
+// that was requested with Follow. The peer adds the number to its own subscriber count. It is cheap
+// to call SetSubscriberCount on every change, because a new number overwrites a number that is
+// still queued. When the peer begins to send the key's messages, it assumes that this node has no
+// subscribers, so the caller must call SetSubscriberCount again after each Handler.Followed.
 func (l *Link) SetSubscriberCount(key string, n int) { l.sendCount("COUNT", key, n) }
 
 // FollowPattern asks the peer for the messages of all keys that it owns and that match pattern. The

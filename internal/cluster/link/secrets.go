@@ -76,8 +76,8 @@ func (s *secrets) remember(peer string, secret []byte) {
 
 // SetSecrets changes Config.Secret and Config.OldSecret while links stay up. If a link was
 // established with a secret that is no longer accepted, the peer must prove that it knows an
-// accepted one, or the link ends. A peer of the previous version cannot do that, so its link is
-// re-established.
+// accepted secret, or the link ends. A peer that runs the previous version of gopush can prove a
+// secret only in the handshake, so its link is closed and dialled again.
 func (ls *Links) SetSecrets(secret, old []byte) {
 	ls.secrets.set(secret, old)
 	for _, l := range ls.All() {
@@ -135,8 +135,9 @@ func (b *authState) prove(role string, secrets [][]byte, nonce []byte) (macs []s
 	return macs
 }
 
-// check reports whether one of the peer's MACs was computed with one of the given secrets. If so,
-// that secret becomes the secret of the link. check also returns true if no proof is pending.
+// check reports whether the peer computed one of its MACs with one of the given secrets. If so,
+// that secret becomes the secret of the link. check also returns true if this node is not waiting
+// for the peer to prove a secret.
 func (b *authState) check(role string, secrets, macs [][]byte) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()

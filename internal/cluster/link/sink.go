@@ -9,10 +9,10 @@ import (
 	"gopush/internal/wire/resp"
 )
 
-// sink is the single channel.Sink through which this node's channels send messages to all accepted
-// links. A channel posts each emitted message to the sink once, and the sink queues the message for
-// every link that follows the key. Flushing the sink also writes the pushes that Link.Start has
-// queued for other nodes.
+// sink is the single channel.Sink through which this node's channels send messages to other nodes.
+// A channel posts each emitted message to the sink once, and the sink queues the message on every
+// accepted link whose peer has requested the key's messages. Flushing the sink also writes the
+// pushes that Link.Start has queued for other nodes.
 //
 // Locks must be taken in this order: the lock of a bucket of channels in the hub, sink.mu,
 // queue.mu.

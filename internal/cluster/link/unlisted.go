@@ -44,8 +44,9 @@ func NotListedError(node, owner string) error {
 	return &wrappedError{"cluster.registry differs: node " + quoteUntrusted(node) + " is not in the list of node " + quoteUntrusted(owner), ErrDiffers}
 }
 
-// Unlisted returns the running nodes that dial this node but are not in its static list. The result
-// maps the name of each such node to whether that node owns keys.
+// Unlisted returns the running nodes that dial this node but are missing from its configured static
+// list of cluster nodes. The map has an entry for each such node's name, which is true if that node
+// owns keys.
 func (ls *Links) Unlisted() map[string]bool {
 	u, now := &ls.unlisted, time.Now()
 	u.mu.Lock()
