@@ -28,9 +28,9 @@ import (
 const (
 	startTogetherBeats = 1 // time for nodes that start together to find each other
 	silentBeats        = 3 // a node that does not answer for this long counts as dead
-	// isolatedBeats is used instead of silentBeats if no node accepts this node, although the
-	// registry lists the nodes that do not answer as alive. The wait is longer because this node
-	// may itself be cut off from the network.
+	// isolatedBeats is how long a joining node waits for answers if no node has accepted it and
+	// some registered nodes do not answer. It is longer than silentBeats because the registry
+	// considers those nodes alive, so the joining node may be the one that is cut off.
 	isolatedBeats = 30
 	refusedBeats  = 3 // a node gives up its keys after being refused for this long
 	// lastOwnerBeats is used instead of refusedBeats by the node that gives up its keys last when
@@ -173,8 +173,9 @@ func (c *Cluster) Join(ctx context.Context) error {
 		if err := c.cfg.Registry.Leave(ctx); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
-		// Other nodes were admitted instead of this node. Wait until they own keys before asking
-		// again. The large argument selects the longest delay, one heartbeat interval.
+		// Other nodes that registered at the same time were admitted instead of this node. Wait
+		// until they own keys before asking again. Passing an hour makes backOff sleep for its
+		// maximum, one heartbeat interval.
 		if err := c.backOff(ctx, time.Hour); err != nil {
 			return fmt.Errorf("join the cluster: %w", err)
 		}
@@ -213,9 +214,8 @@ func (c *Cluster) awaitAdmission(ctx context.Context, onlyJoined bool) error {
 	}
 }
 
-// isAcceptedByOwner reports whether this node is linked with a node that owns keys. If so, the
-// acceptance by that node is final, and this node need not ask the nodes that register at the same
-// time.
+// isAcceptedByOwner reports whether this node has a link to a node that owns keys. Such a link
+// means that the running cluster has admitted this node, so Join can skip confirmAdmission.
 func (c *Cluster) isAcceptedByOwner() bool {
 	return slices.ContainsFunc(c.votesFromLinks(), func(o vote) bool { return o.joined && o.status == voteAccept })
 }
@@ -334,9 +334,9 @@ func (c *Cluster) otherNodes() (others []Node) {
 	return others
 }
 
-// requestVote asks the named node whether it accepts this node. The last argument says that the
-// named node is in the registry. That node is then assumed to own keys unless it is known to own
-// none.
+// requestVote asks the named node whether it accepts this node. The argument "registered" is true
+// if the named node is in the registry. If a registered node refuses this node because of secrets
+// or certificates, it is assumed to own keys.
 func (c *Cluster) requestVote(ctx context.Context, name string, registered bool) vote {
 	o := vote{name: name}
 	l := c.links.To(name)
@@ -364,9 +364,9 @@ func (c *Cluster) requestVote(ctx context.Context, name string, registered bool)
 	}
 	if reason, joined := l.Refused(); reason != nil {
 		if l.RefusedByExcludedNode() && !c.isExcluded() {
-			// The refusing node was not admitted to the cluster itself, and waits for the nodes
-			// that refused it to restart. This node may be one of those restarted nodes, so it
-			// ignores the refusal.
+			// The refusing node is itself kept out of the cluster, and is waiting in case the nodes
+			// that refused it are only restarting. This node may be one of them, back from its
+			// restart. Ignore the refusal, or the node that was kept out would take over.
 			o.status = voteAbsent
 			return o
 		}
@@ -405,9 +405,9 @@ func (c *Cluster) MonitorAdmission(ctx context.Context) error {
 		if unlisted++; conflict == nil {
 			unlisted = 0
 		}
-		// Another node that is missing from this node's static list still owns keys, although it
-		// has had enough time to give them up. To end the conflict, this node gives up its own
-		// keys.
+		// For several heartbeat intervals, a node that is not in this node's static list has also
+		// owned keys. That node has had enough time to give up its keys and has not done so. To end
+		// the conflict, this node gives up its own keys.
 		if unlisted > lastOwnerBeats+silentBeats {
 			reason = conflict
 		} else if refused < refusedBeats || refused < lastOwnerBeats && givesUpLast(c.cfg.Self().Name, reason, others) {

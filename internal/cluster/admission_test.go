@@ -68,7 +68,8 @@ func TestMisconfiguredNodeIsNotAdmitted(t *testing.T) {
 	unused := testenv.FreeAddress(t)
 	for _, row := range []struct {
 		what string
-		// wrong misconfigures the node. It is called for each Hello of the node, with a nil Config.
+		// wrong misconfigures the node by changing its Hello. It is called each time the node
+		// builds a Hello. The Config argument is always nil.
 		wrong func(*cluster.Config, *link.Hello)
 		want  string
 	}{

@@ -166,8 +166,9 @@ type chaosClient struct {
 	resumes bool
 	name    string
 
-	mu       sync.Mutex
-	lastID   int64          // the last received ID, or the start ID
+	mu sync.Mutex
+	// the last received message ID; before the first, the ID at which the subscription started
+	lastID   int64
 	received map[int64]bool // received IDs; reset for each session if the client does not resume
 }
 

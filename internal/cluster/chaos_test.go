@@ -259,9 +259,10 @@ func (x *chaos) awaitDelivery(all []*chaosClient) {
 	}
 }
 
-// clockStartingHourAgo returns a clock whose first reading is an hour ago, so that a store with
-// this clock seems to have been created then. A subscription may start at a message ID from one
-// second ago. A store created after that time would report a gap to the client.
+// clockStartingHourAgo returns a clock that is an hour behind on its first call and correct
+// afterwards. A store with this clock therefore seems to be an hour old. That is needed because a
+// subscription may start at a message ID from one second ago, and a store that is younger than that
+// ID would report a gap to the client.
 func clockStartingHourAgo() func() time.Time {
 	var asked atomic.Bool
 	return func() time.Time {

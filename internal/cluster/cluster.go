@@ -16,8 +16,8 @@ import (
 // Config configures a Cluster.
 type Config struct {
 	Registry Registry
-	// Self describes this node to other nodes. The cluster sets Joined itself. Name must never
-	// change.
+	// Self returns the Hello that describes this node to other nodes. The cluster fills in
+	// Hello.Joined. Hello.Name must never change.
 	Self  func() link.Hello
 	Links link.Config // the cluster sets Keys, Handler and Self itself
 	// DisableRelay disables relaying (relay = off). A client that subscribes to a key of another node
@@ -52,7 +52,7 @@ type StaticRegistry interface {
 	// dead ones, because it would otherwise never notice that a node has returned.
 	ListedNodes() []Node
 
-	// Weight returns the weight of this node in its own list.
+	// Weight returns the weight that this node's static list gives to this node.
 	Weight() int
 
 	// ListedAddrs returns this node's addresses in the list. The cluster checks which process answers
@@ -95,8 +95,8 @@ type Cluster struct {
 	admission admission
 }
 
-// New returns a Cluster for this node. The caller creates the hub with the cluster's Owns method,
-// and then passes the hub to Serve.
+// New returns a Cluster for this node. The caller must then create a channel.Hub with Cluster.Owns
+// as its Config.Owns, and pass that hub to Serve.
 func New(cfg Config) *Cluster {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)

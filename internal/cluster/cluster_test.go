@@ -601,9 +601,9 @@ func (s delayedStore) Info(ctx context.Context, key string) (store.Info, error) 
 // nodes store messages. A third node that relays these keys must receive all acknowledged messages.
 func TestRelayReceivesMessagesOfTwoOwners(t *testing.T) {
 	t.Parallel()
-	// Two nodes that both claim a key take it from each other at most eight times per
-	// store_timeout, so a short timeout makes that happen more often. Pushes may time out in this
-	// test.
+	// Two nodes that both consider themselves the owner of a key keep taking it over from each
+	// other, each at most eight times per store_timeout. A short timeout makes these takeovers more
+	// frequent. It may also make pushes time out, which this test tolerates.
 	takeTurnsOften := func(cfg *cluster.Config) { cfg.StoreTimeout = time.Second }
 	b, store := new(fakeRegistry), delayedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}
 	nodes := []*node{b.start(t, store, "n1", takeTurnsOften), b.start(t, store, "n2", takeTurnsOften)}

@@ -79,8 +79,9 @@ func (c *Cluster) evictCometSubscribers(ctx context.Context) {
 	}
 }
 
-// Subscribe is like Cluster.Subscribe. If the key has moved to a comet process of gopush-cluster
-// since the call to StartReceiving, its subscribers are closed in the background.
+// Subscribe is like Cluster.Subscribe. The key may have moved to a comet process of gopush-cluster
+// since the caller called StartReceiving. In that case Subscribe still succeeds, and the key's
+// subscribers are then disconnected in the background.
 func (g Gateway) Subscribe(sink channel.SinkID, key string, spare uint32) (ch *channel.Channel, ref uint32, startID int64, err error) {
 	ch, ref, startID, err = g.Cluster.Subscribe(sink, key, spare)
 	if err == nil && g.view.Load().belongsToComet(key) {

@@ -8,9 +8,9 @@ import "time"
 // During this wait, other nodes ignore its refusals.
 
 // updateLastRefusal sets admission.lastRefusal to the current time if a node that owns keys refuses
-// this node. While lastRefusal is set, refusals by nodes without keys renew it too, because those
-// nodes may have given up their keys only to restart. It is cleared after takeoverBeats heartbeat
-// intervals without a refusal.
+// this node. Once lastRefusal is set, a refusal by a node without keys updates it too, because that
+// node may be a former owner that is restarting. After takeoverBeats heartbeat intervals without a
+// refusal, updateLastRefusal resets lastRefusal to zero.
 func (c *Cluster) updateLastRefusal() {
 	owner, other := false, false
 	for _, l := range c.links.All() {

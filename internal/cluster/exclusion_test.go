@@ -22,8 +22,8 @@ func TestExcludedNodeWaitsForRestartingOwner(t *testing.T) {
 			config := func(change func(*link.Hello)) func(*cluster.Config) {
 				return func(cfg *cluster.Config) {
 					withLog(log, change)(cfg)
-					// Each restart must end within ten heartbeat intervals, or the waiting node
-					// takes over.
+					// Use a long heartbeat interval. The waiting node takes over if a restart of
+					// the owner lasts more than ten intervals.
 					cfg.Links.Beat = 2 * heartbeat
 				}
 			}

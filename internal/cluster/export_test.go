@@ -1,7 +1,8 @@
 package cluster
 
-// IsUpdatingView reports whether a change of the nodes is being applied. Nodes returns the new
-// nodes before the hub has updated the ownership of its keys.
+// IsUpdatingView reports whether a change of the cluster's nodes is still being applied. Tests need
+// it because Cluster.Nodes already returns the new nodes before the hub has learned which keys it
+// now owns.
 func (c *Cluster) IsUpdatingView() bool {
 	if !c.viewMu.TryLock() {
 		return true

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// nonOwnerWriteRetention is how long a key is remembered after its owner was notified. If the link
-// is re-established within this time, the owner is notified again, because the old connection may
-// have broken before the notification was written.
+// nonOwnerWriteRetention is how long a key stays in nonOwnerWrites after this node has told the
+// key's owner that it stored messages for the key. If the link to the owner reconnects within this
+// time, the notification is sent again, because it may have been lost with the old connection.
 const nonOwnerWriteRetention = 5 * time.Second
 
 // maxNonOwnerWrites limits the number of keys in nonOwnerWrites, which grows while the owners of
@@ -50,9 +50,9 @@ func (c *Cluster) reportNonOwnerWrites(keys []string) {
 	c.notifyOwners("")
 }
 
-// resendNonOwnerWrites notifies the owners of keys of the messages that this node has stored for
-// them, unless they were notified already. The named node, whose link has just come up, is also
-// sent its recent notifications again. The name may be empty.
+// resendNonOwnerWrites sends the pending notifications that tell the owner of a key that this node
+// has stored messages for the key. If "name" is not empty, it names a node whose link has just come
+// up. The recent notifications to that node are then repeated, because they may have been lost.
 func (c *Cluster) resendNonOwnerWrites(name string) {
 	c.nonOwnerWrites.mu.Lock()
 	defer c.nonOwnerWrites.mu.Unlock()

@@ -75,8 +75,8 @@ func noLinkError(owner string) error {
 // startOwnerBatch starts the pushes of one owner, either locally or over its link.
 func (c *Cluster) startOwnerBatch(v *view, from channel.SinkID, flushCaller bool, p *ownerBatch) (posted channel.SinkSet) {
 	if p.owner == v.self && v.self != "" {
-		// The callback need not request a flush: the hub flushes the caller's sink after calling
-		// it.
+		// The callback passed to Hub.Start need not request a flush of the caller's sink, because
+		// the hub flushes that sink after the callback has run.
 		receipts, posted := c.hub.Start(from, p.pushes, func(r []message.Receipt) { p.complete(r) })
 		if receipts != nil {
 			p.completeNow(receipts)
@@ -95,7 +95,8 @@ func (c *Cluster) startOwnerBatch(v *view, from channel.SinkID, flushCaller bool
 			c.markDirty(channel.SinkSet(1) << from)
 		}
 	})
-	// Tell the caller to flush the sink of the links. That flush sends all queued pushes together.
+	// The pushes are only queued on the link so far. Return the sink that represents the links, so
+	// that the caller flushes it, which sends all queued pushes together.
 	return channel.SinkSet(1) << c.sink
 }
 

@@ -31,7 +31,8 @@ const (
 	convergeBeats     = 5 // time for the other nodes to drop a dead node and announce the change
 )
 
-// maxOwnersBytes limits Hello.Owners, because a Hello must fit into a handshake frame of 8 KiB.
+// maxOwnersBytes limits the total size of the node names in Hello.Owners, because a Hello must fit
+// into a handshake frame of 8 KiB.
 const maxOwnersBytes = 4 << 10
 
 // errOwnerUnlinked means that a node with a static list cannot join, because it has no link with
@@ -129,8 +130,11 @@ func unlistedOwnerError(name, self string) error {
 
 // checkUnlistedOwners returns an error if this node must give up its keys because a node that is
 // not in its static list also owns keys. That happens when two nodes start at once or a network
-// partition heals. This node must give up its keys if the unlisted node dials it. If neither node
-// lists the other, neither dials, and the node whose name sorts last gives up its keys.
+// partition heals. Nodes dial only the nodes in their own list, which decides who gives up its
+// keys:
+//   - If the other node dials this one, only this node's list is incomplete, and this node gives up
+//     its keys.
+//   - If neither node lists the other, the node whose name sorts last gives up its keys.
 //
 // checkUnlistedOwners is called only while this node owns keys.
 func (c *Cluster) checkUnlistedOwners() error {

@@ -48,8 +48,9 @@ func (c *Cluster) StartReceiving(ctx context.Context, key string) error {
 		select {
 		case <-ready:
 		case <-ctx.Done():
-			// The owner has not confirmed the relay in time, so start from the last stored message.
-			// All future messages have higher IDs, no matter when the owner starts to send them.
+			// The key's owner has not confirmed in time that it sends the key's messages. Load the
+			// ID of the last stored message, so that a subscription can start there. All future
+			// messages have higher IDs, no matter when the owner starts to send them.
 			loadCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.cfg.StoreTimeout)
 			defer cancel()
 			return cmp.Or(c.hub.Load(loadCtx, key), ctx.Err())

@@ -183,10 +183,10 @@ func (c *Cluster) linkPeers(lists ...[]Node) (peers []link.Peer) {
 // meanwhile, so that no push fails because its new owner is not linked yet.
 const newLinkTimeout = time.Second
 
-// refusalPollInterval is how often Cluster.awaitNewLinks checks whether a new node refuses this
-// node. After a refusal, awaitNewLinks stops waiting for the link to that node, because this node
-// cannot register during the wait. If it registered late, nodes that start together would not find
-// each other in time.
+// refusalPollInterval is how often Cluster.awaitNewLinks checks whether a new node has refused this
+// node's link, in which case it stops waiting for that link. The wait must end early because this
+// node cannot register while awaitNewLinks runs. If this node registered late, nodes that start at
+// the same time would not see it before they decide who is admitted.
 const refusalPollInterval = newLinkTimeout / 50
 
 // awaitNewLinks waits up to newLinkTimeout for the links to the nodes that are in the new view v

@@ -37,7 +37,8 @@ type vote struct {
 	reason error
 }
 
-// isLinked reports whether the two nodes accept each other as members of the same cluster.
+// isLinked reports whether this node has a link to the voting node, which means that they accept
+// each other as members of the same cluster.
 func (o vote) isLinked() bool { return o.status == voteAccept || o.status == voteNoInboundRoute }
 
 // decideAdmission returns nil if this node may own keys, and otherwise the reason why not. The

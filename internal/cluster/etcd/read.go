@@ -29,8 +29,8 @@ func (s *session) read(ctx context.Context) ([]entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A lower revision means that etcd has lost its data. The watch must be restarted, because it
-	// would wait for a revision far in the future.
+	// A revision below that of the previous read means that etcd has lost its data. The watch must
+	// be restarted, because it would wait for a revision that etcd will not reach for a long time.
 	if got.Header.Revision < s.revision {
 		s.stopWatch()
 		s.reporter.MarkDataLost(time.Now())

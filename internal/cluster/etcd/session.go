@@ -159,8 +159,8 @@ func (s *session) ensureKey(ctx context.Context, keys []entry, data []byte) (cha
 	return true, err
 }
 
-// removeKey removes this process's etcd key by revoking the lease. This also makes any write that
-// is still in progress fail.
+// removeKey removes this process's etcd key by revoking its lease. Unlike a deletion, this also
+// makes a delayed write of the etcd key fail, so the etcd key cannot reappear.
 func (s *session) removeKey(ctx context.Context, keys []entry) (changed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.requestTimeout())
 	defer cancel()

@@ -46,8 +46,8 @@ func Encode(n cluster.Node, id string) []byte {
 // its weight is multiplied by messageWeightFactor and capped at maxMessageWeight. Processes of
 // gopush-cluster choose a message process at random, by weight, for each message that they store or
 // read. They should choose gopush, because gopush-cluster's own message processes lack the messages
-// that gopush has stored. With the usual weight of 1, such a process is chosen only once in 50
-// million times.
+// that gopush has stored. One of gopush-cluster's own message processes, with its usual weight of
+// 1, is then chosen only once in 50 million times.
 const (
 	messageWeightFactor = 50_000_000
 	maxMessageWeight    = 2_000_000_000 // fits the int of a 32-bit program

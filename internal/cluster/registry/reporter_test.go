@@ -73,7 +73,7 @@ func TestNodesAreKeptForGracePeriodAfterOutage(t *testing.T) {
 	t.Parallel()
 	v := newTestReporter(t)
 	v.MarkDown(v.at(0))
-	v.MarkUp(v.at(100)) // nothing was reported yet, so no node is kept
+	v.MarkUp(v.at(100)) // a long outage before the first report starts no grace period
 	v.wantUpdate(100, "a! b c", "a! b c", 0)
 	v.wantUpdate(101, "b c", "b c", 0)
 	v.wantUpdate(102, "a! b c", "a! b c", 0)
@@ -95,8 +95,9 @@ func TestNodesAreKeptForGracePeriodAfterOutage(t *testing.T) {
 	v.wantUpdate(201, "a!", "a!", 0)
 
 	v.MarkDown(v.at(300))
-	v.MarkUp(v.at(301))       // this outage is also too short for a session to expire
-	v.MarkDataLost(v.at(301)) // the registry has lost its data, so known nodes are kept anyway
+	v.MarkUp(v.at(301)) // this outage is also too short for a session to expire
+	// after data loss, missing nodes are still reported, however short the outage was
+	v.MarkDataLost(v.at(301))
 	v.wantUpdate(301, "b", "a! b", 10)
 	v.wantUpdate(312, "b", "b", 0)
 }

@@ -191,7 +191,8 @@ func (g *group) waitFor(check func() error) {
 		}
 		select {
 		case <-g.changed:
-		case <-tick.C: // changes of health do not signal g.changed
+		// poll as well, because a change of a registry's health does not signal g.changed
+		case <-tick.C:
 		case <-deadline:
 			g.t.Fatal(err)
 		}

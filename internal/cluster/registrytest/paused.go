@@ -19,8 +19,9 @@ import (
 // process. Its value is the server's address, the prefix and the node's name.
 const processVariable = "GOPUSH_REGISTRYTEST_PROCESS"
 
-// runAsChildProcess acts as a node's process until standard input ends, if processVariable is set.
-// It reports whether it did.
+// runAsChildProcess reports whether the environment variable named by processVariable is set, which
+// means that a test has started this binary as a child process. If so, it first registers a node
+// and keeps it registered until standard input ends.
 func runAsChildProcess(t *testing.T, k Kind) bool {
 	what := strings.Fields(os.Getenv(processVariable))
 	if len(what) != 3 {

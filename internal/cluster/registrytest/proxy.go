@@ -154,7 +154,8 @@ func (p *Proxy) deliver(to io.Writer, queue <-chan delayedData) {
 	for l := range queue {
 		time.Sleep(time.Until(l.at))
 		p.waitUntilThawed()
-		_, _ = to.Write(l.bytes) // the reader of the other direction detects the error
+		// if the connection is broken, the goroutine that reads from it gets an error too
+		_, _ = to.Write(l.bytes)
 	}
 }
 

@@ -25,7 +25,7 @@ import (
 // Registry implements cluster.Registry and cluster.StaticRegistry with a static list.
 type Registry struct {
 	self    cluster.Node
-	listed  map[string]cluster.Node // the list from the setting; never changed
+	listed  map[string]cluster.Node // the nodes listed in cluster.registry, by name; never changed
 	changed chan struct{}           // wakes Run; capacity 1
 
 	mu sync.Mutex
@@ -177,7 +177,7 @@ func (r *Registry) update(apply func()) {
 	}
 }
 
-// nodes returns the serving nodes in no particular order.
+// nodes returns the nodes that are alive and have joined, in no particular order.
 func (r *Registry) nodes() []cluster.Node {
 	r.mu.Lock()
 	defer r.mu.Unlock()

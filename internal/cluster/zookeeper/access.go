@@ -27,12 +27,13 @@ const (
 	// readOnlyZnode is for the znode of a process, and for the two directories that hold all nodes
 	// and all message processes.
 	readOnlyZnode znodeKind = zk.PermRead
-	// The znode of a node must be writable. Web processes of gopush-cluster write their data about
-	// the node to it, and hold their lock until that write succeeds.
+	// nodeZnode is for the znode of a node, which must be writable. A web process of gopush-cluster
+	// takes a lock in ZooKeeper, writes its data about the node to this znode, and releases the
+	// lock only after the write has succeeded.
 	nodeZnode znodeKind = zk.PermRead | zk.PermWrite
 	// parentZnode is for the znodes above the directories of nodes and of message processes. It
-	// allows creating and deleting children, because web processes of gopush-cluster create their
-	// lock there.
+	// allows creating and deleting children, because web processes of gopush-cluster create a znode
+	// there that they use as a lock.
 	parentZnode znodeKind = zk.PermRead | zk.PermCreate | zk.PermDelete
 )
 

@@ -13,10 +13,10 @@ const (
 	// deadNodeDelay is how long the znode of a node must be without children before it is removed,
 	// if the node once had a process. The delay allows a restarting process to register.
 	deadNodeDelay = 3 * time.Second
-	// unusedRereads is used instead of deadNodeDelay for a node that never had a process. It is a
-	// multiple of Config.Reread. The delay is longer because a starting comet process of
-	// gopush-cluster creates the node's znode before it registers, and exits if that znode
-	// disappears.
+	// If a node has never had a process, its empty znode is removed after unusedRereads times
+	// Config.Reread, instead of after deadNodeDelay. The delay is longer because a starting comet
+	// process of gopush-cluster creates the node's znode before it registers, and exits if that
+	// znode disappears.
 	unusedRereads = 3
 )
 

@@ -146,7 +146,8 @@ func (d *dialer) wrapConn(conn net.Conn) net.Conn {
 // SetReadDeadline sets the read deadline, but shortens it if it is zero or more than a session
 // timeout away.
 func (c *sessionConn) SetReadDeadline(t time.Time) error {
-	// The client sets a deadline beyond the session timeout only while it establishes a session.
+	// The ZooKeeper client sets a deadline more than a session timeout away only while it
+	// establishes a session. Such a deadline is therefore replaced by sessionSetupTimeout.
 	now, timeout := time.Now(), c.timeout.Get()
 	switch {
 	case t.IsZero():

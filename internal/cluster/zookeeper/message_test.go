@@ -104,7 +104,8 @@ func TestNodeZnodeIsNeverEmpty(t *testing.T) {
 	p := start(t, srv.Addr, "", cluster.Node{Name: "n1", Weight: 1, Admin: []string{"10.0.0.1:6970"}})
 	ended := make(chan error, 1)
 	go func() {
-		for range 30 { // few enough rounds for the reports to fit into p.reports
+		// nothing reads p.reports here, so all reports of the rounds must fit into its buffer
+		for range 30 {
 			if err := p.Join(p.ctx); err != nil {
 				ended <- err
 				return

@@ -58,9 +58,10 @@ func (s *session) stepRegistration(c *registration, allowed bool) (changed bool,
 	return changed, err
 }
 
-// ensureOneChild ensures that this session has exactly one child znode in d. It creates a missing
-// child and removes duplicates, which arise if a create request succeeded but its reply was lost. A
-// child from an earlier session is left to expire, because it keeps the node registered meanwhile.
+// ensureOneChild ensures that the current session has exactly one child znode in d. It creates a
+// missing child and removes duplicates, which arise if a create request succeeded but its reply was
+// lost. A child from an earlier session of this process is not removed: it keeps the node
+// registered until that session expires.
 func (s *session) ensureOneChild(d *dir, own []string, data []byte) (changed bool, err error) {
 	var live []string
 	for _, child := range own {

@@ -12,8 +12,8 @@ import (
 	"gopush/internal/testkit/server"
 )
 
-// timeout is the session timeout. The registries allow a request only a fraction of it, which must
-// be enough for a server on a heavily loaded machine.
+// timeout is the session timeout. The timeout of a single request is a fraction of it, and must
+// still be long enough for a server on a heavily loaded machine.
 const timeout = 4 * time.Second
 
 func TestRegistry(t *testing.T) {
