@@ -221,7 +221,8 @@ func (c *Cluster) isAcceptedByOwner() bool {
 }
 
 // confirmAdmission reports whether the nodes that registered at the same time as this one admit it.
-// This node must be registered.
+// It must be called after this node has registered, because nodes that start together find each
+// other only through the registry.
 func (c *Cluster) confirmAdmission(ctx context.Context) bool {
 	for started := time.Now(); ctx.Err() == nil; {
 		if reason, decided := c.checkAdmission(ctx, time.Since(started), false); decided {
@@ -257,8 +258,9 @@ func (c *Cluster) heartbeatInterval() time.Duration {
 }
 
 // checkAdmission asks the other nodes whether they admit this node. It returns nil if they do, and
-// otherwise the reason why not. The boolean result reports whether this outcome is final, which
-// depends on how long this node has already waited.
+// otherwise the reason why not. The result "decided" is false if the caller should ask again before
+// acting on the outcome, for example because some nodes have not answered yet. The argument
+// "waited" is how long the caller has been asking.
 func (c *Cluster) checkAdmission(ctx context.Context, waited time.Duration, onlyJoined bool) (reason error, decided bool) {
 	others := c.collectVotes(ctx, onlyJoined)
 	c.updateLastRefusal()
@@ -335,8 +337,8 @@ func (c *Cluster) otherNodes() (others []Node) {
 }
 
 // requestVote asks the named node whether it accepts this node. The argument "registered" is true
-// if the named node is in the registry. If a registered node refuses this node because of secrets
-// or certificates, it is assumed to own keys.
+// if the named node is in the registry. If an untrusted certificate prevents the link, the named
+// node cannot say whether it owns keys. It is then assumed to own keys if it is registered.
 func (c *Cluster) requestVote(ctx context.Context, name string, registered bool) vote {
 	o := vote{name: name}
 	l := c.links.To(name)

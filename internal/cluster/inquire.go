@@ -17,10 +17,10 @@ func (c *Cluster) HandleInquiry(topic string, answer InquiryHandler) {
 	c.inquiryHandlers[topic] = answer
 }
 
-// Inquire sends a query about topic to the named node, or to all other nodes if the name is empty.
-// It waits until the nodes answer or ctx ends. Each answer is passed to onAnswer,
-// one call at a time. Inquire returns the names of the nodes that did not answer or whose answer
-// the callback rejected with an error.
+// Inquire sends a query about a topic to the named node, or to all other nodes if the name is
+// empty. It waits until the nodes answer or ctx ends. Each answer is passed to onAnswer, one call
+// at a time. Inquire returns the names of the nodes that did not answer, or for whose answer
+// onAnswer returned an error.
 func (c *Cluster) Inquire(ctx context.Context, node, topic, query string, onAnswer func([]string) error) (missing []string) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup

@@ -141,8 +141,9 @@ func TestNonOwnerWriteIsReportedAfterReconnect(t *testing.T) {
 	nodes[2].wantPayloads(t, key, "12")
 }
 
-// A node stores a message before it learns that the key has a new owner, to which it has no link
-// yet. The new owner's subscriber must still get the message.
+// A key has moved to a new node. The old owner has not learned of that yet and has no link to the
+// new node, so it stores a pushed message itself. A subscriber on the new node must still get the
+// message.
 func TestMessageOfOldOwnerReachesNewOwner(t *testing.T) {
 	t.Parallel()
 	b, store := new(fakeRegistry), sharedStore{memory.New(memory.Config{MaxStoredPerKey: 100_000})}

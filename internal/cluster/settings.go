@@ -57,9 +57,9 @@ func (w *settingsWatcher) check() {
 	}
 }
 
-// compare closes the link l if the settings that all nodes must share have differed between this
-// node and the peer for maxMismatchBeats heartbeat intervals. The next handshake with that peer is
-// refused.
+// compare checks the settings that all nodes must share against h, the Hello of the node at the
+// other end of l. It closes l if they have differed for maxMismatchBeats heartbeat intervals. The
+// next handshake with that node then fails because of the same difference.
 func (w *settingsWatcher) compare(l *link.Link, h link.Hello) {
 	reason := link.CompareSettings(w.announced, h)
 	if w.mismatchBeats[h.Name]++; reason == nil {

@@ -130,11 +130,9 @@ func unlistedOwnerError(name, self string) error {
 
 // checkUnlistedOwners returns an error if this node must give up its keys because a node that is
 // not in its static list also owns keys. That happens when two nodes start at once or a network
-// partition heals. Nodes dial only the nodes in their own list, which decides who gives up its
-// keys:
-//   - If the other node dials this one, only this node's list is incomplete, and this node gives up
-//     its keys.
-//   - If neither node lists the other, the node whose name sorts last gives up its keys.
+// partition heals. If the other node dials this one, it has this node in its list. Only this node's
+// list is then incomplete, so this node gives up its keys. If neither node lists the other, neither
+// dials, and the node whose name sorts last gives up its keys.
 //
 // checkUnlistedOwners is called only while this node owns keys.
 func (c *Cluster) checkUnlistedOwners() error {

@@ -129,9 +129,9 @@ func (c *Cluster) replaceView(before, v *view) {
 func (c *Cluster) newView(before *view, nodes []Node) *view {
 	v := &view{nodes: slices.Clone(nodes), links: map[string]*link.Link{}}
 	v.peers = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.Legacy })
-	// If the list has no gopush node, this node was the last gopush node and has left. Keep it as
-	// the owner of the keys, because processes of gopush-cluster that have not noticed its
-	// departure still send it messages to store.
+	// The list may contain only comet processes of gopush-cluster, for example after this node has
+	// left as the last gopush node. Keep the previous owners of the keys then, because processes of
+	// gopush-cluster that have not noticed the change still send messages for this node to store.
 	if len(v.peers) == 0 {
 		v.peers = before.peers
 	}

@@ -50,9 +50,9 @@ func (s *session) renewLease(ctx context.Context) (err error) {
 	return err
 }
 
-// handleLostLease records that the lease has ended. If it ended before its timeout, etcd has
-// probably lost the leases of the other nodes too. The known nodes are then still reported for a
-// grace period, in which they can register again.
+// handleLostLease records that this process's lease has ended. If it ended before its timeout, etcd
+// has probably lost the leases of the other nodes too. The registry then keeps reporting the
+// previously known nodes for a grace period, so that they have time to register again.
 func (s *session) handleLostLease() {
 	s.r.cfg.Log.Info("lease in etcd lost: a new one begins")
 	s.lease = clientv3.NoLease

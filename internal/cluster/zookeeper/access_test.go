@@ -150,8 +150,8 @@ func forward(c net.Conn, to string) {
 // errOf returns the error of a call with two results.
 func errOf[T any](_ T, err error) error { return err }
 
-// Web processes of gopush-cluster cannot log in, but must be able to write to a node's znode and to
-// create their lock next to the directory of nodes.
+// Web processes of gopush-cluster cannot log in. They must still be able to write to a node's
+// znode, and to create the znode that they use as a lock, next to the directory of nodes.
 func TestWebProcessesKeepRequiredPermissions(t *testing.T) {
 	t.Parallel()
 	srv := server.StartZooKeeper(t)

@@ -88,10 +88,10 @@ func (r *Registry) Join(ctx context.Context) error {
 	return r.register(ctx, r.node, registry.Encode(r.cfg.Node, r.id))
 }
 
-// RegisterMessage registers this process as a server of MessageRPC at the given addresses
-// (HOST:PORT), and waits until it is registered. From then until Leave is called, the registration
-// exists whenever the process serves under its node's name. If ctx ends first, the registration is
-// cancelled.
+// RegisterMessage registers this process as a server of MessageRPC, gopush-cluster's service for
+// storing messages, at the given addresses (HOST:PORT). It waits until the process is registered.
+// From then until Leave is called, the registration exists except while this process stands by for
+// another process with the same node name. If ctx ends first, the registration is cancelled.
 func (r *Registry) RegisterMessage(ctx context.Context, rpc []string, weight int) error {
 	return r.register(ctx, r.message, registry.EncodeMessage(rpc, weight, r.id))
 }
