@@ -164,7 +164,7 @@ func TestNodeLeavesWhenStoreIDDiffers(t *testing.T) {
 			t.Errorf("MonitorAdmission = %v", err)
 		}
 	case <-time.After(testTimeout):
-		t.Fatal("Stay did not return")
+		t.Fatal("MonitorAdmission did not return")
 	}
 	waitFor(t, "the others own its keys", func() bool { return len(nodes[0].Nodes()) == 2 && !late.Joined() })
 	if r := late.push(t, "k", "x", time.Minute); r.Err == nil {

@@ -173,9 +173,10 @@ func (a *candidateIndex) add(client int, last *records.Record) {
 	}
 }
 
-// find returns the index of the known client that the connection r belongs to, if there is one. The
-// result resumesPrevious is false if several clients are equally likely to have received the
-// message ID after which r resumed.
+// find returns the index of the known client that the connection r belongs to, if there is one. One
+// clue is the message ID after which r resumed, because its client must have received that message.
+// The result resumesPrevious reports whether that clue is unambiguous. It is false if several
+// clients are equally likely to have received the message.
 func (a *candidateIndex) find(r *records.Record) (client int, found, resumesPrevious bool) {
 	s := clientSearch{candidateIndex: a, r: r}
 	if r.Address.IsValid() {

@@ -164,7 +164,7 @@ func TestListedNodesAreSorted(t *testing.T) {
 			names += n.Name
 		}
 		if names != "acde" {
-			t.Fatalf("Listed = %s, want acde", names)
+			t.Fatalf("ListedNodes = %s, want acde", names)
 		}
 	}
 }
