@@ -13,18 +13,22 @@ const MaxSinks = 63
 // client connections, or the component that sends messages to other nodes.
 type Sink interface {
 	// Post queues an emitted message for the subscribers of ch. ref is the number by which the sink
-	// identifies ch. Post is called with the bucket locked, in ID order for each channel, so it
-	// must neither block nor call the hub. The sink can use ch to check that ref has not been
-	// reused for another channel.
+	// identifies ch. The sink may reuse such numbers, and can use ch to check that ref still stands
+	// for the same channel.
+	//
+	// The messages of each channel are posted in ID order. Post is called with the key's bucket
+	// locked, so it must neither block nor call the hub.
 	Post(ch *Channel, ref uint32, m *message.Message)
-	// Kick asks the sink to close subscribers of ch: all of them if tags is empty, otherwise those
-	// whose token has one of the tags. The sink later sends the number of closed connections on the
-	// buffered channel named closed. Kick is called under the same rules as Post.
+	// Kick asks the sink to close subscribers of ch: all of them if "tags" is empty, otherwise
+	// those whose access token has one of the tags. The sink later sends the number of closed
+	// connections on the buffered Go channel "closed". Kick is called with the key's bucket locked,
+	// so it must neither block nor call the hub.
 	Kick(ch *Channel, ref uint32, tags []uint64, closed chan<- int)
-	// DisconnectForGap asks the sink to disconnect the subscribers of ch, because they have missed a
-	// stored message. They then resume, and get the message or a gap notice. Connections in a blocking
-	// read stay open, because they read the store themselves when the next message arrives.
-	// DisconnectForGap is called under the same rules as Post.
+	// DisconnectForGap asks the sink to disconnect the subscribers of ch, because they have missed
+	// a stored message. The clients then resume, and get the message or a gap notice. Connections
+	// that wait in XREAD BLOCK stay open, because they read the store themselves when the next
+	// message arrives. DisconnectForGap is called with the key's bucket locked, so it must neither
+	// block nor call the hub.
 	DisconnectForGap(ch *Channel, ref uint32)
 	// Flush starts the delivery of the queued messages. It is called without locks, after one or
 	// more calls of Post.
@@ -37,17 +41,19 @@ type Sink interface {
 
 // Channel is the node's object for one key. It exists while the key has listeners (subscribers,
 // blocking reads and other nodes) or work in progress, and may be cached for a while after that. A
-// pattern with subscribers has a Channel, too. The fields are guarded by the lock of the bucket. A
-// Sink uses a Channel only as an identity.
+// pattern with subscribers has a Channel, too.
+//
+// The fields are guarded by the lock of the hash bucket that holds the channel. A Sink uses a
+// *Channel only to tell channels apart.
 type Channel struct {
 	key  string   // never changes
 	next *Channel // next channel in the bucket with the same hash
 
 	// highWater is the high-water mark: only messages with a higher ID can still be emitted. It is
-	// normally the ID of the last emitted message. It can be higher if the subscribers have started
-	// at a higher ID.
+	// normally the ID of the last emitted message. It can be higher, because it is also the ID
+	// after which new subscribers start, which may be set before any message is emitted.
 	highWater  int64
-	lastStored int64 // ID of the last stored message; valid if state has the bit loaded
+	lastStored int64 // ID of the last stored message; valid if the "loaded" bit is set in state
 	extra      *extra
 
 	// slot counts the channel's listeners in one sink, and is free if its count is 0. The slots for
@@ -65,7 +71,8 @@ type state uint16
 const (
 	// loaded means that Channel.lastStored is valid.
 	loaded state = 1 << iota
-	// scheduled means that a loader or an appender works on the channel or has it in its queue.
+	// scheduled means that the channel is queued for, or being handled by, a loader (which reads
+	// the store) or an appender (which writes to the store).
 	scheduled
 	// hasEmitted means that the channel has emitted a message.
 	hasEmitted
@@ -77,8 +84,9 @@ const (
 	// relayed means that the channel is a relay: another node owns the key, and sends its messages
 	// to Hub.Feed.
 	relayed
-	// positioned is set only if another node owns the key. It means that the channel knows which of
-	// the owner's messages it still has to emit: exactly those with an ID above Channel.highWater.
+	// positioned is set only if another node owns the key. It means that Channel.highWater is known
+	// to be the right place to continue: the channel still has to emit exactly those messages of
+	// the owner that have a higher ID.
 	positioned
 	// needsSync means that the store may have messages that this channel has not emitted.
 	needsSync
@@ -99,8 +107,8 @@ func (s state) isUpToDate() bool { return s&(loaded|outcomeUnknown|relayed|needs
 // canAssignIDs reports whether the channel can assign message IDs without asking the store.
 func (s state) canAssignIDs() bool { return s.isUpToDate() && s&notClaimed == 0 }
 
-// withoutPosition is a mask that clears the state bits that describe which messages of the key have
-// been emitted and stored. It is used to reset a channel.
+// withoutPosition is a mask for resetting a channel. It clears the state bits that record what the
+// channel knows about the key's emitted and stored messages.
 const withoutPosition = ^(loaded | hasEmitted | outcomeUnknown | positioned | needsSync)
 
 // A slot describes a channel's subscribers in one sink.
@@ -112,14 +120,14 @@ type slot struct {
 
 // extra contains the fields that only few channels need at any time.
 type extra struct {
-	slots []slot         // slots of all sinks but the first
-	queue []*pendingPush // pushes that wait for a loader or an appender, in order
+	slots []slot         // slots that are needed in addition to Channel.slot
+	queue []*pendingPush // pushes that wait for the store to be read or written, in order
 
 	// blockingReads counts the reads that wait for a message (Hub.Follow). Each is also counted in
 	// slot.count of its sink.
 	blockingReads int
-	// pins counts the reads of the store that keep the channel alive; see table.pin. They are not
-	// included in the count of any slot.
+	// pins counts the store reads in progress that prevent the removal of the channel; see
+	// table.pin. These reads are not included in the count of any slot.
 	pins int
 	// remoteNodes counts the other nodes to which this node sends the key's messages. Each is also
 	// counted in slot.count of the sink that sends to it.
@@ -128,17 +136,17 @@ type extra struct {
 	// key's messages. They are also counted in slot.count of the sink that sends to those nodes.
 	remoteSubscribers int
 
-	// unknownIDs is the range of the IDs whose messages may or may not be stored. It is valid while
-	// the state has outcomeUnknown.
+	// unknownIDs is the range of message IDs in appends with an unknown outcome: those messages may
+	// or may not be stored. It is valid while the outcomeUnknown bit is set in Channel.state.
 	unknownIDs message.IDRange
 
-	// unclaimedDone lets resuming clients wait for an append that this node makes without being the
-	// key's registered owner (see appendingUnclaimed). It is closed when that append ends, and is
-	// nil if no client is waiting.
+	// unclaimedDone is closed when the append in progress ends. It is used only if this node
+	// appends without being the key's registered owner (see appendingUnclaimed), because resuming
+	// clients must wait for such an append. It is nil if no client is waiting.
 	unclaimedDone chan struct{}
 
-	// held contains messages from the key's owner that must wait until the channel has read earlier
-	// ones from the store. They are in ID order.
+	// held contains messages that the key's owner, another node, has sent. They are emitted only
+	// after the channel has read the preceding messages from the store. They are in ID order.
 	held           []*message.Message
 	heldBytes      int  // total payload bytes of the held messages
 	isRetryPending bool // a timer will start another read of the store
@@ -161,11 +169,11 @@ func (c *Channel) ensureExtra() *extra {
 	return c.extra
 }
 
-// hasWaitingPushes reports whether pushes are waiting in c.
+// hasWaitingPushes reports whether the queue of c contains any pushes.
 func (c *Channel) hasWaitingPushes() bool { return c.extra != nil && len(c.extra.queue) > 0 }
 
-// isIdle reports whether c has no work in progress, so that an unstored message may be emitted at
-// once.
+// isIdle reports whether c has no queued pushes and no loader or appender is scheduled for it. Only
+// then may a message that is never stored be emitted at once, without overtaking another.
 func (c *Channel) isIdle() bool { return c.state&scheduled == 0 && !c.hasWaitingPushes() }
 
 // freeExtraIfEmpty frees c.extra if it is empty.
@@ -204,7 +212,7 @@ func (c *Channel) receivers() int {
 }
 
 // listeners counts everything that needs the channel: subscribers, other nodes that receive its
-// messages, blocking reads, and reads of the store that have pinned it.
+// messages, blocking reads, and store reads that keep the channel from being removed (table.pin).
 func (c *Channel) listeners() int {
 	n := int(c.count)
 	if c.extra != nil {
@@ -216,7 +224,8 @@ func (c *Channel) listeners() int {
 	return n
 }
 
-// findSlot returns the slot of sink, or nil.
+// findSlot returns the slot that counts the listeners of c in the given sink, or nil if that sink
+// has no listeners of c.
 func (c *Channel) findSlot(sink SinkID) *slot {
 	if c.count > 0 && c.sink == sink {
 		return &c.slot
@@ -250,7 +259,7 @@ func (c *Channel) addListener(sink SinkID, spare uint32) (ref uint32) {
 	return s.ref
 }
 
-// removeListener removes a listener of sink.
+// removeListener counts one listener of c fewer in the given sink.
 func (c *Channel) removeListener(sink SinkID) {
 	s := c.findSlot(sink)
 	if s == nil {

@@ -77,9 +77,9 @@ func TestExplicitIDs(t *testing.T) {
 	checkStoredChain(t, h, "k", 8, sinks[0].postedTo(c))
 }
 
-// checkStoredChain checks that key has the given number of stored messages, and that exactly those
-// messages were posted. It also checks that the Prev of each message is the ID of the preceding
-// message.
+// checkStoredChain checks that key has the given number of stored messages, and that the argument
+// "posted" contains exactly those messages. It also checks that the Prev field of each message is
+// the ID of the preceding message.
 func checkStoredChain(t *testing.T, h *channel.Hub, key string, count int, posted []message.Message) {
 	t.Helper()
 	stored, err := h.Range(t.Context(), key, 0, math.MaxInt64, false, 0, 0)
@@ -115,8 +115,8 @@ func TestExplicitIDBelowHighWaterMarkIsRefused(t *testing.T) {
 	}
 }
 
-// A key whose IDs are an hour ahead of the clock affects neither the IDs of other keys nor the IDs
-// after a restart.
+// Message IDs are timestamps. If the IDs of one key are an hour ahead of the clock, the IDs of
+// other keys still stay close to the clock, even after a restart.
 func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -132,27 +132,29 @@ func TestIDAheadOfClockDoesNotAffectOtherKeys(t *testing.T) {
 	}
 	others := func(h *channel.Hub, limit int64) {
 		t.Helper()
-		for i := range 2000 { // enough keys to put several into each bucket
+		for i := range 2000 { // enough keys to put several into each of the hub's hash buckets
 			if r := publish(t, h, push(fmt.Sprint(i), "x", time.Duration(i%2)*time.Minute))[0]; r.Err != nil || r.ID > limit {
 				t.Fatalf("another key: %+v, the clock is at %d", r, clock.id())
 			}
 		}
 	}
-	// The fake clock stands still. Each bucket gets about eight of the 2,000 other keys, and each
-	// push gets an ID that is message.IDStep above the bucket's previous ID. So all those IDs
-	// should be less than 60 steps ahead of the clock.
+	// Check that the IDs of 2,000 other keys stay close to the clock. The fake clock stands still,
+	// so each push gets the previous ID of its key's hash bucket plus message.IDStep. Each bucket
+	// gets only about eight of the keys, so 60 such steps are a safe upper bound.
 	others(h, clock.id()+message.IDStep*60)
 
 	again, _ := openHub(t, s, 0, clock.install)
-	// After a restart, IDs begin above the stored ID limit, which is 10 s ahead of the clock.
+	// Message IDs are timestamps. After a restart, they begin above the limit that the previous hub
+	// saved in the store. That limit is 10 s ahead of the clock, so allow 11 s.
 	others(again, clock.id()+11*10_000_000)
 	if r := publish(t, again, push("k", "after a restart", time.Minute))[0]; r.Err != nil || r.ID <= next.ID {
 		t.Errorf("after a restart: %+v after %d", r, next.ID)
 	}
 }
 
-// A key whose IDs are ahead of the clock does not reuse the ID of an unstored message, although the
-// store has no record of that ID.
+// The ID of a message that is never stored is not assigned again, although the store has no record
+// of it. This holds even if the key's IDs, which are timestamps, are ahead of the clock, so that
+// the passing of time does not make them unique.
 func TestUnstoredIDAheadOfClockIsNotReused(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -163,7 +165,8 @@ func TestUnstoredIDAheadOfClockIsNotReused(t *testing.T) {
 		t.Fatal(r.Err)
 	}
 	for restarts := range 3 {
-		// Each round unsubscribes, so the hub may drop the key's channel in between.
+		// Each iteration ends by unsubscribing, so the hub may drop the key's channel before the
+		// next iteration.
 		for range 3 {
 			c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 			for _, expire := range []time.Duration{time.Minute, 0, 0} {
@@ -179,9 +182,10 @@ func TestUnstoredIDAheadOfClockIsNotReused(t *testing.T) {
 	}
 }
 
-// An unstored message never gets an ID above the ID limit that the node has saved in the store. If
-// a key's IDs are already above that limit and the limit cannot be raised, an unstored push to the
-// key fails instead of waiting forever.
+// The node saves an upper limit for message IDs in the store. A message that is never stored must
+// not get an ID above that limit, or the ID could be reused after a restart. If a key's IDs are
+// already above the limit and the limit cannot be raised, the push of such a message fails instead
+// of waiting forever.
 func TestUnstoredPushAboveTheLimitFails(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -201,8 +205,8 @@ func TestUnstoredPushAboveTheLimitFails(t *testing.T) {
 	}
 }
 
-// With concurrent pushes that are unstored, stored, or ask for an ID, a subscriber gets all
-// accepted messages in order.
+// Three kinds of pushes run concurrently: pushes that are never stored, ordinary stored pushes, and
+// pushes that ask for an explicit ID. A subscriber gets all accepted messages in ID order.
 func TestExplicitIDsAreEmittedInOrder(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{MaxStoredPerKey: 1 << 20}), 1, nil)
@@ -234,8 +238,8 @@ func TestExplicitIDsAreEmittedInOrder(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// The pushes of one call get their IDs together. If a push asks for an ID ahead of the clock, the
-// later pushes of the call get still higher IDs.
+// The pushes in one call of Publish get their IDs, which are timestamps, in one batch. If one push
+// asks for an ID ahead of the clock, the pushes after it get still higher IDs.
 func TestPushesAfterIDAheadOfClockGetHigherIDs(t *testing.T) {
 	t.Parallel()
 	clock := newClock()
@@ -255,8 +259,9 @@ func TestPushesAfterIDAheadOfClockGetHigherIDs(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// After an unstored message that has no subscribers, a later push may still ask for a lower ID.
-// This holds even if the unstored message had to wait in the channel's queue.
+// A message that is never stored is pushed to a key that has only a pattern subscriber. A later
+// push to the key may still ask for an ID below the ID of that message. This holds even if the
+// message had to wait in the channel's queue behind a stored push.
 func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
@@ -274,9 +279,10 @@ func TestUnstoredMessageWithoutSubscribersDoesNotBlockExplicitID(t *testing.T) {
 	}
 }
 
-// A client that subscribes during an append gets the remaining messages in ID order. In one case,
-// an unstored message is followed by a push that asks for a lower explicit ID. The client then does
-// not get the unstored message, because the two messages would arrive out of order.
+// Three messages are pushed together, and message 2 is one that is never stored. A client
+// subscribes while the store is appending the other two, and must get the messages in ID order. In
+// the case "low", message 3 asks for an ID below that of message 2. The client then does not get
+// message 2, because the IDs would be out of order.
 func TestSubscriberDuringAppendGetsMessagesInOrder(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
@@ -291,7 +297,8 @@ func TestSubscriberDuringAppendGetsMessagesInOrder(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := &gatedStore{memory.New(memory.Config{}), make(chan func([]error) []error)}
 				h, sinks := openHub(t, s, 1, func(c *channel.Config) { c.StoreTimeout = time.Hour })
-				// let the appender become idle, so that it takes all pushes together
+				// Wait until the appender goroutine is idle, so that it takes the following three
+				// pushes in one batch.
 				synctest.Wait()
 				var wg sync.WaitGroup
 				wg.Go(func() {
@@ -310,8 +317,9 @@ func TestSubscriberDuringAppendGetsMessagesInOrder(t *testing.T) {
 	}
 }
 
-// When all IDs up to the stored ID limit are used, the node raises the limit even for an unstored
-// message that only a pattern subscriber receives.
+// The node may assign message IDs only up to a limit that it has saved in the store. When those IDs
+// are used up, the node raises the limit for the next message, even if that message is never stored
+// and only a pattern subscriber receives it.
 func TestLimitIsRaisedForPatternSubscribers(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), memory.New(memory.Config{})

@@ -9,7 +9,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// limitFailingStore is a store whose ID limit cannot be renewed while its fail flag is set.
+// limitFailingStore is a store that fails to save a new ID limit (the highest message ID that the
+// node may assign) while its field "fail" is true.
 type limitFailingStore struct {
 	*memory.Store
 	fail  atomic.Bool

@@ -64,7 +64,8 @@ func TestBlockingReadIsNotCountedAsSubscriber(t *testing.T) {
 		}
 	}
 	counts(0)
-	subscribe(t, h, sinks[0], "k", 2) // in the same sink as the blocking read
+	// This subscriber uses the same sink as the blocking read that was registered above.
+	subscribe(t, h, sinks[0], "k", 2)
 	counts(1)
 	follow(t, h, sinks[1], "k", 3)
 	counts(1)

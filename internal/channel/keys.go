@@ -57,8 +57,8 @@ func (h *Hub) Range(ctx context.Context, key string, from, to int64, reverse boo
 	return h.cfg.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-// Delete removes stored messages of key, as Store.Delete does. Without ids, it deletes the whole
-// key.
+// Delete removes the stored messages of key that have the given IDs, as Store.Delete does. If no
+// IDs are given, it deletes the whole key.
 func (h *Hub) Delete(ctx context.Context, key string, ids ...int64) (int, error) {
 	return h.cfg.Store.Delete(ctx, key, ids...)
 }
@@ -68,7 +68,7 @@ func (h *Hub) Trim(ctx context.Context, key string, keep int, minID int64) (int,
 	return h.cfg.Store.Trim(ctx, key, keep, minID)
 }
 
-// DeleteKeys deletes each of keys as a whole, as Store.DeleteKeys does.
+// DeleteKeys deletes the given keys with all their messages, as Store.DeleteKeys does.
 func (h *Hub) DeleteKeys(ctx context.Context, keys []string) (existed int, err error) {
 	return h.cfg.Store.DeleteKeys(ctx, keys)
 }

@@ -2,8 +2,8 @@ package channel
 
 import "context"
 
-// Kick closes the connections that subscribe to key, and returns their number. If tags are given,
-// it closes only connections whose token has one of them.
+// Kick closes the connections that subscribe to key, and returns how many it closed. If tags are
+// given, it closes only connections whose access token has one of those tags.
 func (h *Hub) Kick(ctx context.Context, key string, tags ...uint64) (int, error) {
 	return h.closeSubscribers(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
 		sink.Kick(c, ref, tags, closed)
@@ -12,9 +12,11 @@ func (h *Hub) Kick(ctx context.Context, key string, tags ...uint64) (int, error)
 }
 
 // closeSubscribers calls closeIn for each sink with subscribers of key, and returns the total
-// number of connections that the sinks have closed. closeIn reports whether the sink will send its
-// count on the Go channel named closed. closeIn is called with the bucket locked, and must not
-// block.
+// number of connections that the sinks have closed.
+//
+// closeIn asks one sink to close connections. It reports whether that sink will send the number of
+// closed connections on the Go channel "closed". closeIn is called with the key's bucket locked,
+// and must not block.
 func (h *Hub) closeSubscribers(ctx context.Context, key string, closeIn func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool) (int, error) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
@@ -52,9 +54,10 @@ type MovedKeySink interface {
 	DisconnectMoved(ch *Channel, ref uint32, closed chan<- int)
 }
 
-// DisconnectMoved closes the connections that subscribe to key with the subscriber protocol, so
-// that their clients look up the key's node again. It returns the number of closed connections.
-// Connections that use the Redis protocol stay open. It fails only if ctx ends.
+// DisconnectMoved is called when key has moved to another node. It closes the connections that
+// subscribe to key with gopush's own subscriber protocol, so that their clients look up the key's
+// node again. Connections that use the Redis protocol stay open. DisconnectMoved returns the number
+// of closed connections, and fails only if ctx ends.
 func (h *Hub) DisconnectMoved(ctx context.Context, key string) (int, error) {
 	return h.closeSubscribers(ctx, key, func(sink Sink, c *Channel, ref uint32, closed chan<- int) bool {
 		moved, ok := sink.(MovedKeySink)

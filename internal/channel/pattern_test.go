@@ -170,8 +170,8 @@ func TestSubscribedKeysAreListed(t *testing.T) {
 	}
 }
 
-// BenchmarkPublishPatterns pushes an unstored message while various numbers of patterns are
-// subscribed.
+// BenchmarkPublishPatterns measures the push of a message that is never stored, with various
+// numbers of pattern subscriptions.
 func BenchmarkPublishPatterns(b *testing.B) {
 	for _, row := range []struct {
 		patterns int

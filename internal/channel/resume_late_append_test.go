@@ -14,9 +14,9 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// pausingStore is like lateAppendStore, but the test can pause its calls with gates, which are Go
-// channels. One gate blocks the next ClaimKey before it runs, and the other blocks the next Info
-// before it returns. Closing a gate lets the call continue.
+// pausingStore is a lateAppendStore whose calls the test can pause. If claimGate is set, the next
+// call of ClaimKey waits before it runs. If infoGate is set, the next call of Info waits before it
+// returns. Each gate is a Go channel, and closing it lets the call continue.
 type pausingStore struct {
 	*lateAppendStore
 	claimGate, infoGate atomic.Pointer[chan struct{}]
@@ -38,9 +38,9 @@ func (s *pausingStore) Info(ctx context.Context, key string) (store.Info, error)
 	return s.lateAppendStore.Info(ctx, key)
 }
 
-// openRestarted returns a restarted single node. Its previous process stored one message of the key
-// "k", and then made an append with an unknown outcome. The last result is the ID of the stored
-// message.
+// openRestarted returns the hub of a node without a cluster that has just restarted. Before the
+// restart, the node stored one message for the key "k", and then sent a second append whose outcome
+// it never learned. The result "first" is the ID of the stored message.
 func openRestarted(t *testing.T, backend store.Store) (a *channel.Hub, sink *sink, first int64) {
 	t.Helper()
 	before, _ := openSingleNode(t, backend)
@@ -50,7 +50,8 @@ func openRestarted(t *testing.T, backend store.Store) (a *channel.Hub, sink *sin
 	return a, sink, first
 }
 
-// checkResumeIsEmpty resumes a client after id and checks that it has missed nothing so far.
+// checkResumeIsEmpty resumes the key "k" after the given message ID, and checks that no missed
+// messages are returned.
 func checkResumeIsEmpty(t *testing.T, h *channel.Hub, id int64) {
 	t.Helper()
 	if p, err := h.Resume(t.Context(), "k", id, true); err != nil || !p.Last || len(p.Messages) > 0 {
@@ -58,8 +59,9 @@ func checkResumeIsEmpty(t *testing.T, h *channel.Hub, id int64) {
 	}
 }
 
-// checkDeliveredOrDisconnected checks that the subscriber of c got the message "late" followed by
-// the payload in the argument "next", or was disconnected before it got any message.
+// checkDeliveredOrDisconnected checks that the subscriber of c got two messages: first the payload
+// "late", and then the payload that is passed as the last argument. The check also passes if the
+// subscriber was disconnected before it got any message.
 func checkDeliveredOrDisconnected(t *testing.T, s *sink, c *channel.Channel, next string) {
 	t.Helper()
 	if got := textOf(s.postedTo(c)); got != "late"+next && (len(s.postedBeforeKick) == 0 || s.postedBeforeKick[0] > 0) {
@@ -67,9 +69,9 @@ func checkDeliveredOrDisconnected(t *testing.T, s *sink, c *channel.Channel, nex
 	}
 }
 
-// A client resumes at a node that has dropped the key's channel or has just started. Then an
-// earlier append with an unknown outcome reaches the store. The client gets that message, or is
-// disconnected before it gets any later message.
+// A client resumes at a node that has dropped the key's channel or has just started. Then a delayed
+// append, whose outcome the node never learned, reaches the store. The client gets the message of
+// that append, or is disconnected before it gets any later message.
 func TestResumedClientLearnsOfLateAppend(t *testing.T) {
 	t.Parallel()
 	for name, starts := range map[string]bool{"channel dropped": false, "started": true} {
@@ -99,9 +101,9 @@ func TestResumedClientLearnsOfLateAppend(t *testing.T) {
 	}
 }
 
-// A client resumes at a node that does not own the key. Then an earlier append with an unknown
-// outcome reaches the store. The client gets that message or is disconnected, even if its node has
-// become the owner by then.
+// A client resumes at a node that does not own the key. Then a delayed append, which the owner sent
+// earlier, reaches the store. The client gets the message of that append or is disconnected, even
+// if the client's node has become the key's owner in the meantime.
 func TestClientResumedAtRelayLearnsOfLateAppend(t *testing.T) {
 	t.Parallel()
 	for name, owns := range map[string]bool{"stays relay": false, "becomes owner": true} {
@@ -150,8 +152,9 @@ func TestClientResumedAtRelayLearnsOfLateAppend(t *testing.T) {
 	}
 }
 
-// A client resumes while the node is registering as the key's owner. Then an earlier append reaches
-// the store late. The client gets that message or is disconnected.
+// A client resumes while the node is registering as the key's owner. Then a delayed append from
+// before the node's restart reaches the store. The client gets the message of that append or is
+// disconnected.
 func TestClientResumedDuringClaimLearnsOfLateAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -174,9 +177,9 @@ func TestClientResumedDuringClaimLearnsOfLateAppend(t *testing.T) {
 	})
 }
 
-// A resume reads the key's last ID from the store. Before the answer arrives, a new message is
-// stored and emitted. The resume must not conclude from the outdated last ID that the client has
-// missed nothing.
+// To resume a client, the hub reads the key's last ID from the store. Before the answer arrives, a
+// delayed append adds a message to the store, so the answer is outdated. The hub must not conclude
+// from that answer that the client has missed nothing.
 func TestResumeDoesNotTrustOutdatedRecord(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -201,9 +204,10 @@ func TestResumeDoesNotTrustOutdatedRecord(t *testing.T) {
 	})
 }
 
-// The previous process of a single node has made an append that reaches the store late. While the
-// store is unreachable, the new process must not emit an unstored message with a higher ID, because
-// clients would then skip the late message.
+// A node without a cluster sends an append and restarts. The append is delayed, and reaches the
+// store only later. While the store is unreachable, the restarted node is asked to push a message
+// that is never stored. It must not emit that message with a higher ID than the delayed one,
+// because a client that resumed from the higher ID would skip the delayed message.
 func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -217,11 +221,12 @@ func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 		checkResumeIsEmpty(t, a, first)
 		s.isDown.Store(true)
 		unstored := publish(t, a, push("k", "live", 0))[0]
-		a.Unsubscribe(sink.id, c) // the client has seen the unstored message and disconnects
+		// The client disconnects. If the push succeeded, the client has seen the message "live".
+		a.Unsubscribe(sink.id, c)
 		s.isDown.Store(false)
 		if err := s.applyDelayed(t); err != nil || unstored.Err != nil {
-			// The late message was refused, or the unstored push failed. Either way, no client can
-			// skip a stored message.
+			// The store refused the delayed append, or the push of "live" failed. Either way, no
+			// client has seen an ID that would make it skip a stored message.
 			return
 		}
 		m.Payload = []byte("again")
@@ -235,10 +240,10 @@ func TestUnstoredMessageAfterRestartDoesNotHideLateAppend(t *testing.T) {
 	})
 }
 
-// A node stores and emits a message for a key that it does not own, and the message is then
-// deleted. The owner does not know that message, and so reports a lower last ID through
-// Hub.BeginFeed. The node must not go back to that ID, or a resume would not report the deleted
-// message as a gap.
+// Node "b" stores and emits a message for a key that node "a" owns, and the message is then
+// deleted. Node "a" never saw the message, so it reports a lower last ID to "b" (Hub.BeginFeed).
+// Node "b" must keep its own, higher ID. Otherwise a resuming client would get no gap notice for
+// the deleted message.
 func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
 	all := openMembers(t, backend, "a", "b")
@@ -252,8 +257,9 @@ func TestRelayPositionDoesNotMoveBack(t *testing.T) {
 	}
 	c := b.subscribe(t, "k")
 	var once sync.Once
-	// Resume during the push, before its message is stored. This prepares the state under test: the
-	// channel knows the key's last stored ID, but has not heard from the key's owner yet.
+	// Resume a client during the following push, before the message is stored. The resume makes the
+	// channel read the key's last stored ID. The test needs a channel that knows this ID but has
+	// not heard from the key's owner yet.
 	backend.beforeClaim = func() { once.Do(func() { resume() }) }
 	r := b.push(t, "k", "stored here", time.Minute)
 	b.awaitPosted(t, c, 1)

@@ -3,8 +3,8 @@ package channel
 import "math/bits"
 
 // SinkSet is a set of sinks that have received messages through Sink.Post and must be flushed. It
-// also records whether pushes are waiting to be stored. Functions that return a SinkSet usually
-// name it touched, and their caller must pass it to Hub.Flush.
+// also records whether pushes are waiting to be stored. If a function returns a SinkSet (usually
+// named "touched"), the caller must pass that set to Hub.Flush.
 type SinkSet uint64
 
 // pushesWaiting is the bit of a SinkSet that means that pushes are waiting to be stored.
@@ -13,8 +13,9 @@ const pushesWaiting SinkSet = 1 << MaxSinks
 func (s *SinkSet) add(id SinkID) { *s |= 1 << id }
 func (s SinkSet) len() int       { return bits.OnesCount64(uint64(s)) }
 
-// Flush flushes the sinks in set, and starts storing the waiting pushes. Pushes that were started
-// before one Flush are thus stored together. The caller must not hold the lock of a bucket.
+// Flush calls Sink.Flush for each sink in the given set. If the set records that pushes are
+// waiting, Flush also starts storing them. Storing begins only here, so that the pushes of several
+// calls of Hub.Start can be stored in one batch. The caller must not hold the lock of a bucket.
 func (h *Hub) Flush(set SinkSet) {
 	if set&pushesWaiting != 0 {
 		h.startStoring()

@@ -15,8 +15,9 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// outageStore is a store that stores the message "unknown" and reports an unknown outcome for it.
-// It is then unreachable until the test clears isDown.
+// outageStore is a store that fails in the middle of an append. If the payload is "unknown", it
+// stores the message but returns store.ErrUnknown. The store is then unreachable until the test
+// clears isDown.
 type outageStore struct {
 	*memory.Store
 	isDown atomic.Bool
@@ -55,10 +56,10 @@ func (s *outageStore) Range(ctx context.Context, key string, from, to int64, rev
 	return s.Store.Range(ctx, key, from, to, reverse, limit, maxBytes)
 }
 
-// An append has an unknown outcome, and the store is then unreachable. Unstored messages are still
-// delivered, with IDs below the ID of the appended message. If that message turns out to be stored,
-// it is emitted after the unstored messages. If they had higher IDs, it could no longer be emitted
-// in order. Subscribers would then miss it, although a retry of its push would report it as stored.
+// The node does not learn whether a message M was stored, and the store is then unreachable.
+// Messages that are never stored are still delivered, with IDs below the ID of M. So if M turns out
+// to be stored, it can still be emitted in ID order. If a higher ID had been emitted first,
+// subscribers would miss M, although a retry of its push would report it as stored.
 func TestUnstoredIDsStayBelowUnknownAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -97,8 +98,9 @@ func TestUnstoredIDsStayBelowUnknownAppend(t *testing.T) {
 	})
 }
 
-// An unstored push fails if no ID is free below the ID of a message with an unknown outcome. With a
-// higher ID, it would make subscribers miss that message.
+// While the node does not know whether a message M was stored, messages that are never stored must
+// get IDs below the ID of M. If no such ID is free, their push fails. A higher ID would make
+// subscribers miss M, because messages are emitted only in ID order.
 func TestUnstoredPushFailsWithoutIDBelowUnknownAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -106,8 +108,8 @@ func TestUnstoredPushFailsWithoutIDBelowUnknownAppend(t *testing.T) {
 		h, sinks := openHub(t, s, 1, nil)
 		c, _, _ := subscribe(t, h, sinks[0], "k", 1)
 		publish(t, h, push("k", "first", time.Minute))
-		// The clock stands still, so this push gets the very next ID and leaves no unused ID below
-		// it.
+		// Message IDs are timestamps, and the clock stands still. So this push gets the ID right
+		// after that of the previous push, and no ID between the two is free.
 		publish(t, h, push("k", "unknown", time.Minute))
 		if r := publish(t, h, push("k", "live", 0))[0]; !errors.Is(r.Err, store.ErrUnavailable) {
 			t.Errorf("an unstored push for which there is no room: %+v, want ErrUnavailable", r)
@@ -125,7 +127,8 @@ func TestUnstoredPushFailsWithoutIDBelowUnknownAppend(t *testing.T) {
 	})
 }
 
-// A message with an unknown outcome reaches the subscribers even if no push follows it.
+// A message is stored, but its append returns store.ErrUnknown. The message reaches the subscribers
+// once the store is reachable again, even if no further push causes a read of the store.
 func TestUnknownAppendIsEmittedWithoutAnotherPush(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -157,15 +160,17 @@ func (s *blockingStore) Append(ctx context.Context, e []store.Entry) []error {
 	return s.Store.Append(context.WithoutCancel(ctx), e)
 }
 
-// unsharedStore is a store that is not shared: it hides the methods of store.Epochs.
+// unsharedStore wraps a store and hides the methods of store.Epochs. The hub therefore treats it as
+// a store that no other node uses.
 type unsharedStore struct {
 	store.Store
 	store.IDLimits
 }
 
-// An append that has timed out may still succeed as long as its call has not returned. Until then,
-// a read that does not find the appended message proves nothing. So unstored messages keep getting
-// IDs below the ID of that message.
+// The hub has stopped waiting for the append of a message M, but the call of Store.Append has not
+// returned. M may thus still be stored, even if a read of the store does not find it. Until the
+// call returns, messages that are never stored get IDs below the ID of M, so that M can still be
+// emitted in ID order.
 func TestUnstoredIDsStayBelowBlockedAppend(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
