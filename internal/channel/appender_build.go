@@ -10,9 +10,9 @@ import (
 	"gopush/internal/store"
 )
 
-// buildKeyBatch moves pushes from the queue of w's channel into b and assigns their IDs in order.
-// Unstored messages that come before the first stored one need not wait for the append, so they are
-// emitted immediately.
+// buildKeyBatch moves pushes from the queue of w's channel into the batch b, and assigns their IDs
+// in order. A message that is never stored is emitted immediately, unless it must wait for an
+// earlier message of w to be stored.
 func (a *appender) buildKeyBatch(h *Hub, b *batch, w *keyBatch) (touched SinkSet) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
@@ -42,14 +42,15 @@ func (w *keyBatch) takePushes(b *batch) {
 }
 
 // buildEntries assigns IDs to the pushes of w, and adds an entry to b for each push to be stored.
-// Unstored pushes that come before the first entry are emitted immediately. These pushes, and those
-// that fail, are removed from w.
+// Pushes that are never stored are emitted immediately if they come before w's first entry. Emitted
+// and failed pushes are removed from w.
 //
-// A push goes back into the channel's queue, together with all later pushes, if this node must
-// first register as the key's owner (claim it), or if the push is unstored and its ID would exceed
-// the ID limit, the highest ID that the node may assign so far.
+// In two cases, a push goes back into the channel's queue, together with all later pushes:
+//   - This node must first claim the key, that is, register as its owner.
+//   - The push is never stored, and its ID would exceed the highest ID that the node may assign so
+//     far.
 func (a *appender) buildEntries(h *Hub, b *batch, w *keyBatch) (touched SinkSet) {
-	// Read the time under the lock, so that it is not before the arrival of any push in w.
+	// Read the time while the bucket is locked, so that no push in w has a later arrival time.
 	now := h.clock.now()
 	w.channel.resetEstimatedHighWater()
 	first, prev, newest := len(b.entries), w.channel.lastStored, w.channel.newestID()
@@ -123,15 +124,16 @@ func (b *batch) add(p *pendingPush, prev int64, owner *store.Owner) {
 	}
 }
 
-// failUnlessStorable reports whether p may be appended now. If not, it fails p.
+// failUnlessStorable reports whether the push p may be appended now. If not, it ends the push with
+// an error.
 func (a *appender) failUnlessStorable(h *Hub, c *Channel, p *pendingPush, now time.Time) bool {
 	switch {
 	case p.failIfSkipped():
 		return false
-	// The channel should know the key's last ID by now. If it does not, reading that ID from the
-	// store has failed. This does not apply while notClaimed is set (the node has not registered as
-	// the key's owner): the push is then either appended without knowing the last ID, or passed to
-	// a loader, which reads the ID.
+	// The "loaded" bit is not set, so the key's last ID is unknown: reading it from the store has
+	// failed. The exception is a key with the notClaimed bit, for which this node has not
+	// registered as the owner. A push to such a key is either appended without the last ID, or
+	// queued again until that ID has been read.
 	case c.state&(loaded|notClaimed) == 0:
 		p.fail(fmt.Errorf("%w: the key's last message could not be read", store.ErrUnavailable))
 		return false

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// slackDivisor sets how long before an append's deadline its context may end:
-// store_timeout/slackDivisor. This tolerance lets consecutive appends share one context.
+// The context of an append may end up to store_timeout/slackDivisor before the append's deadline.
+// This tolerance lets consecutive appends share one context.
 const slackDivisor = 8
 
 // graceDivisor sets the grace period: store_timeout/graceDivisor. If an append has not returned
@@ -22,9 +22,9 @@ type appendTimer struct {
 }
 
 // deadline returns the deadline for an append. The argument "since" is the arrival time of the
-// oldest push in the append. The deadline is store_timeout after that time, minus the grace period
-// (see graceDivisor). The result slack is how much earlier the append's context may end. Both
-// results are zero if the store never blocks.
+// oldest push in the append. The deadline is store_timeout after that time, minus a grace period in
+// which the store can still return (see graceDivisor). The result "slack" is how long before the
+// deadline the append's context may end. Both results are zero if the store never blocks.
 func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack time.Duration) {
 	if h.cfg.Instant {
 		return time.Time{}, 0
@@ -33,10 +33,11 @@ func (a *appender) deadline(h *Hub, since time.Time) (deadline time.Time, slack 
 	return time.Now().Add(left), h.cfg.StoreTimeout / slackDivisor
 }
 
-// contextUntil returns a context that ends at the given deadline. It reuses the previous context if
-// that ends only slightly earlier; the argument "slack" is the tolerance. After the context's
-// deadline, a timer waits for the grace period and then calls onOverdue with the context. The timer
-// is canceled if a later call replaces the context, or if t.stop is called.
+// contextUntil returns a context that ends at the given deadline. It reuses the context from its
+// previous call if that context ends earlier by less than the duration "slack".
+//
+// A timer calls onOverdue with the context when the duration "grace" has passed after the context's
+// deadline. The timer is canceled by t.stop, or when contextUntil replaces the context.
 func (t *appendTimer) contextUntil(deadline time.Time, slack, grace time.Duration, onOverdue func(context.Context)) context.Context {
 	if deadline.IsZero() {
 		return context.Background()

@@ -16,9 +16,9 @@ const (
 	maxBatchRequests = 256 // maximum number of requests in one store call
 )
 
-// A batcher combines concurrent requests into calls of a batch operation of the store. A request
-// on an idle node is sent at once. Under load, a call takes all the requests that are waiting, so
-// throughput does not depend on the round-trip time.
+// A batcher combines concurrent requests, so that one call to the store answers many of them. On an
+// idle node, a request is sent at once. Under load, the waiting requests are sent together, so
+// throughput does not depend on the round-trip time to the store.
 type batcher[Q, A any] struct {
 	// the store's batch operation; returns one result per query, in order
 	call    func(context.Context, []Q) []store.Result[A]
@@ -36,8 +36,8 @@ type request[Q, A any] struct {
 	result chan store.Result[A] // buffered, so that sending never blocks
 }
 
-// do returns the answer to query. If ctx ends first, the error is ErrUnavailable, and the store may
-// still execute the query.
+// do sends the query to the store as part of a batch, and returns the answer. If ctx ends first,
+// the error is ErrUnavailable, and the store may still execute the query.
 func (b *batcher[Q, A]) do(ctx context.Context, query Q) (answer A, err error) {
 	r := &request[Q, A]{ctx, query, make(chan store.Result[A], 1)}
 	b.mu.Lock()

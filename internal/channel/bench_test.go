@@ -15,7 +15,7 @@ type discardSink struct{ sink }
 
 func (*discardSink) Post(*channel.Channel, uint32, *message.Message) {}
 
-// BenchmarkPublish pushes an unstored message to a key with 0, 1 or 10 subscribers.
+// BenchmarkPublish pushes a message that is never stored to a key with 0, 1 or 10 subscribers.
 func BenchmarkPublish(b *testing.B) {
 	for _, n := range []int{0, 1, 10} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
@@ -28,8 +28,8 @@ func BenchmarkPublish(b *testing.B) {
 	}
 }
 
-// openWithSubscribers returns a running hub and an unstored push to a key with n subscribers. The
-// hub has already read the key from the store.
+// openWithSubscribers returns a running hub in which one key has n subscribers, and a push to that
+// key whose message is never stored. The hub has already read the key's last ID from the store.
 func openWithSubscribers(tb testing.TB, n int) (*channel.Hub, []message.Push) {
 	tb.Helper()
 	h, _ := openHub(tb, memory.New(memory.Config{}), 0, nil)
@@ -46,8 +46,8 @@ func openWithSubscribers(tb testing.TB, n int) (*channel.Hub, []message.Push) {
 	return h, pushes
 }
 
-// An unstored push allocates only the object that tracks the call of Publish and, if the key has
-// subscribers, its message.
+// A push that is never stored allocates at most two objects: one that tracks the call of Publish,
+// and the message if the key has subscribers.
 func TestUnstoredPushAllocations(t *testing.T) {
 	for n, limit := range map[int]float64{0: 1, 1: 2, 10: 2} {
 		h, pushes := openWithSubscribers(t, n)

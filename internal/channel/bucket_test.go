@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// A bucket keeps only its most recent unused channels, and only if they know their last stored ID.
+// A bucket caches only a few unused channels: the most recent ones among those that know the ID of
+// their key's last stored message.
 func TestBucketCachesFewUnusedChannels(t *testing.T) {
 	t.Parallel()
 	b := &bucket{channels: make(map[uint64]*Channel)}

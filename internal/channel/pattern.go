@@ -20,7 +20,7 @@ var ErrTooManyPatterns = errors.New("max_patterns reached")
 type patternSet struct {
 	list atomic.Pointer[[]patternSnapshot] // nil if no pattern has subscribers
 
-	mu          sync.Mutex // serializes changes of the list, and guards the patterns' channels
+	mu          sync.Mutex // serializes changes of the list, and guards the Channel of each pattern
 	maxPatterns int        // Config.MaxPatterns; never changes
 }
 
@@ -48,18 +48,20 @@ func (p *patternSet) replace(list []patternSnapshot) {
 	p.list.Store(&list)
 }
 
-// patternSnapshot returns a snapshot of c for the list of patterns.
+// patternSnapshot returns a snapshot of the subscribers of c, which is the channel of a pattern.
 func (c *Channel) patternSnapshot() patternSnapshot {
 	p := patternSnapshot{channel: c, count: c.allSubscribers()}
 	c.eachSlot(func(s slot) { p.slots = append(p.slots, s) })
 	return p
 }
 
-// SubscribePattern subscribes a connection of sink to all keys that match the pattern given by text
-// (see message.Match). Messages that are emitted after it returns are posted with the pattern's own
-// channel (see Channel.IsPattern), in order for each key. A sink may therefore get one message
-// through several channels. The argument "spare" and the result ref have the same meaning as in
-// Subscribe.
+// SubscribePattern subscribes a connection of the given sink to all keys that match the pattern in
+// the argument "text" (see message.Match). Messages that are emitted after SubscribePattern returns
+// are posted to the sink, in order for each key.
+//
+// Each pattern has its own channel (see Channel.IsPattern), which is passed to Sink.Post. A sink
+// may therefore get the same message several times: once for the key, and once for each matching
+// pattern. The argument "spare" and the result "ref" have the same meaning as in Subscribe.
 func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
 	if limit := int(h.limits.maxKeyBytes.Load()); len(text) > limit {
 		return nil, 0, fmt.Errorf("%w: a pattern of %d bytes, max_key_bytes is %d", message.ErrKey, len(text), limit)
@@ -82,8 +84,8 @@ func (h *Hub) SubscribePattern(sink SinkID, text string, spare uint32) (c *Chann
 	return c, ref, nil
 }
 
-// UnsubscribePattern undoes one SubscribePattern of sink. A message that is being emitted
-// concurrently may still be posted.
+// UnsubscribePattern undoes one call of SubscribePattern for the given sink. The sink may still
+// receive a message that is being emitted concurrently.
 func (h *Hub) UnsubscribePattern(sink SinkID, c *Channel) {
 	p := &h.emitter.patterns
 	p.mu.Lock()
@@ -97,8 +99,8 @@ func (h *Hub) UnsubscribePattern(sink SinkID, c *Channel) {
 	p.replace(list)
 }
 
-// SubscribeNodePattern is like SubscribePattern, but subscribes another node. The caller passes
-// that node's number of subscribers to SetRemoteSubscribers.
+// SubscribeNodePattern is like SubscribePattern, but the subscriber is another node. The caller
+// uses SetRemoteSubscribers to report how many clients of that node subscribe to the pattern.
 func (h *Hub) SubscribeNodePattern(sink SinkID, text string, spare uint32) (c *Channel, ref uint32, err error) {
 	c, ref, err = h.SubscribePattern(sink, text, spare)
 	if err != nil {
@@ -112,7 +114,7 @@ func (h *Hub) SubscribeNodePattern(sink SinkID, text string, spare uint32) (c *C
 	return c, ref, nil
 }
 
-// UnsubscribeNodePattern undoes one SubscribeNodePattern of sink.
+// UnsubscribeNodePattern undoes one call of SubscribeNodePattern for the given sink.
 func (h *Hub) UnsubscribeNodePattern(sink SinkID, c *Channel) {
 	p := &h.emitter.patterns
 	p.mu.Lock()
@@ -128,7 +130,8 @@ func (p *patternSet) setRemoteSubscribers(sink SinkID, c *Channel, n int) {
 	p.updateSnapshot(c)
 }
 
-// updateSnapshot updates the snapshot of c in the list. The caller holds p.mu.
+// updateSnapshot copies the current subscribers of c, the channel of a pattern, into the list of
+// patterns. The caller holds p.mu.
 func (p *patternSet) updateSnapshot(c *Channel) {
 	list := slices.Clone(p.all())
 	if i := slices.IndexFunc(list, func(p patternSnapshot) bool { return p.channel == c }); i >= 0 {
@@ -137,9 +140,9 @@ func (p *patternSet) updateSnapshot(c *Channel) {
 	}
 }
 
-// FeedPattern posts m, which another node has emitted, to the local subscribers of the pattern
-// given by text. The argument "except" is the sink that sends messages to other nodes. That sink is
-// skipped, because those nodes get m directly from the node that emitted it.
+// FeedPattern posts m, which another node has emitted, to the local subscribers of the pattern in
+// the argument "text". The argument "except" is the sink that sends messages to other nodes. That
+// sink is skipped, because those nodes get m directly from the node that emitted it.
 func (h *Hub) FeedPattern(text string, m *message.Message, except SinkID) (touched SinkSet) {
 	all := h.emitter.patterns.all()
 	i := slices.IndexFunc(all, func(p patternSnapshot) bool { return p.channel.key == text })

@@ -113,7 +113,7 @@ type feeder struct {
 
 	mu       sync.Mutex
 	to       *member // the receiving member, or nil
-	isPaused bool    // feeder.begin has not been called yet, so posted messages wait
+	isPaused bool    // posted messages stay in the queue until feeder.begin is called
 	queue    []feedItem
 }
 
@@ -141,7 +141,7 @@ func (f *feeder) Flush() {
 	}
 }
 
-// run passes on the queued items until ctx ends.
+// run passes the queued items to the receiving member until ctx ends.
 func (f *feeder) run(ctx context.Context) {
 	for {
 		select {
@@ -262,8 +262,8 @@ func (m *member) follow(t *testing.T, owner *member, key string) {
 	owner.feeder.begin(key, upTo)
 }
 
-// awaitPosted waits until m has posted n messages to the subscriber of c, and returns all posted
-// messages.
+// awaitPosted waits until m has posted at least n messages to the subscriber of c, and returns all
+// posted messages.
 func (m *member) awaitPosted(t *testing.T, c *channel.Channel, n int) []message.Message {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(time.Millisecond) {
@@ -306,8 +306,8 @@ func TestRelayPostsMessagesOfOwner(t *testing.T) {
 	}
 }
 
-// awaitPosition waits until a new subscriber of key at m would receive all later messages; see
-// Hub.HasPosition.
+// awaitPosition waits until m.HasPosition reports true for key. From then on, a client that
+// subscribes to the key at m receives all later messages.
 func (m *member) awaitPosition(t *testing.T, key string) {
 	t.Helper()
 	for deadline := time.Now().Add(10 * time.Second); !m.HasPosition(key); time.Sleep(time.Millisecond) {
@@ -317,9 +317,9 @@ func (m *member) awaitPosition(t *testing.T, key string) {
 	}
 }
 
-// openWithBrokenLink returns the owner of the key "k", a node that relays the key to a subscriber,
-// and that node's channel. The link between the two nodes broke after the subscriber had received
-// the message "1".
+// openWithBrokenLink starts two nodes: the owner of the key "k", and a relay, which passes the
+// owner's messages on to its own subscriber. It breaks the link between the nodes after the
+// subscriber has received the message "1". The result c is the relay's channel for the key.
 func openWithBrokenLink(t *testing.T, backend *sharedStore) (owner, relay *member, c *channel.Channel) {
 	t.Helper()
 	all := openMembers(t, backend, "a", "b")
@@ -360,8 +360,8 @@ func TestRelayDisconnectsSubscribersIfMissedMessageIsDeleted(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// A node that reads missed messages from the store also detects a deleted message between two
-// messages that still exist.
+// A node reads the messages that it has missed from the store. It must detect that one of them was
+// deleted, even if the messages before and after the deleted one still exist.
 func TestRelayDetectsGapBetweenMissedMessages(t *testing.T) {
 	t.Parallel()
 	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
@@ -376,9 +376,10 @@ func TestRelayDetectsGapBetweenMissedMessages(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// While a node that does not own the key reads the store, the owner stores and deletes a message
-// without sending it. The owner's next message arrives during the read. The node must notice the
-// gap before that message, and disconnect its subscribers.
+// A node that does not own the key is reading the store. Meanwhile, the owner stores a message and
+// deletes it, without sending it to the node. The owner's next message reaches the node before the
+// read ends. The node must notice that it missed the deleted message, and disconnect its
+// subscribers.
 func TestRelayDetectsGapBeforeHeldMessage(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -416,8 +417,8 @@ func (s *sink) awaitClosed(t *testing.T) {
 	}
 }
 
-// wantClosedAfter checks that the subscribers were disconnected exactly once, after the given
-// number of messages.
+// wantClosedAfter checks that the subscribers were disconnected exactly once, and that the given
+// number of messages had been posted to them by then.
 func (s *sink) wantClosedAfter(t *testing.T, messages int) {
 	t.Helper()
 	s.mu.Lock()
@@ -427,8 +428,8 @@ func (s *sink) wantClosedAfter(t *testing.T, messages int) {
 	}
 }
 
-// An owner disconnects its subscribers if it finds that another node has stored a message that no
-// longer exists.
+// The owner of a key finds that another node has stored a message for the key, and that the message
+// has since been deleted. The owner's subscribers have missed that message, so it disconnects them.
 func TestOwnerDisconnectsSubscribersIfMessageOfOtherNodeIsDeleted(t *testing.T) {
 	t.Parallel()
 	for name, more := range map[string]int{"nothing is left": 0, "later messages are left": 2} {
@@ -461,7 +462,7 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	a, b := all[0], all[1]
 	first := a.pushAgo(t, "k", "1", time.Minute)
 	a.pushAgo(t, "k", "2", 30*time.Second)
-	c := b.subscribe(t, "k") // the relay does not receive the owner's messages yet
+	c := b.subscribe(t, "k") // node "b" does not receive messages from the key's owner yet
 	page, err := b.Resume(t.Context(), "k", first.ID, true)
 	if err != nil || page.Gap || !page.Last {
 		t.Fatalf("page %+v, %v", page, err)
@@ -485,8 +486,9 @@ func TestAResumeAtARelayEndsWhereTheFeedBegins(t *testing.T) {
 	}
 }
 
-// checkGapUpTo resumes key after the given id. It checks that the resulting page is the final one
-// and reports a gap, and that Page.From equals the argument "last".
+// checkGapUpTo calls Resume for the messages of key after the given ID. It checks that the returned
+// page is the final one and reports missing messages, and that Page.From equals the argument
+// "last".
 func (m *member) checkGapUpTo(t *testing.T, key string, id, last int64) {
 	t.Helper()
 	page, err := m.Resume(t.Context(), key, id, true)
@@ -495,7 +497,8 @@ func (m *member) checkGapUpTo(t *testing.T, key string, id, last int64) {
 	}
 }
 
-// A client gets the gap notice whether it resumes at the key's owner or at another node.
+// A client resumes after a message that it missed has been deleted. It gets a gap notice both at
+// the key's owner and at another node.
 func TestResumeAtRelayReportsDeletedBacklog(t *testing.T) {
 	t.Parallel()
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
@@ -513,9 +516,10 @@ func TestResumeAtRelayReportsDeletedBacklog(t *testing.T) {
 }
 
 // A client resumes at a node that does not own the key and has not received any message from the
-// owner yet. A message that the client missed has been deleted. At the time of the resume, the
-// owner has stored the key's next message, but has not sent it. The resume itself must report the
-// gap, because the node will see no gap in the messages that the owner sends later.
+// owner yet. A message that the client missed has been deleted. The owner has just stored the key's
+// next message, but has not sent it to the node. Hub.Resume must report the gap, because nothing
+// else will: the deleted message is older than the point from which the node receives the owner's
+// messages.
 func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	t.Parallel()
 	for name, onlyLast := range map[string]bool{"all": false, "the last": true} {
@@ -546,10 +550,11 @@ func TestResumeAtRelayReportsGapBeforeNextMessage(t *testing.T) {
 	}
 }
 
-// A client resumes at a node that does not own the key, and the messages that it missed have been
-// deleted. The node would normally detect this gap from the Prev of the next stored message. But
-// that message is deleted, too, before the owner has sent it to the node. The node cannot tell
-// whether there is a gap, so it disconnects the client before it posts any message.
+// A client resumes at a node that does not own the key. The messages that the client missed have
+// been deleted. The node would normally detect this gap by reading the next stored message, whose
+// Prev field has the ID of its predecessor. But that message is deleted, too, before the owner has
+// sent it to the node. The node cannot tell whether there is a gap, so it disconnects the client
+// before it posts any message.
 func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -579,9 +584,9 @@ func TestRelayDisconnectsResumedClientIfGapIsUnknown(t *testing.T) {
 	}
 }
 
-// A node stores pushes itself because it cannot reach the key's owner. It finds that the owner has
-// stored a message that no longer exists. The node disconnects its subscribers, and a client that
-// resumes before the next message gets a gap notice.
+// A node stores pushes itself because it cannot reach the key's owner. It finds that it has missed
+// a message that the owner stored and then deleted. The node disconnects its subscribers. A client
+// that resumes at once, before the node emits its next message, gets a gap notice.
 func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
 	t.Parallel()
 	backend := &sharedStore{Store: memory.New(memory.Config{})}
@@ -614,8 +619,8 @@ func TestResumeAtRelayThatStoresPushesReportsGap(t *testing.T) {
 	b.sink.wantClosedAfter(t, 1)
 }
 
-// A client subscribes before the node has read the key from the store. It misses no message that
-// another node stores.
+// A client subscribes at a node that has not read the key's last ID from the store yet. The client
+// still gets a message that another node stores afterwards.
 func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 	t.Parallel()
 	for _, owner := range []int{0, 1} {
@@ -623,9 +628,10 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 		a, b := all[0], all[1]
 		a.owner.Store(&all[owner].name)
 		b.owner.Store(&all[owner].name)
-		// Push to many other keys, to raise bucket.lastID on node "b". A new channel assumes at
-		// first that it has emitted all messages up to that ID. The subscriber must not start at
-		// that ID, or it could skip the message of node "a", which may have a lower ID.
+		// Push to many other keys, to raise bucket.lastID on node "b". A new channel takes that ID
+		// as the point up to which it has emitted messages. The subscriber must start at a lower
+		// ID, because node "a" may give its message an ID below bucket.lastID, and the subscriber
+		// would then skip that message.
 		for i := range 300 {
 			b.push(t, fmt.Sprint("other", i), "", time.Minute)
 		}
@@ -641,9 +647,9 @@ func TestASubscriberOfAKeyThatIsNotLoadedMissesNothing(t *testing.T) {
 	}
 }
 
-// A client subscribes at a node that does not own the key, and that knows nothing about the key
-// yet. The client must get all messages that are stored after it subscribed. Each case triggers the
-// node's read of those messages in a different way.
+// A client subscribes at a node that does not own the key and knows nothing about it yet. The
+// client must get all messages that are stored after it subscribed, so the node has to read them
+// from the store. Each test case triggers that read in a different way.
 func TestSubscriberOfRelayWithoutPositionMissesNothing(t *testing.T) {
 	t.Parallel()
 	for name, begin := range map[string]func(a, b *member){
@@ -668,8 +674,8 @@ func TestSubscriberOfRelayWithoutPositionMissesNothing(t *testing.T) {
 	}
 }
 
-// A client subscribes while the owner reads the key's last ID, and then another node stores a
-// message. The client gets that message.
+// A client subscribes while the key's owner is reading the key's last ID from the store. Another
+// node stores a message before that read ends. The client must get that message.
 func TestSubscriberDuringLoadMissesNothing(t *testing.T) {
 	t.Parallel()
 	asked, answer := make(chan struct{}), make(chan struct{})
@@ -700,10 +706,10 @@ func TestSubscriberDuringLoadMissesNothing(t *testing.T) {
 	}
 }
 
-// A key moves to another node, and a client subscribes at the old owner before Hub.UpdateOwnership
-// has processed that key. The old owner must still report the key, through UpdateOwnership or
-// AwaitNonOwnerWrites. The report makes the new owner read the store, which may have messages that
-// it does not know.
+// A key gets a new owner, and a client subscribes at the old owner before Hub.UpdateOwnership has
+// processed that key. The old owner must still return the key from UpdateOwnership or
+// AwaitNonOwnerWrites. In a cluster, the caller then tells the new owner to read the store, where
+// the old owner may have left messages that the new owner has not seen.
 func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	t.Parallel()
 	all := openMembers(t, &sharedStore{Store: memory.New(memory.Config{})}, "a", "b")
@@ -722,9 +728,10 @@ func TestKeySubscribedDuringOwnerChangeIsReported(t *testing.T) {
 	}
 }
 
-// The owner of a key without subscribers learns through Hub.Resync that another node has stored a
-// message, while its own append is in progress. A node that subscribes to the key afterwards must
-// get a start ID that includes the other node's message.
+// The owner of a key without subscribers is appending a message. Meanwhile, Hub.Resync tells it
+// that another node has stored a message, too. Afterwards, a node subscribes to the key at the
+// owner. The ID after which that subscription starts must be at least the ID of the other node's
+// stored message.
 func TestFeedAfterResyncStartsAboveMessageOfOtherNode(t *testing.T) {
 	t.Parallel()
 	stored, back := make(chan struct{}), make(chan struct{})
@@ -754,7 +761,8 @@ func TestFeedAfterResyncStartsAboveMessageOfOtherNode(t *testing.T) {
 	}
 }
 
-// sharedLimitStore is like sharedStore, but also refuses to set ID limits while it is unreachable.
+// sharedLimitStore is a sharedStore whose SetLimitIn fails while the store is unreachable. A node
+// then cannot raise the highest message ID that it may assign.
 type sharedLimitStore struct{ *sharedStore }
 
 func (s sharedLimitStore) SetLimitIn(ctx context.Context, epoch int64, node string, limit int64) (store.Epoch, error) {
@@ -764,10 +772,11 @@ func (s sharedLimitStore) SetLimitIn(ctx context.Context, epoch int64, node stri
 	return s.Store.SetLimitIn(ctx, epoch, node, limit)
 }
 
-// While the store is unreachable, a node cannot raise its ID limit (the highest ID that it may
-// assign), so its message IDs fall behind the clock. Unstored pushes must still succeed after a new
-// client has subscribed, on this node or another. That client must therefore not start at an ID
-// above the limit.
+// Message IDs are timestamps, and a node assigns them only up to a limit that it has saved in the
+// store. While the store is unreachable, the limit cannot be raised, so the IDs fall behind the
+// clock. A client that subscribes then, on any node, must not start at an ID above the limit.
+// Otherwise the next message would need an even higher ID, and pushes would fail even for messages
+// that are never stored.
 func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 	t.Parallel()
 	for _, from := range []string{"local", "remote"} {
@@ -800,8 +809,8 @@ func TestUnstoredPushReachesNewSubscriberDuringOutage(t *testing.T) {
 	}
 }
 
-// While the store is unreachable, a node cannot register as the owner of a new key. An unstored
-// push to that key fails if the key has subscribers.
+// While the store is unreachable, a node cannot register as the owner of a new key. If that key has
+// subscribers, a push to it fails even if the message is never stored.
 func TestUnstoredPushToUnclaimedKeyFailsDuringOutage(t *testing.T) {
 	t.Parallel()
 	clock, s := newClock(), sharedLimitStore{&sharedStore{Store: memory.New(memory.Config{})}}
@@ -839,7 +848,8 @@ func TestSubscriberAtNewOwnerGetsMessageOfOldOwner(t *testing.T) {
 	a, b := all[0], all[1]
 	b.owner.Store(&b.name)
 	// Push to many other keys, to raise bucket.lastID in every bucket of node "b". A new channel
-	// assumes at first that it has emitted all messages up to that ID.
+	// takes that ID as the point up to which it has emitted messages, so it could wrongly skip the
+	// message with a lower ID that node "a" stores below.
 	for i := range 2000 {
 		b.push(t, fmt.Sprint("other", i), "", time.Minute)
 	}
@@ -852,9 +862,9 @@ func TestSubscriberAtNewOwnerGetsMessageOfOldOwner(t *testing.T) {
 	}
 }
 
-// Links break and owners change at random, and at times two nodes act as the owner. Subscribers
-// still get every acknowledged stored message exactly once and in order, with unstored messages in
-// between.
+// Links between nodes break and the key's owner changes at random. At times, two nodes act as the
+// owner. Subscribers must still get every acknowledged stored message exactly once and in order.
+// The test also pushes messages that are never stored.
 func TestSubscribersMissNothingAcrossOwnerChanges(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(30) {
@@ -872,8 +882,8 @@ type ownerChanger struct {
 	owner int
 }
 
-// agreeOnOwner makes all members agree on the owner and receive its messages. The owner then reads
-// the messages that the other members have stored.
+// agreeOnOwner tells all members which of them owns the key, and makes the others receive the
+// owner's messages. It also makes the owner read the messages that the others have stored.
 func (r *ownerChanger) agreeOnOwner(t *testing.T) {
 	t.Helper()
 	for i, m := range r.all {
@@ -888,8 +898,9 @@ func (r *ownerChanger) agreeOnOwner(t *testing.T) {
 	}
 }
 
-// injectEvent causes a random event. If the chosen event is a store outage, it happens only with
-// the probability 1/outageOdds.
+// injectEvent randomly breaks or restores the link, changes or announces the key's owner, or makes
+// the store unreachable for a moment. If it picks the store outage, it carries it out only with the
+// probability 1/outageOdds.
 func (r *ownerChanger) injectEvent(t *testing.T, random *rand.Rand, outageOdds int) {
 	t.Helper()
 	switch random.IntN(5) {
@@ -989,8 +1000,9 @@ func testDeliveryAcrossOwners(t *testing.T, random *rand.Rand) {
 	t.Logf("%d messages", len(acknowledged))
 }
 
-// If the owner did not send a stored message to another node, the Prev of the next message reveals
-// that. The other node then first reads the missing message from the store.
+// The key's owner fails to send a stored message to another node. That node notices the gap,
+// because the Prev field of the next message has an ID that it has not seen. It reads the missing
+// message from the store before it emits the next one.
 func TestRelayReadsMessagesMissingFromFeed(t *testing.T) {
 	t.Parallel()
 	a, b, c := openWithBrokenLink(t, &sharedStore{Store: memory.New(memory.Config{})})
@@ -1003,9 +1015,9 @@ func TestRelayReadsMessagesMissingFromFeed(t *testing.T) {
 	}
 }
 
-// A node does not know yet that another node now owns its keys. It stores messages for so many keys
-// that it cannot keep all their channels. Hub.UpdateOwnership must still report all those keys, so
-// that the new owner reads their messages.
+// A node does not know yet that another node now owns its keys. It stores messages for more keys
+// than its cache of channels can hold. Hub.UpdateOwnership must still return all those keys, even
+// the ones whose channels were removed, so that the new owner can be told to read their messages.
 func TestStaleOwnerReportsKeysWithoutChannels(t *testing.T) {
 	t.Parallel()
 	const keys = 10_000

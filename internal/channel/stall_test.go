@@ -45,8 +45,8 @@ func TestStalledStoreDelaysManyKeysAtMostStoreTimeout(t *testing.T) {
 	})
 }
 
-// gatedStore is a store whose appends take effect at once, but return only when the test sends an
-// answer.
+// gatedStore is a store whose Append stores the entries at once, but returns only when the test
+// sends a function on the channel "answer". That function can change the results.
 type gatedStore struct {
 	*memory.Store
 	answer chan func([]error) []error
@@ -66,8 +66,9 @@ func makeUnknown(results []error) []error {
 	return results
 }
 
-// While appends hang, an unstored push waits only for stored pushes to its own key. It does not
-// wait for other keys of its bucket, even if its key has to be read from the store first.
+// While appends hang, a push that is never stored waits only for the appends to its own key. It
+// does not wait for other keys that share its bucket, even if its own key's last ID must first be
+// read from the store.
 func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -100,7 +101,7 @@ func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 			}
 		}
 
-		for range 3 { // one append for each stored push
+		for range 3 { // let three appends return, one for each push to be stored
 			s.answer <- keepResults
 		}
 		stored.Wait()
@@ -108,9 +109,9 @@ func TestUnstoredPushDoesNotWaitForOtherKeys(t *testing.T) {
 	})
 }
 
-// An unstored message follows a stored message whose append has an unknown outcome. The unstored
-// message is posted second, and has the stored message's ID as its Prev. Otherwise a client could
-// not detect that it missed the stored message.
+// The store does not say whether an append has succeeded, although it has stored the message. The
+// key's next message is one that is never stored. It must be posted second, and its Prev must be
+// the stored message's ID. Otherwise a client could not detect that it missed the stored message.
 func TestUnstoredMessageFollowsUnknownAppend(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]bool{"built together": true, "later": false} {
@@ -151,8 +152,8 @@ func TestUnstoredMessageFollowsUnknownAppend(t *testing.T) {
 	}
 }
 
-// A push that has waited for almost all of store_timeout fails without being appended. Otherwise
-// its deadline would shorten the timeout of the other pushes in its batch.
+// A push that has waited for almost all of store_timeout fails without being appended. The oldest
+// push sets the deadline of a whole batch, so this push could otherwise make the others time out.
 func TestAPushThatWaitedTooLongFailsAlone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
