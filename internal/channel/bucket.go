@@ -15,9 +15,9 @@ type bucket struct {
 	oldest       int
 	pushCounts   pushCounts // push counts of the busiest keys; guarded by mu
 	initialState state      // initial state of a new channel; set at Open, never changed
-	// lastID is an upper bound for the IDs of unstored messages whose key belongs to this bucket
-	// and currently has no channel. The bucket must remember this bound, because neither the store
-	// nor a channel knows those IDs. It is guarded by mu.
+	// lastID is an upper bound for the IDs of messages that are never stored, for all keys of this
+	// bucket that currently have no channel. Neither the store nor a channel knows those IDs, so
+	// without this bound they could be assigned again. It is guarded by mu.
 	lastID int64
 }
 
@@ -52,9 +52,10 @@ func (b *bucket) open(hash uint64, key string) *Channel {
 	return c
 }
 
-// releaseIfUnused releases the channel c, unless it is still in use. If c knows its last stored ID,
-// the bucket caches it for a while, reset as if it had just been loaded from the store. Otherwise c
-// is removed from the bucket.
+// releaseIfUnused caches or removes the channel c, unless c is still in use. If c knows the ID of
+// its key's last stored message, the bucket caches c for a while, and resets it as if it had just
+// been loaded from the store. Otherwise c is removed from the bucket, now or when it leaves the
+// cache.
 func (b *bucket) releaseIfUnused(hash uint64, c *Channel) {
 	if !c.isUnused() {
 		return
@@ -87,8 +88,9 @@ func (b *bucket) addToCache(hash uint64, c *Channel) {
 	}
 }
 
-// saveHighWater makes the bucket remember the ID of the last message that c has emitted, if that
-// message was unstored. The store has no record of the ID, and c is about to be reset or removed.
+// saveHighWater makes the bucket remember the ID of the last message that c has sent to
+// subscribers, if that message is one that is never stored. The ID would otherwise be lost: the
+// store has no record of it, and c is about to be reset or removed.
 func (b *bucket) saveHighWater(c *Channel) {
 	if c.highWater > c.lastStored {
 		b.lastID = max(b.lastID, c.highWater)

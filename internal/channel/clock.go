@@ -12,10 +12,10 @@ import (
 	"gopush/internal/store"
 )
 
-// New message IDs must be above idClock.lowerBound, which can be ahead of the clock, for example
-// after a restart. Until the clock catches up, IDs start at lowerBound+minLowerBoundOffset, advance
-// at 1/lowerBoundOffsetDivisor of the speed of the clock, and stop at
-// lowerBound+maxLowerBoundOffset. See idClock.idAboveLowerBound.
+// Message IDs are timestamps, but they must also be above idClock.lowerBound. That bound can lie in
+// the future, for example after a restart. Until the current time catches up, a new ID is the bound
+// plus an offset. The offset starts at minLowerBoundOffset, grows by the elapsed time divided by
+// lowerBoundOffsetDivisor, and stops at maxLowerBoundOffset. See idClock.idAboveLowerBound.
 const (
 	minLowerBoundOffset     = int64(5 * time.Millisecond / message.IDTick)
 	lowerBoundOffsetDivisor = 64
@@ -28,14 +28,16 @@ const (
 const (
 	limitAhead = 10 * time.Second
 	limitRenew = 5 * time.Second
-	// limitReserve is how far the IDs that are taken from the clock stay below the ID limit. This
-	// leaves some IDs for keys whose IDs are already ahead of the clock.
+	// Message IDs are timestamps. If the ID limit (the highest ID that the node may assign) is not
+	// raised in time, these timestamps stop advancing at limitReserve before the limit. The
+	// remaining IDs are left for keys whose last ID is already higher.
 	limitReserve = time.Second
-	limitRetry   = time.Second // pause after a failed renewal
+	limitRetry   = time.Second // pause after a failed attempt to raise the ID limit
 
-	// In a cluster, the ID limit stays closer to the current time. Whenever a key changes its
-	// owner, the other nodes continue with IDs above this node's limit (see epoch.go). A limit far
-	// in the future would move their IDs far ahead of the clock.
+	// In a cluster, the ID limit (the highest message ID that the node may assign) stays closer to
+	// the current time. IDs are timestamps, and whenever a key changes its owner, the other nodes
+	// continue with IDs above this node's limit (see epoch.go). A limit far in the future would
+	// therefore move their IDs far into the future, too.
 	clusterLimitAhead   = 2 * time.Second
 	clusterLimitRenew   = time.Second
 	clusterLimitReserve = 250 * time.Millisecond
@@ -48,24 +50,25 @@ type idClock struct {
 	now   func() time.Time
 	node  string
 	store store.IDLimits // saves the ID limit; nil if the store cannot do that
-	epoch *epochState    // nil if the store is not shared
+	epoch *epochState    // tracks key ownership in a shared store; nil for other stores
 
 	inCluster bool // other nodes assign message IDs, too
-	// patterns holds the patterns that have subscribers. When no ID is left below the ID limit,
-	// assignWithoutSubscribers uses it to check whether any subscriber would receive a message.
+	// patterns holds the key patterns that have subscribers. If the node runs out of message IDs,
+	// assignWithoutSubscribers may reuse an ID, but only for a key that matches none of these
+	// patterns.
 	patterns *patternSet
 
-	// These fields control the ID limit, the highest ID that the node may assign. They are
-	// durations, converted to differences of message IDs, and never change:
-	//   - ahead: how far a new limit is ahead of the current time (limitAhead).
-	//   - renewAt: how close the time may come to the limit before the limit is renewed
-	//     (limitRenew).
-	//   - reserve: how far IDs from the clock stay below the limit (limitReserve).
+	// These fields control the ID limit, the highest message ID that the node may assign. IDs are
+	// timestamps, so the fields are durations in the unit of IDs. They never change.
+	//   - ahead: a new limit is the current time plus this duration (limitAhead).
+	//   - renewAt: the limit is raised when it is less than this duration away (limitRenew).
+	//   - reserve: if the limit is not raised in time, the timestamps used as IDs stop advancing
+	//     this long before the limit (limitReserve).
 	//
-	// A cluster node uses the clusterLimit constants instead.
+	// A cluster node uses clusterLimitAhead, clusterLimitRenew and clusterLimitReserve instead.
 	ahead, renewAt, reserve int64
-	// timeout is the longest time that a background renewal of the ID limit may take, because
-	// pushes may be waiting for the renewal. It never changes.
+	// timeout is how long a background attempt to raise the ID limit (the highest ID that the node
+	// may assign) may take. Pushes may be waiting for that attempt. The field never changes.
 	timeout time.Duration
 
 	lowerBound      atomic.Int64 // all newly assigned IDs are above this value
@@ -78,8 +81,9 @@ type idClock struct {
 	log           *slog.Logger
 }
 
-// newClock returns a clock whose IDs begin above the ID limits that are saved in the store. It also
-// saves this node's first limit.
+// newClock returns an idClock for this node. Each node saves an ID limit, the highest message ID
+// that it may assign, in the store. The new clock's IDs begin above all limits found there.
+// newClock also saves this node's first limit.
 func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, error) {
 	k := &idClock{
 		inCluster: cfg.Owns != nil, patterns: patterns,
@@ -103,8 +107,8 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	if epochs, ok := cfg.Store.(store.Epochs); ok && !cfg.Instant {
 		k.epoch = newEpochState(epochs, cfg.StoreTimeout)
 		if limit > 0 {
-			// A saved ID limit shows that an earlier process has used the store. An append of that
-			// process may still be on its way to the store.
+			// The store has a saved limit for message IDs, so an earlier process has used the
+			// store. An append that this earlier process sent may still be on its way to the store.
 			k.noteAbandonedAppend()
 		}
 	}
@@ -116,10 +120,10 @@ func newClock(ctx context.Context, cfg Config, patterns *patternSet) (*idClock, 
 	case cfg.Owns == nil:
 		return k, k.renewLimit(ctx, 0)
 	}
-	// In a cluster, the node's first ID limit (the highest ID that it may assign) is the current
-	// time. No margin is added, because other nodes start their IDs above this limit. IDs are still
-	// available if the store becomes unreachable now: idAt then starts them k.reserve below the
-	// limit.
+	// Message IDs are timestamps. In a cluster, the node's first ID limit (the highest ID that it
+	// may assign) is the current time. A limit in the future would move the IDs of other nodes
+	// ahead, because they start above this limit. The node still has IDs to assign if the store
+	// becomes unreachable now, because idAt leaves a range of size k.reserve free below the limit.
 	//
 	// The error is ignored. If the limit cannot be saved now, the node saves a limit before it
 	// assigns an ID.
@@ -133,8 +137,9 @@ func (k *idClock) clusterUpperBound() int64 {
 	return max(message.IDAt(k.now()), k.lowerBound.Load()) + 2*k.ahead
 }
 
-// ensureLimit raises the ID limit if necessary, so that IDs up to id may be assigned. A key's new
-// owner needs this if the previous owner had a higher limit.
+// ensureLimit raises the ID limit (the highest ID that the node may assign) if necessary, so that
+// the given ID may be assigned. This is needed, for example, when this node takes over a key whose
+// previous owner has assigned IDs above this node's limit.
 func (k *idClock) ensureLimit(ctx context.Context, id int64) error {
 	if k.isWithinLimit(k.now(), id) {
 		return nil
@@ -142,29 +147,33 @@ func (k *idClock) ensureLimit(ctx context.Context, id int64) error {
 	return k.renewLimit(ctx, id)
 }
 
-// isWithinLimit reports whether the ID limit (the highest ID that the node may assign) covers both
-// the given ID and the IDs that the clock yields at the given time. If not, the limit must be
-// raised before IDs are assigned.
+// isWithinLimit reports whether the ID limit (the highest ID that the node may assign) is high
+// enough for the given ID, and also for an ID that is the timestamp of "now" (see isLimitStale). If
+// not, the limit must be raised before IDs are assigned.
 func (k *idClock) isWithinLimit(now time.Time, id int64) bool {
 	return id <= k.limit.Load() && !k.isLimitStale(now)
 }
 
-// isLimitStale reports whether the ID limit is so old that new IDs would fall behind the given
-// time. This happens after a period without pushes. A caller that may block should then call
-// ensureLimit before it assigns IDs. If the last attempt to raise the limit failed, the result is
-// false, so that pushes do not wait for a failing store.
+// isLimitStale reports whether the ID limit (the highest ID that the node may assign) is too low
+// for new IDs, which are timestamps, to keep up with the time "now". This happens after a period
+// without pushes, because only pushes cause the limit to be raised. If the result is true, a caller
+// that is allowed to block should call ensureLimit before it assigns IDs.
+//
+// If the last attempt to raise the limit failed, the result is false, so that pushes do not wait
+// for a failing store.
 func (k *idClock) isLimitStale(now time.Time) bool {
 	return !k.renewalFailed.Load() && message.IDAt(now) > k.limit.Load()-k.reserve
 }
 
-// renewLimit raises the ID limit well above both the current time and the given ID, unless the
-// limit is high enough already.
+// renewLimit raises the ID limit (the highest ID that the node may assign) well above both the
+// given ID and the ID for the current time, unless the limit is high enough already.
 func (k *idClock) renewLimit(ctx context.Context, id int64) error {
 	return k.raiseLimit(ctx, max(message.IDAt(k.now()), k.lowerBound.Load(), id), k.renewAt, k.ahead)
 }
 
-// raiseLimit sets the ID limit, the highest ID that the node may assign, to least+ahead. It does
-// nothing if the limit is already least+minMargin or higher.
+// raiseLimit sets the ID limit, the highest ID that the node may assign, to the sum of the
+// arguments "least" and "ahead". It does nothing if the limit already exceeds "least" by minMargin
+// or more.
 func (k *idClock) raiseLimit(ctx context.Context, least, minMargin, ahead int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
@@ -205,15 +214,18 @@ func (k *idClock) storeLimit(ctx context.Context, limit int64) error {
 // idsIn converts d to a difference of message IDs.
 func idsIn(d time.Duration) int64 { return int64(d / message.IDTick) }
 
-// idAt converts the given time to a message ID, but stays k.reserve below the ID limit (the highest
-// ID that the node may assign). The IDs in between are left for keys whose IDs are ahead of the
-// clock. If the store fails, the limit cannot be raised, and the result falls behind the clock.
-// That is acceptable, because the order of IDs matters more than the accuracy of their time.
+// idAt converts the given time to a message ID, which is a timestamp. The timestamp is capped at
+// k.reserve below the ID limit (the highest ID that the node may assign). The IDs above the cap are
+// left for keys whose last ID is already higher.
+//
+// While the store fails, the limit cannot be raised, so the result stays at the cap and lies in the
+// past. That is acceptable, because the order of IDs matters more than the accuracy of their time.
 func (k *idClock) idAt(now time.Time) int64 {
 	return max(k.idAboveLowerBound(now), min(message.IDAt(now), k.effectiveLimit()-k.reserve))
 }
 
-// isLagging reports whether new IDs are behind the given time, because the ID limit is too low.
+// isLagging reports whether new message IDs, which are timestamps, would be earlier than the given
+// time because the ID limit (the highest ID that the node may assign) is too low.
 func (k *idClock) isLagging(now time.Time) bool { return k.idAt(now) < message.IDAt(now) }
 
 // raiseLowerBound ensures that all IDs assigned from now on are above lowerBound.
@@ -222,13 +234,14 @@ func (k *idClock) raiseLowerBound(lowerBound int64) {
 	k.lowerBound.Store(max(k.lowerBound.Load(), lowerBound))
 }
 
-// idAboveLowerBound returns the lowest ID to assign while k.lowerBound, which all new IDs must
-// exceed, is ahead of the clock. The result starts somewhat above k.lowerBound and rises slowly
-// with the time, so that some IDs remain unused between consecutive messages.
+// idAboveLowerBound returns the lowest ID to assign while k.lowerBound lies in the future. (IDs are
+// timestamps, but must exceed that bound.) The result starts somewhat above the bound and rises
+// slowly with the time, so that some IDs remain unused between consecutive messages.
 //
-// The unused IDs are needed if the node does not know whether a message M was stored. If M turns
-// out to be stored, it can be emitted only if no higher ID has been emitted. So unstored messages
-// that are pushed in the meantime get the unused IDs below the ID of M.
+// The unused IDs are needed while the node does not know whether the store has saved a message M.
+// Subscribers get messages in ID order, so they could not get M after a message with a higher ID.
+// Messages that are pushed in the meantime and are never stored therefore get the unused IDs below
+// the ID of M.
 func (k *idClock) idAboveLowerBound(now time.Time) int64 {
 	lowerBound := k.lowerBound.Load()
 	if lowerBound == 0 {
@@ -237,19 +250,21 @@ func (k *idClock) idAboveLowerBound(now time.Time) int64 {
 	return lowerBound + min(max(message.IDAt(now)-k.lowerBoundSetAt.Load(), 0)/lowerBoundOffsetDivisor+minLowerBoundOffset, maxLowerBoundOffset)
 }
 
-// effectiveLimit returns the ID limit, or math.MaxInt64 if no limit has been saved in the store
-// yet. Treating a missing limit as unlimited is safe, because the node saves a limit above the
-// current time before it assigns its first ID.
+// effectiveLimit returns the ID limit (the highest ID that the node may assign), or math.MaxInt64
+// if the node has not saved a limit in the store yet. Treating a missing limit as unlimited is
+// safe, because the node saves a limit before it assigns its first ID, and that limit is above the
+// ID for the current time.
 func (k *idClock) effectiveLimit() int64 {
 	return cmp.Or(k.limit.Load(), math.MaxInt64)
 }
 
-// highestAssigned returns an upper bound for the IDs that k has taken from the clock. Normally that
-// is the current time as an ID, capped by the ID limit (the highest ID that the node may assign).
+// highestAssigned returns an upper bound for the message IDs that k has derived from the time.
+// Normally the result is the ID for the current time, capped by the ID limit (the highest ID that
+// the node may assign).
 //
-// After a restart or a change of epoch, however, IDs can be ahead of the time, because they start
-// up to maxLowerBoundOffset above k.lowerBound. Until the clock has passed that range, the result
-// is the ID limit.
+// After a restart or a change of key ownership (a new epoch), however, k.lowerBound can lie in the
+// future, and IDs start up to maxLowerBoundOffset above it. Until the current time has passed those
+// IDs, the result is the ID limit.
 func (k *idClock) highestAssigned() int64 {
 	now := message.IDAt(k.now())
 	if now < k.lowerBound.Load()+maxLowerBoundOffset {
@@ -281,10 +296,12 @@ func (k *idClock) requestRenewal() {
 // alignID rounds id down to a multiple of message.IDStep.
 func alignID(id int64) int64 { return id &^ (message.IDStep - 1) }
 
-// run raises the ID limit (the highest ID that the node may assign) on request, until ctx ends.
-// Once a day, it also marks all channels as notClaimed, so that this node registers again in the
-// store as the owner of their keys. The store would otherwise forget those registrations after a
-// week.
+// run raises the ID limit (the highest ID that the node may assign) whenever requestRenewal asks
+// for it, until ctx ends.
+//
+// run also has a daily task. A shared store records which node owns each key, but forgets the
+// record after a week. So once a day, run sets the notClaimed bit in all channels, which makes this
+// node register again as a key's owner when a push needs that.
 func (k *idClock) run(ctx context.Context) {
 	daily := time.NewTicker(claimInterval)
 	defer daily.Stop()
@@ -309,8 +326,8 @@ func (k *idClock) run(ctx context.Context) {
 	}
 }
 
-// renewWithTimeout raises the ID limit. It gives up after k.timeout, because pushes may be waiting
-// for the result.
+// renewWithTimeout raises the ID limit (the highest ID that the node may assign). It gives up after
+// k.timeout, because pushes may be waiting for the new limit.
 func (k *idClock) renewWithTimeout(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, k.timeout)
 	defer cancel()

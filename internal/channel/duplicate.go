@@ -7,14 +7,16 @@ import (
 	"gopush/internal/store"
 )
 
-// A push is a duplicate if its idempotency key was stored before. It is acknowledged with the ID of
-// the original message, and nothing is emitted. Only the store detects duplicates, because only the
-// store also knows about pushes with an unknown outcome and pushes made on other nodes.
+// A push is a duplicate if a message with the same idempotency key was stored before. The push is
+// acknowledged with the ID of that original message, and subscribers get nothing. Detecting
+// duplicates is left to the store, because a node does not know about pushes made on other nodes,
+// nor whether a write that timed out was applied.
 //
-// A duplicate is not stored. The key's next entry in the same append therefore has a Prev (previous
-// message ID) that does not exist, and the store refuses that entry and the later ones. Their
-// pushes are requeued and get new IDs. If some of those pushes are duplicates too, they keep their
-// place in the queue, but are not sent to the store again.
+// One append can contain several messages of a key, and each names the ID of the message before it
+// (Prev). A duplicate is not stored, so the Prev of the next message names an ID that does not
+// exist. The store therefore refuses that message and the key's later ones. Their pushes are
+// requeued and get new IDs. If some of those pushes are duplicates too, they keep their place in
+// the queue, but are not sent to the store again.
 
 // originalID returns the ID of the original message if err is a *store.DuplicateError, and
 // otherwise 0.
@@ -29,15 +31,17 @@ func originalID(err error) (original int64) {
 // markDuplicate marks p as a duplicate of the message with the given ID.
 func (p *pendingPush) markDuplicate(id int64) { p.isDuplicate, p.id = true, id }
 
-// acknowledgeDuplicate acknowledges p as a duplicate.
+// acknowledgeDuplicate completes the push p, which repeats an earlier push. The receipt gets the ID
+// of the original message.
 func (p *pendingPush) acknowledgeDuplicate() {
 	*p.receipt = message.Receipt{ID: p.id, Stored: true, Duplicate: true}
 	p.call.completeOne()
 }
 
-// requeueFrom requeues w.pushes[i:], and marks the pushes that the store reported as duplicates.
-// The caller has already consumed the result of push i. The argument "original" is the ID of the
-// original message if push i is a duplicate, and 0 if push i must be appended again.
+// requeueFrom puts w.pushes[i:] back into their channel's queue, and marks those that the store
+// reported as duplicates of earlier messages. The caller must already have taken the store's result
+// for push i from w.nextResult. If push i is a duplicate, the argument "original" is the ID of the
+// earlier message. If push i must be appended again, "original" is 0.
 func (w *keyBatch) requeueFrom(i int, original int64) {
 	pushes := w.pushes[i:]
 	if original > 0 {

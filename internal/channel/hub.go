@@ -10,11 +10,13 @@ import (
 	"gopush/internal/store"
 )
 
-// Config configures a hub. The limits are named after the corresponding settings.
+// Config configures a hub. The Max fields and StoreTimeout hold the server settings of the same
+// name; for example, MaxKeyBytes is the setting max_key_bytes.
 type Config struct {
 	Store store.Store // required; the hub does not close the store
-	// Instant means that Store never blocks, like the memory store. The pushing goroutine then
-	// appends the message itself instead of waking an appender.
+	// Instant means that calls of Store never block, as with the memory store. The goroutine that
+	// pushes a message then writes it to the store itself, instead of waking a background goroutine
+	// (an appender).
 	Instant bool
 	Node    string
 
@@ -70,7 +72,8 @@ type Hub struct {
 	relays   relayTracker // handles keys that other nodes own
 }
 
-// Open returns a hub that uses cfg.Store. Stored pushes complete only while Run is running.
+// Open returns a hub that uses cfg.Store. Pushes whose messages must be stored complete only while
+// Hub.Run is running.
 func Open(ctx context.Context, cfg Config) (*Hub, error) {
 	cfg.setDefaults()
 	h := &Hub{cfg: cfg}
@@ -92,8 +95,9 @@ func Open(ctx context.Context, cfg Config) (*Hub, error) {
 	return h, nil
 }
 
-// Attach registers s and returns its ID. All sinks, at most MaxSinks, must be attached before the
-// first call of Run, Subscribe or Publish.
+// Attach registers the sink s, which will receive messages for its subscribers, and returns the
+// sink's ID. A hub can have at most MaxSinks sinks. All of them must be attached before the first
+// call of Run, Subscribe or Publish.
 func (h *Hub) Attach(s Sink) SinkID {
 	if len(h.emitter.sinks) == MaxSinks {
 		panic("channel: too many sinks")
@@ -102,8 +106,9 @@ func (h *Hub) Attach(s Sink) SinkID {
 	return SinkID(len(h.emitter.sinks) - 1)
 }
 
-// Run stores pushes and renews the stored limit for message IDs until ctx ends. It completes the
-// stored pushes that are in progress before it returns.
+// Run does the hub's background work until ctx ends: it writes pushed messages to the store, and
+// raises the ID limit (the highest message ID that the node may assign) when necessary. Before it
+// returns, it completes the pushes that are being stored.
 func (h *Hub) Run(ctx context.Context) {
 	var loaders, wg sync.WaitGroup
 	loaders.Go(func() { h.loader.run(h) })

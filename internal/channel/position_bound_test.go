@@ -8,15 +8,15 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// HighestID is not below any ID that the node has assigned, even while its IDs are ahead of the
-// clock after a restart.
+// Hub.HighestID is at least as high as every message ID that the node has assigned. This also holds
+// just after a restart, when the IDs, which are timestamps, lie in the future.
 func TestAssignedIDsDoNotExceedReportedBound(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), memory.New(memory.Config{})
 	before, _ := openHub(t, backend, 1, clock.install)
 	publish(t, before, push("k", "before", 0))
-	// The second hub simulates a restart: its IDs start above the ID limit that the first hub has
-	// saved in the store.
+	// The second hub simulates a restart. The first hub has saved in the store the highest ID that
+	// it may assign, and the second hub's IDs start above that value.
 	h, sinks := openHub(t, backend, 1, func(c *channel.Config) { clock.install(c) })
 	subscribe(t, h, sinks[0], "k", 1)
 	for i := range 100 {

@@ -8,8 +8,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// Busiest finds the busy keys among many keys that get only one push, and reports rates in
-// proportion to their pushes.
+// Hub.Busiest finds the keys with frequent pushes among many keys that get only one push. The push
+// rate that it reports for a key is in proportion to the key's number of pushes.
 func TestBusiest(t *testing.T) {
 	t.Parallel()
 	h, _ := openHub(t, memory.New(memory.Config{}), 1, nil)

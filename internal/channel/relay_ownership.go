@@ -16,13 +16,14 @@ type relayTracker struct {
 	nonOwnerWrites keyQueue   // keys that this node appended to although another node owns them
 }
 
-// UpdateOwnership updates all channels after the results of Config.Owns have changed. Keys that
-// this node now owns are read from the store before anything else is emitted. Keys that it no
-// longer owns become relays if they have listeners: they get their messages from the new owner.
+// UpdateOwnership updates all channels after keys have changed their owner, as reported by
+// Config.Owns. If this node has gained a key, it reads the key from the store before it sends
+// subscribers any further message. If it has lost a key that has listeners, such as subscribers,
+// the key's channel becomes a relay: it gets its messages from the new owner.
 //
-// The first result lists all keys that are now relays. The second lists the keys that this node may
-// have appended to and no longer owns. The caller must tell the new owners of those keys to read
-// the store; see Resync.
+// The result "relays" lists all keys whose channels are now relays. movedKeys lists the keys that
+// this node has lost and may have stored messages for. The new owners may not know those messages,
+// so the caller must tell them to read the store; see Resync.
 func (h *Hub) UpdateOwnership() (relays, movedKeys []string) {
 	for i := range h.table.buckets {
 		relays, movedKeys = h.relays.updateOwnership(h, &h.table.buckets[i], relays, movedKeys)
@@ -47,9 +48,10 @@ func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []st
 			case isRemote && c.listeners() > 0:
 				c.markRelay()
 			case !isRemote && c.state&relayed != 0:
-				// Require the node to register as the key's owner again. An earlier append of this
-				// node with an unknown outcome may still arrive, and only a new registration makes
-				// the store refuse it.
+				// This node owns the key again. Restore the initial state bits, so that the node
+				// must register in the store as the key's owner once more. An append that this node
+				// sent earlier may still be on its way, and only a new registration makes the store
+				// refuse that append.
 				c.state = c.state&^(relayed|positioned) | b.initialState
 				h.loader.requestSync(c)
 			}
@@ -64,9 +66,9 @@ func (r *relayTracker) updateOwnership(h *Hub, b *bucket, relays, movedKeys []st
 	return relays, movedKeys
 }
 
-// reset makes an unused channel forget its key's last IDs, so that it reads the store before its
-// next push. This is needed if another node may have owned the key in the meantime. The caller
-// holds the bucket's lock.
+// reset makes the unused channel at.channel forget the IDs of its key's last emitted and last
+// stored message, so that it reads the store before its next push. This is needed if another node
+// may have stored messages for the key. The caller holds the bucket's lock.
 func (at location) reset() {
 	c := at.channel
 	if c.state&relayed != 0 {
@@ -79,9 +81,9 @@ func (at location) reset() {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// AwaitNonOwnerWrites waits until this node has appended to keys that another node owns, and
-// returns those keys. The caller must tell their owners to read the store (Resync).
-// AwaitNonOwnerWrites returns nil if ctx ends.
+// AwaitNonOwnerWrites waits until this node has stored messages for keys that other nodes own, and
+// returns those keys. The owners may not know the messages, so the caller must tell them to read
+// the store (see Resync). AwaitNonOwnerWrites returns nil if ctx ends.
 func (h *Hub) AwaitNonOwnerWrites(ctx context.Context) []string {
 	return h.relays.nonOwnerWrites.take(ctx)
 }
@@ -107,8 +109,8 @@ func (s *keyQueue) add(key string) {
 }
 
 func (s *keyQueue) take(ctx context.Context) (keys []string) {
-	// The set can be empty despite a signal on s.filled, because an earlier call may already have
-	// taken the keys. In that case, wait again.
+	// s.keys can be empty despite a signal on s.filled, because an earlier call of this method may
+	// already have taken the keys. In that case, wait again.
 	for len(keys) == 0 {
 		select {
 		case <-ctx.Done():

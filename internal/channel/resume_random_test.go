@@ -15,11 +15,12 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// resumingClient is a client that reconnects to a random member and resumes whenever it is
-// disconnected. It records its resumes and messages.
+// resumingClient is a simulated client. Whenever it is disconnected, it connects to a random node
+// of the test cluster and resumes, which means that it asks for the messages that it has missed. It
+// records each resume and each received message.
 type resumingClient struct {
 	all   []*member
-	sinks []*clientSink // the client's sink at each member
+	sinks []*clientSink // the sinks that collect this client's messages, one per node
 	key   string
 
 	position int64         // ID of the last received message
@@ -27,11 +28,11 @@ type resumingClient struct {
 }
 
 type clientEvent struct {
-	member string    // for a resume, the name of the node; empty for a message
+	member string    // for a resume, the node that served it; empty for a message
 	id     int64     // ID of the message, or the ID after which the client resumed
-	prev   int64     // Prev of the message
-	gap    bool      // the resume reported a gap
-	upTo   int64     // UpTo of the resume's first page
+	prev   int64     // for a message, the ID of the key's previous stored message
+	gap    bool      // for a resume, whether it reported that missed messages no longer exist
+	upTo   int64     // for a resume, the key's last emitted ID when the resume began (Page.UpTo)
 	since  time.Time // when the resume began
 }
 
@@ -73,7 +74,7 @@ func (s *clientSink) take() (posted []message.Message, closed bool) {
 	return posted, s.closed
 }
 
-// run connects to random members, each for a short time, until ctx ends.
+// run connects to random nodes of the test cluster, each for a short time, until ctx ends.
 func (d *resumingClient) run(ctx context.Context, random *rand.Rand) {
 	for ctx.Err() == nil {
 		d.connect(ctx, random.IntN(len(d.all)), time.Duration(random.IntN(20))*time.Millisecond)
@@ -141,8 +142,9 @@ func (d *resumingClient) receive(m *message.Message) {
 	d.events = append(d.events, clientEvent{id: m.ID, prev: m.Prev})
 }
 
-// check looks for messages that the client d missed without a gap notice. The argument
-// "acknowledged" maps the ID of each stored message to the time when its push was acknowledged.
+// check fails the test if the client d has missed a stored message without being notified of the
+// gap. The argument "acknowledged" maps the ID of each stored message to the time when its push was
+// acknowledged.
 func (d *resumingClient) check(t *testing.T, acknowledged map[int64]time.Time) {
 	ids := slices.Sorted(maps.Keys(acknowledged))
 	last, resumed := int64(0), (*clientEvent)(nil)
@@ -167,9 +169,10 @@ func (d *resumingClient) check(t *testing.T, acknowledged map[int64]time.Time) {
 	}
 }
 
-// Links break and owners change at random. A client that resumes gets a gap notice if missed
-// messages no longer exist. If the gap is only discovered later, the client is disconnected before
-// it gets a later message.
+// In this test, the connections between nodes break and a key changes its owner at random. A client
+// that resumes must be notified of a gap if messages that it has missed no longer exist. If the
+// node discovers the gap only after the resume, it must disconnect the client before it sends any
+// message that follows the gap.
 func TestResumeReportsGapsAcrossOwnerChanges(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {

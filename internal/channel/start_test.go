@@ -13,7 +13,7 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// asyncResult records the asynchronous result of a Start.
+// asyncResult records the receipts that Hub.Start passes to its callback.
 type asyncResult struct {
 	receipts chan []message.Receipt
 	flushed  chan bool // signals that the sink was flushed after the callback of Start had run
@@ -54,8 +54,7 @@ func TestStartReturnsImmediateReceipts(t *testing.T) {
 	}
 }
 
-// heldAppendStore is a store whose appends block until the test closes the Go channel in its field
-// proceed.
+// heldAppendStore is a store whose Append blocks until the test closes the Go channel "proceed".
 type heldAppendStore struct {
 	*memory.Store
 	proceed chan struct{}
@@ -82,8 +81,8 @@ func TestStartDeliversLaterReceiptsToCallback(t *testing.T) {
 			h, sinks := openHub(t, backend, 1, nil)
 			l := newAsyncResult(sinks[0])
 			got, posted := h.Start(sinks[0].id, row.pushes, l.done)
-			// Let the append go on only after Start has returned, or Start might complete
-			// synchronously.
+			// Unblock the store only after Start has returned. Otherwise the push might finish so
+			// early that Start returns the receipts itself instead of calling the callback.
 			close(backend.proceed)
 			if got != nil {
 				t.Fatalf("Start = %+v at once", got)
@@ -111,16 +110,19 @@ func (unreadableStore) ClaimKey(context.Context, string, store.Owner) (store.Inf
 	return store.Info{}, store.ErrUnavailable
 }
 
-// A push that fails before its append also gets a receipt, and its sink is flushed.
+// If a push fails before it is written to the store, the caller of Hub.Start still gets a receipt.
+// If the receipt arrives through the callback, the hub then calls Flush on the caller's sink.
 func TestStartReportsFailures(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, unreadableStore{memory.New(memory.Config{})}, 1, nil)
-	// With a subscriber, the hub must read the store before it appends. That read fails here.
+	// If a key has a subscriber, the hub must read the key from the store before it appends to it.
+	// In this test, that read fails.
 	subscribe(t, h, sinks[0], "k", 1)
 	l := newAsyncResult(sinks[0])
 	got, posted := h.Start(sinks[0].id, []message.Push{push("k", "a", time.Minute), push("k", "b", time.Minute)}, l.done)
 	h.Flush(posted)
-	// If got is not nil, the pushes failed before Start returned.
+	// Start returns the receipts if the pushes have already failed. Otherwise it returns nil, and
+	// the receipts arrive through the callback.
 	if got == nil {
 		got = <-l.receipts
 		<-l.flushed
@@ -130,7 +132,8 @@ func TestStartReportsFailures(t *testing.T) {
 	}
 }
 
-// Pushes that are started one after the other, without waiting, are emitted in that order.
+// Pushes to one key reach subscribers in the order of the Hub.Start calls, even if the caller does
+// not wait for each push to complete.
 func TestStartedPushesOfAKeyKeepTheirOrder(t *testing.T) {
 	t.Parallel()
 	const calls = 300

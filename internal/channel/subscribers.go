@@ -29,10 +29,10 @@ func (h *Hub) LocalSubscribers(key string) int {
 	return 0
 }
 
-// CountListeners returns two counts for key. The first is the number of subscribers, including
-// those on other nodes, as reported by SetRemoteSubscribers. The second also includes blocking
-// reads, other nodes that receive the key's messages, and reads of the store that keep the channel
-// alive (see table.pin).
+// CountListeners returns two counts for key. "subscribers" includes the subscribers on other nodes,
+// as reported by SetRemoteSubscribers. "listeners" is that number plus all other users of the key's
+// channel: blocking reads (XREAD BLOCK), other nodes that receive the key's messages, and reads of
+// the store that are in progress (see table.pin).
 func (h *Hub) CountListeners(key string) (subscribers, listeners int) {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -42,9 +42,9 @@ func (h *Hub) CountListeners(key string) (subscribers, listeners int) {
 	return 0, 0
 }
 
-// Subscribed returns the keys that match pattern and have subscribers, in no particular order. It
-// returns at most limit keys, where 0 means no limit. It scans all channels, locking one bucket at
-// a time.
+// Subscribed returns the keys that match pattern and have subscribers, in no particular order. The
+// argument "limit" is the maximum number of keys to return; 0 means all. Subscribed scans all
+// channels, locking one bucket at a time.
 func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 	var inBucket []string
 	for i := range h.table.buckets {
@@ -61,9 +61,10 @@ func (h *Hub) Subscribed(pattern string, limit int) (keys []string) {
 	return keys
 }
 
-// SubscribedAfter returns, in sorted order, up to limit keys that have subscribers on this node. It
-// returns the lowest keys that begin with prefix and are greater than the argument "after". It
-// scans all channels, locking one bucket at a time.
+// SubscribedAfter returns one page of the sorted list of keys that begin with prefix and have
+// subscribers on this node. The page begins with the first key that is greater than the argument
+// "after", and has at most "limit" keys. SubscribedAfter scans all channels, locking one bucket at
+// a time.
 func (h *Hub) SubscribedAfter(prefix, after string, limit int) (keys []string) {
 	last := "" // the highest key that can still be in the result; empty until enough keys are found
 	truncate := func() {
