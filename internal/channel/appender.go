@@ -12,9 +12,10 @@ import (
 	"gopush/internal/store"
 )
 
-// An appender takes channels with waiting pushes, stores all those pushes in one call, and emits
-// the messages that were stored. Under load its batches grow by themselves. A local store has one
-// appender, because two would halve the batches and double the work of the disk.
+// An appender takes channels with waiting pushes, stores all those pushes in one call of
+// Store.Append, and emits the messages that were stored. Pushes that arrive during that call form
+// the next batch, so batches grow with the load. A local store has one appender, because two would
+// halve the batches and double the work of the disk.
 //
 //	queue ─> buildKeyBatch ─> Store.Append ─> applyResults ─> emit, acknowledge
 //	  ^                                            │
@@ -57,8 +58,8 @@ const sharedAppenders = 8
 const (
 	maxBatchChannels = 1024
 	maxBatchBytes    = 4 << 20 // payload bytes; the last push of a batch may exceed this limit
-	// maxRequeues is how often a push may go back into its queue, for example after ErrOrder,
-	// before it fails.
+	// maxRequeues is how often a push may go back into its channel's queue for another attempt,
+	// before the push fails. A push goes back, for example, if another node has written to its key.
 	maxRequeues = 64
 )
 
@@ -106,8 +107,9 @@ func (b *batch) reset(isRetained bool) {
 // keyBatch is the part of a batch that belongs to one channel.
 type keyBatch struct {
 	location
-	// pushes are the pushes taken from the channel's queue. After buildKeyBatch, the slice holds
-	// only the pushes to be stored and the unstored pushes that come after the first stored one.
+	// pushes are the pushes taken from the channel's queue. buildKeyBatch removes those that it
+	// completes immediately. What remains are the pushes to be stored, and the pushes that are
+	// never stored but must wait for an earlier push to be stored.
 	pushes  []*pendingPush
 	entries []store.Entry // one entry for each push to be stored, in order; a part of batch.entries
 	results []error       // the store's result for each entry
@@ -163,14 +165,15 @@ func (a *appender) processBatch(h *Hub, b *batch, channels []*Channel) bool {
 // finishBatch applies the results of the append to the channels of b: it emits the stored messages
 // and completes the pushes.
 func (a *appender) finishBatch(h *Hub, b *batch, results []error) {
-	// If an outcome is unknown, the store may still be reading b.entries, so that slice must not be
-	// reused.
+	// If Store.Append has failed with ErrUnknown, the store may still be working on the append and
+	// reading b.entries. That slice must then not be reused.
 	isRetained := slices.ContainsFunc(results, isUnknown)
 	var touched SinkSet
 	var conflicts []location
-	// The store may have written Prev into the elements of b.entries. Each key has a subslice of
-	// b.entries (w.entries), but that subslice points to an old copy if b.entries was reallocated
-	// while the batch was built. So the loop takes each subslice from b.entries again.
+	// Store.Append may have set the field Prev (the ID of the key's previous message) in b.entries.
+	// Each key must see that change in w.entries, its subslice of b.entries. But if b.entries was
+	// reallocated while the batch was built, w.entries points to the old array. So the loop takes
+	// each subslice from b.entries again.
 	entries := b.entries
 	for i := range b.keys {
 		w := &b.keys[i]
@@ -230,8 +233,8 @@ func (a *appender) takeOverIfOverdue(ctx context.Context, h *Hub, b *batch) {
 	if isOverdue {
 		b.appendCtx = nil
 		a.abandoned.Add(1)
-		// Hub.Run cannot have finished waiting for a.running, because the goroutine that is blocked
-		// in Store.Append is still counted there. So it is safe to call Add.
+		// WaitGroup.Add must not race with a Wait that is about to return. That cannot happen here,
+		// because a.running still counts the goroutine that is blocked in Store.Append.
 		a.running.Add(1)
 	}
 	b.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// frozenLimitStore is a store that refuses to save ID limits while isFrozen is set. Its other
-// methods keep working.
+// frozenLimitStore is a store that refuses to save a node's ID limit (the highest ID that the node
+// may assign) while isFrozen is set. Its other methods keep working.
 type frozenLimitStore struct {
 	*memory.Store
 	isFrozen atomic.Bool
@@ -28,7 +28,7 @@ func (s *frozenLimitStore) SetLimitIn(ctx context.Context, epoch int64, node str
 }
 
 // openLaggingOwner returns a hub that owns all keys. Its ID limit, the highest ID that it may
-// assign, is a minute behind the clock.
+// assign, is a minute in the past (IDs are timestamps).
 func openLaggingOwner(t *testing.T, backend *frozenLimitStore) (*channel.Hub, *sink) {
 	t.Helper()
 	h, sink := openOwner(t, backend, "owner")
@@ -40,10 +40,10 @@ func openLaggingOwner(t *testing.T, backend *frozenLimitStore) (*channel.Hub, *s
 	return h, sink
 }
 
-// A key's owner cannot raise its ID limit (the highest ID that it may assign), so its normal IDs
-// fall behind the clock. A client subscribes at another node that cannot reach the owner, and so
-// starts at an ID taken from the clock. Later stored messages must still get IDs above that start
-// ID, or the client would silently skip them.
+// Message IDs are timestamps. A key's owner cannot raise its ID limit (the highest ID that it may
+// assign), so the IDs below that limit lie in the past. A client subscribes at another node, which
+// cannot reach the owner and so uses the current time as the client's start ID. The owner must give
+// later stored messages IDs above that start ID, or the client would silently skip them.
 func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	t.Parallel()
 	for name, staysFrozen := range map[string]bool{"the store is back": false, "only appends work": true} {
@@ -73,9 +73,10 @@ func TestStoredMessageIsAboveEarlierStartPositionsWhileIDsLag(t *testing.T) {
 	}
 }
 
-// A node that cannot raise its ID limit (normally the highest ID that it may assign) gives stored
-// messages IDs above that limit. This must not stop the unstored messages of other keys. Once the
-// store accepts a new limit, unstored messages of the same key must be delivered again, too.
+// If a node cannot raise its ID limit (normally the highest ID that it may assign), stored messages
+// get IDs above the limit. Messages that are never stored must stay within the limit, so they fail
+// for a key that has exceeded it. They must still be delivered for other keys, and for that key,
+// too, once the store accepts a new limit.
 func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -83,7 +84,7 @@ func TestUnstoredMessagesContinueAfterAStoredMessageAboveTheLimit(t *testing.T) 
 		h, sink := openLaggingOwner(t, backend)
 		c, _, start := subscribe(t, h, sink, "k", 1)
 		subscribe(t, h, sink, "other", 2)
-		for range 4096 { // enough keys to use every bucket
+		for range 4096 { // enough keys to reach every bucket of the hub's table of channels
 			publish(t, h, push(rand.Text(), "x", time.Hour))
 		}
 		publish(t, h, push("k", "1", time.Hour))

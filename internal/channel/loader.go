@@ -9,11 +9,15 @@ import (
 	"gopush/internal/store"
 )
 
-// A loader handles channels that need a store call before their pushes can get IDs. As far as
-// necessary, it registers this node as the key's owner (it claims the key), reads the key's last ID
-// and missed messages, and raises the ID limit. It then emits the unstored pushes at the head of
-// the queue, so that they do not wait for the commits of other keys, and passes the rest to an
-// appender.
+// A loader handles channels that need a store call before their pushes can get IDs. It takes these
+// steps, as far as necessary:
+//   - It registers this node as the key's owner (it claims the key).
+//   - It reads the key's last ID, and the stored messages that the channel has missed.
+//   - It raises the ID limit, the highest ID that the node may assign.
+//
+// If the channel's queue begins with messages that are never stored, the loader emits them itself,
+// because in an appender they could wait for the writes of other keys. It passes the remaining
+// pushes to an appender.
 type loader struct {
 	queue readyQueue // channels that wait for a loader
 	// claim registers this node in the store as the owner of a key. It is nil if the store does not
@@ -39,7 +43,7 @@ const maxSharedLoaders = 512
 // run loads the channels in l.queue until the hub is closed. It starts loader goroutines on demand,
 // so an idle node has none.
 func (l *loader) run(h *Hub) {
-	// with a local store, the CPU limits the speed of loading
+	// Reading a local store is limited by the CPU, so more loaders than CPUs would not help.
 	limit := max(2, runtime.GOMAXPROCS(0))
 	if h.clock.epoch != nil {
 		limit = maxSharedLoaders
@@ -75,10 +79,11 @@ func (l *loader) load(h *Hub, at location) {
 	h.Flush(touched)
 }
 
-// prepare makes the blocking calls that must precede the assignment of IDs. As far as necessary, it
-// registers this node as the key's owner, reads the key from the store, and raises the ID limit. It
-// returns errIDLimit if the limit cannot be raised. It returns another error if the registration
-// fails and the waiting pushes depend on it.
+// prepare makes the store calls that are needed before the channel's pushes can get IDs. As far as
+// necessary, it registers this node as the key's owner, reads the key from the store, and raises
+// the ID limit (the highest ID that the node may assign). It returns errIDLimit if the limit cannot
+// be raised. It returns another error if the registration fails and the waiting pushes depend on
+// it.
 func (l *loader) prepare(h *Hub, at location) (err error) {
 	ctx, cancel := l.contextFor(h, at)
 	defer cancel()
@@ -106,9 +111,9 @@ func (l *loader) prepare(h *Hub, at location) (err error) {
 	at.bucket.mu.Lock()
 	switch {
 	case owner == nil && !at.channel.needsClaim():
-		// No waiting push needs this node to be the key's registered owner, so the pushes can go on
-		// even if registering has failed. If the node tried to register at all, it did so only to
-		// find out whether an earlier append was stored (see needsClaimToResolve).
+		// This node has not registered as the key's owner, but no waiting push needs that. So an
+		// error of the registration must not fail the pushes. If the node tried to register, it did
+		// so only to find out whether an earlier append was stored (see needsClaimToResolve).
 		err = nil
 	case owner == nil:
 	case syncErr != nil:
@@ -138,9 +143,10 @@ func (l *loader) reserveIDs(ctx context.Context, h *Hub, at location) error {
 	return nil
 }
 
-// contextFor returns a context that ends store_timeout after the channel's oldest waiting push
-// arrived, or store_timeout from now if no push waits. An unstored message is thus never delayed
-// for longer than that, however many channels wait for a loader while the store stalls.
+// contextFor returns a context for the channel's store calls. It ends store_timeout after the
+// channel's oldest waiting push arrived, or store_timeout from now if no push waits. The time spent
+// waiting for a loader thus counts, too. So even if the store stalls and many channels are waiting,
+// a message that is never stored is delayed by at most store_timeout.
 func (l *loader) contextFor(h *Hub, at location) (context.Context, context.CancelFunc) {
 	since := h.clock.now()
 	at.bucket.mu.Lock()
@@ -161,13 +167,13 @@ func (l *loader) contextSince(h *Hub, since time.Time) (context.Context, context
 }
 
 // refresh updates the channel's last stored ID from the store. It reports whether the caller must
-// also call loader.sync, because a listener has arrived in the meantime and may have missed
-// messages.
+// also call loader.sync to read missed messages. That is necessary if a listener, such as a
+// subscriber, has joined the channel during the update.
 func (l *loader) refresh(ctx context.Context, h *Hub, at location, state state, from int64, isConclusive bool) (mustSync bool) {
 	if state&loaded != 0 {
-		// The error can be ignored. If the channel has missed a stored message, the store refuses
-		// its next append because of the outdated Prev (store.ErrOrder), and the messages are read
-		// then.
+		// The error can be ignored. If the channel has missed a stored message, its next append
+		// names the wrong message as the previous one (Prev). The store refuses that append with
+		// store.ErrOrder, and the appender then reads the missed messages.
 		_ = l.readMissed(ctx, h, at, from, isConclusive)
 		return false
 	}
@@ -180,9 +186,10 @@ func (l *loader) refresh(ctx context.Context, h *Hub, at location, state state, 
 	return l.noteLastStored(h, at.channel, info.Last)
 }
 
-// noteLastStored records the key's last stored ID, which the store has just reported, in c. If
-// listeners may have missed messages, it sets needsSync instead and returns true. The caller must
-// then make sure that loader.sync reads those messages. The caller holds the bucket's lock.
+// noteLastStored records in c the key's last stored ID, which the store has just reported. But if
+// the listeners of c (such as subscribers) may have missed stored messages, it sets the state bit
+// needsSync instead and returns true. The caller must then make sure that loader.sync reads those
+// messages. The caller holds the bucket's lock.
 func (l *loader) noteLastStored(h *Hub, c *Channel, last int64) (mustSync bool) {
 	switch {
 	case c.state&loaded == 0 || last <= c.lastStored:
@@ -211,10 +218,13 @@ func (c *Channel) markLoaded(last int64) {
 	c.resetEstimatedHighWater()
 }
 
-// resetEstimatedHighWater lowers c.highWater to the key's last stored ID, if c knows that ID, has
-// emitted nothing and has no subscribers. A new channel begins with bucket.lastID as its highWater,
-// which is only an upper bound for the IDs that the key has used. Without subscribers, lowering the
-// value is safe, because no subscription has started from it.
+// resetEstimatedHighWater replaces an estimate in c.highWater, the ID up to which messages count as
+// emitted, with the key's last stored ID. A new channel begins with the estimate bucket.lastID,
+// which may be higher than any ID that the key has used.
+//
+// The method does nothing unless c knows the last stored ID, has emitted nothing and has no
+// subscribers. A subscriber may have started at the estimate, and would skip messages with lower
+// IDs.
 func (c *Channel) resetEstimatedHighWater() {
 	if c.state&(loaded|hasEmitted) == loaded && c.receivers() == 0 {
 		c.highWater = c.lastStored

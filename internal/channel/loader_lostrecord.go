@@ -26,17 +26,18 @@ const recordLifetime = 29 * 24 * time.Hour
 // ID. The result is false for a key that never had a stored message. The caller holds the bucket's
 // lock.
 //
-// The argument "since" is the key's store.Info.Since, which rises when the record is lost. The
-// argument "last" is the ID that the store reports in place of c.lastStored: the Prev of the first
-// message after c.lastStored or, if there is no such message, the key's last ID. If nothing was
-// lost, that ID is not below c.lastStored.
+// The argument "since" is the key's store.Info.Since, which rises when the record is lost.
+//
+// The argument "last" is the store's view of c.lastStored, and is lower than c.lastStored only if
+// the store has lost something. If the store has messages after c.lastStored, "last" is the Prev
+// (the previous message's ID) of the first of them. Otherwise it is the key's last ID in the store.
 func (l *loader) isRecordLost(h *Hub, c *Channel, since, last int64) bool {
 	return c.state&loaded != 0 && last < c.lastStored && c.lastStored < since && c.lastStored > message.IDAt(h.clock.now().Add(-recordLifetime))
 }
 
 // resetIfRecordLost reports whether the store has lost its record of the key's last ID, for example
-// by eviction. If so, it resets the channel's last stored ID to match the store. The slice argument
-// holds the messages that the store returned for IDs above the channel's last stored ID.
+// by eviction. If so, it resets the channel's last stored ID to match the store. The argument
+// "found" holds the messages that the store returned for IDs above the channel's last stored ID.
 func (l *loader) resetIfRecordLost(h *Hub, at location, info store.Info, found []message.Message) bool {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()

@@ -54,8 +54,8 @@ type modelReader struct {
 	channel        *channel.Channel
 	from           int   // number of messages posted to the channel before the reader joined
 	startID        int64 // the reader ignores messages up to this ID
-	// highest Page.UpTo that this reader got while it resumed; messages that are posted later must
-	// have higher IDs
+	// resumedUpTo is the highest ID up to which a resume of this reader has read the store
+	// (Page.UpTo). Messages that are posted later must have higher IDs.
 	resumedUpTo int64
 	want        []int64
 }
@@ -91,7 +91,7 @@ func (m *model) countReaders(key string, follower bool) (n int) {
 	return n
 }
 
-// addReader adds a subscriber of key or, if the last argument is true, a blocking read.
+// addReader adds a subscriber of key or, if "follower" is true, a blocking read of key.
 func (m *model) addReader(t *rapid.T, key string, follower bool) *modelReader {
 	r := &modelReader{key: key, isBlockingRead: follower}
 	var err error
@@ -126,7 +126,8 @@ func (m *model) removeReader(i int) {
 	}
 }
 
-// resume reads the stored messages with an ID above id for r, and checks them.
+// resume reads the stored messages of r's key that come after the given ID, and compares them with
+// the model.
 func (m *model) resume(t *rapid.T, r *modelReader, id int64) {
 	var got []int64
 	for at, first := id, true; ; first = false {
@@ -202,7 +203,8 @@ func (m *model) recordEmitted(t *rapid.T, k *modelKey, key string, r message.Rec
 	}
 }
 
-// check compares the posted messages with the expected ones.
+// check verifies that the hub has posted to each reader exactly the messages that the model
+// expects.
 func (m *model) check(t *rapid.T) {
 	readers := m.readers
 	if m.pattern != nil {
@@ -221,8 +223,9 @@ func (m *model) check(t *rapid.T) {
 	}
 }
 
-// randomIDRange chooses a random range of IDs for a push to ask for. The range lies near zero, near
-// the key's IDs, near the clock, or an hour ahead of the clock.
+// randomIDRange returns a random range for a push that chooses its own ID (Push.IDs). IDs are
+// timestamps. The range lies near zero, near the key's newest IDs, near the current time, or an
+// hour after the current time.
 func (m *model) randomIDRange(t *rapid.T, k *modelKey) message.IDRange {
 	base := rapid.SampledFrom([]int64{0, k.last(), k.newestReceived, m.clock.id(), m.clock.id() + 35_999_990_000}).Draw(t, "base")
 	first := max(1, base+rapid.Int64Range(-20_000, 20_000).Draw(t, "offset"))

@@ -39,14 +39,16 @@ func (h *Hub) canAssignIDs(at location, now time.Time) bool {
 	return (c.state.canAssignIDs() || h.appender.canAppendUnclaimed(h, c)) && h.clock.isWithinLimit(now, at.requiredLimit(now))
 }
 
-// emitLeadingUnstored emits the unstored pushes at the head of the channel's queue. The caller
-// holds the bucket's lock.
+// emitLeadingUnstored emits the pushes at the head of the channel's queue whose messages are never
+// stored. The caller holds the bucket's lock.
 //
-// A push cannot be emitted if the node must first register as the key's owner or raise the ID
-// limit. If loader.prepare has just tried those steps and failed, the caller passes its error as
-// prepareErr, and the push fails. If prepareErr is nil, the push stays in the queue.
+// Before a push can be emitted, the node may have to register as the key's owner, or raise its ID
+// limit (the highest ID that it may assign). If prepareErr is nil, such a push stays in the queue.
+// Otherwise the push fails: prepareErr is the error of loader.prepare, which has just tried those
+// steps.
 func (h *Hub) emitLeadingUnstored(at location, prepareErr error) (touched SinkSet) {
-	// Read the time under the lock, so that it is not before the arrival of any waiting push.
+	// Read the time under the lock. Otherwise a push could join the queue in between, and its
+	// arrival time would be later than the variable "now".
 	now := h.clock.now()
 	for c := at.channel; c.hasWaitingPushes() && c.extra.queue[0].push.Expire == 0; {
 		p := c.extra.queue[0]
@@ -91,10 +93,10 @@ func (h *Hub) reschedule(at location) (touched SinkSet) {
 	return touched
 }
 
-// unschedule ends the work of a loader or an appender on a channel that has no waiting pushes, and
-// clears the channel's scheduled bit. It emits the messages from the key's owner that were held
-// back during that work, and schedules a retry if the store still has to be read. The caller holds
-// the bucket's lock.
+// unschedule is called when a loader or an appender is done with a channel that has no waiting
+// pushes. It clears the channel's "scheduled" bit. If another node owns the key, the messages that
+// it sent in the meantime were held back, and unschedule emits them. If the channel still needs a
+// read of the store, unschedule arranges a later attempt. The caller holds the bucket's lock.
 func (h *Hub) unschedule(at location) (touched SinkSet) {
 	c := at.channel
 	c.state &^= scheduled

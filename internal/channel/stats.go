@@ -17,24 +17,28 @@ type Stats struct {
 
 	Pushed     atomic.Int64 // pushes that were accepted and emitted
 	Stored     atomic.Int64 // accepted pushes that were stored
-	Duplicates atomic.Int64 // pushes whose idempotency key was stored before
+	Duplicates atomic.Int64 // pushes that repeated the idempotency key of a stored message
 	Refused    atomic.Int64 // invalid pushes, for example with a bad key or size
 	Failed     atomic.Int64 // pushes that failed with ErrUnavailable
 	Unknown    atomic.Int64 // pushes whose message may or may not be stored
-	// pushes not tried because an earlier push of the same call and key failed
+	// Skipped counts the pushes that were not tried, because an earlier push to the same key had
+	// failed in the same call of Publish.
 	Skipped   atomic.Int64
 	Conflicts atomic.Int64 // appends that were retried because another node had written to the key
 	// ClaimsRefused counts how often the store refused to register this node as the owner of a key,
 	// because another node was registered.
 	ClaimsRefused atomic.Int64
-	Late          atomic.Int64 // messages not posted because a higher ID had already been emitted
-	Resumes       atomic.Int64 // subscriptions that read missed messages from the store
-	Gaps          atomic.Int64 // pages of a resume that reported a gap
+	// messages not sent to subscribers because their key had already emitted a higher ID
+	Late    atomic.Int64
+	Resumes atomic.Int64 // subscriptions that read missed messages from the store
+	// pages of missed messages that told a resuming client that some messages are lost
+	Gaps atomic.Int64
 	// keys whose missed messages are being read from the store right now
 	CatchingUp     atomic.Int64
 	GapDisconnects atomic.Int64 // times a key's subscribers were disconnected for a missed message
-	// PrevUnknown counts the unstored messages that were sent without Prev, because the store could
-	// not be read.
+	// PrevUnknown counts the messages that were sent without Prev, the ID of the key's previous
+	// stored message, because the store could not be read. This affects only messages that are
+	// never stored.
 	PrevUnknown atomic.Int64
 }
 

@@ -54,8 +54,8 @@ func (t *table) lock(key string) location {
 	return at
 }
 
-// invalidateClaims marks all channels as notClaimed, so that this node registers again as the owner
-// of each key when a push needs that.
+// invalidateClaims sets the state bit notClaimed in all channels. This node then registers again in
+// the store as the owner of a key, as soon as a push to that key requires an owner.
 func (t *table) invalidateClaims() {
 	for i := range t.buckets {
 		b := &t.buckets[i]
@@ -85,17 +85,18 @@ func (t *table) snapshotOf(key string) snapshot {
 	return snapshot{}
 }
 
-// knowsLast reports whether the channel is up to date: s.lastStored is the ID of the last stored
-// message that it has emitted, and it will emit all later messages.
+// knowsLast reports whether s.lastStored can be trusted as the ID of the key's last stored message.
+// That is so if the channel has emitted the messages up to that ID, and will emit all later ones.
 func (s snapshot) knowsLast() bool {
 	isPositionedRelay := s.state&(relayed|positioned) == relayed|positioned
 	return s.lastStored <= s.highWater && (s.state.isUpToDate() || isPositionedRelay && (s.state&^relayed).isUpToDate())
 }
 
-// pin keeps the channel of key alive during a read of the store, by adding a listener that receives
-// no messages. The channel thus sees all pushes made during the read, and can safely cache the last
-// ID that the read returns. A client that subscribes afterwards uses the cached ID and needs no
-// second read.
+// pin keeps the channel of key in the table until unpin is called. It is used while the key is read
+// from the store. Because the channel exists throughout, it sees every push made during the read,
+// so it cannot cache an outdated last ID from that read. A client that subscribes afterwards uses
+// the cached ID and needs no second read. A pin counts as a listener of the channel, but receives
+// no messages.
 func (t *table) pin(key string) location {
 	at := t.lock(key)
 	defer at.bucket.mu.Unlock()

@@ -19,8 +19,8 @@ import (
 // roundTrip is how long each call of a remoteStore takes, on the fake clock of synctest.
 const roundTrip = 5 * time.Millisecond
 
-// remoteStore is a shared store with batch operations. Each append and each batch call takes the
-// time roundTrip.
+// remoteStore is a shared store with batch operations. Each append and each batch operation first
+// sleeps for the duration roundTrip.
 type remoteStore struct {
 	*memory.Store
 	calls atomic.Int32
@@ -149,9 +149,9 @@ func TestSubscriberDuringUnclaimedAppendGetsTheMessage(t *testing.T) {
 	}
 }
 
-// resumeAfterAnswer resumes the key "k" during an append, which returns at the time given by the
-// argument "answered". It checks that the resume returns no message before that time, because until
-// then a failover could lose the message.
+// resumeAfterAnswer resumes the key "k" while an append is in progress. The argument "answered" is
+// the time at which that append returns. The resume must not return the message earlier, because
+// the store's replicas may not have it yet, and a failover could lose it.
 func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
 	page, err := h.Resume(t.Context(), "k", 0, true)
 	if early := time.Until(answered); err != nil || early > 0 && len(page.Messages) > 0 {
@@ -159,9 +159,10 @@ func resumeAfterAnswer(t *testing.T, h *channel.Hub, answered time.Time) {
 	}
 }
 
-// Node "a" has emitted unstored messages, which the store does not see. Node "b" then appends to
-// the key without registering as its owner. The store must refuse that append because node "a" is
-// registered, so that node "b" takes over the key and uses a higher ID.
+// Node "a" is the registered owner of a key, and has emitted messages that are never stored, so the
+// store does not know their IDs. Node "b" then appends to the key without registering, possibly
+// with a lower ID. The store must refuse that append because node "a" is registered. Node "b" then
+// takes over the key, and uses an ID above those of node "a".
 func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -170,8 +171,8 @@ func TestUnclaimedAppendStaysAboveUnstoredMessagesOfAnotherNode(t *testing.T) {
 		b, _ := openOwner(t, s, "b")
 		subscribe(t, a, sink, "k", 1)
 		var unstored int64
-		// The fake clock stands still, so each push moves the key's IDs further ahead of the clock,
-		// and thus above the ID that node "b" would take from the clock.
+		// IDs are timestamps, but the fake clock stands still. Each push needs a higher ID, so the
+		// key's IDs move ahead of the current time, which node "b" would use as its ID.
 		for range 3 {
 			unstored = publish(t, a, push("k", "x", 0))[0].ID
 		}
@@ -205,8 +206,9 @@ func TestLateUnclaimedAppendIsRefusedAfterALaterOne(t *testing.T) {
 	})
 }
 
-// A node begins its IDs a little above the ID limits that the other nodes have stored. Its own
-// first limit must leave room for those IDs, even if another node has only just raised its limit.
+// Each node saves an ID limit, the highest ID that it may assign, in the store. A new node starts
+// its IDs a little above the limits of the other nodes. Its own limit must be higher still, or it
+// could not assign any ID. This must hold even if another node has just raised its limit.
 func TestNodeThatJoinsRightAfterARenewalCanStore(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -221,9 +223,10 @@ func TestNodeThatJoinsRightAfterARenewalCanStore(t *testing.T) {
 	})
 }
 
-// For an entry with store.AnyPrev, the store writes the real Prev into the slice that was passed to
-// Append. The hub must read Prev from that slice, even if the slice was reallocated after the
-// entries of the first keys were built.
+// If a node appends without knowing the ID of the key's previous message (Prev), it passes
+// store.AnyPrev, and the store writes the real Prev into the slice of entries. The hub must read
+// Prev from the slice that it passed to Append. That slice grows as keys are added to the batch, so
+// the entries of the first keys also exist in outdated copies.
 func TestEveryKeyOfAnUnclaimedBatchLearnsItsPrev(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
