@@ -7,28 +7,30 @@ import (
 	"gopush/internal/message"
 )
 
-// A call tracks the pushes of one call of Hub.Start or Hub.Publish.
+// A call tracks the pushes that were passed together to Hub.Start or Hub.Publish.
 type call struct {
 	stats *Stats
-	// from is the sink of the event loop that called Hub.Start, as a set with one element. That
-	// sink is flushed when a push completes after Start has returned. For Hub.Publish, the set is
-	// empty.
+	// from is a set that contains only the sink (the message queue) of the event loop that called
+	// Hub.Start. That sink is flushed when a push completes after Start has returned. For
+	// Hub.Publish, the set is empty.
 	from SinkSet
-	// done receives the receipts if they are not complete when Start returns. It may be nil.
+	// done is called with the receipts once all pushes have finished, but only if some were still
+	// in progress when Hub.Start returned. It may be nil.
 	done     func([]message.Receipt)
 	finished sync.WaitGroup    // lets Publish wait for asynchronous completion
 	receipts []message.Receipt // one receipt per push; each is written once, with a bucket locked
 	pending  []pendingPush
-	// hasQueued means that a push has scheduled its channel for a loader or an appender. Only the
-	// goroutine that starts the pushes uses it.
+	// hasQueued means that one of the pushes has queued its channel for a loader or an appender,
+	// the goroutines that read and write the store. Only the goroutine that starts the pushes uses
+	// this field.
 	hasQueued bool
-	// remaining is the number of pushes without a receipt. It is higher by 1 until all pushes have
-	// been started, so that the call cannot complete before then.
+	// remaining is the number of pushes without a receipt, plus 1 while pushes are still being
+	// started. The extra 1 keeps the counter from reaching 0 too early.
 	remaining atomic.Int32
 }
 
-// singleCall is a call with inline storage for one push, the common case. It needs one allocation
-// instead of three.
+// singleCall combines a call struct with the arrays for exactly one push, which is the common case.
+// It needs one allocation instead of three.
 type singleCall struct {
 	call
 	oneReceipt [1]message.Receipt
@@ -50,8 +52,8 @@ func newCall(stats *Stats, pushes int, from SinkSet, done func([]message.Receipt
 	return c
 }
 
-// finishStarting records that all pushes have been started, and reports whether all receipts are
-// already complete. If not, the call completes asynchronously.
+// finishStarting records that all pushes of c have been started, and reports whether all of them
+// already have a receipt. If not, completeOne delivers the receipts later.
 func (c *call) finishStarting() bool {
 	all := c.remaining.Add(-1) == 0
 	if all {
@@ -60,8 +62,8 @@ func (c *call) finishStarting() bool {
 	return all
 }
 
-// completeOne records that one more push has its receipt, and completes the call if no receipt is
-// missing. The caller may hold the lock of a bucket.
+// completeOne records that one more push has its receipt. After the last receipt, it calls c.done
+// and wakes a waiting Hub.Publish. The caller may hold the lock of a bucket.
 func (c *call) completeOne() {
 	if c.remaining.Add(-1) > 0 {
 		return

@@ -33,7 +33,8 @@ type lossyStore struct {
 	mu           sync.Mutex
 	random       *rand.Rand
 	isUnreliable bool
-	isCallerDead bool // the caller has crashed; its earlier calls may still be executed
+	// the node that uses this store has crashed; its earlier store calls may still be executed
+	isCallerDead bool
 }
 
 func (s *lossyStore) setUnreliable(bad bool) {
@@ -49,9 +50,9 @@ func (s *lossyStore) randomDuration(limit time.Duration) time.Duration {
 	return time.Duration(s.random.Int64N(int64(limit)))
 }
 
-// chooseDelays chooses the outcome of a call at random. The first result is the delay until the
-// call is executed, and is negative if it never is. The second is the delay until the caller gets
-// the reply or an error.
+// chooseDelays chooses the outcome of a store call at random. The result "done" is the delay until
+// the store executes the call, or negative if the call is lost. The result "replied" is the delay
+// until the caller gets the reply or an error.
 func (s *lossyStore) chooseDelays() (done, replied time.Duration) {
 	s.mu.Lock()
 	bad, dead, roll := s.isUnreliable, s.isCallerDead, s.random.IntN(10)
@@ -147,9 +148,9 @@ func (s *lossyStore) SetLimitIn(ctx context.Context, epoch int64, node string, l
 	return callWithResult(ctx, s, func(ctx context.Context) (store.Epoch, error) { return s.Store.SetLimitIn(ctx, epoch, node, limit) })
 }
 
-// Store calls are delayed or lost at random, for a single node or for up to three nodes that all
-// act as the key's owner. Subscribers still get every stored message that does not expire, in order
-// and with the right Prev.
+// Store calls are delayed or lost at random. The test runs with one, two and three nodes, which all
+// act as the owner of the same key. Subscribers must still get every stored message that does not
+// expire, in order and with the right Prev (the ID of the previous stored message).
 func TestNoMessageIsLostWithDelayedStoreCalls(t *testing.T) {
 	t.Parallel()
 	for nodes := 1; nodes <= 3; nodes++ {
@@ -201,7 +202,8 @@ type process struct {
 	hub   *channel.Hub
 	sink  *sink
 
-	// channel of the key "k" if the process has a permanent subscriber, or nil
+	// channel is the channel of the key "k". It is nil unless the process has a subscriber that
+	// stays connected for the whole test.
 	channel *channel.Channel
 	startID int64
 }
@@ -253,8 +255,8 @@ func testDelayedCalls(t *testing.T, numNodes int, seed uint64) {
 	}
 }
 
-// start starts a process of the node. If the last argument is true, the process gets a permanent
-// subscriber of the key "k".
+// start starts a new process of the node. If hasSubscribers is true, the process gets a subscriber
+// of the key "k" that stays connected for the whole test.
 func (n *crashingNode) start(t *testing.T, backend *lossyStore, hasSubscribers bool) {
 	p := &process{store: backend}
 	if n.isSingle {
@@ -268,9 +270,10 @@ func (n *crashingNode) start(t *testing.T, backend *lossyStore, hasSubscribers b
 	n.process.Store(p)
 }
 
-// injectFaults switches the node's connection to the store between reliable and unreliable for a
-// minute. Between switches, it calls Hub.Resync or Hub.UpdateOwnership, or it crashes and restarts
-// the node if the node has no permanent subscriber.
+// injectFaults runs for a minute, and repeatedly switches the node's connection to the store
+// between reliable and unreliable. Between switches, it picks a random action: it calls Hub.Resync,
+// calls Hub.UpdateOwnership, or crashes and restarts the node. A node whose subscriber stays
+// connected for the whole test is never crashed.
 func (n *crashingNode) injectFaults(t *testing.T) {
 	began := time.Now()
 	for bad := true; time.Since(began) < time.Minute; bad = !bad {
@@ -306,8 +309,8 @@ func (p *process) crash() *lossyStore {
 }
 
 // pushAtRandom pushes to random nodes for about 20 seconds, with random pauses no longer than the
-// argument "pause". Each message is unstored, or stored for a second or an hour. A stored push is
-// tried up to four times.
+// argument "pause". Each message is stored for a second, for an hour, or not at all. The push of a
+// message that is to be stored is tried up to four times.
 func pushAtRandom(t *testing.T, nodes []crashingNode, upTo func(time.Duration) time.Duration, pusher int, pause time.Duration) {
 	for i := range int(40 * time.Second / pause) {
 		time.Sleep(upTo(pause))
@@ -326,8 +329,8 @@ func pushAtRandom(t *testing.T, nodes []crashingNode, upTo func(time.Duration) t
 	}
 }
 
-// A roamingClient is a client that repeatedly connects to a random node and resumes after its last
-// ID.
+// A roamingClient is a client that repeatedly connects to a random node and resumes after the last
+// message that it has received.
 type roamingClient struct {
 	last     int64
 	received map[int64]bool
@@ -381,8 +384,8 @@ func (d *roamingClient) run(t *testing.T, nodes []crashingNode, upTo func(time.D
 	}
 }
 
-// resume reads the messages that d has missed, as a connection does, and reports whether it
-// succeeded.
+// resume reads the messages that the client has missed from h, as the server does for a client that
+// reconnects. It reports whether it succeeded.
 func (d *roamingClient) resume(t *testing.T, h *channel.Hub) bool {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
@@ -400,8 +403,9 @@ func (d *roamingClient) resume(t *testing.T, h *channel.Hub) bool {
 	}
 }
 
-// check compares the messages posted to p's subscriber with two lists: the IDs of all stored
-// messages, and the IDs of those that have not expired.
+// check verifies that p's subscriber got its messages in order, with the right Prev, and without
+// missing one that never expires. The argument "stored" lists the IDs of all stored messages, and
+// "lasting" lists the IDs of those that do not expire during the test.
 func (p *process) check(t *testing.T, stored, lasting []int64) {
 	t.Helper()
 	slices.Sort(stored)

@@ -18,14 +18,15 @@ import (
 	"gopush/internal/store/memory"
 )
 
-// idempotentPush returns a stored push with an idempotency key.
+// idempotentPush returns a push that has an idempotency key and asks to store its message for a
+// minute.
 func idempotentPush(idemKey, key, payload string) message.Push {
 	return message.Push{Key: key, Payload: []byte(payload), Expire: time.Minute, IdemKey: []byte(idemKey)}
 }
 
 // formatReceipts formats receipts for comparison. A failed receipt is shown as its error. Any other
-// receipt is shown as the index of its message ID among the given IDs, followed by "again" for a
-// duplicate.
+// receipt is shown as the index of its message ID in the argument "firsts". If the push repeated an
+// earlier push, the word "again" follows the index.
 func formatReceipts(receipts []message.Receipt, firsts ...int64) string {
 	var all []string
 	for _, r := range receipts {
@@ -72,8 +73,9 @@ func TestRepeatedPushGetsOriginalID(t *testing.T) {
 	}
 }
 
-// The pushes that follow a duplicate in a call, including unstored ones, are emitted in order and
-// with the right Prev.
+// One call of Publish contains both new pushes and duplicates, which repeat the idempotency key of
+// an earlier push. The new messages after a duplicate must be emitted in order and with the right
+// Prev (the ID of the previous stored message). This includes messages that are never stored.
 func TestPushesAfterADuplicateAreStored(t *testing.T) {
 	t.Parallel()
 	h, sinks := openHub(t, memory.New(memory.Config{}), 1, nil)
@@ -150,8 +152,9 @@ func TestRetryAfterUnknownOutcomeIsADuplicate(t *testing.T) {
 	checkChain(t, got, startID)
 }
 
-// A push repeats a message that another node has stored and that this node has not seen. This node
-// emits the original message before it acknowledges the push.
+// A push repeats the idempotency key of a message that another node has stored. The node that gets
+// the push has not seen that message yet, so it must emit the message before it acknowledges the
+// push.
 func TestDuplicateEmitsOriginalOfAnotherOwner(t *testing.T) {
 	t.Parallel()
 	s := memory.New(memory.Config{})
@@ -235,9 +238,10 @@ func (s flakyStore) Append(ctx context.Context, entries []store.Entry) []error {
 	return s.Store.Append(ctx, entries)
 }
 
-// Clients retry their pushes at random owners until they are acknowledged, while the store fails at
-// random. Each message is stored exactly once, in the order of its client's pushes. Subscribers get
-// no duplicated or reordered messages.
+// Two nodes both act as the owner of all keys, and their store fails at random. Publishers retry
+// each push at a random node until it is acknowledged. Each message must be stored exactly once, in
+// the order in which its publisher pushed it. Subscribers must get no duplicated or reordered
+// messages.
 func TestEachPushIsStoredOnce(t *testing.T) {
 	t.Parallel()
 	s := flakyStore{memory.New(memory.Config{})}
@@ -310,7 +314,8 @@ func pushUntilAcknowledged(t *testing.T, hubs []*channel.Hub, pusher, call int, 
 				t.Errorf("receipt %+v", r)
 			}
 		}
-		// In one of three cases, act as if the receipts were lost, and repeat all pushes.
+		// Usually, retry only the failed pushes. With a probability of 1/3, act as if the receipts
+		// were lost, and retry all pushes.
 		if rand.IntN(3) > 0 {
 			pushes = left
 		}

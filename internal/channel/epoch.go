@@ -35,10 +35,11 @@ import (
 // the whole lease at each change, and a registry that all nodes can reach.
 
 const (
-	// maxEpochsPerTimeout is how many epochs a node may begin per store_timeout. If two nodes both
-	// believe that they own a key, each takes it from the other by beginning a new epoch. The pause
-	// between epochs gives each node time to work. It also keeps IDs from running ahead of the
-	// clock, because every new epoch raises their lower bound.
+	// maxEpochsPerTimeout is how many epochs (periods of key ownership) a node may begin per
+	// store_timeout. If two nodes both believe that they own a key, each takes it from the other by
+	// beginning a new epoch. This limit forces a pause between epochs, in which the current owner
+	// can handle pushes. It also keeps message IDs, which are timestamps, from running ahead of the
+	// clock: every new epoch makes the IDs jump forward.
 	maxEpochsPerTimeout = 8
 	// claimInterval is the interval at which the node registers again as the owner of its keys, so
 	// that the store does not forget the registrations.
@@ -46,11 +47,12 @@ const (
 	// maxAppendDelay is how long an append may still reach the store after the node has stopped
 	// waiting for it, or after its process has ended. TCP retransmits for about 15 minutes.
 	maxAppendDelay = 20 * time.Minute
-	// firstLimitMargin is the minimum range of IDs that a node may assign when it enters an epoch:
-	// its first ID limit is at least this far above the epoch's lowest ID. The margin is small
-	// because the next epoch's IDs begin above that limit. Each new epoch thus moves IDs forward by
-	// at least the margin, and with a large margin, frequent epochs would move them ahead of the
-	// clock.
+	// firstLimitMargin is the minimum range of message IDs that a node may assign when it enters an
+	// epoch. It is a duration because IDs are timestamps. The node's first ID limit (the highest ID
+	// that it may assign) is at least this far above the epoch's lowest ID.
+	//
+	// The next epoch's IDs begin above that limit, so each new epoch moves IDs forward by at least
+	// the margin. The margin is small so that frequent epochs do not move IDs ahead of the clock.
 	firstLimitMargin = 50 * time.Millisecond
 )
 
@@ -58,17 +60,18 @@ const (
 // owner.
 type epochState struct {
 	store store.Epochs
-	// owner identifies this process to the store when it registers as a key's owner and when it
-	// appends. Its Epoch is 0 before the first epoch and while the node changes epochs.
+	// owner identifies this process to the store when the process registers as a key's owner or
+	// appends messages. Owner.Epoch is 0 before the first epoch and while the node changes epochs.
 	owner atomic.Pointer[store.Owner]
 	// invalidateClaims marks all channels as notClaimed, so that this node must register again in
 	// the store as the owner of each key.
 	invalidateClaims func()
 	// abandonedUntil is the time until which an abandoned append may still reach the store. An
-	// append is abandoned if no process waits for its result any more. The time is expressed as a
-	// message ID.
+	// append is abandoned if its sender has timed out or crashed. The time is expressed as a
+	// message ID, because IDs are timestamps.
 	abandonedUntil atomic.Int64
-	// minimum time between two epochs that this node begins; never changes
+	// minInterval is the minimum time between the starts of two epochs that this node begins. It
+	// never changes.
 	minInterval time.Duration
 	lastBegun   time.Time // when this node last began an epoch; guarded by idClock.mu
 }
@@ -79,9 +82,9 @@ func newEpochState(backend store.Epochs, timeout time.Duration) *epochState {
 	return e
 }
 
-// storeLimitInEpoch durably saves the node's ID limit for the given epoch, and then allows IDs up
-// to that limit. If that epoch is over, the node enters the current epoch instead. The caller holds
-// k.mu.
+// storeLimitInEpoch durably saves the node's ID limit (the highest ID that it may assign) for the
+// given epoch, and then allows IDs up to that limit. If the store reports that a newer epoch has
+// begun, the node saves a limit for the newer epoch and enters it. The caller holds k.mu.
 func (k *idClock) storeLimitInEpoch(ctx context.Context, epoch store.Epoch, limit int64) error {
 	for {
 		current, err := k.epoch.store.SetLimitIn(ctx, epoch.Number, k.node, limit)
@@ -101,10 +104,11 @@ func (k *idClock) storeLimitInEpoch(ctx context.Context, epoch store.Epoch, limi
 	}
 }
 
-// firstLimit returns the ID limit with which this node enters the given epoch.
+// firstLimit returns the ID limit (the highest ID that this node may assign) to use when the node
+// enters the given epoch.
 func (k *idClock) firstLimit(epoch store.Epoch) int64 {
-	// A node that has just started assigns IDs above all limits that it found in the store. That
-	// lower bound can be higher than the epoch's, so use the higher of the two.
+	// New IDs must be above two lower bounds: the epoch's and this node's. The node's bound can be
+	// the higher one after a start, when it is set to the highest ID limit saved in the store.
 	lowerBound := max(epoch.LowerBound, k.lowerBound.Load())
 	return max(k.limit.Load(), lowerBound+idsIn(firstLimitMargin), message.IDAt(k.now())+k.ahead)
 }
@@ -123,16 +127,17 @@ func (k *idClock) wasLimitLost(epoch store.Epoch) bool {
 // node may assign. The caller holds k.mu.
 //
 // If the epoch is new to this node, enterEpoch takes these steps:
-//   - It raises the lower bound for IDs to at least the old limit, so that no ID is available.
+//   - It raises the lower bound for IDs to at least the old limit. No ID then lies between the
+//     bound and the limit, so no push can get an ID during the next step.
 //   - It marks all channels as notClaimed, because the node must register again as the owner of
 //     each key.
-//   - It sets the new limit, which makes IDs available again.
+//   - It sets the new limit, so that pushes can get IDs again.
 func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 	if before := k.epoch.owner.Load(); epoch.Number != before.Epoch {
 		// This node's registrations as the owner of keys end with the old epoch. Until
-		// invalidateClaims has marked all channels, some of them could still append as if they were
-		// registered. So send the epoch number 0 in the meantime: the store refuses such an append
-		// if the key has a registered owner.
+		// invalidateClaims has marked all channels, some channels could still append as if the node
+		// were registered. So appends carry the epoch number 0 until enterEpoch returns. The store
+		// refuses an append with that number if the key has a registered owner.
 		k.epoch.owner.Store(&store.Owner{Name: before.Name})
 		k.raiseLowerBound(epoch.LowerBound)
 		k.epoch.invalidateClaims()
@@ -141,8 +146,9 @@ func (k *idClock) enterEpoch(epoch store.Epoch, limit int64) {
 	k.limit.Store(limit)
 }
 
-// isChangingEpoch reports whether the node has left one epoch and not yet entered the next. During
-// that time the node cannot assign IDs, even if its ID limit is raised.
+// isChangingEpoch reports whether the node has left one epoch (a period of key ownership) and not
+// yet entered the next. During that time the node cannot assign message IDs, and raising its ID
+// limit (the highest ID that it may assign) does not help.
 func (k *idClock) isChangingEpoch() bool { return k.epoch != nil && k.epoch.owner.Load().Epoch == 0 }
 
 // advanceGeneration is called after an append with an unknown outcome. It is the first step in
@@ -166,17 +172,19 @@ func (k *idClock) advanceGeneration(owner *store.Owner) {
 	}
 }
 
-// noteAbandonedAppend records that an append, for which no process waits any more, may still be on
-// its way to the store.
+// noteAbandonedAppend records that an append whose sender has timed out or crashed may still reach
+// the store, for up to maxAppendDelay from now.
 func (k *idClock) noteAbandonedAppend() {
 	k.epoch.abandonedUntil.Store(message.IDAt(k.now().Add(maxAppendDelay)))
 }
 
-// leaveEpoch moves this node to a newer epoch, so that it can register as the owner of a key for
-// which another node is registered. The second argument is the epoch in which that other node
-// registered. If this node is in an earlier epoch, it enters the store's current epoch. If both are
-// in the same epoch, this node begins a new epoch. The caller then tries to register again, which
-// may fail again.
+// leaveEpoch moves this node to a newer epoch, so that it can take over a key from another node.
+// That is necessary because a key can have only one registered owner per epoch. The argument
+// "owned" is the epoch in which the other node registered.
+//
+// If this node's epoch is older than "owned", the node enters the store's current epoch. If it
+// equals "owned", the node begins a new epoch. The caller must then retry its registration, which
+// may be refused again.
 func (k *idClock) leaveEpoch(ctx context.Context, owned int64) error {
 	if err := k.lock(ctx); err != nil {
 		return err
@@ -217,13 +225,14 @@ func (k *idClock) beginEpoch(ctx context.Context, known int64) error {
 	return k.storeLimitInEpoch(ctx, epoch, k.firstLimit(epoch))
 }
 
-// confirmClaim is the final step of becoming a key's owner: it clears notClaimed in the channel's
-// state, so that pushes may get IDs. The last two arguments are the results of loader.claimChannel:
-// the store.Owner that it has registered, and the key's last stored ID.
+// confirmClaim is the final step of becoming a key's owner: it clears the "notClaimed" bit in the
+// channel's state, so that pushes may get IDs. The arguments "owner" and "last" come from
+// loader.claimChannel, which has registered this node in the store. They are the registered
+// store.Owner and the key's last stored ID. The caller holds the bucket's lock.
 //
 // confirmClaim returns errSyncFailed if the channel has not yet read the stored messages up to that
-// ID. It returns nil, but leaves notClaimed set, if the epoch has changed since claimChannel or if
-// another read of the store has been requested (needsSync). The caller holds the bucket's lock.
+// ID. It returns nil, but leaves the bit set, if the epoch has changed since the registration or if
+// another read of the store has been requested (needsSync).
 func (k *idClock) confirmClaim(c *Channel, owner *store.Owner, last int64) error {
 	if c.state&loaded == 0 || c.lastStored < last {
 		return errSyncFailed
@@ -243,17 +252,18 @@ func (k *idClock) currentOwner() *store.Owner {
 	return k.epoch.owner.Load()
 }
 
-// isSoleWriter reports whether nobody else can add messages to the store: this node is not in a
-// cluster, and no append with an unknown outcome can still arrive. While the store is unreachable,
-// the node may then emit unstored messages even for keys of which it is not the registered owner.
+// isSoleWriter reports whether no message can enter the store without this node's knowledge. That
+// is so if the node is not in a cluster, and no append with an unknown outcome can still arrive.
+// The node may then emit messages that are never stored even if an outage of the store keeps it
+// from registering as their key's owner.
 func (k *idClock) isSoleWriter() bool {
 	return !k.inCluster && message.IDAt(k.now()) >= k.epoch.abandonedUntil.Load()
 }
 
 // needsClaimToResolve reports whether this node must register again as the key's owner to find out
-// whether an earlier append of c was stored. Such an append could still reach the store late. After
-// the new registration, the store refuses it, so a read of the store shows the final outcome. The
-// caller holds the bucket's lock.
+// whether an earlier append to c's key was stored. A read alone cannot tell, because the append
+// could still reach the store after the read. After the new registration, the store refuses the
+// delayed append, so a read shows the final outcome. The caller holds the bucket's lock.
 func (k *idClock) needsClaimToResolve(c *Channel) bool {
 	return k.epoch != nil && c.state&(outcomeUnknown|relayed) == outcomeUnknown
 }

@@ -13,8 +13,9 @@ import (
 	"gopush/internal/store"
 )
 
-// lateAppendStore is a shared store that returns ErrUnknown for an append of the message "late". It
-// applies that append only when the test calls applyDelayed.
+// lateAppendStore is a shared store that simulates a delayed append. It holds back an append whose
+// first payload is "late", and returns ErrUnknown. It applies that append only when the test calls
+// applyDelayed.
 type lateAppendStore struct {
 	*faultyStore
 	delayed atomic.Pointer[[]store.Entry]
@@ -41,8 +42,9 @@ func pushWithUnknownOutcome(t *testing.T, a *channel.Hub, expire time.Duration) 
 	}
 }
 
-// checkLateAppendIsRefused checks that an unstored push succeeds, and that the store then refuses
-// the append that it has delayed.
+// checkLateAppendIsRefused pushes a message that is never stored, and checks that the push
+// succeeds. It then applies the append that s has held back, and checks that the store refuses it,
+// because its message would now be out of order.
 func checkLateAppendIsRefused(t *testing.T, a *channel.Hub, s *lateAppendStore) {
 	t.Helper()
 	if r := publish(t, a, push("k", "live", 0))[0]; r.Err != nil {
@@ -55,8 +57,9 @@ func checkLateAppendIsRefused(t *testing.T, a *channel.Hub, s *lateAppendStore) 
 
 // An append with an unknown outcome reaches the store late. If the hub has already read the key and
 // not found the message, the store must refuse that append. Otherwise the message would be stored
-// after messages with higher IDs had been emitted, and subscribers would miss it. This holds if a
-// subscriber stays connected, and also if the hub drops the key's channel in between.
+// after messages with higher IDs had been emitted, and subscribers would miss it. The test runs
+// once with a subscriber, and once without, so that the hub can drop the key's channel before the
+// append arrives.
 func TestLateAppendIsRefusedAfterKeyWasRead(t *testing.T) {
 	t.Parallel()
 	for name, listens := range map[string]bool{"with subscriber": true, "channel dropped": false} {
@@ -89,9 +92,9 @@ func TestLateAppendIsRefusedAfterKeyWasRead(t *testing.T) {
 	}
 }
 
-// While the store is unreachable, the node remains the owner of a key whose last append has an
-// unknown outcome. Unstored messages are still delivered, with IDs below the ID of the appended
-// message.
+// An append has an unknown outcome, and the store is unreachable. The node must remain the key's
+// owner and keep delivering messages that are never stored. They get lower IDs than the message of
+// the append, so that this message can still be delivered in order if it turns out to be stored.
 func TestKeyStaysClaimedDuringOutageAfterUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -119,8 +122,10 @@ func TestKeyStaysClaimedDuringOutageAfterUnknownOutcome(t *testing.T) {
 	})
 }
 
-// The hub resets a channel without subscribers when the owners of keys change. If an earlier append
-// with an unknown outcome arrives late after such a reset, the store must still refuse it.
+// An append has an unknown outcome. The hub then resets the state of the key's channel, as it does
+// for channels without subscribers when the owners of keys change. The reset must not make the hub
+// forget the append: if the append arrives after newer messages were emitted, the store must still
+// refuse it.
 func TestLateAppendIsRefusedAfterChannelReset(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*channel.Hub){
@@ -148,9 +153,9 @@ func TestLateAppendIsRefusedAfterChannelReset(t *testing.T) {
 	}
 }
 
-// A node has an append with an unknown outcome, loses the key, and later owns it again. It must
-// register as the owner anew, so that the store refuses that append, even if nobody pushed to the
-// key in the meantime.
+// A node sends an append that has an unknown outcome. The key then moves to another node and back,
+// without any push in between. The first node must register in the store as the key's owner again,
+// so that the store refuses the old append if it arrives late.
 func TestLateAppendIsRefusedAfterKeyIsRegained(t *testing.T) {
 	t.Parallel()
 	for name, hasSubscribers := range map[string]bool{"with subscriber": true, "without subscriber": false} {
@@ -254,8 +259,8 @@ func openSingleNode(t *testing.T, backend store.Store) (*channel.Hub, *sink) {
 	return h, sinks[0]
 }
 
-// A single node also makes the store refuse appends that arrive late, both its own and those of its
-// previous process.
+// A node that is not in a cluster must also make the store refuse appends that arrive late. This
+// includes appends that the node sent before it restarted.
 func TestSingleNodeLocksOutLateAppends(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -287,10 +292,10 @@ func TestSingleNodeLocksOutLateAppends(t *testing.T) {
 	})
 }
 
-// While its store is unreachable, a single node delivers unstored messages even for keys of which
-// it is not the registered owner. The exception is while an append with an unknown outcome may
-// still reach the store. Unstored pushes to those keys then fail, because they could overtake the
-// appended message.
+// While its store is unreachable, a node without a cluster cannot register as the owner of further
+// keys. For those keys, it still delivers messages that are never stored. However, such pushes must
+// fail while an append with an unknown outcome may still reach the store, because they could
+// overtake the message of that append.
 func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -326,10 +331,10 @@ func TestSingleNodeDeliversUnstoredMessagesDuringOutage(t *testing.T) {
 	})
 }
 
-// An append with an unknown outcome was in fact stored, but its message expires before the hub
-// reads it. For a while, the hub cannot read the key's last ID either. No message with a higher ID
-// may have a Prev below the expired message's ID, because that would hide the gap. The subscribers
-// have missed the expired message, so they must be disconnected.
+// An append with an unknown outcome has in fact stored its message M, but M expires before the hub
+// can read it. For a while, the hub cannot read the key's last ID either. The subscribers have
+// missed M, so they must be disconnected. Also, no message after M may name a message before M as
+// its predecessor (Prev), because clients could then not detect the gap.
 func TestExpiredLateAppendDisconnectsSubscribers(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -366,8 +371,9 @@ func TestExpiredLateAppendDisconnectsSubscribers(t *testing.T) {
 	})
 }
 
-// checkLateAppend applies the delayed append and makes the store reachable again. It then checks
-// that the subscriber of c has received the wanted messages.
+// checkLateAppend applies the append that s has held back, and makes the store reachable again. It
+// then checks that the payloads that c's subscriber has received, concatenated, equal the argument
+// "want".
 func (s *lateAppendStore) checkLateAppend(t *testing.T, sink *sink, c *channel.Channel, want string) {
 	t.Helper()
 	if err := s.applyDelayed(t); err != nil {
@@ -381,9 +387,9 @@ func (s *lateAppendStore) checkLateAppend(t *testing.T, sink *sink, c *channel.C
 }
 
 // A key gets three appends: the first has an unknown outcome, the second succeeds, and the third
-// has an unknown outcome again. The successful append settles the outcome of the first, but not
-// that of the third. Later unstored messages must therefore get IDs below the ID of the third
-// message, so that it can still be emitted in order.
+// has an unknown outcome again. After the second append, the first can no longer take effect, but
+// the third still can. Later messages that are never stored must therefore get IDs below the ID of
+// the third message, so that the third message can still be emitted in order.
 func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -407,9 +413,10 @@ func TestSecondUnknownOutcomeIsTrackedSeparately(t *testing.T) {
 	})
 }
 
-// An append has an unknown outcome, and the next push is a duplicate of an older message. The
-// duplicate stores nothing, so the outcome of the append stays unknown. A later unstored message
-// must therefore still get a lower ID than the message of that append.
+// An append has an unknown outcome, and the next push repeats the idempotency key of an older
+// message. That push stores nothing, so it does not reveal whether the append was stored. A later
+// message that is never stored must therefore still get a lower ID than the message of the append,
+// so that both can be emitted in order.
 func TestDuplicateDoesNotResolveUnknownOutcome(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -9,7 +9,7 @@ import (
 )
 
 // requestSync schedules a read of the stored messages that c has not emitted. The caller holds the
-// bucket's lock, and must wake the loaders.
+// bucket's lock. It must afterwards wake the loader goroutines, which do the read.
 func (l *loader) requestSync(c *Channel) {
 	c.state |= needsSync
 	if c.state&scheduled != 0 {
@@ -28,11 +28,12 @@ func (l *loader) mustSync(h *Hub, c *Channel) bool {
 }
 
 // sync brings a channel up to date with the store. It reads the stored messages that the channel
-// has not emitted yet, and emits them in ID order. Messages that the key's owner sends in the
-// meantime are held back and merged in. needsSync is cleared only if sync succeeds.
+// has not emitted yet, and emits them in ID order. If another node owns the key, the messages that
+// it sends during the read are held back, and then emitted in order with the rest. The "needsSync"
+// bit of the channel's state is cleared only if sync succeeds.
 //
-// isConclusive is what isReadConclusive returned before the read. If it is true, a successful read
-// also resolves any append with an unknown outcome.
+// isConclusive means that no append with an unknown outcome can still take effect (see
+// isReadConclusive). A successful read then shows for certain whether such an append was stored.
 func (l *loader) sync(ctx context.Context, h *Hub, at location, isConclusive bool) error {
 	h.Stats.CatchingUp.Add(1)
 	defer h.Stats.CatchingUp.Add(-1)
@@ -81,16 +82,17 @@ func (c *Channel) readPosition() int64 {
 	return c.highWater
 }
 
-// readMissed emits the key's stored messages that come after the given ID. They were appended by
-// another owner, or by this node in an append with an unknown outcome. If some of them no longer
-// exist, the subscribers are disconnected, and get a gap notice when they resume. isConclusive
-// means that no append with an unknown outcome can still take effect, so a successful read resolves
-// those appends.
+// readMissed emits the key's stored messages whose IDs are above the argument "from". They were
+// appended by another node, or by this node in an append with an unknown outcome. If some of them
+// no longer exist, the subscribers are disconnected, and get a gap notice when they resume.
+//
+// isConclusive means that no append with an unknown outcome can still take effect. A successful
+// read then shows for certain whether such an append was stored.
 func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64, isConclusive bool) error {
 	c := at.channel
 	at.bucket.mu.Lock()
-	// After an append with an unknown outcome, the messages to be read count as this node's own.
-	// This node must then also post them to pattern subscribers, because no other node does.
+	// If an append of this node has an unknown outcome, assume that the messages read below come
+	// from that append. No other node posts them to pattern subscribers, so this node must.
 	isOwnAppend := c.state&outcomeUnknown != 0
 	at.bucket.mu.Unlock()
 	for first, last := true, from; ; first = false {
@@ -117,14 +119,17 @@ func (l *loader) readMissed(ctx context.Context, h *Hub, at location, from int64
 	}
 }
 
-// finishReadMissed ends readMissed by adopting info.Last as the channel's last stored ID. The
-// argument "found" is the ID of the last message that was read.
+// finishReadMissed is the last step of readMissed. It records info.Last, the key's last ID
+// according to the store, as the channel's last stored ID. The argument "found" is the ID of the
+// last message that readMissed has read.
 //
-// If info.Last is higher than that ID, the newest messages no longer exist. The subscribers are
-// then disconnected, so that they get a gap notice when they resume. info.Last can also be lower,
-// because a failing store may lose an unacknowledged message or forget the key.
+// If info.Last is higher than "found", the newest messages expired or were deleted before they
+// could be read. The subscribers are then disconnected, so that they get a gap notice when they
+// resume. info.Last can also be lower than "found", because a failing store may lose an
+// unacknowledged message or forget the key.
 //
-// If isConclusive is true, the outcome of all earlier appends is now known.
+// If isConclusive is true, no earlier append can still take effect, so the channel's
+// "outcomeUnknown" bit is cleared.
 func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found int64, isConclusive bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -141,15 +146,17 @@ func (l *loader) finishReadMissed(h *Hub, at location, info store.Info, found in
 }
 
 // missesMessages reports whether the subscribers would miss a stored message if the channel emitted
-// the page "found", which was read from the store. That is so if the page has a gap, or begins with
-// a message that is too old to be emitted in order. The argument "from" is the last ID that the
-// channel knew before this page. The argument "first" is true for the first page of a read.
+// "found", a page of messages read from the store. That is so if a message is missing before or
+// within the page, or if the page begins with a message that is too old to be emitted in order. The
+// argument "from" is the last ID that the channel knew before this page. The argument "first" is
+// true for the first page of a read.
 func (at location) missesMessages(found []message.Message, from int64, first bool) bool {
 	return hasGap(found, from) || first && at.isBelowHighWater(found)
 }
 
-// isBelowHighWater is given stored messages that the channel has not emitted. It reports whether
-// the ID of the first message is at or below Channel.highWater. Such a message reached the store
+// isBelowHighWater reports whether the first of the given messages has an ID at or below
+// Channel.highWater, the ID up to which the channel has already emitted. The messages must be
+// stored messages that the channel has not emitted. A message with such a low ID reached the store
 // late and can no longer be emitted in order, so the subscribers have missed it.
 func (at location) isBelowHighWater(found []message.Message) bool {
 	at.bucket.mu.Lock()
@@ -157,9 +164,10 @@ func (at location) isBelowHighWater(found []message.Message) bool {
 	return len(found) > 0 && found[0].ID <= at.channel.highWater
 }
 
-// hasGap reports whether a message is missing before or between the given messages. The argument
-// "from" is the last ID that is known before them. A message is missing if the Prev of a message is
-// higher than the ID that precedes it.
+// hasGap reports whether a stored message is missing before or between the given messages. Each
+// message names its stored predecessor in Prev, so there is a gap if Prev is higher than the ID of
+// the preceding message in the slice. The first message is compared with the argument "from", the
+// last ID that the caller already has.
 func hasGap(found []message.Message, from int64) bool {
 	for i := range found {
 		if found[i].Prev > from {
@@ -173,8 +181,8 @@ func hasGap(found []message.Message, from int64) bool {
 const syncRetryDelay = time.Second // pause before a failed read of the store is retried
 
 // retryLater schedules another read of the store for c after a pause. It is called if the last read
-// failed, or could not resolve an append with an unknown outcome. The caller holds the bucket's
-// lock.
+// failed, or left open whether an append with an unknown outcome was stored. The caller holds the
+// bucket's lock.
 func (l *loader) retryLater(h *Hub, c *Channel) {
 	switch {
 	// The channel has no listeners that could miss a message, so the store need not be read before

@@ -16,9 +16,10 @@ import (
 const failoverTime = time.Minute
 
 // awaitLastReplicated waits until the store's replicas have the messages of key, so that
-// subscribers do not get a message that a failover could still lose. The argument "last" is the
-// key's last ID, which the store has just returned. No wait is needed if that message is older than
-// failoverTime, or if the key's channel has already recorded it as stored.
+// subscribers do not get a message that a failover could still lose. The argument "last" is the ID
+// of the key's newest message, which the store has just returned. No wait is needed if that message
+// is older than failoverTime, or if this node has already recorded it as stored
+// (Channel.lastStored).
 func (r *reader) awaitLastReplicated(ctx context.Context, h *Hub, key string, last int64) error {
 	backend, ok := r.store.(store.Replicated)
 	if !ok || last < message.IDAt(h.clock.now().Add(-failoverTime)) || last <= h.table.snapshotOf(key).lastStored {
@@ -28,8 +29,8 @@ func (r *reader) awaitLastReplicated(ctx context.Context, h *Hub, key string, la
 }
 
 // confirmedInfo is like Store.Info, but also waits for the store's replicas if necessary (see
-// awaitLastReplicated). Subscribers can then start from the returned Info.Last without the risk
-// that a failover loses that message.
+// awaitLastReplicated). A failover can then no longer lose the key's last message, so its ID
+// (Info.Last) is a safe starting point for subscribers.
 func (r *reader) confirmedInfo(ctx context.Context, h *Hub, key string) (store.Info, error) {
 	info, err := r.info(ctx, key)
 	if err == nil {

@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// recentKeys is the set of keys that this node has recently appended to as their owner. The node
-// may learn only later that one of these keys had already moved to another node, which does not
-// know the appended messages. Hub.UpdateOwnership then reports the key, so that the new owner reads
-// the store. The channels cannot provide this list, because they may have been removed by then.
+// recentKeys is the set of keys to which this node has recently appended messages as their owner.
+// The node may learn only after an append that the key had already moved to another node. The new
+// owner may then be unaware of the appended messages. So Hub.UpdateOwnership reports the moved keys
+// in this set, and their new owners are told to read the store. The set is kept apart from the
+// keys' channels, because an unused channel may have been removed by then.
 type recentKeys struct {
 	mu       sync.Mutex
 	keys     map[string]struct{} // keys appended to in the current recentPeriod; guarded by mu
@@ -18,9 +19,9 @@ type recentKeys struct {
 
 const (
 	recentPeriod = 15 * time.Second
-	// maxRecentKeys is the maximum number of keys recorded per recentPeriod. If a key beyond this
-	// limit moves to another node, the new owner is not told to read the store. It then finds the
-	// messages that this node has stored only at the key's next push.
+	// maxRecentKeys is the maximum number of keys recorded per recentPeriod. Further keys are not
+	// recorded. If an unrecorded key moves to another node, the new owner is not told to read the
+	// store. It discovers this node's last messages only when the key gets its next push.
 	maxRecentKeys = 1 << 16
 )
 

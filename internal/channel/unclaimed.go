@@ -31,15 +31,17 @@ func (a *appender) canAppendUnclaimed(h *Hub, c *Channel) bool {
 }
 
 // needsClaim reports whether this node must be registered as the key's owner before it assigns an
-// ID to p. That is so if p is unstored, asks for an explicit ID, or has been requeued.
+// ID to p. That is so if p's message is never stored, if p asks for an explicit ID, or if p was put
+// back in the queue for another attempt.
 func (p *pendingPush) needsClaim() bool {
 	return !p.isStored() || p.push.IDs != (message.IDRange{}) || p.requeues > 0
 }
 
 // finishUnclaimed updates the channel with the outcome of w, an append that the node made without
-// being the key's registered owner. A client may have subscribed during the append. If that client
-// could miss a message, the state bit needsSync is set, and a loader emits the messages from the
-// store. The caller holds the bucket's lock.
+// being the key's registered owner. Such an append starts only if the key has no subscribers, but a
+// client may have subscribed since then. If that client could miss a message, finishUnclaimed sets
+// the "needsSync" bit in the channel's state, so that the messages are read from the store and
+// emitted. The caller holds the bucket's lock.
 func (a *appender) finishUnclaimed(h *Hub, w *keyBatch) {
 	c := w.channel
 	c.state &^= appendingUnclaimed
@@ -60,9 +62,9 @@ func (a *appender) finishUnclaimed(h *Hub, w *keyBatch) {
 }
 
 // awaitUnclaimed reports whether this node is appending to key without being its registered owner.
-// If so, it waits until that append has ended or ctx is done. A resuming client must not get the
-// message before the append has ended: the store's replicas may not have the message yet, and a
-// failover could still lose it.
+// If so, it first waits until that append has ended or ctx is done. The wait keeps a resuming
+// client from getting the appended message too early: until the append ends, the store's replicas
+// may not have the message, and a failover could still lose it.
 func (r *reader) awaitUnclaimed(ctx context.Context, h *Hub, key string) bool {
 	at := h.table.lock(key)
 	c := at.bucket.find(at.hash, key)
