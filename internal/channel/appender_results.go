@@ -10,10 +10,11 @@ import (
 	"gopush/internal/store"
 )
 
-// applyResults emits the messages of w that were stored, and the unstored messages between them, in
-// order. It fails the pushes that could not be stored, and requeues the pushes that must be tried
-// again. If the result conflict is true, another node has appended to the key, and the caller must
-// call resolveConflict.
+// applyResults handles the store's results for w, the pushes to one key in an append. In push
+// order, it emits the messages that were stored and the messages between them that are never
+// stored. It fails the pushes that could not be stored, and requeues the pushes that must be tried
+// again. If the result "conflict" is true, another node has appended to the key, and the caller
+// must call resolveConflict.
 func (a *appender) applyResults(h *Hub, w *keyBatch) (touched SinkSet, conflict bool) {
 	w.bucket.mu.Lock()
 	defer w.bucket.mu.Unlock()
@@ -21,9 +22,10 @@ func (a *appender) applyResults(h *Hub, w *keyBatch) (touched SinkSet, conflict 
 		a.finishUnclaimed(h, w)
 	}
 	touched, conflict = a.completePushes(h, w)
-	// A conflict means that another node has appended to the key. If this node has not registered
-	// as the key's owner (w.isUnclaimed), the conflict need not be reported: h.reschedule passes
-	// the pushes to a loader, which registers this node and reads the other node's messages.
+	// A conflict means that another node has appended to the key, so its messages must be read.
+	// Normally the caller does that. But if this node appended without registering as the key's
+	// owner (w.isUnclaimed), h.reschedule passes the channel to a loader, which registers this node
+	// and then reads those messages.
 	if conflict && !w.isUnclaimed {
 		return touched, true
 	}
@@ -48,21 +50,25 @@ func (a *appender) resolveConflict(h *Hub, at location) {
 }
 
 // completePushes applies the results of the append to the pushes of w, in order. The result
-// conflict reports whether another node has appended to the key.
+// "conflict" reports whether another node has appended to the key.
 //
 // Pushes go back into the channel's queue in these cases:
 //   - The store refused a push because another node has written to the key or owns it. That push
 //     and all later pushes are requeued.
-//   - The store refused a push because it came after a duplicate; see duplicate.go.
-//   - An unstored push follows a message whose append has an unknown outcome. If that message turns
-//     out to be stored, it must be emitted first.
+//   - The store refused a push because an earlier push in the append repeated an idempotency key
+//     and was not stored; see duplicate.go.
+//   - A message that is never stored follows a message whose append has an unknown outcome. It must
+//     wait, because the earlier message must be emitted first if it turns out to be stored.
 func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflict bool) {
-	var firstErr error // error of the first failed entry, on which the later entries depend
-	// A duplicate is not stored. The entry after it therefore has a Prev (previous message ID) that
-	// does not exist in the store.
+	// error of the first message that could not be stored; it makes the later ones fail too
+	var firstErr error
+	// sawDuplicate means that the store has skipped a message because its idempotency key was
+	// already stored. The next message names the skipped one as its predecessor (Prev), so the
+	// store refuses that next message.
 	sawDuplicate := false
-	// requeued collects the unstored pushes that must wait, because it is unknown whether an
-	// earlier message was stored. They go back to the very front of the channel's queue.
+	// requeued collects pushes whose messages are never stored, and which must wait until it is
+	// known whether an earlier message was stored. They go back to the very front of the channel's
+	// queue.
 	var requeued []*pendingPush
 	defer func() { w.requeue(requeued) }()
 	for i, p := range w.pushes {
@@ -85,9 +91,9 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 		case err == nil:
 			touched |= a.completeStored(h, w, p, e)
 		case original > w.channel.lastStored && firstErr == nil && p.requeues < maxRequeues:
-			// The push is a duplicate of a stored message that this channel has not emitted yet.
-			// Report a conflict, so that the original message is read and emitted before the push
-			// is acknowledged.
+			// The push repeats the idempotency key of a stored message that this channel has not
+			// emitted yet. Report a conflict, so that the caller reads and emits that message
+			// before the push is acknowledged.
 			w.requeueFrom(i, original)
 			return touched, true
 		case original > 0:
@@ -114,7 +120,8 @@ func (a *appender) completePushes(h *Hub, w *keyBatch) (touched SinkSet, conflic
 	return touched, false
 }
 
-// nextResult removes the next entry and its result from w.
+// nextResult removes and returns the first of w.entries (the messages sent to the store), together
+// with the store's result for it.
 func (w *keyBatch) nextResult() (e *store.Entry, err error) {
 	e, err = &w.entries[0], w.results[0]
 	w.entries, w.results = w.entries[1:], w.results[1:]
@@ -137,7 +144,8 @@ func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.
 	}
 	m := &e.Message
 	if c.listeners() > 0 || h.emitter.patterns.matches(c.key) {
-		posted := e.Message // copy the message, because the batch reuses its entries
+		// copy the message, because the sinks keep it and the next append reuses the memory of e
+		posted := e.Message
 		m = &posted
 	}
 	touched, subscribers := h.emitter.emit(c, m)
@@ -145,9 +153,9 @@ func (a *appender) completeStored(h *Hub, w *keyBatch, p *pendingPush, e *store.
 	return touched
 }
 
-// failEntry fails a push whose entry failed with err. firstErr is the error of the key's first
-// failed entry in this append, or nil if no earlier entry failed. failEntry returns the value to
-// pass as firstErr for the next entry.
+// failEntry fails the push p, for whose message the store returned err. firstErr is the error of
+// the key's first failed message in the same append, or nil if no earlier message failed. failEntry
+// returns the value to pass as firstErr for the key's next message.
 func (c *Channel) failEntry(p *pendingPush, err, firstErr error) error {
 	mayBeStored := errors.Is(err, store.ErrUnknown)
 	err = firstError(err, firstErr)
@@ -155,8 +163,9 @@ func (c *Channel) failEntry(p *pendingPush, err, firstErr error) error {
 	return cmp.Or(firstErr, err)
 }
 
-// firstError returns the error to report for an entry that failed with err. If the entry failed
-// only because an earlier entry did, the result is firstErr, the error of that earlier entry.
+// firstError returns the error to report for a message for which the store returned err. If the
+// store refused the message only because an earlier message of the same append failed, the result
+// is firstErr, the error of that earlier message.
 func firstError(err, firstErr error) error {
 	if errors.Is(err, store.ErrOrder) && firstErr != nil {
 		return firstErr
@@ -178,9 +187,10 @@ func (c *Channel) markUnknown(id int64) {
 	c.state |= outcomeUnknown
 }
 
-// lowestUnknownID returns the lowest ID that a message of an append with an unknown outcome may
-// have. Only messages that could still be emitted count, which are those with an ID above
-// c.newestID(). The result is 0 if there is no such message.
+// lowestUnknownID considers the messages that may or may not be stored, because their append has an
+// unknown outcome. It returns the lowest ID that such a message may have, or 0 if there is no such
+// message. IDs up to c.newestID() are ignored, because those messages can no longer be emitted in
+// order.
 func (c *Channel) lowestUnknownID() int64 {
 	if c.state&outcomeUnknown == 0 || c.extra.unknownIDs.Last <= c.newestID() {
 		return 0
@@ -188,9 +198,10 @@ func (c *Channel) lowestUnknownID() int64 {
 	return max(c.extra.unknownIDs.First, c.newestID()+1)
 }
 
-// failStored fails p, a push whose message was to be stored, with err. mayBeStored means that the
-// message may be in the store despite the error. The push is then never reported as skipped, even
-// if an earlier push failed.
+// failStored fails p, a push whose message was to be stored. The error is err, or
+// message.ErrSkipped if the preceding push to the key in the same call of Start or Publish has
+// failed. If mayBeStored is true, the message may be in the store despite the failure. The error is
+// then always err, because ErrSkipped would imply that the message was not stored.
 func (c *Channel) failStored(p *pendingPush, err error, mayBeStored bool) {
 	if errors.Is(err, store.ErrUnknown) {
 		c.markUnknown(p.id)

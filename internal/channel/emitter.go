@@ -6,10 +6,10 @@ import (
 	"gopush/internal/message"
 )
 
-// An emitter posts messages to the sinks that have subscribers of their key or of a matching
-// pattern.
+// An emitter posts each message to the sinks (event loops, or links to other nodes) that have
+// subscribers of the message's key or of a matching pattern.
 type emitter struct {
-	sinks    []Sink // set by Attach, before Run
+	sinks    []Sink // filled by Hub.Attach before Hub.Run is called
 	patterns patternSet
 	stats    *Stats
 }
@@ -26,9 +26,9 @@ func (e *emitter) emit(c *Channel, m *message.Message) (touched SinkSet, subscri
 	return touched | posted, c.allSubscribers() + more
 }
 
-// emitToKey emits m to the subscribers of its key, and reports whether it did. It skips a message
-// whose ID is not above c.highWater, because that would break the order. The caller holds the
-// bucket's lock.
+// emitToKey emits m to the subscribers of its key, and reports whether it did. To keep the messages
+// in ID order, it skips m if its ID is not above c.highWater, the ID up to which messages have been
+// emitted. The caller holds the bucket's lock.
 //
 // emitToKey does not post m to pattern subscribers. They get each message from the node that
 // accepted the push. If m came from another node or from the store, posting it again here would
@@ -50,8 +50,8 @@ func (e *emitter) emitToKey(c *Channel, m *message.Message) (touched SinkSet, em
 	return touched, true
 }
 
-// emitUnstored emits the message of the unstored push p, which must already have its ID, and
-// acknowledges the push. The caller holds the bucket's lock.
+// emitUnstored emits the message of p, a message that is never stored, and acknowledges the push. p
+// must already have its ID. The caller holds the bucket's lock.
 func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 	if p.failIfSkipped() {
 		return 0
@@ -60,8 +60,8 @@ func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 		return e.emitToPatterns(p)
 	}
 	if c.state&loaded == 0 {
-		// The key's last stored ID could not be read. The message is delivered without a valid
-		// Prev.
+		// The key's last stored ID could not be read from the store. The message is delivered
+		// anyway, but its field Prev, which should hold that ID, is not valid.
 		e.stats.PrevUnknown.Add(1)
 	}
 	m := &message.Message{Key: p.push.Key, ID: p.id, Prev: c.lastStored, GID: p.push.GID, Form: p.push.Form, Text: p.push.Text, Payload: p.push.Payload}
@@ -70,9 +70,10 @@ func (e *emitter) emitUnstored(c *Channel, p *pendingPush) (touched SinkSet) {
 	return touched
 }
 
-// emitToPatterns emits an unstored message to pattern subscribers only. The key had no subscribers
-// of its own when the message got its ID. Prev is not set, because pattern subscribers do not
-// resume. The caller holds the bucket's lock.
+// emitToPatterns emits the message of p to pattern subscribers only, and acknowledges the push. It
+// is used for a message that is never stored, if the key has no subscribers of its own or they
+// would get the message out of order. Prev (the previous stored ID) is not set, because pattern
+// subscribers do not resume. The caller holds the bucket's lock.
 func (e *emitter) emitToPatterns(p *pendingPush) (touched SinkSet) {
 	subscribers := 0
 	if e.patterns.matches(p.push.Key) {
@@ -83,8 +84,8 @@ func (e *emitter) emitToPatterns(p *pendingPush) (touched SinkSet) {
 	return touched
 }
 
-// postPatterns posts m to the subscribers of all patterns that match its key, and returns their
-// number. The key's bucket is locked.
+// postPatterns posts m to the subscribers of all patterns that match its key, and returns the
+// number of those subscribers. The caller holds the lock of the key's bucket.
 func (e *emitter) postPatterns(m *message.Message) (touched SinkSet, subscribers int) {
 	all := e.patterns.all()
 	for i := range all {
@@ -112,9 +113,10 @@ func (e *emitter) emitFromStore(c *Channel, m *message.Message, isOwnAppend bool
 	return touched
 }
 
-// emitMissed emits the given messages, which were read from the store. hasGap means that the
-// subscribers have missed other messages, so the subscribers are disconnected first. isOwnAppend
-// means that this node has stored the messages, so it also posts them to pattern subscribers.
+// emitMissed emits the messages in "found", which were read from the store. If hasGap is true, the
+// subscribers have missed a message that cannot be delivered in order, and are disconnected first.
+// If isOwnAppend is true, this node has stored the messages, and so also posts them to pattern
+// subscribers.
 func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, hasGap bool) (touched SinkSet) {
 	c := at.channel
 	at.bucket.mu.Lock()
@@ -128,9 +130,10 @@ func (e *emitter) emitMissed(at location, found []message.Message, isOwnAppend, 
 	return touched
 }
 
-// emitSyncPage emits a page of messages that loader.sync has read from the store. Messages that the
-// key's owner sent during the read were held back, and are merged in by ID. hasGap means that the
-// subscribers have missed messages, so the subscribers are disconnected first.
+// emitSyncPage emits a page of messages that loader.sync has read from the store. The node that
+// owns the key may have sent further messages during the read. Those were held back, and are now
+// merged with the page in ID order. If hasGap is true, the subscribers have missed a message, and
+// are disconnected first.
 func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool) (touched SinkSet) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -147,12 +150,13 @@ func (e *emitter) emitSyncPage(at location, found []message.Message, hasGap bool
 }
 
 // finishSync is called when loader.sync has read all stored messages of a key. It marks the channel
-// as up to date, and emits the messages from the key's owner that were held back during the read.
-// If another read was requested in the meantime, it does neither, and the result again is true.
+// as up to date, and emits the messages that the key's owner sent during the read, which were held
+// back. If another read was requested in the meantime, it does neither, and sets the result "again"
+// to true.
 //
 // The argument "last" is the key's last stored ID at the start of the read. hasGap means that the
-// subscribers have missed messages and must be disconnected. isConclusive means that the read has
-// shown the outcome of all earlier appends.
+// subscribers have missed messages and must be disconnected. isConclusive means that no earlier
+// append can still take effect, so the read has shown which of those appends were stored.
 func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool) (touched SinkSet, again bool) {
 	at.bucket.mu.Lock()
 	defer at.bucket.mu.Unlock()
@@ -176,8 +180,8 @@ func (e *emitter) finishSync(at location, last int64, hasGap, isConclusive bool)
 	return touched | e.emitHeld(c, math.MaxInt64), false
 }
 
-// emitFromFeed emits m, which the key's owner has sent, unless the channel is already past its ID.
-// The caller holds the bucket's lock.
+// emitFromFeed emits m, which was received from the node that owns the key. It skips m if messages
+// up to m.ID have already been emitted. The caller holds the bucket's lock.
 func (e *emitter) emitFromFeed(c *Channel, m *message.Message) (touched SinkSet) {
 	if m.ID <= c.highWater {
 		return 0
@@ -214,8 +218,9 @@ func (e *emitter) emitHeld(c *Channel, below int64) (touched SinkSet) {
 	return touched
 }
 
-// disconnectForGap disconnects the subscribers of c, which have missed a stored message. When they
-// resume, they get that message or a gap notice. The caller holds the bucket's lock.
+// disconnectForGap disconnects the subscribers of c because they have missed a stored message. When
+// they resume, they get that message, or a gap notice if it no longer exists. The caller holds the
+// bucket's lock.
 func (e *emitter) disconnectForGap(c *Channel) (touched SinkSet) {
 	if c.receivers() == 0 {
 		return 0

@@ -40,7 +40,8 @@ func (l *limits) checkPush(p *message.Push) error {
 	return nil
 }
 
-// checkIdemKey rejects an idempotency key that is too long or belongs to an unstored message.
+// checkIdemKey returns an error if the idempotency key of p is too long, or if the message of p is
+// never stored. An idempotency key is remembered only together with a stored message.
 func checkIdemKey(p *message.Push) error {
 	switch {
 	case len(p.IdemKey) > message.MaxIdemKeyBytes:

@@ -24,8 +24,9 @@ func (s *unhealthyStore) Healthy() error {
 	return nil
 }
 
-// Hub.Position keeps up with the clock even on an idle node. Otherwise a client that starts at that
-// position would get old messages that were pushed on other nodes.
+// Message IDs are timestamps, and Hub.Position returns the ID that stands for the present moment.
+// It must keep up with the clock even on an idle node. Otherwise a client that resumes from that ID
+// would get old messages that were pushed on other nodes.
 func TestPositionOfAnIdleNode(t *testing.T) {
 	t.Parallel()
 	clock, backend := newClock(), &unhealthyStore{Store: memory.New(memory.Config{})}
@@ -48,8 +49,8 @@ func TestPositionOfAnIdleNode(t *testing.T) {
 	}
 }
 
-// Before a cluster node has assigned any ID, Hub.Position is the current time, and its first ID is
-// above that.
+// Message IDs are timestamps. Before a cluster node has assigned any ID, Hub.Position returns the
+// ID for the current time, and the node's first message then gets a higher ID.
 func TestPositionBeforeTheFirstID(t *testing.T) {
 	t.Parallel()
 	h, _ := openHub(t, memory.New(memory.Config{}), 1, func(c *channel.Config) { c.Owns = func(string) bool { return true } })

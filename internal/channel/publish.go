@@ -9,16 +9,17 @@ import (
 	"gopush/internal/store"
 )
 
-// errIDLimit is the error of a push that needs an ID above the ID limit, the highest ID that the
-// node may assign until it has stored a new limit.
+// errIDLimit is the error of a push whose message ID would be too high. A node assigns IDs only up
+// to a limit that it has saved in the store, and it has not been able to save a higher limit.
 var errIDLimit = fmt.Errorf("%w: the mid limit could not be renewed", store.ErrUnavailable)
 
 // errNotClaimed is the error of a push if this node is not registered as the owner of its key.
 var errNotClaimed = fmt.Errorf("%w: the node does not own the key", store.ErrUnavailable)
 
-// errNoIDBelowUnknown is the error of an unstored push that cannot get an ID below that of an
-// earlier message whose append has an unknown outcome. A higher ID could make subscribers miss that
-// message.
+// errNoIDBelowUnknown is the error of a push whose message is never stored, if an earlier append to
+// the key has an unknown outcome. The push needs an ID below the IDs in that append, and no such ID
+// is left. With a higher ID, subscribers would miss the appended messages if they turn out to be
+// stored.
 var errNoIDBelowUnknown = fmt.Errorf("%w: the store does not say whether a message before it is stored", store.ErrUnavailable)
 
 // pendingPush is a push in progress.
@@ -26,16 +27,17 @@ type pendingPush struct {
 	call     *call
 	push     *message.Push    // belongs to the caller of Start or Publish, which must not modify it
 	receipt  *message.Receipt // points into call.receipts
-	previous *pendingPush     // previous push of the same call to the same key, or nil
+	previous *pendingPush     // previous push to this key in the same Start or Publish call, or nil
 	arrived  time.Time        // when the push was added to the channel's queue
 	id       int64            // message ID; 0 until it is assigned
-	// isForPatternsOnly means that the push is unstored and its ID would break the key's order.
-	// Only pattern subscribers get the message.
+	// isForPatternsOnly means that only pattern subscribers get the message. It is set for a
+	// message that is never stored, if the key's own subscribers would get it out of ID order.
 	isForPatternsOnly bool
-	// isDuplicate means that the push repeats a stored message, whose ID is in the field id. The
-	// push stays in the queue only so that it is acknowledged in order.
+	// isDuplicate means that a message with the same idempotency key is already stored. The field
+	// id then holds that message's ID. The push stays in the channel's queue only so that it is
+	// acknowledged in order.
 	isDuplicate bool
-	requeues    int32 // how often the push was requeued, for example after ErrOrder
+	requeues    int32 // how often the push went back into the channel's queue to be tried again
 }
 
 // Publish executes the pushes and returns one receipt for each, in order. It returns when every
@@ -58,14 +60,14 @@ func (h *Hub) Publish(ctx context.Context, pushes []message.Push) []message.Rece
 // Start is like Publish, but for an event loop, which must not block. The argument "from" is the
 // loop's own sink.
 //
-// If all pushes complete at once, Start returns the receipts and never calls the function "done".
-// Otherwise Start returns nil. It later calls done once with the receipts, and then flushes the
-// loop's sink. done may run on any goroutine, even before Start returns, and with a lock held. It
-// must neither block nor call the hub.
+// If all pushes complete at once, Start returns the receipts and never calls the callback "done".
+// Otherwise Start returns nil receipts. The hub later calls the callback once with the receipts,
+// and then flushes the loop's sink. The callback may run on any goroutine, even before Start
+// returns, and with a lock held. It must neither block nor call the hub.
 //
-// The caller must check IsFull before Start. After one or more calls, it must pass the returned
-// SinkSet to Flush; storing begins only then. The pushes must not be modified until the receipts
-// arrive.
+// The caller must check IsFull before Start. After one or more calls of Start, it must pass the
+// returned SinkSets to Flush; storing begins only then. The pushes must not be modified until the
+// receipts arrive.
 func (h *Hub) Start(from SinkID, pushes []message.Push, done func([]message.Receipt)) (receipts []message.Receipt, posted SinkSet) {
 	c := newCall(&h.Stats, len(pushes), 1<<from, done)
 	posted = h.startPushes(c, pushes)
@@ -127,12 +129,12 @@ func (h *Hub) startPush(p *pendingPush) (touched SinkSet) {
 	return touched
 }
 
-// needsNoChannel reports whether c is nil, or has neither subscribers nor work in progress. An
-// unstored push then needs no channel.
+// needsNoChannel reports whether a message that is never stored can be pushed without using the
+// key's channel c. That is so if c is nil, or has neither subscribers nor work in progress.
 func needsNoChannel(c *Channel) bool { return c == nil || c.isIdle() && c.receivers() == 0 }
 
-// failIfSkipped reports whether the previous push of the same call and key has failed. If so, it
-// fails p with message.ErrSkipped.
+// failIfSkipped fails p with message.ErrSkipped if the previous push to the same key, in the same
+// call of Start or Publish, has failed. It reports whether it failed p.
 func (p *pendingPush) failIfSkipped() bool {
 	if p.previous == nil || p.previous.receipt.Err == nil {
 		return false

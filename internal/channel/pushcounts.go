@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Each bucket counts the pushes to a few of its busiest keys, under the lock that a push holds
-// anyway. Counting thus costs a push about one cache line, and the memory does not depend on the
-// number of keys.
+// Each bucket of the channel table counts the pushes to a few of its busiest keys. The counts are
+// guarded by the bucket's lock, which a push holds anyway. Counting a push thus touches only about
+// one cache line, and the memory use does not depend on the number of keys.
 
 const (
 	// busySlots is the number of keys whose pushes a bucket counts. With 256 buckets, this is
@@ -16,8 +16,8 @@ const (
 	busySlots = 8
 	// busyHalfLife is the interval at which the counts are halved, so that old pushes lose weight.
 	busyHalfLife = 10 * time.Second
-	// onePush is the amount that one push adds to a count. It is above 1 so that a single push is
-	// still visible after several halvings.
+	// onePush is the amount that one push adds to a key's count. Counts are integers that are
+	// halved periodically, so with an amount of 1, a single push would vanish at the first halving.
 	onePush = 1 << 8
 )
 
@@ -26,13 +26,13 @@ type pushCounts struct {
 	hashes    [busySlots]uint64 // hash of the key in each slot
 	pushes    [busySlots]uint64
 	keys      [busySlots]string // key in each slot; empty if the slot is free
-	lastDecay int64             // time of the last halving, in units of busyHalfLife since 1970
+	lastDecay int64             // when the counts were last halved, as Unix time / busyHalfLife
 }
 
-// count records a push to key, whose hash is keySum. If the key has no counter slot, one push is
-// subtracted from the count of the least busy key instead. Once that count is below one push, the
-// new key takes over the slot. A key with frequent pushes thus gets a slot regardless of the other
-// traffic.
+// count records a push to key, whose hash is keySum. Only a few keys have a counter. If this key
+// has none, one push is subtracted from the lowest counter instead. If that counter is already
+// below one push, this key takes it over. A key with frequent pushes thus gets a counter regardless
+// of the other traffic.
 func (b *pushCounts) count(keySum uint64, key string, now time.Time) {
 	b.decay(now)
 	least := 0
@@ -77,8 +77,10 @@ type BusyKey struct {
 // Busiest returns at most limit keys, sorted by descending push rate. The hub tracks about 2,000
 // keys.
 func (h *Hub) Busiest(limit int) (all []BusyKey) {
-	// Convert counts to rates. A key with a steady rate of r pushes per second has counted
-	// r*busyHalfLife pushes just after a halving, and r more for each second since then.
+	// Convert counts to rates. Counts are halved every busyHalfLife. With a steady rate of r pushes
+	// per second, a count thus settles at 2*r*busyHalfLife just before a halving, and
+	// r*busyHalfLife just after it. It then grows by r per second. So the rate is the count divided
+	// by the sum of busyHalfLife and the time since the last halving.
 	now := h.clock.now()
 	since := time.Duration(now.UnixNano()) % busyHalfLife
 	perPush := 1 / (onePush * (busyHalfLife + since).Seconds())

@@ -2,7 +2,8 @@ package channel
 
 import "sync"
 
-// A readyQueue contains the channels that wait for a loader or an appender, each at most once.
+// A readyQueue contains the channels that wait for a goroutine to read their key from the store (a
+// loader) or to store their pushes (an appender). A channel is in the queue at most once.
 type readyQueue struct {
 	mu     sync.Mutex
 	filled sync.Cond
@@ -12,8 +13,9 @@ type readyQueue struct {
 
 func (q *readyQueue) init() { q.filled.L = &q.mu }
 
-// put adds c, or returns false if the queue is closed. The caller calls wake after its last put, so
-// that the pushes of one call are taken together.
+// put adds c to the queue, or returns false if the queue is closed. It wakes no goroutine. The
+// caller calls wake after its last put, so that pushes that arrived together are processed in one
+// batch.
 func (q *readyQueue) put(c *Channel) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -23,7 +25,7 @@ func (q *readyQueue) put(c *Channel) bool {
 	return !q.closed
 }
 
-// wake wakes one goroutine that waits in take.
+// wake wakes one goroutine that is blocked in q.take.
 func (q *readyQueue) wake() { q.filled.Signal() }
 
 // requeue adds c even if the queue is closed, and wakes a waiting goroutine. Loaders and appenders
@@ -37,7 +39,8 @@ func (q *readyQueue) requeue(c *Channel) {
 }
 
 // take waits until the queue has channels, and then removes and returns them, up to the given
-// limit. The result reuses the array of dst. It is empty if the queue is closed and empty.
+// limit. The result reuses the array of dst. The result is empty only if the queue is closed and
+// has no channels left.
 func (q *readyQueue) take(dst []*Channel, limit int) []*Channel {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -72,7 +75,8 @@ func (q *readyQueue) pop(dst []*Channel, limit int) []*Channel {
 	return dst
 }
 
-// close makes put fail, and lets take return once the queue is empty.
+// close closes the queue. After that, q.put returns false, and q.take no longer waits if the queue
+// is empty.
 func (q *readyQueue) close() {
 	q.mu.Lock()
 	q.closed = true

@@ -8,14 +8,14 @@ import (
 	"gopush/internal/store"
 )
 
-// A reader makes the hub's reads of the store. Its main job is to find out how far a client that
-// resumes has to read, and whether messages are missing. Its fields never change.
+// A reader reads the store for the hub. Its main job is to find out which stored messages a
+// resuming client needs, and whether some of them no longer exist. Its fields never change.
 type reader struct {
 	store store.Store
 	// info calls Store.Info. Concurrent calls are combined if the store implements RecordBatcher.
 	info func(ctx context.Context, key string) (store.Info, error)
-	// backlogs combines concurrent reads of missed messages into batch calls. It is nil if the
-	// store does not implement store.BacklogBatcher.
+	// backlogs reads the messages that resuming clients have missed, and combines concurrent reads
+	// into one store call. It is nil if the store does not implement store.BacklogBatcher.
 	backlogs *batcher[store.BacklogQuery, store.Backlog]
 }
 
@@ -37,7 +37,7 @@ const pageBytes = 64 << 10
 // each message takes memory in addition to its payload.
 const pageMessages = 1024
 
-// Page is a part of the messages that a resuming subscriber has missed.
+// A Page is one portion of the stored messages that a resuming subscriber has missed.
 type Page struct {
 	Messages []message.Message // oldest first
 	// UpTo is the ID up to which the key's messages had been emitted when the page was read. The
@@ -46,23 +46,23 @@ type Page struct {
 	// Last means that this is the final page: no stored message up to the ID UpTo remains to be
 	// read.
 	Last bool
-	Gap  bool // some messages after the requested position no longer exist
-	// From is meaningful if Gap is true. It is the first ID that is still available or, if no
-	// message is available, the key's last ID.
+	Gap  bool // some messages after the ID from which the client resumes no longer exist
+	// From is valid only if Gap is true. It is the ID of the oldest missed message that still
+	// exists or, if none exists, the key's last stored ID.
 	From int64
-	// Since is the ID from which the store knows the key's history (store.Info.Since). The store
-	// can tell whether messages above this ID are missing, but cannot tell that for older messages.
-	// Since increases when the store loses its record of the key, for example by eviction.
+	// Since is the message ID after which the store's record of the key is complete
+	// (store.Info.Since). For lower IDs, the store cannot tell whether messages are missing. Since
+	// increases when the store loses its record of the key, for example by eviction.
 	Since int64
 }
 
-// Resume returns one page of the stored messages of key with an ID above id. The caller subscribes
-// first. It then calls Resume repeatedly, passing the last ID of the previous page, until Page.Last
-// is true. The pages and the messages posted in the meantime together contain all messages; see
-// "Resume" in the package comment.
+// Resume returns one page of the key's stored messages that come after the given ID. The caller
+// subscribes first. It then calls Resume repeatedly, passing the last ID of the previous page,
+// until Page.Last is true. Each message is either on a page or posted to the subscriber in the
+// meantime; see "Resume" in the package comment.
 //
-// The argument "first" must be true if id is the position that the client sent, because that
-// position may be older than the store's records.
+// The argument "first" must be true if the given ID is the one that the client sent. Resume then
+// also checks whether messages after that ID have expired or were lost by the store.
 func (h *Hub) Resume(ctx context.Context, key string, id int64, first bool) (Page, error) {
 	if h.isRemote(key) {
 		if err := h.Load(ctx, key); err != nil {
@@ -98,8 +98,9 @@ func newPage(found []message.Message, id, upTo, last, since int64) Page {
 	return p
 }
 
-// finishPage completes the page p and updates the statistics. On the first page of a resume, it
-// also checks for gaps with findGap.
+// finishPage updates the statistics for the page p and returns the page. If p is the first page
+// that a resuming client gets, finishPage first calls findGap to check for missed messages that no
+// longer exist.
 func (r *reader) finishPage(ctx context.Context, h *Hub, key string, id, last int64, first bool, p Page) (_ Page, err error) {
 	if first {
 		h.Stats.Resumes.Add(1)
@@ -111,18 +112,19 @@ func (r *reader) finishPage(ctx context.Context, h *Hub, key string, id, last in
 	return p, err
 }
 
-// cachedBounds determines, without calling the store, how far a resuming client must read the
-// store. Its results are:
-//   - upTo: All messages of key up to this ID have been posted to subscribers.
-//   - last: The highest ID of a stored message among those posted messages.
-//   - known: Whether the second result is valid. If not, the caller must ask the store.
+// cachedBounds determines, without calling the store, up to which ID a resuming client must read
+// stored messages. Its results are:
+//   - "upTo": All messages of the key up to this ID have been posted to subscribers.
+//   - "last": The highest ID of a stored message among those posted messages.
+//   - "known": Whether "last" is valid. If not, the caller must ask the store.
 //
-// Messages of an append in progress count as not yet posted, even if they are already durable,
-// because earlier unstored messages may still have to be posted before them.
+// Messages of an append in progress count as not yet posted, even if they are already durable. The
+// reason is that earlier messages, of the kind that is never stored, may still have to be posted
+// before them.
 //
-// The final argument is the key's last ID, which the caller has just read from the store. A channel
-// that does not know its last ID yet may adopt this ID. The channel can then detect later if the
-// resumed subscribers have missed a message.
+// The argument "stored" is the key's last stored ID, which the caller has just read from the store.
+// If the channel does not know that ID yet, cachedBounds may save it in the channel. The channel
+// uses it later to detect whether subscribers have missed a message.
 func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int64, known bool) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
@@ -138,17 +140,18 @@ func (r *reader) cachedBounds(h *Hub, key string, stored int64) (upTo, last int6
 	// store, so use the higher of the two.
 	case c.state&loaded != 0:
 		stored = max(stored, c.lastStored)
-	// An append of this node is in progress (see appendingUnclaimed). The last ID that the store
-	// reported may belong to a message of that append, which has not been posted to subscribers
-	// yet. So that ID cannot be returned.
+	// This node is appending to the key without having registered as its owner. The last ID that
+	// the store reported may belong to a message of that append, which has not been posted to
+	// subscribers yet. The results must cover only posted messages, so that ID cannot be returned.
 	case c.state&appendingUnclaimed != 0 && stored > c.highWater:
 		return c.highWater, 0, false
 	case c.state&needsSync == 0 && (h.cfg.Owns == nil || stored <= c.highWater):
 		c.markLoaded(stored)
 	}
-	// Unlike for a key without a channel, upTo does not include b.lastID, the last ID that the
-	// bucket has assigned to any key. upTo promises that all messages up to it have been posted,
-	// but a later push to this key may still ask for an explicit ID below b.lastID.
+	// The result upTo promises that all messages of the key up to that ID have been posted. For a
+	// key without a channel, upTo is at least b.lastID, the last ID that the bucket has assigned to
+	// any key. Here b.lastID is left out, because a later push to this key may still choose its own
+	// ID (with XADD) below b.lastID.
 	return max(stored, c.highWater), stored, true
 }
 
@@ -177,12 +180,12 @@ func (r *reader) resumeBounds(ctx context.Context, h *Hub, key string) (upTo, la
 }
 
 // lastStoredUpTo returns the highest ID, not exceeding upTo, that was ever stored for key, even if
-// that message no longer exists. If the key has messages above upTo, the ID is the Prev of the
-// first of them. If that first message has expired or was deleted, the ID cannot be determined, and
-// the result known is false.
+// that message no longer exists. If the key has messages above upTo, the first of them has the
+// wanted ID in its field Prev. If that first message has expired or was deleted, the ID cannot be
+// determined, and the result "known" is false.
 //
-// lastStoredUpTo calls Store.Info again, because the caller's information was read before upTo was
-// determined and may be outdated.
+// lastStoredUpTo calls Store.Info itself, because the store.Info that the caller has was read
+// before upTo was determined, and may be outdated.
 func (r *reader) lastStoredUpTo(ctx context.Context, key string, upTo int64) (last int64, known bool, err error) {
 	info, err := r.info(ctx, key)
 	if err != nil || info.Last <= upTo {
@@ -195,13 +198,13 @@ func (r *reader) lastStoredUpTo(ctx context.Context, key string, upTo int64) (la
 	return above[0].Prev, true, nil
 }
 
-// cacheLastStored saves the argument "last" as the last stored ID in the channel of key. The
-// argument upTo is the value that Channel.highWater had when the caller read that ID from the
-// store.
+// cacheLastStored saves the argument "last" in the key's channel as the key's last stored ID. The
+// caller has read that ID from the store when the channel had emitted messages up to the ID upTo
+// (Channel.highWater).
 //
-// The ID may be outdated if Channel.highWater has changed since then, or if the channel has learned
-// its last stored ID in another way. In these cases, cacheLastStored changes nothing and returns
-// false.
+// The ID that was read may be outdated if Channel.highWater has changed since then, or if the
+// channel has learned its last stored ID in another way. In these cases, cacheLastStored changes
+// nothing and returns false.
 func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	at := h.table.lock(key)
 	defer at.bucket.mu.Unlock()
@@ -214,10 +217,12 @@ func (r *reader) cacheLastStored(h *Hub, key string, upTo, last int64) bool {
 	return true
 }
 
-// syncAfterGap is called when a resume finds that the key's first stored message with an ID above
-// upTo has expired or was deleted. If another node owns the key and the channel has emitted exactly
-// up to the ID upTo, the subscribers may never get that message. syncAfterGap then requests a read
-// of the store and returns true. That read finds the gap, and disconnects the subscribers before it
+// syncAfterGap handles a missing message that was noticed while a client resumed: the key's first
+// stored message after the ID upTo has expired or was deleted.
+//
+// If another node owns the key and the channel has emitted nothing after upTo, the current
+// subscribers may never get that message. syncAfterGap then requests a read of the store and
+// returns true. That read notices the missing message, and disconnects the subscribers before it
 // emits later messages.
 func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 	at := h.table.lock(key)
@@ -232,10 +237,10 @@ func (r *relayTracker) syncAfterGap(h *Hub, key string, upTo int64) bool {
 }
 
 // findGap sets p.Gap if the client that resumes after the given ID has missed messages that no
-// longer exist. p is the first page of the resume. findGap checks only the oldest and the newest
-// missed messages, because clients detect gaps in the middle themselves, by the Prev of each
-// message. The argument "last" is the key's last stored ID, and the argument "since" is its
-// store.Info.Since.
+// longer exist. p is the first page that the client gets. findGap checks only the oldest and the
+// newest missed messages. Clients detect gaps in the middle themselves, because each message
+// carries the ID of the previous stored message (Prev). The argument "last" is the key's last
+// stored ID. The argument "since" is the ID after which the store's record of the key is complete.
 func (r *reader) findGap(ctx context.Context, key string, id, last, since int64, p *Page) error {
 	switch {
 	case id > 0 && id < since && id != last:
@@ -253,9 +258,9 @@ func (r *reader) findGap(ctx context.Context, key string, id, last, since int64,
 	return nil
 }
 
-// readPage reads one page of the messages of key whose ID is greater than the argument "after". The
-// messages will be emitted, so readPage uses RangeDurable if the store has that method, to get only
-// messages that the store will not lose.
+// readPage reads one page of the key's messages whose IDs are greater than the argument "after".
+// The caller will send them to subscribers, so they must be messages that the store will not lose.
+// readPage therefore uses RangeDurable if the store has that method.
 func (r *reader) readPage(ctx context.Context, key string, after int64) ([]message.Message, error) {
 	if s, ok := r.store.(store.DurableReader); ok {
 		return s.RangeDurable(ctx, key, after+1, pageBytes)

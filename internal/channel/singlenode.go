@@ -12,7 +12,7 @@ func (h *Hub) Receiving(string) bool { return true }
 // StartReceiving makes this node receive the messages of the key. On a single node it does nothing.
 func (h *Hub) StartReceiving(context.Context, string) error { return nil }
 
-// CountSubscribers returns how many connections subscribe to each of keys, as Subscribers does.
+// CountSubscribers returns the number of subscribers of each key, as reported by Hub.Subscribers.
 func (h *Hub) CountSubscribers(_ context.Context, keys []string) ([]int, error) {
 	counts := make([]int, len(keys))
 	for i, key := range keys {
@@ -21,8 +21,8 @@ func (h *Hub) CountSubscribers(_ context.Context, keys []string) ([]int, error) 
 	return counts, nil
 }
 
-// FindSubscribed returns the keys that match pattern and have subscribers, as Subscribed does. It
-// never fails.
+// FindSubscribed returns the keys that match pattern and have subscribers. It calls Hub.Subscribed,
+// and never fails.
 func (h *Hub) FindSubscribed(_ context.Context, pattern string, limit int) ([]string, error) {
 	return h.Subscribed(pattern, limit), nil
 }

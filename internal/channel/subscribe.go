@@ -11,13 +11,13 @@ import (
 // subscribers.
 var ErrTooManySubscribers = errors.New("max_subscribers_per_key reached")
 
-// Subscribe subscribes a connection of sink to key. It never waits for the store. All messages with
-// an ID above startID will be posted to the sink. All other messages are already in the store, or
-// were unstored.
+// Subscribe subscribes a connection to key. The sink is the event loop that serves the connection.
+// Subscribe never waits for the store. All messages with an ID above startID will be posted to the
+// sink. All other messages are already in the store, or are never stored.
 //
-// The result ref is the number that identifies the key when its messages are posted to the sink.
-// For the sink's first subscriber of the key, ref is the argument "spare". For later subscribers,
-// it is the number already in use.
+// The result "ref" is a number that is passed to Sink.Post with each message, so that the sink can
+// find the key's subscribers. The caller offers an unused number in the argument "spare". That
+// number becomes "ref", unless the sink already has a number for this key.
 func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, startID int64, err error) {
 	hash := h.table.hash(key)
 	b := h.table.bucketOf(hash)
@@ -35,8 +35,8 @@ func (h *Hub) Subscribe(sink SinkID, key string, spare uint32) (c *Channel, ref 
 	return c, c.addListener(sink, spare), c.highWater, nil
 }
 
-// Unsubscribe undoes one Subscribe of sink. Messages that were posted earlier may still be in the
-// sink's queue.
+// Unsubscribe undoes one call of Subscribe with the same sink. Messages that were posted earlier
+// may still be in the sink's queue.
 func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
 	hash := h.table.hash(c.key)
 	b := h.table.bucketOf(hash)
@@ -54,9 +54,10 @@ func (h *Hub) Unsubscribe(sink SinkID, c *Channel) {
 // sets c.highWater, the ID after which the listener starts, so that the listener gets no message
 // that was emitted earlier.
 //
-// In a cluster, another node may store messages with lower IDs than this node's, and a listener
-// that started at a higher ID would skip them. So if the channel has not read the store yet, the
-// listener starts no later than Hub.RecentID, the ID for about a second ago.
+// Message IDs are timestamps. In a cluster, the clock of another node may be behind, so its new
+// messages may have IDs below this node's current time. A listener that started at the current time
+// would skip them. So if the channel has not read the store yet, the listener starts no later than
+// Hub.RecentID, the ID for about a second ago.
 func (h *Hub) prepareListener(b *bucket, c *Channel) {
 	switch {
 	case h.isRemote(c.key):
@@ -70,14 +71,14 @@ func (h *Hub) prepareListener(b *bucket, c *Channel) {
 	}
 }
 
-// Follow registers a blocking read (XREAD BLOCK) of key by a connection of sink. The sink receives
-// all stored messages that are emitted from now on. It may also receive unstored messages, which it
-// must skip. The connection is not counted as a subscriber. The argument "spare" and the result ref
-// have the same meaning as in Subscribe.
+// Follow registers a connection that waits for messages of key in a blocking read (XREAD BLOCK).
+// The connection's sink receives all stored messages that are emitted from now on. It may also
+// receive messages that are never stored, which it must skip. The connection is not counted as a
+// subscriber. The argument "spare" and the result "ref" have the same meaning as in Subscribe.
 //
-// If the result known is true, the result last is the key's last stored ID. Otherwise it is only
-// the newest stored ID that this node has seen, or 0, and the caller must ask the store. Messages
-// with a higher ID will be posted to the sink, unless another node has stored them.
+// If the result "known" is true, the result "last" is the key's last stored ID. Otherwise "last" is
+// only the newest stored ID that this node has seen, or 0, and the caller must ask the store.
+// Messages with an ID above "last" will be posted to the sink, unless another node has stored them.
 func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uint32, last int64, known bool, err error) {
 	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
 		return nil, 0, 0, false, err
@@ -94,8 +95,8 @@ func (h *Hub) Follow(sink SinkID, key string, spare uint32) (c *Channel, ref uin
 	return c, c.addListener(sink, spare), c.lastStored, c.state.isUpToDate(), nil
 }
 
-// Unfollow undoes one Follow of sink. Messages that were posted earlier may still be in the sink's
-// queue.
+// Unfollow undoes one call of Follow with the same sink. Messages that were posted earlier may
+// still be in the sink's queue.
 func (h *Hub) Unfollow(sink SinkID, c *Channel) {
 	hash := h.table.hash(c.key)
 	b := h.table.bucketOf(hash)
@@ -106,14 +107,15 @@ func (h *Hub) Unfollow(sink SinkID, c *Channel) {
 	b.releaseIfUnused(hash, c)
 }
 
-// SubscribeNode subscribes another node to key through sink. The argument id is the ID up to which
-// that node has already emitted the key's messages, so the hub gives higher IDs to later messages.
-// All messages with an ID above the result highWater will be posted. The other node is not itself
-// counted as a subscriber; pass its number of subscribers to SetRemoteSubscribers. The argument
-// "spare" and the result ref have the same meaning as in Subscribe.
+// SubscribeNode subscribes another node to key. The sink forwards the messages to that node. The
+// argument "id" is the ID up to which that node has already emitted the key's messages; the hub
+// gives higher IDs to later messages. All messages with an ID above the result "highWater" will be
+// posted to the sink. The other node is not itself counted as a subscriber; pass its number of
+// subscribers to SetRemoteSubscribers. The argument "spare" and the result "ref" have the same
+// meaning as in Subscribe.
 //
-// SubscribeNode may block until ctx ends while it reads the store. Each call must be undone by one
-// UnsubscribeNode.
+// SubscribeNode reads the store, and may block until ctx ends. Each call must be undone by one call
+// of UnsubscribeNode.
 func (h *Hub) SubscribeNode(ctx context.Context, sink SinkID, key string, id int64, spare uint32) (c *Channel, ref uint32, highWater int64, err error) {
 	if err := message.CheckKey(key, int(h.limits.maxKeyBytes.Load())); err != nil {
 		return nil, 0, 0, err
@@ -136,7 +138,7 @@ func (h *Hub) SubscribeNode(ctx context.Context, sink SinkID, key string, id int
 	return c, ref, highWater, nil
 }
 
-// UnsubscribeNode undoes one SubscribeNode of sink.
+// UnsubscribeNode undoes one call of SubscribeNode with the same sink.
 func (h *Hub) UnsubscribeNode(sink SinkID, c *Channel) {
 	at := h.table.lock(c.key)
 	defer at.bucket.mu.Unlock()
@@ -145,8 +147,8 @@ func (h *Hub) UnsubscribeNode(sink SinkID, c *Channel) {
 	at.bucket.releaseIfUnused(at.hash, c)
 }
 
-// SetRemoteSubscribers sets the total number of connections on other nodes that subscribe to c
-// through sink. c may belong to a key or a pattern.
+// SetRemoteSubscribers records that c has a total of n subscribers on other nodes. The sink is the
+// one that forwards messages to those nodes. c may be the channel of a key or of a pattern.
 func (h *Hub) SetRemoteSubscribers(sink SinkID, c *Channel, n int) {
 	if c.isPattern {
 		h.emitter.patterns.setRemoteSubscribers(sink, c, n)
